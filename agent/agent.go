@@ -91,6 +91,7 @@ type Agent struct {
 
 	mu       sync.Mutex          // never held during a call to a runtime
 	runtimes []*api.RuntimeFacts // results of the latest queries
+	symptoms []*api.Symptom
 }
 
 // New returns an agent, which Run starts.
@@ -179,6 +180,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	work.Go(func() { a.askRestic(ctx, resticKnown) })
 	work.Go(func() { a.renewCredentials(ctx) })
 	work.Go(func() { a.record(ctx) })
+	work.Go(func() { a.watchSymptoms(ctx) })
 	awaitFirst(ctx, runtimesKnown, resticKnown)
 	facts := session.NewFacts(a.facts())
 	work.Go(func() { a.stale.Each(ctx, func() { facts.Set(a.facts()) }) })

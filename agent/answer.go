@@ -72,6 +72,9 @@ func (a *Agent) answer(ctx context.Context, ask *api.Ask) *api.Answer {
 		return &api.Answer{Load: load}
 	case *api.Ask_Logs:
 		return &api.Answer{Logs: a.archive.List(k.Logs)}
+	case *api.Ask_Ports:
+		id := k.Ports.Task
+		return &api.Answer{Symptoms: a.closedPorts(ctx, a.plane.ServedPorts()[id], a.worker.Processes()[id])}
 	case *api.Ask_Tunnel:
 		if err := a.tunnels.Join(ctx, k.Tunnel); err != nil {
 			return &api.Answer{Error: err.Error()}

@@ -114,12 +114,12 @@ func (a *Agent) renewCredentials(ctx context.Context) {
 func (a *Agent) facts() *api.NodeFacts {
 	host, _ := os.Hostname()
 	a.mu.Lock()
-	runtimes := a.runtimes
+	runtimes, symptoms := a.runtimes, a.symptoms
 	a.mu.Unlock()
 	f := &api.NodeFacts{
 		Hostname: host, Os: runtime.GOOS, Arch: runtime.GOARCH, CpusMilli: int64(runtime.NumCPU()) * 1000,
 		Version: a.cfg.Version, Runtimes: runtimes, Pid: int32(os.Getpid()),
-		CommandSet: api.CommandSet, Restic: a.restic.Version(),
+		CommandSet: api.CommandSet, Restic: a.restic.Version(), Symptoms: symptoms,
 	}
 	f.Executable, _ = os.Executable() // for people
 	f.Gpus = gpus()

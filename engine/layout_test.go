@@ -191,19 +191,22 @@ var may = map[string][]string{
 	"engine/monitor/alert": {"engine/api", "engine/control/loop", "engine/control/rollout", "engine/state"},
 	"engine/monitor/event": {
 		"engine/api", "engine/certs", "engine/control/rollout", "engine/spec", "engine/state", "engine/volume",
-		"engine/backup", "engine/control", "engine/control/status",
+		"engine/backup", "engine/control", "engine/control/status", "engine/volume/drain",
 	},
 	"engine/monitor/examiner": {
 		"engine/api", "engine/control/loop", "engine/control/status", "engine/monitor/problem", "engine/spec",
-		"engine/state", "engine/volume/drain",
+		"engine/state", "engine/volume/drain", "engine/monitor/event",
 	},
 	"engine/monitor/problem": {
 		"engine/api", "engine/api/apiconnect", "engine/api/volumeop", "engine/control/status",
 		"engine/security/access", "engine/spec", "engine/state", "engine/volume/drain",
 	},
-	"engine/volume/drain":    {"engine/api"},
-	"engine/monitor/metrics": {"engine/api", "engine/state", "engine/control/status", "engine/volume", "engine/backup"},
-	"engine/monitor/trace":   {"engine/api", "engine/control/rollout", "engine/state"},
+	"engine/volume/drain": {"engine/api"},
+	"engine/monitor/metrics": {
+		"engine/api", "engine/state", "engine/control/status", "engine/volume", "engine/backup",
+		"engine/monitor/problem",
+	},
+	"engine/monitor/trace": {"engine/api", "engine/control/rollout", "engine/state"},
 	"engine/monitor/webhook": {
 		"engine/api", "engine/security/seal", "engine/state", "engine/monitor/trace", "engine/control/loop",
 		"engine/security/outbound", "engine/spec",
@@ -260,6 +263,7 @@ var may = map[string][]string{
 		"agent/worker", "engine/api/volumeorders", "internal/restic",
 		"agent/backup/scratch", "agent/volume/copier", "agent/volume/follow", "agent/backup/freeze",
 	},
+	"agent/symptom": {"engine/api", "agent/usage"},
 	"agent/backup/scratch": {
 		"engine/api", "agent/task", "agent/health", "agent/worker", "agent/volume/copier",
 	},
@@ -459,6 +463,7 @@ var pure = map[string][]string{ // package or file -> allowed exceptions
 	"builtins/formats":             nil,
 	"internal/textfile":            nil,
 	"engine/volume/drain":          nil,
+	"agent/symptom":                nil,
 	"engine/monitor/problem":       nil,
 	"cmd/internal/web/chart":       nil,
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/prometheus/procfs"
 
+	"orch/agent/task"
 	"orch/engine/api"
 )
 
@@ -15,21 +16,27 @@ type reading struct {
 	children func() map[int][]procfs.ProcStat // by parent; read once, for the first task that needs it
 }
 
+// locate returns the cgroup that processes have to themselves, or nil, and whether they run on this host.
+func (r *Reader) locate(p task.Processes) (g *group, isHere bool) {
+	proc, err := r.proc.Proc(p.PID)
+	if err != nil {
+		return nil, false
+	}
+	all, err := proc.Cgroups()
+	if err != nil {
+		return nil, false
+	}
+	g = groupOf(all, r.cgroups, p.Cgroup)
+	return g, g != nil || p.Reaper != 0 // otherwise another process has this id here
+}
+
 // read sets what a part of a task uses, unless its processes have ended or aren't on this host. buf is for files.
 func (r *reading) read(p *part, buf []byte) {
 	if p.group == nil {
-		proc, err := r.proc.Proc(p.of.PID)
-		if err != nil {
+		var isHere bool
+		if p.group, isHere = r.locate(p.of); !isHere {
 			return
 		}
-		all, err := proc.Cgroups()
-		if err != nil {
-			return
-		}
-		p.group = groupOf(all, r.cgroups, p.of.Cgroup)
-	}
-	if p.group == nil && p.of.Reaper == 0 {
-		return // on this host, another process has this id
 	}
 	u := r.grouped(p, buf)
 	if u == nil {

@@ -54,6 +54,14 @@ func (w *Worker) FreezeWriters(ctx context.Context, row *api.Volume, maxPause ti
 	return w.pause(ctx, row, func(t *task.Task) bool { return t.MayWrite(row) }, maxPause)
 }
 
+// IsFrozen reports whether this agent keeps a task frozen, or is about to.
+func (w *Worker) IsFrozen(id string) bool {
+	actors := w.selected(func(t *task.Task) bool { return t.ID == id })
+	w.gate.mu.Lock()
+	defer w.gate.mu.Unlock()
+	return len(actors) > 0 && w.gate.isClosed(actors[0].t)
+}
+
 // settleTimeout is how long a pause waits for its tasks to finish starting or stopping.
 const settleTimeout = 5 * time.Minute
 

@@ -1,6 +1,8 @@
 package worker
 
 import (
+	"time"
+
 	"orch/agent/task"
 	"orch/engine/api"
 )
@@ -23,4 +25,10 @@ func (w *Worker) Processes() map[string][]task.Processes {
 		a.mu.Unlock()
 	}
 	return all
+}
+
+// StartedAt returns when a task was started, or a time long ago if that isn't known.
+func (w *Worker) StartedAt(id string) time.Time {
+	s, _ := w.status(id)
+	return s.GetStartedAt().AsTime()
 }

@@ -2344,6 +2344,7 @@ type Ask struct {
 	//	*Ask_Target
 	//	*Ask_Load
 	//	*Ask_Logs
+	//	*Ask_Ports
 	What          isAsk_What `protobuf_oneof:"what"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2519,6 +2520,15 @@ func (x *Ask) GetLogs() *LogsQuery {
 	return nil
 }
 
+func (x *Ask) GetPorts() *PortsQuery {
+	if x != nil {
+		if x, ok := x.What.(*Ask_Ports); ok {
+			return x.Ports
+		}
+	}
+	return nil
+}
+
 type isAsk_What interface {
 	isAsk_What()
 }
@@ -2579,6 +2589,10 @@ type Ask_Logs struct {
 	Logs *LogsQuery `protobuf:"bytes,15,opt,name=logs,proto3,oneof"`
 }
 
+type Ask_Ports struct {
+	Ports *PortsQuery `protobuf:"bytes,16,opt,name=ports,proto3,oneof"`
+}
+
 func (*Ask_Traffic) isAsk_What() {}
 
 func (*Ask_Check) isAsk_What() {}
@@ -2607,6 +2621,53 @@ func (*Ask_Load) isAsk_What() {}
 
 func (*Ask_Logs) isAsk_What() {}
 
+func (*Ask_Ports) isAsk_What() {}
+
+// PortsQuery has a node connect once to each routed or published TCP port of one of its tasks.
+type PortsQuery struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Task          string                 `protobuf:"bytes,1,opt,name=task,proto3" json:"task,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PortsQuery) Reset() {
+	*x = PortsQuery{}
+	mi := &file_engine_api_agent_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PortsQuery) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PortsQuery) ProtoMessage() {}
+
+func (x *PortsQuery) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_agent_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PortsQuery.ProtoReflect.Descriptor instead.
+func (*PortsQuery) Descriptor() ([]byte, []int) {
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *PortsQuery) GetTask() string {
+	if x != nil {
+		return x.Task
+	}
+	return ""
+}
+
 type Answer struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -2621,14 +2682,15 @@ type Answer struct {
 	Images        []*NodeImage           `protobuf:"bytes,10,rep,name=images,proto3" json:"images,omitempty"`
 	BackupWork    []*BackupWork          `protobuf:"bytes,11,rep,name=backup_work,json=backupWork,proto3" json:"backup_work,omitempty"` // of the runs that the node works on now
 	Load          *LoadReport            `protobuf:"bytes,12,opt,name=load,proto3" json:"load,omitempty"`
-	Logs          []*LoggedTask          `protobuf:"bytes,13,rep,name=logs,proto3" json:"logs,omitempty"` // newest first
+	Logs          []*LoggedTask          `protobuf:"bytes,13,rep,name=logs,proto3" json:"logs,omitempty"`         // newest first
+	Symptoms      []*Symptom             `protobuf:"bytes,14,rep,name=symptoms,proto3" json:"symptoms,omitempty"` // of the ports that refuse connections
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_engine_api_agent_proto_msgTypes[21]
+	mi := &file_engine_api_agent_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2640,7 +2702,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[21]
+	mi := &file_engine_api_agent_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2653,7 +2715,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{21}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Answer) GetId() string {
@@ -2747,6 +2809,13 @@ func (x *Answer) GetLogs() []*LoggedTask {
 	return nil
 }
 
+func (x *Answer) GetSymptoms() []*Symptom {
+	if x != nil {
+		return x.Symptoms
+	}
+	return nil
+}
+
 // AddressQuery returns the address at which processes of the node's host reach a port of a service,
 // once that takes connections.
 type AddressQuery struct {
@@ -2759,7 +2828,7 @@ type AddressQuery struct {
 
 func (x *AddressQuery) Reset() {
 	*x = AddressQuery{}
-	mi := &file_engine_api_agent_proto_msgTypes[22]
+	mi := &file_engine_api_agent_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2771,7 +2840,7 @@ func (x *AddressQuery) String() string {
 func (*AddressQuery) ProtoMessage() {}
 
 func (x *AddressQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[22]
+	mi := &file_engine_api_agent_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2784,7 +2853,7 @@ func (x *AddressQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddressQuery.ProtoReflect.Descriptor instead.
 func (*AddressQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{22}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *AddressQuery) GetService() string {
@@ -2815,7 +2884,7 @@ type VolumeQuery struct {
 
 func (x *VolumeQuery) Reset() {
 	*x = VolumeQuery{}
-	mi := &file_engine_api_agent_proto_msgTypes[23]
+	mi := &file_engine_api_agent_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2827,7 +2896,7 @@ func (x *VolumeQuery) String() string {
 func (*VolumeQuery) ProtoMessage() {}
 
 func (x *VolumeQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[23]
+	mi := &file_engine_api_agent_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2840,7 +2909,7 @@ func (x *VolumeQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeQuery.ProtoReflect.Descriptor instead.
 func (*VolumeQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{23}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *VolumeQuery) GetRemove() string {
@@ -2896,7 +2965,7 @@ type HostVolume struct {
 
 func (x *HostVolume) Reset() {
 	*x = HostVolume{}
-	mi := &file_engine_api_agent_proto_msgTypes[24]
+	mi := &file_engine_api_agent_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2908,7 +2977,7 @@ func (x *HostVolume) String() string {
 func (*HostVolume) ProtoMessage() {}
 
 func (x *HostVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[24]
+	mi := &file_engine_api_agent_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2921,7 +2990,7 @@ func (x *HostVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostVolume.ProtoReflect.Descriptor instead.
 func (*HostVolume) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{24}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *HostVolume) GetId() string {
@@ -3020,7 +3089,7 @@ type VolumeOrders struct {
 
 func (x *VolumeOrders) Reset() {
 	*x = VolumeOrders{}
-	mi := &file_engine_api_agent_proto_msgTypes[25]
+	mi := &file_engine_api_agent_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3032,7 +3101,7 @@ func (x *VolumeOrders) String() string {
 func (*VolumeOrders) ProtoMessage() {}
 
 func (x *VolumeOrders) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[25]
+	mi := &file_engine_api_agent_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3045,7 +3114,7 @@ func (x *VolumeOrders) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeOrders.ProtoReflect.Descriptor instead.
 func (*VolumeOrders) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{25}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *VolumeOrders) GetIndex() uint64 {
@@ -3076,7 +3145,7 @@ type VolumeReport struct {
 
 func (x *VolumeReport) Reset() {
 	*x = VolumeReport{}
-	mi := &file_engine_api_agent_proto_msgTypes[26]
+	mi := &file_engine_api_agent_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3088,7 +3157,7 @@ func (x *VolumeReport) String() string {
 func (*VolumeReport) ProtoMessage() {}
 
 func (x *VolumeReport) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[26]
+	mi := &file_engine_api_agent_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3101,7 +3170,7 @@ func (x *VolumeReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeReport.ProtoReflect.Descriptor instead.
 func (*VolumeReport) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{26}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *VolumeReport) GetIndex() uint64 {
@@ -3143,7 +3212,7 @@ type BackupOrders struct {
 
 func (x *BackupOrders) Reset() {
 	*x = BackupOrders{}
-	mi := &file_engine_api_agent_proto_msgTypes[27]
+	mi := &file_engine_api_agent_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3155,7 +3224,7 @@ func (x *BackupOrders) String() string {
 func (*BackupOrders) ProtoMessage() {}
 
 func (x *BackupOrders) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[27]
+	mi := &file_engine_api_agent_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3168,7 +3237,7 @@ func (x *BackupOrders) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupOrders.ProtoReflect.Descriptor instead.
 func (*BackupOrders) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{27}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *BackupOrders) GetIndex() uint64 {
@@ -3203,7 +3272,7 @@ type BackupOrder struct {
 
 func (x *BackupOrder) Reset() {
 	*x = BackupOrder{}
-	mi := &file_engine_api_agent_proto_msgTypes[28]
+	mi := &file_engine_api_agent_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3215,7 +3284,7 @@ func (x *BackupOrder) String() string {
 func (*BackupOrder) ProtoMessage() {}
 
 func (x *BackupOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[28]
+	mi := &file_engine_api_agent_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3228,7 +3297,7 @@ func (x *BackupOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupOrder.ProtoReflect.Descriptor instead.
 func (*BackupOrder) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{28}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *BackupOrder) GetRun() *BackupRun {
@@ -3308,7 +3377,7 @@ type ImageQuery struct {
 
 func (x *ImageQuery) Reset() {
 	*x = ImageQuery{}
-	mi := &file_engine_api_agent_proto_msgTypes[29]
+	mi := &file_engine_api_agent_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3320,7 +3389,7 @@ func (x *ImageQuery) String() string {
 func (*ImageQuery) ProtoMessage() {}
 
 func (x *ImageQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[29]
+	mi := &file_engine_api_agent_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3333,7 +3402,7 @@ func (x *ImageQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImageQuery.ProtoReflect.Descriptor instead.
 func (*ImageQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{29}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ImageQuery) GetImage() string {
@@ -3402,7 +3471,7 @@ type ImageDigest struct {
 
 func (x *ImageDigest) Reset() {
 	*x = ImageDigest{}
-	mi := &file_engine_api_agent_proto_msgTypes[30]
+	mi := &file_engine_api_agent_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3414,7 +3483,7 @@ func (x *ImageDigest) String() string {
 func (*ImageDigest) ProtoMessage() {}
 
 func (x *ImageDigest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[30]
+	mi := &file_engine_api_agent_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3427,7 +3496,7 @@ func (x *ImageDigest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImageDigest.ProtoReflect.Descriptor instead.
 func (*ImageDigest) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{30}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ImageDigest) GetDigest() string {
@@ -3499,7 +3568,7 @@ type TrafficQuery struct {
 
 func (x *TrafficQuery) Reset() {
 	*x = TrafficQuery{}
-	mi := &file_engine_api_agent_proto_msgTypes[31]
+	mi := &file_engine_api_agent_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3511,7 +3580,7 @@ func (x *TrafficQuery) String() string {
 func (*TrafficQuery) ProtoMessage() {}
 
 func (x *TrafficQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[31]
+	mi := &file_engine_api_agent_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3524,7 +3593,7 @@ func (x *TrafficQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrafficQuery.ProtoReflect.Descriptor instead.
 func (*TrafficQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{31}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *TrafficQuery) GetService() string {
@@ -3571,7 +3640,7 @@ type TrafficCount struct {
 
 func (x *TrafficCount) Reset() {
 	*x = TrafficCount{}
-	mi := &file_engine_api_agent_proto_msgTypes[32]
+	mi := &file_engine_api_agent_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3583,7 +3652,7 @@ func (x *TrafficCount) String() string {
 func (*TrafficCount) ProtoMessage() {}
 
 func (x *TrafficCount) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[32]
+	mi := &file_engine_api_agent_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3596,7 +3665,7 @@ func (x *TrafficCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrafficCount.ProtoReflect.Descriptor instead.
 func (*TrafficCount) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{32}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *TrafficCount) GetRequests() uint64 {
@@ -3647,7 +3716,7 @@ type UsageQuery struct {
 
 func (x *UsageQuery) Reset() {
 	*x = UsageQuery{}
-	mi := &file_engine_api_agent_proto_msgTypes[33]
+	mi := &file_engine_api_agent_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3659,7 +3728,7 @@ func (x *UsageQuery) String() string {
 func (*UsageQuery) ProtoMessage() {}
 
 func (x *UsageQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[33]
+	mi := &file_engine_api_agent_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3672,7 +3741,7 @@ func (x *UsageQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageQuery.ProtoReflect.Descriptor instead.
 func (*UsageQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{33}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *UsageQuery) GetHistory() bool {
@@ -3709,7 +3778,7 @@ type UsageHistory struct {
 
 func (x *UsageHistory) Reset() {
 	*x = UsageHistory{}
-	mi := &file_engine_api_agent_proto_msgTypes[34]
+	mi := &file_engine_api_agent_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3721,7 +3790,7 @@ func (x *UsageHistory) String() string {
 func (*UsageHistory) ProtoMessage() {}
 
 func (x *UsageHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[34]
+	mi := &file_engine_api_agent_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3734,7 +3803,7 @@ func (x *UsageHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageHistory.ProtoReflect.Descriptor instead.
 func (*UsageHistory) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{34}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *UsageHistory) GetInterval() *durationpb.Duration {
@@ -3778,7 +3847,7 @@ type TrafficHistory struct {
 
 func (x *TrafficHistory) Reset() {
 	*x = TrafficHistory{}
-	mi := &file_engine_api_agent_proto_msgTypes[35]
+	mi := &file_engine_api_agent_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3790,7 +3859,7 @@ func (x *TrafficHistory) String() string {
 func (*TrafficHistory) ProtoMessage() {}
 
 func (x *TrafficHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[35]
+	mi := &file_engine_api_agent_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3803,7 +3872,7 @@ func (x *TrafficHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrafficHistory.ProtoReflect.Descriptor instead.
 func (*TrafficHistory) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{35}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *TrafficHistory) GetInterval() *durationpb.Duration {
@@ -3846,7 +3915,7 @@ type VersionTraffic struct {
 
 func (x *VersionTraffic) Reset() {
 	*x = VersionTraffic{}
-	mi := &file_engine_api_agent_proto_msgTypes[36]
+	mi := &file_engine_api_agent_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3858,7 +3927,7 @@ func (x *VersionTraffic) String() string {
 func (*VersionTraffic) ProtoMessage() {}
 
 func (x *VersionTraffic) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[36]
+	mi := &file_engine_api_agent_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3871,7 +3940,7 @@ func (x *VersionTraffic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionTraffic.ProtoReflect.Descriptor instead.
 func (*VersionTraffic) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{36}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *VersionTraffic) GetService() string {
@@ -3909,7 +3978,7 @@ type TrafficInterval struct {
 
 func (x *TrafficInterval) Reset() {
 	*x = TrafficInterval{}
-	mi := &file_engine_api_agent_proto_msgTypes[37]
+	mi := &file_engine_api_agent_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3921,7 +3990,7 @@ func (x *TrafficInterval) String() string {
 func (*TrafficInterval) ProtoMessage() {}
 
 func (x *TrafficInterval) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[37]
+	mi := &file_engine_api_agent_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3934,7 +4003,7 @@ func (x *TrafficInterval) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrafficInterval.ProtoReflect.Descriptor instead.
 func (*TrafficInterval) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{37}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *TrafficInterval) GetAge() uint32 {
@@ -3996,7 +4065,7 @@ type NodeUsage struct {
 
 func (x *NodeUsage) Reset() {
 	*x = NodeUsage{}
-	mi := &file_engine_api_agent_proto_msgTypes[38]
+	mi := &file_engine_api_agent_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4008,7 +4077,7 @@ func (x *NodeUsage) String() string {
 func (*NodeUsage) ProtoMessage() {}
 
 func (x *NodeUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[38]
+	mi := &file_engine_api_agent_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4021,7 +4090,7 @@ func (x *NodeUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeUsage.ProtoReflect.Descriptor instead.
 func (*NodeUsage) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{38}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *NodeUsage) GetTime() *timestamppb.Timestamp {
@@ -4132,7 +4201,7 @@ type TaskUsage struct {
 
 func (x *TaskUsage) Reset() {
 	*x = TaskUsage{}
-	mi := &file_engine_api_agent_proto_msgTypes[39]
+	mi := &file_engine_api_agent_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4144,7 +4213,7 @@ func (x *TaskUsage) String() string {
 func (*TaskUsage) ProtoMessage() {}
 
 func (x *TaskUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[39]
+	mi := &file_engine_api_agent_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4157,7 +4226,7 @@ func (x *TaskUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskUsage.ProtoReflect.Descriptor instead.
 func (*TaskUsage) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{39}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *TaskUsage) GetTaskId() string {
@@ -4227,7 +4296,7 @@ type NetworkUsage struct {
 
 func (x *NetworkUsage) Reset() {
 	*x = NetworkUsage{}
-	mi := &file_engine_api_agent_proto_msgTypes[40]
+	mi := &file_engine_api_agent_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4239,7 +4308,7 @@ func (x *NetworkUsage) String() string {
 func (*NetworkUsage) ProtoMessage() {}
 
 func (x *NetworkUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[40]
+	mi := &file_engine_api_agent_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4252,7 +4321,7 @@ func (x *NetworkUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkUsage.ProtoReflect.Descriptor instead.
 func (*NetworkUsage) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{40}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *NetworkUsage) GetReceived() uint64 {
@@ -4279,13 +4348,18 @@ type ServiceTraffic struct {
 	Failures       uint64                 `protobuf:"varint,4,opt,name=failures,proto3" json:"failures,omitempty"`
 	Latency        []uint64               `protobuf:"varint,5,rep,packed,name=latency,proto3" json:"latency,omitempty"`                               // may be shorter than there: the rest is 0
 	LatencySeconds float64                `protobuf:"fixed64,6,opt,name=latency_seconds,json=latencySeconds,proto3" json:"latency_seconds,omitempty"` // sum of all latencies
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// `failures` counts each attempt. These count the requests and connections that have failed for their clients, except
+	// for maintenance pages; those of them that reached no task; and say why the last one failed.
+	Failed        uint64 `protobuf:"varint,7,opt,name=failed,proto3" json:"failed,omitempty"`
+	Unreached     uint64 `protobuf:"varint,8,opt,name=unreached,proto3" json:"unreached,omitempty"`
+	LastFailure   string `protobuf:"bytes,9,opt,name=last_failure,json=lastFailure,proto3" json:"last_failure,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ServiceTraffic) Reset() {
 	*x = ServiceTraffic{}
-	mi := &file_engine_api_agent_proto_msgTypes[41]
+	mi := &file_engine_api_agent_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4297,7 +4371,7 @@ func (x *ServiceTraffic) String() string {
 func (*ServiceTraffic) ProtoMessage() {}
 
 func (x *ServiceTraffic) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[41]
+	mi := &file_engine_api_agent_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4310,7 +4384,7 @@ func (x *ServiceTraffic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceTraffic.ProtoReflect.Descriptor instead.
 func (*ServiceTraffic) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{41}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ServiceTraffic) GetService() string {
@@ -4355,6 +4429,27 @@ func (x *ServiceTraffic) GetLatencySeconds() float64 {
 	return 0
 }
 
+func (x *ServiceTraffic) GetFailed() uint64 {
+	if x != nil {
+		return x.Failed
+	}
+	return 0
+}
+
+func (x *ServiceTraffic) GetUnreached() uint64 {
+	if x != nil {
+		return x.Unreached
+	}
+	return 0
+}
+
+func (x *ServiceTraffic) GetLastFailure() string {
+	if x != nil {
+		return x.LastFailure
+	}
+	return ""
+}
+
 // RuntimeCalls counts the calls of one kind that an agent has made to a runtime.
 type RuntimeCalls struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -4368,7 +4463,7 @@ type RuntimeCalls struct {
 
 func (x *RuntimeCalls) Reset() {
 	*x = RuntimeCalls{}
-	mi := &file_engine_api_agent_proto_msgTypes[42]
+	mi := &file_engine_api_agent_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4380,7 +4475,7 @@ func (x *RuntimeCalls) String() string {
 func (*RuntimeCalls) ProtoMessage() {}
 
 func (x *RuntimeCalls) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[42]
+	mi := &file_engine_api_agent_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4393,7 +4488,7 @@ func (x *RuntimeCalls) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RuntimeCalls.ProtoReflect.Descriptor instead.
 func (*RuntimeCalls) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{42}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *RuntimeCalls) GetRuntime() string {
@@ -4434,7 +4529,7 @@ type CheckQuery struct {
 
 func (x *CheckQuery) Reset() {
 	*x = CheckQuery{}
-	mi := &file_engine_api_agent_proto_msgTypes[43]
+	mi := &file_engine_api_agent_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4446,7 +4541,7 @@ func (x *CheckQuery) String() string {
 func (*CheckQuery) ProtoMessage() {}
 
 func (x *CheckQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[43]
+	mi := &file_engine_api_agent_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4459,7 +4554,7 @@ func (x *CheckQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckQuery.ProtoReflect.Descriptor instead.
 func (*CheckQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{43}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *CheckQuery) GetNow() *timestamppb.Timestamp {
@@ -4483,7 +4578,7 @@ type Finding struct {
 
 func (x *Finding) Reset() {
 	*x = Finding{}
-	mi := &file_engine_api_agent_proto_msgTypes[44]
+	mi := &file_engine_api_agent_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4495,7 +4590,7 @@ func (x *Finding) String() string {
 func (*Finding) ProtoMessage() {}
 
 func (x *Finding) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[44]
+	mi := &file_engine_api_agent_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4508,7 +4603,7 @@ func (x *Finding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Finding.ProtoReflect.Descriptor instead.
 func (*Finding) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{44}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Finding) GetNode() string {
@@ -4565,7 +4660,7 @@ type TaskFile struct {
 
 func (x *TaskFile) Reset() {
 	*x = TaskFile{}
-	mi := &file_engine_api_agent_proto_msgTypes[45]
+	mi := &file_engine_api_agent_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4577,7 +4672,7 @@ func (x *TaskFile) String() string {
 func (*TaskFile) ProtoMessage() {}
 
 func (x *TaskFile) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[45]
+	mi := &file_engine_api_agent_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4590,7 +4685,7 @@ func (x *TaskFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskFile.ProtoReflect.Descriptor instead.
 func (*TaskFile) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{45}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *TaskFile) GetName() string {
@@ -4678,7 +4773,7 @@ type ExecRequest struct {
 
 func (x *ExecRequest) Reset() {
 	*x = ExecRequest{}
-	mi := &file_engine_api_agent_proto_msgTypes[46]
+	mi := &file_engine_api_agent_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4690,7 +4785,7 @@ func (x *ExecRequest) String() string {
 func (*ExecRequest) ProtoMessage() {}
 
 func (x *ExecRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[46]
+	mi := &file_engine_api_agent_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4703,7 +4798,7 @@ func (x *ExecRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecRequest.ProtoReflect.Descriptor instead.
 func (*ExecRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{46}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ExecRequest) GetId() string {
@@ -4748,7 +4843,7 @@ type ExecResult struct {
 
 func (x *ExecResult) Reset() {
 	*x = ExecResult{}
-	mi := &file_engine_api_agent_proto_msgTypes[47]
+	mi := &file_engine_api_agent_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4760,7 +4855,7 @@ func (x *ExecResult) String() string {
 func (*ExecResult) ProtoMessage() {}
 
 func (x *ExecResult) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[47]
+	mi := &file_engine_api_agent_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4773,7 +4868,7 @@ func (x *ExecResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecResult.ProtoReflect.Descriptor instead.
 func (*ExecResult) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{47}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ExecResult) GetId() string {
@@ -4823,7 +4918,7 @@ type LogRequest struct {
 
 func (x *LogRequest) Reset() {
 	*x = LogRequest{}
-	mi := &file_engine_api_agent_proto_msgTypes[48]
+	mi := &file_engine_api_agent_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4835,7 +4930,7 @@ func (x *LogRequest) String() string {
 func (*LogRequest) ProtoMessage() {}
 
 func (x *LogRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[48]
+	mi := &file_engine_api_agent_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4848,7 +4943,7 @@ func (x *LogRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogRequest.ProtoReflect.Descriptor instead.
 func (*LogRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{48}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *LogRequest) GetSubscription() string {
@@ -4920,7 +5015,7 @@ type LogsQuery struct {
 
 func (x *LogsQuery) Reset() {
 	*x = LogsQuery{}
-	mi := &file_engine_api_agent_proto_msgTypes[49]
+	mi := &file_engine_api_agent_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4932,7 +5027,7 @@ func (x *LogsQuery) String() string {
 func (*LogsQuery) ProtoMessage() {}
 
 func (x *LogsQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[49]
+	mi := &file_engine_api_agent_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4945,7 +5040,7 @@ func (x *LogsQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogsQuery.ProtoReflect.Descriptor instead.
 func (*LogsQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{49}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *LogsQuery) GetOf() string {
@@ -4988,7 +5083,7 @@ type LoggedTask struct {
 
 func (x *LoggedTask) Reset() {
 	*x = LoggedTask{}
-	mi := &file_engine_api_agent_proto_msgTypes[50]
+	mi := &file_engine_api_agent_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5000,7 +5095,7 @@ func (x *LoggedTask) String() string {
 func (*LoggedTask) ProtoMessage() {}
 
 func (x *LoggedTask) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[50]
+	mi := &file_engine_api_agent_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5013,7 +5108,7 @@ func (x *LoggedTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoggedTask.ProtoReflect.Descriptor instead.
 func (*LoggedTask) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{50}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *LoggedTask) GetId() string {
@@ -5049,7 +5144,7 @@ type LogFilter struct {
 
 func (x *LogFilter) Reset() {
 	*x = LogFilter{}
-	mi := &file_engine_api_agent_proto_msgTypes[51]
+	mi := &file_engine_api_agent_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5061,7 +5156,7 @@ func (x *LogFilter) String() string {
 func (*LogFilter) ProtoMessage() {}
 
 func (x *LogFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[51]
+	mi := &file_engine_api_agent_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5074,7 +5169,7 @@ func (x *LogFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogFilter.ProtoReflect.Descriptor instead.
 func (*LogFilter) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{51}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *LogFilter) GetUntil() *timestamppb.Timestamp {
@@ -5107,7 +5202,7 @@ type LogCancel struct {
 
 func (x *LogCancel) Reset() {
 	*x = LogCancel{}
-	mi := &file_engine_api_agent_proto_msgTypes[52]
+	mi := &file_engine_api_agent_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5119,7 +5214,7 @@ func (x *LogCancel) String() string {
 func (*LogCancel) ProtoMessage() {}
 
 func (x *LogCancel) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[52]
+	mi := &file_engine_api_agent_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5132,7 +5227,7 @@ func (x *LogCancel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogCancel.ProtoReflect.Descriptor instead.
 func (*LogCancel) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{52}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *LogCancel) GetSubscription() string {
@@ -5156,7 +5251,7 @@ type LogBatch struct {
 
 func (x *LogBatch) Reset() {
 	*x = LogBatch{}
-	mi := &file_engine_api_agent_proto_msgTypes[53]
+	mi := &file_engine_api_agent_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5168,7 +5263,7 @@ func (x *LogBatch) String() string {
 func (*LogBatch) ProtoMessage() {}
 
 func (x *LogBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[53]
+	mi := &file_engine_api_agent_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5181,7 +5276,7 @@ func (x *LogBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogBatch.ProtoReflect.Descriptor instead.
 func (*LogBatch) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{53}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *LogBatch) GetSubscription() string {
@@ -5238,7 +5333,7 @@ type LogLine struct {
 
 func (x *LogLine) Reset() {
 	*x = LogLine{}
-	mi := &file_engine_api_agent_proto_msgTypes[54]
+	mi := &file_engine_api_agent_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5250,7 +5345,7 @@ func (x *LogLine) String() string {
 func (*LogLine) ProtoMessage() {}
 
 func (x *LogLine) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[54]
+	mi := &file_engine_api_agent_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5263,7 +5358,7 @@ func (x *LogLine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogLine.ProtoReflect.Descriptor instead.
 func (*LogLine) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{54}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *LogLine) GetTaskId() string {
@@ -5302,7 +5397,7 @@ type PublishLogsResponse struct {
 
 func (x *PublishLogsResponse) Reset() {
 	*x = PublishLogsResponse{}
-	mi := &file_engine_api_agent_proto_msgTypes[55]
+	mi := &file_engine_api_agent_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5314,7 +5409,7 @@ func (x *PublishLogsResponse) String() string {
 func (*PublishLogsResponse) ProtoMessage() {}
 
 func (x *PublishLogsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[55]
+	mi := &file_engine_api_agent_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5327,14 +5422,14 @@ func (x *PublishLogsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishLogsResponse.ProtoReflect.Descriptor instead.
 func (*PublishLogsResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{55}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{56}
 }
 
 var File_engine_api_agent_proto protoreflect.FileDescriptor
 
 const file_engine_api_agent_proto_rawDesc = "" +
 	"\n" +
-	"\x16engine/api/agent.proto\x12\aorch.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17engine/api/backup.proto\x1a\x16engine/api/route.proto\x1a\x16engine/api/scale.proto\x1a\x16engine/api/since.proto\x1a\x15engine/api/spec.proto\x1a\x16engine/api/image.proto\x1a\x18engine/api/ingress.proto\x1a\x15engine/api/node.proto\x1a\x19engine/api/registry.proto\x1a\x16engine/api/state.proto\x1a\x17engine/api/tunnel.proto\x1a\x17engine/api/policy.proto\x1a\x17engine/api/volume.proto\"\xff\x03\n" +
+	"\x16engine/api/agent.proto\x12\aorch.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17engine/api/backup.proto\x1a\x18engine/api/problem.proto\x1a\x16engine/api/route.proto\x1a\x16engine/api/scale.proto\x1a\x16engine/api/since.proto\x1a\x15engine/api/spec.proto\x1a\x16engine/api/image.proto\x1a\x18engine/api/ingress.proto\x1a\x15engine/api/node.proto\x1a\x19engine/api/registry.proto\x1a\x16engine/api/state.proto\x1a\x17engine/api/tunnel.proto\x1a\x17engine/api/policy.proto\x1a\x17engine/api/volume.proto\"\xff\x03\n" +
 	"\fAgentMessage\x12&\n" +
 	"\x05hello\x18\x01 \x01(\v2\x0e.orch.v1.HelloH\x00R\x05hello\x122\n" +
 	"\theartbeat\x18\x02 \x01(\v2\x12.orch.v1.HeartbeatH\x00R\theartbeat\x12/\n" +
@@ -5589,7 +5684,7 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\tin_flight\x18\x02 \x03(\v2\x1f.orch.v1.Followed.InFlightEntryR\binFlight\x1a;\n" +
 	"\rInFlightEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"\x86\x06\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"\xb9\x06\n" +
 	"\x03Ask\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x121\n" +
 	"\atraffic\x18\x02 \x01(\v2\x15.orch.v1.TrafficQueryH\x00R\atraffic\x12+\n" +
@@ -5606,8 +5701,12 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\abackups\x18\f \x01(\v2\x14.orch.v1.BackupQueryB\x04\x88\xb5\x18\vH\x00R\abackups\x124\n" +
 	"\x06target\x18\r \x01(\v2\x14.orch.v1.TargetQueryB\x04\x88\xb5\x18\vH\x00R\x06target\x12.\n" +
 	"\x04load\x18\x0e \x01(\v2\x12.orch.v1.LoadQueryB\x04\x88\xb5\x18\vH\x00R\x04load\x12.\n" +
-	"\x04logs\x18\x0f \x01(\v2\x12.orch.v1.LogsQueryB\x04\x88\xb5\x18\fH\x00R\x04logsB\x06\n" +
-	"\x04what\"\xcc\x04\n" +
+	"\x04logs\x18\x0f \x01(\v2\x12.orch.v1.LogsQueryB\x04\x88\xb5\x18\fH\x00R\x04logs\x121\n" +
+	"\x05ports\x18\x10 \x01(\v2\x13.orch.v1.PortsQueryB\x04\x88\xb5\x18\rH\x00R\x05portsB\x06\n" +
+	"\x04what\"&\n" +
+	"\n" +
+	"PortsQuery\x12\x18\n" +
+	"\x04task\x18\x01 \x01(\tB\x04\x88\xb5\x18\rR\x04task\"\x80\x05\n" +
 	"\x06Answer\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12/\n" +
@@ -5624,7 +5723,8 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\vbackup_work\x18\v \x03(\v2\x13.orch.v1.BackupWorkB\x04\x88\xb5\x18\vR\n" +
 	"backupWork\x12-\n" +
 	"\x04load\x18\f \x01(\v2\x13.orch.v1.LoadReportB\x04\x88\xb5\x18\vR\x04load\x12-\n" +
-	"\x04logs\x18\r \x03(\v2\x13.orch.v1.LoggedTaskB\x04\x88\xb5\x18\fR\x04logs\"<\n" +
+	"\x04logs\x18\r \x03(\v2\x13.orch.v1.LoggedTaskB\x04\x88\xb5\x18\fR\x04logs\x122\n" +
+	"\bsymptoms\x18\x0e \x03(\v2\x10.orch.v1.SymptomB\x04\x88\xb5\x18\rR\bsymptoms\"<\n" +
 	"\fAddressQuery\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x12\n" +
 	"\x04port\x18\x02 \x01(\rR\x04port\"\x9a\x01\n" +
@@ -5766,14 +5866,17 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\ahistory\x18\b \x01(\v2\x15.orch.v1.UsageHistoryB\x04\x88\xb5\x18\tR\ahistory\">\n" +
 	"\fNetworkUsage\x12\x1a\n" +
 	"\breceived\x18\x01 \x01(\x04R\breceived\x12\x12\n" +
-	"\x04sent\x18\x02 \x01(\x04R\x04sent\"\xbf\x01\n" +
+	"\x04sent\x18\x02 \x01(\x04R\x04sent\"\xaa\x02\n" +
 	"\x0eServiceTraffic\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x1a\n" +
 	"\brequests\x18\x03 \x01(\x04R\brequests\x12\x1a\n" +
 	"\bfailures\x18\x04 \x01(\x04R\bfailures\x12\x18\n" +
 	"\alatency\x18\x05 \x03(\x04R\alatency\x12'\n" +
-	"\x0flatency_seconds\x18\x06 \x01(\x01R\x0elatencySeconds\"l\n" +
+	"\x0flatency_seconds\x18\x06 \x01(\x01R\x0elatencySeconds\x12\x1c\n" +
+	"\x06failed\x18\a \x01(\x04B\x04\x88\xb5\x18\rR\x06failed\x12\"\n" +
+	"\tunreached\x18\b \x01(\x04B\x04\x88\xb5\x18\rR\tunreached\x12'\n" +
+	"\flast_failure\x18\t \x01(\tB\x04\x88\xb5\x18\rR\vlastFailure\"l\n" +
 	"\fRuntimeCalls\x12\x18\n" +
 	"\aruntime\x18\x01 \x01(\tR\aruntime\x12\x12\n" +
 	"\x04call\x18\x02 \x01(\tR\x04call\x12\x14\n" +
@@ -5867,7 +5970,7 @@ func file_engine_api_agent_proto_rawDescGZIP() []byte {
 	return file_engine_api_agent_proto_rawDescData
 }
 
-var file_engine_api_agent_proto_msgTypes = make([]protoimpl.MessageInfo, 67)
+var file_engine_api_agent_proto_msgTypes = make([]protoimpl.MessageInfo, 68)
 var file_engine_api_agent_proto_goTypes = []any{
 	(*AgentMessage)(nil),          // 0: orch.v1.AgentMessage
 	(*Hello)(nil),                 // 1: orch.v1.Hello
@@ -5890,225 +5993,229 @@ var file_engine_api_agent_proto_goTypes = []any{
 	(*Endpoint)(nil),              // 18: orch.v1.Endpoint
 	(*Followed)(nil),              // 19: orch.v1.Followed
 	(*Ask)(nil),                   // 20: orch.v1.Ask
-	(*Answer)(nil),                // 21: orch.v1.Answer
-	(*AddressQuery)(nil),          // 22: orch.v1.AddressQuery
-	(*VolumeQuery)(nil),           // 23: orch.v1.VolumeQuery
-	(*HostVolume)(nil),            // 24: orch.v1.HostVolume
-	(*VolumeOrders)(nil),          // 25: orch.v1.VolumeOrders
-	(*VolumeReport)(nil),          // 26: orch.v1.VolumeReport
-	(*BackupOrders)(nil),          // 27: orch.v1.BackupOrders
-	(*BackupOrder)(nil),           // 28: orch.v1.BackupOrder
-	(*ImageQuery)(nil),            // 29: orch.v1.ImageQuery
-	(*ImageDigest)(nil),           // 30: orch.v1.ImageDigest
-	(*TrafficQuery)(nil),          // 31: orch.v1.TrafficQuery
-	(*TrafficCount)(nil),          // 32: orch.v1.TrafficCount
-	(*UsageQuery)(nil),            // 33: orch.v1.UsageQuery
-	(*UsageHistory)(nil),          // 34: orch.v1.UsageHistory
-	(*TrafficHistory)(nil),        // 35: orch.v1.TrafficHistory
-	(*VersionTraffic)(nil),        // 36: orch.v1.VersionTraffic
-	(*TrafficInterval)(nil),       // 37: orch.v1.TrafficInterval
-	(*NodeUsage)(nil),             // 38: orch.v1.NodeUsage
-	(*TaskUsage)(nil),             // 39: orch.v1.TaskUsage
-	(*NetworkUsage)(nil),          // 40: orch.v1.NetworkUsage
-	(*ServiceTraffic)(nil),        // 41: orch.v1.ServiceTraffic
-	(*RuntimeCalls)(nil),          // 42: orch.v1.RuntimeCalls
-	(*CheckQuery)(nil),            // 43: orch.v1.CheckQuery
-	(*Finding)(nil),               // 44: orch.v1.Finding
-	(*TaskFile)(nil),              // 45: orch.v1.TaskFile
-	(*ExecRequest)(nil),           // 46: orch.v1.ExecRequest
-	(*ExecResult)(nil),            // 47: orch.v1.ExecResult
-	(*LogRequest)(nil),            // 48: orch.v1.LogRequest
-	(*LogsQuery)(nil),             // 49: orch.v1.LogsQuery
-	(*LoggedTask)(nil),            // 50: orch.v1.LoggedTask
-	(*LogFilter)(nil),             // 51: orch.v1.LogFilter
-	(*LogCancel)(nil),             // 52: orch.v1.LogCancel
-	(*LogBatch)(nil),              // 53: orch.v1.LogBatch
-	(*LogLine)(nil),               // 54: orch.v1.LogLine
-	(*PublishLogsResponse)(nil),   // 55: orch.v1.PublishLogsResponse
-	nil,                           // 56: orch.v1.Assignment.LabelsEntry
-	nil,                           // 57: orch.v1.Assignment.GenerationsEntry
-	nil,                           // 58: orch.v1.Assignment.SecretValuesEntry
-	nil,                           // 59: orch.v1.EndpointService.AddressesEntry
-	nil,                           // 60: orch.v1.EndpointService.SecretsEntry
-	nil,                           // 61: orch.v1.EndpointService.ConfigsEntry
-	nil,                           // 62: orch.v1.EndpointService.NetworkNamesEntry
-	nil,                           // 63: orch.v1.EndpointService.NamedSinceEntry
-	nil,                           // 64: orch.v1.Endpoint.AddressesEntry
-	nil,                           // 65: orch.v1.Endpoint.RoleSinceEntry
-	nil,                           // 66: orch.v1.Followed.InFlightEntry
-	(*ReportStatus)(nil),          // 67: orch.v1.ReportStatus
-	(*NodeFacts)(nil),             // 68: orch.v1.NodeFacts
-	(*BackupReport)(nil),          // 69: orch.v1.BackupReport
-	(*Wake)(nil),                  // 70: orch.v1.Wake
-	(*TaskStatus)(nil),            // 71: orch.v1.TaskStatus
-	(*Membership)(nil),            // 72: orch.v1.Membership
-	(*durationpb.Duration)(nil),   // 73: google.protobuf.Duration
-	(TaskDesired)(0),              // 74: orch.v1.TaskDesired
-	(*TaskSpec)(nil),              // 75: orch.v1.TaskSpec
-	(*VolumeSpec)(nil),            // 76: orch.v1.VolumeSpec
-	(*PortSpec)(nil),              // 77: orch.v1.PortSpec
-	(*timestamppb.Timestamp)(nil), // 78: google.protobuf.Timestamp
-	(*NetworkSpec)(nil),           // 79: orch.v1.NetworkSpec
-	(*NameCertificate)(nil),       // 80: orch.v1.NameCertificate
-	(*Tracing)(nil),               // 81: orch.v1.Tracing
-	(*Maintenance)(nil),           // 82: orch.v1.Maintenance
-	(*RouteSpec)(nil),             // 83: orch.v1.RouteSpec
-	(*ServiceRole)(nil),           // 84: orch.v1.ServiceRole
-	(*HostPort)(nil),              // 85: orch.v1.HostPort
-	(*TunnelRequest)(nil),         // 86: orch.v1.TunnelRequest
-	(*PrefetchQuery)(nil),         // 87: orch.v1.PrefetchQuery
-	(*SupplyQuery)(nil),           // 88: orch.v1.SupplyQuery
-	(*NodeImagesQuery)(nil),       // 89: orch.v1.NodeImagesQuery
-	(*BackupQuery)(nil),           // 90: orch.v1.BackupQuery
-	(*TargetQuery)(nil),           // 91: orch.v1.TargetQuery
-	(*LoadQuery)(nil),             // 92: orch.v1.LoadQuery
-	(*VolumeWork)(nil),            // 93: orch.v1.VolumeWork
-	(*NodeImage)(nil),             // 94: orch.v1.NodeImage
-	(*BackupWork)(nil),            // 95: orch.v1.BackupWork
-	(*LoadReport)(nil),            // 96: orch.v1.LoadReport
-	(*Volume)(nil),                // 97: orch.v1.Volume
-	(*BackupRun)(nil),             // 98: orch.v1.BackupRun
-	(*BackupRepository)(nil),      // 99: orch.v1.BackupRepository
-	(*RegistryCredential)(nil),    // 100: orch.v1.RegistryCredential
-	(*HealthCheck)(nil),           // 101: orch.v1.HealthCheck
+	(*PortsQuery)(nil),            // 21: orch.v1.PortsQuery
+	(*Answer)(nil),                // 22: orch.v1.Answer
+	(*AddressQuery)(nil),          // 23: orch.v1.AddressQuery
+	(*VolumeQuery)(nil),           // 24: orch.v1.VolumeQuery
+	(*HostVolume)(nil),            // 25: orch.v1.HostVolume
+	(*VolumeOrders)(nil),          // 26: orch.v1.VolumeOrders
+	(*VolumeReport)(nil),          // 27: orch.v1.VolumeReport
+	(*BackupOrders)(nil),          // 28: orch.v1.BackupOrders
+	(*BackupOrder)(nil),           // 29: orch.v1.BackupOrder
+	(*ImageQuery)(nil),            // 30: orch.v1.ImageQuery
+	(*ImageDigest)(nil),           // 31: orch.v1.ImageDigest
+	(*TrafficQuery)(nil),          // 32: orch.v1.TrafficQuery
+	(*TrafficCount)(nil),          // 33: orch.v1.TrafficCount
+	(*UsageQuery)(nil),            // 34: orch.v1.UsageQuery
+	(*UsageHistory)(nil),          // 35: orch.v1.UsageHistory
+	(*TrafficHistory)(nil),        // 36: orch.v1.TrafficHistory
+	(*VersionTraffic)(nil),        // 37: orch.v1.VersionTraffic
+	(*TrafficInterval)(nil),       // 38: orch.v1.TrafficInterval
+	(*NodeUsage)(nil),             // 39: orch.v1.NodeUsage
+	(*TaskUsage)(nil),             // 40: orch.v1.TaskUsage
+	(*NetworkUsage)(nil),          // 41: orch.v1.NetworkUsage
+	(*ServiceTraffic)(nil),        // 42: orch.v1.ServiceTraffic
+	(*RuntimeCalls)(nil),          // 43: orch.v1.RuntimeCalls
+	(*CheckQuery)(nil),            // 44: orch.v1.CheckQuery
+	(*Finding)(nil),               // 45: orch.v1.Finding
+	(*TaskFile)(nil),              // 46: orch.v1.TaskFile
+	(*ExecRequest)(nil),           // 47: orch.v1.ExecRequest
+	(*ExecResult)(nil),            // 48: orch.v1.ExecResult
+	(*LogRequest)(nil),            // 49: orch.v1.LogRequest
+	(*LogsQuery)(nil),             // 50: orch.v1.LogsQuery
+	(*LoggedTask)(nil),            // 51: orch.v1.LoggedTask
+	(*LogFilter)(nil),             // 52: orch.v1.LogFilter
+	(*LogCancel)(nil),             // 53: orch.v1.LogCancel
+	(*LogBatch)(nil),              // 54: orch.v1.LogBatch
+	(*LogLine)(nil),               // 55: orch.v1.LogLine
+	(*PublishLogsResponse)(nil),   // 56: orch.v1.PublishLogsResponse
+	nil,                           // 57: orch.v1.Assignment.LabelsEntry
+	nil,                           // 58: orch.v1.Assignment.GenerationsEntry
+	nil,                           // 59: orch.v1.Assignment.SecretValuesEntry
+	nil,                           // 60: orch.v1.EndpointService.AddressesEntry
+	nil,                           // 61: orch.v1.EndpointService.SecretsEntry
+	nil,                           // 62: orch.v1.EndpointService.ConfigsEntry
+	nil,                           // 63: orch.v1.EndpointService.NetworkNamesEntry
+	nil,                           // 64: orch.v1.EndpointService.NamedSinceEntry
+	nil,                           // 65: orch.v1.Endpoint.AddressesEntry
+	nil,                           // 66: orch.v1.Endpoint.RoleSinceEntry
+	nil,                           // 67: orch.v1.Followed.InFlightEntry
+	(*ReportStatus)(nil),          // 68: orch.v1.ReportStatus
+	(*NodeFacts)(nil),             // 69: orch.v1.NodeFacts
+	(*BackupReport)(nil),          // 70: orch.v1.BackupReport
+	(*Wake)(nil),                  // 71: orch.v1.Wake
+	(*TaskStatus)(nil),            // 72: orch.v1.TaskStatus
+	(*Membership)(nil),            // 73: orch.v1.Membership
+	(*durationpb.Duration)(nil),   // 74: google.protobuf.Duration
+	(TaskDesired)(0),              // 75: orch.v1.TaskDesired
+	(*TaskSpec)(nil),              // 76: orch.v1.TaskSpec
+	(*VolumeSpec)(nil),            // 77: orch.v1.VolumeSpec
+	(*PortSpec)(nil),              // 78: orch.v1.PortSpec
+	(*timestamppb.Timestamp)(nil), // 79: google.protobuf.Timestamp
+	(*NetworkSpec)(nil),           // 80: orch.v1.NetworkSpec
+	(*NameCertificate)(nil),       // 81: orch.v1.NameCertificate
+	(*Tracing)(nil),               // 82: orch.v1.Tracing
+	(*Maintenance)(nil),           // 83: orch.v1.Maintenance
+	(*RouteSpec)(nil),             // 84: orch.v1.RouteSpec
+	(*ServiceRole)(nil),           // 85: orch.v1.ServiceRole
+	(*HostPort)(nil),              // 86: orch.v1.HostPort
+	(*TunnelRequest)(nil),         // 87: orch.v1.TunnelRequest
+	(*PrefetchQuery)(nil),         // 88: orch.v1.PrefetchQuery
+	(*SupplyQuery)(nil),           // 89: orch.v1.SupplyQuery
+	(*NodeImagesQuery)(nil),       // 90: orch.v1.NodeImagesQuery
+	(*BackupQuery)(nil),           // 91: orch.v1.BackupQuery
+	(*TargetQuery)(nil),           // 92: orch.v1.TargetQuery
+	(*LoadQuery)(nil),             // 93: orch.v1.LoadQuery
+	(*VolumeWork)(nil),            // 94: orch.v1.VolumeWork
+	(*NodeImage)(nil),             // 95: orch.v1.NodeImage
+	(*BackupWork)(nil),            // 96: orch.v1.BackupWork
+	(*LoadReport)(nil),            // 97: orch.v1.LoadReport
+	(*Symptom)(nil),               // 98: orch.v1.Symptom
+	(*Volume)(nil),                // 99: orch.v1.Volume
+	(*BackupRun)(nil),             // 100: orch.v1.BackupRun
+	(*BackupRepository)(nil),      // 101: orch.v1.BackupRepository
+	(*RegistryCredential)(nil),    // 102: orch.v1.RegistryCredential
+	(*HealthCheck)(nil),           // 103: orch.v1.HealthCheck
 }
 var file_engine_api_agent_proto_depIdxs = []int32{
 	1,   // 0: orch.v1.AgentMessage.hello:type_name -> orch.v1.Hello
 	5,   // 1: orch.v1.AgentMessage.heartbeat:type_name -> orch.v1.Heartbeat
-	67,  // 2: orch.v1.AgentMessage.report:type_name -> orch.v1.ReportStatus
-	68,  // 3: orch.v1.AgentMessage.facts:type_name -> orch.v1.NodeFacts
-	47,  // 4: orch.v1.AgentMessage.exec:type_name -> orch.v1.ExecResult
+	68,  // 2: orch.v1.AgentMessage.report:type_name -> orch.v1.ReportStatus
+	69,  // 3: orch.v1.AgentMessage.facts:type_name -> orch.v1.NodeFacts
+	48,  // 4: orch.v1.AgentMessage.exec:type_name -> orch.v1.ExecResult
 	19,  // 5: orch.v1.AgentMessage.followed:type_name -> orch.v1.Followed
-	21,  // 6: orch.v1.AgentMessage.answer:type_name -> orch.v1.Answer
-	26,  // 7: orch.v1.AgentMessage.volumes:type_name -> orch.v1.VolumeReport
-	69,  // 8: orch.v1.AgentMessage.backups:type_name -> orch.v1.BackupReport
-	70,  // 9: orch.v1.AgentMessage.wake:type_name -> orch.v1.Wake
-	68,  // 10: orch.v1.Hello.facts:type_name -> orch.v1.NodeFacts
-	71,  // 11: orch.v1.Hello.running:type_name -> orch.v1.TaskStatus
+	22,  // 6: orch.v1.AgentMessage.answer:type_name -> orch.v1.Answer
+	27,  // 7: orch.v1.AgentMessage.volumes:type_name -> orch.v1.VolumeReport
+	70,  // 8: orch.v1.AgentMessage.backups:type_name -> orch.v1.BackupReport
+	71,  // 9: orch.v1.AgentMessage.wake:type_name -> orch.v1.Wake
+	69,  // 10: orch.v1.Hello.facts:type_name -> orch.v1.NodeFacts
+	72,  // 11: orch.v1.Hello.running:type_name -> orch.v1.TaskStatus
 	2,   // 12: orch.v1.Hello.resume:type_name -> orch.v1.Resume
 	4,   // 13: orch.v1.Resume.stamps:type_name -> orch.v1.Stamp
 	7,   // 14: orch.v1.EngineMessage.welcome:type_name -> orch.v1.Welcome
 	8,   // 15: orch.v1.EngineMessage.assignments:type_name -> orch.v1.Assignments
-	48,  // 16: orch.v1.EngineMessage.logs:type_name -> orch.v1.LogRequest
-	52,  // 17: orch.v1.EngineMessage.log_cancel:type_name -> orch.v1.LogCancel
+	49,  // 16: orch.v1.EngineMessage.logs:type_name -> orch.v1.LogRequest
+	53,  // 17: orch.v1.EngineMessage.log_cancel:type_name -> orch.v1.LogCancel
 	5,   // 18: orch.v1.EngineMessage.heartbeat:type_name -> orch.v1.Heartbeat
-	72,  // 19: orch.v1.EngineMessage.membership:type_name -> orch.v1.Membership
-	46,  // 20: orch.v1.EngineMessage.exec:type_name -> orch.v1.ExecRequest
+	73,  // 19: orch.v1.EngineMessage.membership:type_name -> orch.v1.Membership
+	47,  // 20: orch.v1.EngineMessage.exec:type_name -> orch.v1.ExecRequest
 	20,  // 21: orch.v1.EngineMessage.ask:type_name -> orch.v1.Ask
 	12,  // 22: orch.v1.EngineMessage.endpoints:type_name -> orch.v1.Endpoints
-	25,  // 23: orch.v1.EngineMessage.volumes:type_name -> orch.v1.VolumeOrders
+	26,  // 23: orch.v1.EngineMessage.volumes:type_name -> orch.v1.VolumeOrders
 	3,   // 24: orch.v1.EngineMessage.recall:type_name -> orch.v1.Recall
-	27,  // 25: orch.v1.EngineMessage.backups:type_name -> orch.v1.BackupOrders
-	73,  // 26: orch.v1.Welcome.heartbeat:type_name -> google.protobuf.Duration
+	28,  // 25: orch.v1.EngineMessage.backups:type_name -> orch.v1.BackupOrders
+	74,  // 26: orch.v1.Welcome.heartbeat:type_name -> google.protobuf.Duration
 	9,   // 27: orch.v1.Assignments.tasks:type_name -> orch.v1.Assignment
-	74,  // 28: orch.v1.Assignment.desired:type_name -> orch.v1.TaskDesired
-	75,  // 29: orch.v1.Assignment.spec:type_name -> orch.v1.TaskSpec
-	45,  // 30: orch.v1.Assignment.files:type_name -> orch.v1.TaskFile
+	75,  // 28: orch.v1.Assignment.desired:type_name -> orch.v1.TaskDesired
+	76,  // 29: orch.v1.Assignment.spec:type_name -> orch.v1.TaskSpec
+	46,  // 30: orch.v1.Assignment.files:type_name -> orch.v1.TaskFile
 	11,  // 31: orch.v1.Assignment.networks:type_name -> orch.v1.TaskNetwork
-	76,  // 32: orch.v1.Assignment.volumes:type_name -> orch.v1.VolumeSpec
-	56,  // 33: orch.v1.Assignment.labels:type_name -> orch.v1.Assignment.LabelsEntry
-	77,  // 34: orch.v1.Assignment.ports:type_name -> orch.v1.PortSpec
-	78,  // 35: orch.v1.Assignment.not_before:type_name -> google.protobuf.Timestamp
-	78,  // 36: orch.v1.Assignment.created_at:type_name -> google.protobuf.Timestamp
-	71,  // 37: orch.v1.Assignment.status:type_name -> orch.v1.TaskStatus
-	57,  // 38: orch.v1.Assignment.generations:type_name -> orch.v1.Assignment.GenerationsEntry
-	58,  // 39: orch.v1.Assignment.secret_values:type_name -> orch.v1.Assignment.SecretValuesEntry
-	78,  // 40: orch.v1.Assignment.stack_created_at:type_name -> google.protobuf.Timestamp
-	73,  // 41: orch.v1.Assignment.time_left:type_name -> google.protobuf.Duration
+	77,  // 32: orch.v1.Assignment.volumes:type_name -> orch.v1.VolumeSpec
+	57,  // 33: orch.v1.Assignment.labels:type_name -> orch.v1.Assignment.LabelsEntry
+	78,  // 34: orch.v1.Assignment.ports:type_name -> orch.v1.PortSpec
+	79,  // 35: orch.v1.Assignment.not_before:type_name -> google.protobuf.Timestamp
+	79,  // 36: orch.v1.Assignment.created_at:type_name -> google.protobuf.Timestamp
+	72,  // 37: orch.v1.Assignment.status:type_name -> orch.v1.TaskStatus
+	58,  // 38: orch.v1.Assignment.generations:type_name -> orch.v1.Assignment.GenerationsEntry
+	59,  // 39: orch.v1.Assignment.secret_values:type_name -> orch.v1.Assignment.SecretValuesEntry
+	79,  // 40: orch.v1.Assignment.stack_created_at:type_name -> google.protobuf.Timestamp
+	74,  // 41: orch.v1.Assignment.time_left:type_name -> google.protobuf.Duration
 	10,  // 42: orch.v1.Assignment.image_rights:type_name -> orch.v1.ImageRights
-	79,  // 43: orch.v1.TaskNetwork.spec:type_name -> orch.v1.NetworkSpec
+	80,  // 43: orch.v1.TaskNetwork.spec:type_name -> orch.v1.NetworkSpec
 	17,  // 44: orch.v1.Endpoints.services:type_name -> orch.v1.EndpointService
 	18,  // 45: orch.v1.Endpoints.endpoints:type_name -> orch.v1.Endpoint
 	16,  // 46: orch.v1.Endpoints.nodes:type_name -> orch.v1.EndpointNode
 	15,  // 47: orch.v1.Endpoints.networks:type_name -> orch.v1.EndpointNetwork
 	14,  // 48: orch.v1.Endpoints.routing:type_name -> orch.v1.EndpointRouting
-	80,  // 49: orch.v1.Endpoints.certificates:type_name -> orch.v1.NameCertificate
+	81,  // 49: orch.v1.Endpoints.certificates:type_name -> orch.v1.NameCertificate
 	4,   // 50: orch.v1.Endpoints.stamps:type_name -> orch.v1.Stamp
 	13,  // 51: orch.v1.Endpoints.kept:type_name -> orch.v1.KeptRows
-	81,  // 52: orch.v1.EndpointRouting.tracing:type_name -> orch.v1.Tracing
-	82,  // 53: orch.v1.EndpointRouting.maintenance:type_name -> orch.v1.Maintenance
-	77,  // 54: orch.v1.EndpointService.ports:type_name -> orch.v1.PortSpec
-	59,  // 55: orch.v1.EndpointService.addresses:type_name -> orch.v1.EndpointService.AddressesEntry
-	83,  // 56: orch.v1.EndpointService.routes:type_name -> orch.v1.RouteSpec
-	60,  // 57: orch.v1.EndpointService.secrets:type_name -> orch.v1.EndpointService.SecretsEntry
-	61,  // 58: orch.v1.EndpointService.configs:type_name -> orch.v1.EndpointService.ConfigsEntry
-	62,  // 59: orch.v1.EndpointService.network_names:type_name -> orch.v1.EndpointService.NetworkNamesEntry
-	63,  // 60: orch.v1.EndpointService.named_since:type_name -> orch.v1.EndpointService.NamedSinceEntry
-	84,  // 61: orch.v1.EndpointService.roles:type_name -> orch.v1.ServiceRole
-	77,  // 62: orch.v1.EndpointService.role_ports:type_name -> orch.v1.PortSpec
-	85,  // 63: orch.v1.Endpoint.host_ports:type_name -> orch.v1.HostPort
-	64,  // 64: orch.v1.Endpoint.addresses:type_name -> orch.v1.Endpoint.AddressesEntry
-	65,  // 65: orch.v1.Endpoint.role_since:type_name -> orch.v1.Endpoint.RoleSinceEntry
-	66,  // 66: orch.v1.Followed.in_flight:type_name -> orch.v1.Followed.InFlightEntry
-	31,  // 67: orch.v1.Ask.traffic:type_name -> orch.v1.TrafficQuery
-	43,  // 68: orch.v1.Ask.check:type_name -> orch.v1.CheckQuery
-	29,  // 69: orch.v1.Ask.image:type_name -> orch.v1.ImageQuery
-	23,  // 70: orch.v1.Ask.volumes:type_name -> orch.v1.VolumeQuery
-	22,  // 71: orch.v1.Ask.address:type_name -> orch.v1.AddressQuery
-	86,  // 72: orch.v1.Ask.tunnel:type_name -> orch.v1.TunnelRequest
-	33,  // 73: orch.v1.Ask.usage:type_name -> orch.v1.UsageQuery
-	87,  // 74: orch.v1.Ask.prefetch:type_name -> orch.v1.PrefetchQuery
-	88,  // 75: orch.v1.Ask.supply:type_name -> orch.v1.SupplyQuery
-	89,  // 76: orch.v1.Ask.images:type_name -> orch.v1.NodeImagesQuery
-	90,  // 77: orch.v1.Ask.backups:type_name -> orch.v1.BackupQuery
-	91,  // 78: orch.v1.Ask.target:type_name -> orch.v1.TargetQuery
-	92,  // 79: orch.v1.Ask.load:type_name -> orch.v1.LoadQuery
-	49,  // 80: orch.v1.Ask.logs:type_name -> orch.v1.LogsQuery
-	32,  // 81: orch.v1.Answer.traffic:type_name -> orch.v1.TrafficCount
-	44,  // 82: orch.v1.Answer.findings:type_name -> orch.v1.Finding
-	30,  // 83: orch.v1.Answer.image:type_name -> orch.v1.ImageDigest
-	24,  // 84: orch.v1.Answer.volumes:type_name -> orch.v1.HostVolume
-	38,  // 85: orch.v1.Answer.usage:type_name -> orch.v1.NodeUsage
-	93,  // 86: orch.v1.Answer.volume_work:type_name -> orch.v1.VolumeWork
-	94,  // 87: orch.v1.Answer.images:type_name -> orch.v1.NodeImage
-	95,  // 88: orch.v1.Answer.backup_work:type_name -> orch.v1.BackupWork
-	96,  // 89: orch.v1.Answer.load:type_name -> orch.v1.LoadReport
-	50,  // 90: orch.v1.Answer.logs:type_name -> orch.v1.LoggedTask
-	97,  // 91: orch.v1.VolumeQuery.candidates:type_name -> orch.v1.Volume
-	78,  // 92: orch.v1.HostVolume.replaced_at:type_name -> google.protobuf.Timestamp
-	97,  // 93: orch.v1.VolumeOrders.volumes:type_name -> orch.v1.Volume
-	24,  // 94: orch.v1.VolumeReport.held:type_name -> orch.v1.HostVolume
-	93,  // 95: orch.v1.VolumeReport.work:type_name -> orch.v1.VolumeWork
-	28,  // 96: orch.v1.BackupOrders.orders:type_name -> orch.v1.BackupOrder
-	98,  // 97: orch.v1.BackupOrder.run:type_name -> orch.v1.BackupRun
-	99,  // 98: orch.v1.BackupOrder.repository:type_name -> orch.v1.BackupRepository
-	9,   // 99: orch.v1.BackupOrder.loader:type_name -> orch.v1.Assignment
-	9,   // 100: orch.v1.BackupOrder.job:type_name -> orch.v1.Assignment
-	73,  // 101: orch.v1.BackupOrder.job_timeout:type_name -> google.protobuf.Duration
-	100, // 102: orch.v1.ImageQuery.credential:type_name -> orch.v1.RegistryCredential
-	101, // 103: orch.v1.ImageDigest.health:type_name -> orch.v1.HealthCheck
-	73,  // 104: orch.v1.TrafficQuery.window:type_name -> google.protobuf.Duration
-	73,  // 105: orch.v1.UsageHistory.interval:type_name -> google.protobuf.Duration
-	78,  // 106: orch.v1.UsageHistory.until:type_name -> google.protobuf.Timestamp
-	73,  // 107: orch.v1.TrafficHistory.interval:type_name -> google.protobuf.Duration
-	78,  // 108: orch.v1.TrafficHistory.until:type_name -> google.protobuf.Timestamp
-	36,  // 109: orch.v1.TrafficHistory.versions:type_name -> orch.v1.VersionTraffic
-	37,  // 110: orch.v1.VersionTraffic.intervals:type_name -> orch.v1.TrafficInterval
-	78,  // 111: orch.v1.NodeUsage.time:type_name -> google.protobuf.Timestamp
-	39,  // 112: orch.v1.NodeUsage.tasks:type_name -> orch.v1.TaskUsage
-	41,  // 113: orch.v1.NodeUsage.services:type_name -> orch.v1.ServiceTraffic
-	34,  // 114: orch.v1.NodeUsage.history:type_name -> orch.v1.UsageHistory
-	42,  // 115: orch.v1.NodeUsage.runtime_calls:type_name -> orch.v1.RuntimeCalls
-	35,  // 116: orch.v1.NodeUsage.traffic:type_name -> orch.v1.TrafficHistory
-	40,  // 117: orch.v1.TaskUsage.network:type_name -> orch.v1.NetworkUsage
-	34,  // 118: orch.v1.TaskUsage.history:type_name -> orch.v1.UsageHistory
-	78,  // 119: orch.v1.CheckQuery.now:type_name -> google.protobuf.Timestamp
-	73,  // 120: orch.v1.ExecRequest.timeout:type_name -> google.protobuf.Duration
-	78,  // 121: orch.v1.LogRequest.since:type_name -> google.protobuf.Timestamp
-	51,  // 122: orch.v1.LogRequest.filter:type_name -> orch.v1.LogFilter
-	78,  // 123: orch.v1.LogsQuery.stack_created_at:type_name -> google.protobuf.Timestamp
-	78,  // 124: orch.v1.LogFilter.until:type_name -> google.protobuf.Timestamp
-	54,  // 125: orch.v1.LogBatch.lines:type_name -> orch.v1.LogLine
-	78,  // 126: orch.v1.LogLine.time:type_name -> google.protobuf.Timestamp
-	0,   // 127: orch.v1.AgentService.Session:input_type -> orch.v1.AgentMessage
-	53,  // 128: orch.v1.AgentService.PublishLogs:input_type -> orch.v1.LogBatch
-	6,   // 129: orch.v1.AgentService.Session:output_type -> orch.v1.EngineMessage
-	55,  // 130: orch.v1.AgentService.PublishLogs:output_type -> orch.v1.PublishLogsResponse
-	129, // [129:131] is the sub-list for method output_type
-	127, // [127:129] is the sub-list for method input_type
-	127, // [127:127] is the sub-list for extension type_name
-	127, // [127:127] is the sub-list for extension extendee
-	0,   // [0:127] is the sub-list for field type_name
+	82,  // 52: orch.v1.EndpointRouting.tracing:type_name -> orch.v1.Tracing
+	83,  // 53: orch.v1.EndpointRouting.maintenance:type_name -> orch.v1.Maintenance
+	78,  // 54: orch.v1.EndpointService.ports:type_name -> orch.v1.PortSpec
+	60,  // 55: orch.v1.EndpointService.addresses:type_name -> orch.v1.EndpointService.AddressesEntry
+	84,  // 56: orch.v1.EndpointService.routes:type_name -> orch.v1.RouteSpec
+	61,  // 57: orch.v1.EndpointService.secrets:type_name -> orch.v1.EndpointService.SecretsEntry
+	62,  // 58: orch.v1.EndpointService.configs:type_name -> orch.v1.EndpointService.ConfigsEntry
+	63,  // 59: orch.v1.EndpointService.network_names:type_name -> orch.v1.EndpointService.NetworkNamesEntry
+	64,  // 60: orch.v1.EndpointService.named_since:type_name -> orch.v1.EndpointService.NamedSinceEntry
+	85,  // 61: orch.v1.EndpointService.roles:type_name -> orch.v1.ServiceRole
+	78,  // 62: orch.v1.EndpointService.role_ports:type_name -> orch.v1.PortSpec
+	86,  // 63: orch.v1.Endpoint.host_ports:type_name -> orch.v1.HostPort
+	65,  // 64: orch.v1.Endpoint.addresses:type_name -> orch.v1.Endpoint.AddressesEntry
+	66,  // 65: orch.v1.Endpoint.role_since:type_name -> orch.v1.Endpoint.RoleSinceEntry
+	67,  // 66: orch.v1.Followed.in_flight:type_name -> orch.v1.Followed.InFlightEntry
+	32,  // 67: orch.v1.Ask.traffic:type_name -> orch.v1.TrafficQuery
+	44,  // 68: orch.v1.Ask.check:type_name -> orch.v1.CheckQuery
+	30,  // 69: orch.v1.Ask.image:type_name -> orch.v1.ImageQuery
+	24,  // 70: orch.v1.Ask.volumes:type_name -> orch.v1.VolumeQuery
+	23,  // 71: orch.v1.Ask.address:type_name -> orch.v1.AddressQuery
+	87,  // 72: orch.v1.Ask.tunnel:type_name -> orch.v1.TunnelRequest
+	34,  // 73: orch.v1.Ask.usage:type_name -> orch.v1.UsageQuery
+	88,  // 74: orch.v1.Ask.prefetch:type_name -> orch.v1.PrefetchQuery
+	89,  // 75: orch.v1.Ask.supply:type_name -> orch.v1.SupplyQuery
+	90,  // 76: orch.v1.Ask.images:type_name -> orch.v1.NodeImagesQuery
+	91,  // 77: orch.v1.Ask.backups:type_name -> orch.v1.BackupQuery
+	92,  // 78: orch.v1.Ask.target:type_name -> orch.v1.TargetQuery
+	93,  // 79: orch.v1.Ask.load:type_name -> orch.v1.LoadQuery
+	50,  // 80: orch.v1.Ask.logs:type_name -> orch.v1.LogsQuery
+	21,  // 81: orch.v1.Ask.ports:type_name -> orch.v1.PortsQuery
+	33,  // 82: orch.v1.Answer.traffic:type_name -> orch.v1.TrafficCount
+	45,  // 83: orch.v1.Answer.findings:type_name -> orch.v1.Finding
+	31,  // 84: orch.v1.Answer.image:type_name -> orch.v1.ImageDigest
+	25,  // 85: orch.v1.Answer.volumes:type_name -> orch.v1.HostVolume
+	39,  // 86: orch.v1.Answer.usage:type_name -> orch.v1.NodeUsage
+	94,  // 87: orch.v1.Answer.volume_work:type_name -> orch.v1.VolumeWork
+	95,  // 88: orch.v1.Answer.images:type_name -> orch.v1.NodeImage
+	96,  // 89: orch.v1.Answer.backup_work:type_name -> orch.v1.BackupWork
+	97,  // 90: orch.v1.Answer.load:type_name -> orch.v1.LoadReport
+	51,  // 91: orch.v1.Answer.logs:type_name -> orch.v1.LoggedTask
+	98,  // 92: orch.v1.Answer.symptoms:type_name -> orch.v1.Symptom
+	99,  // 93: orch.v1.VolumeQuery.candidates:type_name -> orch.v1.Volume
+	79,  // 94: orch.v1.HostVolume.replaced_at:type_name -> google.protobuf.Timestamp
+	99,  // 95: orch.v1.VolumeOrders.volumes:type_name -> orch.v1.Volume
+	25,  // 96: orch.v1.VolumeReport.held:type_name -> orch.v1.HostVolume
+	94,  // 97: orch.v1.VolumeReport.work:type_name -> orch.v1.VolumeWork
+	29,  // 98: orch.v1.BackupOrders.orders:type_name -> orch.v1.BackupOrder
+	100, // 99: orch.v1.BackupOrder.run:type_name -> orch.v1.BackupRun
+	101, // 100: orch.v1.BackupOrder.repository:type_name -> orch.v1.BackupRepository
+	9,   // 101: orch.v1.BackupOrder.loader:type_name -> orch.v1.Assignment
+	9,   // 102: orch.v1.BackupOrder.job:type_name -> orch.v1.Assignment
+	74,  // 103: orch.v1.BackupOrder.job_timeout:type_name -> google.protobuf.Duration
+	102, // 104: orch.v1.ImageQuery.credential:type_name -> orch.v1.RegistryCredential
+	103, // 105: orch.v1.ImageDigest.health:type_name -> orch.v1.HealthCheck
+	74,  // 106: orch.v1.TrafficQuery.window:type_name -> google.protobuf.Duration
+	74,  // 107: orch.v1.UsageHistory.interval:type_name -> google.protobuf.Duration
+	79,  // 108: orch.v1.UsageHistory.until:type_name -> google.protobuf.Timestamp
+	74,  // 109: orch.v1.TrafficHistory.interval:type_name -> google.protobuf.Duration
+	79,  // 110: orch.v1.TrafficHistory.until:type_name -> google.protobuf.Timestamp
+	37,  // 111: orch.v1.TrafficHistory.versions:type_name -> orch.v1.VersionTraffic
+	38,  // 112: orch.v1.VersionTraffic.intervals:type_name -> orch.v1.TrafficInterval
+	79,  // 113: orch.v1.NodeUsage.time:type_name -> google.protobuf.Timestamp
+	40,  // 114: orch.v1.NodeUsage.tasks:type_name -> orch.v1.TaskUsage
+	42,  // 115: orch.v1.NodeUsage.services:type_name -> orch.v1.ServiceTraffic
+	35,  // 116: orch.v1.NodeUsage.history:type_name -> orch.v1.UsageHistory
+	43,  // 117: orch.v1.NodeUsage.runtime_calls:type_name -> orch.v1.RuntimeCalls
+	36,  // 118: orch.v1.NodeUsage.traffic:type_name -> orch.v1.TrafficHistory
+	41,  // 119: orch.v1.TaskUsage.network:type_name -> orch.v1.NetworkUsage
+	35,  // 120: orch.v1.TaskUsage.history:type_name -> orch.v1.UsageHistory
+	79,  // 121: orch.v1.CheckQuery.now:type_name -> google.protobuf.Timestamp
+	74,  // 122: orch.v1.ExecRequest.timeout:type_name -> google.protobuf.Duration
+	79,  // 123: orch.v1.LogRequest.since:type_name -> google.protobuf.Timestamp
+	52,  // 124: orch.v1.LogRequest.filter:type_name -> orch.v1.LogFilter
+	79,  // 125: orch.v1.LogsQuery.stack_created_at:type_name -> google.protobuf.Timestamp
+	79,  // 126: orch.v1.LogFilter.until:type_name -> google.protobuf.Timestamp
+	55,  // 127: orch.v1.LogBatch.lines:type_name -> orch.v1.LogLine
+	79,  // 128: orch.v1.LogLine.time:type_name -> google.protobuf.Timestamp
+	0,   // 129: orch.v1.AgentService.Session:input_type -> orch.v1.AgentMessage
+	54,  // 130: orch.v1.AgentService.PublishLogs:input_type -> orch.v1.LogBatch
+	6,   // 131: orch.v1.AgentService.Session:output_type -> orch.v1.EngineMessage
+	56,  // 132: orch.v1.AgentService.PublishLogs:output_type -> orch.v1.PublishLogsResponse
+	131, // [131:133] is the sub-list for method output_type
+	129, // [129:131] is the sub-list for method input_type
+	129, // [129:129] is the sub-list for extension type_name
+	129, // [129:129] is the sub-list for extension extendee
+	0,   // [0:129] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_agent_proto_init() }
@@ -6117,6 +6224,7 @@ func file_engine_api_agent_proto_init() {
 		return
 	}
 	file_engine_api_backup_proto_init()
+	file_engine_api_problem_proto_init()
 	file_engine_api_route_proto_init()
 	file_engine_api_scale_proto_init()
 	file_engine_api_since_proto_init()
@@ -6171,15 +6279,16 @@ func file_engine_api_agent_proto_init() {
 		(*Ask_Target)(nil),
 		(*Ask_Load)(nil),
 		(*Ask_Logs)(nil),
+		(*Ask_Ports)(nil),
 	}
-	file_engine_api_agent_proto_msgTypes[24].OneofWrappers = []any{}
+	file_engine_api_agent_proto_msgTypes[25].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_engine_api_agent_proto_rawDesc), len(file_engine_api_agent_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   67,
+			NumMessages:   68,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

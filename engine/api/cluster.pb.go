@@ -1808,8 +1808,11 @@ type ServiceStatus struct {
 	Pinned      bool              `protobuf:"varint,27,opt,name=pinned,proto3" json:"pinned,omitempty"`                       // with autoscale: an operator has set the count
 	NextStart   *NextStart        `protobuf:"bytes,28,opt,name=next_start,json=nextStart,proto3" json:"next_start,omitempty"` // set if it waits for a request or its schedule, and something restricts that start
 	// The published ports and routes that services of other running stacks have too, in words, by their ids.
-	Conflicts     map[string]string `protobuf:"bytes,29,rep,name=conflicts,proto3" json:"conflicts,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	Roles         []*RoleStatus     `protobuf:"bytes,30,rep,name=roles,proto3" json:"roles,omitempty"` // sorted by name
+	Conflicts map[string]string `protobuf:"bytes,29,rep,name=conflicts,proto3" json:"conflicts,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Roles     []*RoleStatus     `protobuf:"bytes,30,rep,name=roles,proto3" json:"roles,omitempty"` // sorted by name
+	// What goes wrong although its tasks look healthy. `warning` starts with the first that is no note.
+	Problems      []*ServiceProblem `protobuf:"bytes,31,rep,name=problems,proto3" json:"problems,omitempty"`
+	Maintenance   string            `protobuf:"bytes,32,opt,name=maintenance,proto3" json:"maintenance,omitempty"` // which of its hostnames are in maintenance; `warning` ends with this
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2052,6 +2055,20 @@ func (x *ServiceStatus) GetRoles() []*RoleStatus {
 		return x.Roles
 	}
 	return nil
+}
+
+func (x *ServiceStatus) GetProblems() []*ServiceProblem {
+	if x != nil {
+		return x.Problems
+	}
+	return nil
+}
+
+func (x *ServiceStatus) GetMaintenance() string {
+	if x != nil {
+		return x.Maintenance
+	}
+	return ""
 }
 
 // RoleStatus says which tasks have a role of their service.
@@ -3318,19 +3335,108 @@ func (x *CheckNetworksResponse) GetFindings() []*Finding {
 	return nil
 }
 
+type CheckStackRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Stack         string                 `protobuf:"bytes,1,opt,name=stack,proto3" json:"stack,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CheckStackRequest) Reset() {
+	*x = CheckStackRequest{}
+	mi := &file_engine_api_cluster_proto_msgTypes[41]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CheckStackRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CheckStackRequest) ProtoMessage() {}
+
+func (x *CheckStackRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_cluster_proto_msgTypes[41]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CheckStackRequest.ProtoReflect.Descriptor instead.
+func (*CheckStackRequest) Descriptor() ([]byte, []int) {
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{41}
+}
+
+func (x *CheckStackRequest) GetStack() string {
+	if x != nil {
+		return x.Stack
+	}
+	return ""
+}
+
+type CheckStackResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Problems      []*ServiceProblem      `protobuf:"bytes,1,rep,name=problems,proto3" json:"problems,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CheckStackResponse) Reset() {
+	*x = CheckStackResponse{}
+	mi := &file_engine_api_cluster_proto_msgTypes[42]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CheckStackResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CheckStackResponse) ProtoMessage() {}
+
+func (x *CheckStackResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_cluster_proto_msgTypes[42]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CheckStackResponse.ProtoReflect.Descriptor instead.
+func (*CheckStackResponse) Descriptor() ([]byte, []int) {
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{42}
+}
+
+func (x *CheckStackResponse) GetProblems() []*ServiceProblem {
+	if x != nil {
+		return x.Problems
+	}
+	return nil
+}
+
 type ListVolumesRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Stack         string                 `protobuf:"bytes,1,opt,name=stack,proto3" json:"stack,omitempty"`  // empty: all
-	Trash         bool                   `protobuf:"varint,2,opt,name=trash,proto3" json:"trash,omitempty"` // those in the trash instead of the others
-	Node          string                 `protobuf:"bytes,3,opt,name=node,proto3" json:"node,omitempty"`    // name or id; empty: all
-	Sizes         bool                   `protobuf:"varint,4,opt,name=sizes,proto3" json:"sizes,omitempty"` // have the nodes measure them
+	Stack         string                 `protobuf:"bytes,1,opt,name=stack,proto3" json:"stack,omitempty"`                        // empty: all
+	Trash         bool                   `protobuf:"varint,2,opt,name=trash,proto3" json:"trash,omitempty"`                       // those in the trash instead of the others
+	Node          string                 `protobuf:"bytes,3,opt,name=node,proto3" json:"node,omitempty"`                          // name or id; empty: all
+	Sizes         bool                   `protobuf:"varint,4,opt,name=sizes,proto3" json:"sizes,omitempty"`                       // have the nodes measure them
+	RowsOnly      bool                   `protobuf:"varint,5,opt,name=rows_only,json=rowsOnly,proto3" json:"rows_only,omitempty"` // don't ask the nodes; older engines ask them anyway
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListVolumesRequest) Reset() {
 	*x = ListVolumesRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[41]
+	mi := &file_engine_api_cluster_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3342,7 +3448,7 @@ func (x *ListVolumesRequest) String() string {
 func (*ListVolumesRequest) ProtoMessage() {}
 
 func (x *ListVolumesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[41]
+	mi := &file_engine_api_cluster_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3355,7 +3461,7 @@ func (x *ListVolumesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVolumesRequest.ProtoReflect.Descriptor instead.
 func (*ListVolumesRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{41}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ListVolumesRequest) GetStack() string {
@@ -3386,6 +3492,13 @@ func (x *ListVolumesRequest) GetSizes() bool {
 	return false
 }
 
+func (x *ListVolumesRequest) GetRowsOnly() bool {
+	if x != nil {
+		return x.RowsOnly
+	}
+	return false
+}
+
 type ListVolumesResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Volumes       []*VolumeStatus        `protobuf:"bytes,1,rep,name=volumes,proto3" json:"volumes,omitempty"`
@@ -3396,7 +3509,7 @@ type ListVolumesResponse struct {
 
 func (x *ListVolumesResponse) Reset() {
 	*x = ListVolumesResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[42]
+	mi := &file_engine_api_cluster_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3408,7 +3521,7 @@ func (x *ListVolumesResponse) String() string {
 func (*ListVolumesResponse) ProtoMessage() {}
 
 func (x *ListVolumesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[42]
+	mi := &file_engine_api_cluster_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3421,7 +3534,7 @@ func (x *ListVolumesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVolumesResponse.ProtoReflect.Descriptor instead.
 func (*ListVolumesResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{42}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ListVolumesResponse) GetVolumes() []*VolumeStatus {
@@ -3464,7 +3577,7 @@ type VolumeStatus struct {
 
 func (x *VolumeStatus) Reset() {
 	*x = VolumeStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[43]
+	mi := &file_engine_api_cluster_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3476,7 +3589,7 @@ func (x *VolumeStatus) String() string {
 func (*VolumeStatus) ProtoMessage() {}
 
 func (x *VolumeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[43]
+	mi := &file_engine_api_cluster_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3489,7 +3602,7 @@ func (x *VolumeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeStatus.ProtoReflect.Descriptor instead.
 func (*VolumeStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{43}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *VolumeStatus) GetId() string {
@@ -3614,7 +3727,7 @@ type RemoveVolumeRequest struct {
 
 func (x *RemoveVolumeRequest) Reset() {
 	*x = RemoveVolumeRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[44]
+	mi := &file_engine_api_cluster_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3626,7 +3739,7 @@ func (x *RemoveVolumeRequest) String() string {
 func (*RemoveVolumeRequest) ProtoMessage() {}
 
 func (x *RemoveVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[44]
+	mi := &file_engine_api_cluster_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3639,7 +3752,7 @@ func (x *RemoveVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveVolumeRequest.ProtoReflect.Descriptor instead.
 func (*RemoveVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{44}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *RemoveVolumeRequest) GetVolume() string {
@@ -3667,7 +3780,7 @@ type RenameVolumeRequest struct {
 
 func (x *RenameVolumeRequest) Reset() {
 	*x = RenameVolumeRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[45]
+	mi := &file_engine_api_cluster_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3679,7 +3792,7 @@ func (x *RenameVolumeRequest) String() string {
 func (*RenameVolumeRequest) ProtoMessage() {}
 
 func (x *RenameVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[45]
+	mi := &file_engine_api_cluster_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3692,7 +3805,7 @@ func (x *RenameVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenameVolumeRequest.ProtoReflect.Descriptor instead.
 func (*RenameVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{45}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *RenameVolumeRequest) GetVolume() string {
@@ -3728,7 +3841,7 @@ type RemoveVolumeResponse struct {
 
 func (x *RemoveVolumeResponse) Reset() {
 	*x = RemoveVolumeResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[46]
+	mi := &file_engine_api_cluster_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3740,7 +3853,7 @@ func (x *RemoveVolumeResponse) String() string {
 func (*RemoveVolumeResponse) ProtoMessage() {}
 
 func (x *RemoveVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[46]
+	mi := &file_engine_api_cluster_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3753,7 +3866,7 @@ func (x *RemoveVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveVolumeResponse.ProtoReflect.Descriptor instead.
 func (*RemoveVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{46}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *RemoveVolumeResponse) GetNodes() []string {
@@ -3799,7 +3912,7 @@ type VolumeRequest struct {
 
 func (x *VolumeRequest) Reset() {
 	*x = VolumeRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[47]
+	mi := &file_engine_api_cluster_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3811,7 +3924,7 @@ func (x *VolumeRequest) String() string {
 func (*VolumeRequest) ProtoMessage() {}
 
 func (x *VolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[47]
+	mi := &file_engine_api_cluster_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3824,7 +3937,7 @@ func (x *VolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeRequest.ProtoReflect.Descriptor instead.
 func (*VolumeRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{47}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *VolumeRequest) GetVolume() string {
@@ -3879,7 +3992,7 @@ type VolumeResponse struct {
 
 func (x *VolumeResponse) Reset() {
 	*x = VolumeResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[48]
+	mi := &file_engine_api_cluster_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3891,7 +4004,7 @@ func (x *VolumeResponse) String() string {
 func (*VolumeResponse) ProtoMessage() {}
 
 func (x *VolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[48]
+	mi := &file_engine_api_cluster_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3904,7 +4017,7 @@ func (x *VolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeResponse.ProtoReflect.Descriptor instead.
 func (*VolumeResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{48}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *VolumeResponse) GetVolumes() []*Volume {
@@ -3934,7 +4047,7 @@ type MoveVolumeRequest struct {
 
 func (x *MoveVolumeRequest) Reset() {
 	*x = MoveVolumeRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[49]
+	mi := &file_engine_api_cluster_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3946,7 +4059,7 @@ func (x *MoveVolumeRequest) String() string {
 func (*MoveVolumeRequest) ProtoMessage() {}
 
 func (x *MoveVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[49]
+	mi := &file_engine_api_cluster_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3959,7 +4072,7 @@ func (x *MoveVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveVolumeRequest.ProtoReflect.Descriptor instead.
 func (*MoveVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{49}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *MoveVolumeRequest) GetVolume() string {
@@ -4013,7 +4126,7 @@ type VolumeMove struct {
 
 func (x *VolumeMove) Reset() {
 	*x = VolumeMove{}
-	mi := &file_engine_api_cluster_proto_msgTypes[50]
+	mi := &file_engine_api_cluster_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4025,7 +4138,7 @@ func (x *VolumeMove) String() string {
 func (*VolumeMove) ProtoMessage() {}
 
 func (x *VolumeMove) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[50]
+	mi := &file_engine_api_cluster_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4038,7 +4151,7 @@ func (x *VolumeMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeMove.ProtoReflect.Descriptor instead.
 func (*VolumeMove) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{50}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *VolumeMove) GetOperation() string {
@@ -4109,7 +4222,7 @@ type RestoreVolumeRequest struct {
 
 func (x *RestoreVolumeRequest) Reset() {
 	*x = RestoreVolumeRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[51]
+	mi := &file_engine_api_cluster_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4121,7 +4234,7 @@ func (x *RestoreVolumeRequest) String() string {
 func (*RestoreVolumeRequest) ProtoMessage() {}
 
 func (x *RestoreVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[51]
+	mi := &file_engine_api_cluster_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4134,7 +4247,7 @@ func (x *RestoreVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreVolumeRequest.ProtoReflect.Descriptor instead.
 func (*RestoreVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{51}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *RestoreVolumeRequest) GetVolume() string {
@@ -4205,7 +4318,7 @@ type VolumeRestore struct {
 
 func (x *VolumeRestore) Reset() {
 	*x = VolumeRestore{}
-	mi := &file_engine_api_cluster_proto_msgTypes[52]
+	mi := &file_engine_api_cluster_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4217,7 +4330,7 @@ func (x *VolumeRestore) String() string {
 func (*VolumeRestore) ProtoMessage() {}
 
 func (x *VolumeRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[52]
+	mi := &file_engine_api_cluster_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4230,7 +4343,7 @@ func (x *VolumeRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeRestore.ProtoReflect.Descriptor instead.
 func (*VolumeRestore) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{52}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *VolumeRestore) GetMove() *VolumeMove {
@@ -4269,7 +4382,7 @@ type RestoredVolume struct {
 
 func (x *RestoredVolume) Reset() {
 	*x = RestoredVolume{}
-	mi := &file_engine_api_cluster_proto_msgTypes[53]
+	mi := &file_engine_api_cluster_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4281,7 +4394,7 @@ func (x *RestoredVolume) String() string {
 func (*RestoredVolume) ProtoMessage() {}
 
 func (x *RestoredVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[53]
+	mi := &file_engine_api_cluster_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4294,7 +4407,7 @@ func (x *RestoredVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoredVolume.ProtoReflect.Descriptor instead.
 func (*RestoredVolume) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{53}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *RestoredVolume) GetId() string {
@@ -4341,7 +4454,7 @@ type WatchVolumeOperationRequest struct {
 
 func (x *WatchVolumeOperationRequest) Reset() {
 	*x = WatchVolumeOperationRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[54]
+	mi := &file_engine_api_cluster_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4353,7 +4466,7 @@ func (x *WatchVolumeOperationRequest) String() string {
 func (*WatchVolumeOperationRequest) ProtoMessage() {}
 
 func (x *WatchVolumeOperationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[54]
+	mi := &file_engine_api_cluster_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4366,7 +4479,7 @@ func (x *WatchVolumeOperationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchVolumeOperationRequest.ProtoReflect.Descriptor instead.
 func (*WatchVolumeOperationRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{54}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *WatchVolumeOperationRequest) GetOperation() string {
@@ -4390,7 +4503,7 @@ type VolumeOperationStatus struct {
 
 func (x *VolumeOperationStatus) Reset() {
 	*x = VolumeOperationStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[55]
+	mi := &file_engine_api_cluster_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4402,7 +4515,7 @@ func (x *VolumeOperationStatus) String() string {
 func (*VolumeOperationStatus) ProtoMessage() {}
 
 func (x *VolumeOperationStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[55]
+	mi := &file_engine_api_cluster_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4415,7 +4528,7 @@ func (x *VolumeOperationStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeOperationStatus.ProtoReflect.Descriptor instead.
 func (*VolumeOperationStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{55}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *VolumeOperationStatus) GetVolumes() []*Volume {
@@ -4462,7 +4575,7 @@ type InspectServiceRequest struct {
 
 func (x *InspectServiceRequest) Reset() {
 	*x = InspectServiceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[56]
+	mi := &file_engine_api_cluster_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4474,7 +4587,7 @@ func (x *InspectServiceRequest) String() string {
 func (*InspectServiceRequest) ProtoMessage() {}
 
 func (x *InspectServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[56]
+	mi := &file_engine_api_cluster_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4487,7 +4600,7 @@ func (x *InspectServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectServiceRequest.ProtoReflect.Descriptor instead.
 func (*InspectServiceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{56}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *InspectServiceRequest) GetService() string {
@@ -4513,7 +4626,7 @@ type InspectServiceResponse struct {
 
 func (x *InspectServiceResponse) Reset() {
 	*x = InspectServiceResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[57]
+	mi := &file_engine_api_cluster_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4525,7 +4638,7 @@ func (x *InspectServiceResponse) String() string {
 func (*InspectServiceResponse) ProtoMessage() {}
 
 func (x *InspectServiceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[57]
+	mi := &file_engine_api_cluster_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4538,7 +4651,7 @@ func (x *InspectServiceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectServiceResponse.ProtoReflect.Descriptor instead.
 func (*InspectServiceResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{57}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *InspectServiceResponse) GetService() *Service {
@@ -4601,7 +4714,7 @@ type SetStackRequest struct {
 
 func (x *SetStackRequest) Reset() {
 	*x = SetStackRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[58]
+	mi := &file_engine_api_cluster_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4613,7 +4726,7 @@ func (x *SetStackRequest) String() string {
 func (*SetStackRequest) ProtoMessage() {}
 
 func (x *SetStackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[58]
+	mi := &file_engine_api_cluster_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4626,7 +4739,7 @@ func (x *SetStackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetStackRequest.ProtoReflect.Descriptor instead.
 func (*SetStackRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{58}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *SetStackRequest) GetName() string {
@@ -4659,7 +4772,7 @@ type SetStackResponse struct {
 
 func (x *SetStackResponse) Reset() {
 	*x = SetStackResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[59]
+	mi := &file_engine_api_cluster_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4671,7 +4784,7 @@ func (x *SetStackResponse) String() string {
 func (*SetStackResponse) ProtoMessage() {}
 
 func (x *SetStackResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[59]
+	mi := &file_engine_api_cluster_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4684,7 +4797,7 @@ func (x *SetStackResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetStackResponse.ProtoReflect.Descriptor instead.
 func (*SetStackResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{59}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *SetStackResponse) GetWarnings() []string {
@@ -4709,7 +4822,7 @@ type RollbackStackRequest struct {
 
 func (x *RollbackStackRequest) Reset() {
 	*x = RollbackStackRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[60]
+	mi := &file_engine_api_cluster_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4721,7 +4834,7 @@ func (x *RollbackStackRequest) String() string {
 func (*RollbackStackRequest) ProtoMessage() {}
 
 func (x *RollbackStackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[60]
+	mi := &file_engine_api_cluster_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4734,7 +4847,7 @@ func (x *RollbackStackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollbackStackRequest.ProtoReflect.Descriptor instead.
 func (*RollbackStackRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{60}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *RollbackStackRequest) GetStack() string {
@@ -4784,7 +4897,7 @@ type ScaleServiceRequest struct {
 
 func (x *ScaleServiceRequest) Reset() {
 	*x = ScaleServiceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[61]
+	mi := &file_engine_api_cluster_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4796,7 +4909,7 @@ func (x *ScaleServiceRequest) String() string {
 func (*ScaleServiceRequest) ProtoMessage() {}
 
 func (x *ScaleServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[61]
+	mi := &file_engine_api_cluster_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4809,7 +4922,7 @@ func (x *ScaleServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScaleServiceRequest.ProtoReflect.Descriptor instead.
 func (*ScaleServiceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{61}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *ScaleServiceRequest) GetService() string {
@@ -4850,7 +4963,7 @@ type GetScalingRequest struct {
 
 func (x *GetScalingRequest) Reset() {
 	*x = GetScalingRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[62]
+	mi := &file_engine_api_cluster_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4862,7 +4975,7 @@ func (x *GetScalingRequest) String() string {
 func (*GetScalingRequest) ProtoMessage() {}
 
 func (x *GetScalingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[62]
+	mi := &file_engine_api_cluster_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4875,7 +4988,7 @@ func (x *GetScalingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetScalingRequest.ProtoReflect.Descriptor instead.
 func (*GetScalingRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{62}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *GetScalingRequest) GetService() string {
@@ -4909,7 +5022,7 @@ type GetScalingResponse struct {
 
 func (x *GetScalingResponse) Reset() {
 	*x = GetScalingResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[63]
+	mi := &file_engine_api_cluster_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4921,7 +5034,7 @@ func (x *GetScalingResponse) String() string {
 func (*GetScalingResponse) ProtoMessage() {}
 
 func (x *GetScalingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[63]
+	mi := &file_engine_api_cluster_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4934,7 +5047,7 @@ func (x *GetScalingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetScalingResponse.ProtoReflect.Descriptor instead.
 func (*GetScalingResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{63}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *GetScalingResponse) GetSpec() *AutoscaleSpec {
@@ -5009,7 +5122,7 @@ type RestartServiceRequest struct {
 
 func (x *RestartServiceRequest) Reset() {
 	*x = RestartServiceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[64]
+	mi := &file_engine_api_cluster_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5021,7 +5134,7 @@ func (x *RestartServiceRequest) String() string {
 func (*RestartServiceRequest) ProtoMessage() {}
 
 func (x *RestartServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[64]
+	mi := &file_engine_api_cluster_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5034,7 +5147,7 @@ func (x *RestartServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestartServiceRequest.ProtoReflect.Descriptor instead.
 func (*RestartServiceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{64}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *RestartServiceRequest) GetService() string {
@@ -5057,7 +5170,7 @@ type RollbackServiceRequest struct {
 
 func (x *RollbackServiceRequest) Reset() {
 	*x = RollbackServiceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[65]
+	mi := &file_engine_api_cluster_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5069,7 +5182,7 @@ func (x *RollbackServiceRequest) String() string {
 func (*RollbackServiceRequest) ProtoMessage() {}
 
 func (x *RollbackServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[65]
+	mi := &file_engine_api_cluster_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5082,7 +5195,7 @@ func (x *RollbackServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollbackServiceRequest.ProtoReflect.Descriptor instead.
 func (*RollbackServiceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{65}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *RollbackServiceRequest) GetService() string {
@@ -5116,7 +5229,7 @@ type RemoveServiceRequest struct {
 
 func (x *RemoveServiceRequest) Reset() {
 	*x = RemoveServiceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[66]
+	mi := &file_engine_api_cluster_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5128,7 +5241,7 @@ func (x *RemoveServiceRequest) String() string {
 func (*RemoveServiceRequest) ProtoMessage() {}
 
 func (x *RemoveServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[66]
+	mi := &file_engine_api_cluster_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5141,7 +5254,7 @@ func (x *RemoveServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveServiceRequest.ProtoReflect.Descriptor instead.
 func (*RemoveServiceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{66}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *RemoveServiceRequest) GetService() string {
@@ -5169,7 +5282,7 @@ type SignalRolloutRequest struct {
 
 func (x *SignalRolloutRequest) Reset() {
 	*x = SignalRolloutRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[67]
+	mi := &file_engine_api_cluster_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5181,7 +5294,7 @@ func (x *SignalRolloutRequest) String() string {
 func (*SignalRolloutRequest) ProtoMessage() {}
 
 func (x *SignalRolloutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[67]
+	mi := &file_engine_api_cluster_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5194,7 +5307,7 @@ func (x *SignalRolloutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignalRolloutRequest.ProtoReflect.Descriptor instead.
 func (*SignalRolloutRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{67}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *SignalRolloutRequest) GetService() string {
@@ -5227,7 +5340,7 @@ type SignalRolloutResponse struct {
 
 func (x *SignalRolloutResponse) Reset() {
 	*x = SignalRolloutResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[68]
+	mi := &file_engine_api_cluster_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5239,7 +5352,7 @@ func (x *SignalRolloutResponse) String() string {
 func (*SignalRolloutResponse) ProtoMessage() {}
 
 func (x *SignalRolloutResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[68]
+	mi := &file_engine_api_cluster_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5252,7 +5365,7 @@ func (x *SignalRolloutResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignalRolloutResponse.ProtoReflect.Descriptor instead.
 func (*SignalRolloutResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{68}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *SignalRolloutResponse) GetFull() bool {
@@ -5272,7 +5385,7 @@ type ListJobsRequest struct {
 
 func (x *ListJobsRequest) Reset() {
 	*x = ListJobsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[69]
+	mi := &file_engine_api_cluster_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5284,7 +5397,7 @@ func (x *ListJobsRequest) String() string {
 func (*ListJobsRequest) ProtoMessage() {}
 
 func (x *ListJobsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[69]
+	mi := &file_engine_api_cluster_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5297,7 +5410,7 @@ func (x *ListJobsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobsRequest.ProtoReflect.Descriptor instead.
 func (*ListJobsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{69}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *ListJobsRequest) GetStack() string {
@@ -5323,7 +5436,7 @@ type ListJobsResponse struct {
 
 func (x *ListJobsResponse) Reset() {
 	*x = ListJobsResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[70]
+	mi := &file_engine_api_cluster_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5335,7 +5448,7 @@ func (x *ListJobsResponse) String() string {
 func (*ListJobsResponse) ProtoMessage() {}
 
 func (x *ListJobsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[70]
+	mi := &file_engine_api_cluster_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5348,7 +5461,7 @@ func (x *ListJobsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobsResponse.ProtoReflect.Descriptor instead.
 func (*ListJobsResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{70}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *ListJobsResponse) GetJobs() []*JobStatus {
@@ -5374,7 +5487,7 @@ type JobStatus struct {
 
 func (x *JobStatus) Reset() {
 	*x = JobStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[71]
+	mi := &file_engine_api_cluster_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5386,7 +5499,7 @@ func (x *JobStatus) String() string {
 func (*JobStatus) ProtoMessage() {}
 
 func (x *JobStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[71]
+	mi := &file_engine_api_cluster_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5399,7 +5512,7 @@ func (x *JobStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobStatus.ProtoReflect.Descriptor instead.
 func (*JobStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{71}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *JobStatus) GetId() string {
@@ -5461,7 +5574,7 @@ type RunJobRequest struct {
 
 func (x *RunJobRequest) Reset() {
 	*x = RunJobRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[72]
+	mi := &file_engine_api_cluster_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5473,7 +5586,7 @@ func (x *RunJobRequest) String() string {
 func (*RunJobRequest) ProtoMessage() {}
 
 func (x *RunJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[72]
+	mi := &file_engine_api_cluster_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5486,7 +5599,7 @@ func (x *RunJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunJobRequest.ProtoReflect.Descriptor instead.
 func (*RunJobRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{72}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *RunJobRequest) GetJob() string {
@@ -5512,7 +5625,7 @@ type RunJobResponse struct {
 
 func (x *RunJobResponse) Reset() {
 	*x = RunJobResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[73]
+	mi := &file_engine_api_cluster_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5524,7 +5637,7 @@ func (x *RunJobResponse) String() string {
 func (*RunJobResponse) ProtoMessage() {}
 
 func (x *RunJobResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[73]
+	mi := &file_engine_api_cluster_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5537,7 +5650,7 @@ func (x *RunJobResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunJobResponse.ProtoReflect.Descriptor instead.
 func (*RunJobResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{73}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *RunJobResponse) GetNumber() uint64 {
@@ -5556,7 +5669,7 @@ type CancelJobRequest struct {
 
 func (x *CancelJobRequest) Reset() {
 	*x = CancelJobRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[74]
+	mi := &file_engine_api_cluster_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5568,7 +5681,7 @@ func (x *CancelJobRequest) String() string {
 func (*CancelJobRequest) ProtoMessage() {}
 
 func (x *CancelJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[74]
+	mi := &file_engine_api_cluster_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5581,7 +5694,7 @@ func (x *CancelJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelJobRequest.ProtoReflect.Descriptor instead.
 func (*CancelJobRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{74}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *CancelJobRequest) GetJob() string {
@@ -5600,7 +5713,7 @@ type CancelJobResponse struct {
 
 func (x *CancelJobResponse) Reset() {
 	*x = CancelJobResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[75]
+	mi := &file_engine_api_cluster_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5612,7 +5725,7 @@ func (x *CancelJobResponse) String() string {
 func (*CancelJobResponse) ProtoMessage() {}
 
 func (x *CancelJobResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[75]
+	mi := &file_engine_api_cluster_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5625,7 +5738,7 @@ func (x *CancelJobResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelJobResponse.ProtoReflect.Descriptor instead.
 func (*CancelJobResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{75}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *CancelJobResponse) GetNumber() uint64 {
@@ -5644,7 +5757,7 @@ type WatchRolloutRequest struct {
 
 func (x *WatchRolloutRequest) Reset() {
 	*x = WatchRolloutRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[76]
+	mi := &file_engine_api_cluster_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5656,7 +5769,7 @@ func (x *WatchRolloutRequest) String() string {
 func (*WatchRolloutRequest) ProtoMessage() {}
 
 func (x *WatchRolloutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[76]
+	mi := &file_engine_api_cluster_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5669,7 +5782,7 @@ func (x *WatchRolloutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRolloutRequest.ProtoReflect.Descriptor instead.
 func (*WatchRolloutRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{76}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *WatchRolloutRequest) GetService() string {
@@ -5699,7 +5812,7 @@ type RolloutStatus struct {
 
 func (x *RolloutStatus) Reset() {
 	*x = RolloutStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[77]
+	mi := &file_engine_api_cluster_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5711,7 +5824,7 @@ func (x *RolloutStatus) String() string {
 func (*RolloutStatus) ProtoMessage() {}
 
 func (x *RolloutStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[77]
+	mi := &file_engine_api_cluster_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5724,7 +5837,7 @@ func (x *RolloutStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutStatus.ProtoReflect.Descriptor instead.
 func (*RolloutStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{77}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *RolloutStatus) GetService() string {
@@ -5822,7 +5935,7 @@ type TrafficSplit struct {
 
 func (x *TrafficSplit) Reset() {
 	*x = TrafficSplit{}
-	mi := &file_engine_api_cluster_proto_msgTypes[78]
+	mi := &file_engine_api_cluster_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5834,7 +5947,7 @@ func (x *TrafficSplit) String() string {
 func (*TrafficSplit) ProtoMessage() {}
 
 func (x *TrafficSplit) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[78]
+	mi := &file_engine_api_cluster_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5847,7 +5960,7 @@ func (x *TrafficSplit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrafficSplit.ProtoReflect.Descriptor instead.
 func (*TrafficSplit) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{78}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *TrafficSplit) GetSteered() bool {
@@ -5901,7 +6014,7 @@ type PreviewRolloutRequest struct {
 
 func (x *PreviewRolloutRequest) Reset() {
 	*x = PreviewRolloutRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[79]
+	mi := &file_engine_api_cluster_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5913,7 +6026,7 @@ func (x *PreviewRolloutRequest) String() string {
 func (*PreviewRolloutRequest) ProtoMessage() {}
 
 func (x *PreviewRolloutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[79]
+	mi := &file_engine_api_cluster_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5926,7 +6039,7 @@ func (x *PreviewRolloutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewRolloutRequest.ProtoReflect.Descriptor instead.
 func (*PreviewRolloutRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{79}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *PreviewRolloutRequest) GetService() string {
@@ -5955,7 +6068,7 @@ type PreviewRolloutResponse struct {
 
 func (x *PreviewRolloutResponse) Reset() {
 	*x = PreviewRolloutResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[80]
+	mi := &file_engine_api_cluster_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5967,7 +6080,7 @@ func (x *PreviewRolloutResponse) String() string {
 func (*PreviewRolloutResponse) ProtoMessage() {}
 
 func (x *PreviewRolloutResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[80]
+	mi := &file_engine_api_cluster_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5980,7 +6093,7 @@ func (x *PreviewRolloutResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewRolloutResponse.ProtoReflect.Descriptor instead.
 func (*PreviewRolloutResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{80}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *PreviewRolloutResponse) GetRollout() string {
@@ -6042,7 +6155,7 @@ type SlotStatus struct {
 
 func (x *SlotStatus) Reset() {
 	*x = SlotStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[81]
+	mi := &file_engine_api_cluster_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6054,7 +6167,7 @@ func (x *SlotStatus) String() string {
 func (*SlotStatus) ProtoMessage() {}
 
 func (x *SlotStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[81]
+	mi := &file_engine_api_cluster_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6067,7 +6180,7 @@ func (x *SlotStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlotStatus.ProtoReflect.Descriptor instead.
 func (*SlotStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{81}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *SlotStatus) GetId() string {
@@ -6143,7 +6256,7 @@ type Signal struct {
 
 func (x *Signal) Reset() {
 	*x = Signal{}
-	mi := &file_engine_api_cluster_proto_msgTypes[82]
+	mi := &file_engine_api_cluster_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6155,7 +6268,7 @@ func (x *Signal) String() string {
 func (*Signal) ProtoMessage() {}
 
 func (x *Signal) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[82]
+	mi := &file_engine_api_cluster_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6168,7 +6281,7 @@ func (x *Signal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Signal.ProtoReflect.Descriptor instead.
 func (*Signal) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{82}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *Signal) GetName() string {
@@ -6203,7 +6316,7 @@ type LogsRequest struct {
 
 func (x *LogsRequest) Reset() {
 	*x = LogsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[83]
+	mi := &file_engine_api_cluster_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6215,7 +6328,7 @@ func (x *LogsRequest) String() string {
 func (*LogsRequest) ProtoMessage() {}
 
 func (x *LogsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[83]
+	mi := &file_engine_api_cluster_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6228,7 +6341,7 @@ func (x *LogsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogsRequest.ProtoReflect.Descriptor instead.
 func (*LogsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{83}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *LogsRequest) GetStack() string {
@@ -6310,7 +6423,7 @@ type SetLogArchiveRequest struct {
 
 func (x *SetLogArchiveRequest) Reset() {
 	*x = SetLogArchiveRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[84]
+	mi := &file_engine_api_cluster_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6322,7 +6435,7 @@ func (x *SetLogArchiveRequest) String() string {
 func (*SetLogArchiveRequest) ProtoMessage() {}
 
 func (x *SetLogArchiveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[84]
+	mi := &file_engine_api_cluster_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6335,7 +6448,7 @@ func (x *SetLogArchiveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLogArchiveRequest.ProtoReflect.Descriptor instead.
 func (*SetLogArchiveRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{84}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *SetLogArchiveRequest) GetSize() uint64 {
@@ -6353,7 +6466,7 @@ type SetLogArchiveResponse struct {
 
 func (x *SetLogArchiveResponse) Reset() {
 	*x = SetLogArchiveResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[85]
+	mi := &file_engine_api_cluster_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6365,7 +6478,7 @@ func (x *SetLogArchiveResponse) String() string {
 func (*SetLogArchiveResponse) ProtoMessage() {}
 
 func (x *SetLogArchiveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[85]
+	mi := &file_engine_api_cluster_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6378,7 +6491,7 @@ func (x *SetLogArchiveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLogArchiveResponse.ProtoReflect.Descriptor instead.
 func (*SetLogArchiveResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{85}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{87}
 }
 
 type PreviewLossRequest struct {
@@ -6390,7 +6503,7 @@ type PreviewLossRequest struct {
 
 func (x *PreviewLossRequest) Reset() {
 	*x = PreviewLossRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[86]
+	mi := &file_engine_api_cluster_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6402,7 +6515,7 @@ func (x *PreviewLossRequest) String() string {
 func (*PreviewLossRequest) ProtoMessage() {}
 
 func (x *PreviewLossRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[86]
+	mi := &file_engine_api_cluster_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6415,7 +6528,7 @@ func (x *PreviewLossRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewLossRequest.ProtoReflect.Descriptor instead.
 func (*PreviewLossRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{86}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *PreviewLossRequest) GetNode() string {
@@ -6436,7 +6549,7 @@ type PreviewLossResponse struct {
 
 func (x *PreviewLossResponse) Reset() {
 	*x = PreviewLossResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[87]
+	mi := &file_engine_api_cluster_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6448,7 +6561,7 @@ func (x *PreviewLossResponse) String() string {
 func (*PreviewLossResponse) ProtoMessage() {}
 
 func (x *PreviewLossResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[87]
+	mi := &file_engine_api_cluster_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6461,7 +6574,7 @@ func (x *PreviewLossResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewLossResponse.ProtoReflect.Descriptor instead.
 func (*PreviewLossResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{87}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *PreviewLossResponse) GetTasks() []*PlannedTask {
@@ -6494,7 +6607,7 @@ type ExplainRequest struct {
 
 func (x *ExplainRequest) Reset() {
 	*x = ExplainRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[88]
+	mi := &file_engine_api_cluster_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6506,7 +6619,7 @@ func (x *ExplainRequest) String() string {
 func (*ExplainRequest) ProtoMessage() {}
 
 func (x *ExplainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[88]
+	mi := &file_engine_api_cluster_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6519,7 +6632,7 @@ func (x *ExplainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainRequest.ProtoReflect.Descriptor instead.
 func (*ExplainRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{88}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *ExplainRequest) GetId() string {
@@ -6545,7 +6658,7 @@ type Explanation struct {
 
 func (x *Explanation) Reset() {
 	*x = Explanation{}
-	mi := &file_engine_api_cluster_proto_msgTypes[89]
+	mi := &file_engine_api_cluster_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6557,7 +6670,7 @@ func (x *Explanation) String() string {
 func (*Explanation) ProtoMessage() {}
 
 func (x *Explanation) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[89]
+	mi := &file_engine_api_cluster_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6570,7 +6683,7 @@ func (x *Explanation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Explanation.ProtoReflect.Descriptor instead.
 func (*Explanation) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{89}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *Explanation) GetService() string {
@@ -6627,7 +6740,7 @@ type DependencyStatus struct {
 
 func (x *DependencyStatus) Reset() {
 	*x = DependencyStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[90]
+	mi := &file_engine_api_cluster_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6639,7 +6752,7 @@ func (x *DependencyStatus) String() string {
 func (*DependencyStatus) ProtoMessage() {}
 
 func (x *DependencyStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[90]
+	mi := &file_engine_api_cluster_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6652,7 +6765,7 @@ func (x *DependencyStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DependencyStatus.ProtoReflect.Descriptor instead.
 func (*DependencyStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{90}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *DependencyStatus) GetService() string {
@@ -6697,7 +6810,7 @@ type SlotExplanation struct {
 
 func (x *SlotExplanation) Reset() {
 	*x = SlotExplanation{}
-	mi := &file_engine_api_cluster_proto_msgTypes[91]
+	mi := &file_engine_api_cluster_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6709,7 +6822,7 @@ func (x *SlotExplanation) String() string {
 func (*SlotExplanation) ProtoMessage() {}
 
 func (x *SlotExplanation) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[91]
+	mi := &file_engine_api_cluster_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6722,7 +6835,7 @@ func (x *SlotExplanation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlotExplanation.ProtoReflect.Descriptor instead.
 func (*SlotExplanation) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{91}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *SlotExplanation) GetId() string {
@@ -6771,7 +6884,7 @@ type NodeFit struct {
 
 func (x *NodeFit) Reset() {
 	*x = NodeFit{}
-	mi := &file_engine_api_cluster_proto_msgTypes[92]
+	mi := &file_engine_api_cluster_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6783,7 +6896,7 @@ func (x *NodeFit) String() string {
 func (*NodeFit) ProtoMessage() {}
 
 func (x *NodeFit) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[92]
+	mi := &file_engine_api_cluster_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6796,7 +6909,7 @@ func (x *NodeFit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeFit.ProtoReflect.Descriptor instead.
 func (*NodeFit) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{92}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *NodeFit) GetNode() string {
@@ -6823,7 +6936,7 @@ type GetPlaybookRequest struct {
 
 func (x *GetPlaybookRequest) Reset() {
 	*x = GetPlaybookRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[93]
+	mi := &file_engine_api_cluster_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6835,7 +6948,7 @@ func (x *GetPlaybookRequest) String() string {
 func (*GetPlaybookRequest) ProtoMessage() {}
 
 func (x *GetPlaybookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[93]
+	mi := &file_engine_api_cluster_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6848,7 +6961,7 @@ func (x *GetPlaybookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPlaybookRequest.ProtoReflect.Descriptor instead.
 func (*GetPlaybookRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{93}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *GetPlaybookRequest) GetStack() string {
@@ -6877,7 +6990,7 @@ type GetPlaybookResponse struct {
 
 func (x *GetPlaybookResponse) Reset() {
 	*x = GetPlaybookResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[94]
+	mi := &file_engine_api_cluster_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6889,7 +7002,7 @@ func (x *GetPlaybookResponse) String() string {
 func (*GetPlaybookResponse) ProtoMessage() {}
 
 func (x *GetPlaybookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[94]
+	mi := &file_engine_api_cluster_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6902,7 +7015,7 @@ func (x *GetPlaybookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPlaybookResponse.ProtoReflect.Descriptor instead.
 func (*GetPlaybookResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{94}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *GetPlaybookResponse) GetRelease() uint64 {
@@ -6942,7 +7055,7 @@ type ListConfigsRequest struct {
 
 func (x *ListConfigsRequest) Reset() {
 	*x = ListConfigsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[95]
+	mi := &file_engine_api_cluster_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6954,7 +7067,7 @@ func (x *ListConfigsRequest) String() string {
 func (*ListConfigsRequest) ProtoMessage() {}
 
 func (x *ListConfigsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[95]
+	mi := &file_engine_api_cluster_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6967,7 +7080,7 @@ func (x *ListConfigsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListConfigsRequest.ProtoReflect.Descriptor instead.
 func (*ListConfigsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{95}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *ListConfigsRequest) GetStack() string {
@@ -6986,7 +7099,7 @@ type ListConfigsResponse struct {
 
 func (x *ListConfigsResponse) Reset() {
 	*x = ListConfigsResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[96]
+	mi := &file_engine_api_cluster_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6998,7 +7111,7 @@ func (x *ListConfigsResponse) String() string {
 func (*ListConfigsResponse) ProtoMessage() {}
 
 func (x *ListConfigsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[96]
+	mi := &file_engine_api_cluster_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7011,7 +7124,7 @@ func (x *ListConfigsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListConfigsResponse.ProtoReflect.Descriptor instead.
 func (*ListConfigsResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{96}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *ListConfigsResponse) GetConfigs() []*ConfigStatus {
@@ -7035,7 +7148,7 @@ type ConfigStatus struct {
 
 func (x *ConfigStatus) Reset() {
 	*x = ConfigStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[97]
+	mi := &file_engine_api_cluster_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7047,7 +7160,7 @@ func (x *ConfigStatus) String() string {
 func (*ConfigStatus) ProtoMessage() {}
 
 func (x *ConfigStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[97]
+	mi := &file_engine_api_cluster_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7060,7 +7173,7 @@ func (x *ConfigStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigStatus.ProtoReflect.Descriptor instead.
 func (*ConfigStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{97}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *ConfigStatus) GetStack() string {
@@ -7113,7 +7226,7 @@ type UpdateServiceRequest struct {
 
 func (x *UpdateServiceRequest) Reset() {
 	*x = UpdateServiceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[98]
+	mi := &file_engine_api_cluster_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7125,7 +7238,7 @@ func (x *UpdateServiceRequest) String() string {
 func (*UpdateServiceRequest) ProtoMessage() {}
 
 func (x *UpdateServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[98]
+	mi := &file_engine_api_cluster_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7138,7 +7251,7 @@ func (x *UpdateServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateServiceRequest.ProtoReflect.Descriptor instead.
 func (*UpdateServiceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{98}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *UpdateServiceRequest) GetService() string {
@@ -7172,7 +7285,7 @@ type EventsRequest struct {
 
 func (x *EventsRequest) Reset() {
 	*x = EventsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[99]
+	mi := &file_engine_api_cluster_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7184,7 +7297,7 @@ func (x *EventsRequest) String() string {
 func (*EventsRequest) ProtoMessage() {}
 
 func (x *EventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[99]
+	mi := &file_engine_api_cluster_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7197,7 +7310,7 @@ func (x *EventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventsRequest.ProtoReflect.Descriptor instead.
 func (*EventsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{99}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *EventsRequest) GetStack() string {
@@ -7217,27 +7330,33 @@ func (x *EventsRequest) GetFollow() bool {
 // Event is a change that an operator would care about. Events are not in the raft
 // log; each engine keeps the last few thousand in memory.
 type Event struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Time          *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=time,proto3" json:"time,omitempty"`
-	Scope         string                 `protobuf:"bytes,2,opt,name=scope,proto3" json:"scope,omitempty"` // cluster | node | stack | service | task | rollout | volume | backup
-	Type          string                 `protobuf:"bytes,3,opt,name=type,proto3" json:"type,omitempty"`   // "task.running", "release.created", ...
-	Stack         string                 `protobuf:"bytes,4,opt,name=stack,proto3" json:"stack,omitempty"`
-	Service       string                 `protobuf:"bytes,5,opt,name=service,proto3" json:"service,omitempty"`
-	Task          string                 `protobuf:"bytes,6,opt,name=task,proto3" json:"task,omitempty"`
-	Node          string                 `protobuf:"bytes,7,opt,name=node,proto3" json:"node,omitempty"`
-	Message       string                 `protobuf:"bytes,8,opt,name=message,proto3" json:"message,omitempty"`
-	Index         uint64                 `protobuf:"varint,9,opt,name=index,proto3" json:"index,omitempty"`      // of the log entry that caused it
-	Release       uint64                 `protobuf:"varint,10,opt,name=release,proto3" json:"release,omitempty"` // of release.*
-	Webhook       string                 `protobuf:"bytes,11,opt,name=webhook,proto3" json:"webhook,omitempty"`  // of webhook.failed: the name of the one that missed an event
-	Volume        string                 `protobuf:"bytes,12,opt,name=volume,proto3" json:"volume,omitempty"`    // of volume.* and backup.*: its id
-	Source        *Source                `protobuf:"bytes,13,opt,name=source,proto3" json:"source,omitempty"`    // of release.*
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Time     *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=time,proto3" json:"time,omitempty"`
+	Scope    string                 `protobuf:"bytes,2,opt,name=scope,proto3" json:"scope,omitempty"` // cluster | node | stack | service | task | rollout | volume | backup
+	Type     string                 `protobuf:"bytes,3,opt,name=type,proto3" json:"type,omitempty"`   // "task.running", "release.created", ...
+	Stack    string                 `protobuf:"bytes,4,opt,name=stack,proto3" json:"stack,omitempty"`
+	Service  string                 `protobuf:"bytes,5,opt,name=service,proto3" json:"service,omitempty"`
+	Task     string                 `protobuf:"bytes,6,opt,name=task,proto3" json:"task,omitempty"`
+	Node     string                 `protobuf:"bytes,7,opt,name=node,proto3" json:"node,omitempty"`
+	Message  string                 `protobuf:"bytes,8,opt,name=message,proto3" json:"message,omitempty"`
+	Index    uint64                 `protobuf:"varint,9,opt,name=index,proto3" json:"index,omitempty"`      // of the log entry that caused it
+	Release  uint64                 `protobuf:"varint,10,opt,name=release,proto3" json:"release,omitempty"` // of release.*
+	Webhook  string                 `protobuf:"bytes,11,opt,name=webhook,proto3" json:"webhook,omitempty"`  // of webhook.failed: the name of the one that missed an event
+	Volume   string                 `protobuf:"bytes,12,opt,name=volume,proto3" json:"volume,omitempty"`    // of volume.* and backup.*: its id
+	Source   *Source                `protobuf:"bytes,13,opt,name=source,proto3" json:"source,omitempty"`    // of release.*
+	Code     string                 `protobuf:"bytes,14,opt,name=code,proto3" json:"code,omitempty"`        // of problem.*, like the next two; as in `orch doctor -o json`
+	Severity string                 `protobuf:"bytes,15,opt,name=severity,proto3" json:"severity,omitempty"`
+	Fix      string                 `protobuf:"bytes,16,opt,name=fix,proto3" json:"fix,omitempty"`
+	// The type and the stack of another event that tells the same news. A webhook that gets that one doesn't get this.
+	Follows       *Event `protobuf:"bytes,17,opt,name=follows,proto3" json:"follows,omitempty"`
+	Routine       bool   `protobuf:"varint,18,opt,name=routine,proto3" json:"routine,omitempty"` // it was planned, or repeats a recent one: a webhook only gets it if it names its type
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_engine_api_cluster_proto_msgTypes[100]
+	mi := &file_engine_api_cluster_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7249,7 +7368,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[100]
+	mi := &file_engine_api_cluster_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7262,7 +7381,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{100}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *Event) GetTime() *timestamppb.Timestamp {
@@ -7356,6 +7475,41 @@ func (x *Event) GetSource() *Source {
 	return nil
 }
 
+func (x *Event) GetCode() string {
+	if x != nil {
+		return x.Code
+	}
+	return ""
+}
+
+func (x *Event) GetSeverity() string {
+	if x != nil {
+		return x.Severity
+	}
+	return ""
+}
+
+func (x *Event) GetFix() string {
+	if x != nil {
+		return x.Fix
+	}
+	return ""
+}
+
+func (x *Event) GetFollows() *Event {
+	if x != nil {
+		return x.Follows
+	}
+	return nil
+}
+
+func (x *Event) GetRoutine() bool {
+	if x != nil {
+		return x.Routine
+	}
+	return false
+}
+
 type PutSecretRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"` // stack/name for a stack's own value
@@ -7367,7 +7521,7 @@ type PutSecretRequest struct {
 
 func (x *PutSecretRequest) Reset() {
 	*x = PutSecretRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[101]
+	mi := &file_engine_api_cluster_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7379,7 +7533,7 @@ func (x *PutSecretRequest) String() string {
 func (*PutSecretRequest) ProtoMessage() {}
 
 func (x *PutSecretRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[101]
+	mi := &file_engine_api_cluster_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7392,7 +7546,7 @@ func (x *PutSecretRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutSecretRequest.ProtoReflect.Descriptor instead.
 func (*PutSecretRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{101}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *PutSecretRequest) GetName() string {
@@ -7426,7 +7580,7 @@ type PutSecretResponse struct {
 
 func (x *PutSecretResponse) Reset() {
 	*x = PutSecretResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[102]
+	mi := &file_engine_api_cluster_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7438,7 +7592,7 @@ func (x *PutSecretResponse) String() string {
 func (*PutSecretResponse) ProtoMessage() {}
 
 func (x *PutSecretResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[102]
+	mi := &file_engine_api_cluster_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7451,7 +7605,7 @@ func (x *PutSecretResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutSecretResponse.ProtoReflect.Descriptor instead.
 func (*PutSecretResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{102}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *PutSecretResponse) GetDigest() string {
@@ -7476,7 +7630,7 @@ type ListSecretsRequest struct {
 
 func (x *ListSecretsRequest) Reset() {
 	*x = ListSecretsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[103]
+	mi := &file_engine_api_cluster_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7488,7 +7642,7 @@ func (x *ListSecretsRequest) String() string {
 func (*ListSecretsRequest) ProtoMessage() {}
 
 func (x *ListSecretsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[103]
+	mi := &file_engine_api_cluster_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7501,7 +7655,7 @@ func (x *ListSecretsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSecretsRequest.ProtoReflect.Descriptor instead.
 func (*ListSecretsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{103}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{105}
 }
 
 type ListSecretsResponse struct {
@@ -7513,7 +7667,7 @@ type ListSecretsResponse struct {
 
 func (x *ListSecretsResponse) Reset() {
 	*x = ListSecretsResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[104]
+	mi := &file_engine_api_cluster_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7525,7 +7679,7 @@ func (x *ListSecretsResponse) String() string {
 func (*ListSecretsResponse) ProtoMessage() {}
 
 func (x *ListSecretsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[104]
+	mi := &file_engine_api_cluster_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7538,7 +7692,7 @@ func (x *ListSecretsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSecretsResponse.ProtoReflect.Descriptor instead.
 func (*ListSecretsResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{104}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *ListSecretsResponse) GetSecrets() []*SecretValue {
@@ -7557,7 +7711,7 @@ type GetRecipientRequest struct {
 
 func (x *GetRecipientRequest) Reset() {
 	*x = GetRecipientRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[105]
+	mi := &file_engine_api_cluster_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7569,7 +7723,7 @@ func (x *GetRecipientRequest) String() string {
 func (*GetRecipientRequest) ProtoMessage() {}
 
 func (x *GetRecipientRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[105]
+	mi := &file_engine_api_cluster_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7582,7 +7736,7 @@ func (x *GetRecipientRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRecipientRequest.ProtoReflect.Descriptor instead.
 func (*GetRecipientRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{105}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *GetRecipientRequest) GetStack() string {
@@ -7601,7 +7755,7 @@ type GetRecipientResponse struct {
 
 func (x *GetRecipientResponse) Reset() {
 	*x = GetRecipientResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[106]
+	mi := &file_engine_api_cluster_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7613,7 +7767,7 @@ func (x *GetRecipientResponse) String() string {
 func (*GetRecipientResponse) ProtoMessage() {}
 
 func (x *GetRecipientResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[106]
+	mi := &file_engine_api_cluster_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7626,7 +7780,7 @@ func (x *GetRecipientResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRecipientResponse.ProtoReflect.Descriptor instead.
 func (*GetRecipientResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{106}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *GetRecipientResponse) GetRecipient() string {
@@ -7646,7 +7800,7 @@ type RemoveSecretRequest struct {
 
 func (x *RemoveSecretRequest) Reset() {
 	*x = RemoveSecretRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[107]
+	mi := &file_engine_api_cluster_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7658,7 +7812,7 @@ func (x *RemoveSecretRequest) String() string {
 func (*RemoveSecretRequest) ProtoMessage() {}
 
 func (x *RemoveSecretRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[107]
+	mi := &file_engine_api_cluster_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7671,7 +7825,7 @@ func (x *RemoveSecretRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveSecretRequest.ProtoReflect.Descriptor instead.
 func (*RemoveSecretRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{107}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *RemoveSecretRequest) GetName() string {
@@ -7697,7 +7851,7 @@ type RemoveSecretResponse struct {
 
 func (x *RemoveSecretResponse) Reset() {
 	*x = RemoveSecretResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[108]
+	mi := &file_engine_api_cluster_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7709,7 +7863,7 @@ func (x *RemoveSecretResponse) String() string {
 func (*RemoveSecretResponse) ProtoMessage() {}
 
 func (x *RemoveSecretResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[108]
+	mi := &file_engine_api_cluster_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7722,7 +7876,7 @@ func (x *RemoveSecretResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveSecretResponse.ProtoReflect.Descriptor instead.
 func (*RemoveSecretResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{108}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *RemoveSecretResponse) GetNote() string {
@@ -7747,7 +7901,7 @@ type RotateSecretRequest struct {
 
 func (x *RotateSecretRequest) Reset() {
 	*x = RotateSecretRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[109]
+	mi := &file_engine_api_cluster_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7759,7 +7913,7 @@ func (x *RotateSecretRequest) String() string {
 func (*RotateSecretRequest) ProtoMessage() {}
 
 func (x *RotateSecretRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[109]
+	mi := &file_engine_api_cluster_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7772,7 +7926,7 @@ func (x *RotateSecretRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateSecretRequest.ProtoReflect.Descriptor instead.
 func (*RotateSecretRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{109}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *RotateSecretRequest) GetName() string {
@@ -7821,7 +7975,7 @@ type RotateSecretResponse struct {
 
 func (x *RotateSecretResponse) Reset() {
 	*x = RotateSecretResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[110]
+	mi := &file_engine_api_cluster_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7833,7 +7987,7 @@ func (x *RotateSecretResponse) String() string {
 func (*RotateSecretResponse) ProtoMessage() {}
 
 func (x *RotateSecretResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[110]
+	mi := &file_engine_api_cluster_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7846,7 +8000,7 @@ func (x *RotateSecretResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateSecretResponse.ProtoReflect.Descriptor instead.
 func (*RotateSecretResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{110}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *RotateSecretResponse) GetDigest() string {
@@ -7880,7 +8034,7 @@ type StartSecretRotationRequest struct {
 
 func (x *StartSecretRotationRequest) Reset() {
 	*x = StartSecretRotationRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[111]
+	mi := &file_engine_api_cluster_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7892,7 +8046,7 @@ func (x *StartSecretRotationRequest) String() string {
 func (*StartSecretRotationRequest) ProtoMessage() {}
 
 func (x *StartSecretRotationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[111]
+	mi := &file_engine_api_cluster_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7905,7 +8059,7 @@ func (x *StartSecretRotationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartSecretRotationRequest.ProtoReflect.Descriptor instead.
 func (*StartSecretRotationRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{111}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *StartSecretRotationRequest) GetName() string {
@@ -7931,7 +8085,7 @@ type StartSecretRotationResponse struct {
 
 func (x *StartSecretRotationResponse) Reset() {
 	*x = StartSecretRotationResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[112]
+	mi := &file_engine_api_cluster_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7943,7 +8097,7 @@ func (x *StartSecretRotationResponse) String() string {
 func (*StartSecretRotationResponse) ProtoMessage() {}
 
 func (x *StartSecretRotationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[112]
+	mi := &file_engine_api_cluster_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7956,7 +8110,7 @@ func (x *StartSecretRotationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartSecretRotationResponse.ProtoReflect.Descriptor instead.
 func (*StartSecretRotationResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{112}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *StartSecretRotationResponse) GetRotation() *SecretRotation {
@@ -7975,7 +8129,7 @@ type WatchSecretRotationRequest struct {
 
 func (x *WatchSecretRotationRequest) Reset() {
 	*x = WatchSecretRotationRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[113]
+	mi := &file_engine_api_cluster_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7987,7 +8141,7 @@ func (x *WatchSecretRotationRequest) String() string {
 func (*WatchSecretRotationRequest) ProtoMessage() {}
 
 func (x *WatchSecretRotationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[113]
+	mi := &file_engine_api_cluster_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8000,7 +8154,7 @@ func (x *WatchSecretRotationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchSecretRotationRequest.ProtoReflect.Descriptor instead.
 func (*WatchSecretRotationRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{113}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *WatchSecretRotationRequest) GetName() string {
@@ -8020,7 +8174,7 @@ type SecretRotationStatus struct {
 
 func (x *SecretRotationStatus) Reset() {
 	*x = SecretRotationStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[114]
+	mi := &file_engine_api_cluster_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8032,7 +8186,7 @@ func (x *SecretRotationStatus) String() string {
 func (*SecretRotationStatus) ProtoMessage() {}
 
 func (x *SecretRotationStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[114]
+	mi := &file_engine_api_cluster_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8045,7 +8199,7 @@ func (x *SecretRotationStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretRotationStatus.ProtoReflect.Descriptor instead.
 func (*SecretRotationStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{114}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *SecretRotationStatus) GetRotation() *SecretRotation {
@@ -8071,7 +8225,7 @@ type InspectNodeRequest struct {
 
 func (x *InspectNodeRequest) Reset() {
 	*x = InspectNodeRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[115]
+	mi := &file_engine_api_cluster_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8083,7 +8237,7 @@ func (x *InspectNodeRequest) String() string {
 func (*InspectNodeRequest) ProtoMessage() {}
 
 func (x *InspectNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[115]
+	mi := &file_engine_api_cluster_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8096,7 +8250,7 @@ func (x *InspectNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectNodeRequest.ProtoReflect.Descriptor instead.
 func (*InspectNodeRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{115}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *InspectNodeRequest) GetNode() string {
@@ -8117,7 +8271,7 @@ type InspectNodeResponse struct {
 
 func (x *InspectNodeResponse) Reset() {
 	*x = InspectNodeResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[116]
+	mi := &file_engine_api_cluster_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8129,7 +8283,7 @@ func (x *InspectNodeResponse) String() string {
 func (*InspectNodeResponse) ProtoMessage() {}
 
 func (x *InspectNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[116]
+	mi := &file_engine_api_cluster_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8142,7 +8296,7 @@ func (x *InspectNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectNodeResponse.ProtoReflect.Descriptor instead.
 func (*InspectNodeResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{116}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *InspectNodeResponse) GetNode() *Node {
@@ -8180,7 +8334,7 @@ type UpdateNodeRequest struct {
 
 func (x *UpdateNodeRequest) Reset() {
 	*x = UpdateNodeRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[117]
+	mi := &file_engine_api_cluster_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8192,7 +8346,7 @@ func (x *UpdateNodeRequest) String() string {
 func (*UpdateNodeRequest) ProtoMessage() {}
 
 func (x *UpdateNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[117]
+	mi := &file_engine_api_cluster_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8205,7 +8359,7 @@ func (x *UpdateNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateNodeRequest.ProtoReflect.Descriptor instead.
 func (*UpdateNodeRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{117}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *UpdateNodeRequest) GetNode() string {
@@ -8259,7 +8413,7 @@ type UpdateNodeResponse struct {
 
 func (x *UpdateNodeResponse) Reset() {
 	*x = UpdateNodeResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[118]
+	mi := &file_engine_api_cluster_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8271,7 +8425,7 @@ func (x *UpdateNodeResponse) String() string {
 func (*UpdateNodeResponse) ProtoMessage() {}
 
 func (x *UpdateNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[118]
+	mi := &file_engine_api_cluster_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8284,7 +8438,7 @@ func (x *UpdateNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateNodeResponse.ProtoReflect.Descriptor instead.
 func (*UpdateNodeResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{118}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *UpdateNodeResponse) GetNode() *Node {
@@ -8305,7 +8459,7 @@ type DeleteNodeRequest struct {
 
 func (x *DeleteNodeRequest) Reset() {
 	*x = DeleteNodeRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[119]
+	mi := &file_engine_api_cluster_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8317,7 +8471,7 @@ func (x *DeleteNodeRequest) String() string {
 func (*DeleteNodeRequest) ProtoMessage() {}
 
 func (x *DeleteNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[119]
+	mi := &file_engine_api_cluster_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8330,7 +8484,7 @@ func (x *DeleteNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteNodeRequest.ProtoReflect.Descriptor instead.
 func (*DeleteNodeRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{119}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *DeleteNodeRequest) GetNode() string {
@@ -8362,7 +8516,7 @@ type DeleteNodeResponse struct {
 
 func (x *DeleteNodeResponse) Reset() {
 	*x = DeleteNodeResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[120]
+	mi := &file_engine_api_cluster_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8374,7 +8528,7 @@ func (x *DeleteNodeResponse) String() string {
 func (*DeleteNodeResponse) ProtoMessage() {}
 
 func (x *DeleteNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[120]
+	mi := &file_engine_api_cluster_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8387,7 +8541,7 @@ func (x *DeleteNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteNodeResponse.ProtoReflect.Descriptor instead.
 func (*DeleteNodeResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{120}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{122}
 }
 
 type RebalanceRequest struct {
@@ -8400,7 +8554,7 @@ type RebalanceRequest struct {
 
 func (x *RebalanceRequest) Reset() {
 	*x = RebalanceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[121]
+	mi := &file_engine_api_cluster_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8412,7 +8566,7 @@ func (x *RebalanceRequest) String() string {
 func (*RebalanceRequest) ProtoMessage() {}
 
 func (x *RebalanceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[121]
+	mi := &file_engine_api_cluster_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8425,7 +8579,7 @@ func (x *RebalanceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebalanceRequest.ProtoReflect.Descriptor instead.
 func (*RebalanceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{121}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *RebalanceRequest) GetDryRun() bool {
@@ -8452,7 +8606,7 @@ type RebalanceResponse struct {
 
 func (x *RebalanceResponse) Reset() {
 	*x = RebalanceResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[122]
+	mi := &file_engine_api_cluster_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8464,7 +8618,7 @@ func (x *RebalanceResponse) String() string {
 func (*RebalanceResponse) ProtoMessage() {}
 
 func (x *RebalanceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[122]
+	mi := &file_engine_api_cluster_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8477,7 +8631,7 @@ func (x *RebalanceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebalanceResponse.ProtoReflect.Descriptor instead.
 func (*RebalanceResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{122}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *RebalanceResponse) GetMoves() []*Move {
@@ -8508,7 +8662,7 @@ type Move struct {
 
 func (x *Move) Reset() {
 	*x = Move{}
-	mi := &file_engine_api_cluster_proto_msgTypes[123]
+	mi := &file_engine_api_cluster_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8520,7 +8674,7 @@ func (x *Move) String() string {
 func (*Move) ProtoMessage() {}
 
 func (x *Move) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[123]
+	mi := &file_engine_api_cluster_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8533,7 +8687,7 @@ func (x *Move) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Move.ProtoReflect.Descriptor instead.
 func (*Move) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{123}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *Move) GetTaskId() string {
@@ -8582,7 +8736,7 @@ type CreateTokenRequest struct {
 
 func (x *CreateTokenRequest) Reset() {
 	*x = CreateTokenRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[124]
+	mi := &file_engine_api_cluster_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8594,7 +8748,7 @@ func (x *CreateTokenRequest) String() string {
 func (*CreateTokenRequest) ProtoMessage() {}
 
 func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[124]
+	mi := &file_engine_api_cluster_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8607,7 +8761,7 @@ func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenRequest.ProtoReflect.Descriptor instead.
 func (*CreateTokenRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{124}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *CreateTokenRequest) GetRole() string {
@@ -8642,7 +8796,7 @@ type CreateTokenResponse struct {
 
 func (x *CreateTokenResponse) Reset() {
 	*x = CreateTokenResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[125]
+	mi := &file_engine_api_cluster_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8654,7 +8808,7 @@ func (x *CreateTokenResponse) String() string {
 func (*CreateTokenResponse) ProtoMessage() {}
 
 func (x *CreateTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[125]
+	mi := &file_engine_api_cluster_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8667,7 +8821,7 @@ func (x *CreateTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenResponse.ProtoReflect.Descriptor instead.
 func (*CreateTokenResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{125}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *CreateTokenResponse) GetToken() string {
@@ -8706,7 +8860,7 @@ type AdmitRequest struct {
 
 func (x *AdmitRequest) Reset() {
 	*x = AdmitRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[126]
+	mi := &file_engine_api_cluster_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8718,7 +8872,7 @@ func (x *AdmitRequest) String() string {
 func (*AdmitRequest) ProtoMessage() {}
 
 func (x *AdmitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[126]
+	mi := &file_engine_api_cluster_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8731,7 +8885,7 @@ func (x *AdmitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitRequest.ProtoReflect.Descriptor instead.
 func (*AdmitRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{126}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *AdmitRequest) GetCsr() []byte {
@@ -8791,7 +8945,7 @@ type RotateCARequest struct {
 
 func (x *RotateCARequest) Reset() {
 	*x = RotateCARequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[127]
+	mi := &file_engine_api_cluster_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8803,7 +8957,7 @@ func (x *RotateCARequest) String() string {
 func (*RotateCARequest) ProtoMessage() {}
 
 func (x *RotateCARequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[127]
+	mi := &file_engine_api_cluster_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8816,7 +8970,7 @@ func (x *RotateCARequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateCARequest.ProtoReflect.Descriptor instead.
 func (*RotateCARequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{127}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{129}
 }
 
 type RotateCAResponse struct {
@@ -8827,7 +8981,7 @@ type RotateCAResponse struct {
 
 func (x *RotateCAResponse) Reset() {
 	*x = RotateCAResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[128]
+	mi := &file_engine_api_cluster_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8839,7 +8993,7 @@ func (x *RotateCAResponse) String() string {
 func (*RotateCAResponse) ProtoMessage() {}
 
 func (x *RotateCAResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[128]
+	mi := &file_engine_api_cluster_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8852,7 +9006,7 @@ func (x *RotateCAResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateCAResponse.ProtoReflect.Descriptor instead.
 func (*RotateCAResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{128}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{130}
 }
 
 type AutolockRequest struct {
@@ -8865,7 +9019,7 @@ type AutolockRequest struct {
 
 func (x *AutolockRequest) Reset() {
 	*x = AutolockRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[129]
+	mi := &file_engine_api_cluster_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8877,7 +9031,7 @@ func (x *AutolockRequest) String() string {
 func (*AutolockRequest) ProtoMessage() {}
 
 func (x *AutolockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[129]
+	mi := &file_engine_api_cluster_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8890,7 +9044,7 @@ func (x *AutolockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AutolockRequest.ProtoReflect.Descriptor instead.
 func (*AutolockRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{129}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *AutolockRequest) GetOff() bool {
@@ -8916,7 +9070,7 @@ type AutolockResponse struct {
 
 func (x *AutolockResponse) Reset() {
 	*x = AutolockResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[130]
+	mi := &file_engine_api_cluster_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8928,7 +9082,7 @@ func (x *AutolockResponse) String() string {
 func (*AutolockResponse) ProtoMessage() {}
 
 func (x *AutolockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[130]
+	mi := &file_engine_api_cluster_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8941,7 +9095,7 @@ func (x *AutolockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AutolockResponse.ProtoReflect.Descriptor instead.
 func (*AutolockResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{130}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *AutolockResponse) GetKey() string {
@@ -8959,7 +9113,7 @@ type UnlockKeyRequest struct {
 
 func (x *UnlockKeyRequest) Reset() {
 	*x = UnlockKeyRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[131]
+	mi := &file_engine_api_cluster_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8971,7 +9125,7 @@ func (x *UnlockKeyRequest) String() string {
 func (*UnlockKeyRequest) ProtoMessage() {}
 
 func (x *UnlockKeyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[131]
+	mi := &file_engine_api_cluster_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8984,7 +9138,7 @@ func (x *UnlockKeyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlockKeyRequest.ProtoReflect.Descriptor instead.
 func (*UnlockKeyRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{131}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{133}
 }
 
 type UnlockKeyResponse struct {
@@ -8996,7 +9150,7 @@ type UnlockKeyResponse struct {
 
 func (x *UnlockKeyResponse) Reset() {
 	*x = UnlockKeyResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[132]
+	mi := &file_engine_api_cluster_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9008,7 +9162,7 @@ func (x *UnlockKeyResponse) String() string {
 func (*UnlockKeyResponse) ProtoMessage() {}
 
 func (x *UnlockKeyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[132]
+	mi := &file_engine_api_cluster_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9021,7 +9175,7 @@ func (x *UnlockKeyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlockKeyResponse.ProtoReflect.Descriptor instead.
 func (*UnlockKeyResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{132}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *UnlockKeyResponse) GetKey() string {
@@ -9044,7 +9198,7 @@ type AddOperatorRequest struct {
 
 func (x *AddOperatorRequest) Reset() {
 	*x = AddOperatorRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[133]
+	mi := &file_engine_api_cluster_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9056,7 +9210,7 @@ func (x *AddOperatorRequest) String() string {
 func (*AddOperatorRequest) ProtoMessage() {}
 
 func (x *AddOperatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[133]
+	mi := &file_engine_api_cluster_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9069,7 +9223,7 @@ func (x *AddOperatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddOperatorRequest.ProtoReflect.Descriptor instead.
 func (*AddOperatorRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{133}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *AddOperatorRequest) GetName() string {
@@ -9121,7 +9275,7 @@ type LoginRequest struct {
 
 func (x *LoginRequest) Reset() {
 	*x = LoginRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[134]
+	mi := &file_engine_api_cluster_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9133,7 +9287,7 @@ func (x *LoginRequest) String() string {
 func (*LoginRequest) ProtoMessage() {}
 
 func (x *LoginRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[134]
+	mi := &file_engine_api_cluster_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9146,7 +9300,7 @@ func (x *LoginRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoginRequest.ProtoReflect.Descriptor instead.
 func (*LoginRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{134}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *LoginRequest) GetIdToken() string {
@@ -9199,7 +9353,7 @@ type GetLoginRequest struct {
 
 func (x *GetLoginRequest) Reset() {
 	*x = GetLoginRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[135]
+	mi := &file_engine_api_cluster_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9211,7 +9365,7 @@ func (x *GetLoginRequest) String() string {
 func (*GetLoginRequest) ProtoMessage() {}
 
 func (x *GetLoginRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[135]
+	mi := &file_engine_api_cluster_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9224,7 +9378,7 @@ func (x *GetLoginRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLoginRequest.ProtoReflect.Descriptor instead.
 func (*GetLoginRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{135}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{137}
 }
 
 // LoginInfo is a context without credentials. Its settings include the OAuth client secret, if there is one.
@@ -9242,7 +9396,7 @@ type LoginInfo struct {
 
 func (x *LoginInfo) Reset() {
 	*x = LoginInfo{}
-	mi := &file_engine_api_cluster_proto_msgTypes[136]
+	mi := &file_engine_api_cluster_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9254,7 +9408,7 @@ func (x *LoginInfo) String() string {
 func (*LoginInfo) ProtoMessage() {}
 
 func (x *LoginInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[136]
+	mi := &file_engine_api_cluster_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9267,7 +9421,7 @@ func (x *LoginInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoginInfo.ProtoReflect.Descriptor instead.
 func (*LoginInfo) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{136}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *LoginInfo) GetClusterId() string {
@@ -9321,7 +9475,7 @@ type SetLoginRequest struct {
 
 func (x *SetLoginRequest) Reset() {
 	*x = SetLoginRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[137]
+	mi := &file_engine_api_cluster_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9333,7 +9487,7 @@ func (x *SetLoginRequest) String() string {
 func (*SetLoginRequest) ProtoMessage() {}
 
 func (x *SetLoginRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[137]
+	mi := &file_engine_api_cluster_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9346,7 +9500,7 @@ func (x *SetLoginRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLoginRequest.ProtoReflect.Descriptor instead.
 func (*SetLoginRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{137}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *SetLoginRequest) GetSettings() *LoginSettings {
@@ -9364,7 +9518,7 @@ type SetLoginResponse struct {
 
 func (x *SetLoginResponse) Reset() {
 	*x = SetLoginResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[138]
+	mi := &file_engine_api_cluster_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9376,7 +9530,7 @@ func (x *SetLoginResponse) String() string {
 func (*SetLoginResponse) ProtoMessage() {}
 
 func (x *SetLoginResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[138]
+	mi := &file_engine_api_cluster_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9389,7 +9543,7 @@ func (x *SetLoginResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLoginResponse.ProtoReflect.Descriptor instead.
 func (*SetLoginResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{138}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{140}
 }
 
 type RenewOperatorRequest struct {
@@ -9401,7 +9555,7 @@ type RenewOperatorRequest struct {
 
 func (x *RenewOperatorRequest) Reset() {
 	*x = RenewOperatorRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[139]
+	mi := &file_engine_api_cluster_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9413,7 +9567,7 @@ func (x *RenewOperatorRequest) String() string {
 func (*RenewOperatorRequest) ProtoMessage() {}
 
 func (x *RenewOperatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[139]
+	mi := &file_engine_api_cluster_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9426,7 +9580,7 @@ func (x *RenewOperatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewOperatorRequest.ProtoReflect.Descriptor instead.
 func (*RenewOperatorRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{139}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *RenewOperatorRequest) GetCsr() []byte {
@@ -9453,7 +9607,7 @@ type OperatorCredentials struct {
 
 func (x *OperatorCredentials) Reset() {
 	*x = OperatorCredentials{}
-	mi := &file_engine_api_cluster_proto_msgTypes[140]
+	mi := &file_engine_api_cluster_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9465,7 +9619,7 @@ func (x *OperatorCredentials) String() string {
 func (*OperatorCredentials) ProtoMessage() {}
 
 func (x *OperatorCredentials) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[140]
+	mi := &file_engine_api_cluster_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9478,7 +9632,7 @@ func (x *OperatorCredentials) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorCredentials.ProtoReflect.Descriptor instead.
 func (*OperatorCredentials) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{140}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *OperatorCredentials) GetClusterId() string {
@@ -9554,7 +9708,7 @@ type ChangeAllowanceRequest struct {
 
 func (x *ChangeAllowanceRequest) Reset() {
 	*x = ChangeAllowanceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[141]
+	mi := &file_engine_api_cluster_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9566,7 +9720,7 @@ func (x *ChangeAllowanceRequest) String() string {
 func (*ChangeAllowanceRequest) ProtoMessage() {}
 
 func (x *ChangeAllowanceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[141]
+	mi := &file_engine_api_cluster_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9579,7 +9733,7 @@ func (x *ChangeAllowanceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeAllowanceRequest.ProtoReflect.Descriptor instead.
 func (*ChangeAllowanceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{141}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *ChangeAllowanceRequest) GetHolder() string {
@@ -9646,7 +9800,7 @@ type ListAllowancesRequest struct {
 
 func (x *ListAllowancesRequest) Reset() {
 	*x = ListAllowancesRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[142]
+	mi := &file_engine_api_cluster_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9658,7 +9812,7 @@ func (x *ListAllowancesRequest) String() string {
 func (*ListAllowancesRequest) ProtoMessage() {}
 
 func (x *ListAllowancesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[142]
+	mi := &file_engine_api_cluster_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9671,7 +9825,7 @@ func (x *ListAllowancesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAllowancesRequest.ProtoReflect.Descriptor instead.
 func (*ListAllowancesRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{142}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{144}
 }
 
 type ListAllowancesResponse struct {
@@ -9683,7 +9837,7 @@ type ListAllowancesResponse struct {
 
 func (x *ListAllowancesResponse) Reset() {
 	*x = ListAllowancesResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[143]
+	mi := &file_engine_api_cluster_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9695,7 +9849,7 @@ func (x *ListAllowancesResponse) String() string {
 func (*ListAllowancesResponse) ProtoMessage() {}
 
 func (x *ListAllowancesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[143]
+	mi := &file_engine_api_cluster_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9708,7 +9862,7 @@ func (x *ListAllowancesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAllowancesResponse.ProtoReflect.Descriptor instead.
 func (*ListAllowancesResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{143}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *ListAllowancesResponse) GetAllowances() []*Allowance {
@@ -9728,7 +9882,7 @@ type PutCiRuleRequest struct {
 
 func (x *PutCiRuleRequest) Reset() {
 	*x = PutCiRuleRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[144]
+	mi := &file_engine_api_cluster_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9740,7 +9894,7 @@ func (x *PutCiRuleRequest) String() string {
 func (*PutCiRuleRequest) ProtoMessage() {}
 
 func (x *PutCiRuleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[144]
+	mi := &file_engine_api_cluster_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9753,7 +9907,7 @@ func (x *PutCiRuleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutCiRuleRequest.ProtoReflect.Descriptor instead.
 func (*PutCiRuleRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{144}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *PutCiRuleRequest) GetRule() *CiRule {
@@ -9778,7 +9932,7 @@ type ListCiRulesRequest struct {
 
 func (x *ListCiRulesRequest) Reset() {
 	*x = ListCiRulesRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[145]
+	mi := &file_engine_api_cluster_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9790,7 +9944,7 @@ func (x *ListCiRulesRequest) String() string {
 func (*ListCiRulesRequest) ProtoMessage() {}
 
 func (x *ListCiRulesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[145]
+	mi := &file_engine_api_cluster_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9803,7 +9957,7 @@ func (x *ListCiRulesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCiRulesRequest.ProtoReflect.Descriptor instead.
 func (*ListCiRulesRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{145}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{147}
 }
 
 type ListCiRulesResponse struct {
@@ -9815,7 +9969,7 @@ type ListCiRulesResponse struct {
 
 func (x *ListCiRulesResponse) Reset() {
 	*x = ListCiRulesResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[146]
+	mi := &file_engine_api_cluster_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9827,7 +9981,7 @@ func (x *ListCiRulesResponse) String() string {
 func (*ListCiRulesResponse) ProtoMessage() {}
 
 func (x *ListCiRulesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[146]
+	mi := &file_engine_api_cluster_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9840,7 +9994,7 @@ func (x *ListCiRulesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCiRulesResponse.ProtoReflect.Descriptor instead.
 func (*ListCiRulesResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{146}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *ListCiRulesResponse) GetRules() []*CiRule {
@@ -9859,7 +10013,7 @@ type DeleteCiRuleRequest struct {
 
 func (x *DeleteCiRuleRequest) Reset() {
 	*x = DeleteCiRuleRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[147]
+	mi := &file_engine_api_cluster_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9871,7 +10025,7 @@ func (x *DeleteCiRuleRequest) String() string {
 func (*DeleteCiRuleRequest) ProtoMessage() {}
 
 func (x *DeleteCiRuleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[147]
+	mi := &file_engine_api_cluster_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9884,7 +10038,7 @@ func (x *DeleteCiRuleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteCiRuleRequest.ProtoReflect.Descriptor instead.
 func (*DeleteCiRuleRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{147}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *DeleteCiRuleRequest) GetName() string {
@@ -9902,7 +10056,7 @@ type DeleteCiRuleResponse struct {
 
 func (x *DeleteCiRuleResponse) Reset() {
 	*x = DeleteCiRuleResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[148]
+	mi := &file_engine_api_cluster_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9914,7 +10068,7 @@ func (x *DeleteCiRuleResponse) String() string {
 func (*DeleteCiRuleResponse) ProtoMessage() {}
 
 func (x *DeleteCiRuleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[148]
+	mi := &file_engine_api_cluster_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9927,7 +10081,7 @@ func (x *DeleteCiRuleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteCiRuleResponse.ProtoReflect.Descriptor instead.
 func (*DeleteCiRuleResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{148}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{150}
 }
 
 type ListOperatorsRequest struct {
@@ -9938,7 +10092,7 @@ type ListOperatorsRequest struct {
 
 func (x *ListOperatorsRequest) Reset() {
 	*x = ListOperatorsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[149]
+	mi := &file_engine_api_cluster_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9950,7 +10104,7 @@ func (x *ListOperatorsRequest) String() string {
 func (*ListOperatorsRequest) ProtoMessage() {}
 
 func (x *ListOperatorsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[149]
+	mi := &file_engine_api_cluster_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9963,7 +10117,7 @@ func (x *ListOperatorsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperatorsRequest.ProtoReflect.Descriptor instead.
 func (*ListOperatorsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{149}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{151}
 }
 
 type ListOperatorsResponse struct {
@@ -9975,7 +10129,7 @@ type ListOperatorsResponse struct {
 
 func (x *ListOperatorsResponse) Reset() {
 	*x = ListOperatorsResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[150]
+	mi := &file_engine_api_cluster_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9987,7 +10141,7 @@ func (x *ListOperatorsResponse) String() string {
 func (*ListOperatorsResponse) ProtoMessage() {}
 
 func (x *ListOperatorsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[150]
+	mi := &file_engine_api_cluster_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10000,7 +10154,7 @@ func (x *ListOperatorsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperatorsResponse.ProtoReflect.Descriptor instead.
 func (*ListOperatorsResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{150}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *ListOperatorsResponse) GetOperators() []*Operator {
@@ -10019,7 +10173,7 @@ type DeleteOperatorRequest struct {
 
 func (x *DeleteOperatorRequest) Reset() {
 	*x = DeleteOperatorRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[151]
+	mi := &file_engine_api_cluster_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10031,7 +10185,7 @@ func (x *DeleteOperatorRequest) String() string {
 func (*DeleteOperatorRequest) ProtoMessage() {}
 
 func (x *DeleteOperatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[151]
+	mi := &file_engine_api_cluster_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10044,7 +10198,7 @@ func (x *DeleteOperatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteOperatorRequest.ProtoReflect.Descriptor instead.
 func (*DeleteOperatorRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{151}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *DeleteOperatorRequest) GetName() string {
@@ -10062,7 +10216,7 @@ type DeleteOperatorResponse struct {
 
 func (x *DeleteOperatorResponse) Reset() {
 	*x = DeleteOperatorResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[152]
+	mi := &file_engine_api_cluster_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10074,7 +10228,7 @@ func (x *DeleteOperatorResponse) String() string {
 func (*DeleteOperatorResponse) ProtoMessage() {}
 
 func (x *DeleteOperatorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[152]
+	mi := &file_engine_api_cluster_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10087,7 +10241,7 @@ func (x *DeleteOperatorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteOperatorResponse.ProtoReflect.Descriptor instead.
 func (*DeleteOperatorResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{152}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{154}
 }
 
 type BackupRequest struct {
@@ -10098,7 +10252,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[153]
+	mi := &file_engine_api_cluster_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10110,7 +10264,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[153]
+	mi := &file_engine_api_cluster_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10123,7 +10277,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{153}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{155}
 }
 
 type BackupChunk struct {
@@ -10135,7 +10289,7 @@ type BackupChunk struct {
 
 func (x *BackupChunk) Reset() {
 	*x = BackupChunk{}
-	mi := &file_engine_api_cluster_proto_msgTypes[154]
+	mi := &file_engine_api_cluster_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10147,7 +10301,7 @@ func (x *BackupChunk) String() string {
 func (*BackupChunk) ProtoMessage() {}
 
 func (x *BackupChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[154]
+	mi := &file_engine_api_cluster_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10160,7 +10314,7 @@ func (x *BackupChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupChunk.ProtoReflect.Descriptor instead.
 func (*BackupChunk) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{154}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *BackupChunk) GetData() []byte {
@@ -10178,7 +10332,7 @@ type ListRoutesRequest struct {
 
 func (x *ListRoutesRequest) Reset() {
 	*x = ListRoutesRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[155]
+	mi := &file_engine_api_cluster_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10190,7 +10344,7 @@ func (x *ListRoutesRequest) String() string {
 func (*ListRoutesRequest) ProtoMessage() {}
 
 func (x *ListRoutesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[155]
+	mi := &file_engine_api_cluster_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10203,7 +10357,7 @@ func (x *ListRoutesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRoutesRequest.ProtoReflect.Descriptor instead.
 func (*ListRoutesRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{155}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{157}
 }
 
 type ListRoutesResponse struct {
@@ -10215,7 +10369,7 @@ type ListRoutesResponse struct {
 
 func (x *ListRoutesResponse) Reset() {
 	*x = ListRoutesResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[156]
+	mi := &file_engine_api_cluster_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10227,7 +10381,7 @@ func (x *ListRoutesResponse) String() string {
 func (*ListRoutesResponse) ProtoMessage() {}
 
 func (x *ListRoutesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[156]
+	mi := &file_engine_api_cluster_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10240,7 +10394,7 @@ func (x *ListRoutesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRoutesResponse.ProtoReflect.Descriptor instead.
 func (*ListRoutesResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{156}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *ListRoutesResponse) GetRoutes() []*RouteStatus {
@@ -10268,7 +10422,7 @@ type RouteStatus struct {
 
 func (x *RouteStatus) Reset() {
 	*x = RouteStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[157]
+	mi := &file_engine_api_cluster_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10280,7 +10434,7 @@ func (x *RouteStatus) String() string {
 func (*RouteStatus) ProtoMessage() {}
 
 func (x *RouteStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[157]
+	mi := &file_engine_api_cluster_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10293,7 +10447,7 @@ func (x *RouteStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteStatus.ProtoReflect.Descriptor instead.
 func (*RouteStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{157}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *RouteStatus) GetHost() string {
@@ -10376,7 +10530,7 @@ type CertificateStatus struct {
 
 func (x *CertificateStatus) Reset() {
 	*x = CertificateStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[158]
+	mi := &file_engine_api_cluster_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10388,7 +10542,7 @@ func (x *CertificateStatus) String() string {
 func (*CertificateStatus) ProtoMessage() {}
 
 func (x *CertificateStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[158]
+	mi := &file_engine_api_cluster_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10401,7 +10555,7 @@ func (x *CertificateStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateStatus.ProtoReflect.Descriptor instead.
 func (*CertificateStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{158}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *CertificateStatus) GetState() string {
@@ -10476,7 +10630,7 @@ type RetryRouteRequest struct {
 
 func (x *RetryRouteRequest) Reset() {
 	*x = RetryRouteRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[159]
+	mi := &file_engine_api_cluster_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10488,7 +10642,7 @@ func (x *RetryRouteRequest) String() string {
 func (*RetryRouteRequest) ProtoMessage() {}
 
 func (x *RetryRouteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[159]
+	mi := &file_engine_api_cluster_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10501,7 +10655,7 @@ func (x *RetryRouteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetryRouteRequest.ProtoReflect.Descriptor instead.
 func (*RetryRouteRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{159}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *RetryRouteRequest) GetHost() string {
@@ -10519,7 +10673,7 @@ type RetryRouteResponse struct {
 
 func (x *RetryRouteResponse) Reset() {
 	*x = RetryRouteResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[160]
+	mi := &file_engine_api_cluster_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10531,7 +10685,7 @@ func (x *RetryRouteResponse) String() string {
 func (*RetryRouteResponse) ProtoMessage() {}
 
 func (x *RetryRouteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[160]
+	mi := &file_engine_api_cluster_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10544,7 +10698,7 @@ func (x *RetryRouteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetryRouteResponse.ProtoReflect.Descriptor instead.
 func (*RetryRouteResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{160}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{162}
 }
 
 type RenewRouteRequest struct {
@@ -10556,7 +10710,7 @@ type RenewRouteRequest struct {
 
 func (x *RenewRouteRequest) Reset() {
 	*x = RenewRouteRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[161]
+	mi := &file_engine_api_cluster_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10568,7 +10722,7 @@ func (x *RenewRouteRequest) String() string {
 func (*RenewRouteRequest) ProtoMessage() {}
 
 func (x *RenewRouteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[161]
+	mi := &file_engine_api_cluster_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10581,7 +10735,7 @@ func (x *RenewRouteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewRouteRequest.ProtoReflect.Descriptor instead.
 func (*RenewRouteRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{161}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *RenewRouteRequest) GetHost() string {
@@ -10599,7 +10753,7 @@ type RenewRouteResponse struct {
 
 func (x *RenewRouteResponse) Reset() {
 	*x = RenewRouteResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[162]
+	mi := &file_engine_api_cluster_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10611,7 +10765,7 @@ func (x *RenewRouteResponse) String() string {
 func (*RenewRouteResponse) ProtoMessage() {}
 
 func (x *RenewRouteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[162]
+	mi := &file_engine_api_cluster_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10624,7 +10778,7 @@ func (x *RenewRouteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewRouteResponse.ProtoReflect.Descriptor instead.
 func (*RenewRouteResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{162}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{164}
 }
 
 type AuditRequest struct {
@@ -10637,7 +10791,7 @@ type AuditRequest struct {
 
 func (x *AuditRequest) Reset() {
 	*x = AuditRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[163]
+	mi := &file_engine_api_cluster_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10649,7 +10803,7 @@ func (x *AuditRequest) String() string {
 func (*AuditRequest) ProtoMessage() {}
 
 func (x *AuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[163]
+	mi := &file_engine_api_cluster_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10662,7 +10816,7 @@ func (x *AuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRequest.ProtoReflect.Descriptor instead.
 func (*AuditRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{163}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *AuditRequest) GetFrom() uint64 {
@@ -10688,7 +10842,7 @@ type AuditResponse struct {
 
 func (x *AuditResponse) Reset() {
 	*x = AuditResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[164]
+	mi := &file_engine_api_cluster_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10700,7 +10854,7 @@ func (x *AuditResponse) String() string {
 func (*AuditResponse) ProtoMessage() {}
 
 func (x *AuditResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[164]
+	mi := &file_engine_api_cluster_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10713,7 +10867,7 @@ func (x *AuditResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditResponse.ProtoReflect.Descriptor instead.
 func (*AuditResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{164}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *AuditResponse) GetEntries() []*AuditEntry {
@@ -10738,7 +10892,7 @@ type PutWebhookRequest struct {
 
 func (x *PutWebhookRequest) Reset() {
 	*x = PutWebhookRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[165]
+	mi := &file_engine_api_cluster_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10750,7 +10904,7 @@ func (x *PutWebhookRequest) String() string {
 func (*PutWebhookRequest) ProtoMessage() {}
 
 func (x *PutWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[165]
+	mi := &file_engine_api_cluster_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10763,7 +10917,7 @@ func (x *PutWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutWebhookRequest.ProtoReflect.Descriptor instead.
 func (*PutWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{165}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *PutWebhookRequest) GetName() string {
@@ -10823,7 +10977,7 @@ type PutWebhookResponse struct {
 
 func (x *PutWebhookResponse) Reset() {
 	*x = PutWebhookResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[166]
+	mi := &file_engine_api_cluster_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10835,7 +10989,7 @@ func (x *PutWebhookResponse) String() string {
 func (*PutWebhookResponse) ProtoMessage() {}
 
 func (x *PutWebhookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[166]
+	mi := &file_engine_api_cluster_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10848,7 +11002,7 @@ func (x *PutWebhookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutWebhookResponse.ProtoReflect.Descriptor instead.
 func (*PutWebhookResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{166}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{168}
 }
 
 type ListWebhooksRequest struct {
@@ -10859,7 +11013,7 @@ type ListWebhooksRequest struct {
 
 func (x *ListWebhooksRequest) Reset() {
 	*x = ListWebhooksRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[167]
+	mi := &file_engine_api_cluster_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10871,7 +11025,7 @@ func (x *ListWebhooksRequest) String() string {
 func (*ListWebhooksRequest) ProtoMessage() {}
 
 func (x *ListWebhooksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[167]
+	mi := &file_engine_api_cluster_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10884,7 +11038,7 @@ func (x *ListWebhooksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWebhooksRequest.ProtoReflect.Descriptor instead.
 func (*ListWebhooksRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{167}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{169}
 }
 
 type ListWebhooksResponse struct {
@@ -10896,7 +11050,7 @@ type ListWebhooksResponse struct {
 
 func (x *ListWebhooksResponse) Reset() {
 	*x = ListWebhooksResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[168]
+	mi := &file_engine_api_cluster_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10908,7 +11062,7 @@ func (x *ListWebhooksResponse) String() string {
 func (*ListWebhooksResponse) ProtoMessage() {}
 
 func (x *ListWebhooksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[168]
+	mi := &file_engine_api_cluster_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10921,7 +11075,7 @@ func (x *ListWebhooksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWebhooksResponse.ProtoReflect.Descriptor instead.
 func (*ListWebhooksResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{168}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *ListWebhooksResponse) GetWebhooks() []*Webhook {
@@ -10940,7 +11094,7 @@ type RemoveWebhookRequest struct {
 
 func (x *RemoveWebhookRequest) Reset() {
 	*x = RemoveWebhookRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[169]
+	mi := &file_engine_api_cluster_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10952,7 +11106,7 @@ func (x *RemoveWebhookRequest) String() string {
 func (*RemoveWebhookRequest) ProtoMessage() {}
 
 func (x *RemoveWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[169]
+	mi := &file_engine_api_cluster_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10965,7 +11119,7 @@ func (x *RemoveWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveWebhookRequest.ProtoReflect.Descriptor instead.
 func (*RemoveWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{169}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *RemoveWebhookRequest) GetName() string {
@@ -10983,7 +11137,7 @@ type RemoveWebhookResponse struct {
 
 func (x *RemoveWebhookResponse) Reset() {
 	*x = RemoveWebhookResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[170]
+	mi := &file_engine_api_cluster_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10995,7 +11149,7 @@ func (x *RemoveWebhookResponse) String() string {
 func (*RemoveWebhookResponse) ProtoMessage() {}
 
 func (x *RemoveWebhookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[170]
+	mi := &file_engine_api_cluster_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11008,7 +11162,7 @@ func (x *RemoveWebhookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveWebhookResponse.ProtoReflect.Descriptor instead.
 func (*RemoveWebhookResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{170}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{172}
 }
 
 type TestWebhookRequest struct {
@@ -11020,7 +11174,7 @@ type TestWebhookRequest struct {
 
 func (x *TestWebhookRequest) Reset() {
 	*x = TestWebhookRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[171]
+	mi := &file_engine_api_cluster_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11032,7 +11186,7 @@ func (x *TestWebhookRequest) String() string {
 func (*TestWebhookRequest) ProtoMessage() {}
 
 func (x *TestWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[171]
+	mi := &file_engine_api_cluster_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11045,7 +11199,7 @@ func (x *TestWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestWebhookRequest.ProtoReflect.Descriptor instead.
 func (*TestWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{171}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *TestWebhookRequest) GetName() string {
@@ -11063,7 +11217,7 @@ type TestWebhookResponse struct {
 
 func (x *TestWebhookResponse) Reset() {
 	*x = TestWebhookResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[172]
+	mi := &file_engine_api_cluster_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11075,7 +11229,7 @@ func (x *TestWebhookResponse) String() string {
 func (*TestWebhookResponse) ProtoMessage() {}
 
 func (x *TestWebhookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[172]
+	mi := &file_engine_api_cluster_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11088,7 +11242,7 @@ func (x *TestWebhookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestWebhookResponse.ProtoReflect.Descriptor instead.
 func (*TestWebhookResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{172}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{174}
 }
 
 type SetMaintenanceRequest struct {
@@ -11103,7 +11257,7 @@ type SetMaintenanceRequest struct {
 
 func (x *SetMaintenanceRequest) Reset() {
 	*x = SetMaintenanceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[173]
+	mi := &file_engine_api_cluster_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11115,7 +11269,7 @@ func (x *SetMaintenanceRequest) String() string {
 func (*SetMaintenanceRequest) ProtoMessage() {}
 
 func (x *SetMaintenanceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[173]
+	mi := &file_engine_api_cluster_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11128,7 +11282,7 @@ func (x *SetMaintenanceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetMaintenanceRequest.ProtoReflect.Descriptor instead.
 func (*SetMaintenanceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{173}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *SetMaintenanceRequest) GetHost() string {
@@ -11169,7 +11323,7 @@ type SetMaintenanceResponse struct {
 
 func (x *SetMaintenanceResponse) Reset() {
 	*x = SetMaintenanceResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[174]
+	mi := &file_engine_api_cluster_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11181,7 +11335,7 @@ func (x *SetMaintenanceResponse) String() string {
 func (*SetMaintenanceResponse) ProtoMessage() {}
 
 func (x *SetMaintenanceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[174]
+	mi := &file_engine_api_cluster_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11194,7 +11348,7 @@ func (x *SetMaintenanceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetMaintenanceResponse.ProtoReflect.Descriptor instead.
 func (*SetMaintenanceResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{174}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *SetMaintenanceResponse) GetChanged() bool {
@@ -11219,7 +11373,7 @@ type GetRouteSettingsRequest struct {
 
 func (x *GetRouteSettingsRequest) Reset() {
 	*x = GetRouteSettingsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[175]
+	mi := &file_engine_api_cluster_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11231,7 +11385,7 @@ func (x *GetRouteSettingsRequest) String() string {
 func (*GetRouteSettingsRequest) ProtoMessage() {}
 
 func (x *GetRouteSettingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[175]
+	mi := &file_engine_api_cluster_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11244,7 +11398,7 @@ func (x *GetRouteSettingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRouteSettingsRequest.ProtoReflect.Descriptor instead.
 func (*GetRouteSettingsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{175}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{177}
 }
 
 // RouteSettingsStatus is the settings with their defaults filled in and without keys.
@@ -11258,7 +11412,7 @@ type RouteSettingsStatus struct {
 
 func (x *RouteSettingsStatus) Reset() {
 	*x = RouteSettingsStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[176]
+	mi := &file_engine_api_cluster_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11270,7 +11424,7 @@ func (x *RouteSettingsStatus) String() string {
 func (*RouteSettingsStatus) ProtoMessage() {}
 
 func (x *RouteSettingsStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[176]
+	mi := &file_engine_api_cluster_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11283,7 +11437,7 @@ func (x *RouteSettingsStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteSettingsStatus.ProtoReflect.Descriptor instead.
 func (*RouteSettingsStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{176}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *RouteSettingsStatus) GetSettings() *RouteSettings {
@@ -11323,7 +11477,7 @@ type SetRouteSettingsRequest struct {
 
 func (x *SetRouteSettingsRequest) Reset() {
 	*x = SetRouteSettingsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[177]
+	mi := &file_engine_api_cluster_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11335,7 +11489,7 @@ func (x *SetRouteSettingsRequest) String() string {
 func (*SetRouteSettingsRequest) ProtoMessage() {}
 
 func (x *SetRouteSettingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[177]
+	mi := &file_engine_api_cluster_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11348,7 +11502,7 @@ func (x *SetRouteSettingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRouteSettingsRequest.ProtoReflect.Descriptor instead.
 func (*SetRouteSettingsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{177}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *SetRouteSettingsRequest) GetHttpPort() uint32 {
@@ -11430,7 +11584,7 @@ type CreateLoginLinkRequest struct {
 
 func (x *CreateLoginLinkRequest) Reset() {
 	*x = CreateLoginLinkRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[178]
+	mi := &file_engine_api_cluster_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11442,7 +11596,7 @@ func (x *CreateLoginLinkRequest) String() string {
 func (*CreateLoginLinkRequest) ProtoMessage() {}
 
 func (x *CreateLoginLinkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[178]
+	mi := &file_engine_api_cluster_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11455,7 +11609,7 @@ func (x *CreateLoginLinkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateLoginLinkRequest.ProtoReflect.Descriptor instead.
 func (*CreateLoginLinkRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{178}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *CreateLoginLinkRequest) GetOperator() string {
@@ -11474,7 +11628,7 @@ type CreateLoginLinkResponse struct {
 
 func (x *CreateLoginLinkResponse) Reset() {
 	*x = CreateLoginLinkResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[179]
+	mi := &file_engine_api_cluster_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11486,7 +11640,7 @@ func (x *CreateLoginLinkResponse) String() string {
 func (*CreateLoginLinkResponse) ProtoMessage() {}
 
 func (x *CreateLoginLinkResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[179]
+	mi := &file_engine_api_cluster_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11499,7 +11653,7 @@ func (x *CreateLoginLinkResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateLoginLinkResponse.ProtoReflect.Descriptor instead.
 func (*CreateLoginLinkResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{179}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *CreateLoginLinkResponse) GetKey() string {
@@ -11513,7 +11667,7 @@ var File_engine_api_cluster_proto protoreflect.FileDescriptor
 
 const file_engine_api_cluster_proto_rawDesc = "" +
 	"\n" +
-	"\x18engine/api/cluster.proto\x12\aorch.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x16engine/api/agent.proto\x1a\x17engine/api/backup.proto\x1a\x16engine/api/image.proto\x1a\x15engine/api/node.proto\x1a\x18engine/api/ingress.proto\x1a\x15engine/api/spec.proto\x1a\x19engine/api/registry.proto\x1a\x16engine/api/state.proto\x1a\x17engine/api/tunnel.proto\x1a\x17engine/api/policy.proto\x1a\x16engine/api/route.proto\x1a\x16engine/api/scale.proto\x1a\x16engine/api/since.proto\x1a\x17engine/api/volume.proto\x1a\x15engine/api/team.proto\"\r\n" +
+	"\x18engine/api/cluster.proto\x12\aorch.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x16engine/api/agent.proto\x1a\x17engine/api/backup.proto\x1a\x16engine/api/image.proto\x1a\x15engine/api/node.proto\x1a\x18engine/api/ingress.proto\x1a\x15engine/api/spec.proto\x1a\x18engine/api/problem.proto\x1a\x19engine/api/registry.proto\x1a\x16engine/api/state.proto\x1a\x17engine/api/tunnel.proto\x1a\x17engine/api/policy.proto\x1a\x16engine/api/route.proto\x1a\x16engine/api/scale.proto\x1a\x16engine/api/since.proto\x1a\x17engine/api/volume.proto\x1a\x15engine/api/team.proto\"\r\n" +
 	"\vInfoRequest\"\xfc\x03\n" +
 	"\fInfoResponse\x12*\n" +
 	"\acluster\x18\x01 \x01(\v2\x10.orch.v1.ClusterR\acluster\x12\x16\n" +
@@ -11687,7 +11841,7 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x0estable_release\x18\r \x01(\x04R\rstableRelease\x12\x14\n" +
 	"\x05ahead\x18\x0e \x03(\tR\x05ahead\x12\x1d\n" +
 	"\n" +
-	"failed_log\x18\x0f \x01(\tR\tfailedLog\"\x9c\t\n" +
+	"failed_log\x18\x0f \x01(\tR\tfailedLog\"\xf3\t\n" +
 	"\rServiceStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\tR\x04mode\x12\x14\n" +
@@ -11721,7 +11875,9 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\n" +
 	"next_start\x18\x1c \x01(\v2\x12.orch.v1.NextStartR\tnextStart\x12C\n" +
 	"\tconflicts\x18\x1d \x03(\v2%.orch.v1.ServiceStatus.ConflictsEntryR\tconflicts\x12)\n" +
-	"\x05roles\x18\x1e \x03(\v2\x13.orch.v1.RoleStatusR\x05roles\x1a<\n" +
+	"\x05roles\x18\x1e \x03(\v2\x13.orch.v1.RoleStatusR\x05roles\x123\n" +
+	"\bproblems\x18\x1f \x03(\v2\x17.orch.v1.ServiceProblemR\bproblems\x12 \n" +
+	"\vmaintenance\x18  \x01(\tR\vmaintenance\x1a<\n" +
 	"\x0eHandOversEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a<\n" +
@@ -11825,12 +11981,17 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x14CheckNetworksRequest\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\tR\x04from\"E\n" +
 	"\x15CheckNetworksResponse\x12,\n" +
-	"\bfindings\x18\x01 \x03(\v2\x10.orch.v1.FindingR\bfindings\"j\n" +
+	"\bfindings\x18\x01 \x03(\v2\x10.orch.v1.FindingR\bfindings\")\n" +
+	"\x11CheckStackRequest\x12\x14\n" +
+	"\x05stack\x18\x01 \x01(\tR\x05stack\"I\n" +
+	"\x12CheckStackResponse\x123\n" +
+	"\bproblems\x18\x01 \x03(\v2\x17.orch.v1.ServiceProblemR\bproblems\"\x87\x01\n" +
 	"\x12ListVolumesRequest\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x14\n" +
 	"\x05trash\x18\x02 \x01(\bR\x05trash\x12\x12\n" +
 	"\x04node\x18\x03 \x01(\tR\x04node\x12\x14\n" +
-	"\x05sizes\x18\x04 \x01(\bR\x05sizes\"\xc3\x01\n" +
+	"\x05sizes\x18\x04 \x01(\bR\x05sizes\x12\x1b\n" +
+	"\trows_only\x18\x05 \x01(\bR\browsOnly\"\xc3\x01\n" +
 	"\x13ListVolumesResponse\x12/\n" +
 	"\avolumes\x18\x01 \x03(\v2\x15.orch.v1.VolumeStatusR\avolumes\x12@\n" +
 	"\x06silent\x18\x02 \x03(\v2(.orch.v1.ListVolumesResponse.SilentEntryR\x06silent\x1a9\n" +
@@ -12127,7 +12288,7 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\aconfirm\x18\x03 \x01(\bR\aconfirm\"=\n" +
 	"\rEventsRequest\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x16\n" +
-	"\x06follow\x18\x02 \x01(\bR\x06follow\"\xde\x02\n" +
+	"\x06follow\x18\x02 \x01(\bR\x06follow\"\xe4\x03\n" +
 	"\x05Event\x12.\n" +
 	"\x04time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x14\n" +
 	"\x05scope\x18\x02 \x01(\tR\x05scope\x12\x12\n" +
@@ -12142,7 +12303,12 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	" \x01(\x04R\arelease\x12\x18\n" +
 	"\awebhook\x18\v \x01(\tR\awebhook\x12\x16\n" +
 	"\x06volume\x18\f \x01(\tR\x06volume\x12'\n" +
-	"\x06source\x18\r \x01(\v2\x0f.orch.v1.SourceR\x06source\"V\n" +
+	"\x06source\x18\r \x01(\v2\x0f.orch.v1.SourceR\x06source\x12\x12\n" +
+	"\x04code\x18\x0e \x01(\tR\x04code\x12\x1a\n" +
+	"\bseverity\x18\x0f \x01(\tR\bseverity\x12\x10\n" +
+	"\x03fix\x18\x10 \x01(\tR\x03fix\x12(\n" +
+	"\afollows\x18\x11 \x01(\v2\x0e.orch.v1.EventR\afollows\x12\x18\n" +
+	"\aroutine\x18\x12 \x01(\bR\aroutine\"V\n" +
 	"\x10PutSecretRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value\x12\x18\n" +
@@ -12413,7 +12579,7 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x16CreateLoginLinkRequest\x12\x1a\n" +
 	"\boperator\x18\x01 \x01(\tR\boperator\"+\n" +
 	"\x17CreateLoginLinkResponse\x12\x10\n" +
-	"\x03key\x18\x01 \x01(\tR\x03key2\xfeR\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key2\xcdS\n" +
 	"\x0eClusterService\x12=\n" +
 	"\x04Info\x12\x14.orch.v1.InfoRequest\x1a\x15.orch.v1.InfoResponse\"\bҵ\x18\x04\b\x02\x10\x01\x12;\n" +
 	"\x04Plan\x12\x14.orch.v1.PlanRequest\x1a\x15.orch.v1.PlanResponse\"\x06ҵ\x18\x02\b\x02\x12L\n" +
@@ -12447,7 +12613,9 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\bGetUsage\x12\x18.orch.v1.GetUsageRequest\x1a\x19.orch.v1.GetUsageResponse\"\x06ҵ\x18\x02\b\x02\x12O\n" +
 	"\n" +
 	"GetMetrics\x12\x1a.orch.v1.GetMetricsRequest\x1a\x1b.orch.v1.GetMetricsResponse\"\bҵ\x18\x04\b\x02\x10\x01\x12U\n" +
-	"\fListNetworks\x12\x1c.orch.v1.ListNetworksRequest\x1a\x1d.orch.v1.ListNetworksResponse\"\bҵ\x18\x04\b\x02\x10\x01\x12V\n" +
+	"\fListNetworks\x12\x1c.orch.v1.ListNetworksRequest\x1a\x1d.orch.v1.ListNetworksResponse\"\bҵ\x18\x04\b\x02\x10\x01\x12M\n" +
+	"\n" +
+	"CheckStack\x12\x1a.orch.v1.CheckStackRequest\x1a\x1b.orch.v1.CheckStackResponse\"\x06ҵ\x18\x02\b\x02\x12V\n" +
 	"\rCheckNetworks\x12\x1d.orch.v1.CheckNetworksRequest\x1a\x1e.orch.v1.CheckNetworksResponse\"\x06ҵ\x18\x02\b\x02\x12P\n" +
 	"\vListVolumes\x12\x1b.orch.v1.ListVolumesRequest\x1a\x1c.orch.v1.ListVolumesResponse\"\x06ҵ\x18\x02\b\x02\x12m\n" +
 	"\fRemoveVolume\x12\x1c.orch.v1.RemoveVolumeRequest\x1a\x1d.orch.v1.RemoveVolumeResponse\" ҵ\x18\x1c\b\x03\x1a\x18\n" +
@@ -12620,7 +12788,7 @@ func file_engine_api_cluster_proto_rawDescGZIP() []byte {
 	return file_engine_api_cluster_proto_rawDescData
 }
 
-var file_engine_api_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 194)
+var file_engine_api_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 196)
 var file_engine_api_cluster_proto_goTypes = []any{
 	(*InfoRequest)(nil),                 // 0: orch.v1.InfoRequest
 	(*InfoResponse)(nil),                // 1: orch.v1.InfoResponse
@@ -12663,658 +12831,666 @@ var file_engine_api_cluster_proto_goTypes = []any{
 	(*NetworkMember)(nil),               // 38: orch.v1.NetworkMember
 	(*CheckNetworksRequest)(nil),        // 39: orch.v1.CheckNetworksRequest
 	(*CheckNetworksResponse)(nil),       // 40: orch.v1.CheckNetworksResponse
-	(*ListVolumesRequest)(nil),          // 41: orch.v1.ListVolumesRequest
-	(*ListVolumesResponse)(nil),         // 42: orch.v1.ListVolumesResponse
-	(*VolumeStatus)(nil),                // 43: orch.v1.VolumeStatus
-	(*RemoveVolumeRequest)(nil),         // 44: orch.v1.RemoveVolumeRequest
-	(*RenameVolumeRequest)(nil),         // 45: orch.v1.RenameVolumeRequest
-	(*RemoveVolumeResponse)(nil),        // 46: orch.v1.RemoveVolumeResponse
-	(*VolumeRequest)(nil),               // 47: orch.v1.VolumeRequest
-	(*VolumeResponse)(nil),              // 48: orch.v1.VolumeResponse
-	(*MoveVolumeRequest)(nil),           // 49: orch.v1.MoveVolumeRequest
-	(*VolumeMove)(nil),                  // 50: orch.v1.VolumeMove
-	(*RestoreVolumeRequest)(nil),        // 51: orch.v1.RestoreVolumeRequest
-	(*VolumeRestore)(nil),               // 52: orch.v1.VolumeRestore
-	(*RestoredVolume)(nil),              // 53: orch.v1.RestoredVolume
-	(*WatchVolumeOperationRequest)(nil), // 54: orch.v1.WatchVolumeOperationRequest
-	(*VolumeOperationStatus)(nil),       // 55: orch.v1.VolumeOperationStatus
-	(*InspectServiceRequest)(nil),       // 56: orch.v1.InspectServiceRequest
-	(*InspectServiceResponse)(nil),      // 57: orch.v1.InspectServiceResponse
-	(*SetStackRequest)(nil),             // 58: orch.v1.SetStackRequest
-	(*SetStackResponse)(nil),            // 59: orch.v1.SetStackResponse
-	(*RollbackStackRequest)(nil),        // 60: orch.v1.RollbackStackRequest
-	(*ScaleServiceRequest)(nil),         // 61: orch.v1.ScaleServiceRequest
-	(*GetScalingRequest)(nil),           // 62: orch.v1.GetScalingRequest
-	(*GetScalingResponse)(nil),          // 63: orch.v1.GetScalingResponse
-	(*RestartServiceRequest)(nil),       // 64: orch.v1.RestartServiceRequest
-	(*RollbackServiceRequest)(nil),      // 65: orch.v1.RollbackServiceRequest
-	(*RemoveServiceRequest)(nil),        // 66: orch.v1.RemoveServiceRequest
-	(*SignalRolloutRequest)(nil),        // 67: orch.v1.SignalRolloutRequest
-	(*SignalRolloutResponse)(nil),       // 68: orch.v1.SignalRolloutResponse
-	(*ListJobsRequest)(nil),             // 69: orch.v1.ListJobsRequest
-	(*ListJobsResponse)(nil),            // 70: orch.v1.ListJobsResponse
-	(*JobStatus)(nil),                   // 71: orch.v1.JobStatus
-	(*RunJobRequest)(nil),               // 72: orch.v1.RunJobRequest
-	(*RunJobResponse)(nil),              // 73: orch.v1.RunJobResponse
-	(*CancelJobRequest)(nil),            // 74: orch.v1.CancelJobRequest
-	(*CancelJobResponse)(nil),           // 75: orch.v1.CancelJobResponse
-	(*WatchRolloutRequest)(nil),         // 76: orch.v1.WatchRolloutRequest
-	(*RolloutStatus)(nil),               // 77: orch.v1.RolloutStatus
-	(*TrafficSplit)(nil),                // 78: orch.v1.TrafficSplit
-	(*PreviewRolloutRequest)(nil),       // 79: orch.v1.PreviewRolloutRequest
-	(*PreviewRolloutResponse)(nil),      // 80: orch.v1.PreviewRolloutResponse
-	(*SlotStatus)(nil),                  // 81: orch.v1.SlotStatus
-	(*Signal)(nil),                      // 82: orch.v1.Signal
-	(*LogsRequest)(nil),                 // 83: orch.v1.LogsRequest
-	(*SetLogArchiveRequest)(nil),        // 84: orch.v1.SetLogArchiveRequest
-	(*SetLogArchiveResponse)(nil),       // 85: orch.v1.SetLogArchiveResponse
-	(*PreviewLossRequest)(nil),          // 86: orch.v1.PreviewLossRequest
-	(*PreviewLossResponse)(nil),         // 87: orch.v1.PreviewLossResponse
-	(*ExplainRequest)(nil),              // 88: orch.v1.ExplainRequest
-	(*Explanation)(nil),                 // 89: orch.v1.Explanation
-	(*DependencyStatus)(nil),            // 90: orch.v1.DependencyStatus
-	(*SlotExplanation)(nil),             // 91: orch.v1.SlotExplanation
-	(*NodeFit)(nil),                     // 92: orch.v1.NodeFit
-	(*GetPlaybookRequest)(nil),          // 93: orch.v1.GetPlaybookRequest
-	(*GetPlaybookResponse)(nil),         // 94: orch.v1.GetPlaybookResponse
-	(*ListConfigsRequest)(nil),          // 95: orch.v1.ListConfigsRequest
-	(*ListConfigsResponse)(nil),         // 96: orch.v1.ListConfigsResponse
-	(*ConfigStatus)(nil),                // 97: orch.v1.ConfigStatus
-	(*UpdateServiceRequest)(nil),        // 98: orch.v1.UpdateServiceRequest
-	(*EventsRequest)(nil),               // 99: orch.v1.EventsRequest
-	(*Event)(nil),                       // 100: orch.v1.Event
-	(*PutSecretRequest)(nil),            // 101: orch.v1.PutSecretRequest
-	(*PutSecretResponse)(nil),           // 102: orch.v1.PutSecretResponse
-	(*ListSecretsRequest)(nil),          // 103: orch.v1.ListSecretsRequest
-	(*ListSecretsResponse)(nil),         // 104: orch.v1.ListSecretsResponse
-	(*GetRecipientRequest)(nil),         // 105: orch.v1.GetRecipientRequest
-	(*GetRecipientResponse)(nil),        // 106: orch.v1.GetRecipientResponse
-	(*RemoveSecretRequest)(nil),         // 107: orch.v1.RemoveSecretRequest
-	(*RemoveSecretResponse)(nil),        // 108: orch.v1.RemoveSecretResponse
-	(*RotateSecretRequest)(nil),         // 109: orch.v1.RotateSecretRequest
-	(*RotateSecretResponse)(nil),        // 110: orch.v1.RotateSecretResponse
-	(*StartSecretRotationRequest)(nil),  // 111: orch.v1.StartSecretRotationRequest
-	(*StartSecretRotationResponse)(nil), // 112: orch.v1.StartSecretRotationResponse
-	(*WatchSecretRotationRequest)(nil),  // 113: orch.v1.WatchSecretRotationRequest
-	(*SecretRotationStatus)(nil),        // 114: orch.v1.SecretRotationStatus
-	(*InspectNodeRequest)(nil),          // 115: orch.v1.InspectNodeRequest
-	(*InspectNodeResponse)(nil),         // 116: orch.v1.InspectNodeResponse
-	(*UpdateNodeRequest)(nil),           // 117: orch.v1.UpdateNodeRequest
-	(*UpdateNodeResponse)(nil),          // 118: orch.v1.UpdateNodeResponse
-	(*DeleteNodeRequest)(nil),           // 119: orch.v1.DeleteNodeRequest
-	(*DeleteNodeResponse)(nil),          // 120: orch.v1.DeleteNodeResponse
-	(*RebalanceRequest)(nil),            // 121: orch.v1.RebalanceRequest
-	(*RebalanceResponse)(nil),           // 122: orch.v1.RebalanceResponse
-	(*Move)(nil),                        // 123: orch.v1.Move
-	(*CreateTokenRequest)(nil),          // 124: orch.v1.CreateTokenRequest
-	(*CreateTokenResponse)(nil),         // 125: orch.v1.CreateTokenResponse
-	(*AdmitRequest)(nil),                // 126: orch.v1.AdmitRequest
-	(*RotateCARequest)(nil),             // 127: orch.v1.RotateCARequest
-	(*RotateCAResponse)(nil),            // 128: orch.v1.RotateCAResponse
-	(*AutolockRequest)(nil),             // 129: orch.v1.AutolockRequest
-	(*AutolockResponse)(nil),            // 130: orch.v1.AutolockResponse
-	(*UnlockKeyRequest)(nil),            // 131: orch.v1.UnlockKeyRequest
-	(*UnlockKeyResponse)(nil),           // 132: orch.v1.UnlockKeyResponse
-	(*AddOperatorRequest)(nil),          // 133: orch.v1.AddOperatorRequest
-	(*LoginRequest)(nil),                // 134: orch.v1.LoginRequest
-	(*GetLoginRequest)(nil),             // 135: orch.v1.GetLoginRequest
-	(*LoginInfo)(nil),                   // 136: orch.v1.LoginInfo
-	(*SetLoginRequest)(nil),             // 137: orch.v1.SetLoginRequest
-	(*SetLoginResponse)(nil),            // 138: orch.v1.SetLoginResponse
-	(*RenewOperatorRequest)(nil),        // 139: orch.v1.RenewOperatorRequest
-	(*OperatorCredentials)(nil),         // 140: orch.v1.OperatorCredentials
-	(*ChangeAllowanceRequest)(nil),      // 141: orch.v1.ChangeAllowanceRequest
-	(*ListAllowancesRequest)(nil),       // 142: orch.v1.ListAllowancesRequest
-	(*ListAllowancesResponse)(nil),      // 143: orch.v1.ListAllowancesResponse
-	(*PutCiRuleRequest)(nil),            // 144: orch.v1.PutCiRuleRequest
-	(*ListCiRulesRequest)(nil),          // 145: orch.v1.ListCiRulesRequest
-	(*ListCiRulesResponse)(nil),         // 146: orch.v1.ListCiRulesResponse
-	(*DeleteCiRuleRequest)(nil),         // 147: orch.v1.DeleteCiRuleRequest
-	(*DeleteCiRuleResponse)(nil),        // 148: orch.v1.DeleteCiRuleResponse
-	(*ListOperatorsRequest)(nil),        // 149: orch.v1.ListOperatorsRequest
-	(*ListOperatorsResponse)(nil),       // 150: orch.v1.ListOperatorsResponse
-	(*DeleteOperatorRequest)(nil),       // 151: orch.v1.DeleteOperatorRequest
-	(*DeleteOperatorResponse)(nil),      // 152: orch.v1.DeleteOperatorResponse
-	(*BackupRequest)(nil),               // 153: orch.v1.BackupRequest
-	(*BackupChunk)(nil),                 // 154: orch.v1.BackupChunk
-	(*ListRoutesRequest)(nil),           // 155: orch.v1.ListRoutesRequest
-	(*ListRoutesResponse)(nil),          // 156: orch.v1.ListRoutesResponse
-	(*RouteStatus)(nil),                 // 157: orch.v1.RouteStatus
-	(*CertificateStatus)(nil),           // 158: orch.v1.CertificateStatus
-	(*RetryRouteRequest)(nil),           // 159: orch.v1.RetryRouteRequest
-	(*RetryRouteResponse)(nil),          // 160: orch.v1.RetryRouteResponse
-	(*RenewRouteRequest)(nil),           // 161: orch.v1.RenewRouteRequest
-	(*RenewRouteResponse)(nil),          // 162: orch.v1.RenewRouteResponse
-	(*AuditRequest)(nil),                // 163: orch.v1.AuditRequest
-	(*AuditResponse)(nil),               // 164: orch.v1.AuditResponse
-	(*PutWebhookRequest)(nil),           // 165: orch.v1.PutWebhookRequest
-	(*PutWebhookResponse)(nil),          // 166: orch.v1.PutWebhookResponse
-	(*ListWebhooksRequest)(nil),         // 167: orch.v1.ListWebhooksRequest
-	(*ListWebhooksResponse)(nil),        // 168: orch.v1.ListWebhooksResponse
-	(*RemoveWebhookRequest)(nil),        // 169: orch.v1.RemoveWebhookRequest
-	(*RemoveWebhookResponse)(nil),       // 170: orch.v1.RemoveWebhookResponse
-	(*TestWebhookRequest)(nil),          // 171: orch.v1.TestWebhookRequest
-	(*TestWebhookResponse)(nil),         // 172: orch.v1.TestWebhookResponse
-	(*SetMaintenanceRequest)(nil),       // 173: orch.v1.SetMaintenanceRequest
-	(*SetMaintenanceResponse)(nil),      // 174: orch.v1.SetMaintenanceResponse
-	(*GetRouteSettingsRequest)(nil),     // 175: orch.v1.GetRouteSettingsRequest
-	(*RouteSettingsStatus)(nil),         // 176: orch.v1.RouteSettingsStatus
-	(*SetRouteSettingsRequest)(nil),     // 177: orch.v1.SetRouteSettingsRequest
-	(*CreateLoginLinkRequest)(nil),      // 178: orch.v1.CreateLoginLinkRequest
-	(*CreateLoginLinkResponse)(nil),     // 179: orch.v1.CreateLoginLinkResponse
-	nil,                                 // 180: orch.v1.ServiceStatus.HandOversEntry
-	nil,                                 // 181: orch.v1.ServiceStatus.ConflictsEntry
-	nil,                                 // 182: orch.v1.ListTasksResponse.NodeNamesEntry
-	nil,                                 // 183: orch.v1.ListTasksResponse.ImagesEntry
-	nil,                                 // 184: orch.v1.ListNodesResponse.UnfitEntry
-	nil,                                 // 185: orch.v1.GetUsageResponse.NodesEntry
-	nil,                                 // 186: orch.v1.GetUsageResponse.SilentEntry
-	nil,                                 // 187: orch.v1.ListVolumesResponse.SilentEntry
-	nil,                                 // 188: orch.v1.ScaleServiceRequest.AlsoEntry
-	nil,                                 // 189: orch.v1.SlotExplanation.NodeNamesEntry
-	nil,                                 // 190: orch.v1.SecretRotationStatus.RefusalsEntry
-	nil,                                 // 191: orch.v1.UpdateNodeRequest.LabelsEntry
-	nil,                                 // 192: orch.v1.RebalanceResponse.SkippedEntry
-	nil,                                 // 193: orch.v1.AdmitRequest.LabelsEntry
-	(*Cluster)(nil),                     // 194: orch.v1.Cluster
-	(*durationpb.Duration)(nil),         // 195: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil),       // 196: google.protobuf.Timestamp
-	(*Bundle)(nil),                      // 197: orch.v1.Bundle
-	(*GivenSecret)(nil),                 // 198: orch.v1.GivenSecret
-	(*BuiltImages)(nil),                 // 199: orch.v1.BuiltImages
-	(*Change)(nil),                      // 200: orch.v1.Change
-	(*StackSpec)(nil),                   // 201: orch.v1.StackSpec
-	(*Reach)(nil),                       // 202: orch.v1.Reach
-	(*Source)(nil),                      // 203: orch.v1.Source
-	(*Image)(nil),                       // 204: orch.v1.Image
-	(*Op)(nil),                          // 205: orch.v1.Op
-	(*Volume)(nil),                      // 206: orch.v1.Volume
-	(*Rollout)(nil),                     // 207: orch.v1.Rollout
-	(*PortSpec)(nil),                    // 208: orch.v1.PortSpec
-	(*AutoscaleSpec)(nil),               // 209: orch.v1.AutoscaleSpec
-	(*Release)(nil),                     // 210: orch.v1.Release
-	(*Task)(nil),                        // 211: orch.v1.Task
-	(*SidecarStatus)(nil),               // 212: orch.v1.SidecarStatus
-	(*Node)(nil),                        // 213: orch.v1.Node
-	(*Network)(nil),                     // 214: orch.v1.Network
-	(*Finding)(nil),                     // 215: orch.v1.Finding
-	(*Backup)(nil),                      // 216: orch.v1.Backup
-	(*VolumeWork)(nil),                  // 217: orch.v1.VolumeWork
-	(*BackupWork)(nil),                  // 218: orch.v1.BackupWork
-	(*Service)(nil),                     // 219: orch.v1.Service
-	(*Slot)(nil),                        // 220: orch.v1.Slot
-	(*Scale)(nil),                       // 221: orch.v1.Scale
-	(*Load)(nil),                        // 222: orch.v1.Load
-	(*LoadHistory)(nil),                 // 223: orch.v1.LoadHistory
-	(*ValueHistory)(nil),                // 224: orch.v1.ValueHistory
-	(*JobPolicy)(nil),                   // 225: orch.v1.JobPolicy
-	(*JobRun)(nil),                      // 226: orch.v1.JobRun
-	(*LogFilter)(nil),                   // 227: orch.v1.LogFilter
-	(*ConfigSpec)(nil),                  // 228: orch.v1.ConfigSpec
-	(*FieldChange)(nil),                 // 229: orch.v1.FieldChange
-	(*SecretValue)(nil),                 // 230: orch.v1.SecretValue
-	(*SecretRotation)(nil),              // 231: orch.v1.SecretRotation
-	(*Phrase)(nil),                      // 232: orch.v1.Phrase
-	(*Peer)(nil),                        // 233: orch.v1.Peer
-	(*LoginSettings)(nil),               // 234: orch.v1.LoginSettings
-	(*Allowance)(nil),                   // 235: orch.v1.Allowance
-	(*CiRule)(nil),                      // 236: orch.v1.CiRule
-	(*Operator)(nil),                    // 237: orch.v1.Operator
-	(*RouteSpec)(nil),                   // 238: orch.v1.RouteSpec
-	(*Maintenance)(nil),                 // 239: orch.v1.Maintenance
-	(*AuditEntry)(nil),                  // 240: orch.v1.AuditEntry
-	(*Webhook)(nil),                     // 241: orch.v1.Webhook
-	(*RouteSettings)(nil),               // 242: orch.v1.RouteSettings
-	(*Issuer)(nil),                      // 243: orch.v1.Issuer
-	(*AcmeDirectory)(nil),               // 244: orch.v1.AcmeDirectory
-	(*DnsSettings)(nil),                 // 245: orch.v1.DnsSettings
-	(*Tracing)(nil),                     // 246: orch.v1.Tracing
-	(*NodeUsage)(nil),                   // 247: orch.v1.NodeUsage
-	(*FindImagesRequest)(nil),           // 248: orch.v1.FindImagesRequest
-	(*BeginPushRequest)(nil),            // 249: orch.v1.BeginPushRequest
-	(*PushLayerRequest)(nil),            // 250: orch.v1.PushLayerRequest
-	(*CommitImageRequest)(nil),          // 251: orch.v1.CommitImageRequest
-	(*ListImagesRequest)(nil),           // 252: orch.v1.ListImagesRequest
-	(*PlanImagePruneRequest)(nil),       // 253: orch.v1.PlanImagePruneRequest
-	(*PruneImagesRequest)(nil),          // 254: orch.v1.PruneImagesRequest
-	(*PutRegistryLoginRequest)(nil),     // 255: orch.v1.PutRegistryLoginRequest
-	(*ListRegistryLoginsRequest)(nil),   // 256: orch.v1.ListRegistryLoginsRequest
-	(*DeleteRegistryLoginRequest)(nil),  // 257: orch.v1.DeleteRegistryLoginRequest
-	(*PutBackupTargetRequest)(nil),      // 258: orch.v1.PutBackupTargetRequest
-	(*ListBackupTargetsRequest)(nil),    // 259: orch.v1.ListBackupTargetsRequest
-	(*DeleteBackupTargetRequest)(nil),   // 260: orch.v1.DeleteBackupTargetRequest
-	(*GetRecoveryKeyRequest)(nil),       // 261: orch.v1.GetRecoveryKeyRequest
-	(*ListBackupsRequest)(nil),          // 262: orch.v1.ListBackupsRequest
-	(*RunBackupRequest)(nil),            // 263: orch.v1.RunBackupRequest
-	(*CancelBackupRequest)(nil),         // 264: orch.v1.CancelBackupRequest
-	(*WatchBackupRunRequest)(nil),       // 265: orch.v1.WatchBackupRunRequest
-	(*DeleteBackupsRequest)(nil),        // 266: orch.v1.DeleteBackupsRequest
-	(*TunnelFrame)(nil),                 // 267: orch.v1.TunnelFrame
-	(*OpenTunnelRequest)(nil),           // 268: orch.v1.OpenTunnelRequest
-	(*FindImagesResponse)(nil),          // 269: orch.v1.FindImagesResponse
-	(*BeginPushResponse)(nil),           // 270: orch.v1.BeginPushResponse
-	(*PushLayerResponse)(nil),           // 271: orch.v1.PushLayerResponse
-	(*CommitImageResponse)(nil),         // 272: orch.v1.CommitImageResponse
-	(*ListImagesResponse)(nil),          // 273: orch.v1.ListImagesResponse
-	(*PlanImagePruneResponse)(nil),      // 274: orch.v1.PlanImagePruneResponse
-	(*PruneImagesResponse)(nil),         // 275: orch.v1.PruneImagesResponse
-	(*PutRegistryLoginResponse)(nil),    // 276: orch.v1.PutRegistryLoginResponse
-	(*ListRegistryLoginsResponse)(nil),  // 277: orch.v1.ListRegistryLoginsResponse
-	(*DeleteRegistryLoginResponse)(nil), // 278: orch.v1.DeleteRegistryLoginResponse
-	(*PutBackupTargetResponse)(nil),     // 279: orch.v1.PutBackupTargetResponse
-	(*ListBackupTargetsResponse)(nil),   // 280: orch.v1.ListBackupTargetsResponse
-	(*DeleteBackupTargetResponse)(nil),  // 281: orch.v1.DeleteBackupTargetResponse
-	(*GetRecoveryKeyResponse)(nil),      // 282: orch.v1.GetRecoveryKeyResponse
-	(*ListBackupsResponse)(nil),         // 283: orch.v1.ListBackupsResponse
-	(*RunBackupResponse)(nil),           // 284: orch.v1.RunBackupResponse
-	(*CancelBackupResponse)(nil),        // 285: orch.v1.CancelBackupResponse
-	(*BackupRunStatus)(nil),             // 286: orch.v1.BackupRunStatus
-	(*DeleteBackupsResponse)(nil),       // 287: orch.v1.DeleteBackupsResponse
-	(*LogBatch)(nil),                    // 288: orch.v1.LogBatch
-	(*OpenTunnelResponse)(nil),          // 289: orch.v1.OpenTunnelResponse
-	(*Membership)(nil),                  // 290: orch.v1.Membership
+	(*CheckStackRequest)(nil),           // 41: orch.v1.CheckStackRequest
+	(*CheckStackResponse)(nil),          // 42: orch.v1.CheckStackResponse
+	(*ListVolumesRequest)(nil),          // 43: orch.v1.ListVolumesRequest
+	(*ListVolumesResponse)(nil),         // 44: orch.v1.ListVolumesResponse
+	(*VolumeStatus)(nil),                // 45: orch.v1.VolumeStatus
+	(*RemoveVolumeRequest)(nil),         // 46: orch.v1.RemoveVolumeRequest
+	(*RenameVolumeRequest)(nil),         // 47: orch.v1.RenameVolumeRequest
+	(*RemoveVolumeResponse)(nil),        // 48: orch.v1.RemoveVolumeResponse
+	(*VolumeRequest)(nil),               // 49: orch.v1.VolumeRequest
+	(*VolumeResponse)(nil),              // 50: orch.v1.VolumeResponse
+	(*MoveVolumeRequest)(nil),           // 51: orch.v1.MoveVolumeRequest
+	(*VolumeMove)(nil),                  // 52: orch.v1.VolumeMove
+	(*RestoreVolumeRequest)(nil),        // 53: orch.v1.RestoreVolumeRequest
+	(*VolumeRestore)(nil),               // 54: orch.v1.VolumeRestore
+	(*RestoredVolume)(nil),              // 55: orch.v1.RestoredVolume
+	(*WatchVolumeOperationRequest)(nil), // 56: orch.v1.WatchVolumeOperationRequest
+	(*VolumeOperationStatus)(nil),       // 57: orch.v1.VolumeOperationStatus
+	(*InspectServiceRequest)(nil),       // 58: orch.v1.InspectServiceRequest
+	(*InspectServiceResponse)(nil),      // 59: orch.v1.InspectServiceResponse
+	(*SetStackRequest)(nil),             // 60: orch.v1.SetStackRequest
+	(*SetStackResponse)(nil),            // 61: orch.v1.SetStackResponse
+	(*RollbackStackRequest)(nil),        // 62: orch.v1.RollbackStackRequest
+	(*ScaleServiceRequest)(nil),         // 63: orch.v1.ScaleServiceRequest
+	(*GetScalingRequest)(nil),           // 64: orch.v1.GetScalingRequest
+	(*GetScalingResponse)(nil),          // 65: orch.v1.GetScalingResponse
+	(*RestartServiceRequest)(nil),       // 66: orch.v1.RestartServiceRequest
+	(*RollbackServiceRequest)(nil),      // 67: orch.v1.RollbackServiceRequest
+	(*RemoveServiceRequest)(nil),        // 68: orch.v1.RemoveServiceRequest
+	(*SignalRolloutRequest)(nil),        // 69: orch.v1.SignalRolloutRequest
+	(*SignalRolloutResponse)(nil),       // 70: orch.v1.SignalRolloutResponse
+	(*ListJobsRequest)(nil),             // 71: orch.v1.ListJobsRequest
+	(*ListJobsResponse)(nil),            // 72: orch.v1.ListJobsResponse
+	(*JobStatus)(nil),                   // 73: orch.v1.JobStatus
+	(*RunJobRequest)(nil),               // 74: orch.v1.RunJobRequest
+	(*RunJobResponse)(nil),              // 75: orch.v1.RunJobResponse
+	(*CancelJobRequest)(nil),            // 76: orch.v1.CancelJobRequest
+	(*CancelJobResponse)(nil),           // 77: orch.v1.CancelJobResponse
+	(*WatchRolloutRequest)(nil),         // 78: orch.v1.WatchRolloutRequest
+	(*RolloutStatus)(nil),               // 79: orch.v1.RolloutStatus
+	(*TrafficSplit)(nil),                // 80: orch.v1.TrafficSplit
+	(*PreviewRolloutRequest)(nil),       // 81: orch.v1.PreviewRolloutRequest
+	(*PreviewRolloutResponse)(nil),      // 82: orch.v1.PreviewRolloutResponse
+	(*SlotStatus)(nil),                  // 83: orch.v1.SlotStatus
+	(*Signal)(nil),                      // 84: orch.v1.Signal
+	(*LogsRequest)(nil),                 // 85: orch.v1.LogsRequest
+	(*SetLogArchiveRequest)(nil),        // 86: orch.v1.SetLogArchiveRequest
+	(*SetLogArchiveResponse)(nil),       // 87: orch.v1.SetLogArchiveResponse
+	(*PreviewLossRequest)(nil),          // 88: orch.v1.PreviewLossRequest
+	(*PreviewLossResponse)(nil),         // 89: orch.v1.PreviewLossResponse
+	(*ExplainRequest)(nil),              // 90: orch.v1.ExplainRequest
+	(*Explanation)(nil),                 // 91: orch.v1.Explanation
+	(*DependencyStatus)(nil),            // 92: orch.v1.DependencyStatus
+	(*SlotExplanation)(nil),             // 93: orch.v1.SlotExplanation
+	(*NodeFit)(nil),                     // 94: orch.v1.NodeFit
+	(*GetPlaybookRequest)(nil),          // 95: orch.v1.GetPlaybookRequest
+	(*GetPlaybookResponse)(nil),         // 96: orch.v1.GetPlaybookResponse
+	(*ListConfigsRequest)(nil),          // 97: orch.v1.ListConfigsRequest
+	(*ListConfigsResponse)(nil),         // 98: orch.v1.ListConfigsResponse
+	(*ConfigStatus)(nil),                // 99: orch.v1.ConfigStatus
+	(*UpdateServiceRequest)(nil),        // 100: orch.v1.UpdateServiceRequest
+	(*EventsRequest)(nil),               // 101: orch.v1.EventsRequest
+	(*Event)(nil),                       // 102: orch.v1.Event
+	(*PutSecretRequest)(nil),            // 103: orch.v1.PutSecretRequest
+	(*PutSecretResponse)(nil),           // 104: orch.v1.PutSecretResponse
+	(*ListSecretsRequest)(nil),          // 105: orch.v1.ListSecretsRequest
+	(*ListSecretsResponse)(nil),         // 106: orch.v1.ListSecretsResponse
+	(*GetRecipientRequest)(nil),         // 107: orch.v1.GetRecipientRequest
+	(*GetRecipientResponse)(nil),        // 108: orch.v1.GetRecipientResponse
+	(*RemoveSecretRequest)(nil),         // 109: orch.v1.RemoveSecretRequest
+	(*RemoveSecretResponse)(nil),        // 110: orch.v1.RemoveSecretResponse
+	(*RotateSecretRequest)(nil),         // 111: orch.v1.RotateSecretRequest
+	(*RotateSecretResponse)(nil),        // 112: orch.v1.RotateSecretResponse
+	(*StartSecretRotationRequest)(nil),  // 113: orch.v1.StartSecretRotationRequest
+	(*StartSecretRotationResponse)(nil), // 114: orch.v1.StartSecretRotationResponse
+	(*WatchSecretRotationRequest)(nil),  // 115: orch.v1.WatchSecretRotationRequest
+	(*SecretRotationStatus)(nil),        // 116: orch.v1.SecretRotationStatus
+	(*InspectNodeRequest)(nil),          // 117: orch.v1.InspectNodeRequest
+	(*InspectNodeResponse)(nil),         // 118: orch.v1.InspectNodeResponse
+	(*UpdateNodeRequest)(nil),           // 119: orch.v1.UpdateNodeRequest
+	(*UpdateNodeResponse)(nil),          // 120: orch.v1.UpdateNodeResponse
+	(*DeleteNodeRequest)(nil),           // 121: orch.v1.DeleteNodeRequest
+	(*DeleteNodeResponse)(nil),          // 122: orch.v1.DeleteNodeResponse
+	(*RebalanceRequest)(nil),            // 123: orch.v1.RebalanceRequest
+	(*RebalanceResponse)(nil),           // 124: orch.v1.RebalanceResponse
+	(*Move)(nil),                        // 125: orch.v1.Move
+	(*CreateTokenRequest)(nil),          // 126: orch.v1.CreateTokenRequest
+	(*CreateTokenResponse)(nil),         // 127: orch.v1.CreateTokenResponse
+	(*AdmitRequest)(nil),                // 128: orch.v1.AdmitRequest
+	(*RotateCARequest)(nil),             // 129: orch.v1.RotateCARequest
+	(*RotateCAResponse)(nil),            // 130: orch.v1.RotateCAResponse
+	(*AutolockRequest)(nil),             // 131: orch.v1.AutolockRequest
+	(*AutolockResponse)(nil),            // 132: orch.v1.AutolockResponse
+	(*UnlockKeyRequest)(nil),            // 133: orch.v1.UnlockKeyRequest
+	(*UnlockKeyResponse)(nil),           // 134: orch.v1.UnlockKeyResponse
+	(*AddOperatorRequest)(nil),          // 135: orch.v1.AddOperatorRequest
+	(*LoginRequest)(nil),                // 136: orch.v1.LoginRequest
+	(*GetLoginRequest)(nil),             // 137: orch.v1.GetLoginRequest
+	(*LoginInfo)(nil),                   // 138: orch.v1.LoginInfo
+	(*SetLoginRequest)(nil),             // 139: orch.v1.SetLoginRequest
+	(*SetLoginResponse)(nil),            // 140: orch.v1.SetLoginResponse
+	(*RenewOperatorRequest)(nil),        // 141: orch.v1.RenewOperatorRequest
+	(*OperatorCredentials)(nil),         // 142: orch.v1.OperatorCredentials
+	(*ChangeAllowanceRequest)(nil),      // 143: orch.v1.ChangeAllowanceRequest
+	(*ListAllowancesRequest)(nil),       // 144: orch.v1.ListAllowancesRequest
+	(*ListAllowancesResponse)(nil),      // 145: orch.v1.ListAllowancesResponse
+	(*PutCiRuleRequest)(nil),            // 146: orch.v1.PutCiRuleRequest
+	(*ListCiRulesRequest)(nil),          // 147: orch.v1.ListCiRulesRequest
+	(*ListCiRulesResponse)(nil),         // 148: orch.v1.ListCiRulesResponse
+	(*DeleteCiRuleRequest)(nil),         // 149: orch.v1.DeleteCiRuleRequest
+	(*DeleteCiRuleResponse)(nil),        // 150: orch.v1.DeleteCiRuleResponse
+	(*ListOperatorsRequest)(nil),        // 151: orch.v1.ListOperatorsRequest
+	(*ListOperatorsResponse)(nil),       // 152: orch.v1.ListOperatorsResponse
+	(*DeleteOperatorRequest)(nil),       // 153: orch.v1.DeleteOperatorRequest
+	(*DeleteOperatorResponse)(nil),      // 154: orch.v1.DeleteOperatorResponse
+	(*BackupRequest)(nil),               // 155: orch.v1.BackupRequest
+	(*BackupChunk)(nil),                 // 156: orch.v1.BackupChunk
+	(*ListRoutesRequest)(nil),           // 157: orch.v1.ListRoutesRequest
+	(*ListRoutesResponse)(nil),          // 158: orch.v1.ListRoutesResponse
+	(*RouteStatus)(nil),                 // 159: orch.v1.RouteStatus
+	(*CertificateStatus)(nil),           // 160: orch.v1.CertificateStatus
+	(*RetryRouteRequest)(nil),           // 161: orch.v1.RetryRouteRequest
+	(*RetryRouteResponse)(nil),          // 162: orch.v1.RetryRouteResponse
+	(*RenewRouteRequest)(nil),           // 163: orch.v1.RenewRouteRequest
+	(*RenewRouteResponse)(nil),          // 164: orch.v1.RenewRouteResponse
+	(*AuditRequest)(nil),                // 165: orch.v1.AuditRequest
+	(*AuditResponse)(nil),               // 166: orch.v1.AuditResponse
+	(*PutWebhookRequest)(nil),           // 167: orch.v1.PutWebhookRequest
+	(*PutWebhookResponse)(nil),          // 168: orch.v1.PutWebhookResponse
+	(*ListWebhooksRequest)(nil),         // 169: orch.v1.ListWebhooksRequest
+	(*ListWebhooksResponse)(nil),        // 170: orch.v1.ListWebhooksResponse
+	(*RemoveWebhookRequest)(nil),        // 171: orch.v1.RemoveWebhookRequest
+	(*RemoveWebhookResponse)(nil),       // 172: orch.v1.RemoveWebhookResponse
+	(*TestWebhookRequest)(nil),          // 173: orch.v1.TestWebhookRequest
+	(*TestWebhookResponse)(nil),         // 174: orch.v1.TestWebhookResponse
+	(*SetMaintenanceRequest)(nil),       // 175: orch.v1.SetMaintenanceRequest
+	(*SetMaintenanceResponse)(nil),      // 176: orch.v1.SetMaintenanceResponse
+	(*GetRouteSettingsRequest)(nil),     // 177: orch.v1.GetRouteSettingsRequest
+	(*RouteSettingsStatus)(nil),         // 178: orch.v1.RouteSettingsStatus
+	(*SetRouteSettingsRequest)(nil),     // 179: orch.v1.SetRouteSettingsRequest
+	(*CreateLoginLinkRequest)(nil),      // 180: orch.v1.CreateLoginLinkRequest
+	(*CreateLoginLinkResponse)(nil),     // 181: orch.v1.CreateLoginLinkResponse
+	nil,                                 // 182: orch.v1.ServiceStatus.HandOversEntry
+	nil,                                 // 183: orch.v1.ServiceStatus.ConflictsEntry
+	nil,                                 // 184: orch.v1.ListTasksResponse.NodeNamesEntry
+	nil,                                 // 185: orch.v1.ListTasksResponse.ImagesEntry
+	nil,                                 // 186: orch.v1.ListNodesResponse.UnfitEntry
+	nil,                                 // 187: orch.v1.GetUsageResponse.NodesEntry
+	nil,                                 // 188: orch.v1.GetUsageResponse.SilentEntry
+	nil,                                 // 189: orch.v1.ListVolumesResponse.SilentEntry
+	nil,                                 // 190: orch.v1.ScaleServiceRequest.AlsoEntry
+	nil,                                 // 191: orch.v1.SlotExplanation.NodeNamesEntry
+	nil,                                 // 192: orch.v1.SecretRotationStatus.RefusalsEntry
+	nil,                                 // 193: orch.v1.UpdateNodeRequest.LabelsEntry
+	nil,                                 // 194: orch.v1.RebalanceResponse.SkippedEntry
+	nil,                                 // 195: orch.v1.AdmitRequest.LabelsEntry
+	(*Cluster)(nil),                     // 196: orch.v1.Cluster
+	(*durationpb.Duration)(nil),         // 197: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil),       // 198: google.protobuf.Timestamp
+	(*Bundle)(nil),                      // 199: orch.v1.Bundle
+	(*GivenSecret)(nil),                 // 200: orch.v1.GivenSecret
+	(*BuiltImages)(nil),                 // 201: orch.v1.BuiltImages
+	(*Change)(nil),                      // 202: orch.v1.Change
+	(*StackSpec)(nil),                   // 203: orch.v1.StackSpec
+	(*Reach)(nil),                       // 204: orch.v1.Reach
+	(*Source)(nil),                      // 205: orch.v1.Source
+	(*Image)(nil),                       // 206: orch.v1.Image
+	(*Op)(nil),                          // 207: orch.v1.Op
+	(*Volume)(nil),                      // 208: orch.v1.Volume
+	(*Rollout)(nil),                     // 209: orch.v1.Rollout
+	(*PortSpec)(nil),                    // 210: orch.v1.PortSpec
+	(*AutoscaleSpec)(nil),               // 211: orch.v1.AutoscaleSpec
+	(*ServiceProblem)(nil),              // 212: orch.v1.ServiceProblem
+	(*Release)(nil),                     // 213: orch.v1.Release
+	(*Task)(nil),                        // 214: orch.v1.Task
+	(*SidecarStatus)(nil),               // 215: orch.v1.SidecarStatus
+	(*Node)(nil),                        // 216: orch.v1.Node
+	(*Network)(nil),                     // 217: orch.v1.Network
+	(*Finding)(nil),                     // 218: orch.v1.Finding
+	(*Backup)(nil),                      // 219: orch.v1.Backup
+	(*VolumeWork)(nil),                  // 220: orch.v1.VolumeWork
+	(*BackupWork)(nil),                  // 221: orch.v1.BackupWork
+	(*Service)(nil),                     // 222: orch.v1.Service
+	(*Slot)(nil),                        // 223: orch.v1.Slot
+	(*Scale)(nil),                       // 224: orch.v1.Scale
+	(*Load)(nil),                        // 225: orch.v1.Load
+	(*LoadHistory)(nil),                 // 226: orch.v1.LoadHistory
+	(*ValueHistory)(nil),                // 227: orch.v1.ValueHistory
+	(*JobPolicy)(nil),                   // 228: orch.v1.JobPolicy
+	(*JobRun)(nil),                      // 229: orch.v1.JobRun
+	(*LogFilter)(nil),                   // 230: orch.v1.LogFilter
+	(*ConfigSpec)(nil),                  // 231: orch.v1.ConfigSpec
+	(*FieldChange)(nil),                 // 232: orch.v1.FieldChange
+	(*SecretValue)(nil),                 // 233: orch.v1.SecretValue
+	(*SecretRotation)(nil),              // 234: orch.v1.SecretRotation
+	(*Phrase)(nil),                      // 235: orch.v1.Phrase
+	(*Peer)(nil),                        // 236: orch.v1.Peer
+	(*LoginSettings)(nil),               // 237: orch.v1.LoginSettings
+	(*Allowance)(nil),                   // 238: orch.v1.Allowance
+	(*CiRule)(nil),                      // 239: orch.v1.CiRule
+	(*Operator)(nil),                    // 240: orch.v1.Operator
+	(*RouteSpec)(nil),                   // 241: orch.v1.RouteSpec
+	(*Maintenance)(nil),                 // 242: orch.v1.Maintenance
+	(*AuditEntry)(nil),                  // 243: orch.v1.AuditEntry
+	(*Webhook)(nil),                     // 244: orch.v1.Webhook
+	(*RouteSettings)(nil),               // 245: orch.v1.RouteSettings
+	(*Issuer)(nil),                      // 246: orch.v1.Issuer
+	(*AcmeDirectory)(nil),               // 247: orch.v1.AcmeDirectory
+	(*DnsSettings)(nil),                 // 248: orch.v1.DnsSettings
+	(*Tracing)(nil),                     // 249: orch.v1.Tracing
+	(*NodeUsage)(nil),                   // 250: orch.v1.NodeUsage
+	(*FindImagesRequest)(nil),           // 251: orch.v1.FindImagesRequest
+	(*BeginPushRequest)(nil),            // 252: orch.v1.BeginPushRequest
+	(*PushLayerRequest)(nil),            // 253: orch.v1.PushLayerRequest
+	(*CommitImageRequest)(nil),          // 254: orch.v1.CommitImageRequest
+	(*ListImagesRequest)(nil),           // 255: orch.v1.ListImagesRequest
+	(*PlanImagePruneRequest)(nil),       // 256: orch.v1.PlanImagePruneRequest
+	(*PruneImagesRequest)(nil),          // 257: orch.v1.PruneImagesRequest
+	(*PutRegistryLoginRequest)(nil),     // 258: orch.v1.PutRegistryLoginRequest
+	(*ListRegistryLoginsRequest)(nil),   // 259: orch.v1.ListRegistryLoginsRequest
+	(*DeleteRegistryLoginRequest)(nil),  // 260: orch.v1.DeleteRegistryLoginRequest
+	(*PutBackupTargetRequest)(nil),      // 261: orch.v1.PutBackupTargetRequest
+	(*ListBackupTargetsRequest)(nil),    // 262: orch.v1.ListBackupTargetsRequest
+	(*DeleteBackupTargetRequest)(nil),   // 263: orch.v1.DeleteBackupTargetRequest
+	(*GetRecoveryKeyRequest)(nil),       // 264: orch.v1.GetRecoveryKeyRequest
+	(*ListBackupsRequest)(nil),          // 265: orch.v1.ListBackupsRequest
+	(*RunBackupRequest)(nil),            // 266: orch.v1.RunBackupRequest
+	(*CancelBackupRequest)(nil),         // 267: orch.v1.CancelBackupRequest
+	(*WatchBackupRunRequest)(nil),       // 268: orch.v1.WatchBackupRunRequest
+	(*DeleteBackupsRequest)(nil),        // 269: orch.v1.DeleteBackupsRequest
+	(*TunnelFrame)(nil),                 // 270: orch.v1.TunnelFrame
+	(*OpenTunnelRequest)(nil),           // 271: orch.v1.OpenTunnelRequest
+	(*FindImagesResponse)(nil),          // 272: orch.v1.FindImagesResponse
+	(*BeginPushResponse)(nil),           // 273: orch.v1.BeginPushResponse
+	(*PushLayerResponse)(nil),           // 274: orch.v1.PushLayerResponse
+	(*CommitImageResponse)(nil),         // 275: orch.v1.CommitImageResponse
+	(*ListImagesResponse)(nil),          // 276: orch.v1.ListImagesResponse
+	(*PlanImagePruneResponse)(nil),      // 277: orch.v1.PlanImagePruneResponse
+	(*PruneImagesResponse)(nil),         // 278: orch.v1.PruneImagesResponse
+	(*PutRegistryLoginResponse)(nil),    // 279: orch.v1.PutRegistryLoginResponse
+	(*ListRegistryLoginsResponse)(nil),  // 280: orch.v1.ListRegistryLoginsResponse
+	(*DeleteRegistryLoginResponse)(nil), // 281: orch.v1.DeleteRegistryLoginResponse
+	(*PutBackupTargetResponse)(nil),     // 282: orch.v1.PutBackupTargetResponse
+	(*ListBackupTargetsResponse)(nil),   // 283: orch.v1.ListBackupTargetsResponse
+	(*DeleteBackupTargetResponse)(nil),  // 284: orch.v1.DeleteBackupTargetResponse
+	(*GetRecoveryKeyResponse)(nil),      // 285: orch.v1.GetRecoveryKeyResponse
+	(*ListBackupsResponse)(nil),         // 286: orch.v1.ListBackupsResponse
+	(*RunBackupResponse)(nil),           // 287: orch.v1.RunBackupResponse
+	(*CancelBackupResponse)(nil),        // 288: orch.v1.CancelBackupResponse
+	(*BackupRunStatus)(nil),             // 289: orch.v1.BackupRunStatus
+	(*DeleteBackupsResponse)(nil),       // 290: orch.v1.DeleteBackupsResponse
+	(*LogBatch)(nil),                    // 291: orch.v1.LogBatch
+	(*OpenTunnelResponse)(nil),          // 292: orch.v1.OpenTunnelResponse
+	(*Membership)(nil),                  // 293: orch.v1.Membership
 }
 var file_engine_api_cluster_proto_depIdxs = []int32{
-	194, // 0: orch.v1.InfoResponse.cluster:type_name -> orch.v1.Cluster
+	196, // 0: orch.v1.InfoResponse.cluster:type_name -> orch.v1.Cluster
 	2,   // 1: orch.v1.InfoResponse.engines:type_name -> orch.v1.EngineStatus
-	195, // 2: orch.v1.InfoResponse.commit_stall:type_name -> google.protobuf.Duration
-	195, // 3: orch.v1.InfoResponse.max_ttl:type_name -> google.protobuf.Duration
-	196, // 4: orch.v1.EngineStatus.heard:type_name -> google.protobuf.Timestamp
-	197, // 5: orch.v1.PlanRequest.bundle:type_name -> orch.v1.Bundle
-	198, // 6: orch.v1.PlanRequest.secrets:type_name -> orch.v1.GivenSecret
-	199, // 7: orch.v1.PlanRequest.builds:type_name -> orch.v1.BuiltImages
+	197, // 2: orch.v1.InfoResponse.commit_stall:type_name -> google.protobuf.Duration
+	197, // 3: orch.v1.InfoResponse.max_ttl:type_name -> google.protobuf.Duration
+	198, // 4: orch.v1.EngineStatus.heard:type_name -> google.protobuf.Timestamp
+	199, // 5: orch.v1.PlanRequest.bundle:type_name -> orch.v1.Bundle
+	200, // 6: orch.v1.PlanRequest.secrets:type_name -> orch.v1.GivenSecret
+	201, // 7: orch.v1.PlanRequest.builds:type_name -> orch.v1.BuiltImages
 	5,   // 8: orch.v1.PlanResponse.plan:type_name -> orch.v1.Plan
-	200, // 9: orch.v1.Plan.changes:type_name -> orch.v1.Change
-	201, // 10: orch.v1.Plan.spec:type_name -> orch.v1.StackSpec
+	202, // 9: orch.v1.Plan.changes:type_name -> orch.v1.Change
+	203, // 10: orch.v1.Plan.spec:type_name -> orch.v1.StackSpec
 	10,  // 11: orch.v1.Plan.rollouts:type_name -> orch.v1.PlannedRollout
 	11,  // 12: orch.v1.Plan.tasks:type_name -> orch.v1.PlannedTask
 	14,  // 13: orch.v1.Plan.images:type_name -> orch.v1.ResolvedImage
 	9,   // 14: orch.v1.Plan.volumes:type_name -> orch.v1.PlannedVolume
 	8,   // 15: orch.v1.Plan.builds:type_name -> orch.v1.PlannedBuild
-	202, // 16: orch.v1.Plan.reaches:type_name -> orch.v1.Reach
-	203, // 17: orch.v1.Plan.source:type_name -> orch.v1.Source
-	203, // 18: orch.v1.Plan.base_source:type_name -> orch.v1.Source
+	204, // 16: orch.v1.Plan.reaches:type_name -> orch.v1.Reach
+	205, // 17: orch.v1.Plan.source:type_name -> orch.v1.Source
+	205, // 18: orch.v1.Plan.base_source:type_name -> orch.v1.Source
 	6,   // 19: orch.v1.Plan.detached:type_name -> orch.v1.DetachedData
 	7,   // 20: orch.v1.DetachedData.copies:type_name -> orch.v1.DetachedCopy
-	204, // 21: orch.v1.PlannedBuild.images:type_name -> orch.v1.Image
-	205, // 22: orch.v1.PlannedRollout.ops:type_name -> orch.v1.Op
-	195, // 23: orch.v1.PlannedRollout.takes:type_name -> google.protobuf.Duration
-	197, // 24: orch.v1.ApplyRequest.bundle:type_name -> orch.v1.Bundle
+	206, // 21: orch.v1.PlannedBuild.images:type_name -> orch.v1.Image
+	207, // 22: orch.v1.PlannedRollout.ops:type_name -> orch.v1.Op
+	197, // 23: orch.v1.PlannedRollout.takes:type_name -> google.protobuf.Duration
+	199, // 24: orch.v1.ApplyRequest.bundle:type_name -> orch.v1.Bundle
 	14,  // 25: orch.v1.ApplyRequest.images:type_name -> orch.v1.ResolvedImage
-	198, // 26: orch.v1.ApplyRequest.secrets:type_name -> orch.v1.GivenSecret
-	199, // 27: orch.v1.ApplyRequest.builds:type_name -> orch.v1.BuiltImages
-	203, // 28: orch.v1.ApplyRequest.source:type_name -> orch.v1.Source
-	200, // 29: orch.v1.ApplyResponse.changes:type_name -> orch.v1.Change
+	200, // 26: orch.v1.ApplyRequest.secrets:type_name -> orch.v1.GivenSecret
+	201, // 27: orch.v1.ApplyRequest.builds:type_name -> orch.v1.BuiltImages
+	205, // 28: orch.v1.ApplyRequest.source:type_name -> orch.v1.Source
+	202, // 29: orch.v1.ApplyResponse.changes:type_name -> orch.v1.Change
 	14,  // 30: orch.v1.ApplyResponse.images:type_name -> orch.v1.ResolvedImage
 	9,   // 31: orch.v1.ApplyResponse.volumes:type_name -> orch.v1.PlannedVolume
-	196, // 32: orch.v1.ApplyResponse.expires_at:type_name -> google.protobuf.Timestamp
-	206, // 33: orch.v1.ApplyResponse.snapshots:type_name -> orch.v1.Volume
-	203, // 34: orch.v1.ApplyResponse.source:type_name -> orch.v1.Source
+	198, // 32: orch.v1.ApplyResponse.expires_at:type_name -> google.protobuf.Timestamp
+	208, // 33: orch.v1.ApplyResponse.snapshots:type_name -> orch.v1.Volume
+	205, // 34: orch.v1.ApplyResponse.source:type_name -> orch.v1.Source
 	6,   // 35: orch.v1.ApplyResponse.detached:type_name -> orch.v1.DetachedData
 	17,  // 36: orch.v1.StackStatus.services:type_name -> orch.v1.ServiceStatus
-	206, // 37: orch.v1.StackStatus.unowned:type_name -> orch.v1.Volume
-	196, // 38: orch.v1.StackStatus.expires_at:type_name -> google.protobuf.Timestamp
-	207, // 39: orch.v1.ServiceStatus.rollout:type_name -> orch.v1.Rollout
-	208, // 40: orch.v1.ServiceStatus.ports:type_name -> orch.v1.PortSpec
-	196, // 41: orch.v1.ServiceStatus.since:type_name -> google.protobuf.Timestamp
-	196, // 42: orch.v1.ServiceStatus.deadline:type_name -> google.protobuf.Timestamp
-	196, // 43: orch.v1.ServiceStatus.monitored_until:type_name -> google.protobuf.Timestamp
-	180, // 44: orch.v1.ServiceStatus.hand_overs:type_name -> orch.v1.ServiceStatus.HandOversEntry
-	209, // 45: orch.v1.ServiceStatus.autoscale:type_name -> orch.v1.AutoscaleSpec
+	208, // 37: orch.v1.StackStatus.unowned:type_name -> orch.v1.Volume
+	198, // 38: orch.v1.StackStatus.expires_at:type_name -> google.protobuf.Timestamp
+	209, // 39: orch.v1.ServiceStatus.rollout:type_name -> orch.v1.Rollout
+	210, // 40: orch.v1.ServiceStatus.ports:type_name -> orch.v1.PortSpec
+	198, // 41: orch.v1.ServiceStatus.since:type_name -> google.protobuf.Timestamp
+	198, // 42: orch.v1.ServiceStatus.deadline:type_name -> google.protobuf.Timestamp
+	198, // 43: orch.v1.ServiceStatus.monitored_until:type_name -> google.protobuf.Timestamp
+	182, // 44: orch.v1.ServiceStatus.hand_overs:type_name -> orch.v1.ServiceStatus.HandOversEntry
+	211, // 45: orch.v1.ServiceStatus.autoscale:type_name -> orch.v1.AutoscaleSpec
 	19,  // 46: orch.v1.ServiceStatus.next_start:type_name -> orch.v1.NextStart
-	181, // 47: orch.v1.ServiceStatus.conflicts:type_name -> orch.v1.ServiceStatus.ConflictsEntry
+	183, // 47: orch.v1.ServiceStatus.conflicts:type_name -> orch.v1.ServiceStatus.ConflictsEntry
 	18,  // 48: orch.v1.ServiceStatus.roles:type_name -> orch.v1.RoleStatus
-	16,  // 49: orch.v1.ListStacksResponse.stacks:type_name -> orch.v1.StackStatus
-	210, // 50: orch.v1.ListReleasesResponse.releases:type_name -> orch.v1.Release
-	211, // 51: orch.v1.ListTasksResponse.tasks:type_name -> orch.v1.Task
-	182, // 52: orch.v1.ListTasksResponse.node_names:type_name -> orch.v1.ListTasksResponse.NodeNamesEntry
-	183, // 53: orch.v1.ListTasksResponse.images:type_name -> orch.v1.ListTasksResponse.ImagesEntry
-	26,  // 54: orch.v1.ListTasksResponse.summaries:type_name -> orch.v1.TaskSummary
-	196, // 55: orch.v1.TaskSummary.since:type_name -> google.protobuf.Timestamp
-	196, // 56: orch.v1.TaskSummary.deadline:type_name -> google.protobuf.Timestamp
-	212, // 57: orch.v1.TaskSummary.sidecars:type_name -> orch.v1.SidecarStatus
-	16,  // 58: orch.v1.ListServicesResponse.stacks:type_name -> orch.v1.StackStatus
-	213, // 59: orch.v1.ListNodesResponse.nodes:type_name -> orch.v1.Node
-	184, // 60: orch.v1.ListNodesResponse.unfit:type_name -> orch.v1.ListNodesResponse.UnfitEntry
-	185, // 61: orch.v1.GetUsageResponse.nodes:type_name -> orch.v1.GetUsageResponse.NodesEntry
-	186, // 62: orch.v1.GetUsageResponse.silent:type_name -> orch.v1.GetUsageResponse.SilentEntry
-	37,  // 63: orch.v1.ListNetworksResponse.networks:type_name -> orch.v1.NetworkStatus
-	214, // 64: orch.v1.NetworkStatus.network:type_name -> orch.v1.Network
-	38,  // 65: orch.v1.NetworkStatus.services:type_name -> orch.v1.NetworkMember
-	38,  // 66: orch.v1.NetworkStatus.tasks:type_name -> orch.v1.NetworkMember
-	215, // 67: orch.v1.CheckNetworksResponse.findings:type_name -> orch.v1.Finding
-	43,  // 68: orch.v1.ListVolumesResponse.volumes:type_name -> orch.v1.VolumeStatus
-	187, // 69: orch.v1.ListVolumesResponse.silent:type_name -> orch.v1.ListVolumesResponse.SilentEntry
-	206, // 70: orch.v1.VolumeStatus.row:type_name -> orch.v1.Volume
-	196, // 71: orch.v1.RemoveVolumeResponse.until:type_name -> google.protobuf.Timestamp
-	206, // 72: orch.v1.VolumeResponse.volumes:type_name -> orch.v1.Volume
-	206, // 73: orch.v1.VolumeResponse.forgotten:type_name -> orch.v1.Volume
-	195, // 74: orch.v1.MoveVolumeRequest.max_stop:type_name -> google.protobuf.Duration
-	43,  // 75: orch.v1.VolumeMove.volumes:type_name -> orch.v1.VolumeStatus
-	206, // 76: orch.v1.VolumeMove.displaced:type_name -> orch.v1.Volume
-	196, // 77: orch.v1.RestoreVolumeRequest.at:type_name -> google.protobuf.Timestamp
-	50,  // 78: orch.v1.VolumeRestore.move:type_name -> orch.v1.VolumeMove
-	53,  // 79: orch.v1.VolumeRestore.volumes:type_name -> orch.v1.RestoredVolume
-	216, // 80: orch.v1.RestoredVolume.backup:type_name -> orch.v1.Backup
-	196, // 81: orch.v1.RestoredVolume.written_until:type_name -> google.protobuf.Timestamp
-	206, // 82: orch.v1.VolumeOperationStatus.volumes:type_name -> orch.v1.Volume
-	217, // 83: orch.v1.VolumeOperationStatus.progress:type_name -> orch.v1.VolumeWork
-	218, // 84: orch.v1.VolumeOperationStatus.backup_progress:type_name -> orch.v1.BackupWork
-	219, // 85: orch.v1.InspectServiceResponse.service:type_name -> orch.v1.Service
-	17,  // 86: orch.v1.InspectServiceResponse.status:type_name -> orch.v1.ServiceStatus
-	220, // 87: orch.v1.InspectServiceResponse.slots:type_name -> orch.v1.Slot
-	211, // 88: orch.v1.InspectServiceResponse.tasks:type_name -> orch.v1.Task
-	207, // 89: orch.v1.InspectServiceResponse.rollouts:type_name -> orch.v1.Rollout
-	188, // 90: orch.v1.ScaleServiceRequest.also:type_name -> orch.v1.ScaleServiceRequest.AlsoEntry
-	209, // 91: orch.v1.GetScalingResponse.spec:type_name -> orch.v1.AutoscaleSpec
-	221, // 92: orch.v1.GetScalingResponse.scale:type_name -> orch.v1.Scale
-	222, // 93: orch.v1.GetScalingResponse.now:type_name -> orch.v1.Load
-	196, // 94: orch.v1.GetScalingResponse.sleeps_at:type_name -> google.protobuf.Timestamp
-	223, // 95: orch.v1.GetScalingResponse.load:type_name -> orch.v1.LoadHistory
-	224, // 96: orch.v1.GetScalingResponse.values:type_name -> orch.v1.ValueHistory
-	71,  // 97: orch.v1.ListJobsResponse.jobs:type_name -> orch.v1.JobStatus
-	225, // 98: orch.v1.JobStatus.policy:type_name -> orch.v1.JobPolicy
-	226, // 99: orch.v1.JobStatus.last:type_name -> orch.v1.JobRun
-	226, // 100: orch.v1.JobStatus.active:type_name -> orch.v1.JobRun
-	196, // 101: orch.v1.JobStatus.next_at:type_name -> google.protobuf.Timestamp
-	226, // 102: orch.v1.JobStatus.runs:type_name -> orch.v1.JobRun
-	207, // 103: orch.v1.RolloutStatus.rollout:type_name -> orch.v1.Rollout
-	17,  // 104: orch.v1.RolloutStatus.status:type_name -> orch.v1.ServiceStatus
-	196, // 105: orch.v1.RolloutStatus.since:type_name -> google.protobuf.Timestamp
-	196, // 106: orch.v1.RolloutStatus.until:type_name -> google.protobuf.Timestamp
-	81,  // 107: orch.v1.RolloutStatus.slots:type_name -> orch.v1.SlotStatus
-	82,  // 108: orch.v1.RolloutStatus.signals:type_name -> orch.v1.Signal
-	78,  // 109: orch.v1.RolloutStatus.traffic:type_name -> orch.v1.TrafficSplit
-	203, // 110: orch.v1.RolloutStatus.from_source:type_name -> orch.v1.Source
-	203, // 111: orch.v1.RolloutStatus.to_source:type_name -> orch.v1.Source
-	205, // 112: orch.v1.PreviewRolloutResponse.ops:type_name -> orch.v1.Op
-	195, // 113: orch.v1.PreviewRolloutResponse.takes:type_name -> google.protobuf.Duration
-	196, // 114: orch.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
-	227, // 115: orch.v1.LogsRequest.filter:type_name -> orch.v1.LogFilter
-	11,  // 116: orch.v1.PreviewLossResponse.tasks:type_name -> orch.v1.PlannedTask
-	195, // 117: orch.v1.PreviewLossResponse.takes:type_name -> google.protobuf.Duration
-	17,  // 118: orch.v1.Explanation.status:type_name -> orch.v1.ServiceStatus
-	90,  // 119: orch.v1.Explanation.dependencies:type_name -> orch.v1.DependencyStatus
-	91,  // 120: orch.v1.Explanation.slots:type_name -> orch.v1.SlotExplanation
-	211, // 121: orch.v1.SlotExplanation.tasks:type_name -> orch.v1.Task
-	189, // 122: orch.v1.SlotExplanation.node_names:type_name -> orch.v1.SlotExplanation.NodeNamesEntry
-	92,  // 123: orch.v1.SlotExplanation.nodes:type_name -> orch.v1.NodeFit
-	197, // 124: orch.v1.GetPlaybookResponse.bundle:type_name -> orch.v1.Bundle
-	97,  // 125: orch.v1.ListConfigsResponse.configs:type_name -> orch.v1.ConfigStatus
-	228, // 126: orch.v1.ConfigStatus.config:type_name -> orch.v1.ConfigSpec
-	196, // 127: orch.v1.ConfigStatus.since:type_name -> google.protobuf.Timestamp
-	229, // 128: orch.v1.UpdateServiceRequest.fields:type_name -> orch.v1.FieldChange
-	196, // 129: orch.v1.Event.time:type_name -> google.protobuf.Timestamp
-	203, // 130: orch.v1.Event.source:type_name -> orch.v1.Source
-	230, // 131: orch.v1.ListSecretsResponse.secrets:type_name -> orch.v1.SecretValue
-	13,  // 132: orch.v1.RotateSecretResponse.releases:type_name -> orch.v1.ApplyResponse
-	231, // 133: orch.v1.StartSecretRotationResponse.rotation:type_name -> orch.v1.SecretRotation
-	231, // 134: orch.v1.SecretRotationStatus.rotation:type_name -> orch.v1.SecretRotation
-	190, // 135: orch.v1.SecretRotationStatus.refusals:type_name -> orch.v1.SecretRotationStatus.RefusalsEntry
-	213, // 136: orch.v1.InspectNodeResponse.node:type_name -> orch.v1.Node
-	211, // 137: orch.v1.InspectNodeResponse.tasks:type_name -> orch.v1.Task
-	2,   // 138: orch.v1.InspectNodeResponse.engine:type_name -> orch.v1.EngineStatus
-	191, // 139: orch.v1.UpdateNodeRequest.labels:type_name -> orch.v1.UpdateNodeRequest.LabelsEntry
-	213, // 140: orch.v1.UpdateNodeResponse.node:type_name -> orch.v1.Node
-	123, // 141: orch.v1.RebalanceResponse.moves:type_name -> orch.v1.Move
-	192, // 142: orch.v1.RebalanceResponse.skipped:type_name -> orch.v1.RebalanceResponse.SkippedEntry
-	232, // 143: orch.v1.Move.reason_phrase:type_name -> orch.v1.Phrase
-	195, // 144: orch.v1.CreateTokenRequest.valid:type_name -> google.protobuf.Duration
-	233, // 145: orch.v1.CreateTokenResponse.engines:type_name -> orch.v1.Peer
-	196, // 146: orch.v1.CreateTokenResponse.expires_at:type_name -> google.protobuf.Timestamp
-	193, // 147: orch.v1.AdmitRequest.labels:type_name -> orch.v1.AdmitRequest.LabelsEntry
-	195, // 148: orch.v1.AddOperatorRequest.valid:type_name -> google.protobuf.Duration
-	233, // 149: orch.v1.LoginInfo.engines:type_name -> orch.v1.Peer
-	234, // 150: orch.v1.LoginInfo.settings:type_name -> orch.v1.LoginSettings
-	234, // 151: orch.v1.SetLoginRequest.settings:type_name -> orch.v1.LoginSettings
-	233, // 152: orch.v1.OperatorCredentials.engines:type_name -> orch.v1.Peer
-	195, // 153: orch.v1.ChangeAllowanceRequest.ttl:type_name -> google.protobuf.Duration
-	235, // 154: orch.v1.ListAllowancesResponse.allowances:type_name -> orch.v1.Allowance
-	236, // 155: orch.v1.PutCiRuleRequest.rule:type_name -> orch.v1.CiRule
-	236, // 156: orch.v1.ListCiRulesResponse.rules:type_name -> orch.v1.CiRule
-	237, // 157: orch.v1.ListOperatorsResponse.operators:type_name -> orch.v1.Operator
-	157, // 158: orch.v1.ListRoutesResponse.routes:type_name -> orch.v1.RouteStatus
-	238, // 159: orch.v1.RouteStatus.spec:type_name -> orch.v1.RouteSpec
-	158, // 160: orch.v1.RouteStatus.certificate:type_name -> orch.v1.CertificateStatus
-	239, // 161: orch.v1.RouteStatus.maintenance:type_name -> orch.v1.Maintenance
-	196, // 162: orch.v1.CertificateStatus.expires_at:type_name -> google.protobuf.Timestamp
-	196, // 163: orch.v1.CertificateStatus.renews_at:type_name -> google.protobuf.Timestamp
-	196, // 164: orch.v1.CertificateStatus.retry_at:type_name -> google.protobuf.Timestamp
-	240, // 165: orch.v1.AuditResponse.entries:type_name -> orch.v1.AuditEntry
-	241, // 166: orch.v1.ListWebhooksResponse.webhooks:type_name -> orch.v1.Webhook
-	242, // 167: orch.v1.RouteSettingsStatus.settings:type_name -> orch.v1.RouteSettings
-	243, // 168: orch.v1.RouteSettingsStatus.issuers:type_name -> orch.v1.Issuer
-	244, // 169: orch.v1.SetRouteSettingsRequest.directories:type_name -> orch.v1.AcmeDirectory
-	245, // 170: orch.v1.SetRouteSettingsRequest.dns:type_name -> orch.v1.DnsSettings
-	246, // 171: orch.v1.SetRouteSettingsRequest.tracing:type_name -> orch.v1.Tracing
-	247, // 172: orch.v1.GetUsageResponse.NodesEntry.value:type_name -> orch.v1.NodeUsage
-	0,   // 173: orch.v1.ClusterService.Info:input_type -> orch.v1.InfoRequest
-	3,   // 174: orch.v1.ClusterService.Plan:input_type -> orch.v1.PlanRequest
-	12,  // 175: orch.v1.ClusterService.Apply:input_type -> orch.v1.ApplyRequest
-	248, // 176: orch.v1.ClusterService.FindImages:input_type -> orch.v1.FindImagesRequest
-	249, // 177: orch.v1.ClusterService.BeginPush:input_type -> orch.v1.BeginPushRequest
-	250, // 178: orch.v1.ClusterService.PushLayer:input_type -> orch.v1.PushLayerRequest
-	251, // 179: orch.v1.ClusterService.CommitImage:input_type -> orch.v1.CommitImageRequest
-	252, // 180: orch.v1.ClusterService.ListImages:input_type -> orch.v1.ListImagesRequest
-	253, // 181: orch.v1.ClusterService.PlanImagePrune:input_type -> orch.v1.PlanImagePruneRequest
-	254, // 182: orch.v1.ClusterService.PruneImages:input_type -> orch.v1.PruneImagesRequest
-	255, // 183: orch.v1.ClusterService.PutRegistryLogin:input_type -> orch.v1.PutRegistryLoginRequest
-	256, // 184: orch.v1.ClusterService.ListRegistryLogins:input_type -> orch.v1.ListRegistryLoginsRequest
-	257, // 185: orch.v1.ClusterService.DeleteRegistryLogin:input_type -> orch.v1.DeleteRegistryLoginRequest
-	15,  // 186: orch.v1.ClusterService.WatchStack:input_type -> orch.v1.WatchStackRequest
-	20,  // 187: orch.v1.ClusterService.ListStacks:input_type -> orch.v1.ListStacksRequest
-	22,  // 188: orch.v1.ClusterService.ListReleases:input_type -> orch.v1.ListReleasesRequest
-	24,  // 189: orch.v1.ClusterService.ListTasks:input_type -> orch.v1.ListTasksRequest
-	27,  // 190: orch.v1.ClusterService.ListServices:input_type -> orch.v1.ListServicesRequest
-	29,  // 191: orch.v1.ClusterService.ListNodes:input_type -> orch.v1.ListNodesRequest
-	31,  // 192: orch.v1.ClusterService.GetUsage:input_type -> orch.v1.GetUsageRequest
-	33,  // 193: orch.v1.ClusterService.GetMetrics:input_type -> orch.v1.GetMetricsRequest
-	35,  // 194: orch.v1.ClusterService.ListNetworks:input_type -> orch.v1.ListNetworksRequest
-	39,  // 195: orch.v1.ClusterService.CheckNetworks:input_type -> orch.v1.CheckNetworksRequest
-	41,  // 196: orch.v1.ClusterService.ListVolumes:input_type -> orch.v1.ListVolumesRequest
-	44,  // 197: orch.v1.ClusterService.RemoveVolume:input_type -> orch.v1.RemoveVolumeRequest
-	47,  // 198: orch.v1.ClusterService.UndeleteVolume:input_type -> orch.v1.VolumeRequest
-	47,  // 199: orch.v1.ClusterService.PurgeVolume:input_type -> orch.v1.VolumeRequest
-	47,  // 200: orch.v1.ClusterService.AdoptVolume:input_type -> orch.v1.VolumeRequest
-	45,  // 201: orch.v1.ClusterService.RenameVolume:input_type -> orch.v1.RenameVolumeRequest
-	47,  // 202: orch.v1.ClusterService.AbandonVolume:input_type -> orch.v1.VolumeRequest
-	49,  // 203: orch.v1.ClusterService.PlanVolumeMove:input_type -> orch.v1.MoveVolumeRequest
-	49,  // 204: orch.v1.ClusterService.MoveVolume:input_type -> orch.v1.MoveVolumeRequest
-	47,  // 205: orch.v1.ClusterService.ImportVolume:input_type -> orch.v1.VolumeRequest
-	47,  // 206: orch.v1.ClusterService.CancelVolumeOperation:input_type -> orch.v1.VolumeRequest
-	54,  // 207: orch.v1.ClusterService.WatchVolumeOperation:input_type -> orch.v1.WatchVolumeOperationRequest
-	51,  // 208: orch.v1.ClusterService.PlanVolumeRestore:input_type -> orch.v1.RestoreVolumeRequest
-	51,  // 209: orch.v1.ClusterService.RestoreVolume:input_type -> orch.v1.RestoreVolumeRequest
-	258, // 210: orch.v1.ClusterService.PutBackupTarget:input_type -> orch.v1.PutBackupTargetRequest
-	259, // 211: orch.v1.ClusterService.ListBackupTargets:input_type -> orch.v1.ListBackupTargetsRequest
-	260, // 212: orch.v1.ClusterService.DeleteBackupTarget:input_type -> orch.v1.DeleteBackupTargetRequest
-	261, // 213: orch.v1.ClusterService.GetRecoveryKey:input_type -> orch.v1.GetRecoveryKeyRequest
-	262, // 214: orch.v1.ClusterService.ListBackups:input_type -> orch.v1.ListBackupsRequest
-	263, // 215: orch.v1.ClusterService.RunBackup:input_type -> orch.v1.RunBackupRequest
-	264, // 216: orch.v1.ClusterService.CancelBackup:input_type -> orch.v1.CancelBackupRequest
-	265, // 217: orch.v1.ClusterService.WatchBackupRun:input_type -> orch.v1.WatchBackupRunRequest
-	266, // 218: orch.v1.ClusterService.DeleteBackups:input_type -> orch.v1.DeleteBackupsRequest
-	56,  // 219: orch.v1.ClusterService.InspectService:input_type -> orch.v1.InspectServiceRequest
-	88,  // 220: orch.v1.ClusterService.Explain:input_type -> orch.v1.ExplainRequest
-	93,  // 221: orch.v1.ClusterService.GetPlaybook:input_type -> orch.v1.GetPlaybookRequest
-	95,  // 222: orch.v1.ClusterService.ListConfigs:input_type -> orch.v1.ListConfigsRequest
-	58,  // 223: orch.v1.ClusterService.SetStack:input_type -> orch.v1.SetStackRequest
-	60,  // 224: orch.v1.ClusterService.RollbackStack:input_type -> orch.v1.RollbackStackRequest
-	61,  // 225: orch.v1.ClusterService.ScaleService:input_type -> orch.v1.ScaleServiceRequest
-	62,  // 226: orch.v1.ClusterService.GetScaling:input_type -> orch.v1.GetScalingRequest
-	98,  // 227: orch.v1.ClusterService.UpdateService:input_type -> orch.v1.UpdateServiceRequest
-	64,  // 228: orch.v1.ClusterService.RestartService:input_type -> orch.v1.RestartServiceRequest
-	65,  // 229: orch.v1.ClusterService.RollbackService:input_type -> orch.v1.RollbackServiceRequest
-	66,  // 230: orch.v1.ClusterService.RemoveService:input_type -> orch.v1.RemoveServiceRequest
-	67,  // 231: orch.v1.ClusterService.SignalRollout:input_type -> orch.v1.SignalRolloutRequest
-	69,  // 232: orch.v1.ClusterService.ListJobs:input_type -> orch.v1.ListJobsRequest
-	72,  // 233: orch.v1.ClusterService.RunJob:input_type -> orch.v1.RunJobRequest
-	74,  // 234: orch.v1.ClusterService.CancelJob:input_type -> orch.v1.CancelJobRequest
-	76,  // 235: orch.v1.ClusterService.WatchRollout:input_type -> orch.v1.WatchRolloutRequest
-	79,  // 236: orch.v1.ClusterService.PreviewRollout:input_type -> orch.v1.PreviewRolloutRequest
-	83,  // 237: orch.v1.ClusterService.Logs:input_type -> orch.v1.LogsRequest
-	84,  // 238: orch.v1.ClusterService.SetLogArchive:input_type -> orch.v1.SetLogArchiveRequest
-	99,  // 239: orch.v1.ClusterService.Events:input_type -> orch.v1.EventsRequest
-	267, // 240: orch.v1.ClusterService.Tunnel:input_type -> orch.v1.TunnelFrame
-	268, // 241: orch.v1.ClusterService.OpenTunnel:input_type -> orch.v1.OpenTunnelRequest
-	101, // 242: orch.v1.ClusterService.PutSecret:input_type -> orch.v1.PutSecretRequest
-	103, // 243: orch.v1.ClusterService.ListSecrets:input_type -> orch.v1.ListSecretsRequest
-	107, // 244: orch.v1.ClusterService.RemoveSecret:input_type -> orch.v1.RemoveSecretRequest
-	105, // 245: orch.v1.ClusterService.GetRecipient:input_type -> orch.v1.GetRecipientRequest
-	109, // 246: orch.v1.ClusterService.RotateSecret:input_type -> orch.v1.RotateSecretRequest
-	111, // 247: orch.v1.ClusterService.StartSecretRotation:input_type -> orch.v1.StartSecretRotationRequest
-	113, // 248: orch.v1.ClusterService.WatchSecretRotation:input_type -> orch.v1.WatchSecretRotationRequest
-	155, // 249: orch.v1.ClusterService.ListRoutes:input_type -> orch.v1.ListRoutesRequest
-	159, // 250: orch.v1.ClusterService.RetryRoute:input_type -> orch.v1.RetryRouteRequest
-	161, // 251: orch.v1.ClusterService.RenewRoute:input_type -> orch.v1.RenewRouteRequest
-	163, // 252: orch.v1.ClusterService.Audit:input_type -> orch.v1.AuditRequest
-	165, // 253: orch.v1.ClusterService.PutWebhook:input_type -> orch.v1.PutWebhookRequest
-	167, // 254: orch.v1.ClusterService.ListWebhooks:input_type -> orch.v1.ListWebhooksRequest
-	169, // 255: orch.v1.ClusterService.RemoveWebhook:input_type -> orch.v1.RemoveWebhookRequest
-	171, // 256: orch.v1.ClusterService.TestWebhook:input_type -> orch.v1.TestWebhookRequest
-	175, // 257: orch.v1.ClusterService.GetRouteSettings:input_type -> orch.v1.GetRouteSettingsRequest
-	177, // 258: orch.v1.ClusterService.SetRouteSettings:input_type -> orch.v1.SetRouteSettingsRequest
-	173, // 259: orch.v1.ClusterService.SetMaintenance:input_type -> orch.v1.SetMaintenanceRequest
-	115, // 260: orch.v1.ClusterService.InspectNode:input_type -> orch.v1.InspectNodeRequest
-	117, // 261: orch.v1.ClusterService.UpdateNode:input_type -> orch.v1.UpdateNodeRequest
-	86,  // 262: orch.v1.ClusterService.PreviewLoss:input_type -> orch.v1.PreviewLossRequest
-	119, // 263: orch.v1.ClusterService.DeleteNode:input_type -> orch.v1.DeleteNodeRequest
-	121, // 264: orch.v1.ClusterService.Rebalance:input_type -> orch.v1.RebalanceRequest
-	124, // 265: orch.v1.ClusterService.CreateToken:input_type -> orch.v1.CreateTokenRequest
-	126, // 266: orch.v1.ClusterService.Admit:input_type -> orch.v1.AdmitRequest
-	127, // 267: orch.v1.ClusterService.RotateCA:input_type -> orch.v1.RotateCARequest
-	129, // 268: orch.v1.ClusterService.Autolock:input_type -> orch.v1.AutolockRequest
-	131, // 269: orch.v1.ClusterService.UnlockKey:input_type -> orch.v1.UnlockKeyRequest
-	133, // 270: orch.v1.ClusterService.AddOperator:input_type -> orch.v1.AddOperatorRequest
-	149, // 271: orch.v1.ClusterService.ListOperators:input_type -> orch.v1.ListOperatorsRequest
-	151, // 272: orch.v1.ClusterService.DeleteOperator:input_type -> orch.v1.DeleteOperatorRequest
-	139, // 273: orch.v1.ClusterService.RenewOperator:input_type -> orch.v1.RenewOperatorRequest
-	134, // 274: orch.v1.ClusterService.Login:input_type -> orch.v1.LoginRequest
-	135, // 275: orch.v1.ClusterService.GetLogin:input_type -> orch.v1.GetLoginRequest
-	137, // 276: orch.v1.ClusterService.SetLogin:input_type -> orch.v1.SetLoginRequest
-	141, // 277: orch.v1.ClusterService.ChangeAllowance:input_type -> orch.v1.ChangeAllowanceRequest
-	142, // 278: orch.v1.ClusterService.ListAllowances:input_type -> orch.v1.ListAllowancesRequest
-	144, // 279: orch.v1.ClusterService.PutCiRule:input_type -> orch.v1.PutCiRuleRequest
-	145, // 280: orch.v1.ClusterService.ListCiRules:input_type -> orch.v1.ListCiRulesRequest
-	147, // 281: orch.v1.ClusterService.DeleteCiRule:input_type -> orch.v1.DeleteCiRuleRequest
-	178, // 282: orch.v1.ClusterService.CreateLoginLink:input_type -> orch.v1.CreateLoginLinkRequest
-	153, // 283: orch.v1.ClusterService.Backup:input_type -> orch.v1.BackupRequest
-	1,   // 284: orch.v1.ClusterService.Info:output_type -> orch.v1.InfoResponse
-	4,   // 285: orch.v1.ClusterService.Plan:output_type -> orch.v1.PlanResponse
-	13,  // 286: orch.v1.ClusterService.Apply:output_type -> orch.v1.ApplyResponse
-	269, // 287: orch.v1.ClusterService.FindImages:output_type -> orch.v1.FindImagesResponse
-	270, // 288: orch.v1.ClusterService.BeginPush:output_type -> orch.v1.BeginPushResponse
-	271, // 289: orch.v1.ClusterService.PushLayer:output_type -> orch.v1.PushLayerResponse
-	272, // 290: orch.v1.ClusterService.CommitImage:output_type -> orch.v1.CommitImageResponse
-	273, // 291: orch.v1.ClusterService.ListImages:output_type -> orch.v1.ListImagesResponse
-	274, // 292: orch.v1.ClusterService.PlanImagePrune:output_type -> orch.v1.PlanImagePruneResponse
-	275, // 293: orch.v1.ClusterService.PruneImages:output_type -> orch.v1.PruneImagesResponse
-	276, // 294: orch.v1.ClusterService.PutRegistryLogin:output_type -> orch.v1.PutRegistryLoginResponse
-	277, // 295: orch.v1.ClusterService.ListRegistryLogins:output_type -> orch.v1.ListRegistryLoginsResponse
-	278, // 296: orch.v1.ClusterService.DeleteRegistryLogin:output_type -> orch.v1.DeleteRegistryLoginResponse
-	16,  // 297: orch.v1.ClusterService.WatchStack:output_type -> orch.v1.StackStatus
-	21,  // 298: orch.v1.ClusterService.ListStacks:output_type -> orch.v1.ListStacksResponse
-	23,  // 299: orch.v1.ClusterService.ListReleases:output_type -> orch.v1.ListReleasesResponse
-	25,  // 300: orch.v1.ClusterService.ListTasks:output_type -> orch.v1.ListTasksResponse
-	28,  // 301: orch.v1.ClusterService.ListServices:output_type -> orch.v1.ListServicesResponse
-	30,  // 302: orch.v1.ClusterService.ListNodes:output_type -> orch.v1.ListNodesResponse
-	32,  // 303: orch.v1.ClusterService.GetUsage:output_type -> orch.v1.GetUsageResponse
-	34,  // 304: orch.v1.ClusterService.GetMetrics:output_type -> orch.v1.GetMetricsResponse
-	36,  // 305: orch.v1.ClusterService.ListNetworks:output_type -> orch.v1.ListNetworksResponse
-	40,  // 306: orch.v1.ClusterService.CheckNetworks:output_type -> orch.v1.CheckNetworksResponse
-	42,  // 307: orch.v1.ClusterService.ListVolumes:output_type -> orch.v1.ListVolumesResponse
-	46,  // 308: orch.v1.ClusterService.RemoveVolume:output_type -> orch.v1.RemoveVolumeResponse
-	48,  // 309: orch.v1.ClusterService.UndeleteVolume:output_type -> orch.v1.VolumeResponse
-	48,  // 310: orch.v1.ClusterService.PurgeVolume:output_type -> orch.v1.VolumeResponse
-	48,  // 311: orch.v1.ClusterService.AdoptVolume:output_type -> orch.v1.VolumeResponse
-	13,  // 312: orch.v1.ClusterService.RenameVolume:output_type -> orch.v1.ApplyResponse
-	48,  // 313: orch.v1.ClusterService.AbandonVolume:output_type -> orch.v1.VolumeResponse
-	50,  // 314: orch.v1.ClusterService.PlanVolumeMove:output_type -> orch.v1.VolumeMove
-	50,  // 315: orch.v1.ClusterService.MoveVolume:output_type -> orch.v1.VolumeMove
-	50,  // 316: orch.v1.ClusterService.ImportVolume:output_type -> orch.v1.VolumeMove
-	48,  // 317: orch.v1.ClusterService.CancelVolumeOperation:output_type -> orch.v1.VolumeResponse
-	55,  // 318: orch.v1.ClusterService.WatchVolumeOperation:output_type -> orch.v1.VolumeOperationStatus
-	52,  // 319: orch.v1.ClusterService.PlanVolumeRestore:output_type -> orch.v1.VolumeRestore
-	52,  // 320: orch.v1.ClusterService.RestoreVolume:output_type -> orch.v1.VolumeRestore
-	279, // 321: orch.v1.ClusterService.PutBackupTarget:output_type -> orch.v1.PutBackupTargetResponse
-	280, // 322: orch.v1.ClusterService.ListBackupTargets:output_type -> orch.v1.ListBackupTargetsResponse
-	281, // 323: orch.v1.ClusterService.DeleteBackupTarget:output_type -> orch.v1.DeleteBackupTargetResponse
-	282, // 324: orch.v1.ClusterService.GetRecoveryKey:output_type -> orch.v1.GetRecoveryKeyResponse
-	283, // 325: orch.v1.ClusterService.ListBackups:output_type -> orch.v1.ListBackupsResponse
-	284, // 326: orch.v1.ClusterService.RunBackup:output_type -> orch.v1.RunBackupResponse
-	285, // 327: orch.v1.ClusterService.CancelBackup:output_type -> orch.v1.CancelBackupResponse
-	286, // 328: orch.v1.ClusterService.WatchBackupRun:output_type -> orch.v1.BackupRunStatus
-	287, // 329: orch.v1.ClusterService.DeleteBackups:output_type -> orch.v1.DeleteBackupsResponse
-	57,  // 330: orch.v1.ClusterService.InspectService:output_type -> orch.v1.InspectServiceResponse
-	89,  // 331: orch.v1.ClusterService.Explain:output_type -> orch.v1.Explanation
-	94,  // 332: orch.v1.ClusterService.GetPlaybook:output_type -> orch.v1.GetPlaybookResponse
-	96,  // 333: orch.v1.ClusterService.ListConfigs:output_type -> orch.v1.ListConfigsResponse
-	59,  // 334: orch.v1.ClusterService.SetStack:output_type -> orch.v1.SetStackResponse
-	13,  // 335: orch.v1.ClusterService.RollbackStack:output_type -> orch.v1.ApplyResponse
-	13,  // 336: orch.v1.ClusterService.ScaleService:output_type -> orch.v1.ApplyResponse
-	63,  // 337: orch.v1.ClusterService.GetScaling:output_type -> orch.v1.GetScalingResponse
-	13,  // 338: orch.v1.ClusterService.UpdateService:output_type -> orch.v1.ApplyResponse
-	13,  // 339: orch.v1.ClusterService.RestartService:output_type -> orch.v1.ApplyResponse
-	13,  // 340: orch.v1.ClusterService.RollbackService:output_type -> orch.v1.ApplyResponse
-	13,  // 341: orch.v1.ClusterService.RemoveService:output_type -> orch.v1.ApplyResponse
-	68,  // 342: orch.v1.ClusterService.SignalRollout:output_type -> orch.v1.SignalRolloutResponse
-	70,  // 343: orch.v1.ClusterService.ListJobs:output_type -> orch.v1.ListJobsResponse
-	73,  // 344: orch.v1.ClusterService.RunJob:output_type -> orch.v1.RunJobResponse
-	75,  // 345: orch.v1.ClusterService.CancelJob:output_type -> orch.v1.CancelJobResponse
-	77,  // 346: orch.v1.ClusterService.WatchRollout:output_type -> orch.v1.RolloutStatus
-	80,  // 347: orch.v1.ClusterService.PreviewRollout:output_type -> orch.v1.PreviewRolloutResponse
-	288, // 348: orch.v1.ClusterService.Logs:output_type -> orch.v1.LogBatch
-	85,  // 349: orch.v1.ClusterService.SetLogArchive:output_type -> orch.v1.SetLogArchiveResponse
-	100, // 350: orch.v1.ClusterService.Events:output_type -> orch.v1.Event
-	267, // 351: orch.v1.ClusterService.Tunnel:output_type -> orch.v1.TunnelFrame
-	289, // 352: orch.v1.ClusterService.OpenTunnel:output_type -> orch.v1.OpenTunnelResponse
-	102, // 353: orch.v1.ClusterService.PutSecret:output_type -> orch.v1.PutSecretResponse
-	104, // 354: orch.v1.ClusterService.ListSecrets:output_type -> orch.v1.ListSecretsResponse
-	108, // 355: orch.v1.ClusterService.RemoveSecret:output_type -> orch.v1.RemoveSecretResponse
-	106, // 356: orch.v1.ClusterService.GetRecipient:output_type -> orch.v1.GetRecipientResponse
-	110, // 357: orch.v1.ClusterService.RotateSecret:output_type -> orch.v1.RotateSecretResponse
-	112, // 358: orch.v1.ClusterService.StartSecretRotation:output_type -> orch.v1.StartSecretRotationResponse
-	114, // 359: orch.v1.ClusterService.WatchSecretRotation:output_type -> orch.v1.SecretRotationStatus
-	156, // 360: orch.v1.ClusterService.ListRoutes:output_type -> orch.v1.ListRoutesResponse
-	160, // 361: orch.v1.ClusterService.RetryRoute:output_type -> orch.v1.RetryRouteResponse
-	162, // 362: orch.v1.ClusterService.RenewRoute:output_type -> orch.v1.RenewRouteResponse
-	164, // 363: orch.v1.ClusterService.Audit:output_type -> orch.v1.AuditResponse
-	166, // 364: orch.v1.ClusterService.PutWebhook:output_type -> orch.v1.PutWebhookResponse
-	168, // 365: orch.v1.ClusterService.ListWebhooks:output_type -> orch.v1.ListWebhooksResponse
-	170, // 366: orch.v1.ClusterService.RemoveWebhook:output_type -> orch.v1.RemoveWebhookResponse
-	172, // 367: orch.v1.ClusterService.TestWebhook:output_type -> orch.v1.TestWebhookResponse
-	176, // 368: orch.v1.ClusterService.GetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
-	176, // 369: orch.v1.ClusterService.SetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
-	174, // 370: orch.v1.ClusterService.SetMaintenance:output_type -> orch.v1.SetMaintenanceResponse
-	116, // 371: orch.v1.ClusterService.InspectNode:output_type -> orch.v1.InspectNodeResponse
-	118, // 372: orch.v1.ClusterService.UpdateNode:output_type -> orch.v1.UpdateNodeResponse
-	87,  // 373: orch.v1.ClusterService.PreviewLoss:output_type -> orch.v1.PreviewLossResponse
-	120, // 374: orch.v1.ClusterService.DeleteNode:output_type -> orch.v1.DeleteNodeResponse
-	122, // 375: orch.v1.ClusterService.Rebalance:output_type -> orch.v1.RebalanceResponse
-	125, // 376: orch.v1.ClusterService.CreateToken:output_type -> orch.v1.CreateTokenResponse
-	290, // 377: orch.v1.ClusterService.Admit:output_type -> orch.v1.Membership
-	128, // 378: orch.v1.ClusterService.RotateCA:output_type -> orch.v1.RotateCAResponse
-	130, // 379: orch.v1.ClusterService.Autolock:output_type -> orch.v1.AutolockResponse
-	132, // 380: orch.v1.ClusterService.UnlockKey:output_type -> orch.v1.UnlockKeyResponse
-	140, // 381: orch.v1.ClusterService.AddOperator:output_type -> orch.v1.OperatorCredentials
-	150, // 382: orch.v1.ClusterService.ListOperators:output_type -> orch.v1.ListOperatorsResponse
-	152, // 383: orch.v1.ClusterService.DeleteOperator:output_type -> orch.v1.DeleteOperatorResponse
-	140, // 384: orch.v1.ClusterService.RenewOperator:output_type -> orch.v1.OperatorCredentials
-	140, // 385: orch.v1.ClusterService.Login:output_type -> orch.v1.OperatorCredentials
-	136, // 386: orch.v1.ClusterService.GetLogin:output_type -> orch.v1.LoginInfo
-	138, // 387: orch.v1.ClusterService.SetLogin:output_type -> orch.v1.SetLoginResponse
-	235, // 388: orch.v1.ClusterService.ChangeAllowance:output_type -> orch.v1.Allowance
-	143, // 389: orch.v1.ClusterService.ListAllowances:output_type -> orch.v1.ListAllowancesResponse
-	236, // 390: orch.v1.ClusterService.PutCiRule:output_type -> orch.v1.CiRule
-	146, // 391: orch.v1.ClusterService.ListCiRules:output_type -> orch.v1.ListCiRulesResponse
-	148, // 392: orch.v1.ClusterService.DeleteCiRule:output_type -> orch.v1.DeleteCiRuleResponse
-	179, // 393: orch.v1.ClusterService.CreateLoginLink:output_type -> orch.v1.CreateLoginLinkResponse
-	154, // 394: orch.v1.ClusterService.Backup:output_type -> orch.v1.BackupChunk
-	284, // [284:395] is the sub-list for method output_type
-	173, // [173:284] is the sub-list for method input_type
-	173, // [173:173] is the sub-list for extension type_name
-	173, // [173:173] is the sub-list for extension extendee
-	0,   // [0:173] is the sub-list for field type_name
+	212, // 49: orch.v1.ServiceStatus.problems:type_name -> orch.v1.ServiceProblem
+	16,  // 50: orch.v1.ListStacksResponse.stacks:type_name -> orch.v1.StackStatus
+	213, // 51: orch.v1.ListReleasesResponse.releases:type_name -> orch.v1.Release
+	214, // 52: orch.v1.ListTasksResponse.tasks:type_name -> orch.v1.Task
+	184, // 53: orch.v1.ListTasksResponse.node_names:type_name -> orch.v1.ListTasksResponse.NodeNamesEntry
+	185, // 54: orch.v1.ListTasksResponse.images:type_name -> orch.v1.ListTasksResponse.ImagesEntry
+	26,  // 55: orch.v1.ListTasksResponse.summaries:type_name -> orch.v1.TaskSummary
+	198, // 56: orch.v1.TaskSummary.since:type_name -> google.protobuf.Timestamp
+	198, // 57: orch.v1.TaskSummary.deadline:type_name -> google.protobuf.Timestamp
+	215, // 58: orch.v1.TaskSummary.sidecars:type_name -> orch.v1.SidecarStatus
+	16,  // 59: orch.v1.ListServicesResponse.stacks:type_name -> orch.v1.StackStatus
+	216, // 60: orch.v1.ListNodesResponse.nodes:type_name -> orch.v1.Node
+	186, // 61: orch.v1.ListNodesResponse.unfit:type_name -> orch.v1.ListNodesResponse.UnfitEntry
+	187, // 62: orch.v1.GetUsageResponse.nodes:type_name -> orch.v1.GetUsageResponse.NodesEntry
+	188, // 63: orch.v1.GetUsageResponse.silent:type_name -> orch.v1.GetUsageResponse.SilentEntry
+	37,  // 64: orch.v1.ListNetworksResponse.networks:type_name -> orch.v1.NetworkStatus
+	217, // 65: orch.v1.NetworkStatus.network:type_name -> orch.v1.Network
+	38,  // 66: orch.v1.NetworkStatus.services:type_name -> orch.v1.NetworkMember
+	38,  // 67: orch.v1.NetworkStatus.tasks:type_name -> orch.v1.NetworkMember
+	218, // 68: orch.v1.CheckNetworksResponse.findings:type_name -> orch.v1.Finding
+	212, // 69: orch.v1.CheckStackResponse.problems:type_name -> orch.v1.ServiceProblem
+	45,  // 70: orch.v1.ListVolumesResponse.volumes:type_name -> orch.v1.VolumeStatus
+	189, // 71: orch.v1.ListVolumesResponse.silent:type_name -> orch.v1.ListVolumesResponse.SilentEntry
+	208, // 72: orch.v1.VolumeStatus.row:type_name -> orch.v1.Volume
+	198, // 73: orch.v1.RemoveVolumeResponse.until:type_name -> google.protobuf.Timestamp
+	208, // 74: orch.v1.VolumeResponse.volumes:type_name -> orch.v1.Volume
+	208, // 75: orch.v1.VolumeResponse.forgotten:type_name -> orch.v1.Volume
+	197, // 76: orch.v1.MoveVolumeRequest.max_stop:type_name -> google.protobuf.Duration
+	45,  // 77: orch.v1.VolumeMove.volumes:type_name -> orch.v1.VolumeStatus
+	208, // 78: orch.v1.VolumeMove.displaced:type_name -> orch.v1.Volume
+	198, // 79: orch.v1.RestoreVolumeRequest.at:type_name -> google.protobuf.Timestamp
+	52,  // 80: orch.v1.VolumeRestore.move:type_name -> orch.v1.VolumeMove
+	55,  // 81: orch.v1.VolumeRestore.volumes:type_name -> orch.v1.RestoredVolume
+	219, // 82: orch.v1.RestoredVolume.backup:type_name -> orch.v1.Backup
+	198, // 83: orch.v1.RestoredVolume.written_until:type_name -> google.protobuf.Timestamp
+	208, // 84: orch.v1.VolumeOperationStatus.volumes:type_name -> orch.v1.Volume
+	220, // 85: orch.v1.VolumeOperationStatus.progress:type_name -> orch.v1.VolumeWork
+	221, // 86: orch.v1.VolumeOperationStatus.backup_progress:type_name -> orch.v1.BackupWork
+	222, // 87: orch.v1.InspectServiceResponse.service:type_name -> orch.v1.Service
+	17,  // 88: orch.v1.InspectServiceResponse.status:type_name -> orch.v1.ServiceStatus
+	223, // 89: orch.v1.InspectServiceResponse.slots:type_name -> orch.v1.Slot
+	214, // 90: orch.v1.InspectServiceResponse.tasks:type_name -> orch.v1.Task
+	209, // 91: orch.v1.InspectServiceResponse.rollouts:type_name -> orch.v1.Rollout
+	190, // 92: orch.v1.ScaleServiceRequest.also:type_name -> orch.v1.ScaleServiceRequest.AlsoEntry
+	211, // 93: orch.v1.GetScalingResponse.spec:type_name -> orch.v1.AutoscaleSpec
+	224, // 94: orch.v1.GetScalingResponse.scale:type_name -> orch.v1.Scale
+	225, // 95: orch.v1.GetScalingResponse.now:type_name -> orch.v1.Load
+	198, // 96: orch.v1.GetScalingResponse.sleeps_at:type_name -> google.protobuf.Timestamp
+	226, // 97: orch.v1.GetScalingResponse.load:type_name -> orch.v1.LoadHistory
+	227, // 98: orch.v1.GetScalingResponse.values:type_name -> orch.v1.ValueHistory
+	73,  // 99: orch.v1.ListJobsResponse.jobs:type_name -> orch.v1.JobStatus
+	228, // 100: orch.v1.JobStatus.policy:type_name -> orch.v1.JobPolicy
+	229, // 101: orch.v1.JobStatus.last:type_name -> orch.v1.JobRun
+	229, // 102: orch.v1.JobStatus.active:type_name -> orch.v1.JobRun
+	198, // 103: orch.v1.JobStatus.next_at:type_name -> google.protobuf.Timestamp
+	229, // 104: orch.v1.JobStatus.runs:type_name -> orch.v1.JobRun
+	209, // 105: orch.v1.RolloutStatus.rollout:type_name -> orch.v1.Rollout
+	17,  // 106: orch.v1.RolloutStatus.status:type_name -> orch.v1.ServiceStatus
+	198, // 107: orch.v1.RolloutStatus.since:type_name -> google.protobuf.Timestamp
+	198, // 108: orch.v1.RolloutStatus.until:type_name -> google.protobuf.Timestamp
+	83,  // 109: orch.v1.RolloutStatus.slots:type_name -> orch.v1.SlotStatus
+	84,  // 110: orch.v1.RolloutStatus.signals:type_name -> orch.v1.Signal
+	80,  // 111: orch.v1.RolloutStatus.traffic:type_name -> orch.v1.TrafficSplit
+	205, // 112: orch.v1.RolloutStatus.from_source:type_name -> orch.v1.Source
+	205, // 113: orch.v1.RolloutStatus.to_source:type_name -> orch.v1.Source
+	207, // 114: orch.v1.PreviewRolloutResponse.ops:type_name -> orch.v1.Op
+	197, // 115: orch.v1.PreviewRolloutResponse.takes:type_name -> google.protobuf.Duration
+	198, // 116: orch.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
+	230, // 117: orch.v1.LogsRequest.filter:type_name -> orch.v1.LogFilter
+	11,  // 118: orch.v1.PreviewLossResponse.tasks:type_name -> orch.v1.PlannedTask
+	197, // 119: orch.v1.PreviewLossResponse.takes:type_name -> google.protobuf.Duration
+	17,  // 120: orch.v1.Explanation.status:type_name -> orch.v1.ServiceStatus
+	92,  // 121: orch.v1.Explanation.dependencies:type_name -> orch.v1.DependencyStatus
+	93,  // 122: orch.v1.Explanation.slots:type_name -> orch.v1.SlotExplanation
+	214, // 123: orch.v1.SlotExplanation.tasks:type_name -> orch.v1.Task
+	191, // 124: orch.v1.SlotExplanation.node_names:type_name -> orch.v1.SlotExplanation.NodeNamesEntry
+	94,  // 125: orch.v1.SlotExplanation.nodes:type_name -> orch.v1.NodeFit
+	199, // 126: orch.v1.GetPlaybookResponse.bundle:type_name -> orch.v1.Bundle
+	99,  // 127: orch.v1.ListConfigsResponse.configs:type_name -> orch.v1.ConfigStatus
+	231, // 128: orch.v1.ConfigStatus.config:type_name -> orch.v1.ConfigSpec
+	198, // 129: orch.v1.ConfigStatus.since:type_name -> google.protobuf.Timestamp
+	232, // 130: orch.v1.UpdateServiceRequest.fields:type_name -> orch.v1.FieldChange
+	198, // 131: orch.v1.Event.time:type_name -> google.protobuf.Timestamp
+	205, // 132: orch.v1.Event.source:type_name -> orch.v1.Source
+	102, // 133: orch.v1.Event.follows:type_name -> orch.v1.Event
+	233, // 134: orch.v1.ListSecretsResponse.secrets:type_name -> orch.v1.SecretValue
+	13,  // 135: orch.v1.RotateSecretResponse.releases:type_name -> orch.v1.ApplyResponse
+	234, // 136: orch.v1.StartSecretRotationResponse.rotation:type_name -> orch.v1.SecretRotation
+	234, // 137: orch.v1.SecretRotationStatus.rotation:type_name -> orch.v1.SecretRotation
+	192, // 138: orch.v1.SecretRotationStatus.refusals:type_name -> orch.v1.SecretRotationStatus.RefusalsEntry
+	216, // 139: orch.v1.InspectNodeResponse.node:type_name -> orch.v1.Node
+	214, // 140: orch.v1.InspectNodeResponse.tasks:type_name -> orch.v1.Task
+	2,   // 141: orch.v1.InspectNodeResponse.engine:type_name -> orch.v1.EngineStatus
+	193, // 142: orch.v1.UpdateNodeRequest.labels:type_name -> orch.v1.UpdateNodeRequest.LabelsEntry
+	216, // 143: orch.v1.UpdateNodeResponse.node:type_name -> orch.v1.Node
+	125, // 144: orch.v1.RebalanceResponse.moves:type_name -> orch.v1.Move
+	194, // 145: orch.v1.RebalanceResponse.skipped:type_name -> orch.v1.RebalanceResponse.SkippedEntry
+	235, // 146: orch.v1.Move.reason_phrase:type_name -> orch.v1.Phrase
+	197, // 147: orch.v1.CreateTokenRequest.valid:type_name -> google.protobuf.Duration
+	236, // 148: orch.v1.CreateTokenResponse.engines:type_name -> orch.v1.Peer
+	198, // 149: orch.v1.CreateTokenResponse.expires_at:type_name -> google.protobuf.Timestamp
+	195, // 150: orch.v1.AdmitRequest.labels:type_name -> orch.v1.AdmitRequest.LabelsEntry
+	197, // 151: orch.v1.AddOperatorRequest.valid:type_name -> google.protobuf.Duration
+	236, // 152: orch.v1.LoginInfo.engines:type_name -> orch.v1.Peer
+	237, // 153: orch.v1.LoginInfo.settings:type_name -> orch.v1.LoginSettings
+	237, // 154: orch.v1.SetLoginRequest.settings:type_name -> orch.v1.LoginSettings
+	236, // 155: orch.v1.OperatorCredentials.engines:type_name -> orch.v1.Peer
+	197, // 156: orch.v1.ChangeAllowanceRequest.ttl:type_name -> google.protobuf.Duration
+	238, // 157: orch.v1.ListAllowancesResponse.allowances:type_name -> orch.v1.Allowance
+	239, // 158: orch.v1.PutCiRuleRequest.rule:type_name -> orch.v1.CiRule
+	239, // 159: orch.v1.ListCiRulesResponse.rules:type_name -> orch.v1.CiRule
+	240, // 160: orch.v1.ListOperatorsResponse.operators:type_name -> orch.v1.Operator
+	159, // 161: orch.v1.ListRoutesResponse.routes:type_name -> orch.v1.RouteStatus
+	241, // 162: orch.v1.RouteStatus.spec:type_name -> orch.v1.RouteSpec
+	160, // 163: orch.v1.RouteStatus.certificate:type_name -> orch.v1.CertificateStatus
+	242, // 164: orch.v1.RouteStatus.maintenance:type_name -> orch.v1.Maintenance
+	198, // 165: orch.v1.CertificateStatus.expires_at:type_name -> google.protobuf.Timestamp
+	198, // 166: orch.v1.CertificateStatus.renews_at:type_name -> google.protobuf.Timestamp
+	198, // 167: orch.v1.CertificateStatus.retry_at:type_name -> google.protobuf.Timestamp
+	243, // 168: orch.v1.AuditResponse.entries:type_name -> orch.v1.AuditEntry
+	244, // 169: orch.v1.ListWebhooksResponse.webhooks:type_name -> orch.v1.Webhook
+	245, // 170: orch.v1.RouteSettingsStatus.settings:type_name -> orch.v1.RouteSettings
+	246, // 171: orch.v1.RouteSettingsStatus.issuers:type_name -> orch.v1.Issuer
+	247, // 172: orch.v1.SetRouteSettingsRequest.directories:type_name -> orch.v1.AcmeDirectory
+	248, // 173: orch.v1.SetRouteSettingsRequest.dns:type_name -> orch.v1.DnsSettings
+	249, // 174: orch.v1.SetRouteSettingsRequest.tracing:type_name -> orch.v1.Tracing
+	250, // 175: orch.v1.GetUsageResponse.NodesEntry.value:type_name -> orch.v1.NodeUsage
+	0,   // 176: orch.v1.ClusterService.Info:input_type -> orch.v1.InfoRequest
+	3,   // 177: orch.v1.ClusterService.Plan:input_type -> orch.v1.PlanRequest
+	12,  // 178: orch.v1.ClusterService.Apply:input_type -> orch.v1.ApplyRequest
+	251, // 179: orch.v1.ClusterService.FindImages:input_type -> orch.v1.FindImagesRequest
+	252, // 180: orch.v1.ClusterService.BeginPush:input_type -> orch.v1.BeginPushRequest
+	253, // 181: orch.v1.ClusterService.PushLayer:input_type -> orch.v1.PushLayerRequest
+	254, // 182: orch.v1.ClusterService.CommitImage:input_type -> orch.v1.CommitImageRequest
+	255, // 183: orch.v1.ClusterService.ListImages:input_type -> orch.v1.ListImagesRequest
+	256, // 184: orch.v1.ClusterService.PlanImagePrune:input_type -> orch.v1.PlanImagePruneRequest
+	257, // 185: orch.v1.ClusterService.PruneImages:input_type -> orch.v1.PruneImagesRequest
+	258, // 186: orch.v1.ClusterService.PutRegistryLogin:input_type -> orch.v1.PutRegistryLoginRequest
+	259, // 187: orch.v1.ClusterService.ListRegistryLogins:input_type -> orch.v1.ListRegistryLoginsRequest
+	260, // 188: orch.v1.ClusterService.DeleteRegistryLogin:input_type -> orch.v1.DeleteRegistryLoginRequest
+	15,  // 189: orch.v1.ClusterService.WatchStack:input_type -> orch.v1.WatchStackRequest
+	20,  // 190: orch.v1.ClusterService.ListStacks:input_type -> orch.v1.ListStacksRequest
+	22,  // 191: orch.v1.ClusterService.ListReleases:input_type -> orch.v1.ListReleasesRequest
+	24,  // 192: orch.v1.ClusterService.ListTasks:input_type -> orch.v1.ListTasksRequest
+	27,  // 193: orch.v1.ClusterService.ListServices:input_type -> orch.v1.ListServicesRequest
+	29,  // 194: orch.v1.ClusterService.ListNodes:input_type -> orch.v1.ListNodesRequest
+	31,  // 195: orch.v1.ClusterService.GetUsage:input_type -> orch.v1.GetUsageRequest
+	33,  // 196: orch.v1.ClusterService.GetMetrics:input_type -> orch.v1.GetMetricsRequest
+	35,  // 197: orch.v1.ClusterService.ListNetworks:input_type -> orch.v1.ListNetworksRequest
+	41,  // 198: orch.v1.ClusterService.CheckStack:input_type -> orch.v1.CheckStackRequest
+	39,  // 199: orch.v1.ClusterService.CheckNetworks:input_type -> orch.v1.CheckNetworksRequest
+	43,  // 200: orch.v1.ClusterService.ListVolumes:input_type -> orch.v1.ListVolumesRequest
+	46,  // 201: orch.v1.ClusterService.RemoveVolume:input_type -> orch.v1.RemoveVolumeRequest
+	49,  // 202: orch.v1.ClusterService.UndeleteVolume:input_type -> orch.v1.VolumeRequest
+	49,  // 203: orch.v1.ClusterService.PurgeVolume:input_type -> orch.v1.VolumeRequest
+	49,  // 204: orch.v1.ClusterService.AdoptVolume:input_type -> orch.v1.VolumeRequest
+	47,  // 205: orch.v1.ClusterService.RenameVolume:input_type -> orch.v1.RenameVolumeRequest
+	49,  // 206: orch.v1.ClusterService.AbandonVolume:input_type -> orch.v1.VolumeRequest
+	51,  // 207: orch.v1.ClusterService.PlanVolumeMove:input_type -> orch.v1.MoveVolumeRequest
+	51,  // 208: orch.v1.ClusterService.MoveVolume:input_type -> orch.v1.MoveVolumeRequest
+	49,  // 209: orch.v1.ClusterService.ImportVolume:input_type -> orch.v1.VolumeRequest
+	49,  // 210: orch.v1.ClusterService.CancelVolumeOperation:input_type -> orch.v1.VolumeRequest
+	56,  // 211: orch.v1.ClusterService.WatchVolumeOperation:input_type -> orch.v1.WatchVolumeOperationRequest
+	53,  // 212: orch.v1.ClusterService.PlanVolumeRestore:input_type -> orch.v1.RestoreVolumeRequest
+	53,  // 213: orch.v1.ClusterService.RestoreVolume:input_type -> orch.v1.RestoreVolumeRequest
+	261, // 214: orch.v1.ClusterService.PutBackupTarget:input_type -> orch.v1.PutBackupTargetRequest
+	262, // 215: orch.v1.ClusterService.ListBackupTargets:input_type -> orch.v1.ListBackupTargetsRequest
+	263, // 216: orch.v1.ClusterService.DeleteBackupTarget:input_type -> orch.v1.DeleteBackupTargetRequest
+	264, // 217: orch.v1.ClusterService.GetRecoveryKey:input_type -> orch.v1.GetRecoveryKeyRequest
+	265, // 218: orch.v1.ClusterService.ListBackups:input_type -> orch.v1.ListBackupsRequest
+	266, // 219: orch.v1.ClusterService.RunBackup:input_type -> orch.v1.RunBackupRequest
+	267, // 220: orch.v1.ClusterService.CancelBackup:input_type -> orch.v1.CancelBackupRequest
+	268, // 221: orch.v1.ClusterService.WatchBackupRun:input_type -> orch.v1.WatchBackupRunRequest
+	269, // 222: orch.v1.ClusterService.DeleteBackups:input_type -> orch.v1.DeleteBackupsRequest
+	58,  // 223: orch.v1.ClusterService.InspectService:input_type -> orch.v1.InspectServiceRequest
+	90,  // 224: orch.v1.ClusterService.Explain:input_type -> orch.v1.ExplainRequest
+	95,  // 225: orch.v1.ClusterService.GetPlaybook:input_type -> orch.v1.GetPlaybookRequest
+	97,  // 226: orch.v1.ClusterService.ListConfigs:input_type -> orch.v1.ListConfigsRequest
+	60,  // 227: orch.v1.ClusterService.SetStack:input_type -> orch.v1.SetStackRequest
+	62,  // 228: orch.v1.ClusterService.RollbackStack:input_type -> orch.v1.RollbackStackRequest
+	63,  // 229: orch.v1.ClusterService.ScaleService:input_type -> orch.v1.ScaleServiceRequest
+	64,  // 230: orch.v1.ClusterService.GetScaling:input_type -> orch.v1.GetScalingRequest
+	100, // 231: orch.v1.ClusterService.UpdateService:input_type -> orch.v1.UpdateServiceRequest
+	66,  // 232: orch.v1.ClusterService.RestartService:input_type -> orch.v1.RestartServiceRequest
+	67,  // 233: orch.v1.ClusterService.RollbackService:input_type -> orch.v1.RollbackServiceRequest
+	68,  // 234: orch.v1.ClusterService.RemoveService:input_type -> orch.v1.RemoveServiceRequest
+	69,  // 235: orch.v1.ClusterService.SignalRollout:input_type -> orch.v1.SignalRolloutRequest
+	71,  // 236: orch.v1.ClusterService.ListJobs:input_type -> orch.v1.ListJobsRequest
+	74,  // 237: orch.v1.ClusterService.RunJob:input_type -> orch.v1.RunJobRequest
+	76,  // 238: orch.v1.ClusterService.CancelJob:input_type -> orch.v1.CancelJobRequest
+	78,  // 239: orch.v1.ClusterService.WatchRollout:input_type -> orch.v1.WatchRolloutRequest
+	81,  // 240: orch.v1.ClusterService.PreviewRollout:input_type -> orch.v1.PreviewRolloutRequest
+	85,  // 241: orch.v1.ClusterService.Logs:input_type -> orch.v1.LogsRequest
+	86,  // 242: orch.v1.ClusterService.SetLogArchive:input_type -> orch.v1.SetLogArchiveRequest
+	101, // 243: orch.v1.ClusterService.Events:input_type -> orch.v1.EventsRequest
+	270, // 244: orch.v1.ClusterService.Tunnel:input_type -> orch.v1.TunnelFrame
+	271, // 245: orch.v1.ClusterService.OpenTunnel:input_type -> orch.v1.OpenTunnelRequest
+	103, // 246: orch.v1.ClusterService.PutSecret:input_type -> orch.v1.PutSecretRequest
+	105, // 247: orch.v1.ClusterService.ListSecrets:input_type -> orch.v1.ListSecretsRequest
+	109, // 248: orch.v1.ClusterService.RemoveSecret:input_type -> orch.v1.RemoveSecretRequest
+	107, // 249: orch.v1.ClusterService.GetRecipient:input_type -> orch.v1.GetRecipientRequest
+	111, // 250: orch.v1.ClusterService.RotateSecret:input_type -> orch.v1.RotateSecretRequest
+	113, // 251: orch.v1.ClusterService.StartSecretRotation:input_type -> orch.v1.StartSecretRotationRequest
+	115, // 252: orch.v1.ClusterService.WatchSecretRotation:input_type -> orch.v1.WatchSecretRotationRequest
+	157, // 253: orch.v1.ClusterService.ListRoutes:input_type -> orch.v1.ListRoutesRequest
+	161, // 254: orch.v1.ClusterService.RetryRoute:input_type -> orch.v1.RetryRouteRequest
+	163, // 255: orch.v1.ClusterService.RenewRoute:input_type -> orch.v1.RenewRouteRequest
+	165, // 256: orch.v1.ClusterService.Audit:input_type -> orch.v1.AuditRequest
+	167, // 257: orch.v1.ClusterService.PutWebhook:input_type -> orch.v1.PutWebhookRequest
+	169, // 258: orch.v1.ClusterService.ListWebhooks:input_type -> orch.v1.ListWebhooksRequest
+	171, // 259: orch.v1.ClusterService.RemoveWebhook:input_type -> orch.v1.RemoveWebhookRequest
+	173, // 260: orch.v1.ClusterService.TestWebhook:input_type -> orch.v1.TestWebhookRequest
+	177, // 261: orch.v1.ClusterService.GetRouteSettings:input_type -> orch.v1.GetRouteSettingsRequest
+	179, // 262: orch.v1.ClusterService.SetRouteSettings:input_type -> orch.v1.SetRouteSettingsRequest
+	175, // 263: orch.v1.ClusterService.SetMaintenance:input_type -> orch.v1.SetMaintenanceRequest
+	117, // 264: orch.v1.ClusterService.InspectNode:input_type -> orch.v1.InspectNodeRequest
+	119, // 265: orch.v1.ClusterService.UpdateNode:input_type -> orch.v1.UpdateNodeRequest
+	88,  // 266: orch.v1.ClusterService.PreviewLoss:input_type -> orch.v1.PreviewLossRequest
+	121, // 267: orch.v1.ClusterService.DeleteNode:input_type -> orch.v1.DeleteNodeRequest
+	123, // 268: orch.v1.ClusterService.Rebalance:input_type -> orch.v1.RebalanceRequest
+	126, // 269: orch.v1.ClusterService.CreateToken:input_type -> orch.v1.CreateTokenRequest
+	128, // 270: orch.v1.ClusterService.Admit:input_type -> orch.v1.AdmitRequest
+	129, // 271: orch.v1.ClusterService.RotateCA:input_type -> orch.v1.RotateCARequest
+	131, // 272: orch.v1.ClusterService.Autolock:input_type -> orch.v1.AutolockRequest
+	133, // 273: orch.v1.ClusterService.UnlockKey:input_type -> orch.v1.UnlockKeyRequest
+	135, // 274: orch.v1.ClusterService.AddOperator:input_type -> orch.v1.AddOperatorRequest
+	151, // 275: orch.v1.ClusterService.ListOperators:input_type -> orch.v1.ListOperatorsRequest
+	153, // 276: orch.v1.ClusterService.DeleteOperator:input_type -> orch.v1.DeleteOperatorRequest
+	141, // 277: orch.v1.ClusterService.RenewOperator:input_type -> orch.v1.RenewOperatorRequest
+	136, // 278: orch.v1.ClusterService.Login:input_type -> orch.v1.LoginRequest
+	137, // 279: orch.v1.ClusterService.GetLogin:input_type -> orch.v1.GetLoginRequest
+	139, // 280: orch.v1.ClusterService.SetLogin:input_type -> orch.v1.SetLoginRequest
+	143, // 281: orch.v1.ClusterService.ChangeAllowance:input_type -> orch.v1.ChangeAllowanceRequest
+	144, // 282: orch.v1.ClusterService.ListAllowances:input_type -> orch.v1.ListAllowancesRequest
+	146, // 283: orch.v1.ClusterService.PutCiRule:input_type -> orch.v1.PutCiRuleRequest
+	147, // 284: orch.v1.ClusterService.ListCiRules:input_type -> orch.v1.ListCiRulesRequest
+	149, // 285: orch.v1.ClusterService.DeleteCiRule:input_type -> orch.v1.DeleteCiRuleRequest
+	180, // 286: orch.v1.ClusterService.CreateLoginLink:input_type -> orch.v1.CreateLoginLinkRequest
+	155, // 287: orch.v1.ClusterService.Backup:input_type -> orch.v1.BackupRequest
+	1,   // 288: orch.v1.ClusterService.Info:output_type -> orch.v1.InfoResponse
+	4,   // 289: orch.v1.ClusterService.Plan:output_type -> orch.v1.PlanResponse
+	13,  // 290: orch.v1.ClusterService.Apply:output_type -> orch.v1.ApplyResponse
+	272, // 291: orch.v1.ClusterService.FindImages:output_type -> orch.v1.FindImagesResponse
+	273, // 292: orch.v1.ClusterService.BeginPush:output_type -> orch.v1.BeginPushResponse
+	274, // 293: orch.v1.ClusterService.PushLayer:output_type -> orch.v1.PushLayerResponse
+	275, // 294: orch.v1.ClusterService.CommitImage:output_type -> orch.v1.CommitImageResponse
+	276, // 295: orch.v1.ClusterService.ListImages:output_type -> orch.v1.ListImagesResponse
+	277, // 296: orch.v1.ClusterService.PlanImagePrune:output_type -> orch.v1.PlanImagePruneResponse
+	278, // 297: orch.v1.ClusterService.PruneImages:output_type -> orch.v1.PruneImagesResponse
+	279, // 298: orch.v1.ClusterService.PutRegistryLogin:output_type -> orch.v1.PutRegistryLoginResponse
+	280, // 299: orch.v1.ClusterService.ListRegistryLogins:output_type -> orch.v1.ListRegistryLoginsResponse
+	281, // 300: orch.v1.ClusterService.DeleteRegistryLogin:output_type -> orch.v1.DeleteRegistryLoginResponse
+	16,  // 301: orch.v1.ClusterService.WatchStack:output_type -> orch.v1.StackStatus
+	21,  // 302: orch.v1.ClusterService.ListStacks:output_type -> orch.v1.ListStacksResponse
+	23,  // 303: orch.v1.ClusterService.ListReleases:output_type -> orch.v1.ListReleasesResponse
+	25,  // 304: orch.v1.ClusterService.ListTasks:output_type -> orch.v1.ListTasksResponse
+	28,  // 305: orch.v1.ClusterService.ListServices:output_type -> orch.v1.ListServicesResponse
+	30,  // 306: orch.v1.ClusterService.ListNodes:output_type -> orch.v1.ListNodesResponse
+	32,  // 307: orch.v1.ClusterService.GetUsage:output_type -> orch.v1.GetUsageResponse
+	34,  // 308: orch.v1.ClusterService.GetMetrics:output_type -> orch.v1.GetMetricsResponse
+	36,  // 309: orch.v1.ClusterService.ListNetworks:output_type -> orch.v1.ListNetworksResponse
+	42,  // 310: orch.v1.ClusterService.CheckStack:output_type -> orch.v1.CheckStackResponse
+	40,  // 311: orch.v1.ClusterService.CheckNetworks:output_type -> orch.v1.CheckNetworksResponse
+	44,  // 312: orch.v1.ClusterService.ListVolumes:output_type -> orch.v1.ListVolumesResponse
+	48,  // 313: orch.v1.ClusterService.RemoveVolume:output_type -> orch.v1.RemoveVolumeResponse
+	50,  // 314: orch.v1.ClusterService.UndeleteVolume:output_type -> orch.v1.VolumeResponse
+	50,  // 315: orch.v1.ClusterService.PurgeVolume:output_type -> orch.v1.VolumeResponse
+	50,  // 316: orch.v1.ClusterService.AdoptVolume:output_type -> orch.v1.VolumeResponse
+	13,  // 317: orch.v1.ClusterService.RenameVolume:output_type -> orch.v1.ApplyResponse
+	50,  // 318: orch.v1.ClusterService.AbandonVolume:output_type -> orch.v1.VolumeResponse
+	52,  // 319: orch.v1.ClusterService.PlanVolumeMove:output_type -> orch.v1.VolumeMove
+	52,  // 320: orch.v1.ClusterService.MoveVolume:output_type -> orch.v1.VolumeMove
+	52,  // 321: orch.v1.ClusterService.ImportVolume:output_type -> orch.v1.VolumeMove
+	50,  // 322: orch.v1.ClusterService.CancelVolumeOperation:output_type -> orch.v1.VolumeResponse
+	57,  // 323: orch.v1.ClusterService.WatchVolumeOperation:output_type -> orch.v1.VolumeOperationStatus
+	54,  // 324: orch.v1.ClusterService.PlanVolumeRestore:output_type -> orch.v1.VolumeRestore
+	54,  // 325: orch.v1.ClusterService.RestoreVolume:output_type -> orch.v1.VolumeRestore
+	282, // 326: orch.v1.ClusterService.PutBackupTarget:output_type -> orch.v1.PutBackupTargetResponse
+	283, // 327: orch.v1.ClusterService.ListBackupTargets:output_type -> orch.v1.ListBackupTargetsResponse
+	284, // 328: orch.v1.ClusterService.DeleteBackupTarget:output_type -> orch.v1.DeleteBackupTargetResponse
+	285, // 329: orch.v1.ClusterService.GetRecoveryKey:output_type -> orch.v1.GetRecoveryKeyResponse
+	286, // 330: orch.v1.ClusterService.ListBackups:output_type -> orch.v1.ListBackupsResponse
+	287, // 331: orch.v1.ClusterService.RunBackup:output_type -> orch.v1.RunBackupResponse
+	288, // 332: orch.v1.ClusterService.CancelBackup:output_type -> orch.v1.CancelBackupResponse
+	289, // 333: orch.v1.ClusterService.WatchBackupRun:output_type -> orch.v1.BackupRunStatus
+	290, // 334: orch.v1.ClusterService.DeleteBackups:output_type -> orch.v1.DeleteBackupsResponse
+	59,  // 335: orch.v1.ClusterService.InspectService:output_type -> orch.v1.InspectServiceResponse
+	91,  // 336: orch.v1.ClusterService.Explain:output_type -> orch.v1.Explanation
+	96,  // 337: orch.v1.ClusterService.GetPlaybook:output_type -> orch.v1.GetPlaybookResponse
+	98,  // 338: orch.v1.ClusterService.ListConfigs:output_type -> orch.v1.ListConfigsResponse
+	61,  // 339: orch.v1.ClusterService.SetStack:output_type -> orch.v1.SetStackResponse
+	13,  // 340: orch.v1.ClusterService.RollbackStack:output_type -> orch.v1.ApplyResponse
+	13,  // 341: orch.v1.ClusterService.ScaleService:output_type -> orch.v1.ApplyResponse
+	65,  // 342: orch.v1.ClusterService.GetScaling:output_type -> orch.v1.GetScalingResponse
+	13,  // 343: orch.v1.ClusterService.UpdateService:output_type -> orch.v1.ApplyResponse
+	13,  // 344: orch.v1.ClusterService.RestartService:output_type -> orch.v1.ApplyResponse
+	13,  // 345: orch.v1.ClusterService.RollbackService:output_type -> orch.v1.ApplyResponse
+	13,  // 346: orch.v1.ClusterService.RemoveService:output_type -> orch.v1.ApplyResponse
+	70,  // 347: orch.v1.ClusterService.SignalRollout:output_type -> orch.v1.SignalRolloutResponse
+	72,  // 348: orch.v1.ClusterService.ListJobs:output_type -> orch.v1.ListJobsResponse
+	75,  // 349: orch.v1.ClusterService.RunJob:output_type -> orch.v1.RunJobResponse
+	77,  // 350: orch.v1.ClusterService.CancelJob:output_type -> orch.v1.CancelJobResponse
+	79,  // 351: orch.v1.ClusterService.WatchRollout:output_type -> orch.v1.RolloutStatus
+	82,  // 352: orch.v1.ClusterService.PreviewRollout:output_type -> orch.v1.PreviewRolloutResponse
+	291, // 353: orch.v1.ClusterService.Logs:output_type -> orch.v1.LogBatch
+	87,  // 354: orch.v1.ClusterService.SetLogArchive:output_type -> orch.v1.SetLogArchiveResponse
+	102, // 355: orch.v1.ClusterService.Events:output_type -> orch.v1.Event
+	270, // 356: orch.v1.ClusterService.Tunnel:output_type -> orch.v1.TunnelFrame
+	292, // 357: orch.v1.ClusterService.OpenTunnel:output_type -> orch.v1.OpenTunnelResponse
+	104, // 358: orch.v1.ClusterService.PutSecret:output_type -> orch.v1.PutSecretResponse
+	106, // 359: orch.v1.ClusterService.ListSecrets:output_type -> orch.v1.ListSecretsResponse
+	110, // 360: orch.v1.ClusterService.RemoveSecret:output_type -> orch.v1.RemoveSecretResponse
+	108, // 361: orch.v1.ClusterService.GetRecipient:output_type -> orch.v1.GetRecipientResponse
+	112, // 362: orch.v1.ClusterService.RotateSecret:output_type -> orch.v1.RotateSecretResponse
+	114, // 363: orch.v1.ClusterService.StartSecretRotation:output_type -> orch.v1.StartSecretRotationResponse
+	116, // 364: orch.v1.ClusterService.WatchSecretRotation:output_type -> orch.v1.SecretRotationStatus
+	158, // 365: orch.v1.ClusterService.ListRoutes:output_type -> orch.v1.ListRoutesResponse
+	162, // 366: orch.v1.ClusterService.RetryRoute:output_type -> orch.v1.RetryRouteResponse
+	164, // 367: orch.v1.ClusterService.RenewRoute:output_type -> orch.v1.RenewRouteResponse
+	166, // 368: orch.v1.ClusterService.Audit:output_type -> orch.v1.AuditResponse
+	168, // 369: orch.v1.ClusterService.PutWebhook:output_type -> orch.v1.PutWebhookResponse
+	170, // 370: orch.v1.ClusterService.ListWebhooks:output_type -> orch.v1.ListWebhooksResponse
+	172, // 371: orch.v1.ClusterService.RemoveWebhook:output_type -> orch.v1.RemoveWebhookResponse
+	174, // 372: orch.v1.ClusterService.TestWebhook:output_type -> orch.v1.TestWebhookResponse
+	178, // 373: orch.v1.ClusterService.GetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
+	178, // 374: orch.v1.ClusterService.SetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
+	176, // 375: orch.v1.ClusterService.SetMaintenance:output_type -> orch.v1.SetMaintenanceResponse
+	118, // 376: orch.v1.ClusterService.InspectNode:output_type -> orch.v1.InspectNodeResponse
+	120, // 377: orch.v1.ClusterService.UpdateNode:output_type -> orch.v1.UpdateNodeResponse
+	89,  // 378: orch.v1.ClusterService.PreviewLoss:output_type -> orch.v1.PreviewLossResponse
+	122, // 379: orch.v1.ClusterService.DeleteNode:output_type -> orch.v1.DeleteNodeResponse
+	124, // 380: orch.v1.ClusterService.Rebalance:output_type -> orch.v1.RebalanceResponse
+	127, // 381: orch.v1.ClusterService.CreateToken:output_type -> orch.v1.CreateTokenResponse
+	293, // 382: orch.v1.ClusterService.Admit:output_type -> orch.v1.Membership
+	130, // 383: orch.v1.ClusterService.RotateCA:output_type -> orch.v1.RotateCAResponse
+	132, // 384: orch.v1.ClusterService.Autolock:output_type -> orch.v1.AutolockResponse
+	134, // 385: orch.v1.ClusterService.UnlockKey:output_type -> orch.v1.UnlockKeyResponse
+	142, // 386: orch.v1.ClusterService.AddOperator:output_type -> orch.v1.OperatorCredentials
+	152, // 387: orch.v1.ClusterService.ListOperators:output_type -> orch.v1.ListOperatorsResponse
+	154, // 388: orch.v1.ClusterService.DeleteOperator:output_type -> orch.v1.DeleteOperatorResponse
+	142, // 389: orch.v1.ClusterService.RenewOperator:output_type -> orch.v1.OperatorCredentials
+	142, // 390: orch.v1.ClusterService.Login:output_type -> orch.v1.OperatorCredentials
+	138, // 391: orch.v1.ClusterService.GetLogin:output_type -> orch.v1.LoginInfo
+	140, // 392: orch.v1.ClusterService.SetLogin:output_type -> orch.v1.SetLoginResponse
+	238, // 393: orch.v1.ClusterService.ChangeAllowance:output_type -> orch.v1.Allowance
+	145, // 394: orch.v1.ClusterService.ListAllowances:output_type -> orch.v1.ListAllowancesResponse
+	239, // 395: orch.v1.ClusterService.PutCiRule:output_type -> orch.v1.CiRule
+	148, // 396: orch.v1.ClusterService.ListCiRules:output_type -> orch.v1.ListCiRulesResponse
+	150, // 397: orch.v1.ClusterService.DeleteCiRule:output_type -> orch.v1.DeleteCiRuleResponse
+	181, // 398: orch.v1.ClusterService.CreateLoginLink:output_type -> orch.v1.CreateLoginLinkResponse
+	156, // 399: orch.v1.ClusterService.Backup:output_type -> orch.v1.BackupChunk
+	288, // [288:400] is the sub-list for method output_type
+	176, // [176:288] is the sub-list for method input_type
+	176, // [176:176] is the sub-list for extension type_name
+	176, // [176:176] is the sub-list for extension extendee
+	0,   // [0:176] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_cluster_proto_init() }
@@ -13328,6 +13504,7 @@ func file_engine_api_cluster_proto_init() {
 	file_engine_api_node_proto_init()
 	file_engine_api_ingress_proto_init()
 	file_engine_api_spec_proto_init()
+	file_engine_api_problem_proto_init()
 	file_engine_api_registry_proto_init()
 	file_engine_api_state_proto_init()
 	file_engine_api_tunnel_proto_init()
@@ -13338,19 +13515,19 @@ func file_engine_api_cluster_proto_init() {
 	file_engine_api_volume_proto_init()
 	file_engine_api_team_proto_init()
 	file_engine_api_cluster_proto_msgTypes[7].OneofWrappers = []any{}
-	file_engine_api_cluster_proto_msgTypes[43].OneofWrappers = []any{}
-	file_engine_api_cluster_proto_msgTypes[47].OneofWrappers = []any{}
-	file_engine_api_cluster_proto_msgTypes[63].OneofWrappers = []any{}
-	file_engine_api_cluster_proto_msgTypes[84].OneofWrappers = []any{}
-	file_engine_api_cluster_proto_msgTypes[141].OneofWrappers = []any{}
-	file_engine_api_cluster_proto_msgTypes[177].OneofWrappers = []any{}
+	file_engine_api_cluster_proto_msgTypes[45].OneofWrappers = []any{}
+	file_engine_api_cluster_proto_msgTypes[49].OneofWrappers = []any{}
+	file_engine_api_cluster_proto_msgTypes[65].OneofWrappers = []any{}
+	file_engine_api_cluster_proto_msgTypes[86].OneofWrappers = []any{}
+	file_engine_api_cluster_proto_msgTypes[143].OneofWrappers = []any{}
+	file_engine_api_cluster_proto_msgTypes[179].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_engine_api_cluster_proto_rawDesc), len(file_engine_api_cluster_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   194,
+			NumMessages:   196,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -79,6 +79,7 @@ type Command struct {
 	//	*Command_ChangeBackups
 	//	*Command_SetScale
 	//	*Command_StartConsole
+	//	*Command_ChangeProblems
 	Kind          isCommand_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -556,6 +557,15 @@ func (x *Command) GetStartConsole() *StartConsole {
 	return nil
 }
 
+func (x *Command) GetChangeProblems() *ChangeProblems {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_ChangeProblems); ok {
+			return x.ChangeProblems
+		}
+	}
+	return nil
+}
+
 type isCommand_Kind interface {
 	isCommand_Kind()
 }
@@ -745,6 +755,10 @@ type Command_StartConsole struct {
 	StartConsole *StartConsole `protobuf:"bytes,56,opt,name=start_console,json=startConsole,proto3,oneof"`
 }
 
+type Command_ChangeProblems struct {
+	ChangeProblems *ChangeProblems `protobuf:"bytes,57,opt,name=change_problems,json=changeProblems,proto3,oneof"`
+}
+
 func (*Command_PutCluster) isCommand_Kind() {}
 
 func (*Command_PutNode) isCommand_Kind() {}
@@ -836,6 +850,8 @@ func (*Command_ChangeBackups) isCommand_Kind() {}
 func (*Command_SetScale) isCommand_Kind() {}
 
 func (*Command_StartConsole) isCommand_Kind() {}
+
+func (*Command_ChangeProblems) isCommand_Kind() {}
 
 // PutSecretRotation starts or advances the rotation of a secret, in one entry with what that step does. It is refused
 // unless the rotation's generation is the stored one (0: there is none), and `expected` is the secret's current value.
@@ -3064,6 +3080,7 @@ type Record struct {
 	//	*Record_Backup
 	//	*Record_BackupRun
 	//	*Record_VolumeNames
+	//	*Record_Problem
 	Row           isRecord_Row `protobuf_oneof:"row"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3385,6 +3402,15 @@ func (x *Record) GetVolumeNames() *VolumeNames {
 	return nil
 }
 
+func (x *Record) GetProblem() *Problem {
+	if x != nil {
+		if x, ok := x.Row.(*Record_Problem); ok {
+			return x.Problem
+		}
+	}
+	return nil
+}
+
 type isRecord_Row interface {
 	isRecord_Row()
 }
@@ -3513,6 +3539,10 @@ type Record_VolumeNames struct {
 	VolumeNames *VolumeNames `protobuf:"bytes,42,opt,name=volume_names,json=volumeNames,proto3,oneof"`
 }
 
+type Record_Problem struct {
+	Problem *Problem `protobuf:"bytes,43,opt,name=problem,proto3,oneof"`
+}
+
 func (*Record_Cluster) isRecord_Row() {}
 
 func (*Record_Node) isRecord_Row() {}
@@ -3574,6 +3604,8 @@ func (*Record_Backup) isRecord_Row() {}
 func (*Record_BackupRun) isRecord_Row() {}
 
 func (*Record_VolumeNames) isRecord_Row() {}
+
+func (*Record_Problem) isRecord_Row() {}
 
 // StartConsole creates the task of a console, and its version. Changes stop and delete it like any other task.
 type StartConsole struct {
@@ -3672,7 +3704,7 @@ var File_engine_api_command_proto protoreflect.FileDescriptor
 
 const file_engine_api_command_proto_rawDesc = "" +
 	"\n" +
-	"\x18engine/api/command.proto\x12\aorch.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17engine/api/backup.proto\x1a\x16engine/api/image.proto\x1a\x19engine/api/registry.proto\x1a\x16engine/api/route.proto\x1a\x16engine/api/since.proto\x1a\x15engine/api/spec.proto\x1a\x16engine/api/state.proto\x1a\x17engine/api/volume.proto\x1a\x15engine/api/team.proto\"\xe9\x17\n" +
+	"\x18engine/api/command.proto\x12\aorch.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17engine/api/backup.proto\x1a\x16engine/api/image.proto\x1a\x18engine/api/problem.proto\x1a\x19engine/api/registry.proto\x1a\x16engine/api/route.proto\x1a\x16engine/api/since.proto\x1a\x15engine/api/spec.proto\x1a\x16engine/api/state.proto\x1a\x17engine/api/volume.proto\x1a\x15engine/api/team.proto\"\xb3\x18\n" +
 	"\aCommand\x12.\n" +
 	"\x04time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\rR\aversion\x123\n" +
@@ -3731,7 +3763,8 @@ const file_engine_api_command_proto_rawDesc = "" +
 	"\x14remove_backup_target\x184 \x01(\v2\x1b.orch.v1.RemoveBackupTargetB\x04\x88\xb5\x18\vH\x00R\x12removeBackupTarget\x12E\n" +
 	"\x0echange_backups\x185 \x01(\v2\x16.orch.v1.ChangeBackupsB\x04\x88\xb5\x18\vH\x00R\rchangeBackups\x126\n" +
 	"\tset_scale\x186 \x01(\v2\x11.orch.v1.SetScaleB\x04\x88\xb5\x18\vH\x00R\bsetScale\x12B\n" +
-	"\rstart_console\x188 \x01(\v2\x15.orch.v1.StartConsoleB\x04\x88\xb5\x18\fH\x00R\fstartConsoleB\x06\n" +
+	"\rstart_console\x188 \x01(\v2\x15.orch.v1.StartConsoleB\x04\x88\xb5\x18\fH\x00R\fstartConsole\x12H\n" +
+	"\x0fchange_problems\x189 \x01(\v2\x17.orch.v1.ChangeProblemsB\x04\x88\xb5\x18\rH\x00R\x0echangeProblemsB\x06\n" +
 	"\x04kind\"\xdb\x01\n" +
 	"\x11PutSecretRotation\x129\n" +
 	"\brotation\x18\x01 \x01(\v2\x17.orch.v1.SecretRotationB\x04\x88\xb5\x18\vR\brotation\x12 \n" +
@@ -3930,7 +3963,7 @@ const file_engine_api_command_proto_rawDesc = "" +
 	"\x04full\x18\x04 \x01(\bB\x04\x88\xb5\x18\fR\x04full\">\n" +
 	"\x0eSnapshotHeader\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12\x14\n" +
-	"\x05index\x18\x02 \x01(\x04R\x05index\"\xd7\f\n" +
+	"\x05index\x18\x02 \x01(\x04R\x05index\"\x8b\r\n" +
 	"\x06Record\x12,\n" +
 	"\acluster\x18\x01 \x01(\v2\x10.orch.v1.ClusterH\x00R\acluster\x12#\n" +
 	"\x04node\x18\x02 \x01(\v2\r.orch.v1.NodeH\x00R\x04node\x12&\n" +
@@ -3965,7 +3998,8 @@ const file_engine_api_command_proto_rawDesc = "" +
 	"\x06backup\x18' \x01(\v2\x0f.orch.v1.BackupB\x04\x88\xb5\x18\vH\x00R\x06backup\x129\n" +
 	"\n" +
 	"backup_run\x18( \x01(\v2\x12.orch.v1.BackupRunB\x04\x88\xb5\x18\vH\x00R\tbackupRun\x12?\n" +
-	"\fvolume_names\x18* \x01(\v2\x14.orch.v1.VolumeNamesB\x04\x88\xb5\x18\fH\x00R\vvolumeNamesB\x05\n" +
+	"\fvolume_names\x18* \x01(\v2\x14.orch.v1.VolumeNamesB\x04\x88\xb5\x18\fH\x00R\vvolumeNames\x122\n" +
+	"\aproblem\x18+ \x01(\v2\x10.orch.v1.ProblemB\x04\x88\xb5\x18\rH\x00R\aproblemB\x05\n" +
 	"\x03row\"\xee\x02\n" +
 	"\fStartConsole\x12#\n" +
 	"\n" +
@@ -4053,39 +4087,41 @@ var file_engine_api_command_proto_goTypes = []any{
 	(*BackupTarget)(nil),          // 56: orch.v1.BackupTarget
 	(*RemoveBackupTarget)(nil),    // 57: orch.v1.RemoveBackupTarget
 	(*ChangeBackups)(nil),         // 58: orch.v1.ChangeBackups
-	(*SecretRotation)(nil),        // 59: orch.v1.SecretRotation
-	(*Alert)(nil),                 // 60: orch.v1.Alert
-	(*ScaleChange)(nil),           // 61: orch.v1.ScaleChange
-	(*Trust)(nil),                 // 62: orch.v1.Trust
-	(*Lineage)(nil),               // 63: orch.v1.Lineage
-	(*Certificate)(nil),           // 64: orch.v1.Certificate
-	(*Issuer)(nil),                // 65: orch.v1.Issuer
-	(*ReportStatus)(nil),          // 66: orch.v1.ReportStatus
-	(*NodeFacts)(nil),             // 67: orch.v1.NodeFacts
-	(*Phrase)(nil),                // 68: orch.v1.Phrase
-	(*Release)(nil),               // 69: orch.v1.Release
-	(*Bundle)(nil),                // 70: orch.v1.Bundle
-	(*VolumeNames)(nil),           // 71: orch.v1.VolumeNames
-	(*Slot)(nil),                  // 72: orch.v1.Slot
-	(*Task)(nil),                  // 73: orch.v1.Task
-	(*CiToken)(nil),               // 74: orch.v1.CiToken
-	(*Maintenance)(nil),           // 75: orch.v1.Maintenance
-	(TaskDesired)(0),              // 76: orch.v1.TaskDesired
-	(*Wait)(nil),                  // 77: orch.v1.Wait
-	(*Revision)(nil),              // 78: orch.v1.Revision
-	(*JobRun)(nil),                // 79: orch.v1.JobRun
-	(*Op)(nil),                    // 80: orch.v1.Op
-	(*ReleaseStep)(nil),           // 81: orch.v1.ReleaseStep
-	(*Stack)(nil),                 // 82: orch.v1.Stack
-	(*Service)(nil),               // 83: orch.v1.Service
-	(*Version)(nil),               // 84: orch.v1.Version
-	(*Rollout)(nil),               // 85: orch.v1.Rollout
-	(*Network)(nil),               // 86: orch.v1.Network
-	(*Volume)(nil),                // 87: orch.v1.Volume
-	(*Allowance)(nil),             // 88: orch.v1.Allowance
-	(*Backup)(nil),                // 89: orch.v1.Backup
-	(*BackupRun)(nil),             // 90: orch.v1.BackupRun
-	(*TaskSpec)(nil),              // 91: orch.v1.TaskSpec
+	(*ChangeProblems)(nil),        // 59: orch.v1.ChangeProblems
+	(*SecretRotation)(nil),        // 60: orch.v1.SecretRotation
+	(*Alert)(nil),                 // 61: orch.v1.Alert
+	(*ScaleChange)(nil),           // 62: orch.v1.ScaleChange
+	(*Trust)(nil),                 // 63: orch.v1.Trust
+	(*Lineage)(nil),               // 64: orch.v1.Lineage
+	(*Certificate)(nil),           // 65: orch.v1.Certificate
+	(*Issuer)(nil),                // 66: orch.v1.Issuer
+	(*ReportStatus)(nil),          // 67: orch.v1.ReportStatus
+	(*NodeFacts)(nil),             // 68: orch.v1.NodeFacts
+	(*Phrase)(nil),                // 69: orch.v1.Phrase
+	(*Release)(nil),               // 70: orch.v1.Release
+	(*Bundle)(nil),                // 71: orch.v1.Bundle
+	(*VolumeNames)(nil),           // 72: orch.v1.VolumeNames
+	(*Slot)(nil),                  // 73: orch.v1.Slot
+	(*Task)(nil),                  // 74: orch.v1.Task
+	(*CiToken)(nil),               // 75: orch.v1.CiToken
+	(*Maintenance)(nil),           // 76: orch.v1.Maintenance
+	(TaskDesired)(0),              // 77: orch.v1.TaskDesired
+	(*Wait)(nil),                  // 78: orch.v1.Wait
+	(*Revision)(nil),              // 79: orch.v1.Revision
+	(*JobRun)(nil),                // 80: orch.v1.JobRun
+	(*Op)(nil),                    // 81: orch.v1.Op
+	(*ReleaseStep)(nil),           // 82: orch.v1.ReleaseStep
+	(*Stack)(nil),                 // 83: orch.v1.Stack
+	(*Service)(nil),               // 84: orch.v1.Service
+	(*Version)(nil),               // 85: orch.v1.Version
+	(*Rollout)(nil),               // 86: orch.v1.Rollout
+	(*Network)(nil),               // 87: orch.v1.Network
+	(*Volume)(nil),                // 88: orch.v1.Volume
+	(*Allowance)(nil),             // 89: orch.v1.Allowance
+	(*Backup)(nil),                // 90: orch.v1.Backup
+	(*BackupRun)(nil),             // 91: orch.v1.BackupRun
+	(*Problem)(nil),               // 92: orch.v1.Problem
+	(*TaskSpec)(nil),              // 93: orch.v1.TaskSpec
 }
 var file_engine_api_command_proto_depIdxs = []int32{
 	38,  // 0: orch.v1.Command.time:type_name -> google.protobuf.Timestamp
@@ -4136,91 +4172,93 @@ var file_engine_api_command_proto_depIdxs = []int32{
 	58,  // 45: orch.v1.Command.change_backups:type_name -> orch.v1.ChangeBackups
 	3,   // 46: orch.v1.Command.set_scale:type_name -> orch.v1.SetScale
 	33,  // 47: orch.v1.Command.start_console:type_name -> orch.v1.StartConsole
-	59,  // 48: orch.v1.PutSecretRotation.rotation:type_name -> orch.v1.SecretRotation
-	42,  // 49: orch.v1.PutSecretRotation.current:type_name -> orch.v1.SecretValue
-	15,  // 50: orch.v1.PutSecretRotation.release:type_name -> orch.v1.PutRelease
-	60,  // 51: orch.v1.SetAlert.alert:type_name -> orch.v1.Alert
-	61,  // 52: orch.v1.SetScale.change:type_name -> orch.v1.ScaleChange
-	62,  // 53: orch.v1.SetCluster.trust:type_name -> orch.v1.Trust
-	63,  // 54: orch.v1.SetCluster.lineage:type_name -> orch.v1.Lineage
-	64,  // 55: orch.v1.Certify.certificate:type_name -> orch.v1.Certificate
-	65,  // 56: orch.v1.Certify.issuer:type_name -> orch.v1.Issuer
-	66,  // 57: orch.v1.Reports.reports:type_name -> orch.v1.ReportStatus
-	34,  // 58: orch.v1.SetNode.labels:type_name -> orch.v1.SetNode.LabelsEntry
-	67,  // 59: orch.v1.SetNode.facts:type_name -> orch.v1.NodeFacts
-	68,  // 60: orch.v1.SetNode.status_reason_phrase:type_name -> orch.v1.Phrase
-	69,  // 61: orch.v1.PutRelease.release:type_name -> orch.v1.Release
-	70,  // 62: orch.v1.PutRelease.bundle:type_name -> orch.v1.Bundle
-	35,  // 63: orch.v1.PutRelease.versions:type_name -> orch.v1.PutRelease.VersionsEntry
-	42,  // 64: orch.v1.PutRelease.secrets:type_name -> orch.v1.SecretValue
-	49,  // 65: orch.v1.PutRelease.volumes:type_name -> orch.v1.ChangeVolumes
-	71,  // 66: orch.v1.PutRelease.volume_names:type_name -> orch.v1.VolumeNames
-	72,  // 67: orch.v1.Changes.put_slots:type_name -> orch.v1.Slot
-	73,  // 68: orch.v1.Changes.create:type_name -> orch.v1.Task
-	23,  // 69: orch.v1.Changes.change:type_name -> orch.v1.TaskChange
-	25,  // 70: orch.v1.Changes.rollouts:type_name -> orch.v1.RolloutAdvance
-	24,  // 71: orch.v1.Changes.services:type_name -> orch.v1.ServiceChange
-	26,  // 72: orch.v1.Changes.releases:type_name -> orch.v1.ReleaseChange
-	49,  // 73: orch.v1.Changes.volumes:type_name -> orch.v1.ChangeVolumes
-	58,  // 74: orch.v1.Changes.backups:type_name -> orch.v1.ChangeBackups
-	44,  // 75: orch.v1.AdmitCi.operator:type_name -> orch.v1.Operator
-	74,  // 76: orch.v1.AdmitCi.token:type_name -> orch.v1.CiToken
-	55,  // 77: orch.v1.AdmitCi.rule:type_name -> orch.v1.CiRule
-	75,  // 78: orch.v1.SetMaintenance.maintenance:type_name -> orch.v1.Maintenance
-	76,  // 79: orch.v1.TaskChange.desired:type_name -> orch.v1.TaskDesired
-	77,  // 80: orch.v1.TaskChange.wait:type_name -> orch.v1.Wait
-	78,  // 81: orch.v1.TaskChange.revision:type_name -> orch.v1.Revision
-	68,  // 82: orch.v1.TaskChange.stop_reason_phrase:type_name -> orch.v1.Phrase
-	68,  // 83: orch.v1.TaskChange.move_phrase:type_name -> orch.v1.Phrase
-	68,  // 84: orch.v1.TaskChange.hold_phrase:type_name -> orch.v1.Phrase
-	36,  // 85: orch.v1.TaskChange.generations:type_name -> orch.v1.TaskChange.GenerationsEntry
-	79,  // 86: orch.v1.ServiceChange.run:type_name -> orch.v1.JobRun
-	80,  // 87: orch.v1.RolloutAdvance.end:type_name -> orch.v1.Op
-	80,  // 88: orch.v1.RolloutAdvance.begin:type_name -> orch.v1.Op
-	72,  // 89: orch.v1.RolloutAdvance.slots:type_name -> orch.v1.Slot
-	80,  // 90: orch.v1.RolloutAdvance.update:type_name -> orch.v1.Op
-	24,  // 91: orch.v1.RolloutAdvance.run:type_name -> orch.v1.ServiceChange
-	68,  // 92: orch.v1.RolloutAdvance.reason_phrase:type_name -> orch.v1.Phrase
-	81,  // 93: orch.v1.ReleaseChange.steps:type_name -> orch.v1.ReleaseStep
-	68,  // 94: orch.v1.ReleaseChange.reason_phrase:type_name -> orch.v1.Phrase
-	40,  // 95: orch.v1.Record.cluster:type_name -> orch.v1.Cluster
-	41,  // 96: orch.v1.Record.node:type_name -> orch.v1.Node
-	82,  // 97: orch.v1.Record.stack:type_name -> orch.v1.Stack
-	69,  // 98: orch.v1.Record.release:type_name -> orch.v1.Release
-	83,  // 99: orch.v1.Record.service:type_name -> orch.v1.Service
-	84,  // 100: orch.v1.Record.version:type_name -> orch.v1.Version
-	72,  // 101: orch.v1.Record.slot:type_name -> orch.v1.Slot
-	73,  // 102: orch.v1.Record.task:type_name -> orch.v1.Task
-	85,  // 103: orch.v1.Record.rollout:type_name -> orch.v1.Rollout
-	42,  // 104: orch.v1.Record.secret:type_name -> orch.v1.SecretValue
-	70,  // 105: orch.v1.Record.bundle:type_name -> orch.v1.Bundle
-	43,  // 106: orch.v1.Record.token:type_name -> orch.v1.JoinToken
-	44,  // 107: orch.v1.Record.operator:type_name -> orch.v1.Operator
-	86,  // 108: orch.v1.Record.network:type_name -> orch.v1.Network
-	45,  // 109: orch.v1.Record.route_settings:type_name -> orch.v1.RouteSettings
-	65,  // 110: orch.v1.Record.issuer:type_name -> orch.v1.Issuer
-	64,  // 111: orch.v1.Record.certificate:type_name -> orch.v1.Certificate
-	46,  // 112: orch.v1.Record.ticket_keys:type_name -> orch.v1.TicketKeys
-	47,  // 113: orch.v1.Record.webhook:type_name -> orch.v1.Webhook
-	39,  // 114: orch.v1.Record.audit:type_name -> orch.v1.AuditEntry
-	59,  // 115: orch.v1.Record.secret_rotation:type_name -> orch.v1.SecretRotation
-	87,  // 116: orch.v1.Record.volume:type_name -> orch.v1.Volume
-	50,  // 117: orch.v1.Record.image:type_name -> orch.v1.Image
-	52,  // 118: orch.v1.Record.registry_login:type_name -> orch.v1.RegistryLogin
-	88,  // 119: orch.v1.Record.allowance:type_name -> orch.v1.Allowance
-	55,  // 120: orch.v1.Record.ci_rule:type_name -> orch.v1.CiRule
-	74,  // 121: orch.v1.Record.ci_token:type_name -> orch.v1.CiToken
-	56,  // 122: orch.v1.Record.backup_target:type_name -> orch.v1.BackupTarget
-	89,  // 123: orch.v1.Record.backup:type_name -> orch.v1.Backup
-	90,  // 124: orch.v1.Record.backup_run:type_name -> orch.v1.BackupRun
-	71,  // 125: orch.v1.Record.volume_names:type_name -> orch.v1.VolumeNames
-	91,  // 126: orch.v1.StartConsole.task:type_name -> orch.v1.TaskSpec
-	37,  // 127: orch.v1.StartConsole.generations:type_name -> orch.v1.StartConsole.GenerationsEntry
-	128, // [128:128] is the sub-list for method output_type
-	128, // [128:128] is the sub-list for method input_type
-	128, // [128:128] is the sub-list for extension type_name
-	128, // [128:128] is the sub-list for extension extendee
-	0,   // [0:128] is the sub-list for field type_name
+	59,  // 48: orch.v1.Command.change_problems:type_name -> orch.v1.ChangeProblems
+	60,  // 49: orch.v1.PutSecretRotation.rotation:type_name -> orch.v1.SecretRotation
+	42,  // 50: orch.v1.PutSecretRotation.current:type_name -> orch.v1.SecretValue
+	15,  // 51: orch.v1.PutSecretRotation.release:type_name -> orch.v1.PutRelease
+	61,  // 52: orch.v1.SetAlert.alert:type_name -> orch.v1.Alert
+	62,  // 53: orch.v1.SetScale.change:type_name -> orch.v1.ScaleChange
+	63,  // 54: orch.v1.SetCluster.trust:type_name -> orch.v1.Trust
+	64,  // 55: orch.v1.SetCluster.lineage:type_name -> orch.v1.Lineage
+	65,  // 56: orch.v1.Certify.certificate:type_name -> orch.v1.Certificate
+	66,  // 57: orch.v1.Certify.issuer:type_name -> orch.v1.Issuer
+	67,  // 58: orch.v1.Reports.reports:type_name -> orch.v1.ReportStatus
+	34,  // 59: orch.v1.SetNode.labels:type_name -> orch.v1.SetNode.LabelsEntry
+	68,  // 60: orch.v1.SetNode.facts:type_name -> orch.v1.NodeFacts
+	69,  // 61: orch.v1.SetNode.status_reason_phrase:type_name -> orch.v1.Phrase
+	70,  // 62: orch.v1.PutRelease.release:type_name -> orch.v1.Release
+	71,  // 63: orch.v1.PutRelease.bundle:type_name -> orch.v1.Bundle
+	35,  // 64: orch.v1.PutRelease.versions:type_name -> orch.v1.PutRelease.VersionsEntry
+	42,  // 65: orch.v1.PutRelease.secrets:type_name -> orch.v1.SecretValue
+	49,  // 66: orch.v1.PutRelease.volumes:type_name -> orch.v1.ChangeVolumes
+	72,  // 67: orch.v1.PutRelease.volume_names:type_name -> orch.v1.VolumeNames
+	73,  // 68: orch.v1.Changes.put_slots:type_name -> orch.v1.Slot
+	74,  // 69: orch.v1.Changes.create:type_name -> orch.v1.Task
+	23,  // 70: orch.v1.Changes.change:type_name -> orch.v1.TaskChange
+	25,  // 71: orch.v1.Changes.rollouts:type_name -> orch.v1.RolloutAdvance
+	24,  // 72: orch.v1.Changes.services:type_name -> orch.v1.ServiceChange
+	26,  // 73: orch.v1.Changes.releases:type_name -> orch.v1.ReleaseChange
+	49,  // 74: orch.v1.Changes.volumes:type_name -> orch.v1.ChangeVolumes
+	58,  // 75: orch.v1.Changes.backups:type_name -> orch.v1.ChangeBackups
+	44,  // 76: orch.v1.AdmitCi.operator:type_name -> orch.v1.Operator
+	75,  // 77: orch.v1.AdmitCi.token:type_name -> orch.v1.CiToken
+	55,  // 78: orch.v1.AdmitCi.rule:type_name -> orch.v1.CiRule
+	76,  // 79: orch.v1.SetMaintenance.maintenance:type_name -> orch.v1.Maintenance
+	77,  // 80: orch.v1.TaskChange.desired:type_name -> orch.v1.TaskDesired
+	78,  // 81: orch.v1.TaskChange.wait:type_name -> orch.v1.Wait
+	79,  // 82: orch.v1.TaskChange.revision:type_name -> orch.v1.Revision
+	69,  // 83: orch.v1.TaskChange.stop_reason_phrase:type_name -> orch.v1.Phrase
+	69,  // 84: orch.v1.TaskChange.move_phrase:type_name -> orch.v1.Phrase
+	69,  // 85: orch.v1.TaskChange.hold_phrase:type_name -> orch.v1.Phrase
+	36,  // 86: orch.v1.TaskChange.generations:type_name -> orch.v1.TaskChange.GenerationsEntry
+	80,  // 87: orch.v1.ServiceChange.run:type_name -> orch.v1.JobRun
+	81,  // 88: orch.v1.RolloutAdvance.end:type_name -> orch.v1.Op
+	81,  // 89: orch.v1.RolloutAdvance.begin:type_name -> orch.v1.Op
+	73,  // 90: orch.v1.RolloutAdvance.slots:type_name -> orch.v1.Slot
+	81,  // 91: orch.v1.RolloutAdvance.update:type_name -> orch.v1.Op
+	24,  // 92: orch.v1.RolloutAdvance.run:type_name -> orch.v1.ServiceChange
+	69,  // 93: orch.v1.RolloutAdvance.reason_phrase:type_name -> orch.v1.Phrase
+	82,  // 94: orch.v1.ReleaseChange.steps:type_name -> orch.v1.ReleaseStep
+	69,  // 95: orch.v1.ReleaseChange.reason_phrase:type_name -> orch.v1.Phrase
+	40,  // 96: orch.v1.Record.cluster:type_name -> orch.v1.Cluster
+	41,  // 97: orch.v1.Record.node:type_name -> orch.v1.Node
+	83,  // 98: orch.v1.Record.stack:type_name -> orch.v1.Stack
+	70,  // 99: orch.v1.Record.release:type_name -> orch.v1.Release
+	84,  // 100: orch.v1.Record.service:type_name -> orch.v1.Service
+	85,  // 101: orch.v1.Record.version:type_name -> orch.v1.Version
+	73,  // 102: orch.v1.Record.slot:type_name -> orch.v1.Slot
+	74,  // 103: orch.v1.Record.task:type_name -> orch.v1.Task
+	86,  // 104: orch.v1.Record.rollout:type_name -> orch.v1.Rollout
+	42,  // 105: orch.v1.Record.secret:type_name -> orch.v1.SecretValue
+	71,  // 106: orch.v1.Record.bundle:type_name -> orch.v1.Bundle
+	43,  // 107: orch.v1.Record.token:type_name -> orch.v1.JoinToken
+	44,  // 108: orch.v1.Record.operator:type_name -> orch.v1.Operator
+	87,  // 109: orch.v1.Record.network:type_name -> orch.v1.Network
+	45,  // 110: orch.v1.Record.route_settings:type_name -> orch.v1.RouteSettings
+	66,  // 111: orch.v1.Record.issuer:type_name -> orch.v1.Issuer
+	65,  // 112: orch.v1.Record.certificate:type_name -> orch.v1.Certificate
+	46,  // 113: orch.v1.Record.ticket_keys:type_name -> orch.v1.TicketKeys
+	47,  // 114: orch.v1.Record.webhook:type_name -> orch.v1.Webhook
+	39,  // 115: orch.v1.Record.audit:type_name -> orch.v1.AuditEntry
+	60,  // 116: orch.v1.Record.secret_rotation:type_name -> orch.v1.SecretRotation
+	88,  // 117: orch.v1.Record.volume:type_name -> orch.v1.Volume
+	50,  // 118: orch.v1.Record.image:type_name -> orch.v1.Image
+	52,  // 119: orch.v1.Record.registry_login:type_name -> orch.v1.RegistryLogin
+	89,  // 120: orch.v1.Record.allowance:type_name -> orch.v1.Allowance
+	55,  // 121: orch.v1.Record.ci_rule:type_name -> orch.v1.CiRule
+	75,  // 122: orch.v1.Record.ci_token:type_name -> orch.v1.CiToken
+	56,  // 123: orch.v1.Record.backup_target:type_name -> orch.v1.BackupTarget
+	90,  // 124: orch.v1.Record.backup:type_name -> orch.v1.Backup
+	91,  // 125: orch.v1.Record.backup_run:type_name -> orch.v1.BackupRun
+	72,  // 126: orch.v1.Record.volume_names:type_name -> orch.v1.VolumeNames
+	92,  // 127: orch.v1.Record.problem:type_name -> orch.v1.Problem
+	93,  // 128: orch.v1.StartConsole.task:type_name -> orch.v1.TaskSpec
+	37,  // 129: orch.v1.StartConsole.generations:type_name -> orch.v1.StartConsole.GenerationsEntry
+	130, // [130:130] is the sub-list for method output_type
+	130, // [130:130] is the sub-list for method input_type
+	130, // [130:130] is the sub-list for extension type_name
+	130, // [130:130] is the sub-list for extension extendee
+	0,   // [0:130] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_command_proto_init() }
@@ -4230,6 +4268,7 @@ func file_engine_api_command_proto_init() {
 	}
 	file_engine_api_backup_proto_init()
 	file_engine_api_image_proto_init()
+	file_engine_api_problem_proto_init()
 	file_engine_api_registry_proto_init()
 	file_engine_api_route_proto_init()
 	file_engine_api_since_proto_init()
@@ -4284,6 +4323,7 @@ func file_engine_api_command_proto_init() {
 		(*Command_ChangeBackups)(nil),
 		(*Command_SetScale)(nil),
 		(*Command_StartConsole)(nil),
+		(*Command_ChangeProblems)(nil),
 	}
 	file_engine_api_command_proto_msgTypes[7].OneofWrappers = []any{}
 	file_engine_api_command_proto_msgTypes[32].OneofWrappers = []any{
@@ -4318,6 +4358,7 @@ func file_engine_api_command_proto_init() {
 		(*Record_Backup)(nil),
 		(*Record_BackupRun)(nil),
 		(*Record_VolumeNames)(nil),
+		(*Record_Problem)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -950,7 +950,8 @@ type Node struct {
 	HostKey            string                 `protobuf:"bytes,14,opt,name=host_key,json=hostKey,proto3" json:"host_key,omitempty"`                   // SSH fingerprint, if bootstrap knows it
 	MeshAddress        string                 `protobuf:"bytes,15,opt,name=mesh_address,json=meshAddress,proto3" json:"mesh_address,omitempty"`       // IPv4 address in the mesh; empty: not in the mesh
 	StatusReasonPhrase *Phrase                `protobuf:"bytes,16,opt,name=status_reason_phrase,json=statusReasonPhrase,proto3" json:"status_reason_phrase,omitempty"`
-	DrainStops         bool                   `protobuf:"varint,17,opt,name=drain_stops,json=drainStops,proto3" json:"drain_stops,omitempty"` // it is drained, and tasks that can't leave it stop until the drain ends
+	DrainStops         bool                   `protobuf:"varint,17,opt,name=drain_stops,json=drainStops,proto3" json:"drain_stops,omitempty"`                     // it is drained, and tasks that can't leave it stop until the drain ends
+	AvailabilitySince  *timestamppb.Timestamp `protobuf:"bytes,18,opt,name=availability_since,json=availabilitySince,proto3" json:"availability_since,omitempty"` // unset: unknown
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -1104,6 +1105,13 @@ func (x *Node) GetDrainStops() bool {
 	return false
 }
 
+func (x *Node) GetAvailabilitySince() *timestamppb.Timestamp {
+	if x != nil {
+		return x.AvailabilitySince
+	}
+	return nil
+}
+
 // NodeFacts is what an agent reports about its host.
 type NodeFacts struct {
 	state            protoimpl.MessageState `protogen:"open.v1"`
@@ -1124,8 +1132,9 @@ type NodeFacts struct {
 	Executable       string                 `protobuf:"bytes,15,opt,name=executable,proto3" json:"executable,omitempty"` // path of orch
 	Gpus             *uint32                `protobuf:"varint,16,opt,name=gpus,proto3,oneof" json:"gpus,omitempty"`      // unset: unknown
 	// The newest command set that the agent knows. Agents of sets up to 10 don't report it: see state.AgentSet.
-	CommandSet    uint32 `protobuf:"varint,17,opt,name=command_set,json=commandSet,proto3" json:"command_set,omitempty"`
-	Restic        string `protobuf:"bytes,18,opt,name=restic,proto3" json:"restic,omitempty"` // its version, such as "0.14.0"; empty: the host has none
+	CommandSet    uint32     `protobuf:"varint,17,opt,name=command_set,json=commandSet,proto3" json:"command_set,omitempty"`
+	Restic        string     `protobuf:"bytes,18,opt,name=restic,proto3" json:"restic,omitempty"`     // its version, such as "0.14.0"; empty: the host has none
+	Symptoms      []*Symptom `protobuf:"bytes,19,rep,name=symptoms,proto3" json:"symptoms,omitempty"` // sorted by service
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1284,6 +1293,13 @@ func (x *NodeFacts) GetRestic() string {
 		return x.Restic
 	}
 	return ""
+}
+
+func (x *NodeFacts) GetSymptoms() []*Symptom {
+	if x != nil {
+		return x.Symptoms
+	}
+	return nil
 }
 
 // PlaneFacts describes a host's data plane and whether it supports networks across hosts.
@@ -6308,7 +6324,7 @@ var File_engine_api_state_proto protoreflect.FileDescriptor
 
 const file_engine_api_state_proto_rawDesc = "" +
 	"\n" +
-	"\x16engine/api/state.proto\x12\aorch.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18engine/api/ingress.proto\x1a\x16engine/api/route.proto\x1a\x16engine/api/scale.proto\x1a\x16engine/api/since.proto\x1a\x15engine/api/spec.proto\x1a\x15engine/api/team.proto\"\xe2\x04\n" +
+	"\x16engine/api/state.proto\x12\aorch.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18engine/api/ingress.proto\x1a\x18engine/api/problem.proto\x1a\x16engine/api/route.proto\x1a\x16engine/api/scale.proto\x1a\x16engine/api/since.proto\x1a\x15engine/api/spec.proto\x1a\x15engine/api/team.proto\"\xe2\x04\n" +
 	"\aCluster\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -6394,7 +6410,7 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\x02ci\x18\n" +
 	" \x01(\v2\x0e.orch.v1.CiRunB\x04\x88\xb5\x18\vR\x02ci\x12?\n" +
 	"\n" +
-	"expires_at\x18\v \x01(\v2\x1a.google.protobuf.TimestampB\x04\x88\xb5\x18\vR\texpiresAt\"\xe6\x05\n" +
+	"expires_at\x18\v \x01(\v2\x1a.google.protobuf.TimestampB\x04\x88\xb5\x18\vR\texpiresAt\"\xb7\x06\n" +
 	"\x04Node\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -6417,10 +6433,11 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\fmesh_address\x18\x0f \x01(\tB\x04\x88\xb5\x18\x03R\vmeshAddress\x12G\n" +
 	"\x14status_reason_phrase\x18\x10 \x01(\v2\x0f.orch.v1.PhraseB\x04\x88\xb5\x18\vR\x12statusReasonPhrase\x12%\n" +
 	"\vdrain_stops\x18\x11 \x01(\bB\x04\x88\xb5\x18\fR\n" +
-	"drainStops\x1a9\n" +
+	"drainStops\x12O\n" +
+	"\x12availability_since\x18\x12 \x01(\v2\x1a.google.protobuf.TimestampB\x04\x88\xb5\x18\rR\x11availabilitySince\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xec\x04\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa4\x05\n" +
 	"\tNodeFacts\x12\x1a\n" +
 	"\bhostname\x18\x01 \x01(\tR\bhostname\x12\x0e\n" +
 	"\x02os\x18\x02 \x01(\tR\x02os\x12\x12\n" +
@@ -6444,7 +6461,8 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\x04gpus\x18\x10 \x01(\rB\b\x88\xb5\x18\a\x90\xb5\x18\x01H\x00R\x04gpus\x88\x01\x01\x12)\n" +
 	"\vcommand_set\x18\x11 \x01(\rB\b\x88\xb5\x18\v\x90\xb5\x18\x01R\n" +
 	"commandSet\x12 \n" +
-	"\x06restic\x18\x12 \x01(\tB\b\x88\xb5\x18\v\x90\xb5\x18\x01R\x06resticB\a\n" +
+	"\x06restic\x18\x12 \x01(\tB\b\x88\xb5\x18\v\x90\xb5\x18\x01R\x06restic\x126\n" +
+	"\bsymptoms\x18\x13 \x03(\v2\x10.orch.v1.SymptomB\b\x88\xb5\x18\r\x90\xb5\x18\x01R\bsymptomsB\a\n" +
 	"\x05_gpus\"\xec\x02\n" +
 	"\n" +
 	"PlaneFacts\x12\x14\n" +
@@ -7146,17 +7164,18 @@ var file_engine_api_state_proto_goTypes = []any{
 	(*timestamppb.Timestamp)(nil), // 68: google.protobuf.Timestamp
 	(*durationpb.Duration)(nil),   // 69: google.protobuf.Duration
 	(*CiRun)(nil),                 // 70: orch.v1.CiRun
-	(*NetworkSpec)(nil),           // 71: orch.v1.NetworkSpec
-	(*StackSpec)(nil),             // 72: orch.v1.StackSpec
-	(*ServiceSpec)(nil),           // 73: orch.v1.ServiceSpec
-	(*Load)(nil),                  // 74: orch.v1.Load
-	(*TaskSpec)(nil),              // 75: orch.v1.TaskSpec
-	(*HealthCheck)(nil),           // 76: orch.v1.HealthCheck
-	(*RolloutPolicy)(nil),         // 77: orch.v1.RolloutPolicy
-	(*Probe)(nil),                 // 78: orch.v1.Probe
-	(*Change)(nil),                // 79: orch.v1.Change
-	(*Tracing)(nil),               // 80: orch.v1.Tracing
-	(*Maintenance)(nil),           // 81: orch.v1.Maintenance
+	(*Symptom)(nil),               // 71: orch.v1.Symptom
+	(*NetworkSpec)(nil),           // 72: orch.v1.NetworkSpec
+	(*StackSpec)(nil),             // 73: orch.v1.StackSpec
+	(*ServiceSpec)(nil),           // 74: orch.v1.ServiceSpec
+	(*Load)(nil),                  // 75: orch.v1.Load
+	(*TaskSpec)(nil),              // 76: orch.v1.TaskSpec
+	(*HealthCheck)(nil),           // 77: orch.v1.HealthCheck
+	(*RolloutPolicy)(nil),         // 78: orch.v1.RolloutPolicy
+	(*Probe)(nil),                 // 79: orch.v1.Probe
+	(*Change)(nil),                // 80: orch.v1.Change
+	(*Tracing)(nil),               // 81: orch.v1.Tracing
+	(*Maintenance)(nil),           // 82: orch.v1.Maintenance
 }
 var file_engine_api_state_proto_depIdxs = []int32{
 	68,  // 0: orch.v1.Cluster.created_at:type_name -> google.protobuf.Timestamp
@@ -7185,140 +7204,142 @@ var file_engine_api_state_proto_depIdxs = []int32{
 	68,  // 23: orch.v1.Node.created_at:type_name -> google.protobuf.Timestamp
 	68,  // 24: orch.v1.Node.role_since:type_name -> google.protobuf.Timestamp
 	33,  // 25: orch.v1.Node.status_reason_phrase:type_name -> orch.v1.Phrase
-	16,  // 26: orch.v1.NodeFacts.runtimes:type_name -> orch.v1.RuntimeFacts
-	68,  // 27: orch.v1.NodeFacts.certificate_until:type_name -> google.protobuf.Timestamp
-	13,  // 28: orch.v1.NodeFacts.plane:type_name -> orch.v1.PlaneFacts
-	14,  // 29: orch.v1.PlaneFacts.closed:type_name -> orch.v1.ClosedPort
-	71,  // 30: orch.v1.Network.spec:type_name -> orch.v1.NetworkSpec
-	68,  // 31: orch.v1.Network.created_at:type_name -> google.protobuf.Timestamp
-	17,  // 32: orch.v1.RuntimeFacts.guests:type_name -> orch.v1.Guest
-	68,  // 33: orch.v1.Stack.created_at:type_name -> google.protobuf.Timestamp
-	57,  // 34: orch.v1.Stack.taken_over:type_name -> orch.v1.Stack.TakenOverEntry
-	68,  // 35: orch.v1.Stack.expires_at:type_name -> google.protobuf.Timestamp
-	72,  // 36: orch.v1.Release.spec:type_name -> orch.v1.StackSpec
-	68,  // 37: orch.v1.Release.created_at:type_name -> google.protobuf.Timestamp
-	68,  // 38: orch.v1.Release.ended_at:type_name -> google.protobuf.Timestamp
-	21,  // 39: orch.v1.Release.steps:type_name -> orch.v1.ReleaseStep
-	58,  // 40: orch.v1.Release.origins:type_name -> orch.v1.Release.OriginsEntry
-	33,  // 41: orch.v1.Release.cause_phrase:type_name -> orch.v1.Phrase
-	33,  // 42: orch.v1.Release.reason_phrase:type_name -> orch.v1.Phrase
-	20,  // 43: orch.v1.Release.source:type_name -> orch.v1.Source
-	59,  // 44: orch.v1.Source.services:type_name -> orch.v1.Source.ServicesEntry
-	33,  // 45: orch.v1.ReleaseStep.reason_phrase:type_name -> orch.v1.Phrase
-	73,  // 46: orch.v1.Service.spec:type_name -> orch.v1.ServiceSpec
-	73,  // 47: orch.v1.Service.stable_spec:type_name -> orch.v1.ServiceSpec
-	68,  // 48: orch.v1.Service.created_at:type_name -> google.protobuf.Timestamp
-	68,  // 49: orch.v1.Service.updated_at:type_name -> google.protobuf.Timestamp
-	27,  // 50: orch.v1.Service.run:type_name -> orch.v1.JobRun
-	60,  // 51: orch.v1.Service.addresses:type_name -> orch.v1.Service.AddressesEntry
-	27,  // 52: orch.v1.Service.declared_run:type_name -> orch.v1.JobRun
-	27,  // 53: orch.v1.Service.ended_runs:type_name -> orch.v1.JobRun
-	26,  // 54: orch.v1.Service.alerts:type_name -> orch.v1.Alert
-	68,  // 55: orch.v1.Service.schedule_changed_at:type_name -> google.protobuf.Timestamp
-	24,  // 56: orch.v1.Service.scale:type_name -> orch.v1.Scale
-	61,  // 57: orch.v1.Service.named_since:type_name -> orch.v1.Service.NamedSinceEntry
-	23,  // 58: orch.v1.Service.roles:type_name -> orch.v1.ServiceRole
-	62,  // 59: orch.v1.ServiceRole.addresses:type_name -> orch.v1.ServiceRole.AddressesEntry
-	25,  // 60: orch.v1.Scale.changes:type_name -> orch.v1.ScaleChange
-	68,  // 61: orch.v1.ScaleChange.at:type_name -> google.protobuf.Timestamp
-	33,  // 62: orch.v1.ScaleChange.reason_phrase:type_name -> orch.v1.Phrase
-	74,  // 63: orch.v1.ScaleChange.load:type_name -> orch.v1.Load
-	68,  // 64: orch.v1.Alert.since:type_name -> google.protobuf.Timestamp
-	68,  // 65: orch.v1.JobRun.started_at:type_name -> google.protobuf.Timestamp
-	68,  // 66: orch.v1.JobRun.deadline:type_name -> google.protobuf.Timestamp
-	68,  // 67: orch.v1.JobRun.ended_at:type_name -> google.protobuf.Timestamp
-	68,  // 68: orch.v1.JobRun.due_at:type_name -> google.protobuf.Timestamp
-	33,  // 69: orch.v1.JobRun.reason_phrase:type_name -> orch.v1.Phrase
-	75,  // 70: orch.v1.Version.task:type_name -> orch.v1.TaskSpec
-	1,   // 71: orch.v1.Task.desired:type_name -> orch.v1.TaskDesired
-	34,  // 72: orch.v1.Task.wait:type_name -> orch.v1.Wait
-	35,  // 73: orch.v1.Task.status:type_name -> orch.v1.TaskStatus
-	68,  // 74: orch.v1.Task.created_at:type_name -> google.protobuf.Timestamp
-	68,  // 75: orch.v1.Task.not_before:type_name -> google.protobuf.Timestamp
-	68,  // 76: orch.v1.Task.stop_since:type_name -> google.protobuf.Timestamp
-	63,  // 77: orch.v1.Task.addresses:type_name -> orch.v1.Task.AddressesEntry
-	68,  // 78: orch.v1.Task.failing_since:type_name -> google.protobuf.Timestamp
-	32,  // 79: orch.v1.Task.revision:type_name -> orch.v1.Revision
-	33,  // 80: orch.v1.Task.stop_reason_phrase:type_name -> orch.v1.Phrase
-	33,  // 81: orch.v1.Task.move_phrase:type_name -> orch.v1.Phrase
-	33,  // 82: orch.v1.Task.hold_why_phrase:type_name -> orch.v1.Phrase
-	33,  // 83: orch.v1.Task.note_phrase:type_name -> orch.v1.Phrase
-	64,  // 84: orch.v1.Task.generations:type_name -> orch.v1.Task.GenerationsEntry
-	68,  // 85: orch.v1.Task.deadline:type_name -> google.protobuf.Timestamp
-	31,  // 86: orch.v1.Task.console:type_name -> orch.v1.TaskConsole
-	65,  // 87: orch.v1.Task.role_since:type_name -> orch.v1.Task.RoleSinceEntry
-	66,  // 88: orch.v1.Revision.digests:type_name -> orch.v1.Revision.DigestsEntry
-	68,  // 89: orch.v1.Revision.since:type_name -> google.protobuf.Timestamp
-	33,  // 90: orch.v1.Phrase.parts:type_name -> orch.v1.Phrase
-	68,  // 91: orch.v1.Wait.since:type_name -> google.protobuf.Timestamp
-	68,  // 92: orch.v1.Wait.deadline:type_name -> google.protobuf.Timestamp
-	33,  // 93: orch.v1.Wait.reason_phrase:type_name -> orch.v1.Phrase
-	0,   // 94: orch.v1.TaskStatus.state:type_name -> orch.v1.TaskState
-	68,  // 95: orch.v1.TaskStatus.state_since:type_name -> google.protobuf.Timestamp
-	68,  // 96: orch.v1.TaskStatus.ready_since:type_name -> google.protobuf.Timestamp
-	68,  // 97: orch.v1.TaskStatus.started_at:type_name -> google.protobuf.Timestamp
-	68,  // 98: orch.v1.TaskStatus.prepared_at:type_name -> google.protobuf.Timestamp
-	68,  // 99: orch.v1.TaskStatus.host_fault_since:type_name -> google.protobuf.Timestamp
-	36,  // 100: orch.v1.TaskStatus.sidecars:type_name -> orch.v1.SidecarStatus
-	76,  // 101: orch.v1.TaskStatus.image_health:type_name -> orch.v1.HealthCheck
-	68,  // 102: orch.v1.TaskStatus.revision_since:type_name -> google.protobuf.Timestamp
-	33,  // 103: orch.v1.TaskStatus.message_phrase:type_name -> orch.v1.Phrase
-	68,  // 104: orch.v1.TaskStatus.unobserved_since:type_name -> google.protobuf.Timestamp
-	0,   // 105: orch.v1.SidecarStatus.state:type_name -> orch.v1.TaskState
-	68,  // 106: orch.v1.SidecarStatus.state_since:type_name -> google.protobuf.Timestamp
-	35,  // 107: orch.v1.ReportStatus.statuses:type_name -> orch.v1.TaskStatus
-	77,  // 108: orch.v1.Rollout.policy:type_name -> orch.v1.RolloutPolicy
-	68,  // 109: orch.v1.Rollout.created_at:type_name -> google.protobuf.Timestamp
-	68,  // 110: orch.v1.Rollout.ended_at:type_name -> google.protobuf.Timestamp
-	39,  // 111: orch.v1.Rollout.journal:type_name -> orch.v1.Op
-	68,  // 112: orch.v1.Rollout.deadline:type_name -> google.protobuf.Timestamp
-	73,  // 113: orch.v1.Rollout.from:type_name -> orch.v1.ServiceSpec
-	73,  // 114: orch.v1.Rollout.to:type_name -> orch.v1.ServiceSpec
-	33,  // 115: orch.v1.Rollout.reason_phrase:type_name -> orch.v1.Phrase
-	69,  // 116: orch.v1.Op.duration:type_name -> google.protobuf.Duration
-	68,  // 117: orch.v1.Op.begun_at:type_name -> google.protobuf.Timestamp
-	68,  // 118: orch.v1.Op.deadline:type_name -> google.protobuf.Timestamp
-	68,  // 119: orch.v1.Op.ended_at:type_name -> google.protobuf.Timestamp
-	69,  // 120: orch.v1.Op.timeout:type_name -> google.protobuf.Duration
-	78,  // 121: orch.v1.Op.probe:type_name -> orch.v1.Probe
-	69,  // 122: orch.v1.Op.interval:type_name -> google.protobuf.Duration
-	40,  // 123: orch.v1.Op.samples:type_name -> orch.v1.Sample
-	11,  // 124: orch.v1.Op.nodes:type_name -> orch.v1.Node
-	67,  // 125: orch.v1.Op.places:type_name -> orch.v1.Op.PlacesEntry
-	33,  // 126: orch.v1.Op.reason_phrase:type_name -> orch.v1.Phrase
-	68,  // 127: orch.v1.Sample.at:type_name -> google.protobuf.Timestamp
-	68,  // 128: orch.v1.SecretValue.created_at:type_name -> google.protobuf.Timestamp
-	68,  // 129: orch.v1.SecretValue.retired_at:type_name -> google.protobuf.Timestamp
-	68,  // 130: orch.v1.SecretValue.expires_at:type_name -> google.protobuf.Timestamp
-	43,  // 131: orch.v1.SecretRotation.steps:type_name -> orch.v1.SecretRotationStep
-	79,  // 132: orch.v1.SecretRotationStep.changes:type_name -> orch.v1.Change
-	68,  // 133: orch.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
-	70,  // 134: orch.v1.AuditEntry.ci:type_name -> orch.v1.CiRun
-	68,  // 135: orch.v1.Webhook.at:type_name -> google.protobuf.Timestamp
-	49,  // 136: orch.v1.RouteSettings.directories:type_name -> orch.v1.AcmeDirectory
-	47,  // 137: orch.v1.RouteSettings.dns:type_name -> orch.v1.DnsSettings
-	80,  // 138: orch.v1.RouteSettings.tracing:type_name -> orch.v1.Tracing
-	81,  // 139: orch.v1.RouteSettings.maintenance:type_name -> orch.v1.Maintenance
-	54,  // 140: orch.v1.DnsRecord.failure:type_name -> orch.v1.CertificateFailure
-	54,  // 141: orch.v1.Issuer.failure:type_name -> orch.v1.CertificateFailure
-	68,  // 142: orch.v1.Certificate.expires_at:type_name -> google.protobuf.Timestamp
-	68,  // 143: orch.v1.Certificate.renews_at:type_name -> google.protobuf.Timestamp
-	53,  // 144: orch.v1.Certificate.order:type_name -> orch.v1.CertificateOrder
-	54,  // 145: orch.v1.Certificate.failures:type_name -> orch.v1.CertificateFailure
-	68,  // 146: orch.v1.Certificate.unused_since:type_name -> google.protobuf.Timestamp
-	48,  // 147: orch.v1.Certificate.records:type_name -> orch.v1.DnsRecord
-	68,  // 148: orch.v1.TicketKeys.rotated_at:type_name -> google.protobuf.Timestamp
-	68,  // 149: orch.v1.CertificateOrder.created_at:type_name -> google.protobuf.Timestamp
-	68,  // 150: orch.v1.CertificateOrder.published_at:type_name -> google.protobuf.Timestamp
-	68,  // 151: orch.v1.CertificateOrder.accepted_at:type_name -> google.protobuf.Timestamp
-	68,  // 152: orch.v1.CertificateFailure.at:type_name -> google.protobuf.Timestamp
-	68,  // 153: orch.v1.CertificateFailure.retry_at:type_name -> google.protobuf.Timestamp
-	20,  // 154: orch.v1.Source.ServicesEntry.value:type_name -> orch.v1.Source
-	155, // [155:155] is the sub-list for method output_type
-	155, // [155:155] is the sub-list for method input_type
-	155, // [155:155] is the sub-list for extension type_name
-	155, // [155:155] is the sub-list for extension extendee
-	0,   // [0:155] is the sub-list for field type_name
+	68,  // 26: orch.v1.Node.availability_since:type_name -> google.protobuf.Timestamp
+	16,  // 27: orch.v1.NodeFacts.runtimes:type_name -> orch.v1.RuntimeFacts
+	68,  // 28: orch.v1.NodeFacts.certificate_until:type_name -> google.protobuf.Timestamp
+	13,  // 29: orch.v1.NodeFacts.plane:type_name -> orch.v1.PlaneFacts
+	71,  // 30: orch.v1.NodeFacts.symptoms:type_name -> orch.v1.Symptom
+	14,  // 31: orch.v1.PlaneFacts.closed:type_name -> orch.v1.ClosedPort
+	72,  // 32: orch.v1.Network.spec:type_name -> orch.v1.NetworkSpec
+	68,  // 33: orch.v1.Network.created_at:type_name -> google.protobuf.Timestamp
+	17,  // 34: orch.v1.RuntimeFacts.guests:type_name -> orch.v1.Guest
+	68,  // 35: orch.v1.Stack.created_at:type_name -> google.protobuf.Timestamp
+	57,  // 36: orch.v1.Stack.taken_over:type_name -> orch.v1.Stack.TakenOverEntry
+	68,  // 37: orch.v1.Stack.expires_at:type_name -> google.protobuf.Timestamp
+	73,  // 38: orch.v1.Release.spec:type_name -> orch.v1.StackSpec
+	68,  // 39: orch.v1.Release.created_at:type_name -> google.protobuf.Timestamp
+	68,  // 40: orch.v1.Release.ended_at:type_name -> google.protobuf.Timestamp
+	21,  // 41: orch.v1.Release.steps:type_name -> orch.v1.ReleaseStep
+	58,  // 42: orch.v1.Release.origins:type_name -> orch.v1.Release.OriginsEntry
+	33,  // 43: orch.v1.Release.cause_phrase:type_name -> orch.v1.Phrase
+	33,  // 44: orch.v1.Release.reason_phrase:type_name -> orch.v1.Phrase
+	20,  // 45: orch.v1.Release.source:type_name -> orch.v1.Source
+	59,  // 46: orch.v1.Source.services:type_name -> orch.v1.Source.ServicesEntry
+	33,  // 47: orch.v1.ReleaseStep.reason_phrase:type_name -> orch.v1.Phrase
+	74,  // 48: orch.v1.Service.spec:type_name -> orch.v1.ServiceSpec
+	74,  // 49: orch.v1.Service.stable_spec:type_name -> orch.v1.ServiceSpec
+	68,  // 50: orch.v1.Service.created_at:type_name -> google.protobuf.Timestamp
+	68,  // 51: orch.v1.Service.updated_at:type_name -> google.protobuf.Timestamp
+	27,  // 52: orch.v1.Service.run:type_name -> orch.v1.JobRun
+	60,  // 53: orch.v1.Service.addresses:type_name -> orch.v1.Service.AddressesEntry
+	27,  // 54: orch.v1.Service.declared_run:type_name -> orch.v1.JobRun
+	27,  // 55: orch.v1.Service.ended_runs:type_name -> orch.v1.JobRun
+	26,  // 56: orch.v1.Service.alerts:type_name -> orch.v1.Alert
+	68,  // 57: orch.v1.Service.schedule_changed_at:type_name -> google.protobuf.Timestamp
+	24,  // 58: orch.v1.Service.scale:type_name -> orch.v1.Scale
+	61,  // 59: orch.v1.Service.named_since:type_name -> orch.v1.Service.NamedSinceEntry
+	23,  // 60: orch.v1.Service.roles:type_name -> orch.v1.ServiceRole
+	62,  // 61: orch.v1.ServiceRole.addresses:type_name -> orch.v1.ServiceRole.AddressesEntry
+	25,  // 62: orch.v1.Scale.changes:type_name -> orch.v1.ScaleChange
+	68,  // 63: orch.v1.ScaleChange.at:type_name -> google.protobuf.Timestamp
+	33,  // 64: orch.v1.ScaleChange.reason_phrase:type_name -> orch.v1.Phrase
+	75,  // 65: orch.v1.ScaleChange.load:type_name -> orch.v1.Load
+	68,  // 66: orch.v1.Alert.since:type_name -> google.protobuf.Timestamp
+	68,  // 67: orch.v1.JobRun.started_at:type_name -> google.protobuf.Timestamp
+	68,  // 68: orch.v1.JobRun.deadline:type_name -> google.protobuf.Timestamp
+	68,  // 69: orch.v1.JobRun.ended_at:type_name -> google.protobuf.Timestamp
+	68,  // 70: orch.v1.JobRun.due_at:type_name -> google.protobuf.Timestamp
+	33,  // 71: orch.v1.JobRun.reason_phrase:type_name -> orch.v1.Phrase
+	76,  // 72: orch.v1.Version.task:type_name -> orch.v1.TaskSpec
+	1,   // 73: orch.v1.Task.desired:type_name -> orch.v1.TaskDesired
+	34,  // 74: orch.v1.Task.wait:type_name -> orch.v1.Wait
+	35,  // 75: orch.v1.Task.status:type_name -> orch.v1.TaskStatus
+	68,  // 76: orch.v1.Task.created_at:type_name -> google.protobuf.Timestamp
+	68,  // 77: orch.v1.Task.not_before:type_name -> google.protobuf.Timestamp
+	68,  // 78: orch.v1.Task.stop_since:type_name -> google.protobuf.Timestamp
+	63,  // 79: orch.v1.Task.addresses:type_name -> orch.v1.Task.AddressesEntry
+	68,  // 80: orch.v1.Task.failing_since:type_name -> google.protobuf.Timestamp
+	32,  // 81: orch.v1.Task.revision:type_name -> orch.v1.Revision
+	33,  // 82: orch.v1.Task.stop_reason_phrase:type_name -> orch.v1.Phrase
+	33,  // 83: orch.v1.Task.move_phrase:type_name -> orch.v1.Phrase
+	33,  // 84: orch.v1.Task.hold_why_phrase:type_name -> orch.v1.Phrase
+	33,  // 85: orch.v1.Task.note_phrase:type_name -> orch.v1.Phrase
+	64,  // 86: orch.v1.Task.generations:type_name -> orch.v1.Task.GenerationsEntry
+	68,  // 87: orch.v1.Task.deadline:type_name -> google.protobuf.Timestamp
+	31,  // 88: orch.v1.Task.console:type_name -> orch.v1.TaskConsole
+	65,  // 89: orch.v1.Task.role_since:type_name -> orch.v1.Task.RoleSinceEntry
+	66,  // 90: orch.v1.Revision.digests:type_name -> orch.v1.Revision.DigestsEntry
+	68,  // 91: orch.v1.Revision.since:type_name -> google.protobuf.Timestamp
+	33,  // 92: orch.v1.Phrase.parts:type_name -> orch.v1.Phrase
+	68,  // 93: orch.v1.Wait.since:type_name -> google.protobuf.Timestamp
+	68,  // 94: orch.v1.Wait.deadline:type_name -> google.protobuf.Timestamp
+	33,  // 95: orch.v1.Wait.reason_phrase:type_name -> orch.v1.Phrase
+	0,   // 96: orch.v1.TaskStatus.state:type_name -> orch.v1.TaskState
+	68,  // 97: orch.v1.TaskStatus.state_since:type_name -> google.protobuf.Timestamp
+	68,  // 98: orch.v1.TaskStatus.ready_since:type_name -> google.protobuf.Timestamp
+	68,  // 99: orch.v1.TaskStatus.started_at:type_name -> google.protobuf.Timestamp
+	68,  // 100: orch.v1.TaskStatus.prepared_at:type_name -> google.protobuf.Timestamp
+	68,  // 101: orch.v1.TaskStatus.host_fault_since:type_name -> google.protobuf.Timestamp
+	36,  // 102: orch.v1.TaskStatus.sidecars:type_name -> orch.v1.SidecarStatus
+	77,  // 103: orch.v1.TaskStatus.image_health:type_name -> orch.v1.HealthCheck
+	68,  // 104: orch.v1.TaskStatus.revision_since:type_name -> google.protobuf.Timestamp
+	33,  // 105: orch.v1.TaskStatus.message_phrase:type_name -> orch.v1.Phrase
+	68,  // 106: orch.v1.TaskStatus.unobserved_since:type_name -> google.protobuf.Timestamp
+	0,   // 107: orch.v1.SidecarStatus.state:type_name -> orch.v1.TaskState
+	68,  // 108: orch.v1.SidecarStatus.state_since:type_name -> google.protobuf.Timestamp
+	35,  // 109: orch.v1.ReportStatus.statuses:type_name -> orch.v1.TaskStatus
+	78,  // 110: orch.v1.Rollout.policy:type_name -> orch.v1.RolloutPolicy
+	68,  // 111: orch.v1.Rollout.created_at:type_name -> google.protobuf.Timestamp
+	68,  // 112: orch.v1.Rollout.ended_at:type_name -> google.protobuf.Timestamp
+	39,  // 113: orch.v1.Rollout.journal:type_name -> orch.v1.Op
+	68,  // 114: orch.v1.Rollout.deadline:type_name -> google.protobuf.Timestamp
+	74,  // 115: orch.v1.Rollout.from:type_name -> orch.v1.ServiceSpec
+	74,  // 116: orch.v1.Rollout.to:type_name -> orch.v1.ServiceSpec
+	33,  // 117: orch.v1.Rollout.reason_phrase:type_name -> orch.v1.Phrase
+	69,  // 118: orch.v1.Op.duration:type_name -> google.protobuf.Duration
+	68,  // 119: orch.v1.Op.begun_at:type_name -> google.protobuf.Timestamp
+	68,  // 120: orch.v1.Op.deadline:type_name -> google.protobuf.Timestamp
+	68,  // 121: orch.v1.Op.ended_at:type_name -> google.protobuf.Timestamp
+	69,  // 122: orch.v1.Op.timeout:type_name -> google.protobuf.Duration
+	79,  // 123: orch.v1.Op.probe:type_name -> orch.v1.Probe
+	69,  // 124: orch.v1.Op.interval:type_name -> google.protobuf.Duration
+	40,  // 125: orch.v1.Op.samples:type_name -> orch.v1.Sample
+	11,  // 126: orch.v1.Op.nodes:type_name -> orch.v1.Node
+	67,  // 127: orch.v1.Op.places:type_name -> orch.v1.Op.PlacesEntry
+	33,  // 128: orch.v1.Op.reason_phrase:type_name -> orch.v1.Phrase
+	68,  // 129: orch.v1.Sample.at:type_name -> google.protobuf.Timestamp
+	68,  // 130: orch.v1.SecretValue.created_at:type_name -> google.protobuf.Timestamp
+	68,  // 131: orch.v1.SecretValue.retired_at:type_name -> google.protobuf.Timestamp
+	68,  // 132: orch.v1.SecretValue.expires_at:type_name -> google.protobuf.Timestamp
+	43,  // 133: orch.v1.SecretRotation.steps:type_name -> orch.v1.SecretRotationStep
+	80,  // 134: orch.v1.SecretRotationStep.changes:type_name -> orch.v1.Change
+	68,  // 135: orch.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
+	70,  // 136: orch.v1.AuditEntry.ci:type_name -> orch.v1.CiRun
+	68,  // 137: orch.v1.Webhook.at:type_name -> google.protobuf.Timestamp
+	49,  // 138: orch.v1.RouteSettings.directories:type_name -> orch.v1.AcmeDirectory
+	47,  // 139: orch.v1.RouteSettings.dns:type_name -> orch.v1.DnsSettings
+	81,  // 140: orch.v1.RouteSettings.tracing:type_name -> orch.v1.Tracing
+	82,  // 141: orch.v1.RouteSettings.maintenance:type_name -> orch.v1.Maintenance
+	54,  // 142: orch.v1.DnsRecord.failure:type_name -> orch.v1.CertificateFailure
+	54,  // 143: orch.v1.Issuer.failure:type_name -> orch.v1.CertificateFailure
+	68,  // 144: orch.v1.Certificate.expires_at:type_name -> google.protobuf.Timestamp
+	68,  // 145: orch.v1.Certificate.renews_at:type_name -> google.protobuf.Timestamp
+	53,  // 146: orch.v1.Certificate.order:type_name -> orch.v1.CertificateOrder
+	54,  // 147: orch.v1.Certificate.failures:type_name -> orch.v1.CertificateFailure
+	68,  // 148: orch.v1.Certificate.unused_since:type_name -> google.protobuf.Timestamp
+	48,  // 149: orch.v1.Certificate.records:type_name -> orch.v1.DnsRecord
+	68,  // 150: orch.v1.TicketKeys.rotated_at:type_name -> google.protobuf.Timestamp
+	68,  // 151: orch.v1.CertificateOrder.created_at:type_name -> google.protobuf.Timestamp
+	68,  // 152: orch.v1.CertificateOrder.published_at:type_name -> google.protobuf.Timestamp
+	68,  // 153: orch.v1.CertificateOrder.accepted_at:type_name -> google.protobuf.Timestamp
+	68,  // 154: orch.v1.CertificateFailure.at:type_name -> google.protobuf.Timestamp
+	68,  // 155: orch.v1.CertificateFailure.retry_at:type_name -> google.protobuf.Timestamp
+	20,  // 156: orch.v1.Source.ServicesEntry.value:type_name -> orch.v1.Source
+	157, // [157:157] is the sub-list for method output_type
+	157, // [157:157] is the sub-list for method input_type
+	157, // [157:157] is the sub-list for extension type_name
+	157, // [157:157] is the sub-list for extension extendee
+	0,   // [0:157] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_state_proto_init() }
@@ -7327,6 +7348,7 @@ func file_engine_api_state_proto_init() {
 		return
 	}
 	file_engine_api_ingress_proto_init()
+	file_engine_api_problem_proto_init()
 	file_engine_api_route_proto_init()
 	file_engine_api_scale_proto_init()
 	file_engine_api_since_proto_init()

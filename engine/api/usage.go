@@ -7,3 +7,8 @@ func (q *UsageQuery) Selects(service string) bool {
 	stack, _, _ := strings.Cut(service, "/")
 	return (q.Stack == "" || q.Stack == stack) && (q.Service == "" || q.Service == service)
 }
+
+// Served returns how many requests and connections have succeeded. t may be nil.
+func (t *ServiceTraffic) Served() uint64 {
+	return t.GetRequests() - min(t.GetFailures(), t.GetRequests())
+}

@@ -550,3 +550,18 @@ const (
 
 // OnChangeFile has a task's file replaced without a signal. Other values of on_change are names of signals.
 const OnChangeFile = "file"
+
+// Kinds of a Symptom. They are also the codes of the problems that they cause.
+const (
+	SymptomNotListening    = "not_listening"
+	SymptomRequestsFailing = "requests_failing"
+	SymptomOutOfMemory     = "out_of_memory"
+	SymptomOutOfPids       = "out_of_pids"
+	SymptomPaused          = "task_paused"
+)
+
+// Types of the events of a Problem.
+const (
+	ProblemRaised = "problem.raised"
+	ProblemEnded  = "problem.ended"
+)

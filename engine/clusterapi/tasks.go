@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"time"
 
 	"connectrpc.com/connect"
 
@@ -33,6 +34,7 @@ func (s *Server) ListTasks(
 	out := &api.ListTasksResponse{NodeNames: map[string]string{}, Images: map[string]string{}}
 	nodeOf, images := v.NodeFinder(), map[[2]string]string{} // by service and version
 	notes, hasRoles := notesOf(v, selectedVolumes(v, r.Msg, only)), map[string]bool{}
+	symptomNote := symptomNotes(v, time.Now())
 	for _, t := range selected(v, r.Msg, only) {
 		image, known := images[[2]string{t.ServiceId, t.Version}]
 		if !known {
@@ -42,7 +44,7 @@ func (s *Server) ListTasks(
 		}
 		n := nodeOf(t.NodeId)
 		t = status.Known(t, n)
-		if t = notes.worded(t, runtimeNote(v, t, n)); r.Msg.Summaries {
+		if t = notes.worded(t, cmp.Or(runtimeNote(v, t, n), symptomNote(t, n))); r.Msg.Summaries {
 			summary := api.Summarize(t, n.GetName(), spec.ShortImage(image))
 			summary.HasRoles = hasRoles[t.ServiceId]
 			out.Summaries = append(out.Summaries, summary)

@@ -52,6 +52,9 @@ func (s *Server) volumes(
 			nodes = nil
 		}
 	}
+	if m.RowsOnly {
+		nodes = nil
+	}
 	ctx, cancel := context.WithTimeout(ctx, checkWithin)
 	defer cancel()
 	answers, silent := askAll(ctx, s.Nodes, nodes, func() *api.Ask {

@@ -121,6 +121,8 @@ func (w *writer) command(c *api.Command) error {
 		return nil
 	case *api.Command_SetAlert:
 		return w.setAlert(k.SetAlert)
+	case *api.Command_ChangeProblems:
+		return w.changeProblems(k.ChangeProblems)
 	case *api.Command_SetScale:
 		return w.setScale(k.SetScale)
 	}

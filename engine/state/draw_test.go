@@ -269,6 +269,8 @@ func (d drawer) aim(command proto.Message) {
 		m.ServiceId, m.Change = svc.GetId(), cmp.Or(m.Change, &api.ScaleChange{})
 		m.Change.Kind = oneOf(d, api.ScalePolicy, api.ScaleSleep, api.ScaleWake, api.ScalePin, api.ScaleAuto)
 		m.Change.From, m.Change.To = state.Replicas(svc), oneOf[int32](d, 0, 1, 2)
+	case *api.ChangeProblems:
+		m.Problems = append(m.Problems, &api.Problem{Id: oneOf(d, "a", "b"), Ended: oneOf(d, false, true)})
 	case *api.SetAlert:
 		svc := oneOf(d, d.Services()...)
 		if m.ServiceId = svc.GetId(); m.Ended {

@@ -19,6 +19,8 @@ const (
 	FormatSet11 Format = 11
 	// FormatSet12 adds the fields of command set 12 (`since = 12` in engine/api).
 	FormatSet12 Format = 12
+	// FormatSet13 adds the table of problems, and the other fields of command set 13.
+	FormatSet13 Format = 13
 
 	// FormatNewest is the newest format that this binary reads and writes.
 	FormatNewest Format = CommandSet

@@ -122,6 +122,9 @@ func (w *writer) setNode(s *api.SetNode) error {
 		n.StatusReason, n.StatusReasonPhrase = s.StatusReason, s.StatusReasonPhrase
 	}
 	if s.Availability != "" {
+		if s.Availability != n.Availability && w.set >= KeepsProblems {
+			n.AvailabilitySince = w.now
+		}
 		n.Availability = s.Availability
 		n.DrainStops = n.Availability == api.NodeDrain && (n.DrainStops || s.DrainStops)
 	}

@@ -44,6 +44,7 @@ var (
 	volumeNamesTable    = table((*api.VolumeNames).GetStack)
 	allowanceTable      = table((*api.Allowance).GetHolder)
 	secretRotationTable = table((*api.SecretRotation).GetName)
+	problemTable        = table((*api.Problem).GetId)
 	registryLoginTable  = table(func(l *api.RegistryLogin) string { return registryLoginID(l.Host, l.Stacks) })
 )
 
@@ -54,6 +55,7 @@ var (
 	nodesByAgentSet    = rows.NewIndex(schema, nodeTable, one(agentSetOf))
 	nodesByMeshAddress = rows.NewCount(schema, nodeTable, (*api.Node).GetMeshAddress)
 	nodesByStatus      = rows.NewCount(schema, nodeTable, (*api.Node).GetStatus)
+	nodesBySymptom     = rows.NewIndex(schema, nodeTable, servicesWithSymptoms)
 	servicesByMode     = rows.NewIndex(schema, serviceTable, one(modeOf))
 	servicesByAddress  = rows.NewIndex(schema, serviceTable, addressesOf)
 	servicesByNeed     = rows.NewIndex(schema, serviceTable, Needs)

@@ -10,6 +10,12 @@ import (
 // Space describes a file system in bytes, like the columns of df. What is neither used nor free is reserved for root.
 type Space struct{ Size, Used, Free uint64 }
 
+// Use returns the fraction that is in use. It counts like df, without the blocks that are reserved for root.
+func (s Space) Use() float64 { return float64(s.Used) / float64(max(s.Used+s.Free, 1)) }
+
+// IsNearlyFull reports whether a disk needs an operator. The cleaning of images begins earlier.
+func (s Space) IsNearlyFull() bool { return s.Use() >= 0.9 && s.Free < 2<<30 }
+
 // Of measures the file system that holds a path. Its error is an *fs.PathError.
 func Of(path string) (Space, error) {
 	var s unix.Statfs_t

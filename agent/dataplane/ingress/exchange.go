@@ -88,6 +88,8 @@ func (x *exchange) safe() bool       { return x.request.safe() }
 func (x *exchange) gone() bool       { return gone(x.client) }
 func (x *exchange) duplicated() bool { return x.copy.exists() }
 
+func (x *exchange) retriesLater() bool { return x.response.Get("Retry-After") != "" }
+
 // stale means that a request wasn't sent, as the task has closed a kept connection or sent something on it.
 var stale = new(failure)
 

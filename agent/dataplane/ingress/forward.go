@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"strconv"
 	"time"
 
 	"orch/engine/api"
@@ -23,6 +24,8 @@ type attempt interface {
 	gone() bool
 	// duplicated reports whether the new version gets a copy of the request.
 	duplicated() bool
+	// retriesLater reports whether the response has a Retry-After field.
+	retriesLater() bool
 }
 
 var (
@@ -34,6 +37,9 @@ var (
 // be the cause.
 const seenAtMost = 3
 
+// patience is how long a client must have waited for a response, for its leaving to count as a failure.
+const patience = time.Second
+
 // forward sends a request to a task, which stays reserved until the caller releases it. Tasks
 // that can't be reached are skipped. A task that may have seen the request, but sent nothing, is
 // skipped only if the request is safe.
@@ -41,7 +47,9 @@ func (b *backend) forward(ctx context.Context, a attempt) (*api.Target, error) {
 	var tried tries
 	var last *failure // of a task that may have seen it, or that is no use waiting for
 	var until time.Time
-	turned := false // the request has taken a turn
+	var missed *api.Target // the last one that has failed
+	var failed *failure    // how
+	turned := false        // the request has taken a turn
 	for seen := 0; ; {
 		target := b.preferred(a, tried)
 		if target == nil {
@@ -49,6 +57,7 @@ func (b *backend) forward(ctx context.Context, a attempt) (*api.Target, error) {
 		}
 		if target == nil {
 			if last != nil {
+				b.fail(missed, last)
 				return nil, last
 			}
 			if until.IsZero() {
@@ -56,6 +65,9 @@ func (b *backend) forward(ctx context.Context, a attempt) (*api.Target, error) {
 			}
 			var err error
 			if target, err = b.held(ctx, a, tried, until); err != nil {
+				if missed != nil {
+					b.fail(missed, failed)
+				}
 				return nil, err
 			}
 			if own := b.preferred(a, tried); own != nil {
@@ -67,11 +79,18 @@ func (b *backend) forward(ctx context.Context, a attempt) (*api.Target, error) {
 		status, err := a.send(ctx, target)
 		if err == nil {
 			b.count(target, start, status >= http.StatusInternalServerError, a.duplicated())
+			// Status 503 with Retry-After is how programs announce their maintenance (RFC 9110, 15.6.4).
+			if status >= http.StatusInternalServerError &&
+				(status != http.StatusServiceUnavailable || !a.retriesLater()) {
+				b.fail(target, broken(target.TaskId, "responded with status "+strconv.Itoa(status)))
+			}
 			return target, nil
 		}
 		b.release(target)
-		var failed *failure
 		if !errors.As(err, &failed) {
+			if errors.Is(err, errGone) && time.Since(start) >= patience {
+				b.fail(target, unanswered(target.TaskId, "did not respond before the client gave up"))
+			}
 			if turned && errors.Is(err, errOnlyHTTP1) {
 				b.unturn() // it will be forwarded again, by HTTP/1
 			}
@@ -81,7 +100,7 @@ func (b *backend) forward(ctx context.Context, a attempt) (*api.Target, error) {
 		if tried == nil {
 			tried = tries{}
 		}
-		tried[target.TaskId] = !failed.unreached
+		missed, tried[target.TaskId] = target, !failed.unreached
 		if failed.unreached {
 			if failed.lasting {
 				last = failed
@@ -89,6 +108,7 @@ func (b *backend) forward(ctx context.Context, a attempt) (*api.Target, error) {
 			continue
 		}
 		if seen++; failed.answered || !a.safe() || seen == seenAtMost {
+			b.fail(target, failed)
 			return nil, failed
 		}
 		last = failed

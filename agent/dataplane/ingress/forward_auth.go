@@ -144,6 +144,8 @@ func (c *authCall) run(ctx context.Context) *refusal {
 	return &refusal{status: status, text: "forward_auth: " + err.Error(), valid: true} // see publicText
 }
 
+func (c *authCall) retriesLater() bool { return false }
+
 // send implements attempt.
 func (c *authCall) send(ctx context.Context, target *api.Target) (int, error) {
 	if c.within > 0 {

@@ -167,6 +167,8 @@ func (c *call) safe() bool {
 	return safeMethod(c.request.Method) && (c.request.Body == nil || c.request.Body == http.NoBody)
 }
 
+func (c *call) retriesLater() bool { return c.response.Header.Get("Retry-After") != "" }
+
 // send implements attempt.
 func (c *call) send(_ context.Context, target *api.Target) (int, error) {
 	if c.lateAfter == 0 {

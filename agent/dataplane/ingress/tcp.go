@@ -139,9 +139,14 @@ func (c *caller) connect(client netip.Addr, tried tries) net.Conn {
 	}
 	ctx, cancel := context.WithDeadline(c.ctx, c.start.Add(c.to.holdFor(patience)))
 	defer cancel()
+	var missed *api.Target // the last one that couldn't be reached
+	var why error
 	for {
 		if c.target == nil {
 			if c.target = c.to.next(ctx, tried); c.target == nil {
+				if missed != nil && c.ctx.Err() == nil {
+					c.to.fail(missed, unreachable(missed, why))
+				}
 				return nil
 			}
 		}
@@ -152,7 +157,7 @@ func (c *caller) connect(client netip.Addr, tried tries) net.Conn {
 			c.visit.answered()
 			return server
 		}
-		tried[c.target.TaskId] = false
+		missed, why, tried[c.target.TaskId] = c.target, err, false
 		c.release()
 	}
 }

@@ -14,6 +14,9 @@ type total struct {
 	requests, failures uint64
 	latency            [api.LatencyBuckets]uint64
 	latencies          time.Duration // sum
+
+	failed, unreached uint64 // as in api.ServiceTraffic
+	lastFailure       string
 }
 
 func (t *total) count(now time.Time, bucket int, took time.Duration, failed bool) {
@@ -24,6 +27,21 @@ func (t *total) count(now time.Time, bucket int, took time.Duration, failed bool
 	}
 	t.latency[bucket]++
 	t.latencies += took
+}
+
+// fail counts a request or connection that has failed for its client. t and f are those of its last attempt.
+func (b *backend) fail(t *api.Target, f *failure) {
+	key, c := b.key(t, false), b.counters
+	if c == nil || key.service == "" {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	sum := c.total(key)
+	sum.newest, sum.lastFailure = time.Now(), f.Error()
+	if sum.failed++; f.unreached {
+		sum.unreached++
+	}
 }
 
 // mostTotals is how many totals are kept. They take a thirtieth of the memory of a history, so there can be more.
@@ -63,6 +81,7 @@ func (p *Publisher) Totals() []*api.ServiceTraffic {
 		all = append(all, &api.ServiceTraffic{
 			Service: key.service, Version: key.version, Requests: t.requests, Failures: t.failures,
 			Latency: slices.Clone(t.latency[:used]), LatencySeconds: t.latencies.Seconds(),
+			Failed: t.failed, Unreached: t.unreached, LastFailure: t.lastFailure,
 		})
 	}
 	return all

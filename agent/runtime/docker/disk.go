@@ -21,12 +21,6 @@ type disk struct {
 	folder string
 }
 
-// use returns the fraction that is in use. It counts like df, without the blocks that are reserved for root.
-func (d disk) use() float64 { return float64(d.Used) / float64(max(d.Used+d.Free, 1)) }
-
-// isNearlyFull reports whether a disk needs an operator. Cleaning begins earlier, so it hasn't been enough.
-func (d disk) isNearlyFull() bool { return d.use() >= 0.9 && d.Free < 2<<30 }
-
 // disks measures the disks of some of the daemon's folders, each once. It leaves out those that aren't on this host.
 func (r *Runtime) disks(is traits, folders ...string) (all []disk, failed error) {
 	if is.elsewhere || is.desktop || !r.isLocal() {
@@ -61,7 +55,7 @@ func (r *Runtime) DiskUse(ctx context.Context) (use float64, err error) {
 	}
 	all, err := r.disks(is, is.imageFolders[:]...)
 	for _, d := range all {
-		use = max(use, d.use())
+		use = max(use, d.Use())
 	}
 	return use, err
 }
@@ -69,7 +63,7 @@ func (r *Runtime) DiskUse(ctx context.Context) (use float64, err error) {
 // fullFolders returns RuntimeFacts.full_folders. It has no figures, as each change is an entry of the engines' log.
 func (r *Runtime) fullFolders(is traits) (folders []string) {
 	for _, d := range r.allDisks(is) {
-		if d.isNearlyFull() {
+		if d.IsNearlyFull() {
 			folders = append(folders, d.folder)
 		}
 	}

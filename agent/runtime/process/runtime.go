@@ -20,6 +20,7 @@ import (
 	"orch/agent/runtime/taskfiles"
 	"orch/agent/task"
 	"orch/engine/api"
+	"orch/internal/diskspace"
 	"orch/internal/locks"
 )
 
@@ -67,7 +68,11 @@ func (r *Runtime) Name() string { return api.RuntimeProcess }
 func (r *Runtime) Facts(context.Context) *api.RuntimeFacts {
 	var u unix.Utsname
 	_ = unix.Uname(&u)
-	return &api.RuntimeFacts{Name: api.RuntimeProcess, Version: "linux " + unix.ByteSliceToString(u.Release[:])}
+	f := &api.RuntimeFacts{Name: api.RuntimeProcess, Version: "linux " + unix.ByteSliceToString(u.Release[:])}
+	if disk, err := diskspace.Of(r.cfg.Dir); err == nil && disk.IsNearlyFull() {
+		f.FullFolders = []string{r.cfg.Dir}
+	}
+	return f
 }
 
 // dir returns the folder of a task.

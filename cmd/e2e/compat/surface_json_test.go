@@ -18,6 +18,7 @@ var outputs = []struct{ output, dir, names string }{
 	{"orch bootstrap", "cmd/orch/cluster", "findings summary"},
 	{"orch build", "cmd/orch/deploy", "builtImage"},
 	{"orch config inspect", "cmd/orch/manage", "inspectedConfig"},
+	{"orch doctor", "cmd/orch/cluster", "reportJSON"},
 	{"orch eval --explain", "playbooks/eval", "Explanation"},
 	{"orch host prepare", "cmd/orch/cluster", "prepared"},
 	{"orch lint", "playbooks/eval", "Diagnostic"},

@@ -30,8 +30,8 @@ type Options struct {
 
 // Report is the result of an examination.
 type Report struct {
-	// Findings has all problems, those of the cluster first.
-	Findings []problem.Finding
+	// Findings has all problems, those of the cluster first, and Notes the findings that count as none.
+	Findings, Notes []problem.Finding
 	// Inherited has the allowances with grants that an upgrade has made. They don't count as problems: nothing is
 	// allowed that wasn't before, so a cluster that was healthy stays so.
 	Inherited []*api.Allowance
@@ -64,7 +64,13 @@ func Examine(ctx context.Context, client clients.Cluster, options Options) (*Rep
 	} else if err != nil {
 		return nil, err
 	}
-	report.Findings = problem.AllFor(p.Info, append(ownAddress(p.Info), p.Examine()...))
+	for _, f := range problem.AllFor(p.Info, append(ownAddress(p.Info), p.Examine()...)) {
+		if f.Severity == problem.Note {
+			report.Notes = append(report.Notes, f)
+		} else {
+			report.Findings = append(report.Findings, f)
+		}
+	}
 	report.ForAdmin, report.ClockDoubt = problem.IsAdmin(p.Info), p.Info.ClockDoubt
 	report.Engines, report.Nodes, report.Stacks = len(p.Info.Engines), len(p.Nodes), len(p.Stacks)
 	for _, v := range p.Volumes {

@@ -238,4 +238,9 @@ func (p *Progress) end(s *api.StackStatus, converged bool) {
 			fmt.Fprintf(p.out, "  %s: %s\n", svc.Name, p.endpoint.address(port))
 		}
 	}
+	for _, svc := range s.Services {
+		for _, one := range svc.Problems {
+			fmt.Fprintf(p.out, "Warning: %s: %s\n    %s\n", svc.Name, term.Line(one.Text), term.Line(one.Advice))
+		}
+	}
 }

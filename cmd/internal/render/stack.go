@@ -20,7 +20,11 @@ func StackState(s *api.StackStatus) (state, why string) {
 			why = svc.Name + ": " + svc.Reason
 		}
 	}
+	symptom := ""
 	for _, svc := range s.Services {
+		if text := status.Symptom(svc); text != "" && symptom == "" {
+			symptom = svc.Name + ": " + text
+		}
 		if svc.Warning != "" && why == "" {
 			why = svc.Name + ": " + svc.Warning
 		}
@@ -39,7 +43,7 @@ func StackState(s *api.StackStatus) (state, why string) {
 	case s.Failed:
 		return "failed", rollout.Readable(cmp.Or(s.Reason, why))
 	case s.Converged:
-		return "running", s.Reason
+		return "running", cmp.Or(s.Reason, symptom)
 	}
 	return "converging", why
 }

@@ -83,6 +83,7 @@ func watchStack(
 			return cli.Exit(1, failureText(last, "orch: stack "+stack+" did not converge:"))
 		case last.Converged:
 			p.endpoint = publishedEndpoint(ctx, client)
+			check(ctx, client, last)
 			p.end(last, true)
 			return nil
 		}

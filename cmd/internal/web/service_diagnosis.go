@@ -14,6 +14,7 @@ import (
 	"orch/cmd/internal/render"
 	"orch/cmd/internal/web/tree"
 	"orch/engine/api"
+	"orch/engine/control/status"
 )
 
 const (
@@ -42,11 +43,14 @@ func serviceProblem(svc *api.ServiceStatus, b badge, e *api.Explanation, hasRoll
 		n.Tone, n.Title.Text = bad, svc.Name+" is down"
 	case isDown && svc.State == api.ServiceWaiting:
 		n.Title.Text = svc.Name + " can't start yet"
+	case status.Symptom(svc) != "":
+		n.Tone, n.Title.Text = bad, "Clients of "+svc.Name+" fail"
 	case hasRolloutNotice && !isDown, svc.Converged && !isTroubled, n.Tone == idle:
-		if svc.Warning == "" {
+		if svc.Warning == "" && len(svc.Problems) == 0 {
 			return nil
 		}
-		return notice{Tone: warn, Title: link{Text: "Warning"}, Text: []string{svc.Warning}}.element("problem")
+		texts := slices.DeleteFunc(append(problemTexts(svc), svc.Warning), func(text string) bool { return text == "" })
+		return notice{Tone: warn, Title: link{Text: "Warning"}, Text: texts}.element("problem")
 	case svc.Ready >= svc.Want && svc.Failed:
 		n.Title.Text = "The latest rollout did not succeed"
 	default:
@@ -65,8 +69,17 @@ func serviceProblem(svc *api.ServiceStatus, b badge, e *api.Explanation, hasRoll
 	if slots := e.GetSlots(); len(n.Text) == 0 && len(slots) > 0 {
 		add(taskName(slots[0].Id)+": ", slots[0].Reason)
 	}
+	n.Text = append(n.Text, problemTexts(svc)...)
 	add("", svc.Warning)
 	return n.element("problem")
+}
+
+// problemTexts returns what goes wrong although a service's tasks look healthy, each with its advice.
+func problemTexts(svc *api.ServiceStatus) (all []string) {
+	for _, p := range svc.Problems {
+		all = append(all, p.Text+". "+capitalized(p.Advice)+".")
+	}
+	return all
 }
 
 // diagnosisFolds returns the details that end the page of a service or a task. Those without entries are nil.

@@ -62,7 +62,9 @@ func (s *clusterState) serviceBadge(stack string, svc *api.ServiceStatus) badge 
 	switch {
 	case isDown && (b.Tone == warn || b.Tone == busy && slices.ContainsFunc(s.tasks.GetTasks(), isLost)):
 		return badge{"down", bad}
-	case b.Tone == good && svc.Warning != "":
+	case b.Tone == good && status.Symptom(svc) != "":
+		return badge{"clients fail", bad}
+	case b.Tone == good && (svc.Warning != "" || len(svc.Problems) > 0):
 		return badge{b.Text, warn}
 	case b.Tone != busy:
 		return b

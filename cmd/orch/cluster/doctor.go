@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"encoding/json"
 	"fmt"
 	"io"
 	"maps"
@@ -18,18 +19,25 @@ import (
 )
 
 func clusterDoctor() *cobra.Command {
-	return &cobra.Command{
+	var output string
+	cmd := &cobra.Command{
 		Use: "doctor", Short: "Find problems in the cluster and suggest fixes", Args: cli.Exactly(),
 		Long: `Check engines, nodes, runtimes, ports, networks, certificates, volumes,
-backups, images, releases, services, routes and webhooks, and print each problem
-with the next step. Exits with 1 if there are any, which is always the case
-while a service has no ready task, a backup is late, or the cluster can't accept
-changes. Grants that operators inherited in an upgrade, and volumes that need a
-choice of copies, are listed as notes, which aren't problems.
+backups, images, releases, services, requests, routes and webhooks, and print
+each problem with the next step. Exits with 1 if there are any, which is always
+the case while a service has no ready task, nearly all of its requests fail, a
+backup is late, or the cluster can't accept changes. Notes aren't problems. They
+are about things like a closed port that no client has tried, grants that
+operators inherited in an upgrade, and volumes that need a choice of copies.
+
+With -o json, each finding has a code that doesn't change between versions.
 
 ` + "`orch network check`" + ` shows each connection between nodes, and ` + "`orch route check`" + `
 how clients reach hostnames.`,
 		RunE: clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, _ []string) error {
+			if err := cli.CheckOutput(output, "text", "json"); err != nil {
+				return err
+			}
 			report, err := doctor.Examine(cmd.Context(), client, doctor.Options{})
 			if err != nil {
 				return err
@@ -38,30 +46,82 @@ how clients reach hostnames.`,
 				fmt.Fprintf(cmd.ErrOrStderr(), "Networks were checked from %d of %d nodes; "+
 					"`orch network check` checks from all.\n", report.Sampled, report.Nodes)
 			}
-			if report.ClockDoubt != "" {
-				fmt.Fprintf(cmd.OutOrStdout(), "Note on the leader: %s.\n    If `date` on its host is right, "+
-					"there is nothing to do.\n", term.Line(report.ClockDoubt))
+			if output == "json" {
+				err = printReportJSON(cmd, report)
+			} else {
+				printReport(cmd.OutOrStdout(), report)
 			}
-			for _, id := range slices.Sorted(maps.Keys(report.VolumeNotes)) {
-				fmt.Fprintf(cmd.OutOrStdout(), "Note on volume %s: %s.\n", term.Line(id),
-					term.Line(report.VolumeNotes[id]))
-			}
-			for _, note := range report.SecretNotes {
-				fmt.Fprintf(cmd.OutOrStdout(), "Note: %s.\n", term.Line(note))
-			}
-			printInherited(cmd.OutOrStdout(), report)
-			for _, f := range report.Findings {
-				printFinding(cmd.OutOrStdout(), f, "")
-			}
-			if len(report.Findings) > 0 {
+			if err == nil && len(report.Findings) > 0 {
 				return cli.Exit(1, "orch: "+cli.Counted(len(report.Findings), "problem"))
 			}
-			fmt.Fprintf(cmd.OutOrStdout(), "Nothing is wrong with %s, %s and %s.\n",
-				cli.Counted(report.Engines, "engine"), cli.Counted(report.Nodes, "node"),
-				cli.Counted(report.Stacks, "stack"))
-			return nil
+			return err
 		}),
 	}
+	cmd.Flags().StringVarP(&output, "output", "o", "text", "text or json")
+	return cmd
+}
+
+func printReport(w io.Writer, report *doctor.Report) {
+	if report.ClockDoubt != "" {
+		fmt.Fprintf(w, "Note on the leader: %s.\n    If `date` on its host is right, there is nothing to do.\n",
+			term.Line(report.ClockDoubt))
+	}
+	for _, id := range slices.Sorted(maps.Keys(report.VolumeNotes)) {
+		fmt.Fprintf(w, "Note on volume %s: %s.\n", term.Line(id), term.Line(report.VolumeNotes[id]))
+	}
+	for _, note := range report.SecretNotes {
+		fmt.Fprintf(w, "Note: %s.\n", term.Line(note))
+	}
+	printInherited(w, report)
+	nothing := "Nothing"
+	for _, f := range report.Notes {
+		f.About, nothing = "Note on "+f.About, "Nothing else"
+		printFinding(w, f, "")
+	}
+	for _, f := range report.Findings {
+		printFinding(w, f, "")
+	}
+	if len(report.Findings) == 0 {
+		fmt.Fprintf(w, "%s is wrong with %s, %s and %s.\n", nothing, cli.Counted(report.Engines, "engine"),
+			cli.Counted(report.Nodes, "node"), cli.Counted(report.Stacks, "stack"))
+	}
+}
+
+// reportJSON is the output of `orch doctor -o json`.
+type reportJSON struct {
+	Problems []findingJSON `json:"problems"`
+	Notes    []findingJSON `json:"notes"`
+}
+
+type findingJSON struct {
+	Code         problem.Code  `json:"code"`
+	Severity     string        `json:"severity"`
+	Kind         problem.Kind  `json:"kind"`
+	Subject      string        `json:"subject"`
+	Stack        string        `json:"stack,omitempty"`
+	Message      string        `json:"message"`
+	Fix          string        `json:"fix"`
+	Consequences []findingJSON `json:"consequences,omitempty"`
+}
+
+func findingsJSON(all []problem.Finding) []findingJSON {
+	out := []findingJSON{}
+	for _, f := range all {
+		out = append(out, findingJSON{
+			Code: f.Code, Severity: f.Severity.String(), Kind: f.Subject.Kind, Subject: f.Subject.ID,
+			Stack: f.Subject.Stack, Message: f.Title() + ": " + f.Problem, Fix: f.Advice,
+			Consequences: findingsJSON(f.Consequences),
+		})
+	}
+	return out
+}
+
+func printReportJSON(cmd *cobra.Command, report *doctor.Report) error {
+	b, err := json.Marshal(reportJSON{findingsJSON(report.Findings), findingsJSON(report.Notes)})
+	if err != nil {
+		return err
+	}
+	return cli.PrintJSON(cmd, b)
 }
 
 // printFinding prints a finding with its fix, and its consequences below it.

@@ -16,6 +16,7 @@ import (
 	"orch/cmd/internal/render"
 	"orch/cmd/internal/term"
 	"orch/engine/api"
+	"orch/engine/control/status"
 	"orch/engine/state/phrase"
 )
 
@@ -70,10 +71,14 @@ func printExplanation(out io.Writer, e *api.Explanation) error {
 	if s.State == api.OutcomeRolledBack {
 		reason = "its last update failed: " + reason
 	}
-	for _, why := range []string{reason, s.Warning} {
+	warning := strings.TrimPrefix(strings.TrimPrefix(s.Warning, status.Symptom(s)), "; ") // the symptom follows
+	for _, why := range []string{reason, warning} {
 		if why != "" {
 			fmt.Fprintln(out, "  "+term.Line(why))
 		}
+	}
+	for _, p := range s.Problems {
+		fmt.Fprintf(out, "  %s\n      %s\n", term.Line(p.Text), term.Line(p.Advice))
 	}
 	if len(e.Dependencies) > 0 {
 		fmt.Fprintln(out)

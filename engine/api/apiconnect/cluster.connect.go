@@ -96,6 +96,9 @@ const (
 	// ClusterServiceListNetworksProcedure is the fully-qualified name of the ClusterService's
 	// ListNetworks RPC.
 	ClusterServiceListNetworksProcedure = "/orch.v1.ClusterService/ListNetworks"
+	// ClusterServiceCheckStackProcedure is the fully-qualified name of the ClusterService's CheckStack
+	// RPC.
+	ClusterServiceCheckStackProcedure = "/orch.v1.ClusterService/CheckStack"
 	// ClusterServiceCheckNetworksProcedure is the fully-qualified name of the ClusterService's
 	// CheckNetworks RPC.
 	ClusterServiceCheckNetworksProcedure = "/orch.v1.ClusterService/CheckNetworks"
@@ -385,6 +388,9 @@ type ClusterServiceClient interface {
 	// GetMetrics returns the leader's metrics, which include those of the cluster. GET /metrics returns an engine's own.
 	GetMetrics(context.Context, *connect.Request[api.GetMetricsRequest]) (*connect.Response[api.GetMetricsResponse], error)
 	ListNetworks(context.Context, *connect.Request[api.ListNetworksRequest]) (*connect.Response[api.ListNetworksResponse], error)
+	// CheckStack connects once to the routed and published TCP ports of a stack, and compares the requests that have
+	// failed in the versions of its newest release with those in the versions before.
+	CheckStack(context.Context, *connect.Request[api.CheckStackRequest]) (*connect.Response[api.CheckStackResponse], error)
 	// CheckNetworks has nodes check whether they reach each other.
 	CheckNetworks(context.Context, *connect.Request[api.CheckNetworksRequest]) (*connect.Response[api.CheckNetworksResponse], error)
 	// ListVolumes asks the nodes for their volumes.
@@ -677,6 +683,12 @@ func NewClusterServiceClient(httpClient connect.HTTPClient, baseURL string, opts
 			httpClient,
 			baseURL+ClusterServiceListNetworksProcedure,
 			connect.WithSchema(clusterServiceMethods.ByName("ListNetworks")),
+			connect.WithClientOptions(opts...),
+		),
+		checkStack: connect.NewClient[api.CheckStackRequest, api.CheckStackResponse](
+			httpClient,
+			baseURL+ClusterServiceCheckStackProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("CheckStack")),
 			connect.WithClientOptions(opts...),
 		),
 		checkNetworks: connect.NewClient[api.CheckNetworksRequest, api.CheckNetworksResponse](
@@ -1240,6 +1252,7 @@ type clusterServiceClient struct {
 	getUsage              *connect.Client[api.GetUsageRequest, api.GetUsageResponse]
 	getMetrics            *connect.Client[api.GetMetricsRequest, api.GetMetricsResponse]
 	listNetworks          *connect.Client[api.ListNetworksRequest, api.ListNetworksResponse]
+	checkStack            *connect.Client[api.CheckStackRequest, api.CheckStackResponse]
 	checkNetworks         *connect.Client[api.CheckNetworksRequest, api.CheckNetworksResponse]
 	listVolumes           *connect.Client[api.ListVolumesRequest, api.ListVolumesResponse]
 	removeVolume          *connect.Client[api.RemoveVolumeRequest, api.RemoveVolumeResponse]
@@ -1439,6 +1452,11 @@ func (c *clusterServiceClient) GetMetrics(ctx context.Context, req *connect.Requ
 // ListNetworks calls orch.v1.ClusterService.ListNetworks.
 func (c *clusterServiceClient) ListNetworks(ctx context.Context, req *connect.Request[api.ListNetworksRequest]) (*connect.Response[api.ListNetworksResponse], error) {
 	return c.listNetworks.CallUnary(ctx, req)
+}
+
+// CheckStack calls orch.v1.ClusterService.CheckStack.
+func (c *clusterServiceClient) CheckStack(ctx context.Context, req *connect.Request[api.CheckStackRequest]) (*connect.Response[api.CheckStackResponse], error) {
+	return c.checkStack.CallUnary(ctx, req)
 }
 
 // CheckNetworks calls orch.v1.ClusterService.CheckNetworks.
@@ -1921,6 +1939,9 @@ type ClusterServiceHandler interface {
 	// GetMetrics returns the leader's metrics, which include those of the cluster. GET /metrics returns an engine's own.
 	GetMetrics(context.Context, *connect.Request[api.GetMetricsRequest]) (*connect.Response[api.GetMetricsResponse], error)
 	ListNetworks(context.Context, *connect.Request[api.ListNetworksRequest]) (*connect.Response[api.ListNetworksResponse], error)
+	// CheckStack connects once to the routed and published TCP ports of a stack, and compares the requests that have
+	// failed in the versions of its newest release with those in the versions before.
+	CheckStack(context.Context, *connect.Request[api.CheckStackRequest]) (*connect.Response[api.CheckStackResponse], error)
 	// CheckNetworks has nodes check whether they reach each other.
 	CheckNetworks(context.Context, *connect.Request[api.CheckNetworksRequest]) (*connect.Response[api.CheckNetworksResponse], error)
 	// ListVolumes asks the nodes for their volumes.
@@ -2209,6 +2230,12 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 		ClusterServiceListNetworksProcedure,
 		svc.ListNetworks,
 		connect.WithSchema(clusterServiceMethods.ByName("ListNetworks")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServiceCheckStackHandler := connect.NewUnaryHandler(
+		ClusterServiceCheckStackProcedure,
+		svc.CheckStack,
+		connect.WithSchema(clusterServiceMethods.ByName("CheckStack")),
 		connect.WithHandlerOptions(opts...),
 	)
 	clusterServiceCheckNetworksHandler := connect.NewUnaryHandler(
@@ -2791,6 +2818,8 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 			clusterServiceGetMetricsHandler.ServeHTTP(w, r)
 		case ClusterServiceListNetworksProcedure:
 			clusterServiceListNetworksHandler.ServeHTTP(w, r)
+		case ClusterServiceCheckStackProcedure:
+			clusterServiceCheckStackHandler.ServeHTTP(w, r)
 		case ClusterServiceCheckNetworksProcedure:
 			clusterServiceCheckNetworksHandler.ServeHTTP(w, r)
 		case ClusterServiceListVolumesProcedure:
@@ -3064,6 +3093,10 @@ func (UnimplementedClusterServiceHandler) GetMetrics(context.Context, *connect.R
 
 func (UnimplementedClusterServiceHandler) ListNetworks(context.Context, *connect.Request[api.ListNetworksRequest]) (*connect.Response[api.ListNetworksResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("orch.v1.ClusterService.ListNetworks is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) CheckStack(context.Context, *connect.Request[api.CheckStackRequest]) (*connect.Response[api.CheckStackResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("orch.v1.ClusterService.CheckStack is not implemented"))
 }
 
 func (UnimplementedClusterServiceHandler) CheckNetworks(context.Context, *connect.Request[api.CheckNetworksRequest]) (*connect.Response[api.CheckNetworksResponse], error) {

@@ -104,6 +104,7 @@ func (s *summary) slot(slot *api.Slot, tasks []*api.Task) {
 	}
 	s.live += live
 	s.restarts(tasks)
+	s.noteRestarts(slot, tasks)
 	if ready && state.Declared(slot) {
 		s.Ready++
 		if updated {

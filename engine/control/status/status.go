@@ -5,6 +5,7 @@ package status
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -72,12 +73,27 @@ func Service(v state.View, svc *api.Service, now time.Time) *api.ServiceStatus {
 		s.Warning = cmp.Or(
 			s.raised(), s.crowded(), s.outdated, s.mixed(), s.unbuilt(), s.unkept(), s.failedOnSchedule())
 	}
-	for _, text := range []string{s.hiddenClients(), s.inMaintenance()} {
-		if text != "" {
-			s.Warning = strings.TrimPrefix(s.Warning+"; "+text, "; ")
-		}
-	}
+	s.Problems, s.Maintenance = s.problems(), s.inMaintenance()
+	parts := []string{Symptom(s.ServiceStatus), s.Warning, s.hiddenClients(), s.Maintenance}
+	s.Warning = strings.Join(slices.DeleteFunc(parts, func(text string) bool { return text == "" }), "; ")
 	return s.ServiceStatus
+}
+
+// Symptom returns the part of a service's warning that says why its clients fail, or "".
+func Symptom(s *api.ServiceStatus) string {
+	if i := slices.IndexFunc(s.Problems, func(p *api.ServiceProblem) bool { return !p.Note }); i >= 0 {
+		return s.Problems[i].Text
+	}
+	return ""
+}
+
+// OtherWarning returns a service's warning without the parts that have their own fields.
+func OtherWarning(s *api.ServiceStatus) string {
+	rest := s.Warning
+	for _, part := range []string{s.NextStart.GetProblem(), Symptom(s)} {
+		rest = strings.TrimPrefix(strings.TrimPrefix(rest, part), "; ")
+	}
+	return strings.TrimSuffix(strings.TrimSuffix(rest, s.Maintenance), "; ")
 }
 
 // Progress is like Service, but doesn't look for warnings.
@@ -141,6 +157,7 @@ type summary struct {
 	waits         string // what a service without slots waits for
 	looping       string
 	loopingSince  *timestamppb.Timestamp
+	restarting    *api.ServiceProblem
 	hands         string // that a task stops once its successor is in rotation
 }
 

@@ -1,4 +1,4 @@
-// Package examiner gathers the evidence that package problem examines.
+// Package examiner gathers the evidence that package problem examines, and has the leader examine it all the time.
 package examiner
 
 import (
@@ -145,12 +145,12 @@ func gatherVolumes(ctx context.Context, c Cluster, p *problem.Evidence) error {
 	if !p.Info.Cluster.GetVolumesRecorded() {
 		return nil
 	}
-	r, err := call(ctx, c.ListVolumes, &api.ListVolumesRequest{})
+	r, err := call(ctx, c.ListVolumes, &api.ListVolumesRequest{RowsOnly: true})
 	if err != nil {
 		return err
 	}
 	p.Volumes = slices.DeleteFunc(r.Volumes, func(v *api.VolumeStatus) bool { return v.Row == nil })
-	trash, err := call(ctx, c.ListVolumes, &api.ListVolumesRequest{Trash: true})
+	trash, err := call(ctx, c.ListVolumes, &api.ListVolumesRequest{Trash: true, RowsOnly: true})
 	if err != nil {
 		return err
 	}

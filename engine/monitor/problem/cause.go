@@ -5,6 +5,9 @@ import (
 	"slices"
 
 	"orch/engine/api"
+	"orch/engine/spec"
+	"orch/engine/state"
+	"orch/engine/volume/drain"
 )
 
 // fold moves each finding that has a cause into the consequences of the finding about that cause. The checks only
@@ -12,7 +15,7 @@ import (
 func fold(all []Finding) []Finding {
 	isCause := func(f Finding) bool {
 		return f.cause == Subject{} &&
-			(f.Code == CodeNodeDown || f.Code == CodeServiceUnready || f.Code == CodeServiceFailing)
+			(f.isCause || f.Code == CodeServiceUnready || f.Code == CodeServiceFailing)
 	}
 	causes := map[Subject]*Finding{}
 	for i, f := range all {
@@ -43,4 +46,24 @@ func (p *Evidence) downNode(matches func(*api.Node) bool) Subject {
 		}
 	}
 	return Subject{}
+}
+
+// nodeByID returns a node, or nil.
+func (p *Evidence) nodeByID(id string) *api.Node {
+	if i := slices.IndexFunc(p.Nodes, func(n *api.Node) bool { return n.Id == id }); i >= 0 {
+		return p.Nodes[i]
+	}
+	return nil
+}
+
+// awaitsReboot reports whether a stack lacks a task because an operator has drained its node to stop it.
+func (p *Evidence) awaitsReboot(s *api.StackStatus) bool {
+	isHeldUp := func(t *api.Task) bool {
+		return !state.Ready(t) && slices.ContainsFunc(p.Nodes, func(n *api.Node) bool {
+			return drain.IsPlannedStop(n, p.Now) && (t.NodeId == n.Id || t.NodeId == "")
+		})
+	}
+	return slices.ContainsFunc(s.Services, func(svc *api.ServiceStatus) bool {
+		return slices.ContainsFunc(p.Tasks[spec.ServiceID(s.Stack, svc.Name)], isHeldUp)
+	})
 }

@@ -1,54 +1,74 @@
 package problem
 
-// Code identifies the check that has made a finding.
-type Code int
+import (
+	"orch/engine/api"
+	"orch/engine/control/status"
+)
+
+// Code identifies the check that has made a finding. Users rely on the values, and docs/troubleshooting.md lists them.
+type Code string
 
 // The codes, by subject.
 const (
-	CodeNoLeader Code = iota + 1
-	CodeCommitsStalled
-	CodeMixedVersions
-	CodeNetworkUnchecked
+	CodeNoLeader         Code = "no_leader"
+	CodeCommitsStalled   Code = "commits_stalled"
+	CodeMixedVersions    Code = "mixed_versions"
+	CodeNetworkUnchecked Code = "network_unchecked"
 
-	CodeEngineUnreachable
-	CodeEngineDamaged
-	CodeEngineUnfit
-	CodeNodeDown
-	CodeNodeOutdated
-	CodeAddressLost
-	CodeRuntimeUnusable
-	CodeDiskFull
-	CodePortClosed
-	CodeNetworkFailing
-	CodeCertificateNotRenewed // of a node or a route
-	CodeDrainBlocked
+	CodeEngineUnreachable     Code = "engine_unreachable"
+	CodeEngineDamaged         Code = "engine_damaged"
+	CodeEngineUnfit           Code = "engine_unfit"
+	CodeNodeDown              Code = "node_down"
+	CodeNodeOutdated          Code = "node_outdated"
+	CodeAddressLost           Code = "address_lost"
+	CodeRuntimeUnusable       Code = "runtime_unusable"
+	CodeDiskFull              Code = "disk_full"
+	CodePortClosed            Code = "port_taken"
+	CodeNetworkFailing        Code = "network_failing"
+	CodeCertificateNotRenewed Code = "certificate_not_renewed" // of a node or a route
+	CodeDrainBlocked          Code = "drain_blocked"
 
-	CodeReleaseFailed
-	CodeReleaseHalted  // it is paused, or needs an operator
-	CodeServiceUnready // it lacks ready tasks, or a job's run has failed or can't proceed
-	CodeServiceFailing // it or its rollout has failed, but some tasks are ready
-	CodeServiceOnOneNode
-	CodeServiceConflict // another running stack has one of its ports or routes
-	CodeServiceWarning
-	CodeRoleVacant  // no task has one of its roles
-	CodeRoleShared  // several tasks have one of its single roles
-	CodeAuthStopped // the forward_auth service of one of its routes is stopped
+	CodeReleaseFailed    Code = "release_failed"
+	CodeReleaseHalted    Code = "release_halted"  // it is paused, or needs an operator
+	CodeServiceUnready   Code = "service_unready" // it lacks ready tasks, or a job's run fails
+	CodeServiceFailing   Code = "service_failing" // it or its rollout has failed, but some tasks are ready
+	CodeServiceOnOneNode Code = "service_on_one_node"
+	CodeServiceConflict  Code = "service_conflict" // another running stack has one of its ports or routes
+	CodeServiceWarning   Code = "service_warning"
+	CodeRoleVacant       Code = "role_vacant"  // no task has one of its roles
+	CodeRoleShared       Code = "role_shared"  // several tasks have one of its single roles
+	CodeAuthStopped      Code = "auth_stopped" // the forward_auth service of one of its routes is stopped
+	CodeInMaintenance    Code = "in_maintenance"
 
-	CodeVolumeUnusable
-	CodeVolumeOrphaned
-	CodeOperationWaiting
-	CodeOperationFailed
-	CodeBackupUnhealthy
-	CodeImageMissing
-	CodeWebhookFailing
+	// Engines word these: see api.ServiceProblem.
+	CodeNotListening    Code = api.SymptomNotListening
+	CodeRequestsFailing Code = api.SymptomRequestsFailing
+	CodeOutOfMemory     Code = api.SymptomOutOfMemory
+	CodeOutOfPids       Code = api.SymptomOutOfPids
+	CodeTaskPaused      Code = api.SymptomPaused
+	CodeTaskRestarting  Code = status.CodeRestarting
+
+	CodeVolumeUnusable   Code = "volume_unusable"
+	CodeVolumeOrphaned   Code = "volume_orphaned"
+	CodeOperationWaiting Code = "operation_waiting"
+	CodeOperationFailed  Code = "operation_failed"
+	CodeBackupUnhealthy  Code = "backup_unhealthy"
+	CodeImageMissing     Code = "image_missing"
+	CodeWebhookFailing   Code = "webhook_failing"
 )
 
 // Severity says how urgent a finding is. A higher value is more urgent.
 type Severity int
 
-// The severities. All of them make `orch doctor` exit with 1.
+// The severities. All but Note make `orch doctor` exit with 1.
 const (
-	Transient Severity = iota - 1 // it needs no operator, like a service that a release is still starting
+	Note      Severity = iota - 2 // something has gone wrong, but there is no sign that clients fail
+	Transient                     // it needs no operator, like a service that a release is still starting
 	Warning                       // something is at risk; this is the zero value
 	Critical                      // something doesn't work
 )
+
+var severityNames = []string{"note", "transient", "warning", "critical"}
+
+// String returns the name of a severity in JSON and in metrics.
+func (s Severity) String() string { return severityNames[s-Note] }

@@ -46,13 +46,14 @@ func (p *Evidence) Examine() (all []Finding) {
 			text += fmt.Sprintf("; %s on %s", v, strings.Join(versions[v], ", "))
 		}
 		add(subject(KindCluster, "").finding(CodeMixedVersions, "they run different versions of orch: "+text[2:],
-			"run `orch upgrade`").called("nodes"))
+			"run `orch upgrade`").called("nodes").plannedIf(true))
 	}
 	p.examineVolumes(add)
 	p.examineBackups(add)
 	p.examineImages(add)
 	for _, s := range p.Stacks {
-		p.examineStack(s, add)
+		isPlanned := p.awaitsReboot(s) // the stack's other services may need the one that is stopped
+		p.examineStack(s, func(f Finding) { add(f.plannedIf(f.Planned || isPlanned)) })
 	}
 	p.examineForwardAuth(add)
 	for _, r := range p.Routes {

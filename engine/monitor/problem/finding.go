@@ -15,7 +15,11 @@ type Finding struct {
 	// Consequences has the findings that this one explains, the worst first. They have none of their own.
 	Consequences []Finding
 
-	cause Subject // the node or service whose outage explains this finding, if any
+	// Planned is set if an operator is probably at work on it, as in a reboot.
+	Planned bool
+
+	isCause bool    // it may explain other findings
+	cause   Subject // the node or service whose outage explains this finding, if any
 }
 
 // Title returns the heading under which Problem is shown.
@@ -91,6 +95,16 @@ func (f Finding) criticalIf(isCritical bool) Finding {
 	if isCritical {
 		f.Severity = Critical
 	}
+	return f
+}
+
+func (f Finding) plannedIf(isPlanned bool) Finding {
+	f.Planned = isPlanned
+	return f
+}
+
+func (f Finding) asCause() Finding {
+	f.isCause = true
 	return f
 }
 

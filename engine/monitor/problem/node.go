@@ -2,11 +2,13 @@ package problem
 
 import (
 	"fmt"
+	"path"
 	"time"
 
 	"orch/engine/api"
 	"orch/engine/spec"
 	"orch/engine/state/phrase"
+	"orch/engine/volume/drain"
 	"orch/internal/span"
 )
 
@@ -22,7 +24,8 @@ func NodeDown(n *api.Node, now time.Time) Finding {
 	problem := fmt.Sprintf("it has been down for %s: %s",
 		span.Coarse(now.Sub(n.StatusSince.AsTime())), phrase.Worded(n).StatusReason)
 	advice := restartAdvice + "; if it is gone for good, recover any volumes and run `orch node rm " + n.Name + "`"
-	return subject(KindNode, n.Name).finding(CodeNodeDown, problem, advice).criticalIf(true)
+	return subject(KindNode, n.Name).finding(CodeNodeDown, problem, advice).criticalIf(true).asCause().
+		plannedIf(drain.IsPlannedStop(n, n.StatusSince.AsTime()))
 }
 
 func (p *Evidence) node(n *api.Node, add func(Finding)) {
@@ -41,16 +44,10 @@ func (p *Evidence) node(n *api.Node, add func(Finding)) {
 	for _, r := range f.GetRuntimes() {
 		if r.Name == api.RuntimeDocker && r.Error != "" && p.NeedsDocker() { // a host may do without
 			add(node.finding(CodeRuntimeUnusable, "Docker can't be used: "+r.Error,
-				"on its host, run `systemctl status docker`"))
-		}
-		for _, folder := range r.FullFolders {
-			if p.NeedsDocker() {
-				add(node.finding(CodeDiskFull, "the disk of "+folder+" is nearly full, so tasks may fail to start",
-					"run `orch image prune`; if that isn't enough, enlarge the disk or delete other data "+
-						"(on its host, `docker system df` shows what Docker uses)"))
-			}
+				"on its host, run `systemctl status docker`").asCause().plannedIf(drain.IsPlannedStop(n, p.Now)))
 		}
 	}
+	p.examineDisks(n, add)
 	if why := spec.Isolated(n); why != "" && p.NeedsDocker() {
 		add(node.finding(CodeRuntimeUnusable, "it can't connect to containers: "+why,
 			`use health.cmd() and ports with mode = "host", or Docker Engine running as root`))
@@ -67,6 +64,26 @@ func (p *Evidence) node(n *api.Node, add func(Finding)) {
 		end := until.AsTime().Local().Format(time.DateTime)
 		add(node.finding(CodeCertificateNotRenewed, "its certificate expires at "+end+" and wasn't renewed",
 			"on its host, run `journalctl -u orch`"))
+	}
+}
+
+// examineDisks adds the disks of a node that are nearly full. That of orch's data folder is usually Docker's, too.
+func (p *Evidence) examineDisks(n *api.Node, add func(Finding)) {
+	node, full := subject(KindNode, n.Name), map[string][]string{}
+	for _, r := range n.Facts.GetRuntimes() {
+		full[r.Name] = r.FullFolders
+	}
+	if len(full[api.RuntimeDocker]) > 0 && p.NeedsDocker() {
+		for _, folder := range full[api.RuntimeDocker] {
+			add(node.finding(CodeDiskFull, "the disk of "+folder+" is nearly full, so tasks may fail to start",
+				"run `orch image prune`; if that isn't enough, enlarge the disk or delete other data "+
+					"(on its host, `docker system df` shows what Docker uses)"))
+		}
+		return
+	}
+	for _, folder := range full[api.RuntimeProcess] {
+		add(node.finding(CodeDiskFull, "the disk of "+path.Dir(folder)+" is nearly full, so writes may fail",
+			"enlarge the disk, or delete other data on it"))
 	}
 }
 

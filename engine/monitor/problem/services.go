@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"orch/engine/api"
 	"orch/engine/control/status"
@@ -48,9 +47,19 @@ func (p *Evidence) examineService(s *api.StackStatus, svc *api.ServiceStatus, ha
 		problem := fmt.Sprintf("all of its %d tasks run on node %s, although other nodes could take some",
 			svc.Want, svc.OnlyNode)
 		add(service.finding(CodeServiceOnOneNode, problem, "run `orch rebalance "+s.Stack+"`").
-			withRemedy(RemedyRebalance))
+			withRemedy(RemedyRebalance).plannedIf(true))
 	}
-	if warning := strings.TrimPrefix(strings.TrimPrefix(svc.Warning, next.GetProblem()), "; "); warning != "" {
+	for _, sp := range svc.Problems {
+		f := service.finding(Code(sp.Code), sp.Text, sp.Advice).criticalIf(true)
+		if sp.Note {
+			f.Severity, f.Planned = Note, f.Code == CodeNotListening // its program may be slow to start
+		}
+		add(f)
+	}
+	if svc.Maintenance != "" {
+		add(service.finding(CodeInMaintenance, svc.Maintenance, "run `orch route ls`"))
+	}
+	if warning := status.OtherWarning(svc); warning != "" {
 		advice := "run `orch service inspect " + id + "`"
 		if svc.Autoscale != nil {
 			advice += ", `orch service scaling " + id + "`"
@@ -83,14 +92,16 @@ func isOnlyStarting(svc *api.ServiceStatus, tasks []*api.Task) bool {
 		!slices.ContainsFunc(tasks, isInTrouble)
 }
 
-// outageCause returns a node that is down, if all tasks that a service lacks are on such nodes and none has a fault of
-// its own. The service's reason doesn't tell, because it only describes the first task that isn't ready.
+// outageCause returns a node that is down or has lost its Docker, if all tasks that a service lacks are on such nodes
+// and none has a fault of its own. The service's reason only describes the first task that isn't ready.
 func (p *Evidence) outageCause(svc *api.ServiceStatus, tasks []*api.Task) (cause Subject) {
 	explained := map[string]bool{} // the slots that serve, or have a task on a node that is down
 	for _, t := range tasks {
 		switch {
 		case state.Ready(t):
 			explained[t.SlotId] = true
+		case t.Status.GetUnobservedSince() != nil && p.nodeByID(t.NodeId).GetStatus() == api.NodeUp:
+			explained[t.SlotId], cause = true, cmp.Or(cause, subject(KindNode, p.nodeByID(t.NodeId).GetName()))
 		case t.Failures > 0 && t.Status.GetReadySince() == nil, t.Status.GetMessage() != "":
 			return Subject{}
 		case t.Unreachable:

@@ -53,11 +53,11 @@ func (p *Evidence) examineVolumes(add func(Finding)) {
 		case len(holding) > 0 && n.DrainStops:
 			add(node.finding(CodeDrainBlocked, "it is draining, but tasks can't stop yet: "+p.stopWait(n),
 				"wait for that, stop the whole stack with `orch stack stop`, or end the drain with "+
-					"`orch node activate "+n.Name+"`").withRemedy(RemedyActivateNode))
+					"`orch node activate "+n.Name+"`").withRemedy(RemedyActivateNode).plannedIf(true))
 		case len(holding) > 0 && n.Availability == api.NodeDrain:
 			add(node.finding(CodeDrainBlocked, "it is draining, but tasks stay there for "+volumeList(holding),
 				"`orch node drain "+n.Name+" --volumes` moves them, and --stop stops them; `orch node activate "+n.Name+
-					"` ends the drain").withRemedy(RemedyActivateNode))
+					"` ends the drain").withRemedy(RemedyActivateNode).plannedIf(true))
 		}
 		if len(all) > 0 && !state.KnowsRows(n) {
 			add(node.finding(CodeNodeOutdated,

@@ -3,6 +3,7 @@ package drain
 
 import (
 	"slices"
+	"time"
 
 	"orch/engine/api"
 )
@@ -25,6 +26,15 @@ func IsHeldUpBy(v *api.VolumeStatus, tasks []*api.Task) bool {
 		return t.NodeId == v.Row.NodeId && t.Run == 0 && t.Desired != api.TaskDesired_TASK_DESIRED_STOP &&
 			slices.Contains(v.Slots, t.SlotId)
 	}))
+}
+
+// rebootWindow is how long after its drain a node is expected to go down. Some nodes stay drained for good.
+const rebootWindow = time.Hour
+
+// IsPlannedStop reports whether an operator has prepared a node, which may be nil, for being down at a time.
+func IsPlannedStop(n *api.Node, at time.Time) bool {
+	return n.GetDrainStops() ||
+		n.GetAvailability() == api.NodeDrain && at.Sub(n.AvailabilitySince.AsTime()) < rebootWindow
 }
 
 // StopNote says that a node is drained with --stop, or returns "".

@@ -1,0 +1,153 @@
+// Package symptom turns what a node's kernel and proxy count into symptoms: things that go wrong while tasks look
+// healthy. The node reports them with its facts, so they change seldom. The package is pure.
+package symptom
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"orch/agent/usage"
+	"orch/engine/api"
+)
+
+const (
+	// Interval is the time between two samples.
+	Interval = 5 * time.Second
+	// quietTime is how long a symptom outlasts the last failure, unless something shows that it is over.
+	quietTime = 5 * time.Minute
+	// refreshInterval is how often the counts of the same symptoms are updated. Each update is an entry in the log.
+	refreshInterval = 20 * time.Second
+	// Requests are failing once minFailures have failed, in more than one sample, and nearlyAll times as many as have
+	// succeeded. One that has reached no task is enough, because the proxy has tried all of them for long.
+	minFailures, nearlyAll = 5, 9
+)
+
+// Sample is what a node knows at one time.
+type Sample struct {
+	Tasks   map[string]Task     // by id
+	Traffic *api.TotalsResponse // nil: the proxy didn't respond
+	Closed  []*api.Symptom      // the ports that refuse connections
+}
+
+// Task is the condition of a task that runs.
+type Task struct {
+	usage.Condition
+	StartedAt time.Time
+}
+
+// Watch follows the samples of one node. The zero value is ready.
+type Watch struct {
+	last        Sample
+	runs        map[key]*run
+	reported    []*api.Symptom
+	refreshedAt time.Time
+}
+
+// key identifies a symptom, and of is its task or its version.
+type key struct{ kind, service, of string }
+
+// run is a series of failures. It is a symptom once it isClear.
+type run struct {
+	symptom *api.Symptom
+	last    time.Time
+	isClear bool
+}
+
+// Next adds a sample, and returns the symptoms to report. The caller must not modify either.
+func (w *Watch) Next(s Sample, now time.Time) []*api.Symptom {
+	if w.runs == nil {
+		w.runs = map[key]*run{}
+	}
+	all := slices.Clone(s.Closed)
+	for id, is := range s.Tasks {
+		was, isKnown := w.last.Tasks[id]
+		if !isKnown && now.Sub(is.StartedAt) > 2*Interval {
+			continue // the agent has just started, and the counters may have run for weeks
+		}
+		w.count(api.SymptomOutOfMemory, id, was.Killed, is.Killed, now)
+		w.count(api.SymptomOutOfPids, id, was.Refused, is.Refused, now)
+		if was.Paused && is.Paused {
+			all = append(all, OfTask(api.SymptomPaused, id))
+		}
+	}
+	if s.Traffic == nil {
+		s.Traffic = w.last.Traffic
+	} else if w.last.Traffic != nil {
+		w.judgeTraffic(s.Traffic, now)
+	}
+	w.last = s
+	maps.DeleteFunc(w.runs, func(_ key, r *run) bool {
+		_, runs := s.Tasks[r.symptom.Task]
+		return now.Sub(r.last) > quietTime || r.symptom.Task != "" && !runs
+	})
+	for _, r := range w.runs {
+		if r.isClear {
+			all = append(all, proto.CloneOf(r.symptom))
+		}
+	}
+	slices.SortFunc(all, compare)
+	if slices.CompareFunc(all, w.reported, compare) != 0 || now.Sub(w.refreshedAt) >= refreshInterval {
+		w.reported, w.refreshedAt = all, now
+	}
+	return w.reported
+}
+
+// compare orders symptoms, without regard to their counts.
+func compare(a, b *api.Symptom) int {
+	return cmp.Or(cmp.Compare(a.Service, b.Service), cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Task, b.Task),
+		cmp.Compare(a.Version, b.Version), cmp.Compare(a.Port, b.Port), slices.Compare(a.Listening, b.Listening))
+}
+
+// OfTask returns a symptom of a task, given by id.
+func OfTask(kind, id string) *api.Symptom {
+	service, _, _ := strings.Cut(id, ".") // "shop/web.1#3"
+	return &api.Symptom{Kind: kind, Service: service, Task: id}
+}
+
+// count adds the rise of one of a task's counters.
+func (w *Watch) count(kind, task string, was, is uint64, now time.Time) {
+	if is <= was { // it falls when a sidecar is restarted
+		return
+	}
+	k := key{kind: kind, of: task}
+	r := cmp.Or(w.runs[k], &run{symptom: OfTask(kind, task), isClear: true})
+	r.symptom.Count, r.last, w.runs[k] = r.symptom.Count+is-was, now, r
+}
+
+// judgeTraffic adds the requests since the last sample.
+func (w *Watch) judgeTraffic(totals *api.TotalsResponse, now time.Time) {
+	before := map[key]*api.ServiceTraffic{}
+	for _, t := range w.last.Traffic.Services {
+		before[key{api.SymptomRequestsFailing, t.Service, t.Version}] = t
+	}
+	for _, is := range totals.Services {
+		k := key{api.SymptomRequestsFailing, is.Service, is.Version}
+		was, r := before[k], w.runs[k]
+		if is.Requests < was.GetRequests() || is.Failed < was.GetFailed() { // a new proxy counts from 0
+			was = nil
+		}
+		bad, good := is.Failed-was.GetFailed(), is.Served()-min(was.Served(), is.Served())
+		// It takes less to stay a symptom than to become one.
+		if isClear := r != nil && r.isClear; good > bad || !isClear && bad < nearlyAll*good {
+			delete(w.runs, k)
+			continue
+		}
+		if bad == 0 {
+			continue
+		}
+		if r == nil {
+			r = &run{symptom: &api.Symptom{Kind: k.kind, Service: k.service, Version: k.of}}
+			w.runs[k] = r
+		}
+		s := r.symptom
+		r.isClear = r.isClear || s.Count > 0 && s.Count+bad >= minFailures || is.Unreached > was.GetUnreached()
+		s.Count, s.Requests = s.Count+bad, s.Requests+bad+good
+		s.LastFailure, s.LastFailureAt, r.last = is.LastFailure, timestamppb.New(now), now
+	}
+}

@@ -1,0 +1,94 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"net"
+	"net/netip"
+	"slices"
+	"syscall"
+	"time"
+
+	"orch/agent/symptom"
+	"orch/agent/task"
+	"orch/engine/api"
+	"orch/internal/wake"
+)
+
+const (
+	// recheckInterval is how often the ports of a task are checked while they are open.
+	recheckInterval = 15 * time.Second
+	// connectTimeout is how long a task of this node has to accept a connection, or to refuse it.
+	connectTimeout = time.Second
+	// maxListening is how many of the addresses that a task listens on are reported.
+	maxListening = 5
+)
+
+// watchSymptoms updates the symptoms in the node's facts until ctx ends.
+func (a *Agent) watchSymptoms(ctx context.Context) {
+	var w symptom.Watch
+	open := map[string]time.Time{} // when all ports of a task were last found open
+	for {
+		now, processes := time.Now(), a.worker.Processes()
+		s := symptom.Sample{Tasks: map[string]symptom.Task{}, Traffic: a.totals(ctx)}
+		for id, parts := range processes {
+			c := a.usage.Condition(parts)
+			c.Paused = c.Paused && !a.worker.IsFrozen(id)
+			s.Tasks[id] = symptom.Task{Condition: c, StartedAt: a.worker.StartedAt(id)}
+		}
+		maps.DeleteFunc(open, func(_ string, at time.Time) bool { return now.Sub(at) >= recheckInterval })
+		for id, ports := range a.plane.ServedPorts() {
+			if parts := processes[id]; len(parts) > 0 && open[id].IsZero() {
+				closed := a.closedPorts(ctx, a.withoutListener(ports, parts[0]), parts)
+				if s.Closed = append(s.Closed, closed...); closed == nil {
+					open[id] = now
+				}
+			}
+		}
+		found := w.Next(s, now)
+		a.mu.Lock()
+		if len(a.symptoms)+len(found) > 0 {
+			a.symptoms = found
+			a.stale.Set()
+		}
+		a.mu.Unlock()
+		if !wake.Sleep(ctx, wake.Aligned(symptom.Interval)) {
+			return
+		}
+	}
+}
+
+// withoutListener returns the ports for which the kernel lists no socket. Only these are worth a connection: programs
+// log those that send nothing, and MySQL blocks their host after a hundred.
+func (a *Agent) withoutListener(ports []*api.Target, p task.Processes) []*api.Target {
+	listeners := slices.Collect(maps.Values(a.usage.Listeners(p)))
+	return slices.DeleteFunc(ports, func(t *api.Target) bool {
+		return slices.ContainsFunc(listeners, func(at netip.AddrPort) bool {
+			return at.String() == t.Address || uint32(at.Port()) == t.Port && at.Addr().IsUnspecified()
+		})
+	})
+}
+
+// closedPorts connects to ports of one task, and returns a symptom for each that refuses.
+func (a *Agent) closedPorts(ctx context.Context, ports []*api.Target, parts []task.Processes) (all []*api.Symptom) {
+	for _, t := range ports {
+		conn, err := (&net.Dialer{Timeout: connectTimeout}).DialContext(ctx, "tcp", t.Address)
+		if err == nil {
+			conn.Close()
+		}
+		if !errors.Is(err, syscall.ECONNREFUSED) {
+			continue
+		}
+		listening, isKnown := a.usage.Listening(parts)
+		if !isKnown { // it has just ended
+			return nil
+		}
+		s := symptom.OfTask(api.SymptomNotListening, t.TaskId)
+		for _, at := range listening[:min(len(listening), maxListening)] {
+			s.Listening = append(s.Listening, at.String())
+		}
+		s.Port, all = t.Port, append(all, s)
+	}
+	return all
+}

@@ -1,0 +1,128 @@
+package clusterapi
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"connectrpc.com/connect"
+
+	"orch/engine/api"
+	"orch/engine/control/status"
+	"orch/engine/state"
+	"orch/internal/wake"
+)
+
+// symptomNotes returns a function that returns what is wrong with a ready task on node n, which may be nil, or "".
+func symptomNotes(v state.View, now time.Time) func(t *api.Task, n *api.Node) string {
+	failing := map[string]string{} // by service
+	return func(t *api.Task, n *api.Node) string {
+		if !state.Ready(t) || !state.Wanted(t) {
+			return ""
+		}
+		for _, y := range n.GetFacts().GetSymptoms() {
+			if y.Task == t.Id {
+				return status.TaskProblem(v.Service(t.ServiceId), y).Text
+			}
+		}
+		text, isKnown := failing[t.ServiceId]
+		if !isKnown && len(v.NodesWithSymptoms(t.ServiceId)) > 0 {
+			for _, p := range status.Service(v, v.Service(t.ServiceId), now).Problems {
+				if p.Code == api.SymptomRequestsFailing {
+					text = p.Text
+				}
+			}
+		}
+		failing[t.ServiceId] = text
+		return text
+	}
+}
+
+// listenTime is how long after its start a task has to open its ports, before a deployment warns.
+const listenTime = time.Second
+
+// CheckStack returns what is wrong with the ports and the requests of a stack's services. Nodes that don't respond, or
+// are too old, add nothing.
+func (s *Server) CheckStack(
+	ctx context.Context, r *connect.Request[api.CheckStackRequest],
+) (*connect.Response[api.CheckStackResponse], error) {
+	v := s.Store.View()
+	stack := v.Stack(r.Msg.Stack)
+	if stack == nil {
+		return nil, notFound(v, "stack", r.Msg.Stack)
+	}
+	ctx, cancel := context.WithTimeout(ctx, listenTime+usageWithin)
+	defer cancel()
+	usage := sync.OnceValue(func() *api.GetUsageResponse {
+		return Usage(ctx, v, s.Nodes, &api.UsageQuery{Stack: stack.Name})
+	})
+	services := v.ServicesOf(stack.Name)
+	found := make([]*api.ServiceProblem, len(services))
+	var work sync.WaitGroup
+	for i, svc := range services {
+		if len(api.ServedPorts(svc.Spec.Ports, svc.Spec.Routes)) == 0 {
+			continue
+		}
+		work.Go(func() {
+			ro := v.Rollout(svc.RolloutId)
+			if found[i] = s.closedPort(ctx, v, svc); found[i] == nil && ro.GetRelease() == stack.Release {
+				found[i] = regression(svc, ro.FromVersion, usage())
+			}
+		})
+	}
+	work.Wait()
+	found = slices.DeleteFunc(found, func(p *api.ServiceProblem) bool { return p == nil })
+	return connect.NewResponse(&api.CheckStackResponse{Problems: found}), nil
+}
+
+// closedPort has the node of one of a service's tasks connect to its ports. It returns nil unless one is closed.
+func (s *Server) closedPort(ctx context.Context, v state.View, svc *api.Service) *api.ServiceProblem {
+	tasks := v.TasksOf(svc.Id)
+	i := slices.IndexFunc(tasks, func(t *api.Task) bool { return state.Ready(t) && state.Wanted(t) })
+	if i < 0 {
+		return nil
+	}
+	t := tasks[i]
+	until := time.Now().Add(min(listenTime, listenTime-time.Since(t.Status.StartedAt.AsTime())))
+	for {
+		a, _ := s.Nodes.Ask(ctx, t.NodeId, &api.Ask{What: &api.Ask_Ports{Ports: &api.PortsQuery{Task: t.Id}}})
+		if len(a.GetSymptoms()) == 0 {
+			return nil
+		}
+		if time.Now().After(until) || !wake.Sleep(ctx, listenTime/10) {
+			return status.TaskProblem(svc, a.Symptoms...)
+		}
+	}
+}
+
+// A version fails far more requests than the one before if it has failed minFailed, and a share of them that is at
+// least minShare, and either worseFactor times as large or halfway to all of them.
+const minFailed, minShare, worseFactor = 5, 0.1, 5
+
+// regression returns the problem of a service whose version fails far more requests than an older one, or nil.
+func regression(svc *api.Service, old string, usage *api.GetUsageResponse) *api.ServiceProblem {
+	failed, all, why := map[string]uint64{}, map[string]uint64{}, "" // by version
+	for _, u := range usage.Nodes {
+		for _, t := range u.Services {
+			if t.Service == svc.Id {
+				failed[t.Version] += t.Failed
+				all[t.Version] += t.Failed + t.Served()
+			}
+			if t.Service == svc.Id && t.Version == svc.Version && t.Failed > 0 {
+				why = t.LastFailure
+			}
+		}
+	}
+	share := func(version string) float64 { return float64(failed[version]) / float64(max(all[version], 1)) }
+	farMore := max(minShare, min(worseFactor*share(old), (1+share(old))/2))
+	if failed[svc.Version] < minFailed || share(svc.Version) < farMore {
+		return nil
+	}
+	return &api.ServiceProblem{
+		Service: svc.Name, Code: api.SymptomRequestsFailing, Advice: status.FailureAdvice(svc),
+		Text: fmt.Sprintf("the new version has failed %d of %d requests, and the old one %d of %d: %s",
+			failed[svc.Version], all[svc.Version], failed[old], all[old], why),
+	}
+}

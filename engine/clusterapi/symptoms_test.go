@@ -1,0 +1,37 @@
+package clusterapi
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"orch/engine/api"
+)
+
+func TestRegression(t *testing.T) {
+	type requests struct{ failed, all uint64 }
+	for name, c := range map[string]struct {
+		old, new requests
+		warns    bool
+	}{
+		"all fail":               {requests{0, 1000}, requests{50, 50}, true},
+		"one in five fails":      {requests{10, 1000}, requests{20, 100}, true},
+		"the old one had none":   {requests{}, requests{5, 5}, true},
+		"both are as bad":        {requests{300, 1000}, requests{35, 100}, false},
+		"from some to all":       {requests{300, 1000}, requests{100, 100}, true},
+		"too few to tell":        {requests{0, 1000}, requests{4, 4}, false},
+		"a few of many":          {requests{0, 1000}, requests{20, 1000}, false},
+		"the old one was broken": {requests{1000, 1000}, requests{0, 100}, false},
+	} {
+		traffic := func(version string, r requests) *api.NodeUsage {
+			return &api.NodeUsage{Services: []*api.ServiceTraffic{
+				{Service: "s/web", Version: version, Requests: r.all, Failures: r.failed, Failed: r.failed},
+				{Service: "s/other", Version: version, Requests: 1e6},
+			}}
+		}
+		usage := &api.GetUsageResponse{Nodes: map[string]*api.NodeUsage{
+			"a": traffic("old", c.old), "b": traffic("new", c.new),
+		}}
+		require.Equal(t, c.warns, regression(&api.Service{Id: "s/web", Version: "new"}, "old", usage) != nil, name)
+	}
+}

@@ -1,0 +1,100 @@
+package status_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"orch/engine/api"
+	"orch/engine/control/status"
+	"orch/engine/simulate"
+	"orch/engine/simulate/simtest"
+)
+
+func running(t *testing.T) *simulate.World {
+	w := simtest.New()
+	require.NoError(t, w.NodeUp(&api.Node{Id: "a"}))
+	svc := web(2)
+	svc.Ports = nil
+	_, err := w.Apply(&api.StackSpec{Name: "app", Services: []*api.ServiceSpec{svc}}, "run")
+	require.NoError(t, err)
+	require.NoError(t, w.Advance(time.Minute))
+	return w
+}
+
+// said returns the problems of the service, one on each line, and checks that its warning has the worst.
+func said(t *testing.T, w *simulate.World) string {
+	v := w.State.View()
+	s, text := status.Service(v, v.Service("app/web"), w.Now), ""
+	require.Equal(t, status.Symptom(s), s.Warning)
+	for _, p := range s.Problems {
+		text += map[bool]string{true: "note: "}[p.Note] + p.Text + " => " + p.Advice + "\n"
+	}
+	return text
+}
+
+func TestSymptoms(t *testing.T) {
+	closed := func(task string, listening ...string) *api.Symptom {
+		return &api.Symptom{Kind: api.SymptomNotListening, Task: "app/web." + task, Port: 80, Listening: listening}
+	}
+	killed := func(n uint64) *api.Symptom {
+		return &api.Symptom{Kind: api.SymptomOutOfMemory, Task: "app/web.1#1", Count: n}
+	}
+	failing := func(ago time.Duration) *api.Symptom {
+		return &api.Symptom{
+			Kind: api.SymptomRequestsFailing, Count: 95, Requests: 100, LastFailure: "it broke",
+			LastFailureAt: timestamppb.New(simulate.Epoch.Add(time.Minute - ago)),
+		}
+	}
+	for name, c := range map[string]struct {
+		symptoms []*api.Symptom
+		want     string // its start, and after " … " a later part
+	}{
+		"no client has tried": {[]*api.Symptom{closed("1#1", "127.0.0.1:80"), closed("2#1", "127.0.0.1:80")},
+			"note: port 80 is closed in web.1 and web.2 … 0.0.0.0 instead of 127.0.0.1"},
+		"clients fail": {[]*api.Symptom{closed("1#1", "[::]:3000"), failing(0)},
+			"port 80 is closed in web.1 … listens on [::]:3000 => declare the program's port"},
+		"it is slow to start":       {[]*api.Symptom{closed("1#1")}, "note: port 80 … health check"},
+		"errors":                    {[]*api.Symptom{failing(0)}, "95 of the last 100 requests through a … it broke"},
+		"one kill":                  {[]*api.Symptom{killed(1)}, "note: out of memory in web.1 … 1 process,"},
+		"many kills":                {[]*api.Symptom{killed(3)}, "out of memory in web.1 … 3 processes"},
+		"its task is gone":          {[]*api.Symptom{closed("3#1")}, ""},
+		"its tasks are new":         {[]*api.Symptom{failing(time.Hour)}, ""},
+		"its version doesn't serve": {[]*api.Symptom{{Kind: api.SymptomRequestsFailing, Version: "old"}}, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := running(t)
+			for _, y := range c.symptoms {
+				if y.Service = "app/web"; y.Version == "" {
+					y.Version = w.State.View().Service(y.Service).Version
+				}
+			}
+			facts := proto.CloneOf(w.State.View().Node("a").Facts)
+			facts.Symptoms = c.symptoms
+			require.NoError(t, w.NodeSet("a", &api.SetNode{Facts: facts}))
+			got := said(t, w)
+			start, later, _ := strings.Cut(c.want, " … ")
+			require.True(t, strings.HasPrefix(got, start) && strings.Contains(got, later), got)
+			require.Equal(t, min(len(c.want), 1), strings.Count(got, "\n"), got)
+			require.NoError(t, w.NodeDown("a"))
+			require.Empty(t, said(t, w), "what a node has said before it went down is old")
+		})
+	}
+}
+
+func TestATaskThatServesButKeepsFailing(t *testing.T) {
+	w := running(t)
+	for i := range 3 {
+		require.Empty(t, said(t, w))
+		require.True(t, w.End(fmt.Sprint("app/web.1#", i+1), "killed: out of memory"))
+		require.NoError(t, w.Advance(time.Minute))
+	}
+	require.Regexp(t, "^note: .*killed: out of memory.*web.1 has failed at least 3 times in 10m", said(t, w))
+	require.NoError(t, w.Advance(10*time.Minute))
+	require.Empty(t, said(t, w))
+}
