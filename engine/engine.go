@@ -27,6 +27,7 @@ import (
 	"orch/engine/membership/enroll"
 	"orch/engine/membership/fitness"
 	"orch/engine/monitor/event"
+	"orch/engine/monitor/examiner"
 	"orch/engine/monitor/metrics"
 	"orch/engine/security/ca"
 	"orch/engine/security/seal"
@@ -72,6 +73,7 @@ type Engine struct {
 	dispatcher *dispatch.Dispatcher
 	scaling    *scaleloop.Loop
 	history    *event.Ring
+	examiner   *examiner.Loop
 	timings    metrics.Timings
 	serving    atomic.Bool // it leads and is ready to serve
 	ready      chan struct{}

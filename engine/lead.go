@@ -90,6 +90,7 @@ func (e *Engine) loops() []loop.Loop {
 		{Name: "the certificates' loop", Run: certificates.Run},
 		{Name: "the webhooks' loop", Run: e.notifier().Run},
 		{Name: "the warnings' loop", Run: e.warn},
+		{Name: "the examination", Run: e.examiner.Run},
 		{Name: "the alerts' loop", Run: alerts.Run},
 		{Name: "the autoscaling loop", Run: e.scaling.Run},
 		loop.Steps("the waking of services", scale.Wakes, &api.Service{}, &api.Stack{}, &api.Node{}, &api.BackupRun{},

@@ -10,6 +10,7 @@ import (
 	"orch/engine/clusterapi"
 	"orch/engine/control/loop"
 	"orch/engine/monitor/event"
+	"orch/engine/monitor/examiner"
 	"orch/engine/monitor/metrics"
 )
 
@@ -27,7 +28,8 @@ func (e *Engine) exporter() *metrics.Exporter {
 			return nil
 		}
 		v := e.store.View()
-		return &metrics.Cluster{View: v, Usage: clusterapi.Usage(ctx, v, e.dispatcher, &api.UsageQuery{})}
+		usage := clusterapi.Usage(ctx, v, e.dispatcher, &api.UsageQuery{})
+		return &metrics.Cluster{View: v, Usage: usage, Findings: e.examiner.Findings()}
 	}
 	return metrics.New(own, cluster, e.cfg.Logger)
 }
@@ -43,6 +45,16 @@ func (e *Engine) serveReadiness(w http.ResponseWriter, _ *http.Request) {
 	default:
 		fmt.Fprintln(w, "ok")
 	}
+}
+
+// examinerOf returns the loop that examines the cluster through the handlers of its API.
+func (e *Engine) examinerOf(server *clusterapi.Server) *examiner.Loop {
+	history := func() []*api.Event {
+		all, _, _ := e.history.Since(0)
+		return all
+	}
+	note := func(event *api.Event) { e.history.Note(false, event) }
+	return &examiner.Loop{Cluster: server, Store: e.store, History: history, Note: note, Logger: e.cfg.Logger}
 }
 
 // warnEvery is the time between two searches for risks.

@@ -61,14 +61,17 @@ func (e *Engine) handlers() {
 			w, _ := gzip.NewWriterLevel(io.Discard, gzip.BestSpeed) // fails only on an unknown level
 			return w
 		})
-	mux.Handle(apiconnect.NewClusterServiceHandler(&clusterapi.Server{
+	server := &clusterapi.Server{
 		Store: gate, Watch: func() clusterapi.Watcher { return e.store.Watch() },
 		Evaluator: e.cfg.Evaluator, Strategy: e.cfg.Strategy,
 		LogSource: e.dispatcher, Nodes: gate, Key: e.key, History: e.history, Version: e.cfg.Version,
 		Enroll: enroll, Engines: e.Member, NodeID: e.id, Tunnels: tunnels, Metrics: exporter.Text,
 		Notify: notify, Condition: e.Member.Condition, Images: e.images, Logger: e.cfg.Logger,
 		Followed: e.dispatcher.Followed, Scaling: e.scaling.Describe, NoteEntered: e.scaling.NoteEntered,
-	}, compression, onlyLarge, audited, limited, connect.WithInterceptors(clusterapi.ResolveVolumes(e.store.View)),
+	}
+	e.examiner = e.examinerOf(server)
+	mux.Handle(apiconnect.NewClusterServiceHandler(server, compression, onlyLarge, audited, limited,
+		connect.WithInterceptors(clusterapi.ResolveVolumes(e.store.View)),
 		connect.WithInterceptors(clusterapi.Worded{}, clusterapi.NameEngines(e.store.View))))
 	anywhere := &leaderproxy.Forwarder{
 		Local: e.checked(mux), Leads: e.serving.Load, Leader: e.Member.OtherLeader, Why: e.Member.WhyNoLeader,

@@ -64,6 +64,8 @@ func Describe(d state.Delta) []*api.Event {
 	case *api.Volume:
 		before, _ := d.Before.(*api.Volume)
 		return volumeEvents(before, after)
+	case *api.Problem:
+		return []*api.Event{OfProblem(after)}
 	case *api.BackupRun:
 		before, _ := d.Before.(*api.BackupRun)
 		return runEvents(before, after)
@@ -303,7 +305,7 @@ func runEvent(run *api.JobRun) (kind, message string) {
 
 func releaseEvent(before, after *api.Release) []*api.Event {
 	e := &api.Event{
-		Scope: api.ScopeStack, Stack: after.Stack, Release: after.Number, Source: after.Source,
+		Scope: api.ScopeStack, Stack: after.Stack, Release: after.Number, Source: state.OwnSource(after),
 		Message: fmt.Sprintf("release %d", after.Number),
 	}
 	if before == nil {

@@ -1,6 +1,7 @@
 package event
 
 import (
+	"slices"
 	"sync"
 	"time"
 
@@ -8,6 +9,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/state"
+	"orch/engine/volume/drain"
 )
 
 // ringSize is the number of events that a Ring holds.
@@ -33,6 +35,9 @@ func (r *Ring) Add(changes []state.Change) {
 		for _, d := range c.Deltas {
 			for _, e := range Describe(d) {
 				e.Time, e.Index = timestamppb.New(c.Time), c.Index
+				if n, is := d.After.(*api.Node); is {
+					e.Routine = r.isRoutine(e, n)
+				}
 				r.all = append(r.all, e)
 				r.next++
 			}
@@ -45,6 +50,32 @@ func (r *Ring) Add(changes []state.Change) {
 
 // repeatedWithin is how long an event that repeats stands for the next ones.
 const repeatedWithin = 10 * time.Minute
+
+// outages has the types of the events that begin an outage of a node, by their own types and by those that end it.
+var outages = map[string]string{
+	"node.down": "node.down", "node.up": "node.down",
+	"node.runtime_down": "node.runtime_down", "node.runtime_up": "node.runtime_down",
+}
+
+// isRoutine reports whether an event begins or ends an outage of a node that is planned, or follows another one. If
+// such an outage lasts or keeps coming back, it becomes a problem, which has its own events. r.mu is held.
+func (r *Ring) isRoutine(e *api.Event, n *api.Node) bool {
+	begin := outages[e.Type]
+	if begin == "" {
+		return false
+	}
+	isPlanned := drain.IsPlannedStop(n, e.Time.AsTime())
+	for _, old := range slices.Backward(r.all) {
+		if old.Type != begin || old.Node != e.Node {
+			continue
+		}
+		if e.Type != begin {
+			return old.Routine
+		}
+		return isPlanned || e.Time.AsTime().Sub(old.Time.AsTime()) < repeatedWithin
+	}
+	return isPlanned
+}
 
 // Note appends an event that no log entry has caused, and reports whether it has. If such events may come in large
 // numbers, as repeats says, there is only one in 10 minutes.

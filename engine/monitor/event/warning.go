@@ -12,6 +12,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/state"
+	"orch/engine/volume/drain"
 )
 
 // Warnings finds risks that no single change of the state announces. The zero value has reported none yet.
@@ -50,16 +51,16 @@ func (w *Warnings) Next(v state.View, now time.Time) (all []*api.Event) {
 }
 
 func quorumAtRisk(v state.View) []*api.Event {
-	engines, down := 0, []string(nil)
+	engines, down, isPlanned := 0, []string(nil), true
 	for _, n := range v.Engines() {
 		if engines++; n.Status == api.NodeDown {
-			down = append(down, n.Name)
+			down, isPlanned = append(down, n.Name), isPlanned && drain.IsPlannedStop(n, n.StatusSince.AsTime())
 		}
 	}
 	if down == nil || engines-len(down) > engines/2+1 {
 		return nil
 	}
-	return []*api.Event{{Scope: api.ScopeCluster, Type: "quorum.at_risk", Message: fmt.Sprintf(
+	return []*api.Event{{Scope: api.ScopeCluster, Type: "quorum.at_risk", Routine: isPlanned, Message: fmt.Sprintf(
 		"%d of %d engines are up (down: %s): if one more fails, no task is replaced; see `orch cluster info`",
 		engines-len(down), engines, strings.Join(down, ", "))}}
 }

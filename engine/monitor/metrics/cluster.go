@@ -8,6 +8,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/control/status"
+	"orch/engine/monitor/problem"
 	"orch/engine/state"
 )
 
@@ -24,6 +25,8 @@ var (
 		"Always 1; the label has the state of a service's newest rollout: in_progress, succeeded, paused, failed, "+
 			"rolled_back, needs_operator or superseded.",
 		"stack", "service", "state")
+	problems = gauge("problem", "Always 1, for each finding of `orch doctor`.",
+		"code", "severity", "kind", "subject", "stack")
 	expiry = gauge("certificate_expiry_timestamp_seconds",
 		"When a certificate expires: that of a node, of a route's host name, or the cluster's CA.", "kind", "name")
 )
@@ -54,9 +57,24 @@ func (c *Cluster) collect(out samples, now time.Time) {
 	for _, svc := range c.View.Services() {
 		c.service(out, svc, now)
 	}
+	c.problems(out)
 	c.volumes(out)
 	c.backups(out, now)
 	c.usage(out)
+}
+
+// problems adds the findings with their consequences. Several may have the same labels.
+func (c *Cluster) problems(out samples) {
+	all := map[[5]string]bool{}
+	for _, cause := range c.Findings {
+		for _, f := range append([]problem.Finding{cause}, cause.Consequences...) {
+			s := f.Subject
+			all[[5]string{string(f.Code), f.Severity.String(), string(s.Kind), s.ID, s.Stack}] = true
+		}
+	}
+	for labels := range all {
+		out.add(problems, 1, labels[:]...)
+	}
 }
 
 func (c *Cluster) service(out samples, svc *api.Service, now time.Time) {

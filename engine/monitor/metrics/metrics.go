@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/common/expfmt"
 
 	"orch/engine/api"
+	"orch/engine/monitor/problem"
 	"orch/engine/state"
 )
 
@@ -34,8 +35,9 @@ type Engine struct {
 
 // Cluster is the state of a cluster, with what its nodes use.
 type Cluster struct {
-	View  state.View
-	Usage *api.GetUsageResponse
+	View     state.View
+	Usage    *api.GetUsageResponse
+	Findings []problem.Finding // of the leader's newest examination
 }
 
 // Exporter exports metrics. New returns one. It is safe for concurrent use.

@@ -19,6 +19,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/monitor/metrics"
+	"orch/engine/monitor/problem"
 	"orch/engine/state"
 )
 
@@ -73,7 +74,10 @@ func cluster(t *testing.T) *metrics.Cluster {
 	}
 	latency := make([]uint64, api.LatencyBuckets)
 	latency[0], latency[12], latency[13], latency[api.LatencyBuckets-1] = 5, 4, 3, 2
-	return &metrics.Cluster{View: s.View(), Usage: &api.GetUsageResponse{Nodes: map[string]*api.NodeUsage{"n1": {
+	type nodeUsage = map[string]*api.NodeUsage
+	down := problem.NodeDown(&api.Node{Name: "n2"}, time.Time{})
+	found := []problem.Finding{down, down} // equal labels must not fail the scrape
+	return &metrics.Cluster{View: s.View(), Findings: found, Usage: &api.GetUsageResponse{Nodes: nodeUsage{"n1": {
 		CpuSeconds: 100, Cpus: 2, MemoryUsed: 1, MemoryTotal: 2, DiskUsed: 3, DiskTotal: 4,
 		RuntimeCalls: []*api.RuntimeCalls{{Runtime: "docker", Call: "start", Count: 2, Seconds: 1}},
 		Tasks: []*api.TaskUsage{{

@@ -28,7 +28,7 @@ var Important = []string{
 	"volume.move_waiting", "volume.move_failed", "volume.import_failed", "engine.damaged", "engine.rejoined",
 	"engine.repaired", "engine.clock_jumped", "node.runtime_down", "node.runtime_up",
 	"backup.late", "backup.late_ended", "backup.failed", "backup.refuted", "backup.lost", "backup.other_writer",
-	"backup.damaged", "service.wake_failed",
+	"backup.damaged", "service.wake_failed", api.ProblemRaised, api.ProblemEnded,
 }
 
 // ended are the types of events after which a release is a complete trace.
@@ -47,13 +47,16 @@ func Wants(h *api.Webhook, e *api.Event) bool {
 	switch {
 	case h.Format == api.FormatOTLP:
 		on = ended
+	case e.Follows != nil && Wants(h, e.Follows), len(on) == 0 && e.Routine:
+		return false
 	case len(on) == 0:
 		on = Important
 	}
-	if h.Job == e.Stack+"/"+e.Service || e.Type == failedType && e.Webhook == h.Name {
+	if h.Job == e.Stack+"/"+e.Service || e.Webhook != "" && e.Webhook == h.Name {
 		return false // a delivery must not cause the next one
 	}
-	asked := h.Declared && e.Stack == "" && len(h.On) > 0 // a playbook names events of the cluster
+	// A playbook may name events of the cluster, but no problems: their messages list those of any stack.
+	asked := h.Declared && e.Stack == "" && len(h.On) > 0 && e.Type != api.ProblemRaised && e.Type != api.ProblemEnded
 	return (h.Stack == "" || h.Stack == e.Stack || asked) && slices.ContainsFunc(on, func(pattern string) bool {
 		match, _ := path.Match(pattern, e.Type)
 		return match
@@ -73,16 +76,19 @@ func Format(host string) string {
 
 // body is the content of a request in the format "json".
 type body struct {
-	Type    string    `json:"type"`
-	Time    time.Time `json:"time"`
-	Cluster string    `json:"cluster"`
-	Stack   string    `json:"stack,omitempty"`
-	Service string    `json:"service,omitempty"`
-	Task    string    `json:"task,omitempty"`
-	Node    string    `json:"node,omitempty"`
-	Volume  string    `json:"volume,omitempty"`
-	Message string    `json:"message,omitempty"`
-	Text    string    `json:"text"` // all of it, for people
+	Type     string    `json:"type"`
+	Time     time.Time `json:"time"`
+	Cluster  string    `json:"cluster"`
+	Stack    string    `json:"stack,omitempty"`
+	Service  string    `json:"service,omitempty"`
+	Task     string    `json:"task,omitempty"`
+	Node     string    `json:"node,omitempty"`
+	Volume   string    `json:"volume,omitempty"`
+	Message  string    `json:"message,omitempty"`
+	Code     string    `json:"code,omitempty"`
+	Severity string    `json:"severity,omitempty"`
+	Fix      string    `json:"fix,omitempty"`
+	Text     string    `json:"text"` // all of it, for people
 
 	Source *api.Source `json:"source,omitempty"`
 }
@@ -119,6 +125,7 @@ func Body(format, template, cluster string, e *api.Event) []byte {
 		content = body{
 			Type: e.Type, Time: e.Time.AsTime(), Cluster: cluster, Stack: e.Stack, Service: e.Service, Task: e.Task,
 			Node: e.Node, Volume: e.Volume, Message: e.Message, Text: text, Source: e.Source,
+			Code: e.Code, Severity: e.Severity, Fix: e.Fix,
 		}
 	}
 	b, err := json.Marshal(content)

@@ -1,0 +1,38 @@
+package event
+
+import (
+	"orch/engine/api"
+	"orch/engine/spec"
+)
+
+// OfProblem returns the event of a problem whose row was just stored.
+func OfProblem(row *api.Problem) *api.Event {
+	e := &api.Event{
+		Scope: row.SubjectKind, Type: api.ProblemRaised, Stack: row.Stack, Code: row.Code, Severity: row.Level,
+		Fix: row.Fix, Message: row.Text + ". To fix it: " + row.Fix,
+	}
+	if row.Ended {
+		e.Type, e.Fix, e.Message = api.ProblemEnded, "", "this is over: "+row.Text
+	}
+	switch e.Scope {
+	case api.ScopeCluster, api.ScopeStack:
+	case api.ScopeNode:
+		e.Node = row.Subject
+	case api.ScopeService:
+		_, e.Service = spec.SplitServiceID(row.Subject)
+	case api.ScopeVolume:
+		e.Volume = row.Subject
+	default: // no field names it
+		if e.Scope == "webhook" {
+			e.Webhook = row.Subject
+		}
+		e.Scope, e.Message = api.ScopeCluster, row.SubjectKind+" "+row.Subject+": "+e.Message
+	}
+	for _, other := range row.Others {
+		e.Message += ". Also: " + other
+	}
+	if row.FollowsType != "" {
+		e.Follows = &api.Event{Type: row.FollowsType, Stack: row.FollowsStack}
+	}
+	return e
+}

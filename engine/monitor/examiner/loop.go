@@ -1,0 +1,110 @@
+package examiner
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"orch/engine/api"
+	"orch/engine/control/loop"
+	"orch/engine/monitor/event"
+	"orch/engine/monitor/problem"
+	"orch/engine/state"
+	"orch/internal/wake"
+)
+
+const (
+	// Interval is the pause between two examinations.
+	Interval = 5 * time.Second
+	// restInterval replaces it while nothing changes but the time.
+	restInterval = 30 * time.Second
+	// In a large cluster, these pauses are at least so many times as long as an examination takes.
+	intervalFactor, restFactor = 50, 2000
+	// storeTimeout is how long the log may take to store problems. After that, they are told without it.
+	storeTimeout = 10 * time.Second
+)
+
+// Loop examines the cluster while it runs, and stores the problems that last. Only the leader may run it.
+type Loop struct {
+	Cluster Cluster
+	Store   loop.Store
+	History func() []*api.Event // returns the recent events, oldest first
+	Note    func(*api.Event)    // adds an event that isn't in the log
+	Logger  *slog.Logger
+
+	findings atomic.Pointer[[]problem.Finding]
+}
+
+// Findings returns the result of the newest examination, or nil unless the loop runs. It may be called concurrently.
+func (l *Loop) Findings() []problem.Finding {
+	if all := l.findings.Load(); all != nil {
+		return *all
+	}
+	return nil
+}
+
+// Run runs the loop until ctx ends.
+func (l *Loop) Run(ctx context.Context, r *loop.Run) error {
+	defer l.findings.Store(nil)
+	var (
+		watch    problem.Watch
+		checks   nodeChecks
+		examined string // the inputs of the last examination
+		at       time.Time
+		took     time.Duration
+		unstored = map[string]*api.Problem{}
+	)
+	r.Go(func() { l.checkNodes(ctx, func(c nodeChecks) { r.Post(func() { checks = c }) }) })
+	for r.Sleep(ctx, wake.Aligned(Interval)) {
+		info, _ := call(ctx, l.Cluster.Info, &api.InfoRequest{}) // the leader's own returns no error
+		inputs := fmt.Sprint(info.AppliedIndex, info.CommitStall, info.Engines, checks.revision)
+		pause := intervalFactor * took
+		if inputs == examined {
+			pause = max(restInterval, restFactor*took)
+		}
+		if time.Since(at) >= pause {
+			p, err := Gather(ctx, l.Cluster)
+			if err != nil {
+				return fmt.Errorf("cannot examine the cluster: %w", err)
+			}
+			p.Network, p.Images = checks.network, checks.images
+			found := p.Examine()
+			l.findings.Store(&found)
+			// One slow examination doesn't mean that the cluster is large: its host may have been busy.
+			examined, at, took = inputs, p.Now, min(time.Since(p.Now), 4*took+time.Millisecond)
+		}
+		isReplaced := func(p *api.Problem) bool { return unstored[p.Id] != nil }
+		stored := slices.AppendSeq(slices.DeleteFunc(l.Store.View().Problems(), isReplaced), maps.Values(unstored))
+		l.store(ctx, watch.Next(l.Findings(), stored, l.History, time.Now()), unstored)
+	}
+	return nil
+}
+
+// store stores rows, which makes them events. If the log doesn't take them, that is all the more reason to tell: it
+// adds their events itself, and keeps the rows in unstored. Only then may the next leader repeat them.
+func (l *Loop) store(ctx context.Context, rows []*api.Problem, unstored map[string]*api.Problem) {
+	if len(rows) == 0 && !slices.ContainsFunc(l.Store.View().Problems(), (*api.Problem).GetEnded) { // to be deleted
+		return
+	}
+	limited, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	_, err := l.Store.Propose(limited, &api.Command{
+		Time: timestamppb.Now(), Kind: &api.Command_ChangeProblems{ChangeProblems: &api.ChangeProblems{Problems: rows}},
+	})
+	if err != nil && ctx.Err() == nil && l.Store.View().Cluster().GetVersion() >= state.KeepsProblems {
+		l.Logger.Warn("cannot store problems; the next leader may report them again", "error", err)
+	}
+	for _, row := range rows {
+		if delete(unstored, row.Id); err != nil && ctx.Err() == nil {
+			e := event.OfProblem(row)
+			e.Time, unstored[row.Id] = timestamppb.Now(), row
+			l.Note(e)
+		}
+	}
+}
