@@ -66,8 +66,14 @@ func (v View) UsedImages(stack string) ImageSet {
 			used.Add(r.GetSpec().GetServices()...)
 		}
 	}
+	addsImage := func(t *api.TaskSpec) bool {
+		return slices.ContainsFunc(spec.StoredImages(t), func(image *api.PlatformImage) bool { return !used[image.Id] })
+	}
 	for _, svc := range v.ServicesOf(stack) {
 		used.Add(svc.Spec, svc.StableSpec)
+		if !v.hasVersion(svc.Id, addsImage) {
+			continue
+		}
 		versions := map[string]bool{}
 		// A release that fails also undoes its rollouts that have succeeded, and not always to the stable version.
 		if r := v.Rollout(svc.RolloutId); !v.Settled(svc) || r != nil && r.Release == v.Underway(stack).GetNumber() {

@@ -142,9 +142,12 @@ func (w *writer) removeSecret(r *api.RemoveSecret) error {
 	if len(values) == 0 {
 		return refuse(NotFound, "no secret %q", name)
 	}
-	users := w.SecretUsers()
+	onlyUsesOwn := map[string]bool{}
+	for _, st := range w.Stacks() {
+		onlyUsesOwn[st.Name] = stack == "" && w.HasOwnSecret(st.Name, name) && !w.usesSecret(st.Name, "", name)
+	}
 	for _, svc := range w.Services() {
-		if stack == "" && w.HasOwnSecret(svc.Stack, name) && !w.usesSecret(users, svc.Stack, "", name) {
+		if onlyUsesOwn[svc.Stack] {
 			continue
 		}
 		for _, ref := range svc.Spec.GetTask().GetSecrets() {
@@ -230,29 +233,49 @@ func (v View) secretsIn(stack string, used map[secretUse]bool) {
 func (v View) SecretUsers() map[string][]string {
 	all := map[string][]string{}
 	for _, svc := range v.Services() {
-		used := map[string]bool{}
-		for _, ref := range svc.Spec.GetTask().GetSecrets() {
-			used[ref.Digest] = used[ref.Digest] || !svc.Removed
-		}
-		for _, r := range svc.Spec.GetRoutes() {
-			for _, digest := range r.Digests {
-				used[digest] = used[digest] || !svc.Removed
-			}
-		}
-		for _, t := range append(v.TasksOf(svc.Id), v.ConsolesOf(svc.Id)...) {
-			if Live(t) {
-				for _, ref := range spec.Revised(v.Version(svc.Id, t.Version).GetTask(), t.Revision).GetSecrets() {
-					used[ref.Digest] = true
-				}
-			}
-		}
-		for digest, is := range used {
+		for digest, is := range v.secretDigests(svc) {
 			if is {
 				all[digest] = append(all[digest], svc.Id)
 			}
 		}
 	}
 	return all
+}
+
+// HasSecretUser reports whether a service of a stack is among the SecretUsers of any value of a secret. The secret's
+// owner is the stack itself, or "" for the cluster.
+func (v View) HasSecretUser(stack, owner, name string) bool {
+	values := v.SecretValues(owner, name)
+	return len(values) > 0 && slices.ContainsFunc(v.ServicesOf(stack), func(svc *api.Service) bool {
+		used := v.secretDigests(svc)
+		return slices.ContainsFunc(values, func(s *api.SecretValue) bool { return used[s.Digest] })
+	})
+}
+
+// secretDigests returns whether a service is among the SecretUsers of each digest. It only reads the tasks if they may
+// have other values than the service declares.
+func (v View) secretDigests(svc *api.Service) map[string]bool {
+	used := map[string]bool{}
+	for _, ref := range svc.Spec.GetTask().GetSecrets() {
+		used[ref.Digest] = !svc.Removed
+	}
+	for _, r := range svc.Spec.GetRoutes() {
+		for _, digest := range r.Digests {
+			used[digest] = !svc.Removed
+		}
+	}
+	mayDiffer := func(ref *api.FileRef) bool { return ref.OnChange != "" || !used[ref.Digest] }
+	if !v.hasVersion(svc.Id, func(t *api.TaskSpec) bool { return slices.ContainsFunc(t.GetSecrets(), mayDiffer) }) {
+		return used
+	}
+	for _, t := range append(v.TasksOf(svc.Id), v.ConsolesOf(svc.Id)...) {
+		if Live(t) {
+			for _, ref := range spec.Revised(v.Version(svc.Id, t.Version).GetTask(), t.Revision).GetSecrets() {
+				used[ref.Digest] = true
+			}
+		}
+	}
+	return used
 }
 
 // secretsOf returns the values of all of a stack's own secrets.

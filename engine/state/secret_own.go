@@ -68,7 +68,7 @@ func (w *writer) checkOwnSecrets(r *api.Release) error {
 // removeOwnSecret removes a stack's own value. If it is still needed, it stays as an ordinary value of the stack, and
 // is deleted with the last release or volume that needs it.
 func (w *writer) removeOwnSecret(r *api.RemoveSecret, stack, name string) error {
-	isUsed := w.usesSecret(w.SecretUsers(), stack, stack, name)
+	isUsed := w.usesSecret(stack, stack, name)
 	if isUsed && !r.Force {
 		return refuse(InUse, "secret %q is in use by stack %q: to switch to the cluster's value, run "+
 			"`orch secret rm %[1]s --force`, and then deploy the stack", r.Id, stack)
@@ -86,9 +86,9 @@ func (w *writer) removeOwnSecret(r *api.RemoveSecret, stack, name string) error 
 }
 
 // usesSecret reports whether a stack has, is about to get, or may automatically return to a value of a secret. The
-// secret's owner is the stack itself, or "" for the cluster. users is the result of SecretUsers.
-func (v View) usesSecret(users map[string][]string, stack, owner, name string) bool {
-	if v.Webhook(stack+"/"+name).GetSecret() == SecretID(owner, name) {
+// secret's owner is the stack itself, or "" for the cluster.
+func (v View) usesSecret(stack, owner, name string) bool {
+	if v.Webhook(stack+"/"+name).GetSecret() == SecretID(owner, name) || v.HasSecretUser(stack, owner, name) {
 		return true
 	}
 	return slices.ContainsFunc(v.SecretValues(owner, name), func(s *api.SecretValue) bool {
@@ -96,7 +96,6 @@ func (v View) usesSecret(users map[string][]string, stack, owner, name string) b
 			isInEffect := r.Outcome == "" || r.Number == v.Stack(stack).GetStableRelease()
 			return isInEffect && spec.Find(r.Spec.GetSecrets(), name).GetDigest() == s.Digest
 		}
-		has := func(id string) bool { return v.Service(id).Stack == stack }
-		return slices.ContainsFunc(v.Releases(stack), declares) || slices.ContainsFunc(users[s.Digest], has)
+		return slices.ContainsFunc(v.Releases(stack), declares)
 	})
 }

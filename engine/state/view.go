@@ -2,6 +2,7 @@ package state
 
 import (
 	"iter"
+	"slices"
 	"sync/atomic"
 
 	"orch/engine/api"
@@ -150,6 +151,12 @@ func (v View) Version(service, hash string) *api.Version {
 
 func (v View) versionsOf(service string) []*api.Version {
 	return list[*api.Version](v, versionTable, service+"@")
+}
+
+// hasVersion reports whether any version of a service meets a condition. If none does, neither does any of its tasks,
+// and there are far fewer versions to read.
+func (v View) hasVersion(service string, meets func(*api.TaskSpec) bool) bool {
+	return slices.ContainsFunc(v.versionsOf(service), func(version *api.Version) bool { return meets(version.Task) })
 }
 
 // Slot returns a slot by its id, or nil.

@@ -38,7 +38,16 @@ func (v View) VolumeUsers(row *api.Volume) (slots []string) {
 // It considers PossibleSpecs, and the older versions that still run.
 func (v View) Mounters(row *api.Volume) []*api.ServiceSpec {
 	all, stack := v.PossibleSpecs(row.Stack()), &api.StackSpec{Name: row.Stack()}
+	mounts := func(service string, t *api.TaskSpec) bool {
+		return slices.ContainsFunc(t.GetMounts(), func(m *api.Mount) bool {
+			source := spec.SourceOf(stack, service, m)
+			return spec.MayName(source, row.Name()) || m.Type == api.MountBind && spec.Overlap(source, row.Name())
+		})
+	}
 	for _, svc := range v.ServicesOf(stack.Name) {
+		if !v.hasVersion(svc.Id, func(t *api.TaskSpec) bool { return mounts(svc.Name, t) }) {
+			continue
+		}
 		seen := map[string]bool{}
 		for _, t := range v.TasksOf(svc.Id) {
 			if Live(t) && !seen[t.Version] {
@@ -47,12 +56,7 @@ func (v View) Mounters(row *api.Volume) []*api.ServiceSpec {
 			}
 		}
 	}
-	return slices.DeleteFunc(all, func(s *api.ServiceSpec) bool {
-		return !slices.ContainsFunc(s.Task.GetMounts(), func(m *api.Mount) bool {
-			source := spec.SourceOf(stack, s.Name, m)
-			return spec.MayName(source, row.Name()) || m.Type == api.MountBind && spec.Overlap(source, row.Name())
-		})
-	})
+	return slices.DeleteFunc(all, func(s *api.ServiceSpec) bool { return !mounts(s.Name, s.Task) })
 }
 
 // Declaration is what the services of a stack say about a volume.
