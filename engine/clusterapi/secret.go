@@ -63,7 +63,7 @@ func (s *Server) ListSecrets(
 		sec = proto.CloneOf(sec)
 		sec.Sealed, sec.Services = nil, users[sec.Digest]
 		if sec.Current {
-			sec.Note = secretNote(v, users, sec)
+			sec.Note = secretNote(v, sec)
 		}
 		out.Secrets = append(out.Secrets, sec)
 	}

@@ -77,7 +77,7 @@ func (c *confinement) withSecretAdvice(refusal error, stack *api.StackSpec) erro
 
 // createdNote says what follows from a value that was just set, or returns "" for an ordinary secret of the cluster.
 func createdNote(v state.View, s *api.SecretValue) string {
-	switch note := secretNote(v, v.SecretUsers(), s); {
+	switch note := secretNote(v, s); {
 	case note != "":
 		return note
 	case s.Stack == "" && strings.Contains(s.Name, "/"):
@@ -91,19 +91,15 @@ func createdNote(v state.View, s *api.SecretValue) string {
 	return ""
 }
 
-// secretNote says why a current value isn't used by the stack that it is meant for, or returns "". users is the result
-// of state.View.SecretUsers.
-func secretNote(v state.View, users map[string][]string, s *api.SecretValue) string {
+// secretNote says why a current value isn't used by the stack that it is meant for, or returns "".
+func secretNote(v state.View, s *api.SecretValue) string {
 	if s.Stack == "" {
 		return draft.UnappliedSecret(v, s.Name)
 	}
 	if !s.External {
 		return ""
 	}
-	isInStack := func(id string) bool { return v.Service(id).Stack == s.Stack }
-	isUsed := func(other *api.SecretValue) bool { return slices.ContainsFunc(users[other.Digest], isInStack) }
-	if spec.IsClusterSecret(draft.RunningSecret(v, s.Stack, s.Name)) ||
-		slices.ContainsFunc(v.SecretValues("", s.Name), isUsed) {
+	if spec.IsClusterSecret(draft.RunningSecret(v, s.Stack, s.Name)) || v.HasSecretUser(s.Stack, "", s.Name) {
 		return fmt.Sprintf("stack %q still uses the cluster's value of secret %q. It gets its own with its next "+
 			"release: deploy it, or run `orch secret rotate %[1]s/%[2]s --from FILE`", s.Stack, s.Name)
 	}

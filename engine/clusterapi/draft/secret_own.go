@@ -13,14 +13,24 @@ import (
 
 // RunningSecret returns a secret as a stack declares it now, or nil.
 func RunningSecret(v state.View, stack, name string) *api.SecretSpec {
+	declares := func(r *api.Release) bool { return spec.Find(r.Spec.GetSecrets(), name) != nil }
+	if !slices.ContainsFunc(v.Releases(stack), declares) {
+		return nil
+	}
 	return spec.Find(runningSecrets(v, stack), name)
 }
 
+// runningSecrets returns the secrets of a stack's Effective spec. That reads all of its services, which only have the
+// secrets of other releases if the newest one has ended without success.
 func runningSecrets(v state.View, stack string) []*api.SecretSpec {
-	if st := v.Stack(stack); st != nil && !st.Removed {
-		return Effective(v, st).GetSecrets()
+	st := v.Stack(stack)
+	if st == nil || st.Removed {
+		return nil
 	}
-	return nil
+	if r := v.Release(stack, st.Release); r.GetOutcome() == "" || r.Outcome == api.OutcomeSucceeded {
+		return r.GetSpec().GetSecrets()
+	}
+	return Effective(v, st).GetSecrets()
 }
 
 // WithOwnSecrets returns a copy of a spec that says which external secrets would get the stack's own value.

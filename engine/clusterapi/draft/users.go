@@ -41,7 +41,7 @@ func (b *Builder) CheckUsers(stack, name string, content []byte) error {
 	}
 	v := b.View()
 	values := v.SecretValues(stack, name)
-	for _, svc := range v.Services() {
+	for _, svc := range v.RoutedServices() {
 		for _, r := range svc.Spec.GetRoutes() {
 			has := func(s *api.SecretValue) bool { return hasUsers(r, s) }
 			if !svc.Removed && (svc.Stack == stack && r.Auth == name || slices.ContainsFunc(values, has)) {
