@@ -18,8 +18,9 @@ type Finding struct {
 	// Planned is set if an operator is probably at work on it, as in a reboot.
 	Planned bool
 
-	isCause bool    // it may explain other findings
-	cause   Subject // the node or service whose outage explains this finding, if any
+	isCause  bool    // it may explain other findings
+	isSilent bool    // the messages about another finding tell the same
+	cause    Subject // the node or service whose outage explains this finding, if any
 }
 
 // Title returns the heading under which Problem is shown.

@@ -51,6 +51,9 @@ func index(history []*api.Event) told {
 		if !e.Routine && e.Scope != api.ScopeTask {
 			all[[2]string{e.Type, about}] = e
 		}
+		if e.Type == "volume.abandoned" { // the volume is no longer missing then, either
+			all[[2]string{ends["volume.missing"], about}] = e
+		}
 	}
 	return all
 }

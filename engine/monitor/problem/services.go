@@ -34,6 +34,7 @@ func (p *Evidence) examineService(s *api.StackStatus, svc *api.ServiceStatus, ha
 		if step := nextAttempt(s, svc, hasFailed); step != "" { // its reason is from when it ended, and may be over
 			f.Advice, f.See = f.Advice+"; once the cause is gone, "+step, Subject{}
 		}
+		f.isSilent = p.lacksData(id)
 		add(f.causedBy(p.outageCause(svc, tasks)))
 	}
 	for _, other := range slices.Sorted(maps.Keys(svc.Conflicts)) {

@@ -66,6 +66,14 @@ func (p *Evidence) examineVolumes(add func(Finding)) {
 	}
 }
 
+// lacksData reports whether a volume of a service, given by id, is missing.
+func (p *Evidence) lacksData(service string) bool {
+	isOwn := func(slot string) bool { return strings.HasPrefix(slot, service+".") }
+	return slices.ContainsFunc(p.Volumes, func(v *api.VolumeStatus) bool {
+		return v.Condition == api.VolumeMissing && slices.ContainsFunc(v.Slots, isOwn)
+	})
+}
+
 // stopWait returns what the first task that a drain has yet to stop on a node waits for.
 func (p *Evidence) stopWait(n *api.Node) string {
 	for _, t := range p.Undrained {

@@ -111,7 +111,7 @@ func sightings(found []Finding) map[string]sighting {
 	all, isHit := map[string]sighting{}, map[string]bool{} // by stack
 	add := func(f Finding, isCaused bool) {
 		f.Planned = f.Planned || f.Severity == Transient
-		if old, has := all[f.id()]; f.Code != CodeInMaintenance && (!has || f.Severity > old.Severity) {
+		if old, has := all[f.id()]; f.Code != CodeInMaintenance && !f.isSilent && (!has || f.Severity > old.Severity) {
 			all[f.id()] = sighting{Finding: f, isCaused: isCaused}
 		}
 	}
