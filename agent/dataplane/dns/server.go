@@ -10,6 +10,7 @@ package dns
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -19,6 +20,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/miekg/dns"
@@ -367,6 +369,9 @@ func (s *Server) Check(ctx context.Context) (n int, err error) {
 	addresses := slices.Sorted(maps.Keys(s.addresses()))
 	s.mu.Unlock()
 	for _, g := range addresses {
+		if !isAssigned(g) { // the network's first task is still waiting, for example for its volume
+			continue
+		}
 		q := new(dns.Msg).SetQuestion("orch-check.", dns.TypeSOA)
 		ctx, cancel := context.WithTimeout(ctx, askFor)
 		c := dns.Client{Timeout: askFor}
@@ -378,6 +383,16 @@ func (s *Server) Check(ctx context.Context) (n int, err error) {
 		n++
 	}
 	return n, nil
+}
+
+// isAssigned reports whether an interface of this host has the IP of an address.
+func isAssigned(address string) bool {
+	ip, _, _ := net.SplitHostPort(address)
+	c, err := net.ListenPacket("udp", net.JoinHostPort(ip, "0"))
+	if err == nil {
+		c.Close()
+	}
+	return !errors.Is(err, syscall.EADDRNOTAVAIL)
 }
 
 // within reports whether an address is in a subnet.
