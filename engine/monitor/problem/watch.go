@@ -40,6 +40,7 @@ type Watch struct {
 type sighting struct {
 	Finding
 	isCaused    bool          // a problem of a node explains it
+	isTold      bool          // it has had a row
 	first, last time.Time     // when it was seen
 	news        time.Duration // how long it has been worse than what its row says
 	calm        time.Duration // how long it has to be gone to end
@@ -86,7 +87,10 @@ func (w *Watch) observe(found []Finding, open map[string]*api.Problem, now time.
 	for id, is := range sightings(found) {
 		s, row := cmp.Or(w.seen[id], &sighting{first: now, last: now, calm: Notice}), open[id]
 		if gap := now.Sub(s.last); s.last.Before(w.at) { // it has come back
-			if s.calm = min(max(s.calm, 3*gap), maxCalm); gap > maxGap {
+			if s.isTold || gap <= maxGap { // a moment of trouble long ago is no sign that it flaps
+				s.calm = min(max(s.calm, 3*gap), maxCalm)
+			}
+			if gap > maxGap {
 				s.first, s.news = now, 0
 			}
 		}
@@ -101,6 +105,7 @@ func (w *Watch) observe(found []Finding, open map[string]*api.Problem, now time.
 	}
 	for id := range open {
 		w.seen[id] = cmp.Or(w.seen[id], &sighting{first: now, last: now.Add(-1), calm: Notice})
+		w.seen[id].isTold = true
 	}
 	maps.DeleteFunc(w.seen, func(id string, s *sighting) bool { return open[id] == nil && now.Sub(s.last) > maxCalm })
 	w.at = now
