@@ -96,7 +96,7 @@ func (w *Watch) observe(found []Finding, open map[string]*api.Problem, now time.
 		}
 		isWorse := row == nil || slices.Index(severityNames, row.Level) < int(is.Severity-Note) ||
 			row.Caused && !is.isCaused
-		if w.seen[id] != nil && isWorse && !is.Planned {
+		if w.seen[id] != nil && isWorse && !is.Planned && !is.isSilent {
 			s.news += now.Sub(w.at)
 		} else if !isWorse {
 			s.news = 0
@@ -116,7 +116,7 @@ func sightings(found []Finding) map[string]sighting {
 	all, isHit := map[string]sighting{}, map[string]bool{} // by stack
 	add := func(f Finding, isCaused bool) {
 		f.Planned = f.Planned || f.Severity == Transient
-		if old, has := all[f.id()]; f.Code != CodeInMaintenance && !f.isSilent && (!has || f.Severity > old.Severity) {
+		if old, has := all[f.id()]; f.Code != CodeInMaintenance && (!has || f.Severity > old.Severity) {
 			all[f.id()] = sighting{Finding: f, isCaused: isCaused}
 		}
 	}
@@ -135,7 +135,7 @@ func sightings(found []Finding) map[string]sighting {
 // raise returns the rows of the problems that have lasted.
 func (w *Watch) raise(open map[string]*api.Problem, told told, now time.Time) (rows []*api.Problem) {
 	isDue := func(id string, s *sighting) bool {
-		isOverdue := open[id] == nil && s.Planned && now.Sub(s.first) >= PlannedNotice
+		isOverdue := open[id] == nil && s.Planned && !s.isSilent && now.Sub(s.first) >= PlannedNotice
 		return s.last.Equal(now) && (s.news >= Notice || isOverdue)
 	}
 	mayJoin := func(_ string, s *sighting) bool { return s.last.Equal(now) && s.news >= companyNotice }
