@@ -48,8 +48,8 @@ func (b *backend) forward(ctx context.Context, a attempt) (*api.Target, error) {
 	var last *failure // of a task that may have seen it, or that is no use waiting for
 	var until time.Time
 	var missed *api.Target // the last one that has failed
-	var failed *failure    // how
-	turned := false        // the request has taken a turn
+	var how *failure
+	turned := false // the request has taken a turn
 	for seen := 0; ; {
 		target := b.preferred(a, tried)
 		if target == nil {
@@ -66,7 +66,7 @@ func (b *backend) forward(ctx context.Context, a attempt) (*api.Target, error) {
 			var err error
 			if target, err = b.held(ctx, a, tried, until); err != nil {
 				if missed != nil {
-					b.fail(missed, failed)
+					b.fail(missed, how)
 				}
 				return nil, err
 			}
@@ -87,6 +87,7 @@ func (b *backend) forward(ctx context.Context, a attempt) (*api.Target, error) {
 			return target, nil
 		}
 		b.release(target)
+		var failed *failure
 		if !errors.As(err, &failed) {
 			if errors.Is(err, errGone) && time.Since(start) >= patience {
 				b.fail(target, unanswered(target.TaskId, "did not respond before the client gave up"))
@@ -100,7 +101,7 @@ func (b *backend) forward(ctx context.Context, a attempt) (*api.Target, error) {
 		if tried == nil {
 			tried = tries{}
 		}
-		missed, tried[target.TaskId] = target, !failed.unreached
+		missed, how, tried[target.TaskId] = target, failed, !failed.unreached
 		if failed.unreached {
 			if failed.lasting {
 				last = failed
