@@ -25,7 +25,7 @@ const (
 	// restInterval replaces it while nothing changes but the time.
 	restInterval = 30 * time.Second
 	// In a large cluster, these pauses are at least so many times as long as an examination takes.
-	intervalFactor, restFactor = 50, 2000
+	intervalFactor, restFactor = 100, 5000
 	// storeTimeout is how long the log may take to store problems. After that, they are told without it.
 	storeTimeout = 10 * time.Second
 )
