@@ -106,6 +106,11 @@ if has backup; then
 else
 	rm saved.star
 fi
+if says json orch doctor --help; then
+	orch webhook test ops || true # a webhook that fails is a problem, which is stored after a minute
+	sleep 60
+	retry says problem.raised orch events
+fi
 keep log
 
 # Recovering replaces the log with a snapshot. What follows is in the log again.
