@@ -191,6 +191,8 @@ bench: build ## how fast orch is, beside a peer or a limit in the same run; PART
 
 bench-cluster: build ## a cluster of three hosts beside Docker Swarm on the same; needs root and Docker
 	go run ./cmd/bench -cluster -orch bin/orch
+	ORCH_TEST_BIN='$(CURDIR)/bin' go test -vet=off -count=1 -timeout 40m -v ./cmd/e2e/hosts -run '^TestProblems$$' \
+		>bin/problems.log; status=$$?; sed -n 's/^ *| //p; /--- FAIL/p' bin/problems.log; exit $$status
 
 bench-network: build ## the data plane beside HAProxy and nginx (apt-get install haproxy nginx wrk), and on three hosts; needs root and Docker
 	go run ./cmd/bench -network -orch bin/orch

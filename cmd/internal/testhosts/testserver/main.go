@@ -16,6 +16,18 @@
 // With "get URL" it is a health check, which exits with 0 if the response is 200.
 // With "migrate PATH VERSION" it writes the version to the file, and fails if that has a later one.
 //
+// It misbehaves as the file $FAULT_FILE says, or else $FAULT:
+//
+//	errors       it responds with 500, except to /health
+//	unhealthy    it responds with 500 to /health, too
+//	maintenance  it responds with 503 and Retry-After
+//	hang         it doesn't respond
+//	workers      it keeps running processes with 32 MiB and 32 threads, and responds with 500 while they fail
+//	crash        it exits with 1
+//	flaky        it exits with 1 after 10 seconds
+//	journal      it keeps appending to /data/journal, and exits with 1 if it can't
+//
+// It listens only on $LISTEN_IP if that is set.
 // It prints $GREETING at its start. It exits on SIGTERM, or $GRACE (such as 2s) later if that is set.
 package main
 
@@ -35,6 +47,10 @@ import (
 )
 
 func main() {
+	if len(os.Args) == 2 && os.Args[1] == "work" {
+		work()
+		return
+	}
 	if len(os.Args) == 4 && os.Args[1] == "capture" {
 		capture(os.Args[2], os.Args[3])
 		return
@@ -89,9 +105,9 @@ func main() {
 		<-stop
 		time.AfterFunc(grace, func() { os.Exit(0) })
 	}()
-	at := ":" + cmp.Or(os.Getenv("PORT"), "8888")
+	at := os.Getenv("LISTEN_IP") + ":" + cmp.Or(os.Getenv("PORT"), "8888")
 	go answerDatagrams(at)
-	log.Fatal(http.ListenAndServe(at, nil))
+	log.Fatal(http.ListenAndServe(at, withFaults(http.DefaultServeMux)))
 }
 
 // filler is the content of requests with send=N, which is at least N bytes long.

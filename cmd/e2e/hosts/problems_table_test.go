@@ -1,0 +1,283 @@
+package hosts
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"orch/cmd/e2e"
+	"orch/internal/restic/restictest"
+)
+
+// fault is a row of the table that TestProblems injects. Each has its own stack with the service web, and a client.
+type fault struct {
+	name  string // also that of its stack
+	round round
+	on    place // where its task runs
+	// service has further arguments of its service. They may use the variables of faultPlaybook.
+	service string
+	// prepare, if set, runs before the stack is deployed.
+	prepare, inject, heal func(*trial)
+	// The doctor must name the cause with this code and this text. Without a code, it must not mention the stack.
+	code, cause string
+	// first is the type of the first message to a default webhook. Without one, there must be no message.
+	first string
+	// also is the type of a message about another risk that the fault brings, if any.
+	also string
+}
+
+// A round is a set of faults that are injected together. Problems of nodes that begin together are one message, so each
+// needs its own round, unless an event announces it.
+type round int
+
+const (
+	ofServices round = iota
+	ofLeader         // begins while the faults of services last, and is healed with them
+	ofOutages
+	ofDisk
+	ofPort
+	ofFirewall
+	rounds
+)
+
+// A place is the part that a host plays.
+type place int
+
+const (
+	home        place = iota // never fails; the client and the command line use it
+	firstLeader              // leads until it is rebooted
+	spare
+)
+
+const (
+	raised    = "problem.raised"
+	checked   = `health = health.http("/health", port = 8888, interval = "2s")`
+	hasWorker = `env = {"FAULT": "workers"}`
+)
+
+var faults = []fault{
+	{
+		name:   "other-port",
+		inject: releases(`env = {"PORT": "3000"}`, "Warning: web: port 8888 is closed"), heal: releases(""),
+		code: "not_listening", cause: "the program listens on [::]:3000", first: raised,
+	},
+	{
+		name:   "loopback",
+		inject: releases(`env = {"LISTEN_IP": "127.0.0.1"}`, "Warning: web: port 8888 is closed"), heal: releases(""),
+		code: "not_listening", cause: "listen on 0.0.0.0 instead of 127.0.0.1", first: raised,
+	},
+	{
+		name: "bad-release", service: checked,
+		inject: releases(`env = {"FAULT": "errors"}, update = rollout()`, "Warning: web: the new version has failed"),
+		heal:   func(f *trial) { f.orch("rollback", f.name, "--yes") },
+		code:   "requests_failing", cause: "responded with status 500", first: raised,
+	},
+	{
+		name: "rolled-back", service: checked,
+		inject: func(f *trial) {
+			if f.deployCommand(`env = {"FAULT": "crash"}`).Run() == nil {
+				f.Error("a release that crashes was deployed")
+			}
+		},
+		heal: releases(`env = {"TAG": "fixed"}`),
+		code: "release_failed", cause: "rolled back", first: "release.rolled_back",
+	},
+	{
+		name:   "hang",
+		inject: behaves("hang"), heal: behaves(""),
+		code: "requests_failing", cause: "did not respond before the client gave up", first: raised,
+	},
+	{
+		name: "memory-limit", service: hasWorker,
+		inject: releases(`resources = resources(memory_limit = "24Mi")`),
+		heal:   releases(`resources = resources(memory_limit = "256Mi")`),
+		code:   "out_of_memory", cause: "raise its memory_limit of 24", first: raised,
+	},
+	{
+		name: "pids-limit", service: hasWorker,
+		inject: releases(`resources = resources(pids = 30)`), heal: releases(`resources = resources(pids = 300)`),
+		code: "out_of_pids", cause: "the limit on processes and threads", first: raised,
+	},
+	{
+		name:   "paused",
+		inject: runs("docker pause $(docker ps -qf name=orch-paused-)"),
+		heal:   runs("docker unpause $(docker ps -qf name=orch-paused-)"),
+		code:   "task_paused", cause: "something other than orch has paused web.1", first: raised,
+	},
+	{
+		name: "crash-loop", service: checked,
+		inject: behaves("crash"), heal: behaves(""),
+		code: "service_unready", cause: "crashed on purpose; exited with code 1", first: raised,
+	},
+	{
+		name:   "keeps-crashing",
+		inject: releases(`env = {"FAULT": "flaky"}`), heal: releases(""),
+		code: "task_restarting", cause: "exited with code 1; web.1 has failed at least", first: raised,
+	},
+	{
+		name: "unhealthy", service: checked,
+		inject: behaves("unhealthy"), heal: behaves(""),
+		code: "service_unready", cause: "/health: 500 Internal Server Error", first: raised,
+	},
+	{
+		name: "no-primary",
+		service: `ports = [port(8888, publish = published, role = "primary")], replicas = 2,
+    roles = {"primary": role(health.cmd(["/testserver", "get", "http://127.0.0.1:8888/health"], interval = "2s"),
+        single = True)}, env = {"FAULT_FILE": "/faults/no-primary-" + task.slot}`,
+		prepare: func(f *trial) { f.setFault("no-primary-2", "unhealthy") },
+		inject:  func(f *trial) { f.setFault("no-primary-1", "unhealthy") },
+		heal:    func(f *trial) { f.setFault("no-primary-2", "") },
+		code:    "role_vacant", cause: `no task has the role "primary"`, first: raised,
+	},
+	{
+		name: "volume-deleted", service: `mounts = [mount("data", "/data")]`,
+		inject: func(f *trial) { // Docker only deletes a volume that no container has
+			f.orch("stack", "stop", f.name)
+			f.Eventually("the volume is deleted", func() bool {
+				return e2e.On(f.T, f.host, "docker", "volume", "rm", "orch_volume-deleted_data").Run() == nil
+			})
+			f.injected = time.Now()
+			_ = f.Command(f.host, "stack", "start", f.name, "--timeout", "1s").Run() // it can't converge
+		},
+		heal: func(f *trial) { f.orch("volume", "abandon", f.name+"/data", "--yes") },
+		code: "volume_unusable", cause: "orch volume abandon volume-deleted/data", first: "volume.missing",
+	},
+	{
+		name: "backup-target", service: `mounts = [mount(volume("data", backup = backup("disk")), "/data")]`,
+		prepare: func(f *trial) {
+			restictest.Need(f.T)
+			folder := filepath.Join(f.Dir, "backups")
+			e2e.Must(f.T, os.Mkdir(folder, 0o755))
+			f.orch("backup", "target", "add", "disk", folder, "--save-key", folder+".key")
+		},
+		inject: func(f *trial) {
+			f.orch("backup", "run", f.name+"/data")
+			f.shellOn(f.host, "cd "+f.Dir+"; mv backups unmounted")
+			f.injected = time.Now()
+			f.orch("backup", "run", f.name+"/data", "--detach")
+			f.orch("backup", "run", "cluster", "--detach") // any change of the cluster would soon start it
+		},
+		heal: func(f *trial) {
+			f.shellOn(f.host, "cd "+f.Dir+"; mv unmounted backups")
+			f.orch("backup", "run", f.name+"/data")
+			f.orch("backup", "run", "cluster")
+		},
+		code: "backup_unhealthy", cause: "the target's folder doesn't exist", first: "backup.failed",
+	},
+	{
+		name: "maintenance-page", service: `routes = [route("maintenance-page.example.com", tls = "off")]`,
+		prepare: func(f *trial) { f.port = 80 },
+		inject:  func(f *trial) { f.orch("route", "maintenance", "on", f.name+".example.com") },
+		heal:    func(f *trial) { f.orch("route", "maintenance", "off", f.name+".example.com") },
+		code:    "in_maintenance", cause: "maintenance-page.example.com",
+	},
+	{
+		name:   "own-maintenance",
+		inject: behaves("maintenance"), heal: behaves(""),
+	},
+	{
+		name: "planned-reboot", round: ofLeader, on: firstLeader, service: `mounts = [mount("data", "/data")]`,
+		inject: func(f *trial) {
+			if lead, _ := f.Leader(); lead != f.host {
+				f.Errorf("%s leads, so a reboot of %s doesn't change the leader", lead.Name, f.host.Name)
+			}
+			f.shutDown()
+		},
+		heal: func(f *trial) { f.boot(); f.activate() },
+		code: "node_down", cause: "it has been down",
+	},
+	{
+		name: "node-crash", round: ofOutages, on: spare,
+		inject: (*trial).crash, heal: func(f *trial) { f.boot(); f.Start(f.host) },
+		code: "node_down", cause: "it has been down", first: "node.down", also: "quorum.at_risk",
+	},
+	{
+		name: "docker-stopped", round: ofOutages, on: firstLeader,
+		inject: func(f *trial) { e2e.Must(f.T, f.host.StopDocker(f.Context())) },
+		heal:   func(f *trial) { e2e.Must(f.T, f.host.StartDocker(f.Context())) },
+		code:   "runtime_unusable", cause: "Docker can't be used", first: "node.runtime_down",
+	},
+	{
+		name: "disk-full", round: ofDisk, on: spare,
+		service: `env = {"FAULT": "journal"}, mounts = [bind("/var/srv/journal", "/data")]`,
+		prepare: func(f *trial) { // the engine and the service share a small disk
+			f.shutDown()
+			f.boot()
+			f.shellOn(f.host, `cp -a /var/lib/orch /tmp/orch; mount -t tmpfs -o size=400m,mode=700 small /var/lib/orch
+				cp -a /tmp/orch/. /var/lib/orch; mkdir -p /var/lib/orch/journal /var/srv/journal
+				mount --bind /var/lib/orch/journal /var/srv/journal`)
+			f.activate()
+		},
+		inject: runs("! cat /dev/zero >/var/lib/orch/filler"), heal: runs("rm /var/lib/orch/filler"),
+		code: "disk_full", cause: "the disk of /var/lib/orch is nearly full", first: raised,
+	},
+	{
+		name: "port-taken", round: ofPort,
+		inject: func(f *trial) {
+			f.deploy("ports = []")
+			for _, h := range f.Hosts {
+				f.shellOn(h, fmt.Sprintf(`while ss -Hltn sport = %d | grep -q .; do :; done
+					PORT=%[1]d FAULT=errors %s/testserver >/dev/null 2>&1 & echo $! >/tmp/other.pid
+					until ss -Hltn sport = %[1]d | grep -q .; do :; done`, f.port, f.Dir))
+			}
+			f.injected = time.Now()
+			_ = f.deployCommand("", "--timeout", "20s").Run() // whether it waits for the port isn't the subject here
+		},
+		heal: func(f *trial) {
+			for _, h := range f.Hosts {
+				f.shellOn(h, "kill $(cat /tmp/other.pid)")
+			}
+		},
+		code: "port_taken", cause: "orch can't listen on the published port", first: raised,
+	},
+	{
+		name: "firewall", round: ofFirewall, service: `mode = "global", constraints = []`,
+		inject: func(f *trial) { f.dropMesh("-I") }, heal: func(f *trial) { f.dropMesh("-D") },
+		code: "network_failing", cause: "allow UDP to", first: raised,
+	},
+}
+
+// releases returns a step that deploys the service with further arguments. That must exit with 0, and print the texts.
+func releases(more string, texts ...string) func(*trial) {
+	return func(f *trial) { e2e.Says(f.T, f.deploy(more), texts...) }
+}
+
+// behaves returns a step that changes the fault of the running program, as described in the command testserver.
+func behaves(how string) func(*trial) { return func(f *trial) { f.setFault(f.name, how) } }
+
+// runs returns a step that runs a script on the task's host.
+func runs(script string) func(*trial) { return func(f *trial) { f.shellOn(f.host, script) } }
+
+func (f *trial) setFault(file, how string) {
+	e2e.Must(f.T, os.WriteFile(filepath.Join(f.Dir, "faults", file), []byte(how), 0o644))
+}
+
+// dropMesh inserts or deletes the rules that drop the overlay's traffic between the task's host and another one.
+func (f *trial) dropMesh(flag string) {
+	f.shellOn(f.host, fmt.Sprintf(`iptables %s INPUT -s %s -p udp --dport 4749 -j DROP
+		iptables %[1]s OUTPUT -d %[2]s -p udp --dport 4749 -j DROP`, flag, f.places[spare].Addr))
+}
+
+func (f *trial) crash() {
+	e2e.Must(f.T, f.host.Crash())
+	f.isCrashed = true
+}
+
+func (f *trial) boot() {
+	f.isCrashed = false
+	e2e.Must(f.T, f.host.Boot(f.hostsContext))
+}
+
+// shutDown begins a planned reboot of the task's host.
+func (f *trial) shutDown() {
+	f.orch("node", "drain", f.host.Name, "--stop", "--wait")
+	f.crash()
+}
+
+// activate ends a planned reboot once the host has booted.
+func (f *trial) activate() {
+	f.Start(f.host)
+	f.Whole()
+	f.orch("node", "activate", f.host.Name)
+}
