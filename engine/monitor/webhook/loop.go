@@ -92,8 +92,13 @@ func (l *Loop) serve(ctx context.Context, h *api.Webhook) {
 				l.missed(h, e, err)
 			}
 			index := e.Index
-			if i+1 < len(events) && events[i+1].Index == index { // the entry has caused more
-				index = 0
+			for _, later := range events[i+1:] {
+				if index == 0 || later.Index != index {
+					break
+				}
+				if Wants(h, later) { // the entry has caused more for this webhook
+					index = 0
+				}
 			}
 			l.mark(ctx, h.Name, index, err)
 		}
