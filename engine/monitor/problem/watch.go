@@ -116,7 +116,11 @@ func sightings(found []Finding) map[string]sighting {
 	all, isHit := map[string]sighting{}, map[string]bool{} // by stack
 	add := func(f Finding, isCaused bool) {
 		f.Planned = f.Planned || f.Severity == Transient
-		if old, has := all[f.id()]; f.Code != CodeInMaintenance && (!has || f.Severity > old.Severity) {
+		old, has := all[f.id()]
+		if f.Code == CodeTaskRestarting && old.Code == CodeServiceUnready && !old.isCaused { // it is between two tasks
+			f.Severity, has = old.Severity, false
+		}
+		if f.Code != CodeInMaintenance && (!has || f.Severity > old.Severity) {
 			all[f.id()] = sighting{Finding: f, isCaused: isCaused}
 		}
 	}
