@@ -92,7 +92,7 @@ packages = $(filter-out $(shell go list $(2)),$(shell go list $(1)))
 # A pattern that is copied from the source of a Markdown table has \| for |, and would select none.
 run-tests = $(test-env) GORACE=atexit_sleep_ms=0 \
 	go tool gotestsum $(report) --format-hide-empty-pkg --jsonfile bin/$@.json -- \
-	-vet=off -timeout 70m $(if $(RUN),-run '$(subst \|,|,$(value RUN))') $(1)
+	-vet=off -timeout 100m $(if $(RUN),-run '$(subst \|,|,$(value RUN))') $(1)
 report := --format pkgname
 
 with-hosts := ./cmd/e2e/hosts ./cmd/internal/testhosts

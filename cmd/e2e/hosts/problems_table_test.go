@@ -144,7 +144,7 @@ var faults = []fault{
 		code: "volume_unusable", cause: "orch volume abandon volume-deleted/data", first: "volume.missing",
 	},
 	{
-		name: "backup-target", service: `mounts = [mount(volume("data", backup = backup("disk")), "/data")]`,
+		name: "backup-fails", service: `mounts = [mount(volume("data", backup = backup("disk")), "/data")]`,
 		prepare: func(f *trial) {
 			restictest.Need(f.T)
 			folder := filepath.Join(f.Dir, "backups")
@@ -153,17 +153,15 @@ var faults = []fault{
 		},
 		inject: func(f *trial) {
 			f.orch("backup", "run", f.name+"/data")
-			f.shellOn(f.host, "cd "+f.Dir+"; mv backups unmounted")
+			f.shellOn(f.host, "cd "+f.Dir+"/backups; mv volumes away; touch volumes")
 			f.injected = time.Now()
 			f.orch("backup", "run", f.name+"/data", "--detach")
-			f.orch("backup", "run", "cluster", "--detach") // any change of the cluster would soon start it
 		},
 		heal: func(f *trial) {
-			f.shellOn(f.host, "cd "+f.Dir+"; mv unmounted backups")
+			f.shellOn(f.host, "cd "+f.Dir+"/backups; rm volumes; mv away volumes")
 			f.orch("backup", "run", f.name+"/data")
-			f.orch("backup", "run", "cluster")
 		},
-		code: "backup_unhealthy", cause: "the target's folder doesn't exist", first: "backup.failed",
+		code: "backup_unhealthy", cause: "not a directory", first: "backup.failed",
 	},
 	{
 		name: "maintenance-page", service: `routes = [route("maintenance-page.example.com", tls = "off")]`,

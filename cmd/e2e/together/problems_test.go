@@ -99,6 +99,21 @@ func TestAPlannedRebootSendsNoMessage(t *testing.T) {
 	}))
 }
 
+func TestAMissingVolumeIsOneMessage(t *testing.T) {
+	sent := messages(t, func(c *examined) {
+		c.do("deploy shop db", 3*time.Minute)
+		node := c.State.View().Copies("shop/data")[0].NodeName
+		c.do("down "+node, 5*time.Second)
+		c.do("wipe "+node, 5*time.Second)
+		c.do("up "+node, 10*time.Minute)
+		c.do("orch volume abandon shop/data --force", 5*time.Minute)
+	})
+	require.Len(t, sent, 4)
+	for i, want := range []string{"node down", "node up", "volume missing", "volume abandoned"} {
+		require.Contains(t, sent[i], want)
+	}
+}
+
 func TestOneCauseIsOneMessageAndSoIsItsEnd(t *testing.T) {
 	for fault, want := range map[string][2]string{
 		"down": {"node down", "node up"}, "stop-docker": {"node runtime down", "node runtime up"},

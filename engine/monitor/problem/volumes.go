@@ -66,11 +66,13 @@ func (p *Evidence) examineVolumes(add func(Finding)) {
 	}
 }
 
-// lacksData reports whether a volume of a service, given by id, is missing.
+// lacksData reports whether a service, given by id, waits for an operator to provide the data of a volume.
 func (p *Evidence) lacksData(service string) bool {
 	isOwn := func(slot string) bool { return strings.HasPrefix(slot, service+".") }
 	return slices.ContainsFunc(p.Volumes, func(v *api.VolumeStatus) bool {
-		return v.Condition == api.VolumeMissing && slices.ContainsFunc(v.Slots, isOwn)
+		isGone := v.Condition == api.VolumeMissing || v.Condition == api.VolumeUnowned ||
+			v.Condition == api.VolumeStranded
+		return isGone && slices.ContainsFunc(v.Slots, isOwn)
 	})
 }
 

@@ -96,7 +96,8 @@ func (w *Watch) observe(found []Finding, open map[string]*api.Problem, now time.
 		}
 		isWorse := row == nil || slices.Index(severityNames, row.Level) < int(is.Severity-Note) ||
 			row.Caused && !is.isCaused
-		if w.seen[id] != nil && isWorse && !is.Planned && !is.isSilent {
+		// The time for which a port was closed counts as soon as a client has failed.
+		if w.seen[id] != nil && isWorse && (!is.Planned || is.Code == CodeNotListening) && !is.isSilent {
 			s.news += now.Sub(w.at)
 		} else if !isWorse {
 			s.news = 0
@@ -140,14 +141,15 @@ func sightings(found []Finding) map[string]sighting {
 func (w *Watch) raise(open map[string]*api.Problem, told told, now time.Time) (rows []*api.Problem) {
 	isDue := func(id string, s *sighting) bool {
 		isOverdue := open[id] == nil && s.Planned && !s.isSilent && now.Sub(s.first) >= PlannedNotice
-		return s.last.Equal(now) && (s.news >= Notice || isOverdue)
+		return s.last.Equal(now) && (!s.Planned && s.news >= Notice || isOverdue)
 	}
-	mayJoin := func(_ string, s *sighting) bool { return s.last.Equal(now) && s.news >= companyNotice }
+	mayJoin := func(_ string, s *sighting) bool { return s.last.Equal(now) && !s.Planned && s.news >= companyNotice }
 	for _, id := range w.batch(isDue, mayJoin, func(id string) string { return w.seen[id].Subject.Stack }) {
 		s := w.seen[id]
+		text := strings.Trim(s.Summary+": "+s.Problem, ": ")
 		row := &api.Problem{
 			Id: id, Code: string(s.Code), Level: s.Severity.String(), SubjectKind: string(s.Subject.Kind),
-			Subject: s.Subject.ID, Stack: s.Subject.Stack, Text: strings.TrimPrefix(s.Summary+": "+s.Problem, ": "),
+			Subject: s.Subject.ID, Stack: s.Subject.Stack, Text: strings.Join(strings.Fields(text), " "),
 			Fix: s.Advice, BeganAt: cmp.Or(open[id].GetBeganAt(), timestamppb.New(s.first)),
 			Caused: s.isCaused && (open[id] == nil || open[id].Caused),
 		}

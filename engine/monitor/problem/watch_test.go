@@ -184,6 +184,27 @@ func TestProblemsThatBeginTogetherAreOneMessage(t *testing.T) {
 	}
 }
 
+func TestAClosedPortIsToldOnceAClientHasFailed(t *testing.T) {
+	l := newLeader(t)
+	closed := finding(problem.KindService, "shop/web", problem.CodeNotListening, problem.Note)
+	closed.Planned = true
+	l.finds(5*time.Minute, closed)
+	l.sent("")
+	l.finds(5*time.Second, finding(problem.KindService, "shop/web", problem.CodeNotListening, problem.Critical))
+	l.sent("", "raised: not_listening")
+	l.finds(time.Hour, closed)
+	l.sent("")
+}
+
+func TestAMomentOfTroubleDoesNotDelayALaterEnd(t *testing.T) {
+	l := newLeader(t)
+	l.finds(5*time.Second, webDown)
+	l.finds(5 * time.Minute)
+	l.finds(2*time.Minute, webDown)
+	l.finds(65 * time.Second)
+	l.sent("", "raised", "ended")
+}
+
 func TestStacksHaveTheirOwnMessages(t *testing.T) {
 	l := newLeader(t)
 	l.finds(time.Hour, blogDown, webDown)

@@ -123,6 +123,7 @@ func TestEventsArrive(t *testing.T) {
 		stop := lead()
 		pass(time.Second)
 		c.happens("release.failed", "one")
+		c.index-- // the same entry has caused the next event, which must not keep the first from counting as sent
 		c.happens("task.running", "nobody cares")
 		pass(time.Second)
 		s.answers(0)
