@@ -23,9 +23,10 @@ const (
 	quietTime = 5 * time.Minute
 	// refreshInterval is how often the counts of the same symptoms are updated. Each update is an entry in the log.
 	refreshInterval = 20 * time.Second
-	// Requests are failing once minFailures have failed, in more than one sample, and nearlyAll times as many as have
-	// succeeded. One that has reached no task is enough, because the proxy has tried all of them for long.
-	minFailures, nearlyAll = 5, 9
+	// Requests are failing once minFailures have failed, in more than one sample, and failureRatio times as many as
+	// have succeeded, which leaves room for those of monitors. One that has reached no task is enough, because the
+	// proxy has tried all of them for long.
+	minFailures, failureRatio = 5, 2
 )
 
 // Sample is what a node knows at one time.
@@ -134,7 +135,7 @@ func (w *Watch) judgeTraffic(totals *api.TotalsResponse, now time.Time) {
 		}
 		bad, good := is.Failed-was.GetFailed(), is.Served()-min(was.Served(), is.Served())
 		// It takes less to stay a symptom than to become one.
-		if isClear := r != nil && r.isClear; good > bad || !isClear && bad < nearlyAll*good {
+		if isClear := r != nil && r.isClear; good > bad || !isClear && bad < failureRatio*good {
 			delete(w.runs, k)
 			continue
 		}

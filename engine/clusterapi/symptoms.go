@@ -4,12 +4,14 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
 	"connectrpc.com/connect"
 
 	"orch/engine/api"
+	"orch/engine/control/rollout"
 	"orch/engine/control/status"
 	"orch/engine/state"
 	"orch/internal/wake"
@@ -17,7 +19,14 @@ import (
 
 // symptomNotes returns a function that returns what is wrong with a ready task on node n, which may be nil, or "".
 func symptomNotes(v state.View, now time.Time) func(t *api.Task, n *api.Node) string {
-	failing := map[string]string{} // by service
+	problems := map[string][]*api.ServiceProblem{} // by service
+	last, has := "", false                         // tasks come sorted by service
+	hasSymptoms := func(service string) bool {
+		if service != last {
+			last, has = service, len(v.NodesWithSymptoms(service)) > 0
+		}
+		return has
+	}
 	return func(t *api.Task, n *api.Node) string {
 		if !state.Ready(t) || !state.Wanted(t) {
 			return ""
@@ -27,16 +36,18 @@ func symptomNotes(v state.View, now time.Time) func(t *api.Task, n *api.Node) st
 				return status.TaskProblem(v.Service(t.ServiceId), y).Text
 			}
 		}
-		text, isKnown := failing[t.ServiceId]
-		if !isKnown && len(v.NodesWithSymptoms(t.ServiceId)) > 0 {
-			for _, p := range status.Service(v, v.Service(t.ServiceId), now).Problems {
-				if p.Code == api.SymptomRequestsFailing {
-					text = p.Text
-				}
+		all, isKnown := problems[t.ServiceId]
+		if !isKnown && (t.Attempt > status.RestartNotice || hasSymptoms(t.ServiceId)) {
+			all = status.Service(v, v.Service(t.ServiceId), now).Problems
+			problems[t.ServiceId] = all
+		}
+		for _, p := range all {
+			isOwn := p.Code == status.CodeRestarting && strings.HasPrefix(p.Text, rollout.Short(t.SlotId)+" ")
+			if isOwn || p.Code == api.SymptomRequestsFailing {
+				return p.Text
 			}
 		}
-		failing[t.ServiceId] = text
-		return text
+		return ""
 	}
 }
 
@@ -68,7 +79,7 @@ func (s *Server) CheckStack(
 		work.Go(func() {
 			ro := v.Rollout(svc.RolloutId)
 			if found[i] = s.closedPort(ctx, v, svc); found[i] == nil && ro.GetRelease() == stack.Release {
-				found[i] = regression(svc, ro.FromVersion, usage())
+				found[i] = regression(svc, ro.FromVersion, usage(), status.FailureAdvice(v, svc, time.Now()))
 			}
 		})
 	}
@@ -102,7 +113,7 @@ func (s *Server) closedPort(ctx context.Context, v state.View, svc *api.Service)
 const minFailed, minShare, worseFactor = 5, 0.1, 5
 
 // regression returns the problem of a service whose version fails far more requests than an older one, or nil.
-func regression(svc *api.Service, old string, usage *api.GetUsageResponse) *api.ServiceProblem {
+func regression(svc *api.Service, old string, usage *api.GetUsageResponse, advice string) *api.ServiceProblem {
 	failed, all, why := map[string]uint64{}, map[string]uint64{}, "" // by version
 	for _, u := range usage.Nodes {
 		for _, t := range u.Services {
@@ -121,7 +132,7 @@ func regression(svc *api.Service, old string, usage *api.GetUsageResponse) *api.
 		return nil
 	}
 	return &api.ServiceProblem{
-		Service: svc.Name, Code: api.SymptomRequestsFailing, Advice: status.FailureAdvice(svc),
+		Service: svc.Name, Code: api.SymptomRequestsFailing, Advice: advice,
 		Text: fmt.Sprintf("the new version has failed %d of %d requests, and the old one %d of %d: %s",
 			failed[svc.Version], all[svc.Version], failed[old], all[old], why),
 	}

@@ -32,6 +32,7 @@ func TestRegression(t *testing.T) {
 		usage := &api.GetUsageResponse{Nodes: map[string]*api.NodeUsage{
 			"a": traffic("old", c.old), "b": traffic("new", c.new),
 		}}
-		require.Equal(t, c.warns, regression(&api.Service{Id: "s/web", Version: "new"}, "old", usage) != nil, name)
+		found := regression(&api.Service{Id: "s/web", Version: "new"}, "old", usage, "")
+		require.Equal(t, c.warns, found != nil, name)
 	}
 }

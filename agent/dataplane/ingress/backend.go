@@ -263,6 +263,7 @@ func (b *backend) count(t *api.Target, start time.Time, failed, copied bool) {
 // broke counts a response that the target didn't complete.
 func (b *backend) broke(t *api.Target, copied bool) {
 	b.counters.broke(b.key(t, false), time.Now())
+	b.fail(t, broken(t.TaskId, "did not complete its response"))
 	if copied {
 		b.counters.broke(b.key(t, true), time.Now())
 	}

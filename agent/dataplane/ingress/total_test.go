@@ -39,6 +39,17 @@ func TestErrorsCountAsFailedClientsUnlessTheyAnnounceMaintenance(t *testing.T) {
 	require.Contains(t, p.Totals()[0].LastFailure, `task "s/a#1" responded with status 50`)
 }
 
+func TestAResponseThatIsCutOffFailsItsClient(t *testing.T) {
+	p, at := start(t), free(t)
+	route := onHTTP(at, &api.Target{
+		TaskId: "s/a#1", Address: speaks(t, "HTTP/1.1 200 OK\r\nContent-Length: 1000\r\n\r\nshort", true),
+	})
+	route.Service = "s/a"
+	dialable(t, p, route)
+	talk(t, at, "GET / HTTP/1.1\r\nHost: a\r\n\r\n") // returns once the proxy has closed the connection
+	require.Equal(t, []uint64{1, 0}, []uint64{p.Totals()[0].Failed, p.Totals()[0].Served()})
+}
+
 // fakeAttempt is an attempt whose results are given.
 type fakeAttempt func(*api.Target) (int, error)
 

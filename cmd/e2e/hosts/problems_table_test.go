@@ -113,7 +113,7 @@ var faults = []fault{
 	{
 		name:   "keeps-crashing",
 		inject: releases(`env = {"FAULT": "flaky"}`), heal: releases(""),
-		code: "task_restarting", cause: "exited with code 1; web.1 has failed at least", first: raised,
+		code: "task_restarting", cause: "web.1 has failed at least", first: raised,
 	},
 	{
 		name: "unhealthy", service: checked,

@@ -25,8 +25,8 @@ func clusterDoctor() *cobra.Command {
 		Long: `Check engines, nodes, runtimes, ports, networks, certificates, volumes,
 backups, images, releases, services, requests, routes and webhooks, and print
 each problem with the next step. Exits with 1 if there are any, which is always
-the case while a service has no ready task, nearly all of its requests fail, a
-backup is late, or the cluster can't accept changes. Notes aren't problems. They
+the case while a service has no ready task, most of its requests fail, a backup
+is late, or the cluster can't accept changes. Notes aren't problems. They
 are about things like a closed port that no client has tried, grants that
 operators inherited in an upgrade, and volumes that need a choice of copies.
 

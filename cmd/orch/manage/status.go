@@ -148,7 +148,11 @@ func printStackStatus(cmd *cobra.Command, client clients.Cluster, s *api.StackSt
 		if autoscale {
 			row = append(row, autoscaleCell(svc))
 		}
-		t.Add(append(row, cmp.Or(status.OwnReason(s, svc), svc.Warning))...)
+		why := cmp.Or(status.OwnReason(s, svc), svc.Warning)
+		for _, p := range svc.Problems {
+			why = cmp.Or(why, p.Text)
+		}
+		t.Add(append(row, why)...)
 	}
 	return t.Print(cmd, "table")
 }

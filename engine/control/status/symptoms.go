@@ -50,7 +50,7 @@ func (s *summary) problems() (all []*api.ServiceProblem) {
 			Service: s.svc.Name, Code: api.SymptomRequestsFailing,
 			Text: fmt.Sprintf("%d of the last %d requests through %s have failed: %s",
 				failed, requests, prose.FirstFew(slices.Compact(through)), failing[0].LastFailure),
-			Advice: FailureAdvice(s.svc),
+			Advice: FailureAdvice(s.view, s.svc, s.now),
 		})
 	}
 	if s.restarting != nil {
@@ -66,9 +66,17 @@ func sum(all []*api.Symptom, of func(*api.Symptom) uint64) (n uint64) {
 	return n
 }
 
-// FailureAdvice returns the next step for a service whose requests fail.
-func FailureAdvice(svc *api.Service) string {
-	return fmt.Sprintf("read `orch logs %s`; if a release is the cause, run `orch rollback %s`", svc.Id, svc.Stack)
+// suspectTime is how long after its rollout a version is suspected if requests fail.
+const suspectTime = 24 * time.Hour
+
+// FailureAdvice returns the next step for a service whose requests fail. The cause may be in another of its stack.
+func FailureAdvice(v state.View, svc *api.Service, now time.Time) string {
+	advice := "read `orch logs " + svc.Stack + "`"
+	if r := v.Rollout(svc.RolloutId); r.GetOutcome() == api.OutcomeSucceeded && r.FromVersion != "" &&
+		r.Release == v.Stack(svc.Stack).GetRelease() && now.Sub(r.EndedAt.AsTime()) < suspectTime {
+		advice += fmt.Sprintf("; if release %d is the cause, run `orch rollback %s`", r.Release, svc.Stack)
+	}
+	return advice
 }
 
 // isCurrent reports whether a symptom is about the tasks that the service has now. Requests that have failed say
@@ -109,8 +117,7 @@ func TaskProblem(svc *api.Service, all ...*api.Symptom) *api.ServiceProblem {
 			tasks, processes(count))
 		p.Advice = "its node has run out of memory: see `orch top`, and give the largest services a memory_limit"
 		if limit := limits.GetMemoryLimit(); limit > 0 {
-			p.Advice = fmt.Sprintf("raise its memory_limit of %s, or run fewer workers; see `orch stats %s`",
-				bytesize.Format(limit), svc.Id)
+			p.Advice = "raise its memory_limit of " + bytesize.Format(limit) + ", or run fewer workers"
 		}
 		p.Note = count < repeatedKills
 	case api.SymptomOutOfPids:
@@ -118,7 +125,7 @@ func TaskProblem(svc *api.Service, all ...*api.Symptom) *api.ServiceProblem {
 			processes(count), tasks)
 		p.Advice = "raise `pids` in its resources(), or run fewer workers"
 	case api.SymptomPaused:
-		p.Text = "something other than orch has paused " + tasks
+		p.Text, p.Note = "something other than orch has paused "+tasks, false
 		p.Advice = "end the pause on its host with `docker unpause` or `kill -CONT`, or run `orch service restart " +
 			svc.Id + "`"
 	case api.SymptomRequestsFailing: // no task has it

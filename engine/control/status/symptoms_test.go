@@ -94,7 +94,7 @@ func TestATaskThatServesButKeepsFailing(t *testing.T) {
 		require.True(t, w.End(fmt.Sprint("app/web.1#", i+1), "killed: out of memory"))
 		require.NoError(t, w.Advance(time.Minute))
 	}
-	require.Regexp(t, "^note: .*killed: out of memory.*web.1 has failed at least 3 times in 10m", said(t, w))
+	require.Regexp(t, "^note: web.1 has failed at least 3 times in 10m.*killed: out of memory", said(t, w))
 	require.NoError(t, w.Advance(10*time.Minute))
 	require.Empty(t, said(t, w))
 }

@@ -9,10 +9,7 @@ import (
 func OfProblem(row *api.Problem) *api.Event {
 	e := &api.Event{
 		Scope: row.SubjectKind, Type: api.ProblemRaised, Stack: row.Stack, Code: row.Code, Severity: row.Level,
-		Fix: row.Fix, Message: row.Text + ". To fix it: " + row.Fix,
-	}
-	if row.Ended {
-		e.Type, e.Fix, e.Message = api.ProblemEnded, "", "this is over: "+row.Text
+		Message: row.Text,
 	}
 	switch e.Scope {
 	case api.ScopeCluster, api.ScopeStack:
@@ -27,6 +24,11 @@ func OfProblem(row *api.Problem) *api.Event {
 			e.Webhook = row.Subject
 		}
 		e.Scope, e.Message = api.ScopeCluster, row.SubjectKind+" "+row.Subject+": "+e.Message
+	}
+	if row.Ended {
+		e.Type, e.Message = api.ProblemEnded, "this is over: "+e.Message
+	} else {
+		e.Fix, e.Message = row.Fix, e.Message+". To fix it: "+row.Fix
 	}
 	for _, other := range row.Others {
 		e.Message += ". Also: " + other

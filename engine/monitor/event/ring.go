@@ -35,8 +35,11 @@ func (r *Ring) Add(changes []state.Change) {
 		for _, d := range c.Deltas {
 			for _, e := range Describe(d) {
 				e.Time, e.Index = timestamppb.New(c.Time), c.Index
-				if n, is := d.After.(*api.Node); is {
-					e.Routine = r.isRoutine(e, n)
+				switch row := d.After.(type) {
+				case *api.Node:
+					e.Routine = r.isRoutine(e, row)
+				case *api.Problem:
+					e.Routine = r.isNoted(e)
 				}
 				r.all = append(r.all, e)
 				r.next++
@@ -75,6 +78,16 @@ func (r *Ring) isRoutine(e *api.Event, n *api.Node) bool {
 		return isPlanned || e.Time.AsTime().Sub(old.Time.AsTime()) < repeatedWithin
 	}
 	return isPlanned
+}
+
+// isNoted reports whether the event of a problem was already noted while its entry waited for the log. r.mu is held.
+func (r *Ring) isNoted(e *api.Event) bool {
+	for _, old := range slices.Backward(r.all) {
+		if old.Type == e.Type && old.Message == e.Message && old.Node == e.Node && old.Stack == e.Stack {
+			return old.Index == 0
+		}
+	}
+	return false
 }
 
 // Note appends an event that no log entry has caused, and reports whether it has. If such events may come in large

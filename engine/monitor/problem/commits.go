@@ -23,7 +23,8 @@ func (p *Evidence) examineCommits(add func(Finding)) {
 		advice = "a large release on a slow link only needs time; otherwise check the engines' disks, and the " +
 			"bandwidth and MTU between them"
 	}
-	problem := fmt.Sprintf("changes are waiting, and the leader has committed nothing for %s",
+	problem := fmt.Sprintf("changes are waiting, and the leader has committed nothing for %s, "+
+		"so tasks that fail aren't replaced, and `orch ps` may be outdated",
 		p.Info.CommitStall.AsDuration().Round(time.Second))
 	add(subject(KindCluster, "").finding(CodeCommitsStalled, problem, advice).criticalIf(true))
 }

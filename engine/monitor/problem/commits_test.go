@@ -1,6 +1,7 @@
 package problem
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -15,7 +16,7 @@ func TestDoctorNoticesAStalledCommitIndex(t *testing.T) {
 	}
 	p.Info.CommitStall = durationpb.New(42100 * time.Millisecond)
 	const want = "changes are waiting, and the leader has committed nothing for 42s"
-	if all := p.Examine(); len(all) != 1 || all[0].Problem != want {
+	if all := p.Examine(); len(all) != 1 || !strings.HasPrefix(all[0].Problem, want) {
 		t.Errorf("a stall: %v", all)
 	}
 }

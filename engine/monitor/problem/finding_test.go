@@ -26,7 +26,7 @@ func TestFindingsHaveRemediesAndLinks(t *testing.T) {
 	}{
 		"no leader": {spoil: func(p *Evidence) { p.Info.Leader = "" }, subject: Subject{Kind: KindCluster}},
 		"engine":    {spoil: func(p *Evidence) { p.Info.Engines[0].Damage = "torn" }, subject: a},
-		"unfit":     {spoil: func(p *Evidence) { p.Unfit["a"] = "full" }, subject: a, see: a},
+		"unfit":     {spoil: func(p *Evidence) { p.Unfit["a"] = "full" }, subject: a},
 		"drain": {
 			spoil: func(p *Evidence) {
 				p.Nodes[0].Availability = api.NodeDrain

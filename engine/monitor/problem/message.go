@@ -108,7 +108,7 @@ func bundle(rows []*api.Problem, eventType string) []*api.Problem {
 	firsts, counts := map[string]*api.Problem{}, map[*api.Problem]int{} // by stack
 	list := func(first, row *api.Problem) {
 		if counts[first]++; counts[first] <= maxOthers {
-			first.Others = append(first.Others, row.SubjectKind+" "+row.Subject+": "+row.Text)
+			first.Others = append(first.Others, strings.TrimSpace(row.SubjectKind+" "+row.Subject)+": "+row.Text)
 		}
 	}
 	for _, row := range rows {

@@ -38,7 +38,7 @@ func (p *Evidence) node(n *api.Node, add func(Finding)) {
 		add(node.finding(CodeAddressLost, why, AdvertiseHint))
 	}
 	if why := p.Unfit[n.Id]; why != "" {
-		add(node.finding(CodeEngineUnfit, why, "run `orch node inspect "+n.Name+"`").withLink(node))
+		add(node.finding(CodeEngineUnfit, why, "correct that on its host; the engine then recovers by itself"))
 	}
 	f := n.Facts
 	for _, r := range f.GetRuntimes() {

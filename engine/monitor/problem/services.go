@@ -58,7 +58,7 @@ func (p *Evidence) examineService(s *api.StackStatus, svc *api.ServiceStatus, ha
 		add(f)
 	}
 	if svc.Maintenance != "" {
-		add(service.finding(CodeInMaintenance, svc.Maintenance, "run `orch route ls`"))
+		add(service.finding(CodeInMaintenance, svc.Maintenance, "end the maintenance when you are done"))
 	}
 	if warning := status.OtherWarning(svc); warning != "" {
 		advice := "run `orch service inspect " + id + "`"

@@ -47,10 +47,12 @@ type sighting struct {
 }
 
 // outages are the codes of what is all one problem for the clients of a service, however it shows at the moment.
-var outages = []Code{
-	CodeServiceUnready, CodeServiceFailing, CodeRoleVacant, CodeNotListening, CodeRequestsFailing, CodeOutOfMemory,
-	CodeOutOfPids, CodeTaskPaused, CodeTaskRestarting,
-}
+var outages = append([]Code{
+	CodeServiceUnready, CodeServiceFailing, CodeRoleVacant, CodeNotListening, CodeRequestsFailing,
+}, reasons...)
+
+// reasons are those of them that say why tasks aren't ready.
+var reasons = []Code{CodeOutOfMemory, CodeOutOfPids, CodeTaskPaused, CodeTaskRestarting}
 
 // id returns the id of a finding's row.
 func (f Finding) id() string {
@@ -87,8 +89,9 @@ func (w *Watch) observe(found []Finding, open map[string]*api.Problem, now time.
 	for id, is := range sightings(found) {
 		s, row := cmp.Or(w.seen[id], &sighting{first: now, last: now, calm: Notice}), open[id]
 		if gap := now.Sub(s.last); s.last.Before(w.at) { // it has come back
-			if s.isTold || gap <= maxGap { // a moment of trouble long ago is no sign that it flaps
-				s.calm = min(max(s.calm, 3*gap), maxCalm)
+			// Neither another problem, nor a start, nor a moment of trouble long ago is a sign that it flaps.
+			if s.Code == is.Code && !s.Planned && !is.Planned && (s.isTold || gap <= maxGap) {
+				s.calm = min(max(s.calm, 2*gap), maxCalm)
 			}
 			if gap > maxGap {
 				s.first, s.news = now, 0
@@ -118,8 +121,8 @@ func sightings(found []Finding) map[string]sighting {
 	add := func(f Finding, isCaused bool) {
 		f.Planned = f.Planned || f.Severity == Transient
 		old, has := all[f.id()]
-		if f.Code == CodeTaskRestarting && old.Code == CodeServiceUnready && !old.isCaused { // it is between two tasks
-			f.Severity, has = old.Severity, false
+		if slices.Contains(reasons, f.Code) && old.Code == CodeServiceUnready && !old.isCaused {
+			f.Severity, has = max(f.Severity, old.Severity), false
 		}
 		if f.Code != CodeInMaintenance && (!has || f.Severity > old.Severity) {
 			all[f.id()] = sighting{Finding: f, isCaused: isCaused}
@@ -149,7 +152,7 @@ func (w *Watch) raise(open map[string]*api.Problem, told told, now time.Time) (r
 		text := strings.Trim(s.Summary+": "+s.Problem, ": ")
 		row := &api.Problem{
 			Id: id, Code: string(s.Code), Level: s.Severity.String(), SubjectKind: string(s.Subject.Kind),
-			Subject: s.Subject.ID, Stack: s.Subject.Stack, Text: strings.Join(strings.Fields(text), " "),
+			Subject: s.Subject.ID, Stack: s.Subject.Stack, Text: strings.ReplaceAll(text, "\n", "; "),
 			Fix: s.Advice, BeganAt: cmp.Or(open[id].GetBeganAt(), timestamppb.New(s.first)),
 			Caused: s.isCaused && (open[id] == nil || open[id].Caused),
 		}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/engine/api"
 	"orch/engine/monitor/event"
@@ -35,7 +36,7 @@ func newLeader(t *testing.T) *leader {
 }
 
 func (l *leader) commit(d state.Delta) {
-	l.history.Add([]state.Change{{Time: l.now, Deltas: []state.Delta{d}}})
+	l.history.Add([]state.Change{{Index: 1, Time: l.now, Deltas: []state.Delta{d}}})
 }
 
 // finds lets a time pass in which each examination has the same findings.
@@ -200,9 +201,33 @@ func TestAMomentOfTroubleDoesNotDelayALaterEnd(t *testing.T) {
 	l := newLeader(t)
 	l.finds(5*time.Second, webDown)
 	l.finds(5 * time.Minute)
-	l.finds(2*time.Minute, webDown)
-	l.finds(65 * time.Second)
-	l.sent("", "raised", "ended")
+	starting := finding(problem.KindService, "shop/web", problem.CodeServiceUnready, problem.Transient)
+	for _, before := range []problem.Finding{starting, webFails} {
+		l.finds(5*time.Second, before)
+		l.finds(100 * time.Second)
+		l.finds(2*time.Minute, webDown)
+		l.finds(65 * time.Second)
+		l.sent("", "raised", "ended")
+	}
+}
+
+func TestAMessageNamesWhyTasksAreNotReady(t *testing.T) {
+	l := newLeader(t)
+	l.finds(time.Hour, webDown, finding(problem.KindService, "shop/web", problem.CodeOutOfMemory, problem.Note))
+	l.sent("", "raised: out_of_memory")
+}
+
+// A full disk keeps the entry waiting, so the leader has told the problem without it.
+func TestAProblemThatIsStoredLateIsNotToldAgain(t *testing.T) {
+	l := newLeader(t)
+	row := &api.Problem{SubjectKind: "node", Subject: "n1", Code: "disk_full"}
+	told := event.OfProblem(row)
+	told.Time = timestamppb.New(l.now)
+	l.history.Note(false, told)
+	l.commit(state.Delta{After: row})
+	l.sent("", "raised")
+	l.commit(state.Delta{After: row})
+	l.sent("", "raised")
 }
 
 func TestStacksHaveTheirOwnMessages(t *testing.T) {
