@@ -11,10 +11,16 @@ import (
 	"orch/engine/state/phrase"
 )
 
+// IsDeploy reports whether a release, which may be nil, was deployed from a playbook, and not made of an earlier one.
+func IsDeploy(r *api.Release) bool {
+	code := phrase.CauseOf(r).GetCode()
+	return code == phrase.Run.Code || code == phrase.RunKeep.Code
+}
+
 // OwnSource returns the source to show next to a release. Only a deploy has a message of its own. Other releases store
 // an earlier one's with the code that they keep or restore, and it doesn't say why they were made.
 func OwnSource(r *api.Release) *api.Source {
-	if code := phrase.CauseOf(r).GetCode(); r.Source == nil || code == phrase.Run.Code || code == phrase.RunKeep.Code {
+	if r.Source == nil || IsDeploy(r) {
 		return r.Source
 	}
 	s := proto.CloneOf(r.Source)

@@ -71,9 +71,10 @@ const suspectTime = 24 * time.Hour
 
 // FailureAdvice returns the next step for a service whose requests fail. The cause may be in another of its stack.
 func FailureAdvice(v state.View, svc *api.Service, now time.Time) string {
-	advice := "read `orch logs " + svc.Stack + "`"
+	advice := "read `orch logs " + svc.Stack + " --since 5m`"
 	if r := v.Rollout(svc.RolloutId); r.GetOutcome() == api.OutcomeSucceeded && r.FromVersion != "" &&
-		r.Release == v.Stack(svc.Stack).GetRelease() && now.Sub(r.EndedAt.AsTime()) < suspectTime {
+		r.Release == v.Stack(svc.Stack).GetRelease() && state.IsDeploy(v.Release(svc.Stack, r.Release)) &&
+		now.Sub(r.EndedAt.AsTime()) < suspectTime {
 		advice += fmt.Sprintf("; if release %d is the cause, run `orch rollback %s`", r.Release, svc.Stack)
 	}
 	return advice

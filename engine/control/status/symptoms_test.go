@@ -98,3 +98,22 @@ func TestATaskThatServesButKeepsFailing(t *testing.T) {
 	require.NoError(t, w.Advance(10*time.Minute))
 	require.Empty(t, said(t, w))
 }
+
+func TestOnlyARecentDeploymentIsWorthARollback(t *testing.T) {
+	w := running(t)
+	advises := func() bool {
+		v := w.State.View()
+		return strings.Contains(status.FailureAdvice(v, v.Service("app/web"), w.Now), "orch rollback")
+	}
+	require.False(t, advises(), "the first release")
+	for _, cause := range []string{"restart web", "run"} {
+		svc := web(2)
+		svc.Ports, svc.Task.Image = nil, "app:"+cause[:3]
+		_, err := w.Apply(&api.StackSpec{Name: "app", Services: []*api.ServiceSpec{svc}}, cause)
+		require.NoError(t, err)
+		require.NoError(t, w.Advance(10*time.Minute))
+		require.Equal(t, cause == "run", advises(), cause)
+	}
+	require.NoError(t, w.Advance(25*time.Hour))
+	require.False(t, advises(), "an old release")
+}

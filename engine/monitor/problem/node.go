@@ -3,6 +3,7 @@ package problem
 import (
 	"fmt"
 	"path"
+	"strings"
 	"time"
 
 	"orch/engine/api"
@@ -37,8 +38,8 @@ func (p *Evidence) node(n *api.Node, add func(Finding)) {
 	if why := LostNodeAddress(n); why != "" {
 		add(node.finding(CodeAddressLost, why, AdvertiseHint))
 	}
-	if why := p.Unfit[n.Id]; why != "" {
-		add(node.finding(CodeEngineUnfit, why, "correct that on its host; the engine then recovers by itself"))
+	if why := strings.ReplaceAll(p.Unfit[n.Id], "\n", "; "); why != "" {
+		add(node.finding(CodeEngineUnfit, why, "fix that on its host, for example by freeing space"))
 	}
 	f := n.Facts
 	for _, r := range f.GetRuntimes() {
