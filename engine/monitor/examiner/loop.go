@@ -79,6 +79,9 @@ func (l *Loop) Run(ctx context.Context, r *loop.Run) error {
 			// One slow examination doesn't mean that the cluster is large: its host may have been busy.
 			examined, at, took = inputs, p.Now, min(time.Since(p.Now), 4*took+time.Millisecond)
 		}
+		if inputs != examined { // outdated findings would make a moment look like a minute
+			continue
+		}
 		isReplaced := func(p *api.Problem) bool { return unstored[p.Id] != nil }
 		stored := slices.AppendSeq(slices.DeleteFunc(l.Store.View().Problems(), isReplaced), maps.Values(unstored))
 		l.store(ctx, watch.Next(l.Findings(), stored, l.History, time.Now()), unstored)

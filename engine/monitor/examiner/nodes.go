@@ -33,7 +33,6 @@ func (l *Loop) checkNodes(ctx context.Context, report func(nodeChecks)) {
 	for round, pause := 0, checkInterval; wake.Sleep(ctx, pause); round++ {
 		v := l.Store.View()
 		nodes, from := v.Nodes(), []string(nil)
-		pause = max(checkInterval, time.Duration(len(nodes))*pausePerNode)
 		for _, f := range c.network {
 			if len(from) < checkedNodes && !slices.Contains(from, f.Node) {
 				from = append(from, f.Node)
@@ -57,6 +56,9 @@ func (l *Loop) checkNodes(ctx context.Context, report func(nodeChecks)) {
 		}
 		if !wasClean || len(c.network) > 0 || slices.ContainsFunc(c.images, lacksCopy) {
 			c.revision++
+		}
+		if pause = checkInterval; len(c.network) == 0 { // a failure must be seen again before it has lasted
+			pause = max(pause, time.Duration(len(nodes))*pausePerNode)
 		}
 		report(c)
 	}

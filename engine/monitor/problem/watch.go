@@ -122,7 +122,7 @@ func sightings(found []Finding) map[string]sighting {
 		f.Planned = f.Planned || f.Severity == Transient
 		old, has := all[f.id()]
 		if slices.Contains(reasons, f.Code) && old.Code == CodeServiceUnready && !old.isCaused {
-			f.Severity, has = max(f.Severity, old.Severity), false
+			f.Severity, f.Problem, has = max(f.Severity, old.Severity), f.Problem+"; "+old.Problem, false
 		}
 		if f.Code != CodeInMaintenance && (!has || f.Severity > old.Severity) {
 			all[f.id()] = sighting{Finding: f, isCaused: isCaused}

@@ -214,7 +214,7 @@ func TestAMomentOfTroubleDoesNotDelayALaterEnd(t *testing.T) {
 func TestAMessageNamesWhyTasksAreNotReady(t *testing.T) {
 	l := newLeader(t)
 	l.finds(time.Hour, webDown, finding(problem.KindService, "shop/web", problem.CodeOutOfMemory, problem.Note))
-	l.sent("", "raised: out_of_memory")
+	l.sent("", "raised: out_of_memory; service_unready")
 }
 
 // A full disk keeps the entry waiting, so the leader has told the problem without it.
