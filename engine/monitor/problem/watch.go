@@ -89,8 +89,8 @@ func (w *Watch) observe(found []Finding, open map[string]*api.Problem, now time.
 	for id, is := range sightings(found) {
 		s, row := cmp.Or(w.seen[id], &sighting{first: now, last: now, calm: Notice}), open[id]
 		if gap := now.Sub(s.last); s.last.Before(w.at) { // it has come back
-			// Neither another problem, nor a start, nor a moment of trouble long ago is a sign that it flaps.
-			if s.Code == is.Code && !s.Planned && !is.Planned && (s.isTold || gap <= maxGap) {
+			// Neither another problem, nor a start, nor a moment of trouble is a sign that it flaps.
+			if s.Code == is.Code && !s.Planned && !is.Planned && (s.isTold || gap <= maxGap && s.news >= Notice/2) {
 				s.calm = min(max(s.calm, 2*gap), maxCalm)
 			}
 			if gap > maxGap {

@@ -199,10 +199,8 @@ func TestAClosedPortIsToldOnceAClientHasFailed(t *testing.T) {
 
 func TestAMomentOfTroubleDoesNotDelayALaterEnd(t *testing.T) {
 	l := newLeader(t)
-	l.finds(5*time.Second, webDown)
-	l.finds(5 * time.Minute)
 	starting := finding(problem.KindService, "shop/web", problem.CodeServiceUnready, problem.Transient)
-	for _, before := range []problem.Finding{starting, webFails} {
+	for _, before := range []problem.Finding{webDown, starting, webFails} {
 		l.finds(5*time.Second, before)
 		l.finds(100 * time.Second)
 		l.finds(2*time.Minute, webDown)
