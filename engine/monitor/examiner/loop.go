@@ -24,8 +24,8 @@ const (
 	Interval = 5 * time.Second
 	// restInterval replaces it while nothing changes but the time.
 	restInterval = 30 * time.Second
-	// In a large cluster, these pauses are at least so many times as long as an examination takes.
-	intervalFactor, restFactor = 100, 5000
+	// In a large cluster, these pauses grow with its size. An examination takes about a microsecond for each task.
+	intervalPerRow, restPerRow = 200 * time.Microsecond, 2 * time.Millisecond
 	// storeTimeout is how long the log may take to store problems. After that, they are told without it.
 	storeTimeout = 10 * time.Second
 )
@@ -56,17 +56,18 @@ func (l *Loop) Run(ctx context.Context, r *loop.Run) error {
 		watch    problem.Watch
 		checks   nodeChecks
 		examined string // the inputs of the last examination
-		at       time.Time
-		took     time.Duration
+		at       = time.Now()
 		unstored = map[string]*api.Problem{}
 	)
 	r.Go(func() { l.checkNodes(ctx, func(c nodeChecks) { r.Post(func() { checks = c }) }) })
 	for r.Sleep(ctx, wake.Aligned(Interval)) {
 		info, _ := call(ctx, l.Cluster.Info, &api.InfoRequest{}) // the leader's own returns no error
 		inputs := fmt.Sprint(info.AppliedIndex, info.CommitStall, info.Engines, checks.revision)
-		pause := intervalFactor * took
+		nodes, tasks := l.Store.View().Size()
+		size := time.Duration(tasks + nodes)
+		pause := size * intervalPerRow
 		if inputs == examined {
-			pause = max(restInterval, restFactor*took)
+			pause = max(restInterval, size*restPerRow)
 		}
 		if time.Since(at) >= pause {
 			p, err := Gather(ctx, l.Cluster)
@@ -76,8 +77,7 @@ func (l *Loop) Run(ctx context.Context, r *loop.Run) error {
 			p.Network, p.Images = checks.network, checks.images
 			found := p.Examine()
 			l.findings.Store(&found)
-			// One slow examination doesn't mean that the cluster is large: its host may have been busy.
-			examined, at, took = inputs, p.Now, min(time.Since(p.Now), 4*took+time.Millisecond)
+			examined, at = inputs, p.Now
 		}
 		if inputs != examined { // outdated findings would make a moment look like a minute
 			continue
