@@ -78,7 +78,7 @@ func (s *Server) CheckStack(
 		}
 		work.Go(func() {
 			ro := v.Rollout(svc.RolloutId)
-			if found[i] = s.closedPort(ctx, v, svc); found[i] == nil && ro.GetRelease() == stack.Release {
+			if found[i] = s.closedPort(ctx, v, svc); found[i] == nil && isNew(v, stack, ro) {
 				found[i] = regression(svc, ro.FromVersion, usage(), status.FailureAdvice(v, svc, time.Now()))
 			}
 		})
@@ -86,6 +86,16 @@ func (s *Server) CheckStack(
 	work.Wait()
 	found = slices.DeleteFunc(found, func(p *api.ServiceProblem) bool { return p == nil })
 	return connect.NewResponse(&api.CheckStackResponse{Problems: found}), nil
+}
+
+// newFor is how long after its rollout a version is compared with the old one.
+const newFor = 10 * time.Minute
+
+// isNew reports whether a rollout, which may be nil, has just deployed a version. The proxies' counters of a version
+// that has served for longer, or that a rollback returns to, may have outages that are long over.
+func isNew(v state.View, stack *api.Stack, ro *api.Rollout) bool {
+	return ro.GetRelease() == stack.Release && state.IsDeploy(v.Release(stack.Name, stack.Release)) &&
+		time.Since(ro.GetEndedAt().AsTime()) < newFor
 }
 
 // closedPort has the node of one of a service's tasks connect to its ports. It returns nil unless one is closed.
