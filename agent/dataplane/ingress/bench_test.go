@@ -2,7 +2,6 @@ package ingress
 
 import (
 	"bufio"
-	"context"
 	"crypto/tls"
 	"net"
 	"net/http"
@@ -70,9 +69,9 @@ func BenchmarkRequests(b *testing.B) {
 			p, at := start(b), free(b)
 			log := accesslog.New(&accesslog.File{Path: filepath.Join(b.TempDir(), "log")})
 			p.LogAccess = log.Add
-			ctx, cancel := context.WithCancel(b.Context())
-			defer cancel()
-			go log.Run(ctx)
+			var logging sync.WaitGroup
+			logging.Go(func() { log.Run(b.Context()) })
+			b.Cleanup(logging.Wait) // before its folder is removed
 			r := on(at, to(answering(b))...)
 			r.Protocol, r.Rule = c.protocol, c.rule
 			if c.mirror > 0 {
