@@ -24,7 +24,7 @@ const (
 	// refreshInterval is how often the counts of the same symptoms are updated. Each update is an entry in the log.
 	refreshInterval = 20 * time.Second
 	// Requests are failing once minFailures have failed, in more than one sample, and failureRatio times as many as
-	// have succeeded, which leaves room for those of monitors. One that has reached no task is enough, because the
+	// have succeeded, which leaves room for uptime monitors. One that has reached no task is enough, because the
 	// proxy has tried all of them for long.
 	minFailures, failureRatio = 5, 2
 )

@@ -54,8 +54,8 @@ func symptomNotes(v state.View, now time.Time) func(t *api.Task, n *api.Node) st
 // listenTime is how long after its start a task has to open its ports, before a deployment warns.
 const listenTime = time.Second
 
-// CheckStack returns what is wrong with the ports and the requests of a stack's services. Nodes that don't respond, or
-// are too old, add nothing.
+// CheckStack returns what is wrong with the ports and the requests of a stack's services. Nodes that are too old for
+// the check add nothing.
 func (s *Server) CheckStack(
 	ctx context.Context, r *connect.Request[api.CheckStackRequest],
 ) (*connect.Response[api.CheckStackResponse], error) {
@@ -98,17 +98,22 @@ func isNew(v state.View, stack *api.Stack, ro *api.Rollout) bool {
 		time.Since(ro.GetEndedAt().AsTime()) < newFor
 }
 
-// closedPort has the node of one of a service's tasks connect to its ports. It returns nil unless one is closed.
+// closedPort has the node of one of a service's tasks connect to its ports. It returns nil if all are open.
 func (s *Server) closedPort(ctx context.Context, v state.View, svc *api.Service) *api.ServiceProblem {
 	tasks := v.TasksOf(svc.Id)
 	i := slices.IndexFunc(tasks, func(t *api.Task) bool { return state.Ready(t) && state.Wanted(t) })
-	if i < 0 {
+	if i < 0 || state.AgentSet(v.Node(tasks[i].NodeId)) < state.KeepsProblems {
 		return nil
 	}
 	t := tasks[i]
 	until := time.Now().Add(min(listenTime, listenTime-time.Since(t.Status.StartedAt.AsTime())))
 	for {
-		a, _ := s.Nodes.Ask(ctx, t.NodeId, &api.Ask{What: &api.Ask_Ports{Ports: &api.PortsQuery{Task: t.Id}}})
+		a, err := s.Nodes.Ask(ctx, t.NodeId, &api.Ask{What: &api.Ask_Ports{Ports: &api.PortsQuery{Task: t.Id}}})
+		if err != nil {
+			return &api.ServiceProblem{
+				Service: svc.Name, Text: "its ports could not be checked: " + err.Error(), Advice: "run `orch doctor`",
+			}
+		}
 		if len(a.GetSymptoms()) == 0 {
 			return nil
 		}

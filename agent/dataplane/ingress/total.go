@@ -29,7 +29,7 @@ func (t *total) count(now time.Time, bucket int, took time.Duration, failed bool
 	t.latencies += took
 }
 
-// fail counts a request or connection that has failed for its client. t and f are those of its last attempt.
+// fail counts a request or connection that has failed for its client. t and f describe its last attempt.
 func (b *backend) fail(t *api.Target, f *failure) {
 	key, c := b.key(t, false), b.counters
 	if c == nil || key.service == "" {
