@@ -292,7 +292,7 @@ func checks(
 	target := health.Target{Address: address, Exec: exec}
 	probe := func(ctx context.Context) error { return health.Probe(ctx, c, target) }
 	_ = health.Run(ctx, c, probe, func(r health.Result) { // its only error is that of ctx
-		report(worker.Health{Healthy: r.Healthy, GivenUp: health.Unhealthy(c, r), Reason: r.Error})
+		report(worker.Health{Healthy: r.Healthy, GivenUp: health.Unhealthy(c, r), Slow: r.Slow, Reason: r.Error})
 	})
 }
 

@@ -17,6 +17,8 @@ type Result struct {
 	Healthy  bool
 	Failures int    // consecutive, without those of the start period
 	Error    string // of the latest failed probe; empty after a success
+	// Slow is set if the latest probe has timed out, and so have all failures among as many probes as the check allows.
+	Slow bool
 }
 
 // ErrNotProbed is wrapped by the errors of probes that could not run because the
@@ -70,6 +72,7 @@ func Run(ctx context.Context, c *api.HealthCheck, probe func(context.Context) er
 	var last Result
 	reported, succeeded := false, false
 	started := time.Now()
+	doubt := 0 // how many probes have yet to time out until the last real failure is too long ago
 	for {
 		pauses := awaitThaw(ctx)
 		probed := time.Now()
@@ -90,13 +93,17 @@ func Run(ctx context.Context, c *api.HealthCheck, probe func(context.Context) er
 		switch now := time.Now(); {
 		case err == nil:
 			next = Result{Healthy: true}
-			succeeded = true
+			succeeded, doubt = true, 0
 		case errors.Is(err, ErrNotProbed):
 		default:
 			next.Error = cause(err).Error()
 			if errors.Is(err, context.DeadlineExceeded) {
 				next.Error = "no answer within " + timeout.String()
 			}
+			if doubt--; !errors.Is(cause(err), errTimeout) {
+				doubt = retries
+			}
+			next.Slow = doubt <= 0
 			if succeeded || !now.Before(countFrom) {
 				next.Failures++
 				countFrom = now.Add(interval)

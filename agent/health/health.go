@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"os"
 	"strconv"
 	"strings"
 	"time"
@@ -66,6 +67,9 @@ func Probe(ctx context.Context, c *api.HealthCheck, t Target) error {
 		}
 		exit, output, err := t.Exec(ctx, c.Command)
 		if err != nil {
+			if ctx.Err() != nil && !errors.Is(err, ErrNotProbed) {
+				err = ctx.Err() // however the runtime words it
+			}
 			return fmt.Errorf("%s: %w", api.CheckCommand(c), cause(err))
 		}
 		if exit != 0 {
@@ -107,10 +111,12 @@ func probeHTTP(ctx context.Context, client *http.Client, c *api.HealthCheck, whe
 	return fmt.Errorf("GET %s: %s: %s", where, res.Status, firstLine(string(body)))
 }
 
+var errTimeout = errors.New("no answer in time")
+
 // cause returns the innermost cause of a network error, which reads best.
 func cause(err error) error {
-	if errors.Is(err, context.DeadlineExceeded) {
-		return errors.New("no answer in time")
+	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded) {
+		return errTimeout
 	}
 	var u *url.Error
 	if errors.As(err, &u) {

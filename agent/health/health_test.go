@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
 	"net/url"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -223,4 +225,50 @@ func TestProbeAcceptsSeveralStatuses(t *testing.T) {
 	}
 	require.EqualError(t, probe(302, 200), "GET "+s.URL+"/302: 302 Found: it redirects to /wp-admin/install.php; "+
 		"check another path, or accept redirects with status = range(200, 400)")
+}
+
+func TestATimeoutIsToldFromAFailure(t *testing.T) {
+	for _, kind := range []string{api.HealthHTTP, api.HealthTCP, api.HealthCmd} {
+		synctest.Test(t, func(t *testing.T) {
+			// The probes pass (+), time out (t) or are refused (r). After those above an s, the task is slow.
+			const (
+				probes = "+tttrttt+t"
+				want   = "-sss--ss-s"
+			)
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			var last Result
+			var got string
+			fail := func(ctx context.Context) error {
+				if probes[len(got)-1] == 'r' {
+					return errRefused
+				}
+				<-ctx.Done()
+				return os.ErrDeadlineExceeded // as the poller may say, instead of the context
+			}
+			target := Target{
+				Address: "task.test",
+				Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
+					if kind == api.HealthHTTP && probes[len(got)-1] == 't' {
+						silent, _ := net.Pipe()
+						return silent, nil
+					}
+					return nil, fail(ctx)
+				},
+				Exec: func(ctx context.Context, _ []string) (int, string, error) {
+					return -1, "", errors.New(fail(ctx).Error())
+				},
+			}
+			check := &api.HealthCheck{Type: kind, Command: []string{"ping"}, Retries: 2}
+			_ = Run(ctx, check, func(ctx context.Context) error {
+				if got += map[bool]string{true: "s", false: "-"}[last.Slow]; len(got) > len(probes) {
+					cancel()
+				} else if probes[len(got)-1] != '+' {
+					return Probe(ctx, check, target)
+				}
+				return nil
+			}, func(r Result) { last = r })
+			require.Equal(t, want, got[1:], kind)
+		})
+	}
 }

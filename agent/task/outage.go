@@ -37,6 +37,8 @@ type Outage struct {
 	Reason string
 	// Unobserved is since when nothing shows that the task runs; zero: something does.
 	Unobserved time.Time
+	// Alive is set if an unobserved task still has its process. If it is slow, it then remains the last resort.
+	Alive bool
 	// Drained is set if the task gets no more requests and only waits to be stopped.
 	Drained bool
 }
@@ -56,7 +58,7 @@ func (o Outage) Apply(s *api.TaskStatus) *api.TaskStatus {
 		return s
 	}
 	s.Ready, s.Message, s.UnobservedSince = false, "its state is unknown: "+o.Reason, timestamppb.New(o.Unobserved)
-	s.Roles = nil
+	s.Roles, s.Slow = nil, s.Slow && o.Alive
 	if s.State < api.TaskState_TASK_STATE_STARTING {
 		if s.Message = o.Reason; s.HostFaultSince == nil {
 			s.HostFaultSince = s.UnobservedSince

@@ -260,13 +260,13 @@ func afterPass(h *api.HealthCheck, hasPassed bool) *api.HealthCheck {
 // check has failed as often as it allows, as with an agent that has seen its successes.
 func (a *actor) readiness(h Health) {
 	a.update(func(s *api.TaskStatus) {
-		if s.State > api.TaskState_TASK_STATE_RUNNING {
+		if s.State > api.TaskState_TASK_STATE_RUNNING || h == (Health{}) { // no probe could run yet
 			return
 		}
 		if h.Healthy && a.unproven != nil {
 			s.ImageHealth, a.unproven = a.unproven, nil
 		}
-		s.Ready = h.Healthy || s.Ready && (!h.GivenUp || a.unproven != nil)
+		s.Ready, s.Slow = h.Healthy || s.Ready && (!h.GivenUp || a.unproven != nil), h.Slow
 		s.Message = "health check failed: " + h.Reason
 		if s.ImageHealth != nil {
 			s.Message = "its image's health check failed: " + h.Reason

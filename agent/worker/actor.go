@@ -60,6 +60,7 @@ type actor struct {
 	idle       bool            // the task was seen not to run, and isn't being started
 	givenUp    bool            // an assignment has said that the task has ended
 	healthy    bool            // the task is ready, apart from its sidecars
+	slow       bool            // its own check has passed before, and only times out now
 	namespace  string
 	processes  task.Processes
 	current    context.CancelFunc
@@ -98,7 +99,7 @@ func (w *Worker) newActor(as *api.Assignment) *actor {
 	a.status = &api.TaskStatus{TaskId: t.ID}
 	if as.Status != nil {
 		a.status = proto.CloneOf(as.Status)
-		a.healthy = as.Status.Ready
+		a.healthy, a.slow = as.Status.Ready, as.Status.Slow
 	}
 	if s := a.status; s.UnobservedSince != nil { // an outage has outlasted the agent, which finds out again
 		s.UnobservedSince, s.HostFaultSince, s.Message = nil, nil, ""

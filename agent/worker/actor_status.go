@@ -19,16 +19,17 @@ func (a *actor) update(change func(*api.TaskStatus)) {
 		return
 	}
 	s := proto.CloneOf(a.status)
-	s.Ready = a.healthy
+	s.Ready, s.Slow = a.healthy, a.slow
 	change(s)
-	a.healthy = s.Ready
-	all, unready := a.sidecars.statuses()
+	a.healthy, a.slow = s.Ready, s.Slow
+	all, unready, isFailing := a.sidecars.statuses()
 	if s.Sidecars = all; s.Ready && unready != "" {
 		s.Ready, s.Message = false, unready
 	}
 	if s.State < a.status.State {
 		s.State = a.status.State // states only advance
 	}
+	s.Slow = !s.Ready && (a.healthy || a.slow) && !isFailing && s.State == api.TaskState_TASK_STATE_RUNNING
 	if s.State != a.status.State || s.StateSince == nil {
 		s.StateSince = timestamppb.Now()
 	}

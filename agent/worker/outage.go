@@ -140,6 +140,7 @@ func (a *actor) setOutage(reason string, w *witness) bool {
 	if current && reason != "" {
 		next.Reason, next.Drained = reason, signs.ToStop && a.k.Drained
 		if !signs.Runs() {
+			next.Alive = signs.Alive
 			if next.Unobserved = a.outage.Unobserved; next.Unobserved.IsZero() {
 				next.Unobserved = time.Now()
 				a.dropRoles()

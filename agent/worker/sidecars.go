@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -300,9 +301,10 @@ func (c *sidecars) await(ctx context.Context) bool {
 }
 
 // statuses returns the statuses of the declared sidecars, and why the task isn't ready because of them, or "".
-func (c *sidecars) statuses() (all []*api.SidecarStatus, unready string) {
+// isFailing is set unless those that keep it from being ready are only slow.
+func (c *sidecars) statuses() (all []*api.SidecarStatus, unready string, isFailing bool) {
 	if c == nil {
-		return nil, ""
+		return nil, "", false
 	}
 	for _, s := range c.all {
 		if holds(s) {
@@ -323,11 +325,12 @@ func (c *sidecars) statuses() (all []*api.SidecarStatus, unready string) {
 			is.Message = now.ended
 		}
 		all = append(all, is)
-		if !is.Ready && unready == "" && now.gates(st) {
-			unready = strings.TrimSuffix(s.what()+" isn't ready: "+is.Message, ": ")
+		if !is.Ready && now.gates(st) {
+			unready = cmp.Or(unready, strings.TrimSuffix(s.what()+" isn't ready: "+is.Message, ": "))
+			isFailing = isFailing || !st.GetSlow()
 		}
 	}
-	return all, unready
+	return all, unready, isFailing
 }
 
 func ended(s *api.TaskStatus) bool { return s.GetState() >= api.TaskState_TASK_STATE_COMPLETE }

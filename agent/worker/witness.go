@@ -49,12 +49,12 @@ func (a *actor) newWitness(ctx context.Context) *witness {
 		check, probed = afterPass(check, i == 0 && status.Ready), true
 		w.checks.Go(func() {
 			a.check(ctx, sinceStart(check, status.StartedAt.AsTime()), status.Address, nil, func(h Health) {
-				w.mu.Lock()
-				w.results[i] = h
-				w.mu.Unlock()
 				if i == 0 {
 					a.readiness(h) // the actor runs no check while it waits for Inspect
 				}
+				w.mu.Lock()
+				w.results[i] = h
+				w.mu.Unlock()
 				select {
 				case answered <- struct{}{}:
 				default:

@@ -18,6 +18,7 @@ import (
 type LocalTask struct {
 	Address   string
 	Ready     bool
+	Slow      bool   // as in TaskStatus
 	Namespace string // path of its network namespace; empty: that of the host
 	Roles     []string
 }
@@ -31,6 +32,7 @@ type Checks func(ctx context.Context, check *api.HealthCheck, address string,
 type Health struct {
 	Healthy bool
 	GivenUp bool   // it has failed as many times in a row as the check allows
+	Slow    bool   // it fails only by timing out
 	Reason  string // of the latest failure
 }
 

@@ -2120,6 +2120,7 @@ type Endpoint struct {
 	Starting   bool                   `protobuf:"varint,10,opt,name=starting,proto3" json:"starting,omitempty"`                                                                           // attached to its networks, but out of rotation: not ready yet, or not any more
 	Resolvers  []string               `protobuf:"bytes,11,rep,name=resolvers,proto3" json:"resolvers,omitempty"`                                                                          // as TaskSpec.dns
 	Unready    bool                   `protobuf:"varint,20,opt,name=unready,proto3" json:"unready,omitempty"`                                                                             // it is starting, runs, and its service has serve_unready
+	Slow       bool                   `protobuf:"varint,25,opt,name=slow,proto3" json:"slow,omitempty"`                                                                                   // it is starting, and gets traffic while no task is ready
 	AsksDocker bool                   `protobuf:"varint,21,opt,name=asks_docker,json=asksDocker,proto3" json:"asks_docker,omitempty"`                                                     // it has TaskSpec.docker_aliases
 	// The following are only set if its version has roles.
 	RoleSince     map[string]uint64 `protobuf:"bytes,22,rep,name=role_since,json=roleSince,proto3" json:"role_since,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // as in Task
@@ -2239,6 +2240,13 @@ func (x *Endpoint) GetResolvers() []string {
 func (x *Endpoint) GetUnready() bool {
 	if x != nil {
 		return x.Unready
+	}
+	return false
+}
+
+func (x *Endpoint) GetSlow() bool {
+	if x != nil {
+		return x.Slow
 	}
 	return false
 }
@@ -5658,7 +5666,7 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a=\n" +
 	"\x0fNamedSinceEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xdb\x05\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xf9\x05\n" +
 	"\bEndpoint\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x1d\n" +
 	"\n" +
@@ -5675,7 +5683,8 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	" \x01(\bB\x04\x88\xb5\x18\x03R\bstarting\x12\"\n" +
 	"\tresolvers\x18\v \x03(\tB\x04\x88\xb5\x18\n" +
 	"R\tresolvers\x12\"\n" +
-	"\aunready\x18\x14 \x01(\bB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\aunready\x12%\n" +
+	"\aunready\x18\x14 \x01(\bB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\aunready\x12\x1c\n" +
+	"\x04slow\x18\x19 \x01(\bB\b\x88\xb5\x18\r\x98\xb5\x18\x01R\x04slow\x12%\n" +
 	"\vasks_docker\x18\x15 \x01(\bB\x04\x88\xb5\x18\fR\n" +
 	"asksDocker\x12E\n" +
 	"\n" +

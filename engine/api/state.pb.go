@@ -3912,7 +3912,9 @@ type TaskStatus struct {
 	// A hash of its image's layers and command. Unlike image_id, it is the same in all of Docker's stores; 0: unknown.
 	ImageContent uint64 `protobuf:"fixed64,24,opt,name=image_content,json=imageContent,proto3" json:"image_content,omitempty"`
 	// The roles whose checks pass, sorted. state.Roles says which of them the task holds.
-	Roles         []string `protobuf:"bytes,25,rep,name=roles,proto3" json:"roles,omitempty"`
+	Roles []string `protobuf:"bytes,25,rep,name=roles,proto3" json:"roles,omitempty"`
+	// It runs, and isn't ready only because its health checks time out. Apply doesn't read this; see state.IsSlow.
+	Slow          bool `protobuf:"varint,26,opt,name=slow,proto3" json:"slow,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4120,6 +4122,13 @@ func (x *TaskStatus) GetRoles() []string {
 		return x.Roles
 	}
 	return nil
+}
+
+func (x *TaskStatus) GetSlow() bool {
+	if x != nil {
+		return x.Slow
+	}
+	return false
 }
 
 // SidecarStatus is the status of a task's sidecar.
@@ -6887,7 +6896,7 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\x120\n" +
 	"\x05since\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x126\n" +
 	"\bdeadline\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\bdeadline\x12:\n" +
-	"\rreason_phrase\x18\x04 \x01(\v2\x0f.orch.v1.PhraseB\x04\x88\xb5\x18\vR\freasonPhrase\"\xab\t\n" +
+	"\rreason_phrase\x18\x04 \x01(\v2\x0f.orch.v1.PhraseB\x04\x88\xb5\x18\vR\freasonPhrase\"\xc9\t\n" +
 	"\n" +
 	"TaskStatus\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12(\n" +
@@ -6924,7 +6933,8 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\x0emessage_phrase\x18\x16 \x01(\v2\x0f.orch.v1.PhraseB\x04\x88\xb5\x18\vR\rmessagePhrase\x12O\n" +
 	"\x10unobserved_since\x18\x17 \x01(\v2\x1a.google.protobuf.TimestampB\b\x88\xb5\x18\v\x90\xb5\x18\x01R\x0funobservedSince\x12-\n" +
 	"\rimage_content\x18\x18 \x01(\x06B\b\x88\xb5\x18\f\x90\xb5\x18\x01R\fimageContent\x12\x1a\n" +
-	"\x05roles\x18\x19 \x03(\tB\x04\x88\xb5\x18\fR\x05roles\"\xeb\x01\n" +
+	"\x05roles\x18\x19 \x03(\tB\x04\x88\xb5\x18\fR\x05roles\x12\x1c\n" +
+	"\x04slow\x18\x1a \x01(\bB\b\x88\xb5\x18\r\x90\xb5\x18\x01R\x04slow\"\xeb\x01\n" +
 	"\rSidecarStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03run\x18\x02 \x01(\rR\x03run\x12(\n" +

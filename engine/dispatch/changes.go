@@ -17,8 +17,9 @@ func (f *feed) note(d state.Delta) {
 	switch r := cmp.Or(d.After, d.Before).(type) {
 	case *api.Task:
 		before, after := sides[*api.Task](d)
-		// Once its service has lost its ports, a task leaves the table without a new epoch.
-		if was, is := state.Listed(before), state.Listed(after); was != is || is && before.Epoch != after.Epoch {
+		// Once its service has lost its ports, a task leaves the table without a new epoch. Nor has a slow one any.
+		if was, is := state.Listed(before), state.Listed(after); was != is ||
+			is && (before.Epoch != after.Epoch || state.IsSlow(before) || state.IsSlow(after)) {
 			f.enter(r.ServiceId, privateTopics(r.ServiceId, r.Addresses)) // jobs have no addresses of their own
 			f.touch(r.ServiceId, row{taskRow, r.Id})
 		}

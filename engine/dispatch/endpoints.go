@@ -253,7 +253,7 @@ func endpointOf(v state.View, t *api.Task) *api.Endpoint {
 	}
 	e := &api.Endpoint{
 		TaskId: t.Id, ServiceId: service, NodeId: t.NodeId, Address: t.Status.GetAddress(),
-		Draining: part == state.Draining, Starting: part == state.Out,
+		Draining: part == state.Draining, Starting: part == state.Out, Slow: state.IsSlow(t),
 		Version: t.Version, HostPorts: task.GetHostPorts(), Resolvers: task.GetDns(),
 		Slot:       strings.TrimPrefix(t.SlotId, t.ServiceId+"."),
 		Addresses:  byNetwork(v.Service(t.ServiceId).GetStack(), t.Addresses),

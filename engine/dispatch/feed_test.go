@@ -132,7 +132,9 @@ func (f *fed) disturb(t *rapid.T, node string) {
 		}
 	case 3:
 		for _, task := range v.TasksOn(node) {
-			f.SetReady(task.Id, rapid.Bool().Draw(t, "ready"))
+			if f.SetReady(task.Id, rapid.Bool().Draw(t, "ready")); rapid.Bool().Draw(t, "slow") {
+				f.SetSlow(task.Id)
+			}
 		}
 	case 4:
 		if v.Stack(stack) != nil {

@@ -253,7 +253,7 @@ func (a *agent) wake(w *World) (at time.Time) {
 func (w *World) to(st *api.TaskStatus, s api.TaskState, message string) *api.TaskStatus {
 	st = proto.CloneOf(st)
 	now := timestamppb.New(w.Now)
-	st.State, st.StateSince, st.Message, st.Ready = s, now, message, false
+	st.State, st.StateSince, st.Message, st.Ready, st.Slow = s, now, message, false, false
 	switch s {
 	case api.TaskState_TASK_STATE_STARTING:
 		st.StartedAt = now
@@ -286,9 +286,21 @@ func (w *World) SetReady(task string, ready bool) bool {
 			return w.to(st, api.TaskState_TASK_STATE_RUNNING, "")
 		}
 		st = proto.CloneOf(st)
-		st.Ready, st.Message = false, "GET / answered 503"
+		st.Ready, st.Slow, st.Message = false, false, "GET / answered 503"
 		return st
 	})
+}
+
+// SetSlow makes the health check of a running task time out, until SetReady. It reports whether there is such a task.
+func (w *World) SetSlow(task string) (isRunning bool) {
+	w.change(task, func(st *api.TaskStatus) *api.TaskStatus {
+		if isRunning = st.State == api.TaskState_TASK_STATE_RUNNING; isRunning {
+			st = proto.CloneOf(st)
+			st.Ready, st.Slow, st.Message = false, true, "health check failed: GET /: no answer in time"
+		}
+		return st
+	})
+	return isRunning
 }
 
 func (w *World) change(task string, f func(*api.TaskStatus) *api.TaskStatus) bool {

@@ -62,7 +62,7 @@ func withMessage(st *api.TaskStatus, message string, ready bool) *api.TaskStatus
 		return nil
 	}
 	st = proto.CloneOf(st)
-	st.Message, st.Ready = message, ready
+	st.Message, st.Ready, st.Slow = message, ready, false
 	return st
 }
 

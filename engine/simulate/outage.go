@@ -62,7 +62,7 @@ func (a *agent) withoutDocker(w *World, t *api.Task) *api.TaskStatus {
 		return a.local[t.Id]
 	}
 	st := proto.CloneOf(t.Status)
-	st.Ready, st.Message = false, "its state is unknown: "+noDocker
+	st.Ready, st.Slow, st.Message = false, false, "its state is unknown: "+noDocker
 	st.UnobservedSince = cmp.Or(st.UnobservedSince, timestamppb.New(w.Now))
 	if st.State < api.TaskState_TASK_STATE_STARTING {
 		st.Message, st.HostFaultSince = noDocker, cmp.Or(st.HostFaultSince, st.UnobservedSince)

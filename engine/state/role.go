@@ -43,7 +43,8 @@ func (v View) changesRoles(old, t *api.Task) bool {
 		return true
 	}
 	differs := Wanted(old) != Wanted(t) || old.GetUnreachable() != t.Unreachable
-	return differs && Listed(old) && len(v.Version(t.ServiceId, t.Version).GetTask().GetRoles()) > 0
+	return differs && old.GetEpoch() > 0 && partOf(old).listed &&
+		len(v.Version(t.ServiceId, t.Version).GetTask().GetRoles()) > 0
 }
 
 // serviceRoles returns the roles of a service's versions, each with a virtual address in the networks of those

@@ -64,6 +64,12 @@ func IsUnready(t *api.Task) bool {
 		t.Console == nil && t.Status.UnobservedSince == nil && RotationOf(t) == Out
 }
 
+// IsSlow reports whether a task has been ready, and isn't now only because its health checks time out. Such tasks get
+// traffic while their service has no ready one. Apply must not depend on it: older engines don't know the field.
+func IsSlow(t *api.Task) bool {
+	return t.GetStatus().GetSlow() && t.Status.ReadySince != nil && Wanted(t) && !t.Unreachable && t.Console == nil
+}
+
 // part is the entry of a task in the endpoint table.
 type part struct {
 	rotation Rotation
@@ -81,7 +87,7 @@ func OnNetworks(t *api.Task) bool {
 }
 
 // Listed reports whether the endpoint table has a task.
-func Listed(t *api.Task) bool { return t.GetEpoch() > 0 && partOf(t).listed }
+func Listed(t *api.Task) bool { return t.GetEpoch() > 0 && (partOf(t).listed || IsSlow(t)) }
 
 // Reached reports whether others connect to tasks of a service by the endpoint table: it has ports
 // or, in that version, networks.

@@ -48,9 +48,10 @@ func (t *table) names(node string, local map[string]Local, settled map[string]bo
 				Name: name, Stack: stack, Virtual: s.Addresses[id], Ports: s.Ports, Aliases: s.Aliases,
 				ComposeProject: s.ComposeProject, NamedSince: s.NamedSince[id], Roles: roleNames(s, id),
 			}
+			serves := t.serving(t.byService[sid], node, local)
 			for _, e := range t.byService[sid] {
 				if a := e.Addresses[id]; a != "" {
-					task := &api.NamedTask{Slot: e.Slot, Address: a, Ready: t.ready(e, node, local)}
+					task := &api.NamedTask{Slot: e.Slot, Address: a, Ready: serves(e)}
 					named.Tasks = append(named.Tasks, task)
 				}
 			}

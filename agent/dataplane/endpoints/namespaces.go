@@ -38,9 +38,9 @@ func (t *table) namespaces(node string, local map[string]Local, ports *insides) 
 func (t *table) virtuals(node string, local map[string]Local, ports *insides) map[string][]*api.Virtual {
 	targets := map[string]map[string][]string{} // network, service, addresses
 	for id, endpoints := range t.byService {
-		servesUnready := t.servesUnready(id, node, local)
+		serves, servesUnready := t.serving(endpoints, node, local), t.servesUnready(id, node, local)
 		for _, e := range endpoints {
-			if !t.ready(e, node, local) && !(servesUnready && isRunning(e)) {
+			if !serves(e) && !(servesUnready && isRunning(e)) {
 				continue
 			}
 			for network, address := range e.Addresses {

@@ -18,6 +18,7 @@ import (
 type Local struct {
 	Address   string
 	Ready     bool     // new connections may go there
+	Slow      bool     // it isn't ready only because its health checks time out
 	Namespace string   // path of its network namespace, if it has one of its own
 	Roles     []string // whose checks pass
 }
@@ -168,8 +169,9 @@ func (t *table) reached(node string) map[string][]*api.Endpoint {
 func (t *table) targets(
 	endpoints []*api.Endpoint, p *api.PortSpec, node string, local map[string]Local,
 ) (all []*api.Target) {
+	serves := t.serving(endpoints, node, local)
 	for _, e := range endpoints {
-		if !t.ready(e, node, local) {
+		if !serves(e) {
 			continue
 		}
 		if target := t.target(e, p, node, local); target != nil {

@@ -6,6 +6,21 @@ import (
 	"orch/engine/api"
 )
 
+// serving returns the test for which of a service's endpoints take new connections: the ready ones or, if there is
+// none, the slow ones.
+func (t *table) serving(endpoints []*api.Endpoint, node string, local map[string]Local) func(*api.Endpoint) bool {
+	hasReady := slices.ContainsFunc(endpoints, func(e *api.Endpoint) bool { return t.ready(e, node, local) })
+	return func(e *api.Endpoint) bool {
+		if hasReady {
+			return t.ready(e, node, local)
+		}
+		if l, known := local[e.TaskId]; known && e.NodeId == node { // the table lags behind, in both directions
+			return (l.Slow || l.Ready) && (e.Slow || !e.Starting && !e.Draining)
+		}
+		return e.Slow
+	}
+}
+
 // servesUnready reports whether the name and the published ports of a service lead to its running tasks, because it has
 // serve_unready and no task is ready. Requests for a service with autoscale are held until one is.
 func (t *table) servesUnready(service, node string, local map[string]Local) bool {
@@ -15,7 +30,7 @@ func (t *table) servesUnready(service, node string, local map[string]Local) bool
 }
 
 // isRunning reports whether a task of a service with serve_unready runs and isn't being stopped.
-func isRunning(e *api.Endpoint) bool { return e.Unready || !e.Starting && !e.Draining }
+func isRunning(e *api.Endpoint) bool { return e.Unready || e.Slow || !e.Starting && !e.Draining }
 
 // publishedTargets is like targets, for a published port.
 func (t *table) publishedTargets(

@@ -34,3 +34,53 @@ func TestRunningTasksServeWhileNoneIsReady(t *testing.T) {
 	web.ServeUnready = false
 	check(nil, nil, "without serve_unready")
 }
+
+func TestSlowTasksServeWhileNoneIsReady(t *testing.T) {
+	tab := wide()
+	web := tab.services["s/web"]
+	web.Ports[0].Publish, web.Routes = 8080, []*api.RouteSpec{{Host: "web.test", Port: 80, Tls: "off"}}
+	tab.routing = &api.EndpointRouting{HttpPort: 80, HttpsPort: 443}
+	local := map[string]Local{"1": {Address: "10.1.0.11", Slow: true}, "2": {Address: "10.1.0.12", Slow: true}}
+	check := func(why string, tasks ...string) {
+		t.Helper()
+		var addresses, named []string
+		for _, id := range tasks {
+			addresses = append(addresses, "10.1.0.1"+id)
+		}
+		for _, v := range tab.virtuals("n", local, &insides{})["s/a"] {
+			if v.Address == "10.1.0.2" {
+				assert.Equal(t, addresses, v.Targets, why)
+			}
+		}
+		for _, s := range tab.names("n", local, nil).Zones[0].Services {
+			for _, task := range s.Tasks {
+				if s.Name == "web" && task.Ready {
+					named = append(named, task.Address)
+				}
+			}
+		}
+		assert.Equal(t, addresses, named, why)
+		routes := tab.routes("n", local)
+		assert.Len(t, routes, 2, "a route and a published port")
+		for _, r := range routes {
+			var got []string
+			for _, target := range r.Targets {
+				got = append(got, target.TaskId)
+			}
+			assert.Equal(t, tasks, got, why)
+		}
+	}
+	own, other := tab.endpoints["1"], tab.endpoints["3"] // 2 has never been ready
+	check("one is ready", "3")
+	other.Starting = true
+	check("the engine doesn't know yet that 1 is slow", "1")
+	own.Starting, own.Slow, other.Slow = true, true, true
+	check("both are slow", "1", "3")
+	local["1"] = Local{Address: "10.1.0.11", Ready: true}
+	check("the engine doesn't know yet that 1 is ready", "1", "3")
+	local["1"] = Local{Address: "10.1.0.11"}
+	check("1 refuses", "3")
+
+	web.Ports[0].Role = "primary"
+	assert.Empty(t, tab.routes("n", local)[1].Targets, "a role")
+}

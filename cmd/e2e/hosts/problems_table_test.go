@@ -122,6 +122,17 @@ var faults = []fault{
 		code: "service_unready", cause: "/health: 500 Internal Server Error", first: raised,
 	},
 	{
+		name: "busy", service: `health = health.http("/health", port = 8888, interval = "2s", timeout = "2s")`,
+		inject: behaves("busy"),
+		heal: func(f *trial) {
+			if n := f.failures.Load(); n > 0 {
+				f.Errorf("%d requests have failed while only the health check timed out", n)
+			}
+			f.setFault(f.name, "")
+		},
+		code: "service_unready", cause: "orch keeps sending traffic", first: raised,
+	},
+	{
 		name: "no-primary",
 		service: `ports = [port(8888, publish = published, role = "primary")], replicas = 2,
     roles = {"primary": role(health.cmd(["/testserver", "get", "http://127.0.0.1:8888/health"], interval = "2s"),

@@ -1,6 +1,7 @@
 package problem
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -151,4 +152,14 @@ func TestAStartingServiceIsTransientUnlessItIsUnplaced(t *testing.T) {
 		p.Tasks = map[string][]*api.Task{"shop/web": {{NodeId: node}}}
 		require.Equal(t, want, p.Examine()[0].Severity)
 	}
+}
+
+func TestASlowServiceIsSaidToGetTraffic(t *testing.T) {
+	p := withDeadNode(t, func(w *simulate.World) {
+		w.SetSlow("shop/log.a#1")
+		w.SetSlow("shop/log.b#1")
+	})
+	all := p.Examine()
+	i := slices.Index(abouts(all), "service shop/log")
+	require.Contains(t, all[i].Problem, "orch keeps sending traffic to the tasks whose checks only time out")
 }

@@ -31,6 +31,10 @@ func (p *Evidence) examineService(s *api.StackStatus, svc *api.ServiceStatus, ha
 		} else if isKnown && s.Outcome == "" && isOnlyStarting(svc, tasks) {
 			f.Severity = Transient
 		}
+		if svc.Ready == 0 && slices.ContainsFunc(tasks, state.IsSlow) {
+			f.Problem += "; orch keeps sending traffic to the tasks whose checks only time out"
+			f.Advice += "; if it is overloaded, give it more resources, or its health check a longer timeout"
+		}
 		if step := nextAttempt(s, svc, hasFailed); step != "" { // its reason is from when it ended, and may be over
 			f.Advice, f.See = f.Advice+"; once the cause is gone, "+step, Subject{}
 		}

@@ -30,6 +30,8 @@ func withFaults(next http.Handler) http.HandlerFunc {
 	}
 	return func(w http.ResponseWriter, r *http.Request) {
 		switch f := fault(); {
+		case r.URL.Path == "/health" && f == "busy":
+			<-r.Context().Done()
 		case r.URL.Path == "/health" && f != "unhealthy":
 			next.ServeHTTP(w, r)
 		case f == "errors", f == "unhealthy", lacksWorker.Load():

@@ -22,6 +22,7 @@
 //	unhealthy    it responds with 500 to /health, too
 //	maintenance  it responds with 503 and Retry-After
 //	hang         it doesn't respond
+//	busy         it responds, except to /health
 //	workers      it keeps running processes with 32 MiB and 32 threads, and responds with 500 while they fail
 //	crash        it exits with 1
 //	flaky        it exits with 1 after 10 seconds

@@ -1,0 +1,54 @@
+package worker_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"orch/agent/worker"
+	"orch/engine/api"
+)
+
+var timesOut = worker.Health{Reason: "no answer in time", Slow: true, GivenUp: true}
+
+// isSlowAfter reports a result of the check "ready", and returns whether the task is slow then.
+func (r *rig) isSlowAfter(id string, h worker.Health) bool {
+	r.health["ready"] <- h
+	r.settle(0)
+	return r.known[id].Slow
+}
+
+func TestATaskWhoseCheckOnlyTimesOutIsSlow(t *testing.T) {
+	bubble(t, func(r *rig) {
+		declare := func(a *api.Assignment) { a.Spec.Health, a.Status = &api.HealthCheck{Type: "ready"}, r.known["a"] }
+		once := worker.Health{Reason: "no answer in time", Slow: true}
+		r.assign(true, as("a", declare))
+		assert.False(t, r.isSlowAfter("a", timesOut), "it has never been ready")
+		assert.False(t, r.isSlowAfter("a", worker.Health{Healthy: true}))
+		assert.False(t, r.isSlowAfter("a", once), "it is still ready")
+		assert.True(t, r.isSlowAfter("a", timesOut))
+		r.want("a", up, false, "health check failed: no answer in time")
+
+		known := as("a", declare)
+		r.begin()
+		r.assign(true, known)
+		assert.True(t, r.known["a"].Slow, "a new agent leaves no gap")
+		assert.True(t, r.isSlowAfter("a", worker.Health{}), "it couldn't be probed")
+		assert.True(t, r.isSlowAfter("a", once))
+		assert.False(t, r.isSlowAfter("a", worker.Health{Reason: "connection refused", GivenUp: true}))
+		assert.True(t, r.isSlowAfter("a", timesOut))
+		assert.False(t, r.isSlowAfter("a", worker.Health{Healthy: true}))
+	})
+}
+
+func TestATaskIsSlowIfItsSidecarIs(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.rt.health = &api.HealthCheck{Type: "ready"}
+		unchecked := func(a *api.Assignment) { a.Spec.Health = &api.HealthCheck{Type: "none"} }
+		r.assign(true, as(main, unchecked, with("logs after alone")))
+		assert.False(t, r.isSlowAfter(main, timesOut))
+		assert.False(t, r.isSlowAfter(main, worker.Health{Healthy: true}))
+		assert.True(t, r.isSlowAfter(main, timesOut))
+		assert.False(t, r.isSlowAfter(main, worker.Health{Reason: "500", GivenUp: true}))
+	})
+}
