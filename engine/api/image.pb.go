@@ -547,6 +547,7 @@ type ImageLookup struct {
 	Image         string                 `protobuf:"bytes,1,opt,name=image,proto3" json:"image,omitempty"`
 	Problem       string                 `protobuf:"bytes,2,opt,name=problem,proto3" json:"problem,omitempty"` // why it wasn't found; empty: it was, or no node could be asked
 	Absent        bool                   `protobuf:"varint,3,opt,name=absent,proto3" json:"absent,omitempty"`  // it is known not to exist, as opposed to being out of reach
+	Unknown       string                 `protobuf:"bytes,4,opt,name=unknown,proto3" json:"unknown,omitempty"` // why no node has answered; empty: one has
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -600,6 +601,13 @@ func (x *ImageLookup) GetAbsent() bool {
 		return x.Absent
 	}
 	return false
+}
+
+func (x *ImageLookup) GetUnknown() string {
+	if x != nil {
+		return x.Unknown
+	}
+	return ""
 }
 
 // FoundImages is what a build needs, and what the stack has for its source.
@@ -2271,11 +2279,12 @@ const file_engine_api_image_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"r\n" +
 	"\x12FindImagesResponse\x12,\n" +
 	"\x06builds\x18\x01 \x03(\v2\x14.orch.v1.FoundImagesR\x06builds\x12.\n" +
-	"\alookups\x18\x02 \x03(\v2\x14.orch.v1.ImageLookupR\alookups\"U\n" +
+	"\alookups\x18\x02 \x03(\v2\x14.orch.v1.ImageLookupR\alookups\"u\n" +
 	"\vImageLookup\x12\x14\n" +
 	"\x05image\x18\x01 \x01(\tR\x05image\x12\x18\n" +
 	"\aproblem\x18\x02 \x01(\tR\aproblem\x12\x16\n" +
-	"\x06absent\x18\x03 \x01(\bR\x06absent\"\xc9\x01\n" +
+	"\x06absent\x18\x03 \x01(\bR\x06absent\x12\x1e\n" +
+	"\aunknown\x18\x04 \x01(\tB\x04\x88\xb5\x18\rR\aunknown\"\xc9\x01\n" +
 	"\vFoundImages\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x1c\n" +
 	"\tplatforms\x18\x02 \x03(\tR\tplatforms\x12&\n" +

@@ -102,6 +102,7 @@ func TestLookingUpImages(t *testing.T) {
 	var got []string
 	for _, l := range r.Msg.Lookups {
 		got = append(got, fmt.Sprintf("%s %q %t", l.Image, l.Problem, l.Absent))
+		require.Equal(t, l.Image == "unasked:1", l.Unknown != "", l.Image)
 	}
 	want := []string{
 		`found:1 "" false`, `local:1 "" false`, `absent:1 "node a: 404" true`, `denied:1 "node a: 401" false`,

@@ -39,7 +39,7 @@ func (t *Target) ChooseBuilds(
 		image := s.Task.Image
 		switch chosen = append(chosen, s); {
 		case t.isBuilt(image) && s.Task.Pull != api.PullAlways:
-			choices[image] = builds(image, "it was missing when it was first deployed")
+			choices[image] = builds(image, "it wasn't found when it was first deployed")
 		case slices.Contains(t.pulledFor(programs, image), image):
 			choices[image] = pulls(image)
 		default:
@@ -55,14 +55,19 @@ func (t *Target) ChooseBuilds(
 			return err
 		}
 		for _, l := range lookups {
-			switch {
-			case l.Problem == "":
+			switch why := cmp.Or(l.Problem, l.Unknown); {
+			case why == "":
 				choices[l.Image] = pulls(l.Image)
 			case !l.Absent && len(t.pulledFor(programs, l.Image)) > 0:
 				choices[l.Image] = BuildChoice{Note: fmt.Sprintf("the image %s can't be looked up (%s), but a build "+
-					"doesn't replace a deployed image unless you set `pull_policy: build`", l.Image, l.Problem)}
+					"doesn't replace a deployed image unless you set `pull_policy: build`", l.Image, why)}
+			case l.Unknown != "":
+				return fmt.Errorf("cannot find out whether the image %s exists (%s): try again once a node with "+
+					"Docker responds, or set `pull_policy: build` to build it without looking", l.Image, why)
+			case !l.Absent:
+				choices[l.Image] = builds(l.Image, fmt.Sprintf("it can't be looked up (%s)", why))
 			default:
-				choices[l.Image] = builds(l.Image, fmt.Sprintf("it wasn't found (%s)", l.Problem))
+				choices[l.Image] = builds(l.Image, fmt.Sprintf("it wasn't found (%s)", why))
 			}
 		}
 	}

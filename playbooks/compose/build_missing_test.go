@@ -81,3 +81,22 @@ func TestAMissingImageIsBuilt(t *testing.T) {
 		}
 	}
 }
+
+func TestAnImageThatNoNodeCanLookUpIsNeitherUsedNorBuilt(t *testing.T) {
+	unknown := &api.ImageLookup{Image: "app:1", Unknown: "node n1 did not answer"}
+	next, _ := withLookup(t, &api.ImageLookup{Image: "app:1"})
+	err := new(compose.Target).ChooseBuilds(next, []string{"web"}, func(*api.StackSpec) ([]*api.ImageLookup, error) {
+		return []*api.ImageLookup{unknown}, nil
+	})
+	if err == nil || !strings.Contains(err.Error(), "whether the image app:1 exists (node n1 did not answer)") {
+		t.Errorf("got %v", err)
+	}
+
+	for _, s := range next.Services {
+		s.Task.Image = "app:0@sha256:1"
+	}
+	stack, notes := withLookup(t, unknown, &api.Release{Spec: next, Outcome: api.OutcomeSucceeded})
+	if len(spec.Builds(stack)) > 0 || !strings.Contains(notes, "can't be looked up (node n1 did not answer)") {
+		t.Errorf("a service that is deployed with an image is built, or has the notes\n%s", notes)
+	}
+}

@@ -2,6 +2,7 @@ package draft
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync"
 
@@ -31,7 +32,11 @@ func lookupOf(t *tag, answers []answer) *api.ImageLookup {
 	out := &api.ImageLookup{Image: t.image}
 	hasIt := func(a answer) bool { return a.isLocal() || a.image.GetDigest() != "" }
 	isAnswer := func(a answer) bool { return a.err == nil }
-	if slices.ContainsFunc(answers, hasIt) || !slices.ContainsFunc(answers, isAnswer) {
+	switch {
+	case slices.ContainsFunc(answers, hasIt), len(answers) > 0 && errors.Is(answers[0].err, errUnknownRegistry):
+		return out
+	case !slices.ContainsFunc(answers, isAnswer):
+		out.Unknown = problems(answers)
 		return out
 	}
 	out.Problem = problems(answers)
