@@ -82,6 +82,9 @@ func (t *Task) Wait(ctx context.Context, timeout time.Duration) error {
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case err != nil && within.Err() != nil:
+		if err := t.checkRunning(ctx); err != nil { // a runtime that hangs reports no end either
+			return fmt.Errorf("it is unknown whether it ended within its timeout of %s: %v", timeout, err)
+		}
 		return Failure(fmt.Sprintf("it did not end within its timeout of %s%s", timeout, t.output(ctx)))
 	case err != nil:
 		return err
