@@ -24,6 +24,7 @@ type fake struct {
 	starting  time.Duration // Start takes, also if it is canceled
 	perLine   time.Duration // Logs takes
 	listDelay time.Duration
+	stuck     string        // the task for which Inspect times out, and so List does
 	grace     time.Duration // Stop takes
 	kept      map[string]bool
 	deletes   bool             // the last Prune was also for volumes
@@ -153,6 +154,9 @@ func (f *fake) Inspect(ctx context.Context, id string) (task.Observed, error) {
 	if err := f.inspect; err != nil {
 		return task.Observed{}, err
 	}
+	if id == f.stuck {
+		return task.Observed{}, context.DeadlineExceeded
+	}
 	if th := f.things[id]; th != nil {
 		return th.seen, nil
 	}
@@ -223,6 +227,9 @@ func (f *fake) List(ctx context.Context) ([]task.Observed, error) {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	if f.things[f.stuck] != nil {
+		return nil, context.DeadlineExceeded
+	}
 	var all []task.Observed
 	for _, th := range f.things {
 		all = append(all, th.seen)

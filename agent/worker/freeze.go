@@ -115,24 +115,52 @@ func (w *Worker) countPause(selects func(*task.Task) bool) {
 	})
 }
 
-// runningOf returns what runs of the actors' tasks and their sidecars. It asks the runtimes, as an agent that has just
-// started doesn't know all runs of sidecars.
+// runningOf returns what runs of the actors' tasks and their sidecars.
 func (w *Worker) runningOf(ctx context.Context, actors []*actor) (all []freeze.Task, err error) {
+	for _, a := range actors {
+		isPart := func(id string) bool { return task.MainID(id) == a.t.ID && id != a.t.Network }
+		ids, err := w.runningAmong(ctx, a.runtime, isPart)
+		if err != nil {
+			return nil, err
+		}
+		for _, id := range ids {
+			all = append(all, freeze.Task{Runtime: a.runtime.Name(), ID: id})
+		}
+	}
+	return all, nil
+}
+
+// runningAmong returns the ids of the running tasks and sidecars that selects, which is called with w.mu held, returns
+// true for. It only asks the runtime about those, because a listing fails if any task can't be inspected. Whatever
+// exists has an actor or was found by a sweep; before the first one, there has to be a listing after all.
+func (w *Worker) runningAmong(ctx context.Context, r Runtime, selects func(id string) bool) (all []string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()
-	listed := map[Runtime][]task.Observed{}
-	for _, a := range actors {
-		found, ok := listed[a.runtime]
-		if !ok {
-			if found, err = a.runtime.List(ctx); err != nil {
-				return nil, err
-			}
-			listed[a.runtime] = found
+	w.mu.Lock()
+	found, isListed := w.found[r.Name()]
+	w.mu.Unlock()
+	if !isListed {
+		if found, err = r.List(ctx); err != nil {
+			return nil, err
 		}
-		for _, o := range found {
-			if o.Phase == task.Running && task.MainID(o.TaskID) == a.t.ID && o.TaskID != a.t.Network {
-				all = append(all, freeze.Task{Runtime: a.runtime.Name(), ID: o.TaskID})
-			}
+	}
+	var ids []string
+	for _, o := range found {
+		ids = append(ids, o.TaskID)
+	}
+	isHere := func(t *task.Task) bool { return t.Spec.Runtime == r.Name() }
+	for _, a := range append(w.selected(isHere), w.inner.selected(isHere)...) {
+		ids = append(ids, a.t.ID)
+	}
+	w.mu.Lock()
+	ids = slices.DeleteFunc(ids, func(id string) bool { return !selects(id) })
+	w.mu.Unlock()
+	slices.Sort(ids)
+	for _, id := range slices.Compact(ids) {
+		if o, err := r.Inspect(ctx, id); err != nil {
+			return nil, fmt.Errorf("it is unknown whether task %s runs: %w", id, err)
+		} else if o.Phase == task.Running {
+			all = append(all, id)
 		}
 	}
 	return all, nil
@@ -143,24 +171,15 @@ func (w *Worker) runningOf(ctx context.Context, actors []*actor) (all []freeze.T
 func (w *Worker) awaitKnown(ctx context.Context, row *api.Volume) error {
 	r := w.runtimes[row.GetRuntime()]
 	for r != nil {
-		listing, cancel := context.WithTimeout(ctx, inspectTimeout)
-		found, err := r.List(listing)
-		cancel()
-		if err != nil {
+		ids, err := w.runningAmong(ctx, r, func(id string) bool {
+			suspect := len(w.listed) == 0 && !task.IsScratch(id) || strings.HasPrefix(id, row.Stack()+"/")
+			return suspect && w.actors[task.MainID(id)] == nil
+		})
+		if err != nil || len(ids) == 0 {
 			return err
 		}
-		w.mu.Lock()
-		i := slices.IndexFunc(found, func(o task.Observed) bool {
-			suspect := len(w.listed) == 0 && !task.IsScratch(o.TaskID) ||
-				strings.HasPrefix(o.TaskID, row.Stack()+"/")
-			return suspect && o.Phase == task.Running && w.actors[task.MainID(o.TaskID)] == nil
-		})
-		w.mu.Unlock()
-		if i < 0 {
-			break
-		}
 		if !wake.Sleep(ctx, retry/4) {
-			return fmt.Errorf("task %s still runs, although it isn't assigned to this node", found[i].TaskID)
+			return fmt.Errorf("task %s still runs, although it isn't assigned to this node", ids[0])
 		}
 	}
 	return nil

@@ -253,3 +253,34 @@ func TestAPauseNeedsTheAssignments(t *testing.T) {
 		require.NoError(c, thawError(p))
 	})
 }
+
+func TestAPauseOnlyDependsOnItsOwnTasks(t *testing.T) {
+	coldBubble(t, func(c cold) {
+		c.assign(true, as(main, writingData, with("logs after alone")), as("other/app.1#1"))
+		c.change(func() { c.rt.stuck = "other/app.1#1" })
+		p := c.pause(time.Minute)
+		require.Equal(c, []string{main, main + "/logs"}, c.frozen())
+		require.NoError(c, thawError(p))
+
+		c.change(func() { c.rt.stuck = main + "/logs" })
+		_, err := c.w.FreezeWriters(c.Context(), dataRow, time.Minute)
+		require.ErrorIs(c, err, context.DeadlineExceeded)
+	})
+}
+
+func TestAListingThatTimesOutIsNotTakenForEmpty(t *testing.T) {
+	coldBubble(t, func(c cold) {
+		lost := &task.Task{ID: "web/app.1#0"}
+		require.NoError(c, c.rt.Prepare(c.Context(), lost, func(string) {}))
+		_, err := c.rt.run(lost)
+		require.NoError(c, err)
+		c.change(func() { c.rt.stuck = lost.ID })
+		c.assign(true, as(main, writingData, func(a *api.Assignment) { a.Spec.Mounts[0].Shared = false }))
+		c.settle(time.Minute)
+		require.Zero(c, c.rt.done("start", main), "the lost task may still write to its volume")
+
+		c.change(func() { c.rt.stuck = "" })
+		c.settle(time.Minute)
+		c.order("stop "+lost.ID, "start "+main)
+	})
+}

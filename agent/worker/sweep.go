@@ -2,12 +2,14 @@ package worker
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync"
 
 	"orch/agent/logs/logarchive"
 	"orch/agent/task"
 	"orch/engine/api"
+	"orch/internal/wake"
 )
 
 // sweep removes the cluster's tasks on this node that the engine has not assigned; w.mu is held.
@@ -35,12 +37,24 @@ func (w *Worker) sweep(listed map[string]bool) {
 // sweepRuntime is the part of sweep for one runtime. It closes done once the strays are known.
 func (w *Worker) sweepRuntime(ctx context.Context, r Runtime, listed map[string]bool, done chan<- struct{}) {
 	found, err := r.List(ctx)
+	for task.HostFault(err) || errors.Is(err, context.DeadlineExceeded) { // there may be strays, so done stays open
+		w.mu.Lock()
+		hasSuccessor := w.listed[r.Name()] != done || w.outages[r.Name()] != "" // the end of an outage starts a sweep
+		w.mu.Unlock()
+		if hasSuccessor || !wake.Sleep(ctx, retry) {
+			return
+		}
+		found, err = r.List(ctx)
+	}
 	if err != nil && ctx.Err() == nil {
 		w.Logger.Warn("cannot list the tasks on this node", "runtime", r.Name(), "error", err)
 	}
 	found = slices.DeleteFunc(found, func(o task.Observed) bool { return task.IsScratch(o.TaskID) })
 	assigned := func(id string) bool { return listed[task.MainID(id)] || w.actors[task.MainID(id)] != nil }
 	w.mu.Lock()
+	if err == nil {
+		w.found[r.Name()] = found
+	}
 	for _, o := range found {
 		if o.Phase == task.Running && !assigned(o.TaskID) {
 			w.strays[o.TaskID] = r

@@ -86,6 +86,7 @@ type Worker struct {
 	kept    map[string]bool            // stacks; see Keep
 	pruning int                        // number of sweeps and prunes in progress
 	listed  map[string]chan struct{}   // by runtime; closed once the newest sweep has listed its tasks
+	found   map[string][]task.Observed // by runtime; from the last sweep that could list its tasks
 	strays  map[string]Runtime         // running tasks that aren't assigned, by id, until a sweep has stopped them
 }
 
@@ -115,6 +116,7 @@ func newWorker(c Config) *Worker {
 		Config: c, runtimes: map[string]Runtime{},
 		actors: map[string]*actor{}, next: map[string]*api.Assignment{}, changed: map[string]bool{},
 		listed: map[string]chan struct{}{}, strays: map[string]Runtime{}, outages: map[string]string{},
+		found: map[string][]task.Observed{},
 	}
 	for _, r := range c.Runtimes {
 		w.runtimes[r.Name()] = &timed{Runtime: r, calls: map[string]*api.RuntimeCalls{}}
