@@ -30,21 +30,24 @@ var (
 
 // clusterAt returns the cluster of a saved context, or nil if it doesn't answer.
 func clusterAt(ctx context.Context, name string) *api.Cluster {
+	c, _ := reachCluster(ctx, name)
+	return c
+}
+
+// reachCluster is like clusterAt, and also reports whether the request has timed out instead of being refused.
+func reachCluster(ctx context.Context, name string) (c *api.Cluster, isSilent bool) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	client, err := dialContext(ctx, name)
 	if err != nil {
-		return nil
+		return nil, ctx.Err() != nil
 	}
 	info, err := client.Info(ctx, connect.NewRequest(&api.InfoRequest{}))
 	if err != nil {
-		return nil
+		return nil, ctx.Err() != nil || connect.CodeOf(err) == connect.CodeDeadlineExceeded
 	}
-	return info.Msg.Cluster
+	return info.Msg.Cluster, false
 }
-
-// contextWorks reports whether the cluster of a saved context answers.
-func contextWorks(ctx context.Context, name string) bool { return clusterAt(ctx, name) != nil }
 
 // warnOfOriginal warns if the cluster to restore still answers at a saved context. On a terminal, it also asks.
 func (f *bootstrapFlags) warnOfOriginal(cmd *cobra.Command, p *bootstrapProgress) error {

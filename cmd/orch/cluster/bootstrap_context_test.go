@@ -3,9 +3,13 @@ package cluster
 import (
 	"cmp"
 	"context"
+	"errors"
+	"strings"
 	"testing"
+	"testing/synctest"
 
 	"connectrpc.com/connect"
+	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
 
 	"orch/cmd/internal/clients"
@@ -52,4 +56,32 @@ func TestBootstrapKeepsASelectedContextOfTheCluster(t *testing.T) {
 		require.Equal(t, want, f.context, "the context for --join")
 		require.Equal(t, want != selected, f.switched != "")
 	}
+}
+
+func TestAResetKeepsTheContextOfASilentCluster(t *testing.T) {
+	t.Setenv("ORCH_CONFIG", t.TempDir())
+	t.Setenv("ORCH_CONTEXT", "")
+	dialContext = func(ctx context.Context, name string) (clients.Cluster, error) {
+		if name == "slow" {
+			<-ctx.Done()
+		}
+		return nil, cmp.Or(ctx.Err(), errors.New("connection refused"))
+	}
+	t.Cleanup(func() { dialContext = clients.Dial })
+	key, _, err := clients.NewKey()
+	require.NoError(t, err)
+	for _, name := range []string{"slow", "ended"} {
+		require.NoError(t, clients.SaveCredentials(name, &api.OperatorCredentials{ClusterId: "1"}, key))
+	}
+	var out strings.Builder
+	synctest.Test(t, func(t *testing.T) {
+		cmd := &cobra.Command{}
+		cmd.SetContext(t.Context())
+		cmd.SetOut(&out)
+		require.NoError(t, removeEndedContexts(cmd, []string{"1"}, false))
+	})
+	left, err := contextsOf("1")
+	require.NoError(t, err)
+	require.Equal(t, []string{"slow"}, left)
+	require.Contains(t, out.String(), "`orch context rm slow`")
 }

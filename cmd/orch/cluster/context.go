@@ -229,7 +229,7 @@ func contextsOf(clusters ...string) ([]string, error) {
 	}), err
 }
 
-// removeEndedContexts removes the contexts of clusters that no longer answer after their hosts were reset. clusters are
+// removeEndedContexts removes the contexts of clusters that refuse requests after their hosts were reset. clusters are
 // their ids. The end of a rehearsal leaves the real cluster's contexts alone.
 func removeEndedContexts(cmd *cobra.Command, clusters []string, rehearsal bool) error {
 	names, err := contextsOf(clusters...)
@@ -237,10 +237,16 @@ func removeEndedContexts(cmd *cobra.Command, clusters []string, rehearsal bool) 
 		return err
 	}
 	for _, name := range names {
-		if rehearsal && !strings.Contains(name, rehearsalSuffix) || contextWorks(cmd.Context(), name) {
+		if rehearsal && !strings.Contains(name, rehearsalSuffix) {
 			continue
 		}
-		if err := removeContext(cmd, name); err != nil {
+		if c, isSilent := reachCluster(cmd.Context(), name); isSilent { // its key may be the only one
+			err = cli.Report(cmd, nil, "Context %s is kept, because its cluster didn't respond in time and may still "+
+				"run. If it doesn't, run `orch context rm %s`.", name, name)
+		} else if c == nil {
+			err = removeContext(cmd, name)
+		}
+		if err != nil {
 			return err
 		}
 	}

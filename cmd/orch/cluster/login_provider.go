@@ -60,7 +60,9 @@ func (l *providerLogin) finish(
 	ctx, cancel := context.WithTimeout(ctx, providerWithin)
 	defer cancel()
 	t, err := l.config.Exchange(ctx, back.Get("code"), oauth2.VerifierOption(l.verifier))
-	if err != nil {
+	if errors.Is(err, context.DeadlineExceeded) {
+		return nil, fmt.Errorf("the provider did not respond within %s; try again", providerWithin)
+	} else if err != nil {
 		return nil, fmt.Errorf("the provider refused: %w", err)
 	}
 	token, ok := t.Extra("id_token").(string)
