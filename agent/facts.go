@@ -93,8 +93,9 @@ func awaitFirst(ctx context.Context, answers ...chan struct{}) {
 func (a *Agent) isUsable(name string) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return name == api.RuntimeProcess ||
-		slices.ContainsFunc(a.runtimes, func(f *api.RuntimeFacts) bool { return f.Name == name && f.Error == "" })
+	return name == api.RuntimeProcess || slices.ContainsFunc(a.runtimes, func(f *api.RuntimeFacts) bool {
+		return f.Name == name && (f.Error == "" || f.Unwritable)
+	})
 }
 
 // renewCredentials passes new credentials to the data plane until ctx ends.

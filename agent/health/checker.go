@@ -78,7 +78,7 @@ func Run(ctx context.Context, c *api.HealthCheck, probe func(context.Context) er
 		probed := time.Now()
 		bounded, cancel := context.WithTimeout(ctx, timeout)
 		err := probe(bounded)
-		if err == nil {
+		if err == nil && c.GetType() != api.HealthCmd { // a command gets extra time if Docker is slow to start it
 			err = bounded.Err() // an answer after the timeout is a failure
 		}
 		cancel()

@@ -3,6 +3,7 @@ package task
 import (
 	"errors"
 	"io"
+	"time"
 
 	"orch/engine/api"
 )
@@ -22,6 +23,9 @@ type Command struct {
 	// Whole makes it an error unless Stdout has got all that the command wrote, as for a dump. Such a command has
 	// neither input nor a terminal, and a container needs sh for it.
 	Whole bool
+	// Limit, if set, is how long the command may run in a container, without the time that Docker takes to start it.
+	// The error is then context.DeadlineExceeded.
+	Limit time.Duration
 
 	Terminal *Size         // initial size; nil: no terminal
 	Sizes    <-chan Size   // later sizes

@@ -2,17 +2,16 @@ package worker
 
 import (
 	"context"
-	"fmt"
 	"net"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"orch/agent/health"
 	"orch/agent/task"
 	"orch/engine/api"
 	"orch/internal/wake"
@@ -58,7 +57,7 @@ func (a *actor) prepare(ctx context.Context) {
 	case ctx.Err() != nil:
 	case task.AsBlocked(err) != "":
 		a.block(ctx, err, false)
-	case task.HostFault(err):
+	case a.isHostFault(ctx, err):
 		a.hostFault(ctx, err)
 	case err != nil:
 		a.giveUp(ctx, err.Error())
@@ -71,6 +70,17 @@ func (a *actor) prepare(ctx context.Context) {
 		}
 		a.update(func(s *api.TaskStatus) { s.PreparedAt, s.Message, s.HostFaultSince = timestamppb.Now(), "", nil })
 	}
+}
+
+// isHostFault is like task.HostFault. It asks the runtime about a read-only file system, which may be the task's own.
+func (a *actor) isHostFault(ctx context.Context, err error) bool {
+	if err == nil || !strings.Contains(err.Error(), syscall.EROFS.Error()) {
+		return task.HostFault(err)
+	}
+	ctx, cancel := context.WithTimeout(ctx, factsTimeout)
+	defer cancel()
+	a.w.doubts.Set()
+	return task.HostFault(err) || a.runtime.Facts(ctx).Unwritable
 }
 
 // hostFault reports the fault of this host that prevents a task from starting, once,
@@ -103,7 +113,15 @@ func (a *actor) start(running, ctx context.Context) {
 	if a.w.FreePorts != nil {
 		a.w.FreePorts(ctx, t.Spec.GetHostPorts())
 	}
-	if !a.isOnlyWriter(ctx) || !a.sidecars.start(ctx) || !a.admit(ctx, &t, true) {
+	if !a.isOnlyWriter(ctx) || !a.sidecars.start(ctx) {
+		return
+	}
+	endTurn, err := a.awaitTurn(ctx)
+	if err != nil {
+		return
+	}
+	defer endTurn()
+	if !a.admit(ctx, &t, true) {
 		return
 	}
 	leave, err := a.w.gate.enter(ctx, a.t, false)
@@ -115,6 +133,7 @@ func (a *actor) start(running, ctx context.Context) {
 	defer context.AfterFunc(ctx, func() { wake.Sleep(running, startWithin); cancel() })()
 	seen, err := a.runtime.Start(running, &t)
 	leave()
+	endTurn()
 	switch {
 	case err == nil:
 		a.running(seen, false)
@@ -123,7 +142,7 @@ func (a *actor) start(running, ctx context.Context) {
 	case ctx.Err() != nil:
 	case task.AsBlocked(err) != "":
 		a.block(ctx, err, true)
-	case task.HostFault(err):
+	case a.isHostFault(ctx, err):
 		// A container that failed to start would count as ended.
 		if err := a.runtime.Remove(ctx, a.t.ID); err != nil {
 			a.w.Logger.Warn("cannot remove a task that did not start", "task", a.t.ID, "error", err)
@@ -222,17 +241,6 @@ func (a *actor) watch(ctx context.Context, seen task.Observed) {
 		a.runtimeFailed(ctx, err)
 	default:
 		a.observed = &ended
-	}
-}
-
-// checkCommand returns the function that runs the commands of checks, until during ends.
-func (a *actor) checkCommand(during context.Context) func(context.Context, []string) (int, string, error) {
-	return func(ctx context.Context, argv []string) (int, string, error) {
-		exit, output, err := a.outputOf(ctx, api.FillWords(argv, a.t.Secrets))
-		if task.HostFault(err) || err != nil && !a.isAnswered(during) {
-			err = fmt.Errorf("%w: %v", health.ErrNotProbed, err) // not as a timeout, which would count
-		}
-		return exit, output, err
 	}
 }
 

@@ -3,8 +3,11 @@ package worker
 import (
 	"context"
 	"fmt"
+	"time"
 
+	"orch/agent/health"
 	"orch/agent/task"
+	"orch/engine/api"
 )
 
 // Exec runs a command inside the task with this id, and kills it when ctx ends.
@@ -23,14 +26,35 @@ func (w *Worker) Exec(ctx context.Context, id string, argv []string) (exit int, 
 	case a.runtime == nil:
 		return -1, "", fmt.Errorf("cannot run %q in task %q: this node has no runtime %q", argv, id, a.t.Spec.Runtime)
 	}
-	return a.concealResult(a.outputOf(ctx, argv))
+	return a.concealResult(a.outputOf(ctx, argv, 0))
+}
+
+// execAllowance is how long Docker may take to start the command of a check and to report its end.
+const execAllowance = 30 * time.Second
+
+// checkCommand returns the function that runs the commands of checks, until during ends.
+func (a *actor) checkCommand(during context.Context) func(context.Context, []string) (int, string, error) {
+	return func(ctx context.Context, argv []string) (int, string, error) {
+		var limit time.Duration
+		if deadline, ok := ctx.Deadline(); ok && a.t.Spec.Runtime == api.RuntimeDocker {
+			limit = max(time.Until(deadline), 1)
+			var cancel context.CancelFunc
+			ctx, cancel = context.WithTimeout(during, limit+execAllowance)
+			defer cancel()
+		}
+		exit, output, err := a.outputOf(ctx, api.FillWords(argv, a.t.Secrets), limit)
+		if task.HostFault(err) || err != nil && !a.isAnswered(during) {
+			err = fmt.Errorf("%w: %v", health.ErrNotProbed, err) // not as a timeout, which would count
+		}
+		return exit, output, err
+	}
 }
 
 // outputOf runs a command in the task and returns the end of its output, also if err is not nil.
-func (a *actor) outputOf(ctx context.Context, argv []string) (exit int, output string, err error) {
+func (a *actor) outputOf(ctx context.Context, argv []string, limit time.Duration) (exit int, output string, err error) {
 	var out task.Tail
 	a.awaitThaw(ctx)
-	exit, err = a.runtime.Exec(ctx, a.t.ID, &task.Command{Argv: argv, Stdout: &out, Stderr: &out})
+	exit, err = a.runtime.Exec(ctx, a.t.ID, &task.Command{Argv: argv, Stdout: &out, Stderr: &out, Limit: limit})
 	return exit, out.String(), err
 }
 

@@ -6,6 +6,7 @@ import (
 	"io"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"orch/agent/task"
@@ -35,6 +36,8 @@ type fake struct {
 	visible   bool             // Find sees the processes of tasks
 	booted    time.Time        // as Started returns it
 	exits     bool             // tasks have exited when Start returns
+
+	isReadOnly atomic.Bool // its disk
 }
 
 type thing struct {
@@ -51,6 +54,11 @@ func (f *fake) call(what, id string) { f.calls = append(f.calls, what+" "+id) }
 func (f *fake) Name() string { return "fake" }
 
 func (f *fake) Facts(ctx context.Context) *api.RuntimeFacts {
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second) // as Docker's ping
+	defer cancel()
+	if f.isReadOnly.Load() {
+		return &api.RuntimeFacts{Name: "fake", Error: "its disk takes no writes", Unwritable: true}
+	}
 	if err := f.answer(ctx); err != nil {
 		return &api.RuntimeFacts{Name: "fake", Error: "no answer"}
 	}

@@ -14,6 +14,8 @@ import (
 const (
 	// answerTimeout is how long a runtime may take to answer a query.
 	answerTimeout = 5 * time.Second
+	// factsTimeout is how long a runtime may take for its facts. It notices sooner by itself if it hangs.
+	factsTimeout = 30 * time.Second
 	// inspectTimeout is how long a runtime that answers other queries may take to find one task.
 	inspectTimeout = 30 * time.Second
 )
@@ -29,14 +31,18 @@ func (w *Worker) setOutages(facts []*api.RuntimeFacts) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, f := range facts {
-		if w.outages[f.Name] == f.Error {
+		outage := f.Error
+		if f.Unwritable { // it still observes its tasks
+			outage = ""
+		}
+		if w.outages[f.Name] == outage {
 			continue
 		}
-		w.outages[f.Name] = f.Error
+		w.outages[f.Name] = outage
 		for _, a := range w.actors {
 			a.doubt.Set()
 		}
-		if f.Error == "" && len(w.listed) > 0 {
+		if outage == "" && len(w.listed) > 0 {
 			w.sweep(nil) // the last one couldn't list or remove anything
 		}
 	}

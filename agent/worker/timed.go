@@ -11,9 +11,11 @@ import (
 	"orch/engine/api"
 )
 
-// timed is a Runtime that sums up how long the calls of a task's life cycle take.
+// timed is a Runtime that sums up how long the calls of a task's life cycle take, and bounds the costly ones.
 type timed struct {
 	Runtime
+	starts, removals turns
+
 	mu    sync.Mutex
 	calls map[string]*api.RuntimeCalls
 }
@@ -67,6 +69,11 @@ func (r *timed) Stop(ctx context.Context, t *task.Task) error {
 
 // Remove implements Runtime.
 func (r *timed) Remove(ctx context.Context, id string) error {
+	end, err := r.removals.take(ctx)
+	if err != nil {
+		return err
+	}
+	defer end()
 	defer r.count("remove", time.Now())
 	return r.Runtime.Remove(ctx, id)
 }

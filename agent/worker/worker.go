@@ -108,6 +108,9 @@ func New(c Config) *Worker {
 	w.inner = newWorker(inner)
 	w.gate, w.freezer, w.archiving = newGate(), newFreezer(c), &locks.Set{}
 	w.inner.gate, w.inner.archiving = w.gate, w.archiving
+	for name, r := range w.inner.runtimes {
+		r.(*timed).starts = w.runtimes[name].(*timed).starts
+	}
 	return w
 }
 
@@ -119,7 +122,9 @@ func newWorker(c Config) *Worker {
 		found: map[string][]task.Observed{},
 	}
 	for _, r := range c.Runtimes {
-		w.runtimes[r.Name()] = &timed{Runtime: r, calls: map[string]*api.RuntimeCalls{}}
+		w.runtimes[r.Name()] = &timed{
+			Runtime: r, starts: newTurns(), removals: newTurns(), calls: map[string]*api.RuntimeCalls{},
+		}
 	}
 	return w
 }
@@ -311,7 +316,7 @@ func (w *Worker) Bare() bool {
 // Facts returns the facts of all runtimes. The tasks of one that is unusable are reported without it, until a later
 // call finds it usable again.
 func (w *Worker) Facts(running context.Context) []*api.RuntimeFacts {
-	ctx, cancel := context.WithTimeout(running, answerTimeout)
+	ctx, cancel := context.WithTimeout(running, factsTimeout)
 	defer cancel()
 	all := make([]*api.RuntimeFacts, len(w.Runtimes))
 	var wg sync.WaitGroup

@@ -1701,7 +1701,9 @@ type RuntimeFacts struct {
 	// Of its containers, such as linux/arm64. Docker's may differ from the agent's; empty: the agent's.
 	Platform string `protobuf:"bytes,13,opt,name=platform,proto3" json:"platform,omitempty"`
 	// The runtime's folders whose disks are nearly full, one for each disk.
-	FullFolders   []string `protobuf:"bytes,14,rep,name=full_folders,json=fullFolders,proto3" json:"full_folders,omitempty"`
+	FullFolders []string `protobuf:"bytes,14,rep,name=full_folders,json=fullFolders,proto3" json:"full_folders,omitempty"`
+	// With error: the runtime answers, but can start nothing because its disk takes no writes.
+	Unwritable    bool `protobuf:"varint,15,opt,name=unwritable,proto3" json:"unwritable,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1832,6 +1834,13 @@ func (x *RuntimeFacts) GetFullFolders() []string {
 		return x.FullFolders
 	}
 	return nil
+}
+
+func (x *RuntimeFacts) GetUnwritable() bool {
+	if x != nil {
+		return x.Unwritable
+	}
+	return false
 }
 
 // Guest is a foreign container on a stack's network.
@@ -6630,7 +6639,7 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\x04last\x18\x06 \x01(\rR\x04last\x129\n" +
 	"\n" +
 	"created_at\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\tcreatedAt\x12\x10\n" +
-	"\x03mtu\x18\b \x01(\x05R\x03mtu\"\x9c\x04\n" +
+	"\x03mtu\x18\b \x01(\x05R\x03mtu\"\xc6\x04\n" +
 	"\fRuntimeFacts\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x14\n" +
@@ -6647,7 +6656,10 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\x90\xb5\x18\x01R\areloads\x12$\n" +
 	"\bisolated\x18\f \x01(\tB\b\x88\xb5\x18\v\x90\xb5\x18\x01R\bisolated\x12$\n" +
 	"\bplatform\x18\r \x01(\tB\b\x88\xb5\x18\v\x90\xb5\x18\x01R\bplatform\x12+\n" +
-	"\ffull_folders\x18\x0e \x03(\tB\b\x88\xb5\x18\f\x90\xb5\x18\x01R\vfullFolders\"f\n" +
+	"\ffull_folders\x18\x0e \x03(\tB\b\x88\xb5\x18\f\x90\xb5\x18\x01R\vfullFolders\x12(\n" +
+	"\n" +
+	"unwritable\x18\x0f \x01(\bB\b\x88\xb5\x18\r\x90\xb5\x18\x01R\n" +
+	"unwritable\"f\n" +
 	"\x05Guest\x12\x18\n" +
 	"\anetwork\x18\x01 \x01(\tR\anetwork\x12\x1c\n" +
 	"\tcontainer\x18\x02 \x01(\tR\tcontainer\x12%\n" +

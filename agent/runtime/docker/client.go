@@ -8,6 +8,8 @@ import (
 	"net/http"
 	"regexp"
 	"strconv"
+	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/docker/docker/api/types"
@@ -26,6 +28,8 @@ var (
 	containerCall = regexp.MustCompile(`/containers/[^/]+/(\w+)$`)
 	dataCall      = regexp.MustCompile(
 		`/containers/(create|[^/]+/(start|archive|logs|wait))$|/images/(create|load|get)$`)
+	// workCall matches what only a working daemon completes. It answers most other calls even if containerd hangs.
+	workCall = regexp.MustCompile(`/(containers|networks)/(create|[^/]+/(start|stop))$`)
 )
 
 // timeoutOf returns how long Docker may be silent during a request.
@@ -59,24 +63,24 @@ func (e silenceError) Error() string {
 // limitedClient is a client of Docker whose calls fail if the daemon is silent for too long.
 type limitedClient struct{ *client.Client }
 
-func newClient(opts ...client.Opt) (limitedClient, error) {
+func newClient(work *atomic.Uint64, opts ...client.Opt) (limitedClient, error) {
 	c, err := client.NewClientWithOpts(opts...)
 	if err != nil {
 		return limitedClient{}, err
 	}
 	// The transport is wrapped afterward, because the client only configures and closes an *http.Transport.
 	h := c.HTTPClient()
-	h.Transport = limitedTransport{h.Transport, c.DaemonHost()}
+	h.Transport = limitedTransport{h.Transport, c.DaemonHost(), work}
 	return limitedClient{c}, client.WithHTTPClient(h)(c)
 }
 
-// clientOf returns a client that has yet to negotiate its version. Without a host, it uses the default one.
-func clientOf(host string) (limitedClient, error) {
+// dial returns a client that has yet to negotiate its version.
+func (r *Runtime) dial() (limitedClient, error) {
 	opts := []client.Opt{client.FromEnv, client.WithAPIVersionNegotiation()}
-	if host != "" {
-		opts = append(opts, client.WithHost(host))
+	if r.cfg.Host != "" {
+		opts = append(opts, client.WithHost(r.cfg.Host))
 	}
-	return newClient(opts...)
+	return newClient(&r.work, opts...)
 }
 
 // docker returns the current client. Callers don't keep it.
@@ -97,7 +101,7 @@ func (r *Runtime) negotiate(ctx context.Context) error {
 	case ping.APIVersion == "", ping.APIVersion == r.apiVersion: // a proxy in front of the socket may forbid pings
 		return nil
 	}
-	c, err := clientOf(r.cfg.Host)
+	c, err := r.dial()
 	if err != nil {
 		return err
 	}
@@ -150,6 +154,7 @@ func (c limitedClient) hijack(call func() (types.HijackedResponse, error)) (type
 type limitedTransport struct {
 	next http.RoundTripper
 	host string
+	work *atomic.Uint64
 }
 
 // RoundTrip implements http.RoundTripper.
@@ -160,12 +165,20 @@ func (t limitedTransport) RoundTrip(q *http.Request) (*http.Response, error) {
 	resume, pause := func() { timer.Reset(timeout) }, func() { timer.Stop() }
 	defer pause()
 	if q = q.WithContext(ctx); q.Body != nil && q.Body != http.NoBody {
-		q.Body = watchedBody{q.Body, pause, resume, func() {}}
+		isLoad := strings.HasSuffix(q.URL.Path, "/images/load")
+		q.Body = watchedBody{q.Body, pause, func() {
+			if resume(); isLoad {
+				t.work.Add(1)
+			}
+		}, func() {}}
 	}
 	response, err := t.next.RoundTrip(q)
 	if err != nil {
 		cancel(nil)
 		return nil, err
+	}
+	if response.StatusCode < 300 && (q.Method == http.MethodDelete || workCall.MatchString(q.URL.Path)) {
+		t.work.Add(1)
 	}
 	response.Body = watchedBody{response.Body, resume, pause, func() { cancel(nil) }}
 	return response, nil

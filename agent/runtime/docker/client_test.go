@@ -38,9 +38,9 @@ func slowDaemon(t *testing.T, pause time.Duration, parts ...string) *Runtime {
 		}()
 		return ours, nil
 	}
-	c, err := newClient(client.WithDialContext(dial))
-	require.NoError(t, err)
 	r := &Runtime{}
+	c, err := newClient(&r.work, client.WithDialContext(dial))
+	require.NoError(t, err)
 	r.client.Store(&c)
 	return r
 }

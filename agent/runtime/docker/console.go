@@ -51,7 +51,7 @@ func (r *Runtime) Console(
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	context.AfterFunc(ctx, conn.Close)
-	if err := r.startContainer(starting, id); err != nil {
+	if err := r.docker().ContainerStart(starting, id, container.StartOptions{}); err != nil {
 		code, err := notStarted(programIn(err.Error()), networkError(r.plain(err)).Error())
 		return code, fmt.Errorf("cannot start task %q: %w", t.ID, err)
 	}

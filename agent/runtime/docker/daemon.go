@@ -80,10 +80,16 @@ const traitsMaxAge = time.Minute
 
 // traits returns the daemon's traits. It asks the daemon unless it has done so within maxAge.
 func (r *Runtime) traits(ctx context.Context, maxAge time.Duration) (traits, error) {
-	r.mu.Lock()
-	t, at := r.knownTraits, r.traitsAt
-	r.mu.Unlock()
-	if time.Since(at) < maxAge {
+	t, isFresh := r.cachedTraits(maxAge)
+	if isFresh {
+		return t, nil
+	}
+	unlock, err := r.busy.Lock(ctx, "traits") // all tasks want them at the same time
+	if err != nil {
+		return t, err
+	}
+	defer unlock()
+	if t, isFresh = r.cachedTraits(maxAge); isFresh {
 		return t, nil
 	}
 	v, err := r.docker().ServerVersion(ctx)
@@ -113,6 +119,12 @@ func (r *Runtime) traits(ctx context.Context, maxAge time.Duration) (traits, err
 	r.knownTraits, r.traitsAt = t, time.Now()
 	r.mu.Unlock()
 	return t, nil
+}
+
+func (r *Runtime) cachedTraits(maxAge time.Duration) (t traits, isFresh bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.knownTraits, time.Since(r.traitsAt) < maxAge
 }
 
 // NATBridge returns the name of Docker's default bridge if the daemon keeps a NAT rule for it on this host. It returns

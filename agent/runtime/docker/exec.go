@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/docker/docker/api/types/container"
@@ -89,11 +90,21 @@ func (r *Runtime) exec(
 		})
 	}
 	work.Go(func() { r.controlExec(running, made.ID, mark, c) })
+	var isLate atomic.Bool
+	work.Go(func() {
+		if c.Limit > 0 && r.outlasts(running, made.ID, c.Limit) {
+			isLate.Store(true)
+			conn.Close()
+		}
+	})
 	out := &startOutput{to: c.Stdout}
 	if o.Tty {
 		_, err = io.Copy(out, conn.Reader)
 	} else {
 		_, err = stdcopy.StdCopy(out, c.Stderr, conn.Reader)
+	}
+	if isLate.Load() {
+		err = context.DeadlineExceeded
 	}
 	if err != nil {
 		return made.ID, -1, err
@@ -110,6 +121,18 @@ func (r *Runtime) exec(
 		err = out.release()
 	}
 	return made.ID, info.ExitCode, err
+}
+
+// outlasts waits until a command's process has run for limit, and reports whether it still does. Most commands end
+// before it asks Docker for the first time.
+func (r *Runtime) outlasts(ctx context.Context, exec string, limit time.Duration) bool {
+	for pause := min(limit/4, time.Second/2); wake.Sleep(ctx, pause); {
+		if info, err := r.docker().ContainerExecInspect(ctx, exec); err == nil && info.Pid > 0 {
+			// A slow Docker also reports its end late.
+			return wake.Sleep(ctx, limit-pause) && (!r.seesProcesses(ctx) || visible(info.Pid, info.ContainerID))
+		}
+	}
+	return false
 }
 
 // endedExec returns the state of a command whose output has ended, once it has ended too, or as it is after a second.

@@ -95,7 +95,7 @@ func (r *Runtime) recordedOrigin(ctx context.Context, id string, tag reference.N
 		return originUnknown, err
 	}
 	// The client library negotiates an older version, and has no type for the field.
-	newer, err := newClient(client.WithTLSClientConfigFromEnv(),
+	newer, err := newClient(&r.work, client.WithTLSClientConfigFromEnv(),
 		client.WithHost(r.docker().DaemonHost()), client.WithVersion(identityVersion))
 	if err != nil {
 		return originUnknown, err

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 	"time"
 
@@ -20,8 +21,14 @@ import (
 // A container that exists is started unless it has been before.
 func (r *Runtime) Start(ctx context.Context, t *task.Task) (task.Observed, error) {
 	o, err := r.start(ctx, t)
+	if err != nil && ownTimeout.MatchString(err.Error()) {
+		err = task.OfHost(err)
+	}
 	return o, r.orShutdown(ctx, err)
 }
+
+// ownTimeout matches what Docker says when containerd, a shim, runc or systemd is too slow for it.
+var ownTimeout = regexp.MustCompile(`(?i)context deadline exceeded|time(d )?out waiting|i/o timeout`)
 
 func (r *Runtime) start(ctx context.Context, t *task.Task) (task.Observed, error) {
 	unlock, err := r.busy.Lock(ctx, "task "+t.ID)
@@ -44,14 +51,14 @@ func (r *Runtime) start(ctx context.Context, t *task.Task) (task.Observed, error
 			return o, err // an ended task is never restarted
 		}
 	}
-	err = r.startContainer(ctx, id)
+	err = r.docker().ContainerStart(ctx, id, container.StartOptions{})
 	if absent(err) {
 		// A cached network has been removed.
 		r.forgetNetworks()
 		if _, err := r.ensureNetworks(ctx, t); err != nil {
 			return task.Observed{}, fmt.Errorf("cannot start task %q: %w", t.ID, err)
 		}
-		err = r.startContainer(ctx, id)
+		err = r.docker().ContainerStart(ctx, id, container.StartOptions{})
 	}
 	if err != nil {
 		err = networkError(r.plain(err))

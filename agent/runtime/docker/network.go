@@ -137,6 +137,12 @@ func (r *Runtime) createNetwork(ctx context.Context, stack string, n *api.TaskNe
 	name := "orch_" + stack + "_" + n.Spec.Name
 	_, err := r.docker().NetworkCreate(ctx, name, opts)
 	if cerrdefs.IsConflict(err) {
+		switch other, err := r.docker().NetworkInspect(ctx, name, network.InspectOptions{}); {
+		case err != nil && !absent(err):
+			return "", r.plain(err)
+		case other.Labels[labelCluster] == r.cfg.Cluster && other.Labels[labelNetwork] == labels[labelNetwork]:
+			return "", task.OfHost(errors.New("Docker was still creating it for an earlier task"))
+		}
 		name = r.uniqueName(name)
 		_, err = r.docker().NetworkCreate(ctx, name, opts)
 	}
@@ -160,8 +166,8 @@ func networkError(err error) error {
 		//lint:ignore ST1005 Docker is a name
 		return task.OfHost(fmt.Errorf("Docker's firewall rules are missing on this node: %s (%w)",
 			task.RestoreDockerRules, err))
-	case strings.Contains(text, "Pool overlaps"):
-		return fmt.Errorf("its subnet overlaps that of another network on this node: %w", err)
+	case strings.Contains(text, "Pool overlaps"): // perhaps with itself: Docker completes a call that was canceled
+		return task.OfHost(fmt.Errorf("its subnet overlaps that of another network on this node: %w", err))
 	}
 	return err
 }

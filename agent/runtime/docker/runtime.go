@@ -13,7 +13,6 @@ import (
 	"time"
 
 	cerrdefs "github.com/containerd/errdefs"
-	"github.com/docker/docker/api/types"
 	"github.com/docker/docker/client"
 
 	"orch/agent/image"
@@ -59,14 +58,16 @@ type Runtime struct {
 	loader *image.Loader
 	files  *taskfiles.Dir
 	log    *slog.Logger
-	// busy is by "image NAME", "network STACK/NAME", "volume STACK/NAME", "writer NAME", "task ID" and subnetsLock.
-	busy   locks.Set
-	starts turns
-	pulls  pulls
+	// busy is by "image NAME", "network STACK/NAME", "volume STACK/NAME", "writer NAME", "task ID", "traits"
+	// and subnetsLock.
+	busy  locks.Set
+	pulls pulls
 
-	interrupted wake.Signal // see Interrupted
-	cgroups     cgroups     // see Find
-	hidden      atomic.Bool // a container has run without a process in /proc
+	interrupted wake.Signal   // see Interrupted
+	cgroups     cgroups       // see Find
+	work        atomic.Uint64 // counts the daemon's progress; see workCall
+	pingTook    atomic.Int64  // the duration of the last ping of Facts
+	hidden      atomic.Bool   // a container has run without a process in /proc
 
 	guessedFolders sync.Once // logs that findImageFolders has to guess
 	described      sync.Map  // VOLUMEs that describe has read from registries, by image
@@ -76,7 +77,8 @@ type Runtime struct {
 	networks map[string]knownNetwork // by "stack/name"
 	using    map[string]int          // number of containers being created, by stack
 
-	apiVersion  string // the daemon's newest, for which the client was made; empty: unknown
+	lastFacts   *api.RuntimeFacts // of a daemon that has answered all of Facts' queries
+	apiVersion  string            // the daemon's newest, for which the client was made; empty: unknown
 	knownTraits traits
 	traitsAt    time.Time // when the daemon reported them; zero: never
 }
@@ -89,16 +91,16 @@ func New(cfg Config) (*Runtime, error) {
 	if err != nil {
 		return nil, err
 	}
-	c, err := clientOf(cfg.Host)
-	if err != nil {
-		return nil, fmt.Errorf("cannot use Docker: %w", err)
-	}
 	if cfg.Logger == nil {
 		cfg.Logger = slog.Default()
 	}
 	r := &Runtime{
-		cfg: cfg, files: files, log: cfg.Logger, starts: newTurns(),
+		cfg: cfg, files: files, log: cfg.Logger,
 		images: map[string]declared{}, networks: map[string]knownNetwork{}, using: map[string]int{},
+	}
+	c, err := r.dial()
+	if err != nil {
+		return nil, fmt.Errorf("cannot use Docker: %w", err)
 	}
 	r.client.Store(&c)
 	r.loader = image.NewLoader(image.Config{Engines: cfg.Engines, Docker: &imageStore{r: r}, Logger: cfg.Logger})
@@ -119,49 +121,6 @@ func (r *Runtime) Interrupted() <-chan struct{} { return r.interrupted.C() }
 
 // Name returns "docker".
 func (r *Runtime) Name() string { return api.RuntimeDocker }
-
-// versionOf returns the daemon's version, or that of its API for builds that report none.
-func versionOf(v types.Version) string {
-	if v.Version == "" || !strings.ContainsAny(v.Version, "0123456789") {
-		return "API " + v.APIVersion
-	}
-	return v.Version
-}
-
-// Facts returns the daemon's version, its networks and volumes, and the guests on networks of stacks.
-func (r *Runtime) Facts(ctx context.Context) *api.RuntimeFacts {
-	// Until the client has negotiated a version, all calls but Ping wait for one lock, whatever their deadline.
-	err := r.negotiate(ctx)
-	var v types.Version
-	if err == nil {
-		v, err = r.docker().ServerVersion(ctx)
-	}
-	if errors.Is(err, context.DeadlineExceeded) {
-		//lint:ignore ST1005 Docker is a name
-		err = fmt.Errorf("Docker does not answer at %s: the request timed out", r.docker().DaemonHost())
-	}
-	if err != nil {
-		return &api.RuntimeFacts{Name: api.RuntimeDocker, Error: r.plain(err).Error()}
-	}
-	guests, err := r.guests(ctx)
-	if err != nil {
-		r.log.Warn("cannot list other containers on the networks of stacks", "error", r.plain(err))
-	}
-	f := &api.RuntimeFacts{
-		Name: api.RuntimeDocker, Version: versionOf(v), Guests: guests, Networks: r.foreignNetworks(ctx),
-		Platform: platformOf(v.Os, v.Arch),
-	}
-	is, err := r.traits(ctx, traitsMaxAge)
-	if err != nil {
-		r.log.Warn("cannot tell whether containers are reachable", "error", r.plain(err))
-	}
-	if f.Isolated = is.isolated(); is.podman {
-		f.Version = api.PodmanVersionPrefix + f.Version
-	}
-	f.FullFolders = r.fullFolders(is)
-	f.Volumes, f.ListsVolumes = r.namedVolumes(ctx)
-	return f
-}
 
 // Prepare pulls or loads the image of t, and creates its networks, volumes and files.
 func (r *Runtime) Prepare(ctx context.Context, t *task.Task, progress func(string)) error {

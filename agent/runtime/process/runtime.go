@@ -65,12 +65,15 @@ func New(cfg Config) (*Runtime, error) {
 func (r *Runtime) Name() string { return api.RuntimeProcess }
 
 // Facts returns the kernel's release as the version. The runtime is always usable.
-func (r *Runtime) Facts(context.Context) *api.RuntimeFacts {
+func (r *Runtime) Facts(ctx context.Context) *api.RuntimeFacts {
 	var u unix.Utsname
 	_ = unix.Uname(&u)
 	f := &api.RuntimeFacts{Name: api.RuntimeProcess, Version: "linux " + unix.ByteSliceToString(u.Release[:])}
 	if disk, err := diskspace.Of(r.cfg.Dir); err == nil && disk.IsNearlyFull() {
 		f.FullFolders = []string{r.cfg.Dir}
+	}
+	if err := diskspace.Unwritable(ctx, r.cfg.Dir); err != nil {
+		f.Error, f.Unwritable = err.Error(), true
 	}
 	return f
 }

@@ -43,6 +43,11 @@ func (p *Evidence) node(n *api.Node, add func(Finding)) {
 	}
 	f := n.Facts
 	for _, r := range f.GetRuntimes() {
+		if r.Unwritable {
+			add(node.finding(CodeRuntimeUnusable, "it can't start tasks: "+r.Error, "on its host, `dmesg` shows why; "+
+				"run `orch node drain "+n.Name+"`, repair the disk, and restart the host").asCause())
+			break // the runtimes usually share their disk
+		}
 		if r.Name == api.RuntimeDocker && r.Error != "" && p.NeedsDocker() { // a host may do without
 			add(node.finding(CodeRuntimeUnusable, "Docker can't be used: "+r.Error,
 				"on its host, run `systemctl status docker`").asCause().plannedIf(drain.IsPlannedStop(n, p.Now)))

@@ -1,0 +1,87 @@
+package docker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/docker/docker/api/types"
+	"google.golang.org/protobuf/proto"
+
+	"orch/engine/api"
+	"orch/internal/diskspace"
+)
+
+// pingTimeout is how long a daemon may take to answer a ping. It gets three times as long as for the previous one if
+// that is more, so a daemon that is always slow only counts as down until it has answered once.
+const pingTimeout = 5 * time.Second
+
+// Facts returns the daemon's version, its networks and volumes, and the guests on networks of stacks. A daemon that
+// completes work, but is too busy to report them in time, keeps its last ones.
+func (r *Runtime) Facts(ctx context.Context) *api.RuntimeFacts {
+	work, began := r.work.Load(), time.Now()
+	pinging, cancel := context.WithTimeout(ctx, max(pingTimeout, 3*time.Duration(r.pingTook.Load())))
+	defer cancel()
+	// Until the client has negotiated a version, all calls but Ping wait for one lock, whatever their deadline.
+	err := r.negotiate(pinging)
+	r.pingTook.Store(int64(time.Since(began)))
+	var f *api.RuntimeFacts
+	if err == nil {
+		f, err = r.queryFacts(ctx)
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	isTimeout, isIncomplete := errors.Is(err, context.DeadlineExceeded), err == nil && ctx.Err() != nil
+	switch {
+	case r.lastFacts != nil && (isIncomplete || isTimeout && r.work.Load() != work):
+		return proto.CloneOf(r.lastFacts)
+	case isTimeout:
+		//lint:ignore ST1005 Docker is a name
+		err = fmt.Errorf("Docker does not answer at %s: the request timed out", r.docker().DaemonHost())
+	case err == nil:
+		r.lastFacts = proto.CloneOf(f)
+		return f
+	}
+	return &api.RuntimeFacts{Name: api.RuntimeDocker, Error: r.plain(err).Error()}
+}
+
+// queryFacts only fails if the daemon doesn't report its version.
+func (r *Runtime) queryFacts(ctx context.Context) (*api.RuntimeFacts, error) {
+	v, err := r.docker().ServerVersion(ctx)
+	if err != nil {
+		return nil, err
+	}
+	guests, err := r.guests(ctx)
+	if err != nil {
+		r.log.Warn("cannot list other containers on the networks of stacks", "error", r.plain(err))
+	}
+	f := &api.RuntimeFacts{
+		Name: api.RuntimeDocker, Version: versionOf(v), Guests: guests, Networks: r.foreignNetworks(ctx),
+		Platform: platformOf(v.Os, v.Arch),
+	}
+	is, err := r.traits(ctx, traitsMaxAge)
+	if err != nil {
+		r.log.Warn("cannot tell whether containers are reachable", "error", r.plain(err))
+	}
+	if f.Isolated = is.isolated(); is.podman {
+		f.Version = api.PodmanVersionPrefix + f.Version
+	}
+	f.FullFolders = r.fullFolders(is)
+	f.Volumes, f.ListsVolumes = r.namedVolumes(ctx)
+	for _, d := range r.allDisks(is) {
+		if err := diskspace.Unwritable(ctx, d.folder); err != nil {
+			f.Error, f.Unwritable = err.Error(), true
+		}
+	}
+	return f, nil
+}
+
+// versionOf returns the daemon's version, or that of its API for builds that report none.
+func versionOf(v types.Version) string {
+	if v.Version == "" || !strings.ContainsAny(v.Version, "0123456789") {
+		return "API " + v.APIVersion
+	}
+	return v.Version
+}

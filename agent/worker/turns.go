@@ -1,0 +1,73 @@
+package worker
+
+import (
+	"context"
+	"runtime"
+	"sync"
+	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"orch/engine/api"
+)
+
+// Starting or removing a container takes CPU time. If Docker does many at once, nearly all are as late as the last one,
+// and its other calls time out.
+
+const (
+	turnsPerCore = 2
+	// usualTurn is how long a call may keep others waiting: one that hangs, as on a volume, needs no CPU time.
+	usualTurn = 3 * time.Second
+	// longestTurn is the same once twice as many calls are in progress, which more likely means a slow runtime.
+	longestTurn = time.Minute
+)
+
+// turns bounds the calls of one kind that are in progress. Both channels are semaphores.
+type turns struct{ usual, all chan struct{} }
+
+func newTurns() turns {
+	n := turnsPerCore * max(runtime.NumCPU(), 2)
+	return turns{make(chan struct{}, n), make(chan struct{}, 2*n)}
+}
+
+// take waits for a turn, which the caller must end. If ctx ends first, it returns its error.
+func (t turns) take(ctx context.Context) (end func(), err error) {
+	endAll, err := acquire(ctx, t.all, longestTurn)
+	if err != nil {
+		return nil, err
+	}
+	endUsual, err := acquire(ctx, t.usual, usualTurn)
+	if err != nil {
+		endAll()
+		return nil, err
+	}
+	return func() { endUsual(); endAll() }, nil
+}
+
+// acquire takes a semaphore until release is called, but at most for limit.
+func acquire(ctx context.Context, semaphore chan struct{}, limit time.Duration) (release func(), err error) {
+	select {
+	case semaphore <- struct{}{}:
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	once := sync.OnceFunc(func() { <-semaphore })
+	timer := time.AfterFunc(limit, once)
+	return func() { timer.Stop(); once() }, nil
+}
+
+// awaitTurn waits until the task may be started. During a long wait it counts as not prepared, so that no timeout of a
+// rollout runs.
+func (a *actor) awaitTurn(ctx context.Context) (end func(), err error) {
+	reported := make(chan struct{})
+	report := time.AfterFunc(usualTurn, func() {
+		defer close(reported)
+		a.update(func(s *api.TaskStatus) { s.PreparedAt, s.Message = nil, "its node is busy starting other tasks" })
+	})
+	end, err = a.runtime.(*timed).starts.take(ctx)
+	if !report.Stop() {
+		<-reported
+		a.update(func(s *api.TaskStatus) { s.PreparedAt, s.Message = timestamppb.Now(), "" })
+	}
+	return end, err
+}
