@@ -43,7 +43,8 @@ func (s *service) reach() {
 	}
 }
 
-// hostPatience is how long a host may keep a task from starting before another node is tried.
+// hostPatience is how long a host may keep a task from starting before another node is tried. It doubles with each
+// node that the slot has just left for that reason, since all of them may merely be slow.
 const hostPatience = 10 * time.Second
 
 // stuck returns why its host has kept a task from starting for too long, or nil.
@@ -56,11 +57,29 @@ func (s *service) stuck(t *api.Task) *api.Phrase {
 	if t.Status.UnobservedSince != nil {
 		patience = s.rescheduleAfter(t)
 	}
+	if n := s.departures(t); n > 0 {
+		patience = max(patience, hostPatience<<min(n, maxDoublings))
+	}
 	if until := since.AsTime().Add(patience); s.now.Before(until) {
 		s.wakeAt(until)
 		return nil
 	}
 	return phrase.NodeCannotStart(s.node(t.NodeId).GetName(), t.Status.Message)
+}
+
+// maxDoublings limits hostPatience to 160 s.
+const maxDoublings = 4
+
+// departures returns how many attempts in a row before t have left a node that couldn't start them.
+func (s *service) departures(t *api.Task) (n uint64) {
+	for isDeparture(s.view.Task(state.TaskID(t.SlotId, t.Attempt-n-1))) {
+		n++
+	}
+	return n
+}
+
+func isDeparture(t *api.Task) bool {
+	return t.GetStopReasonPhrase().GetCode() == phrase.NodeCannotStart("", "").Code
 }
 
 // isLost reports whether nobody can stop a task, because its node was removed or is down. An irreplaceable

@@ -80,11 +80,11 @@ func (s *service) mayWork(t *api.Task) bool {
 // leaveRuntime stops a job's task that hasn't started in time because its node's runtime is unusable. The next attempt
 // goes to another node, or waits for one.
 func (s *service) leaveRuntime(slot *api.Slot, t *api.Task) {
-	if !s.isUnobserved(t) {
+	if !s.isUnobserved(t) && t.Status.GetHostFaultSince() == nil {
 		return
 	}
 	runtime := s.view.Version(s.svc.Id, t.Version).GetTask().GetRuntime()
-	if s.mayWork(t) || spec.RuntimeError(s.node(t.NodeId), runtime) == "" || s.tied(slot, t) {
+	if s.isUnobserved(t) && s.mayWork(t) || spec.RuntimeError(s.node(t.NodeId), runtime) == "" || s.tied(slot, t) {
 		s.awaitRuntime(slot, t)
 	} else if why := s.stuck(t); why != nil {
 		s.stop(t, why)
@@ -93,5 +93,5 @@ func (s *service) leaveRuntime(slot *api.Slot, t *api.Task) {
 
 // hasLeftTooLate reports whether a task that leaveRuntime has stopped had started before its node heard of that.
 func hasLeftTooLate(t *api.Task) bool {
-	return t.Status.GetStartedAt() != nil && t.StopReasonPhrase.GetCode() == phrase.NodeCannotStart("", "").Code
+	return t.Status.GetStartedAt() != nil && isDeparture(t)
 }

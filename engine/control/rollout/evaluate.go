@@ -228,7 +228,7 @@ func (s *step) examine(op *api.Op, soon func(time.Time)) (failed, waiting map[st
 		}
 		waiting[id] = "isn't ready" + because(t)
 		if since := t.GetStatus().GetHostFaultSince(); since != nil {
-			if at := since.AsTime().Add(hostPatience); s.now.Before(at) {
+			if at := since.AsTime().Add(patienceWith(t)); s.now.Before(at) {
 				soon(at)
 			} else if !s.fitsElsewhere(t) {
 				failed[id] = "can't be started on any node" + because(t)

@@ -14,6 +14,14 @@ import (
 // its disk full.
 const hostPatience = 30 * time.Second
 
+// patienceWith returns hostPatience, or more if the task's runtime doesn't answer: it may only be slow.
+func patienceWith(t *api.Task) time.Duration {
+	if t.Status.UnobservedSince != nil {
+		return healthyWithin
+	}
+	return hostPatience
+}
+
 // fitsElsewhere reports whether there is another node for task t whose host hasn't kept its version
 // from starting.
 func (s *step) fitsElsewhere(t *api.Task) bool {

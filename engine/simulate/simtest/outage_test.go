@@ -7,6 +7,7 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
 	"pgregory.net/rapid"
 
 	"orch/engine/api"
@@ -14,8 +15,8 @@ import (
 	"orch/engine/state"
 )
 
-// outage runs "docker NODE stops|hangs|returns", or "unreported NODE...", which names the nodes that have yet to report
-// their tasks.
+// outage runs "docker NODE stops|hangs|returns|unwritable", or "unreported NODE...", which names the nodes that have
+// yet to report their tasks.
 func (s *session) outage(command string, args []datadriven.CmdArg) error {
 	if command == "unreported" {
 		f := state.Everywhere
@@ -27,8 +28,13 @@ func (s *session) outage(command string, args []datadriven.CmdArg) error {
 		return nil
 	}
 	changes := map[string]func(string) error{"stops": s.DockerStops, "hangs": s.DockerHangs, "returns": s.DockerReturns}
+	changes["unwritable"] = func(node string) error {
+		facts := proto.CloneOf(s.State.View().NodeNamed(node).Facts)
+		facts.Runtimes[0].Error, facts.Runtimes[0].Unwritable = "its disk takes no writes", true
+		return s.NodeSet(node, &api.SetNode{Facts: facts})
+	}
 	if len(args) != 2 || changes[args[1].Key] == nil {
-		return errors.New("docker wants a node and one of stops, hangs and returns")
+		return errors.New("docker wants a node and one of stops, hangs, returns and unwritable")
 	}
 	return changes[args[1].Key](args[0].Key)
 }
