@@ -7,6 +7,7 @@
 //   - No two running stacks claim one port or hostname.
 //   - No task starts on empty data, and no copy is deleted early.
 //   - A service serves or can be woken. If not, doctor names it, and following doctor's advice ends the problem.
+//   - A slow Docker, slow health checks or a hanging disk make no good release fail, and no slot hop between nodes.
 //   - A limited operator changes nothing beyond its grants.
 //   - No release gives the cluster's secret to a stack that has its own value.
 //   - A secret appears in no response to a viewer, and in no event or webhook, even if a task prints it.

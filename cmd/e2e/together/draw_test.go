@@ -29,6 +29,7 @@ var steps = []step{
 	{"", 3, "load"},
 	{"", 16, "{down|down|up|up|reboot} NODE"},
 	{"", 6, "{wipe|fill|stop-docker} NODE"},
+	{"", 6, "{slow-docker|slow-checks|hanging-disk} SERVICE"},
 	{"", 2, "target {fails|stalls|works}"},
 	{"", 2, "checkup"},
 

@@ -75,9 +75,7 @@ func (c *cluster) happen(event, arg string) bool {
 		c.Write()
 		c.wait(d)
 	case "no-leader":
-		c.check(c.KillLeader())
-		c.api, c.Now = c.handler(), c.Now.Add(d)
-		c.advance(0)
+		c.loseLeader(d)
 	case "request":
 		if v := c.State.View(); state.IsAsleep(v.Service(arg)) && !v.Idle(v.Service(arg)) {
 			_, err := c.Propose(scale.Wake(arg, phrase.ScaleRequest(hosts[0])))
@@ -111,12 +109,21 @@ func (c *cluster) happen(event, arg string) bool {
 		c.TargetFault("off", strings.TrimPrefix(arg, "works"))
 	case "add-target":
 		c.check(c.AddTarget("off", 0))
+	case "slow-docker", "slow-checks", "hanging-disk":
+		c.releaseWhileSick(event, arg)
 	case "checkup":
 		c.checkServices()
 	default:
 		return false
 	}
 	return true
+}
+
+// loseLeader lets a time pass until another engine leads.
+func (c *cluster) loseLeader(d time.Duration) {
+	c.check(c.KillLeader())
+	c.api, c.Now = c.handler(), c.Now.Add(d)
+	c.advance(0)
 }
 
 // command runs one of orch's commands. For those that need a child process, a tunnel or a file, it calls the API.
