@@ -22,6 +22,7 @@ import (
 type outage struct {
 	*rig
 	refuses atomic.Bool // tasks refuse TCP connections
+	isBusy  atomic.Bool // they don't accept them
 	exits   atomic.Bool // the commands of checks fail, if they can run
 }
 
@@ -63,12 +64,14 @@ func (o *outage) checks(
 				return err
 			}
 			return errors.New("exited with code 1")
+		case o.isBusy.Load():
+			<-ctx.Done()
 		case o.refuses.Load():
 			return errors.New("connection refused")
 		}
 		return nil
 	}, func(r health.Result) {
-		report(worker.Health{Healthy: r.Healthy, GivenUp: health.Unhealthy(c, r), Reason: r.Error})
+		report(worker.Health{Healthy: r.Healthy, GivenUp: health.Unhealthy(c, r), Slow: r.Slow, Reason: r.Error})
 	})
 }
 

@@ -2,6 +2,7 @@ package worker_test
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 
@@ -50,5 +51,23 @@ func TestATaskIsSlowIfItsSidecarIs(t *testing.T) {
 		assert.False(t, r.isSlowAfter(main, worker.Health{Healthy: true}))
 		assert.True(t, r.isSlowAfter(main, timesOut))
 		assert.False(t, r.isSlowAfter(main, worker.Health{Reason: "500", GivenUp: true}))
+	})
+}
+
+func TestASlowTaskOutlastsAHungRuntimeWhileItsProcessDoes(t *testing.T) {
+	outageBubble(t, func(o *outage) {
+		o.set(visible)
+		o.assign(true, as("a", checked(api.HealthTCP)))
+		o.set(hang)
+		o.settle(time.Minute)
+		o.isBusy.Store(true)
+		for range 60 {
+			o.settle(time.Second)
+			assert.True(t, o.known["a"].Ready || o.known["a"].Slow)
+		}
+		o.wantUnobserved("a", up)
+		o.set(func(f *fake) { f.things["a"].died = true })
+		o.settle(time.Minute)
+		assert.False(t, o.known["a"].Slow)
 	})
 }

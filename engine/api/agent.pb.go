@@ -2122,7 +2122,7 @@ type Endpoint struct {
 	Unready    bool                   `protobuf:"varint,20,opt,name=unready,proto3" json:"unready,omitempty"`                                                                             // it is starting, runs, and its service has serve_unready
 	Slow       bool                   `protobuf:"varint,25,opt,name=slow,proto3" json:"slow,omitempty"`                                                                                   // it is starting, and gets traffic while no task is ready
 	AsksDocker bool                   `protobuf:"varint,21,opt,name=asks_docker,json=asksDocker,proto3" json:"asks_docker,omitempty"`                                                     // it has TaskSpec.docker_aliases
-	// The following are only set if its version has roles.
+	// The following are only set if its version has roles, or if it is slow.
 	RoleSince     map[string]uint64 `protobuf:"bytes,22,rep,name=role_since,json=roleSince,proto3" json:"role_since,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // as in Task
 	Stopping      bool              `protobuf:"varint,23,opt,name=stopping,proto3" json:"stopping,omitempty"`
 	Unreachable   bool              `protobuf:"varint,24,opt,name=unreachable,proto3" json:"unreachable,omitempty"` // as in Task

@@ -260,7 +260,7 @@ func endpointOf(v state.View, t *api.Task) *api.Endpoint {
 		Unready:    state.IsUnready(t) && v.Service(t.ServiceId).GetSpec().GetServeUnready(),
 		AsksDocker: len(task.GetDockerAliases()) > 0,
 	}
-	if len(task.GetRoles()) > 0 {
+	if len(task.GetRoles()) > 0 || e.Slow {
 		e.RoleSince, e.Stopping, e.Unreachable = t.RoleSince, !state.Wanted(t), t.Unreachable
 	}
 	return e

@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/timestamppb"
 )
 
 func TestASlowTaskStaysInTheTable(t *testing.T) {
@@ -28,4 +30,19 @@ func TestASlowTaskStaysInTheTable(t *testing.T) {
 		w.SetReady(id, true)
 		require.False(t, isSlow())
 	}
+}
+
+func TestASlowTaskServesWhileItsDockerHangs(t *testing.T) {
+	w := newFed(t, "a")
+	w.deploy("s", service("db", "x", "a"))
+	w.settle()
+	require.True(t, w.SetSlow("s/db.1#1"))
+	require.NoError(t, w.Settle())
+	v := w.State.View()
+	task := proto.CloneOf(v.Task("s/db.1#1"))
+	task.Unreachable = true
+	require.False(t, endpointOf(v, task).Slow, "its node is down")
+	task.Status.UnobservedSince = timestamppb.Now()
+	require.True(t, endpointOf(v, task).Slow)
+	require.True(t, endpointOf(v, task).Unreachable)
 }

@@ -67,7 +67,8 @@ func IsUnready(t *api.Task) bool {
 // IsSlow reports whether a task has been ready, and isn't now only because its health checks time out. Such tasks get
 // traffic while their service has no ready one. Apply must not depend on it: older engines don't know the field.
 func IsSlow(t *api.Task) bool {
-	return t.GetStatus().GetSlow() && t.Status.ReadySince != nil && Wanted(t) && !t.Unreachable && t.Console == nil
+	return t.GetStatus().GetSlow() && t.Status.ReadySince != nil && Wanted(t) && t.Console == nil &&
+		(!t.Unreachable || t.Status.UnobservedSince != nil) // a busy host's Docker often hangs, too
 }
 
 // part is the entry of a task in the endpoint table.

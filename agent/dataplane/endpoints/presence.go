@@ -21,7 +21,7 @@ func (p *Controller) Presence() Presence {
 	t := &p.table
 	all := Presence{t.namespaces(p.Node, p.local, p.ports()), map[string]string{}}
 	for _, e := range t.endpoints {
-		if e.Starting && !e.Slow && e.NodeId != p.Node && t.nodes[e.NodeId].GetSuspect() {
+		if e.Starting && e.NodeId != p.Node && t.nodes[e.NodeId].GetSuspect() {
 			continue // the engine has taken it out of rotation, and doesn't hear from its node
 		}
 		for network, address := range e.Addresses {

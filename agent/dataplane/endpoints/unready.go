@@ -17,7 +17,7 @@ func (t *table) serving(endpoints []*api.Endpoint, node string, local map[string
 		if l, known := local[e.TaskId]; known && e.NodeId == node { // the table lags behind, in both directions
 			return (l.Slow || l.Ready) && (e.Slow || !e.Starting && !e.Draining)
 		}
-		return e.Slow
+		return e.Slow && !(e.Unreachable && t.nodes[e.NodeId].GetSuspect())
 	}
 }
 

@@ -80,6 +80,10 @@ func TestSlowTasksServeWhileNoneIsReady(t *testing.T) {
 	check("the engine doesn't know yet that 1 is ready", "1", "3")
 	local["1"] = Local{Address: "10.1.0.11"}
 	check("1 refuses", "3")
+	other.Unreachable = true
+	check("the Docker of 3 hangs", "3")
+	tab.nodes[other.NodeId].Suspect = true
+	check("then its node is lost")
 
 	web.Ports[0].Role = "primary"
 	assert.Empty(t, tab.routes("n", local)[1].Targets, "a role")

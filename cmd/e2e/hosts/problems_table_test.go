@@ -122,11 +122,18 @@ var faults = []fault{
 		code: "service_unready", cause: "/health: 500 Internal Server Error", first: raised,
 	},
 	{
-		name: "busy", service: `health = health.http("/health", port = 8888, interval = "2s", timeout = "2s")`,
-		inject: behaves("busy"),
+		name:    "busy",
+		service: `health = health.http("/health", port = 8888, interval = "2s", timeout = "2s"), replicas = 2`,
+		inject:  behaves("busy"),
 		heal: func(f *trial) {
 			if n := f.failures.Load(); n > 0 {
 				f.Errorf("%d requests have failed while only the health check timed out", n)
+			}
+			for _, name := range []string{"web", "tasks.web"} { // through another node, and from there by name
+				url := fmt.Sprintf("http://%s:%d/ask?url=http://%s:8888/", f.places[spare].Addr, f.port, name)
+				if r, err := e2e.Impatient.Get(url); err != nil || r.Body.Close() != nil || r.StatusCode != 200 {
+					f.Errorf("GET %s: %v, %v", url, r, err)
+				}
 			}
 			f.setFault(f.name, "")
 		},

@@ -21,6 +21,7 @@ func Known(t *api.Task, n *api.Node) *api.Task {
 	}
 	t = proto.CloneOf(t)
 	t.Unreachable, t.Status.Ready = true, false
+	t.Status.Slow = t.Status.Slow && n.GetStatus() != api.NodeDown
 	for _, s := range t.Status.Sidecars {
 		s.Ready = false
 	}
