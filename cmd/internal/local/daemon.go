@@ -36,7 +36,7 @@ type Daemon interface {
 func NewLogger(out io.Writer) *slog.Logger {
 	var level slog.Level
 	_ = level.UnmarshalText([]byte(os.Getenv("ORCH_LOG"))) // empty or invalid: info
-	return slog.New(slog.NewTextHandler(out, &slog.HandlerOptions{Level: level}))
+	return slog.New(slog.NewTextHandler(&logQueue{out: out}, &slog.HandlerOptions{Level: level}))
 }
 
 // StartDaemon runs this program with args in the background and waits until it runs or is locked.
