@@ -18,7 +18,7 @@ import (
 func (e *Engine) exporter() *metrics.Exporter {
 	own := func() metrics.Engine {
 		return metrics.Engine{
-			Version: e.cfg.Version, Leads: e.store.Leads(), Unfit: e.Member.Fitness.Why(time.Now()),
+			Version: e.cfg.Version, Leads: e.store.Leads(), Unfit: e.Member.WhyUnfit(),
 			Contact: e.store.LeaderContact(), Term: e.store.Term(), Applied: e.store.Applied(),
 			Committed: e.store.Committed(), Stall: e.store.Stalled(), Timings: &e.timings,
 		}

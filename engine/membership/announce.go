@@ -22,7 +22,7 @@ import (
 func (m *Member) announcement() *api.AnnounceRequest {
 	return &api.AnnounceRequest{
 		NodeId: m.ID, Address: m.Address, Applied: m.Store.Applied(), CommandSet: state.CommandSet,
-		Version: m.Version, Unfit: m.Fitness.Why(time.Now()),
+		Version: m.Version, Unfit: m.WhyUnfit(),
 		Rejoining: m.Store.Rejoining(), Repaired: m.Store.Repaired(),
 	}
 }

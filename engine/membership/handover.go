@@ -98,10 +98,19 @@ func (m *Member) Unfit() map[string]string {
 			}
 		}
 	}
-	if why := m.Fitness.Why(time.Now()); why != "" {
+	if why := m.WhyUnfit(); why != "" {
 		unfit[m.ID] = why
 	}
 	return unfit
+}
+
+// WhyUnfit returns why this engine can't do its work, or "". A write that hangs isn't recorded in Fitness, as that
+// would pass leadership around while all disks are slow. The store resigns for it if that helps.
+func (m *Member) WhyUnfit() string {
+	if err := m.Store.Hang(); err != nil {
+		return err.Error()
+	}
+	return m.Fitness.Why(time.Now())
 }
 
 // Failed implements clusterapi.Engines.

@@ -77,3 +77,6 @@ func (f failingStable) SetUint64(k []byte, v uint64) error {
 	}
 	return f.StableStore.SetUint64(k, v)
 }
+
+// CanOthersWrite reports whether a majority of the other engines pass a probe of their disks.
+func (s *Store) CanOthersWrite() bool { return s.replaceable(s.canWrite) }

@@ -53,7 +53,7 @@ func (s *Store) lead() {
 				since = time.Now()
 			}
 		}
-		s.fallSilent(leads && err != nil && time.Since(since) > resignAfter)
+		s.fallSilent(leads && err != nil && (time.Since(since) > resignAfter || s.Hang() != nil))
 		if now := leads && !s.resign.silent.Load(); now != told {
 			told = now
 			select {
@@ -76,21 +76,21 @@ func (s *Store) lead() {
 // send again.
 func (s *Store) fallSilent(silent bool) {
 	was := s.resign.silent.Load()
-	silent = silent && (was || s.replaceable())
+	silent = silent && (was || s.replaceable(func(Member) bool { return true }))
 	if s.resign.silent.Store(silent); silent && !was {
 		s.log.Error("this engine no longer leads: its disk takes no writes")
 	}
 }
 
-// replaceable reports whether the other voters can elect a leader without this engine.
-func (s *Store) replaceable() bool {
+// replaceable reports whether the other voters that are fit can elect a leader without this engine.
+func (s *Store) replaceable(isFit func(Member) bool) bool {
 	voters, there := 0, 0
 	for _, m := range s.Members() {
 		if !m.Voter {
 			continue
 		}
 		voters++
-		if m.ID != string(s.id) && s.trans.answered(raft.ServerID(m.ID), 2*s.timing.Heartbeat) {
+		if m.ID != string(s.id) && s.trans.answered(raft.ServerID(m.ID), 2*s.timing.Heartbeat) && isFit(m) {
 			there++
 		}
 	}

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"orch/internal/wake"
 )
 
 // retryLog retries failed writes until they succeed, as raft panics if it can't save a vote. Mostly, the
@@ -17,7 +19,9 @@ import (
 type retryLog struct {
 	raft.LogStore
 	raft.StableStore
+	dir     string
 	log     *slog.Logger
+	writing wake.Signal     // a write has begun or ended
 	damage  context.Context // see Store.Damage
 	running atomic.Bool     // raft's goroutines have started
 
@@ -25,11 +29,16 @@ type retryLog struct {
 	err     error         // of the write that is being retried
 	trouble chan struct{} // closed while err is set
 	closing chan struct{}
+
+	writes    int       // in progress
+	progress  time.Time // when the first of them began, or the last one returned
+	hung      time.Time // when a write last hung
+	isGivenUp bool      // err is about a write that hangs
 }
 
-func newRetryLog(f files, log *slog.Logger) *retryLog {
+func newRetryLog(f files, dir string, log *slog.Logger) *retryLog {
 	return &retryLog{
-		LogStore: f.logs, StableStore: f.stable, log: log, damage: f.damage(),
+		LogStore: f.logs, StableStore: f.stable, dir: dir, log: log, damage: f.damage(),
 		trouble: make(chan struct{}), closing: make(chan struct{}),
 	}
 }
@@ -38,7 +47,7 @@ func newRetryLog(f files, log *slog.Logger) *retryLog {
 const writeAgain = 500 * time.Millisecond
 
 func (p *retryLog) write(what string, do func() error) error {
-	err := do()
+	err := p.timed(do)
 	if err == nil {
 		return nil
 	}
@@ -56,7 +65,7 @@ func (p *retryLog) write(what string, do func() error) error {
 		case <-p.closing:
 			return fmt.Errorf("%w: %w", ErrLost, err) // a part of it may be on the disk
 		case <-t.C:
-			if err = do(); err == nil {
+			if err = p.timed(do); err == nil {
 				p.log.Info("writing the raft log works again")
 				return nil
 			}
@@ -86,6 +95,11 @@ func (p *retryLog) GetLog(index uint64, l *raft.Log) error {
 func (p *retryLog) set(err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.setLocked(err)
+}
+
+func (p *retryLog) setLocked(err error) {
+	p.isGivenUp = false
 	if err != nil && p.err == nil {
 		close(p.trouble)
 	}

@@ -120,7 +120,7 @@ func Open(c Config) (*Store, error) {
 	s := &Store{
 		logged: logged, replaced: removal.StateIndex,
 		state: state.New(), log: c.Logger, id: raft.ServerID(c.NodeID), timing: c.Timing,
-		leading: make(chan bool, 16), files: f, disk: newRetryLog(f, c.Logger),
+		leading: make(chan bool, 16), files: f, disk: newRetryLog(f, c.Dir, c.Logger),
 		resign:   &resignation{raftLeads: make(chan bool, 16), end: make(chan struct{})},
 		proposed: c.Proposed,
 	}
@@ -129,7 +129,7 @@ func Open(c Config) (*Store, error) {
 	s.trans = newTransport(raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream: newPatientLayer(c.Layer), MaxPool: maxPool, MaxRPCsInFlight: 1, Timeout: stallTimeout,
 		Logger: raftLogger(c.Logger),
-	}), c.Address, s.resign, newPacer(c.Timing.Heartbeat))
+	}), c.Address, s.resign, newPacer(c.Timing.Heartbeat), s.disk)
 	s.rejoining.Store(!reached)
 	if err := s.start(c, join); err != nil {
 		close(s.disk.closing)
@@ -138,6 +138,7 @@ func Open(c Config) (*Store, error) {
 		return nil, fmt.Errorf("cannot start raft: %w", err)
 	}
 	s.resign.work.Go(s.lead)
+	s.resign.work.Go(s.watchWrites)
 	s.resign.work.Go(s.compact)
 	if f.repaired != "" {
 		s.noteRepair(f.repaired)

@@ -49,7 +49,7 @@ type position struct{ term, index uint64 }
 // it there may only be electable once the engine is reachable.
 type move struct{ from, to raft.ServerAddress }
 
-func newTransport(t *raft.NetworkTransport, address string, r *resignation, p *pacer) *transport {
+func newTransport(t *raft.NetworkTransport, address string, r *resignation, p *pacer, disk *retryLog) *transport {
 	tr := &transport{
 		NetworkTransport: t, address: raft.ServerAddress(address), resign: r, pace: p,
 		rpcs: make(chan raft.RPC, 1), end: make(chan struct{}), heard: map[raft.ServerID]time.Time{},
@@ -62,6 +62,10 @@ func newTransport(t *raft.NetworkTransport, address string, r *resignation, p *p
 		for {
 			select {
 			case rpc := <-t.Consumer():
+				if q, ok := rpc.Command.(*raft.RequestPreVoteRequest); ok && q.Term == 0 { // see Store.canWrite
+					tr.passing.Go(func() { disk.answerProbe(rpc) })
+					continue
+				}
 				tr.noteAddress(rpc)
 				tr.resign.noteLeader(rpc)
 				tr.deliver(rpc)

@@ -39,7 +39,8 @@ func (p *Evidence) node(n *api.Node, add func(Finding)) {
 		add(node.finding(CodeAddressLost, why, AdvertiseHint))
 	}
 	if why := strings.ReplaceAll(p.Unfit[n.Id], "\n", "; "); why != "" {
-		add(node.finding(CodeEngineUnfit, why, "fix that on its host, for example by freeing space"))
+		add(node.finding(CodeEngineUnfit, why,
+			"fix that on its host, for example by freeing space or repairing its disk"))
 	}
 	f := n.Facts
 	for _, r := range f.GetRuntimes() {
