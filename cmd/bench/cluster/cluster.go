@@ -29,7 +29,7 @@ const (
 type Config struct {
 	Orch   string // the binary
 	Rounds int    // of fast measurements; slow ones have one. Default 3
-	// Only is a comma-separated list of "bare", "swarm", "orch", "images", "volumes", which stands for "move",
+	// Only is a comma-separated list of "bare", "swarm", "orch", "hang", "images", "volumes", which stands for "move",
 	// "memory" and "faults", "scaling", which stands for "asleep", "wake", "cycles" and "step", "rollback", and
 	// "postgres", which stands for "postgres-updates" and "postgres-faults".
 	// Empty: all. With "starts" in it, Swarm and orch only create, update and replace containers.
@@ -68,6 +68,7 @@ func Run(ctx context.Context, c Config) error {
 			}
 			return measure(ctx, w, o, rounds, onlyStarts, t.of("orch"))
 		}},
+		{"hang", func(ctx context.Context, w *world) error { return hang(ctx, w, c.Orch, t.of("orch")) }},
 	} {
 		if !c.has(s.name) || ctx.Err() != nil {
 			continue

@@ -20,6 +20,7 @@ const (
 	hostCut     = "host cut off to 12 running elsewhere"
 	leaderWrite = "leader cut off to next write"
 	leaderTasks = "leader's host cut off to 12 running elsewhere"
+	leaderHang  = "leader's disk hangs to next write"
 	back        = "healed to whole, nothing twice"
 	idleCPU     = "idle: part of a core on a host"
 	idleWakeups = "idle: wake-ups of threads per second"
@@ -42,6 +43,7 @@ var lines = []struct{ what, goal string }{
 	{hostCut, "5s"},
 	{leaderWrite, "2s"},
 	{leaderTasks, "6s"},
+	{leaderHang, "10s"},
 	{back, ""},
 	{idleCPU, "0.5 %"},
 	{idleWakeups, ""},

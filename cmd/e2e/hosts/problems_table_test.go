@@ -39,6 +39,7 @@ const (
 	ofPort
 	ofFirewall
 	ofRuleset
+	ofHang // last, as its host can't boot again
 	rounds
 )
 
@@ -260,6 +261,28 @@ var faults = []fault{
 		heal: runs("iptables-restore </tmp/rules"), // restarting Docker, as advised, would send messages of its own
 		code: "network_failing", cause: "Docker's NAT rule is missing", first: raised,
 	},
+	{
+		name: "disk-hangs", round: ofHang, on: firstLeader,
+		prepare: func(f *trial) {
+			f.shutDown()
+			f.boot()
+			e2e.Must(f.T, f.host.OwnDisk(f.Context()))
+			f.activate()
+			f.takeLead()
+			f.Deploy("bystander", fmt.Sprintf(`constraints = ["node.hostname == %s"]`, f.places[home].Name))
+		},
+		inject: func(f *trial) {
+			var err error
+			f.thaw, err = f.host.Freeze()
+			e2e.Must(f.T, err)
+			f.Cleanup(func() { e2e.Must(f.T, f.thaw()) })
+			f.shellOn(f.places[home], "docker kill $(docker ps -qf name=orch-bystander-)")
+			f.await("it is replaced", func() bool { return len(f.Containers("bystander", f.places[home])) > 0 })
+			f.orch("node", "label", f.host.Name, "disk=hangs")
+		},
+		heal: func(f *trial) { e2e.Must(f.T, f.thaw()) },
+		code: "engine_unfit", cause: "its disk hangs", first: raised,
+	},
 }
 
 // releases returns a step that deploys the service with further arguments. That must exit with 0, and print the texts.
@@ -281,6 +304,16 @@ func (f *trial) setFault(file, how string) {
 func (f *trial) dropMesh(flag string) {
 	f.shellOn(f.host, fmt.Sprintf(`iptables %s INPUT -s %s -p udp --dport 4749 -j DROP
 		iptables %[1]s OUTPUT -d %[2]s -p udp --dport 4749 -j DROP`, flag, f.places[spare].Addr))
+}
+
+// takeLead makes the task's host the leader. An engine whose log is missing is unfit, and hands over to one that isn't.
+func (f *trial) takeLead() {
+	for lead, _ := f.Leader(); lead != f.host; lead, _ = f.Leader() {
+		f.shellOn(lead, "mv /var/lib/orch/raft.db /var/lib/orch/away")
+		f.Eventually("another engine leads", func() bool { next, _ := f.Leader(); return next != lead })
+		f.shellOn(lead, "mv /var/lib/orch/away /var/lib/orch/raft.db")
+	}
+	f.awaitHealth(f.world)
 }
 
 func (f *trial) crash() {

@@ -259,6 +259,7 @@ type trial struct {
 	port      int             // of its client
 	published int
 	isCrashed bool
+	thaw      func() error // ends the hang of its host's disk
 
 	steps chan func() // nil: it has no subtest
 	done  chan struct{}

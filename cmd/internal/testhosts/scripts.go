@@ -7,6 +7,8 @@ import _ "embed"
 var (
 	//go:embed scripts/hold.sh
 	holdScript string
+	//go:embed scripts/freeze.sh
+	freezeScript string
 	//go:embed scripts/host.sh
 	hostScript string
 	//go:embed scripts/network.sh
