@@ -240,6 +240,7 @@ func (p *planner) move(pl planned, m reconcile.Move, d schedule.Decision) {
 	switch {
 	case d.Node == "" && (!m.Stops || m.Stays != nil):
 		reason = cmp.Or(m.Stays, d.Reason)
+	case d.Node == "" && m.Together:
 	case !m.Free && pl.plan.Spare == 0:
 		reason = phrase.LeavesLater
 	case !m.Free:

@@ -29,6 +29,7 @@ type Move struct {
 	Explained bool        // the plan has set another wait of From, which stays
 	Stops     bool        // its node is drained with --stop, so it also stops if no other node has room
 	Stays     *api.Phrase // with Stops: why it can't do that yet
+	Together  bool        // with Stops: it then needs no Plan.Spare, as it stops with others that can't leave
 }
 
 // leaving is a stop-first task that must leave its node.
@@ -66,6 +67,7 @@ func (s *service) move(slots []*api.Slot) {
 		}
 		if m.Stops = s.stopsInPlace(l.task); m.Stops {
 			m.Stays = s.awaitsStop(l.task, len(slots))
+			m.Together = m.Stays == nil && s.spare <= 0
 		}
 		m.Explained = s.explains[l.task.Id]
 		s.explains[l.task.Id] = true // control sets the wait when it has looked for a node

@@ -117,6 +117,7 @@ type service struct {
 	run       *api.JobRun            // in progress, which this plan may have started
 	leaving   []leaving
 	spare     int         // serving tasks that may be stopped
+	stopsOn   string      // id of the first node on which a drain may stop a task
 	surge     int         // tasks that may be started beside others
 	monitored []string    // see onProbation
 	turn      *api.Phrase // see awaitsTurn

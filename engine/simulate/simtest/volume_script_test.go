@@ -127,6 +127,8 @@ func mount(t *testing.T, stack *api.StackSpec, svc *api.ServiceSpec, text string
 			m.ReadOnly = true
 		case "shared":
 			m.Shared, declared.Shared = true, true
+		case "one":
+			declared.Copies = api.CopiesOne
 		case "replica":
 			declared.Replica = true
 		case "delete":
