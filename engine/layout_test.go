@@ -229,7 +229,7 @@ var may = map[string][]string{
 		"engine/security/registry", "engine/security/confine",
 		"engine/control/rotate", "engine/volume", "engine/volume/operation", "internal/imagearchive",
 		"engine/security/grants", "engine/control/console",
-		"engine/image/keep", "engine/backup",
+		"engine/image/keep", "engine/backup", "engine/volume/drain",
 		"engine/api", "engine/api/apiconnect", "engine/spec", "engine/state", "engine/control/status",
 		"engine/security/ca", "engine/security/seal", "engine/control/reconcile", "engine/schedule",
 		"engine/membership/enroll", "engine/store/backup", "engine/membership/datadir", "engine/control/rollout",

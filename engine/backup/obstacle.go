@@ -39,7 +39,7 @@ func (s *subject) obstacleOf(v state.View, run *api.BackupRun) *obstacle {
 func nodeObstacle(n *api.Node, name string) *obstacle {
 	switch {
 	case n == nil:
-		return &obstacle{why: phrase.HolderRemoved(name)}
+		return &obstacle{why: phrase.HolderRemoved(name), advice: "see `orch volume ls`"}
 	case n.Status != api.NodeUp:
 		return &obstacle{why: phrase.NodeDown(name), advice: fmt.Sprintf("start orch on node %q", name)}
 	case n.Facts.GetRestic() == "":
@@ -68,16 +68,7 @@ func (t *track) obstacle(v state.View) *obstacle {
 	case t.row == nil:
 		return &obstacle{why: phrase.NeverReady}
 	}
-	n := v.Node(t.row.NodeId)
-	if o := nodeObstacle(n, t.row.NodeName); o != nil {
-		switch {
-		case n.GetStatus() == api.NodeUp:
-		case v.CanRefill(t.row):
-			o.advice = fmt.Sprintf("if node %q is gone for good, run `orch volume abandon --replicas --node %[1]s`",
-				t.row.NodeName)
-		case len(t.usable) > 0:
-			o.advice = fmt.Sprintf("if node %q is gone for good, run `orch volume recover %s`", t.row.NodeName, t.id)
-		}
+	if o := nodeObstacle(v.Node(t.row.NodeId), t.row.NodeName); o != nil {
 		return o
 	}
 	return cmp.Or(t.dataObstacle(), t.taskObstacle(v))

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"time"
 
 	"connectrpc.com/connect"
 
@@ -13,6 +14,7 @@ import (
 	"orch/engine/clusterapi/draft"
 	"orch/engine/state"
 	"orch/engine/volume"
+	"orch/engine/volume/drain"
 )
 
 // ListVolumes returns the volumes of a stack, or all, with the nodes that have them.
@@ -114,6 +116,9 @@ type heldCopy struct {
 // rowStatus returns the status of a row. h is what its node says about it, or nil.
 func rowStatus(v state.View, row *api.Volume, h *api.HostVolume) *api.VolumeStatus {
 	d := volume.Diagnose(v, row)
+	if drain.MayBeLost(v.Node(row.NodeId), time.Now()) {
+		d.Advice += d.LastResort
+	}
 	x := &api.VolumeStatus{
 		Id: row.Id, Node: row.NodeName, Runtime: row.Runtime, Slots: volume.Users(v, row), Row: row,
 		Condition: d.Condition, Problem: d.Problem, Advice: d.Advice,

@@ -13,13 +13,15 @@ type Diagnosis struct {
 	Condition string // as in api.VolumeStatus
 	Problem   string // why tasks can't use it, or that it is orphaned, naming the volume and its node; may be empty
 	Advice    string // the commands that resolve the problem
+	// LastResort continues Advice with the commands that discard data, for a node that has been down for long.
+	LastResort string
 }
 
 // Diagnose returns the condition of a row, whether or not a slot uses it.
 func Diagnose(v state.View, row *api.Volume) Diagnosis {
 	say := func(condition, problem, advice string, args ...any) Diagnosis {
 		args = append([]any{row.Id, row.NodeName}, args...)
-		return Diagnosis{condition, fmt.Sprintf(problem, args...), fmt.Sprintf(advice, args...)}
+		return Diagnosis{condition, fmt.Sprintf(problem, args...), fmt.Sprintf(advice, args...), ""}
 	}
 	abandon := "`orch volume abandon %[1]s --node %[2]s` lets its tasks start on an empty volume"
 	switch {
@@ -47,9 +49,13 @@ func Diagnose(v state.View, row *api.Volume) Diagnosis {
 		return say(api.VolumeStranded, "volume %[1]q is on node %[2]q, which was removed",
 			"join that host again, and it is recognized by its data; "+abandon)
 	case n.Status != api.NodeUp:
-		return say(api.VolumeUnreachable, "volume %[1]q is on node %[2]q, which is down",
-			"bring the node back; if its host has left the cluster, join it under another name as a worker and "+
-				"reapply its labels, and it is recognized by its data; "+abandon)
+		d := say(api.VolumeUnreachable, "volume %[1]q is on node %[2]q, which is down",
+			"bring node %[2]s back; if its host has left the cluster, join it under another name as a worker and "+
+				"reapply its labels, and it is recognized by its data")
+		if d.LastResort = fmt.Sprintf("; "+abandon, row.Id, row.NodeName); n.Availability == api.NodeDrain {
+			d.Problem += " and drained"
+		}
+		return d
 	case row.Missing:
 		return say(api.VolumeMissing, "volume %[1]q is gone from node %[2]q",
 			"put it back there or mount its disk%[3]s; "+abandon, trashHint(v, row))

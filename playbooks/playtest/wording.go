@@ -38,6 +38,13 @@ var rewordings = []struct {
 		"$1"},
 	{"depends_on", regexp.MustCompile(`\(longer than the (timeout of \w+) in depends_on\)`), "(longer than its $1)"},
 	{"--stop", regexp.MustCompile(`(moves both), and --stop stops the task`), "$1"},
+	{"doctor",
+		regexp.MustCompile(`("(\S+)", which holds volume "([^"]+)", is down: bring it back, or) see .orch doctor.`),
+		"$1 start on an empty one with `orch volume abandon $3 --node $2`"},
+	{"doctor", regexp.MustCompile(`(out of reach on node "([^"]+)": bring that node back, or) see .orch doctor.`),
+		"$1 have the other replicas fill an empty one with `orch volume abandon --replicas --node $2`"},
+	{"has a backup", regexp.MustCompile(`; volume "([^"]+)" has a backup`), "; if the data is gone for good, " +
+		"`orch volume recover $1` brings it back from its backup, so try that before you abandon it"},
 	{"to restore", regexp.MustCompile(`ended, to restore the snapshot`), "ended, as the data goes back"},
 	{"", regexp.MustCompile(`(` + beforeDuration + `\d+h)\b`), "${1}0m"},
 	{"", regexp.MustCompile(`(` + beforeDuration + `(\d+h)?\d+m)\b`), "${1}0s"},

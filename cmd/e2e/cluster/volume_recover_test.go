@@ -40,9 +40,10 @@ stack("shop", services = [db])`
 	}
 
 	f.kill("n2") // its task runs on, as on a host that is only cut off
-	f.eventually("the way out is named", func() bool {
-		return strings.Contains(f.on("n1", "volume", "ls"), "`orch volume recover shop/data`")
-	})
+	f.eventually("it is down", func() bool { return strings.Contains(f.on("n1", "volume", "ls"), "which is down") })
+	if out := f.on("n1", "volume", "ls") + f.on("n1", "ps"); strings.Contains(out, "orch volume ") {
+		t.Errorf("the node may only be rebooting, but orch suggests giving up its data:\n%s", out)
+	}
 	f.refused("n1", "orch volume recover shop/data", "volume", "restore", "shop/data", "--yes")
 	e2e.Says(t, f.on("n1", "volume", "recover", "shop/data", "--yes"),
 		"of writes", "make sure that its host is off", "Recovered shop/data on n1")

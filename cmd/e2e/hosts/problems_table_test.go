@@ -203,7 +203,7 @@ var faults = []fault{
 			f.shutDown()
 		},
 		heal: func(f *trial) { f.boot(); f.activate() },
-		code: "node_down", cause: "it has been down",
+		code: "node_down", cause: "it is drained",
 	},
 	{
 		name: "node-crash", round: ofOutages, on: spare,

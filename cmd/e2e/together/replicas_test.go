@@ -19,7 +19,7 @@ func TestALostReplica(t *testing.T) {
 			"orch node rm n2 --abandon-volumes", "wait 2m", refilled,
 		},
 		"in a stopped stack": {
-			"deploy team-app members", "wait 2m", "orch stack stop shop", "down n2", "wait 3m",
+			"deploy team-app members", "wait 2m", "orch stack stop shop", "down n2", "wait 6m",
 			"orch volume inspect shop/member-1 => `" + abandon + "`",
 			abandon + " => (?s)team-app/member-. on n2 is abandoned.*`orch stack start shop`",
 			"orch stack start shop &", "wait 2m", abandon, "wait 2m", refilled,

@@ -163,7 +163,7 @@ func about(same []problem.Finding) string {
 }
 
 // nodeArgument matches the name of a node in the commands that the doctor advises.
-var nodeArgument = regexp.MustCompile("(orch node rm|--node) [^ `]+")
+var nodeArgument = regexp.MustCompile("(orch node rm|orch node activate|--node) [^ `]+")
 
 // withFindings adds a group of findings to a notice, which may be empty, each with a button or else with advice. A
 // text appears once, and starts with the names of its nodes unless it applies to all of them.

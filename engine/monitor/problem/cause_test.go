@@ -54,6 +54,7 @@ func withDeadNode(t *testing.T, fault func(*simulate.World)) *Evidence {
 	p.Network = []*api.Finding{{Node: "c", What: api.CheckNode}, {Node: "a", Peer: "c", What: api.CheckMesh}}
 	row := v.Volumes()[0]
 	d := volume.Diagnose(v, row)
+	d.Advice += d.LastResort
 	p.Volumes = []*api.VolumeStatus{
 		{Id: row.Id, Node: row.NodeName, Row: row, Condition: d.Condition, Problem: d.Problem, Advice: d.Advice},
 	}
@@ -82,7 +83,7 @@ func TestADeadNodeIsOneFinding(t *testing.T) {
 	require.Equal(t, Critical, all[0].Severity)
 	of := all[0].Consequences
 	require.Equal(t, []string{
-		"service shop/db", "volume shop/data", "backup of shop/data", "service shop/log", "service shop/web",
+		"service shop/db", "volume shop/data", "service shop/log", "service shop/web", "backup of shop/data",
 		"engine c",
 	}, abouts(of))
 	require.Equal(t, RemedyRecoverVolume, of[1].Remedy)

@@ -20,11 +20,19 @@ const certificateLeft = 24 * time.Hour
 const restartAdvice = "check its host (with systemd: `systemctl status orch`), " +
 	"or start orch there with `orch bootstrap HOSTS`"
 
-// NodeDown returns the finding about a node that is down, without its consequences.
-func NodeDown(n *api.Node, now time.Time) Finding {
+// NodeDown returns the finding about a node that is down, without its consequences. It alone says how to give up
+// the node's volumes.
+func NodeDown(n *api.Node, now time.Time, volumes ...*api.VolumeStatus) Finding {
 	problem := fmt.Sprintf("it has been down for %s: %s",
 		span.Coarse(now.Sub(n.StatusSince.AsTime())), phrase.Worded(n).StatusReason)
-	advice := restartAdvice + "; if it is gone for good, recover any volumes and run `orch node rm " + n.Name + "`"
+	advice := restartAdvice
+	if n.Availability == api.NodeDrain {
+		problem += "; it is drained"
+		advice = "if it is rebooting, run `orch node activate " + n.Name + "` once it is up; otherwise " + advice
+	}
+	if drain.MayBeLost(n, now) {
+		advice += "; if it is gone for good, " + strings.Join(removalSteps(n, volumes), "; then ")
+	}
 	return subject(KindNode, n.Name).finding(CodeNodeDown, problem, advice).criticalIf(true).asCause().
 		plannedIf(drain.IsPlannedStop(n, n.StatusSince.AsTime()))
 }
@@ -32,7 +40,7 @@ func NodeDown(n *api.Node, now time.Time) Finding {
 func (p *Evidence) node(n *api.Node, add func(Finding)) {
 	node := subject(KindNode, n.Name)
 	if n.Status == api.NodeDown {
-		add(p.withReplicaAdvice(NodeDown(n, p.Now), n))
+		add(NodeDown(n, p.Now, p.Volumes...))
 		return // what it said about itself is old
 	}
 	if why := LostNodeAddress(n); why != "" {

@@ -28,6 +28,7 @@ func (p *Evidence) examineVolumes(add func(Finding)) {
 			f := subject(KindVolume, v.Id).finding(CodeVolumeUnusable, v.Problem, v.Advice).withEngineAdvice()
 			if v.Condition == api.VolumeUnreachable && !v.Row.Missing && !v.Row.Unowned && !v.Row.Outdated {
 				f.cause = subject(KindNode, v.Node)
+				f.Advice, _, _ = strings.Cut(f.Advice, "; if the data is lost") // the node's finding says that once
 			}
 			add(f.criticalIf(v.Condition != api.VolumeUnowned))
 		}
@@ -94,15 +95,27 @@ func (p *Evidence) stopWait(n *api.Node) (wait, advice string) {
 		"wait for that, stop the whole stack with `orch stack stop`"
 }
 
-// withReplicaAdvice adds to the finding about a node that is down how to give up its replicas, if it has any. That
-// command names the way out if they have no peers left.
-func (p *Evidence) withReplicaAdvice(f Finding, n *api.Node) Finding {
-	if slices.ContainsFunc(p.Volumes, func(v *api.VolumeStatus) bool { return v.Replica && v.Row.NodeId == n.Id }) {
-		f.Advice = restartAdvice + "; if it is gone for good, add a node unless one is spare, run `orch volume " +
-			"abandon --replicas --node " + n.Name + "` once it has been down for 2 minutes, recover any other " +
-			"volumes, and run `orch node rm " + n.Name + "`"
+// removalSteps returns how to do without a node that is down. The step that discards the most data comes last.
+func removalSteps(n *api.Node, volumes []*api.VolumeStatus) (steps []string) {
+	var lost []string
+	for _, v := range volumes {
+		recovery := "`orch volume recover " + v.Id + "`"
+		refill := "add a node unless one is spare, and run `orch volume abandon --replicas --node " + n.Name + "`"
+		switch {
+		case v.Row.NodeId != n.Id || v.Problem == "":
+		case strings.Contains(v.Advice, recovery):
+			steps = append(steps, "run "+recovery)
+		case !v.Replica:
+			lost = append(lost, v.Id)
+		case !slices.Contains(steps, refill):
+			steps = append(steps, refill)
+		}
 	}
-	return f
+	removal := "run `orch node rm " + n.Name + "`"
+	if len(lost) > 0 {
+		removal += "; as a last resort, `orch node rm " + n.Name + " --abandon-volumes` gives up " + volumeList(lost)
+	}
+	return append(steps, removal)
 }
 
 // examineOperation adds the newest operation on a volume if it waits, or has failed recently.

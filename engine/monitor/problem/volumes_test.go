@@ -1,9 +1,12 @@
 package problem
 
 import (
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
 
 	"orch/engine/api"
 	"orch/engine/state/phrase"
@@ -30,4 +33,35 @@ func TestADrainThatCannotEndIsNotAwaited(t *testing.T) {
 	require.Contains(t, f.Problem, "waiting can't help")
 	require.Contains(t, f.Problem, "`orch stack stop shop`")
 	require.NotContains(t, f.Advice, "wait")
+}
+
+func TestAdviceThatDiscardsDataComesLateAndOnce(t *testing.T) {
+	p := withDeadNode(t, nil)
+	n, backedUp := p.Nodes[2], p.Volumes[0]
+	for _, id := range []string{"shop/cache", "shop/etcd-1", "shop/etcd-2", "shop/files"} {
+		p.Volumes = append(p.Volumes, &api.VolumeStatus{
+			Id: id, Node: "c", Row: backedUp.Row, Condition: backedUp.Condition, Problem: "it is down",
+			Advice: "bring it back; if the data is lost, `orch volume abandon`", Replica: strings.Contains(id, "etcd"),
+		})
+	}
+	report := func() (node, consequences string) {
+		all := p.Examine()
+		require.Len(t, all, 1)
+		for _, c := range all[0].Consequences {
+			consequences += c.Problem + "\n" + c.Advice + "\n"
+		}
+		return all[0].Problem + "\n" + all[0].Advice, consequences
+	}
+	const discards = "abandon|recover|node rm"
+	node, consequences := report()
+	require.Regexp(t, "; if it is gone for good, run `orch volume recover shop/data`; then add a node unless one is "+
+		"spare, and run `orch volume abandon --replicas --node c`; then run `orch node rm c`; as a last resort, "+
+		"`orch node rm c --abandon-volumes` gives up volumes shop/cache, shop/files$", node)
+	require.NotRegexp(t, discards, consequences)
+
+	p.Now, p.Nodes[2] = n.StatusSince.AsTime().Add(8*time.Second), proto.CloneOf(n)
+	p.Nodes[2].Availability = api.NodeDrain
+	node, _ = report()
+	require.Regexp(t, "it is drained\nif it is rebooting, run `orch node activate c`", node)
+	require.NotRegexp(t, discards, node)
 }

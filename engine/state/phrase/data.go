@@ -18,8 +18,7 @@ var (
 		"volume %[1]q was on node %[2]q, which was removed: join that host again, "+
 			"or start on an empty one with `orch volume abandon %[1]s --node %[2]s`")
 	VolumeOnDownNode = with2[string, string]("awaits_volume_on_down_node",
-		"node %[2]q, which holds volume %[1]q, is down: bring it back, or start on an empty one with `orch volume "+
-			"abandon %[1]s --node %[2]s`")
+		"node %[2]q, which holds volume %[1]q, is down: bring it back, or see `orch doctor`")
 	VolumeUnowned = with2[string, string]("awaits_adoption",
 		"node %[2]q has a volume %[1]q that no cluster owns: use it with `orch volume adopt %[1]s --node %[2]s`, "+
 			"or set it aside with `orch volume abandon %[1]s --node %[2]s`")
@@ -47,6 +46,10 @@ var (
 	ReplicaLost = with2[string, string]("awaits_lost_replica",
 		"volume %[1]q is out of reach on node %[2]q: bring that node back, or have the other replicas fill an empty "+
 			"one with `orch volume abandon --replicas --node %[2]s`")
+	// A node that is down may only be rebooting, so its waits leave advice that discards data to the doctor.
+	ReplicaOnDownNode = with2[string, string]("awaits_replica_on_down_node",
+		"volume %[1]q is out of reach on node %[2]q: bring that node back, or see `orch doctor`")
+	BackedUp = with2[string, *api.Phrase]("awaits_backed_up_volume", "%[2]s; volume %[1]q has a backup")
 	// Recoverable adds to a wait for lost data that there is a backup.
 	Recoverable = with2[string, *api.Phrase]("awaits_recoverable_volume",
 		"%[2]s; if the data is gone for good, `orch volume recover %[1]s` brings it back from its backup, "+
@@ -62,6 +65,7 @@ func IsAboutData(p *api.Phrase) bool {
 		VolumeOutdated("", ""), VolumePutBack("", "", ""), VolumeAmbiguous("", ""), VolumeSpread("", ""),
 		VolumesApart("", "", "", ""), AwaitsVolumeOperation(""), UnmanagedMissing("", ""),
 		VolumeFormer("", "", ""), Recoverable("", nil), VolumeUnfilled("", ""), ReplicaLost("", ""),
+		ReplicaOnDownNode("", ""), BackedUp("", nil),
 	}, func(wait *api.Phrase) bool { return wait.Code == p.GetCode() })
 }
 

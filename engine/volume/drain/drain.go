@@ -37,6 +37,14 @@ func IsPlannedStop(n *api.Node, at time.Time) bool {
 		n.GetAvailability() == api.NodeDrain && at.Sub(n.AvailabilitySince.AsTime()) < rebootWindow
 }
 
+// lostAfter is how long a node must have been down before orch suggests giving up its data. A reboot takes minutes.
+const lostAfter = 5 * time.Minute
+
+// MayBeLost reports whether a node, which may be nil, has been down for longer than a reboot takes.
+func MayBeLost(n *api.Node, now time.Time) bool {
+	return n.GetStatus() == api.NodeDown && now.Sub(n.StatusSince.AsTime()) >= lostAfter
+}
+
 // StopNote says that a node is drained with --stop, or returns "".
 func StopNote(n *api.Node) string {
 	if !n.DrainStops {

@@ -91,14 +91,18 @@ func (l *Ledger) nodeProblem(row *api.Volume) *api.Phrase {
 // Lost returns the wait for a row whose data is missing or out of reach: why, with the way back from a backup if there
 // is one, and if no peer has newer data.
 func Lost(v state.View, row *api.Volume, why *api.Phrase) *api.Phrase {
+	replica, backup := phrase.ReplicaLost, phrase.Recoverable
+	if v.Node(row.NodeId).GetStatus() == api.NodeDown {
+		replica, backup = phrase.ReplicaOnDownNode, phrase.BackedUp
+	}
 	switch {
 	case row.Busy() && volumeop.Of(row.Operation).Restores && !row.Operation.Committed():
 		return phrase.AwaitsCommit(volumeop.Of(row.Operation).Noun, row.Id)
 	case v.CanRefill(row) && !row.Missing:
-		return phrase.ReplicaLost(row.Id, row.NodeName)
+		return replica(row.Id, row.NodeName)
 	case v.CanRefill(row):
 	case v.HasBackup(row.Id):
-		return phrase.Recoverable(row.Id, why)
+		return backup(row.Id, why)
 	}
 	return why
 }
