@@ -106,3 +106,22 @@ func TestHangingDiskIsKnown(t *testing.T) {
 		})
 	}
 }
+
+// A leader that has resigned doesn't name the one before it, or agents would be sent in circles during the election.
+func TestResignedLeaderForgetsItsPredecessor(t *testing.T) {
+	t.Parallel()
+	slow := store.Timing{Heartbeat: 10 * time.Second, Election: 10 * time.Second, Lease: 10 * time.Second}
+	g, disks := newSlowGroup(t, slow, "a", "b", "c")
+	first := g.leader(t)
+	second := g.others(first)[0]
+	eventually(t, func() bool { return first.store().TransferTo(t.Context(), second.id) == nil })
+	g.put(t, "before")
+	release := disks.block(second)
+	defer release()
+	require.ErrorIs(t, <-proposeLater(t.Context(), second, "lost"), store.ErrLost)
+	eventually(t, func() bool { return !second.store().Leads() })
+	id, _ := second.store().Leader()
+	assert.Empty(t, id)
+	release()
+	second.kill(t) // a handover would make the others wait for an engine that has stopped
+}

@@ -77,9 +77,13 @@ func (s *Store) lead() {
 func (s *Store) fallSilent(silent bool) {
 	was := s.resign.silent.Load()
 	silent = silent && (was || s.replaceable(func(Member) bool { return true }))
-	if s.resign.silent.Store(silent); silent && !was {
+	if silent && !was {
+		s.resign.mu.Lock()
+		s.resign.successor = Member{} // naming the previous leader would send agents in circles
+		s.resign.mu.Unlock()
 		s.log.Error("this engine no longer leads: its disk takes no writes")
 	}
+	s.resign.silent.Store(silent)
 }
 
 // replaceable reports whether the other voters that are fit can elect a leader without this engine.
