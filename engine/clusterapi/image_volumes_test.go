@@ -94,7 +94,8 @@ func TestLookingUpImages(t *testing.T) {
 	d.tags["local:1"] = &api.ImageDigest{Local: true}
 	d.tags["absent:1"] = &api.ImageDigest{Problem: "404", Absent: true}
 	d.tags["denied:1"] = &api.ImageDigest{Problem: "401"}
-	d.declare(api.PullMissing, "found:1", "local:1", "absent:1", "denied:1", "unasked:1")
+	d.tags["silent:1"] = &api.ImageDigest{Problem: "no response within 4s", Silent: true}
+	d.declare(api.PullMissing, "found:1", "local:1", "absent:1", "denied:1", "unasked:1", "silent:1")
 	r, err := d.FindImages(t.Context(), connect.NewRequest(&api.FindImagesRequest{Spec: d.stack, LookUp: true}))
 	if err != nil {
 		t.Fatal(err)
@@ -102,11 +103,11 @@ func TestLookingUpImages(t *testing.T) {
 	var got []string
 	for _, l := range r.Msg.Lookups {
 		got = append(got, fmt.Sprintf("%s %q %t", l.Image, l.Problem, l.Absent))
-		require.Equal(t, l.Image == "unasked:1", l.Unknown != "", l.Image)
+		require.Equal(t, l.Image == "unasked:1" || l.Image == "silent:1", l.Unknown != "", l.Image)
 	}
 	want := []string{
 		`found:1 "" false`, `local:1 "" false`, `absent:1 "node a: 404" true`, `denied:1 "node a: 401" false`,
-		`unasked:1 "" false`,
+		`unasked:1 "" false`, `silent:1 "" false`,
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q", got)

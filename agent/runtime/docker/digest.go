@@ -40,7 +40,7 @@ func (r *Runtime) Resolve(ctx context.Context, q *api.ImageQuery) *api.ImageDige
 	}
 	own, err := r.localImage(ctx, image)
 	if err != nil {
-		return &api.ImageDigest{Problem: r.plain(err).Error()}
+		return &api.ImageDigest{Problem: r.plain(err).Error(), Silent: true}
 	}
 	mayBeBuilt := q.Pull != api.PullAlways && own.origin == originUnknown
 	switch {

@@ -31,7 +31,7 @@ func (b *Builder) LookUpImages(ctx context.Context, stack *api.StackSpec) []*api
 func lookupOf(t *tag, answers []answer) *api.ImageLookup {
 	out := &api.ImageLookup{Image: t.image}
 	hasIt := func(a answer) bool { return a.isLocal() || a.image.GetDigest() != "" }
-	isAnswer := func(a answer) bool { return a.err == nil }
+	isAnswer := func(a answer) bool { return a.err == nil && !a.image.Silent }
 	switch {
 	case slices.ContainsFunc(answers, hasIt), len(answers) > 0 && errors.Is(answers[0].err, errUnknownRegistry):
 		return out
