@@ -101,7 +101,7 @@ func New(cfg Config) (*Agent, error) {
 		NodeID: cfg.NodeID, Name: cfg.Name, Cluster: cfg.Cluster, Dir: cfg.Dir, Address: cfg.Address, Peers: cfg.Peers,
 		RemoteDocker: !docker.Local(), Changed: a.stale.Set, Logger: cfg.Logger,
 	})
-	own := docker.Config{Cluster: cfg.Cluster, Node: cfg.Name, Engines: a.engines, Logger: cfg.Logger}
+	own := docker.Config{Cluster: cfg.Cluster, Node: cfg.Name, DataDir: cfg.Dir, Engines: a.engines, Logger: cfg.Logger}
 	own.Ledger = clean.Open(filepath.Join(cfg.Dir, "images.json"), cfg.Logger)
 	a.cleaner = &clean.Cleaner{Ledger: own.Ledger, Kept: a.keptImages, Logger: cfg.Logger}
 	own.MakeRoom = a.cleaner.MakeRoom

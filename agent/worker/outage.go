@@ -31,18 +31,14 @@ func (w *Worker) setOutages(facts []*api.RuntimeFacts) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, f := range facts {
-		outage := f.Error
-		if f.Unwritable { // it still observes its tasks
-			outage = ""
-		}
-		if w.outages[f.Name] == outage {
+		if w.outages[f.Name].GetError() == f.Error {
 			continue
 		}
-		w.outages[f.Name] = outage
+		w.outages[f.Name] = f
 		for _, a := range w.actors {
 			a.doubt.Set()
 		}
-		if outage == "" && len(w.listed) > 0 {
+		if f.Error == "" && len(w.listed) > 0 {
 			w.sweep(nil) // the last one couldn't list or remove anything
 		}
 	}
@@ -51,14 +47,16 @@ func (w *Worker) setOutages(facts []*api.RuntimeFacts) {
 // unanswered returns why the task's runtime can't be asked about it, or "".
 func (a *actor) unanswered() string {
 	a.w.mu.Lock()
-	reason := a.w.outages[a.t.Spec.Runtime]
+	outage := a.w.outages[a.t.Spec.Runtime]
 	a.w.mu.Unlock()
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if reason == "" {
+	// A disk that takes no writes only matters here if the actor may hang on it, before it has found a fault itself.
+	isObserved := outage.GetUnwritable() && (hasStarted(a.status) || a.status.HostFaultSince != nil)
+	if outage.GetError() == "" || isObserved {
 		return a.inspectError
 	}
-	return reason
+	return outage.Error
 }
 
 // inspected records the error of the actor's latest attempt to observe its task, which may be nil.

@@ -96,3 +96,14 @@ func TestTasksRunOnBesideAReadOnlyDisk(t *testing.T) {
 		o.wantUntouched("a")
 	})
 }
+
+func TestNewTaskLeavesADiskThatHangs(t *testing.T) {
+	outageBubble(t, func(o *outage) {
+		o.set(func(f *fake) { f.slow = time.Hour })
+		o.assign(true, as("a"))
+		o.rt.isReadOnly.Store(true)
+		o.settle(5 * time.Second)
+		o.want("a", preparing, false, "its disk takes no writes")
+		require.NotNil(o, o.known["a"].HostFaultSince)
+	})
+}

@@ -78,8 +78,8 @@ type Worker struct {
 	mu      sync.Mutex
 	ctx     context.Context // of Run; nil before
 	work    sync.WaitGroup
-	facts   []*api.RuntimeFacts // the latest result of Facts
-	outages map[string]string   // why runtimes are unusable, by name, as of the latest call of Facts
+	facts   []*api.RuntimeFacts          // the latest result of Facts
+	outages map[string]*api.RuntimeFacts // why runtimes are unusable, by name, as of the latest call of Facts
 	actors  map[string]*actor
 	next    map[string]*api.Assignment // waiting until an earlier task with the same id is removed
 	changed map[string]bool            // task ids with an unreported status
@@ -118,7 +118,7 @@ func newWorker(c Config) *Worker {
 	w := &Worker{
 		Config: c, runtimes: map[string]Runtime{},
 		actors: map[string]*actor{}, next: map[string]*api.Assignment{}, changed: map[string]bool{},
-		listed: map[string]chan struct{}{}, strays: map[string]Runtime{}, outages: map[string]string{},
+		listed: map[string]chan struct{}{}, strays: map[string]Runtime{}, outages: map[string]*api.RuntimeFacts{},
 		found: map[string][]task.Observed{},
 	}
 	for _, r := range c.Runtimes {

@@ -12,29 +12,36 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// probeTimeout is how long Unwritable waits for a disk.
-const probeTimeout = time.Second
+// probeTimeout is how long a disk may take to create a file.
+const probeTimeout = 15 * time.Second
+
+// ErrHangs is the cause of Unwritable's error if the disk doesn't respond.
+var ErrHangs = errors.New("it hangs")
 
 var probes singleflight.Group // by folder, so that a disk that hangs blocks only one thread
 
 // Unwritable returns an error if it is certain that nobody can write to the file system of a folder, as after an error
 // of its disk. It tries to create a file without a name, because ext4 may stop writing without any change in its flags.
-func Unwritable(ctx context.Context, folder string) error {
+func Unwritable(ctx context.Context, folder string) (err error) {
 	result := probes.DoChan(folder, func() (any, error) {
 		fd, err := unix.Open(folder, unix.O_TMPFILE|unix.O_WRONLY|unix.O_CLOEXEC, 0o600)
 		if err == nil {
 			unix.Close(fd)
 		}
 		if errors.Is(err, unix.EIO) || errors.Is(err, unix.EROFS) && !isReadOnlyView(folder) {
-			return nil, fmt.Errorf("the disk of %s takes no writes: %w", folder, err)
+			return nil, err
 		}
 		return nil, nil
 	})
 	select {
 	case r := <-result:
-		return r.Err
+		err = r.Err
 	case <-time.After(probeTimeout):
+		err = ErrHangs
 	case <-ctx.Done():
+	}
+	if err != nil {
+		return fmt.Errorf("the disk of %s takes no writes: %w", folder, err)
 	}
 	return nil
 }

@@ -70,12 +70,24 @@ func (r *Runtime) queryFacts(ctx context.Context) (*api.RuntimeFacts, error) {
 	}
 	f.FullFolders = r.fullFolders(is)
 	f.Volumes, f.ListsVolumes = r.namedVolumes(ctx)
-	for _, d := range r.allDisks(is) {
-		if err := diskspace.Unwritable(ctx, d.folder); err != nil {
-			f.Error, f.Unwritable = err.Error(), true
-		}
+	if err := r.checkDisks(ctx, is); err != nil {
+		f.Error, f.Unwritable = err.Error(), true
 	}
 	return f, nil
+}
+
+// checkDisks returns an error if a disk keeps containers from starting. They can do without writes to the agent's own
+// one, but not while those hang.
+func (r *Runtime) checkDisks(ctx context.Context, is traits) error {
+	for _, d := range r.allDisks(is) {
+		if err := diskspace.Unwritable(ctx, d.folder); err != nil {
+			return err
+		}
+	}
+	if err := diskspace.Unwritable(ctx, r.cfg.DataDir); errors.Is(err, diskspace.ErrHangs) {
+		return err
+	}
+	return nil
 }
 
 // versionOf returns the daemon's version, or that of its API for builds that report none.

@@ -31,6 +31,7 @@ type Config struct {
 	Node       string       // name of this node, used as a label; may be empty
 	Host       string       // such as "unix:///var/run/docker.sock"; empty: $DOCKER_HOST, else that
 	SecretsDir string       // on tmpfs; empty: /run/orch/CLUSTER, else under /dev/shm
+	DataDir    string       // of the agent; may be empty
 	Engines    *engines.Set // where the images that the cluster stores come from; nil: nowhere
 	Logger     *slog.Logger // nil: slog.Default()
 	// Plane, if set, connects networks across hosts and resolves the names of

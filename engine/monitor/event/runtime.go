@@ -21,7 +21,9 @@ func runtimeEvents(before, after *api.Node) (all []*api.Event) {
 		default:
 			continue
 		}
-		all = append(all, e)
+		if len(all) == 0 || all[0].Type != e.Type { // one disk may fail both runtimes
+			all = append(all, e)
+		}
 	}
 	return all
 }

@@ -3,6 +3,7 @@ package problem
 import (
 	"fmt"
 	"path"
+	"slices"
 	"strings"
 	"time"
 
@@ -47,8 +48,12 @@ func (p *Evidence) node(n *api.Node, add func(Finding)) {
 		add(node.finding(CodeAddressLost, why, AdvertiseHint))
 	}
 	if why := strings.ReplaceAll(p.Unfit[n.Id], "\n", "; "); why != "" {
-		add(node.finding(CodeEngineUnfit, why,
-			"fix that on its host, for example by freeing space or repairing its disk"))
+		unfit := node.finding(CodeEngineUnfit, why,
+			"fix that on its host, for example by freeing space or repairing its disk")
+		if slices.ContainsFunc(n.Facts.GetRuntimes(), (*api.RuntimeFacts).GetUnwritable) {
+			unfit = unfit.causedBy(node)
+		}
+		add(unfit)
 	}
 	f := n.Facts
 	for _, r := range f.GetRuntimes() {
