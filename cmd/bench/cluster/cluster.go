@@ -30,8 +30,8 @@ type Config struct {
 	Orch   string // the binary
 	Rounds int    // of fast measurements; slow ones have one. Default 3
 	// Only is a comma-separated list of "bare", "swarm", "orch", "hang", "images", "volumes", which stands for "move",
-	// "memory" and "faults", "scaling", which stands for "asleep", "wake", "cycles" and "step", "rollback", and
-	// "postgres", which stands for "postgres-updates" and "postgres-faults".
+	// "memory" and "faults", "scaling", which stands for "asleep", "wake", "cycles" and "step", "rollback",
+	// "overload", and "postgres", which stands for "postgres-updates" and "postgres-faults".
 	// Empty: all. With "starts" in it, Swarm and orch only create, update and replace containers.
 	Only string
 	// Megabytes is the size of the large image of the part "images"; its app's base has an eighth of it. Default 2000.
@@ -83,37 +83,29 @@ func Run(ctx context.Context, c Config) error {
 	kept, backupErr := backups(ctx, c, rounds)
 	scaled, scaleErr := scaling(ctx, c, rounds)
 	undone, rollbackErr := rollbacks(ctx, c, rounds)
+	overloaded, overloadErr := overloads(ctx, c, rounds)
 	survived, postgresErr := failovers(ctx, c, rounds)
-	err = errors.Join(err, pushErr, backupErr, scaleErr, rollbackErr, postgresErr)
-	if len(t.took)+len(f)+len(pushes)+len(kept)+len(scaled)+len(undone)+len(survived) == 0 {
-		return errors.Join(err, ctx.Err(), errors.New("nothing could be measured"))
-	}
-	if len(t.took) > 0 {
+	err = errors.Join(err, pushErr, backupErr, scaleErr, rollbackErr, overloadErr, postgresErr)
+	isMeasured := len(t.took) > 0
+	if isMeasured {
 		err = errors.Join(err, t.print(c.Out))
 	}
-	if len(f) > 0 {
-		fmt.Fprintln(c.Out)
-		err = errors.Join(err, f.print(c.Out, "POSTGRESQL MOVES UNDER LOAD"))
+	for _, part := range []struct {
+		title string
+		figures
+	}{
+		{"POSTGRESQL MOVES UNDER LOAD", f}, {"BACKUPS OF POSTGRESQL", kept},
+		{"IMAGES FROM A LAPTOP TO 3 HOSTS", pushes}, {"AUTOSCALING AND SLEEP", scaled},
+		{"ROLLBACK --NOW UNDER LOAD", undone}, {"AN OVERLOADED DOCKER", overloaded},
+		{"POSTGRESQL ON THREE HOSTS", survived},
+	} {
+		if len(part.figures) > 0 {
+			fmt.Fprintln(c.Out)
+			isMeasured, err = true, errors.Join(err, part.print(c.Out, part.title))
+		}
 	}
-	if len(kept) > 0 {
-		fmt.Fprintln(c.Out)
-		err = errors.Join(err, kept.print(c.Out, "BACKUPS OF POSTGRESQL"))
-	}
-	if len(pushes) > 0 {
-		fmt.Fprintln(c.Out)
-		err = errors.Join(err, pushes.print(c.Out, "IMAGES FROM A LAPTOP TO 3 HOSTS"))
-	}
-	if len(scaled) > 0 {
-		fmt.Fprintln(c.Out)
-		err = errors.Join(err, scaled.print(c.Out, "AUTOSCALING AND SLEEP"))
-	}
-	if len(undone) > 0 {
-		fmt.Fprintln(c.Out)
-		err = errors.Join(err, undone.print(c.Out, "ROLLBACK --NOW UNDER LOAD"))
-	}
-	if len(survived) > 0 {
-		fmt.Fprintln(c.Out)
-		err = errors.Join(err, survived.print(c.Out, "POSTGRESQL ON THREE HOSTS"))
+	if !isMeasured {
+		err = errors.Join(err, errors.New("nothing could be measured"))
 	}
 	return errors.Join(err, ctx.Err())
 }

@@ -189,5 +189,6 @@ func (m *rollbackMeter) timeDocker(ctx context.Context) (time.Duration, error) {
 	if err := errors.Join(err, removals.Wait()); err != nil {
 		return 0, err
 	}
-	return took, m.settle(ctx, image2)
+	wake.Sleep(ctx, cleanupFor)
+	return took, nil
 }

@@ -25,6 +25,8 @@ type fault struct {
 	first string
 	// also is the type of a message about another risk that the fault brings, if any.
 	also string
+	// isHarmless is set if no request may fail.
+	isHarmless bool
 }
 
 // A round is a set of faults that are injected together. Problems of nodes that begin together are one message, so each
@@ -36,6 +38,8 @@ const (
 	ofLeader         // begins while the faults of services last, and is healed with them
 	ofOutages
 	ofDisk
+	ofReadOnly
+	ofSlowness
 	ofPort
 	ofFirewall
 	ofRuleset
@@ -231,6 +235,32 @@ var faults = []fault{
 		code: "disk_full", cause: "the disk of /var/lib/orch is nearly full", first: raised,
 	},
 	{
+		name: "docker-read-only", round: ofReadOnly, on: spare,
+		prepare: func(f *trial) {
+			f.orch("node", "drain", f.host.Name, "--stop", "--wait")
+			f.besideDocker(`mkfs.ext4 -qd /var/lib/docker /tmp/docker.img 2G
+				mount -o loop /tmp/docker.img /var/lib/docker`)
+			f.orch("node", "activate", f.host.Name)
+		},
+		inject: func(f *trial) {
+			f.shellOn(f.host, `device=$(findmnt -no SOURCE /var/lib/docker | tail -n 1)
+				losetup -nO BACK-FILE $device | grep -q docker.img
+				mount -o remount,abort /var/lib/docker`)
+			f.deploy("constraints = [], replicas = 3")
+		},
+		heal: func(f *trial) { f.besideDocker("umount -l /var/lib/docker") },
+		code: "runtime_unusable", cause: "the disk of /var/lib/docker takes no writes", first: "node.runtime_down",
+	},
+	{
+		name: "docker-slow", round: ofSlowness, on: spare, isHarmless: true,
+		service: `health = health.cmd(["/testserver", "get", "http://127.0.0.1:8888/health"], timeout = "1s")`,
+		inject: func(f *trial) {
+			e2e.Must(f.T, f.host.ThrottleDocker(10))
+			f.deploy("replicas = 4")
+		},
+		heal: func(f *trial) { e2e.Must(f.T, f.host.ThrottleDocker(1000)) },
+	},
+	{
 		name: "port-taken", round: ofPort,
 		inject: func(f *trial) {
 			f.deploy("ports = []")
@@ -279,9 +309,11 @@ var faults = []fault{
 			f.shellOn(f.places[home], "docker kill $(docker ps -qf name=orch-bystander-)")
 			f.await("it is replaced", func() bool { return len(f.Containers("bystander", f.places[home])) > 0 })
 			f.orch("node", "label", f.host.Name, "disk=hangs")
+			spread := fmt.Sprintf(`stack("spread", services = [service("web", image = %q, replicas = 3)])`, e2e.Image)
+			f.orch("deploy", "--yes", f.playbook("spread", spread)) // the task for that host has to move
 		},
 		heal: func(f *trial) { e2e.Must(f.T, f.thaw()) },
-		code: "engine_unfit", cause: "its disk hangs", first: raised,
+		code: "engine_unfit", cause: "its disk hangs", first: "node.runtime_down",
 	},
 }
 
@@ -314,6 +346,13 @@ func (f *trial) takeLead() {
 		f.shellOn(lead, "mv /var/lib/orch/away /var/lib/orch/raft.db")
 	}
 	f.awaitHealth(f.world)
+}
+
+// besideDocker runs a script on the task's host while its Docker is stopped.
+func (f *trial) besideDocker(script string) {
+	e2e.Must(f.T, f.host.StopDocker(f.Context()))
+	f.shellOn(f.host, script)
+	e2e.Must(f.T, f.host.StartDocker(f.Context()))
 }
 
 func (f *trial) crash() {

@@ -267,6 +267,7 @@ type trial struct {
 	stopClient              func()
 	requests, failures      atomic.Int64
 	injected, named, healed time.Time
+	over                    time.Time // when the message about its end had arrived
 }
 
 func (d *drill) newTrial(w *world, row fault, port int) *trial {
@@ -417,7 +418,8 @@ func (f *trial) findings(r diagnosis) (all []finding) {
 // owns reports whether a message is about the fault.
 func (f *trial) owns(m message) bool {
 	if m.Stack == "" && m.Code == "" {
-		return m.at.After(f.injected) && slices.Contains([]string{f.first, endings[f.first], f.also}, m.Type)
+		isDuring := m.at.After(f.injected) && (f.over.IsZero() || m.at.Before(f.over))
+		return isDuring && slices.Contains([]string{f.first, endings[f.first], f.also}, m.Type)
 	}
 	return f.isAbout(m.Stack, m.Code) && (m.Stack != "" || m.at.After(f.injected) && f.first != "")
 }
@@ -445,7 +447,7 @@ func (f *trial) begin() {
 		f.inject(f)
 	})
 	if f.code == "" {
-		f.await("requests fail", func() bool { return f.failures.Load() > 0 })
+		f.await("requests fail", func() bool { return f.isHarmless || f.failures.Load() > 0 })
 		return
 	}
 	f.named = f.awaitDoctor(f.T, fmt.Sprintf("name %s with %q", f.code, f.cause), func(r diagnosis) bool {
@@ -494,12 +496,14 @@ func (f *trial) awaitEnd() {
 	if len(f.own()) > 0 {
 		f.await("the webhook hears of the end", func() bool { return slices.ContainsFunc(f.own(), f.isEnding) })
 	}
+	f.over = time.Now()
 	f.stopClient()
 }
 
 // checkMessages checks all that the webhooks have got about the fault.
 func (f *trial) checkMessages() {
 	own, limited := f.own(), f.messages(f.name)
+	assert.False(f.T, f.isHarmless && f.failures.Load() > 0, "requests have failed")
 	switch {
 	case f.first == "":
 		assert.Empty(f.T, slices.Concat(own, limited), "messages about what was planned")
