@@ -14,6 +14,8 @@ import (
 type notes struct {
 	dir string // empty: nothing is recorded
 
+	writing sync.Mutex // held while a file changes; readers must not wait for a disk that hangs
+
 	mu  sync.Mutex
 	all map[string]Task // by id
 }
@@ -35,12 +37,14 @@ func openNotes(dir string) *notes {
 
 // Expect records that a runtime holds the log of t under its id. After an error, only this process knows that.
 func (n *notes) Expect(t Task) error {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.dir == "" || n.all[t.ID] == t {
+	if old, _ := n.Expected(t.ID); n.dir == "" || old == t {
 		return nil
 	}
+	n.writing.Lock()
+	defer n.writing.Unlock()
+	n.mu.Lock()
 	n.all[t.ID] = t
+	n.mu.Unlock()
 	if err := os.MkdirAll(n.dir, 0o700); err != nil {
 		return err
 	}
@@ -65,10 +69,12 @@ func (n *notes) AllExpected() []Task {
 
 // Forget records that a task has left its runtime. Its archived log stays.
 func (n *notes) Forget(k Key) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if t, ok := n.all[k.ID]; ok && t.Key == k {
+	n.writing.Lock()
+	defer n.writing.Unlock()
+	if t, ok := n.Expected(k.ID); ok && t.Key == k {
+		n.mu.Lock()
 		delete(n.all, k.ID)
+		n.mu.Unlock()
 		_ = os.Remove(filepath.Join(n.dir, hash(k.ID))) // otherwise, the next agent does it
 	}
 }
