@@ -108,6 +108,7 @@ func (s *Server) CheckNetworks(
 			err := errors.New(phrase.Worded(n).StatusReason)
 			var a *api.Answer
 			if n.Status == api.NodeUp {
+				s.Nodes.Connected(ctx, n.Id) // as after an election; if it doesn't, Ask returns the error
 				a, err = s.Nodes.Ask(ctx, n.Id, &api.Ask{
 					What: &api.Ask_Check{Check: &api.CheckQuery{Now: timestamppb.Now()}},
 				})

@@ -106,5 +106,8 @@ func runtimeNote(v state.View, t *api.Task, n *api.Node) string {
 	if why == "" || !state.Ready(t) || v.Version(t.ServiceId, t.Version).GetTask().GetRuntime() != api.RuntimeDocker {
 		return ""
 	}
+	if spec.IsUnwritable(n) {
+		return "it runs, but " + why
+	}
 	return "it runs, but can't be stopped or checked with a command: " + why
 }

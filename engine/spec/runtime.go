@@ -1,6 +1,10 @@
 package spec
 
-import "orch/engine/api"
+import (
+	"slices"
+
+	"orch/engine/api"
+)
 
 // RuntimeError returns why a node can't use a runtime, or "" if it can or hasn't reported that runtime.
 func RuntimeError(n *api.Node, runtime string) string {
@@ -10,4 +14,9 @@ func RuntimeError(n *api.Node, runtime string) string {
 		}
 	}
 	return ""
+}
+
+// IsUnwritable reports whether one of a node's runtimes is unusable only because a disk takes no writes.
+func IsUnwritable(n *api.Node) bool {
+	return slices.ContainsFunc(n.GetFacts().GetRuntimes(), (*api.RuntimeFacts).GetUnwritable)
 }

@@ -3,7 +3,6 @@ package problem
 import (
 	"fmt"
 	"path"
-	"slices"
 	"strings"
 	"time"
 
@@ -50,7 +49,7 @@ func (p *Evidence) node(n *api.Node, add func(Finding)) {
 	if why := strings.ReplaceAll(p.Unfit[n.Id], "\n", "; "); why != "" {
 		unfit := node.finding(CodeEngineUnfit, why,
 			"fix that on its host, for example by freeing space or repairing its disk")
-		if slices.ContainsFunc(n.Facts.GetRuntimes(), (*api.RuntimeFacts).GetUnwritable) {
+		if spec.IsUnwritable(n) {
 			unfit = unfit.causedBy(node)
 		}
 		add(unfit)
