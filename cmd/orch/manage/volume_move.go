@@ -56,7 +56,7 @@ the move failed, was cancelled or was refused.`,
 	})
 	cmd.Flags().StringVar(&o.node, "node", "", "move the copy on this `node`, if several nodes have one")
 	cmd.Flags().Var(&o.maxStop, "max-stop", "longest `time` that the tasks may be stopped (default 20s)")
-	cmd.Flags().BoolVar(&o.force, "force", false, "stop the tasks even if that goes below min_available")
+	cmd.Flags().BoolVar(&o.force, "force", false, "stop the tasks even below min_available, or on a sick node")
 	cmd.Flags().BoolVar(&o.cancel, "cancel", false, "cancel the volume's move or import; the data stays where it is")
 	cmd.Flags().BoolVarP(&o.detach, "detach", "d", false, "start the move and don't wait for it")
 	cmd.Flags().StringVarP(&o.output, "output", "o", "text", "text, or json for one event per line")

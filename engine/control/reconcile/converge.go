@@ -2,6 +2,7 @@ package reconcile
 
 import (
 	"orch/engine/api"
+	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
 )
@@ -135,7 +136,8 @@ func (s *service) handOver(slot *api.Slot, next *api.Task, others []*api.Task) {
 	}
 	lacksRoom := next.NodeId == "" && next.Wait != nil && s.waitFor(slot, next) == nil && !s.awaitsData(slot)
 	for _, t := range others {
-		if next.Status.GetPreparedAt() != nil || lacksRoom {
+		isRoom := spec.RuntimeError(s.node(t.NodeId), s.svc.Spec.Task.Runtime) == "" // or nothing could start there
+		if next.Status.GetPreparedAt() != nil || lacksRoom && (isRoom || !s.serving(t)) {
 			s.release(t, phrase.MakesRoom, false)
 		}
 	}

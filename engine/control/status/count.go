@@ -135,9 +135,9 @@ func (s *summary) slot(slot *api.Slot, tasks []*api.Task) {
 	}
 }
 
-// isReady reports whether a task makes its slot ready. One that drains still serves, but one that was scaled away
-// doesn't come back with its slot.
-func isReady(t *api.Task) bool { return state.Ready(t) && !state.IsScaledAway(t) }
+// isReady reports whether a task makes its slot ready. One that drains still serves until it has drained, but one that
+// was scaled away doesn't come back with its slot.
+func isReady(t *api.Task) bool { return state.Ready(t) && !t.Drained && !state.IsScaledAway(t) }
 
 // isEnding reports whether all tasks of the service have to end, even those that linger.
 func (s *summary) isEnding() bool { return s.svc.Removed || s.view.Stack(s.svc.Stack).GetStopped() }

@@ -1,7 +1,6 @@
 package problem
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -53,10 +52,9 @@ func (p *Evidence) examineVolumes(add func(Finding)) {
 		}
 		switch {
 		case len(holding) > 0 && n.DrainStops:
-			wait, advice := p.stopWait(n)
-			add(node.finding(CodeDrainBlocked, "it is draining, but tasks can't stop yet: "+wait,
-				advice+", or end the drain with `orch node activate "+n.Name+"`").
-				withRemedy(RemedyActivateNode).plannedIf(true))
+			add(node.finding(CodeDrainBlocked, "it is draining, but tasks can't stop yet: "+p.stopWait(n),
+				"`orch stack stop` stops a whole stack without waiting, and `orch node activate "+n.Name+
+					"` ends the drain").withRemedy(RemedyActivateNode).plannedIf(true))
 		case len(holding) > 0 && n.Availability == api.NodeDrain:
 			add(node.finding(CodeDrainBlocked, "it is draining, but tasks stay there for "+volumeList(holding),
 				"`orch node drain "+n.Name+" --volumes` moves them, and --stop stops them; `orch node activate "+n.Name+
@@ -79,20 +77,14 @@ func (p *Evidence) lacksData(service string) bool {
 	})
 }
 
-// stopWait returns what a task that a drain has yet to stop on a node waits for, and what to do. It prefers a wait that
-// doesn't end by itself.
-func (p *Evidence) stopWait(n *api.Node) (wait, advice string) {
+// stopWait returns what the first task that a drain has yet to stop on a node waits for.
+func (p *Evidence) stopWait(n *api.Node) string {
 	for _, t := range p.Undrained {
-		if t.NodeId != n.Id || !state.Wanted(t) || t.Wait == nil {
-			continue
-		}
-		own := t.SlotId + ": " + phrase.Reason(t.Wait)
-		if wait = cmp.Or(wait, own); phrase.IsNeverSpared(t.Wait.ReasonPhrase) {
-			return own, "change or stop that service"
+		if t.NodeId == n.Id && state.Wanted(t) && t.Wait != nil {
+			return t.SlotId + ": " + phrase.Reason(t.Wait)
 		}
 	}
-	return cmp.Or(wait, "`orch node ps "+n.Name+"` lists them"),
-		"wait for that, stop the whole stack with `orch stack stop`"
+	return "`orch node ps " + n.Name + "` lists them"
 }
 
 // removalSteps returns how to do without a node that is down. The step that discards the most data comes last.

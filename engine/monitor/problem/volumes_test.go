@@ -28,11 +28,10 @@ func TestADrainThatCannotEndIsNotAwaited(t *testing.T) {
 		})
 		return found
 	}
-	require.Contains(t, blocked("shop/db.1", phrase.StopsAfterClient("shop/web.2")).Advice, "wait for that")
-	f := blocked("shop/web.2", phrase.NeverSpared("shop/web", 1, "shop"))
+	f := blocked("shop/db.1", phrase.NeverSpared("shop/web", 1, "shop"))
 	require.Contains(t, f.Problem, "waiting can't help")
 	require.Contains(t, f.Problem, "`orch stack stop shop`")
-	require.NotContains(t, f.Advice, "wait")
+	require.NotContains(t, f.Advice, "wait for")
 }
 
 func TestAdviceThatDiscardsDataComesLateAndOnce(t *testing.T) {

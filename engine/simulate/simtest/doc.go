@@ -85,7 +85,8 @@
 //	faults of a host (its runtime, disk, addresses) aren't failures of the version:
 //	    host_faults
 //	a task that its node can't observe isn't ready, and one that is known to run stays:
-//	    docker_stops docker_hangs docker_stops_before_a_start docker_is_slow reboot_of_all_nodes
+//	    docker_stops docker_hangs docker_stops_before_a_start reboot_of_all_nodes
+//	    docker_is_slow disk_takes_no_writes
 //	whatever a strategy asks for: min_available, max_surge, the deadline:
 //	    strategies_min_available_is_kept strategies_deadline pain_nomad_8538_min_available
 //	    pain_argo_3284_steps_keep_to_max_surge TestBoundsHoldAgainstAnyScript

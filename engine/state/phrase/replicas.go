@@ -10,6 +10,10 @@ import (
 
 // Why a move or a drain doesn't stop a task yet.
 var (
+	WouldStayDown = with3[string, string, string]("would_stay_down",
+		"%s keeps running, because node %q could not start it again (%s)")
+	ForcedMove = with3[string, string, *api.Phrase]("move_needs_force",
+		"%[3]s; to stop it anyway, run `orch volume move %[1]s %[2]s --force`")
 	MoveAwaitsPeers = with3[string, string, *api.Phrase]("move_awaits_peers",
 		"%[3]s; if another replica needs node %[2]s, run `orch volume move %[1]s --cancel`; to stop the task anyway, "+
 			"run `orch volume move %[1]s %[2]s --force`")
@@ -29,11 +33,6 @@ func IsAboutStop(p *api.Phrase) bool {
 		return true
 	}
 	return slices.ContainsFunc(p.GetParts(), IsAboutStop)
-}
-
-// IsNeverSpared reports whether a task's wait is for a drain that can't stop it without an operator.
-func IsNeverSpared(p *api.Phrase) bool {
-	return p.GetCode() == NeverSpared("", 0, "").Code || slices.ContainsFunc(p.GetParts(), IsNeverSpared)
 }
 
 // TooFewReady returns that a service would have fewer than least ready slots without one more. out has the ids of

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"orch/engine/api"
+	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
 	"orch/engine/volume/place"
@@ -104,6 +105,16 @@ func (r *run) unstoppable() *api.Phrase {
 	for _, t := range r.lost() {
 		if !r.passed(r.view.Node(r.op.Source).StatusSince.AsTime().Add(r.stopTime(t) + stopMargin)) {
 			return phrase.AwaitsLostTask(t.Id)
+		}
+	}
+	for _, t := range r.tasks(state.Serving) {
+		n, runtime := r.view.Node(t.NodeId), r.view.Version(t.ServiceId, t.Version).GetTask().GetRuntime()
+		if why := spec.RuntimeError(n, runtime); why != "" && r.reads() && !r.op.Forced {
+			wait := phrase.WouldStayDown(t.Id, n.Name, why)
+			if r.op.Kind == api.OperationMove {
+				wait = phrase.ForcedMove(r.named(), r.target(), wait)
+			}
+			return wait
 		}
 	}
 	return r.awaitsPeers()
