@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"orch/cmd/e2e"
@@ -25,6 +26,8 @@ type fault struct {
 	first string
 	// also is the type of a message about another risk that the fault brings, if any.
 	also string
+	// mayRepeat is set if its node may have had an outage within 10 minutes. Its first message is then problem.raised.
+	mayRepeat bool
 	// isHarmless is set if no request may fail.
 	isHarmless bool
 }
@@ -235,7 +238,7 @@ var faults = []fault{
 		code: "disk_full", cause: "the disk of /var/lib/orch is nearly full", first: raised,
 	},
 	{
-		name: "docker-read-only", round: ofReadOnly, on: spare,
+		name: "docker-read-only", round: ofReadOnly, on: spare, mayRepeat: true,
 		prepare: func(f *trial) {
 			f.orch("node", "drain", f.host.Name, "--stop", "--wait")
 			f.besideDocker(`mkfs.ext4 -qd /var/lib/docker /tmp/docker.img 2G
@@ -292,7 +295,7 @@ var faults = []fault{
 		code: "network_failing", cause: "Docker's NAT rule is missing", first: raised,
 	},
 	{
-		name: "disk-hangs", round: ofHang, on: firstLeader,
+		name: "disk-hangs", round: ofHang, on: firstLeader, mayRepeat: true,
 		prepare: func(f *trial) {
 			f.shutDown()
 			f.boot()
@@ -309,11 +312,14 @@ var faults = []fault{
 			f.shellOn(f.places[home], "docker kill $(docker ps -qf name=orch-bystander-)")
 			f.await("it is replaced", func() bool { return len(f.Containers("bystander", f.places[home])) > 0 })
 			f.orch("node", "label", f.host.Name, "disk=hangs")
+			f.awaitDoctor(f.T, "name the engine", func(r diagnosis) bool {
+				return strings.Contains(fmt.Sprint(r.Problems), "engine_unfit node "+f.host.Name)
+			})
 			spread := fmt.Sprintf(`stack("spread", services = [service("web", image = %q, replicas = 3)])`, e2e.Image)
 			f.orch("deploy", "--yes", f.playbook("spread", spread)) // the task for that host has to move
 		},
 		heal: func(f *trial) { e2e.Must(f.T, f.thaw()) },
-		code: "engine_unfit", cause: "its disk hangs", first: "node.runtime_down",
+		code: "runtime_unusable", cause: "takes no writes: it hangs", first: "node.runtime_down",
 	},
 }
 

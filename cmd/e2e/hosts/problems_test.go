@@ -417,11 +417,15 @@ func (f *trial) findings(r diagnosis) (all []finding) {
 
 // owns reports whether a message is about the fault.
 func (f *trial) owns(m message) bool {
-	if m.Stack == "" && m.Code == "" {
-		isDuring := m.at.After(f.injected) && (f.over.IsZero() || m.at.Before(f.over))
-		return isDuring && slices.Contains([]string{f.first, endings[f.first], f.also}, m.Type)
+	isDuring := m.at.After(f.injected) && (f.over.IsZero() || m.at.Before(f.over))
+	if f.mayRepeat && m.Node != f.host.Name && m.Stack == "" {
+		return false
 	}
-	return f.isAbout(m.Stack, m.Code) && (m.Stack != "" || m.at.After(f.injected) && f.first != "")
+	if m.Stack == "" && m.Code == "" {
+		return isDuring && (m.Node == "" || m.Node == f.host.Name) &&
+			slices.Contains([]string{f.first, endings[f.first], f.also}, m.Type)
+	}
+	return f.isAbout(m.Stack, m.Code) && (m.Stack != "" || isDuring && f.first != "")
 }
 
 // own returns the default webhook's messages about the fault, without those about another risk.
@@ -463,6 +467,9 @@ func (f *trial) begin() {
 		return
 	}
 	f.await("the webhook hears of it", func() bool { return len(f.own()) > 0 })
+	if own := f.own(); f.mayRepeat && len(own) > 0 && own[0].Type == raised {
+		f.first = raised
+	}
 	if f.first != raised { // it has to last until the leader might report it a second time
 		f.await("it becomes a problem", func() bool {
 			open, _ := f.openProblems(f.world)
