@@ -39,7 +39,8 @@ func (w *Worker) sweepRuntime(ctx context.Context, r Runtime, listed map[string]
 	found, err := r.List(ctx)
 	for task.HostFault(err) || errors.Is(err, context.DeadlineExceeded) { // there may be strays, so done stays open
 		w.mu.Lock()
-		hasSuccessor := w.listed[r.Name()] != done || w.outages[r.Name()].GetError() != "" // the end of an outage starts a sweep
+		// The end of an outage starts a sweep.
+		hasSuccessor := w.listed[r.Name()] != done || w.outages[r.Name()].GetError() != ""
 		w.mu.Unlock()
 		if hasSuccessor || !wake.Sleep(ctx, retry) {
 			return
