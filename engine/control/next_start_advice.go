@@ -76,8 +76,11 @@ func (t *trial) advise(r schedule.Request) (node, advice string) {
 		return node, strings.Join(steps, ", then ") + ", then make room on " + node +
 			" or lower the resources in its playbook"
 	}
-	if n := t.view.Node(r.Pin); r.Service.Spec.Mode == api.ModeGlobal && spec.RuntimeError(n, r.Spec.Runtime) != "" {
-		return n.Name, "repair node " + n.Name + ", or do without it: `orch node drain " + n.Name + "`"
+	if n := t.view.Node(r.Pin); r.IsTied() && spec.RuntimeError(n, r.Spec.Runtime) != "" {
+		if advice = "repair node " + n.Name; r.Service.Spec.Mode == api.ModeGlobal {
+			advice += ", or do without it: `orch node drain " + n.Name + "`"
+		}
+		return n.Name, advice
 	}
 	return "", "repair or add a node that can run it (see `orch node ls`), or change what it needs in its playbook"
 }

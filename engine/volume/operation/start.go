@@ -138,7 +138,8 @@ func checkSettled(v state.View, g group) error {
 	})
 	for _, r := range v.Releases(stack) {
 		if placed && r.Outcome == "" && !v.Stack(stack).GetStopped() {
-			return fmt.Errorf("release %d of stack %q is in progress; try again when it has ended", r.Number, stack)
+			return fmt.Errorf("release %d of stack %q is in progress; try again when it has ended "+
+				"(`orch rollout abort` ends a rollout that is stuck)", r.Number, stack)
 		}
 	}
 	for _, slot := range g.slots() {
