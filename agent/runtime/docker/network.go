@@ -141,7 +141,7 @@ func (r *Runtime) createNetwork(ctx context.Context, stack string, n *api.TaskNe
 		case err != nil && !absent(err):
 			return "", r.plain(err)
 		case other.Labels[labelCluster] == r.cfg.Cluster && other.Labels[labelNetwork] == labels[labelNetwork]:
-			return "", task.OfHost(errors.New("Docker was still creating it for an earlier task"))
+			return "", task.OfHost(errors.New("its creation for an earlier task was still in progress"))
 		}
 		name = r.uniqueName(name)
 		_, err = r.docker().NetworkCreate(ctx, name, opts)
