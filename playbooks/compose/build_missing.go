@@ -58,7 +58,7 @@ func (t *Target) ChooseBuilds(
 			switch why := cmp.Or(l.Problem, l.Unknown); {
 			case why == "":
 				choices[l.Image] = pulls(l.Image)
-			case !l.Absent && len(t.pulledFor(programs, l.Image)) > 0:
+			case !l.Absent && len(t.pulledFor(programs, l.Image)) > 0, l.Unknown != "" && t.names(l.Image):
 				choices[l.Image] = BuildChoice{Note: fmt.Sprintf("the image %s can't be looked up (%s), but a build "+
 					"doesn't replace a deployed image unless you set `pull_policy: build`", l.Image, why)}
 			case l.Unknown != "":
@@ -94,6 +94,13 @@ func (t *Target) isBuilt(image string) bool {
 		host, _, _ := strings.Cut(s.Name, "/")
 		labels := spec.Find(t.Stack.Services, host).Labels
 		return s.Task.GetBuild() != nil && labels[builtLabel+path.Base(s.Name)] == image
+	})
+}
+
+// names reports whether the deployed stack has an image, even if it has never run.
+func (t *Target) names(image string) bool {
+	return slices.ContainsFunc(spec.Programs(t.Stack).Services, func(s *api.ServiceSpec) bool {
+		return s.Task.GetBuild() == nil && s.Task.GetImage() == image
 	})
 }
 
