@@ -41,11 +41,11 @@ const (
 	ofLeader         // begins while the faults of services last, and is healed with them
 	ofOutages
 	ofDisk
-	ofReadOnly
 	ofSlowness
 	ofPort
 	ofFirewall
 	ofRuleset
+	ofReadOnly
 	ofHang // last, as its host can't boot again
 	rounds
 )
@@ -241,6 +241,8 @@ var faults = []fault{
 		name: "docker-read-only", round: ofReadOnly, on: spare, mayRepeat: true,
 		prepare: func(f *trial) {
 			f.orch("node", "drain", f.host.Name, "--stop", "--wait")
+			// Docker 20.10 may not start again if it is stopped while it removes a network.
+			f.shellOn(f.host, `timeout 30 sh -c 'while docker network ls | grep -q orch_; do :; done' || true`)
 			f.besideDocker(`mkfs.ext4 -qd /var/lib/docker /tmp/docker.img 2G
 				mount -o loop /tmp/docker.img /var/lib/docker`)
 			f.orch("node", "activate", f.host.Name)
