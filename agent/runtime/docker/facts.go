@@ -90,7 +90,7 @@ func (r *Runtime) checkDisks(ctx context.Context, is traits) error {
 	return nil
 }
 
-// versionOf returns the daemon's version, or that of its API for builds that report none.
+// versionOf returns the daemon's version, or its API version for builds that report none.
 func versionOf(v types.Version) string {
 	if v.Version == "" || !strings.ContainsAny(v.Version, "0123456789") {
 		return "API " + v.APIVersion

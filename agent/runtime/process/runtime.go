@@ -64,7 +64,7 @@ func New(cfg Config) (*Runtime, error) {
 // Name returns "process".
 func (r *Runtime) Name() string { return api.RuntimeProcess }
 
-// Facts returns the kernel's release as the version. The runtime is always usable.
+// Facts returns the kernel's release as the version. The runtime is usable unless its disk takes no writes.
 func (r *Runtime) Facts(ctx context.Context) *api.RuntimeFacts {
 	var u unix.Utsname
 	_ = unix.Uname(&u)

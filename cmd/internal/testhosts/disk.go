@@ -26,7 +26,7 @@ func (h *Host) Freeze() (thaw func() error, err error) {
 	}
 	thaw = sync.OnceValue(func() error { return errors.Join(in.Close(), cmd.Wait()) })
 	if _, err := fmt.Fscanln(out, new(string)); err != nil {
-		return nil, fmt.Errorf("cannot freeze the own disk of %s: %w", h.Name, errors.Join(err, thaw()))
+		return nil, fmt.Errorf("cannot freeze the data disk of %s: %w", h.Name, errors.Join(err, thaw()))
 	}
 	return thaw, nil
 }
