@@ -10,7 +10,7 @@ import (
 
 // Library has the modules of @orch//, in the folder lib, and the files that they use, in folders below that.
 //
-//go:embed lib/postgres.star lib/postgres/image/Dockerfile lib/postgres/scripts/*.py lib/postgres/scripts/*.sh
+//go:embed lib/postgres.star lib/postgres/*.star lib/*/*/Dockerfile lib/*/scripts
 //go:embed lib/database.star lib/presets.star lib/rollout.star lib/scaling.star lib/traffic.star
 var Library embed.FS
 

@@ -7,6 +7,7 @@
 """
 
 load("@orch//database.star", "postgres_check", "postgres_dump")
+load("@orch//postgres/archive.star", "with_archive")
 
 # A parameter of postgres() hides this builtin.
 _backup = backup
@@ -60,7 +61,8 @@ def postgres(
         publish = None,
         password = None,
         image = None,
-        replication_secret = None):
+        replication_secret = None,
+        archive = False):
     """Returns a PostgreSQL database: one server, or three with automatic failover.
 
     The result has these attributes:
@@ -93,6 +95,8 @@ def postgres(
         "pgvector/pgvector:pg17-trixie". None means "postgres:VERSION".
       replication_secret: the name of the generated secret with which three instances log in to
         each other. None means NAME-replication. Only change it while the stack is stopped.
+      archive: True keeps the WAL in the service NAME-archive, so that the database can be restored
+        to any second. It needs backup, whose target and keep it uses.
     """
     database = user if database == None else database
     _check_arguments(name, version, instances, backup, database, user, password, image)
@@ -105,8 +109,8 @@ def postgres(
 
     folder = "/var/lib/postgresql" if version >= 18 else "/var/lib/postgresql/data"
     host = name if instances == 1 else "primary." + name
-    backup = backup and _dumps(backup, name, image, database, None if instances == 1 else host)
-    data = volume(name + "-data-" + ("1" if instances == 1 else task.slot), backup = backup, replica = instances == 3)
+    dumps = backup and _dumps(backup, name, image, database, None if instances == 1 else host)
+    data = volume(name + "-data-" + ("1" if instances == 1 else task.slot), backup = dumps, replica = instances == 3)
     common = dict(
         image = image,
         user = "postgres",
@@ -136,6 +140,7 @@ def postgres(
         services = _single(name, server, settings, publish)
     else:
         services = _three(name, common, server, settings, publish, folder, replication_secret or name + "-replication")
+    services = with_archive(services, archive, backup, host, folder, common)
     return struct(
         services = services,
         service = services[0],

@@ -22,7 +22,7 @@ download() {
 		-o APT::Sandbox::User=root -o APT::Install-Recommends=0 -o Acquire::Languages=none
 	apt-get "$@" update
 	packages=$(apt-get "$@" -s install postgresql-17 patroni python3-etcd python3-psycopg2 etcd-server \
-		dash coreutils findutils grep sed util-linux libc-bin | awk '/^Inst / { print $2 }' |
+		bash dash coreutils findutils grep gzip sed tar zstd util-linux libc-bin | awk '/^Inst / { print $2 }' |
 		grep -Ev '^(libllvm|libz3|perl|libperl|locales|dpkg|debconf|systemd|libsystemd-shared|postgresql-.*common)')
 	# shellcheck disable=SC2086 # a list of names
 	(cd "$work/none" && apt-get "$@" download $packages)
