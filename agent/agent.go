@@ -290,9 +290,11 @@ func checks(
 	exec func(context.Context, []string) (int, string, error), report func(worker.Health),
 ) {
 	target := health.Target{Address: address, Exec: exec}
-	probe := func(ctx context.Context) error { return health.Probe(ctx, c, target) }
+	probe := func(ctx context.Context) (health.Warning, error) { return health.Probe(ctx, c, target) }
 	_ = health.Run(ctx, c, probe, func(r health.Result) { // its only error is that of ctx
-		report(worker.Health{Healthy: r.Healthy, GivenUp: health.Unhealthy(c, r), Slow: r.Slow, Reason: r.Error})
+		report(worker.Health{
+			Healthy: r.Healthy, GivenUp: health.Unhealthy(c, r), Slow: r.Slow, Reason: r.Error, Warning: r.Warning,
+		})
 	})
 }
 

@@ -36,12 +36,16 @@ func (a *Agent) watchSymptoms(ctx context.Context) {
 			c := a.usage.Condition(parts)
 			c.Paused = c.Paused && !a.worker.IsFrozen(id)
 			s.Tasks[id] = symptom.Task{Condition: c, StartedAt: a.worker.StartedAt(id)}
+			if said := a.worker.Warning(id); said.Text != "" {
+				y := symptom.OfTask(api.SymptomWarning, id)
+				y.Text, y.Advice, s.Current = said.Text, said.Advice, append(s.Current, y)
+			}
 		}
 		maps.DeleteFunc(open, func(_ string, at time.Time) bool { return now.Sub(at) >= recheckInterval })
 		for id, ports := range a.plane.ServedPorts() {
 			if parts := processes[id]; len(parts) > 0 && open[id].IsZero() {
 				closed := a.closedPorts(ctx, a.withoutListener(ports, parts[0]), parts)
-				if s.Closed = append(s.Closed, closed...); closed == nil {
+				if s.Current = append(s.Current, closed...); closed == nil {
 					open[id] = now
 				}
 			}

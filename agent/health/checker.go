@@ -18,7 +18,8 @@ type Result struct {
 	Failures int    // consecutive, without those of the start period
 	Error    string // of the latest failed probe; empty after a success
 	// Slow is set if the latest probe has timed out, and so have all failures among as many probes as the check allows.
-	Slow bool
+	Slow    bool
+	Warning Warning // of the latest probe that has passed, while the task is healthy
 }
 
 // ErrNotProbed is wrapped by the errors of probes that could not run because the
@@ -59,7 +60,9 @@ const eagerFor = 5 * time.Minute
 // so that a task is ready as soon as possible: the pause grows to start_interval. Of
 // those failures at most one an interval counts. probe and report are called from
 // Run's goroutine.
-func Run(ctx context.Context, c *api.HealthCheck, probe func(context.Context) error, report func(Result)) error {
+func Run(
+	ctx context.Context, c *api.HealthCheck, probe func(context.Context) (Warning, error), report func(Result),
+) error {
 	interval := orElse(c.GetInterval().AsDuration(), DefaultInterval)
 	timeout := orElse(c.GetTimeout().AsDuration(), DefaultTimeout)
 	retries := int(c.GetRetries())
@@ -77,7 +80,7 @@ func Run(ctx context.Context, c *api.HealthCheck, probe func(context.Context) er
 		pauses := awaitThaw(ctx)
 		probed := time.Now()
 		bounded, cancel := context.WithTimeout(ctx, timeout)
-		err := probe(bounded)
+		warning, err := probe(bounded)
 		if err == nil && c.GetType() != api.HealthCmd { // a command gets extra time if Docker is slow to start it
 			err = bounded.Err() // an answer after the timeout is a failure
 		}
@@ -92,7 +95,7 @@ func Run(ctx context.Context, c *api.HealthCheck, probe func(context.Context) er
 		next := last
 		switch now := time.Now(); {
 		case err == nil:
-			next = Result{Healthy: true}
+			next = Result{Healthy: true, Warning: warning}
 			succeeded, doubt = true, 0
 		case errors.Is(err, ErrNotProbed):
 		default:
@@ -109,7 +112,7 @@ func Run(ctx context.Context, c *api.HealthCheck, probe func(context.Context) er
 				countFrom = now.Add(interval)
 			}
 			if next.Failures >= retries {
-				next.Healthy = false
+				next.Healthy, next.Warning = false, Warning{}
 			}
 		}
 		if !reported || next != last {

@@ -39,9 +39,9 @@ var client = &http.Client{
 	CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 }
 
-// Probe checks a task once and returns nil if it is healthy. ctx is the timeout.
-// Redirects are not followed.
-func Probe(ctx context.Context, c *api.HealthCheck, t Target) error {
+// Probe checks a task once and returns no error if it is healthy, with the warning that it has given, if any.
+// ctx is the timeout. Redirects are not followed.
+func Probe(ctx context.Context, c *api.HealthCheck, t Target) (Warning, error) {
 	address := net.JoinHostPort(t.Address, strconv.Itoa(int(c.Port)))
 	switch c.Type {
 	case api.HealthHTTP:
@@ -56,35 +56,35 @@ func Probe(ctx context.Context, c *api.HealthCheck, t Target) error {
 		}
 		conn, err := t.Dial(ctx, "tcp", address)
 		if err != nil {
-			return fmt.Errorf("tcp %s: %w", address, cause(err))
+			return Warning{}, fmt.Errorf("tcp %s: %w", address, cause(err))
 		}
-		return conn.Close()
+		return Warning{}, conn.Close()
 	case api.HealthNone:
-		return nil
+		return Warning{}, nil
 	case api.HealthCmd:
 		if t.Exec == nil {
-			return errors.New("the runtime can't run commands in a task")
+			return Warning{}, errors.New("the runtime can't run commands in a task")
 		}
 		exit, output, err := t.Exec(ctx, c.Command)
 		if err != nil {
 			if ctx.Err() != nil && !errors.Is(err, ErrNotProbed) {
 				err = ctx.Err() // however the runtime words it
 			}
-			return fmt.Errorf("%s: %w", api.CheckCommand(c), cause(err))
+			return Warning{}, fmt.Errorf("%s: %w", api.CheckCommand(c), cause(err))
 		}
 		if exit != 0 {
-			return errors.New(strings.TrimSuffix(
+			return Warning{}, errors.New(strings.TrimSuffix(
 				fmt.Sprintf("%s: exit %d: %s", api.CheckCommand(c), exit, firstLine(output)), ": "))
 		}
-		return nil
+		return warningIn(output), nil
 	}
-	return fmt.Errorf("unknown health check type %q", c.Type)
+	return Warning{}, fmt.Errorf("unknown health check type %q", c.Type)
 }
 
-func probeHTTP(ctx context.Context, client *http.Client, c *api.HealthCheck, where string) error {
+func probeHTTP(ctx context.Context, client *http.Client, c *api.HealthCheck, where string) (Warning, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, where, nil)
 	if err != nil {
-		return err
+		return Warning{}, err
 	}
 	req.Header.Set("User-Agent", "orch-health")
 	for name, value := range c.HttpHeaders {
@@ -96,19 +96,19 @@ func probeHTTP(ctx context.Context, client *http.Client, c *api.HealthCheck, whe
 	}
 	res, err := client.Do(req)
 	if err != nil {
-		return fmt.Errorf("GET %s: %w", where, cause(err))
+		return Warning{}, fmt.Errorf("GET %s: %w", where, cause(err))
 	}
 	defer res.Body.Close()
 	body, _ := io.ReadAll(io.LimitReader(res.Body, 512))
 	switch to := res.Header.Get("Location"); {
 	case c.AcceptsStatus(res.StatusCode):
-		return nil
+		return warningIn(string(body)), nil
 	case res.StatusCode/100 == 3 && to != "":
 		to, _, _ = strings.Cut(to, "?") // the query may have tokens
-		return fmt.Errorf("GET %s: %s: it redirects to %s; check another path, or accept redirects with "+
-			"status = range(200, 400)", where, res.Status, firstLine(to))
+		return Warning{}, fmt.Errorf("GET %s: %s: it redirects to %s; check another path, or accept redirects "+
+			"with status = range(200, 400)", where, res.Status, firstLine(to))
 	}
-	return fmt.Errorf("GET %s: %s: %s", where, res.Status, firstLine(string(body)))
+	return Warning{}, fmt.Errorf("GET %s: %s: %s", where, res.Status, firstLine(string(body)))
 }
 
 var errTimeout = errors.New("no answer in time")
@@ -130,10 +130,26 @@ func cause(err error) error {
 	return err
 }
 
+// maxLine is how many bytes are kept of a line of a probe's output.
+const maxLine = 240
+
 func firstLine(text string) string {
 	line, _, _ := strings.Cut(strings.TrimSpace(text), "\n")
-	if len(line) > 200 {
-		line = strings.ToValidUTF8(line[:200], "") + "…" // see task.Ellipsis
+	if len(line) > maxLine {
+		line = line[:maxLine] + "…" // see task.Ellipsis
 	}
-	return line
+	return strings.ToValidUTF8(line, "")
+}
+
+// Warning is a problem that a task reports although it passes its check. The zero value means none.
+type Warning struct{ Text, Advice string }
+
+// warningIn reads the output of a probe that has passed.
+func warningIn(output string) Warning {
+	rest, found := strings.CutPrefix(output, "orch-warning: ")
+	if !found {
+		return Warning{}
+	}
+	text, advice, _ := strings.Cut(rest, "\n")
+	return Warning{firstLine(text), firstLine(advice)}
 }

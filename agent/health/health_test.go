@@ -38,7 +38,7 @@ func TestRun(t *testing.T) {
 			start := time.Now()
 			ctx, cancel := context.WithTimeout(t.Context(), end)
 			defer cancel()
-			_ = Run(ctx, check, func(context.Context) error {
+			_ = runPlain(ctx, check, func(context.Context) error {
 				if d := time.Since(start); d >= wellFrom && d < illFrom {
 					return nil
 				}
@@ -60,7 +60,7 @@ func TestRun(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), 8*time.Second)
 			defer cancel()
 			asked := 0
-			_ = Run(ctx, check, func(context.Context) error {
+			_ = runPlain(ctx, check, func(context.Context) error {
 				asked++
 				<-time.After(200 * time.Millisecond)
 				return errors.New("ill")
@@ -76,7 +76,7 @@ func TestRun(t *testing.T) {
 			start, asked, last := time.Now(), 0, time.Duration(0)
 			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 			defer cancel()
-			_ = Run(ctx, slow, func(context.Context) error {
+			_ = runPlain(ctx, slow, func(context.Context) error {
 				asked++
 				now := time.Since(start)
 				if pause := now - last; now < 5*time.Minute && pause > time.Second {
@@ -116,7 +116,7 @@ func TestRun(t *testing.T) {
 			defer cancel()
 			var got []Result
 			asked := 0
-			_ = Run(ctx, check, func(context.Context) error {
+			_ = runPlain(ctx, check, func(context.Context) error {
 				if asked++; asked == 1 {
 					return nil
 				}
@@ -136,7 +136,7 @@ func TestRun(t *testing.T) {
 				<-ctx.Done()
 				return ctx.Err()
 			}
-			_ = Run(ctx, check, hang, func(r Result) { got = r })
+			_ = runPlain(ctx, check, hang, func(r Result) { got = r })
 			if got.Error != "no answer within 1s" {
 				t.Fatalf("got %+v", got)
 			}
@@ -158,7 +158,7 @@ func TestProbe(t *testing.T) {
 	}
 	probe := func(c *api.HealthCheck) string {
 		c.Port = uint32(port)
-		if err := Probe(t.Context(), c, target); err != nil {
+		if err := errorOf(t.Context(), c, target); err != nil {
 			return err.Error()
 		}
 		return ""
@@ -197,11 +197,11 @@ func TestProbeSendsHeaders(t *testing.T) {
 	u, _ := url.Parse(s.URL)
 	port, _ := strconv.Atoi(u.Port())
 	c := &api.HealthCheck{Type: "http", HttpPath: "/", Port: uint32(port)}
-	if Probe(t.Context(), c, Target{Address: u.Hostname()}) == nil {
+	if errorOf(t.Context(), c, Target{Address: u.Hostname()}) == nil {
 		t.Error("healthy without the headers")
 	}
 	c.HttpHeaders = map[string]string{"host": "shop.test", "X-Forwarded-Proto": "https", "user-agent": "mine"}
-	if err := Probe(t.Context(), c, Target{Address: u.Hostname()}); err != nil {
+	if err := errorOf(t.Context(), c, Target{Address: u.Hostname()}); err != nil {
 		t.Error(err)
 	}
 }
@@ -217,7 +217,7 @@ func TestProbeAcceptsSeveralStatuses(t *testing.T) {
 	probe := func(status int, accepted ...int) error {
 		c := &api.HealthCheck{Type: api.HealthHTTP, Port: uint32(at.Port()), HttpPath: strconv.Itoa(status)}
 		c.SetStatuses(accepted)
-		return Probe(t.Context(), c, Target{Address: at.Addr().String()})
+		return errorOf(t.Context(), c, Target{Address: at.Addr().String()})
 	}
 	accepted := []int{200, 301, 302, 303, 401}
 	for _, status := range []int{200, 201, 300, 301, 302, 303, 304, 400, 401, 402, 500} {
@@ -260,15 +260,25 @@ func TestATimeoutIsToldFromAFailure(t *testing.T) {
 				},
 			}
 			check := &api.HealthCheck{Type: kind, Command: []string{"ping"}, Retries: 2}
-			_ = Run(ctx, check, func(ctx context.Context) error {
+			_ = runPlain(ctx, check, func(ctx context.Context) error {
 				if got += map[bool]string{true: "s", false: "-"}[last.Slow]; len(got) > len(probes) {
 					cancel()
 				} else if probes[len(got)-1] != '+' {
-					return Probe(ctx, check, target)
+					return errorOf(ctx, check, target)
 				}
 				return nil
 			}, func(r Result) { last = r })
 			require.Equal(t, want, got[1:], kind)
 		})
 	}
+}
+
+// runPlain is Run with a probe that gives no warnings.
+func runPlain(ctx context.Context, c *api.HealthCheck, probe func(context.Context) error, report func(Result)) error {
+	return Run(ctx, c, func(ctx context.Context) (Warning, error) { return Warning{}, probe(ctx) }, report)
+}
+
+func errorOf(ctx context.Context, c *api.HealthCheck, t Target) error {
+	_, err := Probe(ctx, c, t)
+	return err
 }

@@ -33,7 +33,7 @@ const (
 type Sample struct {
 	Tasks   map[string]Task     // by id
 	Traffic *api.TotalsResponse // nil: the proxy didn't respond
-	Closed  []*api.Symptom      // the ports that refuse connections
+	Current []*api.Symptom      // the ports that refuse connections, and the warnings of checks
 }
 
 // Task is the condition of a task that runs.
@@ -65,7 +65,7 @@ func (w *Watch) Next(s Sample, now time.Time) []*api.Symptom {
 	if w.runs == nil {
 		w.runs = map[key]*run{}
 	}
-	all := slices.Clone(s.Closed)
+	all := slices.Clone(s.Current)
 	for id, is := range s.Tasks {
 		was, isKnown := w.last.Tasks[id]
 		if !isKnown && now.Sub(is.StartedAt) > 2*Interval {

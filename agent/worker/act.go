@@ -196,6 +196,7 @@ func (a *actor) watch(ctx context.Context, seen task.Observed) {
 	exec := a.checkCommand(during)
 	failed := make(chan string, 2) // why the task has to end
 	liveness := func(h Health) {
+		a.warn(1, h)
 		if h.GivenUp && during.Err() == nil {
 			failed <- "failed its liveness check: " + h.Reason
 			cancel()
@@ -267,6 +268,7 @@ func afterPass(h *api.HealthCheck, hasPassed bool) *api.HealthCheck {
 // readiness applies the result of the readiness check. A task that was ready when this agent started stays so until the
 // check has failed as often as it allows, as with an agent that has seen its successes.
 func (a *actor) readiness(h Health) {
+	a.warn(0, h)
 	a.update(func(s *api.TaskStatus) {
 		if s.State > api.TaskState_TASK_STATE_RUNNING || h == (Health{}) { // no probe could run yet
 			return

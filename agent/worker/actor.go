@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"orch/agent/health"
 	"orch/agent/logs/logarchive"
 	"orch/agent/task"
 	"orch/engine/api"
@@ -53,14 +54,15 @@ type actor struct {
 	k          task.Knowledge
 	revision   task.Revision // that the task should have; t.Files are those of its first assignment
 	secrets    task.Concealer
-	status     *api.TaskStatus // the last one known; see outage
-	reported   bool            // status is from this agent's own observation
-	attached   bool            // this agent has seen the task run
-	tried      bool            // an agent may have tried to start it
-	idle       bool            // the task was seen not to run, and isn't being started
-	givenUp    bool            // an assignment has said that the task has ended
-	healthy    bool            // the task is ready, apart from its sidecars
-	slow       bool            // its own check has passed before, and only times out now
+	warnings   [2]health.Warning // from the readiness and the liveness check
+	status     *api.TaskStatus   // the last one known; see outage
+	reported   bool              // status is from this agent's own observation
+	attached   bool              // this agent has seen the task run
+	tried      bool              // an agent may have tried to start it
+	idle       bool              // the task was seen not to run, and isn't being started
+	givenUp    bool              // an assignment has said that the task has ended
+	healthy    bool              // the task is ready, apart from its sidecars
+	slow       bool              // its own check has passed before, and only times out now
 	namespace  string
 	processes  task.Processes
 	current    context.CancelFunc

@@ -71,7 +71,8 @@ func coldBubble(t *testing.T, test func(cold)) {
 		checks := func(ctx context.Context, h *api.HealthCheck, _ string,
 			_ func(context.Context, []string) (int, string, error), report func(worker.Health),
 		) {
-			_ = health.Run(ctx, h, probe, func(r health.Result) {
+			plain := func(ctx context.Context) (health.Warning, error) { return health.Warning{}, probe(ctx) }
+			_ = health.Run(ctx, h, plain, func(r health.Result) {
 				report(worker.Health{Healthy: r.Healthy, GivenUp: health.Unhealthy(h, r), Reason: r.Error})
 			})
 		}

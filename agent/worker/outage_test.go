@@ -57,10 +57,10 @@ func (o *outage) checks(
 	ctx context.Context, c *api.HealthCheck, _ string,
 	exec func(context.Context, []string) (int, string, error), report func(worker.Health),
 ) {
-	_ = health.Run(ctx, c, func(ctx context.Context) error {
+	probe := func(ctx context.Context) error {
 		switch {
 		case c.Type == api.HealthCmd:
-			if err := health.Probe(ctx, c, health.Target{Exec: exec}); err != nil || !o.exits.Load() {
+			if _, err := health.Probe(ctx, c, health.Target{Exec: exec}); err != nil || !o.exits.Load() {
 				return err
 			}
 			return errors.New("exited with code 1")
@@ -70,7 +70,9 @@ func (o *outage) checks(
 			return errors.New("connection refused")
 		}
 		return nil
-	}, func(r health.Result) {
+	}
+	plain := func(ctx context.Context) (health.Warning, error) { return health.Warning{}, probe(ctx) }
+	_ = health.Run(ctx, c, plain, func(r health.Result) {
 		report(worker.Health{Healthy: r.Healthy, GivenUp: health.Unhealthy(c, r), Slow: r.Slow, Reason: r.Error})
 	})
 }

@@ -1,8 +1,10 @@
 package worker
 
 import (
+	"cmp"
 	"time"
 
+	"orch/agent/health"
 	"orch/agent/task"
 	"orch/engine/api"
 )
@@ -31,4 +33,24 @@ func (w *Worker) Processes() map[string][]task.Processes {
 func (w *Worker) StartedAt(id string) time.Time {
 	s, _ := w.status(id)
 	return s.GetStartedAt().AsTime()
+}
+
+// Warning returns what the checks of a task warn of, without the values of secrets.
+func (w *Worker) Warning(id string) health.Warning {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	a := w.actors[id]
+	if a == nil {
+		return health.Warning{}
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	said := cmp.Or(a.warnings[:]...)
+	return health.Warning{Text: a.secrets.Conceal(said.Text), Advice: a.secrets.Conceal(said.Advice)}
+}
+
+func (a *actor) warn(check int, h Health) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.warnings[check] = h.Warning
 }

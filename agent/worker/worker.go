@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"orch/agent/backup/freeze"
+	"orch/agent/health"
 	"orch/agent/logs/logarchive"
 	"orch/agent/task"
 	"orch/engine/api"
@@ -34,6 +35,7 @@ type Health struct {
 	GivenUp bool   // it has failed as many times in a row as the check allows
 	Slow    bool   // it fails only by timing out
 	Reason  string // of the latest failure
+	Warning health.Warning
 }
 
 // Config is the configuration of a worker. Fields that say "if set" are optional.

@@ -27,7 +27,7 @@ const (
 // Symptom is something that a node has seen go wrong with a service, although no task has ended.
 type Symptom struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// not_listening | requests_failing | out_of_memory | out_of_pids | task_paused
+	// not_listening | requests_failing | out_of_memory | out_of_pids | task_paused | task_warning
 	Kind    string `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
 	Service string `protobuf:"bytes,2,opt,name=service,proto3" json:"service,omitempty"` // id
 	Task    string `protobuf:"bytes,3,opt,name=task,proto3" json:"task,omitempty"`       // id; empty for requests_failing
@@ -41,6 +41,9 @@ type Symptom struct {
 	Requests      uint64                 `protobuf:"varint,8,opt,name=requests,proto3" json:"requests,omitempty"`
 	LastFailure   string                 `protobuf:"bytes,9,opt,name=last_failure,json=lastFailure,proto3" json:"last_failure,omitempty"`
 	LastFailureAt *timestamppb.Timestamp `protobuf:"bytes,10,opt,name=last_failure_at,json=lastFailureAt,proto3" json:"last_failure_at,omitempty"`
+	// Of task_warning: what a check that passes says about the task.
+	Text          string `protobuf:"bytes,11,opt,name=text,proto3" json:"text,omitempty"`
+	Advice        string `protobuf:"bytes,12,opt,name=advice,proto3" json:"advice,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -143,6 +146,20 @@ func (x *Symptom) GetLastFailureAt() *timestamppb.Timestamp {
 		return x.LastFailureAt
 	}
 	return nil
+}
+
+func (x *Symptom) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+func (x *Symptom) GetAdvice() string {
+	if x != nil {
+		return x.Advice
+	}
+	return ""
 }
 
 // ServiceProblem is what the symptoms of one kind mean for a service.
@@ -429,7 +446,7 @@ var File_engine_api_problem_proto protoreflect.FileDescriptor
 
 const file_engine_api_problem_proto_rawDesc = "" +
 	"\n" +
-	"\x18engine/api/problem.proto\x12\aorch.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16engine/api/since.proto\"\x94\x03\n" +
+	"\x18engine/api/problem.proto\x12\aorch.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16engine/api/since.proto\"\xd4\x03\n" +
 	"\aSymptom\x12\x1c\n" +
 	"\x04kind\x18\x01 \x01(\tB\b\x88\xb5\x18\r\x90\xb5\x18\x01R\x04kind\x12\"\n" +
 	"\aservice\x18\x02 \x01(\tB\b\x88\xb5\x18\r\x90\xb5\x18\x01R\aservice\x12\x1c\n" +
@@ -441,7 +458,9 @@ const file_engine_api_problem_proto_rawDesc = "" +
 	"\brequests\x18\b \x01(\x04B\b\x88\xb5\x18\r\x90\xb5\x18\x01R\brequests\x12+\n" +
 	"\flast_failure\x18\t \x01(\tB\b\x88\xb5\x18\r\x90\xb5\x18\x01R\vlastFailure\x12L\n" +
 	"\x0flast_failure_at\x18\n" +
-	" \x01(\v2\x1a.google.protobuf.TimestampB\b\x88\xb5\x18\r\x90\xb5\x18\x01R\rlastFailureAt\"~\n" +
+	" \x01(\v2\x1a.google.protobuf.TimestampB\b\x88\xb5\x18\r\x90\xb5\x18\x01R\rlastFailureAt\x12\x1c\n" +
+	"\x04text\x18\v \x01(\tB\b\x88\xb5\x18\r\x90\xb5\x18\x01R\x04text\x12 \n" +
+	"\x06advice\x18\f \x01(\tB\b\x88\xb5\x18\r\x90\xb5\x18\x01R\x06advice\"~\n" +
 	"\x0eServiceProblem\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x12\n" +
 	"\x04code\x18\x02 \x01(\tR\x04code\x12\x12\n" +

@@ -560,6 +560,7 @@ const (
 	SymptomOutOfMemory     = "out_of_memory"
 	SymptomOutOfPids       = "out_of_pids"
 	SymptomPaused          = "task_paused"
+	SymptomWarning         = "task_warning"
 )
 
 // Types of the events of a Problem.

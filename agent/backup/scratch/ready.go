@@ -79,7 +79,8 @@ func (t *Task) probe(ctx context.Context, check *api.HealthCheck) error {
 		exit, err := t.runtime.Exec(ctx, t.t.ID, c)
 		return exit, out.String(), err
 	}
-	return health.Probe(ctx, check, health.Target{Address: "127.0.0.1", Exec: exec, Dial: t.dial})
+	_, err := health.Probe(ctx, check, health.Target{Address: "127.0.0.1", Exec: exec, Dial: t.dial})
+	return err
 }
 
 // IsListening reports whether the task listens on a TCP port.

@@ -115,6 +115,11 @@ var faults = []fault{
 		code:   "task_paused", cause: "something other than orch has paused web.1", first: raised,
 	},
 	{
+		name:   "warning",
+		inject: releases(`health = health.cmd(["/testserver", "echo", "orch-warning: the index is stale"])`),
+		heal:   releases(""), code: "task_warning", cause: "web.1: the index is stale", first: raised, isHarmless: true,
+	},
+	{
 		name: "crash-loop", service: checked,
 		inject: behaves("crash"), heal: behaves(""),
 		code: "service_unready", cause: "crashed on purpose; exited with code 1", first: raised,

@@ -53,6 +53,9 @@ func (s *summary) problems() (all []*api.ServiceProblem) {
 			Advice: FailureAdvice(s.view, s.svc, s.now),
 		})
 	}
+	if warnings := byKind[api.SymptomWarning]; warnings != nil {
+		all = append(all, TaskProblem(s.svc, warnings...))
+	}
 	if s.restarting != nil {
 		all = append(all, s.restarting)
 	}
@@ -98,9 +101,11 @@ func (s *summary) isCurrent(y *api.Symptom) bool {
 // TaskProblem returns what symptoms of one kind mean, which one or more tasks of a service have.
 func TaskProblem(svc *api.Service, all ...*api.Symptom) *api.ServiceProblem {
 	var names []string
-	first := slices.MinFunc(all, func(a, b *api.Symptom) int { return cmp.Compare(a.Port, b.Port) })
+	first := slices.MinFunc(all, func(a, b *api.Symptom) int {
+		return cmp.Or(cmp.Compare(a.Port, b.Port), cmp.Compare(a.Text, b.Text))
+	})
 	for _, y := range all {
-		if slot, _, _ := strings.Cut(rollout.Short(y.Task), "#"); y.Port == first.Port {
+		if slot, _, _ := strings.Cut(rollout.Short(y.Task), "#"); y.Port == first.Port && y.Text == first.Text {
 			names = append(names, slot)
 		}
 	}
@@ -129,6 +134,8 @@ func TaskProblem(svc *api.Service, all ...*api.Symptom) *api.ServiceProblem {
 		p.Text, p.Note = "something other than orch has paused "+tasks, false
 		p.Advice = "end the pause on its host with `docker unpause` or `kill -CONT`, or run `orch service restart " +
 			svc.Id + "`"
+	case api.SymptomWarning:
+		p.Text, p.Advice = tasks+": "+first.Text, cmp.Or(first.Advice, "read `orch logs "+svc.Id+"`")
 	case api.SymptomRequestsFailing: // no task has it
 	}
 	return p

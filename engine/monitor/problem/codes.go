@@ -46,6 +46,7 @@ const (
 	CodeOutOfMemory     Code = api.SymptomOutOfMemory
 	CodeOutOfPids       Code = api.SymptomOutOfPids
 	CodeTaskPaused      Code = api.SymptomPaused
+	CodeTaskWarning     Code = api.SymptomWarning
 	CodeTaskRestarting  Code = status.CodeRestarting
 
 	CodeVolumeUnusable   Code = "volume_unusable"

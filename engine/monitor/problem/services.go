@@ -56,7 +56,9 @@ func (p *Evidence) examineService(s *api.StackStatus, svc *api.ServiceStatus, ha
 	}
 	for _, sp := range svc.Problems {
 		f := service.finding(Code(sp.Code), sp.Text, sp.Advice).criticalIf(true)
-		if sp.Note {
+		if f.Code == CodeTaskWarning {
+			f.Severity = Warning
+		} else if sp.Note {
 			f.Severity, f.Planned = Note, f.Code == CodeNotListening // its program may be slow to start
 		}
 		add(f)
