@@ -1,0 +1,33 @@
+# shellcheck shell=sh source-path=SCRIPTDIR
+# The archive's health check. It always passes, because its commands are needed most while the database is down, and
+# leaves problems to `orch doctor`.
+# shellcheck source=common.sh
+. "${0%/*}/common.sh"
+
+warn() {
+	printf 'orch-warning: %s\n%s\n' "$1" "$2"
+	exit 0
+}
+
+warn_from() { [ ! -s "$1" ] || warn "$(head -n 1 "$1")" "$(tail -n 1 "$1")"; }
+
+# notice KIND sets number to the newest history that has ended for that reason, and last to its end.
+notice() {
+	for number in $(histories | tac); do
+		! grep -qs "$1" "$archive/$number/notice" || { last=$(show_second "$(last_of "$number")") && return; }
+	done
+	return 1
+}
+
+if [ -e "$run/well" ] && ! is_newer "$run/well" 1; then # a failover takes less than a minute
+	warn_from "$run/problem"
+	warn "the archive is more than a minute behind the database" "see \`$logs\`"
+fi
+! notice replaced || warn "the database has other data now, and may lack commits that the archive has, up to $last" \
+	"bring them back with \`$pitr restore end-$number --yes\`, or keep the current data with \`$pitr dismiss\`"
+warn_from "$run/base-problem"
+! notice gap || warn "the archive has a gap after $last, because the database no longer had the WAL that it needed" \
+	"a new base backup ends the gap; raise wal_keep_size in settings if it recurs, and run \`$pitr dismiss\`"
+if [ -e "$run/well" ] && ! is_newer "$run/begun" 1 && [ -z "$(bases "$(histories | tail -n 1)")" ]; then
+	warn "the archive has no base backup of the current data yet" "wait for it, or see \`$logs\`"
+fi

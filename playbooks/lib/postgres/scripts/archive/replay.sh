@@ -1,0 +1,95 @@
+# shellcheck shell=sh disable=SC2154
+# Recovers the database in the task's own file system, which isn't backed up.
+work=$run/work
+major=$(postgres -V | sed 's/[^0-9]*\([0-9]*\).*/\1/')
+listen='' # the addresses at which a server can copy the result
+
+# serve FOLDER OPTIONS... starts a server that can't write to an archive or follow a primary, and waits until it
+# accepts connections. The folder is also its socket's.
+serve() (
+	folder=$1
+	shift
+	# shellcheck disable=SC2086 # one option on each line
+	(IFS='
+' && set -f && LC_ALL='' exec setsid postgres -D "$folder/data" $ORCH_PG_OPTIONS --hba_file="$folder/hba" \
+		--ident_file=/dev/null --unix_socket_directories="$folder" --listen_addresses= --port=5433 --ssl=off \
+		--archive_mode=off --archive_cleanup_command= --recovery_end_command= --restore_command= --primary_conninfo= \
+		--synchronous_standby_names= --recovery_min_apply_delay=0 --max_logical_replication_workers=0 --fsync=off \
+		--max_prepared_transactions=1000 --max_wal_senders=10 --wal_keep_size=0 --shared_buffers=128MB \
+		--huge_pages=off --external_pid_file= --logging_collector=off --log_destination=stderr --log_line_prefix= \
+		--log_min_messages=warning --log_timezone=UTC --lc_messages=C "$@") </dev/null >"$folder/log" 2>&1 9>&- &
+	deadline=$(($(date +%s) + 12 * 3600))
+	until grep -qs 'database system is ready to accept' "$folder/log"; do
+		kill -0 $! 2>/dev/null && [ "$(date +%s)" -lt $deadline ] && has_room "$folder" 0 || exit
+		sleep 0.2
+	done
+)
+
+# discard FOLDER stops a server, and deletes it.
+discard() {
+	pg_ctl stop -s -m immediate -D "$1/data" 2>/dev/null || :
+	rm -rf "$1"
+}
+
+# replay N BASE [TIME] starts a server in $work with the commits up to a time, or with all that the history has. It sets
+# replayed to the time of the last one. No background worker runs, so nothing in the data can act on the outside.
+replay() {
+	history=$archive/$1 last=$(last_of "$1")
+	read -r version <"$2/data/PG_VERSION"
+	[ "$version" = "$major" ] || refuse "That time is from PostgreSQL $version, which version $major can't read."
+	discard "$work"
+	has_room "$run" "$(du -sb "$2" | cut -f 1)" ||
+		refuse "The archive's node has no room for a copy of the database: free some space in Docker's folder."
+	mkdir "$work" && cp -a --reflink=auto "$2/data" "$work/data" && chmod 700 "$work/data" || exit
+	pg_verifybackup -q --no-parse-wal "$work/data" || refuse "A base backup of history $1 is damaged. $(way_out)"
+	rm -f "$work/data/backup_manifest" "$work/data/standby.signal"
+	# Patroni leaves empty targets, which would count as second ones, and the name of a standby to wait for.
+	sed -i -E '/^(recovery_target|primary_|synchronous_standby_names|cluster_name)/d' "$work/data/postgresql.conf"
+	touch "$work/data/recovery.signal"
+	printf '%s\n' 'local all all trust' 'host replication all all md5' >"$work/hba"
+	timeline=$(find "$history/wal" -name '*.history' -printf '%f\n' | sort | tail -n 1 | cut -c 1-8)
+	serve "$work" --listen_addresses="$listen" --hot_standby=off --max_worker_processes=0 --autovacuum=off \
+		--restore_command="cd '$history' && for file in wal/%f wal/%f.partial open/%f wal/%f; do \
+			cp \$file '$work/data/%p' 2>/dev/null && exit; done" --recovery_target_action=promote \
+		--recovery_target_timeline=$((0x${timeline:-1})) ${3:+"--recovery_target_time=$(show "$3")"}
+	status=$?
+	replayed=$(sed -n 's/.*last completed transaction was at log time //p' "$work/log" | tail -n 1)
+	replayed=${replayed:+$(date -d "$replayed" +%s%6N)}
+	# Without a target, PostgreSQL takes a missing or corrupt segment for the end.
+	[ $status != 0 ] || { [ -z "$3" ] && [ "${replayed:-0}" -lt "$last" ]; } || return 0
+	grep -v 'restored log file' "$work/log" | tail -n 12 >&2
+	has_room "$run" 0 || refuse "The archive's node has run out of room: free some space in Docker's folder."
+	refuse "Cannot replay history $1${replayed:+ beyond $(show "$replayed")}; PostgreSQL's messages are above." \
+		"If WAL is missing or damaged, choose an earlier time. $(way_out)"
+}
+
+say_replayed() { [ -z "$replayed" ] || echo "The last replayed commit is from $(show "$replayed")."; }
+
+way_out() { echo "\`orch backup ls $ORCH_PG_ARCHIVE_ID\` lists the backups of the archive, which may be intact."; }
+
+# set_password PASSWORD gives the user in $work a password.
+set_password() {
+	PASSWORD=$1 psql -Xq -h "$work" -p 5433 -v ON_ERROR_STOP=1 -v user="$PGUSER" <<-'END' ||
+		\set password `printenv PASSWORD`
+		ALTER ROLE :"user" PASSWORD :'password';
+	END
+		refuse "Cannot log in as $PGUSER to the database $PGDATABASE of that time: choose one at which both existed."
+}
+
+# verify replays each history from its oldest base backup to its end, and reads the other base backups.
+verify() {
+	for number in $(histories); do
+		list=$(bases "$number" | cut -d ' ' -f 2)
+		oldest=$(echo "$list" | head -n 1)
+		[ -n "$list" ] || continue
+		! grep -qvx "$major" "$oldest/data/PG_VERSION" || continue # from before an upgrade
+		for base in $(echo "$list" | tail -n +2); do
+			pg_verifybackup -q --no-parse-wal "$base/data" || refuse "A base backup of history $number is damaged."
+		done
+		replay "$number" "$oldest"
+		echo "Replayed history $number up to $(show "$replayed")."
+	done
+	[ -z "$(newest_usable)" ] || return 0
+	[ ! -e "$archive/.usable" ] || refuse "The archive has no base backup that can be restored."
+	echo "There is nothing to replay, because the first base backup isn't complete yet."
+}

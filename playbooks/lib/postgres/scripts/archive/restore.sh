@@ -1,0 +1,79 @@
+# shellcheck shell=sh disable=SC2154
+# Replaces the data of the database. Only the last step, switch, changes what it serves. Part of pitr.sh.
+database=${ORCH_PG_ARCHIVE_ID%-archive}
+
+# find_servers sets primary to the host that keeps the current data, aside to its name there, and taker to the host
+# that gets the new data. That is a standby if possible, so that the primary has every commit when it stops.
+find_servers() {
+	primary=$ORCH_PG_HOST taker=$ORCH_PG_HOST aside=replaced-$token
+	said=$(ask "$ORCH_PG_HOST" "SELECT current_setting('cluster_name'), pg_read_file('../member', 0, 1, true),
+		(SELECT right(application_name, 1) FROM pg_stat_replication WHERE application_name ~ '^member[123]$'
+		AND state = 'streaming' ORDER BY sync_state LIMIT 1)") ||
+		refuse "Nothing was changed, because the database must run to take other data. If it can't start, first run" \
+			"\`orch volume restore $database-data-1\`."
+	[ -n "$ORCH_PG_MEMBERS" ] || return 0
+	# shellcheck disable=SC2086 # the columns
+	set -- $said
+	aside=$1 primary=$2.$ORCH_PG_MEMBERS taker=${3:-$2}.$ORCH_PG_MEMBERS
+}
+
+restore() {
+	locate "$1"
+	find_servers
+	echo "This takes all databases of $database back to $moment."
+	echo "They lose every commit since then, and restart. The current data is kept for three days."
+	confirm
+	echo "Replaying the archive. The database keeps running."
+	# shellcheck disable=SC2034 # for replay
+	listen='*'
+	replay "$number" "$base" "$target"
+	password=$(od -An -N16 -tx1 /dev/urandom | tr -d ' ') # the servers set the real one when they start
+	set_password "$password"
+	find_servers
+	server=$taker
+	echo "Copying the data to $server."
+	said=$(on_server "$server" fetch "1.${ORCH_PG_ARCHIVE_ID#*/}" "$password" "$(du -sb "$work" | cut -f 1)")
+	while [ "$said" = busy ]; do # server.sh has the limit
+		sleep 0.5
+		said=$(on_server "$server" status)
+	done
+	[ "$said" = ok ] || refuse "Nothing was changed, because $server cannot take the data${said:+: $said}"
+	discard "$work"
+	switch "$server" incoming/data
+	dismiss "$number"
+	echo "The database is back at $moment."
+	say_replayed
+	echo "To reverse this, run \`$pitr undo --yes\`."
+}
+
+undo() {
+	[ -s "$archive/undo" ] || refuse "There is no restore to reverse."
+	read -r server name time <"$archive/undo"
+	echo "This returns all databases of $database to the data that was replaced at $(show "$time")."
+	echo "They lose every commit since then, and restart. The current data is kept for three days."
+	confirm
+	switch "$server" "$name"
+	echo "The database has the data from $(show "$time") again. The same command reverses this."
+}
+
+# switch HOST NAME makes previous/NAME on a server the database, and waits until clients get that.
+switch() {
+	find_servers
+	said=$(on_server "$1" mark "$2" "$token")
+	[ "$said" = ok ] || refuse "Nothing was changed, because $1 cannot switch to that data${said:+: $said}." \
+		"\`$pitr ls\` shows the times that can be restored from the archive."
+	put "$archive/undo" "$primary $aside $(($(now) / 1000000 * 1000000))" || exit
+	case $(on_server "$1" choose "$2" "$token" "$aside" 2>&1 | tee "$run/said") in
+	ok) minutes=60 ;;
+	*) minutes=2 ;; # a server may also stop before it has answered
+	esac
+	echo "Waiting until the database has restarted on that data."
+	deadline=$(($(date +%s) + minutes * 60))
+	until [ "$(ask "$ORCH_PG_HOST" "SELECT pg_read_file('orch_restore', 0, 99, true) = :'token' AND (:'members' = ''
+		OR EXISTS (SELECT FROM pg_stat_replication WHERE sync_state IN ('sync', 'quorum') AND state = 'streaming'
+		AND application_name ~ '^member'))" -v token="$token" -v members="$ORCH_PG_MEMBERS" 2>/dev/null)" = t ]; do
+		[ "$(date +%s)" -lt $deadline ] || refuse "The database doesn't serve that data after $minutes minutes, and" \
+			"$1 has answered: $(cat "$run/said"). \`orch ps ${ORCH_PG_ARCHIVE_ID%/*}\` shows what it is doing."
+		sleep 0.5
+	done
+}

@@ -1,0 +1,57 @@
+# shellcheck shell=sh disable=SC2154,SC2034
+# Finds the history and the base backup for a time that an operator has typed. Part of pitr.sh.
+
+list() {
+	for number in $(histories); do
+		first=$(bases "$number" | sed -n '1s/ .*//p')
+		[ -z "$first" ] || echo "History $number: from $(show "$first") to $(show_second "$(last_of "$number")")"
+	done | grep . || echo "The archive has no base backup yet; \`$logs\` shows its progress."
+}
+
+refuse_time() {
+	list >&2
+	refuse "$@"
+}
+
+# locate TEXT sets number, base, target, which is empty for the end of a history, and moment, which describes it.
+locate() {
+	target=''
+	case $1 in
+	latest) number=$(newest_usable) ;;
+	end-*) number=$(histories | grep -Fx -e "${1#end-}") ;;
+	*) locate_time "$1" ;;
+	esac
+	base=$(bases "${number:-0}" | while read -r time folder; do
+		[ "$time" -gt "${target:-$time}" ] || echo "$folder"
+	done | tail -n 1)
+	[ -n "$base" ] || refuse_time "The archive has no such history."
+	moment="the end of history $number, at about $(show_second "$(last_of "$number")")"
+	[ -z "$target" ] || moment=$(show "$target")
+}
+
+locate_time() {
+	day='[0-9]{4}-[0-9]{2}-[0-9]{2}' clock='[0-9]{2}:[0-9]{2}(:[0-9]{2}(\.[0-9]{1,9})?)?'
+	! printf %s "$1" | grep -Eqzx "${day}[ T]$clock ?(Z|UTC|[+-](0[0-9]|1[0-4])(:?[0-5][0-9])?)?" ||
+		target=$(date -d "$1" +%s%6N 2>/dev/null | sed 's/^0*\(.\)/\1/')
+	[ -n "$target" ] || refuse "Cannot understand the time \"$1\". Write it as \"$(show_second "$(now)")\"," \
+		"or with an offset such as +01:00 in place of UTC."
+	[ "$target" -le "$(now)" ] || refuse "$(show "$target") is in the future: it is $(show_second "$(now)") now." \
+		"If you mean your local time, add its offset, such as +01:00."
+	for _ in $(seq 60); do # the archive is a few seconds behind
+		newest=$(histories | tail -n 1)
+		[ "$(last_of "${newest:-0}")" -le "$target" ] || break
+		is_newer "$run/well" 1 || break
+		sleep 0.5
+	done
+	before=''
+	for number in $(histories); do
+		first=$(bases "$number" | sed -n '1s/ .*//p')
+		[ "${first:-$((target + 1))}" -le "$target" ] || continue
+		[ "$(last_of "$number")" -le "$target" ] || return 0
+		before=$number
+	done
+	[ -z "$before" ] || refuse_time "The archive doesn't have $(show "$target"). For the last state that it has" \
+		"before that, use end-$before in place of the time."
+	refuse_time "The archive begins after $(show "$target"). Older times are in its backups:" \
+		"\`orch backup ls $ORCH_PG_ARCHIVE_ID\` lists them, and docs/point-in-time.md explains how to use one."
+}
