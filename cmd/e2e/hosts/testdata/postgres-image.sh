@@ -8,7 +8,7 @@ chmod 755 "$root"
 data=/var/lib/postgresql/data volume=/var/lib/postgresql/data
 [ "$3" != 18 ] || data=/var/lib/postgresql/${2##*/}/docker volume=/var/lib/postgresql
 programs="$(command -v busybox) $(command -v setpriv) $2/lib/plpgsql.so $2/lib/dict_snowball.so"
-for name in postgres initdb pg_ctl psql pg_dump pg_dumpall pg_isready vacuumdb; do
+for name in postgres initdb pg_ctl psql pg_dump pg_dumpall pg_isready createdb vacuumdb; do
 	programs="$programs $2/bin/$name"
 done
 # shellcheck disable=SC2046,SC2086 # lists of paths without spaces
@@ -16,7 +16,7 @@ cp -RL --parents $programs $(ldd $programs 2>/dev/null | grep -o '/[^ ]* (' | tr
 	"/usr/share/postgresql/${2##*/}" /usr/share/zoneinfo/UTC "$root"
 mkdir -p "$root/bin" "$root/etc" "$root/var/run"
 install -d -o 999 -g 999 -m 1777 "$root/tmp" "$root/var/run/postgresql" "$root/var/lib/postgresql" "$root$volume"
-for applet in sh id cat chown chmod mkdir rm sed sleep; do ln -s "$(command -v busybox)" "$root/bin/$applet"; done
+for applet in sh id cat chown chmod df mkdir rm sed sleep; do ln -s "$(command -v busybox)" "$root/bin/$applet"; done
 printf 'root:x:0:0::/:/bin/sh\npostgres:x:999:999::/tmp:/bin/sh\n' >"$root/etc/passwd"
 cat >"$root/entrypoint" <<'END'
 #!/bin/sh -e

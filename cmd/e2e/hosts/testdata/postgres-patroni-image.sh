@@ -2,11 +2,13 @@
 # Creates a stand-in for the official postgres:17 in the Docker of $DOCKER_HOST, from the packages of Debian 13. It also
 # has those that the Dockerfile of @orch//postgres.star would install, because test hosts can't reach a mirror.
 # The entrypoint follows docker-entrypoint.sh in https://github.com/docker-library/postgres, at 6edb0a8c.
-# $1 the image's name. The first run needs root and the mirror of this machine's apt; later ones use its cached result.
+# $1 the image's name; $2 further packages. The first run needs root and the mirror of this machine's apt; later ones
+# use its cached result.
 set -eu
-image=${1:?usage: postgres-patroni-image.sh IMAGE}
+image=${1:?usage: postgres-patroni-image.sh IMAGE [PACKAGES]}
+more=${2:-}
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/orch-test
-archive=$cache/postgres-patroni-$(sha256sum <"$0" | cut -c1-12).tar
+archive=$cache/postgres-patroni-$(echo "$more" | cat "$0" - | sha256sum | cut -c1-12).tar
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 root=$work/root
@@ -21,7 +23,8 @@ download() {
 		-o Dir::State::lists="$work/lists" -o Dir::State::status=/dev/null -o Dir::Cache="$work" \
 		-o APT::Sandbox::User=root -o APT::Install-Recommends=0 -o Acquire::Languages=none
 	apt-get "$@" update
-	packages=$(apt-get "$@" -s install postgresql-17 patroni python3-etcd python3-psycopg2 etcd-server \
+	# shellcheck disable=SC2086 # a list of names
+	packages=$(apt-get "$@" -s install postgresql-17 patroni python3-etcd python3-psycopg2 etcd-server $more \
 		bash dash coreutils findutils grep gzip sed tar zstd util-linux libc-bin | awk '/^Inst / { print $2 }' |
 		grep -Ev '^(libllvm|libz3|perl|libperl|locales|dpkg|debconf|systemd|libsystemd-shared|postgresql-.*common)')
 	# shellcheck disable=SC2086 # a list of names
@@ -36,6 +39,13 @@ unpack() {
 		dpkg-deb --fsys-tarfile "$deb" | tar -C "$root" -x --keep-directory-symlink --exclude ./usr/share/doc \
 			--exclude ./usr/share/man --exclude ./usr/share/locale --exclude ./usr/share/info --exclude gconv \
 			--exclude bitcode --exclude 'llvmjit*' --exclude ./usr/share/postgresql/17/man
+	done
+	# These stand in for update-alternatives.
+	for file in "$root"/usr/share/postgresql/17/extension/*-3.control; do
+		[ ! -e "$file" ] || ln -s "${file##*/}" "${file%-3.control}.control"
+	done
+	for file in "$root"/usr/lib/*/blas/* "$root"/usr/lib/*/lapack/*; do
+		[ ! -e "$file" ] || ln -sr "$file" "${file%/*/*}"
 	done
 	install -d -o 999 -g 999 -m 1777 "$root/tmp" "$root/run/postgresql" "$root/var/lib/postgresql" \
 		"$root/var/lib/postgresql/data"
