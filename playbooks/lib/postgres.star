@@ -8,12 +8,19 @@
 
 load("@orch//database.star", "postgres_check", "postgres_dump")
 load("@orch//postgres/archive.star", "with_archive")
+load("@orch//postgres/databases.star", "database_query", "declare_databases", "with_databases")
+load("@orch//postgres/extensions.star", "extended_image", "extension_names", "shm_size_for")
 
 # A parameter of postgres() hides this builtin.
 _backup = backup
 
 _SCRIPTS = "/opt/orch"
 _MEMBER_PORT = 8009  # as in postgres/scripts/cluster.py
+
+_READINESS = {
+    1: health.cmd(["pg_isready", "-h", "127.0.0.1"], interval = "5s", start_period = "5m"),
+    3: health.http("/ready", port = _MEMBER_PORT, interval = "500ms", retries = 2, start_period = "5m"),
+}
 
 # The library or Patroni sets these, or the guarantees depend on them.
 _RESERVED = [
@@ -62,12 +69,17 @@ def postgres(
         password = None,
         image = None,
         replication_secret = None,
-        archive = False):
+        archive = False,
+        databases = [],
+        extensions = [],
+        shm_size = None,
+        health = None):
     """Returns a PostgreSQL database: one server, or three with automatic failover.
 
     The result has these attributes:
       .services  the services to pass to stack()
-      .url       the URL of the primary, with the user, the password and the database
+      .url       the URL of the primary, with the superuser, the password and the database
+      .databases for each name in databases: its .url, .user, .password, .database, .host and .port
       .ready     a dependency for depends_on: the database has a primary
       .host, .port, .user, .database  the parts of the URL
       .password  the password, as a secret
@@ -82,7 +94,7 @@ def postgres(
       version: the major version of PostgreSQL, 14 or newer. To change it, restore a backup.
       instances: 1, or 3 for a primary and two standbys, which Patroni and etcd manage.
       backup: backup(), or None for no backups. They are dumps. Unless it has a job in verify,
-        a verification checks that the dump loads and has the database.
+        a verification checks that the dump loads and has the databases.
       database: the database that is created at the first start. None means the user's name.
       user: the superuser that is created at the first start.
       settings: PostgreSQL's settings, such as {"max_connections": 200, "work_mem": "16MB"}.
@@ -92,24 +104,39 @@ def postgres(
       publish: a port on which every node forwards to the primary.
       password: the user's password, as a secret(). None generates NAME-password.
       image: an image that is based on the official one, such as "postgres:17.6" or
-        "pgvector/pgvector:pg17-trixie". None means "postgres:VERSION".
+        "postgres:17-trixie". None means "postgres:VERSION".
       replication_secret: the name of the generated secret with which three instances log in to
         each other. None means NAME-replication. Only change it while the stack is stopped.
       archive: True keeps the WAL in the service NAME-archive, so that the database can be restored
         to any second. It needs backup, whose target and keep it uses.
+      databases: the databases of applications, such as ["shop", "wiki"]. Each gets an owner of
+        the same name that isn't a superuser, and the generated password NAME-DATABASE-password.
+        A superuser's database of that name is handed over. Removing a name drops nothing.
+      extensions: extensions such as "pgvector", "postgis" or "pg_trgm". Their packages are added
+        to the image, which needs Docker on the machine that deploys. They are created in each of
+        databases, or if there are none, in database.
+      shm_size: the size of /dev/shm. None means 256Mi. With pgvector, it adds
+        maintenance_work_mem to that, and at least 1Gi.
+      health: the readiness check of a single server. None means pg_isready. Three instances
+        only accept health.http("/ready", port = 8009, ...), to change its timing.
     """
     database = user if database == None else database
     _check_arguments(name, version, instances, backup, database, user, password, image)
+    _check_health(health, instances)
     settings = _settings(settings, instances)
     password = password or secret(name + "-password", generate = 32)
     image = image or "postgres:%d" % version
-    if instances == 3:
+    created = extension_names(extensions)
+    if extensions:
+        image = extended_image(image, extensions, instances)
+    elif instances == 3:
         # Any change to this folder replaces the tasks of every database, so the scripts aren't in it.
         image = build("postgres/image", args = {"BASE": image})
 
     folder = "/var/lib/postgresql" if version >= 18 else "/var/lib/postgresql/data"
     host = name if instances == 1 else "primary." + name
-    dumps = backup and _dumps(backup, name, image, database, None if instances == 1 else host)
+    owned = declare_databases(databases, name, user, host)
+    dumps = backup and _dumps(backup, name, image, database, owned, None if instances == 1 else host)
     data = volume(name + "-data-" + ("1" if instances == 1 else task.slot), backup = dumps, replica = instances == 3)
     common = dict(
         image = image,
@@ -133,9 +160,11 @@ def postgres(
         mounts = [mount(data, folder)],
         networks = networks,
         resources = resources,
-        shm_size = "256Mi",  # parallel queries outgrow Docker's 64 MiB
+        shm_size = shm_size or shm_size_for(created, settings),
         stop_grace = "1m",
+        health = health or _READINESS[instances],
     )
+    server = with_databases(server, owned, created)
     if instances == 1:
         services = _single(name, server, settings, publish)
     else:
@@ -145,6 +174,7 @@ def postgres(
         services = services,
         service = services[0],
         url = "postgres://%s:%s@%s:5432/%s" % (_escape(user), password.url_value, host, _escape(database)),
+        databases = owned,
         ready = ready(services[0]) if instances == 1 else ready(services[0], role = "primary"),
         host = host,
         port = 5432,
@@ -159,7 +189,8 @@ def _single(name, server, settings, publish):
         name,
         entrypoint = ["sh", _SCRIPTS + "/single.sh"] + [w for k, v in settings.items() for w in ("-c", k + "=" + v)],
         ports = [port(5432, publish = publish)],
-        health = health.cmd(["pg_isready", "-h", "127.0.0.1"], interval = "5s", start_period = "5m"),
+        # This check only reports warnings, so not even a server that is very slow may fail it.
+        liveness = health.cmd(["sh", _SCRIPTS + "/check.sh", "STACK/" + name], timeout = "1m", retries = 1000),
         at_most_one = True,
         **server
     )]
@@ -202,16 +233,16 @@ def _three(name, common, server, settings, publish, folder, secret_name):
         init = True,
         depends_on = [started(etcd)],  # so the two are never updated at once, and etcd stops last
         ports = [port(5432, publish = publish, role = "primary") if publish else 5432],
-        health = health.http("/ready", port = _MEMBER_PORT, interval = "500ms", retries = 2, start_period = "5m"),
         liveness = health.http("/alive", port = _MEMBER_PORT, interval = "5s", start_period = "1m"),
         roles = {"primary": role(is_primary, single = True)},
         **(server | trio | own)
     )
     return [members, etcd]
 
-def _dumps(given, name, image, database, host):
+def _dumps(given, name, image, database, owned, host):
     """Returns a backup that takes dumps. With a host, they come from there, as the task may be a stale standby."""
     dumps = postgres_dump()
+    query = database_query(owned)
     return _backup(
         given.target,
         every = given.every,
@@ -220,7 +251,7 @@ def _dumps(given, name, image, database, host):
         before = given.before,
         after = given.after,
         timeout = given.timeout,
-        verify = given.verify or postgres_check(image, "SELECT true", database = database, name = name + "-check"),
+        verify = given.verify or postgres_check(image, query, database = database, name = name + "-check"),
         verify_every = given.verify_every,
     )
 
@@ -240,6 +271,8 @@ def _check_arguments(name, version, instances, backup, database, user, password,
         fail('postgres: password must be a secret, such as secret("db-password", from_env = "DB_PASSWORD")')
     if image != None and instances == 3 and type(image) != "string":
         fail("postgres: with 3 instances, image must be the name of an image, because another one is built on it")
+    if instances == 3 and "timescale/timescaledb-ha" in (image or ""):
+        fail("postgres: %s has no etcd, and its user can't install one, so it only works with instances = 1" % image)
     for what, text in [("user", user), ("database", database)]:
         if type(text) != "string" or not text or len(text) > 63:
             fail("postgres: %s must be a name of 1 to 63 bytes, not %r" % (what, text))
@@ -249,6 +282,15 @@ def _check_arguments(name, version, instances, backup, database, user, password,
             fail("postgres: %s %r can't start with - or contain quotes, $, =, \\ or control characters" % (what, text))
     if user == "orch_patroni" or user.startswith("pg_") or database in ("template0", "template1"):
         fail("postgres: user %r with database %r has a reserved name: choose another one" % (user, database))
+
+def _check_health(check, instances):
+    if check == None:
+        return
+    if type(check) != "health":
+        fail("postgres: health must be a check such as health.cmd(), not %r" % (check,))
+    if instances == 3 and (getattr(check, "path", None), getattr(check, "port", None)) != ("/ready", _MEMBER_PORT):
+        fail("postgres: updates of 3 instances rely on their check, so health can only change its timing: " +
+             'write health.http("/ready", port = %d, ...)' % _MEMBER_PORT)
 
 def _settings(given, instances):
     """Returns the settings as PostgreSQL reads them, sorted so that their order restarts nothing."""

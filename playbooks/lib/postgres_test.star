@@ -41,6 +41,40 @@ def test_settings_stay_text(t):
     t.eq(plan(t, work_mem = text).service("db").entrypoint[-1], "work_mem=" + text)
     t.eq(json.decode(plan(t, work_mem = text, instances = 3).service("db").env["ORCH_PG_SETTINGS"])["work_mem"], text)
 
+def test_each_database_has_an_owner_and_a_password(t):
+    db = postgres("db", 17, instances = 3, user = "wiki", databases = ["shop", "wiki"])
+    shop = db.databases["shop"]
+    t.eq(shop.url, "postgresql://shop:%s@primary.db:5432/shop?sslmode=disable" % shop.password.url_value)
+    t.eq((shop.user, shop.database, shop.host, shop.port), ("shop", "shop", "primary.db", 5432))
+    t.eq(db.databases["wiki"].user, "wiki_owner")  # the superuser has the plain name
+    p = plan(t, databases = "wiki my_shop")
+    t.eq(p.warnings, [])
+    t.eq(sorted([s.name for s in p.secrets]), ["db-my_shop-password", "db-password", "db-wiki-password"])
+    t.true("my_shop" in p.service("db-check").entrypoint[-1])
+
+def test_the_order_of_names_changes_nothing(t):
+    one, other = [postgres("db", 17, databases = x, extensions = x).service for x in (["a", "b"], ["b", "a"])]
+    t.eq((one.env, one.image.args), (other.env, other.image.args))
+
+def test_extensions_are_packages_on_the_image(t):
+    for instances, target in [(1, "single"), (3, "member")]:
+        db = postgres("db", 17, instances = instances, extensions = ["postgis", "pgvector", "pg_partman"])
+        t.eq(db.image.target, target)
+        t.eq(db.image.args["EXTENSIONS"], "pg_partman:partman postgis:postgis-3 vector:pgvector")
+        t.eq(plan(t, instances = instances, extensions = "pgvector").warnings, [])
+
+def test_shared_memory_suits_pgvector(t):
+    size = lambda **arguments: postgres("db", 17, **arguments).service.shm_size
+    t.eq((size(settings = {"maintenance_work_mem": "4GB"}), size(shm_size = "2Gi")), ("256Mi", "2Gi"))
+    for memory, want in [(None, "1280Mi"), ("4GB", "4352Mi"), ("1.5 GB", "1792Mi"), (2097152, "2304Mi")]:
+        t.eq(size(extensions = ["pgvector"], settings = {"maintenance_work_mem": memory}), want)
+
+def test_the_health_check_can_be_set(t):
+    db = postgres("db", 17, health = health.tcp(5432)).service
+    t.eq((db.health.port, db.liveness.command[1]), (5432, "/opt/orch/check.sh"))
+    patient = health.http("/ready", port = 8009, retries = 9)
+    t.eq(postgres("db", 17, instances = 3, health = patient).service.health.retries, 9)
+
 def test_mistakes_name_the_way_out(t):
     for arguments, message in [
         ({"name": 1}, "name must be a string"),
@@ -50,6 +84,16 @@ def test_mistakes_name_the_way_out(t):
         ({"backup": backup("offsite", consistency = "live")}, "always dumps"),
         ({"password": "hunter2"}, "password must be a secret"),
         ({"image": build(".")}, "must be the name of an image"),
+        ({"image": build("."), "instances": 1, "extensions": ["postgis"]}, "must be the name of an image"),
+        ({"image": "timescale/timescaledb-ha:pg17"}, "only works with instances = 1"),
+        ({"databases": "shop"}, "must be a list"),
+        ({"databases": ["my shop"]}, "only have a-z"),
+        ({"databases": ["postgres"]}, "reserved name"),
+        ({"databases": ["shop", "shop"]}, "remove or rename one"),
+        ({"extensions": "postgis"}, "must be a list"),
+        ({"extensions": ["a;b"]}, "not the name of an extension"),
+        ({"health": "pg_isready"}, "must be a check"),
+        ({"health": health.tcp(5432)}, "only change its timing"),
         ({"user": ""}, "1 to 63 bytes"),
         ({"database": "a'b"}, "contain quotes"),
         ({"user": "orch_patroni"}, "reserved name"),

@@ -1,4 +1,4 @@
-"""Tests of scripts/generation.py, which TestPostgresGenerations runs."""
+"""Tests of scripts/generation.py, which TestPostgresDecisions runs."""
 
 import unittest
 

@@ -7,6 +7,8 @@ db = postgres(
     backup = backup("offsite", every = "1h"),
     settings = {"work_mem": param("work_mem", default = "4MB"), "JIT": False, "max_connections": 50, "unset": None},
     publish = 5432,
+    databases = param("databases", default = "").split(),
+    extensions = param("extensions", default = "").split(),
 )
 web = service("web", image = "shop:2", env = {"DATABASE_URL": db.url}, depends_on = [db.ready])
 stack("shop", services = db.services + [web])

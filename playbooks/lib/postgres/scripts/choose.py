@@ -4,7 +4,6 @@ The other members set theirs aside, and copy it.
 """
 
 import json
-import os
 import sys
 import time
 
@@ -39,7 +38,7 @@ def choose(etcd):
 
 def choose_previous(is_confirmed):
     name = volume.last_set_aside() or sys.exit("This member has no previous data: try another one.")
-    if (version := volume.read(f"previous/{name}/PG_VERSION")) != os.environ["PG_MAJOR"]:
+    if (version := volume.read(f"previous/{name}/PG_VERSION")) != volume.installed_version():
         sys.exit(f"The previous data is from PostgreSQL {version}, which this version can't read.")
     moment = time.strftime("%Y-%m-%d %H:%M:%S UTC", time.gmtime(volume.set_aside_at(name)))
     if not is_confirmed:

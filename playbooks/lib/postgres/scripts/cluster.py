@@ -43,11 +43,11 @@ def say(text, topic=""):
         print("orch:", text, flush=True)
 
 
-def request(host, port, path, body=None, headers=None, timeout=2):
-    """Returns the status and the body of a response. With a body, the request is a POST."""
+def request(host, port, path, body=None, headers=None, timeout=2, method="POST"):
+    """Returns the status and the body of a response. Without a body, the request is a GET."""
     connection = http.client.HTTPConnection(host, port, timeout=timeout)
     try:
-        method, data = ("GET", None) if body is None else ("POST", json.dumps(body))
+        method, data = ("GET", None) if body is None else (method, json.dumps(body))
         connection.request(method, path, data, headers or {})
         response = connection.getresponse()
         return response.status, response.read()
@@ -75,14 +75,14 @@ def is_etcd_empty(slot):
 
 
 def serve(port, respond):
-    """Answers GET requests in the background. respond(path) returns whether all is well, and a value for JSON."""
+    """Answers GET requests in the background. respond(path) returns whether all is well, and bytes or JSON."""
 
     class Handler(http.server.BaseHTTPRequestHandler):
         timeout = 5
 
         def do_GET(self):
             is_well, value = respond(self.path)
-            data = json.dumps(value).encode()
+            data = value if isinstance(value, bytes) else json.dumps(value).encode()
             self.send_response(200 if is_well else 503)
             self.send_header("Content-Length", str(len(data)))
             self.end_headers()

@@ -8,15 +8,19 @@ import signal
 import subprocess
 import sys
 import threading
+import time
 
 import generation
 import server
+import versions
 import volume
 from cluster import (MEMBER_PORT, PEERS, RECORD, SLOT, SLOTS, Etcd, Unavailable, is_etcd_empty, member_state, say,
                      serve, slot_id)
-from watch import Watch, call_patroni
+from session import call_patroni
+from watch import Watch
 
 STOP_SECONDS = 50  # less than stop_grace
+HEAD_START_SECONDS = 15  # of the last primary, when all members start
 
 
 class Member:
@@ -25,14 +29,20 @@ class Member:
         self.stopping = threading.Event()
         self.patroni = self.watch = self.scope = None  # all are set while Patroni runs
         self.waiting = "Waiting for etcd."
+        self.patient_until = None
 
-    def respond(self, path):
+    def problem(self):
+        """Returns why the member isn't ready, or None."""
         watch = self.watch
         problem = watch.problem() if watch else self.waiting
+        return volume.FULL if problem and volume.is_full() else problem
+
+    def respond(self, path):
+        watch, problem = self.watch, self.problem()
         if path == "/ready":
             return not problem, problem
         if path == "/alive":
-            return not (watch and watch.failure), None
+            return not (watch and watch.failure), watch and watch.guard.warning()
         is_primary = bool(watch and watch.is_primary)
         if path == "/primary":  # Patroni also knows whether it still has the lock
             with contextlib.suppress(Unavailable):
@@ -54,10 +64,7 @@ class Member:
                 if self.patroni and all(map(is_etcd_empty, SLOTS)):
                     self.stop()
                 self.waiting = f"Waiting, because {error}."
-            if self.watch:
-                say(self.watch.problem() or f"Ready as {'the primary' if self.watch.is_primary else 'a standby'}.")
-            else:
-                say(self.waiting)
+            say(self.problem() or f"Ready as {'the primary' if self.watch.is_primary else 'a standby'}.")
             self.stopping.wait(1 if self.patroni else 0.3)
         self.stop()
 
@@ -109,6 +116,9 @@ class Member:
             self.waiting = ("This member has no data, and waits for a primary to copy. If no member has any, restore "
                             "a backup with `orch volume restore`.")
             return
+        if self.yields_to(record["leader"]) and not self.etcd.get(keys + "leader"):
+            self.waiting = "Waiting for the last primary, which may have logical replication slots."
+            return
         check_secret()
         if not volume.has_data():
             volume.remove_incomplete()  # the clone may need its room
@@ -120,6 +130,12 @@ class Member:
                 return
         self.scope, self.watch = record["id"], Watch()
         self.patroni = server.start_patroni(self.scope)
+
+    def yields_to(self, leader):
+        """Reports whether the last primary still has its head start. A failover would lose its logical slots."""
+        self.patient_until = self.patient_until or time.monotonic() + HEAD_START_SECONDS
+        return (server.SETTINGS.get("wal_level") == "logical" and leader not in (None, server.NAME) and
+                time.monotonic() < self.patient_until)
 
     def stop(self):
         """Stops Patroni, which stops PostgreSQL and then hands over."""
@@ -156,7 +172,7 @@ def check_secret():
 def load():
     """Runs a plain server, into which orch loads a dump."""
     serve(MEMBER_PORT, lambda _: (subprocess.run(["pg_isready", "-q", "-h", "127.0.0.1"]).returncode == 0, None))
-    postgres = subprocess.Popen(["sh", os.path.dirname(__file__) + "/single.sh", *server.OPTIONS])
+    postgres = subprocess.Popen(["sh", server.HERE + "/single.sh", *server.OPTIONS])
     signal.signal(signal.SIGINT, lambda *_: postgres.send_signal(signal.SIGINT))
     sys.exit(postgres.wait())
 
@@ -166,10 +182,12 @@ def main():
         load()
     if SLOT not in SLOTS:
         sys.exit("The database has exactly three members: scale the service back to 3.")
+    versions.check([])
     server.check_settings()
     if volume.has_data() and not volume.read("generation"):
         server.check_version(volume.version())
-    volume.write("member", SLOT)
+    if volume.read("member") != str(SLOT):
+        volume.write("member", SLOT)
     member = Member()
     signal.signal(signal.SIGINT, lambda *_: member.stopping.set())
     signal.signal(signal.SIGTERM, lambda *_: member.stopping.set())
@@ -178,4 +196,9 @@ def main():
 
 
 if __name__ == "__main__":
-    main()
+    try:
+        main()
+    except (OSError, subprocess.CalledProcessError, SystemExit) as error:
+        if getattr(error, "code", True) and volume.is_full():
+            sys.exit(f"{error}\n{volume.FULL}")  # orch shows the last line
+        raise

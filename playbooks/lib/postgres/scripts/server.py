@@ -16,6 +16,8 @@ from cluster import ETCD_PORT, PATRONI_PORT, SLOT, SLOTS, etcd_host, member_host
 
 ADMIN = "orch_patroni"  # the role for Patroni, replication and checks, so that the user's password can change
 NAME = f"member{SLOT}"
+HERE = os.path.dirname(__file__)
+INSTALLED = volume.installed_version()
 SOCKETS = "/var/run/postgresql"
 USER, DATABASE = os.environ["POSTGRES_USER"], os.environ["POSTGRES_DB"]
 SECRET_NAME = os.path.basename(os.environ["ORCH_PG_PASSWORD_FILE"])
@@ -37,6 +39,18 @@ DEFAULTS = {
     "wal_sender_timeout": "5s",  # commits wait this long for a synchronous standby that is gone
 }
 
+# Without a standby, Patroni sets synchronous_standby_names to *, so that any client of replication confirms commits:
+# https://github.com/patroni/patroni/issues/789. This runs Patroni with a name instead that no client has. It isn't a
+# file, because Python would load that again for each start of PostgreSQL, when the scripts may have changed.
+PATRONI = """
+from patroni.__main__ import main
+from patroni.postgresql.config import ConfigWriter
+write = ConfigWriter.write_param
+ConfigWriter.write_param = lambda self, name, value: write(
+    self, name, "orch_no_standby" if (name, value) == ("synchronous_standby_names", "*") else value)
+main()
+"""
+
 
 def secret(variable):
     with open(os.environ[variable]) as file:
@@ -52,6 +66,7 @@ def shared_config():
         "maximum_lag_on_failover": 1 << 60,
         # It also takes over rather than wait for the primary's crash recovery, or for its last checkpoint.
         "primary_start_timeout": 10, "primary_stop_timeout": 5,
+        "ignore_slots": [{"type": "logical"}],  # Patroni drops the slots that it doesn't know
         "postgresql": {"use_pg_rewind": True, "parameters": {k: v for k, v in SETTINGS.items() if k in SHARED}},
     }
 
@@ -87,7 +102,7 @@ def start_patroni(generation):
     with open(path, "w", opener=lambda name, flags: os.open(name, flags, 0o600)) as file:
         json.dump(config, file, ensure_ascii=False)  # JSON is YAML
     env = {k: v for k, v in os.environ.items() if k not in ("PGUSER", "PGDATABASE")}
-    return subprocess.Popen(["patroni", path], env=env)
+    return subprocess.Popen([sys.executable, "-c", PATRONI, path], env=env)
 
 
 def check_settings():
@@ -100,8 +115,8 @@ def check_settings():
 
 
 def check_version(version):
-    if version != os.environ["PG_MAJOR"]:
-        sys.exit(f"The data is from PostgreSQL {version}, which version {os.environ['PG_MAJOR']} can't read. Deploy "
+    if version != INSTALLED:
+        sys.exit(f"The data is from PostgreSQL {version}, which version {INSTALLED} can't read. Deploy "
                  f"version = {version} again, or restore a backup with `orch volume restore`.")
 
 
@@ -134,11 +149,24 @@ def create():
     """Creates a database as the official image does."""
     new = volume.ROOT + "/new"
     shutil.rmtree(new, ignore_errors=True)
-    subprocess.run(["initdb", "-D", new, "--username=" + USER, "--data-checksums", "--auth=trust"], check=True,
-                   stdout=subprocess.DEVNULL)
-    if DATABASE != "postgres":
-        _run_alone(new, "CREATE DATABASE " + _identifier(DATABASE))
+    if glob.glob("/docker-entrypoint-initdb.d/*"):
+        env = os.environ | {"PGDATA": new}
+        env["POSTGRES_INITDB_ARGS"] = "--data-checksums " + env.get("POSTGRES_INITDB_ARGS", "")
+        script = '. "$0/private.sh" && start_privately "$@" && stop_privately'
+        if subprocess.run(["sh", "-c", script, HERE, *OPTIONS], env=env).returncode:
+            sys.exit("The image's entrypoint or a script in /docker-entrypoint-initdb.d has failed; see above.")
+    else:
+        subprocess.run(["initdb", "-D", new, "--username=" + USER, "--data-checksums", "--auth=trust"], check=True,
+                       stdout=subprocess.DEVNULL)
+        if DATABASE != "postgres":
+            _run_alone(new, "CREATE DATABASE " + _identifier(DATABASE))
     volume.move(new, volume.DATA)
+
+
+def set_up_databases():
+    """Creates the declared databases and extensions. A failure must not prevent a failover, so check.sh reports it."""
+    if os.environ.get("ORCH_PG_DATABASES") or os.environ.get("ORCH_PG_EXTENSIONS"):
+        subprocess.run(["sh", HERE + "/setup.sh"])
 
 
 def adopt():

@@ -1,12 +1,8 @@
-# shellcheck shell=sh
+# shellcheck shell=sh source-path=SCRIPTDIR
 # Starts a single server through the entrypoint of the official image. That would create an empty database beside data
 # that it doesn't expect, and only reads the password when it creates one. The arguments are those of postgres.
 set -e
-volume=${PGDATA%/*}
-refuse() {
-	echo "$*" >&2
-	exit 1
-}
+. "${0%/*}/common.sh"
 
 [ ! -e "$volume/member" ] || refuse "This volume belongs to one of three instances, so it may lack the newest" \
 	"commits. Deploy instances = 3 again, or fill it from a backup with \`orch volume restore\`."
@@ -15,17 +11,37 @@ for other in "$volume/PG_VERSION" "$volume"/*/PG_VERSION "$volume"/*/docker/PG_V
 		"postgres() uses $PGDATA. Move the files there, or fill the volume from a dump with \`orch volume restore\`."
 done
 
+# set_password sets the user's password while no server runs. Its last argument is the database in which it works.
+set_password() {
+	password=$(sed "s/[\\\\']/&&/g" "$POSTGRES_PASSWORD_FILE")
+	printf "ALTER ROLE \"%s\" PASSWORD E'%s'\n" "$POSTGRES_USER" "$password" | postgres --single "$@" >/dev/null
+}
+
+# The file "database" has the name of the last start. If that database is missing, it was dropped, and check.sh reports
+# it. If another one is missing, the playbook has changed.
+previous=$(cat "$volume/database" 2>/dev/null) || :
+
 if [ -s "$PGDATA/PG_VERSION" ]; then
 	read -r version <"$PGDATA/PG_VERSION"
-	[ "$version" = "$PG_MAJOR" ] || refuse "The data is from PostgreSQL $version, which version $PG_MAJOR can't" \
+	installed=$(postgres -V | sed 's/[^0-9]*\([0-9]*\).*/\1/') # not every image sets PG_MAJOR
+	[ "$version" = "$installed" ] || refuse "The data is from PostgreSQL $version, which version $installed can't" \
 		"read. Deploy version = $version again, or fill the volume from a backup with \`orch volume restore\`."
-	password=$(sed "s/[\\\\']/&&/g" "$POSTGRES_PASSWORD_FILE")
 	chmod 700 "$PGDATA"
-	printf "ALTER ROLE \"%s\" PASSWORD E'%s'\n" "$POSTGRES_USER" "$password" |
-		postgres --single "$@" -c exit_on_error=on -c default_transaction_read_only=off -c log_statement=none \
-			-c log_min_duration_statement=-1 -c log_min_error_statement=panic -c synchronous_commit=local \
-			"$POSTGRES_DB" >/dev/null ||
+	# shellcheck disable=SC2086 # a list of options
+	if ! set_password "$@" $session -c exit_on_error=on "$POSTGRES_DB" && {
+		[ "${previous:-$POSTGRES_DB}" != "$POSTGRES_DB" ] || ! set_password "$@" $session -c exit_on_error=on template1
+	}; then
+		! is_disk_full || refuse "The disk of this volume is full: free some space on its node, or enlarge the disk."
 		refuse "Cannot set the password of $POSTGRES_USER in database $POSTGRES_DB. If you have changed user," \
 			"database or settings in postgres(), change them back: users and databases are only created once."
+	fi
+fi
+[ "$previous" = "$POSTGRES_DB" ] || printf '%s\n' "$POSTGRES_DB" >"$volume/database" || :
+
+if [ -n "$ORCH_PG_DATABASES$ORCH_PG_EXTENSIONS" ]; then
+	. "${0%/*}/private.sh"
+	start_privately "$@"
+	sh "${0%/*}/setup.sh" || : # check.sh reports a failure, and the other databases may work
+	stop_privately
 fi
 exec docker-entrypoint.sh postgres "$@"

@@ -7,6 +7,7 @@ import signal
 import sys
 import time
 
+import versions
 from cluster import (ETCD_EMPTY_PORT, ETCD_PEER_PORT, ETCD_PORT, PEERS, SLOT, SLOTS, Etcd, Unavailable, ask, etcd_host,
                      is_etcd_empty, member_state, say, serve, slot_id)
 
@@ -49,6 +50,7 @@ def main():
         sys.exit("etcd has exactly three members: scale the service back to 3.")
     for number in signal.SIGINT, signal.SIGTERM:
         signal.signal(number, lambda *_: sys.exit(0))
+    versions.check(versions.stored(DATA))
     state = "existing"
     if not glob.glob(DATA + "/member/wal/*.wal"):
         shutil.rmtree(DATA, ignore_errors=True)  # what a failed attempt to join has left

@@ -13,7 +13,9 @@ import contextlib
 import glob
 import json
 import os
+import re
 import shutil
+import subprocess
 import time
 
 DATA = os.environ["PGDATA"]
@@ -21,6 +23,8 @@ ROOT = os.path.dirname(DATA)
 PREVIOUS = ROOT + "/previous"
 _TRACES = "PG_VERSION", "*/docker/PG_VERSION", "pgdata/*", "previous/*"  # of any database, also in other layouts
 KEEP_SECONDS = 72 * 3600  # longer than orch's trash keeps the volume that a restore has replaced
+MIN_FREE = 32 << 20  # two segments of WAL, as in common.sh
+FULL = "The disk of this member's volume is full: free some space on its node, or enlarge the disk."
 
 
 def read(name):
@@ -53,6 +57,15 @@ def has_data():
 
 def version():
     return read("pgdata/PG_VERSION")
+
+
+def installed_version():
+    """Returns the major version of the image's PostgreSQL. Not every image sets PG_MAJOR."""
+    return re.search(r"\d+", subprocess.check_output(["postgres", "-V"], text=True))[0]
+
+
+def is_full():
+    return shutil.disk_usage(ROOT).free < MIN_FREE
 
 
 def timeline():

@@ -1,6 +1,5 @@
 """Watches a running PostgreSQL, and does the chores that Patroni leaves to an operator."""
 
-import base64
 import contextlib
 import os
 import threading
@@ -10,33 +9,15 @@ import psycopg2
 
 import server
 import volume
-from cluster import PATRONI_PORT, PEERS, SLOT, Unavailable, ask, member_host, member_state, request, say
+from cluster import PATRONI_PORT, PEERS, SLOT, Unavailable, ask, member_host, member_state, say
+from guard import Guard
+from session import call_patroni, connect, query
 
 PRIMARY_SECONDS, STANDBY_SECONDS = 3, 5  # how long a successful check counts; they are a second apart
 MAX_FAILED_STARTS = 3  # in a row, after which Patroni isn't expected to repair anything
 MAX_LAG = 16 << 20  # bytes that a standby may be behind when it becomes ready
 MAX_TIMEOUTS = 4  # in a row, of 3 seconds each, after which a process counts as hung
 CHORE_SECONDS = 10
-
-
-def connect(**where):
-    where = {"host": server.SOCKETS} | where
-    connection = psycopg2.connect(user=server.ADMIN, dbname="postgres", connect_timeout=3,
-                                  options=" ".join(server.SESSION), **where)
-    connection.autocommit = True
-    return connection
-
-
-def query(connection, text, *args):
-    """Returns the first row, or None."""
-    with connection.cursor() as cursor:
-        cursor.execute(text, args or None)
-        return cursor.fetchone() if cursor.description else None
-
-
-def call_patroni(path, body=None, timeout=3):
-    login = base64.b64encode(f"{server.ADMIN}:{server.secret('ORCH_PG_PASSWORD_FILE')}".encode()).decode()
-    return request("127.0.0.1", PATRONI_PORT, path, body, {"Authorization": "Basic " + login}, timeout)[0]
 
 
 class Watch:
@@ -50,6 +31,7 @@ class Watch:
         self._connection = None
         self._has_caught_up = False
         self._segment = None  # that a standby wanted during the last chores
+        self.guard = Guard(self)
         for args in ("Patroni", self._is_patroni_hung), ("PostgreSQL", self._is_postgres_hung):
             threading.Thread(target=self._watch_hangs, args=args, daemon=True).start()
         for target in self._watch_start, self._watch_service, self._do_chores:
@@ -59,6 +41,8 @@ class Watch:
         """Returns why the member isn't ready, or None."""
         age = time.monotonic() - self._checked_at
         if self.is_primary and age > PRIMARY_SECONDS:
+            if standby := self.guard.synchronous:
+                return f"Commits don't complete: the synchronous standby {standby} is behind, or PostgreSQL hangs."
             return "Commits don't complete: the standbys are gone or behind, or PostgreSQL hangs."
         return "PostgreSQL doesn't respond." if age > STANDBY_SECONDS else self._problem
 
@@ -120,6 +104,7 @@ class Watch:
         if not self.is_primary:
             volume.note_primary()
             query(self._connection, server.password_statements())
+            server.set_up_databases()
             self.is_primary = True
         # Only a commit that writes something waits for a standby. This one leaves the user's databases alone.
         query(self._connection, f"SET LOCAL synchronous_commit = on; COMMENT ON ROLE {server.ADMIN} IS 'Runs Patroni'")
@@ -135,6 +120,9 @@ class Watch:
                     # A slot that has outgrown its limit keeps no WAL ever again. Patroni creates a new one.
                     query(connection, """SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots
                         WHERE slot_name ~ '^member[123]$' AND wal_status = 'lost' AND NOT active""")
+                    # A former primary's logical slots would keep WAL, and be out of date if it were promoted again.
+                    query(connection, """SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots
+                        WHERE slot_type = 'logical' AND NOT active AND pg_is_in_recovery()""")
                     self._restart_if_pending(connection)
                 volume.expire()
             except (psycopg2.Error, OSError, Unavailable) as error:

@@ -1,0 +1,38 @@
+# shellcheck shell=sh source-path=SCRIPTDIR
+# Prints the most urgent problem of a running server, in the form that `orch doctor` reports. $1 is what operators call
+# this task. It is the liveness check of a single server, so it always succeeds.
+here=${0%/*}
+. "$here/common.sh"
+as_superuser
+export PGCONNECT_TIMEOUT=3 PGOPTIONS="$PGOPTIONS -c statement_timeout=3s"
+exec="orch exec $1"
+
+warn() {
+	printf 'orch-warning: %s\n' "$*" | sed -n 1,2p
+	exit 0
+}
+
+# look gives psql 5 seconds. It leaves no process behind, as PostgreSQL would inherit that and take its end for a crash.
+look() {
+	psql --no-password --no-psqlrc -qAt -d "$1" -v exec="$exec" -v db="$POSTGRES_DB" \
+		-c '\o /dev/null' -f "$here/make-room.sql" -c '\o' -f "$here/warnings.sql" &
+	tenths=0
+	while kill -0 $!; do
+		[ $((tenths += 1)) -lt 50 ] || kill -KILL $!
+		sleep 0.1
+	done
+	wait $!
+} 2>/dev/null
+
+! is_disk_full || warn "the disk of its volume is full, so PostgreSQL is about to refuse writes or to stop
+free some space on its node, or enlarge the disk"
+
+# Connections for replication can run SQL too, and have a limit of their own.
+for way in dbname=postgres 'dbname=template1 replication=database' dbname=template1; do
+	said=$(look "$way") && break
+done
+[ -z "$said" ] || warn "$said"
+
+[ ! -e /tmp/orch-setup-failed ] || warn "database $(cat /tmp/orch-setup-failed) may lack its owner or its extensions
+to see why, and to try again, run \`$exec sh /opt/orch/setup.sh\`"
+exit 0

@@ -1,0 +1,91 @@
+"""Looks for problems that leave a member ready, and relieves two of them: a lack of connections, and a slow standby."""
+
+import contextlib
+import subprocess
+import threading
+import time
+
+import psycopg2
+
+import server
+from cluster import SLOT, Unavailable, say, slot_id
+from pace import Pace
+from session import call_patroni, connect, query
+
+CHECK_SECONDS, SAMPLE_SECONDS = 10, 0.5
+CROWDED_SECONDS = 0.1  # between the attempts to make room, as the application takes it again
+with open(server.HERE + "/make-room.sql") as file:
+    MAKE_ROOM = file.read()
+
+# With this setting, Patroni prefers a standby that is ahead. It would do so all the time, so it is only set briefly.
+LAG = "maximum_lag_on_syncnode"
+CONFIRMED = "replay_lsn" if server.SETTINGS.get("synchronous_commit") == "remote_apply" else "flush_lsn"
+
+
+class Guard:
+    """Belongs to one Watch. It has its own connection, because that of the watch waits for commits."""
+
+    def __init__(self, watch):
+        self.synchronous = None  # on the primary, the id of the synchronous standby
+        self._watch = watch
+        self._pace, self._slow = Pace(), None
+        self._is_swapping = None  # whether Patroni has the setting LAG, which an earlier primary may have left
+        self._crowded_until = self._sample_at = 0
+        self._checked = b""
+        for target in self._check, self._relieve:
+            threading.Thread(target=target, daemon=True).start()
+
+    def warning(self):
+        """Returns the body with which a liveness check tells `orch doctor` about a problem. It may be empty."""
+        if slow := self._slow:
+            return (f"orch-warning: commits wait for the synchronous standby {slow}, which is slow\n"
+                    "check the disk, the load and the network of its node\n").encode()
+        return self._checked
+
+    def _check(self):
+        while not self._watch.stopped.wait(CHECK_SECONDS):
+            with contextlib.suppress(OSError):
+                command = ["sh", server.HERE + "/check.sh", slot_id(SLOT)]
+                self._checked = subprocess.run(command, capture_output=True).stdout
+
+    def _relieve(self):
+        while not self._watch.stopped.wait(SAMPLE_SECONDS):
+            try:
+                with contextlib.closing(self._connect()) as connection:
+                    while not self._watch.stopped.is_set():
+                        self._make_room(connection)
+                        self._swap_slow_standby(connection)
+                        time.sleep(CROWDED_SECONDS if time.monotonic() < self._crowded_until else SAMPLE_SECONDS)
+            except (psycopg2.Error, OSError):  # the watch reports a server that isn't available
+                self.synchronous = self._slow = None
+
+    def _connect(self):
+        try:
+            return connect()
+        except psycopg2.OperationalError:  # connections for replication have a limit of their own
+            with contextlib.closing(connect(replication="database")) as connection:
+                self._make_room(connection)
+            time.sleep(CROWDED_SECONDS)
+            return connect()
+
+    def _make_room(self, connection):
+        if query(connection, MAKE_ROOM)[0]:
+            self._crowded_until = time.monotonic() + 60
+            say("PostgreSQL has run out of connections, so a superuser's idle ones are being closed.", "room")
+
+    def _swap_slow_standby(self, connection):
+        if not self._watch.is_primary or time.monotonic() < self._sample_at:
+            return
+        self._sample_at = time.monotonic() + SAMPLE_SECONDS
+        position, standbys, name = query(connection, f"""SELECT pg_current_wal_flush_lsn() - '0/0',
+            json_object_agg(application_name, {CONFIRMED} - '0/0'),
+            min(application_name) FILTER (WHERE sync_state = 'sync') FROM pg_stat_replication
+            WHERE application_name ~ '^member[123]$' AND state = 'streaming' AND {CONFIRMED} IS NOT NULL""")
+        self.synchronous = name and slot_id(name[-1])
+        self._slow = self._pace.slow_standby(position, standbys or {}, name) and self.synchronous
+        if self._slow:
+            say(f"The synchronous standby {self._slow} is slow, so the other one takes its place.", "pace")
+        if self._is_swapping != bool(self._slow):
+            with contextlib.suppress(Unavailable):
+                if call_patroni("/config", {LAG: 1 if self._slow else None}, method="PATCH") == 200:
+                    self._is_swapping = bool(self._slow)

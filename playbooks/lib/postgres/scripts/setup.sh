@@ -1,0 +1,44 @@
+# shellcheck shell=sh source-path=SCRIPTDIR
+# Creates what `databases` and `extensions` declare, and sets the owners' passwords. It runs whenever a server starts as
+# the primary, never drops anything, and can be repeated after a failure.
+#
+#   ORCH_PG_DATABASES   a word DATABASE:OWNER:PASSWORD_FILE for each database
+#   ORCH_PG_EXTENSIONS  the names for CREATE EXTENSION
+here=${0%/*}
+. "$here/common.sh"
+as_superuser
+export PGOPTIONS="$PGOPTIONS -c lock_timeout=5s"
+
+# template1 may have connections, or collations that have changed.
+create() {
+	sql -d template1 -v db="$1" -v owner="$2" -v file="$3" <<'END'
+\set password `cat :'file'`
+SELECT format('CREATE ROLE %I', :'owner') WHERE NOT EXISTS (SELECT FROM pg_roles WHERE rolname = :'owner') \gexec
+ALTER ROLE :"owner" LOGIN PASSWORD :'password';
+SELECT format('CREATE DATABASE %I TEMPLATE template0', :'db'), format('REVOKE ALL ON DATABASE %I FROM PUBLIC', :'db')
+	WHERE NOT EXISTS (SELECT FROM pg_database WHERE datname = :'db') \gexec
+END
+}
+
+extend() {
+	for extension in $ORCH_PG_EXTENSIONS; do
+		PGDATABASE=$1 sql -c 'SET search_path = public' -c "CREATE EXTENSION IF NOT EXISTS \"$extension\" CASCADE" ||
+			return
+	done
+}
+
+failed=
+for entry in $ORCH_PG_DATABASES; do
+	IFS=: read -r database owner file <<END
+$entry
+END
+	create "$database" "$owner" "$file" && sql -d "$database" -v owner="$owner" -f "$here/hand-over.sql" &&
+		extend "$database" || failed=$database
+done
+[ -n "$ORCH_PG_DATABASES" ] || extend "$POSTGRES_DB" || failed=$POSTGRES_DB
+
+if [ -n "$failed" ]; then
+	printf '%s\n' "$failed" >/tmp/orch-setup-failed # for check.sh
+	refuse "Cannot set up database $failed; PostgreSQL's message is above."
+fi
+rm -f /tmp/orch-setup-failed
