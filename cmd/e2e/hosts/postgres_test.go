@@ -33,13 +33,14 @@ const writer = `image = "shop:2", mounts = [tmpfs("/var/lib/postgresql/data")]`
 // postgresHosts are three hosts with the playbook of docs/postgres.md. Commands run on the first of Hosts.
 type postgresHosts struct{ recipes }
 
-func newPostgresHosts(t *testing.T, o testhosts.Options) postgresHosts {
+// newPostgresHosts starts the hosts. Their image postgres:17 also has the given packages of Debian.
+func newPostgresHosts(t *testing.T, o testhosts.Options, packages ...string) postgresHosts {
 	testneed.Programs(t, "restic", "apt-get", "dpkg-deb")
 	w := newHosts(t, o)
 	p := postgresHosts{recipes{preset{w, "shop", "shop/db", "shop/db-data-1"}, map[string]string{}}}
-	p.docker(w.Hosts[0], `testdata/postgres-patroni-image.sh postgres:17
+	p.docker(w.Hosts[0], `testdata/postgres-patroni-image.sh postgres:17 "$2"
 		echo "$1" | docker build -t shop:2 -
-		docker save -o "$0/images.tar" postgres:17 shop:2`, writerImage)
+		docker save -o "$0/images.tar" postgres:17 shop:2`, writerImage, strings.Join(packages, " "))
 	p.loadImages(w.Hosts[1:]...)
 	w.Form()
 	disk := filepath.Join(w.Dir, "disk")
@@ -71,6 +72,17 @@ func (p postgresHosts) loadImages(hosts ...*testhosts.Host) {
 	for _, h := range hosts {
 		p.docker(h, `docker load -i "$0/images.tar"`)
 	}
+}
+
+// playbook saves the playbook shop.star with these arguments of postgres(), and returns its path.
+func (p postgresHosts) playbook(arguments string) string {
+	path := filepath.Join(p.Dir, "shop.star")
+	e2e.Must(p.T, os.WriteFile(path, []byte(`load("@orch//postgres.star", "postgres")
+db = postgres("db", version = 17, `+arguments+`)
+web = service("web", `+writer+`, env = {"DATABASE_URL": db.url}, depends_on = [db.ready])
+stack("shop", services = db.services + [web])
+`), 0o600))
+	return path
 }
 
 // answers waits until the application gets an answer to a query.
