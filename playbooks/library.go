@@ -11,7 +11,7 @@ import (
 // Library has the modules of @orch//, in the folder lib, and the files that they use, in folders below that.
 //
 //go:embed lib/postgres.star lib/postgres/*.star lib/*/*/Dockerfile lib/*/scripts
-//go:embed lib/database.star lib/presets.star lib/rollout.star lib/scaling.star lib/traffic.star
+//go:embed lib/database.star lib/mariadb.star lib/presets.star lib/rollout.star lib/scaling.star lib/traffic.star
 var Library embed.FS
 
 // LibraryFolder returns the files below a folder of the library, or "." for all of it, by their paths from there.

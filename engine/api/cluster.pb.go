@@ -332,7 +332,8 @@ type PlanRequest struct {
 	Bundle        *Bundle                `protobuf:"bytes,1,opt,name=bundle,proto3" json:"bundle,omitempty"`
 	ParamsJson    string                 `protobuf:"bytes,2,opt,name=params_json,json=paramsJson,proto3" json:"params_json,omitempty"`
 	Secrets       []*GivenSecret         `protobuf:"bytes,3,rep,name=secrets,proto3" json:"secrets,omitempty"`
-	Builds        []*BuiltImages         `protobuf:"bytes,4,rep,name=builds,proto3" json:"builds,omitempty"` // one for each build of the playbook
+	Builds        []*BuiltImages         `protobuf:"bytes,4,rep,name=builds,proto3" json:"builds,omitempty"`   // one for each build of the playbook
+	Refresh       []string               `protobuf:"bytes,5,rep,name=refresh,proto3" json:"refresh,omitempty"` // as in ApplyRequest
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -391,6 +392,13 @@ func (x *PlanRequest) GetSecrets() []*GivenSecret {
 func (x *PlanRequest) GetBuilds() []*BuiltImages {
 	if x != nil {
 		return x.Builds
+	}
+	return nil
+}
+
+func (x *PlanRequest) GetRefresh() []string {
+	if x != nil {
+		return x.Refresh
 	}
 	return nil
 }
@@ -461,6 +469,7 @@ type Plan struct {
 	Source        *Source                `protobuf:"bytes,17,opt,name=source,proto3" json:"source,omitempty"`                           // the client fills it in; not part of `hash`
 	BaseSource    *Source                `protobuf:"bytes,18,opt,name=base_source,json=baseSource,proto3" json:"base_source,omitempty"` // what the stack runs now; not part of `hash`
 	Detached      []*DetachedData        `protobuf:"bytes,20,rep,name=detached,proto3" json:"detached,omitempty"`                       // not part of `hash`
+	Refresh       []string               `protobuf:"bytes,21,rep,name=refresh,proto3" json:"refresh,omitempty"`                         // from the request
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -624,6 +633,13 @@ func (x *Plan) GetBaseSource() *Source {
 func (x *Plan) GetDetached() []*DetachedData {
 	if x != nil {
 		return x.Detached
+	}
+	return nil
+}
+
+func (x *Plan) GetRefresh() []string {
+	if x != nil {
+		return x.Refresh
 	}
 	return nil
 }
@@ -1173,8 +1189,11 @@ type ApplyRequest struct {
 	Source  *Source        `protobuf:"bytes,13,opt,name=source,proto3" json:"source,omitempty"`    // long texts are truncated
 	// If a service would start without its data (DetachedData.starts_empty), nothing is changed. A client that only sets
 	// `confirm` also finds the reasons in `reverts`.
-	GuardData     bool `protobuf:"varint,15,opt,name=guard_data,json=guardData,proto3" json:"guard_data,omitempty"`
-	NoStart       bool `protobuf:"varint,16,opt,name=no_start,json=noStart,proto3" json:"no_start,omitempty"` // the stack must be new or stopped, and is left stopped; engines before command set 12 ignore it
+	GuardData bool `protobuf:"varint,15,opt,name=guard_data,json=guardData,proto3" json:"guard_data,omitempty"`
+	NoStart   bool `protobuf:"varint,16,opt,name=no_start,json=noStart,proto3" json:"no_start,omitempty"` // the stack must be new or stopped, and is left stopped; engines before command set 12 ignore it
+	// Services whose tags are resolved again, and which get the scripts of the bundle's library. Engines before command
+	// set 13 ignore it.
+	Refresh       []string `protobuf:"bytes,17,rep,name=refresh,proto3" json:"refresh,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1312,6 +1331,13 @@ func (x *ApplyRequest) GetNoStart() bool {
 		return x.NoStart
 	}
 	return false
+}
+
+func (x *ApplyRequest) GetRefresh() []string {
+	if x != nil {
+		return x.Refresh
+	}
+	return nil
 }
 
 type ApplyResponse struct {
@@ -11712,15 +11738,16 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\aversion\x18\x06 \x01(\tR\aversion\x120\n" +
 	"\x05heard\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\x05heard\x12\x16\n" +
 	"\x06reason\x18\b \x01(\tR\x06reason\x12\x16\n" +
-	"\x06damage\x18\t \x01(\tR\x06damage\"\xb5\x01\n" +
+	"\x06damage\x18\t \x01(\tR\x06damage\"\xcf\x01\n" +
 	"\vPlanRequest\x12'\n" +
 	"\x06bundle\x18\x01 \x01(\v2\x0f.orch.v1.BundleR\x06bundle\x12\x1f\n" +
 	"\vparams_json\x18\x02 \x01(\tR\n" +
 	"paramsJson\x12.\n" +
 	"\asecrets\x18\x03 \x03(\v2\x14.orch.v1.GivenSecretR\asecrets\x12,\n" +
-	"\x06builds\x18\x04 \x03(\v2\x14.orch.v1.BuiltImagesR\x06builds\"1\n" +
+	"\x06builds\x18\x04 \x03(\v2\x14.orch.v1.BuiltImagesR\x06builds\x12\x18\n" +
+	"\arefresh\x18\x05 \x03(\tR\arefresh\"1\n" +
 	"\fPlanResponse\x12!\n" +
-	"\x04plan\x18\x01 \x01(\v2\r.orch.v1.PlanR\x04plan\"\xe3\x05\n" +
+	"\x04plan\x18\x01 \x01(\v2\r.orch.v1.PlanR\x04plan\"\xfd\x05\n" +
 	"\x04Plan\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12!\n" +
 	"\fbase_release\x18\x02 \x01(\x04R\vbaseRelease\x12\x1b\n" +
@@ -11744,7 +11771,8 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x06source\x18\x11 \x01(\v2\x0f.orch.v1.SourceR\x06source\x120\n" +
 	"\vbase_source\x18\x12 \x01(\v2\x0f.orch.v1.SourceR\n" +
 	"baseSource\x121\n" +
-	"\bdetached\x18\x14 \x03(\v2\x15.orch.v1.DetachedDataR\bdetached\"\xf4\x01\n" +
+	"\bdetached\x18\x14 \x03(\v2\x15.orch.v1.DetachedDataR\bdetached\x12\x18\n" +
+	"\arefresh\x18\x15 \x03(\tR\arefresh\"\xf4\x01\n" +
 	"\fDetachedData\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12-\n" +
@@ -11790,7 +11818,7 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\bhold_why\x18\x05 \x01(\tR\aholdWhy\x12\x1f\n" +
 	"\vawaits_data\x18\x06 \x01(\bR\n" +
 	"awaitsData\x12\x16\n" +
-	"\x06advice\x18\a \x01(\tR\x06advice\"\x84\x04\n" +
+	"\x06advice\x18\a \x01(\tR\x06advice\"\x9e\x04\n" +
 	"\fApplyRequest\x12'\n" +
 	"\x06bundle\x18\x01 \x01(\v2\x0f.orch.v1.BundleR\x06bundle\x12\x1f\n" +
 	"\vparams_json\x18\x02 \x01(\tR\n" +
@@ -11809,7 +11837,8 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x06source\x18\r \x01(\v2\x0f.orch.v1.SourceR\x06source\x12\x1d\n" +
 	"\n" +
 	"guard_data\x18\x0f \x01(\bR\tguardData\x12\x19\n" +
-	"\bno_start\x18\x10 \x01(\bR\anoStart\"\xe9\x04\n" +
+	"\bno_start\x18\x10 \x01(\bR\anoStart\x12\x18\n" +
+	"\arefresh\x18\x11 \x03(\tR\arefresh\"\xe9\x04\n" +
 	"\rApplyResponse\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x18\n" +
 	"\arelease\x18\x02 \x01(\x04R\arelease\x12\x18\n" +

@@ -138,10 +138,42 @@ stack(param("name"), services = [service("web", image = "`+image+`", pull = para
 	if used := r.TakeUsage(); used != (registrytest.Usage{Checks: 2}) {
 		t.Errorf("two plans used %+v", used)
 	}
+	says(3, "currently runs "+image+"@"+first, "plan", "--set", "name=a", "--refresh", "web")
+	says(2, `has none named "a/web"`, "plan", "--set", "name=a", "--refresh", "a/web")
 	r.SetMode(registrytest.Throttled)
+	says(1, "--refresh needs the registry", "run", "--set", "name=a", "--refresh", "web")
 	says(1, "429 Too Many Requests", "run", "--set", "name=a", "--set", "pull=always")
 	r.SetMode(registrytest.Down)
 	says(0, "has is used", "run", "--set", "name=b")
+}
+
+// A refresh builds one service's image on the newest base, and leaves the other build alone.
+func TestARefreshPullsTheBase(t *testing.T) {
+	c := e2e.NewLocal(t)
+	c.UseDocker()
+	program, err := os.ReadFile(runtimetest.Build(t))
+	e2e.Must(t, err)
+	r := registrytest.Start(registrytest.Config{})
+	defer r.Close()
+	image := r.Host + "/base:1"
+	publish := func(version string) {
+		digest := r.Put("base", "1", map[string][]byte{"prog": program, "version": []byte(version)})
+		t.Cleanup(func() { _ = exec.Command("docker", "image", "rm", "-f", image, image+"@"+digest).Run() })
+	}
+	c.Write("Dockerfile", "FROM "+image+"\nARG NAME\nLABEL name=$NAME\n")
+	path := c.Write("shop.star", `stack("shop", services = [service(name, image = build(".", args = {"NAME": name}),
+    entrypoint = ["/prog"], command = ["wait"], update = rollout(monitor = "0s")) for name in ["db", "web"]])`)
+	c.Write(".dockerignore", "*\n")
+	publish("first")
+	c.Start()
+	c.Orch("deploy", path)
+	publish("second")
+	c.Orch("deploy", path, "--refresh", "db")
+	c.Orch("plan", path) // it exits with 0 only if nothing would change
+	for service, want := range map[string]string{"shop/db": "second", "shop/web": "first"} {
+		e2e.Says(t, c.Orch("exec", service, "/prog", "cat=/version"), want)
+	}
+	c.Orch("down")
 }
 
 // suiteImage lets a host use Docker, and makes an image with only the runtimes' test program, /prog.

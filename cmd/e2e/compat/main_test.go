@@ -6,6 +6,8 @@
 //
 // Unchanged files plan no change: testdata/deployed has each example and Compose golden as a release has deployed it.
 //
+// An unchanged call of the library plans no change either: testdata/library has its modules with scripts, as released.
+//
 // Nothing vanishes from the public surface: testdata/surface lists it, with defaults, exit codes and the columns of
 // tables. Additions need no change there, but a new table or exit code needs a command in list-behavior.sh.
 //
@@ -15,6 +17,7 @@
 //	cmd/e2e/compat/write-fixtures.sh COMMIT bin/orch
 //	cmd/e2e/compat/write-compose-fixture.sh COMMIT bin/orch
 //	cmd/e2e/compat/write-deployed.sh COMMIT .
+//	git archive -o cmd/e2e/compat/testdata/library/COMMIT.tar.gz COMMIT:playbooks/lib {postgres,mariadb}{.star,}
 //	go test ./cmd/e2e/compat -rewrite
 package compat
 

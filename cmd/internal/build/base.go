@@ -76,6 +76,20 @@ func (j *job) bases(ctx context.Context, platform string) (all []base) {
 	return all
 }
 
+// pullArgs returns the arguments that make a refreshed build pull its base images. That would fail for a local one.
+func (j *job) pullArgs(ctx context.Context, platform string) []string {
+	if !j.pulls {
+		return nil
+	}
+	bases := j.bases(ctx, platform)
+	if i := slices.IndexFunc(bases, base.isLocal); i >= 0 {
+		fmt.Fprintf(j.Log, "Note: no base image of %s is pulled, because %s isn't from a registry.\n",
+			j.name, bases[i].name)
+		return nil
+	}
+	return []string{"--pull"}
+}
+
 func (b base) prefix() string { return "base:" + digest(b.name, b.Architecture) + ":" }
 
 // source records that an image was built on the base. It doesn't use the id, which differs between Docker's stores.

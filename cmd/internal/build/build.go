@@ -22,6 +22,7 @@ type Options struct {
 	Dir      string    // of the root playbook
 	Playbook string    // path of the root playbook, for advice on .dockerignore; empty: none
 	Rebuild  bool      // build without Docker's cache, even if the stack has an image of the source
+	Refresh  []string  // services whose images are rebuilt, on the newest base images
 	From     string    // the stack whose images are taken instead of building; the Store has to offer only those
 	DryRun   bool      // only say what would be built
 	Builders Builders  // nil: the current Docker builds for all platforms
@@ -78,6 +79,9 @@ func runAll(ctx context.Context, store Store, stack string, builds []*spec.Build
 	local := localImages{}
 	for _, b := range builds {
 		j := &job{Options: o, Build: b, store: store, stack: stack, name: spec.BuildName(b.Spec), local: local}
+		isRefreshed := func(svc *api.ServiceSpec) bool { return slices.Contains(o.Refresh, svc.Name) }
+		j.pulls = slices.ContainsFunc(b.Services, isRefreshed)
+		j.Rebuild = j.Rebuild || j.pulls
 		if err := j.identify(ctx); err != nil {
 			return nil, j.failed(ctx, err)
 		}
@@ -104,6 +108,7 @@ type job struct {
 	store       Store
 	stack, name string
 	local       localImages
+	pulls       bool // its base images
 
 	sources   []string              // to look for, as in api.Image; a command has none, as its inputs are unknown
 	baseNames []string              // of the images that its Dockerfile uses

@@ -73,7 +73,8 @@ func (j *job) build(ctx context.Context, platform string) (*api.Image, error) {
 		folder = a.path()
 	}
 	tag := cacheTag(j.inputs, platform)
-	id, release, err := b.build(ctx, append(b.args(j.inputs, platform, j.Rebuild), "--tag="+tag, folder), platform)
+	args := slices.Concat(b.args(j.inputs, platform, j.Rebuild), j.pullArgs(ctx, platform))
+	id, release, err := b.build(ctx, append(args, "--tag="+tag, folder), platform)
 	// A scan that fails has met a change as well, such as a file that was just removed.
 	_, after, _ := j.inputs.view(ctx, newScanner(), b.tool())
 	if isUnchanged = slices.Equal(before.entries, after); err != nil {

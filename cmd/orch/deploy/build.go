@@ -24,12 +24,15 @@ import (
 // buildFlags are the flags of the commands that build images.
 type buildFlags struct {
 	rebuild    bool
+	refresh    []string
 	imagesFrom string
 	builders   build.Builders
 }
 
 func (f *buildFlags) addBuildFlags(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&f.rebuild, "rebuild", false, "build unchanged sources again, without Docker's cache")
+	cmd.Flags().StringSliceVar(&f.refresh, "refresh", nil,
+		"give this `SERVICE` the newest image of its tag or base,\nand the newest scripts of orch's library")
 	cmd.Flags().StringVar(&f.imagesFrom, "images-from", "", "take this `STACK`'s images instead of building")
 	cmd.Flags().Var(&f.builders, "builder",
 		"build for an architecture on another Docker,\nsuch as arm64=ssh://host; may be repeated")
@@ -43,11 +46,14 @@ func (f buildFlags) build(
 	if err := f.checkImagesFrom(cmd, client, stack); err != nil {
 		return nil, err
 	}
+	if err := f.checkRefresh(cmd.Context(), client, stack); err != nil {
+		return nil, err
+	}
 	log := cmd.ErrOrStderr()
 	store := build.Cluster{Client: client, Stack: stack, From: f.imagesFrom, Progress: log}
 	return build.Run(cmd.Context(), store, stack, build.Options{
 		Dir: filepath.Dir(path), Playbook: path, Rebuild: f.rebuild, DryRun: dryRun, Builders: f.builders, Log: log,
-		From: f.imagesFrom,
+		From: f.imagesFrom, Refresh: f.refresh,
 	})
 }
 
@@ -122,7 +128,8 @@ architecture. Only the layers that the cluster lacks are sent.
 Nothing is built if the stack has an image of the same source: the context after
 .dockerignore, the Dockerfile, the target and the arguments. The source doesn't
 include pulled base images, downloads or the values of secrets; to pick up a
-change in those, use ` + "`orch deploy --rebuild`" + `.
+change in those, use --refresh SERVICE. --rebuild builds all images again, but
+pulls no base image.
 
 If another stack that you may deploy has an image of the source, that is taken
 instead, so production runs what staging has tested. orch says if it only does

@@ -40,7 +40,7 @@ func forCluster(
 		return nil, err
 	}
 	r.Projects.PrintNotes(cmd)
-	return r, nil
+	return r, keepReleasedLibrary(cmd.Context(), client, r.Result)
 }
 
 // evaluateFor returns the result of a playbook for the cluster that it is deployed to. Only its Compose projects depend

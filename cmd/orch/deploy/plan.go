@@ -203,7 +203,9 @@ func planFor(
 	if err != nil {
 		return nil, "", err
 	}
-	request := &api.PlanRequest{Bundle: r.Bundle, ParamsJson: r.ParamsJSON, Builds: build.Table(results)}
+	request := &api.PlanRequest{
+		Bundle: r.Bundle, ParamsJson: r.ParamsJSON, Builds: build.Table(results), Refresh: builds.refresh,
+	}
 	if request.Secrets, err = givenSecrets(cmd, r.Spec.Secrets, filepath.Dir(path), &r.Projects); err != nil {
 		return nil, "", err
 	}

@@ -167,7 +167,7 @@ func (o *runOptions) planRequest(
 	return &api.ApplyRequest{
 		Bundle: b, ParamsJson: p.ParamsJson, BaseRelease: p.BaseRelease,
 		SpecHash: p.SpecHash, PlanHash: p.Hash, Images: p.Images, Secrets: secrets, Builds: plannedImages(p),
-		Source: f.Source,
+		Source: f.Source, Refresh: p.Refresh,
 	}, nil
 }
 

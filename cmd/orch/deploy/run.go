@@ -91,9 +91,9 @@ func (o *runOptions) run(cmd *cobra.Command, path string) error {
 	if o.plan != "" && o.noStart {
 		return cli.Exit(2, "orch: a plan starts its stack: leave out --no-start or --plan")
 	}
-	if o.plan != "" && (o.rebuild || o.builders != nil || o.imagesFrom != "") {
+	if o.plan != "" && (o.rebuild || o.builders != nil || o.imagesFrom != "" || o.refresh != nil) {
 		return cli.Exit(2, "orch: a plan includes its images: "+
-			"leave --rebuild, --builder and --images-from out, or plan again with them")
+			"leave --rebuild, --refresh, --builder and --images-from out, or plan again with them")
 	}
 	if path != "" {
 		var err error
@@ -198,6 +198,7 @@ func (o *runOptions) deploy(
 		request, err = o.planRequest(cmd, client, r)
 	} else {
 		request = &api.ApplyRequest{Bundle: r.Bundle, ParamsJson: r.ParamsJSON, Builds: builds, Source: o.source}
+		request.Refresh = o.refresh
 		request.Secrets, err = givenSecrets(cmd, r.Spec.Secrets, dir, &r.Projects)
 	}
 	if err != nil {

@@ -103,6 +103,9 @@ func (b *Builder) complete(ctx context.Context, d *Draft) (*Draft, error) {
 		}
 	}
 	b.keepSecretModes(ctx, v, old, d)
+	if d.bundle != nil {
+		d.keepScripts(old)
+	}
 	d.Warnings = append(d.Warnings, missingSnapshots(old, d.Release)...)
 	d.Warnings = append(d.Warnings, standbyWarnings(v, stack)...)
 	d.settleSource(v)

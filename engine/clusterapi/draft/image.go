@@ -14,6 +14,7 @@ import (
 type tag struct {
 	stack, image, pull string
 	services           []*api.ServiceSpec
+	isRefreshed        bool
 }
 
 // addService adds a service to the entry for its tag.
@@ -33,11 +34,16 @@ func (b *Builder) resolve(ctx context.Context, old *api.StackSpec, d *Draft) err
 	var tags []*tag
 	retry := stuck(b.View(), d.Release.Stack)
 	old = spec.Programs(old)
+	refreshed := map[string]bool{} // all services with such a tag get the new image, as they do with a build
+	for _, name := range d.refresh {
+		refreshed[taskOf(d.Release.Spec, name).GetImage()] = true
+	}
 	for _, svc := range spec.Programs(d.Release.Spec).Services {
 		if !d.pins(hostOf(svc)) || !spec.Moves(svc.Task) {
 			continue
 		}
-		if kept := spec.Kept(old, svc); kept != "" && !(retry && kept == svc.Task.Image) {
+		kept := spec.Kept(old, svc)
+		if kept != "" && !(retry && kept == svc.Task.Image) && !refreshed[svc.Task.Image] {
 			d.kept = addService(d.kept, d.Release.Stack, svc)
 			svc.Task.Image = kept
 			continue
@@ -59,6 +65,7 @@ func (b *Builder) resolve(ctx context.Context, old *api.StackSpec, d *Draft) err
 	errs := make([]error, len(tags))
 	var work sync.WaitGroup
 	for i, t := range tags {
+		t.isRefreshed = refreshed[t.image]
 		work.Go(func() { d.Images[i], errs[i] = b.lookUp(ctx, t, nodes, spec.Before(old, t.services[0])) })
 	}
 	work.Wait()

@@ -110,6 +110,10 @@ func choose(t *tag, before string, answers []answer) (*api.ResolvedImage, error)
 	out := &api.ResolvedImage{Image: t.image, Resolved: t.image}
 	wasPinned := before != "" && before != t.image
 	if slices.ContainsFunc(answers, answer.isLocal) {
+		if t.isRefreshed {
+			out.Note = fmt.Sprintf("image %s: nodes have a local image with this tag, so --refresh can't update it; "+
+				"replace it there, and run `orch service restart %s/%s`", t.image, t.stack, hostOf(t.services[0]))
+		}
 		return out, nil // without a digest: only on nodes
 	}
 	if i := slices.IndexFunc(answers, answer.isFromRegistry); i >= 0 {
@@ -130,6 +134,8 @@ func choose(t *tag, before string, answers []answer) (*api.ResolvedImage, error)
 	case len(answers) > 0 && errors.Is(answers[0].err, errUnknownRegistry):
 		out.Note = failure
 		return out, nil
+	case t.isRefreshed:
+		return out, errors.New(failure + ". Nothing was changed, because --refresh needs the registry: try again later")
 	case wasPinned:
 		out.Resolved, out.Note = before, failure+": the image of the previous release is kept"
 	case own >= 0:

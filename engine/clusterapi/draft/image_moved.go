@@ -43,7 +43,7 @@ func movedTag(t *tag, answers []answer) *api.ResolvedImage {
 		if digest := answers[i].image.Digest; svc.Task.Image != t.image+"@"+digest {
 			out.Resolved, out.Previous = svc.Task.Image, svc.Task.Image
 			out.Note = fmt.Sprintf(`image %s: the tag has moved to %s, but the stack keeps its image; to deploy the `+
-				`new one, add that digest to the image or set pull = "always"`, t.image, digest)
+				`new one, add --refresh %s, or set pull = "always"`, t.image, digest, hostOf(svc))
 			return out
 		}
 	}

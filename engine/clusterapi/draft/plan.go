@@ -34,7 +34,7 @@ func (b *Builder) simulate(ctx context.Context, d *Draft) (*api.Plan, error) {
 	p := &api.Plan{
 		Stack: d.Release.Stack, BaseRelease: d.Base, SpecHash: d.Hash(), Changes: d.Changes,
 		Spec: d.Release.Spec, Warnings: d.Warnings, BundleHash: d.Release.BundleHash, ParamsJson: d.Release.ParamsJson,
-		Images: d.Images, Broken: d.Broken, Volumes: d.Volumes, Builds: d.builds,
+		Images: d.Images, Broken: d.Broken, Volumes: d.Volumes, Builds: d.builds, Refresh: d.refresh,
 	}
 	if len(d.Changes) > 0 {
 		v := withAdoptions(b.View(), d.Volumes)

@@ -18,7 +18,7 @@ func (b *Builder) FromPlaybook(ctx context.Context, req *api.ApplyRequest) (*Dra
 // ForPlan is like FromPlaybook for a draft that is only planned. Its builds don't need images yet.
 func (b *Builder) ForPlan(ctx context.Context, req *api.PlanRequest) (*Draft, error) {
 	return b.fromPlaybook(ctx, &api.ApplyRequest{
-		Bundle: req.Bundle, ParamsJson: req.ParamsJson, Secrets: req.Secrets, Builds: req.Builds,
+		Bundle: req.Bundle, ParamsJson: req.ParamsJson, Secrets: req.Secrets, Builds: req.Builds, Refresh: req.Refresh,
 	}, true)
 }
 
@@ -56,7 +56,7 @@ func (b *Builder) fromPlaybook(ctx context.Context, req *api.ApplyRequest, onlyP
 	}
 	d := &Draft{bundle: bundle, Warnings: warnings, plannedHash: req.SpecHash, newContent: true,
 		pins: func(string) bool { return true }, planned: req.Images, given: req.Secrets,
-		built: req.Builds, onlyPlan: onlyPlan, counted: counted,
+		built: req.Builds, onlyPlan: onlyPlan, counted: counted, refresh: req.Refresh,
 		Release: &api.Release{Stack: stack.Name, BundleHash: bundle.Hash, ParamsJson: params, Spec: stack},
 	}
 	if d.Release.Source, err = givenSource(req.Source); err != nil {

@@ -1,0 +1,31 @@
+"""WordPress with MariaDB, uploads, cron, HTTPS and backups.
+
+Add a backup target named offsite first. Open the site right away: whoever does so first sets it up.
+
+    orch deploy playbooks/examples/wordpress.star --set domain=blog.example.com
+"""
+
+load("@orch//mariadb.star", "mariadb")
+
+domain = param("domain", default = "blog.localhost", doc = "hostname of the site")
+target = param("backups", default = "offsite", doc = "from `orch backup target add`; empty for no backups")
+hourly = backup(target, every = "1h") if target else None
+
+db = mariadb("db", version = "11.8", user = "wordpress", backup = hourly)
+
+# Uploads, plugins, themes and WordPress itself, which installs its own updates.
+files = volume("files", shared = True, backup = backup(target, every = "1h", consistency = "live") if target else None)
+site = dict(image = "wordpress:6", mounts = [mount(files, "/var/www/html")], env = {
+    "WORDPRESS_DB_HOST": db.host,
+    "WORDPRESS_DB_NAME": db.database,
+    "WORDPRESS_DB_USER": db.user,
+    "WORDPRESS_DB_PASSWORD": db.password,
+    "WORDPRESS_CONFIG_EXTRA": "define('DISABLE_WP_CRON', true);",
+})
+https = route(domain, tls = "internal" if domain.endswith(".localhost") else "acme")
+answers = health.http("/wp-login.php", port = 80, status = range(200, 400), timeout = "10s")
+
+web = service("web", ports = [80], routes = [https], health = answers, depends_on = [db.ready], **site)
+cron = job("cron", command = ["php", "wp-cron.php"], user = "www-data", schedule = "*/5 * * * *", **site)
+
+stack("blog", services = db.services + [web], jobs = [cron])

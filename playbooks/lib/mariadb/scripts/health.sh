@@ -1,0 +1,20 @@
+# shellcheck shell=sh
+# Logs in as the application does. A server without a free connection or without room still serves, so it only warns.
+password=$(cat "$MARIADB_PASSWORD_FILE")
+said=$(MYSQL_PWD=$password mariadb -h 127.0.0.1 -u "$MARIADB_USER" -e 'DO 1' "$MARIADB_DATABASE" 2>&1)
+case $?:$said in
+0:*) ;;
+*'Too many connections'* | *max_user_connections*)
+	echo 'orch-warning: all of its connections are in use, so new clients are refused'
+	echo 'restart the application that holds them or make its pool smaller, or raise max_connections in settings'
+	exit 0
+	;;
+*)
+	printf '%s\n' "$said" | tail -n 1
+	exit 1
+	;;
+esac
+if [ $(($(stat -f -c '%a * %S' /var/lib/mysql))) -lt $((32 << 20)) ]; then
+	echo 'orch-warning: its disk is full, so writes fail or wait'
+	echo 'free some space on its node, or enlarge the disk'
+fi
