@@ -101,7 +101,7 @@ func eachLiteral(t *testing.T, dir string, f func(where, text string)) {
 // unknownCommand returns the part of a command that the CLI doesn't have, or "". It ignores arguments.
 func unknownCommand(root *cobra.Command, words []string) string {
 	cmd := root
-	for _, full := range words {
+	for i, full := range words {
 		word := strings.Trim(full, "`,;.:)'\"")
 		name, _, _ := strings.Cut(word, "=")
 		word, _, _ = strings.Cut(word, "|") // one of several alternatives
@@ -120,6 +120,8 @@ func unknownCommand(root *cobra.Command, words []string) string {
 				return "no command " + strconv.Quote(word)
 			}
 			cmd = next
+		case cmd.Name() == "exec" && strings.Contains(words[i-1], "/"):
+			return "" // the task's program has its own flags
 		}
 		if strings.ContainsAny(full[len(full)-1:], ";,") {
 			return "" // a list of commands
