@@ -100,8 +100,6 @@ func TestPostgresFaults(t *testing.T) {
 	p.orch("deploy", p.playbook(arguments+`image = "other:17"`))
 	p.answers("first", "TABLE names")
 	p.repairsCollations()
-	p.replacesSlowStandby()
-	p.onlyMembersConfirm()
 
 	started := p.onPrimary("SELECT pg_postmaster_start_time()")
 	before := p.orch(started...)
@@ -109,6 +107,8 @@ func TestPostgresFaults(t *testing.T) {
 	p.Doctor(p.Hosts[0]).Healed()
 	require.Equal(t, before, p.orch(started...))
 
+	p.replacesSlowStandby()
+	p.onlyMembersConfirm()
 	p.rejoinsDespiteLeak()
 }
 
