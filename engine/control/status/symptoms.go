@@ -135,7 +135,8 @@ func TaskProblem(svc *api.Service, all ...*api.Symptom) *api.ServiceProblem {
 		p.Advice = "end the pause on its host with `docker unpause` or `kill -CONT`, or run `orch service restart " +
 			svc.Id + "`"
 	case api.SymptomWarning:
-		p.Text, p.Advice = tasks+": "+first.Text, cmp.Or(first.Advice, "read `orch logs "+svc.Id+"`")
+		advice := strings.ReplaceAll(first.Advice, " STACK/", " "+svc.Stack+"/") // a task may not know its stack
+		p.Text, p.Advice = tasks+": "+first.Text, cmp.Or(advice, "read `orch logs "+svc.Id+"`")
 	case api.SymptomRequestsFailing: // no task has it
 	}
 	return p
