@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -187,16 +188,19 @@ func (a *archiveHosts) trials(since string) (all []moment) {
 		SELECT min(at) - part %% 2 * interval '1 microsecond' AS at FROM (
 			SELECT at, ntile(20) OVER (ORDER BY at) AS part FROM written, pg_xact_commit_timestamp(xmin) at
 			WHERE at > '%s+00'::timestamptz + '1ms') parts GROUP BY part) times ORDER BY at`, "at", since))) {
-		time, rows, _ := strings.Cut(strings.TrimSpace(line), "|")
-		all = append(all, moment{time, rows})
+		at, rows, _ := strings.Cut(strings.TrimSpace(line), "|")
+		all = append(all, moment{at, rows})
 	}
 	require.Len(a, all, 20)
 	return all
 }
 
-// archiveBackups returns the ids of the archive's backups.
-func (a *archiveHosts) archiveBackups() []string {
-	return regexp.MustCompile(`(?m)^[0-9a-f]{8}\b`).FindAllString(a.orch("backup", "ls", archive), -1)
+// lastBackup returns the time of the archive's newest backup.
+func (a *archiveHosts) lastBackup() time.Time {
+	text := regexp.MustCompile(`\d{4}-\d\d-\d\d \d\d:\d\d:\d\d`).FindString(a.orch("backup", "ls", archive))
+	taken, err := time.ParseInLocation(time.DateTime, text, time.Local)
+	require.NoError(a, err)
+	return taken
 }
 
 // The primary's host crashes twice while a client commits. Exactly the rows up to each of 20 times come back: 16 times
@@ -214,6 +218,8 @@ func TestPostgresArchiveTrials(t *testing.T) {
 				a.crashPrimary(instances)
 			}
 			trials := a.trials(since)
+			a.awaitHistory()
+			a.orch("backup", "run", archive)
 			for i, trial := range trials {
 				if i%5 != 0 {
 					a.orch(pitr("copy", trial.time)...)
@@ -271,17 +277,12 @@ func (a *archiveHosts) crashPrimary(instances int) {
 	a.awaitCommits()
 }
 
-// burn loses all servers just after a scheduled backup of the archive, which the cluster's stored state doesn't know
-// yet. The one before that has everything up to the call.
+// burn loses all servers after the next scheduled backup of the archive, and follows doctor's advice.
 func (a *archiveHosts) burn() {
 	a.Helper()
-	for range 2 {
-		known := a.archiveBackups()
-		a.Eventually("the archive is backed up", func() bool {
-			return slices.ContainsFunc(a.archiveBackups(), func(id string) bool { return !slices.Contains(known, id) })
-		})
-	}
-	a.orch("backup", "ls", archive, "-o", "wide")
+	previous := a.lastBackup()
+	a.Eventually("the archive is backed up", func() bool { return a.lastBackup().After(previous) })
+	a.Logf("at risk just before that backup has ended: %s", time.Since(previous))
 	burnt := a.ask("SELECT clock_timestamp()")
 	a.restoreCluster()
 	a.followAdvice("may lack commits")

@@ -52,6 +52,12 @@ await has 1 "$(now)"
 sum_at latest 3
 sum_at "$first" 1
 
+echo "After the loss of etcd, the last primary continues the history in a new generation."
+pg_ctl stop -s -D b; echo "cluster_name = 'two'" >>b/postgresql.conf; touch b/standby.signal
+start b; pg_ctl promote -s -D b
+await has 1 "$(now)"
+sum_at latest 3
+
 echo "The archive confirms no commit, even if any standby may."
 sql "ALTER SYSTEM SET synchronous_standby_names = '*'; SELECT pg_reload_conf()" >/dev/null
 await answers '*' 'SHOW synchronous_standby_names'

@@ -72,7 +72,7 @@ main() {
 	date --version 2>&1 | grep -q GNU ||
 		refuse "The archive needs GNU coreutils: give postgres() an image that is based on Debian."
 	trap 'stop; exit 0' INT TERM
-	touch "$run/well"
+	touch "$run/well" "$run/begun"
 	receiver='' base=''
 	while :; do
 		if [ -e "$run/reset" ]; then

@@ -46,7 +46,7 @@ compare() (
 	[ "$old_system" = "$system" ] || exec echo replaced
 	cd "$history/wal" || exit
 	repair
-	find_tail || exec echo gap
+	find_tail || exec echo intended # it has nothing to continue
 
 	# Within a generation, Patroni keeps every acknowledged commit.
 	is_failover=false
