@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -48,13 +47,7 @@ func pitr(args ...string) []string { return append([]string{"exec", archive, "pi
 // deployWith deploys a database with more arguments, and the writer.
 func (a *archiveHosts) deployWith(arguments string) {
 	a.Helper()
-	path := filepath.Join(a.Dir, "shop.star")
-	e2e.Must(a.T, os.WriteFile(path, []byte(`load("@orch//postgres.star", "postgres")
-db = postgres("db", version = 17, backup = backup("offsite", every = "1h"), `+arguments+`)
-web = service("web", `+writer+`, env = {"DATABASE_URL": db.url}, depends_on = [db.ready])
-stack("shop", services = db.services + [web])
-`), 0o600))
-	a.orch("deploy", path, "--yes")
+	a.orch("deploy", a.playbook(`backup = backup("offsite", every = "1h"), `+arguments), "--yes")
 }
 
 // ask returns the answer to a query of the application, as soon as there is one.
@@ -135,7 +128,7 @@ func TestPostgresArchiveRecipes(t *testing.T) {
 	doctor.Healed()
 
 	a.orch("service", "scale", archive+"=0")
-	doctor.Finds("orch service scale " + archive + "=1")
+	doctor.Finds("the database isn't being archived")
 	a.orch("service", "scale", archive+"=1")
 	doctor.Healed()
 

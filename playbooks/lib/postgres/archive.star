@@ -89,7 +89,7 @@ def _archive(servers, settings, dumps, host, folder, common):
 def archive_stopped(r):
     """The alert for an archive that was scaled to 0, which orch would take for intended. Releases store this name."""
     if r.replicas == 0:
-        return "the database isn't being archived; start the archive with `orch service scale %s=1`" % r.service
+        return "the database isn't being archived, because its archive is scaled to 0; scale it back to 1"
     return None
 
 def _is_single(servers):
