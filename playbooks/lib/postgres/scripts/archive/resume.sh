@@ -66,7 +66,7 @@ compare() (
 	theirs=$(ask "$ORCH_PG_HOST" "SELECT encode(sha256(pg_read_binary_file('pg_wal/${tail%.*}', 0, $length, true)),
 		'hex')") || exit
 	[ "$theirs  -" != "$(head -c "$length" "$tail" | sha256sum)" ] || exec echo same
-	[ -z "$fork" ] && [ "$(segment "$tail")" -lt "$(segment "00000000$oldest")" ] || exec echo replaced
+	[ -z "$fork$theirs" ] && [ "$(segment "$tail")" -lt "$(segment "$current")" ] || exec echo replaced
 	echo gap
 )
 
