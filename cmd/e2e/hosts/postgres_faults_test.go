@@ -84,6 +84,7 @@ func TestPostgresSingleFaults(t *testing.T) {
 	p.Doctor(p.Hosts[0]).Healed()
 
 	p.refuses("change them back", "deploy", p.playbook(arguments+`database = "typo"`))
+	p.orch("deploy", p.playbook(arguments+`database = "app"`))
 	p.answers("first", "TABLE names")
 
 	p.orch("exec", p.db, "psql", "postgres", "-c", "DROP DATABASE app (FORCE)")
@@ -104,6 +105,7 @@ func TestPostgresFaults(t *testing.T) {
 	started := p.onPrimary("SELECT pg_postmaster_start_time()")
 	before := p.orch(started...)
 	p.refuses("can't read the data of etcd 3.5", "deploy", p.playbook(arguments+`image = "older:17"`))
+	p.orch("deploy", p.playbook(arguments+`image = "other:17"`))
 	p.Doctor(p.Hosts[0]).Healed()
 	require.Equal(t, before, p.orch(started...))
 
