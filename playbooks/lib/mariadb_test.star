@@ -10,7 +10,7 @@ def test_it_is_the_official_image_with_verified_dumps(t):
     t.eq([(v.name, v.backup.consistency, v.backup.verify) for v in p.volumes], [("db-data", "dump", "db-check")])
     t.eq([s.name for s in p.secrets], ["db-a-b-password", "db-password", "db-wiki-password"])
 
-def test_settings_stay_text(t):
+def test_options_stay_text(t):
     text = "'; $(x) \"#"
     p = t.plan("testdata/mariadb.star", params = {"mode": text})
     t.eq(p.service("db").entrypoint[2:], ["--max_connections=50", "--slow_query_log=1", "--sql_mode=" + text])
@@ -23,7 +23,7 @@ def test_it_has_the_attributes_of_postgres(t):
     t.eq(db.url, "mysql://app:%s@db:3306/shop" % db.password.url_value)
     t.eq(db.databases["wiki"].url, "mysql://wiki:%s@db:3306/wiki" % db.databases["wiki"].password.url_value)
 
-def test_mistakes_name_the_way_out(t):
+def test_mistakes_in_mariadb_name_the_way_out(t):
     for arguments, message in [
         ({"name": 1}, "name must be a string"),
         ({"version": 11.8}, "in quotes"),

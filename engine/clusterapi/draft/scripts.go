@@ -1,7 +1,6 @@
 package draft
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -14,9 +13,9 @@ import (
 	"orch/internal/prose"
 )
 
-// scripts is the name of a folder of configs that orch's library declares. A newer library may change the files, the
-// liveness checks that run them, and the jobs that run them before a rollout. That would restart databases, so the
-// services that share such a folder keep the deployed one until one of them is replaced anyway.
+// scripts is the name of a folder of configs that orch's library declares. A newer library may change the files, and
+// the liveness checks that run them. That would restart databases, so the services that share such a folder keep the
+// deployed one until one of them is replaced anyway.
 type scripts string
 
 func (s scripts) has(config string) bool     { return strings.HasPrefix(config, string(s)+"/") }
@@ -45,17 +44,13 @@ func (d *Draft) keepScripts(old *api.StackSpec) {
 // keep puts the scripts of old into next, and returns the services that keep them. It changes nothing and returns nil
 // if the scripts are the same, or if one of those services is new, is replaced or is to be refreshed.
 func (s scripts) keep(old, next *api.StackSpec, refresh []string) (kept []string) {
-	tasks, added, isSame := map[*api.ServiceSpec]*api.TaskSpec{}, []string(nil), true
+	tasks, isSame := map[*api.ServiceSpec]*api.TaskSpec{}, true
 	for _, svc := range next.Services {
+		if !slices.ContainsFunc(svc.Task.Configs, s.isFile) {
+			continue
+		}
 		was := taskOf(old, svc.Name)
-		runsFirst := func(o *api.ServiceSpec) bool { return slices.Contains(o.Update.GetBefore(), svc.Name) }
-		switch {
-		case !slices.ContainsFunc(svc.Task.Configs, s.isFile):
-			continue
-		case was == nil && slices.ContainsFunc(next.Services, runsFirst):
-			added = append(added, svc.Name)
-			continue
-		case !s.isStored(was, old) || slices.Contains(refresh, svc.Name):
+		if !s.isStored(was, old) || slices.Contains(refresh, svc.Name) {
 			return nil
 		}
 		tasks[svc] = s.withFilesOf(was, svc.Task)
@@ -69,13 +64,8 @@ func (s scripts) keep(old, next *api.StackSpec, refresh []string) (kept []string
 	if isSame || kept == nil {
 		return nil
 	}
-	isAdded := func(name string) bool { return slices.Contains(added, name) }
-	next.Services = slices.DeleteFunc(next.Services, func(svc *api.ServiceSpec) bool { return isAdded(svc.Name) })
-	for _, svc := range next.Services {
-		if svc.Update != nil {
-			svc.Update.Before = slices.DeleteFunc(svc.Update.Before, isAdded)
-		}
-		svc.Task = cmp.Or(tasks[svc], svc.Task)
+	for svc, t := range tasks {
+		svc.Task = t
 	}
 	next.Configs = slices.DeleteFunc(next.Configs, s.isConfig)
 	for _, c := range old.Configs {
