@@ -78,6 +78,12 @@ func TestPostgresSingleFaults(t *testing.T) {
 	p.orch("deploy", p.playbook(arguments+`database = "app"`))
 	p.repairsCollations()
 
+	// A process that a check or an operator leaves behind is killed, and the server doesn't take that for a crash.
+	orphan := p.orch("exec", p.db, "sh", "-c", "sleep 999 >/dev/null 2>&1 & echo $!")
+	p.orch("exec", p.db, "sh", "-c", "kill -KILL $0; while [ -e /proc/$0 ]; do sleep 0.1; done", orphan)
+	p.awaitCommits()
+	require.NotContains(t, p.orch("logs", p.db), "terminated by signal")
+
 	stop := p.background("exec", "shop/web", "python3", "-c", leak)
 	require.Equal(t, "first", p.followAdvice("running out of connections", "-Atc", "TABLE names"))
 	stop()

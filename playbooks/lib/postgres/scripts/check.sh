@@ -12,7 +12,7 @@ warn() {
 	exit 0
 }
 
-# look gives psql 5 seconds. It leaves no process behind, as PostgreSQL would inherit that and take its end for a crash.
+# look gives psql 5 seconds.
 look() {
 	psql --no-password --no-psqlrc -qAt -d "$1" -v exec="$exec" -v db="$POSTGRES_DB" \
 		-c '\o /dev/null' -f "$here/make-room.sql" -c '\o' -f "$here/warnings.sql" &

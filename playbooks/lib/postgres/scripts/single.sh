@@ -3,6 +3,7 @@
 # that it doesn't expect, and only reads the password when it creates one. The arguments are those of postgres.
 set -e
 . "${0%/*}/common.sh"
+. "${0%/*}/private.sh"
 
 [ ! -e "$volume/member" ] || refuse "This volume belongs to one of three instances, so it may lack the newest" \
 	"commits. Deploy instances = 3 again, or fill it from a backup with \`orch volume restore\`."
@@ -27,6 +28,7 @@ if [ -s "$PGDATA/PG_VERSION" ]; then
 	[ "$version" = "$installed" ] || refuse "The data is from PostgreSQL $version, which version $installed can't" \
 		"read. Deploy version = $version again, or fill the volume from a backup with \`orch volume restore\`."
 	chmod 700 "$PGDATA"
+	rm -f "$PGDATA/postmaster.pid" # its id is from another container, and may belong to any process in this one
 	# shellcheck disable=SC2086 # a list of options
 	if ! set_password "$@" $session -c exit_on_error=on "$POSTGRES_DB" && {
 		[ "${previous:-$POSTGRES_DB}" != "$POSTGRES_DB" ] || ! set_password "$@" $session -c exit_on_error=on template1
@@ -39,9 +41,16 @@ fi
 [ "$previous" = "$POSTGRES_DB" ] || printf '%s\n' "$POSTGRES_DB" >"$volume/database" || :
 
 if [ -n "$ORCH_PG_DATABASES$ORCH_PG_EXTENSIONS" ]; then
-	. "${0%/*}/private.sh"
 	start_privately "$@"
 	sh "${0%/*}/setup.sh" || : # check.sh reports a failure, and the other databases may work
 	stop_privately
 fi
-exec docker-entrypoint.sh postgres "$@"
+[ $$ = 1 ] || exec docker-entrypoint.sh postgres "$@"
+
+# The first process inherits the orphans of checks and of `orch exec`. PostgreSQL would take the end of one for a crash,
+# and close all connections.
+set +e
+docker-entrypoint.sh postgres "$@" &
+server=$!
+trap 'stop_privately; exit 0' INT TERM
+wait $server
