@@ -9,7 +9,7 @@ _EVERY = "2m"
 _WAL_KEEP_SIZE = "1GB"
 
 def with_archive(services, archive, dumps, host, folder, common):
-    """Returns the services of a database, with those of its archive if it has one. The servers come first."""
+    """Returns a database's services, and its archive if it has one. The servers come first."""
     if type(archive) != "bool":
         fail("postgres: archive must be True or False, not %r" % (archive,))
     if not archive:

@@ -23,7 +23,7 @@ CONFIRMED = "replay_lsn" if server.SETTINGS.get("synchronous_commit") == "remote
 
 
 class Guard:
-    """Belongs to one Watch. It has its own connection, because that of the watch waits for commits."""
+    """Belongs to one Watch. It has its own connection, because the watch's waits for commits."""
 
     def __init__(self, watch):
         self.synchronous = None  # on the primary, the id of the synchronous standby

@@ -2,7 +2,7 @@
 # Runs a server that no client can reach, through the entrypoint of the image. If there is no data, that first creates a
 # database and runs /docker-entrypoint-initdb.d.
 
-# start_privately returns once the server is ready. The arguments are those of postgres.
+# start_privately returns once the server is ready. The arguments go to postgres.
 start_privately() {
 	# Dumps and loads recognize a temporary server by the last four arguments, and wait for the real one.
 	docker-entrypoint.sh postgres "$@" -c listen_addresses= -p 5432 &
