@@ -21,3 +21,12 @@ func PlaybookHash(b *api.Bundle) string {
 	slices.SortFunc(own, func(a, b *api.BundleFile) int { return strings.Compare(a.Path, b.Path) })
 	return Hash(&api.Bundle{Root: b.GetRoot(), Files: own})
 }
+
+// ScriptFolder returns the folder of a config that the library declares as one of its scripts, or "".
+func ScriptFolder(config, origin string) string {
+	folder, _, isInFolder := strings.Cut(config, "/")
+	if lastPlace := origin[strings.LastIndexByte(origin, ' ')+1:]; !isInFolder || !IsLibrary(lastPlace) {
+		return ""
+	}
+	return folder
+}

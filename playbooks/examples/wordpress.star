@@ -7,6 +7,8 @@ Add a backup target named offsite first. Open the site right away: whoever does 
 
 load("@orch//mariadb.star", "mariadb")
 
+PHP = "upload_max_filesize = 64M\npost_max_size = 64M\n"
+
 domain = param("domain", default = "blog.localhost", doc = "hostname of the site")
 target = param("backups", default = "offsite", doc = "from `orch backup target add`; empty for no backups")
 hourly = backup(target, every = "1h") if target else None
@@ -22,10 +24,11 @@ site = dict(image = "wordpress:6", mounts = [mount(files, "/var/www/html")], env
     "WORDPRESS_DB_PASSWORD": db.password,
     "WORDPRESS_CONFIG_EXTRA": "define('DISABLE_WP_CRON', true);",
 })
+limits = config("php", path = "/usr/local/etc/php/conf.d/uploads.ini", content = PHP)
 https = route(domain, tls = "internal" if domain.endswith(".localhost") else "acme")
-answers = health.http("/wp-login.php", port = 80, status = range(200, 400), timeout = "10s")
+up = health.http("/wp-login.php", port = 80, status = range(200, 400), timeout = "10s")
 
-web = service("web", ports = [80], routes = [https], health = answers, depends_on = [db.ready], **site)
+web = service("web", ports = [80], routes = [https], health = up, configs = [limits], depends_on = [db.ready], **site)
 cron = job("cron", command = ["php", "wp-cron.php"], user = "www-data", schedule = "*/5 * * * *", **site)
 
 stack("blog", services = db.services + [web], jobs = [cron])

@@ -80,7 +80,7 @@ def mariadb(
     data = volume(name + "-data", backup = backup and _dumps(backup, name, check, common))
     server = service(
         name,
-        entrypoint = _script("start") + options,
+        command = _script("start") + options,  # not an entrypoint, which `orch console` would keep
         env = {
             "MARIADB_DATABASE": database,
             "MARIADB_PASSWORD_FILE": main["password"].path,

@@ -13,7 +13,7 @@ def test_it_is_the_official_image_with_verified_dumps(t):
 def test_options_stay_text(t):
     text = "'; $(x) \"#"
     p = t.plan("testdata/mariadb.star", params = {"mode": text})
-    t.eq(p.service("db").entrypoint[2:], ["--max_connections=50", "--slow_query_log=1", "--sql_mode=" + text])
+    t.eq(p.service("db").command[2:], ["--max_connections=50", "--slow_query_log=1", "--sql_mode=" + text])
 
 def test_it_has_the_attributes_of_postgres(t):
     db = mariadb("db", "10.11", database = "shop", databases = ["wiki"])

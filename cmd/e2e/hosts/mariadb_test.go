@@ -128,9 +128,10 @@ func TestWordPress(t *testing.T) {
 		t.Helper()
 		return curl("/?rest_route=/wp/v2/"+route, append(args, "-H", nonce)...)
 	}
+	upload := strings.Repeat("an upload\n", 3e5) // more than PHP accepts by default
+	e2e.Must(t, os.WriteFile(filepath.Join(r.Dir, "note.txt"), []byte(upload), 0o600))
 	media := regexp.MustCompile(`(?s)^\{"id":(\d+).*"source_url":"https://blog.localhost([^"]*)"`).FindStringSubmatch(
-		strings.ReplaceAll(api("media", "-H", `Content-Disposition: attachment; filename="note.txt"`,
-			"-H", "Content-Type: text/plain", "-d", "an upload"), `\/`, "/"))
+		strings.ReplaceAll(api("media", "-F", "file=@"+filepath.Join(r.Dir, "note.txt")), `\/`, "/"))
 	require.NotNil(t, media)
 
 	// Only cron publishes a post that has become due.
@@ -145,9 +146,9 @@ func TestWordPress(t *testing.T) {
 	r.orch("backup", "run", "blog")
 	r.orch("backup", "verify", r.data)
 	api("media/"+media[1]+"&force=true", "-X", "DELETE")
-	require.NotEqual(t, "an upload", curl(media[2]))
+	require.Contains(t, curl(media[2]), "Not Found")
 	r.orch("volume", "restore", "blog", "--yes")
-	require.Equal(t, "an upload", curl(media[2]))
+	require.Equal(t, "3000000", curl(media[2], "-o", "/dev/null", "-w", "%{size_download}"))
 	require.Contains(t, api("media/"+media[1]), "note.txt")
 	r.Doctor(r.Hosts[0]).Healed()
 }

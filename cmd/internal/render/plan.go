@@ -149,7 +149,7 @@ func printReferences(out io.Writer, s *api.StackSpec) {
 
 // PrintChanges prints changes with a line for each field, and where the playbook declares them.
 func PrintChanges(out io.Writer, changes []*api.Change) {
-	for _, c := range changes {
+	for _, c := range foldScripts(changes) {
 		line := fmt.Sprintf("%s %s %s", actionMarks[c.Action], c.Kind, spec.Shown(c.Name))
 		if e := Effect(c); e != "" {
 			line += " (" + e + ")"

@@ -142,7 +142,7 @@ func reachLines(reaches []*api.Reach) (lines []string) {
 }
 
 func changeLines(changes []*api.Change) (lines []string) {
-	for _, c := range changes {
+	for _, c := range foldScripts(changes) {
 		line := fmt.Sprintf("%s %s %s", cmp.Or(actionMarks[c.Action], "~"), c.Kind, spec.Shown(c.Name))
 		if e := Effect(c); e != "" {
 			line += " (" + e + ")"

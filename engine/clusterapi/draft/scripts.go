@@ -27,8 +27,7 @@ func (s scripts) isConfig(c *api.ConfigSpec) bool { return s.has(c.Name) }
 func (d *Draft) keepScripts(old *api.StackSpec) {
 	folders := map[scripts]bool{}
 	for _, c := range d.Release.Spec.Configs {
-		place := c.Origin[strings.LastIndexByte(c.Origin, ' ')+1:] // the last one
-		if folder, _, isInFolder := strings.Cut(c.Name, "/"); isInFolder && spec.IsLibrary(place) {
+		if folder := spec.ScriptFolder(c.Name, c.Origin); folder != "" {
 			folders[scripts(folder)] = true
 		}
 	}

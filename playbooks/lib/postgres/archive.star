@@ -64,7 +64,7 @@ def _archive(servers, settings, dumps, host, folder, common):
     login = password if is_single else servers.env["ORCH_PG_PASSWORD_FILE"]
     return service(
         name,
-        entrypoint = ["sh", _SCRIPTS + "/receive.sh"],
+        command = ["sh", _SCRIPTS + "/receive.sh"],  # not an entrypoint, which `orch console` would keep
         init = True,
         env = env | {
             "ORCH_PG_HOST": host,

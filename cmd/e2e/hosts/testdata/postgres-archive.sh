@@ -52,6 +52,16 @@ await has 1 "$(now)"
 sum_at latest 3
 sum_at "$first" 1
 
+echo "A database comes back with its last commit, although its drop is the next one."
+sql 'CREATE DATABASE victim'
+pause
+psql -h "$ORCH_PG_HOST" -d victim -Xqc 'CREATE TABLE r AS SELECT 5 AS n'
+before=$(show "$(now)")
+sql 'DROP DATABASE victim'
+receive
+await has 1 "$(now)"
+PGDATABASE=victim sum_at "$before" 5
+
 echo "After the loss of etcd, the last primary continues the history in a new generation."
 pg_ctl stop -s -D b; echo "cluster_name = 'two'" >>b/postgresql.conf; touch b/standby.signal
 start b; pg_ctl promote -s -D b
@@ -89,7 +99,7 @@ fill
 for _ in 1 2 3; do
 	pause; touch -d '5 days ago' archive/2/base-*/time; receive
 	await sh -c 'find archive/2 -name time -mmin -9 | grep -q .'
-	await has 2 "$(now)"
+	await has 2 $(($(now) + 1000000)) # the time of a base backup is rounded up
 done
 pause; prune 3 0 0
 [ "$(bases 2 | wc -l) $(find archive/2 -name data | wc -l)" = '3 3' ]

@@ -91,7 +91,7 @@ wordpress() {
 		for module in mpm_prefork authz_core dir mime; do
 			echo "LoadModule ${module}_module /usr/lib/apache2/modules/mod_$module.so"
 		done
-		printf '%s\n' "LoadModule php_module /usr/lib/apache2/modules/libphp$php.so" 'Listen 80' 'ServerName wordpress' \
+		printf '%s\n' "LoadModule php_module /usr/lib/apache2/modules/libphp$php.so" 'Listen 80' 'ServerName blog' \
 			'User www-data' 'Group www-data' 'PidFile /tmp/pid' 'ErrorLog /dev/stderr' 'TypesConfig /etc/mime.types' \
 			'DocumentRoot /var/www/html' 'DirectoryIndex index.php' 'AddHandler application/x-httpd-php .php'
 	} >"$root/etc/apache2/apache2.conf"
@@ -126,5 +126,6 @@ create() {
 		"$archive" "$image"
 }
 
-create mariadb 11.8 -c 'VOLUME /var/lib/mysql' -c 'CMD ["mariadbd"]'
-create wordpress 6 -c 'VOLUME /var/www/html' -c 'WORKDIR /var/www/html' -c 'CMD ["apache2-foreground"]'
+create mariadb 11.8 -c 'ENV LANG=C.UTF-8' -c 'VOLUME /var/lib/mysql' -c 'CMD ["mariadbd"]'
+create wordpress 6 -c 'ENV PHP_INI_SCAN_DIR=/usr/local/etc/php/conf.d' \
+	-c 'VOLUME /var/www/html' -c 'WORKDIR /var/www/html' -c 'CMD ["apache2-foreground"]'

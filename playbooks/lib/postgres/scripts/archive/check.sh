@@ -24,7 +24,8 @@ if [ -e "$run/well" ] && ! is_newer "$run/well" 1; then # a failover takes less 
 	warn "the archive is more than a minute behind the database" "see \`$logs\`"
 fi
 ! notice replaced || warn "the database has other data now, and may lack commits that the archive has, up to $last" \
-	"bring them back with \`$pitr restore end-$number --yes\`, or keep the current data with \`$pitr dismiss\`"
+	"stop your applications, as their newer writes are dropped, and run \`$pitr restore end-$number --yes\`; or keep \
+the current data with \`$pitr dismiss\`"
 warn_from "$run/base-problem"
 ! notice gap || warn "the archive has a gap after $last, because the database no longer had the WAL that it needed" \
 	"a new base backup ends the gap; raise wal_keep_size in settings if it recurs, and run \`$pitr dismiss\`"

@@ -84,7 +84,7 @@ case $command:$words in
 ls:) list ;;
 restore:?*) lock && restore "$words" ;;
 undo:) lock && undo ;;
-copy:stop) lock && discard "$run/copy" && echo "The copy is deleted." ;;
+copy:stop) lock && discard "$run/copy" && echo "There is no copy now." ;;
 copy:?*) lock && copy "$words" ;;
 verify:) lock && verify ;;
 dismiss:)

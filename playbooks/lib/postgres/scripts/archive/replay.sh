@@ -34,6 +34,27 @@ discard() {
 # replay N BASE [TIME] starts a server in $work with the commits up to a time, or with all that the history has. It sets
 # replayed to the time of the last one. No background worker runs, so nothing in the data can act on the outside.
 replay() {
+	replay_to "$1" "$2" ${3:+"--recovery_target_time=$(show "$3")"}
+	[ -n "$3" ] && [ -n "$(half_dropped)" ] || return 0
+	# A replay stops just before the next commit, and DROP DATABASE deletes the files before it commits. So find the id
+	# of the last commit, and stop just after that one.
+	echo "A database was dropped soon after that time, so the replay is repeated twice."
+	replay_to "$1" "$2" "--recovery_target_time=$(show $((${replayed:-$3} - 1)))"
+	id=$(sed -n 's/.*recovery stopping before [a-z]* of transaction \([0-9]*\).*/\1/p' "$work/log")
+	replay_to "$1" "$2" "--recovery_target_xid=$id"
+	dropped=$(half_dropped)
+	[ -z "$dropped" ] || refuse "Database $dropped was already being dropped at that time: choose an earlier one."
+}
+
+# half_dropped prints the databases in $work that can't be used, except for those that production has in that state.
+half_dropped() (
+	invalid='SELECT datname FROM pg_database WHERE datconnlimit = -2'
+	names=$(psql -XAt -h "$work" -p 5433 -d template1 -c "$invalid" 2>/dev/null)
+	[ -z "$names" ] || printf '%s\n' "$names" | grep -Fvx -e "$(ask "$ORCH_PG_HOST" "$invalid" 2>/dev/null)"
+)
+
+# replay_to N BASE [OPTION] replays once, up to the target in the option.
+replay_to() {
 	history=$archive/$1 last=$(last_of "$1")
 	read -r version <"$2/data/PG_VERSION"
 	[ "$version" = "$major" ] || refuse "That time is from PostgreSQL $version, which version $major can't read."
@@ -51,7 +72,7 @@ replay() {
 	serve "$work" --listen_addresses="$listen" --hot_standby=off --max_worker_processes=0 --autovacuum=off \
 		--restore_command="cd '$history' && for file in wal/%f wal/%f.partial open/%f wal/%f; do \
 			cp \$file '$work/data/%p' 2>/dev/null && exit; done" --recovery_target_action=promote \
-		--recovery_target_timeline=$((0x${timeline:-1})) ${3:+"--recovery_target_time=$(show "$3")"}
+		--recovery_target_timeline=$((0x${timeline:-1})) ${3:+"$3"}
 	status=$?
 	replayed=$(sed -n 's/.*last completed transaction was at log time //p' "$work/log" | tail -n 1)
 	replayed=${replayed:+$(date -d "$replayed" +%s%6N)}

@@ -17,12 +17,18 @@ find_servers() {
 	aside=$1 primary=$2.$ORCH_PG_MEMBERS taker=${3:-$2}.$ORCH_PG_MEMBERS
 }
 
+confirm_switch() {
+	echo "They lose every later commit, including all that is written until they restart."
+	[ -z "$ORCH_PG_MEMBERS" ] || echo "Clients then wait until a standby has copied the data, for a minute or more."
+	echo "The current data is kept for three days."
+	confirm
+}
+
 restore() {
 	locate "$1"
 	find_servers
 	echo "This takes all databases of $database back to $moment."
-	echo "They lose every commit since then, and restart. The current data is kept for three days."
-	confirm
+	confirm_switch
 	echo "Replaying the archive. The database keeps running."
 	# shellcheck disable=SC2034 # for replay
 	listen='*'
@@ -50,8 +56,7 @@ undo() {
 	[ -s "$archive/undo" ] || refuse "There is no restore to reverse."
 	read -r server name time <"$archive/undo"
 	echo "This returns all databases of $database to the data that was replaced at $(show "$time")."
-	echo "They lose every commit since then, and restart. The current data is kept for three days."
-	confirm
+	confirm_switch
 	switch "$server" "$name"
 	echo "The database has the data from $(show "$time") again. The same command reverses this."
 }

@@ -52,6 +52,6 @@ locate_time() {
 	done
 	[ -z "$before" ] || refuse_time "The archive doesn't have $(show "$target"). For the last state that it has" \
 		"before that, use end-$before in place of the time."
-	refuse_time "The archive begins after $(show "$target"). Older times are in its backups:" \
+	refuse_time "The archive begins after $(show "$target"). Its backups may have older times:" \
 		"\`orch backup ls $ORCH_PG_ARCHIVE_ID\` lists them, and docs/point-in-time.md explains how to use one."
 }
