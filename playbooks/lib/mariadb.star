@@ -131,7 +131,7 @@ def _dumps(given, name, check, common):
 def _check_arguments(name, version, backup, password, check_query):
     for what, text in [("name", name), ("check_query", check_query)]:
         if type(text) != "string" or not text:
-            fail("mariadb: %s must be a string, not %r" % (what, text))
+            fail("mariadb: %s must be a string that isn't empty, not %r" % (what, text))
     parts = version.split(".") if type(version) == "string" else []
     if len(parts) != 2 or not all([p.isdigit() for p in parts]) or [int(p, 10) for p in parts] < [10, 6]:
         fail('mariadb: version must be a series from "10.6" on, in quotes, such as "11.8", not %r; ' % (version,) +

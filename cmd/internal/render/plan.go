@@ -75,7 +75,7 @@ func PrintPlan(out io.Writer, p *api.Plan) {
 // changeCounts returns how many objects are created, updated and deleted.
 func changeCounts(changes []*api.Change) string {
 	count := map[string]int{}
-	for _, c := range changes {
+	for _, c := range foldScripts(changes) {
 		if !c.Kept {
 			count[c.Action]++
 		}

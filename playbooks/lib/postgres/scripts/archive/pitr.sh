@@ -80,6 +80,11 @@ is_confirmed=false token=$(now) command=$1 words=''
 for word; do # a time may come without quotes
 	case $word in --yes | -y) is_confirmed=true ;; *) words=${words:+$words }$word ;; esac
 done
+case $command in restore | undo | dismiss | reset)
+	[ -w "$archive" ] || refuse "A console can only read the archive, so use \`$pitr $command\`. If the archive is" \
+		"scaled to 0, first run \`orch service scale $ORCH_PG_ARCHIVE_ID=1\`."
+	;;
+esac
 case $command:$words in
 ls:) list ;;
 restore:?*) lock && restore "$words" ;;

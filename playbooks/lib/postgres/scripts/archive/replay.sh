@@ -38,7 +38,7 @@ replay() {
 	[ -n "$3" ] && [ -n "$(half_dropped)" ] || return 0
 	# A replay stops just before the next commit, and DROP DATABASE deletes the files before it commits. So find the id
 	# of the last commit, and stop just after that one.
-	echo "A database was dropped soon after that time, so the replay is repeated twice."
+	echo "A database was dropped soon after that time, so finding the last commit takes two more replays."
 	replay_to "$1" "$2" "--recovery_target_time=$(show $((${replayed:-$3} - 1)))"
 	id=$(sed -n 's/.*recovery stopping before [a-z]* of transaction \([0-9]*\).*/\1/p' "$work/log")
 	replay_to "$1" "$2" "--recovery_target_xid=$id"
