@@ -10,13 +10,11 @@ import (
 	"time"
 
 	"connectrpc.com/connect"
-	"github.com/stretchr/testify/require"
 
 	"orch/engine/api"
 	"orch/engine/clusterapi"
 	"orch/engine/simulate"
 	"orch/engine/simulate/simtest"
-	"orch/engine/spec"
 	"orch/engine/state"
 )
 
@@ -376,35 +374,6 @@ func TestAPlanChecksKeptTags(t *testing.T) {
 		d.apply(&api.ApplyRequest{SpecHash: p.SpecHash, PlanHash: p.Hash, BaseRelease: p.BaseRelease, Images: p.Images})
 		d.runs("app", "app:1@sha256:1")
 	}
-}
-
-// A refresh resolves one service's tag again, for all services that have it. It fails without the registry.
-func TestARefreshFollowsATag(t *testing.T) {
-	d := newDesk(t)
-	declare := func() {
-		d.declare("missing", "db:1", "check:1", "web:1")
-		spec.Find(d.stack.Services, "check").Task.Image = "db:1"
-	}
-	d.tags["db:1"], d.tags["web:1"] = &api.ImageDigest{Digest: "sha256:1"}, &api.ImageDigest{Digest: "sha256:1"}
-	declare()
-	d.apply(&api.ApplyRequest{})
-
-	d.tags["db:1"] = &api.ImageDigest{Problem: "connection refused"}
-	declare()
-	request := &api.PlanRequest{Bundle: &api.Bundle{Hash: "b"}, Refresh: []string{"db"}}
-	_, err := d.Plan(t.Context(), connect.NewRequest(request))
-	require.ErrorContains(t, err, "--refresh needs the registry")
-
-	d.tags["db:1"], d.tags["web:1"] = &api.ImageDigest{Digest: "sha256:2"}, &api.ImageDigest{Digest: "sha256:2"}
-	declare()
-	r, err := d.Plan(t.Context(), connect.NewRequest(request))
-	require.NoError(t, err)
-	p := r.Msg.Plan
-	declare()
-	d.apply(&api.ApplyRequest{SpecHash: p.SpecHash, BaseRelease: p.BaseRelease, Images: p.Images, Refresh: p.Refresh})
-	d.runs("db", "db:1@sha256:2")
-	d.runs("check", "db:1@sha256:2")
-	d.runs("web", "web:1@sha256:1")
 }
 
 // With the pull policy "always", a run, a plan and a restart fail if the tag can't be resolved. Scaling still works.

@@ -175,7 +175,7 @@ type moment struct{ time, rows string }
 // rowsUntil lists the rows by PostgreSQL's own record of their commits.
 const rowsUntil = "SELECT string_agg(id::text, ',' ORDER BY id) FROM written WHERE pg_xact_commit_timestamp(xmin) <= %s"
 
-// trials returns 20 times since another one: those of commits, or a microsecond before them.
+// trials returns 20 moments after a given time. Each is the time of a commit, or a microsecond before it.
 func (a *archiveHosts) trials(since string) (all []moment) {
 	for line := range strings.Lines(a.ask(fmt.Sprintf(`SELECT at, (`+rowsUntil+`) FROM (
 		SELECT min(at) - part %% 2 * interval '1 microsecond' AS at FROM (

@@ -79,7 +79,10 @@ func runAll(ctx context.Context, store Store, stack string, builds []*spec.Build
 	local := localImages{}
 	for _, b := range builds {
 		j := &job{Options: o, Build: b, store: store, stack: stack, name: spec.BuildName(b.Spec), local: local}
-		isRefreshed := func(svc *api.ServiceSpec) bool { return slices.Contains(o.Refresh, svc.Name) }
+		isRefreshed := func(svc *api.ServiceSpec) bool {
+			host, _, _ := strings.Cut(svc.Name, "/") // a sidecar is refreshed with its service
+			return slices.Contains(o.Refresh, host)
+		}
 		j.pulls = slices.ContainsFunc(b.Services, isRefreshed)
 		j.Rebuild = j.Rebuild || j.pulls
 		if err := j.identify(ctx); err != nil {

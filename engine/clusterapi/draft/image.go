@@ -35,10 +35,13 @@ func (b *Builder) resolve(ctx context.Context, old *api.StackSpec, d *Draft) err
 	retry := stuck(b.View(), d.Release.Stack)
 	old = spec.Programs(old)
 	refreshed := map[string]bool{} // all services with such a tag get the new image, as they do with a build
-	for _, name := range d.refresh {
-		refreshed[taskOf(d.Release.Spec, name).GetImage()] = true
+	programs := spec.Programs(d.Release.Spec).Services
+	for _, svc := range programs {
+		if slices.Contains(d.refresh, hostOf(svc)) {
+			refreshed[svc.Task.Image] = true
+		}
 	}
-	for _, svc := range spec.Programs(d.Release.Spec).Services {
+	for _, svc := range programs {
 		if !d.pins(hostOf(svc)) || !spec.Moves(svc.Task) {
 			continue
 		}
