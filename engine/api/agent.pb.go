@@ -1260,6 +1260,7 @@ type TaskNetwork struct {
 	Subnet        string                 `protobuf:"bytes,4,opt,name=subnet,proto3" json:"subnet,omitempty"`   // CIDR; its first address is the host's own
 	Address       string                 `protobuf:"bytes,5,opt,name=address,proto3" json:"address,omitempty"` // the task's
 	Mtu           int32                  `protobuf:"varint,6,opt,name=mtu,proto3" json:"mtu,omitempty"`
+	HasHostname   bool                   `protobuf:"varint,7,opt,name=has_hostname,json=hasHostname,proto3" json:"has_hostname,omitempty"` // the task's host name resolves to this address alone
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1334,6 +1335,13 @@ func (x *TaskNetwork) GetMtu() int32 {
 		return x.Mtu
 	}
 	return 0
+}
+
+func (x *TaskNetwork) GetHasHostname() bool {
+	if x != nil {
+		return x.HasHostname
+	}
+	return false
 }
 
 // Endpoints is the endpoint table, or its changes: the tasks that receive new
@@ -5564,14 +5572,15 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01J\x04\b\b\x10\t\"I\n" +
 	"\vImageRights\x12\x1a\n" +
 	"\x03ids\x18\x01 \x03(\tB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\x03ids\x12\x1e\n" +
-	"\x05names\x18\x02 \x03(\tB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\x05names\"\x9d\x01\n" +
+	"\x05names\x18\x02 \x03(\tB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\x05names\"\xca\x01\n" +
 	"\vTaskNetwork\x12(\n" +
 	"\x04spec\x18\x01 \x01(\v2\x14.orch.v1.NetworkSpecR\x04spec\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x10\n" +
 	"\x03vni\x18\x03 \x01(\rR\x03vni\x12\x16\n" +
 	"\x06subnet\x18\x04 \x01(\tR\x06subnet\x12\x18\n" +
 	"\aaddress\x18\x05 \x01(\tR\aaddress\x12\x10\n" +
-	"\x03mtu\x18\x06 \x01(\x05R\x03mtu\"\xc5\x05\n" +
+	"\x03mtu\x18\x06 \x01(\x05R\x03mtu\x12+\n" +
+	"\fhas_hostname\x18\a \x01(\bB\b\x88\xb5\x18\r\x98\xb5\x18\x01R\vhasHostname\"\xc5\x05\n" +
 	"\tEndpoints\x12\x12\n" +
 	"\x04full\x18\x01 \x01(\bR\x04full\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x124\n" +

@@ -133,6 +133,9 @@ func (a assigner) assignment(t *api.Task, known bool) *api.Assignment {
 			as.Networks = append(as.Networks, &api.TaskNetwork{Spec: n})
 		}
 	}
+	if n := hostnameNetwork(svc.Spec, as.Spec, as.Networks); n != nil {
+		n.HasHostname = true
+	}
 	stack := a.view.StackOf(svc, t.Version)
 	for _, mount := range as.Spec.GetMounts() {
 		if mount.Type != api.MountVolume {

@@ -105,7 +105,7 @@ func (r *Runtime) tryCreate(ctx context.Context, t *task.Task) (string, error) {
 			return "", err
 		}
 	}
-	full := r.withResolver(t)
+	full, ownAddress := withHosts(r.withResolver(t))
 	files, err := r.writeFiles(full)
 	if err != nil {
 		return "", err
@@ -138,6 +138,11 @@ func (r *Runtime) tryCreate(ctx context.Context, t *task.Task) (string, error) {
 	for _, n := range q.more {
 		err := r.docker().NetworkConnect(ctx, n.name, id, r.endpoint(t, n))
 		if err != nil && !connected(err) {
+			return "", err
+		}
+	}
+	if ownAddress != "" {
+		if err := r.writeHosts(ctx, id, files[len(files)-1], ownAddress); err != nil {
 			return "", err
 		}
 	}

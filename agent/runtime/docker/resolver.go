@@ -24,17 +24,23 @@ func (r *Runtime) withResolver(t *task.Task) *task.Task {
 	if r.cfg.Plane == nil || i < 0 || i > 0 && len(t.Spec.DockerAliases) == 0 {
 		return t
 	}
-	file := func(f *api.TaskFile) bool { return taskfiles.Path(f) == resolvConf }
-	mount := func(m *api.Mount) bool { return m.Target == resolvConf }
 	gateway := api.Gateway(t.Networks[i].Subnet)
-	if gateway == "" || slices.ContainsFunc(t.Files, file) || slices.ContainsFunc(t.Spec.Mounts, mount) {
+	if gateway == "" || hasPath(t, resolvConf) {
 		return t
 	}
 	text := "nameserver " + gateway + "\n" + searchDomains(t.Spec.DnsSearch) + "options ndots:0\n"
+	return withFile(t, &api.TaskFile{Name: "resolv.conf", Path: resolvConf, Mode: 0o444, Content: []byte(text)})
+}
+
+// hasPath reports whether a task declares a file or a mount at a path.
+func hasPath(t *task.Task, path string) bool {
+	return slices.ContainsFunc(t.Files, func(f *api.TaskFile) bool { return taskfiles.Path(f) == path }) ||
+		slices.ContainsFunc(t.Spec.Mounts, func(m *api.Mount) bool { return m.Target == path })
+}
+
+func withFile(t *task.Task, f *api.TaskFile) *task.Task {
 	all := *t
-	all.Files = append(slices.Clip(t.Files), &api.TaskFile{
-		Name: "resolv.conf", Path: resolvConf, Mode: 0o444, Content: []byte(text),
-	})
+	all.Files = append(slices.Clip(t.Files), f)
 	return &all
 }
 

@@ -143,7 +143,8 @@ func (r *Runtime) Prepare(ctx context.Context, t *task.Task, progress func(strin
 		_, err = r.ensureVolumes(ctx, named)
 	}
 	if err == nil {
-		_, err = r.writeFiles(r.withResolver(named))
+		full, _ := withHosts(r.withResolver(named))
+		_, err = r.writeFiles(full)
 	}
 	if err != nil {
 		return fmt.Errorf("cannot prepare task %q: %w", t.ID, r.orShutdown(ctx, err))
