@@ -43,6 +43,19 @@ func (im *importer) hosts(name string, t text) text {
 	}))
 }
 
+// noteAddresses makes a note of each static address in the keys of a service that are passed on as they are.
+func (im *importer) noteAddresses(s *service) {
+	for _, key := range []string{"extra_hosts", "dns", "command", "entrypoint", "healthcheck"} {
+		value, _ := im.vars.resolve(scalar(s.node[key]))
+		for _, address := range ipv4.FindAllString(value, -1) {
+			if of := im.static[address]; of != nil {
+				im.note(below(s.path, key), "%s has the fixed address %s of %s, but orch chooses addresses, so only "+
+					"that service's name and aliases lead to it", key, address, of.as)
+			}
+		}
+	}
+}
+
 // addresses makes a note of each static address in t, other than those of s, which may be nil. name says what t is.
 func (im *importer) addresses(s *service, name string, t text, at []string) {
 	if len(im.static) == 0 {

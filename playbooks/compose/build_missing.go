@@ -135,7 +135,5 @@ func (im *importer) choiceOf(s *service) BuildChoice {
 
 // markBuilt records that a service is built in place of an image.
 func (im *importer) markBuilt(s *service, image string) {
-	host := cmp.Or(im.byName[s.host], s)
-	labels, _ := host.args["labels"].(dict)
-	host.args["labels"] = append(labels, part{key: text(builtLabel + s.as), value: text(image)})
+	cmp.Or(im.byName[s.host], s).setLabel(builtLabel+s.as, image)
 }

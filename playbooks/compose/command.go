@@ -47,6 +47,11 @@ func (im *importer) words(s *service, words []any) list {
 // later ones read \n and \t differently.
 func (im *importer) split(s *service, at []string, line text) ([]text, error) {
 	line = im.concealed(line)
+	for _, r := range string(line) {
+		if IsUse(r) {
+			im.vars.uses[UseIndex(r)].isSplit = true
+		}
+	}
 	want, err := shellwords.Parse(im.filled(line, false))
 	if err != nil {
 		return nil, err

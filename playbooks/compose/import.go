@@ -128,6 +128,7 @@ func convert(p *Project, o Options, fixed map[string]bool) *importer {
 			im.service(s)
 		}
 	}
+	im.keepNewlines()
 	im.nameConfigs()
 	im.builds()
 	im.sidecars()

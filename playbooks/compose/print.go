@@ -202,6 +202,7 @@ func (p *printer) text(t text) string {
 
 // joined is text without verbatim().
 func (p *printer) joined(t text) string {
+	t = text(p.vars.replace(t, func(u use, own string) string { return own + u.newlines }))
 	if u := p.vars.only(t); u != nil {
 		return p.use(*u, true)
 	}

@@ -71,10 +71,14 @@ func (im *importer) noteDeferred(at []string, what, until string) {
 // markCorrected labels a service that is deployed with the corrected translation.
 func (im *importer) markCorrected(s *service) {
 	if im.options.Deploy && s.host == "" && !im.isReleased(s) {
-		labels, _ := s.args["labels"].(dict)
-		labels = slices.DeleteFunc(labels, func(p part) bool { return p.key == text(correctedLabel) })
-		s.args["labels"] = append(labels, part{key: text(correctedLabel), value: text(correctedValue)})
+		s.setLabel(correctedLabel, correctedValue)
 	}
+}
+
+func (s *service) setLabel(name, value string) {
+	labels, _ := s.args["labels"].(dict)
+	labels = slices.DeleteFunc(labels, func(p part) bool { return p.key == text(name) })
+	s.args["labels"] = append(labels, part{key: text(name), value: text(value)})
 }
 
 // hasSameTasks reports whether a service would keep its tasks from one stack to the next.

@@ -166,6 +166,14 @@ func (im *importer) service(s *service) {
 	if s.host == "" && !im.defersTask(s, s.path, "") {
 		s.args["keep_image_volumes"] = word("True")
 	}
+	if s.job && s.host == "" && !im.project.Swarm {
+		im.note(s.path, "a one-off service only runs again when its image or settings change, or with "+
+			"`orch job run`, whereas Compose runs it at each `up`")
+	}
+	if !unset(s.node["cpu_count"]) {
+		im.note(below(s.path, "cpu_count"), "cpu_count limits the CPU time, whereas Docker ignores it on Linux")
+	}
+	im.noteAddresses(s)
 	im.cleared(s)
 	if unset(s.node["networks"]) && unset(s.node["network_mode"]) {
 		im.defaultNetwork(s)

@@ -166,7 +166,7 @@ var serviceRows = []Row{
 	{"services.*.mem_limit", Mapped, "resources(memory_limit = ...)"},
 	{"services.*.mem_reservation", Mapped, "resources(memory = ...)"},
 	{"services.*.mem_swappiness", Ignored, "orch doesn't change how memory is swapped"},
-	{"services.*.memswap_limit", Ignored, "orch doesn't change how memory is swapped"},
+	{"services.*.memswap_limit", Ignored, "a task with a memory limit gets no swap"},
 	{"services.*.models", Refused, "orch runs no AI models by itself: run a model server as a service"},
 	{"services.*.network_mode", Mapped, "host and none: that network of Docker; service:NAME: a sidecar() of that " +
 		"service"},

@@ -48,6 +48,8 @@ type use struct {
 	fallback    string   // stands for it if the variable is empty
 	alternative string   // stands for it unless the variable is empty
 	substituted bool     // from.Value stands for it
+	isSplit     bool     // it is in a line that is split into words, which takes care of its newlines
+	newlines    string   // follow it in the playbook; see secrets_newline.go
 }
 
 // isSecretive reports whether the name of the variable, or of one in its word, says that it holds a secret.
