@@ -16,16 +16,18 @@ import (
 	"orch/internal/testneed"
 )
 
-// TestComposeRunsAlike runs the projects in testdata/compose with docker-compose and with orch, first on one machine
+// TestComposeRunsAlike runs the projects in testdata/compose with Compose 2 and with orch, first on one machine
 // and then on a cluster, and compares what probes see in their containers.
 //
 // The comment of each archive is a script for the functions of testdata/compose/lib.sh, which prints lines NAME: VALUE.
 // Its file "sees" has what they are under Compose, so that a broken probe can't pass. Its file "notes" has lines
-// NAME: REGEXP. A value may only differ under orch if orch prints something that matches.
+// NAME: REGEXP. A value may only differ under orch if orch prints something that matches. For the file
+// "differences", see compareContainers.
 func TestComposeRunsAlike(t *testing.T) {
-	testneed.Programs(t, "busybox", "docker-compose")
+	testneed.Programs(t, "busybox", "apt-get", "dpkg-deb")
 	w := newHosts(t, testhosts.Options{Docker: true})
 	peer, first, second := w.Hosts[0], w.Hosts[1], w.Hosts[2]
+	e2e.Must(t, e2e.Command(t, "testdata/compose2.sh", w.Dir+"/docker-compose").Run())
 	lib, err := filepath.Abs("testdata/compose/lib.sh")
 	e2e.Must(t, err)
 	e2e.Must(t, os.WriteFile(filepath.Join(w.Dir, "lib.sh"), []byte(e2e.Read(t, lib)), 0o644))
@@ -80,7 +82,7 @@ func (w *world) runShape(h *testhosts.Host, mode, name, file string) {
 	log := filepath.Join(filepath.Dir(dir), "log")
 	cmd := e2e.On(w.T, h, "sh", "-ec", `. "$0/lib.sh"; cd "$1"; `+string(archive.Comment), w.Dir, dir)
 	cmd.Env = append(cmd.Env, "MODE="+mode, "LOG="+log, "ADDRESS="+h.Addr, "ORCH="+w.Program(),
-		"ORCH_HOME=/var/lib/orch", "ORCH_CONTEXT=local")
+		"ORCH_HOME=/var/lib/orch", "ORCH_CONTEXT=local", "COMPOSE="+w.Dir+"/docker-compose")
 	out, err := cmd.Output()
 	printed, _ := os.ReadFile(log) // a script may fail before it writes any
 	if err != nil {
@@ -100,6 +102,9 @@ func (w *world) runShape(h *testhosts.Host, mode, name, file string) {
 	}
 	if len(problems) > 0 || len(saw) != len(sees) {
 		w.Errorf("%s\nThe probes saw:\n%s\nThe commands printed:\n%s", strings.Join(problems, "\n"), out, printed)
+	}
+	if mode != "compose" {
+		w.compareContainers(filepath.Join(w.Dir, "compose", name, name+"compose"), dir, string(printed))
 	}
 }
 

@@ -7,35 +7,26 @@
 set -eu
 image=${1:?usage: postgres-patroni-image.sh IMAGE [PACKAGES]}
 more=${2:-}
-cache=${XDG_CACHE_HOME:-$HOME/.cache}/orch-test
+# shellcheck source-path=SCRIPTDIR source=debian13.sh
+. "$(dirname "$0")/debian13.sh"
 archive=$cache/postgres-patroni-$(echo "$more" | cat "$0" - | sha256sum | cut -c1-12).tar
-work=$(mktemp -d)
-trap 'rm -rf "$work"' EXIT
 root=$work/root
 
 download() {
-	# shellcheck disable=SC2016 # a field of apt
-	mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Label: Debian' | head -n 1)
-	[ -n "$mirror" ] || { echo "apt knows no mirror of Debian; run apt-get update" >&2; exit 1; }
-	mkdir -p "$work/lists/partial" "$work/none" "$cache"
-	echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $mirror trixie main" >"$work/sources.list"
-	set -- -qq -o Dir::Etc::sourcelist="$work/sources.list" -o Dir::Etc::sourceparts="$work/none" \
-		-o Dir::State::lists="$work/lists" -o Dir::State::status=/dev/null -o Dir::Cache="$work" \
-		-o APT::Sandbox::User=root -o APT::Install-Recommends=0 -o Acquire::Languages=none
-	apt-get "$@" update
+	prepare_apt
 	# shellcheck disable=SC2086 # a list of names
-	packages=$(apt-get "$@" -s install postgresql-17 patroni python3-etcd python3-psycopg2 etcd-server $more \
+	packages=$(apt -s install postgresql-17 patroni python3-etcd python3-psycopg2 etcd-server $more \
 		bash dash coreutils findutils grep gzip sed tar zstd util-linux libc-bin | awk '/^Inst / { print $2 }' |
 		grep -Ev '^(libllvm|libz3|perl|libperl|locales|dpkg|debconf|systemd|libsystemd-shared|postgresql-.*common)')
 	# shellcheck disable=SC2086 # a list of names
-	(cd "$work/none" && apt-get "$@" download $packages)
+	(cd "$work/debs" && apt download $packages)
 }
 
 unpack() {
 	mkdir -p "$root/usr/bin" "$root/usr/sbin" "$root/usr/lib" "$root/usr/lib64" "$root/run" "$root/var"
 	for dir in bin sbin lib lib64; do ln -s "usr/$dir" "$root/$dir"; done
 	ln -s /run "$root/var/run"
-	for deb in "$work"/none/*.deb; do
+	for deb in "$work"/debs/*.deb; do
 		dpkg-deb --fsys-tarfile "$deb" | tar -C "$root" -x --keep-directory-symlink --exclude ./usr/share/doc \
 			--exclude ./usr/share/man --exclude ./usr/share/locale --exclude ./usr/share/info --exclude gconv \
 			--exclude bitcode --exclude 'llvmjit*' --exclude ./usr/share/postgresql/17/man

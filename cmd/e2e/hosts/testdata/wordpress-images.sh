@@ -4,27 +4,16 @@
 # in https://github.com/docker-library/wordpress, at bf223d1c2.
 # The first run needs root and the mirror of this machine's apt; later ones use its cached result.
 set -eu
-cache=${XDG_CACHE_HOME:-$HOME/.cache}/orch-test
+# shellcheck source-path=SCRIPTDIR source=debian13.sh
+. "$(dirname "$0")/debian13.sh"
 suffix=$(sha256sum <"$0" | cut -c1-12).tar
-work=$(mktemp -d)
-trap 'rm -rf "$work"' EXIT
 root=$work/root
-
-apt() {
-	apt-get -qq -o Dir::Etc::sourcelist="$work/sources.list" -o Dir::Etc::sourceparts="$work/debs" \
-		-o Dir::State::lists="$work/lists" -o Dir::State::status=/dev/null -o Dir::Cache="$work" \
-		-o APT::Sandbox::User=root -o APT::Install-Recommends=0 -o Acquire::Languages=none "$@"
-}
 
 # unpack fills $root with packages and their dependencies, without running their scripts.
 unpack() {
 	rm -rf "$root" "$work/debs"
-	mkdir -p "$work/lists/partial" "$work/debs" "$cache" "$root/run" "$root/var" "$root/usr/local/bin"
-	# shellcheck disable=SC2016 # a field of apt
-	mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Label: Debian' | head -n 1)
-	[ -n "$mirror" ] || { echo "apt knows no mirror of Debian; run apt-get update" >&2; exit 1; }
-	echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $mirror trixie main" >"$work/sources.list"
-	apt update
+	mkdir -p "$root/run" "$root/var" "$root/usr/local/bin"
+	prepare_apt
 	packages=$(apt -s install bash dash coreutils findutils grep sed tar hostname libc-bin "$@" |
 		awk '/^Inst / { print $2 }' | grep -Ev '^(perl|libperl|dpkg|debconf|systemd|libsystemd-shared|galera)')
 	# shellcheck disable=SC2086 # a list of names

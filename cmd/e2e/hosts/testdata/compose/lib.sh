@@ -36,7 +36,7 @@ up() {
 	projects="$PWD ${projects-}"
 	trap down EXIT
 	if [ "$MODE" = compose ]; then
-		docker-compose "$@" up -d
+		"$COMPOSE" "$@" up -d
 	elif [ $# = 0 ]; then
 		"$ORCH" deploy --yes --timeout "${TIMEOUT:-3m}" compose.yml
 	else
@@ -47,17 +47,29 @@ up() {
 down() {
 	for folder in $projects; do
 		cd "$folder" || return
-		if [ "$MODE" = compose ]; then docker-compose down -t 1; else "$ORCH" stack rm --yes "$(project)"; fi || true
+		if [ "$MODE" = compose ]; then "$COMPOSE" down -t 1; else "$ORCH" stack rm --yes "$(project)"; fi || true
 	done >/dev/null 2>&1
 }
 
 # inside SERVICE SCRIPT runs a script in a container.
 inside() {
 	if [ "$MODE" = compose ]; then
-		docker-compose exec -T "$1" sh -c "$2"
+		"$COMPOSE" exec -T "$1" sh -c "$2"
 	else
 		"$ORCH" exec "$(project)/$1" -- sh -c "$2"
 	fi </dev/null
+}
+
+# inspect SERVICE... saves what Docker says about each service's container, for the comparison with Compose's.
+inspect() {
+	for service; do
+		if [ "$MODE" = compose ]; then
+			id=$("$COMPOSE" ps -aq "$service")
+		else # a sidecar's container is named after its task
+			id=$(docker ps -a --format '{{.Names}}' | grep -E "^orch-$(project)-(.*-)?${service}[-.0-9]*-[0-9a-f]{6}$")
+		fi
+		docker inspect "$id" >"$service.inspect"
+	done 2>>"$LOG"
 }
 
 # fetch SERVICE HOST prints the page that a container gets from a host name, or fails.
