@@ -227,10 +227,7 @@ func (r *Runtime) Stop(ctx context.Context, t *task.Task) error {
 		}
 		_ = st.Shim.await(patient)
 	} else if st.Child.alive() {
-		_ = unix.Kill(-st.Child.PID, unix.Signal(l.StopSignal))
-		grace, cancel := context.WithTimeout(ctx, l.Grace)
-		defer cancel()
-		_ = st.Child.await(grace)
+		l.stopGroup(ctx, st.Child.PID)
 	}
 	if ctx.Err() != nil {
 		return fail(ctx.Err())

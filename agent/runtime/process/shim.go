@@ -182,20 +182,24 @@ func (s *supervisor) procs() []int {
 }
 
 // supervise reaps processes until the command has ended, and returns its status. On
-// SIGTERM it stops the command.
-func (s *supervisor) supervise() syscall.WaitStatus {
-	var kill <-chan time.Time
-	for {
-		if status, ended := s.reap(); ended {
+// SIGTERM it stops the command, and also waits for its process group.
+func (s *supervisor) supervise() (status syscall.WaitStatus) {
+	var stopped chan struct{} // not nil during a stop
+	for hasEnded := false; ; {
+		if w, ended := s.reap(); ended {
+			status, hasEnded = w, true
+		}
+		if hasEnded && stopped == nil {
 			return status
 		}
 		select {
 		case sig := <-s.signals:
-			if sig == unix.SIGTERM && kill == nil {
-				_ = unix.Kill(-s.child, unix.Signal(s.launch.StopSignal))
-				kill = time.After(s.launch.Grace)
+			if sig == unix.SIGTERM && stopped == nil {
+				stopped = make(chan struct{})
+				go func() { s.launch.stopGroup(context.Background(), s.child); close(stopped) }()
 			}
-		case <-kill:
+		case <-stopped:
+			stopped = nil
 			_ = proctree.Kill(context.Background(), s.procs)
 		}
 	}

@@ -21,9 +21,11 @@ import (
 type Stat struct {
 	State  byte
 	Parent int
+	Group  int
 	// Exiting is set once the process has begun to exit (PF_EXITING).
 	Exiting bool
 	Start   uint64 // clock ticks since boot: process ids are reused, this pair isn't
+	Ignored uint64 // bit n-1 is set if it ignores signal n
 }
 
 // Ended reports whether the process only waits to be reaped.
@@ -49,11 +51,13 @@ func readStat(dir string) (s Stat, ok bool) {
 	}
 	// The name in parentheses may contain any character, so find the last ")".
 	fields := strings.Fields(string(text[bytes.LastIndexByte(text, ')')+1:]))
-	if len(fields) < 20 {
+	if len(fields) < 31 {
 		return s, false
 	}
 	s.State = fields[0][0]
 	s.Parent, _ = strconv.Atoi(fields[1])
+	s.Group, _ = strconv.Atoi(fields[2])
+	s.Ignored, _ = strconv.ParseUint(fields[30], 10, 64)
 	flags, _ := strconv.ParseUint(fields[6], 10, 64)
 	s.Exiting = flags&0x4 != 0
 	s.Start, err = strconv.ParseUint(fields[19], 10, 64)
@@ -75,6 +79,16 @@ func pids() []int {
 		}
 	}
 	return all
+}
+
+// Find returns a live process that matches, or 0.
+func Find(match func(pid int, s Stat) bool) int {
+	for _, pid := range pids() {
+		if s, ok := Read(pid); ok && !s.Ended() && match(pid, s) {
+			return pid
+		}
+	}
+	return 0
 }
 
 // Cgroups returns the text of /proc/PID/cgroup for all processes.

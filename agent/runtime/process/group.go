@@ -1,0 +1,27 @@
+package process
+
+import (
+	"context"
+
+	"golang.org/x/sys/unix"
+
+	"orch/agent/runtime/proctree"
+)
+
+// stopGroup sends the stop signal to the command's process group, and waits until that has ended or the grace period is
+// over. The command alone says nothing, because the shell of a start script exits at once.
+func (l *launch) stopGroup(ctx context.Context, command int) {
+	sig := unix.Signal(l.StopSignal)
+	_ = unix.Kill(-command, sig)
+	ctx, cancel := context.WithTimeout(ctx, l.Grace)
+	defer cancel()
+	isStopping := func(pid int, s proctree.Stat) bool {
+		// Shells make their background jobs ignore these two signals, so those would always use up the grace period.
+		isBackground := (sig == unix.SIGINT || sig == unix.SIGQUIT) && s.Ignored&(1<<(sig-1)) != 0
+		return pid == command || s.Group == command && !isBackground
+	}
+	_ = until(ctx, func() bool {
+		pid := proctree.Find(isStopping)
+		return pid == 0 || processOf(pid).await(ctx) != nil
+	})
+}
