@@ -90,6 +90,15 @@ func Unmark(b []byte) ([]byte, error) {
 	return bytes.TrimPrefix(b, []byte("\ufeff")), nil
 }
 
+// MarkWarning returns a warning if a value that orch passes on, such as a secret, has a byte order mark, or else "".
+func MarkWarning(what string, value []byte) string {
+	if text, err := Unmark(value); err != nil || bytes.Equal(text, value) {
+		return ""
+	}
+	return "warning: " + what + " starts with a byte order mark, which is kept as part of its value. " +
+		"If you don't want that, save it as UTF-8 without a BOM and set it again."
+}
+
 func fromUTF16(b []byte, order binary.ByteOrder) ([]byte, error) {
 	text := make([]byte, 0, len(b)/2)
 	for len(b) >= 2 {

@@ -62,3 +62,13 @@ func TestLenient(t *testing.T) {
 		t.Errorf("%q, %v", got, err)
 	}
 }
+
+func TestMarkWarning(t *testing.T) {
+	for value, warns := range map[string]bool{
+		"\ufeffa": true, "\xff\xfea\x00": true, "\xfe\xff\x00a": true, "": false, "a\r\n": false, "\x00\xff": false,
+	} {
+		if got := MarkWarning("it", []byte(value)); (got != "") != warns {
+			t.Errorf("%q: %q", value, got)
+		}
+	}
+}

@@ -13,6 +13,7 @@ import (
 	"orch/cmd/internal/clients"
 	"orch/engine/api"
 	"orch/internal/sizelimit"
+	"orch/internal/textfile"
 )
 
 func onOrOff(cmd *cobra.Command, args []string) error {
@@ -116,5 +117,8 @@ func readSecretLine(cmd *cobra.Command, prompt string) (string, error) {
 		return strings.TrimSpace(string(b)), err
 	}
 	b, err := sizelimit.Text.Read("standard input", cmd.InOrStdin())
+	if err == nil {
+		b, err = textfile.Unmark(b)
+	}
 	return strings.TrimSpace(string(b)), err
 }

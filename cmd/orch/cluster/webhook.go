@@ -66,7 +66,7 @@ Without --on, these events are sent:` + events,
 				if line == "" || err != nil && !errors.Is(err, io.EOF) {
 					return fmt.Errorf("cannot read the URL from standard input: %w", err)
 				}
-				r.Url = strings.TrimSpace(line)
+				r.Url = strings.TrimSpace(strings.TrimPrefix(line, "\ufeff"))
 			}
 			if _, err := client.PutWebhook(cmd.Context(), connect.NewRequest(r)); err != nil {
 				return err

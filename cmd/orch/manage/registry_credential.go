@@ -59,6 +59,7 @@ func (f *credentialFlags) read(cmd *cobra.Command, host string) (*api.RegistryCr
 	case in == nil:
 		var text []byte
 		text, err = registry.PasswordLimit.Read("the password", cmd.InOrStdin())
+		warnOfMark(cmd, "the password", text)
 		c.Password = strings.TrimSuffix(strings.TrimSuffix(string(text), "\n"), "\r")
 	default:
 		err = askCredential(in, c)

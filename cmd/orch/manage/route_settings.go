@@ -167,7 +167,7 @@ func (f *routeFlags) directory(r *api.SetRouteSettingsRequest, now *api.RouteSet
 		if err != nil {
 			return fmt.Errorf("cannot read the root certificates: %w", err)
 		}
-		d.Roots = string(b)
+		d.Roots = strings.TrimPrefix(string(b), "\ufeff")
 	}
 	if f.keyID != "" {
 		b, err := sizelimit.Text.ReadText(f.macFile)

@@ -17,6 +17,7 @@ import (
 	"orch/engine/clusterapi/draft"
 	"orch/engine/spec"
 	"orch/engine/state"
+	"orch/internal/textfile"
 )
 
 func secretCommand() *cobra.Command {
@@ -106,7 +107,14 @@ func readSecret(cmd *cobra.Command, path string) (b []byte, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the secret: %w", err)
 	}
+	warnOfMark(cmd, "the secret", b)
 	return b, nil
+}
+
+func warnOfMark(cmd *cobra.Command, what string, value []byte) {
+	if text := textfile.MarkWarning(what, value); text != "" {
+		fmt.Fprintln(cmd.ErrOrStderr(), text)
+	}
 }
 
 func secretLs() *cobra.Command {

@@ -12,6 +12,7 @@ import (
 	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/internal/sizelimit"
+	"orch/internal/textfile"
 )
 
 // secrets fills in the digests of the secrets that tasks get: those of d's own values, else of the current
@@ -93,6 +94,9 @@ func (b *Builder) given(d *Draft, g *api.GivenSecret, old *api.SecretValue) (*ap
 	}
 	if value.Digest == old.GetDigest() {
 		return old, nil
+	}
+	if text := textfile.MarkWarning("secret "+g.Name, g.Value); text != "" {
+		d.Warnings = append(d.Warnings, text)
 	}
 	value.Replaces = old.GetDigest()
 	d.secrets = append(d.secrets, value)
