@@ -58,6 +58,7 @@ var may = map[string][]string{
 	"engine/api/logcursor":    {"engine/api"},
 	"engine/api/volumeop":     {"engine/api"},
 	"engine/api/volumeorders": {"engine/api"},
+	"engine/api/ordered":      {"engine/api", "engine/api/volumeorders"},
 	"engine/api/packed":       {"engine/api"},
 	"engine/api/resume":       {"engine/api"},
 

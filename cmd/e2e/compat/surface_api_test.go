@@ -4,10 +4,13 @@ import (
 	"go/ast"
 	"go/token"
 	"go/types"
-	"path"
+	"io/fs"
+	"maps"
+	"os"
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 
@@ -78,11 +81,19 @@ func listEnums(all protoreflect.EnumDescriptors, out surface) {
 	}
 }
 
-// listGoNames lists the exported names of the two public packages with their types, and the values of strings. It
+// listGoNames lists the exported names of the public packages with their types, and the values of strings. It
 // leaves out the generated methods of messages, which follow from their fields.
 func listGoNames(t *testing.T, s subject, out surface) {
-	for _, dir := range []string{"engine/api", "engine/api/apiconnect"} {
-		prefix := path.Base(dir) + "."
+	var dirs []string
+	require.NoError(t, fs.WalkDir(os.DirFS(s.root), "engine/api", func(dir string, e fs.DirEntry, err error) error {
+		if err == nil && e.IsDir() && !strings.Contains(dir, "testdata") {
+			dirs = append(dirs, dir)
+		}
+		return err
+	}))
+	aliases := map[string]string{}
+	for _, dir := range dirs {
+		prefix := strings.TrimPrefix(strings.TrimPrefix(dir, "engine/"), "api/") + "."
 		for name, file := range s.parse(t, dir) {
 			for _, decl := range file.Decls {
 				switch d := decl.(type) {
@@ -91,8 +102,18 @@ func listGoNames(t *testing.T, s subject, out surface) {
 				case *ast.GenDecl:
 					for _, spec := range d.Specs {
 						listGoSpec(prefix, d.Tok, spec, out)
+						if alias, is := spec.(*ast.TypeSpec); is && alias.Assign.IsValid() {
+							aliases[prefix+alias.Name.Name] = types.ExprString(alias.Type)
+						}
 					}
 				}
+			}
+		}
+	}
+	for alias, target := range aliases {
+		for line := range maps.Clone(out) {
+			if member, is := strings.CutPrefix(line, target+"."); is {
+				out.add("%s.%s", alias, member)
 			}
 		}
 	}

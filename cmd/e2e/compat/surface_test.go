@@ -16,8 +16,8 @@ import (
 
 var rewrite = flag.Bool("rewrite", false, "add what is new to the lists in testdata/surface; for releases")
 
-var checkout = flag.String("checkout", "", "with -rewrite: record commands, language and behavior from the `folder` "+
-	"of an earlier release, with its bin/orch")
+var checkout = flag.String("checkout", "", "with -rewrite: record commands, language, behavior and Go names from "+
+	"the `folder` of an earlier release, with its bin/orch")
 
 // surface is a set of lines. Each one states a single fact, so that an addition changes no line.
 type surface map[string]bool
@@ -69,7 +69,7 @@ func TestNothingVanishes(t *testing.T) {
 			now, path := surface{}, "testdata/surface/"+name+".txt"
 			if *checkout == "" {
 				list(t, subject{e2e.Orch(), e2e.Root}, now)
-			} else if name == "commands" || name == "language" || name == "behavior" {
+			} else if name == "commands" || name == "language" || name == "behavior" || name == "go" {
 				list(t, subject{*checkout + "/bin/orch", *checkout}, now)
 			}
 			promised := strings.Split(strings.TrimSpace(e2e.Read(t, path)), "\n")
