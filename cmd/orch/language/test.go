@@ -15,7 +15,7 @@ import (
 // testFlags are the flags of `orch test`.
 type testFlags struct {
 	match, output, junit, coverHTML string
-	verbose, cover, watch           bool
+	verbose, cover, coverOwn, watch bool
 	coverMin                        float64
 	seed                            uint64
 
@@ -39,7 +39,9 @@ results. See ` + "`orch doc t`" + `. Exits with 1 if a test fails.
 --cover lists the lines of strategies that no simulation reached: the functions
 that rollout(strategy = ...) names and the functions that they call, in your
 files and in the library. --cover-html writes a page with their sources, where
-these lines are marked. --cover-min counts the library's lines as reached.
+these lines are marked. --cover-min counts the library's lines as reached, so
+that an upgrade of orch can't fail your tests. --cover-own leaves out the
+library and packages.
 
 -o json writes the events of ` + "`go test -json`" + `, one per line, with the test file
 in place of the Go package. The line with a test's result also has file, test,
@@ -49,7 +51,7 @@ elapsed_ns and, if it failed, failure. With --cover, the last line is {"cover":
   orch test playbooks/ --run canary -v
   orch test --watch
   orch test --junit report.xml --cover-html coverage.html
-  orch test --cover-min 80`,
+  orch test --cover-own --cover-min 80`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 {
 				args = []string{"."}
@@ -76,6 +78,7 @@ elapsed_ns and, if it failed, failure. With --cover, the last line is {"cover":
 	cmd.Flags().BoolVar(&f.watch, "watch", false, "run the tests that a change affects, until Ctrl-C")
 	cmd.Flags().StringVar(&f.junit, "junit", "", "also write a JUnit XML report to this `file`")
 	cmd.Flags().BoolVar(&f.cover, "cover", false, "show which lines of strategies no simulation reached")
+	cmd.Flags().BoolVar(&f.coverOwn, "cover-own", false, "like --cover, but show and judge only your own files")
 	cmd.Flags().StringVar(&f.coverHTML, "cover-html", "", "write a web page with the sources to this `file`")
 	cmd.Flags().Float64Var(&f.coverMin, "cover-min", 0,
 		"like --cover, and exit with 1 if less than this `percentage` of the lines was reached")
@@ -106,7 +109,9 @@ func (f *testFlags) options() (playtest.Options, error) {
 	return o, nil
 }
 
-func (f *testFlags) covers() bool { return f.cover || f.coverMin > 0 || f.coverHTML != "" }
+func (f *testFlags) covers() bool {
+	return f.cover || f.coverOwn || f.coverMin > 0 || f.coverHTML != ""
+}
 
 // run runs the tests once and prints their results. problem has the exit code if a test failed or too little was
 // covered, and nil if all is well. only restricts the run to some files, unless it is nil; watch notes what they
@@ -138,6 +143,9 @@ func (f *testFlags) run(cmd *cobra.Command, only []string, watch *testWatch) (pr
 	case f.covers() && covered == nil:
 		text = "orch: no coverage: a test exceeded the limits of its process"
 	case f.covers():
+		if f.coverOwn {
+			covered.keepOwn()
+		}
 		text = printCoverage(cmd, covered.Files, f.output, f.coverMin)
 		if page != nil {
 			if err := writeCoverage(page, covered.Sources); err != nil {

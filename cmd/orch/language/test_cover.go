@@ -25,6 +25,13 @@ type testCoverage struct {
 	Sources []eval.CoveredSource `json:"sources,omitempty"` // for --cover-html
 }
 
+// keepOwn drops the files of the library and of packages.
+func (c *testCoverage) keepOwn() {
+	isForeign := func(file string) bool { return strings.HasPrefix(file, "@") && strings.Contains(file, "//") }
+	c.Files = slices.DeleteFunc(c.Files, func(f eval.CoveredFile) bool { return isForeign(f.File) })
+	c.Sources = slices.DeleteFunc(c.Sources, func(f eval.CoveredSource) bool { return isForeign(f.File) })
+}
+
 // printCoverage prints the lines of strategies that no test reached. It returns an error text if less than least
 // percent were reached.
 func printCoverage(cmd *cobra.Command, files []eval.CoveredFile, output string, least float64) string {
@@ -32,15 +39,24 @@ func printCoverage(cmd *cobra.Command, files []eval.CoveredFile, output string, 
 	for i := range files {
 		files[i].File = relative(files[i].File)
 	}
+	// The library counts as reached, or an upgrade of orch could fail the tests of an unchanged playbook.
+	judged, how := slices.Clone(files), ""
+	for i, f := range judged {
+		if spec.IsLibrary(f.File) {
+			judged[i].Reached, how = f.Lines, ", counting the library as reached; --cover-own leaves it out"
+		}
+	}
+	percent := eval.Percent(judged)
 	switch {
 	case output == "json":
 		type cover struct {
 			Percent float64            `json:"percent"`
 			Files   []eval.CoveredFile `json:"files"`
+			Judged  float64            `json:"judged_percent"`
 		}
 		b, _ := json.Marshal(struct {
 			Cover cover `json:"cover"`
-		}{cover{eval.Percent(files), files}})
+		}{cover{eval.Percent(files), files, percent}})
 		fmt.Fprintln(out, string(b))
 	case len(files) == 0:
 		fmt.Fprintln(out, "no simulation reached a strategy")
@@ -50,14 +66,10 @@ func printCoverage(cmd *cobra.Command, files []eval.CoveredFile, output string, 
 			fmt.Fprint(out, coverageText(f))
 		}
 	}
-	// The library counts as reached, or an upgrade of orch could fail the tests of an unchanged playbook.
-	judged := slices.Clone(files)
-	for i, f := range judged {
-		if spec.IsLibrary(f.File) {
-			judged[i].Reached = f.Lines
-		}
+	if least > 0 && output != "json" {
+		fmt.Fprintf(out, "--cover-min judges %.1f%% of the lines%s\n", percent, how)
 	}
-	if percent := eval.Percent(judged); percent < least {
+	if percent < least {
 		return fmt.Sprintf("orch: the tests reach %.1f%% of the lines of strategies, less than %v%%", percent, least)
 	}
 	return ""
