@@ -156,8 +156,8 @@ var serviceFunc = &Func{
 		{Name: "drain", Kind: durationKind, Default: `"10s"`,
 			Doc: "How long to wait for in-flight connections and requests after a task is taken out of rotation, " +
 				"before sending the stop signal. If there are none, the signal is sent immediately. Uploads, " +
-				"streams and WebSockets that last longer are cut, which the event task.cut reports. With the " +
-				"value 10s, even if you set it, a task without local data that is only scaled away gets up to 1h."},
+				"streams and WebSockets that last longer are cut, which the event task.cut reports. Unless you " +
+				"set it or scale to 0, a task without local data that is only scaled away gets up to 1h."},
 	}, running...),
 	Elsewhere: elsewhere,
 	Example: `web = service(
@@ -289,6 +289,7 @@ func (c *call) servicePart(s *api.ServiceSpec) {
 	t := s.Task
 	s.Mode = c.str("mode")
 	t.Drain, s.ServeUnready = c.duration("drain"), c.bool("serve_unready")
+	s.FixedDrain = c.has("drain") && t.Drain.AsDuration() == spec.DefaultDrain && s.Mode == api.ModeReplicated
 	if s.Mode == api.ModeGlobal {
 		if c.has("replicas") {
 			c.errorf("replicas", "a global service runs one task on every node, so replicas can't be given")

@@ -1839,6 +1839,7 @@ type ServiceStatus struct {
 	// What goes wrong although its tasks look healthy. `warning` starts with the first that is no note.
 	Problems      []*ServiceProblem `protobuf:"bytes,31,rep,name=problems,proto3" json:"problems,omitempty"`
 	Maintenance   string            `protobuf:"bytes,32,opt,name=maintenance,proto3" json:"maintenance,omitempty"` // which of its hostnames are in maintenance; `warning` ends with this
+	Finishing     []string          `protobuf:"bytes,33,rep,name=finishing,proto3" json:"finishing,omitempty"`     // ids of the tasks that were scaled away and still run, which nothing waits for
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2095,6 +2096,13 @@ func (x *ServiceStatus) GetMaintenance() string {
 		return x.Maintenance
 	}
 	return ""
+}
+
+func (x *ServiceStatus) GetFinishing() []string {
+	if x != nil {
+		return x.Finishing
+	}
+	return nil
 }
 
 // RoleStatus says which tasks have a role of their service.
@@ -11886,7 +11894,8 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x0estable_release\x18\r \x01(\x04R\rstableRelease\x12\x14\n" +
 	"\x05ahead\x18\x0e \x03(\tR\x05ahead\x12\x1d\n" +
 	"\n" +
-	"failed_log\x18\x0f \x01(\tR\tfailedLog\"\xf3\t\n" +
+	"failed_log\x18\x0f \x01(\tR\tfailedLog\"\x91\n" +
+	"\n" +
 	"\rServiceStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\tR\x04mode\x12\x14\n" +
@@ -11922,7 +11931,8 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\tconflicts\x18\x1d \x03(\v2%.orch.v1.ServiceStatus.ConflictsEntryR\tconflicts\x12)\n" +
 	"\x05roles\x18\x1e \x03(\v2\x13.orch.v1.RoleStatusR\x05roles\x123\n" +
 	"\bproblems\x18\x1f \x03(\v2\x17.orch.v1.ServiceProblemR\bproblems\x12 \n" +
-	"\vmaintenance\x18  \x01(\tR\vmaintenance\x1a<\n" +
+	"\vmaintenance\x18  \x01(\tR\vmaintenance\x12\x1c\n" +
+	"\tfinishing\x18! \x03(\tR\tfinishing\x1a<\n" +
 	"\x0eHandOversEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a<\n" +

@@ -280,7 +280,9 @@ type ServiceSpec struct {
 	// With compose_project, in a release: the names that its networks have under Compose, by their names in the stack.
 	NetworkNames map[string]string `protobuf:"bytes,26,rep,name=network_names,json=networkNames,proto3" json:"network_names,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// While no task is ready, its name and its published ports lead to the tasks that run.
-	ServeUnready  bool `protobuf:"varint,27,opt,name=serve_unready,json=serveUnready,proto3" json:"serve_unready,omitempty"`
+	ServeUnready bool `protobuf:"varint,27,opt,name=serve_unready,json=serveUnready,proto3" json:"serve_unready,omitempty"`
+	// task.drain has the default's value, but was set, so it also limits tasks that are scaled away.
+	FixedDrain    bool `protobuf:"varint,35,opt,name=fixed_drain,json=fixedDrain,proto3" json:"fixed_drain,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -472,6 +474,13 @@ func (x *ServiceSpec) GetNetworkNames() map[string]string {
 func (x *ServiceSpec) GetServeUnready() bool {
 	if x != nil {
 		return x.ServeUnready
+	}
+	return false
+}
+
+func (x *ServiceSpec) GetFixedDrain() bool {
+	if x != nil {
+		return x.FixedDrain
 	}
 	return false
 }
@@ -4381,7 +4390,7 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\x02on\x18\x03 \x03(\tR\x02on\x12\x16\n" +
 	"\x06format\x18\x04 \x01(\tR\x06format\x12\x1a\n" +
 	"\btemplate\x18\x05 \x01(\tR\btemplate\x12\x16\n" +
-	"\x06origin\x18\x0f \x01(\tR\x06origin\"\x92\n" +
+	"\x06origin\x18\x0f \x01(\tR\x06origin\"\xbd\n" +
 	"\n" +
 	"\vServiceSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
@@ -4408,7 +4417,9 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\rfolder_copies\x18\x14 \x03(\v2&.orch.v1.ServiceSpec.FolderCopiesEntryB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\ffolderCopies\x121\n" +
 	"\x0fcompose_project\x18\x19 \x01(\tB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\x0ecomposeProject\x12U\n" +
 	"\rnetwork_names\x18\x1a \x03(\v2&.orch.v1.ServiceSpec.NetworkNamesEntryB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\fnetworkNames\x12-\n" +
-	"\rserve_unready\x18\x1b \x01(\bB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\fserveUnready\x1a9\n" +
+	"\rserve_unready\x18\x1b \x01(\bB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\fserveUnready\x12)\n" +
+	"\vfixed_drain\x18# \x01(\bB\b\x88\xb5\x18\r\x98\xb5\x18\x01R\n" +
+	"fixedDrain\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a?\n" +

@@ -6,6 +6,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/schedule"
+	"orch/engine/spec"
 	"orch/engine/state"
 )
 
@@ -86,7 +87,7 @@ func (v vacated) isGone(t *api.Task) bool {
 		return v.ends(t)
 	}
 	return state.IsScaledAway(t) &&
-		(t.Drained || state.DrainEnd(v.View, t).Sub(t.StopSince.AsTime()) <= state.DefaultDrain)
+		(t.Drained || state.DrainEnd(v.View, t).Sub(t.StopSince.AsTime()) <= spec.DefaultDrain)
 }
 
 func (v vacated) TasksOn(node string) []*api.Task {

@@ -40,12 +40,16 @@ func runFor(t *testing.T, w *simulate.World, s *api.StackSpec, d time.Duration) 
 // scaleAway starts tasks of busy/web whose requests never end, and scales them away a second before it returns.
 func scaleAway(t *testing.T, w *simulate.World, tasks int) {
 	runFor(t, w, halves(w, "busy", tasks), time.Minute)
+	busy := halves(w, "busy", 1)
+	busy.Services[0].Autoscale = &api.AutoscaleSpec{Max: int32(tasks), Policy: "app.star:policy"}
+	runFor(t, w, busy, time.Minute)
 	f := state.Followed{Applied: math.MaxUint64, InFlight: map[string]uint32{}}
 	for _, task := range w.State.View().TasksOf("busy/web") {
 		f.InFlight[task.Id] = 1
 	}
 	w.Followed = func() state.Followed { return f }
-	runFor(t, w, halves(w, "busy", 0), time.Second)
+	require.NoError(t, simtest.SetScale(w, "busy/web", api.ScaleSleep, 0)) // at an operator's 0, none would linger
+	require.NoError(t, w.Advance(time.Second))
 }
 
 func TestALingeringTaskForcesNoUpdateToStopFirst(t *testing.T) {

@@ -102,9 +102,6 @@ func DrainEnd(v View, t *api.Task) time.Time {
 	return t.StopSince.AsTime().Add(v.Version(t.ServiceId, t.Version).GetTask().GetDrain().AsDuration())
 }
 
-// DefaultDrain is what a spec has if its service sets no drain.
-const DefaultDrain = 10 * time.Second
-
 // IsScaledAway reports whether a task is stopping because its slot is no longer wanted.
 func IsScaledAway(t *api.Task) bool {
 	return Live(t) && t.StopReasonPhrase.GetCode() == phrase.SlotUnwanted.Code
@@ -114,6 +111,12 @@ func IsScaledAway(t *api.Task) bool {
 // others either ignore it or end its drain.
 func IsLingering(t *api.Task) bool {
 	return Live(t) && t.Wait.GetReasonPhrase().GetCode() == phrase.Lingers.Code
+}
+
+// IsTurnedOff reports whether an operator wants all tasks of a service to end, even those that linger.
+func IsTurnedOff(v View, svc *api.Service) bool {
+	return svc.Removed || v.Stack(svc.Stack).GetStopped() ||
+		svc.Spec.Mode == api.ModeReplicated && Replicas(svc) == 0 && !IsAsleep(svc)
 }
 
 // HasLingering reports whether any task lingers, may be about to, or is stopping afterward.

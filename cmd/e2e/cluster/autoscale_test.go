@@ -193,20 +193,28 @@ func TestScalingInterruptsNoWork(t *testing.T) {
 
 	body, upload := io.Pipe()
 	defer upload.Close()
-	status := make(chan string, 1)
+	const uploads = 20 // so that both tasks get some
+	status := make(chan string, uploads)
 	f.eventually("web responds", func() bool { return fetch(url) == "data" })
-	go func() {
-		r, err := http.Post(url+"/long", "text/plain", io.MultiReader(strings.NewReader("start"), body))
-		if err != nil {
-			status <- err.Error()
-			return
-		}
-		defer r.Body.Close()
-		status <- r.Status
-	}()
-	shows("uploading", "logs", "shop/web")
-	f.on(at, "service", "scale", "shop/web=0")
+	f.on(at, "service", "scale", "shop/web=2")
+	for i := range uploads {
+		go func() {
+			r, err := http.Post(url+"/long", "text/plain", io.MultiReader(strings.NewReader("start"), body))
+			if err != nil {
+				status <- err.Error()
+				return
+			}
+			defer r.Body.Close()
+			status <- r.Status
+		}()
+		f.eventually("the upload arrives", func() bool {
+			return strings.Count(f.on(at, "logs", "shop/web"), "uploading") > i
+		})
+	}
+	e2e.Says(t, f.on(at, "service", "scale", "shop/web=1"), "still finishing requests")
 	e2e.Says(t, f.on(at, "ps", "shop/web"), "scaled away")
 	upload.Close()
-	e2e.Says(t, <-status, "200 OK")
+	for range uploads {
+		e2e.Says(t, <-status, "200 OK")
+	}
 }

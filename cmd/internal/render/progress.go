@@ -15,6 +15,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/control/rollout"
 	"orch/engine/control/status"
+	"orch/internal/prose"
 )
 
 // Progress prints the progress of a stack: on a terminal as a block of lines that is updated in place, elsewhere as a
@@ -225,6 +226,10 @@ func (p *Progress) end(s *api.StackStatus, converged bool) {
 		}
 		if text := rollout.LastWatch(svc.Rollout); text != "" && svc.Rollout.Release == s.Release {
 			fmt.Fprintf(p.out, "  %s: %s\n", svc.Name, term.Line(text))
+		}
+		if len(svc.Finishing) > 0 {
+			fmt.Fprintf(p.out, "  %s: still finishing requests, for up to an hour: %s\n",
+				svc.Name, prose.FirstFew(svc.Finishing))
 		}
 		if svc.Autoscale != nil {
 			fmt.Fprintf(p.out, "  %s: %s\n", svc.Name, autoscaleText(s.Stack, svc))

@@ -71,6 +71,8 @@ func withoutRollout(s *api.ServiceStatus, newest uint64) *api.ServiceStatus {
 	}
 	s.Converged, s.Failed, s.Since = false, false, nil
 	switch {
+	case s.Want == 0 && s.Running > 0:
+		s.State, s.Reason = api.ServiceStopping, ""
 	case s.Ready >= s.Want:
 		s.State, s.Converged, s.Reason = api.ServiceRunning, true, ""
 	case s.LastFailure != "":

@@ -1,6 +1,7 @@
 package render
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -58,4 +59,19 @@ func TestPinsFailIfTheirStackEnds(t *testing.T) {
 	s := pinsOfWeb(0).judge(&api.StackStatus{Stack: "s", Removed: true, Converged: true}, time.Unix(0, 0))
 	require.True(t, s.Failed)
 	require.Equal(t, "head: it was removed", failureText(s, "head:"))
+}
+
+func TestAPinAtZeroWaitsForTheTasksDuringARollout(t *testing.T) {
+	for running := range int32(2) {
+		s := stackWithWeb(0, 0)
+		s.Services[0].Rollout, s.Services[0].Running = &api.Rollout{Release: 7}, running
+		require.Equal(t, running == 0, pinsOfWeb(0).judge(s, time.Unix(0, 0)).Converged)
+	}
+}
+
+func TestTasksThatAreStillFinishingAreNamed(t *testing.T) {
+	s, out := stackWithWeb(1, 1), &strings.Builder{}
+	s.Services[0].Finishing = []string{"s/web.2#1"}
+	NewProgress(out, "text").end(s, true)
+	require.Contains(t, out.String(), "web: still finishing requests, for up to an hour: s/web.2#1")
 }

@@ -161,7 +161,9 @@ func (b *Builder) Update(ctx context.Context, id string, fields []*api.FieldChan
 		}
 		paths := make([]string, len(fields))
 		for i, f := range fields {
-			paths[i] = f.Path
+			if paths[i] = f.Path; f.Path == "task.drain" {
+				svc.FixedDrain = svc.Task.GetDrain().AsDuration() == spec.DefaultDrain
+			}
 		}
 		return phrase.Update(name, strings.Join(paths, ", ")), nil
 	})

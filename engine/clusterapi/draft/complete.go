@@ -106,6 +106,7 @@ func (b *Builder) complete(ctx context.Context, d *Draft) (*Draft, error) {
 	if d.bundle != nil {
 		d.keepScripts(old)
 	}
+	d.postponeFixedDrains(v)
 	d.Warnings = append(d.Warnings, missingSnapshots(old, d.Release)...)
 	d.Warnings = append(d.Warnings, standbyWarnings(v, stack)...)
 	d.settleSource(v)

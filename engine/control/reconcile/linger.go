@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"orch/engine/api"
+	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
 )
@@ -35,14 +36,14 @@ func (s *service) linger(t *api.Task) bool {
 // mayLinger reports whether a task stops only because the count has fallen, and its service sets no drain.
 func (s *service) mayLinger(t *api.Task) bool {
 	return s.svc.Spec.Mode == api.ModeReplicated && state.IsScaledAway(t) &&
-		t.Version == s.svc.Version && s.svc.Spec.Task.GetDrain().AsDuration() == state.DefaultDrain &&
-		s.view.Cluster().GetVersion() >= lingeringSet
+		t.Version == s.svc.Version && s.svc.Spec.Task.GetDrain().AsDuration() == spec.DefaultDrain &&
+		!s.svc.Spec.FixedDrain && s.view.Cluster().GetVersion() >= lingeringSet
 }
 
 // isAwaited reports whether anything needs a stopping task to end. Only the scheduler knows who needs its room.
 func (s *service) isAwaited(t *api.Task) bool {
 	n, slot := s.node(t.NodeId), s.slot[t.SlotId]
-	return s.svc.Removed || s.view.Stack(s.svc.Stack).GetStopped() || !s.view.Settled(s.svc) ||
+	return state.IsTurnedOff(s.view, s.svc) || !s.view.Settled(s.svc) ||
 		n == nil || n.Availability == api.NodeDrain || s.away(t) ||
 		!slot.Removed && s.stopFirst(slot, nil) ||
 		s.svc.Spec.AtMostOne || s.hasData() // operators scale these down in order to have no writer

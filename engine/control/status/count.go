@@ -97,8 +97,12 @@ func (s *summary) slot(slot *api.Slot, tasks []*api.Task) {
 		return
 	}
 	for _, t := range tasks {
+		if state.IsLingering(t) && !state.IsTurnedOff(s.view, s.svc) {
+			s.Finishing = append(s.Finishing, t.Id)
+			continue
+		}
 		// A move doesn't disturb a task until it stops it.
-		if !state.Live(t) || state.IsLingering(t) && !s.isEnding() || state.IsStandby(t) && state.Wanted(latest) {
+		if !state.Live(t) || state.IsStandby(t) && state.Wanted(latest) {
 			continue
 		}
 		live++
@@ -138,9 +142,6 @@ func (s *summary) slot(slot *api.Slot, tasks []*api.Task) {
 // isReady reports whether a task makes its slot ready. One that drains still serves until it has drained, but one that
 // was scaled away doesn't come back with its slot.
 func isReady(t *api.Task) bool { return state.Ready(t) && !t.Drained && !state.IsScaledAway(t) }
-
-// isEnding reports whether all tasks of the service have to end, even those that linger.
-func (s *summary) isEnding() bool { return s.svc.Removed || s.view.Stack(s.svc.Stack).GetStopped() }
 
 // explain sets the reason why the service hasn't converged, if a live task is the first to have one.
 func (s *summary) explain(t *api.Task) {

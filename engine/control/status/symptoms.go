@@ -23,7 +23,7 @@ var causes = []string{api.SymptomPaused, api.SymptomNotListening, api.SymptomOut
 
 // problems returns what the symptoms that nodes report mean for the service: one problem for each kind, causes first.
 func (s *summary) problems() (all []*api.ServiceProblem) {
-	if s.isEnding() {
+	if s.svc.Removed || s.view.Stack(s.svc.Stack).GetStopped() {
 		return nil
 	}
 	byKind, through := map[string][]*api.Symptom{}, []string(nil)

@@ -25,7 +25,8 @@ var fields = map[protoreflect.Name]struct{ examined, elsewhere, harmless string 
 	"ServiceSpec": {
 		examined:  "task ports depends_on labels routes alerts aliases network_names",
 		elsewhere: "mode replicas autoscale job update rollback", // CheckLimits; strategies' probes when they connect
-		harmless:  "name placement restart reschedule_after at_most_one folder_copies compose_project serve_unready",
+		harmless: "name placement restart reschedule_after at_most_one folder_copies compose_project serve_unready " +
+			"fixed_drain",
 	},
 	"AutoscaleSpec": {
 		elsewhere: "max policy params_json", // CheckLimits; the probes of policies when they connect
