@@ -75,6 +75,12 @@ func (a *Agent) answer(ctx context.Context, ask *api.Ask) *api.Answer {
 	case *api.Ask_Ports:
 		id := k.Ports.Task
 		return &api.Answer{Symptoms: a.closedPorts(ctx, a.plane.ServedPorts()[id], a.worker.Processes()[id])}
+	case *api.Ask_Written:
+		isUnwritten, err := a.docker.IsUnwritten(ctx, k.Written)
+		if err != nil {
+			return &api.Answer{Error: err.Error()}
+		}
+		return &api.Answer{Unwritten: isUnwritten}
 	case *api.Ask_Tunnel:
 		if err := a.tunnels.Join(ctx, k.Tunnel); err != nil {
 			return &api.Answer{Error: err.Error()}

@@ -60,6 +60,16 @@ func (t *Task) Stacks() []string {
 	return all
 }
 
+// ProjectVolume returns the volume of a mount if t has it and it follows a folder of a Compose project, or else nil.
+func (t *Task) ProjectVolume(m *api.Mount) *api.VolumeSpec {
+	for _, v := range t.Volumes {
+		if m.Type == api.MountVolume && v.Name == m.Source && len(v.FileVersions) > 0 {
+			return v
+		}
+	}
+	return nil
+}
+
 // Readiness returns the check that decides when a task with the state o is ready, or nil if it is as soon as it runs:
 // the check of its service or, if that has none, of its image. It isn't known before the container exists. Jobs have
 // none, as nobody waits until they serve.

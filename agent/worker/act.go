@@ -131,7 +131,10 @@ func (a *actor) start(running, ctx context.Context) {
 	running, cancel := context.WithCancel(running)
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { wake.Sleep(running, startWithin); cancel() })()
-	seen, err := a.runtime.Start(running, &t)
+	var seen task.Observed
+	if err = a.syncFiles(ctx, &t, true); err == nil {
+		seen, err = a.runtime.Start(running, &t)
+	}
 	leave()
 	endTurn()
 	switch {
@@ -189,6 +192,7 @@ func (a *actor) watch(ctx context.Context, seen task.Observed) {
 	a.mu.Unlock()
 	if !known {
 		a.running(seen, true)
+		a.resync.Set()
 	}
 	during, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -221,6 +225,9 @@ func (a *actor) watch(ctx context.Context, seen task.Observed) {
 	}
 	if wanted, _ := a.revisions(); wanted.ID != "" {
 		checks.Go(func() { a.reloads(during) })
+	}
+	if a.syncer() != nil && a.w.inner != nil {
+		checks.Go(func() { a.keepFiles(during) })
 	}
 	if a.sidecars != nil {
 		checks.Go(func() {

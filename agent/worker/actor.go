@@ -23,6 +23,7 @@ type actor struct {
 	created time.Time   // identifies the task together with its id
 	changes wake.Signal // what Next considers may have changed
 	revised wake.Signal // revision has changed
+	resync  wake.Signal // its volumes may have the files of a task that has ended
 	doubt   wake.Signal // what attend considers may have changed
 	// announced is set with each change of the status, for checkRoles.
 	announced wake.Signal
@@ -38,6 +39,8 @@ type actor struct {
 
 	launched, forgotten bool   // guarded by w.mu
 	pauses              uint64 // how often the task was frozen; guarded by w.gate.mu
+	// filesSince is when the task has started, for syncFiles; guarded by w.syncing.
+	filesSince time.Time
 
 	// savedMessage is the task's message from before its runtime became
 	// unavailable, or nil if the runtime is available. Only run's goroutine uses it.
@@ -56,6 +59,7 @@ type actor struct {
 	secrets    task.Concealer
 	warnings   [2]health.Warning // from the readiness and the liveness check
 	status     *api.TaskStatus   // the last one known; see outage
+	stale      []*api.StaleFiles // without those of its sidecars
 	reported   bool              // status is from this agent's own observation
 	attached   bool              // this agent has seen the task run
 	tried      bool              // an agent may have tried to start it
@@ -102,6 +106,7 @@ func (w *Worker) newActor(as *api.Assignment) *actor {
 	if as.Status != nil {
 		a.status = proto.CloneOf(as.Status)
 		a.healthy, a.slow = as.Status.Ready, as.Status.Slow
+		a.stale, a.filesSince = as.Status.StaleFiles, as.Status.StartedAt.AsTime()
 	}
 	if s := a.status; s.UnobservedSince != nil { // an outage has outlasted the agent, which finds out again
 		s.UnobservedSince, s.HostFaultSince, s.Message = nil, nil, ""

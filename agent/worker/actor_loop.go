@@ -50,6 +50,11 @@ func (a *actor) run(ctx context.Context) {
 		if a.deadline != nil && seen.Phase != task.Running && a.over() {
 			a.w.storeDeadline(a.t.ID, nil)
 		}
+		if seen.Phase != task.Running && a.over() {
+			for _, other := range a.sharers() {
+				other.resync.Set()
+			}
+		}
 		switch act.action {
 		case task.Rest:
 			if !a.ended() || a.sidecars.stop(ctx) { // of a task that the engine has given up

@@ -2,6 +2,7 @@ package worker
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
@@ -22,6 +23,7 @@ func (a *actor) update(change func(*api.TaskStatus)) {
 	s.Ready, s.Slow = a.healthy, a.slow
 	change(s)
 	a.healthy, a.slow = s.Ready, s.Slow
+	s.StaleFiles = slices.Concat(a.stale, a.sidecars.staleFiles())
 	all, unready, isFailing := a.sidecars.statuses()
 	if s.Sidecars = all; s.Ready && unready != "" {
 		s.Ready, s.Message = false, unready

@@ -36,6 +36,7 @@ type fake struct {
 	visible   bool             // Find sees the processes of tasks
 	booted    time.Time        // as Started returns it
 	exits     bool             // tasks have exited when Start returns
+	filesOf   string           // the task of the last SyncFiles
 
 	isReadOnly atomic.Bool // its disk
 }

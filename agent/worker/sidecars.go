@@ -95,6 +95,16 @@ func (c *sidecars) status(s *sidecar) *api.TaskStatus {
 	return status
 }
 
+// staleFiles returns the stale files that the sidecars have found.
+func (c *sidecars) staleFiles() (all []*api.StaleFiles) {
+	if c != nil {
+		for _, s := range c.all {
+			all = append(all, c.status(s).GetStaleFiles()...)
+		}
+	}
+	return all
+}
+
 // assign gives a run of a sidecar to the inner worker, or changes what is desired of it.
 func (c *sidecars) assign(s *sidecar, run uint32, change func(*api.Assignment)) {
 	t := c.a.t

@@ -72,6 +72,7 @@ type Worker struct {
 	inner        *Worker    // runs the sidecars of the tasks; nil in that worker itself
 	gate         *gate      // shared with inner
 	archiving    *locks.Set // by runtime; shared with inner
+	syncing      *locks.Set // by stack; likewise
 	freezer      *freeze.Freezer
 	reports      wake.Signal // there are statuses to report
 	localChanges wake.Signal // localTasks may have changed
@@ -108,8 +109,8 @@ func New(c Config) *Worker {
 	inner.Local = func(map[string]LocalTask) { w.sidecarNews() }
 	inner.DeadlineDir = ""
 	w.inner = newWorker(inner)
-	w.gate, w.freezer, w.archiving = newGate(), newFreezer(c), &locks.Set{}
-	w.inner.gate, w.inner.archiving = w.gate, w.archiving
+	w.gate, w.freezer, w.archiving, w.syncing = newGate(), newFreezer(c), &locks.Set{}, &locks.Set{}
+	w.inner.gate, w.inner.archiving, w.inner.syncing = w.gate, w.archiving, w.syncing
 	for name, r := range w.inner.runtimes {
 		r.(*timed).starts = w.runtimes[name].(*timed).starts
 	}

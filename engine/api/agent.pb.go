@@ -2361,6 +2361,7 @@ type Ask struct {
 	//	*Ask_Load
 	//	*Ask_Logs
 	//	*Ask_Ports
+	//	*Ask_Written
 	What          isAsk_What `protobuf_oneof:"what"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2545,6 +2546,15 @@ func (x *Ask) GetPorts() *PortsQuery {
 	return nil
 }
 
+func (x *Ask) GetWritten() *WrittenQuery {
+	if x != nil {
+		if x, ok := x.What.(*Ask_Written); ok {
+			return x.Written
+		}
+	}
+	return nil
+}
+
 type isAsk_What interface {
 	isAsk_What()
 }
@@ -2609,6 +2619,10 @@ type Ask_Ports struct {
 	Ports *PortsQuery `protobuf:"bytes,16,opt,name=ports,proto3,oneof"`
 }
 
+type Ask_Written struct {
+	Written *WrittenQuery `protobuf:"bytes,17,opt,name=written,proto3,oneof"`
+}
+
 func (*Ask_Traffic) isAsk_What() {}
 
 func (*Ask_Check) isAsk_What() {}
@@ -2638,6 +2652,8 @@ func (*Ask_Load) isAsk_What() {}
 func (*Ask_Logs) isAsk_What() {}
 
 func (*Ask_Ports) isAsk_What() {}
+
+func (*Ask_Written) isAsk_What() {}
 
 // PortsQuery has a node connect once to each routed or published TCP port of one of its tasks.
 type PortsQuery struct {
@@ -2684,6 +2700,67 @@ func (x *PortsQuery) GetTask() string {
 	return ""
 }
 
+// WrittenQuery asks whether a folder of a task's container has only files that it was given.
+type WrittenQuery struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Task          string                 `protobuf:"bytes,1,opt,name=task,proto3" json:"task,omitempty"`
+	Path          string                 `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
+	FileVersions  []*FileRef             `protobuf:"bytes,3,rep,name=file_versions,json=fileVersions,proto3" json:"file_versions,omitempty"` // as in VolumeSpec; empty: it was given the files of its image
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WrittenQuery) Reset() {
+	*x = WrittenQuery{}
+	mi := &file_engine_api_agent_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WrittenQuery) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WrittenQuery) ProtoMessage() {}
+
+func (x *WrittenQuery) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_agent_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WrittenQuery.ProtoReflect.Descriptor instead.
+func (*WrittenQuery) Descriptor() ([]byte, []int) {
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *WrittenQuery) GetTask() string {
+	if x != nil {
+		return x.Task
+	}
+	return ""
+}
+
+func (x *WrittenQuery) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *WrittenQuery) GetFileVersions() []*FileRef {
+	if x != nil {
+		return x.FileVersions
+	}
+	return nil
+}
+
 type Answer struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -2700,13 +2777,14 @@ type Answer struct {
 	Load          *LoadReport            `protobuf:"bytes,12,opt,name=load,proto3" json:"load,omitempty"`
 	Logs          []*LoggedTask          `protobuf:"bytes,13,rep,name=logs,proto3" json:"logs,omitempty"`         // newest first
 	Symptoms      []*Symptom             `protobuf:"bytes,14,rep,name=symptoms,proto3" json:"symptoms,omitempty"` // of the ports that refuse connections
+	Unwritten     bool                   `protobuf:"varint,15,opt,name=unwritten,proto3" json:"unwritten,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_engine_api_agent_proto_msgTypes[22]
+	mi := &file_engine_api_agent_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2718,7 +2796,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[22]
+	mi := &file_engine_api_agent_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2731,7 +2809,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{22}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Answer) GetId() string {
@@ -2832,6 +2910,13 @@ func (x *Answer) GetSymptoms() []*Symptom {
 	return nil
 }
 
+func (x *Answer) GetUnwritten() bool {
+	if x != nil {
+		return x.Unwritten
+	}
+	return false
+}
+
 // AddressQuery returns the address at which processes of the node's host reach a port of a service,
 // once that takes connections.
 type AddressQuery struct {
@@ -2844,7 +2929,7 @@ type AddressQuery struct {
 
 func (x *AddressQuery) Reset() {
 	*x = AddressQuery{}
-	mi := &file_engine_api_agent_proto_msgTypes[23]
+	mi := &file_engine_api_agent_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2856,7 +2941,7 @@ func (x *AddressQuery) String() string {
 func (*AddressQuery) ProtoMessage() {}
 
 func (x *AddressQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[23]
+	mi := &file_engine_api_agent_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2869,7 +2954,7 @@ func (x *AddressQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddressQuery.ProtoReflect.Descriptor instead.
 func (*AddressQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{23}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *AddressQuery) GetService() string {
@@ -2900,7 +2985,7 @@ type VolumeQuery struct {
 
 func (x *VolumeQuery) Reset() {
 	*x = VolumeQuery{}
-	mi := &file_engine_api_agent_proto_msgTypes[24]
+	mi := &file_engine_api_agent_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2912,7 +2997,7 @@ func (x *VolumeQuery) String() string {
 func (*VolumeQuery) ProtoMessage() {}
 
 func (x *VolumeQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[24]
+	mi := &file_engine_api_agent_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2925,7 +3010,7 @@ func (x *VolumeQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeQuery.ProtoReflect.Descriptor instead.
 func (*VolumeQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{24}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *VolumeQuery) GetRemove() string {
@@ -2981,7 +3066,7 @@ type HostVolume struct {
 
 func (x *HostVolume) Reset() {
 	*x = HostVolume{}
-	mi := &file_engine_api_agent_proto_msgTypes[25]
+	mi := &file_engine_api_agent_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2993,7 +3078,7 @@ func (x *HostVolume) String() string {
 func (*HostVolume) ProtoMessage() {}
 
 func (x *HostVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[25]
+	mi := &file_engine_api_agent_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3006,7 +3091,7 @@ func (x *HostVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostVolume.ProtoReflect.Descriptor instead.
 func (*HostVolume) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{25}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *HostVolume) GetId() string {
@@ -3105,7 +3190,7 @@ type VolumeOrders struct {
 
 func (x *VolumeOrders) Reset() {
 	*x = VolumeOrders{}
-	mi := &file_engine_api_agent_proto_msgTypes[26]
+	mi := &file_engine_api_agent_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3117,7 +3202,7 @@ func (x *VolumeOrders) String() string {
 func (*VolumeOrders) ProtoMessage() {}
 
 func (x *VolumeOrders) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[26]
+	mi := &file_engine_api_agent_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3130,7 +3215,7 @@ func (x *VolumeOrders) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeOrders.ProtoReflect.Descriptor instead.
 func (*VolumeOrders) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{26}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *VolumeOrders) GetIndex() uint64 {
@@ -3161,7 +3246,7 @@ type VolumeReport struct {
 
 func (x *VolumeReport) Reset() {
 	*x = VolumeReport{}
-	mi := &file_engine_api_agent_proto_msgTypes[27]
+	mi := &file_engine_api_agent_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3173,7 +3258,7 @@ func (x *VolumeReport) String() string {
 func (*VolumeReport) ProtoMessage() {}
 
 func (x *VolumeReport) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[27]
+	mi := &file_engine_api_agent_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3186,7 +3271,7 @@ func (x *VolumeReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeReport.ProtoReflect.Descriptor instead.
 func (*VolumeReport) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{27}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *VolumeReport) GetIndex() uint64 {
@@ -3228,7 +3313,7 @@ type BackupOrders struct {
 
 func (x *BackupOrders) Reset() {
 	*x = BackupOrders{}
-	mi := &file_engine_api_agent_proto_msgTypes[28]
+	mi := &file_engine_api_agent_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3240,7 +3325,7 @@ func (x *BackupOrders) String() string {
 func (*BackupOrders) ProtoMessage() {}
 
 func (x *BackupOrders) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[28]
+	mi := &file_engine_api_agent_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3253,7 +3338,7 @@ func (x *BackupOrders) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupOrders.ProtoReflect.Descriptor instead.
 func (*BackupOrders) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{28}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *BackupOrders) GetIndex() uint64 {
@@ -3288,7 +3373,7 @@ type BackupOrder struct {
 
 func (x *BackupOrder) Reset() {
 	*x = BackupOrder{}
-	mi := &file_engine_api_agent_proto_msgTypes[29]
+	mi := &file_engine_api_agent_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3300,7 +3385,7 @@ func (x *BackupOrder) String() string {
 func (*BackupOrder) ProtoMessage() {}
 
 func (x *BackupOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[29]
+	mi := &file_engine_api_agent_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3313,7 +3398,7 @@ func (x *BackupOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupOrder.ProtoReflect.Descriptor instead.
 func (*BackupOrder) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{29}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *BackupOrder) GetRun() *BackupRun {
@@ -3393,7 +3478,7 @@ type ImageQuery struct {
 
 func (x *ImageQuery) Reset() {
 	*x = ImageQuery{}
-	mi := &file_engine_api_agent_proto_msgTypes[30]
+	mi := &file_engine_api_agent_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3405,7 +3490,7 @@ func (x *ImageQuery) String() string {
 func (*ImageQuery) ProtoMessage() {}
 
 func (x *ImageQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[30]
+	mi := &file_engine_api_agent_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3418,7 +3503,7 @@ func (x *ImageQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImageQuery.ProtoReflect.Descriptor instead.
 func (*ImageQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{30}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ImageQuery) GetImage() string {
@@ -3488,7 +3573,7 @@ type ImageDigest struct {
 
 func (x *ImageDigest) Reset() {
 	*x = ImageDigest{}
-	mi := &file_engine_api_agent_proto_msgTypes[31]
+	mi := &file_engine_api_agent_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3500,7 +3585,7 @@ func (x *ImageDigest) String() string {
 func (*ImageDigest) ProtoMessage() {}
 
 func (x *ImageDigest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[31]
+	mi := &file_engine_api_agent_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3513,7 +3598,7 @@ func (x *ImageDigest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImageDigest.ProtoReflect.Descriptor instead.
 func (*ImageDigest) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{31}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ImageDigest) GetDigest() string {
@@ -3592,7 +3677,7 @@ type TrafficQuery struct {
 
 func (x *TrafficQuery) Reset() {
 	*x = TrafficQuery{}
-	mi := &file_engine_api_agent_proto_msgTypes[32]
+	mi := &file_engine_api_agent_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3604,7 +3689,7 @@ func (x *TrafficQuery) String() string {
 func (*TrafficQuery) ProtoMessage() {}
 
 func (x *TrafficQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[32]
+	mi := &file_engine_api_agent_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3617,7 +3702,7 @@ func (x *TrafficQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrafficQuery.ProtoReflect.Descriptor instead.
 func (*TrafficQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{32}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *TrafficQuery) GetService() string {
@@ -3666,7 +3751,7 @@ type TrafficCount struct {
 
 func (x *TrafficCount) Reset() {
 	*x = TrafficCount{}
-	mi := &file_engine_api_agent_proto_msgTypes[33]
+	mi := &file_engine_api_agent_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3678,7 +3763,7 @@ func (x *TrafficCount) String() string {
 func (*TrafficCount) ProtoMessage() {}
 
 func (x *TrafficCount) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[33]
+	mi := &file_engine_api_agent_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3691,7 +3776,7 @@ func (x *TrafficCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrafficCount.ProtoReflect.Descriptor instead.
 func (*TrafficCount) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{33}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *TrafficCount) GetRequests() uint64 {
@@ -3749,7 +3834,7 @@ type UsageQuery struct {
 
 func (x *UsageQuery) Reset() {
 	*x = UsageQuery{}
-	mi := &file_engine_api_agent_proto_msgTypes[34]
+	mi := &file_engine_api_agent_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3761,7 +3846,7 @@ func (x *UsageQuery) String() string {
 func (*UsageQuery) ProtoMessage() {}
 
 func (x *UsageQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[34]
+	mi := &file_engine_api_agent_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3774,7 +3859,7 @@ func (x *UsageQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageQuery.ProtoReflect.Descriptor instead.
 func (*UsageQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{34}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *UsageQuery) GetHistory() bool {
@@ -3811,7 +3896,7 @@ type UsageHistory struct {
 
 func (x *UsageHistory) Reset() {
 	*x = UsageHistory{}
-	mi := &file_engine_api_agent_proto_msgTypes[35]
+	mi := &file_engine_api_agent_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3823,7 +3908,7 @@ func (x *UsageHistory) String() string {
 func (*UsageHistory) ProtoMessage() {}
 
 func (x *UsageHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[35]
+	mi := &file_engine_api_agent_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3836,7 +3921,7 @@ func (x *UsageHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageHistory.ProtoReflect.Descriptor instead.
 func (*UsageHistory) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{35}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *UsageHistory) GetInterval() *durationpb.Duration {
@@ -3880,7 +3965,7 @@ type TrafficHistory struct {
 
 func (x *TrafficHistory) Reset() {
 	*x = TrafficHistory{}
-	mi := &file_engine_api_agent_proto_msgTypes[36]
+	mi := &file_engine_api_agent_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3892,7 +3977,7 @@ func (x *TrafficHistory) String() string {
 func (*TrafficHistory) ProtoMessage() {}
 
 func (x *TrafficHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[36]
+	mi := &file_engine_api_agent_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3905,7 +3990,7 @@ func (x *TrafficHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrafficHistory.ProtoReflect.Descriptor instead.
 func (*TrafficHistory) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{36}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *TrafficHistory) GetInterval() *durationpb.Duration {
@@ -3948,7 +4033,7 @@ type VersionTraffic struct {
 
 func (x *VersionTraffic) Reset() {
 	*x = VersionTraffic{}
-	mi := &file_engine_api_agent_proto_msgTypes[37]
+	mi := &file_engine_api_agent_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3960,7 +4045,7 @@ func (x *VersionTraffic) String() string {
 func (*VersionTraffic) ProtoMessage() {}
 
 func (x *VersionTraffic) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[37]
+	mi := &file_engine_api_agent_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3973,7 +4058,7 @@ func (x *VersionTraffic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionTraffic.ProtoReflect.Descriptor instead.
 func (*VersionTraffic) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{37}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *VersionTraffic) GetService() string {
@@ -4011,7 +4096,7 @@ type TrafficInterval struct {
 
 func (x *TrafficInterval) Reset() {
 	*x = TrafficInterval{}
-	mi := &file_engine_api_agent_proto_msgTypes[38]
+	mi := &file_engine_api_agent_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4023,7 +4108,7 @@ func (x *TrafficInterval) String() string {
 func (*TrafficInterval) ProtoMessage() {}
 
 func (x *TrafficInterval) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[38]
+	mi := &file_engine_api_agent_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4036,7 +4121,7 @@ func (x *TrafficInterval) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrafficInterval.ProtoReflect.Descriptor instead.
 func (*TrafficInterval) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{38}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *TrafficInterval) GetAge() uint32 {
@@ -4098,7 +4183,7 @@ type NodeUsage struct {
 
 func (x *NodeUsage) Reset() {
 	*x = NodeUsage{}
-	mi := &file_engine_api_agent_proto_msgTypes[39]
+	mi := &file_engine_api_agent_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4110,7 +4195,7 @@ func (x *NodeUsage) String() string {
 func (*NodeUsage) ProtoMessage() {}
 
 func (x *NodeUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[39]
+	mi := &file_engine_api_agent_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4123,7 +4208,7 @@ func (x *NodeUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeUsage.ProtoReflect.Descriptor instead.
 func (*NodeUsage) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{39}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *NodeUsage) GetTime() *timestamppb.Timestamp {
@@ -4234,7 +4319,7 @@ type TaskUsage struct {
 
 func (x *TaskUsage) Reset() {
 	*x = TaskUsage{}
-	mi := &file_engine_api_agent_proto_msgTypes[40]
+	mi := &file_engine_api_agent_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4246,7 +4331,7 @@ func (x *TaskUsage) String() string {
 func (*TaskUsage) ProtoMessage() {}
 
 func (x *TaskUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[40]
+	mi := &file_engine_api_agent_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4259,7 +4344,7 @@ func (x *TaskUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskUsage.ProtoReflect.Descriptor instead.
 func (*TaskUsage) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{40}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *TaskUsage) GetTaskId() string {
@@ -4329,7 +4414,7 @@ type NetworkUsage struct {
 
 func (x *NetworkUsage) Reset() {
 	*x = NetworkUsage{}
-	mi := &file_engine_api_agent_proto_msgTypes[41]
+	mi := &file_engine_api_agent_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4341,7 +4426,7 @@ func (x *NetworkUsage) String() string {
 func (*NetworkUsage) ProtoMessage() {}
 
 func (x *NetworkUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[41]
+	mi := &file_engine_api_agent_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4354,7 +4439,7 @@ func (x *NetworkUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkUsage.ProtoReflect.Descriptor instead.
 func (*NetworkUsage) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{41}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *NetworkUsage) GetReceived() uint64 {
@@ -4392,7 +4477,7 @@ type ServiceTraffic struct {
 
 func (x *ServiceTraffic) Reset() {
 	*x = ServiceTraffic{}
-	mi := &file_engine_api_agent_proto_msgTypes[42]
+	mi := &file_engine_api_agent_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4404,7 +4489,7 @@ func (x *ServiceTraffic) String() string {
 func (*ServiceTraffic) ProtoMessage() {}
 
 func (x *ServiceTraffic) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[42]
+	mi := &file_engine_api_agent_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4417,7 +4502,7 @@ func (x *ServiceTraffic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceTraffic.ProtoReflect.Descriptor instead.
 func (*ServiceTraffic) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{42}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ServiceTraffic) GetService() string {
@@ -4496,7 +4581,7 @@ type RuntimeCalls struct {
 
 func (x *RuntimeCalls) Reset() {
 	*x = RuntimeCalls{}
-	mi := &file_engine_api_agent_proto_msgTypes[43]
+	mi := &file_engine_api_agent_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4508,7 +4593,7 @@ func (x *RuntimeCalls) String() string {
 func (*RuntimeCalls) ProtoMessage() {}
 
 func (x *RuntimeCalls) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[43]
+	mi := &file_engine_api_agent_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4521,7 +4606,7 @@ func (x *RuntimeCalls) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RuntimeCalls.ProtoReflect.Descriptor instead.
 func (*RuntimeCalls) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{43}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *RuntimeCalls) GetRuntime() string {
@@ -4562,7 +4647,7 @@ type CheckQuery struct {
 
 func (x *CheckQuery) Reset() {
 	*x = CheckQuery{}
-	mi := &file_engine_api_agent_proto_msgTypes[44]
+	mi := &file_engine_api_agent_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4574,7 +4659,7 @@ func (x *CheckQuery) String() string {
 func (*CheckQuery) ProtoMessage() {}
 
 func (x *CheckQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[44]
+	mi := &file_engine_api_agent_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4587,7 +4672,7 @@ func (x *CheckQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckQuery.ProtoReflect.Descriptor instead.
 func (*CheckQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{44}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *CheckQuery) GetNow() *timestamppb.Timestamp {
@@ -4611,7 +4696,7 @@ type Finding struct {
 
 func (x *Finding) Reset() {
 	*x = Finding{}
-	mi := &file_engine_api_agent_proto_msgTypes[45]
+	mi := &file_engine_api_agent_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4623,7 +4708,7 @@ func (x *Finding) String() string {
 func (*Finding) ProtoMessage() {}
 
 func (x *Finding) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[45]
+	mi := &file_engine_api_agent_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4636,7 +4721,7 @@ func (x *Finding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Finding.ProtoReflect.Descriptor instead.
 func (*Finding) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{45}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Finding) GetNode() string {
@@ -4693,7 +4778,7 @@ type TaskFile struct {
 
 func (x *TaskFile) Reset() {
 	*x = TaskFile{}
-	mi := &file_engine_api_agent_proto_msgTypes[46]
+	mi := &file_engine_api_agent_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4705,7 +4790,7 @@ func (x *TaskFile) String() string {
 func (*TaskFile) ProtoMessage() {}
 
 func (x *TaskFile) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[46]
+	mi := &file_engine_api_agent_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4718,7 +4803,7 @@ func (x *TaskFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskFile.ProtoReflect.Descriptor instead.
 func (*TaskFile) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{46}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *TaskFile) GetName() string {
@@ -4806,7 +4891,7 @@ type ExecRequest struct {
 
 func (x *ExecRequest) Reset() {
 	*x = ExecRequest{}
-	mi := &file_engine_api_agent_proto_msgTypes[47]
+	mi := &file_engine_api_agent_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4818,7 +4903,7 @@ func (x *ExecRequest) String() string {
 func (*ExecRequest) ProtoMessage() {}
 
 func (x *ExecRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[47]
+	mi := &file_engine_api_agent_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4831,7 +4916,7 @@ func (x *ExecRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecRequest.ProtoReflect.Descriptor instead.
 func (*ExecRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{47}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ExecRequest) GetId() string {
@@ -4876,7 +4961,7 @@ type ExecResult struct {
 
 func (x *ExecResult) Reset() {
 	*x = ExecResult{}
-	mi := &file_engine_api_agent_proto_msgTypes[48]
+	mi := &file_engine_api_agent_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4888,7 +4973,7 @@ func (x *ExecResult) String() string {
 func (*ExecResult) ProtoMessage() {}
 
 func (x *ExecResult) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[48]
+	mi := &file_engine_api_agent_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4901,7 +4986,7 @@ func (x *ExecResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecResult.ProtoReflect.Descriptor instead.
 func (*ExecResult) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{48}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ExecResult) GetId() string {
@@ -4951,7 +5036,7 @@ type LogRequest struct {
 
 func (x *LogRequest) Reset() {
 	*x = LogRequest{}
-	mi := &file_engine_api_agent_proto_msgTypes[49]
+	mi := &file_engine_api_agent_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4963,7 +5048,7 @@ func (x *LogRequest) String() string {
 func (*LogRequest) ProtoMessage() {}
 
 func (x *LogRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[49]
+	mi := &file_engine_api_agent_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4976,7 +5061,7 @@ func (x *LogRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogRequest.ProtoReflect.Descriptor instead.
 func (*LogRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{49}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *LogRequest) GetSubscription() string {
@@ -5048,7 +5133,7 @@ type LogsQuery struct {
 
 func (x *LogsQuery) Reset() {
 	*x = LogsQuery{}
-	mi := &file_engine_api_agent_proto_msgTypes[50]
+	mi := &file_engine_api_agent_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5060,7 +5145,7 @@ func (x *LogsQuery) String() string {
 func (*LogsQuery) ProtoMessage() {}
 
 func (x *LogsQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[50]
+	mi := &file_engine_api_agent_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5073,7 +5158,7 @@ func (x *LogsQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogsQuery.ProtoReflect.Descriptor instead.
 func (*LogsQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{50}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *LogsQuery) GetOf() string {
@@ -5116,7 +5201,7 @@ type LoggedTask struct {
 
 func (x *LoggedTask) Reset() {
 	*x = LoggedTask{}
-	mi := &file_engine_api_agent_proto_msgTypes[51]
+	mi := &file_engine_api_agent_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5128,7 +5213,7 @@ func (x *LoggedTask) String() string {
 func (*LoggedTask) ProtoMessage() {}
 
 func (x *LoggedTask) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[51]
+	mi := &file_engine_api_agent_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5141,7 +5226,7 @@ func (x *LoggedTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoggedTask.ProtoReflect.Descriptor instead.
 func (*LoggedTask) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{51}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *LoggedTask) GetId() string {
@@ -5177,7 +5262,7 @@ type LogFilter struct {
 
 func (x *LogFilter) Reset() {
 	*x = LogFilter{}
-	mi := &file_engine_api_agent_proto_msgTypes[52]
+	mi := &file_engine_api_agent_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5189,7 +5274,7 @@ func (x *LogFilter) String() string {
 func (*LogFilter) ProtoMessage() {}
 
 func (x *LogFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[52]
+	mi := &file_engine_api_agent_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5202,7 +5287,7 @@ func (x *LogFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogFilter.ProtoReflect.Descriptor instead.
 func (*LogFilter) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{52}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *LogFilter) GetUntil() *timestamppb.Timestamp {
@@ -5235,7 +5320,7 @@ type LogCancel struct {
 
 func (x *LogCancel) Reset() {
 	*x = LogCancel{}
-	mi := &file_engine_api_agent_proto_msgTypes[53]
+	mi := &file_engine_api_agent_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5247,7 +5332,7 @@ func (x *LogCancel) String() string {
 func (*LogCancel) ProtoMessage() {}
 
 func (x *LogCancel) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[53]
+	mi := &file_engine_api_agent_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5260,7 +5345,7 @@ func (x *LogCancel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogCancel.ProtoReflect.Descriptor instead.
 func (*LogCancel) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{53}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *LogCancel) GetSubscription() string {
@@ -5284,7 +5369,7 @@ type LogBatch struct {
 
 func (x *LogBatch) Reset() {
 	*x = LogBatch{}
-	mi := &file_engine_api_agent_proto_msgTypes[54]
+	mi := &file_engine_api_agent_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5296,7 +5381,7 @@ func (x *LogBatch) String() string {
 func (*LogBatch) ProtoMessage() {}
 
 func (x *LogBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[54]
+	mi := &file_engine_api_agent_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5309,7 +5394,7 @@ func (x *LogBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogBatch.ProtoReflect.Descriptor instead.
 func (*LogBatch) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{54}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *LogBatch) GetSubscription() string {
@@ -5366,7 +5451,7 @@ type LogLine struct {
 
 func (x *LogLine) Reset() {
 	*x = LogLine{}
-	mi := &file_engine_api_agent_proto_msgTypes[55]
+	mi := &file_engine_api_agent_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5378,7 +5463,7 @@ func (x *LogLine) String() string {
 func (*LogLine) ProtoMessage() {}
 
 func (x *LogLine) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[55]
+	mi := &file_engine_api_agent_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5391,7 +5476,7 @@ func (x *LogLine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogLine.ProtoReflect.Descriptor instead.
 func (*LogLine) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{55}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *LogLine) GetTaskId() string {
@@ -5430,7 +5515,7 @@ type PublishLogsResponse struct {
 
 func (x *PublishLogsResponse) Reset() {
 	*x = PublishLogsResponse{}
-	mi := &file_engine_api_agent_proto_msgTypes[56]
+	mi := &file_engine_api_agent_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5442,7 +5527,7 @@ func (x *PublishLogsResponse) String() string {
 func (*PublishLogsResponse) ProtoMessage() {}
 
 func (x *PublishLogsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[56]
+	mi := &file_engine_api_agent_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5455,7 +5540,7 @@ func (x *PublishLogsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishLogsResponse.ProtoReflect.Descriptor instead.
 func (*PublishLogsResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{56}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{57}
 }
 
 var File_engine_api_agent_proto protoreflect.FileDescriptor
@@ -5719,7 +5804,7 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\tin_flight\x18\x02 \x03(\v2\x1f.orch.v1.Followed.InFlightEntryR\binFlight\x1a;\n" +
 	"\rInFlightEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"\xb9\x06\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"\xf2\x06\n" +
 	"\x03Ask\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x121\n" +
 	"\atraffic\x18\x02 \x01(\v2\x15.orch.v1.TrafficQueryH\x00R\atraffic\x12+\n" +
@@ -5737,11 +5822,16 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\x06target\x18\r \x01(\v2\x14.orch.v1.TargetQueryB\x04\x88\xb5\x18\vH\x00R\x06target\x12.\n" +
 	"\x04load\x18\x0e \x01(\v2\x12.orch.v1.LoadQueryB\x04\x88\xb5\x18\vH\x00R\x04load\x12.\n" +
 	"\x04logs\x18\x0f \x01(\v2\x12.orch.v1.LogsQueryB\x04\x88\xb5\x18\fH\x00R\x04logs\x121\n" +
-	"\x05ports\x18\x10 \x01(\v2\x13.orch.v1.PortsQueryB\x04\x88\xb5\x18\rH\x00R\x05portsB\x06\n" +
+	"\x05ports\x18\x10 \x01(\v2\x13.orch.v1.PortsQueryB\x04\x88\xb5\x18\rH\x00R\x05ports\x127\n" +
+	"\awritten\x18\x11 \x01(\v2\x15.orch.v1.WrittenQueryB\x04\x88\xb5\x18\rH\x00R\awrittenB\x06\n" +
 	"\x04what\"&\n" +
 	"\n" +
 	"PortsQuery\x12\x18\n" +
-	"\x04task\x18\x01 \x01(\tB\x04\x88\xb5\x18\rR\x04task\"\x80\x05\n" +
+	"\x04task\x18\x01 \x01(\tB\x04\x88\xb5\x18\rR\x04task\"\x7f\n" +
+	"\fWrittenQuery\x12\x18\n" +
+	"\x04task\x18\x01 \x01(\tB\x04\x88\xb5\x18\rR\x04task\x12\x18\n" +
+	"\x04path\x18\x02 \x01(\tB\x04\x88\xb5\x18\rR\x04path\x12;\n" +
+	"\rfile_versions\x18\x03 \x03(\v2\x10.orch.v1.FileRefB\x04\x88\xb5\x18\rR\ffileVersions\"\xa4\x05\n" +
 	"\x06Answer\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12/\n" +
@@ -5759,7 +5849,8 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"backupWork\x12-\n" +
 	"\x04load\x18\f \x01(\v2\x13.orch.v1.LoadReportB\x04\x88\xb5\x18\vR\x04load\x12-\n" +
 	"\x04logs\x18\r \x03(\v2\x13.orch.v1.LoggedTaskB\x04\x88\xb5\x18\fR\x04logs\x122\n" +
-	"\bsymptoms\x18\x0e \x03(\v2\x10.orch.v1.SymptomB\x04\x88\xb5\x18\rR\bsymptoms\"<\n" +
+	"\bsymptoms\x18\x0e \x03(\v2\x10.orch.v1.SymptomB\x04\x88\xb5\x18\rR\bsymptoms\x12\"\n" +
+	"\tunwritten\x18\x0f \x01(\bB\x04\x88\xb5\x18\rR\tunwritten\"<\n" +
 	"\fAddressQuery\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x12\n" +
 	"\x04port\x18\x02 \x01(\rR\x04port\"\x9a\x01\n" +
@@ -6007,7 +6098,7 @@ func file_engine_api_agent_proto_rawDescGZIP() []byte {
 	return file_engine_api_agent_proto_rawDescData
 }
 
-var file_engine_api_agent_proto_msgTypes = make([]protoimpl.MessageInfo, 68)
+var file_engine_api_agent_proto_msgTypes = make([]protoimpl.MessageInfo, 69)
 var file_engine_api_agent_proto_goTypes = []any{
 	(*AgentMessage)(nil),          // 0: orch.v1.AgentMessage
 	(*Hello)(nil),                 // 1: orch.v1.Hello
@@ -6031,228 +6122,232 @@ var file_engine_api_agent_proto_goTypes = []any{
 	(*Followed)(nil),              // 19: orch.v1.Followed
 	(*Ask)(nil),                   // 20: orch.v1.Ask
 	(*PortsQuery)(nil),            // 21: orch.v1.PortsQuery
-	(*Answer)(nil),                // 22: orch.v1.Answer
-	(*AddressQuery)(nil),          // 23: orch.v1.AddressQuery
-	(*VolumeQuery)(nil),           // 24: orch.v1.VolumeQuery
-	(*HostVolume)(nil),            // 25: orch.v1.HostVolume
-	(*VolumeOrders)(nil),          // 26: orch.v1.VolumeOrders
-	(*VolumeReport)(nil),          // 27: orch.v1.VolumeReport
-	(*BackupOrders)(nil),          // 28: orch.v1.BackupOrders
-	(*BackupOrder)(nil),           // 29: orch.v1.BackupOrder
-	(*ImageQuery)(nil),            // 30: orch.v1.ImageQuery
-	(*ImageDigest)(nil),           // 31: orch.v1.ImageDigest
-	(*TrafficQuery)(nil),          // 32: orch.v1.TrafficQuery
-	(*TrafficCount)(nil),          // 33: orch.v1.TrafficCount
-	(*UsageQuery)(nil),            // 34: orch.v1.UsageQuery
-	(*UsageHistory)(nil),          // 35: orch.v1.UsageHistory
-	(*TrafficHistory)(nil),        // 36: orch.v1.TrafficHistory
-	(*VersionTraffic)(nil),        // 37: orch.v1.VersionTraffic
-	(*TrafficInterval)(nil),       // 38: orch.v1.TrafficInterval
-	(*NodeUsage)(nil),             // 39: orch.v1.NodeUsage
-	(*TaskUsage)(nil),             // 40: orch.v1.TaskUsage
-	(*NetworkUsage)(nil),          // 41: orch.v1.NetworkUsage
-	(*ServiceTraffic)(nil),        // 42: orch.v1.ServiceTraffic
-	(*RuntimeCalls)(nil),          // 43: orch.v1.RuntimeCalls
-	(*CheckQuery)(nil),            // 44: orch.v1.CheckQuery
-	(*Finding)(nil),               // 45: orch.v1.Finding
-	(*TaskFile)(nil),              // 46: orch.v1.TaskFile
-	(*ExecRequest)(nil),           // 47: orch.v1.ExecRequest
-	(*ExecResult)(nil),            // 48: orch.v1.ExecResult
-	(*LogRequest)(nil),            // 49: orch.v1.LogRequest
-	(*LogsQuery)(nil),             // 50: orch.v1.LogsQuery
-	(*LoggedTask)(nil),            // 51: orch.v1.LoggedTask
-	(*LogFilter)(nil),             // 52: orch.v1.LogFilter
-	(*LogCancel)(nil),             // 53: orch.v1.LogCancel
-	(*LogBatch)(nil),              // 54: orch.v1.LogBatch
-	(*LogLine)(nil),               // 55: orch.v1.LogLine
-	(*PublishLogsResponse)(nil),   // 56: orch.v1.PublishLogsResponse
-	nil,                           // 57: orch.v1.Assignment.LabelsEntry
-	nil,                           // 58: orch.v1.Assignment.GenerationsEntry
-	nil,                           // 59: orch.v1.Assignment.SecretValuesEntry
-	nil,                           // 60: orch.v1.EndpointService.AddressesEntry
-	nil,                           // 61: orch.v1.EndpointService.SecretsEntry
-	nil,                           // 62: orch.v1.EndpointService.ConfigsEntry
-	nil,                           // 63: orch.v1.EndpointService.NetworkNamesEntry
-	nil,                           // 64: orch.v1.EndpointService.NamedSinceEntry
-	nil,                           // 65: orch.v1.Endpoint.AddressesEntry
-	nil,                           // 66: orch.v1.Endpoint.RoleSinceEntry
-	nil,                           // 67: orch.v1.Followed.InFlightEntry
-	(*ReportStatus)(nil),          // 68: orch.v1.ReportStatus
-	(*NodeFacts)(nil),             // 69: orch.v1.NodeFacts
-	(*BackupReport)(nil),          // 70: orch.v1.BackupReport
-	(*Wake)(nil),                  // 71: orch.v1.Wake
-	(*TaskStatus)(nil),            // 72: orch.v1.TaskStatus
-	(*Membership)(nil),            // 73: orch.v1.Membership
-	(*durationpb.Duration)(nil),   // 74: google.protobuf.Duration
-	(TaskDesired)(0),              // 75: orch.v1.TaskDesired
-	(*TaskSpec)(nil),              // 76: orch.v1.TaskSpec
-	(*VolumeSpec)(nil),            // 77: orch.v1.VolumeSpec
-	(*PortSpec)(nil),              // 78: orch.v1.PortSpec
-	(*timestamppb.Timestamp)(nil), // 79: google.protobuf.Timestamp
-	(*NetworkSpec)(nil),           // 80: orch.v1.NetworkSpec
-	(*NameCertificate)(nil),       // 81: orch.v1.NameCertificate
-	(*Tracing)(nil),               // 82: orch.v1.Tracing
-	(*Maintenance)(nil),           // 83: orch.v1.Maintenance
-	(*RouteSpec)(nil),             // 84: orch.v1.RouteSpec
-	(*ServiceRole)(nil),           // 85: orch.v1.ServiceRole
-	(*HostPort)(nil),              // 86: orch.v1.HostPort
-	(*TunnelRequest)(nil),         // 87: orch.v1.TunnelRequest
-	(*PrefetchQuery)(nil),         // 88: orch.v1.PrefetchQuery
-	(*SupplyQuery)(nil),           // 89: orch.v1.SupplyQuery
-	(*NodeImagesQuery)(nil),       // 90: orch.v1.NodeImagesQuery
-	(*BackupQuery)(nil),           // 91: orch.v1.BackupQuery
-	(*TargetQuery)(nil),           // 92: orch.v1.TargetQuery
-	(*LoadQuery)(nil),             // 93: orch.v1.LoadQuery
-	(*VolumeWork)(nil),            // 94: orch.v1.VolumeWork
-	(*NodeImage)(nil),             // 95: orch.v1.NodeImage
-	(*BackupWork)(nil),            // 96: orch.v1.BackupWork
-	(*LoadReport)(nil),            // 97: orch.v1.LoadReport
-	(*Symptom)(nil),               // 98: orch.v1.Symptom
-	(*Volume)(nil),                // 99: orch.v1.Volume
-	(*BackupRun)(nil),             // 100: orch.v1.BackupRun
-	(*BackupRepository)(nil),      // 101: orch.v1.BackupRepository
-	(*RegistryCredential)(nil),    // 102: orch.v1.RegistryCredential
-	(*HealthCheck)(nil),           // 103: orch.v1.HealthCheck
+	(*WrittenQuery)(nil),          // 22: orch.v1.WrittenQuery
+	(*Answer)(nil),                // 23: orch.v1.Answer
+	(*AddressQuery)(nil),          // 24: orch.v1.AddressQuery
+	(*VolumeQuery)(nil),           // 25: orch.v1.VolumeQuery
+	(*HostVolume)(nil),            // 26: orch.v1.HostVolume
+	(*VolumeOrders)(nil),          // 27: orch.v1.VolumeOrders
+	(*VolumeReport)(nil),          // 28: orch.v1.VolumeReport
+	(*BackupOrders)(nil),          // 29: orch.v1.BackupOrders
+	(*BackupOrder)(nil),           // 30: orch.v1.BackupOrder
+	(*ImageQuery)(nil),            // 31: orch.v1.ImageQuery
+	(*ImageDigest)(nil),           // 32: orch.v1.ImageDigest
+	(*TrafficQuery)(nil),          // 33: orch.v1.TrafficQuery
+	(*TrafficCount)(nil),          // 34: orch.v1.TrafficCount
+	(*UsageQuery)(nil),            // 35: orch.v1.UsageQuery
+	(*UsageHistory)(nil),          // 36: orch.v1.UsageHistory
+	(*TrafficHistory)(nil),        // 37: orch.v1.TrafficHistory
+	(*VersionTraffic)(nil),        // 38: orch.v1.VersionTraffic
+	(*TrafficInterval)(nil),       // 39: orch.v1.TrafficInterval
+	(*NodeUsage)(nil),             // 40: orch.v1.NodeUsage
+	(*TaskUsage)(nil),             // 41: orch.v1.TaskUsage
+	(*NetworkUsage)(nil),          // 42: orch.v1.NetworkUsage
+	(*ServiceTraffic)(nil),        // 43: orch.v1.ServiceTraffic
+	(*RuntimeCalls)(nil),          // 44: orch.v1.RuntimeCalls
+	(*CheckQuery)(nil),            // 45: orch.v1.CheckQuery
+	(*Finding)(nil),               // 46: orch.v1.Finding
+	(*TaskFile)(nil),              // 47: orch.v1.TaskFile
+	(*ExecRequest)(nil),           // 48: orch.v1.ExecRequest
+	(*ExecResult)(nil),            // 49: orch.v1.ExecResult
+	(*LogRequest)(nil),            // 50: orch.v1.LogRequest
+	(*LogsQuery)(nil),             // 51: orch.v1.LogsQuery
+	(*LoggedTask)(nil),            // 52: orch.v1.LoggedTask
+	(*LogFilter)(nil),             // 53: orch.v1.LogFilter
+	(*LogCancel)(nil),             // 54: orch.v1.LogCancel
+	(*LogBatch)(nil),              // 55: orch.v1.LogBatch
+	(*LogLine)(nil),               // 56: orch.v1.LogLine
+	(*PublishLogsResponse)(nil),   // 57: orch.v1.PublishLogsResponse
+	nil,                           // 58: orch.v1.Assignment.LabelsEntry
+	nil,                           // 59: orch.v1.Assignment.GenerationsEntry
+	nil,                           // 60: orch.v1.Assignment.SecretValuesEntry
+	nil,                           // 61: orch.v1.EndpointService.AddressesEntry
+	nil,                           // 62: orch.v1.EndpointService.SecretsEntry
+	nil,                           // 63: orch.v1.EndpointService.ConfigsEntry
+	nil,                           // 64: orch.v1.EndpointService.NetworkNamesEntry
+	nil,                           // 65: orch.v1.EndpointService.NamedSinceEntry
+	nil,                           // 66: orch.v1.Endpoint.AddressesEntry
+	nil,                           // 67: orch.v1.Endpoint.RoleSinceEntry
+	nil,                           // 68: orch.v1.Followed.InFlightEntry
+	(*ReportStatus)(nil),          // 69: orch.v1.ReportStatus
+	(*NodeFacts)(nil),             // 70: orch.v1.NodeFacts
+	(*BackupReport)(nil),          // 71: orch.v1.BackupReport
+	(*Wake)(nil),                  // 72: orch.v1.Wake
+	(*TaskStatus)(nil),            // 73: orch.v1.TaskStatus
+	(*Membership)(nil),            // 74: orch.v1.Membership
+	(*durationpb.Duration)(nil),   // 75: google.protobuf.Duration
+	(TaskDesired)(0),              // 76: orch.v1.TaskDesired
+	(*TaskSpec)(nil),              // 77: orch.v1.TaskSpec
+	(*VolumeSpec)(nil),            // 78: orch.v1.VolumeSpec
+	(*PortSpec)(nil),              // 79: orch.v1.PortSpec
+	(*timestamppb.Timestamp)(nil), // 80: google.protobuf.Timestamp
+	(*NetworkSpec)(nil),           // 81: orch.v1.NetworkSpec
+	(*NameCertificate)(nil),       // 82: orch.v1.NameCertificate
+	(*Tracing)(nil),               // 83: orch.v1.Tracing
+	(*Maintenance)(nil),           // 84: orch.v1.Maintenance
+	(*RouteSpec)(nil),             // 85: orch.v1.RouteSpec
+	(*ServiceRole)(nil),           // 86: orch.v1.ServiceRole
+	(*HostPort)(nil),              // 87: orch.v1.HostPort
+	(*TunnelRequest)(nil),         // 88: orch.v1.TunnelRequest
+	(*PrefetchQuery)(nil),         // 89: orch.v1.PrefetchQuery
+	(*SupplyQuery)(nil),           // 90: orch.v1.SupplyQuery
+	(*NodeImagesQuery)(nil),       // 91: orch.v1.NodeImagesQuery
+	(*BackupQuery)(nil),           // 92: orch.v1.BackupQuery
+	(*TargetQuery)(nil),           // 93: orch.v1.TargetQuery
+	(*LoadQuery)(nil),             // 94: orch.v1.LoadQuery
+	(*FileRef)(nil),               // 95: orch.v1.FileRef
+	(*VolumeWork)(nil),            // 96: orch.v1.VolumeWork
+	(*NodeImage)(nil),             // 97: orch.v1.NodeImage
+	(*BackupWork)(nil),            // 98: orch.v1.BackupWork
+	(*LoadReport)(nil),            // 99: orch.v1.LoadReport
+	(*Symptom)(nil),               // 100: orch.v1.Symptom
+	(*Volume)(nil),                // 101: orch.v1.Volume
+	(*BackupRun)(nil),             // 102: orch.v1.BackupRun
+	(*BackupRepository)(nil),      // 103: orch.v1.BackupRepository
+	(*RegistryCredential)(nil),    // 104: orch.v1.RegistryCredential
+	(*HealthCheck)(nil),           // 105: orch.v1.HealthCheck
 }
 var file_engine_api_agent_proto_depIdxs = []int32{
 	1,   // 0: orch.v1.AgentMessage.hello:type_name -> orch.v1.Hello
 	5,   // 1: orch.v1.AgentMessage.heartbeat:type_name -> orch.v1.Heartbeat
-	68,  // 2: orch.v1.AgentMessage.report:type_name -> orch.v1.ReportStatus
-	69,  // 3: orch.v1.AgentMessage.facts:type_name -> orch.v1.NodeFacts
-	48,  // 4: orch.v1.AgentMessage.exec:type_name -> orch.v1.ExecResult
+	69,  // 2: orch.v1.AgentMessage.report:type_name -> orch.v1.ReportStatus
+	70,  // 3: orch.v1.AgentMessage.facts:type_name -> orch.v1.NodeFacts
+	49,  // 4: orch.v1.AgentMessage.exec:type_name -> orch.v1.ExecResult
 	19,  // 5: orch.v1.AgentMessage.followed:type_name -> orch.v1.Followed
-	22,  // 6: orch.v1.AgentMessage.answer:type_name -> orch.v1.Answer
-	27,  // 7: orch.v1.AgentMessage.volumes:type_name -> orch.v1.VolumeReport
-	70,  // 8: orch.v1.AgentMessage.backups:type_name -> orch.v1.BackupReport
-	71,  // 9: orch.v1.AgentMessage.wake:type_name -> orch.v1.Wake
-	69,  // 10: orch.v1.Hello.facts:type_name -> orch.v1.NodeFacts
-	72,  // 11: orch.v1.Hello.running:type_name -> orch.v1.TaskStatus
+	23,  // 6: orch.v1.AgentMessage.answer:type_name -> orch.v1.Answer
+	28,  // 7: orch.v1.AgentMessage.volumes:type_name -> orch.v1.VolumeReport
+	71,  // 8: orch.v1.AgentMessage.backups:type_name -> orch.v1.BackupReport
+	72,  // 9: orch.v1.AgentMessage.wake:type_name -> orch.v1.Wake
+	70,  // 10: orch.v1.Hello.facts:type_name -> orch.v1.NodeFacts
+	73,  // 11: orch.v1.Hello.running:type_name -> orch.v1.TaskStatus
 	2,   // 12: orch.v1.Hello.resume:type_name -> orch.v1.Resume
 	4,   // 13: orch.v1.Resume.stamps:type_name -> orch.v1.Stamp
 	7,   // 14: orch.v1.EngineMessage.welcome:type_name -> orch.v1.Welcome
 	8,   // 15: orch.v1.EngineMessage.assignments:type_name -> orch.v1.Assignments
-	49,  // 16: orch.v1.EngineMessage.logs:type_name -> orch.v1.LogRequest
-	53,  // 17: orch.v1.EngineMessage.log_cancel:type_name -> orch.v1.LogCancel
+	50,  // 16: orch.v1.EngineMessage.logs:type_name -> orch.v1.LogRequest
+	54,  // 17: orch.v1.EngineMessage.log_cancel:type_name -> orch.v1.LogCancel
 	5,   // 18: orch.v1.EngineMessage.heartbeat:type_name -> orch.v1.Heartbeat
-	73,  // 19: orch.v1.EngineMessage.membership:type_name -> orch.v1.Membership
-	47,  // 20: orch.v1.EngineMessage.exec:type_name -> orch.v1.ExecRequest
+	74,  // 19: orch.v1.EngineMessage.membership:type_name -> orch.v1.Membership
+	48,  // 20: orch.v1.EngineMessage.exec:type_name -> orch.v1.ExecRequest
 	20,  // 21: orch.v1.EngineMessage.ask:type_name -> orch.v1.Ask
 	12,  // 22: orch.v1.EngineMessage.endpoints:type_name -> orch.v1.Endpoints
-	26,  // 23: orch.v1.EngineMessage.volumes:type_name -> orch.v1.VolumeOrders
+	27,  // 23: orch.v1.EngineMessage.volumes:type_name -> orch.v1.VolumeOrders
 	3,   // 24: orch.v1.EngineMessage.recall:type_name -> orch.v1.Recall
-	28,  // 25: orch.v1.EngineMessage.backups:type_name -> orch.v1.BackupOrders
-	74,  // 26: orch.v1.Welcome.heartbeat:type_name -> google.protobuf.Duration
+	29,  // 25: orch.v1.EngineMessage.backups:type_name -> orch.v1.BackupOrders
+	75,  // 26: orch.v1.Welcome.heartbeat:type_name -> google.protobuf.Duration
 	9,   // 27: orch.v1.Assignments.tasks:type_name -> orch.v1.Assignment
-	75,  // 28: orch.v1.Assignment.desired:type_name -> orch.v1.TaskDesired
-	76,  // 29: orch.v1.Assignment.spec:type_name -> orch.v1.TaskSpec
-	46,  // 30: orch.v1.Assignment.files:type_name -> orch.v1.TaskFile
+	76,  // 28: orch.v1.Assignment.desired:type_name -> orch.v1.TaskDesired
+	77,  // 29: orch.v1.Assignment.spec:type_name -> orch.v1.TaskSpec
+	47,  // 30: orch.v1.Assignment.files:type_name -> orch.v1.TaskFile
 	11,  // 31: orch.v1.Assignment.networks:type_name -> orch.v1.TaskNetwork
-	77,  // 32: orch.v1.Assignment.volumes:type_name -> orch.v1.VolumeSpec
-	57,  // 33: orch.v1.Assignment.labels:type_name -> orch.v1.Assignment.LabelsEntry
-	78,  // 34: orch.v1.Assignment.ports:type_name -> orch.v1.PortSpec
-	79,  // 35: orch.v1.Assignment.not_before:type_name -> google.protobuf.Timestamp
-	79,  // 36: orch.v1.Assignment.created_at:type_name -> google.protobuf.Timestamp
-	72,  // 37: orch.v1.Assignment.status:type_name -> orch.v1.TaskStatus
-	58,  // 38: orch.v1.Assignment.generations:type_name -> orch.v1.Assignment.GenerationsEntry
-	59,  // 39: orch.v1.Assignment.secret_values:type_name -> orch.v1.Assignment.SecretValuesEntry
-	79,  // 40: orch.v1.Assignment.stack_created_at:type_name -> google.protobuf.Timestamp
-	74,  // 41: orch.v1.Assignment.time_left:type_name -> google.protobuf.Duration
+	78,  // 32: orch.v1.Assignment.volumes:type_name -> orch.v1.VolumeSpec
+	58,  // 33: orch.v1.Assignment.labels:type_name -> orch.v1.Assignment.LabelsEntry
+	79,  // 34: orch.v1.Assignment.ports:type_name -> orch.v1.PortSpec
+	80,  // 35: orch.v1.Assignment.not_before:type_name -> google.protobuf.Timestamp
+	80,  // 36: orch.v1.Assignment.created_at:type_name -> google.protobuf.Timestamp
+	73,  // 37: orch.v1.Assignment.status:type_name -> orch.v1.TaskStatus
+	59,  // 38: orch.v1.Assignment.generations:type_name -> orch.v1.Assignment.GenerationsEntry
+	60,  // 39: orch.v1.Assignment.secret_values:type_name -> orch.v1.Assignment.SecretValuesEntry
+	80,  // 40: orch.v1.Assignment.stack_created_at:type_name -> google.protobuf.Timestamp
+	75,  // 41: orch.v1.Assignment.time_left:type_name -> google.protobuf.Duration
 	10,  // 42: orch.v1.Assignment.image_rights:type_name -> orch.v1.ImageRights
-	80,  // 43: orch.v1.TaskNetwork.spec:type_name -> orch.v1.NetworkSpec
+	81,  // 43: orch.v1.TaskNetwork.spec:type_name -> orch.v1.NetworkSpec
 	17,  // 44: orch.v1.Endpoints.services:type_name -> orch.v1.EndpointService
 	18,  // 45: orch.v1.Endpoints.endpoints:type_name -> orch.v1.Endpoint
 	16,  // 46: orch.v1.Endpoints.nodes:type_name -> orch.v1.EndpointNode
 	15,  // 47: orch.v1.Endpoints.networks:type_name -> orch.v1.EndpointNetwork
 	14,  // 48: orch.v1.Endpoints.routing:type_name -> orch.v1.EndpointRouting
-	81,  // 49: orch.v1.Endpoints.certificates:type_name -> orch.v1.NameCertificate
+	82,  // 49: orch.v1.Endpoints.certificates:type_name -> orch.v1.NameCertificate
 	4,   // 50: orch.v1.Endpoints.stamps:type_name -> orch.v1.Stamp
 	13,  // 51: orch.v1.Endpoints.kept:type_name -> orch.v1.KeptRows
-	82,  // 52: orch.v1.EndpointRouting.tracing:type_name -> orch.v1.Tracing
-	83,  // 53: orch.v1.EndpointRouting.maintenance:type_name -> orch.v1.Maintenance
-	78,  // 54: orch.v1.EndpointService.ports:type_name -> orch.v1.PortSpec
-	60,  // 55: orch.v1.EndpointService.addresses:type_name -> orch.v1.EndpointService.AddressesEntry
-	84,  // 56: orch.v1.EndpointService.routes:type_name -> orch.v1.RouteSpec
-	61,  // 57: orch.v1.EndpointService.secrets:type_name -> orch.v1.EndpointService.SecretsEntry
-	62,  // 58: orch.v1.EndpointService.configs:type_name -> orch.v1.EndpointService.ConfigsEntry
-	63,  // 59: orch.v1.EndpointService.network_names:type_name -> orch.v1.EndpointService.NetworkNamesEntry
-	64,  // 60: orch.v1.EndpointService.named_since:type_name -> orch.v1.EndpointService.NamedSinceEntry
-	85,  // 61: orch.v1.EndpointService.roles:type_name -> orch.v1.ServiceRole
-	78,  // 62: orch.v1.EndpointService.role_ports:type_name -> orch.v1.PortSpec
-	86,  // 63: orch.v1.Endpoint.host_ports:type_name -> orch.v1.HostPort
-	65,  // 64: orch.v1.Endpoint.addresses:type_name -> orch.v1.Endpoint.AddressesEntry
-	66,  // 65: orch.v1.Endpoint.role_since:type_name -> orch.v1.Endpoint.RoleSinceEntry
-	67,  // 66: orch.v1.Followed.in_flight:type_name -> orch.v1.Followed.InFlightEntry
-	32,  // 67: orch.v1.Ask.traffic:type_name -> orch.v1.TrafficQuery
-	44,  // 68: orch.v1.Ask.check:type_name -> orch.v1.CheckQuery
-	30,  // 69: orch.v1.Ask.image:type_name -> orch.v1.ImageQuery
-	24,  // 70: orch.v1.Ask.volumes:type_name -> orch.v1.VolumeQuery
-	23,  // 71: orch.v1.Ask.address:type_name -> orch.v1.AddressQuery
-	87,  // 72: orch.v1.Ask.tunnel:type_name -> orch.v1.TunnelRequest
-	34,  // 73: orch.v1.Ask.usage:type_name -> orch.v1.UsageQuery
-	88,  // 74: orch.v1.Ask.prefetch:type_name -> orch.v1.PrefetchQuery
-	89,  // 75: orch.v1.Ask.supply:type_name -> orch.v1.SupplyQuery
-	90,  // 76: orch.v1.Ask.images:type_name -> orch.v1.NodeImagesQuery
-	91,  // 77: orch.v1.Ask.backups:type_name -> orch.v1.BackupQuery
-	92,  // 78: orch.v1.Ask.target:type_name -> orch.v1.TargetQuery
-	93,  // 79: orch.v1.Ask.load:type_name -> orch.v1.LoadQuery
-	50,  // 80: orch.v1.Ask.logs:type_name -> orch.v1.LogsQuery
+	83,  // 52: orch.v1.EndpointRouting.tracing:type_name -> orch.v1.Tracing
+	84,  // 53: orch.v1.EndpointRouting.maintenance:type_name -> orch.v1.Maintenance
+	79,  // 54: orch.v1.EndpointService.ports:type_name -> orch.v1.PortSpec
+	61,  // 55: orch.v1.EndpointService.addresses:type_name -> orch.v1.EndpointService.AddressesEntry
+	85,  // 56: orch.v1.EndpointService.routes:type_name -> orch.v1.RouteSpec
+	62,  // 57: orch.v1.EndpointService.secrets:type_name -> orch.v1.EndpointService.SecretsEntry
+	63,  // 58: orch.v1.EndpointService.configs:type_name -> orch.v1.EndpointService.ConfigsEntry
+	64,  // 59: orch.v1.EndpointService.network_names:type_name -> orch.v1.EndpointService.NetworkNamesEntry
+	65,  // 60: orch.v1.EndpointService.named_since:type_name -> orch.v1.EndpointService.NamedSinceEntry
+	86,  // 61: orch.v1.EndpointService.roles:type_name -> orch.v1.ServiceRole
+	79,  // 62: orch.v1.EndpointService.role_ports:type_name -> orch.v1.PortSpec
+	87,  // 63: orch.v1.Endpoint.host_ports:type_name -> orch.v1.HostPort
+	66,  // 64: orch.v1.Endpoint.addresses:type_name -> orch.v1.Endpoint.AddressesEntry
+	67,  // 65: orch.v1.Endpoint.role_since:type_name -> orch.v1.Endpoint.RoleSinceEntry
+	68,  // 66: orch.v1.Followed.in_flight:type_name -> orch.v1.Followed.InFlightEntry
+	33,  // 67: orch.v1.Ask.traffic:type_name -> orch.v1.TrafficQuery
+	45,  // 68: orch.v1.Ask.check:type_name -> orch.v1.CheckQuery
+	31,  // 69: orch.v1.Ask.image:type_name -> orch.v1.ImageQuery
+	25,  // 70: orch.v1.Ask.volumes:type_name -> orch.v1.VolumeQuery
+	24,  // 71: orch.v1.Ask.address:type_name -> orch.v1.AddressQuery
+	88,  // 72: orch.v1.Ask.tunnel:type_name -> orch.v1.TunnelRequest
+	35,  // 73: orch.v1.Ask.usage:type_name -> orch.v1.UsageQuery
+	89,  // 74: orch.v1.Ask.prefetch:type_name -> orch.v1.PrefetchQuery
+	90,  // 75: orch.v1.Ask.supply:type_name -> orch.v1.SupplyQuery
+	91,  // 76: orch.v1.Ask.images:type_name -> orch.v1.NodeImagesQuery
+	92,  // 77: orch.v1.Ask.backups:type_name -> orch.v1.BackupQuery
+	93,  // 78: orch.v1.Ask.target:type_name -> orch.v1.TargetQuery
+	94,  // 79: orch.v1.Ask.load:type_name -> orch.v1.LoadQuery
+	51,  // 80: orch.v1.Ask.logs:type_name -> orch.v1.LogsQuery
 	21,  // 81: orch.v1.Ask.ports:type_name -> orch.v1.PortsQuery
-	33,  // 82: orch.v1.Answer.traffic:type_name -> orch.v1.TrafficCount
-	45,  // 83: orch.v1.Answer.findings:type_name -> orch.v1.Finding
-	31,  // 84: orch.v1.Answer.image:type_name -> orch.v1.ImageDigest
-	25,  // 85: orch.v1.Answer.volumes:type_name -> orch.v1.HostVolume
-	39,  // 86: orch.v1.Answer.usage:type_name -> orch.v1.NodeUsage
-	94,  // 87: orch.v1.Answer.volume_work:type_name -> orch.v1.VolumeWork
-	95,  // 88: orch.v1.Answer.images:type_name -> orch.v1.NodeImage
-	96,  // 89: orch.v1.Answer.backup_work:type_name -> orch.v1.BackupWork
-	97,  // 90: orch.v1.Answer.load:type_name -> orch.v1.LoadReport
-	51,  // 91: orch.v1.Answer.logs:type_name -> orch.v1.LoggedTask
-	98,  // 92: orch.v1.Answer.symptoms:type_name -> orch.v1.Symptom
-	99,  // 93: orch.v1.VolumeQuery.candidates:type_name -> orch.v1.Volume
-	79,  // 94: orch.v1.HostVolume.replaced_at:type_name -> google.protobuf.Timestamp
-	99,  // 95: orch.v1.VolumeOrders.volumes:type_name -> orch.v1.Volume
-	25,  // 96: orch.v1.VolumeReport.held:type_name -> orch.v1.HostVolume
-	94,  // 97: orch.v1.VolumeReport.work:type_name -> orch.v1.VolumeWork
-	29,  // 98: orch.v1.BackupOrders.orders:type_name -> orch.v1.BackupOrder
-	100, // 99: orch.v1.BackupOrder.run:type_name -> orch.v1.BackupRun
-	101, // 100: orch.v1.BackupOrder.repository:type_name -> orch.v1.BackupRepository
-	9,   // 101: orch.v1.BackupOrder.loader:type_name -> orch.v1.Assignment
-	9,   // 102: orch.v1.BackupOrder.job:type_name -> orch.v1.Assignment
-	74,  // 103: orch.v1.BackupOrder.job_timeout:type_name -> google.protobuf.Duration
-	102, // 104: orch.v1.ImageQuery.credential:type_name -> orch.v1.RegistryCredential
-	103, // 105: orch.v1.ImageDigest.health:type_name -> orch.v1.HealthCheck
-	74,  // 106: orch.v1.TrafficQuery.window:type_name -> google.protobuf.Duration
-	74,  // 107: orch.v1.UsageHistory.interval:type_name -> google.protobuf.Duration
-	79,  // 108: orch.v1.UsageHistory.until:type_name -> google.protobuf.Timestamp
-	74,  // 109: orch.v1.TrafficHistory.interval:type_name -> google.protobuf.Duration
-	79,  // 110: orch.v1.TrafficHistory.until:type_name -> google.protobuf.Timestamp
-	37,  // 111: orch.v1.TrafficHistory.versions:type_name -> orch.v1.VersionTraffic
-	38,  // 112: orch.v1.VersionTraffic.intervals:type_name -> orch.v1.TrafficInterval
-	79,  // 113: orch.v1.NodeUsage.time:type_name -> google.protobuf.Timestamp
-	40,  // 114: orch.v1.NodeUsage.tasks:type_name -> orch.v1.TaskUsage
-	42,  // 115: orch.v1.NodeUsage.services:type_name -> orch.v1.ServiceTraffic
-	35,  // 116: orch.v1.NodeUsage.history:type_name -> orch.v1.UsageHistory
-	43,  // 117: orch.v1.NodeUsage.runtime_calls:type_name -> orch.v1.RuntimeCalls
-	36,  // 118: orch.v1.NodeUsage.traffic:type_name -> orch.v1.TrafficHistory
-	41,  // 119: orch.v1.TaskUsage.network:type_name -> orch.v1.NetworkUsage
-	35,  // 120: orch.v1.TaskUsage.history:type_name -> orch.v1.UsageHistory
-	79,  // 121: orch.v1.CheckQuery.now:type_name -> google.protobuf.Timestamp
-	74,  // 122: orch.v1.ExecRequest.timeout:type_name -> google.protobuf.Duration
-	79,  // 123: orch.v1.LogRequest.since:type_name -> google.protobuf.Timestamp
-	52,  // 124: orch.v1.LogRequest.filter:type_name -> orch.v1.LogFilter
-	79,  // 125: orch.v1.LogsQuery.stack_created_at:type_name -> google.protobuf.Timestamp
-	79,  // 126: orch.v1.LogFilter.until:type_name -> google.protobuf.Timestamp
-	55,  // 127: orch.v1.LogBatch.lines:type_name -> orch.v1.LogLine
-	79,  // 128: orch.v1.LogLine.time:type_name -> google.protobuf.Timestamp
-	0,   // 129: orch.v1.AgentService.Session:input_type -> orch.v1.AgentMessage
-	54,  // 130: orch.v1.AgentService.PublishLogs:input_type -> orch.v1.LogBatch
-	6,   // 131: orch.v1.AgentService.Session:output_type -> orch.v1.EngineMessage
-	56,  // 132: orch.v1.AgentService.PublishLogs:output_type -> orch.v1.PublishLogsResponse
-	131, // [131:133] is the sub-list for method output_type
-	129, // [129:131] is the sub-list for method input_type
-	129, // [129:129] is the sub-list for extension type_name
-	129, // [129:129] is the sub-list for extension extendee
-	0,   // [0:129] is the sub-list for field type_name
+	22,  // 82: orch.v1.Ask.written:type_name -> orch.v1.WrittenQuery
+	95,  // 83: orch.v1.WrittenQuery.file_versions:type_name -> orch.v1.FileRef
+	34,  // 84: orch.v1.Answer.traffic:type_name -> orch.v1.TrafficCount
+	46,  // 85: orch.v1.Answer.findings:type_name -> orch.v1.Finding
+	32,  // 86: orch.v1.Answer.image:type_name -> orch.v1.ImageDigest
+	26,  // 87: orch.v1.Answer.volumes:type_name -> orch.v1.HostVolume
+	40,  // 88: orch.v1.Answer.usage:type_name -> orch.v1.NodeUsage
+	96,  // 89: orch.v1.Answer.volume_work:type_name -> orch.v1.VolumeWork
+	97,  // 90: orch.v1.Answer.images:type_name -> orch.v1.NodeImage
+	98,  // 91: orch.v1.Answer.backup_work:type_name -> orch.v1.BackupWork
+	99,  // 92: orch.v1.Answer.load:type_name -> orch.v1.LoadReport
+	52,  // 93: orch.v1.Answer.logs:type_name -> orch.v1.LoggedTask
+	100, // 94: orch.v1.Answer.symptoms:type_name -> orch.v1.Symptom
+	101, // 95: orch.v1.VolumeQuery.candidates:type_name -> orch.v1.Volume
+	80,  // 96: orch.v1.HostVolume.replaced_at:type_name -> google.protobuf.Timestamp
+	101, // 97: orch.v1.VolumeOrders.volumes:type_name -> orch.v1.Volume
+	26,  // 98: orch.v1.VolumeReport.held:type_name -> orch.v1.HostVolume
+	96,  // 99: orch.v1.VolumeReport.work:type_name -> orch.v1.VolumeWork
+	30,  // 100: orch.v1.BackupOrders.orders:type_name -> orch.v1.BackupOrder
+	102, // 101: orch.v1.BackupOrder.run:type_name -> orch.v1.BackupRun
+	103, // 102: orch.v1.BackupOrder.repository:type_name -> orch.v1.BackupRepository
+	9,   // 103: orch.v1.BackupOrder.loader:type_name -> orch.v1.Assignment
+	9,   // 104: orch.v1.BackupOrder.job:type_name -> orch.v1.Assignment
+	75,  // 105: orch.v1.BackupOrder.job_timeout:type_name -> google.protobuf.Duration
+	104, // 106: orch.v1.ImageQuery.credential:type_name -> orch.v1.RegistryCredential
+	105, // 107: orch.v1.ImageDigest.health:type_name -> orch.v1.HealthCheck
+	75,  // 108: orch.v1.TrafficQuery.window:type_name -> google.protobuf.Duration
+	75,  // 109: orch.v1.UsageHistory.interval:type_name -> google.protobuf.Duration
+	80,  // 110: orch.v1.UsageHistory.until:type_name -> google.protobuf.Timestamp
+	75,  // 111: orch.v1.TrafficHistory.interval:type_name -> google.protobuf.Duration
+	80,  // 112: orch.v1.TrafficHistory.until:type_name -> google.protobuf.Timestamp
+	38,  // 113: orch.v1.TrafficHistory.versions:type_name -> orch.v1.VersionTraffic
+	39,  // 114: orch.v1.VersionTraffic.intervals:type_name -> orch.v1.TrafficInterval
+	80,  // 115: orch.v1.NodeUsage.time:type_name -> google.protobuf.Timestamp
+	41,  // 116: orch.v1.NodeUsage.tasks:type_name -> orch.v1.TaskUsage
+	43,  // 117: orch.v1.NodeUsage.services:type_name -> orch.v1.ServiceTraffic
+	36,  // 118: orch.v1.NodeUsage.history:type_name -> orch.v1.UsageHistory
+	44,  // 119: orch.v1.NodeUsage.runtime_calls:type_name -> orch.v1.RuntimeCalls
+	37,  // 120: orch.v1.NodeUsage.traffic:type_name -> orch.v1.TrafficHistory
+	42,  // 121: orch.v1.TaskUsage.network:type_name -> orch.v1.NetworkUsage
+	36,  // 122: orch.v1.TaskUsage.history:type_name -> orch.v1.UsageHistory
+	80,  // 123: orch.v1.CheckQuery.now:type_name -> google.protobuf.Timestamp
+	75,  // 124: orch.v1.ExecRequest.timeout:type_name -> google.protobuf.Duration
+	80,  // 125: orch.v1.LogRequest.since:type_name -> google.protobuf.Timestamp
+	53,  // 126: orch.v1.LogRequest.filter:type_name -> orch.v1.LogFilter
+	80,  // 127: orch.v1.LogsQuery.stack_created_at:type_name -> google.protobuf.Timestamp
+	80,  // 128: orch.v1.LogFilter.until:type_name -> google.protobuf.Timestamp
+	56,  // 129: orch.v1.LogBatch.lines:type_name -> orch.v1.LogLine
+	80,  // 130: orch.v1.LogLine.time:type_name -> google.protobuf.Timestamp
+	0,   // 131: orch.v1.AgentService.Session:input_type -> orch.v1.AgentMessage
+	55,  // 132: orch.v1.AgentService.PublishLogs:input_type -> orch.v1.LogBatch
+	6,   // 133: orch.v1.AgentService.Session:output_type -> orch.v1.EngineMessage
+	57,  // 134: orch.v1.AgentService.PublishLogs:output_type -> orch.v1.PublishLogsResponse
+	133, // [133:135] is the sub-list for method output_type
+	131, // [131:133] is the sub-list for method input_type
+	131, // [131:131] is the sub-list for extension type_name
+	131, // [131:131] is the sub-list for extension extendee
+	0,   // [0:131] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_agent_proto_init() }
@@ -6317,15 +6412,16 @@ func file_engine_api_agent_proto_init() {
 		(*Ask_Load)(nil),
 		(*Ask_Logs)(nil),
 		(*Ask_Ports)(nil),
+		(*Ask_Written)(nil),
 	}
-	file_engine_api_agent_proto_msgTypes[25].OneofWrappers = []any{}
+	file_engine_api_agent_proto_msgTypes[26].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_engine_api_agent_proto_rawDesc), len(file_engine_api_agent_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   68,
+			NumMessages:   69,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

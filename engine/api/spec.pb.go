@@ -1978,11 +1978,14 @@ type Mount struct {
 	Create   bool                   `protobuf:"varint,9,opt,name=create,proto3" json:"create,omitempty"`     // bind only: a path that is missing on the node is created as a folder
 	Alias    string                 `protobuf:"bytes,11,opt,name=alias,proto3" json:"alias,omitempty"`       // runtime process: the declared name of a renamed volume, for its variable
 	// The engine has added the mount and its volume for a VOLUME of the image.
-	FromImage     bool     `protobuf:"varint,16,opt,name=from_image,json=fromImage,proto3" json:"from_image,omitempty"`
-	Flags         []string `protobuf:"bytes,20,rep,name=flags,proto3" json:"flags,omitempty"` // tmpfs only: options of mount(8) without a value, such as "exec"
-	Uid           uint32   `protobuf:"varint,21,opt,name=uid,proto3" json:"uid,omitempty"`    // tmpfs only: the owner of its folder
-	Gid           uint32   `protobuf:"varint,22,opt,name=gid,proto3" json:"gid,omitempty"`
-	Origin        string   `protobuf:"bytes,15,opt,name=origin,proto3" json:"origin,omitempty"`
+	FromImage bool     `protobuf:"varint,16,opt,name=from_image,json=fromImage,proto3" json:"from_image,omitempty"`
+	Flags     []string `protobuf:"bytes,20,rep,name=flags,proto3" json:"flags,omitempty"` // tmpfs only: options of mount(8) without a value, such as "exec"
+	Uid       uint32   `protobuf:"varint,21,opt,name=uid,proto3" json:"uid,omitempty"`    // tmpfs only: the owner of its folder
+	Gid       uint32   `protobuf:"varint,22,opt,name=gid,proto3" json:"gid,omitempty"`
+	// Set by the engine for a volume that follows a folder of a Compose project: a hash of its files, so that an edit
+	// replaces the tasks.
+	Files         string `protobuf:"bytes,23,opt,name=files,proto3" json:"files,omitempty"`
+	Origin        string `protobuf:"bytes,15,opt,name=origin,proto3" json:"origin,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2113,6 +2116,13 @@ func (x *Mount) GetGid() uint32 {
 		return x.Gid
 	}
 	return 0
+}
+
+func (x *Mount) GetFiles() string {
+	if x != nil {
+		return x.Files
+	}
+	return ""
 }
 
 func (x *Mount) GetOrigin() string {
@@ -2652,8 +2662,11 @@ type RolloutPolicy struct {
 	Supersede       string                 `protobuf:"bytes,14,opt,name=supersede,proto3" json:"supersede,omitempty"`                                       // what a newer release does: cancel | queue; empty: cancel
 	Origin          string                 `protobuf:"bytes,15,opt,name=origin,proto3" json:"origin,omitempty"`
 	Snapshot        []string               `protobuf:"bytes,16,rep,name=snapshot,proto3" json:"snapshot,omitempty"` // volumes that are copied on their node before anything else changes
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// Only the task's mounts speak against start-first. The engine keeps this if they all follow folders of a Compose
+	// project, and then sets `order` whenever the tasks are replaced: start-first unless one has written there.
+	OverlapIfUnwritten bool `protobuf:"varint,17,opt,name=overlap_if_unwritten,json=overlapIfUnwritten,proto3" json:"overlap_if_unwritten,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *RolloutPolicy) Reset() {
@@ -2796,6 +2809,13 @@ func (x *RolloutPolicy) GetSnapshot() []string {
 		return x.Snapshot
 	}
 	return nil
+}
+
+func (x *RolloutPolicy) GetOverlapIfUnwritten() bool {
+	if x != nil {
+		return x.OverlapIfUnwritten
+	}
+	return false
 }
 
 type RestartPolicy struct {
@@ -3346,9 +3366,12 @@ type VolumeSpec struct {
 	Formerly []string    `protobuf:"bytes,9,rep,name=formerly,proto3" json:"formerly,omitempty"`
 	Backup   *BackupSpec `protobuf:"bytes,10,opt,name=backup,proto3" json:"backup,omitempty"` // unset: it has none. Assignments leave it out.
 	// Empty: services that share it have one copy, and the replicas of a single service have one on each node.
-	Copies        string     `protobuf:"bytes,12,opt,name=copies,proto3" json:"copies,omitempty"`    // one | per_node
-	Files         []*FileRef `protobuf:"bytes,20,rep,name=files,proto3" json:"files,omitempty"`      // configs that a new copy starts with, by their paths in the volume
-	Replica       bool       `protobuf:"varint,21,opt,name=replica,proto3" json:"replica,omitempty"` // its service can fill it again from its peers
+	Copies  string     `protobuf:"bytes,12,opt,name=copies,proto3" json:"copies,omitempty"`    // one | per_node
+	Files   []*FileRef `protobuf:"bytes,20,rep,name=files,proto3" json:"files,omitempty"`      // configs that a new copy starts with, by their paths in the volume
+	Replica bool       `protobuf:"varint,21,opt,name=replica,proto3" json:"replica,omitempty"` // its service can fill it again from its peers
+	// Only in assignments, if the volume follows a folder of a Compose project: the paths and digests that its files have
+	// in the stack's releases, each pair once. An empty digest says that a release lacks the file.
+	FileVersions  []*FileRef `protobuf:"bytes,22,rep,name=file_versions,json=fileVersions,proto3" json:"file_versions,omitempty"`
 	Origin        string     `protobuf:"bytes,15,opt,name=origin,proto3" json:"origin,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3480,6 +3503,13 @@ func (x *VolumeSpec) GetReplica() bool {
 		return x.Replica
 	}
 	return false
+}
+
+func (x *VolumeSpec) GetFileVersions() []*FileRef {
+	if x != nil {
+		return x.FileVersions
+	}
+	return nil
 }
 
 func (x *VolumeSpec) GetOrigin() string {
@@ -4630,7 +4660,7 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\x04name\x18\a \x01(\tR\x04name\x128\n" +
 	"\x13keep_client_address\x18\b \x01(\bB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\x11keepClientAddress\x12\x18\n" +
 	"\x04role\x18\t \x01(\tB\x04\x88\xb5\x18\fR\x04role\x12\x16\n" +
-	"\x06origin\x18\x0f \x01(\tR\x06origin\"\xa9\x03\n" +
+	"\x06origin\x18\x0f \x01(\tR\x06origin\"\xc5\x03\n" +
 	"\x05Mount\x12\x12\n" +
 	"\x04type\x18\x01 \x01(\tR\x04type\x12\x16\n" +
 	"\x06source\x18\x02 \x01(\tR\x06source\x12\x16\n" +
@@ -4646,7 +4676,8 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"from_image\x18\x10 \x01(\bB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\tfromImage\x12\x1a\n" +
 	"\x05flags\x18\x14 \x03(\tB\x04\x88\xb5\x18\fR\x05flags\x12\x16\n" +
 	"\x03uid\x18\x15 \x01(\rB\x04\x88\xb5\x18\fR\x03uid\x12\x16\n" +
-	"\x03gid\x18\x16 \x01(\rB\x04\x88\xb5\x18\fR\x03gid\x12\x16\n" +
+	"\x03gid\x18\x16 \x01(\rB\x04\x88\xb5\x18\fR\x03gid\x12\x1a\n" +
+	"\x05files\x18\x17 \x01(\tB\x04\x88\xb5\x18\rR\x05files\x12\x16\n" +
 	"\x06origin\x18\x0f \x01(\tR\x06origin\"\xf8\x02\n" +
 	"\aFileRef\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
@@ -4703,7 +4734,7 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\tcondition\x18\x02 \x01(\tR\tcondition\x123\n" +
 	"\atimeout\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\atimeout\x12\x18\n" +
 	"\x04role\x18\x04 \x01(\tB\x04\x88\xb5\x18\fR\x04role\x12\x16\n" +
-	"\x06origin\x18\x0f \x01(\tR\x06origin\"\xb4\x04\n" +
+	"\x06origin\x18\x0f \x01(\tR\x06origin\"\xec\x04\n" +
 	"\rRolloutPolicy\x12 \n" +
 	"\vparallelism\x18\x01 \x01(\tR\vparallelism\x12/\n" +
 	"\x05delay\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x05delay\x12\x14\n" +
@@ -4723,7 +4754,8 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\bdeadline\x18\r \x01(\v2\x19.google.protobuf.DurationR\bdeadline\x12\x1c\n" +
 	"\tsupersede\x18\x0e \x01(\tR\tsupersede\x12\x16\n" +
 	"\x06origin\x18\x0f \x01(\tR\x06origin\x12 \n" +
-	"\bsnapshot\x18\x10 \x03(\tB\x04\x88\xb5\x18\vR\bsnapshot\"\x84\x02\n" +
+	"\bsnapshot\x18\x10 \x03(\tB\x04\x88\xb5\x18\vR\bsnapshot\x126\n" +
+	"\x14overlap_if_unwritten\x18\x11 \x01(\bB\x04\x88\xb5\x18\rR\x12overlapIfUnwritten\"\x84\x02\n" +
 	"\rRestartPolicy\x12\x1c\n" +
 	"\tcondition\x18\x01 \x01(\tR\tcondition\x12/\n" +
 	"\x05delay\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x05delay\x126\n" +
@@ -4784,7 +4816,7 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\fcompose_name\x18\b \x01(\tB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\vcomposeName\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xe7\x04\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa8\x05\n" +
 	"\n" +
 	"VolumeSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
@@ -4801,7 +4833,8 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	" \x01(\v2\x13.orch.v1.BackupSpecB\x04\x88\xb5\x18\vR\x06backup\x12 \n" +
 	"\x06copies\x18\f \x01(\tB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\x06copies\x12,\n" +
 	"\x05files\x18\x14 \x03(\v2\x10.orch.v1.FileRefB\x04\x88\xb5\x18\fR\x05files\x12\"\n" +
-	"\areplica\x18\x15 \x01(\bB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\areplica\x12\x16\n" +
+	"\areplica\x18\x15 \x01(\bB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\areplica\x12?\n" +
+	"\rfile_versions\x18\x16 \x03(\v2\x10.orch.v1.FileRefB\b\x88\xb5\x18\r\x98\xb5\x18\x01R\ffileVersions\x12\x16\n" +
 	"\x06origin\x18\x0f \x01(\tR\x06origin\x1a:\n" +
 	"\fOptionsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
@@ -5049,20 +5082,21 @@ var file_engine_api_spec_proto_depIdxs = []int32{
 	56, // 83: orch.v1.VolumeSpec.options:type_name -> orch.v1.VolumeSpec.OptionsEntry
 	27, // 84: orch.v1.VolumeSpec.backup:type_name -> orch.v1.BackupSpec
 	15, // 85: orch.v1.VolumeSpec.files:type_name -> orch.v1.FileRef
-	57, // 86: orch.v1.BackupSpec.every:type_name -> google.protobuf.Duration
-	28, // 87: orch.v1.BackupSpec.keep:type_name -> orch.v1.BackupKeep
-	57, // 88: orch.v1.BackupSpec.max_pause:type_name -> google.protobuf.Duration
-	57, // 89: orch.v1.BackupSpec.timeout:type_name -> google.protobuf.Duration
-	57, // 90: orch.v1.BackupSpec.verify_every:type_name -> google.protobuf.Duration
-	30, // 91: orch.v1.SecretSpec.source:type_name -> orch.v1.SecretSource
-	31, // 92: orch.v1.SecretSource.encrypted:type_name -> orch.v1.EncryptedFile
-	35, // 93: orch.v1.Bundle.files:type_name -> orch.v1.BundleFile
-	37, // 94: orch.v1.Change.fields:type_name -> orch.v1.FieldChange
-	95, // [95:95] is the sub-list for method output_type
-	95, // [95:95] is the sub-list for method input_type
-	95, // [95:95] is the sub-list for extension type_name
-	95, // [95:95] is the sub-list for extension extendee
-	0,  // [0:95] is the sub-list for field type_name
+	15, // 86: orch.v1.VolumeSpec.file_versions:type_name -> orch.v1.FileRef
+	57, // 87: orch.v1.BackupSpec.every:type_name -> google.protobuf.Duration
+	28, // 88: orch.v1.BackupSpec.keep:type_name -> orch.v1.BackupKeep
+	57, // 89: orch.v1.BackupSpec.max_pause:type_name -> google.protobuf.Duration
+	57, // 90: orch.v1.BackupSpec.timeout:type_name -> google.protobuf.Duration
+	57, // 91: orch.v1.BackupSpec.verify_every:type_name -> google.protobuf.Duration
+	30, // 92: orch.v1.SecretSpec.source:type_name -> orch.v1.SecretSource
+	31, // 93: orch.v1.SecretSource.encrypted:type_name -> orch.v1.EncryptedFile
+	35, // 94: orch.v1.Bundle.files:type_name -> orch.v1.BundleFile
+	37, // 95: orch.v1.Change.fields:type_name -> orch.v1.FieldChange
+	96, // [96:96] is the sub-list for method output_type
+	96, // [96:96] is the sub-list for method input_type
+	96, // [96:96] is the sub-list for extension type_name
+	96, // [96:96] is the sub-list for extension extendee
+	0,  // [0:96] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_spec_proto_init() }

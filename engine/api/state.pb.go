@@ -3923,7 +3923,8 @@ type TaskStatus struct {
 	// The roles whose checks pass, sorted. state.Roles says which of them the task holds.
 	Roles []string `protobuf:"bytes,25,rep,name=roles,proto3" json:"roles,omitempty"`
 	// It runs, and isn't ready only because its health checks time out. Apply doesn't read this; see state.IsSlow.
-	Slow          bool `protobuf:"varint,26,opt,name=slow,proto3" json:"slow,omitempty"`
+	Slow          bool          `protobuf:"varint,26,opt,name=slow,proto3" json:"slow,omitempty"`
+	StaleFiles    []*StaleFiles `protobuf:"bytes,27,rep,name=stale_files,json=staleFiles,proto3" json:"stale_files,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4140,6 +4141,82 @@ func (x *TaskStatus) GetSlow() bool {
 	return false
 }
 
+func (x *TaskStatus) GetStaleFiles() []*StaleFiles {
+	if x != nil {
+		return x.StaleFiles
+	}
+	return nil
+}
+
+// StaleFiles are files that have changed in a task's image or Compose project, but not in the volume that hides them.
+type StaleFiles struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Target        string                 `protobuf:"bytes,1,opt,name=target,proto3" json:"target,omitempty"` // of the mount
+	Names         []string               `protobuf:"bytes,2,rep,name=names,proto3" json:"names,omitempty"`   // the first few, quoted
+	Count         uint32                 `protobuf:"varint,3,opt,name=count,proto3" json:"count,omitempty"`
+	Problem       string                 `protobuf:"bytes,4,opt,name=problem,proto3" json:"problem,omitempty"` // why they could not be compared or delivered
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StaleFiles) Reset() {
+	*x = StaleFiles{}
+	mi := &file_engine_api_state_proto_msgTypes[35]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StaleFiles) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StaleFiles) ProtoMessage() {}
+
+func (x *StaleFiles) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_state_proto_msgTypes[35]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StaleFiles.ProtoReflect.Descriptor instead.
+func (*StaleFiles) Descriptor() ([]byte, []int) {
+	return file_engine_api_state_proto_rawDescGZIP(), []int{35}
+}
+
+func (x *StaleFiles) GetTarget() string {
+	if x != nil {
+		return x.Target
+	}
+	return ""
+}
+
+func (x *StaleFiles) GetNames() []string {
+	if x != nil {
+		return x.Names
+	}
+	return nil
+}
+
+func (x *StaleFiles) GetCount() uint32 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+func (x *StaleFiles) GetProblem() string {
+	if x != nil {
+		return x.Problem
+	}
+	return ""
+}
+
 // SidecarStatus is the status of a task's sidecar.
 type SidecarStatus struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -4156,7 +4233,7 @@ type SidecarStatus struct {
 
 func (x *SidecarStatus) Reset() {
 	*x = SidecarStatus{}
-	mi := &file_engine_api_state_proto_msgTypes[35]
+	mi := &file_engine_api_state_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4168,7 +4245,7 @@ func (x *SidecarStatus) String() string {
 func (*SidecarStatus) ProtoMessage() {}
 
 func (x *SidecarStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[35]
+	mi := &file_engine_api_state_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4181,7 +4258,7 @@ func (x *SidecarStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SidecarStatus.ProtoReflect.Descriptor instead.
 func (*SidecarStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{35}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *SidecarStatus) GetName() string {
@@ -4244,7 +4321,7 @@ type ReportStatus struct {
 
 func (x *ReportStatus) Reset() {
 	*x = ReportStatus{}
-	mi := &file_engine_api_state_proto_msgTypes[36]
+	mi := &file_engine_api_state_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4256,7 +4333,7 @@ func (x *ReportStatus) String() string {
 func (*ReportStatus) ProtoMessage() {}
 
 func (x *ReportStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[36]
+	mi := &file_engine_api_state_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4269,7 +4346,7 @@ func (x *ReportStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportStatus.ProtoReflect.Descriptor instead.
 func (*ReportStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{36}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ReportStatus) GetNodeId() string {
@@ -4323,7 +4400,7 @@ type Rollout struct {
 
 func (x *Rollout) Reset() {
 	*x = Rollout{}
-	mi := &file_engine_api_state_proto_msgTypes[37]
+	mi := &file_engine_api_state_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4335,7 +4412,7 @@ func (x *Rollout) String() string {
 func (*Rollout) ProtoMessage() {}
 
 func (x *Rollout) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[37]
+	mi := &file_engine_api_state_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4348,7 +4425,7 @@ func (x *Rollout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rollout.ProtoReflect.Descriptor instead.
 func (*Rollout) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{37}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Rollout) GetId() string {
@@ -4586,7 +4663,7 @@ type Op struct {
 
 func (x *Op) Reset() {
 	*x = Op{}
-	mi := &file_engine_api_state_proto_msgTypes[38]
+	mi := &file_engine_api_state_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4598,7 +4675,7 @@ func (x *Op) String() string {
 func (*Op) ProtoMessage() {}
 
 func (x *Op) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[38]
+	mi := &file_engine_api_state_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4611,7 +4688,7 @@ func (x *Op) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Op.ProtoReflect.Descriptor instead.
 func (*Op) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{38}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Op) GetSeq() uint64 {
@@ -4863,7 +4940,7 @@ type Sample struct {
 
 func (x *Sample) Reset() {
 	*x = Sample{}
-	mi := &file_engine_api_state_proto_msgTypes[39]
+	mi := &file_engine_api_state_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4875,7 +4952,7 @@ func (x *Sample) String() string {
 func (*Sample) ProtoMessage() {}
 
 func (x *Sample) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[39]
+	mi := &file_engine_api_state_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4888,7 +4965,7 @@ func (x *Sample) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sample.ProtoReflect.Descriptor instead.
 func (*Sample) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{39}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Sample) GetAt() *timestamppb.Timestamp {
@@ -4976,7 +5053,7 @@ type SecretValue struct {
 
 func (x *SecretValue) Reset() {
 	*x = SecretValue{}
-	mi := &file_engine_api_state_proto_msgTypes[40]
+	mi := &file_engine_api_state_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4988,7 +5065,7 @@ func (x *SecretValue) String() string {
 func (*SecretValue) ProtoMessage() {}
 
 func (x *SecretValue) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[40]
+	mi := &file_engine_api_state_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5001,7 +5078,7 @@ func (x *SecretValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretValue.ProtoReflect.Descriptor instead.
 func (*SecretValue) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{40}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *SecretValue) GetId() string {
@@ -5147,7 +5224,7 @@ type SecretRotation struct {
 
 func (x *SecretRotation) Reset() {
 	*x = SecretRotation{}
-	mi := &file_engine_api_state_proto_msgTypes[41]
+	mi := &file_engine_api_state_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5159,7 +5236,7 @@ func (x *SecretRotation) String() string {
 func (*SecretRotation) ProtoMessage() {}
 
 func (x *SecretRotation) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[41]
+	mi := &file_engine_api_state_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5172,7 +5249,7 @@ func (x *SecretRotation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretRotation.ProtoReflect.Descriptor instead.
 func (*SecretRotation) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{41}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *SecretRotation) GetName() string {
@@ -5284,7 +5361,7 @@ type SecretRotationStep struct {
 
 func (x *SecretRotationStep) Reset() {
 	*x = SecretRotationStep{}
-	mi := &file_engine_api_state_proto_msgTypes[42]
+	mi := &file_engine_api_state_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5296,7 +5373,7 @@ func (x *SecretRotationStep) String() string {
 func (*SecretRotationStep) ProtoMessage() {}
 
 func (x *SecretRotationStep) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[42]
+	mi := &file_engine_api_state_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5309,7 +5386,7 @@ func (x *SecretRotationStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretRotationStep.ProtoReflect.Descriptor instead.
 func (*SecretRotationStep) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{42}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *SecretRotationStep) GetStack() string {
@@ -5380,7 +5457,7 @@ type AuditEntry struct {
 
 func (x *AuditEntry) Reset() {
 	*x = AuditEntry{}
-	mi := &file_engine_api_state_proto_msgTypes[43]
+	mi := &file_engine_api_state_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5392,7 +5469,7 @@ func (x *AuditEntry) String() string {
 func (*AuditEntry) ProtoMessage() {}
 
 func (x *AuditEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[43]
+	mi := &file_engine_api_state_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5405,7 +5482,7 @@ func (x *AuditEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditEntry.ProtoReflect.Descriptor instead.
 func (*AuditEntry) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{43}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *AuditEntry) GetNumber() uint64 {
@@ -5494,7 +5571,7 @@ type Webhook struct {
 
 func (x *Webhook) Reset() {
 	*x = Webhook{}
-	mi := &file_engine_api_state_proto_msgTypes[44]
+	mi := &file_engine_api_state_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5506,7 +5583,7 @@ func (x *Webhook) String() string {
 func (*Webhook) ProtoMessage() {}
 
 func (x *Webhook) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[44]
+	mi := &file_engine_api_state_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5519,7 +5596,7 @@ func (x *Webhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Webhook.ProtoReflect.Descriptor instead.
 func (*Webhook) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{44}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Webhook) GetName() string {
@@ -5641,7 +5718,7 @@ type RouteSettings struct {
 
 func (x *RouteSettings) Reset() {
 	*x = RouteSettings{}
-	mi := &file_engine_api_state_proto_msgTypes[45]
+	mi := &file_engine_api_state_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5653,7 +5730,7 @@ func (x *RouteSettings) String() string {
 func (*RouteSettings) ProtoMessage() {}
 
 func (x *RouteSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[45]
+	mi := &file_engine_api_state_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5666,7 +5743,7 @@ func (x *RouteSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteSettings.ProtoReflect.Descriptor instead.
 func (*RouteSettings) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{45}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *RouteSettings) GetHttpPort() uint32 {
@@ -5759,7 +5836,7 @@ type DnsSettings struct {
 
 func (x *DnsSettings) Reset() {
 	*x = DnsSettings{}
-	mi := &file_engine_api_state_proto_msgTypes[46]
+	mi := &file_engine_api_state_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5771,7 +5848,7 @@ func (x *DnsSettings) String() string {
 func (*DnsSettings) ProtoMessage() {}
 
 func (x *DnsSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[46]
+	mi := &file_engine_api_state_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5784,7 +5861,7 @@ func (x *DnsSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DnsSettings.ProtoReflect.Descriptor instead.
 func (*DnsSettings) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{46}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *DnsSettings) GetServer() string {
@@ -5827,7 +5904,7 @@ type DnsRecord struct {
 
 func (x *DnsRecord) Reset() {
 	*x = DnsRecord{}
-	mi := &file_engine_api_state_proto_msgTypes[47]
+	mi := &file_engine_api_state_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5839,7 +5916,7 @@ func (x *DnsRecord) String() string {
 func (*DnsRecord) ProtoMessage() {}
 
 func (x *DnsRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[47]
+	mi := &file_engine_api_state_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5852,7 +5929,7 @@ func (x *DnsRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DnsRecord.ProtoReflect.Descriptor instead.
 func (*DnsRecord) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{47}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *DnsRecord) GetName() string {
@@ -5889,7 +5966,7 @@ type AcmeDirectory struct {
 
 func (x *AcmeDirectory) Reset() {
 	*x = AcmeDirectory{}
-	mi := &file_engine_api_state_proto_msgTypes[48]
+	mi := &file_engine_api_state_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5901,7 +5978,7 @@ func (x *AcmeDirectory) String() string {
 func (*AcmeDirectory) ProtoMessage() {}
 
 func (x *AcmeDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[48]
+	mi := &file_engine_api_state_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5914,7 +5991,7 @@ func (x *AcmeDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcmeDirectory.ProtoReflect.Descriptor instead.
 func (*AcmeDirectory) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{48}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *AcmeDirectory) GetUrl() string {
@@ -5962,7 +6039,7 @@ type Issuer struct {
 
 func (x *Issuer) Reset() {
 	*x = Issuer{}
-	mi := &file_engine_api_state_proto_msgTypes[49]
+	mi := &file_engine_api_state_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5974,7 +6051,7 @@ func (x *Issuer) String() string {
 func (*Issuer) ProtoMessage() {}
 
 func (x *Issuer) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[49]
+	mi := &file_engine_api_state_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5987,7 +6064,7 @@ func (x *Issuer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Issuer.ProtoReflect.Descriptor instead.
 func (*Issuer) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{49}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Issuer) GetId() string {
@@ -6064,7 +6141,7 @@ type Certificate struct {
 
 func (x *Certificate) Reset() {
 	*x = Certificate{}
-	mi := &file_engine_api_state_proto_msgTypes[50]
+	mi := &file_engine_api_state_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6076,7 +6153,7 @@ func (x *Certificate) String() string {
 func (*Certificate) ProtoMessage() {}
 
 func (x *Certificate) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[50]
+	mi := &file_engine_api_state_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6089,7 +6166,7 @@ func (x *Certificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Certificate.ProtoReflect.Descriptor instead.
 func (*Certificate) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{50}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Certificate) GetName() string {
@@ -6205,7 +6282,7 @@ type TicketKeys struct {
 
 func (x *TicketKeys) Reset() {
 	*x = TicketKeys{}
-	mi := &file_engine_api_state_proto_msgTypes[51]
+	mi := &file_engine_api_state_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6217,7 +6294,7 @@ func (x *TicketKeys) String() string {
 func (*TicketKeys) ProtoMessage() {}
 
 func (x *TicketKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[51]
+	mi := &file_engine_api_state_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6230,7 +6307,7 @@ func (x *TicketKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TicketKeys.ProtoReflect.Descriptor instead.
 func (*TicketKeys) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{51}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *TicketKeys) GetKeys() [][]byte {
@@ -6276,7 +6353,7 @@ type CertificateOrder struct {
 
 func (x *CertificateOrder) Reset() {
 	*x = CertificateOrder{}
-	mi := &file_engine_api_state_proto_msgTypes[52]
+	mi := &file_engine_api_state_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6288,7 +6365,7 @@ func (x *CertificateOrder) String() string {
 func (*CertificateOrder) ProtoMessage() {}
 
 func (x *CertificateOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[52]
+	mi := &file_engine_api_state_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6301,7 +6378,7 @@ func (x *CertificateOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateOrder.ProtoReflect.Descriptor instead.
 func (*CertificateOrder) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{52}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *CertificateOrder) GetIssuer() string {
@@ -6395,7 +6472,7 @@ type CertificateFailure struct {
 
 func (x *CertificateFailure) Reset() {
 	*x = CertificateFailure{}
-	mi := &file_engine_api_state_proto_msgTypes[53]
+	mi := &file_engine_api_state_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6407,7 +6484,7 @@ func (x *CertificateFailure) String() string {
 func (*CertificateFailure) ProtoMessage() {}
 
 func (x *CertificateFailure) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[53]
+	mi := &file_engine_api_state_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6420,7 +6497,7 @@ func (x *CertificateFailure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateFailure.ProtoReflect.Descriptor instead.
 func (*CertificateFailure) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{53}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *CertificateFailure) GetIssuer() string {
@@ -6908,7 +6985,8 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\x120\n" +
 	"\x05since\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x126\n" +
 	"\bdeadline\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\bdeadline\x12:\n" +
-	"\rreason_phrase\x18\x04 \x01(\v2\x0f.orch.v1.PhraseB\x04\x88\xb5\x18\vR\freasonPhrase\"\xc9\t\n" +
+	"\rreason_phrase\x18\x04 \x01(\v2\x0f.orch.v1.PhraseB\x04\x88\xb5\x18\vR\freasonPhrase\"\x89\n" +
+	"\n" +
 	"\n" +
 	"TaskStatus\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12(\n" +
@@ -6946,7 +7024,15 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\x10unobserved_since\x18\x17 \x01(\v2\x1a.google.protobuf.TimestampB\b\x88\xb5\x18\v\x90\xb5\x18\x01R\x0funobservedSince\x12-\n" +
 	"\rimage_content\x18\x18 \x01(\x06B\b\x88\xb5\x18\f\x90\xb5\x18\x01R\fimageContent\x12\x1a\n" +
 	"\x05roles\x18\x19 \x03(\tB\x04\x88\xb5\x18\fR\x05roles\x12\x1c\n" +
-	"\x04slow\x18\x1a \x01(\bB\b\x88\xb5\x18\r\x90\xb5\x18\x01R\x04slow\"\xeb\x01\n" +
+	"\x04slow\x18\x1a \x01(\bB\b\x88\xb5\x18\r\x90\xb5\x18\x01R\x04slow\x12>\n" +
+	"\vstale_files\x18\x1b \x03(\v2\x13.orch.v1.StaleFilesB\b\x88\xb5\x18\r\x90\xb5\x18\x01R\n" +
+	"staleFiles\"\x92\x01\n" +
+	"\n" +
+	"StaleFiles\x12 \n" +
+	"\x06target\x18\x01 \x01(\tB\b\x88\xb5\x18\r\x90\xb5\x18\x01R\x06target\x12\x1e\n" +
+	"\x05names\x18\x02 \x03(\tB\b\x88\xb5\x18\r\x90\xb5\x18\x01R\x05names\x12\x1e\n" +
+	"\x05count\x18\x03 \x01(\rB\b\x88\xb5\x18\r\x90\xb5\x18\x01R\x05count\x12\"\n" +
+	"\aproblem\x18\x04 \x01(\tB\b\x88\xb5\x18\r\x90\xb5\x18\x01R\aproblem\"\xeb\x01\n" +
 	"\rSidecarStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03run\x18\x02 \x01(\rR\x03run\x12(\n" +
@@ -7244,7 +7330,7 @@ func file_engine_api_state_proto_rawDescGZIP() []byte {
 }
 
 var file_engine_api_state_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_engine_api_state_proto_msgTypes = make([]protoimpl.MessageInfo, 67)
+var file_engine_api_state_proto_msgTypes = make([]protoimpl.MessageInfo, 68)
 var file_engine_api_state_proto_goTypes = []any{
 	(TaskState)(0),                // 0: orch.v1.TaskState
 	(TaskDesired)(0),              // 1: orch.v1.TaskDesired
@@ -7283,218 +7369,220 @@ var file_engine_api_state_proto_goTypes = []any{
 	(*Phrase)(nil),                // 34: orch.v1.Phrase
 	(*Wait)(nil),                  // 35: orch.v1.Wait
 	(*TaskStatus)(nil),            // 36: orch.v1.TaskStatus
-	(*SidecarStatus)(nil),         // 37: orch.v1.SidecarStatus
-	(*ReportStatus)(nil),          // 38: orch.v1.ReportStatus
-	(*Rollout)(nil),               // 39: orch.v1.Rollout
-	(*Op)(nil),                    // 40: orch.v1.Op
-	(*Sample)(nil),                // 41: orch.v1.Sample
-	(*SecretValue)(nil),           // 42: orch.v1.SecretValue
-	(*SecretRotation)(nil),        // 43: orch.v1.SecretRotation
-	(*SecretRotationStep)(nil),    // 44: orch.v1.SecretRotationStep
-	(*AuditEntry)(nil),            // 45: orch.v1.AuditEntry
-	(*Webhook)(nil),               // 46: orch.v1.Webhook
-	(*RouteSettings)(nil),         // 47: orch.v1.RouteSettings
-	(*DnsSettings)(nil),           // 48: orch.v1.DnsSettings
-	(*DnsRecord)(nil),             // 49: orch.v1.DnsRecord
-	(*AcmeDirectory)(nil),         // 50: orch.v1.AcmeDirectory
-	(*Issuer)(nil),                // 51: orch.v1.Issuer
-	(*Certificate)(nil),           // 52: orch.v1.Certificate
-	(*TicketKeys)(nil),            // 53: orch.v1.TicketKeys
-	(*CertificateOrder)(nil),      // 54: orch.v1.CertificateOrder
-	(*CertificateFailure)(nil),    // 55: orch.v1.CertificateFailure
-	nil,                           // 56: orch.v1.Lineage.AncestorsEntry
-	nil,                           // 57: orch.v1.Node.LabelsEntry
-	nil,                           // 58: orch.v1.Stack.TakenOverEntry
-	nil,                           // 59: orch.v1.Release.OriginsEntry
-	nil,                           // 60: orch.v1.Source.ServicesEntry
-	nil,                           // 61: orch.v1.Service.AddressesEntry
-	nil,                           // 62: orch.v1.Service.NamedSinceEntry
-	nil,                           // 63: orch.v1.ServiceRole.AddressesEntry
-	nil,                           // 64: orch.v1.Task.AddressesEntry
-	nil,                           // 65: orch.v1.Task.GenerationsEntry
-	nil,                           // 66: orch.v1.Task.RoleSinceEntry
-	nil,                           // 67: orch.v1.Revision.DigestsEntry
-	nil,                           // 68: orch.v1.Op.PlacesEntry
-	(*timestamppb.Timestamp)(nil), // 69: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 70: google.protobuf.Duration
-	(*CiRun)(nil),                 // 71: orch.v1.CiRun
-	(*Symptom)(nil),               // 72: orch.v1.Symptom
-	(*NetworkSpec)(nil),           // 73: orch.v1.NetworkSpec
-	(*StackSpec)(nil),             // 74: orch.v1.StackSpec
-	(*ServiceSpec)(nil),           // 75: orch.v1.ServiceSpec
-	(*Load)(nil),                  // 76: orch.v1.Load
-	(*TaskSpec)(nil),              // 77: orch.v1.TaskSpec
-	(*HealthCheck)(nil),           // 78: orch.v1.HealthCheck
-	(*RolloutPolicy)(nil),         // 79: orch.v1.RolloutPolicy
-	(*Probe)(nil),                 // 80: orch.v1.Probe
-	(*Change)(nil),                // 81: orch.v1.Change
-	(*Tracing)(nil),               // 82: orch.v1.Tracing
-	(*Maintenance)(nil),           // 83: orch.v1.Maintenance
+	(*StaleFiles)(nil),            // 37: orch.v1.StaleFiles
+	(*SidecarStatus)(nil),         // 38: orch.v1.SidecarStatus
+	(*ReportStatus)(nil),          // 39: orch.v1.ReportStatus
+	(*Rollout)(nil),               // 40: orch.v1.Rollout
+	(*Op)(nil),                    // 41: orch.v1.Op
+	(*Sample)(nil),                // 42: orch.v1.Sample
+	(*SecretValue)(nil),           // 43: orch.v1.SecretValue
+	(*SecretRotation)(nil),        // 44: orch.v1.SecretRotation
+	(*SecretRotationStep)(nil),    // 45: orch.v1.SecretRotationStep
+	(*AuditEntry)(nil),            // 46: orch.v1.AuditEntry
+	(*Webhook)(nil),               // 47: orch.v1.Webhook
+	(*RouteSettings)(nil),         // 48: orch.v1.RouteSettings
+	(*DnsSettings)(nil),           // 49: orch.v1.DnsSettings
+	(*DnsRecord)(nil),             // 50: orch.v1.DnsRecord
+	(*AcmeDirectory)(nil),         // 51: orch.v1.AcmeDirectory
+	(*Issuer)(nil),                // 52: orch.v1.Issuer
+	(*Certificate)(nil),           // 53: orch.v1.Certificate
+	(*TicketKeys)(nil),            // 54: orch.v1.TicketKeys
+	(*CertificateOrder)(nil),      // 55: orch.v1.CertificateOrder
+	(*CertificateFailure)(nil),    // 56: orch.v1.CertificateFailure
+	nil,                           // 57: orch.v1.Lineage.AncestorsEntry
+	nil,                           // 58: orch.v1.Node.LabelsEntry
+	nil,                           // 59: orch.v1.Stack.TakenOverEntry
+	nil,                           // 60: orch.v1.Release.OriginsEntry
+	nil,                           // 61: orch.v1.Source.ServicesEntry
+	nil,                           // 62: orch.v1.Service.AddressesEntry
+	nil,                           // 63: orch.v1.Service.NamedSinceEntry
+	nil,                           // 64: orch.v1.ServiceRole.AddressesEntry
+	nil,                           // 65: orch.v1.Task.AddressesEntry
+	nil,                           // 66: orch.v1.Task.GenerationsEntry
+	nil,                           // 67: orch.v1.Task.RoleSinceEntry
+	nil,                           // 68: orch.v1.Revision.DigestsEntry
+	nil,                           // 69: orch.v1.Op.PlacesEntry
+	(*timestamppb.Timestamp)(nil), // 70: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 71: google.protobuf.Duration
+	(*CiRun)(nil),                 // 72: orch.v1.CiRun
+	(*Symptom)(nil),               // 73: orch.v1.Symptom
+	(*NetworkSpec)(nil),           // 74: orch.v1.NetworkSpec
+	(*StackSpec)(nil),             // 75: orch.v1.StackSpec
+	(*ServiceSpec)(nil),           // 76: orch.v1.ServiceSpec
+	(*Load)(nil),                  // 77: orch.v1.Load
+	(*TaskSpec)(nil),              // 78: orch.v1.TaskSpec
+	(*HealthCheck)(nil),           // 79: orch.v1.HealthCheck
+	(*RolloutPolicy)(nil),         // 80: orch.v1.RolloutPolicy
+	(*Probe)(nil),                 // 81: orch.v1.Probe
+	(*Change)(nil),                // 82: orch.v1.Change
+	(*Tracing)(nil),               // 83: orch.v1.Tracing
+	(*Maintenance)(nil),           // 84: orch.v1.Maintenance
 }
 var file_engine_api_state_proto_depIdxs = []int32{
-	69,  // 0: orch.v1.Cluster.created_at:type_name -> google.protobuf.Timestamp
+	70,  // 0: orch.v1.Cluster.created_at:type_name -> google.protobuf.Timestamp
 	6,   // 1: orch.v1.Cluster.trust:type_name -> orch.v1.Trust
 	8,   // 2: orch.v1.Cluster.removed:type_name -> orch.v1.RemovedNode
 	4,   // 3: orch.v1.Cluster.login:type_name -> orch.v1.LoginSettings
 	3,   // 4: orch.v1.Cluster.lineage:type_name -> orch.v1.Lineage
-	69,  // 5: orch.v1.Lineage.started_at:type_name -> google.protobuf.Timestamp
-	56,  // 6: orch.v1.Lineage.ancestors:type_name -> orch.v1.Lineage.AncestorsEntry
+	70,  // 5: orch.v1.Lineage.started_at:type_name -> google.protobuf.Timestamp
+	57,  // 6: orch.v1.Lineage.ancestors:type_name -> orch.v1.Lineage.AncestorsEntry
 	5,   // 7: orch.v1.LoginSettings.roles:type_name -> orch.v1.LoginRole
-	70,  // 8: orch.v1.LoginSettings.valid:type_name -> google.protobuf.Duration
+	71,  // 8: orch.v1.LoginSettings.valid:type_name -> google.protobuf.Duration
 	7,   // 9: orch.v1.Trust.current:type_name -> orch.v1.Root
 	7,   // 10: orch.v1.Trust.next:type_name -> orch.v1.Root
 	7,   // 11: orch.v1.Trust.previous:type_name -> orch.v1.Root
-	69,  // 12: orch.v1.Trust.since:type_name -> google.protobuf.Timestamp
-	69,  // 13: orch.v1.RemovedNode.at:type_name -> google.protobuf.Timestamp
-	69,  // 14: orch.v1.RemovedNode.down_since:type_name -> google.protobuf.Timestamp
-	69,  // 15: orch.v1.JoinToken.created_at:type_name -> google.protobuf.Timestamp
-	69,  // 16: orch.v1.JoinToken.expires_at:type_name -> google.protobuf.Timestamp
-	69,  // 17: orch.v1.Operator.created_at:type_name -> google.protobuf.Timestamp
-	71,  // 18: orch.v1.Operator.ci:type_name -> orch.v1.CiRun
-	69,  // 19: orch.v1.Operator.expires_at:type_name -> google.protobuf.Timestamp
-	69,  // 20: orch.v1.Node.status_since:type_name -> google.protobuf.Timestamp
-	57,  // 21: orch.v1.Node.labels:type_name -> orch.v1.Node.LabelsEntry
+	70,  // 12: orch.v1.Trust.since:type_name -> google.protobuf.Timestamp
+	70,  // 13: orch.v1.RemovedNode.at:type_name -> google.protobuf.Timestamp
+	70,  // 14: orch.v1.RemovedNode.down_since:type_name -> google.protobuf.Timestamp
+	70,  // 15: orch.v1.JoinToken.created_at:type_name -> google.protobuf.Timestamp
+	70,  // 16: orch.v1.JoinToken.expires_at:type_name -> google.protobuf.Timestamp
+	70,  // 17: orch.v1.Operator.created_at:type_name -> google.protobuf.Timestamp
+	72,  // 18: orch.v1.Operator.ci:type_name -> orch.v1.CiRun
+	70,  // 19: orch.v1.Operator.expires_at:type_name -> google.protobuf.Timestamp
+	70,  // 20: orch.v1.Node.status_since:type_name -> google.protobuf.Timestamp
+	58,  // 21: orch.v1.Node.labels:type_name -> orch.v1.Node.LabelsEntry
 	13,  // 22: orch.v1.Node.facts:type_name -> orch.v1.NodeFacts
-	69,  // 23: orch.v1.Node.created_at:type_name -> google.protobuf.Timestamp
-	69,  // 24: orch.v1.Node.role_since:type_name -> google.protobuf.Timestamp
+	70,  // 23: orch.v1.Node.created_at:type_name -> google.protobuf.Timestamp
+	70,  // 24: orch.v1.Node.role_since:type_name -> google.protobuf.Timestamp
 	34,  // 25: orch.v1.Node.status_reason_phrase:type_name -> orch.v1.Phrase
-	69,  // 26: orch.v1.Node.availability_since:type_name -> google.protobuf.Timestamp
+	70,  // 26: orch.v1.Node.availability_since:type_name -> google.protobuf.Timestamp
 	12,  // 27: orch.v1.Node.public_address:type_name -> orch.v1.PublicAddress
 	17,  // 28: orch.v1.NodeFacts.runtimes:type_name -> orch.v1.RuntimeFacts
-	69,  // 29: orch.v1.NodeFacts.certificate_until:type_name -> google.protobuf.Timestamp
+	70,  // 29: orch.v1.NodeFacts.certificate_until:type_name -> google.protobuf.Timestamp
 	14,  // 30: orch.v1.NodeFacts.plane:type_name -> orch.v1.PlaneFacts
-	72,  // 31: orch.v1.NodeFacts.symptoms:type_name -> orch.v1.Symptom
+	73,  // 31: orch.v1.NodeFacts.symptoms:type_name -> orch.v1.Symptom
 	15,  // 32: orch.v1.PlaneFacts.closed:type_name -> orch.v1.ClosedPort
-	73,  // 33: orch.v1.Network.spec:type_name -> orch.v1.NetworkSpec
-	69,  // 34: orch.v1.Network.created_at:type_name -> google.protobuf.Timestamp
+	74,  // 33: orch.v1.Network.spec:type_name -> orch.v1.NetworkSpec
+	70,  // 34: orch.v1.Network.created_at:type_name -> google.protobuf.Timestamp
 	18,  // 35: orch.v1.RuntimeFacts.guests:type_name -> orch.v1.Guest
-	69,  // 36: orch.v1.Stack.created_at:type_name -> google.protobuf.Timestamp
-	58,  // 37: orch.v1.Stack.taken_over:type_name -> orch.v1.Stack.TakenOverEntry
-	69,  // 38: orch.v1.Stack.expires_at:type_name -> google.protobuf.Timestamp
-	74,  // 39: orch.v1.Release.spec:type_name -> orch.v1.StackSpec
-	69,  // 40: orch.v1.Release.created_at:type_name -> google.protobuf.Timestamp
-	69,  // 41: orch.v1.Release.ended_at:type_name -> google.protobuf.Timestamp
+	70,  // 36: orch.v1.Stack.created_at:type_name -> google.protobuf.Timestamp
+	59,  // 37: orch.v1.Stack.taken_over:type_name -> orch.v1.Stack.TakenOverEntry
+	70,  // 38: orch.v1.Stack.expires_at:type_name -> google.protobuf.Timestamp
+	75,  // 39: orch.v1.Release.spec:type_name -> orch.v1.StackSpec
+	70,  // 40: orch.v1.Release.created_at:type_name -> google.protobuf.Timestamp
+	70,  // 41: orch.v1.Release.ended_at:type_name -> google.protobuf.Timestamp
 	22,  // 42: orch.v1.Release.steps:type_name -> orch.v1.ReleaseStep
-	59,  // 43: orch.v1.Release.origins:type_name -> orch.v1.Release.OriginsEntry
+	60,  // 43: orch.v1.Release.origins:type_name -> orch.v1.Release.OriginsEntry
 	34,  // 44: orch.v1.Release.cause_phrase:type_name -> orch.v1.Phrase
 	34,  // 45: orch.v1.Release.reason_phrase:type_name -> orch.v1.Phrase
 	21,  // 46: orch.v1.Release.source:type_name -> orch.v1.Source
-	60,  // 47: orch.v1.Source.services:type_name -> orch.v1.Source.ServicesEntry
+	61,  // 47: orch.v1.Source.services:type_name -> orch.v1.Source.ServicesEntry
 	34,  // 48: orch.v1.ReleaseStep.reason_phrase:type_name -> orch.v1.Phrase
-	75,  // 49: orch.v1.Service.spec:type_name -> orch.v1.ServiceSpec
-	75,  // 50: orch.v1.Service.stable_spec:type_name -> orch.v1.ServiceSpec
-	69,  // 51: orch.v1.Service.created_at:type_name -> google.protobuf.Timestamp
-	69,  // 52: orch.v1.Service.updated_at:type_name -> google.protobuf.Timestamp
+	76,  // 49: orch.v1.Service.spec:type_name -> orch.v1.ServiceSpec
+	76,  // 50: orch.v1.Service.stable_spec:type_name -> orch.v1.ServiceSpec
+	70,  // 51: orch.v1.Service.created_at:type_name -> google.protobuf.Timestamp
+	70,  // 52: orch.v1.Service.updated_at:type_name -> google.protobuf.Timestamp
 	28,  // 53: orch.v1.Service.run:type_name -> orch.v1.JobRun
-	61,  // 54: orch.v1.Service.addresses:type_name -> orch.v1.Service.AddressesEntry
+	62,  // 54: orch.v1.Service.addresses:type_name -> orch.v1.Service.AddressesEntry
 	28,  // 55: orch.v1.Service.declared_run:type_name -> orch.v1.JobRun
 	28,  // 56: orch.v1.Service.ended_runs:type_name -> orch.v1.JobRun
 	27,  // 57: orch.v1.Service.alerts:type_name -> orch.v1.Alert
-	69,  // 58: orch.v1.Service.schedule_changed_at:type_name -> google.protobuf.Timestamp
+	70,  // 58: orch.v1.Service.schedule_changed_at:type_name -> google.protobuf.Timestamp
 	25,  // 59: orch.v1.Service.scale:type_name -> orch.v1.Scale
-	62,  // 60: orch.v1.Service.named_since:type_name -> orch.v1.Service.NamedSinceEntry
+	63,  // 60: orch.v1.Service.named_since:type_name -> orch.v1.Service.NamedSinceEntry
 	24,  // 61: orch.v1.Service.roles:type_name -> orch.v1.ServiceRole
-	63,  // 62: orch.v1.ServiceRole.addresses:type_name -> orch.v1.ServiceRole.AddressesEntry
+	64,  // 62: orch.v1.ServiceRole.addresses:type_name -> orch.v1.ServiceRole.AddressesEntry
 	26,  // 63: orch.v1.Scale.changes:type_name -> orch.v1.ScaleChange
-	69,  // 64: orch.v1.ScaleChange.at:type_name -> google.protobuf.Timestamp
+	70,  // 64: orch.v1.ScaleChange.at:type_name -> google.protobuf.Timestamp
 	34,  // 65: orch.v1.ScaleChange.reason_phrase:type_name -> orch.v1.Phrase
-	76,  // 66: orch.v1.ScaleChange.load:type_name -> orch.v1.Load
-	69,  // 67: orch.v1.Alert.since:type_name -> google.protobuf.Timestamp
-	69,  // 68: orch.v1.JobRun.started_at:type_name -> google.protobuf.Timestamp
-	69,  // 69: orch.v1.JobRun.deadline:type_name -> google.protobuf.Timestamp
-	69,  // 70: orch.v1.JobRun.ended_at:type_name -> google.protobuf.Timestamp
-	69,  // 71: orch.v1.JobRun.due_at:type_name -> google.protobuf.Timestamp
+	77,  // 66: orch.v1.ScaleChange.load:type_name -> orch.v1.Load
+	70,  // 67: orch.v1.Alert.since:type_name -> google.protobuf.Timestamp
+	70,  // 68: orch.v1.JobRun.started_at:type_name -> google.protobuf.Timestamp
+	70,  // 69: orch.v1.JobRun.deadline:type_name -> google.protobuf.Timestamp
+	70,  // 70: orch.v1.JobRun.ended_at:type_name -> google.protobuf.Timestamp
+	70,  // 71: orch.v1.JobRun.due_at:type_name -> google.protobuf.Timestamp
 	34,  // 72: orch.v1.JobRun.reason_phrase:type_name -> orch.v1.Phrase
-	77,  // 73: orch.v1.Version.task:type_name -> orch.v1.TaskSpec
+	78,  // 73: orch.v1.Version.task:type_name -> orch.v1.TaskSpec
 	1,   // 74: orch.v1.Task.desired:type_name -> orch.v1.TaskDesired
 	35,  // 75: orch.v1.Task.wait:type_name -> orch.v1.Wait
 	36,  // 76: orch.v1.Task.status:type_name -> orch.v1.TaskStatus
-	69,  // 77: orch.v1.Task.created_at:type_name -> google.protobuf.Timestamp
-	69,  // 78: orch.v1.Task.not_before:type_name -> google.protobuf.Timestamp
-	69,  // 79: orch.v1.Task.stop_since:type_name -> google.protobuf.Timestamp
-	64,  // 80: orch.v1.Task.addresses:type_name -> orch.v1.Task.AddressesEntry
-	69,  // 81: orch.v1.Task.failing_since:type_name -> google.protobuf.Timestamp
+	70,  // 77: orch.v1.Task.created_at:type_name -> google.protobuf.Timestamp
+	70,  // 78: orch.v1.Task.not_before:type_name -> google.protobuf.Timestamp
+	70,  // 79: orch.v1.Task.stop_since:type_name -> google.protobuf.Timestamp
+	65,  // 80: orch.v1.Task.addresses:type_name -> orch.v1.Task.AddressesEntry
+	70,  // 81: orch.v1.Task.failing_since:type_name -> google.protobuf.Timestamp
 	33,  // 82: orch.v1.Task.revision:type_name -> orch.v1.Revision
 	34,  // 83: orch.v1.Task.stop_reason_phrase:type_name -> orch.v1.Phrase
 	34,  // 84: orch.v1.Task.move_phrase:type_name -> orch.v1.Phrase
 	34,  // 85: orch.v1.Task.hold_why_phrase:type_name -> orch.v1.Phrase
 	34,  // 86: orch.v1.Task.note_phrase:type_name -> orch.v1.Phrase
-	65,  // 87: orch.v1.Task.generations:type_name -> orch.v1.Task.GenerationsEntry
-	69,  // 88: orch.v1.Task.deadline:type_name -> google.protobuf.Timestamp
+	66,  // 87: orch.v1.Task.generations:type_name -> orch.v1.Task.GenerationsEntry
+	70,  // 88: orch.v1.Task.deadline:type_name -> google.protobuf.Timestamp
 	32,  // 89: orch.v1.Task.console:type_name -> orch.v1.TaskConsole
-	66,  // 90: orch.v1.Task.role_since:type_name -> orch.v1.Task.RoleSinceEntry
-	67,  // 91: orch.v1.Revision.digests:type_name -> orch.v1.Revision.DigestsEntry
-	69,  // 92: orch.v1.Revision.since:type_name -> google.protobuf.Timestamp
+	67,  // 90: orch.v1.Task.role_since:type_name -> orch.v1.Task.RoleSinceEntry
+	68,  // 91: orch.v1.Revision.digests:type_name -> orch.v1.Revision.DigestsEntry
+	70,  // 92: orch.v1.Revision.since:type_name -> google.protobuf.Timestamp
 	34,  // 93: orch.v1.Phrase.parts:type_name -> orch.v1.Phrase
-	69,  // 94: orch.v1.Wait.since:type_name -> google.protobuf.Timestamp
-	69,  // 95: orch.v1.Wait.deadline:type_name -> google.protobuf.Timestamp
+	70,  // 94: orch.v1.Wait.since:type_name -> google.protobuf.Timestamp
+	70,  // 95: orch.v1.Wait.deadline:type_name -> google.protobuf.Timestamp
 	34,  // 96: orch.v1.Wait.reason_phrase:type_name -> orch.v1.Phrase
 	0,   // 97: orch.v1.TaskStatus.state:type_name -> orch.v1.TaskState
-	69,  // 98: orch.v1.TaskStatus.state_since:type_name -> google.protobuf.Timestamp
-	69,  // 99: orch.v1.TaskStatus.ready_since:type_name -> google.protobuf.Timestamp
-	69,  // 100: orch.v1.TaskStatus.started_at:type_name -> google.protobuf.Timestamp
-	69,  // 101: orch.v1.TaskStatus.prepared_at:type_name -> google.protobuf.Timestamp
-	69,  // 102: orch.v1.TaskStatus.host_fault_since:type_name -> google.protobuf.Timestamp
-	37,  // 103: orch.v1.TaskStatus.sidecars:type_name -> orch.v1.SidecarStatus
-	78,  // 104: orch.v1.TaskStatus.image_health:type_name -> orch.v1.HealthCheck
-	69,  // 105: orch.v1.TaskStatus.revision_since:type_name -> google.protobuf.Timestamp
+	70,  // 98: orch.v1.TaskStatus.state_since:type_name -> google.protobuf.Timestamp
+	70,  // 99: orch.v1.TaskStatus.ready_since:type_name -> google.protobuf.Timestamp
+	70,  // 100: orch.v1.TaskStatus.started_at:type_name -> google.protobuf.Timestamp
+	70,  // 101: orch.v1.TaskStatus.prepared_at:type_name -> google.protobuf.Timestamp
+	70,  // 102: orch.v1.TaskStatus.host_fault_since:type_name -> google.protobuf.Timestamp
+	38,  // 103: orch.v1.TaskStatus.sidecars:type_name -> orch.v1.SidecarStatus
+	79,  // 104: orch.v1.TaskStatus.image_health:type_name -> orch.v1.HealthCheck
+	70,  // 105: orch.v1.TaskStatus.revision_since:type_name -> google.protobuf.Timestamp
 	34,  // 106: orch.v1.TaskStatus.message_phrase:type_name -> orch.v1.Phrase
-	69,  // 107: orch.v1.TaskStatus.unobserved_since:type_name -> google.protobuf.Timestamp
-	0,   // 108: orch.v1.SidecarStatus.state:type_name -> orch.v1.TaskState
-	69,  // 109: orch.v1.SidecarStatus.state_since:type_name -> google.protobuf.Timestamp
-	36,  // 110: orch.v1.ReportStatus.statuses:type_name -> orch.v1.TaskStatus
-	79,  // 111: orch.v1.Rollout.policy:type_name -> orch.v1.RolloutPolicy
-	69,  // 112: orch.v1.Rollout.created_at:type_name -> google.protobuf.Timestamp
-	69,  // 113: orch.v1.Rollout.ended_at:type_name -> google.protobuf.Timestamp
-	40,  // 114: orch.v1.Rollout.journal:type_name -> orch.v1.Op
-	69,  // 115: orch.v1.Rollout.deadline:type_name -> google.protobuf.Timestamp
-	75,  // 116: orch.v1.Rollout.from:type_name -> orch.v1.ServiceSpec
-	75,  // 117: orch.v1.Rollout.to:type_name -> orch.v1.ServiceSpec
-	34,  // 118: orch.v1.Rollout.reason_phrase:type_name -> orch.v1.Phrase
-	70,  // 119: orch.v1.Op.duration:type_name -> google.protobuf.Duration
-	69,  // 120: orch.v1.Op.begun_at:type_name -> google.protobuf.Timestamp
-	69,  // 121: orch.v1.Op.deadline:type_name -> google.protobuf.Timestamp
-	69,  // 122: orch.v1.Op.ended_at:type_name -> google.protobuf.Timestamp
-	70,  // 123: orch.v1.Op.timeout:type_name -> google.protobuf.Duration
-	80,  // 124: orch.v1.Op.probe:type_name -> orch.v1.Probe
-	70,  // 125: orch.v1.Op.interval:type_name -> google.protobuf.Duration
-	41,  // 126: orch.v1.Op.samples:type_name -> orch.v1.Sample
-	11,  // 127: orch.v1.Op.nodes:type_name -> orch.v1.Node
-	68,  // 128: orch.v1.Op.places:type_name -> orch.v1.Op.PlacesEntry
-	34,  // 129: orch.v1.Op.reason_phrase:type_name -> orch.v1.Phrase
-	69,  // 130: orch.v1.Sample.at:type_name -> google.protobuf.Timestamp
-	69,  // 131: orch.v1.SecretValue.created_at:type_name -> google.protobuf.Timestamp
-	69,  // 132: orch.v1.SecretValue.retired_at:type_name -> google.protobuf.Timestamp
-	69,  // 133: orch.v1.SecretValue.expires_at:type_name -> google.protobuf.Timestamp
-	44,  // 134: orch.v1.SecretRotation.steps:type_name -> orch.v1.SecretRotationStep
-	81,  // 135: orch.v1.SecretRotationStep.changes:type_name -> orch.v1.Change
-	69,  // 136: orch.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
-	71,  // 137: orch.v1.AuditEntry.ci:type_name -> orch.v1.CiRun
-	69,  // 138: orch.v1.Webhook.at:type_name -> google.protobuf.Timestamp
-	50,  // 139: orch.v1.RouteSettings.directories:type_name -> orch.v1.AcmeDirectory
-	48,  // 140: orch.v1.RouteSettings.dns:type_name -> orch.v1.DnsSettings
-	82,  // 141: orch.v1.RouteSettings.tracing:type_name -> orch.v1.Tracing
-	83,  // 142: orch.v1.RouteSettings.maintenance:type_name -> orch.v1.Maintenance
-	55,  // 143: orch.v1.DnsRecord.failure:type_name -> orch.v1.CertificateFailure
-	55,  // 144: orch.v1.Issuer.failure:type_name -> orch.v1.CertificateFailure
-	69,  // 145: orch.v1.Certificate.expires_at:type_name -> google.protobuf.Timestamp
-	69,  // 146: orch.v1.Certificate.renews_at:type_name -> google.protobuf.Timestamp
-	54,  // 147: orch.v1.Certificate.order:type_name -> orch.v1.CertificateOrder
-	55,  // 148: orch.v1.Certificate.failures:type_name -> orch.v1.CertificateFailure
-	69,  // 149: orch.v1.Certificate.unused_since:type_name -> google.protobuf.Timestamp
-	49,  // 150: orch.v1.Certificate.records:type_name -> orch.v1.DnsRecord
-	69,  // 151: orch.v1.TicketKeys.rotated_at:type_name -> google.protobuf.Timestamp
-	69,  // 152: orch.v1.CertificateOrder.created_at:type_name -> google.protobuf.Timestamp
-	69,  // 153: orch.v1.CertificateOrder.published_at:type_name -> google.protobuf.Timestamp
-	69,  // 154: orch.v1.CertificateOrder.accepted_at:type_name -> google.protobuf.Timestamp
-	69,  // 155: orch.v1.CertificateFailure.at:type_name -> google.protobuf.Timestamp
-	69,  // 156: orch.v1.CertificateFailure.retry_at:type_name -> google.protobuf.Timestamp
-	21,  // 157: orch.v1.Source.ServicesEntry.value:type_name -> orch.v1.Source
-	158, // [158:158] is the sub-list for method output_type
-	158, // [158:158] is the sub-list for method input_type
-	158, // [158:158] is the sub-list for extension type_name
-	158, // [158:158] is the sub-list for extension extendee
-	0,   // [0:158] is the sub-list for field type_name
+	70,  // 107: orch.v1.TaskStatus.unobserved_since:type_name -> google.protobuf.Timestamp
+	37,  // 108: orch.v1.TaskStatus.stale_files:type_name -> orch.v1.StaleFiles
+	0,   // 109: orch.v1.SidecarStatus.state:type_name -> orch.v1.TaskState
+	70,  // 110: orch.v1.SidecarStatus.state_since:type_name -> google.protobuf.Timestamp
+	36,  // 111: orch.v1.ReportStatus.statuses:type_name -> orch.v1.TaskStatus
+	80,  // 112: orch.v1.Rollout.policy:type_name -> orch.v1.RolloutPolicy
+	70,  // 113: orch.v1.Rollout.created_at:type_name -> google.protobuf.Timestamp
+	70,  // 114: orch.v1.Rollout.ended_at:type_name -> google.protobuf.Timestamp
+	41,  // 115: orch.v1.Rollout.journal:type_name -> orch.v1.Op
+	70,  // 116: orch.v1.Rollout.deadline:type_name -> google.protobuf.Timestamp
+	76,  // 117: orch.v1.Rollout.from:type_name -> orch.v1.ServiceSpec
+	76,  // 118: orch.v1.Rollout.to:type_name -> orch.v1.ServiceSpec
+	34,  // 119: orch.v1.Rollout.reason_phrase:type_name -> orch.v1.Phrase
+	71,  // 120: orch.v1.Op.duration:type_name -> google.protobuf.Duration
+	70,  // 121: orch.v1.Op.begun_at:type_name -> google.protobuf.Timestamp
+	70,  // 122: orch.v1.Op.deadline:type_name -> google.protobuf.Timestamp
+	70,  // 123: orch.v1.Op.ended_at:type_name -> google.protobuf.Timestamp
+	71,  // 124: orch.v1.Op.timeout:type_name -> google.protobuf.Duration
+	81,  // 125: orch.v1.Op.probe:type_name -> orch.v1.Probe
+	71,  // 126: orch.v1.Op.interval:type_name -> google.protobuf.Duration
+	42,  // 127: orch.v1.Op.samples:type_name -> orch.v1.Sample
+	11,  // 128: orch.v1.Op.nodes:type_name -> orch.v1.Node
+	69,  // 129: orch.v1.Op.places:type_name -> orch.v1.Op.PlacesEntry
+	34,  // 130: orch.v1.Op.reason_phrase:type_name -> orch.v1.Phrase
+	70,  // 131: orch.v1.Sample.at:type_name -> google.protobuf.Timestamp
+	70,  // 132: orch.v1.SecretValue.created_at:type_name -> google.protobuf.Timestamp
+	70,  // 133: orch.v1.SecretValue.retired_at:type_name -> google.protobuf.Timestamp
+	70,  // 134: orch.v1.SecretValue.expires_at:type_name -> google.protobuf.Timestamp
+	45,  // 135: orch.v1.SecretRotation.steps:type_name -> orch.v1.SecretRotationStep
+	82,  // 136: orch.v1.SecretRotationStep.changes:type_name -> orch.v1.Change
+	70,  // 137: orch.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
+	72,  // 138: orch.v1.AuditEntry.ci:type_name -> orch.v1.CiRun
+	70,  // 139: orch.v1.Webhook.at:type_name -> google.protobuf.Timestamp
+	51,  // 140: orch.v1.RouteSettings.directories:type_name -> orch.v1.AcmeDirectory
+	49,  // 141: orch.v1.RouteSettings.dns:type_name -> orch.v1.DnsSettings
+	83,  // 142: orch.v1.RouteSettings.tracing:type_name -> orch.v1.Tracing
+	84,  // 143: orch.v1.RouteSettings.maintenance:type_name -> orch.v1.Maintenance
+	56,  // 144: orch.v1.DnsRecord.failure:type_name -> orch.v1.CertificateFailure
+	56,  // 145: orch.v1.Issuer.failure:type_name -> orch.v1.CertificateFailure
+	70,  // 146: orch.v1.Certificate.expires_at:type_name -> google.protobuf.Timestamp
+	70,  // 147: orch.v1.Certificate.renews_at:type_name -> google.protobuf.Timestamp
+	55,  // 148: orch.v1.Certificate.order:type_name -> orch.v1.CertificateOrder
+	56,  // 149: orch.v1.Certificate.failures:type_name -> orch.v1.CertificateFailure
+	70,  // 150: orch.v1.Certificate.unused_since:type_name -> google.protobuf.Timestamp
+	50,  // 151: orch.v1.Certificate.records:type_name -> orch.v1.DnsRecord
+	70,  // 152: orch.v1.TicketKeys.rotated_at:type_name -> google.protobuf.Timestamp
+	70,  // 153: orch.v1.CertificateOrder.created_at:type_name -> google.protobuf.Timestamp
+	70,  // 154: orch.v1.CertificateOrder.published_at:type_name -> google.protobuf.Timestamp
+	70,  // 155: orch.v1.CertificateOrder.accepted_at:type_name -> google.protobuf.Timestamp
+	70,  // 156: orch.v1.CertificateFailure.at:type_name -> google.protobuf.Timestamp
+	70,  // 157: orch.v1.CertificateFailure.retry_at:type_name -> google.protobuf.Timestamp
+	21,  // 158: orch.v1.Source.ServicesEntry.value:type_name -> orch.v1.Source
+	159, // [159:159] is the sub-list for method output_type
+	159, // [159:159] is the sub-list for method input_type
+	159, // [159:159] is the sub-list for extension type_name
+	159, // [159:159] is the sub-list for extension extendee
+	0,   // [0:159] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_state_proto_init() }
@@ -7511,14 +7599,14 @@ func file_engine_api_state_proto_init() {
 	file_engine_api_team_proto_init()
 	file_engine_api_state_proto_msgTypes[0].OneofWrappers = []any{}
 	file_engine_api_state_proto_msgTypes[11].OneofWrappers = []any{}
-	file_engine_api_state_proto_msgTypes[39].OneofWrappers = []any{}
+	file_engine_api_state_proto_msgTypes[40].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_engine_api_state_proto_rawDesc), len(file_engine_api_state_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   67,
+			NumMessages:   68,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

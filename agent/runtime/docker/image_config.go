@@ -118,7 +118,8 @@ func (r *Runtime) checkKept(ctx context.Context, t *task.Task, host *container.H
 		return err
 	}
 	lost := slices.DeleteFunc(withoutMounted(declaredBy(info).volumes, host), func(p string) bool {
-		return !path.IsAbs(p) || path.Clean(p) == "/" // no mount can be there
+		return !path.IsAbs(p) || path.Clean(p) == "/" || // no mount can be there
+			api.IsScratchPath(p)
 	})
 	if len(lost) > 0 {
 		return fmt.Errorf("its image has the VOLUME %s, which wasn't known when it was deployed, so the data there "+

@@ -24,12 +24,13 @@ type shelf struct {
 	c                  *client.Client
 	rt                 *docker.Runtime
 	stack, image, name string
+	secrets            string
 	tasks              int
 }
 
 func newShelf(t *testing.T) *shelf {
 	c, cluster, ref, secrets := daemon(t)
-	s := &shelf{T: t, c: c, rt: open(t, cluster, secrets), stack: cluster, image: ref}
+	s := &shelf{T: t, c: c, rt: open(t, cluster, secrets), stack: cluster, image: ref, secrets: secrets}
 	s.name = "orch_" + s.stack + "_data"
 	t.Cleanup(func() {
 		ctx := context.Background()

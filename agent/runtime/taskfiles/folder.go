@@ -138,15 +138,19 @@ func WriteVolume(dir string, v *api.VolumeSpec, uid, gid int) error {
 	}
 	defer root.Close()
 	for _, f := range VolumeFiles(v) {
-		err := write(root, f.Path, f, uid, gid)
-		if err == nil && f.IsFolder {
-			err = errors.Join(root.Chmod(f.Path, Mode(f)), chown(root, f.Path, uid, gid))
-		}
-		if err != nil {
+		if err := writeOwned(root, f.Path, f, uid, gid); err != nil {
 			return err
 		}
 	}
 	return Sync(dir)
+}
+
+// writeOwned is like write, but a folder gets its permissions and its owner, too.
+func writeOwned(root *os.Root, name string, f *api.TaskFile, uid, gid int) error {
+	if err := write(root, name, f, uid, gid); err != nil || !f.IsFolder {
+		return err
+	}
+	return errors.Join(root.Chmod(name, Mode(f)), chown(root, name, uid, gid))
 }
 
 // Sync writes the files in a small folder to the disk.
@@ -155,10 +159,6 @@ func Sync(dir string) error {
 		if err != nil || !e.IsDir() && !e.Type().IsRegular() {
 			return err
 		}
-		f, err := os.Open(name)
-		if err != nil {
-			return err
-		}
-		return errors.Join(f.Sync(), f.Close())
+		return flush(os.Open(name))
 	})
 }

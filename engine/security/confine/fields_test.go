@@ -75,7 +75,7 @@ var fields = map[protoreflect.Name]struct{ examined, elsewhere, harmless string 
 	},
 	"Mount": {
 		examined: "type source read_only create",
-		harmless: "target size shared mode unpinned alias from_image flags uid gid",
+		harmless: "target size shared mode unpinned alias from_image flags uid gid files",
 	},
 	"FileRef": {
 		examined: "name",
@@ -93,7 +93,7 @@ var fields = map[protoreflect.Name]struct{ examined, elsewhere, harmless string 
 	"RolloutPolicy": {
 		elsewhere: "strategy params_json",
 		harmless: "parallelism delay order monitor max_failure_ratio on_failure before after min_available max_surge " +
-			"deadline supersede snapshot",
+			"deadline supersede snapshot overlap_if_unwritten",
 	},
 	"RestartPolicy": {harmless: "condition delay max_delay max_attempts window"},
 	"JobPolicy": {
@@ -109,7 +109,7 @@ var fields = map[protoreflect.Name]struct{ examined, elsewhere, harmless string 
 	},
 	"VolumeSpec": {
 		examined: "name driver options external formerly",
-		harmless: "on_remove shared owner unpinned backup copies renamed_from files replica",
+		harmless: "on_remove shared owner unpinned backup copies renamed_from files replica file_versions",
 	},
 	// Each volume has its own repository, and the commands run in the stack's own tasks.
 	"BackupSpec": {

@@ -1,0 +1,68 @@
+package docker_test
+
+import (
+	"archive/tar"
+	"bytes"
+	"context"
+	"testing"
+
+	"github.com/docker/docker/api/types/container"
+	"github.com/docker/docker/api/types/image"
+	"github.com/stretchr/testify/require"
+
+	"orch/agent/runtime/docker"
+	"orch/engine/api"
+)
+
+// imageWith returns an image that has the file a in its VOLUME /data.
+func (s *shelf) imageWith(content string) string {
+	ctx := context.Background()
+	made, err := s.c.ContainerCreate(ctx, &container.Config{Image: s.image, Cmd: []string{"wait"}}, nil, nil, nil, "")
+	s.check(err)
+	defer s.c.ContainerRemove(ctx, made.ID, container.RemoveOptions{})
+	var archive bytes.Buffer
+	w := tar.NewWriter(&archive)
+	s.check(w.WriteHeader(&tar.Header{Name: "data/a", Mode: 0o644, Size: int64(len(content))}))
+	_, err = w.Write([]byte(content))
+	s.check(err)
+	s.check(w.Close())
+	s.check(s.c.CopyToContainer(ctx, made.ID, "/", &archive, container.CopyToContainerOptions{}))
+	name := s.stack + "-site:" + content
+	_, err = s.c.ContainerCommit(ctx, made.ID,
+		container.CommitOptions{Reference: name, Changes: []string{"VOLUME /data"}})
+	s.check(err)
+	s.Cleanup(func() { _, _ = s.c.ImageRemove(ctx, name, image.RemoveOptions{Force: true}) })
+	return name
+}
+
+func TestAVolumeIsComparedWithItsImage(t *testing.T) {
+	s := newShelf(t)
+	rt, err := docker.New(docker.Config{Cluster: s.stack, SecretsDir: s.secrets, DataDir: t.TempDir()})
+	s.check(err)
+	defer rt.Close()
+	one, two := s.imageWith("one"), s.imageWith("two")
+	for i, step := range []struct {
+		image, does          string
+		isStale, isUnwritten bool
+	}{
+		{one, "cat", false, true},
+		{two, "cat", true, true},
+		{one, "write", false, false},
+		{one, "cat", false, false},
+		{two, "cat", true, false},
+		{two, "cat", false, false},
+	} {
+		run := s.task(s.stack, &api.VolumeSpec{Name: "data"})
+		run.Spec.Image, run.Spec.Mounts[0].FromImage = step.image, true
+		run.Spec.Entrypoint = []string{"/prog", step.does + "=/data/a"}
+		stale, err := rt.SyncFiles(t.Context(), run)
+		s.check(err)
+		if require.Equal(t, step.isStale, len(stale) > 0, "step %d: %v", i, stale); step.isStale {
+			require.Equal(t, []string{`"a"`}, stale[0].Names)
+		}
+		output(t, s.rt, run)
+		isUnwritten, err := rt.IsUnwritten(t.Context(), &api.WrittenQuery{Task: run.ID, Path: "/data"})
+		s.check(err)
+		require.Equal(t, step.isUnwritten, isUnwritten, "step %d", i)
+	}
+}

@@ -1,0 +1,86 @@
+package worker
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"orch/agent/task"
+	"orch/engine/api"
+	"orch/internal/wake"
+)
+
+// A volume that follows a Compose project has the files of the task that has started last and hasn't ended. So when a
+// new version fails beside the old one, the old one gets its files back.
+
+// filesSyncer is a Runtime whose volumes may have files from a Compose project or an image.
+type filesSyncer interface {
+	// SyncFiles delivers a project's edits to the volumes of a task, and returns the files that those still lack.
+	SyncFiles(context.Context, *task.Task) ([]*api.StaleFiles, error)
+}
+
+// syncTimeout limits SyncFiles, which reads an image's files. After that, the task's status says that it has failed.
+const syncTimeout = time.Minute
+
+// syncer returns the task's runtime if the task has such volumes, or else nil.
+func (a *actor) syncer() (s filesSyncer) {
+	hasSource := func(m *api.Mount) bool { return m.FromImage || a.t.ProjectVolume(m) != nil }
+	if r, ok := a.runtime.(*timed); ok && !a.t.Console && slices.ContainsFunc(a.t.Spec.Mounts, hasSource) {
+		s, _ = r.Runtime.(filesSyncer)
+	}
+	return s
+}
+
+// syncFiles calls SyncFiles for t, which has its claims. A task that runs gives way to one that has started later.
+func (a *actor) syncFiles(ctx context.Context, t *task.Task, isStarting bool) error {
+	if a.syncer() == nil {
+		return nil
+	}
+	unlock, err := a.w.syncing.Lock(ctx, t.Stack)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	isLater := func(other *actor) bool { return other.filesSince.After(a.filesSince) && !other.over() }
+	if isStarting {
+		a.filesSince = time.Now()
+	} else if slices.ContainsFunc(a.sharers(), isLater) {
+		return nil
+	}
+	limited, cancel := context.WithTimeout(ctx, syncTimeout)
+	defer cancel()
+	stale, err := a.syncer().SyncFiles(limited, t)
+	if err = cmp.Or(err, ctx.Err()); err == nil {
+		a.update(func(*api.TaskStatus) { a.stale = stale })
+	}
+	return err
+}
+
+// keepFiles syncs the files of a running task whenever it is asked to, until ctx ends.
+func (a *actor) keepFiles(ctx context.Context) {
+	a.resync.Each(ctx, func() {
+		t, err := *a.t, error(nil)
+		if a.w.Volumes != nil {
+			t.Claims, err = a.w.Volumes.Admit(ctx, &t, false)
+		}
+		if err != nil || a.syncFiles(ctx, &t, false) != nil {
+			a.resync.Set()
+			wake.Sleep(ctx, retry)
+		}
+	})
+}
+
+// sharers returns the other tasks that mount one of this task's volumes with a project's files.
+func (a *actor) sharers() []*actor {
+	if a.syncer() == nil {
+		return nil
+	}
+	a.w.mu.Lock()
+	defer a.w.mu.Unlock()
+	return slices.DeleteFunc(slices.Collect(maps.Values(a.w.actors)), func(other *actor) bool {
+		isShared := func(m *api.Mount) bool { return other.t.ProjectVolume(m) != nil }
+		return other == a || other.t.Stack != a.t.Stack || !slices.ContainsFunc(a.t.Spec.Mounts, isShared)
+	})
+}

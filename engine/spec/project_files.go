@@ -1,0 +1,45 @@
+package spec
+
+import (
+	"maps"
+	"slices"
+
+	"orch/engine/api"
+)
+
+// ProjectVolume returns the volume of a service's mount if it follows a folder of a Compose project, or else nil. The
+// files of a playbook's volume only reach its new copies.
+func ProjectVolume(stack *api.StackSpec, svc *api.ServiceSpec, m *api.Mount) *api.VolumeSpec {
+	if m.Type == api.MountVolume && svc.Labels[CorrectedLabel] != "" {
+		if vol := DeclaredVolume(stack, m.Source); len(vol.GetFiles()) > 0 {
+			return vol
+		}
+	}
+	return nil
+}
+
+// FileVersions returns VolumeSpec.file_versions for a volume and some releases of its stack, sorted by path.
+func FileVersions(vol *api.VolumeSpec, releases ...*api.Release) (all []*api.FileRef) {
+	lists, digests := [][]*api.FileRef{vol.Files}, map[string][]string{}
+	for _, r := range releases {
+		if was := DeclaredVolume(r.Spec, vol.Name); was != nil {
+			lists = append(lists, was.Files)
+		}
+	}
+	for _, f := range slices.Concat(lists...) {
+		if !f.IsFolder {
+			digests[f.Path] = append(digests[f.Path], f.Digest)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(digests)) {
+		versions := digests[name]
+		if len(versions) < len(lists) {
+			versions = append(versions, "")
+		}
+		slices.Sort(versions)
+		for _, digest := range slices.Compact(versions) {
+			all = append(all, &api.FileRef{Path: name, Digest: digest})
+		}
+	}
+	return all
+}
