@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"go.starlark.net/starlark"
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"orch/engine/api"
@@ -205,7 +206,12 @@ func (c *call) rolloutOf(name string, s *api.ServiceSpec) *api.RolloutPolicy {
 	if fixed || s.AtMostOne || spec.Exclusive(s.Task) != "" {
 		order = "stop-first"
 	}
-	if v == nil {
+	mayOverlap := order == api.OrderStopFirst && !fixed && !s.AtMostOne && s.Labels[spec.CorrectedLabel] != ""
+	if v == nil && mayOverlap {
+		r := proto.CloneOf(sharedRollouts[order])
+		r.OverlapIfUnwritten = true
+		return r
+	} else if v == nil {
 		return sharedRollouts[order]
 	}
 	g := v.spec.(*api.RolloutPolicy)
@@ -223,18 +229,18 @@ func (c *call) rolloutOf(name string, s *api.ServiceSpec) *api.RolloutPolicy {
 			c.errorf(name, "max_surge = %s leaves no room for a new task beside the old one, which order = "+
 				"\"start-first\" requires: use \"stop-first\", or allow 1", r.MaxSurge)
 		}
-		order = "stop-first"
+		order, mayOverlap = "stop-first", false
 	}
 	if r.Order == orderIfServing {
-		if r.Order = order; !isServing(s) {
-			r.Order = api.OrderStopFirst
+		if r.Order = api.OrderStopFirst; isServing(s) {
+			r.Order, r.OverlapIfUnwritten = order, mayOverlap
 		}
 	}
 	switch {
 	case r.Order == "" && name == "rollback":
-		r.Order = s.Update.Order
+		r.Order, r.OverlapIfUnwritten = s.Update.Order, s.Update.OverlapIfUnwritten && mayOverlap
 	case r.Order == "":
-		r.Order = order
+		r.Order, r.OverlapIfUnwritten = order, mayOverlap
 	case r.Order == api.OrderStartFirst && fixed:
 		why := `it has ports with mode = "host"`
 		if s.Task.Runtime == api.RuntimeProcess {
@@ -291,7 +297,7 @@ func rollbackOf(update *api.RolloutPolicy) *api.RolloutPolicy {
 	}
 	return &api.RolloutPolicy{
 		Parallelism: parallelism, Delay: durationpb.New(0), Order: update.Order,
-		Monitor: durationpb.New(0), OnFailure: api.OnFailurePause,
+		Monitor: durationpb.New(0), OnFailure: api.OnFailurePause, OverlapIfUnwritten: update.OverlapIfUnwritten,
 	}
 }
 

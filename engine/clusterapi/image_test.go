@@ -29,6 +29,8 @@ type desk struct {
 	tags  map[string]*api.ImageDigest // by image; nil: the node isn't connected
 	nodes map[string]*api.ImageDigest // by node: what it answers instead
 	asked []string                    // the nodes that were told to ask the registry
+
+	isUnwritten bool // what nodes say about the folders of their tasks
 }
 
 func (d *desk) Propose(_ context.Context, c *api.Command) (state.Result, error) {
@@ -50,7 +52,7 @@ func (d *desk) Ask(_ context.Context, node string, ask *api.Ask) (*api.Answer, e
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if ask.GetImage() == nil {
-		return &api.Answer{}, nil
+		return &api.Answer{Unwritten: d.isUnwritten}, nil
 	}
 	q := ask.GetImage()
 	found := cmp.Or(d.nodes[node], d.tags[q.Image])

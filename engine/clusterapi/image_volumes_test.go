@@ -9,6 +9,7 @@ import (
 
 	"connectrpc.com/connect"
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
 
 	"orch/engine/api"
 	"orch/engine/spec"
@@ -46,8 +47,8 @@ func (d *desk) keeps(want ...string) {
 
 func TestVolumesOfImagesFollowTheirReleases(t *testing.T) {
 	d := newDesk(t)
-	tmp := &api.Mount{Type: api.MountTmpfs, Target: "/tmp"}
-	d.publish("db:1", "/data/", "/tmp", "relative")
+	tmp := &api.Mount{Type: api.MountTmpfs, Target: "/spool"}
+	d.publish("db:1", "/data/", "/spool", "relative")
 	d.keeping("db:1", tmp)
 	d.keeps("/data")
 	svc := d.View().Service("s/db").Spec
@@ -70,13 +71,13 @@ func TestVolumesOfImagesFollowTheirReleases(t *testing.T) {
 	}
 	d.keeps("/data")
 
-	d.publish("db:3", "/var/data", "/tmp")
+	d.publish("db:3", "/var/data", "/spool")
 	if r := d.keeping("db:3", tmp); len(r.Detached) != 1 || !r.Detached[0].StartsEmpty {
 		t.Errorf("for a VOLUME that has moved, it reported %v", r.Detached)
 	}
 	d.keeps("/var/data")
 	d.keeping("db:3")
-	d.keeps("/tmp", "/var/data")
+	d.keeps("/spool", "/var/data")
 	if r := d.keeping("db:3", tmp); len(r.Detached) != 1 || !r.Detached[0].StartsEmpty {
 		t.Errorf("for a mount in the place of a VOLUME, it reported %v", r.Detached)
 	}
@@ -173,5 +174,48 @@ func TestARollbackKeepsTheVolumesOfImages(t *testing.T) {
 		svc := d.View().Service("s/db").Spec
 		require.Equal(t, "db:1", spec.Tag(svc.Task.Image))
 		require.Equal(t, api.OrderStopFirst, state.RollbackPolicy(svc).Order)
+	}
+}
+
+func TestAScratchPathGetsNoVolume(t *testing.T) {
+	d := newDesk(t)
+	d.publish("web:1", "/tmp/", "/var/run/php")
+	require.Empty(t, d.keeping("web:1").Warnings)
+	d.keeps()
+	require.Equal(t, api.OrderStartFirst, d.View().Service("s/web").Spec.Update.Order)
+}
+
+func TestAScratchPathKeepsItsVolumeUntilItIsGivenUp(t *testing.T) {
+	d := newDesk(t)
+	d.publish("web:1", "/tmp")
+	d.publish("web:2", "/tmp")
+	d.setAgent(12)
+	d.keeping("web:1")
+	d.setAgent(api.CommandSet)
+	r := d.keeping("web:1")
+	require.False(t, r.Changed)
+	require.Contains(t, fmt.Sprint(r.Warnings), "keep_image_volumes = False")
+	d.keeping("web:2")
+	d.keeps("/tmp")
+	d.declare(api.PullMissing, "web:2")
+	require.Empty(t, d.apply(&api.ApplyRequest{}).Detached)
+	d.keeps()
+}
+
+func TestOnlyAWrittenVolumeOfAnImageIsAskedAbout(t *testing.T) {
+	for _, isUnwritten := range []bool{true, false} {
+		d := newDesk(t)
+		d.isUnwritten = isUnwritten
+		d.publish("db:1", "/data")
+		d.declare(api.PullMissing, "db:1")
+		d.apply(&api.ApplyRequest{})
+		require.NoError(t, d.world.Advance(time.Minute))
+		task := proto.CloneOf(d.View().Task("s/db.1#1"))
+		task.Status.ImageVolumes = []string{"/data"}
+		_, err := d.world.Propose(&api.Command{Kind: &api.Command_Reports{Reports: &api.Reports{
+			Reports: []*api.ReportStatus{{NodeId: task.NodeId, Statuses: []*api.TaskStatus{task.Status}}},
+		}}})
+		require.NoError(t, err)
+		require.Equal(t, isUnwritten, len(d.keeping("db:1").Detached) == 0)
 	}
 }

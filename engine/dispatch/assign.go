@@ -142,7 +142,11 @@ func (a assigner) assignment(t *api.Task, known bool) *api.Assignment {
 			continue
 		}
 		if vol := spec.DeclaredVolume(stack, mount.Source); vol != nil {
-			as.Volumes = append(as.Volumes, withFiles(stack, withoutBackup(names.FillVolume(vol))))
+			vol = withFiles(stack, withoutBackup(names.FillVolume(vol)))
+			if spec.ProjectVolume(stack, svc.Spec, mount) != nil {
+				vol.FileVersions = spec.FileVersions(vol, a.view.Releases(svc.Stack)...)
+			}
+			as.Volumes = append(as.Volumes, vol)
 			continue
 		}
 		for _, vol := range stack.GetVolumes() { // its name has placeholders

@@ -2,6 +2,7 @@ package spec
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"orch/engine/api"
@@ -19,14 +20,19 @@ const ComposeLabel = "compose.project"
 // CorrectedLabel marks Compose services with a newer translation than 0.1.0's. With a dot, it would need a grant.
 const CorrectedLabel = "orch-compose"
 
-// IsFromComposeFile reports whether a stack, which may be nil, was declared by a Compose file instead of a playbook.
-func IsFromComposeFile(s *api.StackSpec) bool {
+// IsFromComposeFile reports whether a Compose file has declared a stack or a service, which may be a nil pointer.
+func IsFromComposeFile(s interface{ GetOrigin() string }) bool {
 	file, _, _ := strings.Cut(strings.ToLower(s.GetOrigin()), ":")
 	return strings.HasSuffix(file, ".yml") || strings.HasSuffix(file, ".yaml")
 }
 
-// Unkept returns a hint about the paths where an image keeps data and its service mounts nothing. stack may be nil.
-func Unkept(stack *api.StackSpec, paths []string) string {
+// Unkept returns a hint about the paths where an image keeps data and its service mounts nothing, or "" if they are
+// scratch paths or a Compose file has asked for that. stack may be nil.
+func Unkept(stack *api.StackSpec, svc *api.ServiceSpec, paths []string) string {
+	paths = slices.DeleteFunc(slices.Clone(paths), api.IsScratchPath)
+	if len(paths) == 0 || svc.Labels[CorrectedLabel] != "" {
+		return ""
+	}
 	advice := ": mount a volume there, or tmpfs() if it may be lost"
 	if IsFromComposeFile(stack) {
 		advice = ", as an earlier version of orch deployed it; the next change of the service's image or environment " +

@@ -24,6 +24,14 @@ func KeptPaths(t *api.TaskSpec) (paths []string) {
 	return paths
 }
 
+// WithoutImageVolumes returns the edit by which a service does without such volumes.
+func WithoutImageVolumes(svc *api.ServiceSpec) string {
+	if svc.Labels[CorrectedLabel] != "" || IsFromComposeFile(svc) {
+		return "add `x-orch-keep-image-volumes: false` to the service"
+	}
+	return "set keep_image_volumes = False"
+}
+
 // KeepPaths makes paths the only ones at which a service has such volumes, and declares those in its stack. It reports
 // whether that has changed anything; if so, the stack has to be normalized again.
 func KeepPaths(stack *api.StackSpec, svc *api.ServiceSpec, paths []string) (changed bool) {

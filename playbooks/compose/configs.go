@@ -14,7 +14,12 @@ func (im *importer) addConfigs(s *service, d *store, m mounted) {
 		im.note(m.at, "each task gets its own copy of %s, and what it writes there is lost when it is replaced: "+
 			"add :ro if nothing writes to it, or else mount a folder that has the file", m.value)
 	}
-	if im.defersTask(s, m.at, releasedDifference(m, found)) {
+	stays := found.Dir && !im.options.Target.Local && im.staysConfigs(d)
+	if stays && !m.readOnly {
+		im.note(m.at, "what a task writes to %s is lost when it is replaced, as an earlier version of orch deployed "+
+			"it: add :ro if nothing writes there, or else `%s: one` to the mount's long syntax", m.value, copiesKey)
+	}
+	if stays || im.defersTask(s, m.at, releasedDifference(m, found)) {
 		im.addReleasedConfigs(s, m, found)
 		return
 	}

@@ -150,6 +150,9 @@ func (im *importer) wasConfigs(d *store, m mounted) bool {
 // noteVolume says how the volume that replaces a folder differs from it.
 func (im *importer) noteVolume(d *store, m mounted, name string) {
 	switch {
+	case limitOf(im.found(d)) != "":
+		im.note(m.at, "changes to %s don't reach the volume %s, because orch can't send it along (%s): copy them with "+
+			"`orch cp`, or put the folder into the image", m.value, name, limitOf(im.found(d)))
 	case !isEmpty(im.found(d)):
 		im.note(m.at, "the volume %s still replaces the folder %s, so tasks don't see the files in that folder: "+
 			"see `orch volume import --help`", name, m.value)

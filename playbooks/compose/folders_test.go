@@ -79,16 +79,30 @@ func TestAWritableFolderBecomesAVolumeWithItsFiles(t *testing.T) {
 	}
 }
 
-func TestAServiceKeepsItsCopiesOfAFolderUntilItChanges(t *testing.T) {
+func TestAFolderStaysConfigsUntilAVolumeIsAskedFor(t *testing.T) {
 	d := newDisk(t, "config/a.yaml")
 	lines := []string{"a: ./config:/c", "b: ./config:/c"}
 	target := compose.Target{Stack: d.run(t, compose.Target{OldEngines: true}, lines...).stack, Released: []string{"a"}}
-	for range 2 {
-		got := d.run(t, target, lines...)
-		require.Equal(t, map[string]string{"a:/c/a.yaml": "config config/a.yaml rw", "b:/c": "volume config"}, got.at)
-		require.Contains(t, got.notes, "is lost when it is replaced, as an earlier version")
-		target.Stack = got.stack
+	const copied = "config config/a.yaml rw"
+	for _, c := range []struct{ line, at, want string }{
+		{lines[1], "b:/c/a.yaml", copied},
+		{"b: {type: bind, source: ./config, target: /c, x-orch-copies: one}", "b:/c", "volume config"},
+	} {
+		for range 2 {
+			got := d.run(t, target, lines[0], c.line)
+			require.Equal(t, map[string]string{"a:/c/a.yaml": copied, c.at: c.want}, got.at)
+			require.Contains(t, got.notes, "is lost when it is replaced, as an earlier version")
+			target.Stack = got.stack
+		}
 	}
+}
+
+func TestAServiceDoesWithoutTheVolumesOfItsImage(t *testing.T) {
+	const service = "a: ], x-orch-keep-image-volumes: %s, tmpfs: ["
+	got := newDisk(t).run(t, compose.Target{}, fmt.Sprintf(service, "false"))
+	require.False(t, got.stack.Services[0].Task.KeepImageVolumes)
+	_, err := newDisk(t).try(t, compose.Target{}, fmt.Sprintf(service, "[/tmp]"))
+	require.ErrorContains(t, err, "must be true or false")
 }
 
 func TestARelativeDeviceIsInTheProject(t *testing.T) {

@@ -36,7 +36,7 @@ func (im *importer) folderKind(d *store, was *api.Mount, released mountKind) mou
 		return asVolume
 	case released == asConfigs && (found.Tree == nil || d.written && (isLocal || d.bound)):
 		return asBind
-	case released == asConfigs && d.written:
+	case released == asConfigs && d.written && !im.staysConfigs(d):
 		return asVolume
 	case found.Tree == nil:
 		return released
@@ -54,6 +54,17 @@ func (im *importer) folderKind(d *store, was *api.Mount, released mountKind) mou
 	return released
 }
 
+// staysConfigs reports whether an earlier version has deployed a writable folder as a config for each file, and the
+// project hasn't asked for a volume since. That would tie tasks to their nodes that can run anywhere.
+func (im *importer) staysConfigs(d *store) bool {
+	st := im.storage()
+	_, hasCopies := im.unnamedVolume("", mounted{path: d.path}).(*call)
+	return d.written && !hasCopies && !slices.ContainsFunc(d.places, func(at mountPlace) bool {
+		isWhole := func(f *api.FileRef) bool { return f.Folder == at.target }
+		return !st.hadConfigs(at) || slices.ContainsFunc(st.deployed[at.service].Task.Configs, isWhole)
+	})
+}
+
 // isSharedWithOthers reports whether what is written to a folder, or to one in or around it, is seen by another mount.
 func (im *importer) isSharedWithOthers(d *store) bool {
 	st := im.storage()
@@ -68,7 +79,7 @@ func (im *importer) hasFiles(volume string) bool {
 	return len(spec.DeclaredVolume(im.options.Target.Stack, volume).GetFiles()) > 0
 }
 
-// startsWithFiles reports whether the volume of a folder is declared with its files, which only reach new copies.
+// startsWithFiles reports whether the volume of a folder is declared with its files.
 func (im *importer) startsWithFiles(d *store) bool {
 	t := &im.options.Target
 	switch found := im.found(d); {
@@ -86,13 +97,12 @@ func (im *importer) startsWithFiles(d *store) bool {
 func (im *importer) filledVolume(s *service, d *store, m mounted) node {
 	if m.readOnly {
 		im.note(m.at, "the volume %s replaces the folder %s, because another mount writes to that", d.volume, m.value)
+	} else if im.options.Deploy {
+		im.note(m.at, "the volume %s has the files of %s and keeps what tasks write, so they stay on their nodes: "+
+			"add :ro if nothing writes there", d.volume, m.value)
 	} else {
-		has := "starts with the files of %s and keeps what tasks write"
-		if d.kept {
-			has = "has its own copy of %s"
-		}
-		im.note(m.at, "the volume %s "+has+", so later changes to that folder don't reach it: copy them with "+
-			"`orch cp`, or add :ro if nothing writes there", d.volume, m.value)
+		im.note(m.at, "the volume %s starts with the files of %s and keeps what tasks write, so later changes to that "+
+			"folder don't reach it: copy them with `orch cp`, or add :ro if nothing writes there", d.volume, m.value)
 	}
 	key := "files " + d.volume
 	if im.objects[key] == nil {

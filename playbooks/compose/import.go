@@ -148,6 +148,7 @@ func (im *importer) read(v any, path []string) any {
 		im.checkVerbatimKey(path, v)
 		im.checkRenamedKey(path, v)
 		im.checkPinKey(path, v)
+		im.checkKeepKey(path, v)
 		im.checkCopiesKey(path, v)
 		im.checkBackupKey(path, v)
 		out := make(map[string]any, len(v))

@@ -163,7 +163,7 @@ func (im *importer) service(s *service) {
 		s.args["restart"] = fn("restart", text("on-failure")) // Compose wouldn't run it again after exit code 0
 	}
 	// A service that has to wait needs no note: its status warns of such data.
-	if s.host == "" && !im.defersTask(s, s.path, "") {
+	if s.host == "" && s.node[keepKey] != false && !im.defersTask(s, s.path, "") {
 		s.args["keep_image_volumes"] = word("True")
 	}
 	if s.job && s.host == "" && !im.project.Swarm {

@@ -120,7 +120,7 @@ func TestKindsOfNewMounts(t *testing.T) {
 	for _, c := range []struct{ volume, at, here, elsewhere, note string }{
 		{"./new:/x", "/x", "bind ./new create", "volume new", "replaces the folder"},
 		{"./data:/x", "/x", "bind ./data", "volume data", "replaces the folder"},
-		{"./state:/x", "/x", "bind ./state", "volume state", "starts with the files of ./state"},
+		{"./state:/x", "/x", "bind ./state", "volume state", "has the files of ./state"},
 		{"./Caddyfile:/x", "/x", "bind ./Caddyfile", "config Caddyfile rw", "is lost when it is replaced"},
 		{"./app.db:/x", "/x", "bind ./app.db", "bind ./app.db", "has to exist on the node"},
 		{"./src:/x", "/x", "bind ./src", "volume src", "add :ro"},

@@ -160,9 +160,13 @@ func (b *Builder) Update(ctx context.Context, id string, fields []*api.FieldChan
 			d.setSource(name, nil)
 		}
 		paths := make([]string, len(fields))
+		ordered := map[string]*api.RolloutPolicy{"update.order": svc.Update, "rollback.order": svc.Rollback}
 		for i, f := range fields {
 			if paths[i] = f.Path; f.Path == "task.drain" {
 				svc.FixedDrain = svc.Task.GetDrain().AsDuration() == spec.DefaultDrain
+			}
+			if p := ordered[f.Path]; p != nil {
+				p.OverlapIfUnwritten = false // the operator has decided
 			}
 		}
 		return phrase.Update(name, strings.Join(paths, ", ")), nil

@@ -79,6 +79,9 @@ func (b *Builder) complete(ctx context.Context, d *Draft) (*Draft, error) {
 		old = Effective(v, st)
 		keepGenerations(v, stack)
 	}
+	for _, svc := range stack.Services {
+		d.hashProjectFiles(v, old, svc, false)
+	}
 	if isTeamContent && !d.blind {
 		if err := b.checkNotify(v, old, d); err != nil {
 			return nil, err
@@ -106,6 +109,9 @@ func (b *Builder) complete(ctx context.Context, d *Draft) (*Draft, error) {
 	if d.bundle != nil {
 		d.keepScripts(old)
 	}
+	b.followProjects(ctx, v, old, d)
+	b.findUnwritten(ctx, old, d)
+	d.noteChangedFiles(v, old)
 	d.postponeFixedDrains(v)
 	d.Warnings = append(d.Warnings, missingSnapshots(old, d.Release)...)
 	d.Warnings = append(d.Warnings, standbyWarnings(v, stack)...)

@@ -83,7 +83,7 @@ func (d *Draft) Detached(v state.View, held Held) (all []*api.DetachedData) {
 			add(c.leftByGlobal(svc, m))
 		}
 	}
-	return all
+	return slices.DeleteFunc(all, func(x *api.DetachedData) bool { return d.unwritten[mountPlace{x.Service, x.Path}] })
 }
 
 // EmptyStarts returns the entries that an operator has to confirm.

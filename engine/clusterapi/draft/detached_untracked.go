@@ -70,8 +70,9 @@ func (c *mountCheck) describeCovered(svc *api.ServiceSpec, m *api.Mount, t *api.
 		key := strings.TrimPrefix(t.SlotId, t.ServiceId+".")
 		advice = fmt.Sprintf("Later updates will keep it. To keep it this time, dump it with the database's own "+
 			"tools, or run `orch cp -a %s - >data.tar` while nothing writes to it, and "+
-			"`orch volume import %s data.tar` after you deploy.", shellwords.Quote(t.SlotId+":"+target+"/."),
-			api.VolumeID(c.next.Name, spec.Data{Name: source}.NameInSlot(key)))
+			"`orch volume import %s data.tar` after you deploy. If it may be lost at each update, %s.",
+			shellwords.Quote(t.SlotId+":"+target+"/."),
+			api.VolumeID(c.next.Name, spec.Data{Name: source}.NameInSlot(key)), spec.WithoutImageVolumes(svc))
 	}
 	return &api.DetachedData{
 		Service: svc.Name, Path: target, Replacement: source, StartsEmpty: true, Origin: m.Origin,

@@ -87,6 +87,8 @@ type Draft struct {
 	builds  []*api.PlannedBuild
 	counted *api.Release // see declaredCounts
 	private spec.Private
+	// unwritten has the VOLUMEs at which a change of the mount loses nothing.
+	unwritten map[mountPlace]bool
 	// onlyPlan: it is never committed, so its builds may lack images.
 	onlyPlan bool
 	// blind: its caller may not deploy the stack, so nothing in it may depend on the value of a secret, whether that is

@@ -31,8 +31,8 @@ func imageDefaults(services []*api.ServiceSpec, a *api.ImageDigest) []string {
 				return path.Clean(m.Target) == path.Clean(p)
 			})
 		})
-		if len(lost) > 0 {
-			all = append(all, s.Name+": "+spec.Unkept(nil, lost))
+		if hint := spec.Unkept(nil, s, lost); hint != "" {
+			all = append(all, s.Name+": "+hint)
 		}
 	}
 	return all
@@ -50,8 +50,8 @@ func (d *Draft) noteUnkept(v state.View) {
 			continue
 		}
 		for t := range v.EachTaskOf(spec.ServiceID(stack.Name, svc.Name)) {
-			if lost := t.Status.GetImageVolumes(); len(lost) > 0 && state.Live(t) {
-				d.Warnings = append(d.Warnings, "note: "+svc.Name+": "+spec.Unkept(stack, lost))
+			if hint := spec.Unkept(stack, svc, t.Status.GetImageVolumes()); hint != "" && state.Live(t) {
+				d.Warnings = append(d.Warnings, "note: "+svc.Name+": "+hint)
 				break
 			}
 		}

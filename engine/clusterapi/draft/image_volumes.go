@@ -48,6 +48,9 @@ func (b *Builder) fillImageVolumes(ctx context.Context, v state.View, old *api.S
 			own, isKnown := declared(program.Task)
 			paths, mayDrop = append(paths, own...), mayDrop && isKnown
 		}
+		paths = slices.DeleteFunc(paths, func(p string) bool { // an older agent would refuse the task
+			return api.IsScratchPath(p) && !slices.Contains(spec.KeptPaths(svc.Task), path.Clean(p)) && !hasOldNodes(v)
+		})
 		if !mayDrop {
 			paths = append(paths, spec.KeptPaths(svc.Task)...)
 		}
@@ -133,15 +136,15 @@ func (b *Builder) recheckVolumes(v state.View, old *api.StackSpec, d *Draft) err
 	return err
 }
 
-// noteImageVolumes tells an operator about the VOLUMEs that a service keeps from this release on.
+// noteImageVolumes tells an operator what the volumes for VOLUMEs cost, whenever a service with them is replaced. One
+// that an earlier version has given to a scratch path is always named.
 func (d *Draft) noteImageVolumes(svc *api.ServiceSpec, was *api.TaskSpec) {
-	added := slices.DeleteFunc(spec.KeptPaths(svc.Task), func(p string) bool {
-		return slices.Contains(spec.KeptPaths(was), p)
-	})
-	if len(added) > 0 {
+	kept := spec.KeptPaths(svc.Task)
+	if slices.ContainsFunc(kept, api.IsScratchPath) ||
+		len(kept) > 0 && (was == nil || spec.Version(was) != spec.Version(svc.Task)) {
 		d.Warnings = append(d.Warnings, fmt.Sprintf("note: %s keeps its image's data in %s, so its tasks stay on "+
-			"their nodes, and stop before they are replaced. If that data may be lost, mount a tmpfs there.",
-			svc.Name, prose.List(added)))
+			"their nodes, and stop before they are replaced. If that data may be lost, mount a tmpfs there, or %s.",
+			svc.Name, prose.List(kept), spec.WithoutImageVolumes(svc)))
 	}
 }
 

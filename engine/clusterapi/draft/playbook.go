@@ -71,6 +71,9 @@ func (b *Builder) fromPlaybook(ctx context.Context, req *api.ApplyRequest, onlyP
 	if req.Keep {
 		d.Release.CausePhrase = phrase.RunKeep
 	}
+	if err := d.keepForOldCLI(b.View()); err != nil {
+		return nil, err
+	}
 	if err := b.resolveComposeNetworks(ctx, d); err != nil {
 		return nil, err
 	}

@@ -3,15 +3,12 @@ package draft
 import (
 	"cmp"
 	"fmt"
-	"maps"
-	"path"
 	"slices"
 
 	"orch/engine/api"
 	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/internal/prose"
-	"orch/internal/shellwords"
 )
 
 // existing returns the copies that the release's volumes already have, by their declared names.
@@ -35,11 +32,7 @@ func (c *dataCheck) existing() map[string][]*api.Volume {
 func (c *dataCheck) unappliedChanges(isRollback bool) {
 	before, existing := running(c.view, c.stack.Name), c.existing()
 	for _, vol := range c.stack.Volumes {
-		old := spec.DeclaredVolume(before, vol.Name)
-		c.changedOptions(old, vol, existing[vol.Name], isRollback)
-		if old != nil && len(existing[vol.Name]) > 0 {
-			c.changedFiles(old, vol)
-		}
+		c.changedOptions(spec.DeclaredVolume(before, vol.Name), vol, existing[vol.Name], isRollback)
 	}
 }
 
@@ -75,35 +68,4 @@ func (c *dataCheck) changedOptions(old, vol *api.VolumeSpec, rows []*api.Volume,
 		"restore the previous ones. To keep the name instead, save the data, %s, and deploy again; that takes the "+
 		"stack down, and only works while no other stack uses its networks or services",
 		describedName(vol.Name), where, remove)
-}
-
-// changedFiles warns that a volume doesn't get the new content of the files that it has started with.
-func (c *dataCheck) changedFiles(old, vol *api.VolumeSpec) {
-	digests := map[string]string{}
-	for _, f := range old.Files {
-		digests[f.Path] = f.Digest
-	}
-	var changed []string
-	for _, f := range vol.Files {
-		if digests[f.Path] != f.Digest && !f.IsFolder {
-			changed = append(changed, f.Path)
-		}
-		delete(digests, f.Path)
-	}
-	if len(vol.Files) > 0 {
-		changed = slices.AppendSeq(changed, maps.Keys(digests))
-	}
-	for _, svc := range c.stack.Services {
-		for _, m := range svc.Task.GetMounts() {
-			if len(changed) == 0 || m.Type != api.MountVolume || m.Source != vol.Name || m.ReadOnly {
-				continue
-			}
-			slices.Sort(changed)
-			c.report(true, "", "%s exists already, so it does NOT get the changes to %s: copy a file into it with "+
-				"`orch cp FILE %s`, and restart the service", describedName(vol.Name),
-				prose.First(maxNamed, changed),
-				shellwords.Quote(spec.ServiceID(c.stack.Name, svc.Name)+":"+path.Clean(m.Target)+"/"))
-			return
-		}
-	}
 }

@@ -62,6 +62,9 @@ func (s *step) rollbackPolicy() *api.RolloutPolicy {
 		Parallelism: declared.Parallelism, Delay: declared.Delay, Monitor: declared.Monitor,
 		Order: cmp.Or(declared.Order, api.OrderStartFirst), OnFailure: cmp.Or(declared.OnFailure, api.OnFailurePause),
 	}
+	if declared.OverlapIfUnwritten && s.r.Phase == api.PhaseRollback { // tasks may have written since it was decided
+		p.Order = cmp.Or(s.r.To.GetUpdate().GetOrder(), api.OrderStopFirst)
+	}
 	if s.hasFallback() && p.OnFailure != api.OnFailureContinue {
 		p.OnFailure = api.OnFailureRollback
 	}

@@ -1,0 +1,74 @@
+package draft
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"orch/engine/api"
+	"orch/engine/spec"
+	"orch/engine/state"
+)
+
+// writtenTimeout is how long nodes may take to say whether tasks have written to a folder.
+const writtenTimeout = 20 * time.Second
+
+var errWritten = errors.New("a task has written there")
+
+// checkUnwritten returns nil if all tasks of a service have started, and none of them has a file in a folder that it
+// wasn't given. versions is as in api.WrittenQuery. Otherwise it returns errWritten, or why that is unknown.
+func (b *Builder) checkUnwritten(ctx context.Context, service, folder string, versions []*api.FileRef) error {
+	v := b.View()
+	tasks := slices.DeleteFunc(slices.Collect(v.EachTaskOf(service)), func(t *api.Task) bool {
+		return !state.Live(t) || t.Status.GetStartedAt() == nil || t.Console != nil
+	})
+	if b.Nodes == nil || len(tasks) < int(max(v.Service(service).GetSpec().GetReplicas(), 1)) {
+		return errors.New("some of its tasks aren't running")
+	}
+	ctx, cancel := context.WithTimeout(ctx, writtenTimeout)
+	defer cancel()
+	work, ctx := errgroup.WithContext(ctx)
+	for _, t := range tasks {
+		work.Go(func() error {
+			if n := v.Node(t.NodeId); n.GetStatus() == api.NodeUp {
+				b.awaitSession(ctx, n)
+			}
+			q := &api.WrittenQuery{Task: t.Id, Path: folder, FileVersions: versions}
+			a, err := b.Nodes.Ask(ctx, t.NodeId, &api.Ask{What: &api.Ask_Written{Written: q}})
+			if err == nil && !a.Unwritten {
+				return errWritten
+			}
+			return err
+		})
+	}
+	return work.Wait()
+}
+
+// sourcesSet is the command set since which agents deliver a project's edits, and accept unmounted scratch paths.
+const sourcesSet = 13
+
+// hasOldNodes reports whether an engine or an agent is older than sourcesSet.
+func hasOldNodes(v state.View) bool {
+	isOld := func(n *api.Node) bool { return n.Facts != nil && state.AgentSet(n) < sourcesSet }
+	return v.Cluster().GetVersion() < sourcesSet || slices.ContainsFunc(v.Nodes(), isOld)
+}
+
+// mountPlace is a clean path in the tasks of a service.
+type mountPlace struct{ service, target string }
+
+// findUnwritten finds the VOLUMEs that get a volume or lose it while they have nothing but their image's files.
+func (b *Builder) findUnwritten(ctx context.Context, old *api.StackSpec, d *Draft) {
+	d.unwritten = map[mountPlace]bool{}
+	for _, was := range old.GetServices() {
+		before, after := spec.KeptPaths(was.Task), spec.KeptPaths(taskOf(d.Release.Spec, was.Name))
+		for _, p := range slices.Concat(before, after) {
+			if slices.Contains(before, p) != slices.Contains(after, p) {
+				d.unwritten[mountPlace{was.Name, p}] = api.IsScratchPath(p) ||
+					b.checkUnwritten(ctx, spec.ServiceID(old.Name, was.Name), p, nil) == nil
+			}
+		}
+	}
+}
