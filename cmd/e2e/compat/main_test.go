@@ -6,6 +6,9 @@
 //
 // Unchanged files plan no change: testdata/deployed has each example and Compose golden as a release has deployed it.
 //
+// The first change after an upgrade needs Docker, so TestFirstChangeAfterAnUpgrade in cmd/e2e/hosts tests it. Add each
+// release to its list.
+//
 // An unchanged call of the library plans no change either: testdata/library has its modules with scripts, as released.
 //
 // Nothing vanishes from the public surface: testdata/surface lists it, with defaults, exit codes and the columns of
