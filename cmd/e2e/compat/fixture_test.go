@@ -81,6 +81,7 @@ func untar(t *testing.T, plain io.Reader, dir string) {
 		content, err := io.ReadAll(files)
 		require.NoError(t, err)
 		require.NoError(t, os.WriteFile(filepath.Join(dir, h.Name), content, 0o600))
+		require.NoError(t, os.Chmod(filepath.Join(dir, h.Name), h.FileInfo().Mode())) // Compose projects depend on it
 	}
 }
 
