@@ -297,7 +297,7 @@ def _replace_in_batches(r, slots, parallelism, order, monitor, hours):
 
 def _take_batch(r, batches):
     """Removes the next batch from the list and returns it. The slots of r.holders() come last, one by one."""
-    holders = r.holders()
+    holders = r.holders() if hasattr(r, "holders") else []  # engines of 0.1.0 know no roles
     for i in range(len(batches) if holders else 0):
         others = [slot for slot in batches[i] if slot not in holders]
         if others:

@@ -93,6 +93,9 @@ func TestFirstChangeAfterAnUpgrade(t *testing.T) {
 			}
 			require.Equal(t, want, upgraded.deployAll(2))
 
+			got, _ := runner{w, stays.host, w.Program()}.deploy("plain", 3, "")
+			require.Equal(t, outcome{0, startFirst, false, "3"}, got, "a new CLI with the release's engine")
+
 			upgraded.followAdviceAboutImages()
 			if release == "2a761d3" {
 				pinned.keepsUnknownVolumes(upgraded)
