@@ -70,6 +70,15 @@ func (t *Task) ProjectVolume(m *api.Mount) *api.VolumeSpec {
 	return nil
 }
 
+// HasSource reports whether a mount's volume may have been filled from a Compose project or from the image.
+func (t *Task) HasSource(m *api.Mount) bool {
+	isPlain := func(v *api.VolumeSpec) bool {
+		return v.Name == m.Source && !v.External && v.Driver == "local" && len(v.Options)+len(v.Files) == 0
+	}
+	return m.FromImage || t.ProjectVolume(m) != nil ||
+		t.Spec.KeepImageVolumes && slices.ContainsFunc(t.Volumes, isPlain)
+}
+
 // Readiness returns the check that decides when a task with the state o is ready, or nil if it is as soon as it runs:
 // the check of its service or, if that has none, of its image. It isn't known before the container exists. Jobs have
 // none, as nobody waits until they serve.

@@ -198,7 +198,7 @@ func (a *actor) watch(ctx context.Context, seen task.Observed) {
 	defer cancel()
 	var checks sync.WaitGroup
 	exec := a.checkCommand(during)
-	failed := make(chan string, 2) // why the task has to end
+	failed := make(chan string, 3) // why the task has to end
 	liveness := func(h Health) {
 		a.warn(1, h)
 		if h.GivenUp && during.Err() == nil {
@@ -226,16 +226,19 @@ func (a *actor) watch(ctx context.Context, seen task.Observed) {
 	if wanted, _ := a.revisions(); wanted.ID != "" {
 		checks.Go(func() { a.reloads(during) })
 	}
-	if a.syncer() != nil && a.w.inner != nil {
-		checks.Go(func() { a.keepFiles(during) })
-	}
-	if a.sidecars != nil {
+	supervise := func(until func(context.Context) string) {
 		checks.Go(func() {
-			if why := a.sidecars.tend(during); why != "" {
+			if why := until(during); why != "" {
 				failed <- why
 				cancel()
 			}
 		})
+	}
+	if a.syncer() != nil && a.w.inner != nil {
+		supervise(a.keepFiles)
+	}
+	if a.sidecars != nil {
+		supervise(a.sidecars.tend)
 	}
 	ended, err := a.runtime.Wait(during, a.t.ID)
 	given := during.Err() != nil
@@ -276,6 +279,9 @@ func afterPass(h *api.HealthCheck, hasPassed bool) *api.HealthCheck {
 // check has failed as often as it allows, as with an agent that has seen its successes.
 func (a *actor) readiness(h Health) {
 	a.warn(0, h)
+	if h.GivenUp {
+		defer a.wakeSharers()
+	}
 	a.update(func(s *api.TaskStatus) {
 		if s.State > api.TaskState_TASK_STATE_RUNNING || h == (Health{}) { // no probe could run yet
 			return

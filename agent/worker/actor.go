@@ -60,6 +60,7 @@ type actor struct {
 	warnings   [2]health.Warning // from the readiness and the liveness check
 	status     *api.TaskStatus   // the last one known; see outage
 	stale      []*api.StaleFiles // without those of its sidecars
+	failedAt   time.Time         // when it last stopped being healthy
 	reported   bool              // status is from this agent's own observation
 	attached   bool              // this agent has seen the task run
 	tried      bool              // an agent may have tried to start it

@@ -51,9 +51,7 @@ func (a *actor) run(ctx context.Context) {
 			a.w.storeDeadline(a.t.ID, nil)
 		}
 		if seen.Phase != task.Running && a.over() {
-			for _, other := range a.sharers() {
-				other.resync.Set()
-			}
+			a.wakeSharers()
 		}
 		switch act.action {
 		case task.Rest:

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -22,6 +23,9 @@ func (a *actor) update(change func(*api.TaskStatus)) {
 	s := proto.CloneOf(a.status)
 	s.Ready, s.Slow = a.healthy, a.slow
 	change(s)
+	if a.healthy && !s.Ready {
+		a.failedAt = time.Now()
+	}
 	a.healthy, a.slow = s.Ready, s.Slow
 	s.StaleFiles = slices.Concat(a.stale, a.sidecars.staleFiles())
 	all, unready, isFailing := a.sidecars.statuses()

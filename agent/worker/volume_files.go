@@ -26,8 +26,7 @@ const syncTimeout = time.Minute
 
 // syncer returns the task's runtime if the task has such volumes, or else nil.
 func (a *actor) syncer() (s filesSyncer) {
-	hasSource := func(m *api.Mount) bool { return m.FromImage || a.t.ProjectVolume(m) != nil }
-	if r, ok := a.runtime.(*timed); ok && !a.t.Console && slices.ContainsFunc(a.t.Spec.Mounts, hasSource) {
+	if r, ok := a.runtime.(*timed); ok && !a.t.Console && slices.ContainsFunc(a.t.Spec.Mounts, a.t.HasSource) {
 		s, _ = r.Runtime.(filesSyncer)
 	}
 	return s
@@ -58,9 +57,18 @@ func (a *actor) syncFiles(ctx context.Context, t *task.Task, isStarting bool) er
 	return err
 }
 
-// keepFiles syncs the files of a running task whenever it is asked to, until ctx ends.
-func (a *actor) keepFiles(ctx context.Context) {
+// keepFiles syncs the files of a running task whenever it is asked to, until ctx ends. It returns why the task has to
+// end, or "".
+func (a *actor) keepFiles(ctx context.Context) (why string) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 	a.resync.Each(ctx, func() {
+		others := a.sharers()
+		if i := slices.IndexFunc(others, a.hasBroken); i >= 0 {
+			why = "its health check fails with the project's edits, and so does the check of " + others[i].t.ID
+			cancel()
+			return
+		}
 		t, err := *a.t, error(nil)
 		if a.w.Volumes != nil {
 			t.Claims, err = a.w.Volumes.Admit(ctx, &t, false)
@@ -70,6 +78,29 @@ func (a *actor) keepFiles(ctx context.Context) {
 			wake.Sleep(ctx, retry)
 		}
 	})
+	return why
+}
+
+// hasBroken reports whether an earlier task of the service has turned unhealthy since this one brought other files, and
+// this one isn't healthy either. A rollback would wait for the earlier one forever.
+func (a *actor) hasBroken(old *actor) bool {
+	a.mu.Lock()
+	isHealthy, since := a.healthy, a.status.PreparedAt.AsTime()
+	a.mu.Unlock()
+	isSame := func(m, o *api.Mount) bool { return m.Files == o.Files }
+	old.mu.Lock()
+	defer old.mu.Unlock()
+	return !isHealthy && !old.healthy && !old.slow && old.status.State == api.TaskState_TASK_STATE_RUNNING &&
+		old.t.Service == a.t.Service && old.status.StartedAt.AsTime().Before(since) && old.failedAt.After(since) &&
+		!slices.EqualFunc(a.t.Spec.Mounts, old.t.Spec.Mounts, isSame)
+}
+
+// wakeSharers has keepFiles look again at this task and at those that share a project's folder with it, if any do.
+func (a *actor) wakeSharers() {
+	for _, other := range a.sharers() {
+		other.resync.Set()
+		a.resync.Set()
+	}
 }
 
 // sharers returns the other tasks that mount one of this task's volumes with a project's files.

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"orch/agent/task"
+	"orch/agent/worker"
 	"orch/engine/api"
 )
 
@@ -43,4 +44,28 @@ func TestAFolderHasTheFilesOfItsNewestTask(t *testing.T) {
 			require.Len(r, r.known[step.want].StaleFiles, 1)
 		}
 	})
+}
+
+func TestATaskWhoseFilesBreakItsPredecessorFails(t *testing.T) {
+	for _, wasBroken := range []bool{false, true} {
+		bubble(t, func(r *rig) {
+			version := func(id, check string) *api.Assignment {
+				a := as(id, withProjectFolder)
+				a.Spec.Mounts[0].Files, a.Spec.Health = id, &api.HealthCheck{Type: check}
+				return a
+			}
+			report := func(isHealthy bool) {
+				r.health["ready"] <- worker.Health{Healthy: isHealthy, GivenUp: !isHealthy}
+				r.settle(time.Second)
+			}
+			r.assign(true, version("web/app.1#1", "ready"))
+			report(true)
+			report(!wasBroken)
+			r.assign(false, version("web/app.1#2", "live"))
+			r.settle(time.Second)
+			report(false)
+			require.Equal(r, !wasBroken, r.known["web/app.1#2"].State == api.TaskState_TASK_STATE_FAILED)
+			require.Equal(r, !wasBroken, r.rt.filesOf == "web/app.1#1")
+		})
+	}
 }

@@ -2700,7 +2700,8 @@ func (x *PortsQuery) GetTask() string {
 	return ""
 }
 
-// WrittenQuery asks whether a folder of a task's container has only files that it was given.
+// WrittenQuery asks whether a folder of a task's container has only files that it was given. A project's folder
+// counts as written if the image has a VOLUME or its working folder there.
 type WrittenQuery struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Task          string                 `protobuf:"bytes,1,opt,name=task,proto3" json:"task,omitempty"`

@@ -91,3 +91,29 @@ func TestAnOldCLITakesNoVolumeAway(t *testing.T) {
 	require.Empty(t, d.apply(&api.ApplyRequest{}).Detached)
 	d.keeps("/data")
 }
+
+func TestAServicesRollbackTakesItsFolderBack(t *testing.T) {
+	d := newDesk(t)
+	d.deployFolder("1")
+	d.deployFolder("2")
+	_, err := d.RollbackService(t.Context(), connect.NewRequest(&api.RollbackServiceRequest{Service: "s/web"}))
+	require.NoError(t, err)
+	stack := d.View().ReleaseInForce("s").Spec
+	require.Equal(t, "1", stack.Volumes[0].Files[0].Digest)
+	require.Equal(t, "1", stack.Configs[0].Digest)
+}
+
+func TestAFolderThatIsNotSentChangesNothing(t *testing.T) {
+	d := newDesk(t)
+	d.deployFolder("1")
+	d.declareFolder("2")
+	d.stack.Configs, d.stack.Volumes[0].Files = nil, nil
+	require.False(t, d.apply(&api.ApplyRequest{}).Changed)
+}
+
+func TestTasksNeverOverlapOnAFolderForData(t *testing.T) {
+	d := newDesk(t)
+	d.declareFolder("1").Task.Mounts[0].Target = "/data"
+	d.apply(&api.ApplyRequest{})
+	require.Equal(t, api.OrderStopFirst, d.View().ReleaseInForce("s").Spec.Services[0].Update.Order)
+}

@@ -34,11 +34,10 @@ func (r *Runtime) SyncFiles(ctx context.Context, t *task.Task) (all []*api.Stale
 		return nil, err
 	}
 	for _, m := range t.Spec.Mounts {
-		v := t.ProjectVolume(m)
-		if v == nil && !m.FromImage {
+		if !t.HasSource(m) {
 			continue
 		}
-		names, err := r.syncVolume(ctx, t, m, v, volumes[m.Source])
+		names, err := r.syncVolume(ctx, t, m, t.ProjectVolume(m), volumes[m.Source])
 		stale := &api.StaleFiles{Target: m.Target, Count: uint32(len(names))}
 		for _, name := range names[:min(len(names), maxStaleNames)] {
 			stale.Names = append(stale.Names, strconv.Quote(name))
@@ -97,7 +96,7 @@ func (r *Runtime) syncVolume(
 		deliver = func(name string) error { return taskfiles.Deliver(root, files, name) }
 	} else {
 		info, err := r.docker().ImageInspect(ctx, t.Spec.Image)
-		image, isTarget := declaredBy(info), func(p string) bool { return path.Clean(p) == m.Target }
+		image, isTarget := declaredBy(info), func(p string) bool { return path.Clean(p) == path.Clean(m.Target) }
 		if err != nil || image.content == record.Image || !slices.ContainsFunc(image.volumes, isTarget) {
 			return nil, err
 		}
@@ -106,7 +105,9 @@ func (r *Runtime) syncVolume(
 		}
 		if record.Image = image.content; !isKnown || root != nil && isEmpty(root) {
 			built, _ := time.Parse(time.RFC3339Nano, info.Created)
-			record.Base = assumeBase(root, source, built)
+			if record.Base = maps.Clone(source); m.FromImage { // a declared volume may have data from anywhere
+				record.Base = assumeBase(root, source, built)
+			}
 		}
 	}
 	if stale, err = volumefiles.Merge(root, record.Base, source, deliver); len(stale) > 0 {

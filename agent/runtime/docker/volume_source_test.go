@@ -36,6 +36,11 @@ func (s *shelf) imageWith(content string) string {
 }
 
 func TestAVolumeIsComparedWithItsImage(t *testing.T) {
+	t.Run("added", func(t *testing.T) { compareWithImages(t, true) })
+	t.Run("declared", func(t *testing.T) { compareWithImages(t, false) })
+}
+
+func compareWithImages(t *testing.T, isFromImage bool) {
 	s := newShelf(t)
 	rt, err := docker.New(docker.Config{Cluster: s.stack, SecretsDir: s.secrets, DataDir: t.TempDir()})
 	s.check(err)
@@ -52,8 +57,8 @@ func TestAVolumeIsComparedWithItsImage(t *testing.T) {
 		{two, "cat", true, false},
 		{two, "cat", false, false},
 	} {
-		run := s.task(s.stack, &api.VolumeSpec{Name: "data"})
-		run.Spec.Image, run.Spec.Mounts[0].FromImage = step.image, true
+		run := s.task(s.stack, &api.VolumeSpec{Name: "data", Driver: "local"})
+		run.Spec.Image, run.Spec.Mounts[0].FromImage, run.Spec.KeepImageVolumes = step.image, isFromImage, true
 		run.Spec.Entrypoint = []string{"/prog", step.does + "=/data/a"}
 		stale, err := rt.SyncFiles(t.Context(), run)
 		s.check(err)
@@ -64,5 +69,9 @@ func TestAVolumeIsComparedWithItsImage(t *testing.T) {
 		isUnwritten, err := rt.IsUnwritten(t.Context(), &api.WrittenQuery{Task: run.ID, Path: "/data"})
 		s.check(err)
 		require.Equal(t, step.isUnwritten, isUnwritten, "step %d", i)
+		asProject := &api.WrittenQuery{Task: run.ID, Path: "/data", FileVersions: []*api.FileRef{{Path: "a"}}}
+		isUnwritten, err = rt.IsUnwritten(t.Context(), asProject)
+		s.check(err)
+		require.False(t, isUnwritten, "a program may save its data in a VOLUME when it stops")
 	}
 }

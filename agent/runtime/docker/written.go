@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -27,6 +28,9 @@ func (r *Runtime) IsUnwritten(ctx context.Context, q *api.WrittenQuery) (bool, e
 	}
 	if err != nil {
 		return false, r.plain(err)
+	}
+	if len(q.FileVersions) > 0 && mayWriteAtExit(c.Config, q.Path) {
+		return false, nil
 	}
 	var record sourceRecord // an earlier image may have filled the volume
 	if i := slices.IndexFunc(c.Mounts, func(m container.MountPoint) bool { return m.Destination == q.Path }); i >= 0 {
@@ -54,6 +58,15 @@ func (r *Runtime) IsUnwritten(ctx context.Context, q *api.WrittenQuery) (bool, e
 		return false, nil
 	}
 	return err == nil, r.plain(err)
+}
+
+// mayWriteAtExit reports whether a folder is where a container's program would save its data: at a VOLUME or its
+// working folder.
+func mayWriteAtExit(c *container.Config, folder string) bool {
+	isIn := func(inner, outer string) bool { return strings.HasPrefix(inner+"/", path.Clean(outer)+"/") }
+	overlaps := func(volume string) bool { return isIn(volume, folder) || isIn(folder, volume) }
+	return !isIn(folder, "/etc") &&
+		(isIn(c.WorkingDir, folder) || slices.ContainsFunc(slices.Collect(maps.Keys(c.Volumes)), overlaps))
 }
 
 // imageFiles returns the files that an image has below one of its VOLUMEs.

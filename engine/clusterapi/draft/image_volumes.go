@@ -143,7 +143,7 @@ func (d *Draft) noteImageVolumes(svc *api.ServiceSpec, was *api.TaskSpec) {
 	if slices.ContainsFunc(kept, api.IsScratchPath) ||
 		len(kept) > 0 && (was == nil || spec.Version(was) != spec.Version(svc.Task)) {
 		d.Warnings = append(d.Warnings, fmt.Sprintf("note: %s keeps its image's data in %s, so its tasks stay on "+
-			"their nodes, and stop before they are replaced. If that data may be lost, mount a tmpfs there, or %s.",
+			"their nodes, and stop before they are replaced. If that data may be lost, %s.",
 			svc.Name, prose.List(kept), spec.WithoutImageVolumes(svc)))
 	}
 }

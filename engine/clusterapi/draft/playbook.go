@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"orch/engine/api"
+	"orch/engine/spec"
 	"orch/engine/state/phrase"
 )
 
@@ -73,6 +74,12 @@ func (b *Builder) fromPlaybook(ctx context.Context, req *api.ApplyRequest, onlyP
 	}
 	if err := d.keepForOldCLI(b.View()); err != nil {
 		return nil, err
+	}
+	old := running(b.View(), stack.Name)
+	for _, svc := range stack.Services {
+		if svc.Labels[spec.CorrectedLabel] != "" {
+			d.takeProjectFiles(old, svc.Name)
+		}
 	}
 	if err := b.resolveComposeNetworks(ctx, d); err != nil {
 		return nil, err

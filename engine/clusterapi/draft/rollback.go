@@ -99,6 +99,7 @@ func (b *Builder) RollbackService(ctx context.Context, id string) (*Draft, error
 		d.Release.Spec.Services[i] = back
 		d.setSource(name, spec.ServiceSource(from.Source, name))
 	}
+	d.takeProjectFiles(from.Spec, name)
 	d.Release.CausePhrase = phrase.RollbackService(name, from.Number)
 	d.Release.ConfinedTo = cmp.Or(d.Release.ConfinedTo, from.ConfinedTo)
 	d.Release.Origins = map[string]uint64{name: from.Number}
