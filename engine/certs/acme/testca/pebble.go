@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os"
 
+	"github.com/letsencrypt/pebble/v2/acme"
 	"github.com/letsencrypt/pebble/v2/ca"
 	"github.com/letsencrypt/pebble/v2/db"
 	"github.com/letsencrypt/pebble/v2/va"
@@ -40,6 +41,15 @@ func (c *CA) Suggest(certificate []byte, response string) error {
 	leaf, err := x509.ParseCertificate(certificate)
 	if err != nil {
 		return err
+	}
+	// The renewal has to be validated, but Pebble reuses one authorization in 100 even with PEBBLE_AUTHZREUSE=0.
+	if issued := c.store.GetCertificateByDER(certificate); issued != nil {
+		name := acme.Identifier{Type: acme.IdentifierDNS, Value: leaf.DNSNames[0]}
+		if valid := c.store.FindValidAuthorization(issued.AccountID, name); valid != nil {
+			valid.Lock()
+			valid.Status = acme.StatusDeactivated
+			valid.Unlock()
+		}
 	}
 	return c.store.SetARIResponse(leaf.SerialNumber, response)
 }
