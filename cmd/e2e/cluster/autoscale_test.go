@@ -197,7 +197,7 @@ func TestScalingInterruptsNoWork(t *testing.T) {
 	status := make(chan string, uploads)
 	f.eventually("web responds", func() bool { return fetch(url) == "data" })
 	f.on(at, "service", "scale", "shop/web=2")
-	for i := range uploads {
+	for range uploads { // all at once, because the proxy ends an upload that stalls for too long
 		go func() {
 			r, err := http.Post(url+"/long", "text/plain", io.MultiReader(strings.NewReader("start"), body))
 			if err != nil {
@@ -207,10 +207,10 @@ func TestScalingInterruptsNoWork(t *testing.T) {
 			defer r.Body.Close()
 			status <- r.Status
 		}()
-		f.eventually("the upload arrives", func() bool {
-			return strings.Count(f.on(at, "logs", "shop/web"), "uploading") > i
-		})
 	}
+	f.eventually("the uploads arrive", func() bool {
+		return strings.Count(f.on(at, "logs", "shop/web"), "uploading") == uploads
+	})
 	e2e.Says(t, f.on(at, "service", "scale", "shop/web=1"), "still finishing requests")
 	e2e.Says(t, f.on(at, "ps", "shop/web"), "scaled away")
 	upload.Close()
