@@ -73,7 +73,11 @@ func (a *actor) keepFiles(ctx context.Context) (why string) {
 		if a.w.Volumes != nil {
 			t.Claims, err = a.w.Volumes.Admit(ctx, &t, false)
 		}
-		if err != nil || a.syncFiles(ctx, &t, false) != nil {
+		if err == nil {
+			err = a.syncFiles(ctx, &t, false)
+		}
+		if err != nil {
+			a.w.Logger.Warn("cannot update the files in a task's volumes; retrying", "task", t.ID, "error", err)
 			a.resync.Set()
 			wake.Sleep(ctx, retry)
 		}

@@ -21,10 +21,15 @@ import (
 // A container that exists is started unless it has been before.
 func (r *Runtime) Start(ctx context.Context, t *task.Task) (task.Observed, error) {
 	o, err := r.start(ctx, t)
+	return o, r.startError(ctx, err)
+}
+
+// startError marks an error, which may be nil, as the host's fault if Docker was too slow or is shutting down.
+func (r *Runtime) startError(ctx context.Context, err error) error {
 	if err != nil && ownTimeout.MatchString(err.Error()) {
 		err = task.OfHost(err)
 	}
-	return o, r.orShutdown(ctx, err)
+	return r.orShutdown(ctx, err)
 }
 
 // ownTimeout matches what Docker says when containerd, a shim, runc or systemd is too slow for it.

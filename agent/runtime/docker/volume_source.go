@@ -26,6 +26,7 @@ const maxStaleNames = 10
 // SyncFiles delivers the edits of a Compose project to a task's volumes. It returns what those still lack of the
 // project's files and of the image's.
 func (r *Runtime) SyncFiles(ctx context.Context, t *task.Task) (all []*api.StaleFiles, err error) {
+	defer func() { err = r.startError(ctx, err) }()
 	if t, err = r.withImageName(ctx, t); err != nil {
 		return nil, err
 	}

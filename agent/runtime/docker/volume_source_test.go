@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"orch/agent/runtime/docker"
+	"orch/agent/task"
 	"orch/engine/api"
 )
 
@@ -74,4 +75,12 @@ func compareWithImages(t *testing.T, isFromImage bool) {
 		s.check(err)
 		require.False(t, isUnwritten, "a program may save its data in a VOLUME when it stops")
 	}
+}
+
+func TestATimeoutOfTheComparisonIsTheHostsFault(t *testing.T) {
+	s := newShelf(t)
+	ctx, cancel := context.WithTimeout(t.Context(), 0)
+	defer cancel()
+	_, err := s.rt.SyncFiles(ctx, s.task(s.stack, &api.VolumeSpec{Name: "data"}))
+	require.True(t, task.HostFault(err), "%v", err)
 }
