@@ -5,6 +5,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/state"
+	"orch/internal/span"
 )
 
 // followWithin is how long a node may take to apply an epoch before it is no longer waited for. A
@@ -24,10 +25,7 @@ func (s *service) drain() {
 			if !s.now.Before(end) && s.linger(t) {
 				continue
 			}
-			latest := t.StopSince.AsTime().Add(followWithin)
-			if end.After(latest) {
-				latest = end
-			}
+			latest := span.Later(t.StopSince.AsTime().Add(followWithin), end)
 			switch over := !s.now.Before(end); {
 			case s.applied(t) && (over || s.followed.InFlight[t.Id] == 0 && !startsFirst),
 				!s.now.Before(latest), s.node(t.NodeId) == nil:

@@ -130,14 +130,15 @@ func (s *service) wish(slots []*api.Slot) {
 	}
 }
 
-// successor returns the newest task that can take a slot over from one that should move, or nil.
+// successor returns the newest task that can take a slot over from one that should move, or nil. One
+// without a node is left from a drain, and might only fit in the place of the task that serves.
 func (s *service) successor(slot *api.Slot) *api.Task {
 	if !s.wished {
 		return nil
 	}
 	all := s.tasks[slot.Id]
 	for i := len(all) - 1; i >= 0; i-- {
-		if t := all[i]; state.Wanted(t) && belongs(t, slot) && s.misplaced(t) == nil {
+		if t := all[i]; state.Wanted(t) && belongs(t, slot) && t.NodeId != "" && s.misplaced(t) == nil {
 			return t
 		}
 	}

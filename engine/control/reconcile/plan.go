@@ -157,12 +157,7 @@ func (s *service) stopAll(why *api.Phrase) bool {
 }
 
 func dependsOn(svc *api.Service, name string) bool {
-	for _, d := range svc.Spec.DependsOn {
-		if d.Service == name {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(svc.Spec.DependsOn, func(d *api.Dependency) bool { return d.Service == name })
 }
 
 func hasLive(v state.View, service string) bool {

@@ -2,9 +2,11 @@ package reconcile_test
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/types/known/durationpb"
 	"pgregory.net/rapid"
 
@@ -275,6 +277,35 @@ func TestMovesKeepAvailability(t *testing.T) {
 			}
 		}
 	})
+}
+
+// A drain creates a successor that fits nowhere, and is taken back. That successor must not replace a task that only
+// wishes to move: on a full node, it would stop that task to take its place.
+func TestAnUnplacedSuccessorCarriesOutNoWish(t *testing.T) {
+	w := simtest.New()
+	set := func(node, availability string) {
+		require.NoError(t, w.NodeSet(node, &api.SetNode{Availability: availability}))
+	}
+	require.NoError(t, w.NodeUp(&api.Node{Id: "a"}))
+	_, err := w.Apply(&api.StackSpec{Name: "app", Services: []*api.ServiceSpec{{
+		Name: "web", Mode: "replicated", Replicas: 2, Task: &api.TaskSpec{Runtime: "docker", Image: "v1"},
+		Update: &api.RolloutPolicy{Order: "start-first"}, Placement: &api.Placement{MaxPerNode: 2},
+	}}}, "run")
+	require.NoError(t, err)
+	require.NoError(t, w.Advance(time.Minute))
+	require.NoError(t, w.NodeUp(&api.Node{Id: "b"}))
+	_, err = w.Rebalance()
+	require.NoError(t, err)
+	set("b", "drain")
+	set("a", "drain")
+	require.NoError(t, w.Advance(time.Minute))
+	require.True(t, slices.ContainsFunc(w.State.View().TasksOf("app/web"), state.ShouldMove), w.Show())
+
+	set("a", "active")
+	require.NoError(t, w.Advance(time.Minute))
+	for _, x := range w.State.View().TasksOf("app/web") {
+		require.Equal(t, x.Attempt == 1, state.Live(x), w.Show())
+	}
 }
 
 func TestBackoff(t *testing.T) {

@@ -78,9 +78,7 @@ func (r *Reload) await(t *api.Task, proven bool, monitor time.Duration, now time
 	st, deadline := t.Status, t.Revision.Since.AsTime().Add(reloadWithin)
 	wait := func(until time.Time, what string) {
 		r.Waits = cmp.Or(r.Waits, "waiting until "+t.Id+" "+what)
-		if r.Wake.IsZero() || until.Before(r.Wake) {
-			r.Wake = until
-		}
+		r.Wake = span.Earlier(r.Wake, until)
 	}
 	switch loaded, late := st.Revision == r.to.Id, !now.Before(deadline); {
 	case !loaded && late:
