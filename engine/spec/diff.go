@@ -1,6 +1,7 @@
 package spec
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"strings"
@@ -29,11 +30,7 @@ func (d *differ) add(path, old, new, origin string) {
 }
 
 func (d *differ) message(path string, old, new protoreflect.Message, origin string) {
-	if o := originOf(new); o != "" {
-		origin = o
-	} else if o := originOf(old); o != "" {
-		origin = o
-	}
+	origin = cmp.Or(originOf(new), originOf(old), origin)
 	for _, f := range byNumber(new.Descriptor().Fields()) {
 		if f.Name() == originField {
 			continue
@@ -54,7 +51,7 @@ func (d *differ) message(path string, old, new protoreflect.Message, origin stri
 			if has(old, f) && has(new, f) {
 				d.message(at, a.Message(), b.Message(), origin)
 			} else {
-				d.add(at, present(old, f), present(new, f), firstOf(originOf(b.Message()), origin))
+				d.add(at, present(old, f), present(new, f), cmp.Or(originOf(b.Message()), origin))
 			}
 		default:
 			if old.Has(f) != new.Has(f) || !a.Equal(b) {
@@ -95,7 +92,7 @@ func (d *differ) list(path string, old, new protoreflect.List, origin string) {
 		if o, ok := was[k]; ok {
 			d.message(at, o, m, origin)
 		} else {
-			d.add(at, "", messageText(m), firstOf(originOf(m), origin))
+			d.add(at, "", messageText(m), cmp.Or(originOf(m), origin))
 		}
 	}
 	for _, k := range order {
@@ -112,7 +109,7 @@ func keys(l protoreflect.List) []string {
 	times := map[string]int{}
 	for i := range all {
 		k := key(l.Get(i).Message(), i)
-		if times[k]++; times[k] > 1 {
+		for times[k]++; times[k] > 1; times[k]++ { // another element may have the numbered name
 			k += fmt.Sprintf("#%d", times[k])
 		}
 		all[i] = k
@@ -240,11 +237,4 @@ func plain(v any) string {
 		return err.Error()
 	}
 	return strings.TrimSuffix(b.String(), "\n")
-}
-
-func firstOf(a, b string) string {
-	if a != "" {
-		return a
-	}
-	return b
 }

@@ -305,6 +305,13 @@ func keyed(f protoreflect.FieldDescriptor) bool {
 	return f.Kind() == protoreflect.MessageKind && (f.IsList() || f.Name() == "task")
 }
 
+func TestDiffTellsANumberedNameFromADuplicate(t *testing.T) {
+	a := &api.TaskSpec{Mounts: []*api.Mount{{Target: "/a"}, {Target: "/a"}, {Target: "/a#2"}}}
+	if d := spec.Diff(a, a); len(d) > 0 {
+		t.Errorf("differs from itself: %v", d)
+	}
+}
+
 func TestDiffNamesEachElement(t *testing.T) {
 	a, b := web(), web()
 	a.Ports = []*api.PortSpec{{Target: 80, Publish: 80}, {Target: 80, Publish: 8080}, {Target: 53, Protocol: "udp"}}
