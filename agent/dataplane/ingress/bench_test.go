@@ -3,8 +3,10 @@ package ingress
 import (
 	"bufio"
 	"crypto/tls"
+	"io"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"path/filepath"
 	"sync"
 	"testing"
@@ -145,6 +147,30 @@ func BenchmarkConnections(b *testing.B) {
 					b.Fatal(a, err)
 				}
 				c.Close()
+			}
+		})
+	}
+}
+
+// BenchmarkTranslation sends requests by HTTP/2 to a task that only speaks HTTP/1. Client and task are included.
+func BenchmarkTranslation(b *testing.B) {
+	for name, body := range map[string]string{"body": "ok", "empty": ""} {
+		b.Run(name, func(b *testing.B) {
+			old := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+				_, _ = io.WriteString(w, body)
+			}))
+			defer old.Close()
+			p, at := start(b), free(b)
+			roots, rule := certify(b, p, "shop.test"), &api.Rule{Host: "shop.test", Path: "/"}
+			dialable(b, p, ruled(at, api.ProtocolHTTPS, rule, to(old.Listener.Addr().String())...))
+			c := browser(b, at, roots, true)
+			for b.Loop() {
+				a, err := c.Get("https://shop.test/")
+				if err != nil {
+					b.Fatal(err)
+				}
+				_, _ = io.Copy(io.Discard, a.Body)
+				a.Body.Close()
 			}
 		})
 	}

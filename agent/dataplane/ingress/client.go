@@ -33,8 +33,7 @@ type proxies struct {
 }
 
 func (p *proxies) set(cidrs []string) {
-	all := rules.ParseNetworks(cidrs)
-	p.networks.Store(&all)
+	p.networks.Store(new(rules.ParseNetworks(cidrs)))
 }
 
 // trusts reports whether an address is that of a load balancer.

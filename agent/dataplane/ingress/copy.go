@@ -144,10 +144,7 @@ func next(raw interface {
 		}
 		chunks.Put(b)
 		b, n = nil, 0
-		if err == unix.EAGAIN {
-			return false // wait until the socket is readable
-		}
-		return true
+		return err != unix.EAGAIN // otherwise wait until the socket is readable
 	})
 	if broken != nil {
 		return nil, 0, broken

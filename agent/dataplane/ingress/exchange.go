@@ -182,6 +182,7 @@ func (x *exchange) finalHead(out []byte) []byte {
 		q.last = true
 	}
 	q.last = q.last || r.body.ends == byClose || x.body != nil && !x.body.ended.Load()
+	q.last = q.last || x.inner && r.body == framing{ends: byLength} // see translator
 	out = r.write(out)
 	switch {
 	case q.last:
@@ -253,8 +254,7 @@ func (x *exchange) respond(target *api.Target) error {
 		return nil
 	}
 	defer x.to.release(target)
-	var written unwritten
-	if why != nil || errors.As(err, &written) || x.gone() {
+	if why != nil || errors.As(err, new(unwritten)) || x.gone() {
 		x.record.fails(why)
 		return errGone
 	}
@@ -306,7 +306,7 @@ func (x *exchange) uploaded(u *upstream) bool {
 func (x *exchange) fails(err error) (reusable bool) {
 	var refused *refusal
 	invalid := errors.As(err, &refused) && !refused.valid
-	last := invalid || x.request.last || !x.whole
+	last := invalid || x.request.last || !x.whole || x.inner // see translator
 	r := x.reply(err, true)
 	out := r.head(nil)
 	if x.fixed != nil {

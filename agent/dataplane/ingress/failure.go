@@ -30,8 +30,7 @@ func broken(task, problem string) *failure {
 
 // unreachable returns the failure of a task that can't be connected to.
 func unreachable(target *api.Target, err error) *failure {
-	var handshake handshakeError
-	if errors.As(err, &handshake) {
+	if handshake, ok := errors.AsType[handshakeError](err); ok {
 		return handshake.failure(target.TaskId)
 	}
 	why := "connection failed"

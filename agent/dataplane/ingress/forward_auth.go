@@ -201,6 +201,10 @@ func (c *authCall) duplicated() bool  { return false }
 func (c *authCall) fetch(ctx context.Context, t *http.Transport, u *url.URL, host string) error {
 	r := &http.Request{Method: http.MethodGet, URL: u, Host: host, Header: c.header}
 	a, err := t.RoundTrip(r.WithContext(ctx))
+	// net/http returns the error of another request's context if both had the same connection: see translator.
+	for (err == context.Canceled || err == context.DeadlineExceeded) && ctx.Err() == nil {
+		a, err = t.RoundTrip(r.WithContext(ctx))
+	}
 	if err != nil {
 		return err
 	}

@@ -53,8 +53,7 @@ func (p *Publisher) Identify(roots [][]byte) {
 		sum := sha256.Sum256(root)
 		digests = append(digests, hex.EncodeToString(sum[:8]))
 	}
-	list := strings.Join(digests, " ")
-	p.portals.roots.Store(&list)
+	p.portals.roots.Store(new(strings.Join(digests, " ")))
 }
 
 // cluster returns the value of clusterField: a digest of each root. While the CA is replaced, nodes share at least one.

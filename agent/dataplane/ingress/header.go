@@ -143,12 +143,7 @@ func (h *headers) read(b []byte) bool {
 	}
 	if len(h.options) > 0 {
 		h.drop(func(name []byte) bool {
-			for _, o := range h.options {
-				if bytes.EqualFold(name, o) {
-					return true
-				}
-			}
-			return false
+			return slices.ContainsFunc(h.options, func(o []byte) bool { return bytes.EqualFold(name, o) })
 		})
 	}
 	return true

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"log/slog"
+	"maps"
 	"net"
 	"net/http"
 	"net/url"
@@ -284,9 +285,7 @@ func refuse(w http.ResponseWriter, r *http.Request, err error) {
 		return
 	}
 	to.admission.changeResponse(w.Header())
-	for name, values := range grpcStatus(r, err) {
-		w.Header()[name] = values
-	}
+	maps.Copy(w.Header(), grpcStatus(r, err))
 	w.Header().Set("Content-Type", r.Header.Get("Content-Type"))
 	w.WriteHeader(http.StatusOK)
 }

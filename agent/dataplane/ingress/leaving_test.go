@@ -1,65 +1,93 @@
 package ingress
 
 import (
+	"context"
+	"fmt"
+	"net"
 	"net/http"
+	"net/http/httptest"
+	"net/http/httptrace"
+	"net/url"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 
 	"orch/engine/api"
 )
 
-// Tasks are replaced while clients send requests by any protocol and method, and no request is
-// lost: a task only stops once nothing is in flight to it.
-func TestNothingIsLostWhenTasksLeave(t *testing.T) {
-	p, at := start(t), free(t)
-	ended, answered := make(chan bool, 1), make(chan bool, 1)
-	signal := func(to chan bool) {
-		select {
-		case to <- true:
-		default:
-		}
+// besideALeaver calls ask for two clients, and returns the result of the second. If net/http offers the connection of
+// the first for reuse before it has delivered the response, the second takes it, and the first leaves at that moment.
+func besideALeaver(t *testing.T, ask func(context.Context) error) error {
+	offered, sent, left := make(chan struct{}), make(chan struct{}), make(chan struct{})
+	first, leave := context.WithCancel(t.Context())
+	defer leave()
+	go func() {
+		defer close(left)
+		_ = ask(httptrace.WithClientTrace(first, &httptrace.ClientTrace{PutIdleConn: func(error) {
+			close(offered)
+			<-sent
+			leave()
+			<-left
+		}}))
+	}()
+	select {
+	case <-offered:
+	case <-left:
 	}
-	p.Ended = func() { signal(ended) }
-	server, target := task(t, "0", says("ok"))
-	dialable(t, p, onHTTP(at, target))
-	var over atomic.Bool
-	var clients sync.WaitGroup
-	for _, c := range []*http.Client{{Transport: &http.Transport{}}, over2(t)} {
-		defer c.CloseIdleConnections()
-		for _, method := range []string{"GET", "POST", "POST"} {
-			clients.Go(func() {
-				for ; !over.Load(); signal(answered) {
-					r, err := http.NewRequestWithContext(t.Context(), method, "http://"+at, strings.NewReader("x"))
-					if err != nil {
-						t.Error(err)
-						continue
-					}
-					a, err := c.Do(r)
-					if err != nil {
-						t.Errorf("%s: %v", method, err)
-						continue
-					}
-					if got := outcome(a); !strings.HasPrefix(got, "200 ok") {
-						t.Errorf("%s: %q", method, got)
-					}
+	wrote := sync.OnceFunc(func() { close(sent) })
+	return ask(httptrace.WithClientTrace(t.Context(), &httptrace.ClientTrace{
+		WroteRequest: func(httptrace.WroteRequestInfo) { wrote() },
+	}))
+}
+
+func TestAClientThatLeavesFailsNoTranslatedRequest(t *testing.T) {
+	for _, c := range []struct {
+		method string
+		status int
+	}{{"POST", 200}, {"POST", 204}, {"GET", 304}, {"HEAD", 200}} {
+		t.Run(fmt.Sprint(c.method, c.status), func(t *testing.T) {
+			old := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+				w.WriteHeader(c.status)
+			}))
+			defer old.Close()
+			p := start(t)
+			rule := &api.Rule{Host: "shop.test", Path: "/"}
+			dialable(t, p, ruled(free(t), api.ProtocolHTTP, rule, to(old.Listener.Addr().String())...))
+			f := (*p.portals.fronts.Load())[0]
+			l, err := net.Listen("tcp", "127.0.0.1:0")
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer l.Close()
+			kept := &pool{dial: f.reach}
+			defer kept.close()
+			two := newHTTP2(f, l, newTranslator(t.Context(), f, newMirror(kept)))
+			defer two.end(t.Context())
+
+			if err := besideALeaver(t, func(ctx context.Context) error {
+				r := httptest.NewRequestWithContext(ctx, c.method, "/", strings.NewReader(""))
+				r.Host = "shop.test"
+				w := httptest.NewRecorder()
+				if two.ServeHTTP(w, r); w.Code != c.status {
+					return fmt.Errorf("status %d: %s", w.Code, w.Body)
 				}
-			})
-		}
+				return nil
+			}); err != nil {
+				t.Error(err)
+			}
+		})
 	}
-	for n := range 6 {
-		next, other := task(t, string(rune('a'+n)), says("ok"))
-		for range 20 {
-			<-answered
-		}
-		p.Publish([]*api.Route{onHTTP(at, other)})
-		for p.InFlight(map[string]bool{target.TaskId: true})[target.TaskId] > 0 {
-			<-ended
-		}
-		server.Close()
-		server, target = next, other
+}
+
+func TestAClientThatLeavesFailsNoOtherAuthentication(t *testing.T) {
+	sso := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	defer sso.Close()
+	client := newAuthClient(nil)
+	defer client.close()
+	at := &url.URL{Scheme: "http", Host: sso.Listener.Addr().String()}
+	if err := besideALeaver(t, func(ctx context.Context) error {
+		return (&authCall{header: http.Header{}}).fetch(ctx, &client.outside, at, "")
+	}); err != nil {
+		t.Error(err)
 	}
-	over.Store(true)
-	clients.Wait()
 }

@@ -1,6 +1,9 @@
 package ingress
 
-import "time"
+import (
+	"cmp"
+	"time"
+)
 
 // Limits are the time limits of requests with protocol "http". Zero values have the defaults
 // given below.
@@ -37,20 +40,15 @@ type Limits struct {
 }
 
 func (l Limits) orDefault() Limits {
-	set := func(d *time.Duration, otherwise time.Duration) {
-		if *d == 0 {
-			*d = otherwise
-		}
-	}
-	set(&l.Handshake, 10*time.Second)
-	set(&l.Idle, idleFor)
-	set(&l.Request, 30*time.Second)
-	set(&l.Hold, hold)
-	set(&l.WakeHold, maxWakeHold)
-	set(&l.Silence, 15*time.Minute)
-	set(&l.Head, 10*time.Second)
-	set(&l.Body, time.Minute)
-	set(&l.Unread, 5*time.Minute)
-	set(&l.Copy, 30*time.Second)
+	l.Handshake = cmp.Or(l.Handshake, 10*time.Second)
+	l.Idle = cmp.Or(l.Idle, idleFor)
+	l.Request = cmp.Or(l.Request, 30*time.Second)
+	l.Hold = cmp.Or(l.Hold, hold)
+	l.WakeHold = cmp.Or(l.WakeHold, maxWakeHold)
+	l.Silence = cmp.Or(l.Silence, 15*time.Minute)
+	l.Head = cmp.Or(l.Head, 10*time.Second)
+	l.Body = cmp.Or(l.Body, time.Minute)
+	l.Unread = cmp.Or(l.Unread, 5*time.Minute)
+	l.Copy = cmp.Or(l.Copy, 30*time.Second)
 	return l
 }

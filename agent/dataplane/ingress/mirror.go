@@ -203,12 +203,7 @@ func (d *duplicate) exchange() {
 func (b *backend) dark(n uint64) *api.Target {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	var all []*api.Target
-	for _, t := range b.targets {
-		if t.Fresh {
-			all = append(all, t)
-		}
-	}
+	all := slices.DeleteFunc(slices.Clone(b.targets), func(t *api.Target) bool { return !t.Fresh })
 	if len(all) == 0 {
 		return nil
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"io"
+	"maps"
 	"slices"
 	"sync"
 
@@ -72,11 +73,9 @@ func (b *backend) remember(p *protocols, task string, http2 bool) {
 	b.mu.Unlock()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for id := range p.http2 {
-		if !slices.ContainsFunc(targets, func(t *api.Target) bool { return t.TaskId == id }) {
-			delete(p.http2, id)
-		}
-	}
+	maps.DeleteFunc(p.http2, func(id string, _ bool) bool {
+		return !slices.ContainsFunc(targets, func(t *api.Target) bool { return t.TaskId == id })
+	})
 	if p.http2 == nil {
 		p.http2 = map[string]bool{}
 	}

@@ -305,8 +305,7 @@ func (p *Publisher) setClosed(f *frontend, why string) {
 
 // plainly returns the message of the error number in err, without that of the call, if it has one.
 func plainly(err error) string {
-	var no syscall.Errno
-	if errors.As(err, &no) {
+	if no, ok := errors.AsType[syscall.Errno](err); ok {
 		return no.Error()
 	}
 	return err.Error()

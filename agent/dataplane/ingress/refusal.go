@@ -45,8 +45,7 @@ type reply struct {
 // rule's error pages.
 func replyTo(err error, rule *rules.Rule, pages bool) reply {
 	r, contentType := reply{status: statusOf(err)}, ""
-	var refused *refusal
-	if errors.As(err, &refused) {
+	if refused, ok := errors.AsType[*refusal](err); ok {
 		r.fields, r.body, contentType = append(r.fields, refused.fields...), refused.body, refused.contentType
 	}
 	if r.status == http.StatusNoContent || r.status == http.StatusNotModified { // RFC 9110, section 6.4.1

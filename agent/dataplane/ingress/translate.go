@@ -22,7 +22,8 @@ var errOnlyHTTP1 = errors.New("the task speaks HTTP/1 only")
 // schemeField tells http1 the scheme of the translator's client, which a sticky cookie depends on. Tasks don't get it.
 const schemeField = "X-Orch-Scheme"
 
-// translator forwards requests to HTTP/1 tasks.
+// translator forwards requests to HTTP/1 tasks. A response that may lack a body ends its socket pair: net/http would
+// give that to the next request before it delivers the response, and close it if the first client left meanwhile.
 type translator struct {
 	http.Transport
 	http1 *http1
