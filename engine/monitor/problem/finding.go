@@ -21,6 +21,7 @@ type Finding struct {
 	isCause  bool    // it may explain other findings
 	isSilent bool    // the messages about another finding tell the same
 	cause    Subject // the node or service whose outage explains this finding, if any
+	part     string  // tells findings of one subject and code apart if they need different fixes
 }
 
 // Title returns the heading under which Problem is shown.

@@ -37,8 +37,10 @@ func (p *Evidence) networks(add func(Finding)) {
 			check += fmt.Sprintf(", and %d more", more)
 		}
 		problem := fmt.Sprintf("a network check failed (%s): %s", check, f.Text)
-		add(subject(KindNode, f.Node).finding(CodeNetworkFailing, problem,
-			"run `orch network check --from "+f.Node+"`"))
+		found := subject(KindNode, f.Node).finding(CodeNetworkFailing, problem,
+			"run `orch network check --from "+f.Node+"`")
+		found.part = f.What
+		add(found)
 	}
 }
 

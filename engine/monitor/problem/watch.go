@@ -60,7 +60,7 @@ func (f Finding) id() string {
 	if slices.Contains(outages, code) {
 		code = CodeServiceUnready
 	}
-	return strings.Join([]string{string(f.Subject.Kind), f.Subject.ID, string(code)}, " ")
+	return strings.TrimSpace(strings.Join([]string{string(f.Subject.Kind), f.Subject.ID, string(code), f.part}, " "))
 }
 
 // Next returns the rows to store after an examination, each of which is an event. stored has the rows so far, and

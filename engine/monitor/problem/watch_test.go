@@ -166,6 +166,25 @@ func TestAProblemThatGetsWorseIsToldAgain(t *testing.T) {
 	l.sent("", "raised: service_unready", "ended")
 }
 
+func TestAFailingNetworkCheckDoesNotHideAnother(t *testing.T) {
+	l := newLeader(t)
+	failing := func(checks ...string) []problem.Finding {
+		p := problem.Evidence{Info: &api.InfoResponse{Leader: "n1"}, Nodes: []*api.Node{l.node}}
+		for _, what := range checks {
+			p.Network = append(p.Network, &api.Finding{Node: "n1", What: what})
+		}
+		return slices.DeleteFunc(p.Examine(), func(f problem.Finding) bool {
+			return f.Code != problem.CodeNetworkFailing
+		})
+	}
+	l.finds(2*time.Minute, failing(api.CheckMesh)...)
+	l.sent("", "raised … (mesh)")
+	l.finds(2*time.Minute, failing(api.CheckMesh, api.CheckFirewall)...)
+	l.sent("", "raised … (firewall)")
+	l.finds(2*time.Minute, failing(api.CheckFirewall)...)
+	l.sent("", "ended … (mesh)")
+}
+
 func TestProblemsThatBeginTogetherAreOneMessage(t *testing.T) {
 	l := newLeader(t)
 	all := []problem.Finding{diskFull("n1"), diskFull("n2"), dbDown, webFails, blogDown}
