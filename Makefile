@@ -101,7 +101,7 @@ other-packages := $(with-hosts) ./cmd/e2e/arm64 ./cmd/e2e/browser ./cmd/e2e/inst
 demo-tests := ^TestTickOn
 # Those that compute on one goroutine or run orch as a program, where the race detector has nothing to find.
 raceless := $(with-hosts) ./cmd/demo ./cmd/e2e/... ./cmd/orch ./builtins/... ./engine/simulate/... ./engine/spec/... \
-	./engine/control/reconcile ./playbooks/compose/... ./playbooks/packages
+	./engine/control/reconcile ./playbooks/compose/... ./playbooks/packages ./internal/conventions
 # Those whose code or tests start a goroutine or have a mutex.
 concurrent = $(sort $(dir $(shell grep -rlE --include='*.go' --exclude-dir=testdata \
 	'^\s*go [a-zA-Z]|\.Go\b|sync\.(RW)?Mutex' ./agent ./cmd ./engine ./internal ./playbooks)))
@@ -142,7 +142,7 @@ test-race-core: $(test-programs) ## CI's part of test-race: the fast tests of th
 	@CGO_ENABLED=1 $(call run-tests,-p 4 -race -short $(call packages,$(concurrent),$(raceless)))
 
 test-hosts: $(test-programs) ## the tests on several hosts, one set of hosts at a time; needs root and Docker
-	@$(call run-tests,-p 1 $(with-hosts))
+	@$(call run-tests,-p 1 -timeout 8h $(with-hosts))
 
 test-hosts-core: $(test-programs) ## CI's part of test-hosts
 	@$(call run-tests,./cmd/e2e/hosts $(if $(RUN),,-args -core))
@@ -226,7 +226,7 @@ screenshots: build ## the pictures of the web UI in docs/, and those of all view
 	cp bin/screenshots/web-ui-*.png docs/
 
 proto: ## the Go code of engine/api/*.proto
-	@command -v protoc >/dev/null || { echo "protoc is missing: apt-get install protobuf-compiler"; exit 1; }
+	@command -v protoc >/dev/null || { echo "protoc is missing: apt-get install protobuf-compiler libprotobuf-dev"; exit 1; }
 	go build -o bin/ google.golang.org/protobuf/cmd/protoc-gen-go connectrpc.com/connect/cmd/protoc-gen-connect-go
 	PATH="$(CURDIR)/bin:$$PATH" protoc --go_out=. --go_opt=module=orch \
 		--connect-go_out=. --connect-go_opt=module=orch engine/api/*.proto

@@ -3,6 +3,7 @@ package builtins
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -53,7 +54,7 @@ func (a arguments) again(t *starlark.Thread, args starlark.Tuple, kwargs []starl
 		c.values[k.param], c.given[k.param] = k.value, true
 	}
 	if c.declared != nil {
-		c.declared.Given = a.declared.copyGiven()
+		c.declared.Given = maps.Clone(a.declared.Given)
 	}
 	if len(args) > 0 {
 		c.problem(Problem{Index: 1, Message: "with_ takes only NAME = VALUE"})
@@ -67,7 +68,7 @@ func (a arguments) values(name string) []*Value {
 	i, ok := a.fn.index[name]
 	for _, k := range a.kept {
 		if ok && k.param == i {
-			return asValues(k.value)
+			return listAs[*Value](k.value)
 		}
 	}
 	return nil
@@ -106,8 +107,7 @@ func (p *Param) written(x any) starlark.Value {
 	case p.Default == "" && p.Kind.Stub == "str": // it is missing, which was reported
 		return starlark.String("")
 	}
-	empty.Freeze()
-	return empty
+	return Frozen(empty)
 }
 
 // write returns a value as Starlark has it. It is the reverse of read, apart from the
@@ -169,8 +169,7 @@ func writeLog(x any) starlark.Value {
 	if len(log.Options) > 0 {
 		d.SetKey(starlark.String("options"), dict(scalarKind).write(log.Options))
 	}
-	d.Freeze()
-	return d
+	return Frozen(d)
 }
 
 // noAttribute returns the error for an unknown attribute of a value. Names that Docker
@@ -194,3 +193,8 @@ func noAttribute(of, name string, f *Func, names []string) error {
 
 // maxListed is how many names an error lists; not a user's limit.
 const maxListed = 15
+
+// writeValues returns a dict of values by name.
+func writeValues(x any) starlark.Value {
+	return Frozen(DictOf(x.(map[string]*Value), func(v *Value) starlark.Value { return v }))
+}

@@ -1,6 +1,7 @@
 package builtins
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -128,9 +129,7 @@ func withFunc(f *Func) *Func {
 	}
 	for i := range with.Params {
 		with.Params[i].Position = false
-		if with.Params[i].Default == "" {
-			with.Params[i].Default = "None"
-		}
+		with.Params[i].Default = cmp.Or(with.Params[i].Default, "None")
 	}
 	return with
 }

@@ -1,6 +1,7 @@
 package builtins
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -103,9 +104,7 @@ var backupFunc = &Func{
 		v := c.made("backup", b.Target, b, nil)
 		if job := get[*Service](c, "verify"); job != nil {
 			b.Verify, v.of = job.spec.Name, job
-			if b.VerifyEvery == nil {
-				b.VerifyEvery = spec.DefaultVerifyEvery()
-			}
+			b.VerifyEvery = cmp.Or(b.VerifyEvery, spec.DefaultVerifyEvery())
 		}
 		return v, nil
 	},

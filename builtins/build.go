@@ -194,7 +194,7 @@ var buildSecretsKind = Kind{
 		d, ok := v.(*starlark.Dict)
 		if !ok {
 			x, err := list(kindOf("secret")).read(v)
-			for _, s := range asValues(x) {
+			for _, s := range listAs[*Value](x) {
 				if all[s.name] != nil {
 					return nil, fmt.Errorf(" has %q twice", s.name)
 				}
@@ -218,15 +218,7 @@ var buildSecretsKind = Kind{
 		}
 		return all, nil
 	},
-	written: func(x any) starlark.Value {
-		all := x.(map[string]*Value)
-		d := starlark.NewDict(len(all))
-		for _, id := range sortedKeys(all) {
-			d.SetKey(starlark.String(id), all[id])
-		}
-		d.Freeze()
-		return d
-	},
+	written: writeValues,
 }
 
 // buildSecrets returns where the secrets of a build come from. They don't become part of the stack.

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"math"
+	"strconv"
 	"strings"
 
 	"go.starlark.net/starlark"
@@ -23,10 +24,7 @@ func jsonOf(v starlark.Value, depth int) (string, error) {
 	case starlark.NoneType:
 		return "null", nil
 	case starlark.Bool:
-		if v {
-			return "true", nil
-		}
-		return "false", nil
+		return strconv.FormatBool(bool(v)), nil
 	case starlark.Int:
 		if _, ok := v.Int64(); !ok {
 			return "", hinted{fmt.Sprintf(" is too large for an int: %s", v), ""}
@@ -62,15 +60,11 @@ func jsonOf(v starlark.Value, depth int) (string, error) {
 			}
 			all[string(name)] = text
 		}
-		var b strings.Builder
-		b.WriteByte('{')
-		for i, k := range sortedKeys(all) {
-			if i > 0 {
-				b.WriteByte(',')
-			}
-			b.WriteString(quoteJSON(k) + ":" + all[k])
+		var parts []string
+		for _, k := range sortedKeys(all) {
+			parts = append(parts, quoteJSON(k)+":"+all[k])
 		}
-		return b.String() + "}", nil
+		return "{" + strings.Join(parts, ",") + "}", nil
 	}
 	return "", wrongHint("a JSON value (None, bool, int, float, string, list or dict)", v, strategyRole.wrapHint())
 }

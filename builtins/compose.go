@@ -1,6 +1,8 @@
 package builtins
 
 import (
+	"slices"
+
 	"go.starlark.net/starlark"
 )
 
@@ -50,11 +52,6 @@ stack("shop", services = [web, shop.db])`,
 }
 
 func withoutNone(l *starlark.List) *starlark.List {
-	var all []starlark.Value
-	for v := range l.Elements() {
-		if v != starlark.None {
-			all = append(all, v)
-		}
-	}
-	return starlark.NewList(all)
+	isNone := func(v starlark.Value) bool { return v == starlark.None }
+	return starlark.NewList(slices.DeleteFunc(slices.Collect(l.Elements()), isNone))
 }

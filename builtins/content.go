@@ -1,6 +1,7 @@
 package builtins
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
@@ -286,8 +287,5 @@ func fileAttrs(ref *api.FileRef) starlark.StringDict {
 }
 
 func (c *call) filePath(otherwise string) string {
-	if p := c.str("path"); p != "" {
-		return p
-	}
-	return otherwise
+	return cmp.Or(c.str("path"), otherwise)
 }

@@ -1,7 +1,6 @@
 package builtins
 
 import (
-	"maps"
 	"slices"
 
 	"go.starlark.net/starlark"
@@ -11,7 +10,6 @@ import (
 // Declaration is the call that created a value, as Run.Explain records it.
 type Declaration struct {
 	Func  *Func
-	Name  string                  // of the value, such as a service's; "" if it has none
 	Given map[string]Given        // the arguments by parameter, without those that are None
 	Rest  []starlark.Tuple        // further keywords
 	Pos   syntax.Position         // of the call's opening parenthesis
@@ -88,9 +86,6 @@ func (d *Declaration) Defaults() []string {
 	}
 	return names
 }
-
-// copyGiven returns the arguments of a declaration for a copy by with_.
-func (d *Declaration) copyGiven() map[string]Given { return maps.Clone(d.Given) }
 
 // Param returns a parameter of the function, or nil.
 func (f *Func) Param(name string) *Param {

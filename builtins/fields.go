@@ -47,29 +47,25 @@ func fieldValue(m protoreflect.Message, f protoreflect.FieldDescriptor) starlark
 	v := m.Get(f)
 	switch {
 	case f.IsMap():
-		all := map[string]starlark.Value{}
+		all := map[string]protoreflect.Value{}
 		v.Map().Range(func(k protoreflect.MapKey, x protoreflect.Value) bool {
-			all[k.String()] = plainValue(f.MapValue(), x)
+			all[k.String()] = x
 			return true
 		})
-		d := starlark.NewDict(len(all))
-		for _, k := range slices.Sorted(maps.Keys(all)) {
-			d.SetKey(starlark.String(k), all[k])
-		}
-		return d
+		return DictOf(all, plainValue)
 	case f.IsList():
 		l := starlark.NewList(nil)
 		for i := range v.List().Len() {
-			l.Append(plainValue(f, v.List().Get(i)))
+			l.Append(plainValue(v.List().Get(i)))
 		}
 		return l
 	case f.Kind() == protoreflect.MessageKind && !m.Has(f):
 		return starlark.None
 	}
-	return plainValue(f, v)
+	return plainValue(v)
 }
 
-func plainValue(f protoreflect.FieldDescriptor, v protoreflect.Value) starlark.Value {
+func plainValue(v protoreflect.Value) starlark.Value {
 	switch x := v.Interface().(type) {
 	case bool:
 		return starlark.Bool(x)
@@ -96,3 +92,27 @@ func plainValue(f protoreflect.FieldDescriptor, v protoreflect.Value) starlark.V
 
 // DurationText returns a duration as text, "5m" where Go has "5m0s".
 func DurationText(d *durationpb.Duration) string { return span.Format(d.AsDuration()) }
+
+// ListOf returns a list of the values of all elements.
+func ListOf[T any, V starlark.Value](all []T, value func(T) V) *starlark.List {
+	values := make([]starlark.Value, len(all))
+	for i, x := range all {
+		values[i] = value(x)
+	}
+	return starlark.NewList(values)
+}
+
+// DictOf returns a dict of the values of all entries, in the order of their keys.
+func DictOf[T any](all map[string]T, value func(T) starlark.Value) *starlark.Dict {
+	d := starlark.NewDict(len(all))
+	for _, key := range slices.Sorted(maps.Keys(all)) {
+		_ = d.SetKey(starlark.String(key), value(all[key])) // it isn't frozen yet
+	}
+	return d
+}
+
+// Frozen freezes a value and returns it.
+func Frozen(v starlark.Value) starlark.Value {
+	v.Freeze()
+	return v
+}

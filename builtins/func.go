@@ -56,6 +56,7 @@ type call struct {
 
 func (f *Func) init() *Func {
 	f.index = make(map[string]int, len(f.Params))
+	f.defaults = make([]any, len(f.Params))
 	for i := range f.Params {
 		p := &f.Params[i]
 		f.index[p.Name] = i
@@ -72,10 +73,7 @@ func (f *Func) init() *Func {
 		if err != nil {
 			panic(fmt.Sprintf("builtins: default of %s(%s): %v", f.Name, p.Name, err))
 		}
-	}
-	f.defaults = make([]any, len(f.Params))
-	for i := range f.Params {
-		f.defaults[i] = f.Params[i].value
+		f.defaults[i] = p.value
 	}
 	return f
 }
@@ -124,11 +122,7 @@ func (c *call) unpack(args starlark.Tuple, kwargs []starlark.Tuple) {
 	if len(args) > f.npos {
 		want := "no argument by position"
 		if f.npos > 0 {
-			var names []string
-			for _, p := range f.Params[:f.npos] {
-				names = append(names, p.Name)
-			}
-			want = "only " + strings.Join(names, " and ") + " by position"
+			want = "only " + strings.Join(f.ParamNames()[:f.npos], " and ") + " by position"
 		}
 		message := fmt.Sprintf("%s takes %s; write the rest as NAME = VALUE", f.Name, want)
 		c.problem(Problem{Index: f.npos + 1, Message: message})
@@ -174,11 +168,8 @@ func (c *call) set(i int, v starlark.Value, position int) {
 		}
 	}
 	if err != nil {
-		pr := Problem{Arg: p.Name, Index: position, Message: fmt.Sprintf("%s: %s%s", c.fn.Name, p.Name, err.Error())}
-		if h, ok := err.(hinted); ok {
-			pr.Hint = h.hint
-		}
-		c.problem(pr)
+		h, _ := err.(hinted)
+		c.problem(Problem{Arg: p.Name, Index: position, Message: c.fn.Name + ": " + p.Name + err.Error(), Hint: h.hint})
 		return
 	}
 	c.values[i] = x
@@ -201,10 +192,7 @@ func (f *Func) unknown(name string) Problem {
 	if why, ok := f.Elsewhere[name]; ok {
 		return Problem{Arg: name, Message: fmt.Sprintf("%s does not take %s: %s", f.Name, name, why)}
 	}
-	names := make([]string, len(f.Params))
-	for i, p := range f.Params {
-		names[i] = p.Name
-	}
+	names := f.ParamNames()
 	return Problem{Arg: name, Message: fmt.Sprintf("%s has no parameter %q", f.Name, name), Hint: Suggest(name, names)}
 }
 
@@ -251,3 +239,11 @@ func get[T any](c *call, name string) T {
 func (c *call) str(name string) string { return get[string](c, name) }
 func (c *call) bool(name string) bool  { return get[bool](c, name) }
 func (c *call) int(name string) int    { return get[int](c, name) }
+
+// ParamNames returns the names of the parameters, in their order.
+func (f *Func) ParamNames() (names []string) {
+	for _, p := range f.Params {
+		names = append(names, p.Name)
+	}
+	return names
+}

@@ -44,16 +44,11 @@ var statusesKind = Kind{
 		return slices.Compact(all), nil
 	},
 	written: func(x any) starlark.Value {
-		var all []starlark.Value
-		for _, status := range x.([]int) {
-			all = append(all, starlark.MakeInt(status))
-		}
+		all := x.([]int)
 		if len(all) == 1 {
-			return all[0]
+			return starlark.MakeInt(all[0])
 		}
-		l := starlark.NewList(all)
-		l.Freeze()
-		return l
+		return Frozen(ListOf(all, starlark.MakeInt))
 	},
 }
 

@@ -52,11 +52,7 @@ func FromGo(x any) (starlark.Value, error) {
 		f, err := x.Float64()
 		return starlark.Float(f), err
 	case []string:
-		l := starlark.NewList(nil)
-		for _, e := range x {
-			l.Append(starlark.String(e))
-		}
-		return l, nil
+		return StringList(x), nil
 	case []any:
 		l := starlark.NewList(nil)
 		for _, e := range x {

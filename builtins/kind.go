@@ -232,11 +232,7 @@ func choice(of ...string) Kind {
 		if ok && slices.Contains(of, string(s)) {
 			return string(s), nil
 		}
-		quoted := make([]string, len(of))
-		for i, o := range of {
-			quoted[i] = strconv.Quote(o)
-		}
-		return nil, wrongHint(strings.Join(quoted, " or "), v, Suggest(string(s), of))
+		return nil, wrongHint(quoteAll(of, " or "), v, Suggest(string(s), of))
 	}}
 }
 
@@ -286,16 +282,7 @@ func elements(of Kind, skipNone bool) Kind {
 		}
 		return all, nil
 	}
-	written := func(x any) starlark.Value {
-		all := x.([]any)
-		values := make([]starlark.Value, len(all))
-		for i, e := range all {
-			values[i] = of.write(e)
-		}
-		l := starlark.NewList(values)
-		l.Freeze()
-		return l
-	}
+	written := func(x any) starlark.Value { return Frozen(ListOf(x.([]any), of.write)) }
 	stub := of.Stub
 	if skipNone {
 		stub += " | None"
@@ -357,13 +344,7 @@ func dict(of Kind) Kind {
 		return all, nil
 	}
 	written := func(x any) starlark.Value {
-		all := x.(map[string]string)
-		d := starlark.NewDict(len(all))
-		for _, k := range sortedKeys(all) {
-			d.SetKey(starlark.String(k), of.write(all[k]))
-		}
-		d.Freeze()
-		return d
+		return Frozen(DictOf(x.(map[string]string), func(s string) starlark.Value { return of.write(s) }))
 	}
 	return Kind{Name: "dict of " + of.Name, Stub: "dict[str, " + of.Stub + " | None]", read: read, written: written}
 }
@@ -375,20 +356,32 @@ func within(where string, err error) error {
 }
 
 // strings returns a list parameter of strings.
-func (c *call) strings(name string) []string {
-	all, _ := c.values[c.indexOf(name)].([]any)
+func (c *call) strings(name string) []string { return listAs[string](get[any](c, name)) }
+
+// listAs returns the elements of what the kind of a list has read, or nil if there are none.
+func listAs[T any](x any) []T {
+	all, _ := x.([]any)
 	if len(all) == 0 {
 		return nil
 	}
-	s := make([]string, len(all))
+	typed := make([]T, len(all))
 	for i, x := range all {
-		s[i] = x.(string)
+		typed[i] = x.(T)
 	}
-	return s
+	return typed
 }
 
 func (c *call) dict(name string) map[string]string { return get[map[string]string](c, name) }
 
 func (c *call) duration(name string) *durationpb.Duration {
 	return get[*durationpb.Duration](c, name)
+}
+
+// quoteAll returns quoted words with a separator between them.
+func quoteAll(words []string, separator string) string {
+	quoted := make([]string, len(words))
+	for i, word := range words {
+		quoted[i] = strconv.Quote(word)
+	}
+	return strings.Join(quoted, separator)
 }

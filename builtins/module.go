@@ -3,7 +3,6 @@ package builtins
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"go.starlark.net/starlark"
@@ -48,10 +47,7 @@ func CheckAttribute(of, name string) error {
 // as "health.http"; bad is false if the builtin takes it.
 func CheckParameter(builtin, name string) (p Problem, bad bool) {
 	f := Lookup(builtin)
-	if f == nil || f.Rest != "" || f.attribute {
-		return p, false
-	}
-	if slices.ContainsFunc(f.Params, func(p Param) bool { return p.Name == name }) {
+	if f == nil || f.Rest != "" || f.attribute || f.Param(name) != nil {
 		return p, false
 	}
 	return f.unknown(name), true

@@ -1,9 +1,11 @@
 package builtins
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -55,10 +57,8 @@ func paramBuiltin() *starlark.Builtin {
 	) (starlark.Value, error) {
 		c := f.begin(t)
 		c.unpack(args, kwargs)
-		optional := false
-		for _, kw := range kwargs {
-			optional = optional || kw[0] == starlark.String("default")
-		}
+		isDefault := func(kw starlark.Tuple) bool { return kw[0] == starlark.String("default") }
+		optional := slices.ContainsFunc(kwargs, isDefault)
 		c.required()
 		return c.finish(copyValue(c.param(optional)), nil)
 	})
@@ -66,14 +66,8 @@ func paramBuiltin() *starlark.Builtin {
 
 func (c *call) param(optional bool) starlark.Value {
 	name := c.str("name")
-	var def starlark.Value = starlark.None
-	if v := get[starlark.Value](c, "default"); v != nil {
-		def = v
-	}
-	typ := c.str("type")
-	if typ == "" {
-		typ = ParamType(def)
-	}
+	def := cmp.Or[starlark.Value](get[starlark.Value](c, "default"), starlark.None)
+	typ := cmp.Or(c.str("type"), ParamType(def))
 	if file := c.at.Filename(); file != c.run.Root && !c.run.Composed[file] {
 		c.errorf("", "param() works only in the root playbook (%s); take %q as an argument of a function here",
 			c.run.Root, name)

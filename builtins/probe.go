@@ -65,12 +65,10 @@ func probeFunc(f *Func, fill func(*call, *api.Probe)) *Func {
 
 func (c *call) bounds(p *api.Probe) {
 	if c.has("below") {
-		below := get[float64](c, "below")
-		p.Below = &below
+		p.Below = new(get[float64](c, "below"))
 	}
 	if c.has("above") {
-		above := get[float64](c, "above")
-		p.Above = &above
+		p.Above = new(get[float64](c, "above"))
 	}
 	if !c.bad && p.Below != nil && p.Above != nil && *p.Above >= *p.Below {
 		c.errorf("above", "no number is above %v and below %v", *p.Above, *p.Below)

@@ -14,8 +14,8 @@ var marginKind = Kind{Name: "number", Stub: "float", read: func(v starlark.Value
 	return nil, wrong("a number from 0 to 1000", v)
 }}
 
-func percentileParam(name, def string) Param {
-	return Param{Name: name, Kind: marginKind, Default: def,
+func percentileParam(name string) Param {
+	return Param{Name: name, Kind: marginKind, Default: "None",
 		Doc: "Allowed relative increase in this latency percentile: 0.25 allows 25% more."}
 }
 
@@ -32,7 +32,7 @@ var compareFunc = probeFunc(&Func{
 	Params: []Param{
 		{Name: "error_rate", Kind: marginKind, Default: "None",
 			Doc: "Allowed increase in the fraction of failed requests: 0.01 allows a rise from 2% to 3%."},
-		percentileParam("p50", "None"), percentileParam("p90", "None"), percentileParam("p99", "None"),
+		percentileParam("p50"), percentileParam("p90"), percentileParam("p99"),
 		windowParam(`"1m"`),
 		{Name: "least", Kind: intKind(1, 1<<31-1), Default: "100",
 			Doc: "Minimum number of requests to each version; p99 needs 657."},

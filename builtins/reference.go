@@ -2,7 +2,6 @@ package builtins
 
 import (
 	"fmt"
-	"strconv"
 	"strings"
 )
 
@@ -119,11 +118,7 @@ func writeWrapped(b *strings.Builder, indent, text string) {
 func (p Param) TypeAndDefault() string {
 	text := p.Kind.Name
 	if len(p.Kind.Choices) > 0 {
-		quoted := make([]string, len(p.Kind.Choices))
-		for i, c := range p.Kind.Choices {
-			quoted[i] = strconv.Quote(c)
-		}
-		text = strings.Join(quoted, " | ")
+		text = quoteAll(p.Kind.Choices, " | ")
 	}
 	switch p.Default {
 	case "":

@@ -2,6 +2,7 @@ package builtins
 
 import (
 	"errors"
+	"maps"
 	"slices"
 	"strings"
 
@@ -75,9 +76,7 @@ func (p *Replay) Hash() (uint32, error) { return 0, errors.New("r can't be a key
 // AttrNames implements starlark.HasAttrs.
 func (p *Replay) AttrNames() []string {
 	names := []string{"mode", "new", "old", "replicas", "service"}
-	for name := range methods {
-		names = append(names, name)
-	}
+	names = slices.AppendSeq(names, maps.Keys(methods))
 	slices.Sort(names)
 	return names
 }
@@ -120,9 +119,7 @@ func (p *Replay) replicas() int { return int(p.journal[0].Replicas) }
 func versionStruct(s *api.ServiceSpec, version string) starlark.Value {
 	d := serviceFields(s)
 	d["version"] = starlark.String(version)
-	v := starlarkstruct.FromStringDict(starlark.String("service"), d)
-	v.Freeze()
-	return v
+	return Frozen(starlarkstruct.FromStringDict(starlark.String("service"), d))
 }
 
 // short returns a slot's id without its stack: "web.1" for "app/web.1".
@@ -211,21 +208,17 @@ func (p *Replay) learn(op *api.Op) {
 func done() starlark.Value { return resultOf(&api.Op{Ok: true}) }
 
 func resultOf(op *api.Op) starlark.Value {
-	list := func(ids []string) starlark.Value {
-		all := make([]starlark.Value, len(ids))
-		for i, id := range ids {
-			all[i] = starlark.String(short(id))
-		}
-		return starlark.NewList(all)
-	}
 	var requests uint64
 	for _, x := range op.Samples { // only a watch has any, in its one sample
 		requests += x.Requests + x.OldRequests
 	}
-	v := starlarkstruct.FromStringDict(starlark.String("result"), starlark.StringDict{
+	return Frozen(starlarkstruct.FromStringDict(starlark.String("result"), starlark.StringDict{
 		"ok": starlark.Bool(op.Ok), "reason": starlark.String(op.Reason), "requests": starlark.MakeUint64(requests),
-		"slots": list(op.Slots), "failed": list(op.Failed), "removed": list(op.Removed),
-	})
-	v.Freeze()
-	return v
+		"slots": slotList(op.Slots), "failed": slotList(op.Failed), "removed": slotList(op.Removed),
+	}))
+}
+
+// slotList returns the short names of slots, as strategies use them.
+func slotList(ids []string) starlark.Value {
+	return ListOf(ids, func(id string) starlark.Value { return starlark.String(short(id)) })
 }

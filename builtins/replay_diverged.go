@@ -1,6 +1,7 @@
 package builtins
 
 import (
+	"cmp"
 	"fmt"
 
 	"go.starlark.net/starlark"
@@ -33,11 +34,7 @@ func (e *ErrDiverged) Explain(call func(*api.Op) string) string {
 }
 
 func (p *Replay) diverged(op, was *api.Op) error {
-	e := &ErrDiverged{Op: was.Seq, Asked: op, Was: was, service: p.rollout.ServiceId}
-	if e.Op == 0 {
-		e.Op = uint64(p.at)
-	}
-	return e
+	return &ErrDiverged{Op: cmp.Or(was.Seq, uint64(p.at)), Asked: op, Was: was, service: p.rollout.ServiceId}
 }
 
 // Returned returns the error of a strategy that returned, although each call of

@@ -1,6 +1,7 @@
 package builtins
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -104,13 +105,7 @@ var rMethods = []method{
 		Example: `r.replace(r.slots()[:1])`,
 	}, func(p *Replay, c *call) *api.Op {
 		slots := p.slotsOf(c, "slots", false)
-		order := c.str("order")
-		if order == "" {
-			order = p.rollout.GetPolicy().GetOrder()
-		}
-		if order == "" {
-			order = "start-first"
-		}
+		order := cmp.Or(c.str("order"), p.rollout.GetPolicy().GetOrder(), "start-first")
 		if len(slots) == 0 {
 			return nil
 		}

@@ -25,7 +25,7 @@ r.replace([slot for slot in r.slots() if slot not in primaries])`,
 func (p *Replay) holders(c *call) (starlark.Value, error) {
 	role, from, to := c.str("role"), p.rollout.From.GetTask(), p.rollout.To.GetTask()
 	if role == "" && len(from.GetRoles())+len(to.GetRoles()) == 0 {
-		return stringList(nil), nil
+		return StringList(nil), nil
 	}
 	if why := spec.LacksRole(p.rollout.To, role); why != "" && spec.FindRole(from, role) == nil {
 		c.errorf("role", "%s", why)
@@ -34,9 +34,5 @@ func (p *Replay) holders(c *call) (starlark.Value, error) {
 	if err != nil {
 		return nil, err
 	}
-	slots := make([]string, len(op.Slots))
-	for i, id := range op.Slots {
-		slots[i] = short(id)
-	}
-	return stringList(slots), nil
+	return slotList(op.Slots), nil
 }

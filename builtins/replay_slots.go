@@ -87,12 +87,9 @@ var groupsFunc = &Func{
 r.replace(zones["a"])`,
 }
 
-func stringList(all []string) *starlark.List {
-	l := make([]starlark.Value, len(all))
-	for i, s := range all {
-		l[i] = starlark.String(s)
-	}
-	return starlark.NewList(l)
+// StringList returns a list of strings.
+func StringList(all []string) starlark.Value {
+	return ListOf(all, func(s string) starlark.Value { return starlark.String(s) })
 }
 
 func (p *Replay) listSlots(c *call) (starlark.Value, error) {
@@ -100,7 +97,7 @@ func (p *Replay) listSlots(c *call) (starlark.Value, error) {
 	if key := c.str("order"); key != "" {
 		p.sortBy(slots, key)
 	}
-	return stringList(slots), nil
+	return StringList(slots), nil
 }
 
 // sortBy sorts slots by the value of their nodes' key; equal ones keep their order.
@@ -161,7 +158,7 @@ func (p *Replay) batches(c *call) (starlark.Value, error) {
 		for end < len(slots) && end < size && same(slots[0], slots[end]) {
 			end++
 		}
-		all.Append(stringList(slots[:end]))
+		all.Append(StringList(slots[:end]))
 		slots = slots[end:]
 	}
 	return all, nil
@@ -177,7 +174,7 @@ func (p *Replay) slotsBy(c *call) (starlark.Value, error) {
 		for end < len(slots) && value(slots[end]) == value(slots[0]) {
 			end++
 		}
-		if err := groups.SetKey(starlark.String(value(slots[0])), stringList(slots[:end])); err != nil {
+		if err := groups.SetKey(starlark.String(value(slots[0])), StringList(slots[:end])); err != nil {
 			return nil, err
 		}
 		slots = slots[end:]

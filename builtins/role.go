@@ -1,7 +1,6 @@
 package builtins
 
 import (
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -96,15 +95,7 @@ var rolesKind = Kind{
 		}
 		return all, nil
 	},
-	written: func(x any) starlark.Value {
-		all := x.(map[string]*Value)
-		d := starlark.NewDict(len(all))
-		for _, name := range slices.Sorted(maps.Keys(all)) {
-			d.SetKey(starlark.String(name), all[name])
-		}
-		d.Freeze()
-		return d
-	},
+	written: writeValues,
 }
 
 // roles returns the roles of a service, sorted by name.

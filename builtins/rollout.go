@@ -1,6 +1,7 @@
 package builtins
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
@@ -291,12 +292,8 @@ func rollbackOf(update *api.RolloutPolicy) *api.RolloutPolicy {
 	if update == sharedRollouts[update.Order] {
 		return sharedRollbacks[update.Order]
 	}
-	parallelism := update.Parallelism
-	if parallelism == "" {
-		parallelism = strategyRollback
-	}
 	return &api.RolloutPolicy{
-		Parallelism: parallelism, Delay: durationpb.New(0), Order: update.Order,
+		Parallelism: cmp.Or(update.Parallelism, strategyRollback), Delay: durationpb.New(0), Order: update.Order,
 		Monitor: durationpb.New(0), OnFailure: api.OnFailurePause, OverlapIfUnwritten: update.OverlapIfUnwritten,
 	}
 }

@@ -189,8 +189,8 @@ var routeFunc = &Func{
 			r.Auth = users.name
 			wanted.secrets = append(slices.Clip(wanted.secrets), users)
 		}
-		r.ForwardAuth, r.Cors = optionOf[api.ForwardAuth](c, "forward_auth"), optionOf[api.Cors](c, "cors")
-		r.RateLimit = optionOf[api.RateLimit](c, "rate_limit")
+		r.ForwardAuth, r.Cors = specOf[*api.ForwardAuth](c, "forward_auth"), specOf[*api.Cors](c, "cors")
+		r.RateLimit = specOf[*api.RateLimit](c, "rate_limit")
 		if ca := get[*Value](c, "client_ca"); ca != nil {
 			r.ClientCa = ca.name
 			wanted.secrets = append(slices.Clip(wanted.secrets), ca)

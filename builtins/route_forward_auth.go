@@ -103,11 +103,3 @@ func (c *call) optionProblem(param, problem string) {
 		c.errorf(param, "%s", problem)
 	}
 }
-
-// optionOf returns the specification in an argument of route(), or nil if it wasn't given.
-func optionOf[T any](c *call, name string) (option *T) {
-	if v := get[*Value](c, name); v != nil {
-		option, _ = v.spec.(*T)
-	}
-	return option
-}

@@ -20,17 +20,7 @@ var errorPagesParam = Param{
 
 // errorPagesKind reads configs by status.
 var errorPagesKind = Kind{
-	Name: "dict of configs", Stub: "dict[int | str, config_]", read: readErrorPages, written: writeErrorPages,
-}
-
-func writeErrorPages(x any) starlark.Value {
-	pages := x.(map[string]*Value)
-	d := starlark.NewDict(len(pages))
-	for _, key := range slices.Sorted(maps.Keys(pages)) {
-		_ = d.SetKey(starlark.String(key), pages[key]) // strings are hashable
-	}
-	d.Freeze()
-	return d
+	Name: "dict of configs", Stub: "dict[int | str, config_]", read: readErrorPages, written: writeValues,
 }
 
 func readErrorPages(v starlark.Value) (any, error) {

@@ -141,11 +141,7 @@ func switched[T any](c *call, name string, usual *T) *T {
 	if c.bool(name) {
 		return usual
 	}
-	if v := get[*Value](c, name); v != nil {
-		settings, _ := v.spec.(*T)
-		return settings
-	}
-	return nil
+	return specOf[*T](c, name)
 }
 
 // routeTransfer sets a route's compress, sticky and task_tls.

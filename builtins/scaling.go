@@ -1,6 +1,7 @@
 package builtins
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -164,9 +165,7 @@ func Wish(f *starlark.Function, result starlark.Value) (*api.Op, error) {
 	case n != math.Trunc(n):
 		return refuse(show(count), "a count is a whole number; round it up with math.ceil()")
 	default:
-		if reason == "" {
-			reason = fmt.Sprintf("%s returned %d", f.Name(), int32(n))
-		}
+		reason = cmp.Or(reason, fmt.Sprintf("%s returned %d", f.Name(), int32(n)))
 		return &api.Op{Kind: api.OpSucceed, Count: int32(n), Reason: reason}, nil
 	}
 }

@@ -1,6 +1,7 @@
 package builtins
 
 import (
+	"cmp"
 	"slices"
 
 	"go.starlark.net/starlark"
@@ -222,9 +223,6 @@ func (c *call) service() *Service {
 		Labels: c.dict("labels"), ComposeProject: c.str("compose_project"), Origin: c.origin(),
 	}
 	c.folderCopies(s)
-	if c.declared != nil {
-		c.declared.Name = s.Name
-	}
 	v := &Service{arguments: c.arguments(), spec: s}
 	if c.has("name") && !validServiceName(s.Name) {
 		c.errorf("name", wantName, s.Name)
@@ -299,9 +297,7 @@ func (c *call) servicePart(s *api.ServiceSpec) {
 	}
 	for _, v := range c.valuesOf("ports") {
 		port := v.spec.(*api.PortSpec)
-		if port.Origin == "" { // an int
-			port.Origin = s.Origin
-		}
+		port.Origin = cmp.Or(port.Origin, s.Origin) // an int has none
 		s.Ports = append(s.Ports, port)
 	}
 	s.Routes, s.Aliases, s.Alerts = c.routes(s.Ports), c.strings("aliases"), c.alerts()
@@ -319,9 +315,7 @@ func (c *call) servicePart(s *api.ServiceSpec) {
 			c.errorf("spread", "spread: %q is not a node key such as node.labels.zone", key)
 		}
 	}
-	if s.Restart = specOf[*api.RestartPolicy](c, "restart"); s.Restart == nil {
-		s.Restart = defaultRestart
-	}
+	s.Restart = cmp.Or(specOf[*api.RestartPolicy](c, "restart"), defaultRestart)
 	sharesNetwork := t.Runtime == api.RuntimeProcess || slices.Contains(t.Networks, "host")
 	if sharesNetwork && slices.ContainsFunc(s.Ports, (*api.PortSpec).GetKeepClientAddress) {
 		c.errorf("ports", `keep_client_address needs a container with a network of its own: use mode = "host" instead`)

@@ -124,12 +124,7 @@ func (s *Service) url(c *call) starlark.Value {
 }
 
 func (s *Service) listensOn(port int) bool {
-	for _, p := range s.spec.Ports {
-		if int(p.Target) == port {
-			return true
-		}
-	}
-	return s.bad
+	return s.bad || slices.ContainsFunc(s.spec.Ports, func(p *api.PortSpec) bool { return int(p.Target) == port })
 }
 
 // with returns a copy with other arguments; None restores a default.

@@ -130,8 +130,7 @@ func (b *stackBuilder) build() {
 	var joined interface{ Unwrap() []error }
 	if err := spec.Validate(b.spec); errors.As(err, &joined) {
 		for _, err := range joined.Unwrap() {
-			var p spec.Problem
-			if errors.As(err, &p) {
+			if p, ok := errors.AsType[spec.Problem](err); ok {
 				b.report(p.Origin, "%s", p.Text)
 			}
 		}

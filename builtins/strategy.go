@@ -2,6 +2,7 @@ package builtins
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"go.starlark.net/starlark"
@@ -111,10 +112,8 @@ func (c *call) function(r role) (id, params string) {
 	text, err := jsonOf(given, 0)
 	switch {
 	case err != nil:
-		p := Problem{Arg: "params", Message: c.fn.Name + ": params" + err.Error()}
-		if h, ok := err.(hinted); ok {
-			p.Hint = h.hint
-		}
+		h, _ := err.(hinted)
+		p := Problem{Arg: "params", Message: c.fn.Name + ": params" + err.Error(), Hint: h.hint}
 		if p.Hint == strategyRole.wrapHint() {
 			p.Hint = r.wrapHint()
 		}
@@ -133,8 +132,7 @@ func frozenJSON(text string) starlark.Value {
 	if err != nil {
 		return starlark.None
 	}
-	v.Freeze()
-	return v
+	return Frozen(v)
 }
 
 // fits checks the names of params against the function's.
@@ -142,10 +140,6 @@ func (c *call) fits(r role, f *starlark.Function, given *starlark.Dict) bool {
 	names, first := keywords(f), ""
 	if len(positionals(f)) > 0 {
 		first, names = names[0], names[1:]
-	}
-	known := map[string]bool{}
-	for _, n := range names {
-		known[n] = true
 	}
 	before := c.bad
 	c.bad = false
@@ -156,7 +150,7 @@ func (c *call) fits(r role, f *starlark.Function, given *starlark.Dict) bool {
 			c.errorf("params", "params must have strings as keys, not %s", show(k))
 		case string(name) == first:
 			c.errorf("params", "params[%s]: the engine itself passes %s, the first parameter", name, first)
-		case !known[string(name)] && !f.HasKwargs():
+		case !slices.Contains(names, string(name)) && !f.HasKwargs():
 			hint := Suggest(string(name), names)
 			if hint == "" && len(names) > 0 {
 				hint = "it has " + strings.Join(names, ", ")

@@ -125,19 +125,7 @@ func (c *call) secretsInTexts(t *api.TaskSpec) []string {
 
 // valuesOf returns the values given for a list parameter.
 func (c *call) valuesOf(name string) []*Value {
-	return asValues(c.values[c.indexOf(name)])
-}
-
-func asValues(x any) []*Value {
-	all, _ := x.([]any)
-	if len(all) == 0 {
-		return nil
-	}
-	vs := make([]*Value, len(all))
-	for i, x := range all {
-		vs[i] = x.(*Value)
-	}
-	return vs
+	return listAs[*Value](c.values[c.indexOf(name)])
 }
 
 // dockerOnly are the parameters that don't apply to processes.

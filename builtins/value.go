@@ -74,9 +74,6 @@ func hashText(s string) uint32 {
 // made returns the value of a call. Networks, volumes, secrets and configs are
 // noted, for a warning if no stack reaches them.
 func (c *call) made(kind, name string, spec any, attrs starlark.StringDict) *Value {
-	if c.declared != nil {
-		c.declared.Name = name
-	}
 	v := &Value{arguments: c.arguments(), kind: kind, name: name, at: c.at, spec: spec, attrs: attrs, bad: c.bad}
 	switch kind {
 	case "network", "volume", "secret", "config":

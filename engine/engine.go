@@ -4,6 +4,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -99,10 +100,7 @@ func Open(ctx context.Context, cfg Config) (e *Engine, err error) {
 			e = nil
 		}
 	}()
-	address := cfg.Listen
-	if address == "" {
-		address = "127.0.0.1:0"
-	}
+	address := cmp.Or(cfg.Listen, "127.0.0.1:0")
 	if e.listener, err = net.Listen("tcp", address); err != nil {
 		return nil, fmt.Errorf("cannot listen: %w", err)
 	}

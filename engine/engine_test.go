@@ -545,10 +545,3 @@ func TestRenewByKey(t *testing.T) {
 		t.Errorf("by another key: %v", err)
 	}
 }
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}

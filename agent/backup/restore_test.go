@@ -55,6 +55,7 @@ func TestLoadIntoAVolumeWithAnotherName(t *testing.T) {
 	h.startTask()
 	b := h.backUp(&api.BackupSpec{Consistency: api.ConsistencyDump, Dump: sh("echo rows")})
 	o := h.reading(api.RunRestore, b, `cat >"$ORCH_MOUNT_NEW/loaded"`)
+	o.Loader = scratchTask(`cd "$ORCH_MOUNT_NEW"; exec sleep 600`) // without root, a command must name its mounts
 	o.Loader.Spec.Mounts = append(o.Loader.Spec.Mounts, &api.Mount{Type: api.MountVolume, Source: "new", Target: "/n"})
 	o.LoaderVolume = "new"
 	folder := h.expect(o, 1)

@@ -2,6 +2,7 @@ package dataplane
 
 import (
 	"context"
+	"maps"
 	"net"
 	"slices"
 	"sync"
@@ -65,11 +66,7 @@ func (p *Plane) keepPaths(ctx context.Context) {
 	silent := map[string]int{} // unanswered pings in a row, by key
 	for wake.Sleep(ctx, wake.Aligned(askPeersEvery)) {
 		keys := p.unanswering(ctx)
-		for key := range silent {
-			if !slices.Contains(keys, key) {
-				delete(silent, key)
-			}
-		}
+		maps.DeleteFunc(silent, func(key string, _ int) bool { return !slices.Contains(keys, key) })
 		for _, key := range keys {
 			if silent[key]++; silent[key]%mostSilent > 0 {
 				continue

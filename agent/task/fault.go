@@ -2,6 +2,7 @@ package task
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"syscall"
 )
@@ -67,16 +68,9 @@ func HostFault(err error) bool {
 	if errors.As(err, new(hostError)) {
 		return true
 	}
-	for _, errno := range hostErrnos {
-		if errors.Is(err, errno) {
-			return true
-		}
+	if slices.ContainsFunc(hostErrnos, func(errno error) bool { return errors.Is(err, errno) }) {
+		return true
 	}
 	text := strings.ToLower(err.Error())
-	for _, known := range hostFaults {
-		if strings.Contains(text, known) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(hostFaults, func(known string) bool { return strings.Contains(text, known) })
 }

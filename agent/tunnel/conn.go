@@ -7,6 +7,7 @@
 package tunnel
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -76,9 +77,7 @@ func (c *Conn) Run() error {
 		if err != nil {
 			c.mu.Lock()
 			defer c.mu.Unlock()
-			if c.err == nil {
-				c.err = err
-			}
+			c.err = cmp.Or(c.err, err)
 			c.changed.Broadcast()
 			return err
 		}
@@ -221,9 +220,7 @@ func (c *Conn) abort() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.closed, c.inbox = true, nil
-	if c.err == nil {
-		c.err = io.ErrClosedPipe
-	}
+	c.err = cmp.Or(c.err, io.ErrClosedPipe)
 	c.changed.Broadcast()
 }
 

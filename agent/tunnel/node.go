@@ -128,8 +128,7 @@ func (n *Node) serve(ctx context.Context, r *api.TunnelRequest, joined chan<- er
 		err = fmt.Errorf("it did not answer within %s", joinWithin)
 	}
 	if err != nil {
-		var refused *connect.Error
-		if errors.As(err, &refused) {
+		if refused, ok := errors.AsType[*connect.Error](err); ok {
 			err = errors.New(refused.Message())
 		}
 		joined <- fmt.Errorf("cannot reach the engine at %s: %w", r.Engine, err)
@@ -234,8 +233,7 @@ func (c *controls) command(conn *Conn, m *api.TunnelCommand) *task.Command {
 		out.Stdin = conn.Reader()
 	}
 	if m.Terminal != nil {
-		size := sizeOf(m.Terminal)
-		out.Terminal, out.Stderr = &size, nil
+		out.Terminal, out.Stderr = new(sizeOf(m.Terminal)), nil
 	}
 	return out
 }

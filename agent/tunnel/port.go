@@ -21,9 +21,8 @@ func (n *Node) connect(ctx context.Context, conn *Conn, id string, port uint32) 
 		return err
 	}
 	c, err := dial(ctx, address, namespace, strconv.Itoa(int(port)))
-	var reason unix.Errno
-	switch {
-	case errors.As(err, &reason):
+	switch reason, isErrno := errors.AsType[unix.Errno](err); {
+	case isErrno:
 		return reason // the address means nothing to an operator
 	case err != nil:
 		return err

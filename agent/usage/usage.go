@@ -3,6 +3,7 @@
 package usage
 
 import (
+	"cmp"
 	"maps"
 	"runtime"
 	"sync"
@@ -117,9 +118,7 @@ func (r *Reader) totals(now map[string]map[task.Processes]*part) []*api.TaskUsag
 			count(sum, p.usage)
 			sum.Memory += p.usage.Memory
 			sum.Processes += p.usage.Processes
-			if p.usage.Network != nil {
-				sum.Network = p.usage.Network // all parts share one
-			}
+			sum.Network = cmp.Or(p.usage.Network, sum.Network) // all parts share one
 		}
 		all = append(all, sum)
 	}

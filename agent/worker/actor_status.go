@@ -32,9 +32,7 @@ func (a *actor) update(change func(*api.TaskStatus)) {
 	if s.Sidecars = all; s.Ready && unready != "" {
 		s.Ready, s.Message = false, unready
 	}
-	if s.State < a.status.State {
-		s.State = a.status.State // states only advance
-	}
+	s.State = max(s.State, a.status.State) // states only advance
 	s.Slow = !s.Ready && (a.healthy || a.slow) && !isFailing && s.State == api.TaskState_TASK_STATE_RUNNING
 	if s.State != a.status.State || s.StateSince == nil {
 		s.StateSince = timestamppb.Now()
@@ -131,8 +129,7 @@ func (a *actor) failed(ctx context.Context, how string, seen task.Observed) {
 func (a *actor) runtimeFailed(ctx context.Context, err error) {
 	a.update(func(s *api.TaskStatus) {
 		if a.savedMessage == nil {
-			message := s.Message
-			a.savedMessage = &message
+			a.savedMessage = new(s.Message)
 		}
 		s.Message = err.Error()
 	})

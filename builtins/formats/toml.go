@@ -19,8 +19,7 @@ func TOML(text []byte) (map[string]any, error) {
 	}
 	all := map[string]any{}
 	if err := toml.Unmarshal(text, &all); err != nil {
-		var parse toml.ParseError
-		if errors.As(err, &parse) {
+		if parse, ok := errors.AsType[toml.ParseError](err); ok {
 			return nil, fmt.Errorf("line %d: %s", parse.Position.Line, parse.Message)
 		}
 		return nil, err

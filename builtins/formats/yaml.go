@@ -64,9 +64,9 @@ func plainYAML(n *yaml.Node) error {
 	case tag == "!!timestamp":
 		n.Tag = "!!str"
 	case tag == "!!int" || tag == "!!float":
-		var x any
-		if err := n.Decode(&x); err != nil {
-			return yamlError(err)
+		x, err := yamlValue(n)
+		if err != nil {
+			return err
 		}
 		if _, large := x.(uint64); large || !finite(x) {
 			return fmt.Errorf("line %d: %s is not a number that a playbook can use", n.Line, n.Value)
@@ -99,8 +99,7 @@ func syntaxError(text []byte, err error) error {
 
 // yamlError returns the first error of the library, without its prefixes.
 func yamlError(err error) error {
-	var several *yaml.TypeError
-	if errors.As(err, &several) && len(several.Errors) > 0 {
+	if several, ok := errors.AsType[*yaml.TypeError](err); ok && len(several.Errors) > 0 {
 		return errors.New(several.Errors[0])
 	}
 	message := strings.TrimPrefix(err.Error(), "yaml: ")

@@ -1,8 +1,6 @@
 package main
 
 import (
-	"archive/tar"
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -15,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"orch/cmd/internal/testhosts"
 	"orch/internal/wake"
 )
 
@@ -31,31 +30,13 @@ func (b *bench) prepare(ctx context.Context) error {
 	if _, err := docker(ctx, "version"); err != nil {
 		return fmt.Errorf("it needs Docker and its CLI: %w", err)
 	}
-	program := filepath.Join(b.dir, "server")
-	build := exec.CommandContext(ctx, "go", "build", "-trimpath", "-ldflags", "-s -w", "-o", program,
-		"orch/cmd/demo/dashboard")
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if _, err := output(build); err != nil {
-		return err
-	}
-	content, err := os.ReadFile(program)
+	archive, err := testhosts.Archive(ctx, "orch/cmd/demo/dashboard", filepath.Join(b.dir, "server"))
 	if err != nil {
 		return err
 	}
-	var archive bytes.Buffer
-	w := tar.NewWriter(&archive)
-	if err := w.WriteHeader(&tar.Header{Name: "server", Mode: 0o755, Size: int64(len(content))}); err != nil {
-		return err
-	}
-	if _, err := w.Write(content); err != nil {
-		return err
-	}
-	if err := w.Close(); err != nil {
-		return err
-	}
 	cmd := exec.CommandContext(ctx, "docker", "import", "-c", `ENTRYPOINT ["/server"]`, "-", image)
-	cmd.Stdin = &archive
-	_, err = output(cmd)
+	cmd.Stdin = archive
+	_, err = testhosts.Output(cmd)
 	return err
 }
 
@@ -71,11 +52,19 @@ func (b *bench) playbook(stack, tag string) (string, error) {
 	return path, os.WriteFile(path, []byte(text), 0o600)
 }
 
-// daemon starts a new local cluster; down ends it.
+// daemon creates the image, and starts a new local cluster without services; down ends it.
 func (b *bench) daemon(ctx context.Context, name string) (home string, down func(), err error) {
+	if err := b.prepare(ctx); err != nil {
+		return "", nil, err
+	}
+	return b.daemonWith(ctx, name, `stack("empty", services = [])`+"\n")
+}
+
+// daemonWith starts a new local cluster that runs a playbook; down ends it.
+func (b *bench) daemonWith(ctx context.Context, name, playbook string) (home string, down func(), err error) {
 	home = filepath.Join(b.dir, name)
-	path := filepath.Join(b.dir, "empty.star")
-	if err := os.WriteFile(path, []byte(`stack("empty", services = [])`+"\n"), 0o600); err != nil {
+	path := home + ".star"
+	if err := os.WriteFile(path, []byte(playbook), 0o600); err != nil {
 		return "", nil, err
 	}
 	if _, err := b.orchRun(ctx, home, "run", "-d", path); err != nil {
@@ -103,9 +92,6 @@ func (b *bench) bare(ctx context.Context, n int, network string) (time.Duration,
 // start compares `orch run` of twelve replicas, until they are healthy, with twelve
 // parallel `docker run -d`, in alternating rounds.
 func (b *bench) start(ctx context.Context) error {
-	if err := b.prepare(ctx); err != nil {
-		return err
-	}
 	home, down, err := b.daemon(ctx, "start")
 	if err != nil {
 		return err
@@ -169,19 +155,17 @@ type task struct {
 	} `json:"status"`
 }
 
-func (b *bench) tasks(ctx context.Context, home, stack string) (all []task, err error) {
-	out, err := b.orchRun(ctx, home, "ps", stack, "-o", "json")
-	if err == nil {
-		err = json.Unmarshal([]byte(out), &all)
+// orchJSON runs a command and decodes its output.
+func (b *bench) orchJSON(ctx context.Context, home string, to any, args ...string) error {
+	out, err := b.orchRun(ctx, home, args...)
+	if err != nil {
+		return err
 	}
-	return all, err
+	return json.Unmarshal([]byte(out), to)
 }
 
 // heal kills one container of twelve and waits until its successor is ready.
 func (b *bench) heal(ctx context.Context) error {
-	if err := b.prepare(ctx); err != nil {
-		return err
-	}
 	home, down, err := b.daemon(ctx, "heal")
 	if err != nil {
 		return err
@@ -194,15 +178,13 @@ func (b *bench) heal(ctx context.Context) error {
 	if _, err := b.orchRun(ctx, home, "run", path); err != nil {
 		return err
 	}
-	select { // only a task that was healthy for 10 s is replaced at once
-	case <-time.After(11 * time.Second):
-	case <-ctx.Done():
+	if !wake.Sleep(ctx, 11*time.Second) { // only a task that was healthy for 10 s is replaced at once
 		return ctx.Err()
 	}
 	var heal, bare []time.Duration
 	for i := range min(b.rounds, twelve) {
-		all, err := b.tasks(ctx, home, "heal")
-		if err != nil {
+		var all []task
+		if err := b.orchJSON(ctx, home, &all, "ps", "heal", "-o", "json"); err != nil {
 			return err
 		}
 		victim := ""
@@ -237,8 +219,8 @@ func (b *bench) heal(ctx context.Context) error {
 // healed returns when a task became ready. It asks rarely, so as not to slow it down.
 func (b *bench) healed(ctx context.Context, home, id string) (time.Time, error) {
 	for wake.Sleep(ctx, time.Second) {
-		all, err := b.tasks(ctx, home, "heal")
-		if err != nil {
+		var all []task
+		if err := b.orchJSON(ctx, home, &all, "ps", "heal", "-o", "json"); err != nil {
 			return time.Time{}, err
 		}
 		for _, t := range all {
@@ -253,9 +235,6 @@ func (b *bench) healed(ctx context.Context, home, id string) (time.Time, error) 
 // update compares a rolling update of twelve by two with the same by hand:
 // two parallel docker run, two parallel docker rm, six times.
 func (b *bench) update(ctx context.Context) error {
-	if err := b.prepare(ctx); err != nil {
-		return err
-	}
 	home, down, err := b.daemon(ctx, "update")
 	if err != nil {
 		return err
@@ -322,43 +301,27 @@ func (b *bench) byHand(ctx context.Context) (time.Duration, error) {
 
 // idle measures the memory of engine and agent while three services run.
 func (b *bench) idle(ctx context.Context) error {
-	home := filepath.Join(b.dir, "idle")
-	path := filepath.Join(b.dir, "idle.star")
 	text := `stack("idle", services = [
     service("s%d" % i, runtime = "process", command = ["sleep", "1000"], stop_grace = "1s",
         update = rollout(monitor = "0s"))
     for i in range(3)
 ])
 `
-	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+	home, down, err := b.daemonWith(ctx, "idle", text)
+	if err != nil {
 		return err
 	}
-	if _, err := b.orchRun(ctx, home, "run", "-d", path); err != nil {
-		return err
-	}
-	defer func() { _, _ = b.orchRun(context.WithoutCancel(ctx), home, "down") }()
-	select {
-	case <-time.After(10 * time.Second):
-	case <-ctx.Done():
+	defer down()
+	if !wake.Sleep(ctx, 10*time.Second) {
 		return ctx.Err()
 	}
 	var daemon struct{ PID int }
-	out, err := b.orchRun(ctx, home, "host", "status", "--dir", home)
-	if err == nil {
-		err = json.Unmarshal([]byte(out), &daemon)
-	}
-	if err != nil {
+	if err := b.orchJSON(ctx, home, &daemon, "host", "status", "--dir", home); err != nil {
 		return err
 	}
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", daemon.PID))
+	status, err := testhosts.Status(daemon.PID)
 	if err != nil {
 		return err
-	}
-	kb := 0
-	for line := range strings.Lines(string(status)) {
-		if rest, ok := strings.CutPrefix(line, "VmRSS:"); ok {
-			kb, _ = strconv.Atoi(strings.Fields(rest)[0])
-		}
 	}
 	info, err := os.Stat(b.orch)
 	if err != nil {
@@ -366,7 +329,7 @@ func (b *bench) idle(ctx context.Context) error {
 	}
 	b.rows = append(b.rows, row{
 		what: "engine and agent, idle, resident memory", goal: "under 60 MiB",
-		note: fmt.Sprintf("%.1f MiB", float64(kb)/1024),
+		note: fmt.Sprintf("%.1f MiB", float64(status.VmRSS)/(1<<20)),
 	}, row{
 		what: "the binary",
 		note: fmt.Sprintf("%.1f MiB", float64(info.Size())/(1<<20)),

@@ -9,20 +9,17 @@ import (
 	"time"
 )
 
-// writeLoop writes a playbook with 10,000 services and returns its path.
-func (b *bench) writeLoop() (string, error) {
-	path := filepath.Join(b.dir, "loop.star")
-	return path, os.WriteFile(path, []byte(`stack("loop", services = [
+// loopStar has 10,000 services.
+const loopStar = `stack("loop", services = [
     service("s%d" % i, image = "web:1", replicas = 3, env = {"N": str(i)})
     for i in range(10000)
 ])
-`), 0o600)
-}
+`
 
 // eval measures `orch eval` as a whole process: start, evaluation, output.
 func (b *bench) eval(ctx context.Context) error {
-	loop, err := b.writeLoop()
-	if err != nil {
+	loop := filepath.Join(b.dir, "loop.star")
+	if err := os.WriteFile(loop, []byte(loopStar), 0o600); err != nil {
 		return err
 	}
 	var flat strings.Builder
@@ -46,16 +43,16 @@ func (b *bench) eval(ctx context.Context) error {
 		{"orch eval, 10,000 services from a loop", loop, 100 * time.Millisecond},
 		{fmt.Sprintf("orch eval, flat %.1f MB, compiled program cached", size), path, 200 * time.Millisecond},
 	} {
-		once := func(int) error { _, err := b.orchRun(ctx, b.dir, "eval", c.path); return err }
-		if err := once(0); err != nil { // fills the cache
-			return err
-		}
-		got, err := b.times(once)
-		if err != nil {
-			return err
+		var all []time.Duration
+		for range 1 + b.rounds { // the first fills the cache
+			d, err := timed(func() error { _, err := b.orchRun(ctx, b.dir, "eval", c.path); return err })
+			if err != nil {
+				return err
+			}
+			all = append(all, d)
 		}
 		b.rows = append(b.rows, row{
-			what: c.what, got: got, peer: c.limit, than: "limit", goal: "1",
+			what: c.what, got: median(all[1:]), peer: c.limit, than: "limit", goal: "1",
 			note: "whole process, output as JSON included",
 		})
 	}

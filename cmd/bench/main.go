@@ -172,16 +172,3 @@ func timed(do func() error) (time.Duration, error) {
 	err := do()
 	return time.Since(started), err
 }
-
-// times runs do in each round and returns the median of its durations.
-func (b *bench) times(do func(round int) error) (time.Duration, error) {
-	var all []time.Duration
-	for i := range b.rounds {
-		d, err := timed(func() error { return do(i) })
-		if err != nil {
-			return 0, err
-		}
-		all = append(all, d)
-	}
-	return median(all), nil
-}

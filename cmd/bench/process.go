@@ -1,13 +1,13 @@
 package main
 
 import (
-	"bytes"
+	"cmp"
 	"context"
-	"fmt"
 	"os"
 	"os/exec"
-	"strings"
 	"sync"
+
+	"orch/cmd/internal/testhosts"
 )
 
 // orchRun runs orch with an ORCH_HOME and a cache of its own, and returns its
@@ -15,7 +15,7 @@ import (
 func (b *bench) orchRun(ctx context.Context, home string, args ...string) (string, error) {
 	cmd := exec.CommandContext(ctx, b.orch, args...)
 	cmd.Env = b.environment(home)
-	return output(cmd)
+	return testhosts.Output(cmd)
 }
 
 func (b *bench) environment(home string) []string {
@@ -23,16 +23,7 @@ func (b *bench) environment(home string) []string {
 }
 
 func docker(ctx context.Context, args ...string) (string, error) {
-	return output(exec.CommandContext(ctx, "docker", args...))
-}
-
-func output(cmd *exec.Cmd) (string, error) {
-	var out, errs bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &out, &errs
-	if err := cmd.Run(); err != nil {
-		return "", fmt.Errorf("%s: %w: %s", strings.Join(cmd.Args, " "), err, strings.TrimSpace(errs.String()))
-	}
-	return out.String(), nil
+	return testhosts.Output(exec.CommandContext(ctx, "docker", args...))
 }
 
 // parallel calls do n times in parallel and returns the first error.
@@ -43,10 +34,5 @@ func parallel(n int, do func(i int) error) error {
 		all.Go(func() { errs[i] = do(i) })
 	}
 	all.Wait()
-	for _, err := range errs {
-		if err != nil {
-			return err
-		}
-	}
-	return nil
+	return cmp.Or(errs...)
 }

@@ -178,9 +178,6 @@ func stackOf(ctx context.Context, client apiconnect.ClusterServiceClient, name s
 	return r.Msg.Stacks[0], nil
 }
 
-// brief pauses between polls of changes that take a few milliseconds.
-func brief(ctx context.Context) { wake.Sleep(ctx, 2*time.Millisecond) }
-
 // settled waits until a stack has converged.
 func settled(ctx context.Context, client apiconnect.ClusterServiceClient, name string) error {
 	for ctx.Err() == nil {
@@ -194,7 +191,7 @@ func settled(ctx context.Context, client apiconnect.ClusterServiceClient, name s
 		if s.Failed {
 			return fmt.Errorf("stack %q: %s", name, s.Reason)
 		}
-		brief(ctx)
+		wake.Sleep(ctx, 2*time.Millisecond) // changes take a few milliseconds
 	}
 	return ctx.Err()
 }

@@ -67,7 +67,7 @@ func FindDocker(ctx context.Context) (*Docker, error) {
 	}}}
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	if err := d.call(ctx, http.MethodGet, "/info", nil, &d.Info); err != nil {
+	if err := d.call(ctx, http.MethodGet, "/info", &d.Info); err != nil {
 		return nil, fmt.Errorf("no Docker at %s: %w", socket, err)
 	}
 	return d, nil
@@ -76,20 +76,20 @@ func FindDocker(ctx context.Context) (*Docker, error) {
 // Architecture returns the daemon's platform by Go's names: "linux", "amd64".
 func (d *Docker) Architecture(ctx context.Context) (goos, goarch string, err error) {
 	var v struct{ Os, Arch string }
-	err = d.call(ctx, http.MethodGet, "/version", nil, &v)
+	err = d.call(ctx, http.MethodGet, "/version", &v)
 	return v.Os, v.Arch, err
 }
 
 // HasImage reports whether the daemon has an image locally.
 func (d *Docker) HasImage(ctx context.Context, ref string) bool {
-	return d.call(ctx, http.MethodGet, "/images/"+ref+"/json", nil, nil) == nil
+	return d.call(ctx, http.MethodGet, "/images/"+ref+"/json", nil) == nil
 }
 
 // Find returns an error unless the daemon finds ref in its registry within limit.
 func (d *Docker) Find(ctx context.Context, ref string, limit time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	err := d.call(ctx, http.MethodGet, "/distribution/"+ref+"/json", nil, nil)
+	err := d.call(ctx, http.MethodGet, "/distribution/"+ref+"/json", nil)
 	if errors.Is(err, context.DeadlineExceeded) {
 		return fmt.Errorf("its registry did not answer within %s", limit)
 	}
@@ -118,14 +118,14 @@ func (d *Docker) Import(ctx context.Context, ref string, changes []string, write
 
 // Remove removes an image unless it is in use.
 func (d *Docker) Remove(ctx context.Context, ref string) {
-	d.call(ctx, http.MethodDelete, "/images/"+ref, nil, nil)
+	d.call(ctx, http.MethodDelete, "/images/"+ref, nil)
 }
 
 // Images returns the local references of a repository.
 func (d *Docker) Images(ctx context.Context, repo string) ([]string, error) {
 	var list []struct{ RepoTags []string }
 	filter, _ := json.Marshal(map[string][]string{"reference": {repo}})
-	err := d.call(ctx, http.MethodGet, "/images/json?filters="+url.QueryEscape(string(filter)), nil, &list)
+	err := d.call(ctx, http.MethodGet, "/images/json?filters="+url.QueryEscape(string(filter)), &list)
 	var refs []string
 	for _, i := range list {
 		refs = append(refs, i.RepoTags...)
@@ -144,11 +144,11 @@ func (d *Docker) Objects(ctx context.Context, cluster string, kinds ...string) (
 		var err error
 		switch kind {
 		case "containers":
-			err = d.call(ctx, http.MethodGet, "/containers/json"+query, nil, &list)
+			err = d.call(ctx, http.MethodGet, "/containers/json"+query, &list)
 		case "volumes":
-			err = d.call(ctx, http.MethodGet, "/volumes"+query, nil, &struct{ Volumes any }{&list})
+			err = d.call(ctx, http.MethodGet, "/volumes"+query, &struct{ Volumes any }{&list})
 		default:
-			err = d.call(ctx, http.MethodGet, "/"+kind+query, nil, &list)
+			err = d.call(ctx, http.MethodGet, "/"+kind+query, &list)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("cannot list %s: %w", kind, err)
@@ -169,7 +169,7 @@ func (d *Docker) RemoveCluster(ctx context.Context, cluster string) error {
 		return err
 	}
 	for _, path := range paths {
-		if err := d.call(ctx, http.MethodDelete, path+"?force=1&v=1", nil, nil); err != nil {
+		if err := d.call(ctx, http.MethodDelete, path+"?force=1&v=1", nil); err != nil {
 			return fmt.Errorf("cannot remove %s: %w", path, err)
 		}
 	}
@@ -198,8 +198,8 @@ func (d *Docker) create(ctx context.Context, q url.Values, body io.Reader) error
 }
 
 // call decodes the response into out unless out is nil.
-func (d *Docker) call(ctx context.Context, method, path string, body io.Reader, out any) error {
-	resp, err := d.do(ctx, method, path, body)
+func (d *Docker) call(ctx context.Context, method, path string, out any) error {
+	resp, err := d.do(ctx, method, path, nil)
 	if err != nil {
 		return err
 	}

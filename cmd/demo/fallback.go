@@ -86,8 +86,8 @@ func watchServices(ctx context.Context, home string) (last []*api.ServiceStatus)
 			return nil
 		}
 		// This fails until orch listens.
-		if list, err := cluster.ListStacks(ctx, connect.NewRequest(&api.ListStacksRequest{})); err == nil {
-			for _, s := range list.Msg.Stacks {
+		if list, err := clients.Call(ctx, cluster.ListStacks, &api.ListStacksRequest{}); err == nil {
+			for _, s := range list.Stacks {
 				stack, last = s.Stack, s.Services
 			}
 		}

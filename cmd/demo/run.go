@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"os"
 	"os/exec"
@@ -18,6 +19,7 @@ import (
 	"time"
 
 	"orch/engine/api"
+	"orch/internal/wake"
 )
 
 // Run is one `orch run` of the playbook, with a data folder of its own.
@@ -42,12 +44,7 @@ const stopLimit = time.Minute
 // URL returns the dashboard's URL.
 func (r *Run) URL() string { return fmt.Sprintf("http://127.0.0.1:%d", r.port()) }
 
-func (r *Run) port() int {
-	if r.Port == 0 {
-		return 8888
-	}
-	return r.Port
-}
+func (r *Run) port() int { return cmp.Or(r.Port, 8888) }
 
 // Show runs until ctx ends or orch does. It fails if the dashboard has no points within limit.
 func (r *Run) Show(ctx context.Context, limit time.Duration) error {
@@ -176,9 +173,7 @@ func (r *Run) start(stdout, stderr io.Writer) error {
 		return err
 	}
 	params := Params{"dashboard_port": strconv.Itoa(r.port())}
-	for k, v := range r.Params {
-		params[k] = v
-	}
+	maps.Copy(params, r.Params)
 	args := append([]string{"run", r.Playbook}, params.Args()...)
 	r.Say("%s %s", r.Orch, strings.Join(args, " "))
 	r.cmd = r.command(context.Background(), args...)
@@ -242,14 +237,7 @@ func (r *Run) waitPoints(ctx context.Context) (string, error) {
 }
 
 // pause waits between two polls, and reports whether ctx is still active.
-func pause(ctx context.Context) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(300 * time.Millisecond):
-		return true
-	}
-}
+func pause(ctx context.Context) bool { return wake.Sleep(ctx, 300*time.Millisecond) }
 
 // programsRunning returns the processes whose program is below dir, as far as the
 // user may see them in /proc.

@@ -28,8 +28,6 @@ func Says(t *testing.T, text string, wants ...string) {
 func Read(t *testing.T, path string) string {
 	t.Helper()
 	b, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	Must(t, err)
 	return string(b)
 }

@@ -74,16 +74,12 @@ func (c *Local) Orch(args ...string) string {
 func (c *Local) Start() {
 	c.Helper()
 	log, err := os.OpenFile(filepath.Join(c.Home, "engine.log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
-	if err != nil {
-		c.Fatal(err)
-	}
+	Must(c.T, err)
 	defer log.Close()
 	c.Engine = c.Command("engine")
 	c.Engine.Stdout, c.Engine.Stderr = log, log
 	c.Engine.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
-	if err := c.Engine.Start(); err != nil {
-		c.Fatal(err)
-	}
+	Must(c.T, c.Engine.Start())
 	c.ended = make(chan error, 1)
 	go func(cmd *Cmd, ended chan<- error) { ended <- cmd.Wait() }(c.Engine, c.ended)
 	c.Eventually("the cluster answers", func() bool { return c.Command("cluster", "info").Run() == nil })
@@ -92,9 +88,7 @@ func (c *Local) Start() {
 // Kill kills the engine that Start has started.
 func (c *Local) Kill() {
 	c.Helper()
-	if err := c.Engine.Process.Kill(); err != nil {
-		c.Fatal(err)
-	}
+	Must(c.T, c.Engine.Process.Kill())
 	<-c.ended
 }
 
@@ -117,9 +111,7 @@ func (c *Local) Tasks() map[string]Task {
 	if err != nil {
 		c.Fatalf("orch ps: %v", err)
 	}
-	if err := json.Unmarshal(out, &all); err != nil {
-		c.Fatal(err)
-	}
+	Must(c.T, json.Unmarshal(out, &all))
 	byID := map[string]Task{}
 	for _, t := range all {
 		byID[t.ID] = t
@@ -140,8 +132,6 @@ func (c *Local) Eventually(what string, is func() bool) {
 func (c *Local) Write(name, text string) string {
 	c.Helper()
 	path := filepath.Join(c.Home, name)
-	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-		c.Fatal(err)
-	}
+	Must(c.T, os.WriteFile(path, []byte(text), 0o600))
 	return path
 }

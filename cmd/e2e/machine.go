@@ -5,6 +5,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -51,11 +52,8 @@ func Processes(word string) []string {
 		if err != nil {
 			continue // it is gone
 		}
-		for _, arg := range strings.Split(string(b), "\x00") {
-			if arg == word {
-				pids = append(pids, filepath.Base(filepath.Dir(path)))
-				break
-			}
+		if slices.Contains(strings.Split(string(b), "\x00"), word) {
+			pids = append(pids, filepath.Base(filepath.Dir(path)))
 		}
 	}
 	return pids

@@ -31,9 +31,7 @@ func OpenManual(t *testing.T) Manual {
 	var all []byte
 	for _, page := range append([]string{Root + "/README.md"}, pages...) {
 		b, err := os.ReadFile(page)
-		if err != nil {
-			t.Fatal(err)
-		}
+		Must(t, err)
 		all = append(append(all, '\n'), b...)
 	}
 	return Manual(all)

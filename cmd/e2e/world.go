@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"maps"
 	"net/http"
 	"os"
 	"os/exec"
@@ -15,7 +14,6 @@ import (
 	"time"
 
 	"orch/cmd/internal/testhosts"
-	"orch/engine/api"
 	"orch/internal/testneed"
 )
 
@@ -52,9 +50,7 @@ func NewHosts(t *testing.T, o testhosts.Options) *World {
 	testneed.Time(t)
 	testneed.That(t, "test hosts", testhosts.Missing())
 	set, err := testhosts.Up(t.Context(), 3, o)
-	if err != nil {
-		t.Fatal(err)
-	}
+	Must(t, err)
 	w := &World{T: t, Set: set}
 	t.Cleanup(func() {
 		if t.Failed() {
@@ -67,9 +63,7 @@ func NewHosts(t *testing.T, o testhosts.Options) *World {
 			t.Error(err)
 		}
 	})
-	if err := w.Load(t.Context(), Image); err != nil {
-		t.Fatal(err)
-	}
+	Must(t, w.Load(t.Context(), Image))
 	CopyProgram(t, Orch(), w.Program())
 	return w
 }
@@ -128,56 +122,33 @@ func (w *World) Eventually(what string, is func() bool) {
 
 // Ask decodes the JSON that orch prints. It returns false if orch fails.
 func (w *World) Ask(h *testhosts.Host, to any, args ...string) bool {
+	return w.ask(h, to, args...) == nil
+}
+
+func (w *World) ask(h *testhosts.Host, to any, args ...string) error {
 	out, err := w.Command(h, append(args, "-o", "json")...).Output()
-	return err == nil && json.Unmarshal(out, to) == nil
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(out, to)
 }
 
 // Whole waits until each engine sees one leader and three voters, and all nodes are up.
 func (w *World) Whole() {
 	w.Helper()
-	w.Eventually("three engines, and all nodes up", func() bool {
-		for _, h := range w.Hosts {
-			var info struct{ Engines []struct{ State string } }
-			var nodes []struct{ Status string }
-			if !w.Ask(h, &info, "cluster", "info") || !w.Ask(h, &nodes, "node", "ls") || len(nodes) != 3 {
-				return false
-			}
-			states := map[string]int{}
-			for _, e := range info.Engines {
-				states[e.State]++
-			}
-			for _, n := range nodes {
-				states[n.Status]++
-			}
-			if !maps.Equal(states, map[string]int{"leader": 1, "voter": 2, "up": 3}) {
-				return false
-			}
-		}
-		return true
-	})
+	w.Eventually("three engines, and all nodes up", func() bool { return w.CheckWhole(w.ask, w.Hosts...) == nil })
 }
 
 // Leader returns the host whose engine leads, and the others.
 func (w *World) Leader() (*testhosts.Host, []*testhosts.Host) {
 	w.Helper()
-	var lead *testhosts.Host
+	var lead int
 	w.Eventually("an engine leads", func() bool {
-		var info struct {
-			Engines []struct{ Name, State string }
-		}
-		if !w.Ask(w.Hosts[0], &info, "cluster", "info") {
-			return false
-		}
-		for _, e := range info.Engines {
-			for _, h := range w.Hosts {
-				if e.State == api.EngineLeader && e.Name == h.Name {
-					lead = h
-				}
-			}
-		}
-		return lead != nil
+		var err error
+		lead, err = w.Set.Leader(w.ask)
+		return err == nil
 	})
-	return lead, w.But(lead)
+	return w.Hosts[lead], w.But(w.Hosts[lead])
 }
 
 // But returns all hosts but one.
@@ -201,9 +172,7 @@ func (w *World) Deploy(stack, service string) {
 	text := fmt.Sprintf(`stack(%q, services = [service("web", image = %q, stop_grace = "1s", drain = "0s",
     health = health.http("/health", port = 8888, interval = "200ms"), update = rollout(monitor = "0s"), %s)])
 `, stack, Image, service)
-	if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
-		w.Fatal(err)
-	}
+	Must(w.T, os.WriteFile(path, []byte(text), 0o644))
 	w.Orch(w.Hosts[0], "run", path)
 }
 
@@ -221,9 +190,7 @@ func (w *World) Containers(of string, on ...*testhosts.Host) map[string]string {
 	for _, h := range on {
 		out, err := Command(w.T, "docker", "-H", "unix://"+h.Docker, "ps", "--no-trunc", "--format",
 			"{{.ID}} {{.Names}}").Output()
-		if err != nil {
-			w.Fatal(err)
-		}
+		Must(w.T, err)
 		for line := range strings.Lines(string(out)) {
 			id, name, _ := strings.Cut(line, " ")
 			if after, is := strings.CutPrefix(name, "orch-"+of); is && strings.ContainsAny(after[:1], "-.") {
@@ -250,9 +217,7 @@ func (w *World) Start(h *testhosts.Host) {
 func (w *World) Kill(all ...*testhosts.Host) {
 	w.Helper()
 	for _, h := range all {
-		if err := h.KillAll("orch"); err != nil {
-			w.Fatal(err)
-		}
+		Must(w.T, h.KillAll("orch"))
 		w.Eventually("the daemon is gone", func() bool {
 			left, err := h.Processes("orch")
 			return err == nil && len(left) == 0

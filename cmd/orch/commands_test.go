@@ -39,7 +39,11 @@ func TestNamedCommandsExist(t *testing.T) {
 		eachLiteral(t, dir, check)
 	}
 	pages, _ := filepath.Glob("../../docs/*.md") // the pattern is valid
-	for _, page := range pages {
+	rules, _ := filepath.Glob("../../docs/reference/*.md")
+	for _, page := range append(pages, rules...) {
+		if _, isGenerated := referencePages()[filepath.Base(page)]; isGenerated {
+			continue // its texts are checked in the source
+		}
 		check(page, e2e.Read(t, page))
 	}
 	for _, doc := range []string{"README.md", "CONTRIBUTING.md", "engine/DESIGN.md"} {

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"maps"
 	"regexp"
 	"slices"
@@ -153,9 +154,7 @@ func (n TaskNames) FillVolume(v *VolumeSpec) *VolumeSpec {
 
 // StateName returns a task's state as operators and JSON read it, such as "running".
 func StateName(s TaskState) string {
-	if s == TaskState_TASK_STATE_UNSPECIFIED {
-		s = TaskState_TASK_STATE_PENDING
-	}
+	s = cmp.Or(s, TaskState_TASK_STATE_PENDING)
 	return strings.ToLower(strings.TrimPrefix(s.String(), "TASK_STATE_"))
 }
 

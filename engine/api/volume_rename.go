@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"maps"
 	"regexp"
 	"slices"
@@ -57,16 +58,10 @@ func SettleRenamed(text string) string {
 
 // Stored returns the name under which the volume with a present or earlier name is stored.
 func (n *VolumeNames) Stored(name string) string {
-	if stored := n.GetAliases()[name]; stored != "" {
-		return stored
-	}
-	return name
+	return cmp.Or(n.GetAliases()[name], name)
 }
 
 // Present returns the newest name of the volume that is stored under a name.
 func (n *VolumeNames) Present(stored string) string {
-	if name := n.GetNewest()[stored]; name != "" {
-		return name
-	}
-	return stored
+	return cmp.Or(n.GetNewest()[stored], stored)
 }

@@ -3,20 +3,20 @@ package backup
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"time"
 
 	"orch/engine/api"
 	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
+	"orch/internal/span"
 )
 
 // scheduleCheck starts a check of a track's newest backup if one is due.
 func (p *pass) scheduleCheck(t *track) {
 	every := t.spec.GetVerifyEvery().AsDuration()
 	if every == 0 || len(t.usable) == 0 || t.runOf(t.open, api.RunVerify) != nil ||
-		!p.reached(later(t.checkDue(), t.retryAt(p.v, t.runOf(t.ended, api.RunVerify), every))) {
+		!p.reached(span.Later(t.checkDue(), t.retryAt(p.v, t.runOf(t.ended, api.RunVerify), every))) {
 		return
 	}
 	if run, o := t.newCheck(p.v, t.usable[0], nil, p.now); o == nil {
@@ -104,9 +104,7 @@ func misfit(n *api.Node, b *api.Backup, needs []*api.ServiceSpec) string {
 		}
 	}
 	for _, name := range runtimes {
-		if !slices.ContainsFunc(n.Facts.GetRuntimes(), func(r *api.RuntimeFacts) bool {
-			return r.Name == name && r.Error == ""
-		}) {
+		if !spec.HasRuntime(n, name) {
 			return "it can't use the runtime " + name
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
+	"orch/internal/span"
 )
 
 const (
@@ -38,7 +39,7 @@ func (p *pass) stateDue(t *track, scheduled time.Time) time.Time {
 	case last == nil, has < urgent && (last.Outcome == api.OutcomeSucceeded || last.Epoch < urgent):
 		return time.Time{}
 	case has < p.changed:
-		return later(last.CreatedAt.AsTime().Add(min(stateGap, t.spec.Every.AsDuration())),
+		return span.Later(last.CreatedAt.AsTime().Add(min(stateGap, t.spec.Every.AsDuration())),
 			t.retryAt(p.v, last, t.spec.Every.AsDuration()))
 	}
 	return scheduled
@@ -47,12 +48,8 @@ func (p *pass) stateDue(t *track, scheduled time.Time) time.Time {
 // isImportant reports whether a change of a row is worth a backup of the cluster's state. What the cluster can work out
 // again isn't, such as tasks; nor are the rows of these backups themselves.
 func isImportant(d state.Delta) bool {
-	row := d.After
-	if row == nil {
-		row = d.Before
-	}
 	cameOrWent := d.Before == nil || d.After == nil
-	switch row := row.(type) {
+	switch row := cmp.Or(d.After, d.Before).(type) {
 	case *api.Backup:
 		old, _ := d.Before.(*api.Backup)
 		return row.Subject != api.ClusterSubject && (old == nil || old.ExpiredAt == nil && row.ExpiredAt != nil)

@@ -6,6 +6,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/state/phrase"
+	"orch/internal/span"
 )
 
 // quickLoads is how often the load of a first dump is tried at the usual pace. It is expensive, so it is then tried
@@ -34,7 +35,7 @@ func (p *pass) scheduleLoad(t *track) {
 	// A release may have been the repair, even if it came while that run was in progress. Its services may only have
 	// changed by its end.
 	if at := cmp.Or(t.release.GetEndedAt(), t.release.GetCreatedAt()).AsTime(); at.After(last.GetCreatedAt().AsTime()) {
-		due = earlier(due, at)
+		due = span.Earlier(due, at)
 	}
 	if !p.reached(due) {
 		return

@@ -12,6 +12,7 @@ import (
 	"orch/engine/state"
 	"orch/engine/state/phrase"
 	"orch/engine/volume/operation"
+	"orch/internal/span"
 )
 
 const (
@@ -149,7 +150,7 @@ func lost(s *subject, run *api.BackupRun) (all []*api.Backup) {
 func (p *pass) backupOf(s *subject, run *api.BackupRun) *api.Backup {
 	w := run.Work
 	// Retention and lateness depend on this time, so a node with a wrong clock must not move it out of its run.
-	taken := later(run.CreatedAt.AsTime(), earlier(w.TakenAt.AsTime(), p.now))
+	taken := span.Later(run.CreatedAt.AsTime(), span.Earlier(w.TakenAt.AsTime(), p.now))
 	if len(s.backups) > 0 { // there must be an order, also after the clock was set back
 		if last := s.backups[0].TakenAt.AsTime(); last.Sub(taken).Abs() < time.Microsecond || last.After(p.now) {
 			taken = last.Add(time.Nanosecond)

@@ -6,19 +6,10 @@ import (
 	"slices"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"orch/engine/api"
 	"orch/engine/state"
+	"orch/internal/span"
 )
-
-// Next returns the commands that are due for all subjects, and when the next ones are. Unlike a Planner, it knows of no
-// change that asks for an early backup of the cluster's state.
-func Next(v state.View, now time.Time) (commands []*api.Command, wake time.Time) {
-	var p Planner
-	p.lookAtAll(v)
-	return p.Next(v, now)
-}
 
 // Planner is the leader's loop. It only remembers where to look, so the zero value is right at any time: it looks at
 // everything, and assumes that the cluster's state has changed. It is for one goroutine.
@@ -68,7 +59,7 @@ func (p *Planner) Next(v state.View, now time.Time) (commands []*api.Command, wa
 		}
 	}
 	for _, at := range p.due {
-		wake = earlier(wake, at)
+		wake = span.Earlier(wake, at)
 	}
 	return commands, wake
 }
@@ -91,11 +82,7 @@ func (p *Planner) Note(c state.Change) {
 			p.changed = c.Index
 			p.touch("")
 		}
-		row := d.After
-		if row == nil {
-			row = d.Before
-		}
-		switch row := row.(type) {
+		switch row := cmp.Or(d.After, d.Before).(type) {
 		case *api.Backup:
 			p.noteBackup(c.Index, row, d.Before == nil)
 		case *api.BackupRun:
@@ -209,7 +196,7 @@ func (p *pass) propose(c *api.ChangeBackups) { p.commands = append(p.commands, C
 // reached reports whether a time has come. If not, the pass is repeated then.
 func (p *pass) reached(at time.Time) bool {
 	if at.After(p.now) {
-		p.wake = earlier(p.wake, at)
+		p.wake = span.Earlier(p.wake, at)
 		return false
 	}
 	return true
@@ -220,22 +207,7 @@ func Command(c *api.ChangeBackups) *api.Command {
 	return &api.Command{Kind: &api.Command_ChangeBackups{ChangeBackups: c}}
 }
 
-// earlier returns the earlier of two times, of which zero is never.
-func earlier(a, b time.Time) time.Time {
-	if a.IsZero() || !b.IsZero() && b.Before(a) {
-		return b
-	}
-	return a
-}
-
-func later(a, b time.Time) time.Time {
-	if b.After(a) {
-		return b
-	}
-	return a
-}
-
-func filter[T proto.Message](all []T, keep func(T) bool) (kept []T) {
+func filter[T any](all []T, keep func(T) bool) (kept []T) {
 	for _, row := range all {
 		if keep(row) {
 			kept = append(kept, row)
@@ -245,7 +217,7 @@ func filter[T proto.Message](all []T, keep func(T) bool) (kept []T) {
 }
 
 // first returns the first row that meets a condition, or nil.
-func first[T proto.Message](all []T, is func(T) bool) (found T) {
+func first[T any](all []T, is func(T) bool) (found T) {
 	if i := slices.IndexFunc(all, is); i >= 0 {
 		return all[i]
 	}

@@ -9,6 +9,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/state"
+	"orch/internal/span"
 )
 
 // redate moves the rows that a clock has dated while it was ahead back to the present, in the same order, and reports
@@ -42,7 +43,7 @@ func (p *pass) redate(s *subject) bool {
 	ahead := times[len(times)-1].AsTime().Sub(p.now)
 	at := first(s.backups, func(b *api.Backup) bool { return !isFuture(b.TakenAt) }).GetTakenAt().AsTime()
 	for _, t := range times {
-		at = later(at.Add(time.Nanosecond), t.AsTime().Add(-ahead))
+		at = span.Later(at.Add(time.Nanosecond), t.AsTime().Add(-ahead))
 		t.Seconds, t.Nanos = at.Unix(), int32(at.Nanosecond())
 	}
 	for _, t := range filter(deadlines, isFuture) {

@@ -5,6 +5,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/state"
+	"orch/internal/span"
 )
 
 // The pause after a failure doubles from firstRetry to lastRetry. It starts at firstStopRetry if tasks are stopped.
@@ -32,14 +33,14 @@ func (t *track) backupDue(v state.View) (due time.Time) {
 		if last.GetWork().GetSnapshot() == b.Id { // from start to start, or the backups would drift
 			due = last.CreatedAt.AsTime().Add(every)
 		}
-		if at := later(t.filledAt(), t.returnedAt(b)); b.TakenAt.AsTime().Before(at) {
-			due = earlier(due, at)
+		if at := span.Later(t.filledAt(), t.returnedAt(b)); b.TakenAt.AsTime().Before(at) {
+			due = span.Earlier(due, at)
 		}
 		if t.isCalled() {
 			due = time.Time{}
 		}
 	}
-	return later(due, t.retryAt(v, last, every))
+	return span.Later(due, t.retryAt(v, last, every))
 }
 
 // filledAt returns when a track's copy got data that its backups can't have, by an import or from another volume's

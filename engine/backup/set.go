@@ -35,11 +35,7 @@ func link(subjects []*subject) {
 // ranked returns the declared tracks of a stack's volumes, databases first.
 func ranked(subjects []*subject) (all []*track) {
 	for _, s := range subjects {
-		for _, t := range s.tracks {
-			if t.spec != nil {
-				all = append(all, t)
-			}
-		}
+		all = append(all, filter(s.tracks, func(t *track) bool { return t.spec != nil })...)
 	}
 	slices.SortStableFunc(all, func(a, b *track) int { return cmp.Compare(a.rank, b.rank) })
 	return all

@@ -15,6 +15,7 @@ import (
 	"orch/engine/state"
 	"orch/engine/state/phrase"
 	"orch/engine/volume/operation"
+	"orch/internal/span"
 )
 
 const (
@@ -152,6 +153,6 @@ func runsAt(v state.View, n *api.Node, target string) int {
 // awaitsPredecessor reports whether a run waits for an earlier backup of its set.
 func (p *pass) awaitsPredecessor(s *subject, run *api.BackupRun) bool {
 	t, until := s.track(run.Copy, run.Target).predecessor(run, p.now)
-	p.wake = earlier(p.wake, until)
+	p.wake = span.Earlier(p.wake, until)
 	return t != nil
 }

@@ -12,6 +12,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
+	"orch/internal/span"
 )
 
 // The time that a backup may be overdue before it is late is half of its interval, within these bounds.
@@ -73,7 +74,7 @@ func (t *track) status(v state.View, now time.Time) *api.BackupStatus {
 	if st.Target = t.spec.Target; v.IsRehearsal() {
 		return st
 	}
-	st.NextAt = timestamppb.New(later(t.backupDue(v), now))
+	st.NextAt = timestamppb.New(span.Later(t.backupDue(v), now))
 	if why := t.waitsFor(v, now); why != nil {
 		st.WaitsFor = phrase.Text(why)
 	}
@@ -152,7 +153,7 @@ func (t *track) neglect(v state.View, now time.Time) (problem, advice string) {
 		due := t.checkDue()
 		if due.IsZero() {
 			asked := t.declaredSince(v, func(b *api.BackupSpec) bool { return b.GetVerifyEvery().AsDuration() > 0 })
-			due = later(asked, t.usable[len(t.usable)-1].TakenAt.AsTime())
+			due = span.Later(asked, t.usable[len(t.usable)-1].TakenAt.AsTime())
 		}
 		if now.Sub(due) >= grace(every) {
 			problem = "a check has been overdue for " + age(now.Sub(due))
@@ -192,7 +193,7 @@ func (t *track) lateAt(v state.View, last *api.Backup) (at time.Time) {
 		at = v.BackupTarget(t.target).CreatedAt.AsTime().Add(grace(every))
 	default:
 		since := t.declaredSince(v, func(b *api.BackupSpec) bool { return b != nil })
-		at = later(since, t.row.CreatedAt.AsTime()).Add(grace(every))
+		at = span.Later(since, t.row.CreatedAt.AsTime()).Add(grace(every))
 	}
 	if last != nil && t.spec.Consistency == api.ConsistencyDump {
 		return t.afterRest(v, at)
@@ -212,7 +213,7 @@ func (t *track) afterRest(v state.View, at time.Time) time.Time {
 	var back time.Time
 	for _, task := range t.tasks(v) {
 		if state.Live(task) {
-			back = earlier(back, task.CreatedAt.AsTime())
+			back = span.Earlier(back, task.CreatedAt.AsTime())
 		} else if task.Status.GetStateSince().AsTime().After(at) {
 			return at
 		}

@@ -76,10 +76,8 @@ var inFirstSlot = api.TaskNames{
 }
 
 // stacksOf returns the names of all stacks, with those that are gone but have backups or runs, sorted.
-func stacksOf(v state.View) (all []string) {
-	for _, stack := range v.Stacks() {
-		all = append(all, stack.Name)
-	}
+func stacksOf(v state.View) []string {
+	all := spec.Names(v.Stacks())
 	for _, id := range v.BackupSubjects("") {
 		if id != api.ClusterSubject {
 			all = append(all, api.StackOfSubject(id))
@@ -182,12 +180,7 @@ func (s *subject) loadCopies(v state.View) {
 
 // track returns the track of a backup or a run, or nil.
 func (s *subject) track(copy, target string) *track {
-	for _, t := range s.tracks {
-		if t.copy == copy && (t.target == "" || t.target == target) {
-			return t
-		}
-	}
-	return nil
+	return first(s.tracks, func(t *track) bool { return t.copy == copy && (t.target == "" || t.target == target) })
 }
 
 func (s *subject) isCluster() bool { return s.id == api.ClusterSubject }

@@ -74,14 +74,9 @@ func Record(name string, o *api.CertificateOrder) *api.DnsRecord {
 }
 
 // Unneeded returns the records of a name that its order doesn't need.
-func Unneeded(c *api.Certificate) (all []*api.DnsRecord) {
-	needed := Record(c.GetName(), c.GetOrder())
-	for _, r := range c.GetRecords() {
-		if r.Value != needed.GetValue() {
-			all = append(all, r)
-		}
-	}
-	return all
+func Unneeded(c *api.Certificate) []*api.DnsRecord {
+	needed := Record(c.GetName(), c.GetOrder()).GetValue()
+	return slices.DeleteFunc(slices.Clone(c.GetRecords()), func(r *api.DnsRecord) bool { return r.Value == needed })
 }
 
 // withdraw plans the removal of a name's records that aren't needed any more, and reports whether that comes first: a

@@ -2,6 +2,7 @@ package certs
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/spec"
 	"orch/engine/state"
+	"orch/internal/span"
 )
 
 // InternalLife is the lifetime of the certificates of the cluster's own CA.
@@ -76,11 +78,8 @@ func Next(v state.View, applied uint64, now time.Time) Plan {
 			p.unused(c)
 		}
 	}
-	names := make([]string, 0, len(wanted))
-	for name := range wanted {
-		names = append(names, name)
-	}
-	slices.SortFunc(names, func(a, b string) int { // first those without a certificate, then the next to expire
+	// First those without a certificate, then the next to expire.
+	names := slices.SortedFunc(maps.Keys(wanted), func(a, b string) int {
 		x, y := v.Certificate(a).GetExpiresAt().AsTime(), v.Certificate(b).GetExpiresAt().AsTime()
 		return cmp.Or(x.Compare(y), strings.Compare(a, b))
 	})
@@ -150,9 +149,7 @@ type planner struct {
 }
 
 func (p *planner) wake(at time.Time) {
-	if p.Wake.IsZero() || at.Before(p.Wake) {
-		p.Wake = at
-	}
+	p.Wake = span.Earlier(p.Wake, at)
 }
 
 // over reports whether a time has come, and wakes the caller then if it hasn't. Unset times have.

@@ -3,7 +3,6 @@ package clusterapi
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -28,13 +27,13 @@ func (s *Server) ChangeAllowance(
 		return nil, err
 	}
 	if !v.Cluster().GetGrantsRecorded() {
-		return nil, connect.NewError(connect.CodeFailedPrecondition, errors.New(
-			"grants and limits can't be changed until all engines are upgraded: `orch upgrade` upgrades them"))
+		return nil, blocked(
+			"grants and limits can't be changed until all engines are upgraded: `orch upgrade` upgrades them")
 	}
 	isRegistry := func(grant string) bool { return strings.HasPrefix(grant, confine.Registry) }
 	if !v.Cluster().GetRegistriesRecorded() && slices.ContainsFunc(r.Msg.Revoke, isRegistry) { // it would come back
-		return nil, connect.NewError(connect.CodeFailedPrecondition, errors.New(
-			"grants for registries can't be revoked until all engines are upgraded: `orch upgrade` upgrades them"))
+		return nil, blocked(
+			"grants for registries can't be revoked until all engines are upgraded: `orch upgrade` upgrades them")
 	}
 	detail := grants.Describe(r.Msg)
 	if detail == "" {
@@ -66,8 +65,8 @@ func findHolder(v state.View, name string) (string, error) {
 	case !exists && state.Holder(o) != "":
 		return "", invalid("operator %q has the grants and limits of %s: use that name", name, state.Holder(o))
 	case exists || o != nil:
-		return "", connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s isn't limited to stacks, so "+
-			"grants and limits don't apply to it; only the role deploy with stacks is confined", holder))
+		return "", blocked("%s isn't limited to stacks, so "+
+			"grants and limits don't apply to it; only the role deploy with stacks is confined", holder)
 	}
 	hint := "`orch operator inspect` lists those that are limited to stacks"
 	if near := spelling.Nearest(name, v.Holders()); near != "" {

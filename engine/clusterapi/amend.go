@@ -141,8 +141,5 @@ func (s *Server) SetStack(
 	_, err := s.propose(ctx, &api.Command{
 		Kind: &api.Command_SetStack{SetStack: &api.SetStack{Name: r.Msg.Name, Action: r.Msg.Action}},
 	})
-	if err != nil {
-		return nil, err
-	}
-	return connect.NewResponse(out), nil
+	return respond(out, err)
 }

@@ -67,10 +67,7 @@ func (s *Server) RunBackup(
 		out.Runs, c, err = backup.Request(v, r.Msg, ca.From(ctx).ID, time.Now())
 		return c, err
 	})
-	if err != nil {
-		return nil, err
-	}
-	return connect.NewResponse(out), nil
+	return respond(out, err)
 }
 
 // CancelBackup ends the backups and checks of a subject that are in progress.
@@ -83,10 +80,7 @@ func (s *Server) CancelBackup(
 		out.Runs = c.GetPutRuns()
 		return c, err
 	})
-	if err != nil {
-		return nil, err
-	}
-	return connect.NewResponse(out), nil
+	return respond(out, err)
 }
 
 // DeleteBackups gives up backups. A forget run removes them from their target later.
@@ -106,10 +100,7 @@ func (s *Server) DeleteBackups(
 		audit.Describe(ctx, &api.AuditEntry{Detail: strings.Join(ids, " ")})
 		return c, nil
 	})
-	if err != nil {
-		return nil, err
-	}
-	return connect.NewResponse(out), nil
+	return respond(out, err)
 }
 
 // changeBackups proposes what decide returns for a subject, unless that is nil. It decides again after losing a race.

@@ -71,10 +71,8 @@ func (s *Server) DeleteBackupTarget(
 ) (*connect.Response[api.DeleteBackupTargetResponse], error) {
 	audit.Describe(ctx, &api.AuditEntry{Detail: s.Store.View().BackupTarget(r.Msg.Name).GetUrl()})
 	remove := &api.Command_RemoveBackupTarget{RemoveBackupTarget: &api.RemoveBackupTarget{Name: r.Msg.Name}}
-	if _, err := s.propose(ctx, &api.Command{Kind: remove}); err != nil {
-		return nil, err
-	}
-	return connect.NewResponse(&api.DeleteBackupTargetResponse{}), nil
+	_, err := s.propose(ctx, &api.Command{Kind: remove})
+	return respond(&api.DeleteBackupTargetResponse{}, err)
 }
 
 // GetRecoveryKey returns the secrets of a target, once the audit trail has the request.

@@ -20,10 +20,7 @@ func now() *timestamppb.Timestamp { return timestamppb.Now() }
 func (s *Server) RotateCA(
 	ctx context.Context, _ *connect.Request[api.RotateCARequest],
 ) (*connect.Response[api.RotateCAResponse], error) {
-	if err := s.Enroll.Rotate(ctx); err != nil {
-		return nil, err
-	}
-	return connect.NewResponse(&api.RotateCAResponse{}), nil
+	return respond(&api.RotateCAResponse{}, s.Enroll.Rotate(ctx))
 }
 
 // Autolock turns the lock of the engines' keys on or off, or rotates the unlock key. It returns the

@@ -47,12 +47,8 @@ func configStatus(v state.View, stack *api.StackSpec, c *api.ConfigSpec) *api.Co
 		}
 	}
 	for _, r := range v.Releases(stack.Name) { // oldest first
-		same := false
-		for _, old := range r.Spec.GetConfigs() {
-			same = same || old.Name == c.Name && old.Digest == c.Digest
-		}
-		switch {
-		case !same:
+		switch old := spec.Find(r.Spec.GetConfigs(), c.Name); {
+		case old == nil || old.Digest != c.Digest:
 			out.Since, out.Release = nil, 0
 		case out.Release == 0:
 			out.Since, out.Release = r.CreatedAt, r.Number

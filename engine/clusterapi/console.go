@@ -31,8 +31,7 @@ func (s *Server) openConsole(
 		return nil, notFound(v, "service", m.Target)
 	}
 	refuse := func(why error) error {
-		return connect.NewError(connect.CodeFailedPrecondition,
-			fmt.Errorf("cannot open a console of %s: %w", svc.Id, why))
+		return blocked("cannot open a console of %s: %w", svc.Id, why)
 	}
 	if err := s.mayChange(ctx, svc.Stack); err != nil {
 		return nil, err
@@ -99,9 +98,8 @@ func (s *Server) wakeNeeds(
 // checkConsole returns an error if one more console would exceed the limits of its service or of the caller.
 func checkConsole(ctx context.Context, v state.View, start *api.StartConsole) error {
 	if len(v.ConsolesOf(start.ServiceId)) >= maxConsoles {
-		return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf(
-			"service %s has %d consoles, which is the limit: close one; `orch ps` shows who has opened them",
-			start.ServiceId, maxConsoles))
+		return blocked("service %s has %d consoles, which is the limit: close one; `orch ps` shows who has opened them",
+			start.ServiceId, maxConsoles)
 	}
 	c := confinementOf(ctx, v)
 	if c == nil {

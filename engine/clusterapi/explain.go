@@ -123,12 +123,8 @@ func reason(newest *api.Task) string {
 }
 
 // attempts returns the tasks of a slot, oldest first.
-func attempts(v state.View, slot *api.Slot) (all []*api.Task) {
-	for _, t := range v.TasksOf(slot.ServiceId) {
-		if t.SlotId == slot.Id {
-			all = append(all, t)
-		}
-	}
+func attempts(v state.View, slot *api.Slot) []*api.Task {
+	all := slices.DeleteFunc(v.TasksOf(slot.ServiceId), func(t *api.Task) bool { return t.SlotId != slot.Id })
 	slices.SortFunc(all, func(a, b *api.Task) int { return cmp.Compare(a.Attempt, b.Attempt) })
 	return all
 }

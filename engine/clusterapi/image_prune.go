@@ -2,7 +2,6 @@ package clusterapi
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"slices"
 	"sync"
@@ -49,8 +48,8 @@ func (s *Server) PruneImages(
 			remove.GetRemoveImage().OldReleases = true
 		}
 		if v.Cluster().GetVersion() < state.Set(remove) {
-			return nil, connect.NewError(connect.CodeFailedPrecondition, errors.New("the images of old releases can't "+
-				"be removed until all engines are upgraded: `orch cluster info` shows their versions"))
+			return nil, blocked("the images of old releases can't " +
+				"be removed until all engines are upgraded: `orch cluster info` shows their versions")
 		}
 		switch _, err := s.propose(ctx, remove); {
 		case err == nil:

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 
 	"connectrpc.com/connect"
@@ -42,10 +41,7 @@ func (s *Server) BeginPush(
 		return nil, err
 	}
 	missing, err := s.Images.Missing(ctx, r.Msg.Layers)
-	if err != nil {
-		return nil, err
-	}
-	return connect.NewResponse(&api.BeginPushResponse{Missing: missing}), nil
+	return respond(&api.BeginPushResponse{Missing: missing}, err)
 }
 
 // mayPush returns an error if the row of an image would be refused, so that nothing is uploaded in vain.
@@ -55,8 +51,8 @@ func (s *Server) mayPush(ctx context.Context, stack string) error {
 		return invalid("invalid stack name %.80q", stack)
 	}
 	if v.Cluster().GetVersion() < state.Set(putImage(&api.Image{Stack: stack})) {
-		return connect.NewError(connect.CodeFailedPrecondition, errors.New(
-			"the cluster can't store images until all engines are upgraded: `orch cluster info` shows their versions"))
+		return blocked(
+			"the cluster can't store images until all engines are upgraded: `orch cluster info` shows their versions")
 	}
 	return access.MayChange(v, ca.From(ctx), stack)
 }
@@ -128,8 +124,7 @@ func recordOrigin(v state.View, by ca.Identity, image *api.Image, from string) e
 	}
 	original := v.Image(from, image.Id)
 	if from != "" && original == nil {
-		return connect.NewError(connect.CodeFailedPrecondition,
-			fmt.Errorf("stack %.80q no longer has the image: run the command again", from))
+		return blocked("stack %.80q no longer has the image: run the command again", from)
 	}
 	if v.Cluster().GetVersion() >= recordsPushers {
 		pusher := &api.ImagePusher{}

@@ -2,7 +2,6 @@ package clusterapi
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"time"
 
@@ -63,8 +62,7 @@ func job(v state.View, id string) (*api.Service, error) {
 		return nil, notFound(v, "job", id)
 	}
 	if svc.Spec.Mode != api.ModeJob {
-		return nil, connect.NewError(connect.CodeInvalidArgument,
-			fmt.Errorf("%q is a service, not a job; `orch job ls` lists jobs", id))
+		return nil, invalid("%q is a service, not a job; `orch job ls` lists jobs", id)
 	}
 	return svc, nil
 }
@@ -93,10 +91,7 @@ func (s *Server) RunJob(
 	number, err := s.changeRun(ctx, r.Msg.Job, &api.Command{Kind: &api.Command_StartRun{StartRun: &api.StartRun{
 		ServiceId: r.Msg.Job, By: ca.From(ctx).ID, Command: r.Msg.Command,
 	}}})
-	if err != nil {
-		return nil, err
-	}
-	return connect.NewResponse(&api.RunJobResponse{Number: number}), nil
+	return respond(&api.RunJobResponse{Number: number}, err)
 }
 
 // CancelJob ends the run of a job that is in progress.
@@ -109,10 +104,7 @@ func (s *Server) CancelJob(
 	number, err := s.changeRun(ctx, r.Msg.Job, &api.Command{Kind: &api.Command_CancelRun{CancelRun: &api.CancelRun{
 		ServiceId: r.Msg.Job, By: ca.From(ctx).ID,
 	}}})
-	if err != nil {
-		return nil, err
-	}
-	return connect.NewResponse(&api.CancelJobResponse{Number: number}), nil
+	return respond(&api.CancelJobResponse{Number: number}, err)
 }
 
 // changeRun commits a command and returns the number of the job's run that it has started or ended.

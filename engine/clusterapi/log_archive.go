@@ -3,7 +3,6 @@ package clusterapi
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -23,15 +22,12 @@ func (s *Server) SetLogArchive(
 ) (*connect.Response[api.SetLogArchiveResponse], error) {
 	size := r.Msg.Size
 	if size == nil || *size > 0 && *size < 1<<20 { // a forgotten unit would delete all logs
-		return nil, connect.NewError(connect.CodeInvalidArgument, errors.New(
-			"the log archive needs a size of at least 1 MiB, such as 500M or 2G, or 0 to keep no logs"))
+		return nil, invalid("the log archive needs a size of at least 1 MiB, such as 500M or 2G, or 0 to keep no logs")
 	}
 	audit.Describe(ctx, &api.AuditEntry{Detail: bytesize.Format(*size)})
 	set := &api.SetCluster{LogArchiveSize: size}
-	if _, err := s.propose(ctx, &api.Command{Kind: &api.Command_SetCluster{SetCluster: set}}); err != nil {
-		return nil, err
-	}
-	return connect.NewResponse(&api.SetLogArchiveResponse{}), nil
+	_, err := s.propose(ctx, &api.Command{Kind: &api.Command_SetCluster{SetCluster: set}})
+	return respond(&api.SetLogArchiveResponse{}, err)
 }
 
 // taskKey identifies a task. Its id alone doesn't, because a slot that is created again counts from 1.

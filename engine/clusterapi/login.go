@@ -3,7 +3,6 @@ package clusterapi
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
@@ -38,8 +37,8 @@ func (s *Server) Login(
 	v := s.Store.View()
 	settings := v.Cluster().GetLogin()
 	if settings == nil {
-		return nil, connect.NewError(connect.CodeFailedPrecondition, errors.New(
-			"login is not enabled for this cluster: an admin can enable it with `orch cluster login set`"))
+		return nil, blocked(
+			"login is not enabled for this cluster: an admin can enable it with `orch cluster login set`")
 	}
 	user, err := login.Verify(ctx, settings, r.Msg, key)
 	if err != nil {
@@ -101,8 +100,6 @@ func (s *Server) SetLogin(
 		return nil, connect.NewError(connect.CodeInvalidArgument, err)
 	}
 	audit.Describe(ctx, &api.AuditEntry{Detail: settings.Issuer})
-	if _, err := s.propose(ctx, &api.Command{Kind: &api.Command_PutLogin{PutLogin: settings}}); err != nil {
-		return nil, err
-	}
-	return connect.NewResponse(&api.SetLoginResponse{}), nil
+	_, err := s.propose(ctx, &api.Command{Kind: &api.Command_PutLogin{PutLogin: settings}})
+	return respond(&api.SetLoginResponse{}, err)
 }

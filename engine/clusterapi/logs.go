@@ -89,8 +89,7 @@ func checkLogSubject(v state.View, m *api.LogsRequest) error {
 	}
 	switch id := logSubject(m); {
 	case m.Access && (m.Task != "" || v.Slot(id) != nil):
-		return connect.NewError(connect.CodeInvalidArgument, errors.New(
-			"access logs belong to a stack or a service; each line names the task that responded"))
+		return invalid("access logs belong to a stack or a service; each line names the task that responded")
 	case m.Task != "":
 		if v.Task(id) == nil {
 			return notFound(v, "task", id)

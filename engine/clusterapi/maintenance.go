@@ -53,8 +53,8 @@ func (s *Server) SetMaintenance(
 	}
 	epoch := s.Store.View().RouteSettings().GetEpoch()
 	if !s.awaitNodes(ctx, epoch) {
-		return nil, connect.NewError(connect.CodeFailedPrecondition, errors.New("the change is stored, "+
-			"but not all nodes have applied it yet: see `orch node ls`, and run the command again"))
+		return nil, blocked("the change is stored, " +
+			"but not all nodes have applied it yet: see `orch node ls`, and run the command again")
 	}
 	return connect.NewResponse(&api.SetMaintenanceResponse{Changed: changed, Epoch: epoch}), nil
 }
@@ -102,9 +102,8 @@ func checkMaintenance(v state.View, host string, on bool) error {
 		return unserved(v, host)
 	}
 	if old := v.IgnoringMaintenance(); on && len(old) > 0 {
-		return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf(
-			"orch on %s is too old for maintenance, and would keep serving %s: run `orch upgrade`",
-			strings.Join(old, ", "), host))
+		return blocked("orch on %s is too old for maintenance, and would keep serving %s: run `orch upgrade`",
+			strings.Join(old, ", "), host)
 	}
 	return nil
 }
@@ -117,8 +116,8 @@ func unserved(v state.View, host string) error {
 			switch {
 			case svc.Removed:
 			case r.Host == host:
-				return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf(
-					`%s can't be in maintenance: with tls = "passthrough", only the tasks see its requests`, host))
+				return blocked(
+					`%s can't be in maintenance: with tls = "passthrough", only the tasks see its requests`, host)
 			case slices.Contains(r.RedirectFrom, host):
 				why = fmt.Sprintf("%s is only redirected to %s: give that hostname instead", host, r.Host)
 			case spec.Covers(r.Host, host) && why == "":

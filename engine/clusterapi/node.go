@@ -26,10 +26,7 @@ import (
 
 // node returns the node with a name or id.
 func node(v state.View, name string) (*api.Node, error) {
-	if n := v.Node(name); n != nil {
-		return n, nil
-	}
-	if n := v.NodeNamed(name); n != nil {
+	if n := cmp.Or(v.Node(name), v.NodeNamed(name)); n != nil {
 		return n, nil
 	}
 	return nil, notFound(v, "node", name)
@@ -122,6 +119,11 @@ func invalid(format string, args ...any) error {
 	return connect.NewError(connect.CodeInvalidArgument, fmt.Errorf(format, args...))
 }
 
+// blocked returns the error for a request that the cluster's present state doesn't allow.
+func blocked(format string, args ...any) error {
+	return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf(format, args...))
+}
+
 // mayBecome returns an error if a node can't have a role.
 func (s *Server) mayBecome(ctx context.Context, n *api.Node, role ca.Role) error {
 	switch {
@@ -191,14 +193,12 @@ func (s *Server) mayRetire(v state.View, n *api.Node) error {
 		if n.Availability == api.NodeDrain {
 			problem = "is being drained, but still has tasks"
 		}
-		return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf(
-			"node %q %s: run `orch node drain %[1]s --volumes --wait` first; --force removes it "+
-				"immediately and stops its tasks", n.Name, problem))
+		return blocked("node %q %s: run `orch node drain %[1]s --volumes --wait` first; --force removes it "+
+			"immediately and stops its tasks", n.Name, problem)
 	}
 	if id := sleeperOn(v, n); id != "" {
-		return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf(
-			"service %s is asleep, and can only wake on node %q: let another node fit it, and run "+
-				"`orch node drain %[2]s --volumes --wait`; --force removes the node anyway", id, n.Name))
+		return blocked("service %s is asleep, and can only wake on node %q: let another node fit it, and run "+
+			"`orch node drain %[2]s --volumes --wait`; --force removes the node anyway", id, n.Name)
 	}
 	isItsEngine := func(e *api.EngineStatus) bool { return e.NodeId == n.Id }
 	if n.Role == api.RoleEngine || slices.ContainsFunc(s.Engines.Engines(), isItsEngine) {
@@ -212,10 +212,8 @@ func (s *Server) mayRetire(v state.View, n *api.Node) error {
 }
 
 func (s *Server) removeNode(ctx context.Context, r *api.RemoveNode) (*connect.Response[api.DeleteNodeResponse], error) {
-	if _, err := s.propose(ctx, &api.Command{Kind: &api.Command_RemoveNode{RemoveNode: r}}); err != nil {
-		return nil, err
-	}
-	return connect.NewResponse(&api.DeleteNodeResponse{}), nil
+	_, err := s.propose(ctx, &api.Command{Kind: &api.Command_RemoveNode{RemoveNode: r}})
+	return respond(&api.DeleteNodeResponse{}, err)
 }
 
 // removed returns the id of a removed node, by name or id, or "".
@@ -233,11 +231,7 @@ func (s *Server) CreateToken(
 	ctx context.Context, r *connect.Request[api.CreateTokenRequest],
 ) (*connect.Response[api.CreateTokenResponse], error) {
 	audit.Describe(ctx, &api.AuditEntry{Detail: roleName(r.Msg.Role)})
-	out, err := s.Enroll.Token(ctx, r.Msg, ca.From(ctx).ID)
-	if err != nil {
-		return nil, err
-	}
-	return connect.NewResponse(out), nil
+	return respond(s.Enroll.Token(ctx, r.Msg, ca.From(ctx).ID))
 }
 
 // Admit makes a host a node without a join token.
@@ -251,11 +245,7 @@ func (s *Server) Admit(
 		}
 	}
 	audit.Describe(ctx, &api.AuditEntry{Detail: roleName(m.Role)})
-	out, err := s.Enroll.Admit(ctx, m)
-	if err != nil {
-		return nil, err
-	}
-	return connect.NewResponse(out), nil
+	return respond(s.Enroll.Admit(ctx, m))
 }
 
 // Rebalance moves tasks to nodes that fit them better, or lists the moves if it is a dry run.
@@ -274,10 +264,8 @@ func (s *Server) Rebalance(
 	if r.Msg.DryRun || len(out.Moves) == 0 {
 		return connect.NewResponse(out), nil
 	}
-	if _, err := s.propose(ctx, &api.Command{Kind: &api.Command_Changes{Changes: changes}}); err != nil {
-		return nil, err
-	}
-	return connect.NewResponse(out), nil
+	_, err := s.propose(ctx, &api.Command{Kind: &api.Command_Changes{Changes: changes}})
+	return respond(out, err)
 }
 
 var errNoOperator = errors.New("only operators have an operator's certificate")
@@ -315,14 +303,9 @@ func (s *Server) credentials(
 	o *api.Operator, csr []byte, life time.Duration,
 ) (*connect.Response[api.OperatorCredentials], error) {
 	if life <= 0 {
-		return nil, connect.NewError(connect.CodeInvalidArgument,
-			fmt.Errorf("a certificate can't be valid for %s", life))
+		return nil, invalid("a certificate can't be valid for %s", life)
 	}
-	out, err := s.Enroll.Operator(o, csr, ca.Subject{Life: life})
-	if err != nil {
-		return nil, err
-	}
-	return connect.NewResponse(out), nil
+	return respond(s.Enroll.Operator(o, csr, ca.Subject{Life: life}))
 }
 
 func operatorRow(m *api.AddOperatorRequest, by string) (*api.Operator, error) {
@@ -355,12 +338,10 @@ func (s *Server) DeleteOperator(
 	if v := s.Store.View(); v.Operator(r.Msg.Name) == nil {
 		return nil, notFound(v, "operator", r.Msg.Name)
 	}
-	if _, err := s.propose(ctx, &api.Command{
+	_, err := s.propose(ctx, &api.Command{
 		Kind: &api.Command_RemoveOperator{RemoveOperator: &api.RemoveOperator{Name: r.Msg.Name}},
-	}); err != nil {
-		return nil, err
-	}
-	return connect.NewResponse(&api.DeleteOperatorResponse{}), nil
+	})
+	return respond(&api.DeleteOperatorResponse{}, err)
 }
 
 // RenewOperator returns a new certificate for the calling operator's key.
@@ -373,8 +354,7 @@ func (s *Server) RenewOperator(
 		return nil, connect.NewError(connect.CodeFailedPrecondition, errNoOperator)
 	}
 	if o.Login != "" {
-		return nil, connect.NewError(connect.CodeFailedPrecondition, errors.New(
-			"an operator who logged in through a provider must log in again"))
+		return nil, blocked("an operator who logged in through a provider must log in again")
 	}
 	_, digest, err := ca.ParseRequest(r.Msg.Csr)
 	if err != nil {

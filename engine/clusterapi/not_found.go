@@ -8,6 +8,7 @@ import (
 	"connectrpc.com/connect"
 
 	"orch/engine/api"
+	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/internal/spelling"
 )
@@ -30,7 +31,7 @@ func nearest(v state.View, noun, name string) string {
 	var known []string
 	switch noun {
 	case "stack":
-		known = stackNames(v)
+		known = spec.Names(v.Stacks())
 	case "service":
 		return nearestService(v, name)
 	case "job":
@@ -40,9 +41,7 @@ func nearest(v state.View, noun, name string) string {
 	case "task":
 		return nearestTask(v, name)
 	case "node":
-		for _, n := range v.Nodes() {
-			known = append(known, n.Name)
-		}
+		known = spec.Names(v.Nodes())
 	case "secret":
 		for _, s := range v.Secrets() {
 			if s.Stack == "" {
@@ -56,22 +55,11 @@ func nearest(v state.View, noun, name string) string {
 			known = append(known, r.Host)
 		}
 	case "webhook":
-		for _, h := range v.Webhooks() {
-			known = append(known, h.Name)
-		}
+		known = spec.Names(v.Webhooks())
 	case "operator":
-		for _, o := range v.Operators() {
-			known = append(known, o.Name)
-		}
+		known = spec.Names(v.Operators())
 	}
 	return spelling.Nearest(name, known)
-}
-
-func stackNames(v state.View) (names []string) {
-	for _, s := range v.Stacks() {
-		names = append(names, s.Name)
-	}
-	return names
 }
 
 // nearestService matches stack and service separately, as a similarity of one says nothing about
@@ -79,7 +67,7 @@ func stackNames(v state.View) (names []string) {
 func nearestService(v state.View, id string) string {
 	stack, name, _ := strings.Cut(id, "/")
 	if v.Stack(stack) == nil {
-		if stack = spelling.Nearest(stack, stackNames(v)); stack == "" {
+		if stack = spelling.Nearest(stack, spec.Names(v.Stacks())); stack == "" {
 			return ""
 		}
 	}

@@ -67,10 +67,7 @@ func (s *Server) DeleteRegistryLogin(
 	if len(all) == 0 || v.RegistryLogin(host, stacks) != nil { // the state refuses one that doesn't exist
 		all = append(all, &api.RegistryLogin{Host: host, Stacks: stacks})
 	}
-	if err := s.removeLogins(ctx, all); err != nil {
-		return nil, err
-	}
-	return connect.NewResponse(&api.DeleteRegistryLoginResponse{}), nil
+	return respond(&api.DeleteRegistryLoginResponse{}, s.removeLogins(ctx, all))
 }
 
 func (s *Server) removeLogins(ctx context.Context, logins []*api.RegistryLogin) error {

@@ -27,10 +27,7 @@ func (s *Server) SignalRollout(
 	_, err := s.propose(ctx, &api.Command{Kind: &api.Command_SignalRollout{SignalRollout: &api.SignalRollout{
 		ServiceId: r.Msg.Service, Signal: r.Msg.Signal, By: ca.From(ctx).ID, Full: r.Msg.Full,
 	}}})
-	if err != nil {
-		return nil, err
-	}
-	return connect.NewResponse(&api.SignalRolloutResponse{Full: r.Msg.Full}), nil
+	return respond(&api.SignalRolloutResponse{Full: r.Msg.Full}, err)
 }
 
 // WatchRollout sends the status of a service's newest rollout after each change, until the service
@@ -59,9 +56,5 @@ func (s *Server) PreviewRollout(
 	}
 	ctx, cancel := context.WithTimeout(ctx, previewTimeout)
 	defer cancel()
-	coming, err := simulate.Coming(ctx, v, svc, s.Strategy, time.Now())
-	if err != nil {
-		return nil, err
-	}
-	return connect.NewResponse(coming), nil
+	return respond(simulate.Coming(ctx, v, svc, s.Strategy, time.Now()))
 }

@@ -96,8 +96,7 @@ func (s *Server) RetryRoute(
 		return nil, err
 	}
 	if c.State != api.CertificateFailing {
-		return nil, connect.NewError(connect.CodeFailedPrecondition,
-			fmt.Errorf("there is nothing to retry: the certificate of %s is %s", name, c.State))
+		return nil, blocked("there is nothing to retry: the certificate of %s is %s", name, c.State)
 	}
 	audit.Describe(ctx, &api.AuditEntry{About: "certificate " + name})
 	return connect.NewResponse(&api.RetryRouteResponse{}),
@@ -118,8 +117,7 @@ func (s *Server) RenewRoute(
 	}
 	name = certs.NameFor(v, name)
 	if c.State != api.CertificateValid {
-		return nil, connect.NewError(connect.CodeFailedPrecondition,
-			fmt.Errorf("the certificate of %s is %s: `orch route ls` says why", name, c.State))
+		return nil, blocked("the certificate of %s is %s: `orch route ls` says why", name, c.State)
 	}
 	audit.Describe(ctx, &api.AuditEntry{About: "certificate " + name})
 	return connect.NewResponse(&api.RenewRouteResponse{}), s.certify(ctx, func(v state.View) []*api.Certify {
@@ -144,8 +142,7 @@ func issued(v state.View, host string) (name string, _ *api.CertificateStatus, _
 	if c := all[i].Certificate; c != nil {
 		return name, c, nil
 	}
-	return name, nil, connect.NewError(connect.CodeFailedPrecondition,
-		fmt.Errorf("no CA issues the certificate of %s: its route has tls = %q", name, all[i].Spec.Tls))
+	return name, nil, blocked("no CA issues the certificate of %s: its route has tls = %q", name, all[i].Spec.Tls)
 }
 
 // certifyAgain is how often certify looks again if the leader's loop has changed a certificate meanwhile.

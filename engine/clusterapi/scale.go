@@ -74,8 +74,7 @@ func pinOf(v state.View, stack, id string, count int32, auto bool) (*api.SetScal
 	case svc == nil || svc.Removed:
 		return nil, notFound(v, "service", id)
 	case svc.Stack != stack:
-		return nil, connect.NewError(connect.CodeInvalidArgument,
-			fmt.Errorf("service %q isn't in stack %q: scale it separately", id, stack))
+		return nil, invalid("service %q isn't in stack %q: scale it separately", id, stack)
 	case a == nil && auto:
 		return nil, noAutoscale(id)
 	case a == nil:
@@ -83,9 +82,9 @@ func pinOf(v state.View, stack, id string, count int32, auto bool) (*api.SetScal
 	case auto:
 		return &api.SetScale{ServiceId: id, Change: &api.ScaleChange{Kind: api.ScaleAuto}}, nil
 	case count < 0 || count > a.Max:
-		return nil, connect.NewError(connect.CodeInvalidArgument, fmt.Errorf(
+		return nil, invalid(
 			"cannot scale service %q to %d replicas: its autoscale allows 0 to %d; for more, raise max in the playbook",
-			id, count, a.Max))
+			id, count, a.Max)
 	}
 	return &api.SetScale{ServiceId: id, Change: &api.ScaleChange{Kind: api.ScalePin, To: count}}, nil
 }
@@ -136,8 +135,8 @@ func (s *Server) GetScaling(
 }
 
 func noAutoscale(id string) error {
-	return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf(
-		"service %q has no autoscale: set `replicas = autoscale(...)` in its playbook; see `orch doc autoscale`", id))
+	return blocked(
+		"service %q has no autoscale: set `replicas = autoscale(...)` in its playbook; see `orch doc autoscale`", id)
 }
 
 // checkAwake returns an error if target is a sleeping service, or one of its slots or tasks.
@@ -146,6 +145,6 @@ func checkAwake(v state.View, target string) error {
 	if svc := v.Service(id); !state.IsAsleep(svc) || v.Idle(svc) {
 		return nil
 	}
-	return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf(
-		"service %s is asleep: `orch service scale %[1]s=1` wakes it until `orch service scale %[1]s --auto`", id))
+	return blocked(
+		"service %s is asleep: `orch service scale %[1]s=1` wakes it until `orch service scale %[1]s --auto`", id)
 }

@@ -3,7 +3,6 @@ package clusterapi
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -26,7 +25,7 @@ func (s *Server) PutSecret(
 		return nil, err
 	}
 	if m.Name == "" || len(m.Value) == 0 {
-		return nil, connect.NewError(connect.CodeInvalidArgument, errors.New("a secret needs a name and a value"))
+		return nil, invalid("a secret needs a name and a value")
 	}
 	value, err := s.drafts().Seal(stack, name, m.Value)
 	if err != nil {

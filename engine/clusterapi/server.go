@@ -140,16 +140,23 @@ func (s *Server) mayChange(ctx context.Context, stack string) error {
 	return access.MayChange(s.Store.View(), ca.From(ctx), stack)
 }
 
+// respond returns a handler's results: the message, or only the error if there is one.
+func respond[T any](message *T, err error) (*connect.Response[T], error) {
+	if err != nil {
+		return nil, err
+	}
+	return connect.NewResponse(message), nil
+}
+
 // coded gives a refusal the code that clients act on. Any other error means that the cluster is unavailable.
 func coded(err error) error {
 	if connect.CodeOf(err) == connect.CodePermissionDenied {
 		return err
 	}
-	var refusal *state.Refusal
-	if !errors.As(err, &refusal) {
-		return enroll.Unavailable(err)
+	if refusal, ok := errors.AsType[*state.Refusal](err); ok {
+		return connect.NewError(refusalCodes[refusal.Kind], err)
 	}
-	return connect.NewError(refusalCodes[refusal.Kind], err)
+	return enroll.Unavailable(err)
 }
 
 // Info returns the status of the cluster and its engines.

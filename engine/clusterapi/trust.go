@@ -35,10 +35,8 @@ func (s *Server) PutCiRule(
 	}
 	detail = slices.Concat(detail, []string{"as", rule.Role}, rule.Stacks)
 	audit.Describe(ctx, &api.AuditEntry{About: "trust " + rule.Name, Detail: strings.Join(detail, " ")})
-	if _, err := s.propose(ctx, &api.Command{Kind: &api.Command_PutCiRule{PutCiRule: rule}}); err != nil {
-		return nil, err
-	}
-	return connect.NewResponse(rule), nil
+	_, err = s.propose(ctx, &api.Command{Kind: &api.Command_PutCiRule{PutCiRule: rule}})
+	return respond(rule, err)
 }
 
 // ListCiRules returns the rules by which jobs of CI systems log in.
@@ -53,10 +51,8 @@ func (s *Server) DeleteCiRule(
 	ctx context.Context, r *connect.Request[api.DeleteCiRuleRequest],
 ) (*connect.Response[api.DeleteCiRuleResponse], error) {
 	remove := &api.RemoveCiRule{Name: r.Msg.Name}
-	if _, err := s.propose(ctx, &api.Command{Kind: &api.Command_RemoveCiRule{RemoveCiRule: remove}}); err != nil {
-		return nil, err
-	}
-	return connect.NewResponse(&api.DeleteCiRuleResponse{}), nil
+	_, err := s.propose(ctx, &api.Command{Kind: &api.Command_RemoveCiRule{RemoveCiRule: remove}})
+	return respond(&api.DeleteCiRuleResponse{}, err)
 }
 
 // loginByCi gives the job of a CI system a certificate for its key, whose digest is given.

@@ -147,13 +147,12 @@ func (s *Server) joinTunnel(
 ) error {
 	request.Id, request.Engine = m.Id, v.Node(m.Engine).GetEngineAddress()
 	if request.Engine == "" {
-		return connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("there is no engine %q", m.Engine))
+		return invalid("there is no engine %q", m.Engine)
 	}
 	connected, cancel := context.WithTimeout(ctx, connectedWithin)
 	defer cancel()
 	if !s.Nodes.Connected(connected, node) {
-		return connect.NewError(connect.CodeFailedPrecondition,
-			fmt.Errorf("node %s, which %s, is not connected: `orch node ls`", v.Node(node).GetName(), which))
+		return blocked("node %s, which %s, is not connected: `orch node ls`", v.Node(node).GetName(), which)
 	}
 	if err := s.record(ctx); err != nil {
 		return err
@@ -208,8 +207,7 @@ func runningTask(v state.View, target string) (*api.Task, error) {
 			return nil, connect.NewError(connect.CodeFailedPrecondition, err)
 		}
 		if svc := v.Service(service); state.IsPinned(svc) && state.Replicas(svc) == 0 {
-			return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf(
-				"service %s is pinned at 0 tasks: `orch service scale %[1]s --auto` unpins it", service))
+			return nil, blocked("service %s is pinned at 0 tasks: `orch service scale %[1]s --auto` unpins it", service)
 		}
 		return nil, connect.NewError(connect.CodeFailedPrecondition, notRunning(target, all))
 	}

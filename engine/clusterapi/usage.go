@@ -37,10 +37,7 @@ func (s *Server) GetMetrics(
 	ctx context.Context, _ *connect.Request[api.GetMetricsRequest],
 ) (*connect.Response[api.GetMetricsResponse], error) {
 	text, err := s.Metrics(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return connect.NewResponse(&api.GetMetricsResponse{Text: text}), nil
+	return respond(&api.GetMetricsResponse{Text: text}, err)
 }
 
 // Usage sends a query to all nodes at the same time. It applies the query's filters again, as older agents ignore them.

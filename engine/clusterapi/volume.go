@@ -3,7 +3,6 @@ package clusterapi
 import (
 	"cmp"
 	"context"
-	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -23,8 +22,7 @@ func (s *Server) ListVolumes(
 ) (*connect.Response[api.ListVolumesResponse], error) {
 	v, m := s.Store.View(), r.Msg
 	if m.Trash && !v.Cluster().GetVolumesRecorded() {
-		return nil, connect.NewError(connect.CodeFailedPrecondition,
-			errors.New("the cluster has no trash until all of its engines are upgraded"))
+		return nil, blocked("the cluster has no trash until all of its engines are upgraded")
 	}
 	out, err := s.volumes(ctx, v, m)
 	if err != nil {

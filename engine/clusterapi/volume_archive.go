@@ -14,6 +14,7 @@ import (
 	"orch/engine/security/audit"
 	"orch/engine/security/ca"
 	"orch/engine/state"
+	"orch/engine/volume"
 	"orch/engine/volume/operation"
 )
 
@@ -44,10 +45,7 @@ func (s *Server) ImportVolume(
 		audit.Describe(ctx, &api.AuditEntry{Detail: "on " + out.To})
 		return started.Change, nil
 	})
-	if err != nil {
-		return nil, err
-	}
-	return connect.NewResponse(out), nil
+	return respond(out, err)
 }
 
 // openArchive has a node join a tunnel that exports a volume, or that carries the archive of an import.
@@ -90,19 +88,14 @@ func rowToImport(v state.View, id string, a *api.TunnelArchive) (*api.Volume, *a
 			return row, v.Node(op.Target), nil
 		}
 	}
-	return nil, nil, connect.NewError(connect.CodeFailedPrecondition,
-		fmt.Errorf("no import of volume %q waits for an archive; `orch events` shows why", id))
+	return nil, nil, blocked("no import of volume %q waits for an archive; `orch events` shows why", id)
 }
 
 // rowToExport returns the row that an operator means, and its node.
 func rowToExport(v state.View, id string, a *api.TunnelArchive) (*api.Volume, *api.Node, error) {
 	all := v.Copies(id)
 	if len(all) == 0 {
-		var known []string
-		for _, row := range v.Volumes() {
-			known = append(known, row.Id)
-		}
-		return nil, nil, connect.NewError(connect.CodeNotFound, noVolume(id, "", known))
+		return nil, nil, connect.NewError(connect.CodeNotFound, volume.Unknown(v, id))
 	}
 	rows := slices.DeleteFunc(slices.Clone(all), func(row *api.Volume) bool {
 		return a.Node != "" && a.Node != row.NodeName && a.Node != row.NodeId || row.Trash.GetPurge() ||

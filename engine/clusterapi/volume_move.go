@@ -57,10 +57,7 @@ func (s *Server) MoveVolume(
 		audit.Describe(ctx, &api.AuditEntry{Detail: fmt.Sprintf("from %s to %s", out.From, out.To)})
 		return started.Change, nil
 	})
-	if err != nil {
-		return nil, err
-	}
-	return connect.NewResponse(out), nil
+	return respond(out, err)
 }
 
 // newOperationID returns an id for an operation on volumes that nobody can guess.
@@ -105,11 +102,10 @@ func holderID(v state.View, volume, name string) (string, error) {
 
 // refusedOperation gives a refusal of package operation the code that clients act on.
 func refusedOperation(err error) error {
-	var refusal *state.Refusal
-	if !errors.As(err, &refusal) {
-		return err
+	if refusal, ok := errors.AsType[*state.Refusal](err); ok {
+		return connect.NewError(refusalCodes[refusal.Kind], err)
 	}
-	return connect.NewError(refusalCodes[refusal.Kind], err)
+	return err
 }
 
 // changeOperation is proposeOperation for a change of rows alone.
@@ -232,8 +228,7 @@ func operationOn(v state.View, r *api.VolumeRequest) (string, error) {
 	case len(busy) == 1:
 		return busy[0].Operation.Id, nil
 	case len(busy) > 1:
-		return "", connect.NewError(connect.CodeInvalidArgument,
-			fmt.Errorf("volume %q has operations on several nodes: choose one with --node", r.Volume))
+		return "", invalid("volume %q has operations on several nodes: choose one with --node", r.Volume)
 	case len(rows) == 1 && rows[0].Operation.Outcome == api.OutcomeCancelled:
 		return rows[0].Operation.Id, nil
 	}

@@ -63,10 +63,7 @@ func (s *Server) RestoreVolume(
 		}
 		return nil, nil
 	})
-	if err != nil {
-		return nil, err
-	}
-	return connect.NewResponse(out), nil
+	return respond(out, err)
 }
 
 // findUnlisted returns the snapshot that a request names if that has no row, or else nil. Only those who may restore it

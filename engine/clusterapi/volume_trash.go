@@ -57,11 +57,7 @@ type volumeDecision func(v state.View, r *api.VolumeRequest, by string, now time
 func (s *Server) serveVolume(
 	ctx context.Context, r *api.VolumeRequest, decide volumeDecision,
 ) (*connect.Response[api.VolumeResponse], error) {
-	out, err := s.decideVolume(ctx, r, decide)
-	if err != nil {
-		return nil, err
-	}
-	return connect.NewResponse(out), nil
+	return respond(s.decideVolume(ctx, r, decide))
 }
 
 // decideVolume commits the change that a request asks for, unless it is a dry run.

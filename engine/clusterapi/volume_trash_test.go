@@ -171,7 +171,7 @@ func TestALostNodeWithBackups(t *testing.T) {
 	require.NoError(t, d.world.ChangeBackups(&api.ChangeBackups{Put: []*api.Backup{b}}, nil))
 	require.NoError(t, d.world.NodeDown("a"))
 	require.ErrorContains(t, enroll.HoldsVolumes(d.View(), "a"), "run `orch volume recover s/data` first")
-	require.ErrorContains(t, enroll.HoldsVolumes(d.View(), "a"), "join it under another name")
+	require.ErrorContains(t, enroll.HoldsVolumes(d.View(), "a"), "join it again under another name")
 
 	row := proto.CloneOf(d.View().CopyOn("s/data", "a"))
 	row.PerNode = true

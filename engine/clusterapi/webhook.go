@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"net/url"
 	"slices"
 	"strings"
@@ -56,10 +55,8 @@ func (s *Server) PutWebhook(
 		return nil, connect.NewError(connect.CodeInternal, err)
 	}
 	audit.Describe(ctx, &api.AuditEntry{Detail: h.Host + h.Job})
-	if _, err := s.propose(ctx, &api.Command{Kind: &api.Command_PutWebhook{PutWebhook: h}}); err != nil {
-		return nil, err
-	}
-	return connect.NewResponse(&api.PutWebhookResponse{}), nil
+	_, err = s.propose(ctx, &api.Command{Kind: &api.Command_PutWebhook{PutWebhook: h}})
+	return respond(&api.PutWebhookResponse{}, err)
 }
 
 // hostOf returns the host of an HTTP or HTTPS URL, with its port, or "" for anything else.
@@ -89,10 +86,8 @@ func (s *Server) RemoveWebhook(
 	ctx context.Context, r *connect.Request[api.RemoveWebhookRequest],
 ) (*connect.Response[api.RemoveWebhookResponse], error) {
 	gone := &api.RemoveWebhook{Name: r.Msg.Name}
-	if _, err := s.propose(ctx, &api.Command{Kind: &api.Command_RemoveWebhook{RemoveWebhook: gone}}); err != nil {
-		return nil, err
-	}
-	return connect.NewResponse(&api.RemoveWebhookResponse{}), nil
+	_, err := s.propose(ctx, &api.Command{Kind: &api.Command_RemoveWebhook{RemoveWebhook: gone}})
+	return respond(&api.RemoveWebhookResponse{}, err)
 }
 
 // TestWebhook sends a webhook an event that nothing has caused.
@@ -118,7 +113,7 @@ func (s *Server) TestWebhook(
 	}
 	_, storeErr := s.propose(ctx, &api.Command{Kind: &api.Command_MarkWebhook{MarkWebhook: mark}})
 	if err != nil {
-		return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s: %w", cmp.Or(h.Host, h.Name), err))
+		return nil, blocked("%s: %w", cmp.Or(h.Host, h.Name), err)
 	}
 	if storeErr != nil {
 		return nil, storeErr

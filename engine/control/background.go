@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"sync"
 	"time"
 
@@ -189,9 +190,5 @@ func forget(all map[string]*answer) {
 	if len(all)%256 != 255 {
 		return
 	}
-	for key, x := range all {
-		if x.done && time.Since(x.at) > forgotten {
-			delete(all, key)
-		}
-	}
+	maps.DeleteFunc(all, func(_ string, x *answer) bool { return x.done && time.Since(x.at) > forgotten })
 }

@@ -26,7 +26,7 @@ func TestNothingIsMissed(t *testing.T) { nothingIsMissed(t, simtest.RandomEvent)
 func TestNothingIsMissedElsewhere(t *testing.T) {
 	nothingIsMissed(t, func(t *rapid.T, w *simulate.World) error {
 		if rapid.Bool().Draw(t, "the other stack") {
-			return simtest.OtherStack(t, w)
+			return otherStack(t, w)
 		}
 		return simtest.RandomEvent(t, w)
 	})
@@ -178,4 +178,30 @@ func BenchmarkPlan10000TasksOn1000Nodes(b *testing.B) {
 		w.Plan()
 	}
 	b.ReportMetric(10_000*float64(b.N)/b.Elapsed().Seconds(), "placements/s")
+}
+
+// otherStack causes one random event around a second stack, "base": it is deployed, stopped, started or
+// removed, or a service of the stack of simtest.RandomEvent starts to wait for its service.
+func otherStack(t *rapid.T, w *simulate.World) error {
+	v := w.State.View()
+	r := v.Release("app", v.Stack("app").GetRelease())
+	switch do := rapid.SampledFrom([]string{"deploy", "wait", "wait", "stop", "start", "remove"}).Draw(t, "base"); {
+	case do == "wait" && len(r.GetSpec().GetServices()) > 0:
+		next := proto.CloneOf(r.Spec)
+		svc := rapid.SampledFrom(next.Services).Draw(t, "waiting")
+		svc.DependsOn = append(svc.DependsOn, &api.Dependency{
+			Service: "base/db", Condition: rapid.SampledFrom([]string{"started", "ready"}).Draw(t, "condition"),
+		})
+		_, err := w.Apply(next, "run")
+		return err
+	case do != "deploy" && do != "wait" && v.Stack("base") != nil:
+		return w.SetStack("base", do)
+	}
+	image := rapid.SampledFrom([]string{"v1", "bad"}).Draw(t, "image")
+	db := &api.ServiceSpec{
+		Name: "db", Mode: api.ModeReplicated, Replicas: rapid.Int32Range(0, 2).Draw(t, "replicas"),
+		Task: &api.TaskSpec{Runtime: api.RuntimeDocker, Image: image},
+	}
+	_, err := w.Apply(&api.StackSpec{Name: "base", Services: []*api.ServiceSpec{db}}, "run")
+	return err
 }

@@ -1,6 +1,7 @@
 package control
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -9,10 +10,11 @@ import (
 	"orch/engine/control/reconcile"
 	"orch/engine/spec"
 	"orch/engine/state"
+	"orch/internal/span"
 )
 
-// dirty is the set of services to plan for, and when.
-type dirty struct {
+// Dirty is the set of services to plan for, and when. A simulation uses it as the leader's loop does.
+type Dirty struct {
 	services map[string]bool
 	wake     map[string]time.Time
 	unplaced map[string]bool
@@ -21,8 +23,9 @@ type dirty struct {
 	focus    map[string]*reconcile.Focus
 }
 
-func newDirty(due []*api.Service) *dirty {
-	d := &dirty{
+// NewDirty returns a set in which these services are due.
+func NewDirty(due []*api.Service) *Dirty {
+	d := &Dirty{
 		services: map[string]bool{}, wake: map[string]time.Time{}, unplaced: map[string]bool{},
 		follows: map[string]bool{}, focus: map[string]*reconcile.Focus{},
 	}
@@ -36,7 +39,7 @@ func newDirty(due []*api.Service) *dirty {
 // case a change was missed.
 const idle = 30 * time.Second
 
-func (d *dirty) everything(v state.View) {
+func (d *Dirty) everything(v state.View) {
 	d.focus = map[string]*reconcile.Focus{}
 	for _, s := range v.Services() {
 		d.services[s.Id] = true
@@ -44,26 +47,23 @@ func (d *dirty) everything(v state.View) {
 }
 
 // again marks the services of a pass that wasn't carried out.
-func (d *dirty) again(services []string) {
+func (d *Dirty) again(services []string) {
 	for _, id := range services {
 		d.services[id] = true
 		delete(d.focus, id)
 	}
 }
 
-func (d *dirty) take(now time.Time) []string {
+// Take removes the services that are due, and returns their sorted ids.
+func (d *Dirty) Take(now time.Time) []string {
 	for id, at := range d.wake {
 		if !now.Before(at) {
 			d.services[id] = true
 			delete(d.wake, id)
 		}
 	}
-	ids := make([]string, 0, len(d.services))
-	for id := range d.services {
-		ids = append(ids, id)
-	}
+	ids := slices.Sorted(maps.Keys(d.services))
 	d.services = map[string]bool{} // a cleared map takes as long to range over as when it was full
-	slices.Sort(ids)
 	for _, id := range ids {
 		delete(d.wake, id)
 		delete(d.unplaced, id)
@@ -72,10 +72,9 @@ func (d *dirty) take(now time.Time) []string {
 	return ids
 }
 
-func (d *dirty) note(p Pass) {
-	for id, at := range p.Wake {
-		d.wake[id] = at
-	}
+// Note records when the services of a pass are due again.
+func (d *Dirty) Note(p Pass) {
+	maps.Copy(d.wake, p.Wake)
 	for id, f := range p.Focus {
 		if d.focus[id] = f; f == nil {
 			delete(d.focus, id)
@@ -90,7 +89,7 @@ func (d *dirty) note(p Pass) {
 }
 
 // follow marks the services that wait for nodes to apply the endpoint table, if the nodes have made progress.
-func (d *dirty) follow(f state.Followed) {
+func (d *Dirty) follow(f state.Followed) {
 	if f.Applied == d.followed.Applied && f.Reports == d.followed.Reports &&
 		maps.Equal(f.InFlight, d.followed.InFlight) {
 		return
@@ -102,31 +101,29 @@ func (d *dirty) follow(f state.Followed) {
 }
 
 // next returns when the loop has to plan again, even if nothing changes.
-func (d *dirty) next(v state.View, now time.Time) time.Time {
+func (d *Dirty) next(v state.View, now time.Time) time.Time {
 	_, tasks := v.Size()
-	next := now.Add(idle + time.Duration(tasks)*time.Millisecond)
-	for _, at := range d.wake {
-		if at.Before(next) {
-			next = at
-		}
-	}
-	return next
+	return span.Earlier(now.Add(idle+time.Duration(tasks)*time.Millisecond), d.Next())
 }
 
-// changed marks the services that deltas concern: their own, those that depend on them, and, if
+// Next returns when the next service is due even if nothing changes, or the zero time.
+func (d *Dirty) Next() (at time.Time) {
+	for _, t := range d.wake {
+		at = span.Earlier(at, t)
+	}
+	return at
+}
+
+// Changed marks the services that deltas concern: their own, those that depend on them, and, if
 // nodes or free room changed, those with unplaced tasks.
-func (d *dirty) changed(v state.View, changes []state.Change) {
+func (d *Dirty) Changed(v state.View, changes []state.Change) {
 	touched := map[string]bool{} // services whose neighbours are marked, too
 	var nodes []string           // names of those that have changed
 	room := false
 	for _, c := range changes {
 		for _, delta := range c.Deltas {
-			row := delta.After
-			if row == nil {
-				row = delta.Before
-			}
 			d.volumeSnapshots(v, delta)
-			switch r := row.(type) {
+			switch r := cmp.Or(delta.After, delta.Before).(type) {
 			case *api.Task:
 				d.services[r.ServiceId] = true
 				touched[r.ServiceId] = true
@@ -194,7 +191,7 @@ func (d *dirty) changed(v state.View, changes []state.Change) {
 
 // release marks the services whose steps in a release have changed, or all of its services when it
 // has ended or is rolled back.
-func (d *dirty) release(before any, r *api.Release) {
+func (d *Dirty) release(before any, r *api.Release) {
 	was, _ := before.(*api.Release)
 	all := was != nil && (was.Phase != r.Phase || was.Outcome != r.Outcome)
 	for i, s := range r.Steps {
@@ -208,7 +205,7 @@ func (d *dirty) release(before any, r *api.Release) {
 }
 
 // waiting marks the services with rollouts, which may wait for a job or a node.
-func (d *dirty) waiting(v state.View) {
+func (d *Dirty) waiting(v state.View) {
 	for _, r := range v.OpenRollouts() {
 		d.services[r.ServiceId] = true
 	}
@@ -216,7 +213,7 @@ func (d *dirty) waiting(v state.View) {
 
 // neighbours marks the services that depend on the changed ones or run near them, and, as services stop in reverse
 // order, those that the changed ones depend on.
-func (d *dirty) neighbours(v state.View, changed map[string]bool) {
+func (d *Dirty) neighbours(v state.View, changed map[string]bool) {
 	for id := range changed {
 		for _, on := range state.Needs(v.Service(id)) {
 			d.services[on] = true
@@ -226,7 +223,7 @@ func (d *dirty) neighbours(v state.View, changed map[string]bool) {
 }
 
 // dependents marks the services that need one, also through jobs, as those may wait until it has woken.
-func (d *dirty) dependents(v state.View, id string, seen map[string]bool) {
+func (d *Dirty) dependents(v state.View, id string, seen map[string]bool) {
 	for _, svc := range v.Needing(id) {
 		if d.services[svc.Id] = true; svc.Spec.Mode == api.ModeJob && !seen[svc.Id] {
 			seen[svc.Id] = true
@@ -237,7 +234,7 @@ func (d *dirty) dependents(v state.View, id string, seen map[string]bool) {
 
 // anyNode marks the services that depend on nodes without their tasks: global ones, and those that are being judged,
 // for which it matters where ports are open and whether another host is left to try.
-func (d *dirty) anyNode(v state.View, names []string, touched map[string]bool) {
+func (d *Dirty) anyNode(v state.View, names []string, touched map[string]bool) {
 	for _, svc := range v.GlobalServices() {
 		d.services[svc.Id], touched[svc.Id] = true, true
 		for _, name := range names {

@@ -8,7 +8,7 @@ import (
 
 // volumeSnapshots marks all services of a stack if a change concerns its snapshots: any of them may wait for one, or
 // for data to go back.
-func (d *dirty) volumeSnapshots(v state.View, delta state.Delta) {
+func (d *Dirty) volumeSnapshots(v state.View, delta state.Delta) {
 	stack := ""
 	switch r := delta.After.(type) {
 	case *api.Volume:

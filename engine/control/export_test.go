@@ -2,4 +2,4 @@ package control
 
 import "orch/engine/control/reconcile"
 
-func (d *Dirty) Focus() map[string]*reconcile.Focus { return d.d.focus }
+func (d *Dirty) Focus() map[string]*reconcile.Focus { return d.focus }

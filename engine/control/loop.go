@@ -52,16 +52,16 @@ func (l *Loop) Run(ctx context.Context, r *loop.Run) error {
 		l.Ready()
 	}
 	asked := newAsked(ctx, r, l.Strategy, l.Asker)
-	d := newDirty(l.Store.View().Services())
+	d := NewDirty(l.Store.View().Services())
 	for {
 		now := time.Now()
 		d.follow(l.Follower.Followed())
-		due := d.take(now)
+		due := d.Take(now)
 		pass := Plan(l.Store.View(), due, World{asked.world(), d.followed, d.focus}, now)
 		if l.Planned != nil {
 			l.Planned(len(due), time.Since(now))
 		}
-		d.note(pass)
+		d.Note(pass)
 		refused, err := l.propose(ctx, pass.Changes, now)
 		if err != nil {
 			return err
@@ -93,7 +93,7 @@ func (l *Loop) Run(ctx context.Context, r *loop.Run) error {
 		if news.Missed || news.Expired && len(d.wake) == 0 {
 			d.everything(v)
 		}
-		d.changed(v, news.Changes)
+		d.Changed(v, news.Changes)
 	}
 }
 
@@ -104,9 +104,8 @@ func (l *Loop) propose(ctx context.Context, entries []*api.Changes, now time.Tim
 			Time: timestamppb.New(now),
 			Kind: &api.Command_Changes{Changes: changes},
 		})
-		var refusal *state.Refusal
-		switch {
-		case errors.As(err, &refusal):
+		switch refusal, isRefusal := errors.AsType[*state.Refusal](err); {
+		case isRefusal:
 			if refusal.Kind != state.Stale { // a report or an operator has changed a volume meanwhile
 				l.Logger.Error("a change of the control loop was refused", "error", err)
 			}

@@ -61,8 +61,12 @@ func (t *trial) advise(r schedule.Request) (node, advice string) {
 		move := operation.MoveRequest{Volume: h.Row.Id, From: h.Node}
 		if m, err := operation.Move(t.view, move, t.now); err == nil && t.fitsOn(r, m.Operation.GetTarget()) {
 			node = t.view.Node(h.Node).GetName()
-			return node, "run `orch volume move " + shellwords.Quote(h.Row.Id) + " --node " + node +
-				"` to move the volume away from " + node
+			target := t.view.Node(m.Operation.GetTarget()).GetName()
+			command := "orch volume move " + shellwords.Quote(h.Row.Id) + " " + target
+			if len(t.view.Copies(h.Row.Id)) > 1 {
+				command += " --node " + node
+			}
+			return node, "run `" + command + "` to move the volume from " + node + " to " + target
 		}
 	}
 	for _, mayStopOthers := range []bool{false, true} {

@@ -77,7 +77,7 @@ func (p *planner) incoming(t *api.Task) (all map[string]uint64) {
 
 // operation marks the slots that a change of a volume's row concerns: those that have their data in it, and those that
 // take part in its operation.
-func (d *dirty) operation(v state.View, before any, row *api.Volume) {
+func (d *Dirty) operation(v state.View, before any, row *api.Volume) {
 	was, _ := before.(*api.Volume)
 	for _, id := range slices.Concat(was.GetSlots(), row.Slots, row.Operation.GetSlots()) {
 		service, _, _ := strings.Cut(id, ".")
@@ -89,7 +89,7 @@ func (d *dirty) operation(v state.View, before any, row *api.Volume) {
 }
 
 // waitsForOthers marks the slots of an operation that stops its tasks, when a task in one of them changes.
-func (d *dirty) waitsForOthers(v state.View, t *api.Task) {
+func (d *Dirty) waitsForOthers(v state.View, t *api.Task) {
 	if row := v.MovedRow(t.SlotId); row.GetOperation().Halts() {
 		d.operation(v, nil, row)
 	}

@@ -19,15 +19,12 @@ func (p *planner) request(pl planned, t *api.Task) (r schedule.Request) {
 	defer p.followOperation(&r)
 	svc := pl.svc
 	r = schedule.Request{
-		Task: t, Service: svc, Spec: p.view.Version(svc.Id, t.Version).GetTask(),
+		Task: t, Service: svc, Spec: cmp.Or(p.view.Version(svc.Id, t.Version).GetTask(), svc.Spec.GetTask()),
 		Stack:     p.stackOf(svc),
 		Networked: len(p.view.AttachedTo(svc.Id, t.Version)) > 0,
 		External:  p.view.ExternalNetworks(svc.Id, t.Version),
 		Volumes:   p.view.ExternalVolumes(t),
 		Forget:    p.now.Add(-schedule.FailureMemory),
-	}
-	if r.Spec == nil {
-		r.Spec = svc.Spec.Task
 	}
 	if svc.Spec.Mode == api.ModeGlobal {
 		r.Pin = p.nodeNamed(state.SlotNode(&api.Slot{Key: strings.TrimPrefix(t.SlotId, svc.Id+".")}))

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"orch/engine/api"
+	"orch/internal/span"
 	"orch/internal/wake"
 )
 
@@ -40,9 +41,7 @@ func Paced(server *tls.Config) *tls.Config {
 			case <-time.After(admitWithin):
 				return nil, errCrowded
 			}
-			if earliest := time.Now().Add(-maxLag); next.Before(earliest) {
-				next = earliest
-			}
+			next = span.Later(next, time.Now().Add(-maxLag))
 			next = next.Add(perHandshake / time.Duration(runtime.GOMAXPROCS(0)))
 			wake.Sleep(context.Background(), time.Until(next))
 			runtime.Gosched() // the busier the engine, the longer this takes

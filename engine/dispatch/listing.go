@@ -2,6 +2,7 @@ package dispatch
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 
 	"google.golang.org/protobuf/encoding/protowire"
@@ -106,9 +107,7 @@ func (f *feed) change(p *part, c *cell) {
 // cells returns all rows of a part.
 func (p *part) cells() (all []*cell) {
 	for _, l := range p.listings {
-		for _, c := range l.cells {
-			all = append(all, c)
-		}
+		all = slices.AppendSeq(all, maps.Values(l.cells))
 	}
 	return all
 }

@@ -132,8 +132,7 @@ func (h *holdings) run(ctx context.Context, store loop.Store, log *slog.Logger) 
 					Time: timestamppb.Now(), Kind: &api.Command_ChangeVolumes{ChangeVolumes: change},
 				})
 			}
-			var refusal *state.Refusal
-			switch refused := errors.As(err, &refusal); {
+			switch refusal, refused := errors.AsType[*state.Refusal](err); {
 			case refused && most > 1:
 				most = 1 // again at once, and each node by itself, so that none holds up the others
 				continue

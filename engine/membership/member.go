@@ -81,13 +81,9 @@ func (m *Member) isServer(node string) bool {
 
 // until polls a condition until it is true or ctx ends.
 func until(ctx context.Context, is func() bool) error {
-	tick := time.NewTicker(25 * time.Millisecond)
-	defer tick.Stop()
 	for !is() {
-		select {
-		case <-ctx.Done():
+		if !wake.Sleep(ctx, 25*time.Millisecond) {
 			return ctx.Err()
-		case <-tick.C:
 		}
 	}
 	return nil

@@ -87,10 +87,7 @@ func better(from *candidate, fit []*candidate, room []filter) *candidate {
 // without compares the load of a and b without one task of from (nil: of none), in the order of
 // Place, except for failures and ids.
 func without(from, a, b *candidate) int {
-	if order := serviceOrder(from, a, b); order != 0 {
-		return order
-	}
-	return cmp.Compare(a.total-oneIf(a == from), b.total-oneIf(b == from))
+	return cmp.Or(serviceOrder(from, a, b), cmp.Compare(a.total-oneIf(a == from), b.total-oneIf(b == from)))
 }
 
 // serviceOrder is like without, but counts only the tasks of the service.

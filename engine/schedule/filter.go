@@ -125,12 +125,11 @@ func available(c *candidate) *api.Phrase {
 
 func runtimeFilter(name string) filter {
 	return func(c *candidate) *api.Phrase {
-		i := slices.IndexFunc(c.Facts.GetRuntimes(), func(r *api.RuntimeFacts) bool { return r.Name == name })
-		switch {
-		case i < 0:
+		switch r := spec.Runtime(c.Node, name); {
+		case r == nil:
 			return phrase.HasNoRuntime(name)
-		case c.Facts.Runtimes[i].Error != "":
-			return phrase.CannotUseRuntime(name, c.Facts.Runtimes[i].Error)
+		case r.Error != "":
+			return phrase.CannotUseRuntime(name, r.Error)
 		}
 		return nil
 	}

@@ -1,7 +1,9 @@
 package schedule
 
 import (
+	"cmp"
 	"container/heap"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -109,12 +111,7 @@ func (r *rebalancer) movable(svc *api.Service) (m *movable, why string) {
 func (r *rebalancer) step(m *movable) bool {
 	fit := r.fitting(m.request, nil)
 	room := roomFilters(m.request)
-	var sources []*candidate
-	for _, c := range fit {
-		if len(m.on[c]) > 0 {
-			sources = append(sources, c)
-		}
-	}
+	sources := slices.DeleteFunc(slices.Clone(fit), func(c *candidate) bool { return len(m.on[c]) == 0 })
 	moved := false
 	for len(sources) > 0 {
 		from, to := busiest(sources, fit, room)
@@ -137,10 +134,7 @@ func (r *rebalancer) step(m *movable) bool {
 // spread keys no other node gains if the busiest doesn't.
 func busiest(sources, fit []*candidate, room []filter) (from, to *candidate) {
 	busier := func(a, b *candidate) int {
-		if order := -without(nil, a, b); order != 0 {
-			return order
-		}
-		return strings.Compare(a.Id, b.Id)
+		return cmp.Or(-without(nil, a, b), strings.Compare(a.Id, b.Id))
 	}
 	from = slices.MinFunc(sources, busier)
 	if to = better(from, fit, room); to != nil || len(from.around) == 0 {
@@ -196,10 +190,5 @@ func (p *placer) give(c *candidate, t *api.Task, s *api.TaskSpec) {
 }
 
 func (r *rebalancer) sorted() []*api.Move {
-	var all []*api.Move
-	for _, m := range r.moves {
-		all = append(all, m)
-	}
-	slices.SortFunc(all, func(a, b *api.Move) int { return strings.Compare(a.TaskId, b.TaskId) })
-	return all
+	return slices.SortedFunc(maps.Values(r.moves), func(a, b *api.Move) int { return cmp.Compare(a.TaskId, b.TaskId) })
 }

@@ -1,6 +1,7 @@
 package simulate
 
 import (
+	"maps"
 	"strings"
 	"time"
 
@@ -9,6 +10,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/state"
+	"orch/internal/span"
 )
 
 // agent is the fake agent of a node. local holds the real state of its tasks, which is kept while
@@ -103,11 +105,7 @@ func (a *agent) step(w *World) (worked bool, err error) {
 			report.Statuses = append(report.Statuses, proto.CloneOf(now))
 		}
 	}
-	for id := range a.local {
-		if !seen[id] {
-			delete(a.local, id)
-		}
-	}
+	maps.DeleteFunc(a.local, func(id string, _ *api.TaskStatus) bool { return !seen[id] })
 	if len(report.Statuses) == 0 {
 		return a.keeper.changed, nil
 	}
@@ -235,16 +233,14 @@ func (a *agent) wake(w *World) (at time.Time) {
 	v := w.State.View()
 	for id, st := range a.local {
 		t := v.Task(id)
-		if due := w.fate(t).due(st); due.After(w.Now) && (at.IsZero() || due.Before(at)) {
-			at = due
+		if due := w.fate(t).due(st); due.After(w.Now) {
+			at = span.Earlier(at, due)
 		}
 		b, ok := w.broken[v.Version(t.GetServiceId(), t.GetVersion()).GetTask().GetImage()]
 		if !ok || b.after < 0 || b.left == 0 || st.ReadySince == nil {
 			continue
 		}
-		if due := st.ReadySince.AsTime().Add(b.after); at.IsZero() || due.Before(at) {
-			at = due
-		}
+		at = span.Earlier(at, st.ReadySince.AsTime().Add(b.after))
 	}
 	return at
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -117,9 +118,7 @@ func Ahead(
 			rollouts = append(rollouts, p)
 		}
 	}
-	for _, t := range made {
-		tasks = append(tasks, t)
-	}
+	tasks = slices.AppendSeq(tasks, maps.Values(made))
 	slices.SortFunc(tasks, func(a, b *api.PlannedTask) int { return state.CompareSlots(a.Slot, b.Slot) })
 	return rollouts, tasks, after, nil
 }
@@ -128,8 +127,7 @@ func Ahead(
 func Started(ctx context.Context, v state.View, stack string, s rollout.Strategy, now time.Time) (state.View, error) {
 	w := flawless(v, s, now)
 	w.planOnly(stack, func(state.View, []state.Delta) error { return ctx.Err() })
-	start := &api.SetStack{Name: stack, Action: api.StackStart}
-	if _, err := w.Propose(&api.Command{Kind: &api.Command_SetStack{SetStack: start}}); err != nil {
+	if err := w.SetStack(stack, api.StackStart); err != nil {
 		return v, err
 	}
 	err := w.runUntil(ctx, stack, func(v state.View) bool { return status.Stack(v, stack, w.Now).GetConverged() })
@@ -183,7 +181,7 @@ func (w *World) PushImages(s *api.StackSpec) error {
 				continue
 			}
 			row := &api.Image{Stack: s.Name, Id: image.Id, Platform: image.Platform}
-			if _, err := w.Propose(&api.Command{Kind: &api.Command_PutImage{PutImage: row}}); err != nil {
+			if err := w.commit(&api.Command{Kind: &api.Command_PutImage{PutImage: row}}); err != nil {
 				return err
 			}
 		}
@@ -256,11 +254,8 @@ func noteDown(v state.View, down map[string]bool, d state.Delta) {
 func (w *World) promote(stack string) (sent bool) {
 	v := w.State.View()
 	for _, svc := range v.ServicesOf(stack) {
-		r := v.Rollout(svc.RolloutId)
-		if n := len(r.GetJournal()); r.GetOutcome() == "" && n > 0 {
-			if op := r.Journal[n-1]; op.Kind == api.OpWaitSignal && op.EndedAt == nil {
-				sent = w.Signal(svc.Id, op.Text) == nil || sent
-			}
+		if op := waitsForSignal(v.Rollout(svc.RolloutId)); op != nil {
+			sent = w.Signal(svc.Id, op.Text) == nil || sent
 		}
 	}
 	return sent
@@ -272,7 +267,7 @@ func planned(v state.View, r *api.Rollout, now time.Time) *api.PlannedRollout {
 	p := &api.PlannedRollout{
 		Service: r.ServiceId, Strategy: r.Policy.GetStrategy(), Outcome: r.Outcome, Reason: r.Reason,
 	}
-	end := timestamppb.New(now)
+	end := cmp.Or(r.EndedAt, timestamppb.New(now))
 	for _, op := range r.Journal {
 		op = proto.CloneOf(op)
 		op.BegunAt, op.EndedAt, op.Deadline, op.Nodes, op.Places = nil, nil, nil, nil, nil
@@ -280,9 +275,6 @@ func planned(v state.View, r *api.Rollout, now time.Time) *api.PlannedRollout {
 			s.At = nil
 		}
 		p.Ops = append(p.Ops, op)
-	}
-	if r.EndedAt != nil {
-		end = r.EndedAt
 	}
 	if len(r.Journal) > 0 {
 		p.Takes = durationpb.New(end.AsTime().Sub(r.Journal[0].BegunAt.AsTime()))

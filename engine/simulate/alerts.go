@@ -11,6 +11,7 @@ import (
 	"orch/engine/monitor/event"
 	"orch/engine/monitor/webhook"
 	"orch/engine/state"
+	"orch/internal/span"
 )
 
 // alerts checks the alerts that are due, if the Play watches them. It returns next, or an earlier time at which one is.
@@ -28,9 +29,7 @@ func (r *run) alerts(next time.Time) (time.Time, error) {
 			if err != nil {
 				return next, err
 			}
-			if next.IsZero() || due.Before(next) {
-				next = due
-			}
+			next = span.Earlier(next, due)
 		}
 	}
 	return next, nil

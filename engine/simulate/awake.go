@@ -58,12 +58,5 @@ func (w *World) awake() []string {
 			w.roused[run.NodeId] = true
 		}
 	}
-	var ids []string
-	for id := range w.roused {
-		if w.agents[id] != nil {
-			ids = append(ids, id)
-		}
-	}
-	slices.Sort(ids)
-	return ids
+	return slices.DeleteFunc(sortedKeys(w.roused), func(id string) bool { return w.agents[id] == nil })
 }

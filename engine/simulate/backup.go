@@ -2,6 +2,7 @@ package simulate
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"orch/engine/api"
@@ -35,8 +36,7 @@ const stallTimeout = 5 * time.Minute
 func (w *World) AddTarget(name string, every time.Duration) error {
 	w.targets.planner = cmp.Or(w.targets.planner, &backup.Planner{})
 	t := &api.BackupTarget{Name: name, Url: "/" + name, Sealed: []byte{1}, ClusterEvery: Duration(every)}
-	_, err := w.Propose(&api.Command{Kind: &api.Command_PutBackupTarget{PutBackupTarget: t}})
-	return err
+	return w.commit(&api.Command{Kind: &api.Command_PutBackupTarget{PutBackupTarget: t}})
 }
 
 // TargetFault makes the work on a target fail with a message, or never end if that is Hangs; "" repairs it.
@@ -84,12 +84,9 @@ func (w *World) nextBackups(v state.View, now time.Time) ([]*api.Command, time.T
 
 // nextStates is the leader's loop that does the runs of the cluster's state.
 func (w *World) nextStates(v state.View, _ time.Time) ([]*api.Command, time.Time) {
-	var runs []*api.BackupRun
-	for _, run := range v.OpenBackupRuns() {
-		if run.Subject == api.ClusterSubject {
-			runs = append(runs, run)
-		}
-	}
+	runs := slices.DeleteFunc(v.OpenBackupRuns(), func(run *api.BackupRun) bool {
+		return run.Subject != api.ClusterSubject
+	})
 	return w.targets.leader.do(w, nil, runs), w.targets.leader.next()
 }
 

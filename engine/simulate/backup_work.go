@@ -12,6 +12,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/backup"
+	"orch/internal/span"
 )
 
 // worker does the runs of a node, as agent/backup does, or those of the leader.
@@ -30,7 +31,7 @@ type chore struct {
 // doRuns works on the node's runs, and reports the steps that have ended.
 func (a *agent) doRuns(w *World) (worked bool, err error) {
 	for _, c := range a.worker.do(w, a, w.State.View().BackupRunsAt(a.node)) {
-		if _, err := w.Propose(c); err != nil {
+		if err := w.commit(c); err != nil {
 			return true, err
 		}
 		worked = true
@@ -63,8 +64,8 @@ func (k *worker) do(w *World, a *agent, runs []*api.BackupRun) (commands []*api.
 // next returns when a step ends next, or zero.
 func (k *worker) next() (at time.Time) {
 	for _, c := range k.chores {
-		if c.work != nil && !c.ends.IsZero() && (at.IsZero() || c.ends.Before(at)) {
-			at = c.ends
+		if c.work != nil {
+			at = span.Earlier(at, c.ends)
 		}
 	}
 	return at

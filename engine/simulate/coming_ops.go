@@ -101,8 +101,7 @@ func (w *World) passChecks(stack string) error {
 	if len(reports) == 0 {
 		return nil
 	}
-	_, err := w.Propose(&api.Command{Kind: &api.Command_Reports{Reports: &api.Reports{Reports: reports}}})
-	return err
+	return w.commit(&api.Command{Kind: &api.Command_Reports{Reports: &api.Reports{Reports: reports}}})
 }
 
 // withoutResults returns a copy of a simulated op without what the simulation has made up.

@@ -9,6 +9,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/api/volumeop"
+	"orch/internal/span"
 )
 
 // Data is how large a volume is, and how fast it changes.
@@ -139,8 +140,8 @@ func (a *agent) end(w *World, row *api.Volume, j *job) {
 // nextJob returns when a job of the agent ends next, or zero.
 func (a *agent) nextJob() (at time.Time) {
 	for _, j := range a.keeper.jobs {
-		if !j.ended && (at.IsZero() || j.ends.Before(at)) {
-			at = j.ends
+		if !j.ended {
+			at = span.Earlier(at, j.ends)
 		}
 	}
 	return at

@@ -96,9 +96,7 @@ func task(v state.View, before, after *api.Task) string {
 		text = "  " + after.Id + " unready: " + after.Status.Message
 	}
 	if w := after.Wait; w != nil && w.Reason != before.GetWait().GetReason() {
-		if text == "" {
-			text = "? " + after.Id
-		}
+		text = cmp.Or(text, "? "+after.Id)
 		text += ": " + w.Reason
 	}
 	return text

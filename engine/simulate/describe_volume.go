@@ -99,18 +99,3 @@ func (w *World) ShowVolumes() string {
 	}
 	return out.String()
 }
-
-// ShowDisks returns what the disks really hold, and who has written it, as text.
-func (w *World) ShowDisks() string {
-	var out strings.Builder
-	for _, c := range w.Copies() {
-		var writers []string
-		for _, write := range c.Writes {
-			if !slices.Contains(writers, write.By) {
-				writers = append(writers, write.By)
-			}
-		}
-		fmt.Fprintf(&out, "%s: %s: %s\n", c.Host, c.Name, cmp.Or(strings.Join(writers, " "), "empty"))
-	}
-	return out.String()
-}

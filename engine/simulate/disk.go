@@ -3,6 +3,7 @@ package simulate
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -134,14 +135,10 @@ func (w *World) Copies() (all []*Copy) {
 	return all
 }
 
-func (d *disk) sorted() (all []*Copy) {
-	for _, c := range d.copies {
-		all = append(all, c)
-	}
-	slices.SortFunc(all, func(a, b *Copy) int {
+func (d *disk) sorted() []*Copy {
+	return slices.SortedFunc(maps.Values(d.copies), func(a, b *Copy) int {
 		return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.runtime, b.runtime))
 	})
-	return all
 }
 
 // PutCopy creates a volume of Docker without labels, or a folder if name is a path, as an operator would. It has one

@@ -6,6 +6,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"orch/engine/api"
+	"orch/internal/span"
 )
 
 // Fate is how a task behaves. With the zero value it is ready at once and stays so. World.Fate
@@ -43,26 +44,26 @@ func (f Fate) befalls(w *World, st *api.TaskStatus) (next *api.TaskStatus, decid
 		case f.Crash != nil && f.Early:
 			return w.to(st, api.TaskState_TASK_STATE_FAILED, crashed), true
 		case f.Never || f.Start > 0 && w.Now.Before(st.StartedAt.AsTime().Add(f.Start)):
-			return withMessage(st, firstGood, false), true
+			return withMessage(st, firstGood), true
 		}
 	case api.TaskState_TASK_STATE_RUNNING:
 		if f.Crash != nil && !w.Now.Before(st.ReadySince.AsTime().Add(*f.Crash)) {
 			return w.to(st, api.TaskState_TASK_STATE_FAILED, crashed), true
 		}
 		if f.Sick != nil && !w.Now.Before(st.ReadySince.AsTime().Add(*f.Sick)) {
-			return withMessage(st, sick, false), true
+			return withMessage(st, sick), true
 		}
 	}
 	return nil, false
 }
 
 // withMessage returns st with another message, or nil if it has it already.
-func withMessage(st *api.TaskStatus, message string, ready bool) *api.TaskStatus {
-	if st.Message == message && st.Ready == ready {
+func withMessage(st *api.TaskStatus, message string) *api.TaskStatus {
+	if st.Message == message && !st.Ready {
 		return nil
 	}
 	st = proto.CloneOf(st)
-	st.Message, st.Ready, st.Slow = message, ready, false
+	st.Message, st.Ready, st.Slow = message, false, false
 	return st
 }
 
@@ -73,8 +74,8 @@ func (f Fate) due(st *api.TaskStatus) (at time.Time) {
 		return st.StartedAt.AsTime().Add(f.Start)
 	case st.State == api.TaskState_TASK_STATE_RUNNING && st.ReadySince != nil:
 		for _, d := range []*time.Duration{f.Crash, f.Sick} {
-			if d != nil && (at.IsZero() || st.ReadySince.AsTime().Add(*d).Before(at)) {
-				at = st.ReadySince.AsTime().Add(*d)
+			if d != nil {
+				at = span.Earlier(at, st.ReadySince.AsTime().Add(*d))
 			}
 		}
 	}

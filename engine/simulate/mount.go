@@ -1,6 +1,7 @@
 package simulate
 
 import (
+	"maps"
 	"path"
 
 	"orch/engine/api"
@@ -108,9 +109,7 @@ func (a *agent) writeAll(w *World) {
 func (w *World) Mounted() map[string][]Use {
 	all := map[string][]Use{}
 	for _, a := range w.agents {
-		for task, uses := range a.keeper.mounted {
-			all[task] = uses
-		}
+		maps.Copy(all, a.keeper.mounted)
 	}
 	return all
 }

@@ -18,9 +18,7 @@ import (
 // another id and keeps its name and its disk.
 func (w *World) NodeUp(n *api.Node) error {
 	n = proto.CloneOf(n)
-	if n.Name == "" {
-		n.Name = n.Id
-	}
+	n.Name = cmp.Or(n.Name, n.Id)
 	was := func(r *api.RemovedNode) bool { return r.Id == n.Id }
 	for w.removed[n.Id] || slices.ContainsFunc(w.State.View().Cluster().GetRemoved(), was) {
 		n.Id += "'"
@@ -29,20 +27,13 @@ func (w *World) NodeUp(n *api.Node) error {
 		w.agents[n.Id].down = false
 		w.agents[n.Id].reconnect(w)
 		up := &api.SetNode{Id: n.Id, Status: api.NodeUp, StatusReasonPhrase: phrase.AgentCameBack}
-		_, err := w.Propose(&api.Command{Kind: &api.Command_SetNode{SetNode: up}})
-		return err
+		return w.commit(&api.Command{Kind: &api.Command_SetNode{SetNode: up}})
 	}
 	n.Status, n.StatusSince = api.NodeUp, timestamppb.New(w.Now)
 	n.CreatedAt = cmp.Or(n.CreatedAt, n.StatusSince)
-	if n.Availability == "" {
-		n.Availability = api.NodeActive
-	}
-	if n.Role == "" {
-		n.Role = api.RoleAgent
-	}
-	if n.Facts == nil {
-		n.Facts = &api.NodeFacts{CpusMilli: 8000, Memory: 16 << 30}
-	}
+	n.Availability = cmp.Or(n.Availability, api.NodeActive)
+	n.Role = cmp.Or(n.Role, api.RoleAgent)
+	n.Facts = cmp.Or(n.Facts, &api.NodeFacts{CpusMilli: 8000, Memory: 16 << 30})
 	if n.Facts.Runtimes == nil {
 		n.Facts.Runtimes = []*api.RuntimeFacts{{Name: api.RuntimeDocker}, {Name: api.RuntimeProcess}}
 		n.Facts.CommandSet, n.Facts.Restic = api.CommandSet, Restic
@@ -64,24 +55,19 @@ func (w *World) NodeUp(n *api.Node) error {
 	if w.hasVolumes { // the leader waits for its first report
 		a.reconnect(w)
 	}
-	_, err := w.Propose(&api.Command{Kind: &api.Command_PutNode{PutNode: n}})
-	return err
+	return w.commit(&api.Command{Kind: &api.Command_PutNode{PutNode: n}})
 }
 
 // NodeDown disconnects a node; its tasks run on.
 func (w *World) NodeDown(name string) error {
-	id := w.node(name)
-	w.agents[id].down = true
+	w.Cut(name)
 	w.review()
-	down := &api.SetNode{Id: id, Status: api.NodeDown, StatusReasonPhrase: phrase.HeartbeatsEnded}
-	_, err := w.Propose(&api.Command{Kind: &api.Command_SetNode{SetNode: down}})
-	return err
+	return w.NodeSet(name, &api.SetNode{Status: api.NodeDown, StatusReasonPhrase: phrase.HeartbeatsEnded})
 }
 
 // NodeRemove removes a node from the cluster.
 func (w *World) NodeRemove(name string) error {
-	_, err := w.Propose(&api.Command{Kind: &api.Command_RemoveNode{RemoveNode: &api.RemoveNode{Id: w.node(name)}}})
-	return err
+	return w.commit(&api.Command{Kind: &api.Command_RemoveNode{RemoveNode: &api.RemoveNode{Id: w.node(name)}}})
 }
 
 // dropAgents ends the agents of the nodes that an entry has removed.
@@ -100,8 +86,7 @@ func (w *World) Abandon(name string) error {
 	for _, gone := range w.State.View().Cluster().GetRemoved() {
 		if gone.Name == name {
 			remove := &api.RemoveNode{Id: gone.Id, AbandonVolumes: true}
-			_, err := w.Propose(&api.Command{Kind: &api.Command_RemoveNode{RemoveNode: remove}})
-			return err
+			return w.commit(&api.Command{Kind: &api.Command_RemoveNode{RemoveNode: remove}})
 		}
 	}
 	return fmt.Errorf("no node %q was removed", name)
@@ -110,18 +95,12 @@ func (w *World) Abandon(name string) error {
 // NodeSet changes a node, as operators do.
 func (w *World) NodeSet(name string, s *api.SetNode) error {
 	s.Id = w.node(name)
-	_, err := w.Propose(&api.Command{Kind: &api.Command_SetNode{SetNode: s}})
-	return err
+	return w.commit(&api.Command{Kind: &api.Command_SetNode{SetNode: s}})
 }
 
 // node returns the id of the node of that name.
 func (w *World) node(name string) string {
-	for _, n := range w.State.View().Nodes() {
-		if n.Name == name {
-			return n.Id
-		}
-	}
-	return name
+	return cmp.Or(w.State.View().NodeNamed(name).GetId(), name)
 }
 
 // Rebalance requests the moves that `orch rebalance` would, and returns them.

@@ -32,12 +32,7 @@ func Loss(
 		}
 		return ctx.Err()
 	}
-	var before []*api.Task
-	for _, t := range v.TasksOn(w.node(node)) {
-		if state.Wanted(t) {
-			before = append(before, t)
-		}
-	}
+	before := slices.DeleteFunc(v.TasksOn(w.node(node)), func(t *api.Task) bool { return !state.Wanted(t) })
 	if err := w.NodeDown(node); err != nil {
 		return nil, 0, err
 	}

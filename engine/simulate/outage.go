@@ -57,7 +57,7 @@ func (a *agent) withoutDocker(w *World, t *api.Task) *api.TaskStatus {
 		return a.local[t.Id]
 	case started && !state.Ended(real.State):
 		if t.Desired == api.TaskDesired_TASK_DESIRED_STOP && (t.Drained || w.Followed == nil) {
-			a.local[t.Id] = cmp.Or(withMessage(real, "cannot stop it: "+noDocker, false), real)
+			a.local[t.Id] = cmp.Or(withMessage(real, "cannot stop it: "+noDocker), real)
 		}
 		return a.local[t.Id]
 	}

@@ -18,6 +18,7 @@ import (
 	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
+	"orch/internal/span"
 )
 
 // Play is a release to simulate, on a cluster that has converged to an older one before.
@@ -177,10 +178,8 @@ func (p *Play) version(t *api.Task) Version {
 
 // VersionOf returns the version of a service in a stack, or "" if the stack doesn't have it.
 func VersionOf(s *api.StackSpec, service string) string {
-	for _, svc := range s.GetServices() {
-		if svc.Name == service {
-			return spec.Version(svc.Task)
-		}
+	if svc := spec.Find(s.GetServices(), service); svc != nil {
+		return spec.Version(svc.Task)
 	}
 	return ""
 }
@@ -206,8 +205,7 @@ func (w *World) why(rel *api.Release) string {
 // Run plays the release on a copy of a steady world, until it has ended or waits for an operator.
 func (p *Play) Run(ctx context.Context, steady *World) (*Played, error) {
 	w := From(steady.State.View(), steady.Now)
-	again := *p
-	p = &again
+	p = new(*p)
 	r := &run{Play: p, World: w, started: w.Now.Add(p.leadIn()), down: map[string]bool{}, killed: map[string]bool{}}
 	p.meters = map[string]*meter{}
 	for service, rate := range p.Load {
@@ -363,9 +361,7 @@ func (r *run) outside() (did bool, next time.Time, err error) {
 		if !r.Now.Before(at) {
 			return true
 		}
-		if next.IsZero() || at.Before(next) {
-			next = at
-		}
+		next = span.Earlier(next, at)
 		return false
 	}
 	for name, after := range r.Down {

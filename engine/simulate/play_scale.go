@@ -11,6 +11,7 @@ import (
 	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
+	"orch/internal/span"
 )
 
 // LeadIn is how long autoscale works on the older release of a Play, so that its counts fit the load at the start.
@@ -42,7 +43,7 @@ func (r *run) scaleOlder(ctx context.Context) error {
 	}
 	r.tick = r.Now.Add(api.LoadInterval)
 	for r.Now.Before(r.started) {
-		if err := cmp.Or(r.advance(ctx, earliest(r.started, r.nextWake())), r.Settle()); err != nil {
+		if err := cmp.Or(r.advance(ctx, span.Earlier(r.started, r.nextWake())), r.Settle()); err != nil {
 			return err
 		}
 	}
@@ -66,7 +67,7 @@ func (r *run) advance(ctx context.Context, until time.Time) error {
 		if err := cmp.Or(r.autoscale(), tooLong(ctx)); err != nil || r.Entries != entries {
 			return err
 		}
-		r.flow(earliest(until, r.tick))
+		r.flow(span.Earlier(until, r.tick))
 	}
 	return nil
 }
@@ -120,8 +121,7 @@ func (r *run) wakeUp(service string) error {
 	v := r.State.View()
 	for _, n := range v.Nodes() {
 		if n.Status == api.NodeUp && state.IsAsleep(v.Service(service)) {
-			_, err := r.Propose(scale.Wake(service, phrase.ScaleRequest(n.Name)))
-			return err
+			return r.commit(scale.Wake(service, phrase.ScaleRequest(n.Name)))
 		}
 	}
 	return nil
@@ -138,12 +138,4 @@ func (r *run) failOver() {
 	for _, l := range r.loaded {
 		l.scaler = scale.Scaler{}
 	}
-}
-
-// earliest returns the earlier of two times, unless that is the second and zero.
-func earliest(a, b time.Time) time.Time {
-	if b.IsZero() || a.Before(b) {
-		return a
-	}
-	return b
 }

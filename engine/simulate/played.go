@@ -80,14 +80,9 @@ func newPlayed(p *Play, w *World) *Played {
 			}
 		}
 	}
-	for _, svc := range p.After.Spec.Services {
-		if VersionOf(p.Before.Spec, svc.Name) == "" { // a new service is never unavailable
-			out.Services[svc.Name].least = 0
-		}
-	}
-	for _, svc := range p.Before.Spec.Services {
-		if VersionOf(p.After.Spec, svc.Name) == "" {
-			out.Services[svc.Name].least = 0
+	for name, s := range out.Services { // a service that is new or removed is never unavailable
+		if VersionOf(p.Before.Spec, name) == "" || VersionOf(p.After.Spec, name) == "" {
+			s.least = 0
 		}
 	}
 	return out

@@ -49,27 +49,13 @@ func (w *World) ApplySource(from Source, cause string) (state.Result, error) {
 	}}})
 }
 
-// Repeat commits a kept release again, as a rollback does.
-func (w *World) Repeat(r *api.Release, cause string) (state.Result, error) {
-	versions := map[string]string{}
-	for _, svc := range r.Spec.Services {
-		versions[svc.Name] = spec.Version(svc.Task)
-	}
-	return w.Propose(&api.Command{Kind: &api.Command_PutRelease{PutRelease: &api.PutRelease{
-		Release:  &api.Release{Stack: r.Stack, Spec: r.Spec, CausePhrase: phrase.Quote(cause), Repeats: r.Number},
-		Versions: versions, BaseRelease: w.State.View().Stack(r.Stack).GetRelease(),
-	}}})
-}
-
 // Signal sends a signal, as `orch rollout signal` does.
 func (w *World) Signal(service, signal string) error {
 	s := &api.SignalRollout{ServiceId: service, Signal: signal, By: "ann"}
-	_, err := w.Propose(&api.Command{Kind: &api.Command_SignalRollout{SignalRollout: s}})
-	return err
+	return w.commit(&api.Command{Kind: &api.Command_SignalRollout{SignalRollout: s}})
 }
 
 // SetStack stops, starts or removes a stack.
 func (w *World) SetStack(name, action string) error {
-	_, err := w.Propose(&api.Command{Kind: &api.Command_SetStack{SetStack: &api.SetStack{Name: name, Action: action}}})
-	return err
+	return w.commit(&api.Command{Kind: &api.Command_SetStack{SetStack: &api.SetStack{Name: name, Action: action}}})
 }

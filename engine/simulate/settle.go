@@ -8,6 +8,7 @@ import (
 	"orch/engine/control"
 	"orch/engine/control/rollout"
 	"orch/engine/state"
+	"orch/internal/span"
 )
 
 // mostPasses bounds the passes at one instant in which no rollout advances; more mean that the cluster never comes to
@@ -101,15 +102,13 @@ func (w *World) pass() ([]*api.Changes, error) {
 	}
 	w.wake = time.Time{}
 	for _, at := range p.Wake {
-		if w.wake.IsZero() || at.Before(w.wake) {
-			w.wake = at
-		}
+		w.wake = span.Earlier(w.wake, at)
 	}
 	if w.NextWake != nil {
 		w.wake = w.NextWake()
 	}
 	for _, c := range p.Changes {
-		if _, err := w.Propose(&api.Command{Kind: &api.Command_Changes{Changes: c}}); err != nil {
+		if err := w.commit(&api.Command{Kind: &api.Command_Changes{Changes: c}}); err != nil {
 			return nil, err
 		}
 	}
@@ -123,22 +122,18 @@ func (w *World) Advance(d time.Duration) error {
 		if err := w.Settle(); err != nil {
 			return err
 		}
-		next := end
-		if at := w.nextWake(); !at.IsZero() && at.Before(next) {
-			next = at
-		}
 		if !w.Now.Before(end) {
 			return nil
 		}
-		w.Now = next
+		w.Now = span.Earlier(end, w.nextWake())
 	}
 }
 
 // nextWake returns when the leader or an agent is due next, or zero.
 func (w *World) nextWake() (next time.Time) {
 	soon := func(at time.Time) {
-		if at.After(w.Now) && (next.IsZero() || at.Before(next)) {
-			next = at
+		if at.After(w.Now) {
+			next = span.Earlier(next, at)
 		}
 	}
 	soon(w.wake)

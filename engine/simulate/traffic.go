@@ -1,6 +1,7 @@
 package simulate
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"sort"
@@ -10,6 +11,7 @@ import (
 	"orch/engine/control/rollout"
 	"orch/engine/spec"
 	"orch/engine/state"
+	"orch/internal/span"
 )
 
 // Response is how a task answers requests.
@@ -90,12 +92,9 @@ func (m *meter) count(version string, from, to time.Time) *api.TrafficCount {
 	first := sort.Search(len(m.sections), func(i int) bool { return m.sections[i].from.After(from) })
 	for i := max(first-1, 0); i < len(m.sections); i++ {
 		s := m.sections[i]
-		start, end := s.from, to
+		start, end := span.Later(s.from, from), to
 		if i+1 < len(m.sections) && m.sections[i+1].from.Before(end) {
 			end = m.sections[i+1].from
-		}
-		if start.Before(from) {
-			start = from
 		}
 		if !start.Before(end) {
 			continue
@@ -105,10 +104,7 @@ func (m *meter) count(version string, from, to time.Time) *api.TrafficCount {
 				continue
 			}
 			n := math.Round(f.share * m.rate.sum(start.Sub(m.started), end.Sub(m.started)))
-			latency := f.Latency
-			if latency == 0 {
-				latency = usualLatency
-			}
+			latency := cmp.Or(f.Latency, usualLatency)
 			sum.Requests += uint64(n)
 			sum.Failures += uint64(math.Round(n * f.Failed))
 			sum.Latency[api.LatencyBucket(latency)] += uint64(n)

@@ -12,6 +12,7 @@ import (
 	"orch/engine/volume"
 	"orch/engine/volume/operation"
 	"orch/engine/volume/volumesnapshot"
+	"orch/internal/span"
 )
 
 // volumeLoops are the leader's loops for volumes, as engine/lead.go lists them.
@@ -37,13 +38,11 @@ func (w *World) tend() (worked bool, err error) {
 	}
 	for _, next := range append(loops, w.Loops...) {
 		commands, wake := next(w.State.View(), w.Now)
-		if !wake.IsZero() && (w.volumesWake.IsZero() || wake.Before(w.volumesWake)) {
-			w.volumesWake = wake
-		}
+		w.volumesWake = span.Earlier(w.volumesWake, wake)
 		for _, c := range commands {
 			worked = true
 			var refusal *state.Refusal
-			if _, err := w.Propose(c); err != nil && (!errors.As(err, &refusal) || refusal.Kind != state.Stale) {
+			if err := w.commit(c); err != nil && (!errors.As(err, &refusal) || refusal.Kind != state.Stale) {
 				return true, err
 			}
 		}
@@ -56,14 +55,12 @@ func (w *World) changeVolumes(c *api.ChangeVolumes) error {
 	if c == nil {
 		return nil
 	}
-	_, err := w.Propose(volume.Command(c))
-	return err
+	return w.commit(volume.Command(c))
 }
 
 // Upgrade raises the command set of the cluster to the newest.
 func (w *World) Upgrade() error {
 	w.CommandSet = 0
 	raise := &api.SetCluster{Version: state.CommandSet}
-	_, err := w.Propose(&api.Command{Kind: &api.Command_SetCluster{SetCluster: raise}})
-	return err
+	return w.commit(&api.Command{Kind: &api.Command_SetCluster{SetCluster: raise}})
 }

@@ -3,6 +3,7 @@ package simulate
 import (
 	"bytes"
 	"cmp"
+	"maps"
 	"slices"
 	"time"
 
@@ -92,7 +93,7 @@ func NewOlder(set uint32) *World {
 
 func withCluster(c *api.Cluster) *World {
 	w := empty(Epoch)
-	if _, err := w.Propose(&api.Command{Kind: &api.Command_PutCluster{PutCluster: c}}); err != nil {
+	if err := w.commit(&api.Command{Kind: &api.Command_PutCluster{PutCluster: c}}); err != nil {
 		panic(err)
 	}
 	return w
@@ -112,9 +113,7 @@ func (w *World) Propose(c *api.Command) (state.Result, error) {
 	if c.Time == nil {
 		c.Time = timestamppb.New(w.Now)
 	}
-	if c.Version == 0 {
-		c.Version = cmp.Or(w.CommandSet, state.CommandSet)
-	}
+	c.Version = cmp.Or(c.Version, w.CommandSet, state.CommandSet)
 	c = state.ForSet(c, c.Version)
 	w.index++
 	w.Entries++
@@ -129,6 +128,12 @@ func (w *World) Propose(c *api.Command) (state.Result, error) {
 		return r, w.Committed(w.State.View(), r.Deltas)
 	}
 	return r, nil
+}
+
+// commit is Propose for callers that don't need the result.
+func (w *World) commit(c *api.Command) error {
+	_, err := w.Propose(c)
+	return err
 }
 
 // KillLeader drops everything that isn't in the log: a new engine continues from the old one's
@@ -148,14 +153,7 @@ func (w *World) KillLeader() error {
 	return w.State.Restore(&snapshot)
 }
 
-func sortedKeys[T any](m map[string]T) []string {
-	keys := make([]string, 0, len(m))
-	for k := range m {
-		keys = append(keys, k)
-	}
-	slices.Sort(keys)
-	return keys
-}
+func sortedKeys[T any](m map[string]T) []string { return slices.Sorted(maps.Keys(m)) }
 
 // Duration returns d as specs hold it.
 func Duration(d time.Duration) *durationpb.Duration { return durationpb.New(d) }

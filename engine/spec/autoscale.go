@@ -1,6 +1,7 @@
 package spec
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -54,12 +55,8 @@ func normalizeAutoscale(s *api.ServiceSpec) {
 		return
 	}
 	s.Replicas = FirstCount(a)
-	if a.DownAfter == nil {
-		a.DownAfter = durationpb.New(defaultDownAfter)
-	}
-	if a.WarmUp == nil {
-		a.WarmUp = durationpb.New(defaultWarmUp)
-	}
+	a.DownAfter = cmp.Or(a.DownAfter, durationpb.New(defaultDownAfter))
+	a.WarmUp = cmp.Or(a.WarmUp, durationpb.New(defaultWarmUp))
 }
 
 // autoscaleFields rewrites the changed fields of a service as its playbook has them: autoscale is a value of replicas,

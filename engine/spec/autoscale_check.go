@@ -1,6 +1,7 @@
 package spec
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -72,7 +73,7 @@ func (v *validator) autoscale(s *api.ServiceSpec) {
 		return
 	}
 	refuse := func(format string, args ...any) {
-		v.problem(firstOf(a.Origin, s.Origin), "service %q: %s", s.Name, fmt.Sprintf(format, args...))
+		v.problem(cmp.Or(a.Origin, s.Origin), "service %q: %s", s.Name, fmt.Sprintf(format, args...))
 	}
 	switch _, why := AutoscaleConflict(a); {
 	case s.Mode != api.ModeReplicated:

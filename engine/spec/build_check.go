@@ -31,7 +31,7 @@ var otherArchitectures = map[string]string{
 // ParsePlatform returns the full name of a platform: "linux/arm64" for "arm64", "aarch64" or "linux/arm64/v8".
 func ParsePlatform(s string) (platform string, ok bool) {
 	arch := strings.TrimPrefix(s, "linux/")
-	arch = firstOf(otherArchitectures[arch], arch)
+	arch = cmp.Or(otherArchitectures[arch], arch)
 	return "linux/" + arch, slices.Contains(architectures, arch)
 }
 

@@ -1,6 +1,7 @@
 package spec
 
 import (
+	"slices"
 	"strings"
 
 	"orch/engine/api"
@@ -22,12 +23,9 @@ func Contradict(a, b *api.ServiceSpec) bool {
 
 // NamesOneNode reports whether the constraints of a service allow only one node in any cluster.
 func NamesOneNode(svc *api.ServiceSpec) bool {
-	for _, t := range plainTerms(svc) {
-		if t.op == "==" && NodeValue(&api.Node{Id: "unique", Name: "unique"}, t.key) != "" {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(plainTerms(svc), func(t term) bool {
+		return t.op == "==" && NodeValue(&api.Node{Id: "unique", Name: "unique"}, t.key) != ""
+	})
 }
 
 func plainTerms(svc *api.ServiceSpec) (all []term) {

@@ -1,6 +1,8 @@
 package spec
 
 import (
+	"cmp"
+
 	"orch/engine/api"
 )
 
@@ -42,7 +44,7 @@ func (v *validator) copies() {
 			if copies == "" {
 				continue
 			}
-			kind, origin, isPinned := "folder", firstOf(m.Origin, svc.Origin), mayHoldData(m)
+			kind, origin, isPinned := "folder", cmp.Or(m.Origin, svc.Origin), mayHoldData(m)
 			if m.Type == api.MountVolume {
 				kind, isPinned = "volume", IsLocal(DeclaredVolume(v.spec, m.Source))
 			}

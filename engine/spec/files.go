@@ -1,6 +1,7 @@
 package spec
 
 import (
+	"cmp"
 	"io/fs"
 	"path"
 	"strings"
@@ -48,7 +49,7 @@ func (v *validator) files() {
 		for _, m := range s.Task.GetMounts() {
 			for _, flag := range m.Flags {
 				if !api.IsTmpfsFlag(flag) {
-					v.problem(firstOf(m.Origin, s.Origin), "service %q: tmpfs has no option %q", s.Name, flag)
+					v.problem(cmp.Or(m.Origin, s.Origin), "service %q: tmpfs has no option %q", s.Name, flag)
 				}
 			}
 		}

@@ -1,6 +1,7 @@
 package spec
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/hex"
@@ -108,12 +109,9 @@ func has(m protoreflect.Message, f protoreflect.FieldDescriptor) bool {
 		return m.Has(f)
 	}
 	part := m.Get(f).Message()
-	for _, g := range byNumber(part.Descriptor().Fields()) {
-		if g.Name() != originField && has(part, g) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(byNumber(part.Descriptor().Fields()), func(g protoreflect.FieldDescriptor) bool {
+		return g.Name() != originField && has(part, g)
+	})
 }
 
 // byNumber returns the fields in the order of their numbers; schemas declare them so already,
@@ -133,11 +131,6 @@ func sortedKeys(m protoreflect.Map) []protoreflect.MapKey {
 		keys = append(keys, k)
 		return true
 	})
-	slices.SortFunc(keys, func(a, b protoreflect.MapKey) int {
-		if a.String() < b.String() {
-			return -1
-		}
-		return 1
-	})
+	slices.SortFunc(keys, func(a, b protoreflect.MapKey) int { return cmp.Compare(a.String(), b.String()) })
 	return keys
 }

@@ -8,14 +8,7 @@ import (
 )
 
 // Isolated returns why a node can't connect to its containers, or "" if it can.
-func Isolated(n *api.Node) string {
-	for _, r := range n.GetFacts().GetRuntimes() {
-		if r.Name == api.RuntimeDocker {
-			return r.Isolated
-		}
-	}
-	return ""
-}
+func Isolated(n *api.Node) string { return Runtime(n, api.RuntimeDocker).GetIsolated() }
 
 // HasNetworkCheck reports whether a task or one of its sidecars has a health check that connects to its container.
 func HasNetworkCheck(t *api.TaskSpec) bool {
@@ -30,7 +23,5 @@ const PodmanLimits = "volume(owner = ...) has no effect, `orch volume ls` and `o
 
 // HasPodman reports whether Podman stands in for Docker on a node.
 func HasPodman(n *api.Node) bool {
-	return slices.ContainsFunc(n.GetFacts().GetRuntimes(), func(r *api.RuntimeFacts) bool {
-		return r.Name == api.RuntimeDocker && strings.HasPrefix(r.Version, api.PodmanVersionPrefix)
-	})
+	return strings.HasPrefix(Runtime(n, api.RuntimeDocker).GetVersion(), api.PodmanVersionPrefix)
 }

@@ -9,12 +9,10 @@ import (
 
 // NodePlatform returns the platform of a node's containers, such as linux/arm64, or "" if it hasn't reported one yet.
 func NodePlatform(n *api.Node) string {
-	facts := n.GetFacts()
-	for _, r := range facts.GetRuntimes() {
-		if r.Name == api.RuntimeDocker && r.Platform != "" {
-			return r.Platform
-		}
+	if platform := Runtime(n, api.RuntimeDocker).GetPlatform(); platform != "" {
+		return platform
 	}
+	facts := n.GetFacts()
 	if facts.GetOs() == "" || facts.GetArch() == "" {
 		return ""
 	}

@@ -1,6 +1,7 @@
 package spec
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -42,11 +43,11 @@ func References(s *api.StackSpec) []Reference {
 			}
 		}
 		for _, d := range svc.DependsOn {
-			add(Reference{To: d.Service, Condition: d.Condition, Role: d.Role, Origin: firstOf(d.Origin, svc.Origin)})
+			add(Reference{To: d.Service, Condition: d.Condition, Role: d.Role, Origin: cmp.Or(d.Origin, svc.Origin)})
 		}
 		for _, r := range svc.Routes {
 			if a := r.ForwardAuth; a != nil {
-				add(Reference{To: a.Service, Port: a.Port, Auth: true, Origin: firstOf(r.Origin, svc.Origin)})
+				add(Reference{To: a.Service, Port: a.Port, Auth: true, Origin: cmp.Or(r.Origin, svc.Origin)})
 			}
 		}
 		read := func(text, origin string) {
@@ -60,7 +61,7 @@ func References(s *api.StackSpec) []Reference {
 		}
 		for _, ref := range svc.GetTask().GetConfigs() {
 			if c := Find(s.Configs, ref.Name); c != nil {
-				read(string(c.Content), firstOf(c.Origin, svc.Origin))
+				read(string(c.Content), cmp.Or(c.Origin, svc.Origin))
 			}
 		}
 	}
@@ -100,7 +101,7 @@ func (v *validator) networks() {
 		}
 	}
 	for _, n := range v.spec.Networks {
-		origin := firstOf(n.Origin, v.spec.Origin)
+		origin := cmp.Or(n.Origin, v.spec.Origin)
 		stack, name := SplitServiceID(n.Name)
 		switch why := subnetProblem(n.Subnet); {
 		case !Elsewhere(n.Name) && n.External && n.Shared:

@@ -1,6 +1,7 @@
 package spec
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -48,7 +49,7 @@ func (v *validator) roles(s *api.ServiceSpec) {
 	}
 	seen := map[string]bool{}
 	for _, r := range s.Task.Roles {
-		origin := firstOf(r.Check.GetOrigin(), s.Origin)
+		origin := cmp.Or(r.Check.GetOrigin(), s.Origin)
 		if err := CheckRoleName(r.Name); err != nil {
 			v.problem(origin, "service %q: role name %q: %v", s.Name, r.Name, err)
 		}
@@ -60,7 +61,7 @@ func (v *validator) roles(s *api.ServiceSpec) {
 			api.HealthHTTP, api.HealthTCP, api.HealthCmd)
 	}
 	for _, p := range s.Ports {
-		origin := firstOf(p.Origin, s.Origin)
+		origin := cmp.Or(p.Origin, s.Origin)
 		if why := PortRoleConflict(p); why != "" {
 			v.problem(origin, "service %q: port %d: %s", s.Name, p.Target, why)
 		} else if p.Role != "" && !seen[p.Role] {

@@ -29,10 +29,7 @@ func PublishesOnlyRoles(s *api.ServiceSpec) bool {
 // LacksRole says that a service doesn't declare a role, and which ones it does. It returns "" if the service has the
 // role, or if role is empty.
 func LacksRole(s *api.ServiceSpec, role string) string {
-	var names []string
-	for _, r := range s.GetTask().GetRoles() {
-		names = append(names, r.Name)
-	}
+	names := Names(s.GetTask().GetRoles())
 	switch {
 	case role == "" || FindRole(s.GetTask(), role) != nil:
 		return ""

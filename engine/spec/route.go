@@ -86,7 +86,7 @@ func RouteClash(a, b *api.RouteSpec) string {
 			// Redirects, and tasks that terminate TLS, take all paths of their name.
 			if name == other && (a.Path == b.Path || name != a.Host || other != b.Host ||
 				a.Tls == api.TLSPassthrough || b.Tls == api.TLSPassthrough) {
-				return name + cmp.Or(strings.TrimSuffix(a.Path, "/"), "")
+				return name + strings.TrimSuffix(a.Path, "/")
 			}
 		}
 	}
@@ -102,7 +102,7 @@ func (v *validator) routes() {
 	byName := map[string][]owned{}
 	for _, s := range v.spec.Services {
 		for _, r := range s.Routes {
-			origin := firstOf(r.Origin, s.Origin)
+			origin := cmp.Or(r.Origin, s.Origin)
 			v.route(s, r, origin)
 			v.takeOver(s, r, origin)
 			v.routeAccess(s, r, origin)

@@ -1,6 +1,7 @@
 package spec
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 
@@ -59,7 +60,7 @@ func Programs(s *api.StackSpec) *api.StackSpec {
 func (v *validator) sidecars(s *api.ServiceSpec) {
 	seen := map[string]bool{}
 	for _, side := range s.Task.GetSidecars() {
-		origin := firstOf(side.Origin, s.Origin)
+		origin := cmp.Or(side.Origin, s.Origin)
 		v.name("sidecar", side.Name, origin)
 		if seen[side.Name] {
 			v.problem(origin, "service %q: sidecar %q is declared twice", s.Name, side.Name)

@@ -1,6 +1,7 @@
 package spec
 
 import (
+	"cmp"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
@@ -14,9 +15,7 @@ import (
 // "reload" if they reload files, "in-place" if they don't notice, and "keeps-value" if a secret won't get
 // the length that it now has. The content of private configs is withheld, unless only a secret makes them private.
 func Changes(old, new *api.StackSpec) []*api.Change {
-	if old == nil {
-		old = &api.StackSpec{}
-	}
+	old = cmp.Or(old, &api.StackSpec{})
 	var all []*api.Change
 	if fields := Diff(stackOnly(old), stackOnly(new)); len(fields) > 0 && old.Name != "" {
 		all = append(all, &api.Change{

@@ -61,6 +61,14 @@ func Normalize(s *api.StackSpec) {
 
 func byName[T object](a, b T) int { return strings.Compare(a.GetName(), b.GetName()) }
 
+// Names returns the names of services, nodes or other messages, in their order.
+func Names[T interface{ GetName() string }](all []T) (names []string) {
+	for _, o := range all {
+		names = append(names, o.GetName())
+	}
+	return names
+}
+
 // Find returns the service, network, volume, secret or config of that name, or nil. It takes logarithmic time for one
 // that is in a normalized stack.
 func Find[T object](all []T, name string) (found T) {
@@ -172,7 +180,7 @@ func (v *validator) service(s *api.ServiceSpec) {
 	}
 	for _, m := range t.Mounts {
 		if m.Type == api.MountVolume && Find(v.spec.Volumes, m.Source) == nil {
-			v.problem(firstOf(m.Origin, s.Origin), "service %q: volume %q is not in the stack", s.Name, m.Source)
+			v.problem(cmp.Or(m.Origin, s.Origin), "service %q: volume %q is not in the stack", s.Name, m.Source)
 		}
 	}
 	for _, r := range t.Secrets {
@@ -207,22 +215,22 @@ func (v *validator) service(s *api.ServiceSpec) {
 		switch {
 		case Elsewhere(d.Service): // only the cluster knows it
 		case !ok:
-			v.problem(firstOf(d.Origin, s.Origin), "service %q depends on %q, which is not in the stack",
+			v.problem(cmp.Or(d.Origin, s.Origin), "service %q depends on %q, which is not in the stack",
 				s.Name, d.Service)
 		case d.Condition == api.ConditionDone && on.Mode != api.ModeJob:
-			v.problem(firstOf(d.Origin, s.Origin), "service %q waits until %q is done, but that is not a job",
+			v.problem(cmp.Or(d.Origin, s.Origin), "service %q waits until %q is done, but that is not a job",
 				s.Name, d.Service)
 		case LacksRole(on, d.Role) != "":
-			v.problem(firstOf(d.Origin, s.Origin), "service %q waits for a role, but %s", s.Name, LacksRole(on, d.Role))
+			v.problem(cmp.Or(d.Origin, s.Origin), "service %q waits for a role, but %s", s.Name, LacksRole(on, d.Role))
 		}
 		if d.Role != "" && d.Condition != api.ConditionReady {
-			v.problem(firstOf(d.Origin, s.Origin), "service %q can only wait for a role with ready()", s.Name)
+			v.problem(cmp.Or(d.Origin, s.Origin), "service %q can only wait for a role with ready()", s.Name)
 		}
 		if on.GetJob().GetOnDemand() {
-			v.problem(firstOf(d.Origin, s.Origin), "service %q waits for job %q, which runs only when a rollout "+
+			v.problem(cmp.Or(d.Origin, s.Origin), "service %q waits for job %q, which runs only when a rollout "+
 				"runs it: a rollout's own jobs need no depends_on", s.Name, d.Service)
 		}
-		v.oneOf(firstOf(d.Origin, s.Origin), "service", s.Name, "condition", d.Condition, "started", "ready", "done")
+		v.oneOf(cmp.Or(d.Origin, s.Origin), "service", s.Name, "condition", d.Condition, "started", "ready", "done")
 	}
 	v.jobs(s, "before", s.GetUpdate().GetBefore())
 	v.jobs(s, "after", s.GetUpdate().GetAfter())
@@ -236,11 +244,11 @@ func (v *validator) jobs(s *api.ServiceSpec, when string, names []string) {
 	for _, name := range names {
 		switch j, ok := v.services[name]; {
 		case !ok:
-			v.problem(firstOf(s.Update.Origin, s.Origin),
+			v.problem(cmp.Or(s.Update.Origin, s.Origin),
 				"service %q: its rollout runs job %q (%s), which is not in the stack: put it into jobs",
 				s.Name, name, when)
 		case j.Mode != api.ModeJob:
-			v.problem(firstOf(s.Update.Origin, s.Origin), "service %q: its rollout runs %q (%s), which is not a job",
+			v.problem(cmp.Or(s.Update.Origin, s.Origin), "service %q: its rollout runs %q (%s), which is not a job",
 				s.Name, name, when)
 		}
 	}
@@ -265,7 +273,7 @@ func (v *validator) ports() {
 			}
 			for _, o := range taken[a] {
 				if p.HostIp == "" || o.ip == "" || p.HostIp == o.ip {
-					v.problem(firstOf(p.Origin, s.Origin),
+					v.problem(cmp.Or(p.Origin, s.Origin),
 						"service %q publishes port %d/%s, which service %q already publishes",
 						s.Name, a.port, a.protocol, o.service)
 					break

@@ -8,6 +8,8 @@ import (
 	"runtime/debug"
 	"syscall"
 	"time"
+
+	"orch/internal/atomicfile"
 )
 
 // DamageError means that the log or a snapshot has lost content that the store needs. A wrong key, a newer format and
@@ -21,8 +23,7 @@ func (e *DamageError) Unwrap() error { return e.Err }
 
 // IsDamage reports whether err is or wraps a DamageError.
 func IsDamage(err error) bool {
-	var damage *DamageError
-	return errors.As(err, &damage)
+	return errors.As(err, new(*DamageError))
 }
 
 func damaged(format string, args ...any) error { return &DamageError{fmt.Errorf(format, args...)} }
@@ -84,7 +85,7 @@ func moveAside(dir string, paths ...string) (aside string, err error) {
 			os.Remove(aside) // only if it is empty
 			return "", fmt.Errorf("cannot set %s aside: %w", path, err)
 		}
-		if err := errors.Join(syncFolder(aside), syncFolder(filepath.Dir(path))); err != nil {
+		if err := errors.Join(atomicfile.Sync(aside), atomicfile.Sync(filepath.Dir(path))); err != nil {
 			return "", fmt.Errorf("cannot set %s aside: %w", path, err)
 		}
 	}
@@ -100,13 +101,5 @@ func newAside(dir string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return aside, errors.Join(syncFolder(parent), syncFolder(dir))
-}
-
-func syncFolder(path string) error {
-	f, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(f.Sync(), f.Close())
+	return aside, errors.Join(atomicfile.Sync(parent), atomicfile.Sync(dir))
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"log/slog"
+	"maps"
 	"regexp"
 	"sync"
 	"time"
@@ -39,11 +40,7 @@ func (l *lines) repeated(text []byte) bool {
 	key, now := string(what)+" "+string(about), time.Now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for k, at := range l.logged {
-		if now.Sub(at) >= repeatAfter {
-			delete(l.logged, k)
-		}
-	}
+	maps.DeleteFunc(l.logged, func(_ string, at time.Time) bool { return now.Sub(at) >= repeatAfter })
 	_, known := l.logged[key]
 	if !known {
 		l.logged[key] = now

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"orch/internal/atomicfile"
 )
 
 // Removal is the place in the log where an engine was removed from the voters.
@@ -65,7 +67,7 @@ func Reset(c Config, at Removal) (aside string, err error) {
 	if err := os.Rename(filepath.Join(fresh.Dir, logFile), filepath.Join(c.Dir, logFile)); err != nil {
 		return aside, fmt.Errorf("cannot create a new raft log: %w", err)
 	}
-	return aside, syncFolder(c.Dir)
+	return aside, atomicfile.Sync(c.Dir)
 }
 
 // removal returns the removal that the log was created for, or the zero value, and whether the log reaches it.

@@ -34,8 +34,6 @@ type Config struct {
 	Joins bool
 	// TrailingLogs is the number of entries kept after a snapshot; 0: 10240.
 	TrailingLogs uint64
-	// SnapshotThreshold is the number of entries between snapshots; 0: 8192.
-	SnapshotThreshold uint64
 	// Proposed, if set, is called with the time that each proposal has taken.
 	Proposed func(time.Duration)
 
@@ -88,9 +86,7 @@ func Open(c Config) (*Store, error) {
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}
-	if c.Timing == (Timing{}) {
-		c.Timing = defaultTiming
-	}
+	c.Timing = cmp.Or(c.Timing, defaultTiming)
 	f, err := openFiles(c)
 	if err != nil {
 		return nil, err
@@ -172,8 +168,8 @@ func (s *Store) start(c Config, join *joining) (err error) {
 	rc.CommitTimeout = c.Timing.Heartbeat * 2 / 5
 	rc.Logger = raftLogger(c.Logger)
 	rc.NotifyCh = s.resign.raftLeads
-	rc.SnapshotThreshold = or(c.SnapshotThreshold, 8192)
-	rc.TrailingLogs = or(c.TrailingLogs, 10240)
+	rc.SnapshotThreshold = 8192
+	rc.TrailingLogs = cmp.Or(c.TrailingLogs, 10240)
 	rc.ShutdownOnRemove = false
 	rc.MaxAppendEntries = 256
 	var trans raft.Transport = s.trans
@@ -218,14 +214,6 @@ func (s *Store) stand() {
 	if alone && s.raft.State() == raft.Follower {
 		s.trans.stand(s.id)
 	}
-}
-
-// or returns v, or otherwise if v is 0.
-func or(v, otherwise uint64) uint64 {
-	if v == 0 {
-		return otherwise
-	}
-	return v
 }
 
 // Bootstrap makes this engine the only voter of a new cluster. It does nothing if the store is part

@@ -47,11 +47,11 @@ func Diagnose(v state.View, row *api.Volume) Diagnosis {
 				"`orch volume adopt %[1]s --node NODE`; "+abandon)
 	case n == nil:
 		return say(api.VolumeStranded, "volume %[1]q is on node %[2]q, which was removed",
-			"join that host again, and it is recognized by its data; "+abandon)
+			"orch finds the data once you join that host again; "+abandon)
 	case n.Status != api.NodeUp:
 		d := say(api.VolumeUnreachable, "volume %[1]q is on node %[2]q, which is down",
-			"bring node %[2]s back; if its host has left the cluster, join it under another name as a worker and "+
-				"reapply its labels, and it is recognized by its data")
+			"bring node %[2]s back; if its host has left the cluster, orch finds the data once you join it again "+
+				"under another name, as a worker with the same labels")
 		if d.LastResort = fmt.Sprintf("; "+abandon, row.Id, row.NodeName); n.Availability == api.NodeDrain {
 			d.Problem += " and drained"
 		}

@@ -6,6 +6,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/state"
+	"orch/internal/span"
 )
 
 // reportTimeout is how long a node that has come back has to report an abandoned copy before that may be purged.
@@ -28,9 +29,7 @@ func expire(v state.View, now time.Time, mayExpire bool) (commands []*api.Comman
 			e.place(row, n)
 		case until.IsZero(), !mayExpire:
 		case now.Before(until):
-			if wake.IsZero() || until.Before(wake) {
-				wake = until
-			}
+			wake = span.Earlier(wake, until)
 		case n == nil, row.Kind != api.VolumeManaged:
 			e.forget(row)
 		case n.Status == api.NodeUp && state.KnowsRows(n) && !isLastResort(v, row) && len(borrowers(v, row)) == 0:

@@ -25,11 +25,7 @@ func Find(v state.View, r *api.VolumeRequest) ([]*api.Volume, error) {
 	}
 	all := v.Copies(r.Volume)
 	if len(all) == 0 {
-		var known []string
-		for _, row := range v.Volumes() {
-			known = append(known, row.Id)
-		}
-		return nil, NotFound(r.Volume, slices.Compact(known))
+		return nil, Unknown(v, r.Volume)
 	}
 	found := filter(all, func(c *api.Volume) bool {
 		return IsOn(c, r.Node) && (r.Generation == nil || c.Generation == *r.Generation)
@@ -38,6 +34,15 @@ func Find(v state.View, r *api.VolumeRequest) ([]*api.Volume, error) {
 		return nil, refuse(state.NotFound, "volume %q has no copy with %s; it has %s", r.Volume, asked(r), choices(all))
 	}
 	return found, nil
+}
+
+// Unknown returns the error for the id of a volume that has no row.
+func Unknown(v state.View, id string) error {
+	var known []string
+	for _, row := range v.Volumes() {
+		known = append(known, row.Id)
+	}
+	return NotFound(id, slices.Compact(known))
 }
 
 // NotFound returns the error for an id that isn't among the known ones.

@@ -17,7 +17,7 @@ func WriteFile(path string, content []byte, mode os.FileMode) error {
 	if err := replace(path, path+".new", mode, synced(writing(content))); err != nil {
 		return err
 	}
-	return syncDir(filepath.Dir(path))
+	return Sync(filepath.Dir(path))
 }
 
 // Write replaces the file at path with what fill writes, unless fill fails. It waits for the disk once instead of
@@ -64,11 +64,11 @@ func replace(path, tmp string, mode os.FileMode, fill func(*os.File) error) erro
 	return err
 }
 
-func syncDir(path string) error {
-	d, err := os.Open(path)
+// Sync returns once the content of a file, or the entries of a folder, are on the disk.
+func Sync(path string) error {
+	f, err := os.Open(path)
 	if err != nil {
 		return err
 	}
-	defer d.Close()
-	return d.Sync()
+	return errors.Join(f.Sync(), f.Close())
 }

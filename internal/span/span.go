@@ -1,4 +1,4 @@
-// Package span reads durations that may begin with a number of days, and writes short ones.
+// Package span reads durations that may begin with a number of days, writes short ones, and compares times.
 package span
 
 import (
@@ -52,4 +52,20 @@ func Coarse(d time.Duration) string {
 		return fmt.Sprintf("%dh", int(d.Hours()))
 	}
 	return fmt.Sprintf("%dd", int(d.Hours()/24))
+}
+
+// Earlier returns the earlier of two times, of which zero is never.
+func Earlier(a, b time.Time) time.Time {
+	if a.IsZero() || !b.IsZero() && b.Before(a) {
+		return b
+	}
+	return a
+}
+
+// Later returns the later of two times.
+func Later(a, b time.Time) time.Time {
+	if b.After(a) {
+		return b
+	}
+	return a
 }

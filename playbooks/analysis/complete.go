@@ -1,6 +1,7 @@
 package analysis
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -58,10 +59,7 @@ func Completions(d *Doc, offset int) []Completion {
 		}
 	}
 	for i := range all {
-		all[i].Span = span
-		if all[i].Insert == "" {
-			all[i].Insert = all[i].Label
-		}
+		all[i].Span, all[i].Insert = span, cmp.Or(all[i].Insert, all[i].Label)
 	}
 	slices.SortStableFunc(all, func(a, b Completion) int { return a.Rank - b.Rank })
 	return all

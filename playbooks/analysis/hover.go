@@ -58,12 +58,7 @@ func (c *cursor) keywordAt() *builtins.Param {
 	if f == nil {
 		return nil
 	}
-	for i := range f.Params {
-		if f.Params[i].Name == c.at.text {
-			return &f.Params[i]
-		}
-	}
-	return nil
+	return f.Param(c.at.text)
 }
 
 // explain returns the manual of a builtin: that of its table, or else what

@@ -13,9 +13,8 @@ type Place struct {
 
 // target is a declaration that identifiers refer to.
 type target struct {
-	doc   *Doc
-	id    *syntax.Ident
-	param *syntax.DefStmt // the function that it is a parameter of, or nil
+	doc *Doc
+	id  *syntax.Ident
 }
 
 // Definition returns where the name at an offset is declared. That of a loaded file is
@@ -84,7 +83,6 @@ func (t target) same(o target) bool {
 // module that it loads. A name in a load statement refers to that of the loaded module.
 func (d *Doc) eachUse(visit func(*syntax.Ident, target)) {
 	loaded := map[*syntax.Ident]target{} // by the identifier that declares it here
-	params := map[*syntax.Ident]*syntax.DefStmt{}
 	functions := map[*syntax.Ident][]variable{}
 	syntax.Walk(d.tree, func(n syntax.Node) bool {
 		switch n := n.(type) {
@@ -98,10 +96,6 @@ func (d *Doc) eachUse(visit func(*syntax.Ident, target)) {
 				visit(from, t)
 			})
 			return false
-		case *syntax.DefStmt:
-			for _, p := range d.params(n) {
-				params[p.id] = n
-			}
 		case *syntax.CallExpr:
 			d.eachKeyword(n, functions, visit)
 		case *syntax.Ident:
@@ -112,7 +106,7 @@ func (d *Doc) eachUse(visit func(*syntax.Ident, target)) {
 			if t, ok := loaded[b.First]; ok {
 				visit(n, t)
 			} else {
-				visit(n, target{doc: d, id: b.First, param: params[b.First]})
+				visit(n, target{doc: d, id: b.First})
 			}
 		}
 		return true
@@ -163,7 +157,7 @@ func (d *Doc) eachKeyword(
 		name := b.X.(*syntax.Ident) // the parser ensures it
 		for _, p := range params {
 			if p.id.Name == name.Name {
-				visit(name, target{doc: p.doc, id: p.id, param: p.param})
+				visit(name, target{doc: p.doc, id: p.id})
 			}
 		}
 	}

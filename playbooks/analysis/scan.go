@@ -81,11 +81,8 @@ func scan(text string, broken bool) (all []statement, comments []Span) {
 			i = end
 			continue
 		case r == '#':
-			if n := strings.IndexByte(text[i:], '\n'); n >= 0 {
-				end = i + n
-			} else {
-				end = len(text)
-			}
+			comment, _, _ := strings.Cut(text[i:], "\n")
+			end = i + len(comment)
 			comments = append(comments, Span{i, end})
 			i = end
 			continue

@@ -15,7 +15,6 @@ import (
 type value struct {
 	kind string         // its type as builtins.Attributes takes it; "" if unknown
 	fn   *builtins.Func // its table if it is a function or a documented attribute
-	at   *variable      // where it is declared, if a playbook does
 }
 
 // maxDepth limits how many variables valueOf follows, as they may refer to each other.
@@ -78,20 +77,18 @@ func builtin(name string) value {
 func (v variable) known(depth int) value {
 	origin, ok := v.origin()
 	if !ok {
-		return value{at: &v}
+		return value{}
 	}
 	d := origin.doc
 	switch {
 	case origin.def != nil:
-		return value{kind: "function", fn: d.tableOf(origin.def), at: &origin}
+		return value{kind: "function", fn: d.tableOf(origin.def)}
 	case origin.param != nil && origin.index == 0 && origin.value == nil:
-		return value{kind: firstParam(d, origin.param), at: &origin}
+		return value{kind: firstParam(d, origin.param)}
 	case origin.value == nil:
-		return value{at: &origin}
+		return value{}
 	}
-	found := d.valueOf(origin.value, d.offset(syntax.Start(origin.value)), depth)
-	found.at = &origin
-	return found
+	return d.valueOf(origin.value, d.offset(syntax.Start(origin.value)), depth)
 }
 
 // firstParam returns the type of a function's first parameter: "t" for tests, "r" for

@@ -16,10 +16,8 @@ var (
 
 // staticAddresses records the addresses that a service asks for.
 func (im *importer) staticAddresses(s *service) {
-	networks, _ := s.node["networks"].(map[string]any)
-	for _, n := range networks {
-		n, _ := n.(map[string]any)
-		if address, ok := im.vars.resolve(scalar(n["ipv4_address"])); ok && address != "" {
+	for _, n := range mapOf(s.node["networks"]) {
+		if address, ok := im.vars.resolve(scalar(mapOf(n)["ipv4_address"])); ok && address != "" {
 			im.static[address] = s
 		}
 	}
@@ -46,8 +44,7 @@ func (im *importer) hosts(name string, t text) text {
 // noteAddresses makes a note of each static address in the keys of a service that are passed on as they are.
 func (im *importer) noteAddresses(s *service) {
 	for _, key := range []string{"extra_hosts", "dns", "command", "entrypoint", "healthcheck"} {
-		value, _ := im.vars.resolve(scalar(s.node[key]))
-		for _, address := range ipv4.FindAllString(value, -1) {
+		for _, address := range ipv4.FindAllString(im.valueOf(s.node[key]), -1) {
 			if of := im.static[address]; of != nil {
 				im.note(below(s.path, key), "%s has the fixed address %s of %s, but orch chooses addresses, so only "+
 					"that service's name and aliases lead to it", key, address, of.as)

@@ -48,8 +48,7 @@ func (im *importer) checkBackupTypos(path []string, m map[string]any) {
 
 // backup returns the argument `backup` of the named volume at a path, or nil.
 func (im *importer) backup(root []string, definition any) node {
-	own, _ := definition.(map[string]any)
-	v, has := own[backupKey]
+	v, has := mapOf(definition)[backupKey]
 	at := below(root, backupKey)
 	given, _ := v.(map[string]any)
 	if target, isName := v.(text); isName {

@@ -41,7 +41,7 @@ func (im *importer) imageName(s *service) string {
 func (im *importer) build(s *service) bool {
 	at, named := below(s.path, "build"), scalar(s.node["image"]) != ""
 	var choice BuildChoice
-	if policy, _ := im.vars.resolve(scalar(s.node["pull_policy"])); named && policy != "build" {
+	if policy := im.valueOf(s.node["pull_policy"]); named && policy != "build" {
 		if choice = im.choiceOf(s); choice.Instead == "" {
 			im.note(at, "%s", choice.Note)
 			return false
@@ -98,11 +98,7 @@ func (im *importer) imageParam(s *service, otherwise string) text {
 	}
 	v := im.vars.named(name, im.place(at))
 	v.value, v.has, v.users = text(otherwise), true, []string{s.name}
-	t, err := im.vars.add(use{v: v})
-	if err != nil {
-		im.problem(at, "%v", err)
-	}
-	return t
+	return im.useAt(at, use{v: v})
 }
 
 // checkBuild returns the parts of a build that can't be params, or why build() can't do the same, with the way out.
@@ -123,8 +119,7 @@ func (im *importer) checkBuild(at []string, definition map[string]any) (*api.Bui
 		}
 	}
 	for _, x := range listOf(definition["platforms"]) {
-		name, _ := im.vars.resolve(scalar(x))
-		platform, ok := spec.ParsePlatform(name)
+		platform, ok := spec.ParsePlatform(im.valueOf(x))
 		if !ok {
 			return nil, fmt.Errorf("no node can have the platform %q: remove it", im.vars.source(scalar(x)))
 		}
@@ -224,10 +219,9 @@ func (im *importer) isSecretArg(p pair) bool {
 // secretSource returns the name of the project's secret that an element of a build's secrets uses, and its id.
 func (im *importer) secretSource(x any) (name, id string) {
 	if long, ok := x.(map[string]any); ok {
-		x = long["source"]
-		id, _ = im.vars.resolve(scalar(long["target"]))
+		x, id = long["source"], im.valueOf(long["target"])
 	}
-	name, _ = im.vars.resolve(scalar(x))
+	name = im.valueOf(x)
 	return name, cmp.Or(id, name)
 }
 
@@ -235,8 +229,7 @@ func (im *importer) secretSource(x any) (name, id string) {
 func (im *importer) buildSecret(x any) (*api.BuildSecret, error) {
 	name, id := im.secretSource(x)
 	definition, _ := im.defined([]string{"secrets", name}).(map[string]any)
-	file, _ := im.vars.resolve(scalar(definition["file"]))
-	env, _ := im.vars.resolve(scalar(definition["environment"]))
+	file, env := im.valueOf(definition["file"]), im.valueOf(definition["environment"])
 	switch {
 	case env != "" && im.project.Values[env] != "":
 		return nil, fmt.Errorf("its secret %s is in .env, which builds don't read: move %s to your shell", name, env)
@@ -279,9 +272,7 @@ func (im *importer) buildCall(s *service, definition map[string]any, b *api.Buil
 		case "ssh":
 			c.with(key, texts(b.Ssh))
 		case "cache_from", "cache_to":
-			if caches := im.buildCaches(here, v); len(caches) > 0 {
-				c.with(key, texts(caches))
-			}
+			c.with(key, unlessEmpty(texts(im.buildCaches(here, v))))
 		case "platforms":
 			c.with(key, texts(b.Platforms))
 		default:

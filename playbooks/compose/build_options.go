@@ -44,18 +44,10 @@ func (im *importer) staysUnbuilt(s *service, at []string, b *api.BuildSpec) bool
 	return true
 }
 
-// plain returns the value of a pair whose variables have been substituted, or "".
-func (p pair) plain() string {
-	if p.value == nil {
-		return ""
-	}
-	return string(*p.value)
-}
-
 func (im *importer) namedContexts(at []string, v any) (map[string]string, error) {
 	all := map[string]string{}
 	for _, p := range im.pairs(below(at, "additional_contexts"), v) {
-		switch name, value := p.name, p.plain(); {
+		switch name, value := p.name, string(labelValue(p)); {
 		case strings.HasPrefix(value, spec.ImageContext):
 			all[name] = value
 		case strings.HasPrefix(value, "service:"):
@@ -71,7 +63,7 @@ func (im *importer) namedContexts(at []string, v any) (map[string]string, error)
 
 func (im *importer) buildSSH(at []string, v any) (all []string) {
 	for _, p := range im.pairs(below(at, "ssh"), v) {
-		switch id, file := p.name, p.plain(); {
+		switch id, file := p.name, string(labelValue(p)); {
 		case file == "":
 			all = append(all, id)
 		case strings.HasPrefix(file, "~/"):

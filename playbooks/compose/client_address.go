@@ -5,7 +5,7 @@ import "slices"
 // keepsClientAddress reports whether a published port gets keep_client_address, as Docker keeps the addresses of
 // clients. protocol is nil for TCP. It makes a note where the service sees another address.
 func (im *importer) keepsClientAddress(s *service, at []string, protocol node) bool {
-	if network, _ := im.vars.resolve(scalar(s.node["network_mode"])); network == "host" || network == "none" {
+	if network := im.valueOf(s.node["network_mode"]); network == "host" || network == "none" {
 		return false
 	}
 	if protocol == text("http") {

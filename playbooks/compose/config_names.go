@@ -56,7 +56,7 @@ func (im *importer) nameConfigs() {
 func (im *importer) deployedName(u configUse, mayDiffer bool) string {
 	for _, ref := range im.storage().deployed[u.service.as].GetTask().GetConfigs() {
 		name, file, _ := strings.Cut(ref.Name, "/")
-		if u.target != "" && path.Clean(ref.Path) == path.Join(plainText(im, u.target), file) &&
+		if u.target != "" && path.Clean(ref.Path) == path.Join(im.valueOf(u.target), file) &&
 			(ref.Folder != "") == strings.HasSuffix(u.source, "/") && isNameOf(name, u.source) &&
 			(mayDiffer || hasContent(ref, im.files[path.Join(u.source, file)])) {
 			return name

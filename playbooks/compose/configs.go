@@ -42,10 +42,7 @@ func (im *importer) fileConfig(s *service, m mounted, f File) *call {
 	if mode := portableMode(f.Mode); m.readOnly || mode != usualMode {
 		c.with("mode", octal(mode))
 	}
-	if !m.readOnly {
-		c.with("writable", word("True"))
-	}
-	return c
+	return c.with("writable", boolean(!m.readOnly))
 }
 
 // releasedDifference returns how the configs of addReleasedConfigs differ from a mount, or "" if that doesn't matter.
@@ -71,9 +68,7 @@ func (im *importer) addReleasedConfigs(s *service, m mounted, found *Found) {
 		case isProgram(first):
 			c.with("mode", word("0o755"))
 		}
-		if !m.readOnly {
-			c.with("writable", word("True"))
-		}
+		c.with("writable", boolean(!m.readOnly))
 		s.lists["configs"] = append(s.lists["configs"], part{value: c, at: im.place(m.at)})
 	}
 	for _, f := range found.Files {
@@ -81,7 +76,7 @@ func (im *importer) addReleasedConfigs(s *service, m mounted, found *Found) {
 	}
 	first, dir := found.Files[0], path.Clean(im.atHome(m.path))
 	target := func(f File) string {
-		return path.Join(plainText(im, m.target), strings.TrimPrefix(path.Clean(f.Path), dir))
+		return path.Join(im.valueOf(m.target), strings.TrimPrefix(path.Clean(f.Path), dir))
 	}
 	isCovered := func(f File) bool { return im.storage().targets[mountPlace{m.place.service, target(f)}] }
 	switch {

@@ -8,8 +8,7 @@ const copiesKey = "x-orch-copies"
 
 // copiesOf returns the argument `copies` for the definition of a volume or a mount, or nil.
 func copiesOf(definition any) node {
-	m, _ := definition.(map[string]any)
-	if v, set := m[copiesKey]; set {
+	if v, set := mapOf(definition)[copiesKey]; set {
 		return scalar(v)
 	}
 	return nil

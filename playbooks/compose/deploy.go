@@ -126,8 +126,7 @@ func (im *importer) restartPolicy(s *service, at []string, v any) {
 // withDefaults returns the text of a node, with defaults instead of variables.
 func (im *importer) withDefaults(n node) string {
 	t, _ := n.(text)
-	s, _ := im.vars.resolve(t)
-	return s
+	return im.valueOf(t)
 }
 
 func (im *importer) rollout(at []string, v any) node {
@@ -227,8 +226,7 @@ func (im *importer) gpus(s *service, at []string, v any) {
 	}
 	for _, x := range listOf(v) {
 		var count node = text("all")
-		m, _ := x.(map[string]any)
-		if c := m["capabilities"]; c != nil && !strings.Contains(fmt.Sprint(c), "gpu") {
+		if c := mapOf(x)["capabilities"]; c != nil && !strings.Contains(fmt.Sprint(c), "gpu") {
 			im.todo(at, "only GPUs can be reserved, not devices with %v: list them under `devices:`", c)
 			continue
 		}
@@ -252,10 +250,7 @@ func (im *importer) ulimits(at []string, v any) node {
 			for key, v := range im.each(here, both) {
 				limit[key] = im.fixed(below(here, key), v)
 			}
-			if limit["soft"] == "" {
-				limit["soft"] = limit["hard"]
-			}
-			value = text(strings.TrimSuffix(limit["soft"]+":"+limit["hard"], ":"))
+			value = text(strings.TrimSuffix(cmp.Or(limit["soft"], limit["hard"])+":"+limit["hard"], ":"))
 		} else {
 			value = im.int(here, m[name])
 		}

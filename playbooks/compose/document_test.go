@@ -13,7 +13,7 @@ import (
 
 // TestDocument compares the last table of the manual with that of the code. With -rewrite, it writes the table anew.
 func TestDocument(t *testing.T) {
-	const file, head = "../../docs/compose.md", "| Key | What to do instead |\n|---|---|\n"
+	const file, head = "../../docs/reference/compose.md", "| Key | What to do instead |\n|---|---|\n"
 	text, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
@@ -45,8 +45,9 @@ func TestExample(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	_, section, _ := strings.Cut(string(text), "\n## Convert a Compose file to a playbook\n")
 	block := func(language string) string {
-		_, after, _ := strings.Cut(string(text), "```"+language+"\n")
+		_, after, _ := strings.Cut(section, "```"+language+"\n")
 		code, _, found := strings.Cut(after, "```")
 		if !found {
 			t.Fatalf("the manual has no example in %s", language)

@@ -1,6 +1,7 @@
 package compose
 
 import (
+	"cmp"
 	"strconv"
 	"strings"
 )
@@ -46,10 +47,7 @@ func (im *importer) secretFiles(s *service, at []string, v any) {
 	for i, x := range listOf(v) {
 		at := below(at, string(number(i)))
 		name, target, mode := im.reference(at, x)
-		if target == "" {
-			target = text(name)
-		}
-		if !strings.HasPrefix(string(target), "/") {
+		if target = cmp.Or(target, text(name)); !strings.HasPrefix(string(target), "/") {
 			target = "/run/secrets/" + target
 		}
 		of := im.declaredSecret(name, at, SecretSite{Service: s.as, Path: string(target)})
@@ -123,9 +121,7 @@ func (im *importer) configFiles(s *service, at []string, v any) {
 			im.problem(at, "the project has no config %q: if another file declares it, name that file, too", name)
 			continue
 		}
-		if target == "" {
-			target = text("/" + name)
-		}
+		target = cmp.Or(target, text("/"+name))
 		im.objects["used config "+name] = &object{}
 		c := im.newConfig(s, "/configs/"+name, target)
 		for key, v := range im.each(root, definition) {

@@ -32,7 +32,7 @@ func (im *importer) local(s *service, m mounted) {
 		im.addConfigs(s, d, m)
 	case found == nil && isSettings(m.path) && was == nil:
 		im.missing(m.at, m.value, fmt.Sprintf("create it, and add config(%q, file = %q, path = %q)", path.Base(m.path),
-			m.path, plainText(im, m.target)))
+			m.path, im.valueOf(m.target)))
 	default:
 		im.bindLocal(s, m, d, was)
 	}
@@ -213,10 +213,7 @@ func (im *importer) inFolder(source string) text {
 		im.folder = im.vars.named("folder", im.place(nil))
 		im.folder.value, im.folder.has = text(im.project.Dir), true
 	}
-	t, err := im.vars.add(use{v: im.folder})
-	if err != nil {
-		im.problem(nil, "%v", err)
-	}
+	t := im.use(use{v: im.folder})
 	if source = path.Clean(source); source != "." {
 		t += text("/" + source)
 	}
@@ -225,12 +222,7 @@ func (im *importer) inFolder(source string) text {
 
 // settings reports whether all files look like what a program reads at its start, not like data.
 func settings(files []File) bool {
-	for _, f := range files {
-		if !isSettings(f.Path) || !utf8.Valid(f.Content) {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(files, func(f File) bool { return !isSettings(f.Path) || !utf8.Valid(f.Content) })
 }
 
 // isSettings reports whether a file has the name of settings. Folders may have dots in their names, too: conf.d.

@@ -163,16 +163,7 @@ func (im *importer) folderConfig(s *service, d *store, m mounted, isForVolume bo
 		}
 		folders = append(folders, part{value: text(name)})
 	}
-	if modes != nil {
-		c.with("modes", modes)
-	}
-	if links != nil {
-		c.with("links", links)
-	}
-	if folders != nil {
-		c.with("folders", folders)
-	}
-	return c
+	return c.with("modes", unlessEmpty(modes)).with("links", unlessEmpty(links)).with("folders", unlessEmpty(folders))
 }
 
 // usualMode has the permissions that Git and editors give to a file with the usual umask.

@@ -12,20 +12,15 @@ import (
 func (im *importer) formerly(root []string, definition any) node {
 	m, _ := definition.(map[string]any)
 	options, _ := m["driver_opts"].(map[string]any)
-	plain := func(v any) string {
-		t, _ := v.(text)
-		s, _ := im.vars.resolve(t)
-		return s
-	}
 	// Without this name, the project was made from flags or from a Swarm, so Compose has never run it.
 	project := im.project.Values["COMPOSE_PROJECT_NAME"]
 	if project == "" {
 		return nil
 	}
 	v := &api.VolumeSpec{
-		Name: objectName(root[1]), Driver: plain(m["driver"]), Unpinned: im.pin(root, definition) != nil,
-		Options:  map[string]string{"type": plain(options["type"])},
-		Formerly: []string{cmp.Or(plain(m["name"]), project+"_"+root[1])},
+		Name: objectName(root[1]), Driver: im.withDefaults(m["driver"]), Unpinned: im.pin(root, definition) != nil,
+		Options:  map[string]string{"type": im.withDefaults(options["type"])},
+		Formerly: []string{cmp.Or(im.withDefaults(m["name"]), project+"_"+root[1])},
 	}
 	v.External, _ = im.external(definition, root[1])
 	switch deployed := spec.DeclaredVolume(im.options.Target.Stack, v.Name); {

@@ -58,7 +58,7 @@ func (im *importer) health(s *service, at []string, v any) {
 // isNone reports whether the test of a health check switches off that of the image.
 func (im *importer) isNone(test any) bool {
 	words, _ := test.([]any)
-	return len(words) > 0 && plainText(im, scalar(words[0])) == "NONE"
+	return len(words) > 0 && im.valueOf(words[0]) == "NONE"
 }
 
 // inDocker is the default of a health check's interval and timeout, also for 0 (moby's daemon/health.go).

@@ -1,6 +1,7 @@
 package compose
 
 import (
+	"cmp"
 	"net/netip"
 	"regexp"
 	"slices"
@@ -37,9 +38,7 @@ func (im *importer) aliases() {
 	}
 	first, shared, whole := map[string]*service{}, map[string]bool{}, map[pairing]bool{}
 	for _, c := range claims {
-		if first[c.name] == nil {
-			first[c.name] = c.of
-		}
+		first[c.name] = cmp.Or(first[c.name], c.of)
 		shared[c.name] = shared[c.name] || first[c.name] != c.of
 		whole[pairing{c.name, c.of}] = whole[pairing{c.name, c.of}] || !c.partial
 	}
@@ -74,9 +73,7 @@ func (im *importer) aliases() {
 // sidecar go to its service, whose network it shares.
 func (im *importer) claims(s *service) (all []claim) {
 	add := func(of *service, name text, at []string, partial bool) {
-		if host := im.byName[of.host]; host != nil {
-			of = host
-		}
+		of = cmp.Or(im.byName[of.host], of)
 		plain, known := im.vars.resolve(name)
 		used := im.vars.used(name)
 		switch {
@@ -123,8 +120,7 @@ func (im *importer) claims(s *service) (all []claim) {
 
 // aliasesOn returns the aliases in an entry of a service's networks.
 func aliasesOn(network any) (all []text) {
-	m, _ := network.(map[string]any)
-	for _, alias := range listOf(m["aliases"]) {
+	for _, alias := range listOf(mapOf(network)["aliases"]) {
 		all = append(all, scalar(alias))
 	}
 	return all
@@ -148,11 +144,9 @@ func (im *importer) extraHosts(at []string, v any) node {
 		address = text(strings.Trim(string(address), "[]"))
 		all = append(all, part{key: name, value: address, at: im.place(at)})
 	}
-	if m, ok := v.(map[string]any); ok {
-		for _, name := range im.sorted(at, m) {
-			for _, a := range listOf(m[name]) {
-				add(text(name), scalar(a), below(at, name))
-			}
+	for _, name := range im.sorted(at, mapOf(v)) {
+		for _, a := range listOf(mapOf(v)[name]) {
+			add(text(name), scalar(a), below(at, name))
 		}
 	}
 	list, _ := v.([]any)

@@ -37,7 +37,7 @@ type importer struct {
 	made     []*object          // in the order of their first use
 	configs  []configUse
 	profiles []*profile
-	traefik  traefik
+	routes   routes
 	folder   *variable // the project's folder on the nodes, for mounts that need it
 	stored   *storage  // see storage()
 	envFiles envFiles
@@ -122,7 +122,7 @@ func convert(p *Project, o Options, fixed map[string]bool) *importer {
 			im.forgotten([]string{key}, value)
 		}
 	}
-	im.findProxy()
+	im.findRoutes()
 	for _, s := range im.services {
 		if !s.replaced {
 			im.service(s)
@@ -177,8 +177,7 @@ func isExtension(path []string, key string) bool {
 func (im *importer) defined(path []string) any {
 	v := any(im.model)
 	for _, name := range path {
-		m, _ := v.(map[string]any)
-		v = m[name]
+		v = mapOf(v)[name]
 	}
 	return v
 }
@@ -302,6 +301,12 @@ func listOf(v any) []any {
 	return []any{v}
 }
 
+// mapOf returns nil for a value that is no mapping.
+func mapOf(v any) map[string]any {
+	m, _ := v.(map[string]any)
+	return m
+}
+
 // scalar returns a value of the project as a text.
 func scalar(v any) text {
 	switch v := v.(type) {
@@ -320,8 +325,7 @@ func (im *importer) pairs(path []string, v any) (all []pair) {
 		for _, k := range im.sorted(path, v) {
 			p := pair{name: k, path: below(path, k)}
 			if v[k] != nil {
-				t := scalar(v[k])
-				p.value = &t
+				p.value = new(scalar(v[k]))
 			}
 			all = append(all, p)
 		}
@@ -330,8 +334,7 @@ func (im *importer) pairs(path []string, v any) (all []pair) {
 			name, value, found := strings.Cut(string(scalar(x)), "=")
 			p := pair{name: name, path: below(path, fmt.Sprint(i))}
 			if found {
-				t := text(value)
-				p.value = &t
+				p.value = new(text(value))
 			}
 			all = append(all, p)
 		}

@@ -1,8 +1,10 @@
 package compose
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
+	"strings"
 )
 
 // A node is an expression of the playbook: one of the types below, or a text, which is a string.
@@ -54,6 +56,14 @@ func texts[T ~string](all []T) list {
 	return l
 }
 
+// unlessEmpty returns nil instead of an empty list or dict, so that with leaves the argument out.
+func unlessEmpty[T list | dict](parts T) node {
+	if len(parts) == 0 {
+		return nil
+	}
+	return parts
+}
+
 // fn returns a call with arguments by position.
 func fn(name string, values ...node) *call {
 	c := &call{fn: name}
@@ -103,13 +113,7 @@ func (ns names) pick(s, kind string) string {
 			b = append(b, '_')
 		}
 	}
-	for len(b) > 0 && b[len(b)-1] == '_' {
-		b = b[:len(b)-1]
-	}
-	name := string(b)
-	if name == "" {
-		name = kind
-	}
+	name := cmp.Or(strings.TrimRight(string(b), "_"), kind)
 	free := func(s string) bool { return ns[s] == 0 && !slices.Contains(reserved, s) }
 	if !free(name) {
 		name += "_" + kind

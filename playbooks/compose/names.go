@@ -35,15 +35,13 @@ func (im *importer) composeProject() string {
 
 // externalNetworkOf returns the path of the first external network of a service that the engine has to look up.
 func (im *importer) externalNetworkOf(s *service) (at []string, found bool) {
-	names := im.networksOf(s)
-	i := slices.IndexFunc(names, func(name string) bool {
-		isExternal, as := im.external(im.defined([]string{"networks", name}), name)
-		return isExternal && spec.HasDockerNames(im.current(as))
-	})
-	if i < 0 {
-		return nil, false
+	for _, name := range im.networksOf(s) {
+		at := []string{"networks", name}
+		if isExternal, as := im.external(im.defined(at), name); isExternal && spec.HasDockerNames(im.current(as)) {
+			return at, true
+		}
 	}
-	return []string{"networks", names[i]}, true
+	return nil, false
 }
 
 // hasNoNames reports whether a service's network_mode keeps it off all networks on which names resolve.

@@ -163,7 +163,7 @@ func (im *importer) withCurrentValues(c *call) (all string) {
 // publishedPort returns the number at which a port is published, or nil for 0, for which Docker picks any. Of a range,
 // Docker takes a port that is free on the host, and orch the first that is free in the project.
 func (im *importer) publishedPort(at []string, v any) node {
-	plain, _ := im.vars.resolve(scalar(v))
+	plain := im.valueOf(v)
 	first, last, isRange := portBounds(text(plain))
 	switch {
 	case scalar(v) == "0":
@@ -191,12 +191,10 @@ func (im *importer) fixedPorts() map[int]bool {
 		for _, x := range listOf(s.node["ports"]) {
 			m, ok := x.(map[string]any)
 			if !ok {
-				plain, _ := im.vars.resolve(scalar(x))
-				m = shortPort(text(plain), true)
+				m = shortPort(text(im.valueOf(x)), true)
 			}
 			for _, m := range expand(m) {
-				plain, _ := im.vars.resolve(scalar(m["published"]))
-				if n, err := strconv.Atoi(plain); err == nil {
+				if n, err := strconv.Atoi(im.valueOf(m["published"])); err == nil {
 					all[n] = true
 				}
 			}

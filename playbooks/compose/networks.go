@@ -8,11 +8,10 @@ func (im *importer) networks(s *service, at []string, v any) {
 		im.networkMode(s, at, im.fixed(at, v))
 		return
 	}
-	all, _ := v.(map[string]any)
 	names := im.listedNetworks(s)
 	for _, name := range names {
 		here := below(at, name)
-		for key, v := range im.each(here, all[name]) {
+		for key, v := range im.each(here, mapOf(v)[name]) {
 			if key != "aliases" {
 				im.forgotten(below(here, key), v)
 			}
@@ -65,8 +64,7 @@ func (im *importer) defaultNetwork(s *service) {
 
 // composeName returns the name by which other projects join one of the project's networks, or nil if it has none.
 func (im *importer) composeName(root []string) node {
-	definition, _ := im.defined(root).(map[string]any)
-	name, at := scalar(definition["name"]), below(root, "name")
+	name, at := scalar(mapOf(im.defined(root))["name"]), below(root, "name")
 	switch plain, known := im.vars.resolve(name); {
 	case !known:
 		im.note(at, "%s has no value, so other projects can't join the network by this name", im.vars.source(name))

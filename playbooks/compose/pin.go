@@ -7,8 +7,7 @@ const pinKey = "x-orch-pin"
 // pin returns the argument `pin` for what is at a path: False, or nil. The key that is nearest to it counts.
 func (im *importer) pin(path []string, own any) node {
 	for _, v := range []any{own, im.defined(path[:2]), im.model} {
-		m, _ := v.(map[string]any)
-		if pinned, set := m[pinKey].(bool); set && !pinned {
+		if pinned, set := mapOf(v)[pinKey].(bool); set && !pinned {
 			return word("False")
 		} else if set || path[0] == "volumes" {
 			break

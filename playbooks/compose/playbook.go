@@ -72,10 +72,7 @@ func (im *importer) playbook() *Playbook {
 		body = append(body, statement{name: "services", value: services, gap: true, at: im.place(nil)},
 			statement{name: "jobs", value: jobs, at: im.place(nil)})
 	} else {
-		c := fn("stack", text(im.stack())).with("services", services)
-		if len(jobs) > 0 {
-			c.with("jobs", jobs)
-		}
+		c := fn("stack", text(im.stack())).with("services", services).with("jobs", unlessEmpty(jobs))
 		if im.options.TTL != "" {
 			c.with("ttl", text(im.options.TTL))
 		}
@@ -108,7 +105,7 @@ func (im *importer) playbook() *Playbook {
 			others[v.name] = false
 		}
 	}
-	for _, name := range sortedKeys(others) {
+	for _, name := range slices.Sorted(maps.Keys(others)) {
 		if others[name] {
 			out.Variables = append(out.Variables, name)
 		}
@@ -244,18 +241,14 @@ var (
 
 func (im *importer) call(s *service) node {
 	c := &call{fn: "service", wide: true, parts: []part{{value: text(s.as)}}}
+	others := jobOnly
 	if s.job {
-		c.fn = "job"
+		c.fn, others = "job", serviceOnly
 	}
 	for _, name := range order {
-		others := jobOnly
-		if s.job {
-			others = serviceOnly
+		if s.args[name] != nil && !slices.Contains(others, name) {
+			c.parts = append(c.parts, part{name: name, value: s.args[name], at: s.places[name]})
 		}
-		if s.args[name] == nil || slices.Contains(others, name) {
-			continue
-		}
-		c.parts = append(c.parts, part{name: name, value: s.args[name], at: s.places[name]})
 	}
 	return c
 }
@@ -279,8 +272,7 @@ func (im *importer) lists() (services, jobs list) {
 // unusedObjects makes notes of what no service uses.
 func (im *importer) unusedObjects() {
 	for _, kind := range []string{"networks", "volumes", "secrets", "configs"} {
-		all, _ := im.model[kind].(map[string]any)
-		for _, name := range im.sorted([]string{kind}, all) {
+		for _, name := range im.sorted([]string{kind}, mapOf(im.model[kind])) {
 			one := strings.TrimSuffix(kind, "s")
 			used := im.objects[one+" "+name] != nil || im.objects["used "+one+" "+name] != nil
 			if !used && !(kind == "networks" && name == "default") {

@@ -98,7 +98,7 @@ func (p *printer) node(n node, column int) {
 	}
 	p.out.WriteString(start)
 	if only := lone(parts); only != nil && !wide && end != "}" { // f([ ... ]) needs no line of its own
-		p.prefix(*only)
+		p.out.WriteString(p.prefix(*only))
 		p.node(only.value, 0)
 		p.out.WriteString(end)
 		return
@@ -112,7 +112,7 @@ func (p *printer) node(n node, column int) {
 		}
 		p.out.WriteString(strings.Repeat(" ", p.indent))
 		p.comment(x.comments)
-		p.prefix(x)
+		p.out.WriteString(p.prefix(x))
 		p.node(x.value, len(x.name)+4)
 		p.out.WriteString(",")
 	}
@@ -134,13 +134,14 @@ func lone(parts []part) *part {
 	return nil
 }
 
-func (p *printer) prefix(x part) {
+func (p *printer) prefix(x part) string {
 	switch {
 	case x.name != "":
-		p.out.WriteString(x.name + " = ")
+		return x.name + " = "
 	case x.key != nil:
-		p.out.WriteString(p.flat(x.key) + ": ")
+		return p.flat(x.key) + ": "
 	}
+	return ""
 }
 
 // flat returns a node on one line, or "" if it has comments.
@@ -181,13 +182,7 @@ func (p *printer) group(start string, parts []part, end string) string {
 		if s == "" || len(x.comments) > 0 {
 			return ""
 		}
-		switch {
-		case x.name != "":
-			s = x.name + " = " + s
-		case x.key != nil:
-			s = p.flat(x.key) + ": " + s
-		}
-		all = append(all, s)
+		all = append(all, p.prefix(x)+s)
 	}
 	return start + strings.Join(all, ", ") + end
 }

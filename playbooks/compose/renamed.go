@@ -13,12 +13,11 @@ func (im *importer) checkRenamedKey(path []string, m map[string]any) {
 
 // renamedFrom returns the argument `renamed_from` of the named volume at a path, or nil.
 func (im *importer) renamedFrom(root []string, definition any) node {
-	own, _ := definition.(map[string]any)
-	v, has := own[renamedKey]
+	v, has := mapOf(definition)[renamedKey]
 	if !has {
 		return nil
 	}
-	if t, _ := v.(text); plainText(im, t) != "" {
+	if t, _ := v.(text); im.valueOf(t) != "" {
 		return text(objectName(im.fixed(below(root, renamedKey), v)))
 	}
 	im.problem(below(root, renamedKey), "%s must be the volume's previous name", renamedKey)

@@ -22,7 +22,7 @@ func (im *importer) keepNewlines() {
 	}
 	for _, s := range im.services {
 		if i := slices.IndexFunc(s.labels, func(p pair) bool { return p.name == newlinesLabel }); i >= 0 {
-			labels += plainText(im, labelValue(s.labels[i])) + "&"
+			labels += im.valueOf(labelValue(s.labels[i])) + "&"
 		}
 	}
 	asked, _ := url.ParseQuery(labels) // an invalid part names no secret

@@ -39,12 +39,11 @@ var order = strings.Fields(`image pull entrypoint command user workdir hostname 
 // declareServices creates the services, so that others can refer to them.
 func (im *importer) declareServices() {
 	root := []string{"services"}
-	all, _ := im.model["services"].(map[string]any)
+	all := mapOf(im.model["services"])
 	taken := map[string]bool{}
 	for _, name := range im.sorted(root, all) {
-		definition, _ := all[name].(map[string]any)
 		s := &service{
-			name: name, as: freeServiceName(name, taken), path: below(root, name), node: definition,
+			name: name, as: freeServiceName(name, taken), path: below(root, name), node: mapOf(all[name]),
 			args: map[string]node{}, lists: map[string]list{}, places: map[string]Place{},
 			ports: map[string]bool{},
 		}
@@ -56,18 +55,14 @@ func (im *importer) declareServices() {
 		for _, p := range listOf(s.node["profiles"]) {
 			s.profiles = append(s.profiles, im.profile(im.fixed(below(s.path, "profiles"), p)))
 		}
-		if mode, ok := s.node["network_mode"].(text); ok {
-			if name, ok := strings.CutPrefix(string(mode), "service:"); ok {
-				s.host = name
-			}
+		if name, ok := strings.CutPrefix(string(scalar(s.node["network_mode"])), "service:"); ok {
+			s.host = name
 		}
 		im.staticAddresses(s)
 	}
 	for _, s := range im.services {
-		waits, _ := s.node["depends_on"].(map[string]any)
-		for on, how := range waits {
-			if how, _ := how.(map[string]any); how["condition"] == text("service_completed_successfully") &&
-				im.byName[on] != nil {
+		for on, how := range mapOf(s.node["depends_on"]) {
+			if mapOf(how)["condition"] == text("service_completed_successfully") && im.byName[on] != nil {
 				im.byName[on].job = true
 			}
 		}
@@ -238,13 +233,7 @@ func (im *importer) plain(s *service, key string, at []string, v any) {
 	case "scale":
 		s.args["replicas"] = im.int(at, v)
 	case "sysctls":
-		var d dict
-		for _, p := range im.pairs(at, v) {
-			if p.value != nil {
-				d = append(d, part{key: text(p.name), value: *p.value, at: im.place(p.path)})
-			}
-		}
-		s.args[key] = d
+		s.args[key], _ = im.dict(at, v).(dict)
 	case "ulimits":
 		s.args[key] = im.ulimits(at, v)
 	case "devices":
@@ -306,8 +295,7 @@ func (im *importer) dependsOn(s *service, at []string, v any) {
 		}
 		switch {
 		case on == nil:
-			how, _ := conditions[name].(map[string]any)
-			if how["required"] != false {
+			if mapOf(conditions[name])["required"] != false {
 				im.problem(here, "%s depends on %q, which isn't in the project", s.name, name)
 			}
 			continue

@@ -126,8 +126,7 @@ func (im *importer) sidecarLosses(s, of *service) {
 		im.note(below(s.path, "healthcheck"), "while a sidecar is unhealthy, %s gets no traffic, and the sidecar is "+
 			"restarted", of.name)
 	}
-	waits, _ := s.node["depends_on"].(map[string]any)
-	if how, _ := waits[of.name].(map[string]any); how["condition"] == text("service_healthy") {
+	if how := mapOf(s.node["depends_on"])[of.name]; mapOf(how)["condition"] == text("service_healthy") {
 		im.note(below(s.path, "depends_on"), "a sidecar starts once %s is running, even if it isn't healthy yet",
 			of.name)
 	}

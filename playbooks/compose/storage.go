@@ -1,6 +1,7 @@
 package compose
 
 import (
+	"cmp"
 	"path"
 	"regexp"
 	"slices"
@@ -71,10 +72,7 @@ func (im *importer) mounted(s *service, x any) mounted {
 	if bind, has := keys["bind"].(map[string]any); has {
 		m.create = bind["create_host_path"] == nil || im.isTrue(bind["create_host_path"])
 	}
-	if host := im.byName[s.host]; host != nil {
-		s = host
-	}
-	m.place = mountPlace{s.as, path.Clean(plainText(im, m.target))}
+	m.place = mountPlace{cmp.Or(im.byName[s.host], s).as, path.Clean(im.valueOf(m.target))}
 	m.value, m.known = im.vars.resolve(m.source)
 	if rest, ok := strings.CutPrefix(m.value+"/", im.project.Dir+"/"); ok && m.known && im.project.Dir != "" {
 		m.value = strings.TrimSuffix("./"+rest, "/") // as by ${PWD}
@@ -100,7 +98,7 @@ func (im *importer) mounted(s *service, x any) mounted {
 
 // isTrue is like bool, but reports no errors.
 func (im *importer) isTrue(v any) bool {
-	return slices.Contains([]string{"true", "y", "yes", "on", "1"}, strings.ToLower(plainText(im, scalar(v))))
+	return slices.Contains([]string{"true", "y", "yes", "on", "1"}, strings.ToLower(im.valueOf(v)))
 }
 
 // isPerTask reports whether a source names a volume for each slot.
@@ -129,10 +127,7 @@ func (im *importer) mount(s *service, m mounted) {
 	im.checkSource(s, m)
 	switch {
 	case im.isPerTask(m.source):
-		c := fn("volume", m.source)
-		if im.externalTemplate(m.source) {
-			c.with("external", word("True"))
-		}
+		c := fn("volume", m.source).with("external", boolean(im.externalTemplate(m.source)))
 		im.addMount(s, m, fn("mount", c, m.target))
 	case m.kind == "tmpfs":
 		c := fn("tmpfs", m.target).with("size", m.size).with("mode", m.mode)
@@ -195,15 +190,8 @@ func (im *importer) addBind(s *service, m mounted, source text) {
 }
 
 func (im *importer) addMount(s *service, m mounted, c *call) {
-	if m.readOnly {
-		c.with("read_only", word("True"))
-	}
+	c.with("read_only", boolean(m.readOnly))
 	s.lists["mounts"] = append(s.lists["mounts"], part{value: c, at: im.place(m.at)})
-}
-
-func plainText(im *importer, t text) string {
-	s, _ := im.vars.resolve(t)
-	return s
 }
 
 // volume returns the volume of a name: the name itself, unless the project says more about it.
@@ -285,16 +273,12 @@ func (im *importer) dict(at []string, v any) node {
 			d = append(d, part{key: text(p.name), value: *p.value, at: im.place(p.path)})
 		}
 	}
-	if d == nil {
-		return nil
-	}
-	return d
+	return unlessEmpty(d)
 }
 
 // externalTemplate reports whether the project says that volumes whose name has a template exist already.
 func (im *importer) externalTemplate(source text) bool {
-	all, _ := im.project.Model["volumes"].(map[string]any)
-	for name, definition := range all {
+	for name, definition := range mapOf(im.project.Model["volumes"]) {
 		if im.printed(im.taskAttributes(name, nil)) == im.printed(source) {
 			external, _ := im.external(definition, name)
 			return external

@@ -25,7 +25,7 @@ func (im *importer) tmpfs(s *service, at []string, v any) {
 			case o == "", o == "defaults":
 			case o == "rw":
 				flags = slices.DeleteFunc(flags, func(flag string) bool { return flag == "ro" })
-			case key == "nr_inodes", key == "size" && strings.HasSuffix(plainText(im, text(value)), "%"):
+			case key == "nr_inodes", key == "size" && strings.HasSuffix(im.valueOf(text(value)), "%"):
 				if o = key + "=" + im.fixed(at, text(value)); !api.IsTmpfsFlag(o) {
 					im.problem(at, "the tmpfs option %s is invalid: write it like size=10%% or nr_inodes=5k", o)
 				} else if !isDeferred() {
@@ -49,9 +49,7 @@ func (im *importer) tmpfs(s *service, at []string, v any) {
 				flags = append(flags, o)
 			}
 		}
-		if len(flags) > 0 {
-			c.with("options", texts(flags))
-		}
+		c.with("options", unlessEmpty(texts(flags)))
 		s.lists["mounts"] = append(s.lists["mounts"], part{value: c, at: im.place(at)})
 	}
 }
@@ -73,13 +71,12 @@ func (im *importer) driverOptions(name string, at []string, definition, v any) n
 	if d == nil {
 		return nil
 	}
-	keys, _ := definition.(map[string]any)
 	options := map[string]string{}
 	for _, p := range d {
-		options[string(p.key.(text))] = plainText(im, p.value.(text))
+		options[string(p.key.(text))] = im.valueOf(p.value.(text))
 	}
 	i := slices.IndexFunc(d, func(p part) bool { return p.key == text("device") })
-	if i < 0 || !api.IsBindVolume(plainText(im, scalar(keys["driver"])), options) {
+	if i < 0 || !api.IsBindVolume(im.valueOf(mapOf(definition)["driver"]), options) {
 		return d
 	}
 	device, isKnown := im.vars.resolve(d[i].value.(text))

@@ -65,7 +65,7 @@ func (im *importer) checkSource(s *service, m mounted) {
 		return
 	}
 	value := func(keys ...string) string {
-		return plainText(im, scalar(im.defined(append([]string{"volumes", m.value}, keys...))))
+		return im.valueOf(im.defined(append([]string{"volumes", m.value}, keys...)))
 	}
 	name, device := value("name"), value("driver_opts", "device")
 	was := spec.DeclaredVolume(im.options.Target.Stack, im.declaredName(m.value))

@@ -21,7 +21,7 @@ type Target struct {
 	Secrets map[string]bool
 	// OwnValues has STACK/NAME for each of Secrets for which the stack has its own value.
 	OwnValues map[string]string
-	// Earlier are the services of Stack that keep the translation of builds before 0.1.0; see earlier.go.
+	// Earlier are the services of Stack that keep the translation of builds before 0.1.0; see legacy_builds.go.
 	Earlier []string
 	// Untouched means that nothing has changed since such a build deployed Stack, so it gets no labels or aliases.
 	Untouched bool
@@ -29,7 +29,7 @@ type Target struct {
 	Unbuilt []string
 	// Builds has the services and sidecars with both build and image, by name; see build_missing.go.
 	Builds map[string]BuildChoice
-	// Released are the services of Stack whose tasks keep the translation of 0.1.0; see released.go.
+	// Released are the services of Stack whose tasks keep the translation of 0.1.0; see legacy_release.go.
 	Released []string
 	// Unchanged means that nothing has changed since 0.1.0 or an earlier build deployed Stack.
 	Unchanged bool

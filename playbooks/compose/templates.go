@@ -16,9 +16,8 @@ var swarmField = regexp.MustCompile(`\.(Task|Node|Service)\.[A-Z][A-Za-z]*`)
 // isVerbatim returns the value of verbatimKey that applies to a path, and whether the project sets one.
 func (im *importer) isVerbatim(path []string) (verbatim, set bool) {
 	if len(path) >= 2 {
-		all, _ := im.project.Model[path[0]].(map[string]any)
-		own, _ := all[path[1]].(map[string]any)
-		if verbatim, set = own[verbatimKey].(bool); set {
+		own := mapOf(im.project.Model[path[0]])[path[1]]
+		if verbatim, set = mapOf(own)[verbatimKey].(bool); set {
 			return verbatim, true
 		}
 	}

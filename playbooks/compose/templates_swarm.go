@@ -56,14 +56,12 @@ func (im *importer) fillConstants(s string, path []string) string {
 
 // serviceLabel returns a label that `docker stack deploy` gives a service. As in Swarm, a missing one is empty.
 func (im *importer) serviceLabel(service, name string) string {
-	all, _ := im.project.Model["services"].(map[string]any)
-	definition, _ := all[service].(map[string]any)
-	deploy, _ := definition["deploy"].(map[string]any)
+	definition := mapOf(mapOf(im.project.Model["services"])[service])
 	value, at := definition["image"], []string{"services", service, "image"}
 	if name != "com.docker.stack.image" {
-		labels, _ := deploy["labels"].(map[string]any)
-		value, at = labels[name], []string{"services", service, "deploy", "labels", name}
-		list, _ := deploy["labels"].([]any)
+		labels := mapOf(definition["deploy"])["labels"]
+		value, at = mapOf(labels)[name], []string{"services", service, "deploy", "labels", name}
+		list, _ := labels.([]any)
 		for _, entry := range list {
 			if rest, ok := strings.CutPrefix(fmt.Sprint(entry), name+"="); ok {
 				value = rest

@@ -3,282 +3,231 @@ package compose
 import (
 	"cmp"
 	"fmt"
-	"go/parser"
-	"slices"
+	"path"
+	"regexp"
 	"strconv"
 	"strings"
+
+	"github.com/mattn/go-shellwords"
+
+	"orch/playbooks/compose/traefik"
 )
 
-// The files traefik*.go turn Traefik's routers into routes, and fail closed: a router becomes a route only if
-// everything that applies to it is carried over or known to be harmless. Each router yields a candidate for each of its
-// entry points, hostnames and paths (traefik_router.go, traefik_middlewares.go); then those are chosen that take no
-// requests from a stricter one (traefik_choose.go). Paths such as pkg/rules name the source of Traefik 3.7.
+// This file describes the project to package traefik.
 
-// traefik is what becomes of the project's labels for Traefik.
-type traefik struct {
-	isReplaced bool // routers have hostnames, so routes take over from Traefik
-	routes     map[*service][]*candidate
-	authPorts  map[*service][]int  // that forward_auth connects to
-	cookies    map[string]*service // who sets a sticky cookie, by "HOST NAME"
-	hasSidecar map[string]bool     // by the name of a service, which gets the ports of its sidecars
-}
-
-// container is a service as Traefik sees it.
-type container struct {
-	s        *service
-	labels   []pair
-	settings *setting // from the labels that start with "traefik."
-	unknown  string   // a label that may be a guard
-}
-
-// harmlessLabels are those outside traefik.http that guard nothing, also in Traefik 1.
-const harmlessLabels = `enable docker swarm tcp udp tls.stores constraint-label constraint tags port backend weight
-	frontend.rule frontend.priority frontend.passhostheader`
-
-// findProxy finds Traefik itself, which routes replace, and decides on the routes of all services.
-func (im *importer) findProxy() {
-	var containers []*container
-	var own []*service
-	im.traefik.hasSidecar = map[string]bool{}
-	for _, s := range im.services {
-		im.traefik.hasSidecar[s.host] = true
-		isProxy := im.isTraefik(s)
-		if tag, _ := im.traefikVersion(s); isProxy && (tag == "1" || strings.HasPrefix(tag, "1.")) {
-			im.traefik.isReplaced = false // version 1 has other labels, so it stays and reads them
-			return
-		} else if isProxy {
-			own = append(own, s)
-		}
-		c := im.container(s)
-		containers = append(containers, c)
-		for _, r := range c.settings.get("http.routers").all() {
-			if rule := r.get("rule"); rule != nil && !isProxy &&
-				strings.Contains(strings.ToLower(im.current(rule.value)), "host(") {
-				im.traefik.isReplaced = true
+// traefikProject returns the project as Traefik sees it. It is empty if it has Traefik 1, which has other labels, so
+// that it stays and reads them.
+func (im *importer) traefikProject() *traefik.Project {
+	p := &traefik.Project{
+		Name: im.project.Name, IsUse: IsUse, StackName: StackName, Note: im.note, Todo: im.routeTodo,
+		Secret:  im.routeSecret,
+		Resolve: func(t string) (string, bool) { return im.vars.resolve(text(t)) },
+		Source:  func(t string) string { return im.vars.source(text(t)) },
+		Fix:     func(at []string, t string) string { return im.fixed(at, text(t)) },
+		Size: func(at []string, t string) (traefik.Value, string) {
+			size := im.size(at, text(t))
+			return size, im.printed(size)
+		},
+		Open: func(path string) *traefik.Found {
+			found := im.open(path)
+			if found == nil {
+				return nil
 			}
+			seen := &traefik.Found{Dir: found.Dir, More: found.More}
+			for _, f := range found.Files {
+				seen.Paths, seen.Content = append(seen.Paths, f.Path), f.Content
+			}
+			return seen
+		},
+	}
+	for _, s := range im.services {
+		image, _, _ := strings.Cut(im.valueOf(s.node["image"]), "@")
+		name, tag, _ := strings.Cut(path.Base(image), ":")
+		isOfficial, isBuilt, seen := name == "traefik", s.node["build"] != nil, im.traefikService(s)
+		if isOfficial || s.name == "traefik" && isBuilt ||
+			s.node["command"] != nil && traefikFlag.MatchString(fmt.Sprint(s.node["command"])) {
+			if major, _, _ := strings.Cut(strings.TrimPrefix(tag, "v"), "."); major == "1" {
+				return &traefik.Project{}
+			}
+			seen.Proxy = func() *traefik.Container { return im.replaceProxy(s, !isOfficial || isBuilt) }
 		}
+		p.Services = append(p.Services, seen)
 	}
-	if !im.traefik.isReplaced {
-		return
-	}
-	var all []*candidate
-	for _, s := range own {
-		s.replaced = true
-		im.note(s.path, "it is left out, as every node serves the routes on ports 80 and 443; "+
-			"`orch route settings` has what its own settings say")
-	}
-	for _, s := range own {
-		all = append(all, im.candidates(im.readProxy(s), containers)...)
-	}
-	if own == nil {
-		all = im.candidates(&proxy{}, containers)
-	}
-	im.traefik.routes = map[*service][]*candidate{}
-	im.traefik.authPorts, im.traefik.cookies = map[*service][]int{}, map[string]*service{}
-	for _, c := range im.choose(all) {
-		if a := c.authServer; a != nil && a.service != nil {
-			im.traefik.authPorts[a.service] = append(im.traefik.authPorts[a.service], int(a.spec.Port))
-		}
-		im.traefik.routes[c.target] = append(im.traefik.routes[c.target], c)
-	}
+	return p
 }
 
-func (im *importer) container(s *service) *container {
-	deploy, _ := s.node["deploy"].(map[string]any)
-	c := &container{s: s, settings: &setting{}, labels: slices.Concat(
-		im.pairs(below(s.path, "labels"), s.node["labels"]),
-		im.pairs(below(below(s.path, "deploy"), "labels"), deploy["labels"]))}
-	for _, p := range c.labels {
-		name := im.current(text(p.name))
-		key, ok := strings.CutPrefix(strings.ToLower(name), "traefik.")
-		if !ok {
-			continue
-		}
-		c.settings.set(name[len("traefik."):], labelValue(p), p.path)
-		if !isAmong(key, harmlessLabels+" http.routers http.middlewares http.services") {
-			c.unknown = cmp.Or(c.unknown, name)
+// traefikFlag tells that a service runs Traefik from an image of its own.
+var traefikFlag = regexp.MustCompile(`(?i)--(providers\.(docker|swarm)|entrypoints\.[\w-]+\.address)\b`)
+
+func (im *importer) traefikService(s *service) *traefik.Service {
+	owner := cmp.Or(im.byName[s.host], s)
+	seen := &traefik.Service{
+		Name: s.name, As: owner.as, At: s.path, IsJob: s.job,
+		HasProfiles: len(s.profiles) > 0, HasLabelFile: !unset(s.node["label_file"]),
+		IsReachable: !s.job && len(s.profiles)+len(owner.profiles) == 0 && owner.node["network_mode"] == nil,
+		Names:       []string{s.name, string(scalar(s.node["container_name"])), string(scalar(s.node["hostname"]))},
+	}
+	for _, p := range append(im.pairs(below(s.path, "labels"), s.node["labels"]),
+		im.pairs(below(below(s.path, "deploy"), "labels"), mapOf(s.node["deploy"])["labels"])...) {
+		seen.Labels = append(seen.Labels, traefik.Label{Name: p.name, Value: string(labelValue(p)), At: p.path})
+	}
+	for _, network := range mapOf(s.node["networks"]) {
+		for _, alias := range aliasesOn(network) {
+			seen.Names = append(seen.Names, string(alias))
 		}
 	}
+	return seen
+}
+
+// replaceProxy leaves Traefik's service out of the playbook, and returns its container.
+func (im *importer) replaceProxy(s *service, isCustom bool) *traefik.Container {
+	s.replaced = true
+	c := &traefik.Container{
+		IsCustom: isCustom, Mounts: im.proxyMounts(s), Workdir: im.current(scalar(s.node["working_dir"])),
+		Binding: func(address string) (port, hidden string) { return im.binding(s, address) },
+	}
+	c.Env, c.EnvErr = im.proxyEnvironment(s)
+	c.Command, c.CommandErr = proxyCommand(s)
 	return c
 }
 
-// ignores says why a Traefik doesn't read a container's labels, or returns "" (pkg/provider/docker/config.go).
-func (im *importer) ignores(p *proxy, c *container) string {
-	enable := c.settings.get("enable")
-	switch {
-	case enable != nil && !im.isOn(enable, false):
-		return "traefik.enable isn't true"
-	case p.s == nil || p.err != nil:
-		return ""
-	case p.provider == nil:
-		return p.s.name + " has no Docker provider"
-	case enable == nil && !im.isOn(p.provider.get("exposedbydefault"), true):
-		return p.s.name + " serves only services with traefik.enable=true"
+func proxyCommand(s *service) (words []string, err error) {
+	for _, key := range []string{"entrypoint", "command"} {
+		if line, ok := s.node[key].(text); ok {
+			split, err := shellwords.Parse(string(line))
+			if err != nil {
+				return nil, fmt.Errorf("its %s is invalid (%w)", key, err)
+			}
+			words = append(words, split...)
+			continue
+		}
+		for _, w := range listOf(s.node[key]) {
+			words = append(words, string(scalar(w)))
+		}
 	}
-	constraints := im.settled(p.provider.get("constraints"))
-	if constraints == "" {
-		return ""
+	return words, nil
+}
+
+// proxyEnvironment returns the variables of Traefik. The error says that there may be more.
+func (im *importer) proxyEnvironment(s *service) (env map[string]string, incomplete error) {
+	env = map[string]string{}
+	for _, v := range listOf(s.node["env_file"]) {
+		file, long := envFileOf(v)
+		name := im.current(text(file))
+		found := im.open(name)
+		if found == nil || found.Dir {
+			if long["required"] != false {
+				incomplete = fmt.Errorf("%s is missing or can't be read", name)
+			}
+			continue
+		}
+		values := map[string]string{}
+		_, err := im.project.ReadEnv(found.Files[0], string(scalar(long["format"])), values,
+			func(name string) (string, bool) {
+				value, ok := im.project.Values[name]
+				return value, ok
+			})
+		incomplete = cmp.Or(incomplete, err)
+		for name, value := range values {
+			if !strings.ContainsFunc(value, IsUse) {
+				env[name] = value
+			}
+		}
 	}
-	labels := map[string]string{"com.docker.compose.project": im.project.Name, "com.docker.compose.service": c.s.name}
-	for _, l := range c.labels {
-		labels[im.current(text(l.name))] = im.current(labelValue(l))
+	for _, e := range im.pairs(below(s.path, "environment"), s.node["environment"]) {
+		if e.value != nil {
+			env[e.name] = string(*e.value)
+		} else if value, ok := im.project.Values[e.name]; ok {
+			env[e.name] = value
+		}
 	}
-	if e, err := parser.ParseExpr(constraints); err == nil {
-		if met, valid := meets(e, labels); met && valid {
+	return env, incomplete
+}
+
+// proxyMounts returns the volumes, configs and secrets of Traefik's service.
+func (im *importer) proxyMounts(s *service) (all []traefik.Mount) {
+	inProject := func(v any) string {
+		source, known := im.vars.resolve(scalar(v))
+		if rest, ok := strings.CutPrefix(source+"/", im.project.Dir+"/"); ok {
+			source = "./" + rest
+		}
+		if !known || source == "" || path.IsAbs(source) || source[0] == '~' {
 			return ""
 		}
+		return source
 	}
-	return fmt.Sprintf("its labels don't meet the constraints of %s, %s", p.s.name, constraints)
+	for _, v := range listOf(s.node["volumes"]) {
+		long, ok := v.(map[string]any)
+		if !ok {
+			source, rest, _ := strings.Cut(im.current(scalar(v)), ":")
+			target, _, _ := strings.Cut(rest, ":")
+			long = map[string]any{"source": text(source), "target": text(target)}
+		}
+		m := traefik.Mount{Target: path.Clean(im.current(scalar(long["target"])))}
+		if source := inProject(long["source"]); long["type"] == text("bind") || strings.HasPrefix(source, ".") {
+			m.Source = source
+		}
+		all = append(all, m)
+	}
+	for _, kind := range [][2]string{{"configs", "/"}, {"secrets", "/run/secrets"}} {
+		for _, v := range listOf(s.node[kind[0]]) {
+			long, ok := v.(map[string]any)
+			if !ok {
+				long = map[string]any{"source": v}
+			}
+			name := im.current(scalar(long["source"]))
+			definition, _ := im.defined([]string{kind[0], name}).(map[string]any)
+			m := traefik.Mount{Target: cmp.Or(im.current(scalar(long["target"])), name)}
+			m.Source = inProject(definition["file"])
+			if !path.IsAbs(m.Target) {
+				m.Target = path.Join(kind[1], m.Target)
+			}
+			if content, known := im.vars.resolve(scalar(definition["content"])); known && content != "" {
+				m.Content = &content
+			}
+			all = append(all, m)
+		}
+	}
+	return all
 }
 
-// labels reads the labels of a service.
-func (im *importer) labels(s *service) {
-	var d dict
-	for _, p := range s.labels {
-		key, ok := strings.CutPrefix(strings.ToLower(p.name), "traefik.")
+// binding returns the host's port for an address of Traefik, or says why it isn't open on all of the host's addresses.
+func (im *importer) binding(s *service, address string) (port, hidden string) {
+	i := strings.LastIndex(address, ":")
+	n, err := strconv.Atoi(address[i+1:])
+	switch {
+	case i < 0 || err != nil:
+		return "", fmt.Sprintf("has the address %q, which orch can't read", address)
+	case !isAnyAddress(address[:i]):
+		return "", "listens only on " + address[:i]
+	case im.current(scalar(s.node["network_mode"])) == "host":
+		return address[i+1:], ""
+	}
+	hidden = "isn't published"
+	for _, v := range listOf(s.node["ports"]) {
+		long, ok := v.(map[string]any)
+		if !ok {
+			short, known := im.vars.resolve(scalar(v))
+			if !known { // the variable may hold an address
+				hidden = "may be published only on one address, depending on " + im.vars.source(scalar(v))
+				continue
+			}
+			long = shortPort(text(short), true)
+		}
+		field := func(name string) string { return im.current(scalar(long[name])) }
+		first, last, isRange := portRange(text(field("target")))
 		switch {
-		case !ok || !im.traefik.isReplaced: // if Traefik stays, it reads its labels
-			d = append(d, part{key: text(p.name), value: labelValue(p), at: im.place(p.path)})
-		case isAmong(key, "enable http"):
-		case isAmong(key, "tcp udp"):
-			im.todo(p.path, "%s: publish the port under `ports:` instead", p.name)
+		case strings.EqualFold(field("protocol"), "udp"):
+		case field("target") != strconv.Itoa(n) && (!isRange || n < first || n > last):
+		case isAnyAddress(field("host_ip")):
+			return field("published"), ""
 		default:
-			im.note(p.path, "%s is left out: routes have no such setting", p.name)
+			hidden = "is published only on " + field("host_ip")
 		}
 	}
-	if len(d) > 0 {
-		s.args["labels"] = d
-	}
-	routes := im.traefik.routes[s]
-	ports := make([]node, len(routes))
-	for i, c := range routes {
-		ports[i] = im.routePort(s, c)
-	}
-	for _, port := range im.traefik.authPorts[s] {
-		im.declarePort(s, number(port), s.path)
-	}
-	for i, c := range routes {
-		route := im.route(c)
-		if len(s.lists["ports"]) > 1 || s.host != "" || im.traefik.hasSidecar[s.name] {
-			route.with("port", ports[i])
-		}
-		s.lists["routes"] = append(s.lists["routes"], part{value: route, at: im.place(c.at)})
-	}
+	return "", hidden
 }
 
-func labelValue(p pair) text {
-	if p.value == nil {
-		return ""
-	}
-	return *p.value
-}
-
-// routePort returns the port of a route, and adds it to the service's. Without a label, Traefik uses the lowest port
-// that the container exposes (pkg/provider/docker/shared.go).
-func (im *importer) routePort(s *service, c *candidate) (port node) {
-	switch known := streamPorts(s); {
-	case c.port != "":
-		port = im.int(c.at, c.port)
-	case len(known) > 0:
-		value := func(n node) int {
-			t, _ := n.(text)
-			i, _ := strconv.Atoi(cmp.Or(im.current(t), im.printed(n)))
-			return i
-		}
-		return slices.MinFunc(known, func(a, b node) int { return value(a) - value(b) })
-	default: // Traefik would ask the image
-		v := im.vars.named(strings.ReplaceAll(s.as, "-", "_")+"_port", im.place(c.at))
-		v.kind, v.users = "int", []string{s.name}
-		t, err := im.vars.add(use{v: v})
-		if err != nil {
-			im.problem(c.at, "%v", err)
-		}
-		im.note(c.at, "the param %s has to be the port on which it listens", v.name)
-		port = t
-	}
-	im.declarePort(s, port, c.at)
-	return port
-}
-
-// streamPorts returns the TCP ports that a service has so far.
-func streamPorts(s *service) (known []node) {
-	for _, p := range s.lists["ports"] {
-		if long, ok := p.value.(*call); !ok {
-			known = append(known, p.value)
-		} else if !slices.ContainsFunc(long.parts, func(p part) bool { return p.value == text("udp") }) {
-			known = append(known, long.parts[0].value)
-		}
-	}
-	return known
-}
-
-// declarePort adds a TCP port to those of a service, unless it has it.
-func (im *importer) declarePort(s *service, port node, at []string) {
-	if !slices.ContainsFunc(streamPorts(s), func(n node) bool { return im.printed(n) == im.printed(port) }) {
-		s.lists["ports"] = append(s.lists["ports"], part{value: port, at: im.place(at)})
-	}
-}
-
-// route returns the call for a chosen candidate, and makes its notes.
-func (im *importer) route(c *candidate) *call {
-	route := fn("route", c.rule.host)
-	if c.isWide {
-		route.with("path", c.rule.path+"*")
-	} else if c.path != "" {
-		route.with("path", c.rule.path)
-	}
-	if !c.isTLS {
-		route.with("tls", text("off"))
-		im.note(c.at, `its route has tls = "off" and serves plain HTTP, as its router has no TLS; `+
-			"for HTTPS, add the router's label tls=true")
-	}
-	if c.stripsPath {
-		route.with("strip_path", word("True"))
-	}
-	if c.isTLS {
-		route.with("hsts", c.hsts)
-	}
-	if allow := cmp.Or(c.reach, c.allow); allow != nil {
-		route.with("allow", texts(allow.written))
-	}
-	secretOf := func(name, value string, known bool) node {
-		var s *secret
-		if known {
-			s = im.literal(c.target.name+name, value, im.place(c.at))
-		} else if s = c.login.secret; s == nil {
-			s = im.secret(c.target.name+name, im.place(c.at))
-			c.login.secret = s
-		}
-		s.printed = true
-		return word(s.ident)
-	}
-	if c.login != nil {
-		route.with("auth", secretOf("_users", strings.Join(c.login.users, "\n"), c.login.isKnown))
-	}
-	if c.clientCA != "" {
-		route.with("client_ca", secretOf("_client_ca", c.clientCA, true))
-	}
-	route.with("forward_auth", c.authServer.call()).with("rate_limit", c.rate.call()).with("cors", c.cors)
-	route.with("max_body", c.maxBody).with("compress", c.compress).with("sticky", im.sticky(c))
-	route.with("task_tls", c.taskTLS.call(func(ca string) node { return secretOf("_ca", ca, true) }))
-	if len(c.headers) > 0 {
-		route.with("headers", c.headers)
-	}
-	if len(c.requestHeaders) > 0 {
-		route.with("request_headers", c.requestHeaders)
-	}
-	for _, note := range c.notes {
-		im.note(c.at, "%s", note)
-	}
-	for _, todo := range c.todos {
-		im.routeTodo(c.at, todo)
-	}
-	return route
-}
-
-// routeTodo makes a TODO once, although a router has several candidates.
-func (im *importer) routeTodo(at []string, todo string) {
-	if !slices.Contains(im.byName[at[1]].comments, "TODO(you): "+todo) {
-		im.todo(at, "%s", todo)
-	}
+func isAnyAddress(ip string) bool {
+	return ip == "" || ip == "0.0.0.0" || strings.Trim(ip, "[]") == "::"
 }

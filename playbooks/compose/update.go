@@ -1,14 +1,15 @@
 package compose
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
 // updateOrder stops a service's task before its successor starts, as Compose does, unless the file chooses an order or
 // the service has clients that would notice the gap. Two schedulers or bots would do their work twice.
 func (im *importer) updateOrder(s *service) {
 	update, _ := s.args["update"].(*call)
-	if update == nil {
-		update = fn("rollout")
-	}
+	update = cmp.Or(update, fn("rollout"))
 	check, _ := s.args["health"].(*call)
 	switch {
 	case s.job, s.host != "", len(s.lists["ports"])+len(s.lists["routes"]) > 0:

@@ -2,7 +2,6 @@ package compose
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 )
@@ -82,22 +81,17 @@ func (vs *variables) named(name string, at Place) *variable {
 	return v
 }
 
-// add returns the text that stands for a use.
-func (vs *variables) add(u use) (text, error) {
-	if len(vs.uses) == MaxUses {
-		return "", fmt.Errorf("the project uses variables and secrets more than %d times", MaxUses)
-	}
-	vs.uses = append(vs.uses, u)
-	return text(UseRune(len(vs.uses) - 1)), nil
-}
+// use is useAt for the project as a whole.
+func (im *importer) use(u use) text { return im.useAt(nil, u) }
 
-// use is add, and reports its error.
-func (im *importer) use(u use) text {
-	t, err := im.vars.add(u)
-	if err != nil {
-		im.problem(nil, "%v", err)
+// useAt returns the text that stands for a new use. If there are too many, it reports that at path.
+func (im *importer) useAt(path []string, u use) text {
+	if len(im.vars.uses) == MaxUses {
+		im.problem(path, "the project uses variables and secrets more than %d times", MaxUses)
+		return ""
 	}
-	return t
+	im.vars.uses = append(im.vars.uses, u)
+	return text(UseRune(len(im.vars.uses) - 1))
 }
 
 // readString returns the string of the project at a path as a text.
@@ -213,4 +207,10 @@ func (vs *variables) resolve(t text) (s string, ok bool) {
 		return u.value()
 	})
 	return s, ok
+}
+
+// valueOf returns a scalar with the current values of its variables. One that has none is empty.
+func (im *importer) valueOf(v any) string {
+	s, _ := im.vars.resolve(scalar(v))
+	return s
 }

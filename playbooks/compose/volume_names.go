@@ -1,6 +1,7 @@
 package compose
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"path"
@@ -118,9 +119,5 @@ func objectName(s string) string {
 			b.WriteByte('-')
 		}
 	}
-	name := strings.TrimRight(b.String()[:min(b.Len(), 63)], "-")
-	if name == "" {
-		return "data"
-	}
-	return name
+	return cmp.Or(strings.TrimRight(b.String()[:min(b.Len(), 63)], "-"), "data")
 }

@@ -36,7 +36,7 @@ func (im *importer) inherited(s *service, seen map[*service][]mounted) (all []mo
 		all = slices.DeleteFunc(all, func(m mounted) bool { return m.place.target == target })
 	}
 	for _, x := range listOf(s.node["volumes_from"]) {
-		name, access, _ := strings.Cut(plainText(im, scalar(x)), ":")
+		name, access, _ := strings.Cut(im.valueOf(x), ":")
 		of := im.byName[name]
 		if of == nil {
 			continue
@@ -58,7 +58,7 @@ func (im *importer) inherited(s *service, seen map[*service][]mounted) (all []mo
 		without(im.mounted(s, x).place.target)
 	}
 	for _, x := range listOf(s.node["tmpfs"]) {
-		target, _, _ := strings.Cut(plainText(im, scalar(x)), ":")
+		target, _, _ := strings.Cut(im.valueOf(x), ":")
 		without(path.Clean(target))
 	}
 	seen[s] = all

@@ -1,6 +1,7 @@
 package eval
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -22,9 +23,7 @@ type Unsaved struct {
 // Check evaluates a playbook, or a module or test without a stack, in a child process,
 // and returns its errors and warnings. Params without a default get a placeholder.
 func (s Sandbox) Check(ctx context.Context, u Unsaved) ([]Diagnostic, error) {
-	if s.MaxTime == 0 {
-		s.MaxTime = DefaultMaxTime
-	}
+	s.MaxTime = cmp.Or(s.MaxTime, DefaultMaxTime)
 	question, err := json.Marshal(checkQuestion{u, s.MaxTime})
 	if err != nil {
 		return nil, err
@@ -36,8 +35,7 @@ func (s Sandbox) Check(ctx context.Context, u Unsaved) ([]Diagnostic, error) {
 	}
 	s.MaxTime += time.Second // the child knows where it was, so it should notice first
 	out, err := s.ask(ctx, child.Check, question, root)
-	var limit *Error
-	if errors.As(err, &limit) {
+	if limit, ok := errors.AsType[*Error](err); ok {
 		return limit.Diagnostics, nil
 	}
 	var all []Diagnostic
@@ -105,12 +103,7 @@ func evaluated(ctx context.Context, o Options, playbook bool) ([]Diagnostic, err
 		return nil, err
 	}
 	defer m.Close()
-	l := &locator{text: m.e.read}
-	var all []Diagnostic
-	for _, p := range m.e.run.Warnings {
-		all = append(all, l.diagnostic(p, "warning"))
-	}
-	return finish(m.e.read, all), nil
+	return finish(m.e.read, m.e.diagnostics(m.e.run.Warnings, "warning")), nil
 }
 
 // declaresStack reports whether a file calls stack() outside its functions.
@@ -121,9 +114,7 @@ func declaresStack(f *syntax.File) bool {
 	found := false
 	for _, s := range f.Stmts {
 		syntax.Walk(s, func(n syntax.Node) bool {
-			if call, ok := n.(*syntax.CallExpr); ok && isName(call.Fn, "stack") {
-				found = true
-			}
+			found = found || callOf(n, "stack") != nil
 			_, function := n.(*syntax.DefStmt)
 			return !function
 		})
@@ -143,9 +134,7 @@ func placeholders(f *syntax.File, text []byte) map[string]any {
 			continue
 		}
 		value := map[string]string{"int": "1", "float": "1", "bool": "false", "list": "[]", "dict": "{}"}[p.Type]
-		if value == "" {
-			value = strings.ToLower(p.Name)
-		}
+		value = cmp.Or(value, strings.ToLower(p.Name))
 		if c, ok := firstChoice(p.Choices); ok {
 			value = c
 		}

@@ -16,8 +16,8 @@ import (
 )
 
 // limitedChild prepares a child that has limits for its memory and time, and none of this process's environment.
-func limitedChild(ctx context.Context, kind child.Kind, memory uint64, limit time.Duration) *child.Process {
-	p := child.Command(ctx, kind, fmt.Sprint(memory), limit.String())
+func limitedChild(ctx context.Context, kind child.Kind, limit time.Duration) *child.Process {
+	p := child.Command(ctx, kind, fmt.Sprint(DefaultMaxMemory), limit.String())
 	p.Cmd.Env, p.Cmd.WaitDelay = []string{"GOTRACEBACK=none", "GOMAXPROCS=2"}, time.Second
 	return p
 }
@@ -49,8 +49,7 @@ func (p Program) EvalMain(args []string) error {
 	}
 	if err != nil {
 		a.Failed = true
-		var e *Error
-		if errors.As(err, &e) {
+		if e, ok := errors.AsType[*Error](err); ok {
 			a.Diagnostics = e.Diagnostics
 		} else {
 			a.Diagnostics = []Diagnostic{{Severity: "error", File: bundle.Root, Message: err.Error()}}

@@ -63,12 +63,10 @@ func readCompose(disk *diskSource, id string) (*Composed, error) {
 // composeFiles returns the ids of the files that calls of compose() in a playbook name.
 func composeFiles(f *syntax.File, id string) (files []string) {
 	syntax.Walk(f, func(n syntax.Node) bool {
-		if call, ok := n.(*syntax.CallExpr); ok {
-			if fn, ok := call.Fn.(*syntax.Ident); ok && fn.Name == "compose" {
-				name, _ := literalText(argument(call, "path", 0))
-				if file, err := refer(id, name); err == nil {
-					files = append(files, file)
-				}
+		if call := callOf(n, "compose"); call != nil {
+			name, _ := literalText(argument(call, "path", 0))
+			if file, err := refer(id, name); err == nil {
+				files = append(files, file)
 			}
 		}
 		return true

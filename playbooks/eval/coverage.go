@@ -257,10 +257,8 @@ func (c *Coverage) file(id string, text []byte, f *syntax.File) *coveredFile {
 
 // body inserts calls into the body of a function, after its docstring.
 func (f *coveredFile) body(fn int, stmts []syntax.Stmt) []syntax.Stmt {
-	if e, ok := stmts[0].(*syntax.ExprStmt); ok {
-		if l, ok := e.X.(*syntax.Literal); ok && l.Token == syntax.STRING {
-			return append([]syntax.Stmt{e}, f.block(fn, stmts[1:])...)
-		}
+	if isDocstring(stmts[0]) {
+		return append([]syntax.Stmt{stmts[0]}, f.block(fn, stmts[1:])...)
 	}
 	return f.block(fn, stmts)
 }

@@ -180,9 +180,7 @@ func finish(text sources, all []Diagnostic) []Diagnostic {
 	places := &locator{text: text}
 	for i := range all {
 		d := &all[i]
-		if s := source(d.File, d.Line); s != "" {
-			d.Source = s
-		}
+		d.Source = cmp.Or(source(d.File, d.Line), d.Source)
 		if d.caller.Line > 0 && d.Call == nil {
 			pos := places.place(builtins.Problem{Pos: d.caller})
 			file := pos.Filename()

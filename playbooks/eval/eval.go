@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"go.starlark.net/starlark"
@@ -245,11 +246,7 @@ func (e *evaluation) load(thread *starlark.Thread, ref string) (starlark.StringD
 		return nil, err
 	}
 	if i := slices.Index(e.loading, id); i >= 0 {
-		cycle := ""
-		for _, m := range e.loading[i:] {
-			cycle += m + " -> "
-		}
-		return nil, fmt.Errorf("modules load one another: %s%s", cycle, id)
+		return nil, fmt.Errorf("modules load one another: %s -> %s", strings.Join(e.loading[i:], " -> "), id)
 	}
 	if _, err := e.get(id); err != nil {
 		return nil, fmt.Errorf("cannot load %q: %w", ref, err)
@@ -294,22 +291,33 @@ func (e *evaluation) exec(thread *starlark.Thread, id string) (starlark.StringDi
 // diagnose converts an error, with the plain message of fail().
 func (e *evaluation) diagnose(err error) []Diagnostic {
 	all := diagnosticsOf(err)
-	var fail builtins.ErrFail
-	if errors.As(err, &fail) {
+	if fail, ok := errors.AsType[builtins.ErrFail](err); ok {
 		all[0].Message = fail.Message
 	}
 	return all
 }
 
-func (e *evaluation) result(err error, steps uint64) (*Result, error) {
+// diagnostics locates the problems or the warnings of the run.
+func (e *evaluation) diagnostics(problems []builtins.Problem, severity string) (all []Diagnostic) {
 	l := &locator{text: e.read}
+	for _, p := range problems {
+		all = append(all, l.diagnostic(p, severity))
+	}
+	return all
+}
+
+// errorsOf returns all errors of an evaluation that has ended with err, which may be nil.
+func (e *evaluation) errorsOf(err error) []Diagnostic {
 	found := e.found
 	if err != nil && !errors.Is(err, errReported) {
 		found = append(found, diagnosticsOf(err)...)
 	}
-	for _, p := range e.run.Problems {
-		found = append(found, l.diagnostic(p, "error"))
-	}
+	return append(found, e.diagnostics(e.run.Problems, "error")...)
+}
+
+func (e *evaluation) result(err error, steps uint64) (*Result, error) {
+	l := &locator{text: e.read}
+	found := e.errorsOf(err)
 	if text, ok := e.read[e.root]; ok && len(e.run.Params) > 0 {
 		given := slices.Sorted(maps.Keys(e.run.Params))
 		used := func(name string) bool { return e.run.Used[name] != nil || slices.Contains(e.consumed, name) }

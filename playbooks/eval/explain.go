@@ -1,6 +1,7 @@
 package eval
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -131,11 +132,7 @@ func (x *explainer) declaration(name string, d *builtins.Declaration) *Explanati
 func (x *explainer) argument(name string, d *builtins.Declaration, path []string) (*Explanation, error) {
 	p := d.Func.Param(path[0])
 	if p == nil {
-		var names []string
-		for _, p := range d.Func.Params {
-			names = append(names, p.Name)
-		}
-		return nil, unknownName(fmt.Sprintf("%s has no %q", name, path[0]), path[0], names)
+		return nil, unknownName(fmt.Sprintf("%s has no %q", name, path[0]), path[0], d.Func.ParamNames())
 	}
 	name += "." + path[0]
 	given, ok := d.Given[path[0]]
@@ -190,9 +187,7 @@ func (x *explainer) param(name string) ParamSource {
 		p.Value = v.String()
 	}
 	if v, given := x.run.Params[name]; given && v != starlark.None {
-		if p.From = x.run.ParamPlaces[name]; p.From == "" {
-			p.From = "--set"
-		}
+		p.From = cmp.Or(x.run.ParamPlaces[name], "--set")
 	}
 	return p
 }

@@ -86,12 +86,11 @@ func (f *resolvedFile) visit(n syntax.Node) bool {
 		}
 	case *syntax.DefStmt:
 		f.function(n.Function)
-		syntax.Walk(n, func(inner syntax.Node) bool {
-			if r, ok := inner.(*syntax.ReturnStmt); ok && r.Result != nil {
+		for _, r := range nodesOf[*syntax.ReturnStmt](n) {
+			if r.Result != nil {
 				f.assign(n.Name, r.Result)
 			}
-			return true
-		})
+		}
 	case *syntax.LambdaExpr:
 		f.function(n.Function)
 	}

@@ -23,13 +23,8 @@ var escapes = regexp.MustCompile(`[^\x00-\x7f]|\\[xuU0-7]`)
 
 // hide replaces these literals in a source.
 func (l *literals) hide(f *syntax.File, src []byte) []byte {
-	var found []*syntax.Literal
-	syntax.Walk(f, func(n syntax.Node) bool {
-		lit, ok := n.(*syntax.Literal)
-		if ok && (lit.Token == syntax.BYTES || lit.Token == syntax.STRING && escapes.MatchString(lit.Raw)) {
-			found = append(found, lit)
-		}
-		return true
+	found := slices.DeleteFunc(nodesOf[*syntax.Literal](f), func(lit *syntax.Literal) bool {
+		return lit.Token != syntax.BYTES && (lit.Token != syntax.STRING || !escapes.MatchString(lit.Raw))
 	})
 	l.mark = "literal_"
 	for bytes.Contains(src, []byte(l.mark)) {

@@ -50,12 +50,10 @@ func bounded[T any](
 		return out.result, out.err
 	case why = <-cancelled:
 	}
-	late := time.NewTimer(cmp.Or(o.cancelTimeout, endsWithin))
-	defer late.Stop()
 	select {
 	case out := <-done:
 		return out.result, out.err
-	case <-late.C:
+	case <-time.After(cmp.Or(o.cancelTimeout, endsWithin)):
 		var none T
 		return none, &Error{[]Diagnostic{{Severity: "error", File: file, Message: why}}}
 	}
@@ -82,13 +80,8 @@ func boundedInPlace[T any](thread *starlark.Thread, o Options, do func() (T, err
 // guard cancels the thread when it exceeds its time or memory, and sends the reason unless
 // cancelled is nil. The returned function stops this and waits for it; it may be called twice.
 func guard(ctx context.Context, thread *starlark.Thread, o Options, cancelled chan<- string) func() {
-	limit, memory, what := o.MaxTime, o.MaxMemory, cmp.Or(o.what, "playbook")
-	if limit == 0 {
-		limit = DefaultMaxTime
-	}
-	if memory == 0 {
-		memory = DefaultMaxMemory
-	}
+	limit, memory := cmp.Or(o.MaxTime, DefaultMaxTime), cmp.Or(o.MaxMemory, DefaultMaxMemory)
+	what := cmp.Or(o.what, "playbook")
 	caller := ctx
 	ctx, cancel := context.WithCancelCause(ctx)
 	patience := noStall

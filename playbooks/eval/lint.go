@@ -63,12 +63,9 @@ func LintText(name string, text []byte) ([]Diagnostic, error) {
 		return true
 	})
 	lines := strings.Split(string(textOf(text)), "\n")
-	kept := all[:0]
-	for _, d := range all {
-		if d.Line == 0 || d.Line > len(lines) || !strings.Contains(lines[d.Line-1], "# lint: ignore "+d.Rule) {
-			kept = append(kept, d)
-		}
-	}
+	kept := slices.DeleteFunc(all, func(d Diagnostic) bool {
+		return d.Line != 0 && d.Line <= len(lines) && strings.Contains(lines[d.Line-1], "# lint: ignore "+d.Rule)
+	})
 	return finish(sources{name: text}, kept), nil
 }
 
@@ -112,19 +109,13 @@ func unusedValues(f *syntax.File) []Diagnostic {
 			stacks = stacks || n.Name == "stack"
 		case *syntax.AssignStmt:
 			id, _ := n.LHS.(*syntax.Ident)
-			call, _ := n.RHS.(*syntax.CallExpr)
-			if id == nil || call == nil {
-				break
-			}
-			if fn, ok := call.Fn.(*syntax.Ident); ok && slices.Contains(declares, fn.Name) {
-				values = append(values, value{id, fn.Name})
+			if call := callOf(n.RHS, declares...); id != nil && call != nil {
+				values = append(values, value{id, call.Fn.(*syntax.Ident).Name})
 			}
 		case *syntax.CallExpr: // the name of a keyword isn't a read
 			for _, a := range n.Args {
-				if b, ok := a.(*syntax.BinaryExpr); ok && b.Op == syntax.EQ {
-					if id, ok := b.X.(*syntax.Ident); ok {
-						reads[id.Name]--
-					}
+				if id, _ := keyword(a); id != nil {
+					reads[id.Name]--
 				}
 			}
 		}

@@ -21,11 +21,10 @@ func misspelt(n syntax.Node) []Diagnostic {
 		var all []Diagnostic
 		name := builtinOf(n.Fn)
 		for _, a := range n.Args {
-			b, ok := a.(*syntax.BinaryExpr)
-			if !ok || b.Op != syntax.EQ || name == "" {
+			id, _ := keyword(a)
+			if id == nil || name == "" {
 				continue
 			}
-			id := b.X.(*syntax.Ident) // the parser ensures it
 			if p, bad := builtins.CheckParameter(name, id.Name); bad {
 				d := warning(id.NamePos, "parameter", "%s", p.Message)
 				d.Hint = p.Hint

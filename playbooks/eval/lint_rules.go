@@ -65,8 +65,7 @@ func statements(block []syntax.Stmt) []Diagnostic {
 		case *syntax.ExprStmt:
 			switch x := s.X.(type) {
 			case *syntax.CallExpr:
-				fn, ok := x.Fn.(*syntax.Ident)
-				ended = ok && fn.Name == "fail"
+				ended = isName(x.Fn, "fail")
 			case *syntax.Comprehension:
 			default:
 				if !isDocstring(s) {

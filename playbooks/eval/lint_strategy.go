@@ -64,12 +64,11 @@ func strategyParam(def *syntax.DefStmt) string {
 // calls returns the position of of.attribute in def, which is invalid if def doesn't
 // use it.
 func calls(def *syntax.DefStmt, of, attribute string) (at syntax.Position) {
-	syntax.Walk(def, func(n syntax.Node) bool {
-		if dot, ok := n.(*syntax.DotExpr); ok && !at.IsValid() && isName(dot.X, of) && dot.Name.Name == attribute {
-			at = dot.Dot
+	for _, dot := range nodesOf[*syntax.DotExpr](def) {
+		if isName(dot.X, of) && dot.Name.Name == attribute {
+			return dot.Dot
 		}
-		return true
-	})
+	}
 	return at
 }
 
@@ -135,19 +134,12 @@ func (e *evaluation) steersTraffic(strategy string) (at, mirror syntax.Position)
 // mirrors returns where a strategy calls r.traffic with mirror. The position is invalid
 // if it doesn't.
 func mirrors(def *syntax.DefStmt, r string) (at syntax.Position) {
-	syntax.Walk(def, func(n syntax.Node) bool {
-		call, _ := n.(*syntax.CallExpr)
-		if call == nil {
-			return true
-		}
+	for _, call := range nodesOf[*syntax.CallExpr](def) {
 		dot, ok := call.Fn.(*syntax.DotExpr)
-		if !ok || !isName(dot.X, r) || dot.Name.Name != "traffic" {
-			return true
+		mirror := argument(call, "mirror", -1)
+		if ok && isName(dot.X, r) && dot.Name.Name == "traffic" && mirror != nil {
+			return syntax.Start(mirror)
 		}
-		if mirror := argument(call, "mirror", -1); mirror != nil && !at.IsValid() {
-			at = syntax.Start(mirror)
-		}
-		return true
-	})
+	}
 	return at
 }

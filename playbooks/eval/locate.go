@@ -1,6 +1,8 @@
 package eval
 
 import (
+	"cmp"
+
 	"go.starlark.net/syntax"
 
 	"orch/builtins"
@@ -15,10 +17,7 @@ type locator struct {
 
 func (l *locator) diagnostic(p builtins.Problem, severity string) Diagnostic {
 	d := at(l.place(p), p.Message)
-	d.Severity = severity
-	if p.Hint != "" {
-		d.Hint = p.Hint
-	}
+	d.Severity, d.Hint = severity, cmp.Or(p.Hint, d.Hint)
 	stack := p.Stack
 	for len(stack) > 0 && stack.At(0).Pos.Line == 0 {
 		stack = stack[:len(stack)-1]
@@ -39,8 +38,8 @@ func (l *locator) place(p builtins.Problem) syntax.Position {
 	}
 	positional := 0
 	for _, a := range call.Args {
-		if b, ok := a.(*syntax.BinaryExpr); ok && b.Op == syntax.EQ {
-			if id, ok := b.X.(*syntax.Ident); ok && p.Arg != "" && id.Name == p.Arg {
+		if id, _ := keyword(a); id != nil {
+			if id.Name == p.Arg {
 				return id.NamePos
 			}
 			continue
@@ -68,12 +67,9 @@ func (l *locator) call(pos syntax.Position) *syntax.CallExpr {
 	if !ok {
 		calls = map[[2]int32]*syntax.CallExpr{}
 		if f, err := parse(file, l.text[file]); err == nil && l.text[file] != nil {
-			syntax.Walk(f, func(n syntax.Node) bool {
-				if c, ok := n.(*syntax.CallExpr); ok {
-					calls[[2]int32{c.Lparen.Line, c.Lparen.Col}] = c
-				}
-				return true
-			})
+			for _, c := range nodesOf[*syntax.CallExpr](f) {
+				calls[[2]int32{c.Lparen.Line, c.Lparen.Col}] = c
+			}
 		}
 		l.calls[file] = calls
 	}

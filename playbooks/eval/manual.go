@@ -14,7 +14,7 @@ import (
 func Doc(name string) (string, error) {
 	text, ok := builtins.Reference(name)
 	if name == "" {
-		text += "\n" + libraryList()
+		text += "\n" + listOf(sortedLibrary())
 	}
 	if !ok {
 		if text, ok := libraryDoc(name); ok {

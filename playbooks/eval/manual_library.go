@@ -50,20 +50,17 @@ type LibraryFunc struct {
 }
 
 // Library returns the functions of the library, by file and in their order there.
-func Library() []LibraryFunc {
-	funcs := libraryFuncs()
-	all := make([]LibraryFunc, 0, len(funcs))
-	for _, name := range sortedLibrary(funcs) {
-		f := funcs[name]
-		all = append(all, LibraryFunc{f.file, name, f.signature(), strings.ReplaceAll(f.doc(), "\n    ", "\n")})
+func Library() (all []LibraryFunc) {
+	for _, f := range sortedLibrary() {
+		doc := strings.ReplaceAll(f.doc(), "\n    ", "\n")
+		all = append(all, LibraryFunc{f.file, f.def.Name.Name, f.signature(), doc})
 	}
 	return all
 }
 
-// sortedLibrary returns the names of functions by file, and in their order there.
-func sortedLibrary(funcs map[string]libraryFunc) []string {
-	return slices.SortedFunc(maps.Keys(funcs), func(a, b string) int {
-		f, g := funcs[a], funcs[b]
+// sortedLibrary returns the library's functions by file, and in their order there.
+func sortedLibrary() []libraryFunc {
+	return slices.SortedFunc(maps.Values(libraryFuncs()), func(f, g libraryFunc) int {
 		return cmp.Or(cmp.Compare(f.file, g.file), cmp.Compare(f.def.Def.Line, g.def.Def.Line))
 	})
 }
@@ -92,16 +89,6 @@ func manualOf(funcs []libraryFunc) string {
 	return strings.Join(texts, "\n")
 }
 
-// libraryList returns the list of the library's functions.
-func libraryList() string {
-	funcs := libraryFuncs()
-	var all []libraryFunc
-	for _, name := range sortedLibrary(funcs) {
-		all = append(all, funcs[name])
-	}
-	return listOf(all)
-}
-
 // listOf returns functions by file, each with the first line of its docstring.
 func listOf(funcs []libraryFunc) string {
 	var out strings.Builder
@@ -118,10 +105,8 @@ func listOf(funcs []libraryFunc) string {
 // doc returns a function's docstring.
 func (f libraryFunc) doc() string {
 	if s, ok := f.def.Body[0].(*syntax.ExprStmt); ok {
-		if lit, ok := s.X.(*syntax.Literal); ok {
-			text, _ := lit.Value.(string)
-			return strings.TrimSpace(text)
-		}
+		text, _ := literalText(s.X)
+		return strings.TrimSpace(text)
 	}
 	return ""
 }

@@ -33,8 +33,7 @@ func OpenModule(ctx context.Context, o Options) (*Module, error) {
 	if d, ok := e.src.(*diskSource); ok {
 		m.dir = d.root.Name()
 	}
-	err = m.run(ctx, func(thread *starlark.Thread) error {
-		var err error
+	err = m.run(ctx, func(thread *starlark.Thread) (err error) {
 		m.globals, err = e.module(thread, e.root)
 		return err
 	})
@@ -84,10 +83,7 @@ func (m *Module) run(ctx context.Context, do func(*starlark.Thread) error) error
 		if err != nil && !reported(err) {
 			found = append(found, e.diagnose(err)...)
 		}
-		l := &locator{text: e.read}
-		for _, p := range e.run.Problems {
-			found = append(found, l.diagnostic(p, "error"))
-		}
+		found = append(found, e.diagnostics(e.run.Problems, "error")...)
 		if len(found) > 0 {
 			return true, newError(e.read, found)
 		}
@@ -108,8 +104,7 @@ func (e stuckError) Unwrap() error { return e.error }
 // Stuck reports whether err is from a Module with a call that is still running and
 // can't be cancelled. Use another process to continue without it.
 func Stuck(err error) bool {
-	var stuck stuckError
-	return errors.As(err, &stuck)
+	return errors.As(err, new(stuckError))
 }
 
 // Attempt calls a function and returns its errors as text, or "" if it succeeded.
@@ -186,8 +181,7 @@ func (m *Module) Fail(f *Failure, note string) error {
 		return builtins.ErrReported
 	}
 	message := strings.TrimPrefix(eval.Msg, cancelledError)
-	var fail builtins.ErrFail
-	if errors.As(f.err, &fail) {
+	if fail, ok := errors.AsType[builtins.ErrFail](f.err); ok {
 		message = fail.Message
 	}
 	return &starlark.EvalError{Msg: message + note, CallStack: eval.CallStack}

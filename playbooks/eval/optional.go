@@ -1,6 +1,8 @@
 package eval
 
 import (
+	"slices"
+
 	"go.starlark.net/syntax"
 
 	"orch/builtins"
@@ -29,12 +31,8 @@ func (e *evaluation) leftOut(l *locator, p builtins.Problem) bool {
 
 // mayOmit reports whether a module uses a variable only under some condition.
 func mayOmit(f *syntax.File, name string) bool {
-	found := false
-	syntax.Walk(f, func(n syntax.Node) bool {
-		found = found || name != "" && optional(n, name)
-		return !found
-	})
-	return found
+	return name != "" &&
+		slices.ContainsFunc(nodesOf[syntax.Node](f), func(n syntax.Node) bool { return optional(n, name) })
 }
 
 // variableOf returns the variable that is assigned the result of the call with its
@@ -72,29 +70,20 @@ func optional(n syntax.Node, name string) bool {
 // argumentIn reports whether a call in a block takes the variable, as in
 // services.append(debug).
 func argumentIn(block []syntax.Stmt, name string) bool {
-	found := false
 	for _, s := range block {
-		syntax.Walk(s, func(n syntax.Node) bool {
-			if call, ok := n.(*syntax.CallExpr); ok {
-				for _, a := range call.Args {
-					found = found || yields(a, name)
-				}
+		for _, call := range nodesOf[*syntax.CallExpr](s) {
+			if slices.ContainsFunc(call.Args, func(a syntax.Expr) bool { return yields(a, name) }) {
+				return true
 			}
-			return !found
-		})
+		}
 	}
-	return found
+	return false
 }
 
 // yields reports whether the value of an expression may be or contain that of a variable.
 func yields(e syntax.Expr, name string) bool {
 	any := func(all ...syntax.Expr) bool {
-		for _, e := range all {
-			if yields(e, name) {
-				return true
-			}
-		}
-		return false
+		return slices.ContainsFunc(all, func(e syntax.Expr) bool { return yields(e, name) })
 	}
 	switch e := e.(type) {
 	case *syntax.Ident:

@@ -2,6 +2,7 @@ package eval
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"go.starlark.net/resolve"
@@ -158,10 +159,8 @@ func checkParams(f *syntax.File, root bool) error {
 			direct[n.Name] = true // an attribute of this name is fine
 		case *syntax.CallExpr: // a keyword of this name is fine
 			for _, a := range n.Args {
-				if b, ok := a.(*syntax.BinaryExpr); ok && b.Op == syntax.EQ {
-					if id, ok := b.X.(*syntax.Ident); ok {
-						direct[id] = true
-					}
+				if id, _ := keyword(a); id != nil {
+					direct[id] = true
 				}
 			}
 		}
@@ -175,23 +174,27 @@ func checkParams(f *syntax.File, root bool) error {
 
 func eachParam(f *syntax.File, visit func(*syntax.CallExpr)) {
 	syntax.Walk(f, func(n syntax.Node) bool {
-		if call, ok := n.(*syntax.CallExpr); ok {
-			if id, ok := call.Fn.(*syntax.Ident); ok && id.Name == "param" {
-				visit(call)
-			}
+		if call := callOf(n, "param"); call != nil {
+			visit(call)
 		}
 		return true
 	})
 }
 
+// keyword returns the parts of an argument NAME = VALUE, or nil for any other.
+func keyword(arg syntax.Expr) (name *syntax.Ident, value syntax.Expr) {
+	if b, ok := arg.(*syntax.BinaryExpr); ok && b.Op == syntax.EQ {
+		return b.X.(*syntax.Ident), b.Y // the parser ensures it
+	}
+	return nil, nil
+}
+
 // argument returns the argument of a call with a name, or else at a position, or nil.
 func argument(call *syntax.CallExpr, name string, position int) syntax.Expr {
 	for i, a := range call.Args {
-		if b, ok := a.(*syntax.BinaryExpr); ok && b.Op == syntax.EQ {
-			if id, ok := b.X.(*syntax.Ident); ok && id.Name == name {
-				return b.Y
-			}
-		} else if i == position {
+		if id, value := keyword(a); id != nil && id.Name == name {
+			return value
+		} else if id == nil && i == position {
 			return a
 		}
 	}
@@ -237,13 +240,9 @@ func unknownParams(
 			declared = append(declared, p.Name)
 		}
 	}
-	known := map[string]bool{}
-	for _, d := range declared {
-		known[d] = true
-	}
 	var all []Diagnostic
 	for _, g := range given {
-		if !used(g) && !known[g] {
+		if !used(g) && !slices.Contains(declared, g) {
 			d := Diagnostic{
 				Severity: "error", File: id, Message: fmt.Sprintf("the playbook has no param %q", g),
 				Hint: builtins.Suggest(g, declared),

@@ -65,10 +65,8 @@ func typeOfBinary(e *syntax.BinaryExpr, of func(syntax.Expr) string) string {
 // assigned returns the expression that a top-level statement assigns to a name, or nil.
 func assigned(name string, f *syntax.File) syntax.Expr {
 	for _, s := range f.Stmts {
-		if a, ok := s.(*syntax.AssignStmt); ok && a.Op == syntax.EQ {
-			if id, ok := a.LHS.(*syntax.Ident); ok && id.Name == name {
-				return a.RHS
-			}
+		if a, ok := s.(*syntax.AssignStmt); ok && a.Op == syntax.EQ && isName(a.LHS, name) {
+			return a.RHS
 		}
 	}
 	return nil

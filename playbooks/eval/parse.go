@@ -11,8 +11,7 @@ import (
 // parse reads a module's source, as it was saved.
 func parse(id string, src []byte) (*syntax.File, error) {
 	text, err := textfile.Decode(src)
-	var bad *textfile.Error
-	if errors.As(err, &bad) {
+	if bad, ok := errors.AsType[*textfile.Error](err); ok {
 		return nil, syntax.Error{Pos: syntax.MakePosition(&id, int32(bad.Line), int32(bad.Col)), Msg: bad.Text}
 	}
 	return fileOptions.Parse(id, text, 0)
@@ -22,4 +21,15 @@ func parse(id string, src []byte) (*syntax.File, error) {
 func textOf(src []byte) []byte {
 	text, _ := textfile.Lenient(src) // parse reports the error
 	return text
+}
+
+// nodesOf returns the nodes of one type in a syntax tree, each before those that it contains.
+func nodesOf[T syntax.Node](root syntax.Node) (all []T) {
+	syntax.Walk(root, func(n syntax.Node) bool {
+		if found, ok := n.(T); ok {
+			all = append(all, found)
+		}
+		return true
+	})
+	return all
 }

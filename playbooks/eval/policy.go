@@ -33,8 +33,7 @@ func (e *evaluation) tryPolicies() (warnings []Diagnostic) {
 			continue
 		}
 		tried[key] = true
-		var failed *Error
-		if err := e.tryPolicy(svc, id, name); errors.As(err, &failed) {
+		if failed, ok := errors.AsType[*Error](e.tryPolicy(svc, id, name)); ok {
 			for _, d := range failed.Diagnostics {
 				d.Severity, d.Message = "warning", "a trial run of the scaling policy failed: "+d.Message
 				warnings = append(warnings, d)

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -22,11 +23,9 @@ import (
 // Sandbox evaluates bundles in child processes of the running program, so that a
 // playbook which takes too much memory or time ends only its child. The program's
 // main must dispatch child.Eval and child.Check. The zero value is ready for use.
+// DefaultMaxMemory limits a child's data (RLIMIT_DATA); without such a limit, it monitors its own memory.
 type Sandbox struct {
 	MaxTime time.Duration // of computing, after which a child is killed; 0: 10 s
-	// MaxMemory limits a child's data (RLIMIT_DATA), in bytes; 0: 512 MiB.
-	// On systems without such a limit, the child monitors its own memory.
-	MaxMemory uint64
 }
 
 // answer is the second part of a child's answer, after the spec.
@@ -63,11 +62,11 @@ func (s Sandbox) Evaluate(
 
 // ask returns the answer of a child to a question. root names the playbook in errors about the limits.
 func (s Sandbox) ask(ctx context.Context, kind child.Kind, question []byte, root string) ([]byte, error) {
-	limit, memory := cmp.Or(s.MaxTime, DefaultMaxTime), cmp.Or(s.MaxMemory, DefaultMaxMemory)
+	limit := cmp.Or(s.MaxTime, DefaultMaxTime)
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var out bytes.Buffer // the child builds its answer in memory, so its own limit bounds the size
-	p := limitedChild(ctx, kind, memory, limit)
+	p := limitedChild(ctx, kind, limit)
 	p.Cmd.Stdin, p.Cmd.Stdout = bytes.NewReader(question), &out
 	if err := p.Start(); err != nil {
 		return nil, fmt.Errorf("cannot start the evaluation: %w", err)
@@ -75,7 +74,7 @@ func (s Sandbox) ask(ctx context.Context, kind child.Kind, question []byte, root
 	stop := timeLimit{p.Cmd.Process.Pid, limit, maxStall}.watch(cancel)
 	defer stop()
 	if err := p.Wait(); err != nil {
-		return nil, childError(ctx, err, p.Stderr(), memory, limit, root)
+		return nil, childError(ctx, err, p.Stderr(), DefaultMaxMemory, limit, root)
 	}
 	return out.Bytes(), nil
 }
@@ -110,12 +109,8 @@ func outOfMemory(stderr string) bool {
 	if strings.HasPrefix(stderr, "SIGSEGV: ") || strings.HasPrefix(stderr, "fatal error: unexpected signal") {
 		return true
 	}
-	for _, words := range []string{"out of memory", "cannot allocate", "failed to create new OS thread", "errno=12"} {
-		if strings.Contains(stderr, words) {
-			return true
-		}
-	}
-	return false
+	signs := []string{"out of memory", "cannot allocate", "failed to create new OS thread", "errno=12"}
+	return slices.ContainsFunc(signs, func(words string) bool { return strings.Contains(stderr, words) })
 }
 
 // A question consists of the bundle's length (4 bytes, big-endian), the bundle, and

@@ -128,8 +128,7 @@ func (s *session) run(ctx context.Context, text string) error {
 		}
 		return err
 	})
-	l := &locator{text: e.read}
-	for _, w := range finish(e.read, s.warnings(l)) {
+	for _, w := range finish(e.read, e.diagnostics(e.run.Warnings, "warning")) {
 		s.print(w.String())
 	}
 	if err != nil {
@@ -149,14 +148,6 @@ func (s *session) suggest(all []Diagnostic) []Diagnostic {
 		if name, ok := strings.CutPrefix(d.Message, "undefined: "); ok {
 			all[i].Hint = cmp.Or(builtins.Suggest(name, own), d.Hint)
 		}
-	}
-	return all
-}
-
-func (s *session) warnings(l *locator) []Diagnostic {
-	var all []Diagnostic
-	for _, p := range s.module.e.run.Warnings {
-		all = append(all, l.diagnostic(p, "warning"))
 	}
 	return all
 }
@@ -194,8 +185,7 @@ func (s *session) planned(
 	o.Print = nil // it was printed when it was typed
 	o.Path, o.Unsaved = file, map[string][]byte{file: []byte(s.typed.playbookText())}
 	r, err := Eval(context.Background(), o) // it has its own limits, and the process ends with an interrupt
-	var invalid *Error
-	if errors.As(err, &invalid) {
+	if invalid, ok := errors.AsType[*Error](err); ok {
 		s.module.e.found = append(s.module.e.found, invalid.Diagnostics...)
 		return nil, errReported
 	}

@@ -51,25 +51,9 @@ func (p Program) SessionMain(args []string) error {
 	stuck := false
 	// answer does the work of a question, which an interrupt cancels.
 	answer := func(do func(ctx context.Context) error) error {
-		ctx, cancel := context.WithCancel(context.Background())
-		defer cancel()
-		select {
-		case <-interrupts: // it came after the last answer
-		default:
-		}
-		ended := make(chan struct{})
-		go func() {
-			select {
-			case <-interrupts:
-				cancel()
-			case <-ended:
-			}
-		}()
-		err := do(ctx)
-		close(ended)
+		err := Interruptible(context.Background(), interrupts, do)
 		last := sessionAnswer{Done: true}
-		var invalid *Error
-		if errors.As(err, &invalid) {
+		if invalid, ok := errors.AsType[*Error](err); ok {
 			last.Diagnostics = invalid.Diagnostics
 		} else if err != nil {
 			last.Err = err.Error()
@@ -111,4 +95,22 @@ func (p Program) SessionMain(args []string) error {
 			return err // the parent starts another child
 		}
 	}
+}
+
+// Interruptible calls do with a context that the next interrupt cancels. One that came earlier doesn't count.
+func Interruptible(ctx context.Context, interrupts <-chan os.Signal, do func(context.Context) error) error {
+	select {
+	case <-interrupts:
+	default:
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	go func() {
+		select {
+		case <-interrupts:
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
+	return do(ctx)
 }

@@ -86,7 +86,7 @@ func (s *Session) Run(ctx context.Context, text string) error {
 
 // restart starts a child and brings it to where the session is.
 func (s *Session) restart(ctx context.Context) error {
-	p := limitedChild(context.WithoutCancel(ctx), child.Session, DefaultMaxMemory, s.limit)
+	p := limitedChild(context.WithoutCancel(ctx), child.Session, s.limit)
 	in, out, err := p.StartWithPipes()
 	if err != nil {
 		return fmt.Errorf("cannot start the session: %w", err)
@@ -120,11 +120,9 @@ func (s *Session) ask(ctx context.Context, question any, print func(string), pla
 		case <-ctx.Done():
 			p.Signal(os.Interrupt)
 		}
-		late := time.NewTimer(2 * endsWithin)
-		defer late.Stop()
 		select {
 		case <-answered:
-		case <-late.C:
+		case <-time.After(2 * endsWithin):
 			p.Signal(os.Kill)
 		}
 	}()

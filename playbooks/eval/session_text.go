@@ -107,6 +107,8 @@ func inFunction(before, typed string) string {
 				names(n.LHS, assigned)
 			case *syntax.ForStmt:
 				names(n.Vars, assigned)
+			case *syntax.DefStmt:
+				assigned[n.Name.Name] = true
 			case *syntax.IfStmt:
 				if len(n.False) > 0 {
 					starts[n.ElsePos.Line] = true
@@ -115,10 +117,6 @@ func inFunction(before, typed string) string {
 			if s, ok := n.(syntax.Stmt); ok {
 				start, _ := s.Span()
 				starts[start.Line] = true
-			}
-			def, ok := n.(*syntax.DefStmt)
-			if ok {
-				assigned[def.Name.Name] = true
 			}
 			return true
 		})
@@ -199,11 +197,7 @@ func callsOf(text string, functions ...string) []span {
 	lines := splitLines(text)
 	var all []span
 	syntax.Walk(f, func(n syntax.Node) bool {
-		call, ok := n.(*syntax.CallExpr)
-		if !ok {
-			return true
-		}
-		if fn, ok := call.Fn.(*syntax.Ident); ok && slices.Contains(functions, fn.Name) {
+		if call := callOf(n, functions...); call != nil {
 			all = append(all, spanIn(lines, call))
 			return false
 		}

@@ -68,9 +68,9 @@ func openRoot(playbook string, p Program) (src *diskSource, id string, err error
 	if !utf8.ValidString(abs) {
 		return nil, "", fmt.Errorf("cannot read playbook: the name %q is not valid UTF-8", playbook)
 	}
-	dir := rootOf(abs)
+	dir := RootOf(abs)
 	if target, err := filepath.EvalSymlinks(abs); err == nil && !below(dir, target) {
-		abs, dir = target, rootOf(target)
+		abs, dir = target, RootOf(target)
 	}
 	root, err := os.OpenRoot(dir)
 	if err != nil {
@@ -89,8 +89,9 @@ func openRoot(playbook string, p Program) (src *diskSource, id string, err error
 	return src, filepath.ToSlash(rel), nil
 }
 
-// rootOf returns the root of a playbook, by its absolute path.
-func rootOf(abs string) string {
+// RootOf returns the root of the module at an absolute path: the nearest parent
+// folder with an orch.mod.star, or else the module's folder.
+func RootOf(abs string) string {
 	dir := filepath.Dir(abs)
 	for at := dir; ; at = filepath.Dir(at) {
 		if _, err := os.Stat(filepath.Join(at, "orch.mod.star")); err == nil {
@@ -180,8 +181,7 @@ func (d *diskSource) file(name string) ([]byte, error) {
 
 // plainPathError returns the error without the path, which callers add themselves.
 func plainPathError(err error) error {
-	var p *fs.PathError
-	if errors.As(err, &p) {
+	if p, ok := errors.AsType[*fs.PathError](err); ok {
 		return p.Err
 	}
 	return err

@@ -118,10 +118,7 @@ func (m *strategyModule) call(
 
 // strategyOf returns a policy's strategy, by default the library's rolling.
 func strategyOf(p *api.RolloutPolicy) string {
-	if s := p.GetStrategy(); s != "" {
-		return s
-	}
-	return rollout.Library
+	return cmp.Or(p.GetStrategy(), rollout.Library)
 }
 
 // narrow removes the files from the bundle that the strategy doesn't depend on. For a
@@ -206,11 +203,7 @@ func argumentsOf(p *api.RolloutPolicy) ([]starlark.Tuple, error) {
 
 // failure returns why a call of the strategy didn't result in an op.
 func (m *strategyModule) failure(err error, run *builtins.Run, replay *builtins.Replay, fn *starlark.Function) error {
-	var found []Diagnostic
-	l := &locator{text: m.e.read}
-	for _, p := range run.Problems {
-		found = append(found, l.diagnostic(p, "error"))
-	}
+	found := m.e.diagnostics(run.Problems, "error")
 	if err == nil && len(found) == 0 {
 		err = replay.Returned(fn)
 	}

@@ -1,7 +1,7 @@
 package eval
 
 import (
-	"errors"
+	"cmp"
 	"slices"
 	"sync"
 
@@ -77,10 +77,7 @@ func (c *moduleCache) forget(m *strategyModule) {
 }
 
 func (m *strategyModule) evaluate(thread *starlark.Thread, q rollout.Question, cover *Coverage) error {
-	bundle := q.Bundle
-	if bundle == nil {
-		bundle = &api.Bundle{}
-	}
+	bundle := cmp.Or(q.Bundle, &api.Bundle{})
 	e, err := newEvaluation(Options{Bundle: bundle, ParamsJSON: q.ParamsJson, cover: cover})
 	if err != nil {
 		return err
@@ -92,15 +89,7 @@ func (m *strategyModule) evaluate(thread *starlark.Thread, q rollout.Question, c
 	e.run.Attach(thread)
 	thread.Load = e.load
 	globals, err := e.module(thread, m.key.id)
-	found := e.found
-	if err != nil && !errors.Is(err, errReported) {
-		found = append(found, diagnosticsOf(err)...)
-	}
-	l := &locator{text: e.read}
-	for _, p := range e.run.Problems {
-		found = append(found, l.diagnostic(p, "error"))
-	}
-	if len(found) > 0 {
+	if found := e.errorsOf(err); len(found) > 0 {
 		return newError(e.read, found)
 	}
 	if err != nil {

@@ -2,9 +2,11 @@ package eval
 
 import (
 	"io/fs"
+	"maps"
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"go.starlark.net/resolve"
@@ -78,10 +80,6 @@ func PathOf(root, id string) string {
 	}
 }
 
-// RootOf returns the root of the module at an absolute path: the nearest parent
-// folder with an orch.mod.star, or else the module's folder.
-func RootOf(module string) string { return rootOf(module) }
-
 // LibraryFiles returns the modules of the library that comes with orch, by id.
 func LibraryFiles() map[string][]byte {
 	all := map[string][]byte{}
@@ -101,10 +99,7 @@ const maxListed = 5000
 // Loadable returns what load statements of the module at an absolute path may refer
 // to: the library, packages, and files of its own folder and below.
 func Loadable(module string) []string {
-	var refs []string
-	for id := range LibraryFiles() {
-		refs = append(refs, id)
-	}
+	refs := slices.Collect(maps.Keys(LibraryFiles()))
 	add := func(dir string, ref func(rel string) string) {
 		for _, file := range Below(dir) {
 			rel, err := filepath.Rel(dir, file)

@@ -1,9 +1,11 @@
 package eval
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
+	"slices"
 
 	"go.starlark.net/syntax"
 )
@@ -18,15 +20,11 @@ func beyondTypos(ctx context.Context, o Options, err error) error {
 	o.Print = nil
 	var typos []Diagnostic
 	for range maxTypos {
-		var all *Error
-		typo := -1
-		if errors.As(err, &all) {
-			typo = typoIn(all.Diagnostics)
-		}
-		if typo < 0 {
+		all, ok := errors.AsType[*Error](err)
+		if !ok || typoIn(all.Diagnostics) < 0 {
 			break
 		}
-		d := all.Diagnostics[typo]
+		d := all.Diagnostics[typoIn(all.Diagnostics)]
 		typos = append(typos, d)
 		o.meant = maps.Clone(o.meant)
 		if o.meant == nil {
@@ -38,8 +36,7 @@ func beyondTypos(ctx context.Context, o Options, err error) error {
 	if len(typos) == 0 {
 		return err
 	}
-	var rest *Error
-	if errors.As(err, &rest) {
+	if rest, ok := errors.AsType[*Error](err); ok {
 		typos = append(typos, rest.Diagnostics...)
 	}
 	return newError(nil, typos)
@@ -47,12 +44,7 @@ func beyondTypos(ctx context.Context, o Options, err error) error {
 
 // typoIn returns the index of the first unknown attribute, or -1.
 func typoIn(all []Diagnostic) int {
-	for i, d := range all {
-		if d.attribute != "" && d.Line > 0 {
-			return i
-		}
-	}
-	return -1
+	return slices.IndexFunc(all, func(d Diagnostic) bool { return d.attribute != "" && d.Line > 0 })
 }
 
 // correct replaces attributes by those that were meant, by position.
@@ -60,12 +52,7 @@ func correct(f *syntax.File, meant map[string]string) {
 	if len(meant) == 0 {
 		return
 	}
-	syntax.Walk(f, func(n syntax.Node) bool {
-		if dot, ok := n.(*syntax.DotExpr); ok {
-			if name := meant[dot.Dot.String()]; name != "" {
-				dot.Name.Name = name
-			}
-		}
-		return true
-	})
+	for _, dot := range nodesOf[*syntax.DotExpr](f) {
+		dot.Name.Name = cmp.Or(meant[dot.Dot.String()], dot.Name.Name)
+	}
 }

@@ -184,13 +184,12 @@ func LoadedPackages(dir string) ([]string, error) {
 		if err != nil {
 			return nil, newError(sources{file: text}, diagnosticsOf(err))
 		}
-		syntax.Walk(tree, func(n syntax.Node) bool {
-			if s, ok := n.(*syntax.Literal); ok && s.Token == syntax.STRING {
+		for _, s := range nodesOf[*syntax.Literal](tree) {
+			if s.Token == syntax.STRING {
 				pkg, _ := splitID(s.Value.(string))
 				names[pkg] = true
 			}
-			return true
-		})
+		}
 	}
 	maps.DeleteFunc(names, func(name string, _ bool) bool { return name == "orch" || !packages.ValidName(name) })
 	return slices.Sorted(maps.Keys(names)), nil

@@ -19,9 +19,8 @@ import (
 // idle for a while. Next waits for earlier questions; it is safe for concurrent use.
 // The zero value is ready for use; Close it when done.
 type Worker struct {
-	MaxTime   time.Duration // of computing for a question, after which the child is killed; 0: 3 s
-	MaxMemory uint64        // limit of the child's data, in bytes; 0: 512 MiB
-	Idle      time.Duration // an idle child ends after this time; 0: 10 s
+	MaxTime time.Duration // of computing for a question, after which the child is killed; 0: 3 s
+	Idle    time.Duration // an idle child ends after this time; 0: 10 s
 
 	patience time.Duration // 0: maxStall
 
@@ -102,10 +101,10 @@ func (w *Worker) endChild() {
 
 // ask passes a question to the child, which it starts if none is running.
 func (w *Worker) ask(q rollout.Question) (*api.Op, error) {
-	limit, memory := cmp.Or(w.MaxTime, 3*time.Second), cmp.Or(w.MaxMemory, DefaultMaxMemory)
+	limit := cmp.Or(w.MaxTime, 3*time.Second)
 	if w.child == nil {
 		// The child's own time limit is shorter, as its error has a position.
-		c, err := startChild(memory, max(limit*2/3, MaxStrategyTime))
+		c, err := startChild(max(limit*2/3, MaxStrategyTime))
 		if err != nil {
 			return nil, fmt.Errorf("%w: %w", rollout.ErrUnasked, err)
 		}
@@ -129,7 +128,7 @@ func (w *Worker) ask(q rollout.Question) (*api.Op, error) {
 	case outOfMemory(text) && c.answered > 0: // maybe because of modules of earlier questions
 		return nil, errChildEnded
 	case outOfMemory(text):
-		return nil, strategyError(q, memoryMessage(roleOf(q), memory))
+		return nil, strategyError(q, memoryMessage(roleOf(q), DefaultMaxMemory))
 	case strings.Contains(text, "stack overflow"):
 		return nil, strategyError(q, "the "+roleOf(q)+" nests values or calls too deeply")
 	default:

@@ -116,8 +116,7 @@ func (w *questionReader) bundle(hash string) (*api.Bundle, error) {
 // writeError answers with an error.
 func (w *questionReader) writeError(err error) error {
 	a := answer{Failed: true}
-	var e *Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*Error](err); ok {
 		a.Diagnostics = e.Diagnostics
 	} else {
 		a.Warnings = []string{err.Error()}

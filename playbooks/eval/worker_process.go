@@ -27,9 +27,9 @@ type workerChild struct {
 	answered int // number of answered questions
 }
 
-// startChild starts a child with limits for its memory and for the time of a strategy.
-func startChild(memory uint64, limit time.Duration) (*workerChild, error) {
-	p := limitedChild(context.Background(), child.Strategy, memory, limit)
+// startChild starts a child with a limit for the time of a strategy.
+func startChild(limit time.Duration) (*workerChild, error) {
+	p := limitedChild(context.Background(), child.Strategy, limit)
 	in, out, err := p.StartWithPipes()
 	return &workerChild{Process: p, in: in, out: bufio.NewReader(out)}, err
 }

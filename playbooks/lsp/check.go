@@ -17,7 +17,6 @@ import (
 
 // checking is the state of the checks of a document.
 type checking struct {
-	timer  *time.Timer
 	cancel context.CancelFunc // of the evaluation in progress
 
 	lint      []eval.Diagnostic
@@ -26,9 +25,6 @@ type checking struct {
 
 // stop ends what is in progress.
 func (c *checking) stop() {
-	if c.timer != nil {
-		c.timer.Stop()
-	}
 	if c.cancel != nil {
 		c.cancel()
 	}
@@ -45,11 +41,9 @@ func (s *session) do(f func()) {
 // schedule checks a document after a quiet time.
 func (s *session) schedule(d *document) {
 	d.check.stop()
-	s.running.Add(1)
 	ctx, cancel := context.WithCancel(s.ctx)
 	d.check.cancel = cancel
-	go func() {
-		defer s.running.Done()
+	s.running.Go(func() {
 		select {
 		case <-time.After(s.Quiet):
 			s.do(func() {
@@ -59,15 +53,14 @@ func (s *session) schedule(d *document) {
 			})
 		case <-ctx.Done():
 		}
-	}()
+	})
 }
 
 // check publishes what lint finds, and evaluates the document if it has no errors.
 func (s *session) check(ctx context.Context, d *document) {
 	text := []byte(d.text)
 	found, err := eval.LintText(d.path, text)
-	var wrong *eval.Error
-	if errors.As(err, &wrong) {
+	if wrong, ok := errors.AsType[*eval.Error](err); ok {
 		found = wrong.Diagnostics
 	}
 	if filepath.Base(d.path) == "orch.mod.star" { // its functions are no builtins
@@ -90,9 +83,7 @@ func (s *session) check(ctx context.Context, d *document) {
 			unsaved.Texts[target] = unsaved.Texts[path]
 		}
 	}
-	s.running.Add(1)
-	go func() {
-		defer s.running.Done()
+	s.running.Go(func() {
 		select {
 		case s.slots <- struct{}{}:
 			defer func() { <-s.slots }()
@@ -110,7 +101,7 @@ func (s *session) check(ctx context.Context, d *document) {
 			d.check.evaluated = s.place(d.path, found)
 			s.publish()
 		})
-	}()
+	})
 }
 
 // found returns all diagnostics about a file, without duplicates. Where an error and a

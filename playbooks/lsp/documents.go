@@ -1,6 +1,7 @@
 package lsp
 
 import (
+	"cmp"
 	"context"
 	"path/filepath"
 	"slices"
@@ -52,12 +53,7 @@ func newSession(ctx context.Context, o Server) *session {
 }
 
 // keyOf returns the key of a document in session.open.
-func keyOf(uri string) string {
-	if path := pathOf(uri); path != "" {
-		return path
-	}
-	return uri
-}
+func keyOf(uri string) string { return cmp.Or(pathOf(uri), uri) }
 
 // parse returns the Doc of a text, which is kept for the next time.
 func (s *session) parse(path, text string) *analysis.Doc {

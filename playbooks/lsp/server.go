@@ -1,6 +1,7 @@
 package lsp
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -36,12 +37,8 @@ var ErrNoShutdown = errors.New("the editor ended the connection without a shutdo
 
 // Run serves an editor until it exits or ctx ends.
 func (o Server) Run(ctx context.Context, in io.Reader, out io.Writer) error {
-	if o.Quiet == 0 {
-		o.Quiet = 300 * time.Millisecond
-	}
-	if o.Log == nil {
-		o.Log = io.Discard
-	}
+	o.Quiet = cmp.Or(o.Quiet, 300*time.Millisecond)
+	o.Log = cmp.Or(o.Log, io.Discard)
 	ctx, cancel := context.WithCancel(ctx)
 	s := newSession(ctx, o)
 	defer s.running.Wait()

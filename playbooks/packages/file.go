@@ -87,13 +87,11 @@ func Parse(name string, text []byte) (*File, error) {
 		return nil, Problems{{name, 1, 1, fmt.Sprintf("the file is larger than %d KiB", maxFile>>10)}}
 	}
 	text, err := textfile.Decode(text)
-	var bad *textfile.Error
-	if errors.As(err, &bad) {
+	if bad, ok := errors.AsType[*textfile.Error](err); ok {
 		return nil, Problems{{name, bad.Line, bad.Col, bad.Text}}
 	}
 	tree, err := build.ParseDefault(name, text)
-	var syntax build.ParseError
-	if errors.As(err, &syntax) {
+	if syntax, ok := errors.AsType[build.ParseError](err); ok {
 		return nil, Problems{{name, syntax.Pos.Line, syntax.Pos.LineRune, syntax.Message}}
 	}
 	if err != nil {
@@ -110,8 +108,7 @@ func Parse(name string, text []byte) (*File, error) {
 		}
 		for _, err := range f.read(s) {
 			start, _ := s.Span()
-			var placed placedError
-			if errors.As(err, &placed) {
+			if placed, ok := errors.AsType[placedError](err); ok {
 				start = placed.at
 			}
 			all = append(all, Problem{name, start.Line, start.LineRune, err.Error()})

@@ -1,6 +1,7 @@
 package packages
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -107,13 +108,9 @@ func (g *Graph) Why(name string) []string {
 	if p == nil {
 		return nil
 	}
-	root := g.root
-	if root == "" {
-		root = FileName
-	}
 	var lines []string
 	for _, by := range p.By {
-		parts := []string{root}
+		parts := []string{cmp.Or(g.root, FileName)}
 		for _, step := range g.paths[by.Name] {
 			parts = append(parts, g.Find(step).String())
 		}

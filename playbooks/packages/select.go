@@ -1,6 +1,7 @@
 package packages
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -59,9 +60,7 @@ func decide(root *File, r, by Requirement) (Requirement, error) {
 			return own, nil
 		}
 		r.Source = own.Source
-		if r.Version == "" {
-			r.Version = own.Version
-		}
+		r.Version = cmp.Or(r.Version, own.Version)
 		return r, nil
 	}
 	switch kindOf(r.Source) {

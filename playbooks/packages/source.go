@@ -31,10 +31,8 @@ var (
 
 // KindOf returns the kind of a source, or an error if it isn't one.
 func KindOf(source string) (Kind, error) {
-	for _, r := range source {
-		if r < ' ' || r == 0x7f {
-			return 0, fmt.Errorf("%q is not a source: it has a control character", source)
-		}
+	if strings.ContainsFunc(source, func(r rune) bool { return r < ' ' || r == 0x7f }) {
+		return 0, fmt.Errorf("%q is not a source: it has a control character", source)
 	}
 	scheme, _, hasScheme := strings.Cut(source, "://")
 	switch {

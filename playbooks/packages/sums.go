@@ -1,6 +1,7 @@
 package packages
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
@@ -57,10 +58,7 @@ func (s *Sums) Format() []byte {
 	var b strings.Builder
 	for _, name := range slices.Sorted(maps.Keys(s.Packages)) {
 		p := s.Packages[name]
-		if p.Version == "" {
-			p.Version = noVersion
-		}
-		fmt.Fprintln(&b, name, p.Version, p.Hash)
+		fmt.Fprintln(&b, name, cmp.Or(p.Version, noVersion), p.Hash)
 	}
 	for _, id := range slices.Sorted(maps.Keys(s.Files)) {
 		fmt.Fprintln(&b, id, s.Files[id])

@@ -46,40 +46,28 @@ func Names() []string {
 func Funcs() []*builtins.Func {
 	var all []*builtins.Func
 	for _, m := range methods {
-		f := &builtins.Func{Name: m.name, Doc: m.doc, Rest: m.rest, Returns: m.returns, Example: m.example}
-		for _, p := range m.params {
-			f.Params = append(f.Params, builtins.Param{Name: p.name, Default: p.text, Doc: p.doc, Position: p.position})
-		}
-		all = append(all, f)
+		all = append(all, m.table())
 	}
 	return all
+}
+
+func (m *method) table() *builtins.Func {
+	f := &builtins.Func{Name: m.name, Doc: m.doc, Rest: m.rest, Returns: m.returns, Example: m.example}
+	for _, p := range m.params {
+		f.Params = append(f.Params, builtins.Param{Name: p.name, Default: p.text, Doc: p.doc, Position: p.position})
+	}
+	return f
 }
 
 const about = "t is the argument of a test, def test_NAME(t) in a file *_test.star, which `orch test` runs.\n" +
 	"A test ends at its first failure. `orch doc t.NAME` explains each function.\n\n"
 
 func (m *method) manual(b *strings.Builder) {
-	var parts []string
 	width := 0
-	for i, p := range m.params {
-		if i > 0 && m.params[i-1].position && !p.position {
-			parts = append(parts, "*")
-		}
-		part := p.name
-		if p.text != "" {
-			part += " = " + p.text
-		}
-		parts = append(parts, part)
+	for _, p := range m.params {
 		width = max(width, len(p.name))
 	}
-	if m.rest != "" {
-		parts = append(parts, "**")
-	}
-	one := m.name + "(" + strings.Join(parts, ", ") + ")"
-	if len(one) > 100 {
-		one = m.name + "(\n    " + strings.Join(parts, ",\n    ") + ",\n)"
-	}
-	fmt.Fprintf(b, "%s -> %s\n\n%s\n\n", one, m.returns, m.doc)
+	fmt.Fprintf(b, "%s -> %s\n\n%s\n\n", m.table().Signature(), m.returns, m.doc)
 	for _, p := range m.params {
 		for i, line := range strings.Split(p.doc, "\n") {
 			name := p.name

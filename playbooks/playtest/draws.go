@@ -1,6 +1,7 @@
 package playtest
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"slices"
 )
@@ -89,8 +90,5 @@ func simplify(made []uint64, tries int, fails func([]uint64) (used []uint64, fai
 // simpler reports whether a is shorter than b, or as long with a smaller number where
 // they first differ.
 func simpler(a, b []uint64) bool {
-	if len(a) != len(b) {
-		return len(a) < len(b)
-	}
-	return slices.Compare(a, b) < 0
+	return cmp.Or(len(a)-len(b), slices.Compare(a, b)) < 0
 }

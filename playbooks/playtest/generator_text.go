@@ -48,11 +48,11 @@ func (*tester) strings(c *call) (starlark.Value, error) {
 		return nil, c.errorf("pattern", "is not a regular expression: %v", err)
 	}
 	whole := regexp.MustCompile("^(?:" + pattern + ")$") // it was parsed
-	if err := writeMatch(&strings.Builder{}, re, &draws{}); err != nil {
+	var b strings.Builder
+	if err := writeMatch(&b, re, &draws{}); err != nil {
 		return nil, c.errorf("pattern", "%v", err)
 	}
-	var b strings.Builder
-	if _ = writeMatch(&b, re, &draws{}); !whole.MatchString(b.String()) {
+	if !whole.MatchString(b.String()) {
 		return nil, c.errorf("pattern", "matches no string as a whole; are ^ and $ at its ends?")
 	}
 	return &generator{fmt.Sprintf("t.strings(%q)", pattern), func(d *draws) starlark.Value {

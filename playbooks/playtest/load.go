@@ -3,7 +3,6 @@ package playtest
 import (
 	"cmp"
 	"context"
-	"maps"
 	"slices"
 	"time"
 
@@ -18,16 +17,13 @@ import (
 
 // traffic reads the load of services and how their tasks answer it.
 func (s *scenario) traffic(ctx context.Context) error {
-	load, err := s.call.named("requests")
-	if err != nil {
-		return err
-	}
 	s.play.Load = map[string]simulate.Curve{}
-	for _, name := range slices.Sorted(maps.Keys(load)) {
+	s.play.Measure, s.play.MeasureValue = measure(ctx, (*probe.Asker).Ask), measure(ctx, (*probe.Asker).Value)
+	return s.call.entries("requests", func(name string, v starlark.Value) error {
 		if err := s.known("requests", name); err != nil {
 			return err
 		}
-		rate, err := s.curve("requests", name, load[name], "a number of requests per second", asRate)
+		rate, err := s.curve("requests", name, v, "a number of requests per second", asRate)
 		if err != nil {
 			return err
 		}
@@ -36,9 +32,8 @@ func (s *scenario) traffic(ctx context.Context) error {
 				"write port(80, publish = 80). Only requests through published ports are counted", name)
 		}
 		s.play.Load[name] = rate
-	}
-	s.play.Measure, s.play.MeasureValue = measure(ctx, (*probe.Asker).Ask), measure(ctx, (*probe.Asker).Value)
-	return nil
+		return nil
+	})
 }
 
 // measure has a method of the engine's real Asker answer probes of simulated traffic.
@@ -95,15 +90,10 @@ func (s *scenario) curve(
 
 // publishes reports whether a service has a published port or a route in any of the releases.
 func (s *scenario) publishes(service string) bool {
-	for _, of := range []*api.StackSpec{s.play.Before.Spec, s.play.After.Spec} {
-		for _, svc := range of.Services {
-			isPublished := slices.ContainsFunc(svc.Ports, func(p *api.PortSpec) bool { return p.Publish > 0 })
-			if svc.Name == service && (isPublished || len(svc.Routes) > 0) {
-				return true
-			}
-		}
-	}
-	return false
+	return slices.ContainsFunc(s.services(), func(svc *api.ServiceSpec) bool {
+		isPublished := slices.ContainsFunc(svc.Ports, func(p *api.PortSpec) bool { return p.Publish > 0 })
+		return svc.Name == service && (isPublished || len(svc.Routes) > 0)
+	})
 }
 
 // answer sets how tasks answer the load of their service.
@@ -119,34 +109,19 @@ func (s *scenario) answer(arg, target string, apply func(*simulate.Fate)) error 
 
 // responses reads latency and errors.
 func (s *scenario) responses() error {
-	latency, err := s.call.named("latency")
-	if err != nil {
-		return err
-	}
-	for _, name := range slices.Sorted(maps.Keys(latency)) {
-		d, err := s.duration("latency", name, latency[name])
-		if err != nil {
-			return err
-		}
+	if err := s.durations("latency", func(name string, d *time.Duration) error {
 		if d == nil {
-			continue
+			return nil
 		}
-		if err := s.answer("latency", name, func(f *simulate.Fate) { f.Latency = *d }); err != nil {
-			return err
-		}
-	}
-	failed, err := s.call.named("errors")
-	if err != nil {
+		return s.answer("latency", name, func(f *simulate.Fate) { f.Latency = *d })
+	}); err != nil {
 		return err
 	}
-	for _, name := range slices.Sorted(maps.Keys(failed)) {
-		part, ok := starlark.AsFloat(failed[name])
+	return s.call.entries("errors", func(name string, v starlark.Value) error {
+		part, ok := starlark.AsFloat(v)
 		if !ok || part < 0 || part > 1 {
-			return s.call.errorf("errors", "must give %q a number from 0 to 1, not %s", name, show(failed[name]))
+			return s.call.errorf("errors", "must give %q a number from 0 to 1, not %s", name, show(v))
 		}
-		if err := s.answer("errors", name, func(f *simulate.Fate) { f.Failed = part }); err != nil {
-			return err
-		}
-	}
-	return nil
+		return s.answer("errors", name, func(f *simulate.Fate) { f.Failed = part })
+	})
 }

@@ -2,6 +2,7 @@ package playtest
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -149,6 +150,20 @@ func (c *call) named(name string) (map[string]starlark.Value, error) {
 		all[key] = x
 	}
 	return all, nil
+}
+
+// entries reads a dict with strings as keys, and visits its entries in the order of the keys, until one fails.
+func (c *call) entries(name string, visit func(key string, v starlark.Value) error) error {
+	all, err := c.named(name)
+	if err != nil {
+		return err
+	}
+	for _, key := range slices.Sorted(maps.Keys(all)) {
+		if err := visit(key, all[key]); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // list reads a list of strings.

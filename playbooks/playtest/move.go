@@ -3,7 +3,6 @@ package playtest
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -15,6 +14,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/api/volumeop"
 	"orch/engine/simulate"
+	"orch/engine/spec"
 )
 
 // moveSteps are the steps of a move, in their order.
@@ -77,23 +77,19 @@ func (s *scenario) move(what string, where starlark.Value) error {
 
 // sizes reads a number of bytes for some volumes.
 func (s *scenario) sizes(arg string, set func(*simulate.Data, uint64)) error {
-	all, err := s.call.named(arg)
-	if err != nil {
-		return err
-	}
-	for _, name := range slices.Sorted(maps.Keys(all)) {
+	return s.call.entries(arg, func(name string, v starlark.Value) error {
 		if err := s.knownVolume(arg, name); err != nil {
 			return err
 		}
-		n, ok := builtins.Size(all[name])
+		n, ok := builtins.Size(v)
 		if !ok {
-			return s.call.errorf(arg, `must give %q a size such as "256Mi", not %s`, name, show(all[name]))
+			return s.call.errorf(arg, `must give %q a size such as "256Mi", not %s`, name, show(v))
 		}
 		d := s.play.Data[s.volumeID(name)]
 		set(&d, uint64(n))
 		s.play.Data[s.volumeID(name)] = d
-	}
-	return nil
+		return nil
+	})
 }
 
 func (s *scenario) volumeID(name string) string { return api.VolumeID(s.play.After.Spec.Name, name) }
@@ -102,7 +98,7 @@ func (s *scenario) volumeID(name string) string { return api.VolumeID(s.play.Aft
 // like it.
 func (s *scenario) knownVolume(arg, name string) error {
 	var names []string
-	for _, svc := range slices.Concat(s.play.Before.Spec.Services, s.play.After.Spec.Services) {
+	for _, svc := range s.services() {
 		for _, m := range svc.Task.GetMounts() {
 			if start, _, filled := strings.Cut(m.Source, "${"); filled && strings.HasPrefix(name, start) {
 				return nil
@@ -121,10 +117,7 @@ func (s *scenario) knownVolume(arg, name string) error {
 
 // knownNode refuses a node that the cluster doesn't have.
 func (s *scenario) knownNode(arg, name string) error {
-	var all []string
-	for _, n := range s.play.Nodes {
-		all = append(all, n.Name)
-	}
+	all := spec.Names(s.play.Nodes)
 	if slices.Contains(all, name) {
 		return nil
 	}
@@ -132,21 +125,11 @@ func (s *scenario) knownNode(arg, name string) error {
 }
 
 func movesValue(moves []*simulate.PlayedMove) starlark.Value {
-	l := starlark.NewList(nil)
-	for _, m := range moves {
-		l.Append(starlarkstruct.FromStringDict(starlark.String("move"), starlark.StringDict{
-			"volumes": stringList(m.Volumes), "source": starlark.String(m.From), "target": starlark.String(m.To),
-			"outcome": starlark.String(m.Outcome), "reason": releasedText(m.Reason),
-			"steps": stringList(m.Steps), "stopped": seconds(m.Stopped),
-		}))
-	}
-	return frozen(l)
-}
-
-func volumesValue(nodes map[string][]string) starlark.Value {
-	all := starlark.NewDict(len(nodes))
-	for _, name := range slices.Sorted(maps.Keys(nodes)) {
-		_ = all.SetKey(starlark.String(name), stringList(nodes[name])) // it isn't frozen yet
-	}
-	return frozen(all)
+	return builtins.ListOf(moves, func(m *simulate.PlayedMove) starlark.Value {
+		return starlarkstruct.FromStringDict(starlark.String("move"), starlark.StringDict{
+			"volumes": builtins.StringList(m.Volumes), "steps": builtins.StringList(m.Steps),
+			"source": starlark.String(m.From), "target": starlark.String(m.To),
+			"outcome": starlark.String(m.Outcome), "reason": releasedText(m.Reason), "stopped": seconds(m.Stopped),
+		})
+	})
 }

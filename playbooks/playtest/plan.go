@@ -8,6 +8,9 @@ import (
 	"go.starlark.net/starlark"
 	"go.starlark.net/starlarkstruct"
 
+	"orch/builtins"
+	"orch/engine/api"
+	"orch/engine/spec"
 	"orch/playbooks/eval"
 )
 
@@ -56,7 +59,7 @@ func (t *tester) evalAt(c *call, path string, named map[string]starlark.Value) (
 	for name, v := range named {
 		given[name] = v
 	}
-	r, err := eval.Eval(t.ctx, eval.Options{Path: file, Program: t.o.Program, Params: given, CacheDir: t.o.CacheDir})
+	r, err := eval.Eval(t.ctx, eval.Options{Path: file, Program: t.o.Program, Params: given})
 	t.read[file] = true
 	if r != nil {
 		root := strings.TrimSuffix(file, filepath.FromSlash(r.Bundle.Root))
@@ -74,27 +77,17 @@ func (t *tester) evalAt(c *call, path string, named map[string]starlark.Value) (
 
 func (t *tester) planValue(r *eval.Result) (starlark.Value, error) {
 	services := starlark.StringDict{}
-	list := starlark.NewList(nil)
-	var names []string
-	for _, s := range r.Spec.Services {
-		v := serviceStruct(s)
-		services[s.Name] = v
-		names = append(names, s.Name)
-		list.Append(v)
-	}
-	changes := t.o.Changes
-	if changes == nil {
-		changes = fromNothing
-	}
-	all := starlark.NewList(nil)
-	for _, c := range changes(r.Spec) {
-		all.Append(messageStruct(c.ProtoReflect()))
-	}
-	warnings := starlark.NewList(nil)
-	for _, w := range r.Warnings {
-		warnings.Append(starlark.String(w.Message))
-	}
-	stack := messageStruct(r.Spec.ProtoReflect())
+	list := builtins.ListOf(r.Spec.Services, func(s *api.ServiceSpec) starlark.Value {
+		services[s.Name] = builtins.ServiceStruct(s)
+		return services[s.Name]
+	})
+	all := builtins.ListOf(spec.Changes(nil, r.Spec), func(c *api.Change) starlark.Value {
+		return builtins.MessageStruct(c.ProtoReflect())
+	})
+	warnings := builtins.ListOf(r.Warnings, func(w eval.Diagnostic) starlark.Value {
+		return starlark.String(w.Message)
+	})
+	stack := builtins.MessageStruct(r.Spec.ProtoReflect())
 	members := starlark.StringDict{}
 	stack.ToStringDict(members)
 	members["services"], members["changes"], members["warnings"] = list, all, warnings
@@ -108,9 +101,7 @@ func (t *tester) planValue(r *eval.Result) (starlark.Value, error) {
 		if s, ok := services[name]; ok {
 			return s, nil
 		}
-		return nil, hinted(fmt.Errorf("the plan has no service %q", name), name, names)
+		return nil, hinted(fmt.Errorf("the plan has no service %q", name), name, spec.Names(r.Spec.Services))
 	})
-	p := starlarkstruct.FromStringDict(starlark.String("plan"), members)
-	p.Freeze()
-	return p, nil
+	return builtins.Frozen(starlarkstruct.FromStringDict(starlark.String("plan"), members)), nil
 }

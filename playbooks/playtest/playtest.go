@@ -20,20 +20,14 @@ import (
 	"strings"
 	"time"
 
-	"orch/engine/api"
-	"orch/engine/spec"
 	"orch/playbooks/eval"
 )
 
 // Options of a run. The zero value runs all tests.
 type Options struct {
 	Match func(test string) bool // which tests to run, by name; nil: all
-	// Changes returns the changes of a plan from the running stack; nil: all is new.
-	Changes func(*api.StackSpec) []*api.Change
 	// Program is passed to all evaluations.
 	Program eval.Program
-	// CacheDir is for compiled playbooks; "": no cache.
-	CacheDir string
 	// Cover records the coverage of strategies in simulations; may be nil.
 	Cover *eval.Coverage
 	// Seed determines the cases of t.for_all; 0: 1.
@@ -112,7 +106,7 @@ func runFile(ctx context.Context, file string, o Options, ask *eval.Strategies, 
 	var output []string
 	o.next(Place{File: file})
 	started := time.Now()
-	m, err := eval.OpenModule(ctx, eval.Options{Path: file, Program: o.Program, CacheDir: o.CacheDir,
+	m, err := eval.OpenModule(ctx, eval.Options{Path: file, Program: o.Program,
 		MaxTime: o.MaxTime, Print: func(pos, text string) { output = append(output, pos+": "+text) }})
 	if err != nil {
 		o.read(file, map[string]bool{})
@@ -164,6 +158,3 @@ func (o Options) next(p Place) {
 		o.Next(p)
 	}
 }
-
-// fromNothing returns the changes of a first run.
-func fromNothing(s *api.StackSpec) []*api.Change { return spec.Changes(nil, s) }

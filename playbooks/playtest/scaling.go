@@ -2,7 +2,6 @@ package playtest
 
 import (
 	"fmt"
-	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -11,6 +10,7 @@ import (
 	"go.starlark.net/starlark"
 	"go.starlark.net/starlarkstruct"
 
+	"orch/builtins"
 	"orch/engine/api"
 	"orch/engine/simulate"
 	"orch/internal/span"
@@ -18,24 +18,25 @@ import (
 
 // capacity reads how many requests the tasks of services with autoscale can handle.
 func (s *scenario) capacity() error {
-	all, err := s.call.named("capacity")
-	if err != nil {
-		return err
-	}
 	s.play.Capacity = map[string]float64{}
-	for _, name := range slices.Sorted(maps.Keys(all)) {
+	err := s.call.entries("capacity", func(name string, v starlark.Value) error {
 		if err := s.autoscaled("capacity", name); err != nil {
 			return err
 		}
-		rate, ok := asRate(all[name])
+		rate, ok := asRate(v)
 		if !ok || rate == 0 {
 			return s.call.errorf("capacity", "must give %q a number of requests per second above 0, not %s",
-				name, show(all[name]))
+				name, show(v))
 		}
 		s.play.Capacity[name] = rate
+		return nil
+	})
+	if err != nil {
+		return err
 	}
 	for _, svc := range s.services() {
-		if s.play.Watch > 0 && svc.Autoscale.GetPolicy() != "" && s.play.Load[svc.Name] != nil && all[svc.Name] == nil {
+		_, isGiven := s.play.Capacity[svc.Name]
+		if s.play.Watch > 0 && svc.Autoscale.GetPolicy() != "" && s.play.Load[svc.Name] != nil && !isGiven {
 			return s.call.errorf("capacity", "must say how many requests per second one task of service %q "+
 				"can handle: write capacity = {%q: 100}", svc.Name, svc.Name)
 		}
@@ -45,21 +46,15 @@ func (s *scenario) capacity() error {
 
 // values reads what the probes of policies measure.
 func (s *scenario) values() error {
-	all, err := s.call.named("values")
-	if err != nil {
-		return err
-	}
 	s.play.Values = map[string]simulate.Curve{}
-	for _, key := range slices.Sorted(maps.Keys(all)) {
+	return s.call.entries("values", func(key string, v starlark.Value) (err error) {
 		name, _, _ := strings.Cut(key, ":")
 		if err := s.autoscaled("values", name); err != nil {
 			return err
 		}
-		if s.play.Values[key], err = s.curve("values", key, all[key], "a number or None", asValue); err != nil {
-			return err
-		}
-	}
-	return nil
+		s.play.Values[key], err = s.curve("values", key, v, "a number or None", asValue)
+		return err
+	})
 }
 
 func asValue(v starlark.Value) (float64, bool) {
@@ -119,7 +114,7 @@ func scalingValue(c *call, s *simulate.Scaled, started time.Time) (starlark.Valu
 		}
 		return starlark.MakeInt(int(count)), nil
 	}
-	return frozen(starlarkstruct.FromStringDict(starlark.String("scaling"), starlark.StringDict{
+	return builtins.Frozen(starlarkstruct.FromStringDict(starlark.String("scaling"), starlark.StringDict{
 		"changes": changes, "count": starlark.MakeInt(int(s.Last)), "count_at": countAt.builtin(nil),
 		"peak": starlark.MakeInt(int(s.Peak)), "queued": seconds(s.Queued.Round(time.Millisecond)),
 		"task_minutes": starlark.Float(math.Round(s.TaskMinutes*100) / 100),

@@ -2,7 +2,6 @@ package playtest
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -34,21 +33,13 @@ type fated struct {
 }
 
 func (s *scenario) fates() error {
-	start, err := s.call.named("start")
-	if err != nil {
-		return err
-	}
-	for _, name := range slices.Sorted(maps.Keys(start)) {
-		d, err := s.duration("start", name, start[name])
-		if err != nil {
-			return err
-		}
+	if err := s.durations("start", func(name string, d *time.Duration) error {
 		if d == nil {
-			continue
+			return nil
 		}
-		if err := s.befall("start", name, true, func(f *simulate.Fate) { f.Start = *d }); err != nil {
-			return err
-		}
+		return s.befall("start", name, true, func(f *simulate.Fate) { f.Start = *d })
+	}); err != nil {
+		return err
 	}
 	if err := s.each("unhealthy", func(name string, after *time.Duration) error {
 		return s.befall("unhealthy", name, false, func(f *simulate.Fate) { f.Sick, f.Never = after, after == nil })
@@ -98,20 +89,7 @@ func (s *scenario) each(arg string, do func(name string, after *time.Duration) e
 		return nil
 	}
 	if _, ok := v.(*starlark.Dict); ok {
-		all, err := s.call.named(arg)
-		if err != nil {
-			return err
-		}
-		for _, name := range slices.Sorted(maps.Keys(all)) {
-			after, err := s.duration(arg, name, all[name])
-			if err != nil {
-				return err
-			}
-			if err := do(name, after); err != nil {
-				return err
-			}
-		}
-		return nil
+		return s.durations(arg, do)
 	}
 	names, err := s.call.list(arg)
 	if err != nil {
@@ -125,16 +103,19 @@ func (s *scenario) each(arg string, do func(name string, after *time.Duration) e
 	return nil
 }
 
-func (s *scenario) duration(arg, name string, v starlark.Value) (*time.Duration, error) {
-	if v == starlark.None {
-		return nil, nil
-	}
-	text, ok := starlark.AsString(v)
-	d, err := time.ParseDuration(text)
-	if !ok || err != nil || d < 0 {
-		return nil, s.call.errorf(arg, `must give %q a duration such as "20s", not %s`, name, show(v))
-	}
-	return &d, nil
+// durations reads a dict of durations by name, in which None becomes nil.
+func (s *scenario) durations(arg string, do func(name string, d *time.Duration) error) error {
+	return s.call.entries(arg, func(name string, v starlark.Value) error {
+		if v == starlark.None {
+			return do(name, nil)
+		}
+		text, ok := starlark.AsString(v)
+		d, err := time.ParseDuration(text)
+		if !ok || err != nil || d < 0 {
+			return s.call.errorf(arg, `must give %q a duration such as "20s", not %s`, name, show(v))
+		}
+		return do(name, &d)
+	})
 }
 
 // befall adds a fate for the tasks that target names: "web@new", "web.2@old", or, with
@@ -204,11 +185,9 @@ func (s *scenario) slot(arg, target string, x fated) error {
 		return nil // a slot of a global service, or all slots
 	}
 	most := int32(0)
-	for _, of := range []*api.StackSpec{s.play.Before.Spec, s.play.After.Spec} {
-		for _, svc := range of.Services {
-			if svc.Name == x.service {
-				most = max(most, spec.MaxReplicas(svc))
-			}
+	for _, svc := range s.services() {
+		if svc.Name == x.service {
+			most = max(most, spec.MaxReplicas(svc))
 		}
 	}
 	if n < 1 || n > 2*int(most) {
@@ -250,36 +229,27 @@ func (s *scenario) probed(name string) error {
 
 // known refuses services that neither release has.
 func (s *scenario) known(arg, service string) error {
-	names := map[string]bool{}
-	for _, of := range []*api.StackSpec{s.play.Before.Spec, s.play.After.Spec} {
-		for _, svc := range of.Services {
-			names[svc.Name] = true
-		}
-	}
-	if names[service] {
+	names := slices.Sorted(slices.Values(spec.Names(s.services())))
+	if slices.Contains(names, service) {
 		return nil
 	}
 	err := fmt.Errorf("t.simulate: %s names service %q, which doesn't exist", arg, service)
-	return hinted(err, service, slices.Sorted(maps.Keys(names)))
+	return hinted(err, service, slices.Compact(names))
 }
 
 // probes reads the results of probes.
 func (s *scenario) probes() error {
-	all, err := s.call.named("probes")
-	if err != nil {
-		return err
-	}
 	s.play.Probes = map[string][]bool{}
-	for _, name := range slices.Sorted(maps.Keys(all)) {
+	return s.call.entries("probes", func(name string, given starlark.Value) error {
 		if err := s.probed(name); err != nil {
 			return err
 		}
-		list, ok := all[name].(starlark.Iterable)
-		if one, is := all[name].(starlark.Bool); is {
+		list, ok := given.(starlark.Iterable)
+		if one, is := given.(starlark.Bool); is {
 			list, ok = starlark.NewList([]starlark.Value{one}), true
 		}
 		if !ok {
-			return s.call.errorf("probes", "must give %q a list of True and False, not %s", name, show(all[name]))
+			return s.call.errorf("probes", "must give %q a list of True and False, not %s", name, show(given))
 		}
 		for v := range starlark.Elements(list) {
 			answer, ok := v.(starlark.Bool)
@@ -288,6 +258,6 @@ func (s *scenario) probes() error {
 			}
 			s.play.Probes[name] = append(s.play.Probes[name], bool(answer))
 		}
-	}
-	return nil
+		return nil
+	})
 }

@@ -9,6 +9,7 @@ import (
 	"go.starlark.net/starlark"
 	"go.starlark.net/starlarkstruct"
 
+	"orch/builtins"
 	"orch/engine/control/rollout"
 	"orch/engine/simulate"
 )
@@ -18,10 +19,10 @@ func simulationValue(p *simulate.Played) starlark.Value {
 	d := starlark.StringDict{
 		"release":       starlark.String(p.Outcome),
 		"duration":      seconds(p.Took),
-		"events":        eventsValue(p.Events),
+		"events":        builtins.ListOf(p.Events, releasedText),
 		"notifications": notificationsValue(p.Notifications),
 		"moves":         movesValue(p.Moves),
-		"volumes":       volumesValue(p.Volumes),
+		"volumes":       builtins.DictOf(p.Volumes, builtins.StringList),
 	}
 	of := func(name string, more []param, do func(*call, *simulate.ServicePlayed) (starlark.Value, error)) {
 		m := &method{name: name, params: append([]param{{name: "service", position: true}}, more...)}
@@ -38,14 +39,14 @@ func simulationValue(p *simulate.Played) starlark.Value {
 		of(name, nil, func(_ *call, s *simulate.ServicePlayed) (starlark.Value, error) { return value(s), nil })
 	}
 	plain("outcome", func(s *simulate.ServicePlayed) starlark.Value { return starlark.String(s.Outcome) })
-	plain("ops", func(s *simulate.ServicePlayed) starlark.Value { return opsValue(s.Ops) })
-	plain("tasks", func(s *simulate.ServicePlayed) starlark.Value { return tasksValue(s.Tasks) })
+	plain("ops", func(s *simulate.ServicePlayed) starlark.Value { return builtins.Frozen(opsValue(s.Ops)) })
+	plain("tasks", func(s *simulate.ServicePlayed) starlark.Value { return builtins.Frozen(tasksValue(s.Tasks)) })
 	plain("alerts", func(s *simulate.ServicePlayed) starlark.Value {
 		all := starlark.NewDict(len(s.Alerts))
 		for _, a := range s.Alerts {
 			_ = all.SetKey(starlark.String(a.Name), starlark.String(a.Reason)) // it isn't frozen yet
 		}
-		return frozen(all)
+		return builtins.Frozen(all)
 	})
 	plain("max_unavailable", func(s *simulate.ServicePlayed) starlark.Value {
 		return starlark.MakeInt(s.Unavailable)
@@ -67,9 +68,7 @@ func simulationValue(p *simulate.Played) starlark.Value {
 		return releasedText(s.Reason), nil
 	}
 	d["reason"] = reason.builtin(nil)
-	v := starlarkstruct.FromStringDict(starlark.String("simulation"), d)
-	v.Freeze()
-	return v
+	return builtins.Frozen(starlarkstruct.FromStringDict(starlark.String("simulation"), d))
 }
 
 // served returns the service that a call names.
@@ -103,55 +102,36 @@ func running(c *call, s *simulate.ServicePlayed) (starlark.Value, error) {
 }
 
 func opsValue(ops []simulate.PlayedOp) starlark.Value {
-	l := starlark.NewList(nil)
-	for _, op := range ops {
+	return builtins.ListOf(ops, func(op simulate.PlayedOp) starlark.Value {
 		ended := starlark.Value(starlark.None)
 		if op.Ended >= 0 {
 			ended = seconds(op.Ended)
 		}
-		l.Append(starlarkstruct.FromStringDict(starlark.String("op"), starlark.StringDict{
+		return starlarkstruct.FromStringDict(starlark.String("op"), starlark.StringDict{
 			"kind": starlark.String(op.Kind), "text": releasedText(rollout.Text(op.Op)),
-			"slots": stringList(op.Slots), "nodes": stringList(op.On), "failed": stringList(op.Failed),
-			"ok": starlark.Bool(op.Ok), "reason": releasedText(op.Reason),
+			"slots": builtins.StringList(op.Slots), "nodes": builtins.StringList(op.On),
+			"failed": builtins.StringList(op.Failed), "ok": starlark.Bool(op.Ok), "reason": releasedText(op.Reason),
 			"engine": starlark.Bool(op.Engine), "at": seconds(op.At), "ended": ended,
-		}))
-	}
-	return frozen(l)
+		})
+	})
 }
 
 func tasksValue(tasks []simulate.PlayedTask) starlark.Value {
-	l := starlark.NewList(nil)
-	for _, t := range tasks {
-		l.Append(starlarkstruct.FromStringDict(starlark.String("task"), starlark.StringDict{
+	return builtins.ListOf(tasks, func(t simulate.PlayedTask) starlark.Value {
+		return starlarkstruct.FromStringDict(starlark.String("task"), starlark.StringDict{
 			"slot": starlark.String(t.Slot), "version": starlark.String(t.Version),
 			"node": starlark.String(t.Node), "state": starlark.String(t.State),
-		}))
-	}
-	return frozen(l)
+		})
+	})
 }
 
 func notificationsValue(all []simulate.Notification) starlark.Value {
-	l := starlark.NewList(nil)
-	for _, n := range all {
-		l.Append(starlarkstruct.FromStringDict(starlark.String("notification"), starlark.StringDict{
+	return builtins.ListOf(all, func(n simulate.Notification) starlark.Value {
+		return starlarkstruct.FromStringDict(starlark.String("notification"), starlark.StringDict{
 			"to": starlark.String(n.To), "type": starlark.String(n.Type), "text": releasedText(n.Text),
 			"at": seconds(n.At),
-		}))
-	}
-	return frozen(l)
-}
-
-func stringList(all []string) starlark.Value {
-	l := starlark.NewList(nil)
-	for _, s := range all {
-		l.Append(starlark.String(s))
-	}
-	return frozen(l)
-}
-
-func frozen(v starlark.Value) starlark.Value {
-	v.Freeze()
-	return v
+		})
+	})
 }
 
 // seconds returns an int for whole seconds, or else a float.

@@ -1,6 +1,7 @@
 package playtest
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -107,9 +108,7 @@ func (*tester) true(c *call) (starlark.Value, error) {
 	if err != nil || bool(c.value("cond").Truth()) {
 		return nil, err
 	}
-	if message == "" {
-		message = fmt.Sprintf("got %s", c.value("cond"))
-	}
+	message = cmp.Or(message, fmt.Sprintf("got %s", c.value("cond")))
 	return nil, errors.New("t.true: " + message)
 }
 

@@ -20,6 +20,7 @@ var rewordings = []struct {
 	{"restarting", regexp.MustCompile(`restarting (in a moment|after \d+ failures)`), "restarts $1"},
 	{"making", regexp.MustCompile(`making (room for the next version)`), "makes $1"},
 	{"0 replicas", regexp.MustCompile(`(has a task), which it won't at 0 replicas: run .orch [^=]+=1.`), "$1"},
+	{"created", regexp.MustCompile(`: its new task hasn't been created yet`), ": it has no task of its version yet"},
 	{"so far", regexp.MustCompile(`(\d+ of \d+) so far, `), "$1 are, "},
 	{"its repl", regexp.MustCompile(`its replacement has to wait:`), "its successor waits:"},
 	{"its repl", regexp.MustCompile(`its replacement can't start yet:`), "its successor"},
@@ -65,12 +66,4 @@ func releasedText(text string) starlark.String {
 		}
 	}
 	return starlark.String(text)
-}
-
-func eventsValue(events []string) starlark.Value {
-	l := starlark.NewList(nil)
-	for _, e := range events {
-		l.Append(releasedText(e))
-	}
-	return frozen(l)
 }

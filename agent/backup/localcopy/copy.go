@@ -13,6 +13,7 @@ import (
 
 	"orch/agent/volume/copier"
 	"orch/agent/volume/copyjob"
+	"orch/internal/atomicfile"
 	"orch/internal/child"
 )
 
@@ -151,10 +152,5 @@ func removeDurably(mark string) error {
 	if string(valid) != anyBoot {
 		return nil
 	}
-	dir, err := os.Open(filepath.Dir(mark))
-	if err != nil {
-		return err
-	}
-	defer dir.Close()
-	return dir.Sync()
+	return atomicfile.Sync(filepath.Dir(mark))
 }

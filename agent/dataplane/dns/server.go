@@ -404,12 +404,7 @@ func within(address, subnet string) bool {
 
 // internal reports whether all zones are those of internal networks.
 func internal(zones []*zone) bool {
-	for _, z := range zones {
-		if !z.Internal {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(zones, func(z *zone) bool { return !z.Internal })
 }
 
 func failure(q *dns.Msg, code int) *dns.Msg {

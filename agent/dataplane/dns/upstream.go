@@ -1,6 +1,7 @@
 package dns
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"os"
@@ -164,9 +165,7 @@ func (u *upstream) read(file string) []string {
 	if u.fixed != nil {
 		return withPort(u.fixed, port)
 	}
-	if file == "" {
-		file = "/etc/resolv.conf"
-	}
+	file = cmp.Or(file, "/etc/resolv.conf")
 	info, err := os.Stat(file)
 	if err != nil || info.ModTime().Equal(u.file) {
 		return u.servers

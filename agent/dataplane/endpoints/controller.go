@@ -319,8 +319,5 @@ func (p *Controller) count() {
 func (p *Controller) Followed() *api.Followed {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.followed == nil {
-		return &api.Followed{}
-	}
-	return p.followed
+	return cmp.Or(p.followed, &api.Followed{})
 }

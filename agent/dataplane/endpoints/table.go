@@ -54,9 +54,7 @@ func (t *table) follow(m *api.Endpoints) {
 		t.keep(&previous, m.Kept)
 	}
 	t.epoch = m.Epoch
-	if m.Routing != nil {
-		t.routing = m.Routing
-	}
+	t.routing = cmp.Or(m.Routing, t.routing)
 	for _, c := range m.Certificates {
 		t.certificates[c.Name] = c
 	}

@@ -2,6 +2,7 @@ package meshrelay
 
 import (
 	"encoding/binary"
+	"maps"
 	"net/netip"
 	"time"
 
@@ -66,11 +67,10 @@ func (t *table) serve(keys []Key) {
 	}
 	t.macs = macs
 	served := func(k Key) bool { _, is := macs[k]; return is }
-	for i, f := range t.flows {
-		if side, known := t.who[f.at]; !served(f.with) || known && !served(side) {
-			delete(t.flows, i)
-		}
-	}
+	maps.DeleteFunc(t.flows, func(_ uint32, f *flow) bool {
+		side, known := t.who[f.at]
+		return !served(f.with) || known && !served(side)
+	})
 	for k, at := range t.at {
 		if !served(k) {
 			delete(t.at, k)
@@ -185,14 +185,6 @@ func (t *table) sweep(now time.Time) {
 		return
 	}
 	t.swept = now
-	for at, since := range t.strangers {
-		if now.Sub(since) > strangerFor {
-			delete(t.strangers, at)
-		}
-	}
-	for i, f := range t.flows {
-		if now.Sub(f.used) > flowFor {
-			delete(t.flows, i)
-		}
-	}
+	maps.DeleteFunc(t.strangers, func(_ netip.AddrPort, since time.Time) bool { return now.Sub(since) > strangerFor })
+	maps.DeleteFunc(t.flows, func(_ uint32, f *flow) bool { return now.Sub(f.used) > flowFor })
 }

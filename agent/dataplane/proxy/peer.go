@@ -17,6 +17,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/api/apiconnect"
 	"orch/internal/unixsocket"
+	"orch/internal/wake"
 )
 
 // peer is the agent's connection to a proxy process.
@@ -192,20 +193,16 @@ func (p *peer) kill(ctx context.Context) error {
 
 // ended returns once the process has ended.
 func (p *peer) ended(ctx context.Context) error {
-	for tick := time.NewTicker(endLook); ; {
+	for {
 		c, err := unixsocket.Dial(ctx, "unix", p.dir, requestSocket(p.number))
 		if err != nil && ctx.Err() == nil {
-			tick.Stop()
 			return nil
 		}
 		if err == nil {
 			c.Close()
 		}
-		select {
-		case <-ctx.Done():
-			tick.Stop()
+		if !wake.Sleep(ctx, endLook) {
 			return fmt.Errorf("proxy process %d doesn't end: %w", p.number, ctx.Err())
-		case <-tick.C:
 		}
 	}
 }

@@ -230,19 +230,12 @@ func (p *process) give(ctx context.Context, l net.Listener) {
 
 // look ends the process when the file of its socket is gone, and retries what has failed.
 func (p *process) look(ctx context.Context, file string) {
-	tick := time.NewTicker(lookEvery)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
+	for wake.Sleep(ctx, lookEvery) {
+		if _, err := os.Lstat(file); errors.Is(err, os.ErrNotExist) {
+			p.end()
 			return
-		case <-tick.C:
-			if _, err := os.Lstat(file); errors.Is(err, os.ErrNotExist) {
-				p.end()
-				return
-			}
-			p.meshRelay.again(ctx)
 		}
+		p.meshRelay.again(ctx)
 	}
 }
 

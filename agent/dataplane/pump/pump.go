@@ -5,6 +5,7 @@
 package pump
 
 import (
+	"cmp"
 	"errors"
 	"net"
 	"runtime"
@@ -36,10 +37,7 @@ func (p *Pump) Start() error {
 	if p.loops != nil {
 		return nil
 	}
-	n := p.Loops
-	if n == 0 {
-		n = min(max(runtime.GOMAXPROCS(0)/2, 1), 16)
-	}
+	n := cmp.Or(p.Loops, min(max(runtime.GOMAXPROCS(0)/2, 1), 16))
 	var all []*loop
 	for range n {
 		l, err := newLoop()

@@ -1,6 +1,7 @@
 package vip
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"net"
@@ -43,7 +44,7 @@ const perService = 8 << 10
 func begin(namespace, services int) (*rules, error) {
 	room := func(c *netlink.Conn) error {
 		size := (services + 8) * perService
-		return firstError(c.SetReadBuffer(size), c.SetWriteBuffer(size))
+		return cmp.Or(c.SetReadBuffer(size), c.SetWriteBuffer(size))
 	}
 	c, err := nftables.New(nftables.WithNetNSFd(namespace), nftables.WithSockOptions(room))
 	if err != nil {
@@ -63,15 +64,6 @@ func begin(namespace, services int) (*rules, error) {
 		r.sets[n].Table, r.sets[n].Name, r.sets[n].ID = r.table, n, uint32(i+1)
 	}
 	return r, nil
-}
-
-func firstError(all ...error) error {
-	for _, err := range all {
-		if err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // replace starts with a new table. If there is one already, this takes the kernel tens of

@@ -1,6 +1,7 @@
 package wireguard
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -71,10 +72,7 @@ func makeKey(file string) (wgtypes.Key, error) {
 
 // offered returns the key that peers should know.
 func (k *keys) offered() wgtypes.Key {
-	if k.next != (wgtypes.Key{}) {
-		return k.next
-	}
-	return k.used
+	return cmp.Or(k.next, k.used)
 }
 
 // renew offers a new key if the used one is old and none is offered yet. It reports whether it did.

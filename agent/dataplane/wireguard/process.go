@@ -17,6 +17,7 @@ import (
 	"golang.zx2c4.com/wireguard/tun"
 
 	"orch/internal/child"
+	"orch/internal/wake"
 )
 
 // Main is the main function of child.Mesh, whose argument is the device's name.
@@ -110,12 +111,8 @@ func endProcess(ctx context.Context, name string) error {
 	_ = p.Signal(unix.SIGTERM)
 	ctx, cancel := context.WithTimeout(ctx, endWithin)
 	defer cancel()
-	tick := time.NewTicker(endLook)
-	defer tick.Stop()
 	for ours(pid, name) {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
+		if !wake.Sleep(ctx, endLook) {
 			return p.Kill()
 		}
 	}

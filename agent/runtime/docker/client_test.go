@@ -110,3 +110,22 @@ func TestOwnSlownessIsNoSilence(t *testing.T) {
 		require.NoError(t, readLoad(response.Body))
 	})
 }
+
+// The URL of a call says nothing to an operator, but callers still recognize the end of their context.
+func TestEndedCallHasNoURL(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := slowDaemon(t, time.Hour, "", okHeader)
+		late, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		_, err := r.Thaw(late, "a")
+		require.EqualError(t, err, `cannot thaw task "a": timed out waiting for Docker`)
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+		require.Regexp(t, ownTimeout, err)
+
+		canceled, cancel := context.WithCancel(t.Context())
+		cancel()
+		_, err = r.Thaw(canceled, "a")
+		require.EqualError(t, err, `cannot thaw task "a": the call to Docker was canceled`)
+		require.ErrorIs(t, err, context.Canceled)
+	})
+}

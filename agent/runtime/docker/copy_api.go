@@ -2,6 +2,7 @@ package docker
 
 import (
 	"archive/tar"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -112,9 +113,7 @@ func (a archiveAPI) get(ctx context.Context, w io.Writer, path string, follow bo
 	defer archive.Close()
 	first := ""
 	return taskcopy.Rewrite(w, archive, func(h *tar.Header) error {
-		if first == "" {
-			first = h.Name
-		}
+		first = cmp.Or(first, h.Name)
 		err := taskcopy.Rebase(h, first, name)
 		if h.Name = taskcopy.Dotted(h.Name); h.Typeflag == tar.TypeLink {
 			h.Linkname = taskcopy.Dotted(h.Linkname)

@@ -55,22 +55,17 @@ func (r *Runtime) build(t *task.Task, networks []attached, volumes map[string]st
 	for k, v := range s.Env {
 		q.config.Env = append(q.config.Env, k+"="+v)
 	}
-	for k, v := range t.Labels {
-		q.config.Labels[k] = v
-	}
-	for k, v := range map[string]string{
+	maps.Copy(q.config.Labels, t.Labels)
+	maps.Copy(q.config.Labels, map[string]string{
 		labelCluster: r.cfg.Cluster, labelNode: r.cfg.Node, labelTask: t.ID, labelVersion: t.Version,
 		labelStack: t.Stack, labelService: t.Service, labelSlot: t.Slot,
-	} {
-		q.config.Labels[k] = v
-	}
+	})
 	if names := borrowed(t); names != "" {
 		q.config.Labels[labelBorrows] = names
 	}
-	init := s.Init
 	q.host = &container.HostConfig{
 		RestartPolicy: container.RestartPolicy{Name: container.RestartPolicyDisabled},
-		Init:          &init, CapAdd: s.CapAdd, CapDrop: s.CapDrop, Privileged: s.Privileged,
+		Init:          new(s.Init), CapAdd: s.CapAdd, CapDrop: s.CapDrop, Privileged: s.Privileged,
 		GroupAdd: s.GroupAdd, PidMode: container.PidMode(s.Pid), IpcMode: container.IpcMode(s.Ipc),
 		Sysctls: s.Sysctls, ShmSize: s.ShmSize, ReadonlyRootfs: s.ReadOnly,
 		DNS: s.Dns, DNSSearch: s.DnsSearch, // for networks without the cluster's DNS; see withResolver
@@ -85,18 +80,13 @@ func (r *Runtime) build(t *task.Task, networks []attached, volumes map[string]st
 	if driver := s.GetLog().GetDriver(); driver != "" && driver != "json-file" {
 		q.host.LogConfig = container.LogConfig{Type: driver, Config: s.Log.Options}
 	} else {
-		for k, v := range s.GetLog().GetOptions() {
-			q.host.LogConfig.Config[k] = v
-		}
+		maps.Copy(q.host.LogConfig.Config, s.GetLog().GetOptions())
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.ExtraHosts)) {
 		q.host.ExtraHosts = append(q.host.ExtraHosts, name+":"+s.ExtraHosts[name])
 	}
-	var err error
-	for _, step := range []func(*request, *task.Task) error{addResources, addDevices, addSecurity, addPorts} {
-		err = errors.Join(err, step(q, t))
-	}
-	err = errors.Join(err, addMounts(q, t, volumes))
+	err := errors.Join(addResources(q, t), addDevices(q, t), addSecurity(q, t), addPorts(q, t),
+		addMounts(q, t, volumes))
 	r.addNetworks(q, t, networks)
 	r.share(q, t)
 	return q, err

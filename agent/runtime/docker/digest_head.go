@@ -73,8 +73,7 @@ func (rs registries) try(
 ) (err error) {
 	for _, e := range endpoints {
 		err = rs.tryAt(e, image, login, use)
-		var status *statusError
-		if err == nil || ctx.Err() != nil || !e.isMirror && errors.As(err, &status) {
+		if err == nil || ctx.Err() != nil || !e.isMirror && errors.As(err, new(*statusError)) {
 			break
 		}
 	}
@@ -110,9 +109,8 @@ func (repo repository) request(ctx context.Context, method, kind, name string) (
 		request.Header.Set("Accept", manifestTypes)
 	}
 	response, err := repo.client.Do(request)
-	var refused *errcode.ErrorResponse // by the token server
-	switch {
-	case errors.As(err, &refused):
+	switch refused, isRefused := errors.AsType[*errcode.ErrorResponse](err); {
+	case isRefused: // by the token server
 		return nil, &statusError{refused.URL.Host, refused.StatusCode}
 	case errors.Is(err, auth.ErrBasicCredentialNotFound):
 		return nil, &statusError{repo.url.Host, http.StatusUnauthorized}

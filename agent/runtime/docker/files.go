@@ -24,9 +24,8 @@ func (r *Runtime) user(t *task.Task) string {
 	if t.Spec.User != "" {
 		return t.Spec.User
 	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.images[t.Spec.Image].user
+	is, _ := r.cachedImage(t.Spec.Image)
+	return is.user
 }
 
 // writeFiles writes the task's files and returns their paths. They belong to the agent until giveFiles changes that.

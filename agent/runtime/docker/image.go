@@ -21,9 +21,9 @@ func (r *Runtime) ensureImage(ctx context.Context, stack, ref, pull string, prog
 	defer unlock()
 	r.cfg.Ledger.Use(ref)
 	if pull != api.PullAlways || pinned(ref) {
-		isNew := !r.hasSeen(ref)
+		_, wasSeen := r.cachedImage(ref)
 		_, found, err := r.image(ctx, ref)
-		if found && isNew {
+		if found && !wasSeen {
 			r.tag(ctx, ref, nil)
 		}
 		if found || err != nil {
@@ -47,10 +47,7 @@ func (r *Runtime) ensureImage(ctx context.Context, stack, ref, pull string, prog
 
 // image returns what an image declares, by its name or id, and whether this node has it.
 func (r *Runtime) image(ctx context.Context, ref string) (declared, bool, error) {
-	r.mu.Lock()
-	is, seen := r.images[ref]
-	r.mu.Unlock()
-	if seen {
+	if is, seen := r.cachedImage(ref); seen {
 		return is, true, nil
 	}
 	info, err := r.docker().ImageInspect(ctx, ref)
@@ -60,18 +57,19 @@ func (r *Runtime) image(ctx context.Context, ref string) (declared, bool, error)
 	if err != nil {
 		return declared{}, false, r.plain(err)
 	}
-	is = declaredBy(info)
+	is := declaredBy(info)
 	r.mu.Lock()
 	r.images[ref] = is
 	r.mu.Unlock()
 	return is, true, nil
 }
 
-func (r *Runtime) hasSeen(ref string) bool {
+// cachedImage returns what an image declares, if it was inspected before.
+func (r *Runtime) cachedImage(ref string) (is declared, seen bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	_, seen := r.images[ref]
-	return seen
+	is, seen = r.images[ref]
+	return is, seen
 }
 
 func (r *Runtime) forgetImage(ref string) {

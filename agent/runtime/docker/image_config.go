@@ -87,7 +87,7 @@ func unmounted(c container.InspectResponse) []string {
 }
 
 // withoutMounted returns the paths at which a container mounts nothing.
-func withoutMounted(paths []string, host *container.HostConfig) (all []string) {
+func withoutMounted(paths []string, host *container.HostConfig) []string {
 	mounted := map[string]bool{}
 	for _, m := range host.Mounts {
 		mounted[path.Clean(m.Target)] = true
@@ -100,12 +100,7 @@ func withoutMounted(paths []string, host *container.HostConfig) (all []string) {
 	for p := range host.Tmpfs {
 		mounted[path.Clean(p)] = true
 	}
-	for _, p := range paths {
-		if !mounted[path.Clean(p)] {
-			all = append(all, p)
-		}
-	}
-	return all
+	return slices.DeleteFunc(slices.Clone(paths), func(p string) bool { return mounted[path.Clean(p)] })
 }
 
 // checkKept refuses a task that is to keep the data in its image's VOLUMEs, if its release didn't know one of them.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 
 	"orch/agent/task"
 	"orch/internal/bytesize"
+	"orch/internal/span"
 	"orch/internal/wake"
 )
 
@@ -205,9 +207,7 @@ func observe(c container.InspectResponse) task.Observed {
 	}
 	o.StartedAt, _ = time.Parse(time.RFC3339Nano, c.State.StartedAt)
 	o.EndedAt, _ = time.Parse(time.RFC3339Nano, c.State.FinishedAt)
-	if o.EndedAt.Before(o.StartedAt) {
-		o.EndedAt = o.StartedAt // Docker records the start too late if a container ends at once
-	}
+	o.EndedAt = span.Later(o.EndedAt, o.StartedAt) // Docker records the start too late if a container ends at once
 	switch c.State.Status {
 	case container.StateCreated:
 		o.Phase = task.Created
@@ -350,13 +350,8 @@ func (r *Runtime) List(ctx context.Context) ([]task.Observed, error) {
 	if err := group.Wait(); err != nil {
 		return nil, err
 	}
-	var there []task.Observed
-	for _, o := range all {
-		if o.Phase != task.Absent { // it may have been removed after ContainerList
-			there = append(there, o)
-		}
-	}
-	return there, nil
+	// Some may have been removed after ContainerList.
+	return slices.DeleteFunc(all, func(o task.Observed) bool { return o.Phase == task.Absent }), nil
 }
 
 var errNotRunning = errors.New("it is not running")

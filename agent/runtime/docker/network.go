@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strconv"
@@ -120,9 +121,7 @@ func (r *Runtime) findOrCreateNetwork(ctx context.Context, stack string, n *api.
 
 func (r *Runtime) createNetwork(ctx context.Context, stack string, n *api.TaskNetwork) (string, error) {
 	labels := map[string]string{}
-	for k, v := range n.Spec.Labels {
-		labels[k] = v
-	}
+	maps.Copy(labels, n.Spec.Labels)
 	labels[labelCluster], labels[labelStack], labels[labelNetwork] = r.cfg.Cluster, stack, stack+"/"+n.Spec.Name
 	opts := network.CreateOptions{
 		Driver: "bridge", Internal: n.Spec.Internal, Labels: labels, Options: map[string]string{},

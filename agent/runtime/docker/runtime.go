@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/url"
 	"os"
 	"strings"
 	"sync"
@@ -171,10 +172,23 @@ func (r *Runtime) orShutdown(ctx context.Context, err error) error {
 	return err
 }
 
+// contextEnds has the texts for calls that end with their context, which Go's client describes by their URL.
+var contextEnds = map[error]string{
+	context.DeadlineExceeded: "timed out waiting for Docker",
+	context.Canceled:         "the call to Docker was canceled",
+}
+
 // plain rewords an error of Docker's client for operators.
 func (r *Runtime) plain(err error) error {
-	if err == nil || errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
-		return err
+	if err == nil {
+		return nil
+	}
+	for end, text := range contextEnds {
+		if call, ok := errors.AsType[*url.Error](err); ok && errors.Is(call, end) {
+			return reworded{strings.Replace(err.Error(), call.Error(), text, 1), err}
+		} else if errors.Is(err, end) {
+			return err
+		}
 	}
 	if silence, ok := errors.AsType[silenceError](err); ok {
 		return silence
@@ -184,8 +198,7 @@ func (r *Runtime) plain(err error) error {
 		for next := cause; next != nil; next = errors.Unwrap(next) {
 			cause = next
 		}
-		var sys syscall.Errno
-		if errors.As(err, &sys) {
+		if sys, ok := errors.AsType[syscall.Errno](err); ok {
 			cause = sys
 		} else if strings.HasPrefix(cause.Error(), "Cannot connect to the Docker daemon") {
 			cause = errors.New("it isn't running") // the client's text repeats the address

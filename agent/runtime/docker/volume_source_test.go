@@ -4,6 +4,7 @@ import (
 	"archive/tar"
 	"bytes"
 	"context"
+	"os"
 	"testing"
 
 	"github.com/docker/docker/api/types/container"
@@ -56,7 +57,7 @@ func compareWithImages(t *testing.T, isFromImage bool) {
 		{one, "write", false, false},
 		{one, "cat", false, false},
 		{two, "cat", true, false},
-		{two, "cat", false, false},
+		{two, "cat", os.Geteuid() != 0, false}, // only root can see that the file is the task's
 	} {
 		run := s.task(s.stack, &api.VolumeSpec{Name: "data", Driver: "local"})
 		run.Spec.Image, run.Spec.Mounts[0].FromImage, run.Spec.KeepImageVolumes = step.image, isFromImage, true

@@ -153,12 +153,7 @@ func (e *mounter) bound(path string) bool {
 	if unix.Stat(path, &at) != nil {
 		return false
 	}
-	for _, o := range e.own {
-		if unix.Stat(o, &here) == nil && here.Dev == at.Dev {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(e.own, func(o string) bool { return unix.Stat(o, &here) == nil && here.Dev == at.Dev })
 }
 
 // mirror replaces dir, in this namespace, by a tmpfs with the same entries, but those that hide returns true for.

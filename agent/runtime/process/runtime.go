@@ -332,8 +332,7 @@ func (r *Runtime) Logs(ctx context.Context, id string, opt task.LogOptions, emit
 		Growing: func() bool { return r.observe(id).Phase == task.Running },
 	}
 	err := log.Read(ctx, emit)
-	var path *fs.PathError
-	if errors.As(err, &path) {
+	if errors.As(err, new(*fs.PathError)) {
 		return fmt.Errorf("cannot read the log of task %q: %w", id, err)
 	}
 	return err

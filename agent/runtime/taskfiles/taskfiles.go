@@ -6,6 +6,7 @@
 package taskfiles
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -176,8 +177,5 @@ func DefaultPath(f *api.TaskFile) string {
 
 // Path returns the path of a file in its task.
 func Path(f *api.TaskFile) string {
-	if f.Path != "" {
-		return f.Path
-	}
-	return DefaultPath(f)
+	return cmp.Or(f.Path, DefaultPath(f))
 }

@@ -3,6 +3,7 @@
 package engines
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -106,10 +107,7 @@ func (s *Set) Shuffled() []string {
 // Call calls one engine after another until call succeeds, each for at most Timeout. If an engine names the leader,
 // that is next. If all fail, it returns their Failures.
 func (s *Set) Call(ctx context.Context, call func(context.Context, Client) error) error {
-	timeout := s.Timeout
-	if timeout == 0 {
-		timeout = callTimeout
-	}
+	timeout := cmp.Or(s.Timeout, callTimeout)
 	var failed Failures
 	for untried := s.Shuffled(); len(untried) > 0; {
 		address := untried[0]

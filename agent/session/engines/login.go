@@ -37,9 +37,8 @@ func (s *Set) RegistryLogin(ctx context.Context, host, stack string) (*api.Regis
 	lags := func(f Failure) bool { return connect.CodeOf(f.Err) == connect.CodeFailedPrecondition }
 	for round := 1; ; round++ {
 		err := brief.Call(ctx, ask)
-		var failed Failures
-		switch {
-		case !errors.As(err, &failed):
+		switch failed, ok := errors.AsType[Failures](err); {
+		case !ok:
 			return found, err
 		case failed.All(connect.CodeUnimplemented):
 			return nil, errors.New("the engines are too old to store logins; `orch upgrade` upgrades them")

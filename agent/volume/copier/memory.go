@@ -1,6 +1,7 @@
 package copier
 
 import (
+	"cmp"
 	"crypto/rand"
 	"encoding/binary"
 	"errors"
@@ -63,10 +64,7 @@ func openMemory(dir string) (*memory, error) {
 }
 
 func (m *memory) scratch() string {
-	if m.dir == "" {
-		return os.TempDir()
-	}
-	return m.dir
+	return cmp.Or(m.dir, os.TempDir())
 }
 
 func (m *memory) path(name string) string { return filepath.Join(m.dir, name) }

@@ -14,6 +14,7 @@ import (
 	"orch/agent/volume/follow"
 	"orch/engine/api"
 	"orch/internal/atomicfile"
+	"orch/internal/wake"
 )
 
 // maxParallel is how many rows of an operation are copied at a time. It bounds the number of processes.
@@ -146,10 +147,7 @@ func (n *Node) check(ctx context.Context, r *row) *api.VolumeWork {
 // work.
 func (n *Node) prepare(ctx context.Context, r *row) *api.VolumeWork {
 	defer n.writing(r.Volume)()
-	select {
-	case <-ctx.Done():
-	case <-time.After(time.Until(r.Operation.Deadline.AsTime())):
-	}
+	wake.Sleep(ctx, time.Until(r.Operation.Deadline.AsTime()))
 	return nil
 }
 

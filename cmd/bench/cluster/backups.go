@@ -17,12 +17,8 @@ import (
 
 // backups measures the selected parts.
 func backups(ctx context.Context, c Config, rounds int) (f figures, err error) {
-	if !c.has("backups", "backup-speed", "backup-faults") || ctx.Err() != nil {
-		return nil, nil
-	}
 	_, noRestic := exec.LookPath("restic")
-	if err := errors.Join(testhosts.Missing(), database.Missing(), noRestic); err != nil {
-		fmt.Fprintf(os.Stderr, "bench: skipping backups: %v\n", err)
+	if c.skips(ctx, errors.Join(database.Missing(), noRestic), "backups", "backup-speed", "backup-faults") {
 		return nil, nil
 	}
 	for _, megabytes := range []int{moveMegabytes / 10, moveMegabytes} {
@@ -172,7 +168,7 @@ func (r resticAlone) measure(ctx context.Context, took map[string][]time.Duratio
 		cmd.Env = append(cmd.Env,
 			"RESTIC_REPOSITORY="+r.dir, "RESTIC_CACHE_DIR="+r.dir+".cache", "RESTIC_PASSWORD=bench")
 		started := time.Now()
-		if _, err := output(cmd); err != nil {
+		if _, err := testhosts.Output(cmd); err != nil {
 			return err
 		}
 		took[step[0]] = append(took[step[0]], time.Since(started))

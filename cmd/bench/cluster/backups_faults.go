@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"orch/cmd/internal/testhosts"
 	"orch/cmd/internal/testhosts/database"
 	"orch/engine/api"
 )
@@ -67,7 +68,7 @@ func backupFailures(ctx context.Context, db *database.Database, dir string, f *f
 	}
 	repository := filepath.Join(dir, api.RepositoryPath(database.Volume))
 	onHost := func(script string) error {
-		_, err := output(p.Host.Command(ctx, "sh", "-ec", script, "sh", dir, repository))
+		_, err := testhosts.Output(p.Host.Command(ctx, "sh", "-ec", script, "sh", dir, repository))
 		return err
 	}
 	cases := []struct{ name, backup, harm, repair string }{

@@ -20,10 +20,8 @@ const bareNetwork = "orch-bench"
 // bare measures twelve parallel `docker run -d`, four per host: on Docker's default
 // bridge, and on a network of their own.
 func bare(ctx context.Context, w *world, rounds int, t *table) error {
-	for _, h := range w.Hosts {
-		if _, err := docker(ctx, h, "network", "create", bareNetwork); err != nil {
-			return err
-		}
+	if err := w.onAll(ctx, "network", "create", bareNetwork); err != nil {
+		return err
 	}
 	for range rounds {
 		for network, name := range map[string]string{"bridge": "bare", bareNetwork: "bare, own network"} {
@@ -45,12 +43,7 @@ func bare(ctx context.Context, w *world, rounds int, t *table) error {
 			}
 		}
 	}
-	for _, h := range w.Hosts {
-		if _, err := docker(ctx, h, "network", "rm", bareNetwork); err != nil {
-			return err
-		}
-	}
-	return nil
+	return w.onAll(ctx, "network", "rm", bareNetwork)
 }
 
 func runBare(ctx context.Context, w *world, network string) (time.Duration, error) {
@@ -58,7 +51,7 @@ func runBare(ctx context.Context, w *world, network string) (time.Duration, erro
 	var all errgroup.Group
 	for i := range twelve {
 		all.Go(func() error {
-			_, err := docker(ctx, w.Hosts[i%len(w.Hosts)], "run", "-d", "--network", network, image1)
+			_, err := w.Hosts[i%len(w.Hosts)].RunDocker(ctx, "run", "-d", "--network", network, image1)
 			return err
 		})
 	}
@@ -128,7 +121,7 @@ func removeAll(ctx context.Context, w *world) error {
 	var removing errgroup.Group
 	for h, ids := range by {
 		removing.Go(func() error {
-			_, err := docker(ctx, h, strings.Fields("rm -f "+strings.Join(ids, " "))...)
+			_, err := h.RunDocker(ctx, strings.Fields("rm -f "+strings.Join(ids, " "))...)
 			return err
 		})
 	}

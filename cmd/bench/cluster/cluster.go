@@ -5,6 +5,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"orch/cmd/internal/testhosts"
 )
@@ -47,11 +49,8 @@ type Config struct {
 // hosts, which are always removed. A system that fails is skipped and its error
 // printed.
 func Run(ctx context.Context, c Config) error {
-	rounds := c.Rounds
-	if rounds < 1 {
-		rounds = 3
-	}
-	var t table
+	rounds := cmp.Or(max(c.Rounds, 0), 3)
+	t := table{took: map[[2]string][]time.Duration{}, notes: map[[2]string]string{}}
 	onlyStarts := c.Only != "" && c.has("starts")
 	for _, s := range []struct {
 		name string
@@ -117,6 +116,36 @@ func (c Config) has(parts ...string) bool {
 	})
 }
 
+// skips reports whether a measurement is left out, because none of its parts is selected, or because this machine lacks
+// test hosts or what missing names. The first part is the measurement's name.
+func (c Config) skips(ctx context.Context, missing error, parts ...string) bool {
+	if !c.has(parts...) || ctx.Err() != nil {
+		return true
+	}
+	if missing = errors.Join(testhosts.Missing(), missing); missing != nil {
+		fmt.Fprintf(os.Stderr, "bench: skipping %s: %v\n", parts[0], missing)
+	}
+	return missing != nil
+}
+
+// inCluster runs do with a cluster of three engines on new hosts that have the images.
+func inCluster(ctx context.Context, binary string, do func(*orch) error) error {
+	return onHosts(ctx, func(ctx context.Context, w *world) error { return w.withOrch(ctx, binary, do) })
+}
+
+// withOrch runs do with a new cluster of all hosts, and saves its logs.
+func (w *world) withOrch(ctx context.Context, binary string, do func(*orch) error) error {
+	o, err := newOrch(w, binary)
+	if err != nil {
+		return err
+	}
+	defer o.saveLogs(ctx)
+	if err := o.form(ctx); err != nil {
+		return err
+	}
+	return do(o)
+}
+
 // onHosts runs do on three new hosts that have the images.
 func onHosts(ctx context.Context, do func(context.Context, *world) error) (err error) {
 	set, err := testhosts.Up(ctx, 3, testhosts.Options{Docker: true})
@@ -128,17 +157,17 @@ func onHosts(ctx context.Context, do func(context.Context, *world) error) (err e
 		return err
 	}
 	for _, h := range set.Hosts {
-		if _, err := docker(ctx, h, "tag", image1, image2); err != nil {
+		if _, err := h.RunDocker(ctx, "tag", image1, image2); err != nil {
 			return err
 		}
-		id, err := docker(ctx, h, "create", image1)
+		id, err := h.RunDocker(ctx, "create", image1)
 		if err != nil {
 			return err
 		}
-		if _, err := docker(ctx, h, "commit", "--change", "ENV PORT=none", id, imageBad); err != nil {
+		if _, err := h.RunDocker(ctx, "commit", "--change", "ENV PORT=none", id, imageBad); err != nil {
 			return err
 		}
-		if _, err := docker(ctx, h, "rm", id); err != nil {
+		if _, err := h.RunDocker(ctx, "rm", id); err != nil {
 			return err
 		}
 	}

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -22,14 +21,7 @@ const convergencePort = 9090
 // first response on a host shows when that host knew the task. If names isn't 0, another service has so many host
 // names, and the requests are for a route.
 func Convergence(ctx context.Context, binary string, times, names int) (took []time.Duration, err error) {
-	err = onHosts(ctx, func(ctx context.Context, w *world) error {
-		o, err := newOrch(w, binary)
-		if err != nil {
-			return err
-		}
-		if err := o.form(ctx); err != nil {
-			return err
-		}
+	err = inCluster(ctx, binary, func(o *orch) (err error) {
 		took, err = o.convergence(ctx, times, names)
 		return errors.Join(err, o.end(ctx))
 	})
@@ -55,8 +47,7 @@ stack("front", services = [web] + others)
 		return nil, err
 	}
 	run := func(round int) error {
-		_, err := o.run(ctx, o.Hosts[0], "", "run", playbook, "--set", fmt.Sprintf("round=%d", round))
-		return err
+		return o.do(ctx, "run", playbook, "--set", fmt.Sprintf("round=%d", round))
 	}
 	if err := run(0); err != nil {
 		return nil, err
@@ -98,18 +89,8 @@ stack("front", services = [web] + others)
 		if err := run(i + 1); err != nil {
 			return nil, err
 		}
-		out, err := o.run(ctx, o.Hosts[0], "", "ps", "front", "-o", "json")
+		tasks, err := o.ps(ctx, "front")
 		if err != nil {
-			return nil, err
-		}
-		var tasks []struct {
-			Status struct {
-				Ready      bool      `json:"ready"`
-				RuntimeID  string    `json:"runtime_id"`
-				ReadySince time.Time `json:"ready_since"`
-			} `json:"status"`
-		}
-		if err := json.Unmarshal([]byte(out), &tasks); err != nil {
 			return nil, err
 		}
 		for _, t := range tasks {

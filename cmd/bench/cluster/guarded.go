@@ -84,7 +84,7 @@ func (m *rollbackMeter) standbyRound(ctx context.Context, t *autoscaled.Tally) (
 		}
 	}
 	started := time.Now()
-	if _, err := m.run(ctx, m.Hosts[0], "", "rollback", "bench", "--yes"); err != nil {
+	if err := m.do(ctx, "rollback", "bench", "--yes"); err != nil {
 		return 0, 0, err
 	}
 	<-deploying.Done()

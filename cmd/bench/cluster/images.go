@@ -21,12 +21,8 @@ import (
 
 // images measures how images get from a laptop to three nodes. A step that fails is an error.
 func images(ctx context.Context, c Config, rounds int) (f figures, err error) {
-	if !c.has("images") || ctx.Err() != nil {
-		return nil, nil
-	}
 	_, noRegistry := exec.LookPath(registryProgram)
-	if err := errors.Join(testhosts.Missing(), noRegistry); err != nil {
-		fmt.Fprintf(os.Stderr, "bench: skipping images: %v\n", err)
+	if c.skips(ctx, noRegistry, "images") {
 		return nil, nil
 	}
 	set, err := testhosts.Up(ctx, 4, testhosts.Options{Docker: true})
@@ -182,7 +178,7 @@ func unchangedSource(ctx context.Context, l *laptop, f *figures) error {
 	if _, err := l.orch(ctx, "run", "--yes"); err != nil {
 		return err
 	}
-	if _, err := docker(ctx, l.host, "image", "prune", "--all", "--force"); err != nil {
+	if _, err := l.host.RunDocker(ctx, "image", "prune", "--all", "--force"); err != nil {
 		return err
 	}
 	before, err := containerIDs(ctx, l.cluster.Hosts)
@@ -215,7 +211,7 @@ func unchangedSource(ctx context.Context, l *laptop, f *figures) error {
 // containerIDs returns the running containers of some hosts.
 func containerIDs(ctx context.Context, hosts []*testhosts.Host) (ids []string, err error) {
 	for _, h := range hosts {
-		out, err := docker(ctx, h, "ps", "--quiet")
+		out, err := h.RunDocker(ctx, "ps", "--quiet")
 		if err != nil {
 			return nil, err
 		}

@@ -122,7 +122,7 @@ func (l *laptop) importImage(ctx context.Context, name string, size int64) error
 	cmd.Stdin = io.MultiReader(
 		tarFile("testserver", int64(len(server)), bytes.NewReader(server)),
 		tarFile("ballast", size, rand.NewChaCha8(seed)), bytes.NewReader(make([]byte, 1024)))
-	_, err = output(cmd)
+	_, err = testhosts.Output(cmd)
 	return err
 }
 
@@ -140,7 +140,7 @@ func (l *laptop) buildNext(ctx context.Context, name string) error {
 	if err := os.WriteFile(filepath.Join(source, "app", "version"), fmt.Append(nil, l.version), 0o644); err != nil {
 		return err
 	}
-	_, err := docker(ctx, l.host, "build", "--tag", name, source)
+	_, err := l.host.RunDocker(ctx, "build", "--tag", name, source)
 	return err
 }
 

@@ -9,8 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/prometheus/procfs"
-
 	"orch/cmd/internal/testhosts"
 	"orch/internal/bytesize"
 )
@@ -120,10 +118,6 @@ func (b baselines) growth() (most uint64, err error) {
 }
 
 func peakMemory(pid int) (uint64, error) {
-	p, err := procfs.NewProc(pid)
-	if err != nil {
-		return 0, err
-	}
-	status, err := p.NewStatus()
+	status, err := testhosts.Status(pid)
 	return status.VmHWM, err
 }

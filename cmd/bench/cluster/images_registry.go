@@ -6,6 +6,7 @@ import (
 	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/x509"
+	"crypto/x509/pkix"
 	"encoding/pem"
 	"errors"
 	"fmt"
@@ -31,7 +32,10 @@ http: {addr: %q, tls: {certificate: %[2]q, key: %[2]q}}
 func startRegistry(ctx context.Context, l *laptop) (address string, stop func(), err error) {
 	server := l.cluster.Hosts[0]
 	address = net.JoinHostPort(server.Addr, "5000")
-	certificate, key, err := selfSigned(server.Addr)
+	certificate, key, err := SelfSigned(&x509.Certificate{
+		Subject: pkix.Name{CommonName: "registry"}, IPAddresses: []net.IP{net.ParseIP(server.Addr)},
+		NotBefore: time.Now(), NotAfter: time.Now().Add(24 * time.Hour), IsCA: true, BasicConstraintsValid: true,
+	})
 	if err != nil {
 		return "", nil, err
 	}
@@ -65,17 +69,12 @@ func startRegistry(ctx context.Context, l *laptop) (address string, stop func(),
 	return address, stop, nil
 }
 
-// selfSigned returns a certificate for an IP address and its key, as PEM.
-func selfSigned(ip string) (certificate, key []byte, err error) {
+// SelfSigned returns a certificate and its new key (ECDSA P-256), as PEM.
+func SelfSigned(template *x509.Certificate) (certificate, key []byte, err error) {
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return nil, nil, err
 	}
-	template := &x509.Certificate{
-		IPAddresses: []net.IP{net.ParseIP(ip)}, NotBefore: time.Now(), NotAfter: time.Now().Add(24 * time.Hour),
-		IsCA: true, BasicConstraintsValid: true,
-	}
-	template.Subject.CommonName = "registry"
 	certificate, err = x509.CreateCertificate(rand.Reader, template, template, private.Public(), private)
 	if err != nil {
 		return nil, nil, err
@@ -87,13 +86,13 @@ func selfSigned(ip string) (certificate, key []byte, err error) {
 
 // pushAndPull pushes an image from the laptop, and pulls it on all servers at once.
 func pushAndPull(ctx context.Context, l *laptop, name string) error {
-	if _, err := docker(ctx, l.host, "push", "--quiet", name); err != nil {
+	if _, err := l.host.RunDocker(ctx, "push", "--quiet", name); err != nil {
 		return err
 	}
 	var all errgroup.Group
 	for _, h := range l.cluster.Hosts {
 		all.Go(func() error {
-			_, err := docker(ctx, h, "pull", "--quiet", name)
+			_, err := h.RunDocker(ctx, "pull", "--quiet", name)
 			return err
 		})
 	}

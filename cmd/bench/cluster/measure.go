@@ -117,17 +117,20 @@ func (m *meter) fresh(ctx context.Context) (time.Duration, error) {
 	return m.deployed(ctx, image1)
 }
 
+// freshLeader calls fresh, and returns the leader.
+func (m *meter) freshLeader(ctx context.Context) (int, error) {
+	if _, err := m.fresh(ctx); err != nil {
+		return 0, err
+	}
+	return m.leader(ctx)
+}
+
 // deployed deploys an image and returns how long it takes until all twelve
 // containers have it.
 func (m *meter) deployed(ctx context.Context, image string) (time.Duration, error) {
 	deploy := func(ctx context.Context) error { return m.deploy(ctx, image) }
 	return m.during(ctx, deploy, "twelve run "+image, func(all []container) bool {
-		for _, c := range all {
-			if c.Image != image {
-				return false
-			}
-		}
-		return len(all) == twelve
+		return len(all) == twelve && !slices.ContainsFunc(all, func(c container) bool { return c.Image != image })
 	})
 }
 
@@ -195,12 +198,7 @@ func (m *meter) crash(ctx context.Context, rounds int) error {
 			return err
 		}
 		err := m.until(ctx, m.Hosts, "replaced", func(now []container) bool {
-			for _, c := range now {
-				if c.ID == victim.ID {
-					return false
-				}
-			}
-			return len(now) == twelve
+			return len(now) == twelve && !slices.ContainsFunc(now, func(c container) bool { return c.ID == victim.ID })
 		})
 		if err != nil {
 			return err
@@ -212,22 +210,14 @@ func (m *meter) crash(ctx context.Context, rounds int) error {
 
 // drained drains a host that doesn't lead.
 func (m *meter) drained(ctx context.Context) error {
-	if _, err := m.fresh(ctx); err != nil {
-		return err
-	}
-	lead, err := m.leader(ctx)
+	lead, err := m.freshLeader(ctx)
 	if err != nil {
 		return err
 	}
 	out := (lead + 1) % len(m.Hosts)
 	change := func(ctx context.Context) error { return m.drain(ctx, m.Hosts[out]) }
 	took, err := m.during(ctx, change, "twelve run elsewhere", func(all []container) bool {
-		for _, c := range all {
-			if c.on == m.Hosts[out] {
-				return false
-			}
-		}
-		return len(all) == twelve
+		return len(all) == twelve && !slices.ContainsFunc(all, func(c container) bool { return c.on == m.Hosts[out] })
 	})
 	if err == nil {
 		m.add(drain, took)
@@ -259,10 +249,7 @@ func (m *meter) stopped(ctx context.Context) error {
 
 // hostCut cuts off a host that doesn't lead.
 func (m *meter) hostCut(ctx context.Context) error {
-	if _, err := m.fresh(ctx); err != nil {
-		return err
-	}
-	lead, err := m.leader(ctx)
+	lead, err := m.freshLeader(ctx)
 	if err != nil {
 		return err
 	}
@@ -278,10 +265,7 @@ func (m *meter) hostCut(ctx context.Context) error {
 
 // leaderCut cuts off the leader, on whose host tasks run.
 func (m *meter) leaderCut(ctx context.Context) error {
-	if _, err := m.fresh(ctx); err != nil {
-		return err
-	}
-	lead, err := m.leader(ctx)
+	lead, err := m.freshLeader(ctx)
 	if err != nil {
 		return err
 	}

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -15,7 +14,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"orch/cmd/internal/testhosts"
-	"orch/engine/api"
 )
 
 // orch is a cluster of three engines, controlled by the CLI.
@@ -28,22 +26,11 @@ type orch struct {
 // newOrch copies the binary to the folder that all hosts share.
 func newOrch(w *world, binary string) (*orch, error) {
 	o := &orch{world: w, binary: filepath.Join(w.Dir, "orch"), playbook: filepath.Join(w.Dir, "web.star")}
-	from, err := os.Open(binary)
+	program, err := os.ReadFile(binary)
 	if err != nil {
 		return nil, err
 	}
-	defer from.Close()
-	to, err := os.OpenFile(o.binary, os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o755)
-	if err != nil {
-		return nil, err
-	}
-	if _, err := io.Copy(to, from); err != nil {
-		return nil, errors.Join(err, to.Close())
-	}
-	if err := to.Close(); err != nil {
-		return nil, err
-	}
-	return o, os.WriteFile(o.playbook, []byte(playbook), 0o644)
+	return o, errors.Join(os.WriteFile(o.binary, program, 0o755), os.WriteFile(o.playbook, []byte(playbook), 0o644))
 }
 
 const playbook = `stack("bench", services = [service(
@@ -54,10 +41,34 @@ const playbook = `stack("bench", services = [service(
 
 // run runs orch on a host.
 func (o *orch) run(ctx context.Context, h *testhosts.Host, stdin string, args ...string) (string, error) {
-	cmd := h.Command(ctx, o.binary, args...)
-	cmd.Env = append(cmd.Env, "ORCH_HOME=/var/lib/orch")
+	cmd := h.Orch(ctx, o.binary, args...)
 	cmd.Stdin = strings.NewReader(stdin)
-	return output(cmd)
+	return testhosts.Output(cmd)
+}
+
+// do runs orch on the first host.
+func (o *orch) do(ctx context.Context, args ...string) error {
+	_, err := o.run(ctx, o.Hosts[0], "", args...)
+	return err
+}
+
+// task is a task in the output of `orch ps`.
+type task struct {
+	Attempt int `json:",string"`
+	Status  struct {
+		Ready      bool
+		RuntimeID  string    `json:"runtime_id"`
+		ReadySince time.Time `json:"ready_since"`
+	}
+}
+
+// ps returns the tasks of a stack.
+func (o *orch) ps(ctx context.Context, stack string) (all []task, err error) {
+	out, err := o.run(ctx, o.Hosts[0], "", "ps", stack, "-o", "json")
+	if err == nil {
+		err = json.Unmarshal([]byte(out), &all)
+	}
+	return all, err
 }
 
 func (o *orch) form(ctx context.Context) error {
@@ -105,92 +116,34 @@ func (o *orch) end(ctx context.Context) error {
 	return errors.Join(all.Wait(), removeAll(ctx, o.world))
 }
 
-type orchInfo struct {
-	Engines []struct {
-		Name   string `json:"name"`
-		State  string `json:"state"`
-		Reason string `json:"reason"`
-	} `json:"engines"`
-}
-
-func (o *orch) info(ctx context.Context, h *testhosts.Host) (info orchInfo, err error) {
-	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
-	defer cancel()
-	out, err := o.run(ctx, h, "", "cluster", "info", "-o", "json")
-	if err != nil {
-		return info, err
+// asker returns a testhosts.Ask whose commands end with ctx, or when the cluster doesn't answer them soon.
+func (o *orch) asker(ctx context.Context) testhosts.Ask {
+	return func(h *testhosts.Host, to any, args ...string) error {
+		ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+		defer cancel()
+		out, err := o.run(ctx, h, "", append(args, "-o", "json")...)
+		if err != nil {
+			return err
+		}
+		return json.Unmarshal([]byte(out), to)
 	}
-	return info, json.Unmarshal([]byte(out), &info)
 }
 
 func (o *orch) whole(ctx context.Context) error {
 	return poll(ctx, time.Minute, 100*time.Millisecond, func(ctx context.Context) (bool, error) {
-		for _, h := range o.Hosts {
-			info, err := o.info(ctx, h)
-			if err != nil {
-				return false, err
-			}
-			leads := 0
-			for _, e := range info.Engines {
-				switch e.State {
-				case api.EngineLeader:
-					leads++
-				case api.EngineVoter:
-				default:
-					return false, fmt.Errorf("%s is %s: %s", e.Name, e.State, e.Reason)
-				}
-			}
-			if leads != 1 || len(info.Engines) != len(o.Hosts) {
-				return false, fmt.Errorf("%s sees %+v", h.Name, info.Engines)
-			}
-		}
-		return o.up(ctx)
+		err := o.CheckWhole(o.asker(ctx), o.Hosts[0])
+		return err == nil, err
 	})
 }
 
-// up reports whether all nodes are up.
-func (o *orch) up(ctx context.Context) (bool, error) {
-	out, err := o.run(ctx, o.Hosts[0], "", "node", "ls", "-o", "json")
-	if err != nil {
-		return false, err
-	}
-	var nodes []struct {
-		Name   string `json:"name"`
-		Status string `json:"status"`
-	}
-	if err := json.Unmarshal([]byte(out), &nodes); err != nil {
-		return false, err
-	}
-	for _, n := range nodes {
-		if n.Status != api.NodeUp {
-			return false, fmt.Errorf("node %s is %s", n.Name, n.Status)
-		}
-	}
-	return len(nodes) == len(o.Hosts), nil
-}
-
-func (o *orch) leader(ctx context.Context) (int, error) {
-	info, err := o.info(ctx, o.Hosts[0])
-	if err != nil {
-		return 0, err
-	}
-	for _, e := range info.Engines {
-		for i, h := range o.Hosts {
-			if e.State == api.EngineLeader && e.Name == h.Name {
-				return i, nil
-			}
-		}
-	}
-	return 0, fmt.Errorf("none of %v leads", info.Engines)
-}
+func (o *orch) leader(ctx context.Context) (int, error) { return o.Leader(o.asker(ctx)) }
 
 func (o *orch) deploy(ctx context.Context, image string) error {
-	_, err := o.run(ctx, o.Hosts[0], "", "run", o.playbook, "--set", "image="+image)
-	return err
+	return o.do(ctx, "run", o.playbook, "--set", "image="+image)
 }
 
 func (o *orch) fail(ctx context.Context, image string) error {
-	_, err := o.run(ctx, o.Hosts[0], "", "run", o.playbook, "--set", "image="+image, "--set", "monitor=5s")
+	err := o.do(ctx, "run", o.playbook, "--set", "image="+image, "--set", "monitor=5s")
 	if err == nil {
 		return fmt.Errorf("an image that can't run was deployed")
 	}
@@ -201,7 +154,7 @@ func (o *orch) fail(ctx context.Context, image string) error {
 }
 
 func (o *orch) remove(ctx context.Context) error {
-	_, err := o.run(ctx, o.Hosts[0], "", "stack", "rm", "bench")
+	err := o.do(ctx, "stack", "rm", "bench")
 	if err != nil && strings.Contains(err.Error(), `no stack`) {
 		return nil // it was not deployed yet
 	}
@@ -214,13 +167,11 @@ func (o *orch) write(ctx context.Context, h *testhosts.Host, name string) error 
 }
 
 func (o *orch) drain(ctx context.Context, h *testhosts.Host) error {
-	_, err := o.run(ctx, o.Hosts[0], "", "node", "drain", h.Name)
-	return err
+	return o.do(ctx, "node", "drain", h.Name)
 }
 
 func (o *orch) activate(ctx context.Context, h *testhosts.Host) error {
-	_, err := o.run(ctx, o.Hosts[0], "", "node", "activate", h.Name)
-	return err
+	return o.do(ctx, "node", "activate", h.Name)
 }
 
 func (o *orch) processes() []string { return []string{"orch", "orch-mesh", "orch-proxy"} }
@@ -229,23 +180,5 @@ func (o *orch) stop(h *testhosts.Host, signal syscall.Signal) error { return h.S
 
 // start restarts the daemon, as systemd would.
 func (o *orch) start(ctx context.Context, h *testhosts.Host) error {
-	if err := poll(ctx, 20*time.Second, 20*time.Millisecond, func(context.Context) (bool, error) {
-		all, err := h.Processes("orch")
-		return len(all) == 0, err
-	}); err != nil {
-		return err
-	}
-	log, err := os.OpenFile(h.Path("/var/lib/orch/engine.log"), os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
-	if err != nil {
-		return err
-	}
-	defer log.Close()
-	cmd := h.Command(context.WithoutCancel(ctx), o.binary, "agent")
-	cmd.Stdout, cmd.Stderr = log, log
-	cmd.Env = append(cmd.Env, "ORCH_HOME=/var/lib/orch")
-	if err := cmd.Start(); err != nil {
-		return err
-	}
-	go func() { _ = cmd.Wait() }() // ends with the host
-	return nil
+	return h.RestartOrch(ctx, o.binary)
 }

@@ -2,13 +2,10 @@ package cluster
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
 	"time"
-
-	"orch/cmd/internal/testhosts"
 )
 
 const overloadPlaybook = `stack("bench", services = [service(
@@ -19,20 +16,15 @@ const overloadPlaybook = `stack("bench", services = [service(
 
 // overloads measures releases that ask more of Docker than it can do at once.
 func overloads(ctx context.Context, c Config, rounds int) (f figures, err error) {
-	if !c.has("overload") || ctx.Err() != nil || testhosts.Missing() != nil {
+	if c.skips(ctx, nil, "overload") {
 		return nil, nil
 	}
 	fmt.Fprintln(os.Stderr, "bench: overload …")
-	err = onHosts(ctx, func(ctx context.Context, w *world) error {
-		o, err := newOrch(w, c.Orch)
-		if err != nil {
-			return err
-		}
-		defer o.saveLogs(ctx)
-		if err := errors.Join(o.form(ctx), os.WriteFile(o.playbook, []byte(overloadPlaybook), 0o644)); err != nil {
-			return err
-		}
+	err = inCluster(ctx, c.Orch, func(o *orch) error {
 		m := &rollbackMeter{orch: o, replicas: 10 * twelve}
+		if err := m.prepare(ctx, overloadPlaybook); err != nil {
+			return err
+		}
 		return errors.Join(m.measureMany(ctx, rounds, &f), m.measureThrottled(ctx, &f))
 	})
 	return f, err
@@ -40,11 +32,6 @@ func overloads(ctx context.Context, c Config, rounds int) (f figures, err error)
 
 // measureMany compares a first release, until its last task is ready, with Docker's starts of as many containers.
 func (m *rollbackMeter) measureMany(ctx context.Context, rounds int, f *figures) error {
-	for _, h := range m.Hosts {
-		if _, err := docker(ctx, h, "network", "create", bareNetwork); err != nil {
-			return err
-		}
-	}
 	var ours, theirs []time.Duration
 	for range rounds {
 		bare, err := m.timeDocker(ctx)
@@ -93,16 +80,7 @@ func (m *rollbackMeter) measureThrottled(ctx context.Context, f *figures) error 
 
 // progress returns the highest attempt of the stack's slots, and when the last of its tasks became ready.
 func (o *orch) progress(ctx context.Context) (attempts int, ready time.Time, err error) {
-	var tasks []struct {
-		Attempt int `json:",string"`
-		Status  struct {
-			ReadySince time.Time `json:"ready_since"`
-		}
-	}
-	out, err := o.run(ctx, o.Hosts[0], "", "ps", "bench", "-o", "json")
-	if err == nil {
-		err = json.Unmarshal([]byte(out), &tasks)
-	}
+	tasks, err := o.ps(ctx, "bench")
 	for _, t := range tasks {
 		if attempts = max(attempts, t.Attempt); t.Status.ReadySince.After(ready) {
 			ready = t.Status.ReadySince

@@ -41,11 +41,7 @@ const (
 
 // failovers measures @orch//postgres.star with three instances.
 func failovers(ctx context.Context, c Config, rounds int) (f figures, err error) {
-	if !c.has("postgres", "postgres-updates", "postgres-faults") || ctx.Err() != nil {
-		return nil, nil
-	}
-	if err := testhosts.Missing(); err != nil {
-		fmt.Fprintf(os.Stderr, "bench: skipping postgres: %v\n", err)
+	if c.skips(ctx, nil, "postgres", "postgres-updates", "postgres-faults") {
 		return nil, nil
 	}
 	fmt.Fprintln(os.Stderr, "bench: postgres …")
@@ -88,7 +84,7 @@ type patroni struct {
 func (p *patroni) create(ctx context.Context) error {
 	image := exec.CommandContext(ctx, "sh", postgresImageScript, "postgres:17")
 	image.Env = append(os.Environ(), "DOCKER_HOST=unix://"+p.Hosts[0].Docker)
-	_, err := output(image)
+	_, err := testhosts.Output(image)
 	err = errors.Join(err, p.form(ctx), os.Mkdir(p.acks.dir, 0o755),
 		os.WriteFile(p.playbook, []byte(postgresPlaybook), 0o644))
 	if err != nil {
@@ -98,9 +94,8 @@ func (p *patroni) create(ctx context.Context) error {
 }
 
 func (p *patroni) release(ctx context.Context, connections int) error {
-	_, err := p.run(ctx, p.Hosts[0], "", "run", p.playbook,
+	return p.do(ctx, "run", p.playbook,
 		"--set", "acks="+p.acks.dir, "--set", fmt.Sprint("connections=", connections))
-	return err
 }
 
 func (p *patroni) report(f *figures) {

@@ -118,13 +118,13 @@ func (p *patroni) suffer(ctx context.Context, what string, h *testhosts.Host) (t
 
 // hang stops the processes with a name in the containers of a host, and returns the function that continues them.
 func (p *patroni) hang(ctx context.Context, h *testhosts.Host, name string) (func() error, error) {
-	out, err := output(h.Command(ctx, "pgrep", "-x", name))
+	out, err := testhosts.Output(h.Command(ctx, "pgrep", "-x", name))
 	if err != nil {
 		return nil, err
 	}
 	signal := func(signal string) {
 		// Some may have ended: a session by itself, or a hung task because orch has replaced it.
-		_, _ = output(h.Command(ctx, "kill", append([]string{signal}, strings.Fields(out)...)...))
+		_, _ = testhosts.Output(h.Command(ctx, "kill", append([]string{signal}, strings.Fields(out)...)...))
 	}
 	signal("-STOP")
 	return func() error {
@@ -136,10 +136,7 @@ func (p *patroni) hang(ctx context.Context, h *testhosts.Host, name string) (fun
 // askDoctor runs doctor on a host whenever nothing has committed for noticeAfter, until stop is called. A run only
 // counts if nothing commits before it ends.
 func (p *patroni) askDoctor(ctx context.Context, h *testhosts.Host) (stop func()) {
-	ctx, cancel := context.WithCancel(ctx)
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
+	return inBackground(ctx, func(ctx context.Context) {
 		for wake.Sleep(ctx, time.Second) {
 			_, before := p.acks.last(nil)
 			if time.Since(before) < noticeAfter {
@@ -154,9 +151,5 @@ func (p *patroni) askDoctor(ctx context.Context, h *testhosts.Host) (stop func()
 				}
 			}
 		}
-	}()
-	return func() {
-		cancel()
-		<-done
-	}
+	})
 }

@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"os"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -39,20 +38,11 @@ const (
 
 // rollbacks measures `orch rollback --now` and the strategy guarded.
 func rollbacks(ctx context.Context, c Config, rounds int) (f figures, err error) {
-	if !c.has("rollback") || ctx.Err() != nil {
-		return nil, nil
-	}
-	if err := testhosts.Missing(); err != nil {
-		fmt.Fprintf(os.Stderr, "bench: skipping rollback: %v\n", err)
+	if c.skips(ctx, nil, "rollback") {
 		return nil, nil
 	}
 	fmt.Fprintln(os.Stderr, "bench: rollback …")
-	err = onHosts(ctx, func(ctx context.Context, w *world) error {
-		o, err := newOrch(w, c.Orch)
-		if err != nil {
-			return err
-		}
-		defer o.saveLogs(ctx)
+	err = inCluster(ctx, c.Orch, func(o *orch) error {
 		return (&rollbackMeter{orch: o, replicas: cmp.Or(c.Replicas, twelve)}).measure(ctx, rounds, &f)
 	})
 	return f, err
@@ -66,14 +56,15 @@ type rollbackMeter struct {
 	lastBad  atomic.Pointer[time.Time] // when the bad version's last response arrived
 }
 
+// prepare writes the playbook, and creates the network for Docker's own containers.
+func (m *rollbackMeter) prepare(ctx context.Context, playbook string) error {
+	return errors.Join(os.WriteFile(m.playbook, []byte(playbook), 0o644),
+		m.onAll(ctx, "network", "create", bareNetwork))
+}
+
 func (m *rollbackMeter) measure(ctx context.Context, rounds int, f *figures) error {
-	if err := errors.Join(m.form(ctx), os.WriteFile(m.playbook, []byte(rollbackPlaybook), 0o644)); err != nil {
+	if err := m.prepare(ctx, rollbackPlaybook); err != nil {
 		return err
-	}
-	for _, h := range m.Hosts {
-		if _, err := docker(ctx, h, "network", "create", bareNetwork); err != nil {
-			return err
-		}
 	}
 	if err := m.release(ctx, image1, "good"); err != nil {
 		return err
@@ -98,7 +89,7 @@ func (m *rollbackMeter) measure(ctx context.Context, rounds int, f *figures) err
 }
 
 func (m *rollbackMeter) release(ctx context.Context, image, tag string) error {
-	_, err := m.run(ctx, m.Hosts[0], "", "run", m.playbook, "--yes",
+	err := m.do(ctx, "run", m.playbook, "--yes",
 		"--set", "image="+image, "--set", "tag="+tag, "--set", fmt.Sprint("replicas=", m.replicas))
 	if err != nil {
 		return err
@@ -122,7 +113,7 @@ func (m *rollbackMeter) round(ctx context.Context) (took, bare time.Duration, er
 		return 0, 0, err
 	}
 	started := time.Now()
-	if _, err := m.run(ctx, m.Hosts[0], "", "rollback", "bench", "--now", "--yes"); err != nil {
+	if err := m.do(ctx, "rollback", "bench", "--now", "--yes"); err != nil {
 		return 0, 0, err
 	}
 	if err := m.settle(ctx, image1); err != nil {
@@ -143,14 +134,9 @@ func (m *rollbackMeter) untilLastBad(started time.Time) (time.Duration, error) {
 
 // load sends a number of requests per second until stop is called, which waits for their responses.
 func (m *rollbackMeter) load(ctx context.Context, rate int, t *autoscaled.Tally) (stop func()) {
-	var load sync.WaitGroup
-	ctx, cancel := context.WithCancel(ctx)
-	interval := time.Second / time.Duration(rate)
-	load.Go(func() { autoscaled.Attach(m.Set).Repeat(ctx, math.MaxInt, interval, t, m.requestTag) })
-	return func() {
-		cancel()
-		load.Wait()
-	}
+	return inBackground(ctx, func(ctx context.Context) {
+		autoscaled.Attach(m.Set).Repeat(ctx, math.MaxInt, time.Second/time.Duration(rate), t, m.requestTag)
+	})
 }
 
 // requestTag asks which version serves. It sends a POST, since a proxy may repeat a GET and so hide its loss.

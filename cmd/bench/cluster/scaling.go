@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"strings"
 
-	"orch/cmd/internal/testhosts"
 	"orch/cmd/internal/testhosts/autoscaled"
 )
 
@@ -23,23 +22,11 @@ type scaler struct {
 
 // scaling measures the selected parts, one after the other in the same cluster.
 func scaling(ctx context.Context, c Config, rounds int) (f figures, err error) {
-	if !c.has("scaling", "asleep", "wake", "cycles", "step") || ctx.Err() != nil {
+	if c.skips(ctx, nil, "scaling", "asleep", "wake", "cycles", "step") {
 		return nil, nil
 	}
-	if err := testhosts.Missing(); err != nil {
-		fmt.Fprintf(os.Stderr, "bench: skipping scaling: %v\n", err)
-		return nil, nil
-	}
-	err = onHosts(ctx, func(ctx context.Context, w *world) error {
-		o, err := newOrch(w, c.Orch)
-		if err != nil {
-			return err
-		}
-		defer o.saveLogs(ctx)
-		if err := o.form(ctx); err != nil {
-			return err
-		}
-		s := &scaler{o, &f, autoscaled.Attach(w.Set), rounds, cmp.Or(c.Cycles, 100)}
+	err = inCluster(ctx, c.Orch, func(o *orch) error {
+		s := &scaler{o, &f, autoscaled.Attach(o.Set), rounds, cmp.Or(c.Cycles, 100)}
 		for _, part := range []struct {
 			name string
 			run  func(context.Context) error
@@ -80,8 +67,7 @@ func (s *scaler) release(ctx context.Context, services ...string) error {
 	if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
 		return err
 	}
-	_, err := s.run(ctx, s.Hosts[0], "", "run", path)
-	return err
+	return s.do(ctx, "run", path)
 }
 
 // releaseSleepers deploys n services that sleep after sleepAfter, and returns their names.

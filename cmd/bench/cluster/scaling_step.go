@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"sync"
 	"time"
 
 	"orch/cmd/internal/testhosts/autoscaled"
@@ -83,11 +82,8 @@ func (s *scaler) underStep(ctx context.Context, name string, t *autoscaled.Tally
 		s.cluster.Load(ctx, hostname(name), int(float64(rate)*lasts.Seconds()), time.Second/time.Duration(rate), t)
 	}
 	load(ctx, lowRate, lowFor+rand.N(api.LoadInterval))
-	var high sync.WaitGroup
-	defer high.Wait()
-	ctx, stop := context.WithCancel(ctx)
+	stop := inBackground(ctx, func(ctx context.Context) { load(ctx, highRate, maxHighFor) })
 	defer stop()
-	high.Go(func() { load(ctx, highRate, maxHighFor) })
 	return do(time.Now())
 }
 

@@ -117,7 +117,7 @@ func firstAnswer(ctx context.Context, h *testhosts.Host) (time.Duration, error) 
 	const port = "18888"
 	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: time.Second}
 	started := time.Now()
-	id, err := docker(ctx, h, "run", "-d", "-p", port+":8888", image1)
+	id, err := h.RunDocker(ctx, "run", "-d", "-p", port+":8888", image1)
 	if err != nil {
 		return 0, err
 	}
@@ -129,6 +129,6 @@ func firstAnswer(ctx context.Context, h *testhosts.Host) (time.Duration, error) 
 		return r.StatusCode == http.StatusOK, r.Body.Close()
 	})
 	took := time.Since(started)
-	_, errRemove := docker(ctx, h, "rm", "-f", id)
+	_, errRemove := h.RunDocker(ctx, "rm", "-f", id)
 	return took, errors.Join(err, errRemove)
 }

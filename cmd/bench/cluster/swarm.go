@@ -22,20 +22,20 @@ type swarm struct {
 
 func (s *swarm) form(ctx context.Context) error {
 	first := s.Hosts[0]
-	if _, err := docker(ctx, first, "swarm", "init", "--advertise-addr", first.Addr); err != nil {
+	if _, err := first.RunDocker(ctx, "swarm", "init", "--advertise-addr", first.Addr); err != nil {
 		return err
 	}
-	token, err := docker(ctx, first, "swarm", "join-token", "-q", "manager")
+	token, err := first.RunDocker(ctx, "swarm", "join-token", "-q", "manager")
 	if err != nil {
 		return err
 	}
 	for _, h := range s.Hosts[1:] {
-		_, err := docker(ctx, h, "swarm", "join", "--token", token, "--advertise-addr", h.Addr, first.Addr+":2377")
+		_, err := h.RunDocker(ctx, "swarm", "join", "--token", token, "--advertise-addr", h.Addr, first.Addr+":2377")
 		if err != nil {
 			return err
 		}
 	}
-	if _, err := docker(ctx, first, "network", "create", "--driver", "overlay", "bench"); err != nil {
+	if _, err := first.RunDocker(ctx, "network", "create", "--driver", "overlay", "bench"); err != nil {
 		return err
 	}
 	return s.whole(ctx)
@@ -44,7 +44,7 @@ func (s *swarm) form(ctx context.Context) error {
 func (s *swarm) end(ctx context.Context) error {
 	var all errgroup.Group
 	for _, h := range s.Hosts {
-		all.Go(func() error { _, err := docker(ctx, h, "swarm", "leave", "--force"); return err })
+		all.Go(func() error { _, err := h.RunDocker(ctx, "swarm", "leave", "--force"); return err })
 	}
 	if err := all.Wait(); err != nil {
 		return err
@@ -83,7 +83,6 @@ func (s *swarm) whole(ctx context.Context) error {
 }
 
 type swarmNode struct {
-	ID            string
 	Description   struct{ Hostname string }
 	Status        struct{ State string }
 	ManagerStatus struct {
@@ -123,13 +122,13 @@ func (s *swarm) deploy(ctx context.Context, image string) error {
 			" --name web --network bench --replicas 12 --endpoint-mode dnsrr --restart-delay 0s " + image
 	}
 	s.deployed = true
-	_, err := docker(ctx, s.Hosts[0], strings.Fields(command)...)
+	_, err := s.Hosts[0].RunDocker(ctx, strings.Fields(command)...)
 	return err
 }
 
 func (s *swarm) fail(ctx context.Context, image string) error {
 	command := "service update " + swarmUpdates + " --update-monitor 5s --image " + image + " web"
-	if _, err := docker(ctx, s.Hosts[0], strings.Fields(command)...); err != nil {
+	if _, err := s.Hosts[0].RunDocker(ctx, strings.Fields(command)...); err != nil {
 		return err
 	}
 	for {
@@ -156,7 +155,7 @@ func (s *swarm) remove(ctx context.Context) error {
 		return nil
 	}
 	s.deployed = false
-	_, err := docker(ctx, s.Hosts[0], "service", "rm", "web")
+	_, err := s.Hosts[0].RunDocker(ctx, "service", "rm", "web")
 	return err
 }
 
@@ -166,12 +165,12 @@ func (s *swarm) write(ctx context.Context, h *testhosts.Host, name string) error
 }
 
 func (s *swarm) drain(ctx context.Context, h *testhosts.Host) error {
-	_, err := docker(ctx, s.Hosts[0], "node", "update", "--availability", "drain", h.Name)
+	_, err := s.Hosts[0].RunDocker(ctx, "node", "update", "--availability", "drain", h.Name)
 	return err
 }
 
 func (s *swarm) activate(ctx context.Context, h *testhosts.Host) error {
-	_, err := docker(ctx, s.Hosts[0], "node", "update", "--availability", "active", h.Name)
+	_, err := s.Hosts[0].RunDocker(ctx, "node", "update", "--availability", "active", h.Name)
 	return err
 }
 

@@ -3,7 +3,6 @@ package cluster
 import (
 	"fmt"
 	"io"
-	"slices"
 	"text/tabwriter"
 	"time"
 )
@@ -69,26 +68,19 @@ func (t *table) of(system string) column { return column{t, system} }
 func (c column) add(what string, took time.Duration) { c.table.add(c.name, what, took) }
 
 func (c column) note(what, text string) {
-	if c.notes == nil {
-		c.table.notes = map[[2]string]string{}
-	}
 	c.notes[[2]string{c.name, what}] = text
 }
 
 func (t *table) add(system, what string, took time.Duration) {
-	if t.took == nil {
-		t.took = map[[2]string][]time.Duration{}
-	}
 	key := [2]string{system, what}
 	t.took[key] = append(t.took[key], took)
 }
 
 func (t *table) median(system, what string) time.Duration {
-	all := slices.Sorted(slices.Values(t.took[[2]string{system, what}]))
-	if len(all) == 0 {
-		return 0
+	if all := t.took[[2]string{system, what}]; len(all) > 0 {
+		return median(all)
 	}
-	return all[len(all)/2]
+	return 0
 }
 
 func (t *table) print(out io.Writer) error {

@@ -40,11 +40,7 @@ func (f figures) print(out io.Writer, title string) error {
 
 // volumes measures the selected parts. Unlike a peer that fails, a move that fails is an error.
 func volumes(ctx context.Context, c Config, rounds int) (f figures, err error) {
-	if !c.has("volumes", "move", "memory", "faults") || ctx.Err() != nil {
-		return nil, nil
-	}
-	if err := errors.Join(testhosts.Missing(), database.Missing()); err != nil {
-		fmt.Fprintf(os.Stderr, "bench: skipping volumes: %v\n", err)
+	if c.skips(ctx, database.Missing(), "volumes", "move", "memory", "faults") {
 		return nil, nil
 	}
 	if c.has("volumes", "move", "memory") {
@@ -77,20 +73,14 @@ func withDatabase(
 		return err
 	}
 	defer func() { err = errors.Join(err, set.Close()) }()
-	o, err := newOrch(newWorld(set), binary)
-	if err != nil {
-		return err
-	}
-	defer o.saveLogs(ctx)
-	if err := o.form(ctx); err != nil {
-		return err
-	}
-	db, err := database.Start(ctx, set, o.binary, megabytes)
-	if err != nil {
-		return err
-	}
-	defer db.Close()
-	return do(o, db)
+	return newWorld(set).withOrch(ctx, binary, func(o *orch) error {
+		db, err := database.Start(ctx, set, o.binary, megabytes)
+		if err != nil {
+			return err
+		}
+		defer db.Close()
+		return do(o, db)
+	})
 }
 
 // faults kills each victim at each step of a move.
@@ -197,18 +187,18 @@ func pauseOf(ctx context.Context, db *database.Database, args ...string) (time.D
 func rsync(ctx context.Context, o *orch, p database.Place) (took, withSync time.Duration, err error) {
 	const copy, vanished = "/var/lib/docker/rsync", "24"
 	to := p.Others[0]
-	if _, err := output(to.Command(ctx, "sync", "-f", "/var/lib/docker")); err != nil {
+	if _, err := testhosts.Output(to.Command(ctx, "sync", "-f", "/var/lib/docker")); err != nil {
 		return 0, 0, err
 	}
 	ssh := fmt.Sprintf("ssh -i %s -o UserKnownHostsFile=%s", o.KeyFile(), o.KnownHosts())
 	started := time.Now()
-	_, err = output(p.Host.Command(ctx, "sh", "-c", `rsync -a -e "$1" "$2" "$3" || [ $? = `+vanished+` ]`, "sh",
-		ssh, p.Dir+"/", to.Addr+":"+copy))
+	_, err = testhosts.Output(p.Host.Command(ctx, "sh", "-c", `rsync -a -e "$1" "$2" "$3" || [ $? = `+vanished+` ]`,
+		"sh", ssh, p.Dir+"/", to.Addr+":"+copy))
 	if took = time.Since(started); err == nil {
-		_, err = output(to.Command(ctx, "sync", "-f", copy))
+		_, err = testhosts.Output(to.Command(ctx, "sync", "-f", copy))
 	}
 	if withSync = time.Since(started); err == nil {
-		_, err = output(to.Command(ctx, "sh", "-c", "rm -r "+copy+" && sync -f /var/lib/docker"))
+		_, err = testhosts.Output(to.Command(ctx, "sh", "-c", "rm -r "+copy+" && sync -f /var/lib/docker"))
 	}
 	return took, withSync, err
 }

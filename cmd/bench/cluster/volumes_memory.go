@@ -7,7 +7,6 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"sync"
 	"time"
 
 	"orch/agent/volume/copier"
@@ -82,9 +81,7 @@ func writeBallast(ctx context.Context, dir string, files, size uint64) error {
 func peakOf(
 	ctx context.Context, hosts []*testhosts.Host, name string, every time.Duration, do func() error,
 ) (peak uint64, err error) {
-	ctx, stop := context.WithCancel(ctx)
-	var watcher sync.WaitGroup
-	watcher.Go(func() {
+	stop := inBackground(ctx, func(ctx context.Context) {
 		for ; ctx.Err() == nil; wake.Sleep(ctx, every) {
 			for _, h := range hosts {
 				pids, _ := h.Processes(name)
@@ -97,7 +94,6 @@ func peakOf(
 	})
 	err = do()
 	stop()
-	watcher.Wait()
 	if err == nil && peak == 0 {
 		err = fmt.Errorf("no process %s was seen", name)
 	}

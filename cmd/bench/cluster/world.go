@@ -11,7 +11,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"os/exec"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -40,14 +40,16 @@ func newWorld(set *testhosts.Set) *world {
 }
 
 // but returns all hosts except one.
-func (w *world) but(out int) []*testhosts.Host {
-	var rest []*testhosts.Host
-	for i, h := range w.Hosts {
-		if i != out {
-			rest = append(rest, h)
+func (w *world) but(out int) []*testhosts.Host { return slices.Concat(w.Hosts[:out], w.Hosts[out+1:]) }
+
+// onAll runs a command of Docker on one host after the other.
+func (w *world) onAll(ctx context.Context, args ...string) error {
+	for _, h := range w.Hosts {
+		if _, err := h.RunDocker(ctx, args...); err != nil {
+			return err
 		}
 	}
-	return rest
+	return nil
 }
 
 // ask sends a request to a host's Docker, and decodes the response into answer
@@ -187,16 +189,13 @@ func count(n int) func([]container) bool {
 	return func(all []container) bool { return len(all) == n }
 }
 
-func docker(ctx context.Context, h *testhosts.Host, args ...string) (string, error) {
-	return output(exec.CommandContext(ctx, "docker", append([]string{"-H", "unix://" + h.Docker}, args...)...))
-}
-
-func output(cmd *exec.Cmd) (string, error) {
-	var out, errs bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &out, &errs
-	cmd.WaitDelay = 2 * time.Second
-	if err := cmd.Run(); err != nil {
-		return "", fmt.Errorf("%s: %w: %s", strings.Join(cmd.Args, " "), err, strings.TrimSpace(errs.String()))
+// inBackground runs work until stop is called, which cancels its context and waits for it.
+func inBackground(ctx context.Context, work func(context.Context)) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	running.Go(func() { work(ctx) })
+	return func() {
+		cancel()
+		running.Wait()
 	}
-	return strings.TrimSpace(out.String()), nil
 }

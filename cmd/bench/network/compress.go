@@ -13,7 +13,6 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
-	"syscall"
 
 	"orch/agent/dataplane/ingress"
 	"orch/engine/api"
@@ -81,16 +80,8 @@ func writePages(ctx context.Context, dir string) error {
 
 // startCompressing chooses the addresses, and starts the nginx that serves files and the one that compresses them.
 func (r *rig) startCompressing(ctx context.Context) error {
-	var chosen []net.Listener
-	for _, name := range []string{"files", "nginx", "orch"} {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			return err
-		}
-		chosen, r.at[name] = append(chosen, l), l.Addr().String()
-	}
-	for _, l := range chosen {
-		l.Close()
+	if _, err := r.choosePorts("files", "nginx", "orch"); err != nil {
+		return err
 	}
 	for name, server := range map[string]string{
 		"files": "root " + r.dir + "; sendfile on; types { application/json json; text/plain txt; }",
@@ -114,13 +105,9 @@ http {
 		if err := os.WriteFile(file, config, 0o600); err != nil {
 			return err
 		}
-		cmd := exec.CommandContext(ctx, "nginx", "-c", file, "-p", r.dir, "-e", "stderr")
-		cmd.Stderr, cmd.SysProcAttr = os.Stderr, &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}
-		cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) } // it has to end its workers
-		if err := cmd.Start(); err != nil {
+		if err := r.start(ctx, name, "nginx", "-c", file, "-p", r.dir, "-e", "stderr"); err != nil {
 			return err
 		}
-		r.children, r.pids[name] = append(r.children, cmd), cmd.Process.Pid
 	}
 	return nil
 }
@@ -136,28 +123,20 @@ func (b *bench) compare(ctx context.Context, r *rig, file, what string) error {
 			if err != nil {
 				return fmt.Errorf("%s: %w", who, err)
 			}
-			before, _ := cpu(r.pids[proxy])
-			n, err := b.load(ctx, url, false, "-H", "Accept-Encoding: "+encoding)
+			rate, cost, err := r.measure(ctx, proxy, url, "-H", "Accept-Encoding: "+encoding)
 			if err != nil {
 				return fmt.Errorf("%s: %w", who, err)
 			}
-			after, _ := cpu(r.pids[proxy])
-			rates[who], sizes[who] = append(rates[who], n), float64(size)
-			costs[who] = append(costs[who], float64((after-before).Microseconds())/n/float64(b.Seconds))
+			rates[who], costs[who], sizes[who] = append(rates[who], rate), append(costs[who], cost), float64(size)
 		}
-	}
-	add := func(what, format string, ours, theirs float64, goal string) {
-		b.rows = append(b.rows, row{
-			what, fmt.Sprintf(format, ours), fmt.Sprintf(format, theirs), fmt.Sprintf("%.2f", ours/theirs), goal,
-		})
 	}
 	for _, encoding := range []string{"gzip", "zstd"} {
 		const peer = "nginx gzip"
 		who := "orch " + encoding
-		add(fmt.Sprintf("%s, %s: requests/s, compared with nginx's gzip", encoding, what), "%.0f",
+		b.addRatio(fmt.Sprintf("%s, %s: requests/s, compared with nginx's gzip", encoding, what), "%.0f",
 			median(rates[who]), median(rates[peer]), "1.0")
-		add("  size of the body", "%.0f B", sizes[who], sizes[peer], "at most 1.0")
-		add("  CPU time per request", "%.0f µs", median(costs[who]), median(costs[peer]), "")
+		b.addRatio("  size of the body", "%.0f B", sizes[who], sizes[peer], "at most 1.0")
+		b.addRatio("  CPU time per request", "%.0f µs", median(costs[who]), median(costs[peer]), "")
 	}
 	return nil
 }

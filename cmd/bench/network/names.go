@@ -48,9 +48,6 @@ func firstAnswer(ctx context.Context) (took, changed time.Duration, err error) {
 		return 0, 0, err
 	}
 	defer r.close()
-	if err := r.ready(ctx); err != nil {
-		return 0, 0, err
-	}
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return 0, 0, err

@@ -4,6 +4,7 @@
 package network
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,11 +18,10 @@ import (
 
 // Config selects the measurements.
 type Config struct {
-	Orch    string // the binary
-	Seconds int    // of load for each proxy and round; default 3
-	Rounds  int    // of which the median counts; default 3
-	Only    string // a comma-separated list of "proxy", "compress", "idle", "start" and "convergence"; empty: all
-	Out     io.Writer
+	Orch   string // the binary
+	Rounds int    // of which the median counts; default 3
+	Only   string // a comma-separated list of "proxy", "compress", "idle", "start" and "convergence"; empty: all
+	Out    io.Writer
 }
 
 // row is one line of the table.
@@ -39,12 +39,7 @@ func Run(ctx context.Context, c Config) error {
 			return fmt.Errorf("%s is missing: apt-get install haproxy nginx wrk", program)
 		}
 	}
-	if c.Seconds < 1 {
-		c.Seconds = 3
-	}
-	if c.Rounds < 1 {
-		c.Rounds = 3
-	}
+	c.Rounds = cmp.Or(max(c.Rounds, 0), 3)
 	b := &bench{Config: c}
 	var all []error
 	for _, part := range []struct {
@@ -76,4 +71,11 @@ func Run(ctx context.Context, c Config) error {
 func median(all []float64) float64 {
 	slices.Sort(all)
 	return all[len(all)/2]
+}
+
+// addRatio adds a row that compares two figures, which are both written in format.
+func (b *bench) addRatio(what, format string, ours, theirs float64, goal string) {
+	b.rows = append(b.rows, row{
+		what, fmt.Sprintf(format, ours), fmt.Sprintf(format, theirs), fmt.Sprintf("%.2f", ours/theirs), goal,
+	})
 }

@@ -20,6 +20,7 @@ import (
 	"orch/agent/dataplane/ingress"
 	"orch/engine/api"
 	"orch/internal/child"
+	"orch/internal/wake"
 )
 
 // Child processes run this program with one of these as first argument.
@@ -77,6 +78,7 @@ type rig struct {
 	at       map[string]string // addresses, by the name of the listener
 }
 
+// newRig returns a rig in which everything listens.
 func newRig(ctx context.Context) (r *rig, err error) {
 	raiseLimit()
 	r = &rig{pids: map[string]int{}, at: map[string]string{}}
@@ -88,19 +90,10 @@ func newRig(ctx context.Context) (r *rig, err error) {
 	if r.dir, err = os.MkdirTemp("", "orch-bench-"); err != nil {
 		return nil, err
 	}
-	ports := map[string]string{}
-	var chosen []net.Listener // open until all ports are chosen, so that none is chosen twice
-	for _, name := range []string{
-		"backend 1", "backend 2", "haproxy tcp", "haproxy http", "haproxy https", "nginx https",
-		"orch tcp", "orch http", "orch https",
-	} {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			return nil, err
-		}
-		_, ports[name], _ = net.SplitHostPort(l.Addr().String())
-		chosen = append(chosen, l)
-		r.at[name] = l.Addr().String()
+	ports, err := r.choosePorts("backend 1", "backend 2", "haproxy tcp", "haproxy http", "haproxy https", "nginx https",
+		"orch tcp", "orch http", "orch https")
+	if err != nil {
+		return nil, err
 	}
 	certificate := filepath.Join(r.dir, "localhost.pem")
 	if err := writeCertificate(certificate); err != nil {
@@ -144,9 +137,6 @@ backend h
 	if err != nil {
 		return nil, err
 	}
-	for _, l := range chosen {
-		l.Close()
-	}
 	self := child.Executable()
 	for _, c := range []struct {
 		name string
@@ -161,23 +151,42 @@ backend h
 			ports["backend 1"], ports["backend 2"],
 		}},
 	} {
-		cmd := exec.CommandContext(ctx, c.argv[0], c.argv[1:]...)
-		cmd.Stderr = os.Stderr
-		end := syscall.SIGKILL
-		if c.name == "nginx" {
-			end = syscall.SIGTERM // it has to end its workers
-		}
-		cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: end}
-		cmd.Cancel = func() error { return cmd.Process.Signal(end) }
-		if err := cmd.Start(); err != nil {
+		if err := r.start(ctx, c.name, c.argv...); err != nil {
 			return nil, err
 		}
-		r.children = append(r.children, cmd)
-		if c.name != "" {
-			r.pids[c.name] = cmd.Process.Pid
-		}
 	}
-	return r, nil
+	return r, r.ready(ctx)
+}
+
+// choosePorts gives listeners free addresses, and returns their ports.
+func (r *rig) choosePorts(listeners ...string) (map[string]string, error) {
+	ports := map[string]string{}
+	for _, name := range listeners {
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			return nil, err
+		}
+		defer l.Close() // once all ports are chosen, so that none is chosen twice
+		r.at[name] = l.Addr().String()
+		_, ports[name], _ = net.SplitHostPort(r.at[name])
+	}
+	return ports, nil
+}
+
+// start starts a program that ends with the rig. A proxy has a name.
+func (r *rig) start(ctx context.Context, name string, argv ...string) error {
+	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
+	end := syscall.SIGKILL
+	if argv[0] == "nginx" {
+		end = syscall.SIGTERM // it has to end its workers
+	}
+	cmd.Stderr, cmd.SysProcAttr = os.Stderr, &syscall.SysProcAttr{Pdeathsig: end}
+	cmd.Cancel = func() error { return cmd.Process.Signal(end) }
+	if err := cmd.Start(); err != nil {
+		return err
+	}
+	r.children, r.pids[name] = append(r.children, cmd), cmd.Process.Pid
+	return nil
 }
 
 // ready waits until everything listens.
@@ -191,10 +200,8 @@ func (r *rig) ready(ctx context.Context) error {
 				c.Close()
 				break
 			}
-			select {
-			case <-ctx.Done():
+			if !wake.Sleep(ctx, 20*time.Millisecond) {
 				return fmt.Errorf("%s: %w", name, err)
-			case <-time.After(20 * time.Millisecond):
 			}
 		}
 	}
@@ -209,12 +216,21 @@ func (r *rig) close() {
 	_ = os.RemoveAll(r.dir)
 }
 
+// loadSeconds is how long each proxy gets load in a round.
+const loadSeconds = 3
+
+// measure returns the requests per second that a proxy answers, and its CPU time for each in microseconds. That is 0
+// without a proxy.
+func (r *rig) measure(ctx context.Context, proxy, url string, flags ...string) (rate, cost float64, err error) {
+	_, before, _ := usage(r.pids[proxy])
+	rate, err = load(ctx, url, flags...)
+	_, after, _ := usage(r.pids[proxy])
+	return rate, float64((after - before).Microseconds()) / rate / loadSeconds, err
+}
+
 // load returns how many requests per second wrk gets answered.
-func (b *bench) load(ctx context.Context, url string, close bool, flags ...string) (float64, error) {
-	args := append([]string{"-t1", "-c64", fmt.Sprintf("-d%ds", b.Seconds)}, flags...)
-	if close {
-		args = append(args, "-H", "Connection: close")
-	}
+func load(ctx context.Context, url string, flags ...string) (float64, error) {
+	args := append([]string{"-t1", "-c64", fmt.Sprintf("-d%ds", loadSeconds)}, flags...)
 	out, err := exec.CommandContext(ctx, "wrk", append(args, url)...).CombinedOutput()
 	if err != nil {
 		return 0, fmt.Errorf("wrk: %w: %s", err, out)
@@ -238,10 +254,7 @@ func (b *bench) proxies(ctx context.Context) error {
 		return err
 	}
 	defer r.close()
-	if err := r.ready(ctx); err != nil {
-		return err
-	}
-	for _, close := range []bool{false, true} {
+	for _, flags := range [][]string{nil, {"-H", "Connection: close"}} {
 		got, costs := map[string][]float64{}, map[string][]float64{}
 		for range b.Rounds {
 			for _, who := range []string{
@@ -253,34 +266,23 @@ func (b *bench) proxies(ctx context.Context) error {
 					_, port, _ := net.SplitHostPort(r.at[who])
 					url = "https://localhost:" + port + "/" // wrk asks for that name's certificate
 				}
-				pid := r.pids[strings.Fields(who)[0]] // none of a backend
-				before, _ := cpu(pid)
-				n, err := b.load(ctx, url, close)
+				rate, cost, err := r.measure(ctx, strings.Fields(who)[0], url, flags...)
 				if err != nil {
 					return fmt.Errorf("%s: %w", who, err)
 				}
-				after, _ := cpu(pid)
-				got[who] = append(got[who], n)
-				costs[who] = append(costs[who], float64((after-before).Microseconds())/n/float64(b.Seconds))
+				got[who], costs[who] = append(got[who], rate), append(costs[who], cost)
 			}
 		}
 		const goal = "1.0"
 		kind := "keep-alive"
-		if close {
+		if flags != nil {
 			kind = "a connection per request"
 		}
 		compare := func(mode, peer, than, goal string) {
-			ours, theirs := median(got["orch "+mode]), median(got[peer])
-			b.rows = append(b.rows, row{
-				fmt.Sprintf("%s, %s: requests/s, compared with %s", mode, kind, than),
-				fmt.Sprintf("%.0f", ours), fmt.Sprintf("%.0f", theirs), fmt.Sprintf("%.2f", ours/theirs), goal,
-			})
+			b.addRatio(fmt.Sprintf("%s, %s: requests/s, compared with %s", mode, kind, than), "%.0f",
+				median(got["orch "+mode]), median(got[peer]), goal)
 			if cost := median(costs[peer]); cost > 0 { // what else the machine does hardly affects it
-				ours := median(costs["orch "+mode])
-				b.rows = append(b.rows, row{
-					"  CPU time per request", fmt.Sprintf("%.0f µs", ours), fmt.Sprintf("%.0f µs", cost),
-					fmt.Sprintf("%.2f", ours/cost), "",
-				})
+				b.addRatio("  CPU time per request", "%.0f µs", median(costs["orch "+mode]), cost, "")
 			}
 		}
 		compare("tcp", "haproxy tcp", "HAProxy", goal)
@@ -309,9 +311,7 @@ func (b *bench) idle(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
-			if err = r.ready(ctx); err == nil {
-				grown[who], err = r.hold(ctx, who, mode)
-			}
+			grown[who], err = r.hold(ctx, who, mode)
 			r.close()
 			if err != nil {
 				return fmt.Errorf("%s %s: %w", who, mode, err)
@@ -335,7 +335,7 @@ func mib(grown float64) string {
 // hold opens the connections, sends one request on each, and returns by how many
 // bytes the proxy's memory has grown.
 func (r *rig) hold(ctx context.Context, who, mode string) (float64, error) {
-	before, err := resident(r.pids[who])
+	before, _, err := usage(r.pids[who])
 	if err != nil {
 		return 0, err
 	}
@@ -364,6 +364,6 @@ func (r *rig) hold(ctx context.Context, who, mode string) (float64, error) {
 			return 0, fmt.Errorf("after %d: %w", i, err)
 		}
 	}
-	after, err := resident(r.pids[who])
+	after, _, err := usage(r.pids[who])
 	return after - before, err
 }

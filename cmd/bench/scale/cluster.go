@@ -12,6 +12,7 @@ import (
 	"connectrpc.com/connect"
 
 	"orch/cmd/bench/simulated"
+	"orch/cmd/internal/clients"
 	"orch/engine/api"
 	"orch/engine/api/apiconnect"
 	"orch/internal/wake"
@@ -130,11 +131,11 @@ func (c *cluster) await(done func() bool) {
 // apply makes a release, and returns its stack. Like the CLI, it retries while the leader changes.
 func (c *cluster) apply(e *engine, request *api.ApplyRequest) (stack string) {
 	c.await(func() bool {
-		r, err := e.api().Apply(c.ctx, connect.NewRequest(request))
+		r, err := clients.Call(c.ctx, e.api().Apply, request)
 		if connect.CodeOf(err) == connect.CodeUnavailable {
 			fmt.Fprintf(os.Stderr, "bench: %s: %v; retrying\n", c.name, err)
 		} else if c.check(err) {
-			stack = r.Msg.Stack
+			stack = r.Stack
 		}
 		return stack != ""
 	})

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"orch/cmd/internal/clients"
@@ -22,16 +21,16 @@ func (c *cluster) operator(e *engine, name string) error {
 	if err != nil {
 		return err
 	}
-	r, err := e.api().AddOperator(c.ctx, connect.NewRequest(&api.AddOperatorRequest{
+	r, err := clients.Call(c.ctx, e.api().AddOperator, &api.AddOperatorRequest{
 		Name: name, Role: "view", Csr: csr, Valid: durationpb.New(time.Hour),
-	}))
+	})
 	if err != nil {
 		return err
 	}
 	if err := os.Setenv("ORCH_CONFIG", filepath.Join(c.dir, name)); err != nil {
 		return err
 	}
-	if err := clients.SaveCredentials("bench", r.Msg, key); err != nil {
+	if err := clients.SaveCredentials("bench", r, key); err != nil {
 		return err
 	}
 	return clients.UseContext("bench")

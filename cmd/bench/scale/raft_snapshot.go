@@ -5,8 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"connectrpc.com/connect"
-
+	"orch/cmd/internal/clients"
 	"orch/engine/api"
 	"orch/internal/wake"
 )
@@ -30,9 +29,9 @@ func (c *cluster) slowestWrite(e *engine, do func()) (slowest time.Duration) {
 	go func() { do(); done.Store(true) }()
 	for first := true; first || !done.Load(); first = false {
 		began := time.Now()
-		_, err := e.api().PutSecret(c.ctx, connect.NewRequest(&api.PutSecretRequest{
+		_, err := clients.Call(c.ctx, e.api().PutSecret, &api.PutSecretRequest{
 			Name: fmt.Sprint("s", began.UnixNano()), Value: []byte("x"),
-		}))
+		})
 		c.check(err)
 		slowest = max(slowest, time.Since(began))
 		wake.Sleep(c.ctx, 10*time.Millisecond)

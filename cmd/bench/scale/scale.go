@@ -12,9 +12,8 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"connectrpc.com/connect"
-
 	"orch/cmd/bench/simulated"
+	"orch/cmd/internal/clients"
 	"orch/engine/api"
 	"orch/internal/wake"
 )
@@ -190,7 +189,7 @@ func (c *cluster) plan() error {
 		c.cost(e, what, func() {
 			took = c.median(func() error {
 				request := &api.PlanRequest{Bundle: r.Bundle, ParamsJson: r.ParamsJson}
-				_, err := e.api().Plan(c.ctx, connect.NewRequest(request))
+				_, err := clients.Call(c.ctx, e.api().Plan, request)
 				return err
 			})
 		})

@@ -8,8 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"connectrpc.com/connect"
-
+	"orch/cmd/internal/clients"
 	"orch/engine/api"
 	"orch/internal/wake"
 )
@@ -106,12 +105,12 @@ func (c *cluster) failover(leader *engine) (write, back time.Duration) {
 func (c *cluster) leader() *engine {
 	leader := c.engines[0]
 	c.await(func() bool {
-		r, err := c.engines[0].api().Info(c.ctx, connect.NewRequest(&api.InfoRequest{}))
+		r, err := clients.Call(c.ctx, c.engines[0].api().Info, &api.InfoRequest{})
 		if err != nil {
 			return false
 		}
 		states := map[string]int{}
-		for _, s := range r.Msg.Engines {
+		for _, s := range r.Engines {
 			i := slices.IndexFunc(c.engines, func(e *engine) bool { return e.Address == s.Address })
 			if states[s.State]++; s.State == api.EngineLeader && i >= 0 {
 				leader = c.engines[i]

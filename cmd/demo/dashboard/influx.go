@@ -13,9 +13,8 @@ import (
 
 // Influx queries an InfluxDB 1.x server through its /query endpoint.
 type Influx struct {
-	URL      string       // "http://influxdb:8086"
-	Database string       // "telegraf"
-	Client   *http.Client // nil: one with a timeout of 3 s
+	URL      string // "http://influxdb:8086"
+	Database string // "telegraf"
 }
 
 // Readings is the data that the dashboard shows.
@@ -137,14 +136,10 @@ func (in *Influx) results(ctx context.Context, database, policy, epoch, query st
 	if err != nil {
 		return nil, fmt.Errorf("cannot query InfluxDB at %s: %w", in.URL, err)
 	}
-	client := in.Client
-	if client == nil {
-		client = &http.Client{Timeout: 3 * time.Second}
-	}
+	client := &http.Client{Timeout: 3 * time.Second}
 	resp, err := client.Do(req)
 	if err != nil {
-		var ue *url.Error // its text contains the whole query
-		if errors.As(err, &ue) {
+		if ue, ok := errors.AsType[*url.Error](err); ok { // its text contains the whole query
 			err = ue.Err
 		}
 		return nil, fmt.Errorf("InfluxDB at %s does not answer: %w", in.URL, err)

@@ -5,6 +5,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -22,10 +23,10 @@ import (
 const version = "1.0"
 
 func main() {
-	listen := flag.String("listen", env("LISTEN", ":8888"), "address to serve on (env LISTEN)")
-	influx := flag.String("influxdb", env("INFLUXDB_URL", "http://127.0.0.1:8086"),
+	listen := flag.String("listen", cmp.Or(os.Getenv("LISTEN"), ":8888"), "address to serve on (env LISTEN)")
+	influx := flag.String("influxdb", cmp.Or(os.Getenv("INFLUXDB_URL"), "http://127.0.0.1:8086"),
 		"InfluxDB 1.x to query (env INFLUXDB_URL)")
-	database := flag.String("database", env("INFLUXDB_DB", "telegraf"),
+	database := flag.String("database", cmp.Or(os.Getenv("INFLUXDB_DB"), "telegraf"),
 		"database that Telegraf writes to (env INFLUXDB_DB)")
 	showVersion := flag.Bool("version", false, "print the version and exit")
 	flag.Parse()
@@ -61,12 +62,4 @@ func serve(ctx context.Context, listen string, source *Influx) error {
 		return err
 	}
 	return <-done
-}
-
-// env returns an environment variable, or fallback if it is empty.
-func env(name, fallback string) string {
-	if v := os.Getenv(name); v != "" {
-		return v
-	}
-	return fallback
 }

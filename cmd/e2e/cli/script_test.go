@@ -46,10 +46,13 @@ func TestScript(t *testing.T) {
 			return nil
 		},
 		Condition: func(name string) (bool, error) {
-			if name != "account" { // the user has one, unlike that of .ci/unprivileged
-				return false, fmt.Errorf("unknown condition %q", name)
+			switch name {
+			case "account": // .ci/unprivileged runs as a user id that has no account
+				return exec.Command("id", "-un").Run() == nil, nil
+			case "root":
+				return os.Geteuid() == 0, nil
 			}
-			return exec.Command("id", "-un").Run() == nil, nil
+			return false, fmt.Errorf("unknown condition %q", name)
 		},
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
 			"needs":      needs,

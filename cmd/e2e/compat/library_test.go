@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
 
 	"orch/cmd/e2e"
 	"orch/engine/api"
@@ -116,6 +117,13 @@ func TestDatabasesKeepTheirScripts(t *testing.T) {
 			return strings.TrimSpace(replaced), waiting
 		}
 		deploy(released, "")
+		if !slices.ContainsFunc(current.Bundle.Files, func(f *api.BundleFile) bool {
+			return !slices.ContainsFunc(released.Files, func(r *api.BundleFile) bool { return proto.Equal(f, r) })
+		}) {
+			replaced, waiting := deploy(current.Bundle, "")
+			require.Empty(t, replaced+waiting, "the library hasn't changed since %s", archive)
+			continue
+		}
 		for _, step := range []struct {
 			params            string
 			refresh           []string

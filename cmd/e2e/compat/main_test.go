@@ -18,7 +18,6 @@
 //
 //	make build
 //	cmd/e2e/compat/write-fixtures.sh COMMIT bin/orch
-//	cmd/e2e/compat/write-compose-fixture.sh COMMIT bin/orch
 //	cmd/e2e/compat/write-deployed.sh COMMIT .
 //	git archive -o cmd/e2e/compat/testdata/library/COMMIT.tar.gz COMMIT:playbooks/lib {postgres,mariadb}{.star,}
 //	go test ./cmd/e2e/compat -rewrite

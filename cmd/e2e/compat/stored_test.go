@@ -155,7 +155,7 @@ func TestBackupIsRestored(t *testing.T) {
 		kept := slices.DeleteFunc(f.storedRows(t, latest), ofNodes)
 		opened := slices.DeleteFunc(rowsOf(t, v), ofNodes)
 		for _, r := range opened {
-			if version := r.GetVersion(); version != nil { // the new command set records its release
+			if version := r.GetVersion(); version != nil && f.View().Cluster().Version < 13 { // 13 adds the field
 				version.Release = 0
 			}
 		}

@@ -107,7 +107,8 @@ func TestBootstrapThreeHosts(t *testing.T) {
 
 	// --dry-run changes nothing.
 	out := o.run(0, "bootstrap", "-F", o.ssh, "--dry-run", inventory)
-	e2e.Says(t, out, "no line has role=: 3 engines (n1, n2, n3)", `create cluster "orch" with it as the first engine`,
+	e2e.Says(t, out, "sets no roles, so the cluster gets 3 engines: n1, n2, n3",
+		`create cluster "orch" with it as the first engine`,
 		`admit it as engine "n3"`, "Nothing was changed")
 	// A wrong host key: nothing is changed.
 	o.file("known", strings.ReplaceAll(e2e.Read(t, set.KnownHosts()), set.Hosts[1].Addr, "x")+set.Hosts[1].Addr+" "+
@@ -274,5 +275,24 @@ func TestBootstrapSaysWhichCluster(t *testing.T) {
 	e2e.Says(t, out, `Found cluster "prod"`, "Nothing to do")
 	if strings.Contains(out, "separate local cluster") || strings.Contains(out, "Switched") {
 		t.Error("the second run repeats what no longer holds")
+	}
+}
+
+// An engine is removed while its host is off, so the host returns with an identity that the cluster no longer accepts.
+func TestBootstrapRejoinsARemovedHost(t *testing.T) {
+	set, o := bootstrapHosts(t, 3)
+	lost := set.Hosts[2]
+	inventory := o.file("hosts.txt", lost.Addr+" name=n3\n"+set.Hosts[0].Addr+"\n"+set.Hosts[1].Addr+"\n")
+	o.run(0, "bootstrap", "-F", o.ssh, inventory)
+	for _, again := range [][]string{{"--join", "orch", "hosts.failed.txt"}, {inventory}} {
+		e2e.Must(t, lost.Crash())
+		e2e.Says(t, o.run(2, "bootstrap", "-F", o.ssh, inventory), "the cluster gets 3 engines, including n3",
+			"orch context add orch-ssh ssh://"+set.Hosts[0].Addr)
+		o.run(0, "node", "rm", "n3", "--force", "--yes")
+		e2e.Must(t, lost.Boot(t.Context()))
+		e2e.Says(t, o.run(0, append([]string{"bootstrap", "-F", o.ssh}, again...)...), `admit it as engine "n3"`)
+		(&e2e.World{T: t, Set: set}).Eventually("n3 votes", func() bool {
+			return strings.Count(o.run(0, "cluster", "info"), "voter") == 2
+		})
 	}
 }

@@ -32,7 +32,8 @@ func (w *world) compareContainers(composeDir, orchDir, printed string) {
 	if _, err := os.Stat(composeDir); err != nil {
 		w.Fatal("there is nothing to compare with, so run the part \"compose\", too:", err)
 	}
-	said := printed + strings.Join(strings.Fields(e2e.Read(w.T, e2e.Root+"/docs/compose.md")), " ")
+	manual := e2e.Read(w.T, e2e.Root+"/docs/compose.md") + e2e.Read(w.T, e2e.Root+"/docs/reference/compose.md")
+	said := printed + strings.Join(strings.Fields(manual), " ")
 	var known []*regexp.Regexp
 	for line := range strings.Lines(e2e.Read(w.T, orchDir+"/differences")) {
 		pattern, note, _ := strings.Cut(strings.TrimSpace(line), " needs ")
@@ -100,6 +101,7 @@ func inspectedFields(t *testing.T, file string) map[string]string {
 			}
 		}
 	}
+	delete(containers[0].(map[string]any), "ExecIDs") // it has a health check while that runs
 	walk("", containers[0])
 	return fields
 }

@@ -157,7 +157,7 @@ func TestPostgresArchiveRecipes(t *testing.T) {
 	a.orch(pitr("verify")...)
 
 	// The steps under "Older times".
-	a.refuses("Older times are in its backups", pitr("copy", before)...)
+	a.refuses("Its backups may have older times", pitr("copy", before)...)
 	a.orch("volume", "restore", archive, "--backup", intact, "--yes")
 	a.prints("copy is running", pitr("copy", before)...)
 	require.Equal(t, "1", a.orch("exec", archive, "psql", "-Atc", "SELECT sum(id) FROM orders"))

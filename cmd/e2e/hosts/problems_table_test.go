@@ -42,8 +42,8 @@ const (
 	ofOutages
 	ofDisk
 	ofSlowness
-	ofPort
 	ofFirewall
+	ofPort // between two rounds with the same code, whose messages would be confused
 	ofRuleset
 	ofReadOnly
 	ofHang // last, as its host can't boot again
@@ -253,6 +253,7 @@ var faults = []fault{
 				mkfs.ext4 -qd /var/lib/docker /tmp/docker.img 2G
 				mount -o loop /tmp/docker.img /var/lib/docker`)
 			f.orch("node", "activate", f.host.Name)
+			f.awaitHealth(f.world) // the tasks of earlier rounds must start before the disk fails
 		},
 		inject: func(f *trial) {
 			f.shellOn(f.host, `device=$(findmnt -no SOURCE /var/lib/docker | tail -n 1)

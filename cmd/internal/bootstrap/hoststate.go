@@ -20,6 +20,8 @@ type HostState struct {
 	dialed []netip.Addr
 	// mayRunOrch is set if it was reached, but not as root, and orch was seen there or could not be ruled out.
 	mayRunOrch bool
+	// removed is set if orch is stopped on it, and so hasn't learned that the cluster has removed its node.
+	removed bool
 }
 
 // address returns the address at which other hosts reach it, or "".

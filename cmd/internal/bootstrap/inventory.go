@@ -2,6 +2,7 @@ package bootstrap
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -35,12 +36,7 @@ type Host struct {
 }
 
 // String returns the host's name in messages.
-func (h *Host) String() string {
-	if h.Name != "" {
-		return h.Name
-	}
-	return h.Address
-}
+func (h *Host) String() string { return cmp.Or(h.Name, h.Address) }
 
 // maxDepth is how deep inventories may include one another.
 const maxDepth = 10
@@ -75,9 +71,7 @@ func (r *reader) fail(source, format string, args ...any) {
 
 // file reads one inventory; from is the line that includes it, or "".
 func (r *reader) file(path, from string, depth int) []*Host {
-	if from == "" {
-		from = path
-	}
+	from = cmp.Or(from, path)
 	text, err := r.content(path)
 	if err == nil {
 		text, err = textfile.Lenient(text)

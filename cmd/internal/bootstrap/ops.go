@@ -65,6 +65,8 @@ func (h *hostRun) op(ctx context.Context, op Op) error {
 		return h.upload(ctx, h.Binaries[h.Facts.Arch])
 	case OpService:
 		return h.service(ctx)
+	case OpLeave:
+		return h.awaitRemoval(ctx)
 	case OpIdentity:
 		return h.prepare(ctx)
 	case OpCreate:
@@ -180,6 +182,20 @@ func (h *hostRun) service(ctx context.Context) error {
 		h.warn(OpService, "it will not start after a reboot (%v): %s start", err, h.supervisor())
 	}
 	return nil
+}
+
+// awaitRemoval starts orch, which leaves once the cluster has told it that its node is removed.
+func (h *hostRun) awaitRemoval(ctx context.Context) error {
+	if err := h.start(ctx); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, h.Patience)
+	defer cancel()
+	return poll(ctx, func() (bool, error) {
+		f, err := probe(ctx, h.shell, h.Options)
+		cluster, _, _ := f.member()
+		return err == nil && cluster == "" && f.Status == nil, nil
+	})
 }
 
 // prepare creates the node's id and key.

@@ -1,6 +1,7 @@
 package bootstrap
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -109,24 +110,15 @@ type Event struct {
 const unitPath = systemd.Path
 
 func (o *Options) defaults() error {
-	set := func(s *string, v string) {
-		if *s == "" {
-			*s = v
-		}
-	}
-	set(&o.Cluster, "orch")
-	set(&o.DataDir, "/var/lib/orch")
-	set(&o.BinDir, "/usr/local/bin")
-	set(&o.Owner, "orch bootstrap")
-	if o.Port == 0 {
-		o.Port = 4747
-	}
+	o.Cluster = cmp.Or(o.Cluster, "orch")
+	o.DataDir = cmp.Or(o.DataDir, "/var/lib/orch")
+	o.BinDir = cmp.Or(o.BinDir, "/usr/local/bin")
+	o.Owner = cmp.Or(o.Owner, "orch bootstrap")
+	o.Port = cmp.Or(o.Port, 4747)
 	if o.Parallel <= 0 {
 		o.Parallel = 10
 	}
-	if o.Patience == 0 {
-		o.Patience = 2 * time.Minute
-	}
+	o.Patience = cmp.Or(o.Patience, 2*time.Minute)
 	if o.Report == nil {
 		o.Report = func(Event) {}
 	}

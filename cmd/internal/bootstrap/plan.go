@@ -78,6 +78,10 @@ func plan(s *HostState, o *Options, first bool, node *api.Node) []Op {
 		changed = true
 	}
 	cluster, _, _ := f.member()
+	if s.removed {
+		do(OpLeave, "start orch, and wait until it has ended the tasks of its removed node")
+		cluster = ""
+	}
 	switch {
 	case cluster != "", restores:
 	case first:

@@ -1,6 +1,7 @@
 package bootstrap
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -20,7 +21,7 @@ import (
 // so operators have to ask for that. If a line has role=engine, the rest are
 // workers.
 func AssignRoles(hosts []*Host, is map[int]string, others int) (note string, err error) {
-	named, engines, open := false, others, 0
+	named, engines := false, others
 	for i, h := range hosts {
 		switch {
 		case h.Role != "":
@@ -28,8 +29,6 @@ func AssignRoles(hosts []*Host, is map[int]string, others int) (note string, err
 		case is[i] != "":
 			h.Role = is[i]
 			named = named || others > 0
-		default:
-			open++
 		}
 		if h.Role == api.RoleEngine {
 			engines++
@@ -48,14 +47,16 @@ func AssignRoles(hosts []*Host, is map[int]string, others int) (note string, err
 				chosen = append(chosen, h.String())
 			}
 		}
-		if len(chosen) > 0 {
-			note = fmt.Sprintf("no line has role=: %s (%s)", count(len(chosen), "engine"), strings.Join(chosen, ", "))
+		if link := ":"; len(chosen) > 0 {
+			if len(chosen) < engines {
+				link = ", including"
+			}
+			note = fmt.Sprintf("the inventory sets no roles, so the cluster gets %s%s %s",
+				count(engines, "engine"), link, strings.Join(chosen, ", "))
 		}
 	}
 	for _, h := range hosts {
-		if h.Role == "" {
-			h.Role = api.RoleAgent
-		}
+		h.Role = cmp.Or(h.Role, api.RoleAgent)
 	}
 	return note, checkEngineCount(engines)
 }

@@ -48,17 +48,9 @@ type run struct {
 	rolling   sync.Mutex // held while an engine restarts
 	reporting sync.Mutex // held while Report runs
 
-	mu           sync.Mutex // guards the fields below
-	client       Cluster
-	failed       map[*Host]error
-	sudoPassword *answer
-}
-
-// answer is a reply that is asked for once.
-type answer struct {
-	once sync.Once
-	text string
-	err  error
+	mu     sync.Mutex // guards the fields below
+	client Cluster
+	failed map[*Host]error
 }
 
 // Run makes the hosts nodes of one cluster. Failures of single hosts are in the
@@ -69,17 +61,17 @@ func Run(ctx context.Context, o Options) (*Result, error) {
 		return nil, err
 	}
 	defer r.disconnect()
-	others := 0
+	var engines []*api.EngineStatus
 	if o.Join != nil {
 		info, err := o.Join.Info(ctx)
 		if err != nil {
 			return nil, fmt.Errorf("cannot reach the cluster to join: %w", err)
 		}
 		r.id, r.Cluster, r.client = info.Cluster.GetId(), info.Cluster.GetName(), o.Join
-		others, r.joinsRehearsal = len(info.Engines), info.Cluster.GetLineage().GetRehearsal()
+		engines, r.joinsRehearsal = info.Engines, info.Cluster.GetLineage().GetRehearsal()
 	}
 	// This needs no host, so it comes first.
-	if err := checkExplicitRoles(o.Hosts, others); err != nil {
+	if err := checkExplicitRoles(o.Hosts, len(engines)); err != nil {
 		return nil, err
 	}
 	r.probeAll(ctx)
@@ -101,14 +93,12 @@ func Run(ctx context.Context, o Options) (*Result, error) {
 	}
 	is := map[int]string{}
 	for i, s := range r.all {
-		if id, _, role := s.Facts.member(); id == r.id && id != "" {
+		if id, node, role := s.Facts.member(); id == r.id && id != "" {
 			is[i] = role
-			if o.Join != nil && role == api.RoleEngine {
-				others--
-			}
+			engines = slices.DeleteFunc(engines, func(e *api.EngineStatus) bool { return e.NodeId == node })
 		}
 	}
-	note, err := AssignRoles(o.Hosts, is, others)
+	note, err := AssignRoles(o.Hosts, is, len(engines))
 	if err != nil {
 		return nil, err
 	}
@@ -189,9 +179,12 @@ func Run(ctx context.Context, o Options) (*Result, error) {
 }
 
 func newRun(o *Options) (*run, error) {
-	r := &run{Options: o, explicit: o.Cluster != "", failed: map[*Host]error{}, sudoPassword: &answer{}}
+	r := &run{Options: o, explicit: o.Cluster != "", failed: map[*Host]error{}}
 	if err := o.defaults(); err != nil {
 		return nil, err
+	}
+	if o.SudoPassword != nil {
+		o.SudoPassword = sync.OnceValues(o.SudoPassword)
 	}
 	for _, h := range o.Hosts {
 		r.all = append(r.all, &HostState{Host: h})
@@ -243,14 +236,7 @@ func (r *run) probeHost(ctx context.Context, s *HostState) error {
 	if err != nil {
 		return err
 	}
-	var ask func() (string, error)
-	if r.SudoPassword != nil {
-		ask = func() (string, error) {
-			r.sudoPassword.once.Do(func() { r.sudoPassword.text, r.sudoPassword.err = r.SudoPassword() })
-			return r.sudoPassword.text, r.sudoPassword.err
-		}
-	}
-	if s.shell, err = sshexec.Root(ctx, t, user, ask); err != nil {
+	if s.shell, err = sshexec.Root(ctx, t, user, r.SudoPassword); err != nil {
 		s.mayRunOrch = mayRunOrch(ctx, t, r.Options)
 		t.Close()
 		return err
@@ -322,6 +308,7 @@ func (r *run) plans(ctx context.Context, good []*HostState, first *HostState, ha
 	plans := map[*HostState][]Op{}
 	for _, s := range good {
 		_, id, _ := s.Facts.member()
+		s.removed = id != "" && s.Facts.Status == nil && len(nodes) > 0 && nodes[id] == nil
 		plans[s] = plan(s, r.Options, s == first, nodes[id])
 	}
 	return plans

@@ -417,6 +417,9 @@ func TestPlan(t *testing.T) {
 		"stopped": {change: facts(func(f *Facts) {
 			f.Status, f.Identity = nil, &identity{ClusterID: "c"}
 		}), want: "start verify"},
+		"removed": {change: func(s *HostState, f *Facts) {
+			s.removed, f.Status, f.Identity = true, nil, &identity{ClusterID: "c"}
+		}, want: "leave identity admit start verify"},
 
 		"label": {change: host(func(s *HostState) { s.Labels = map[string]string{"disk": "hdd"} }), want: "labels"},
 		"role":  {change: host(func(s *HostState) { s.Role = "engine" }), want: "role"},

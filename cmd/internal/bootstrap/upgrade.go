@@ -189,9 +189,7 @@ func (r *run) waitForLog(ctx context.Context, s *HostState) error {
 			last = err
 			return false, nil
 		}
-		if goal == 0 {
-			goal = info.AppliedIndex
-		}
+		goal = cmp.Or(goal, info.AppliedIndex)
 		if last = checkEngines(info); last != nil {
 			return false, nil
 		}
@@ -200,9 +198,7 @@ func (r *run) waitForLog(ctx context.Context, s *HostState) error {
 				continue
 			}
 			// The leader's first answer may be from before the restart.
-			if heard == nil {
-				heard = e.Heard
-			}
+			heard = cmp.Or(heard, e.Heard)
 			if e.Applied < goal || heard != nil && !e.Heard.AsTime().After(heard.AsTime()) {
 				last = fmt.Errorf("engine %s has %d of %d entries of the log", s, e.Applied, goal)
 				return false, nil

@@ -31,6 +31,7 @@ func (h *hostRun) verify(ctx context.Context) error {
 	err := poll(ctx, func() (bool, error) {
 		s, err := h.status(ctx)
 		switch {
+		case ctx.Err() != nil: // the previous reason says more than the timeout
 		case err != nil:
 			last = err.Error()
 		case s.State == api.HostLocked:

@@ -45,14 +45,14 @@ func (c Cluster) Find(ctx context.Context, sources map[string]string) (map[strin
 		config.Content = nil
 	}
 	request := &api.FindImagesRequest{Spec: stack, Sources: sources, From: c.From}
-	r, err := c.Client.FindImages(ctx, connect.NewRequest(request))
+	r, err := clients.Call(ctx, c.Client.FindImages, request)
 	if connect.CodeOf(err) == connect.CodeUnimplemented {
 		return nil, errOldEngine
 	} else if err != nil {
 		return nil, err
 	}
 	found := map[string]*api.FoundImages{}
-	for _, b := range r.Msg.Builds {
+	for _, b := range r.Builds {
 		found[b.Key] = b
 	}
 	for _, b := range spec.Builds(stack) {

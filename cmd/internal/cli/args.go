@@ -44,17 +44,24 @@ func AtLeastOne(name string) cobra.PositionalArgs {
 }
 
 // ServiceArg is a cobra.PositionalArgs that accepts one argument, STACK/SERVICE.
-func ServiceArg(cmd *cobra.Command, args []string) error {
-	if err := Exactly("a service, STACK/SERVICE")(cmd, args); err != nil {
-		return err
-	}
-	return CheckServiceID(args[0])
+var ServiceArg = IDArg("service", "tick/influxdb")
+
+// IDArg accepts one argument, the id of a kind of object in a stack, such as STACK/JOB.
+func IDArg(kind, example string) cobra.PositionalArgs {
+	return cobra.MatchAll(Exactly("a "+kind+", STACK/"+strings.ToUpper(kind)),
+		func(_ *cobra.Command, args []string) error { return checkID(args[0], kind, example) })
 }
 
+// ServiceFirst is a cobra.PositionalArgs that requires the first argument, which must exist, to be STACK/SERVICE.
+func ServiceFirst(_ *cobra.Command, args []string) error { return CheckServiceID(args[0]) }
+
 // CheckServiceID returns an error unless id has the form STACK/SERVICE.
-func CheckServiceID(id string) error {
-	if stack, service, ok := strings.Cut(id, "/"); !ok || stack == "" || service == "" {
-		return Exit(2, fmt.Sprintf("orch: %q is not a service: write STACK/SERVICE, such as tick/influxdb", id))
+func CheckServiceID(id string) error { return checkID(id, "service", "tick/influxdb") }
+
+func checkID(id, kind, example string) error {
+	if stack, name, ok := strings.Cut(id, "/"); !ok || stack == "" || name == "" {
+		return Exit(2, fmt.Sprintf("orch: %q is not a %s: write STACK/%s, such as %s",
+			id, kind, strings.ToUpper(kind), example))
 	}
 	return nil
 }

@@ -41,8 +41,17 @@ func Report(cmd *cobra.Command, err error, format string, args ...any) error {
 	return err
 }
 
-// PrintJSON prints JSON with a stable indentation.
-func PrintJSON(cmd *cobra.Command, b []byte) error {
+// PrintJSON prints a value as JSON.
+func PrintJSON(cmd *cobra.Command, v any) error {
+	b, err := json.Marshal(v)
+	if err != nil {
+		return err
+	}
+	return printIndented(cmd, b)
+}
+
+// printIndented prints JSON with a stable indentation.
+func printIndented(cmd *cobra.Command, b []byte) error {
 	var out bytes.Buffer
 	if err := json.Indent(&out, b, "", "  "); err != nil {
 		return err
@@ -58,7 +67,7 @@ func PrintMessage(cmd *cobra.Command, m proto.Message) error {
 	if err != nil {
 		return err
 	}
-	return PrintJSON(cmd, b)
+	return printIndented(cmd, b)
 }
 
 // PrintMessages prints messages as a JSON array.
@@ -71,9 +80,5 @@ func PrintMessages[T proto.Message](cmd *cobra.Command, all []T) error {
 		}
 		list = append(list, b)
 	}
-	b, err := json.Marshal(list)
-	if err != nil {
-		return err
-	}
-	return PrintJSON(cmd, b)
+	return PrintJSON(cmd, list)
 }

@@ -2,12 +2,13 @@ package cli
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
-	"orch/internal/span"
-
 	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"orch/internal/span"
 )
 
 // Counted returns a number with its noun: "1 task", "2 tasks".
@@ -67,4 +68,20 @@ func digits(s string) int {
 		n++
 	}
 	return n
+}
+
+// Texts returns the text of each element, such as its name.
+func Texts[T any](all []T, text func(T) string) (texts []string) {
+	for _, x := range all {
+		texts = append(texts, text(x))
+	}
+	return texts
+}
+
+// First returns the first element that meets a condition, or nil.
+func First[T any](all []*T, is func(*T) bool) *T {
+	if i := slices.IndexFunc(all, is); i >= 0 {
+		return all[i]
+	}
+	return nil
 }

@@ -95,8 +95,7 @@ func Explain(err error) string {
 			"firewalls. If those addresses are private or outdated, `orch bootstrap HOSTS` corrects the context",
 			strings.Join(silence.Addresses, ", "))
 	}
-	var c *connect.Error
-	if errors.As(err, &c) {
+	if c, ok := errors.AsType[*connect.Error](err); ok {
 		// A stream whose connection is lost ends with this message.
 		message, lost := strings.CutPrefix(c.Message(), "protocol error: incomplete envelope: ")
 		if c.Code() == connect.CodeUnimplemented {

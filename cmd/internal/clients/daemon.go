@@ -107,11 +107,11 @@ func WaitForDaemon(ctx context.Context, dir string, ready func(*api.HostStatus) 
 				pid, socket.HangTimeout, DaemonLog(dir))
 		}
 		// The answer may still come from the process that used the folder before.
-		if err == nil && strconv.Itoa(int(r.Msg.Pid)) == pid {
-			if ready(r.Msg) {
-				return r.Msg, nil
+		if err == nil && strconv.Itoa(int(r.Pid)) == pid {
+			if ready(r) {
+				return r, nil
 			}
-			why = r.Msg.Reason
+			why = r.Reason
 		}
 		select {
 		case <-ctx.Done():
@@ -131,10 +131,10 @@ func WaitForDaemon(ctx context.Context, dir string, ready func(*api.HostStatus) 
 var errHangs = errors.New("the daemon hangs")
 
 // daemonStatus returns the daemon's status, or errHangs if it accepts the request and doesn't answer.
-func daemonStatus(ctx context.Context, host Host) (*connect.Response[api.HostStatus], error) {
+func daemonStatus(ctx context.Context, host Host) (*api.HostStatus, error) {
 	within, cancel := context.WithTimeout(ctx, socket.HangTimeout)
 	defer cancel()
-	r, err := host.Status(within, connect.NewRequest(&api.HostStatusRequest{}))
+	r, err := Call(within, host.Status, &api.HostStatusRequest{})
 	if err != nil && ctx.Err() == nil && within.Err() != nil {
 		return nil, errHangs
 	}

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"net/http"
 	"os"
 	"os/exec"
 	"sync"
@@ -69,11 +68,7 @@ func dialSaved(name string, c *Context) (Cluster, *renewer, error) {
 
 // Anonymous returns a client without a certificate, which may only log in.
 func Anonymous(info *api.LoginInfo) (Cluster, error) {
-	wallet, err := ca.NewWallet(ca.Credentials{Roots: info.Roots})
-	if err != nil {
-		return nil, err
-	}
-	return apiconnect.NewClusterServiceClient(pool(info.Engines, wallet), enginepool.URL, ClientOptions()), nil
+	return dialFixed(info.Engines, ca.Credentials{Roots: info.Roots})
 }
 
 // LoggedIn returns a client with the credentials of a login, which are neither saved nor renewed.
@@ -82,16 +77,17 @@ func LoggedIn(creds *api.OperatorCredentials, keyPEM []byte) (Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	wallet, err := ca.NewWallet(walletCredentials(key, creds))
+	return dialFixed(creds.Engines, walletCredentials(key, creds))
+}
+
+// dialFixed returns a client of whichever engine answers. It neither follows the engines nor renews the credentials.
+func dialFixed(engines []*api.Peer, creds ca.Credentials) (Cluster, error) {
+	wallet, err := ca.NewWallet(creds)
 	if err != nil {
 		return nil, err
 	}
-	return apiconnect.NewClusterServiceClient(pool(creds.Engines, wallet), enginepool.URL, ClientOptions()), nil
-}
-
-// pool returns an HTTP client of whichever engine answers.
-func pool(engines []*api.Peer, wallet *ca.Wallet) *http.Client {
-	return enginepool.New((&knownEngines{all: engines}).addresses, wallet.Client(ca.ProtoHTTP))
+	h := enginepool.New((&knownEngines{all: engines}).addresses, wallet.Client(ca.ProtoHTTP))
+	return apiconnect.NewClusterServiceClient(h, enginepool.URL, ClientOptions()), nil
 }
 
 // dialSSH returns a connection to the daemon of an engine's host: the system's ssh runs `orch host stdio` there.

@@ -40,11 +40,10 @@ func (r *renewer) renew(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	out, err := r.client.RenewOperator(ctx, connect.NewRequest(&api.RenewOperatorRequest{Csr: csr}))
+	creds, err := Call(ctx, r.client.RenewOperator, &api.RenewOperatorRequest{Csr: csr})
 	if err != nil {
 		return err
 	}
-	creds := out.Msg
 	if err := r.wallet.Set(walletCredentials(r.key, creds)); err != nil {
 		return err
 	}
@@ -97,7 +96,7 @@ func (r *renewer) WrapStreamingClient(next connect.StreamingClientFunc) connect.
 		accepted := r.accepted
 		r.mu.Unlock()
 		if !accepted {
-			_, err := r.client.Info(ctx, connect.NewRequest(&api.InfoRequest{}))
+			_, err := Call(ctx, r.client.Info, &api.InfoRequest{})
 			r.renewAfter(ctx, err)
 		}
 		return next(ctx, spec)

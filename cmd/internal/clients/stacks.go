@@ -10,20 +10,20 @@ import (
 
 // StopStacks stops every stack and waits until its tasks have ended.
 func StopStacks(ctx context.Context, client Cluster) error {
-	list, err := client.ListStacks(ctx, connect.NewRequest(&api.ListStacksRequest{}))
+	list, err := Call(ctx, client.ListStacks, &api.ListStacksRequest{})
 	if err != nil {
 		return err
 	}
-	for _, s := range list.Msg.Stacks {
+	for _, s := range list.Stacks {
 		if s.Stopped || s.Removed {
 			continue
 		}
 		stop := &api.SetStackRequest{Name: s.Stack, Action: api.StackStop}
-		if _, err := client.SetStack(ctx, connect.NewRequest(stop)); err != nil {
+		if _, err := Call(ctx, client.SetStack, stop); err != nil {
 			return err
 		}
 	}
-	for _, s := range list.Msg.Stacks {
+	for _, s := range list.Stacks {
 		if err := WaitStackStopped(ctx, client, s.Stack); err != nil {
 			return err
 		}

@@ -88,11 +88,7 @@ func chooseAddress(links []Link, route string) (string, []Link, error) {
 
 // FormatLinks returns links as a list for people: "10.0.0.11 (eth0), 192.168.1.5 (eth1)".
 func FormatLinks(links []Link) string {
-	all := make([]string, len(links))
-	for i, l := range links {
-		all[i] = l.String()
-	}
-	return strings.Join(all, ", ")
+	return strings.Join(cli.Texts(links, Link.String), ", ")
 }
 
 // hostLinks returns this host's links that have a global address of IPv4, or of IPv6.

@@ -58,8 +58,7 @@ func Examine(ctx context.Context, client clients.Cluster, options Options) (*Rep
 		slices.SortFunc(p.Nodes, func(a, b *api.Node) int { return cli.CompareIDs(a.Name, b.Name) })
 		err = report.complete(ctx, client, p, options)
 	}
-	var refusal *connect.Error
-	if errors.As(err, &refusal) && apiconnect.ReasonOf(err) == api.ReasonNoQuorum {
+	if refusal, ok := errors.AsType[*connect.Error](err); ok && apiconnect.ReasonOf(err) == api.ReasonNoQuorum {
 		p = &problem.Evidence{Now: time.Now(), Info: &api.InfoResponse{Reason: refusal.Message()}}
 	} else if err != nil {
 		return nil, err
@@ -100,21 +99,21 @@ func (r *Report) complete(ctx context.Context, client clients.Cluster, p *proble
 	}
 	if p.Info.Cluster.GetGrantsRecorded() {
 		calls.Go(func() error {
-			all, err := client.ListAllowances(ctx, connect.NewRequest(&api.ListAllowancesRequest{}))
+			all, err := clients.Call(ctx, client.ListAllowances, &api.ListAllowancesRequest{})
 			if err == nil {
 				isConfirmed := func(a *api.Allowance) bool { return len(a.Inherited) == 0 }
-				r.Inherited = slices.DeleteFunc(all.Msg.Allowances, isConfirmed)
+				r.Inherited = slices.DeleteFunc(all.Allowances, isConfirmed)
 			}
 			return err
 		})
 	}
 	if p.Info.Cluster.GetVersion() >= state.OwnsSecrets {
 		calls.Go(func() error {
-			all, err := client.ListSecrets(ctx, connect.NewRequest(&api.ListSecretsRequest{}))
+			all, err := clients.Call(ctx, client.ListSecrets, &api.ListSecretsRequest{})
 			if err != nil {
 				return err
 			}
-			for _, s := range all.Msg.Secrets {
+			for _, s := range all.Secrets {
 				if s.Note != "" {
 					r.SecretNotes = append(r.SecretNotes, s.Note)
 				}

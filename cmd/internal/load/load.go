@@ -3,6 +3,7 @@
 package load
 
 import (
+	"maps"
 	"strings"
 
 	"orch/engine/api"
@@ -59,9 +60,7 @@ type Task struct {
 // Between returns what the nodes that answered both times used in between.
 func Between(before, after *api.GetUsageResponse) *Load {
 	l := &Load{Nodes: []*Node{}, Services: []*Service{}, Tasks: []*Task{}, Silent: map[string]string{}}
-	for node, why := range after.Silent {
-		l.Silent[node] = why
-	}
+	maps.Copy(l.Silent, after.Silent)
 	services := map[string]*Service{}
 	service := func(id string) *Service {
 		if services[id] == nil {

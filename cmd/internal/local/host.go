@@ -11,10 +11,10 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
 	"orch/cmd/internal/cli"
@@ -204,14 +204,6 @@ func (h *Host) waitBare(ctx context.Context) error {
 
 // allStopped reports whether every stack is stopped.
 func allStopped(ctx context.Context, client clients.Cluster) bool {
-	list, err := client.ListStacks(ctx, connect.NewRequest(&api.ListStacksRequest{}))
-	if err != nil {
-		return false
-	}
-	for _, s := range list.Msg.Stacks {
-		if !s.Stopped {
-			return false
-		}
-	}
-	return true
+	list, err := clients.Call(ctx, client.ListStacks, &api.ListStacksRequest{})
+	return err == nil && !slices.ContainsFunc(list.Stacks, func(s *api.StackStatus) bool { return !s.Stopped })
 }

@@ -1,6 +1,7 @@
 package local
 
 import (
+	"cmp"
 	"errors"
 	"strings"
 
@@ -18,9 +19,7 @@ func LinuxOnly(cmd *cobra.Command) *cobra.Command {
 	for _, sub := range cmd.Commands() {
 		LinuxOnly(sub)
 	}
-	if cmd.Long == "" {
-		cmd.Long = cmd.Short + "."
-	}
+	cmd.Long = cmp.Or(cmd.Long, cmd.Short+".")
 	cmd.Long = strings.TrimSpace(cmd.Long) + "\n\nThis command needs Linux: run it on a host of the cluster."
 	cmd.Args = func(cmd *cobra.Command, _ []string) error {
 		return errors.New("`" + cmd.CommandPath() + "` needs Linux: run it on a host of the cluster.\n" +

@@ -112,9 +112,9 @@ func distinctLayers(image *imagearchive.Image) []*api.Layer {
 // begin returns the diff ids of the layers that the cluster lacks.
 func (p *pusher) begin(ctx context.Context, layers []*api.Layer) (missing []string, err error) {
 	err = p.persist(ctx, func(ctx context.Context, _ func(int64)) error {
-		out, err := p.client.BeginPush(ctx, connect.NewRequest(&api.BeginPushRequest{Stack: p.Stack, Layers: layers}))
+		out, err := clients.Call(ctx, p.client.BeginPush, &api.BeginPushRequest{Stack: p.Stack, Layers: layers})
 		if err == nil {
-			missing = out.Msg.Missing
+			missing = out.Missing
 		}
 		return err
 	})

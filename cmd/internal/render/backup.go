@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/types/known/durationpb"
 
@@ -120,15 +119,8 @@ func (p *backupProgress) follow(
 		activity := BackupActivity(run)
 		fmt.Fprintf(p.out, "%s%s\n", strings.ToUpper(activity[:1]), activity[1:])
 	}
-	statuses, ended := make(chan *api.BackupRunStatus), make(chan error, 1)
-	open := func(ctx context.Context) (*connect.ServerStreamForClient[api.BackupRunStatus], error) {
-		request := &api.WatchBackupRunRequest{Subject: run.Subject, Run: run.Id}
-		return client.WatchBackupRun(ctx, connect.NewRequest(request))
-	}
-	go func() { // ends with ctx, or with the run
-		defer close(statuses)
-		ended <- forwardStream(ctx, open, statuses)
-	}()
+	open := clients.BindStream(client.WatchBackupRun, &api.WatchBackupRunRequest{Subject: run.Subject, Run: run.Id})
+	statuses, ended := receive(ctx, open) // ends with ctx, or with the run
 	for s := range statuses {
 		if s.Run != nil && !s.Run.Open() && !s.Recording {
 			return s, nil

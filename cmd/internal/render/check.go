@@ -22,7 +22,7 @@ func check(ctx context.Context, client clients.Cluster, s *api.StackStatus) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	r, err := client.CheckStack(ctx, connect.NewRequest(&api.CheckStackRequest{Stack: s.Stack}))
+	r, err := clients.Call(ctx, client.CheckStack, &api.CheckStackRequest{Stack: s.Stack})
 	for _, svc := range s.Services {
 		switch {
 		case connect.CodeOf(err) == connect.CodeUnimplemented, !hasClients(svc): // an older engine can't check
@@ -34,8 +34,8 @@ func check(ctx context.Context, client clients.Cluster, s *api.StackStatus) {
 			isOlder := func(p *api.ServiceProblem) bool { return p.Code == api.SymptomNotListening }
 			isOwn := func(p *api.ServiceProblem) bool { return p.Service == svc.Name }
 			svc.Problems = slices.DeleteFunc(svc.Problems, isOlder)
-			if i := slices.IndexFunc(r.Msg.Problems, isOwn); i >= 0 {
-				svc.Problems = r.Msg.Problems[i : i+1]
+			if i := slices.IndexFunc(r.Problems, isOwn); i >= 0 {
+				svc.Problems = r.Problems[i : i+1]
 			}
 		}
 	}

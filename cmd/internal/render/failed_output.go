@@ -6,8 +6,6 @@ import (
 	"io"
 	"slices"
 
-	"connectrpc.com/connect"
-
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
 	"orch/engine/api"
@@ -21,12 +19,12 @@ const (
 
 // PrintFailedOutput prints the last lines of each failed task of a stack. They are lost once the cluster has ended.
 func PrintFailedOutput(ctx context.Context, out io.Writer, cluster clients.Cluster, stack string) {
-	r, err := cluster.ListTasks(ctx, connect.NewRequest(&api.ListTasksRequest{Stack: stack, All: true}))
+	r, err := clients.Call(ctx, cluster.ListTasks, &api.ListTasksRequest{Stack: stack, All: true})
 	if err != nil {
 		fmt.Fprintln(out, "orch: cannot read the output of the failed tasks: "+clients.Explain(err))
 		return
 	}
-	failed := failedAttempts(r.Msg.Tasks)
+	failed := failedAttempts(r.Tasks)
 	for _, t := range failed[:min(len(failed), failedTasks)] {
 		PrintLastOutput(ctx, out, cluster, t)
 	}

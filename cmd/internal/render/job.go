@@ -33,11 +33,7 @@ func FollowJob(cmd *cobra.Command, client clients.Cluster, job string, number ui
 		request.Since = newest.Load()
 		return client.Logs(ctx, connect.NewRequest(request))
 	}
-	batches, ended := make(chan *api.LogBatch), make(chan error, 1)
-	go func() { // ends with ctx, or with the run
-		defer close(batches)
-		ended <- forwardStream(ctx, open, batches)
-	}()
+	batches, ended := receive(ctx, open) // ends with ctx, or with the run
 	look := time.NewTicker(time.Second)
 	defer look.Stop()
 	waits := ""
@@ -93,13 +89,13 @@ func outcomeText(run *api.JobRun) string {
 func runOf(
 	ctx context.Context, client clients.Cluster, job string, number uint64,
 ) (*api.JobStatus, *api.JobRun, error) {
-	r, err := client.ListJobs(ctx, connect.NewRequest(&api.ListJobsRequest{Job: job}))
+	r, err := clients.Call(ctx, client.ListJobs, &api.ListJobsRequest{Job: job})
 	if err != nil {
 		return nil, nil, err
 	}
-	for _, run := range r.Msg.Jobs[0].Runs {
+	for _, run := range r.Jobs[0].Runs {
 		if run.Number == number {
-			return r.Msg.Jobs[0], run, nil
+			return r.Jobs[0], run, nil
 		}
 	}
 	return nil, nil, fmt.Errorf("the cluster no longer knows run %d of %s: only the last 20 are kept", number, job)

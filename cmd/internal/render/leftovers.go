@@ -76,13 +76,10 @@ func PrintLeftovers(ctx context.Context, out io.Writer, client clients.Cluster, 
 }
 
 // listed returns the response to a request, or nil. A failure is only a warning, as the command has done its work.
-func listed[Q, R any](
-	ctx context.Context, out io.Writer,
-	list func(context.Context, *connect.Request[Q]) (*connect.Response[R], error), q *Q,
-) *R {
-	r, err := list(ctx, connect.NewRequest(q))
+func listed[Q, R any](ctx context.Context, out io.Writer, list clients.Method[Q, R], q *Q) *R {
+	r, err := clients.Call(ctx, list, q)
 	if err == nil {
-		return r.Msg
+		return r
 	}
 	if code := connect.CodeOf(err); code != connect.CodeNotFound && code != connect.CodeUnimplemented {
 		fmt.Fprintln(out, "warning: cannot list all that stays: "+clients.Explain(err))

@@ -124,8 +124,8 @@ func reachable(ctx context.Context, client clients.Cluster) bool {
 	ctx, cancel := context.WithTimeout(ctx, reconnectTimeout)
 	defer cancel()
 	for lost := time.Now(); wake.Sleep(ctx, reconnectInterval); {
-		r, err := client.Info(ctx, connect.NewRequest(&api.InfoRequest{}))
-		if err == nil && r.Msg.Leader != "" {
+		r, err := clients.Call(ctx, client.Info, &api.InfoRequest{})
+		if err == nil && r.Leader != "" {
 			return true
 		}
 		if goneForGood(lost, err) {

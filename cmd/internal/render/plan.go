@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
 
 	"orch/cmd/internal/clients"
@@ -90,11 +89,11 @@ func AfterFailure(ctx context.Context, client clients.Cluster, p *api.Plan) (sho
 	if len(p.Changes) > 0 || p.BaseRelease < 2 {
 		return p, "", nil
 	}
-	r, err := client.ListServices(ctx, connect.NewRequest(&api.ListServicesRequest{Stack: p.Stack}))
+	r, err := clients.Call(ctx, client.ListServices, &api.ListServicesRequest{Stack: p.Stack})
 	if err != nil {
 		return nil, "", err
 	}
-	st := cmp.Or(r.Msg.Stacks...)
+	st := cmp.Or(r.Stacks...)
 	if st.GetRelease() != p.BaseRelease || !IsRestored(st) {
 		return p, "", nil
 	}
@@ -263,36 +262,32 @@ func printPlannedRollout(out io.Writer, r *api.PlannedRollout, order string) {
 	}
 }
 
+// placedSlots groups the slots of tasks that have a node and a key. The keys are in the order of their first tasks.
+func placedSlots(tasks []*api.PlannedTask, keyOf func(*api.PlannedTask) string) ([]string, map[string][]string) {
+	var keys []string
+	slots := map[string][]string{}
+	for _, t := range tasks {
+		if key := keyOf(t); key != "" && t.Node != "" {
+			if slots[key] == nil {
+				keys = append(keys, key)
+			}
+			slots[key] = append(slots[key], rollout.Short(t.Slot))
+		}
+	}
+	return keys, slots
+}
+
 // printPlacement prints the nodes that new tasks would be scheduled to, and the tasks that no node has room for.
 func printPlacement(out io.Writer, tasks []*api.PlannedTask) {
 	if len(tasks) == 0 {
 		return
 	}
-	var nodes []string
-	on := map[string][]string{}
-	for _, t := range tasks {
-		if t.Node == "" {
-			continue
-		}
-		if on[t.Node] == nil {
-			nodes = append(nodes, t.Node)
-		}
-		on[t.Node] = append(on[t.Node], rollout.Short(t.Slot))
-	}
+	nodes, on := placedSlots(tasks, (*api.PlannedTask).GetNode)
 	fmt.Fprintln(out, "\nNew tasks, with the nodes as they are now:")
 	for _, n := range nodes {
 		fmt.Fprintf(out, "  on %s: %s\n", n, strings.Join(on[n], " "))
 	}
-	var reasons []string
-	held := map[string][]string{} // slots by the reason for which they wait for their old task
-	for _, t := range tasks {
-		if t.HoldWhy != "" && t.Node != "" {
-			if held[t.HoldWhy] == nil {
-				reasons = append(reasons, t.HoldWhy)
-			}
-			held[t.HoldWhy] = append(held[t.HoldWhy], rollout.Short(t.Slot))
-		}
-	}
+	reasons, held := placedSlots(tasks, (*api.PlannedTask).GetHoldWhy) // for which slots wait for their old task
 	for _, why := range reasons {
 		fmt.Fprintf(out, "  only once the old task has stopped: %s: %s\n", strings.Join(held[why], " "), why)
 	}

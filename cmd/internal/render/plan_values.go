@@ -104,6 +104,9 @@ func valueText(value any, field protoreflect.FieldDescriptor) string {
 		}
 		return strconv.Quote(value)
 	case json.Number:
+		if n, err := value.Int64(); err == nil && field != nil && field.Name() == "mode" { // as for chmod
+			return "0o" + strconv.FormatInt(n, 8)
+		}
 		return value.String()
 	case bool:
 		return strconv.FormatBool(value)

@@ -22,6 +22,8 @@ func TestPlansShowNoJSON(t *testing.T) {
 		{"update", `{"paramsJson":"{\"a\":null}"}`, `update: params = (a = None)`},
 		{"of.a.newer.engine", `{"a":true}`, `of.a.newer.engine: a = true`},
 		{"task.mounts[/d]", `{"source":"d-${orch:task:slot}"}`, `task.mounts[/d]: source = "d-{slot}"`},
+		{"task.mounts[/run]", `{"mode":493}`, `task.mounts[/run]: mode = 0o755`},
+		{"task.configs[/a].mode", `256`, `task.configs[/a].mode: 0o400`},
 		{"replicas", `3 or so`, `replicas: 3 or so`},
 	} {
 		change := &api.Change{Kind: api.KindService, Fields: []*api.FieldChange{{Path: c.path, New: c.value}}}

@@ -7,8 +7,6 @@ import (
 	"net"
 	"strconv"
 
-	"connectrpc.com/connect"
-
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
 	"orch/engine/api"
@@ -23,13 +21,13 @@ type endpoint struct {
 // publishedEndpoint returns where the operator reaches the published ports of a cluster.
 func publishedEndpoint(ctx context.Context, cluster clients.Cluster) endpoint {
 	loopback := endpoint{host: "127.0.0.1"}
-	r, err := cluster.ListNodes(ctx, connect.NewRequest(&api.ListNodesRequest{}))
+	r, err := clients.Call(ctx, cluster.ListNodes, &api.ListNodesRequest{})
 	name, failed := clients.CurrentContext()
-	if err != nil || failed != nil || name == "" && len(r.Msg.Nodes) == 1 {
+	if err != nil || failed != nil || name == "" && len(r.Nodes) == 1 {
 		return loopback
 	}
 	e := endpoint{others: -1}
-	for _, n := range r.Msg.Nodes {
+	for _, n := range r.Nodes {
 		if n.Status != api.NodeUp {
 			continue
 		}

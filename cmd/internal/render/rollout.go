@@ -10,6 +10,7 @@ import (
 
 	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/cmd/internal/cli"
@@ -17,7 +18,6 @@ import (
 	"orch/cmd/internal/term"
 	"orch/engine/api"
 	"orch/engine/control/rollout"
-	"orch/internal/span"
 )
 
 // RolloutState returns the outcome of a rollout or, before it has one, its phase.
@@ -112,15 +112,10 @@ func OpDuration(op *api.Op) string {
 		end = op.EndedAt.AsTime()
 	}
 	d := end.Sub(op.BegunAt.AsTime())
-	switch {
-	case d < time.Millisecond:
+	if d < time.Millisecond {
 		return ""
-	case d < time.Second:
-		return d.Round(time.Millisecond).String()
-	case d < time.Minute:
-		return d.Round(100 * time.Millisecond).String()
 	}
-	return span.Format(d.Round(time.Second))
+	return Elapsed(durationpb.New(d))
 }
 
 // OpResult returns who ended an op, or its result, unless it only repeats the reason of the rollout r.

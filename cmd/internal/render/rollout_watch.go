@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
 	"orch/cmd/internal/cli"
@@ -29,15 +28,8 @@ func WatchRollout(cmd *cobra.Command, client clients.Cluster, service, output st
 	}
 	ctx, stop := context.WithCancel(cmd.Context())
 	defer stop()
-	statuses := make(chan *api.RolloutStatus)
-	ended := make(chan error, 1)
-	open := func(ctx context.Context) (*connect.ServerStreamForClient[api.RolloutStatus], error) {
-		return client.WatchRollout(ctx, connect.NewRequest(&api.WatchRolloutRequest{Service: service}))
-	}
-	go func() { // ends with ctx, or with the service
-		defer close(statuses)
-		ended <- forwardStream(ctx, open, statuses)
-	}()
+	open := clients.BindStream(client.WatchRollout, &api.WatchRolloutRequest{Service: service})
+	statuses, ended := receive(ctx, open) // ends with ctx, or with the service
 	p := &rolloutProgress{Painter: term.NewPainter(cmd.OutOrStdout()), out: cmd.OutOrStdout(), json: output == "json"}
 	refresh := time.NewTicker(time.Second)
 	defer refresh.Stop()

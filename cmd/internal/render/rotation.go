@@ -25,9 +25,7 @@ type Rotation struct {
 // WatchRotation receives the status of a secret's rotation, also from later leaders, until ctx ends.
 func WatchRotation(ctx context.Context, client clients.Cluster, name string) *Rotation {
 	r := &Rotation{statuses: make(chan *api.SecretRotationStatus)}
-	open := func(ctx context.Context) (*connect.ServerStreamForClient[api.SecretRotationStatus], error) {
-		return client.WatchSecretRotation(ctx, connect.NewRequest(&api.WatchSecretRotationRequest{Name: name}))
-	}
+	open := clients.BindStream(client.WatchSecretRotation, &api.WatchSecretRotationRequest{Name: name})
 	go func() {
 		defer close(r.statuses)
 		if r.err = forwardStream(ctx, open, r.statuses); r.err == nil {

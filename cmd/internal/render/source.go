@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
 
 	"orch/cmd/internal/clients"
@@ -31,12 +30,12 @@ func RunningSource(ctx context.Context, client clients.Cluster, st *api.StackSta
 	if st.Stopped || st.Removed || st.Phase == api.PhaseRollback && st.Outcome == "" {
 		return nil, nil
 	}
-	r, err := client.ListReleases(ctx, connect.NewRequest(&api.ListReleasesRequest{Stack: st.Stack}))
+	r, err := clients.Call(ctx, client.ListReleases, &api.ListReleasesRequest{Stack: st.Stack})
 	if err != nil {
 		return nil, err
 	}
 	byRelease := map[uint64]*api.Source{}
-	for _, release := range r.Msg.Releases {
+	for _, release := range r.Releases {
 		byRelease[release.Number] = release.Source
 	}
 	source := proto.CloneOf(byRelease[cmp.Or(st.StableRelease, st.Release)])

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"orch/cmd/internal/cli"
 	"orch/cmd/internal/term"
 	"orch/engine/api"
 	"orch/engine/control/rollout"
@@ -86,10 +87,7 @@ func ReleaseState(r *api.Release) string {
 
 // UnusedSnapshots says that a rollback without data could take some back, or returns "" if it couldn't.
 func UnusedSnapshots(rollback *api.ApplyResponse) string {
-	var ids []string
-	for _, row := range rollback.GetSnapshots() {
-		ids = append(ids, row.Id)
-	}
+	ids := cli.Texts(rollback.GetSnapshots(), (*api.Volume).GetId)
 	if len(ids) == 0 {
 		return ""
 	}

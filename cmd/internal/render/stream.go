@@ -6,9 +6,10 @@ import (
 	"net"
 	"time"
 
-	"orch/internal/wake"
-
 	"connectrpc.com/connect"
+
+	"orch/cmd/internal/clients"
+	"orch/internal/wake"
 )
 
 const (
@@ -20,10 +21,18 @@ const (
 	reconnectInterval = 200 * time.Millisecond
 )
 
+// receive runs forwardStream in the background. When that returns, ended gets its result, and messages is closed.
+func receive[T any](ctx context.Context, open clients.Stream[T]) (messages <-chan *T, ended <-chan error) {
+	to, result := make(chan *T), make(chan error, 1)
+	go func() {
+		defer close(to)
+		result <- forwardStream(ctx, open, to)
+	}()
+	return to, result
+}
+
 // forwardStream sends the messages of a stream to a channel. It opens the stream again when the connection is lost.
-func forwardStream[T any](
-	ctx context.Context, open func(context.Context) (*connect.ServerStreamForClient[T], error), to chan<- *T,
-) error {
+func forwardStream[T any](ctx context.Context, open clients.Stream[T], to chan<- *T) error {
 	var lost time.Time
 	for {
 		stream, err := open(ctx)

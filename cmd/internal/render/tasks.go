@@ -6,7 +6,6 @@ import (
 	"strconv"
 	"strings"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
 	"orch/cmd/internal/cli"
@@ -18,15 +17,15 @@ import (
 // PrintTasks prints the tasks that a request selects; output is table, wide or json.
 func PrintTasks(cmd *cobra.Command, client clients.Cluster, request *api.ListTasksRequest, output string) error {
 	request.Summaries, request.Consoles = output != "json", true
-	r, err := client.ListTasks(cmd.Context(), connect.NewRequest(request))
+	r, err := clients.Call(cmd.Context(), client.ListTasks, request)
 	if err != nil {
 		return err
 	}
 	if !request.Summaries {
-		slices.SortFunc(r.Msg.Tasks, func(a, b *api.Task) int { return cli.CompareIDs(a.Id, b.Id) })
-		return cli.PrintMessages(cmd, r.Msg.Tasks)
+		slices.SortFunc(r.Tasks, func(a, b *api.Task) int { return cli.CompareIDs(a.Id, b.Id) })
+		return cli.PrintMessages(cmd, r.Tasks)
 	}
-	return taskTable(r.Msg, output).Print(cmd, output)
+	return taskTable(r, output).Print(cmd, output)
 }
 
 func taskTable(r *api.ListTasksResponse, output string) *cli.Table {

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
 	"orch/cmd/internal/cli"
@@ -19,8 +18,8 @@ import (
 
 // RecordsVolumes reports whether the cluster records its volumes, which it does once all of its engines can.
 func RecordsVolumes(ctx context.Context, client clients.Cluster) (bool, error) {
-	r, err := client.Info(ctx, connect.NewRequest(&api.InfoRequest{}))
-	return err == nil && r.Msg.Cluster.GetVolumesRecorded(), err
+	r, err := clients.Call(ctx, client.Info, &api.InfoRequest{})
+	return err == nil && r.Cluster.GetVolumesRecorded(), err
 }
 
 // RequireVolumeRows returns an error unless the cluster records its volumes. Older engines would ignore the fields of
@@ -87,14 +86,14 @@ func StartVolumeMove(
 	move := plan
 	// To follow a move needs no right to change anything.
 	if plan.Operation == "" || request.MaxStop != nil || request.Force {
-		r, err := client.MoveVolume(cmd.Context(), connect.NewRequest(&api.MoveVolumeRequest{
+		r, err := clients.Call(cmd.Context(), client.MoveVolume, &api.MoveVolumeRequest{
 			Volume: request.Volume, From: cmp.Or(request.From, plan.From), To: plan.To, MaxStop: request.MaxStop,
 			Force: request.Force,
-		}))
+		})
 		if err != nil {
 			return nil, err
 		}
-		move = r.Msg
+		move = r
 	}
 	for _, v := range move.Volumes {
 		i := slices.IndexFunc(plan.Volumes, func(planned *api.VolumeStatus) bool { return planned.Id == v.Id })

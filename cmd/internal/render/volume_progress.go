@@ -146,10 +146,7 @@ func (p *volumeProgress) end(s *api.VolumeOperationStatus) error {
 	} else if p.Width > 0 && p.step != "" {
 		p.Block(p.step + "\n")
 	}
-	var ids []string
-	for _, v := range s.Volumes {
-		ids = append(ids, v.Id)
-	}
+	ids := cli.Texts(s.Volumes, (*api.Volume).GetId)
 	what := strings.Join(slices.Compact(ids), ", ")
 	if op.Outcome != api.OutcomeSucceeded {
 		return cli.Exit(1, "orch: "+VolumeFailureText(s, what))

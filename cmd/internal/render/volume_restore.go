@@ -8,8 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
-
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/term"
@@ -54,7 +52,8 @@ func restoredText(v *api.RestoredVolume, node string, m *api.VolumeMove) string 
 		cli.Ago(b.TakenAt), cmp.Or(b.NodeName, "an unknown node"), bytesize.Format(b.Size))
 	text += "  check   " + checkText(b.Check) + "\n  lost    " + RestoreLoss(v, m) + "\n"
 	if v.Loader != "" {
-		text += fmt.Sprintf("  loader  %s (%s)\n", v.Loader, term.Line(cmp.Or(v.LoaderImage, "a process")))
+		image := term.Line(cmp.Or(v.LoaderImage, "a process"))
+		text += fmt.Sprintf("  loader  %s (%s) loads the dump\n", v.Loader, image)
 	}
 	return text
 }
@@ -63,7 +62,7 @@ func restoredText(v *api.RestoredVolume, node string, m *api.VolumeMove) string 
 func RestoreEffect(m *api.VolumeMove) string {
 	switch first := m.Volumes[0].Row; {
 	case volumeop.Of(first.Operation).Fences && !first.Missing:
-		return fmt.Sprintf("orch doesn't wait for the tasks on the old node %s, even with at_most_one: make sure "+
+		return fmt.Sprintf("The tasks on the old node %s may still run, and orch doesn't wait for them: make sure "+
 			"that its host is off.\nIf it returns, it stops them and keeps its data in the trash.\n", m.From)
 	case first.Operation.GetStackStopped():
 		return fmt.Sprintf("The stack stays stopped: `orch stack start %s` starts it afterward.\n", first.Stack())
@@ -113,16 +112,16 @@ func AwaitRestoredTasks(ctx context.Context, client clients.Cluster, r *api.Volu
 	defer cancel()
 	var earlier []*api.Task
 	_ = cli.WaitUntil(waiting, 500*time.Millisecond, func() bool { // problem says why it has ended
-		tasks, err := client.ListTasks(waiting, connect.NewRequest(&api.ListTasksRequest{Stack: stack, All: true}))
+		tasks, err := clients.Call(waiting, client.ListTasks, &api.ListTasksRequest{Stack: stack, All: true})
 		if err != nil {
 			problem = cmp.Or(problem, "its tasks can't be listed: "+clients.Explain(err))
 			return false
 		}
 		if earlier == nil {
-			earlier = tasks.Msg.Tasks
+			earlier = tasks.Tasks
 		}
 		var fails bool
-		problem, fails = notServing(tasks.Msg.Tasks, earlier, r.Move.Slots)
+		problem, fails = notServing(tasks.Tasks, earlier, r.Move.Slots)
 		return problem == "" || fails || lacksData(waiting, client, stack, r.Move.Slots)
 	})
 	if problem == "" {
@@ -156,8 +155,8 @@ func notServing(tasks, earlier []*api.Task, slots []string) (problem string, fai
 
 // lacksData reports whether one of some slots needs a volume that only an operator can bring back.
 func lacksData(ctx context.Context, client clients.Cluster, stack string, slots []string) bool {
-	r, err := client.ListVolumes(ctx, connect.NewRequest(&api.ListVolumesRequest{Stack: stack}))
-	return err == nil && slices.ContainsFunc(r.Msg.Volumes, func(v *api.VolumeStatus) bool {
+	r, err := clients.Call(ctx, client.ListVolumes, &api.ListVolumesRequest{Stack: stack})
+	return err == nil && slices.ContainsFunc(r.Volumes, func(v *api.VolumeStatus) bool {
 		return v.Problem != "" && !v.Row.Busy() && slices.ContainsFunc(v.Slots, func(slot string) bool {
 			return slices.Contains(slots, slot)
 		})

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"time"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
 	"orch/cmd/internal/cli"
@@ -20,15 +19,8 @@ import (
 func FollowVolumeOperation(cmd *cobra.Command, client clients.Cluster, id, output string) error {
 	ctx, stop := context.WithCancel(cmd.Context())
 	defer stop()
-	statuses := make(chan *api.VolumeOperationStatus)
-	ended := make(chan error, 1)
-	open := func(ctx context.Context) (*connect.ServerStreamForClient[api.VolumeOperationStatus], error) {
-		return client.WatchVolumeOperation(ctx, connect.NewRequest(&api.WatchVolumeOperationRequest{Operation: id}))
-	}
-	go func() { // ends with ctx, or with the operation
-		defer close(statuses)
-		ended <- forwardStream(ctx, open, statuses)
-	}()
+	open := clients.BindStream(client.WatchVolumeOperation, &api.WatchVolumeOperationRequest{Operation: id})
+	statuses, ended := receive(ctx, open) // ends with ctx, or with the operation
 	out := cmd.OutOrStdout()
 	p := &volumeProgress{Painter: term.NewPainter(out), out: out, json: output == "json"}
 	var last *api.VolumeOperationStatus

@@ -8,8 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
-
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/term"
@@ -44,17 +42,10 @@ func watchStack(
 		}
 	})
 	defer expiry.Stop()
-	statuses := make(chan *api.StackStatus)
-	ended := make(chan error, 1)
 	streaming, stop := context.WithCancel(ctx)
 	defer stop()
-	open := func(ctx context.Context) (*connect.ServerStreamForClient[api.StackStatus], error) {
-		return client.WatchStack(ctx, connect.NewRequest(&api.WatchStackRequest{Stack: stack, Release: release}))
-	}
-	go func() { // ends with streaming, or with the stack
-		defer close(statuses)
-		ended <- forwardStream(streaming, open, statuses)
-	}()
+	open := clients.BindStream(client.WatchStack, &api.WatchStackRequest{Stack: stack, Release: release})
+	statuses, ended := receive(streaming, open) // ends with streaming, or with the stack
 	var reported, last *api.StackStatus
 	refresh := time.NewTicker(time.Second)
 	defer refresh.Stop()

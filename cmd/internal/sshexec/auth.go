@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"slices"
 	"sync"
 
 	"golang.org/x/crypto/ssh"
@@ -240,22 +241,14 @@ func publicKey(path string) (ssh.PublicKey, error) {
 }
 
 func contains(keys []ssh.PublicKey, key ssh.PublicKey) bool {
-	for _, k := range keys {
-		if bytes.Equal(k.Marshal(), key.Marshal()) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(keys, func(k ssh.PublicKey) bool { return isSameKey(k, key) })
 }
 
 func holds(signers []ssh.Signer, key ssh.PublicKey) bool {
-	for _, s := range signers {
-		if bytes.Equal(s.PublicKey().Marshal(), key.Marshal()) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(signers, func(s ssh.Signer) bool { return isSameKey(s.PublicKey(), key) })
 }
+
+func isSameKey(a, b ssh.PublicKey) bool { return bytes.Equal(a.Marshal(), b.Marshal()) }
 
 // CheckUnattendedKey returns an error unless text is a private key that works without a person.
 func CheckUnattendedKey(text []byte) error {

@@ -1,6 +1,7 @@
 package sshexec
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -163,9 +164,7 @@ func (c *configuration) lookup(name, alias string, port int) *target {
 	if t.port == 0 {
 		t.port, _ = strconv.Atoi(get("Port"))
 	}
-	if t.port == 0 {
-		t.port = defaultPort
-	}
+	t.port = cmp.Or(t.port, defaultPort)
 	if s, err := strconv.Atoi(get("ConnectTimeout")); err == nil && s > 0 {
 		t.timeout = time.Duration(s) * time.Second
 	}
@@ -227,9 +226,7 @@ func (c *configuration) beyond(alias string, t *target) string {
 
 // knownHosts returns the files of a setting, which is a list.
 func (t *target) knownHosts(setting, otherwise string) []string {
-	if setting == "" {
-		setting = otherwise
-	}
+	setting = cmp.Or(setting, otherwise)
 	var files []string
 	words, _, _ := shellwords.Split(setting)
 	for _, f := range words {

@@ -1,7 +1,6 @@
 package testhosts
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -75,14 +74,4 @@ func (f *fabric) ip(ctx context.Context, format string, args ...any) error {
 
 func ip(ctx context.Context, format string, args ...any) error {
 	return run(exec.CommandContext(ctx, "ip", strings.Fields(fmt.Sprintf(format, args...))...))
-}
-
-// run runs a command. The error of a failed one contains its output.
-func run(cmd *exec.Cmd) error {
-	var out bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &out, &out
-	if err := cmd.Run(); err != nil {
-		return fmt.Errorf("%s: %w: %s", strings.Join(cmd.Args, " "), err, strings.TrimSpace(out.String()))
-	}
-	return nil
 }

@@ -30,7 +30,6 @@ type Host struct {
 	Outside string // IPv4 of the NAT that it is behind; empty: it is behind none
 	Dir     string // holds the files of the host that outlive it
 	Docker  string // its dockerd's socket, as seen from the machine
-	SSHPort int
 
 	set  *Set
 	port string // of the switch
@@ -76,7 +75,7 @@ func (h *Host) boot(ctx context.Context, o Options) (err error) {
 		}
 	}
 	if o.Docker {
-		return h.startDocker(ctx)
+		return h.StartDocker(ctx)
 	}
 	return nil
 }
@@ -111,7 +110,7 @@ func (h *Host) halt() error {
 		wakeParent(pid)
 	}
 	closed := make(chan struct{})
-	go thawUntil(closed, inside)
+	go thawUntil(closed, withChildren(inside))
 	err = errors.Join(err, h.ns.close())
 	close(closed)
 	if h.nat != nil {

@@ -25,11 +25,6 @@ import (
 
 // Options configure a Set. By default its hosts can only reach each other.
 type Options struct {
-	// Dir holds all files of the set. It has the same path on each host, where
-	// the rest of /tmp is the host's own. It must not be in a folder that hosts
-	// have their own copy of, such as /var. Default: a new folder, which Close
-	// removes.
-	Dir string
 	// Docker starts a dockerd on each host, with the usual socket and folders.
 	Docker bool
 	// NAT is how many of the hosts, the last ones, are each behind a NAT of
@@ -48,11 +43,12 @@ type Options struct {
 
 // Set is a number of hosts on one switch.
 type Set struct {
-	Dir   string // it has the same path on every host
+	// Dir is a new folder for all files of the set. It has the same path on each host, where the rest of /tmp is the
+	// host's own.
+	Dir   string
 	Hosts []*Host
 
 	name    string // also that of the cgroup of all tasks
-	ownsDir bool
 	fabric  *fabric
 	options Options
 }
@@ -66,7 +62,7 @@ func Up(ctx context.Context, n int, o Options) (_ *Set, err error) {
 	if err := Sweep(); err != nil {
 		return nil, err
 	}
-	s := &Set{Dir: o.Dir, options: o}
+	s := &Set{options: o}
 	if err := s.makeDir(); err != nil {
 		return nil, err
 	}
@@ -93,7 +89,7 @@ func Up(ctx context.Context, n int, o Options) (_ *Set, err error) {
 		name := fmt.Sprintf("n%d", i+1)
 		h := &Host{
 			Name: name, Addr: s.fabric.addr(i), Dir: filepath.Join(s.Dir, name),
-			SSHPort: 22, set: s, port: fmt.Sprintf("p%d", i+1),
+			set: s, port: fmt.Sprintf("p%d", i+1),
 		}
 		if i >= n-o.NAT {
 			h.Outside, h.Addr = h.Addr, fmt.Sprintf("192.168.%d.2", i+1)
@@ -115,11 +111,8 @@ func Up(ctx context.Context, n int, o Options) (_ *Set, err error) {
 }
 
 func (s *Set) makeDir() (err error) {
-	if s.Dir == "" {
-		s.ownsDir = true
-		if s.Dir, err = os.MkdirTemp("", fmt.Sprintf("%s%d-", prefix, os.Getpid())); err != nil {
-			return err
-		}
+	if s.Dir, err = os.MkdirTemp("", fmt.Sprintf("%s%d-", prefix, os.Getpid())); err != nil {
+		return err
 	}
 	if s.Dir, err = filepath.Abs(s.Dir); err != nil {
 		return err
@@ -129,14 +122,10 @@ func (s *Set) makeDir() (err error) {
 			return fmt.Errorf("cannot create hosts in %q: each host has a %s of its own", s.Dir, own)
 		}
 	}
-	if err := os.MkdirAll(s.Dir, 0o755); err != nil {
-		return err
-	}
 	return os.Chmod(s.Dir, 0o755) // users on a host who aren't root need it, too
 }
 
-// Close ends all processes of the hosts and removes the hosts. In Options.Dir
-// only the hosts' own files are removed.
+// Close ends all processes of the hosts and removes the hosts.
 func (s *Set) Close() error {
 	var errs []error
 	for _, h := range s.Hosts {
@@ -145,13 +134,5 @@ func (s *Set) Close() error {
 	if s.fabric != nil {
 		errs = append(errs, s.fabric.close())
 	}
-	errs = append(errs, removeCgroups(s.name))
-	if s.ownsDir {
-		errs = append(errs, os.RemoveAll(s.Dir))
-	} else {
-		for _, h := range s.Hosts {
-			errs = append(errs, os.RemoveAll(h.Dir))
-		}
-	}
-	return errors.Join(errs...)
+	return errors.Join(append(errs, removeCgroups(s.name), os.RemoveAll(s.Dir))...)
 }

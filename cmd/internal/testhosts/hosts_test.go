@@ -141,6 +141,12 @@ func TestHosts(t *testing.T) {
 		}
 		t.Logf("a pull fails after %v", time.Since(started))
 	})
+	t.Run("crash while a container is paused", func(t *testing.T) {
+		a.must(t, "docker", "pause", a.must(t, "docker", "ps", "-q"))
+		if err := a.Crash(); err != nil {
+			t.Fatal(err)
+		}
+	})
 }
 
 func TestProcessesOfHosts(t *testing.T) {

@@ -4,7 +4,9 @@ import (
 	"archive/tar"
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -16,51 +18,48 @@ import (
 // command testserver. It builds that with `go`, so it works only within this
 // module.
 func (s *Set) Load(ctx context.Context, image string) error {
-	program := filepath.Join(s.Dir, "testserver")
-	build := exec.CommandContext(ctx, "go", "build", "-trimpath", "-ldflags", "-s -w", "-o", program,
-		"orch/cmd/internal/testhosts/testserver")
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if err := run(build); err != nil {
-		return err
-	}
-	content, err := os.ReadFile(program)
+	archive, err := Archive(ctx, "orch/cmd/internal/testhosts/testserver", filepath.Join(s.Dir, "testserver"))
 	if err != nil {
 		return err
 	}
-	var archive bytes.Buffer
-	w := tar.NewWriter(&archive)
-	for _, h := range []*tar.Header{
-		{Name: "tmp/", Typeflag: tar.TypeDir, Mode: 0o1777},
-		{Name: "testserver", Typeflag: tar.TypeReg, Mode: 0o755, Size: int64(len(content))},
-	} {
-		if err := w.WriteHeader(h); err != nil {
-			return err
-		}
-	}
-	if _, err := w.Write(content); err != nil {
-		return err
-	}
-	if err := w.Close(); err != nil {
-		return err
-	}
 	// An import gets an id of its own on each host, which orch would report as different images.
-	first := "unix://" + s.Hosts[0].Docker
-	create := exec.CommandContext(ctx, "docker", "-H", first, "import", "-c", `ENTRYPOINT ["/testserver"]`, "-", image)
-	create.Stdin = &archive
+	create := s.Hosts[0].DockerCommand(ctx, "import", "-c", `ENTRYPOINT ["/testserver"]`, "-", image)
+	create.Stdin = archive
 	if err := run(create); err != nil {
 		return err
 	}
-	saved, err := exec.CommandContext(ctx, "docker", "-H", first, "save", image).Output()
+	saved, err := s.Hosts[0].DockerCommand(ctx, "save", image).Output()
 	if err != nil {
 		return fmt.Errorf("cannot save image %s: %w", image, err)
 	}
 	var all errgroup.Group
 	for _, h := range s.Hosts[1:] {
 		all.Go(func() error {
-			cmd := exec.CommandContext(ctx, "docker", "-H", "unix://"+h.Docker, "load", "--quiet")
+			cmd := h.DockerCommand(ctx, "load", "--quiet")
 			cmd.Stdin = bytes.NewReader(saved)
 			return run(cmd)
 		})
 	}
 	return all.Wait()
+}
+
+// Archive builds a package of this module as a static program at a path. It returns a tar archive for `docker import`
+// that has this program, under the same name, and /tmp.
+func Archive(ctx context.Context, pkg, program string) (io.Reader, error) {
+	build := exec.CommandContext(ctx, "go", "build", "-trimpath", "-ldflags", "-s -w", "-o", program, pkg)
+	build.Env = append(os.Environ(), "CGO_ENABLED=0")
+	if err := run(build); err != nil {
+		return nil, err
+	}
+	content, err := os.ReadFile(program)
+	if err != nil {
+		return nil, err
+	}
+	var archive bytes.Buffer
+	w := tar.NewWriter(&archive)
+	err = errors.Join(
+		w.WriteHeader(&tar.Header{Name: "tmp/", Typeflag: tar.TypeDir, Mode: 0o1777}),
+		w.WriteHeader(&tar.Header{Name: filepath.Base(program), Mode: 0o755, Size: int64(len(content))}))
+	_, writeErr := w.Write(content)
+	return &archive, errors.Join(err, writeErr, w.Close())
 }

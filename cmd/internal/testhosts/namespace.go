@@ -51,8 +51,7 @@ func hold(flags uintptr, setup string, env ...string) (*namespace, error) {
 func (n *namespace) close() error {
 	_ = n.stdin.Close()
 	_ = n.cmd.Process.Kill()
-	var exit *exec.ExitError
-	if err := n.cmd.Wait(); err != nil && !errors.As(err, &exit) {
+	if err := n.cmd.Wait(); err != nil && !errors.As(err, new(*exec.ExitError)) {
 		return err
 	}
 	return nil

@@ -82,21 +82,27 @@ func (h *Host) Signal(signal syscall.Signal, names ...string) error {
 // when that process is stopped. While it is stopped it reaps nothing, and a host
 // ends only when all its processes are reaped.
 func wakeParent(pid int) {
-	content, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+	p, err := procfs.NewProc(pid)
 	if err != nil {
 		return // it ended
 	}
-	for line := range strings.Lines(string(content)) {
-		rest, ok := strings.CutPrefix(line, "PPid:")
-		if !ok {
-			continue
-		}
-		parent, _ := strconv.Atoi(strings.TrimSpace(rest))
-		program, err := os.Readlink(fmt.Sprintf("/proc/%d/exe", parent))
-		if err == nil && filepath.Base(program) == "nsenter" {
-			_ = syscall.Kill(parent, syscall.SIGCONT) // it may have ended
+	stat, _ := p.Stat() // if it has ended by now, its parent is 0, which has no program
+	program, err := os.Readlink(fmt.Sprintf("/proc/%d/exe", stat.PPID))
+	if err == nil && filepath.Base(program) == "nsenter" {
+		_ = syscall.Kill(stat.PPID, syscall.SIGCONT) // it may have ended
+	}
+}
+
+// withChildren returns processes and their children, which include the first process of each container.
+func withChildren(pids []int) []int {
+	all := slices.Clone(pids)
+	running, _ := procfs.AllProcs() // inside has just read the same folder
+	for _, p := range running {
+		if stat, err := p.Stat(); err == nil && slices.Contains(pids, stat.PPID) {
+			all = append(all, p.PID)
 		}
 	}
+	return all
 }
 
 // thawUntil thaws the cgroups of processes that are being killed, until done is closed. With cgroups v1, a frozen
@@ -136,12 +142,9 @@ func (h *Host) Memory(names ...string) (private, mapped uint64, err error) {
 		if err != nil {
 			continue // it ended
 		}
-		own, file, err := resident(pid)
-		if err != nil {
-			return 0, 0, err
-		}
-		private += own
-		files[program] = max(files[program], file)
+		status, _ := Status(pid) // all 0 if it has ended
+		private += status.RssAnon + status.RssShmem
+		files[program] = max(files[program], status.RssFile)
 	}
 	for _, n := range files {
 		mapped += n
@@ -149,29 +152,13 @@ func (h *Host) Memory(names ...string) (private, mapped uint64, err error) {
 	return private, mapped, nil
 }
 
-// resident returns how much memory a process has of its own and how much of
-// files, in bytes; 0 if it has ended.
-func resident(pid int) (own, file uint64, err error) {
-	content, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+// Status returns the status of one of the machine's processes, with its memory in bytes.
+func Status(pid int) (procfs.ProcStatus, error) {
+	p, err := procfs.NewProc(pid)
 	if err != nil {
-		return 0, 0, nil
+		return procfs.ProcStatus{}, err
 	}
-	for line := range strings.Lines(string(content)) {
-		key, rest, _ := strings.Cut(line, ":")
-		if key != "RssAnon" && key != "RssShmem" && key != "RssFile" {
-			continue
-		}
-		kb, err := strconv.ParseUint(strings.Fields(rest)[0], 10, 64)
-		if err != nil {
-			return 0, 0, err
-		}
-		if key == "RssFile" {
-			file = kb << 10
-		} else {
-			own += kb << 10
-		}
-	}
-	return own, file, nil
+	return p.NewStatus()
 }
 
 // Work returns the CPU time that the threads of Processes(names...) have used, and how often they were given a core.

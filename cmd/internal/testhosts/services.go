@@ -17,12 +17,17 @@ import (
 // start runs a daemon on the host until the host ends. Its output is in NAME.log
 // in the host's Dir.
 func (h *Host) start(name string, args ...string) error {
-	log, err := os.Create(filepath.Join(h.Dir, filepath.Base(name)+".log"))
+	log := filepath.Join(h.Dir, filepath.Base(name)+".log")
+	return startLogged(h.Command(context.Background(), name, args...), log, os.O_TRUNC)
+}
+
+// startLogged starts a command whose output goes to a file, which is opened with a further flag.
+func startLogged(cmd *exec.Cmd, file string, flag int) error {
+	log, err := os.OpenFile(file, os.O_CREATE|os.O_WRONLY|flag, 0o600)
 	if err != nil {
 		return err
 	}
 	defer log.Close()
-	cmd := h.Command(context.Background(), name, args...)
 	cmd.Stdout, cmd.Stderr = log, log
 	if err := cmd.Start(); err != nil {
 		return err
@@ -52,7 +57,8 @@ func (h *Host) answers(ctx context.Context, name string, try func(context.Contex
 	}
 }
 
-func (h *Host) startDocker(ctx context.Context) error {
+// StartDocker starts the host's Docker, as after StopDocker.
+func (h *Host) StartDocker(ctx context.Context) error {
 	h.Docker = h.Path("/run/docker.sock")
 	if err := h.start("dockerd", "--cgroup-parent", "/"+h.set.name, "--log-level", "warn"); err != nil {
 		return err
@@ -91,17 +97,19 @@ func (h *Host) StopDocker(ctx context.Context) error {
 	if err := h.Signal(syscall.SIGTERM, "dockerd"); err != nil {
 		return err
 	}
-	return h.answers(ctx, "dockerd", func(context.Context) error {
-		left, err := h.Processes("dockerd", "containerd")
+	return h.awaitGone(ctx, "dockerd", "containerd")
+}
+
+// awaitGone waits until no Processes(names...) are left.
+func (h *Host) awaitGone(ctx context.Context, names ...string) error {
+	return h.answers(ctx, names[0], func(context.Context) error {
+		left, err := h.Processes(names...)
 		if err == nil && len(left) > 0 {
 			err = errors.New("it is still running")
 		}
 		return err
 	})
 }
-
-// StartDocker reverts StopDocker.
-func (h *Host) StartDocker(ctx context.Context) error { return h.startDocker(ctx) }
 
 // KeyFile returns the file of the private key that may log in as root on each
 // host. It has no passphrase.
@@ -151,7 +159,7 @@ func (h *Host) startSSH(ctx context.Context) error {
 		if h.set.options.Rented {
 			address = h.Outside
 		}
-		c, err := new(net.Dialer).DialContext(ctx, "tcp", net.JoinHostPort(address, fmt.Sprint(h.SSHPort)))
+		c, err := new(net.Dialer).DialContext(ctx, "tcp", net.JoinHostPort(address, "22"))
 		if err != nil {
 			return err
 		}

@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"strings"
 
+	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
 	"orch/engine/api"
 )
@@ -19,11 +20,7 @@ type action func(ctx context.Context, c clients.Cluster, f url.Values) (string, 
 type warnings []string
 
 func (w warnings) Error() string {
-	var sentences []string
-	for _, text := range w {
-		sentences = append(sentences, asSentence(text))
-	}
-	return strings.Join(sentences, " ")
+	return strings.Join(cli.Texts(w, asSentence), " ")
 }
 
 // orWarnings returns the error of a call that makes a release, or else its warnings, or nil.

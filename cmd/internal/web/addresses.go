@@ -77,8 +77,7 @@ func (s *session) objectView(kind, id string, q url.Values) (view, error) {
 	case "task":
 		slot, _, _ := strings.Cut(id, "#")
 		service, _, _ := strings.Cut(slot, ".")
-		_, name := spec.SplitServiceID(id)
-		return view{s.task(id, q), "Task " + id, append(serviceTrail(service), link{Text: name})}, nil
+		return view{s.task(id, q), "Task " + id, append(serviceTrail(service), link{Text: taskName(id)})}, nil
 	case "node":
 		return view{s.node(id, q), "Node " + id, []link{nodesSection, {Text: id}}}, nil
 	case api.KindJob:

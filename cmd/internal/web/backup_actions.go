@@ -7,8 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"connectrpc.com/connect"
-
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/render"
@@ -34,7 +32,7 @@ func cancelBackups(ctx context.Context, c clients.Cluster, f url.Values) (string
 				render.BackupActivity(run))
 		}
 	}
-	r, err := answer(c.CancelBackup(ctx, connect.NewRequest(&api.CancelBackupRequest{Subject: subject})))
+	r, err := clients.Call(ctx, c.CancelBackup, &api.CancelBackupRequest{Subject: subject})
 	return describeBackupRuns("Cancelled", r.GetRuns()), err
 }
 
@@ -72,7 +70,7 @@ func startBackupRun(kind string) action {
 			Subject: f.Get("subject"), Kind: kind, Node: f.Get("node"), Target: f.Get("target"),
 			Backup: f.Get("backup"),
 		}
-		r, err := answer(c.RunBackup(ctx, connect.NewRequest(request)))
+		r, err := clients.Call(ctx, c.RunBackup, request)
 		return describeBackupRuns("Started", r.GetRuns()), err
 	}
 }
@@ -81,11 +79,7 @@ func describeBackupRuns(verb string, runs []*api.BackupRun) string {
 	if len(runs) == 0 {
 		return "There was nothing to do."
 	}
-	texts := make([]string, len(runs))
-	for i, run := range runs {
-		texts[i] = render.BackupActivity(run)
-	}
-	return verb + " " + strings.Join(texts, ", and ") + "."
+	return verb + " " + strings.Join(cli.Texts(runs, render.BackupActivity), ", and ") + "."
 }
 
 // backupButtons returns what can be done about one copy of a volume, or the cluster's state on one target.

@@ -7,8 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"connectrpc.com/connect"
-
 	"orch/builtins"
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
@@ -124,10 +122,7 @@ func (b *backupRuns) stateCell(ctx context.Context, s *api.BackupStatus) cell {
 		return c
 	}
 	run := s.Runs[i]
-	open := func(ctx context.Context) (*connect.ServerStreamForClient[api.BackupRunStatus], error) {
-		request := &api.WatchBackupRunRequest{Subject: run.Subject, Run: run.Id}
-		return b.client.WatchBackupRun(ctx, connect.NewRequest(request))
-	}
+	open := clients.BindStream(b.client.WatchBackupRun, &api.WatchBackupRunRequest{Subject: run.Subject, Run: run.Id})
 	work := b.progress.get(ctx, run.Id, open).GetProgress()
 	c.Bar = cmp.Or(progressBar(min(work.GetDone(), cmp.Or(work.GetSize(), work.GetDone())), work.GetSize()),
 		&bar{IsProgress: true})

@@ -48,7 +48,8 @@ func (s *session) backups(q url.Values) content {
 			items = append(backupProblems(r.Statuses), runs.table(ctx, cs, r.Statuses, q, ""))
 		}
 		if subject == "" {
-			t, err := targets.get(ctx, targetsEvery, firstPatience, backupTargetsOf(s.client))
+			list := clients.Bind(s.client.ListBackupTargets, &api.ListBackupTargetsRequest{})
+			t, err := targets.get(ctx, targetsEvery, firstPatience, list)
 			items = append(items, cmp.Or(failedPart("targets", err),
 				backupTargetsTable(t, q)))
 		}
@@ -59,7 +60,7 @@ func (s *session) backups(q url.Values) content {
 // backupsOf returns a function that lists the backups of a subject, or the states of all. An unknown one has none.
 func backupsOf(c clients.Cluster, subject string) func(context.Context) (*api.ListBackupsResponse, error) {
 	return func(ctx context.Context) (*api.ListBackupsResponse, error) {
-		r, err := answer(c.ListBackups(ctx, connect.NewRequest(&api.ListBackupsRequest{Subject: subject})))
+		r, err := clients.Call(ctx, c.ListBackups, &api.ListBackupsRequest{Subject: subject})
 		if connect.CodeOf(err) == connect.CodeNotFound {
 			return &api.ListBackupsResponse{}, nil
 		}
@@ -99,12 +100,6 @@ func backupProblems(all []*api.BackupStatus) (notices []*tree.Element) {
 }
 
 func hasBackupProblem(s *api.BackupStatus) bool { return s.Problem != "" && s.State != api.BackupOff }
-
-func backupTargetsOf(c clients.Cluster) func(context.Context) (*api.ListBackupTargetsResponse, error) {
-	return func(ctx context.Context) (*api.ListBackupTargetsResponse, error) {
-		return answer(c.ListBackupTargets(ctx, connect.NewRequest(&api.ListBackupTargetsRequest{})))
-	}
-}
 
 // backupTargetsTable returns the targets, or nil if there are none.
 func backupTargetsTable(r *api.ListBackupTargetsResponse, q url.Values) *tree.Element {

@@ -5,7 +5,8 @@ import (
 	"sync"
 	"time"
 
-	"connectrpc.com/connect"
+	"orch/cmd/internal/clients"
+	"orch/internal/wake"
 )
 
 // A view is rendered about once a second. These types keep what is too expensive to ask for that often.
@@ -30,15 +31,13 @@ type recent[T any] struct {
 }
 
 // refresh repeats the call if its result is older than life, or if the key has changed.
-func (r *recent[T]) refresh(
-	ctx context.Context, key string, life time.Duration, call func(context.Context) (*connect.Response[T], error),
-) {
+func (r *recent[T]) refresh(ctx context.Context, key string, life time.Duration, call clients.Bound[T]) {
 	if key == r.key && time.Since(r.at) < life {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, recentTimeout)
 	defer cancel()
-	r.response, r.err = answer(call(ctx))
+	r.response, r.err = call(ctx)
 	r.at, r.key = time.Now(), key
 }
 
@@ -53,9 +52,7 @@ type polled[T any] struct {
 
 // get returns the newest result, or two nils if there is none yet, and repeats the request in the background if that
 // is older than every. Only the first call waits, for patience at most. The request ends with the page.
-func (p *polled[T]) get(
-	ctx context.Context, every, patience time.Duration, fetch func(context.Context) (*T, error),
-) (*T, error) {
+func (p *polled[T]) get(ctx context.Context, every, patience time.Duration, fetch clients.Bound[T]) (*T, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.err != nil {
@@ -100,9 +97,7 @@ type followed[T any] struct {
 }
 
 // get returns the newest message of a stream, or nil, and opens the stream if necessary. It ends with the page.
-func (f *followed[T]) get(
-	ctx context.Context, id string, open func(context.Context) (*connect.ServerStreamForClient[T], error),
-) *T {
+func (f *followed[T]) get(ctx context.Context, id string, open clients.Stream[T]) *T {
 	ctx = pageContext(ctx)
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -127,10 +122,8 @@ func (f *followed[T]) get(
 			}
 			return stream.Err()
 		})
-		select { // until the lists have caught up, the last message stays, and the stream isn't opened again
-		case <-ctx.Done():
-		case <-time.After(pollRetry):
-		}
+		// Until the lists have caught up, the last message stays, and the stream isn't opened again.
+		wake.Sleep(ctx, pollRetry)
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		delete(f.newest, id)

@@ -5,8 +5,6 @@ import (
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
-
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/term"
 	"orch/engine/api"
@@ -42,7 +40,7 @@ func (s *clusterState) warning() string {
 
 // nodeHistoryRequest returns a request for the last hour of the nodes. The API can't leave out the histories of all
 // tasks, which are large, so it selects the smallest service.
-func (s *clusterState) nodeHistoryRequest() *connect.Request[api.GetUsageRequest] {
+func (s *clusterState) nodeHistoryRequest() *api.GetUsageRequest {
 	request := &api.GetUsageRequest{History: true}
 	var smallest *api.ServiceStatus
 	for _, st := range s.stacks {
@@ -52,17 +50,12 @@ func (s *clusterState) nodeHistoryRequest() *connect.Request[api.GetUsageRequest
 			}
 		}
 	}
-	return connect.NewRequest(request)
+	return request
 }
 
 // stack returns the status of a stack, or nil.
 func (s *clusterState) stack(name string) *api.StackStatus {
-	for _, st := range s.stacks {
-		if st.Stack == name {
-			return st
-		}
-	}
-	return nil
+	return cli.First(s.stacks, func(st *api.StackStatus) bool { return st.Stack == name })
 }
 
 // service returns the status of a service, or nil.
@@ -71,12 +64,7 @@ func (s *clusterState) service(id string) *api.ServiceStatus {
 		return s.services[id]
 	}
 	stack, name := spec.SplitServiceID(id)
-	for _, svc := range s.stack(stack).GetServices() {
-		if svc.Name == name {
-			return svc
-		}
-	}
-	return nil
+	return cli.First(s.stack(stack).GetServices(), func(svc *api.ServiceStatus) bool { return svc.Name == name })
 }
 
 // indexServices makes service fast enough to be called for each task.
@@ -91,20 +79,12 @@ func (s *clusterState) indexServices() {
 
 // nodeNamed returns a node, or nil.
 func (s *clusterState) nodeNamed(name string) *api.Node {
-	for _, n := range s.nodes.Nodes {
-		if n.Name == name {
-			return n
-		}
-	}
-	return nil
+	return cli.First(s.nodes.Nodes, func(n *api.Node) bool { return n.Name == name })
 }
 
 // nodeWithID returns a node, or nil.
 func (s *clusterState) nodeWithID(id string) *api.Node {
-	if i := slices.IndexFunc(s.nodes.GetNodes(), func(n *api.Node) bool { return n.Id == id }); i >= 0 {
-		return s.nodes.Nodes[i]
-	}
-	return nil
+	return cli.First(s.nodes.GetNodes(), func(n *api.Node) bool { return n.Id == id })
 }
 
 // sortedNodes returns the nodes, sorted by name.

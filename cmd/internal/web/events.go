@@ -199,8 +199,7 @@ func (s *clusterState) eventSubject(e *api.Event) cell {
 		e.Task != "" && e.Type == "task.failed" && s.stack(e.Stack) != nil: // its log outlives it
 		return linked("task", e.Task, true)
 	case e.Task != "":
-		_, name := spec.SplitServiceID(e.Task)
-		return cell{Links: []link{service, {Text: name}}}
+		return cell{Links: []link{service, {Text: taskName(e.Task)}}}
 	case e.Service != "":
 		return cell{Links: []link{service}}
 	case e.Stack != "":
@@ -208,7 +207,5 @@ func (s *clusterState) eventSubject(e *api.Event) cell {
 		c.Note = e.Volume
 		return c
 	}
-	return linked("node", cmp.Or(e.Node, "cluster"), slices.ContainsFunc(s.nodes.Nodes, func(n *api.Node) bool {
-		return n.Name == e.Node
-	}))
+	return linked("node", cmp.Or(e.Node, "cluster"), s.nodeNamed(e.Node) != nil)
 }

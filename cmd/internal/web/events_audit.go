@@ -10,6 +10,7 @@ import (
 
 	"connectrpc.com/connect"
 
+	"orch/cmd/internal/clients"
 	"orch/cmd/internal/web/tree"
 	"orch/engine/api"
 )
@@ -29,7 +30,7 @@ func (s *session) audit(q url.Values) content {
 			return nil, connect.NewError(connect.CodePermissionDenied, errors.New("only admins may read the audit log"))
 		}
 		if before == 0 || entries == nil {
-			r, err := answer(s.client.Audit(ctx, connect.NewRequest(request)))
+			r, err := clients.Call(ctx, s.client.Audit, request)
 			if err != nil {
 				return nil, err
 			}

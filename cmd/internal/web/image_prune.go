@@ -9,8 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"connectrpc.com/connect"
-
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/render"
 	"orch/cmd/internal/web/tree"
@@ -53,7 +51,7 @@ func (s *session) prunePlan(q url.Values) content {
 }
 
 func planPrune(ctx context.Context, c clients.Cluster) (*api.ImagePrune, error) {
-	r, err := answer(c.PlanImagePrune(ctx, connect.NewRequest(&api.PlanImagePruneRequest{})))
+	r, err := clients.Call(ctx, c.PlanImagePrune, &api.PlanImagePruneRequest{})
 	if err != nil {
 		return nil, err
 	}
@@ -98,7 +96,7 @@ func pruneImages(ctx context.Context, c clients.Cluster, f url.Values) (string, 
 	if pruneDigest(plan) != f.Get("plan") {
 		return "", errPlanChanged
 	}
-	r, err := answer(c.PruneImages(ctx, connect.NewRequest(&api.PruneImagesRequest{Prune: plan})))
+	r, err := clients.Call(ctx, c.PruneImages, &api.PruneImagesRequest{Prune: plan})
 	if err != nil {
 		return "", err
 	}

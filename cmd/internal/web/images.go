@@ -10,9 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
-
 	"orch/cmd/internal/cli"
+	"orch/cmd/internal/clients"
 	"orch/cmd/internal/render"
 	"orch/cmd/internal/web/tree"
 	"orch/engine/api"
@@ -32,9 +31,7 @@ func (s *session) images(q url.Values) content {
 		return s.prunePlan(q)
 	}
 	var listed polled[api.ListImagesResponse]
-	list := func(ctx context.Context) (*api.ListImagesResponse, error) {
-		return answer(s.client.ListImages(ctx, connect.NewRequest(&api.ListImagesRequest{})))
-	}
+	list := clients.Bind(s.client.ListImages, &api.ListImagesRequest{})
 	return func(ctx context.Context, cs *clusterState) (*tree.Element, error) {
 		r, err := listed.get(ctx, imagesEvery, firstPatience, list)
 		head := heading{Title: "Images"}

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"orch/cmd/internal/cli"
+	"orch/cmd/internal/clients"
 	"orch/cmd/internal/render"
 	"orch/cmd/internal/web/tree"
 	"orch/engine/api"
@@ -21,7 +22,7 @@ import (
 func (s *session) job(id string, q url.Values) content {
 	path := pathOf("job", id)
 	return func(ctx context.Context, cs *clusterState) (*tree.Element, error) {
-		r, err := answer(s.client.ListJobs(ctx, connect.NewRequest(&api.ListJobsRequest{Job: id})))
+		r, err := clients.Call(ctx, s.client.ListJobs, &api.ListJobsRequest{Job: id})
 		if err != nil {
 			return nil, err
 		}

@@ -5,26 +5,24 @@ import (
 	"fmt"
 	"net/url"
 
-	"connectrpc.com/connect"
-
 	"orch/cmd/internal/clients"
 	"orch/engine/api"
 )
 
 var jobActions = map[string]action{
 	"run-job": func(ctx context.Context, c clients.Cluster, f url.Values) (string, error) {
-		r, err := answer(c.RunJob(ctx, connect.NewRequest(&api.RunJobRequest{Job: f.Get("job")})))
+		r, err := clients.Call(ctx, c.RunJob, &api.RunJobRequest{Job: f.Get("job")})
 		return fmt.Sprintf("Started run %d of %s.", r.GetNumber(), f.Get("job")), err
 	},
 	"cancel-job": func(ctx context.Context, c clients.Cluster, f url.Values) (string, error) {
-		listed, err := answer(c.ListJobs(ctx, connect.NewRequest(&api.ListJobsRequest{Job: f.Get("job")})))
+		listed, err := clients.Call(ctx, c.ListJobs, &api.ListJobsRequest{Job: f.Get("job")})
 		if err != nil {
 			return "", err
 		}
 		if len(listed.Jobs) == 0 || fmt.Sprint(listed.Jobs[0].Active.GetNumber()) != f.Get("run") {
 			return "", fmt.Errorf("nothing was cancelled: run %s of %s has already ended", f.Get("run"), f.Get("job"))
 		}
-		r, err := answer(c.CancelJob(ctx, connect.NewRequest(&api.CancelJobRequest{Job: f.Get("job")})))
+		r, err := clients.Call(ctx, c.CancelJob, &api.CancelJobRequest{Job: f.Get("job")})
 		return fmt.Sprintf("Cancelled run %d of %s.", r.GetNumber(), f.Get("job")), err
 	},
 }

@@ -6,8 +6,7 @@ import (
 	"fmt"
 	"net/url"
 
-	"connectrpc.com/connect"
-
+	"orch/cmd/internal/clients"
 	"orch/cmd/internal/render"
 	"orch/cmd/internal/web/tree"
 	"orch/engine/api"
@@ -20,7 +19,7 @@ const listedJobs = 100
 // jobs is the view of all jobs.
 func (s *session) jobs(q url.Values) content {
 	return func(ctx context.Context, cs *clusterState) (*tree.Element, error) {
-		r, err := answer(s.client.ListJobs(ctx, connect.NewRequest(&api.ListJobsRequest{})))
+		r, err := clients.Call(ctx, s.client.ListJobs, &api.ListJobsRequest{})
 		if err != nil {
 			return nil, err
 		}

@@ -32,10 +32,7 @@ const (
 type listedVolumes = recent[api.ListVolumesResponse]
 
 func (s *session) loadVolumes(ctx context.Context, volumes *listedVolumes, request *api.ListVolumesRequest) {
-	call := func(ctx context.Context) (*connect.Response[api.ListVolumesResponse], error) {
-		return s.client.ListVolumes(ctx, connect.NewRequest(request))
-	}
-	volumes.refresh(ctx, "", volumesLife, call)
+	volumes.refresh(ctx, "", volumesLife, clients.Bind(s.client.ListVolumes, request))
 }
 
 // node is the view of one node.
@@ -49,10 +46,7 @@ func (s *session) node(name string, q url.Values) content {
 		}
 		s.loadVolumes(ctx, volumes, &api.ListVolumesRequest{Node: name})
 		if n.Status == api.NodeUp {
-			call := func(ctx context.Context) (*connect.Response[api.GetUsageResponse], error) {
-				return s.client.GetUsage(ctx, cs.nodeHistoryRequest())
-			}
-			history.refresh(ctx, "", historyEvery, call)
+			history.refresh(ctx, "", historyEvery, clients.Bind(s.client.GetUsage, cs.nodeHistoryRequest()))
 		}
 		tasks := cs.tasksOf(func(t *api.Task) bool { return t.NodeId == n.Id })
 		h := heading{Title: n.Name, State: cs.nodeState(n), Facts: cs.nodeFacts(n)}

@@ -7,8 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"connectrpc.com/connect"
-
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
 	"orch/engine/api"
@@ -24,7 +22,7 @@ var nodeActions = map[string]action{
 func setAvailability(availability, done string) action {
 	return func(ctx context.Context, c clients.Cluster, f url.Values) (string, error) {
 		request := &api.UpdateNodeRequest{Node: f.Get("node"), Availability: availability}
-		_, err := c.UpdateNode(ctx, connect.NewRequest(request))
+		_, err := clients.Call(ctx, c.UpdateNode, request)
 		return fmt.Sprintf(done, f.Get("node")), err
 	}
 }

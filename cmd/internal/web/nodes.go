@@ -74,12 +74,8 @@ func (s *clusterState) nodeState(n *api.Node) badge {
 	case n.Availability != api.NodeDrain:
 		return badgeOf(n.Status)
 	}
-	for _, t := range s.tasks.Tasks {
-		if t.NodeId == n.Id {
-			return badge{"draining", busy}
-		}
-	}
-	if len(drain.Sleepers(s.stacks, n.Name)) > 0 {
+	isHere := func(t *api.Task) bool { return t.NodeId == n.Id }
+	if slices.ContainsFunc(s.tasks.Tasks, isHere) || len(drain.Sleepers(s.stacks, n.Name)) > 0 {
 		return badge{"draining", busy}
 	}
 	return badge{"drained", idle}

@@ -59,9 +59,10 @@ func (c *adminCluster) UpdateNode(
 func TestNodeViews(t *testing.T) {
 	b := overviewBrowser(t, newAdminCluster())
 	for path, all := range map[string][]string{
-		"/nodes":   {"4 CPUs", "activate-node", "1 task will move to other nodes: shop/web.1.", "volumes: shop/data"},
+		"/nodes": {"4 CPUs", "activate-node", "1 task will move to other nodes: shop/web.1.", "volumes: shop/data",
+			"&lt;script"},
 		"/node/n1": {"disk=&lt;script", "/what-if?node=n1", "/volume/shop/data", "web.1%231", "% of 2 CPUs"},
-		"/node/n3": {"It has been down", "&lt;script", "No tasks run here"},
+		"/node/n3": {"It has been down", "it stopped sending heartbeats", "No tasks run here"},
 	} {
 		_, text := b.get(path)
 		require.NotContains(t, text, "<script>a")

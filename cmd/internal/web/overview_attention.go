@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/web/tree"
 	"orch/engine/api"
@@ -152,10 +153,7 @@ func byCause(findings []problem.Finding) (all [][]problem.Finding) {
 
 // about names the subjects of a group of findings, as in "node n1" or "engines n1 and n2".
 func about(same []problem.Finding) string {
-	var names []string
-	for _, f := range same {
-		names = append(names, f.Subject.ID)
-	}
+	names := cli.Texts(same, func(f problem.Finding) string { return f.Subject.ID })
 	if names = slices.Compact(names); len(names) == 1 {
 		return same[0].About
 	}

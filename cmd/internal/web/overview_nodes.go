@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -99,9 +100,7 @@ func (s *clusterState) tileGroups(node, address string, tasks []*api.Task) (item
 		}))
 	}
 	if rest > 0 {
-		if address == "" {
-			address = stacksSection.Address
-		}
+		address = cmp.Or(address, stacksSection.Address)
 		items = append(items, element("group:"+node, "tile", tile{
 			Address: address, Name: fmt.Sprintf("%d more", rest), State: badge{"tasks", idle},
 		}))

@@ -7,8 +7,6 @@ import (
 	"net/url"
 	"slices"
 
-	"connectrpc.com/connect"
-
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
 	"orch/engine/api"
@@ -74,7 +72,7 @@ func remedyButton(f problem.Finding) button {
 // remedyActions are the remedies that no other view offers.
 var remedyActions = map[string]action{
 	"rebalance": func(ctx context.Context, c clients.Cluster, f url.Values) (string, error) {
-		r, err := answer(c.Rebalance(ctx, connect.NewRequest(&api.RebalanceRequest{Stack: f.Get("stack")})))
+		r, err := clients.Call(ctx, c.Rebalance, &api.RebalanceRequest{Stack: f.Get("stack")})
 		text := "There is nothing to move."
 		if n := len(r.GetMoves()); n > 0 {
 			text = "Moving " + cli.Counted(n, "task") + "."
@@ -85,7 +83,7 @@ var remedyActions = map[string]action{
 		return text, err
 	},
 	"test-webhook": func(ctx context.Context, c clients.Cluster, f url.Values) (string, error) {
-		_, err := c.TestWebhook(ctx, connect.NewRequest(&api.TestWebhookRequest{Name: f.Get("name")}))
+		_, err := clients.Call(ctx, c.TestWebhook, &api.TestWebhookRequest{Name: f.Get("name")})
 		return "Webhook " + f.Get("name") + " accepted the test.", err
 	},
 }

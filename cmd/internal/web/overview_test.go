@@ -13,6 +13,7 @@ import (
 
 	"connectrpc.com/connect"
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/cmd/internal/clients"
 	"orch/engine/api"
@@ -89,7 +90,10 @@ func TestOverviewAttention(t *testing.T) {
 	}
 	down := problem.NodeDown(&api.Node{Name: evil}, time.Now())
 	down.Consequences = late(5)
-	kill := func(s *clusterState) { s.nodes.Nodes[0].Status, s.nodes.Nodes[0].StatusReason = api.NodeDown, "lately" }
+	kill := func(s *clusterState) {
+		s.nodes.Nodes[0].Status = api.NodeDown
+		s.nodes.Nodes[0].StatusSince = timestamppb.New(time.Now().Add(-7 * time.Hour))
+	}
 	gone := problem.Subject{Kind: problem.KindStack, ID: "gone"}
 	for name, c := range map[string]struct {
 		spoil      func(*clusterState)
@@ -107,8 +111,8 @@ func TestOverviewAttention(t *testing.T) {
 		"no leader": {
 			spoil: func(s *clusterState) { s.info.Leader = "" }, has: "no leader", lacks: "Nothing needs you",
 		},
-		"down since":   {spoil: kill, has: "lately", lacks: "Nothing needs you"},
-		"down once":    {spoil: kill, findings: []problem.Finding{down}, has: "Show all 5", lacks: "lately"},
+		"down since":   {spoil: kill, has: "down for 7h", lacks: "Nothing needs you"},
+		"down once":    {spoil: kill, findings: []problem.Finding{down}, has: "Show all 5", lacks: "down for 7h"},
 		"consequences": {findings: []problem.Finding{down}, isFull: true, has: `value="shop/v4"`, lacks: "Show all"},
 		"starting":     {findings: []problem.Finding{{Severity: problem.Transient}}, lacks: "notice"},
 		"critical":     {findings: []problem.Finding{{Severity: problem.Critical}}, has: "notice bad", lacks: "warn"},

@@ -52,11 +52,7 @@ func paged[T any](all []T, size int, q url.Values, key string) ([]T, pager) {
 // pagedTable returns a table with a row for each entry on the current page. Its id is the parameter for the page.
 func pagedTable[T any](t table, id string, all []T, q url.Values, rowOf func(T) row) *tree.Element {
 	shown, pages := paged(all, rowsPerPage, q, id)
-	rows := make([]row, len(shown))
-	for i, entry := range shown {
-		rows[i] = rowOf(entry)
-	}
-	e := t.element(id, rows)
+	e := t.element(id, mapped(shown, rowOf))
 	if p := pages.element("pages:" + id); p != nil {
 		e.Items = append(e.Items, p)
 	}

@@ -165,3 +165,12 @@ func (b bar) share() float64 {
 
 // chartOf returns a chart as a card. Its series have the classes "old" and "new" for versions, or none.
 func chartOf(id string, s chart.Spec) *tree.Element { return element(id, "chart", chart.Draw(s)) }
+
+// mapped returns what f makes of each entry.
+func mapped[T, R any](all []T, f func(T) R) []R {
+	made := make([]R, len(all))
+	for i, entry := range all {
+		made[i] = f(entry)
+	}
+	return made
+}

@@ -28,7 +28,7 @@ func signalRollout(ctx context.Context, c clients.Cluster, f url.Values) (string
 			return "", fmt.Errorf("nothing was sent: the rollout of %s has left the step that the page showed", service)
 		}
 	}
-	_, err := c.SignalRollout(ctx, connect.NewRequest(&api.SignalRolloutRequest{Service: service, Signal: signal}))
+	_, err := clients.Call(ctx, c.SignalRollout, &api.SignalRolloutRequest{Service: service, Signal: signal})
 	return fmt.Sprintf("The rollout of %s received the signal %q.", service, signal), err
 }
 

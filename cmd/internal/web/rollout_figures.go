@@ -5,8 +5,6 @@ import (
 	"maps"
 	"slices"
 
-	"connectrpc.com/connect"
-
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/load"
 	"orch/cmd/internal/web/chart"
@@ -78,8 +76,7 @@ func (t canaryTraffic) compare(ctx context.Context, c clients.Cluster, r *api.Ro
 	if len(t) > shownNotices {
 		patience = 0
 	}
-	usage, err := t[id].get(ctx, historyEvery, patience, func(ctx context.Context) (*api.GetUsageResponse, error) {
-		return answer(c.GetUsage(ctx, connect.NewRequest(&api.GetUsageRequest{Service: id, History: true})))
-	})
+	request := &api.GetUsageRequest{Service: id, History: true}
+	usage, err := t[id].get(ctx, historyEvery, patience, clients.Bind(c.GetUsage, request))
 	return compareVersions(r, usage, err)
 }

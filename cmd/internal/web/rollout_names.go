@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"orch/cmd/internal/cli"
 	"orch/cmd/internal/render"
 	"orch/engine/api"
 	"orch/engine/spec"
@@ -46,10 +47,7 @@ func rolloutChange(r *api.Rollout) string {
 	if names := versionNamesOf(r); names.areImages {
 		return names.old + " → " + names.new
 	}
-	var paths []string
-	for _, c := range taskChanges(r) {
-		paths = append(paths, c.Path)
-	}
+	paths := cli.Texts(taskChanges(r), (*api.FieldChange).GetPath)
 	switch {
 	case len(paths) == 0:
 		return fmt.Sprintf("Release %d", r.Release)

@@ -6,8 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"connectrpc.com/connect"
-
 	"orch/cmd/internal/clients"
 	"orch/engine/api"
 )
@@ -35,9 +33,9 @@ func (p *rolloutPreview) update(ctx context.Context, c clients.Cluster, r *api.R
 		life = previewEvery
 	}
 	course := fmt.Sprint(r.Id, " ", r.Generation, " ", r.Outcome)
-	p.refresh(ctx, course, life, func(ctx context.Context) (*connect.Response[api.PreviewRolloutResponse], error) {
+	p.refresh(ctx, course, life, func(ctx context.Context) (*api.PreviewRolloutResponse, error) {
 		p.past = len(r.Journal)
-		return c.PreviewRollout(ctx, connect.NewRequest(&api.PreviewRolloutRequest{Service: r.ServiceId}))
+		return clients.Call(ctx, c.PreviewRollout, &api.PreviewRolloutRequest{Service: r.ServiceId})
 	})
 }
 

@@ -78,7 +78,7 @@ func rolloutBundle(ctx context.Context, c clients.Cluster, r *api.Rollout) (*api
 	stack, _ := spec.SplitServiceID(r.ServiceId)
 	for release := r.Release; release > 0; release-- {
 		request := &api.GetPlaybookRequest{Stack: stack, Release: release}
-		playbook, err := answer(c.GetPlaybook(ctx, connect.NewRequest(request)))
+		playbook, err := clients.Call(ctx, c.GetPlaybook, request)
 		if err != nil || playbook.Bundle.GetHash() == r.BundleHash {
 			return playbook.GetBundle(), err
 		}

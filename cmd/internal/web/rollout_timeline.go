@@ -51,13 +51,9 @@ func foldedSteps(steps []rolloutStep) *tree.Element {
 	if last := steps[len(steps)-1]; last.State == stepComing {
 		id, noun = "fold:coming", "more step"
 	}
-	items := make([]*tree.Element, len(steps))
-	for i, s := range steps {
-		items[i] = s.element()
-	}
 	return element(id, "rollout-fold", nil,
 		element(id+":summary", "rollout-summary", cli.Counted(len(steps), noun)),
-		element(id+":steps", "rollout-steps", nil, items...))
+		element(id+":steps", "rollout-steps", nil, mapped(steps, rolloutStep.element)...))
 }
 
 // rolloutRemark returns a line of small print, or nil if text is empty.

@@ -7,8 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
-
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/render"
 	"orch/cmd/internal/web/tree"
@@ -19,7 +17,7 @@ import (
 // routes is the view of all hostnames and their certificates.
 func (s *session) routes(q url.Values) content {
 	return func(ctx context.Context, cs *clusterState) (*tree.Element, error) {
-		r, err := answer(s.client.ListRoutes(ctx, connect.NewRequest(&api.ListRoutesRequest{})))
+		r, err := clients.Call(ctx, s.client.ListRoutes, &api.ListRoutesRequest{})
 		if err != nil {
 			return nil, err
 		}
@@ -153,18 +151,18 @@ func routeButtons(r *api.RouteStatus, stacks []string) (all []button) {
 
 var routeActions = map[string]action{
 	"retry-route": func(ctx context.Context, c clients.Cluster, f url.Values) (string, error) {
-		_, err := c.RetryRoute(ctx, connect.NewRequest(&api.RetryRouteRequest{Host: f.Get("host")}))
+		_, err := clients.Call(ctx, c.RetryRoute, &api.RetryRouteRequest{Host: f.Get("host")})
 		return fmt.Sprintf("Requesting the certificate for %s again.", f.Get("host")), err
 	},
 	"start-maintenance": func(ctx context.Context, c clients.Cluster, f url.Values) (string, error) {
-		_, err := c.SetMaintenance(ctx, connect.NewRequest(&api.SetMaintenanceRequest{
+		_, err := clients.Call(ctx, c.SetMaintenance, &api.SetMaintenanceRequest{
 			Host: f.Get("host"), On: true, Message: f.Get("message"),
 			Allow: strings.Fields(strings.ReplaceAll(f.Get("allow"), ",", " ")),
-		}))
+		})
 		return f.Get("host") + " is in maintenance.", err
 	},
 	"end-maintenance": func(ctx context.Context, c clients.Cluster, f url.Values) (string, error) {
-		_, err := c.SetMaintenance(ctx, connect.NewRequest(&api.SetMaintenanceRequest{Host: f.Get("host")}))
+		_, err := clients.Call(ctx, c.SetMaintenance, &api.SetMaintenanceRequest{Host: f.Get("host")})
 		return fmt.Sprintf("The maintenance of %s has ended.", f.Get("host")), err
 	},
 }

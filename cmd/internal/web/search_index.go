@@ -11,8 +11,6 @@ import (
 	"sync"
 	"time"
 
-	"connectrpc.com/connect"
-
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
 	"orch/engine/api"
@@ -149,7 +147,7 @@ func (l *searchLists) load(ctx context.Context, client clients.Cluster) (entries
 }
 
 func routeEntries(ctx context.Context, client clients.Cluster) (all []searchEntry, err error) {
-	r, err := answer(client.ListRoutes(ctx, connect.NewRequest(&api.ListRoutesRequest{})))
+	r, err := clients.Call(ctx, client.ListRoutes, &api.ListRoutesRequest{})
 	for _, route := range r.GetRoutes() {
 		name := strings.TrimSuffix(route.Host+route.Path, "/")
 		all = append(all, searchEntry{Kind: "route", Name: name, Address: routesSection.Address})
@@ -158,7 +156,7 @@ func routeEntries(ctx context.Context, client clients.Cluster) (all []searchEntr
 }
 
 func secretEntries(ctx context.Context, client clients.Cluster) (all []searchEntry, err error) {
-	r, err := answer(client.ListSecrets(ctx, connect.NewRequest(&api.ListSecretsRequest{})))
+	r, err := clients.Call(ctx, client.ListSecrets, &api.ListSecretsRequest{})
 	for _, v := range r.GetSecrets() {
 		name := path.Join(v.Stack, v.Name)
 		row := url.URL{Path: secretsSection.Address, Fragment: "secrets:" + name}
@@ -169,7 +167,7 @@ func secretEntries(ctx context.Context, client clients.Cluster) (all []searchEnt
 }
 
 func volumeEntries(ctx context.Context, client clients.Cluster) (all []searchEntry, err error) {
-	r, err := answer(client.ListVolumes(ctx, connect.NewRequest(&api.ListVolumesRequest{})))
+	r, err := clients.Call(ctx, client.ListVolumes, &api.ListVolumesRequest{})
 	for _, v := range r.GetVolumes() {
 		all = append(all, searchEntry{Kind: "volume", Name: v.Id, Address: pathOf("volume", v.Id)})
 	}

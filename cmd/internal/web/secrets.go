@@ -8,8 +8,7 @@ import (
 	"path"
 	"slices"
 
-	"connectrpc.com/connect"
-
+	"orch/cmd/internal/clients"
 	"orch/cmd/internal/web/tree"
 	"orch/engine/api"
 )
@@ -17,7 +16,7 @@ import (
 // secrets is the view of the secrets and their users. It shows neither values nor digests.
 func (s *session) secrets(q url.Values) content {
 	return func(ctx context.Context, cs *clusterState) (*tree.Element, error) {
-		r, err := answer(s.client.ListSecrets(ctx, connect.NewRequest(&api.ListSecretsRequest{})))
+		r, err := clients.Call(ctx, s.client.ListSecrets, &api.ListSecretsRequest{})
 		if err != nil {
 			return nil, err
 		}
@@ -30,10 +29,7 @@ func (s *session) secrets(q url.Values) content {
 			values[name] = append(values[name], v)
 		}
 		ids, pages := paged(slices.Sorted(maps.Keys(values)), rowsPerPage, q, "page")
-		var rows []row
-		for _, id := range ids {
-			rows = append(rows, row{id, cs.secretCells(values[id])})
-		}
+		rows := mapped(ids, func(id string) row { return row{id, cs.secretCells(values[id])} })
 		head := heading{Title: "Secrets", Text: "Values are stored encrypted, and are never shown here."}
 		list := table{Columns: []string{"Secret", "Stack", "Changed", "Used by"}, Empty: empty{
 			Title: "No secrets yet", Text: "Declare one in a playbook with `secret()`, or create one for all stacks.",

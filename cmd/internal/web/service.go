@@ -84,13 +84,8 @@ func serviceHeading(cs *clusterState, id string, tasks []*api.Task, details serv
 		h.Facts = append(h.Facts, fact{"Ready", cell{Text: fmt.Sprintf("%d of %d", svc.Ready, svc.Want)}})
 	}
 	h.Facts = append(h.Facts, serviceImageFacts(svc, tasks, cs.tasks.Images)...)
-	var urls, ports []link
-	for _, u := range svc.Urls {
-		urls = append(urls, urlLink(u))
-	}
-	for _, p := range svc.Ports {
-		ports = append(ports, link{Text: fmt.Sprintf("%d/%s", p.Publish, p.Protocol)})
-	}
+	urls := mapped(svc.Urls, urlLink)
+	ports := mapped(publishedPorts(svc), func(port string) link { return link{Text: port} })
 	h.Facts = append(h.Facts,
 		fact{cli.Plural(len(urls), "URL"), cell{Links: urls}}, fact{cli.Plural(len(ports), "Port"), cell{Links: ports}})
 	if r := svc.Rollout; r != nil {
@@ -152,4 +147,8 @@ func serviceButtons(id string, svc *api.ServiceStatus) (all []button) {
 		Text:    []string{"All of its tasks will be replaced, following the service's update policy."},
 		Confirm: "Restart the service",
 	}})
+}
+
+func publishedPorts(svc *api.ServiceStatus) []string {
+	return mapped(svc.Ports, func(p *api.PortSpec) string { return fmt.Sprintf("%d/%s", p.Publish, p.Protocol) })
 }

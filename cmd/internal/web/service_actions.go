@@ -6,8 +6,6 @@ import (
 	"net/url"
 	"strconv"
 
-	"connectrpc.com/connect"
-
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
 	"orch/engine/api"
@@ -17,14 +15,14 @@ var serviceActions = map[string]action{
 	"rollback-service": rollBackService,
 	"restart": func(ctx context.Context, c clients.Cluster, f url.Values) (string, error) {
 		request := &api.RestartServiceRequest{Service: f.Get("service")}
-		r, err := answer(c.RestartService(ctx, connect.NewRequest(request)))
+		r, err := clients.Call(ctx, c.RestartService, request)
 		return "All tasks of " + request.Service + " are being replaced.", orWarnings(r, err)
 	},
 	"scale": scaleAction("Scaling %s to %s."),
 	"pin":   scaleAction("Pinned %s at %s until you resume autoscaling."),
 	"unpin": func(ctx context.Context, c clients.Cluster, f url.Values) (string, error) {
 		request := &api.ScaleServiceRequest{Service: f.Get("service"), Auto: true}
-		r, err := answer(c.ScaleService(ctx, connect.NewRequest(request)))
+		r, err := clients.Call(ctx, c.ScaleService, request)
 		if !r.GetChanged() {
 			return "Nothing changed: " + request.Service + " already scales automatically.", err
 		}
@@ -40,7 +38,7 @@ func scaleAction(success string) action {
 			return "", fmt.Errorf("%q is not a number", f.Get("replicas"))
 		}
 		request := &api.ScaleServiceRequest{Service: f.Get("service"), Replicas: int32(n)}
-		r, err := answer(c.ScaleService(ctx, connect.NewRequest(request)))
+		r, err := clients.Call(ctx, c.ScaleService, request)
 		format := success
 		if !r.GetChanged() {
 			format = "Nothing changed: %s is already set to %s."

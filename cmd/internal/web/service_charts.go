@@ -8,8 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
-
+	"orch/cmd/internal/clients"
 	"orch/cmd/internal/load"
 	"orch/cmd/internal/web/chart"
 	"orch/cmd/internal/web/tree"
@@ -18,9 +17,7 @@ import (
 
 // loadServiceUsage refreshes the last hour of a service and its tasks.
 func (s *session) loadServiceUsage(ctx context.Context, usage *recent[api.GetUsageResponse], id string) {
-	call := func(ctx context.Context) (*connect.Response[api.GetUsageResponse], error) {
-		return s.client.GetUsage(ctx, connect.NewRequest(&api.GetUsageRequest{Service: id, History: true}))
-	}
+	call := clients.Bind(s.client.GetUsage, &api.GetUsageRequest{Service: id, History: true})
 	usage.refresh(ctx, id, historyEvery, call)
 }
 

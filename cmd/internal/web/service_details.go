@@ -9,8 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
-
+	"orch/cmd/internal/clients"
 	"orch/cmd/internal/web/tree"
 	"orch/engine/api"
 	"orch/engine/spec"
@@ -23,9 +22,7 @@ const detailsLife = 15 * time.Second
 type serviceDetails = recent[api.InspectServiceResponse]
 
 func (s *session) loadDetails(ctx context.Context, details *serviceDetails, cs *clusterState, id string) {
-	call := func(ctx context.Context) (*connect.Response[api.InspectServiceResponse], error) {
-		return s.client.InspectService(ctx, connect.NewRequest(&api.InspectServiceRequest{Service: id}))
-	}
+	call := clients.Bind(s.client.InspectService, &api.InspectServiceRequest{Service: id})
 	details.refresh(ctx, cs.revision(id), detailsLife, call)
 }
 

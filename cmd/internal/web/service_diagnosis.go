@@ -8,9 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
-
 	"orch/cmd/internal/cli"
+	"orch/cmd/internal/clients"
 	"orch/cmd/internal/render"
 	"orch/cmd/internal/web/tree"
 	"orch/engine/api"
@@ -25,9 +24,7 @@ const (
 
 // loadExplanation refreshes why a service or a task doesn't run; at once if its status, in any words, has changed.
 func (s *session) loadExplanation(ctx context.Context, e *recent[api.Explanation], id, status string) {
-	e.refresh(ctx, status, explanationLife, func(ctx context.Context) (*connect.Response[api.Explanation], error) {
-		return s.client.Explain(ctx, connect.NewRequest(&api.ExplainRequest{Id: id}))
-	})
+	e.refresh(ctx, status, explanationLife, clients.Bind(s.client.Explain, &api.ExplainRequest{Id: id}))
 }
 
 // serviceProblem returns the notice that says why a service isn't as it should be, or nil. While some tasks serve, it
@@ -75,11 +72,10 @@ func serviceProblem(svc *api.ServiceStatus, b badge, e *api.Explanation, hasRoll
 }
 
 // problemTexts returns what goes wrong although a service's tasks look healthy, each with its advice.
-func problemTexts(svc *api.ServiceStatus) (all []string) {
-	for _, p := range svc.Problems {
-		all = append(all, p.Text+". "+capitalized(p.Advice)+".")
-	}
-	return all
+func problemTexts(svc *api.ServiceStatus) []string {
+	return mapped(svc.Problems, func(p *api.ServiceProblem) string {
+		return p.Text + ". " + capitalized(p.Advice) + "."
+	})
 }
 
 // diagnosisFolds returns the details that end the page of a service or a task. Those without entries are nil.

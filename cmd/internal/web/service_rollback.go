@@ -38,10 +38,8 @@ func (p *serviceRollback) button(
 	if stack, _ := spec.SplitServiceID(id); !cs.may("rollback-service", stack) {
 		return nil, nil
 	}
-	life := p.life()
-	p.refresh(ctx, cs.revision(id), life, func(ctx context.Context) (*connect.Response[api.ApplyResponse], error) {
-		return c.RollbackService(ctx, connect.NewRequest(&api.RollbackServiceRequest{Service: id, Confirm: true}))
-	})
+	dryRun := clients.Bind(c.RollbackService, &api.RollbackServiceRequest{Service: id, Confirm: true})
+	p.refresh(ctx, cs.revision(id), p.life(), dryRun)
 	if p.isRefused() {
 		return nil, nil
 	} else if p.err != nil {
@@ -63,13 +61,13 @@ func (p *serviceRollback) button(
 func rollBackService(ctx context.Context, c clients.Cluster, f url.Values) (string, error) {
 	id := f.Get("service")
 	dryRun := &api.RollbackServiceRequest{Service: id, Confirm: true}
-	preview, err := answer(c.RollbackService(ctx, connect.NewRequest(dryRun)))
+	preview, err := clients.Call(ctx, c.RollbackService, dryRun)
 	if err != nil {
 		return "", err
 	}
 	if fmt.Sprint(preview.Repeats) != f.Get("release") {
 		return "", errPlanChanged
 	}
-	r, err := answer(c.RollbackService(ctx, connect.NewRequest(&api.RollbackServiceRequest{Service: id})))
+	r, err := clients.Call(ctx, c.RollbackService, &api.RollbackServiceRequest{Service: id})
 	return fmt.Sprintf("Rolling %s back to its version in release %d.", id, preview.Repeats), orWarnings(r, err)
 }

@@ -8,8 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"connectrpc.com/connect"
-
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/render"
@@ -31,10 +29,8 @@ func (s *serviceScaling) elements(
 	if svc.Autoscale == nil {
 		return nil
 	}
-	get := func(history bool) func(context.Context) (*connect.Response[api.GetScalingResponse], error) {
-		return func(ctx context.Context) (*connect.Response[api.GetScalingResponse], error) {
-			return c.GetScaling(ctx, connect.NewRequest(&api.GetScalingRequest{Service: id, History: history}))
-		}
+	get := func(history bool) clients.Bound[api.GetScalingResponse] {
+		return clients.Bind(c.GetScaling, &api.GetScalingRequest{Service: id, History: history})
 	}
 	s.now.refresh(ctx, fmt.Sprint(svc.State, svc.Want, svc.Pinned), api.LoadInterval, get(false))
 	if s.now.err != nil {
@@ -96,10 +92,9 @@ func loadCell(l *api.Load) cell {
 	if l == nil {
 		return cell{}
 	}
-	var values []string
-	for _, key := range slices.Sorted(maps.Keys(l.Values)) {
-		values = append(values, key+" = "+chart.Number.Format(l.Values[key]))
-	}
+	values := mapped(slices.Sorted(maps.Keys(l.Values)), func(key string) string {
+		return key + " = " + chart.Number.Format(l.Values[key])
+	})
 	return cell{Note: strings.Join(values, ", "), Text: fmt.Sprintf(
 		"%s requests/s over 6 seconds, %.0f in flight, %.0f queued, %s total CPU over a minute, %s ready",
 		chart.Number.Format(l.Requests), l.InFlight, l.Queue, chart.CPUs.Format(l.Cpus),

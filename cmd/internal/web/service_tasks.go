@@ -1,7 +1,6 @@
 package web
 
 import (
-	"fmt"
 	"net/url"
 	"slices"
 	"strings"
@@ -54,11 +53,7 @@ func taskList(
 			troubled = append(troubled, t)
 		}
 	}
-	tasks = append(troubled, ready...)
-	if len(tasks) > listedTasks && q.Get("tasks") != "all" {
-		c.More = link{fmt.Sprintf("Show all %d", len(tasks)), path + "?tasks=all"}
-		tasks = tasks[:listedTasks]
-	}
+	tasks, c.More = firstOf(append(troubled, ready...), listedTasks, q.Get("tasks") == "all", path+"?tasks=all")
 	memory := taskMemory(usage)
 	items := make([]*tree.Element, len(tasks))
 	for i, t := range tasks {

@@ -9,6 +9,7 @@ import (
 
 	"connectrpc.com/connect"
 
+	"orch/cmd/internal/clients"
 	"orch/cmd/internal/render"
 	"orch/cmd/internal/web/tree"
 	"orch/engine/api"
@@ -56,9 +57,7 @@ func (s *session) stack(name string) content {
 func stackHeading(cs *clusterState, st *api.StackStatus) heading {
 	var urls cell
 	for _, svc := range st.Services {
-		for _, u := range svc.Urls {
-			urls.Links = append(urls.Links, urlLink(u))
-		}
+		urls.Links = append(urls.Links, mapped(svc.Urls, urlLink)...)
 	}
 	if shown := 4; len(urls.Links) > shown {
 		urls.Links = append(urls.Links[:shown], link{fmt.Sprintf("%d more", len(urls.Links)-shown), "#routes"})
@@ -106,11 +105,7 @@ func stackServices(cs *clusterState, st *api.StackStatus) *tree.Element {
 				image.Note = fmt.Sprintf("%d of %d rolled back", svc.Updated, svc.Want)
 			}
 		}
-		var ports []string
-		for _, p := range svc.Ports {
-			ports = append(ports, fmt.Sprintf("%d/%s", p.Publish, p.Protocol))
-		}
-		name := cell{Text: svc.Name, Address: serviceAddress(st, svc), Note: strings.Join(ports, ", ")}
+		name := cell{Text: svc.Name, Address: serviceAddress(st, svc), Note: strings.Join(publishedPorts(svc), ", ")}
 		if svc.Mode == api.ModeJob {
 			jobs = append(jobs, row{svc.Name, []cell{name, state, {Note: "job"}, image}})
 		} else {
@@ -141,7 +136,7 @@ func (s *session) stackRoutes(ctx context.Context, cs *clusterState, st *api.Sta
 	if !slices.ContainsFunc(st.Services, func(svc *api.ServiceStatus) bool { return len(svc.Urls) > 0 }) {
 		return nil
 	}
-	r, err := answer(s.client.ListRoutes(ctx, connect.NewRequest(&api.ListRoutesRequest{})))
+	r, err := clients.Call(ctx, s.client.ListRoutes, &api.ListRoutesRequest{})
 	if err != nil {
 		return failedPart("routes", err)
 	}

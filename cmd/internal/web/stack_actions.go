@@ -7,8 +7,6 @@ import (
 	"strconv"
 	"strings"
 
-	"connectrpc.com/connect"
-
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/render"
 	"orch/engine/api"
@@ -22,7 +20,7 @@ var stackActions = map[string]action{
 			return "", err
 		}
 		request := &api.RollbackStackRequest{Stack: f.Get("stack"), Release: n}
-		r, err := answer(c.RollbackStack(ctx, connect.NewRequest(request)))
+		r, err := clients.Call(ctx, c.RollbackStack, request)
 		text := fmt.Sprintf("Rolling stack %s back to release %d, as release %d.", f.Get("stack"), n, r.GetRelease())
 		if !r.GetChanged() {
 			text = fmt.Sprintf("Nothing changed: stack %s already matches release %d.", f.Get("stack"), n)
@@ -33,7 +31,7 @@ var stackActions = map[string]action{
 
 func setStack(action, done string) action {
 	return func(ctx context.Context, c clients.Cluster, f url.Values) (string, error) {
-		_, err := c.SetStack(ctx, connect.NewRequest(&api.SetStackRequest{Name: f.Get("stack"), Action: action}))
+		_, err := clients.Call(ctx, c.SetStack, &api.SetStackRequest{Name: f.Get("stack"), Action: action})
 		return fmt.Sprintf(done, f.Get("stack")), err
 	}
 }

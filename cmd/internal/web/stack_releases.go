@@ -6,8 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"connectrpc.com/connect"
-
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/render"
@@ -38,7 +36,7 @@ func (c *stackReleases) refresh(ctx context.Context, client clients.Cluster, cs 
 	if version == c.version && cs.at.Sub(c.at) < releasesEvery {
 		return
 	}
-	r, err := answer(client.ListReleases(ctx, connect.NewRequest(&api.ListReleasesRequest{Stack: st.Stack})))
+	r, err := clients.Call(ctx, client.ListReleases, &api.ListReleasesRequest{Stack: st.Stack})
 	if err != nil {
 		c.list, c.version = failedPart("releases", err), ""
 		return
@@ -79,9 +77,8 @@ func (r *runningSource) cell(
 	ctx context.Context, c clients.Cluster, st *api.StackStatus, text func(*api.Source) string,
 ) cell {
 	key := fmt.Sprintln(st.Release, st.Outcome, st.Phase, st.Stopped, st.Ahead)
-	r.refresh(ctx, key, releasesEvery, func(ctx context.Context) (*connect.Response[api.Source], error) {
-		source, err := render.RunningSource(ctx, c, st)
-		return connect.NewResponse(source), err
+	r.refresh(ctx, key, releasesEvery, func(ctx context.Context) (*api.Source, error) {
+		return render.RunningSource(ctx, c, st)
 	})
 	if r.err != nil {
 		return cell{Text: "unavailable"}

@@ -30,7 +30,7 @@ func rollbackButton(ctx context.Context, c clients.Cluster, st *api.StackStatus,
 		text = append(text, "The stack is stopped. Rolling back starts it.")
 	}
 	dryRun := &api.RollbackStackRequest{Stack: r.Stack, Release: r.Number, Confirm: true}
-	preview, err := answer(c.RollbackStack(ctx, connect.NewRequest(dryRun)))
+	preview, err := clients.Call(ctx, c.RollbackStack, dryRun)
 	isServing := render.IsRestored(st) && r.Number == st.StableRelease && len(preview.GetChanges()) == 0
 	if isServing || connect.CodeOf(err) == connect.CodePermissionDenied {
 		return nil

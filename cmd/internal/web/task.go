@@ -10,6 +10,7 @@ import (
 
 	"connectrpc.com/connect"
 
+	"orch/cmd/internal/cli"
 	"orch/cmd/internal/render"
 	"orch/cmd/internal/web/tree"
 	"orch/engine/api"
@@ -65,10 +66,7 @@ func removedTask(id string, q url.Values) *tree.Element {
 
 // taskNamed returns the task with an id, or nil.
 func taskNamed(tasks []*api.Task, id string) *api.Task {
-	if i := slices.IndexFunc(tasks, func(t *api.Task) bool { return t.Id == id }); i >= 0 {
-		return tasks[i]
-	}
-	return nil
+	return cli.First(tasks, func(t *api.Task) bool { return t.Id == id })
 }
 
 func taskHeading(cs *clusterState, t *api.Task) heading {

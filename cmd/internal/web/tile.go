@@ -4,7 +4,6 @@ import (
 	"orch/cmd/internal/render"
 	"orch/cmd/internal/web/tree"
 	"orch/engine/api"
-	"orch/engine/spec"
 )
 
 // tile is a task, or several, in the color of its state.
@@ -16,21 +15,17 @@ type tile struct {
 
 // tiles returns a tile for each task. The label names the list for screen readers.
 func (s *clusterState) tiles(id, label string, tasks []*api.Task) *tree.Element {
-	items := make([]*tree.Element, len(tasks))
-	for i, t := range tasks {
-		items[i] = element("tile:"+t.Id, "tile", s.tile(t))
-	}
+	items := mapped(tasks, func(t *api.Task) *tree.Element { return element("tile:"+t.Id, "tile", s.tile(t)) })
 	return element(id, "tiles", label, items...)
 }
 
 func (s *clusterState) tile(t *api.Task) tile {
-	_, name := spec.SplitServiceID(t.SlotId)
 	st := taskBadge(t)
 	title := t.Id + ": " + st.Text
 	if why := api.TaskReason(t); why != "" {
 		title += ": " + why
 	}
-	return tile{pathOf("task", t.Id), name, title, st, s.isNew(t)}
+	return tile{pathOf("task", t.Id), taskName(t.SlotId), title, st, s.isNew(t)}
 }
 
 // isNew reports whether a task has the new version of a rollout that is in progress or halted.

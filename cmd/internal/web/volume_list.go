@@ -35,7 +35,7 @@ func fetchVolumeList(
 ) (*volumeList, error) {
 	list := func(trash bool) (*api.ListVolumesResponse, error) {
 		request := &api.ListVolumesRequest{Stack: stack, Trash: trash, Sizes: sizes}
-		r, err := answer(c.ListVolumes(ctx, connect.NewRequest(request)))
+		r, err := clients.Call(ctx, c.ListVolumes, request)
 		if connect.CodeOf(err) == connect.CodeNotFound {
 			return nil, nil
 		}
@@ -54,10 +54,7 @@ func fetchVolumeList(
 	}
 	copies, err := list(false)
 	work.Wait()
-	if err == nil {
-		err = trashErr
-	}
-	if err != nil {
+	if err = cmp.Or(err, trashErr); err != nil {
 		return nil, err
 	}
 	return &volumeList{copies.GetVolumes(), trash.GetVolumes(), slices.Sorted(maps.Keys(copies.GetSilent()))}, nil

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"orch/builtins"
@@ -38,9 +37,7 @@ func (s *session) movePlan(id string, q url.Values) content {
 	var planned polled[api.VolumeMove]
 	request := &api.MoveVolumeRequest{Volume: id, From: q.Get("from"), To: q.Get("move")}
 	return func(ctx context.Context, cs *clusterState) (*tree.Element, error) {
-		m, err := planned.get(ctx, planEvery, firstPatience, func(ctx context.Context) (*api.VolumeMove, error) {
-			return answer(s.client.PlanVolumeMove(ctx, connect.NewRequest(request)))
-		})
+		m, err := planned.get(ctx, planEvery, firstPatience, clients.Bind(s.client.PlanVolumeMove, request))
 		plan := noPlan(pathOf("volume", id), err)
 		if m != nil {
 			plan = describeMove(cs, id, m).element(cs, pathOf("volume", id))
@@ -110,7 +107,7 @@ func replanMove(ctx context.Context, c clients.Cluster, f url.Values) (*api.Move
 	if r.From == "" || r.To == "" {
 		return nil, nil, errPlanChanged
 	}
-	plan, err := answer(c.PlanVolumeMove(ctx, connect.NewRequest(r)))
+	plan, err := clients.Call(ctx, c.PlanVolumeMove, r)
 	return r, plan, err
 }
 
@@ -124,7 +121,7 @@ func moveVolume(ctx context.Context, c clients.Cluster, f url.Values) (string, e
 	case planDigest(moveIdentities(plan)) != f.Get("plan"):
 		return "", errPlanChanged
 	}
-	_, err = c.MoveVolume(ctx, connect.NewRequest(r))
+	_, err = clients.Call(ctx, c.MoveVolume, r)
 	return fmt.Sprintf("Moving %s from %s to %s.", r.Volume, r.From, r.To), err
 }
 
@@ -137,7 +134,7 @@ func limitMove(ctx context.Context, c clients.Cluster, f url.Values) (string, er
 	if plan.Operation == "" || plan.Operation != f.Get("operation") {
 		return "", fmt.Errorf("that move of %s has ended", r.Volume)
 	}
-	_, err = c.MoveVolume(ctx, connect.NewRequest(r))
+	_, err = clients.Call(ctx, c.MoveVolume, r)
 	return fmt.Sprintf("The move may stop the tasks for up to %s.", builtins.DurationText(r.MaxStop)), err
 }
 

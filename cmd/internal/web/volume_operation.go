@@ -9,8 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
-
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/render"
 	"orch/cmd/internal/web/tree"
@@ -25,10 +23,7 @@ const outcomeShownFor = time.Hour
 func (v *volumesView) operation(ctx context.Context, cs *clusterState, row *api.Volume) *api.VolumeOperationStatus {
 	op := row.Operation
 	if row.Busy() {
-		open := func(ctx context.Context) (*connect.ServerStreamForClient[api.VolumeOperationStatus], error) {
-			request := &api.WatchVolumeOperationRequest{Operation: op.Id}
-			return v.client.WatchVolumeOperation(ctx, connect.NewRequest(request))
-		}
+		open := clients.BindStream(v.client.WatchVolumeOperation, &api.WatchVolumeOperationRequest{Operation: op.Id})
 		s := v.operations.get(ctx, op.Id, open)
 		if len(s.GetVolumes()) > 0 {
 			return s
@@ -123,7 +118,7 @@ func operationButtons(c *api.VolumeStatus, s *api.VolumeOperationStatus) (all []
 func cancelVolumeOperation(ctx context.Context, c clients.Cluster, f url.Values) (string, error) {
 	request := &api.VolumeRequest{Volume: f.Get("volume"), Node: f.Get("node")}
 	stack, _, _ := strings.Cut(request.Volume, "/")
-	listed, err := answer(c.ListVolumes(ctx, connect.NewRequest(&api.ListVolumesRequest{Stack: stack})))
+	listed, err := clients.Call(ctx, c.ListVolumes, &api.ListVolumesRequest{Stack: stack})
 	if err != nil {
 		return "", err
 	}
@@ -132,6 +127,6 @@ func cancelVolumeOperation(ctx context.Context, c clients.Cluster, f url.Values)
 	}) {
 		return "", fmt.Errorf("nothing was cancelled: that operation on %s has already ended", request.Volume)
 	}
-	_, err = c.CancelVolumeOperation(ctx, connect.NewRequest(request))
+	_, err = clients.Call(ctx, c.CancelVolumeOperation, request)
 	return fmt.Sprintf("Cancelled the operation on %s: no data was replaced.", request.Volume), err
 }

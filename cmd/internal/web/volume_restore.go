@@ -9,8 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"connectrpc.com/connect"
-
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/render"
 	"orch/cmd/internal/web/tree"
@@ -76,7 +74,7 @@ func restorePlanOf(c clients.Cluster, r *api.RestoreVolumeRequest) func(context.
 		if err := render.RequireVolumeRows(ctx, c, "a restore"); err != nil {
 			return nil, err
 		}
-		return answer(c.PlanVolumeRestore(ctx, connect.NewRequest(r)))
+		return clients.Call(ctx, c.PlanVolumeRestore, r)
 	}
 }
 
@@ -149,6 +147,6 @@ func restoreVolume(ctx context.Context, c clients.Cluster, f url.Values) (string
 	case restoreDigest(plan) != f.Get("plan"):
 		return "", errPlanChanged
 	}
-	_, err = c.RestoreVolume(ctx, connect.NewRequest(r))
+	_, err = clients.Call(ctx, c.RestoreVolume, r)
 	return fmt.Sprintf("Volume %s is being %s on %s.", r.Volume, restoredWord(r), r.Node), err
 }

@@ -9,8 +9,7 @@ import (
 	"strconv"
 	"time"
 
-	"connectrpc.com/connect"
-
+	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/render"
 	"orch/cmd/internal/web/tree"
@@ -100,11 +99,7 @@ func describeUndelete(f url.Values, r *api.VolumeResponse, sizes volumeSizes) st
 }
 
 func undeleteDigest(r *api.VolumeResponse) string {
-	var all []string
-	for _, row := range slices.Concat(r.Volumes, r.Forgotten) {
-		all = append(all, rowIdentity(row))
-	}
-	return planDigest(all)
+	return planDigest(cli.Texts(slices.Concat(r.Volumes, r.Forgotten), rowIdentity))
 }
 
 // requestUndelete sends the request in a form, which must name one copy.
@@ -114,7 +109,7 @@ func requestUndelete(ctx context.Context, c clients.Cluster, f url.Values, dryRu
 		return nil, errors.New("the request doesn't name the node and the generation of a copy")
 	}
 	r := &api.VolumeRequest{Volume: f.Get("volume"), Node: f.Get("node"), Generation: &generation, DryRun: dryRun}
-	return answer(c.UndeleteVolume(ctx, connect.NewRequest(r)))
+	return clients.Call(ctx, c.UndeleteVolume, r)
 }
 
 func undeleteVolume(ctx context.Context, c clients.Cluster, f url.Values) (string, error) {

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -128,11 +129,8 @@ func (w *watcher) refresh(ctx context.Context) {
 		return
 	}
 	if err != nil {
-		if last == nil {
-			last = &clusterState{}
-		}
-		copied := *last
-		next = &copied
+		last = cmp.Or(last, &clusterState{})
+		next = new(*last)
 		next.problem = clients.Explain(err)
 	}
 	w.mu.Lock()
@@ -158,30 +156,30 @@ func (w *watcher) take(ctx context.Context, last *clusterState) (*clusterState, 
 	errs := make([]error, 4)
 	start := func(i int, call func() error) { work.Go(func() { errs[i] = guarded(call) }) }
 	start(0, func() (err error) {
-		s.info, err = answer(w.client.Info(ctx, connect.NewRequest(&api.InfoRequest{})))
+		s.info, err = clients.Call(ctx, w.client.Info, &api.InfoRequest{})
 		return err
 	})
 	start(1, func() error {
-		r, err := answer(w.client.ListServices(ctx, connect.NewRequest(&api.ListServicesRequest{})))
+		r, err := clients.Call(ctx, w.client.ListServices, &api.ListServicesRequest{})
 		s.stacks = r.GetStacks()
 		if !hasUsage && err == nil { // if this fails, only the CPU is missing until the next answer
-			s.history, _ = answer(w.client.GetUsage(ctx, s.nodeHistoryRequest()))
+			s.history, _ = clients.Call(ctx, w.client.GetUsage, s.nodeHistoryRequest())
 		}
 		return err
 	})
 	start(2, func() (err error) {
-		s.nodes, err = answer(w.client.ListNodes(ctx, connect.NewRequest(&api.ListNodesRequest{})))
+		s.nodes, err = clients.Call(ctx, w.client.ListNodes, &api.ListNodesRequest{})
 		return err
 	})
 	start(3, func() (err error) {
-		s.tasks, err = answer(w.client.ListTasks(ctx, connect.NewRequest(&api.ListTasksRequest{})))
+		s.tasks, err = clients.Call(ctx, w.client.ListTasks, &api.ListTasksRequest{})
 		return err
 	})
 	if time.Since(s.usageAt) >= usageEvery {
-		if r, err := answer(w.client.ListNetworks(ctx, connect.NewRequest(&api.ListNetworksRequest{}))); err == nil {
+		if r, err := clients.Call(ctx, w.client.ListNetworks, &api.ListNetworksRequest{}); err == nil {
 			s.networks = r.Networks
 		}
-		u, err := answer(w.client.GetUsage(ctx, connect.NewRequest(&api.GetUsageRequest{})))
+		u, err := clients.Call(ctx, w.client.GetUsage, &api.GetUsageRequest{})
 		if err == nil { // without a leader, nobody asks the nodes
 			s.before, s.usage, s.usageAt = s.usage, u, time.Now()
 		}
@@ -189,14 +187,6 @@ func (w *watcher) take(ctx context.Context, last *clusterState) (*clusterState, 
 	work.Wait()
 	s.indexServices()
 	return s, errors.Join(errs...)
-}
-
-// answer returns the message of a response.
-func answer[T any](r *connect.Response[T], err error) (*T, error) {
-	if err != nil {
-		return nil, err
-	}
-	return r.Msg, nil
 }
 
 // look counts a viewer until the returned function is called.

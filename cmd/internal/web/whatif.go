@@ -14,8 +14,6 @@ import (
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
-
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/render"
@@ -49,13 +47,7 @@ func (s *session) whatIf(q url.Values) content {
 			Nodes, Stacks            []string
 			Node, Stack, Name, Value string
 		}{Node: q.Get("node"), Stack: q.Get("stack"), Name: q.Get("name"), Value: q.Get("value")}
-		for _, n := range cs.nodes.Nodes {
-			choice.Nodes = append(choice.Nodes, n.Name)
-		}
-		for _, st := range cs.stacks {
-			choice.Stacks = append(choice.Stacks, st.Stack)
-		}
-		slices.SortFunc(choice.Nodes, cli.CompareIDs)
+		choice.Nodes, choice.Stacks = spec.Names(cs.sortedNodes()), cli.Texts(cs.stacks, (*api.StackStatus).GetStack)
 		head := heading{Title: "What if", Text: "Simulate a failure or a change on a copy of the cluster's state. " +
 			"The cluster itself does not change."}
 		return pageOf(
@@ -87,7 +79,7 @@ func (s *session) preview(ctx context.Context, q url.Values) *tree.Element {
 }
 
 func (s *session) loss(ctx context.Context, node string) (*tree.Element, error) {
-	r, err := answer(s.client.PreviewLoss(ctx, connect.NewRequest(&api.PreviewLossRequest{Node: node})))
+	r, err := clients.Call(ctx, s.client.PreviewLoss, &api.PreviewLossRequest{Node: node})
 	if err != nil {
 		return nil, err
 	}
@@ -130,7 +122,7 @@ func whatIfText(text string) *tree.Element {
 
 // plan plans the newest playbook of a stack with another value for one parameter.
 func (s *session) plan(ctx context.Context, stack, name, value string) (*tree.Element, error) {
-	p, err := answer(s.client.GetPlaybook(ctx, connect.NewRequest(&api.GetPlaybookRequest{Stack: stack})))
+	p, err := clients.Call(ctx, s.client.GetPlaybook, &api.GetPlaybookRequest{Stack: stack})
 	if err != nil {
 		return nil, err
 	}
@@ -179,7 +171,7 @@ func bundleOf(text string) *api.Bundle {
 }
 
 func (s *session) planned(ctx context.Context, request *api.PlanRequest) (*tree.Element, error) {
-	plan, err := answer(s.client.Plan(ctx, connect.NewRequest(request)))
+	plan, err := clients.Call(ctx, s.client.Plan, request)
 	if err != nil {
 		return nil, err
 	}

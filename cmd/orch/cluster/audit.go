@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"time"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
 	"orch/cmd/internal/cli"
@@ -35,11 +34,11 @@ JSON object a line; ` + "`... | logger -t orch`" + ` sends them to syslog.`,
 		}
 		request := &api.AuditRequest{Most: tail}
 		for {
-			r, err := client.Audit(cmd.Context(), connect.NewRequest(request))
+			r, err := clients.Call(cmd.Context(), client.Audit, request)
 			if err != nil {
 				return err
 			}
-			for _, e := range r.Msg.Entries {
+			for _, e := range r.Entries {
 				request.From, request.Most = e.Number+1, 0
 				if output == "json" {
 					render.PrintEvent(cmd.OutOrStdout(), "audit", e)

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -160,7 +161,7 @@ func (f *bootstrapFlags) prepare(cmd *cobra.Command, inventory string) (*bootstr
 	if err := f.loadBinaries(); err != nil {
 		return nil, err
 	}
-	p := newBootstrapProgress(cmd.OutOrStdout(), f.output == "json", hosts)
+	p := newBootstrapProgress(cmd.OutOrStdout(), f.output == "json")
 	f.dialer.System = f.ssh == "system"
 	if inventory != "-" && term.IsTerminal(int(os.Stdin.Fd())) {
 		f.dialer.Ask, f.dialer.Pause = p.ask, p.pause
@@ -309,13 +310,7 @@ func (f *bootstrapFlags) writeFailed(cmd *cobra.Command, inventory string, r *bo
 			retry += " --delete-data"
 		}
 	} else if r.Cluster != "" {
-		name := r.Cluster
-		for _, other := range []string{f.context, f.join} {
-			if other != "" {
-				name = other
-			}
-		}
-		retry += " --join " + name
+		retry += " --join " + cmp.Or(f.join, f.context, r.Cluster)
 	}
 	retry += " " + failedFile
 	text := fmt.Sprintf("# Failed at %s, of %s. Retry: %s\n", time.Now().Format(time.RFC3339), inventory, retry)

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"encoding/pem"
 	"fmt"
@@ -42,11 +43,11 @@ func reachCluster(ctx context.Context, name string) (c *api.Cluster, isSilent bo
 	if err != nil {
 		return nil, ctx.Err() != nil
 	}
-	info, err := client.Info(ctx, connect.NewRequest(&api.InfoRequest{}))
+	info, err := clients.Call(ctx, client.Info, &api.InfoRequest{})
 	if err != nil {
 		return nil, ctx.Err() != nil || connect.CodeOf(err) == connect.CodeDeadlineExceeded
 	}
-	return info.Msg.Cluster, false
+	return info.Cluster, false
 }
 
 // warnOfOriginal warns if the cluster to restore still answers at a saved context. On a terminal, it also asks.
@@ -68,10 +69,7 @@ func (f *bootstrapFlags) warnOfOriginal(cmd *cobra.Command, p *bootstrapProgress
 
 // operatorName returns a name for the operator who runs this command: USER-HOST.
 func operatorName() string {
-	name := os.Getenv("USER")
-	if name == "" {
-		name = "admin"
-	}
+	name := cmp.Or(os.Getenv("USER"), "admin")
 	if host, err := os.Hostname(); err == nil {
 		host, _, _ = strings.Cut(host, ".")
 		name += "-" + strings.ToLower(host)

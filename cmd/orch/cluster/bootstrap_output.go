@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -31,7 +32,7 @@ type bootstrapProgress struct {
 	started time.Time
 }
 
-func newBootstrapProgress(out io.Writer, asJSON bool, hosts []*bootstrap.Host) *bootstrapProgress {
+func newBootstrapProgress(out io.Writer, asJSON bool) *bootstrapProgress {
 	return &bootstrapProgress{
 		out: out, json: asJSON, painter: term.NewPainter(out), lines: map[string]term.Row{}, started: time.Now(),
 	}
@@ -47,10 +48,7 @@ func (p *bootstrapProgress) write(v any) {
 func (p *bootstrapProgress) event(e bootstrap.Event) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	line := strings.TrimSpace(e.Text)
-	if line == "" {
-		line = strings.TrimSpace(e.Op)
-	}
+	line := cmp.Or(strings.TrimSpace(e.Text), strings.TrimSpace(e.Op))
 	switch {
 	case p.json:
 		p.write(e)

@@ -50,6 +50,9 @@ func (f *bootstrapFlags) saveAndTry(
 		"If an address is wrong, add public=ADDRESS to the host's line and run this again.\n",
 		f.context, strings.Join(names, ", "), effect, strings.Join(addresses, ", "), f.Port)
 	i := slices.IndexFunc(f.Hosts, func(h *bootstrap.Host) bool { return h.Role == api.RoleEngine })
+	i = max(i, slices.IndexFunc(f.Hosts, func(h *bootstrap.Host) bool { // prefer one that is known to be up
+		return h.Role == api.RoleEngine && h.Name != "" && !slices.Contains(names, h.Name)
+	}))
 	if i >= 0 && f.DataDir == clients.InstalledDir { // an ssh:// context looks nowhere else
 		f.switched += overSSH(f.context+"-ssh", f.Hosts[i].Destination, f.dialer.ConfigFile != "")
 	}

@@ -3,7 +3,6 @@ package cluster
 import (
 	"fmt"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
 	"orch/cmd/internal/cli"
@@ -30,11 +29,10 @@ func clusterInfo() *cobra.Command {
 	var output string
 	cmd := &cobra.Command{Use: "info", Short: "Show cluster and engine status", Args: cli.Exactly()}
 	cmd.RunE = clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, _ []string) error {
-		r, err := client.Info(cmd.Context(), connect.NewRequest(&api.InfoRequest{}))
+		m, err := clients.Call(cmd.Context(), client.Info, &api.InfoRequest{})
 		if err != nil {
 			return err
 		}
-		m := r.Msg
 		if output == "json" {
 			return cli.PrintMessage(cmd, m)
 		}

@@ -38,9 +38,9 @@ guesses again whenever the host loses it.`,
 				}
 			}
 			err = onHost(func(host clients.Host) error {
-				r, err := host.Advertise(cmd.Context(), connect.NewRequest(request))
+				r, err := clients.Call(cmd.Context(), host.Advertise, request)
 				if err == nil {
-					address = r.Msg.Address
+					address = r.Address
 				}
 				return err
 			}, func(f *datadir.Folder) (err error) {
@@ -67,7 +67,7 @@ restored on another host. Tasks keep running.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			address := withPort(args[0])
 			err := onHost(func(host clients.Host) error {
-				_, err := host.Reconnect(cmd.Context(), connect.NewRequest(&api.ReconnectRequest{Address: address}))
+				_, err := clients.Call(cmd.Context(), host.Reconnect, &api.ReconnectRequest{Address: address})
 				return err
 			}, func(f *datadir.Folder) error { return local.Reconnect(cmd.Context(), f, address) })
 			return cli.Report(cmd, err, "This host connects to its cluster through the engine at %s.", address)

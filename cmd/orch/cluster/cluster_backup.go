@@ -72,13 +72,9 @@ its host) and join again. Refused while a majority of the engines is reachable.
 
 Tasks whose volumes are on a removed engine wait for them, and start once that
 host has joined again with its data. ` + "`orch doctor`" + ` lists these volumes.`,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			dir, err := clients.DataDir()
-			if err != nil {
-				return err
-			}
+		RunE: withDataDir(func(cmd *cobra.Command, dir string) error {
 			return recoverCluster(cmd, dir, yes)
-		},
+		}),
 	}
 	cli.YesFlag(cmd, &yes)
 	return cmd

@@ -27,7 +27,7 @@ certificates, then drop the old CA. Nodes that are down meanwhile reconnect by
 themselves. Join tokens are revoked; contexts renew themselves.`,
 	}
 	cmd.RunE = clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, _ []string) error {
-		if _, err := client.RotateCA(cmd.Context(), connect.NewRequest(&api.RotateCARequest{})); err != nil {
+		if _, err := clients.Call(cmd.Context(), client.RotateCA, &api.RotateCARequest{}); err != nil {
 			return err
 		}
 		if detach {

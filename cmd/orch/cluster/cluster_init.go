@@ -3,7 +3,6 @@ package cluster
 import (
 	"fmt"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
 	"orch/cmd/internal/cli"
@@ -55,11 +54,11 @@ func printInvitation(cmd *cobra.Command) error {
 		return err
 	}
 	request := &api.CreateTokenRequest{Role: string(ca.Agent)}
-	token, err := client.CreateToken(cmd.Context(), connect.NewRequest(request))
+	token, err := clients.Call(cmd.Context(), client.CreateToken, request)
 	if err != nil {
 		return err
 	}
 	fmt.Fprintf(cmd.OutOrStdout(), "\nTo add a worker, %s\nTo add engines, run `orch cluster token engine` here: "+
-		"of three engines, one may fail.\n", joinText(token.Msg))
+		"of three engines, one may fail.\n", joinText(token))
 	return nil
 }

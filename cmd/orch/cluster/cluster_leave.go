@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
 	"orch/cmd/internal/cli"
@@ -26,11 +25,7 @@ its tasks: run ` + "`orch node drain NODE --volumes --wait`" + ` first, to avoid
 to move its volumes. Refused if the engines would lose their majority, or if the
 host still has data in volumes, even for services that aren't running. --force
 on the last engine loses the cluster's stacks, releases and secrets for good.`,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			dir, err := clients.DataDir()
-			if err != nil {
-				return err
-			}
+		RunE: withDataDir(func(cmd *cobra.Command, dir string) error {
 			m := membership(dir)
 			isLast := o.force && isLastEngine(cmd.Context(), dir, m)
 			if isLast {
@@ -40,14 +35,14 @@ on the last engine loses the cluster's stacks, releases and secrets for good.`,
 					return err
 				}
 			}
-			err = cli.Report(cmd, o.leave(cmd), "This host has left cluster %q.", m.GetClusterName())
+			err := cli.Report(cmd, o.leave(cmd, dir), "This host has left cluster %q.", m.GetClusterName())
 			if err == nil && !o.wasRemoved && !isLast {
 				fmt.Fprintf(cmd.ErrOrStderr(), "The cluster may still list it as a node that is down: remove it "+
 					"there with `orch node rm %s`.\nAny volumes stay on this host. To use them again, first join "+
 					"it under another name as a worker, and reapply its labels.\n", m.GetName())
 			}
 			return err
-		},
+		}),
 	}
 	o.flags(cmd)
 	cli.YesFlag(cmd, &yes)
@@ -72,11 +67,7 @@ func abandonVolumesFlag(cmd *cobra.Command, abandon *bool) {
 }
 
 // leave removes this host from its cluster and waits until its daemon has exited.
-func (o *leaveOptions) leave(cmd *cobra.Command) error {
-	dir, err := clients.DataDir()
-	if err != nil {
-		return err
-	}
+func (o *leaveOptions) leave(cmd *cobra.Command, dir string) error {
 	if !clients.DaemonRunning(dir) {
 		m := membership(dir)
 		if m == nil {
@@ -96,11 +87,11 @@ func (o *leaveOptions) leave(cmd *cobra.Command) error {
 	}
 	_, host := clients.SocketClients(dir)
 	request := &api.LeaveClusterRequest{Force: o.force, AbandonVolumes: o.abandonVolumes}
-	r, err := host.LeaveCluster(cmd.Context(), connect.NewRequest(request))
+	r, err := clients.Call(cmd.Context(), host.LeaveCluster, request)
 	if err != nil {
 		return err
 	}
-	o.wasRemoved = r.Msg.Refusal == ""
+	o.wasRemoved = r.Refusal == ""
 	return local.WaitDaemonExit(cmd.Context(), dir)
 }
 
@@ -112,8 +103,8 @@ func isLastEngine(ctx context.Context, dir string, m *api.Membership) bool {
 	}
 	if clients.DaemonRunning(dir) {
 		if client, _, err := clients.ConnectLocal(ctx); err == nil {
-			if r, err := client.Info(ctx, connect.NewRequest(&api.InfoRequest{})); err == nil {
-				return len(r.Msg.Engines) <= 1
+			if r, err := clients.Call(ctx, client.Info, &api.InfoRequest{}); err == nil {
+				return len(r.Engines) <= 1
 			}
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"strings"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
@@ -37,15 +36,15 @@ be started.`,
 	}
 	cmd.RunE = clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
 		request := &api.AutolockRequest{Off: args[0] == "off", Rotate: rotate}
-		r, err := client.Autolock(cmd.Context(), connect.NewRequest(request))
+		r, err := clients.Call(cmd.Context(), client.Autolock, request)
 		if err != nil {
 			return err
 		}
-		if r.Msg.Key == "" {
+		if r.Key == "" {
 			return cli.Report(cmd, nil, "Autolock is off.")
 		}
 		return cli.Report(cmd, nil,
-			"Autolock is on. An engine that starts needs this key (`orch cluster unlock`):\n\n  %s", r.Msg.Key)
+			"Autolock is on. An engine that starts needs this key (`orch cluster unlock`):\n\n  %s", r.Key)
 	})
 	cmd.Flags().BoolVar(&rotate, "rotate", false, "with on: create a new key")
 	return cmd
@@ -54,14 +53,14 @@ be started.`,
 func clusterUnlockKey() *cobra.Command {
 	cmd := &cobra.Command{Use: "unlock-key", Short: "Print the key that unlocks engines", Args: cli.Exactly()}
 	cmd.RunE = clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, _ []string) error {
-		r, err := client.UnlockKey(cmd.Context(), connect.NewRequest(&api.UnlockKeyRequest{}))
+		r, err := clients.Call(cmd.Context(), client.UnlockKey, &api.UnlockKeyRequest{})
 		if err != nil {
 			return err
 		}
-		if r.Msg.Key == "" {
+		if r.Key == "" {
 			return errors.New("autolock is off: engines start without a key")
 		}
-		fmt.Fprintln(cmd.OutOrStdout(), r.Msg.Key)
+		fmt.Fprintln(cmd.OutOrStdout(), r.Key)
 		return nil
 	})
 	return cmd
@@ -72,11 +71,7 @@ func clusterUnlock() *cobra.Command {
 		Use: "unlock", Short: "Unlock this host's engine", Args: cli.Exactly(),
 		Long: `Unlock this host's engine with the cluster's unlock key. Reads the key from the
 terminal or from standard input.`,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			dir, err := clients.DataDir()
-			if err != nil {
-				return err
-			}
+		RunE: withDataDir(func(cmd *cobra.Command, dir string) error {
 			s, err := clients.WaitForDaemon(cmd.Context(), dir, clients.IsSettled)
 			if err != nil {
 				return err
@@ -89,7 +84,7 @@ terminal or from standard input.`,
 				return err
 			}
 			_, host := clients.SocketClients(dir)
-			if _, err := host.Unlock(cmd.Context(), connect.NewRequest(&api.UnlockRequest{Key: key})); err != nil {
+			if _, err := clients.Call(cmd.Context(), host.Unlock, &api.UnlockRequest{Key: key}); err != nil {
 				return err
 			}
 			s, err = clients.WaitForDaemon(cmd.Context(), dir, clients.IsSettled)
@@ -104,7 +99,7 @@ terminal or from standard input.`,
 					"other engines, too.", s.Name)
 			}
 			return cli.Report(cmd, nil, "Node %s is unlocked.", s.Name)
-		},
+		}),
 	}
 }
 

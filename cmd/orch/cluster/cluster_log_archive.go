@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
 	"orch/cmd/internal/cli"
@@ -28,11 +27,11 @@ longer fit, so it asks for confirmation, or needs --yes without a terminal.`,
 	cli.YesFlag(cmd, &yes)
 	cmd.RunE = clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, _ []string) error {
 		size := uint64(api.DefaultLogArchiveSize)
-		r, err := client.Info(cmd.Context(), connect.NewRequest(&api.InfoRequest{}))
+		r, err := clients.Call(cmd.Context(), client.Info, &api.InfoRequest{})
 		if err != nil {
 			return err
 		}
-		if c := r.Msg.Cluster; c.GetVersion() < 12 {
+		if c := r.Cluster; c.GetVersion() < 12 {
 			return errors.New("the cluster's engines have no log archive: upgrade them to this version")
 		} else if c.LogArchiveSize != nil {
 			size = *c.LogArchiveSize
@@ -46,8 +45,8 @@ longer fit, so it asks for confirmation, or needs --yes without a terminal.`,
 				return err
 			}
 			size = uint64(bytes)
-			request := connect.NewRequest(&api.SetLogArchiveRequest{Size: &size})
-			if _, err := client.SetLogArchive(cmd.Context(), request); err != nil {
+			request := &api.SetLogArchiveRequest{Size: &size}
+			if _, err := clients.Call(cmd.Context(), client.SetLogArchive, request); err != nil {
 				return err
 			}
 		}

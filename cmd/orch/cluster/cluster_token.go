@@ -5,7 +5,6 @@ import (
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/types/known/durationpb"
 
@@ -36,18 +35,18 @@ another.`,
 	cmd.RunE = clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
 		role := api.ParseRole(args[0])
 		request := &api.CreateTokenRequest{Role: role, Valid: durationpb.New(valid), Rotate: rotate}
-		r, err := client.CreateToken(cmd.Context(), connect.NewRequest(request))
+		r, err := clients.Call(cmd.Context(), client.CreateToken, request)
 		if err != nil {
 			return err
 		}
 		if quiet {
-			fmt.Fprintln(cmd.OutOrStdout(), r.Msg.Token)
+			fmt.Fprintln(cmd.OutOrStdout(), r.Token)
 			return nil
 		}
-		fmt.Fprintln(cmd.OutOrStdout(), "To add "+aRole(role)+", "+strings.TrimSpace(joinText(r.Msg)))
-		if len(r.Msg.Engines) > 0 && strings.HasPrefix(r.Msg.Engines[0].Address, "127.") {
+		fmt.Fprintln(cmd.OutOrStdout(), "To add "+aRole(role)+", "+strings.TrimSpace(joinText(r)))
+		if len(r.Engines) > 0 && strings.HasPrefix(r.Engines[0].Address, "127.") {
 			fmt.Fprintf(cmd.ErrOrStderr(), "orch: the engine only listens on %s, which other hosts can't reach: "+
-				"create a cluster for several hosts with `orch cluster init`\n", r.Msg.Engines[0].Address)
+				"create a cluster for several hosts with `orch cluster init`\n", r.Engines[0].Address)
 		}
 		return nil
 	})

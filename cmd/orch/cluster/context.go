@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -46,9 +47,7 @@ func contextLs() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if current == "" {
-			current = clients.LocalContext
-		}
+		current = cmp.Or(current, clients.LocalContext)
 		if clients.IsGivenContext(current) {
 			names = append(names, current)
 		}

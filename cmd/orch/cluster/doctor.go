@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"encoding/json"
 	"fmt"
 	"io"
 	"maps"
@@ -47,7 +46,7 @@ how clients reach hostnames.`,
 					"`orch network check` checks from all.\n", report.Sampled, report.Nodes)
 			}
 			if output == "json" {
-				err = printReportJSON(cmd, report)
+				err = cli.PrintJSON(cmd, reportJSON{findingsJSON(report.Findings), findingsJSON(report.Notes)})
 			} else {
 				printReport(cmd.OutOrStdout(), report)
 			}
@@ -114,14 +113,6 @@ func findingsJSON(all []problem.Finding) []findingJSON {
 		})
 	}
 	return out
-}
-
-func printReportJSON(cmd *cobra.Command, report *doctor.Report) error {
-	b, err := json.Marshal(reportJSON{findingsJSON(report.Findings), findingsJSON(report.Notes)})
-	if err != nil {
-		return err
-	}
-	return cli.PrintJSON(cmd, b)
 }
 
 // printFinding prints a finding with its fix, and its consequences below it.

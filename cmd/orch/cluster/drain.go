@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
 	"orch/cmd/internal/cli"
@@ -84,11 +83,11 @@ func (o *drainOptions) drain(cmd *cobra.Command, client clients.Cluster, args []
 		}
 	}
 	request := &api.UpdateNodeRequest{Node: args[0], Availability: api.NodeDrain, DrainStops: o.stop}
-	r, err := client.UpdateNode(ctx, connect.NewRequest(request))
+	r, err := clients.Call(ctx, client.UpdateNode, request)
 	if err != nil {
 		return err
 	}
-	node := r.Msg.Node
+	node := r.Node
 	if node.DrainStops { // also after an earlier --stop
 		fmt.Fprintf(cmd.OutOrStdout(), "Tasks that can't leave %s stop there until `orch node activate %[1]s`.\n",
 			node.Name)
@@ -146,18 +145,18 @@ func waitDrained(cmd *cobra.Command, client clients.Cluster, n *api.Node, timeou
 
 // remainingOn returns the tasks that are left on a node, or else the sleeping services; "" if there are none.
 func remainingOn(ctx context.Context, client clients.Cluster, n *api.Node) (string, error) {
-	tasks, err := client.ListTasks(ctx, connect.NewRequest(&api.ListTasksRequest{Consoles: true}))
+	tasks, err := clients.Call(ctx, client.ListTasks, &api.ListTasksRequest{Consoles: true})
 	if err != nil {
 		return "", err
 	}
-	if text := remainingTasks(tasks.Msg, n.Name); text != "" || n.DrainStops {
+	if text := remainingTasks(tasks, n.Name); text != "" || n.DrainStops {
 		return text, nil
 	}
-	stacks, err := client.ListStacks(ctx, connect.NewRequest(&api.ListStacksRequest{}))
+	stacks, err := clients.Call(ctx, client.ListStacks, &api.ListStacksRequest{})
 	if err != nil {
 		return "", err
 	}
-	if ids := drain.Sleepers(stacks.Msg.Stacks, n.Name); len(ids) > 0 {
+	if ids := drain.Sleepers(stacks.Stacks, n.Name); len(ids) > 0 {
 		return "asleep, and no other node fits: " + strings.Join(ids, ", "), nil
 	}
 	return "", nil
@@ -206,24 +205,24 @@ Tasks with local volumes don't move. orch never rebalances by itself.`,
 	}
 	cmd.RunE = clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
 		request := &api.RebalanceRequest{DryRun: dryRun, Stack: strings.Join(args, "")}
-		r, err := client.Rebalance(cmd.Context(), connect.NewRequest(request))
+		r, err := clients.Call(cmd.Context(), client.Rebalance, request)
 		if err != nil {
 			return err
 		}
-		for _, id := range slices.Sorted(maps.Keys(r.Msg.Skipped)) {
-			fmt.Fprintf(cmd.ErrOrStderr(), "Skipped %s: %s.\n", id, r.Msg.Skipped[id])
+		for _, id := range slices.Sorted(maps.Keys(r.Skipped)) {
+			fmt.Fprintf(cmd.ErrOrStderr(), "Skipped %s: %s.\n", id, r.Skipped[id])
 		}
 		switch {
 		case output == "json":
-			return cli.PrintMessages(cmd, r.Msg.Moves)
-		case len(r.Msg.Moves) > 0:
-		case len(r.Msg.Skipped) > 0:
+			return cli.PrintMessages(cmd, r.Moves)
+		case len(r.Moves) > 0:
+		case len(r.Skipped) > 0:
 			return cli.Report(cmd, nil, "Nothing to move now: try again once the skipped services are running.")
 		default:
 			return cli.Report(cmd, nil, "Nothing to move: the tasks are spread as well as they can be.")
 		}
 		t := &cli.Table{Header: []string{"TASK", "FROM", "TO", "WHY"}}
-		for _, m := range r.Msg.Moves {
+		for _, m := range r.Moves {
 			t.Add(m.TaskId, m.From, m.To, m.Reason)
 		}
 		return t.Print(cmd, output)

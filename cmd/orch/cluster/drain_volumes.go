@@ -20,11 +20,11 @@ import (
 // volumesOn returns the volumes that have to move before a node can be retired. A cluster that doesn't record its
 // volumes has none.
 func volumesOn(ctx context.Context, client clients.Cluster, n *api.Node, sizes bool) ([]*api.VolumeStatus, error) {
-	r, err := client.ListVolumes(ctx, connect.NewRequest(&api.ListVolumesRequest{Node: n.Id, Sizes: sizes}))
+	r, err := clients.Call(ctx, client.ListVolumes, &api.ListVolumesRequest{Node: n.Id, Sizes: sizes})
 	if err != nil {
 		return nil, err
 	}
-	return slices.DeleteFunc(r.Msg.Volumes, func(v *api.VolumeStatus) bool {
+	return slices.DeleteFunc(r.Volumes, func(v *api.VolumeStatus) bool {
 		return v.Unpinned || !drain.IsTiedTo(v.Row, n)
 	}), nil
 }
@@ -40,14 +40,14 @@ func reportVolumesLeft(cmd *cobra.Command, client clients.Cluster, n *api.Node, 
 	if err != nil || len(all) == 0 {
 		return err
 	}
-	tasks, err := client.ListTasks(cmd.Context(), connect.NewRequest(&api.ListTasksRequest{Node: n.Id}))
+	tasks, err := clients.Call(cmd.Context(), client.ListTasks, &api.ListTasksRequest{Node: n.Id})
 	if err != nil {
 		return err
 	}
 	heldUp, list := false, ""
 	for _, v := range all {
 		list += "\n  " + render.SizedVolumes(v)
-		if drain.IsHeldUpBy(v, tasks.Msg.Tasks) {
+		if drain.IsHeldUpBy(v, tasks.Tasks) {
 			heldUp, list = true, list+", used by "+strings.Join(v.Slots, ", ")
 		} else if v.Unused {
 			list += ", unused"
@@ -124,14 +124,14 @@ func moveGroup(
 	cmd *cobra.Command, client clients.Cluster, request *api.MoveVolumeRequest, tried map[string]bool,
 ) error {
 	tried[request.Volume] = true
-	plan, err := client.PlanVolumeMove(cmd.Context(), connect.NewRequest(request))
+	plan, err := clients.Call(cmd.Context(), client.PlanVolumeMove, request)
 	if err != nil {
 		return err
 	}
-	for _, v := range plan.Msg.Volumes {
+	for _, v := range plan.Volumes {
 		tried[v.Id] = true
 	}
-	move, err := render.StartVolumeMove(cmd, client, request, plan.Msg, "text")
+	move, err := render.StartVolumeMove(cmd, client, request, plan, "text")
 	if err != nil || move.Operation == "" {
 		return err
 	}

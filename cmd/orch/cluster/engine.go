@@ -60,16 +60,7 @@ so do unit files. Tasks keep running when it ends. It logs to standard error.`,
 			if err != nil {
 				return err
 			}
-			d, err := local.OpenDaemon(home, os.Stderr, noAgent)
-			if err != nil {
-				return err
-			}
-			defer d.Close()
-			err = d.Run(cmd.Context())
-			if cmd.Context().Err() != nil {
-				return nil
-			}
-			return d.Left(err)
+			return runDaemon(cmd.Context(), home, noAgent)
 		},
 	}
 	cmd.Flags().StringVar(&dir, "dir", "", "data `folder` of this host (default $ORCH_HOME)")
@@ -83,4 +74,17 @@ func useHome(dir string) error {
 		return nil
 	}
 	return os.Setenv("ORCH_HOME", dir)
+}
+
+// runDaemon runs the daemon of a data folder in the foreground, until ctx ends or the daemon does.
+func runDaemon(ctx context.Context, dir string, noAgent bool) error {
+	d, err := local.OpenDaemon(dir, os.Stderr, noAgent)
+	if err != nil {
+		return err
+	}
+	defer d.Close()
+	if err := d.Run(ctx); ctx.Err() == nil {
+		return d.Left(err)
+	}
+	return nil
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"strings"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/encoding/protojson"
 
@@ -47,14 +46,9 @@ func hostPrepare() *cobra.Command {
 	o := &hostOptions{}
 	cmd := &cobra.Command{
 		Use: "prepare", Short: "Create this host's id and key, and print a certificate request", Args: cli.Exactly(),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			dir, err := clients.DataDir()
-			if err != nil {
-				return err
-			}
+		RunE: withDataDir(func(cmd *cobra.Command, dir string) error {
 			f, err := datadir.Open(dir)
-			var used *datadir.InUseError
-			if errors.As(err, &used) {
+			if _, ok := errors.AsType[*datadir.InUseError](err); ok {
 				f, err = datadir.Read(dir)
 			}
 			if err != nil {
@@ -87,7 +81,7 @@ func hostPrepare() *cobra.Command {
 				}
 			}
 			return json.NewEncoder(cmd.OutOrStdout()).Encode(p)
-		},
+		}),
 	}
 	o.flags(cmd)
 	return cmd
@@ -124,11 +118,7 @@ func hostInit() *cobra.Command {
 func hostInstall() *cobra.Command {
 	return &cobra.Command{
 		Use: "install", Short: "Save a membership (JSON) from standard input", Args: cli.Exactly(),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			dir, err := clients.DataDir()
-			if err != nil {
-				return err
-			}
+		RunE: withDataDir(func(cmd *cobra.Command, dir string) error {
 			b, err := sizelimit.Text.Read("standard input", cmd.InOrStdin())
 			if err != nil {
 				return err
@@ -149,18 +139,14 @@ func hostInstall() *cobra.Command {
 				return fmt.Errorf("this membership is for node %s; this host is %s", m.NodeId, f.ID)
 			}
 			return f.SetMembership(m)
-		},
+		}),
 	}
 }
 
 func hostStatus() *cobra.Command {
 	return &cobra.Command{
 		Use: "status", Short: "Print the status of this host's daemon (JSON)", Args: cli.Exactly(),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			dir, err := clients.DataDir()
-			if err != nil {
-				return err
-			}
+		RunE: withDataDir(func(cmd *cobra.Command, dir string) error {
 			s, err := clients.WaitForDaemon(cmd.Context(), dir, func(*api.HostStatus) bool { return true })
 			if errors.Is(err, clients.ErrNoCluster) {
 				return fmt.Errorf("no orch runs on this host with its data in %s", dir)
@@ -169,7 +155,7 @@ func hostStatus() *cobra.Command {
 				return err
 			}
 			return cli.PrintMessage(cmd, s)
-		},
+		}),
 	}
 }
 
@@ -177,7 +163,7 @@ func hostLeave() *cobra.Command {
 	o := &leaveOptions{}
 	cmd := &cobra.Command{
 		Use: "leave", Short: "Stop this host's tasks and remove it from its cluster", Args: cli.Exactly(),
-		RunE: func(cmd *cobra.Command, _ []string) error { return o.leave(cmd) },
+		RunE: withDataDir(o.leave),
 	}
 	o.flags(cmd)
 	return cmd
@@ -202,11 +188,11 @@ func hostOperator() *cobra.Command {
 				return err
 			}
 			request := &api.AddOperatorRequest{Name: name, Role: role, Csr: csr}
-			r, err := client.AddOperator(cmd.Context(), connect.NewRequest(request))
+			r, err := clients.Call(cmd.Context(), client.AddOperator, request)
 			if err != nil {
 				return err
 			}
-			return cli.PrintMessage(cmd, r.Msg)
+			return cli.PrintMessage(cmd, r)
 		},
 	}
 	cmd.Flags().StringVar(&name, "name", "", "the operator's `name`")

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -12,6 +13,7 @@ import (
 
 	"orch/cmd/internal/bootstrap"
 	"orch/cmd/internal/cli"
+	"orch/cmd/internal/clients"
 	"orch/cmd/internal/local"
 	"orch/engine/api"
 	"orch/engine/membership/datadir"
@@ -69,9 +71,7 @@ func (o *hostOptions) complete(peer string) error {
 	if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 {
 		return cli.Exit(2, fmt.Sprintf("orch: --advertise %s: %q is not a port", o.advertise, port))
 	}
-	if o.listen == "" {
-		o.listen = net.JoinHostPort("", port)
-	}
+	o.listen = cmp.Or(o.listen, net.JoinHostPort("", port))
 	return nil
 }
 
@@ -93,15 +93,7 @@ func (o *hostOptions) start(cmd *cobra.Command, join func(*datadir.Folder) error
 		return err
 	}
 	if o.foreground {
-		d, err := local.OpenDaemon(dir, os.Stderr, false)
-		if err != nil {
-			return err
-		}
-		defer d.Close()
-		if err := d.Run(cmd.Context()); cmd.Context().Err() == nil {
-			return d.Left(err)
-		}
-		return nil
+		return runDaemon(cmd.Context(), dir, false)
 	}
 	return o.startInBackground(cmd, dir)
 }
@@ -110,8 +102,7 @@ func (o *hostOptions) start(cmd *cobra.Command, join func(*datadir.Folder) error
 func (o *hostOptions) prepare(dir string, join func(*datadir.Folder) error) error {
 	f, err := datadir.Open(dir)
 	if err != nil {
-		var used *datadir.InUseError
-		if m := membership(dir); errors.As(err, &used) && m != nil {
+		if m := membership(dir); errors.As(err, new(*datadir.InUseError)) && m != nil {
 			return fmt.Errorf("this host is already in cluster %q, as node %q: `orch cluster leave` first",
 				m.ClusterName, m.Name)
 		}
@@ -139,4 +130,15 @@ func membership(dir string) *api.Membership {
 		return nil
 	}
 	return f.Membership()
+}
+
+// withDataDir returns the RunE of a command without arguments that works on this host's data folder.
+func withDataDir(run func(cmd *cobra.Command, dir string) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, _ []string) error {
+		dir, err := clients.DataDir()
+		if err != nil {
+			return err
+		}
+		return run(cmd, dir)
+	}
 }

@@ -16,11 +16,7 @@ import (
 func hostStdio() *cobra.Command {
 	return &cobra.Command{
 		Use: "stdio", Short: "Connect standard input and output with this host's socket", Args: cli.Exactly(),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			dir, err := clients.DataDir()
-			if err != nil {
-				return err
-			}
+		RunE: withDataDir(func(cmd *cobra.Command, dir string) error {
 			c, err := socket.Dial(cmd.Context(), dir)
 			if err != nil && isNodeOfRoot() {
 				return stdioAsRoot()
@@ -33,7 +29,7 @@ func hostStdio() *cobra.Command {
 			go func() { _, err := io.Copy(c, os.Stdin); ended <- err }()  // ends with the process
 			go func() { _, err := io.Copy(os.Stdout, c); ended <- err }() // ends with c
 			return <-ended
-		},
+		}),
 	}
 }
 

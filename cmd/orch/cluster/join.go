@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -34,9 +35,7 @@ As root on a host with systemd, it also installs orch.service, which starts orch
 at boot.`,
 		Example: "  orch join --token ORCH-1-worker-… 10.0.0.11",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if token == "" {
-				token = os.Getenv("ORCH_JOIN_TOKEN")
-			}
+			token = cmp.Or(token, os.Getenv("ORCH_JOIN_TOKEN"))
 			if token == "" {
 				return cli.Exit(2, "orch: `orch join` needs a token: `orch cluster token worker` (or engine) on an "+
 					"engine's host prints the whole command")
@@ -92,9 +91,9 @@ func (o *hostOptions) join(
 	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
 	defer cancel()
 	engines := apiconnect.NewNodeServiceClient(h, enginepool.URL, connect.WithGRPC())
-	r, err := engines.Join(ctx, connect.NewRequest(&api.JoinRequest{
+	r, err := clients.Call(ctx, engines.Join, &api.JoinRequest{
 		Token: t.String(), Csr: csr, NodeId: f.ID, Name: o.name, EngineAddress: o.advertise, Version: cli.Version,
-	}))
+	})
 	if connect.CodeOf(err) == connect.CodeUnavailable && connect.IsWireError(err) { // an engine answers, no leader does
 		return nil, fmt.Errorf("cannot join: %s\n  bring back a majority of the engines; if they are lost for good, "+
 			"run `orch cluster recover` on one that is left", clients.Explain(err))
@@ -102,5 +101,5 @@ func (o *hostOptions) join(
 	if err != nil {
 		return nil, fmt.Errorf("cannot join: %s", clients.Explain(err))
 	}
-	return r.Msg, f.SetMembership(r.Msg)
+	return r, f.SetMembership(r)
 }

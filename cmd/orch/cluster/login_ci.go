@@ -9,8 +9,6 @@ import (
 	"os"
 	"strings"
 
-	"connectrpc.com/connect"
-
 	"orch/cmd/internal/clients"
 	"orch/engine/api"
 	"orch/internal/sizelimit"
@@ -34,11 +32,11 @@ func loginAsJob(
 	}
 	ctx, cancel := context.WithTimeout(ctx, providerWithin)
 	defer cancel()
-	r, err := cluster.Login(ctx, connect.NewRequest(&api.LoginRequest{CiToken: token, CiRule: rule, Csr: csr}))
+	r, err := clients.Call(ctx, cluster.Login, &api.LoginRequest{CiToken: token, CiRule: rule, Csr: csr})
 	if err != nil {
 		return nil, nil, err
 	}
-	return r.Msg, key, nil
+	return r, key, nil
 }
 
 // jobToken returns a token for an audience. GitLab puts it into a variable that the job declares; GitHub issues one on

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"connectrpc.com/connect"
 	"github.com/coreos/go-oidc/v3/oidc"
 	"golang.org/x/oauth2"
 
@@ -70,11 +69,7 @@ func (l *providerLogin) finish(
 		return nil, errors.New("the provider sent no ID token: it has to support OpenID Connect")
 	}
 	request := &api.LoginRequest{IdToken: token, AccessToken: t.AccessToken, Csr: l.csr}
-	r, err := cluster.Login(ctx, connect.NewRequest(request))
-	if err != nil {
-		return nil, err
-	}
-	return r.Msg, nil
+	return clients.Call(ctx, cluster.Login, request)
 }
 
 // scopes returns what to ask a provider for. Some know the groups only if they are asked for, others refuse unknown

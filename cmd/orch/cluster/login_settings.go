@@ -1,12 +1,12 @@
 package cluster
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"google.golang.org/protobuf/encoding/protojson"
@@ -88,7 +88,7 @@ If it requires a fixed port, as Okta does, choose one with --redirect-uri.`,
 		if err != nil {
 			return err
 		}
-		_, err = client.SetLogin(cmd.Context(), connect.NewRequest(&api.SetLoginRequest{Settings: s}))
+		_, err = clients.Call(cmd.Context(), client.SetLogin, &api.SetLoginRequest{Settings: s})
 		return cli.Report(cmd, err, "Operators can log in: give them the file that `orch cluster login file` writes.")
 	})
 	flags.add(cmd.Flags())
@@ -106,23 +106,23 @@ the audience for the tokens of CI jobs. The file alone gives no access to the
 cluster.`,
 	}
 	cmd.RunE = clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, _ []string) error {
-		r, err := client.GetLogin(cmd.Context(), connect.NewRequest(&api.GetLoginRequest{}))
+		r, err := clients.Call(cmd.Context(), client.GetLogin, &api.GetLoginRequest{})
 		if err != nil {
 			return err
 		}
 		var usage []string
-		if r.Msg.Settings != nil {
-			r.Msg.Settings.Roles = nil // others needn't know them
+		if r.Settings != nil {
+			r.Settings.Roles = nil // others needn't know them
 			usage = append(usage, "operators log in with: orch login %[1]s")
 		}
-		if r.Msg.CiAudience != "" {
+		if r.CiAudience != "" {
 			usage = append(usage, "CI jobs log in with: orch login --ci %[1]s")
 		}
 		if usage == nil {
 			return cli.Exit(1, "orch: login is not enabled: `orch cluster login set` enables it for operators, "+
 				"and `orch cluster trust add` for CI jobs")
 		}
-		info, err := protojson.MarshalOptions{UseProtoNames: true}.Marshal(r.Msg)
+		info, err := protojson.MarshalOptions{UseProtoNames: true}.Marshal(r)
 		if err != nil {
 			return err
 		}
@@ -130,13 +130,11 @@ cluster.`,
 		if err != nil {
 			return err
 		}
-		if out == "" {
-			out = r.Msg.ClusterName + ".orch-login.json"
-		}
+		out = cmp.Or(out, r.ClusterName+".orch-login.json")
 		if err := atomicfile.WriteOutputFile(out, append(b, '\n'), 0o644); err != nil {
 			return fmt.Errorf("cannot write the file: %w", err)
 		}
-		if r.Msg.Settings.GetClientSecret() != "" {
+		if r.Settings.GetClientSecret() != "" {
 			fmt.Fprintln(cmd.ErrOrStderr(), "Note: the file contains the OAuth client secret. It gives no access to "+
 				"the cluster, but lets others pose as orch at your provider: share the file only with operators.")
 		}
@@ -152,7 +150,7 @@ func loginOff() *cobra.Command {
 		Long: `Disable login. Operators who are logged in keep access until their login
 expires; ` + "`orch operator rm`" + ` revokes their access immediately.`,
 		RunE: clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, _ []string) error {
-			_, err := client.SetLogin(cmd.Context(), connect.NewRequest(&api.SetLoginRequest{}))
+			_, err := clients.Call(cmd.Context(), client.SetLogin, &api.SetLoginRequest{})
 			return cli.Report(cmd, err, "Login is disabled.")
 		}),
 	}

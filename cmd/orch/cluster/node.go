@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
 	"orch/cmd/internal/cli"
@@ -42,12 +41,12 @@ error. -o wide adds labels, runtimes, resources, addresses and versions.`,
 	}
 	leader, unfit := "", map[string]string{} // a node's id; reasons by id
 	fetch := func(ctx context.Context, client clients.Cluster, _ []string) ([]*api.Node, error) {
-		r, err := client.ListNodes(ctx, connect.NewRequest(&api.ListNodesRequest{}))
+		r, err := clients.Call(ctx, client.ListNodes, &api.ListNodesRequest{})
 		if err != nil {
 			return nil, err
 		}
-		leader, unfit = r.Msg.Leader, r.Msg.Unfit
-		return r.Msg.Nodes, nil
+		leader, unfit = r.Leader, r.Unfit
+		return r.Nodes, nil
 	}
 	return clients.ListCommand(cmd, fetch, func(all []*api.Node) *cli.Table {
 		t := &cli.Table{Header: []string{
@@ -78,14 +77,14 @@ func nodeInspect() *cobra.Command {
 		Use: "inspect NODE", Short: "Show a node's role, status, host and tasks", Args: cli.Exactly("a node"),
 	}
 	cmd.RunE = clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
-		r, err := client.InspectNode(cmd.Context(), connect.NewRequest(&api.InspectNodeRequest{Node: args[0]}))
+		r, err := clients.Call(cmd.Context(), client.InspectNode, &api.InspectNodeRequest{Node: args[0]})
 		if err != nil {
 			return err
 		}
 		if output == "json" {
-			return cli.PrintMessage(cmd, r.Msg)
+			return cli.PrintMessage(cmd, r)
 		}
-		printNode(cmd, r.Msg)
+		printNode(cmd, r)
 		return nil
 	})
 	cli.OutputFlag(cmd, &output)
@@ -203,13 +202,9 @@ func nodePs() *cobra.Command {
 	var all bool
 	cmd := &cobra.Command{
 		Use: "ps NODE", Short: "List a node's tasks", Args: cli.Exactly("a node"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			client, err := clients.Connect(cmd.Context())
-			if err != nil {
-				return err
-			}
+		RunE: clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
 			return render.PrintTasks(cmd, client, &api.ListTasksRequest{Node: args[0], All: all}, output)
-		},
+		}),
 	}
 	cmd.Flags().BoolVarP(&all, "all", "a", false, "include ended tasks")
 	cli.OutputFlag(cmd, &output)

@@ -22,16 +22,16 @@ func nodeUpdate(use, short string, change *api.UpdateNodeRequest, done string) *
 	cmd.RunE = clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
 		for _, name := range args {
 			request := &api.UpdateNodeRequest{Node: name, Availability: change.Availability, Role: change.Role}
-			r, err := client.UpdateNode(cmd.Context(), connect.NewRequest(request))
+			r, err := clients.Call(cmd.Context(), client.UpdateNode, request)
 			if err != nil {
 				return err
 			}
 			if change.Role != "" {
-				if err := waitForRole(cmd.Context(), client, r.Msg.Node, change.Role); err != nil {
+				if err := waitForRole(cmd.Context(), client, r.Node, change.Role); err != nil {
 					return err
 				}
 			}
-			fmt.Fprintf(cmd.OutOrStdout(), "Node %s is %s.\n", r.Msg.Node.Name, done)
+			fmt.Fprintf(cmd.OutOrStdout(), "Node %s is %s.\n", r.Node.Name, done)
 		}
 		if change.Role != "" {
 			printQuorum(cmd.Context(), cmd.OutOrStdout(), client)
@@ -95,11 +95,11 @@ different NATs. It needs UDP port 4748 and can't read the packets.`,
 				return err
 			}
 			request := &api.UpdateNodeRequest{Node: args[0], Labels: changes}
-			r, err := client.UpdateNode(cmd.Context(), connect.NewRequest(request))
+			r, err := clients.Call(cmd.Context(), client.UpdateNode, request)
 			if err != nil {
 				return err
 			}
-			return cli.Report(cmd, nil, "Node %s: %s", r.Msg.Node.Name, labels(r.Msg.Node.Labels))
+			return cli.Report(cmd, nil, "Node %s: %s", r.Node.Name, labels(r.Node.Labels))
 		}),
 	}
 }
@@ -143,8 +143,8 @@ you have set here if the host's line has public=.`,
 				return cli.Exit(2, "orch: "+err.Error())
 			}
 			request := &api.UpdateNodeRequest{Node: args[0], PublicAddress: address}
-			r, err := client.UpdateNode(cmd.Context(), connect.NewRequest(request))
-			if err == nil && r.Msg.Node.GetPublicAddress() == nil {
+			r, err := clients.Call(cmd.Context(), client.UpdateNode, request)
+			if err == nil && r.Node.GetPublicAddress() == nil {
 				return errors.New("the cluster's engines are too old for public addresses: run `orch upgrade` first")
 			}
 			return cli.Report(cmd, err, "Public address of node %s: %s", args[0], address.Text())

@@ -61,22 +61,22 @@ func (o *nodeRmOptions) remove(cmd *cobra.Command, client clients.Cluster, name 
 		return err
 	}
 	request := &api.DeleteNodeRequest{Node: name, Force: o.force, AbandonVolumes: o.abandonVolumes}
-	_, err := client.DeleteNode(ctx, connect.NewRequest(request))
+	_, err := clients.Call(ctx, client.DeleteNode, request)
 	if apiconnect.ReasonOf(err) != api.ReasonDemote {
 		return err
 	}
-	r, err := client.UpdateNode(ctx, connect.NewRequest(&api.UpdateNodeRequest{Node: name, Role: api.RoleAgent}))
+	r, err := clients.Call(ctx, client.UpdateNode, &api.UpdateNodeRequest{Node: name, Role: api.RoleAgent})
 	if err != nil {
 		return err
 	}
-	if err := waitForRole(ctx, client, r.Msg.Node, api.RoleAgent); err != nil {
+	if err := waitForRole(ctx, client, r.Node, api.RoleAgent); err != nil {
 		return err
 	}
 	// The request may still go through the demoted engine, which refuses it while it stops.
 	settling, cancel := context.WithTimeout(ctx, roleTimeout/4)
 	defer cancel()
 	_ = cli.WaitUntil(settling, 200*time.Millisecond, func() bool {
-		_, err = client.DeleteNode(ctx, connect.NewRequest(request))
+		_, err = clients.Call(ctx, client.DeleteNode, request)
 		if connect.CodeOf(err) == connect.CodeNotFound { // an earlier attempt has lost only its response
 			err = nil
 		}
@@ -92,11 +92,11 @@ func (o *nodeRmOptions) remove(cmd *cobra.Command, client clients.Cluster, name 
 // warn prints what the removal of a node puts at risk. If the node could stay, it asks whether to go on.
 func (o *nodeRmOptions) warn(cmd *cobra.Command, client clients.Cluster, name string) error {
 	ctx := cmd.Context()
-	nodes, err := client.ListNodes(ctx, connect.NewRequest(&api.ListNodesRequest{}))
+	nodes, err := clients.Call(ctx, client.ListNodes, &api.ListNodesRequest{})
 	if err != nil {
 		return err
 	}
-	all := nodes.Msg.Nodes
+	all := nodes.Nodes
 	i := slices.IndexFunc(all, func(n *api.Node) bool { return n.Id == name || n.Name == name })
 	if i < 0 {
 		return nil // it may have been removed before
@@ -106,16 +106,16 @@ func (o *nodeRmOptions) warn(cmd *cobra.Command, client clients.Cluster, name st
 	if retires && n.Availability != api.NodeDrain {
 		return nil // the cluster refuses
 	}
-	info, err := client.Info(ctx, connect.NewRequest(&api.InfoRequest{}))
+	info, err := clients.Call(ctx, client.Info, &api.InfoRequest{})
 	if err != nil {
 		return err
 	}
-	routes, err := client.ListRoutes(ctx, connect.NewRequest(&api.ListRoutesRequest{}))
+	routes, err := clients.Call(ctx, client.ListRoutes, &api.ListRoutesRequest{})
 	if err != nil {
 		return err
 	}
-	warnings := append(quorumWarnings(n, info.Msg.Engines),
-		dnsWarnings(ctx, n, routes.Msg.Routes, net.DefaultResolver.LookupHost)...)
+	warnings := append(quorumWarnings(n, info.Engines),
+		dnsWarnings(ctx, n, routes.Routes, net.DefaultResolver.LookupHost)...)
 	for _, w := range warnings {
 		fmt.Fprintln(cmd.ErrOrStderr(), "Warning: "+w+".")
 	}

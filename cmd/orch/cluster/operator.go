@@ -12,7 +12,6 @@ import (
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/types/known/durationpb"
 
@@ -62,9 +61,7 @@ even after the certificate has expired.`,
 				return fmt.Errorf("cannot write the credentials: %w", err)
 			}
 		}
-		if out == "" {
-			out = args[0] + ".orch-context.json"
-		}
+		out = cmp.Or(out, args[0]+".orch-context.json")
 		key, csr, err := clients.NewKey()
 		if err != nil {
 			return err
@@ -72,18 +69,18 @@ even after the certificate has expired.`,
 		request := &api.AddOperatorRequest{
 			Name: args[0], Role: role, Csr: csr, Valid: durationpb.New(valid), Stacks: stacks,
 		}
-		r, err := client.AddOperator(cmd.Context(), connect.NewRequest(request))
+		r, err := clients.Call(cmd.Context(), client.AddOperator, request)
 		if err != nil {
 			return err
 		}
 		defer render.PrintLeftovers(cmd.Context(), cmd.ErrOrStderr(), client,
 			"The operator gets what exists under its stack names. Remove whatever another team has left:", stacks...)
 		if dir != "" {
-			err := writePEM(dir, r.Msg, key)
+			err := writePEM(dir, r, key)
 			return cli.Report(cmd, err, "Wrote ca.pem, cert.pem and key.pem to %s for operator %s (%s); the server "+
 				"name in engine certificates is %s", dir, args[0], role, ca.ServerName)
 		}
-		c, err := clients.NewContext(r.Msg, key)
+		c, err := clients.NewContext(r, key)
 		if err != nil {
 			return err
 		}
@@ -129,11 +126,8 @@ func certificatePEM(der []byte) []byte {
 func operatorLs() *cobra.Command {
 	cmd := &cobra.Command{Use: "ls", Short: "List operators", Args: cli.Exactly()}
 	fetch := func(ctx context.Context, client clients.Cluster, _ []string) ([]*api.Operator, error) {
-		r, err := client.ListOperators(ctx, connect.NewRequest(&api.ListOperatorsRequest{}))
-		if err != nil {
-			return nil, err
-		}
-		return r.Msg.Operators, nil
+		r, err := clients.Call(ctx, client.ListOperators, &api.ListOperatorsRequest{})
+		return r.GetOperators(), err
 	}
 	return clients.ListCommand(cmd, fetch, func(all []*api.Operator) *cli.Table {
 		t := &cli.Table{Header: []string{"NAME", "ROLE", "STACKS", "SINCE", "BY"}}
@@ -151,7 +145,7 @@ func operatorRm() *cobra.Command {
 		RunE: clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
 			stacks := stacksOf(cmd.Context(), client, args[0])
 			request := &api.DeleteOperatorRequest{Name: args[0]}
-			_, err := client.DeleteOperator(cmd.Context(), connect.NewRequest(request))
+			_, err := clients.Call(cmd.Context(), client.DeleteOperator, request)
 			if err == nil {
 				defer render.PrintLeftovers(cmd.Context(), cmd.ErrOrStderr(), client,
 					"Whoever gets its stack names next also gets what stays, unless you remove it:", stacks...)
@@ -162,8 +156,8 @@ func operatorRm() *cobra.Command {
 
 // stacksOf returns the patterns that an operator is limited to. It ignores errors, which must not delay a revocation.
 func stacksOf(ctx context.Context, client clients.Cluster, name string) []string {
-	if r, err := client.ListOperators(ctx, connect.NewRequest(&api.ListOperatorsRequest{})); err == nil {
-		for _, o := range r.Msg.Operators {
+	if r, err := clients.Call(ctx, client.ListOperators, &api.ListOperatorsRequest{}); err == nil {
+		for _, o := range r.Operators {
 			if o.Name == name {
 				return o.Stacks
 			}

@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 
 	"connectrpc.com/connect"
@@ -59,7 +58,7 @@ Grants:
   orch operator allow 'group:dev-*' url:https://hooks.example.com`,
 		RunE: clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
 			request := &api.ChangeAllowanceRequest{Holder: args[0], Allow: args[1:]}
-			r, err := client.ChangeAllowance(cmd.Context(), connect.NewRequest(request))
+			r, err := clients.Call(cmd.Context(), client.ChangeAllowance, request)
 			if err != nil {
 				return err
 			}
@@ -69,7 +68,7 @@ Grants:
 					fmt.Fprintf(cmd.ErrOrStderr(), "Warning: %s amounts to root on the nodes: %s.\n", grant, why)
 				}
 			}
-			return cli.Report(cmd, nil, "Granted %s to %s.", strings.Join(allowed, ", "), r.Msg.Holder)
+			return cli.Report(cmd, nil, "Granted %s to %s.", strings.Join(allowed, ", "), r.Holder)
 		}),
 	}
 }
@@ -97,18 +96,18 @@ stacks that still use a grant.
 		Example: "  orch operator disallow ci bind:/srv/shop",
 		RunE: clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
 			request := &api.ChangeAllowanceRequest{Holder: args[0], Revoke: args[1:]}
-			r, err := client.ChangeAllowance(cmd.Context(), connect.NewRequest(request))
+			r, err := clients.Call(cmd.Context(), client.ChangeAllowance, request)
 			if err != nil {
 				return err
 			}
 			revoked := normalGrants(request.Revoke)
-			fmt.Fprintf(cmd.OutOrStdout(), "Revoked %s from %s.\n", strings.Join(revoked, ", "), r.Msg.Holder)
+			fmt.Fprintf(cmd.OutOrStdout(), "Revoked %s from %s.\n", strings.Join(revoked, ", "), r.Holder)
 			for _, grant := range revoked {
-				if confine.Allows(r.Msg.Grants, grant) {
+				if confine.Allows(r.Grants, grant) {
 					fmt.Fprintf(cmd.OutOrStdout(), "Another of its grants still allows %s.\n", grant)
 				}
 			}
-			if err := printStillUsed(cmd, client, r.Msg, revoked); err != nil {
+			if err := printStillUsed(cmd, client, r, revoked); err != nil {
 				return fmt.Errorf("cannot check which stacks still use the revoked grants: %w", err)
 			}
 			return nil
@@ -123,21 +122,21 @@ func printStillUsed(cmd *cobra.Command, client clients.Cluster, a *api.Allowance
 	if err != nil {
 		return err
 	}
-	stacks, err := client.ListStacks(ctx, connect.NewRequest(&api.ListStacksRequest{}))
+	stacks, err := clients.Call(ctx, client.ListStacks, &api.ListStacksRequest{})
 	if err != nil {
 		return err
 	}
-	for _, s := range stacks.Msg.Stacks {
+	for _, s := range stacks.Stacks {
 		if s.Removed || !grants.Matches(patterns, s.Stack) {
 			continue
 		}
-		r, err := client.ListReleases(ctx, connect.NewRequest(&api.ListReleasesRequest{Stack: s.Stack}))
+		r, err := clients.Call(ctx, client.ListReleases, &api.ListReleasesRequest{Stack: s.Stack})
 		if connect.CodeOf(err) == connect.CodeNotFound { // it was removed meanwhile
 			continue
 		} else if err != nil {
 			return err
 		}
-		if lost := grants.Lost(r.Msg.Releases, revoked, a.Grants); len(lost) > 0 {
+		if lost := grants.Lost(r.Releases, revoked, a.Grants); len(lost) > 0 {
 			fmt.Fprintf(cmd.OutOrStdout(), "Stack %s still uses %s: deploy it without, or remove it with "+
 				"`orch stack rm %[1]s`.\n", s.Stack, strings.Join(lost, ", "))
 		}
@@ -148,31 +147,14 @@ func printStillUsed(cmd *cobra.Command, client clients.Cluster, a *api.Allowance
 // holderStacks returns the patterns of the stacks that a holder is limited to.
 func holderStacks(ctx context.Context, client clients.Cluster, holder string) ([]string, error) {
 	if group, is := strings.CutPrefix(holder, state.GroupHolder); is {
-		r, err := client.GetLogin(ctx, connect.NewRequest(&api.GetLoginRequest{}))
-		if err != nil {
-			return nil, err
-		}
-		roles := r.Msg.Settings.GetRoles()
-		return first(roles, func(r *api.LoginRole) bool { return r.Group == group }).GetStacks(), nil
+		r, err := clients.Call(ctx, client.GetLogin, &api.GetLoginRequest{})
+		roles := r.GetSettings().GetRoles()
+		return cli.First(roles, func(r *api.LoginRole) bool { return r.Group == group }).GetStacks(), err
 	}
 	if name, is := strings.CutPrefix(holder, state.TrustHolder); is {
-		r, err := client.ListCiRules(ctx, connect.NewRequest(&api.ListCiRulesRequest{}))
-		if err != nil {
-			return nil, err
-		}
-		return first(r.Msg.Rules, func(r *api.CiRule) bool { return r.Name == name }).GetStacks(), nil
+		r, err := clients.Call(ctx, client.ListCiRules, &api.ListCiRulesRequest{})
+		return cli.First(r.GetRules(), func(r *api.CiRule) bool { return r.Name == name }).GetStacks(), err
 	}
-	r, err := client.ListOperators(ctx, connect.NewRequest(&api.ListOperatorsRequest{}))
-	if err != nil {
-		return nil, err
-	}
-	return first(r.Msg.Operators, func(o *api.Operator) bool { return state.Holder(o) == holder }).GetStacks(), nil
-}
-
-// first returns the first element that meets a condition, or nil.
-func first[T any](all []*T, is func(*T) bool) *T {
-	if i := slices.IndexFunc(all, is); i >= 0 {
-		return all[i]
-	}
-	return nil
+	r, err := clients.Call(ctx, client.ListOperators, &api.ListOperatorsRequest{})
+	return cli.First(r.GetOperators(), func(o *api.Operator) bool { return state.Holder(o) == holder }).GetStacks(), err
 }

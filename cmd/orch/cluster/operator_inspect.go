@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
 	"orch/cmd/internal/cli"
@@ -28,14 +27,14 @@ them.
 ` + holderHelp,
 	}
 	cmd.RunE = clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
-		r, err := client.ListAllowances(cmd.Context(), connect.NewRequest(&api.ListAllowancesRequest{}))
+		r, err := clients.Call(cmd.Context(), client.ListAllowances, &api.ListAllowancesRequest{})
 		if err != nil {
 			return err
 		}
-		all := r.Msg.Allowances
+		all := r.Allowances
 		if len(args) > 0 {
 			named := func(holder string) *api.Allowance {
-				return first(all, func(a *api.Allowance) bool { return a.Holder == holder })
+				return cli.First(all, func(a *api.Allowance) bool { return a.Holder == holder })
 			}
 			a := cmp.Or(named(args[0]), named(state.CiHolder(args[0])))
 			if a == nil {

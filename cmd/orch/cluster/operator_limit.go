@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/types/known/durationpb"
 
@@ -91,11 +90,11 @@ releases; stacks that are running aren't changed.
 			return err
 		}
 		request.Holder = args[0]
-		r, err := client.ChangeAllowance(cmd.Context(), connect.NewRequest(request))
+		r, err := clients.Call(cmd.Context(), client.ChangeAllowance, request)
 		if err != nil {
 			return err
 		}
-		return cli.Report(cmd, nil, "Limits of %s: %s.", r.Msg.Holder, describeLimits(r.Msg))
+		return cli.Report(cmd, nil, "Limits of %s: %s.", r.Holder, describeLimits(r))
 	})
 	flags := cmd.Flags()
 	flags.StringSliceVar(&f.hosts, "hosts", nil,

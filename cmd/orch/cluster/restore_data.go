@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
 	"orch/cmd/internal/cli"
@@ -78,20 +77,20 @@ func (r *recovery) say(format string, args ...any) {
 
 // look fetches the nodes, volumes and stacks.
 func (r *recovery) look(ctx context.Context) error {
-	nodes, err := r.client.ListNodes(ctx, connect.NewRequest(&api.ListNodesRequest{}))
+	nodes, err := clients.Call(ctx, r.client.ListNodes, &api.ListNodesRequest{})
 	if err != nil {
 		return err
 	}
-	volumes, err := r.client.ListVolumes(ctx, connect.NewRequest(&api.ListVolumesRequest{}))
+	volumes, err := clients.Call(ctx, r.client.ListVolumes, &api.ListVolumesRequest{})
 	if err != nil {
 		return err
 	}
-	stacks, err := r.client.ListStacks(ctx, connect.NewRequest(&api.ListStacksRequest{}))
+	stacks, err := clients.Call(ctx, r.client.ListStacks, &api.ListStacksRequest{})
 	if err != nil {
 		return err
 	}
-	r.nodes, r.stacks = nodes.Msg.Nodes, stacks.Msg.Stacks
-	r.volumes = slices.DeleteFunc(volumes.Msg.Volumes, func(v *api.VolumeStatus) bool { return v.Row == nil })
+	r.nodes, r.stacks = nodes.Nodes, stacks.Stacks
+	r.volumes = slices.DeleteFunc(volumes.Volumes, func(v *api.VolumeStatus) bool { return v.Row == nil })
 	for _, v := range r.volumes {
 		op := v.Row.Operation
 		if op.GetKind() == api.OperationRecover && op.StartedAt.AsTime().After(r.record.TakenAt) {
@@ -128,11 +127,11 @@ func (r *recovery) awaitNodes(ctx context.Context) error {
 // awaitVoters waits until the new engines have copied the images, which gives them their votes.
 func (r *recovery) awaitVoters(ctx context.Context) error {
 	return r.await(ctx, convergeTimeout, func() bool {
-		info, err := r.client.Info(ctx, connect.NewRequest(&api.InfoRequest{}))
+		info, err := clients.Call(ctx, r.client.Info, &api.InfoRequest{})
 		if err != nil {
 			return false
 		}
-		late := slices.DeleteFunc(info.Msg.Engines, func(e *api.EngineStatus) bool {
+		late := slices.DeleteFunc(info.Engines, func(e *api.EngineStatus) bool {
 			return e.State == api.EngineLeader || e.State == api.EngineVoter
 		})
 		if len(late) > 0 && len(r.lateEngines) == 0 {
@@ -151,12 +150,12 @@ func (r *recovery) isGone(id string) bool {
 
 // findBackups notes which volumes have a backup.
 func (r *recovery) findBackups(ctx context.Context) error {
-	backups, err := r.client.ListBackups(ctx, connect.NewRequest(&api.ListBackupsRequest{}))
+	backups, err := clients.Call(ctx, r.client.ListBackups, &api.ListBackupsRequest{})
 	if err != nil {
 		return err
 	}
 	r.backedUp = map[string]bool{}
-	for _, s := range backups.Msg.Statuses {
+	for _, s := range backups.Statuses {
 		r.backedUp[s.Subject] = r.backedUp[s.Subject] || s.Last != nil
 	}
 	return nil
@@ -222,15 +221,15 @@ func (r *recovery) recoverVolumes(ctx context.Context) error {
 // start starts to recover a volume with all that is tied to it. The engine prefers the successor of its node.
 func (r *recovery) start(ctx context.Context, row *api.Volume) error {
 	request := &api.RestoreVolumeRequest{Volume: row.Id, From: row.NodeName, Recover: true}
-	started, err := r.client.RestoreVolume(ctx, connect.NewRequest(request))
+	started, err := clients.Call(ctx, r.client.RestoreVolume, request)
 	if err != nil {
 		return err
 	}
-	for _, v := range started.Msg.Volumes {
+	for _, v := range started.Volumes {
 		r.say("Recovering volume %s on %s from its backup of %s.",
-			v.Id, started.Msg.Move.GetTo(), age(v.Backup.GetTakenAt().AsTime()))
+			v.Id, started.Move.GetTo(), age(v.Backup.GetTakenAt().AsTime()))
 	}
-	for _, warning := range started.Msg.Warnings {
+	for _, warning := range started.Warnings {
 		r.say("Warning: %s", warning)
 	}
 	return nil
@@ -242,7 +241,7 @@ func (r *recovery) removeLeftNodes(ctx context.Context) error {
 		if !r.replacesAll || r.record.Node(n.Id) == nil || n.Status == api.NodeUp {
 			continue
 		}
-		if _, err := r.client.DeleteNode(ctx, connect.NewRequest(&api.DeleteNodeRequest{Node: n.Id})); err != nil {
+		if _, err := clients.Call(ctx, r.client.DeleteNode, &api.DeleteNodeRequest{Node: n.Id}); err != nil {
 			r.say("Warning: the old node %s stays: %s", n.Name, clients.Explain(err))
 		}
 	}
@@ -298,11 +297,11 @@ func (r *recovery) spread(ctx context.Context) error {
 	if !r.replacesAll || len(r.nodes) < 2 || !isCrowded() && time.Since(r.record.At) > time.Hour {
 		return nil
 	}
-	moved, err := r.client.Rebalance(ctx, connect.NewRequest(&api.RebalanceRequest{}))
-	if err != nil || len(moved.Msg.Moves) == 0 {
+	moved, err := clients.Call(ctx, r.client.Rebalance, &api.RebalanceRequest{})
+	if err != nil || len(moved.Moves) == 0 {
 		return err
 	}
-	r.say("Moving %s to spread them over the nodes.", cli.Counted(len(moved.Msg.Moves), "task"))
+	r.say("Moving %s to spread them over the nodes.", cli.Counted(len(moved.Moves), "task"))
 	if err := r.await(ctx, time.Minute, func() bool { return !isCrowded() }); err != nil {
 		return err
 	}

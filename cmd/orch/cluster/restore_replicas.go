@@ -6,8 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"connectrpc.com/connect"
-
 	"orch/cmd/internal/clients"
 	"orch/engine/api"
 	"orch/engine/spec"
@@ -52,12 +50,12 @@ func (r *recovery) findRefillable(ctx context.Context) error {
 			continue
 		}
 		for _, id := range servicesOf(v) {
-			found, err := r.client.InspectService(ctx, connect.NewRequest(&api.InspectServiceRequest{Service: id}))
+			found, err := clients.Call(ctx, r.client.InspectService, &api.InspectServiceRequest{Service: id})
 			if err != nil {
 				return err
 			}
 			r.refillable[id] = true
-			for _, d := range found.Msg.Service.GetSpec().GetDependsOn() {
+			for _, d := range found.Service.GetSpec().GetDependsOn() {
 				r.refillable[spec.ServiceID(v.Row.Stack(), d.Service)] = true
 			}
 		}
@@ -90,7 +88,7 @@ func (r *recovery) mayStartEmpty(v *api.VolumeStatus) bool {
 // startEmpty gives up a replica. No peer is ready yet, and its node is known to be gone, so it forces that.
 func (r *recovery) startEmpty(ctx context.Context, row *api.Volume) {
 	request := &api.VolumeRequest{Volume: row.Id, Node: row.NodeId, Generation: &row.Generation, Force: true}
-	if _, err := r.client.AbandonVolume(ctx, connect.NewRequest(request)); err != nil {
+	if _, err := clients.Call(ctx, r.client.AbandonVolume, request); err != nil {
 		r.failures[row.Key()] = clients.Explain(err)
 		return
 	}

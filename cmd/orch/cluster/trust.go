@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
@@ -110,17 +109,17 @@ pull_request_target or issue_comment has the ref of your own branch.`,
 			return err
 		}
 		request := &api.PutCiRuleRequest{Rule: rule, Replace: flags.replace}
-		if _, err := client.PutCiRule(cmd.Context(), connect.NewRequest(request)); err != nil {
+		if _, err := clients.Call(cmd.Context(), client.PutCiRule, request); err != nil {
 			return err
 		}
-		info, err := client.GetLogin(cmd.Context(), connect.NewRequest(&api.GetLoginRequest{}))
+		info, err := clients.Call(cmd.Context(), client.GetLogin, &api.GetLoginRequest{})
 		if err != nil {
 			return err
 		}
 		return cli.Report(cmd, nil, "Added trust rule %s for jobs with %s.\n"+
 			"They log in with `orch login --ci FILE`; `orch cluster login file` writes the file.\n"+
 			"The audience of their tokens is %s.", rule.Name, describeClaims(rule),
-			cilogin.Audience(&api.Cluster{Id: info.Msg.ClusterId}))
+			cilogin.Audience(&api.Cluster{Id: info.ClusterId}))
 	}
 	flags.add(cmd.Flags())
 	return cmd
@@ -137,11 +136,8 @@ func describeClaims(r *api.CiRule) string {
 func trustLs() *cobra.Command {
 	cmd := &cobra.Command{Use: "ls", Short: "List the trust rules", Args: cli.Exactly()}
 	fetch := func(ctx context.Context, client clients.Cluster, _ []string) ([]*api.CiRule, error) {
-		r, err := client.ListCiRules(ctx, connect.NewRequest(&api.ListCiRulesRequest{}))
-		if err != nil {
-			return nil, err
-		}
-		return r.Msg.Rules, nil
+		r, err := clients.Call(ctx, client.ListCiRules, &api.ListCiRulesRequest{})
+		return r.GetRules(), err
 	}
 	return clients.ListCommand(cmd, fetch, func(all []*api.CiRule) *cli.Table {
 		t := &cli.Table{Header: []string{"NAME", "ISSUER", "ROLE", "STACKS", "CLAIMS"}}
@@ -156,7 +152,7 @@ func trustRm() *cobra.Command {
 	return &cobra.Command{
 		Use: "rm NAME", Short: "Remove a trust rule and end its logins", Args: cli.Exactly("a rule's name"),
 		RunE: clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
-			_, err := client.DeleteCiRule(cmd.Context(), connect.NewRequest(&api.DeleteCiRuleRequest{Name: args[0]}))
+			_, err := clients.Call(cmd.Context(), client.DeleteCiRule, &api.DeleteCiRuleRequest{Name: args[0]})
 			return cli.Report(cmd, err, "Removed trust rule %s and ended its logins.", args[0])
 		}),
 	}

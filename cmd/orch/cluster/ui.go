@@ -63,22 +63,22 @@ Run this again after the provider or the addresses of the engines have changed.`
 		if strings.ContainsAny(route.Host, ":/*") {
 			return cli.Exit(2, fmt.Sprintf("orch: %q is not a hostname such as orch.example.com", args[0]))
 		}
-		login, err := client.GetLogin(cmd.Context(), connect.NewRequest(&api.GetLoginRequest{}))
+		login, err := clients.Call(cmd.Context(), client.GetLogin, &api.GetLoginRequest{})
 		if err != nil {
 			return err
 		}
-		routes, err := client.GetRouteSettings(cmd.Context(), connect.NewRequest(&api.GetRouteSettingsRequest{}))
+		routes, err := clients.Call(cmd.Context(), client.GetRouteSettings, &api.GetRouteSettingsRequest{})
 		if err != nil {
 			return err
 		}
-		httpPort, httpsPort := state.PublicPorts(routes.Msg.Settings)
+		httpPort, httpsPort := state.PublicPorts(routes.Settings)
 		address := strings.TrimSuffix(spec.RouteURL(route, httpPort, httpsPort), "/")
 		next := "`orch cluster ui link` prints a link to log in"
-		if login.Msg.Settings != nil {
-			login.Msg.Settings.Roles = nil // only the engines need them
+		if login.Settings != nil {
+			login.Settings.Roles = nil // only the engines need them
 			next = "your provider has to allow the redirect URI " + address + web.CallbackPath
 		}
-		info, err := json.Marshal(json.RawMessage(protojson.Format(login.Msg))) // without its random spaces
+		info, err := json.Marshal(json.RawMessage(protojson.Format(login))) // without its random spaces
 		if err != nil {
 			return err
 		}
@@ -102,9 +102,9 @@ and the login lasts for 12 hours.`,
 				return err
 			}
 			request := &api.CreateLoginLinkRequest{Operator: strings.Join(args, "")}
-			r, err := client.CreateLoginLink(cmd.Context(), connect.NewRequest(request))
+			r, err := clients.Call(cmd.Context(), client.CreateLoginLink, request)
 			if err == nil {
-				_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s/login?key=%s\n", address, r.Msg.Key)
+				_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s/login?key=%s\n", address, r.Key)
 			}
 			return err
 		}),
@@ -113,11 +113,11 @@ and the login lasts for 12 hours.`,
 
 // uiAddress returns the URL of the page.
 func uiAddress(cmd *cobra.Command, client clients.Cluster) (string, error) {
-	r, err := client.ListServices(cmd.Context(), connect.NewRequest(&api.ListServicesRequest{}))
+	r, err := clients.Call(cmd.Context(), client.ListServices, &api.ListServicesRequest{})
 	if err != nil {
 		return "", err
 	}
-	for _, st := range r.Msg.Stacks {
+	for _, st := range r.Stacks {
 		if st.Stack == uiStack && !st.Removed && len(st.Services) > 0 && len(st.Services[0].Urls) > 0 {
 			return strings.TrimSuffix(st.Services[0].Urls[0], "/"), nil
 		}
@@ -130,7 +130,7 @@ func uiOff() *cobra.Command {
 		Use: "off", Short: "Stop serving the web UI and log out all browsers", Args: cli.Exactly(),
 		RunE: clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, _ []string) error {
 			request := &api.SetStackRequest{Name: uiStack, Action: api.StackRemove}
-			_, err := client.SetStack(cmd.Context(), connect.NewRequest(request))
+			_, err := clients.Call(cmd.Context(), client.SetStack, request)
 			if connect.CodeOf(err) == connect.CodeNotFound {
 				err = nil
 			}

@@ -9,7 +9,6 @@ import (
 	"os"
 	"syscall"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
 	"orch/cmd/internal/cli"
@@ -69,11 +68,11 @@ func (p pageLogins) byLink(ctx context.Context, link string) (clients.Cluster, e
 	if err != nil {
 		return nil, err
 	}
-	r, err := p.cluster.Login(ctx, connect.NewRequest(&api.LoginRequest{LinkKey: link, Csr: csr}))
+	r, err := clients.Call(ctx, p.cluster.Login, &api.LoginRequest{LinkKey: link, Csr: csr})
 	if err != nil {
 		return nil, err
 	}
-	return clients.LoggedIn(r.Msg, key)
+	return clients.LoggedIn(r, key)
 }
 
 func (p pageLogins) byAccount(ctx context.Context, state string) (string, web.Finish, error) {

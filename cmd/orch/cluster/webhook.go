@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
 	"orch/cmd/internal/cli"
@@ -68,11 +67,8 @@ Without --on, these events are sent:` + events,
 				}
 				r.Url = strings.TrimSpace(strings.TrimPrefix(line, "\ufeff"))
 			}
-			if _, err := client.PutWebhook(cmd.Context(), connect.NewRequest(r)); err != nil {
-				return err
-			}
-			fmt.Fprintf(cmd.OutOrStdout(), "Added webhook %s: `orch webhook test %s` tries it.\n", r.Name, r.Name)
-			return nil
+			_, err := clients.Call(cmd.Context(), client.PutWebhook, r)
+			return cli.Report(cmd, err, "Added webhook %s: `orch webhook test %s` tries it.", r.Name, r.Name)
 		}),
 	}
 	cmd.Flags().StringArrayVar(&r.On, "on", nil, "`type` of events, such as node.down or 'release.*'; may be repeated")
@@ -85,11 +81,8 @@ Without --on, these events are sent:` + events,
 func webhookLs() *cobra.Command {
 	cmd := &cobra.Command{Use: "ls", Short: "List webhooks and the result of their last delivery", Args: cli.Exactly()}
 	fetch := func(ctx context.Context, client clients.Cluster, _ []string) ([]*api.Webhook, error) {
-		r, err := client.ListWebhooks(ctx, connect.NewRequest(&api.ListWebhooksRequest{}))
-		if err != nil {
-			return nil, err
-		}
-		return r.Msg.Webhooks, nil
+		r, err := clients.Call(ctx, client.ListWebhooks, &api.ListWebhooksRequest{})
+		return r.GetWebhooks(), err
 	}
 	return clients.ListCommand(cmd, fetch, func(all []*api.Webhook) *cli.Table {
 		t := &cli.Table{Header: []string{"NAME", "TO", "FORMAT", "ON", "STACK", "LAST", "ERROR"}}
@@ -115,11 +108,8 @@ func webhookTest() *cobra.Command {
 	return &cobra.Command{
 		Use: "test NAME", Short: "Send a test event to a webhook", Args: cli.Exactly("a webhook"),
 		RunE: clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
-			_, err := client.TestWebhook(cmd.Context(), connect.NewRequest(&api.TestWebhookRequest{Name: args[0]}))
-			if err == nil {
-				fmt.Fprintf(cmd.OutOrStdout(), "Webhook %s accepted a test event.\n", args[0])
-			}
-			return err
+			_, err := clients.Call(cmd.Context(), client.TestWebhook, &api.TestWebhookRequest{Name: args[0]})
+			return cli.Report(cmd, err, "Webhook %s accepted a test event.", args[0])
 		}),
 	}
 }
@@ -128,7 +118,7 @@ func webhookRm() *cobra.Command {
 	return &cobra.Command{
 		Use: "rm NAME", Short: "Remove a webhook", Args: cli.Exactly("a webhook"),
 		RunE: clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
-			_, err := client.RemoveWebhook(cmd.Context(), connect.NewRequest(&api.RemoveWebhookRequest{Name: args[0]}))
+			_, err := clients.Call(cmd.Context(), client.RemoveWebhook, &api.RemoveWebhookRequest{Name: args[0]})
 			return err
 		}),
 	}

@@ -3,7 +3,6 @@ package deploy
 import (
 	"fmt"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
 	"orch/cmd/internal/cli"
@@ -22,12 +21,12 @@ func offerAdoption(cmd *cobra.Command, client clients.Cluster, v *api.Volume, ye
 			"Adopt it, so that the tasks read and write that data in place?", v.NodeName, v.Former, v.Id)
 	}
 	request := &api.VolumeRequest{Volume: v.Id, Node: v.NodeId, Generation: &v.Generation, DryRun: true}
-	r, err := client.AdoptVolume(cmd.Context(), connect.NewRequest(request))
-	accepted := err == nil && len(r.Msg.Volumes) == 1 && len(r.Msg.Forgotten) == 0 &&
+	r, err := clients.Call(cmd.Context(), client.AdoptVolume, request)
+	accepted := err == nil && len(r.Volumes) == 1 && len(r.Forgotten) == 0 &&
 		cli.Confirm(cmd, yes, question) == nil
 	if accepted {
 		request.DryRun = false
-		_, err = client.AdoptVolume(cmd.Context(), connect.NewRequest(request))
+		_, err = clients.Call(cmd.Context(), client.AdoptVolume, request)
 	}
 	switch {
 	case err != nil:
@@ -55,7 +54,7 @@ func offerEmptyStart(cmd *cobra.Command, client clients.Cluster, v *api.Volume) 
 		return
 	}
 	request := &api.VolumeRequest{Volume: v.Id, Node: v.NodeId, Generation: &v.Generation}
-	if _, err := client.AbandonVolume(cmd.Context(), connect.NewRequest(request)); err != nil {
+	if _, err := clients.Call(cmd.Context(), client.AbandonVolume, request); err != nil {
 		fmt.Fprintf(out, "orch: cannot decline the Docker volume %s: %s\n", v.Former, clients.Explain(err))
 	}
 }

@@ -2,14 +2,12 @@ package deploy
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
 	"strings"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
 	"orch/cmd/internal/build"
@@ -71,12 +69,12 @@ func chooseBuilds(
 		}
 	}
 	return t.ChooseBuilds(next, r.Projects.Buildable, func(stack *api.StackSpec) ([]*api.ImageLookup, error) {
-		found, err := client.FindImages(ctx, connect.NewRequest(&api.FindImagesRequest{Spec: stack, LookUp: true}))
+		found, err := clients.Call(ctx, client.FindImages, &api.FindImagesRequest{Spec: stack, LookUp: true})
 		if err != nil {
 			return nil, fmt.Errorf("cannot look for the image of service %s, which `pull_policy: build` would build "+
 				"without looking: %w", stack.Services[0].Name, err)
 		}
-		return found.Msg.Lookups, nil
+		return found.Lookups, nil
 	})
 }
 
@@ -95,8 +93,8 @@ func (f buildFlags) checkImagesFrom(cmd *cobra.Command, client clients.Cluster, 
 	case len(spec.Builds(stack)) == 0:
 		return cli.Exit(2, "orch: --images-from only takes built images, and the playbook has no build(): leave it out")
 	}
-	info, err := client.Info(cmd.Context(), connect.NewRequest(&api.InfoRequest{}))
-	if err == nil && info.Msg.Cluster.GetVersion() < offersImages {
+	info, err := clients.Call(cmd.Context(), client.Info, &api.InfoRequest{})
+	if err == nil && info.Cluster.GetVersion() < offersImages {
 		return errors.New("--images-from needs a newer orch on the cluster: `orch upgrade` installs it")
 	}
 	return err
@@ -187,11 +185,7 @@ func printBuilt(cmd *cobra.Command, stack string, results []build.Result, output
 	}
 	switch {
 	case output == "json":
-		text, err := json.Marshal(all)
-		if err != nil {
-			return err
-		}
-		return cli.PrintJSON(cmd, text)
+		return cli.PrintJSON(cmd, all)
 	case len(all) == 0:
 		fmt.Fprintln(cmd.ErrOrStderr(), "The playbook has nothing to build; see `orch doc build`.")
 		return nil

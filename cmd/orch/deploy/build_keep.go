@@ -32,13 +32,13 @@ func withKeptParams(ctx context.Context, client clients.Cluster, r *eval.Result)
 
 // evaluateKept returns the stack that an engine evaluates for `orch run --keep`, and its parameters as JSON.
 func evaluateKept(ctx context.Context, client clients.Cluster, r *eval.Result) (*api.StackSpec, string, error) {
-	list, err := client.ListReleases(ctx, connect.NewRequest(&api.ListReleasesRequest{Stack: r.Spec.Name}))
+	list, err := clients.Call(ctx, client.ListReleases, &api.ListReleasesRequest{Stack: r.Spec.Name})
 	if connect.CodeOf(err) == connect.CodeNotFound {
 		return r.Spec, r.ParamsJSON, nil
 	} else if err != nil {
 		return nil, "", err
 	}
-	params, err := keptParams(list.Msg.Releases, r.ParamsJSON)
+	params, err := keptParams(list.Releases, r.ParamsJSON)
 	if err != nil {
 		return nil, "", err
 	}

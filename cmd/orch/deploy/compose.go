@@ -89,36 +89,36 @@ func composeTarget(ctx context.Context, client clients.Cluster, r *language.Eval
 		if t.Stack != nil || stack == "" {
 			continue
 		}
-		list, err := client.ListReleases(ctx, connect.NewRequest(&api.ListReleasesRequest{Stack: stack}))
+		list, err := clients.Call(ctx, client.ListReleases, &api.ListReleasesRequest{Stack: stack})
 		if err == nil {
-			t.Stack = currentRelease(list.Msg.Releases).GetSpec()
+			t.Stack = currentRelease(list.Releases).GetSpec()
 			if stack != r.Spec.Name && compose.IsOtherProject(t.Stack, r.Spec.Name) {
 				t.Stack = nil
 			}
-			t.FindEarlier(list.Msg.Releases)
+			t.FindEarlier(list.Releases)
 		} else if connect.CodeOf(err) != connect.CodeNotFound {
 			return t, err
 		}
 	}
-	info, err := client.Info(ctx, connect.NewRequest(&api.InfoRequest{}))
+	info, err := clients.Call(ctx, client.Info, &api.InfoRequest{})
 	if err != nil {
 		return t, err
 	}
-	t.OldEngines = info.Msg.Cluster.GetVersion() < compose.CorrectedSet
-	volumes, err := client.ListVolumes(ctx, connect.NewRequest(&api.ListVolumesRequest{Stack: r.Spec.Name}))
+	t.OldEngines = info.Cluster.GetVersion() < compose.CorrectedSet
+	volumes, err := clients.Call(ctx, client.ListVolumes, &api.ListVolumesRequest{Stack: r.Spec.Name})
 	if err == nil {
-		t.Volumes = compose.VolumeUsers(volumes.Msg.Volumes)
+		t.Volumes = compose.VolumeUsers(volumes.Volumes)
 	} else if connect.CodeOf(err) != connect.CodeNotFound {
 		return t, err
 	}
 	if context, err := clients.CurrentContext(); err != nil {
 		return t, err
 	} else if context == "" {
-		nodes, err := client.ListNodes(ctx, connect.NewRequest(&api.ListNodesRequest{}))
+		nodes, err := clients.Call(ctx, client.ListNodes, &api.ListNodesRequest{})
 		if err != nil {
 			return t, err
 		}
-		t.Local = len(nodes.Msg.Nodes) <= 1
+		t.Local = len(nodes.Nodes) <= 1
 	}
 	err = addSecrets(ctx, client, &t, cmp.Or(t.Stack.GetName(), r.Spec.Name), r.Projects.Secrets)
 	return t, err
@@ -129,11 +129,11 @@ func addSecrets(
 	ctx context.Context, client clients.Cluster, t *compose.Target, stack string, project []compose.Secret,
 ) error {
 	t.Secrets, t.OwnValues = map[string]bool{}, map[string]string{}
-	secrets, err := client.ListSecrets(ctx, connect.NewRequest(&api.ListSecretsRequest{}))
+	secrets, err := clients.Call(ctx, client.ListSecrets, &api.ListSecretsRequest{})
 	if err != nil {
 		return err
 	}
-	for _, s := range secrets.Msg.Secrets {
+	for _, s := range secrets.Secrets {
 		isOwn := func(service string) bool { return strings.HasPrefix(service, t.Stack.GetName()+"/") }
 		if s.Stack == "" && s.Current && (len(s.Services) == 0 || slices.ContainsFunc(s.Services, isOwn)) {
 			t.Secrets[s.Name] = false
@@ -171,9 +171,9 @@ func hasValue(ctx context.Context, client clients.Cluster, name string, value []
 	}
 	for _, ending := range []string{"", "\n"} { // as `echo` adds it; tasks get the value without it
 		request := &api.RotateSecretRequest{Name: name, Value: []byte(string(value) + ending), Confirm: true} // dry run
-		r, err := client.RotateSecret(ctx, connect.NewRequest(request))
+		r, err := clients.Call(ctx, client.RotateSecret, request)
 		switch {
-		case err == nil && r.Msg.Digest == r.Msg.Replaced:
+		case err == nil && r.Digest == r.Replaced:
 			return true, nil
 		case err != nil && !slices.Contains(refusals, connect.CodeOf(err)):
 			return false, fmt.Errorf("cannot compare secret %q with the file's value: %w", name, err)
@@ -208,7 +208,7 @@ func createImported(ctx context.Context, cmd *cobra.Command, client clients.Clus
 		if len(value) == 0 || s.Own {
 			continue
 		}
-		_, err = client.PutSecret(ctx, connect.NewRequest(&api.PutSecretRequest{Name: s.Name, Value: value}))
+		_, err = clients.Call(ctx, client.PutSecret, &api.PutSecretRequest{Name: s.Name, Value: value})
 		switch {
 		case connect.CodeOf(err) == connect.CodeAlreadyExists:
 		case err != nil:

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
 	"orch/cmd/internal/cli"
@@ -50,11 +49,11 @@ To stop one stack, as ` + "`docker compose down`" + ` does, use ` + "`orch stack
 			if err != nil {
 				return err
 			}
-			nodes, err := client.ListNodes(ctx, connect.NewRequest(&api.ListNodesRequest{}))
+			nodes, err := clients.Call(ctx, client.ListNodes, &api.ListNodesRequest{})
 			if err != nil {
 				return err
 			}
-			if n := len(nodes.Msg.Nodes); n > 1 {
+			if n := len(nodes.Nodes); n > 1 {
 				return fmt.Errorf("this cluster has %d nodes: `orch stack rm` removes a stack, "+
 					"`orch cluster leave` this host", n)
 			}
@@ -98,17 +97,17 @@ func downKilled(cmd *cobra.Command) error {
 
 // stopQuestion returns the question before the cluster of this machine is stopped, or "" if no task runs.
 func stopQuestion(ctx context.Context, client clients.Cluster) (string, error) {
-	r, err := client.ListTasks(ctx, connect.NewRequest(&api.ListTasksRequest{}))
-	if err != nil || len(r.Msg.Tasks) == 0 {
+	r, err := clients.Call(ctx, client.ListTasks, &api.ListTasksRequest{})
+	if err != nil || len(r.Tasks) == 0 {
 		return "", err
 	}
 	var stacks []string
-	for _, t := range r.Msg.Tasks {
+	for _, t := range r.Tasks {
 		if stack, _, _ := strings.Cut(t.Id, "/"); !slices.Contains(stacks, stack) {
 			stacks = append(stacks, stack)
 		}
 	}
 	slices.Sort(stacks)
 	return fmt.Sprintf("Stop %s of %s %s, and the cluster on this machine?",
-		cli.Counted(len(r.Msg.Tasks), "task"), cli.Plural(len(stacks), "stack"), strings.Join(stacks, ", ")), nil
+		cli.Counted(len(r.Tasks), "task"), cli.Plural(len(stacks), "stack"), strings.Join(stacks, ", ")), nil
 }

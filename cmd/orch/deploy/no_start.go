@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 
-	"connectrpc.com/connect"
-
 	"orch/cmd/internal/clients"
 	"orch/engine/api"
 	"orch/engine/state"
@@ -16,8 +14,8 @@ func (o *runOptions) checkNoStart(ctx context.Context, client clients.Cluster) e
 	if !o.noStart {
 		return nil
 	}
-	r, err := client.Info(ctx, connect.NewRequest(&api.InfoRequest{}))
-	if err == nil && r.Msg.Cluster.GetVersion() < state.CreatesStopped {
+	r, err := clients.Call(ctx, client.Info, &api.InfoRequest{})
+	if err == nil && r.Cluster.GetVersion() < state.CreatesStopped {
 		return errors.New("--no-start needs a newer orch on all of the cluster's engines: `orch upgrade` upgrades them")
 	}
 	return err

@@ -11,7 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
 	"orch/cmd/internal/build"
@@ -135,11 +134,11 @@ func printPlanAs(cmd *cobra.Command, client clients.Cluster, plan *api.Plan, out
 	case "markdown":
 		var ports *api.RouteSettings
 		if client != nil {
-			r, err := client.GetRouteSettings(cmd.Context(), connect.NewRequest(&api.GetRouteSettingsRequest{}))
+			r, err := clients.Call(cmd.Context(), client.GetRouteSettings, &api.GetRouteSettingsRequest{})
 			if err != nil {
 				return err
 			}
-			ports = r.Msg.Settings
+			ports = r.Settings
 		}
 		render.PrintPlanMarkdown(cmd.OutOrStdout(), plan, ports, time.Now())
 	default:
@@ -155,12 +154,12 @@ func printPins(cmd *cobra.Command, client clients.Cluster, plan *api.Plan) error
 	if plan.BaseRelease == 0 || !slices.ContainsFunc(plan.Spec.GetServices(), hasAutoscale) {
 		return nil
 	}
-	r, err := client.ListServices(cmd.Context(), connect.NewRequest(&api.ListServicesRequest{Stack: plan.Stack}))
+	r, err := clients.Call(cmd.Context(), client.ListServices, &api.ListServicesRequest{Stack: plan.Stack})
 	if err != nil {
 		return err
 	}
 	gap := "\n"
-	for _, stack := range r.Msg.Stacks {
+	for _, stack := range r.Stacks {
 		for _, s := range stack.Services {
 			if next := spec.Find(plan.Spec.Services, s.Name); s.Pinned && hasAutoscale(next) {
 				id, count := spec.ServiceID(plan.Stack, s.Name), min(s.Want, next.Autoscale.Max)
@@ -209,18 +208,18 @@ func planFor(
 	if request.Secrets, err = givenSecrets(cmd, r.Spec.Secrets, filepath.Dir(path), &r.Projects); err != nil {
 		return nil, "", err
 	}
-	res, err := client.Plan(ctx, connect.NewRequest(request))
+	res, err := clients.Call(ctx, client.Plan, request)
 	if err != nil {
 		return nil, "", applyError(ctx, client, err)
 	}
-	for _, w := range r.Further(res.Msg.Plan.Warnings) { // Evaluate has printed the others
+	for _, w := range r.Further(res.Plan.Warnings) { // Evaluate has printed the others
 		fmt.Fprintln(cmd.ErrOrStderr(), w)
 	}
-	info, err := client.Info(ctx, connect.NewRequest(&api.InfoRequest{}))
+	info, err := clients.Call(ctx, client.Info, &api.InfoRequest{})
 	if err != nil {
 		return nil, "", err
 	}
-	return res.Msg.Plan, info.Msg.Cluster.GetId(), nil
+	return res.Plan, info.Cluster.GetId(), nil
 }
 
 // privateConfigs returns the configs that are private for reasons that this machine knows.
@@ -275,10 +274,7 @@ func PrintPlan(cmd *cobra.Command, r *eval.Result) error {
 
 // failingRollout returns a rollout that wouldn't succeed, or nil.
 func failingRollout(p *api.Plan) *api.PlannedRollout {
-	for _, r := range p.Rollouts {
-		if r.Outcome != "" && r.Outcome != api.OutcomeSucceeded {
-			return r
-		}
-	}
-	return nil
+	return cli.First(p.Rollouts, func(r *api.PlannedRollout) bool {
+		return r.Outcome != "" && r.Outcome != api.OutcomeSucceeded
+	})
 }

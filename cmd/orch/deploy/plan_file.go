@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
@@ -136,11 +135,11 @@ func (o *runOptions) planRequest(
 	if err != nil {
 		return nil, err
 	}
-	info, err := client.Info(cmd.Context(), connect.NewRequest(&api.InfoRequest{}))
+	info, err := clients.Call(cmd.Context(), client.Info, &api.InfoRequest{})
 	if err != nil {
 		return nil, err
 	}
-	if id := info.Msg.Cluster.GetId(); id != f.Cluster {
+	if id := info.Cluster.GetId(); id != f.Cluster {
 		return nil, cli.Exit(1, fmt.Sprintf(
 			"orch: the plan in %s was made for another cluster; see `orch context ls`", o.plan))
 	}

@@ -20,8 +20,8 @@ import (
 const keepsScripts = 13
 
 func hasOldEngines(ctx context.Context, client clients.Cluster) (bool, error) {
-	info, err := client.Info(ctx, connect.NewRequest(&api.InfoRequest{}))
-	return err == nil && info.Msg.Cluster.GetVersion() < keepsScripts, err
+	info, err := clients.Call(ctx, client.Info, &api.InfoRequest{})
+	return err == nil && info.Cluster.GetVersion() < keepsScripts, err
 }
 
 // checkRefresh returns an error if --refresh would have no effect.
@@ -55,13 +55,13 @@ func keepReleasedLibrary(ctx context.Context, client clients.Cluster, r *eval.Re
 	if isOld, err := hasOldEngines(ctx, client); !isOld {
 		return err
 	}
-	was, err := client.GetPlaybook(ctx, connect.NewRequest(&api.GetPlaybookRequest{Stack: r.Spec.Name}))
+	was, err := clients.Call(ctx, client.GetPlaybook, &api.GetPlaybookRequest{Stack: r.Spec.Name})
 	if code := connect.CodeOf(err); code == connect.CodeNotFound || code == connect.CodePermissionDenied {
 		return nil
 	} else if err != nil {
 		return fmt.Errorf("cannot find out how stack %s is deployed: %w", r.Spec.Name, err)
 	}
-	files := slices.DeleteFunc(was.Msg.Bundle.GetFiles(), func(f *api.BundleFile) bool { return !isPostgres(f) })
+	files := slices.DeleteFunc(was.Bundle.GetFiles(), func(f *api.BundleFile) bool { return !isPostgres(f) })
 	if eval.BundleHash(&api.Bundle{Files: files}) == releasedPostgres { // its deployer may have sent other code
 		r.Bundle.Files = append(slices.DeleteFunc(r.Bundle.Files, isPostgres), files...)
 		slices.SortFunc(r.Bundle.Files, func(a, b *api.BundleFile) int { return strings.Compare(a.Path, b.Path) })

@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"time"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
 	"orch/cmd/internal/build"
@@ -208,12 +207,12 @@ func (o *runOptions) deploy(
 	request.Source = withMessage(request.Source, o.message)
 	request.Confirm, request.GuardData = !o.yes && o.plan == "", !o.yes
 	applied, err := apply(ctx, client, request)
-	if err == nil && applied.Msg.Unconfirmed {
-		if err := o.confirm(cmd, applied.Msg); err != nil {
+	if err == nil && applied.Unconfirmed {
+		if err := o.confirm(cmd, applied); err != nil {
 			return err
 		}
 		request.Confirm, request.GuardData = false, false
-		request.BaseRelease, request.SpecHash = applied.Msg.Release, applied.Msg.SpecHash
+		request.BaseRelease, request.SpecHash = applied.Release, applied.SpecHash
 		applied, err = apply(ctx, client, request)
 	}
 	if err != nil {
@@ -223,18 +222,18 @@ func (o *runOptions) deploy(
 	progress.Ephemeral, progress.Place = ephemeral, cli.Place(cmd)
 	progress.Unowned = func(v *api.Volume) { offerAdoption(cmd, client, v, o.yes) }
 	if r != nil && o.output != "json" { // Evaluate has printed the others
-		applied.Msg.Warnings = r.Further(applied.Msg.Warnings)
+		applied.Warnings = r.Further(applied.Warnings)
 	}
-	progress.Release(applied.Msg)
-	noteUnrecorded(cmd.ErrOrStderr(), request.Source, applied.Msg)
-	if applied.Msg.Stopped {
-		fmt.Fprintf(cmd.ErrOrStderr(), "Stack %s is stopped: `orch stack start %[1]s` starts it.\n", applied.Msg.Stack)
+	progress.Release(applied)
+	noteUnrecorded(cmd.ErrOrStderr(), request.Source, applied)
+	if applied.Stopped {
+		fmt.Fprintf(cmd.ErrOrStderr(), "Stack %s is stopped: `orch stack start %[1]s` starts it.\n", applied.Stack)
 		return nil
 	}
-	err = render.WatchStack(ctx, client, applied.Msg.Stack, applied.Msg.Release, o.timeout, progress)
+	err = render.WatchStack(ctx, client, applied.Stack, applied.Release, o.timeout, progress)
 	if err != nil && ephemeral && ctx.Err() == nil { // print all that is known before the cluster ends
 		fmt.Fprintln(cmd.ErrOrStderr(), clients.Explain(err))
-		render.PrintFailedOutput(ctx, cmd.ErrOrStderr(), client, applied.Msg.Stack)
+		render.PrintFailedOutput(ctx, cmd.ErrOrStderr(), client, applied.Stack)
 		fmt.Fprintf(cmd.ErrOrStderr(), "This cluster ends with the command: "+
 			"`orch run -d %s` keeps it, with its logs.\n", o.Words(cmd.Flags().Args()))
 		return &cli.ExitError{Code: 1}
@@ -246,16 +245,14 @@ func (o *runOptions) deploy(
 const answerTimeout = 2 * time.Second
 
 // apply sends a release. An interrupt cancels the request only after answerTimeout, so that its result is known.
-func apply(
-	ctx context.Context, client clients.Cluster, request *api.ApplyRequest,
-) (*connect.Response[api.ApplyResponse], error) {
+func apply(ctx context.Context, client clients.Cluster, request *api.ApplyRequest) (*api.ApplyResponse, error) {
 	if ctx.Err() != nil {
 		return nil, errNotDeployed
 	}
 	delayed, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(answerTimeout, cancel) })()
-	r, err := client.Apply(delayed, connect.NewRequest(request))
+	r, err := clients.Call(delayed, client.Apply, request)
 	if err != nil && delayed.Err() != nil {
 		return nil, cli.Exit(1, "orch: interrupted before the cluster answered: "+
 			"`orch stack ls` shows whether it has the release")

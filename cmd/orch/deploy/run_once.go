@@ -149,8 +149,8 @@ func removedEarly(stack string, ttl, elapsed time.Duration) error {
 // followFirst waits until the first run of a job has started, and follows it.
 func followFirst(cmd *cobra.Command, client clients.Cluster, job string) (*api.JobRun, error) {
 	err := cli.WaitUntil(cmd.Context(), 50*time.Millisecond, func() bool {
-		r, err := client.ListJobs(cmd.Context(), connect.NewRequest(&api.ListJobsRequest{Job: job}))
-		return err == nil && len(r.Msg.Jobs[0].Runs) > 0
+		r, err := clients.Call(cmd.Context(), client.ListJobs, &api.ListJobsRequest{Job: job})
+		return err == nil && len(r.Jobs[0].Runs) > 0
 	})
 	if err != nil {
 		return nil, err
@@ -166,7 +166,7 @@ func removeStack(ctx context.Context, client clients.Cluster, stack string) erro
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), removeWithin)
 	defer cancel()
 	request := &api.SetStackRequest{Name: stack, Action: api.StackRemove}
-	_, err := client.SetStack(ctx, connect.NewRequest(request))
+	_, err := clients.Call(ctx, client.SetStack, request)
 	if err == nil {
 		err = clients.WaitStackStopped(ctx, client, stack)
 	}

@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
 	"orch/cmd/internal/cli"
@@ -51,9 +51,7 @@ with ` + "`orch deploy`" + `.`,
 	flags.DurationVar(&o.timeout, "timeout", 10*time.Minute, "stop waiting after this `time`; 0 waits forever")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		stack, service, both := strings.Cut(name, "/")
-		if stack == "" {
-			stack = imageName(args[0])
-		}
+		stack = cmp.Or(stack, imageName(args[0]))
 		if !both {
 			service = stack
 		}
@@ -111,19 +109,14 @@ func callerInfo(ctx context.Context) (*api.InfoResponse, error) {
 	if err != nil {
 		return nil, err
 	}
-	r, err := client.Info(ctx, connect.NewRequest(&api.InfoRequest{}))
-	if err != nil {
-		return nil, err
-	}
-	return r.Msg, nil
+	return clients.Call(ctx, client.Info, &api.InfoRequest{})
 }
 
 // importFlags returns the playbook of a project that was made from flags.
 func importFlags(cmd *cobra.Command, project *compose.Project, options compose.Options) (*compose.Playbook, error) {
 	p, err := compose.Import(project, options)
 	var problems []string
-	var all *compose.Error
-	if errors.As(err, &all) {
+	if all, ok := errors.AsType[*compose.Error](err); ok {
 		for _, n := range all.Problems {
 			problems = append(problems, "orch: "+n.Text)
 		}
@@ -161,11 +154,11 @@ func unusedStack(ctx context.Context, stack, service string) error {
 	if err != nil {
 		return err
 	}
-	r, err := client.ListStacks(ctx, connect.NewRequest(&api.ListStacksRequest{}))
+	r, err := clients.Call(ctx, client.ListStacks, &api.ListStacksRequest{})
 	if err != nil {
 		return err
 	}
-	for _, s := range r.Msg.Stacks {
+	for _, s := range r.Stacks {
 		if s.Stack == stack {
 			return fmt.Errorf("stack %s already exists: `orch service update` changes its services, and `orch stack "+
 				"playbook %s` prints its playbook, to which you can add %s", stack, stack, service)

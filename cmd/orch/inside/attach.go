@@ -24,8 +24,7 @@ Ctrl-C detaches, and the task keeps running. A program with tty = True and stdin
 = True receives all keys, including Ctrl-C: detach with Ctrl-P Ctrl-Q. If the
 task ends, orch exits with the task's exit code.`,
 		Example: "  orch attach game/server",
-		Args: cobra.MatchAll(cli.Exactly("a task, a slot or a service, such as shop/web"),
-			func(_ *cobra.Command, args []string) error { return cli.CheckServiceID(args[0]) }),
+		Args:    cobra.MatchAll(cli.Exactly("a task, a slot or a service, such as shop/web"), cli.ServiceFirst),
 		RunE: clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
 			target, err := role.pick(cmd.Context(), client, args[0])
 			if err != nil {

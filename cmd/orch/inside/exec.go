@@ -37,12 +37,7 @@ the task.`,
 			"  orch exec shop/db pg_dump shop >dump.sql\n" +
 			"  orch exec -i shop/db psql shop <dump.sql\n" +
 			"  orch exec shop/db --role primary psql      in the task with a role",
-		Args: func(cmd *cobra.Command, args []string) error {
-			if err := cli.AtLeastOne("a task, a slot or a service, such as shop/web")(cmd, args); err != nil {
-				return err
-			}
-			return cli.CheckServiceID(args[0])
-		},
+		Args: cobra.MatchAll(cli.AtLeastOne("a task, a slot or a service, such as shop/web"), cli.ServiceFirst),
 	}
 	cmd.RunE = clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
 		argv, err := role.cut(args[1:])

@@ -55,14 +55,14 @@ func (f *roleFlag) pick(ctx context.Context, client clients.Cluster, target stri
 	if strings.ContainsAny(target, ".#") {
 		return "", cli.Exit(2, fmt.Sprintf("orch: --role needs a service, but %s is a slot or a task", target))
 	}
-	r, err := client.InspectService(ctx, connect.NewRequest(&api.InspectServiceRequest{Service: target}))
+	r, err := clients.Call(ctx, client.InspectService, &api.InspectServiceRequest{Service: target})
 	if err != nil {
 		return "", err
 	}
-	if why := spec.LacksRole(r.Msg.Service.GetSpec(), f.name); why != "" {
+	if why := spec.LacksRole(r.Service.GetSpec(), f.name); why != "" {
 		return "", connect.NewError(connect.CodeNotFound, fmt.Errorf("service %s", why))
 	}
-	for _, role := range r.Msg.Status.GetRoles() {
+	for _, role := range r.Status.GetRoles() {
 		if role.Name == f.name && len(role.Tasks) > 0 {
 			return role.Tasks[0], nil
 		}

@@ -46,7 +46,7 @@ func run(cmd *cobra.Command, client clients.Cluster, start *api.TunnelStart) err
 		return err
 	}
 	defer l.Close()
-	if _, attempt := cutTask(target); !attempt && !strings.HasPrefix(l.Task.Id, target+"#") {
+	if !strings.Contains(target, "#") && !strings.HasPrefix(l.Task.Id, target+"#") {
 		fmt.Fprintf(cmd.ErrOrStderr(), "orch: in %s on node %s\n", l.Task.Id, l.Task.Node)
 	}
 	for _, note := range l.Task.Notes {
@@ -118,12 +118,6 @@ func run(cmd *cobra.Command, client clients.Cluster, start *api.TunnelStart) err
 // leaveScreen undoes what a program that was killed may have set on a terminal: the alternate screen, a hidden cursor,
 // reports of the mouse and of pasted text, and colors.
 const leaveScreen = "\x1b[?1047l\x1b[?25h\x1b[?1000l\x1b[?1002l\x1b[?1003l\x1b[?1006l\x1b[?2004l\x1b[0m\r\n"
-
-// cutTask splits the id of a task into its slot and its attempt.
-func cutTask(id string) (slot string, attempt bool) {
-	slot, _, attempt = strings.Cut(id, "#")
-	return slot, attempt
-}
 
 // linuxSignals has the signals that are passed on, with their numbers in a task. macOS numbers some differently.
 var linuxSignals = map[os.Signal]int32{

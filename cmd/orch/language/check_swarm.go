@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"strings"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
 	"orch/cmd/internal/cli"
@@ -24,12 +23,12 @@ func checkSwarm(cmd *cobra.Command, only string) error {
 	if err != nil {
 		return err
 	}
-	all, err := client.ListServices(cmd.Context(), connect.NewRequest(&api.ListServicesRequest{}))
+	all, err := clients.Call(cmd.Context(), client.ListServices, &api.ListServicesRequest{})
 	if err != nil {
 		return err
 	}
 	inOrch := map[string]*api.ServiceStatus{}
-	for _, stack := range all.Msg.Stacks {
+	for _, stack := range all.Stacks {
 		for _, s := range stack.Services {
 			inOrch[stack.Stack+"/"+s.Name] = s
 		}

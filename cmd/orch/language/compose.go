@@ -36,8 +36,7 @@ func composeError(dir string, err error) error {
 
 // showSources adds the lines of the Compose files to errors of the playbook that they became.
 func showSources(dir string, err error) {
-	var all *eval.Error
-	if errors.As(err, &all) {
+	if all, ok := errors.AsType[*eval.Error](err); ok {
 		for i := range all.Diagnostics {
 			if d := &all.Diagnostics[i]; d.Source == "" && d.File != "" {
 				d.Source = sourceLine(filepath.Join(dir, d.File), d.Line)

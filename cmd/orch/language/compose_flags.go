@@ -142,10 +142,7 @@ func shell() map[string]string {
 // mergeNotes says which files a project consists of, if that isn't just the one that was named. files are those that
 // were read, and named is the value of COMPOSE_FILE.
 func mergeNotes(f ProjectFile, files []string, named string) (notes []string) {
-	var names []string
-	for _, file := range files {
-		names = append(names, filepath.Base(file))
-	}
+	names := cli.Texts(files, filepath.Base)
 	isChosen := len(f.Files) > 0
 	switch {
 	case len(names) < 2:

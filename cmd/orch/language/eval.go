@@ -74,11 +74,7 @@ func paramsCommand() *cobra.Command {
 				return playbookError(err)
 			}
 			if output == "json" {
-				b, err := json.Marshal(params)
-				if err != nil {
-					return err
-				}
-				return cli.PrintJSON(cmd, b)
+				return cli.PrintJSON(cmd, params)
 			}
 			t := &cli.Table{Header: []string{"NAME", "TYPE", "DEFAULT", "WHAT"}}
 			for _, p := range params {

@@ -173,12 +173,10 @@ func (in *ParamFlags) read(playbook string) (*eval.ParamSet, error) {
 
 // playbookError returns err with exit code 2, unless it has an exit code.
 func playbookError(err error) error {
-	var exit *cli.ExitError
-	var m *eval.Error
-	if errors.As(err, &exit) {
+	if errors.As(err, new(*cli.ExitError)) {
 		return err
 	}
-	if errors.As(err, &m) {
+	if m, ok := errors.AsType[*eval.Error](err); ok {
 		return cli.Exit(2, m.Error())
 	}
 	return cli.Exit(2, "orch: "+err.Error())

@@ -1,7 +1,6 @@
 package language
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -29,11 +28,7 @@ func (in *ParamFlags) explain(cmd *cobra.Command, path, name, output string) err
 	case err != nil:
 		return cli.Exit(2, "orch: --explain: "+err.Error())
 	case output == "json":
-		b, err := json.Marshal(x)
-		if err != nil {
-			return err
-		}
-		return cli.PrintJSON(cmd, b)
+		return cli.PrintJSON(cmd, x)
 	case x.Parts != nil:
 		return printObject(cmd.OutOrStdout(), x)
 	}

@@ -2,7 +2,6 @@ package language
 
 import (
 	"bytes"
-	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -114,11 +113,7 @@ other notes go to standard error.`,
 				}
 			}
 			if output == "json" {
-				b, err := json.Marshal(all)
-				if err != nil {
-					return err
-				}
-				if err := cli.PrintJSON(cmd, b); err != nil {
+				if err := cli.PrintJSON(cmd, all); err != nil {
 					return err
 				}
 			} else {

@@ -54,10 +54,7 @@ func runImportSwarm(cmd *cobra.Command, args []string, output string) error {
 		return err
 	}
 	stacks := swarm.Stacks(cluster)
-	var names []string
-	for _, s := range stacks {
-		names = append(names, s.Name)
-	}
+	names := cli.Texts(stacks, func(s *swarm.Stack) string { return s.Name })
 	if len(args) == 1 {
 		stacks = slices.DeleteFunc(stacks, func(s *swarm.Stack) bool { return s.Name != args[0] })
 	}

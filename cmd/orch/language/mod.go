@@ -1,6 +1,7 @@
 package language
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -56,10 +57,7 @@ A source is one of:
 
 // open opens the project of the current folder.
 func (in *modFlags) open(cmd *cobra.Command) (*project.Project, error) {
-	text := strings.Join(in.mirrors, ",")
-	if text == "" {
-		text = os.Getenv("ORCH_MIRROR")
-	}
+	text := cmp.Or(strings.Join(in.mirrors, ","), os.Getenv("ORCH_MIRROR"))
 	mirrors, err := packages.ParseMirrors(text)
 	if err != nil {
 		return nil, cli.Exit(2, "orch: "+err.Error())
@@ -74,6 +72,19 @@ func (in *modFlags) open(cmd *cobra.Command) (*project.Project, error) {
 		return nil, cli.Exit(2, "orch: "+err.Error())
 	}
 	return p, nil
+}
+
+// withProject returns the RunE of a command that works on the project: it opens that and calls run.
+func (in *modFlags) withProject(
+	run func(cmd *cobra.Command, p *project.Project, args []string) error,
+) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		p, err := in.open(cmd)
+		if err != nil {
+			return err
+		}
+		return run(cmd, p, args)
+	}
 }
 
 func modInitCommand() *cobra.Command {
@@ -100,11 +111,7 @@ first time; see "orch mod --help". If anything fails, nothing changes.`,
   orch mod get base ../base
   orch mod get acme@none`,
 		Args: cobra.MatchAll(cli.AtLeastOne("a package"), cli.UpTo(2)),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			p, err := in.open(cmd)
-			if err != nil {
-				return err
-			}
+		RunE: in.withProject(func(cmd *cobra.Command, p *project.Project, args []string) error {
 			name, version, _ := strings.Cut(args[0], "@")
 			source := strings.Join(args[1:], "")
 			if version == "none" {
@@ -128,7 +135,7 @@ first time; see "orch mod --help". If anything fails, nothing changes.`,
 					got, name)
 			}
 			return nil
-		},
+		}),
 	}
 }
 
@@ -158,18 +165,14 @@ func modTidyCommand(in *modFlags) *cobra.Command {
 playbook loads, and add indirect dependencies that a playbook loads directly.
 Also pin the files of packages that have no source and are kept in vendor/ by
 hand.`,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			p, err := in.open(cmd)
-			if err != nil {
-				return err
-			}
+		RunE: in.withProject(func(cmd *cobra.Command, p *project.Project, _ []string) error {
 			loaded, err := eval.LoadedPackages(p.Dir)
 			if err != nil {
 				return playbookError(err)
 			}
 			r, err := p.Tidy(cmd.Context(), loaded)
 			return printChanges(cmd, r, err)
-		},
+		}),
 	}
 }
 
@@ -178,17 +181,13 @@ func modVendorCommand(in *modFlags) *cobra.Command {
 		Use: "vendor", Short: "Write the pinned packages to vendor/", Args: cli.Exactly(),
 		Long: `Write all packages to vendor/, as orch.sum pins them. Files that were changed
 there are replaced.`,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			p, err := in.open(cmd)
-			if err != nil {
-				return err
-			}
+		RunE: in.withProject(func(cmd *cobra.Command, p *project.Project, _ []string) error {
 			r, err := p.Vendor(cmd.Context())
 			if err := printChanges(cmd, r, err); err != nil {
 				return err
 			}
 			return cli.Report(cmd, nil, "vendor/ has %s", cli.Counted(len(r.Graph.Packages), "package"))
-		},
+		}),
 	}
 }
 

@@ -2,13 +2,13 @@ package language
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 
 	"github.com/spf13/cobra"
 
 	"orch/cmd/internal/cli"
 	"orch/playbooks/eval"
+	"orch/playbooks/packages/project"
 )
 
 func modVerifyCommand(in *modFlags) *cobra.Command {
@@ -17,31 +17,23 @@ func modVerifyCommand(in *modFlags) *cobra.Command {
 		Long: `Check that the packages in vendor/ have exactly the files that orch.sum pins,
 and that they are the packages that orch.mod.star requires. Neither the network
 nor the cache is used. Exits with 1 if anything differs.`,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			p, err := in.open(cmd)
-			if err != nil {
-				return err
-			}
+		RunE: in.withProject(func(cmd *cobra.Command, p *project.Project, _ []string) error {
 			n, err := p.Verify()
 			return cli.Report(cmd, err, "%s verified", cli.Counted(n, "package"))
-		},
+		}),
 	}
 }
 
 func modWhyCommand(in *modFlags) *cobra.Command {
 	return &cobra.Command{
 		Use: "why NAME", Short: "Show which packages need a package", Args: cli.Exactly("a package"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			p, err := in.open(cmd)
-			if err != nil {
-				return err
-			}
+		RunE: in.withProject(func(cmd *cobra.Command, p *project.Project, args []string) error {
 			lines, err := p.Why(args[0])
 			for _, line := range lines {
 				fmt.Fprintln(cmd.OutOrStdout(), line)
 			}
 			return err
-		},
+		}),
 	}
 }
 
@@ -50,21 +42,13 @@ func modListCommand(in *modFlags) *cobra.Command {
 	var output string
 	cmd := &cobra.Command{
 		Use: "ls", Short: "List packages, including indirect dependencies", Args: cli.Exactly(),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			p, err := in.open(cmd)
-			if err != nil {
-				return err
-			}
+		RunE: in.withProject(func(cmd *cobra.Command, p *project.Project, _ []string) error {
 			all, err := p.List(cmd.Context(), newest)
 			if err != nil {
 				return err
 			}
 			if output == "json" {
-				b, err := json.Marshal(all)
-				if err != nil {
-					return err
-				}
-				return cli.PrintJSON(cmd, b)
+				return cli.PrintJSON(cmd, all)
 			}
 			t := &cli.Table{Header: []string{"NAME", "VERSION", "SOURCE"}}
 			if newest {
@@ -87,7 +71,7 @@ func modListCommand(in *modFlags) *cobra.Command {
 				return err
 			}
 			return cli.Exit(1, fmt.Sprintf("orch: %s didn't list its versions", cli.Counted(failed, "source")))
-		},
+		}),
 	}
 	cmd.Flags().BoolVarP(&newest, "updates", "u", false, "show available updates")
 	cli.OutputFlag(cmd, &output)
@@ -108,11 +92,7 @@ repository, add a tag like v1.4.0.`,
 		Example: `  orch mod publish oci://oci.example.com/acme/base
   orch mod publish '../base-{version}.tar.gz'`,
 		Args: cli.Exactly("a target"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			p, err := in.open(cmd)
-			if err != nil {
-				return err
-			}
+		RunE: in.withProject(func(cmd *cobra.Command, p *project.Project, args []string) error {
 			files, err := eval.Files([]string{p.Dir}, ".star")
 			if err != nil {
 				return err
@@ -125,6 +105,6 @@ repository, add a tag like v1.4.0.`,
 			at, err := p.Publish(cmd.Context(), args[0])
 			m := p.File().Module
 			return cli.Report(cmd, err, "published %s %s as %s", m.Name, m.Version, at)
-		},
+		}),
 	}
 }

@@ -87,8 +87,7 @@ func evaluateInput(cmd *cobra.Command, s *eval.Session) error {
 	if cmd.Context().Err() != nil {
 		return errInterrupted
 	}
-	var invalid *eval.Error
-	if errors.As(err, &invalid) {
+	if invalid, ok := errors.AsType[*eval.Error](err); ok {
 		return cli.Exit(1, invalid.Error())
 	}
 	return err
@@ -121,22 +120,7 @@ func interact(cmd *cobra.Command, s *eval.Session, terminal *os.File, path strin
 		case "exit", "exit()", "quit", "quit()":
 			return nil
 		}
-		select {
-		case <-interrupts: // it came while a line was edited
-		default:
-		}
-		ctx, cancel := context.WithCancel(cmd.Context())
-		ended := make(chan struct{})
-		go func() {
-			select {
-			case <-interrupts:
-				cancel()
-			case <-ended:
-			}
-		}()
-		err = s.Run(ctx, text)
-		close(ended)
-		cancel()
+		err = eval.Interruptible(cmd.Context(), interrupts, func(ctx context.Context) error { return s.Run(ctx, text) })
 		if cmd.Context().Err() != nil {
 			return errInterrupted
 		}

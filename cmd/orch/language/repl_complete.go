@@ -74,11 +74,7 @@ func (m modules) Load(from *analysis.Doc, ref string) *analysis.Doc {
 	if err != nil {
 		return nil
 	}
-	path := l.Path
-	if path == "" {
-		path = l.ID
-	}
-	return analysis.New(path, string(l.Text), m)
+	return analysis.New(cmp.Or(l.Path, l.ID), string(l.Text), m)
 }
 
 // Refs implements analysis.Modules.

@@ -78,16 +78,14 @@ func (r *eventReport) result(t playtest.Result) {
 		r.outcome = action
 	}
 	if t.Test != "" {
-		seconds := t.Elapsed.Seconds()
-		r.write(testEvent{Action: action, Test: t.Test, Elapsed: &seconds, testResult: result})
+		r.write(testEvent{Action: action, Test: t.Test, Elapsed: new(t.Elapsed.Seconds()), testResult: result})
 	}
 }
 
 // end writes the outcome of the last file.
 func (r *eventReport) end() error {
 	if r.file != "" {
-		seconds := r.now().Sub(r.started).Seconds()
-		r.write(testEvent{Action: r.outcome, Elapsed: &seconds})
+		r.write(testEvent{Action: r.outcome, Elapsed: new(r.now().Sub(r.started).Seconds())})
 	}
 	return nil
 }

@@ -113,8 +113,7 @@ func (w *testWatch) run(f *testFlags, cmd *cobra.Command, files []string) error 
 		delete(w.reads, file)
 	}
 	problem, err := f.run(cmd, files, w)
-	var exit *cli.ExitError
-	if errors.As(problem, &exit) && exit.Text != "" {
+	if exit, ok := errors.AsType[*cli.ExitError](problem); ok && exit.Text != "" {
 		fmt.Fprintln(cmd.ErrOrStderr(), exit.Text)
 	}
 	return err

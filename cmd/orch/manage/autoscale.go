@@ -67,14 +67,14 @@ func asleepNote(ctx context.Context, client clients.Cluster, target string) (str
 		return "", nil
 	}
 	name, service, _ := strings.Cut(target, "/")
-	r, err := client.ListServices(ctx, connect.NewRequest(&api.ListServicesRequest{Stack: name}))
+	r, err := clients.Call(ctx, client.ListServices, &api.ListServicesRequest{Stack: name})
 	if connect.CodeOf(err) == connect.CodeNotFound { // it was removed just now
 		return "", nil
 	} else if err != nil {
 		return "", err
 	}
 	var ids []string
-	for _, stack := range r.Msg.Stacks {
+	for _, stack := range r.Stacks {
 		for _, s := range stack.Services {
 			if render.IsAsleep(s) && (service == "" || service == s.Name) {
 				ids = append(ids, name+"/"+s.Name)

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
 	"orch/cmd/internal/cli"
@@ -74,21 +73,21 @@ With a volume or "cluster", list its backups instead, newest first.`,
 		if request.Stack == api.ClusterSubject || strings.Contains(request.Stack, "/") {
 			request = &api.ListBackupsRequest{Subject: request.Stack}
 		}
-		r, err := client.ListBackups(cmd.Context(), connect.NewRequest(request))
+		r, err := clients.Call(cmd.Context(), client.ListBackups, request)
 		switch {
 		case err != nil:
 			return err
 		case request.Subject != "" && output == "json":
-			return cli.PrintMessages(cmd, r.Msg.Backups)
+			return cli.PrintMessages(cmd, r.Backups)
 		case request.Subject != "":
-			if all := r.Msg.Backups; len(all) > 0 && all[0].Subject != request.Subject {
+			if all := r.Backups; len(all) > 0 && all[0].Subject != request.Subject {
 				cmd.PrintErrf("Volume %s and these backups are stored as %s.\n", request.Subject, all[0].Subject)
 			}
-			return backupTable(r.Msg.Backups).Print(cmd, output)
+			return backupTable(r.Backups).Print(cmd, output)
 		case output == "json":
-			return cli.PrintMessages(cmd, r.Msg.Statuses)
+			return cli.PrintMessages(cmd, r.Statuses)
 		}
-		return backupStatusTable(r.Msg.Statuses).Print(cmd, output)
+		return backupStatusTable(r.Statuses).Print(cmd, output)
 	})
 	cli.OutputFlag(cmd, &output)
 	return cmd
@@ -198,14 +197,14 @@ func startBackupRuns(request *api.RunBackupRequest, cmd *cobra.Command) *cobra.C
 	}
 	cmd.RunE = clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
 		request.Subject = args[0]
-		r, err := client.RunBackup(cmd.Context(), connect.NewRequest(request))
+		r, err := clients.Call(cmd.Context(), client.RunBackup, request)
 		switch {
 		case err != nil:
 			return err
 		case !detach:
-			return render.FollowBackupRuns(cmd, client, r.Msg.Runs, output)
+			return render.FollowBackupRuns(cmd, client, r.Runs, output)
 		case output == "json":
-			render.PrintEvent(cmd.OutOrStdout(), "started", r.Msg)
+			render.PrintEvent(cmd.OutOrStdout(), "started", r)
 			return nil
 		}
 		return cli.Report(cmd, nil, "It has started: `orch backup ls` shows its state.")
@@ -219,11 +218,11 @@ func backupCancel() *cobra.Command {
 	return &cobra.Command{
 		Use: "cancel STACK/VOLUME | cluster", Short: "Cancel a backup or a verification in progress", Args: subjectArg,
 		RunE: clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
-			r, err := client.CancelBackup(cmd.Context(), connect.NewRequest(&api.CancelBackupRequest{Subject: args[0]}))
+			r, err := clients.Call(cmd.Context(), client.CancelBackup, &api.CancelBackupRequest{Subject: args[0]})
 			if err != nil {
 				return err
 			}
-			for _, run := range r.Msg.Runs {
+			for _, run := range r.Runs {
 				fmt.Fprintf(cmd.OutOrStdout(), "Cancelled %s.\n", render.BackupActivity(run))
 			}
 			return nil
@@ -250,23 +249,23 @@ needs --yes.`,
 	}
 	cmd.RunE = clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
 		request := &api.DeleteBackupsRequest{Subject: args[0], Ids: args[1:], DryRun: true}
-		plan, err := client.DeleteBackups(cmd.Context(), connect.NewRequest(request))
+		plan, err := clients.Call(cmd.Context(), client.DeleteBackups, request)
 		if err != nil {
 			return err
 		}
-		if len(plan.Msg.Backups) == 0 {
+		if len(plan.Backups) == 0 {
 			return cli.Report(cmd, nil, "%s has no backups.", args[0])
 		}
-		what := fmt.Sprintf("%s of %s", cli.Counted(len(plan.Msg.Backups), "backup"), args[0])
-		noteUnusedBackups(cmd, client, plan.Msg.Backups[0].Subject)
+		what := fmt.Sprintf("%s of %s", cli.Counted(len(plan.Backups), "backup"), args[0])
+		noteUnusedBackups(cmd, client, plan.Backups[0].Subject)
 		if err := cli.Confirm(cmd, yes, "Delete "+what+"? This can't be undone."); err != nil {
 			return err
 		}
 		request = &api.DeleteBackupsRequest{Subject: args[0]}
-		for _, b := range plan.Msg.Backups { // not one that has ended while the question was open
+		for _, b := range plan.Backups { // not one that has ended while the question was open
 			request.Ids = append(request.Ids, b.Id)
 		}
-		_, err = client.DeleteBackups(cmd.Context(), connect.NewRequest(request))
+		_, err = clients.Call(cmd.Context(), client.DeleteBackups, request)
 		return cli.Report(cmd, err, "Deleted %s. The space on the target is freed later.", what)
 	})
 	cmd.Flags().BoolVar(&all, "all", false, "delete all backups, if no more are made or their keys are lost")
@@ -277,11 +276,11 @@ needs --yes.`,
 // noteUnusedBackups says why a volume that has backups isn't backed up any more, if the cluster knows.
 func noteUnusedBackups(cmd *cobra.Command, client clients.Cluster, subject string) {
 	stack, _, _ := strings.Cut(subject, "/")
-	r, err := client.ListBackups(cmd.Context(), connect.NewRequest(&api.ListBackupsRequest{Stack: stack}))
+	r, err := clients.Call(cmd.Context(), client.ListBackups, &api.ListBackupsRequest{Stack: stack})
 	if err != nil {
 		return // the question is complete without it
 	}
-	for _, s := range r.Msg.Statuses {
+	for _, s := range r.Statuses {
 		if s.Subject == subject && s.State == api.BackupOff && s.Problem != "" {
 			cmd.PrintErrf("note: %s: %s\n", subject, s.Problem)
 			return

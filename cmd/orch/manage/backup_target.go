@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
 	"orch/builtins"
@@ -31,11 +30,8 @@ cluster's state. Only admins manage targets; playbooks name them.`,
 func backupTargetLs() *cobra.Command {
 	cmd := &cobra.Command{Use: "ls", Short: "List the backup targets, without their secrets", Args: cli.Exactly()}
 	fetch := func(ctx context.Context, client clients.Cluster, _ []string) ([]*api.BackupTarget, error) {
-		r, err := client.ListBackupTargets(ctx, connect.NewRequest(&api.ListBackupTargetsRequest{}))
-		if err != nil {
-			return nil, err
-		}
-		return r.Msg.Targets, nil
+		r, err := clients.Call(ctx, client.ListBackupTargets, &api.ListBackupTargetsRequest{})
+		return r.GetTargets(), err
 	}
 	return clients.ListCommand(cmd, fetch, func(all []*api.BackupTarget) *cli.Table {
 		t := &cli.Table{Header: []string{"NAME", "URL", "CLUSTER EVERY", "AGE", "BY"}}
@@ -85,26 +81,26 @@ func defaultKeyPath(target string) string { return target + ".recovery-key" }
 
 // newKeyFile returns a key file that only has the names of the cluster and the target.
 func newKeyFile(ctx context.Context, client clients.Cluster, target string) (restic.KeyFile, error) {
-	info, err := client.Info(ctx, connect.NewRequest(&api.InfoRequest{}))
+	info, err := clients.Call(ctx, client.Info, &api.InfoRequest{})
 	if err != nil {
 		return restic.KeyFile{}, err
 	}
-	if info.Msg.Cluster.GetLineage().GetRehearsal() { // it has the real cluster's id, but maybe other credentials
+	if info.Cluster.GetLineage().GetRehearsal() { // it has the real cluster's id, but maybe other credentials
 		return restic.KeyFile{}, errors.New("this cluster is a rehearsal, which writes no key file: " +
 			"select the real one with `orch context use`")
 	}
-	return restic.KeyFile{Cluster: info.Msg.Cluster.GetName(), ClusterID: info.Msg.Cluster.GetId(), Target: target}, nil
+	return restic.KeyFile{Cluster: info.Cluster.GetName(), ClusterID: info.Cluster.GetId(), Target: target}, nil
 }
 
 // storedKeyFile returns the key file of a target that the cluster has.
 func storedKeyFile(ctx context.Context, client clients.Cluster, target string) (restic.KeyFile, error) {
-	r, err := client.GetRecoveryKey(ctx, connect.NewRequest(&api.GetRecoveryKeyRequest{Name: target}))
+	r, err := clients.Call(ctx, client.GetRecoveryKey, &api.GetRecoveryKeyRequest{Name: target})
 	if err != nil {
 		return restic.KeyFile{}, err
 	}
 	f, err := newKeyFile(ctx, client, target)
-	f.URL, f.Key = r.Msg.Target.GetUrl(), r.Msg.Secrets.GetRecoveryKey()
-	f.Access = repository.Access(r.Msg.Secrets.GetAccess())
+	f.URL, f.Key = r.Target.GetUrl(), r.Secrets.GetRecoveryKey()
+	f.Access = repository.Access(r.Secrets.GetAccess())
 	return f, err
 }
 
@@ -130,7 +126,7 @@ stack's volume is backed up there.`,
 				}
 			}
 			request := &api.DeleteBackupTargetRequest{Name: args[0]}
-			_, err = client.DeleteBackupTarget(cmd.Context(), connect.NewRequest(request))
+			_, err = clients.Call(cmd.Context(), client.DeleteBackupTarget, request)
 			return cli.Report(cmd, err, "Removed backup target %s. Its files stay, and only the key file opens them.",
 				args[0])
 		}),
@@ -142,21 +138,21 @@ stack's volume is backed up there.`,
 // countBackupsOn returns how many backups a target has. A status only names the target that its volume uses now, but
 // older backups may be on another one.
 func countBackupsOn(ctx context.Context, client clients.Cluster, target string) (count int, err error) {
-	all, err := client.ListBackups(ctx, connect.NewRequest(&api.ListBackupsRequest{}))
+	all, err := clients.Call(ctx, client.ListBackups, &api.ListBackupsRequest{})
 	if err != nil {
 		return 0, err
 	}
 	seen := map[string]bool{}
-	for _, s := range all.Msg.Statuses {
+	for _, s := range all.Statuses {
 		if s.Count == 0 || seen[s.Subject] {
 			continue
 		}
 		seen[s.Subject] = true
-		r, err := client.ListBackups(ctx, connect.NewRequest(&api.ListBackupsRequest{Subject: s.Subject}))
+		r, err := clients.Call(ctx, client.ListBackups, &api.ListBackupsRequest{Subject: s.Subject})
 		if err != nil {
 			return 0, err
 		}
-		for _, b := range r.Msg.Backups {
+		for _, b := range r.Backups {
 			if b.Target == target {
 				count++
 			}

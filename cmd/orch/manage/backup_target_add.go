@@ -128,7 +128,7 @@ func (f targetFlags) add(cmd *cobra.Command, client clients.Cluster, name string
 		request.ClusterEvery = durationpb.New(time.Duration(f.clusterEvery))
 	}
 	fmt.Fprintf(cmd.ErrOrStderr(), "Testing %s ...\n", l.URL)
-	r, err := client.PutBackupTarget(ctx, connect.NewRequest(request))
+	r, err := clients.Call(ctx, client.PutBackupTarget, request)
 	if err != nil {
 		// After any other error, the cluster may have stored the target. The next attempt reuses the file.
 		refusals := []connect.Code{
@@ -139,7 +139,7 @@ func (f targetFlags) add(cmd *cobra.Command, client clients.Cluster, name string
 		}
 		return err
 	}
-	for _, warning := range r.Msg.Warnings {
+	for _, warning := range r.Warnings {
 		fmt.Fprintln(cmd.ErrOrStderr(), "Warning: "+warning+".")
 	}
 	if err := file.Write(path); err != nil {
@@ -153,7 +153,7 @@ func (f targetFlags) add(cmd *cobra.Command, client clients.Cluster, name string
 		did = "Backup target " + name + " is unchanged"
 	}
 	return cli.Report(cmd, nil, "%s, tested on %s.\nThe recovery key is in %s.\n%s",
-		did, cli.Counted(len(r.Msg.Tested), "node"), path, keepTheKey)
+		did, cli.Counted(len(r.Tested), "node"), path, keepTheKey)
 }
 
 // keyFile returns what the target is to have, and whether it is new. saved and given are the files at --save-key and

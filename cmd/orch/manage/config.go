@@ -2,12 +2,10 @@ package manage
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
 	"orch/cmd/internal/cli"
@@ -29,11 +27,8 @@ with their playbook: the next ` + "`orch deploy`" + ` updates the services that 
 }
 
 func configs(ctx context.Context, client clients.Cluster, stack string) ([]*api.ConfigStatus, error) {
-	r, err := client.ListConfigs(ctx, connect.NewRequest(&api.ListConfigsRequest{Stack: stack}))
-	if err != nil {
-		return nil, err
-	}
-	return r.Msg.Configs, nil
+	r, err := clients.Call(ctx, client.ListConfigs, &api.ListConfigsRequest{Stack: stack})
+	return r.GetConfigs(), err
 }
 
 func configLs() *cobra.Command {
@@ -104,14 +99,9 @@ secret of its stack. Only operators who may deploy the stack can inspect those.`
 				Content: string(c.Config.Content),
 			}
 			if c.Since != nil {
-				since := c.Since.AsTime()
-				out.Since = &since
+				out.Since = new(c.Since.AsTime())
 			}
-			b, err := json.Marshal(out)
-			if err != nil {
-				return err
-			}
-			return cli.PrintJSON(cmd, b)
+			return cli.PrintJSON(cmd, out)
 		}
 		return fmt.Errorf("stack %s has no config %q; `orch config ls %s` lists them", stack, name, stack)
 	})

@@ -8,7 +8,6 @@ import (
 	"strconv"
 	"strings"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
 	"orch/cmd/internal/cli"
@@ -35,18 +34,18 @@ each node can't run it, and what would let it start.`,
 		if err := cli.CheckOutput(output, "text", "json"); err != nil {
 			return err
 		}
-		r, err := client.Explain(cmd.Context(), connect.NewRequest(&api.ExplainRequest{Id: args[0]}))
+		r, err := clients.Call(cmd.Context(), client.Explain, &api.ExplainRequest{Id: args[0]})
 		if err != nil {
 			return err
 		}
 		if output == "json" {
-			return cli.PrintMessage(cmd, r.Msg)
+			return cli.PrintMessage(cmd, r)
 		}
 		out := cmd.OutOrStdout()
-		if err := printExplanation(out, r.Msg); err != nil {
+		if err := printExplanation(out, r); err != nil {
 			return err
 		}
-		for _, slot := range r.Msg.Slots {
+		for _, slot := range r.Slots {
 			if t := failedTask(slot); t != nil {
 				render.PrintLastOutput(cmd.Context(), out, client, t)
 				break // mostly, all fail for the same reason
@@ -144,10 +143,8 @@ func printSlot(out io.Writer, slot *api.SlotExplanation) error {
 
 // failedTask returns the newest attempt of a slot that failed after its start, or that runs and isn't ready, or nil.
 func failedTask(slot *api.SlotExplanation) *api.Task {
-	for _, t := range slot.Tasks {
-		if s := t.Status; s.GetStartedAt() != nil && !s.Ready && s.State != api.TaskState_TASK_STATE_STOPPED {
-			return t
-		}
-	}
-	return nil
+	return cli.First(slot.Tasks, func(t *api.Task) bool {
+		s := t.Status
+		return s.GetStartedAt() != nil && !s.Ready && s.State != api.TaskState_TASK_STATE_STOPPED
+	})
 }

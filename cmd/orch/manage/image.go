@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
 	"orch/cmd/internal/cli"
@@ -43,15 +42,15 @@ would leave it. ENGINES and NODES count the complete copies; -o wide names them.
 	}
 	cmd.RunE = clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
 		request := &api.ListImagesRequest{Stack: strings.Join(args, "")}
-		r, err := client.ListImages(cmd.Context(), connect.NewRequest(request))
+		r, err := clients.Call(cmd.Context(), client.ListImages, request)
 		switch {
 		case err != nil:
 			return err
 		case output == "json":
-			return cli.PrintMessage(cmd, r.Msg)
+			return cli.PrintMessage(cmd, r)
 		}
-		defer printSilentNodes(cmd, r.Msg.Silent)
-		return imageTable(r.Msg).Print(cmd, output)
+		defer printSilentNodes(cmd, r.Silent)
+		return imageTable(r).Print(cmd, output)
 	})
 	cli.OutputFlag(cmd, &output)
 	return cmd

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
 	"orch/cmd/internal/cli"
@@ -88,34 +87,34 @@ func (o imagePruneOptions) run(cmd *cobra.Command, client clients.Cluster) error
 		return err
 	}
 	request := &api.PruneImagesRequest{Prune: plan, OldReleases: o.oldReleases}
-	r, err := client.PruneImages(cmd.Context(), connect.NewRequest(request))
+	r, err := clients.Call(cmd.Context(), client.PruneImages, request)
 	if err != nil {
 		return err
 	}
-	return reportPruned(cmd, r.Msg.Removed)
+	return reportPruned(cmd, r.Removed)
 }
 
 // planImagePrune returns the cluster's plan, and the stored images that it leaves out.
 func planImagePrune(ctx context.Context, client clients.Cluster) (*api.ImagePrune, []*api.ListedImage, error) {
-	all, err := client.ListImages(ctx, connect.NewRequest(&api.ListImagesRequest{}))
+	all, err := clients.Call(ctx, client.ListImages, &api.ListImagesRequest{})
 	if err != nil {
 		return nil, nil, err
 	}
-	r, err := client.PlanImagePrune(ctx, connect.NewRequest(&api.PlanImagePruneRequest{}))
+	r, err := clients.Call(ctx, client.PlanImagePrune, &api.PlanImagePruneRequest{})
 	if err != nil {
 		return nil, nil, err
 	}
 	var others []*api.ListedImage
-	for _, l := range all.Msg.Images {
+	for _, l := range all.Images {
 		isSame := func(image *api.Image) bool { return image.Stack == l.Image.Stack && image.Id == l.Image.Id }
 		if l.KeptFor == "" && len(l.Releases) == 0 { // engines of 0.1.0 give no reasons
 			l.KeptFor = api.KeptForPush
 		}
-		if !slices.ContainsFunc(r.Msg.Prune.Stored, isSame) {
+		if !slices.ContainsFunc(r.Prune.Stored, isSame) {
 			others = append(others, l)
 		}
 	}
-	return r.Msg.Prune, others, nil
+	return r.Prune, others, nil
 }
 
 func pruneTable(plan *api.ImagePrune) *cli.Table {

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
 	"orch/cmd/internal/cli"
@@ -33,16 +32,8 @@ and one or more tasks that run to completion. A run ends as one of:
 	return cmd
 }
 
-// jobArg is a cobra.PositionalArgs that accepts one argument, STACK/JOB.
-func jobArg(cmd *cobra.Command, args []string) error {
-	if err := cli.Exactly("a job, STACK/JOB")(cmd, args); err != nil {
-		return err
-	}
-	if stack, job, ok := strings.Cut(args[0], "/"); !ok || stack == "" || job == "" {
-		return cli.Exit(2, fmt.Sprintf("orch: %q is not a job: write STACK/JOB, such as shop/backup", args[0]))
-	}
-	return nil
-}
+// jobArg accepts one argument, STACK/JOB.
+var jobArg = cli.IDArg("job", "shop/backup")
 
 func jobLs() *cobra.Command {
 	cmd := &cobra.Command{
@@ -52,11 +43,8 @@ machine's time zone. WHY shows what a run is waiting for, or why the last one
 failed.`,
 	}
 	fetch := func(ctx context.Context, client clients.Cluster, args []string) ([]*api.JobStatus, error) {
-		r, err := client.ListJobs(ctx, connect.NewRequest(&api.ListJobsRequest{Stack: strings.Join(args, "")}))
-		if err != nil {
-			return nil, err
-		}
-		return r.Msg.Jobs, nil
+		r, err := clients.Call(ctx, client.ListJobs, &api.ListJobsRequest{Stack: strings.Join(args, "")})
+		return r.GetJobs(), err
 	}
 	return clients.ListCommand(cmd, fetch, func(all []*api.JobStatus) *cli.Table {
 		t := &cli.Table{Header: []string{"JOB", "SCHEDULE", "LAST RUN", "NEXT RUN", "ACTIVE", "WHY"}}
@@ -99,11 +87,11 @@ func jobHistory() *cobra.Command {
 the last task that failed.`,
 	}
 	fetch := func(ctx context.Context, client clients.Cluster, args []string) ([]*api.JobRun, error) {
-		r, err := client.ListJobs(ctx, connect.NewRequest(&api.ListJobsRequest{Job: args[0]}))
+		r, err := clients.Call(ctx, client.ListJobs, &api.ListJobsRequest{Job: args[0]})
 		if err != nil {
 			return nil, err
 		}
-		return r.Msg.Jobs[0].Runs, nil
+		return r.Jobs[0].Runs, nil
 	}
 	return clients.ListCommand(cmd, fetch, func(all []*api.JobRun) *cli.Table {
 		t := &cli.Table{Header: []string{
@@ -179,15 +167,15 @@ wait for the job. Ctrl-C leaves it running.`,
 		},
 	}
 	cmd.RunE = clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
-		r, err := client.RunJob(cmd.Context(), connect.NewRequest(&api.RunJobRequest{Job: args[0], Command: args[1:]}))
+		r, err := clients.Call(cmd.Context(), client.RunJob, &api.RunJobRequest{Job: args[0], Command: args[1:]})
 		if err != nil {
 			return err
 		}
 		if detach {
 			return cli.Report(cmd, nil, "Started run %d of %s: `orch logs -f %s` follows its output.",
-				r.Msg.Number, args[0], args[0])
+				r.Number, args[0], args[0])
 		}
-		run, err := render.FollowJob(cmd, client, args[0], r.Msg.Number)
+		run, err := render.FollowJob(cmd, client, args[0], r.Number)
 		if err != nil {
 			return err
 		}
@@ -202,11 +190,11 @@ func jobCancel() *cobra.Command {
 		Use: "cancel STACK/JOB", Short: "Cancel a job's current run", Args: jobArg,
 		Long: `Stop the tasks of the run that is in progress. The job runs again as scheduled.`,
 		RunE: clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
-			r, err := client.CancelJob(cmd.Context(), connect.NewRequest(&api.CancelJobRequest{Job: args[0]}))
+			r, err := clients.Call(cmd.Context(), client.CancelJob, &api.CancelJobRequest{Job: args[0]})
 			if err != nil {
 				return err
 			}
-			return cli.Report(cmd, nil, "Cancelled run %d of %s.", r.Msg.Number, args[0])
+			return cli.Report(cmd, nil, "Cancelled run %d of %s.", r.Number, args[0])
 		}),
 	}
 }

@@ -1,7 +1,6 @@
 package manage
 
 import (
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
 	"orch/cmd/internal/cli"
@@ -16,11 +15,11 @@ func metricsCommand() *cobra.Command {
 https://ENGINE/metrics, with a certificate that
 ` + "`orch operator add prometheus --pem DIR`" + ` writes.`,
 		RunE: clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, _ []string) error {
-			r, err := client.GetMetrics(cmd.Context(), connect.NewRequest(&api.GetMetricsRequest{}))
+			r, err := clients.Call(cmd.Context(), client.GetMetrics, &api.GetMetricsRequest{})
 			if err != nil {
 				return err
 			}
-			_, err = cmd.OutOrStdout().Write(r.Msg.Text)
+			_, err = cmd.OutOrStdout().Write(r.Text)
 			return err
 		}),
 	}

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
 	"orch/cmd/internal/cli"
@@ -21,11 +20,8 @@ func networkCommand() *cobra.Command {
 }
 
 func fetchNetworks(ctx context.Context, client clients.Cluster, _ []string) ([]*api.NetworkStatus, error) {
-	r, err := client.ListNetworks(ctx, connect.NewRequest(&api.ListNetworksRequest{}))
-	if err != nil {
-		return nil, err
-	}
-	return r.Msg.Networks, nil
+	r, err := clients.Call(ctx, client.ListNetworks, &api.ListNetworksRequest{})
+	return r.GetNetworks(), err
 }
 
 func networkLs() *cobra.Command {
@@ -76,10 +72,7 @@ func fetchNetwork(ctx context.Context, client clients.Cluster, args []string) ([
 	}
 	i := slices.IndexFunc(all, func(n *api.NetworkStatus) bool { return n.Network.Id == args[0] })
 	if i < 0 {
-		names := make([]string, len(all))
-		for i, n := range all {
-			names[i] = n.Network.Id
-		}
+		names := cli.Texts(all, func(n *api.NetworkStatus) string { return n.Network.Id })
 		return nil, cli.Exit(2, fmt.Sprintf("orch: there is no network %q; there are: %s",
 			args[0], strings.Join(names, ", ")))
 	}
@@ -98,13 +91,13 @@ Exits with 0 if all checks pass, and with 1 if any fail; each failed check shows
 the cause and what to do.`,
 	}
 	cmd.RunE = clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, _ []string) error {
-		r, err := client.CheckNetworks(cmd.Context(), connect.NewRequest(&api.CheckNetworksRequest{From: from}))
+		r, err := clients.Call(cmd.Context(), client.CheckNetworks, &api.CheckNetworksRequest{From: from})
 		if err != nil {
 			return err
 		}
 		wrong := 0
 		t := &cli.Table{Header: []string{"NODE", "TO", "WHAT", "", "FOUND"}}
-		for _, f := range r.Msg.Findings {
+		for _, f := range r.Findings {
 			mark := "ok"
 			if !f.Ok {
 				mark, wrong = "WRONG", wrong+1
@@ -112,12 +105,12 @@ the cause and what to do.`,
 			t.Add(f.Node, f.Peer, f.What, mark, f.Text)
 		}
 		if output == "json" {
-			err = cli.PrintMessages(cmd, r.Msg.Findings)
+			err = cli.PrintMessages(cmd, r.Findings)
 		} else {
 			err = t.Print(cmd, output)
 		}
 		if err == nil && wrong > 0 {
-			err = cli.Exit(1, fmt.Sprintf("orch: %d of %d checks failed", wrong, len(r.Msg.Findings)))
+			err = cli.Exit(1, fmt.Sprintf("orch: %d of %d checks failed", wrong, len(r.Findings)))
 		}
 		return err
 	})

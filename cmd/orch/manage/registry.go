@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
 	"orch/cmd/internal/cli"
@@ -63,10 +62,10 @@ Amazon ECR do, use --exec and install the credential helper on every node.`,
 			if err != nil {
 				return err
 			}
-			r, err := client.PutRegistryLogin(cmd.Context(),
-				connect.NewRequest(&api.PutRegistryLoginRequest{Host: host, Stacks: stacks, Credential: c}))
+			r, err := clients.Call(cmd.Context(), client.PutRegistryLogin,
+				&api.PutRegistryLoginRequest{Host: host, Stacks: stacks, Credential: c})
 			did := "Stored"
-			if err == nil && r.Msg.Replaced {
+			if err == nil && r.Replaced {
 				did = "Replaced"
 			}
 			return cli.Report(cmd, err, "%s the login for %s. Nodes use it from their next pull.",
@@ -95,11 +94,8 @@ func loginName(host, stacks string) string {
 func registryLs() *cobra.Command {
 	cmd := &cobra.Command{Use: "ls", Short: "List the logins, without their passwords", Args: cli.Exactly()}
 	fetch := func(ctx context.Context, client clients.Cluster, _ []string) ([]*api.RegistryLogin, error) {
-		r, err := client.ListRegistryLogins(ctx, connect.NewRequest(&api.ListRegistryLoginsRequest{}))
-		if err != nil {
-			return nil, err
-		}
-		return r.Msg.Logins, nil
+		r, err := clients.Call(ctx, client.ListRegistryLogins, &api.ListRegistryLoginsRequest{})
+		return r.GetLogins(), err
 	}
 	return clients.ListCommand(cmd, fetch, func(all []*api.RegistryLogin) *cli.Table {
 		t := &cli.Table{Header: []string{"HOST", "STACKS", "USER", "HELPER", "AGE", "BY"}}
@@ -120,8 +116,8 @@ func registryLogout() *cobra.Command {
 			if err != nil {
 				return cli.Exit(2, "orch: "+err.Error())
 			}
-			_, err = client.DeleteRegistryLogin(cmd.Context(),
-				connect.NewRequest(&api.DeleteRegistryLoginRequest{Host: host, Stacks: stacks}))
+			_, err = clients.Call(cmd.Context(), client.DeleteRegistryLogin,
+				&api.DeleteRegistryLoginRequest{Host: host, Stacks: stacks})
 			return cli.Report(cmd, err, "Removed the login for %s.", loginName(host, stacks))
 		}),
 	}

@@ -7,7 +7,6 @@ import (
 	"strconv"
 	"time"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
 	"orch/cmd/internal/cli"
@@ -42,12 +41,7 @@ what would be dropped, and needs --yes without a terminal.
 
 Prints the target first, and asks for confirmation on a terminal. Waits until
 the stack has converged.`,
-		Args: func(cmd *cobra.Command, args []string) error {
-			if err := cli.AtLeastOne("a stack")(cmd, args); err != nil {
-				return err
-			}
-			return cli.UpTo(2)(cmd, args)
-		},
+		Args: cobra.MatchAll(cli.AtLeastOne("a stack"), cli.UpTo(2)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			pace, err := flags.pace()
 			if err != nil {
@@ -63,28 +57,28 @@ the stack has converged.`,
 				request.Release = n
 			}
 			return clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, _ []string) error {
-				preview, err := client.RollbackStack(cmd.Context(), connect.NewRequest(request))
+				preview, err := clients.Call(cmd.Context(), client.RollbackStack, request)
 				if err == nil {
-					err = flags.check(cmd, preview.Msg)
+					err = flags.check(cmd, preview)
 				}
 				if err != nil {
 					return err
 				}
-				stack, target := preview.Msg.Stack, preview.Msg.Repeats
-				if err := confirmStackRollback(cmd, client, yes, data, preview.Msg); err != nil {
+				stack, target := preview.Stack, preview.Repeats
+				if err := confirmStackRollback(cmd, client, yes, data, preview); err != nil {
 					return err
 				}
 				request = &api.RollbackStackRequest{Stack: stack, Release: target, Data: data, Pace: pace}
-				r, err := client.RollbackStack(cmd.Context(), connect.NewRequest(request))
+				r, err := clients.Call(cmd.Context(), client.RollbackStack, request)
 				if err != nil {
 					return err
 				}
-				if data && len(r.Msg.Snapshots) == 0 { // another engine has become the leader
-					return fmt.Errorf("only the code goes back, in release %d: %w", r.Msg.Release, errIgnoresData)
+				if data && len(r.Snapshots) == 0 { // another engine has become the leader
+					return fmt.Errorf("only the code goes back, in release %d: %w", r.Release, errIgnoresData)
 				}
-				r.Msg.Source = nil // it was printed with the target
-				if err = follow(cmd, client, r.Msg, timeout); err != nil && !data {
-					mentionSnapshots(cmd.ErrOrStderr(), preview.Msg) // the old version may have refused the data
+				r.Source = nil // it was printed with the target
+				if err = follow(cmd, client, r, timeout); err != nil && !data {
+					mentionSnapshots(cmd.ErrOrStderr(), preview) // the old version may have refused the data
 				}
 				return err
 			})(cmd, args)
@@ -115,24 +109,24 @@ on a terminal. Waits until the service has converged.
 				return err
 			}
 			request := &api.RollbackServiceRequest{Service: args[0], Confirm: true, Pace: pace}
-			preview, err := client.RollbackService(cmd.Context(), connect.NewRequest(request))
+			preview, err := clients.Call(cmd.Context(), client.RollbackService, request)
 			if err == nil {
-				err = flags.check(cmd, preview.Msg)
+				err = flags.check(cmd, preview)
 			}
 			if err != nil {
 				return err
 			}
-			question := fmt.Sprintf("Roll %s back to what release %d declares?", args[0], preview.Msg.Repeats)
-			if err := confirmRollback(cmd, client, yes, "service "+args[0], preview.Msg, question); err != nil {
+			question := fmt.Sprintf("Roll %s back to what release %d declares?", args[0], preview.Repeats)
+			if err := confirmRollback(cmd, client, yes, "service "+args[0], preview, question); err != nil {
 				return err
 			}
 			request = &api.RollbackServiceRequest{Service: args[0], Pace: pace}
-			r, err := client.RollbackService(cmd.Context(), connect.NewRequest(request))
+			r, err := clients.Call(cmd.Context(), client.RollbackService, request)
 			if err != nil {
 				return err
 			}
-			r.Msg.Source = nil // it was printed with the target
-			return follow(cmd, client, r.Msg, timeout)
+			r.Source = nil // it was printed with the target
+			return follow(cmd, client, r, timeout)
 		}),
 	}
 	flags.add(cmd)
@@ -173,13 +167,13 @@ func confirmRollback(
 }
 
 func printTarget(cmd *cobra.Command, client clients.Cluster, what string, preview *api.ApplyResponse) error {
-	r, err := client.ListReleases(cmd.Context(), connect.NewRequest(&api.ListReleasesRequest{Stack: preview.Stack}))
+	r, err := clients.Call(cmd.Context(), client.ListReleases, &api.ListReleasesRequest{Stack: preview.Stack})
 	if err != nil {
 		return err
 	}
 	out, target := cmd.ErrOrStderr(), fmt.Sprintf("release %d", preview.Repeats)
-	if i := slices.IndexFunc(r.Msg.Releases, func(r *api.Release) bool { return r.Number == preview.Repeats }); i >= 0 {
-		r := r.Msg.Releases[i]
+	if i := slices.IndexFunc(r.Releases, func(r *api.Release) bool { return r.Number == preview.Repeats }); i >= 0 {
+		r := r.Releases[i]
 		target += fmt.Sprintf(" (%s, by %s, %s ago)", r.Cause, r.By, cli.Ago(r.CreatedAt))
 	}
 	fmt.Fprintf(out, "Rollback target for %s: %s.\n", what, term.Line(target))

@@ -7,7 +7,6 @@ import (
 	"strconv"
 	"strings"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
@@ -54,12 +53,12 @@ func rolloutLs() *cobra.Command {
 	services := map[string]*api.ServiceStatus{} // by id
 	fetch := func(ctx context.Context, client clients.Cluster, args []string) ([]*api.Rollout, error) {
 		request := &api.ListServicesRequest{Stack: strings.Join(args, "")}
-		r, err := client.ListServices(ctx, connect.NewRequest(request))
+		r, err := clients.Call(ctx, client.ListServices, request)
 		if err != nil {
 			return nil, err
 		}
 		var all []*api.Rollout
-		for _, stack := range r.Msg.Stacks {
+		for _, stack := range r.Stacks {
 			for _, s := range stack.Services {
 				if s.Rollout != nil {
 					all = append(all, s.Rollout)
@@ -127,8 +126,8 @@ jobs still run.`,
 				return sendSignal(cmd, client, args[0], api.SignalPromote)
 			}
 			request := &api.SignalRolloutRequest{Service: args[0], Signal: api.SignalPromote, Full: true}
-			r, err := client.SignalRollout(cmd.Context(), connect.NewRequest(request))
-			if err == nil && !r.Msg.Full {
+			r, err := clients.Call(cmd.Context(), client.SignalRollout, request)
+			if err == nil && !r.Full {
 				return errors.New("the rollout was promoted by one step only, because the cluster is too old for " +
 					"--full; upgrade it with `orch bootstrap`")
 			}
@@ -143,12 +142,7 @@ jobs still run.`,
 func rolloutNamedSignal() *cobra.Command {
 	return &cobra.Command{
 		Use: "signal STACK/SERVICE NAME", Short: "Send a named signal to a rollout's strategy",
-		Args: func(cmd *cobra.Command, args []string) error {
-			if err := cli.Exactly("a service, STACK/SERVICE", "a signal's name")(cmd, args); err != nil {
-				return err
-			}
-			return cli.CheckServiceID(args[0])
-		},
+		Args: cobra.MatchAll(cli.Exactly("a service, STACK/SERVICE", "a signal's name"), cli.ServiceFirst),
 		RunE: clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
 			return sendSignal(cmd, client, args[0], args[1])
 		}),
@@ -157,7 +151,7 @@ func rolloutNamedSignal() *cobra.Command {
 
 func sendSignal(cmd *cobra.Command, client clients.Cluster, service, name string) error {
 	request := &api.SignalRolloutRequest{Service: service, Signal: name}
-	_, err := client.SignalRollout(cmd.Context(), connect.NewRequest(request))
+	_, err := clients.Call(cmd.Context(), client.SignalRollout, request)
 	return cli.Report(cmd, err, "Sent %s to the rollout of %s: `orch rollout watch %s` follows it.",
 		name, service, service)
 }

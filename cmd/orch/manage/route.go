@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
 	"orch/cmd/internal/cli"
@@ -29,11 +28,8 @@ func routeCommand() *cobra.Command {
 }
 
 func fetchRoutes(ctx context.Context, client clients.Cluster, _ []string) ([]*api.RouteStatus, error) {
-	r, err := client.ListRoutes(ctx, connect.NewRequest(&api.ListRoutesRequest{}))
-	if err != nil {
-		return nil, err
-	}
-	return r.Msg.Routes, nil
+	r, err := clients.Call(ctx, client.ListRoutes, &api.ListRoutesRequest{})
+	return r.GetRoutes(), err
 }
 
 func routeLs() *cobra.Command {
@@ -89,7 +85,7 @@ func routeRetry() *cobra.Command {
 		Long: `Request a hostname's certificate now instead of waiting for the next retry. CAs
 limit failed attempts, so first fix the cause, which ` + "`orch route ls`" + ` shows.`,
 		RunE: clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
-			_, err := client.RetryRoute(cmd.Context(), connect.NewRequest(&api.RetryRouteRequest{Host: args[0]}))
+			_, err := clients.Call(cmd.Context(), client.RetryRoute, &api.RetryRouteRequest{Host: args[0]})
 			return cli.Report(cmd, err, "Requesting the certificate for %s again: `orch route ls` shows the result.",
 				args[0])
 		}),
@@ -103,7 +99,7 @@ func routeRenew() *cobra.Command {
 key was exposed. The old certificate stays in use until the new one is issued.
 Expiring certificates are renewed automatically.`,
 		RunE: clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
-			_, err := client.RenewRoute(cmd.Context(), connect.NewRequest(&api.RenewRouteRequest{Host: args[0]}))
+			_, err := clients.Call(cmd.Context(), client.RenewRoute, &api.RenewRouteRequest{Host: args[0]})
 			return cli.Report(cmd, err,
 				"Replacing the certificate for %s: `orch route ls` shows the result.", args[0])
 		}),
@@ -116,11 +112,11 @@ func routeRoot() *cobra.Command {
 		Long: `Print the root certificate of the cluster's own CA for hostnames, as PEM.
 Clients have to trust it to open routes with tls = "internal".`,
 		RunE: clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, _ []string) error {
-			r, err := client.GetRouteSettings(cmd.Context(), connect.NewRequest(&api.GetRouteSettingsRequest{}))
+			r, err := clients.Call(cmd.Context(), client.GetRouteSettings, &api.GetRouteSettingsRequest{})
 			if err != nil {
 				return err
 			}
-			for _, i := range r.Msg.Issuers {
+			for _, i := range r.Issuers {
 				if i.Id == api.TLSInternal {
 					return pem.Encode(cmd.OutOrStdout(), &pem.Block{Type: "CERTIFICATE", Bytes: i.Certificate})
 				}

@@ -3,7 +3,6 @@ package manage
 import (
 	"context"
 	"crypto/tls"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
@@ -13,7 +12,6 @@ import (
 	"sync"
 	"time"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
 	"orch/cmd/internal/cli"
@@ -72,11 +70,7 @@ cause and what to do.`,
 
 func printFindings(cmd *cobra.Command, output string, all []routeFinding) error {
 	if output == "json" {
-		b, err := json.Marshal(slices.Concat([]routeFinding{}, all))
-		if err != nil {
-			return err
-		}
-		return cli.PrintJSON(cmd, b)
+		return cli.PrintJSON(cmd, slices.Concat([]routeFinding{}, all))
 	}
 	t := &cli.Table{Header: []string{"HOST", "TO", "WHAT", "", "FOUND"}}
 	for _, f := range all {
@@ -112,25 +106,25 @@ func fetchSites(ctx context.Context, client clients.Cluster, args []string) (all
 }
 
 func fetchEdge(ctx context.Context, client clients.Cluster) (edge, error) {
-	nodes, err := client.ListNodes(ctx, connect.NewRequest(&api.ListNodesRequest{}))
+	nodes, err := clients.Call(ctx, client.ListNodes, &api.ListNodesRequest{})
 	if err != nil {
 		return edge{}, err
 	}
-	settings, err := client.GetRouteSettings(ctx, connect.NewRequest(&api.GetRouteSettingsRequest{}))
+	settings, err := clients.Call(ctx, client.GetRouteSettings, &api.GetRouteSettingsRequest{})
 	if err != nil {
 		return edge{}, err
 	}
 	lookup, cancel := context.WithTimeout(ctx, answersWithin)
 	defer cancel()
 	public := map[string][]string{}
-	for _, n := range nodes.Msg.Nodes {
+	for _, n := range nodes.Nodes {
 		if host := n.PublicAddress.GetHost(); host != "" {
 			public[n.Id], _ = net.DefaultResolver.LookupHost(lookup, host) // the findings show an unknown address
 		}
 	}
-	s := settings.Msg.Settings
+	s := settings.Settings
 	return edge{
-		nodes: nodes.Msg.Nodes, http: s.HttpPort, https: s.HttpsPort, public: public,
+		nodes: nodes.Nodes, http: s.HttpPort, https: s.HttpsPort, public: public,
 		publicHTTP: s.PublicHttpPort, publicHTTPS: s.PublicHttpsPort,
 	}, nil
 }

@@ -1,6 +1,7 @@
 package manage
 
 import (
+	"cmp"
 	"encoding/base64"
 	"fmt"
 	"regexp"
@@ -51,9 +52,7 @@ func (f *dnsFlags) settings(cmd *cobra.Command) (*api.DnsSettings, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", f.keyFile, err)
 	}
-	if s.KeyName == "" {
-		s.KeyName = name
-	}
+	s.KeyName = cmp.Or(s.KeyName, name)
 	if s.KeyName == "" {
 		return nil, cli.Exit(2, fmt.Sprintf("orch: %s doesn't name the key: add --dns-key", f.keyFile))
 	}

@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"orch/cmd/internal/cli"
 	"orch/engine/api"
 	"orch/engine/state"
 )
@@ -46,12 +47,10 @@ func (e edge) owner(address string) *api.Node {
 			return n
 		}
 	}
-	for _, n := range e.nodes {
-		if p := n.Facts.GetPlane(); p.GetBehind() == address || slices.Contains(p.GetOwnAddresses(), address) {
-			return n
-		}
-	}
-	return nil
+	return cli.First(e.nodes, func(n *api.Node) bool {
+		p := n.Facts.GetPlane()
+		return p.GetBehind() == address || slices.Contains(p.GetOwnAddresses(), address)
+	})
 }
 
 // ports returns where requests to an address arrive. What isn't a node, such as a load balancer, has the public ports.
@@ -197,8 +196,7 @@ func (e edge) unanswered(address string, port uint32, err error) string {
 	if errors.Is(err, syscall.ECONNREFUSED) {
 		return fmt.Sprintf("connection refused: nothing listens on %s, or a firewall refuses it", at(address, port))
 	}
-	var dial *net.OpError
-	if errors.As(err, &dial) {
+	if dial, ok := errors.AsType[*net.OpError](err); ok {
 		err = dial.Err // without the address, which follows
 	}
 	return fmt.Sprintf("no answer from here: %v; allow TCP to %s in the firewalls between them", err, at(address, port))

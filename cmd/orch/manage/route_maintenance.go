@@ -63,12 +63,12 @@ func maintenanceOff() *cobra.Command {
 }
 
 func setMaintenance(cmd *cobra.Command, client clients.Cluster, r *api.SetMaintenanceRequest) (changed bool, _ error) {
-	response, err := client.SetMaintenance(cmd.Context(), connect.NewRequest(r))
+	response, err := clients.Call(cmd.Context(), client.SetMaintenance, r)
 	switch {
 	case connect.CodeOf(err) == connect.CodeUnimplemented:
 		return false, errors.New("the cluster's engines are too old for maintenance: run `orch upgrade`")
 	case err != nil:
 		return false, err
 	}
-	return response.Msg.Changed, nil
+	return response.Changed, nil
 }

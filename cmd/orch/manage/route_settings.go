@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"strings"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
 	"orch/cmd/internal/cli"
@@ -50,26 +49,26 @@ the same method for other names. The command runs on an engine as
 			return err
 		}
 		return clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, _ []string) error {
-			r, err := client.GetRouteSettings(cmd.Context(), connect.NewRequest(&api.GetRouteSettingsRequest{}))
+			r, err := clients.Call(cmd.Context(), client.GetRouteSettings, &api.GetRouteSettingsRequest{})
 			if err != nil {
 				return err
 			}
 			if request != nil {
-				if err := f.directory(request, r.Msg.Settings); err != nil {
+				if err := f.directory(request, r.Settings); err != nil {
 					return err
 				}
-				if r, err = client.SetRouteSettings(cmd.Context(), connect.NewRequest(request)); err != nil {
+				if r, err = clients.Call(cmd.Context(), client.SetRouteSettings, request); err != nil {
 					return err
 				}
-				if s := r.Msg.Settings; f.publicHTTP > 0 && s.PublicHttpPort == 0 ||
+				if s := r.Settings; f.publicHTTP > 0 && s.PublicHttpPort == 0 ||
 					f.publicHTTPS > 0 && s.PublicHttpsPort == 0 {
 					return errors.New("the cluster's engines are too old for public ports: run `orch upgrade`")
 				}
 			}
 			if f.o == "json" {
-				return cli.PrintMessage(cmd, r.Msg)
+				return cli.PrintMessage(cmd, r)
 			}
-			return printRouteSettings(cmd, r.Msg)
+			return printRouteSettings(cmd, r)
 		})(cmd, args)
 	}
 	flags := cmd.Flags()

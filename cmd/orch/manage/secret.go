@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
 	"orch/cmd/internal/cli"
@@ -55,13 +54,13 @@ exist yet.`,
 					return err
 				}
 				request := &api.PutSecretRequest{Name: args[0], Value: value, Replace: replace}
-				r, err := client.PutSecret(cmd.Context(), connect.NewRequest(request))
+				r, err := clients.Call(cmd.Context(), client.PutSecret, request)
 				if err != nil {
 					return err
 				}
-				defer printSecretNote(cmd, r.Msg.Note)
+				defer printSecretNote(cmd, r.Note)
 				is := "is created"
-				if replace && r.Msg.Note != "" { // it says when services get the value
+				if replace && r.Note != "" { // it says when services get the value
 					is = "has its new value"
 				} else if replace {
 					is = "has its new value; services get it with their next release"
@@ -80,12 +79,12 @@ func checkOwnSecrets(ctx context.Context, client clients.Cluster, name string) e
 	if stack, _ := spec.SplitSecretName(name); stack == "" {
 		return nil
 	}
-	info, err := client.Info(ctx, connect.NewRequest(&api.InfoRequest{}))
-	if err != nil || info.Msg.Cluster.GetVersion() >= state.OwnsSecrets {
+	info, err := clients.Call(ctx, client.Info, &api.InfoRequest{})
+	if err != nil || info.Cluster.GetVersion() >= state.OwnsSecrets {
 		return err
 	}
-	all, err := client.ListSecrets(ctx, connect.NewRequest(&api.ListSecretsRequest{}))
-	if err != nil || slices.ContainsFunc(all.Msg.Secrets, func(s *api.SecretValue) bool { return s.Name == name }) {
+	all, err := clients.Call(ctx, client.ListSecrets, &api.ListSecretsRequest{})
+	if err != nil || slices.ContainsFunc(all.Secrets, func(s *api.SecretValue) bool { return s.Name == name }) {
 		return err
 	}
 	return fmt.Errorf("cannot create secret %s: a stack's own value needs a newer orch on all engines; "+
@@ -120,11 +119,8 @@ func warnOfMark(cmd *cobra.Command, what string, value []byte) {
 func secretLs() *cobra.Command {
 	cmd := &cobra.Command{Use: "ls", Short: "List secrets, without their values", Args: cli.Exactly()}
 	fetch := func(ctx context.Context, client clients.Cluster, _ []string) ([]*api.SecretValue, error) {
-		r, err := client.ListSecrets(ctx, connect.NewRequest(&api.ListSecretsRequest{}))
-		if err != nil {
-			return nil, err
-		}
-		return r.Msg.Secrets, nil
+		r, err := clients.Call(ctx, client.ListSecrets, &api.ListSecretsRequest{})
+		return r.GetSecrets(), err
 	}
 	cmd.Long = `List secrets, without their values. VERSION identifies a value without revealing
 it. Earlier values are listed as long as a rollback may need them. STACK says
@@ -159,16 +155,13 @@ func secretInspect() *cobra.Command {
 		Use: "inspect [STACK/]NAME", Short: "Print a secret's versions and users as JSON, without the values",
 		Args: cli.Exactly("a secret"),
 		RunE: clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
-			r, err := client.ListSecrets(cmd.Context(), connect.NewRequest(&api.ListSecretsRequest{}))
+			r, err := clients.Call(cmd.Context(), client.ListSecrets, &api.ListSecretsRequest{})
 			if err != nil {
 				return err
 			}
-			var found []*api.SecretValue
-			for _, s := range r.Msg.Secrets {
-				if s.Name == args[0] && s.Stack == "" || s.Stack+"/"+s.Name == args[0] {
-					found = append(found, s)
-				}
-			}
+			found := slices.DeleteFunc(r.Secrets, func(s *api.SecretValue) bool {
+				return (s.Name != args[0] || s.Stack != "") && s.Stack+"/"+s.Name != args[0]
+			})
 			if len(found) == 0 {
 				return fmt.Errorf("there is no secret %q; `orch secret ls` lists them", args[0])
 			}
@@ -185,11 +178,11 @@ func secretRm() *cobra.Command {
 it, the stack gets the cluster's value the next time you deploy its playbook.`,
 		RunE: clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
 			request := &api.RemoveSecretRequest{Name: args[0], Force: force}
-			r, err := client.RemoveSecret(cmd.Context(), connect.NewRequest(request))
+			r, err := clients.Call(cmd.Context(), client.RemoveSecret, request)
 			if err != nil {
 				return err
 			}
-			defer printSecretNote(cmd, r.Msg.Note)
+			defer printSecretNote(cmd, r.Note)
 			return cli.Report(cmd, nil, "Removed secret %s.", args[0])
 		}),
 	}
@@ -209,9 +202,9 @@ a file later.`,
   sops encrypt --age $(orch secret recipient shop) -i secrets.yaml`,
 		Args: cli.Exactly("a stack"),
 		RunE: clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
-			r, err := client.GetRecipient(cmd.Context(), connect.NewRequest(&api.GetRecipientRequest{Stack: args[0]}))
+			r, err := clients.Call(cmd.Context(), client.GetRecipient, &api.GetRecipientRequest{Stack: args[0]})
 			if err == nil {
-				_, err = fmt.Fprintln(cmd.OutOrStdout(), r.Msg.Recipient)
+				_, err = fmt.Fprintln(cmd.OutOrStdout(), r.Recipient)
 			}
 			return err
 		}),

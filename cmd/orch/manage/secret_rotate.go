@@ -44,19 +44,19 @@ the cluster updates them one after the other, even if this command exits;
 				request.Value = value
 			}
 			return clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, _ []string) error {
-				plan, err := client.RotateSecret(cmd.Context(), connect.NewRequest(request))
+				plan, err := clients.Call(cmd.Context(), client.RotateSecret, request)
 				if err != nil {
 					return err
 				}
 				defer noteSkipped(cmd, client, args[0])
 				if dryRun {
-					printRotation(cmd, args[0], plan.Msg)
+					printRotation(cmd, args[0], plan)
 					return nil
 				}
-				if len(plan.Msg.Releases) > 1 {
+				if len(plan.Releases) > 1 {
 					return rotateInSeveral(cmd, client, request, timeout)
 				}
-				return rotateInOne(cmd, client, request, plan.Msg, timeout)
+				return rotateInOne(cmd, client, request, plan, timeout)
 			})(cmd, args)
 		},
 	}
@@ -69,11 +69,11 @@ the cluster updates them one after the other, even if this command exits;
 // noteSkipped names the stacks that a rotation of a cluster's secret leaves on its old value, because they are about to
 // switch to their own.
 func noteSkipped(cmd *cobra.Command, client clients.Cluster, name string) {
-	all, err := client.ListSecrets(cmd.Context(), connect.NewRequest(&api.ListSecretsRequest{}))
+	all, err := clients.Call(cmd.Context(), client.ListSecrets, &api.ListSecretsRequest{})
 	if err != nil {
 		return // `orch doctor` has the same notes
 	}
-	for _, s := range all.Msg.Secrets {
+	for _, s := range all.Secrets {
 		if s.Name == name && s.Stack != "" && s.Note != "" {
 			printSecretNote(cmd, "one stack keeps the old value: "+s.Note)
 		}
@@ -103,7 +103,7 @@ func rotateInSeveral(
 	cmd *cobra.Command, client clients.Cluster, request *api.RotateSecretRequest, timeout time.Duration,
 ) error {
 	start := &api.StartSecretRotationRequest{Name: request.Name, Value: request.Value}
-	out, err := client.StartSecretRotation(cmd.Context(), connect.NewRequest(start))
+	out, err := clients.Call(cmd.Context(), client.StartSecretRotation, start)
 	if connect.CodeOf(err) == connect.CodeUnimplemented {
 		return fmt.Errorf("several stacks use secret %s, and not all engines can rotate it through them yet: "+
 			"upgrade them with `orch upgrade`, or run this command with the cluster's version of orch; "+
@@ -115,7 +115,7 @@ func rotateInSeveral(
 	ctx, stop := context.WithCancel(cmd.Context())
 	defer stop()
 	f := rotationFollower{
-		Command: cmd, client: client, timeout: timeout, started: out.Msg.Rotation,
+		Command: cmd, client: client, timeout: timeout, started: out.Rotation,
 		status: render.WatchRotation(ctx, client, request.Name),
 	}
 	return f.follow(0)
@@ -129,11 +129,11 @@ func rotateInOne(
 	if request.Confirm = false; len(plan.Releases) > 0 {
 		request.Stack = plan.Releases[0].Stack
 	}
-	r, err := client.RotateSecret(cmd.Context(), connect.NewRequest(request))
+	out, err := clients.Call(cmd.Context(), client.RotateSecret, request)
 	if err != nil {
 		return err
 	}
-	out, changed := r.Msg, r.Msg.Digest != r.Msg.Replaced
+	changed := out.Digest != out.Replaced
 	if len(plan.Releases) == 0 && changed {
 		return cli.Report(cmd, nil, "Secret %s has its new value; no service uses it.", request.Name)
 	}
@@ -152,8 +152,8 @@ func rotateInOne(
 
 // isRolledBack reports whether a release has ended by its rollback.
 func isRolledBack(ctx context.Context, client clients.Cluster, a *api.ApplyResponse) bool {
-	all, err := client.ListReleases(ctx, connect.NewRequest(&api.ListReleasesRequest{Stack: a.Stack}))
-	return err == nil && slices.ContainsFunc(all.Msg.Releases, func(r *api.Release) bool {
+	all, err := clients.Call(ctx, client.ListReleases, &api.ListReleasesRequest{Stack: a.Stack})
+	return err == nil && slices.ContainsFunc(all.Releases, func(r *api.Release) bool {
 		return r.Number == a.Release && r.Outcome == api.OutcomeRolledBack
 	})
 }

@@ -8,7 +8,6 @@ import (
 	"strconv"
 	"strings"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
 	"orch/cmd/internal/cli"
@@ -29,11 +28,8 @@ func serviceLs() *cobra.Command {
 	cmd := &cobra.Command{Use: "ls [STACK]", Short: "List services", Args: cli.UpTo(1)}
 	fetch := func(ctx context.Context, client clients.Cluster, args []string) ([]*api.StackStatus, error) {
 		request := &api.ListServicesRequest{Stack: strings.Join(args, "")}
-		r, err := client.ListServices(ctx, connect.NewRequest(request))
-		if err != nil {
-			return nil, err
-		}
-		return r.Msg.Stacks, nil
+		r, err := clients.Call(ctx, client.ListServices, request)
+		return r.GetStacks(), err
 	}
 	return clients.ListCommand(cmd, fetch, func(all []*api.StackStatus) *cli.Table {
 		t := &cli.Table{Wide: 7, Header: []string{
@@ -70,11 +66,11 @@ func serviceInspect() *cobra.Command {
 		Use: "inspect STACK/SERVICE", Short: "Print the full state of a service as JSON", Args: cli.ServiceArg,
 		RunE: clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
 			request := &api.InspectServiceRequest{Service: args[0]}
-			r, err := client.InspectService(cmd.Context(), connect.NewRequest(request))
+			r, err := clients.Call(cmd.Context(), client.InspectService, request)
 			if err != nil {
 				return err
 			}
-			return cli.PrintMessages(cmd, []*api.InspectServiceResponse{r.Msg})
+			return cli.PrintMessages(cmd, []*api.InspectServiceResponse{r})
 		}),
 	}
 }

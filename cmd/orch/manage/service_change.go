@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"time"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
 	"orch/cmd/internal/cli"
@@ -19,11 +18,11 @@ func serviceRestart() *cobra.Command {
 		Args: cli.ServiceArg,
 		RunE: clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
 			request := &api.RestartServiceRequest{Service: args[0]}
-			r, err := client.RestartService(cmd.Context(), connect.NewRequest(request))
+			r, err := clients.Call(cmd.Context(), client.RestartService, request)
 			if err != nil {
 				return err
 			}
-			return follow(cmd, client, r.Msg, timeout)
+			return follow(cmd, client, r, timeout)
 		}),
 	}
 	timeoutFlag(cmd, &timeout)
@@ -44,11 +43,11 @@ whether to create it again.`,
 				return err
 			}
 			request := &api.RemoveServiceRequest{Service: args[0], Force: force}
-			r, err := client.RemoveService(cmd.Context(), connect.NewRequest(request))
+			r, err := clients.Call(cmd.Context(), client.RemoveService, request)
 			if err != nil {
 				return err
 			}
-			return follow(cmd, client, r.Msg, timeout)
+			return follow(cmd, client, r, timeout)
 		}),
 	}
 	timeoutFlag(cmd, &timeout)

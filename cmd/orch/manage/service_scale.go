@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
 	"orch/cmd/internal/cli"
@@ -103,11 +102,11 @@ func scaleStack(
 	if err != nil {
 		return err
 	}
-	response, err := client.ScaleService(cmd.Context(), connect.NewRequest(request))
+	r, err := clients.Call(cmd.Context(), client.ScaleService, request)
 	if err != nil {
 		return err
 	}
-	r, out := response.Msg, cmd.OutOrStdout()
+	out := cmd.OutOrStdout()
 	if len(before) == 0 {
 		return follow(cmd, client, r, timeout)
 	}
@@ -143,12 +142,12 @@ func autoscaledOf(
 ) (map[string]*api.InspectServiceResponse, error) {
 	all := map[string]*api.InspectServiceResponse{}
 	for _, id := range ids {
-		r, err := client.InspectService(ctx, connect.NewRequest(&api.InspectServiceRequest{Service: id}))
+		r, err := clients.Call(ctx, client.InspectService, &api.InspectServiceRequest{Service: id})
 		switch {
 		case err != nil:
 			return nil, err
-		case r.Msg.Service.GetSpec().GetAutoscale() != nil:
-			all[r.Msg.Service.Name] = r.Msg
+		case r.Service.GetSpec().GetAutoscale() != nil:
+			all[r.Service.Name] = r
 		case auto:
 			return nil, fmt.Errorf("service %q has no autoscale: set `replicas = autoscale(...)` in its playbook, "+
 				"or give it a count with `orch service scale %[1]s=REPLICAS`", id)

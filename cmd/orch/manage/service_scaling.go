@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
 	"orch/cmd/internal/cli"
@@ -69,11 +68,7 @@ func getScaling(cmd *cobra.Command, request *api.GetScalingRequest) (*api.GetSca
 	if err != nil {
 		return nil, err
 	}
-	r, err := client.GetScaling(cmd.Context(), connect.NewRequest(request))
-	if err != nil {
-		return nil, err
-	}
-	return r.Msg, nil
+	return clients.Call(cmd.Context(), client.GetScaling, request)
 }
 
 // printScaling prints how the count of a service is decided now, and its changes.

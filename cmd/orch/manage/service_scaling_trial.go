@@ -127,15 +127,11 @@ func (t trial) printJSON(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	b, err := json.Marshal(trialJSON{
+	return cli.PrintJSON(cmd, trialJSON{
 		Service: t.id, History: t.history().Seconds(), Recorded: recorded, Tried: tried,
 		Capacity: t.tried.Capacity, IsCapacityAssumed: t.flags.capacity == 0,
 		Start: t.tried.Start.Seconds(), IsStartAssumed: t.flags.start == 0,
 	})
-	if err != nil {
-		return err
-	}
-	return cli.PrintJSON(cmd, b)
 }
 
 func outcomeOf(s simulate.Scaled) (outcomeJSON, error) {

@@ -93,10 +93,7 @@ func (f *tryFlags) serviceIn(stack *api.StackSpec, id string) (*api.ServiceSpec,
 	_, name := spec.SplitServiceID(id)
 	switch svc := spec.Find(stack.Services, name); {
 	case svc == nil:
-		var names []string
-		for _, other := range stack.Services {
-			names = append(names, other.Name)
-		}
+		names := cli.Texts(stack.Services, (*api.ServiceSpec).GetName)
 		slices.Sort(names)
 		return nil, cli.Exit(2, fmt.Sprintf("orch: %s has no service %q to try; its services are: %s",
 			f.playbook, name, cmp.Or(strings.Join(names, ", "), "none")))

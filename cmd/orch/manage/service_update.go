@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
 	"github.com/docker/go-units"
 	"github.com/spf13/cobra"
 
@@ -80,17 +79,17 @@ func dryRunFlag(cmd *cobra.Command, dry *bool) {
 func updateService(
 	cmd *cobra.Command, client clients.Cluster, request *api.UpdateServiceRequest, timeout time.Duration,
 ) error {
-	r, err := client.UpdateService(cmd.Context(), connect.NewRequest(request))
+	r, err := clients.Call(cmd.Context(), client.UpdateService, request)
 	switch {
 	case err != nil:
 		return err
-	case !r.Msg.Unconfirmed:
-		return follow(cmd, client, r.Msg, timeout)
-	case len(r.Msg.Changes) == 0:
+	case !r.Unconfirmed:
+		return follow(cmd, client, r, timeout)
+	case len(r.Changes) == 0:
 		return cli.Report(cmd, nil, "Nothing would change.")
 	}
-	render.PrintChanges(cmd.OutOrStdout(), r.Msg.Changes)
-	render.PrintDetached(cmd.OutOrStdout(), r.Msg.Detached, false)
+	render.PrintChanges(cmd.OutOrStdout(), r.Changes)
+	render.PrintDetached(cmd.OutOrStdout(), r.Detached, false)
 	return nil
 }
 
@@ -116,11 +115,11 @@ restores what the playbook declares.`,
 	cmd.RunE = clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
 		request := &api.UpdateServiceRequest{Service: args[0], Confirm: dry}
 		inspect := &api.InspectServiceRequest{Service: args[0]}
-		current, err := client.InspectService(cmd.Context(), connect.NewRequest(inspect))
+		current, err := clients.Call(cmd.Context(), client.InspectService, inspect)
 		if err != nil {
 			return err
 		}
-		if request.Fields, err = f.changes(cmd, current.Msg.Service.Spec); err != nil {
+		if request.Fields, err = f.changes(cmd, current.Service.Spec); err != nil {
 			return cli.Exit(2, "orch: "+err.Error())
 		}
 		if len(request.Fields) == 0 {

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strconv"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
 	"orch/cmd/internal/cli"
@@ -27,11 +26,8 @@ func stackCommand() *cobra.Command {
 func stackLs() *cobra.Command {
 	cmd := &cobra.Command{Use: "ls", Short: "List stacks", Args: cli.Exactly()}
 	fetch := func(ctx context.Context, client clients.Cluster, _ []string) ([]*api.StackStatus, error) {
-		r, err := client.ListStacks(ctx, connect.NewRequest(&api.ListStacksRequest{}))
-		if err != nil {
-			return nil, err
-		}
-		return r.Msg.Stacks, nil
+		r, err := clients.Call(ctx, client.ListStacks, &api.ListStacksRequest{})
+		return r.GetStacks(), err
 	}
 	return clients.ListCommand(cmd, fetch, func(all []*api.StackStatus) *cli.Table {
 		t := &cli.Table{Header: []string{"STACK", "RELEASE", "SERVICES", "STATE", "WHY"}}
@@ -61,11 +57,8 @@ standard error. Long values are shortened; -o wide shows everything in the
 table, and adds the hash of the playbook's files.`,
 	}
 	fetch := func(ctx context.Context, client clients.Cluster, args []string) ([]*api.Release, error) {
-		r, err := client.ListReleases(ctx, connect.NewRequest(&api.ListReleasesRequest{Stack: args[0]}))
-		if err != nil {
-			return nil, err
-		}
-		return r.Msg.Releases, nil
+		r, err := clients.Call(ctx, client.ListReleases, &api.ListReleasesRequest{Stack: args[0]})
+		return r.GetReleases(), err
 	}
 	return clients.ListCommand(cmd, fetch, func(all []*api.Release) *cli.Table {
 		t := &cli.Table{Header: []string{

@@ -36,11 +36,11 @@ func stackStart() *cobra.Command {
 		Use: "start STACK", Short: "Start a stopped stack", Args: cli.Exactly("a stack"),
 		RunE: clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
 			request := &api.SetStackRequest{Name: args[0], Action: api.StackStart}
-			r, err := client.SetStack(cmd.Context(), connect.NewRequest(request))
+			r, err := clients.Call(cmd.Context(), client.SetStack, request)
 			if err != nil {
 				return err
 			}
-			for _, warning := range r.Msg.Warnings {
+			for _, warning := range r.Warnings {
 				fmt.Fprintln(cmd.OutOrStdout(), warning)
 			}
 			progress := render.NewProgress(cmd.OutOrStdout(), "text")
@@ -101,19 +101,19 @@ func forceFlag(cmd *cobra.Command, force *bool) {
 
 // removalQuestion returns the question before a stack is removed. It names the volumes that go to the trash.
 func removalQuestion(ctx context.Context, client clients.Cluster, stack string) (string, error) {
-	tasks, err := client.ListTasks(ctx, connect.NewRequest(&api.ListTasksRequest{Stack: stack, Consoles: true}))
+	tasks, err := clients.Call(ctx, client.ListTasks, &api.ListTasksRequest{Stack: stack, Consoles: true})
 	if err != nil {
 		return "", err
 	}
-	releases, err := client.ListReleases(ctx, connect.NewRequest(&api.ListReleasesRequest{Stack: stack}))
+	releases, err := clients.Call(ctx, client.ListReleases, &api.ListReleasesRequest{Stack: stack})
 	if err != nil {
 		return "", err
 	}
-	running := cli.Counted(len(tasks.Msg.Tasks), "running task")
+	running := cli.Counted(len(tasks.Tasks), "running task")
 	text := fmt.Sprintf("Remove stack %s with %s, its releases and secrets", stack, running)
 	var volumes []string
-	if len(releases.Msg.Releases) > 0 {
-		newest := releases.Msg.Releases[0].Spec
+	if len(releases.Releases) > 0 {
+		newest := releases.Releases[0].Spec
 		for _, v := range newest.GetVolumes() {
 			if v.OnRemove == api.OnRemoveDelete || newest.Ttl != nil && !v.External {
 				volumes = append(volumes, v.Name)
@@ -131,14 +131,14 @@ func removalQuestion(ctx context.Context, client clients.Cluster, stack string) 
 func volumeNotes(cmd *cobra.Command, client clients.Cluster, stack string) (lines []string) {
 	ids := func(trash bool) (all []string) {
 		request := &api.ListVolumesRequest{Stack: stack, Trash: trash}
-		r, err := client.ListVolumes(cmd.Context(), connect.NewRequest(request))
+		r, err := clients.Call(cmd.Context(), client.ListVolumes, request)
 		if err != nil { // the stack is removed all the same
 			if code := connect.CodeOf(err); code != connect.CodeNotFound && code != connect.CodeUnimplemented {
 				fmt.Fprintln(cmd.ErrOrStderr(), "orch: cannot list the stack's volumes: "+clients.Explain(err))
 			}
 			return nil
 		}
-		for _, v := range r.Msg.Volumes {
+		for _, v := range r.Volumes {
 			if v.Row.GetKind() == api.VolumeManaged && v.Row.InTrash() == trash && !v.Row.Trash.GetPurge() {
 				all = append(all, v.Id)
 			}
@@ -161,12 +161,12 @@ func volumeNotes(cmd *cobra.Command, client clients.Cluster, stack string) (line
 // guestNotes returns a line for each container of somebody else on the networks of a stack. Their Docker networks can't
 // be removed with the stack.
 func guestNotes(ctx context.Context, client clients.Cluster, stack string) ([]string, error) {
-	nodes, err := client.ListNodes(ctx, connect.NewRequest(&api.ListNodesRequest{}))
+	nodes, err := clients.Call(ctx, client.ListNodes, &api.ListNodesRequest{})
 	if err != nil {
 		return nil, err
 	}
 	var lines []string
-	for _, n := range nodes.Msg.Nodes {
+	for _, n := range nodes.Nodes {
 		for _, runtime := range n.Facts.GetRuntimes() {
 			for _, g := range runtime.Guests {
 				if strings.HasPrefix(g.Network, stack+"/") {
@@ -182,7 +182,7 @@ func guestNotes(ctx context.Context, client clients.Cluster, stack string) ([]st
 
 // endStack stops or removes a stack and waits until its tasks have ended.
 func endStack(cmd *cobra.Command, client clients.Cluster, request *api.SetStackRequest) error {
-	if _, err := client.SetStack(cmd.Context(), connect.NewRequest(request)); err != nil {
+	if _, err := clients.Call(cmd.Context(), client.SetStack, request); err != nil {
 		return err
 	}
 	return clients.WaitStackStopped(cmd.Context(), client, request.Name)

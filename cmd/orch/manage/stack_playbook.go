@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"strings"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
 	"orch/cmd/internal/cli"
@@ -28,26 +27,26 @@ there.`,
 	}
 	cmd.RunE = clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
 		request := &api.GetPlaybookRequest{Stack: args[0], Release: release}
-		r, err := client.GetPlaybook(cmd.Context(), connect.NewRequest(request))
+		r, err := clients.Call(cmd.Context(), client.GetPlaybook, request)
 		if err != nil {
 			return err
 		}
 		notes := cmd.ErrOrStderr()
-		if len(r.Msg.Amended) > 0 {
+		if len(r.Amended) > 0 {
 			fmt.Fprintf(notes, "Operators have changed the stack since it was deployed from this playbook:\n  %s\n",
-				strings.Join(r.Msg.Amended, "\n  "))
+				strings.Join(r.Amended, "\n  "))
 		}
 		if dir != "" {
-			return writePlaybook(cmd, dir, r.Msg)
+			return writePlaybook(cmd, dir, r)
 		}
-		if p := r.Msg.ParamsJson; p != "" && p != "{}" {
+		if p := r.ParamsJson; p != "" && p != "{}" {
 			fmt.Fprintln(notes, "It was deployed with the parameters "+p)
 		}
-		files := sources(r.Msg.Bundle)
+		files := sources(r.Bundle)
 		if n := len(files) - 1; n > 0 {
 			fmt.Fprintf(notes, "It loads %s: --dir writes all of them to a folder\n", cli.Counted(n, "other file"))
 		}
-		_, err = cmd.OutOrStdout().Write(files[r.Msg.Bundle.Root])
+		_, err = cmd.OutOrStdout().Write(files[r.Bundle.Root])
 		return err
 	})
 	cmd.Flags().Uint64Var(&release, "release", 0, "print the playbook of this `release` instead of the latest")

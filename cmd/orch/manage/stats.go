@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
 	"orch/cmd/internal/cli"
@@ -29,20 +28,20 @@ averages. ` + "`orch top`" + ` shows current usage.`,
 		if strings.Contains(request.Stack, "/") {
 			request.Stack, request.Service = "", request.Stack
 		}
-		r, err := client.GetUsage(cmd.Context(), connect.NewRequest(request))
+		r, err := clients.Call(cmd.Context(), client.GetUsage, request)
 		if err != nil {
 			return err
 		}
 		if output == "json" {
-			return cli.PrintMessage(cmd, r.Msg)
+			return cli.PrintMessage(cmd, r)
 		}
-		for _, node := range slices.Sorted(maps.Keys(r.Msg.Silent)) {
-			fmt.Fprintf(cmd.ErrOrStderr(), "Node %s is not responding: %s\n", node, r.Msg.Silent[node])
+		for _, node := range slices.Sorted(maps.Keys(r.Silent)) {
+			fmt.Fprintf(cmd.ErrOrStderr(), "Node %s is not responding: %s\n", node, r.Silent[node])
 		}
 		t := &cli.Table{Header: []string{"NODE / TASK", "CPUS", "MOST", "LAST HOUR", "MEM", "MOST", "LAST HOUR"}}
 		var tasks []*api.TaskUsage
-		for _, name := range slices.Sorted(maps.Keys(r.Msg.Nodes)) {
-			n := r.Msg.Nodes[name]
+		for _, name := range slices.Sorted(maps.Keys(r.Nodes)) {
+			n := r.Nodes[name]
 			t.Add(statsRow(name, n.History, n.MemoryUsed)...)
 			tasks = append(tasks, n.Tasks...)
 		}

@@ -7,7 +7,6 @@ import (
 	"strconv"
 	"strings"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
 	"orch/cmd/internal/cli"
@@ -42,19 +41,19 @@ The exit code is 0 even if something is wrong; use ` + "`orch doctor`" + ` as a 
 		if err != nil {
 			return err
 		}
-		r, err := client.ListServices(cmd.Context(), connect.NewRequest(&api.ListServicesRequest{Stack: name}))
+		r, err := clients.Call(cmd.Context(), client.ListServices, &api.ListServicesRequest{Stack: name})
 		switch {
 		case err != nil:
 			return err
 		case output == "json":
-			return cli.PrintMessage(cmd, r.Msg)
-		case name != "" && len(r.Msg.Stacks) == 1:
-			return printStackStatus(cmd, client, r.Msg.Stacks[0])
+			return cli.PrintMessage(cmd, r)
+		case name != "" && len(r.Stacks) == 1:
+			return printStackStatus(cmd, client, r.Stacks[0])
 		}
 		if err := printClusterStatus(cmd, client); err != nil {
 			return err
 		}
-		return printStacks(cmd, r.Msg.Stacks)
+		return printStacks(cmd, r.Stacks)
 	}
 	cmd.Flags().StringVarP(&output, "output", "o", "text", "text or json")
 	return cmd
@@ -62,20 +61,20 @@ The exit code is 0 even if something is wrong; use ` + "`orch doctor`" + ` as a 
 
 // printClusterStatus prints the cluster's name, and how many of its engines and nodes work.
 func printClusterStatus(cmd *cobra.Command, client clients.Cluster) error {
-	info, err := client.Info(cmd.Context(), connect.NewRequest(&api.InfoRequest{}))
+	info, err := clients.Call(cmd.Context(), client.Info, &api.InfoRequest{})
 	if err != nil {
 		return err
 	}
-	nodes, err := client.ListNodes(cmd.Context(), connect.NewRequest(&api.ListNodesRequest{}))
+	nodes, err := clients.Call(cmd.Context(), client.ListNodes, &api.ListNodesRequest{})
 	if err != nil {
 		return err
 	}
-	name := info.Msg.Cluster.GetName()
-	if info.Msg.Leader == "" {
+	name := info.Cluster.GetName()
+	if info.Leader == "" {
 		name += " has no leader, so the following may be outdated; see `orch doctor`"
 	}
 	fmt.Fprintf(cmd.OutOrStdout(), "Cluster  %s\nQuorum   %s\nNodes    %s\n\n",
-		term.Line(name), term.Line(render.Quorum(info.Msg.Engines)), term.Line(nodeSummary(nodes.Msg.Nodes)))
+		term.Line(name), term.Line(render.Quorum(info.Engines)), term.Line(nodeSummary(nodes.Nodes)))
 	return nil
 }
 

@@ -3,13 +3,11 @@ package manage
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
 	"orch/cmd/internal/cli"
@@ -63,11 +61,7 @@ connections for TCP ports.`,
 			return err
 		}
 		if output == "json" {
-			b, err := json.Marshal(l)
-			if err != nil {
-				return err
-			}
-			return cli.PrintJSON(cmd, b)
+			return cli.PrintJSON(cmd, l)
 		}
 		fmt.Fprint(cmd.OutOrStdout(), loadText(l, 0, output == "wide"))
 		return printAsleep(cmd, client, t.target())
@@ -91,15 +85,15 @@ func (t *top) target() string { return cmp.Or(t.request.Service, t.request.Stack
 
 // next returns what was used since the last call, or nil if there was none.
 func (t *top) next(ctx context.Context) (*load.Load, error) {
-	r, err := t.client.GetUsage(ctx, connect.NewRequest(t.request))
+	r, err := clients.Call(ctx, t.client.GetUsage, t.request)
 	if err != nil {
 		return nil, err
 	}
 	last := t.last
-	if t.last = r.Msg; last == nil {
+	if t.last = r; last == nil {
 		return nil, nil
 	}
-	l := load.Between(last, r.Msg)
+	l := load.Between(last, r)
 	sortLoad(l, t.order)
 	return l, nil
 }

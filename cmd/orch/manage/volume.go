@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
 	"orch/cmd/internal/cli"
@@ -39,15 +38,15 @@ removed or replaced stays in the trash for 48 hours.`,
 func fetchVolumes(
 	ctx context.Context, client clients.Cluster, request *api.ListVolumesRequest,
 ) ([]*api.VolumeStatus, error) {
-	r, err := client.ListVolumes(ctx, connect.NewRequest(request))
+	r, err := clients.Call(ctx, client.ListVolumes, request)
 	if err != nil {
 		return nil, err
 	}
-	for _, node := range slices.Sorted(maps.Keys(r.Msg.Silent)) {
+	for _, node := range slices.Sorted(maps.Keys(r.Silent)) {
 		fmt.Fprintf(term.To(os.Stderr), "orch: node %s is not responding (%s): the list of its volumes "+
-			"may be incomplete\n", node, r.Msg.Silent[node])
+			"may be incomplete\n", node, r.Silent[node])
 	}
-	return r.Msg.Volumes, nil
+	return r.Volumes, nil
 }
 
 func volumeLs() *cobra.Command {
@@ -126,16 +125,8 @@ func volumeInspect() *cobra.Command {
 	}
 }
 
-// volumeArg is a cobra.PositionalArgs that accepts one argument, STACK/VOLUME.
-func volumeArg(cmd *cobra.Command, args []string) error {
-	if err := cli.Exactly("a volume, STACK/VOLUME")(cmd, args); err != nil {
-		return err
-	}
-	if stack, name, ok := strings.Cut(args[0], "/"); !ok || stack == "" || name == "" {
-		return cli.Exit(2, fmt.Sprintf("orch: %q is not a volume: write STACK/VOLUME, such as shop/data", args[0]))
-	}
-	return nil
-}
+// volumeArg accepts one argument, STACK/VOLUME.
+var volumeArg = cli.IDArg("volume", "shop/data")
 
 // orStack returns a check that also accepts the name of a stack as the only argument.
 func orStack(check cobra.PositionalArgs) cobra.PositionalArgs {

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
 	"orch/cmd/internal/cli"
@@ -70,11 +69,11 @@ func abandonedResult(row *api.Volume) string {
 func abandonReplicas(cmd *cobra.Command, client clients.Cluster, _ []string) error {
 	node := cmd.Flag("node").Value.String()
 	isSet := func(flag string) bool { return cmd.Flag(flag).Value.String() == "true" }
-	list, err := client.ListVolumes(cmd.Context(), connect.NewRequest(&api.ListVolumesRequest{}))
+	list, err := clients.Call(cmd.Context(), client.ListVolumes, &api.ListVolumesRequest{})
 	if err != nil {
 		return err
 	}
-	lost := slices.DeleteFunc(list.Msg.Volumes, func(v *api.VolumeStatus) bool {
+	lost := slices.DeleteFunc(list.Volumes, func(v *api.VolumeStatus) bool {
 		return !v.Replica || !isLostOn(v, node)
 	})
 	if len(lost) == 0 {
@@ -122,8 +121,8 @@ func isLostOn(v *api.VolumeStatus, node string) bool {
 }
 
 func abandonCopy(ctx context.Context, client clients.Cluster, row *api.Volume, force, dryRun bool) error {
-	_, err := client.AbandonVolume(ctx, connect.NewRequest(&api.VolumeRequest{
+	_, err := clients.Call(ctx, client.AbandonVolume, &api.VolumeRequest{
 		Volume: row.Id, Node: row.NodeId, Generation: &row.Generation, Force: force, DryRun: dryRun,
-	}))
+	})
 	return err
 }

@@ -1,6 +1,7 @@
 package manage
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/spf13/cobra"
@@ -14,10 +15,7 @@ func volumeAdopt() *cobra.Command {
 		method:  clients.Cluster.AdoptVolume,
 		hasOnly: true,
 		question: func(rows []*api.Volume, describe func(*api.Volume) string) string {
-			replaced := replacedText(rows[1:], describe)
-			if replaced == "" {
-				replaced = "It replaces no other copy.\n"
-			}
+			replaced := cmp.Or(replacedText(rows[1:], describe), "It replaces no other copy.\n")
 			return fmt.Sprintf("Tasks will use the data in %s.\n%sAdopt it?", describe(rows[0]), replaced)
 		},
 		result: func(row *api.Volume) string {

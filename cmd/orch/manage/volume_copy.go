@@ -93,9 +93,9 @@ func (c copyChange) confirm(cmd *cobra.Command, client clients.Cluster, request 
 	var known []*api.VolumeStatus
 	for _, trash := range []bool{false, true} {
 		list := &api.ListVolumesRequest{Stack: rows[0].Stack(), Trash: trash, Sizes: true}
-		r, err := client.ListVolumes(cmd.Context(), connect.NewRequest(list))
+		r, err := clients.Call(cmd.Context(), client.ListVolumes, list)
 		if err == nil {
-			known = append(known, r.Msg.Volumes...)
+			known = append(known, r.Volumes...)
 		} else if connect.CodeOf(err) != connect.CodeNotFound {
 			return err
 		}
@@ -152,6 +152,6 @@ func replacedText(rows []*api.Volume, describe func(*api.Volume) string) (text s
 
 // replacedResult returns the line about a copy that has given way to another one.
 func replacedResult(row *api.Volume) string {
-	return fmt.Sprintf("The copy of %s that was in use on %s is in the trash %s.", row.Id, row.NodeName,
-		untilText(row.Trash.Until))
+	return fmt.Sprintf("The copy of %s that was in use on %s is in the trash %s. Tasks that used it will now "+
+		"restart: `orch ps` shows when they are ready.", row.Id, row.NodeName, untilText(row.Trash.Until))
 }

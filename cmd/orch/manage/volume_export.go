@@ -26,7 +26,7 @@ func volumeExport() *cobra.Command {
 	var force bool
 	archive := &api.TunnelArchive{}
 	cmd := &cobra.Command{
-		Use: "export STACK/VOLUME [FILE|-]", Short: "Export a volume as a tar archive", Args: archiveArgs,
+		Use: "export STACK/VOLUME [FILE|-]", Short: "Export a volume as a tar archive", Args: volumeAndOptional,
 		Long: `Export a volume's files as a tar archive, to FILE or to standard output. A FILE
 that ends in .gz or .tgz is compressed. The file appears only once it is
 complete.
@@ -86,8 +86,8 @@ tool with ` + "`orch exec`" + `.`,
 	return cmd
 }
 
-// archiveArgs is a cobra.PositionalArgs that accepts STACK/VOLUME and an optional file.
-func archiveArgs(cmd *cobra.Command, args []string) error {
+// volumeAndOptional is a cobra.PositionalArgs that accepts STACK/VOLUME and an optional file or node.
+func volumeAndOptional(cmd *cobra.Command, args []string) error {
 	if err := cli.UpTo(2)(cmd, args); err != nil {
 		return err
 	}

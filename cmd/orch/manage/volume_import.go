@@ -12,7 +12,6 @@ import (
 	"os"
 	"time"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
 	"orch/cmd/internal/cli"
@@ -27,7 +26,7 @@ func volumeImport() *cobra.Command {
 	var yes bool
 	cmd := &cobra.Command{
 		Use: "import STACK/VOLUME [FILE|-]", Short: "Replace a volume's files with the contents of a tar archive",
-		Args: archiveArgs,
+		Args: volumeAndOptional,
 		Long: `Replace a volume's files with the contents of a tar archive, from FILE or from
 standard input. The archive may be compressed with gzip.
 
@@ -63,11 +62,11 @@ the trash. Asks for confirmation; without a terminal, it needs --yes.`,
 		if err := cli.Confirm(cmd, yes, question); err != nil {
 			return err
 		}
-		r, err := client.ImportVolume(ctx, connect.NewRequest(&api.VolumeRequest{Volume: id, Node: node}))
+		r, err := clients.Call(ctx, client.ImportVolume, &api.VolumeRequest{Volume: id, Node: node})
 		if err != nil {
 			return err
 		}
-		return runImport(cmd, client, id, r.Msg, archive)
+		return runImport(cmd, client, id, r, archive)
 	})
 	cmd.Flags().StringVar(&node, "node", "", "the `node` for the data, if no node or several have the volume")
 	cli.YesFlag(cmd, &yes)
@@ -131,7 +130,7 @@ func runImport(
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cancelTimeout)
 		defer cancel()
 		request := &api.VolumeRequest{Volume: id, Node: started.To}
-		_, err := client.CancelVolumeOperation(ctx, connect.NewRequest(request))
+		_, err := clients.Call(ctx, client.CancelVolumeOperation, request)
 		return err
 	}
 	fmt.Fprintf(cmd.OutOrStdout(), "Importing into %s on %s.\n", id, started.To)

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"strings"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
 	"orch/cmd/internal/cli"
@@ -66,10 +65,7 @@ the move failed, was cancelled or was refused.`,
 
 // check is the cobra.PositionalArgs of the command.
 func (o *moveOptions) check(cmd *cobra.Command, args []string) error {
-	if err := cli.UpTo(2)(cmd, args); err != nil {
-		return err
-	}
-	if err := volumeArg(cmd, args[:min(len(args), 1)]); err != nil {
+	if err := volumeAndOptional(cmd, args); err != nil {
 		return err
 	}
 	if o.cancel && o.maxStop.Duration != nil {
@@ -80,15 +76,15 @@ func (o *moveOptions) check(cmd *cobra.Command, args []string) error {
 
 func (o *moveOptions) move(cmd *cobra.Command, client clients.Cluster, request *api.MoveVolumeRequest) error {
 	ctx, out := cmd.Context(), cmd.OutOrStdout()
-	plan, err := client.PlanVolumeMove(ctx, connect.NewRequest(request))
+	plan, err := clients.Call(ctx, client.PlanVolumeMove, request)
 	if err != nil {
 		return err
 	}
-	question := func() (string, error) { return moveQuestion(plan.Msg), nil }
+	question := func() (string, error) { return moveQuestion(plan), nil }
 	if err := cli.ConfirmInteractive(cmd, o.yes, question); err != nil {
 		return err
 	}
-	move, err := render.StartVolumeMove(cmd, client, request, plan.Msg, o.output)
+	move, err := render.StartVolumeMove(cmd, client, request, plan, o.output)
 	switch {
 	case err != nil || move.Operation == "":
 		return err
@@ -126,15 +122,15 @@ func moveQuestion(m *api.VolumeMove) string {
 
 // cancelOperation cancels the operation on a volume, whatever its kind.
 func cancelOperation(cmd *cobra.Command, client clients.Cluster, request *api.VolumeRequest, output string) error {
-	r, err := client.CancelVolumeOperation(cmd.Context(), connect.NewRequest(request))
+	r, err := clients.Call(cmd.Context(), client.CancelVolumeOperation, request)
 	if err != nil {
 		return err
 	}
 	if output == "json" {
-		render.PrintEvent(cmd.OutOrStdout(), api.OutcomeCancelled, r.Msg)
+		render.PrintEvent(cmd.OutOrStdout(), api.OutcomeCancelled, r)
 		return nil
 	}
-	for _, v := range r.Msg.Volumes {
+	for _, v := range r.Volumes {
 		switch {
 		case v.InTrash():
 		case volumeop.Of(v.Operation).Restores: // the volume may be new, or on a node that is lost

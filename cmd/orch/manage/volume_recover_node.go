@@ -29,12 +29,12 @@ type nodeRecovery struct {
 
 // planNode works out how each lost volume of the node comes back.
 func (o *restoreOptions) planNode(ctx context.Context, client clients.Cluster) (n nodeRecovery, err error) {
-	list, err := client.ListVolumes(ctx, connect.NewRequest(&api.ListVolumesRequest{}))
+	list, err := clients.Call(ctx, client.ListVolumes, &api.ListVolumesRequest{})
 	if err != nil {
 		return n, err
 	}
 	var lost []*api.VolumeStatus
-	for _, v := range list.Msg.Volumes {
+	for _, v := range list.Volumes {
 		switch {
 		case !isLostOn(v, o.from) || v.Unpinned:
 		case v.Unused:
@@ -62,10 +62,10 @@ func (o *restoreOptions) planNode(ctx context.Context, client clients.Cluster) (
 		request := &api.RestoreVolumeRequest{
 			Volume: v.Id, From: v.Node, At: o.at.Timestamp(), Node: o.node, Recover: true,
 		}
-		switch plan, err := client.PlanVolumeRestore(ctx, connect.NewRequest(request)); {
+		switch plan, err := clients.Call(ctx, client.PlanVolumeRestore, request); {
 		case err == nil:
-			n.requests, n.plans = append(n.requests, request), append(n.plans, plan.Msg)
-			planned = append(planned, plan.Msg.Move.Volumes[0].Row.Operation.Rows...)
+			n.requests, n.plans = append(n.requests, request), append(n.plans, plan)
+			planned = append(planned, plan.Move.Volumes[0].Row.Operation.Rows...)
 		case refusal == nil && connect.CodeOf(err) == connect.CodeNotFound && o.at.IsZero() && o.node == "":
 			n.problems = append(n.problems, fmt.Sprintf("volume %q has no backup: %s", v.Id, v.Advice))
 		default:

@@ -50,7 +50,7 @@ confirmation; without a terminal, it needs --yes.`,
 				return err
 			}
 			request := &api.RenameVolumeRequest{Volume: args[0], Name: name, Replace: replace}
-			r, err := client.RenameVolume(cmd.Context(), connect.NewRequest(request))
+			r, err := clients.Call(cmd.Context(), client.RenameVolume, request)
 			if connect.CodeOf(err) == connect.CodeUnimplemented {
 				return errors.New("the cluster's engines are too old to rename volumes: `orch upgrade` upgrades them")
 			} else if err != nil {
@@ -58,11 +58,11 @@ confirmation; without a terminal, it needs --yes.`,
 			}
 			err = cli.Report(cmd, nil, "Volume %s is now named %s. Use that name in the playbook; the old one still "+
 				"refers to the same data.", args[0], name)
-			r.Msg.Changes, r.Msg.Volumes = withoutVolumes(r.Msg.Changes), nil
-			if err != nil || !replace && len(r.Msg.Changes) == 0 {
+			r.Changes, r.Volumes = withoutVolumes(r.Changes), nil
+			if err != nil || !replace && len(r.Changes) == 0 {
 				return err
 			}
-			return follow(cmd, client, r.Msg, timeout)
+			return follow(cmd, client, r, timeout)
 		}),
 	}
 	cmd.Flags().BoolVar(&replace, "replace", false, "take the name from an existing or trashed volume NEW")

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
 	"orch/cmd/internal/cli"
@@ -132,21 +131,18 @@ func (o *restoreOptions) run(cmd *cobra.Command, client clients.Cluster, args []
 		Volume: args[0], From: o.from, At: o.at.Timestamp(), Backup: o.backup, Node: o.node, As: o.as,
 		Recover: o.recovers,
 	}
-	plan, err := client.PlanVolumeRestore(cmd.Context(), connect.NewRequest(request))
+	plan, err := clients.Call(cmd.Context(), client.PlanVolumeRestore, request)
 	if err != nil {
 		return err
 	}
-	if fmt.Fprint(o.planOutput(cmd), render.RestorePlan(plan.Msg)); plan.Msg.Move.Operation == "" {
-		var ids []string
-		for _, v := range plan.Msg.Volumes {
-			ids = append(ids, v.Id)
-		}
+	if fmt.Fprint(o.planOutput(cmd), render.RestorePlan(plan)); plan.Move.Operation == "" {
+		ids := cli.Texts(plan.Volumes, (*api.RestoredVolume).GetId)
 		verb := map[bool]string{false: "Restore ", true: "Recover "}[o.recovers]
 		if err := cli.Confirm(cmd, o.yes, verb+strings.Join(slices.Compact(ids), ", ")+"?"); err != nil {
 			return err
 		}
 	}
-	restore, err := startPlan(cmd.Context(), client, request, plan.Msg)
+	restore, err := startPlan(cmd.Context(), client, request, plan)
 	if err != nil {
 		return err
 	}
@@ -174,11 +170,7 @@ func startPlan(
 	if !api.IsStackName(request.Volume) {
 		request.Node = plan.Move.To
 	}
-	r, err := client.RestoreVolume(ctx, connect.NewRequest(request))
-	if err != nil {
-		return nil, err
-	}
-	return r.Msg, nil
+	return clients.Call(ctx, client.RestoreVolume, request)
 }
 
 // follow prints the progress of a restore until its tasks serve, unless the operator has detached.

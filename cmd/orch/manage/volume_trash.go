@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
@@ -46,11 +45,11 @@ track of it.`,
 			return err
 		}
 		request := &api.RemoveVolumeRequest{Volume: id, Node: node}
-		r, err := client.RemoveVolume(cmd.Context(), connect.NewRequest(request))
+		r, err := clients.Call(cmd.Context(), client.RemoveVolume, request)
 		if err != nil {
 			return err
 		}
-		printRemoved(cmd.OutOrStdout(), request, r.Msg)
+		printRemoved(cmd.OutOrStdout(), request, r)
 		return nil
 	})
 	cmd.Flags().StringVar(&node, "node", "", "only on this `node`")

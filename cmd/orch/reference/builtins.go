@@ -8,7 +8,7 @@ import (
 
 // Builtins returns the page about the builtins, the arguments of strategies and tests, and the library.
 func Builtins() string {
-	p := &page{}
+	p := &page{firstIn: map[string]string{}}
 	p.block("# Builtin reference")
 	p.block("This page explains the functions of the [playbook language](../playbooks.md) and of the `@orch//` " +
 		"library.\n`orch doc NAME` shows the same texts.")
@@ -48,7 +48,7 @@ func (p *page) entry(e language.ManualEntry) {
 	if e.Rest != "" {
 		rows = append(rows, []string{"`**`", "", inline(e.Rest)})
 	}
-	p.table([]string{"Parameter", "Type", "Description"}, rows)
+	p.options(e.Name, []string{"Parameter", "Type", "Description"}, rows)
 	if e.Example != "" {
 		p.block("Example:")
 		p.code("python", e.Example)

@@ -13,11 +13,11 @@ import (
 
 // Commands returns the page about root and all commands below it that aren't hidden.
 func Commands(root *cobra.Command) string {
-	p := &page{}
+	p := &page{firstIn: map[string]string{}}
 	p.block("# Command reference")
 	p.text(root.Long)
 	p.block("`orch help COMMAND` shows the same texts as this page. All commands accept `--help` and these flags:")
-	p.flags(root.PersistentFlags())
+	p.flags("Command reference", root.PersistentFlags())
 	var all []*cobra.Command
 	for _, group := range append(root.Groups(), &cobra.Group{Title: "Other commands"}) {
 		members := slices.DeleteFunc(subcommands(root), func(c *cobra.Command) bool { return c.GroupID != group.ID })
@@ -45,7 +45,7 @@ func (p *page) command(c *cobra.Command, level string) {
 	if len(c.Aliases) > 0 {
 		p.block("Aliases: `%s`", strings.Join(c.Aliases, "`, `"))
 	}
-	p.flags(c.NonInheritedFlags())
+	p.flags(c.CommandPath(), c.NonInheritedFlags())
 	if c.Example != "" {
 		p.block("Examples:")
 		p.code("sh", c.Example)
@@ -57,7 +57,13 @@ func (p *page) command(c *cobra.Command, level string) {
 		}
 		p.table([]string{"Docker", "orch"}, rows)
 	}
-	p.list(subcommands(c))
+	var links []string
+	for _, sub := range subcommands(c) {
+		links = append(links, link("`"+sub.Name()+"`", sub.CommandPath()))
+	}
+	if links != nil {
+		p.block("Commands: %s.", strings.Join(links, ", "))
+	}
 	for _, sub := range subcommands(c) {
 		p.command(sub, "###")
 	}
@@ -73,7 +79,7 @@ func (p *page) list(commands []*cobra.Command) {
 }
 
 // flags adds a table of flags.
-func (p *page) flags(flags *pflag.FlagSet) {
+func (p *page) flags(heading string, flags *pflag.FlagSet) {
 	var rows [][]string
 	flags.VisitAll(func(f *pflag.Flag) {
 		if f.Hidden || f.Name == "help" {
@@ -93,5 +99,5 @@ func (p *page) flags(flags *pflag.FlagSet) {
 		}
 		rows = append(rows, []string{"`" + name + "`", usage})
 	})
-	p.table([]string{"Flag", "Description"}, rows)
+	p.options(heading, []string{"Flag", "Description"}, rows)
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -124,11 +125,6 @@ func (c *Change) CheckSince(tested, now state.View) error {
 }
 
 // backupsOn returns the backups on a target that haven't expired, by subject.
-func backupsOn(v state.View, target string) (all []*api.Backup) {
-	for _, b := range v.Backups() {
-		if b.Target == target && b.ExpiredAt == nil {
-			all = append(all, b)
-		}
-	}
-	return all
+func backupsOn(v state.View, target string) []*api.Backup {
+	return slices.DeleteFunc(v.Backups(), func(b *api.Backup) bool { return b.Target != target || b.ExpiredAt != nil })
 }

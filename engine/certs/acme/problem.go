@@ -1,6 +1,7 @@
 package acme
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"net/http"
@@ -41,8 +42,7 @@ func over(err error) error {
 
 func describe(err error) *certs.Problem {
 	p := &certs.Problem{Reason: err.Error()}
-	var invalid *acme.OrderError
-	if errors.As(err, &invalid) {
+	if invalid, ok := errors.AsType[*acme.OrderError](err); ok {
 		p.Reason = "the order is " + invalid.Status
 		if invalid.Problem != nil {
 			err = invalid.Problem
@@ -53,10 +53,7 @@ func describe(err error) *certs.Problem {
 	var syntax *json.SyntaxError
 	switch {
 	case errors.As(err, &said):
-		p.Reason = said.Detail
-		if p.Reason == "" {
-			p.Reason = strings.TrimSpace(strconv.Itoa(said.StatusCode) + " " + said.ProblemType)
-		}
+		p.Reason = cmp.Or(said.Detail, strings.TrimSpace(strconv.Itoa(said.StatusCode)+" "+said.ProblemType))
 		for _, s := range said.Subproblems {
 			p.Reason += "; " + s.Detail
 		}

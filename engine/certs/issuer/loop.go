@@ -14,6 +14,7 @@ import (
 	"orch/engine/control/loop"
 	"orch/engine/security/seal"
 	"orch/engine/state"
+	"orch/internal/span"
 )
 
 // Loop gets certificates while it runs. Only the leader may run it.
@@ -54,10 +55,7 @@ func (l *Loop) Run(ctx context.Context, r *loop.Run) error {
 				return err
 			}
 		}
-		next := now.Add(idle)
-		if !plan.Wake.IsZero() && plan.Wake.Before(next) {
-			next = plan.Wake
-		}
+		next := span.Earlier(now.Add(idle), plan.Wake)
 		for _, step := range plan.Steps {
 			s := subjectOf(step)
 			if at, is := busy[s]; !is {

@@ -50,8 +50,7 @@ const (
 // take takes a step and commits its outcome. It returns a pause before the step may be repeated.
 func (l *Loop) take(ctx context.Context, step certs.Step) (pause time.Duration) {
 	pause, err := l.attempt(ctx, step)
-	var p *certs.Problem
-	if errors.As(err, &p) {
+	if p, ok := errors.AsType[*certs.Problem](err); ok {
 		err = l.failed(ctx, step, p)
 	}
 	if err != nil && ctx.Err() == nil && !stale(err) {

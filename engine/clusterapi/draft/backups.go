@@ -15,7 +15,7 @@ import (
 // already, or that a rollback brings back, never keeps a release from starting.
 func (c *dataCheck) backups(fromPlaybook bool) {
 	// After a release that has failed or paused, its backups are made, but revisions start from the stable one.
-	old, base := c.view.ReleaseInForce(c.stack.Name).GetSpec(), running(c.view, c.stack.Name)
+	old, base := c.view.ReleaseInForce(c.stack.Name).GetSpec(), Running(c.view, c.stack.Name)
 	for _, vol := range c.stack.Volumes {
 		had := spec.DeclaredVolume(old, vol.Name).GetBackup()
 		if vol.Backup == nil {
@@ -53,11 +53,7 @@ func (c *dataCheck) partialDump(vol *api.VolumeSpec) {
 
 // noTarget says that a cluster lacks a target, and what to do.
 func noTarget(v state.View, name string) string {
-	var known []string
-	for _, t := range v.BackupTargets() {
-		known = append(known, t.Name)
-	}
-	if near := spelling.Nearest(name, known); near != "" {
+	if near := spelling.Nearest(name, spec.Names(v.BackupTargets())); near != "" {
 		return fmt.Sprintf("there is no backup target %q; did you mean %q?", name, near)
 	}
 	return fmt.Sprintf("there is no backup target %q; an admin adds it with `orch backup target add %[1]s URL`", name)

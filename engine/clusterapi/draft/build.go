@@ -77,10 +77,7 @@ func unbuiltImages(platforms []string) (all []*api.PlatformImage) {
 
 // checkImages checks the images of a build, sorted by platform, against the stack's rows, and describes them.
 func (d *Draft) checkImages(v state.View, build *spec.Build, images []*api.PlatformImage) (*api.PlannedBuild, error) {
-	out := &api.PlannedBuild{Key: build.Key, Name: spec.BuildName(build.Spec)}
-	for _, svc := range build.Services {
-		out.Services = append(out.Services, svc.Name)
-	}
+	out := &api.PlannedBuild{Key: build.Key, Name: spec.BuildName(build.Spec), Services: spec.Names(build.Services)}
 	if len(images) == 0 {
 		return nil, invalid("the request has no image for %s: `orch run` builds one", out.Name)
 	}
@@ -162,14 +159,11 @@ func runningImages(v state.View, stack string) map[string][]*api.PlatformImage {
 // editBuilds completes an operator's edit of a service: a task or sidecar whose image was set no longer has a build.
 // Any other change to a build needs its source, and so is refused.
 func editBuilds(before, after *api.ServiceSpec) error {
-	programs := func(s *api.ServiceSpec) []*api.ServiceSpec {
-		return spec.Programs(&api.StackSpec{Services: []*api.ServiceSpec{s}}).Services
-	}
 	was := map[string]*api.TaskSpec{}
-	for _, p := range programs(before) {
+	for _, p := range programsOf(before) {
 		was[p.Name] = p.Task
 	}
-	for _, p := range programs(after) {
+	for _, p := range programsOf(after) {
 		old, t := cmp.Or(was[p.Name], &api.TaskSpec{}), p.Task
 		isSet := old.Build != nil && t.GetImage() != old.Image
 		switch {

@@ -68,13 +68,11 @@ func platformsOf(build *spec.Build, nodes []*api.Node) ([]string, error) {
 func candidates(svc *api.ServiceSpec, nodes []*api.Node) []*api.Node {
 	var ranks [4][]*api.Node
 	for _, n := range nodes {
-		runtimes := n.GetFacts().GetRuntimes()
-		i := slices.IndexFunc(runtimes, func(r *api.RuntimeFacts) bool { return r.Name == api.RuntimeDocker })
-		if i < 0 || spec.NodePlatform(n) == "" {
+		if spec.Runtime(n, api.RuntimeDocker) == nil || spec.NodePlatform(n) == "" {
 			continue
 		}
 		rank := 0
-		if !usableDocker(runtimes[i]) {
+		if !spec.HasRuntime(n, api.RuntimeDocker) {
 			rank++
 		}
 		if !spec.Fits(svc, n) {

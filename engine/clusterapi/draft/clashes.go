@@ -42,10 +42,7 @@ func CheckClaims(ctx context.Context, v state.View, next *api.StackSpec, keepSto
 			}
 		}
 	}
-	if len(c.problems) > 0 {
-		return refusal(Invalid, errors.Join(c.problems...))
-	}
-	return nil
+	return refusal(Invalid, errors.Join(c.problems...))
 }
 
 // specsOf returns the specs that the services of a stack have now.

@@ -31,12 +31,9 @@ type composeNetworks struct {
 // gives them their names there.
 func (b *Builder) resolveComposeNetworks(ctx context.Context, d *Draft) error {
 	c := &composeNetworks{stack: d.Release.Spec}
-	var externals []*api.NetworkSpec
-	for _, n := range c.stack.Networks {
-		if isDockerNetwork(n) && len(c.servicesOn(n.Name)) > 0 {
-			externals = append(externals, n)
-		}
-	}
+	externals := slices.DeleteFunc(slices.Clone(c.stack.Networks), func(n *api.NetworkSpec) bool {
+		return !isDockerNetwork(n) || len(c.servicesOn(n.Name)) == 0
+	})
 	if len(externals) > 0 {
 		b.awaitFirstReport(ctx)
 	}
@@ -59,7 +56,7 @@ func (b *Builder) resolveComposeNetworks(ctx context.Context, d *Draft) error {
 func (c *composeNetworks) look(ctx context.Context, b *Builder) {
 	c.view = b.View()
 	c.mayFind = func(n *api.Network) bool { return b.MayFindNetwork == nil || b.MayFindNetwork(ctx, c.view, n) }
-	c.deployed = running(c.view, c.stack.Name)
+	c.deployed = Running(c.view, c.stack.Name)
 }
 
 // isDockerNetwork reports whether a network is declared as one of Docker on which containers have names.
@@ -68,13 +65,10 @@ func isDockerNetwork(n *api.NetworkSpec) bool {
 }
 
 // servicesOn returns the services with compose_project that are on a network.
-func (c *composeNetworks) servicesOn(network string) (all []*api.ServiceSpec) {
-	for _, svc := range c.stack.Services {
-		if svc.ComposeProject != "" && slices.Contains(svc.Task.GetNetworks(), network) {
-			all = append(all, svc)
-		}
-	}
-	return all
+func (c *composeNetworks) servicesOn(network string) []*api.ServiceSpec {
+	return slices.DeleteFunc(slices.Clone(c.stack.Services), func(svc *api.ServiceSpec) bool {
+		return svc.ComposeProject == "" || !slices.Contains(svc.Task.GetNetworks(), network)
+	})
 }
 
 func (c *composeNetworks) warn(n *api.NetworkSpec, format string, args ...any) {
@@ -118,12 +112,10 @@ func nameNetwork(svc *api.ServiceSpec, inStack, underCompose string) {
 }
 
 // named returns the networks of other stacks that have a name under Compose, oldest first.
-func (c *composeNetworks) named(name string) (all []*api.Network) {
-	for _, n := range c.view.Networks() {
-		if n.Spec.ComposeName == name && n.Stack != c.stack.Name && !c.view.Stack(n.Stack).GetRemoved() {
-			all = append(all, n)
-		}
-	}
+func (c *composeNetworks) named(name string) []*api.Network {
+	all := slices.DeleteFunc(c.view.Networks(), func(n *api.Network) bool {
+		return n.Spec.ComposeName != name || n.Stack == c.stack.Name || c.view.Stack(n.Stack).GetRemoved()
+	})
 	slices.SortStableFunc(all, func(a, b *api.Network) int {
 		return a.CreatedAt.AsTime().Compare(b.CreatedAt.AsTime())
 	})
@@ -187,7 +179,7 @@ func (c *composeNetworks) resolve(n *api.NetworkSpec) (problem string) {
 
 // mayHaveNetwork reports whether a node has Docker, and that has a network or doesn't report its networks.
 func mayHaveNetwork(node *api.Node, name string) bool {
-	return slices.ContainsFunc(node.GetFacts().GetRuntimes(), usableDocker) && spec.HasNetwork(node, name)
+	return spec.HasRuntime(node, api.RuntimeDocker) && spec.HasNetwork(node, name)
 }
 
 // join puts services on the network of another stack instead of n.

@@ -49,7 +49,7 @@ type detachment struct {
 // It goes by specs and rows, not by tasks, so it also covers jobs and services that are stopped or asleep.
 func (d *Draft) Detached(v state.View, held Held) (all []*api.DetachedData) {
 	c := &mountCheck{
-		view: v, ledger: place.NewLedger(v), held: held, old: running(v, d.Release.Stack), next: d.Release.Spec,
+		view: v, ledger: place.NewLedger(v), held: held, old: Running(v, d.Release.Stack), next: d.Release.Spec,
 		names: d.names, isRollback: d.isRollback, isBlind: d.blind,
 	}
 	add := func(x detachment) {

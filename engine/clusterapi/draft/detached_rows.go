@@ -14,10 +14,7 @@ import (
 // keysOf returns the keys of the slots that a service may have.
 func (c *mountCheck) keysOf(svc *api.ServiceSpec) (keys []string) {
 	if svc.Mode == api.ModeGlobal {
-		for _, n := range c.view.Nodes() {
-			keys = append(keys, n.Name)
-		}
-		return keys
+		return spec.Names(c.view.Nodes())
 	}
 	for _, m := range place.MembersOf(svc) {
 		keys = append(keys, m.Key)

@@ -36,6 +36,12 @@ func (m *Missing) Error() string { return fmt.Sprintf("there is no %s %q", m.Nou
 // ErrEvaluator is wrapped by errors that are a failure of this engine's Evaluator, not of the playbook.
 var ErrEvaluator = errors.New("cannot evaluate playbooks")
 
-func refusal(kind Kind, err error) error { return &Error{kind, err} }
+// refusal gives an error its kind. Without an error, it returns nil.
+func refusal(kind Kind, err error) error {
+	if err == nil {
+		return nil
+	}
+	return &Error{kind, err}
+}
 
 func invalid(format string, args ...any) error { return refusal(Invalid, fmt.Errorf(format, args...)) }

@@ -17,7 +17,7 @@ func externalObjects(v state.View, stack *api.StackSpec) error {
 		known, found := false, false
 		for _, node := range v.Nodes() {
 			known = known || !has(node, name)
-			found = found || slices.ContainsFunc(node.GetFacts().GetRuntimes(), usableDocker) && has(node, name)
+			found = found || spec.HasRuntime(node, api.RuntimeDocker) && has(node, name)
 		}
 		if known && !found {
 			problems = append(problems, spec.Problem{Origin: origin, Text: fmt.Sprintf(
@@ -42,8 +42,5 @@ func externalObjects(v state.View, stack *api.StackSpec) error {
 			check(vol.Origin, "volume", vol.Name, spec.HasVolume)
 		}
 	}
-	if len(problems) > 0 {
-		return refusal(Blocked, errors.Join(problems...))
-	}
-	return nil
+	return refusal(Blocked, errors.Join(problems...))
 }

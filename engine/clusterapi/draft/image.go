@@ -77,8 +77,5 @@ func (b *Builder) resolve(ctx context.Context, old *api.StackSpec, d *Draft) err
 			svc.Task.Image = d.Images[i].Resolved
 		}
 	}
-	if err := errors.Join(errs...); err != nil {
-		return refusal(Blocked, err)
-	}
-	return nil
+	return refusal(Blocked, errors.Join(errs...))
 }

@@ -79,13 +79,9 @@ func (b *Builder) askAbout(ctx context.Context, t *tag, nodes []*api.Node, unmet
 }
 
 // resolvers returns the first few nodes on which a tag's tasks may run.
-func resolvers(t *tag, nodes []*api.Node) (fit []*api.Node) {
-	for _, n := range nodes {
-		if len(fit) < maxResolvers && spec.Fits(t.services[0], n) {
-			fit = append(fit, n)
-		}
-	}
-	return fit
+func resolvers(t *tag, nodes []*api.Node) []*api.Node {
+	fit := slices.DeleteFunc(slices.Clone(nodes), func(n *api.Node) bool { return !spec.Fits(t.services[0], n) })
+	return fit[:min(len(fit), maxResolvers)]
 }
 
 func (b *Builder) askNode(ctx context.Context, n *api.Node, q *api.ImageQuery) answer {

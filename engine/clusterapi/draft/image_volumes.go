@@ -20,7 +20,7 @@ func (d *Draft) carryImageVolumes(v state.View) {
 	stack := d.Release.Spec
 	old := stack
 	if d.bundle != nil {
-		old = running(v, stack.Name)
+		old = Running(v, stack.Name)
 	}
 	for _, svc := range stack.Services {
 		if svc.Task.GetKeepImageVolumes() {

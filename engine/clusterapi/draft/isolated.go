@@ -67,7 +67,7 @@ func connectionsTo(svc *api.ServiceSpec) (needs, instead []string) {
 func onlyIsolated(v state.View, svc *api.ServiceSpec) (isolated *api.Node) {
 	for _, n := range v.Nodes() {
 		switch {
-		case !slices.ContainsFunc(n.GetFacts().GetRuntimes(), usableDocker) || !spec.Fits(svc, n):
+		case !spec.HasRuntime(n, api.RuntimeDocker) || !spec.Fits(svc, n):
 		case spec.Isolated(n) == "":
 			return nil
 		case isolated == nil:

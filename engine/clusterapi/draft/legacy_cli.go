@@ -1,3 +1,5 @@
+// Legacy: Compose files as the CLI of 0.1.0 (2a761d3) translates them.
+
 package draft
 
 import (
@@ -12,7 +14,7 @@ import (
 // keepForOldCLI protects the volumes that the CLI of 0.1.0 doesn't know of, and so leaves out of its translation of a
 // Compose file. A newer one labels each service that has such volumes.
 func (d *Draft) keepForOldCLI(v state.View) error {
-	old := running(v, d.Release.Stack)
+	old := Running(v, d.Release.Stack)
 	for _, svc := range d.Release.Spec.Services {
 		was := spec.Find(old.GetServices(), svc.Name)
 		if was == nil || !spec.IsFromComposeFile(svc) || svc.Labels[spec.CorrectedLabel]+svc.ComposeProject != "" {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"orch/engine/api"
+	"orch/engine/spec"
 )
 
 const (
@@ -27,7 +28,7 @@ func (b *Builder) awaitFirstReport(ctx context.Context) {
 func (b *Builder) withDocker(ctx context.Context) []*api.Node {
 	b.awaitFirstReport(ctx)
 	nodes := b.awaitNodes(ctx, connectTimeout, func(n *api.Node) bool {
-		return n.Status == api.NodeUp && slices.ContainsFunc(n.GetFacts().GetRuntimes(), usableDocker)
+		return n.Status == api.NodeUp && spec.HasRuntime(n, api.RuntimeDocker)
 	})
 	slices.SortFunc(nodes, func(a, b *api.Node) int { return strings.Compare(a.Name, b.Name) })
 	return nodes
@@ -40,13 +41,8 @@ func (b *Builder) awaitNodes(ctx context.Context, timeout time.Duration, matches
 	w := b.Watch()
 	defer w.Stop()
 	for {
-		var found []*api.Node
-		for _, n := range b.View().Nodes() {
-			if matches(n) {
-				found = append(found, n)
-			}
-		}
-		if found != nil {
+		found := slices.DeleteFunc(b.View().Nodes(), func(n *api.Node) bool { return !matches(n) })
+		if len(found) > 0 {
 			return found
 		}
 		select {
@@ -64,5 +60,3 @@ func (b *Builder) awaitSession(ctx context.Context, n *api.Node) {
 	defer cancel()
 	b.Nodes.Connected(ctx, n.Id)
 }
-
-func usableDocker(r *api.RuntimeFacts) bool { return r.Name == api.RuntimeDocker && r.Error == "" }

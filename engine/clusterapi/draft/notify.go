@@ -42,10 +42,7 @@ func (b *Builder) checkNotify(v state.View, old *api.StackSpec, d *Draft) error 
 			problems = append(problems, problem)
 		}
 	}
-	if len(problems) > 0 {
-		return refusal(Blocked, errors.Join(problems...))
-	}
-	return nil
+	return refusal(Blocked, errors.Join(problems...))
 }
 
 // valueOf returns the value that a secret has once the draft is committed.

@@ -50,10 +50,7 @@ func (all declarations) lacks(from string, r spec.Reference) string {
 	case all.stacks[stack] == nil:
 		return fmt.Sprintf("there is no stack %q: deploy it first", stack)
 	case to == nil:
-		var names []string
-		for _, svc := range all.stacks[stack].Services {
-			names = append(names, svc.Name)
-		}
+		names := spec.Names(all.stacks[stack].Services)
 		if near := spelling.Nearest(name, names); near != "" {
 			return fmt.Sprintf("stack %q has no service %q; did you mean %q?", stack, name, near)
 		}
@@ -199,10 +196,7 @@ func networksJoin(v state.View, stack *api.StackSpec) error {
 				"network %q can't be joined: %s", n.Name, why)})
 		}
 	}
-	if len(problems) > 0 {
-		return refusal(Invalid, errors.Join(problems...))
-	}
-	return nil
+	return refusal(Invalid, errors.Join(problems...))
 }
 
 // unmet returns the references of a stack to services of other stacks that don't work: the service

@@ -34,9 +34,8 @@ func (b *Builder) fromPlaybook(ctx context.Context, req *api.ApplyRequest, onlyP
 			stack, warnings, err = b.Evaluator.Evaluate(ctx, bundle, params)
 		}
 	}
-	var mistake Mistake
 	switch {
-	case errors.As(err, &mistake):
+	case errors.As(err, new(Mistake)):
 		return nil, refusal(Invalid, err)
 	case ctx.Err() != nil:
 		return nil, ctx.Err()
@@ -44,7 +43,7 @@ func (b *Builder) fromPlaybook(ctx context.Context, req *api.ApplyRequest, onlyP
 		return nil, fmt.Errorf("%w: %w", ErrEvaluator, err)
 	}
 	counted, err := b.declaredCounts(ctx, stack.Name)
-	if errors.As(err, &mistake) {
+	if errors.As(err, new(Mistake)) {
 		warnings = append(warnings, "warning: the stack's previous playbook can no longer be evaluated, so replica "+
 			"counts that operators have set may be reverted; `orch service scale` sets them again")
 	} else if err != nil {
@@ -75,7 +74,7 @@ func (b *Builder) fromPlaybook(ctx context.Context, req *api.ApplyRequest, onlyP
 	if err := d.keepForOldCLI(b.View()); err != nil {
 		return nil, err
 	}
-	old := running(b.View(), stack.Name)
+	old := Running(b.View(), stack.Name)
 	for _, svc := range stack.Services {
 		if svc.Labels[spec.CorrectedLabel] != "" {
 			d.takeProjectFiles(old, svc.Name)

@@ -149,10 +149,8 @@ func scaled(v state.View, last *api.Release, s *api.StackSpec) []scale {
 
 // count returns the replicas of a service that a release declares, or -1.
 func count(r *api.Release, service string) int32 {
-	for _, s := range r.GetSpec().GetServices() {
-		if s.Name == service {
-			return s.Replicas
-		}
+	if s := declared(r, service); s != nil {
+		return s.Replicas
 	}
 	return -1
 }

@@ -110,10 +110,7 @@ func snapshotsFor(v state.View, target *api.Release) ([]*api.Volume, error) {
 
 // oldest returns the first snapshot during an absence of each copy of the volumes that target declares.
 func (a *absence) oldest(v state.View, target *api.Release) (snaps []*api.Volume) {
-	var declared []string
-	for _, volume := range target.Spec.Volumes {
-		declared = append(declared, volume.Name)
-	}
+	declared := spec.Names(target.Spec.Volumes)
 	for _, snap := range volumesnapshot.Complete(v, target.Stack) {
 		isOlder := func(c *api.Volume) bool { return isSameCopy(c, snap) }
 		isLive := func(c *api.Volume) bool { return !c.InTrash() && isSameCopy(c, snap) }

@@ -5,7 +5,11 @@ import (
 	"testing"
 
 	"orch/engine/api"
+	"orch/engine/simulate"
 	"orch/engine/simulate/simtest"
+	"orch/engine/spec"
+	"orch/engine/state"
+	"orch/engine/state/phrase"
 )
 
 // Each further rollback goes further back, and skips releases that only scaled services.
@@ -37,7 +41,7 @@ func TestEarlier(t *testing.T) {
 			return
 		}
 		r := w.State.View().Release("app", want)
-		if _, err := w.Repeat(r, fmt.Sprintf("rollback to %d", want)); err != nil {
+		if _, err := repeat(w, r, fmt.Sprintf("rollback to %d", want)); err != nil {
 			t.Fatal(err)
 		}
 		if err := w.Settle(); err != nil {
@@ -59,4 +63,16 @@ func TestEarlier(t *testing.T) {
 	release("v4", 1)
 	back(10) // release 1 is no longer kept
 	back(0)
+}
+
+// repeat commits a kept release again, as a rollback does.
+func repeat(w *simulate.World, r *api.Release, cause string) (state.Result, error) {
+	versions := map[string]string{}
+	for _, svc := range r.Spec.Services {
+		versions[svc.Name] = spec.Version(svc.Task)
+	}
+	return w.Propose(&api.Command{Kind: &api.Command_PutRelease{PutRelease: &api.PutRelease{
+		Release:  &api.Release{Stack: r.Stack, Spec: r.Spec, CausePhrase: phrase.Quote(cause), Repeats: r.Number},
+		Versions: versions, BaseRelease: w.State.View().Stack(r.Stack).GetRelease(),
+	}}})
 }

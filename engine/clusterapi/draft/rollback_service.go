@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"orch/engine/api"
+	"orch/engine/spec"
 	"orch/engine/state"
 )
 
@@ -60,10 +61,7 @@ func unreached(v state.View, svc *api.Service) *api.Release {
 // serviceOrigin returns the number of the release that introduced what r declares for a service.
 func serviceOrigin(v state.View, r *api.Release, name string) uint64 {
 	for {
-		from := r.Origins[name]
-		if from == 0 {
-			from = r.Repeats
-		}
+		from := cmp.Or(r.Origins[name], r.Repeats)
 		if from == 0 {
 			from = r.Number - 1
 			if serviceHash(v.Release(r.Stack, from), name) != serviceHash(r, name) {
@@ -80,12 +78,7 @@ func serviceOrigin(v state.View, r *api.Release, name string) uint64 {
 
 // declared returns a release's spec of a service, or nil.
 func declared(r *api.Release, name string) *api.ServiceSpec {
-	for _, svc := range r.GetSpec().GetServices() {
-		if svc.Name == name {
-			return svc
-		}
-	}
-	return nil
+	return spec.Find(r.GetSpec().GetServices(), name)
 }
 
 // serviceHash returns a hash of what a release declares for a service, without its count and

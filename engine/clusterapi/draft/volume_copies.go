@@ -23,7 +23,7 @@ func (c *dataCheck) undecided(isPlaybook bool) {
 // CopyNotes returns the warnings about the data of a running stack that needs a choice of copies, by the data's name.
 func CopyNotes(v state.View, stack string) map[string]string {
 	notes := map[string]string{}
-	for _, w := range place.GroupsIn(v, running(v, stack)).Warnings(v.VolumesOf(stack)) {
+	for _, w := range place.GroupsIn(v, Running(v, stack)).Warnings(v.VolumesOf(stack)) {
 		notes[w.Name] = w.Text
 	}
 	return notes

@@ -30,7 +30,7 @@ func (c *dataCheck) existing() map[string][]*api.Volume {
 
 // unappliedChanges reports what a release says about its volumes, but can't change in those that exist.
 func (c *dataCheck) unappliedChanges(isRollback bool) {
-	before, existing := running(c.view, c.stack.Name), c.existing()
+	before, existing := Running(c.view, c.stack.Name), c.existing()
 	for _, vol := range c.stack.Volumes {
 		c.changedOptions(spec.DeclaredVolume(before, vol.Name), vol, existing[vol.Name], isRollback)
 	}

@@ -24,10 +24,10 @@ func (c *dataCheck) secondWriters() {
 	if len(mine) == 0 {
 		return
 	}
-	all, before := slices.Clone(mine), c.writersOf(running(c.view, c.stack.Name))
+	all, before := slices.Clone(mine), c.writersOf(Running(c.view, c.stack.Name))
 	for _, st := range c.view.Stacks() {
 		if st.Name != c.stack.Name {
-			all = append(all, c.writersOf(running(c.view, st.Name))...)
+			all = append(all, c.writersOf(Running(c.view, st.Name))...)
 		}
 	}
 	for _, second := range all {

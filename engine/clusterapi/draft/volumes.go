@@ -27,7 +27,7 @@ func (d *Draft) checkData(v state.View) error {
 	stack := d.Release.Spec
 	c := &dataCheck{
 		view: v, ledger: place.NewLedger(v), stack: stack,
-		groups: place.GroupsIn(v, stack), before: place.GroupsIn(v, running(v, stack.Name)),
+		groups: place.GroupsIn(v, stack), before: place.GroupsIn(v, Running(v, stack.Name)),
 	}
 	for _, g := range c.groups.All() {
 		c.together(g)
@@ -54,8 +54,8 @@ func (d *Draft) checkData(v state.View) error {
 	return nil
 }
 
-// running returns the spec that a stack runs, or nil if there is no such stack.
-func running(v state.View, stack string) *api.StackSpec {
+// Running returns the spec that a stack runs or is being updated to, or nil if there is no such stack.
+func Running(v state.View, stack string) *api.StackSpec {
 	if st := v.Stack(stack); st != nil && !st.Removed {
 		return Effective(v, st)
 	}

@@ -7,6 +7,7 @@ import (
 	"orch/engine/api/volumeop"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
+	"orch/internal/span"
 )
 
 // maxAge is how long a console may stay open.
@@ -21,8 +22,8 @@ const downTimeout = 30 * time.Second
 func Next(v state.View, now time.Time) (due []*api.Command, wake time.Time) {
 	c := &api.Changes{}
 	hasPassed := func(at time.Time) bool {
-		if now.Before(at) && (wake.IsZero() || at.Before(wake)) {
-			wake = at
+		if now.Before(at) {
+			wake = span.Earlier(wake, at)
 		}
 		return !now.Before(at)
 	}

@@ -59,9 +59,8 @@ func (r *Run) propose(ctx context.Context, commands []*api.Command, now time.Tim
 	for _, c := range commands {
 		c.Time = timestamppb.New(now)
 		_, err := r.driver.Store.Propose(ctx, c)
-		var refusal *state.Refusal
-		switch {
-		case errors.As(err, &refusal):
+		switch refusal, isRefusal := errors.AsType[*state.Refusal](err); {
+		case isRefusal:
 			refused = true
 			if refusal.Kind != state.Stale { // a stale command has only lost a race
 				r.driver.Logger.Error("a change of "+r.name+" was refused", "error", err)

@@ -117,7 +117,7 @@ func TestCompareIsRarelyWrong(t *testing.T) {
 		}
 		return c
 	}
-	for factor, ok := range map[float64]bool{1.4: true, 2: false} { // as docs/strategies.md says
+	for factor, ok := range map[float64]bool{1.4: true, 2: false} { // as docs/reference/rollouts.md says
 		random = rand.New(rand.NewPCG(1, 2))
 		p := &api.Probe{Margins: map[string]float64{"p90": 0.25}}
 		if s := compare(t, p, serve(9000, 0, 1), serve(1000, 0, factor)); s.Ok != ok {

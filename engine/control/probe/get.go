@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"net/url"
@@ -68,8 +69,7 @@ func (a *Asker) get(ctx context.Context, u *url.URL) (*page, error) {
 
 // plain returns the innermost part of a network error, without the URL.
 func plain(ctx context.Context, err error) error {
-	var around *url.Error // holds the URL
-	if errors.As(err, &around) {
+	if around, ok := errors.AsType[*url.Error](err); ok { // holds the URL
 		err = around.Err
 	}
 	var number syscall.Errno
@@ -108,9 +108,7 @@ func (a *Asker) query(ctx context.Context, p *api.Probe, path string, params url
 	}
 	u = u.JoinPath(path)
 	all := u.Query()
-	for name, values := range params {
-		all[name] = values
-	}
+	maps.Copy(all, params)
 	u.RawQuery = all.Encode()
 	answer, err := a.get(ctx, u)
 	if err != nil {

@@ -1,6 +1,7 @@
 package probe
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -77,10 +78,7 @@ func judge(p *api.Probe, all []series) (string, error) {
 	case first == nil:
 		return fmt.Sprintf("%s: all %d series are %s", query, len(all), bounds(p)), nil
 	}
-	is := fmt.Sprintf("= %v", first.value)
-	if first.problem != "" {
-		is = first.problem
-	}
+	is := cmp.Or(first.problem, fmt.Sprintf("= %v", first.value))
 	text := fmt.Sprintf("%s %s, want it %s", query, is, bounds(p))
 	if len(all) > 1 {
 		text = fmt.Sprintf("%s: %d of %d series are not %s: %s %s", query, bad, len(all), bounds(p),

@@ -8,9 +8,7 @@
 package release
 
 import (
-	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -330,25 +328,3 @@ func (p *plan) judge(s *api.ReleaseStep) (state string, why *api.Phrase) {
 }
 
 func (p *plan) takesDataBack() bool { return state.TakesDataBack(p.r) }
-
-// Text returns the progress of a release: "2 of 5 services done, web under way".
-func Text(r *api.Release) string {
-	done, under := 0, []string{}
-	for _, s := range r.GetSteps() {
-		switch s.State {
-		case api.StepDone, api.StepRestored:
-			done++
-		case api.StepBegun, api.StepRestoring:
-			under = append(under, s.Service)
-		default: // failed, or still to start
-		}
-	}
-	text := fmt.Sprintf("%d of %d services done", done, len(r.GetSteps()))
-	if len(under) > 3 {
-		under = append(under[:3], fmt.Sprintf("%d more", len(under)-3))
-	}
-	if len(under) > 0 {
-		text += ", " + strings.Join(under, ", ") + " under way"
-	}
-	return text
-}

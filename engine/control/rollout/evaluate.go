@@ -3,6 +3,7 @@ package rollout
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -15,6 +16,7 @@ import (
 	"orch/engine/state"
 	"orch/engine/state/phrase"
 	"orch/engine/volume/volumesnapshot"
+	"orch/internal/span"
 )
 
 // healthyWithin bounds each wait for health, from the start of the container, in addition to the
@@ -172,9 +174,7 @@ func (s *step) run(op *api.Op, over func(bool, string)) {
 // or too many of them have failed or timed out.
 func (s *step) healthy(op *api.Op) (wake time.Time) {
 	soon := func(at time.Time) {
-		if wake.IsZero() || at.Before(wake) {
-			wake = at
-		}
+		wake = span.Earlier(wake, at)
 	}
 	failed, waiting := s.examine(op, soon)
 	if len(waiting) == 0 { // only then, as it reads all slots
@@ -268,9 +268,7 @@ const UnlikeCompose = " (unlike Compose, orch needs the health check to pass bef
 
 func (s *step) failedOp(op *api.Op, failed map[string]string) {
 	s.end(op, len(failed) <= int(op.MaxFailed))
-	for id := range failed {
-		op.Failed = append(op.Failed, id)
-	}
+	op.Failed = slices.AppendSeq(op.Failed, maps.Keys(failed))
 	slices.Sort(op.Failed)
 	op.Reason, op.FailedTask = describe(failed), s.failedTask(op.Failed[0])
 }
@@ -352,7 +350,7 @@ func (s *step) through(slot string) bool {
 func because(t *api.Task) string {
 	switch t = phrase.Worded(t); {
 	case t == nil:
-		return ": it has no task of its version yet"
+		return ": its new task hasn't been created yet"
 	case t.Wait != nil:
 		return ": " + t.Wait.Reason
 	case t.Hold && t.HoldWhy != "":

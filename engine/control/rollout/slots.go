@@ -32,13 +32,7 @@ func (s *step) replace(op *api.Op) {
 
 // groupOf returns the slots of a surge.
 func (s *step) groupOf(name string) []*api.Slot {
-	var all []*api.Slot
-	for _, slot := range s.surge {
-		if slot.Group == name {
-			all = append(all, slot)
-		}
-	}
-	return all
+	return slices.DeleteFunc(slices.Clone(s.surge), func(slot *api.Slot) bool { return slot.Group != name })
 }
 
 // grow brings a surge to its count: tasks of the new version beside the slots, for which no other
@@ -80,9 +74,7 @@ func (s *step) grow(op *api.Op) {
 		s.refuse(op, fmt.Sprintf("there are only %d nodes for it, not %d", len(keys)+len(have), want))
 		return
 	}
-	for _, slot := range have {
-		op.Slots = append(op.Slots, slot.Id)
-	}
+	op.Slots = append(op.Slots, ids(have)...)
 	for _, key := range keys {
 		slot := &api.Slot{
 			Id: state.SlotID(s.svc.Id, key), ServiceId: s.svc.Id, Key: key,

@@ -17,6 +17,7 @@ import (
 	"orch/engine/state"
 	"orch/engine/state/phrase"
 	"orch/engine/volume/volumesnapshot"
+	"orch/internal/span"
 )
 
 // World is what a rollout depends on beside the state.
@@ -78,10 +79,7 @@ func (s *step) sooner(wake time.Time) time.Time {
 	if s.r.Deadline == nil {
 		return wake
 	}
-	if limit := s.r.Deadline.AsTime(); wake.IsZero() || limit.Before(wake) {
-		return limit
-	}
-	return wake
+	return span.Earlier(wake, s.r.Deadline.AsTime())
 }
 
 // firstLine returns the first line of an error, as the rest doesn't fit into a table.
@@ -166,13 +164,7 @@ func (s *step) targetSpec() *api.ServiceSpec {
 
 // remaining returns the slots that don't have the target version yet.
 func (s *step) remaining() []*api.Slot {
-	var all []*api.Slot
-	for _, slot := range s.slots {
-		if slot.Version != s.target() {
-			all = append(all, slot)
-		}
-	}
-	return all
+	return slices.DeleteFunc(slices.Clone(s.slots), func(slot *api.Slot) bool { return slot.Version == s.target() })
 }
 
 // mark returns the id that slots and tasks keep of the rollout which set their version. It changes
@@ -309,9 +301,7 @@ func (s *step) begin(op *api.Op) {
 		s.findHolders(op)
 	case api.OpWaitHealthy:
 		if op.Group != "" {
-			for _, slot := range s.groupOf(op.Group) {
-				op.Slots = append(op.Slots, slot.Id)
-			}
+			op.Slots = append(op.Slots, ids(s.groupOf(op.Group))...)
 			if len(op.Slots) == 0 {
 				s.refuse(op, fmt.Sprintf("no surge %q", op.Group))
 				break

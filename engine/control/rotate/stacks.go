@@ -21,18 +21,10 @@ func Stacks(v state.View, s *api.SecretValue) []string {
 	return all
 }
 
-// running returns the spec that a stack runs or is being updated to, or nil if it is removed.
-func running(v state.View, stack string) *api.StackSpec {
-	if st := v.Stack(stack); st != nil && !st.Removed {
-		return draft.Effective(v, st)
-	}
-	return nil
-}
-
 // uses reports whether the next release of a stack would get a secret, with whichever value.
 func uses(v state.View, stack string, s *api.SecretValue) bool {
 	return (s.Stack == "" || s.Stack == stack) &&
-		slices.ContainsFunc(running(v, stack).GetSecrets(), func(declared *api.SecretSpec) bool {
+		slices.ContainsFunc(draft.Running(v, stack).GetSecrets(), func(declared *api.SecretSpec) bool {
 			return declared.Name == s.Name &&
 				(declared.External && !declared.Own && !v.HasOwnSecret(stack, s.Name)) == (s.Stack == "")
 		})
@@ -41,7 +33,7 @@ func uses(v state.View, stack string, s *api.SecretValue) bool {
 // has reports whether a stack has one of these values. After a failed release, its services may have other values
 // than it declares.
 func has(v state.View, stack string, digests ...string) bool {
-	s := running(v, stack)
+	s := draft.Running(v, stack)
 	var all []string
 	for _, declared := range s.GetSecrets() {
 		all = append(all, declared.Digest)

@@ -15,10 +15,7 @@ import (
 // ProbeKey is a label for what a probe measures; different probes may have the same one. Operators read it, so it
 // leaves out the URL, which may hold a token, unless there is nothing else.
 func ProbeKey(p *api.Probe) string {
-	what := cmp.Or(p.Query, strings.Join(p.Command, " "))
-	if what == "" {
-		what = withoutCredentials(p.Url)
-	}
+	what := cmp.Or(p.Query, strings.Join(p.Command, " "), withoutCredentials(p.Url))
 	return firstLine(fmt.Sprintf("probe.%s(%q)", p.Type, what))
 }
 

@@ -113,9 +113,7 @@ func (s *Scaler) Decide(at Situation, w Wish, now time.Time) Decision {
 	mayHaveWork := w.IsDemand || w.Failed && w.IsExternal
 	if s.note(at, now) && !mayHaveWork {
 		d.SleepsAt = s.usedAt.Add(at.sleepAfter())
-		if end := s.demandedAt.Add(at.Spec.DownAfter.AsDuration()); end.After(d.SleepsAt) {
-			d.SleepsAt = end
-		}
+		d.SleepsAt = span.Later(d.SleepsAt, s.demandedAt.Add(at.Spec.DownAfter.AsDuration()))
 	}
 	want, notDown := bounded(at, w), s.hold(at, now)
 	floor := s.highest(want, at.Spec, now)

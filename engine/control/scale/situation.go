@@ -119,13 +119,10 @@ func oldAgent(v state.View) *api.Node {
 }
 
 // ReportingNodes returns the nodes that can be asked for their load.
-func ReportingNodes(v state.View) (all []*api.Node) {
-	for _, n := range v.Nodes() {
-		if n.Status == api.NodeUp && n.Facts.GetCommandSet() >= wakingSet {
-			all = append(all, n)
-		}
-	}
-	return all
+func ReportingNodes(v state.View) []*api.Node {
+	return slices.DeleteFunc(v.Nodes(), func(n *api.Node) bool {
+		return n.Status != api.NodeUp || n.Facts.GetCommandSet() < wakingSet
+	})
 }
 
 // Sleeps reports whether the service goes to sleep when it is unused, and is woken by those who use it. Another one

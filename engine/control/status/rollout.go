@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -61,9 +62,7 @@ func slotStatus(v state.View, r *api.Rollout, slot *api.Slot, tasks []*api.Task)
 	if n := v.Node(shown.NodeId); n != nil {
 		s.Node = n.Name
 	}
-	if s.Reason == "" {
-		s.Reason = Reason(shown)
-	}
+	s.Reason = cmp.Or(s.Reason, Reason(shown))
 	return s
 }
 

@@ -6,6 +6,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+
+	"orch/internal/atomicfile"
 )
 
 // Link gives another store, on the same file system, a hard link to a layer. It fails with ErrMissing.
@@ -38,16 +40,12 @@ func (s *Store) Take(from *Store) error {
 	}
 	for _, e := range entries {
 		path := filepath.Join(from.Dir, e.Name())
-		f, err := os.Open(path)
-		if err != nil {
-			return err
-		}
-		if err := errors.Join(f.Sync(), f.Close()); err != nil {
+		if err := atomicfile.Sync(path); err != nil {
 			return err
 		}
 		if err := os.Rename(path, filepath.Join(s.Dir, e.Name())); err != nil {
 			return err
 		}
 	}
-	return syncDir(s.Dir)
+	return atomicfile.Sync(s.Dir)
 }

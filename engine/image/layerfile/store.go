@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"orch/engine/api/layerchunk"
+	"orch/internal/atomicfile"
 	"orch/internal/imagearchive"
 )
 
@@ -139,7 +140,7 @@ func (s *Store) Touch(ids ...string) error {
 	if len(ids) == 0 {
 		return nil
 	}
-	return syncDir(s.Dir) // an upload may have renamed its file and not have synced the folder yet
+	return atomicfile.Sync(s.Dir) // an upload may have renamed its file and not have synced the folder yet
 }
 
 // released is the time of a file that no push needs.
@@ -197,12 +198,4 @@ func (s *Store) remove(id, path string, since time.Time) error {
 		return nil
 	}
 	return err
-}
-
-func syncDir(path string) error {
-	dir, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
 }

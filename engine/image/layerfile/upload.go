@@ -12,6 +12,7 @@ import (
 	"syscall"
 
 	"orch/engine/api/layerchunk"
+	"orch/internal/atomicfile"
 )
 
 // syncEvery is how many bytes an upload writes between two syncs. On a journaling file system, the log's fsync may have
@@ -99,7 +100,7 @@ func (u *upload) resume() error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
-	if err := syncDir(filepath.Dir(dir)); err != nil {
+	if err := atomicfile.Sync(filepath.Dir(dir)); err != nil {
 		return err
 	}
 	file, err := os.OpenFile(u.path+partial, os.O_RDWR|os.O_CREATE, 0o600)
@@ -214,7 +215,7 @@ func (u *upload) finish() error {
 	if err := os.Rename(u.path+partial, u.path+complete); err != nil {
 		return err
 	}
-	return syncDir(filepath.Dir(u.path))
+	return atomicfile.Sync(filepath.Dir(u.path))
 }
 
 // refuse discards an upload with wrong content. The writer is only to blame if it has sent all of that.

@@ -24,6 +24,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -222,12 +223,17 @@ func (f *Folder) Settings() (Settings, error) {
 
 // SetSettings stores the settings.
 func (f *Folder) SetSettings(s Settings) error {
-	b, err := json.MarshalIndent(s, "", "  ")
+	return f.writeJSON("host.json", s, "write this host's settings")
+}
+
+// writeJSON replaces a file of the folder. action is what an error says could not be done.
+func (f *Folder) writeJSON(name string, value any, action string) error {
+	b, err := json.MarshalIndent(value, "", "  ")
 	if err != nil {
 		return err
 	}
-	if err := atomicfile.WriteFile(f.path("host.json"), b, 0o600); err != nil {
-		return fmt.Errorf("cannot write this host's settings: %w", err)
+	if err := atomicfile.WriteFile(f.path(name), b, 0o600); err != nil {
+		return fmt.Errorf("cannot %s: %w", action, err)
 	}
 	return nil
 }
@@ -341,11 +347,6 @@ func NewID() string {
 
 // OtherEngines returns the cluster's other engines, as far as a host knows them.
 func (f *Folder) OtherEngines() []*api.Peer {
-	var all []*api.Peer
-	for _, p := range f.Membership().GetEngines() {
-		if p.NodeId != f.ID {
-			all = append(all, p)
-		}
-	}
-	return all
+	all := slices.Clone(f.Membership().GetEngines())
+	return slices.DeleteFunc(all, func(p *api.Peer) bool { return p.NodeId == f.ID })
 }

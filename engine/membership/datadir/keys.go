@@ -15,7 +15,6 @@ import (
 
 	"orch/engine/security/ca"
 	"orch/engine/state"
-	"orch/internal/atomicfile"
 )
 
 // Keys are a host's private keys.
@@ -233,12 +232,8 @@ func (f *Folder) writeKeys(k Keys) error {
 		}
 		file.Keys = nil
 	}
-	b, err := json.MarshalIndent(file, "", "  ")
-	if err != nil {
+	if err := f.writeJSON("keys.json", file, "write the host's keys"); err != nil {
 		return err
-	}
-	if err := atomicfile.WriteFile(f.path("keys.json"), b, 0o600); err != nil {
-		return fmt.Errorf("cannot write the host's keys: %w", err)
 	}
 	f.keys, f.open = file, &k
 	return nil

@@ -8,8 +8,6 @@ import (
 	"path/filepath"
 	"slices"
 	"time"
-
-	"orch/internal/atomicfile"
 )
 
 // restoredFile has a Restored. It is written before anything else of a restore, and has no secrets.
@@ -91,12 +89,5 @@ func (f *Folder) Restored() (*Restored, error) {
 
 // SetRestored stores the record of a restore.
 func (f *Folder) SetRestored(r *Restored) error {
-	b, err := json.MarshalIndent(r, "", "  ")
-	if err != nil {
-		return err
-	}
-	if err := atomicfile.WriteFile(f.path(restoredFile), b, 0o600); err != nil {
-		return fmt.Errorf("cannot record the restore: %w", err)
-	}
-	return nil
+	return f.writeJSON(restoredFile, r, "record the restore")
 }

@@ -130,8 +130,7 @@ func (d *dialer) dial(ctx context.Context, _, _ string) (net.Conn, error) {
 
 // plain returns err without the address, which the message has already.
 func plain(err error) string {
-	var op *net.OpError
-	if errors.As(err, &op) {
+	if op, ok := errors.AsType[*net.OpError](err); ok {
 		return op.Err.Error()
 	}
 	return err.Error()

@@ -107,5 +107,5 @@ func holds(n *api.Node, volumes []string, advice string) error {
 }
 
 // rejoinAdvice says how to get at the volumes of a node that can't come back, because its host has left by force.
-const rejoinAdvice = "if its host has left the cluster, join it under another name as a worker and reapply its " +
-	"labels, and it is recognized by its data"
+const rejoinAdvice = "if its host has left the cluster, orch finds the data once you join it again " +
+	"under another name, as a worker with the same labels"

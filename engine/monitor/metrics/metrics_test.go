@@ -121,7 +121,7 @@ func TestMetrics(t *testing.T) {
 	for _, p := range problems {
 		t.Errorf("%s: %s", p.Metric, p.Text)
 	}
-	manual, err := os.ReadFile("../../../docs/monitoring.md")
+	manual, err := os.ReadFile("../../../docs/reference/monitoring.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -136,12 +136,12 @@ func TestMetrics(t *testing.T) {
 		}
 		row := regexp.MustCompile("(?m)^\\| `" + name + "` \\| (.*?) \\|").FindSubmatch(manual)
 		if row == nil {
-			t.Errorf("docs/monitoring.md doesn't have %s", name)
+			t.Errorf("docs/reference/monitoring.md doesn't have %s", name)
 			continue
 		}
 		for _, l := range labels {
 			if !strings.Contains(string(row[1]), l) {
-				t.Errorf("docs/monitoring.md doesn't have the label %s of %s", l, name)
+				t.Errorf("docs/reference/monitoring.md doesn't have the label %s of %s", l, name)
 			}
 		}
 	}
@@ -156,7 +156,7 @@ func TestMetrics(t *testing.T) {
 	}
 	for _, m := range regexp.MustCompile("(?m)^\\| `(orch_[a-z_]+)`").FindAllSubmatch(manual, -1) {
 		if all[string(m[1])] == nil {
-			t.Errorf("docs/monitoring.md has %s, which doesn't exist", m[1])
+			t.Errorf("docs/reference/monitoring.md has %s, which doesn't exist", m[1])
 		}
 	}
 	requests := `orch_service_request_duration_seconds_bucket{node="n1",service="web",stack="shop",version="v1",le=`

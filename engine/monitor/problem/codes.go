@@ -5,7 +5,8 @@ import (
 	"orch/engine/control/status"
 )
 
-// Code identifies the check that has made a finding. Users rely on the values, and docs/troubleshooting.md lists them.
+// Code identifies the check that has made a finding. Users rely on the values, and docs/reference/problems.md lists
+// them.
 type Code string
 
 // The codes, by subject.

@@ -22,5 +22,5 @@ func TestCodesAreDocumented(t *testing.T) {
 	codes := slices.Concat(matches("codes.go", `Code = "(\w+)"`),
 		matches("../../api/values.go", `Symptom\w+ += "(\w+)"`), []string{string(CodeTaskRestarting)})
 	slices.Sort(codes)
-	require.Equal(t, codes, matches("../../../docs/troubleshooting.md", "(?m)^\\| `([a-z]+_[a-z_]+)` \\|"))
+	require.Equal(t, codes, matches("../../../docs/reference/problems.md", "(?m)^\\| `([a-z]+_[a-z_]+)` \\|"))
 }

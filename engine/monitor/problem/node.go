@@ -3,12 +3,12 @@ package problem
 import (
 	"fmt"
 	"path"
+	"slices"
 	"strings"
 	"time"
 
 	"orch/engine/api"
 	"orch/engine/spec"
-	"orch/engine/state/phrase"
 	"orch/engine/volume/drain"
 	"orch/internal/span"
 )
@@ -23,8 +23,8 @@ const restartAdvice = "check its host (with systemd: `systemctl status orch`), "
 // NodeDown returns the finding about a node that is down, without its consequences. It alone says how to give up
 // the node's volumes.
 func NodeDown(n *api.Node, now time.Time, volumes ...*api.VolumeStatus) Finding {
-	problem := fmt.Sprintf("it has been down for %s: %s",
-		span.Coarse(now.Sub(n.StatusSince.AsTime())), phrase.Worded(n).StatusReason)
+	problem := "it has been down for " + span.Coarse(now.Sub(n.StatusSince.AsTime())) +
+		", because it stopped sending heartbeats"
 	advice := restartAdvice
 	if n.Availability == api.NodeDrain {
 		problem += "; it is drained"
@@ -32,6 +32,8 @@ func NodeDown(n *api.Node, now time.Time, volumes ...*api.VolumeStatus) Finding 
 	}
 	if drain.MayBeLost(n, now) {
 		advice += "; if it is gone for good, " + strings.Join(removalSteps(n, volumes), "; then ")
+	} else if slices.ContainsFunc(volumes, func(v *api.VolumeStatus) bool { return v.Row.NodeId == n.Id }) {
+		advice += "; once it has been down for 5 minutes, `orch doctor` also says how to do without it and its volumes"
 	}
 	return subject(KindNode, n.Name).finding(CodeNodeDown, problem, advice).criticalIf(true).asCause().
 		plannedIf(drain.IsPlannedStop(n, n.StatusSince.AsTime()))

@@ -63,4 +63,5 @@ func TestAdviceThatDiscardsDataComesLateAndOnce(t *testing.T) {
 	node, _ = report()
 	require.Regexp(t, "it is drained\nif it is rebooting, run `orch node activate c`", node)
 	require.NotRegexp(t, discards, node)
+	require.Contains(t, node, "once it has been down for 5 minutes, `orch doctor` also says how to do without it")
 }

@@ -8,6 +8,7 @@
 package ca
 
 import (
+	"cmp"
 	"crypto"
 	"crypto/ecdsa"
 	"crypto/elliptic"
@@ -140,9 +141,7 @@ type Subject struct {
 // Sign returns a certificate (DER) for a public key.
 func (a *Authority) Sign(s Subject, public crypto.PublicKey) ([]byte, error) {
 	now := time.Now()
-	if s.Life == 0 {
-		s.Life = Life
-	}
+	s.Life = cmp.Or(s.Life, Life)
 	template := &x509.Certificate{
 		SerialNumber: serial(),
 		Subject:      pkix.Name{CommonName: s.ID, Organization: []string{string(s.Role)}},

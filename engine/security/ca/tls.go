@@ -134,8 +134,7 @@ func (w *Wallet) verifyServer(chain []*x509.Certificate) error {
 		Roots: w.roots, Intermediates: intermediates(chain), DNSName: ServerName,
 		KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
 	})
-	var unknown x509.UnknownAuthorityError
-	if errors.As(err, &unknown) {
+	if errors.As(err, new(x509.UnknownAuthorityError)) {
 		return errors.New("its certificate is of another cluster")
 	}
 	return cmp.Or(err, w.checkDates(chain[0], w.now()))

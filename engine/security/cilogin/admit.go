@@ -13,6 +13,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/state"
+	"orch/internal/span"
 )
 
 // Life is how long the login of a job lasts.
@@ -148,8 +149,8 @@ func Admission(r *api.CiRule, t Token, key string, now time.Time) (*api.AdmitCi,
 // Next is the leader's loop that removes expired operators and tokens.
 func Next(v state.View, now time.Time) (commands []*api.Command, wake time.Time) {
 	consider := func(end *timestamppb.Timestamp) {
-		if end != nil && (wake.IsZero() || end.AsTime().Before(wake)) {
-			wake = end.AsTime()
+		if end != nil {
+			wake = span.Earlier(wake, end.AsTime())
 		}
 	}
 	for _, o := range v.Operators() {

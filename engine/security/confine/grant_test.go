@@ -86,7 +86,7 @@ func TestAllows(t *testing.T) {
 }
 
 func TestTheManualHasEveryKind(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/teams.md")
+	page, err := os.ReadFile("../../../docs/reference/access.md")
 	require.NoError(t, err)
 	for _, k := range confine.Kinds {
 		assert.Contains(t, string(page), "`"+k.Usage()+"`")

@@ -46,9 +46,9 @@ func (s *session) backupCommand(t *testing.T, d *datadriven.TestData, arg func(i
 		return s.NodeSet(arg(0), &api.SetNode{Facts: facts})
 	case "backups": // [SUBJECT]
 		if len(d.CmdArgs) == 0 {
-			s.out.WriteString(s.ShowBackups(""))
+			s.out.WriteString(showBackups(s.World, ""))
 		} else {
-			s.out.WriteString(s.ShowBackups(subject()))
+			s.out.WriteString(showBackups(s.World, subject()))
 		}
 	case "backup", "verify": // SUBJECT node=
 		return s.RunBackup(&api.RunBackupRequest{Subject: subject(), Kind: d.Cmd, Node: option("node")})
@@ -136,4 +136,41 @@ func declareBackup(t *testing.T, stack *api.StackSpec, svc *api.ServiceSpec, wor
 		}
 	}
 	spec.DeclaredVolume(stack, svc.Task.Mounts[len(svc.Task.Mounts)-1].Source).Backup = b
+}
+
+// showBackups returns the statuses of all backups or, for a subject, its backups with their writers, as text.
+func showBackups(w *simulate.World, subject string) string {
+	v := w.State.View()
+	var out strings.Builder
+	for _, b := range v.BackupsOf(subject) {
+		facts := []string{b.TakenAt.AsTime().Format(simulate.BackupTime), b.Copy, b.By}
+		if b.Check != nil {
+			result := map[bool]string{true: "verified", false: "refuted"}[b.Check.Ok]
+			facts = append(facts, result+" on "+b.Check.NodeName)
+		}
+		if b.ExpiredAt != nil {
+			facts = append(facts, "expired")
+		}
+		if content, _ := w.ResticSnapshot(b.Id); len(content) > 0 {
+			facts = append(facts, "last written by "+content[len(content)-1].By)
+		}
+		fmt.Fprintln(&out, strings.Join(strings.Fields(strings.Join(facts, " ")), " "))
+	}
+	for _, st := range backup.Statuses(v, w.Now, "") {
+		if subject != "" {
+			break
+		}
+		last := "none"
+		if st.Last != nil {
+			last = st.Last.TakenAt.AsTime().Format(simulate.BackupTime)
+		}
+		fmt.Fprintf(&out, "%s to %s: %s, %d kept, last %s\n",
+			simulate.SubjectLabel(st.Subject, st.Copy), st.Target, st.State, st.Count, last)
+		if st.Problem != "" {
+			fmt.Fprintf(&out, "  %s\n  advice: %s\n", st.Problem, cmp.Or(st.Advice, "none"))
+		} else if st.WaitsFor != "" {
+			fmt.Fprintf(&out, "  waiting: %s\n", st.WaitsFor)
+		}
+	}
+	return out.String()
 }

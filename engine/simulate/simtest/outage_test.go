@@ -43,7 +43,7 @@ func (s *session) outage(command string, args []datadriven.CmdArg) error {
 func TestDockerOutagesAmongOtherFaults(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w := simtest.New()
-		w.Strategy, w.Committed = simtest.Rolling{}, simtest.Bounds
+		w.Strategy, w.Committed = simtest.Rolling{}, Bounds
 		faults := []func(string) error{w.DockerStops, w.DockerHangs, w.DockerReturns}
 		for range rapid.IntRange(1, 15).Draw(t, "events") {
 			require.NoError(t, simtest.RandomEvent(t, w))
@@ -53,7 +53,7 @@ func TestDockerOutagesAmongOtherFaults(t *testing.T) {
 				require.NoError(t, faults[rapid.IntRange(0, 2).Draw(t, "docker")](node))
 			}
 			require.NoError(t, w.Advance(time.Duration(rapid.IntRange(0, 5).Draw(t, "seconds"))*time.Second))
-			require.NoError(t, simtest.Honest(w))
+			require.NoError(t, Honest(w))
 		}
 		for _, n := range w.State.View().Nodes() {
 			require.NoError(t, errors.Join(w.NodeUp(&api.Node{Id: n.Name}), w.DockerReturns(n.Name)))

@@ -50,7 +50,7 @@ func TestReleaseIsAllOrNothing(t *testing.T) {
 			if err := inOrder(v, deltas); err != nil {
 				return err
 			}
-			return simtest.Bounds(v, deltas)
+			return Bounds(v, deltas)
 		}
 		_, err = w.Apply(next, "run")
 		check(err)

@@ -37,7 +37,7 @@ func TestRollbackAtAnyMoment(t *testing.T) {
 	strategies := &eval.Strategies{}
 	rapid.Check(t, func(t *rapid.T) {
 		w := simtest.New()
-		w.JobsEnd, w.Strategy, w.Committed = true, strategies, simtest.Bounds
+		w.JobsEnd, w.Strategy, w.Committed = true, strategies, Bounds
 		check := func(err error) {
 			t.Helper()
 			if err != nil {

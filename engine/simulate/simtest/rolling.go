@@ -1,6 +1,7 @@
 package simtest
 
 import (
+	"cmp"
 	"slices"
 
 	"orch/engine/api"
@@ -27,15 +28,9 @@ func (Rolling) Next(q rollout.Question) (*api.Op, error) {
 	if err != nil {
 		return nil, err
 	}
-	order := p.GetOrder()
-	if order == "" {
-		order = "start-first"
-	}
+	order := cmp.Or(p.GetOrder(), "start-first")
 	at, failed, why := 1, 0, ""
-	onFailure := p.GetOnFailure()
-	if onFailure == "" {
-		onFailure = "rollback"
-	}
+	onFailure := cmp.Or(p.GetOnFailure(), "rollback")
 	allowed := p.GetMaxFailureRatio() * float64(len(begin.Slots))
 	roles := slices.Concat(q.Rollout.From.GetTask().GetRoles(), q.Rollout.To.GetTask().GetRoles())
 	batches := slices.Collect(slices.Chunk(begin.Slots, max(size, 1)))

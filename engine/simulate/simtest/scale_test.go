@@ -73,7 +73,7 @@ func TestCountsAreCarriedOut(t *testing.T) {
 			require.NoError(t, simtest.RandomEvent(t, w))
 			require.NoError(t, simtest.RandomScale(t, w))
 			require.NoError(t, w.Advance(time.Duration(rapid.IntRange(0, 20).Draw(t, "seconds"))*time.Second))
-			require.NoError(t, simtest.Honest(w))
+			require.NoError(t, Honest(w))
 			v := w.State.View()
 			for _, svc := range v.AutoscaledServices() {
 				if !svc.Removed && !v.Stack(svc.Stack).Stopped {

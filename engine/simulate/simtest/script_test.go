@@ -55,7 +55,7 @@ func transcripts(t *testing.T, root string, strategy rollout.Strategy, changesLe
 					s.out.WriteString(text + "\n")
 				}
 			}
-			if err := simtest.Bounds(v, deltas); err != nil {
+			if err := Bounds(v, deltas); err != nil {
 				return err
 			}
 			if err := s.invariants(v); err != nil || !changesLeaders {
@@ -67,7 +67,7 @@ func transcripts(t *testing.T, root string, strategy rollout.Strategy, changesLe
 			s.out.Reset()
 			if err := s.run(t, d); err != nil {
 				fmt.Fprintf(&s.out, "error: %v\n", err)
-			} else if err := simtest.Honest(s.World); err != nil {
+			} else if err := Honest(s.World); err != nil {
 				t.Errorf("%s: %v", d.Pos, err)
 			}
 			if s.oracle != nil {

@@ -12,7 +12,6 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/simulate"
-	"orch/engine/simulate/simtest"
 	"orch/engine/state"
 	"orch/playbooks/eval"
 )
@@ -84,7 +83,7 @@ func TestStrategiesSurviveAnyLeader(t *testing.T) {
 						step(err)
 						step(w.Advance(time.Minute))
 						w.Committed = func(v state.View, deltas []state.Delta) error {
-							if err := simtest.Bounds(v, deltas); err != nil {
+							if err := Bounds(v, deltas); err != nil {
 								return err
 							}
 							for _, d := range deltas {

@@ -70,7 +70,8 @@ func (r *trial) check(err error) {
 	}
 	if err = cmp.Or(r.oracle.Mistake, err); err != nil {
 		r.t.Helper()
-		r.t.Fatalf("%v\n\n%s\n\n%s\n%s\n%s", err, strings.Join(r.story, "\n"), r.Show(), r.ShowVolumes(), r.ShowDisks())
+		r.t.Fatalf("%v\n\n%s\n\n%s\n%s\n%s",
+			err, strings.Join(r.story, "\n"), r.Show(), r.ShowVolumes(), showDisks(r.World))
 	}
 }
 

@@ -1,6 +1,8 @@
 package simtest_test
 
 import (
+	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -33,7 +35,7 @@ func (s *session) volumeCommand(t *testing.T, d *datadriven.TestData, arg func(i
 	case "volumes":
 		s.out.WriteString(s.ShowVolumes())
 	case "disks":
-		s.out.WriteString(s.ShowDisks())
+		s.out.WriteString(showDisks(s.World))
 	case "data": // VOLUME size= change=
 		s.Data[volumeID(arg(0))] = simulate.Data{Size: mib(option("size")), Change: mib(option("change"))}
 	case "link":
@@ -146,4 +148,19 @@ func mount(t *testing.T, stack *api.StackSpec, svc *api.ServiceSpec, text string
 	} else if !slices.ContainsFunc(stack.Volumes, func(x *api.VolumeSpec) bool { return x.Name == name }) {
 		stack.Volumes = append(stack.Volumes, declared)
 	}
+}
+
+// showDisks returns what the disks really hold, and who has written it, as text.
+func showDisks(w *simulate.World) string {
+	var out strings.Builder
+	for _, c := range w.Copies() {
+		var writers []string
+		for _, write := range c.Writes {
+			if !slices.Contains(writers, write.By) {
+				writers = append(writers, write.By)
+			}
+		}
+		fmt.Fprintf(&out, "%s: %s: %s\n", c.Host, c.Name, cmp.Or(strings.Join(writers, " "), "empty"))
+	}
+	return out.String()
 }

@@ -85,7 +85,7 @@ func (r *surgeTrial) keepServing() {
 		if len(serving) < int(r.web.Replicas) || len(v.Volumes()) != copies {
 			return fmt.Errorf("%d tasks serve, and there are %d copies", len(serving), len(v.Volumes()))
 		}
-		return cmp.Or(simtest.Bounds(v, deltas), r.committed(v, deltas))
+		return cmp.Or(Bounds(v, deltas), r.committed(v, deltas))
 	}
 }
 

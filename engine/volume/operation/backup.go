@@ -2,6 +2,7 @@ package operation
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"time"
 
@@ -21,11 +22,7 @@ func StopForBackup(v state.View, run *api.BackupRun, now time.Time) (*api.Change
 		return nil, refuse(state.NotFound, "volume %q has no data to back up", run.Subject)
 	}
 	g := alone(v, row)
-	for slot, u := range g.users {
-		if u.svc != nil && !writes(v, u.task, row) {
-			delete(g.users, slot)
-		}
-	}
+	maps.DeleteFunc(g.users, func(_ string, u *user) bool { return u.svc != nil && !writes(v, u.task, row) })
 	if err := cmp.Or(checkAgent(v.Node(row.NodeId)), checkIdle(v, g), checkHalted(v, g)); err != nil {
 		return nil, cannot("back up", row.Id, err)
 	}

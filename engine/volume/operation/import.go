@@ -113,7 +113,7 @@ func newRow(v state.View, id string, n *api.Node) (*api.Volume, error) {
 		}
 	} else if !isManagedID(id) {
 		return nil, refuse(state.Invalid, "%q is not the id of a managed volume, such as shop/data", id)
-	} else if !hasRuntime(n, api.RuntimeDocker) {
+	} else if !spec.HasRuntime(n, api.RuntimeDocker) {
 		row.Runtime = api.RuntimeProcess
 	}
 	row.Number, row.Generation = v.NextCopy(id)

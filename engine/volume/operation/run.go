@@ -11,6 +11,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/api/volumeop"
 	"orch/engine/state"
+	"orch/internal/span"
 )
 
 // run is the working set of one decision about an operation in progress.
@@ -50,8 +51,8 @@ func (r *run) sources() (ids []string) {
 
 // passed reports whether a time has come, and otherwise has the operation looked at then.
 func (r *run) passed(at time.Time) bool {
-	if r.now.Before(at) && (r.wake.IsZero() || at.Before(r.wake)) {
-		r.wake = at
+	if r.now.Before(at) {
+		r.wake = span.Earlier(r.wake, at)
 	}
 	return !r.now.Before(at)
 }

@@ -12,7 +12,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/api/volumeop"
 	"orch/engine/state"
-	"orch/internal/spelling"
+	"orch/engine/volume"
 )
 
 // Started is the answer to a request for an operation.
@@ -69,14 +69,7 @@ func unknown(v state.View, id string) error {
 	if len(v.Copies(id)) > 0 {
 		return refuse(state.NotFound, "volume %q is in the trash; `orch volume undelete %s` brings it back", id, id)
 	}
-	var known []string
-	for _, row := range v.Volumes() {
-		known = append(known, row.Id)
-	}
-	if near := spelling.Nearest(id, known); near != "" {
-		return refuse(state.NotFound, "there is no volume %q; did you mean %q?", id, near)
-	}
-	return refuse(state.NotFound, "there is no volume %q; `orch volume ls` lists them", id)
+	return volume.Unknown(v, id)
 }
 
 // NodeNames lists the nodes of rows.

@@ -102,16 +102,10 @@ func checkPlace(v state.View, row *api.Volume, n *api.Node, displaces bool) erro
 	if other := sharedWith(v, row, n.Id); other != nil {
 		return fmt.Errorf("stack %q uses %s on node %q", other.Stack(), other.Name(), n.Name)
 	}
-	if row.Kind != api.VolumeFolder && !hasRuntime(n, row.Runtime) {
+	if row.Kind != api.VolumeFolder && !spec.HasRuntime(n, row.Runtime) {
 		return fmt.Errorf("node %q can't use the runtime %s, which %q needs", n.Name, row.Runtime, row.Id)
 	}
 	return nil
-}
-
-func hasRuntime(n *api.Node, name string) bool {
-	return slices.ContainsFunc(n.Facts.GetRuntimes(), func(r *api.RuntimeFacts) bool {
-		return r.Name == name && r.Error == ""
-	})
 }
 
 // checkTasks returns why the scheduler would not place the tasks of a group on a node, or nil.

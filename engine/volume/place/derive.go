@@ -1,6 +1,7 @@
 package place
 
 import (
+	"cmp"
 	"slices"
 
 	"orch/engine/api"
@@ -121,9 +122,7 @@ func (d *deriver) add(svc *api.Service, slot *api.Slot, data spec.Data, node str
 		}
 		next, _ := d.view.NextCopy(id)
 		d.numbers[id] = max(next, d.numbers[id]+1)
-		if name == "" {
-			name = node
-		}
+		name = cmp.Or(name, node)
 		row = &api.Volume{
 			Id: id, Number: d.numbers[id], Kind: data.Kind, Runtime: svc.Spec.Task.GetRuntime(), NodeId: node,
 			NodeName: name, PerNode: true, OnRemove: data.OnRemove,

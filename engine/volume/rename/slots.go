@@ -74,10 +74,7 @@ func (n *Names) linkSlot(names []string, slot api.TaskNames) error {
 // slotsOf returns the slots that a service may have, and those that have a volume with one of the per-slot names.
 func (n *Names) slotsOf(svc *api.ServiceSpec, names []string) (slots []string) {
 	if svc.Mode == api.ModeGlobal {
-		for _, node := range n.view.Nodes() {
-			slots = append(slots, node.Name)
-		}
-		return slots
+		return spec.Names(n.view.Nodes())
 	}
 	for i := range min(int(spec.MaxReplicas(svc)), linkedAhead) {
 		slots = append(slots, strconv.Itoa(i+1))

@@ -11,6 +11,8 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"orch/internal/restic"
 	"orch/internal/testneed"
 )
@@ -29,32 +31,26 @@ func NewSFTP(t testing.TB) *SFTP {
 	t.Helper()
 	sshd, keygen := needProgram(t, "sshd"), needProgram(t, "ssh-keygen")
 	needProgram(t, "ssh")
-	check := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
 	if os.Geteuid() == 0 {
-		check(os.MkdirAll("/run/sshd", 0o755)) // for privilege separation; the service would create it
+		require.NoError(t, os.MkdirAll("/run/sshd", 0o755)) // for privilege separation; the service would create it
 	}
 	me, err := user.LookupId(strconv.Itoa(os.Geteuid()))
 	testneed.Machine(t, "a user who may log in", err == nil && me.Username != "nobody")
 	dir := t.TempDir()
 	newKey := func(name string) string {
 		path := filepath.Join(dir, name)
-		check(exec.Command(keygen, "-q", "-t", "ed25519", "-N", "", "-f", path).Run())
+		require.NoError(t, exec.Command(keygen, "-q", "-t", "ed25519", "-N", "", "-f", path).Run())
 		return path
 	}
 	hostKey, config := newKey("host_key"), filepath.Join(dir, "sshd_config")
 	s := &SFTP{Dir: t.TempDir(), KeyFile: newKey("key"), KnownHostsFile: filepath.Join(dir, "known_hosts")}
-	check(os.WriteFile(config, fmt.Appendf(nil, "HostKey %q\nAuthorizedKeysFile %q\nStrictModes no\nUsePAM no\n"+
-		"AuthenticationMethods publickey\nDisableForwarding yes\n"+
+	require.NoError(t, os.WriteFile(config, fmt.Appendf(nil, "HostKey %q\nAuthorizedKeysFile %q\n"+
+		"StrictModes no\nUsePAM no\nAuthenticationMethods publickey\nDisableForwarding yes\n"+
 		"Subsystem sftp internal-sftp\nForceCommand internal-sftp\n",
 		hostKey, s.KeyFile+".pub"), 0o600))
 
 	l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
-	check(err)
+	require.NoError(t, err)
 	var serving sync.WaitGroup
 	t.Cleanup(func() {
 		l.Close()
@@ -80,11 +76,11 @@ func NewSFTP(t testing.TB) *SFTP {
 	})
 
 	public, err := os.ReadFile(hostKey + ".pub")
-	check(err)
+	require.NoError(t, err)
 	s.Access.SSHKey, err = os.ReadFile(s.KeyFile)
-	check(err)
+	require.NoError(t, err)
 	s.Access.HostKeys = fmt.Sprintf("[127.0.0.1]:%d %s", l.Addr().(*net.TCPAddr).Port, public)
-	check(os.WriteFile(s.KnownHostsFile, []byte(s.Access.HostKeys), 0o600))
+	require.NoError(t, os.WriteFile(s.KnownHostsFile, []byte(s.Access.HostKeys), 0o600))
 	s.URL = fmt.Sprintf("sftp://%s@%s/%s", me.Username, l.Addr(), s.Dir)
 	return s
 }

@@ -107,11 +107,8 @@ func readEnv(
 		if _, isOverridden := lookup(m[1]); g != nil && !isOverridden {
 			g.record(assignment{m[1], values[m[1]]}, line, at, mapping)
 		}
-		for piece, isUse := range pieces(line) {
-			if !isUse {
-				continue
-			}
-			if u := use(piece, mapping); asked[u.Name] {
+		for _, u := range usesIn(line, mapping) {
+			if asked[u.Name] {
 				env.Substituted = append(env.Substituted, compose.Substituted{Use: u, Place: at, Entry: m[1]})
 			}
 		}

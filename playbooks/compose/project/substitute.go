@@ -77,8 +77,7 @@ func (s *substitution) substitute(source string, all template.Mapping) (string, 
 }
 
 func substitutionError(err error) string {
-	var invalid *template.InvalidTemplateError
-	if errors.As(err, &invalid) {
+	if invalid, ok := errors.AsType[*template.InvalidTemplateError](err); ok {
 		return fmt.Sprintf("%q is not a valid use of a variable: write ${NAME} or ${NAME:-default}, or $$ for a $",
 			invalid.Template)
 	}
@@ -228,15 +227,21 @@ func use(source string, mapping template.Mapping) compose.Use {
 		u.Word, _ = template.Substitute(word, mapping)
 	}
 	var nested []string
-	for piece, isUse := range pieces(word) {
-		if isUse {
-			inner := use(piece, mapping)
-			nested = append(nested, inner.Name, inner.Nested)
-			if set == isAlternative && u.Unset == "" {
-				u.Unset = inner.Unset
-			}
+	for _, inner := range usesIn(word, mapping) {
+		nested = append(nested, inner.Name, inner.Nested)
+		if set == isAlternative && u.Unset == "" {
+			u.Unset = inner.Unset
 		}
 	}
 	u.Nested = strings.Join(strings.Fields(strings.Join(nested, " ")), " ")
 	return u
+}
+
+func usesIn(s string, mapping template.Mapping) (all []compose.Use) {
+	for piece, isUse := range pieces(s) {
+		if isUse {
+			all = append(all, use(piece, mapping))
+		}
+	}
+	return all
 }

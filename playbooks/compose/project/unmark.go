@@ -11,14 +11,12 @@ import (
 
 // unmark completes the work of the slots in a loaded model. values are the project's variables.
 func (s *substitution) unmark(model map[string]any, ix *index, values map[string]string) {
-	services, _ := model["services"].(map[string]any)
-	for name, service := range services {
+	for name, service := range mapOf(model["services"]) {
 		service, _ := service.(map[string]any)
 		volumes, _ := service["volumes"].([]any)
 		for _, v := range volumes {
-			m, _ := v.(map[string]any)
-			if source, ok := m["source"].(string); ok {
-				m["source"] = strings.TrimPrefix(source, absolute)
+			if source, ok := mapOf(v)["source"].(string); ok {
+				mapOf(v)["source"] = strings.TrimPrefix(source, absolute)
 			}
 		}
 		if ports, ok := service["ports"].([]any); ok {
@@ -27,8 +25,7 @@ func (s *substitution) unmark(model map[string]any, ix *index, values map[string
 		for _, path := range []string{"environment", "labels", "sysctls", "deploy.labels", "build.args"} {
 			parent, key := service, path
 			if outer, inner, ok := strings.Cut(path, "."); ok {
-				parent, _ = service[outer].(map[string]any)
-				key = inner
+				parent, key = mapOf(service[outer]), inner
 			}
 			entries, ok := parent[key].([]any)
 			if !ok {

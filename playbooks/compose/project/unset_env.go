@@ -25,11 +25,8 @@ func (g gaps) behind(u compose.Use, mapping template.Mapping) (compose.Substitut
 		return gap, true
 	}
 	if u.Nested != "" && isSet == strings.HasSuffix(u.Op, "+") { // its word stands for it
-		for piece, isUse := range pieces(u.Source[len("${"+u.Name+u.Op) : len(u.Source)-1]) {
-			if !isUse {
-				continue
-			}
-			if gap, ok := g.behind(use(piece, mapping), mapping); ok {
+		for _, inner := range usesIn(u.Source[len("${"+u.Name+u.Op):len(u.Source)-1], mapping) {
+			if gap, ok := g.behind(inner, mapping); ok {
 				return gap, true
 			}
 		}
@@ -46,11 +43,7 @@ func (g gaps) record(a assignment, line string, at compose.Place, mapping templa
 	if m == nil {
 		return
 	}
-	for piece, isUse := range pieces(strings.ReplaceAll(strings.ReplaceAll(m[1], `\\`, ""), `\$`, "") + m[2]) {
-		if !isUse {
-			continue
-		}
-		u := use(piece, mapping)
+	for _, u := range usesIn(strings.ReplaceAll(strings.ReplaceAll(m[1], `\\`, ""), `\$`, "")+m[2], mapping) {
 		if u.Unset != "" {
 			g[a] = compose.Substituted{Use: u, Place: at, Entry: a.name}
 			return

@@ -1,6 +1,7 @@
 package swarm
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
@@ -33,20 +34,19 @@ func (x *converter) placement(p object, deploy map[string]any) {
 	out := map[string]any{}
 	constraints := p.texts("Constraints")
 	set(out, "constraints", constraints)
+	for _, text := range constraints {
+		x.labels(text.(string))
+	}
 	p.take("Platforms") // of the image: its registry says so
 	var spread []any
 	for _, s := range p.each("Preferences") {
-		spread = append(spread, map[string]any{"spread": s.below("Spread").text("SpreadDescriptor")})
+		by := s.below("Spread").text("SpreadDescriptor")
+		spread = append(spread, map[string]any{"spread": by})
+		x.labels(by)
 	}
 	set(out, "preferences", spread)
 	set(out, "max_replicas_per_node", int(p.number("MaxReplicas")))
 	set(deploy, "placement", out)
-	for _, text := range constraints {
-		x.labels(text.(string))
-	}
-	for _, s := range spread {
-		x.labels(s.(map[string]any)["spread"].(string))
-	}
 }
 
 // labels notes the values that the nodes have for a label in a constraint or a preference.
@@ -57,20 +57,12 @@ func (x *converter) labels(expression string) {
 	}
 	name := strings.TrimSpace(strings.FieldsFunc(rest, func(r rune) bool { return strings.ContainsRune("=! ", r) })[0])
 	for _, n := range x.all.Nodes {
-		spec, _ := n["Spec"].(map[string]any)
-		labels, _ := spec["Labels"].(map[string]any)
-		value, has := labels[name].(string)
-		l := NodeLabel{hostname(n), name, value}
+		value, has := field[any](n, "Spec", "Labels", name).(string)
+		l := NodeLabel{field[string](n, "Description", "Hostname"), name, value}
 		if has && !slices.Contains(x.Labels, l) {
 			x.Labels = append(x.Labels, l)
 		}
 	}
-}
-
-func hostname(node map[string]any) string {
-	d, _ := node["Description"].(map[string]any)
-	name, _ := d["Hostname"].(string)
-	return name
 }
 
 func resources(r object, deploy map[string]any) {
@@ -115,9 +107,7 @@ func rollout(r object) map[string]any {
 // ports converts published ports. Where the Swarm chose the number, it stays.
 func (x *converter) ports(service map[string]any, endpoint object, out map[string]any, info *Service) {
 	chosen := map[string]float64{}
-	status, _ := service["Endpoint"].(map[string]any)
-	actual, _ := status["Ports"].([]any)
-	for _, x := range actual {
+	for _, x := range field[[]any](service, "Endpoint", "Ports") {
 		m, _ := x.(map[string]any)
 		p := object{all: new([]*object)}.child("", m)
 		chosen[p.unless("tcp", "Protocol")+strconv.Itoa(int(p.number("TargetPort")))] = p.number("PublishedPort")
@@ -125,10 +115,7 @@ func (x *converter) ports(service map[string]any, endpoint object, out map[strin
 	var all []any
 	for _, p := range endpoint.each("Ports") {
 		target, transport := int(p.number("TargetPort")), p.unless("tcp", "Protocol")
-		published := p.number("PublishedPort")
-		if published == 0 {
-			published = chosen[transport+strconv.Itoa(target)]
-		}
+		published := cmp.Or(p.number("PublishedPort"), chosen[transport+strconv.Itoa(target)])
 		one := map[string]any{"target": target}
 		set(one, "published", strconv.Itoa(int(published)))
 		set(one, "protocol", transport)
@@ -172,7 +159,7 @@ func (x *converter) nodes(service map[string]any) (names []string) {
 	for _, t := range x.tasks(service) {
 		for _, n := range x.all.Nodes {
 			if n["ID"] == t["NodeID"] {
-				names = append(names, hostname(n))
+				names = append(names, field[string](n, "Description", "Hostname"))
 			}
 		}
 	}

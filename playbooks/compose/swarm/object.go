@@ -139,3 +139,13 @@ func empty(v any) bool {
 	}
 	return false
 }
+
+// field returns the value below a path of keys, or the zero value if there is none of that type.
+func field[T any](v any, path ...string) T {
+	for _, key := range path {
+		m, _ := v.(map[string]any)
+		v = m[key]
+	}
+	t, _ := v.(T)
+	return t
+}

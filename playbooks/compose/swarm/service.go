@@ -2,6 +2,7 @@ package swarm
 
 import (
 	"fmt"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -87,11 +88,7 @@ func (x *converter) networksOf(service string, all []object) any {
 }
 
 func ownLabels(labels map[string]any) map[string]any {
-	for k := range labels {
-		if strings.HasPrefix(k, "com.docker.stack.") {
-			delete(labels, k)
-		}
-	}
+	maps.DeleteFunc(labels, func(k string, _ any) bool { return strings.HasPrefix(k, "com.docker.stack.") })
 	return labels
 }
 

@@ -30,8 +30,7 @@ type converter struct {
 func Stacks(c *Cluster) []*Stack {
 	byName := map[string][]map[string]any{}
 	for _, s := range c.Services {
-		name := cmp.Or(labelsOf(s)[namespace], Alone)
-		byName[name] = append(byName[name], s)
+		byName[stackOf(s)] = append(byName[stackOf(s)], s)
 	}
 	var all []*Stack
 	for _, name := range slices.Sorted(maps.Keys(byName)) {
@@ -81,13 +80,11 @@ func (x *converter) config(service, id, name string) {
 		if c["ID"] != id {
 			continue
 		}
-		spec, _ := c["Spec"].(map[string]any)
-		data, _ := spec["Data"].(string)
-		content, err := base64.StdEncoding.DecodeString(data)
+		content, err := base64.StdEncoding.DecodeString(field[string](c, "Spec", "Data"))
 		if err != nil {
 			x.note(service, "the config %s has no readable content", name)
 		}
-		if !empty(spec["Templating"]) {
+		if !empty(field[any](c, "Spec", "Templating")) {
 			x.note(service, "the config %s is a template of Docker: write it with config(template = ...)", name)
 		}
 		file := path.Join("configs", x.short(name))
@@ -103,8 +100,7 @@ func (x *converter) network(target string) string {
 		if n["Id"] != target && name != target {
 			continue
 		}
-		labels, _ := n["Labels"].(map[string]any)
-		of, _ := labels[namespace].(string)
+		of := field[string](n, "Labels", namespace)
 		local := map[string]any{}
 		if internal, _ := n["Internal"].(bool); internal {
 			local["internal"] = true
@@ -131,8 +127,7 @@ func (x *converter) network(target string) string {
 
 // owner returns the stack that declares a network: its own, or the first one of those that use it.
 func (x *converter) owner(network map[string]any) string {
-	labels, _ := network["Labels"].(map[string]any)
-	if of, _ := labels[namespace].(string); of != "" {
+	if of := field[string](network, "Labels", namespace); of != "" {
 		return of
 	}
 	return slices.Min(append(x.users(network), x.Name))
@@ -146,7 +141,7 @@ func (x *converter) users(network map[string]any) []string {
 	for _, s := range x.all.Services {
 		for _, target := range attached(s) {
 			if target == network["Id"] || target == network["Name"] {
-				found[cmp.Or(labelsOf(s)[namespace], Alone)] = true
+				found[stackOf(s)] = true
 			}
 		}
 	}
@@ -155,30 +150,16 @@ func (x *converter) users(network map[string]any) []string {
 
 // attached returns the networks of a service, by id or name.
 func attached(service map[string]any) (targets []any) {
-	spec, _ := service["Spec"].(map[string]any)
-	template, _ := spec["TaskTemplate"].(map[string]any)
-	for _, list := range []any{template["Networks"], spec["Networks"]} { // the second one is of older clients
-		all, _ := list.([]any)
-		for _, n := range all {
-			m, _ := n.(map[string]any)
-			targets = append(targets, m["Target"])
-		}
+	current := field[[]any](service, "Spec", "TaskTemplate", "Networks")
+	for _, n := range slices.Concat(current, field[[]any](service, "Spec", "Networks")) { // those of older clients
+		targets = append(targets, field[any](n, "Target"))
 	}
 	return targets
 }
 
-func nameOf(service map[string]any) string {
-	spec, _ := service["Spec"].(map[string]any)
-	name, _ := spec["Name"].(string)
-	return name
-}
+func nameOf(service map[string]any) string { return field[string](service, "Spec", "Name") }
 
-func labelsOf(service map[string]any) map[string]string {
-	spec, _ := service["Spec"].(map[string]any)
-	labels, _ := spec["Labels"].(map[string]any)
-	out := map[string]string{}
-	for k, v := range labels {
-		out[k], _ = v.(string)
-	}
-	return out
+// stackOf returns the name of a service's stack, or Alone.
+func stackOf(service map[string]any) string {
+	return cmp.Or(field[string](service, "Spec", "Labels", namespace), Alone)
 }

@@ -106,13 +106,10 @@ var plainName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*$`)
 
 // inEnvironment returns the secrets of a playbook that are variables of services in the Swarm, or parts of some.
 func (s *Stack) inEnvironment(all []compose.Secret) (found []Secret) {
-	services, _ := s.Project.Model["services"].(map[string]any)
 	for _, x := range all {
 		best := Secret{}
 		for _, info := range s.Services {
-			service, _ := services[info.short].(map[string]any)
-			env, _ := service["environment"].([]any)
-			for _, e := range env {
+			for _, e := range field[[]any](s.Project.Model, "services", info.short, "environment") {
 				variable, value, _ := strings.Cut(e.(string), "=")
 				whole := value == x.Value
 				if x.Value != "" && strings.Contains(value, x.Value) && (best.Name == "" || whole && !best.whole) {

@@ -138,20 +138,15 @@ func (p *Project) find(ctx context.Context, r packages.Requirement) (packages.Co
 	return p.Client.Fetch(ctx, r, pin.Hash)
 }
 
-// load returns a function that reads the orch.mod.star of packages.
-func (p *Project) load(ctx context.Context) packages.Load {
-	return func(r packages.Requirement) (*packages.File, error) {
+// resolve returns the packages that f needs. If those of orch.sum still fit, it reads no others.
+func (p *Project) resolve(ctx context.Context, f *packages.File) (*packages.Graph, error) {
+	load := func(r packages.Requirement) (*packages.File, error) {
 		c, err := p.content(ctx, r)
 		if err != nil {
 			return nil, err
 		}
 		return c.File(r, p.Host)
 	}
-}
-
-// resolve returns the packages that f needs. If those of orch.sum still fit, it reads no others.
-func (p *Project) resolve(ctx context.Context, f *packages.File) (*packages.Graph, error) {
-	load := p.load(ctx)
 	if g, err := packages.Resolve(f, p.sums.Versions(), load); err == nil && g.Minimal() {
 		return g, nil
 	}

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -156,8 +155,7 @@ func backUpUntil(ctx context.Context, leader, source *testhosts.Host, consistenc
 
 // awaitFreeze returns as soon as a host's Docker has paused a container.
 func awaitFreeze(ctx context.Context, h *testhosts.Host, since time.Time) error {
-	events := exec.CommandContext(ctx, "docker", "-H", "unix://"+h.Docker, "events", "--filter", "event=pause",
-		"--since", since.Format(time.RFC3339Nano))
+	events := h.DockerCommand(ctx, "events", "--filter", "event=pause", "--since", since.Format(time.RFC3339Nano))
 	out, err := events.StdoutPipe()
 	if err == nil {
 		err = events.Start()

@@ -122,7 +122,7 @@ func (d *Database) Close() { d.load.stop() }
 func WriteFiles(ctx context.Context, archive string) error {
 	dir, err := installed()
 	if err == nil {
-		_, err = output(exec.CommandContext(ctx, "sh", "-ec", imageScript, "sh", dir, archive))
+		_, err = testhosts.Output(exec.CommandContext(ctx, "sh", "-ec", imageScript, "sh", dir, archive))
 	}
 	return err
 }
@@ -135,7 +135,7 @@ func loadImage(ctx context.Context, set *testhosts.Set) error {
 	var all errgroup.Group
 	for _, h := range set.Hosts {
 		all.Go(func() error {
-			_, err := docker(ctx, h, "import", archive, image)
+			_, err := h.RunDocker(ctx, "import", archive, image)
 			return err
 		})
 	}
@@ -144,13 +144,11 @@ func loadImage(ctx context.Context, set *testhosts.Set) error {
 
 // Orch runs a command on the first host, and returns its output.
 func (d *Database) Orch(ctx context.Context, args ...string) (string, error) {
-	return output(d.command(ctx, d.set.Hosts[0], args...))
-}
-
-func (d *Database) command(ctx context.Context, h *testhosts.Host, args ...string) *exec.Cmd {
-	cmd := h.Command(ctx, d.binary, args...)
-	cmd.Env = append(cmd.Env, "ORCH_HOME="+testhosts.Home, "ORCH_CONTEXT=local")
-	return cmd
+	out, err := d.set.Hosts[0].Orch(ctx, d.binary, args...).CombinedOutput()
+	if err != nil {
+		return "", fmt.Errorf("orch %s: %w: %s", strings.Join(args, " "), err, out)
+	}
+	return string(out), nil
 }
 
 // Query runs statements on a connection of their own, and returns the first column of their rows.
@@ -242,16 +240,4 @@ func await(ctx context.Context, what string, try func() error) error {
 			return fmt.Errorf("gave up waiting until %s: %w", what, err)
 		}
 	}
-}
-
-func docker(ctx context.Context, h *testhosts.Host, args ...string) (string, error) {
-	return output(exec.CommandContext(ctx, "docker", append([]string{"-H", "unix://" + h.Docker}, args...)...))
-}
-
-func output(cmd *exec.Cmd) (string, error) {
-	out, err := cmd.CombinedOutput()
-	if err != nil {
-		return "", fmt.Errorf("%s: %w: %s", strings.Join(cmd.Args, " "), err, out)
-	}
-	return string(out), nil
 }

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"syscall"
@@ -118,7 +117,7 @@ func (d *Database) strike(
 		wake.Sleep(ctx, downtime)
 	}
 	if err == nil {
-		err = d.startDaemon(ctx, victim)
+		err = victim.RestartOrch(ctx, d.binary)
 	}
 	if err == nil {
 		_, err = d.awaitWhole(ctx)
@@ -172,75 +171,20 @@ func awaitStep(ctx context.Context, leader *testhosts.Host, id string, steps []s
 	return "", errors.Join(errors.New("cannot follow the operation"), stream.Err())
 }
 
-// startDaemon restarts a daemon that was killed, as its unit would.
-func (d *Database) startDaemon(ctx context.Context, h *testhosts.Host) error {
-	if err := await(ctx, "the daemon is gone", func() error {
-		left, err := h.Processes("orch")
-		if len(left) > 0 {
-			return errors.New("it still runs")
-		}
-		return err
-	}); err != nil {
-		return err
-	}
-	log, err := os.OpenFile(h.Path(testhosts.Home+"/engine.log"), os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
-	if err != nil {
-		return err
-	}
-	defer log.Close()
-	cmd := d.command(context.WithoutCancel(ctx), h, "agent")
-	cmd.Stdout, cmd.Stderr = log, log
-	if err := cmd.Start(); err != nil {
-		return err
-	}
-	go func() { _ = cmd.Wait() }() // ends with the host
-	return nil
-}
-
 // awaitWhole waits until each host sees all engines and nodes, and returns the leader.
-func (d *Database) awaitWhole(ctx context.Context) (leader *testhosts.Host, err error) {
+func (d *Database) awaitWhole(ctx context.Context) (*testhosts.Host, error) {
 	ask := func(h *testhosts.Host, to any, args ...string) error {
-		out, err := d.command(ctx, h, append(args, "-o", "json")...).Output()
+		out, err := h.Orch(ctx, d.binary, append(args, "-o", "json")...).Output()
 		return errors.Join(err, json.Unmarshal(out, to))
 	}
-	err = await(ctx, "the cluster is whole", func() error {
-		for _, h := range d.set.Hosts {
-			var info struct {
-				Engines []struct{ Name, State string }
-			}
-			var nodes []struct{ Name, Status string }
-			if err := errors.Join(ask(h, &info, "cluster", "info"), ask(h, &nodes, "node", "ls")); err != nil {
-				return fmt.Errorf("%s doesn't answer: %w", h.Name, err)
-			}
-			leader = nil
-			for _, e := range info.Engines {
-				if e.State == api.EngineLeader {
-					leader = d.host(e.Name)
-				} else if e.State != api.EngineVoter {
-					return fmt.Errorf("engine %s is %s", e.Name, e.State)
-				}
-			}
-			for _, n := range nodes {
-				if n.Status != api.NodeUp {
-					return fmt.Errorf("node %s is %s", n.Name, n.Status)
-				}
-			}
-			if leader == nil {
-				return errors.New("no engine leads")
-			}
+	var leader int
+	err := await(ctx, "the cluster is whole", func() (err error) {
+		if err = d.set.CheckWhole(ask, d.set.Hosts...); err == nil {
+			leader, err = d.set.Leader(ask)
 		}
-		return nil
+		return err
 	})
-	return leader, err
-}
-
-func (d *Database) host(name string) *testhosts.Host {
-	for _, h := range d.set.Hosts {
-		if h.Name == name {
-			return h
-		}
-	}
-	return nil
+	return d.set.Hosts[leader], err
 }
 
 // awaitSettled waits until the operation has ended, and the only task runs beside the volume and accepts writes.
@@ -253,7 +197,7 @@ func (d *Database) awaitSettled(ctx context.Context) (op *api.VolumeOperation, e
 			return fmt.Errorf("the %s is at %s: %v", op.Kind, op.Step, op.Wait)
 		}
 		for _, h := range d.set.Hosts {
-			out, err := docker(ctx, h, "ps", "-q", "--filter", "ancestor="+image)
+			out, err := h.RunDocker(ctx, "ps", "-q", "--filter", "ancestor="+image)
 			if err != nil {
 				return err
 			} else if n := len(strings.Fields(out)); n != 0 && h != p.Host || n != 1 && h == p.Host {

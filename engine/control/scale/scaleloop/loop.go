@@ -5,6 +5,7 @@ package scaleloop
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -95,13 +96,8 @@ func isScaled(v state.View, svc *api.Service) bool {
 	return svc.GetSpec().GetAutoscale() != nil && !svc.Removed && !v.Stack(svc.Stack).GetStopped()
 }
 
-func scaled(v state.View) (all []*api.Service) {
-	for _, svc := range v.AutoscaledServices() {
-		if isScaled(v, svc) {
-			all = append(all, svc)
-		}
-	}
-	return all
+func scaled(v state.View) []*api.Service {
+	return slices.DeleteFunc(v.AutoscaledServices(), func(svc *api.Service) bool { return !isScaled(v, svc) })
 }
 
 // track keeps what is known about these services, and forgets all others.

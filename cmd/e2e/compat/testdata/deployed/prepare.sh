@@ -18,7 +18,7 @@ golden-secrets)
 	;;
 golden-shop) variables DB_PASSWORD=the-password ;;
 golden-storage) variables MEDIA=/srv/movies ;;
-golden-storage_backup | golden-storage_backup_variables)
+example-wordpress | golden-storage_backup | golden-storage_backup_variables)
 	mkdir /tmp/target
 	orch backup target add offsite /tmp/target --save-key /tmp/key || true # 5521930 has no backups
 	;;

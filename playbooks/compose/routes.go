@@ -1,0 +1,171 @@
+package compose
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"orch/playbooks/compose/traefik"
+)
+
+// routes is what becomes of the project's labels for Traefik. Its maps are by the names of services.
+type routes struct {
+	isReplaced bool // routers have hostnames, so routes take over from Traefik
+	to         map[string][]*traefik.Route
+	authPorts  map[string][]int // that forward_auth connects to
+	hasSidecar map[string]bool  // such a service gets the ports of its sidecars
+}
+
+// findRoutes decides on the routes of all services.
+func (im *importer) findRoutes() {
+	all, isReplaced := traefik.Routes(im.traefikProject())
+	im.routes = routes{isReplaced, map[string][]*traefik.Route{}, map[string][]int{}, map[string]bool{}}
+	for _, r := range all {
+		im.routes.to[r.Service.Name] = append(im.routes.to[r.Service.Name], r)
+		if a := r.AuthService; a != nil {
+			im.routes.authPorts[a.Name] = append(im.routes.authPorts[a.Name], r.AuthPort)
+		}
+	}
+	for _, s := range im.services {
+		im.routes.hasSidecar[s.host] = true
+	}
+}
+
+// labels reads the labels of a service.
+func (im *importer) labels(s *service) {
+	var d dict
+	for _, p := range s.labels {
+		key, ok := strings.CutPrefix(strings.ToLower(p.name), "traefik.")
+		switch kind := key[:strings.IndexAny(key+".", ".[")]; {
+		case !ok || !im.routes.isReplaced: // if Traefik stays, it reads its labels
+			d = append(d, part{key: text(p.name), value: labelValue(p), at: im.place(p.path)})
+		case kind == "enable", kind == "http":
+		case kind == "tcp", kind == "udp":
+			im.todo(p.path, "%s: publish the port under `ports:` instead", p.name)
+		default:
+			im.note(p.path, "%s is left out: routes have no such setting", p.name)
+		}
+	}
+	if len(d) > 0 {
+		s.args["labels"] = d
+	}
+	routes := im.routes.to[s.name]
+	ports := make([]node, len(routes))
+	for i, c := range routes {
+		ports[i] = im.routePort(s, c)
+	}
+	for _, port := range im.routes.authPorts[s.name] {
+		im.declarePort(s, number(port), s.path)
+	}
+	for i, c := range routes {
+		route := im.expression(c.Call()).(*call)
+		if len(s.lists["ports"]) > 1 || s.host != "" || im.routes.hasSidecar[s.name] {
+			route.with("port", ports[i])
+		}
+		s.lists["routes"] = append(s.lists["routes"], part{value: route, at: im.place(c.At)})
+	}
+}
+
+func labelValue(p pair) text {
+	if p.value == nil {
+		return ""
+	}
+	return *p.value
+}
+
+// routePort returns the port of a route, and adds it to the service's. Without a label, Traefik uses the lowest port
+// that the container exposes (pkg/provider/docker/shared.go).
+func (im *importer) routePort(s *service, c *traefik.Route) (port node) {
+	switch known := streamPorts(s); {
+	case c.Port != "":
+		port = im.int(c.At, text(c.Port))
+	case len(known) > 0:
+		value := func(n node) int {
+			t, _ := n.(text)
+			i, _ := strconv.Atoi(cmp.Or(im.current(t), im.printed(n)))
+			return i
+		}
+		return slices.MinFunc(known, func(a, b node) int { return value(a) - value(b) })
+	default: // Traefik would ask the image
+		v := im.vars.named(strings.ReplaceAll(s.as, "-", "_")+"_port", im.place(c.At))
+		v.kind, v.users = "int", []string{s.name}
+		port = im.useAt(c.At, use{v: v})
+		im.note(c.At, "the param %s has to be the port on which it listens", v.name)
+	}
+	im.declarePort(s, port, c.At)
+	return port
+}
+
+// streamPorts returns the TCP ports that a service has so far.
+func streamPorts(s *service) (known []node) {
+	for _, p := range s.lists["ports"] {
+		if long, ok := p.value.(*call); !ok {
+			known = append(known, p.value)
+		} else if !slices.ContainsFunc(long.parts, func(p part) bool { return p.value == text("udp") }) {
+			known = append(known, long.parts[0].value)
+		}
+	}
+	return known
+}
+
+// declarePort adds a TCP port to those of a service, unless it has it.
+func (im *importer) declarePort(s *service, port node, at []string) {
+	if !slices.ContainsFunc(streamPorts(s), func(n node) bool { return im.printed(n) == im.printed(port) }) {
+		s.lists["ports"] = append(s.lists["ports"], part{value: port, at: im.place(at)})
+	}
+}
+
+// expression returns a value of package traefik as a part of the playbook.
+func (im *importer) expression(v traefik.Value) node {
+	switch v := v.(type) {
+	case string:
+		return text(v)
+	case []string:
+		return texts(v)
+	case int:
+		return number(v)
+	case bool:
+		return word("True")
+	case []traefik.Label:
+		var d dict
+		for _, l := range v {
+			d = append(d, part{key: text(l.Name), value: text(l.Value), at: im.place(l.At)})
+		}
+		return d
+	case *traefik.Call:
+		made := fn(v.Func)
+		for i, value := range v.Values {
+			made.with(v.Names[i], im.expression(value))
+		}
+		return made
+	}
+	return v
+}
+
+// routeSecret returns a secret with a value. If that is unknown, somebody has to create the secret.
+func (im *importer) routeSecret(at []string, name, value string, isKnown bool) traefik.Value {
+	var s *secret
+	if isKnown {
+		s = im.literal(name, value, im.place(at))
+	} else {
+		s = im.secret(name, im.place(at))
+	}
+	s.printed = true
+	return word(s.ident)
+}
+
+// routeTodo makes a TODO once, although a router has several candidates.
+func (im *importer) routeTodo(at []string, todo string) {
+	if !slices.Contains(im.byName[at[1]].comments, "TODO(you): "+todo) {
+		im.todo(at, "%s", todo)
+	}
+}
+
+// current returns a text with the values of its variables, or as it is written if one of them has no value.
+func (im *importer) current(t text) string {
+	if s, ok := im.vars.resolve(t); ok {
+		return s
+	}
+	return im.vars.source(t)
+}

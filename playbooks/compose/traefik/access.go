@@ -1,0 +1,203 @@
+package traefik
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"orch/engine/api"
+	"orch/engine/spec"
+)
+
+// Traefik applies middlewares in the order of their list. A route has a fixed order: CORS preflight requests, the
+// rate limit, the password, forward_auth, and only then changes to the request's path and headers.
+
+// authServer is what a forwardAuth middleware asks.
+type authServer struct {
+	spec    *api.ForwardAuth
+	service *Service // nil: it is outside the project
+}
+
+// isSame reports whether a route with a asks the same server as one with other, and trusts the same headers.
+func (a *authServer) isSame(other *authServer) bool {
+	return a != nil && proto.Equal(a.spec, other.spec)
+}
+
+// forwardAuth reads pkg/middlewares/auth/forward.go's address and authResponseHeaders. Routes never trust a client's
+// X-Forwarded headers, whatever trustForwardHeader says, and pass all of the server's cookies on.
+func (im *Project) forwardAuth(c *candidate, d *definition, options *setting) {
+	a := &authServer{spec: &api.ForwardAuth{
+		CopyHeaders: commaList(im.settled(options.get("authresponseheaders"))), Timeout: durationpb.New(time.Second),
+	}}
+	if why := im.locate(a, options.get("address")); why != "" {
+		c.lacks("the address of its middleware %s %s", d.name, why)
+		return
+	}
+	isChanged := slices.ContainsFunc(c.requestHeaders, func(h Label) bool {
+		return !c.isTLS || h.Name != "X-Forwarded-Proto" || h.Value != "https"
+	})
+	switch _, problem := spec.ForwardAuthProblem(a.spec); {
+	case problem != "":
+		c.lacks("its middleware %s can't become a forward_auth (%s)", d.name, problem)
+	case c.authServer != nil && !c.authServer.isSame(a):
+		c.lacks("it has two forwardAuth middlewares, whereas a route has one")
+	case c.hasStripped || isChanged:
+		c.lacks("its middleware %s checks requests after their path or headers were changed, whereas a route's "+
+			"forward_auth checks them as the client sent them", d.name)
+	}
+	c.authServer = a
+}
+
+// locate finds the server at an address. If routes can't reach it, locate returns the end of a sentence that says so.
+func (im *Project) locate(a *authServer, address *setting) (why string) {
+	if _, known := im.Resolve(cmp.Or(address, &setting{}).value); !known {
+		return "has a variable without a value"
+	}
+	u, err := url.Parse(im.settled(address))
+	if err != nil || u.Hostname() == "" || u.User != nil {
+		return "isn't a URL without a password"
+	}
+	host := strings.ToLower(u.Hostname())
+	ip, notIP := netip.ParseAddr(host)
+	port, _ := strconv.ParseUint(cmp.Or(u.Port(), "80"), 10, 16)
+	all := slices.DeleteFunc(slices.Clone(im.Services), func(s *Service) bool {
+		return !slices.ContainsFunc(s.Names, func(n string) bool { return strings.EqualFold(im.current(n), host) })
+	})
+	switch {
+	case len(all) > 1:
+		return "may mean several services"
+	case len(all) == 1:
+		s := all[0]
+		if u.Scheme != "http" || !s.IsReachable || s.Proxy != nil {
+			return "isn't the plain HTTP port of a service that always runs on the project's networks"
+		}
+		a.service, a.spec.Service, a.spec.Port, a.spec.Path = s, s.As, uint32(port), u.RequestURI()
+	case notIP == nil && !ip.IsGlobalUnicast(), strings.HasSuffix(host, ".docker.internal"),
+		strings.HasSuffix(host, ".localhost"), notIP != nil && !strings.Contains(host, "."):
+		return fmt.Sprintf("names %s, which isn't a service of the project", host)
+	default:
+		a.spec.Url = u.String()
+	}
+	return ""
+}
+
+// checkCopies refuses a candidate that changes a header which it also copies from its authentication server.
+func (c *candidate) checkCopies() {
+	if c.authServer == nil {
+		return
+	}
+	for _, h := range c.requestHeaders {
+		if slices.ContainsFunc(c.authServer.spec.CopyHeaders, h.isHeader) {
+			c.lacks("it both sets the header %s and copies it from its forwardAuth server", h.Name)
+		}
+	}
+}
+
+func (a *authServer) call() Value {
+	if a == nil {
+		return nil
+	}
+	made := fn("forward_auth").with("url", a.spec.Url)
+	if a.service != nil {
+		made = fn("forward_auth", a.spec.Service, a.spec.Path).with("port", int(a.spec.Port))
+	}
+	return made.withIf(len(a.spec.CopyHeaders) > 0, "copy_headers", a.spec.CopyHeaders)
+}
+
+// rate is the limit of a rateLimit middleware. The zero value limits nothing.
+type rate struct {
+	requests, burst int
+	per             time.Duration
+}
+
+// rateLimit follows New in pkg/middlewares/ratelimiter/rate_limiter.go.
+func (im *Project) rateLimit(c *candidate, d *definition, options *setting) {
+	whole := func(key string) int {
+		n, err := strconv.ParseInt(cmp.Or(im.settled(options.get(key)), "0"), 10, 32)
+		if err != nil {
+			c.lacks("the option %s of its middleware %s isn't a number", key, d.name)
+		}
+		return int(n)
+	}
+	period := cmp.Or(im.settled(options.get("period")), "0")
+	if _, err := strconv.Atoi(period); err == nil { // github.com/traefik/paerser, types/duration.go
+		period += "s"
+	}
+	per, err := time.ParseDuration(period)
+	r := rate{whole("average"), max(whole("burst"), 1), cmp.Or(per, time.Second)}
+	if r.requests <= 0 {
+		return
+	}
+	_, problem := spec.RateLimitProblem(&api.RateLimit{
+		Requests: uint32(r.requests), Burst: uint32(r.burst), Per: durationpb.New(r.per),
+	})
+	switch {
+	case err != nil || problem != "":
+		c.lacks("routes can't have the rate of its middleware %s", d.name)
+	case whole("sourcecriterion.ipstrategy.depth") != 0 || c.entry.settings.get("proxyprotocol") != nil:
+		c.lacks("its middleware %s counts the addresses that a load balancer reports, which needs "+
+			"`orch route settings --trusted-proxy`", d.name)
+	case c.rate != rate{} && c.rate != r:
+		c.lacks("it has two rate limits, whereas a route has one")
+	}
+	c.rate = r
+	c.note("the rate limit of Traefik's middleware %s applies to each route on each node separately", d.name)
+}
+
+func (r rate) call() Value {
+	if r == (rate{}) {
+		return nil
+	}
+	return fn("rate_limit", r.requests).with("per", r.per.String()).with("burst", r.burst)
+}
+
+// corsOptions are those of a headers middleware that cors reads.
+const corsOptions = `accesscontrolallowcredentials accesscontrolallowheaders accesscontrolallowmethods
+	accesscontrolalloworiginlist accesscontrolexposeheaders accesscontrolmaxage addvaryheader`
+
+// cors follows pkg/middlewares/headers/header.go. A route without cors lets no other origin in by itself, so what can't
+// be carried over is left out.
+func (im *Project) cors(c *candidate, d *definition, options *setting) {
+	isSet := false
+	for key := range options.leaves {
+		isSet = isSet || key != "addvaryheader" && isAmong(key, corsOptions)
+	}
+	if !isSet {
+		return
+	}
+	values := func(key string) []string { return commaList(im.settled(options.get("accesscontrol" + key))) }
+	o := &api.Cors{
+		Origins: values("alloworiginlist"), Methods: values("allowmethods"), Headers: values("allowheaders"),
+		Expose: values("exposeheaders"), Credentials: im.isOn(options.get("accesscontrolallowcredentials"), false),
+	}
+	_, problem := spec.CorsProblem(o)
+	switch isPattern := func(origin string) bool { return origin != "*" && strings.Contains(origin, "*") }; {
+	case c.hasCors:
+		problem = "an earlier middleware answers the preflight requests"
+	case c.login != nil || c.authServer != nil:
+		problem = "Traefik asks for a login first, whereas a route answers preflight requests without one"
+	case len(o.Origins) == 0:
+		problem = "it lists no origins"
+	case slices.ContainsFunc(o.Origins, isPattern):
+		problem = `Traefik takes the "*" in its origins literally, whereas a route doesn't`
+	}
+	if c.hasCors = true; problem != "" {
+		c.note("the CORS headers of Traefik's middleware %s are left out: %s", d.name, problem)
+		return
+	}
+	// Without these two, a route would allow all methods and headers.
+	made := fn("cors", o.Origins).with("methods", o.Methods).with("headers", o.Headers)
+	made.withIf(len(o.Expose) > 0, "expose", o.Expose).withIf(o.Credentials, "credentials", true)
+	if seconds, err := strconv.ParseUint(im.settled(options.get("accesscontrolmaxage")), 10, 31); err == nil {
+		made.with("max_age", fmt.Sprintf("%ds", seconds))
+	}
+	c.cors = made
+}

@@ -1,0 +1,180 @@
+package traefik
+
+import (
+	"cmp"
+	"errors"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// Traefik's rules and constraints are Go expressions (pkg/rules/parser.go). The matchers are in
+// pkg/muxer/http/matcher.go, and those of version 2, which take several values, in matcher_v2.go.
+
+// maxAlternatives limits how many alternatives a rule may expand to.
+const maxAlternatives = 100
+
+// alternative is one way to match a rule. It describes at least the requests that match.
+type alternative struct {
+	host    string // "": any that fits the pattern
+	pattern string // a wildcard or regular expression for the hostname
+	path    string
+	isExact bool     // the path is no prefix
+	clients []string // addresses and networks
+	other   string   // a condition that routes lack, so fewer requests match
+}
+
+var errSyntax = errors.New("its rule is invalid")
+
+// readRule reads a rule such as Host(`a.example`) && (PathPrefix(`/b`) || PathPrefix(`/c`)).
+func readRule(rule string) ([]alternative, error) {
+	e, err := parser.ParseExpr(strings.TrimSpace(rule))
+	if err != nil {
+		return nil, errSyntax
+	}
+	return alternatives(e)
+}
+
+func alternatives(e ast.Expr) (all []alternative, err error) {
+	switch e := ast.Unparen(e).(type) {
+	case *ast.UnaryExpr:
+		if e.Op == token.NOT {
+			return []alternative{{other: "a negation"}}, nil
+		}
+	case *ast.CallExpr:
+		if name, values, ok := matcher(e); ok {
+			return matcherAlternatives(name, values), nil
+		}
+	case *ast.BinaryExpr:
+		left, err := alternatives(e.X)
+		if err != nil {
+			return nil, err
+		}
+		right, err := alternatives(e.Y)
+		switch {
+		case err != nil:
+			return nil, err
+		case e.Op == token.LOR && isOnlyClients(left) && isOnlyClients(right):
+			return []alternative{{clients: slices.Concat(left[0].clients, right[0].clients)}}, nil
+		case e.Op == token.LOR && len(left)+len(right) <= maxAlternatives:
+			return append(left, right...), nil
+		case e.Op == token.LAND && len(left)*len(right) <= maxAlternatives:
+			for _, a := range left {
+				for _, b := range right {
+					all = append(all, a.and(b))
+				}
+			}
+			return all, nil
+		case e.Op == token.LOR || e.Op == token.LAND:
+			return []alternative{{other: "too many alternatives"}}, nil
+		}
+	}
+	return nil, errSyntax
+}
+
+func isOnlyClients(all []alternative) bool {
+	a := all[0]
+	return len(all) == 1 && a.clients != nil && a.host == "" && a.path == "" && a.other == ""
+}
+
+func (a alternative) and(b alternative) alternative {
+	both := alternative{
+		host: cmp.Or(a.host, b.host), pattern: cmp.Or(a.pattern, b.pattern), path: a.path, isExact: a.isExact,
+		clients: slices.Concat(a.clients, b.clients), other: cmp.Or(a.other, b.other),
+	}
+	if a.path == "" {
+		both.path, both.isExact = b.path, b.isExact
+	}
+	if a.host != "" && b.host != "" || a.path != "" && b.path != "" || a.clients != nil && b.clients != nil {
+		both.other = cmp.Or(both.other, "two conditions of the same kind")
+	}
+	return both
+}
+
+// matcher reads a call such as Host(`a`, `b`).
+func matcher(call *ast.CallExpr) (name string, values []string, ok bool) {
+	id, ok := call.Fun.(*ast.Ident)
+	if !ok || len(call.Args) == 0 {
+		return "", nil, false
+	}
+	for _, arg := range call.Args {
+		literal, ok := arg.(*ast.BasicLit)
+		if !ok || literal.Kind != token.STRING {
+			return "", nil, false
+		}
+		value, err := strconv.Unquote(literal.Value)
+		if err != nil || strings.Contains(literal.Value, `\U`) { // the escape could spell a variable's rune
+			return "", nil, false
+		}
+		values = append(values, value)
+	}
+	return id.Name, values, true
+}
+
+func matcherAlternatives(name string, values []string) (all []alternative) {
+	kind := strings.ToLower(name)
+	if kind == "clientip" {
+		return []alternative{{clients: values}}
+	}
+	for _, v := range values {
+		switch isHost := kind == "host" || kind == "hostheader"; {
+		case v == "":
+			all = append(all, alternative{host: "invalid.", other: "an empty " + name})
+		case kind == "hostregexp":
+			all = append(all, alternative{pattern: v, other: name})
+		case isHost && strings.HasPrefix(v, "*"):
+			all = append(all, alternative{pattern: "{any}" + v[1:], other: "a wildcard"})
+		case isHost:
+			all = append(all, alternative{host: v})
+		case (kind == "path" || kind == "pathprefix") && strings.Contains(v, "{"):
+			before, _, _ := strings.Cut(v, "{")
+			all = append(all, alternative{path: before, other: "a pattern in " + name})
+		case kind == "path" || kind == "pathprefix":
+			all = append(all, alternative{path: v, isExact: kind == "path"})
+		default:
+			return []alternative{{other: name}}
+		}
+	}
+	return all
+}
+
+// hostFilter returns a test that passes every hostname that HostRegexp may match. The pattern is a regular expression
+// in version 3, and a template such as {name:[a-z]+}.example.com in version 2.
+func hostFilter(pattern string) func(host string) bool {
+	re, err := regexp.Compile("(?i)" + pattern)
+	end := strings.LastIndex(pattern, "}")
+	suffix := strings.ToLower(pattern[end+1:])
+	return func(host string) bool {
+		return strings.Contains(host+pattern, "${") || strings.HasSuffix(host, suffix) ||
+			err != nil && end < 0 || err == nil && re.MatchString(host)
+	}
+}
+
+// meets evaluates the constraints of a provider for a container's labels (pkg/provider/constraints).
+func meets(e ast.Expr, labels map[string]string) (met, valid bool) {
+	switch e := ast.Unparen(e).(type) {
+	case *ast.UnaryExpr:
+		met, valid = meets(e.X, labels)
+		return !met, valid && e.Op == token.NOT
+	case *ast.BinaryExpr:
+		left, leftValid := meets(e.X, labels)
+		right, rightValid := meets(e.Y, labels)
+		if e.Op == token.LAND {
+			return left && right, leftValid && rightValid
+		}
+		return left || right, leftValid && rightValid && e.Op == token.LOR
+	case *ast.CallExpr:
+		switch name, values, _ := matcher(e); {
+		case name == "Label" && len(values) == 2:
+			return labels[values[0]] == values[1], true
+		case name == "LabelRegex" && len(values) == 2:
+			met, _ = regexp.MatchString(values[1], labels[values[0]])
+			return met, true
+		}
+	}
+	return false, false
+}
