@@ -35,6 +35,8 @@ type traits struct {
 
 	containerd bool   // it keeps images in the containerd store
 	platform   string // see platformOf
+
+	registries *registries // nil if /info is forbidden
 }
 
 // traitsOf reads the responses to /version and /info; daemon_test.go names the sources.
@@ -100,7 +102,9 @@ func (r *Runtime) traits(ctx context.Context, maxAge time.Duration) (traits, err
 	if err != nil && !cerrdefs.IsPermissionDenied(err) { // a proxy in front of the socket may forbid /info
 		return t, fmt.Errorf("cannot read Docker's settings: %w", r.plain(err))
 	}
-	t = traitsOf(v, info)
+	if t = traitsOf(v, info); err == nil {
+		t.registries = new(newRegistries(info))
+	}
 	if t.root = info.DockerRootDir; t.root != "" {
 		_, err := os.Stat(t.root)
 		t.elsewhere = errors.Is(err, fs.ErrNotExist)

@@ -3,16 +3,20 @@ package docker
 import (
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/docker/docker/api/types/container"
+	"github.com/stretchr/testify/require"
 
+	"orch/agent/image/registrytest"
 	"orch/agent/task"
 	"orch/engine/api"
 	"orch/internal/testneed"
@@ -50,7 +54,8 @@ func runtimeOf(t *testing.T, server *httptest.Server) *Runtime {
 	secrets, err := os.MkdirTemp("/dev/shm", "orch-test-")
 	testneed.That(t, "a tmpfs at /dev/shm", err)
 	t.Cleanup(func() { os.RemoveAll(secrets) })
-	r, err := New(Config{Host: "tcp://" + server.Listener.Addr().String(), SecretsDir: secrets})
+	address := server.Listener.Addr()
+	r, err := New(Config{Host: address.Network() + "://" + address.String(), SecretsDir: secrets})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -77,13 +82,47 @@ func TestKindsOfDaemons(t *testing.T) {
 		{podmanVersion, with("rootless"), traits{podman: true, rootless: true, remapped: true}, "rootless Podman"},
 	} {
 		r := fakeDaemon(t, c.version, c.info)
-		if got, err := r.traits(t.Context(), 0); got != c.want || err != nil {
+		got, err := r.traits(t.Context(), 0)
+		if (got.registries == nil) != (c.info == "") {
+			t.Errorf("%s: the registries are %v", c.info, got.registries)
+		}
+		if got.registries = nil; got != c.want || err != nil {
 			t.Errorf("%s: %+v, %v; want %+v", c.info, got, err, c.want)
 		}
 		if name, _, _ := strings.Cut(r.Facts(t.Context()).Isolated, " runs"); name != c.isolated {
 			t.Errorf("%s: isolated by %q, want %q", c.info, name, c.isolated)
 		}
 	}
+}
+
+// A busy daemon takes seconds for /info, which would leave a registry no time to respond.
+func TestResolveUsesTheKnownSettings(t *testing.T) {
+	var asked atomic.Int32
+	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch call := path.Base(r.URL.Path); {
+		case call == "version":
+			fmt.Fprint(w, dockerVersion)
+		case call == "info":
+			asked.Add(1)
+			fmt.Fprint(w, `{"RegistryConfig": {"InsecureRegistryCIDRs": ["127.0.0.0/8"]}}`)
+		case call != "_ping":
+			w.WriteHeader(http.StatusNotFound)
+		}
+	}))
+	socket, err := net.Listen("unix", t.TempDir()+"/d.sock")
+	require.NoError(t, err)
+	server.Listener.Close()
+	server.Listener = socket
+	server.Start()
+	r, remote := runtimeOf(t, server), registrytest.Start(registrytest.Config{})
+	defer remote.Close()
+	t.Setenv("DOCKER_CONFIG", t.TempDir())
+	digest := remote.Put("app", "1", nil)
+	for range 3 {
+		got := r.Resolve(t.Context(), &api.ImageQuery{Image: remote.Host + "/app:1", Pull: api.PullAlways})
+		require.Equal(t, digest, got.Digest, got.Problem)
+	}
+	require.EqualValues(t, 1, asked.Load())
 }
 
 func TestSELinuxLabelsOnlyOwnFiles(t *testing.T) {

@@ -1,6 +1,7 @@
 package docker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -36,8 +37,11 @@ func (r *Runtime) registries(ctx context.Context) (registries, error) {
 	if host := r.docker().DaemonHost(); !strings.HasPrefix(host, "unix://") {
 		return registries{}, fmt.Errorf("the daemon at %s may reach other registries than the agent", host)
 	}
-	info, err := r.docker().Info(ctx)
-	return newRegistries(info), r.plain(err)
+	is, err := r.traits(ctx, 2*traitsMaxAge) // Facts keeps them fresh
+	if err != nil || is.registries == nil {
+		return registries{}, cmp.Or(r.plain(err), errors.New("the agent may not read Docker's settings"))
+	}
+	return *is.registries, nil
 }
 
 func (rs registries) head(

@@ -42,6 +42,7 @@ func newNode(t *testing.T, auth registrytest.Auth) node {
 	}
 	n := node{t, registrytest.Start(registrytest.Config{Auth: auth}), c, open(t, "images", secrets), t.TempDir()}
 	t.Setenv("DOCKER_CONFIG", n.config)
+	n.rt.Facts(t.Context()) // as an agent does before its first query
 	t.Cleanup(func() {
 		all, _ := c.ImageList(context.Background(), image.ListOptions{})
 		for _, i := range all {

@@ -121,9 +121,24 @@ stack(param("name"), services = [service("web", image = "`+image+`", pull = para
     entrypoint = ["/prog"], command = ["wait"], update = rollout(monitor = "0s"))])`)
 	says := func(code int, want string, args ...string) {
 		t.Helper()
-		cmd := c.Command(append(args, path)...)
-		if out, _ := cmd.CombinedOutput(); cmd.ProcessState.ExitCode() != code || !strings.Contains(string(out), want) {
-			t.Errorf("%q exits with %d, want %d and %q:\n%s", args, cmd.ProcessState.ExitCode(), code, want, out)
+		for try := 1; ; try++ {
+			r.TakeUsage()
+			cmd := c.Command(append(args, path)...)
+			out, _ := cmd.CombinedOutput()
+			// A plan only waits a few seconds for a tag, and other tests may keep Docker busy for longer.
+			if args[0] == "plan" && try < 5 && strings.Contains(string(out), "cannot check whether the tag has moved") {
+				continue
+			}
+			if cmd.ProcessState.ExitCode() != code || !strings.Contains(string(out), want) {
+				t.Errorf("%q exits with %d, want %d and %q:\n%s", args, cmd.ProcessState.ExitCode(), code, want, out)
+			}
+			return
+		}
+	}
+	hasOnlyChecked := func() {
+		t.Helper()
+		if used := r.TakeUsage(); used != (registrytest.Usage{Checks: 1}) {
+			t.Errorf("a plan used %+v", used)
 		}
 	}
 	c.Start()
@@ -132,12 +147,10 @@ stack(param("name"), services = [service("web", image = "`+image+`", pull = para
 		t.Fatalf("the first release hasn't resolved the tag:\n%s", out)
 	}
 	second := r.Put("app", "1", nil)
-	r.TakeUsage()
 	says(0, "the tag has moved to "+second, "plan", "--set", "name=a")
+	hasOnlyChecked()
 	says(3, "currently runs "+image+"@"+first, "plan", "--set", "name=a", "--set", "pull=always")
-	if used := r.TakeUsage(); used != (registrytest.Usage{Checks: 2}) {
-		t.Errorf("two plans used %+v", used)
-	}
+	hasOnlyChecked()
 	says(3, "currently runs "+image+"@"+first, "plan", "--set", "name=a", "--refresh", "web")
 	says(2, `has none named "a/web"`, "plan", "--set", "name=a", "--refresh", "a/web")
 	r.SetMode(registrytest.Throttled)
