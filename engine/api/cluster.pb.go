@@ -2400,9 +2400,10 @@ type ListTasksRequest struct {
 	Stack         string                 `protobuf:"bytes,1,opt,name=stack,proto3" json:"stack,omitempty"`     // empty: all
 	Service       string                 `protobuf:"bytes,2,opt,name=service,proto3" json:"service,omitempty"` // stack/name; empty: all
 	Node          string                 `protobuf:"bytes,3,opt,name=node,proto3" json:"node,omitempty"`
-	All           bool                   `protobuf:"varint,4,opt,name=all,proto3" json:"all,omitempty"`             // include ended tasks
-	Summaries     bool                   `protobuf:"varint,5,opt,name=summaries,proto3" json:"summaries,omitempty"` // return only those; older engines ignore this
-	Consoles      bool                   `protobuf:"varint,6,opt,name=consoles,proto3" json:"consoles,omitempty"`   // include the tasks of `orch console`
+	All           bool                   `protobuf:"varint,4,opt,name=all,proto3" json:"all,omitempty"`                                      // include ended tasks
+	Summaries     bool                   `protobuf:"varint,5,opt,name=summaries,proto3" json:"summaries,omitempty"`                          // return only those; older engines ignore this
+	Consoles      bool                   `protobuf:"varint,6,opt,name=consoles,proto3" json:"consoles,omitempty"`                            // include the tasks of `orch console`
+	NoNodeNames   bool                   `protobuf:"varint,7,opt,name=no_node_names,json=noNodeNames,proto3" json:"no_node_names,omitempty"` // omit node_names, which has all nodes; older engines ignore this
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2475,6 +2476,13 @@ func (x *ListTasksRequest) GetSummaries() bool {
 func (x *ListTasksRequest) GetConsoles() bool {
 	if x != nil {
 		return x.Consoles
+	}
+	return false
+}
+
+func (x *ListTasksRequest) GetNoNodeNames() bool {
+	if x != nil {
+		return x.NoNodeNames
 	}
 	return false
 }
@@ -11954,14 +11962,15 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x13ListReleasesRequest\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\"D\n" +
 	"\x14ListReleasesResponse\x12,\n" +
-	"\breleases\x18\x01 \x03(\v2\x10.orch.v1.ReleaseR\breleases\"\xa2\x01\n" +
+	"\breleases\x18\x01 \x03(\v2\x10.orch.v1.ReleaseR\breleases\"\xc6\x01\n" +
 	"\x10ListTasksRequest\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x18\n" +
 	"\aservice\x18\x02 \x01(\tR\aservice\x12\x12\n" +
 	"\x04node\x18\x03 \x01(\tR\x04node\x12\x10\n" +
 	"\x03all\x18\x04 \x01(\bR\x03all\x12\x1c\n" +
 	"\tsummaries\x18\x05 \x01(\bR\tsummaries\x12\x1a\n" +
-	"\bconsoles\x18\x06 \x01(\bR\bconsoles\"\xef\x02\n" +
+	"\bconsoles\x18\x06 \x01(\bR\bconsoles\x12\"\n" +
+	"\rno_node_names\x18\a \x01(\bR\vnoNodeNames\"\xef\x02\n" +
 	"\x11ListTasksResponse\x12#\n" +
 	"\x05tasks\x18\x01 \x03(\v2\r.orch.v1.TaskR\x05tasks\x12H\n" +
 	"\n" +

@@ -41,6 +41,12 @@ func TestTasksThatCannotBeObserved(t *testing.T) {
 				!strings.Contains(got.Reason, c.why) {
 				t.Errorf("ps shows %v", got)
 			}
+			for omit, want := range map[bool]int{false: 1, true: 0} {
+				list, err = s.ListTasks(t.Context(), connect.NewRequest(&api.ListTasksRequest{NoNodeNames: omit}))
+				require.NoError(t, err)
+				require.Equal(t, ready, list.Msg.Tasks[0].Status.Ready)
+				require.Len(t, list.Msg.NodeNames, want)
+			}
 			e, err := s.Explain(t.Context(), connect.NewRequest(&api.ExplainRequest{Id: "app/web"}))
 			require.NoError(t, err)
 			require.Len(t, e.Msg.Slots, 1)

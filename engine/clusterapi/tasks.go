@@ -52,7 +52,7 @@ func (s *Server) ListTasks(
 			out.Images[t.Id] = image
 		}
 	}
-	if !r.Msg.Summaries {
+	if !r.Msg.Summaries && !r.Msg.NoNodeNames {
 		for _, n := range v.Nodes() {
 			out.NodeNames[n.Id] = n.Name
 		}

@@ -128,7 +128,7 @@ func gatherTasks(ctx context.Context, c Cluster, p *problem.Evidence) {
 			}
 			calls.Go(func() error {
 				id := spec.ServiceID(s.Stack, svc.Name)
-				if r, err := call(ctx, c.ListTasks, &api.ListTasksRequest{Service: id}); err == nil {
+				if r, err := call(ctx, c.ListTasks, &api.ListTasksRequest{Service: id, NoNodeNames: true}); err == nil {
 					mu.Lock()
 					defer mu.Unlock()
 					p.Tasks[id] = slices.DeleteFunc(r.Tasks, func(t *api.Task) bool { return !state.Wanted(t) })
@@ -160,7 +160,7 @@ func gatherVolumes(ctx context.Context, c Cluster, p *problem.Evidence) error {
 		if n.Availability != api.NodeDrain || !slices.ContainsFunc(p.Volumes, isTied) {
 			continue
 		}
-		tasks, err := call(ctx, c.ListTasks, &api.ListTasksRequest{Node: n.Id})
+		tasks, err := call(ctx, c.ListTasks, &api.ListTasksRequest{Node: n.Id, NoNodeNames: true})
 		if err != nil {
 			return err
 		}
