@@ -189,13 +189,18 @@ func (h *hostRun) awaitRemoval(ctx context.Context) error {
 	if err := h.start(ctx); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, h.Patience)
+	limited, cancel := context.WithTimeout(ctx, h.Patience)
 	defer cancel()
-	return poll(ctx, func() (bool, error) {
-		f, err := probe(ctx, h.shell, h.Options)
+	err := poll(limited, func() (bool, error) {
+		f, err := probe(limited, h.shell, h.Options)
 		cluster, _, _ := f.member()
 		return err == nil && cluster == "" && f.Status == nil, nil
 	})
+	if err != nil && ctx.Err() == nil {
+		return fmt.Errorf("it has not left the cluster after %s: let it reach an engine, or run "+
+			"`orch bootstrap --reset` with an inventory of this host alone; then run this again", h.Patience)
+	}
+	return err
 }
 
 // prepare creates the node's id and key.

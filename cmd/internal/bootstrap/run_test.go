@@ -251,6 +251,31 @@ func TestNoEngineIsLeft(t *testing.T) {
 	}
 }
 
+// restarting is a canned host on which orch can be restarted.
+type restarting struct{ canned }
+
+func (r restarting) Run(ctx context.Context, command string, stdin io.Reader, stdout, stderr io.Writer) (int, error) {
+	if code, err := r.canned.Run(ctx, command, stdin, stdout, stderr); strings.Contains(command, "orch-probe-begin") {
+		return code, err
+	}
+	return 0, nil
+}
+
+func TestARemovedHostThatStaysGetsAdvice(t *testing.T) {
+	o, _ := world(t, `status={"cluster_id": "c"}`)
+	o.Patience = time.Millisecond
+	r, err := newRun(o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	host, _, _ := o.Dial(t.Context(), o.Hosts[0].Destination)
+	shell := &sshexec.Shell{Transport: restarting{host.(canned)}}
+	h := &hostRun{run: r, HostState: &HostState{Host: o.Hosts[0], Facts: &Facts{}, shell: shell}}
+	if err := h.awaitRemoval(t.Context()); !strings.Contains(fmt.Sprint(err), "has not left the cluster after 1ms") {
+		t.Error(err)
+	}
+}
+
 // pair has two hosts without findings. The findings about a are tested.
 type pair struct {
 	a, b *HostState
