@@ -33,9 +33,8 @@ type traits struct {
 	// imageFolders hold its images; see findImageFolders.
 	imageFolders [2]string
 
-	containerd bool   // it keeps images in the containerd store
-	platform   string // see platformOf
-
+	containerd bool        // it keeps images in the containerd store
+	platform   string      // see platformOf
 	registries *registries // nil if /info is forbidden
 }
 

@@ -98,13 +98,15 @@ func TestKindsOfDaemons(t *testing.T) {
 // A busy daemon takes seconds for /info, which would leave a registry no time to respond.
 func TestResolveUsesTheKnownSettings(t *testing.T) {
 	var asked atomic.Int32
+	var isReloaded atomic.Bool
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch call := path.Base(r.URL.Path); {
 		case call == "version":
 			fmt.Fprint(w, dockerVersion)
 		case call == "info":
 			asked.Add(1)
-			fmt.Fprint(w, `{"RegistryConfig": {"InsecureRegistryCIDRs": ["127.0.0.0/8"]}}`)
+			insecure := map[bool]string{true: `"127.0.0.0/8"`}[isReloaded.Load()]
+			fmt.Fprintf(w, `{"RegistryConfig": {"InsecureRegistryCIDRs": [%s]}}`, insecure)
 		case call != "_ping":
 			w.WriteHeader(http.StatusNotFound)
 		}
@@ -118,11 +120,14 @@ func TestResolveUsesTheKnownSettings(t *testing.T) {
 	defer remote.Close()
 	t.Setenv("DOCKER_CONFIG", t.TempDir())
 	digest := remote.Put("app", "1", nil)
+	query := &api.ImageQuery{Image: remote.Host + "/app:1", Pull: api.PullAlways, Unmetered: true}
+	require.Contains(t, r.Resolve(t.Context(), query).Problem, "HTTP response to HTTPS client")
+	isReloaded.Store(true)
 	for range 3 {
-		got := r.Resolve(t.Context(), &api.ImageQuery{Image: remote.Host + "/app:1", Pull: api.PullAlways})
+		got := r.Resolve(t.Context(), query)
 		require.Equal(t, digest, got.Digest, got.Problem)
 	}
-	require.EqualValues(t, 1, asked.Load())
+	require.EqualValues(t, 2, asked.Load(), "only a failure makes it read them again")
 }
 
 func TestSELinuxLabelsOnlyOwnFiles(t *testing.T) {

@@ -130,6 +130,5 @@ func isDenied(err error) bool {
 	return cerrdefs.IsUnauthorized(err) || cerrdefs.IsPermissionDenied(err)
 }
 
-// pinned reports whether ref includes a digest, so that it always means the same
-// image.
+// pinned reports whether ref includes a digest, so that it always means the same image.
 func pinned(ref string) bool { return strings.Contains(ref, "@") }

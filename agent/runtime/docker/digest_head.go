@@ -30,14 +30,20 @@ func (r *Runtime) head(ctx context.Context, image reference.Named, login registr
 	if err != nil {
 		return "", err
 	}
-	return rs.head(ctx, rs.endpoints(ctx, reference.Domain(image)), image, login)
+	digest, err := rs.head(ctx, rs.endpoints(ctx, reference.Domain(image)), image, login)
+	r.unreached.Store(err != nil && !errors.As(err, new(*statusError)))
+	return digest, err
 }
 
 func (r *Runtime) registries(ctx context.Context) (registries, error) {
 	if host := r.docker().DaemonHost(); !strings.HasPrefix(host, "unix://") {
 		return registries{}, fmt.Errorf("the daemon at %s may reach other registries than the agent", host)
 	}
-	is, err := r.traits(ctx, 2*traitsMaxAge) // Facts keeps them fresh
+	maxAge := 2 * traitsMaxAge // Facts keeps them fresh
+	if r.unreached.Load() {
+		maxAge = 0 // the operator may just have corrected them
+	}
+	is, err := r.traits(ctx, maxAge)
 	if err != nil || is.registries == nil {
 		return registries{}, cmp.Or(r.plain(err), errors.New("the agent may not read Docker's settings"))
 	}

@@ -70,6 +70,7 @@ type Runtime struct {
 	work        atomic.Uint64 // counts the daemon's progress; see workCall
 	pingTook    atomic.Int64  // the duration of the last ping of Facts
 	hidden      atomic.Bool   // a container has run without a process in /proc
+	unreached   atomic.Bool   // the last HEAD request got no response from its registry
 
 	guessedFolders sync.Once // logs that findImageFolders has to guess
 	described      sync.Map  // VOLUMEs that describe has read from registries, by image
@@ -85,9 +86,8 @@ type Runtime struct {
 	traitsAt    time.Time // when the daemon reported them; zero: never
 }
 
-// New returns a Runtime without connecting to the daemon. While the daemon is
-// unavailable, Facts and the other methods report it. New fails if Host is invalid or
-// SecretsDir is not on tmpfs.
+// New returns a Runtime without connecting to the daemon. While the daemon is unavailable, Facts and the other methods
+// report it. New fails if Host is invalid or SecretsDir is not on tmpfs.
 func New(cfg Config) (*Runtime, error) {
 	files, err := taskfiles.Open(cfg.SecretsDir, cfg.Cluster)
 	if err != nil {
