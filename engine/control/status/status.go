@@ -144,7 +144,7 @@ type summary struct {
 	now     time.Time
 	rollout *api.Rollout
 	node    func(id string) *api.Node
-	lost    bool // it has tasks on nodes that are down
+	lost    bool // it has tasks on nodes that are down, or ones that replace failed tasks and aren't ready
 
 	outdated      string // which nodes are too old for its routes or aliases
 	unpublished   bool   // nodes cannot listen on one of its ports
@@ -271,8 +271,7 @@ func (s *summary) exited() string {
 	return fmt.Sprintf("%d of %d tasks exited with code 0 and won't be restarted", s.completed, s.Want)
 }
 
-// partly returns the state of a service with some ready tasks: it is degraded, unless new tasks
-// were just requested.
+// partly returns the state of a service with some ready tasks: it is degraded, unless new tasks were just requested.
 func (s *summary) partly() string {
 	if s.lost {
 		return api.ServiceDegraded
