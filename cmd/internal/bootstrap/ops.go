@@ -56,6 +56,10 @@ func (h *hostRun) do(ctx context.Context) (err error) {
 }
 
 func (h *hostRun) op(ctx context.Context, op Op) error {
+	if !h.rolls && (op.Kind == OpAdmit || op.Kind == OpRole || op.Kind == OpLabels) {
+		h.rolling.RLock()
+		defer h.rolling.RUnlock()
+	}
 	switch op.Kind {
 	case OpDocker:
 		return h.installPackages(ctx, OpDocker, dockerScript)
@@ -197,8 +201,8 @@ func (h *hostRun) awaitRemoval(ctx context.Context) error {
 		return err == nil && cluster == "" && f.Status == nil, nil
 	})
 	if err != nil && ctx.Err() == nil {
-		return fmt.Errorf("it has not left the cluster after %s: let it reach an engine, or run "+
-			"`orch bootstrap --reset` with an inventory of this host alone; then run this again", h.Patience)
+		return fmt.Errorf("it has not left the cluster after %s: let it reach an engine, and run this again; "+
+			"`orch bootstrap --reset` with this host alone deletes its data folder instead", h.Patience)
 	}
 	return err
 }
@@ -224,8 +228,7 @@ func (h *hostRun) create(ctx context.Context) error {
 	return err
 }
 
-// admit has the cluster sign the node's certificate request, and installs the
-// certificate.
+// admit has the cluster sign the node's certificate request, and installs the certificate.
 func (h *hostRun) admit(ctx context.Context) error {
 	if h.identity.ClusterID != "" && h.identity.ClusterID == h.id {
 		return nil

@@ -79,7 +79,7 @@ func plan(s *HostState, o *Options, first bool, node *api.Node) []Op {
 	}
 	cluster, _, _ := f.member()
 	if s.removed {
-		do(OpLeave, "start orch, and wait until it has ended the tasks of its removed node")
+		do(OpLeave, "have orch end the tasks of its removed node")
 		cluster = ""
 	}
 	switch {

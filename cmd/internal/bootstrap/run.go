@@ -45,8 +45,8 @@ type run struct {
 
 	joinsRehearsal bool // Options.Join is one
 
-	rolling   sync.Mutex // held while an engine restarts
-	reporting sync.Mutex // held while Report runs
+	rolling   sync.RWMutex // held while an engine restarts, and for reading while a node is changed
+	reporting sync.Mutex   // held while Report runs
 
 	mu     sync.Mutex // guards the fields below
 	client Cluster
@@ -192,20 +192,16 @@ func newRun(o *Options) (*run, error) {
 	return r, nil
 }
 
-// checkExplicitRoles returns the error that AssignRoles will return if all lines
-// have a role.
+// checkExplicitRoles returns the error that AssignRoles will return if all lines have a role.
 func checkExplicitRoles(hosts []*Host, others int) error {
-	if slices.ContainsFunc(hosts, func(h *Host) bool { return h.Role == "" }) {
-		return nil
+	if others > 0 || slices.ContainsFunc(hosts, func(h *Host) bool { return h.Role == "" }) {
+		return nil // the others may be engines already
 	}
 	engines := 0
 	for _, h := range hosts {
 		if h.Role == api.RoleEngine {
 			engines++
 		}
-	}
-	if others > 0 {
-		return nil // some may be engines already
 	}
 	return checkEngineCount(engines)
 }
@@ -282,16 +278,13 @@ func (r *run) failures() []*Host {
 	return failed
 }
 
-// firstEngine returns the host that a new cluster is created on, or nil if the
-// cluster exists.
+// firstEngine returns the host that a new cluster is created on, or nil if the cluster exists.
 func (r *run) firstEngine(good []*HostState) (*HostState, error) {
 	if r.id != "" {
 		return nil, nil
 	}
-	for _, s := range good {
-		if s.Role == api.RoleEngine {
-			return s, nil
-		}
+	if i := slices.IndexFunc(good, func(s *HostState) bool { return s.Role == api.RoleEngine }); i >= 0 {
+		return good[i], nil
 	}
 	return nil, errors.New("no host that should be an engine can be one: " +
 		"fix the errors above and run it again; nothing was changed")

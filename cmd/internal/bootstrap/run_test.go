@@ -276,6 +276,30 @@ func TestARemovedHostThatStaysGetsAdvice(t *testing.T) {
 	}
 }
 
+// admitting is a cluster that only has Admit, which returns the function's error.
+type admitting struct {
+	Cluster
+	admit func() error
+}
+
+func (a admitting) Admit(context.Context, *api.AdmitRequest) (*api.Membership, error) {
+	return nil, a.admit()
+}
+
+// A cluster with one engine doesn't respond while that restarts.
+func TestNoEngineRestartsDuringAnAdmission(t *testing.T) {
+	o, _ := world(t, "x=1")
+	r, err := newRun(o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.client = admitting{admit: func() error { return fmt.Errorf("an engine may restart: %t", r.rolling.TryLock()) }}
+	h := &hostRun{run: r, HostState: onThisMachine(o.Hosts[0]), identity: &identity{}}
+	if err := h.op(t.Context(), Op{Kind: OpAdmit}); fmt.Sprint(err) != "an engine may restart: false" {
+		t.Error(err)
+	}
+}
+
 // pair has two hosts without findings. The findings about a are tested.
 type pair struct {
 	a, b *HostState

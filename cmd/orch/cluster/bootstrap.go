@@ -232,9 +232,9 @@ func (f *bootstrapFlags) run(cmd *cobra.Command, inventory string) error {
 	}
 	do := bootstrap.Run
 	if f.reset {
-		question := fmt.Sprintf("Remove orch, its tasks and its data folder from %d hosts?", len(f.Hosts))
+		question := "Remove orch, its tasks and its data folder from " + cli.Counted(len(f.Hosts), "host") + "?"
 		if f.DeleteData {
-			question = fmt.Sprintf("Remove orch from %d hosts, and delete its volumes and images?", len(f.Hosts))
+			question = "Remove orch from " + cli.Counted(len(f.Hosts), "host") + ", and delete its volumes and images?"
 		}
 		if err := cli.Confirm(cmd, f.yes || f.DryRun, question); err != nil {
 			return err
