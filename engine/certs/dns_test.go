@@ -157,7 +157,7 @@ func TestStatusByDNS(t *testing.T) {
 		if tc.c != nil {
 			w.certificates = []*api.Certificate{tc.c}
 		}
-		if s := Status(w.view(t), wildcard, start); s.Reason != tc.want || s.State != api.CertificatePending {
+		if s := Statuses(w.view(t), start)[wildcard]; s.Reason != tc.want || s.State != api.CertificatePending {
 			t.Errorf("%s: %s: %q, want %q", name, s.State, s.Reason, tc.want)
 		}
 	}

@@ -289,7 +289,7 @@ func TestStatus(t *testing.T) {
 			tc.c.Name = host
 			w.certificates = []*api.Certificate{tc.c}
 		}
-		s := Status(w.view(t), host, start)
+		s := Statuses(w.view(t), start)[host]
 		got := s.State
 		if s.Reason != "" {
 			got += ": " + s.Reason

@@ -13,15 +13,6 @@ import (
 	"orch/engine/state"
 )
 
-// Status returns the state of a host name's certificate in an operator's words, or nil if the name needs none.
-func Status(v state.View, name string, now time.Time) *api.CertificateStatus {
-	own, covered := names(v)
-	if name = cmp.Or(covered[name], name); own[name] == "" {
-		return nil
-	}
-	return status(v, name, own[name], now)
-}
-
 // NameFor returns the name of the certificate that a host name uses: its wildcard's, or else its own.
 func NameFor(v state.View, host string) string {
 	_, covered := names(v)

@@ -87,7 +87,7 @@ func TestSuggestionIsFollowed(t *testing.T) {
 			t.Errorf("after %s: %q, want %q", after, got, want)
 		}
 	}
-	s := Status(v, host, start)
+	s := Statuses(v, start)[host]
 	if !s.RenewsEarly || s.Explanation != "https://a.test/why" || !s.RenewsAt.AsTime().Equal(start.Add(day)) {
 		t.Errorf("status %v", s)
 	}

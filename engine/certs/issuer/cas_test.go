@@ -174,7 +174,7 @@ func TestPebble(t *testing.T) {
 		t.Fatal(err)
 	}
 	leader.AskWindow(t.Context(), name)
-	if s := certs.Status(m.View(), name, now); !s.RenewsEarly || s.Explanation != "https://example.com/incident" {
+	if s := certs.Statuses(m.View(), now)[name]; !s.RenewsEarly || s.Explanation != "https://example.com/incident" {
 		t.Errorf("after the CA's announcement: %v", s)
 	}
 	failed := until("no failure", func(c *api.Certificate) bool { return len(c.Failures) > 0 })

@@ -458,12 +458,12 @@ func TestCAKeepsTrying(t *testing.T) {
 		a.unreachable = api.ChallengeHTTP
 		go m.Lead(t.Context(), leader(m, a, key).Run)
 		time.Sleep(9 * time.Minute)
-		if s := certs.Status(m.View(), "a.test", time.Now()); s.State != api.CertificatePending ||
+		if s := certs.Statuses(m.View(), time.Now())["a.test"]; s.State != api.CertificatePending ||
 			!strings.HasSuffix(s.Reason, "keeps trying to validate the name: connection refused") {
 			t.Errorf("after 9 minutes: %v", s)
 		}
 		time.Sleep(2 * time.Minute)
-		if s := certs.Status(m.View(), "a.test", time.Now()); s.State != api.CertificateFailing ||
+		if s := certs.Statuses(m.View(), time.Now())["a.test"]; s.State != api.CertificateFailing ||
 			!strings.HasSuffix(s.Reason, "within 10 minutes: connection refused") {
 			t.Errorf("after 11 minutes: %v", s)
 		}
