@@ -146,7 +146,7 @@ func isReady(t *api.Task) bool { return state.Ready(t) && !t.Drained && !state.I
 // explain sets the reason why the service hasn't converged, if a live task is the first to have one.
 func (s *summary) explain(t *api.Task) {
 	node := s.down(t.NodeId)
-	s.lost = s.lost || node != nil || t.Status.GetUnobservedSince() != nil || t.Failures > 0 && !state.Ready(t)
+	s.faulty = s.faulty || node != nil || t.Status.GetUnobservedSince() != nil || t.Failures > 0 && !state.Ready(t)
 	switch {
 	case s.blocked != "":
 	case t.Unreachable && t.Wait != nil && spec.AtMostOne(s.svc.Spec):

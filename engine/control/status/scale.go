@@ -22,7 +22,7 @@ func (s *summary) isRising() bool {
 		return state.Wanted(t) && !state.Ready(t) && (t.Failures > 0 || t.Status.GetHostFaultSince() != nil ||
 			phrase.IsNoNodeFits(t.Wait.GetReasonPhrase()))
 	}
-	return s.Autoscale != nil && s.Ready < s.Want && !s.lost &&
+	return s.Autoscale != nil && s.Ready < s.Want && !s.faulty &&
 		slices.ContainsFunc(s.svc.Scale.GetChanges(), isRecentRise) &&
 		!slices.ContainsFunc(s.view.TasksOf(s.svc.Id), isInTrouble)
 }

@@ -144,7 +144,7 @@ type summary struct {
 	now     time.Time
 	rollout *api.Rollout
 	node    func(id string) *api.Node
-	lost    bool // it has tasks on nodes that are down, or ones that replace failed tasks and aren't ready
+	faulty  bool // it lacks a task because of a fault: a node or runtime is down, or the task before has failed
 
 	outdated      string // which nodes are too old for its routes or aliases
 	unpublished   bool   // nodes cannot listen on one of its ports
@@ -273,7 +273,7 @@ func (s *summary) exited() string {
 
 // partly returns the state of a service with some ready tasks: it is degraded, unless new tasks were just requested.
 func (s *summary) partly() string {
-	if s.lost {
+	if s.faulty {
 		return api.ServiceDegraded
 	}
 	switch state.Step(s.view.Underway(s.svc.Stack), s.svc.Name).GetAction() {
