@@ -1,6 +1,7 @@
 package local
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -135,10 +136,11 @@ func StopDaemon(ctx context.Context, pid int) error {
 // WaitDaemonExit waits until the daemon of a data folder has exited, after it has stopped its tasks. It removes the
 // socket: `orch down` has nothing left to stop.
 func WaitDaemonExit(ctx context.Context, dir string) error {
-	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+	limited, cancel := context.WithTimeout(ctx, stopTimeout)
 	defer cancel()
-	if cli.WaitUntil(ctx, 20*time.Millisecond, func() bool { return !clients.DaemonRunning(dir) }) != nil {
-		return errors.New("the cluster's process does not exit")
+	if cli.WaitUntil(limited, 20*time.Millisecond, func() bool { return !clients.DaemonRunning(dir) }) != nil {
+		return cmp.Or(ctx.Err(), fmt.Errorf("the cluster's process has not exited after %s: its log is %s",
+			stopTimeout, clients.DaemonLog(dir)))
 	}
 	return socket.Remove(dir)
 }

@@ -25,7 +25,7 @@ import (
 )
 
 const (
-	// stopTimeout is how long a cluster that ends with its command may take to stop all tasks.
+	// stopTimeout is how long a command waits for this machine's cluster to stop. It must exceed cleanUpTimeout.
 	stopTimeout = 2 * time.Minute
 	// cleanUpTimeout is how long an engine that was asked to exit waits until stopped tasks are cleaned up.
 	cleanUpTimeout = 30 * time.Second
