@@ -190,7 +190,11 @@ func (p *planner) place(followed state.Followed) {
 	for i, pl := range p.plans {
 		for _, m := range pl.plan.Moves {
 			r := p.request(pl, m.Task)
-			if why := p.awaitsData(r); why != nil {
+			why := p.awaitsData(r)
+			if why == nil && !m.StopFirst {
+				why = p.crowded(m.Task) // without an address, Apply would create the successor without a node
+			}
+			if why != nil {
 				p.move(pl, m, schedule.Decision{Reason: why})
 				continue
 			}

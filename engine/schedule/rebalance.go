@@ -11,6 +11,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/spec"
 	"orch/engine/state"
+	"orch/engine/state/phrase"
 )
 
 // Rebalance returns which tasks of a stack ("": of all) to move to balance the nodes, by the scores
@@ -79,6 +80,9 @@ func (r *rebalancer) movable(svc *api.Service) (m *movable, why string) {
 	}
 	if !v.Settled(svc) {
 		return nil, "its newest rollout is in progress, paused or has failed"
+	}
+	if full := v.Crowded(svc.Id, svc.Version); full != nil && svc.Spec.Update.GetOrder() != api.OrderStopFirst {
+		return nil, phrase.Text(full)
 	}
 	m = &movable{on: map[*candidate][]*api.Task{}}
 	slots, some := map[string]bool{}, (*api.Task)(nil)

@@ -112,7 +112,7 @@ func (s *service) wish(slots []*api.Slot) {
 			if state.Live(t) {
 				from = t
 			} else if from != nil {
-				tried = tried || (byItself(t) || t.NodeId == "") && t.Attempt > from.MoveAttempt
+				tried = tried || byItself(t) && t.Attempt > from.MoveAttempt
 			}
 		}
 		if from == nil || !state.ShouldMove(from) || tried || seen[from.NodeId] {

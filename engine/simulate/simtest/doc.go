@@ -153,7 +153,7 @@
 //	    no_room_for_both network_without_addresses TestComesToRest
 //	rebalancing, on demand:
 //	    rebalance_after_a_node_returned rebalance_stop_first rebalance_that_fails
-//	    rebalance_overtaken TestRebalance TestRebalanceCarriedOut
+//	    rebalance_overtaken rebalance_without_addresses TestRebalance TestRebalanceCarriedOut
 //	jobs: completions, concurrency, retries, timeout, a new run on update, schedules:
 //	    jobs job_retries job_timeout job_timeout_includes_waits job_new_version_under_way job_schedule
 //	    job_on_a_drained_node dependencies_on_a_job

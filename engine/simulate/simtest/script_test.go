@@ -3,6 +3,7 @@ package simtest_test
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"os"
 	"regexp"
 	"slices"
@@ -17,6 +18,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/control/rollout"
 	"orch/engine/control/status"
+	"orch/engine/schedule"
 	"orch/engine/simulate"
 	"orch/engine/simulate/simtest"
 	"orch/engine/spec"
@@ -181,6 +183,10 @@ func (s *session) run(t *testing.T, d *datadriven.TestData) error {
 			return err
 		}
 	case "rebalance":
+		_, skipped := schedule.Rebalance(s.State.View(), "", s.Now)
+		for _, id := range slices.Sorted(maps.Keys(skipped)) {
+			fmt.Fprintf(&s.out, "> skipped %s: %s\n", id, skipped[id])
+		}
 		moves, err := s.Rebalance()
 		if err != nil {
 			return err
