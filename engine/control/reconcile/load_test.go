@@ -68,3 +68,35 @@ func TestOddNodeNames(t *testing.T) {
 	require.Len(t, w.State.View().Tasks(), 4)
 	require.Len(t, w.State.View().TasksIn("s/web.a"), 1)
 }
+
+// A quiet task serves before the nodes have applied its epoch, so it doesn't keep a task of the former mode running.
+func TestQuietSlotInANewMode(t *testing.T) {
+	w := simtest.New()
+	apply := func(mode string, replicas int32, constraints ...string) {
+		_, err := w.Apply(&api.StackSpec{
+			Name: "app", Volumes: []*api.VolumeSpec{{Name: "data"}},
+			Services: []*api.ServiceSpec{{
+				Name: "db", Mode: mode, Replicas: replicas, Placement: &api.Placement{Constraints: constraints},
+				Ports:  []*api.PortSpec{{Target: 80}},
+				Update: &api.RolloutPolicy{Order: api.OrderStopFirst, MinAvailable: "2"},
+				Task: &api.TaskSpec{
+					Runtime: api.RuntimeDocker, Image: "v1",
+					Mounts: []*api.Mount{{Type: api.MountVolume, Source: "data", Target: "/data"}},
+				},
+			}},
+		}, "run")
+		require.NoError(t, err)
+		require.NoError(t, w.Advance(time.Minute))
+	}
+	require.NoError(t, w.NodeUp(&api.Node{Id: "a"}))
+	require.NoError(t, w.NodeUp(&api.Node{Id: "b"}))
+	apply(api.ModeGlobal, 0, "node.hostname == a")
+	w.Committed = func(v state.View, _ []state.Delta) error {
+		svc, lagging := v.Service("app/db"), state.Followed{}
+		require.Equal(t, reconcile.AllSlots(v, svc, lagging, w.Now).Changes.String(),
+			reconcile.Service(v, svc, lagging, w.Now, nil).Changes.String())
+		return nil
+	}
+	apply(api.ModeReplicated, 2)
+	require.False(t, state.Live(w.State.View().Task("app/db.a#1")), w.Show())
+}

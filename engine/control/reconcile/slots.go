@@ -172,7 +172,7 @@ func (s *service) vacate(slot *api.Slot) {
 // holdsUpNewMode reports whether a task of a service's new mode waits for t, and all others that don't serve wait for
 // their predecessors too. Keeping t for min_available would then keep the service from ever reaching it.
 func (s *service) holdsUpNewMode(t *api.Task) (is bool) {
-	if s.quiet.out > 0 || !s.view.HasFormerMode(t) {
+	if s.quiet.starting > 0 || !s.view.HasFormerMode(t) {
 		return false
 	}
 	for _, o := range s.Tasks {
