@@ -202,9 +202,7 @@ func (p *planner) place(followed state.Followed) {
 			if m.Wish {
 				r.Leave = m.From.NodeId
 			}
-			requests = append(requests, r)
-			owner = append(owner, i)
-			moves = append(moves, m)
+			requests, owner, moves = append(requests, r), append(owner, i), append(moves, m)
 		}
 	}
 	if len(requests) > 0 {

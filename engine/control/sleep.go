@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"orch/engine/api"
+	"orch/engine/control/reconcile"
 	"orch/engine/schedule"
 	"orch/engine/state"
 )
@@ -20,7 +21,7 @@ func (p *planner) keepPlace(r *schedule.Request) {
 	node := cmp.Or(r.Pin, sleep.NodeId)
 	hasPlace := func(t *api.Task) bool { return state.Wanted(t) || t.NodeId != node }
 	switch {
-	case slices.ContainsFunc(p.view.PlacedSince(id, sleep), hasPlace):
+	case slices.ContainsFunc(p.view.PlacedSince(id, sleep), hasPlace), reconcile.SkipsBackoff(p.view, r.Task, p.now):
 	case r.IsTied():
 		r.Tolerant = true
 	default:

@@ -11,6 +11,7 @@ import (
 	"orch/engine/state"
 	"orch/engine/state/phrase"
 	"orch/engine/volume/place"
+	"orch/internal/span"
 )
 
 // Plan is the changes that one service needs now.
@@ -40,11 +41,7 @@ type Plan struct {
 	Overdue []string
 }
 
-func (p *Plan) wakeAt(t time.Time) {
-	if p.Wake.IsZero() || t.Before(p.Wake) {
-		p.Wake = t
-	}
-}
+func (p *Plan) wakeAt(t time.Time) { p.Wake = span.Earlier(p.Wake, t) }
 
 func (p *Plan) stop(t *api.Task, why *api.Phrase) {
 	if t.Desired != api.TaskDesired_TASK_DESIRED_STOP {
@@ -138,7 +135,7 @@ func (s *service) stopAll(why *api.Phrase) bool {
 	}
 	for _, other := range s.view.Needing(s.svc.Id) {
 		if (other.Removed || s.view.Stack(s.svc.Stack).GetStopped()) && dependsOn(other, s.svc.Name) &&
-			other.Stack == s.svc.Stack && hasLive(s.view, other.Id) {
+			other.Stack == s.svc.Stack && slices.ContainsFunc(s.view.TasksOf(other.Id), state.Live) {
 			return false
 		}
 	}
@@ -158,10 +155,6 @@ func (s *service) stopAll(why *api.Phrase) bool {
 
 func dependsOn(svc *api.Service, name string) bool {
 	return slices.ContainsFunc(svc.Spec.DependsOn, func(d *api.Dependency) bool { return d.Service == name })
-}
-
-func hasLive(v state.View, service string) bool {
-	return slices.ContainsFunc(v.TasksOf(service), state.Live)
 }
 
 // mayComeBack reports whether a removed service is restored if the release that removes it fails.

@@ -50,6 +50,13 @@ func (s *service) mayRetry(prev, next *api.Task) bool {
 	return true
 }
 
+// SkipsBackoff reports whether t is older than its predecessor's early failure, and so escapes the restart policy.
+func SkipsBackoff(v state.View, t *api.Task, now time.Time) bool {
+	prev := v.Task(state.TaskID(t.SlotId, t.Attempt-1))
+	return prev != nil && prev.Version == t.Version && prev.RolloutId == t.RolloutId && t.NotBefore == nil &&
+		byItself(prev) && !prev.Retried && !healthyLong(prev, now)
+}
+
 // healthyLong reports whether t was ready for healthyFor before it ended.
 func healthyLong(t *api.Task, now time.Time) bool {
 	since, end := t.Status.GetReadySince(), now

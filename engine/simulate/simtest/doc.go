@@ -127,7 +127,7 @@
 //	    sleep_and_wake sleep_dependencies sleep_release sleep_release_with_data sleep_backups sleep_volume
 //	    sleep_keeps_its_slot
 //	it keeps its node like a running one, and what would keep it from waking is known:
-//	    sleep_drain sleep_obstacles
+//	    sleep_drain sleep_drain_crash sleep_obstacles
 //	restart conditions, delays, attempts, window; a new version starts from zero:
 //	    restart_conditions restart_backoff restart_max_attempts restart_max_delay restart_window
 //	a service that has exited with code 0 for good:

@@ -72,7 +72,9 @@ func TestCountsAreCarriedOut(t *testing.T) {
 		for range rapid.IntRange(1, 25).Draw(t, "events") {
 			require.NoError(t, simtest.RandomEvent(t, w))
 			require.NoError(t, simtest.RandomScale(t, w))
-			require.NoError(t, w.Advance(time.Duration(rapid.IntRange(0, 20).Draw(t, "seconds"))*time.Second))
+			if err := w.Advance(time.Duration(rapid.IntRange(0, 20).Draw(t, "seconds")) * time.Second); err != nil {
+				t.Fatalf("%v: %v\n%s", err, w.Plan().Changes, w.Show())
+			}
 			require.NoError(t, Honest(w))
 			v := w.State.View()
 			for _, svc := range v.AutoscaledServices() {
