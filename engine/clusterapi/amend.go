@@ -24,10 +24,7 @@ func (s *Server) RollbackStack(
 		d, err = s.drafts().Rollback(ctx, r.Msg.Stack, r.Msg.Release)
 	}
 	if err == nil {
-		err = d.SetPace(s.Store.View(), r.Msg.Pace)
-	}
-	if err == nil {
-		err = s.checkImages(ctx, d)
+		err = s.prepareRollback(ctx, d, r.Msg.Pace)
 	}
 	if err != nil {
 		return nil, s.draftError(err)
@@ -46,10 +43,7 @@ func (s *Server) RollbackService(
 ) (*connect.Response[api.ApplyResponse], error) {
 	d, err := s.drafts().RollbackService(ctx, r.Msg.Service)
 	if err == nil {
-		err = d.SetPace(s.Store.View(), r.Msg.Pace)
-	}
-	if err == nil {
-		err = s.checkImages(ctx, d)
+		err = s.prepareRollback(ctx, d, r.Msg.Pace)
 	}
 	if err != nil {
 		return nil, s.draftError(err)
@@ -79,8 +73,11 @@ func (s *Server) previewOrCommit(
 	return out, err
 }
 
-// checkImages returns an error if a draft starts tasks whose stored images no engine or node has.
-func (s *Server) checkImages(ctx context.Context, d *draft.Draft) error {
+// prepareRollback sets a draft's pace, and fails if it starts tasks whose stored images no engine or node has.
+func (s *Server) prepareRollback(ctx context.Context, d *draft.Draft, pace string) error {
+	if err := d.SetPace(s.Store.View(), pace); err != nil {
+		return err
+	}
 	if images := d.NeededImages(s.Store.View()); len(images) > 0 {
 		return s.Images.Available(ctx, images)
 	}
