@@ -217,7 +217,7 @@ Tasks with local volumes don't move. orch never rebalances by itself.`,
 			return cli.PrintMessages(cmd, r.Moves)
 		case len(r.Moves) > 0:
 		case len(r.Skipped) > 0:
-			return cli.Report(cmd, nil, "Nothing to move now: try again once the skipped services are running.")
+			return cli.Report(cmd, nil, "Nothing to move now: try again once the reasons for skipping are gone.")
 		default:
 			return cli.Report(cmd, nil, "Nothing to move: the tasks are spread as well as they can be.")
 		}
