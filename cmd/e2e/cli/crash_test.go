@@ -185,7 +185,24 @@ stack("crash", services = [a])`)
 	}
 }
 
-// The same with containers: a killed engine touches none, and the next engine finishes an interrupted update.
+// An engine gives up its cleanup if Docker is slow, and `orch agent` doesn't wait for it at all.
+func TestDownFinishesTheCleanup(t *testing.T) {
+	c := e2e.NewLocal(t)
+	c.Start()
+	c.Kill()
+	agent := c.Command("agent")
+	e2e.Must(t, agent.Start())
+	c.Eventually("the cluster answers", func() bool { return c.Command("cluster", "info").Run() == nil })
+	if out := c.Orch("down"); !strings.Contains(out, "Stopping all tasks") {
+		t.Errorf("it didn't start the cluster again to clean up:\n%s", out)
+	}
+	e2e.Must(t, agent.Wait())
+	if out := c.Orch("down"); !strings.Contains(out, "Nothing to stop") {
+		t.Errorf("something is left:\n%s", out)
+	}
+}
+
+// Like TestEngineKilled, with containers: a killed engine touches none, and the next one finishes an update.
 func TestEngineKilledOnDocker(t *testing.T) {
 	c := e2e.NewLocal(t)
 	ref := suiteImage(c)

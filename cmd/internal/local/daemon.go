@@ -16,7 +16,6 @@ import (
 
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
-	"orch/cmd/internal/socket"
 	"orch/cmd/internal/systemd"
 	"orch/engine/api"
 	"orch/engine/membership/datadir"
@@ -133,8 +132,7 @@ func StopDaemon(ctx context.Context, pid int) error {
 	return WaitDaemonExit(ctx, dir)
 }
 
-// WaitDaemonExit waits until the daemon of a data folder has exited, after it has stopped its tasks. It removes the
-// socket: `orch down` has nothing left to stop.
+// WaitDaemonExit waits until the daemon of a data folder has exited.
 func WaitDaemonExit(ctx context.Context, dir string) error {
 	limited, cancel := context.WithTimeout(ctx, stopTimeout)
 	defer cancel()
@@ -142,5 +140,5 @@ func WaitDaemonExit(ctx context.Context, dir string) error {
 		return cmp.Or(ctx.Err(), fmt.Errorf("the cluster's process has not exited after %s: its log is %s",
 			stopTimeout, clients.DaemonLog(dir)))
 	}
-	return socket.Remove(dir)
+	return nil
 }

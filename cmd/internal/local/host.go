@@ -179,7 +179,7 @@ func (h *Host) StopAll(cmd *cobra.Command) error {
 	}
 	err := h.waitBare(ctx)
 	if ctx.Err() != nil {
-		return fmt.Errorf("tasks still run after %s; `orch down` tries again", stopTimeout)
+		return fmt.Errorf("some tasks aren't stopped and cleaned up after %s; `orch down` tries again", stopTimeout)
 	}
 	return err
 }

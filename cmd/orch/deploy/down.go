@@ -64,7 +64,13 @@ To stop one stack, as ` + "`docker compose down`" + ` does, use ` + "`orch stack
 			if err := clients.StopStacks(ctx, client); err != nil {
 				return err
 			}
-			return cli.Report(cmd, local.StopDaemon(ctx, int(host.Pid)), stoppedText)
+			if err := local.StopDaemon(ctx, int(host.Pid)); err != nil {
+				return err
+			}
+			if _, _, err := clients.ConnectLocal(ctx); errors.Is(err, clients.ErrDaemonDied) {
+				return downKilled(cmd) // it has exited before its tasks were cleaned up
+			}
+			return cli.Report(cmd, nil, stoppedText)
 		},
 	}
 	cli.YesFlag(cmd, &yes)
