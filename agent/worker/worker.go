@@ -309,11 +309,11 @@ func (w *Worker) All() []*api.TaskStatus {
 	return w.Statuses()
 }
 
-// Bare reports whether this node has no tasks, keeps nothing for later ones, and no cleanup is in progress.
+// Bare reports whether this node has no tasks, keeps nothing for later ones, and has finished a sweep and all cleanup.
 func (w *Worker) Bare() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return len(w.actors) == 0 && len(w.kept) == 0 && w.pruning == 0
+	return len(w.actors) == 0 && len(w.kept) == 0 && len(w.listed) > 0 && w.pruning == 0
 }
 
 // Facts returns the facts of all runtimes. The tasks of one that is unusable are reported without it, until a later

@@ -491,6 +491,17 @@ func TestVanished(t *testing.T) {
 	})
 }
 
+// A new agent doesn't know what an earlier one has left until it has swept.
+func TestBareOnlyAfterASweep(t *testing.T) {
+	bubble(t, func(r *rig) {
+		before := r.w.Bare()
+		r.assign(true)
+		if after := r.w.Bare(); before || !after {
+			t.Errorf("bare before the first assignments: %v, after them: %v", before, after)
+		}
+	})
+}
+
 // A service that sleeps finds its network again, until its stack is stopped or removed.
 func TestKeep(t *testing.T) {
 	bubble(t, func(r *rig) {

@@ -185,7 +185,7 @@ stack("crash", services = [a])`)
 	}
 }
 
-// An engine gives up its cleanup if Docker is slow, and `orch agent` doesn't wait for it at all.
+// `orch agent` exits without waiting for its cleanup, as does an engine that gets a second signal.
 func TestDownFinishesTheCleanup(t *testing.T) {
 	c := e2e.NewLocal(t)
 	c.Start()

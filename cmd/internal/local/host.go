@@ -25,10 +25,10 @@ import (
 )
 
 const (
-	// stopTimeout is how long a command waits for this machine's cluster to stop. It must exceed cleanUpTimeout.
+	// stopTimeout is how long a command waits for this machine's cluster to stop. The engine's cleanup outlasts it.
 	stopTimeout = 2 * time.Minute
 	// cleanUpTimeout is how long an engine that was asked to exit waits until stopped tasks are cleaned up.
-	cleanUpTimeout = 30 * time.Second
+	cleanUpTimeout = 10 * time.Minute
 )
 
 // Host is this machine's engine and agent, run by this process.
