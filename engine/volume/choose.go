@@ -194,8 +194,8 @@ func (e *edit) choose(old *api.Volume, by string) error {
 	row := e.row(old)
 	row.Trash, row.Outdated, row.Restored, row.ChosenAt = nil, false, false, timestamppb.New(e.now)
 	if row.Unowned {
-		if row.Exists { // the mark is of the data that this copy has replaced
-			row.Mark = ""
+		if row.Exists && !row.Empty && row.Mark != "" { // the mark is of the data that this copy has replaced
+			row.Mark = unknownMark
 		}
 		row.Unowned, row.Adopted, row.Exists, row.Empty = false, true, true, false
 	}
@@ -204,8 +204,7 @@ func (e *edit) choose(old *api.Volume, by string) error {
 			e.replace(rival, old, by)
 		}
 	}
-	slices.Sort(row.Slots)
-	row.Slots = slices.Compact(row.Slots)
+	row.Slots = slices.Compact(slices.Sorted(slices.Values(row.Slots)))
 	return nil
 }
 

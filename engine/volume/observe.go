@@ -133,9 +133,11 @@ func see(row *api.Volume, h *api.HostVolume) {
 		if row.Unowned = true; slices.Contains(row.Formerly, h.Place) {
 			row.Former = h.Place
 		}
-		if !row.Exists { // so that an empty replacement isn't taken for the data that an operator adopts
+		if !row.Exists || row.Empty { // so that an empty replacement isn't taken for the data that an operator adopts
 			if row.Mark = ""; !h.Empty && !row.PerNode {
 				row.Mark = h.Mark
+			} else if !h.Empty {
+				row.Mark = unknownMark
 			}
 		}
 	default:

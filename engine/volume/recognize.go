@@ -43,8 +43,7 @@ func (e *edit) former(n *api.Node, h *api.HostVolume, away []*api.Volume) *api.V
 		}
 		// The host may have been back before, and its copy got a second row while the first was busy.
 		used := filter(found, func(c *api.Volume) bool { return len(c.Slots) > 0 && !c.InTrash() })
-		if len(used) == 1 &&
-			used[0].Mark != "" && used[0].Mark == h.Mark {
+		if len(used) == 1 && used[0].Mark != "" && used[0].Mark == h.Mark {
 			found = used
 		}
 		c := found[0]
