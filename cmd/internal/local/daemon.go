@@ -137,8 +137,8 @@ func WaitDaemonExit(ctx context.Context, dir string) error {
 	limited, cancel := context.WithTimeout(ctx, stopTimeout)
 	defer cancel()
 	if cli.WaitUntil(limited, 20*time.Millisecond, func() bool { return !clients.DaemonRunning(dir) }) != nil {
-		return cmp.Or(ctx.Err(), fmt.Errorf("the cluster's process has not exited after %s; it may be waiting for "+
-			"Docker to remove its tasks, and its log is %s", stopTimeout, clients.DaemonLog(dir)))
+		return cmp.Or(ctx.Err(), fmt.Errorf("the cluster's process has not exited after %s. If it is waiting for "+
+			"Docker, it exits by itself once its tasks are removed; its log is %s", stopTimeout, clients.DaemonLog(dir)))
 	}
 	return nil
 }
