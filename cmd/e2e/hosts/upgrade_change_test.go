@@ -57,7 +57,7 @@ for v in 1 2 3; do echo $v >version && docker build -qt site:$v .; done`
 // TestFirstChangeAfterAnUpgrade has a release deploy the same stacks to two clusters, and upgrades one of them. Then it
 // makes one ordinary change to each stack on both, without a terminal, and compares the outcomes.
 func TestFirstChangeAfterAnUpgrade(t *testing.T) {
-	for _, release := range []string{"2a761d3", "3b560f2", "2db39b1"} {
+	for _, release := range []string{"2a761d3", "3b560f2", "d869555"} {
 		t.Run(release, func(t *testing.T) {
 			program := buildRelease(t, release)
 			w := newHosts(t, testhosts.Options{Docker: true})
