@@ -138,7 +138,7 @@ func WaitDaemonExit(ctx context.Context, dir string) error {
 	defer cancel()
 	if cli.WaitUntil(limited, 20*time.Millisecond, func() bool { return !clients.DaemonRunning(dir) }) != nil {
 		return cmp.Or(ctx.Err(), fmt.Errorf("the cluster's process has not exited after %s. If it is waiting for "+
-			"Docker, it exits by itself once its tasks are removed; its log is %s", stopTimeout, clients.DaemonLog(dir)))
+			"Docker, it exits once its tasks are removed; its log is %s", stopTimeout, clients.DaemonLog(dir)))
 	}
 	return nil
 }
