@@ -170,12 +170,16 @@ func (f *fixture) outlivesItsAgent() {
 	t := f.start(f.open(), f.assignment("wait"))
 	ctx, cancel := context.WithCancel(f.Context())
 	defer cancel()
-	w := worker.New(worker.Config{Runtimes: []worker.Runtime{f.runtime}, Logger: slog.Default()})
+	running, noteRunning := context.WithCancel(ctx)
+	defer noteRunning()
+	w := worker.New(worker.Config{
+		Runtimes: []worker.Runtime{f.runtime}, Logger: slog.Default(),
+		Local: func(map[string]worker.LocalTask) { noteRunning() },
+	})
+	w.Assign(&api.Assignments{})
 	go w.Run(ctx)
-	require.Eventually(f, func() bool { // until the worker runs, and so sweeps
-		w.Assign(&api.Assignments{Full: true})
-		return !w.Bare()
-	}, time.Minute, time.Millisecond)
+	<-running.Done() // only a worker that runs sweeps
+	w.Assign(&api.Assignments{Full: true})
 	require.Eventually(f, w.Bare, time.Minute, time.Millisecond)
 	require.NoError(f, t.checkRunning(ctx), "the worker leaves it alone")
 
