@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
-	"google.golang.org/protobuf/proto"
 
 	"orch/engine/api"
 	"orch/internal/wake"
@@ -154,5 +153,5 @@ func gpus() *uint32 {
 			return nil
 		}
 	}
-	return proto.Uint32(uint32(len(all)))
+	return new(uint32(len(all)))
 }

@@ -85,13 +85,7 @@ func (h *host) boot() {
 		NodeID: "n1", Runtimes: []volume.Runtime{h.runtime}, Logger: log,
 		BeforePurge: func(ctx context.Context, _ uint64) bool { return n.Await(ctx) },
 	})
-	running, noteRunning := context.WithCancel(context.Background())
-	defer noteRunning()
-	w := worker.New(worker.Config{
-		Runtimes: []worker.Runtime{h.runtime}, Volumes: keeper, Logger: log,
-		Local: func(map[string]worker.LocalTask) { noteRunning() },
-	})
-	w.Assign(&api.Assignments{})
+	w := worker.New(worker.Config{Runtimes: []worker.Runtime{h.runtime}, Volumes: keeper, Logger: log})
 	n = New(Config{NodeID: "n1", Dir: filepath.Join(h.dir, "backup"), Keeper: keeper, Worker: w, Logger: log})
 	n.cfg.Scratch = scratch.New(scratch.Config{
 		Dir: filepath.Join(h.dir, "scratch"), Runtimes: []scratch.Runtime{h.runtime}, Logger: log,
@@ -106,7 +100,6 @@ func (h *host) boot() {
 	work.Go(func() { n.Run(ctx) })
 	h.node, h.stop = n, func() { cancel(); work.Wait() }
 	h.change(func(*api.Volume) {})
-	<-running.Done() // only a worker that runs sweeps, and it isn't bare before that
 	w.Assign(&api.Assignments{Full: true, Tasks: h.tasks})
 }
 

@@ -348,7 +348,7 @@ func (w *Worker) urls(t *task.Task) func(api.Url) string {
 		}
 		if t.Spec.Runtime == api.RuntimeProcess {
 			host = "127.0.0.1"
-			if address, ok := w.serviceAddress(id, uint32(u.Port)); ok {
+			if address, ok := w.ServiceAddress(id, uint32(u.Port)); ok {
 				host, port, _ = net.SplitHostPort(address)
 			}
 		}

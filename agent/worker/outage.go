@@ -38,7 +38,7 @@ func (w *Worker) setOutages(facts []*api.RuntimeFacts) {
 		for _, a := range w.actors {
 			a.doubt.Set()
 		}
-		if f.Error == "" && len(w.listed) > 0 {
+		if f.Error == "" {
 			w.sweep(nil) // the last one couldn't list or remove anything
 		}
 	}

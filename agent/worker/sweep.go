@@ -15,7 +15,7 @@ import (
 // sweep removes the cluster's tasks on this node that the engine has not assigned; w.mu is held.
 func (w *Worker) sweep(listed map[string]bool) {
 	ctx := w.ctx
-	if ctx == nil {
+	if ctx == nil || !w.told {
 		return
 	}
 	w.pruning++

@@ -54,8 +54,7 @@ type Config struct {
 	// Local, if set, is called with the state of this node's tasks, by id: at the
 	// start and after each change.
 	Local func(map[string]LocalTask)
-	// ServiceAddress, if set, returns the address at which processes of this node
-	// reach a port of a service.
+	// ServiceAddress returns the address at which processes of this node reach a port of a service.
 	ServiceAddress func(service string, port uint32) (address string, ok bool)
 	// FreePorts, if set, is called before a task starts that listens on ports of the host.
 	FreePorts func(context.Context, []*api.HostPort)
@@ -87,17 +86,11 @@ type Worker struct {
 	next    map[string]*api.Assignment // waiting until an earlier task with the same id is removed
 	changed map[string]bool            // task ids with an unreported status
 	kept    map[string]bool            // stacks; see Keep
+	told    bool                       // it has had all its assignments once, so it can tell strays
 	pruning int                        // number of sweeps and prunes in progress
 	listed  map[string]chan struct{}   // by runtime; closed once the newest sweep has listed its tasks
 	found   map[string][]task.Observed // by runtime; from the last sweep that could list its tasks
 	strays  map[string]Runtime         // running tasks that aren't assigned, by id, until a sweep has stopped them
-}
-
-func (w *Worker) serviceAddress(service string, port uint32) (address string, ok bool) {
-	if w.ServiceAddress == nil {
-		return "", false
-	}
-	return w.ServiceAddress(service, port)
 }
 
 // New returns a worker, which Run starts.
@@ -144,6 +137,7 @@ func (w *Worker) Run(ctx context.Context) error {
 	for _, a := range w.actors {
 		w.launch(a)
 	}
+	w.sweep(nil)
 	w.mu.Unlock()
 	if w.inner != nil {
 		w.work.Go(func() { _ = w.inner.Run(ctx) })
@@ -223,6 +217,7 @@ func (w *Worker) Assign(m *api.Assignments) {
 			w.changed[id] = true
 		}
 		w.reports.Set()
+		w.told = true
 		w.sweep(listed)
 	}
 	w.localChanges.Set()

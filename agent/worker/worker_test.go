@@ -577,6 +577,23 @@ func TestSweep(t *testing.T) {
 	})
 }
 
+// A session may be open before the worker's goroutine runs.
+func TestSweepAfterEarlyAssignments(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		rt, stray := newFake(), &task.Task{ID: "stray"}
+		if err := rt.Prepare(t.Context(), stray, func(string) {}); err != nil {
+			t.Fatal(err)
+		}
+		w := worker.New(worker.Config{Runtimes: []worker.Runtime{rt}, Logger: slog.New(slog.DiscardHandler)})
+		w.Assign(&api.Assignments{Full: true})
+		go w.Run(t.Context())
+		synctest.Wait()
+		if rt.things["stray"] != nil || !w.Bare() {
+			t.Errorf("the stray is %v, and the worker is bare: %v", rt.things["stray"], w.Bare())
+		}
+	})
+}
+
 func TestStatusesCoalesce(t *testing.T) {
 	bubble(t, func(r *rig) {
 		r.w.Assign(&api.Assignments{Full: true, Tasks: []*api.Assignment{as("a"), as("b")}})

@@ -170,16 +170,12 @@ func (f *fixture) outlivesItsAgent() {
 	t := f.start(f.open(), f.assignment("wait"))
 	ctx, cancel := context.WithCancel(f.Context())
 	defer cancel()
-	running, noteRunning := context.WithCancel(ctx)
-	defer noteRunning()
-	w := worker.New(worker.Config{
-		Runtimes: []worker.Runtime{f.runtime}, Logger: slog.Default(),
-		Local: func(map[string]worker.LocalTask) { noteRunning() },
-	})
-	w.Assign(&api.Assignments{})
+	w := worker.New(worker.Config{Runtimes: []worker.Runtime{f.runtime}, Logger: slog.Default()})
 	go w.Run(ctx)
-	<-running.Done() // only a worker that runs sweeps
-	w.Assign(&api.Assignments{Full: true})
+	require.Eventually(f, func() bool { // until the worker runs, and so sweeps
+		w.Assign(&api.Assignments{Full: true})
+		return !w.Bare()
+	}, time.Minute, time.Millisecond)
 	require.Eventually(f, w.Bare, time.Minute, time.Millisecond)
 	require.NoError(f, t.checkRunning(ctx), "the worker leaves it alone")
 
