@@ -16,6 +16,7 @@ import (
 
 	"orch/cmd/e2e"
 	"orch/engine/api"
+	"orch/engine/membership/datadir"
 	"orch/internal/testseed"
 )
 
@@ -196,6 +197,28 @@ func TestDownFinishesTheCleanup(t *testing.T) {
 	if out := c.Orch("down"); !strings.Contains(out, "Stopping all tasks") {
 		t.Errorf("it didn't start the cluster again to clean up:\n%s", out)
 	}
+	e2e.Must(t, agent.Wait())
+	if out := c.Orch("down"); !strings.Contains(out, "Nothing to stop") {
+		t.Errorf("something is left:\n%s", out)
+	}
+}
+
+// A cluster with locked keys can't start again by itself, which must not fail a command that has stopped it.
+func TestDownWithLockedKeys(t *testing.T) {
+	c := e2e.NewLocal(t)
+	c.Start()
+	c.Kill()
+	agent := c.Command("agent")
+	e2e.Must(t, agent.Start())
+	c.Eventually("the cluster answers", func() bool { return c.Command("cluster", "info").Run() == nil })
+	c.Orch("cluster", "autolock", "on")
+	c.Eventually("the keys are locked", func() bool {
+		f, err := datadir.Read(c.Home)
+		e2e.Must(t, err)
+		_, err = f.Keys()
+		return errors.Is(err, datadir.ErrLocked)
+	})
+	c.Orch("down")
 	e2e.Must(t, agent.Wait())
 	if out := c.Orch("down"); !strings.Contains(out, "Nothing to stop") {
 		t.Errorf("something is left:\n%s", out)
