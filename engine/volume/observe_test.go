@@ -51,6 +51,29 @@ func TestWhatIsGone(t *testing.T) {
 	}
 }
 
+// An operator adopts data, and an empty volume takes its place before its node reports again.
+func TestAnAdoptedVolumeIsReplacedAtOnce(t *testing.T) {
+	for name, change := range map[string]func(*api.Volume){
+		"the row had data":        func(*api.Volume) {},
+		"the row was empty":       func(v *api.Volume) { v.Empty = true },
+		"the row is new":          func(v *api.Volume) { v.Exists, v.Mark = false, "" },
+		"the row is new per node": func(v *api.Volume) { v.Exists, v.Mark, v.PerNode = false, "", true },
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t, "a")
+			r.put("a", change)
+			r.report("a", unowned(held(0, "x")))
+			adopted, err := volume.Adopt(r.view(), &api.VolumeRequest{Volume: data, Node: "a"}, "ann", r.Now)
+			r.must(err)
+			r.commit(volume.Command(adopted))
+			r.report("a", empty(unowned(held(0, "y"))))
+			r.has("data@0 a missing")
+			r.report("a", unowned(held(0, "x")))
+			r.has("data@0 a ok")
+		})
+	}
+}
+
 func TestAReportOnlyCountsForRowsThatItsAgentKnew(t *testing.T) {
 	r := newRig(t, "a", "b")
 	before := r.view().Index()
