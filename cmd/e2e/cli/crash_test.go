@@ -186,12 +186,12 @@ stack("crash", services = [a])`)
 	}
 }
 
-// `orch agent` exits without waiting for its cleanup, as does an engine that gets a second signal.
+// `orch agent --no-agent` exits without a cleanup, as does an engine that gets a second signal.
 func TestDownFinishesTheCleanup(t *testing.T) {
 	c := e2e.NewLocal(t)
 	c.Start()
 	c.Kill()
-	agent := c.Command("agent")
+	agent := c.Command("agent", "--no-agent")
 	e2e.Must(t, agent.Start())
 	c.Eventually("the cluster answers", func() bool { return c.Command("cluster", "info").Run() == nil })
 	if out := c.Orch("down"); !strings.Contains(out, "Stopping all tasks") {
@@ -203,7 +203,7 @@ func TestDownFinishesTheCleanup(t *testing.T) {
 	}
 }
 
-// A cluster with locked keys can't start again by itself, which must not fail a command that has stopped it.
+// A cluster with locked keys can't start again for its cleanup, so `orch agent` has to finish that before it exits.
 func TestDownWithLockedKeys(t *testing.T) {
 	c := e2e.NewLocal(t)
 	c.Start()
@@ -218,7 +218,9 @@ func TestDownWithLockedKeys(t *testing.T) {
 		_, err = f.Keys()
 		return errors.Is(err, datadir.ErrLocked)
 	})
-	c.Orch("down")
+	if out := c.Orch("down"); strings.Contains(out, "Stopping all tasks") {
+		t.Errorf("the agent has left the cleanup to the command:\n%s", out)
+	}
 	e2e.Must(t, agent.Wait())
 	if out := c.Orch("down"); !strings.Contains(out, "Nothing to stop") {
 		t.Errorf("something is left:\n%s", out)

@@ -16,7 +16,6 @@ import (
 
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
-	"orch/cmd/internal/socket"
 	"orch/cmd/internal/systemd"
 	"orch/engine/api"
 	"orch/engine/membership/datadir"
@@ -140,11 +139,6 @@ func WaitDaemonExit(ctx context.Context, dir string) error {
 	if cli.WaitUntil(limited, 20*time.Millisecond, func() bool { return !clients.DaemonRunning(dir) }) != nil {
 		return cmp.Or(ctx.Err(), fmt.Errorf("the cluster's process has not exited after %s. If it is waiting for "+
 			"Docker, it exits once its tasks are removed; its log is %s", stopTimeout, clients.DaemonLog(dir)))
-	}
-	if f, err := datadir.Read(dir); err == nil {
-		if _, err := f.Keys(); errors.Is(err, datadir.ErrLocked) {
-			return socket.Remove(dir) // `orch down` can't start it again, so its next start cleans up
-		}
 	}
 	return nil
 }

@@ -59,7 +59,7 @@ func Start(ctx context.Context, o Options) (*Host, error) {
 	if _, err := h.Folder().Keys(); errors.Is(err, datadir.ErrLocked) { // it would never be ready
 		h.Close()
 		return nil, errors.New("this host's keys are locked: start `orch engine`, and run `orch cluster unlock` in " +
-			"another terminal")
+			"another terminal; then repeat this command")
 	}
 	select {
 	case <-h.Ready():

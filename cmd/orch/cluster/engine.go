@@ -22,23 +22,26 @@ when this command ends and are adopted, not restarted, when it starts again, so
 it can be supervised and upgraded like any other daemon. It logs to standard
 error.`,
 		Args: cli.Exactly(),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			host, err := local.Launch(cmd.Context(), local.Options{Listen: listen, Log: os.Stderr})
-			if err != nil {
-				return err
-			}
-			defer host.Close()
-			select {
-			case <-cmd.Context().Done():
-				host.CleanUp(context.WithoutCancel(cmd.Context()))
-				return nil
-			case err := <-host.Failed:
-				return host.Left(err)
-			}
-		},
+		RunE: func(cmd *cobra.Command, _ []string) error { return runStandalone(cmd.Context(), listen) },
 	}
 	cmd.Flags().StringVar(&listen, "listen", "", "`address` of the TLS port (default 127.0.0.1 and a free port)")
 	return local.LinuxOnly(cmd)
+}
+
+// runStandalone runs a cluster of one in the foreground. If its stacks are stopped, it cleans up before it exits.
+func runStandalone(ctx context.Context, listen string) error {
+	host, err := local.Launch(ctx, local.Options{Listen: listen, Log: os.Stderr})
+	if err != nil {
+		return err
+	}
+	defer host.Close()
+	select {
+	case <-ctx.Done():
+		host.CleanUp(context.WithoutCancel(ctx))
+		return nil
+	case err := <-host.Failed:
+		return host.Left(err)
+	}
 }
 
 func agentCommand() *cobra.Command {
@@ -59,6 +62,9 @@ so do unit files. Tasks keep running when it ends. It logs to standard error.`,
 			home, err := clients.DataDir()
 			if err != nil {
 				return err
+			}
+			if !noAgent && membership(home) != nil && clients.LocalTarget().Cluster == "" { // `orch run` has created it
+				return runStandalone(cmd.Context(), "")
 			}
 			return runDaemon(cmd.Context(), home, noAgent)
 		},
