@@ -20,6 +20,8 @@ type fault struct {
 	service string
 	// prepare, if set, runs before the stack is deployed.
 	prepare, inject, heal func(*trial)
+	// remove, if set, runs once the doctor has seen it healed, and removes what later faults must not hit.
+	remove func(*trial)
 	// The doctor must name the cause with this code and this text. Without a code, it must not mention the stack.
 	code, cause string
 	// first is the type of the first message to a default webhook. Without one, there must be no message.
@@ -192,6 +194,10 @@ var faults = []fault{
 		heal: func(f *trial) {
 			f.shellOn(f.host, "cd "+f.Dir+"/backups; rm volumes; mv away volumes")
 			f.orch("backup", "run", f.name+"/data")
+		},
+		remove: func(f *trial) { // a leader that crashes while it backs up its state leaves a lock for 30 minutes
+			f.deploy(`mounts = [mount(volume("data"), "/data")]`)
+			f.orch("backup", "target", "rm", "disk", "--yes")
 		},
 		code: "backup_unhealthy", cause: "not a directory", first: "backup.failed",
 	},

@@ -492,6 +492,9 @@ func (f *trial) end() {
 
 // retire stops the stack of a fault that must send nothing, because later faults may hit its node.
 func (f *trial) retire() {
+	if f.remove != nil {
+		f.remove(f)
+	}
 	if f.first == "" {
 		f.stopClient()
 		f.orch("stack", "stop", f.name)
