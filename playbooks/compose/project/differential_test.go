@@ -199,6 +199,25 @@ func TestGoldensMeanTheSame(t *testing.T) {
 	}
 }
 
+func TestASecretWithANewlineMeansTheSame(t *testing.T) {
+	dir := t.TempDir()
+	err := txtar.Write(txtar.Parse([]byte(`
+-- .env --
+API_TOKEN="one\n"
+-- compose.yml --
+services: {web: {image: web, environment: ["B=${API_TOKEN}two"]}}
+`)), dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, m := range modes {
+		if v := compare(t, filepath.Join(dir, "compose.yml"), nil, m); v.invalid != nil || v.refused != nil ||
+			v.silent != nil {
+			t.Errorf("%s: %+v", m, v)
+		}
+	}
+}
+
 // An entry that comes from a variable is merged by the name in it.
 func TestEntryFromVariableIsOverridden(t *testing.T) {
 	dir := t.TempDir()

@@ -137,7 +137,7 @@ func content(file string) string {
 // filled returns a text as a task gets it.
 func (c *comparison) filled(text string) string {
 	for _, name := range api.SecretsIn(text) {
-		text = strings.ReplaceAll(text, api.SecretPlaceholder(name, false), c.secret(name))
+		text = api.FillSecrets(text, map[string]string{name: c.secret(name)})
 	}
 	return text
 }
