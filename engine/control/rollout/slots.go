@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -157,14 +158,9 @@ func (s *step) adopt(op *api.Op) {
 			return !nodes[state.SlotNode(slot)]
 		})
 	} else {
+		rank := map[bool]int{true: 1}
 		slices.SortStableFunc(old, func(a, b *api.Slot) int { // slots that don't serve first, then the highest numbers
-			if x, y := s.serves(a, a.Version), s.serves(b, b.Version); x != y {
-				if x {
-					return 1
-				}
-				return -1
-			}
-			return state.CompareSlots(b.Key, a.Key)
+			return cmp.Or(rank[s.serves(a, a.Version)]-rank[s.serves(b, b.Version)], state.CompareSlots(b.Key, a.Key))
 		})
 		slices.SortStableFunc(old, s.turns().compare)
 		surplus := len(s.slots) + len(group) - int(state.Replicas(s.svc))
