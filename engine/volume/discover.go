@@ -72,7 +72,10 @@ func (e *edit) addFound(n *api.Node, h *api.HostVolume) {
 		row.OnRemove = h.OnRemove
 	}
 	live := slices.DeleteFunc(e.view.Copies(h.Id), (*api.Volume).InTrash)
-	rivals := filter(live, func(c *api.Volume) bool { return !c.PerNode || c.NodeName == n.Name })
+	rivals := filter(live, func(c *api.Volume) bool { // a global service has a copy on each node, also if it shares one
+		return c.NodeName == n.Name ||
+			!c.PerNode && !slices.ContainsFunc(c.Slots, func(id string) bool { return isGlobal(e.view, id) })
+	})
 	superseded := !h.Unowned && len(rivals) > 0 &&
 		!slices.ContainsFunc(rivals, func(c *api.Volume) bool { return c.Generation <= h.Generation })
 	discarded := row.OnRemove == api.OnRemoveDelete && e.view.Stack(row.Stack()) == nil
