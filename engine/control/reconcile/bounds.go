@@ -87,13 +87,13 @@ func (s *service) maxSurge(n int) int {
 }
 
 // release stops a task if the service can spare it now, or if it must stop in any case. A task that
-// doesn't serve can always be stopped.
+// doesn't serve can always be stopped, and so can one whose twin serves in its place.
 func (s *service) release(t *api.Task, why *api.Phrase, must bool) {
 	switch {
 	case !state.Wanted(t):
 	case !s.serving(t):
 		s.stop(t, why)
-	case must || s.spare > 0:
+	case must || s.spare > 0 || s.standsIn(s.slot[state.OtherKey(t.SlotId)]):
 		s.spare--
 		s.stop(t, why)
 	default:

@@ -142,7 +142,7 @@ func (s *service) vacate(slot *api.Slot) {
 	gone := true
 	// Tasks of jobs don't serve, and a task that its node is no longer eligible for has to stop.
 	must := s.svc.Spec.Mode == api.ModeJob || s.svc.Spec.Mode == api.ModeGlobal && !s.covered(state.SlotNode(slot))
-	must = must || s.isInTheWay(slot)
+	must = must || s.isInTheWay(slot) || s.isAdopted(slot) // an adopted twin only gets here once it is needless
 	for _, t := range s.tasks[slot.Id] {
 		if state.Live(t) {
 			gone = false

@@ -18,15 +18,17 @@ func (s *service) slotOfTwin(twin *api.Slot) *api.Slot {
 	return nil
 }
 
+// isAdopted reports whether a slot, which may be nil, is a twin that is to hand over to its slot.
+func (s *service) isAdopted(twin *api.Slot) bool {
+	return state.Declared(s.slotOfTwin(twin)) && twin.Order == api.OrderStartFirst
+}
+
 // standsIn reports whether a slot, which may be nil, is an adopted twin that keeps serving until its slot does. That
 // also holds if the slot has got another version since, as in a rollback.
 func (s *service) standsIn(twin *api.Slot) bool {
 	slot := s.slotOfTwin(twin)
-	if !state.Declared(slot) || twin.Order != api.OrderStartFirst || s.isInTheWay(twin) {
-		return false
-	}
 	hasTakenOver := func(t *api.Task) bool { return belongs(t, slot) && s.inRotation(t) }
-	return slices.ContainsFunc(s.view.TasksIn(twin.Id), s.serving) &&
+	return s.isAdopted(twin) && !s.isInTheWay(twin) && slices.ContainsFunc(s.view.TasksIn(twin.Id), s.serving) &&
 		!slices.ContainsFunc(s.view.TasksIn(slot.Id), hasTakenOver)
 }
 

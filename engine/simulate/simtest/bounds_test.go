@@ -201,8 +201,9 @@ func bounds(v state.View, svc *api.Service, stopped *api.Task) error {
 		}
 		if ready {
 			serve++
-			if stopped != nil && stopped.SlotId == slot.Id {
-				stopped = nil // another one of its slot serves
+			own, _ := state.TwinOf(stopped.GetSlotId())
+			if of, _ := state.TwinOf(slot.Id); of == own {
+				stopped = nil // another one of its slot serves, or of that slot's twin
 			}
 		}
 		if regular {

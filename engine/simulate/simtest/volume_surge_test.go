@@ -78,11 +78,13 @@ func (r *surgeTrial) layout() (all []string) {
 }
 
 // keepServing fails the trial as soon as a copy is added, or fewer tasks serve than the service has replicas.
-func (r *surgeTrial) keepServing() {
+func (r *surgeTrial) keepServing() { r.keepAtLeast(int(r.web.Replicas)) }
+
+func (r *surgeTrial) keepAtLeast(tasks int) {
 	copies := len(r.State.View().Volumes())
 	r.Committed = func(v state.View, deltas []state.Delta) error {
 		serving := slices.DeleteFunc(v.TasksOf("app/web"), func(t *api.Task) bool { return !state.Serving(t) })
-		if len(serving) < int(r.web.Replicas) || len(v.Volumes()) != copies {
+		if len(serving) < tasks || len(v.Volumes()) != copies {
 			return fmt.Errorf("%d tasks serve, and there are %d copies", len(serving), len(v.Volumes()))
 		}
 		return cmp.Or(Bounds(v, deltas), r.committed(v, deltas))
@@ -165,6 +167,33 @@ func TestAFailedAdoptionIsRolledBack(t *testing.T) {
 			fault(r)
 			r.check(r.Signal("app/web", "promote"))
 			r.finish(t, api.OutcomeRolledBack, "v1")
+		})
+	}
+}
+
+// A slot and its adopted twin hand over to each other however many other slots are down, as the promotion may be what
+// repairs those.
+func TestAnAdoptionDoesNotWaitForBrokenSlots(t *testing.T) {
+	for name, broken := range map[string][]string{
+		"its own slot serves": {"app/web.2", "app/web.3"},
+		"no slot serves":      {"app/web.1", "app/web.2", "app/web.3"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newSurgeTrial(t, simulate.New(), "canary", "up:shared", 3)
+			r.deploy("v1")
+			r.Break("v1", "it broke", -1, -1)
+			for _, slot := range broken {
+				require.True(t, r.End(slot+"#1", "it broke"))
+			}
+			r.deploy("v2")
+			r.keepAtLeast(1)
+			r.Hold("app/web.2", api.TaskState_TASK_STATE_RUNNING)
+			r.check(r.Signal("app/web", "promote"))
+			r.run(time.Minute, 0)
+			require.Equal(t, 1, r.Running()["app/web.1"])
+			require.Zero(t, r.Running()["app/web.1+"], "the twin keeps room that web.2 may need")
+			r.World.Release("app/web.2")
+			r.finish(t, api.OutcomeSucceeded, "v2")
 		})
 	}
 }
