@@ -146,11 +146,6 @@ func recognize(v state.View, now time.Time) (commands []*api.Command) {
 }
 
 // filter returns the rows that fit, and leaves the list as it is.
-func filter(rows []*api.Volume, fits func(*api.Volume) bool) (all []*api.Volume) {
-	for _, row := range rows {
-		if fits(row) {
-			all = append(all, row)
-		}
-	}
-	return all
+func filter(rows []*api.Volume, fits func(*api.Volume) bool) []*api.Volume {
+	return slices.DeleteFunc(slices.Clone(rows), func(row *api.Volume) bool { return !fits(row) })
 }
