@@ -146,13 +146,14 @@ func (o *Oracle) CheckAtRest() {
 	}
 }
 
-// isAtRest reports whether the stack of a volume runs, has no release in progress, and all its tasks have started.
+// isAtRest reports whether the stack of a volume runs, has no release in progress, and no task that starts or stops.
 func (o *Oracle) isAtRest(id string) bool {
 	v := o.world.State.View()
 	stack, _, _ := strings.Cut(id, "/")
 	return !v.Stack(stack).GetStopped() && v.Underway(stack) == nil &&
 		!slices.ContainsFunc(v.Tasks(), func(t *api.Task) bool {
-			return strings.HasPrefix(t.Id, stack+"/") && state.Live(t) && t.Status.GetStartedAt() == nil
+			isChanging := t.Status.GetStartedAt() == nil || !state.Wanted(t)
+			return strings.HasPrefix(t.Id, stack+"/") && state.Live(t) && isChanging
 		})
 }
 
