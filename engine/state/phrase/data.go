@@ -28,9 +28,11 @@ var (
 	VolumeOutdated = with2[string, string]("awaits_outdated_volume",
 		"volume %[1]q on node %[2]q may be outdated: compare the copies in `orch volume ls`, "+
 			"and choose one with `orch volume adopt %[1]s --node NODE`")
-	VolumeUnfilled = with2[string, string]("awaits_unfilled_volume",
-		"volume %[1]q has no data, because its restore didn't finish: run `orch volume restore %[2]s` again, "+
-			"or start on an empty volume with `orch volume rm %[1]s`")
+	VolumeUnfilled = with3[string, string, string]("awaits_unfilled_copy",
+		"volume %[1]q has no data, because its restore didn't finish: run `orch volume restore %[2]s --node %[3]s` "+
+			"again, or start on an empty volume with `orch volume rm %[1]s --node %[3]s`")
+	_ = with2[string, string]("awaits_unfilled_volume", // in rows from 0.1.0
+		"volume %[1]q has no data, because `orch volume restore %[2]s` didn't finish")
 	VolumePutBack = with3[string, string, string]("awaits_adoption_instead",
 		"volume %[1]q was on node %[2]q, and node %[3]q has one of that name that no cluster owns: "+
 			"use it with `orch volume adopt %[1]s --node %[3]s`")
@@ -64,7 +66,7 @@ func IsAboutData(p *api.Phrase) bool {
 		VolumeMissing("", ""), VolumeOnRemovedNode("", ""), VolumeOnDownNode("", ""), VolumeUnowned("", ""),
 		VolumeOutdated("", ""), VolumePutBack("", "", ""), VolumeAmbiguous("", ""), VolumeSpread("", ""),
 		VolumesApart("", "", "", ""), AwaitsVolumeOperation(""), UnmanagedMissing("", ""),
-		VolumeFormer("", "", ""), Recoverable("", nil), VolumeUnfilled("", ""), ReplicaLost("", ""),
+		VolumeFormer("", "", ""), Recoverable("", nil), VolumeUnfilled("", "", ""), ReplicaLost("", ""),
 		ReplicaOnDownNode("", ""), BackedUp("", nil),
 	}, func(wait *api.Phrase) bool { return wait.Code == p.GetCode() })
 }

@@ -125,9 +125,9 @@ func Fault(v state.View, row *api.Volume) *api.Phrase {
 	case state.IsUnfilled(row) && row.Busy():
 		return phrase.AwaitsVolumeOperation(row.Id)
 	case state.IsUnfilled(row) && row.Operation.RunSubject == row.Id:
-		return phrase.VolumeUnfilled(row.Id, row.Id)
+		return phrase.VolumeUnfilled(row.Id, row.Id, node)
 	case state.IsUnfilled(row):
-		return phrase.VolumeUnfilled(row.Id, row.Operation.RunSubject+" --as "+row.Id)
+		return phrase.VolumeUnfilled(row.Id, row.Operation.RunSubject+" --as "+row.Id, node)
 	}
 	return phrase.VolumeOutdated(row.Id, node)
 }
