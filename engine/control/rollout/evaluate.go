@@ -353,8 +353,8 @@ func because(t *api.Task) string {
 		return ": its new task hasn't been created yet"
 	case t.Wait != nil:
 		return ": " + t.Wait.Reason
-	case t.Hold && t.HoldWhy != "":
-		return ": it starts once the task before it has stopped, since " + t.HoldWhy
+	case t.Hold && (t.HoldWhy != "" || t.Status.GetPreparedAt() != nil):
+		return strings.TrimSuffix(": it starts once the task before it has stopped, since "+t.HoldWhy, ", since ")
 	case t.Status.GetMessage() != "":
 		return ": " + t.Status.Message
 	}
