@@ -51,7 +51,7 @@ var Kinds = map[string]Kind{
 		Steps: restoreSteps, Restores: true, NeedsSource: true,
 		Noun: "restore", Doing: "restoring", Title: "Restore on {target}", Done: "Restored {volume} on {target}",
 		Cancel: "orch volume restore {volume} --cancel",
-		Retry:  "its data is unchanged; `orch volume restore {volume}` tries again, and replaces that data",
+		Retry:  "its data is unchanged; `orch volume restore {volume}` replaces it with the newest backup",
 	},
 	api.OperationRecover: {
 		Steps: restoreSteps, Restores: true, Fences: true,

@@ -147,7 +147,7 @@ func retryAdvice(v *api.VolumeStatus) (string, Remedy) {
 	op, kind := v.Row.Operation, volumeop.Of(v.Row.Operation)
 	switch {
 	case kind.Restores && op.RunSubject != v.Id:
-		return fmt.Sprintf("`orch volume restore %s --as %s` tries again", op.RunSubject, v.Id), ""
+		return fmt.Sprintf("`orch volume restore %s --as %s` restores the newest backup", op.RunSubject, v.Id), ""
 	case kind.Fences:
 		return kind.Retry.Fill(v.Id, v.Node, ""), RemedyRecoverVolume
 	}

@@ -29,8 +29,8 @@ var (
 		"volume %[1]q on node %[2]q may be outdated: compare the copies in `orch volume ls`, "+
 			"and choose one with `orch volume adopt %[1]s --node NODE`")
 	VolumeUnfilled = with3[string, string, string]("awaits_unfilled_copy",
-		"volume %[1]q has no data, because its restore didn't finish: run `orch volume restore %[2]s --node %[3]s` "+
-			"again, or start on an empty volume with `orch volume rm %[1]s --node %[3]s`")
+		"volume %[1]q has no data, because its restore didn't finish: restore the newest backup with `orch volume "+
+			"restore %[2]s --node %[3]s`, or start on an empty volume with `orch volume rm %[1]s --node %[3]s`")
 	_ = with2[string, string]("awaits_unfilled_volume", // in rows from 0.1.0
 		"volume %[1]q has no data, because `orch volume restore %[2]s` didn't finish")
 	VolumePutBack = with3[string, string, string]("awaits_adoption_instead",
