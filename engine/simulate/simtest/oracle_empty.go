@@ -1,6 +1,7 @@
 package simtest
 
 import (
+	"path"
 	"slices"
 	"strings"
 
@@ -47,6 +48,9 @@ func (o *Oracle) placed(t *api.Task) {
 			o.beginnings = slices.Delete(o.beginnings, i, i+1)
 		}
 		b.isFirst = !slices.ContainsFunc(o.beginnings, isHere)
+		b.isExcused = b.isExcused || slices.ContainsFunc(o.beginnings, func(old *beginning) bool { // as after a rename
+			return isHere(old) && old.isExcused && path.Ext(old.slot) == path.Ext(slot) && o.uses(old.slot, id)
+		})
 		b.isSecond = slices.ContainsFunc(v.TasksOf(t.ServiceId), func(other *api.Task) bool {
 			waits := state.Wanted(other) && other.NodeId == "" && other.Wait != nil
 			return waits && o.dataOf(other.SlotId, id) == nil
