@@ -48,10 +48,10 @@ func (s *service) slots() {
 	var surge []*api.Slot
 	for _, id := range s.slotIDs {
 		if slot := s.slot[id]; !wanted[id] && s.surging(slot) {
-			surge = append(surge, slot)
+			surge, keys = append(surge, slot), append(keys, slot.Key)
 		}
 	}
-	s.anchored(append(keys, keysOf(surge)...))
+	s.anchored(keys)
 	s.weigh(slots)
 	for _, slot := range surge {
 		wanted[slot.Id] = true
@@ -139,9 +139,9 @@ func (s *service) newSlot(id, key string, old *api.Slot) *api.Slot {
 // are never reused while the service exists; only that of a global service on a removed node is
 // deleted.
 func (s *service) vacate(slot *api.Slot) {
-	gone := true
+	gone, isGlobal, n := true, s.svc.Spec.Mode == api.ModeGlobal, s.view.NodeNamed(state.SlotNode(slot))
 	// Tasks of jobs don't serve, and a task that its node is no longer eligible for has to stop.
-	must := s.svc.Spec.Mode == api.ModeJob || s.svc.Spec.Mode == api.ModeGlobal && !s.covered(state.SlotNode(slot))
+	must := s.svc.Spec.Mode == api.ModeJob || isGlobal && (n == nil || !s.eligible(n))
 	must = must || s.isInTheWay(slot) || s.isAdopted(slot) // an adopted twin only gets here once it is needless
 	for _, t := range s.tasks[slot.Id] {
 		if state.Live(t) {
@@ -164,7 +164,7 @@ func (s *service) vacate(slot *api.Slot) {
 	for _, t := range s.tasks[slot.Id] {
 		s.Changes.DeleteTasks = append(s.Changes.DeleteTasks, t.Id)
 	}
-	if s.svc.Spec.Mode == api.ModeGlobal && s.view.NodeNamed(state.SlotNode(slot)) == nil {
+	if isGlobal && n == nil {
 		s.Changes.DeleteSlots = append(s.Changes.DeleteSlots, slot.Id)
 	}
 }
@@ -185,12 +185,6 @@ func (s *service) holdsUpNewMode(t *api.Task) (is bool) {
 		}
 	}
 	return is
-}
-
-// covered reports whether a global service still wants a task on the node of that name.
-func (s *service) covered(name string) bool {
-	n := s.view.NodeNamed(name)
-	return n != nil && s.eligible(n)
 }
 
 // attempt creates the slot's next task, if it may have one.
@@ -251,14 +245,6 @@ func (s *service) explain(t *api.Task, wait *api.Wait) {
 		return
 	}
 	s.change(&api.TaskChange{Id: t.Id, Wait: wait})
-}
-
-func keysOf(slots []*api.Slot) []string {
-	keys := make([]string, len(slots))
-	for i, slot := range slots {
-		keys[i] = slot.Key
-	}
-	return keys
 }
 
 func last(ts []*api.Task) *api.Task {
