@@ -215,7 +215,7 @@ func (s *step) examine(op *api.Op, soon func(time.Time)) (failed, waiting map[st
 		}
 		if s.isStranded(id, t) {
 			if s.isDataOutOfReach() {
-				waiting[id] = "isn't ready" + because(state.Latest(s.view.TasksIn(id)))
+				waiting[id] = "isn't ready" + s.because(state.Latest(s.view.TasksIn(id)))
 			}
 			continue
 		}
@@ -226,12 +226,12 @@ func (s *step) examine(op *api.Op, soon func(time.Time)) (failed, waiting map[st
 			}
 			continue
 		}
-		waiting[id] = "isn't ready" + because(t)
+		waiting[id] = "isn't ready" + s.because(t)
 		if since := t.GetStatus().GetHostFaultSince(); since != nil {
 			if at := since.AsTime().Add(patienceWith(t)); s.now.Before(at) {
 				soon(at)
 			} else if !s.fitsElsewhere(t) {
-				failed[id] = "can't be started on any node" + because(t)
+				failed[id] = "can't be started on any node" + s.because(t)
 				delete(waiting, id)
 			}
 			continue
@@ -252,7 +252,7 @@ func (s *step) examine(op *api.Op, soon func(time.Time)) (failed, waiting map[st
 		if at := s.limit(op, t, from); s.now.Before(at) {
 			soon(at)
 		} else {
-			failed[id] = "wasn't ready in time" + because(t)
+			failed[id] = "wasn't ready in time" + s.because(t)
 			if s.r.To.GetComposeProject() != "" && state.IsUnready(t) {
 				failed[id] += UnlikeCompose
 			}
@@ -347,14 +347,21 @@ func (s *step) through(slot string) bool {
 		newest.GetStatus().GetState() == api.TaskState_TASK_STATE_COMPLETE
 }
 
-func because(t *api.Task) string {
+func (s *step) because(t *api.Task) string {
 	switch t = phrase.Worded(t); {
 	case t == nil:
 		return ": its new task hasn't been created yet"
 	case t.Wait != nil:
 		return ": " + t.Wait.Reason
-	case t.Hold && (t.HoldWhy != "" || t.Status.GetPreparedAt() != nil):
-		return strings.TrimSuffix(": it starts once the task before it has stopped, since "+t.HoldWhy, ", since ")
+	case t.Hold && t.HoldWhy != "":
+		return ": it starts once the task before it has stopped, since " + t.HoldWhy
+	case t.Hold && t.Status.GetPreparedAt() != nil:
+		for _, old := range s.view.TasksIn(t.SlotId) {
+			if state.Wanted(old) && old.Wait != nil {
+				return ": the task before it keeps running: " + phrase.Reason(old.Wait)
+			}
+		}
+		return ": it starts once the task before it has stopped"
 	case t.Status.GetMessage() != "":
 		return ": " + t.Status.Message
 	}

@@ -136,7 +136,7 @@ func (s *step) adopt(op *api.Op) {
 	}
 	for _, slot := range group {
 		if t := s.task(slot.Id, s.target()); !ready(t) {
-			s.refuse(op, fmt.Sprintf("%s isn't ready%s", Short(slot.Id), because(t)))
+			s.refuse(op, fmt.Sprintf("%s isn't ready%s", Short(slot.Id), s.because(t)))
 			return
 		}
 	}
@@ -188,7 +188,9 @@ func (s *step) inOrder() []*api.Slot {
 	if !IsPlain(s.r.Policy) || s.r.Policy.GetOrder() != api.OrderStopFirst {
 		return s.slots
 	}
-	isStuck := func(t *api.Task) bool { return state.Wanted(t) && (t.Failures > 0 || t.NodeId == "") }
+	isStuck := func(t *api.Task) bool {
+		return state.IsUnready(t) || state.Wanted(t) && (t.Failures > 0 || t.NodeId == "")
+	}
 	var broken, others []*api.Slot
 	for _, slot := range s.slots {
 		tasks := s.view.TasksIn(slot.Id)

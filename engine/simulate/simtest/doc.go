@@ -38,6 +38,7 @@
 //	    role_dependency role_holder_last role_sole_holder_last
 //	rolling update: parallelism, delay, order:
 //	    rolling_stop_first rolling_start_first rolling_all_at_once TestStopFirstAvailability
+//	    stop_first_repairs_an_unready_replica
 //	nothing lost: a task stops once its successor is in rotation on every node, no node sends
 //	it new connections, and nothing is in flight to it or its drain timeout has expired:
 //	    handover_waits_for_every_node drain_waits_for_what_is_in_flight drain_of_what_has_no_ports
