@@ -87,18 +87,18 @@ func (s *service) maxSurge(n int) int {
 }
 
 // release stops a task if the service can spare it now, or if it must stop in any case. A task that
-// doesn't serve can always be stopped, and so can one whose twin serves in its place.
+// doesn't serve can always be stopped. So can one whose twin serves in its place, unless min_available is set.
 func (s *service) release(t *api.Task, why *api.Phrase, must bool) {
-	switch {
+	switch least := s.svc.Spec.GetUpdate().GetMinAvailable(); {
 	case !state.Wanted(t):
 	case !s.serving(t):
 		s.stop(t, why)
-	case must || s.spare > 0 || s.standsIn(s.slot[state.OtherKey(t.SlotId)]):
+	case must || s.spare > 0 || least == "" && s.standsIn(s.slot[state.OtherKey(t.SlotId)]):
 		s.spare--
 		s.stop(t, why)
 	default:
 		reason := phrase.StopsLater
-		if least := s.svc.Spec.GetUpdate().GetMinAvailable(); least != "" {
+		if least != "" {
 			reason = phrase.MinAvailable(least, reason)
 		}
 		s.explainOnce(t, &api.Wait{ReasonPhrase: reason, Since: stamp(s.now)})

@@ -201,9 +201,8 @@ func bounds(v state.View, svc *api.Service, stopped *api.Task) error {
 		}
 		if ready {
 			serve++
-			own, _ := state.TwinOf(stopped.GetSlotId())
-			if of, _ := state.TwinOf(slot.Id); of == own {
-				stopped = nil // another one of its slot serves, or of that slot's twin
+			if own, _ := state.TwinOf(stopped.GetSlotId()); own == slot.Id || stopped.GetSlotId() == slot.Id {
+				stopped = nil // another one of its slot serves, or of the slot whose twin it is in
 			}
 		}
 		if regular {

@@ -198,6 +198,25 @@ func TestAnAdoptionDoesNotWaitForBrokenSlots(t *testing.T) {
 	}
 }
 
+// A min_available that the playbook sets holds during an adoption too, and the failure names it.
+func TestAnAdoptionKeepsMinAvailable(t *testing.T) {
+	r := newSurgeTrial(t, simulate.New(), "canary", "up:shared", 3)
+	r.web.Update.MinAvailable = "2"
+	r.deploy("v1")
+	r.Break("v1", "it broke", -1, -1)
+	r.End("app/web.2#1", "it broke")
+	r.End("app/web.3#1", "it broke")
+	r.deploy("v2")
+	r.check(r.Signal("app/web", "promote"))
+	r.run(time.Hour, 0)
+	require.Contains(t, phrase.Reason(r.rollout()), "(min_available is 2)")
+	require.Contains(t, r.Mounted(), "app/web.1#1")
+
+	r.web.Update.Strategy, r.web.Update.ParamsJson = "", ""
+	r.deploy("v3")
+	r.finish(t, api.OutcomeSucceeded, "v3")
+}
+
 // A slot gets the copy that its canary has created.
 func TestASurgeBringsANewVolume(t *testing.T) {
 	r := newSurgeTrial(t, simulate.New(), "canary", "up:shared", 1)
