@@ -44,7 +44,7 @@ func (s *service) weigh(slots []*api.Slot) {
 		}
 		living, serves := s.count(id)
 		beside += living
-		if serves {
+		if twin := s.slot[id]; serves && (!s.isAdopted(twin) || s.standsIn(twin)) { // otherwise it is about to stop
 			extra++
 		}
 	}

@@ -23,13 +23,13 @@ func (s *service) isAdopted(twin *api.Slot) bool {
 	return state.Declared(s.slotOfTwin(twin)) && twin.Order == api.OrderStartFirst
 }
 
-// standsIn reports whether a slot, which may be nil, is an adopted twin that keeps serving until its slot does. That
-// also holds if the slot has got another version since, as in a rollback.
+// standsIn reports whether a slot, which may be nil, is an adopted twin that keeps serving until its slot does. If
+// the slot has got another version since, as in a rollback, any of its tasks will do.
 func (s *service) standsIn(twin *api.Slot) bool {
 	slot := s.slotOfTwin(twin)
-	hasTakenOver := func(t *api.Task) bool { return belongs(t, slot) && s.inRotation(t) }
+	relieves := func(t *api.Task) bool { return (belongs(t, slot) || slot.Version != twin.Version) && s.inRotation(t) }
 	return s.isAdopted(twin) && !s.isInTheWay(twin) && slices.ContainsFunc(s.view.TasksIn(twin.Id), s.serving) &&
-		!slices.ContainsFunc(s.view.TasksIn(slot.Id), hasTakenOver)
+		!slices.ContainsFunc(s.view.TasksIn(slot.Id), relieves)
 }
 
 // isInTheWay reports whether a slot, which may be nil, is an unwanted twin that must stop using its data: an operation

@@ -198,23 +198,44 @@ func TestAnAdoptionDoesNotWaitForBrokenSlots(t *testing.T) {
 	}
 }
 
-// A min_available that the playbook sets holds during an adoption too, and the failure names it.
+// A min_available that the playbook sets holds during an adoption too. An ordinary release is the way out, both while
+// the adoption waits and after it has failed.
 func TestAnAdoptionKeepsMinAvailable(t *testing.T) {
+	for _, wait := range []time.Duration{time.Minute, time.Hour} {
+		r := newSurgeTrial(t, simulate.New(), "canary", "up:shared", 3)
+		r.web.Update.MinAvailable = "2"
+		r.deploy("v1")
+		r.Break("v1", "it broke", -1, -1)
+		r.End("app/web.2#1", "it broke")
+		r.End("app/web.3#1", "it broke")
+		r.deploy("v2")
+		r.keepAtLeast(1)
+		r.check(r.Signal("app/web", "promote"))
+		r.run(wait, 0)
+		require.Contains(t, r.Mounted(), "app/web.1#1")
+		if wait == time.Hour {
+			require.Contains(t, phrase.Reason(r.rollout()), "(min_available is 2)")
+		}
+
+		r.web.Update.Strategy, r.web.Update.ParamsJson = "", ""
+		r.deploy("v3")
+		r.finish(t, api.OutcomeSucceeded, "v3")
+	}
+}
+
+// A twin that is about to stop lets no other task stop.
+func TestTwinsHandOverWithinMinAvailable(t *testing.T) {
 	r := newSurgeTrial(t, simulate.New(), "canary", "up:shared", 3)
-	r.web.Update.MinAvailable = "2"
+	r.web.Update.MinAvailable, r.web.Update.ParamsJson = "3", `{"bake": "1s", "promote": true, "count": 2}`
 	r.deploy("v1")
 	r.Break("v1", "it broke", -1, -1)
-	r.End("app/web.2#1", "it broke")
 	r.End("app/web.3#1", "it broke")
 	r.deploy("v2")
+	require.Len(t, r.Mounted(), 4)
+	r.keepAtLeast(2)
 	r.check(r.Signal("app/web", "promote"))
-	r.run(time.Hour, 0)
-	require.Contains(t, phrase.Reason(r.rollout()), "(min_available is 2)")
-	require.Contains(t, r.Mounted(), "app/web.1#1")
-
-	r.web.Update.Strategy, r.web.Update.ParamsJson = "", ""
-	r.deploy("v3")
-	r.finish(t, api.OutcomeSucceeded, "v3")
+	r.run(time.Minute, 0)
+	require.Contains(t, r.Mounted(), "app/web.2#1")
 }
 
 // A slot gets the copy that its canary has created.
