@@ -179,6 +179,7 @@
 //	    volume_of_a_slot_changes_hands
 //	a task never starts on an empty volume if there is data, unless an operator has said so:
 //	    volume_wiped_disk volume_unmounted_disk volume_fresh_host_of_the_same_name volume_adopt
+//	    volume_missing_copy_in_the_way
 //	    volume_replica volume_replica_stopped volume_replica_unready_moves
 //	    volume_abandon TestNeverSilentlyEmpty TestDataSurvivesFaults TestAdviceResolvesWaits
 //	    volume_dropped_before_a_start volume_of_a_former_global_task volume_created_by_two_releases

@@ -134,6 +134,8 @@ func mount(t *testing.T, stack *api.StackSpec, svc *api.ServiceSpec, text string
 			m.Shared, declared.Shared = true, true
 		case "one":
 			declared.Copies = api.CopiesOne
+		case "per_node":
+			declared.Copies = api.CopiesPerNode
 		case "replica":
 			declared.Replica = true
 		case "delete":

@@ -18,12 +18,12 @@ func (l *Ledger) obstacle(h *Home) *api.Phrase {
 	}
 	rows, joins := []*api.Volume{h.Row}, false
 	for _, n := range h.needs {
-		row := rowOn(n.firm, h.Node)
-		if joins = joins || !lists(row, h.user); row == nil {
-			continue
+		row, there := rowOn(n.firm, h.Node), l.on(l.idOn(h.svc.Stack, n.Data, h.Node, ""), h.Node)
+		if joins = joins || !lists(row, h.user); row == nil && (there == nil || !isFaulty(there)) {
+			continue // without a row of its own, it gets whichever the node has
 		}
-		if why := l.problem(row); why != nil {
-			return cmp.Or(l.putBack(h, n, row), why)
+		if row = cmp.Or(row, there); l.problem(row) != nil {
+			return cmp.Or(l.putBack(h, n, row), l.problem(row))
 		}
 		rows = append(rows, row)
 	}
