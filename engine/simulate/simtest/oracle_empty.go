@@ -40,13 +40,11 @@ func (o *Oracle) placed(t *api.Task) {
 			o.takeOver(b)
 		}
 		isHere := func(other *beginning) bool { return other.id == id && other.host == b.host }
-		i := slices.IndexFunc(o.beginnings, func(old *beginning) bool { return old.slot == slot && old.id == id })
-		if o.dataOf(slot, id) != nil || i >= 0 && isHere(o.beginnings[i]) {
+		isOwn := func(old *beginning) bool { return old.slot == slot && old.id == id }
+		if i := slices.IndexFunc(o.beginnings, isOwn); i >= 0 && isHere(o.beginnings[i]) || o.dataOf(slot, id) != nil {
 			continue
 		}
-		if i >= 0 {
-			o.beginnings = slices.Delete(o.beginnings, i, i+1)
-		}
+		o.beginnings = slices.DeleteFunc(o.beginnings, isOwn)
 		b.isFirst = !slices.ContainsFunc(o.beginnings, isHere)
 		b.isExcused = b.isExcused || slices.ContainsFunc(o.beginnings, func(old *beginning) bool { // as after a rename
 			return isHere(old) && old.isExcused && path.Ext(old.slot) == path.Ext(slot) && o.uses(old.slot, id)
@@ -171,12 +169,12 @@ func (o *Oracle) serviceOf(slot string) *api.Service {
 }
 
 // uses reports whether a slot that has had a volume is still declared with it. The copy of a global service belongs to
-// its node for as long as any global service mounts the volume.
+// its node for as long as any global service mounts the volume, or has tried to in its last rollout.
 func (o *Oracle) uses(slot, id string) bool {
 	mounts := func(svc *api.Service, slot string) bool {
 		t := &api.Task{ServiceId: svc.GetId(), SlotId: slot, Version: svc.GetVersion()}
-		return svc != nil && !svc.Removed && isOfNode(slot) == (svc.Spec.Mode == api.ModeGlobal) &&
-			slices.Contains(o.mountsOf(t, svc.Spec.Task), id)
+		return svc != nil && !svc.Removed && isOfNode(slot) == (svc.Spec.GetMode() == api.ModeGlobal) &&
+			slices.Contains(o.mountsOf(t, svc.Spec.GetTask()), id)
 	}
 	if !isOfNode(slot) {
 		return o.isDeclared(slot) && mounts(o.serviceOf(slot), slot)
@@ -184,7 +182,8 @@ func (o *Oracle) uses(slot, id string) bool {
 	stack, _, _ := strings.Cut(id, "/")
 	_, key, _ := strings.Cut(slot, ".")
 	return slices.ContainsFunc(o.world.State.View().ServicesOf(stack), func(svc *api.Service) bool {
-		return mounts(svc, state.SlotID(svc.Id, key))
+		tried := &api.Service{Id: svc.Id, Spec: o.world.State.View().Rollout(svc.RolloutId).GetTo()}
+		return mounts(svc, state.SlotID(svc.Id, key)) || !svc.Removed && mounts(tried, state.SlotID(svc.Id, key))
 	})
 }
 
