@@ -37,7 +37,7 @@ func (o *Oracle) placed(t *api.Task) {
 	for _, id := range o.placedWith[t.Id] {
 		b := &beginning{slot: slot, id: id, host: v.Node(t.NodeId).GetName(), isExcused: isOfNode(slot)}
 		if !isOfNode(slot) { // otherwise only the copy on its own node counts
-			o.takeOver(b)
+			o.takeOver(b, o.playbookOf(t))
 		}
 		isHere := func(other *beginning) bool { return other.id == id && other.host == b.host }
 		isOwn := func(old *beginning) bool { return old.slot == slot && old.id == id }
@@ -69,10 +69,9 @@ func (o *Oracle) placed(t *api.Task) {
 // takeOver notes that a slot is placed on the copy of one with its number, as after a rename. If that one comes back,
 // it is a new slot. So is one that leaves an empty copy, or whose constraints choose the one that its service has used
 // as a global one.
-func (o *Oracle) takeOver(b *beginning) {
+func (o *Oracle) takeOver(b *beginning, playbook *api.StackSpec) {
 	service, key, _ := strings.Cut(b.slot, ".")
-	svc := o.serviceOf(b.slot)
-	wasGlobal := o.dataOf(state.SlotID(service, b.host), b.id) != nil
+	svc, wasGlobal := o.serviceOf(b.slot), o.dataOf(state.SlotID(service, b.host), b.id) != nil
 	for _, d := range o.sets {
 		d.slots = slices.DeleteFunc(d.slots, func(slot string) bool {
 			if d.copy.Host != b.host {
@@ -80,7 +79,10 @@ func (o *Oracle) takeOver(b *beginning) {
 				isRuledOut := wasGlobal && svc != nil && node != nil && !spec.Fits(svc.Spec, node)
 				return d.id == b.id && slot == b.slot && (len(d.writes) == 0 || isRuledOut)
 			}
-			return d.id == b.id && slot != b.slot && strings.HasSuffix(slot, "."+key) && !o.uses(slot, d.id)
+			isGone := !o.uses(slot, d.id) || playbook != nil && // a job is idle until its release removes it
+				simulate.VersionOf(playbook, o.serviceOf(slot).GetName()) == "" &&
+				!slices.ContainsFunc(o.world.State.View().TasksIn(slot), state.Live)
+			return d.id == b.id && slot != b.slot && strings.HasSuffix(slot, "."+key) && isGone
 		})
 	}
 }
@@ -111,10 +113,9 @@ func (o *Oracle) mountsOf(t *api.Task, task *api.TaskSpec) (ids []string) {
 
 // dataOf returns the data that a slot has of a volume, or nil.
 func (o *Oracle) dataOf(slot, id string) *dataset {
-	for _, d := range o.sets {
-		if d.id == id && slices.Contains(d.slots, slot) {
-			return d
-		}
+	has := func(d *dataset) bool { return d.id == id && slices.Contains(d.slots, slot) }
+	if i := slices.IndexFunc(o.sets, has); i >= 0 {
+		return o.sets[i]
 	}
 	return nil
 }
@@ -152,11 +153,10 @@ func (o *Oracle) CheckAtRest() {
 func (o *Oracle) isAtRest(id string) bool {
 	v := o.world.State.View()
 	stack, _, _ := strings.Cut(id, "/")
-	return !v.Stack(stack).GetStopped() && v.Underway(stack) == nil &&
-		!slices.ContainsFunc(v.Tasks(), func(t *api.Task) bool {
-			isChanging := t.Status.GetStartedAt() == nil || !state.Wanted(t)
-			return strings.HasPrefix(t.Id, stack+"/") && state.Live(t) && isChanging
-		})
+	isChanging := func(t *api.Task) bool {
+		return path.Dir(t.Id) == stack && state.Live(t) && (t.Status.GetStartedAt() == nil || !state.Wanted(t))
+	}
+	return !v.Stack(stack).GetStopped() && v.Underway(stack) == nil && !slices.ContainsFunc(v.Tasks(), isChanging)
 }
 
 // serviceOf returns what is declared for the service of a slot, or nil.
