@@ -44,7 +44,7 @@ service's image, environment and secrets. To fill a new volume before anything
 starts on it, deploy it with ` + "`orch deploy --no-start`" + ` first.
 
 The cluster carries the restore out, so Ctrl-C only stops watching it. The same
-command follows it again. Exits with 0 once the tasks that it has stopped serve again.`,
+command follows it again. Exits with 0 once the tasks it stopped serve again.`,
 		Example: `  orch volume restore shop
   orch volume restore shop --at 2h
   orch volume restore shop/data --backup 4f2a91c0 --as shop/copy`,
