@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -15,6 +16,7 @@ import (
 
 	"orch/cmd/e2e"
 	"orch/cmd/internal/clients"
+	"orch/cmd/internal/load"
 	"orch/internal/testneed"
 )
 
@@ -250,20 +252,20 @@ func (f *fleet) other(name string) string {
 	return "n1"
 }
 
-// up waits until nodes are up.
+// up waits until nodes are up and their agents answer. The status alone may be from before a restart, and the node may
+// still be marked down before its new agent connects.
 func (f *fleet) up(at string, names ...string) {
 	f.Helper()
 	f.eventually(strings.Join(names, ", ")+" are up", func() bool {
-		out, err := f.try(at, "node", "ls")
-		if err != nil {
+		var top load.Load
+		out, err := f.command(at, "top", "--once", "-o", "json").Output()
+		if err != nil || json.Unmarshal(out, &top) != nil {
 			return false
 		}
 		n := 0
-		for _, line := range strings.Split(out, "\n") {
-			for _, name := range names {
-				if strings.HasPrefix(line, name+" ") && strings.Contains(line, " up ") {
-					n++
-				}
+		for _, node := range top.Nodes {
+			if slices.Contains(names, node.Node) {
+				n++
 			}
 		}
 		return n == len(names)
@@ -321,9 +323,15 @@ func (f *fleet) tasks(at string) map[string]string {
 	return tasks
 }
 
-// same fails if a task was touched.
-func (f *fleet) same(when string, before, after map[string]string) {
+// same fails if a task was touched. It waits for as many ready tasks as before, because a busy machine can have a node
+// marked down for a moment. A task that was replaced has another id.
+func (f *fleet) same(at, when string, before map[string]string) {
 	f.Helper()
+	var after map[string]string
+	e2e.Becomes(e2e.Awaited, func() bool {
+		after = f.tasks(at)
+		return len(after) >= len(before)
+	})
 	for id, was := range before {
 		if after[id] != was {
 			f.Errorf("%s: %s is %q, was %q", when, id, after[id], was)

@@ -34,7 +34,7 @@ func TestRetireFromALaptop(t *testing.T) {
 	f.left("n1")
 	f.refused("n1", "no cluster runs here", "ps") // and not that orch died
 	f.on("laptop", "node", "label", "n2", "last=yes", "--context", "ann")
-	f.same("retired", before, f.tasks("n2"))
+	f.same("n2", "retired", before)
 	f.doctor("n2").Healed()
 }
 
