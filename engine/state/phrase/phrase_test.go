@@ -56,6 +56,11 @@ func TestText(t *testing.T) {
 			{2, LacksCPUs(0.5)}, {1, IsDown},
 		}),
 
+		// What an older engine has stored, with fewer operands than today's code for the same wait.
+		"volume \"shop/copy\" has no data, because `orch volume restore shop/data --as shop/copy` didn't finish": {
+			Code: "awaits_unfilled_volume", Args: []string{"shop/copy", "shop/data --as shop/copy"},
+		},
+
 		// What a newer engine may store.
 		"volume moves": {Code: "volume_moves"},
 		"volume moves (data, b): paused by me": {
