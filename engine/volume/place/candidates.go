@@ -26,7 +26,7 @@ func (l *Ledger) candidates(h *Home, n *need) {
 		l.addGlobalCopies(h, n, s)
 		return
 	}
-	if h.isSurge && (consider(s.usedBy[h.svc.Name]) || consider(s.used)) {
+	if h.surge != "" && (consider(s.usedBy[h.svc.Name]) || consider(s.used)) {
 		return
 	}
 	due, empty := l.due(h, n)

@@ -43,7 +43,7 @@ func (l *Ledger) choose(h *Home) {
 	h.Node, h.Row, h.Own = rows[0].NodeId, rows[0], true
 	for _, n := range h.needs {
 		if row := rowOn(n.firm, h.Node); row != nil && (n.unused || n.anyWillDo) {
-			l.claimed[choice{row.Key(), h.svc.Id}] = true
+			l.claimed[choice{row.Key(), h.svc.Id, h.surge}] = true
 		}
 	}
 }
@@ -62,7 +62,7 @@ func (l *Ledger) oneForEach(h *Home, n *need, copies int) bool {
 		return false
 	}
 	s := l.survey(h.groups, h.svc.Stack, n.Data)
-	isClaimed := func(row *api.Volume) bool { return l.claimed[choice{row.Key(), h.svc.Id}] }
+	isClaimed := func(row *api.Volume) bool { return l.claimed[choice{row.Key(), h.svc.Id, h.surge}] }
 	return copies <= len(h.groups.users[n.Name])-s.users[h.svc.Name]-len(only(s.unused, isClaimed))
 }
 

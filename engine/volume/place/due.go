@@ -114,7 +114,7 @@ func (l *Ledger) isAwaited(row *api.Volume, slot string) bool {
 // isReserved reports whether a row is for another slot of a task's service: one that has chosen it, that runs on it at
 // an earlier version, that succeeds the slot that it lists, or that has other data on its node.
 func (l *Ledger) isReserved(h *Home, n *need, s *survey, row *api.Volume) bool {
-	if l.claimed[choice{row.Key(), h.svc.Id}] {
+	if l.claimed[choice{row.Key(), h.svc.Id, h.surge}] {
 		return true
 	}
 	for _, slot := range row.Slots {
@@ -124,7 +124,7 @@ func (l *Ledger) isReserved(h *Home, n *need, s *survey, row *api.Volume) bool {
 			continue
 		}
 		// A surge may be about to take the place of the heir, under another number.
-		if service == h.svc.Name && l.isAwaited(row, slot) || !h.isSurge && len(s.own[heir]) == 0 {
+		if service == h.svc.Name && l.isAwaited(row, slot) || h.surge == "" && len(s.own[heir]) == 0 {
 			return true
 		}
 	}

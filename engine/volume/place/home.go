@@ -26,7 +26,7 @@ type Home struct {
 	version   string
 	slot, key string
 	user      string  // id of the task's own slot: slot, or its twin
-	isSurge   bool    // slot belongs to one, and isn't a twin
+	surge     string  // the one that slot belongs to; empty for a regular slot and its twin
 	groups    *Groups // of the release that declares the version; nil if the rows of its own decide
 	next      *Groups // of the release that the service is heading for
 	needs     []*need
@@ -60,7 +60,7 @@ func (l *Ledger) Home(svc *api.Service, t *api.Task) *Home {
 	}
 	slot := l.view.Slot(id)
 	wasGlobal := svc.StableSpec.GetMode() == api.ModeGlobal // its data may have moved on since the slot last ran
-	if h.isSurge = slot.GetGroup() != ""; wasGlobal || !l.stays(h, slot.GetNodeId()) {
+	if h.surge = slot.GetGroup(); wasGlobal || !l.stays(h, slot.GetNodeId()) {
 		l.find(h)
 	}
 	if h.Wait == nil {
@@ -115,7 +115,7 @@ func (l *Ledger) find(h *Home) {
 	for _, n := range h.needs {
 		if h.Node == "" && len(n.loose) > 0 {
 			h.Node, h.Row, h.Own, h.Loose = n.loose[0].NodeId, n.loose[0], true, true
-			l.claimed[choice{h.Row.Key(), h.svc.Id}] = true
+			l.claimed[choice{h.Row.Key(), h.svc.Id, h.surge}] = true
 		}
 	}
 }

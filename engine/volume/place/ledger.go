@@ -32,8 +32,8 @@ type Ledger struct {
 	surveys  map[string]map[*Groups]*survey // by id, which may have placeholders
 }
 
-// choice says that the Home of a service's task has chosen a row that its slot doesn't have yet.
-type choice struct{ key, service string }
+// choice says that a slot has chosen a row that it doesn't have yet. It only counts within its surge, or outside all.
+type choice struct{ key, service, surge string }
 
 // copies is the rows of one id.
 type copies struct {
