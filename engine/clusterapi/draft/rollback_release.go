@@ -23,8 +23,8 @@ func earlier(v state.View, stack string) (uint64, error) {
 	}
 	newest := v.Release(stack, st.Release)
 	if newest.GetOutcome() == api.OutcomeRolledBack {
-		return refuse("release %d was rolled back: stack %q runs release %d. To go back further, name the release; "+
-			"`orch stack releases %s` lists them", st.Release, stack, st.StableRelease, stack)
+		return refuse("release %d was rolled back, and the last good one is %d. To go back further, name the release; "+
+			"`orch stack releases %s` lists them", st.Release, st.StableRelease, stack)
 	}
 	last := lastChange(v, stack)
 	declared, until := declares(v, last), origin(v, last)
