@@ -4773,6 +4773,7 @@ type TaskFile struct {
 	Folder        string                 `protobuf:"bytes,8,opt,name=folder,proto3" json:"folder,omitempty"`                       // as in FileRef
 	IsLink        bool                   `protobuf:"varint,9,opt,name=is_link,json=isLink,proto3" json:"is_link,omitempty"`        // as in FileRef
 	IsFolder      bool                   `protobuf:"varint,10,opt,name=is_folder,json=isFolder,proto3" json:"is_folder,omitempty"` // as in FileRef
+	Private       *bool                  `protobuf:"varint,11,opt,name=private,proto3,oneof" json:"private,omitempty"`             // as in ConfigSpec
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4873,6 +4874,13 @@ func (x *TaskFile) GetIsLink() bool {
 func (x *TaskFile) GetIsFolder() bool {
 	if x != nil {
 		return x.IsFolder
+	}
+	return false
+}
+
+func (x *TaskFile) GetPrivate() bool {
+	if x != nil && x.Private != nil {
+		return *x.Private
 	}
 	return false
 }
@@ -6019,7 +6027,7 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\x04peer\x18\x02 \x01(\tR\x04peer\x12\x12\n" +
 	"\x04what\x18\x03 \x01(\tR\x04what\x12\x0e\n" +
 	"\x02ok\x18\x04 \x01(\bR\x02ok\x12\x12\n" +
-	"\x04text\x18\x05 \x01(\tR\x04text\"\x9d\x02\n" +
+	"\x04text\x18\x05 \x01(\tR\x04text\"\xd2\x02\n" +
 	"\bTaskFile\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x12\n" +
@@ -6032,7 +6040,10 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\x06folder\x18\b \x01(\tB\x04\x88\xb5\x18\fR\x06folder\x12\x1d\n" +
 	"\ais_link\x18\t \x01(\bB\x04\x88\xb5\x18\fR\x06isLink\x12!\n" +
 	"\tis_folder\x18\n" +
-	" \x01(\bB\x04\x88\xb5\x18\fR\bisFolder\"\x85\x01\n" +
+	" \x01(\bB\x04\x88\xb5\x18\fR\bisFolder\x12'\n" +
+	"\aprivate\x18\v \x01(\bB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01H\x00R\aprivate\x88\x01\x01B\n" +
+	"\n" +
+	"\b_private\"\x85\x01\n" +
 	"\vExecRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x17\n" +
 	"\atask_id\x18\x02 \x01(\tR\x06taskId\x12\x18\n" +
@@ -6416,6 +6427,7 @@ func file_engine_api_agent_proto_init() {
 		(*Ask_Written)(nil),
 	}
 	file_engine_api_agent_proto_msgTypes[26].OneofWrappers = []any{}
+	file_engine_api_agent_proto_msgTypes[47].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

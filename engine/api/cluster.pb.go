@@ -449,29 +449,31 @@ func (x *PlanResponse) GetPlan() *Plan {
 
 // Plan is the difference between a bundle and the cluster.
 type Plan struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Stack         string                 `protobuf:"bytes,1,opt,name=stack,proto3" json:"stack,omitempty"`
-	BaseRelease   uint64                 `protobuf:"varint,2,opt,name=base_release,json=baseRelease,proto3" json:"base_release,omitempty"`
-	SpecHash      string                 `protobuf:"bytes,3,opt,name=spec_hash,json=specHash,proto3" json:"spec_hash,omitempty"`
-	Changes       []*Change              `protobuf:"bytes,4,rep,name=changes,proto3" json:"changes,omitempty"`
-	Spec          *StackSpec             `protobuf:"bytes,5,opt,name=spec,proto3" json:"spec,omitempty"`
-	Warnings      []string               `protobuf:"bytes,6,rep,name=warnings,proto3" json:"warnings,omitempty"`
-	BundleHash    string                 `protobuf:"bytes,7,opt,name=bundle_hash,json=bundleHash,proto3" json:"bundle_hash,omitempty"`
-	ParamsJson    string                 `protobuf:"bytes,8,opt,name=params_json,json=paramsJson,proto3" json:"params_json,omitempty"`
-	Rollouts      []*PlannedRollout      `protobuf:"bytes,9,rep,name=rollouts,proto3" json:"rollouts,omitempty"`
-	Tasks         []*PlannedTask         `protobuf:"bytes,10,rep,name=tasks,proto3" json:"tasks,omitempty"`
-	Hash          string                 `protobuf:"bytes,11,opt,name=hash,proto3" json:"hash,omitempty"`       // of all that an operator confirms: everything except the warnings
-	Images        []*ResolvedImage       `protobuf:"bytes,12,rep,name=images,proto3" json:"images,omitempty"`   // tags that were resolved for this plan
-	Broken        []string               `protobuf:"bytes,13,rep,name=broken,proto3" json:"broken,omitempty"`   // what services of other stacks would lack: refused without force
-	Volumes       []*PlannedVolume       `protobuf:"bytes,14,rep,name=volumes,proto3" json:"volumes,omitempty"` // the copies that exist of the stack's volumes and folders
-	Builds        []*PlannedBuild        `protobuf:"bytes,15,rep,name=builds,proto3" json:"builds,omitempty"`
-	Reaches       []*Reach               `protobuf:"bytes,16,rep,name=reaches,proto3" json:"reaches,omitempty"`                         // of the services that are new or changed
-	Source        *Source                `protobuf:"bytes,17,opt,name=source,proto3" json:"source,omitempty"`                           // the client fills it in; not part of `hash`
-	BaseSource    *Source                `protobuf:"bytes,18,opt,name=base_source,json=baseSource,proto3" json:"base_source,omitempty"` // what the stack runs now; not part of `hash`
-	Detached      []*DetachedData        `protobuf:"bytes,20,rep,name=detached,proto3" json:"detached,omitempty"`                       // not part of `hash`
-	Refresh       []string               `protobuf:"bytes,21,rep,name=refresh,proto3" json:"refresh,omitempty"`                         // from the request
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Stack       string                 `protobuf:"bytes,1,opt,name=stack,proto3" json:"stack,omitempty"`
+	BaseRelease uint64                 `protobuf:"varint,2,opt,name=base_release,json=baseRelease,proto3" json:"base_release,omitempty"`
+	SpecHash    string                 `protobuf:"bytes,3,opt,name=spec_hash,json=specHash,proto3" json:"spec_hash,omitempty"`
+	Changes     []*Change              `protobuf:"bytes,4,rep,name=changes,proto3" json:"changes,omitempty"`
+	Spec        *StackSpec             `protobuf:"bytes,5,opt,name=spec,proto3" json:"spec,omitempty"`
+	Warnings    []string               `protobuf:"bytes,6,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	BundleHash  string                 `protobuf:"bytes,7,opt,name=bundle_hash,json=bundleHash,proto3" json:"bundle_hash,omitempty"`
+	ParamsJson  string                 `protobuf:"bytes,8,opt,name=params_json,json=paramsJson,proto3" json:"params_json,omitempty"`
+	Rollouts    []*PlannedRollout      `protobuf:"bytes,9,rep,name=rollouts,proto3" json:"rollouts,omitempty"`
+	Tasks       []*PlannedTask         `protobuf:"bytes,10,rep,name=tasks,proto3" json:"tasks,omitempty"`
+	Hash        string                 `protobuf:"bytes,11,opt,name=hash,proto3" json:"hash,omitempty"`       // of all that an operator confirms: everything except the warnings
+	Images      []*ResolvedImage       `protobuf:"bytes,12,rep,name=images,proto3" json:"images,omitempty"`   // tags that were resolved for this plan
+	Broken      []string               `protobuf:"bytes,13,rep,name=broken,proto3" json:"broken,omitempty"`   // what services of other stacks would lack: refused without force
+	Volumes     []*PlannedVolume       `protobuf:"bytes,14,rep,name=volumes,proto3" json:"volumes,omitempty"` // the copies that exist of the stack's volumes and folders
+	Builds      []*PlannedBuild        `protobuf:"bytes,15,rep,name=builds,proto3" json:"builds,omitempty"`
+	Reaches     []*Reach               `protobuf:"bytes,16,rep,name=reaches,proto3" json:"reaches,omitempty"`                         // of the services that are new or changed
+	Source      *Source                `protobuf:"bytes,17,opt,name=source,proto3" json:"source,omitempty"`                           // the client fills it in; not part of `hash`
+	BaseSource  *Source                `protobuf:"bytes,18,opt,name=base_source,json=baseSource,proto3" json:"base_source,omitempty"` // what the stack runs now; not part of `hash`
+	Detached    []*DetachedData        `protobuf:"bytes,20,rep,name=detached,proto3" json:"detached,omitempty"`                       // not part of `hash`
+	Refresh     []string               `protobuf:"bytes,21,rep,name=refresh,proto3" json:"refresh,omitempty"`                         // from the request
+	// The configs that operators can read although they may not deploy the stack, if there are any; not part of `hash`.
+	ReadableConfigs []string `protobuf:"bytes,22,rep,name=readable_configs,json=readableConfigs,proto3" json:"readable_configs,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Plan) Reset() {
@@ -640,6 +642,13 @@ func (x *Plan) GetDetached() []*DetachedData {
 func (x *Plan) GetRefresh() []string {
 	if x != nil {
 		return x.Refresh
+	}
+	return nil
+}
+
+func (x *Plan) GetReadableConfigs() []string {
+	if x != nil {
+		return x.ReadableConfigs
 	}
 	return nil
 }
@@ -11763,7 +11772,7 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x06builds\x18\x04 \x03(\v2\x14.orch.v1.BuiltImagesR\x06builds\x12\x18\n" +
 	"\arefresh\x18\x05 \x03(\tR\arefresh\"1\n" +
 	"\fPlanResponse\x12!\n" +
-	"\x04plan\x18\x01 \x01(\v2\r.orch.v1.PlanR\x04plan\"\xfd\x05\n" +
+	"\x04plan\x18\x01 \x01(\v2\r.orch.v1.PlanR\x04plan\"\xa8\x06\n" +
 	"\x04Plan\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12!\n" +
 	"\fbase_release\x18\x02 \x01(\x04R\vbaseRelease\x12\x1b\n" +
@@ -11788,7 +11797,8 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\vbase_source\x18\x12 \x01(\v2\x0f.orch.v1.SourceR\n" +
 	"baseSource\x121\n" +
 	"\bdetached\x18\x14 \x03(\v2\x15.orch.v1.DetachedDataR\bdetached\x12\x18\n" +
-	"\arefresh\x18\x15 \x03(\tR\arefresh\"\xf4\x01\n" +
+	"\arefresh\x18\x15 \x03(\tR\arefresh\x12)\n" +
+	"\x10readable_configs\x18\x16 \x03(\tR\x0freadableConfigs\"\xf4\x01\n" +
 	"\fDetachedData\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12-\n" +

@@ -2152,6 +2152,7 @@ type FileRef struct {
 	IsLink        bool   `protobuf:"varint,10,opt,name=is_link,json=isLink,proto3" json:"is_link,omitempty"`       // in a folder or a volume: a symbolic link, whose target is the content
 	IsFolder      bool   `protobuf:"varint,11,opt,name=is_folder,json=isFolder,proto3" json:"is_folder,omitempty"` // in a folder or a volume: a subfolder
 	Content       []byte `protobuf:"bytes,12,opt,name=content,proto3" json:"content,omitempty"`                    // only the files of an assignment's volumes have it
+	Private       *bool  `protobuf:"varint,13,opt,name=private,proto3,oneof" json:"private,omitempty"`             // likewise; as in ConfigSpec
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2268,6 +2269,13 @@ func (x *FileRef) GetContent() []byte {
 		return x.Content
 	}
 	return nil
+}
+
+func (x *FileRef) GetPrivate() bool {
+	if x != nil && x.Private != nil {
+		return *x.Private
+	}
+	return false
 }
 
 // HealthCheck checks a task. `type` selects http_path with port, port alone (tcp), command,
@@ -4039,12 +4047,14 @@ func (x *GivenSecret) GetValue() []byte {
 
 // ConfigSpec is a config with its content, which may contain the same placeholders as env.
 type ConfigSpec struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Content       []byte                 `protobuf:"bytes,2,opt,name=content,proto3" json:"content,omitempty"`
-	Digest        string                 `protobuf:"bytes,3,opt,name=digest,proto3" json:"digest,omitempty"` // SHA-256 of content, hex
-	External      bool                   `protobuf:"varint,4,opt,name=external,proto3" json:"external,omitempty"`
-	Origin        string                 `protobuf:"bytes,15,opt,name=origin,proto3" json:"origin,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Name     string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Content  []byte                 `protobuf:"bytes,2,opt,name=content,proto3" json:"content,omitempty"`
+	Digest   string                 `protobuf:"bytes,3,opt,name=digest,proto3" json:"digest,omitempty"` // SHA-256 of content, hex
+	External bool                   `protobuf:"varint,4,opt,name=external,proto3" json:"external,omitempty"`
+	// Whether its content is withheld from plans and viewers. Unset: that depends on its name, mode and content.
+	Private       *bool  `protobuf:"varint,5,opt,name=private,proto3,oneof" json:"private,omitempty"`
+	Origin        string `protobuf:"bytes,15,opt,name=origin,proto3" json:"origin,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4103,6 +4113,13 @@ func (x *ConfigSpec) GetDigest() string {
 func (x *ConfigSpec) GetExternal() bool {
 	if x != nil {
 		return x.External
+	}
+	return false
+}
+
+func (x *ConfigSpec) GetPrivate() bool {
+	if x != nil && x.Private != nil {
+		return *x.Private
 	}
 	return false
 }
@@ -4678,7 +4695,7 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\x03uid\x18\x15 \x01(\rB\x04\x88\xb5\x18\fR\x03uid\x12\x16\n" +
 	"\x03gid\x18\x16 \x01(\rB\x04\x88\xb5\x18\fR\x03gid\x12\x1a\n" +
 	"\x05files\x18\x17 \x01(\tB\x04\x88\xb5\x18\rR\x05files\x12\x16\n" +
-	"\x06origin\x18\x0f \x01(\tR\x06origin\"\xf8\x02\n" +
+	"\x06origin\x18\x0f \x01(\tR\x06origin\"\xad\x03\n" +
 	"\aFileRef\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x12\n" +
@@ -4694,7 +4711,10 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\ais_link\x18\n" +
 	" \x01(\bB\x04\x88\xb5\x18\fR\x06isLink\x12!\n" +
 	"\tis_folder\x18\v \x01(\bB\x04\x88\xb5\x18\fR\bisFolder\x12\x1e\n" +
-	"\acontent\x18\f \x01(\fB\x04\x88\xb5\x18\fR\acontent\"\xf0\x04\n" +
+	"\acontent\x18\f \x01(\fB\x04\x88\xb5\x18\fR\acontent\x12'\n" +
+	"\aprivate\x18\r \x01(\bB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01H\x00R\aprivate\x88\x01\x01B\n" +
+	"\n" +
+	"\b_private\"\xf0\x04\n" +
 	"\vHealthCheck\x12\x12\n" +
 	"\x04type\x18\x01 \x01(\tR\x04type\x12\x1b\n" +
 	"\thttp_path\x18\x02 \x01(\tR\bhttpPath\x12\x12\n" +
@@ -4886,14 +4906,17 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\x03key\x18\x03 \x01(\tR\x03key\"7\n" +
 	"\vGivenSecret\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\fR\x05value\"\x86\x01\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value\"\xb7\x01\n" +
 	"\n" +
 	"ConfigSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\acontent\x18\x02 \x01(\fR\acontent\x12\x16\n" +
 	"\x06digest\x18\x03 \x01(\tR\x06digest\x12\x1a\n" +
-	"\bexternal\x18\x04 \x01(\bR\bexternal\x12\x16\n" +
-	"\x06origin\x18\x0f \x01(\tR\x06origin\"[\n" +
+	"\bexternal\x18\x04 \x01(\bR\bexternal\x12#\n" +
+	"\aprivate\x18\x05 \x01(\bB\x04\x88\xb5\x18\x0eH\x00R\aprivate\x88\x01\x01\x12\x16\n" +
+	"\x06origin\x18\x0f \x01(\tR\x06originB\n" +
+	"\n" +
+	"\b_private\"[\n" +
 	"\x06Bundle\x12\x12\n" +
 	"\x04root\x18\x01 \x01(\tR\x04root\x12)\n" +
 	"\x05files\x18\x02 \x03(\v2\x13.orch.v1.BundleFileR\x05files\x12\x12\n" +
@@ -5106,7 +5129,9 @@ func file_engine_api_spec_proto_init() {
 	}
 	file_engine_api_route_proto_init()
 	file_engine_api_since_proto_init()
+	file_engine_api_spec_proto_msgTypes[15].OneofWrappers = []any{}
 	file_engine_api_spec_proto_msgTypes[23].OneofWrappers = []any{}
+	file_engine_api_spec_proto_msgTypes[33].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -955,6 +955,8 @@ type Node struct {
 	// The runtimes whose volumes it hasn't reported since it joined. It is only set if the cluster had volumes then.
 	VolumesUnreported []string       `protobuf:"bytes,19,rep,name=volumes_unreported,json=volumesUnreported,proto3" json:"volumes_unreported,omitempty"`
 	PublicAddress     *PublicAddress `protobuf:"bytes,20,opt,name=public_address,json=publicAddress,proto3" json:"public_address,omitempty"`
+	LastOutage        *Outage        `protobuf:"bytes,21,opt,name=last_outage,json=lastOutage,proto3" json:"last_outage,omitempty"`                        // the last time that it went down; unset: none was recorded
+	LastRuntimeOutage *Outage        `protobuf:"bytes,22,opt,name=last_runtime_outage,json=lastRuntimeOutage,proto3" json:"last_runtime_outage,omitempty"` // the last time that one of its runtimes became unusable
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -1129,6 +1131,81 @@ func (x *Node) GetPublicAddress() *PublicAddress {
 	return nil
 }
 
+func (x *Node) GetLastOutage() *Outage {
+	if x != nil {
+		return x.LastOutage
+	}
+	return nil
+}
+
+func (x *Node) GetLastRuntimeOutage() *Outage {
+	if x != nil {
+		return x.LastRuntimeOutage
+	}
+	return nil
+}
+
+// Outage records how an outage of a node began, so that every engine reports its end as its beginning was reported.
+type Outage struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	BeganAt       *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=began_at,json=beganAt,proto3" json:"began_at,omitempty"`
+	Planned       bool                   `protobuf:"varint,2,opt,name=planned,proto3" json:"planned,omitempty"`   // an operator had prepared the node for it
+	Repeated      bool                   `protobuf:"varint,3,opt,name=repeated,proto3" json:"repeated,omitempty"` // it began soon after another one that wasn't planned
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Outage) Reset() {
+	*x = Outage{}
+	mi := &file_engine_api_state_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Outage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Outage) ProtoMessage() {}
+
+func (x *Outage) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_state_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Outage.ProtoReflect.Descriptor instead.
+func (*Outage) Descriptor() ([]byte, []int) {
+	return file_engine_api_state_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *Outage) GetBeganAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.BeganAt
+	}
+	return nil
+}
+
+func (x *Outage) GetPlanned() bool {
+	if x != nil {
+		return x.Planned
+	}
+	return false
+}
+
+func (x *Outage) GetRepeated() bool {
+	if x != nil {
+		return x.Repeated
+	}
+	return false
+}
+
 // PublicAddress is where operators and clients reach a node, if other nodes reach it at another address.
 type PublicAddress struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1140,7 +1217,7 @@ type PublicAddress struct {
 
 func (x *PublicAddress) Reset() {
 	*x = PublicAddress{}
-	mi := &file_engine_api_state_proto_msgTypes[10]
+	mi := &file_engine_api_state_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1152,7 +1229,7 @@ func (x *PublicAddress) String() string {
 func (*PublicAddress) ProtoMessage() {}
 
 func (x *PublicAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[10]
+	mi := &file_engine_api_state_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1165,7 +1242,7 @@ func (x *PublicAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublicAddress.ProtoReflect.Descriptor instead.
 func (*PublicAddress) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{10}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *PublicAddress) GetHost() string {
@@ -1211,7 +1288,7 @@ type NodeFacts struct {
 
 func (x *NodeFacts) Reset() {
 	*x = NodeFacts{}
-	mi := &file_engine_api_state_proto_msgTypes[11]
+	mi := &file_engine_api_state_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1223,7 +1300,7 @@ func (x *NodeFacts) String() string {
 func (*NodeFacts) ProtoMessage() {}
 
 func (x *NodeFacts) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[11]
+	mi := &file_engine_api_state_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1236,7 +1313,7 @@ func (x *NodeFacts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeFacts.ProtoReflect.Descriptor instead.
 func (*NodeFacts) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{11}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *NodeFacts) GetHostname() string {
@@ -1396,7 +1473,7 @@ type PlaneFacts struct {
 
 func (x *PlaneFacts) Reset() {
 	*x = PlaneFacts{}
-	mi := &file_engine_api_state_proto_msgTypes[12]
+	mi := &file_engine_api_state_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1408,7 +1485,7 @@ func (x *PlaneFacts) String() string {
 func (*PlaneFacts) ProtoMessage() {}
 
 func (x *PlaneFacts) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[12]
+	mi := &file_engine_api_state_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1421,7 +1498,7 @@ func (x *PlaneFacts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlaneFacts.ProtoReflect.Descriptor instead.
 func (*PlaneFacts) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{12}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *PlaneFacts) GetError() string {
@@ -1521,7 +1598,7 @@ type ClosedPort struct {
 
 func (x *ClosedPort) Reset() {
 	*x = ClosedPort{}
-	mi := &file_engine_api_state_proto_msgTypes[13]
+	mi := &file_engine_api_state_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1533,7 +1610,7 @@ func (x *ClosedPort) String() string {
 func (*ClosedPort) ProtoMessage() {}
 
 func (x *ClosedPort) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[13]
+	mi := &file_engine_api_state_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1546,7 +1623,7 @@ func (x *ClosedPort) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClosedPort.ProtoReflect.Descriptor instead.
 func (*ClosedPort) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{13}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ClosedPort) GetHostIp() string {
@@ -1595,7 +1672,7 @@ type Network struct {
 
 func (x *Network) Reset() {
 	*x = Network{}
-	mi := &file_engine_api_state_proto_msgTypes[14]
+	mi := &file_engine_api_state_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1607,7 +1684,7 @@ func (x *Network) String() string {
 func (*Network) ProtoMessage() {}
 
 func (x *Network) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[14]
+	mi := &file_engine_api_state_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1620,7 +1697,7 @@ func (x *Network) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Network.ProtoReflect.Descriptor instead.
 func (*Network) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{14}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Network) GetId() string {
@@ -1710,7 +1787,7 @@ type RuntimeFacts struct {
 
 func (x *RuntimeFacts) Reset() {
 	*x = RuntimeFacts{}
-	mi := &file_engine_api_state_proto_msgTypes[15]
+	mi := &file_engine_api_state_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1722,7 +1799,7 @@ func (x *RuntimeFacts) String() string {
 func (*RuntimeFacts) ProtoMessage() {}
 
 func (x *RuntimeFacts) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[15]
+	mi := &file_engine_api_state_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1735,7 +1812,7 @@ func (x *RuntimeFacts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RuntimeFacts.ProtoReflect.Descriptor instead.
 func (*RuntimeFacts) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{15}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *RuntimeFacts) GetName() string {
@@ -1855,7 +1932,7 @@ type Guest struct {
 
 func (x *Guest) Reset() {
 	*x = Guest{}
-	mi := &file_engine_api_state_proto_msgTypes[16]
+	mi := &file_engine_api_state_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1867,7 +1944,7 @@ func (x *Guest) String() string {
 func (*Guest) ProtoMessage() {}
 
 func (x *Guest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[16]
+	mi := &file_engine_api_state_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1880,7 +1957,7 @@ func (x *Guest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Guest.ProtoReflect.Descriptor instead.
 func (*Guest) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{16}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Guest) GetNetwork() string {
@@ -1922,7 +1999,7 @@ type Stack struct {
 
 func (x *Stack) Reset() {
 	*x = Stack{}
-	mi := &file_engine_api_state_proto_msgTypes[17]
+	mi := &file_engine_api_state_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1934,7 +2011,7 @@ func (x *Stack) String() string {
 func (*Stack) ProtoMessage() {}
 
 func (x *Stack) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[17]
+	mi := &file_engine_api_state_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1947,7 +2024,7 @@ func (x *Stack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stack.ProtoReflect.Descriptor instead.
 func (*Stack) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{17}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Stack) GetName() string {
@@ -2046,7 +2123,7 @@ type Release struct {
 
 func (x *Release) Reset() {
 	*x = Release{}
-	mi := &file_engine_api_state_proto_msgTypes[18]
+	mi := &file_engine_api_state_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2058,7 +2135,7 @@ func (x *Release) String() string {
 func (*Release) ProtoMessage() {}
 
 func (x *Release) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[18]
+	mi := &file_engine_api_state_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2071,7 +2148,7 @@ func (x *Release) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Release.ProtoReflect.Descriptor instead.
 func (*Release) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{18}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Release) GetStack() string {
@@ -2230,7 +2307,7 @@ type Source struct {
 
 func (x *Source) Reset() {
 	*x = Source{}
-	mi := &file_engine_api_state_proto_msgTypes[19]
+	mi := &file_engine_api_state_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2242,7 +2319,7 @@ func (x *Source) String() string {
 func (*Source) ProtoMessage() {}
 
 func (x *Source) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[19]
+	mi := &file_engine_api_state_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2255,7 +2332,7 @@ func (x *Source) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Source.ProtoReflect.Descriptor instead.
 func (*Source) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{19}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Source) GetCommit() string {
@@ -2311,7 +2388,7 @@ type ReleaseStep struct {
 
 func (x *ReleaseStep) Reset() {
 	*x = ReleaseStep{}
-	mi := &file_engine_api_state_proto_msgTypes[20]
+	mi := &file_engine_api_state_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2323,7 +2400,7 @@ func (x *ReleaseStep) String() string {
 func (*ReleaseStep) ProtoMessage() {}
 
 func (x *ReleaseStep) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[20]
+	mi := &file_engine_api_state_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2336,7 +2413,7 @@ func (x *ReleaseStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseStep.ProtoReflect.Descriptor instead.
 func (*ReleaseStep) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{20}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ReleaseStep) GetService() string {
@@ -2436,7 +2513,7 @@ type Service struct {
 
 func (x *Service) Reset() {
 	*x = Service{}
-	mi := &file_engine_api_state_proto_msgTypes[21]
+	mi := &file_engine_api_state_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2448,7 +2525,7 @@ func (x *Service) String() string {
 func (*Service) ProtoMessage() {}
 
 func (x *Service) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[21]
+	mi := &file_engine_api_state_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2461,7 +2538,7 @@ func (x *Service) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Service.ProtoReflect.Descriptor instead.
 func (*Service) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{21}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Service) GetId() string {
@@ -2638,7 +2715,7 @@ type ServiceRole struct {
 
 func (x *ServiceRole) Reset() {
 	*x = ServiceRole{}
-	mi := &file_engine_api_state_proto_msgTypes[22]
+	mi := &file_engine_api_state_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2650,7 +2727,7 @@ func (x *ServiceRole) String() string {
 func (*ServiceRole) ProtoMessage() {}
 
 func (x *ServiceRole) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[22]
+	mi := &file_engine_api_state_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2663,7 +2740,7 @@ func (x *ServiceRole) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceRole.ProtoReflect.Descriptor instead.
 func (*ServiceRole) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{22}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ServiceRole) GetName() string {
@@ -2699,7 +2776,7 @@ type Scale struct {
 
 func (x *Scale) Reset() {
 	*x = Scale{}
-	mi := &file_engine_api_state_proto_msgTypes[23]
+	mi := &file_engine_api_state_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2711,7 +2788,7 @@ func (x *Scale) String() string {
 func (*Scale) ProtoMessage() {}
 
 func (x *Scale) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[23]
+	mi := &file_engine_api_state_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2724,7 +2801,7 @@ func (x *Scale) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Scale.ProtoReflect.Descriptor instead.
 func (*Scale) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{23}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Scale) GetCount() int32 {
@@ -2766,7 +2843,7 @@ type ScaleChange struct {
 
 func (x *ScaleChange) Reset() {
 	*x = ScaleChange{}
-	mi := &file_engine_api_state_proto_msgTypes[24]
+	mi := &file_engine_api_state_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2778,7 +2855,7 @@ func (x *ScaleChange) String() string {
 func (*ScaleChange) ProtoMessage() {}
 
 func (x *ScaleChange) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[24]
+	mi := &file_engine_api_state_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2791,7 +2868,7 @@ func (x *ScaleChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScaleChange.ProtoReflect.Descriptor instead.
 func (*ScaleChange) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{24}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ScaleChange) GetKind() string {
@@ -2869,7 +2946,7 @@ type Alert struct {
 
 func (x *Alert) Reset() {
 	*x = Alert{}
-	mi := &file_engine_api_state_proto_msgTypes[25]
+	mi := &file_engine_api_state_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2881,7 +2958,7 @@ func (x *Alert) String() string {
 func (*Alert) ProtoMessage() {}
 
 func (x *Alert) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[25]
+	mi := &file_engine_api_state_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2894,7 +2971,7 @@ func (x *Alert) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Alert.ProtoReflect.Descriptor instead.
 func (*Alert) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{25}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Alert) GetName() string {
@@ -2945,7 +3022,7 @@ type JobRun struct {
 
 func (x *JobRun) Reset() {
 	*x = JobRun{}
-	mi := &file_engine_api_state_proto_msgTypes[26]
+	mi := &file_engine_api_state_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2957,7 +3034,7 @@ func (x *JobRun) String() string {
 func (*JobRun) ProtoMessage() {}
 
 func (x *JobRun) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[26]
+	mi := &file_engine_api_state_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2970,7 +3047,7 @@ func (x *JobRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobRun.ProtoReflect.Descriptor instead.
 func (*JobRun) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{26}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *JobRun) GetNumber() uint64 {
@@ -3099,7 +3176,7 @@ type Version struct {
 
 func (x *Version) Reset() {
 	*x = Version{}
-	mi := &file_engine_api_state_proto_msgTypes[27]
+	mi := &file_engine_api_state_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3111,7 +3188,7 @@ func (x *Version) String() string {
 func (*Version) ProtoMessage() {}
 
 func (x *Version) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[27]
+	mi := &file_engine_api_state_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3124,7 +3201,7 @@ func (x *Version) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Version.ProtoReflect.Descriptor instead.
 func (*Version) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{27}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Version) GetId() string {
@@ -3184,7 +3261,7 @@ type Slot struct {
 
 func (x *Slot) Reset() {
 	*x = Slot{}
-	mi := &file_engine_api_state_proto_msgTypes[28]
+	mi := &file_engine_api_state_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3196,7 +3273,7 @@ func (x *Slot) String() string {
 func (*Slot) ProtoMessage() {}
 
 func (x *Slot) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[28]
+	mi := &file_engine_api_state_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3209,7 +3286,7 @@ func (x *Slot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Slot.ProtoReflect.Descriptor instead.
 func (*Slot) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{28}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Slot) GetId() string {
@@ -3354,7 +3431,7 @@ type Task struct {
 
 func (x *Task) Reset() {
 	*x = Task{}
-	mi := &file_engine_api_state_proto_msgTypes[29]
+	mi := &file_engine_api_state_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3366,7 +3443,7 @@ func (x *Task) String() string {
 func (*Task) ProtoMessage() {}
 
 func (x *Task) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[29]
+	mi := &file_engine_api_state_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3379,7 +3456,7 @@ func (x *Task) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Task.ProtoReflect.Descriptor instead.
 func (*Task) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{29}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Task) GetId() string {
@@ -3658,7 +3735,7 @@ type TaskConsole struct {
 
 func (x *TaskConsole) Reset() {
 	*x = TaskConsole{}
-	mi := &file_engine_api_state_proto_msgTypes[30]
+	mi := &file_engine_api_state_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3670,7 +3747,7 @@ func (x *TaskConsole) String() string {
 func (*TaskConsole) ProtoMessage() {}
 
 func (x *TaskConsole) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[30]
+	mi := &file_engine_api_state_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3683,7 +3760,7 @@ func (x *TaskConsole) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskConsole.ProtoReflect.Descriptor instead.
 func (*TaskConsole) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{30}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *TaskConsole) GetOperator() string {
@@ -3705,7 +3782,7 @@ type Revision struct {
 
 func (x *Revision) Reset() {
 	*x = Revision{}
-	mi := &file_engine_api_state_proto_msgTypes[31]
+	mi := &file_engine_api_state_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3717,7 +3794,7 @@ func (x *Revision) String() string {
 func (*Revision) ProtoMessage() {}
 
 func (x *Revision) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[31]
+	mi := &file_engine_api_state_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3730,7 +3807,7 @@ func (x *Revision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Revision.ProtoReflect.Descriptor instead.
 func (*Revision) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{31}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Revision) GetId() string {
@@ -3767,7 +3844,7 @@ type Phrase struct {
 
 func (x *Phrase) Reset() {
 	*x = Phrase{}
-	mi := &file_engine_api_state_proto_msgTypes[32]
+	mi := &file_engine_api_state_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3779,7 +3856,7 @@ func (x *Phrase) String() string {
 func (*Phrase) ProtoMessage() {}
 
 func (x *Phrase) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[32]
+	mi := &file_engine_api_state_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3792,7 +3869,7 @@ func (x *Phrase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Phrase.ProtoReflect.Descriptor instead.
 func (*Phrase) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{32}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Phrase) GetCode() string {
@@ -3829,7 +3906,7 @@ type Wait struct {
 
 func (x *Wait) Reset() {
 	*x = Wait{}
-	mi := &file_engine_api_state_proto_msgTypes[33]
+	mi := &file_engine_api_state_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3841,7 +3918,7 @@ func (x *Wait) String() string {
 func (*Wait) ProtoMessage() {}
 
 func (x *Wait) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[33]
+	mi := &file_engine_api_state_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3854,7 +3931,7 @@ func (x *Wait) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Wait.ProtoReflect.Descriptor instead.
 func (*Wait) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{33}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Wait) GetReason() string {
@@ -3931,7 +4008,7 @@ type TaskStatus struct {
 
 func (x *TaskStatus) Reset() {
 	*x = TaskStatus{}
-	mi := &file_engine_api_state_proto_msgTypes[34]
+	mi := &file_engine_api_state_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3943,7 +4020,7 @@ func (x *TaskStatus) String() string {
 func (*TaskStatus) ProtoMessage() {}
 
 func (x *TaskStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[34]
+	mi := &file_engine_api_state_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3956,7 +4033,7 @@ func (x *TaskStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskStatus.ProtoReflect.Descriptor instead.
 func (*TaskStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{34}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *TaskStatus) GetTaskId() string {
@@ -4161,7 +4238,7 @@ type StaleFiles struct {
 
 func (x *StaleFiles) Reset() {
 	*x = StaleFiles{}
-	mi := &file_engine_api_state_proto_msgTypes[35]
+	mi := &file_engine_api_state_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4173,7 +4250,7 @@ func (x *StaleFiles) String() string {
 func (*StaleFiles) ProtoMessage() {}
 
 func (x *StaleFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[35]
+	mi := &file_engine_api_state_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4186,7 +4263,7 @@ func (x *StaleFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StaleFiles.ProtoReflect.Descriptor instead.
 func (*StaleFiles) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{35}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *StaleFiles) GetTarget() string {
@@ -4233,7 +4310,7 @@ type SidecarStatus struct {
 
 func (x *SidecarStatus) Reset() {
 	*x = SidecarStatus{}
-	mi := &file_engine_api_state_proto_msgTypes[36]
+	mi := &file_engine_api_state_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4245,7 +4322,7 @@ func (x *SidecarStatus) String() string {
 func (*SidecarStatus) ProtoMessage() {}
 
 func (x *SidecarStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[36]
+	mi := &file_engine_api_state_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4258,7 +4335,7 @@ func (x *SidecarStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SidecarStatus.ProtoReflect.Descriptor instead.
 func (*SidecarStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{36}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *SidecarStatus) GetName() string {
@@ -4321,7 +4398,7 @@ type ReportStatus struct {
 
 func (x *ReportStatus) Reset() {
 	*x = ReportStatus{}
-	mi := &file_engine_api_state_proto_msgTypes[37]
+	mi := &file_engine_api_state_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4333,7 +4410,7 @@ func (x *ReportStatus) String() string {
 func (*ReportStatus) ProtoMessage() {}
 
 func (x *ReportStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[37]
+	mi := &file_engine_api_state_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4346,7 +4423,7 @@ func (x *ReportStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportStatus.ProtoReflect.Descriptor instead.
 func (*ReportStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{37}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ReportStatus) GetNodeId() string {
@@ -4400,7 +4477,7 @@ type Rollout struct {
 
 func (x *Rollout) Reset() {
 	*x = Rollout{}
-	mi := &file_engine_api_state_proto_msgTypes[38]
+	mi := &file_engine_api_state_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4412,7 +4489,7 @@ func (x *Rollout) String() string {
 func (*Rollout) ProtoMessage() {}
 
 func (x *Rollout) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[38]
+	mi := &file_engine_api_state_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4425,7 +4502,7 @@ func (x *Rollout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rollout.ProtoReflect.Descriptor instead.
 func (*Rollout) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{38}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Rollout) GetId() string {
@@ -4663,7 +4740,7 @@ type Op struct {
 
 func (x *Op) Reset() {
 	*x = Op{}
-	mi := &file_engine_api_state_proto_msgTypes[39]
+	mi := &file_engine_api_state_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4675,7 +4752,7 @@ func (x *Op) String() string {
 func (*Op) ProtoMessage() {}
 
 func (x *Op) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[39]
+	mi := &file_engine_api_state_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4688,7 +4765,7 @@ func (x *Op) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Op.ProtoReflect.Descriptor instead.
 func (*Op) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{39}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Op) GetSeq() uint64 {
@@ -4940,7 +5017,7 @@ type Sample struct {
 
 func (x *Sample) Reset() {
 	*x = Sample{}
-	mi := &file_engine_api_state_proto_msgTypes[40]
+	mi := &file_engine_api_state_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4952,7 +5029,7 @@ func (x *Sample) String() string {
 func (*Sample) ProtoMessage() {}
 
 func (x *Sample) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[40]
+	mi := &file_engine_api_state_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4965,7 +5042,7 @@ func (x *Sample) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sample.ProtoReflect.Descriptor instead.
 func (*Sample) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{40}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Sample) GetAt() *timestamppb.Timestamp {
@@ -5053,7 +5130,7 @@ type SecretValue struct {
 
 func (x *SecretValue) Reset() {
 	*x = SecretValue{}
-	mi := &file_engine_api_state_proto_msgTypes[41]
+	mi := &file_engine_api_state_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5065,7 +5142,7 @@ func (x *SecretValue) String() string {
 func (*SecretValue) ProtoMessage() {}
 
 func (x *SecretValue) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[41]
+	mi := &file_engine_api_state_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5078,7 +5155,7 @@ func (x *SecretValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretValue.ProtoReflect.Descriptor instead.
 func (*SecretValue) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{41}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *SecretValue) GetId() string {
@@ -5224,7 +5301,7 @@ type SecretRotation struct {
 
 func (x *SecretRotation) Reset() {
 	*x = SecretRotation{}
-	mi := &file_engine_api_state_proto_msgTypes[42]
+	mi := &file_engine_api_state_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5236,7 +5313,7 @@ func (x *SecretRotation) String() string {
 func (*SecretRotation) ProtoMessage() {}
 
 func (x *SecretRotation) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[42]
+	mi := &file_engine_api_state_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5249,7 +5326,7 @@ func (x *SecretRotation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretRotation.ProtoReflect.Descriptor instead.
 func (*SecretRotation) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{42}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *SecretRotation) GetName() string {
@@ -5361,7 +5438,7 @@ type SecretRotationStep struct {
 
 func (x *SecretRotationStep) Reset() {
 	*x = SecretRotationStep{}
-	mi := &file_engine_api_state_proto_msgTypes[43]
+	mi := &file_engine_api_state_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5373,7 +5450,7 @@ func (x *SecretRotationStep) String() string {
 func (*SecretRotationStep) ProtoMessage() {}
 
 func (x *SecretRotationStep) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[43]
+	mi := &file_engine_api_state_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5386,7 +5463,7 @@ func (x *SecretRotationStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretRotationStep.ProtoReflect.Descriptor instead.
 func (*SecretRotationStep) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{43}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *SecretRotationStep) GetStack() string {
@@ -5457,7 +5534,7 @@ type AuditEntry struct {
 
 func (x *AuditEntry) Reset() {
 	*x = AuditEntry{}
-	mi := &file_engine_api_state_proto_msgTypes[44]
+	mi := &file_engine_api_state_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5469,7 +5546,7 @@ func (x *AuditEntry) String() string {
 func (*AuditEntry) ProtoMessage() {}
 
 func (x *AuditEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[44]
+	mi := &file_engine_api_state_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5482,7 +5559,7 @@ func (x *AuditEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditEntry.ProtoReflect.Descriptor instead.
 func (*AuditEntry) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{44}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *AuditEntry) GetNumber() uint64 {
@@ -5571,7 +5648,7 @@ type Webhook struct {
 
 func (x *Webhook) Reset() {
 	*x = Webhook{}
-	mi := &file_engine_api_state_proto_msgTypes[45]
+	mi := &file_engine_api_state_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5583,7 +5660,7 @@ func (x *Webhook) String() string {
 func (*Webhook) ProtoMessage() {}
 
 func (x *Webhook) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[45]
+	mi := &file_engine_api_state_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5596,7 +5673,7 @@ func (x *Webhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Webhook.ProtoReflect.Descriptor instead.
 func (*Webhook) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{45}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Webhook) GetName() string {
@@ -5718,7 +5795,7 @@ type RouteSettings struct {
 
 func (x *RouteSettings) Reset() {
 	*x = RouteSettings{}
-	mi := &file_engine_api_state_proto_msgTypes[46]
+	mi := &file_engine_api_state_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5730,7 +5807,7 @@ func (x *RouteSettings) String() string {
 func (*RouteSettings) ProtoMessage() {}
 
 func (x *RouteSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[46]
+	mi := &file_engine_api_state_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5743,7 +5820,7 @@ func (x *RouteSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteSettings.ProtoReflect.Descriptor instead.
 func (*RouteSettings) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{46}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *RouteSettings) GetHttpPort() uint32 {
@@ -5836,7 +5913,7 @@ type DnsSettings struct {
 
 func (x *DnsSettings) Reset() {
 	*x = DnsSettings{}
-	mi := &file_engine_api_state_proto_msgTypes[47]
+	mi := &file_engine_api_state_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5848,7 +5925,7 @@ func (x *DnsSettings) String() string {
 func (*DnsSettings) ProtoMessage() {}
 
 func (x *DnsSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[47]
+	mi := &file_engine_api_state_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5861,7 +5938,7 @@ func (x *DnsSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DnsSettings.ProtoReflect.Descriptor instead.
 func (*DnsSettings) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{47}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *DnsSettings) GetServer() string {
@@ -5904,7 +5981,7 @@ type DnsRecord struct {
 
 func (x *DnsRecord) Reset() {
 	*x = DnsRecord{}
-	mi := &file_engine_api_state_proto_msgTypes[48]
+	mi := &file_engine_api_state_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5916,7 +5993,7 @@ func (x *DnsRecord) String() string {
 func (*DnsRecord) ProtoMessage() {}
 
 func (x *DnsRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[48]
+	mi := &file_engine_api_state_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5929,7 +6006,7 @@ func (x *DnsRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DnsRecord.ProtoReflect.Descriptor instead.
 func (*DnsRecord) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{48}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *DnsRecord) GetName() string {
@@ -5966,7 +6043,7 @@ type AcmeDirectory struct {
 
 func (x *AcmeDirectory) Reset() {
 	*x = AcmeDirectory{}
-	mi := &file_engine_api_state_proto_msgTypes[49]
+	mi := &file_engine_api_state_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5978,7 +6055,7 @@ func (x *AcmeDirectory) String() string {
 func (*AcmeDirectory) ProtoMessage() {}
 
 func (x *AcmeDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[49]
+	mi := &file_engine_api_state_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5991,7 +6068,7 @@ func (x *AcmeDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcmeDirectory.ProtoReflect.Descriptor instead.
 func (*AcmeDirectory) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{49}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *AcmeDirectory) GetUrl() string {
@@ -6039,7 +6116,7 @@ type Issuer struct {
 
 func (x *Issuer) Reset() {
 	*x = Issuer{}
-	mi := &file_engine_api_state_proto_msgTypes[50]
+	mi := &file_engine_api_state_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6051,7 +6128,7 @@ func (x *Issuer) String() string {
 func (*Issuer) ProtoMessage() {}
 
 func (x *Issuer) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[50]
+	mi := &file_engine_api_state_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6064,7 +6141,7 @@ func (x *Issuer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Issuer.ProtoReflect.Descriptor instead.
 func (*Issuer) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{50}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Issuer) GetId() string {
@@ -6141,7 +6218,7 @@ type Certificate struct {
 
 func (x *Certificate) Reset() {
 	*x = Certificate{}
-	mi := &file_engine_api_state_proto_msgTypes[51]
+	mi := &file_engine_api_state_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6153,7 +6230,7 @@ func (x *Certificate) String() string {
 func (*Certificate) ProtoMessage() {}
 
 func (x *Certificate) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[51]
+	mi := &file_engine_api_state_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6166,7 +6243,7 @@ func (x *Certificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Certificate.ProtoReflect.Descriptor instead.
 func (*Certificate) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{51}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Certificate) GetName() string {
@@ -6282,7 +6359,7 @@ type TicketKeys struct {
 
 func (x *TicketKeys) Reset() {
 	*x = TicketKeys{}
-	mi := &file_engine_api_state_proto_msgTypes[52]
+	mi := &file_engine_api_state_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6294,7 +6371,7 @@ func (x *TicketKeys) String() string {
 func (*TicketKeys) ProtoMessage() {}
 
 func (x *TicketKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[52]
+	mi := &file_engine_api_state_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6307,7 +6384,7 @@ func (x *TicketKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TicketKeys.ProtoReflect.Descriptor instead.
 func (*TicketKeys) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{52}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *TicketKeys) GetKeys() [][]byte {
@@ -6353,7 +6430,7 @@ type CertificateOrder struct {
 
 func (x *CertificateOrder) Reset() {
 	*x = CertificateOrder{}
-	mi := &file_engine_api_state_proto_msgTypes[53]
+	mi := &file_engine_api_state_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6365,7 +6442,7 @@ func (x *CertificateOrder) String() string {
 func (*CertificateOrder) ProtoMessage() {}
 
 func (x *CertificateOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[53]
+	mi := &file_engine_api_state_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6378,7 +6455,7 @@ func (x *CertificateOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateOrder.ProtoReflect.Descriptor instead.
 func (*CertificateOrder) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{53}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *CertificateOrder) GetIssuer() string {
@@ -6472,7 +6549,7 @@ type CertificateFailure struct {
 
 func (x *CertificateFailure) Reset() {
 	*x = CertificateFailure{}
-	mi := &file_engine_api_state_proto_msgTypes[54]
+	mi := &file_engine_api_state_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6484,7 +6561,7 @@ func (x *CertificateFailure) String() string {
 func (*CertificateFailure) ProtoMessage() {}
 
 func (x *CertificateFailure) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[54]
+	mi := &file_engine_api_state_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6497,7 +6574,7 @@ func (x *CertificateFailure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateFailure.ProtoReflect.Descriptor instead.
 func (*CertificateFailure) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{54}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *CertificateFailure) GetIssuer() string {
@@ -6625,7 +6702,7 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\x02ci\x18\n" +
 	" \x01(\v2\x0e.orch.v1.CiRunB\x04\x88\xb5\x18\vR\x02ci\x12?\n" +
 	"\n" +
-	"expires_at\x18\v \x01(\v2\x1a.google.protobuf.TimestampB\x04\x88\xb5\x18\vR\texpiresAt\"\xb1\a\n" +
+	"expires_at\x18\v \x01(\v2\x1a.google.protobuf.TimestampB\x04\x88\xb5\x18\vR\texpiresAt\"\xb0\b\n" +
 	"\x04Node\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -6651,10 +6728,17 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"drainStops\x12O\n" +
 	"\x12availability_since\x18\x12 \x01(\v2\x1a.google.protobuf.TimestampB\x04\x88\xb5\x18\rR\x11availabilitySince\x123\n" +
 	"\x12volumes_unreported\x18\x13 \x03(\tB\x04\x88\xb5\x18\rR\x11volumesUnreported\x12C\n" +
-	"\x0epublic_address\x18\x14 \x01(\v2\x16.orch.v1.PublicAddressB\x04\x88\xb5\x18\rR\rpublicAddress\x1a9\n" +
+	"\x0epublic_address\x18\x14 \x01(\v2\x16.orch.v1.PublicAddressB\x04\x88\xb5\x18\rR\rpublicAddress\x126\n" +
+	"\vlast_outage\x18\x15 \x01(\v2\x0f.orch.v1.OutageB\x04\x88\xb5\x18\x0eR\n" +
+	"lastOutage\x12E\n" +
+	"\x13last_runtime_outage\x18\x16 \x01(\v2\x0f.orch.v1.OutageB\x04\x88\xb5\x18\x0eR\x11lastRuntimeOutage\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"I\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x87\x01\n" +
+	"\x06Outage\x12;\n" +
+	"\bbegan_at\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampB\x04\x88\xb5\x18\x0eR\abeganAt\x12\x1e\n" +
+	"\aplanned\x18\x02 \x01(\bB\x04\x88\xb5\x18\x0eR\aplanned\x12 \n" +
+	"\brepeated\x18\x03 \x01(\bB\x04\x88\xb5\x18\x0eR\brepeated\"I\n" +
 	"\rPublicAddress\x12\x18\n" +
 	"\x04host\x18\x01 \x01(\tB\x04\x88\xb5\x18\rR\x04host\x12\x1e\n" +
 	"\aguessed\x18\x02 \x01(\bB\x04\x88\xb5\x18\rR\aguessed\"\xa4\x05\n" +
@@ -7330,7 +7414,7 @@ func file_engine_api_state_proto_rawDescGZIP() []byte {
 }
 
 var file_engine_api_state_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_engine_api_state_proto_msgTypes = make([]protoimpl.MessageInfo, 68)
+var file_engine_api_state_proto_msgTypes = make([]protoimpl.MessageInfo, 69)
 var file_engine_api_state_proto_goTypes = []any{
 	(TaskState)(0),                // 0: orch.v1.TaskState
 	(TaskDesired)(0),              // 1: orch.v1.TaskDesired
@@ -7344,245 +7428,249 @@ var file_engine_api_state_proto_goTypes = []any{
 	(*JoinToken)(nil),             // 9: orch.v1.JoinToken
 	(*Operator)(nil),              // 10: orch.v1.Operator
 	(*Node)(nil),                  // 11: orch.v1.Node
-	(*PublicAddress)(nil),         // 12: orch.v1.PublicAddress
-	(*NodeFacts)(nil),             // 13: orch.v1.NodeFacts
-	(*PlaneFacts)(nil),            // 14: orch.v1.PlaneFacts
-	(*ClosedPort)(nil),            // 15: orch.v1.ClosedPort
-	(*Network)(nil),               // 16: orch.v1.Network
-	(*RuntimeFacts)(nil),          // 17: orch.v1.RuntimeFacts
-	(*Guest)(nil),                 // 18: orch.v1.Guest
-	(*Stack)(nil),                 // 19: orch.v1.Stack
-	(*Release)(nil),               // 20: orch.v1.Release
-	(*Source)(nil),                // 21: orch.v1.Source
-	(*ReleaseStep)(nil),           // 22: orch.v1.ReleaseStep
-	(*Service)(nil),               // 23: orch.v1.Service
-	(*ServiceRole)(nil),           // 24: orch.v1.ServiceRole
-	(*Scale)(nil),                 // 25: orch.v1.Scale
-	(*ScaleChange)(nil),           // 26: orch.v1.ScaleChange
-	(*Alert)(nil),                 // 27: orch.v1.Alert
-	(*JobRun)(nil),                // 28: orch.v1.JobRun
-	(*Version)(nil),               // 29: orch.v1.Version
-	(*Slot)(nil),                  // 30: orch.v1.Slot
-	(*Task)(nil),                  // 31: orch.v1.Task
-	(*TaskConsole)(nil),           // 32: orch.v1.TaskConsole
-	(*Revision)(nil),              // 33: orch.v1.Revision
-	(*Phrase)(nil),                // 34: orch.v1.Phrase
-	(*Wait)(nil),                  // 35: orch.v1.Wait
-	(*TaskStatus)(nil),            // 36: orch.v1.TaskStatus
-	(*StaleFiles)(nil),            // 37: orch.v1.StaleFiles
-	(*SidecarStatus)(nil),         // 38: orch.v1.SidecarStatus
-	(*ReportStatus)(nil),          // 39: orch.v1.ReportStatus
-	(*Rollout)(nil),               // 40: orch.v1.Rollout
-	(*Op)(nil),                    // 41: orch.v1.Op
-	(*Sample)(nil),                // 42: orch.v1.Sample
-	(*SecretValue)(nil),           // 43: orch.v1.SecretValue
-	(*SecretRotation)(nil),        // 44: orch.v1.SecretRotation
-	(*SecretRotationStep)(nil),    // 45: orch.v1.SecretRotationStep
-	(*AuditEntry)(nil),            // 46: orch.v1.AuditEntry
-	(*Webhook)(nil),               // 47: orch.v1.Webhook
-	(*RouteSettings)(nil),         // 48: orch.v1.RouteSettings
-	(*DnsSettings)(nil),           // 49: orch.v1.DnsSettings
-	(*DnsRecord)(nil),             // 50: orch.v1.DnsRecord
-	(*AcmeDirectory)(nil),         // 51: orch.v1.AcmeDirectory
-	(*Issuer)(nil),                // 52: orch.v1.Issuer
-	(*Certificate)(nil),           // 53: orch.v1.Certificate
-	(*TicketKeys)(nil),            // 54: orch.v1.TicketKeys
-	(*CertificateOrder)(nil),      // 55: orch.v1.CertificateOrder
-	(*CertificateFailure)(nil),    // 56: orch.v1.CertificateFailure
-	nil,                           // 57: orch.v1.Lineage.AncestorsEntry
-	nil,                           // 58: orch.v1.Node.LabelsEntry
-	nil,                           // 59: orch.v1.Stack.TakenOverEntry
-	nil,                           // 60: orch.v1.Release.OriginsEntry
-	nil,                           // 61: orch.v1.Source.ServicesEntry
-	nil,                           // 62: orch.v1.Service.AddressesEntry
-	nil,                           // 63: orch.v1.Service.NamedSinceEntry
-	nil,                           // 64: orch.v1.ServiceRole.AddressesEntry
-	nil,                           // 65: orch.v1.Task.AddressesEntry
-	nil,                           // 66: orch.v1.Task.GenerationsEntry
-	nil,                           // 67: orch.v1.Task.RoleSinceEntry
-	nil,                           // 68: orch.v1.Revision.DigestsEntry
-	nil,                           // 69: orch.v1.Op.PlacesEntry
-	(*timestamppb.Timestamp)(nil), // 70: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 71: google.protobuf.Duration
-	(*CiRun)(nil),                 // 72: orch.v1.CiRun
-	(*Symptom)(nil),               // 73: orch.v1.Symptom
-	(*NetworkSpec)(nil),           // 74: orch.v1.NetworkSpec
-	(*StackSpec)(nil),             // 75: orch.v1.StackSpec
-	(*ServiceSpec)(nil),           // 76: orch.v1.ServiceSpec
-	(*Load)(nil),                  // 77: orch.v1.Load
-	(*TaskSpec)(nil),              // 78: orch.v1.TaskSpec
-	(*HealthCheck)(nil),           // 79: orch.v1.HealthCheck
-	(*RolloutPolicy)(nil),         // 80: orch.v1.RolloutPolicy
-	(*Probe)(nil),                 // 81: orch.v1.Probe
-	(*Change)(nil),                // 82: orch.v1.Change
-	(*Tracing)(nil),               // 83: orch.v1.Tracing
-	(*Maintenance)(nil),           // 84: orch.v1.Maintenance
+	(*Outage)(nil),                // 12: orch.v1.Outage
+	(*PublicAddress)(nil),         // 13: orch.v1.PublicAddress
+	(*NodeFacts)(nil),             // 14: orch.v1.NodeFacts
+	(*PlaneFacts)(nil),            // 15: orch.v1.PlaneFacts
+	(*ClosedPort)(nil),            // 16: orch.v1.ClosedPort
+	(*Network)(nil),               // 17: orch.v1.Network
+	(*RuntimeFacts)(nil),          // 18: orch.v1.RuntimeFacts
+	(*Guest)(nil),                 // 19: orch.v1.Guest
+	(*Stack)(nil),                 // 20: orch.v1.Stack
+	(*Release)(nil),               // 21: orch.v1.Release
+	(*Source)(nil),                // 22: orch.v1.Source
+	(*ReleaseStep)(nil),           // 23: orch.v1.ReleaseStep
+	(*Service)(nil),               // 24: orch.v1.Service
+	(*ServiceRole)(nil),           // 25: orch.v1.ServiceRole
+	(*Scale)(nil),                 // 26: orch.v1.Scale
+	(*ScaleChange)(nil),           // 27: orch.v1.ScaleChange
+	(*Alert)(nil),                 // 28: orch.v1.Alert
+	(*JobRun)(nil),                // 29: orch.v1.JobRun
+	(*Version)(nil),               // 30: orch.v1.Version
+	(*Slot)(nil),                  // 31: orch.v1.Slot
+	(*Task)(nil),                  // 32: orch.v1.Task
+	(*TaskConsole)(nil),           // 33: orch.v1.TaskConsole
+	(*Revision)(nil),              // 34: orch.v1.Revision
+	(*Phrase)(nil),                // 35: orch.v1.Phrase
+	(*Wait)(nil),                  // 36: orch.v1.Wait
+	(*TaskStatus)(nil),            // 37: orch.v1.TaskStatus
+	(*StaleFiles)(nil),            // 38: orch.v1.StaleFiles
+	(*SidecarStatus)(nil),         // 39: orch.v1.SidecarStatus
+	(*ReportStatus)(nil),          // 40: orch.v1.ReportStatus
+	(*Rollout)(nil),               // 41: orch.v1.Rollout
+	(*Op)(nil),                    // 42: orch.v1.Op
+	(*Sample)(nil),                // 43: orch.v1.Sample
+	(*SecretValue)(nil),           // 44: orch.v1.SecretValue
+	(*SecretRotation)(nil),        // 45: orch.v1.SecretRotation
+	(*SecretRotationStep)(nil),    // 46: orch.v1.SecretRotationStep
+	(*AuditEntry)(nil),            // 47: orch.v1.AuditEntry
+	(*Webhook)(nil),               // 48: orch.v1.Webhook
+	(*RouteSettings)(nil),         // 49: orch.v1.RouteSettings
+	(*DnsSettings)(nil),           // 50: orch.v1.DnsSettings
+	(*DnsRecord)(nil),             // 51: orch.v1.DnsRecord
+	(*AcmeDirectory)(nil),         // 52: orch.v1.AcmeDirectory
+	(*Issuer)(nil),                // 53: orch.v1.Issuer
+	(*Certificate)(nil),           // 54: orch.v1.Certificate
+	(*TicketKeys)(nil),            // 55: orch.v1.TicketKeys
+	(*CertificateOrder)(nil),      // 56: orch.v1.CertificateOrder
+	(*CertificateFailure)(nil),    // 57: orch.v1.CertificateFailure
+	nil,                           // 58: orch.v1.Lineage.AncestorsEntry
+	nil,                           // 59: orch.v1.Node.LabelsEntry
+	nil,                           // 60: orch.v1.Stack.TakenOverEntry
+	nil,                           // 61: orch.v1.Release.OriginsEntry
+	nil,                           // 62: orch.v1.Source.ServicesEntry
+	nil,                           // 63: orch.v1.Service.AddressesEntry
+	nil,                           // 64: orch.v1.Service.NamedSinceEntry
+	nil,                           // 65: orch.v1.ServiceRole.AddressesEntry
+	nil,                           // 66: orch.v1.Task.AddressesEntry
+	nil,                           // 67: orch.v1.Task.GenerationsEntry
+	nil,                           // 68: orch.v1.Task.RoleSinceEntry
+	nil,                           // 69: orch.v1.Revision.DigestsEntry
+	nil,                           // 70: orch.v1.Op.PlacesEntry
+	(*timestamppb.Timestamp)(nil), // 71: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 72: google.protobuf.Duration
+	(*CiRun)(nil),                 // 73: orch.v1.CiRun
+	(*Symptom)(nil),               // 74: orch.v1.Symptom
+	(*NetworkSpec)(nil),           // 75: orch.v1.NetworkSpec
+	(*StackSpec)(nil),             // 76: orch.v1.StackSpec
+	(*ServiceSpec)(nil),           // 77: orch.v1.ServiceSpec
+	(*Load)(nil),                  // 78: orch.v1.Load
+	(*TaskSpec)(nil),              // 79: orch.v1.TaskSpec
+	(*HealthCheck)(nil),           // 80: orch.v1.HealthCheck
+	(*RolloutPolicy)(nil),         // 81: orch.v1.RolloutPolicy
+	(*Probe)(nil),                 // 82: orch.v1.Probe
+	(*Change)(nil),                // 83: orch.v1.Change
+	(*Tracing)(nil),               // 84: orch.v1.Tracing
+	(*Maintenance)(nil),           // 85: orch.v1.Maintenance
 }
 var file_engine_api_state_proto_depIdxs = []int32{
-	70,  // 0: orch.v1.Cluster.created_at:type_name -> google.protobuf.Timestamp
+	71,  // 0: orch.v1.Cluster.created_at:type_name -> google.protobuf.Timestamp
 	6,   // 1: orch.v1.Cluster.trust:type_name -> orch.v1.Trust
 	8,   // 2: orch.v1.Cluster.removed:type_name -> orch.v1.RemovedNode
 	4,   // 3: orch.v1.Cluster.login:type_name -> orch.v1.LoginSettings
 	3,   // 4: orch.v1.Cluster.lineage:type_name -> orch.v1.Lineage
-	70,  // 5: orch.v1.Lineage.started_at:type_name -> google.protobuf.Timestamp
-	57,  // 6: orch.v1.Lineage.ancestors:type_name -> orch.v1.Lineage.AncestorsEntry
+	71,  // 5: orch.v1.Lineage.started_at:type_name -> google.protobuf.Timestamp
+	58,  // 6: orch.v1.Lineage.ancestors:type_name -> orch.v1.Lineage.AncestorsEntry
 	5,   // 7: orch.v1.LoginSettings.roles:type_name -> orch.v1.LoginRole
-	71,  // 8: orch.v1.LoginSettings.valid:type_name -> google.protobuf.Duration
+	72,  // 8: orch.v1.LoginSettings.valid:type_name -> google.protobuf.Duration
 	7,   // 9: orch.v1.Trust.current:type_name -> orch.v1.Root
 	7,   // 10: orch.v1.Trust.next:type_name -> orch.v1.Root
 	7,   // 11: orch.v1.Trust.previous:type_name -> orch.v1.Root
-	70,  // 12: orch.v1.Trust.since:type_name -> google.protobuf.Timestamp
-	70,  // 13: orch.v1.RemovedNode.at:type_name -> google.protobuf.Timestamp
-	70,  // 14: orch.v1.RemovedNode.down_since:type_name -> google.protobuf.Timestamp
-	70,  // 15: orch.v1.JoinToken.created_at:type_name -> google.protobuf.Timestamp
-	70,  // 16: orch.v1.JoinToken.expires_at:type_name -> google.protobuf.Timestamp
-	70,  // 17: orch.v1.Operator.created_at:type_name -> google.protobuf.Timestamp
-	72,  // 18: orch.v1.Operator.ci:type_name -> orch.v1.CiRun
-	70,  // 19: orch.v1.Operator.expires_at:type_name -> google.protobuf.Timestamp
-	70,  // 20: orch.v1.Node.status_since:type_name -> google.protobuf.Timestamp
-	58,  // 21: orch.v1.Node.labels:type_name -> orch.v1.Node.LabelsEntry
-	13,  // 22: orch.v1.Node.facts:type_name -> orch.v1.NodeFacts
-	70,  // 23: orch.v1.Node.created_at:type_name -> google.protobuf.Timestamp
-	70,  // 24: orch.v1.Node.role_since:type_name -> google.protobuf.Timestamp
-	34,  // 25: orch.v1.Node.status_reason_phrase:type_name -> orch.v1.Phrase
-	70,  // 26: orch.v1.Node.availability_since:type_name -> google.protobuf.Timestamp
-	12,  // 27: orch.v1.Node.public_address:type_name -> orch.v1.PublicAddress
-	17,  // 28: orch.v1.NodeFacts.runtimes:type_name -> orch.v1.RuntimeFacts
-	70,  // 29: orch.v1.NodeFacts.certificate_until:type_name -> google.protobuf.Timestamp
-	14,  // 30: orch.v1.NodeFacts.plane:type_name -> orch.v1.PlaneFacts
-	73,  // 31: orch.v1.NodeFacts.symptoms:type_name -> orch.v1.Symptom
-	15,  // 32: orch.v1.PlaneFacts.closed:type_name -> orch.v1.ClosedPort
-	74,  // 33: orch.v1.Network.spec:type_name -> orch.v1.NetworkSpec
-	70,  // 34: orch.v1.Network.created_at:type_name -> google.protobuf.Timestamp
-	18,  // 35: orch.v1.RuntimeFacts.guests:type_name -> orch.v1.Guest
-	70,  // 36: orch.v1.Stack.created_at:type_name -> google.protobuf.Timestamp
-	59,  // 37: orch.v1.Stack.taken_over:type_name -> orch.v1.Stack.TakenOverEntry
-	70,  // 38: orch.v1.Stack.expires_at:type_name -> google.protobuf.Timestamp
-	75,  // 39: orch.v1.Release.spec:type_name -> orch.v1.StackSpec
-	70,  // 40: orch.v1.Release.created_at:type_name -> google.protobuf.Timestamp
-	70,  // 41: orch.v1.Release.ended_at:type_name -> google.protobuf.Timestamp
-	22,  // 42: orch.v1.Release.steps:type_name -> orch.v1.ReleaseStep
-	60,  // 43: orch.v1.Release.origins:type_name -> orch.v1.Release.OriginsEntry
-	34,  // 44: orch.v1.Release.cause_phrase:type_name -> orch.v1.Phrase
-	34,  // 45: orch.v1.Release.reason_phrase:type_name -> orch.v1.Phrase
-	21,  // 46: orch.v1.Release.source:type_name -> orch.v1.Source
-	61,  // 47: orch.v1.Source.services:type_name -> orch.v1.Source.ServicesEntry
-	34,  // 48: orch.v1.ReleaseStep.reason_phrase:type_name -> orch.v1.Phrase
-	76,  // 49: orch.v1.Service.spec:type_name -> orch.v1.ServiceSpec
-	76,  // 50: orch.v1.Service.stable_spec:type_name -> orch.v1.ServiceSpec
-	70,  // 51: orch.v1.Service.created_at:type_name -> google.protobuf.Timestamp
-	70,  // 52: orch.v1.Service.updated_at:type_name -> google.protobuf.Timestamp
-	28,  // 53: orch.v1.Service.run:type_name -> orch.v1.JobRun
-	62,  // 54: orch.v1.Service.addresses:type_name -> orch.v1.Service.AddressesEntry
-	28,  // 55: orch.v1.Service.declared_run:type_name -> orch.v1.JobRun
-	28,  // 56: orch.v1.Service.ended_runs:type_name -> orch.v1.JobRun
-	27,  // 57: orch.v1.Service.alerts:type_name -> orch.v1.Alert
-	70,  // 58: orch.v1.Service.schedule_changed_at:type_name -> google.protobuf.Timestamp
-	25,  // 59: orch.v1.Service.scale:type_name -> orch.v1.Scale
-	63,  // 60: orch.v1.Service.named_since:type_name -> orch.v1.Service.NamedSinceEntry
-	24,  // 61: orch.v1.Service.roles:type_name -> orch.v1.ServiceRole
-	64,  // 62: orch.v1.ServiceRole.addresses:type_name -> orch.v1.ServiceRole.AddressesEntry
-	26,  // 63: orch.v1.Scale.changes:type_name -> orch.v1.ScaleChange
-	70,  // 64: orch.v1.ScaleChange.at:type_name -> google.protobuf.Timestamp
-	34,  // 65: orch.v1.ScaleChange.reason_phrase:type_name -> orch.v1.Phrase
-	77,  // 66: orch.v1.ScaleChange.load:type_name -> orch.v1.Load
-	70,  // 67: orch.v1.Alert.since:type_name -> google.protobuf.Timestamp
-	70,  // 68: orch.v1.JobRun.started_at:type_name -> google.protobuf.Timestamp
-	70,  // 69: orch.v1.JobRun.deadline:type_name -> google.protobuf.Timestamp
-	70,  // 70: orch.v1.JobRun.ended_at:type_name -> google.protobuf.Timestamp
-	70,  // 71: orch.v1.JobRun.due_at:type_name -> google.protobuf.Timestamp
-	34,  // 72: orch.v1.JobRun.reason_phrase:type_name -> orch.v1.Phrase
-	78,  // 73: orch.v1.Version.task:type_name -> orch.v1.TaskSpec
-	1,   // 74: orch.v1.Task.desired:type_name -> orch.v1.TaskDesired
-	35,  // 75: orch.v1.Task.wait:type_name -> orch.v1.Wait
-	36,  // 76: orch.v1.Task.status:type_name -> orch.v1.TaskStatus
-	70,  // 77: orch.v1.Task.created_at:type_name -> google.protobuf.Timestamp
-	70,  // 78: orch.v1.Task.not_before:type_name -> google.protobuf.Timestamp
-	70,  // 79: orch.v1.Task.stop_since:type_name -> google.protobuf.Timestamp
-	65,  // 80: orch.v1.Task.addresses:type_name -> orch.v1.Task.AddressesEntry
-	70,  // 81: orch.v1.Task.failing_since:type_name -> google.protobuf.Timestamp
-	33,  // 82: orch.v1.Task.revision:type_name -> orch.v1.Revision
-	34,  // 83: orch.v1.Task.stop_reason_phrase:type_name -> orch.v1.Phrase
-	34,  // 84: orch.v1.Task.move_phrase:type_name -> orch.v1.Phrase
-	34,  // 85: orch.v1.Task.hold_why_phrase:type_name -> orch.v1.Phrase
-	34,  // 86: orch.v1.Task.note_phrase:type_name -> orch.v1.Phrase
-	66,  // 87: orch.v1.Task.generations:type_name -> orch.v1.Task.GenerationsEntry
-	70,  // 88: orch.v1.Task.deadline:type_name -> google.protobuf.Timestamp
-	32,  // 89: orch.v1.Task.console:type_name -> orch.v1.TaskConsole
-	67,  // 90: orch.v1.Task.role_since:type_name -> orch.v1.Task.RoleSinceEntry
-	68,  // 91: orch.v1.Revision.digests:type_name -> orch.v1.Revision.DigestsEntry
-	70,  // 92: orch.v1.Revision.since:type_name -> google.protobuf.Timestamp
-	34,  // 93: orch.v1.Phrase.parts:type_name -> orch.v1.Phrase
-	70,  // 94: orch.v1.Wait.since:type_name -> google.protobuf.Timestamp
-	70,  // 95: orch.v1.Wait.deadline:type_name -> google.protobuf.Timestamp
-	34,  // 96: orch.v1.Wait.reason_phrase:type_name -> orch.v1.Phrase
-	0,   // 97: orch.v1.TaskStatus.state:type_name -> orch.v1.TaskState
-	70,  // 98: orch.v1.TaskStatus.state_since:type_name -> google.protobuf.Timestamp
-	70,  // 99: orch.v1.TaskStatus.ready_since:type_name -> google.protobuf.Timestamp
-	70,  // 100: orch.v1.TaskStatus.started_at:type_name -> google.protobuf.Timestamp
-	70,  // 101: orch.v1.TaskStatus.prepared_at:type_name -> google.protobuf.Timestamp
-	70,  // 102: orch.v1.TaskStatus.host_fault_since:type_name -> google.protobuf.Timestamp
-	38,  // 103: orch.v1.TaskStatus.sidecars:type_name -> orch.v1.SidecarStatus
-	79,  // 104: orch.v1.TaskStatus.image_health:type_name -> orch.v1.HealthCheck
-	70,  // 105: orch.v1.TaskStatus.revision_since:type_name -> google.protobuf.Timestamp
-	34,  // 106: orch.v1.TaskStatus.message_phrase:type_name -> orch.v1.Phrase
-	70,  // 107: orch.v1.TaskStatus.unobserved_since:type_name -> google.protobuf.Timestamp
-	37,  // 108: orch.v1.TaskStatus.stale_files:type_name -> orch.v1.StaleFiles
-	0,   // 109: orch.v1.SidecarStatus.state:type_name -> orch.v1.TaskState
-	70,  // 110: orch.v1.SidecarStatus.state_since:type_name -> google.protobuf.Timestamp
-	36,  // 111: orch.v1.ReportStatus.statuses:type_name -> orch.v1.TaskStatus
-	80,  // 112: orch.v1.Rollout.policy:type_name -> orch.v1.RolloutPolicy
-	70,  // 113: orch.v1.Rollout.created_at:type_name -> google.protobuf.Timestamp
-	70,  // 114: orch.v1.Rollout.ended_at:type_name -> google.protobuf.Timestamp
-	41,  // 115: orch.v1.Rollout.journal:type_name -> orch.v1.Op
-	70,  // 116: orch.v1.Rollout.deadline:type_name -> google.protobuf.Timestamp
-	76,  // 117: orch.v1.Rollout.from:type_name -> orch.v1.ServiceSpec
-	76,  // 118: orch.v1.Rollout.to:type_name -> orch.v1.ServiceSpec
-	34,  // 119: orch.v1.Rollout.reason_phrase:type_name -> orch.v1.Phrase
-	71,  // 120: orch.v1.Op.duration:type_name -> google.protobuf.Duration
-	70,  // 121: orch.v1.Op.begun_at:type_name -> google.protobuf.Timestamp
-	70,  // 122: orch.v1.Op.deadline:type_name -> google.protobuf.Timestamp
-	70,  // 123: orch.v1.Op.ended_at:type_name -> google.protobuf.Timestamp
-	71,  // 124: orch.v1.Op.timeout:type_name -> google.protobuf.Duration
-	81,  // 125: orch.v1.Op.probe:type_name -> orch.v1.Probe
-	71,  // 126: orch.v1.Op.interval:type_name -> google.protobuf.Duration
-	42,  // 127: orch.v1.Op.samples:type_name -> orch.v1.Sample
-	11,  // 128: orch.v1.Op.nodes:type_name -> orch.v1.Node
-	69,  // 129: orch.v1.Op.places:type_name -> orch.v1.Op.PlacesEntry
-	34,  // 130: orch.v1.Op.reason_phrase:type_name -> orch.v1.Phrase
-	70,  // 131: orch.v1.Sample.at:type_name -> google.protobuf.Timestamp
-	70,  // 132: orch.v1.SecretValue.created_at:type_name -> google.protobuf.Timestamp
-	70,  // 133: orch.v1.SecretValue.retired_at:type_name -> google.protobuf.Timestamp
-	70,  // 134: orch.v1.SecretValue.expires_at:type_name -> google.protobuf.Timestamp
-	45,  // 135: orch.v1.SecretRotation.steps:type_name -> orch.v1.SecretRotationStep
-	82,  // 136: orch.v1.SecretRotationStep.changes:type_name -> orch.v1.Change
-	70,  // 137: orch.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
-	72,  // 138: orch.v1.AuditEntry.ci:type_name -> orch.v1.CiRun
-	70,  // 139: orch.v1.Webhook.at:type_name -> google.protobuf.Timestamp
-	51,  // 140: orch.v1.RouteSettings.directories:type_name -> orch.v1.AcmeDirectory
-	49,  // 141: orch.v1.RouteSettings.dns:type_name -> orch.v1.DnsSettings
-	83,  // 142: orch.v1.RouteSettings.tracing:type_name -> orch.v1.Tracing
-	84,  // 143: orch.v1.RouteSettings.maintenance:type_name -> orch.v1.Maintenance
-	56,  // 144: orch.v1.DnsRecord.failure:type_name -> orch.v1.CertificateFailure
-	56,  // 145: orch.v1.Issuer.failure:type_name -> orch.v1.CertificateFailure
-	70,  // 146: orch.v1.Certificate.expires_at:type_name -> google.protobuf.Timestamp
-	70,  // 147: orch.v1.Certificate.renews_at:type_name -> google.protobuf.Timestamp
-	55,  // 148: orch.v1.Certificate.order:type_name -> orch.v1.CertificateOrder
-	56,  // 149: orch.v1.Certificate.failures:type_name -> orch.v1.CertificateFailure
-	70,  // 150: orch.v1.Certificate.unused_since:type_name -> google.protobuf.Timestamp
-	50,  // 151: orch.v1.Certificate.records:type_name -> orch.v1.DnsRecord
-	70,  // 152: orch.v1.TicketKeys.rotated_at:type_name -> google.protobuf.Timestamp
-	70,  // 153: orch.v1.CertificateOrder.created_at:type_name -> google.protobuf.Timestamp
-	70,  // 154: orch.v1.CertificateOrder.published_at:type_name -> google.protobuf.Timestamp
-	70,  // 155: orch.v1.CertificateOrder.accepted_at:type_name -> google.protobuf.Timestamp
-	70,  // 156: orch.v1.CertificateFailure.at:type_name -> google.protobuf.Timestamp
-	70,  // 157: orch.v1.CertificateFailure.retry_at:type_name -> google.protobuf.Timestamp
-	21,  // 158: orch.v1.Source.ServicesEntry.value:type_name -> orch.v1.Source
-	159, // [159:159] is the sub-list for method output_type
-	159, // [159:159] is the sub-list for method input_type
-	159, // [159:159] is the sub-list for extension type_name
-	159, // [159:159] is the sub-list for extension extendee
-	0,   // [0:159] is the sub-list for field type_name
+	71,  // 12: orch.v1.Trust.since:type_name -> google.protobuf.Timestamp
+	71,  // 13: orch.v1.RemovedNode.at:type_name -> google.protobuf.Timestamp
+	71,  // 14: orch.v1.RemovedNode.down_since:type_name -> google.protobuf.Timestamp
+	71,  // 15: orch.v1.JoinToken.created_at:type_name -> google.protobuf.Timestamp
+	71,  // 16: orch.v1.JoinToken.expires_at:type_name -> google.protobuf.Timestamp
+	71,  // 17: orch.v1.Operator.created_at:type_name -> google.protobuf.Timestamp
+	73,  // 18: orch.v1.Operator.ci:type_name -> orch.v1.CiRun
+	71,  // 19: orch.v1.Operator.expires_at:type_name -> google.protobuf.Timestamp
+	71,  // 20: orch.v1.Node.status_since:type_name -> google.protobuf.Timestamp
+	59,  // 21: orch.v1.Node.labels:type_name -> orch.v1.Node.LabelsEntry
+	14,  // 22: orch.v1.Node.facts:type_name -> orch.v1.NodeFacts
+	71,  // 23: orch.v1.Node.created_at:type_name -> google.protobuf.Timestamp
+	71,  // 24: orch.v1.Node.role_since:type_name -> google.protobuf.Timestamp
+	35,  // 25: orch.v1.Node.status_reason_phrase:type_name -> orch.v1.Phrase
+	71,  // 26: orch.v1.Node.availability_since:type_name -> google.protobuf.Timestamp
+	13,  // 27: orch.v1.Node.public_address:type_name -> orch.v1.PublicAddress
+	12,  // 28: orch.v1.Node.last_outage:type_name -> orch.v1.Outage
+	12,  // 29: orch.v1.Node.last_runtime_outage:type_name -> orch.v1.Outage
+	71,  // 30: orch.v1.Outage.began_at:type_name -> google.protobuf.Timestamp
+	18,  // 31: orch.v1.NodeFacts.runtimes:type_name -> orch.v1.RuntimeFacts
+	71,  // 32: orch.v1.NodeFacts.certificate_until:type_name -> google.protobuf.Timestamp
+	15,  // 33: orch.v1.NodeFacts.plane:type_name -> orch.v1.PlaneFacts
+	74,  // 34: orch.v1.NodeFacts.symptoms:type_name -> orch.v1.Symptom
+	16,  // 35: orch.v1.PlaneFacts.closed:type_name -> orch.v1.ClosedPort
+	75,  // 36: orch.v1.Network.spec:type_name -> orch.v1.NetworkSpec
+	71,  // 37: orch.v1.Network.created_at:type_name -> google.protobuf.Timestamp
+	19,  // 38: orch.v1.RuntimeFacts.guests:type_name -> orch.v1.Guest
+	71,  // 39: orch.v1.Stack.created_at:type_name -> google.protobuf.Timestamp
+	60,  // 40: orch.v1.Stack.taken_over:type_name -> orch.v1.Stack.TakenOverEntry
+	71,  // 41: orch.v1.Stack.expires_at:type_name -> google.protobuf.Timestamp
+	76,  // 42: orch.v1.Release.spec:type_name -> orch.v1.StackSpec
+	71,  // 43: orch.v1.Release.created_at:type_name -> google.protobuf.Timestamp
+	71,  // 44: orch.v1.Release.ended_at:type_name -> google.protobuf.Timestamp
+	23,  // 45: orch.v1.Release.steps:type_name -> orch.v1.ReleaseStep
+	61,  // 46: orch.v1.Release.origins:type_name -> orch.v1.Release.OriginsEntry
+	35,  // 47: orch.v1.Release.cause_phrase:type_name -> orch.v1.Phrase
+	35,  // 48: orch.v1.Release.reason_phrase:type_name -> orch.v1.Phrase
+	22,  // 49: orch.v1.Release.source:type_name -> orch.v1.Source
+	62,  // 50: orch.v1.Source.services:type_name -> orch.v1.Source.ServicesEntry
+	35,  // 51: orch.v1.ReleaseStep.reason_phrase:type_name -> orch.v1.Phrase
+	77,  // 52: orch.v1.Service.spec:type_name -> orch.v1.ServiceSpec
+	77,  // 53: orch.v1.Service.stable_spec:type_name -> orch.v1.ServiceSpec
+	71,  // 54: orch.v1.Service.created_at:type_name -> google.protobuf.Timestamp
+	71,  // 55: orch.v1.Service.updated_at:type_name -> google.protobuf.Timestamp
+	29,  // 56: orch.v1.Service.run:type_name -> orch.v1.JobRun
+	63,  // 57: orch.v1.Service.addresses:type_name -> orch.v1.Service.AddressesEntry
+	29,  // 58: orch.v1.Service.declared_run:type_name -> orch.v1.JobRun
+	29,  // 59: orch.v1.Service.ended_runs:type_name -> orch.v1.JobRun
+	28,  // 60: orch.v1.Service.alerts:type_name -> orch.v1.Alert
+	71,  // 61: orch.v1.Service.schedule_changed_at:type_name -> google.protobuf.Timestamp
+	26,  // 62: orch.v1.Service.scale:type_name -> orch.v1.Scale
+	64,  // 63: orch.v1.Service.named_since:type_name -> orch.v1.Service.NamedSinceEntry
+	25,  // 64: orch.v1.Service.roles:type_name -> orch.v1.ServiceRole
+	65,  // 65: orch.v1.ServiceRole.addresses:type_name -> orch.v1.ServiceRole.AddressesEntry
+	27,  // 66: orch.v1.Scale.changes:type_name -> orch.v1.ScaleChange
+	71,  // 67: orch.v1.ScaleChange.at:type_name -> google.protobuf.Timestamp
+	35,  // 68: orch.v1.ScaleChange.reason_phrase:type_name -> orch.v1.Phrase
+	78,  // 69: orch.v1.ScaleChange.load:type_name -> orch.v1.Load
+	71,  // 70: orch.v1.Alert.since:type_name -> google.protobuf.Timestamp
+	71,  // 71: orch.v1.JobRun.started_at:type_name -> google.protobuf.Timestamp
+	71,  // 72: orch.v1.JobRun.deadline:type_name -> google.protobuf.Timestamp
+	71,  // 73: orch.v1.JobRun.ended_at:type_name -> google.protobuf.Timestamp
+	71,  // 74: orch.v1.JobRun.due_at:type_name -> google.protobuf.Timestamp
+	35,  // 75: orch.v1.JobRun.reason_phrase:type_name -> orch.v1.Phrase
+	79,  // 76: orch.v1.Version.task:type_name -> orch.v1.TaskSpec
+	1,   // 77: orch.v1.Task.desired:type_name -> orch.v1.TaskDesired
+	36,  // 78: orch.v1.Task.wait:type_name -> orch.v1.Wait
+	37,  // 79: orch.v1.Task.status:type_name -> orch.v1.TaskStatus
+	71,  // 80: orch.v1.Task.created_at:type_name -> google.protobuf.Timestamp
+	71,  // 81: orch.v1.Task.not_before:type_name -> google.protobuf.Timestamp
+	71,  // 82: orch.v1.Task.stop_since:type_name -> google.protobuf.Timestamp
+	66,  // 83: orch.v1.Task.addresses:type_name -> orch.v1.Task.AddressesEntry
+	71,  // 84: orch.v1.Task.failing_since:type_name -> google.protobuf.Timestamp
+	34,  // 85: orch.v1.Task.revision:type_name -> orch.v1.Revision
+	35,  // 86: orch.v1.Task.stop_reason_phrase:type_name -> orch.v1.Phrase
+	35,  // 87: orch.v1.Task.move_phrase:type_name -> orch.v1.Phrase
+	35,  // 88: orch.v1.Task.hold_why_phrase:type_name -> orch.v1.Phrase
+	35,  // 89: orch.v1.Task.note_phrase:type_name -> orch.v1.Phrase
+	67,  // 90: orch.v1.Task.generations:type_name -> orch.v1.Task.GenerationsEntry
+	71,  // 91: orch.v1.Task.deadline:type_name -> google.protobuf.Timestamp
+	33,  // 92: orch.v1.Task.console:type_name -> orch.v1.TaskConsole
+	68,  // 93: orch.v1.Task.role_since:type_name -> orch.v1.Task.RoleSinceEntry
+	69,  // 94: orch.v1.Revision.digests:type_name -> orch.v1.Revision.DigestsEntry
+	71,  // 95: orch.v1.Revision.since:type_name -> google.protobuf.Timestamp
+	35,  // 96: orch.v1.Phrase.parts:type_name -> orch.v1.Phrase
+	71,  // 97: orch.v1.Wait.since:type_name -> google.protobuf.Timestamp
+	71,  // 98: orch.v1.Wait.deadline:type_name -> google.protobuf.Timestamp
+	35,  // 99: orch.v1.Wait.reason_phrase:type_name -> orch.v1.Phrase
+	0,   // 100: orch.v1.TaskStatus.state:type_name -> orch.v1.TaskState
+	71,  // 101: orch.v1.TaskStatus.state_since:type_name -> google.protobuf.Timestamp
+	71,  // 102: orch.v1.TaskStatus.ready_since:type_name -> google.protobuf.Timestamp
+	71,  // 103: orch.v1.TaskStatus.started_at:type_name -> google.protobuf.Timestamp
+	71,  // 104: orch.v1.TaskStatus.prepared_at:type_name -> google.protobuf.Timestamp
+	71,  // 105: orch.v1.TaskStatus.host_fault_since:type_name -> google.protobuf.Timestamp
+	39,  // 106: orch.v1.TaskStatus.sidecars:type_name -> orch.v1.SidecarStatus
+	80,  // 107: orch.v1.TaskStatus.image_health:type_name -> orch.v1.HealthCheck
+	71,  // 108: orch.v1.TaskStatus.revision_since:type_name -> google.protobuf.Timestamp
+	35,  // 109: orch.v1.TaskStatus.message_phrase:type_name -> orch.v1.Phrase
+	71,  // 110: orch.v1.TaskStatus.unobserved_since:type_name -> google.protobuf.Timestamp
+	38,  // 111: orch.v1.TaskStatus.stale_files:type_name -> orch.v1.StaleFiles
+	0,   // 112: orch.v1.SidecarStatus.state:type_name -> orch.v1.TaskState
+	71,  // 113: orch.v1.SidecarStatus.state_since:type_name -> google.protobuf.Timestamp
+	37,  // 114: orch.v1.ReportStatus.statuses:type_name -> orch.v1.TaskStatus
+	81,  // 115: orch.v1.Rollout.policy:type_name -> orch.v1.RolloutPolicy
+	71,  // 116: orch.v1.Rollout.created_at:type_name -> google.protobuf.Timestamp
+	71,  // 117: orch.v1.Rollout.ended_at:type_name -> google.protobuf.Timestamp
+	42,  // 118: orch.v1.Rollout.journal:type_name -> orch.v1.Op
+	71,  // 119: orch.v1.Rollout.deadline:type_name -> google.protobuf.Timestamp
+	77,  // 120: orch.v1.Rollout.from:type_name -> orch.v1.ServiceSpec
+	77,  // 121: orch.v1.Rollout.to:type_name -> orch.v1.ServiceSpec
+	35,  // 122: orch.v1.Rollout.reason_phrase:type_name -> orch.v1.Phrase
+	72,  // 123: orch.v1.Op.duration:type_name -> google.protobuf.Duration
+	71,  // 124: orch.v1.Op.begun_at:type_name -> google.protobuf.Timestamp
+	71,  // 125: orch.v1.Op.deadline:type_name -> google.protobuf.Timestamp
+	71,  // 126: orch.v1.Op.ended_at:type_name -> google.protobuf.Timestamp
+	72,  // 127: orch.v1.Op.timeout:type_name -> google.protobuf.Duration
+	82,  // 128: orch.v1.Op.probe:type_name -> orch.v1.Probe
+	72,  // 129: orch.v1.Op.interval:type_name -> google.protobuf.Duration
+	43,  // 130: orch.v1.Op.samples:type_name -> orch.v1.Sample
+	11,  // 131: orch.v1.Op.nodes:type_name -> orch.v1.Node
+	70,  // 132: orch.v1.Op.places:type_name -> orch.v1.Op.PlacesEntry
+	35,  // 133: orch.v1.Op.reason_phrase:type_name -> orch.v1.Phrase
+	71,  // 134: orch.v1.Sample.at:type_name -> google.protobuf.Timestamp
+	71,  // 135: orch.v1.SecretValue.created_at:type_name -> google.protobuf.Timestamp
+	71,  // 136: orch.v1.SecretValue.retired_at:type_name -> google.protobuf.Timestamp
+	71,  // 137: orch.v1.SecretValue.expires_at:type_name -> google.protobuf.Timestamp
+	46,  // 138: orch.v1.SecretRotation.steps:type_name -> orch.v1.SecretRotationStep
+	83,  // 139: orch.v1.SecretRotationStep.changes:type_name -> orch.v1.Change
+	71,  // 140: orch.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
+	73,  // 141: orch.v1.AuditEntry.ci:type_name -> orch.v1.CiRun
+	71,  // 142: orch.v1.Webhook.at:type_name -> google.protobuf.Timestamp
+	52,  // 143: orch.v1.RouteSettings.directories:type_name -> orch.v1.AcmeDirectory
+	50,  // 144: orch.v1.RouteSettings.dns:type_name -> orch.v1.DnsSettings
+	84,  // 145: orch.v1.RouteSettings.tracing:type_name -> orch.v1.Tracing
+	85,  // 146: orch.v1.RouteSettings.maintenance:type_name -> orch.v1.Maintenance
+	57,  // 147: orch.v1.DnsRecord.failure:type_name -> orch.v1.CertificateFailure
+	57,  // 148: orch.v1.Issuer.failure:type_name -> orch.v1.CertificateFailure
+	71,  // 149: orch.v1.Certificate.expires_at:type_name -> google.protobuf.Timestamp
+	71,  // 150: orch.v1.Certificate.renews_at:type_name -> google.protobuf.Timestamp
+	56,  // 151: orch.v1.Certificate.order:type_name -> orch.v1.CertificateOrder
+	57,  // 152: orch.v1.Certificate.failures:type_name -> orch.v1.CertificateFailure
+	71,  // 153: orch.v1.Certificate.unused_since:type_name -> google.protobuf.Timestamp
+	51,  // 154: orch.v1.Certificate.records:type_name -> orch.v1.DnsRecord
+	71,  // 155: orch.v1.TicketKeys.rotated_at:type_name -> google.protobuf.Timestamp
+	71,  // 156: orch.v1.CertificateOrder.created_at:type_name -> google.protobuf.Timestamp
+	71,  // 157: orch.v1.CertificateOrder.published_at:type_name -> google.protobuf.Timestamp
+	71,  // 158: orch.v1.CertificateOrder.accepted_at:type_name -> google.protobuf.Timestamp
+	71,  // 159: orch.v1.CertificateFailure.at:type_name -> google.protobuf.Timestamp
+	71,  // 160: orch.v1.CertificateFailure.retry_at:type_name -> google.protobuf.Timestamp
+	22,  // 161: orch.v1.Source.ServicesEntry.value:type_name -> orch.v1.Source
+	162, // [162:162] is the sub-list for method output_type
+	162, // [162:162] is the sub-list for method input_type
+	162, // [162:162] is the sub-list for extension type_name
+	162, // [162:162] is the sub-list for extension extendee
+	0,   // [0:162] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_state_proto_init() }
@@ -7598,15 +7686,15 @@ func file_engine_api_state_proto_init() {
 	file_engine_api_spec_proto_init()
 	file_engine_api_team_proto_init()
 	file_engine_api_state_proto_msgTypes[0].OneofWrappers = []any{}
-	file_engine_api_state_proto_msgTypes[11].OneofWrappers = []any{}
-	file_engine_api_state_proto_msgTypes[40].OneofWrappers = []any{}
+	file_engine_api_state_proto_msgTypes[12].OneofWrappers = []any{}
+	file_engine_api_state_proto_msgTypes[41].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_engine_api_state_proto_rawDesc), len(file_engine_api_state_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   68,
+			NumMessages:   69,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -21,6 +21,8 @@ const (
 	FormatSet12 Format = 12
 	// FormatSet13 adds the table of problems, and the other fields of command set 13.
 	FormatSet13 Format = 13
+	// FormatSet14 adds the fields of command set 14 (`since = 14` in engine/api).
+	FormatSet14 Format = 14
 
 	// FormatNewest is the newest format that this binary reads and writes.
 	FormatNewest Format = CommandSet

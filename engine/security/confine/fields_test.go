@@ -79,7 +79,7 @@ var fields = map[protoreflect.Name]struct{ examined, elsewhere, harmless string 
 	},
 	"FileRef": {
 		examined: "name",
-		harmless: "path mode digest value_only on_change default_mode writable folder is_link is_folder content",
+		harmless: "path mode digest value_only on_change default_mode writable folder is_link is_folder content private",
 	},
 	// A health check only connects to its task, and follows no redirect.
 	"Role": {harmless: "name check single"},
@@ -118,7 +118,7 @@ var fields = map[protoreflect.Name]struct{ examined, elsewhere, harmless string 
 	},
 	"BackupKeep": {harmless: "hourly daily weekly monthly yearly"},
 	"SecretSpec": {examined: "name external own", harmless: "generate digest source fixed fixed_advice"},
-	"ConfigSpec": {examined: "content external", harmless: "name digest"},
+	"ConfigSpec": {examined: "content external", harmless: "name digest private"},
 }
 
 func TestEveryFieldIsClassified(t *testing.T) {
