@@ -334,6 +334,7 @@ type PlanRequest struct {
 	Secrets       []*GivenSecret         `protobuf:"bytes,3,rep,name=secrets,proto3" json:"secrets,omitempty"`
 	Builds        []*BuiltImages         `protobuf:"bytes,4,rep,name=builds,proto3" json:"builds,omitempty"`   // one for each build of the playbook
 	Refresh       []string               `protobuf:"bytes,5,rep,name=refresh,proto3" json:"refresh,omitempty"` // as in ApplyRequest
+	Prune         []string               `protobuf:"bytes,6,rep,name=prune,proto3" json:"prune,omitempty"`     // likewise
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -399,6 +400,13 @@ func (x *PlanRequest) GetBuilds() []*BuiltImages {
 func (x *PlanRequest) GetRefresh() []string {
 	if x != nil {
 		return x.Refresh
+	}
+	return nil
+}
+
+func (x *PlanRequest) GetPrune() []string {
+	if x != nil {
+		return x.Prune
 	}
 	return nil
 }
@@ -1202,7 +1210,10 @@ type ApplyRequest struct {
 	NoStart   bool `protobuf:"varint,16,opt,name=no_start,json=noStart,proto3" json:"no_start,omitempty"` // the stack must be new or stopped, and is left stopped; engines before command set 12 ignore it
 	// Services whose tags are resolved again, and which get the scripts of the bundle's library. Engines before command
 	// set 13 ignore it.
-	Refresh       []string `protobuf:"bytes,17,rep,name=refresh,proto3" json:"refresh,omitempty"`
+	Refresh []string `protobuf:"bytes,17,rep,name=refresh,proto3" json:"refresh,omitempty"`
+	// Files or folders in the writable folders of a Compose project, each as SERVICE:PATH. Deployed files that the bundle
+	// lacks are only deleted there; elsewhere, the release keeps them. Engines before command set 14 ignore it.
+	Prune         []string `protobuf:"bytes,18,rep,name=prune,proto3" json:"prune,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1345,6 +1356,13 @@ func (x *ApplyRequest) GetNoStart() bool {
 func (x *ApplyRequest) GetRefresh() []string {
 	if x != nil {
 		return x.Refresh
+	}
+	return nil
+}
+
+func (x *ApplyRequest) GetPrune() []string {
+	if x != nil {
+		return x.Prune
 	}
 	return nil
 }
@@ -11763,14 +11781,15 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\aversion\x18\x06 \x01(\tR\aversion\x120\n" +
 	"\x05heard\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\x05heard\x12\x16\n" +
 	"\x06reason\x18\b \x01(\tR\x06reason\x12\x16\n" +
-	"\x06damage\x18\t \x01(\tR\x06damage\"\xcf\x01\n" +
+	"\x06damage\x18\t \x01(\tR\x06damage\"\xe5\x01\n" +
 	"\vPlanRequest\x12'\n" +
 	"\x06bundle\x18\x01 \x01(\v2\x0f.orch.v1.BundleR\x06bundle\x12\x1f\n" +
 	"\vparams_json\x18\x02 \x01(\tR\n" +
 	"paramsJson\x12.\n" +
 	"\asecrets\x18\x03 \x03(\v2\x14.orch.v1.GivenSecretR\asecrets\x12,\n" +
 	"\x06builds\x18\x04 \x03(\v2\x14.orch.v1.BuiltImagesR\x06builds\x12\x18\n" +
-	"\arefresh\x18\x05 \x03(\tR\arefresh\"1\n" +
+	"\arefresh\x18\x05 \x03(\tR\arefresh\x12\x14\n" +
+	"\x05prune\x18\x06 \x03(\tR\x05prune\"1\n" +
 	"\fPlanResponse\x12!\n" +
 	"\x04plan\x18\x01 \x01(\v2\r.orch.v1.PlanR\x04plan\"\xa8\x06\n" +
 	"\x04Plan\x12\x14\n" +
@@ -11844,7 +11863,7 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\bhold_why\x18\x05 \x01(\tR\aholdWhy\x12\x1f\n" +
 	"\vawaits_data\x18\x06 \x01(\bR\n" +
 	"awaitsData\x12\x16\n" +
-	"\x06advice\x18\a \x01(\tR\x06advice\"\x9e\x04\n" +
+	"\x06advice\x18\a \x01(\tR\x06advice\"\xb4\x04\n" +
 	"\fApplyRequest\x12'\n" +
 	"\x06bundle\x18\x01 \x01(\v2\x0f.orch.v1.BundleR\x06bundle\x12\x1f\n" +
 	"\vparams_json\x18\x02 \x01(\tR\n" +
@@ -11864,7 +11883,8 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\n" +
 	"guard_data\x18\x0f \x01(\bR\tguardData\x12\x19\n" +
 	"\bno_start\x18\x10 \x01(\bR\anoStart\x12\x18\n" +
-	"\arefresh\x18\x11 \x03(\tR\arefresh\"\xe9\x04\n" +
+	"\arefresh\x18\x11 \x03(\tR\arefresh\x12\x14\n" +
+	"\x05prune\x18\x12 \x03(\tR\x05prune\"\xe9\x04\n" +
 	"\rApplyResponse\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x18\n" +
 	"\arelease\x18\x02 \x01(\x04R\arelease\x12\x18\n" +

@@ -3379,8 +3379,11 @@ type VolumeSpec struct {
 	Replica bool       `protobuf:"varint,21,opt,name=replica,proto3" json:"replica,omitempty"` // its service can fill it again from its peers
 	// Only in assignments, if the volume follows a folder of a Compose project: the paths and digests that its files have
 	// in the stack's releases, each pair once. An empty digest says that a release lacks the file.
-	FileVersions  []*FileRef `protobuf:"bytes,22,rep,name=file_versions,json=fileVersions,proto3" json:"file_versions,omitempty"`
-	Origin        string     `protobuf:"bytes,15,opt,name=origin,proto3" json:"origin,omitempty"`
+	FileVersions []*FileRef `protobuf:"bytes,22,rep,name=file_versions,json=fileVersions,proto3" json:"file_versions,omitempty"`
+	// Only with file_versions: a mount of the volume in the task's release has Mount.files. Otherwise that release is
+	// from before edits were delivered, and has served whatever the volume had.
+	DeliversEdits bool   `protobuf:"varint,23,opt,name=delivers_edits,json=deliversEdits,proto3" json:"delivers_edits,omitempty"`
+	Origin        string `protobuf:"bytes,15,opt,name=origin,proto3" json:"origin,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3518,6 +3521,13 @@ func (x *VolumeSpec) GetFileVersions() []*FileRef {
 		return x.FileVersions
 	}
 	return nil
+}
+
+func (x *VolumeSpec) GetDeliversEdits() bool {
+	if x != nil {
+		return x.DeliversEdits
+	}
+	return false
 }
 
 func (x *VolumeSpec) GetOrigin() string {
@@ -4836,7 +4846,7 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\fcompose_name\x18\b \x01(\tB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\vcomposeName\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa8\x05\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xd9\x05\n" +
 	"\n" +
 	"VolumeSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
@@ -4854,7 +4864,8 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\x06copies\x18\f \x01(\tB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\x06copies\x12,\n" +
 	"\x05files\x18\x14 \x03(\v2\x10.orch.v1.FileRefB\x04\x88\xb5\x18\fR\x05files\x12\"\n" +
 	"\areplica\x18\x15 \x01(\bB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\areplica\x12?\n" +
-	"\rfile_versions\x18\x16 \x03(\v2\x10.orch.v1.FileRefB\b\x88\xb5\x18\r\x98\xb5\x18\x01R\ffileVersions\x12\x16\n" +
+	"\rfile_versions\x18\x16 \x03(\v2\x10.orch.v1.FileRefB\b\x88\xb5\x18\r\x98\xb5\x18\x01R\ffileVersions\x12/\n" +
+	"\x0edelivers_edits\x18\x17 \x01(\bB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\rdeliversEdits\x12\x16\n" +
 	"\x06origin\x18\x0f \x01(\tR\x06origin\x1a:\n" +
 	"\fOptionsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +

@@ -148,6 +148,59 @@ func (TaskDesired) EnumDescriptor() ([]byte, []int) {
 	return file_engine_api_state_proto_rawDescGZIP(), []int{1}
 }
 
+// HoldReason is why a node holds back a change to a writable folder of a Compose project.
+type HoldReason int32
+
+const (
+	HoldReason_HOLD_REASON_CONFLICT  HoldReason = 0 // a task has changed the same file
+	HoldReason_HOLD_REASON_NEW_FILE  HoldReason = 1 // it is a new text file for a directory that holds data
+	HoldReason_HOLD_REASON_DATA      HoldReason = 2 // it is a binary file in such a directory, or refers to a file there that is held back
+	HoldReason_HOLD_REASON_LEFT_OVER HoldReason = 3 // the project lacks the file, but nothing shows that it may be deleted
+)
+
+// Enum value maps for HoldReason.
+var (
+	HoldReason_name = map[int32]string{
+		0: "HOLD_REASON_CONFLICT",
+		1: "HOLD_REASON_NEW_FILE",
+		2: "HOLD_REASON_DATA",
+		3: "HOLD_REASON_LEFT_OVER",
+	}
+	HoldReason_value = map[string]int32{
+		"HOLD_REASON_CONFLICT":  0,
+		"HOLD_REASON_NEW_FILE":  1,
+		"HOLD_REASON_DATA":      2,
+		"HOLD_REASON_LEFT_OVER": 3,
+	}
+)
+
+func (x HoldReason) Enum() *HoldReason {
+	p := new(HoldReason)
+	*p = x
+	return p
+}
+
+func (x HoldReason) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (HoldReason) Descriptor() protoreflect.EnumDescriptor {
+	return file_engine_api_state_proto_enumTypes[2].Descriptor()
+}
+
+func (HoldReason) Type() protoreflect.EnumType {
+	return &file_engine_api_state_proto_enumTypes[2]
+}
+
+func (x HoldReason) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use HoldReason.Descriptor instead.
+func (HoldReason) EnumDescriptor() ([]byte, []int) {
+	return file_engine_api_state_proto_rawDescGZIP(), []int{2}
+}
+
 type Cluster struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	Id              string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -4231,7 +4284,8 @@ type StaleFiles struct {
 	Target        string                 `protobuf:"bytes,1,opt,name=target,proto3" json:"target,omitempty"` // of the mount
 	Names         []string               `protobuf:"bytes,2,rep,name=names,proto3" json:"names,omitempty"`   // the first few, quoted
 	Count         uint32                 `protobuf:"varint,3,opt,name=count,proto3" json:"count,omitempty"`
-	Problem       string                 `protobuf:"bytes,4,opt,name=problem,proto3" json:"problem,omitempty"` // why they could not be compared or delivered
+	Problem       string                 `protobuf:"bytes,4,opt,name=problem,proto3" json:"problem,omitempty"`                        // why they could not be compared or delivered
+	Reason        HoldReason             `protobuf:"varint,5,opt,name=reason,proto3,enum=orch.v1.HoldReason" json:"reason,omitempty"` // only for a project's files; a mount may have several
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4292,6 +4346,13 @@ func (x *StaleFiles) GetProblem() string {
 		return x.Problem
 	}
 	return ""
+}
+
+func (x *StaleFiles) GetReason() HoldReason {
+	if x != nil {
+		return x.Reason
+	}
+	return HoldReason_HOLD_REASON_CONFLICT
 }
 
 // SidecarStatus is the status of a task's sidecar.
@@ -7110,13 +7171,14 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\x05roles\x18\x19 \x03(\tB\x04\x88\xb5\x18\fR\x05roles\x12\x1c\n" +
 	"\x04slow\x18\x1a \x01(\bB\b\x88\xb5\x18\r\x90\xb5\x18\x01R\x04slow\x12>\n" +
 	"\vstale_files\x18\x1b \x03(\v2\x13.orch.v1.StaleFilesB\b\x88\xb5\x18\r\x90\xb5\x18\x01R\n" +
-	"staleFiles\"\x92\x01\n" +
+	"staleFiles\"\xc9\x01\n" +
 	"\n" +
 	"StaleFiles\x12 \n" +
 	"\x06target\x18\x01 \x01(\tB\b\x88\xb5\x18\r\x90\xb5\x18\x01R\x06target\x12\x1e\n" +
 	"\x05names\x18\x02 \x03(\tB\b\x88\xb5\x18\r\x90\xb5\x18\x01R\x05names\x12\x1e\n" +
 	"\x05count\x18\x03 \x01(\rB\b\x88\xb5\x18\r\x90\xb5\x18\x01R\x05count\x12\"\n" +
-	"\aproblem\x18\x04 \x01(\tB\b\x88\xb5\x18\r\x90\xb5\x18\x01R\aproblem\"\xeb\x01\n" +
+	"\aproblem\x18\x04 \x01(\tB\b\x88\xb5\x18\r\x90\xb5\x18\x01R\aproblem\x125\n" +
+	"\x06reason\x18\x05 \x01(\x0e2\x13.orch.v1.HoldReasonB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\x06reason\"\xeb\x01\n" +
 	"\rSidecarStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03run\x18\x02 \x01(\rR\x03run\x12(\n" +
@@ -7399,7 +7461,13 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\vTaskDesired\x12\x1c\n" +
 	"\x18TASK_DESIRED_UNSPECIFIED\x10\x00\x12\x14\n" +
 	"\x10TASK_DESIRED_RUN\x10\x01\x12\x15\n" +
-	"\x11TASK_DESIRED_STOP\x10\x02B\x15Z\x13orch/engine/api;apib\x06proto3"
+	"\x11TASK_DESIRED_STOP\x10\x02*q\n" +
+	"\n" +
+	"HoldReason\x12\x18\n" +
+	"\x14HOLD_REASON_CONFLICT\x10\x00\x12\x18\n" +
+	"\x14HOLD_REASON_NEW_FILE\x10\x01\x12\x14\n" +
+	"\x10HOLD_REASON_DATA\x10\x02\x12\x19\n" +
+	"\x15HOLD_REASON_LEFT_OVER\x10\x03B\x15Z\x13orch/engine/api;apib\x06proto3"
 
 var (
 	file_engine_api_state_proto_rawDescOnce sync.Once
@@ -7413,264 +7481,266 @@ func file_engine_api_state_proto_rawDescGZIP() []byte {
 	return file_engine_api_state_proto_rawDescData
 }
 
-var file_engine_api_state_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
+var file_engine_api_state_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
 var file_engine_api_state_proto_msgTypes = make([]protoimpl.MessageInfo, 69)
 var file_engine_api_state_proto_goTypes = []any{
 	(TaskState)(0),                // 0: orch.v1.TaskState
 	(TaskDesired)(0),              // 1: orch.v1.TaskDesired
-	(*Cluster)(nil),               // 2: orch.v1.Cluster
-	(*Lineage)(nil),               // 3: orch.v1.Lineage
-	(*LoginSettings)(nil),         // 4: orch.v1.LoginSettings
-	(*LoginRole)(nil),             // 5: orch.v1.LoginRole
-	(*Trust)(nil),                 // 6: orch.v1.Trust
-	(*Root)(nil),                  // 7: orch.v1.Root
-	(*RemovedNode)(nil),           // 8: orch.v1.RemovedNode
-	(*JoinToken)(nil),             // 9: orch.v1.JoinToken
-	(*Operator)(nil),              // 10: orch.v1.Operator
-	(*Node)(nil),                  // 11: orch.v1.Node
-	(*Outage)(nil),                // 12: orch.v1.Outage
-	(*PublicAddress)(nil),         // 13: orch.v1.PublicAddress
-	(*NodeFacts)(nil),             // 14: orch.v1.NodeFacts
-	(*PlaneFacts)(nil),            // 15: orch.v1.PlaneFacts
-	(*ClosedPort)(nil),            // 16: orch.v1.ClosedPort
-	(*Network)(nil),               // 17: orch.v1.Network
-	(*RuntimeFacts)(nil),          // 18: orch.v1.RuntimeFacts
-	(*Guest)(nil),                 // 19: orch.v1.Guest
-	(*Stack)(nil),                 // 20: orch.v1.Stack
-	(*Release)(nil),               // 21: orch.v1.Release
-	(*Source)(nil),                // 22: orch.v1.Source
-	(*ReleaseStep)(nil),           // 23: orch.v1.ReleaseStep
-	(*Service)(nil),               // 24: orch.v1.Service
-	(*ServiceRole)(nil),           // 25: orch.v1.ServiceRole
-	(*Scale)(nil),                 // 26: orch.v1.Scale
-	(*ScaleChange)(nil),           // 27: orch.v1.ScaleChange
-	(*Alert)(nil),                 // 28: orch.v1.Alert
-	(*JobRun)(nil),                // 29: orch.v1.JobRun
-	(*Version)(nil),               // 30: orch.v1.Version
-	(*Slot)(nil),                  // 31: orch.v1.Slot
-	(*Task)(nil),                  // 32: orch.v1.Task
-	(*TaskConsole)(nil),           // 33: orch.v1.TaskConsole
-	(*Revision)(nil),              // 34: orch.v1.Revision
-	(*Phrase)(nil),                // 35: orch.v1.Phrase
-	(*Wait)(nil),                  // 36: orch.v1.Wait
-	(*TaskStatus)(nil),            // 37: orch.v1.TaskStatus
-	(*StaleFiles)(nil),            // 38: orch.v1.StaleFiles
-	(*SidecarStatus)(nil),         // 39: orch.v1.SidecarStatus
-	(*ReportStatus)(nil),          // 40: orch.v1.ReportStatus
-	(*Rollout)(nil),               // 41: orch.v1.Rollout
-	(*Op)(nil),                    // 42: orch.v1.Op
-	(*Sample)(nil),                // 43: orch.v1.Sample
-	(*SecretValue)(nil),           // 44: orch.v1.SecretValue
-	(*SecretRotation)(nil),        // 45: orch.v1.SecretRotation
-	(*SecretRotationStep)(nil),    // 46: orch.v1.SecretRotationStep
-	(*AuditEntry)(nil),            // 47: orch.v1.AuditEntry
-	(*Webhook)(nil),               // 48: orch.v1.Webhook
-	(*RouteSettings)(nil),         // 49: orch.v1.RouteSettings
-	(*DnsSettings)(nil),           // 50: orch.v1.DnsSettings
-	(*DnsRecord)(nil),             // 51: orch.v1.DnsRecord
-	(*AcmeDirectory)(nil),         // 52: orch.v1.AcmeDirectory
-	(*Issuer)(nil),                // 53: orch.v1.Issuer
-	(*Certificate)(nil),           // 54: orch.v1.Certificate
-	(*TicketKeys)(nil),            // 55: orch.v1.TicketKeys
-	(*CertificateOrder)(nil),      // 56: orch.v1.CertificateOrder
-	(*CertificateFailure)(nil),    // 57: orch.v1.CertificateFailure
-	nil,                           // 58: orch.v1.Lineage.AncestorsEntry
-	nil,                           // 59: orch.v1.Node.LabelsEntry
-	nil,                           // 60: orch.v1.Stack.TakenOverEntry
-	nil,                           // 61: orch.v1.Release.OriginsEntry
-	nil,                           // 62: orch.v1.Source.ServicesEntry
-	nil,                           // 63: orch.v1.Service.AddressesEntry
-	nil,                           // 64: orch.v1.Service.NamedSinceEntry
-	nil,                           // 65: orch.v1.ServiceRole.AddressesEntry
-	nil,                           // 66: orch.v1.Task.AddressesEntry
-	nil,                           // 67: orch.v1.Task.GenerationsEntry
-	nil,                           // 68: orch.v1.Task.RoleSinceEntry
-	nil,                           // 69: orch.v1.Revision.DigestsEntry
-	nil,                           // 70: orch.v1.Op.PlacesEntry
-	(*timestamppb.Timestamp)(nil), // 71: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 72: google.protobuf.Duration
-	(*CiRun)(nil),                 // 73: orch.v1.CiRun
-	(*Symptom)(nil),               // 74: orch.v1.Symptom
-	(*NetworkSpec)(nil),           // 75: orch.v1.NetworkSpec
-	(*StackSpec)(nil),             // 76: orch.v1.StackSpec
-	(*ServiceSpec)(nil),           // 77: orch.v1.ServiceSpec
-	(*Load)(nil),                  // 78: orch.v1.Load
-	(*TaskSpec)(nil),              // 79: orch.v1.TaskSpec
-	(*HealthCheck)(nil),           // 80: orch.v1.HealthCheck
-	(*RolloutPolicy)(nil),         // 81: orch.v1.RolloutPolicy
-	(*Probe)(nil),                 // 82: orch.v1.Probe
-	(*Change)(nil),                // 83: orch.v1.Change
-	(*Tracing)(nil),               // 84: orch.v1.Tracing
-	(*Maintenance)(nil),           // 85: orch.v1.Maintenance
+	(HoldReason)(0),               // 2: orch.v1.HoldReason
+	(*Cluster)(nil),               // 3: orch.v1.Cluster
+	(*Lineage)(nil),               // 4: orch.v1.Lineage
+	(*LoginSettings)(nil),         // 5: orch.v1.LoginSettings
+	(*LoginRole)(nil),             // 6: orch.v1.LoginRole
+	(*Trust)(nil),                 // 7: orch.v1.Trust
+	(*Root)(nil),                  // 8: orch.v1.Root
+	(*RemovedNode)(nil),           // 9: orch.v1.RemovedNode
+	(*JoinToken)(nil),             // 10: orch.v1.JoinToken
+	(*Operator)(nil),              // 11: orch.v1.Operator
+	(*Node)(nil),                  // 12: orch.v1.Node
+	(*Outage)(nil),                // 13: orch.v1.Outage
+	(*PublicAddress)(nil),         // 14: orch.v1.PublicAddress
+	(*NodeFacts)(nil),             // 15: orch.v1.NodeFacts
+	(*PlaneFacts)(nil),            // 16: orch.v1.PlaneFacts
+	(*ClosedPort)(nil),            // 17: orch.v1.ClosedPort
+	(*Network)(nil),               // 18: orch.v1.Network
+	(*RuntimeFacts)(nil),          // 19: orch.v1.RuntimeFacts
+	(*Guest)(nil),                 // 20: orch.v1.Guest
+	(*Stack)(nil),                 // 21: orch.v1.Stack
+	(*Release)(nil),               // 22: orch.v1.Release
+	(*Source)(nil),                // 23: orch.v1.Source
+	(*ReleaseStep)(nil),           // 24: orch.v1.ReleaseStep
+	(*Service)(nil),               // 25: orch.v1.Service
+	(*ServiceRole)(nil),           // 26: orch.v1.ServiceRole
+	(*Scale)(nil),                 // 27: orch.v1.Scale
+	(*ScaleChange)(nil),           // 28: orch.v1.ScaleChange
+	(*Alert)(nil),                 // 29: orch.v1.Alert
+	(*JobRun)(nil),                // 30: orch.v1.JobRun
+	(*Version)(nil),               // 31: orch.v1.Version
+	(*Slot)(nil),                  // 32: orch.v1.Slot
+	(*Task)(nil),                  // 33: orch.v1.Task
+	(*TaskConsole)(nil),           // 34: orch.v1.TaskConsole
+	(*Revision)(nil),              // 35: orch.v1.Revision
+	(*Phrase)(nil),                // 36: orch.v1.Phrase
+	(*Wait)(nil),                  // 37: orch.v1.Wait
+	(*TaskStatus)(nil),            // 38: orch.v1.TaskStatus
+	(*StaleFiles)(nil),            // 39: orch.v1.StaleFiles
+	(*SidecarStatus)(nil),         // 40: orch.v1.SidecarStatus
+	(*ReportStatus)(nil),          // 41: orch.v1.ReportStatus
+	(*Rollout)(nil),               // 42: orch.v1.Rollout
+	(*Op)(nil),                    // 43: orch.v1.Op
+	(*Sample)(nil),                // 44: orch.v1.Sample
+	(*SecretValue)(nil),           // 45: orch.v1.SecretValue
+	(*SecretRotation)(nil),        // 46: orch.v1.SecretRotation
+	(*SecretRotationStep)(nil),    // 47: orch.v1.SecretRotationStep
+	(*AuditEntry)(nil),            // 48: orch.v1.AuditEntry
+	(*Webhook)(nil),               // 49: orch.v1.Webhook
+	(*RouteSettings)(nil),         // 50: orch.v1.RouteSettings
+	(*DnsSettings)(nil),           // 51: orch.v1.DnsSettings
+	(*DnsRecord)(nil),             // 52: orch.v1.DnsRecord
+	(*AcmeDirectory)(nil),         // 53: orch.v1.AcmeDirectory
+	(*Issuer)(nil),                // 54: orch.v1.Issuer
+	(*Certificate)(nil),           // 55: orch.v1.Certificate
+	(*TicketKeys)(nil),            // 56: orch.v1.TicketKeys
+	(*CertificateOrder)(nil),      // 57: orch.v1.CertificateOrder
+	(*CertificateFailure)(nil),    // 58: orch.v1.CertificateFailure
+	nil,                           // 59: orch.v1.Lineage.AncestorsEntry
+	nil,                           // 60: orch.v1.Node.LabelsEntry
+	nil,                           // 61: orch.v1.Stack.TakenOverEntry
+	nil,                           // 62: orch.v1.Release.OriginsEntry
+	nil,                           // 63: orch.v1.Source.ServicesEntry
+	nil,                           // 64: orch.v1.Service.AddressesEntry
+	nil,                           // 65: orch.v1.Service.NamedSinceEntry
+	nil,                           // 66: orch.v1.ServiceRole.AddressesEntry
+	nil,                           // 67: orch.v1.Task.AddressesEntry
+	nil,                           // 68: orch.v1.Task.GenerationsEntry
+	nil,                           // 69: orch.v1.Task.RoleSinceEntry
+	nil,                           // 70: orch.v1.Revision.DigestsEntry
+	nil,                           // 71: orch.v1.Op.PlacesEntry
+	(*timestamppb.Timestamp)(nil), // 72: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 73: google.protobuf.Duration
+	(*CiRun)(nil),                 // 74: orch.v1.CiRun
+	(*Symptom)(nil),               // 75: orch.v1.Symptom
+	(*NetworkSpec)(nil),           // 76: orch.v1.NetworkSpec
+	(*StackSpec)(nil),             // 77: orch.v1.StackSpec
+	(*ServiceSpec)(nil),           // 78: orch.v1.ServiceSpec
+	(*Load)(nil),                  // 79: orch.v1.Load
+	(*TaskSpec)(nil),              // 80: orch.v1.TaskSpec
+	(*HealthCheck)(nil),           // 81: orch.v1.HealthCheck
+	(*RolloutPolicy)(nil),         // 82: orch.v1.RolloutPolicy
+	(*Probe)(nil),                 // 83: orch.v1.Probe
+	(*Change)(nil),                // 84: orch.v1.Change
+	(*Tracing)(nil),               // 85: orch.v1.Tracing
+	(*Maintenance)(nil),           // 86: orch.v1.Maintenance
 }
 var file_engine_api_state_proto_depIdxs = []int32{
-	71,  // 0: orch.v1.Cluster.created_at:type_name -> google.protobuf.Timestamp
-	6,   // 1: orch.v1.Cluster.trust:type_name -> orch.v1.Trust
-	8,   // 2: orch.v1.Cluster.removed:type_name -> orch.v1.RemovedNode
-	4,   // 3: orch.v1.Cluster.login:type_name -> orch.v1.LoginSettings
-	3,   // 4: orch.v1.Cluster.lineage:type_name -> orch.v1.Lineage
-	71,  // 5: orch.v1.Lineage.started_at:type_name -> google.protobuf.Timestamp
-	58,  // 6: orch.v1.Lineage.ancestors:type_name -> orch.v1.Lineage.AncestorsEntry
-	5,   // 7: orch.v1.LoginSettings.roles:type_name -> orch.v1.LoginRole
-	72,  // 8: orch.v1.LoginSettings.valid:type_name -> google.protobuf.Duration
-	7,   // 9: orch.v1.Trust.current:type_name -> orch.v1.Root
-	7,   // 10: orch.v1.Trust.next:type_name -> orch.v1.Root
-	7,   // 11: orch.v1.Trust.previous:type_name -> orch.v1.Root
-	71,  // 12: orch.v1.Trust.since:type_name -> google.protobuf.Timestamp
-	71,  // 13: orch.v1.RemovedNode.at:type_name -> google.protobuf.Timestamp
-	71,  // 14: orch.v1.RemovedNode.down_since:type_name -> google.protobuf.Timestamp
-	71,  // 15: orch.v1.JoinToken.created_at:type_name -> google.protobuf.Timestamp
-	71,  // 16: orch.v1.JoinToken.expires_at:type_name -> google.protobuf.Timestamp
-	71,  // 17: orch.v1.Operator.created_at:type_name -> google.protobuf.Timestamp
-	73,  // 18: orch.v1.Operator.ci:type_name -> orch.v1.CiRun
-	71,  // 19: orch.v1.Operator.expires_at:type_name -> google.protobuf.Timestamp
-	71,  // 20: orch.v1.Node.status_since:type_name -> google.protobuf.Timestamp
-	59,  // 21: orch.v1.Node.labels:type_name -> orch.v1.Node.LabelsEntry
-	14,  // 22: orch.v1.Node.facts:type_name -> orch.v1.NodeFacts
-	71,  // 23: orch.v1.Node.created_at:type_name -> google.protobuf.Timestamp
-	71,  // 24: orch.v1.Node.role_since:type_name -> google.protobuf.Timestamp
-	35,  // 25: orch.v1.Node.status_reason_phrase:type_name -> orch.v1.Phrase
-	71,  // 26: orch.v1.Node.availability_since:type_name -> google.protobuf.Timestamp
-	13,  // 27: orch.v1.Node.public_address:type_name -> orch.v1.PublicAddress
-	12,  // 28: orch.v1.Node.last_outage:type_name -> orch.v1.Outage
-	12,  // 29: orch.v1.Node.last_runtime_outage:type_name -> orch.v1.Outage
-	71,  // 30: orch.v1.Outage.began_at:type_name -> google.protobuf.Timestamp
-	18,  // 31: orch.v1.NodeFacts.runtimes:type_name -> orch.v1.RuntimeFacts
-	71,  // 32: orch.v1.NodeFacts.certificate_until:type_name -> google.protobuf.Timestamp
-	15,  // 33: orch.v1.NodeFacts.plane:type_name -> orch.v1.PlaneFacts
-	74,  // 34: orch.v1.NodeFacts.symptoms:type_name -> orch.v1.Symptom
-	16,  // 35: orch.v1.PlaneFacts.closed:type_name -> orch.v1.ClosedPort
-	75,  // 36: orch.v1.Network.spec:type_name -> orch.v1.NetworkSpec
-	71,  // 37: orch.v1.Network.created_at:type_name -> google.protobuf.Timestamp
-	19,  // 38: orch.v1.RuntimeFacts.guests:type_name -> orch.v1.Guest
-	71,  // 39: orch.v1.Stack.created_at:type_name -> google.protobuf.Timestamp
-	60,  // 40: orch.v1.Stack.taken_over:type_name -> orch.v1.Stack.TakenOverEntry
-	71,  // 41: orch.v1.Stack.expires_at:type_name -> google.protobuf.Timestamp
-	76,  // 42: orch.v1.Release.spec:type_name -> orch.v1.StackSpec
-	71,  // 43: orch.v1.Release.created_at:type_name -> google.protobuf.Timestamp
-	71,  // 44: orch.v1.Release.ended_at:type_name -> google.protobuf.Timestamp
-	23,  // 45: orch.v1.Release.steps:type_name -> orch.v1.ReleaseStep
-	61,  // 46: orch.v1.Release.origins:type_name -> orch.v1.Release.OriginsEntry
-	35,  // 47: orch.v1.Release.cause_phrase:type_name -> orch.v1.Phrase
-	35,  // 48: orch.v1.Release.reason_phrase:type_name -> orch.v1.Phrase
-	22,  // 49: orch.v1.Release.source:type_name -> orch.v1.Source
-	62,  // 50: orch.v1.Source.services:type_name -> orch.v1.Source.ServicesEntry
-	35,  // 51: orch.v1.ReleaseStep.reason_phrase:type_name -> orch.v1.Phrase
-	77,  // 52: orch.v1.Service.spec:type_name -> orch.v1.ServiceSpec
-	77,  // 53: orch.v1.Service.stable_spec:type_name -> orch.v1.ServiceSpec
-	71,  // 54: orch.v1.Service.created_at:type_name -> google.protobuf.Timestamp
-	71,  // 55: orch.v1.Service.updated_at:type_name -> google.protobuf.Timestamp
-	29,  // 56: orch.v1.Service.run:type_name -> orch.v1.JobRun
-	63,  // 57: orch.v1.Service.addresses:type_name -> orch.v1.Service.AddressesEntry
-	29,  // 58: orch.v1.Service.declared_run:type_name -> orch.v1.JobRun
-	29,  // 59: orch.v1.Service.ended_runs:type_name -> orch.v1.JobRun
-	28,  // 60: orch.v1.Service.alerts:type_name -> orch.v1.Alert
-	71,  // 61: orch.v1.Service.schedule_changed_at:type_name -> google.protobuf.Timestamp
-	26,  // 62: orch.v1.Service.scale:type_name -> orch.v1.Scale
-	64,  // 63: orch.v1.Service.named_since:type_name -> orch.v1.Service.NamedSinceEntry
-	25,  // 64: orch.v1.Service.roles:type_name -> orch.v1.ServiceRole
-	65,  // 65: orch.v1.ServiceRole.addresses:type_name -> orch.v1.ServiceRole.AddressesEntry
-	27,  // 66: orch.v1.Scale.changes:type_name -> orch.v1.ScaleChange
-	71,  // 67: orch.v1.ScaleChange.at:type_name -> google.protobuf.Timestamp
-	35,  // 68: orch.v1.ScaleChange.reason_phrase:type_name -> orch.v1.Phrase
-	78,  // 69: orch.v1.ScaleChange.load:type_name -> orch.v1.Load
-	71,  // 70: orch.v1.Alert.since:type_name -> google.protobuf.Timestamp
-	71,  // 71: orch.v1.JobRun.started_at:type_name -> google.protobuf.Timestamp
-	71,  // 72: orch.v1.JobRun.deadline:type_name -> google.protobuf.Timestamp
-	71,  // 73: orch.v1.JobRun.ended_at:type_name -> google.protobuf.Timestamp
-	71,  // 74: orch.v1.JobRun.due_at:type_name -> google.protobuf.Timestamp
-	35,  // 75: orch.v1.JobRun.reason_phrase:type_name -> orch.v1.Phrase
-	79,  // 76: orch.v1.Version.task:type_name -> orch.v1.TaskSpec
+	72,  // 0: orch.v1.Cluster.created_at:type_name -> google.protobuf.Timestamp
+	7,   // 1: orch.v1.Cluster.trust:type_name -> orch.v1.Trust
+	9,   // 2: orch.v1.Cluster.removed:type_name -> orch.v1.RemovedNode
+	5,   // 3: orch.v1.Cluster.login:type_name -> orch.v1.LoginSettings
+	4,   // 4: orch.v1.Cluster.lineage:type_name -> orch.v1.Lineage
+	72,  // 5: orch.v1.Lineage.started_at:type_name -> google.protobuf.Timestamp
+	59,  // 6: orch.v1.Lineage.ancestors:type_name -> orch.v1.Lineage.AncestorsEntry
+	6,   // 7: orch.v1.LoginSettings.roles:type_name -> orch.v1.LoginRole
+	73,  // 8: orch.v1.LoginSettings.valid:type_name -> google.protobuf.Duration
+	8,   // 9: orch.v1.Trust.current:type_name -> orch.v1.Root
+	8,   // 10: orch.v1.Trust.next:type_name -> orch.v1.Root
+	8,   // 11: orch.v1.Trust.previous:type_name -> orch.v1.Root
+	72,  // 12: orch.v1.Trust.since:type_name -> google.protobuf.Timestamp
+	72,  // 13: orch.v1.RemovedNode.at:type_name -> google.protobuf.Timestamp
+	72,  // 14: orch.v1.RemovedNode.down_since:type_name -> google.protobuf.Timestamp
+	72,  // 15: orch.v1.JoinToken.created_at:type_name -> google.protobuf.Timestamp
+	72,  // 16: orch.v1.JoinToken.expires_at:type_name -> google.protobuf.Timestamp
+	72,  // 17: orch.v1.Operator.created_at:type_name -> google.protobuf.Timestamp
+	74,  // 18: orch.v1.Operator.ci:type_name -> orch.v1.CiRun
+	72,  // 19: orch.v1.Operator.expires_at:type_name -> google.protobuf.Timestamp
+	72,  // 20: orch.v1.Node.status_since:type_name -> google.protobuf.Timestamp
+	60,  // 21: orch.v1.Node.labels:type_name -> orch.v1.Node.LabelsEntry
+	15,  // 22: orch.v1.Node.facts:type_name -> orch.v1.NodeFacts
+	72,  // 23: orch.v1.Node.created_at:type_name -> google.protobuf.Timestamp
+	72,  // 24: orch.v1.Node.role_since:type_name -> google.protobuf.Timestamp
+	36,  // 25: orch.v1.Node.status_reason_phrase:type_name -> orch.v1.Phrase
+	72,  // 26: orch.v1.Node.availability_since:type_name -> google.protobuf.Timestamp
+	14,  // 27: orch.v1.Node.public_address:type_name -> orch.v1.PublicAddress
+	13,  // 28: orch.v1.Node.last_outage:type_name -> orch.v1.Outage
+	13,  // 29: orch.v1.Node.last_runtime_outage:type_name -> orch.v1.Outage
+	72,  // 30: orch.v1.Outage.began_at:type_name -> google.protobuf.Timestamp
+	19,  // 31: orch.v1.NodeFacts.runtimes:type_name -> orch.v1.RuntimeFacts
+	72,  // 32: orch.v1.NodeFacts.certificate_until:type_name -> google.protobuf.Timestamp
+	16,  // 33: orch.v1.NodeFacts.plane:type_name -> orch.v1.PlaneFacts
+	75,  // 34: orch.v1.NodeFacts.symptoms:type_name -> orch.v1.Symptom
+	17,  // 35: orch.v1.PlaneFacts.closed:type_name -> orch.v1.ClosedPort
+	76,  // 36: orch.v1.Network.spec:type_name -> orch.v1.NetworkSpec
+	72,  // 37: orch.v1.Network.created_at:type_name -> google.protobuf.Timestamp
+	20,  // 38: orch.v1.RuntimeFacts.guests:type_name -> orch.v1.Guest
+	72,  // 39: orch.v1.Stack.created_at:type_name -> google.protobuf.Timestamp
+	61,  // 40: orch.v1.Stack.taken_over:type_name -> orch.v1.Stack.TakenOverEntry
+	72,  // 41: orch.v1.Stack.expires_at:type_name -> google.protobuf.Timestamp
+	77,  // 42: orch.v1.Release.spec:type_name -> orch.v1.StackSpec
+	72,  // 43: orch.v1.Release.created_at:type_name -> google.protobuf.Timestamp
+	72,  // 44: orch.v1.Release.ended_at:type_name -> google.protobuf.Timestamp
+	24,  // 45: orch.v1.Release.steps:type_name -> orch.v1.ReleaseStep
+	62,  // 46: orch.v1.Release.origins:type_name -> orch.v1.Release.OriginsEntry
+	36,  // 47: orch.v1.Release.cause_phrase:type_name -> orch.v1.Phrase
+	36,  // 48: orch.v1.Release.reason_phrase:type_name -> orch.v1.Phrase
+	23,  // 49: orch.v1.Release.source:type_name -> orch.v1.Source
+	63,  // 50: orch.v1.Source.services:type_name -> orch.v1.Source.ServicesEntry
+	36,  // 51: orch.v1.ReleaseStep.reason_phrase:type_name -> orch.v1.Phrase
+	78,  // 52: orch.v1.Service.spec:type_name -> orch.v1.ServiceSpec
+	78,  // 53: orch.v1.Service.stable_spec:type_name -> orch.v1.ServiceSpec
+	72,  // 54: orch.v1.Service.created_at:type_name -> google.protobuf.Timestamp
+	72,  // 55: orch.v1.Service.updated_at:type_name -> google.protobuf.Timestamp
+	30,  // 56: orch.v1.Service.run:type_name -> orch.v1.JobRun
+	64,  // 57: orch.v1.Service.addresses:type_name -> orch.v1.Service.AddressesEntry
+	30,  // 58: orch.v1.Service.declared_run:type_name -> orch.v1.JobRun
+	30,  // 59: orch.v1.Service.ended_runs:type_name -> orch.v1.JobRun
+	29,  // 60: orch.v1.Service.alerts:type_name -> orch.v1.Alert
+	72,  // 61: orch.v1.Service.schedule_changed_at:type_name -> google.protobuf.Timestamp
+	27,  // 62: orch.v1.Service.scale:type_name -> orch.v1.Scale
+	65,  // 63: orch.v1.Service.named_since:type_name -> orch.v1.Service.NamedSinceEntry
+	26,  // 64: orch.v1.Service.roles:type_name -> orch.v1.ServiceRole
+	66,  // 65: orch.v1.ServiceRole.addresses:type_name -> orch.v1.ServiceRole.AddressesEntry
+	28,  // 66: orch.v1.Scale.changes:type_name -> orch.v1.ScaleChange
+	72,  // 67: orch.v1.ScaleChange.at:type_name -> google.protobuf.Timestamp
+	36,  // 68: orch.v1.ScaleChange.reason_phrase:type_name -> orch.v1.Phrase
+	79,  // 69: orch.v1.ScaleChange.load:type_name -> orch.v1.Load
+	72,  // 70: orch.v1.Alert.since:type_name -> google.protobuf.Timestamp
+	72,  // 71: orch.v1.JobRun.started_at:type_name -> google.protobuf.Timestamp
+	72,  // 72: orch.v1.JobRun.deadline:type_name -> google.protobuf.Timestamp
+	72,  // 73: orch.v1.JobRun.ended_at:type_name -> google.protobuf.Timestamp
+	72,  // 74: orch.v1.JobRun.due_at:type_name -> google.protobuf.Timestamp
+	36,  // 75: orch.v1.JobRun.reason_phrase:type_name -> orch.v1.Phrase
+	80,  // 76: orch.v1.Version.task:type_name -> orch.v1.TaskSpec
 	1,   // 77: orch.v1.Task.desired:type_name -> orch.v1.TaskDesired
-	36,  // 78: orch.v1.Task.wait:type_name -> orch.v1.Wait
-	37,  // 79: orch.v1.Task.status:type_name -> orch.v1.TaskStatus
-	71,  // 80: orch.v1.Task.created_at:type_name -> google.protobuf.Timestamp
-	71,  // 81: orch.v1.Task.not_before:type_name -> google.protobuf.Timestamp
-	71,  // 82: orch.v1.Task.stop_since:type_name -> google.protobuf.Timestamp
-	66,  // 83: orch.v1.Task.addresses:type_name -> orch.v1.Task.AddressesEntry
-	71,  // 84: orch.v1.Task.failing_since:type_name -> google.protobuf.Timestamp
-	34,  // 85: orch.v1.Task.revision:type_name -> orch.v1.Revision
-	35,  // 86: orch.v1.Task.stop_reason_phrase:type_name -> orch.v1.Phrase
-	35,  // 87: orch.v1.Task.move_phrase:type_name -> orch.v1.Phrase
-	35,  // 88: orch.v1.Task.hold_why_phrase:type_name -> orch.v1.Phrase
-	35,  // 89: orch.v1.Task.note_phrase:type_name -> orch.v1.Phrase
-	67,  // 90: orch.v1.Task.generations:type_name -> orch.v1.Task.GenerationsEntry
-	71,  // 91: orch.v1.Task.deadline:type_name -> google.protobuf.Timestamp
-	33,  // 92: orch.v1.Task.console:type_name -> orch.v1.TaskConsole
-	68,  // 93: orch.v1.Task.role_since:type_name -> orch.v1.Task.RoleSinceEntry
-	69,  // 94: orch.v1.Revision.digests:type_name -> orch.v1.Revision.DigestsEntry
-	71,  // 95: orch.v1.Revision.since:type_name -> google.protobuf.Timestamp
-	35,  // 96: orch.v1.Phrase.parts:type_name -> orch.v1.Phrase
-	71,  // 97: orch.v1.Wait.since:type_name -> google.protobuf.Timestamp
-	71,  // 98: orch.v1.Wait.deadline:type_name -> google.protobuf.Timestamp
-	35,  // 99: orch.v1.Wait.reason_phrase:type_name -> orch.v1.Phrase
+	37,  // 78: orch.v1.Task.wait:type_name -> orch.v1.Wait
+	38,  // 79: orch.v1.Task.status:type_name -> orch.v1.TaskStatus
+	72,  // 80: orch.v1.Task.created_at:type_name -> google.protobuf.Timestamp
+	72,  // 81: orch.v1.Task.not_before:type_name -> google.protobuf.Timestamp
+	72,  // 82: orch.v1.Task.stop_since:type_name -> google.protobuf.Timestamp
+	67,  // 83: orch.v1.Task.addresses:type_name -> orch.v1.Task.AddressesEntry
+	72,  // 84: orch.v1.Task.failing_since:type_name -> google.protobuf.Timestamp
+	35,  // 85: orch.v1.Task.revision:type_name -> orch.v1.Revision
+	36,  // 86: orch.v1.Task.stop_reason_phrase:type_name -> orch.v1.Phrase
+	36,  // 87: orch.v1.Task.move_phrase:type_name -> orch.v1.Phrase
+	36,  // 88: orch.v1.Task.hold_why_phrase:type_name -> orch.v1.Phrase
+	36,  // 89: orch.v1.Task.note_phrase:type_name -> orch.v1.Phrase
+	68,  // 90: orch.v1.Task.generations:type_name -> orch.v1.Task.GenerationsEntry
+	72,  // 91: orch.v1.Task.deadline:type_name -> google.protobuf.Timestamp
+	34,  // 92: orch.v1.Task.console:type_name -> orch.v1.TaskConsole
+	69,  // 93: orch.v1.Task.role_since:type_name -> orch.v1.Task.RoleSinceEntry
+	70,  // 94: orch.v1.Revision.digests:type_name -> orch.v1.Revision.DigestsEntry
+	72,  // 95: orch.v1.Revision.since:type_name -> google.protobuf.Timestamp
+	36,  // 96: orch.v1.Phrase.parts:type_name -> orch.v1.Phrase
+	72,  // 97: orch.v1.Wait.since:type_name -> google.protobuf.Timestamp
+	72,  // 98: orch.v1.Wait.deadline:type_name -> google.protobuf.Timestamp
+	36,  // 99: orch.v1.Wait.reason_phrase:type_name -> orch.v1.Phrase
 	0,   // 100: orch.v1.TaskStatus.state:type_name -> orch.v1.TaskState
-	71,  // 101: orch.v1.TaskStatus.state_since:type_name -> google.protobuf.Timestamp
-	71,  // 102: orch.v1.TaskStatus.ready_since:type_name -> google.protobuf.Timestamp
-	71,  // 103: orch.v1.TaskStatus.started_at:type_name -> google.protobuf.Timestamp
-	71,  // 104: orch.v1.TaskStatus.prepared_at:type_name -> google.protobuf.Timestamp
-	71,  // 105: orch.v1.TaskStatus.host_fault_since:type_name -> google.protobuf.Timestamp
-	39,  // 106: orch.v1.TaskStatus.sidecars:type_name -> orch.v1.SidecarStatus
-	80,  // 107: orch.v1.TaskStatus.image_health:type_name -> orch.v1.HealthCheck
-	71,  // 108: orch.v1.TaskStatus.revision_since:type_name -> google.protobuf.Timestamp
-	35,  // 109: orch.v1.TaskStatus.message_phrase:type_name -> orch.v1.Phrase
-	71,  // 110: orch.v1.TaskStatus.unobserved_since:type_name -> google.protobuf.Timestamp
-	38,  // 111: orch.v1.TaskStatus.stale_files:type_name -> orch.v1.StaleFiles
-	0,   // 112: orch.v1.SidecarStatus.state:type_name -> orch.v1.TaskState
-	71,  // 113: orch.v1.SidecarStatus.state_since:type_name -> google.protobuf.Timestamp
-	37,  // 114: orch.v1.ReportStatus.statuses:type_name -> orch.v1.TaskStatus
-	81,  // 115: orch.v1.Rollout.policy:type_name -> orch.v1.RolloutPolicy
-	71,  // 116: orch.v1.Rollout.created_at:type_name -> google.protobuf.Timestamp
-	71,  // 117: orch.v1.Rollout.ended_at:type_name -> google.protobuf.Timestamp
-	42,  // 118: orch.v1.Rollout.journal:type_name -> orch.v1.Op
-	71,  // 119: orch.v1.Rollout.deadline:type_name -> google.protobuf.Timestamp
-	77,  // 120: orch.v1.Rollout.from:type_name -> orch.v1.ServiceSpec
-	77,  // 121: orch.v1.Rollout.to:type_name -> orch.v1.ServiceSpec
-	35,  // 122: orch.v1.Rollout.reason_phrase:type_name -> orch.v1.Phrase
-	72,  // 123: orch.v1.Op.duration:type_name -> google.protobuf.Duration
-	71,  // 124: orch.v1.Op.begun_at:type_name -> google.protobuf.Timestamp
-	71,  // 125: orch.v1.Op.deadline:type_name -> google.protobuf.Timestamp
-	71,  // 126: orch.v1.Op.ended_at:type_name -> google.protobuf.Timestamp
-	72,  // 127: orch.v1.Op.timeout:type_name -> google.protobuf.Duration
-	82,  // 128: orch.v1.Op.probe:type_name -> orch.v1.Probe
-	72,  // 129: orch.v1.Op.interval:type_name -> google.protobuf.Duration
-	43,  // 130: orch.v1.Op.samples:type_name -> orch.v1.Sample
-	11,  // 131: orch.v1.Op.nodes:type_name -> orch.v1.Node
-	70,  // 132: orch.v1.Op.places:type_name -> orch.v1.Op.PlacesEntry
-	35,  // 133: orch.v1.Op.reason_phrase:type_name -> orch.v1.Phrase
-	71,  // 134: orch.v1.Sample.at:type_name -> google.protobuf.Timestamp
-	71,  // 135: orch.v1.SecretValue.created_at:type_name -> google.protobuf.Timestamp
-	71,  // 136: orch.v1.SecretValue.retired_at:type_name -> google.protobuf.Timestamp
-	71,  // 137: orch.v1.SecretValue.expires_at:type_name -> google.protobuf.Timestamp
-	46,  // 138: orch.v1.SecretRotation.steps:type_name -> orch.v1.SecretRotationStep
-	83,  // 139: orch.v1.SecretRotationStep.changes:type_name -> orch.v1.Change
-	71,  // 140: orch.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
-	73,  // 141: orch.v1.AuditEntry.ci:type_name -> orch.v1.CiRun
-	71,  // 142: orch.v1.Webhook.at:type_name -> google.protobuf.Timestamp
-	52,  // 143: orch.v1.RouteSettings.directories:type_name -> orch.v1.AcmeDirectory
-	50,  // 144: orch.v1.RouteSettings.dns:type_name -> orch.v1.DnsSettings
-	84,  // 145: orch.v1.RouteSettings.tracing:type_name -> orch.v1.Tracing
-	85,  // 146: orch.v1.RouteSettings.maintenance:type_name -> orch.v1.Maintenance
-	57,  // 147: orch.v1.DnsRecord.failure:type_name -> orch.v1.CertificateFailure
-	57,  // 148: orch.v1.Issuer.failure:type_name -> orch.v1.CertificateFailure
-	71,  // 149: orch.v1.Certificate.expires_at:type_name -> google.protobuf.Timestamp
-	71,  // 150: orch.v1.Certificate.renews_at:type_name -> google.protobuf.Timestamp
-	56,  // 151: orch.v1.Certificate.order:type_name -> orch.v1.CertificateOrder
-	57,  // 152: orch.v1.Certificate.failures:type_name -> orch.v1.CertificateFailure
-	71,  // 153: orch.v1.Certificate.unused_since:type_name -> google.protobuf.Timestamp
-	51,  // 154: orch.v1.Certificate.records:type_name -> orch.v1.DnsRecord
-	71,  // 155: orch.v1.TicketKeys.rotated_at:type_name -> google.protobuf.Timestamp
-	71,  // 156: orch.v1.CertificateOrder.created_at:type_name -> google.protobuf.Timestamp
-	71,  // 157: orch.v1.CertificateOrder.published_at:type_name -> google.protobuf.Timestamp
-	71,  // 158: orch.v1.CertificateOrder.accepted_at:type_name -> google.protobuf.Timestamp
-	71,  // 159: orch.v1.CertificateFailure.at:type_name -> google.protobuf.Timestamp
-	71,  // 160: orch.v1.CertificateFailure.retry_at:type_name -> google.protobuf.Timestamp
-	22,  // 161: orch.v1.Source.ServicesEntry.value:type_name -> orch.v1.Source
-	162, // [162:162] is the sub-list for method output_type
-	162, // [162:162] is the sub-list for method input_type
-	162, // [162:162] is the sub-list for extension type_name
-	162, // [162:162] is the sub-list for extension extendee
-	0,   // [0:162] is the sub-list for field type_name
+	72,  // 101: orch.v1.TaskStatus.state_since:type_name -> google.protobuf.Timestamp
+	72,  // 102: orch.v1.TaskStatus.ready_since:type_name -> google.protobuf.Timestamp
+	72,  // 103: orch.v1.TaskStatus.started_at:type_name -> google.protobuf.Timestamp
+	72,  // 104: orch.v1.TaskStatus.prepared_at:type_name -> google.protobuf.Timestamp
+	72,  // 105: orch.v1.TaskStatus.host_fault_since:type_name -> google.protobuf.Timestamp
+	40,  // 106: orch.v1.TaskStatus.sidecars:type_name -> orch.v1.SidecarStatus
+	81,  // 107: orch.v1.TaskStatus.image_health:type_name -> orch.v1.HealthCheck
+	72,  // 108: orch.v1.TaskStatus.revision_since:type_name -> google.protobuf.Timestamp
+	36,  // 109: orch.v1.TaskStatus.message_phrase:type_name -> orch.v1.Phrase
+	72,  // 110: orch.v1.TaskStatus.unobserved_since:type_name -> google.protobuf.Timestamp
+	39,  // 111: orch.v1.TaskStatus.stale_files:type_name -> orch.v1.StaleFiles
+	2,   // 112: orch.v1.StaleFiles.reason:type_name -> orch.v1.HoldReason
+	0,   // 113: orch.v1.SidecarStatus.state:type_name -> orch.v1.TaskState
+	72,  // 114: orch.v1.SidecarStatus.state_since:type_name -> google.protobuf.Timestamp
+	38,  // 115: orch.v1.ReportStatus.statuses:type_name -> orch.v1.TaskStatus
+	82,  // 116: orch.v1.Rollout.policy:type_name -> orch.v1.RolloutPolicy
+	72,  // 117: orch.v1.Rollout.created_at:type_name -> google.protobuf.Timestamp
+	72,  // 118: orch.v1.Rollout.ended_at:type_name -> google.protobuf.Timestamp
+	43,  // 119: orch.v1.Rollout.journal:type_name -> orch.v1.Op
+	72,  // 120: orch.v1.Rollout.deadline:type_name -> google.protobuf.Timestamp
+	78,  // 121: orch.v1.Rollout.from:type_name -> orch.v1.ServiceSpec
+	78,  // 122: orch.v1.Rollout.to:type_name -> orch.v1.ServiceSpec
+	36,  // 123: orch.v1.Rollout.reason_phrase:type_name -> orch.v1.Phrase
+	73,  // 124: orch.v1.Op.duration:type_name -> google.protobuf.Duration
+	72,  // 125: orch.v1.Op.begun_at:type_name -> google.protobuf.Timestamp
+	72,  // 126: orch.v1.Op.deadline:type_name -> google.protobuf.Timestamp
+	72,  // 127: orch.v1.Op.ended_at:type_name -> google.protobuf.Timestamp
+	73,  // 128: orch.v1.Op.timeout:type_name -> google.protobuf.Duration
+	83,  // 129: orch.v1.Op.probe:type_name -> orch.v1.Probe
+	73,  // 130: orch.v1.Op.interval:type_name -> google.protobuf.Duration
+	44,  // 131: orch.v1.Op.samples:type_name -> orch.v1.Sample
+	12,  // 132: orch.v1.Op.nodes:type_name -> orch.v1.Node
+	71,  // 133: orch.v1.Op.places:type_name -> orch.v1.Op.PlacesEntry
+	36,  // 134: orch.v1.Op.reason_phrase:type_name -> orch.v1.Phrase
+	72,  // 135: orch.v1.Sample.at:type_name -> google.protobuf.Timestamp
+	72,  // 136: orch.v1.SecretValue.created_at:type_name -> google.protobuf.Timestamp
+	72,  // 137: orch.v1.SecretValue.retired_at:type_name -> google.protobuf.Timestamp
+	72,  // 138: orch.v1.SecretValue.expires_at:type_name -> google.protobuf.Timestamp
+	47,  // 139: orch.v1.SecretRotation.steps:type_name -> orch.v1.SecretRotationStep
+	84,  // 140: orch.v1.SecretRotationStep.changes:type_name -> orch.v1.Change
+	72,  // 141: orch.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
+	74,  // 142: orch.v1.AuditEntry.ci:type_name -> orch.v1.CiRun
+	72,  // 143: orch.v1.Webhook.at:type_name -> google.protobuf.Timestamp
+	53,  // 144: orch.v1.RouteSettings.directories:type_name -> orch.v1.AcmeDirectory
+	51,  // 145: orch.v1.RouteSettings.dns:type_name -> orch.v1.DnsSettings
+	85,  // 146: orch.v1.RouteSettings.tracing:type_name -> orch.v1.Tracing
+	86,  // 147: orch.v1.RouteSettings.maintenance:type_name -> orch.v1.Maintenance
+	58,  // 148: orch.v1.DnsRecord.failure:type_name -> orch.v1.CertificateFailure
+	58,  // 149: orch.v1.Issuer.failure:type_name -> orch.v1.CertificateFailure
+	72,  // 150: orch.v1.Certificate.expires_at:type_name -> google.protobuf.Timestamp
+	72,  // 151: orch.v1.Certificate.renews_at:type_name -> google.protobuf.Timestamp
+	57,  // 152: orch.v1.Certificate.order:type_name -> orch.v1.CertificateOrder
+	58,  // 153: orch.v1.Certificate.failures:type_name -> orch.v1.CertificateFailure
+	72,  // 154: orch.v1.Certificate.unused_since:type_name -> google.protobuf.Timestamp
+	52,  // 155: orch.v1.Certificate.records:type_name -> orch.v1.DnsRecord
+	72,  // 156: orch.v1.TicketKeys.rotated_at:type_name -> google.protobuf.Timestamp
+	72,  // 157: orch.v1.CertificateOrder.created_at:type_name -> google.protobuf.Timestamp
+	72,  // 158: orch.v1.CertificateOrder.published_at:type_name -> google.protobuf.Timestamp
+	72,  // 159: orch.v1.CertificateOrder.accepted_at:type_name -> google.protobuf.Timestamp
+	72,  // 160: orch.v1.CertificateFailure.at:type_name -> google.protobuf.Timestamp
+	72,  // 161: orch.v1.CertificateFailure.retry_at:type_name -> google.protobuf.Timestamp
+	23,  // 162: orch.v1.Source.ServicesEntry.value:type_name -> orch.v1.Source
+	163, // [163:163] is the sub-list for method output_type
+	163, // [163:163] is the sub-list for method input_type
+	163, // [163:163] is the sub-list for extension type_name
+	163, // [163:163] is the sub-list for extension extendee
+	0,   // [0:163] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_state_proto_init() }
@@ -7693,7 +7763,7 @@ func file_engine_api_state_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_engine_api_state_proto_rawDesc), len(file_engine_api_state_proto_rawDesc)),
-			NumEnums:      2,
+			NumEnums:      3,
 			NumMessages:   69,
 			NumExtensions: 0,
 			NumServices:   0,

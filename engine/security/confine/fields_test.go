@@ -109,7 +109,8 @@ var fields = map[protoreflect.Name]struct{ examined, elsewhere, harmless string 
 	},
 	"VolumeSpec": {
 		examined: "name driver options external formerly",
-		harmless: "on_remove shared owner unpinned backup copies renamed_from files replica file_versions",
+		harmless: "on_remove shared owner unpinned backup copies renamed_from files replica file_versions " +
+			"delivers_edits",
 	},
 	// Each volume has its own repository, and the commands run in the stack's own tasks.
 	"BackupSpec": {
