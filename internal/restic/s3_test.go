@@ -1,7 +1,9 @@
 package restic
 
 import (
+	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"testing"
 	"time"
 
@@ -17,4 +19,31 @@ func TestS3Signature(t *testing.T) {
 	require.Equal(t, "AWS4-HMAC-SHA256 Credential=id/20261228/eu-north-1/s3/aws4_request, "+
 		"SignedHeaders=host;x-amz-content-sha256;x-amz-date, "+
 		"Signature=e8fa8c141788917399e546d0f99ab496cf6587ef9352aa92b0675755fa4ad6d0", r.Header.Get("Authorization"))
+}
+
+func TestS3Address(t *testing.T) {
+	for server, want := range map[string]string{
+		"http://s3.test:9000":                "http://s3.test:9000/backups/a/config",
+		"https://s3.amazonaws.com":           "https://s3.eu-west-1.amazonaws.com/backups/a/config",
+		"https://oss-eu-west-1.aliyuncs.com": "https://backups.oss-eu-west-1.aliyuncs.com/a/config",
+	} {
+		s := s3Client{origin: server, bucket: "backups", region: "eu-west-1"}
+		origin, name := s.address("a/config")
+		require.Equal(t, want, origin+name)
+	}
+}
+
+// The response is the one that processBucketLocationResponse in minio-go reads.
+func TestS3RegionFromTheLocationOfTheBucket(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Query().Has("location") {
+			fmt.Fprint(w, "<LocationConstraint>north</LocationConstraint>")
+		} else {
+			w.WriteHeader(http.StatusBadRequest)
+		}
+	}))
+	defer server.Close()
+	l, err := ParseURL("s3:" + server.URL + "/backups")
+	require.NoError(t, err)
+	require.Equal(t, "north", newS3Client(t.Context(), l, Access{}).region)
 }
