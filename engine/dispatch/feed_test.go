@@ -371,3 +371,30 @@ func TestOnlyNodesThatServeRoutesGetKeys(t *testing.T) {
 		t.Errorf("after a rotation: %v", m)
 	}
 }
+
+// The feed's view may be ahead of its changes. So it may withhold a route for a rival that no change has announced yet,
+// and that has given the route up when its changes arrive.
+func TestRouteReturnsFromARivalThatWasOnlyInTheView(t *testing.T) {
+	routed := func(replicas int32) *api.ServiceSpec {
+		svc := service("web", "x", "")
+		svc.Replicas = replicas
+		svc.Routes = []*api.RouteSpec{{Host: "web.test", Path: "/", Port: 80, Tls: api.TLSOff}}
+		return svc
+	}
+	w := newFed(t, "a")
+	routesOf := func(id string) []*api.RouteSpec { return w.mirrors["a"].services[id].GetRoutes() }
+	w.deploy("idle", routed(0))
+	require.NoError(t, w.Settle())
+	beforeRival := len(w.changes)
+	w.deploy("rival", routed(1))
+	require.NoError(t, w.Settle())
+
+	w.round(beforeRival)
+	require.Empty(t, routesOf("idle/web"))
+	require.Len(t, routesOf("rival/web"), 1, "a node always has one of the two routes")
+
+	w.deploy("rival", service("web", "x", ""))
+	w.settle()
+	require.Len(t, routesOf("idle/web"), 1)
+	require.Empty(t, routesOf("rival/web"))
+}

@@ -17,6 +17,11 @@ func (f *feed) touchRivals() {
 		l.rivals = nil
 		for _, r := range svc.GetSpec().GetRoutes() {
 			for _, rival := range f.view.AllRivals(svc, r) {
+				// The view may be ahead of the changes, so the rival may have no listing yet. It needs one to send
+				// its route, and to remember which service gets the route back.
+				if f.listings[rival.Service.Id] == nil {
+					f.enterService(rival.Service)
+				}
 				l.rivals = append(l.rivals, rival.Service.Id)
 			}
 		}
