@@ -113,7 +113,13 @@ func (a *actor) start(running, ctx context.Context) {
 	if a.w.FreePorts != nil {
 		a.w.FreePorts(ctx, t.Spec.GetHostPorts())
 	}
-	if !a.isOnlyWriter(ctx) || !a.sidecars.start(ctx) {
+	if err := a.checkOnlyWriter(ctx); err != nil { // its sidecars may write, too
+		if ctx.Err() == nil {
+			a.block(ctx, err, true)
+		}
+		return
+	}
+	if !a.sidecars.start(ctx) {
 		return
 	}
 	endTurn, err := a.awaitTurn(ctx)
@@ -131,10 +137,7 @@ func (a *actor) start(running, ctx context.Context) {
 	running, cancel := context.WithCancel(running)
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { wake.Sleep(running, startWithin); cancel() })()
-	var seen task.Observed
-	if err = a.syncFiles(ctx, &t, true); err == nil {
-		seen, err = a.runtime.Start(running, &t)
-	}
+	seen, err := a.launch(running, ctx, &t)
 	leave()
 	endTurn()
 	switch {
@@ -154,6 +157,18 @@ func (a *actor) start(running, ctx context.Context) {
 	default:
 		a.giveUp(ctx, err.Error())
 	}
+}
+
+// launch delivers a task's files and starts it, once it has its turn and no pause holds it back.
+func (a *actor) launch(running, ctx context.Context, t *task.Task) (task.Observed, error) {
+	// Those waits can take minutes, in which the engine may have given up another task with the same data.
+	if err := a.checkOnlyWriter(ctx); err != nil {
+		return task.Observed{}, err
+	}
+	if err := a.syncFiles(ctx, t, true); err != nil {
+		return task.Observed{}, err
+	}
+	return a.runtime.Start(running, t)
 }
 
 // running reports that the task has started and, if it still runs and has no readiness check, that it is ready.

@@ -76,6 +76,33 @@ func TestTaskThatWaitsForItsTurn(t *testing.T) {
 	})
 }
 
+func TestWriterIsGivenUpWhileItsSuccessorWaitsForItsTurn(t *testing.T) {
+	const old, next = "web/app.1#1", "web/app.1#2"
+	outageBubble(t, func(o *outage) {
+		o.set(func(f *fake) { f.grace = 10 * time.Second })
+		o.assign(true, as(old, withVolume))
+		o.want(old, up, true, "")
+
+		o.set(func(f *fake) { f.starting = 2 * time.Second })
+		for i := range usualTurns {
+			o.assign(false, as(fmt.Sprint("t", i)))
+		}
+		o.assign(false, as(next, withVolume))
+		require.Zero(o, o.rt.done("start", next), "all turns are taken")
+
+		lost := as(old, withVolume)
+		lost.Desired = stop
+		lost.Status.State = api.TaskState_TASK_STATE_LOST
+		o.assign(false, lost)
+		o.settle(9 * time.Second)
+		require.Zero(o, o.rt.done("start", next), "two writers")
+		o.want(next, preparing, false, "waiting until task "+old)
+
+		o.settle(time.Minute)
+		o.want(next, up, true, "")
+	})
+}
+
 func TestWhoseFileSystemIsReadOnly(t *testing.T) {
 	for _, isHosts := range []bool{false, true} {
 		outageBubble(t, func(o *outage) {

@@ -15,17 +15,15 @@ import (
 // The engine can't know when a task that it has given up ends, such as one on a node that was cut off. So the node
 // keeps that task's successor from writing to the same data until then.
 
-// isOnlyWriter reports whether no task that was given up may write to the data of the actor's task. Otherwise it blocks
-// the task.
-func (a *actor) isOnlyWriter(ctx context.Context) bool {
+// checkOnlyWriter returns a task.Blocked if a task that was given up may write to the data of the actor's task.
+func (a *actor) checkOnlyWriter(ctx context.Context) error {
 	if a.w.inner == nil || !slices.ContainsFunc(a.t.Spec.Mounts, isExclusive) {
-		return true // a sidecar only starts after its task has asked
+		return nil // a sidecar only starts after its task has asked
 	}
-	why := a.otherWriter(ctx)
-	if why != "" && ctx.Err() == nil {
-		a.block(ctx, why, true)
+	if why := a.otherWriter(ctx); why != "" {
+		return why
 	}
-	return why == ""
+	return nil
 }
 
 // otherWriter returns why the actor's task can't be the only writer of its data yet, or "".
