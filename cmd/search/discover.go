@@ -50,7 +50,7 @@ func discover(patterns []string, only *regexp.Regexp) ([]*property, error) {
 		simulated := code.reaching("simulate.", "simtest.")
 		for _, name := range code.tests {
 			if random[name] && only.MatchString(name) {
-				all = append(all, &property{pkg: pkg, name: name, isSimulated: simulated[name]})
+				all = append(all, &property{pkg: pkg, name: name, scope: scopeOf(name, simulated[name])})
 			}
 		}
 	}
@@ -58,6 +58,17 @@ func discover(patterns []string, only *regexp.Regexp) ([]*property, error) {
 		return nil, errors.New("no property matches: check -run and the packages")
 	}
 	return all, nil
+}
+
+func scopeOf(test string, isSimulated bool) scope {
+	switch {
+	case test == "TestEveryRuleHolds":
+		return wholeProduct
+	case isSimulated:
+		return simulatedEngine
+	default:
+		return onePackage
+	}
 }
 
 // testCode records which names the declarations in a package's test files mention. It knows no types or scopes, so it

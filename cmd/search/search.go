@@ -31,7 +31,8 @@ func (s *search) run(length time.Duration, interrupts <-chan os.Signal) {
 	defer kill()
 	began, results, running, isStopping := time.Now(), make(chan result), 0, false
 	for {
-		if p := next(s.properties, time.Since(began) >= length); p != nil && running < s.workers && !isStopping {
+		p := next(s.properties, s.workers, time.Since(began) >= length)
+		if p != nil && running < s.workers && !isStopping {
 			p.started++
 			running++
 			go func() { results <- s.runner.try(ctx, p) }()

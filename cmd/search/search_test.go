@@ -16,44 +16,62 @@ import (
 const sample = "./testdata/sample"
 
 func TestDiscover(t *testing.T) {
-	found := func(pkg, pattern string) map[string]bool {
+	found := func(pkg, pattern string) map[string]scope {
 		all, err := discover([]string{pkg}, regexp.MustCompile(pattern))
 		require.NoError(t, err)
-		isSimulated := map[string]bool{}
+		scopes := map[string]scope{}
 		for _, p := range all {
-			isSimulated[p.name] = p.isSimulated
+			scopes[p.name] = p.scope
 		}
-		return isSimulated
+		return scopes
 	}
-	require.Equal(t, map[string]bool{
-		"TestHolds": false, "TestSkips": false, "TestFailsWithRapid": false, "TestPanics": false, "TestHangs": false,
+	require.Equal(t, map[string]scope{
+		"TestHolds": onePackage, "TestSkips": onePackage, "TestFailsWithRapid": onePackage, "TestPanics": onePackage,
+		"TestHangs": onePackage,
 	}, found(sample, ""))
-	require.Equal(t, map[string]bool{"TestNeverSilentlyEmpty": true},
+	require.Equal(t, map[string]scope{"TestNeverSilentlyEmpty": simulatedEngine},
 		found("orch/engine/simulate/simtest", "Silently|Transcripts"))
+	require.Equal(t, map[string]scope{"TestEveryRuleHolds": wholeProduct},
+		found("orch/cmd/e2e/together", "EveryRuleHolds"))
 }
 
 func TestTimeIsShared(t *testing.T) {
-	all := []*property{{isSimulated: true}, {isSimulated: true}, {}, {}, {}, {}}
+	all := []*property{{scope: wholeProduct}, {scope: simulatedEngine}, {scope: simulatedEngine}, {}, {}}
 	took := map[*property]time.Duration{}
 	for i, p := range all {
 		took[p] = time.Duration(i+1) * time.Second
 	}
 	for total := time.Duration(0); total < 1600*time.Second; {
-		p := next(all, false)
+		p := next(all, 1, false)
 		p.started, p.finished, p.spent, total = p.started+1, p.finished+1, p.spent+took[p], total+took[p]
 	}
-	for i, want := range []int{600, 600, 100, 100, 100, 100} {
+	for i, want := range []int{800, 300, 300, 100, 100} {
 		require.InDelta(t, want, all[i].spent.Seconds(), 6)
+	}
+}
+
+func TestWholeProductHasHalfOfTheWorkersFromTheStart(t *testing.T) {
+	for _, workers := range []int{2, 16} {
+		var all []*property
+		for range 20 {
+			all = append(all, &property{scope: onePackage}, &property{scope: simulatedEngine})
+		}
+		whole := &property{scope: wholeProduct}
+		all = append(all, whole)
+		for range workers {
+			next(all, workers, false).started++
+		}
+		require.Equal(t, workers/2, whole.running())
 	}
 }
 
 func TestNext(t *testing.T) {
 	fresh, running, slow := &property{}, &property{started: 1}, &property{started: 1, finished: 1, spent: time.Hour}
-	require.Same(t, fresh, next([]*property{slow, fresh}, true), "each one runs")
-	require.Nil(t, next([]*property{slow}, true))
-	require.Same(t, slow, next([]*property{running, slow}, false), "a hang takes one core")
-	require.Same(t, running, next([]*property{running}, false), "a single property takes all cores")
-	require.Nil(t, next([]*property{{started: 1, isSkipped: true}, {started: 1, failed: enoughFailures}}, false))
+	require.Same(t, fresh, next([]*property{slow, fresh}, 2, true), "each one runs")
+	require.Nil(t, next([]*property{slow}, 2, true))
+	require.Same(t, slow, next([]*property{running, slow}, 2, false), "a hang takes one core")
+	require.Same(t, running, next([]*property{running}, 2, false), "a single property takes all cores")
+	require.Nil(t, next([]*property{{started: 1, isSkipped: true}, {started: 1, failed: enoughFailures}}, 2, false))
 }
 
 func TestInvalidArguments(t *testing.T) {
