@@ -157,6 +157,7 @@ func (w *writer) setNode(s *api.SetNode) error {
 	if s.PublicAddress != nil {
 		n.PublicAddress = s.PublicAddress
 	}
+	w.recordOutages(old, n)
 	if !proto.Equal(n, old) { // an unchanged row must not notify watchers
 		w.put(nodeTable, n)
 	}

@@ -29,7 +29,8 @@ func Describe(d state.Delta) []*api.Event {
 		return taskEvent(before, after)
 	case *api.Node:
 		before, _ := d.Before.(*api.Node)
-		return append(nodeEvent(before, after), runtimeEvents(before, after)...)
+		events := append(nodeEvent(before, after), runtimeEvents(before, after)...)
+		return markRoutineOutages(events, after)
 	case *api.Cluster:
 		before, _ := d.Before.(*api.Cluster)
 		return clusterEvent(before, after)
@@ -74,13 +75,12 @@ func Describe(d state.Delta) []*api.Event {
 		case *api.Volume:
 			return volumeEvents(gone, nil)
 		case *api.Service:
-			return []*api.Event{{
-				Scope: api.ScopeService, Type: "service.removed", Stack: gone.Stack, Service: gone.Name,
-			}}
+			e := &api.Event{Scope: api.ScopeService, Type: "service.removed", Stack: gone.Stack, Service: gone.Name}
+			return append(alertEvents(e, gone.Alerts, nil), e)
 		case *api.Stack:
 			return []*api.Event{{Scope: api.ScopeStack, Type: "stack.removed", Stack: gone.Name}}
 		case *api.Node:
-			return []*api.Event{{Scope: api.ScopeNode, Type: "node.removed", Node: gone.Name}}
+			return []*api.Event{removalEvent(gone)}
 		case *api.Operator:
 			return []*api.Event{{Scope: api.ScopeCluster, Type: "operator.removed", Message: gone.Name}}
 		}

@@ -9,7 +9,6 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/state"
-	"orch/engine/volume/drain"
 )
 
 // ringSize is the number of events that a Ring holds.
@@ -35,10 +34,7 @@ func (r *Ring) Add(changes []state.Change) {
 		for _, d := range c.Deltas {
 			for _, e := range Describe(d) {
 				e.Time, e.Index = timestamppb.New(c.Time), c.Index
-				switch row := d.After.(type) {
-				case *api.Node:
-					e.Routine = r.isRoutine(e, row)
-				case *api.Problem:
+				if _, isProblem := d.After.(*api.Problem); isProblem {
 					e.Routine = r.isNoted(e)
 				}
 				r.all = append(r.all, e)
@@ -54,37 +50,12 @@ func (r *Ring) Add(changes []state.Change) {
 // repeatedWithin is how long an event that repeats stands for the next ones.
 const repeatedWithin = 10 * time.Minute
 
-// outages has the types of the events that begin an outage of a node, by their own types and by those that end it.
-var outages = map[string]string{
-	"node.down": "node.down", "node.up": "node.down",
-	"node.runtime_down": "node.runtime_down", "node.runtime_up": "node.runtime_down",
-}
-
-// isRoutine reports whether an event begins or ends an outage of a node that is planned, or follows another one. If
-// such an outage lasts or keeps coming back, it becomes a problem, which has its own events. r.mu is held.
-func (r *Ring) isRoutine(e *api.Event, n *api.Node) bool {
-	begin := outages[e.Type]
-	if begin == "" {
-		return false
-	}
-	isPlanned := drain.IsPlannedStop(n, e.Time.AsTime())
-	for _, old := range slices.Backward(r.all) {
-		if old.Type != begin || old.Node != e.Node {
-			continue
-		}
-		if e.Type != begin {
-			return old.Routine
-		}
-		return isPlanned || e.Time.AsTime().Sub(old.Time.AsTime()) < repeatedWithin
-	}
-	return isPlanned
-}
-
 // isNoted reports whether the event of a problem was already noted while its entry waited for the log. r.mu is held.
 func (r *Ring) isNoted(e *api.Event) bool {
 	for _, old := range slices.Backward(r.all) {
 		if old.Type == e.Type && old.Message == e.Message && old.Node == e.Node && old.Stack == e.Stack {
-			return old.Index == 0
+			// A note from before the entry was proposed is about an earlier occurrence of the problem.
+			return old.Index == 0 && !old.Time.AsTime().Before(e.Time.AsTime())
 		}
 	}
 	return false

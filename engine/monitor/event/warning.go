@@ -54,7 +54,8 @@ func quorumAtRisk(v state.View) []*api.Event {
 	engines, down, isPlanned := 0, []string(nil), true
 	for _, n := range v.Engines() {
 		if engines++; n.Status == api.NodeDown {
-			down, isPlanned = append(down, n.Name), isPlanned && drain.IsPlannedStop(n, n.StatusSince.AsTime())
+			down = append(down, n.Name)
+			isPlanned = isPlanned && drain.IsPlannedStop(n, n.LastOutage)
 		}
 	}
 	if down == nil || engines-len(down) > engines/2+1 {

@@ -7,7 +7,6 @@ import (
 	"orch/engine/api"
 	"orch/engine/spec"
 	"orch/engine/state"
-	"orch/engine/volume/drain"
 )
 
 // fold moves each finding that has a cause into the consequences of the finding about that cause. The checks only
@@ -60,7 +59,7 @@ func (p *Evidence) nodeByID(id string) *api.Node {
 func (p *Evidence) awaitsReboot(s *api.StackStatus) bool {
 	isHeldUp := func(t *api.Task) bool {
 		return !state.Ready(t) && slices.ContainsFunc(p.Nodes, func(n *api.Node) bool {
-			return drain.IsPlannedStop(n, p.Now) && (t.NodeId == n.Id || t.NodeId == "")
+			return n.DrainStops && (t.NodeId == n.Id || t.NodeId == "")
 		})
 	}
 	return slices.ContainsFunc(s.Services, func(svc *api.ServiceStatus) bool {

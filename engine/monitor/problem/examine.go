@@ -53,7 +53,13 @@ func (p *Evidence) Examine() (all []Finding) {
 	p.examineImages(add)
 	for _, s := range p.Stacks {
 		isPlanned := p.awaitsReboot(s) // the stack's other services may need the one that is stopped
-		p.examineStack(s, func(f Finding) { add(f.plannedIf(f.Planned || isPlanned)) })
+		p.examineStack(s, func(f Finding) {
+			// What a node's outage causes is only as planned as that outage, which may be another node's.
+			if isPlanned && f.cause.Kind != KindNode {
+				f.Planned = true
+			}
+			add(f)
+		})
 	}
 	p.examineForwardAuth(add)
 	for _, r := range p.Routes {

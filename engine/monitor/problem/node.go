@@ -36,7 +36,7 @@ func NodeDown(n *api.Node, now time.Time, volumes ...*api.VolumeStatus) Finding 
 		advice += "; once it has been down for 5 minutes, `orch doctor` also says how to do without it and its volumes"
 	}
 	return subject(KindNode, n.Name).finding(CodeNodeDown, problem, advice).criticalIf(true).asCause().
-		plannedIf(drain.IsPlannedStop(n, n.StatusSince.AsTime()))
+		plannedIf(drain.IsPlannedStop(n, n.LastOutage))
 }
 
 func (p *Evidence) node(n *api.Node, add func(Finding)) {
@@ -65,7 +65,8 @@ func (p *Evidence) node(n *api.Node, add func(Finding)) {
 		}
 		if r.Name == api.RuntimeDocker && r.Error != "" && p.NeedsDocker() { // a host may do without
 			add(node.finding(CodeRuntimeUnusable, "Docker can't be used: "+r.Error,
-				"on its host, run `systemctl status docker`").asCause().plannedIf(drain.IsPlannedStop(n, p.Now)))
+				"on its host, run `systemctl status docker`").asCause().
+				plannedIf(drain.IsPlannedStop(n, n.LastRuntimeOutage)))
 		}
 	}
 	p.examineDisks(n, add)

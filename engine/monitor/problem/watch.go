@@ -176,6 +176,9 @@ func (w *Watch) end(open map[string]*api.Problem, told told, now time.Time) (row
 		row := proto.CloneOf(open[id])
 		e := told.end(row)
 		row.Ended, row.Others, row.FollowsType, row.FollowsStack = true, nil, e.GetType(), e.GetStack()
+		if row.AnnouncedBy != "" {
+			row.Caused = false // it has had an alarm of its own, so the end of its cause can't speak for it
+		}
 		if w.seen[id].first, w.seen[id].news = now, 0; e != nil {
 			delete(w.seen, id) // the event has shown that it wasn't a gap
 		}

@@ -14,6 +14,7 @@ import (
 	"orch/engine/monitor/event"
 	"orch/engine/monitor/problem"
 	"orch/engine/monitor/webhook"
+	"orch/engine/simulate"
 	"orch/engine/state"
 )
 
@@ -24,15 +25,26 @@ type leader struct {
 	now     time.Time
 	rows    map[string]*api.Problem
 	history *event.Ring
+	world   *simulate.World
 	node    *api.Node
 	read    map[string]uint64 // how far the events were read, by the stack of a webhook
 }
 
 func newLeader(t *testing.T) *leader {
+	world := simulate.New()
+	require.NoError(t, world.NodeUp(&api.Node{Id: "n1"}))
 	return &leader{
 		t: t, now: time.Unix(1e9, 0), rows: map[string]*api.Problem{}, history: event.NewRing(),
-		node: &api.Node{Name: "n1", Status: api.NodeUp}, read: map[string]uint64{},
+		world: world, node: world.State.View().Node("n1"), read: map[string]uint64{},
 	}
+}
+
+func (l *leader) changeNode(change *api.SetNode) {
+	old := l.node
+	l.world.Now = l.now
+	require.NoError(l.t, l.world.NodeSet("n1", change))
+	l.node = l.world.State.View().Node("n1")
+	l.commit(state.Delta{Before: old, After: l.node})
 }
 
 func (l *leader) commit(d state.Delta) {
@@ -56,10 +68,8 @@ func (l *leader) finds(d time.Duration, found ...problem.Finding) {
 
 // setNode changes the status of n1, and returns its finding if it is down.
 func (l *leader) setNode(status string, consequences ...problem.Finding) problem.Finding {
-	old := l.node
 	l.now = l.now.Add(time.Second)
-	l.node = &api.Node{Name: old.Name, Status: status, DrainStops: old.DrainStops}
-	l.commit(state.Delta{Before: old, After: l.node})
+	l.changeNode(&api.SetNode{Status: status})
 	f := problem.NodeDown(l.node, l.now)
 	f.Consequences = consequences
 	return f
@@ -301,7 +311,7 @@ func TestANodeThatFlaps(t *testing.T) {
 
 func TestAPlannedRebootIsOnlyToldIfItLasts(t *testing.T) {
 	l := newLeader(t)
-	l.node.DrainStops = true
+	l.changeNode(&api.SetNode{Availability: api.NodeDrain, DrainStops: true})
 	l.finds(10*time.Minute, l.setNode(api.NodeDown, dbDown))
 	l.setNode(api.NodeUp)
 	l.finds(30*time.Second, dbDown)
@@ -334,4 +344,41 @@ func TestMaintenanceIsNeverTold(t *testing.T) {
 	l := newLeader(t)
 	l.finds(time.Hour, finding(problem.KindService, "shop/web", problem.CodeInMaintenance, problem.Warning))
 	l.sent("")
+}
+
+func TestAProblemThatWasNeverStoredDoesNotSilenceItsReturn(t *testing.T) {
+	l := newLeader(t)
+	row := &api.Problem{SubjectKind: "node", Subject: "n1", Code: "disk_full", Ended: true}
+	told := event.OfProblem(row)
+	told.Time = timestamppb.New(l.now)
+	l.history.Note(false, told)
+	l.finds(time.Hour)
+	l.commit(state.Delta{After: row})
+	l.sent("", "ended", "ended")
+}
+
+func TestAnEngineThatHasNotSeenAnAlarmSendsItsEnd(t *testing.T) {
+	l := newLeader(t)
+	l.setNode(api.NodeDown)
+	l.changeNode(&api.SetNode{Availability: api.NodeDrain, DrainStops: true})
+	l.history = event.NewRing()
+	l.setNode(api.NodeUp)
+	l.sent("", "node up")
+}
+
+func TestAnAlarmThatANodeHasCausedGetsItsOwnEnd(t *testing.T) {
+	l := newLeader(t)
+	down := l.setNode(api.NodeDown, dbDown)
+	l.history.Note(false, &api.Event{
+		Type: "service.wake_failed", Stack: "shop", Service: "db", Time: timestamppb.New(l.now),
+	})
+	l.finds(5*time.Minute, down)
+	l.finds(5*time.Minute, problem.NodeDown(l.node, l.now)) // the service has moved
+	l.sent("", "node down", "wake failed", "shop/db: problem ended")
+}
+
+func TestAnAlertEndsWithItsService(t *testing.T) {
+	l := newLeader(t)
+	l.commit(state.Delta{Before: &api.Service{Stack: "shop", Name: "web", Alerts: []*api.Alert{{Name: "slow"}}}})
+	l.sent("", "shop/web: alert ended: slow")
 }

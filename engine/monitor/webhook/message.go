@@ -25,7 +25,7 @@ var Important = []string{
 	"volume.move_waiting", "volume.move_failed", "volume.import_failed", "engine.damaged", "engine.rejoined",
 	"engine.repaired", "engine.clock_jumped", "node.runtime_down", "node.runtime_up",
 	"backup.late", "backup.late_ended", "backup.failed", "backup.refuted", "backup.lost", "backup.other_writer",
-	"backup.damaged", "service.wake_failed", api.ProblemRaised, api.ProblemEnded,
+	"backup.damaged", "service.wake_failed", api.ProblemRaised, api.ProblemEnded, "node.removed",
 }
 
 // ended are the types of events after which a release is a complete trace.

@@ -28,13 +28,12 @@ func IsHeldUpBy(v *api.VolumeStatus, tasks []*api.Task) bool {
 	}))
 }
 
-// rebootWindow is how long after its drain a node is expected to go down. Some nodes stay drained for good.
-const rebootWindow = time.Hour
-
-// IsPlannedStop reports whether an operator has prepared a node, which may be nil, for being down at a time.
-func IsPlannedStop(n *api.Node, at time.Time) bool {
-	return n.GetDrainStops() ||
-		n.GetAvailability() == api.NodeDrain && at.Sub(n.AvailabilitySince.AsTime()) < rebootWindow
+// IsPlannedStop reports whether an operator had prepared a node for one of its outages, and still keeps it drained.
+func IsPlannedStop(n *api.Node, outage *api.Outage) bool {
+	if outage == nil { // outages aren't recorded until all engines are upgraded
+		return n.DrainStops
+	}
+	return outage.Planned && n.Availability == api.NodeDrain
 }
 
 // lostAfter is how long a node must have been down before orch suggests giving up its data. A reboot takes minutes.

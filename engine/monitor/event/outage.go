@@ -1,0 +1,55 @@
+package event
+
+import (
+	"slices"
+
+	"orch/engine/api"
+	"orch/engine/volume/drain"
+)
+
+// Default webhooks don't get the events of a node's outage that is planned, or that repeats a recent one. If such an
+// outage lasts or keeps coming back, it becomes a problem, which has its own events.
+
+// markRoutineOutages marks those of a node's events that begin or end such an outage, and returns all.
+func markRoutineOutages(events []*api.Event, n *api.Node) []*api.Event {
+	for _, e := range events {
+		switch e.Type {
+		case "node.down":
+			e.Routine = beginsQuietly(n, n.LastOutage)
+		case "node.up":
+			e.Routine = !hasAlarmedByGoingDown(n)
+		case "node.runtime_down":
+			e.Routine = beginsQuietly(n, n.LastRuntimeOutage)
+		case "node.runtime_up":
+			e.Routine = !hasAlarmed(n.LastRuntimeOutage)
+		}
+	}
+	return events
+}
+
+func beginsQuietly(n *api.Node, outage *api.Outage) bool {
+	return drain.IsPlannedStop(n, outage) || outage.GetRepeated()
+}
+
+// hasAlarmed reports whether default webhooks were told when an outage began. Without a record, they may have been.
+func hasAlarmed(outage *api.Outage) bool { return !outage.GetPlanned() && !outage.GetRepeated() }
+
+// hasAlarmedByGoingDown reports whether default webhooks may have been told when a node last went down.
+func hasAlarmedByGoingDown(n *api.Node) bool {
+	if n.Role == api.RoleEngine {
+		// quorum.at_risk is sent for any outage that isn't planned, even a repeated one.
+		return n.LastOutage == nil || !drain.IsPlannedStop(n, n.LastOutage)
+	}
+	return hasAlarmed(n.LastOutage)
+}
+
+// removalEvent returns the event of a node's removal. Default webhooks only get it as the end of an alarm.
+func removalEvent(n *api.Node) *api.Event {
+	isUnusable := func(r *api.RuntimeFacts) bool { return r.Error != "" }
+	hasLostRuntime := n.LastRuntimeOutage != nil && slices.ContainsFunc(n.Facts.GetRuntimes(), isUnusable)
+	endsRuntimeAlarm := hasLostRuntime && hasAlarmed(n.LastRuntimeOutage)
+	endsNodeAlarm := n.Status == api.NodeDown && hasAlarmedByGoingDown(n)
+	return &api.Event{
+		Scope: api.ScopeNode, Type: "node.removed", Node: n.Name, Routine: !endsNodeAlarm && !endsRuntimeAlarm,
+	}
+}

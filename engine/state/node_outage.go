@@ -1,0 +1,92 @@
+package state
+
+import (
+	"slices"
+	"time"
+
+	"orch/engine/api"
+	"orch/engine/spec"
+)
+
+// recordsOutages is the command set since which a node's row says how its last outages began.
+const recordsOutages = 14
+
+const (
+	// rebootWindow is how long after its drain an empty node is expected to go down. Some nodes stay drained for good.
+	rebootWindow = time.Hour
+	// repeatWindow is how long after the start of an outage the next one counts as a repetition.
+	repeatWindow = 10 * time.Minute
+)
+
+// recordOutages records in n the outages that begin as it replaces old. Whether they are planned can't be decided
+// later, because the node then loses its tasks, and operators also drain nodes that have already failed.
+func (w *writer) recordOutages(old, n *api.Node) {
+	if w.set < recordsOutages {
+		return
+	}
+	if n.Status == api.NodeDown && old.Status != api.NodeDown {
+		n.LastOutage = w.newOutage(n, old.LastOutage)
+	}
+	if !losesRuntime(old, n) {
+		return
+	}
+	if hasUnusableRuntime(old) {
+		// The runtimes share one record, and an alarm about the other one may still be waiting for its end.
+		n.LastRuntimeOutage = &api.Outage{BeganAt: w.now}
+		return
+	}
+	n.LastRuntimeOutage = w.newOutage(n, old.LastRuntimeOutage)
+}
+
+// newOutage describes an outage that begins now. previous may be nil.
+func (w *writer) newOutage(n *api.Node, previous *api.Outage) *api.Outage {
+	outage := &api.Outage{BeganAt: w.now, Planned: w.isPreparedForOutage(n)}
+	if previous != nil && !previous.Planned { // a crash that follows a planned reboot is news
+		outage.Repeated = w.now.AsTime().Sub(previous.BeganAt.AsTime()) < repeatWindow
+	}
+	return outage
+}
+
+// isPreparedForOutage reports whether a node is drained with --stop, or a recent drain has left no task on it.
+func (w *writer) isPreparedForOutage(n *api.Node) bool {
+	if n.Availability != api.NodeDrain {
+		return false
+	}
+	if n.DrainStops {
+		return true
+	}
+	isRecent := w.now.AsTime().Sub(n.AvailabilitySince.AsTime()) < rebootWindow
+	return isRecent && !slices.ContainsFunc(w.TasksOn(n.Id), w.isLeftBehind)
+}
+
+// isLeftBehind reports whether a task's node still has the task, or its slot has found no other node since it ended.
+// A failing host may report that its tasks have ended before it goes down itself.
+func (v View) isLeftBehind(t *api.Task) bool {
+	if Live(t) {
+		return true
+	}
+	isWaiting := false
+	for _, other := range slices.Backward(v.TasksIn(t.SlotId)) {
+		if other.NodeId != "" {
+			return isWaiting && other.NodeId == t.NodeId
+		}
+		if Wanted(other) {
+			isWaiting = true
+		}
+	}
+	return false
+}
+
+// losesRuntime reports whether a runtime that old could use is unusable in n.
+func losesRuntime(old, n *api.Node) bool {
+	if old.Facts == nil {
+		return false // a host may join without Docker
+	}
+	return slices.ContainsFunc(n.Facts.GetRuntimes(), func(r *api.RuntimeFacts) bool {
+		return r.Error != "" && spec.RuntimeError(old, r.Name) == ""
+	})
+}
+
+func hasUnusableRuntime(n *api.Node) bool {
+	return slices.ContainsFunc(n.Facts.GetRuntimes(), func(r *api.RuntimeFacts) bool { return r.Error != "" })
+}
