@@ -383,7 +383,7 @@ var shared = []string{"internal/wake", "internal/timeline", "internal/post", "in
 
 // basic packages may be imported by all, like the standard library; impureImports has the exceptions.
 var basic = []string{
-	"internal/bytesize", "internal/htpasswd", "internal/sizelimit", "internal/span",
+	"internal/bytesize", "internal/htpasswd", "internal/sizelimit", "internal/span", "internal/credential",
 	"internal/child", "internal/diskspace", "internal/prose", "internal/shellwords", "internal/textfile",
 }
 
@@ -469,6 +469,7 @@ var pure = map[string][]string{ // package or file -> allowed exceptions
 	"playbooks/compose/traefik":    nil,
 	"builtins/formats":             nil,
 	"internal/textfile":            nil,
+	"internal/credential":          nil,
 	"engine/volume/drain":          nil,
 	"agent/symptom":                nil,
 	"engine/monitor/problem":       nil,

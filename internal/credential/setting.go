@@ -1,0 +1,135 @@
+package credential
+
+import (
+	"regexp"
+	"strconv"
+	"strings"
+)
+
+// maxContext is how many bytes before and after a name are read. A minified file is one long line.
+const maxContext = 1024
+
+// These match what stands between the name of a setting and its value.
+var (
+	// As in env files, INI, TOML, JSON, PHP and YAML, where the value may be a block on the next line.
+	assignment   = regexp.MustCompile(`^["']?\]?[ \t]*(:[ \t]+[|>][+-]?\n|=>|:=|=|:)[ \t]*`)
+	nextArgument = regexp.MustCompile(`^["'][ \t]*,\s*`)                // define('DB_PASSWORD', 'x')
+	valueField   = regexp.MustCompile(`^["']?,?\s+"?value"?[=:][ \t]*`) // <add key="password" value="x"/>
+)
+
+var (
+	quoted        = regexp.MustCompile(`^("(\\.|[^"\\\n])*"|'(\\.|[^'\\\n])*')`)
+	elementText   = regexp.MustCompile(`^"?>\s*(?:<!\[CDATA\[)?([^<\n]+?)(?:\]\]>)?\s*</`)
+	functionCall  = regexp.MustCompile(`^[a-z][\w.]*[(\[]($|["')$])`)
+	comment       = regexp.MustCompile(`[ \t]+#.*`)
+	settingPrefix = regexp.MustCompile(`^\s*(export\s+|-\s+)?["']?[\w.-]+["']?\s*[=:]\s*`)
+)
+
+// valuesOf returns the readings of the value that a name is given, if any. before and after are the text around the
+// name. In source code, only strings count, as anything else is an expression.
+func valuesOf(before, after string, isCode bool) []string {
+	before = before[max(0, len(before)-maxContext):]
+	before = strings.TrimSpace(before[strings.LastIndexByte(before, '\n')+1:])
+	after = after[:min(len(after), maxContext)]
+	startsLine := before == "" || before == "-" || before == "export"
+
+	if strings.LastIndex(before, "${") > strings.LastIndex(before, "}") {
+		return nil // a reference, as in ${PASSWORD:?}
+	}
+	if strings.HasPrefix(after, " :'") {
+		return nil // a variable of psql
+	}
+	if element := elementText.FindStringSubmatch(after); element != nil && !isCode {
+		return element[1:]
+	}
+	for _, separator := range []*regexp.Regexp{valueField, assignment} {
+		if between := separator.FindString(after); between != "" {
+			return readValue(after[len(between):], startsLine, isCode)
+		}
+	}
+	if between := nextArgument.FindString(after); between != "" {
+		if isFirstArgument := strings.HasSuffix(strings.TrimRight(before, `"' `), "("); isFirstArgument {
+			return readString(after[len(between):])
+		}
+		return nil // an element of a list
+	}
+	return readDirective(after, startsLine && !isCode)
+}
+
+// readDirective reads a value that only spaces separate from its name, as in Redis's `requirepass x` or in SQL's
+// `PASSWORD 'x'`. Without quotes, it must be all that is left of the line, or any sentence would match.
+func readDirective(after string, mayBeBare bool) []string {
+	rest := strings.TrimLeft(after, " \t")
+	if rest == after {
+		return nil
+	}
+	if values := readString(rest); values != nil {
+		return values
+	}
+	if fields := strings.Fields(restOfLine(rest)); mayBeBare && len(fields) == 1 {
+		return []string{strings.TrimSuffix(fields[0], ";")}
+	}
+	return nil
+}
+
+// readValue reads the value at the start of a text. Formats differ in where a value without quotes ends, so a setting
+// that starts its line has two readings.
+func readValue(text string, startsLine, isCode bool) []string {
+	if values := readString(text); values != nil {
+		return values
+	}
+	if isCode || functionCall.MatchString(text) {
+		return nil
+	}
+	word := text
+	if end := strings.IndexAny(text, " \t\n;,&\"'}"); end >= 0 {
+		word = text[:end]
+	}
+	values := []string{word}
+	if startsLine {
+		values = append(values, strings.TrimRight(restOfLine(text), ",;"))
+	}
+	return values
+}
+
+// readString returns the quoted string at the start of a text, with its escapes and without them, or nil.
+func readString(text string) []string {
+	literal := quoted.FindString(text)
+	if literal == "" {
+		return nil
+	}
+	written := literal[1 : len(literal)-1]
+	if meant, err := strconv.Unquote(literal); err == nil && meant != written {
+		return []string{written, meant}
+	}
+	return []string{written}
+}
+
+// restOfLine returns the first line of a text without its comment.
+func restOfLine(text string) string {
+	line, _, _ := strings.Cut(text, "\n")
+	return strings.TrimSpace(comment.ReplaceAllString(line, ""))
+}
+
+// Values returns the values of all lines such as NAME=value or `name: value`, whatever their names. It also returns
+// the lines that are a single word, as those of a key are.
+func Values(text string) (values []string) {
+	for line := range strings.Lines(decode(text)) {
+		prefix := settingPrefix.FindString(line)
+		value := line[len(prefix):]
+		isSetting := prefix != "" && !strings.HasPrefix(value, "//")       // not a URL
+		isPadding := strings.Trim(value, "=\n") == "" && looksRandom(line) // of Base64
+		if !isSetting || isPadding {
+			if fields := strings.Fields(line); len(fields) == 1 {
+				values = append(values, fields[0])
+			}
+			continue
+		}
+		if readings := readString(value); readings != nil {
+			values = append(values, readings...)
+		} else {
+			values = append(values, restOfLine(value))
+		}
+	}
+	return values
+}
