@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"orch/engine/api"
+	"orch/internal/credential"
 )
 
 const (
@@ -16,14 +17,22 @@ const (
 	// minConcealed is the length in bytes of the shortest text that is concealed. Shorter ones occur by chance, and a
 	// placeholder within a known word would reveal them.
 	minConcealed = 4
+	// minSetting replaces it for a value that only its file makes suspect. Shorter ones are mostly ports and switches.
+	minSetting = 8
+	// settingsSize is the size of the largest file that is taken for a list of settings.
+	settingsSize = 64 << 10
 )
 
-// Concealer has the names of a task's secrets, by their values. It is not safe for use during Add.
-type Concealer map[string]string
+// Concealer removes a task's secrets from texts. It is not safe for use during Add.
+type Concealer struct {
+	// Both have the name of the secret or config that a value is from, by value.
+	secrets  map[string]string // declared secrets, and the credentials that are recognized in secrets and configs
+	settings map[string]string // the other values of env files and the like, which may or may not be credentials
+}
 
 // NewConcealer returns a Concealer for the secrets of assignments, which may be nil.
 func NewConcealer(all ...*api.Assignment) Concealer {
-	c := Concealer{}
+	c := Concealer{secrets: map[string]string{}, settings: map[string]string{}}
 	for _, as := range all {
 		c.Add(as)
 	}
@@ -32,46 +41,107 @@ func NewConcealer(all ...*api.Assignment) Concealer {
 
 // Add adds the secrets of an assignment. Earlier values stay, as a task that reloads its files may still print them.
 func (c Concealer) Add(as *api.Assignment) {
-	for name, value := range as.GetSecretValues() {
-		c[value] = name
+	for _, name := range slices.Sorted(maps.Keys(as.GetSecretValues())) {
+		c.addSecret(name, as.SecretValues[name])
 	}
 	for _, f := range as.GetFiles() {
 		if f.Secret {
-			c[string(f.Content)] = f.Name
+			c.addSecret(f.Name, string(f.Content))
 		}
 	}
 	for _, name := range as.GetSecretEnv() {
-		if value := as.Spec.GetEnv()[name]; c.Conceal(value) == value { // an older engine doesn't send its secrets
-			c[value] = name
+		value := as.Spec.GetEnv()[name]
+		if c.ConcealSecrets(value) == value { // an older engine doesn't send its secrets
+			c.addSecret(name, value)
+		}
+	}
+	for _, f := range as.GetFiles() {
+		if !f.Secret && !f.IsLink {
+			c.addConfig(f.Name, f.Path, string(f.Content), f.Private)
+		}
+	}
+	for _, vol := range as.GetVolumes() {
+		for _, f := range vol.Files {
+			if !f.IsLink {
+				c.addConfig(f.Name, f.Path, string(f.Content), f.Private)
+			}
 		}
 	}
 }
 
-// Conceal returns a text with placeholders instead of secrets. Placeholders in the text stay as they are.
-func (c Concealer) Conceal(text string) string {
+// addSecret adds a secret with its parts, because a program may parse a URL or a file, and print it in its own way.
+func (c Concealer) addSecret(name, value string) {
+	c.secrets[value] = name
+	c.addCredentials(name, "", value)
+	c.addSettings(name, value)
+}
+
+// addConfig adds what may be secret in a config. private is nil unless the playbook has set it.
+func (c Concealer) addConfig(name, path, content string, private *bool) {
+	if private != nil && !*private {
+		return
+	}
+	c.addCredentials(name, path, content)
+	if private != nil || credential.IsStore(name, content) || credential.IsStore(path, content) {
+		c.addSettings(name, content)
+	}
+}
+
+func (c Concealer) addCredentials(name, path, content string) {
+	for _, value := range credential.Find(path, content) {
+		c.secrets[value] = cmp.Or(c.secrets[value], name) // a secret that was filled into a config keeps its name
+	}
+}
+
+func (c Concealer) addSettings(name, content string) {
+	if len(content) > settingsSize {
+		return
+	}
+	for _, value := range slices.Concat(credential.Values(content), credential.URLTokens(content)) {
+		if len(value) >= minSetting {
+			c.settings[value] = name
+		}
+	}
+}
+
+// Conceal returns a message with placeholders instead of all that may be secret. Placeholders in it stay as they are.
+func (c Concealer) Conceal(text string) string { return conceal(text, c.settings, c.secrets) }
+
+// ConcealSecrets is like Conceal for a text that a program reads. It keeps the ordinary values of env files, such as
+// a version that a strategy compares.
+func (c Concealer) ConcealSecrets(text string) string { return conceal(text, c.secrets) }
+
+// conceal replaces values with the placeholders of their names. If several tables have a value, the last one names it.
+func conceal(text string, tables ...map[string]string) string {
 	if text == "" {
 		return ""
 	}
-	pieces, placeholders := strings.Split(text, Ellipsis), map[string]string{}
-	find := func(form, placeholder string) {
-		for _, part := range append(truncated(form, pieces), form) {
-			if len(part) >= minConcealed && strings.Contains(text, part) {
-				placeholders[part] = placeholder
+	placeholders := map[string]string{} // by the part of text that they replace
+	// The text itself comes last, because only there can a value be told from its form for URLs.
+	for _, r := range slices.Backward(readings(text)) {
+		edges := r.cutEdges()
+		find := func(form, placeholder string) {
+			for _, part := range append(truncated(form, edges), form) {
+				if len(part) < minConcealed {
+					continue
+				}
+				for _, spelling := range r.spellings(text, part) {
+					placeholders[spelling] = placeholder
+				}
 			}
 		}
-	}
-	for _, value := range slices.Sorted(maps.Keys(c)) {
-		plain, forURL := api.SecretPlaceholder(c[value], false), api.SecretPlaceholder(c[value], true)
-		find(api.FillSecrets(api.SecretPlaceholder("s", true), Secrets{"s": value}), forURL)
-		for _, line := range append(strings.Split(value, "\n"), value) {
-			line = strings.TrimSpace(line)
-			quoted, valid := strconv.Quote(line), strings.ToValidUTF8(line, "?")
-			compact := strings.Join(strings.Fields(valid), " ")
-			for _, form := range []string{line, quoted[1 : len(quoted)-1], valid, compact} {
-				find(form, plain)
+		for _, names := range tables {
+			for _, value := range slices.Sorted(maps.Keys(names)) {
+				plain := api.SecretPlaceholder(names[value], false)
+				forURL := api.SecretPlaceholder(names[value], true)
+				find(api.FillSecrets(api.SecretPlaceholder("s", true), Secrets{"s": value}), forURL)
+				for _, form := range forms(value) {
+					find(form, plain)
+				}
+				placeholders[plain] = plain
+				placeholders[forURL] = forURL
 			}
 		}
-		placeholders[plain], placeholders[forURL] = plain, forURL
 	}
 	var pairs []string
 	longestFirst := func(a, b string) int { return cmp.Compare(len(b), len(a)) } // one value may start with another
@@ -81,18 +151,30 @@ func (c Concealer) Conceal(text string) string {
 	return strings.NewReplacer(pairs...).Replace(text)
 }
 
-// truncated returns the parts of a secret that lie next to a cut, given the pieces of a text between its cuts.
-func truncated(secret string, pieces []string) (parts []string) {
-	for i, piece := range pieces {
-		isCutBefore, isCutAfter := i > 0, i < len(pieces)-1
-		if isCutBefore && isCutAfter && strings.Contains(secret, piece) {
-			parts = append(parts, piece)
+// forms returns a value and its lines, also after the changes that a reading can't undo.
+func forms(value string) (all []string) {
+	for _, line := range append(strings.Split(value, "\n"), value) {
+		line = strings.TrimSpace(line)
+		valid := strings.ToValidUTF8(line, "?")
+		compact := strings.Join(strings.Fields(valid), " ")
+		inQuery := strings.ReplaceAll(line, " ", "+")
+		quoted := strconv.Quote(line) // a cut between two backslashes changes the reading of what follows
+		all = append(all, line, valid, compact, inQuery, quoted[1:len(quoted)-1])
+	}
+	return slices.Compact(all)
+}
+
+// truncated returns the parts of a secret that lie next to a cut.
+func truncated(secret string, edges []cutEdge) (parts []string) {
+	for _, edge := range edges {
+		if edge.isCutBefore && edge.isCutAfter && strings.Contains(secret, edge.text) {
+			parts = append(parts, edge.text)
 		}
-		for n := minConcealed; n <= min(len(piece), len(secret)); n++ {
-			if start := secret[:n]; isCutAfter && strings.HasSuffix(piece, start) {
+		for n := minConcealed; n <= min(len(edge.text), len(secret)); n++ {
+			if start := secret[:n]; edge.isCutAfter && strings.HasSuffix(edge.text, start) {
 				parts = append(parts, start)
 			}
-			if end := secret[len(secret)-n:]; isCutBefore && strings.HasPrefix(piece, end) {
+			if end := secret[len(secret)-n:]; edge.isCutBefore && strings.HasPrefix(edge.text, end) {
 				parts = append(parts, end)
 			}
 		}

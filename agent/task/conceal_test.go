@@ -43,3 +43,49 @@ func TestConceal(t *testing.T) {
 		}
 	}
 }
+
+func TestConcealFindsSecretsInOtherForms(t *testing.T) {
+	yes, no := true, false
+	c := task.NewConcealer(&api.Assignment{
+		SecretValues: map[string]string{
+			"url":  "postgres://app:hunter%402@db/shop?sslmode=require",
+			"hook": "https://chat.test/services/Zx81kQ0pLm?sig=Ab12Cd34Ef",
+			"odd":  "grüß&gott/😀 it's",
+			"json": `{"user": "app", "password": "swordfish"}`,
+		},
+		Files: []*api.TaskFile{
+			{Name: "env", Path: "/.env", Content: []byte("DB_PASS=tiger\r\nPORT=5432\nDEAL='open sesame' # ours\n")},
+			{Name: "ini", Path: "/app.ini", Content: []byte("[db]\nhost = database\npassword = letmein\n")},
+			{Name: "marked", Private: &yes, Content: []byte("door: mellon-friend\n")},
+			{Name: "public.env", Private: &no, Content: []byte("TOKEN=published\n")},
+		},
+		Volumes: []*api.VolumeSpec{{Files: []*api.FileRef{
+			{Name: "conf/secrets.yaml", Path: "secrets.yaml", Content: []byte("wifi: correct-horse\n")},
+		}}},
+	})
+	for text, want := range map[string]string{
+		"postgresql://app:hunter%402@db/shop":             "postgresql://app:<url:url>@db/shop",
+		"user=app password=hunter@2 sslmode=require":      "user=app password=<url> sslmode=require",
+		"url: /services/Zx81kQ0pLm?a=1&sig=Ab12Cd34Ef":    "url: /services/<hook>?a=1&sig=<hook>",
+		`Python "gr\u00fc\u00df&gott/\ud83d\ude00 it's"`:  `Python "<odd>"`,
+		`Go "grüß\u0026gott/😀 it's"`:                      `Go "<odd>"`,
+		`PHP "gr\u00fc\u00df&gott\/\ud83d\ude00 it's"`:    `PHP "<odd>"`,
+		`gr\u00FC\u00DF\u0026gott/\uD83D\uDE00 it\u0027s`: `<odd>`,
+		`twice \"grüß\\u0026gott/😀 it's\"`:                `twice \"<odd>\"`,
+		`b'gr\xc3\xbc\xc3\x9f&gott/😀 it\'s'`:              `b'<odd>'`,
+		"?p=gr%c3%bc%c3%9f%26gott/😀+it's":                 "?p=<odd>",
+		"gr&uuml;ß&amp;gott/😀 it&#39;s":                   "<odd>",
+		`cut gr\u00fc\u00df\u00…`:                         `cut <odd>\u00…`,
+		`…026gott\/😀 it's`:                                `…026<odd>`,
+		"app can't use swordfish":                         "app can't use <json>",
+		"tiger on 5432, open sesame":                      "<env> on 5432, <env>",
+		"letmein on database":                             "<ini> on database",
+		"mellon-friend, published":                        "<marked>, published",
+		"no correct-horse":                                "no <conf/secrets.yaml>",
+	} {
+		want = strings.NewReplacer("<", "${orch:secret:", ">", "}").Replace(want)
+		if got := c.Conceal(text); got != want || c.Conceal(got) != want {
+			t.Errorf("%q: got %q and then %q, want %q", text, got, c.Conceal(got), want)
+		}
+	}
+}

@@ -60,6 +60,11 @@ func (a *actor) outputOf(ctx context.Context, argv []string, limit time.Duration
 
 // concealResult returns the result of a command without the task's secrets.
 func (a *actor) concealResult(exit int, output string, err error) (int, string, error) {
+	if exit == 0 && err == nil { // the output is no message, but a result that a strategy may read
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		return 0, a.secrets.ConcealSecrets(output), nil
+	}
 	if err != nil {
 		err = concealedError{err, a.conceal(err.Error())}
 	}

@@ -182,6 +182,7 @@ func (a assigner) provide(
 			as.Files = append(as.Files, &api.TaskFile{
 				Name: ref.Name, Path: ref.Path, Mode: ref.Mode, Content: []byte(text), OnChange: ref.OnChange,
 				Writable: ref.Writable, Folder: ref.Folder, IsLink: ref.IsLink, IsFolder: ref.IsFolder,
+				Private: c.Private,
 			})
 		}
 	}
@@ -203,7 +204,10 @@ func withFiles(stack *api.StackSpec, vol *api.VolumeSpec) *api.VolumeSpec {
 	if len(vol.Files) > 0 {
 		vol = proto.CloneOf(vol)
 		for _, f := range vol.Files {
-			f.Content = spec.Find(stack.Configs, f.Name).GetContent()
+			if config := spec.Find(stack.Configs, f.Name); config != nil {
+				f.Content = config.Content
+				f.Private = config.Private
+			}
 		}
 	}
 	return vol
