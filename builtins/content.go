@@ -210,6 +210,10 @@ var configFunc = &Func{
 			Doc: "Targets of symbolic links, by path in dir. For a whole folder or the files of a volume."},
 		{Name: "folders", Kind: list(textKind), Default: "[]",
 			Doc: "Subfolders of dir that exist even without files. For a whole folder or the files of a volume."},
+		{Name: "private", Kind: boolKind, Default: "None",
+			Doc: "Whether to withhold the content from plans, and from operators who may not deploy the stack. None " +
+				"withholds the files that seem to hold credentials. A file with one of the stack's secrets in it is " +
+				"always withheld. Changing this restarts no task."},
 	},
 	Example: `config(
     "app.conf",
@@ -273,6 +277,10 @@ func (c *call) config(name, file, text string) *content {
 	}
 	sum := sha256.Sum256([]byte(text))
 	s := &api.ConfigSpec{Name: name, Content: []byte(text), Digest: hex.EncodeToString(sum[:]), Origin: c.origin()}
+	if c.has("private") {
+		isPrivate := c.bool("private")
+		s.Private = &isPrivate
+	}
 	ref := c.fileRef(name, file)
 	ref.Digest, ref.Writable = s.Digest, c.bool("writable")
 	if ref.Writable && !c.has("mode") {

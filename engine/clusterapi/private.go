@@ -17,7 +17,7 @@ import (
 
 // withheld returns the configs of a stack whose content the caller may not read. It is nil for those who may deploy the
 // stack, as they could read them from a task.
-func (s *Server) withheld(ctx context.Context, v state.View, stack string) spec.Private {
+func (s *Server) withheld(ctx context.Context, v state.View, stack string) *spec.Private {
 	if registry.MayDeploy(v, ca.From(ctx), stack) {
 		return nil
 	}
@@ -31,17 +31,20 @@ func (s *Server) mayReadSources(ctx context.Context, v state.View, r *api.Releas
 	if private == nil {
 		return nil
 	}
-	files := &api.StackSpec{}
-	for _, f := range b.Files {
-		if f.Path != b.Root && path.Ext(f.Path) != ".star" && !spec.IsLibrary(f.Path) {
-			files.Configs = append(files.Configs, &api.ConfigSpec{Name: f.Path, Content: f.Content})
-		}
-	}
-	all := slices.Concat(r.Spec.Configs, files.Configs)
-	if i := slices.IndexFunc(all, private.Add(files, s.drafts().SecretValues(v, r.Spec)...).Has); i >= 0 {
+	refuse := func(file string) error {
 		return connect.NewError(connect.CodePermissionDenied, fmt.Errorf("the sources of stack %q include the private "+
 			"file %q, so only operators who may deploy the stack can read them: ask one of them, or run "+
-			"`orch service inspect` to see what the stack runs", r.Stack, all[i].Name))
+			"`orch service inspect` to see what the stack runs", r.Stack, file))
+	}
+	if i := slices.IndexFunc(r.Spec.Configs, private.Has); i >= 0 {
+		return refuse(r.Spec.Configs[i].Name)
+	}
+	secrets := s.drafts().SecretValues(v, r.Spec)
+	for _, f := range b.Files {
+		isPlaybook := f.Path == b.Root || path.Ext(f.Path) == ".star" || spec.IsLibrary(f.Path)
+		if !isPlaybook && private.HasSource(f, secrets) {
+			return refuse(f.Path)
+		}
 	}
 	return nil
 }

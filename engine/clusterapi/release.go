@@ -11,6 +11,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/clusterapi/draft"
+	"orch/engine/security/access"
 	"orch/engine/security/audit"
 	"orch/engine/security/ca"
 	"orch/engine/state"
@@ -31,6 +32,9 @@ func (s *Server) Plan(
 	}
 	plan.Reaches = changedReaches(s.Store.View(), d)
 	plan.Detached = s.detached(ctx, d, true)
+	if access.HasViewers(s.Store.View(), plan.Stack) {
+		plan.ReadableConfigs = d.ReadableConfigs()
+	}
 	return connect.NewResponse(&api.PlanResponse{Plan: plan}), nil
 }
 

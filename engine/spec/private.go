@@ -2,87 +2,196 @@ package spec
 
 import (
 	"bytes"
-	"path"
-	"regexp"
+	"crypto/sha256"
+	"fmt"
 	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
 	"orch/engine/api"
+	"orch/internal/credential"
 )
 
 // Withheld replaces the content of a private config. Its digest stays that of the real content.
 const Withheld = "(private)"
 
 // Private is the set of a stack's private configs. No plan shows their content, and only those who may deploy the stack
-// can read it. It has both their names and their digests, so it includes each one's other versions and its copies.
-type Private map[string]bool
+// can read it. A nil set is empty.
+type Private struct {
+	names      map[string]bool // so that the set includes each config's other versions
+	digests    map[string]bool // and its copies
+	folders    map[string]bool // with private = True, so that it includes the files that they no longer have
+	withSecret map[string]bool // the digests of the configs that contain a secret of the stack
+
+	// public has the names of the configs with private = False, by digest. Their other versions may still be private.
+	public map[string]string
+	// examined has the results of looksPrivate, because most files are the same in all releases.
+	examined map[examinedFile]bool
+}
+
+type examinedFile struct{ paths, digest string }
+
+// NewPrivate returns an empty set.
+func NewPrivate() *Private {
+	return &Private{
+		names: map[string]bool{}, digests: map[string]bool{}, folders: map[string]bool{}, withSecret: map[string]bool{},
+		public: map[string]string{}, examined: map[examinedFile]bool{},
+	}
+}
 
 // minSecret is the length of the shortest secret that is looked for in configs. Most files contain a shorter one.
 const minSecret = 4
 
-var (
-	// privateName matches the names of env files and key stores, such as .env.local, prod.env and site.p12.
-	privateName = regexp.MustCompile(`(?i)^\.env|\.(env|key|p12|pfx|jks|keystore)$`)
-	envLine     = regexp.MustCompile(`^(export +)?[A-Z_][A-Z0-9_]*=`)
-	// keyMarks are in the private keys of PEM and OpenSSH, PGP, age, PuTTY and WireGuard.
-	keyMarks = []string{"PRIVATE KEY---", "PRIVATE KEY BLOCK---", "AGE-SECRET-KEY-", "PuTTY-User-Key", "PrivateKey ="}
-)
-
-// Add adds the configs of a stack that not all users may read, that are env files, or that contain a private key or one
-// of the values of secrets. It returns p. s may be nil.
-func (p Private) Add(s *api.StackSpec, secrets ...[]byte) Private {
+// Add adds the private configs of a stack, which may be nil, given the values of its secrets. It returns p. Releases
+// must be added from the oldest to the newest, because a later one can take back private = False.
+func (p *Private) Add(s *api.StackSpec, secrets ...[]byte) *Private {
 	if len(s.GetConfigs()) == 0 {
 		return p
 	}
-	var refs []*api.FileRef
-	for _, svc := range s.Services {
-		refs = append(refs, svc.Task.GetConfigs()...)
-		if s.Labels[ComposeLabel] != "" && svc.Labels[CorrectedLabel] == "" {
-			for _, f := range svc.Task.GetConfigs() {
-				p[f.Digest] = true // 0.1.0 didn't record who may read the file
-			}
-		}
-	}
-	for _, v := range s.Volumes {
-		refs = append(refs, v.Files...)
-	}
-	for _, f := range refs {
-		if !f.IsLink && !f.IsFolder && (f.Mode&0o004 == 0 || privateName.MatchString(path.Base(f.Path))) {
-			p[f.Name] = true
-		}
-	}
+	p.addUnknownModes(s)
 	for _, c := range s.Configs {
-		isIn := func(value []byte) bool {
-			value = bytes.TrimSpace(value)
-			return len(value) >= minSecret && bytes.Contains(c.Content, value)
+		if isDeclaredPublic(c) {
+			p.public[c.Digest] = c.Name
 		}
-		if len(c.Content) > 0 && (p[c.Name] || privateName.MatchString(path.Base(c.Name)) || isEnvFile(c.Content) ||
-			slices.ContainsFunc(keyMarks, func(mark string) bool { return isIn([]byte(mark)) }) ||
-			slices.ContainsFunc(secrets, isIn)) {
-			p[c.Name], p[c.Digest] = true, c.Digest != ""
+	}
+	mounts := mountsOfConfigs(s)
+	for _, c := range s.Configs {
+		switch {
+		case containsSecret(c.Content, secrets):
+			p.withSecret[c.Digest] = true
+			p.add(c)
+		case isDeclaredPublic(c):
+			continue
+		case c.GetPrivate(), p.names[c.Name], p.looksPrivate(c, mounts[c.Name]):
+			p.add(c)
 		}
 	}
 	return p
 }
 
-// isEnvFile reports whether a text sets variables and does nothing else.
-func isEnvFile(text []byte) (is bool) {
-	for line := range bytes.Lines(text) {
-		if line = bytes.TrimSpace(line); len(line) > 0 && line[0] != '#' {
-			if is = envLine.Match(line); !is {
-				break
+func isDeclaredPublic(c *api.ConfigSpec) bool { return c.Private != nil && !*c.Private }
+
+func (p *Private) add(c *api.ConfigSpec) {
+	p.names[c.Name] = true
+	if len(c.Content) > 0 { // empty files aren't copies of each other
+		p.digests[c.Digest] = true
+	}
+	folder, _, isInFolder := strings.Cut(c.Name, "/")
+	isWholeFolder := isInFolder && c.GetPrivate()
+	if isWholeFolder {
+		p.folders[folder] = true
+	}
+	for digest, name := range p.public {
+		isInSameFolder := isWholeFolder && strings.HasPrefix(name, folder+"/")
+		if digest == c.Digest || name == c.Name || isInSameFolder {
+			delete(p.public, digest)
+		}
+	}
+}
+
+// addUnknownModes adds the files of the Compose services that 0.1.0 has deployed. It didn't record who may read them.
+func (p *Private) addUnknownModes(s *api.StackSpec) {
+	for _, svc := range s.Services {
+		if s.Labels[ComposeLabel] != "" && svc.Labels[CorrectedLabel] == "" {
+			for _, f := range svc.Task.GetConfigs() {
+				p.digests[f.Digest] = true
 			}
 		}
 	}
-	return is
 }
 
-// Has reports whether a config is private.
-func (p Private) Has(c *api.ConfigSpec) bool { return p[c.GetName()] || p[c.GetDigest()] }
+// mountsOfConfigs returns where tasks and volumes have the configs of a stack, by name.
+func mountsOfConfigs(s *api.StackSpec) map[string][]*api.FileRef {
+	var refs []*api.FileRef
+	for _, svc := range s.Services {
+		refs = append(refs, svc.Task.GetConfigs()...)
+	}
+	for _, v := range s.Volumes {
+		refs = append(refs, v.Files...)
+	}
+	byName := map[string][]*api.FileRef{}
+	for _, f := range refs {
+		byName[f.Name] = append(byName[f.Name], f)
+	}
+	return byName
+}
+
+// looksPrivate reports whether not all users may read a config, or it seems to hold a credential.
+func (p *Private) looksPrivate(c *api.ConfigSpec, mounts []*api.FileRef) bool {
+	paths := []string{c.Name}
+	for _, f := range mounts {
+		if f.IsLink || f.IsFolder {
+			return false
+		}
+		if f.Mode&0o004 == 0 {
+			return true
+		}
+		paths = append(paths, f.Path)
+	}
+	file := examinedFile{strings.Join(paths, " "), c.Digest}
+	if _, isExamined := p.examined[file]; !isExamined {
+		p.examined[file] = holdsCredential(c.Content, paths...)
+	}
+	return p.examined[file]
+}
+
+// holdsCredential reports whether a file seems to hold a credential. The last of its paths tells its format.
+func holdsCredential(content []byte, paths ...string) bool {
+	if len(content) == 0 {
+		return false
+	}
+	text := string(content)
+	isStore := slices.ContainsFunc(paths, func(path string) bool { return credential.IsStore(path, text) })
+	return isStore || len(credential.Find(paths[len(paths)-1], text)) > 0
+}
+
+func containsSecret(content []byte, secrets [][]byte) bool {
+	return slices.ContainsFunc(secrets, func(value []byte) bool {
+		value = bytes.TrimSpace(value)
+		return len(value) >= minSecret && bytes.Contains(content, value)
+	})
+}
+
+// Has reports whether a config, which may be nil, is private.
+func (p *Private) Has(c *api.ConfigSpec) bool {
+	if p == nil || c == nil {
+		return false
+	}
+	if p.withSecret[c.Digest] {
+		return true // private = False corrects a guess, and this is none
+	}
+	if p.public[c.Digest] != "" {
+		return false
+	}
+	folder, _, _ := strings.Cut(c.Name, "/")
+	return p.names[c.Name] || p.digests[c.Digest] || p.folders[folder]
+}
+
+// HasSource reports whether a file of a release's bundle is private, given the values of that release's secrets.
+func (p *Private) HasSource(f *api.BundleFile, secrets [][]byte) bool {
+	if containsSecret(f.Content, secrets) {
+		return true
+	}
+	digest := fmt.Sprintf("%x", sha256.Sum256(f.Content))
+	if p.public[digest] != "" {
+		return false
+	}
+	return p.names[f.Path] || p.digests[digest] || holdsCredential(f.Content, f.Path)
+}
+
+// Readable returns the names of a stack's files that have content and aren't private.
+func (p *Private) Readable(s *api.StackSpec) (names []string) {
+	for _, c := range s.Configs {
+		if len(c.Content) > 0 && !p.Has(c) {
+			names = append(names, c.Name)
+		}
+	}
+	return names
+}
 
 // Conceal returns a stack without the content of private configs. It doesn't change s.
-func (p Private) Conceal(s *api.StackSpec) *api.StackSpec {
+func (p *Private) Conceal(s *api.StackSpec) *api.StackSpec {
 	if slices.ContainsFunc(s.GetConfigs(), p.Has) {
 		s = proto.CloneOf(s)
 		for _, c := range s.Configs {
@@ -95,7 +204,7 @@ func (p Private) Conceal(s *api.StackSpec) *api.StackSpec {
 }
 
 // ConcealChanges removes both sides of the changes to the content of configs that are private on either side.
-func (p Private) ConcealChanges(changes []*api.Change, old, new *api.StackSpec) {
+func (p *Private) ConcealChanges(changes []*api.Change, old, new *api.StackSpec) {
 	for _, c := range changes {
 		for _, f := range c.Fields {
 			if c.Kind == api.KindConfig && f.Path == "content" &&

@@ -46,9 +46,13 @@ func TestWhichConfigsArePrivate(t *testing.T) {
 		"key store":           {withConfig("c", "/site.P12", 0o444, "\x30\x82"), true},
 		"PEM key":             {withConfig("c", "/c", 0o444, "cert\n-----BEGIN EC PRIVATE KEY-----\n"), true},
 		"key in JSON":         {withConfig("c", "/c", 0o444, `{"k": "-----BEGIN PRIVATE KEY-----\n"}`), true},
-		"secret of the stack": {withConfig("c", "/c", 0o444, "password: hunter2;"), true},
+		"secret of the stack": {withConfig("c", "/c", 0o444, "door: hunter2;"), true},
+		"credential":          {withConfig("c", "/c", 0o444, "password: tiger"), true},
+		"declared private":    {declared(true, withConfig("c", "/c", 0o444, "listen 80;")), true},
+		"declared public":     {declared(false, withConfig("c", "/.env", 0o400, "PASSWORD=tiger")), false},
+		"public, with secret": {declared(false, withConfig("c", "/c", 0o444, "door: hunter2")), true},
 	} {
-		private := spec.Private{}.Add(c.stack, []byte("hunter2\n"), []byte("abc"))
+		private := spec.NewPrivate().Add(c.stack, []byte("hunter2\n"), []byte("abc"))
 		require.Equal(t, c.want, private.Has(c.stack.Configs[0]), why)
 		require.Equal(t, c.want, string(private.Conceal(c.stack).Configs[0].Content) == spec.Withheld, why)
 		require.NotEqual(t, spec.Withheld, string(c.stack.Configs[0].Content), "%s: the stack was changed", why)
@@ -60,7 +64,7 @@ func TestAFileOfUnknownModeIsPrivateUntilItChanges(t *testing.T) {
 	old, next := withConfig("c", "/c", 0o444, "text-1"), withConfig("c", "/c", 0o644, "text-2")
 	old.Labels = map[string]string{spec.ComposeLabel: "s"}
 	next.Labels, next.Services[0].Labels = old.Labels, map[string]string{spec.CorrectedLabel: "2"}
-	private := spec.Private{}.Add(old).Add(next)
+	private := spec.NewPrivate().Add(old).Add(next)
 	require.True(t, private.Has(old.Configs[0]))
 	require.False(t, private.Has(next.Configs[0]))
 	require.NotContains(t, fmt.Sprint(spec.Changes(old, next)), "text-")
@@ -76,4 +80,32 @@ func TestChangesShowNeitherSideOfAPrivateConfig(t *testing.T) {
 		require.NotContains(t, changes, "text-")
 	}
 	require.Contains(t, fmt.Sprint(spec.Changes(open, withConfig("c", "/c", 0o444, "text-4"))), "text-4")
+}
+
+// declared sets the argument `private` of a stack's config.
+func declared(isPrivate bool, s *api.StackSpec) *api.StackSpec {
+	s.Configs[0].Private = &isPrivate
+	return s
+}
+
+func TestWhatADeclarationMeansForEarlierReleases(t *testing.T) {
+	file := func(name, content string) *api.StackSpec { return withConfig(name, "/c", 0o444, content) }
+	for why, c := range map[string]struct {
+		old, next         *api.StackSpec
+		wantOld, wantNext bool
+	}{
+		"True hides other versions":  {file("c", "one"), declared(true, file("c", "two")), true, true},
+		"True hides deleted files":   {file("dir/a", "one"), declared(true, file("dir/b", "two")), true, true},
+		"True takes back False":      {declared(false, file("c", "one")), declared(true, file("c", "two")), true, true},
+		"a guess takes back False":   {declared(false, file("c", "A=1")), file("c", "A=2"), true, true},
+		"True outlasts its removal":  {declared(true, file("c", "one")), file("c", "two"), true, true},
+		"False shows the same text":  {file("c", "A=1"), declared(false, file("c", "A=1")), false, false},
+		"False shows no other texts": {file("c", "A=1"), declared(false, file("c", "A=2")), true, false},
+	} {
+		private := spec.NewPrivate().Add(c.old).Add(c.next)
+		require.Equal(t, c.wantOld, private.Has(c.old.Configs[0]), why)
+		require.Equal(t, c.wantNext, private.Has(c.next.Configs[0]), why)
+		source := &api.BundleFile{Path: "source", Content: c.next.Configs[0].Content}
+		require.Equal(t, c.wantNext, private.HasSource(source, nil), why)
+	}
 }

@@ -2,6 +2,7 @@ package spec
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
@@ -27,9 +28,12 @@ func Changes(old, new *api.StackSpec) []*api.Change {
 	all = append(all, compare(old.Networks, new.Networks, kind[*api.NetworkSpec]("network"), nil)...)
 	all = append(all, compare(old.Volumes, new.Volumes, kind[*api.VolumeSpec]("volume"), nil)...)
 	all = append(all, secretChanges(old.Secrets, new.Secrets)...)
-	all = append(all, compare(old.Configs, new.Configs, kind[*api.ConfigSpec]("config"), nil)...)
-	Private{}.Add(old).Add(new).ConcealChanges(all, old, new)
-	return all
+	configs := compare(old.Configs, new.Configs, kind[*api.ConfigSpec]("config"), nil)
+	showsContent := slices.ContainsFunc(configs, func(c *api.Change) bool { return c.Action == api.ChangeUpdate })
+	if showsContent { // the search reads every file
+		NewPrivate().Add(old).Add(new).ConcealChanges(configs, old, new)
+	}
+	return append(all, configs...)
 }
 
 func serviceChanges(old, new []*api.ServiceSpec) []*api.Change {

@@ -130,6 +130,7 @@ func convert(p *Project, o Options, fixed map[string]bool) *importer {
 	}
 	im.keepNewlines()
 	im.nameConfigs()
+	im.markPrivateConfigs()
 	im.builds()
 	im.sidecars()
 	im.unusedObjects()
@@ -151,6 +152,7 @@ func (im *importer) read(v any, path []string) any {
 		im.checkKeepKey(path, v)
 		im.checkCopiesKey(path, v)
 		im.checkBackupKey(path, v)
+		im.checkPrivateKey(path, v)
 		out := make(map[string]any, len(v))
 		for _, k := range im.sorted(path, v) {
 			if !isExtension(path, k) {

@@ -17,6 +17,7 @@ import (
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/render"
+	"orch/cmd/internal/term"
 	"orch/cmd/orch/language"
 	"orch/engine/api"
 	"orch/engine/security/confine"
@@ -24,6 +25,7 @@ import (
 	"orch/engine/spec"
 	"orch/engine/state/phrase"
 	"orch/engine/volume/place"
+	"orch/internal/prose"
 	"orch/playbooks/eval"
 )
 
@@ -43,6 +45,9 @@ new.
 refuses if there is a newer release or the rollouts would take different steps
 by then. The saved plan includes the Git commit, --message, and all files that
 the playbook reads, even private configs, whose content plans don't print.
+
+If the cluster has operators who may not deploy the stack, a note lists the
+configs that they can read.
 
 Without --out, nothing is built: the plan says which images would be. With it,
 they are built and pushed, and the saved plan names them.
@@ -129,6 +134,7 @@ func printPlanAs(cmd *cobra.Command, client clients.Cluster, plan *api.Plan, out
 	if err != nil {
 		return err
 	}
+	noteReadable(cmd, plan.ReadableConfigs)
 	defer fmt.Fprint(cmd.OutOrStdout(), note)
 	switch output {
 	case "markdown":
@@ -223,9 +229,9 @@ func planFor(
 }
 
 // privateConfigs returns the configs that are private for reasons that this machine knows.
-func privateConfigs(r *language.Evaluated) spec.Private {
+func privateConfigs(r *language.Evaluated) *spec.Private {
 	values, _ := projectSecrets(&r.Projects) // a plan without a cluster doesn't need them
-	return spec.Private{}.Add(r.Spec, slices.Collect(maps.Values(values))...)
+	return spec.NewPrivate().Add(r.Spec, slices.Collect(maps.Values(values))...)
 }
 
 // firstBuilds returns the builds of a stack for a cluster that would start on this machine.
@@ -277,4 +283,20 @@ func failingRollout(p *api.Plan) *api.PlannedRollout {
 	return cli.First(p.Rollouts, func(r *api.PlannedRollout) bool {
 		return r.Outcome != "" && r.Outcome != api.OutcomeSucceeded
 	})
+}
+
+// maxReadable is how many readable configs a plan names.
+const maxReadable = 50
+
+// noteReadable names the configs that viewers can read, because orch doesn't recognize every credential.
+func noteReadable(cmd *cobra.Command, names []string) {
+	if len(names) == 0 {
+		return
+	}
+	list := term.Line(prose.First(maxReadable, names))
+	if len(names) > maxReadable {
+		list += " (-o json lists all)"
+	}
+	fmt.Fprintf(cmd.ErrOrStderr(), "note: operators who may not deploy this stack can read these configs: %s\n"+
+		"If one holds a credential, set private = True (Compose: x-orch-private: true).\n", list)
 }

@@ -67,9 +67,9 @@ func configInspect() *cobra.Command {
 	var content bool
 	cmd := &cobra.Command{
 		Use: "inspect STACK/CONFIG", Short: "Print a config with its content as JSON",
-		Long: `Print a config with its content as JSON. A config is private if not all users
-may read its file, if it is an env file, or if it contains a private key or a
-secret of its stack. Only operators who may deploy the stack can inspect those.`,
+		Long: `Print a config with its content as JSON. A config is private if it is declared
+so, if not all users may read its file, or if orch finds a credential in it.
+Only operators who may deploy the stack can inspect those.`,
 		Args: cli.Exactly("a config, STACK/CONFIG"),
 	}
 	cmd.RunE = clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {

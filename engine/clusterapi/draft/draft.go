@@ -86,7 +86,7 @@ type Draft struct {
 	built   []*api.BuiltImages // likewise
 	builds  []*api.PlannedBuild
 	counted *api.Release // see declaredCounts
-	private spec.Private
+	private *spec.Private
 	// unwritten has the VOLUMEs at which a change of the mount loses nothing.
 	unwritten map[mountPlace]bool
 	// onlyPlan: it is never committed, so its builds may lack images.

@@ -8,8 +8,8 @@ import (
 
 // Private returns the configs that are private in any kept release of a stack. A release is only searched for its own
 // secrets, or a team could test guesses of one that an admin had given to an earlier release.
-func (b *Builder) Private(v state.View, stack string) spec.Private {
-	p := spec.Private{}
+func (b *Builder) Private(v state.View, stack string) *spec.Private {
+	p := spec.NewPrivate()
 	for _, r := range v.Releases(stack) {
 		if len(r.Spec.GetConfigs()) > 0 {
 			p.Add(r.Spec, b.SecretValues(v, r.Spec)...)
@@ -42,3 +42,6 @@ func (b *Builder) conceal(v state.View, old *api.StackSpec, d *Draft) {
 	d.private = b.Private(v, d.Release.Stack).Add(d.Release.Spec, values...)
 	d.private.ConcealChanges(d.Changes, old, d.Release.Spec)
 }
+
+// ReadableConfigs returns the names of the draft's configs that every operator could read.
+func (d *Draft) ReadableConfigs() []string { return d.private.Readable(d.Release.Spec) }

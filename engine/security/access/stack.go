@@ -152,3 +152,19 @@ func mayChangeBackups(v state.View, id ca.Identity, c *api.ChangeBackups) error 
 	}
 	return cmp.Or(mayChangeAll(v, id, stacks), mayChangeVolumes(v, id, c.Volumes))
 }
+
+// HasViewers reports whether an operator can see a stack but may not deploy it, or whether such an operator can log in.
+func HasViewers(v state.View, stack string) bool {
+	onlyViews := func(role string, stacks []string) bool { return role == api.RoleView || !Covers(stacks, stack) }
+	for _, operator := range v.Operators() {
+		if onlyViews(operator.Role, operator.Stacks) {
+			return true
+		}
+	}
+	for _, role := range v.Cluster().GetLogin().GetRoles() {
+		if onlyViews(role.Role, role.Stacks) {
+			return true
+		}
+	}
+	return slices.ContainsFunc(v.CiRules(), func(rule *api.CiRule) bool { return onlyViews(rule.Role, rule.Stacks) })
+}

@@ -79,7 +79,8 @@ var fields = map[protoreflect.Name]struct{ examined, elsewhere, harmless string 
 	},
 	"FileRef": {
 		examined: "name",
-		harmless: "path mode digest value_only on_change default_mode writable folder is_link is_folder content private",
+		harmless: "path mode digest value_only on_change default_mode writable folder is_link is_folder " +
+			"content private",
 	},
 	// A health check only connects to its task, and follows no redirect.
 	"Role": {harmless: "name check single"},
