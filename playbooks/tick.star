@@ -27,7 +27,7 @@ how = {
         influxdb = dict(image = influxdb_image, env = {"INFLUXDB_REPORTING_DISABLED": "true"}),
         telegraf = dict(image = telegraf_image),
         dashboard_port = 8888,
-        dashboard = dict(image = dashboard_image),
+        dashboard = dict(image = dashboard_image, mounts = [mount(volume("dashboards"), "/var/lib/chronograf")]),
         listen = ":8888",
     ),
     "process": struct(

@@ -6,6 +6,11 @@ def test_official_images_by_default(t):
     t.eq(plan.service("telegraf").image, "telegraf:1.39")
     t.eq(plan.service("dashboard").image, "chronograf:1.11")
 
+def test_dashboards_are_in_a_volume(t):
+    plan = t.plan("tick.star")
+    t.eq([m.target for m in plan.service("dashboard").mounts], ["/var/lib/chronograf"])
+    t.eq(plan.warnings, [])
+
 def test_images_are_params(t):
     plan = t.plan("tick.star", params = {"influxdb_image": "influxdb:1.12.4"})
     t.eq(plan.service("influxdb").image, "influxdb:1.12.4")

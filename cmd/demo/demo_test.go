@@ -131,7 +131,7 @@ func TestRoot(t *testing.T) {
 		t.Fatal(err)
 	}
 	var b bytes.Buffer
-	if err := writeRoot(&b, program, []string{"var/lib/data/"}); err != nil {
+	if err := writeRoot(&b, program, layout{dirs: []string{"var/lib/data/"}}); err != nil {
 		t.Fatal(err)
 	}
 	modes := map[string]int64{}

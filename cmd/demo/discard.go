@@ -18,8 +18,8 @@ import (
 )
 
 // Each run gets a new cluster, because nothing of an earlier one can be reused safely. Its release may have another
-// runtime or other images. Its volume may belong to another user: the official InfluxDB image doesn't run as root, and
-// ours does. And its points would pass for those of this run.
+// runtime or other images. Its volumes may belong to the users of those images. And its points would pass for those of
+// this run.
 
 // downTimeout is how long `orch down` may take to stop what an earlier demo left running.
 const downTimeout = 20 * time.Second

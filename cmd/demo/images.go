@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	goruntime "runtime"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -29,9 +30,11 @@ type image struct {
 // param returns the playbook's parameter for the image.
 func (im image) param() string { return im.service + "_image" }
 
-// layout is the rest of an image with our own build.
+// layout is the rest of an image with our own build. It has the official image's VOLUME, and like that doesn't run its
+// program as root: see the Dockerfiles and entrypoints in https://github.com/influxdata/influxdata-docker, at d457cb9.
 type layout struct {
 	dirs    []string
+	owner   int      // of dirs
 	changes []string // Dockerfile instructions
 }
 
@@ -39,19 +42,26 @@ type layout struct {
 // tags are listed in library/NAME of https://github.com/docker-library/official-images.
 var tickImages = []image{
 	{"influxdb", "influxdb:1.12", influxd, "orch-demo/influxdb", layout{
-		dirs: []string{"var/lib/influxdb/"},
+		dirs:  []string{"var/lib/influxdb/"},
+		owner: 1500,
 		changes: []string{
-			`ENTRYPOINT ["/usr/bin/influxd"]`, `EXPOSE 8086`, `VOLUME /var/lib/influxdb`,
+			`ENTRYPOINT ["/usr/bin/influxd"]`, `EXPOSE 8086`, `VOLUME /var/lib/influxdb`, `USER 1500:1500`,
 			`ENV INFLUXDB_META_DIR=/var/lib/influxdb/meta`,
 			`ENV INFLUXDB_DATA_DIR=/var/lib/influxdb/data`,
 			`ENV INFLUXDB_DATA_WAL_DIR=/var/lib/influxdb/wal`,
 			`ENV INFLUXDB_REPORTING_DISABLED=true`,
 		}}},
 	{"telegraf", "telegraf:1.39", telegraf, "orch-demo/telegraf", layout{
-		dirs:    []string{"etc/telegraf/"},
-		changes: []string{`ENTRYPOINT ["/usr/bin/telegraf"]`, `CMD ["--config", "/etc/telegraf/telegraf.conf"]`}}},
+		dirs: []string{"etc/telegraf/"},
+		changes: []string{
+			`ENTRYPOINT ["/usr/bin/telegraf"]`, `CMD ["--config", "/etc/telegraf/telegraf.conf"]`, `USER 65534:65534`,
+		}}},
 	{"dashboard", "chronograf:1.11", dashboard, "orch-demo/dashboard", layout{
-		changes: []string{`ENTRYPOINT ["/usr/bin/dashboard"]`, `EXPOSE 8888`, `USER 65534:65534`}}},
+		dirs:  []string{"var/lib/chronograf/"},
+		owner: 65534,
+		changes: []string{
+			`ENTRYPOINT ["/usr/bin/dashboard"]`, `EXPOSE 8888`, `VOLUME /var/lib/chronograf`, `USER 65534:65534`,
+		}}},
 }
 
 func (p *Preparer) images() []image {
@@ -141,7 +151,7 @@ func (p *Preparer) builtImage(ctx context.Context, im image) (string, error) {
 		}()
 	}
 	if err := p.Docker.Import(ctx, own, im.layout.changes, func(w io.Writer) error {
-		return writeRoot(w, path, im.layout.dirs)
+		return writeRoot(w, path, im.layout)
 	}); err != nil {
 		return "", fmt.Errorf("cannot create image %s: %w", own, err)
 	}
@@ -151,16 +161,20 @@ func (p *Preparer) builtImage(ctx context.Context, im image) (string, error) {
 
 // writeRoot writes the files of an image: the program, and the few files that
 // programs expect on a system.
-func writeRoot(w io.Writer, program string, dirs []string) error {
+func writeRoot(w io.Writer, program string, l layout) error {
 	t := tar.NewWriter(w)
 	add := func(name string, mode int64, size int64) error {
 		h := &tar.Header{Name: name, Mode: mode, Size: size, Typeflag: tar.TypeReg}
 		if strings.HasSuffix(name, "/") {
 			h.Typeflag = tar.TypeDir
 		}
+		if slices.Contains(l.dirs, name) {
+			h.Uid = l.owner
+			h.Gid = l.owner
+		}
 		return t.WriteHeader(h)
 	}
-	for _, d := range append([]string{"./", "etc/", "usr/", "usr/bin/", "var/", "var/lib/"}, dirs...) {
+	for _, d := range append([]string{"./", "etc/", "usr/", "usr/bin/", "var/", "var/lib/"}, l.dirs...) {
 		if err := add(d, 0o755, 0); err != nil {
 			return err
 		}

@@ -9,7 +9,7 @@
 //	go run ./cmd/demo -prepare                  only prints --set parameters
 //
 // All its files are in one cache folder; it never changes the user's own cluster.
-// Each run has a new cluster, which is deleted afterwards with its volume.
+// Each run has a new cluster, which is deleted afterwards with its volumes.
 // It doesn't need the docker CLI.
 package main
 

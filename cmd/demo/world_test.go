@@ -47,7 +47,9 @@ func TestTickOnDocker(t *testing.T) {
 	p.Images = slices.Clone(tickImages)
 	broken := "orch-demo/broken:" + rand.Text()
 	if err := p.Docker.Import(t.Context(), broken, []string{`ENTRYPOINT ["/usr/bin/dashboard", "-unknown"]`},
-		func(w io.Writer) error { return writeRoot(w, filepath.Join(p.Bin(), "dashboard"), nil) }); err != nil {
+		func(w io.Writer) error {
+			return writeRoot(w, filepath.Join(p.Bin(), "dashboard"), layout{})
+		}); err != nil {
 		t.Fatal(err)
 	}
 	defer p.Docker.Remove(context.Background(), broken)
@@ -59,8 +61,8 @@ func TestTickOnDocker(t *testing.T) {
 	inspect := run.Inspect
 	run.Inspect = func(ctx context.Context) error {
 		cluster = run.clusterID()
-		if objects, err := p.Docker.Objects(ctx, cluster, "containers", "networks", "volumes"); len(objects) < 5 {
-			return fmt.Errorf("Docker has %v (%v), want three containers, a network and a volume", objects, err)
+		if objects, err := p.Docker.Objects(ctx, cluster, "containers", "networks", "volumes"); len(objects) < 6 {
+			return fmt.Errorf("Docker has %v (%v), want three containers, a network and two volumes", objects, err)
 		}
 		return inspect(ctx)
 	}

@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/stretchr/testify/require"
+
 	"orch/cmd/e2e"
 )
 
@@ -63,11 +65,14 @@ func (w *world) tick() {
 				return err == nil && a.StatusCode == http.StatusOK
 			})
 		}
+		findings, _ := w.Command(w.Hosts[0], "doctor").CombinedOutput() // other stacks may have problems
+		require.NotContains(w, string(findings), "is deleted with each task")
 		w.Remove("tick")
 		w.Eventually("the stack is gone",
 			func() bool { return !strings.Contains(w.Orch(w.Hosts[0], "stack", "ls"), "tick") })
 		w.Orch(w.Hosts[0], "volume", "rm", "tick/influx-data", "-y") // the next runtime would wait for this data
 	}
+	w.Orch(w.Hosts[0], "volume", "rm", "tick/dashboards", "-y")
 }
 
 // collected returns how many Telegrafs have readings in InfluxDB, by their host names: those of a container, or of a
