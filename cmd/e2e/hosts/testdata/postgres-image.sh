@@ -20,6 +20,8 @@ for applet in sh id cat chown chmod df mkdir rm sed sleep; do ln -s "$(command -
 printf 'root:x:0:0::/:/bin/sh\npostgres:x:999:999::/tmp:/bin/sh\n' >"$root/etc/passwd"
 cat >"$root/entrypoint" <<'END'
 #!/bin/sh -e
+case $1 in -*) set -- postgres "$@" ;; esac
+[ "$1" = postgres ] || exec "$@"
 # Root reads the files, and only the server gets their values: a command in the container sees the names of the files.
 for name in POSTGRES_USER POSTGRES_PASSWORD POSTGRES_DB POSTGRES_INITDB_ARGS; do
 	eval "file=\$${name}_FILE"
@@ -28,11 +30,15 @@ for name in POSTGRES_USER POSTGRES_PASSWORD POSTGRES_DB POSTGRES_INITDB_ARGS; do
 done
 if [ "$(id -u)" = 0 ]; then
 	mkdir -p "$PGDATA"
-	chown 999 "$PGDATA"
+	chown -R 999 "$PGDATA"
 	chmod 700 "$PGDATA"
 	exec setpriv --reuid 999 --regid 999 --clear-groups "$0" "$@"
 fi
 if [ ! -s "$PGDATA/PG_VERSION" ]; then
+	if [ -z "$POSTGRES_PASSWORD" ]; then
+		echo 'Error: Database is uninitialized and superuser password is not specified.' >&2
+		exit 1
+	fi
 	export PGUSER="${POSTGRES_USER:-postgres}" PGPASSWORD="$POSTGRES_PASSWORD"
 	export PGDATABASE="${POSTGRES_DB:-$PGUSER}"
 	echo "$PGPASSWORD" | initdb --encoding UTF8 -U "$PGUSER" --pwfile /proc/self/fd/0 --no-sync $POSTGRES_INITDB_ARGS

@@ -1,33 +1,11 @@
 #!/bin/sh
-# Creates stand-ins for the official mariadb:11.8 and wordpress:6 in the Docker of $DOCKER_HOST, from the packages of
+# Creates stand-ins for the official mariadb:11.8 and wordpress:7 in the Docker of $DOCKER_HOST, from the packages of
 # Debian 13. They follow the Dockerfiles and entrypoints in https://github.com/MariaDB/mariadb-docker, at 1b6429b, and
-# in https://github.com/docker-library/wordpress, at bf223d1c2.
+# in https://github.com/docker-library/wordpress, at bf223d1c2. The WordPress inside is Debian's, which is older.
 # The first run needs root and the mirror of this machine's apt; later ones use its cached result.
 set -eu
-# shellcheck source-path=SCRIPTDIR source=debian13.sh
-. "$(dirname "$0")/debian13.sh"
-suffix=$(sha256sum <"$0" | cut -c1-12).tar
-root=$work/root
-
-# unpack fills $root with packages and their dependencies, without running their scripts.
-unpack() {
-	rm -rf "$root" "$work/debs"
-	mkdir -p "$root/run" "$root/var" "$root/usr/local/bin"
-	prepare_apt
-	packages=$(apt -s install bash dash coreutils findutils grep sed tar hostname libc-bin "$@" |
-		awk '/^Inst / { print $2 }' | grep -Ev '^(perl|libperl|dpkg|debconf|systemd|libsystemd-shared|galera)')
-	# shellcheck disable=SC2086 # a list of names
-	(cd "$work/debs" && apt download $packages)
-	for dir in bin sbin lib lib64; do mkdir -p "$root/usr/$dir" && ln -s "usr/$dir" "$root/$dir"; done
-	ln -s /run "$root/var/run"
-	for deb in "$work"/debs/*.deb; do
-		dpkg-deb --fsys-tarfile "$deb" | tar -C "$root" -x --keep-directory-symlink --exclude ./usr/share/doc \
-			--exclude ./usr/share/man --exclude ./usr/share/locale --exclude ./usr/share/info --exclude gconv
-	done
-	install -d -m 1777 "$root/tmp"
-	printf 'root:x:0:0::/:/bin/sh\nwww-data:x:33:33::/var/www:/bin/sh\nmysql:x:999:999::/:/bin/sh\n' >"$root/etc/passwd"
-	printf 'root:x:0:\nwww-data:x:33:\nmysql:x:999:\n' >"$root/etc/group"
-}
+# shellcheck source-path=SCRIPTDIR source=debian13-image.sh
+. "$(dirname "$0")/debian13-image.sh"
 
 mariadb() {
 	unpack mariadb-server
@@ -40,6 +18,10 @@ mariadb() {
 #!/bin/sh -e
 case $1 in -*) set -- mariadbd "$@" ;; esac
 [ "$1" = mariadbd ] || exec "$@"
+if [ "$(id -u)" = 0 ]; then
+	find /var/lib/mysql ! -user mysql -exec chown mysql: {} +
+	exec chroot --userspec mysql:mysql --skip-chdir / "$0" "$@"
+fi
 shift
 mariadbd "$@" --verbose --help >/dev/null
 if [ ! -d /var/lib/mysql/mysql ]; then
@@ -97,24 +79,13 @@ END
 	install -m 755 /dev/stdin "$root/usr/local/bin/docker-entrypoint.sh" <<'END'
 #!/bin/sh -e
 [ "$1" = apache2-foreground ] || exec "$@"
-[ -e index.php ] || tar -C /usr/src/wordpress --owner www-data --group www-data -c . | tar -x
+[ -e index.php ] || [ -e wp-includes/version.php ] ||
+	tar -C /usr/src/wordpress --owner www-data --group www-data -c . | tar -x
 exec apache2 -DFOREGROUND
 END
 }
 
-# create imports the image $1:$2, with the further instructions.
-create() {
-	archive=$cache/$1-$suffix image=$1:$2
-	if [ ! -f "$archive" ]; then
-		"$1"
-		tar -C "$root" -cf "$archive.$$" .
-		mv "$archive.$$" "$archive"
-	fi
-	shift 2
-	docker import -c 'ENV PATH=/usr/local/bin:/usr/sbin:/usr/bin' -c 'ENTRYPOINT ["docker-entrypoint.sh"]' "$@" \
-		"$archive" "$image"
-}
-
 create mariadb 11.8 -c 'ENV LANG=C.UTF-8' -c 'VOLUME /var/lib/mysql' -c 'CMD ["mariadbd"]'
-create wordpress 6 -c 'ENV PHP_INI_SCAN_DIR=/usr/local/etc/php/conf.d' \
+create wordpress 7 -c 'ENV PHP_INI_SCAN_DIR=/usr/local/etc/php/conf.d' \
 	-c 'VOLUME /var/www/html' -c 'WORKDIR /var/www/html' -c 'CMD ["apache2-foreground"]'
+set_stop_signal wordpress:7 SIGWINCH # from its base in https://github.com/docker-library/php, at 445bf414
