@@ -114,7 +114,7 @@ var healthFuncs = []*Func{
 			{Name: "command", Kind: commandKind, Position: true, Secrets: true,
 				Doc: "Program and arguments; no shell." + secretWords},
 		},
-		Example: `health.cmd(["pg_isready", "-U", "postgres"])`,
+		Example: `health.cmd(["pg_isready", "-h", "127.0.0.1", "-U", "postgres"])`,
 	}, func(c *call, h *api.HealthCheck) {
 		h.Command = c.strings("command")
 		if c.has("command") && len(h.Command) == 0 {
