@@ -17,7 +17,7 @@ export GOFLAGS += -trimpath
 export RAPID_SEED ?= 1
 
 .DEFAULT_GOAL := all
-.PHONY: all install uninstall dist help demo build check lint fmt docs screenshots proto clean FORCE \
+.PHONY: all install uninstall dist help demo build check check-tags lint fmt docs screenshots proto clean FORCE \
 	test test-tour test-packages test-e2e test-all test-race test-race-core test-hosts test-hosts-core \
 	test-browser test-install test-arm64 test-restic test-unprivileged test-demo test-docker29 test-vm search slowest \
 	bench bench-cluster bench-network bench-scale soak
@@ -184,6 +184,9 @@ slowest: ## the ten slowest tests of the last runs
 
 search: $(test-programs) ## all properties with fresh seeds, for MINUTES=30; prints the command that repeats each failure
 	$(test-env) go run ./cmd/search -minutes '$(or $(MINUTES),30)' -run '$(value RUN)'
+
+check-tags: build ## compares the images that orch recommends with OFFICIAL=DIR, a clone of docker-library/official-images
+	.ci/tags '$(OFFICIAL)'
 
 test-docker29: build ## what needs Docker, with Docker 29, which is built from its sources once; needs root and libseccomp-dev
 	.ci/docker29
