@@ -81,6 +81,16 @@ func (a *Agent) answer(ctx context.Context, ask *api.Ask) *api.Answer {
 			return &api.Answer{Error: err.Error()}
 		}
 		return &api.Answer{Unwritten: isUnwritten}
+	case *api.Ask_Folder:
+		name, err := a.volumes.Place(ctx, k.Folder.Row)
+		if err != nil {
+			return &api.Answer{Error: err.Error()}
+		}
+		preview, err := a.docker.PreviewProject(ctx, name, k.Folder.Volume)
+		if err != nil {
+			return &api.Answer{Error: err.Error()}
+		}
+		return &api.Answer{Folder: preview}
 	case *api.Ask_Tunnel:
 		if err := a.tunnels.Join(ctx, k.Tunnel); err != nil {
 			return &api.Answer{Error: err.Error()}

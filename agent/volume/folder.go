@@ -54,6 +54,18 @@ func (k *Keeper) folder(ctx context.Context, row *api.Volume, generation uint64)
 	return v.Folder, nil
 }
 
+// Place returns the name that a row's copy has in its runtime. It fails with ErrAbsent if there is none.
+func (k *Keeper) Place(ctx context.Context, row *api.Volume) (string, error) {
+	_, v, err := k.find(ctx, row, row.Generation)
+	if err != nil {
+		return "", err
+	}
+	if v == nil {
+		return "", ErrAbsent
+	}
+	return v.Place, nil
+}
+
 // find returns the runtime of a row, and the volume of one of its generations, or nil.
 func (k *Keeper) find(ctx context.Context, row *api.Volume, generation uint64) (*store, *task.Volume, error) {
 	s := k.store(row.Runtime)

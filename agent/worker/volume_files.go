@@ -18,7 +18,7 @@ import (
 // filesSyncer is a Runtime whose volumes may have files from a Compose project or an image.
 type filesSyncer interface {
 	// SyncFiles delivers a project's edits to the volumes of a task, and returns the files that those still lack.
-	SyncFiles(context.Context, *task.Task) ([]*api.StaleFiles, error)
+	SyncFiles(ctx context.Context, t *task.Task, isRunning bool) ([]*api.StaleFiles, error)
 }
 
 // syncTimeout limits SyncFiles, which reads an image's files. After that, the task's status says that it has failed.
@@ -50,7 +50,7 @@ func (a *actor) syncFiles(ctx context.Context, t *task.Task, isStarting bool) er
 	}
 	limited, cancel := context.WithTimeout(ctx, syncTimeout)
 	defer cancel()
-	stale, err := a.syncer().SyncFiles(limited, t)
+	stale, err := a.syncer().SyncFiles(limited, t, !isStarting)
 	if err = cmp.Or(err, ctx.Err()); err == nil {
 		a.update(func(*api.TaskStatus) { a.stale = stale })
 	}

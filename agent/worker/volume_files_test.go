@@ -12,7 +12,7 @@ import (
 	"orch/engine/api"
 )
 
-func (f *fake) SyncFiles(_ context.Context, t *task.Task) ([]*api.StaleFiles, error) {
+func (f *fake) SyncFiles(_ context.Context, t *task.Task, _ bool) ([]*api.StaleFiles, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.filesOf = t.ID

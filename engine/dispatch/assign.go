@@ -145,6 +145,7 @@ func (a assigner) assignment(t *api.Task, known bool) *api.Assignment {
 			vol = withFiles(stack, withoutBackup(names.FillVolume(vol)))
 			if spec.ProjectVolume(stack, svc.Spec, mount) != nil {
 				vol.FileVersions = spec.FileVersions(vol, a.view.Releases(svc.Stack)...)
+				vol.DeliversEdits = spec.DeliversEdits(stack, mount.Source)
 			}
 			as.Volumes = append(as.Volumes, vol)
 			continue

@@ -43,3 +43,15 @@ func FileVersions(vol *api.VolumeSpec, releases ...*api.Release) (all []*api.Fil
 	}
 	return all
 }
+
+// DeliversEdits returns VolumeSpec.delivers_edits for a volume of a stack.
+func DeliversEdits(stack *api.StackSpec, volume string) bool {
+	for _, svc := range stack.GetServices() {
+		for _, m := range svc.Task.GetMounts() {
+			if m.Source == volume && m.Files != "" {
+				return true
+			}
+		}
+	}
+	return false
+}

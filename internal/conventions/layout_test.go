@@ -243,6 +243,7 @@ var may = map[string][]string{
 	},
 	"engine/clusterapi/draft": {
 		"engine/control", "engine/schedule", // whether sleeping services can still wake
+		"engine/control/status", // a plan words what is held back from a folder as the status will
 		"engine/volume/volumesnapshot",
 		"engine/security/ca", "engine/security/registry", "engine/security/access",
 		"engine/security/confine", "engine/security/grants", "engine/security/outbound",
@@ -301,7 +302,7 @@ var may = map[string][]string{
 	"agent/dataplane/wireguard":   {"engine/api"},
 	"agent/runtime/docker": {
 		"engine/api", "engine/api/volumeorders", "agent/task", "agent/runtime/taskfiles", "agent/runtime/proctree",
-		"agent/runtime/volumefiles",
+		"agent/runtime/volumefiles", "agent/runtime/projectfolder",
 		"agent/tunnel/taskcopy", "internal/dockerlogin", "agent/session/engines", "agent/image", "agent/image/clean",
 		"agent/dataplane/sockets",
 	},
@@ -315,6 +316,9 @@ var may = map[string][]string{
 	"agent/logs/logarchive": {"engine/api", "agent/task"},
 	"agent/logs/logfile":    {"agent/task"},
 	"agent/logs/logfilter":  {"engine/api", "agent/task"},
+	"agent/runtime/projectfolder": {
+		"engine/api", "agent/runtime/taskfiles", "agent/runtime/volumefiles",
+	},
 	"agent/runtime/process": {
 		"engine/api", "engine/api/volumeorders", "agent/task", "agent/runtime/taskfiles",
 		"agent/logs/logfile", "agent/runtime/proctree", "agent/tunnel/taskcopy",
@@ -328,7 +332,7 @@ var may = map[string][]string{
 	"agent/session":             {"engine/api", "engine/api/apiconnect", "engine/api/packed", "engine/api/resume"},
 	"agent/task":                {"engine/api", "engine/api/volumeorders"},
 	"agent/tunnel/taskcopy":     {"engine/api", "agent/task"},
-	"agent/runtime/volumefiles": {"engine/api"},
+	"agent/runtime/volumefiles": {},
 	"agent/runtime/taskfiles":   {"engine/api", "agent/task"},
 	"agent/tunnel":              {"engine/api", "engine/api/apiconnect", "agent/task"},
 	"agent/usage":               {"engine/api", "agent/task"},

@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"os"
 	"path"
 	"time"
 
@@ -46,7 +45,7 @@ func (r *Runtime) createMarker(ctx context.Context, name, digest string) error {
 
 // removeMarkers removes the markers of a volume. With force, they may be missing.
 func (r *Runtime) removeMarkers(ctx context.Context, name string) error {
-	_ = os.Remove(r.recordPath(name)) // most volumes have none
+	r.forgetSource(name)
 	if err := r.docker().VolumeRemove(ctx, digestName(name), true); err != nil {
 		return err
 	}
@@ -55,7 +54,7 @@ func (r *Runtime) removeMarkers(ctx context.Context, name string) error {
 
 // createVolume creates a volume that doesn't exist.
 func (r *Runtime) createVolume(ctx context.Context, opts volume.CreateOptions) (volume.Volume, error) {
-	_ = os.Remove(r.recordPath(opts.Name)) // of a volume that somebody else has removed
+	r.forgetSource(opts.Name) // of a volume that somebody else has removed
 	if opts.Labels[labelFiles] != "" {
 		if err := r.createMarker(ctx, markerName(opts.Name), ""); err != nil {
 			return volume.Volume{}, err

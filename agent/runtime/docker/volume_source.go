@@ -13,7 +13,6 @@ import (
 	"strconv"
 	"time"
 
-	"orch/agent/runtime/taskfiles"
 	"orch/agent/runtime/volumefiles"
 	"orch/agent/task"
 	"orch/engine/api"
@@ -24,8 +23,8 @@ import (
 const maxStaleNames = 10
 
 // SyncFiles delivers the edits of a Compose project to a task's volumes. It returns what those still lack of the
-// project's files and of the image's.
-func (r *Runtime) SyncFiles(ctx context.Context, t *task.Task) (all []*api.StaleFiles, err error) {
+// project's files and of the image's. isRunning is false if the task is about to start.
+func (r *Runtime) SyncFiles(ctx context.Context, t *task.Task, isRunning bool) (all []*api.StaleFiles, err error) {
 	defer func() { err = r.startError(ctx, err) }()
 	if t, err = r.withImageName(ctx, t); err != nil {
 		return nil, err
@@ -38,22 +37,52 @@ func (r *Runtime) SyncFiles(ctx context.Context, t *task.Task) (all []*api.Stale
 		if !t.HasSource(m) {
 			continue
 		}
-		names, err := r.syncVolume(ctx, t, m, t.ProjectVolume(m), volumes[m.Source])
-		stale := &api.StaleFiles{Target: m.Target, Count: uint32(len(names))}
-		for _, name := range names[:min(len(names), maxStaleNames)] {
-			stale.Names = append(stale.Names, strconv.Quote(name))
+		var stale []*api.StaleFiles
+		if t.ProjectVolume(m) != nil {
+			stale, err = r.deliverProject(ctx, t, m, volumes[m.Source], isRunning)
+		} else {
+			stale, err = r.compareWithImage(ctx, t, m, volumes[m.Source])
 		}
 		if err != nil {
-			stale.Problem = r.plain(err).Error()
+			stale = []*api.StaleFiles{{Problem: r.plain(err).Error()}}
 		}
-		if err != nil || len(names) > 0 {
-			all = append(all, stale)
+		for _, files := range stale {
+			// The volume lacks nothing because of a file that is left over, so only plans name it.
+			if files.Reason != api.HoldReason_HOLD_REASON_LEFT_OVER {
+				files.Target = m.Target
+				all = append(all, files)
+			}
 		}
 	}
 	return all, nil
 }
 
-// sourceRecord is what a node remembers about the source of a volume's files.
+func describeStale(names []string) *api.StaleFiles {
+	stale := &api.StaleFiles{Count: uint32(len(names))}
+	for _, name := range names[:min(len(names), maxStaleNames)] {
+		stale.Names = append(stale.Names, strconv.Quote(name))
+	}
+	return stale
+}
+
+// openVolume opens the folder of a Docker volume. It returns nil if the agent can't, as when it doesn't run as root.
+func (r *Runtime) openVolume(ctx context.Context, name string) (*os.Root, error) {
+	is, err := r.docker().VolumeInspect(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	folder, _ := r.locate(&is)
+	root, _ := os.OpenRoot(folder)
+	return root, nil
+}
+
+// forgetSource deletes what the node remembers about the files of a volume. Most volumes have nothing of the kind.
+func (r *Runtime) forgetSource(volume string) {
+	_ = os.Remove(r.recordPath(volume))
+	_ = os.RemoveAll(r.projectFolder(volume, nil).StateDir)
+}
+
+// sourceRecord is what a node remembers about the image that has filled a volume.
 type sourceRecord struct {
 	Base  volumefiles.Files
 	Image uint64 // as from contentOf, if the volume has all of that image's changes
@@ -71,55 +100,48 @@ func (r *Runtime) readRecord(volume string) (record sourceRecord, isKnown bool) 
 	return record, isKnown
 }
 
-// syncVolume is SyncFiles for one mount. v is nil if the files are the image's, and name is the volume's in Docker.
-func (r *Runtime) syncVolume(
-	ctx context.Context, t *task.Task, m *api.Mount, v *api.VolumeSpec, name string,
-) (stale []string, err error) {
-	is, err := r.docker().VolumeInspect(ctx, name)
+// compareWithImage is SyncFiles for a mount whose volume the image may have filled. name is the volume's in Docker.
+func (r *Runtime) compareWithImage(
+	ctx context.Context, t *task.Task, m *api.Mount, name string,
+) (stale []*api.StaleFiles, err error) {
+	info, err := r.docker().ImageInspect(ctx, t.Spec.Image)
 	if err != nil {
 		return nil, err
 	}
-	folder, _ := r.locate(&is)
-	root, err := os.OpenRoot(folder)
-	if err == nil {
+	image := declaredBy(info)
+	record, isKnown := r.readRecord(name)
+	isTarget := func(p string) bool { return path.Clean(p) == path.Clean(m.Target) }
+	if image.content == record.Image || !slices.ContainsFunc(image.volumes, isTarget) {
+		return nil, nil
+	}
+	source, err := r.imageFiles(ctx, info.ID, m.Target)
+	if err != nil {
+		return nil, err
+	}
+	root, err := r.openVolume(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	if root != nil {
 		defer root.Close()
 	}
-	record, isKnown := r.readRecord(name)
-	source, deliver := volumefiles.Files(nil), (func(string) error)(nil)
-	if v != nil {
-		if source = volumefiles.Declared(v); !isKnown {
-			record.Base = volumefiles.Recognize(root, v)
-		}
-		if !isKnown && m.Files == "" { // an earlier version has deployed it, and no release has announced the edits
-			return volumefiles.Merge(root, record.Base, source, nil)
-		}
-		files := taskfiles.VolumeFiles(v)
-		deliver = func(name string) error { return taskfiles.Deliver(root, files, name) }
-	} else {
-		info, err := r.docker().ImageInspect(ctx, t.Spec.Image)
-		image, isTarget := declaredBy(info), func(p string) bool { return path.Clean(p) == path.Clean(m.Target) }
-		if err != nil || image.content == record.Image || !slices.ContainsFunc(image.volumes, isTarget) {
-			return nil, err
-		}
-		if source, err = r.imageFiles(ctx, info.ID, m.Target); err != nil {
-			return nil, err
-		}
-		if record.Image = image.content; !isKnown || root != nil && isEmpty(root) {
+
+	isAboutToBeFilled := root != nil && isEmpty(root)
+	if !isKnown || isAboutToBeFilled {
+		record.Base = maps.Clone(source) // a declared volume may have data from anywhere
+		if m.FromImage {
 			built, _ := time.Parse(time.RFC3339Nano, info.Created)
-			if record.Base = maps.Clone(source); m.FromImage { // a declared volume may have data from anywhere
-				record.Base = assumeBase(root, source, built)
-			}
+			record.Base = assumeBase(root, source, built)
 		}
 	}
-	if stale, err = volumefiles.Merge(root, record.Base, source, deliver); len(stale) > 0 {
-		if record.Image = 0; v == nil {
-			volumefiles.Yield(root, record.Base, source, stale) // nobody would replace a database with the image's
-		} else if root == nil {
-			err = errors.New("orch can't open Docker's volumes on its node, which needs root")
-		}
+	record.Image = image.content
+	if names := volumefiles.Compare(root, record.Base, source); len(names) > 0 {
+		record.Image = 0
+		volumefiles.Yield(root, record.Base, source, names) // nobody would replace a database with the image's
+		stale = append(stale, describeStale(names))
 	}
 	var b bytes.Buffer
-	return stale, errors.Join(err, gob.NewEncoder(&b).Encode(record), os.MkdirAll(r.recordPath(""), 0o700),
+	return stale, errors.Join(gob.NewEncoder(&b).Encode(record), os.MkdirAll(r.recordPath(""), 0o700),
 		atomicfile.WriteFile(r.recordPath(name), b.Bytes(), 0o600))
 }
 

@@ -62,7 +62,7 @@ func compareWithImages(t *testing.T, isFromImage bool) {
 		run := s.task(s.stack, &api.VolumeSpec{Name: "data", Driver: "local"})
 		run.Spec.Image, run.Spec.Mounts[0].FromImage, run.Spec.KeepImageVolumes = step.image, isFromImage, true
 		run.Spec.Entrypoint = []string{"/prog", step.does + "=/data/a"}
-		stale, err := rt.SyncFiles(t.Context(), run)
+		stale, err := rt.SyncFiles(t.Context(), run, false)
 		s.check(err)
 		if require.Equal(t, step.isStale, len(stale) > 0, "step %d: %v", i, stale); step.isStale {
 			require.Equal(t, []string{`"a"`}, stale[0].Names)
@@ -82,6 +82,6 @@ func TestATimeoutOfTheComparisonIsTheHostsFault(t *testing.T) {
 	s := newShelf(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 0)
 	defer cancel()
-	_, err := s.rt.SyncFiles(ctx, s.task(s.stack, &api.VolumeSpec{Name: "data"}))
+	_, err := s.rt.SyncFiles(ctx, s.task(s.stack, &api.VolumeSpec{Name: "data"}), false)
 	require.True(t, task.HostFault(err), "%v", err)
 }

@@ -33,11 +33,13 @@ func (r *Runtime) IsUnwritten(ctx context.Context, q *api.WrittenQuery) (bool, e
 		return false, nil
 	}
 	var record sourceRecord // an earlier image may have filled the volume
+	var delivered volumefiles.Files
 	if i := slices.IndexFunc(c.Mounts, func(m container.MountPoint) bool { return m.Destination == q.Path }); i >= 0 {
 		record, _ = r.readRecord(c.Mounts[i].Name)
+		delivered = r.projectFolder(c.Mounts[i].Name, nil).Delivered()
 	}
 	given := map[string][]string{}
-	for _, files := range []volumefiles.Files{image, record.Base} {
+	for _, files := range []volumefiles.Files{image, record.Base, delivered} {
 		for name, f := range files {
 			given[name] = append(given[name], f.Digest)
 		}

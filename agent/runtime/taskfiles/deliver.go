@@ -10,6 +10,9 @@ import (
 	"orch/engine/api"
 )
 
+// TemporaryName is the name under which Deliver writes a file, before it renames it.
+const TemporaryName = ".orch-new"
+
 // Deliver gives a path of a volume what files has there, or removes it; files is from VolumeFiles. A task that reads it
 // meanwhile sees the old or the new content. A file keeps its owner, and a new one gets the owner of its folder.
 func Deliver(root *os.Root, files []*api.TaskFile, name string) error {
@@ -38,7 +41,7 @@ func Deliver(root *os.Root, files []*api.TaskFile, name string) error {
 			return err
 		}
 	}
-	f, fresh, owner := files[i], path.Join(dir, ".orch-new"), like.Sys().(*syscall.Stat_t)
+	f, fresh, owner := files[i], path.Join(dir, TemporaryName), like.Sys().(*syscall.Stat_t)
 	_ = root.Remove(fresh) // left by an agent that was killed
 	if err = writeOwned(root, fresh, f, int(owner.Uid), int(owner.Gid)); err == nil && !f.IsLink {
 		err = flush(root.OpenFile(fresh, os.O_RDONLY|syscall.O_NONBLOCK, 0))

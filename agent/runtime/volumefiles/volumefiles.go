@@ -1,6 +1,5 @@
-// Package volumefiles compares a volume with the files that it was filled from, which are those of an image or of a
-// Compose project, and delivers their changes. It is a three-way merge by whole files: a base remembers what the source
-// had when it last agreed with the volume, so a file that differs from that was changed by a task.
+// Package volumefiles compares a volume with the files of the image that it was filled from. A base remembers what the
+// image had when it last agreed with the volume, so a file that differs from that was changed by a task.
 //
 // Tasks may write meanwhile, but calls for one volume must not be concurrent. A nil root is an unreadable volume.
 package volumefiles
@@ -16,8 +15,6 @@ import (
 	"slices"
 	"strings"
 	"syscall"
-
-	"orch/engine/api"
 )
 
 // File is the state of a file or a link. The zero value is a missing one.
@@ -62,64 +59,26 @@ func digestAt(root *os.Root, name string) string {
 	return unknown
 }
 
-// Declared returns the files of a volume's spec.
-func Declared(v *api.VolumeSpec) Files {
-	all := Files{}
-	for _, f := range v.Files {
-		if !f.IsFolder {
-			all[f.Path] = File{f.Digest, f.Mode}
-		}
-	}
-	return all
-}
-
-// Recognize returns the base of a volume that has none, as after a move: a file that has the content of some release
-// is the project's.
-func Recognize(root *os.Root, v *api.VolumeSpec) Files {
-	base, versions := Declared(v), map[string][]string{}
-	for _, f := range v.FileVersions {
-		versions[f.Path] = append(versions[f.Path], f.Digest)
-	}
-	for name, digests := range versions {
-		if len(digests) == 1 {
-			continue // the project hasn't changed it
-		}
-		if has := digestAt(root, name); slices.Contains(digests, has) {
-			base[name] = File{has, base[name].Mode}
-		} else {
-			base[name] = File{Digest: unknown}
-		}
-	}
-	return base
-}
-
-// Merge calls deliver for each path that the source has changed since base while no task has, and updates base. It
-// returns the paths whose changes the volume still lacks. deliver may be nil.
-func Merge(root *os.Root, base, source Files, deliver func(name string) error) (stale []string, err error) {
+// Compare returns the paths that the source has changed since base, and whose changes the volume lacks. It updates base
+// for all others.
+func Compare(root *os.Root, base, source Files) (stale []string) {
 	isInSource := func(name string) bool { return source[name] != File{} }
-	removed := slices.DeleteFunc(slices.Sorted(maps.Keys(base)), isInSource) // first, as a file may replace a folder
+	removed := slices.DeleteFunc(slices.Sorted(maps.Keys(base)), isInSource)
 	for _, name := range append(removed, slices.Sorted(maps.Keys(source))...) {
-		was, want := base[name], source[name]
-		if was == want {
-			continue
-		}
-		switch has := digestAt(root, name); {
-		case deliver != nil && has == was.Digest && has != unknown:
-			if err := deliver(name); err != nil {
-				return nil, err
-			}
-		case has != want.Digest && was.Digest != want.Digest:
+		want := source[name]
+		switch {
+		case base[name].Digest != want.Digest && digestAt(root, name) != want.Digest:
 			stale = append(stale, name)
-			continue
-		}
-		if base[name] = want; !isInSource(name) {
+		case isInSource(name):
+			base[name] = want
+		default:
 			delete(base, name)
 		}
 	}
-	return stale, nil
+	return stale
 }
 
-// Yield updates base for those of the stale files that a task has changed too, so that Merge returns them only once.
+// Yield updates base for those of the stale files that a task has changed too, so that Compare returns them only once.
 func Yield(root *os.Root, base, source Files, stale []string) {
 	for _, name := range stale {
 		if was, has := base[name].Digest, digestAt(root, name); was != "" && has != was && has != unknown {

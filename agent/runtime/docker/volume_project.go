@@ -1,0 +1,116 @@
+package docker
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"orch/agent/runtime/projectfolder"
+	"orch/agent/runtime/taskfiles"
+	"orch/agent/task"
+	"orch/engine/api"
+)
+
+var errNeedsRoot = errors.New("orch can't open Docker's volumes on its node, which needs root")
+
+// projectFolder returns the volume with a name in Docker as the folder of a Compose project. root may be nil.
+func (r *Runtime) projectFolder(volume string, root *os.Root) projectfolder.Folder {
+	folder := projectfolder.Folder{Root: root, StateDir: filepath.Join(r.cfg.DataDir, "project-folders", volume)}
+	if record, isKnown := r.readRecord(volume); isKnown { // 0.2.0 had one kind of record for images and projects
+		folder.LegacyBase = record.Base
+	}
+	return folder
+}
+
+// deliverProject is SyncFiles for a mount whose volume follows a project. volume is its name in Docker.
+func (r *Runtime) deliverProject(
+	ctx context.Context, t *task.Task, m *api.Mount, volume string, isRunning bool,
+) ([]*api.StaleFiles, error) {
+	root, err := r.openVolume(ctx, volume)
+	if err != nil {
+		return nil, err
+	}
+	if root != nil {
+		defer root.Close()
+	}
+	declared := t.ProjectVolume(m)
+	if m.Files != "" && !declared.DeliversEdits { // a leader of 0.2.0 doesn't say so
+		declared = proto.CloneOf(declared)
+		declared.DeliversEdits = true
+	}
+	request := projectfolder.Request{Volume: declared, IsRunning: isRunning, MountPoints: mountPointsIn(t, m)}
+	held, err := r.projectFolder(volume, root).Deliver(request, time.Now())
+	if root == nil && len(held) > 0 {
+		return nil, errNeedsRoot
+	}
+	return describeHeld(held), err
+}
+
+// PreviewProject returns what the start of a task would do to a volume that follows a project. volume is its name in
+// Docker, and declared is as in the task's assignment.
+func (r *Runtime) PreviewProject(
+	ctx context.Context, volume string, declared *api.VolumeSpec,
+) (*api.FolderPreview, error) {
+	root, err := r.openVolume(ctx, volume)
+	if err != nil {
+		return nil, r.plain(err)
+	}
+	if root == nil {
+		return nil, errNeedsRoot
+	}
+	defer root.Close()
+	folder := r.projectFolder(volume, root)
+	plan, err := folder.Preview(projectfolder.Request{Volume: declared})
+	if err != nil {
+		return nil, err
+	}
+	preview := &api.FolderPreview{
+		Held: describeHeld(plan.Held), Delivered: slices.Concat(plan.Write, plan.Folders), Deleted: plan.Delete,
+	}
+	for _, name := range plan.Written {
+		preview.Written = append(preview.Written, strings.ToValidUTF8(name, "?")) // messages carry no other text
+	}
+	if plan.UsesTrash {
+		preview.Trash = folder.TrashDir()
+	}
+	return preview, nil
+}
+
+// mountPointsIn returns the paths inside a mount at which a task has other mounts or files.
+func mountPointsIn(t *task.Task, outer *api.Mount) (points []string) {
+	var targets []string
+	for _, m := range t.Spec.Mounts {
+		targets = append(targets, m.Target)
+	}
+	for _, f := range t.Files {
+		targets = append(targets, taskfiles.Path(f))
+	}
+	for _, target := range targets {
+		if inner, isInside := strings.CutPrefix(path.Clean(target), path.Clean(outer.Target)+"/"); isInside {
+			points = append(points, inner)
+		}
+	}
+	return points
+}
+
+// describeHeld returns one entry for each reason.
+func describeHeld(held projectfolder.Held) (all []*api.StaleFiles) {
+	byReason := map[api.HoldReason][]string{}
+	for _, name := range slices.Sorted(maps.Keys(held)) {
+		byReason[held[name]] = append(byReason[held[name]], name)
+	}
+	for _, reason := range slices.Sorted(maps.Keys(byReason)) {
+		files := describeStale(byReason[reason])
+		files.Reason = reason
+		all = append(all, files)
+	}
+	return all
+}
