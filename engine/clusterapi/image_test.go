@@ -31,6 +31,7 @@ type desk struct {
 	asked []string                    // the nodes that were told to ask the registry
 
 	isUnwritten bool // what nodes say about the folders of their tasks
+	preview     *api.FolderPreview
 }
 
 func (d *desk) Propose(_ context.Context, c *api.Command) (state.Result, error) {
@@ -52,7 +53,7 @@ func (d *desk) Ask(_ context.Context, node string, ask *api.Ask) (*api.Answer, e
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if ask.GetImage() == nil {
-		return &api.Answer{Unwritten: d.isUnwritten}, nil
+		return &api.Answer{Unwritten: d.isUnwritten, Folder: d.preview}, nil
 	}
 	q := ask.GetImage()
 	found := cmp.Or(d.nodes[node], d.tags[q.Image])

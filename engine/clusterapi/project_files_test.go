@@ -2,6 +2,7 @@ package clusterapi_test
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -51,7 +52,7 @@ func TestTasksOverlapUntilTheyWriteToAProjectsFolder(t *testing.T) {
 	r, order := d.deployFolder("2")
 	require.NotEqual(t, first, d.View().Service("s/web").Version)
 	require.Equal(t, api.OrderStartFirst, order)
-	require.Contains(t, fmt.Sprint(r.Warnings), "gets the changes to a,")
+	require.Contains(t, fmt.Sprint(r.Warnings), "the old and new tasks of web share /conf")
 
 	d.isUnwritten = false
 	r, _ = d.deployFolder("2")
@@ -74,7 +75,12 @@ func TestEditsWaitForOldAgentsAndThenForAChange(t *testing.T) {
 	r, _ = d.deployFolder("2")
 	require.False(t, r.Changed)
 	d.declareFolder("2").Task.Env = map[string]string{"A": "b"}
-	require.Contains(t, fmt.Sprint(d.apply(&api.ApplyRequest{}).Warnings), "gets the changes to a,")
+	d.preview = &api.FolderPreview{Delivered: []string{"a"}}
+	require.Contains(t, fmt.Sprint(d.apply(&api.ApplyRequest{}).Warnings), `gets the changes to "a"`)
+	require.Equal(t, api.OrderStopFirst, d.View().ReleaseInForce("s").Spec.Services[0].Update.Order)
+
+	_, order = d.deployFolder("3")
+	require.Equal(t, api.OrderStopFirst, order, "a mount from before deliveries keeps its order for good")
 }
 
 func TestAnOldCLITakesNoVolumeAway(t *testing.T) {
@@ -116,4 +122,102 @@ func TestTasksNeverOverlapOnAFolderForData(t *testing.T) {
 	d.declareFolder("1").Task.Mounts[0].Target = "/data"
 	d.apply(&api.ApplyRequest{})
 	require.Equal(t, api.OrderStopFirst, d.View().ReleaseInForce("s").Spec.Services[0].Update.Order)
+}
+
+func TestTasksDoNotOverlapWhereTheyAreToldToSave(t *testing.T) {
+	for text, want := range map[string]string{
+		"port 6379\ndir /conf\n":        api.OrderStopFirst,
+		"--data-dir=/conf/var":          api.OrderStopFirst,
+		`{"stateFile": "/conf/s.json"}`: api.OrderStopFirst,
+		"SQLite format 3\x00":           api.OrderStopFirst,
+		"dir /config":                   api.OrderStartFirst,
+		"root /conf; include /conf/*;":  api.OrderStartFirst,
+		"--config-dir /conf":            api.OrderStartFirst,
+	} {
+		d := newDesk(t)
+		d.declareFolder("1")
+		d.stack.Configs[0].Content = []byte(text)
+		d.apply(&api.ApplyRequest{})
+		require.Equal(t, want, d.View().ReleaseInForce("s").Spec.Services[0].Update.Order, text)
+	}
+}
+
+// declareCheckout is like declareFolder, with further files before the first.
+func (d *desk) declareCheckout(digest string, others ...string) {
+	d.declareFolder(digest)
+	vol := d.stack.Volumes[0]
+	for _, name := range others {
+		d.stack.Configs = append(d.stack.Configs, &api.ConfigSpec{Name: "conf/" + name, Digest: "1"})
+		vol.Files = slices.Insert(vol.Files, 0, &api.FileRef{Name: "conf/" + name, Path: name, Digest: "1"})
+	}
+}
+
+func (d *desk) releasedFiles() (names []string) {
+	require.NoError(d, d.world.Advance(time.Minute))
+	for _, f := range d.View().ReleaseInForce("s").Spec.Volumes[0].Files {
+		names = append(names, f.Path)
+	}
+	return names
+}
+
+func TestAReleaseKeepsTheFilesThatItsCheckoutLacks(t *testing.T) {
+	d := newDesk(t)
+	d.declareCheckout("1", "a-wal", "up/1", "up/2", "upper")
+	d.apply(&api.ApplyRequest{})
+	require.Len(t, d.releasedFiles(), 5)
+
+	r, _ := d.deployFolder("1")
+	require.False(t, r.Changed)
+	require.Contains(t, fmt.Sprint(r.Warnings), "`--prune web:/conf/upper`")
+
+	d.deployFolder("2")
+	require.ElementsMatch(t, []string{"a", "up/1", "up/2", "upper"}, d.releasedFiles(), "a log goes with its database")
+
+	d.declareFolder("2")
+	d.apply(&api.ApplyRequest{Prune: []string{"s/web:/conf/up/"}})
+	require.ElementsMatch(t, []string{"a", "upper"}, d.releasedFiles())
+
+	d.declare(api.PullNever, "other:1")
+	d.apply(&api.ApplyRequest{})
+	require.NoError(t, d.world.Advance(time.Minute))
+	d.deployFolder("2")
+	require.ElementsMatch(t, []string{"a", "upper"}, d.releasedFiles(), "after its service was left out for a while")
+}
+
+func TestPruneNeedsAPathInAFolder(t *testing.T) {
+	d := newDesk(t)
+	for _, entry := range []string{"", "conf/a", "web", "web:/", "web:/config", "web:/conf/../etc", "db:/conf"} {
+		d.declareFolder("1")
+		request := &api.ApplyRequest{Bundle: &api.Bundle{Hash: "b"}, Prune: []string{entry}}
+		_, err := d.Apply(t.Context(), connect.NewRequest(request))
+		require.ErrorContains(t, err, "or a path in it: web:/conf", entry)
+	}
+}
+
+func TestAReleaseNamesWhatNodesHoldBack(t *testing.T) {
+	d := newDesk(t)
+	d.deployFolder("1")
+	d.preview = &api.FolderPreview{
+		Held: []*api.StaleFiles{{Names: []string{`"b"`}, Count: 1, Reason: api.HoldReason_HOLD_REASON_NEW_FILE}},
+	}
+	r, _ := d.deployFolder("2")
+	require.Regexp(t, `doesn't get the project's "b".*orch cp FILE s/web.1:/conf/FILE`, fmt.Sprint(r.Warnings))
+}
+
+func TestMakingAFolderReadOnlyNamesItsData(t *testing.T) {
+	for _, written := range [][]string{{"app.db"}, nil} {
+		d := newDesk(t)
+		d.deployFolder("1")
+		d.preview = &api.FolderPreview{Written: written}
+		task := d.declareFolder("1").Task
+		task.Mounts = nil
+		task.Configs = []*api.FileRef{{Name: "conf/a", Path: "/conf/a", Folder: "/conf", Digest: "1"}}
+		d.stack.Volumes = nil
+		warnings := fmt.Sprint(d.apply(&api.ApplyRequest{}).Warnings)
+		if written == nil {
+			require.NotContains(t, warnings, "with :ro")
+		} else {
+			require.Contains(t, warnings, `no longer sees what tasks have written there: "app.db"`)
+		}
+	}
 }

@@ -157,8 +157,7 @@ func (im *importer) noteVolume(d *store, m mounted, name string) {
 		im.note(m.at, "the volume %s still replaces the folder %s, so tasks don't see the files in that folder: "+
 			"see `orch volume import --help`", name, m.value)
 	case im.hasFiles(name):
-		im.note(m.at, "%s is empty or missing, so the volume %s keeps its files until that folder has one again",
-			m.value, name)
+		im.note(m.at, "%s is empty or missing, so the volume %s keeps its files", m.value, name)
 	case d.kept && im.options.Target.Local:
 		im.note(m.at, "the volume %s still replaces the folder %s, as it has the data of earlier runs", name, m.value)
 	default:

@@ -1,6 +1,7 @@
 package compose_test
 
 import (
+	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -177,4 +178,24 @@ func TestAVolumeOfOneLetter(t *testing.T) {
 		_, err := newDisk(t).try(t, compose.Target{}, "a: "+volume, "volumes: {t: }")
 		require.ErrorContains(t, err, "give the volume a longer name")
 	}
+}
+
+func TestAnImportKnowsWhatItsCheckoutLacks(t *testing.T) {
+	d := newDisk(t, "config/a.yaml", "config/sub/b.yaml")
+	const service = "a: ./config:/c"
+	first := d.run(t, compose.Target{}, service)
+	require.NoError(t, os.RemoveAll(string(d)+"/config/sub"))
+
+	var parent, child compose.Target // the command passes its target on as JSON
+	parent.FindEarlier([]*api.Release{{Spec: first.stack}})
+	text, err := json.Marshal(parent)
+	require.NoError(t, err)
+	require.NoError(t, json.Unmarshal(text, &child))
+	require.True(t, child.Writable["config"])
+
+	child.Stack = first.stack
+	p, err := d.try(t, child, service)
+	require.NoError(t, err)
+	want := compose.MissingFiles{Volume: "config", Dir: string(d) + "/config", Paths: []string{"sub/b.yaml"}}
+	require.Equal(t, []compose.MissingFiles{want}, p.Missing)
 }

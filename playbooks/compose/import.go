@@ -46,6 +46,7 @@ type importer struct {
 	noted    map[noteKey]int // indexes of notes
 	problems []Note
 	unset    []UnsetMount
+	lacking  []MissingFiles
 
 	buildable  []string     // see Playbook
 	takenPorts map[int]bool // published ones; nil until a port has a range to choose from

@@ -35,9 +35,13 @@ type Target struct {
 	Unchanged bool
 	// OldEngines means that the cluster's command set is below CorrectedSet.
 	OldEngines bool
+	// ReleasedFiles has the paths of the files that each volume has in any release of Stack that is kept.
+	ReleasedFiles map[string]map[string]bool
+	// Writable has the sources of the mounts that any of those releases lets tasks write to.
+	Writable map[string]bool
 
-	releases     []*api.Release // of Stack, as far as they are kept
-	hasSucceeded bool           // a release of Stack has
+	// Imports run in a child process, which doesn't get unexported fields.
+	hasSucceeded bool // a release of Stack has
 
 	secrets map[string]*api.SecretSpec // of Stack, once they are needed
 	tasks   map[string]*api.TaskSpec
@@ -69,14 +73,35 @@ func (t *Target) declares(name string, external bool) bool {
 	return s != nil && s.External == external
 }
 
+// findVolumeHistory sets ReleasedFiles and Writable.
+func (t *Target) findVolumeHistory(releases []*api.Release) {
+	t.ReleasedFiles = map[string]map[string]bool{}
+	t.Writable = map[string]bool{}
+	for _, r := range releases {
+		for _, vol := range r.Spec.GetVolumes() {
+			if t.ReleasedFiles[vol.Name] == nil {
+				t.ReleasedFiles[vol.Name] = map[string]bool{}
+			}
+			for _, f := range vol.Files {
+				if !f.IsFolder {
+					t.ReleasedFiles[vol.Name][f.Path] = true
+				}
+			}
+		}
+		for _, svc := range r.Spec.GetServices() {
+			for _, m := range svc.Task.GetMounts() {
+				if !m.ReadOnly {
+					t.Writable[m.Source] = true
+				}
+			}
+		}
+	}
+}
+
 // hasWritten reports whether Stack, or one of its releases that are kept, lets a task write to a volume.
 func (t *Target) hasWritten(volume string) bool {
 	writes := func(m *api.Mount) bool { return m.Source == volume && !m.ReadOnly }
-	services := slices.Clone(t.Stack.GetServices())
-	for _, r := range t.releases {
-		services = append(services, r.Spec.GetServices()...)
-	}
-	return slices.ContainsFunc(services, func(s *api.ServiceSpec) bool {
+	return t.Writable[volume] || slices.ContainsFunc(t.Stack.GetServices(), func(s *api.ServiceSpec) bool {
 		return slices.ContainsFunc(s.Task.GetMounts(), writes)
 	})
 }

@@ -42,7 +42,7 @@ var changedStacks = []changedStack{
 	{name: "readonly", keys: "image: " + e2e.Image + ", volumes: [./conf.d:/conf.d:ro]", page: confPage},
 	{name: "data", keys: "image: " + e2e.Image + ", environment: [V], volumes: [/data]", page: "env?name=V"},
 	{name: "conf", keys: "image: " + e2e.Image + ", volumes: [./conf.d:/conf.d]", page: confPage,
-		differs: map[string]outcome{"3b560f2": {0, startFirst, true, "2"}}}, // that release doesn't deliver edits
+		differs: map[string]outcome{"3b560f2": {0, stopFirst, true, "2"}}}, // that release doesn't deliver edits
 	{name: "site", keys: `image: "site:${V}"`, page: "file?path=/public/version",
 		differs: map[string]outcome{"2a761d3": {0, stopFirst, true, "2"}}}, // that release deletes a VOLUME's data
 }
@@ -57,7 +57,7 @@ for v in 1 2 3; do echo $v >version && docker build -qt site:$v .; done`
 // TestFirstChangeAfterAnUpgrade has a release deploy the same stacks to two clusters, and upgrades one of them. Then it
 // makes one ordinary change to each stack on both, without a terminal, and compares the outcomes.
 func TestFirstChangeAfterAnUpgrade(t *testing.T) {
-	for _, release := range []string{"2a761d3", "3b560f2", "d869555"} {
+	for _, release := range []string{"2a761d3", "3b560f2", "d869555", "0ec9466c"} {
 		t.Run(release, func(t *testing.T) {
 			program := buildRelease(t, release)
 			w := newHosts(t, testhosts.Options{Docker: true})
@@ -139,6 +139,27 @@ func (r runner) mergesEdits() {
 	got, said := r.deploy("conf", 5, "")
 	require.Equal(r.T, "4own", got.serves)
 	e2e.Says(r.T, said, `lacks the project's changes to "site.conf", which a task has changed too`)
+
+	r.shell("echo new >/tmp/conf/conf.d/new.conf")
+	_, said = r.deploy("conf", 5, "")
+	e2e.Says(r.T, said, `doesn't get the project's "new.conf"`, "`orch cp FILE conf/web.1:/conf.d/FILE`")
+	const newPage = "file?path=/conf.d/new.conf"
+	require.Empty(r.T, r.get("conf", newPage))
+	e2e.Must(r.T, r.orch(5, "cp", "/tmp/conf/conf.d/new.conf", "conf/web.1:/conf.d/new.conf").Run())
+	e2e.Must(r.T, r.orch(5, "service", "restart", "conf/web").Run())
+
+	r.shell(`cd /tmp/conf; git init -q; git add .; git -c user.name=ci -c user.email=ci@example.com commit -qm new
+		rm conf.d/new.conf; mv .git ../conf.git`)
+	_, said = r.deploy("conf", 5, "")
+	e2e.Says(r.T, said, "is unchanged", "`--prune web:/conf.d/new.conf`")
+	require.Equal(r.T, "new", r.get("conf", newPage))
+
+	r.shell("mv /tmp/conf.git /tmp/conf/.git")
+	r.deploy("conf", 5, "")
+	require.Empty(r.T, r.get("conf", newPage), "Git shows the deletion")
+	require.Equal(r.T, "new\n", r.shell("cat /var/lib/orch/project-folders/*/trash/*/new.conf"))
+	e2e.Must(r.T, r.orch(5, "rollback", "conf", "--yes").Run())
+	require.Equal(r.T, "new", r.get("conf", newPage))
 }
 
 // buildRelease returns the program of a commit in this repository's history.

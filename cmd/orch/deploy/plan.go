@@ -33,6 +33,7 @@ func planCommand() *cobra.Command {
 	in := &language.ParamFlags{}
 	var output, file, message string
 	var builds buildFlags
+	var prune []string
 	cmd := &cobra.Command{
 		Use: "plan PLAYBOOK", Short: "Show what deploying a playbook would change",
 		Long: `Compare a playbook with the cluster and print the changes, field by field, each
@@ -76,7 +77,8 @@ removed.`,
 				return err
 			}
 			source := build.Commits(cmd.Context(), cmd.ErrOrStderr(), path, r.Bundle, r.Spec)
-			plan, cluster, err := planFor(cmd, client, r, path, builds, file == "")
+			prune = append(prune, deletedInGit(cmd, r)...)
+			plan, cluster, err := planFor(cmd, client, r, path, builds, prune, file == "")
 			switch {
 			case err != nil:
 				return err
@@ -87,7 +89,7 @@ removed.`,
 			}
 			plan.Source = withMessage(source, message)
 			if file != "" {
-				if err := writePlan(file, cluster, filepath.Dir(path), plan, r); err != nil {
+				if err := writePlan(file, cluster, filepath.Dir(path), plan, r, prune); err != nil {
 					return err
 				}
 				if slices.ContainsFunc(r.Spec.Configs, privateConfigs(r).Has) {
@@ -120,6 +122,7 @@ removed.`,
 	in.ComposeFlags(cmd)
 	builds.addBuildFlags(cmd)
 	messageFlag(cmd, &message)
+	pruneFlag(cmd, &prune)
 	cmd.Flags().StringVarP(&output, "output", "o", "text", "text, json or markdown")
 	cmd.Flags().StringVar(&file, "out", "", "save the plan to a `file`, for orch deploy --plan")
 	return cmd
@@ -192,7 +195,8 @@ func connectIfAny(ctx context.Context) (clients.Cluster, error) {
 // planFor returns what deploying the playbook at path would change, and the id of the cluster, or "" if no cluster
 // runs here. Unless dryRun is set, it builds and pushes the images that the cluster lacks.
 func planFor(
-	cmd *cobra.Command, client clients.Cluster, r *language.Evaluated, path string, builds buildFlags, dryRun bool,
+	cmd *cobra.Command, client clients.Cluster, r *language.Evaluated, path string, builds buildFlags, prune []string,
+	dryRun bool,
 ) (plan *api.Plan, cluster string, err error) {
 	ctx := cmd.Context()
 	if client == nil {
@@ -209,7 +213,7 @@ func planFor(
 		return nil, "", err
 	}
 	request := &api.PlanRequest{
-		Bundle: r.Bundle, ParamsJson: r.ParamsJSON, Builds: build.Table(results), Refresh: builds.refresh,
+		Bundle: r.Bundle, ParamsJson: r.ParamsJSON, Builds: build.Table(results), Refresh: builds.refresh, Prune: prune,
 	}
 	if request.Secrets, err = givenSecrets(cmd, r.Spec.Secrets, filepath.Dir(path), &r.Projects); err != nil {
 		return nil, "", err
@@ -256,7 +260,7 @@ func PrintPlan(cmd *cobra.Command, r *eval.Result) error {
 	if err != nil {
 		return err
 	}
-	plan, cluster, err := planFor(cmd, client, &language.Evaluated{Result: r}, "", buildFlags{}, true)
+	plan, cluster, err := planFor(cmd, client, &language.Evaluated{Result: r}, "", buildFlags{}, nil, true)
 	if err != nil {
 		return err
 	}

@@ -38,13 +38,14 @@ type planFile struct {
 	Compose []language.ProjectFile `json:"compose,omitempty"`
 	// Source is outside Plan, where earlier versions refuse unknown fields.
 	Source *api.Source `json:"source,omitempty"`
+	Prune  []string    `json:"prune,omitempty"` // as in api.ApplyRequest
 }
 
 const planFormat = 1
 
 // writePlan saves a plan for a playbook in a folder, which was evaluated as r. The file holds no values of secrets,
 // but its bundle has the files of private configs.
-func writePlan(path, cluster, dir string, p *api.Plan, r *language.Evaluated) error {
+func writePlan(path, cluster, dir string, p *api.Plan, r *language.Evaluated, prune []string) error {
 	p = proto.CloneOf(p)
 	// The engine evaluates the bundle again and compares hashes. `orch run` needs the sources of secrets, as this
 	// machine has read them: they may be commands.
@@ -67,7 +68,9 @@ func writePlan(path, cluster, dir string, p *api.Plan, r *language.Evaluated) er
 	if dir, err = filepath.Abs(dir); err != nil {
 		return err
 	}
-	file := planFile{Format: planFormat, Cluster: cluster, Plan: plan, Bundle: bundle, Dir: dir, Source: source}
+	file := planFile{
+		Format: planFormat, Cluster: cluster, Plan: plan, Bundle: bundle, Dir: dir, Source: source, Prune: prune,
+	}
 	if len(r.Projects.Secrets) > 0 {
 		file.Compose = r.Projects.Files
 	}
@@ -166,7 +169,7 @@ func (o *runOptions) planRequest(
 	return &api.ApplyRequest{
 		Bundle: b, ParamsJson: p.ParamsJson, BaseRelease: p.BaseRelease,
 		SpecHash: p.SpecHash, PlanHash: p.Hash, Images: p.Images, Secrets: secrets, Builds: plannedImages(p),
-		Source: f.Source, Refresh: p.Refresh,
+		Source: f.Source, Refresh: p.Refresh, Prune: f.Prune,
 	}, nil
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -34,6 +35,7 @@ type runOptions struct {
 	replace bool
 	noStart bool
 	message string
+	prune   []string
 	source  *api.Source       // of the playbook
 	made    *compose.Playbook // from flags instead of a file of the user; nil: none
 }
@@ -64,6 +66,7 @@ same as ` + "`orch deploy`" + `, whose help explains confirmations, plans and ex
 	}
 	o.addBuildFlags(cmd)
 	messageFlag(cmd, &o.message)
+	pruneFlag(cmd, &o.prune)
 	cmd.Flags().BoolVarP(&o.detach, "detach", "d", false, "leave the cluster running in the background")
 	cmd.Flags().DurationVar(&o.timeout, "timeout", 10*time.Minute, "stop waiting after this `time`; 0 waits forever")
 	cmd.Flags().StringVarP(&o.output, "output", "o", "text", "text, or json for one event per line")
@@ -86,6 +89,9 @@ func (o *runOptions) run(cmd *cobra.Command, path string) error {
 	if o.plan != "" && path == "" && o.Given() {
 		return cli.Exit(2, "orch: a plan includes its parameters: "+
 			"leave --set, --params, --env, --env-file and --profile out, or plan again with them")
+	}
+	if o.plan != "" && o.prune != nil {
+		return cli.Exit(2, "orch: a plan includes the files that it deletes: leave --prune out, or plan again with it")
 	}
 	if o.plan != "" && o.noStart {
 		return cli.Exit(2, "orch: a plan starts its stack: leave out --no-start or --plan")
@@ -198,6 +204,7 @@ func (o *runOptions) deploy(
 	} else {
 		request = &api.ApplyRequest{Bundle: r.Bundle, ParamsJson: r.ParamsJSON, Builds: builds, Source: o.source}
 		request.Refresh = o.refresh
+		request.Prune = slices.Concat(o.prune, deletedInGit(cmd, r))
 		request.Secrets, err = givenSecrets(cmd, r.Spec.Secrets, dir, &r.Projects)
 	}
 	if err != nil {

@@ -26,6 +26,11 @@ func (b *Builder) complete(ctx context.Context, d *Draft) (*Draft, error) {
 	if err := d.resolveVolumes(v); err != nil {
 		return nil, err
 	}
+	if d.bundle != nil {
+		if err := d.keepMissingFiles(v); err != nil {
+			return nil, err
+		}
+	}
 	isTeamContent := false
 	if b.Admit != nil {
 		holder, err := b.Admit(ctx, v, stack)
@@ -112,6 +117,7 @@ func (b *Builder) complete(ctx context.Context, d *Draft) (*Draft, error) {
 	b.followProjects(ctx, v, old, d)
 	b.findUnwritten(ctx, old, d)
 	d.noteChangedFiles(v, old)
+	b.previewProjects(ctx, v, old, d)
 	d.postponeFixedDrains(v)
 	d.Warnings = append(d.Warnings, missingSnapshots(old, d.Release)...)
 	d.Warnings = append(d.Warnings, standbyWarnings(v, stack)...)

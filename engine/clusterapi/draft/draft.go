@@ -99,6 +99,7 @@ type Draft struct {
 	// pins reports whether to resolve the tag of a service's image to a digest; nil: none.
 	pins        func(service string) bool
 	refresh     []string             // the services that get the newest image and scripts
+	prune       []string             // as in api.ApplyRequest
 	kept        []*tag               // not resolved, as their services keep their images
 	planned     []*api.ResolvedImage // the tags that were resolved in the plan that is carried out
 	plannedHash string               // of the spec, in that plan; empty: there is none

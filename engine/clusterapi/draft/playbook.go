@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"orch/engine/api"
-	"orch/engine/spec"
 	"orch/engine/state/phrase"
 )
 
@@ -20,6 +19,7 @@ func (b *Builder) FromPlaybook(ctx context.Context, req *api.ApplyRequest) (*Dra
 func (b *Builder) ForPlan(ctx context.Context, req *api.PlanRequest) (*Draft, error) {
 	return b.fromPlaybook(ctx, &api.ApplyRequest{
 		Bundle: req.Bundle, ParamsJson: req.ParamsJson, Secrets: req.Secrets, Builds: req.Builds, Refresh: req.Refresh,
+		Prune: req.Prune,
 	}, true)
 }
 
@@ -56,7 +56,7 @@ func (b *Builder) fromPlaybook(ctx context.Context, req *api.ApplyRequest, onlyP
 	}
 	d := &Draft{bundle: bundle, Warnings: warnings, plannedHash: req.SpecHash, newContent: true,
 		pins: func(string) bool { return true }, planned: req.Images, given: req.Secrets,
-		built: req.Builds, onlyPlan: onlyPlan, counted: counted, refresh: req.Refresh,
+		built: req.Builds, onlyPlan: onlyPlan, counted: counted, refresh: req.Refresh, prune: req.Prune,
 		Release: &api.Release{Stack: stack.Name, BundleHash: bundle.Hash, ParamsJson: params, Spec: stack},
 	}
 	if d.Release.Source, err = givenSource(req.Source); err != nil {
@@ -73,12 +73,6 @@ func (b *Builder) fromPlaybook(ctx context.Context, req *api.ApplyRequest, onlyP
 	}
 	if err := d.keepForOldCLI(b.View()); err != nil {
 		return nil, err
-	}
-	old := Running(b.View(), stack.Name)
-	for _, svc := range stack.Services {
-		if svc.Labels[spec.CorrectedLabel] != "" {
-			d.takeProjectFiles(old, svc.Name)
-		}
 	}
 	if err := b.resolveComposeNetworks(ctx, d); err != nil {
 		return nil, err

@@ -12,7 +12,8 @@ import (
 	"orch/internal/shellwords"
 )
 
-// noteChangedFiles says whether the volumes that exist get the changes to the files that they have started with.
+// noteChangedFiles warns of the volumes that exist, and so don't get the changes to the files that they have started
+// with. previewProjects speaks of those that follow a Compose project.
 func (d *Draft) noteChangedFiles(v state.View, old *api.StackSpec) {
 	stack, noted := d.Release.Spec, map[string]bool{}
 	for _, svc := range stack.Services {
@@ -25,17 +26,11 @@ func (d *Draft) noteChangedFiles(v state.View, old *api.StackSpec) {
 				!slices.ContainsFunc(v.VolumesOf(stack.Name), exists) {
 				continue
 			}
-			since, was := []*api.Release{{Spec: old}}, mountAt(taskOf(old, svc.Name), path.Clean(m.Target))
-			if m.Files != "" && was.GetFiles() == "" {
-				since = v.Releases(stack.Name) // none of their changes has arrived
+			noted[vol.Name] = true
+			if spec.ProjectVolume(stack, svc, m) != nil && getsEdits(old, stack, vol.Name) {
+				continue
 			}
-			changed := changedFiles(vol, since)
-			switch noted[vol.Name] = true; {
-			case changed == "":
-			case m.Files+was.GetFiles() != "" && spec.ProjectVolume(stack, svc, m) != nil:
-				d.Warnings = append(d.Warnings, fmt.Sprintf("note: %s gets the changes to %s, except where a task "+
-					"has changed the same file", describedName(vol.Name), changed))
-			default:
+			if changed := changedFiles(vol, []*api.Release{{Spec: old}}); changed != "" {
 				d.Warnings = append(d.Warnings, fmt.Sprintf("%s exists already, so it does NOT get the changes to "+
 					"%s: copy a file into it with `orch cp FILE %s`, and restart the service", describedName(vol.Name),
 					changed, shellwords.Quote(spec.ServiceID(stack.Name, svc.Name)+":"+path.Clean(m.Target)+"/")))

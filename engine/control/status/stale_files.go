@@ -3,7 +3,6 @@ package status
 import (
 	"fmt"
 	"path"
-	"slices"
 	"strings"
 
 	"orch/engine/api"
@@ -13,48 +12,117 @@ import (
 	"orch/internal/shellwords"
 )
 
-// staleFiles returns a warning about each volume that hides newer files of the image or the Compose project, or "".
-func (s *summary) staleFiles() string {
-	var all []string
+// CodeDataKept is the code of the note that a volume keeps its data, although its Compose project has other files.
+const CodeDataKept = "data_kept"
+
+// staleMount is what a task reports about the volume at one of its mounts.
+type staleMount struct {
+	task  *api.Task
+	mount *api.Mount
+	files *api.StaleFiles
+}
+
+// staleMounts returns the reports of the service's current tasks, with the first one for each mount and reason.
+func (s *summary) staleMounts() (all []staleMount) {
 	for _, m := range s.svc.Spec.GetTask().GetMounts() {
 		if !m.FromImage && !s.svc.Spec.Task.KeepImageVolumes && s.svc.Spec.Labels[spec.CorrectedLabel] == "" {
 			continue
 		}
+		reported := map[api.HoldReason]bool{}
 		for t := range s.view.EachTaskOf(s.svc.Id) {
-			stale := t.Status.GetStaleFiles()
-			i := slices.IndexFunc(stale, func(f *api.StaleFiles) bool { return f.Target == m.Target })
-			if i >= 0 && t.Version == s.svc.Version && (state.Live(t) || t.Run > 0 && t.Run == s.svc.Run.GetNumber()) {
-				all = append(all, s.describeStale(t, m, stale[i]))
-				break
+			for _, files := range t.Status.GetStaleFiles() {
+				if files.Target == m.Target && !reported[files.Reason] && s.hasCurrentFiles(t) {
+					reported[files.Reason] = true
+					all = append(all, staleMount{t, m, files})
+				}
 			}
 		}
 	}
-	return strings.Join(all, "; ")
+	return all
+}
+
+// hasCurrentFiles reports whether a task has the service's version, and either runs or belongs to a job's newest run.
+func (s *summary) hasCurrentFiles(t *api.Task) bool {
+	isOfNewestRun := t.Run > 0 && t.Run == s.svc.Run.GetNumber()
+	return t.Version == s.svc.Version && (state.Live(t) || isOfNewestRun)
+}
+
+// staleFiles returns a warning about the volumes that hide newer files of the image or the Compose project, or "". Data
+// only gets notes: that a developer's database differs from production's is no fault.
+func (s *summary) staleFiles() (warning string, notes []*api.ServiceProblem) {
+	var warnings []string
+	for _, stale := range s.staleMounts() {
+		if stale.files.Reason != api.HoldReason_HOLD_REASON_DATA {
+			warnings = append(warnings, s.describeStale(stale.task, stale.mount, stale.files))
+			continue
+		}
+		text, advice := DescribeHeld(s.svc.Spec, stale.task.SlotId, stale.mount, stale.files)
+		notes = append(notes, &api.ServiceProblem{
+			Service: s.svc.Name, Code: CodeDataKept, Text: text, Advice: advice, Note: true,
+		})
+	}
+	return strings.Join(warnings, "; "), notes
 }
 
 func (s *summary) describeStale(t *api.Task, m *api.Mount, f *api.StaleFiles) string {
-	names := prose.List(f.Names)
-	if more := int(f.Count) - len(f.Names); more > 0 {
-		names = fmt.Sprintf("%s and %d more", strings.Join(f.Names, ", "), more)
-	}
+	stack := s.view.StackOf(s.svc, t.Version)
 	switch {
 	case f.Problem != "":
 		return fmt.Sprintf("its files in %s may be outdated (%s): `orch service restart %s` tries again",
 			m.Target, f.Problem, s.svc.Id)
-	case spec.ProjectVolume(s.view.StackOf(s.svc, t.Version), s.svc.Spec, m) == nil:
+	case spec.ProjectVolume(stack, s.svc.Spec, m) == nil:
 		without := spec.WithoutImageVolumes(s.svc.Spec)
 		if !m.FromImage {
 			without = "remove the mount and " + without
 		}
 		return fmt.Sprintf("the volume at %s hides the image's changes to %s: if it has no data that you need, %s; "+
 			"otherwise update those that aren't data with `orch cp` or `orch exec`, and restart the service",
-			m.Target, names, without)
-	case m.Files == "":
-		return fmt.Sprintf("%s lacks the project's changes to %s; unless a task has changed them too, they arrive "+
-			"with the next change of that folder or of the service's image or environment", m.Target, names)
+			m.Target, staleNames(f), without)
+	case !spec.DeliversEdits(stack, m.Source):
+		return fmt.Sprintf("%s lacks the project's changes to %s; the next change of that folder or of the service's "+
+			"image or environment delivers them, and names any that it holds back", m.Target, staleNames(f))
 	}
-	file := shellwords.Quote(t.SlotId + ":" + path.Join(m.Target, "FILE"))
-	return fmt.Sprintf("%s lacks the project's changes to %s, which a task has changed too: fetch the task's version "+
-		"with `orch cp %s FILE` and deploy that, or overwrite it with `orch cp FILE %[3]s` and restart the service; "+
-		"if one side has deleted it, delete it on the other too", m.Target, names, file)
+	text, advice := DescribeHeld(s.svc.Spec, t.SlotId, m, f)
+	return text + ": " + advice
+}
+
+func staleNames(f *api.StaleFiles) string {
+	if more := int(f.Count) - len(f.Names); more > 0 {
+		return fmt.Sprintf("%s and %d more", strings.Join(f.Names, ", "), more)
+	}
+	return prose.List(f.Names)
+}
+
+// DescribeHeld says which changes of a Compose project are held back at a mount of a slot, and how to deliver them.
+func DescribeHeld(svc *api.ServiceSpec, slot string, m *api.Mount, f *api.StaleFiles) (text, advice string) {
+	stack, _ := spec.SplitServiceID(slot)
+	names := staleNames(f)
+	inTask := path.Join(m.Target, "FILE")
+	remote := shellwords.Quote(slot + ":" + inTask)
+	deliver := fmt.Sprintf("`orch cp FILE %s` and `orch service restart %s`", remote, spec.ServiceID(stack, svc.Name))
+	editVolume := fmt.Sprintf("`orch volume export %s ARCHIVE`, edit that, and run `orch volume import %[1]s ARCHIVE`",
+		api.VolumeID(stack, m.Source))
+
+	switch hold := f.Reason; hold {
+	case api.HoldReason_HOLD_REASON_CONFLICT:
+		text = fmt.Sprintf("%s lacks the project's changes to %s, which a task has changed too", m.Target, names)
+		advice = fmt.Sprintf("fetch the task's version with `orch cp %s FILE` and deploy that, or overwrite it with "+
+			"%s; if one side has deleted it, delete it on the other too", remote, deliver)
+	case api.HoldReason_HOLD_REASON_NEW_FILE:
+		text = fmt.Sprintf("%s doesn't get the project's %s, because no file is added where tasks have written",
+			m.Target, names)
+		advice = "deliver each file or new folder with " + deliver
+	case api.HoldReason_HOLD_REASON_DATA:
+		text = fmt.Sprintf("%s keeps the data that tasks have written, and doesn't get the project's changes to %s",
+			m.Target, names)
+		advice = "a database needs nothing, and must not be overwritten while it runs; deliver other files with " +
+			deliver
+	case api.HoldReason_HOLD_REASON_LEFT_OVER:
+		text = fmt.Sprintf("%s keeps %s, which the project doesn't have", m.Target, names)
+		advice = fmt.Sprintf("to delete a file, run `orch exec %s rm %s`", slot, shellwords.Quote(inTask))
+	}
+	if m.ReadOnly || svc.Mode == api.ModeJob { // it has no running task that can write there
+		advice = "to change the volume's files, stop the stack, run " + editVolume
+	}
+	return text, advice
 }

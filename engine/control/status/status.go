@@ -74,7 +74,9 @@ func Service(v state.View, svc *api.Service, now time.Time) *api.ServiceStatus {
 			s.raised(), s.crowded(), s.outdated, s.mixed(), s.unbuilt(), s.unkept(), s.failedOnSchedule())
 	}
 	s.Problems, s.Maintenance = s.problems(), s.inMaintenance()
-	parts := []string{Symptom(s.ServiceStatus), s.Warning, s.staleFiles(), s.hiddenClients(), s.Maintenance}
+	staleFiles, keptData := s.staleFiles()
+	s.Problems = append(s.Problems, keptData...)
+	parts := []string{Symptom(s.ServiceStatus), s.Warning, staleFiles, s.hiddenClients(), s.Maintenance}
 	s.Warning = strings.Join(slices.DeleteFunc(parts, func(text string) bool { return text == "" }), "; ")
 	return s.ServiceStatus
 }

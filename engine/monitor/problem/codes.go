@@ -49,6 +49,7 @@ const (
 	CodeTaskPaused      Code = api.SymptomPaused
 	CodeTaskWarning     Code = api.SymptomWarning
 	CodeTaskRestarting  Code = status.CodeRestarting
+	CodeDataKept        Code = status.CodeDataKept
 
 	CodeVolumeUnusable   Code = "volume_unusable"
 	CodeVolumeOrphaned   Code = "volume_orphaned"

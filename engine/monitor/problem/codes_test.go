@@ -20,7 +20,8 @@ func TestCodesAreDocumented(t *testing.T) {
 		return all
 	}
 	codes := slices.Concat(matches("codes.go", `Code = "(\w+)"`),
-		matches("../../api/values.go", `Symptom\w+ += "(\w+)"`), []string{string(CodeTaskRestarting)})
+		matches("../../api/values.go", `Symptom\w+ += "(\w+)"`),
+		[]string{string(CodeTaskRestarting), string(CodeDataKept)})
 	slices.Sort(codes)
 	require.Equal(t, codes, matches("../../../docs/reference/problems.md", "(?m)^\\| `([a-z]+_[a-z_]+)` \\|"))
 }

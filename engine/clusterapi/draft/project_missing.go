@@ -1,0 +1,249 @@
+package draft
+
+import (
+	"fmt"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"orch/engine/api"
+	"orch/engine/spec"
+	"orch/engine/state"
+	"orch/internal/prose"
+	"orch/internal/shellwords"
+)
+
+// Checkouts of one project differ: a laptop has the uploads and settings that Git ignores, and CI doesn't. So a release
+// goes on declaring the deployed files that its checkout lacks, unless its request prunes them. That way, a release
+// declares what it serves, and rollbacks and new copies of the volume have those files too.
+
+// projectMount is a mount of a Compose service whose volume may follow a folder of the project.
+type projectMount struct {
+	service *api.ServiceSpec
+	mount   *api.Mount
+	volume  *api.VolumeSpec
+}
+
+// projectMounts returns such mounts of a stack, which may be nil. Those through which an operator can change the volume
+// come first. A volume has no files if it is an ordinary one, or if its folder is empty or too large for now.
+func projectMounts(stack *api.StackSpec) []projectMount {
+	var writable, others []projectMount
+	for _, svc := range stack.GetServices() {
+		if svc.Labels[spec.CorrectedLabel] == "" {
+			continue
+		}
+		for _, m := range svc.Task.GetMounts() {
+			vol := spec.DeclaredVolume(stack, m.Source)
+			if m.Type != api.MountVolume || vol == nil {
+				continue
+			}
+			if m.ReadOnly || svc.Mode == api.ModeJob {
+				others = append(others, projectMount{svc, m, vol})
+			} else {
+				writable = append(writable, projectMount{svc, m, vol})
+			}
+		}
+	}
+	return append(writable, others...)
+}
+
+// oneForEachVolume returns the first mount of each volume.
+func oneForEachVolume(mounts []projectMount) (first []projectMount) {
+	seen := map[string]bool{}
+	for _, at := range mounts {
+		if !seen[at.volume.Name] {
+			seen[at.volume.Name] = true
+			first = append(first, at)
+		}
+	}
+	return first
+}
+
+// keepMissingFiles adds the deployed files that a playbook's project lacks to its draft.
+func (d *Draft) keepMissingFiles(v state.View) error {
+	stack := d.Release.Spec
+	mounts := projectMounts(stack)
+	pruned, err := prunedPaths(stack.Name, mounts, d.prune)
+	if err != nil || len(mounts) == 0 {
+		return err
+	}
+	running := Running(v, stack.Name)
+	for _, at := range oneForEachVolume(mounts) {
+		vol := at.volume
+		from := running
+		if spec.DeclaredVolume(running, vol.Name) == nil {
+			from = lastToDeclare(v, stack.Name, vol.Name)
+		}
+		if !followsProject(from, vol.Name) {
+			continue
+		}
+		deployed := spec.DeclaredVolume(from, vol.Name).Files
+		if len(vol.Files) == 0 { // the folder is empty or too large, which the import has noted
+			carryFiles(stack, vol, from, deployed)
+			continue
+		}
+		missing := missingFiles(deployed, vol.Files, pruned[vol.Name])
+		carryFiles(stack, vol, from, missing)
+		d.noteMissingFiles(at, missing)
+	}
+	return nil
+}
+
+// lastToDeclare returns the newest spec with a volume that its stack has stopped using, or nil if no copy is left.
+func lastToDeclare(v state.View, stack, volume string) *api.StackSpec {
+	if len(existingCopies(v, stack, volume)) == 0 {
+		return nil
+	}
+	for _, r := range slices.Backward(v.Releases(stack)) {
+		if spec.DeclaredVolume(r.Spec, volume) != nil {
+			return r.Spec
+		}
+	}
+	return nil
+}
+
+// followsProject reports whether a volume of a stack, which may be nil, has the files of a project's folder.
+func followsProject(stack *api.StackSpec, volume string) bool {
+	if len(spec.DeclaredVolume(stack, volume).GetFiles()) == 0 {
+		return false
+	}
+	return slices.ContainsFunc(projectMounts(stack), func(at projectMount) bool { return at.volume.Name == volume })
+}
+
+// prunedPaths turns the SERVICE:PATH entries of a request into paths within volumes, by the volume's name. Each starts
+// with a slash.
+func prunedPaths(stack string, mounts []projectMount, entries []string) (map[string][]string, error) {
+	pruned := map[string][]string{}
+	for _, entry := range entries {
+		service, inTask, _ := strings.Cut(strings.TrimPrefix(entry, stack+"/"), ":")
+		inTask = path.Clean(inTask)
+		var innermost projectMount
+		var choices []string
+		for _, at := range mounts {
+			if len(at.volume.Files) == 0 {
+				continue
+			}
+			target := path.Clean(at.mount.Target)
+			choices = append(choices, at.service.Name+":"+target)
+			isInside := at.service.Name == service && isAtOrBelow(inTask, target)
+			if isInside && len(at.mount.Target) > len(innermost.mount.GetTarget()) {
+				innermost = at
+			}
+		}
+		if len(choices) == 0 {
+			return nil, invalid("cannot prune %q: this deployment sends the files of no writable folder to a volume, "+
+				"so leave --prune out", entry)
+		}
+		if innermost.mount == nil {
+			return nil, invalid("cannot prune %q: name a writable folder whose files this deployment sends, or a path "+
+				"in it: %s", entry, prose.FirstFew(choices))
+		}
+		inVolume := path.Join("/", strings.TrimPrefix(inTask, path.Clean(innermost.mount.Target)))
+		pruned[innermost.volume.Name] = append(pruned[innermost.volume.Name], inVolume)
+	}
+	return pruned, nil
+}
+
+// isAtOrBelow reports whether a clean path is another one, or inside it.
+func isAtOrBelow(inner, outer string) bool {
+	return inner == outer || strings.HasPrefix(inner, strings.TrimSuffix(outer, "/")+"/")
+}
+
+// missingFiles returns the deployed files that are only missing from a checkout. pruned is from prunedPaths.
+func missingFiles(deployed, checkout []*api.FileRef, pruned []string) (missing []*api.FileRef) {
+	for _, was := range deployed {
+		if was.IsFolder {
+			continue // nodes only remove a folder together with its last file
+		}
+		isPruned := slices.ContainsFunc(pruned, func(p string) bool { return isAtOrBelow("/"+was.Path, p) })
+		if !isPruned && !hasReplacement(checkout, was.Path) && !isOutdatedJournal(deployed, checkout, was.Path) {
+			missing = append(missing, was)
+		}
+	}
+	return missing
+}
+
+// hasReplacement reports whether a checkout has something at a path, or a file in the place of one of its folders.
+func hasReplacement(checkout []*api.FileRef, name string) bool {
+	return slices.ContainsFunc(checkout, func(f *api.FileRef) bool {
+		replacesFolder := !f.IsFolder && isAtOrBelow(name, f.Path)
+		return replacesFolder || isAtOrBelow(f.Path, name)
+	})
+}
+
+// journalSuffixes name the files that SQLite keeps beside a database, and DuckDB's .wal. They would corrupt any other
+// version of it: https://www.sqlite.org/howtocorrupt.html#_mispairing_database_files_and_hot_journals
+var journalSuffixes = []string{"-wal", "-shm", "-journal", ".wal"}
+
+// isOutdatedJournal reports whether a deployed file belongs to a database that the checkout has another version of.
+func isOutdatedJournal(deployed, checkout []*api.FileRef, name string) bool {
+	for _, suffix := range journalSuffixes {
+		if database, isJournal := strings.CutSuffix(name, suffix); isJournal {
+			next := fileAt(checkout, database)
+			return next != nil && next.Digest != fileAt(deployed, database).GetDigest()
+		}
+	}
+	return false
+}
+
+func fileAt(files []*api.FileRef, name string) *api.FileRef {
+	for _, f := range files {
+		if f.Path == name {
+			return f
+		}
+	}
+	return nil
+}
+
+// carryFiles adds files that a volume has in an earlier spec to that volume of a stack, with their configs.
+func carryFiles(stack *api.StackSpec, vol *api.VolumeSpec, from *api.StackSpec, files []*api.FileRef) {
+	withFiles := proto.CloneOf(vol)
+	withFiles.Files = files
+	if spec.CheckVolumeFiles(withFiles) != "" {
+		return // it has become a kind of volume that can't have any
+	}
+	for _, ref := range files {
+		ref = proto.CloneOf(ref)
+		config := proto.CloneOf(spec.Find(from.Configs, ref.Name))
+		if namesake := spec.Find(stack.Configs, ref.Name); namesake != nil && namesake.Digest != config.Digest {
+			config.Name += "-" + spec.Hash(ref)[:8] // another file of the project has got its name
+			ref.Name = config.Name
+		}
+		stack.Configs = with(stack.Configs, []*api.ConfigSpec{config}, ref.Name)
+		vol.Files = append(vol.Files, ref)
+	}
+
+	// The order is part of the tasks' version. If the files are the deployed ones, no task must be replaced.
+	deployed := proto.CloneOf(spec.DeclaredVolume(from, vol.Name)).Files
+	differs := func(f *api.FileRef) bool { return !proto.Equal(f, fileAt(deployed, f.Path)) }
+	if len(vol.Files) == len(deployed) && !slices.ContainsFunc(vol.Files, differs) {
+		vol.Files = deployed
+	}
+}
+
+// noteMissingFiles names the files that stay although the checkout lacks them, and how to delete them.
+func (d *Draft) noteMissingFiles(at projectMount, missing []*api.FileRef) {
+	if len(missing) == 0 {
+		return
+	}
+	var names []string
+	for _, f := range missing {
+		names = append(names, f.Path)
+	}
+	example := shellwords.Quote(at.service.Name + ":" + path.Join(at.mount.Target, names[0]))
+	d.Warnings = append(d.Warnings, fmt.Sprintf("note: this checkout lacks %s of %s, which orch keeps because "+
+		"Git shows no deletion: to delete a file, name it or its folder when you deploy, as in `--prune %s`",
+		quotedNames(names), describedName(at.volume.Name), example))
+}
+
+// quotedNames lists the first few of some paths.
+func quotedNames(names []string) string {
+	var quoted []string
+	for _, name := range names {
+		quoted = append(quoted, strconv.Quote(name))
+	}
+	return prose.First(maxNamed, quoted)
+}

@@ -1,0 +1,169 @@
+package draft
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"orch/engine/api"
+	"orch/engine/spec"
+	"orch/engine/state"
+	"orch/internal/prose"
+)
+
+// followProjects decides how the services with a project's writable folders are replaced, once the rest of their tasks
+// is known. Compose files often leave out :ro, so new tasks start first unless a folder shows signs of data.
+func (b *Builder) followProjects(ctx context.Context, v state.View, old *api.StackSpec, d *Draft) {
+	for _, svc := range d.Release.Spec.Services {
+		if svc.Labels[spec.CorrectedLabel] == "" {
+			continue
+		}
+		was := spec.Find(old.GetServices(), svc.Name)
+		isReplaced := was == nil || spec.Version(was.Task) != spec.Version(svc.Task)
+		d.hashProjectFiles(v, old, svc, isReplaced)
+
+		mayOverlap := onlyWritesToProjects(svc.Task) && !hasAlwaysStoppedFirst(old, was)
+		order := api.OrderStopFirst
+		if mayOverlap && svc.Update.GetOverlapIfUnwritten() {
+			if !isReplaced {
+				order = was.Update.GetOrder() // an unchanged file must plan no change
+			} else if b.isSafeToOverlap(ctx, d, was, svc) {
+				order = api.OrderStartFirst
+				d.noteOverlap(svc)
+			}
+		}
+		svc.Update = withOrder(svc.Update, order, mayOverlap)
+		svc.Rollback = withOrder(svc.Rollback, order, mayOverlap)
+	}
+}
+
+// withOrder returns a policy with an order, unless the Compose file has chosen one.
+func withOrder(policy *api.RolloutPolicy, order string, mayOverlap bool) *api.RolloutPolicy {
+	if !policy.GetOverlapIfUnwritten() {
+		return policy
+	}
+	policy = proto.CloneOf(policy)
+	policy.Order = order
+	policy.OverlapIfUnwritten = mayOverlap
+	return policy
+}
+
+// dataPath matches the usual places of data. A program may not write there until it stops, as Redis does.
+var dataPath = regexp.MustCompile(`(?i)^/var/lib/|(data|db|database|state|storage|store|saves?)(/|$)`)
+
+// onlyWritesToProjects reports whether two tasks could run side by side if it weren't for a project's folders, and none
+// of those is at a usual place of data.
+func onlyWritesToProjects(task *api.TaskSpec) bool {
+	rest := &api.TaskSpec{Devices: task.Devices}
+	for _, m := range task.Mounts {
+		if m.Files == "" || dataPath.MatchString(m.Target) {
+			rest.Mounts = append(rest.Mounts, m)
+		}
+	}
+	return spec.Exclusive(rest) == ""
+}
+
+// hasAlwaysStoppedFirst reports whether a deployed service, which may be nil, has a writable folder and stops first
+// whatever is in that. 0.1.0 deployed all of them so, and their owners had no reason to ask for that order.
+func hasAlwaysStoppedFirst(old *api.StackSpec, was *api.ServiceSpec) bool {
+	if was.GetUpdate().GetOrder() != api.OrderStopFirst {
+		return false
+	}
+	if was.Update.OverlapIfUnwritten || was.Rollback.GetOverlapIfUnwritten() {
+		return false
+	}
+	return slices.ContainsFunc(was.Task.GetMounts(), func(m *api.Mount) bool {
+		return !m.ReadOnly && spec.ProjectVolume(old, was, m) != nil
+	})
+}
+
+// isSafeToOverlap reports whether nothing shows that a service keeps data in its project's folders. was may be nil.
+func (b *Builder) isSafeToOverlap(ctx context.Context, d *Draft, was, svc *api.ServiceSpec) bool {
+	stack := d.Release.Spec
+	for _, m := range svc.Task.Mounts {
+		vol := spec.ProjectVolume(stack, svc, m)
+		if vol != nil && !m.ReadOnly && isMeantForData(stack, svc.Task, m, vol) {
+			return false
+		}
+	}
+	return was == nil || b.hasOnlyRead(ctx, d, was, svc)
+}
+
+// sqliteHeader starts every SQLite database: https://www.sqlite.org/fileformat.html#the_database_header
+const sqliteHeader = "SQLite format 3\x00"
+
+// dataSetting matches a setting that tells a program where to save, and captures the path: `dir /redis`,
+// `--data-dir=/app` or `STATE_FILE=/app/state.json`.
+var dataSetting = regexp.MustCompile(
+	`(?i)(?:(?:^|\s|--)dir|(?:data|db|database|state|storage|save|dump|persistence)[-_.]?` +
+		`(?:dir|directory|path|file|location))["']?[\s=:]+["']?(/[^\s"',;]*)`)
+
+// isMeantForData reports whether a folder has a database, or its program is told to save there. That shows before the
+// first write, which may only come when the task stops.
+func isMeantForData(stack *api.StackSpec, task *api.TaskSpec, m *api.Mount, vol *api.VolumeSpec) bool {
+	settings := slices.Concat(task.Entrypoint, task.Command)
+	for name, value := range task.Env {
+		settings = append(settings, name+"="+value)
+	}
+	for _, ref := range task.Configs {
+		settings = append(settings, string(spec.Find(stack.Configs, ref.Name).GetContent()))
+	}
+	for _, ref := range vol.Files {
+		content := spec.Find(stack.Configs, ref.Name).GetContent()
+		if bytes.HasPrefix(content, []byte(sqliteHeader)) {
+			return true
+		}
+		settings = append(settings, string(content))
+	}
+	for _, match := range dataSetting.FindAllStringSubmatch(strings.Join(settings, " "), -1) {
+		if isAtOrBelow(path.Clean(match[1]), path.Clean(m.Target)) {
+			return true
+		}
+	}
+	return false
+}
+
+// noteOverlap states the two limits of starting first, which orch can't rule out by looking.
+func (d *Draft) noteOverlap(svc *api.ServiceSpec) {
+	var targets []string
+	for _, m := range svc.Task.Mounts {
+		if m.Files != "" && !m.ReadOnly {
+			targets = append(targets, m.Target)
+		}
+	}
+	if len(targets) == 0 || d.bundle == nil {
+		return
+	}
+	d.Warnings = append(d.Warnings, fmt.Sprintf("note: the old and new tasks of %s share %s during an update, so the "+
+		"old ones see its edits too: add :ro to prevent that, or set deploy.update_config.order to stop-first if the "+
+		"program saves there when it stops", svc.Name, prose.List(targets)))
+}
+
+// hasOnlyRead reports whether the tasks of was have written to none of the volumes that svc may write to.
+func (b *Builder) hasOnlyRead(ctx context.Context, d *Draft, was, svc *api.ServiceSpec) bool {
+	stack := d.Release.Spec
+	for _, m := range was.Task.Mounts {
+		vol := spec.ProjectVolume(stack, svc, m)
+		if vol == nil || m.ReadOnly {
+			continue
+		}
+		// Without the draft's own files, by which a plan could test guesses about a volume's content.
+		versions := spec.FileVersions(&api.VolumeSpec{Name: vol.Name}, b.View().Releases(stack.Name)...)
+		err := b.checkUnwritten(ctx, spec.ServiceID(stack.Name, svc.Name), path.Clean(m.Target), versions)
+		if err != nil && !errors.Is(err, errWritten) {
+			d.Warnings = append(d.Warnings, fmt.Sprintf("note: %s stops before it is replaced, because it is "+
+				"unknown whether it writes to %s: %v", svc.Name, m.Target, err))
+		}
+		if err != nil {
+			return false
+		}
+	}
+	return true
+}
