@@ -109,9 +109,9 @@ concurrent = $(sort $(dir $(shell grep -rlE --include='*.go' --exclude-dir=testd
 # `make test-e2e` has the packages whose tests spend their time in real programs: orch, Docker, restic, sshd, a firewall
 # or a registry. `make test` has all others, so a new package needs no entry. Several packages run at once, the longest
 # first, because many tests wait more than they compute.
-e2e-packages := ./cmd/e2e/cli ./agent/runtime/docker ./cmd/e2e/cluster ./cmd/e2e/compat ./cmd/internal/build \
+e2e-packages := ./cmd/e2e/cli ./agent/runtime/docker ./cmd/e2e/cluster ./cmd/e2e/compat ./cmd/e2e/library \
 	./agent/backup ./internal/restic ./agent/dataplane/firewall ./playbooks/packages/fetch ./engine/backup/cluster \
-	./cmd/internal/sshexec ./cmd/search ./agent/backup/probe ./agent/backup/scratch
+	./cmd/internal/build ./cmd/internal/sshexec ./cmd/search ./agent/backup/probe ./agent/backup/scratch
 longest := ./agent/dataplane/ingress ./agent/dataplane/proxy ./engine/simulate/simtest ./engine/store ./playbooks/...
 # The tests of cmd/e2e/cli that `make test` runs, and `make test-e2e` therefore leaves out. They need only Go.
 tour-scripts := examples|doc|stacks|secret|exec|logs|explain|rollback|volume_trash|webhook

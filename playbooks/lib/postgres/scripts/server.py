@@ -11,6 +11,7 @@ import subprocess
 import sys
 import tempfile
 
+import files
 import volume
 from cluster import ETCD_PORT, PATRONI_PORT, SLOT, SLOTS, etcd_host, member_host
 
@@ -148,8 +149,9 @@ def _run_alone(data, *statements):
 def create():
     """Creates a database as the official image does."""
     new = volume.ROOT + "/new"
-    shutil.rmtree(new, ignore_errors=True)
-    if glob.glob("/docker-entrypoint-initdb.d/*"):
+    if files.exists(new):  # of an attempt that was interrupted
+        shutil.rmtree(new)
+    if files.names("/docker-entrypoint-initdb.d"):
         env = os.environ | {"PGDATA": new}
         env["POSTGRES_INITDB_ARGS"] = "--data-checksums " + env.get("POSTGRES_INITDB_ARGS", "")
         script = '. "$0/private.sh" && start_privately "$@" && stop_privately'

@@ -13,6 +13,11 @@ export PGOPTIONS="$PGOPTIONS -c lock_timeout=5s"
 create() {
 	sql -d template1 -v db="$1" -v owner="$2" -v file="$3" <<'END'
 \set password `cat :'file'`
+-- psql ignores a command that fails, and an empty password would remove the one that the owner has.
+SELECT :'password' = '' AS is_unread \gset
+\if :is_unread
+	DO 'BEGIN RAISE $$cannot read the password of the owner$$; END';
+\endif
 SELECT format('CREATE ROLE %I', :'owner') WHERE NOT EXISTS (SELECT FROM pg_roles WHERE rolname = :'owner') \gexec
 ALTER ROLE :"owner" LOGIN PASSWORD :'password';
 SELECT format('CREATE DATABASE %I TEMPLATE template0', :'db'), format('REVOKE ALL ON DATABASE %I FROM PUBLIC', :'db')

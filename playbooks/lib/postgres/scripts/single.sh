@@ -12,21 +12,25 @@ for other in "$volume/PG_VERSION" "$volume"/*/PG_VERSION "$volume"/*/docker/PG_V
 		"postgres() uses $PGDATA. Move the files there, or fill the volume from a dump with \`orch volume restore\`."
 done
 
-# set_password sets the user's password while no server runs. Its last argument is the database in which it works.
+# set_password gives the user $password while no server runs. Its last argument is the database in which it works.
 set_password() {
-	password=$(sed "s/[\\\\']/&&/g" "$POSTGRES_PASSWORD_FILE")
 	printf "ALTER ROLE \"%s\" PASSWORD E'%s'\n" "$POSTGRES_USER" "$password" | postgres --single "$@" >/dev/null
 }
 
 # The file "database" has the name of the last start. If that database is missing, it was dropped, and check.sh reports
 # it. If another one is missing, the playbook has changed.
-previous=$(cat "$volume/database" 2>/dev/null) || :
+previous=''
+if [ -e "$volume/database" ]; then
+	previous=$(cat "$volume/database")
+fi
 
 if [ -s "$PGDATA/PG_VERSION" ]; then
 	read -r version <"$PGDATA/PG_VERSION"
 	installed=$(postgres -V | sed 's/[^0-9]*\([0-9]*\).*/\1/') # not every image sets PG_MAJOR
 	[ "$version" = "$installed" ] || refuse "The data is from PostgreSQL $version, which version $installed can't" \
 		"read. Deploy version = $version again, or fill the volume from a backup with \`orch volume restore\`."
+	# Read it here, because `set -e` has no effect within the condition below.
+	password=$(sed "s/[\\\\']/&&/g" "$POSTGRES_PASSWORD_FILE")
 	chmod 700 "$PGDATA"
 	rm -f "$PGDATA/postmaster.pid" # its id is from another container, and may belong to any process in this one
 	# shellcheck disable=SC2086 # a list of options

@@ -1,12 +1,12 @@
 """Starts a member of etcd. One without data has forgotten its votes, so it must join under a new identity."""
 
-import glob
 import os
 import shutil
 import signal
 import sys
 import time
 
+import files
 import versions
 from cluster import (ETCD_EMPTY_PORT, ETCD_PEER_PORT, ETCD_PORT, PEERS, SLOT, SLOTS, Etcd, Unavailable, ask, etcd_host,
                      is_etcd_empty, member_state, say, serve, slot_id)
@@ -52,7 +52,7 @@ def main():
         signal.signal(number, lambda *_: sys.exit(0))
     versions.check(versions.stored(DATA))
     state = "existing"
-    if not glob.glob(DATA + "/member/wal/*.wal"):
+    if not files.names(DATA + "/member/wal", "*.wal"):
         shutil.rmtree(DATA, ignore_errors=True)  # what a failed attempt to join has left
         serve(ETCD_EMPTY_PORT, lambda _: (True, "empty"))
         while not (state := join()):

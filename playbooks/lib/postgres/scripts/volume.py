@@ -10,7 +10,6 @@
 """
 
 import contextlib
-import glob
 import json
 import os
 import re
@@ -18,10 +17,11 @@ import shutil
 import subprocess
 import time
 
+import files
+
 DATA = os.environ["PGDATA"]
 ROOT = os.path.dirname(DATA)
 PREVIOUS = ROOT + "/previous"
-_TRACES = "PG_VERSION", "*/docker/PG_VERSION", "pgdata/*", "previous/*"  # of any database, also in other layouts
 KEEP_SECONDS = 72 * 3600  # longer than orch's trash keeps the volume that a restore has replaced
 MIN_FREE = 32 << 20  # two segments of WAL, as in common.sh
 FULL = "The disk of this member's volume is full: free some space on its node, or enlarge the disk."
@@ -52,7 +52,7 @@ def move(source, target):
 
 
 def has_data():
-    return os.path.exists(DATA + "/global/pg_control")  # a clone gets this file last
+    return files.exists(DATA + "/global/pg_control")  # a clone gets this file last
 
 
 def version():
@@ -69,8 +69,15 @@ def is_full():
 
 
 def timeline():
-    names = glob.glob("????????.history", root_dir=DATA + "/pg_wal")
+    names = files.names(DATA + "/pg_wal", "????????.history")
     return max((int(name[:8], 16) for name in names), default=1)
+
+
+def _has_traces():
+    """Reports whether the volume has anything of a database, also in the layouts of the official image."""
+    if files.names(DATA) or files.names(PREVIOUS) or files.exists(ROOT + "/PG_VERSION"):
+        return True
+    return any(files.exists(f"{ROOT}/{major}/docker/PG_VERSION") for major in files.names(ROOT, "[0-9]*"))
 
 
 def state():
@@ -79,7 +86,7 @@ def state():
         "generation": generation,
         "replaces": json.loads(read("replaces") or "null"),
         "has_data": has_data(),
-        "is_blank": not generation and not any(glob.glob(p, root_dir=ROOT) for p in _TRACES),
+        "is_blank": not generation and not _has_traces(),
         "timeline": timeline(),
         "led": int(read(f"led-{generation}") or 0),
     }
@@ -92,7 +99,7 @@ def note_primary():
 
 
 def set_aside(name):
-    if os.path.exists(DATA):
+    if files.exists(DATA):
         os.makedirs(PREVIOUS, exist_ok=True)
         shutil.rmtree(f"{PREVIOUS}/{name}", ignore_errors=True)
         os.utime(DATA)
@@ -117,7 +124,7 @@ def forget_generation(record, **more):
 
 def last_set_aside():
     """Returns the id of the generation whose data was set aside last, or None."""
-    names = [path.split("/")[0] for path in glob.glob("*/global/pg_control", root_dir=PREVIOUS)]
+    names = [name for name in files.names(PREVIOUS) if files.exists(f"{PREVIOUS}/{name}/global/pg_control")]
     return max(set(names) - {"incomplete"}, key=set_aside_at, default=None)
 
 
@@ -126,7 +133,7 @@ def set_aside_at(name):
 
 
 def return_to_chosen(record):
-    if os.path.exists(earlier := f"{PREVIOUS}/{read('chosen')}"):
+    if files.exists(earlier := f"{PREVIOUS}/{read('chosen')}"):
         set_aside(has_data() and read("generation") or "incomplete")
         move(earlier, DATA)
     forget_generation(record)
@@ -137,7 +144,7 @@ def prepare():
     """Brings back the data of the volume's generation if it was set aside, or else makes room for a clone."""
     if not has_data():
         set_aside("incomplete")
-        if os.path.exists(earlier := f"{PREVIOUS}/{read('generation')}"):
+        if files.exists(earlier := f"{PREVIOUS}/{read('generation')}"):
             move(earlier, DATA)
 
 
@@ -146,9 +153,10 @@ def remove_incomplete():
 
 
 def expire():
-    for path in glob.glob(PREVIOUS + "/*"):
+    for name in files.names(PREVIOUS):
+        path = f"{PREVIOUS}/{name}"
         if time.time() - os.stat(path).st_mtime > KEEP_SECONDS:
             remove_incomplete()
-            if os.path.exists(path):
+            if files.exists(path):
                 move(path, PREVIOUS + "/incomplete")  # so that half of it can never come back
                 shutil.rmtree(PREVIOUS + "/incomplete")

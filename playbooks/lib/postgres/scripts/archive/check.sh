@@ -3,6 +3,7 @@
 # leaves problems to `orch doctor`.
 # shellcheck source=common.sh
 . "${0%/*}/common.sh"
+exec 2>/dev/null # a warning must be the first line of the output
 
 warn() {
 	printf 'orch-warning: %s\n%s\n' "$1" "$2"
@@ -13,7 +14,7 @@ warn_from() { [ ! -s "$1" ] || warn "$(head -n 1 "$1")" "$(tail -n 1 "$1")"; }
 
 # notice KIND sets number to the newest history that has ended for that reason, and last to its end.
 notice() {
-	for number in $(histories | tac); do
+	for number in $(histories -r); do
 		! grep -qs "$1" "$archive/$number/notice" || { last=$(show_second "$(last_of "$number")") && return; }
 	done
 	return 1
@@ -29,6 +30,7 @@ the current data with \`$pitr dismiss\`"
 warn_from "$run/base-problem"
 ! notice gap || warn "the archive has a gap after $last, because the database no longer had the WAL that it needed" \
 	"a new base backup ends the gap; raise wal_keep_size in settings if it recurs, and run \`$pitr dismiss\`"
-if [ -e "$run/well" ] && ! is_newer "$run/begun" 1 && [ -z "$(bases "$(histories | tail -n 1)")" ]; then
+if [ -e "$run/well" ] && ! is_newer "$run/begun" 1 && [ -z "$(bases "$(newest_history)")" ]; then
 	warn "the archive has no base backup of the current data yet" "wait for it, or see \`$logs\`"
 fi
+[ ! -e "$run/prune-failed" ] || warn "the archive cannot delete old history, so it keeps growing" "see \`$logs\`"

@@ -13,10 +13,17 @@
 #   N/notice              why it has ended, "gap" or "replaced", until an operator has seen that
 #   undo                  the server that has the data from before the last restore, its name there, and the time
 # Backups read the files in the order of their names, so they have the WAL that `last` promises.
+#
+# An error must never look like missing data, which would let a script delete the rest. `set -e` has no effect within
+# conditions, and sh only reports the last command of a pipeline, so the scripts check each status themselves:
+#   - A function that prints something fails if it cannot read. Assign its output, and check that statement.
+#   - A function that answers yes or no exits the shell if it cannot tell.
 archive=$ORCH_PG_ARCHIVE
 run=${TMPDIR:-/tmp}/pitr
 pitr="orch exec $ORCH_PG_ARCHIVE_ID pitr"
 logs="orch logs $ORCH_PG_ARCHIVE_ID"
+newline='
+'
 export LC_ALL=C TZ=UTC
 mkdir -p "$run"
 
@@ -32,28 +39,92 @@ refuse() {
 now() { date +%s%6N; }
 
 # show TIME prints a time, with its fraction of a second if it has one.
-show() { date -d "@$(($1 / 1000000)).$(printf %06d $(($1 % 1000000)))" '+%F %T.%6N UTC' | sed 's/\.000000//'; }
+show() (
+	text=$(date -d "@$(($1 / 1000000)).$(printf %06d $(($1 % 1000000)))" '+%F %T.%6N') || exit
+	echo "${text%.000000} UTC"
+)
 show_second() { show $(($1 / 1000000 * 1000000)); }
 
 # put FILE TEXT replaces a file atomically.
 put() { echo "$2" >"$1.new" && sync "$1.new" && mv "$1.new" "$1"; }
 
-# is_newer FILE MINUTES also holds for a file that has just come from a backup, so that old history doesn't expire.
+# is_newer FILE MINUTES is for the timers in $run. It also says no after an error, so it can't justify a deletion.
 is_newer() { [ -n "$(find "$1" -maxdepth 0 -cmin "-$2" 2>/dev/null)" ]; }
 
-histories() { find "$archive" -mindepth 1 -maxdepth 1 -name '[0-9]*' -printf '%f\n' | sort -n; }
-last_of() { cat "$archive/$1/last" 2>/dev/null || echo 0; }
+# is_older FILE MINUTES doesn't hold for a file that has just come from a backup, so that old history doesn't expire.
+is_older() {
+	found=$(find "$1" -maxdepth 0 ! -cmin "-$2") || exit
+	[ -n "$found" ]
+}
+
+# list_folder FOLDER PATTERN [OPTIONS...] prints the names that match. The options are for sort.
+list_folder() (
+	names=$(find "$1" -mindepth 1 -maxdepth 1 -name "$2" -printf '%f\n') || exit
+	shift 2
+	[ -z "$names" ] || echo "$names" | sort "$@"
+)
+
+# exists PATH only says no if it has read the folder. `[ -e ]` also does after an error of the disk.
+exists() {
+	[ ! -e "$1" ] || return 0
+	found=$(list_folder "${1%/*}" "${1##*/}") || exit
+	[ -n "$found" ]
+}
+
+read_time() (
+	time=$(cat "$1") || exit
+	case $time in '' | *[!0-9]*) refuse "The file $1 is damaged: it should contain a time." ;; esac
+	echo "$time"
+)
+
+# histories [-r] prints the numbers of the histories, the oldest first, or in reverse.
+# shellcheck disable=SC2120
+histories() { list_folder "$archive" '[0-9]*' -n "$@"; }
+
+# newest_history prints nothing if the archive is empty.
+newest_history() (
+	numbers=$(histories) || exit
+	echo "${numbers##*"$newline"}"
+)
+
+last_of() (
+	if exists "$archive/$1/last"; then
+		read_time "$archive/$1/last"
+	else
+		echo 0
+	fi
+)
 
 # bases N prints the time and the folder of each base backup that can be restored, the oldest first.
 bases() (
-	last=$(last_of "$1")
-	for file in "$archive/$1"/base-*/time; do
-		time=$(cat "$file" 2>/dev/null) || continue
-		[ "$time" -ge "$last" ] || echo "$time ${file%/time}"
+	last=$(last_of "$1") || exit
+	names=$(list_folder "$archive/$1" 'base-*') || exit
+	for name in $names; do
+		folder=$archive/$1/$name
+		exists "$folder/time" || continue
+		time=$(read_time "$folder/time") || exit
+		[ "$time" -ge "$last" ] || echo "$time $folder"
 	done
 )
 
-newest_usable() { for one in $(histories); do [ -z "$(bases "$one")" ] || echo "$one"; done | tail -n 1; }
+# newest_usable prints the newest history that can be restored, if there is one.
+newest_usable() (
+	numbers=$(histories -r) || exit
+	for number in $numbers; do
+		usable=$(bases "$number") || exit
+		if [ -n "$usable" ]; then
+			echo "$number"
+			break
+		fi
+	done
+)
+
+# is_replaced N reports whether a history may have commits that the database lacks, and no operator has accepted that.
+is_replaced() {
+	exists "$archive/$1/notice" || return 1
+	reason=$(cat "$archive/$1/notice") || exit
+	[ "$reason" != gap ]
+}
 
 # has_room FOLDER BYTES reports whether a twentieth of the disk would stay free. The database may be on it, too.
 has_room() { [ $(($(stat -f -c '(%a - %b / 20) * %S' "$1"))) -gt "$2" ]; }

@@ -45,7 +45,7 @@ copy() {
 	replay "$number" "$base" "$target"
 	set_password "$(cat "$POSTGRES_PASSWORD_FILE")"
 	pg_ctl stop -s -t 3600 -D "$work/data" || exit
-	discard "$run/copy"
+	discard "$run/copy" || exit
 	mv "$work" "$run/copy" && touch "$run/copy/data/standby.signal" || exit
 	printf '%s\n' 'local all all trust' 'host all all all md5' >"$run/copy/hba"
 	serve "$run/copy" --hot_standby=on --listen_addresses='*' --port=5432 \
@@ -67,7 +67,7 @@ reset() {
 	echo "This deletes the whole archive. Only the backups of its volume will have earlier times."
 	echo "To keep one of the current state, first run \`orch backup run $ORCH_PG_ARCHIVE_ID\`."
 	confirm
-	touch "$run/reset" # for receive.sh
+	touch "$run/reset" || exit # for receive.sh
 	for _ in $(seq 600); do
 		[ -e "$run/reset" ] || exec echo "The archive is empty. \`$pitr ls\` shows when it has a new base backup."
 		sleep 1
@@ -75,7 +75,8 @@ reset() {
 	refuse "The archive isn't empty after ten minutes: see \`$logs\`."
 }
 
-is_confirmed=false token=$(now) command=$1 words=''
+token=$(now) || exit
+is_confirmed=false command=$1 words=''
 [ $# = 0 ] || shift
 for word; do # a time may come without quotes
 	case $word in --yes | -y) is_confirmed=true ;; *) words=${words:+$words }$word ;; esac
@@ -93,8 +94,9 @@ copy:stop) lock && discard "$run/copy" && echo "There is no copy now." ;;
 copy:?*) lock && copy "$words" ;;
 verify:) lock && verify ;;
 dismiss:)
-	# shellcheck disable=SC2046 # numbers
-	dismiss $(histories)
+	numbers=$(histories) || exit
+	# shellcheck disable=SC2086 # a list
+	dismiss $numbers
 	echo "The warnings are dismissed. Histories that have ended stay for three more days."
 	;;
 reset:) lock && reset ;;

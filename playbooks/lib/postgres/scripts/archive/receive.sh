@@ -3,6 +3,8 @@
 # pg_receivewal has no slot and never reports a flush, so it can't fill the primary's disk or confirm a commit.
 # shellcheck source=common.sh
 . "${0%/*}/common.sh"
+# shellcheck source=partial.sh
+. "${0%/*}/partial.sh"
 # shellcheck source=resume.sh
 . "${0%/*}/resume.sh"
 
@@ -19,15 +21,10 @@ complain() {
 
 # confirm TIME records that the WAL has a commit of that time.
 confirm() {
-	for file in "$history"/open/*; do
-		[ -e "$history/wal/${file##*/}.partial" ] || rm -f "$file"
-	done
-	for file in "$history"/wal/*.partial; do
-		link=$history/open/$(basename "$file" .partial)
-		[ -e "$link" ] || ln "$file" "$link" 2>/dev/null
-	done
-	find "$history/open" -type f -exec sync {} + && put "$history/last" "$1" && touch "$run/well" &&
-		rm -f "$run/problem"
+	secure_partials || return
+	put "$history/last" "$1" || return
+	touch "$run/well"
+	rm -f "$run/problem"
 	[ -e "$archive/.usable" ] || [ -z "$(newest_usable)" ] || touch "$archive/.usable"
 }
 
@@ -81,11 +78,14 @@ main() {
 			complain "the archive has stopped, because less than 5% of its disk is free" \
 				"free some space, or delete the archive and start it again with \`$pitr reset\`"
 			sh "${0%/*}/base.sh"
+		elif ! ask_primary; then
+			complain "the archive cannot connect to the database" "see \`$logs\`"
 		elif resume; then
 			stream
 			complain "the archive cannot stream the WAL of the database" "see \`$logs\`"
 		else
-			complain "the archive cannot connect to the database" "see \`$logs\`"
+			complain "the archive has stopped, because it cannot compare its WAL with the database's" \
+				"see \`$logs\`; if its files are damaged, delete them and start again with \`$pitr reset\`"
 		fi
 		sleep 2
 	done

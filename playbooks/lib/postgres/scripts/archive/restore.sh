@@ -54,7 +54,7 @@ restore() {
 
 undo() {
 	[ -s "$archive/undo" ] || refuse "There is no restore to reverse."
-	read -r server name time <"$archive/undo"
+	read -r server name time <"$archive/undo" || refuse "Nothing was changed, because $archive/undo is unreadable."
 	echo "This returns all databases of $database to the data that was replaced at $(show "$time")."
 	confirm_switch
 	switch "$server" "$name"
@@ -67,7 +67,8 @@ switch() {
 	said=$(on_server "$1" mark "$2" "$token")
 	[ "$said" = ok ] || refuse "Nothing was changed, because $1 cannot switch to that data${said:+: $said}." \
 		"\`$pitr ls\` shows the times that can be restored from the archive."
-	put "$archive/undo" "$primary $aside $(($(now) / 1000000 * 1000000))" || exit
+	time=$(now) || exit
+	put "$archive/undo" "$primary $aside $((time / 1000000 * 1000000))" || exit
 	case $(on_server "$1" choose "$2" "$token" "$aside" 2>&1 | tee "$run/said") in
 	ok) minutes=60 ;;
 	*) minutes=2 ;; # a server may also stop before it has answered

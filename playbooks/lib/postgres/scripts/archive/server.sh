@@ -39,14 +39,16 @@ status)
 	;;
 mark) # NAME TOKEN. The token is the time of the command, and tells the archive that this data is served on purpose.
 	[ -e "$volume/previous/$2/global/pg_control" ] || refuse "it no longer has it"
-	[ "$(cat "$volume/previous/$2/PG_VERSION")" = "$(cat "$data/PG_VERSION")" ] || refuse "it is from another version"
+	read -r their_version <"$volume/previous/$2/PG_VERSION"
+	read -r own_version <"$data/PG_VERSION"
+	[ "$their_version" = "$own_version" ] || refuse "it is from another version"
 	printf %s "$3" >"$volume/previous/$2/orch_restore"
 	sync "$volume/previous/$2/orch_restore"
 	touch "$volume/previous/$2"
 	;;
 choose) # NAME TOKEN ASIDE
 	trap '' INT TERM # a cancelled query must not leave the switch for some later restart
-	mv "$volume/previous/$2" "$volume/previous/restored-$3"
+	mv -T "$volume/previous/$2" "$volume/previous/restored-$3"
 	rm -rf "$incoming"
 	if [ -e "$volume/member" ]; then file=chosen text=restored-$3; else file=switch text="restored-$3 $4"; fi
 	echo "$text" >"$volume/$file.new"

@@ -4,11 +4,16 @@ volume=${PGDATA%/*}
 
 # switch exchanges the data. If it is interrupted, it continues at the next start.
 switch() {
-	read -r chosen aside <"$volume/switch"
+	read -r chosen aside <"$volume/switch" || return
 	if [ -d "$volume/previous/$chosen" ]; then
 		[ ! -d "$PGDATA" ] || { touch "$PGDATA" && mv -T "$PGDATA" "$volume/previous/$aside"; } || return
 		mv -T "$volume/previous/$chosen" "$PGDATA" && sync "$volume" "$volume/previous" || return
 		echo "orch: switched to other data; the previous data is in $volume/previous/$aside for three days"
+	fi
+	if [ ! -e "$PGDATA/global/pg_control" ]; then # the image would create an empty database
+		echo "Cannot switch to the data in $volume/previous/$chosen. Check the disk of this volume, or fill it from" \
+			"a backup with \`orch volume restore\`." >&2
+		return 1
 	fi
 	rm "$volume/switch"
 }

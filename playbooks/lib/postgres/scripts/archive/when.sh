@@ -17,16 +17,22 @@ refuse_time() {
 locate() {
 	target=''
 	case $1 in
-	latest) number=$(newest_usable) ;;
+	latest) number=$(newest_usable) || refuse_time "Cannot read the newest history. To use another one, write end-N." ;;
 	end-*) number=$(histories | grep -Fx -e "${1#end-}") ;;
 	*) locate_time "$1" ;;
 	esac
-	base=$(bases "${number:-0}" | while read -r time folder; do
-		[ "$time" -gt "${target:-$time}" ] || echo "$folder"
-	done | tail -n 1)
+	[ -n "$number" ] || refuse_time "The archive has no such history."
+	usable=$(bases "$number") || refuse "Cannot read history $number. $(way_out)"
+	base=$(printf '%s\n' "$usable" | while read -r time folder; do
+		if [ -z "$target" ] || [ "$time" -le "$target" ]; then echo "$folder"; fi
+	done | tail -n 1) || exit
 	[ -n "$base" ] || refuse_time "The archive has no such history."
-	moment="the end of history $number, at about $(show_second "$(last_of "$number")")"
-	[ -z "$target" ] || moment=$(show "$target")
+	if [ -n "$target" ]; then
+		moment=$(show "$target") || exit
+	else
+		last=$(last_of "$number") || exit
+		moment="the end of history $number, at about $(show_second "$last")" || exit
+	fi
 }
 
 locate_time() {
@@ -38,18 +44,26 @@ locate_time() {
 	[ "$target" -le "$(now)" ] || refuse "$(show "$target") is in the future: it is $(show_second "$(now)") now." \
 		"If you mean your local time, add its offset, such as +01:00."
 	for _ in $(seq 60); do # the archive is a few seconds behind
-		newest=$(histories | tail -n 1)
-		[ "$(last_of "${newest:-0}")" -le "$target" ] || break
+		newest=$(newest_history) || exit
+		[ -z "$newest" ] || [ "$(last_of "$newest")" -le "$target" ] || break
 		is_newer "$run/well" 1 || break
 		sleep 0.5
 	done
 	before=''
-	for number in $(histories); do
-		first=$(bases "$number" | sed -n '1s/ .*//p')
-		[ "${first:-$((target + 1))}" -le "$target" ] || continue
-		[ "$(last_of "$number")" -le "$target" ] || return 0
+	unreadable=''
+	numbers=$(histories) || exit
+	for number in $numbers; do
+		if ! usable=$(bases "$number"); then
+			unreadable=$number # another one may still have that time
+			continue
+		fi
+		[ -n "$usable" ] || continue
+		[ "${usable%% *}" -le "$target" ] || continue
+		last=$(last_of "$number") || exit
+		[ "$last" -le "$target" ] || return 0
 		before=$number
 	done
+	[ -z "$unreadable" ] || refuse_time "Cannot read history $unreadable, which may have that time. $(way_out)"
 	[ -z "$before" ] || refuse_time "The archive doesn't have $(show "$target"). For the last state that it has" \
 		"before that, use end-$before in place of the time."
 	refuse_time "The archive begins after $(show "$target"). Its backups may have older times:" \
