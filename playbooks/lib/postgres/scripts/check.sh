@@ -14,8 +14,7 @@ warn() {
 
 # look gives psql 5 seconds.
 look() {
-	psql --no-password --no-psqlrc -qAt -d "$1" -v exec="$exec" -v db="$POSTGRES_DB" \
-		-c '\o /dev/null' -f "$here/make-room.sql" -c '\o' -f "$here/warnings.sql" &
+	psql --no-password --no-psqlrc -qAt -d "$1" -v exec="$exec" -v db="$POSTGRES_DB" -f "$here/warnings.sql" &
 	tenths=0
 	while kill -0 $!; do
 		[ $((tenths += 1)) -lt 50 ] || kill -KILL $!

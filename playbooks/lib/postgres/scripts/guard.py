@@ -1,9 +1,8 @@
-"""Looks for problems that leave a member ready, and relieves two of them: a lack of connections, and a slow standby."""
+"""Looks for problems that leave a member ready, and relieves one of them: a slow standby."""
 
 import contextlib
 import subprocess
 import threading
-import time
 
 import psycopg2
 
@@ -13,9 +12,6 @@ from pace import Pace
 from session import call_patroni, connect, query
 
 CHECK_SECONDS, SAMPLE_SECONDS = 10, 0.5
-CROWDED_SECONDS = 0.1  # between the attempts to make room, as the application takes it again
-with open(server.HERE + "/make-room.sql") as file:
-    MAKE_ROOM = file.read()
 
 # With this setting, Patroni prefers a standby that is ahead. It would do so all the time, so it is only set briefly.
 LAG = "maximum_lag_on_syncnode"
@@ -30,7 +26,6 @@ class Guard:
         self._watch = watch
         self._pace, self._slow = Pace(), None
         self._is_swapping = None  # whether Patroni has the setting LAG, which an earlier primary may have left
-        self._crowded_until = self._sample_at = 0
         self._checked = b""
         for target in self._check, self._relieve:
             threading.Thread(target=target, daemon=True).start()
@@ -51,32 +46,15 @@ class Guard:
     def _relieve(self):
         while not self._watch.stopped.wait(SAMPLE_SECONDS):
             try:
-                with contextlib.closing(self._connect()) as connection:
-                    while not self._watch.stopped.is_set():
-                        self._make_room(connection)
+                with contextlib.closing(connect()) as connection:
+                    while not self._watch.stopped.wait(SAMPLE_SECONDS):
                         self._swap_slow_standby(connection)
-                        time.sleep(CROWDED_SECONDS if time.monotonic() < self._crowded_until else SAMPLE_SECONDS)
             except (psycopg2.Error, OSError):  # the watch reports a server that isn't available
                 self.synchronous = self._slow = None
 
-    def _connect(self):
-        try:
-            return connect()
-        except psycopg2.OperationalError:  # connections for replication have a limit of their own
-            with contextlib.closing(connect(replication="database")) as connection:
-                self._make_room(connection)
-            time.sleep(CROWDED_SECONDS)
-            return connect()
-
-    def _make_room(self, connection):
-        if query(connection, MAKE_ROOM)[0]:
-            self._crowded_until = time.monotonic() + 60
-            say("PostgreSQL has run out of connections, so a superuser's idle ones are being closed.", "room")
-
     def _swap_slow_standby(self, connection):
-        if not self._watch.is_primary or time.monotonic() < self._sample_at:
+        if not self._watch.is_primary:
             return
-        self._sample_at = time.monotonic() + SAMPLE_SECONDS
         position, standbys, name = query(connection, f"""SELECT pg_current_wal_flush_lsn() - '0/0',
             json_object_agg(application_name, {CONFIRMED} - '0/0'),
             min(application_name) FILTER (WHERE sync_state = 'sync') FROM pg_stat_replication

@@ -43,7 +43,12 @@ DEFAULTS = {
 # Without a standby, Patroni sets synchronous_standby_names to *, so that any client of replication confirms commits:
 # https://github.com/patroni/patroni/issues/789. This runs Patroni with a name instead that no client has. It isn't a
 # file, because Python would load that again for each start of PostgreSQL, when the scripts may have changed.
-PATRONI = """
+# It also lets Patroni make room when it is refused: all its connections go through its patroni/psycopg.py.
+PATRONI = f"""
+import sys
+sys.path.append({HERE!r})
+import psycopg2, room
+psycopg2.connect = room.connect_making_room
 from patroni.__main__ import main
 from patroni.postgresql.config import ConfigWriter
 write = ConfigWriter.write_param
@@ -103,7 +108,7 @@ def start_patroni(generation):
     with open(path, "w", opener=lambda name, flags: os.open(name, flags, 0o600)) as file:
         json.dump(config, file, ensure_ascii=False)  # JSON is YAML
     env = {k: v for k, v in os.environ.items() if k not in ("PGUSER", "PGDATABASE")}
-    return subprocess.Popen([sys.executable, "-c", PATRONI, path], env=env)
+    return subprocess.Popen([sys.executable, "-B", "-c", PATRONI, path], env=env)
 
 
 def check_settings():

@@ -2,16 +2,24 @@
 
 import base64
 
-import psycopg2
-
+import room
 import server
 from cluster import PATRONI_PORT, request
 
 
-def connect(**where):
-    where = {"host": server.SOCKETS} | where
-    connection = psycopg2.connect(user=server.ADMIN, dbname="postgres", connect_timeout=3,
-                                  options=" ".join(server.SESSION), **where)
+def connect():
+    """Returns a connection that the member keeps, and without which it can't be ready."""
+    return _log_in(room.connect_making_room)
+
+
+def connect_briefly(**where):
+    """Returns a connection for a check or a chore. Those recur, so they must not close the connections of clients."""
+    return _log_in(room.connect_briefly, application_name="orch", **where)
+
+
+def _log_in(connector, host=server.SOCKETS, **more):
+    connection = connector(host=host, user=server.ADMIN, dbname="postgres", connect_timeout=3,
+                           options=" ".join(server.SESSION), **more)
     connection.autocommit = True
     return connection
 

@@ -11,7 +11,7 @@ import server
 import volume
 from cluster import PATRONI_PORT, PEERS, SLOT, Unavailable, ask, member_host, member_state, say
 from guard import Guard
-from session import call_patroni, connect, query
+from session import call_patroni, connect, connect_briefly, query
 
 PRIMARY_SECONDS, STANDBY_SECONDS = 3, 5  # how long a successful check counts; they are a second apart
 MAX_FAILED_STARTS = 3  # in a row, after which Patroni isn't expected to repair anything
@@ -73,7 +73,7 @@ class Watch:
 
     def _is_postgres_hung(self):
         try:  # Patroni keeps its connection, so it wouldn't notice that there can be no new one
-            connect().close()
+            connect_briefly().close()
             return False
         except psycopg2.Error as error:
             return "timeout expired" in str(error)
@@ -116,7 +116,7 @@ class Watch:
                 self._clone_if_left_behind()
                 if self._problem:
                     continue
-                with contextlib.closing(connect()) as connection:
+                with contextlib.closing(connect_briefly()) as connection:
                     # A slot that has outgrown its limit keeps no WAL ever again. Patroni creates a new one.
                     query(connection, """SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots
                         WHERE slot_name ~ '^member[123]$' AND wal_status = 'lost' AND NOT active""")
@@ -142,6 +142,7 @@ class Watch:
             return
         if self.is_primary or int(time.time() / CHORE_SECONDS / 2) % 3 + 1 == SLOT:  # standbys take turns
             say("Restarting PostgreSQL to apply lower limits.", "chores")
+            connection.close()  # PostgreSQL would wait for it if it is one for replication
             call_patroni("/restart", {"restart_pending": True}, timeout=60)
 
     def _clone_if_left_behind(self):
@@ -154,7 +155,8 @@ class Watch:
             if not (peer.get("ready") and peer["primary"] and peer["generation"] == volume.read("generation")):
                 continue
             password = server.secret("ORCH_PG_PASSWORD_FILE")
-            with contextlib.closing(connect(host=member_host(slot), password=password, tcp_user_timeout=5000)) as there:
+            there = connect_briefly(host=member_host(slot), password=password, tcp_user_timeout=5000)
+            with contextlib.closing(there):
                 (is_gone,) = query(there, """SELECT min(substr(name, 9)) > substr(%s, 9)
                     FROM pg_ls_waldir() WHERE name ~ '^[0-9A-F]{24}$'""", self._segment)
             if is_gone:

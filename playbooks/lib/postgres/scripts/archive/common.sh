@@ -129,7 +129,7 @@ is_replaced() {
 # has_room FOLDER BYTES reports whether a twentieth of the disk would stay free. The database may be on it, too.
 has_room() { [ $(($(stat -f -c '(%a - %b / 20) * %S' "$1"))) -gt "$2" ]; }
 
-# client TIMEOUT HOST PROGRAM ARGUMENTS... runs a client of a server.
+# client TIMEOUT HOST PROGRAM ARGUMENTS... runs a client of a server. HOST may be followed by more parameters.
 client() (
 	limit=$1 host=$2 program=$3
 	shift 3
@@ -140,6 +140,24 @@ client() (
 
 # ask HOST SQL [OPTIONS...] prints the result of a query, with spaces between the columns.
 ask() (
+	host=$1 query=$2
+	shift 2
+	status=0
+	{ messages=$(run_query "$host" "$query" "$@" 2>&1 >&3); } 3>&1 || status=$?
+	case $messages in
+	'psql: error: connection to server'*':  '*)
+		# The server has refused, in whichever language, so its clients may have all connections. Those for replication
+		# can run SQL too, and have a limit of their own.
+		run_query "$host replication=database" "$query" "$@"
+		;;
+	*)
+		[ -z "$messages" ] || printf '%s\n' "$messages" >&2
+		exit $status
+		;;
+	esac
+)
+
+run_query() (
 	host=$1 query=$2
 	shift 2
 	printf '%s\n' "$query" | client 20 "$host" psql -XqAt -F ' ' -v ON_ERROR_STOP=1 "$@"

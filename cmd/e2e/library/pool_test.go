@@ -1,0 +1,52 @@
+package library
+
+import (
+	"fmt"
+	"os/exec"
+	"strconv"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"orch/cmd/e2e"
+	"orch/internal/testneed"
+)
+
+// A superuser's pool only loses connections if a dump or Patroni can't get in otherwise.
+func TestFullPool(t *testing.T) {
+	testneed.That(t, "Debian's python3-psycopg2", exec.Command("/usr/bin/python3", "-c", "import psycopg2").Run())
+	const (
+		maxConnections = 20
+
+		check   = "sh $scripts/check.sh shop/db | grep 'running out of connections'"
+		dump    = `sh -c "$(cat dump/client.sh dump/dump.sh)" | grep 'cluster dump complete'`
+		patroni = `cd $scripts; python3 -Bc 'import room; room.connect_making_room("").cursor().execute("SELECT")'`
+		chore   = `cd $scripts; python3 -Bc 'import room; room.connect_briefly().cursor().execute("CHECKPOINT")'`
+		archive = "ORCH_PG_MEMBERS=; archive_after ''"
+	)
+	for _, c := range []struct {
+		name, code     string
+		size, wantLeft int
+	}{
+		{"a check with little room", check, 18, 18},
+		{"a check without room", check, 20, 20},
+		{"a chore without room", chore, 20, 20},
+		{"the archive without room", archive, 20, 20},
+		{"a dump that fits", "sh $scripts/make-room.sh", 18, 18},
+		{"a dump that lacks its second connection", dump, 19, 16},
+		{"a dump without room", dump, 20, 16},
+		{"Patroni with the last connection", patroni, 19, 19},
+		{"Patroni without room", patroni, 20, 16},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			s := newSandbox(t)
+			s.installFolder("../../../engine/dispatch/postgres", "dump")
+			code := fmt.Sprintf(`set -e
+				create_server "listen_addresses = '127.0.0.1'" 'max_connections = %d'
+				python3 pool.py %d "$CODE"`, maxConnections, c.size)
+			left, messages, err := s.run(code, "CODE="+c.code, "PGPORT="+strconv.Itoa(e2e.FreePort(t)))
+			require.NoError(t, err, messages)
+			require.Equal(t, strconv.Itoa(c.wantLeft), left, messages)
+		})
+	}
+}

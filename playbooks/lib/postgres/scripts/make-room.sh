@@ -1,0 +1,24 @@
+# shellcheck shell=sh
+# Runs before a dump, with its variables. If the server refuses the connections that pg_dumpall needs, this closes a few
+# idle ones. The dump reports whatever is still wrong, so this always succeeds.
+export PGAPPNAME=orch PGCONNECT_TIMEOUT=5
+
+sql() { psql --no-password --no-psqlrc -qAt -v ON_ERROR_STOP=1 "$@" </dev/null 2>/dev/null; }
+
+# pg_dumpall keeps one connection while pg_dump has another. So does \connect, until it has the new one.
+is_admitted() { sql -d template1 -c '\connect template1'; }
+
+waits_left=25   # a connection must have been idle for three seconds
+closings_left=3 # the application may take the room again, but must not lose its whole pool that way
+while [ $waits_left -gt 0 ] && [ $closings_left -gt 0 ] && ! is_admitted; do
+	# Connections for replication can run SQL too, and have a limit of their own.
+	closed=$(sql -d 'dbname=template1 replication=database' -f "${0%/*}/make-room.sql") || break
+	if [ "$closed" = 0 ]; then
+		waits_left=$((waits_left - 1))
+		sleep 0.2
+	else
+		closings_left=$((closings_left - 1))
+		echo "PostgreSQL has no connection left for the backup, so $closed idle ones were closed." >&2
+	fi
+done
+exit 0
