@@ -38,11 +38,17 @@ func (t *Task) Unwritable(lines []Line) string {
 					continue
 				}
 				if strings.Contains(text, m.Target) || user != "" && !absolute.MatchString(text) {
-					return fmt.Sprintf("volume %s may belong to another user: declare it with owner = %q",
-						v.Name, owner)
+					return fmt.Sprintf("volume %s may belong to another user: %s", v.Name, t.adviseOwner(m, owner))
 				}
 			}
 		}
 	}
 	return ""
+}
+
+func (t *Task) adviseOwner(m *api.Mount, owner string) string {
+	if t.IsLibraryData(m) { // the playbook doesn't declare this volume, so it can't give it an owner
+		return fmt.Sprintf("use an image in which %s has the same id as in the one that wrote the data", t.Spec.User)
+	}
+	return fmt.Sprintf("declare it with owner = %q", owner)
 }

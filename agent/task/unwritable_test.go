@@ -40,3 +40,17 @@ func TestUnwritable(t *testing.T) {
 		}
 	}
 }
+
+// postgres() has no argument for the owner of its volume.
+func TestUnwritableVolumeOfTheLibrary(t *testing.T) {
+	m := &api.Mount{Type: "volume", Source: "db", Target: "/var/lib/postgresql"}
+	failed := &task.Task{
+		Spec:    &api.TaskSpec{User: "postgres", Mounts: []*api.Mount{m}},
+		Volumes: []*api.VolumeSpec{{Name: "db"}},
+		Files:   []*api.TaskFile{{Path: "/opt/orch/single.sh"}},
+	}
+	got := failed.Unwritable([]task.Line{{Text: []byte("chmod: /var/lib/postgresql/pgdata: Operation not permitted")}})
+	if !strings.Contains(got, "use an image in which postgres has the same id") {
+		t.Errorf("the advice is %q", got)
+	}
+}

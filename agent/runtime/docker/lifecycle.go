@@ -153,7 +153,7 @@ func (r *Runtime) tryCreate(ctx context.Context, t *task.Task) (string, error) {
 			return "", err
 		}
 	}
-	if err := r.setOwners(ctx, t, id, volumes); err != nil {
+	if err := r.setOwners(ctx, t, id, volumes, is); err != nil {
 		return "", err
 	}
 	if err := r.giveHolder(ctx, t, id); err != nil {

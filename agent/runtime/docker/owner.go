@@ -16,20 +16,54 @@ import (
 
 // setOwners gives the volumes that a created container mounts to the owners that they are declared with; volumes are
 // their names on this host. Docker itself gives a new volume the owner that the image has at that path, or root.
-func (r *Runtime) setOwners(ctx context.Context, t *task.Task, id string, volumes map[string]string) error {
+func (r *Runtime) setOwners(ctx context.Context, t *task.Task, id string, volumes map[string]string, is traits) error {
 	owners := map[string]string{}
 	for _, v := range t.Volumes {
 		owners[v.Name] = v.Owner
 	}
 	for _, m := range t.Spec.Mounts {
-		if m.Type != api.MountVolume || m.ReadOnly || owners[m.Source] == "" {
+		if m.Type != api.MountVolume || m.ReadOnly {
 			continue
 		}
-		if err := r.setOwner(ctx, id, m.Target, volumes[m.Source], owners[m.Source]); err != nil {
-			return fmt.Errorf("cannot set the owner of volume %q to %s: %w", m.Source, owners[m.Source], r.plain(err))
+		owner := owners[m.Source]
+		if owner == "" && t.IsLibraryData(m) && !is.podman { // with Podman, setOwner has no effect
+			var err error
+			owner, err = r.ownerOfDatabase(ctx, id, m.Target, t.Spec.User)
+			if err != nil {
+				return fmt.Errorf("cannot check the owner of volume %q: %w", m.Source, r.plain(err))
+			}
+		}
+		if owner == "" {
+			continue
+		}
+		if err := r.setOwner(ctx, id, m.Target, volumes[m.Source], owner); err != nil {
+			return fmt.Errorf("cannot set the owner of volume %q to %s: %w", m.Source, owner, r.plain(err))
 		}
 	}
 	return nil
+}
+
+// ownerOfDatabase returns the ids of a database's user if only root can write to its volume, and otherwise "". Docker
+// creates such a volume for an image that lacks the folder, as timescale/timescaledb-ha does.
+func (r *Runtime) ownerOfDatabase(ctx context.Context, id, path, user string) (string, error) {
+	// This is cheaper than the archive below, and settles the matter for the official image of PostgreSQL.
+	stat, err := r.docker().ContainerStatPath(ctx, id, path)
+	if err != nil {
+		return "", err
+	}
+	const modeOfNewVolume = 0o755
+	if stat.Mode.Perm() != modeOfNewVolume {
+		return "", nil
+	}
+	folder, _, err := r.folder(ctx, id, path)
+	if err != nil {
+		return "", err
+	}
+	if folder.Uid != 0 {
+		return "", nil
+	}
+	uid, gid, err := r.resolveUser(ctx, id, user)
+	return fmt.Sprintf("%d:%d", uid, gid), err
 }
 
 // setOwner changes the owner of a volume's root folder, unless it is right. The API has one way to change a folder that

@@ -100,6 +100,28 @@ func TestPostgresSingleFaults(t *testing.T) {
 	p.Doctor(p.Hosts[0]).Healed()
 }
 
+// folderlessImage has no /var/lib/postgresql/data and no VOLUME, and starts as postgres, like the Dockerfile of
+// https://github.com/timescale/timescaledb-docker-ha at ae77e28.
+const folderlessImage = `id=$(docker create postgres:17)
+docker export "$id" | tar --delete var/lib/postgresql/data | docker import -c 'USER postgres' \
+	-c 'ENV PATH=/usr/local/bin:/usr/sbin:/usr/bin:/usr/lib/postgresql/17/bin LANG=C.UTF-8' - folderless:17
+docker rm -v "$id"
+docker save -o "$0/images.tar" folderless:17`
+
+func TestPostgresImageWithoutDataFolder(t *testing.T) {
+	a := newArchiveHosts(t, testhosts.Options{Docker: true})
+	a.docker(a.Hosts[0], folderlessImage)
+	a.loadImages(a.Hosts[1:]...)
+	a.deployWith(`image = "folderless:17", archive = True`)
+	a.ask("CREATE TABLE orders AS SELECT 1 AS id")
+	a.awaitHistory()
+	a.backUp()
+	a.orch("backup", "verify", a.data)
+	a.ask("DROP TABLE orders")
+	a.orch("volume", "restore", a.data, "--yes")
+	a.answers("1", "TABLE orders")
+}
+
 func TestPostgresFaults(t *testing.T) {
 	p := newPostgresHosts(t, testhosts.Options{Docker: true})
 	p.docker(p.Hosts[0], otherImages)
