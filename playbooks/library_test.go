@@ -2,26 +2,11 @@ package playbooks
 
 import (
 	"bytes"
-	"crypto/sha256"
-	"fmt"
 	"os/exec"
 	"testing"
 
 	"orch/internal/testneed"
 )
-
-// Any change to a context, even to a comment, builds another image, which restarts every database that uses it at its
-// next deployment. If that is worth it, say so in docs/upgrading.md.
-func TestLibraryImageStays(t *testing.T) {
-	for folder, want := range map[string]string{
-		"postgres/image":    "a9b3e7462e36e8c3",
-		"postgres/extended": "eb398a5c2d03fe29",
-	} {
-		if got := fmt.Sprintf("%.8x", sha256.Sum256(fmt.Append(nil, LibraryFolder(folder)))); got != want {
-			t.Errorf("the hash of lib/%s is %s instead of %s", folder, got, want)
-		}
-	}
-}
 
 // One build can't be based on another, so the image with extensions repeats the steps of the plain one.
 func TestPostgresImagesHaveTheSamePatroni(t *testing.T) {

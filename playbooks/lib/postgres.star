@@ -130,7 +130,7 @@ def postgres(
     if extensions:
         image = extended_image(image, extensions, instances)
     elif instances == 3:
-        # Any change to this folder replaces the tasks of every database, so the scripts aren't in it.
+        # A new image would replace the tasks of every database, so the scripts aren't in it.
         image = build("postgres/image", args = {"BASE": image})
 
     folder = "/var/lib/postgresql" if version >= 18 else "/var/lib/postgresql/data"

@@ -10,6 +10,7 @@ import (
 
 	"orch/cmd/e2e"
 	"orch/cmd/internal/testhosts"
+	"orch/internal/testneed"
 )
 
 // legacySchema has objects of many kinds, as an application that runs as the superuser creates them.
@@ -84,4 +85,19 @@ print(sqlalchemy.create_engine(os.environ["DATABASE_URL"]).connect().scalar(sqla
 	p.orch("backup", "verify", p.data)
 	rotate()
 	p.Doctor(p.Hosts[0]).Healed()
+}
+
+// Test hosts can't reach a mirror, so their images already have their extensions. This checks the packages' names.
+func TestPostgresExtensionPackages(t *testing.T) {
+	testneed.Root(t)
+	testneed.Programs(t, "apt-get", "dpkg-deb")
+	_, step, _ := strings.Cut(e2e.Read(t, e2e.Root+"/playbooks/lib/postgres/extended/Dockerfile"), "\nRUN ")
+	step, _, _ = strings.Cut(step, "\n\n")
+	require.Contains(t, step, "$EXTENSIONS")
+	cmd := e2e.Command(t, "testdata/postgres-packages.sh", step)
+	cmd.Env = append(os.Environ(), `EXTENSIONS=pg_hint_plan:hint-plan pg_qualstats:qualstats pg_cron:cron
+		pg_stat_kcache:stat-kcache pg_partman:partman vector:pgvector plpython3u:plpython3u plperl:plperl pltcl:pltcl
+		h3_postgis:h3-postgis londiste:londiste pg_sphere:sphere pgautofailover:pgautofailover pgq:pgq
+		pldbgapi:pldbgapi pointcloud_postgis:pointcloud-postgis pre_prepare:pre-prepare table_log:table-log`)
+	e2e.Must(t, cmd.Run())
 }

@@ -44,6 +44,9 @@ func (s stamp) sources() (all []string) {
 // scan reads the inputs.
 func (in *inputs) scan(ctx context.Context) (st stamp, err error) {
 	s := newScanner()
+	if err := in.keepReleasedSource(s); err != nil {
+		return stamp{}, err
+	}
 	seen := map[string]view{} // by the ignore files that apply
 	for t := range podman + 1 {
 		var key string

@@ -1,6 +1,7 @@
 """The extensions of postgres(), as Debian's packages on the image."""
 
 # The packages of other extensions have their names, without the prefix pg_ and with - for _.
+# A change here would restart databases, so further exceptions belong in extended/Dockerfile.
 _PACKAGES = {"vector": "pgvector"} | {name: "postgis-3" for name in ["postgis", "postgis_raster", "postgis_topology"]}
 _UNITS = {"kB": 1 << 10, "MB": 1 << 20, "GB": 1 << 30, "TB": 1 << 40, "B": 1, "": 1 << 10}  # of maintenance_work_mem
 
