@@ -1,7 +1,7 @@
 """Resource sizes that fit most services, and a preset for web services.
 
     load("@orch//presets.star", "sizes", "web_service")
-    web = service("web", image = "nginx:1.29", resources = sizes.small)
+    web = service("web", image = "nginx:1.30", resources = sizes.small)
 """
 
 # The memory limit equals the reservation, so that a leak kills its own task and not
