@@ -21,7 +21,7 @@ func TestConceal(t *testing.T) {
 		Spec:      &api.TaskSpec{Env: map[string]string{"URL": "redis://:p%40ss@db", "OLD": "db://unsent"}},
 		SecretEnv: []string{"OLD", "URL"},
 	})
-	for text, want := range map[string]string{
+	checkConcealed(t, c, map[string]string{
 		"nothing {}":           "nothing {}",
 		"bad p@ss, p@ss":       "bad <a>, <a>",
 		"redis://:p%40ss@db":   "redis://:<a:url>@db",
@@ -36,12 +36,7 @@ func TestConceal(t *testing.T) {
 		"…56789 is bad":        "…<long> is bad",
 		"…2345…":               "…<long>…",
 		"012… 01234 56789":     "012… 01234 56789",
-	} {
-		want = strings.NewReplacer("<", "${orch:secret:", ">", "}").Replace(want)
-		if got := c.Conceal(text); got != want || c.Conceal(got) != want {
-			t.Errorf("%q: got %q and then %q, want %q", text, got, c.Conceal(got), want)
-		}
-	}
+	})
 }
 
 func TestConcealFindsSecretsInOtherForms(t *testing.T) {
@@ -63,7 +58,7 @@ func TestConcealFindsSecretsInOtherForms(t *testing.T) {
 			{Name: "conf/secrets.yaml", Path: "secrets.yaml", Content: []byte("wifi: correct-horse\n")},
 		}}},
 	})
-	for text, want := range map[string]string{
+	checkConcealed(t, c, map[string]string{
 		"postgresql://app:hunter%402@db/shop":             "postgresql://app:<url:url>@db/shop",
 		"user=app password=hunter@2 sslmode=require":      "user=app password=<url> sslmode=require",
 		"url: /services/Zx81kQ0pLm?a=1&sig=Ab12Cd34Ef":    "url: /services/<hook>?a=1&sig=<hook>",
@@ -82,7 +77,13 @@ func TestConcealFindsSecretsInOtherForms(t *testing.T) {
 		"letmein on database":                             "<ini> on database",
 		"mellon-friend, published":                        "<marked>, published",
 		"no correct-horse":                                "no <conf/secrets.yaml>",
-	} {
+	})
+}
+
+// checkConcealed checks what becomes of each text, also if it is concealed twice. <NAME> stands for a placeholder.
+func checkConcealed(t *testing.T, c task.Concealer, cases map[string]string) {
+	t.Helper()
+	for text, want := range cases {
 		want = strings.NewReplacer("<", "${orch:secret:", ">", "}").Replace(want)
 		if got := c.Conceal(text); got != want || c.Conceal(got) != want {
 			t.Errorf("%q: got %q and then %q, want %q", text, got, c.Conceal(got), want)

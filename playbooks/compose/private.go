@@ -60,7 +60,8 @@ func (im *importer) privacyMarks() (marks []privacyMark) {
 // were ignored like other extensions, its files would stay readable.
 func (im *importer) checkPrivateKey(path []string, m map[string]any) {
 	inConfig := len(path) == 2 && path[0] == "configs"
-	inMount := len(path) == 4 && path[0] == "services" && path[2] == "volumes" && m["type"] == "bind"
+	inVolumes := len(path) == 4 && path[0] == "services" && path[2] == "volumes"
+	inMount := inVolumes && m["type"] == "bind"
 	if inConfig || inMount {
 		im.checkPrivateTypos(path, m)
 	}
