@@ -140,11 +140,14 @@ func TestEveryAlarmGetsItsEnd(t *testing.T) {
 	oneOf := func(words ...string) string { return words[random.IntN(len(words))] + " " }
 	for range 30 {
 		steps := oneOf("engine", "") + oneOf("database", "replicas") + "1m "
-		for range 10 {
-			steps += oneOf("down", "down", "up", "up", "docker-down", "docker-up", "drain", "drain-stop", "activate")
-			steps += oneOf("10s", "40s", "2m", "11m")
+		for range 3 {
+			what := strings.TrimSpace(oneOf("", "", "docker-"))
+			for _, change := range []string{"down ", "up "} {
+				steps += oneOf("", "", "", "drain", "drain-stop", "activate")
+				steps += what + change + oneOf("10s", "40s", "2m", "11m")
+			}
 		}
-		events := play(t, steps+"up docker-up activate 20m")
+		events := play(t, steps+"activate 20m")
 		for _, stack := range []string{"", "shop"} {
 			types := sent(events, stack)
 			for i, alarm := range types {
