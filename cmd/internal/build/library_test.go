@@ -46,5 +46,11 @@ func TestLibraryImageStays(t *testing.T) {
 	} {
 		s := scan(t, t.TempDir(), &api.BuildSpec{Context: context})
 		require.Equal(t, want, s.withFormer(s.sources()...), context)
+
+		// After a build, its tool's view is read again, and the image only gets its sources if that is the same.
+		in, err := locate(t.TempDir(), &api.BuildSpec{Context: context})
+		require.NoError(t, err)
+		source, entries, err := in.view(t.Context(), newScanner(), buildKit)
+		require.Equal(t, s.views[buildKit], view{source, entries, err})
 	}
 }

@@ -44,9 +44,6 @@ func (s stamp) sources() (all []string) {
 // scan reads the inputs.
 func (in *inputs) scan(ctx context.Context) (st stamp, err error) {
 	s := newScanner()
-	if err := in.keepReleasedSource(s); err != nil {
-		return stamp{}, err
-	}
 	seen := map[string]view{} // by the ignore files that apply
 	for t := range podman + 1 {
 		var key string
@@ -68,6 +65,9 @@ func (in *inputs) scan(ctx context.Context) (st stamp, err error) {
 
 // view returns the source of what a tool reads.
 func (in *inputs) view(ctx context.Context, s *scanner, t tool) (string, []entry, error) {
+	if err := in.keepReleasedSource(s); err != nil {
+		return "", nil, err
+	}
 	dockerfile, err := s.read(in.dockerfile)
 	if err != nil {
 		return "", nil, err
