@@ -113,7 +113,7 @@ func isAnywhere(files map[string][]byte, content []byte) bool {
 }
 
 // wrappedCommands are all that an action finds in its PATH.
-const wrappedCommands = `cat chmod cp cut date df du find flock grep head ln ls mkdir mv od rm sed seq setsid sh
+const wrappedCommands = `cat chmod cp cut date df du echo find flock grep head ln ls mkdir mv od rm sed seq setsid sh
 	sha256sum sleep sort stat sync tail timeout touch tr true truncate wc docker-entrypoint.sh mariadbd
 	pg_archivecleanup pg_basebackup pg_ctl pg_verifybackup pg_waldump postgres psql`
 

@@ -63,6 +63,8 @@ func (s *sandbox) install(name string, content []byte) {
 	paths := strings.NewReplacer(
 		"/tmp/orch-", s.dir+"/tmp/orch-",
 		"/var/lib/mysql", s.dir+"/volume",
+		"/var/run/postgresql", s.dir+"/tmp",
+		"--listen_addresses='*'", "--listen_addresses=",
 		"/opt/orch", s.dir+"/lib/postgres/scripts",
 	)
 	file := filepath.Join(s.dir, name)

@@ -115,6 +115,93 @@ var scenarios = []scenario{
 		want:    "1:closed",
 	},
 	{
+		name:    "pitr reset",
+		prepare: "create_server; make_history 1 1; write_files .usable undo",
+		action:  "sleep() { receive_once; }; run_pitr reset --yes >tmp/said",
+		result:  "ls -A volume",
+		want:    "undo",
+
+		// It has either finished, or left no request that would delete the archive later.
+		invariant: `[ ! -e tmp/pitr/reset ]
+			if grep -q 'is empty' tmp/said; then [ ! -e volume/1 ]; else [ -e volume/1/last ]; fi`,
+	},
+	{
+		name:    "pitr reset without a database",
+		prepare: "make_history 1 1",
+		action:  "sleep() { receive_once; }; run_pitr reset --yes 2>tmp/said",
+		result:  "grep -o 'Nothing was deleted' tmp/said; ls volume",
+		want:    "Nothing was deleted\n1",
+	},
+	{
+		name:    "pitr copy",
+		prepare: "create_server; stop_server; rm -r $PGDATA/base/1; make_history 1 1; skip_replays",
+		action: `sh quick/pitr.sh copy latest && echo >tmp/succeeded
+			PATH=$REAL_PATH
+			PGHOST=$top/tmp query 'SELECT pg_is_in_recovery(), count(rolpassword) FROM pg_authid' >tmp/found
+			sh quick/pitr.sh copy stop`,
+		result: "cat tmp/found",
+		want:   "t|1",
+
+		invariant: "if [ -e tmp/succeeded ]; then grep -qx 't|1' tmp/found; else [ ! -s tmp/found ]; fi",
+		isOneOff:  true,
+	},
+	{
+		name:    "pitr copy stop",
+		prepare: "create_server",
+		action: `(PATH=$REAL_PATH; pg_ctl status || start_server
+				mkdir -p tmp/pitr/copy; ln -s $PGDATA tmp/pitr/copy/data)
+			run_pitr copy stop`,
+		result: "ls tmp/pitr; pg_ctl status || :",
+		want:   "lock\npg_ctl: no server running",
+
+		invariant: "[ -e tmp/pitr/copy/data ] || [ ! -e $PGDATA/postmaster.pid ]",
+	},
+	{
+		// Each run that gets far enough exchanges the data, so the archive's record must last as long as the server.
+		name: "pitr undo",
+		prepare: `create_server; stop_server; mkdir records server/previous
+			cp -a $PGDATA server/previous/old; printf old >server/previous/old/label
+			echo "$top old 1" >records/undo; supervise_server`,
+		action: "ORCH_PG_ARCHIVE=$top/records ORCH_PG_MEMBERS=; hurry; run_pitr undo --yes >tmp/said",
+		result: `await_switch; query "SELECT pg_read_file('label')"; grep -o 'has the data from 1970' tmp/said`,
+		want:   "old\nhas the data from 1970",
+
+		invariant: `ORCH_PG_ARCHIVE=$top/records ORCH_PG_MEMBERS=; await_switch
+			run_pitr undo 2>&1 | grep 'add --yes'
+			read -r _ name _ <records/undo; [ -e server/previous/$name/global/pg_control ]`,
+		isOneOff: true,
+	},
+	{
+		name: "a server fetches restored data",
+		prepare: `create_server 'port = 5433'; rm -r $PGDATA/base/*/*
+			write_files pgdata/table previous/old/table previous/incoming/complete`,
+		action: `cd volume/pgdata
+			said=$(sh $scripts/archive/server.sh fetch $top secret 1)
+			while [ "$said" = busy ]; do
+				(PATH=$REAL_PATH; flock $top/tmp/orch-archive.lock true)
+				said=$(sh $scripts/archive/server.sh status)
+			done
+			echo "$said" >$top/tmp/said`,
+		result: "cat tmp/said; ls volume/previous/incoming",
+		want:   "ok\ncomplete\ndata\nlog",
+
+		invariant: "! grep -qx ok tmp/said || [ -e volume/previous/incoming/data/global/pg_control ]",
+	},
+	{
+		name: "a single server takes its previous data",
+		prepare: `create_server; write_files previous/old/table pgdata/table
+			ln -s $PGDATA/postmaster.pid volume/pgdata`,
+		action: `(PATH=$REAL_PATH; pg_ctl status || start_server)
+			cd volume/pgdata; sh $scripts/archive/server.sh choose old 7 aside`,
+		result: "await test ! -e $PGDATA/postmaster.pid; cat volume/switch",
+		want:   "restored-7 aside",
+
+		// It either switches now, or keeps the data under the name that the archive knows.
+		invariant: `if [ -e volume/switch ]; then await test ! -e $PGDATA/postmaster.pid
+			else [ -e volume/previous/old/table ]; fi`,
+		isOneOff: true,
+	},
+	{
 		name: "a server takes restored data",
 		prepare: `write_files member pgdata/global/pg_control previous/incoming/data/global/pg_control
 			echo 17 | tee volume/pgdata/PG_VERSION >volume/previous/incoming/data/PG_VERSION`,

@@ -46,7 +46,7 @@ create_server() {
 }
 
 stop_servers() {
-	for data in "$PGDATA" tmp/pitr/work/data; do
+	for data in "$PGDATA" tmp/pitr/*/data; do
 		[ ! -e "$data/postmaster.pid" ] || pg_ctl stop -s -m immediate -D "$data"
 	done
 }
@@ -123,4 +123,50 @@ supervise() {
 	set -- docker-entrypoint.sh postgres
 	# shellcheck source=/dev/null
 	. "$scripts/archive/supervise.sh"
+}
+
+# supervise_server runs the stopped database under supervise.sh, without the hourly chore that would outlive it.
+supervise_server() {
+	(
+		# shellcheck disable=SC2317 # supervise.sh calls it
+		sleep() { false; }
+		set -- postgres
+		# shellcheck source=/dev/null
+		. "$scripts/archive/supervise.sh"
+	) >server/log 2>&1 &
+	await_switch
+}
+await_switch() { await test ! -e server/switch && await pg_isready -q; }
+
+# run_pitr WORDS... runs pitr with the caller's functions in place of commands.
+# shellcheck source=/dev/null
+run_pitr() (. "$scripts/archive/pitr.sh")
+
+# hurry makes each sleep count as half a minute.
+# shellcheck disable=SC2317 # the scripts call them
+hurry() {
+	seconds=0
+	sleep() { seconds=$((seconds + 30)) && /bin/sleep 0.2; }
+	date() { if [ "$1" = +%s ]; then echo "$seconds"; else command date "$@"; fi; }
+}
+
+# receive_once runs one round of receive.sh, which must not get as far as streaming.
+receive_once() (
+	# shellcheck disable=SC2317 # receive.sh calls it
+	sleep() { exit 0; }
+	# shellcheck source=/dev/null
+	. "$scripts/archive/receive.sh"
+)
+
+# skip_replays creates quick/pitr.sh, which takes the stopped database for the result of each replay.
+skip_replays() {
+	mkdir quick
+	cp "$scripts"/archive/* quick
+	cat >>quick/replay.sh <<-'END'
+		locate() { :; }
+		replay() (
+			PATH=$REAL_PATH
+			mkdir "$work" && cp -a "$PGDATA" "$work/data" && echo 'local all all trust' >"$work/hba" && serve "$work"
+		)
+	END
 }

@@ -12,6 +12,7 @@
 #   N/closed              says since when the history has a successor
 #   N/notice              why it has ended, "gap" or "replaced", until an operator has seen that
 #   undo                  the server that has the data from before the last restore, its name there, and the time
+#   undo.pending          the token of a switch whose outcome is unknown, and what undo becomes if it has happened
 # Backups read the files in the order of their names, so they have the WAL that `last` promises.
 #
 # An error must never look like missing data, which would let a script delete the rest. `set -e` has no effect within

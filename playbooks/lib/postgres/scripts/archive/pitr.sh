@@ -47,7 +47,7 @@ copy() {
 	pg_ctl stop -s -t 3600 -D "$work/data" || exit
 	discard "$run/copy" || exit
 	mv "$work" "$run/copy" && touch "$run/copy/data/standby.signal" || exit
-	printf '%s\n' 'local all all trust' 'host all all all md5' >"$run/copy/hba"
+	printf '%s\n' 'local all all trust' 'host all all all md5' >"$run/copy/hba" || exit
 	serve "$run/copy" --hot_standby=on --listen_addresses='*' --port=5432 \
 		--unix_socket_directories=/var/run/postgresql || refuse "Cannot start the copy: $(tail -n 8 "$run/copy/log")"
 	say_replayed
@@ -68,11 +68,13 @@ reset() {
 	echo "To keep one of the current state, first run \`orch backup run $ORCH_PG_ARCHIVE_ID\`."
 	confirm
 	touch "$run/reset" || exit # for receive.sh
-	for _ in $(seq 600); do
-		[ -e "$run/reset" ] || exec echo "The archive is empty. \`$pitr ls\` shows when it has a new base backup."
+	seconds_left=600
+	while [ -e "$run/reset" ]; do
+		[ $seconds_left -gt 0 ] || refuse "The archive isn't empty after ten minutes: see \`$logs\`."
+		seconds_left=$((seconds_left - 1))
 		sleep 1
 	done
-	refuse "The archive isn't empty after ten minutes: see \`$logs\`."
+	echo "The archive is empty. \`$pitr ls\` shows when it has a new base backup."
 }
 
 token=$(now) || exit

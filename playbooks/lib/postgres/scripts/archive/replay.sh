@@ -10,6 +10,9 @@ listen='' # the addresses at which a server can copy the result
 serve() (
 	folder=$1
 	shift
+	start=$(date +%s) || exit
+	deadline=$((start + 12 * 3600))
+	: >"$folder/log" # an earlier server has reported there that it was ready
 	# shellcheck disable=SC2086 # one option on each line
 	(IFS='
 ' && set -f && LC_ALL='' exec setsid postgres -D "$folder/data" $ORCH_PG_OPTIONS --hba_file="$folder/hba" \
@@ -19,16 +22,23 @@ serve() (
 		--max_prepared_transactions=1000 --max_wal_senders=10 --wal_keep_size=0 --shared_buffers=128MB \
 		--huge_pages=off --external_pid_file= --logging_collector=off --log_destination=stderr --log_line_prefix= \
 		--log_min_messages=warning --log_timezone=UTC --lc_messages=C "$@") </dev/null >"$folder/log" 2>&1 9>&- &
-	deadline=$(($(date +%s) + 12 * 3600))
 	until grep -qs 'database system is ready to accept' "$folder/log"; do
-		kill -0 $! 2>/dev/null && [ "$(date +%s)" -lt $deadline ] && has_room "$folder" 0 || exit
+		kill -0 $! 2>/dev/null || exit
+		# The subshell survives a failure of stat, which makes the arithmetic invalid.
+		if ! ([ "$(date +%s)" -lt $deadline ] && has_room "$folder" 0); then
+			kill -KILL $! "-$!" 2>/dev/null # or it would go on to serve after the command has failed
+			exit 1
+		fi
 		sleep 0.2
 	done
 )
 
 # discard FOLDER stops a server, and deletes it.
 discard() {
-	pg_ctl stop -s -m immediate -D "$1/data" 2>/dev/null || :
+	if ! pg_ctl stop -s -m immediate -D "$1/data" 2>/dev/null && pg_ctl status -D "$1/data" >/dev/null 2>&1; then
+		echo "Cannot stop the server in $1: try again." >&2
+		return 1
+	fi
 	rm -rf "$1"
 }
 

@@ -53,6 +53,7 @@ restore() {
 }
 
 undo() {
+	settle_undo
 	[ -s "$archive/undo" ] || refuse "There is no restore to reverse."
 	read -r server name time <"$archive/undo" || refuse "Nothing was changed, because $archive/undo is unreadable."
 	echo "This returns all databases of $database to the data that was replaced at $(show "$time")."
@@ -61,16 +62,38 @@ undo() {
 	echo "The database has the data from $(show "$time") again. The same command reverses this."
 }
 
+# record_undo RECORD is for a switch that is certain. If it fails, settle_undo catches up.
+record_undo() { put "$archive/undo" "$1" && rm -f "$archive/undo.pending"; }
+
+# settle_undo records a switch that has happened although its command failed or was interrupted.
+settle_undo() {
+	exists "$archive/undo.pending" || return 0
+	read -r pending_token record <"$archive/undo.pending" ||
+		refuse "Nothing was changed, because $archive/undo.pending is unreadable."
+	served_token=$(ask "$ORCH_PG_HOST" "SELECT pg_read_file('orch_restore', 0, 99, true)") ||
+		refuse "Nothing was changed, because the database doesn't respond."
+	if [ "$served_token" = "$pending_token" ]; then
+		record_undo "$record" || exit
+	fi
+}
+
 # switch HOST NAME makes previous/NAME on a server the database, and waits until clients get that.
 switch() {
 	find_servers
+	settle_undo
 	said=$(on_server "$1" mark "$2" "$token")
 	[ "$said" = ok ] || refuse "Nothing was changed, because $1 cannot switch to that data${said:+: $said}." \
 		"\`$pitr ls\` shows the times that can be restored from the archive."
-	time=$(now) || exit
-	put "$archive/undo" "$primary $aside $((time / 1000000 * 1000000))" || exit
-	case $(on_server "$1" choose "$2" "$token" "$aside" 2>&1 | tee "$run/said") in
-	ok) minutes=60 ;;
+	switched_at=$(now) || exit
+	record="$primary $aside $((switched_at / 1000000 * 1000000))"
+	put "$archive/undo.pending" "$token $record" || exit
+	answer=$(on_server "$1" choose "$2" "$token" "$aside" 2>&1)
+	case $answer in
+	ok)
+		record_undo "$record"
+		minutes=60
+		;;
+	*unchanged) refuse "Nothing was changed, because $1 cannot switch to that data: ${answer%unchanged}" ;;
 	*) minutes=2 ;; # a server may also stop before it has answered
 	esac
 	echo "Waiting until the database has restarted on that data."
@@ -79,7 +102,8 @@ switch() {
 		OR EXISTS (SELECT FROM pg_stat_replication WHERE sync_state IN ('sync', 'quorum') AND state = 'streaming'
 		AND application_name ~ '^member'))" -v token="$token" -v members="$ORCH_PG_MEMBERS" 2>/dev/null)" = t ]; do
 		[ "$(date +%s)" -lt $deadline ] || refuse "The database doesn't serve that data after $minutes minutes, and" \
-			"$1 has answered: $(cat "$run/said"). \`orch ps ${ORCH_PG_ARCHIVE_ID%/*}\` shows what it is doing."
+			"$1 has answered: $answer. \`orch ps ${ORCH_PG_ARCHIVE_ID%/*}\` shows what it is doing."
 		sleep 0.5
 	done
+	[ "$answer" = ok ] || record_undo "$record"
 }

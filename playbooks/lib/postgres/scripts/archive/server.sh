@@ -46,16 +46,23 @@ mark) # NAME TOKEN. The token is the time of the command, and tells the archive 
 	sync "$volume/previous/$2/orch_restore"
 	touch "$volume/previous/$2"
 	;;
-choose) # NAME TOKEN ASIDE
+choose) # NAME TOKEN ASIDE. If it fails before the switch is decided, its last word is "unchanged".
 	trap '' INT TERM # a cancelled query must not leave the switch for some later restart
-	mv -T "$volume/previous/$2" "$volume/previous/restored-$3"
-	rm -rf "$incoming"
+	old_path=$volume/previous/$2
+	new_path=$volume/previous/restored-$3
+	# `pitr undo` only finds the data under its old name.
+	trap '[ ! -e "$new_path" ] || mv -T "$new_path" "$old_path"; echo unchanged' EXIT
+	[ -e "$volume/member" ] || read -r postmaster <"$data/postmaster.pid"
+	mv -T "$old_path" "$new_path"
 	if [ -e "$volume/member" ]; then file=chosen text=restored-$3; else file=switch text="restored-$3 $4"; fi
 	echo "$text" >"$volume/$file.new"
 	sync "$volume/$file.new" "$volume/previous"
 	mv "$volume/$file.new" "$volume/$file"
+	trap - EXIT
+	set +e # the switch is decided, so no failure may put it off
 	sync "$volume"
-	[ $file = chosen ] || pg_ctl stop -s --no-wait -m fast -D "$data"
+	rm -rf "$incoming"
+	[ $file = chosen ] || kill -INT "$postmaster" # a fast shutdown
 	;;
 esac
 echo ok
