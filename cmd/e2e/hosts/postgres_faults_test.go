@@ -199,7 +199,8 @@ func (p postgresHosts) rejoinsDespiteLeak() {
 	stop := p.background("exec", p.db+"."+otherSlots(slot)[0], "sh", "-c", `DATABASE_URL=host=primary.db \
 		PGPASSWORD=$(cat "$POSTGRES_PASSWORD_FILE") exec python3 -c "$0"`, leak)
 	p.Doctor(p.Hosts[0]).Finds("db."+slot, "running out of connections")
-	p.prints("cluster dump complete", "exec", p.db+"."+slot, "sh", "-c", "sh /opt/orch/make-room.sh && pg_dumpall")
+	p.prints("cluster dump complete", "exec", p.db+"."+slot, "sh", "-c",
+		`pg_dumpall -d "$(sh /opt/orch/make-room.sh)"`)
 	e2e.Must(p.T, lost.Crash())
 	p.prints(`exec shop/db\.[^`+slot+`] psql`, "doctor")
 	e2e.Must(p.T, lost.Boot(p.Context()))

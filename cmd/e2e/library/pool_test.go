@@ -19,10 +19,13 @@ func TestFullPool(t *testing.T) {
 		maxConnections = 20
 
 		check   = "sh $scripts/check.sh shop/db | grep 'running out of connections'"
-		dump    = `sh -c "$(cat dump/client.sh dump/dump.sh)" | grep 'cluster dump complete'`
+		dump    = `PG_MAJOR=any sh -c "$(cat dump/client.sh dump/dump.sh)" | grep 'cluster dump complete'`
 		patroni = `cd $scripts; python3 -Bc 'import room; room.connect_making_room("").cursor().execute("SELECT")'`
 		chore   = `cd $scripts; python3 -Bc 'import room; room.connect_briefly().cursor().execute("CHECKPOINT")'`
 		archive = "ORCH_PG_MEMBERS=; archive_after ''"
+
+		addLargeObject = `psql -d replication=database -c 'CREATE DATABASE "a b=c"'
+			psql -d "replication=database dbname='a b=c'" -c 'SELECT lo_create(0)';`
 	)
 	for _, c := range []struct {
 		name, code     string
@@ -33,8 +36,9 @@ func TestFullPool(t *testing.T) {
 		{"a chore without room", chore, 20, 20},
 		{"the archive without room", archive, 20, 20},
 		{"a dump that fits", "sh $scripts/make-room.sh", 18, 18},
-		{"a dump that lacks its second connection", dump, 19, 16},
-		{"a dump without room", dump, 20, 16},
+		{"a dump that lacks its second connection", dump, 19, 19},
+		{"a dump without room", dump, 20, 20},
+		{"a dump of large objects", addLargeObject + dump, 20, 16},
 		{"Patroni with the last connection", patroni, 19, 19},
 		{"Patroni without room", patroni, 20, 16},
 	} {
@@ -49,4 +53,20 @@ func TestFullPool(t *testing.T) {
 			require.Equal(t, strconv.Itoa(c.wantLeft), left, messages)
 		})
 	}
+}
+
+// A leak may take every connection that becomes free, also between two databases of a dump.
+func TestDumpDespiteLeak(t *testing.T) {
+	testneed.That(t, "Debian's python3-psycopg2", exec.Command("/usr/bin/python3", "-c", "import psycopg2").Run())
+	s := newSandbox(t)
+	s.installFolder("../../../engine/dispatch/postgres", "dump")
+	s.must(fmt.Sprintf("export PGPORT=%d", e2e.FreePort(t)) + `
+		create_server "listen_addresses = '127.0.0.1'" 'max_connections = 10'
+		createdb shop
+		pgbench -iq --foreign-keys --partitions=2 -I dtpf shop
+		psql shop -c "INSERT INTO pgbench_branches VALUES (1, 2, 'three')"
+		cat dump/client.sh dump/dump.sh >tmp/dump.sh
+		sh tmp/dump.sh >tmp/usual
+		python3 leak.py sh tmp/dump.sh >tmp/leaking
+		diff -I 'restrict ' tmp/usual tmp/leaking # those lines have a random key`)
 }

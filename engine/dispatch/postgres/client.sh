@@ -9,7 +9,8 @@ export PGUSER="${1:-${PGUSER:-${POSTGRES_USER:-postgres}}}"
 [ -z "$3" ] || export PGPORT="$3"
 [ -n "$PGPASSWORD" ] || [ -z "$POSTGRES_PASSWORD" ] || export PGPASSWORD="$POSTGRES_PASSWORD"
 
-sql() { psql --no-password --no-psqlrc -qAt -v ON_ERROR_STOP=1 -d postgres "$@"; }
+parameter='' # of the connection; dump.sh may set one
+sql() { psql --no-password --no-psqlrc -qAt -v ON_ERROR_STOP=1 -d "dbname=postgres $parameter" "$@"; }
 
 # The image sets PG_MAJOR. It runs init scripts on a temporary server, which has these settings on its command line.
 temporary="SELECT 'it is still running its init scripts' FROM pg_settings
