@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/gob"
 	"errors"
+	"io"
 	"maps"
 	"os"
 	"path"
@@ -165,6 +166,6 @@ func isEmpty(root *os.Root) bool {
 		return false
 	}
 	defer f.Close()
-	names, _ := f.Readdirnames(1)
-	return len(names) == 0
+	_, err = f.Readdirnames(1)
+	return errors.Is(err, io.EOF)
 }

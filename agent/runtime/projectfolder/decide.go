@@ -96,10 +96,14 @@ func (c *comparison) reasonToHold(name string) (reason api.HoldReason, isHeld bo
 		return api.HoldReason_HOLD_REASON_CONFLICT, true
 	}
 	// A release that fails for lack of a file may leave a log beside it. Its rollback must still get the file back.
-	if isAddition && !c.record.Deleted[name] {
-		return api.HoldReason_HOLD_REASON_NEW_FILE, true
+	if !isAddition || c.record.Deleted[name] {
+		return 0, false
 	}
-	return 0, false
+	// An empty file may be the log or the lock of an idle database, so nobody must be told to simply copy it.
+	if len(want.Content) == 0 {
+		return api.HoldReason_HOLD_REASON_DATA, true
+	}
+	return api.HoldReason_HOLD_REASON_NEW_FILE, true
 }
 
 // undoesAdoption reports whether a change would replace what a task has written with the file of an earlier release.

@@ -142,6 +142,7 @@ func TestRule(t *testing.T) {
 		"link":                       {"a=@b", "a=@b", "a=@c", "a=@c", ""},
 		"picture":                    {"a=#1", "a=#1", "a=#2 b=#2", "a=#2 b=#2", ""},
 		"the laptop's log":           {"db=#1", "db=#x", "db=#1 db-wal=#2", "db=#x", "db-wal:DATA"},
+		"the laptop's empty log":     {"db=#1", "db=#x", "db=#1 db-wal=", "db=#x", "db-wal:DATA"},
 		"the laptop's database":      {"c=1 db=#1", "c=1 db=#1 wal=#x", "c=2 db=#2", "c=2 db=#1 wal=#x", "db:DATA"},
 		"a list of data files": {
 			"1.rdb=#1 list=1.rdb", "1.rdb=#1 list=1.rdb own=x", "2.rdb=#2 list=2.rdb",
