@@ -130,6 +130,8 @@ func TestTasksDoNotOverlapWhereTheyAreToldToSave(t *testing.T) {
 		"--data-dir=/conf/var":          api.OrderStopFirst,
 		`{"stateFile": "/conf/s.json"}`: api.OrderStopFirst,
 		"SQLite format 3\x00":           api.OrderStopFirst,
+		"dir ./\n":                      api.OrderStopFirst,
+		"cd /conf && exec app":          api.OrderStopFirst,
 		"dir /config":                   api.OrderStartFirst,
 		"root /conf; include /conf/*;":  api.OrderStartFirst,
 		"--config-dir /conf":            api.OrderStartFirst,
@@ -201,7 +203,24 @@ func TestAReleaseNamesWhatNodesHoldBack(t *testing.T) {
 		Held: []*api.StaleFiles{{Names: []string{`"b"`}, Count: 1, Reason: api.HoldReason_HOLD_REASON_NEW_FILE}},
 	}
 	r, _ := d.deployFolder("2")
-	require.Regexp(t, `doesn't get the project's "b".*orch cp FILE s/web.1:/conf/FILE`, fmt.Sprint(r.Warnings))
+	require.Regexp(t, `changes to "b".*orch cp FILE s/web.1:/conf/FILE`, fmt.Sprint(r.Warnings))
+}
+
+func TestMakingAFolderReadOnlyNamesWhatItsCheckoutLacks(t *testing.T) {
+	d := newDesk(t)
+	d.declareCheckout("1", "local.yaml")
+	d.apply(&api.ApplyRequest{})
+	require.Len(t, d.releasedFiles(), 2)
+	require.Contains(t, d.deployReadOnly(), `no longer gets "local.yaml"`)
+}
+
+// deployReadOnly deploys the folder of declareFolder with :ro, and returns the warnings.
+func (d *desk) deployReadOnly() string {
+	task := d.declareFolder("1").Task
+	task.Mounts = nil
+	task.Configs = []*api.FileRef{{Name: "conf/a", Path: "/conf/a", Folder: "/conf", Digest: "1"}}
+	d.stack.Volumes = nil
+	return fmt.Sprint(d.apply(&api.ApplyRequest{}).Warnings)
 }
 
 func TestMakingAFolderReadOnlyNamesItsData(t *testing.T) {
@@ -209,11 +228,7 @@ func TestMakingAFolderReadOnlyNamesItsData(t *testing.T) {
 		d := newDesk(t)
 		d.deployFolder("1")
 		d.preview = &api.FolderPreview{Written: written}
-		task := d.declareFolder("1").Task
-		task.Mounts = nil
-		task.Configs = []*api.FileRef{{Name: "conf/a", Path: "/conf/a", Folder: "/conf", Digest: "1"}}
-		d.stack.Volumes = nil
-		warnings := fmt.Sprint(d.apply(&api.ApplyRequest{}).Warnings)
+		warnings := d.deployReadOnly()
 		if written == nil {
 			require.NotContains(t, warnings, "with :ro")
 		} else {

@@ -26,7 +26,7 @@ func (c *comparison) decide() Plan {
 	plan := Plan{Held: Held{}, Written: c.writtenPaths()}
 	var allowed []string
 	for _, name := range sortedPaths(c.actual) {
-		if !c.isOutdated(name) {
+		if !c.isOutdated(name) || c.hasBecomeData(name) {
 			continue
 		}
 		if reason, isHeld := c.reasonToHold(name); isHeld {
@@ -47,11 +47,11 @@ func (c *comparison) decide() Plan {
 		} else {
 			plan.Write = append(plan.Write, name)
 		}
-		if c.record.Base[name].Digest != missing {
-			plan.UsesTrash = true
-		}
 	}
+	c.holdNeeded(&plan)
 	c.holdBlocked(&plan)
+	replacesFile := func(name string) bool { return c.record.Base[name].Digest != missing }
+	plan.UsesTrash = len(plan.Delete) > 0 || slices.ContainsFunc(plan.Write, replacesFile)
 
 	for _, name := range c.missingFolders {
 		if c.isInData(name) {
@@ -72,6 +72,15 @@ func (c *comparison) isOutdated(name string) bool {
 	}
 	// New permissions are for the project's content. A task's version keeps its own.
 	return want.Digest != missing && was.Mode != want.Mode && !c.isChangedByTask(name)
+}
+
+// hasBecomeData reports whether a file that the project has left behind is the tasks' own by now, like a database that
+// came with the first deployment. It isn't named as left over, because that would invite its deletion.
+func (c *comparison) hasBecomeData(name string) bool {
+	if !c.record.Kept[name] || c.wanted[name].Digest != missing {
+		return false
+	}
+	return c.isInData(name)
 }
 
 // reasonToHold decides about the change to one path.
@@ -142,12 +151,37 @@ func reasonToWaitFor(dependency api.HoldReason) api.HoldReason {
 	return api.HoldReason_HOLD_REASON_DATA
 }
 
+// holdNeeded holds back the deletions that would only be half of a change: the file's new name is held back, or the
+// edit that stops using the file is. They follow once an operator has delivered the new files.
+func (c *comparison) holdNeeded(plan *Plan) {
+	var waiting []string
+	for _, name := range sortedPaths(plan.Held) {
+		if plan.Held[name] == api.HoldReason_HOLD_REASON_NEW_FILE {
+			waiting = append(waiting, name)
+		}
+	}
+	var free []string
+	for _, name := range plan.Delete {
+		needsIt := func(other string) bool {
+			return slices.Contains(c.record.Successors[name], other) || c.actual[other].mentions(name)
+		}
+		// A database's log must go together with the database that it belongs to, so only text files wait.
+		if !c.actual[name].isBinary() && slices.ContainsFunc(waiting, needsIt) {
+			plan.Held[name] = api.HoldReason_HOLD_REASON_NEW_FILE
+		} else {
+			free = append(free, name)
+		}
+	}
+	plan.Delete = free
+}
+
 // holdBlocked holds back the files that replace a folder, or whose folder replaces a file, unless the plan makes room.
 func (c *comparison) holdBlocked(plan *Plan) {
 	var free []string
 	for _, name := range plan.Write {
-		makesRoom := func(deleted string) bool { return isBelow(deleted, name) || isBelow(name, deleted) }
-		if c.actual[name].Digest == blocked && !slices.ContainsFunc(plan.Delete, makesRoom) {
+		isInTheWay := func(other string) bool { return isBelow(other, name) || isBelow(name, other) }
+		getsRoom := slices.ContainsFunc(plan.Delete, isInTheWay) && !slices.ContainsFunc(plan.Written, isInTheWay)
+		if c.actual[name].Digest == blocked && !getsRoom {
 			plan.Held[name] = api.HoldReason_HOLD_REASON_CONFLICT
 		} else {
 			free = append(free, name)

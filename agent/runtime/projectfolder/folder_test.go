@@ -139,6 +139,7 @@ func TestRule(t *testing.T) {
 		"removed, and a task wrote":  {"a=1 b=1", "a=1 b=x", "a=1", "a=1 b=x", "b:CONFLICT"},
 		"file becomes folder":        {"a=1", "a=1", "a/b=1", "a/b=1", ""},
 		"folder becomes file":        {"a/b=1", "a/b=1", "a=1", "a=1", ""},
+		"renamed in data":            {"a=1", "a=1 own=x", "b=1", "a=1 own=x", "a:NEW_FILE b:NEW_FILE"},
 		"link":                       {"a=@b", "a=@b", "a=@c", "a=@c", ""},
 		"picture":                    {"a=#1", "a=#1", "a=#2 b=#2", "a=#2 b=#2", ""},
 		"the laptop's log":           {"db=#1", "db=#x", "db=#1 db-wal=#2", "db=#x", "db-wal:DATA"},
@@ -219,6 +220,39 @@ func TestARollbackKeepsWhatTheProjectHasTakenFromATask(t *testing.T) {
 
 	require.Empty(t, n.deploy("a=2 own=2"))
 	n.requireFiles("a=2 own=2")
+}
+
+func TestADatabaseIsNeverNamedAsLeftOver(t *testing.T) {
+	n := deployedNode(t, "a=1 db=#1 wal=#1")
+	n.tasksLeave("a=1 db=#1 wal=#x")
+	n.releases = nil
+	require.Empty(t, n.deploy("a=1"))
+	n.requireFiles("a=1 db=#1 wal=#x")
+}
+
+func TestARenameIsCompletedOnceItsNewFileIsDelivered(t *testing.T) {
+	const first, renamed = "a.py=1 main.py=import+a", "b.py=1 main.py=import+b"
+	n := deployedNode(t, first)
+	n.tasksLeave(first + " own=x")
+	n.deploy(renamed)
+	n.requireFiles(first + " own=x")
+	n.deploy(first)
+
+	n.tasksLeave(first + " own=x b.py=1")
+	require.Empty(t, n.deploy(renamed))
+	n.requireFiles(renamed + " own=x")
+	require.Empty(t, n.deploy(first))
+	n.requireFiles(first + " own=x")
+}
+
+func TestAFileDoesNotReplaceAFolderWithData(t *testing.T) {
+	n := deployedNode(t, "d/a=1")
+	n.tasksLeave("d/a=1 d/own=x")
+	next := n.release("d=1")
+	plan, err := n.Preview(next)
+	require.NoError(t, err)
+	require.Equal(t, "d:CONFLICT", describe(plan.Held))
+	require.Equal(t, "d:CONFLICT", n.deliver(next))
 }
 
 func TestADownloadedDatabaseStaysData(t *testing.T) {

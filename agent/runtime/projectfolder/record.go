@@ -24,6 +24,10 @@ type record struct {
 	Pending volumefiles.Files
 	// Offered has the digests that the previous request asked for, whether or not they were delivered.
 	Offered map[string]string
+	// Lacked has the newest digest of each file that a request asked for while the volume had something else.
+	Lacked map[string]string
+	// Successors has, for each file that a request dropped, the files that it added. One may be the file's new name.
+	Successors map[string][]string
 	// Deleted has the files that deliveries have deleted, so that a rollback can bring them back.
 	Deleted map[string]bool
 	// Kept has the files that no delivery deletes, because they have been in use without a release that declares them.
@@ -49,6 +53,7 @@ func newRecord() *record {
 		Base: volumefiles.Files{}, Pending: volumefiles.Files{}, Offered: map[string]string{},
 		Deleted: map[string]bool{}, Kept: map[string]bool{}, Adopted: map[string]adoption{},
 		MountPoints: map[string]bool{}, Originals: map[string]file{},
+		Lacked: map[string]string{}, Successors: map[string][]string{},
 	}
 }
 
@@ -97,14 +102,14 @@ func (f Folder) firstRecord(v *api.VolumeSpec) *record {
 	rec.RemembersOriginals = !v.DeliversEdits
 	for name, digests := range releasedDigests(v) {
 		want := declared[name]
-		has := readFile(f.Root, name).Digest
+		has := readFile(f.Root, name)
 		switch {
 		case len(digests) == 1: // the project has never changed it
 			rec.setBase(name, want.File)
-		case has == want.Digest:
+		case has.Digest == want.Digest:
 			rec.setBase(name, want.File)
-		case slices.Contains(digests, has):
-			rec.setBase(name, volumefiles.File{Digest: has, Mode: want.Mode})
+		case slices.Contains(digests, has.Digest):
+			rec.setBase(name, has.File)
 			rec.RemembersOriginals = true // the volume is behind its releases, as those of 0.1.0 are
 			// 0.1.0 went on serving files that a later checkout lacked, such as uploads.
 			rec.Kept[name] = want.Digest == missing
@@ -123,6 +128,7 @@ func (rec *record) setBase(name string, version volumefiles.File) {
 	}
 	delete(rec.Base, name)
 	delete(rec.Kept, name)
+	delete(rec.Successors, name)
 	delete(rec.Adopted, name)
 }
 
@@ -159,9 +165,29 @@ func (c *comparison) updateRecord(req Request) {
 			c.record.Kept[name] = true
 		}
 	}
-	clear(c.record.Offered)
+	c.noteOffer()
+}
+
+// noteOffer records how the wanted files differ from those of the previous request, and from the volume's.
+func (c *comparison) noteOffer() {
+	rec := c.record
+	var added []string
+	for _, name := range sortedPaths(c.wanted) {
+		if rec.Offered[name] == missing {
+			added = append(added, name)
+		}
+	}
+	for name := range rec.Offered {
+		if c.wanted[name].Digest == missing {
+			rec.Successors[name] = added
+		}
+	}
+	clear(rec.Offered)
 	for name, want := range c.wanted {
-		c.record.Offered[name] = want.Digest
+		rec.Offered[name] = want.Digest
+		if c.isOutdated(name) {
+			rec.Lacked[name] = want.Digest
+		}
 	}
 }
 
@@ -179,7 +205,7 @@ func (c *comparison) noteAgreement(name string, released []string) {
 	}
 	// If the project had this content before the volume did, an operator has delivered it with `orch cp`. Otherwise a
 	// task has written it, and earlier releases have served it, so a rollback must leave it alone.
-	if want.Digest != missing && c.record.Offered[name] != want.Digest {
+	if want.Digest != missing && c.record.Lacked[name] != want.Digest {
 		c.record.Adopted[name] = adoption{Digest: want.Digest, Supersedes: released}
 		if was.Digest == missing {
 			c.record.Kept[name] = true

@@ -16,6 +16,7 @@ import (
 
 	"orch/agent/runtime/projectfolder"
 	"orch/agent/runtime/taskfiles"
+	"orch/engine/api"
 	"orch/internal/testneed"
 )
 
@@ -41,6 +42,7 @@ type history struct {
 	served       map[uint64]files
 	givenUp      map[string]bool // the paths that a deletion in Git or a rollback has taken out of the stack
 	takenAway    files           // what deliveries have deleted
+	wasRenamed   map[string]bool // the paths whose deletion has waited for a new file
 	hasMoved     bool
 	lastDeclared files
 }
@@ -67,6 +69,7 @@ func newHistory(t *rapid.T, top string) *history {
 		dir: filepath.Join(top, "case"), cluster: newCluster(t), clock: time.Unix(0, 0),
 		tracked: files{"index.conf": "index"}, deletedInGit: map[string]bool{}, ofTasks: files{},
 		touched: map[string]bool{}, served: map[uint64]files{}, givenUp: map[string]bool{}, takenAway: files{},
+		wasRenamed: map[string]bool{},
 	}
 	require.NoError(t, os.RemoveAll(h.dir))
 	require.NoError(t, os.MkdirAll(h.volumeDir(), 0o755))
@@ -182,7 +185,7 @@ func (h *history) deploy(t *rapid.T) {
 		require.False(t, isSetting(name) && before[name] != "", "the edit of %s hasn't arrived", name)
 	}
 	for name := range h.deletedInGit {
-		if isSetting(name) && !h.touched[name] {
+		if isSetting(name) && !h.touched[name] && !h.wasRenamed[name] {
 			require.NotContains(t, after, name, "a deletion in Git arrives")
 		}
 	}
@@ -235,7 +238,15 @@ func (h *history) startTask(t *rapid.T, isRollback bool) (files, projectfolder.H
 	held, err := h.folder.Deliver(projectfolder.Request{Volume: vol}, h.clock)
 	require.NoError(t, err)
 	after := readFiles(t, h.volumeDir())
-	h.served[release] = after
+	h.served[release] = maps.Clone(after)
+	for name := range after {
+		if declared[name] == "" && held[name] == api.HoldReason_HOLD_REASON_NEW_FILE {
+			h.wasRenamed[name] = true
+		}
+		if declared[name] == "" && h.wasRenamed[name] {
+			delete(h.served[release], name) // it only stood in for a file that was named as held back
+		}
+	}
 	if !maps.Equal(before, after) {
 		h.checkData(t, before, after)
 		h.checkReplaced(t, before, after)

@@ -142,7 +142,7 @@ func (r runner) mergesEdits() {
 
 	r.shell("echo new >/tmp/conf/conf.d/new.conf")
 	_, said = r.deploy("conf", 5, "")
-	e2e.Says(r.T, said, `doesn't get the project's "new.conf"`, "`orch cp FILE conf/web.1:/conf.d/FILE`")
+	e2e.Says(r.T, said, `doesn't get the project's changes to "new.conf"`, "`orch cp FILE conf/web.1:/conf.d/FILE`")
 	const newPage = "file?path=/conf.d/new.conf"
 	require.Empty(r.T, r.get("conf", newPage))
 	e2e.Must(r.T, r.orch(5, "cp", "/tmp/conf/conf.d/new.conf", "conf/web.1:/conf.d/new.conf").Run())

@@ -96,7 +96,8 @@ func (b *Builder) fromPlaybook(ctx context.Context, req *api.ApplyRequest, onlyP
 func (b *Builder) Check(ctx context.Context, d *Draft, req *api.ApplyRequest) error {
 	if want := req.SpecHash; want != "" && (want != d.Hash() || req.BaseRelease != d.Base) {
 		return refusal(Stale, fmt.Errorf(
-			"the plan is stale: stack %q or the playbook has changed since it was made; plan again", d.Release.Stack))
+			"the plan is stale: stack %q or the playbook has changed since it was made, or orch was upgraded; "+
+				"plan again", d.Release.Stack))
 	}
 	if want := req.PlanHash; want != "" {
 		plan, err := b.simulate(ctx, d)

@@ -99,11 +99,11 @@ func (b *Builder) isSafeToOverlap(ctx context.Context, d *Draft, was, svc *api.S
 // sqliteHeader starts every SQLite database: https://www.sqlite.org/fileformat.html#the_database_header
 const sqliteHeader = "SQLite format 3\x00"
 
-// dataSetting matches a setting that tells a program where to save, and captures the path: `dir /redis`,
+// dataSetting matches a setting that tells a program where to save, and captures the path: `dir ./`, `cd /redis`,
 // `--data-dir=/app` or `STATE_FILE=/app/state.json`.
 var dataSetting = regexp.MustCompile(
-	`(?i)(?:(?:^|\s|--)dir|(?:data|db|database|state|storage|save|dump|persistence)[-_.]?` +
-		`(?:dir|directory|path|file|location))["']?[\s=:]+["']?(/[^\s"',;]*)`)
+	`(?i)(?:(?:^|\s|--)(?:dir|cd)|(?:data|db|database|state|storage|save|dump|persistence)[-_.]?` +
+		`(?:dir|directory|path|file|location))["']?[\s=:]+["']?([./][^\s"',;]*)`)
 
 // isMeantForData reports whether a folder has a database, or its program is told to save there. That shows before the
 // first write, which may only come when the task stops.
@@ -118,6 +118,11 @@ func isMeantForData(stack *api.StackSpec, task *api.TaskSpec, m *api.Mount, vol 
 	for _, ref := range vol.Files {
 		content := spec.Find(stack.Configs, ref.Name).GetContent()
 		if bytes.HasPrefix(content, []byte(sqliteHeader)) {
+			return true
+		}
+		// In the folder's own files, a relative path may mean that folder, as a start script can change to it first.
+		isRelative := func(match [][]byte) bool { return match[1][0] == '.' }
+		if slices.ContainsFunc(dataSetting.FindAllSubmatch(content, -1), isRelative) {
 			return true
 		}
 		settings = append(settings, string(content))

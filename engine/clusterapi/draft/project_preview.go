@@ -42,7 +42,11 @@ type folderQuestion struct {
 func (b *Builder) previewProjects(ctx context.Context, v state.View, old *api.StackSpec, d *Draft) {
 	stack := d.Release.Spec
 	edited := questionsAbout(v, stack, editedFolders(old, stack))
-	readOnly := questionsAbout(v, old, foldersMadeReadOnly(old, stack))
+	madeReadOnly := foldersMadeReadOnly(old, stack)
+	readOnly := questionsAbout(v, old, madeReadOnly)
+	for _, at := range madeReadOnly {
+		d.noteFilesLeftBehind(at)
+	}
 
 	ctx, cancel := context.WithTimeout(ctx, previewTimeout)
 	defer cancel()
@@ -88,6 +92,21 @@ func foldersMadeReadOnly(old, next *api.StackSpec) (replaced []projectMount) {
 		}
 	}
 	return replaced
+}
+
+// noteFilesLeftBehind names the deployed files of a folder that becomes read-only, if the checkout lacks them.
+func (d *Draft) noteFilesLeftBehind(was projectMount) {
+	task := taskOf(d.Release.Spec, was.service.Name)
+	var names []string
+	for _, f := range was.volume.Files {
+		if !f.IsFolder && !hasFileAt(task, path.Join(was.mount.Target, f.Path)) {
+			names = append(names, f.Path)
+		}
+	}
+	if len(names) > 0 {
+		d.Warnings = append(d.Warnings, fmt.Sprintf("warning: with :ro, %s no longer gets %s at %s, which this "+
+			"checkout lacks: add what it needs, or remove :ro", was.service.Name, quotedNames(names), was.mount.Target))
+	}
 }
 
 // questionsAbout returns a question for each copy of the volumes at some mounts of a stack.

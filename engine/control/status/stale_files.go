@@ -109,9 +109,9 @@ func DescribeHeld(svc *api.ServiceSpec, slot string, m *api.Mount, f *api.StaleF
 		advice = fmt.Sprintf("fetch the task's version with `orch cp %s FILE` and deploy that, or overwrite it with "+
 			"%s; if one side has deleted it, delete it on the other too", remote, deliver)
 	case api.HoldReason_HOLD_REASON_NEW_FILE:
-		text = fmt.Sprintf("%s doesn't get the project's %s, because no file is added where tasks have written",
-			m.Target, names)
-		advice = "deliver each file or new folder with " + deliver
+		text = fmt.Sprintf("%s doesn't get the project's changes to %s, because no file is added where tasks have "+
+			"written", m.Target, names)
+		advice = "deliver each new file or folder with " + deliver + "; edits and deletions that wait for it follow"
 	case api.HoldReason_HOLD_REASON_DATA:
 		text = fmt.Sprintf("%s keeps the data that tasks have written, and doesn't get the project's changes to %s",
 			m.Target, names)
@@ -119,7 +119,8 @@ func DescribeHeld(svc *api.ServiceSpec, slot string, m *api.Mount, f *api.StaleF
 			deliver
 	case api.HoldReason_HOLD_REASON_LEFT_OVER:
 		text = fmt.Sprintf("%s keeps %s, which the project doesn't have", m.Target, names)
-		advice = fmt.Sprintf("to delete a file, run `orch exec %s rm %s`", slot, shellwords.Quote(inTask))
+		advice = fmt.Sprintf("its tasks may still use that; only if they don't, delete it with `orch exec %s rm %s`",
+			slot, shellwords.Quote(inTask))
 	}
 	if m.ReadOnly || svc.Mode == api.ModeJob { // it has no running task that can write there
 		advice = "to change the volume's files, stop the stack, run " + editVolume
