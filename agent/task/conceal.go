@@ -67,6 +67,20 @@ func (c Concealer) Add(as *api.Assignment) {
 			}
 		}
 	}
+	env := as.GetSpec().GetEnv()
+	for _, name := range slices.Sorted(maps.Keys(env)) {
+		c.addVariable(name, env[name])
+	}
+}
+
+// addVariable adds the credentials within a variable's value, such as the password in a connection string. Nobody has
+// declared them secret, so programs that read a task's output still get them.
+func (c Concealer) addVariable(name, content string) {
+	for _, value := range credential.Find("", content) {
+		if c.ConcealSecrets(value) == value { // a secret that was filled in keeps its name
+			c.settings[value] = name
+		}
+	}
 }
 
 // addSecret adds a secret with its parts, because a program may parse a URL or a file, and print it in its own way.

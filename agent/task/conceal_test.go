@@ -80,6 +80,39 @@ func TestConcealFindsSecretsInOtherForms(t *testing.T) {
 	})
 }
 
+func TestConcealsCredentialsInPlainVariables(t *testing.T) {
+	for _, value := range []string{
+		"Server=db;User Id=sa;Password=tiger;", "app:tiger@tcp(db:3306)/x", "host=db user=a password=tiger",
+		"jdbc:postgresql://db/x?user=a&password=tiger", "-Ddb.password=tiger",
+	} {
+		env := map[string]string{"DSN": value, "MODE": "production"}
+		c := task.NewConcealer(&api.Assignment{Spec: &api.TaskSpec{Env: env}})
+		checkConcealed(t, c, map[string]string{
+			value:        strings.ReplaceAll(value, "tiger", "<DSN>"),
+			"production": "production",
+		})
+	}
+}
+
+func TestConcealsItemsAndDirectives(t *testing.T) {
+	for _, content := range []string{
+		`{"accepted":["other","open|sesame"]}`,
+		"[\n  \"open|sesame\",\n  \"other\"\n]\n",
+		"accepted:\n  - open|sesame # ours\n",
+		"- accepted: open|sesame\n",
+		"accepted: [other, open|sesame]\n",
+		"accepted: [\n  open|sesame,\n]\n",
+		"door: {accepted: open|sesame}\n",
+		"[accepted]\naccepted open|sesame;\n",
+		"define('accepted', 'open|sesame');\n",
+	} {
+		t.Run(content, func(t *testing.T) {
+			c := task.NewConcealer(&api.Assignment{SecretValues: map[string]string{"door": content}})
+			checkConcealed(t, c, map[string]string{"open|sesame isn't accepted": "<door> isn't accepted"})
+		})
+	}
+}
+
 // checkConcealed checks what becomes of each text, also if it is concealed twice. <NAME> stands for a placeholder.
 func checkConcealed(t *testing.T, c task.Concealer, cases map[string]string) {
 	t.Helper()

@@ -44,6 +44,9 @@ func TestFindsPasswordsInTheUsualFormats(t *testing.T) {
 		"haproxy.cfg":        "  stats auth admin:tiger\n",
 		"nginx.conf":         `proxy_set_header Authorization "Bearer tiger";`,
 		"start.sh":           "exec app --password tiger --verbose\n",
+		"sentinel.conf":      "sentinel auth-pass main tiger\n",
+		"ping.sh":            "curl -fs -u admin:tiger http://app/\n",
+		"dump.sh":            "mysqldump -u root -ptiger shop\n",
 		"url.conf":           "broker amqp://app:ti%67er@mq:5672/\n",
 		"dsn.yml":            "dsn: app:tiger@tcp(db:3306)/shop\n",
 		"alertmanager.yml":   "api_url: https://hooks.slack.com/services/T0/B0/tiger\n",
@@ -85,6 +88,7 @@ func TestOrdinaryFilesHaveNoCredentials(t *testing.T) {
 		"app.tmpl":           "password = \"{{ .password }}\"\nurl = pg://app:{{.pw}}@db\n",
 		"filled.conf":        "password ${orch:secret:password}\npg://app:${orch:secret:db-password:url}@db\n",
 		"start.sh":           "# The password is in a file.\nPASSWORD=$(cat pw)\napp --token=$TOKEN\n",
+		"dump.sh":            "mysqldump -p\"$PW\" --port 3306\nmysql -p shop\ncurl -u \"admin:$PW\" app\n",
 		"login.js":           "const password = form.password; send(['password', 'user'], {credentials: 'include'})",
 		"index.html":         `<label for="password">Password</label><input type="password" name="password">`,
 		"secrets.enc.yaml":   "password: ENC[AES256_GCM,data:Ab12Cd34Ef56Gh78,type:str]\n",
@@ -98,7 +102,7 @@ func TestOrdinaryFilesHaveNoCredentials(t *testing.T) {
 func TestStoresAreKnownByTheirNames(t *testing.T) {
 	for _, file := range []string{
 		"conf/secrets.yaml", "secrets.prod.json", ".git-credentials", "db_password.txt", "/etc/nginx/.htpasswd",
-		"secrets/db", ".pgpass",
+		"secrets/db", ".pgpass", "/etc/postfix/sasl_passwd",
 	} {
 		assert.True(t, credential.IsStore(file, "tiger"), file)
 	}

@@ -11,7 +11,7 @@ import (
 var (
 	// storeName matches the names of env files, key stores, and the files in which programs keep their logins.
 	storeName = regexp.MustCompile(`(?i)^\.env|\.(env|key|p12|pfx|jks|keystore|keytab|kdbx)$|` +
-		`(^|[._])(netrc|pgpass|htpasswd|htdigest|erlang\.cookie)$|^(userlist\.txt|shadow)$`)
+		`(^|[._])(netrc|pgpass|htpasswd|htdigest|erlang\.cookie)$|^(userlist\.txt|shadow|sasl_passwd)$`)
 	// secretsName matches names that say what a file holds, such as secrets.yaml or db_password.txt.
 	secretsName = regexp.MustCompile(`(?i)(^|[._-])(secrets?|credentials?|passwords?|tokens?|api[_-]?keys?|keyfile)` +
 		`((\.\w+)?\.(ya?ml|json|toml|ini|conf|cfg|properties|xml|txt))?$`)

@@ -42,6 +42,10 @@ var patterns = []struct {
 	{"${", regexp.MustCompile(`(?i)\$\{\w*(?:password|secret|token):-?([^?+=}-][^}]*)\}`)},   // a variable's default
 	{":5432:", pgpassLine},
 	{":*:", pgpassLine},
+	// Redis Sentinel, and the logins in the commands of curl and MySQL.
+	{"auth-pass", regexp.MustCompile(`sentinel +auth-pass +\S+ +["']?([^\s"']+)`)},
+	{"curl ", regexp.MustCompile(`\bcurl (?:[^|;&]*? )?(?:-u *|--user +)["']?[\w.@-]+:([^\s"']+)`)},
+	{" -p", regexp.MustCompile(`\b(?:mysql|mariadb)(?:-?dump|-?admin)? (?:[^|;&]*? )?-p["']?([^\s"'$][^\s"']*)`)},
 	// Hashes of passwords, which can be cracked.
 	{"$", regexp.MustCompile(`(\$(?:2[aby]|apr1|argon2id?|[1567y])\$[\w./$=,+]{20,})`)},
 	{"scram-sha-256$", regexp.MustCompile(`(SCRAM-SHA-256\$\d+:[\w+/=$:]+)`)},

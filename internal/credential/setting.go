@@ -18,11 +18,10 @@ var (
 )
 
 var (
-	quoted        = regexp.MustCompile(`^("(\\.|[^"\\\n])*"|'(\\.|[^'\\\n])*')`)
-	elementText   = regexp.MustCompile(`^"?>\s*(?:<!\[CDATA\[)?([^<\n]+?)(?:\]\]>)?\s*</`)
-	functionCall  = regexp.MustCompile(`^[a-z][\w.]*[(\[]($|["')$])`)
-	comment       = regexp.MustCompile(`[ \t]+#.*`)
-	settingPrefix = regexp.MustCompile(`^\s*(export\s+|-\s+)?["']?[\w.-]+["']?\s*[=:]\s*`)
+	quoted       = regexp.MustCompile(`^("(\\.|[^"\\\n])*"|'(\\.|[^'\\\n])*')`)
+	elementText  = regexp.MustCompile(`^"?>\s*(?:<!\[CDATA\[)?([^<\n]+?)(?:\]\]>)?\s*</`)
+	functionCall = regexp.MustCompile(`^[a-z][\w.]*[(\[]($|["')$])`)
+	comment      = regexp.MustCompile(`[ \t]+#.*`)
 )
 
 // valuesOf returns the readings of the value that a name is given, if any. before and after are the text around the
@@ -109,27 +108,4 @@ func readString(text string) []string {
 func restOfLine(text string) string {
 	line, _, _ := strings.Cut(text, "\n")
 	return strings.TrimSpace(comment.ReplaceAllString(line, ""))
-}
-
-// Values returns the values of all lines such as NAME=value or `name: value`, whatever their names. It also returns
-// the lines that are a single word, as those of a key are.
-func Values(text string) (values []string) {
-	for line := range strings.Lines(decode(text)) {
-		prefix := settingPrefix.FindString(line)
-		value := line[len(prefix):]
-		isSetting := prefix != "" && !strings.HasPrefix(value, "//")       // not a URL
-		isPadding := strings.Trim(value, "=\n") == "" && looksRandom(line) // of Base64
-		if !isSetting || isPadding {
-			if fields := strings.Fields(line); len(fields) == 1 {
-				values = append(values, fields[0])
-			}
-			continue
-		}
-		if readings := readString(value); readings != nil {
-			values = append(values, readings...)
-		} else {
-			values = append(values, restOfLine(value))
-		}
-	}
-	return values
 }

@@ -34,6 +34,9 @@ func (im *importer) entries(s *service, at envSite, all []pair) (d dict) {
 		entry := part{key: text(p.name), at: im.place(p.path)}
 		if p.value == nil {
 			entry.value = im.fromShell(s, p)
+			if value, isText := entry.value.(text); isText {
+				im.noteCredential(p, value)
+			}
 			d = append(d, entry)
 			continue
 		}
@@ -45,7 +48,9 @@ func (im *importer) entries(s *service, at envSite, all []pair) (d dict) {
 		if slices.ContainsFunc(at.services, func(name string) bool { return im.earlier(name) != nil }) {
 			value = im.earlierHosts(p.name, value)
 		}
-		t := im.revealed(s, im.hidden(at, value, entry.at))
+		value = im.hidden(at, value, entry.at)
+		im.noteCredential(p, value)
+		t := im.revealed(s, value)
 		im.addresses(s, p.name, t, p.path)
 		if u := im.vars.only(t); u != nil && u.v.secret == nil && secretive(p.name) && u.v.has && u.value() == "" &&
 			!im.options.Deploy {

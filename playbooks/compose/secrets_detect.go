@@ -4,6 +4,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"orch/internal/credential"
 )
 
 // This file finds the passwords, tokens and keys of a project.
@@ -193,4 +195,22 @@ func (im *importer) hidden(at envSite, value text, place Place) text {
 		}
 		return m[1] + string(im.secretText(im.literalAt(at, at.key+"_password", m[2], place))) + m[3]
 	}))
+}
+
+// noteCredential warns of a credential that stays in the value of an environment variable. Making it a secret would
+// restart the services of a file that hasn't changed.
+func (im *importer) noteCredential(p pair, value text) {
+	if isBuild(p.path) {
+		return // the arguments of a build can't have secrets
+	}
+	visible := im.vars.replace(value, func(u use, _ string) string {
+		if u.v.secret != nil {
+			return "${SECRET}"
+		}
+		return u.value()
+	})
+	if len(credential.Find("", visible)) > 0 {
+		im.note(p.path, "%s seems to contain a password or token, which plans show and viewers can read: to make it "+
+			"a secret, replace it with a variable such as ${APP_PASSWORD}, and set that in .env or your shell", p.name)
+	}
 }
