@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"orch/internal/credential"
 	"orch/internal/sizelimit"
 	"orch/playbooks/compose"
 	"orch/playbooks/eval"
@@ -50,6 +51,10 @@ func sourceLine(file string, line int) string {
 	text, err := sizelimit.Text.ReadText(file)
 	lines := strings.Split(string(text), "\n")
 	if err != nil || line < 1 || line > len(lines) {
+		return ""
+	}
+	// A password with a special character is a common cause of invalid YAML, and errors end up in the logs of CI.
+	if len(credential.Find(file, lines[line-1])) > 0 {
 		return ""
 	}
 	return strings.TrimRight(lines[line-1], " ")
