@@ -186,6 +186,17 @@ func TestAReleaseKeepsTheFilesThatItsCheckoutLacks(t *testing.T) {
 	require.ElementsMatch(t, []string{"a", "upper"}, d.releasedFiles(), "after its service was left out for a while")
 }
 
+func TestNobodyIsInvitedToPruneADatabase(t *testing.T) {
+	d := newDesk(t)
+	d.declareCheckout("1", "app.db", "app.db-wal")
+	d.stack.Configs[1].Content = []byte("SQLite format 3\x00")
+	d.apply(&api.ApplyRequest{})
+	require.Len(t, d.releasedFiles(), 3)
+	r, _ := d.deployFolder("2")
+	require.NotContains(t, fmt.Sprint(r.Warnings), "--prune")
+	require.Len(t, d.releasedFiles(), 3)
+}
+
 func TestPruneNeedsAPathInAFolder(t *testing.T) {
 	d := newDesk(t)
 	for _, entry := range []string{"", "conf/a", "web", "web:/", "web:/config", "web:/conf/../etc", "db:/conf"} {

@@ -38,6 +38,8 @@ func (c *mountCheck) describe(x detachment) *api.DetachedData {
 			describedName(out.Replacement), x.target)
 	case x.isNowFolder:
 		change = "gets the files of a folder at " + x.target
+	case x.instead == nil && hasFileAt(x.service.Task, x.target):
+		change = "gets the deployed files at " + x.target
 	case x.instead == nil:
 	case x.instead.Type == api.MountTmpfs:
 		change = "gets an empty tmpfs at " + x.target

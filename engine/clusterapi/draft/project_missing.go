@@ -1,6 +1,7 @@
 package draft
 
 import (
+	"bytes"
 	"fmt"
 	"path"
 	"slices"
@@ -226,17 +227,29 @@ func carryFiles(stack *api.StackSpec, vol *api.VolumeSpec, from *api.StackSpec, 
 
 // noteMissingFiles names the files that stay although the checkout lacks them, and how to delete them.
 func (d *Draft) noteMissingFiles(at projectMount, missing []*api.FileRef) {
-	if len(missing) == 0 {
-		return
-	}
 	var names []string
 	for _, f := range missing {
-		names = append(names, f.Path)
+		// A database that came with the first deployment is production's by now. Nobody is invited to delete it.
+		if !isOfDatabase(d.Release.Spec, at.volume, f.Path) {
+			names = append(names, f.Path)
+		}
+	}
+	if len(names) == 0 {
+		return
 	}
 	example := shellwords.Quote(at.service.Name + ":" + path.Join(at.mount.Target, names[0]))
 	d.Warnings = append(d.Warnings, fmt.Sprintf("note: this checkout lacks %s of %s, which orch keeps because "+
 		"Git shows no deletion: to delete a file, name it or its folder when you deploy, as in `--prune %s`",
 		quotedNames(names), describedName(at.volume.Name), example))
+}
+
+// isOfDatabase reports whether a file of a volume is an SQLite database, or one of the files beside that.
+func isOfDatabase(stack *api.StackSpec, vol *api.VolumeSpec, name string) bool {
+	for _, suffix := range journalSuffixes {
+		name = strings.TrimSuffix(name, suffix)
+	}
+	content := spec.Find(stack.Configs, fileAt(vol.Files, name).GetName()).GetContent()
+	return bytes.HasPrefix(content, []byte(sqliteHeader))
 }
 
 // quotedNames lists the first few of some paths.
