@@ -31,6 +31,7 @@ serve() (
 		fi
 		sleep 0.2
 	done
+	exit 0 # the loop has the status of its last sleep
 )
 
 # discard FOLDER stops a server, and deletes it.
