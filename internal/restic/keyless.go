@@ -22,14 +22,21 @@ func (r Repository) run(ctx context.Context, c call) (*messages, error) {
 	}
 	// All keys have the same password, and restic only tries the first. It may be from an older orch that has created
 	// the repository again.
-	for args, i := c.args, 0; i < len(found.keys) && errors.Is(err, errWrongKey); i++ {
-		c.args = append([]string{"--key-hint=" + found.keys[i]}, args...)
+	args := c.args
+	for _, key := range found.keys {
+		if !errors.Is(err, errWrongKey) {
+			break
+		}
+		c.args = append([]string{"--key-hint=" + key}, args...)
 		said, err = r.runOnce(ctx, c)
 	}
+	hasLostKey := len(found.keys) == 0 || errors.Is(err, errWrongKey)
 	switch {
-	case found.hasData && (isMissing || len(found.keys) == 0 || errors.Is(err, errWrongKey)):
+	case found.hasData && isMissing: // the config is gone, and a new one would make the data unreadable
 		return said, r.keyless()
-	case isMissing && r.HasBackups:
+	case found.hasData && hasLostKey: // restic blames the password, but no other one would help
+		return said, r.keyless()
+	case isMissing && r.HasBackups: // the cluster knows of backups here, so a new repository would hide their loss
 		return said, cmp.Or(r.checkProbe(ctx), r.keyless())
 	}
 	return said, err
