@@ -35,7 +35,9 @@ func TestFullPool(t *testing.T) {
 		{"a check without room", check, 20, 20},
 		{"a chore without room", chore, 20, 20},
 		{"the archive without room", archive, 20, 20},
-		{"a dump that fits", "sh $scripts/make-room.sh", 18, 18},
+		{"a dump with plenty of room", `[ -z "$(sh $scripts/make-room.sh)" ]`, 10, 10},
+		{"a dump that a check could crowd out", "sh $scripts/make-room.sh | grep replication", 18, 18},
+		{"a dump of large objects that just fits", addLargeObject + "sh $scripts/make-room.sh", 18, 18},
 		{"a dump that lacks its second connection", dump, 19, 19},
 		{"a dump without room", dump, 20, 20},
 		{"a dump of large objects", addLargeObject + dump, 20, 16},
@@ -69,4 +71,19 @@ func TestDumpDespiteLeak(t *testing.T) {
 		sh tmp/dump.sh >tmp/usual
 		python3 leak.py sh tmp/dump.sh >tmp/leaking
 		diff -I 'restrict ' tmp/usual tmp/leaking # those lines have a random key`)
+}
+
+// Large objects need ordinary connections. If the application has them all, the dump must not succeed without them.
+func TestDumpOfLargeObjectsFailsWithoutRoom(t *testing.T) {
+	testneed.That(t, "Debian's python3-psycopg2", exec.Command("/usr/bin/python3", "-c", "import psycopg2").Run())
+	s := newSandbox(t)
+	s.installFolder("../../../engine/dispatch/postgres", "dump")
+	s.install("lib/postgres/scripts/make-room.sql", []byte("SELECT 4")) // as if a leak took the room again at once
+	_, messages, err := s.run(`set -e
+		create_server "listen_addresses = '127.0.0.1'" 'max_connections = 10'
+		psql -d replication=database -c 'SELECT lo_create(0)'
+		cat dump/client.sh dump/dump.sh >tmp/dump.sh
+		python3 pool.py 10 'sh tmp/dump.sh'`, "PGPORT="+strconv.Itoa(e2e.FreePort(t)))
+	require.Error(t, err)
+	require.Regexp(t, "pg_dumpall: error: .*too many clients", messages)
 }

@@ -1,6 +1,6 @@
 # shellcheck shell=sh
-# Runs before a dump, with its variables. If the server refuses the connections that pg_dumpall needs, this prints a
-# connection parameter with which it gets in, or else closes a few idle ones.
+# Runs before a dump, with its variables. If the server is short of connections, this prints a connection parameter
+# with which pg_dumpall gets in. If there is none, and the server refuses the dump, it closes a few idle connections.
 # The dump reports whatever is still wrong, so this always succeeds.
 export PGAPPNAME=orch PGCONNECT_TIMEOUT=5
 
@@ -8,6 +8,13 @@ sql() { psql --no-password --no-psqlrc -qAt -v ON_ERROR_STOP=1 "$@" </dev/null 2
 
 # pg_dumpall keeps one connection while pg_dump has another. So does \connect, until it has the new one.
 is_admitted() { sql -d template1 -c '\connect template1'; }
+
+# pg_dump reconnects for each database, so with no connection to spare, a check or the archive could take its place.
+has_spare_connections() {
+	free=$(sql -d template1 -c "SELECT current_setting('max_connections')::int - count(*)
+		FROM pg_stat_activity WHERE backend_type = 'client backend'") || return
+	[ "$free" -ge 3 ] # the dump's second one, and two for others
+}
 
 # Connections for replication can run SQL too, and have a limit of their own, so the application can't take them.
 sql_by_replication() { sql -d 'dbname=template1 replication=database' "$@"; }
@@ -27,7 +34,7 @@ can_dump_by_replication() {
 	done
 }
 
-! is_admitted || exit 0
+! has_spare_connections || exit 0
 if can_dump_by_replication; then
 	echo replication=database
 	exit 0
