@@ -166,7 +166,7 @@ var scenarios = []scenario{
 		result: `await_switch; query "SELECT pg_read_file('label')"; grep -o 'has the data from 1970' tmp/said`,
 		want:   "old\nhas the data from 1970",
 
-		invariant: `ORCH_PG_ARCHIVE=$top/records ORCH_PG_MEMBERS=; await_switch
+		invariant: `ORCH_PG_ARCHIVE=$top/records ORCH_PG_MEMBERS=; await_switch; hurry
 			run_pitr undo 2>&1 | grep 'add --yes'
 			read -r _ name _ <records/undo; [ -e server/previous/$name/global/pg_control ]`,
 		isOneOff: true,
@@ -178,10 +178,12 @@ var scenarios = []scenario{
 		action: `cd volume/pgdata
 			said=$(sh $scripts/archive/server.sh fetch $top secret 1)
 			while [ "$said" = busy ]; do
-				(PATH=$REAL_PATH; flock $top/tmp/orch-archive.lock true)
+				(PATH=${REAL_PATH:-$PATH}; flock $top/tmp/orch-archive.lock true)
 				said=$(sh $scripts/archive/server.sh status)
 			done
-			echo "$said" >$top/tmp/said`,
+			echo "$said" >$top/tmp/said
+			# The copy may outlive a fetch that has failed.
+			PATH=${REAL_PATH:-$PATH}; flock $top/tmp/orch-archive.lock true`,
 		result: "cat tmp/said; ls volume/previous/incoming",
 		want:   "ok\ncomplete\ndata\nlog",
 

@@ -25,7 +25,7 @@ func TestArchiveWarnings(t *testing.T) {
 		const prune = "sh $scripts/archive/base.sh || :"
 		s := newSandbox(t)
 		s.must("make_history 1 1; echo damaged >volume/1/last;" + prune)
-		require.Regexp(t, "^orch-warning: .*cannot delete old history.*\n.*orch logs shop/db-archive`$", s.must(check))
+		require.Regexp(t, "^orch-warning: .*delete old history.*\n.*orch logs shop/db-archive`$", s.must(check))
 
 		s.must("echo 19 >volume/1/last;" + prune)
 		require.Empty(t, s.must(check))

@@ -142,11 +142,14 @@ await_switch() { await test ! -e server/switch && await pg_isready -q; }
 # shellcheck source=/dev/null
 run_pitr() (. "$scripts/archive/pitr.sh")
 
-# hurry makes each sleep count as half a minute.
+# hurry makes each sleep count as half a minute. It really lasts until the server is up, however slow the machine is.
 # shellcheck disable=SC2317 # the scripts call them
 hurry() {
-	seconds=0
-	sleep() { seconds=$((seconds + 30)) && /bin/sleep 0.2; }
+	seconds=$(/bin/date +%s)
+	sleep() {
+		seconds=$((seconds + 30))
+		PATH=${REAL_PATH:-$PATH} sh -c '. ./fixtures.sh; await_switch'
+	}
 	date() { if [ "$1" = +%s ]; then echo "$seconds"; else command date "$@"; fi; }
 }
 

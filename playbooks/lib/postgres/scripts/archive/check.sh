@@ -33,4 +33,5 @@ warn_from "$run/base-problem"
 if [ -e "$run/well" ] && ! is_newer "$run/begun" 1 && [ -z "$(bases "$(newest_history)")" ]; then
 	warn "the archive has no base backup of the current data yet" "wait for it, or see \`$logs\`"
 fi
-[ ! -e "$run/prune-failed" ] || warn "the archive cannot delete old history, so it keeps growing" "see \`$logs\`"
+[ ! -e "$run/prune-failed" ] || warn "the archive's last attempt to delete old history has failed" \
+	"it tries again each minute, and grows until that succeeds; see \`$logs\`"

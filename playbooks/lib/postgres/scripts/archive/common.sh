@@ -147,7 +147,7 @@ ask() (
 	{ messages=$(run_query "$host" "$query" "$@" 2>&1 >&3); } 3>&1 || status=$?
 	case $messages in
 	'psql: error: connection to server'*':  '*)
-		# The server has refused, in whichever language, so its clients may have all connections. Those for replication
+		# The server has refused, in whichever language, so it may be out of connections. Replication connections
 		# can run SQL too, and have a limit of their own.
 		run_query "$host replication=database" "$query" "$@"
 		;;

@@ -1,6 +1,7 @@
 # shellcheck shell=sh disable=SC2154
 # Replaces the data of the database. Only the last step, switch, changes what it serves. Part of pitr.sh.
 database=${ORCH_PG_ARCHIVE_ID%-archive}
+unconfirmed_minutes=2 # how long to expect a switch that no server has confirmed
 
 # find_servers sets primary to the host that keeps the current data, aside to its name there, and taker to the host
 # that gets the new data. That is a standby if possible, so that the primary has every commit when it stops.
@@ -27,6 +28,7 @@ confirm_switch() {
 restore() {
 	locate "$1"
 	find_servers
+	settle_undo
 	echo "This takes all databases of $database back to $moment."
 	confirm_switch
 	echo "Replaying the archive. The database keeps running."
@@ -70,11 +72,24 @@ settle_undo() {
 	exists "$archive/undo.pending" || return 0
 	read -r pending_token record <"$archive/undo.pending" ||
 		refuse "Nothing was changed, because $archive/undo.pending is unreadable."
+	# The database serves its old data until the servers have acted, so a recent switch may yet happen.
+	deadline=$((${record##* } / 1000000 + unconfirmed_minutes * 60))
+	is_announced=false
+	until is_serving "$pending_token"; do
+		second=$(date +%s) || exit
+		[ "$second" -lt $deadline ] || return 0
+		$is_announced || echo "Waiting up to $unconfirmed_minutes minutes for the result of an interrupted command."
+		is_announced=true
+		sleep 0.5
+	done
+	record_undo "$record" || exit
+}
+
+# is_serving TOKEN reports whether the database has the data of that switch.
+is_serving() {
 	served_token=$(ask "$ORCH_PG_HOST" "SELECT pg_read_file('orch_restore', 0, 99, true)") ||
-		refuse "Nothing was changed, because the database doesn't respond."
-	if [ "$served_token" = "$pending_token" ]; then
-		record_undo "$record" || exit
-	fi
+		refuse "Nothing was changed, because the database doesn't respond. Try again when it has started."
+	[ "$served_token" = "$1" ]
 }
 
 # switch HOST NAME makes previous/NAME on a server the database, and waits until clients get that.
@@ -93,8 +108,11 @@ switch() {
 		record_undo "$record"
 		minutes=60
 		;;
-	*unchanged) refuse "Nothing was changed, because $1 cannot switch to that data: ${answer%unchanged}" ;;
-	*) minutes=2 ;; # a server may also stop before it has answered
+	*unchanged)
+		rm -f "$archive/undo.pending" # or the next command would wait for it
+		refuse "Nothing was changed, because $1 cannot switch to that data: ${answer%unchanged}"
+		;;
+	*) minutes=$unconfirmed_minutes ;; # a server may also stop before it has answered
 	esac
 	echo "Waiting until the database has restarted on that data."
 	deadline=$(($(date +%s) + minutes * 60))

@@ -25,7 +25,9 @@ resume() {
 		verdict=$(compare) || return
 	fi
 	if [ "$verdict" != same ]; then
-		[ -z "$number" ] || end_history "$number" "$verdict" || return
+		if [ -n "$number" ]; then
+			end_history "$number" "$verdict" || return
+		fi
 		begin_history || return
 	fi
 	mkdir -p "$history/wal" "$history/open" || return

@@ -1,12 +1,34 @@
 # shellcheck shell=sh disable=SC2154,SC2034
 # Finds the history and the base backup for a time that an operator has typed. Part of pitr.sh.
 
-list() {
-	for number in $(histories); do
-		first=$(bases "$number" | sed -n '1s/ .*//p')
-		[ -z "$first" ] || echo "History $number: from $(show "$first") to $(show_second "$(last_of "$number")")"
-	done | grep . || echo "The archive has no base backup yet; \`$logs\` shows its progress."
-}
+# list prints the times that can be restored. It fails if it has to leave out a history.
+list() (
+	numbers=$(histories) || refuse "Cannot read the archive. $(way_out)"
+	unreadable=''
+	is_empty=true
+	for number in $numbers; do
+		if ! span=$(span_of "$number"); then
+			unreadable=$number
+		elif [ -n "$span" ]; then
+			echo "History $number: $span"
+			is_empty=false
+		fi
+	done
+	[ -z "$unreadable" ] || refuse "Cannot read history $unreadable. $(way_out)"
+	if $is_empty; then
+		echo "The archive has no base backup yet; \`$logs\` shows its progress."
+	fi
+)
+
+# span_of N prints the times that a history covers, or nothing if it can't be restored yet.
+span_of() (
+	usable=$(bases "$1") || exit
+	[ -n "$usable" ] || exit 0
+	last=$(last_of "$1") || exit
+	from=$(show "${usable%% *}") || exit
+	to=$(show_second "$last") || exit
+	echo "from $from to $to"
+)
 
 refuse_time() {
 	list >&2
@@ -45,7 +67,10 @@ locate_time() {
 		"If you mean your local time, add its offset, such as +01:00."
 	for _ in $(seq 60); do # the archive is a few seconds behind
 		newest=$(newest_history) || exit
-		[ -z "$newest" ] || [ "$(last_of "$newest")" -le "$target" ] || break
+		if [ -n "$newest" ]; then
+			last=$(last_of "$newest") || break # an older history may still have that time
+			[ "$last" -le "$target" ] || break
+		fi
 		is_newer "$run/well" 1 || break
 		sleep 0.5
 	done
@@ -63,7 +88,7 @@ locate_time() {
 		[ "$last" -le "$target" ] || return 0
 		before=$number
 	done
-	[ -z "$unreadable" ] || refuse_time "Cannot read history $unreadable, which may have that time. $(way_out)"
+	[ -z "$unreadable" ] || refuse_time "History $unreadable may have that time, but can't be read."
 	[ -z "$before" ] || refuse_time "The archive doesn't have $(show "$target"). For the last state that it has" \
 		"before that, use end-$before in place of the time."
 	refuse_time "The archive begins after $(show "$target"). Its backups may have older times:" \

@@ -1,0 +1,40 @@
+package library
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// A server goes on with a switch whose command was killed, and serves the old data for some more seconds.
+func TestUndoAfterInterruptedSwitch(t *testing.T) {
+	const prepare = `create_server
+		echo "$top older 1000000" >volume/undo
+		echo "7 $top newer $(date +%s)000000" >volume/undo.pending
+		`
+	const undo = `
+		run_pitr undo 2>&1 | grep -c 'add --yes' >/dev/null
+		cut -d ' ' -f 2 volume/undo`
+
+	t.Run("the switch happens", func(t *testing.T) {
+		require.Equal(t, "newer", newSandbox(t).must(prepare+"sleep() { printf 7 >$PGDATA/orch_restore; }"+undo))
+	})
+	t.Run("the switch never happens", func(t *testing.T) {
+		require.Equal(t, "older", newSandbox(t).must(prepare+"hurry"+undo))
+	})
+}
+
+// An operator who is told that the archive is empty may well reset it.
+func TestListOfUnreadableHistory(t *testing.T) {
+	s := newSandbox(t)
+	s.must("make_history 1 1; echo damaged >volume/1/last")
+	list, messages, err := s.run("run_pitr ls")
+	require.Error(t, err)
+	require.Empty(t, list)
+	require.Contains(t, messages, "Cannot read history 1.")
+
+	s.must("make_history 2 2")
+	list, _, err = s.run("run_pitr ls")
+	require.Error(t, err)
+	require.Contains(t, list, "History 2: from")
+}
