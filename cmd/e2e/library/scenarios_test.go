@@ -273,9 +273,16 @@ var scenarios = []scenario{
 		result:  "cat tmp/started",
 		want:    "mariadbd",
 	},
+	{
+		name:    "MariaDB starts on a version with a build number",
+		prepare: "write_files mysql/user.frm; printf 11.8.3-1-MariaDB >volume/mariadb_upgrade_info",
+		action:  "sh lib/mariadb/scripts/start.sh",
+		result:  "cat tmp/started",
+		want:    "mariadbd",
+	},
 	mariaDBRefuses("another series", "printf 10.6.2-MariaDB >volume/mysql_upgrade_info", `version = "10.6" again`),
-	mariaDBRefuses("data without a version", "", "Run mariadb-upgrade"),
-	mariaDBRefuses("the data of MySQL", "printf 5.7.44 >volume/mysql_upgrade_info", "Run mariadb-upgrade"),
+	mariaDBRefuses("data without a version", "", "docs/mariadb.md"),
+	mariaDBRefuses("the data of MySQL", "printf 5.7.44 >volume/mysql_upgrade_info", "docs/mariadb.md"),
 }
 
 func mariaDBRefuses(what, prepare, advice string) scenario {

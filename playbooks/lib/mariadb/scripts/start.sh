@@ -9,7 +9,8 @@ refuse() {
 	exit 1
 }
 
-series() { sed -n 's/^\(.* Ver \)\{0,1\}\([0-9]*\.[0-9]*\)\.[0-9]*-MariaDB.*/\2/p' "$@"; }
+# series [FILE] prints 11.8 for 11.8.3-MariaDB, which may also have a build number, as in 11.8.3-1-MariaDB.
+series() { sed -n 's/^\(.* Ver \)\{0,1\}\([0-9]*\.[0-9]*\)\.[0-9-]*-MariaDB.*/\2/p' "$@"; }
 
 # hex OPTIONS... prints what od reads. A pipeline would hide its failure, and give a user an empty password.
 hex() {
@@ -34,8 +35,8 @@ check_version() {
 
 	stored=''
 	[ -z "$version_file" ] || stored=$(series "$data/$version_file")
-	[ -n "$stored" ] || refuse "No mariadb_upgrade_info says which MariaDB the data is from. Run mariadb-upgrade on" \
-		"the server that wrote it, or fill the volume from a backup with \`orch volume restore\`."
+	[ -n "$stored" ] || refuse "No mariadb_upgrade_info says which MariaDB the data is from. Create that file as" \
+		"docs/mariadb.md shows, or fill the volume from a backup with \`orch volume restore\`."
 	banner=$(mariadbd --version)
 	own=$(echo "$banner" | series)
 	[ "$stored" = "$own" ] || refuse "The data is from MariaDB $stored, and this is $own. Deploy version =" \
