@@ -66,7 +66,7 @@ func next(all []*property, workers int, isTimeUp bool) *property {
 	})
 }
 
-// shares returns the fraction of the time that each property should get. Those of one scope get the same.
+// shares returns the fraction of the time that each property should get. A scope's time is split evenly.
 func shares(all []*property) map[*property]float64 {
 	peers := map[scope]float64{}
 	for _, p := range all {

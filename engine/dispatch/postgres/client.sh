@@ -9,7 +9,7 @@ export PGUSER="${1:-${PGUSER:-${POSTGRES_USER:-postgres}}}"
 [ -z "$3" ] || export PGPORT="$3"
 [ -n "$PGPASSWORD" ] || [ -z "$POSTGRES_PASSWORD" ] || export PGPASSWORD="$POSTGRES_PASSWORD"
 
-parameter='' # of the connection; dump.sh may set one
+parameter='' # an extra connection parameter, which dump.sh may set
 sql() { psql --no-password --no-psqlrc -qAt -v ON_ERROR_STOP=1 -d "dbname=postgres $parameter" "$@"; }
 
 # The image sets PG_MAJOR. It runs init scripts on a temporary server, which has these settings on its command line.

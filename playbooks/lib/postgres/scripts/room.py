@@ -25,7 +25,7 @@ def _connect_as_sender(*args, **options):
 
 
 def connect_briefly(**options):
-    """Connects at no client's expense. Close the connection soon, as it may have the place of a standby's."""
+    """Connects at no client's expense. Close the connection soon, as it may use a sender that a standby needs."""
     try:
         return connect(**options)
     except OperationalError as error:

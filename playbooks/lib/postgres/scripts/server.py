@@ -154,7 +154,7 @@ def _run_alone(data, *statements):
 def create():
     """Creates a database as the official image does."""
     new = volume.ROOT + "/new"
-    if files.exists(new):  # of an attempt that was interrupted
+    if files.exists(new):  # left by an interrupted attempt
         shutil.rmtree(new)
     if files.names("/docker-entrypoint-initdb.d"):
         env = os.environ | {"PGDATA": new}

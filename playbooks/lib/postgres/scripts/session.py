@@ -8,7 +8,7 @@ from cluster import PATRONI_PORT, request
 
 
 def connect():
-    """Returns a connection that the member keeps, and without which it can't be ready."""
+    """Returns a connection that the member keeps. It is rarely opened, so it may close idle ones to get in."""
     return _log_in(room.connect_making_room)
 
 
