@@ -87,3 +87,16 @@ func TestDumpOfLargeObjectsFailsWithoutRoom(t *testing.T) {
 	require.Error(t, err)
 	require.Regexp(t, "pg_dumpall: error: .*too many clients", messages)
 }
+
+// A pool may fill up just after the dump has found room.
+func TestDumpMakesRoomAgain(t *testing.T) {
+	testneed.That(t, "Debian's python3-psycopg2", exec.Command("/usr/bin/python3", "-c", "import psycopg2").Run())
+	s := newSandbox(t)
+	s.installFolder("../../../engine/dispatch/postgres", "dump")
+	const findsRoomOnce = "mkdir tmp/looked || echo replication=database"
+	s.install("lib/postgres/scripts/make-room.sh", []byte(findsRoomOnce))
+	s.must(fmt.Sprintf("export PGPORT=%d", e2e.FreePort(t)) + `
+		create_server "listen_addresses = '127.0.0.1'" 'max_connections = 10'
+		echo 'sleep() { :; }' | cat - dump/client.sh dump/dump.sh >tmp/dump.sh
+		PG_MAJOR=any python3 pool.py 10 'sh tmp/dump.sh'`)
+}

@@ -17,7 +17,8 @@ temporary="SELECT 'it is still running its init scripts' FROM pg_settings
 	WHERE source = 'command line' AND (name = 'port' OR name = 'listen_addresses' AND setting = '') HAVING count(*) = 2"
 
 # await_server returns once the real server answers. If that is a refusal, the next command reports it. A refusal by the
-# temporary server doesn't count, as an init script may yet create the user.
+# temporary server doesn't count, as an init script may yet create the user. The optional argument is a command to run
+# after the first failure, and then about once a minute.
 await_server() {
 	tries=0
 	while :; do
@@ -26,6 +27,9 @@ await_server() {
 			case $PG_MAJOR:$said in ?*:*'init scripts') ;; *) return 0 ;; esac
 		elif [ "$options" = "${options%'"listen_addresses=" "-p"'*}" ]; then
 			case $said in *'does not exist'* | *password* | *'authentication failed'* | *'not found'*) return 0 ;; esac
+		fi
+		if [ -n "$1" ] && [ $((tries % 120)) = 0 ]; then
+			"$1"
 		fi
 		tries=$((tries + 1))
 		[ $tries -lt 600 ] || { echo "cannot connect to PostgreSQL: $said" >&2; exit 1; }
