@@ -38,3 +38,13 @@ func TestListOfUnreadableHistory(t *testing.T) {
 	require.Error(t, err)
 	require.Contains(t, list, "History 2: from")
 }
+
+func TestInterruptedSwitchSaysThatItContinues(t *testing.T) {
+	_, messages, err := newSandbox(t).run(`load restore
+		find_servers() { :; }
+		on_server() { echo ok; }
+		sleep() { kill $$; }
+		switch db old`)
+	require.Error(t, err)
+	require.Contains(t, messages, "doesn't stop the switch")
+}

@@ -92,6 +92,11 @@ is_serving() {
 	[ "$served_token" = "$1" ]
 }
 
+report_interruption() {
+	refuse "Interrupting this command doesn't stop the switch, so the database may still restart on that data." \
+		"\`$pitr undo\` shows when its data was last replaced, and offers to reverse that."
+}
+
 # switch HOST NAME makes previous/NAME on a server the database, and waits until clients get that.
 switch() {
 	find_servers
@@ -102,6 +107,7 @@ switch() {
 	switched_at=$(now) || exit
 	record="$primary $aside $((switched_at / 1000000 * 1000000))"
 	put "$archive/undo.pending" "$token $record" || exit
+	trap report_interruption INT TERM
 	answer=$(on_server "$1" choose "$2" "$token" "$aside" 2>&1)
 	case $answer in
 	ok)
