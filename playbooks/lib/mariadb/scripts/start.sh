@@ -35,8 +35,8 @@ check_version() {
 
 	stored=''
 	[ -z "$version_file" ] || stored=$(series "$data/$version_file")
-	[ -n "$stored" ] || refuse "No mariadb_upgrade_info says which MariaDB the data is from. Create that file as" \
-		"docs/mariadb.md shows, or fill the volume from a backup with \`orch volume restore\`."
+	[ -n "$stored" ] || refuse "No mariadb_upgrade_info says which MariaDB the data is from: it is old, or" \
+		"the first start was interrupted. See \"If the version file is missing\" in docs/mariadb.md."
 	banner=$(mariadbd --version)
 	own=$(echo "$banner" | series)
 	[ "$stored" = "$own" ] || refuse "The data is from MariaDB $stored, and this is $own. Deploy version =" \
