@@ -48,3 +48,15 @@ func TestInterruptedSwitchSaysThatItContinues(t *testing.T) {
 	require.Error(t, err)
 	require.Contains(t, messages, "doesn't stop the switch")
 }
+
+// Deleting an old base backup can take minutes, and must not make a restore fail.
+func TestCommandWaitsForPruning(t *testing.T) {
+	out := newSandbox(t).must(`load
+		exec 7>$run/lock; flock 7
+		flock() { # the pruning ends after a minute
+			if [ "$1" = -w ] && [ "$2" -gt 60 ]; then command flock -u 7; fi
+			command flock -n "${3:-$2}"
+		}
+		run_pitr copy stop`)
+	require.Contains(t, out, "There is no copy now.")
+}

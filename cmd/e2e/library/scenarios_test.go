@@ -152,7 +152,7 @@ var scenarios = []scenario{
 				mkdir -p tmp/pitr/copy; ln -s $PGDATA tmp/pitr/copy/data)
 			run_pitr copy stop`,
 		result: "ls tmp/pitr; pg_ctl status || :",
-		want:   "lock\npg_ctl: no server running",
+		want:   "command-lock\nlock\npg_ctl: no server running",
 
 		invariant: "[ -e tmp/pitr/copy/data ] || [ ! -e $PGDATA/postmaster.pid ]",
 	},

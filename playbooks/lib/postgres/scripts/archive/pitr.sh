@@ -32,8 +32,12 @@ confirm() {
 }
 
 lock() {
-	exec 9>"$run/lock"
-	flock -w 20 9 || refuse "Another pitr command is running: try again when it has ended."
+	exec 8>"$run/command-lock" 9>"$run/lock"
+	flock -w 20 8 || refuse "Another pitr command is running: try again when it has ended."
+	if ! flock -w 5 9; then # base.sh holds it
+		echo "Waiting until the archive has deleted its old history."
+		flock -w 600 9 || refuse "The archive is still deleting old history after ten minutes: see \`$logs\`."
+	fi
 	trap 'discard "$work"' EXIT
 	trap 'exit 1' HUP INT PIPE TERM
 }

@@ -21,7 +21,7 @@ serve() (
 		--synchronous_standby_names= --recovery_min_apply_delay=0 --max_logical_replication_workers=0 --fsync=off \
 		--max_prepared_transactions=1000 --max_wal_senders=10 --wal_keep_size=0 --shared_buffers=128MB \
 		--huge_pages=off --external_pid_file= --logging_collector=off --log_destination=stderr --log_line_prefix= \
-		--log_min_messages=warning --log_timezone=UTC --lc_messages=C "$@") </dev/null >"$folder/log" 2>&1 9>&- &
+		--log_min_messages=warning --log_timezone=UTC --lc_messages=C "$@") </dev/null >"$folder/log" 2>&1 8>&- 9>&- &
 	until grep -qs 'database system is ready to accept' "$folder/log"; do
 		kill -0 $! 2>/dev/null || exit
 		# The subshell survives a failure of stat, which makes the arithmetic invalid.
