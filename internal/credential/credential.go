@@ -1,6 +1,7 @@
-// Package credential recognizes passwords, tokens and keys in configuration files. It goes by their looks and parses no
-// format, so it also works for templates and broken files. It misses some credentials, and takes some harmless values
-// for credentials. Its functions only depend on their arguments, and take time in proportion to the text's length.
+// Package credential recognizes passwords, tokens and keys in configuration files, commands and environment variables.
+// It goes by their looks and parses no format, so it also works for templates and broken files. It misses some
+// credentials, and mistakes some harmless values for credentials. Its functions only depend on their arguments, and
+// take time in proportion to the text's length.
 package credential
 
 import (
@@ -70,7 +71,7 @@ const (
 )
 
 var (
-	// hints are the parts of which every name of a credential has one.
+	// hints rule out most names quickly: the name of a credential contains at least one of them.
 	hints = []string{"pass", "pw", "secret", "token", "key", "auth", "salt", "psk", "credential"}
 	// likelyName matches the end of a name in lower case.
 	likelyName = regexp.MustCompile(`(pass(word|wd|phrase)?|pwd|(^|[_.-]|root|bind)pw|secret|token|salt|psk|` +

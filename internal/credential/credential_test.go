@@ -46,6 +46,7 @@ func TestFindsPasswordsInTheUsualFormats(t *testing.T) {
 		"start.sh":           "exec app --password tiger --verbose\n",
 		"sentinel.conf":      "sentinel auth-pass main tiger\n",
 		"ping.sh":            "curl -fs -u admin:tiger http://app/\n",
+		"flush.sh":           "redis-cli -h cache -a tiger flushall\n",
 		"dump.sh":            "mysqldump -u root -ptiger shop\n",
 		"url.conf":           "broker amqp://app:ti%67er@mq:5672/\n",
 		"dsn.yml":            "dsn: app:tiger@tcp(db:3306)/shop\n",

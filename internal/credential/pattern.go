@@ -36,14 +36,15 @@ var patterns = []struct {
 	{"identified", regexp.MustCompile(`(?i)identified (?:with \w+ )?by +['"]([^'"]+)`)},      // MySQL
 	{"password", regexp.MustCompile(`\b(?:login|user) +\S+ +(?:insecure-)?password +(\S+)`)}, // .netrc, HAProxy
 	{"stats auth", regexp.MustCompile(`stats auth +[^:\s]+:(\S+)`)},                          // HAProxy
-	{"--", regexp.MustCompile(`--(?:password|requirepass|token) +([^\s"'-]\S*)`)},            // a command's flag
+	{"--", regexp.MustCompile(`--(?:password|requirepass|token) +([^\s"'-][^\s;]*)`)},        // a command's flag
 	{"user ", regexp.MustCompile(`^user \S+ .*?>(\S+)`)},                                     // Redis's ACLs
 	{`"auth"`, regexp.MustCompile(`"auth": *"([A-Za-z0-9+/=]{12,})"`)},                       // Docker's logins
 	{"${", regexp.MustCompile(`(?i)\$\{\w*(?:password|secret|token):-?([^?+=}-][^}]*)\}`)},   // a variable's default
 	{":5432:", pgpassLine},
 	{":*:", pgpassLine},
-	// Redis Sentinel, and the logins in the commands of curl and MySQL.
+	// Redis Sentinel, and the logins in the commands of Redis, curl and MySQL.
 	{"auth-pass", regexp.MustCompile(`sentinel +auth-pass +\S+ +["']?([^\s"']+)`)},
+	{"-cli ", regexp.MustCompile(`\b(?:redis|valkey)-cli (?:[^|;&]*? )?-a +["']?([^\s"'$][^\s"';]*)`)},
 	{"curl ", regexp.MustCompile(`\bcurl (?:[^|;&]*? )?(?:-u *|--user +)["']?[\w.@-]+:([^\s"']+)`)},
 	{" -p", regexp.MustCompile(`\b(?:mysql|mariadb)(?:-?dump|-?admin)? (?:[^|;&]*? )?-p["']?([^\s"'$][^\s"']*)`)},
 	// Hashes of passwords, which can be cracked.

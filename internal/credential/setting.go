@@ -38,8 +38,10 @@ func valuesOf(before, after string, isCode bool) []string {
 	if strings.HasPrefix(after, " :'") {
 		return nil // a variable of psql
 	}
-	if element := elementText.FindStringSubmatch(after); element != nil && !isCode {
-		return element[1:]
+	if !isCode && strings.Contains(after, "</") {
+		if element := elementText.FindStringSubmatch(after); element != nil {
+			return element[1:]
+		}
 	}
 	for _, separator := range []*regexp.Regexp{valueField, assignment} {
 		if between := separator.FindString(after); between != "" {
@@ -65,7 +67,10 @@ func readDirective(after string, mayBeBare bool) []string {
 	if values := readString(rest); values != nil {
 		return values
 	}
-	if fields := strings.Fields(restOfLine(rest)); mayBeBare && len(fields) == 1 {
+	if !mayBeBare {
+		return nil
+	}
+	if fields := strings.Fields(restOfLine(rest)); len(fields) == 1 {
 		return []string{strings.TrimSuffix(fields[0], ";")}
 	}
 	return nil
@@ -80,15 +85,19 @@ func readValue(text string, startsLine, isCode bool) []string {
 	if isCode || functionCall.MatchString(text) {
 		return nil
 	}
-	word := text
-	if end := strings.IndexAny(text, " \t\n;,&\"'}"); end >= 0 {
-		word = text[:end]
-	}
-	values := []string{word}
+	values := []string{firstWord(text)}
 	if startsLine {
 		values = append(values, strings.TrimRight(restOfLine(text), ",;"))
 	}
 	return values
+}
+
+// firstWord returns a text up to the first character that ends an unquoted value in any format.
+func firstWord(text string) string {
+	if end := strings.IndexAny(text, " \t\n;,&\"'}"); end >= 0 {
+		return text[:end]
+	}
+	return text
 }
 
 // readString returns the quoted string at the start of a text, with its escapes and without them, or nil.

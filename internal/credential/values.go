@@ -15,8 +15,8 @@ var (
 	flowKey = regexp.MustCompile(`^[\w.-]+:(\s+|$)`)
 )
 
-// Values returns the values in a text, whatever their names: those of lines such as NAME=value, `name: value` or
-// `name value`, strings in quotes, the items of lists, and the lines that are a single word, as those of a key are.
+// Values returns the values in a text, whatever their names. It reads lines such as NAME=value, `name: value` and
+// `name value`, quoted strings, list items, and lines that are a single word, as in a private key.
 func Values(text string) (values []string) {
 	for line := range strings.Lines(decode(text)) {
 		if prefix := itemPrefix.FindString(line); prefix != "" {
