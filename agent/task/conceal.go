@@ -28,11 +28,13 @@ type Concealer struct {
 	// Both have the name of the secret or config that a value is from, by value.
 	secrets  map[string]string // declared secrets, and the credentials that are recognized in secrets and configs
 	settings map[string]string // the other values of env files and the like, which may or may not be credentials
+
+	weak map[string]weakPassword // by value
 }
 
 // NewConcealer returns a Concealer for the secrets of assignments, which may be nil.
 func NewConcealer(all ...*api.Assignment) Concealer {
-	c := Concealer{secrets: map[string]string{}, settings: map[string]string{}}
+	c := Concealer{secrets: map[string]string{}, settings: map[string]string{}, weak: map[string]weakPassword{}}
 	for _, as := range all {
 		c.Add(as)
 	}
@@ -67,17 +69,40 @@ func (c Concealer) Add(as *api.Assignment) {
 			}
 		}
 	}
+	ordinary := ordinaryWords(as)
 	env := as.GetSpec().GetEnv()
 	for _, name := range slices.Sorted(maps.Keys(env)) {
-		c.addVariable(name, env[name])
+		c.addUndeclared(name, credential.FindInVariable(name, env[name]), ordinary)
+	}
+	for _, command := range commandsOf(as.GetSpec()) {
+		c.addUndeclared("command", credential.FindInCommand(command), ordinary)
 	}
 }
 
-// addVariable adds the credentials within a variable's value, such as the password in a connection string. Nobody has
-// declared them secret, so programs that read a task's output still get them.
-func (c Concealer) addVariable(name, content string) {
-	for _, value := range credential.Find("", content) {
-		if c.ConcealSecrets(value) == value { // a secret that was filled in keeps its name
+// commandsOf returns the commands that a task and its checks run.
+func commandsOf(spec *api.TaskSpec) [][]string {
+	commands := [][]string{slices.Concat(spec.GetEntrypoint(), spec.GetCommand())}
+	for _, check := range api.Checks(spec) {
+		commands = append(commands, check.GetCommand())
+	}
+	return commands
+}
+
+// addUndeclared adds the credentials in a variable or a command. Nobody has declared them secret, so programs that
+// read a task's output still get them. ordinary is the result of ordinaryWords.
+func (c Concealer) addUndeclared(name string, values []string, ordinary map[string]bool) {
+	for _, value := range values {
+		if len(value) < minConcealed {
+			continue
+		}
+		if c.ConcealSecrets(value) != value {
+			continue // a secret that was filled in keeps its name
+		}
+		isOrdinary := ordinary[strings.ToLower(value)]
+		isShortWord := len(value) < minSetting && isWord(value)
+		if isOrdinary || isShortWord {
+			c.weak[value] = weakPassword{name: name, isOrdinary: isOrdinary}
+		} else {
 			c.settings[value] = name
 		}
 	}
@@ -86,7 +111,9 @@ func (c Concealer) addVariable(name, content string) {
 // addSecret adds a secret with its parts, because a program may parse a URL or a file, and print it in its own way.
 func (c Concealer) addSecret(name, value string) {
 	c.secrets[value] = name
-	c.addCredentials(name, "", value)
+	for _, part := range credential.Find("", value) {
+		c.addCredential(name, part)
+	}
 	c.addSettings(name, value)
 }
 
@@ -95,16 +122,21 @@ func (c Concealer) addConfig(name, path, content string, private *bool) {
 	if private != nil && !*private {
 		return
 	}
-	c.addCredentials(name, path, content)
-	if private != nil || credential.IsStore(name, content) || credential.IsStore(path, content) {
+	for _, value := range credential.Find(path, content) {
+		if slices.Contains(commonWords, strings.ToLower(value)) {
+			c.weak[value] = weakPassword{name: name, isOrdinary: true}
+		} else {
+			c.addCredential(name, value)
+		}
+	}
+	isDeclaredPrivate := private != nil
+	if isDeclaredPrivate || credential.IsStore(name, content) || credential.IsStore(path, content) {
 		c.addSettings(name, content)
 	}
 }
 
-func (c Concealer) addCredentials(name, path, content string) {
-	for _, value := range credential.Find(path, content) {
-		c.secrets[value] = cmp.Or(c.secrets[value], name) // a secret that was filled into a config keeps its name
-	}
+func (c Concealer) addCredential(name, value string) {
+	c.secrets[value] = cmp.Or(c.secrets[value], name) // a secret that was filled into a config keeps its name
 }
 
 func (c Concealer) addSettings(name, content string) {
@@ -112,14 +144,16 @@ func (c Concealer) addSettings(name, content string) {
 		return
 	}
 	for _, value := range slices.Concat(credential.Values(content), credential.URLTokens(content)) {
-		if len(value) >= minSetting {
+		if len(value) >= minSetting && !slices.Contains(commonWords, value) {
 			c.settings[value] = name
 		}
 	}
 }
 
 // Conceal returns a message with placeholders instead of all that may be secret. Placeholders in it stay as they are.
-func (c Concealer) Conceal(text string) string { return conceal(text, c.settings, c.secrets) }
+func (c Concealer) Conceal(text string) string {
+	return c.concealWeak(conceal(text, c.settings, c.secrets))
+}
 
 // ConcealSecrets is like Conceal for a text that a program reads. It keeps the ordinary values of env files, such as
 // a version that a strategy compares.
@@ -131,31 +165,23 @@ func conceal(text string, tables ...map[string]string) string {
 		return ""
 	}
 	placeholders := map[string]string{} // by the part of text that they replace
+	replacements := replacementsFor(tables)
 	// The text itself comes last, because only there can a value be told from its form for URLs.
 	for _, r := range slices.Backward(readings(text)) {
 		edges := r.cutEdges()
-		find := func(form, placeholder string) {
-			for _, part := range append(truncated(form, edges), form) {
+		for _, wanted := range replacements {
+			for _, part := range append(truncated(wanted.form, edges), wanted.form) {
 				if len(part) < minConcealed {
 					continue
 				}
 				for _, spelling := range r.spellings(text, part) {
-					placeholders[spelling] = placeholder
+					placeholders[spelling] = wanted.placeholder
 				}
 			}
 		}
-		for _, names := range tables {
-			for _, value := range slices.Sorted(maps.Keys(names)) {
-				plain := api.SecretPlaceholder(names[value], false)
-				forURL := api.SecretPlaceholder(names[value], true)
-				find(api.FillSecrets(api.SecretPlaceholder("s", true), Secrets{"s": value}), forURL)
-				for _, form := range forms(value) {
-					find(form, plain)
-				}
-				placeholders[plain] = plain
-				placeholders[forURL] = forURL
-			}
-		}
+	}
+	for _, wanted := range replacements {
+		placeholders[wanted.placeholder] = wanted.placeholder // a text may be concealed twice
 	}
 	var pairs []string
 	longestFirst := func(a, b string) int { return cmp.Compare(len(b), len(a)) } // one value may start with another
@@ -163,6 +189,23 @@ func conceal(text string, tables ...map[string]string) string {
 		pairs = append(pairs, part, placeholders[part])
 	}
 	return strings.NewReplacer(pairs...).Replace(text)
+}
+
+// replacement is a form of a value, and the placeholder that stands for it.
+type replacement struct{ form, placeholder string }
+
+// replacementsFor returns all forms of the values in tables. If two are the same, the later one counts.
+func replacementsFor(tables []map[string]string) (all []replacement) {
+	for _, names := range tables {
+		for _, value := range slices.Sorted(maps.Keys(names)) {
+			inURL := api.FillSecrets(api.SecretPlaceholder("s", true), Secrets{"s": value})
+			all = append(all, replacement{inURL, api.SecretPlaceholder(names[value], true)})
+			for _, form := range forms(value) {
+				all = append(all, replacement{form, api.SecretPlaceholder(names[value], false)})
+			}
+		}
+	}
+	return all
 }
 
 // forms returns a value and its lines, also after the changes that a reading can't undo.

@@ -94,6 +94,68 @@ func TestConcealsCredentialsInPlainVariables(t *testing.T) {
 	}
 }
 
+func TestConcealsCredentialsInCommands(t *testing.T) {
+	for _, command := range [][]string{
+		{"app", "--password=tiger"},
+		{"app", "--db-password", "tiger", "--verbose"},
+		{"app", "-token", "tiger"},
+		{"app", "postgres://app:tiger@db/shop"},
+		{"redis-server", "--requirepass", "tiger"},
+		{"redis-cli", "-a", "tiger", "ping"},
+		{"mysqladmin", "ping", "-ptiger"},
+		{"sh", "-c", "redis-server --masterauth 'tiger' --port 6379"},
+		{"sh", "-c", "app --password tiger; echo done"},
+		{"sh", "-c", "PGPASSWORD=tiger psql"},
+	} {
+		line := strings.Join(command, " ")
+		for _, spec := range []*api.TaskSpec{
+			{Entrypoint: command[:2], Command: command[2:]},
+			{Health: &api.HealthCheck{Command: command}},
+		} {
+			checkConcealed(t, task.NewConcealer(&api.Assignment{Spec: spec}), map[string]string{
+				line:              strings.ReplaceAll(line, "tiger", "<command>"),
+				"tiger was wrong": "<command> was wrong",
+			})
+		}
+	}
+}
+
+func TestConcealsPlainPasswordsButNoOrdinaryWords(t *testing.T) {
+	c := task.NewConcealer(&api.Assignment{
+		Stack:        "shop",
+		SecretValues: map[string]string{"declared": "Zx81kQ0pLm"},
+		Spec: &api.TaskSpec{
+			Command: []string{
+				"app", "--password=it's a;b", "--api-key", "open sesame", "--token", "Zx81kQ0pLm", "--no-password",
+				"migrate", "--ask-pass", "again", "--password", "--verbose", "--password-file", "login.txt",
+			},
+			Env: map[string]string{
+				"DB_PASSWORD": "two words; #2", "MQ_PASS": "lion", "POSTGRES_PASSWORD": "postgres", "APP_PW": "shop",
+				"ADMIN_USER": "alice", "ADMIN_PASSWORD": "alice", "JWT_SECRET": "secret",
+				"ALLOW_EMPTY_PASSWORD": "true", "SORT_KEY": "created", "PWD": "/srv/App",
+			},
+		},
+		Files: []*api.TaskFile{{Name: "ini", Content: []byte("password = admin\n")}},
+	})
+	checkConcealed(t, c, map[string]string{
+		"it's a;b, open sesame, Zx81kQ0pLm":    "<command>, <command>, <declared>",
+		"bad two words; #2":                    "bad <DB_PASSWORD>",
+		`a million, lion, \nlion, %3Alion`:     `a million, <MQ_PASS>, \n<MQ_PASS>, %3A<MQ_PASS>`,
+		"postgres://postgres:postgres@db/shop": "postgres://postgres:<POSTGRES_PASSWORD>@db/shop",
+		"user=alice password=alice":            "user=alice password=<ADMIN_PASSWORD>",
+		`{\"password\": \"admin\"}`:            `{\"password\": \"<ini>\"}`,
+	})
+	for _, text := range []string{
+		`password authentication failed for user "postgres"`, "/var/lib/postgresql", "the admin of shop has no secret",
+		"migrate again --verbose login.txt", "true, created in /srv/App",
+	} {
+		checkConcealed(t, c, map[string]string{text: text})
+	}
+	if result := "admin, lion, open sesame"; c.ConcealSecrets(result) != result {
+		t.Errorf("a strategy reads %q", c.ConcealSecrets(result))
+	}
+}
+
 func TestConcealsItemsAndDirectives(t *testing.T) {
 	for _, content := range []string{
 		`{"accepted":["other","open|sesame"]}`,
