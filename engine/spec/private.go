@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -55,39 +56,48 @@ func (p *Private) Add(s *api.StackSpec, secrets ...[]byte) *Private {
 			p.public[c.Digest] = c.Name
 		}
 	}
+	var private []*api.ConfigSpec
 	mounts := mountsOfConfigs(s)
 	for _, c := range s.Configs {
 		switch {
 		case containsSecret(c.Content, secrets):
 			p.withSecret[c.Digest] = true
-			p.add(c)
+			private = append(private, c)
 		case isDeclaredPublic(c):
-			continue
+			continue // the declaration overrides earlier releases and every guess
 		case c.GetPrivate(), p.names[c.Name], p.looksPrivate(c, mounts[c.Name]):
-			p.add(c)
+			private = append(private, c)
 		}
 	}
+	p.addConfigs(private)
 	return p
 }
 
 func isDeclaredPublic(c *api.ConfigSpec) bool { return c.Private != nil && !*c.Private }
 
-func (p *Private) add(c *api.ConfigSpec) {
-	p.names[c.Name] = true
-	if len(c.Content) > 0 { // empty files aren't copies of each other
-		p.digests[c.Digest] = true
-	}
-	folder, _, isInFolder := strings.Cut(c.Name, "/")
-	isWholeFolder := isInFolder && c.GetPrivate()
-	if isWholeFolder {
-		p.folders[folder] = true
+// addConfigs adds the private configs of one release. They take back private = False for their earlier versions, their
+// copies and their folders.
+func (p *Private) addConfigs(configs []*api.ConfigSpec) {
+	names := map[string]bool{}
+	folders := map[string]bool{}
+	for _, c := range configs {
+		names[c.Name] = true
+		if len(c.Content) > 0 { // empty files aren't copies of each other
+			p.digests[c.Digest] = true
+		}
+		if folder, _, isInFolder := strings.Cut(c.Name, "/"); isInFolder && c.GetPrivate() {
+			folders[folder] = true
+		}
+		delete(p.public, c.Digest)
 	}
 	for digest, name := range p.public {
-		isInSameFolder := isWholeFolder && strings.HasPrefix(name, folder+"/")
-		if digest == c.Digest || name == c.Name || isInSameFolder {
+		folder, _, _ := strings.Cut(name, "/")
+		if names[name] || folders[folder] {
 			delete(p.public, digest)
 		}
 	}
+	maps.Copy(p.names, names)
+	maps.Copy(p.folders, folders)
 }
 
 // addUnknownModes adds the files of the Compose services that 0.1.0 has deployed. It didn't record who may read them.
@@ -122,7 +132,7 @@ func (p *Private) looksPrivate(c *api.ConfigSpec, mounts []*api.FileRef) bool {
 	paths := []string{c.Name}
 	for _, f := range mounts {
 		if f.IsLink || f.IsFolder {
-			return false
+			return false // neither has content that could be a credential
 		}
 		if f.Mode&0o004 == 0 {
 			return true
@@ -159,7 +169,7 @@ func (p *Private) Has(c *api.ConfigSpec) bool {
 		return false
 	}
 	if p.withSecret[c.Digest] {
-		return true // private = False corrects a guess, and this is none
+		return true // private = False only corrects a guess, and a declared secret is certain
 	}
 	if p.public[c.Digest] != "" {
 		return false
