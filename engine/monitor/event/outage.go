@@ -10,7 +10,7 @@ import (
 // Default webhooks don't get the events of a node's outage that is planned, or that repeats a recent one. If such an
 // outage lasts or keeps coming back, it becomes a problem, which has its own events.
 
-// markRoutineOutages marks those of a node's events that begin or end such an outage, and returns all.
+// markRoutineOutages marks the events that begin or end such an outage of a node. It returns all events.
 func markRoutineOutages(events []*api.Event, n *api.Node) []*api.Event {
 	for _, e := range events {
 		switch e.Type {
@@ -27,6 +27,7 @@ func markRoutineOutages(events []*api.Event, n *api.Node) []*api.Event {
 	return events
 }
 
+// beginsQuietly reports whether default webhooks are spared the start of an outage, whose record may be nil.
 func beginsQuietly(n *api.Node, outage *api.Outage) bool {
 	return drain.IsPlannedStop(n, outage) || outage.GetRepeated()
 }

@@ -25,13 +25,15 @@ func OfProblem(row *api.Problem) *api.Event {
 		}
 		e.Scope, e.Message = api.ScopeCluster, row.SubjectKind+" "+row.Subject+": "+e.Message
 	}
+	also := ". Also: "
 	if row.Ended {
+		also = ". Also over: "
 		e.Type, e.Message = api.ProblemEnded, "this is over: "+e.Message
 	} else {
 		e.Fix, e.Message = row.Fix, e.Message+". To fix it: "+row.Fix
 	}
 	for _, other := range row.Others {
-		e.Message += ". Also: " + other
+		e.Message += also + other
 	}
 	if row.FollowsType != "" {
 		e.Follows = &api.Event{Type: row.FollowsType, Stack: row.FollowsStack}

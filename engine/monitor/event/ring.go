@@ -53,12 +53,16 @@ const repeatedWithin = 10 * time.Minute
 // isNoted reports whether the event of a problem was already noted while its entry waited for the log. r.mu is held.
 func (r *Ring) isNoted(e *api.Event) bool {
 	for _, old := range slices.Backward(r.all) {
-		if old.Type == e.Type && old.Message == e.Message && old.Node == e.Node && old.Stack == e.Stack {
+		if old.Type == e.Type && old.Message == e.Message && hasSameSubject(old, e) {
 			// A note from before the entry was proposed is about an earlier occurrence of the problem.
 			return old.Index == 0 && !old.Time.AsTime().Before(e.Time.AsTime())
 		}
 	}
 	return false
+}
+
+func hasSameSubject(a, b *api.Event) bool {
+	return a.Node == b.Node && a.Stack == b.Stack && a.Service == b.Service && a.Volume == b.Volume
 }
 
 // Note appends an event that no log entry has caused, and reports whether it has. If such events may come in large

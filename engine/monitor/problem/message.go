@@ -130,9 +130,13 @@ func bundle(rows []*api.Problem, eventType string) []*api.Problem {
 			row.FollowsType, row.FollowsStack = eventType, row.Stack
 		}
 	}
+	command := "orch doctor"
+	if eventType == api.ProblemEnded {
+		command = "orch events" // the doctor no longer finds them
+	}
 	for first, n := range counts {
 		if n > maxOthers {
-			first.Others = append(first.Others, fmt.Sprintf("%d more, which `orch doctor` lists", n-maxOthers))
+			first.Others = append(first.Others, fmt.Sprintf("%d more, which `%s` lists", n-maxOthers, command))
 		}
 	}
 	return rows

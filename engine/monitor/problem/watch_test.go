@@ -203,7 +203,7 @@ func TestProblemsThatBeginTogetherAreOneMessage(t *testing.T) {
 	l.sent("", "node n1: problem raised … Also: node n2 … Also: service blog/web … Also: service shop/db … shop/web")
 	l.finds(10*time.Second, webFails)
 	l.finds(time.Hour)
-	l.sent("", "node n1: problem ended … Also: service shop/web")
+	l.sent("", "node n1: problem ended … Also over: service shop/web")
 	l.sent("blog", "blog/web: problem raised", "blog/web: problem ended")
 	l.sent("shop", "shop/db: problem raised … Also: service shop/web", "shop/db: problem ended")
 	events, _, _ := l.history.Since(0)
@@ -381,4 +381,16 @@ func TestAnAlertEndsWithItsService(t *testing.T) {
 	l := newLeader(t)
 	l.commit(state.Delta{Before: &api.Service{Stack: "shop", Name: "web", Alerts: []*api.Alert{{Name: "slow"}}}})
 	l.sent("", "shop/web: alert ended: slow")
+}
+
+func TestAnEndDoesNotPresentItsAlarmAsCurrent(t *testing.T) {
+	l := newLeader(t)
+	var disks []problem.Finding
+	for _, node := range strings.Fields("a b c d e f g") {
+		disks = append(disks, diskFull(node))
+	}
+	l.finds(time.Hour, disks...)
+	l.sent("", "1 more, which `orch doctor` lists")
+	l.finds(time.Hour)
+	l.sent("", "this is over: disk_full. Also over: node b: disk_full … 1 more, which `orch events` lists")
 }
