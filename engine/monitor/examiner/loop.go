@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/engine/api"
@@ -28,6 +29,10 @@ const (
 	intervalPerRow, restPerRow = 200 * time.Microsecond, 2 * time.Millisecond
 	// storeTimeout is how long the log may take to store problems. After that, they are told without it.
 	storeTimeout = 10 * time.Second
+	// retryInterval is the pause between attempts to store such problems after all. Each may take storeTimeout.
+	retryInterval = 30 * time.Second
+	// retryBatch is how many of them one attempt stores, so that its entry stays small.
+	retryBatch = 1000
 )
 
 // Loop examines the cluster while it runs, and stores the problems that last. Only the leader may run it.
@@ -58,9 +63,14 @@ func (l *Loop) Run(ctx context.Context, r *loop.Run) error {
 		examined string // the inputs of the last examination
 		at       = time.Now()
 		unstored = map[string]*api.Problem{}
+		retried  time.Time
 	)
 	r.Go(func() { l.checkNodes(ctx, func(c nodeChecks) { r.Post(func() { checks = c }) }) })
 	for r.Sleep(ctx, wake.Aligned(Interval)) {
+		if len(unstored) > 0 && time.Since(retried) >= retryInterval {
+			l.storeLate(ctx, unstored)
+			retried = time.Now()
+		}
 		info, _ := call(ctx, l.Cluster.Info, &api.InfoRequest{}) // the leader's own returns no error
 		inputs := fmt.Sprint(info.AppliedIndex, info.CommitStall, info.Engines, checks.revision)
 		nodes, tasks := l.Store.View().Size()
@@ -95,11 +105,7 @@ func (l *Loop) store(ctx context.Context, rows []*api.Problem, unstored map[stri
 	if len(rows) == 0 && !slices.ContainsFunc(l.Store.View().Problems(), (*api.Problem).GetEnded) { // to be deleted
 		return
 	}
-	limited, cancel := context.WithTimeout(ctx, storeTimeout)
-	defer cancel()
-	_, err := l.Store.Propose(limited, &api.Command{
-		Time: timestamppb.Now(), Kind: &api.Command_ChangeProblems{ChangeProblems: &api.ChangeProblems{Problems: rows}},
-	})
+	err := l.propose(ctx, rows)
 	if err != nil && ctx.Err() == nil && l.Store.View().Cluster().GetVersion() >= state.KeepsProblems {
 		l.Logger.Warn("cannot store problems; the next leader may report them again", "error", err)
 	}
@@ -110,4 +116,41 @@ func (l *Loop) store(ctx context.Context, rows []*api.Problem, unstored map[stri
 			l.Note(e)
 		}
 	}
+}
+
+// storeLate tries again to store the rows that were told without the log, and removes them from unstored if it
+// succeeds. Otherwise the next leader wouldn't know of their alarms, and so would never end them.
+func (l *Loop) storeLate(ctx context.Context, unstored map[string]*api.Problem) {
+	for _, row := range l.Store.View().Problems() {
+		if proto.Equal(row, unstored[row.Id]) {
+			delete(unstored, row.Id) // its entry was only slow
+		}
+	}
+	var rows []*api.Problem
+	ids := slices.Sorted(maps.Keys(unstored))
+	for _, id := range ids[:min(len(ids), retryBatch)] {
+		// Its event follows the one that was already told, so no webhook gets it twice.
+		row := proto.CloneOf(unstored[id])
+		row.FollowsType = event.OfProblem(row).Type
+		row.FollowsStack = row.Stack
+		rows = append(rows, row)
+	}
+	if len(rows) == 0 {
+		return
+	}
+	if err := l.propose(ctx, rows); err != nil {
+		return // store has logged why the log takes no entries
+	}
+	for _, row := range rows {
+		delete(unstored, row.Id)
+	}
+}
+
+func (l *Loop) propose(ctx context.Context, rows []*api.Problem) error {
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	_, err := l.Store.Propose(ctx, &api.Command{
+		Time: timestamppb.Now(), Kind: &api.Command_ChangeProblems{ChangeProblems: &api.ChangeProblems{Problems: rows}},
+	})
+	return err
 }

@@ -141,6 +141,23 @@ func TestAProblemIsToldAlthoughTheLogTakesNothing(t *testing.T) {
 		want := []string{"problem.raised engine_unfit a", "problem.ended engine_unfit a"}
 		fill := func() { e.unfit, e.isFull = map[string]string{"a": "the disk is full"}, true }
 		require.Equal(t, want[:1], e.after(time.Hour, fill))
-		require.Equal(t, want, e.after(time.Hour, func() { e.unfit, e.isFull = nil, false }))
+		require.Contains(t, e.after(time.Hour, func() { e.unfit, e.isFull = nil, false }), want[1])
+		require.Equal(t, []string{api.ProblemRaised, api.ProblemEnded}, sent(e.events(), ""))
+	})
+}
+
+// The next leader can only end the problems that are in the log.
+func TestAProblemIsStoredOnceTheLogTakesEntriesAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e := start(t)
+		e.after(time.Hour, func() { e.cutOff, e.isFull = "e", true })
+		e.after(time.Minute, func() { e.isFull = false })
+		require.Len(t, e.View().Problems(), 1)
+		require.Equal(t, []string{api.ProblemRaised}, sent(e.events(), ""))
+
+		e.after(time.Hour, func() { e.cutOff, e.isFull = "", true })
+		e.after(time.Minute, func() { e.isFull = false })
+		require.Empty(t, e.View().Problems())
+		require.Equal(t, []string{api.ProblemRaised, api.ProblemEnded}, sent(e.events(), ""))
 	})
 }
