@@ -56,12 +56,12 @@ func (w *writer) isPreparedForOutage(n *api.Node) bool {
 		return true
 	}
 	isRecent := w.now.AsTime().Sub(n.AvailabilitySince.AsTime()) < rebootWindow
-	return isRecent && !slices.ContainsFunc(w.TasksOn(n.Id), w.isLeftBehind)
+	return isRecent && !slices.ContainsFunc(w.TasksOn(n.Id), w.IsLeftBehind)
 }
 
-// isLeftBehind reports whether a task's node still has the task, or its slot has found no other node since it ended.
+// IsLeftBehind reports whether a task's node still has the task, or its slot has found no other node since it ended.
 // A failing host may report that its tasks have ended before it goes down itself.
-func (v View) isLeftBehind(t *api.Task) bool {
+func (v View) IsLeftBehind(t *api.Task) bool {
 	if Live(t) {
 		return true
 	}

@@ -1,6 +1,8 @@
 package examiner_test
 
 import (
+	"encoding/json"
+	"net/http"
 	"slices"
 	"strings"
 	"testing"
@@ -12,14 +14,18 @@ import (
 	"orch/engine/api"
 	"orch/engine/monitor/event"
 	"orch/engine/monitor/webhook"
+	"orch/engine/security/seal"
 	"orch/internal/testseed"
 )
 
 // play lets steps happen to node c, and returns the events. A step is a word that `do` knows, or a time that passes.
-func play(t *testing.T, steps string) (events []*api.Event) {
+func play(t *testing.T, steps string) []*api.Event { return engineAfter(t, steps).events() }
+
+// engineAfter is like play, and returns the engine, whose loop has ended.
+func engineAfter(t *testing.T, steps string) (e *engine) {
 	synctest.Test(t, func(t *testing.T) {
 		const tick = 10 * time.Second
-		e := start(t)
+		e = start(t)
 		e.after(0, func() { e.world.Now = time.Now() })
 		var warnings event.Warnings
 		for step := range strings.FieldsSeq(steps) {
@@ -36,9 +42,8 @@ func play(t *testing.T, steps string) (events []*api.Event) {
 				})
 			}
 		}
-		events = e.events()
 	})
-	return events
+	return e
 }
 
 func (e *engine) do(step string) error {
@@ -67,6 +72,9 @@ func (e *engine) do(step string) error {
 			Task: &api.TaskSpec{Runtime: api.RuntimeDocker, Image: "web"},
 		}
 		_, err := w.Apply(&api.StackSpec{Name: "shop", Services: []*api.ServiceSpec{web}}, "run")
+		return err
+	case "blog": // another team's stack
+		_, err := w.Apply(&api.StackSpec{Name: "blog"}, "run")
 		return err
 	case "drain":
 		return w.NodeSet("c", &api.SetNode{Availability: api.NodeDrain})
@@ -157,4 +165,60 @@ func TestEveryAlarmGetsItsEnd(t *testing.T) {
 			}
 		}
 	}
+}
+
+// receiver is the site of a webhook. It keeps the message of the last request.
+type receiver struct{ Message string }
+
+func (site *receiver) RoundTrip(r *http.Request) (*http.Response, error) {
+	return &http.Response{StatusCode: http.StatusOK, Body: http.NoBody}, json.NewDecoder(r.Body).Decode(site)
+}
+
+// deliverNewest sends a webhook the newest event that it wants, and returns the message that arrives.
+func (e *engine) deliverNewest(t *testing.T, h *api.Webhook) string {
+	key, err := seal.KeyOf(make([]byte, 32))
+	require.NoError(t, err)
+	h.Url, err = webhook.Seal(key, h.Name, "https://chat.test/")
+	require.NoError(t, err)
+	site := &receiver{}
+	l := &webhook.Loop{Store: e, Key: key, Client: &http.Client{Transport: site}}
+	for _, one := range slices.Backward(e.events()) {
+		if webhook.Wants(h, one) {
+			require.NoError(t, l.Send(t.Context(), h, one))
+			return site.Message
+		}
+	}
+	t.Fatal("the webhook wants no event")
+	return ""
+}
+
+func TestTheEndOfAnOutageDoesNotCallTheNodeDrained(t *testing.T) {
+	e := engineAfter(t, "database 1m drain-stop 1m down 20m up activate 5m")
+	want := "this is over: node_down. Also over: service shop/db: service_unready"
+	require.Equal(t, want, e.deliverNewest(t, &api.Webhook{}))
+}
+
+func TestAnAlarmAboutANodeNamesTheServicesThatNeedIt(t *testing.T) {
+	for _, steps := range []string{
+		"database 1m down",
+		"database 1m down 5m",
+		"database 1m docker-down",
+		"database 1m drain 1m down",
+		"database 1m drain-stop 1m down 20m",
+		"database 1m down 20s up 3m down 2m",
+	} {
+		message := engineAfter(t, steps).deliverNewest(t, &api.Webhook{})
+		require.Contains(t, message, "Services with no ready task outside node c: shop/db", steps)
+	}
+	for _, steps := range []string{"replicas 1m down", "database 1m down 20s up"} {
+		message := engineAfter(t, steps).deliverNewest(t, &api.Webhook{On: []string{"node.down"}})
+		require.NotContains(t, message, "Services", steps)
+	}
+}
+
+func TestAnAlarmAboutANodeNamesNoServiceOfAnotherTeam(t *testing.T) {
+	e := engineAfter(t, "blog database 1m down")
+	on := []string{"node.down"}
+	require.Contains(t, e.deliverNewest(t, &api.Webhook{Stack: "shop", Declared: true, On: on}), "shop/db")
+	require.NotContains(t, e.deliverNewest(t, &api.Webhook{Stack: "blog", Declared: true, On: on}), "shop")
 }
