@@ -2839,6 +2839,7 @@ type FolderPreview struct {
 	Deleted       []string               `protobuf:"bytes,3,rep,name=deleted,proto3" json:"deleted,omitempty"`
 	Written       []string               `protobuf:"bytes,4,rep,name=written,proto3" json:"written,omitempty"` // some of the paths that tasks have added or changed
 	Trash         string                 `protobuf:"bytes,5,opt,name=trash,proto3" json:"trash,omitempty"`     // the node's folder for replaced and deleted files; empty: there are none
+	Causes        []string               `protobuf:"bytes,6,rep,name=causes,proto3" json:"causes,omitempty"`   // for each directory that gets no new file, a path that tasks changed
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2906,6 +2907,13 @@ func (x *FolderPreview) GetTrash() string {
 		return x.Trash
 	}
 	return ""
+}
+
+func (x *FolderPreview) GetCauses() []string {
+	if x != nil {
+		return x.Causes
+	}
+	return nil
 }
 
 type Answer struct {
@@ -5998,13 +6006,14 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\rfile_versions\x18\x03 \x03(\v2\x10.orch.v1.FileRefB\x04\x88\xb5\x18\rR\ffileVersions\"i\n" +
 	"\vFolderQuery\x12'\n" +
 	"\x03row\x18\x01 \x01(\v2\x0f.orch.v1.VolumeB\x04\x88\xb5\x18\x0eR\x03row\x121\n" +
-	"\x06volume\x18\x02 \x01(\v2\x13.orch.v1.VolumeSpecB\x04\x88\xb5\x18\x0eR\x06volume\"\xbe\x01\n" +
+	"\x06volume\x18\x02 \x01(\v2\x13.orch.v1.VolumeSpecB\x04\x88\xb5\x18\x0eR\x06volume\"\xdc\x01\n" +
 	"\rFolderPreview\x12-\n" +
 	"\x04held\x18\x01 \x03(\v2\x13.orch.v1.StaleFilesB\x04\x88\xb5\x18\x0eR\x04held\x12\"\n" +
 	"\tdelivered\x18\x02 \x03(\tB\x04\x88\xb5\x18\x0eR\tdelivered\x12\x1e\n" +
 	"\adeleted\x18\x03 \x03(\tB\x04\x88\xb5\x18\x0eR\adeleted\x12\x1e\n" +
 	"\awritten\x18\x04 \x03(\tB\x04\x88\xb5\x18\x0eR\awritten\x12\x1a\n" +
-	"\x05trash\x18\x05 \x01(\tB\x04\x88\xb5\x18\x0eR\x05trash\"\xda\x05\n" +
+	"\x05trash\x18\x05 \x01(\tB\x04\x88\xb5\x18\x0eR\x05trash\x12\x1c\n" +
+	"\x06causes\x18\x06 \x03(\tB\x04\x88\xb5\x18\x0eR\x06causes\"\xda\x05\n" +
 	"\x06Answer\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12/\n" +

@@ -156,6 +156,7 @@ const (
 	HoldReason_HOLD_REASON_NEW_FILE  HoldReason = 1 // it is a new text file for a directory that holds data
 	HoldReason_HOLD_REASON_DATA      HoldReason = 2 // it is a binary file in such a directory, or refers to a file there that is held back
 	HoldReason_HOLD_REASON_LEFT_OVER HoldReason = 3 // the project lacks the file, but nothing shows that it may be deleted
+	HoldReason_HOLD_REASON_WAITING   HoldReason = 4 // it would only be half of a change, whose other half is a conflict or a new file
 )
 
 // Enum value maps for HoldReason.
@@ -165,12 +166,14 @@ var (
 		1: "HOLD_REASON_NEW_FILE",
 		2: "HOLD_REASON_DATA",
 		3: "HOLD_REASON_LEFT_OVER",
+		4: "HOLD_REASON_WAITING",
 	}
 	HoldReason_value = map[string]int32{
 		"HOLD_REASON_CONFLICT":  0,
 		"HOLD_REASON_NEW_FILE":  1,
 		"HOLD_REASON_DATA":      2,
 		"HOLD_REASON_LEFT_OVER": 3,
+		"HOLD_REASON_WAITING":   4,
 	}
 )
 
@@ -2353,7 +2356,10 @@ type Source struct {
 	Message string                 `protobuf:"bytes,4,opt,name=message,proto3" json:"message,omitempty"` // from --message
 	// The services that run other code, by name: they are built from another repository, or come from another release.
 	// An empty value means unknown code. Values have no services of their own.
-	Services      map[string]*Source `protobuf:"bytes,5,rep,name=services,proto3" json:"services,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Services map[string]*Source `protobuf:"bytes,5,rep,name=services,proto3" json:"services,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The files of a Compose project's writable folders that didn't come from Git, each as VOLUME/PATH. A shallow clone
+	// has no other way to tell them from files that a later commit has deleted.
+	Untracked     []string `protobuf:"bytes,6,rep,name=untracked,proto3" json:"untracked,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2419,6 +2425,13 @@ func (x *Source) GetMessage() string {
 func (x *Source) GetServices() map[string]*Source {
 	if x != nil {
 		return x.Services
+	}
+	return nil
+}
+
+func (x *Source) GetUntracked() []string {
+	if x != nil {
+		return x.Untracked
 	}
 	return nil
 }
@@ -4284,8 +4297,8 @@ type StaleFiles struct {
 	Target        string                 `protobuf:"bytes,1,opt,name=target,proto3" json:"target,omitempty"` // of the mount
 	Names         []string               `protobuf:"bytes,2,rep,name=names,proto3" json:"names,omitempty"`   // the first few, quoted
 	Count         uint32                 `protobuf:"varint,3,opt,name=count,proto3" json:"count,omitempty"`
-	Problem       string                 `protobuf:"bytes,4,opt,name=problem,proto3" json:"problem,omitempty"`                        // why they could not be compared or delivered
-	Reason        HoldReason             `protobuf:"varint,5,opt,name=reason,proto3,enum=orch.v1.HoldReason" json:"reason,omitempty"` // only for a project's files; a mount may have several
+	Problem       string                 `protobuf:"bytes,4,opt,name=problem,proto3" json:"problem,omitempty"`                    // why they could not be compared or delivered
+	Hold          HoldReason             `protobuf:"varint,5,opt,name=hold,proto3,enum=orch.v1.HoldReason" json:"hold,omitempty"` // only for a project's files; a mount may have several
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4348,9 +4361,9 @@ func (x *StaleFiles) GetProblem() string {
 	return ""
 }
 
-func (x *StaleFiles) GetReason() HoldReason {
+func (x *StaleFiles) GetHold() HoldReason {
 	if x != nil {
-		return x.Reason
+		return x.Hold
 	}
 	return HoldReason_HOLD_REASON_CONFLICT
 }
@@ -6930,13 +6943,14 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\x04pace\x18\x14 \x01(\tB\x04\x88\xb5\x18\fR\x04pace\x1a:\n" +
 	"\fOriginsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\x91\x02\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xb5\x02\n" +
 	"\x06Source\x12\x1c\n" +
 	"\x06commit\x18\x01 \x01(\tB\x04\x88\xb5\x18\fR\x06commit\x12\x1e\n" +
 	"\asubject\x18\x02 \x01(\tB\x04\x88\xb5\x18\fR\asubject\x12\x1a\n" +
 	"\x05dirty\x18\x03 \x01(\bB\x04\x88\xb5\x18\fR\x05dirty\x12\x1e\n" +
 	"\amessage\x18\x04 \x01(\tB\x04\x88\xb5\x18\fR\amessage\x12?\n" +
-	"\bservices\x18\x05 \x03(\v2\x1d.orch.v1.Source.ServicesEntryB\x04\x88\xb5\x18\fR\bservices\x1aL\n" +
+	"\bservices\x18\x05 \x03(\v2\x1d.orch.v1.Source.ServicesEntryB\x04\x88\xb5\x18\fR\bservices\x12\"\n" +
+	"\tuntracked\x18\x06 \x03(\tB\x04\x88\xb5\x18\x0eR\tuntracked\x1aL\n" +
 	"\rServicesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12%\n" +
 	"\x05value\x18\x02 \x01(\v2\x0f.orch.v1.SourceR\x05value:\x028\x01\"\x9d\x02\n" +
@@ -7171,14 +7185,14 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\x05roles\x18\x19 \x03(\tB\x04\x88\xb5\x18\fR\x05roles\x12\x1c\n" +
 	"\x04slow\x18\x1a \x01(\bB\b\x88\xb5\x18\r\x90\xb5\x18\x01R\x04slow\x12>\n" +
 	"\vstale_files\x18\x1b \x03(\v2\x13.orch.v1.StaleFilesB\b\x88\xb5\x18\r\x90\xb5\x18\x01R\n" +
-	"staleFiles\"\xc9\x01\n" +
+	"staleFiles\"\xc5\x01\n" +
 	"\n" +
 	"StaleFiles\x12 \n" +
 	"\x06target\x18\x01 \x01(\tB\b\x88\xb5\x18\r\x90\xb5\x18\x01R\x06target\x12\x1e\n" +
 	"\x05names\x18\x02 \x03(\tB\b\x88\xb5\x18\r\x90\xb5\x18\x01R\x05names\x12\x1e\n" +
 	"\x05count\x18\x03 \x01(\rB\b\x88\xb5\x18\r\x90\xb5\x18\x01R\x05count\x12\"\n" +
-	"\aproblem\x18\x04 \x01(\tB\b\x88\xb5\x18\r\x90\xb5\x18\x01R\aproblem\x125\n" +
-	"\x06reason\x18\x05 \x01(\x0e2\x13.orch.v1.HoldReasonB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\x06reason\"\xeb\x01\n" +
+	"\aproblem\x18\x04 \x01(\tB\b\x88\xb5\x18\r\x90\xb5\x18\x01R\aproblem\x121\n" +
+	"\x04hold\x18\x05 \x01(\x0e2\x13.orch.v1.HoldReasonB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\x04hold\"\xeb\x01\n" +
 	"\rSidecarStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03run\x18\x02 \x01(\rR\x03run\x12(\n" +
@@ -7461,13 +7475,14 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\vTaskDesired\x12\x1c\n" +
 	"\x18TASK_DESIRED_UNSPECIFIED\x10\x00\x12\x14\n" +
 	"\x10TASK_DESIRED_RUN\x10\x01\x12\x15\n" +
-	"\x11TASK_DESIRED_STOP\x10\x02*q\n" +
+	"\x11TASK_DESIRED_STOP\x10\x02*\x8a\x01\n" +
 	"\n" +
 	"HoldReason\x12\x18\n" +
 	"\x14HOLD_REASON_CONFLICT\x10\x00\x12\x18\n" +
 	"\x14HOLD_REASON_NEW_FILE\x10\x01\x12\x14\n" +
 	"\x10HOLD_REASON_DATA\x10\x02\x12\x19\n" +
-	"\x15HOLD_REASON_LEFT_OVER\x10\x03B\x15Z\x13orch/engine/api;apib\x06proto3"
+	"\x15HOLD_REASON_LEFT_OVER\x10\x03\x12\x17\n" +
+	"\x13HOLD_REASON_WAITING\x10\x04B\x15Z\x13orch/engine/api;apib\x06proto3"
 
 var (
 	file_engine_api_state_proto_rawDescOnce sync.Once
@@ -7685,7 +7700,7 @@ var file_engine_api_state_proto_depIdxs = []int32{
 	36,  // 109: orch.v1.TaskStatus.message_phrase:type_name -> orch.v1.Phrase
 	72,  // 110: orch.v1.TaskStatus.unobserved_since:type_name -> google.protobuf.Timestamp
 	39,  // 111: orch.v1.TaskStatus.stale_files:type_name -> orch.v1.StaleFiles
-	2,   // 112: orch.v1.StaleFiles.reason:type_name -> orch.v1.HoldReason
+	2,   // 112: orch.v1.StaleFiles.hold:type_name -> orch.v1.HoldReason
 	0,   // 113: orch.v1.SidecarStatus.state:type_name -> orch.v1.TaskState
 	72,  // 114: orch.v1.SidecarStatus.state_since:type_name -> google.protobuf.Timestamp
 	38,  // 115: orch.v1.ReportStatus.statuses:type_name -> orch.v1.TaskStatus

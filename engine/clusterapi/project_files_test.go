@@ -3,6 +3,7 @@ package clusterapi_test
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -186,6 +187,18 @@ func TestAReleaseKeepsTheFilesThatItsCheckoutLacks(t *testing.T) {
 	require.ElementsMatch(t, []string{"a", "upper"}, d.releasedFiles(), "after its service was left out for a while")
 }
 
+func TestAReleaseRecordsWhichFilesAreNotFromItsCommit(t *testing.T) {
+	d := newDesk(t)
+	d.declareCheckout("1", "kept")
+	d.apply(&api.ApplyRequest{})
+	require.Len(t, d.releasedFiles(), 2)
+
+	d.declareCheckout("2", "ignored")
+	source := &api.Source{Commit: strings.Repeat("a", 40), Untracked: []string{"conf/ignored", "conf/unknown"}}
+	require.Empty(t, d.apply(&api.ApplyRequest{Source: source}).Source.Untracked)
+	require.Equal(t, []string{"conf/ignored", "conf/kept"}, d.View().ReleaseInForce("s").Source.Untracked)
+}
+
 func TestNobodyIsInvitedToPruneADatabase(t *testing.T) {
 	d := newDesk(t)
 	d.declareCheckout("1", "app.db", "app.db-wal")
@@ -211,7 +224,7 @@ func TestAReleaseNamesWhatNodesHoldBack(t *testing.T) {
 	d := newDesk(t)
 	d.deployFolder("1")
 	d.preview = &api.FolderPreview{
-		Held: []*api.StaleFiles{{Names: []string{`"b"`}, Count: 1, Reason: api.HoldReason_HOLD_REASON_NEW_FILE}},
+		Held: []*api.StaleFiles{{Names: []string{`"b"`}, Count: 1, Hold: api.HoldReason_HOLD_REASON_NEW_FILE}},
 	}
 	r, _ := d.deployFolder("2")
 	require.Regexp(t, `changes to "b".*orch cp FILE s/web.1:/conf/FILE`, fmt.Sprint(r.Warnings))

@@ -18,6 +18,16 @@ func ProjectVolume(stack *api.StackSpec, svc *api.ServiceSpec, m *api.Mount) *ap
 	return nil
 }
 
+// FilePaths returns the paths of the files and links that a volume, which may be nil, starts with.
+func FilePaths(vol *api.VolumeSpec) (paths []string) {
+	for _, f := range vol.GetFiles() {
+		if !f.IsFolder {
+			paths = append(paths, f.Path)
+		}
+	}
+	return paths
+}
+
 // FileVersions returns VolumeSpec.file_versions for a volume and some releases of its stack, sorted by path.
 func FileVersions(vol *api.VolumeSpec, releases ...*api.Release) (all []*api.FileRef) {
 	lists, digests := [][]*api.FileRef{vol.Files}, map[string][]string{}

@@ -20,10 +20,14 @@ func IsDeploy(r *api.Release) bool {
 // OwnSource returns the source to show next to a release. Only a deploy has a message of its own. Other releases store
 // an earlier one's with the code that they keep or restore, and it doesn't say why they were made.
 func OwnSource(r *api.Release) *api.Source {
-	if r.Source == nil || IsDeploy(r) {
-		return r.Source
+	if r.Source == nil {
+		return nil
 	}
 	s := proto.CloneOf(r.Source)
+	s.Untracked = nil // only later deployments need these names, and webhooks shouldn't get them
+	if IsDeploy(r) {
+		return s
+	}
 	s.Message = ""
 	for _, own := range s.Services {
 		own.Message = ""

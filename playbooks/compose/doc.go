@@ -100,14 +100,13 @@ type Playbook struct {
 	Buildable []string // the services and sidecars that are built if their image is missing
 	Notes     []Note
 	Unset     []UnsetMount
-	Missing   []MissingFiles
+	Writable  []WritableFolder
 }
 
-// MissingFiles are files that releases of the stack have in a writable folder, and that the project's folder lacks.
-type MissingFiles struct {
-	Volume string   // that follows the folder
-	Dir    string   // the folder's absolute path
-	Paths  []string // relative to Dir, and sorted
+// WritableFolder is a folder of the project whose files are sent to a volume.
+type WritableFolder struct {
+	Volume string
+	Dir    string // absolute
 }
 
 // Places returns the place of each line, as text.

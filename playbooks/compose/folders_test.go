@@ -180,11 +180,10 @@ func TestAVolumeOfOneLetter(t *testing.T) {
 	}
 }
 
-func TestAnImportKnowsWhatItsCheckoutLacks(t *testing.T) {
+func TestAnImportKnowsItsWritableFolders(t *testing.T) {
 	d := newDisk(t, "config/a.yaml", "config/sub/b.yaml")
 	const service = "a: ./config:/c"
 	first := d.run(t, compose.Target{}, service)
-	require.NoError(t, os.RemoveAll(string(d)+"/config/sub"))
 
 	var parent, child compose.Target // the command passes its target on as JSON
 	parent.FindEarlier([]*api.Release{{Spec: first.stack}})
@@ -196,6 +195,5 @@ func TestAnImportKnowsWhatItsCheckoutLacks(t *testing.T) {
 	child.Stack = first.stack
 	p, err := d.try(t, child, service)
 	require.NoError(t, err)
-	want := compose.MissingFiles{Volume: "config", Dir: string(d) + "/config", Paths: []string{"sub/b.yaml"}}
-	require.Equal(t, []compose.MissingFiles{want}, p.Missing)
+	require.Equal(t, []compose.WritableFolder{{Volume: "config", Dir: string(d) + "/config"}}, p.Writable)
 }

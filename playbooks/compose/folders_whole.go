@@ -113,25 +113,9 @@ func (im *importer) filledVolume(s *service, d *store, m mounted) node {
 		files := im.folderConfig(s, d, m, true)
 		im.objects[key] = &object{at: im.place(m.at)}
 		im.declare(im.objects[key], d.volume, "volume", c.with("files", files))
-		im.findMissingFiles(d)
+		im.writable = append(im.writable, WritableFolder{Volume: d.volume, Dir: im.onHost(d.path)})
 	}
 	return im.objects[key].node()
-}
-
-// findMissingFiles records the files that the stack's releases have in the volume of a folder, and the folder lacks.
-func (im *importer) findMissingFiles(d *store) {
-	missing := maps.Clone(im.options.Target.ReleasedFiles[d.volume])
-	tree := im.found(d).Tree
-	for _, f := range tree.Files {
-		delete(missing, strings.TrimPrefix(path.Clean(f.Path), path.Clean(im.atHome(d.path))+"/"))
-	}
-	for name := range tree.Links {
-		delete(missing, name)
-	}
-	if len(missing) > 0 {
-		paths := slices.Sorted(maps.Keys(missing))
-		im.lacking = append(im.lacking, MissingFiles{Volume: d.volume, Dir: im.onHost(d.path), Paths: paths})
-	}
 }
 
 // folderConfig returns the config() with all that is in a folder, for a volume or to be mounted as a whole.

@@ -46,7 +46,7 @@ type importer struct {
 	noted    map[noteKey]int // indexes of notes
 	problems []Note
 	unset    []UnsetMount
-	lacking  []MissingFiles
+	writable []WritableFolder
 
 	buildable  []string     // see Playbook
 	takenPorts map[int]bool // published ones; nil until a port has a range to choose from

@@ -23,7 +23,7 @@ const earlierLabel = "compose.earlier"
 // cluster keeps for Stack.
 func (t *Target) FindEarlier(releases []*api.Release) {
 	t.findReleased()
-	t.findVolumeHistory(releases)
+	t.findWritable(releases)
 	isSuccess := func(r *api.Release) bool { return r.Outcome == api.OutcomeSucceeded }
 	t.hasSucceeded = slices.ContainsFunc(releases, isSuccess)
 	if labels := t.Stack.GetLabels(); labels[projectLabel] != "" {

@@ -89,7 +89,8 @@ func (im *importer) playbook() *Playbook {
 
 	out := &Playbook{
 		Name: im.stack(), Text: []byte(p.out.String()), Lines: p.lines, Files: im.files, Secrets: im.neededSecrets(),
-		Notes: sortedNotes(append(im.notes, UnsetVariables(im.vars.unset)...)), Unset: im.unset, Missing: im.lacking,
+		Notes: sortedNotes(append(im.notes, UnsetVariables(im.vars.unset)...)), Unset: im.unset,
+		Writable:  im.writable,
 		Buildable: im.buildable,
 	}
 	for _, p := range im.profiles {

@@ -35,9 +35,7 @@ type Target struct {
 	Unchanged bool
 	// OldEngines means that the cluster's command set is below CorrectedSet.
 	OldEngines bool
-	// ReleasedFiles has the paths of the files that each volume has in any release of Stack that is kept.
-	ReleasedFiles map[string]map[string]bool
-	// Writable has the sources of the mounts that any of those releases lets tasks write to.
+	// Writable has the sources of the mounts that any kept release of Stack lets tasks write to.
 	Writable map[string]bool
 
 	// Imports run in a child process, which doesn't get unexported fields.
@@ -73,21 +71,10 @@ func (t *Target) declares(name string, external bool) bool {
 	return s != nil && s.External == external
 }
 
-// findVolumeHistory sets ReleasedFiles and Writable.
-func (t *Target) findVolumeHistory(releases []*api.Release) {
-	t.ReleasedFiles = map[string]map[string]bool{}
+// findWritable sets Writable.
+func (t *Target) findWritable(releases []*api.Release) {
 	t.Writable = map[string]bool{}
 	for _, r := range releases {
-		for _, vol := range r.Spec.GetVolumes() {
-			if t.ReleasedFiles[vol.Name] == nil {
-				t.ReleasedFiles[vol.Name] = map[string]bool{}
-			}
-			for _, f := range vol.Files {
-				if !f.IsFolder {
-					t.ReleasedFiles[vol.Name][f.Path] = true
-				}
-			}
-		}
 		for _, svc := range r.Spec.GetServices() {
 			for _, m := range svc.Task.GetMounts() {
 				if !m.ReadOnly {

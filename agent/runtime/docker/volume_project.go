@@ -109,7 +109,7 @@ func describeHeld(held projectfolder.Held) (all []*api.StaleFiles) {
 	}
 	for _, reason := range slices.Sorted(maps.Keys(byReason)) {
 		files := describeStale(byReason[reason])
-		files.Reason = reason
+		files.Hold = reason
 		all = append(all, files)
 	}
 	return all

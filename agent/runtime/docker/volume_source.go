@@ -49,7 +49,7 @@ func (r *Runtime) SyncFiles(ctx context.Context, t *task.Task, isRunning bool) (
 		}
 		for _, files := range stale {
 			// The volume lacks nothing because of a file that is left over, so only plans name it.
-			if files.Reason != api.HoldReason_HOLD_REASON_LEFT_OVER {
+			if files.Hold != api.HoldReason_HOLD_REASON_LEFT_OVER {
 				files.Target = m.Target
 				all = append(all, files)
 			}

@@ -73,6 +73,9 @@ func TestFirstChangeAfterAnUpgrade(t *testing.T) {
 			}
 
 			containers := func() string { return upgraded.shell("docker ps -q") }
+			if release == "0ec9466c" {
+				pinned.deployShallowClone("mkdir conf.d; echo 1 >conf.d/old.conf")
+			}
 			before := containers()
 			w.Kill(upgraded.host)
 			w.Start(upgraded.host)
@@ -96,6 +99,9 @@ func TestFirstChangeAfterAnUpgrade(t *testing.T) {
 			got, _ := runner{w, stays.host, w.Program()}.deploy("plain", 3, "")
 			require.Equal(t, outcome{0, startFirst, false, "3"}, got, "a new CLI with the release's engine")
 
+			if release == "0ec9466c" {
+				upgraded.renamesInAShallowClone()
+			}
 			upgraded.followAdviceAboutImages()
 			if release == "2a761d3" {
 				pinned.keepsUnknownVolumes(upgraded)
@@ -160,6 +166,27 @@ func (r runner) mergesEdits() {
 	require.Equal(r.T, "new\n", r.shell("cat /var/lib/orch/project-folders/*/trash/*/new.conf"))
 	e2e.Must(r.T, r.orch(5, "rollback", "conf", "--yes").Run())
 	require.Equal(r.T, "new", r.get("conf", newPage))
+}
+
+// renamesInAShallowClone continues with a project whose conf.d has old.conf.
+func (r runner) renamesInAShallowClone() {
+	require.Equal(r.T, "next.conf\n", r.deployShallowClone("mv conf.d/old.conf conf.d/next.conf"))
+
+	// Only this checkout knows that Git ignores the file.
+	r.shell("cd /tmp/origin; echo local.conf >.git/info/exclude; echo 1 >conf.d/local.conf")
+	e2e.Must(r.T, r.orch(1, "run", "-d", "/tmp/origin/compose.yml").Run())
+	require.Equal(r.T, "last.conf\nlocal.conf\n", r.deployShallowClone("mv conf.d/next.conf conf.d/last.conf"))
+}
+
+// deployShallowClone commits what a script changes in a project, deploys a clone without history, as GitHub Actions
+// makes it by default, and lists the volume of its folder conf.d.
+func (r runner) deployShallowClone(change string) string {
+	const file = "{name: cloned, services: {web: {image: %q, pull_policy: never, volumes: [./conf.d:/conf.d]}}}"
+	r.shell(`git init -q /tmp/origin; cd /tmp/origin; echo "$0" >compose.yml; eval "$1"
+		git add .; git -c user.name=ci -c user.email=ci@example.com commit -qm change
+		rm -rf /tmp/clone; git clone -q --depth 1 file:///tmp/origin /tmp/clone`, fmt.Sprintf(file, e2e.Image), change)
+	e2e.Must(r.T, r.orch(1, "run", "-d", "/tmp/clone/compose.yml").Run())
+	return r.shell(`ls "$(docker volume ls --filter name=cloned --format '{{.Mountpoint}}')"`)
 }
 
 // buildRelease returns the program of a commit in this repository's history.

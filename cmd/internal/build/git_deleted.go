@@ -3,6 +3,7 @@ package build
 import (
 	"context"
 	"errors"
+	"maps"
 	"os/exec"
 	"slices"
 	"strings"
@@ -12,10 +13,31 @@ import (
 var ErrShallowClone = errors.New(
 	"a shallow clone lacks that history (`git fetch --unshallow` gets it, as does `fetch-depth: 0` in GitHub Actions)")
 
-// DeletedFiles returns those of some files that are missing from a folder because somebody has deleted them: Git has
-// tracked them on this branch, and doesn't ignore them now. The others may only be missing from this checkout. Outside
-// a repository, it returns none. With ErrShallowClone, it returns those that it is sure of.
-func DeletedFiles(ctx context.Context, dir string, missing []string) ([]string, error) {
+// FileOrigin is what a stack's releases say about where a deployed file has come from.
+type FileOrigin int
+
+// The origins of a file.
+const (
+	UnknownOrigin FileOrigin = iota // it may only exist on somebody's laptop
+	FromCommit
+)
+
+// TrackedFiles returns the paths that Git tracks in a folder. Outside a repository, it returns none.
+func TrackedFiles(ctx context.Context, dir string) ([]string, error) {
+	dir, err := realPath(dir)
+	if err != nil || gitRoot(dir) == "" {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, gitTimeout)
+	defer cancel()
+	out, err := git(ctx, dir, "ls-files", "-z")
+	return strings.FieldsFunc(out, func(r rune) bool { return r == 0 }), err
+}
+
+// DeletedFiles returns the missing files of a folder that somebody has deleted: Git has tracked them on this branch,
+// and doesn't ignore them now. The others may only be missing from this checkout. Outside a repository, it returns
+// none. With ErrShallowClone, it returns the ones that it is sure of.
+func DeletedFiles(ctx context.Context, dir string, missing map[string]FileOrigin) ([]string, error) {
 	dir, err := realPath(dir)
 	if err != nil || gitRoot(dir) == "" {
 		return nil, err
@@ -24,7 +46,7 @@ func DeletedFiles(ctx context.Context, dir string, missing []string) ([]string, 
 	defer cancel()
 
 	// After `git rm --cached` and a line in .gitignore, the history has a deletion, but the file is meant to stay.
-	candidates, err := withoutIgnored(ctx, dir, missing)
+	candidates, err := withoutIgnored(ctx, dir, slices.Sorted(maps.Keys(missing)))
 	if err != nil || len(candidates) == 0 {
 		return nil, err
 	}
@@ -46,25 +68,28 @@ func DeletedFiles(ctx context.Context, dir string, missing []string) ([]string, 
 	if err != nil {
 		return nil, err
 	}
+	shallow, err := git(ctx, dir, "rev-parse", "--is-shallow-repository")
+	if err != nil {
+		return nil, err
+	}
+	isShallow := strings.TrimSpace(shallow) == "true"
 
 	var deleted []string
 	for _, name := range candidates {
-		hasLeftIndex := slices.Contains(inHistory, name) && !slices.Contains(inIndex, name)
+		// CI usually clones just the newest commit. The commits that were deployed then stand in for the history.
+		wasTracked := slices.Contains(inHistory, name) || (isShallow && missing[name] == FromCommit)
+		hasLeftIndex := wasTracked && !slices.Contains(inIndex, name)
 		if hasLeftIndex || slices.Contains(unstaged, name) {
 			deleted = append(deleted, name)
 		}
 	}
-	if len(deleted) == len(candidates) {
-		return deleted, nil
-	}
-	isShallow, err := git(ctx, dir, "rev-parse", "--is-shallow-repository")
-	if strings.TrimSpace(isShallow) == "true" {
+	if isShallow && len(deleted) < len(candidates) {
 		return deleted, ErrShallowClone
 	}
-	return deleted, err
+	return deleted, nil
 }
 
-// withoutIgnored returns those of some paths in a folder that Git doesn't ignore.
+// withoutIgnored drops the paths that Git ignores in a folder.
 func withoutIgnored(ctx context.Context, dir string, names []string) (rest []string, err error) {
 	const notIgnored = 1 // https://git-scm.com/docs/git-check-ignore#_exit_status
 	for _, name := range names {

@@ -76,8 +76,12 @@ removed.`,
 			if r, err = forCluster(cmd, client, in, path, r, false); err != nil {
 				return err
 			}
-			source := build.Commits(cmd.Context(), cmd.ErrOrStderr(), path, r.Bundle, r.Spec)
-			prune = append(prune, deletedInGit(cmd, r)...)
+			source := sourceOf(cmd, path, r)
+			deleted, err := deletedInGit(cmd, client, r)
+			if err != nil {
+				return err
+			}
+			prune = append(prune, deleted...)
 			plan, cluster, err := planFor(cmd, client, r, path, builds, prune, file == "")
 			switch {
 			case err != nil:

@@ -3,13 +3,17 @@ package deploy
 import (
 	"fmt"
 	"path"
+	"slices"
 
+	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
 	"orch/cmd/internal/build"
+	"orch/cmd/internal/clients"
 	"orch/cmd/orch/language"
 	"orch/engine/api"
 	"orch/engine/spec"
+	"orch/engine/state"
 )
 
 func pruneFlag(cmd *cobra.Command, prune *[]string) {
@@ -18,22 +22,71 @@ func pruneFlag(cmd *cobra.Command, prune *[]string) {
 }
 
 // deletedInGit returns the deployed files of writable folders that Git shows as deleted, as in ApplyRequest.prune. If
-// Git can't tell, the files stay, and the engine names them.
-func deletedInGit(cmd *cobra.Command, r *language.Evaluated) (prune []string) {
-	for _, missing := range r.Projects.Missing {
-		service, mount := findProjectMount(r.Spec, missing.Volume)
+// Git can't tell, the files stay, and the engine names them. client is nil if no cluster runs.
+func deletedInGit(cmd *cobra.Command, client clients.Cluster, r *language.Evaluated) (prune []string, err error) {
+	if client == nil || len(r.Projects.Writable) == 0 {
+		return nil, nil
+	}
+	history, err := clients.Call(cmd.Context(), client.ListReleases, &api.ListReleasesRequest{Stack: r.Spec.Name})
+	if connect.CodeOf(err) == connect.CodeNotFound {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	for _, folder := range r.Projects.Writable {
+		service, mount := findProjectMount(r.Spec, folder.Volume)
 		if mount == nil {
 			continue // the playbook has left the project's service out
 		}
-		deleted, err := build.DeletedFiles(cmd.Context(), missing.Dir, missing.Paths)
+		missing := missingFiles(spec.DeclaredVolume(r.Spec, folder.Volume), history.Releases)
+		deleted, err := build.DeletedFiles(cmd.Context(), folder.Dir, missing)
 		if err != nil {
-			fmt.Fprintf(cmd.ErrOrStderr(), "note: cannot tell which files were deleted from %s: %v\n", missing.Dir, err)
+			fmt.Fprintf(cmd.ErrOrStderr(), "note: cannot tell which files were deleted from %s: %v\n", folder.Dir, err)
 		}
 		for _, name := range deleted {
 			prune = append(prune, service+":"+path.Join(mount.Target, name))
 		}
 	}
-	return prune
+	return prune, nil
+}
+
+// missingFiles returns the files that some releases, newest first, have in a volume, and that the checkout lacks.
+func missingFiles(checkout *api.VolumeSpec, releases []*api.Release) map[string]build.FileOrigin {
+	missing := map[string]build.FileOrigin{}
+	for _, r := range slices.Backward(releases) {
+		// The rollback of one service mixes the files of two releases, so only a deployment's source counts.
+		matchesCommit := state.IsDeploy(r) && r.Source.GetCommit() != "" && !r.Source.Dirty
+		for _, name := range spec.FilePaths(spec.DeclaredVolume(r.Spec, checkout.Name)) {
+			origin := missing[name]
+			if slices.Contains(r.Source.GetUntracked(), path.Join(checkout.Name, name)) {
+				origin = build.UnknownOrigin
+			} else if matchesCommit {
+				origin = build.FromCommit
+			}
+			missing[name] = origin
+		}
+	}
+	for _, name := range spec.FilePaths(checkout) {
+		delete(missing, name)
+	}
+	return missing
+}
+
+// untrackedFiles returns Source.untracked for a playbook.
+func untrackedFiles(cmd *cobra.Command, r *language.Evaluated) (untracked []string) {
+	for _, folder := range r.Projects.Writable {
+		tracked, err := build.TrackedFiles(cmd.Context(), folder.Dir)
+		if err != nil { // all files then count as untracked, so no later deployment deletes one because of this release
+			fmt.Fprintf(cmd.ErrOrStderr(), "note: cannot tell which files Git tracks in %s: %v\n", folder.Dir, err)
+		}
+		for _, name := range spec.FilePaths(spec.DeclaredVolume(r.Spec, folder.Volume)) {
+			if !slices.Contains(tracked, name) {
+				untracked = append(untracked, path.Join(folder.Volume, name))
+			}
+		}
+	}
+	return untracked
 }
 
 // findProjectMount returns a mount of the volume that follows a folder, with its service. It is nil if there is none.

@@ -132,7 +132,7 @@ func (o *runOptions) run(cmd *cobra.Command, path string) error {
 		result, err = forCluster(cmd, client, &o.ParamFlags, path, result, o.keep)
 	}
 	if err == nil && o.plan == "" && o.made == nil { // before the builds, which may take long and write files
-		o.source = build.Commits(ctx, cmd.ErrOrStderr(), path, result.Bundle, result.Spec)
+		o.source = sourceOf(cmd, path, result)
 	}
 	if err == nil && o.plan == "" { // first, so that a failed build changes nothing
 		builds, err = o.buildAll(cmd, client, result.Result, path)
@@ -190,6 +190,24 @@ func startDetached(ctx context.Context) (clients.Cluster, error) {
 	return client, nil
 }
 
+// playbookRequest returns the request that deploys a playbook in a folder, without a saved plan.
+func (o *runOptions) playbookRequest(
+	cmd *cobra.Command, client clients.Cluster, r *language.Evaluated, builds []*api.BuiltImages, dir string,
+) (*api.ApplyRequest, error) {
+	deleted, err := deletedInGit(cmd, client, r)
+	if err != nil {
+		return nil, err
+	}
+	secrets, err := givenSecrets(cmd, r.Spec.Secrets, dir, &r.Projects)
+	if err != nil {
+		return nil, err
+	}
+	return &api.ApplyRequest{
+		Bundle: r.Bundle, ParamsJson: r.ParamsJSON, Builds: builds, Source: o.source, Secrets: secrets,
+		Refresh: o.refresh, Prune: slices.Concat(o.prune, deleted),
+	}, nil
+}
+
 // deploy creates the release of a playbook in a folder, and waits until it has converged. ephemeral means that the
 // cluster ends with this command.
 func (o *runOptions) deploy(
@@ -202,10 +220,7 @@ func (o *runOptions) deploy(
 	if o.plan != "" {
 		request, err = o.planRequest(cmd, client, r)
 	} else {
-		request = &api.ApplyRequest{Bundle: r.Bundle, ParamsJson: r.ParamsJSON, Builds: builds, Source: o.source}
-		request.Refresh = o.refresh
-		request.Prune = slices.Concat(o.prune, deletedInGit(cmd, r))
-		request.Secrets, err = givenSecrets(cmd, r.Spec.Secrets, dir, &r.Projects)
+		request, err = o.playbookRequest(cmd, client, r, builds, dir)
 	}
 	if err != nil {
 		return err

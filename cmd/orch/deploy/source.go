@@ -8,12 +8,23 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/proto"
 
+	"orch/cmd/internal/build"
+	"orch/cmd/orch/language"
 	"orch/engine/api"
 	"orch/engine/spec"
 )
 
 func messageFlag(cmd *cobra.Command, message *string) {
 	cmd.Flags().StringVarP(message, "message", "m", "", "`text` to record with the release, beside its Git commit")
+}
+
+// sourceOf returns where the playbook at path has come from.
+func sourceOf(cmd *cobra.Command, path string, r *language.Evaluated) *api.Source {
+	source := build.Commits(cmd.Context(), cmd.ErrOrStderr(), path, r.Bundle, r.Spec)
+	if source.Commit != "" {
+		source.Untracked = untrackedFiles(cmd, r)
+	}
+	return source
 }
 
 // withMessage sets the message of a source to the value of --message, if there is one. It returns nil if the source

@@ -28,7 +28,7 @@ type Projects struct {
 	Selected   []string         // sentences about the files and profiles that count
 	Notes      []string
 	Unset      []compose.UnsetMount
-	Missing    []compose.MissingFiles
+	Writable   []compose.WritableFolder
 	Fixed      []string // variables whose values are in the playbook, so that no parameter changes them
 	Buildable  []string // as in compose.Playbook
 }
@@ -61,7 +61,7 @@ func (p *Projects) PrintNotes(cmd *cobra.Command) {
 
 func (p *Projects) add(f ProjectFile, made *compose.Playbook) {
 	p.Files, p.Unset = append(p.Files, f), append(p.Unset, made.Unset...)
-	p.Missing = append(p.Missing, made.Missing...)
+	p.Writable = append(p.Writable, made.Writable...)
 	p.Fixed, p.Buildable = append(p.Fixed, made.Variables...), append(p.Buildable, made.Buildable...)
 	for _, n := range made.Notes {
 		p.Notes = append(p.Notes, n.String())

@@ -83,11 +83,11 @@ func (d *Draft) keepMissingFiles(v state.View) error {
 		}
 		deployed := spec.DeclaredVolume(from, vol.Name).Files
 		if len(vol.Files) == 0 { // the folder is empty or too large, which the import has noted
-			carryFiles(stack, vol, from, deployed)
+			d.carryFiles(vol, from, deployed)
 			continue
 		}
 		missing := missingFiles(deployed, vol.Files, pruned[vol.Name])
-		carryFiles(stack, vol, from, missing)
+		d.carryFiles(vol, from, missing)
 		d.noteMissingFiles(at, missing)
 	}
 	return nil
@@ -199,8 +199,9 @@ func fileAt(files []*api.FileRef, name string) *api.FileRef {
 	return nil
 }
 
-// carryFiles adds files that a volume has in an earlier spec to that volume of a stack, with their configs.
-func carryFiles(stack *api.StackSpec, vol *api.VolumeSpec, from *api.StackSpec, files []*api.FileRef) {
+// carryFiles adds files that a volume has in an earlier spec to that volume of the draft, with their configs.
+func (d *Draft) carryFiles(vol *api.VolumeSpec, from *api.StackSpec, files []*api.FileRef) {
+	stack := d.Release.Spec
 	withFiles := proto.CloneOf(vol)
 	withFiles.Files = files
 	if spec.CheckVolumeFiles(withFiles) != "" {
@@ -215,6 +216,7 @@ func carryFiles(stack *api.StackSpec, vol *api.VolumeSpec, from *api.StackSpec, 
 		}
 		stack.Configs = with(stack.Configs, []*api.ConfigSpec{config}, ref.Name)
 		vol.Files = append(vol.Files, ref)
+		d.Release.Source.Untracked = append(d.Release.Source.Untracked, path.Join(vol.Name, ref.Path))
 	}
 
 	// The order is part of the tasks' version. If the files are the deployed ones, no task must be replaced.

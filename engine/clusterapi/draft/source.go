@@ -3,6 +3,7 @@ package draft
 import (
 	"cmp"
 	"maps"
+	"path"
 	"regexp"
 	"slices"
 
@@ -32,6 +33,7 @@ func givenSource(given *api.Source) (out *api.Source, err error) {
 		return c
 	}
 	out = clean(given)
+	out.Untracked = slices.Clone(given.GetUntracked())
 	out.Services = map[string]*api.Source{}
 	for name, s := range given.GetServices() {
 		out.Services[name] = clean(s)
@@ -44,8 +46,34 @@ func givenSource(given *api.Source) (out *api.Source, err error) {
 func (d *Draft) settleSource(v state.View) {
 	r := d.Release
 	maps.DeleteFunc(r.Source.GetServices(), func(name string, _ *api.Source) bool { return declared(r, name) == nil })
+	d.settleUntracked(v)
 	if proto.Size(r.Source) == 0 || v.Cluster().GetVersion() < recordsSources {
 		r.Source = nil
+	}
+}
+
+// settleUntracked limits Source.untracked to the files that the draft declares.
+func (d *Draft) settleUntracked(v state.View) {
+	source := d.Release.Source
+	given := source.GetUntracked()
+	if len(given) == 0 {
+		return
+	}
+	source.Untracked = nil
+	if source.Commit == "" {
+		return
+	}
+	// Older engines can't store the list. Without it, the files must not pass for a part of the commit.
+	if v.Cluster().GetVersion() < keepsDataSet {
+		source.Dirty = true
+		return
+	}
+	for _, vol := range d.Release.Spec.Volumes {
+		for _, name := range spec.FilePaths(vol) {
+			if file := path.Join(vol.Name, name); slices.Contains(given, file) {
+				source.Untracked = append(source.Untracked, file)
+			}
+		}
 	}
 }
 

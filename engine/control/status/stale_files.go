@@ -31,8 +31,8 @@ func (s *summary) staleMounts() (all []staleMount) {
 		reported := map[api.HoldReason]bool{}
 		for t := range s.view.EachTaskOf(s.svc.Id) {
 			for _, files := range t.Status.GetStaleFiles() {
-				if files.Target == m.Target && !reported[files.Reason] && s.hasCurrentFiles(t) {
-					reported[files.Reason] = true
+				if files.Target == m.Target && !reported[files.Hold] && s.hasCurrentFiles(t) {
+					reported[files.Hold] = true
 					all = append(all, staleMount{t, m, files})
 				}
 			}
@@ -52,7 +52,7 @@ func (s *summary) hasCurrentFiles(t *api.Task) bool {
 func (s *summary) staleFiles() (warning string, notes []*api.ServiceProblem) {
 	var warnings []string
 	for _, stale := range s.staleMounts() {
-		if stale.files.Reason != api.HoldReason_HOLD_REASON_DATA {
+		if stale.files.Hold != api.HoldReason_HOLD_REASON_DATA {
 			warnings = append(warnings, s.describeStale(stale.task, stale.mount, stale.files))
 			continue
 		}
@@ -103,7 +103,7 @@ func DescribeHeld(svc *api.ServiceSpec, slot string, m *api.Mount, f *api.StaleF
 	editVolume := fmt.Sprintf("`orch volume export %s ARCHIVE`, edit that, and run `orch volume import %[1]s ARCHIVE`",
 		api.VolumeID(stack, m.Source))
 
-	switch hold := f.Reason; hold {
+	switch f.Hold {
 	case api.HoldReason_HOLD_REASON_CONFLICT:
 		text = fmt.Sprintf("%s lacks the project's changes to %s, which a task has changed too", m.Target, names)
 		advice = fmt.Sprintf("fetch the task's version with `orch cp %s FILE` and deploy that, or overwrite it with "+
