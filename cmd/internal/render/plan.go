@@ -189,24 +189,6 @@ func ChangedFields(c *api.Change) []*api.FieldChange {
 // ShortDigest returns the first 8 digits of the digest of a secret or config, which are enough for people.
 func ShortDigest(digest string) string { return digest[:min(8, len(digest))] }
 
-// orderReason returns why a service is updated stop-first, `stop-first since it writes to volume "data"`, or "" if the
-// playbook says so itself.
-func orderReason(s *api.StackSpec, service string) string {
-	_, name := spec.SplitServiceID(service)
-	svc := spec.Find(s.GetServices(), name)
-	if svc.GetUpdate().GetOrder() != api.OrderStopFirst {
-		return ""
-	}
-	why := spec.Exclusive(svc.Task)
-	if why == "" && len(svc.Task.HostPorts) > 0 {
-		why = "it listens on fixed ports of its host"
-	}
-	if why == "" {
-		return ""
-	}
-	return "stop-first since " + spec.Shown(why)
-}
-
 const (
 	maxRolloutLines = 60 // of a planned rollout; more are cut before the last ones
 	lastLines       = 5  // that are kept then
