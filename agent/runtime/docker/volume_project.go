@@ -74,14 +74,20 @@ func (r *Runtime) PreviewProject(
 	}
 	preview := &api.FolderPreview{
 		Held: describeHeld(plan.Held), Delivered: slices.Concat(plan.Write, plan.Folders), Deleted: plan.Delete,
-	}
-	for _, name := range plan.Written {
-		preview.Written = append(preview.Written, strings.ToValidUTF8(name, "?")) // messages carry no other text
+		Written: asUTF8(plan.Written), Causes: asUTF8(plan.Causes),
 	}
 	if plan.UsesTrash {
 		preview.Trash = folder.TrashDir()
 	}
 	return preview, nil
+}
+
+// asUTF8 replaces the bytes in the names of tasks' files that a message can't carry.
+func asUTF8(names []string) (valid []string) {
+	for _, name := range names {
+		valid = append(valid, strings.ToValidUTF8(name, "?"))
+	}
+	return valid
 }
 
 // mountPointsIn returns the paths inside a mount at which a task has other mounts or files.

@@ -1,7 +1,6 @@
 package projectfolder
 
 import (
-	"path"
 	"slices"
 
 	"orch/engine/api"
@@ -14,6 +13,7 @@ type comparison struct {
 
 	wanted        map[string]file
 	wantedFolders []*api.FileRef
+	justDropped   []string // what the previous request wanted, and a release has dropped since
 
 	actual         map[string]file // has every path of the record's base and of wanted
 	foreign        []string        // some other files in the directories of those paths
@@ -60,6 +60,7 @@ func (c *comparison) decide() Plan {
 			plan.Folders = append(plan.Folders, name)
 		}
 	}
+	plan.Causes = c.causesOf(plan.Held)
 	return plan
 }
 
@@ -75,12 +76,13 @@ func (c *comparison) isOutdated(name string) bool {
 }
 
 // hasBecomeData reports whether a file that the project has left behind is the tasks' own by now, like a database that
-// came with the first deployment. It isn't named as left over, because that would invite its deletion.
+// came with the first deployment. Naming it in every plan would invite its deletion, so only the plan that drops it
+// says that it stays.
 func (c *comparison) hasBecomeData(name string) bool {
 	if !c.record.Kept[name] || c.wanted[name].Digest != missing {
 		return false
 	}
-	return c.isInData(name)
+	return c.isInData(name) && !slices.Contains(c.justDropped, name)
 }
 
 // reasonToHold decides about the change to one path.
@@ -89,17 +91,18 @@ func (c *comparison) reasonToHold(name string) (reason api.HoldReason, isHeld bo
 	want := c.wanted[name]
 	isDeletion := want.Digest == missing
 	isAddition := c.record.Base[name].Digest == missing
+	isProtected := c.isInData(name) || c.undoesAdoption(name)
 
+	// Even a file that no task has changed may be part of what they have written. SQLite leaves app.db as it is while
+	// its commits are in app.db-wal, and with another app.db, those would corrupt it.
+	if isProtected && (has.isBinary() || want.isBinary()) {
+		return api.HoldReason_HOLD_REASON_DATA, true
+	}
 	if isDeletion && c.record.Kept[name] {
 		return api.HoldReason_HOLD_REASON_LEFT_OVER, true
 	}
-	if !c.isInData(name) && !c.undoesAdoption(name) {
+	if !isProtected {
 		return 0, false
-	}
-	// Even a file that no task has changed may be part of what they have written. SQLite leaves app.db as it is while
-	// its commits are in app.db-wal, and with another app.db, those would corrupt it.
-	if has.isBinary() || want.isBinary() {
-		return api.HoldReason_HOLD_REASON_DATA, true
 	}
 	if c.isChangedByTask(name) || c.undoesAdoption(name) {
 		return api.HoldReason_HOLD_REASON_CONFLICT, true
@@ -123,120 +126,4 @@ func (c *comparison) undoesAdoption(name string) bool {
 		return false
 	}
 	return want != adopted.Digest && slices.Contains(adopted.Supersedes, want)
-}
-
-// heldDependency returns a file whose addition or deletion is held back, and that the change to a path refers to.
-// Redis and LevelDB list their files in a text file, and nginx.conf may include a new one. Such an edit alone would
-// keep its program from starting.
-func (c *comparison) heldDependency(name string, held []string) (string, bool) {
-	for _, other := range held {
-		isMentioned := c.actual[name].mentions(other)
-		willBeMentioned := c.wanted[name].mentions(other)
-		if willBeMentioned && !isMentioned && c.actual[other].Digest == missing {
-			return other, true
-		}
-		isDataThatStays := c.wanted[other].Digest == missing && c.actual[other].isBinary() && c.isInData(other)
-		if isMentioned && !willBeMentioned && isDataThatStays {
-			return other, true
-		}
-	}
-	return "", false
-}
-
-// reasonToWaitFor returns why a file is held back whose dependency is. Both are named together if that is a setting.
-func reasonToWaitFor(dependency api.HoldReason) api.HoldReason {
-	if dependency == api.HoldReason_HOLD_REASON_NEW_FILE {
-		return dependency
-	}
-	return api.HoldReason_HOLD_REASON_DATA
-}
-
-// holdNeeded holds back the deletions that would only be half of a change: the file's new name is held back, or the
-// edit that stops using the file is. They follow once an operator has delivered the new files.
-func (c *comparison) holdNeeded(plan *Plan) {
-	var waiting []string
-	for _, name := range sortedPaths(plan.Held) {
-		if plan.Held[name] == api.HoldReason_HOLD_REASON_NEW_FILE {
-			waiting = append(waiting, name)
-		}
-	}
-	var free []string
-	for _, name := range plan.Delete {
-		needsIt := func(other string) bool {
-			return slices.Contains(c.record.Successors[name], other) || c.actual[other].mentions(name)
-		}
-		// A database's log must go together with the database that it belongs to, so only text files wait.
-		if !c.actual[name].isBinary() && slices.ContainsFunc(waiting, needsIt) {
-			plan.Held[name] = api.HoldReason_HOLD_REASON_NEW_FILE
-		} else {
-			free = append(free, name)
-		}
-	}
-	plan.Delete = free
-}
-
-// holdBlocked holds back the files that replace a folder, or whose folder replaces a file, unless the plan makes room.
-func (c *comparison) holdBlocked(plan *Plan) {
-	var free []string
-	for _, name := range plan.Write {
-		isInTheWay := func(other string) bool { return isBelow(other, name) || isBelow(name, other) }
-		getsRoom := slices.ContainsFunc(plan.Delete, isInTheWay) && !slices.ContainsFunc(plan.Written, isInTheWay)
-		if c.actual[name].Digest == blocked && !getsRoom {
-			plan.Held[name] = api.HoldReason_HOLD_REASON_CONFLICT
-		} else {
-			free = append(free, name)
-		}
-	}
-	plan.Write = free
-}
-
-// isChangedByTask reports whether a task has added, changed or deleted a path that the project has or had.
-func (c *comparison) isChangedByTask(name string) bool {
-	was := c.record.Base[name].Digest
-	has := c.actual[name].Digest
-	if was == missing && has == blocked {
-		return false // what is in the way is judged by its own path
-	}
-	return has != was || has == unreadable
-}
-
-// isInData reports whether a path is in a directory that holds data. A directory that has no files of the project yet
-// is a part of the one above it, like the folder that a database creates for its log.
-func (c *comparison) isInData(name string) bool {
-	dir := path.Dir(name)
-	if c.isWrittenIn(dir) {
-		return true
-	}
-	if dir == "." {
-		return false
-	}
-	for delivered := range c.record.Base {
-		if isBelow(delivered, dir) {
-			return false
-		}
-	}
-	return c.isInData(dir)
-}
-
-// isWrittenIn reports whether a task has added, changed or deleted a file of a directory. Its subfolders don't
-// count, or a cache such as __pycache__ would keep every new file from the code around it.
-func (c *comparison) isWrittenIn(dir string) bool {
-	for name := range c.actual {
-		if path.Dir(name) == dir && c.isChangedByTask(name) {
-			return true
-		}
-	}
-	return slices.ContainsFunc(c.foreign, func(name string) bool { return path.Dir(name) == dir })
-}
-
-// writtenPaths returns the paths that have what tasks have written, as far as they were observed.
-func (c *comparison) writtenPaths() []string {
-	written := slices.Concat(c.foreign, c.foreignFolders)
-	for name, has := range c.actual {
-		if has.Digest != missing && c.isChangedByTask(name) {
-			written = append(written, name)
-		}
-	}
-	slices.Sort(written)
-	return slices.Compact(written)
 }

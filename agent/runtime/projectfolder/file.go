@@ -25,8 +25,8 @@ const (
 	blocked    = "blocked" // the path is a folder, or a file is in the place of one of its folders
 )
 
-// isBinary uses Git's test, so text in a legacy encoding counts as text.
-func (f file) isBinary() bool { return bytes.IndexByte(f.Content, 0) >= 0 }
+// isBinary uses Git's test, so text in a legacy encoding counts as text. A file that wasn't read may be a database.
+func (f file) isBinary() bool { return f.Digest == unreadable || bytes.IndexByte(f.Content, 0) >= 0 }
 
 // mentions reports whether the content has the name of another file. In an import, that may lack its extension.
 func (f file) mentions(other string) bool {

@@ -48,6 +48,8 @@ type Plan struct {
 	UsesTrash bool
 	// Written has some of the paths that tasks have added or changed.
 	Written []string
+	// Causes has a path that tasks have added, changed or deleted for each directory that doesn't get a new file.
+	Causes []string
 }
 
 // Held has the paths whose changes are held back, each with its reason.

@@ -20,7 +20,7 @@ import (
 	"orch/engine/spec"
 )
 
-// Tests write files as "PATH=CONTENT ...". In a content, # is a zero byte and + a space, and a leading @ makes a link.
+// Tests write files as "PATH=CONTENT ...". In CONTENT, # is a zero byte and + a space, and a leading @ makes a link.
 // "PATH/" is an empty folder.
 var (
 	unescape = strings.NewReplacer("#", "\x00", "+", " ")
@@ -139,7 +139,9 @@ func TestRule(t *testing.T) {
 		"removed, and a task wrote":  {"a=1 b=1", "a=1 b=x", "a=1", "a=1 b=x", "b:CONFLICT"},
 		"file becomes folder":        {"a=1", "a=1", "a/b=1", "a/b=1", ""},
 		"folder becomes file":        {"a/b=1", "a/b=1", "a=1", "a=1", ""},
-		"renamed in data":            {"a=1", "a=1 own=x", "b=1", "a=1 own=x", "a:NEW_FILE b:NEW_FILE"},
+		"renamed in data":            {"a=1", "a=1 own=x", "b=1", "a=1 own=x", "a:WAITING b:NEW_FILE"},
+		"renamed to a task's file":   {"a=1", "a=1 b=x", "b=1", "a=1 b=x", "a:WAITING b:CONFLICT"},
+		"still included":             {"a=1 b=a", "a=1 b=a+x", "b=2", "a=1 b=a+x", "a:WAITING b:CONFLICT"},
 		"link":                       {"a=@b", "a=@b", "a=@c", "a=@c", ""},
 		"picture":                    {"a=#1", "a=#1", "a=#2 b=#2", "a=#2 b=#2", ""},
 		"the laptop's log":           {"db=#1", "db=#x", "db=#1 db-wal=#2", "db=#x", "db-wal:DATA"},
@@ -150,7 +152,7 @@ func TestRule(t *testing.T) {
 			"1.rdb=#1 list=1.rdb own=x", "1.rdb:DATA 2.rdb:DATA list:DATA",
 		},
 		"an import of a new module": {
-			"a.py=1", "a.py=1 log=x", "a.py=import+b b.py=2", "a.py=1 log=x", "a.py:NEW_FILE b.py:NEW_FILE",
+			"a.py=1", "a.py=1 log=x", "a.py=import+b b.py=2", "a.py=1 log=x", "a.py:WAITING b.py:NEW_FILE",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -228,6 +230,34 @@ func TestADatabaseIsNeverNamedAsLeftOver(t *testing.T) {
 	n.releases = nil
 	require.Empty(t, n.deploy("a=1"))
 	n.requireFiles("a=1 db=#1 wal=#x")
+}
+
+func TestADeletionThatLeavesATasksFileIsNamedOnce(t *testing.T) {
+	n := deployedNode(t, "a=1")
+	n.tasksLeave("a=1 log=x own=x")
+	n.deploy("a=1 own=x")
+	for _, want := range []string{"own:LEFT_OVER", ""} {
+		next := n.release("a=1")
+		plan, err := n.Preview(next)
+		require.NoError(t, err)
+		require.Equal(t, want, describe(plan.Held))
+		n.deliver(next)
+		n.requireFiles("a=1 log=x own=x")
+	}
+}
+
+func TestALargeDatabaseIsNoConflict(t *testing.T) {
+	n := deployedNode(t, "a=1 db=#1")
+	require.NoError(t, os.Truncate(filepath.Join(n.Root.Name(), "db"), 1<<30))
+	require.Equal(t, "db:DATA", n.deploy("a=1"))
+}
+
+func TestAPlanNamesWhatKeepsNewFilesOut(t *testing.T) {
+	n := deployedNode(t, "a/1=1 b/1=1 c/1=1")
+	n.tasksLeave("a/1=x b/1=1 b/log=x")
+	plan, err := n.Preview(n.release("a/1=1 b/1=1 b/2=2 b/sub/3=3 c/1=1 c/2=2"))
+	require.NoError(t, err)
+	require.Equal(t, []string{"b/log", "c/1"}, plan.Causes)
 }
 
 func TestARenameIsCompletedOnceItsNewFileIsDelivered(t *testing.T) {
@@ -352,7 +382,7 @@ func TestAnUnreadableVolumeOnlyLacksChanges(t *testing.T) {
 	n := newNode(t, "a=1 b=1")
 	n.Root = nil
 	require.Empty(t, n.deploy("a=1 b=1"))
-	require.Equal(t, "a:CONFLICT c:CONFLICT", n.deploy("a=2 b=1 c=1"))
+	require.Equal(t, "a:DATA c:DATA", n.deploy("a=2 b=1 c=1"))
 }
 
 func TestDeliveryStaysInTheVolumeAndOpensNoPipe(t *testing.T) {
@@ -360,6 +390,6 @@ func TestDeliveryStaysInTheVolumeAndOpensNoPipe(t *testing.T) {
 	n := deployedNode(t, "d/a=1 pipe=1")
 	n.tasksLeave("d=@" + outside.Root.Name())
 	require.NoError(t, syscall.Mkfifo(filepath.Join(n.Root.Name(), "pipe"), 0o600))
-	require.Equal(t, "d/a:CONFLICT d/b:NEW_FILE pipe:CONFLICT", n.deploy("d/a=2 d/b=2 pipe=2"))
+	require.Equal(t, "d/a:CONFLICT d/b:NEW_FILE pipe:DATA", n.deploy("d/a=2 d/b=2 pipe=2"))
 	outside.requireFiles("a=1")
 }

@@ -15,7 +15,7 @@ func (rec *record) rememberOriginal(name string, has file) {
 	rec.Originals[name] = has
 }
 
-// originalFiles returns the files that a release of 0.1.0 has served. Only those that have changed have a content.
+// originalFiles returns the files that a release of 0.1.0 has served. Only the changed ones have Content.
 func (rec *record) originalFiles() map[string]file {
 	files := map[string]file{}
 	for name, version := range rec.Base {

@@ -110,7 +110,7 @@ func (f Folder) firstRecord(v *api.VolumeSpec) *record {
 			rec.setBase(name, want.File)
 		case slices.Contains(digests, has.Digest):
 			rec.setBase(name, has.File)
-			rec.RemembersOriginals = true // the volume is behind its releases, as those of 0.1.0 are
+			rec.RemembersOriginals = true // the volume is behind its releases, as 0.1.0 left it
 			// 0.1.0 went on serving files that a later checkout lacked, such as uploads.
 			rec.Kept[name] = want.Digest == missing
 		case want.Digest != missing: // a task has changed it, and it is unknown from which version
@@ -140,7 +140,7 @@ func (rec *record) noteDelivered(name string, version volumefiles.File) {
 	rec.setBase(name, version)
 }
 
-// settleInterrupted records those of the pending changes that were made before their delivery was interrupted.
+// settleInterrupted records the pending changes that were made before their delivery was interrupted.
 func (rec *record) settleInterrupted(digestAt func(name string) string) {
 	for name, version := range rec.Pending {
 		onlyChangesMode := version.Digest == rec.Base[name].Digest // no digest shows that, so it is done again
@@ -164,11 +164,14 @@ func (c *comparison) updateRecord(req Request) {
 		if isDropped && released[name] == nil && !req.IsRunning {
 			c.record.Kept[name] = true
 		}
+		if isDropped && released[name] != nil && c.record.Offered[name] != missing {
+			c.justDropped = append(c.justDropped, name)
+		}
 	}
 	c.noteOffer()
 }
 
-// noteOffer records how the wanted files differ from those of the previous request, and from the volume's.
+// noteOffer records how the wanted files differ from the previous request and from the volume.
 func (c *comparison) noteOffer() {
 	rec := c.record
 	var added []string

@@ -41,7 +41,9 @@ func Deliver(root *os.Root, files []*api.TaskFile, name string) error {
 			return err
 		}
 	}
-	f, fresh, owner := files[i], path.Join(dir, TemporaryName), like.Sys().(*syscall.Stat_t)
+	f := files[i]
+	fresh := path.Join(dir, TemporaryName)
+	owner := like.Sys().(*syscall.Stat_t)
 	_ = root.Remove(fresh) // left by an agent that was killed
 	if err = writeOwned(root, fresh, f, int(owner.Uid), int(owner.Gid)); err == nil && !f.IsLink {
 		err = flush(root.OpenFile(fresh, os.O_RDONLY|syscall.O_NONBLOCK, 0))

@@ -5,7 +5,7 @@
 // After each delivery:
 //
 //   - No byte that a task has written is lost, and the database is whole.
-//   - No file was added beside those of tasks, unless a delivery had deleted it.
+//   - No file was added beside a task's files, unless a delivery had deleted it.
 //   - No file was deleted that is only missing from a checkout.
 //   - What was replaced or deleted is in the trash.
 //   - Edits of settings have arrived, and whatever hasn't is named.

@@ -94,7 +94,7 @@ func (h *history) laptopDir() string { return filepath.Join(h.dir, "laptop") }
 
 func isSetting(name string) bool { return strings.HasSuffix(name, ".conf") }
 
-// newContent returns a content that no file has had yet.
+// newContent returns content that no file has had yet.
 func (h *history) newContent(name string) string {
 	h.clock = h.clock.Add(time.Second)
 	if strings.HasSuffix(name, ".png") {
@@ -240,7 +240,7 @@ func (h *history) startTask(t *rapid.T, isRollback bool) (files, projectfolder.H
 	after := readFiles(t, h.volumeDir())
 	h.served[release] = maps.Clone(after)
 	for name := range after {
-		if declared[name] == "" && held[name] == api.HoldReason_HOLD_REASON_NEW_FILE {
+		if declared[name] == "" && held[name] == api.HoldReason_HOLD_REASON_WAITING {
 			h.wasRenamed[name] = true
 		}
 		if declared[name] == "" && h.wasRenamed[name] {

@@ -61,6 +61,9 @@ func (s *summary) staleFiles() (warning string, notes []*api.ServiceProblem) {
 			Service: s.svc.Name, Code: CodeDataKept, Text: text, Advice: advice, Note: true,
 		})
 	}
+	if len(warnings)+len(notes) == 0 {
+		notes = s.undeliveredEdits()
+	}
 	return strings.Join(warnings, "; "), notes
 }
 
@@ -111,7 +114,10 @@ func DescribeHeld(svc *api.ServiceSpec, slot string, m *api.Mount, f *api.StaleF
 	case api.HoldReason_HOLD_REASON_NEW_FILE:
 		text = fmt.Sprintf("%s doesn't get the project's changes to %s, because no file is added where tasks have "+
 			"written", m.Target, names)
-		advice = "deliver each new file or folder with " + deliver + "; edits and deletions that wait for it follow"
+		advice = "deliver each new file or folder with " + deliver
+	case api.HoldReason_HOLD_REASON_WAITING:
+		text = fmt.Sprintf("%s keeps %s unchanged, because the rest of that change is held back", m.Target, names)
+		return text, "this part follows once you have delivered the rest"
 	case api.HoldReason_HOLD_REASON_DATA:
 		text = fmt.Sprintf("%s keeps the data that tasks have written, and doesn't get the project's changes to %s",
 			m.Target, names)
