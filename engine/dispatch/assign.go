@@ -142,17 +142,18 @@ func (a assigner) assignment(t *api.Task, known bool) *api.Assignment {
 			continue
 		}
 		if vol := spec.DeclaredVolume(stack, mount.Source); vol != nil {
-			vol = withFiles(stack, withoutBackup(names.FillVolume(vol)))
+			vol = withoutBackup(names.FillVolume(vol))
 			if spec.ProjectVolume(stack, svc.Spec, mount) != nil {
-				vol.FileVersions = spec.FileVersions(vol, a.view.Releases(svc.Stack)...)
-				vol.DeliversEdits = spec.DeliversEdits(stack, mount.Source)
+				vol = spec.AssignedFolder(stack, vol, a.view.Releases(svc.Stack))
+			} else {
+				vol = spec.WithFileContents(stack, vol)
 			}
 			as.Volumes = append(as.Volumes, vol)
 			continue
 		}
 		for _, vol := range stack.GetVolumes() { // its name has placeholders
 			if vol = names.FillVolume(vol); vol.Name == mount.Source {
-				as.Volumes = append(as.Volumes, withFiles(stack, withoutBackup(vol)))
+				as.Volumes = append(as.Volumes, spec.WithFileContents(stack, withoutBackup(vol)))
 			}
 		}
 	}
@@ -196,20 +197,6 @@ func withoutBackup(vol *api.VolumeSpec) *api.VolumeSpec {
 	if vol.Backup != nil {
 		vol = proto.CloneOf(vol)
 		vol.Backup = nil
-	}
-	return vol
-}
-
-// withFiles returns a volume of a stack with the content of the files that it starts with.
-func withFiles(stack *api.StackSpec, vol *api.VolumeSpec) *api.VolumeSpec {
-	if len(vol.Files) > 0 {
-		vol = proto.CloneOf(vol)
-		for _, f := range vol.Files {
-			if config := spec.Find(stack.Configs, f.Name); config != nil {
-				f.Content = config.Content
-				f.Private = config.Private
-			}
-		}
 	}
 	return vol
 }

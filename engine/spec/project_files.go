@@ -4,6 +4,8 @@ import (
 	"maps"
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	"orch/engine/api"
 )
 
@@ -16,6 +18,30 @@ func ProjectVolume(stack *api.StackSpec, svc *api.ServiceSpec, m *api.Mount) *ap
 		}
 	}
 	return nil
+}
+
+// WithFileContents returns a volume of a stack with the contents of the files that it starts with. If it has any, the
+// result is a copy.
+func WithFileContents(stack *api.StackSpec, vol *api.VolumeSpec) *api.VolumeSpec {
+	if len(vol.Files) == 0 {
+		return vol
+	}
+	vol = proto.CloneOf(vol)
+	for _, f := range vol.Files {
+		if config := Find(stack.Configs, f.Name); config != nil {
+			f.Content = config.Content
+			f.Private = config.Private
+		}
+	}
+	return vol
+}
+
+// AssignedFolder returns a copy of a volume that follows a project, with all that a node needs to deliver its files.
+func AssignedFolder(stack *api.StackSpec, vol *api.VolumeSpec, releases []*api.Release) *api.VolumeSpec {
+	assigned := WithFileContents(stack, proto.CloneOf(vol))
+	assigned.FileVersions = FileVersions(vol, releases...)
+	assigned.DeliversEdits = DeliversEdits(stack, vol.Name)
+	return assigned
 }
 
 // FilePaths returns the paths of the files and links that a volume, which may be nil, starts with.

@@ -10,7 +10,6 @@ import (
 
 	"connectrpc.com/connect"
 	"github.com/stretchr/testify/require"
-	"google.golang.org/protobuf/proto"
 	"pgregory.net/rapid"
 
 	"orch/agent/runtime/volumefiles"
@@ -92,11 +91,5 @@ func (c *cluster) rollBack(t *rapid.T, release uint64) {
 // assigned returns the number of the current release, and the volume as its tasks get it.
 func (c *cluster) assigned() (uint64, *api.VolumeSpec) {
 	release := c.View().ReleaseInForce("s")
-	vol := proto.CloneOf(release.Spec.Volumes[0])
-	for _, f := range vol.Files {
-		f.Content = spec.Find(release.Spec.Configs, f.Name).Content
-	}
-	vol.FileVersions = spec.FileVersions(vol, c.View().Releases("s")...)
-	vol.DeliversEdits = spec.DeliversEdits(release.Spec, vol.Name)
-	return release.Number, vol
+	return release.Number, spec.AssignedFolder(release.Spec, release.Spec.Volumes[0], c.View().Releases("s"))
 }
