@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"orch/engine/api"
+	"orch/engine/control/status"
 	"orch/engine/spec"
 )
 
@@ -220,14 +221,76 @@ func TestPruneNeedsAPathInAFolder(t *testing.T) {
 	}
 }
 
+func TestPruneWarnsOfAPathThatDeletesNothing(t *testing.T) {
+	d := newDesk(t)
+	d.declareCheckout("1", "old")
+	d.apply(&api.ApplyRequest{})
+	require.Len(t, d.releasedFiles(), 2)
+	prune := func(entry string) string {
+		d.declareFolder("1")
+		return fmt.Sprint(d.apply(&api.ApplyRequest{Prune: []string{entry}}).Warnings)
+	}
+	require.Contains(t, prune("web:/conf/odl"), `deletes nothing at "/conf/odl", because no release`)
+	require.Contains(t, prune("web:/conf/a"), `deletes nothing at "/conf/a", because this checkout has`)
+	require.NotContains(t, prune("web:/conf/old"), "deletes nothing")
+	require.NotContains(t, prune("web:/conf"), "deletes nothing")
+}
+
+func TestAWriteDoesNotHideThatADeploymentRevertsARollback(t *testing.T) {
+	d := newDesk(t)
+	d.isUnwritten = true
+	d.deployFolder("1")
+	d.deployFolder("2")
+	_, err := d.RollbackStack(t.Context(), connect.NewRequest(&api.RollbackStackRequest{Stack: "s"}))
+	require.NoError(t, err)
+	require.NoError(t, d.world.Advance(time.Minute))
+
+	d.isUnwritten = false
+	r, _ := d.deployFolder("2")
+	require.Contains(t, fmt.Sprint(r.Reverts), "rollback")
+}
+
+func TestAPlanIsStaleOnceATaskHasWritten(t *testing.T) {
+	d := newDesk(t)
+	d.isUnwritten = true
+	d.deployFolder("1")
+	d.declareFolder("2")
+	bundle := &api.Bundle{Hash: "b"}
+	planned, err := d.Plan(t.Context(), connect.NewRequest(&api.PlanRequest{Bundle: bundle}))
+	require.NoError(t, err)
+
+	d.isUnwritten = false
+	d.declareFolder("2")
+	plan := planned.Msg.Plan
+	request := &api.ApplyRequest{Bundle: bundle, SpecHash: plan.SpecHash, BaseRelease: plan.BaseRelease}
+	_, err = d.Apply(t.Context(), connect.NewRequest(request))
+	require.ErrorContains(t, err, "or tasks have changed a writable folder")
+}
+
+func TestEditsThatWereNeverDeliveredGetANote(t *testing.T) {
+	d := newDesk(t)
+	notes := func() string {
+		return fmt.Sprint(status.Service(d.View(), d.View().Service("s/web"), d.world.Now).Problems)
+	}
+	d.setAgent(12)
+	d.deployFolder("1")
+	require.NotContains(t, notes(), "may lack")
+	d.deployFolder("2")
+	require.Contains(t, notes(), "/conf may lack")
+	d.setAgent(api.CommandSet)
+	d.deployFolder("3")
+	require.NotContains(t, notes(), "may lack")
+}
+
 func TestAReleaseNamesWhatNodesHoldBack(t *testing.T) {
 	d := newDesk(t)
 	d.deployFolder("1")
 	d.preview = &api.FolderPreview{
-		Held: []*api.StaleFiles{{Names: []string{`"b"`}, Count: 1, Hold: api.HoldReason_HOLD_REASON_NEW_FILE}},
+		Held:   []*api.StaleFiles{{Names: []string{`"b"`}, Count: 1, Hold: api.HoldReason_HOLD_REASON_NEW_FILE}},
+		Causes: []string{"log"},
 	}
 	r, _ := d.deployFolder("2")
-	require.Regexp(t, `changes to "b".*orch cp FILE s/web.1:/conf/FILE`, fmt.Sprint(r.Warnings))
+	require.Regexp(t, `changes to "b".*"log".*orch cp FILE s/web.1:/conf/FILE`, fmt.Sprint(r.Warnings))
 }
 
 func TestMakingAFolderReadOnlyNamesWhatItsCheckoutLacks(t *testing.T) {

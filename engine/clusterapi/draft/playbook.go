@@ -95,9 +95,12 @@ func (b *Builder) fromPlaybook(ctx context.Context, req *api.ApplyRequest, onlyP
 // out, or it would do harm that req doesn't accept with Replace or Force.
 func (b *Builder) Check(ctx context.Context, d *Draft, req *api.ApplyRequest) error {
 	if want := req.SpecHash; want != "" && (want != d.Hash() || req.BaseRelease != d.Base) {
-		return refusal(Stale, fmt.Errorf(
-			"the plan is stale: stack %q or the playbook has changed since it was made, or orch was upgraded; "+
-				"plan again", d.Release.Stack))
+		why := fmt.Sprintf("stack %q or the playbook has changed since it was made, or orch was upgraded",
+			d.Release.Stack)
+		if req.BaseRelease == d.Base && slices.ContainsFunc(d.Release.Spec.Services, hasObservedOrder) {
+			why += ", or tasks have changed a writable folder, which decides whether they stop first"
+		}
+		return refusal(Stale, fmt.Errorf("the plan is stale: %s; plan again", why))
 	}
 	if want := req.PlanHash; want != "" {
 		plan, err := b.simulate(ctx, d)

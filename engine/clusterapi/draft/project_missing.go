@@ -74,6 +74,7 @@ func (d *Draft) keepMissingFiles(v state.View) error {
 	running := Running(v, stack.Name)
 	for _, at := range oneForEachVolume(mounts) {
 		vol := at.volume
+		d.noteIdlePrunes(at, pruned[vol.Name], v.Releases(stack.Name))
 		from := running
 		if spec.DeclaredVolume(running, vol.Name) == nil {
 			from = lastToDeclare(v, stack.Name, vol.Name)
@@ -112,40 +113,6 @@ func followsProject(stack *api.StackSpec, volume string) bool {
 		return false
 	}
 	return slices.ContainsFunc(projectMounts(stack), func(at projectMount) bool { return at.volume.Name == volume })
-}
-
-// prunedPaths turns the SERVICE:PATH entries of a request into paths within volumes, by the volume's name. Each starts
-// with a slash.
-func prunedPaths(stack string, mounts []projectMount, entries []string) (map[string][]string, error) {
-	pruned := map[string][]string{}
-	for _, entry := range entries {
-		service, inTask, _ := strings.Cut(strings.TrimPrefix(entry, stack+"/"), ":")
-		inTask = path.Clean(inTask)
-		var innermost projectMount
-		var choices []string
-		for _, at := range mounts {
-			if len(at.volume.Files) == 0 {
-				continue
-			}
-			target := path.Clean(at.mount.Target)
-			choices = append(choices, at.service.Name+":"+target)
-			isInside := at.service.Name == service && isAtOrBelow(inTask, target)
-			if isInside && len(at.mount.Target) > len(innermost.mount.GetTarget()) {
-				innermost = at
-			}
-		}
-		if len(choices) == 0 {
-			return nil, invalid("cannot prune %q: this deployment sends the files of no writable folder to a volume, "+
-				"so leave --prune out", entry)
-		}
-		if innermost.mount == nil {
-			return nil, invalid("cannot prune %q: name a writable folder whose files this deployment sends, or a path "+
-				"in it: %s", entry, prose.FirstFew(choices))
-		}
-		inVolume := path.Join("/", strings.TrimPrefix(inTask, path.Clean(innermost.mount.Target)))
-		pruned[innermost.volume.Name] = append(pruned[innermost.volume.Name], inVolume)
-	}
-	return pruned, nil
 }
 
 // isAtOrBelow reports whether a clean path is another one, or inside it.

@@ -44,6 +44,9 @@ func (b *Builder) followProjects(ctx context.Context, v state.View, old *api.Sta
 	}
 }
 
+// hasObservedOrder reports whether the order of a service's updates depends on what its tasks have written.
+func hasObservedOrder(svc *api.ServiceSpec) bool { return svc.Update.GetOverlapIfUnwritten() }
+
 // withOrder returns a policy with an order, unless the Compose file has chosen one.
 func withOrder(policy *api.RolloutPolicy, order string, mayOverlap bool) *api.RolloutPolicy {
 	if !policy.GetOverlapIfUnwritten() {

@@ -10,8 +10,6 @@ import (
 	"sync"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"orch/engine/api"
 	"orch/engine/control/status"
 	"orch/engine/spec"
@@ -140,16 +138,7 @@ func (b *Builder) askAboutFolder(
 	case state.AgentSet(node) < keepsDataSet:
 		return nil, errOldAgent
 	}
-	vol := &api.VolumeSpec{
-		Name:          q.volume.Name,
-		FileVersions:  spec.FileVersions(q.volume, v.Releases(q.stack.Name)...),
-		DeliversEdits: spec.DeliversEdits(q.stack, q.volume.Name),
-	}
-	for _, ref := range q.volume.Files {
-		ref = proto.CloneOf(ref)
-		ref.Content = spec.Find(q.stack.Configs, ref.Name).GetContent()
-		vol.Files = append(vol.Files, ref)
-	}
+	vol := spec.AssignedFolder(q.stack, q.volume, v.Releases(q.stack.Name))
 	b.awaitSession(ctx, node)
 	query := &api.FolderQuery{Row: q.row, Volume: vol}
 	answer, err := b.Nodes.Ask(ctx, node.Id, &api.Ask{What: &api.Ask_Folder{Folder: query}})
@@ -182,6 +171,9 @@ func (q *folderQuestion) describeDelivery() (notes []string) {
 	}
 	for _, held := range q.answer.GetHeld() {
 		text, advice := status.DescribeHeld(q.service, q.slot(), q.mount, held)
+		if held.Hold == api.HoldReason_HOLD_REASON_NEW_FILE {
+			text += " (they have added, changed or deleted " + quotedNames(q.answer.Causes) + ")"
+		}
 		notes = append(notes, fmt.Sprintf("warning: %s on %s: %s: %s", q.service.Name, q.row.NodeName, text, advice))
 	}
 	return notes

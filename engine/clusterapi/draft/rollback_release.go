@@ -103,6 +103,11 @@ func declaredHash(s *api.StackSpec) string {
 	}
 	for _, svc := range s.GetServices() {
 		svc.Replicas = 0
+		for _, policy := range []*api.RolloutPolicy{svc.Update, svc.Rollback} {
+			if policy.GetOverlapIfUnwritten() {
+				policy.Order = "" // it depends on what tasks had written when the release was made
+			}
+		}
 		if svc.Task != nil {
 			svc.Task.Generation = 0
 		}

@@ -30,28 +30,36 @@ func (d *Draft) noteChangedFiles(v state.View, old *api.StackSpec) {
 			if spec.ProjectVolume(stack, svc, m) != nil && getsEdits(old, stack, vol.Name) {
 				continue
 			}
-			if changed := changedFiles(vol, []*api.Release{{Spec: old}}); changed != "" {
-				d.Warnings = append(d.Warnings, fmt.Sprintf("%s exists already, so it does NOT get the changes to "+
-					"%s: copy a file into it with `orch cp FILE %s`, and restart the service", describedName(vol.Name),
-					changed, shellwords.Quote(spec.ServiceID(stack.Name, svc.Name)+":"+path.Clean(m.Target)+"/")))
-			}
+			d.noteUndelivered(svc, m, vol, old)
 		}
 	}
 }
 
-// changedFiles names the files of a volume that differ from what some releases have, the deleted ones first.
-func changedFiles(vol *api.VolumeSpec, since []*api.Release) string {
-	var deleted, changed []string
-	digests := map[string]string{}
-	for _, f := range vol.Files {
-		digests[f.Path] = f.Digest
+// noteUndelivered names the files of a mounted volume that differ from an earlier spec, and how to change them by hand.
+func (d *Draft) noteUndelivered(svc *api.ServiceSpec, m *api.Mount, vol *api.VolumeSpec, old *api.StackSpec) {
+	service := spec.ServiceID(d.Release.Spec.Name, svc.Name)
+	changed, deleted := changedFiles(vol, old)
+	if len(changed) > 0 {
+		d.Warnings = append(d.Warnings, fmt.Sprintf("%s exists already, so it does NOT get the changes to %s: copy a "+
+			"file into it with `orch cp FILE %s`, and restart the service", describedName(vol.Name),
+			prose.First(maxNamed, changed), shellwords.Quote(service+":"+path.Clean(m.Target)+"/")))
 	}
-	for _, f := range spec.FileVersions(vol, since...) {
-		if digests[f.Path] == "" {
-			deleted = append(deleted, f.Path+" (deleted)")
-		} else if digests[f.Path] != f.Digest {
-			changed = append(changed, f.Path)
+	if len(deleted) > 0 {
+		d.Warnings = append(d.Warnings, fmt.Sprintf("%s exists already, so this release does NOT delete %s from it: "+
+			"only if its tasks don't need a file, delete it with `orch exec %s rm -f %s`", describedName(vol.Name),
+			prose.First(maxNamed, deleted), service, shellwords.Quote(path.Join(m.Target, "FILE"))))
+	}
+}
+
+// changedFiles returns the paths at which a volume's files differ from an earlier spec, which may be nil.
+func changedFiles(vol *api.VolumeSpec, old *api.StackSpec) (changed, deleted []string) {
+	for _, version := range spec.FileVersions(vol, &api.Release{Spec: old}) {
+		now := fileAt(vol.Files, version.Path)
+		if now == nil {
+			deleted = append(deleted, version.Path)
+		} else if now.Digest != version.Digest {
+			changed = append(changed, version.Path)
 		}
 	}
-	return prose.First(maxNamed, slices.Compact(append(deleted, changed...)))
+	return slices.Compact(changed), slices.Compact(deleted)
 }

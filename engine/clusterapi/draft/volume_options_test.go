@@ -80,4 +80,12 @@ func TestChangedFilesOfAnExistingVolumeGetAWarning(t *testing.T) {
 	require.Len(t, d.Warnings, 1)
 	require.Contains(t, d.Warnings[0], "does NOT get the changes to a.conf: ")
 	require.Contains(t, d.Warnings[0], "`orch cp FILE 'app/db:/My Files (old)/'`")
+
+	old := with("2")
+	old.Volumes[0].Files = append(old.Volumes[0].Files, &api.FileRef{Path: "local.yaml", Digest: "1"})
+	d.Warnings = nil
+	d.noteChangedFiles(w.State.View(), old)
+	require.Len(t, d.Warnings, 1)
+	require.Contains(t, d.Warnings[0], "does NOT delete local.yaml")
+	require.NotContains(t, d.Warnings[0], "orch cp")
 }
