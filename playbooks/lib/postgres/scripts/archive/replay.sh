@@ -98,9 +98,9 @@ replay_to() {
 	printf '%s\n' 'local all all trust' 'host replication all all md5' >"$work/hba" || exit
 	timelines=$(list_folder "$history/wal" '*.history' -r) || exit
 	timeline=${timelines%%.*}
+	script_folder=$(cd "${0%/*}" && pwd) || exit # the server has another working folder
 	serve "$work" --listen_addresses="$listen" --hot_standby=off --max_worker_processes=0 --autovacuum=off \
-		--restore_command="cd '$history' && for file in wal/%f wal/%f.partial open/%f wal/%f; do \
-			cp \$file '$work/data/%p' 2>/dev/null && exit; done" --recovery_target_action=promote \
+		--restore_command="sh '$script_folder/fetch-wal.sh' '$history' %f %p" --recovery_target_action=promote \
 		--recovery_target_timeline=$((0x${timeline:-1})) ${3:+"$3"}
 	status=$?
 	replayed=$(sed -n 's/.*last completed transaction was at log time //p' "$work/log") || exit
@@ -111,6 +111,9 @@ replay_to() {
 	[ $status != 0 ] || { [ -z "$3" ] && [ "${replayed:-0}" -lt "$last" ]; } || return 0
 	grep -v 'restored log file' "$work/log" | tail -n 12 >&2
 	has_room "$run" 0 || refuse "The archive's node has run out of room: free some space in Docker's folder."
+	unreadable=$(grep -m 1 '^cp: ' "$work/log") # from fetch-wal.sh
+	[ -z "$unreadable" ] || refuse "Cannot read the WAL of history $1 ($unreadable). Make that file readable, and try" \
+		"again. $(way_out)"
 	refuse "Cannot replay history $1${replayed:+ beyond $(show "$replayed")}; PostgreSQL's messages are above." \
 		"If WAL is missing or damaged, choose an earlier time. $(way_out)"
 }
