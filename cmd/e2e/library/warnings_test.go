@@ -31,3 +31,23 @@ func TestArchiveWarnings(t *testing.T) {
 		require.Empty(t, s.must(check))
 	})
 }
+
+// PostgreSQL takes a segment that its restore_command fails to copy for the end of the WAL.
+func TestAReplayNamesAnUnreadableSegment(t *testing.T) {
+	s := newSandbox(t)
+	s.must("create_server; archive_after 'fill_segments 2'; chmod 0 volume/1/wal/*.partial")
+	_, said, err := s.run("sh $scripts/archive/pitr.sh verify")
+	require.Error(t, err)
+	require.Regexp(t, `Cannot read the WAL of history 1.*wal/\w+\.partial.*Permission denied`, said)
+	require.NotContains(t, said, "If WAL is missing")
+
+	s.must("chmod 600 volume/1/wal/*; sh $scripts/archive/pitr.sh verify")
+}
+
+// A running server gets newer scripts without a restart, so it must say in time that its next start will fail.
+func TestMariaDBWarnsOfAMissingVersionFile(t *testing.T) {
+	const check = "mariadb() { :; }; MARIADB_PASSWORD_FILE=password; . lib/mariadb/scripts/health.sh"
+	s := newSandbox(t)
+	require.Regexp(t, "^orch-warning: .*start again\n.*mariadb-upgrade", s.must(check))
+	require.Empty(t, s.must("printf 10.6.2-MariaDB >volume/mysql_upgrade_info;"+check))
+}

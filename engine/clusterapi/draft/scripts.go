@@ -34,7 +34,7 @@ func (d *Draft) keepScripts(old *api.StackSpec) {
 	for _, s := range slices.Sorted(maps.Keys(folders)) {
 		if kept := s.keep(old, d.Release.Spec, d.refresh); kept != nil {
 			d.Warnings = append(d.Warnings, fmt.Sprintf("note: a fix for the scripts of %s is waiting, because it "+
-				"needs a restart. It comes with the next change that restarts %s, or when you deploy with "+
+				"may need a restart. It comes with the next change that restarts %s, or when you deploy with "+
 				"--refresh %[2]s.", prose.List(kept), kept[0]))
 		}
 	}

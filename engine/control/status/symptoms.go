@@ -135,7 +135,9 @@ func TaskProblem(svc *api.Service, all ...*api.Symptom) *api.ServiceProblem {
 		p.Advice = "end the pause on its host with `docker unpause` or `kill -CONT`, or run `orch service restart " +
 			svc.Id + "`"
 	case api.SymptomWarning:
-		advice := strings.ReplaceAll(first.Advice, " STACK/", " "+svc.Stack+"/") // a task may not know its stack
+		// A task may not know the names of its stack and service.
+		names := strings.NewReplacer(" STACK/SERVICE ", " "+svc.Id+" ", " STACK/", " "+svc.Stack+"/")
+		advice := names.Replace(first.Advice)
 		p.Text, p.Advice = tasks+": "+first.Text, cmp.Or(advice, "read `orch logs "+svc.Id+"`")
 	case api.SymptomRequestsFailing: // no task has it
 	}

@@ -17,4 +17,7 @@ esac
 if [ $(($(stat -f -c '%a * %S' /var/lib/mysql))) -lt $((32 << 20)) ]; then
 	echo 'orch-warning: its disk is full, so writes fail or wait'
 	echo 'free some space on its node, or enlarge the disk'
+elif [ ! -s /var/lib/mysql/mariadb_upgrade_info ] && [ ! -s /var/lib/mysql/mysql_upgrade_info ]; then # see start.sh
+	echo 'orch-warning: its volume has no mariadb_upgrade_info, so it would refuse to start again'
+	echo "create that file with \`orch exec STACK/SERVICE mariadb-upgrade --user=mysql\`"
 fi
