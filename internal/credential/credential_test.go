@@ -125,3 +125,8 @@ func TestTheScriptsOfTheLibraryHaveNoCredentials(t *testing.T) {
 	}))
 	assert.NotZero(t, scripts)
 }
+
+func TestAVeryLongTokenIsFound(t *testing.T) {
+	text := `{"region": "eu", "sessionToken": "` + strings.Repeat("aB3/", 500) + `"}`
+	assert.NotEmpty(t, credential.Find("app.json", text))
+}

@@ -19,6 +19,7 @@ var (
 
 var (
 	quoted       = regexp.MustCompile(`^("(\\.|[^"\\\n])*"|'(\\.|[^'\\\n])*')`)
+	longToken    = regexp.MustCompile(`^["']([\w+/=.~\\-]{512,})$`)
 	elementText  = regexp.MustCompile(`^"?>\s*(?:<!\[CDATA\[)?([^<\n]+?)(?:\]\]>)?\s*</`)
 	functionCall = regexp.MustCompile(`^[a-z][\w.]*[(\[]($|["')$])`)
 	comment      = regexp.MustCompile(`[ \t]+#.*`)
@@ -104,6 +105,10 @@ func firstWord(text string) string {
 func readString(text string) []string {
 	literal := quoted.FindString(text)
 	if literal == "" {
+		// A long token ends beyond maxContext. Its beginning is enough to make its file private.
+		if start := longToken.FindStringSubmatch(text); start != nil {
+			return start[1:]
+		}
 		return nil
 	}
 	written := literal[1 : len(literal)-1]
