@@ -28,7 +28,9 @@ func OfProblem(row *api.Problem) *api.Event {
 	also := ". Also: "
 	if row.Ended {
 		also = ". Also over: "
-		e.Type, e.Message = api.ProblemEnded, "this is over: "+e.Message
+		e.Type = api.ProblemEnded
+		// The text is the alarm's, so that a reader can match the two. None of it need be true any more.
+		e.Message = "this is over: " + e.Message + " (quoted from its alarm)"
 	} else {
 		e.Fix, e.Message = row.Fix, e.Message+". To fix it: "+row.Fix
 	}

@@ -192,10 +192,10 @@ func (e *engine) deliverNewest(t *testing.T, h *api.Webhook) string {
 	return ""
 }
 
-func TestTheEndOfAnOutageDoesNotCallTheNodeDrained(t *testing.T) {
+func TestTheEndOfAnOutageOnlyQuotesThatTheNodeWasDrained(t *testing.T) {
 	e := engineAfter(t, "database 1m drain-stop 1m down 20m up activate 5m")
-	want := "this is over: node_down. Also over: service shop/db: service_unready"
-	require.Equal(t, want, e.deliverNewest(t, &api.Webhook{}))
+	const want = `^this is over: .*drained.* \(quoted from its alarm\)\. Also over: service shop/db: `
+	require.Regexp(t, want, e.deliverNewest(t, &api.Webhook{}))
 }
 
 func TestAnAlarmAboutANodeNamesTheServicesThatNeedIt(t *testing.T) {

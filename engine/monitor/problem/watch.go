@@ -176,7 +176,6 @@ func (w *Watch) end(open map[string]*api.Problem, told told, now time.Time) (row
 		row := proto.CloneOf(open[id])
 		e := told.end(row)
 		row.Ended, row.Others, row.FollowsType, row.FollowsStack = true, nil, e.GetType(), e.GetStack()
-		row.Text = endText(row)
 		if row.AnnouncedBy != "" {
 			row.Caused = false // it has had an alarm of its own, so the end of its cause can't speak for it
 		}
@@ -186,15 +185,6 @@ func (w *Watch) end(open map[string]*api.Problem, told told, now time.Time) (row
 		rows = append(rows, row)
 	}
 	return bundle(rows, api.ProblemEnded)
-}
-
-// endText names a problem that has ended by its code, and by the part that its id may have. The text of its alarm
-// describes a state that no longer holds, such as a node that "is down and drained".
-func endText(row *api.Problem) string {
-	if _, part, hasPart := strings.Cut(row.Id, " "+row.Subject+" "+row.Code+" "); hasPart {
-		return row.Code + " (" + part + ")"
-	}
-	return row.Code
 }
 
 // batch returns the ids of the problems that are due, and of those that may join them and may have the same cause:

@@ -392,5 +392,5 @@ func TestAnEndDoesNotPresentItsAlarmAsCurrent(t *testing.T) {
 	l.finds(time.Hour, disks...)
 	l.sent("", "1 more, which `orch doctor` lists")
 	l.finds(time.Hour)
-	l.sent("", "this is over: disk_full. Also over: node b: disk_full … 1 more, which `orch events` lists")
+	l.sent("", "this is over: … (quoted from its alarm). Also over: node b: … 1 more, which `orch events` lists")
 }
