@@ -49,5 +49,9 @@ func (r Repository) keyless() error {
 	if m := layout.FindStringSubmatch(r.URL); m != nil && r.HasBackups {
 		advice += " and run `orch backup rm " + strings.TrimPrefix(m[2], "volumes/") + " --all`"
 	}
-	return &failure{ErrKeyless, ErrKeyless.Error() + ", probably to a lifecycle rule that expires objects", advice}
+	text := ErrKeyless.Error()
+	if l, err := ParseURL(r.URL); err == nil && l.Kind == S3 {
+		text += ", probably to a lifecycle rule that expires objects"
+	}
+	return &failure{ErrKeyless, text, advice}
 }

@@ -70,7 +70,8 @@ var causes = []struct {
 		`invalid data returned|wrong data returned|does not match id|config file has zero size|` +
 		`blob <\S+> not found|Data seems to be missing|` +
 		`(Load\(<(data|index)/|StreamPack).*(` + notFound + `|too short|range is not satisfiable)`),
-		"`restic check --read-data` shows the extent"},
+		"`restic check --read-data` shows the extent, with the variables under \"Restore with restic alone\" in " +
+			"docs/disasters.md"},
 }
 
 // notFound has the words of a folder, an SFTP server and an S3 server for a file that is missing.
