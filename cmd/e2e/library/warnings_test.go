@@ -3,6 +3,7 @@ package library
 import (
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -18,6 +19,20 @@ func TestArchiveWarnings(t *testing.T) {
 		require.Regexp(t, "^orch-warning: .*cannot compare its WAL.*\n.*pitr reset`$", s.must(checkLater))
 
 		s.must("mv source volume/1; archive_after 'await test ! -e tmp/pitr/problem'")
+		require.Empty(t, s.must(check))
+	})
+
+	t.Run("cannot read", func(t *testing.T) {
+		s := newSandbox(t)
+		s.must("make_history 1 1; make_history 2 2")
+		for _, name := range []string{"1/last", "1/wal", "2/wal/000000010000000000000002", "2/base-2/time"} {
+			s.must("chmod u-r volume/" + name)
+			assert.Regexp(t, `^orch-warning: the archive cannot read \S+/`+name+", ", s.must(check))
+			_, said, err := s.run("run_pitr ls")
+			assert.Error(t, err)
+			assert.Contains(t, said, name)
+			s.must("chmod u+r volume/" + name)
+		}
 		require.Empty(t, s.must(check))
 	})
 

@@ -27,6 +27,9 @@ fi
 ! notice replaced || warn "the database has other data now, and may lack commits that the archive has, up to $last" \
 	"stop your applications, as their newer writes are dropped, and run \`$pitr restore end-$number --yes\`; or keep \
 the current data with \`$pitr dismiss\`"
+forbidden=$(forbidden_file)
+[ -z "$forbidden" ] || warn "the archive cannot read $forbidden, so some times can't be restored" \
+	"make it readable for the user postgres, and run \`$pitr verify\`"
 warn_from "$run/base-problem"
 ! notice gap || warn "the archive has a gap after $last, because the database no longer had the WAL that it needed" \
 	"a new base backup ends the gap; raise wal_keep_size in settings if it recurs, and run \`$pitr dismiss\`"

@@ -108,6 +108,13 @@ bases() (
 	done
 )
 
+# forbidden_file prints a file or folder of a history that this user may not read, if there is one. It is cheap enough
+# for a health check, so it leaves the contents of files and of base backups to `pitr verify`.
+forbidden_file() (
+	file=$(find "$archive"/[0-9]* -maxdepth 2 ! -readable -print -quit 2>/dev/null)
+	[ ! -e "$file" ] || echo "$file" # find also prints a file that was renamed or deleted while it looked
+)
+
 # newest_usable prints the newest history that can be restored, if there is one.
 newest_usable() (
 	numbers=$(histories -r) || exit

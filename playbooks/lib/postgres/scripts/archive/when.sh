@@ -15,6 +15,8 @@ list() (
 		fi
 	done
 	[ -z "$unreadable" ] || refuse "Cannot read history $unreadable. $(way_out)"
+	forbidden=$(forbidden_file)
+	[ -z "$forbidden" ] || refuse "Some of these times can't be restored until the user postgres may read $forbidden."
 	if $is_empty; then
 		echo "The archive has no base backup yet; \`$logs\` shows its progress."
 	fi
