@@ -51,26 +51,36 @@ func deletedInGit(cmd *cobra.Command, client clients.Cluster, r *language.Evalua
 	return prune, nil
 }
 
-// missingFiles returns the files that some releases, newest first, have in a volume, and that the checkout lacks.
+// missingFiles returns the deployed files of a volume that the checkout lacks. releases has the newest first.
 func missingFiles(checkout *api.VolumeSpec, releases []*api.Release) map[string]build.FileOrigin {
 	missing := map[string]build.FileOrigin{}
-	for _, r := range slices.Backward(releases) {
-		// The rollback of one service mixes the files of two releases, so only a deployment's source counts.
-		matchesCommit := state.IsDeploy(r) && r.Source.GetCommit() != "" && !r.Source.Dirty
-		for _, name := range spec.FilePaths(spec.DeclaredVolume(r.Spec, checkout.Name)) {
-			origin := missing[name]
-			if slices.Contains(r.Source.GetUntracked(), path.Join(checkout.Name, name)) {
-				origin = build.UnknownOrigin
-			} else if matchesCommit {
-				origin = build.FromCommit
+	for _, r := range releases {
+		deployed := spec.DeclaredVolume(r.Spec, checkout.Name)
+		for _, name := range spec.FilePaths(deployed) {
+			if !slices.Contains(spec.FilePaths(checkout), name) {
+				missing[name] = originOf(checkout.Name, name, releases)
 			}
-			missing[name] = origin
+		}
+		if deployed != nil && r.Outcome == api.OutcomeSucceeded {
+			break // it has replaced the files of all earlier releases
 		}
 	}
-	for _, name := range spec.FilePaths(checkout) {
-		delete(missing, name)
-	}
 	return missing
+}
+
+// originOf returns where a file of a volume has come from, according to the newest release that knows.
+func originOf(volume, name string, releases []*api.Release) build.FileOrigin {
+	for _, r := range releases {
+		if slices.Contains(r.Source.GetUntracked(), path.Join(volume, name)) {
+			return build.UnknownOrigin
+		}
+		// The rollback of one service mixes the files of two releases, so only a deployment's commit counts.
+		matchesCommit := state.IsDeploy(r) && r.Source.GetCommit() != "" && !r.Source.Dirty
+		if matchesCommit && slices.Contains(spec.FilePaths(spec.DeclaredVolume(r.Spec, volume)), name) {
+			return build.FromCommit
+		}
+	}
+	return build.UnknownOrigin
 }
 
 // untrackedFiles returns Source.untracked for a playbook.

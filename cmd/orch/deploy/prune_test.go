@@ -35,3 +35,14 @@ func TestOnlyADeployedCommitVouchesForAFile(t *testing.T) {
 		require.Equal(t, map[string]build.FileOrigin{"gone": c.want}, missing, name)
 	}
 }
+
+func TestAFileThatAReleaseHasDeletedIsNotMissing(t *testing.T) {
+	release := func(outcome string, files ...*api.FileRef) *api.Release {
+		stack := &api.StackSpec{Volumes: []*api.VolumeSpec{{Name: "conf", Files: files}}}
+		return &api.Release{Spec: stack, Outcome: outcome}
+	}
+	checkout := &api.VolumeSpec{Name: "conf"}
+	first := release(api.OutcomeSucceeded, &api.FileRef{Path: "old"})
+	require.Empty(t, missingFiles(checkout, []*api.Release{release(api.OutcomeSucceeded), first}))
+	require.Contains(t, missingFiles(checkout, []*api.Release{release(api.OutcomeRolledBack), first}), "old")
+}
