@@ -246,6 +246,10 @@ func TestAWriteDoesNotHideThatADeploymentRevertsARollback(t *testing.T) {
 	require.NoError(t, d.world.Advance(time.Minute))
 
 	d.isUnwritten = false
+	d.declareFolder("2")
+	planned, err := d.Plan(t.Context(), connect.NewRequest(&api.PlanRequest{Bundle: &api.Bundle{Hash: "b"}}))
+	require.NoError(t, err)
+	require.Contains(t, fmt.Sprint(planned.Msg.Plan.Warnings), "reverts what an operator has changed: rollback")
 	r, _ := d.deployFolder("2")
 	require.Contains(t, fmt.Sprint(r.Reverts), "rollback")
 }

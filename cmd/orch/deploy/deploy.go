@@ -24,7 +24,7 @@ change.
 If the release would revert what operators changed since the last one (a scale,
 a rollback, a parameter), orch asks for confirmation; without a terminal, it
 needs --yes. --keep starts from the stack's current parameters and replica
-counts instead.
+counts instead. --plan doesn't ask, as ` + "`orch plan`" + ` has warned of this.
 
 orch also asks if a service would start without the data that it has at a mount,
 for example because its volume has a new name. This applies to --plan, too.

@@ -25,6 +25,10 @@ func (b *Builder) Plan(ctx context.Context, d *Draft) (*api.Plan, error) {
 	}
 	p.Spec, p.BaseSource = d.private.Conceal(p.Spec), runningSource(b.View(), p.Stack)
 	p.Images, p.Warnings = slices.Concat(p.Images, moved), slices.Concat(p.Warnings, d.reruns(b.View()))
+	// A saved plan is deployed without the usual question, because its reader has agreed to it.
+	for _, change := range d.Reverts(b.View(), time.Now()) {
+		p.Warnings = append(p.Warnings, "warning: this reverts what an operator has changed: "+change)
+	}
 	return p, nil
 }
 
