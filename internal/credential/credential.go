@@ -82,6 +82,9 @@ var (
 		`(proxy|cgi|uwsgi|grpc|memcached)_?pass$|(by|com)pass$|nopasswd$|pub(lic)?[_.-]?key`)
 )
 
+// IsName reports whether the name of a setting or flag says that its value is a credential.
+func IsName(name string) bool { return classify(name) == likely }
+
 func classify(name string) certainty {
 	name = strings.ToLower(name)
 	if !containsAny(name, hints) || harmlessName.MatchString(name) {

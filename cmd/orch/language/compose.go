@@ -57,7 +57,16 @@ func sourceLine(file string, line int) string {
 	if len(credential.Find(file, lines[line-1])) > 0 {
 		return ""
 	}
+	if line > 1 && announcesCredential(lines[line-2]) {
+		return ""
+	}
 	return strings.TrimRight(lines[line-1], " ")
+}
+
+// announcesCredential reports whether a line of YAML is only the key or the flag of a credential, whose value follows.
+func announcesCredential(line string) bool {
+	name := strings.Trim(line, " \t-:|>,\"'")
+	return !strings.ContainsAny(name, " =") && credential.IsName(name)
 }
 
 // paramsOf returns the params of a playbook or of a Compose file.

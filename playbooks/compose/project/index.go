@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/compose-spec/compose-go/v2/tree"
 	"go.yaml.in/yaml/v3"
@@ -92,6 +93,9 @@ func (ix *index) add(file string) error {
 		if cause := textfile.YAMLCause(text, err); cause != nil {
 			return textError(name, cause)
 		}
+		if alias := unknownAlias(text, err); alias != nil {
+			return textError(name, alias)
+		}
 		return ix.syntax(name, err)
 	}
 	if len(root.Content) == 0 {
@@ -129,6 +133,27 @@ func (ix *index) add(file string) error {
 func textError(name string, err *textfile.Error) error {
 	at := compose.Place{File: name, Line: err.Line, Col: err.Col}
 	return &compose.Error{Problems: []compose.Note{{Place: at, Text: err.Text}}}
+}
+
+var unknownAnchor = regexp.MustCompile(`unknown anchor '(.*)' referenced`)
+
+// unknownAlias returns the place of the alias that an error of the YAML parser is about, or nil. That error has no
+// line, and it repeats the alias, which may be a password that starts with an asterisk.
+func unknownAlias(text []byte, err error) *textfile.Error {
+	anchor := unknownAnchor.FindStringSubmatch(err.Error())
+	if anchor == nil {
+		return nil
+	}
+	beforeAlias := regexp.MustCompile(`^([^#]*?)\*` + regexp.QuoteMeta(anchor[1]) + `($|[^\w-])`)
+	for i, line := range strings.Split(string(text), "\n") {
+		if match := beforeAlias.FindStringSubmatch(line); match != nil {
+			return &textfile.Error{
+				Line: i + 1, Col: utf8.RuneCountInString(match[1]) + 1,
+				Text: "unknown anchor: define it with & further up, or if this is a plain value, put it in quotes",
+			}
+		}
+	}
+	return nil
 }
 
 var yamlLine = regexp.MustCompile(`line ([0-9]+): (.*)`)

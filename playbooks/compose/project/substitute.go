@@ -59,7 +59,7 @@ func (s *substitution) substitute(source string, all template.Mapping) (string, 
 		value, err = template.Substitute(source, mapping)
 		var required *template.MissingRequiredError
 		if err != nil && !errors.As(err, &required) { // that may become a param or a secret
-			s.problem(source, substitutionError(err))
+			s.problem(source, substitutionError(err, s.places[source]))
 			return source, nil
 		}
 		marked, again := s.mark(c)
@@ -76,12 +76,17 @@ func (s *substitution) substitute(source string, all template.Mapping) (string, 
 	return value, nil
 }
 
-func substitutionError(err error) string {
-	if invalid, ok := errors.AsType[*template.InvalidTemplateError](err); ok {
-		return fmt.Sprintf("%q is not a valid use of a variable: write ${NAME} or ${NAME:-default}, or $$ for a $",
-			invalid.Template)
+func substitutionError(err error, at compose.Place) string {
+	invalid, ok := errors.AsType[*template.InvalidTemplateError](err)
+	if !ok {
+		return err.Error() + "; set it in .env or in your shell"
 	}
-	return err.Error() + "; set it in .env or in your shell"
+	// The value may be a password with a $, so it is only quoted if nothing else says where it is.
+	value := "this"
+	if at.Line == 0 {
+		value = fmt.Sprintf("%q", invalid.Template)
+	}
+	return value + " is not a valid use of a variable: write ${NAME} or ${NAME:-default}, or $$ for a $"
 }
 
 func (s *substitution) problem(source, text string) {
@@ -214,7 +219,7 @@ func use(source string, mapping template.Mapping) compose.Use {
 	}
 	var err error
 	if u.Value, err = template.Substitute(source, mapping); err != nil {
-		u.Failure = substitutionError(err)
+		u.Failure = substitutionError(err, compose.Place{})
 	}
 	if u.Op == "" || strings.HasSuffix(u.Op, "?") {
 		if !set {
