@@ -42,7 +42,8 @@ func deletedInGit(cmd *cobra.Command, client clients.Cluster, r *language.Evalua
 		missing := missingFiles(spec.DeclaredVolume(r.Spec, folder.Volume), history.Releases)
 		deleted, err := build.DeletedFiles(cmd.Context(), folder.Dir, missing)
 		if err != nil {
-			fmt.Fprintf(cmd.ErrOrStderr(), "note: cannot tell which files were deleted from %s: %v\n", folder.Dir, err)
+			fmt.Fprintf(cmd.ErrOrStderr(), "note: Git cannot account for every file that is missing from %s: %v\n",
+				folder.Dir, err)
 		}
 		for _, name := range deleted {
 			prune = append(prune, service+":"+path.Join(mount.Target, name))
