@@ -165,6 +165,10 @@ func (ix *index) syntax(name string, err error) error {
 		place.Line, _ = strconv.Atoi(m[1])
 		text = m[2]
 	}
+	// The parser only says this inside a quoted value (yaml_parser_scan_flow_scalar in its scannerc.go).
+	if text == "found unexpected end of stream" {
+		text += ": a quoted value is never closed; add the missing quote"
+	}
 	return &compose.Error{Problems: []compose.Note{{Place: place, Text: text}}}
 }
 
