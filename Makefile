@@ -20,7 +20,7 @@ export RAPID_SEED ?= 1
 .PHONY: all install uninstall dist help demo build check check-tags lint fmt docs screenshots proto clean FORCE \
 	test test-tour test-packages test-e2e test-all test-race test-race-core test-hosts test-hosts-core \
 	test-browser test-install test-arm64 test-restic test-unprivileged test-demo test-docker29 test-vm search slowest \
-	bench bench-cluster bench-network bench-scale soak
+	compare bench bench-cluster bench-network bench-scale soak
 
 help: ## this list
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-18s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -184,6 +184,9 @@ slowest: ## the ten slowest tests of the last runs
 
 search: $(test-programs) ## all properties with fresh seeds, for MINUTES=30; prints the command that repeats each failure
 	$(test-env) go run ./cmd/search -minutes '$(or $(MINUTES),30)' -run '$(value RUN)'
+
+compare: ## shows that the engine decides exactly as it did at BASE=HEAD, in 1,000 random scripts and the transcripts
+	.ci/compare '$(or $(BASE),HEAD)'
 
 check-tags: build ## compares the images that orch recommends with OFFICIAL=DIR, a clone of docker-library/official-images
 	.ci/tags '$(OFFICIAL)'

@@ -32,6 +32,8 @@ type World struct {
 	Loops []func(state.View, time.Time) ([]*api.Command, time.Time)
 	// Planned is called with each pass before its changes are applied.
 	Planned func(control.Pass)
+	// Proposed is called with each command before it is applied.
+	Proposed func(*api.Command)
 	// Committed is called after every entry; an error stops the run.
 	Committed func(state.View, []state.Delta) error
 	// JobsEnd lets tasks of jobs end with exit code 0 once they run.
@@ -115,6 +117,9 @@ func (w *World) Propose(c *api.Command) (state.Result, error) {
 	}
 	c.Version = cmp.Or(c.Version, w.CommandSet, state.CommandSet)
 	c = state.ForSet(c, c.Version)
+	if w.Proposed != nil {
+		w.Proposed(c)
+	}
 	w.index++
 	w.Entries++
 	r := w.State.Apply(w.index, c)

@@ -214,23 +214,29 @@ func (c *chance) restore(recovers bool) {
 
 // Backups that stop tasks, restores and recoveries replace only what an operator has named, and leave no task stopped.
 func TestRestoresKeepData(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		c := playRestores(t, simulate.New())
+		c.resolve()
+		c.checkRunningUnlessSplit()
+	})
+}
+
+// playRestores deploys a random playbook with backups, and plays faults, backups, restores and recoveries.
+func playRestores(t *rapid.T, w *simulate.World) *chance {
 	restoring := events{"wipe": harmful["wipe"], "undelete": harmful["undelete"]}
 	for i := range 4 {
 		restoring[fmt.Sprint("backup", i)] = (*chance).backUp
 		restoring[fmt.Sprint("restore", i)] = func(c *chance) { c.restore(false) }
 		restoring[fmt.Sprint("recover", i)] = func(c *chance) { c.restore(true) }
 	}
-	rapid.Check(t, func(t *rapid.T) {
-		c := &chance{trial: newTrial(t, simulate.New()), draws: t}
-		c.backups = pick(c, "consistency", api.ConsistencyStop, api.ConsistencyLive)
-		c.check(c.AddTarget("offsite", month))
-		c.Break("bad", "it broke", -1, -1)
-		for c.playbook == nil {
-			c.deploy(c.drawPlaybook())
-		}
-		c.run(5*time.Minute, 0)
-		c.play(harmless, restoring)
-		c.resolve()
-		c.checkRunningUnlessSplit()
-	})
+	c := &chance{trial: newTrial(t, w), draws: t}
+	c.backups = pick(c, "consistency", api.ConsistencyStop, api.ConsistencyLive)
+	c.check(c.AddTarget("offsite", month))
+	c.Break("bad", "it broke", -1, -1)
+	for c.playbook == nil {
+		c.deploy(c.drawPlaybook())
+	}
+	c.run(5*time.Minute, 0)
+	c.play(harmless, restoring)
+	return c
 }

@@ -47,6 +47,9 @@ func transcripts(t *testing.T, root string, strategy rollout.Strategy, changesLe
 		}
 		s := &session{World: simtest.New(), asked: map[string]*api.Sample{}}
 		s.Strategy, s.Prober = strategy, s
+		if *logsDir != "" {
+			defer recordCommands(s.World).save(t)
+		}
 		s.Committed = func(v state.View, deltas []state.Delta) error {
 			if s.oracle != nil {
 				s.oracle.Committed(deltas, func(*api.Volume) bool { return s.asking })
