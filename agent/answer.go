@@ -5,6 +5,7 @@ import (
 
 	"orch/agent/backup/probe"
 	"orch/engine/api"
+	"orch/engine/api/repository"
 )
 
 // answer answers an engine's question about this node.
@@ -49,7 +50,7 @@ func (a *Agent) answer(ctx context.Context, ask *api.Ask) *api.Answer {
 		a.stale.Set()
 		work, err := probe.Answer(ctx, k.Target)
 		if err != nil {
-			return &api.Answer{Error: err.Error()}
+			return &api.Answer{Error: err.Error(), ErrorCode: repository.ErrorCode(err)}
 		}
 		return &api.Answer{BackupWork: work}
 	case *api.Ask_Address:

@@ -15,6 +15,7 @@ import (
 	"orch/agent/task"
 	"orch/agent/volume/follow"
 	"orch/engine/api"
+	"orch/engine/api/repository"
 	"orch/internal/atomicfile"
 	"orch/internal/restic"
 )
@@ -163,6 +164,7 @@ func (n *Node) attempt(ctx context.Context, s *step) *api.BackupWork {
 	}
 	if err != nil {
 		w.Error, w.Snapshot = task.NewConcealer(s.order.Loader, s.order.Job).Conceal(explain(err, cause)), ""
+		w.ErrorCode = repository.ErrorCode(err)
 		w.Refuted = w.Refuted && cause == nil // a check that was interrupted shows nothing about the backup
 		w.Unreadable = (run.Kind == api.RunVerify || run.Kind == api.RunRestore) && restic.IsUnreadable(err)
 	}

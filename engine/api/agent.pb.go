@@ -2934,6 +2934,7 @@ type Answer struct {
 	Symptoms      []*Symptom             `protobuf:"bytes,14,rep,name=symptoms,proto3" json:"symptoms,omitempty"` // of the ports that refuse connections
 	Unwritten     bool                   `protobuf:"varint,15,opt,name=unwritten,proto3" json:"unwritten,omitempty"`
 	Folder        *FolderPreview         `protobuf:"bytes,16,opt,name=folder,proto3" json:"folder,omitempty"`
+	ErrorCode     string                 `protobuf:"bytes,17,opt,name=error_code,json=errorCode,proto3" json:"error_code,omitempty"` // only for a TargetQuery; as in BackupWork
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3078,6 +3079,13 @@ func (x *Answer) GetFolder() *FolderPreview {
 		return x.Folder
 	}
 	return nil
+}
+
+func (x *Answer) GetErrorCode() string {
+	if x != nil {
+		return x.ErrorCode
+	}
+	return ""
 }
 
 // AddressQuery returns the address at which processes of the node's host reach a port of a service,
@@ -6013,7 +6021,7 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\adeleted\x18\x03 \x03(\tB\x04\x88\xb5\x18\x0eR\adeleted\x12\x1e\n" +
 	"\awritten\x18\x04 \x03(\tB\x04\x88\xb5\x18\x0eR\awritten\x12\x1a\n" +
 	"\x05trash\x18\x05 \x01(\tB\x04\x88\xb5\x18\x0eR\x05trash\x12\x1c\n" +
-	"\x06causes\x18\x06 \x03(\tB\x04\x88\xb5\x18\x0eR\x06causes\"\xda\x05\n" +
+	"\x06causes\x18\x06 \x03(\tB\x04\x88\xb5\x18\x0eR\x06causes\"\xff\x05\n" +
 	"\x06Answer\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12/\n" +
@@ -6033,7 +6041,9 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\x04logs\x18\r \x03(\v2\x13.orch.v1.LoggedTaskB\x04\x88\xb5\x18\fR\x04logs\x122\n" +
 	"\bsymptoms\x18\x0e \x03(\v2\x10.orch.v1.SymptomB\x04\x88\xb5\x18\rR\bsymptoms\x12\"\n" +
 	"\tunwritten\x18\x0f \x01(\bB\x04\x88\xb5\x18\rR\tunwritten\x124\n" +
-	"\x06folder\x18\x10 \x01(\v2\x16.orch.v1.FolderPreviewB\x04\x88\xb5\x18\x0eR\x06folder\"<\n" +
+	"\x06folder\x18\x10 \x01(\v2\x16.orch.v1.FolderPreviewB\x04\x88\xb5\x18\x0eR\x06folder\x12#\n" +
+	"\n" +
+	"error_code\x18\x11 \x01(\tB\x04\x88\xb5\x18\x0eR\terrorCode\"<\n" +
 	"\fAddressQuery\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x12\n" +
 	"\x04port\x18\x02 \x01(\rR\x04port\"\x9a\x01\n" +

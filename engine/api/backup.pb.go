@@ -760,7 +760,8 @@ type BackupCheck struct {
 	Job      string                 `protobuf:"bytes,5,opt,name=job,proto3" json:"job,omitempty"`     // name; empty: it was only restored
 	Error    string                 `protobuf:"bytes,6,opt,name=error,proto3" json:"error,omitempty"` // as in BackupWork
 	// It wasn't restored: a check of its repository has found that it lacks data.
-	OfRepository  bool `protobuf:"varint,7,opt,name=of_repository,json=ofRepository,proto3" json:"of_repository,omitempty"`
+	OfRepository  bool   `protobuf:"varint,7,opt,name=of_repository,json=ofRepository,proto3" json:"of_repository,omitempty"`
+	ErrorCode     string `protobuf:"bytes,8,opt,name=error_code,json=errorCode,proto3" json:"error_code,omitempty"` // as in BackupWork
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -842,6 +843,13 @@ func (x *BackupCheck) GetOfRepository() bool {
 		return x.OfRepository
 	}
 	return false
+}
+
+func (x *BackupCheck) GetErrorCode() string {
+	if x != nil {
+		return x.ErrorCode
+	}
+	return ""
 }
 
 // BackupRun is one piece of work on backups, for one node. The newest few of each subject stay after their end.
@@ -1287,8 +1295,11 @@ type BackupWork struct {
 	Allocated uint64            `protobuf:"varint,21,opt,name=allocated,proto3" json:"allocated,omitempty"`
 	Damage    *RepositoryDamage `protobuf:"bytes,22,opt,name=damage,proto3" json:"damage,omitempty"` // backup: unset if none was found
 	// verify, restore: the error came from reading the backup, not from the node or the job.
-	Unreadable    bool `protobuf:"varint,40,opt,name=unreadable,proto3" json:"unreadable,omitempty"`
-	Retrying      bool `protobuf:"varint,41,opt,name=retrying,proto3" json:"retrying,omitempty"` // progress: `doing` says why restic repeats a request
+	Unreadable bool `protobuf:"varint,40,opt,name=unreadable,proto3" json:"unreadable,omitempty"`
+	Retrying   bool `protobuf:"varint,41,opt,name=retrying,proto3" json:"retrying,omitempty"` // progress: `doing` says why restic repeats a request
+	// damaged | keyless | wrong_password | no_restic | no_folder | no_repository | no_snapshot | other. It is the kind of
+	// `error`, and is empty if there is no error, or if an older node or leader has reported it.
+	ErrorCode     string `protobuf:"bytes,42,opt,name=error_code,json=errorCode,proto3" json:"error_code,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1489,6 +1500,13 @@ func (x *BackupWork) GetRetrying() bool {
 		return x.Retrying
 	}
 	return false
+}
+
+func (x *BackupWork) GetErrorCode() string {
+	if x != nil {
+		return x.ErrorCode
+	}
+	return ""
 }
 
 // ChangeBackups stores and deletes rows, all or none. It is refused unless each row's epoch is that of the stored one;
@@ -1768,17 +1786,20 @@ type BackupStatus struct {
 	// ok | pending | late | failing | refuted | off. `pending`: the first backup isn't overdue yet. `late`: the last good
 	// one is too old, whatever the reason. `failing`: the last run has failed, but the backup isn't late yet. `refuted`:
 	// the last check has failed. `off`: it only has old backups.
-	State         string                 `protobuf:"bytes,6,opt,name=state,proto3" json:"state,omitempty"`
-	Problem       string                 `protobuf:"bytes,7,opt,name=problem,proto3" json:"problem,omitempty"`    // empty: none
-	Advice        string                 `protobuf:"bytes,8,opt,name=advice,proto3" json:"advice,omitempty"`      // the commands that resolve the problem
-	Last          *Backup                `protobuf:"bytes,9,opt,name=last,proto3" json:"last,omitempty"`          // the newest good one
-	Verified      *Backup                `protobuf:"bytes,10,opt,name=verified,proto3" json:"verified,omitempty"` // the newest one that has passed its check
-	Count         uint32                 `protobuf:"varint,11,opt,name=count,proto3" json:"count,omitempty"`
-	NextAt        *timestamppb.Timestamp `protobuf:"bytes,12,opt,name=next_at,json=nextAt,proto3" json:"next_at,omitempty"`       // when the next one is due
-	LateAt        *timestamppb.Timestamp `protobuf:"bytes,13,opt,name=late_at,json=lateAt,proto3" json:"late_at,omitempty"`       // when it is, or was, late
-	Runs          []*BackupRun           `protobuf:"bytes,14,rep,name=runs,proto3" json:"runs,omitempty"`                         // those in progress, and the newest that has ended of each kind
-	WaitsFor      string                 `protobuf:"bytes,15,opt,name=waits_for,json=waitsFor,proto3" json:"waits_for,omitempty"` // why a run that is due or queued hasn't started; empty: there is none
-	After         []string               `protobuf:"bytes,16,rep,name=after,proto3" json:"after,omitempty"`                       // the subjects in its set that are backed up first
+	State    string                 `protobuf:"bytes,6,opt,name=state,proto3" json:"state,omitempty"`
+	Problem  string                 `protobuf:"bytes,7,opt,name=problem,proto3" json:"problem,omitempty"`    // empty: none
+	Advice   string                 `protobuf:"bytes,8,opt,name=advice,proto3" json:"advice,omitempty"`      // the commands that resolve the problem
+	Last     *Backup                `protobuf:"bytes,9,opt,name=last,proto3" json:"last,omitempty"`          // the newest good one
+	Verified *Backup                `protobuf:"bytes,10,opt,name=verified,proto3" json:"verified,omitempty"` // the newest one that has passed its check
+	Count    uint32                 `protobuf:"varint,11,opt,name=count,proto3" json:"count,omitempty"`
+	NextAt   *timestamppb.Timestamp `protobuf:"bytes,12,opt,name=next_at,json=nextAt,proto3" json:"next_at,omitempty"`       // when the next one is due
+	LateAt   *timestamppb.Timestamp `protobuf:"bytes,13,opt,name=late_at,json=lateAt,proto3" json:"late_at,omitempty"`       // when it is, or was, late
+	Runs     []*BackupRun           `protobuf:"bytes,14,rep,name=runs,proto3" json:"runs,omitempty"`                         // those in progress, and the newest that has ended of each kind
+	WaitsFor string                 `protobuf:"bytes,15,opt,name=waits_for,json=waitsFor,proto3" json:"waits_for,omitempty"` // why a run that is due or queued hasn't started; empty: there is none
+	After    []string               `protobuf:"bytes,16,rep,name=after,proto3" json:"after,omitempty"`                       // the subjects in its set that are backed up first
+	// run_backup | verify_backup | recover_volume | inspect_tasks | inspect_volume | manual. It is the step that `advice`
+	// recommends, and is empty if there is no advice, or if the engine is older.
+	AdviceCode    string `protobuf:"bytes,17,opt,name=advice_code,json=adviceCode,proto3" json:"advice_code,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1923,6 +1944,13 @@ func (x *BackupStatus) GetAfter() []string {
 		return x.After
 	}
 	return nil
+}
+
+func (x *BackupStatus) GetAdviceCode() string {
+	if x != nil {
+		return x.AdviceCode
+	}
+	return ""
 }
 
 type PutBackupTargetRequest struct {
@@ -2954,7 +2982,7 @@ const file_engine_api_backup_proto_rawDesc = "" +
 	"\x06xattrs\x18\x04 \x03(\v2\x1a.orch.v1.ExtendedAttributeB\b\x88\xb5\x18\f\x90\xb5\x18\x01R\x06xattrs\"Q\n" +
 	"\x11ExtendedAttribute\x12\x1c\n" +
 	"\x04name\x18\x01 \x01(\fB\b\x88\xb5\x18\f\x90\xb5\x18\x01R\x04name\x12\x1e\n" +
-	"\x05value\x18\x02 \x01(\fB\b\x88\xb5\x18\f\x90\xb5\x18\x01R\x05value\"\x90\x02\n" +
+	"\x05value\x18\x02 \x01(\fB\b\x88\xb5\x18\f\x90\xb5\x18\x01R\x05value\"\xb9\x02\n" +
 	"\vBackupCheck\x120\n" +
 	"\x02at\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampB\x04\x88\xb5\x18\vR\x02at\x12\x14\n" +
 	"\x02ok\x18\x02 \x01(\bB\x04\x88\xb5\x18\vR\x02ok\x123\n" +
@@ -2962,7 +2990,9 @@ const file_engine_api_backup_proto_rawDesc = "" +
 	"\tnode_name\x18\x04 \x01(\tB\x04\x88\xb5\x18\vR\bnodeName\x12\x16\n" +
 	"\x03job\x18\x05 \x01(\tB\x04\x88\xb5\x18\vR\x03job\x12\x1a\n" +
 	"\x05error\x18\x06 \x01(\tB\x04\x88\xb5\x18\vR\x05error\x12-\n" +
-	"\rof_repository\x18\a \x01(\bB\b\x88\xb5\x18\f\x90\xb5\x18\x01R\fofRepository\"\x92\t\n" +
+	"\rof_repository\x18\a \x01(\bB\b\x88\xb5\x18\f\x90\xb5\x18\x01R\fofRepository\x12'\n" +
+	"\n" +
+	"error_code\x18\b \x01(\tB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\terrorCode\"\x92\t\n" +
 	"\tBackupRun\x12\x1e\n" +
 	"\asubject\x18\x01 \x01(\tB\x04\x88\xb5\x18\vR\asubject\x12\x14\n" +
 	"\x02id\x18\x02 \x01(\tB\x04\x88\xb5\x18\vR\x02id\x12\x1a\n" +
@@ -3008,7 +3038,7 @@ const file_engine_api_backup_proto_rawDesc = "" +
 	"\x10RepositoryDamage\x12\x1e\n" +
 	"\x05found\x18\x01 \x01(\tB\b\x88\xb5\x18\f\x90\xb5\x18\x01R\x05found\x12 \n" +
 	"\x06broken\x18\x02 \x03(\tB\b\x88\xb5\x18\f\x90\xb5\x18\x01R\x06broken\x12\"\n" +
-	"\acorrupt\x18\x03 \x03(\tB\b\x88\xb5\x18\f\x90\xb5\x18\x01R\acorrupt\"\xec\x06\n" +
+	"\acorrupt\x18\x03 \x03(\tB\b\x88\xb5\x18\f\x90\xb5\x18\x01R\acorrupt\"\x95\a\n" +
 	"\n" +
 	"BackupWork\x12\x1e\n" +
 	"\asubject\x18\x01 \x01(\tB\x04\x88\xb5\x18\vR\asubject\x12\x16\n" +
@@ -3037,7 +3067,9 @@ const file_engine_api_backup_proto_rawDesc = "" +
 	"\n" +
 	"unreadable\x18( \x01(\bB\b\x88\xb5\x18\r\x90\xb5\x18\x01R\n" +
 	"unreadable\x12 \n" +
-	"\bretrying\x18) \x01(\bB\x04\x88\xb5\x18\rR\bretrying\"\x8f\x02\n" +
+	"\bretrying\x18) \x01(\bB\x04\x88\xb5\x18\rR\bretrying\x12'\n" +
+	"\n" +
+	"error_code\x18* \x01(\tB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\terrorCode\"\x8f\x02\n" +
 	"\rChangeBackups\x12'\n" +
 	"\x03put\x18\x01 \x03(\v2\x0f.orch.v1.BackupB\x04\x88\xb5\x18\vR\x03put\x12-\n" +
 	"\x06delete\x18\x02 \x03(\v2\x0f.orch.v1.BackupB\x04\x88\xb5\x18\vR\x06delete\x123\n" +
@@ -3055,7 +3087,7 @@ const file_engine_api_backup_proto_rawDesc = "" +
 	"repository\x18\x01 \x01(\v2\x19.orch.v1.BackupRepositoryB\x04\x88\xb5\x18\vR\n" +
 	"repository\x12\x18\n" +
 	"\x04step\x18\x02 \x01(\tB\x04\x88\xb5\x18\vR\x04step\x12\x1e\n" +
-	"\acontent\x18\x03 \x01(\tB\x04\x88\xb5\x18\vR\acontent\"\x86\x04\n" +
+	"\acontent\x18\x03 \x01(\tB\x04\x88\xb5\x18\vR\acontent\"\xa7\x04\n" +
 	"\fBackupStatus\x12\x18\n" +
 	"\asubject\x18\x01 \x01(\tR\asubject\x12\x12\n" +
 	"\x04copy\x18\x02 \x01(\tR\x04copy\x12\x16\n" +
@@ -3073,7 +3105,9 @@ const file_engine_api_backup_proto_rawDesc = "" +
 	"\alate_at\x18\r \x01(\v2\x1a.google.protobuf.TimestampR\x06lateAt\x12&\n" +
 	"\x04runs\x18\x0e \x03(\v2\x12.orch.v1.BackupRunR\x04runs\x12\x1b\n" +
 	"\twaits_for\x18\x0f \x01(\tR\bwaitsFor\x12\x14\n" +
-	"\x05after\x18\x10 \x03(\tR\x05after\"\xeb\x01\n" +
+	"\x05after\x18\x10 \x03(\tR\x05after\x12\x1f\n" +
+	"\vadvice_code\x18\x11 \x01(\tR\n" +
+	"adviceCode\"\xeb\x01\n" +
 	"\x16PutBackupTargetRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03url\x18\x02 \x01(\tR\x03url\x120\n" +

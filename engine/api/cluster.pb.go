@@ -3634,12 +3634,15 @@ type VolumeStatus struct {
 	Problem   string                 `protobuf:"bytes,8,opt,name=problem,proto3" json:"problem,omitempty"`                       // why tasks can't use it; empty: they can
 	Advice    string                 `protobuf:"bytes,9,opt,name=advice,proto3" json:"advice,omitempty"`                         // the commands that resolve the problem
 	// Empty without a row; else: ok | new | missing | unowned | outdated | split | unreachable | stranded | trash
-	Condition     string `protobuf:"bytes,10,opt,name=condition,proto3" json:"condition,omitempty"`
-	Unpinned      bool   `protobuf:"varint,11,opt,name=unpinned,proto3" json:"unpinned,omitempty"` // its stack declares it as the same on every node, so it never has to move
-	Asleep        bool   `protobuf:"varint,12,opt,name=asleep,proto3" json:"asleep,omitempty"`     // one of its slots belongs to a sleeping service
-	Unused        bool   `protobuf:"varint,13,opt,name=unused,proto3" json:"unused,omitempty"`     // no service or job uses it, or would at its next start; `condition` may still be ok
-	Note          string `protobuf:"bytes,14,opt,name=note,proto3" json:"note,omitempty"`          // a warning that its stack hasn't chosen between one copy and a copy for each node
-	Replica       bool   `protobuf:"varint,16,opt,name=replica,proto3" json:"replica,omitempty"`   // its stack declares that its service can fill it again from its peers
+	Condition  string `protobuf:"bytes,10,opt,name=condition,proto3" json:"condition,omitempty"`
+	Unpinned   bool   `protobuf:"varint,11,opt,name=unpinned,proto3" json:"unpinned,omitempty"`                      // its stack declares it as the same on every node, so it never has to move
+	Asleep     bool   `protobuf:"varint,12,opt,name=asleep,proto3" json:"asleep,omitempty"`                          // one of its slots belongs to a sleeping service
+	Unused     bool   `protobuf:"varint,13,opt,name=unused,proto3" json:"unused,omitempty"`                          // no service or job uses it, or would at its next start; `condition` may still be ok
+	Note       string `protobuf:"bytes,14,opt,name=note,proto3" json:"note,omitempty"`                               // a warning that its stack hasn't chosen between one copy and a copy for each node
+	Replica    bool   `protobuf:"varint,16,opt,name=replica,proto3" json:"replica,omitempty"`                        // its stack declares that its service can fill it again from its peers
+	AdviceCode string `protobuf:"bytes,17,opt,name=advice_code,json=adviceCode,proto3" json:"advice_code,omitempty"` // as in BackupStatus
+	// If `advice` also says how to do without the data of a node that is down: the advice without those steps.
+	SafeAdvice    string `protobuf:"bytes,18,opt,name=safe_advice,json=safeAdvice,proto3" json:"safe_advice,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3784,6 +3787,20 @@ func (x *VolumeStatus) GetReplica() bool {
 		return x.Replica
 	}
 	return false
+}
+
+func (x *VolumeStatus) GetAdviceCode() string {
+	if x != nil {
+		return x.AdviceCode
+	}
+	return ""
+}
+
+func (x *VolumeStatus) GetSafeAdvice() string {
+	if x != nil {
+		return x.SafeAdvice
+	}
+	return ""
 }
 
 type RemoveVolumeRequest struct {
@@ -4377,12 +4394,13 @@ func (x *RestoreVolumeRequest) GetExpected() []string {
 
 // VolumeRestore is a restore, or its plan.
 type VolumeRestore struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Move          *VolumeMove            `protobuf:"bytes,1,opt,name=move,proto3" json:"move,omitempty"`
-	Volumes       []*RestoredVolume      `protobuf:"bytes,2,rep,name=volumes,proto3" json:"volumes,omitempty"`
-	Warnings      []string               `protobuf:"bytes,3,rep,name=warnings,proto3" json:"warnings,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Move           *VolumeMove            `protobuf:"bytes,1,opt,name=move,proto3" json:"move,omitempty"`
+	Volumes        []*RestoredVolume      `protobuf:"bytes,2,rep,name=volumes,proto3" json:"volumes,omitempty"`
+	Warnings       []string               `protobuf:"bytes,3,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	WarningDetails []*RestoreWarning      `protobuf:"bytes,4,rep,name=warning_details,json=warningDetails,proto3" json:"warning_details,omitempty"` // one for each of `warnings`; older engines send none
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *VolumeRestore) Reset() {
@@ -4436,6 +4454,66 @@ func (x *VolumeRestore) GetWarnings() []string {
 	return nil
 }
 
+func (x *VolumeRestore) GetWarningDetails() []*RestoreWarning {
+	if x != nil {
+		return x.WarningDetails
+	}
+	return nil
+}
+
+// RestoreWarning is a warning about a restore, for clients that offer another backup by other means than a flag.
+type RestoreWarning struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Text          string                 `protobuf:"bytes,1,opt,name=text,proto3" json:"text,omitempty"`                                  // without the flag that chooses `other_backup`
+	OtherBackup   string                 `protobuf:"bytes,2,opt,name=other_backup,json=otherBackup,proto3" json:"other_backup,omitempty"` // short id of a backup that the operator may prefer; empty: none
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RestoreWarning) Reset() {
+	*x = RestoreWarning{}
+	mi := &file_engine_api_cluster_proto_msgTypes[55]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RestoreWarning) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RestoreWarning) ProtoMessage() {}
+
+func (x *RestoreWarning) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_cluster_proto_msgTypes[55]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RestoreWarning.ProtoReflect.Descriptor instead.
+func (*RestoreWarning) Descriptor() ([]byte, []int) {
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{55}
+}
+
+func (x *RestoreWarning) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+func (x *RestoreWarning) GetOtherBackup() string {
+	if x != nil {
+		return x.OtherBackup
+	}
+	return ""
+}
+
 // RestoredVolume is what one volume gets, and loses.
 type RestoredVolume struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -4452,7 +4530,7 @@ type RestoredVolume struct {
 
 func (x *RestoredVolume) Reset() {
 	*x = RestoredVolume{}
-	mi := &file_engine_api_cluster_proto_msgTypes[55]
+	mi := &file_engine_api_cluster_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4464,7 +4542,7 @@ func (x *RestoredVolume) String() string {
 func (*RestoredVolume) ProtoMessage() {}
 
 func (x *RestoredVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[55]
+	mi := &file_engine_api_cluster_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4477,7 +4555,7 @@ func (x *RestoredVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoredVolume.ProtoReflect.Descriptor instead.
 func (*RestoredVolume) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{55}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *RestoredVolume) GetId() string {
@@ -4531,7 +4609,7 @@ type WatchVolumeOperationRequest struct {
 
 func (x *WatchVolumeOperationRequest) Reset() {
 	*x = WatchVolumeOperationRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[56]
+	mi := &file_engine_api_cluster_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4543,7 +4621,7 @@ func (x *WatchVolumeOperationRequest) String() string {
 func (*WatchVolumeOperationRequest) ProtoMessage() {}
 
 func (x *WatchVolumeOperationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[56]
+	mi := &file_engine_api_cluster_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4556,7 +4634,7 @@ func (x *WatchVolumeOperationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchVolumeOperationRequest.ProtoReflect.Descriptor instead.
 func (*WatchVolumeOperationRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{56}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *WatchVolumeOperationRequest) GetOperation() string {
@@ -4580,7 +4658,7 @@ type VolumeOperationStatus struct {
 
 func (x *VolumeOperationStatus) Reset() {
 	*x = VolumeOperationStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[57]
+	mi := &file_engine_api_cluster_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4592,7 +4670,7 @@ func (x *VolumeOperationStatus) String() string {
 func (*VolumeOperationStatus) ProtoMessage() {}
 
 func (x *VolumeOperationStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[57]
+	mi := &file_engine_api_cluster_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4605,7 +4683,7 @@ func (x *VolumeOperationStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeOperationStatus.ProtoReflect.Descriptor instead.
 func (*VolumeOperationStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{57}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *VolumeOperationStatus) GetVolumes() []*Volume {
@@ -4652,7 +4730,7 @@ type InspectServiceRequest struct {
 
 func (x *InspectServiceRequest) Reset() {
 	*x = InspectServiceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[58]
+	mi := &file_engine_api_cluster_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4664,7 +4742,7 @@ func (x *InspectServiceRequest) String() string {
 func (*InspectServiceRequest) ProtoMessage() {}
 
 func (x *InspectServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[58]
+	mi := &file_engine_api_cluster_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4677,7 +4755,7 @@ func (x *InspectServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectServiceRequest.ProtoReflect.Descriptor instead.
 func (*InspectServiceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{58}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *InspectServiceRequest) GetService() string {
@@ -4703,7 +4781,7 @@ type InspectServiceResponse struct {
 
 func (x *InspectServiceResponse) Reset() {
 	*x = InspectServiceResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[59]
+	mi := &file_engine_api_cluster_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4715,7 +4793,7 @@ func (x *InspectServiceResponse) String() string {
 func (*InspectServiceResponse) ProtoMessage() {}
 
 func (x *InspectServiceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[59]
+	mi := &file_engine_api_cluster_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4728,7 +4806,7 @@ func (x *InspectServiceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectServiceResponse.ProtoReflect.Descriptor instead.
 func (*InspectServiceResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{59}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *InspectServiceResponse) GetService() *Service {
@@ -4791,7 +4869,7 @@ type SetStackRequest struct {
 
 func (x *SetStackRequest) Reset() {
 	*x = SetStackRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[60]
+	mi := &file_engine_api_cluster_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4803,7 +4881,7 @@ func (x *SetStackRequest) String() string {
 func (*SetStackRequest) ProtoMessage() {}
 
 func (x *SetStackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[60]
+	mi := &file_engine_api_cluster_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4816,7 +4894,7 @@ func (x *SetStackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetStackRequest.ProtoReflect.Descriptor instead.
 func (*SetStackRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{60}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *SetStackRequest) GetName() string {
@@ -4849,7 +4927,7 @@ type SetStackResponse struct {
 
 func (x *SetStackResponse) Reset() {
 	*x = SetStackResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[61]
+	mi := &file_engine_api_cluster_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4861,7 +4939,7 @@ func (x *SetStackResponse) String() string {
 func (*SetStackResponse) ProtoMessage() {}
 
 func (x *SetStackResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[61]
+	mi := &file_engine_api_cluster_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4874,7 +4952,7 @@ func (x *SetStackResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetStackResponse.ProtoReflect.Descriptor instead.
 func (*SetStackResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{61}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *SetStackResponse) GetWarnings() []string {
@@ -4899,7 +4977,7 @@ type RollbackStackRequest struct {
 
 func (x *RollbackStackRequest) Reset() {
 	*x = RollbackStackRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[62]
+	mi := &file_engine_api_cluster_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4911,7 +4989,7 @@ func (x *RollbackStackRequest) String() string {
 func (*RollbackStackRequest) ProtoMessage() {}
 
 func (x *RollbackStackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[62]
+	mi := &file_engine_api_cluster_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4924,7 +5002,7 @@ func (x *RollbackStackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollbackStackRequest.ProtoReflect.Descriptor instead.
 func (*RollbackStackRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{62}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *RollbackStackRequest) GetStack() string {
@@ -4974,7 +5052,7 @@ type ScaleServiceRequest struct {
 
 func (x *ScaleServiceRequest) Reset() {
 	*x = ScaleServiceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[63]
+	mi := &file_engine_api_cluster_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4986,7 +5064,7 @@ func (x *ScaleServiceRequest) String() string {
 func (*ScaleServiceRequest) ProtoMessage() {}
 
 func (x *ScaleServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[63]
+	mi := &file_engine_api_cluster_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4999,7 +5077,7 @@ func (x *ScaleServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScaleServiceRequest.ProtoReflect.Descriptor instead.
 func (*ScaleServiceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{63}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *ScaleServiceRequest) GetService() string {
@@ -5040,7 +5118,7 @@ type GetScalingRequest struct {
 
 func (x *GetScalingRequest) Reset() {
 	*x = GetScalingRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[64]
+	mi := &file_engine_api_cluster_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5052,7 +5130,7 @@ func (x *GetScalingRequest) String() string {
 func (*GetScalingRequest) ProtoMessage() {}
 
 func (x *GetScalingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[64]
+	mi := &file_engine_api_cluster_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5065,7 +5143,7 @@ func (x *GetScalingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetScalingRequest.ProtoReflect.Descriptor instead.
 func (*GetScalingRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{64}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *GetScalingRequest) GetService() string {
@@ -5099,7 +5177,7 @@ type GetScalingResponse struct {
 
 func (x *GetScalingResponse) Reset() {
 	*x = GetScalingResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[65]
+	mi := &file_engine_api_cluster_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5111,7 +5189,7 @@ func (x *GetScalingResponse) String() string {
 func (*GetScalingResponse) ProtoMessage() {}
 
 func (x *GetScalingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[65]
+	mi := &file_engine_api_cluster_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5124,7 +5202,7 @@ func (x *GetScalingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetScalingResponse.ProtoReflect.Descriptor instead.
 func (*GetScalingResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{65}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *GetScalingResponse) GetSpec() *AutoscaleSpec {
@@ -5199,7 +5277,7 @@ type RestartServiceRequest struct {
 
 func (x *RestartServiceRequest) Reset() {
 	*x = RestartServiceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[66]
+	mi := &file_engine_api_cluster_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5211,7 +5289,7 @@ func (x *RestartServiceRequest) String() string {
 func (*RestartServiceRequest) ProtoMessage() {}
 
 func (x *RestartServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[66]
+	mi := &file_engine_api_cluster_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5224,7 +5302,7 @@ func (x *RestartServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestartServiceRequest.ProtoReflect.Descriptor instead.
 func (*RestartServiceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{66}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *RestartServiceRequest) GetService() string {
@@ -5247,7 +5325,7 @@ type RollbackServiceRequest struct {
 
 func (x *RollbackServiceRequest) Reset() {
 	*x = RollbackServiceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[67]
+	mi := &file_engine_api_cluster_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5259,7 +5337,7 @@ func (x *RollbackServiceRequest) String() string {
 func (*RollbackServiceRequest) ProtoMessage() {}
 
 func (x *RollbackServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[67]
+	mi := &file_engine_api_cluster_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5272,7 +5350,7 @@ func (x *RollbackServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollbackServiceRequest.ProtoReflect.Descriptor instead.
 func (*RollbackServiceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{67}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *RollbackServiceRequest) GetService() string {
@@ -5306,7 +5384,7 @@ type RemoveServiceRequest struct {
 
 func (x *RemoveServiceRequest) Reset() {
 	*x = RemoveServiceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[68]
+	mi := &file_engine_api_cluster_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5318,7 +5396,7 @@ func (x *RemoveServiceRequest) String() string {
 func (*RemoveServiceRequest) ProtoMessage() {}
 
 func (x *RemoveServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[68]
+	mi := &file_engine_api_cluster_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5331,7 +5409,7 @@ func (x *RemoveServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveServiceRequest.ProtoReflect.Descriptor instead.
 func (*RemoveServiceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{68}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *RemoveServiceRequest) GetService() string {
@@ -5359,7 +5437,7 @@ type SignalRolloutRequest struct {
 
 func (x *SignalRolloutRequest) Reset() {
 	*x = SignalRolloutRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[69]
+	mi := &file_engine_api_cluster_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5371,7 +5449,7 @@ func (x *SignalRolloutRequest) String() string {
 func (*SignalRolloutRequest) ProtoMessage() {}
 
 func (x *SignalRolloutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[69]
+	mi := &file_engine_api_cluster_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5384,7 +5462,7 @@ func (x *SignalRolloutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignalRolloutRequest.ProtoReflect.Descriptor instead.
 func (*SignalRolloutRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{69}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *SignalRolloutRequest) GetService() string {
@@ -5417,7 +5495,7 @@ type SignalRolloutResponse struct {
 
 func (x *SignalRolloutResponse) Reset() {
 	*x = SignalRolloutResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[70]
+	mi := &file_engine_api_cluster_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5429,7 +5507,7 @@ func (x *SignalRolloutResponse) String() string {
 func (*SignalRolloutResponse) ProtoMessage() {}
 
 func (x *SignalRolloutResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[70]
+	mi := &file_engine_api_cluster_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5442,7 +5520,7 @@ func (x *SignalRolloutResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignalRolloutResponse.ProtoReflect.Descriptor instead.
 func (*SignalRolloutResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{70}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *SignalRolloutResponse) GetFull() bool {
@@ -5462,7 +5540,7 @@ type ListJobsRequest struct {
 
 func (x *ListJobsRequest) Reset() {
 	*x = ListJobsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[71]
+	mi := &file_engine_api_cluster_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5474,7 +5552,7 @@ func (x *ListJobsRequest) String() string {
 func (*ListJobsRequest) ProtoMessage() {}
 
 func (x *ListJobsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[71]
+	mi := &file_engine_api_cluster_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5487,7 +5565,7 @@ func (x *ListJobsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobsRequest.ProtoReflect.Descriptor instead.
 func (*ListJobsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{71}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *ListJobsRequest) GetStack() string {
@@ -5513,7 +5591,7 @@ type ListJobsResponse struct {
 
 func (x *ListJobsResponse) Reset() {
 	*x = ListJobsResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[72]
+	mi := &file_engine_api_cluster_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5525,7 +5603,7 @@ func (x *ListJobsResponse) String() string {
 func (*ListJobsResponse) ProtoMessage() {}
 
 func (x *ListJobsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[72]
+	mi := &file_engine_api_cluster_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5538,7 +5616,7 @@ func (x *ListJobsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobsResponse.ProtoReflect.Descriptor instead.
 func (*ListJobsResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{72}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *ListJobsResponse) GetJobs() []*JobStatus {
@@ -5564,7 +5642,7 @@ type JobStatus struct {
 
 func (x *JobStatus) Reset() {
 	*x = JobStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[73]
+	mi := &file_engine_api_cluster_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5576,7 +5654,7 @@ func (x *JobStatus) String() string {
 func (*JobStatus) ProtoMessage() {}
 
 func (x *JobStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[73]
+	mi := &file_engine_api_cluster_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5589,7 +5667,7 @@ func (x *JobStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobStatus.ProtoReflect.Descriptor instead.
 func (*JobStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{73}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *JobStatus) GetId() string {
@@ -5651,7 +5729,7 @@ type RunJobRequest struct {
 
 func (x *RunJobRequest) Reset() {
 	*x = RunJobRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[74]
+	mi := &file_engine_api_cluster_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5663,7 +5741,7 @@ func (x *RunJobRequest) String() string {
 func (*RunJobRequest) ProtoMessage() {}
 
 func (x *RunJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[74]
+	mi := &file_engine_api_cluster_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5676,7 +5754,7 @@ func (x *RunJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunJobRequest.ProtoReflect.Descriptor instead.
 func (*RunJobRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{74}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *RunJobRequest) GetJob() string {
@@ -5702,7 +5780,7 @@ type RunJobResponse struct {
 
 func (x *RunJobResponse) Reset() {
 	*x = RunJobResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[75]
+	mi := &file_engine_api_cluster_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5714,7 +5792,7 @@ func (x *RunJobResponse) String() string {
 func (*RunJobResponse) ProtoMessage() {}
 
 func (x *RunJobResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[75]
+	mi := &file_engine_api_cluster_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5727,7 +5805,7 @@ func (x *RunJobResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunJobResponse.ProtoReflect.Descriptor instead.
 func (*RunJobResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{75}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *RunJobResponse) GetNumber() uint64 {
@@ -5746,7 +5824,7 @@ type CancelJobRequest struct {
 
 func (x *CancelJobRequest) Reset() {
 	*x = CancelJobRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[76]
+	mi := &file_engine_api_cluster_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5758,7 +5836,7 @@ func (x *CancelJobRequest) String() string {
 func (*CancelJobRequest) ProtoMessage() {}
 
 func (x *CancelJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[76]
+	mi := &file_engine_api_cluster_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5771,7 +5849,7 @@ func (x *CancelJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelJobRequest.ProtoReflect.Descriptor instead.
 func (*CancelJobRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{76}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *CancelJobRequest) GetJob() string {
@@ -5790,7 +5868,7 @@ type CancelJobResponse struct {
 
 func (x *CancelJobResponse) Reset() {
 	*x = CancelJobResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[77]
+	mi := &file_engine_api_cluster_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5802,7 +5880,7 @@ func (x *CancelJobResponse) String() string {
 func (*CancelJobResponse) ProtoMessage() {}
 
 func (x *CancelJobResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[77]
+	mi := &file_engine_api_cluster_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5815,7 +5893,7 @@ func (x *CancelJobResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelJobResponse.ProtoReflect.Descriptor instead.
 func (*CancelJobResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{77}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *CancelJobResponse) GetNumber() uint64 {
@@ -5834,7 +5912,7 @@ type WatchRolloutRequest struct {
 
 func (x *WatchRolloutRequest) Reset() {
 	*x = WatchRolloutRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[78]
+	mi := &file_engine_api_cluster_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5846,7 +5924,7 @@ func (x *WatchRolloutRequest) String() string {
 func (*WatchRolloutRequest) ProtoMessage() {}
 
 func (x *WatchRolloutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[78]
+	mi := &file_engine_api_cluster_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5859,7 +5937,7 @@ func (x *WatchRolloutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRolloutRequest.ProtoReflect.Descriptor instead.
 func (*WatchRolloutRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{78}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *WatchRolloutRequest) GetService() string {
@@ -5889,7 +5967,7 @@ type RolloutStatus struct {
 
 func (x *RolloutStatus) Reset() {
 	*x = RolloutStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[79]
+	mi := &file_engine_api_cluster_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5901,7 +5979,7 @@ func (x *RolloutStatus) String() string {
 func (*RolloutStatus) ProtoMessage() {}
 
 func (x *RolloutStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[79]
+	mi := &file_engine_api_cluster_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5914,7 +5992,7 @@ func (x *RolloutStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutStatus.ProtoReflect.Descriptor instead.
 func (*RolloutStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{79}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *RolloutStatus) GetService() string {
@@ -6012,7 +6090,7 @@ type TrafficSplit struct {
 
 func (x *TrafficSplit) Reset() {
 	*x = TrafficSplit{}
-	mi := &file_engine_api_cluster_proto_msgTypes[80]
+	mi := &file_engine_api_cluster_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6024,7 +6102,7 @@ func (x *TrafficSplit) String() string {
 func (*TrafficSplit) ProtoMessage() {}
 
 func (x *TrafficSplit) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[80]
+	mi := &file_engine_api_cluster_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6037,7 +6115,7 @@ func (x *TrafficSplit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrafficSplit.ProtoReflect.Descriptor instead.
 func (*TrafficSplit) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{80}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *TrafficSplit) GetSteered() bool {
@@ -6091,7 +6169,7 @@ type PreviewRolloutRequest struct {
 
 func (x *PreviewRolloutRequest) Reset() {
 	*x = PreviewRolloutRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[81]
+	mi := &file_engine_api_cluster_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6103,7 +6181,7 @@ func (x *PreviewRolloutRequest) String() string {
 func (*PreviewRolloutRequest) ProtoMessage() {}
 
 func (x *PreviewRolloutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[81]
+	mi := &file_engine_api_cluster_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6116,7 +6194,7 @@ func (x *PreviewRolloutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewRolloutRequest.ProtoReflect.Descriptor instead.
 func (*PreviewRolloutRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{81}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *PreviewRolloutRequest) GetService() string {
@@ -6145,7 +6223,7 @@ type PreviewRolloutResponse struct {
 
 func (x *PreviewRolloutResponse) Reset() {
 	*x = PreviewRolloutResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[82]
+	mi := &file_engine_api_cluster_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6157,7 +6235,7 @@ func (x *PreviewRolloutResponse) String() string {
 func (*PreviewRolloutResponse) ProtoMessage() {}
 
 func (x *PreviewRolloutResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[82]
+	mi := &file_engine_api_cluster_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6170,7 +6248,7 @@ func (x *PreviewRolloutResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewRolloutResponse.ProtoReflect.Descriptor instead.
 func (*PreviewRolloutResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{82}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *PreviewRolloutResponse) GetRollout() string {
@@ -6232,7 +6310,7 @@ type SlotStatus struct {
 
 func (x *SlotStatus) Reset() {
 	*x = SlotStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[83]
+	mi := &file_engine_api_cluster_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6244,7 +6322,7 @@ func (x *SlotStatus) String() string {
 func (*SlotStatus) ProtoMessage() {}
 
 func (x *SlotStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[83]
+	mi := &file_engine_api_cluster_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6257,7 +6335,7 @@ func (x *SlotStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlotStatus.ProtoReflect.Descriptor instead.
 func (*SlotStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{83}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *SlotStatus) GetId() string {
@@ -6333,7 +6411,7 @@ type Signal struct {
 
 func (x *Signal) Reset() {
 	*x = Signal{}
-	mi := &file_engine_api_cluster_proto_msgTypes[84]
+	mi := &file_engine_api_cluster_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6345,7 +6423,7 @@ func (x *Signal) String() string {
 func (*Signal) ProtoMessage() {}
 
 func (x *Signal) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[84]
+	mi := &file_engine_api_cluster_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6358,7 +6436,7 @@ func (x *Signal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Signal.ProtoReflect.Descriptor instead.
 func (*Signal) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{84}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *Signal) GetName() string {
@@ -6393,7 +6471,7 @@ type LogsRequest struct {
 
 func (x *LogsRequest) Reset() {
 	*x = LogsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[85]
+	mi := &file_engine_api_cluster_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6405,7 +6483,7 @@ func (x *LogsRequest) String() string {
 func (*LogsRequest) ProtoMessage() {}
 
 func (x *LogsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[85]
+	mi := &file_engine_api_cluster_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6418,7 +6496,7 @@ func (x *LogsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogsRequest.ProtoReflect.Descriptor instead.
 func (*LogsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{85}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *LogsRequest) GetStack() string {
@@ -6500,7 +6578,7 @@ type SetLogArchiveRequest struct {
 
 func (x *SetLogArchiveRequest) Reset() {
 	*x = SetLogArchiveRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[86]
+	mi := &file_engine_api_cluster_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6512,7 +6590,7 @@ func (x *SetLogArchiveRequest) String() string {
 func (*SetLogArchiveRequest) ProtoMessage() {}
 
 func (x *SetLogArchiveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[86]
+	mi := &file_engine_api_cluster_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6525,7 +6603,7 @@ func (x *SetLogArchiveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLogArchiveRequest.ProtoReflect.Descriptor instead.
 func (*SetLogArchiveRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{86}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *SetLogArchiveRequest) GetSize() uint64 {
@@ -6543,7 +6621,7 @@ type SetLogArchiveResponse struct {
 
 func (x *SetLogArchiveResponse) Reset() {
 	*x = SetLogArchiveResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[87]
+	mi := &file_engine_api_cluster_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6555,7 +6633,7 @@ func (x *SetLogArchiveResponse) String() string {
 func (*SetLogArchiveResponse) ProtoMessage() {}
 
 func (x *SetLogArchiveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[87]
+	mi := &file_engine_api_cluster_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6568,7 +6646,7 @@ func (x *SetLogArchiveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLogArchiveResponse.ProtoReflect.Descriptor instead.
 func (*SetLogArchiveResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{87}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{88}
 }
 
 type PreviewLossRequest struct {
@@ -6580,7 +6658,7 @@ type PreviewLossRequest struct {
 
 func (x *PreviewLossRequest) Reset() {
 	*x = PreviewLossRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[88]
+	mi := &file_engine_api_cluster_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6592,7 +6670,7 @@ func (x *PreviewLossRequest) String() string {
 func (*PreviewLossRequest) ProtoMessage() {}
 
 func (x *PreviewLossRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[88]
+	mi := &file_engine_api_cluster_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6605,7 +6683,7 @@ func (x *PreviewLossRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewLossRequest.ProtoReflect.Descriptor instead.
 func (*PreviewLossRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{88}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *PreviewLossRequest) GetNode() string {
@@ -6626,7 +6704,7 @@ type PreviewLossResponse struct {
 
 func (x *PreviewLossResponse) Reset() {
 	*x = PreviewLossResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[89]
+	mi := &file_engine_api_cluster_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6638,7 +6716,7 @@ func (x *PreviewLossResponse) String() string {
 func (*PreviewLossResponse) ProtoMessage() {}
 
 func (x *PreviewLossResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[89]
+	mi := &file_engine_api_cluster_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6651,7 +6729,7 @@ func (x *PreviewLossResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewLossResponse.ProtoReflect.Descriptor instead.
 func (*PreviewLossResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{89}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *PreviewLossResponse) GetTasks() []*PlannedTask {
@@ -6684,7 +6762,7 @@ type ExplainRequest struct {
 
 func (x *ExplainRequest) Reset() {
 	*x = ExplainRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[90]
+	mi := &file_engine_api_cluster_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6696,7 +6774,7 @@ func (x *ExplainRequest) String() string {
 func (*ExplainRequest) ProtoMessage() {}
 
 func (x *ExplainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[90]
+	mi := &file_engine_api_cluster_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6709,7 +6787,7 @@ func (x *ExplainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainRequest.ProtoReflect.Descriptor instead.
 func (*ExplainRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{90}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *ExplainRequest) GetId() string {
@@ -6735,7 +6813,7 @@ type Explanation struct {
 
 func (x *Explanation) Reset() {
 	*x = Explanation{}
-	mi := &file_engine_api_cluster_proto_msgTypes[91]
+	mi := &file_engine_api_cluster_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6747,7 +6825,7 @@ func (x *Explanation) String() string {
 func (*Explanation) ProtoMessage() {}
 
 func (x *Explanation) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[91]
+	mi := &file_engine_api_cluster_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6760,7 +6838,7 @@ func (x *Explanation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Explanation.ProtoReflect.Descriptor instead.
 func (*Explanation) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{91}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *Explanation) GetService() string {
@@ -6817,7 +6895,7 @@ type DependencyStatus struct {
 
 func (x *DependencyStatus) Reset() {
 	*x = DependencyStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[92]
+	mi := &file_engine_api_cluster_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6829,7 +6907,7 @@ func (x *DependencyStatus) String() string {
 func (*DependencyStatus) ProtoMessage() {}
 
 func (x *DependencyStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[92]
+	mi := &file_engine_api_cluster_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6842,7 +6920,7 @@ func (x *DependencyStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DependencyStatus.ProtoReflect.Descriptor instead.
 func (*DependencyStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{92}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *DependencyStatus) GetService() string {
@@ -6887,7 +6965,7 @@ type SlotExplanation struct {
 
 func (x *SlotExplanation) Reset() {
 	*x = SlotExplanation{}
-	mi := &file_engine_api_cluster_proto_msgTypes[93]
+	mi := &file_engine_api_cluster_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6899,7 +6977,7 @@ func (x *SlotExplanation) String() string {
 func (*SlotExplanation) ProtoMessage() {}
 
 func (x *SlotExplanation) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[93]
+	mi := &file_engine_api_cluster_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6912,7 +6990,7 @@ func (x *SlotExplanation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlotExplanation.ProtoReflect.Descriptor instead.
 func (*SlotExplanation) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{93}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *SlotExplanation) GetId() string {
@@ -6961,7 +7039,7 @@ type NodeFit struct {
 
 func (x *NodeFit) Reset() {
 	*x = NodeFit{}
-	mi := &file_engine_api_cluster_proto_msgTypes[94]
+	mi := &file_engine_api_cluster_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6973,7 +7051,7 @@ func (x *NodeFit) String() string {
 func (*NodeFit) ProtoMessage() {}
 
 func (x *NodeFit) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[94]
+	mi := &file_engine_api_cluster_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6986,7 +7064,7 @@ func (x *NodeFit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeFit.ProtoReflect.Descriptor instead.
 func (*NodeFit) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{94}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *NodeFit) GetNode() string {
@@ -7013,7 +7091,7 @@ type GetPlaybookRequest struct {
 
 func (x *GetPlaybookRequest) Reset() {
 	*x = GetPlaybookRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[95]
+	mi := &file_engine_api_cluster_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7025,7 +7103,7 @@ func (x *GetPlaybookRequest) String() string {
 func (*GetPlaybookRequest) ProtoMessage() {}
 
 func (x *GetPlaybookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[95]
+	mi := &file_engine_api_cluster_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7038,7 +7116,7 @@ func (x *GetPlaybookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPlaybookRequest.ProtoReflect.Descriptor instead.
 func (*GetPlaybookRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{95}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *GetPlaybookRequest) GetStack() string {
@@ -7067,7 +7145,7 @@ type GetPlaybookResponse struct {
 
 func (x *GetPlaybookResponse) Reset() {
 	*x = GetPlaybookResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[96]
+	mi := &file_engine_api_cluster_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7079,7 +7157,7 @@ func (x *GetPlaybookResponse) String() string {
 func (*GetPlaybookResponse) ProtoMessage() {}
 
 func (x *GetPlaybookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[96]
+	mi := &file_engine_api_cluster_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7092,7 +7170,7 @@ func (x *GetPlaybookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPlaybookResponse.ProtoReflect.Descriptor instead.
 func (*GetPlaybookResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{96}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *GetPlaybookResponse) GetRelease() uint64 {
@@ -7132,7 +7210,7 @@ type ListConfigsRequest struct {
 
 func (x *ListConfigsRequest) Reset() {
 	*x = ListConfigsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[97]
+	mi := &file_engine_api_cluster_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7144,7 +7222,7 @@ func (x *ListConfigsRequest) String() string {
 func (*ListConfigsRequest) ProtoMessage() {}
 
 func (x *ListConfigsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[97]
+	mi := &file_engine_api_cluster_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7157,7 +7235,7 @@ func (x *ListConfigsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListConfigsRequest.ProtoReflect.Descriptor instead.
 func (*ListConfigsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{97}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *ListConfigsRequest) GetStack() string {
@@ -7176,7 +7254,7 @@ type ListConfigsResponse struct {
 
 func (x *ListConfigsResponse) Reset() {
 	*x = ListConfigsResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[98]
+	mi := &file_engine_api_cluster_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7188,7 +7266,7 @@ func (x *ListConfigsResponse) String() string {
 func (*ListConfigsResponse) ProtoMessage() {}
 
 func (x *ListConfigsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[98]
+	mi := &file_engine_api_cluster_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7201,7 +7279,7 @@ func (x *ListConfigsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListConfigsResponse.ProtoReflect.Descriptor instead.
 func (*ListConfigsResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{98}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *ListConfigsResponse) GetConfigs() []*ConfigStatus {
@@ -7225,7 +7303,7 @@ type ConfigStatus struct {
 
 func (x *ConfigStatus) Reset() {
 	*x = ConfigStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[99]
+	mi := &file_engine_api_cluster_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7237,7 +7315,7 @@ func (x *ConfigStatus) String() string {
 func (*ConfigStatus) ProtoMessage() {}
 
 func (x *ConfigStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[99]
+	mi := &file_engine_api_cluster_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7250,7 +7328,7 @@ func (x *ConfigStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigStatus.ProtoReflect.Descriptor instead.
 func (*ConfigStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{99}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *ConfigStatus) GetStack() string {
@@ -7303,7 +7381,7 @@ type UpdateServiceRequest struct {
 
 func (x *UpdateServiceRequest) Reset() {
 	*x = UpdateServiceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[100]
+	mi := &file_engine_api_cluster_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7315,7 +7393,7 @@ func (x *UpdateServiceRequest) String() string {
 func (*UpdateServiceRequest) ProtoMessage() {}
 
 func (x *UpdateServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[100]
+	mi := &file_engine_api_cluster_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7328,7 +7406,7 @@ func (x *UpdateServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateServiceRequest.ProtoReflect.Descriptor instead.
 func (*UpdateServiceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{100}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *UpdateServiceRequest) GetService() string {
@@ -7362,7 +7440,7 @@ type EventsRequest struct {
 
 func (x *EventsRequest) Reset() {
 	*x = EventsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[101]
+	mi := &file_engine_api_cluster_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7374,7 +7452,7 @@ func (x *EventsRequest) String() string {
 func (*EventsRequest) ProtoMessage() {}
 
 func (x *EventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[101]
+	mi := &file_engine_api_cluster_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7387,7 +7465,7 @@ func (x *EventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventsRequest.ProtoReflect.Descriptor instead.
 func (*EventsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{101}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *EventsRequest) GetStack() string {
@@ -7433,7 +7511,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_engine_api_cluster_proto_msgTypes[102]
+	mi := &file_engine_api_cluster_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7445,7 +7523,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[102]
+	mi := &file_engine_api_cluster_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7458,7 +7536,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{102}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *Event) GetTime() *timestamppb.Timestamp {
@@ -7598,7 +7676,7 @@ type PutSecretRequest struct {
 
 func (x *PutSecretRequest) Reset() {
 	*x = PutSecretRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[103]
+	mi := &file_engine_api_cluster_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7610,7 +7688,7 @@ func (x *PutSecretRequest) String() string {
 func (*PutSecretRequest) ProtoMessage() {}
 
 func (x *PutSecretRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[103]
+	mi := &file_engine_api_cluster_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7623,7 +7701,7 @@ func (x *PutSecretRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutSecretRequest.ProtoReflect.Descriptor instead.
 func (*PutSecretRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{103}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *PutSecretRequest) GetName() string {
@@ -7657,7 +7735,7 @@ type PutSecretResponse struct {
 
 func (x *PutSecretResponse) Reset() {
 	*x = PutSecretResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[104]
+	mi := &file_engine_api_cluster_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7669,7 +7747,7 @@ func (x *PutSecretResponse) String() string {
 func (*PutSecretResponse) ProtoMessage() {}
 
 func (x *PutSecretResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[104]
+	mi := &file_engine_api_cluster_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7682,7 +7760,7 @@ func (x *PutSecretResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutSecretResponse.ProtoReflect.Descriptor instead.
 func (*PutSecretResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{104}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *PutSecretResponse) GetDigest() string {
@@ -7707,7 +7785,7 @@ type ListSecretsRequest struct {
 
 func (x *ListSecretsRequest) Reset() {
 	*x = ListSecretsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[105]
+	mi := &file_engine_api_cluster_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7719,7 +7797,7 @@ func (x *ListSecretsRequest) String() string {
 func (*ListSecretsRequest) ProtoMessage() {}
 
 func (x *ListSecretsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[105]
+	mi := &file_engine_api_cluster_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7732,7 +7810,7 @@ func (x *ListSecretsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSecretsRequest.ProtoReflect.Descriptor instead.
 func (*ListSecretsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{105}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{106}
 }
 
 type ListSecretsResponse struct {
@@ -7744,7 +7822,7 @@ type ListSecretsResponse struct {
 
 func (x *ListSecretsResponse) Reset() {
 	*x = ListSecretsResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[106]
+	mi := &file_engine_api_cluster_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7756,7 +7834,7 @@ func (x *ListSecretsResponse) String() string {
 func (*ListSecretsResponse) ProtoMessage() {}
 
 func (x *ListSecretsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[106]
+	mi := &file_engine_api_cluster_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7769,7 +7847,7 @@ func (x *ListSecretsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSecretsResponse.ProtoReflect.Descriptor instead.
 func (*ListSecretsResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{106}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *ListSecretsResponse) GetSecrets() []*SecretValue {
@@ -7788,7 +7866,7 @@ type GetRecipientRequest struct {
 
 func (x *GetRecipientRequest) Reset() {
 	*x = GetRecipientRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[107]
+	mi := &file_engine_api_cluster_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7800,7 +7878,7 @@ func (x *GetRecipientRequest) String() string {
 func (*GetRecipientRequest) ProtoMessage() {}
 
 func (x *GetRecipientRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[107]
+	mi := &file_engine_api_cluster_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7813,7 +7891,7 @@ func (x *GetRecipientRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRecipientRequest.ProtoReflect.Descriptor instead.
 func (*GetRecipientRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{107}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *GetRecipientRequest) GetStack() string {
@@ -7832,7 +7910,7 @@ type GetRecipientResponse struct {
 
 func (x *GetRecipientResponse) Reset() {
 	*x = GetRecipientResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[108]
+	mi := &file_engine_api_cluster_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7844,7 +7922,7 @@ func (x *GetRecipientResponse) String() string {
 func (*GetRecipientResponse) ProtoMessage() {}
 
 func (x *GetRecipientResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[108]
+	mi := &file_engine_api_cluster_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7857,7 +7935,7 @@ func (x *GetRecipientResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRecipientResponse.ProtoReflect.Descriptor instead.
 func (*GetRecipientResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{108}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *GetRecipientResponse) GetRecipient() string {
@@ -7877,7 +7955,7 @@ type RemoveSecretRequest struct {
 
 func (x *RemoveSecretRequest) Reset() {
 	*x = RemoveSecretRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[109]
+	mi := &file_engine_api_cluster_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7889,7 +7967,7 @@ func (x *RemoveSecretRequest) String() string {
 func (*RemoveSecretRequest) ProtoMessage() {}
 
 func (x *RemoveSecretRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[109]
+	mi := &file_engine_api_cluster_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7902,7 +7980,7 @@ func (x *RemoveSecretRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveSecretRequest.ProtoReflect.Descriptor instead.
 func (*RemoveSecretRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{109}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *RemoveSecretRequest) GetName() string {
@@ -7928,7 +8006,7 @@ type RemoveSecretResponse struct {
 
 func (x *RemoveSecretResponse) Reset() {
 	*x = RemoveSecretResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[110]
+	mi := &file_engine_api_cluster_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7940,7 +8018,7 @@ func (x *RemoveSecretResponse) String() string {
 func (*RemoveSecretResponse) ProtoMessage() {}
 
 func (x *RemoveSecretResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[110]
+	mi := &file_engine_api_cluster_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7953,7 +8031,7 @@ func (x *RemoveSecretResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveSecretResponse.ProtoReflect.Descriptor instead.
 func (*RemoveSecretResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{110}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *RemoveSecretResponse) GetNote() string {
@@ -7978,7 +8056,7 @@ type RotateSecretRequest struct {
 
 func (x *RotateSecretRequest) Reset() {
 	*x = RotateSecretRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[111]
+	mi := &file_engine_api_cluster_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7990,7 +8068,7 @@ func (x *RotateSecretRequest) String() string {
 func (*RotateSecretRequest) ProtoMessage() {}
 
 func (x *RotateSecretRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[111]
+	mi := &file_engine_api_cluster_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8003,7 +8081,7 @@ func (x *RotateSecretRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateSecretRequest.ProtoReflect.Descriptor instead.
 func (*RotateSecretRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{111}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *RotateSecretRequest) GetName() string {
@@ -8052,7 +8130,7 @@ type RotateSecretResponse struct {
 
 func (x *RotateSecretResponse) Reset() {
 	*x = RotateSecretResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[112]
+	mi := &file_engine_api_cluster_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8064,7 +8142,7 @@ func (x *RotateSecretResponse) String() string {
 func (*RotateSecretResponse) ProtoMessage() {}
 
 func (x *RotateSecretResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[112]
+	mi := &file_engine_api_cluster_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8077,7 +8155,7 @@ func (x *RotateSecretResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateSecretResponse.ProtoReflect.Descriptor instead.
 func (*RotateSecretResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{112}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *RotateSecretResponse) GetDigest() string {
@@ -8111,7 +8189,7 @@ type StartSecretRotationRequest struct {
 
 func (x *StartSecretRotationRequest) Reset() {
 	*x = StartSecretRotationRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[113]
+	mi := &file_engine_api_cluster_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8123,7 +8201,7 @@ func (x *StartSecretRotationRequest) String() string {
 func (*StartSecretRotationRequest) ProtoMessage() {}
 
 func (x *StartSecretRotationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[113]
+	mi := &file_engine_api_cluster_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8136,7 +8214,7 @@ func (x *StartSecretRotationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartSecretRotationRequest.ProtoReflect.Descriptor instead.
 func (*StartSecretRotationRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{113}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *StartSecretRotationRequest) GetName() string {
@@ -8162,7 +8240,7 @@ type StartSecretRotationResponse struct {
 
 func (x *StartSecretRotationResponse) Reset() {
 	*x = StartSecretRotationResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[114]
+	mi := &file_engine_api_cluster_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8174,7 +8252,7 @@ func (x *StartSecretRotationResponse) String() string {
 func (*StartSecretRotationResponse) ProtoMessage() {}
 
 func (x *StartSecretRotationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[114]
+	mi := &file_engine_api_cluster_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8187,7 +8265,7 @@ func (x *StartSecretRotationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartSecretRotationResponse.ProtoReflect.Descriptor instead.
 func (*StartSecretRotationResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{114}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *StartSecretRotationResponse) GetRotation() *SecretRotation {
@@ -8206,7 +8284,7 @@ type WatchSecretRotationRequest struct {
 
 func (x *WatchSecretRotationRequest) Reset() {
 	*x = WatchSecretRotationRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[115]
+	mi := &file_engine_api_cluster_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8218,7 +8296,7 @@ func (x *WatchSecretRotationRequest) String() string {
 func (*WatchSecretRotationRequest) ProtoMessage() {}
 
 func (x *WatchSecretRotationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[115]
+	mi := &file_engine_api_cluster_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8231,7 +8309,7 @@ func (x *WatchSecretRotationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchSecretRotationRequest.ProtoReflect.Descriptor instead.
 func (*WatchSecretRotationRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{115}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *WatchSecretRotationRequest) GetName() string {
@@ -8251,7 +8329,7 @@ type SecretRotationStatus struct {
 
 func (x *SecretRotationStatus) Reset() {
 	*x = SecretRotationStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[116]
+	mi := &file_engine_api_cluster_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8263,7 +8341,7 @@ func (x *SecretRotationStatus) String() string {
 func (*SecretRotationStatus) ProtoMessage() {}
 
 func (x *SecretRotationStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[116]
+	mi := &file_engine_api_cluster_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8276,7 +8354,7 @@ func (x *SecretRotationStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretRotationStatus.ProtoReflect.Descriptor instead.
 func (*SecretRotationStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{116}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *SecretRotationStatus) GetRotation() *SecretRotation {
@@ -8302,7 +8380,7 @@ type InspectNodeRequest struct {
 
 func (x *InspectNodeRequest) Reset() {
 	*x = InspectNodeRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[117]
+	mi := &file_engine_api_cluster_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8314,7 +8392,7 @@ func (x *InspectNodeRequest) String() string {
 func (*InspectNodeRequest) ProtoMessage() {}
 
 func (x *InspectNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[117]
+	mi := &file_engine_api_cluster_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8327,7 +8405,7 @@ func (x *InspectNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectNodeRequest.ProtoReflect.Descriptor instead.
 func (*InspectNodeRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{117}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *InspectNodeRequest) GetNode() string {
@@ -8348,7 +8426,7 @@ type InspectNodeResponse struct {
 
 func (x *InspectNodeResponse) Reset() {
 	*x = InspectNodeResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[118]
+	mi := &file_engine_api_cluster_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8360,7 +8438,7 @@ func (x *InspectNodeResponse) String() string {
 func (*InspectNodeResponse) ProtoMessage() {}
 
 func (x *InspectNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[118]
+	mi := &file_engine_api_cluster_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8373,7 +8451,7 @@ func (x *InspectNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectNodeResponse.ProtoReflect.Descriptor instead.
 func (*InspectNodeResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{118}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *InspectNodeResponse) GetNode() *Node {
@@ -8412,7 +8490,7 @@ type UpdateNodeRequest struct {
 
 func (x *UpdateNodeRequest) Reset() {
 	*x = UpdateNodeRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[119]
+	mi := &file_engine_api_cluster_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8424,7 +8502,7 @@ func (x *UpdateNodeRequest) String() string {
 func (*UpdateNodeRequest) ProtoMessage() {}
 
 func (x *UpdateNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[119]
+	mi := &file_engine_api_cluster_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8437,7 +8515,7 @@ func (x *UpdateNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateNodeRequest.ProtoReflect.Descriptor instead.
 func (*UpdateNodeRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{119}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *UpdateNodeRequest) GetNode() string {
@@ -8498,7 +8576,7 @@ type UpdateNodeResponse struct {
 
 func (x *UpdateNodeResponse) Reset() {
 	*x = UpdateNodeResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[120]
+	mi := &file_engine_api_cluster_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8510,7 +8588,7 @@ func (x *UpdateNodeResponse) String() string {
 func (*UpdateNodeResponse) ProtoMessage() {}
 
 func (x *UpdateNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[120]
+	mi := &file_engine_api_cluster_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8523,7 +8601,7 @@ func (x *UpdateNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateNodeResponse.ProtoReflect.Descriptor instead.
 func (*UpdateNodeResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{120}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *UpdateNodeResponse) GetNode() *Node {
@@ -8544,7 +8622,7 @@ type DeleteNodeRequest struct {
 
 func (x *DeleteNodeRequest) Reset() {
 	*x = DeleteNodeRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[121]
+	mi := &file_engine_api_cluster_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8556,7 +8634,7 @@ func (x *DeleteNodeRequest) String() string {
 func (*DeleteNodeRequest) ProtoMessage() {}
 
 func (x *DeleteNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[121]
+	mi := &file_engine_api_cluster_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8569,7 +8647,7 @@ func (x *DeleteNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteNodeRequest.ProtoReflect.Descriptor instead.
 func (*DeleteNodeRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{121}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *DeleteNodeRequest) GetNode() string {
@@ -8601,7 +8679,7 @@ type DeleteNodeResponse struct {
 
 func (x *DeleteNodeResponse) Reset() {
 	*x = DeleteNodeResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[122]
+	mi := &file_engine_api_cluster_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8613,7 +8691,7 @@ func (x *DeleteNodeResponse) String() string {
 func (*DeleteNodeResponse) ProtoMessage() {}
 
 func (x *DeleteNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[122]
+	mi := &file_engine_api_cluster_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8626,7 +8704,7 @@ func (x *DeleteNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteNodeResponse.ProtoReflect.Descriptor instead.
 func (*DeleteNodeResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{122}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{123}
 }
 
 type RebalanceRequest struct {
@@ -8639,7 +8717,7 @@ type RebalanceRequest struct {
 
 func (x *RebalanceRequest) Reset() {
 	*x = RebalanceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[123]
+	mi := &file_engine_api_cluster_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8651,7 +8729,7 @@ func (x *RebalanceRequest) String() string {
 func (*RebalanceRequest) ProtoMessage() {}
 
 func (x *RebalanceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[123]
+	mi := &file_engine_api_cluster_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8664,7 +8742,7 @@ func (x *RebalanceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebalanceRequest.ProtoReflect.Descriptor instead.
 func (*RebalanceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{123}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *RebalanceRequest) GetDryRun() bool {
@@ -8691,7 +8769,7 @@ type RebalanceResponse struct {
 
 func (x *RebalanceResponse) Reset() {
 	*x = RebalanceResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[124]
+	mi := &file_engine_api_cluster_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8703,7 +8781,7 @@ func (x *RebalanceResponse) String() string {
 func (*RebalanceResponse) ProtoMessage() {}
 
 func (x *RebalanceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[124]
+	mi := &file_engine_api_cluster_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8716,7 +8794,7 @@ func (x *RebalanceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebalanceResponse.ProtoReflect.Descriptor instead.
 func (*RebalanceResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{124}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *RebalanceResponse) GetMoves() []*Move {
@@ -8747,7 +8825,7 @@ type Move struct {
 
 func (x *Move) Reset() {
 	*x = Move{}
-	mi := &file_engine_api_cluster_proto_msgTypes[125]
+	mi := &file_engine_api_cluster_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8759,7 +8837,7 @@ func (x *Move) String() string {
 func (*Move) ProtoMessage() {}
 
 func (x *Move) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[125]
+	mi := &file_engine_api_cluster_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8772,7 +8850,7 @@ func (x *Move) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Move.ProtoReflect.Descriptor instead.
 func (*Move) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{125}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *Move) GetTaskId() string {
@@ -8821,7 +8899,7 @@ type CreateTokenRequest struct {
 
 func (x *CreateTokenRequest) Reset() {
 	*x = CreateTokenRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[126]
+	mi := &file_engine_api_cluster_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8833,7 +8911,7 @@ func (x *CreateTokenRequest) String() string {
 func (*CreateTokenRequest) ProtoMessage() {}
 
 func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[126]
+	mi := &file_engine_api_cluster_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8846,7 +8924,7 @@ func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenRequest.ProtoReflect.Descriptor instead.
 func (*CreateTokenRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{126}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *CreateTokenRequest) GetRole() string {
@@ -8881,7 +8959,7 @@ type CreateTokenResponse struct {
 
 func (x *CreateTokenResponse) Reset() {
 	*x = CreateTokenResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[127]
+	mi := &file_engine_api_cluster_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8893,7 +8971,7 @@ func (x *CreateTokenResponse) String() string {
 func (*CreateTokenResponse) ProtoMessage() {}
 
 func (x *CreateTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[127]
+	mi := &file_engine_api_cluster_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8906,7 +8984,7 @@ func (x *CreateTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenResponse.ProtoReflect.Descriptor instead.
 func (*CreateTokenResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{127}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *CreateTokenResponse) GetToken() string {
@@ -8945,7 +9023,7 @@ type AdmitRequest struct {
 
 func (x *AdmitRequest) Reset() {
 	*x = AdmitRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[128]
+	mi := &file_engine_api_cluster_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8957,7 +9035,7 @@ func (x *AdmitRequest) String() string {
 func (*AdmitRequest) ProtoMessage() {}
 
 func (x *AdmitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[128]
+	mi := &file_engine_api_cluster_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8970,7 +9048,7 @@ func (x *AdmitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitRequest.ProtoReflect.Descriptor instead.
 func (*AdmitRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{128}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *AdmitRequest) GetCsr() []byte {
@@ -9030,7 +9108,7 @@ type RotateCARequest struct {
 
 func (x *RotateCARequest) Reset() {
 	*x = RotateCARequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[129]
+	mi := &file_engine_api_cluster_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9042,7 +9120,7 @@ func (x *RotateCARequest) String() string {
 func (*RotateCARequest) ProtoMessage() {}
 
 func (x *RotateCARequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[129]
+	mi := &file_engine_api_cluster_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9055,7 +9133,7 @@ func (x *RotateCARequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateCARequest.ProtoReflect.Descriptor instead.
 func (*RotateCARequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{129}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{130}
 }
 
 type RotateCAResponse struct {
@@ -9066,7 +9144,7 @@ type RotateCAResponse struct {
 
 func (x *RotateCAResponse) Reset() {
 	*x = RotateCAResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[130]
+	mi := &file_engine_api_cluster_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9078,7 +9156,7 @@ func (x *RotateCAResponse) String() string {
 func (*RotateCAResponse) ProtoMessage() {}
 
 func (x *RotateCAResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[130]
+	mi := &file_engine_api_cluster_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9091,7 +9169,7 @@ func (x *RotateCAResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateCAResponse.ProtoReflect.Descriptor instead.
 func (*RotateCAResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{130}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{131}
 }
 
 type AutolockRequest struct {
@@ -9104,7 +9182,7 @@ type AutolockRequest struct {
 
 func (x *AutolockRequest) Reset() {
 	*x = AutolockRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[131]
+	mi := &file_engine_api_cluster_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9116,7 +9194,7 @@ func (x *AutolockRequest) String() string {
 func (*AutolockRequest) ProtoMessage() {}
 
 func (x *AutolockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[131]
+	mi := &file_engine_api_cluster_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9129,7 +9207,7 @@ func (x *AutolockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AutolockRequest.ProtoReflect.Descriptor instead.
 func (*AutolockRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{131}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *AutolockRequest) GetOff() bool {
@@ -9155,7 +9233,7 @@ type AutolockResponse struct {
 
 func (x *AutolockResponse) Reset() {
 	*x = AutolockResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[132]
+	mi := &file_engine_api_cluster_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9167,7 +9245,7 @@ func (x *AutolockResponse) String() string {
 func (*AutolockResponse) ProtoMessage() {}
 
 func (x *AutolockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[132]
+	mi := &file_engine_api_cluster_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9180,7 +9258,7 @@ func (x *AutolockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AutolockResponse.ProtoReflect.Descriptor instead.
 func (*AutolockResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{132}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *AutolockResponse) GetKey() string {
@@ -9198,7 +9276,7 @@ type UnlockKeyRequest struct {
 
 func (x *UnlockKeyRequest) Reset() {
 	*x = UnlockKeyRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[133]
+	mi := &file_engine_api_cluster_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9210,7 +9288,7 @@ func (x *UnlockKeyRequest) String() string {
 func (*UnlockKeyRequest) ProtoMessage() {}
 
 func (x *UnlockKeyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[133]
+	mi := &file_engine_api_cluster_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9223,7 +9301,7 @@ func (x *UnlockKeyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlockKeyRequest.ProtoReflect.Descriptor instead.
 func (*UnlockKeyRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{133}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{134}
 }
 
 type UnlockKeyResponse struct {
@@ -9235,7 +9313,7 @@ type UnlockKeyResponse struct {
 
 func (x *UnlockKeyResponse) Reset() {
 	*x = UnlockKeyResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[134]
+	mi := &file_engine_api_cluster_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9247,7 +9325,7 @@ func (x *UnlockKeyResponse) String() string {
 func (*UnlockKeyResponse) ProtoMessage() {}
 
 func (x *UnlockKeyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[134]
+	mi := &file_engine_api_cluster_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9260,7 +9338,7 @@ func (x *UnlockKeyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlockKeyResponse.ProtoReflect.Descriptor instead.
 func (*UnlockKeyResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{134}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *UnlockKeyResponse) GetKey() string {
@@ -9283,7 +9361,7 @@ type AddOperatorRequest struct {
 
 func (x *AddOperatorRequest) Reset() {
 	*x = AddOperatorRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[135]
+	mi := &file_engine_api_cluster_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9295,7 +9373,7 @@ func (x *AddOperatorRequest) String() string {
 func (*AddOperatorRequest) ProtoMessage() {}
 
 func (x *AddOperatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[135]
+	mi := &file_engine_api_cluster_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9308,7 +9386,7 @@ func (x *AddOperatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddOperatorRequest.ProtoReflect.Descriptor instead.
 func (*AddOperatorRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{135}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *AddOperatorRequest) GetName() string {
@@ -9360,7 +9438,7 @@ type LoginRequest struct {
 
 func (x *LoginRequest) Reset() {
 	*x = LoginRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[136]
+	mi := &file_engine_api_cluster_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9372,7 +9450,7 @@ func (x *LoginRequest) String() string {
 func (*LoginRequest) ProtoMessage() {}
 
 func (x *LoginRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[136]
+	mi := &file_engine_api_cluster_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9385,7 +9463,7 @@ func (x *LoginRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoginRequest.ProtoReflect.Descriptor instead.
 func (*LoginRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{136}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *LoginRequest) GetIdToken() string {
@@ -9438,7 +9516,7 @@ type GetLoginRequest struct {
 
 func (x *GetLoginRequest) Reset() {
 	*x = GetLoginRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[137]
+	mi := &file_engine_api_cluster_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9450,7 +9528,7 @@ func (x *GetLoginRequest) String() string {
 func (*GetLoginRequest) ProtoMessage() {}
 
 func (x *GetLoginRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[137]
+	mi := &file_engine_api_cluster_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9463,7 +9541,7 @@ func (x *GetLoginRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLoginRequest.ProtoReflect.Descriptor instead.
 func (*GetLoginRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{137}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{138}
 }
 
 // LoginInfo is a context without credentials. Its settings include the OAuth client secret, if there is one.
@@ -9481,7 +9559,7 @@ type LoginInfo struct {
 
 func (x *LoginInfo) Reset() {
 	*x = LoginInfo{}
-	mi := &file_engine_api_cluster_proto_msgTypes[138]
+	mi := &file_engine_api_cluster_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9493,7 +9571,7 @@ func (x *LoginInfo) String() string {
 func (*LoginInfo) ProtoMessage() {}
 
 func (x *LoginInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[138]
+	mi := &file_engine_api_cluster_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9506,7 +9584,7 @@ func (x *LoginInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoginInfo.ProtoReflect.Descriptor instead.
 func (*LoginInfo) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{138}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *LoginInfo) GetClusterId() string {
@@ -9560,7 +9638,7 @@ type SetLoginRequest struct {
 
 func (x *SetLoginRequest) Reset() {
 	*x = SetLoginRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[139]
+	mi := &file_engine_api_cluster_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9572,7 +9650,7 @@ func (x *SetLoginRequest) String() string {
 func (*SetLoginRequest) ProtoMessage() {}
 
 func (x *SetLoginRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[139]
+	mi := &file_engine_api_cluster_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9585,7 +9663,7 @@ func (x *SetLoginRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLoginRequest.ProtoReflect.Descriptor instead.
 func (*SetLoginRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{139}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *SetLoginRequest) GetSettings() *LoginSettings {
@@ -9603,7 +9681,7 @@ type SetLoginResponse struct {
 
 func (x *SetLoginResponse) Reset() {
 	*x = SetLoginResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[140]
+	mi := &file_engine_api_cluster_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9615,7 +9693,7 @@ func (x *SetLoginResponse) String() string {
 func (*SetLoginResponse) ProtoMessage() {}
 
 func (x *SetLoginResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[140]
+	mi := &file_engine_api_cluster_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9628,7 +9706,7 @@ func (x *SetLoginResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLoginResponse.ProtoReflect.Descriptor instead.
 func (*SetLoginResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{140}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{141}
 }
 
 type RenewOperatorRequest struct {
@@ -9640,7 +9718,7 @@ type RenewOperatorRequest struct {
 
 func (x *RenewOperatorRequest) Reset() {
 	*x = RenewOperatorRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[141]
+	mi := &file_engine_api_cluster_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9652,7 +9730,7 @@ func (x *RenewOperatorRequest) String() string {
 func (*RenewOperatorRequest) ProtoMessage() {}
 
 func (x *RenewOperatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[141]
+	mi := &file_engine_api_cluster_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9665,7 +9743,7 @@ func (x *RenewOperatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewOperatorRequest.ProtoReflect.Descriptor instead.
 func (*RenewOperatorRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{141}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *RenewOperatorRequest) GetCsr() []byte {
@@ -9692,7 +9770,7 @@ type OperatorCredentials struct {
 
 func (x *OperatorCredentials) Reset() {
 	*x = OperatorCredentials{}
-	mi := &file_engine_api_cluster_proto_msgTypes[142]
+	mi := &file_engine_api_cluster_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9704,7 +9782,7 @@ func (x *OperatorCredentials) String() string {
 func (*OperatorCredentials) ProtoMessage() {}
 
 func (x *OperatorCredentials) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[142]
+	mi := &file_engine_api_cluster_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9717,7 +9795,7 @@ func (x *OperatorCredentials) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorCredentials.ProtoReflect.Descriptor instead.
 func (*OperatorCredentials) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{142}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *OperatorCredentials) GetClusterId() string {
@@ -9793,7 +9871,7 @@ type ChangeAllowanceRequest struct {
 
 func (x *ChangeAllowanceRequest) Reset() {
 	*x = ChangeAllowanceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[143]
+	mi := &file_engine_api_cluster_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9805,7 +9883,7 @@ func (x *ChangeAllowanceRequest) String() string {
 func (*ChangeAllowanceRequest) ProtoMessage() {}
 
 func (x *ChangeAllowanceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[143]
+	mi := &file_engine_api_cluster_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9818,7 +9896,7 @@ func (x *ChangeAllowanceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeAllowanceRequest.ProtoReflect.Descriptor instead.
 func (*ChangeAllowanceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{143}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *ChangeAllowanceRequest) GetHolder() string {
@@ -9885,7 +9963,7 @@ type ListAllowancesRequest struct {
 
 func (x *ListAllowancesRequest) Reset() {
 	*x = ListAllowancesRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[144]
+	mi := &file_engine_api_cluster_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9897,7 +9975,7 @@ func (x *ListAllowancesRequest) String() string {
 func (*ListAllowancesRequest) ProtoMessage() {}
 
 func (x *ListAllowancesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[144]
+	mi := &file_engine_api_cluster_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9910,7 +9988,7 @@ func (x *ListAllowancesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAllowancesRequest.ProtoReflect.Descriptor instead.
 func (*ListAllowancesRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{144}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{145}
 }
 
 type ListAllowancesResponse struct {
@@ -9922,7 +10000,7 @@ type ListAllowancesResponse struct {
 
 func (x *ListAllowancesResponse) Reset() {
 	*x = ListAllowancesResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[145]
+	mi := &file_engine_api_cluster_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9934,7 +10012,7 @@ func (x *ListAllowancesResponse) String() string {
 func (*ListAllowancesResponse) ProtoMessage() {}
 
 func (x *ListAllowancesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[145]
+	mi := &file_engine_api_cluster_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9947,7 +10025,7 @@ func (x *ListAllowancesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAllowancesResponse.ProtoReflect.Descriptor instead.
 func (*ListAllowancesResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{145}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *ListAllowancesResponse) GetAllowances() []*Allowance {
@@ -9967,7 +10045,7 @@ type PutCiRuleRequest struct {
 
 func (x *PutCiRuleRequest) Reset() {
 	*x = PutCiRuleRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[146]
+	mi := &file_engine_api_cluster_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9979,7 +10057,7 @@ func (x *PutCiRuleRequest) String() string {
 func (*PutCiRuleRequest) ProtoMessage() {}
 
 func (x *PutCiRuleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[146]
+	mi := &file_engine_api_cluster_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9992,7 +10070,7 @@ func (x *PutCiRuleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutCiRuleRequest.ProtoReflect.Descriptor instead.
 func (*PutCiRuleRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{146}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *PutCiRuleRequest) GetRule() *CiRule {
@@ -10017,7 +10095,7 @@ type ListCiRulesRequest struct {
 
 func (x *ListCiRulesRequest) Reset() {
 	*x = ListCiRulesRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[147]
+	mi := &file_engine_api_cluster_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10029,7 +10107,7 @@ func (x *ListCiRulesRequest) String() string {
 func (*ListCiRulesRequest) ProtoMessage() {}
 
 func (x *ListCiRulesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[147]
+	mi := &file_engine_api_cluster_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10042,7 +10120,7 @@ func (x *ListCiRulesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCiRulesRequest.ProtoReflect.Descriptor instead.
 func (*ListCiRulesRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{147}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{148}
 }
 
 type ListCiRulesResponse struct {
@@ -10054,7 +10132,7 @@ type ListCiRulesResponse struct {
 
 func (x *ListCiRulesResponse) Reset() {
 	*x = ListCiRulesResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[148]
+	mi := &file_engine_api_cluster_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10066,7 +10144,7 @@ func (x *ListCiRulesResponse) String() string {
 func (*ListCiRulesResponse) ProtoMessage() {}
 
 func (x *ListCiRulesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[148]
+	mi := &file_engine_api_cluster_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10079,7 +10157,7 @@ func (x *ListCiRulesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCiRulesResponse.ProtoReflect.Descriptor instead.
 func (*ListCiRulesResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{148}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *ListCiRulesResponse) GetRules() []*CiRule {
@@ -10098,7 +10176,7 @@ type DeleteCiRuleRequest struct {
 
 func (x *DeleteCiRuleRequest) Reset() {
 	*x = DeleteCiRuleRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[149]
+	mi := &file_engine_api_cluster_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10110,7 +10188,7 @@ func (x *DeleteCiRuleRequest) String() string {
 func (*DeleteCiRuleRequest) ProtoMessage() {}
 
 func (x *DeleteCiRuleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[149]
+	mi := &file_engine_api_cluster_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10123,7 +10201,7 @@ func (x *DeleteCiRuleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteCiRuleRequest.ProtoReflect.Descriptor instead.
 func (*DeleteCiRuleRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{149}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *DeleteCiRuleRequest) GetName() string {
@@ -10141,7 +10219,7 @@ type DeleteCiRuleResponse struct {
 
 func (x *DeleteCiRuleResponse) Reset() {
 	*x = DeleteCiRuleResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[150]
+	mi := &file_engine_api_cluster_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10153,7 +10231,7 @@ func (x *DeleteCiRuleResponse) String() string {
 func (*DeleteCiRuleResponse) ProtoMessage() {}
 
 func (x *DeleteCiRuleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[150]
+	mi := &file_engine_api_cluster_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10166,7 +10244,7 @@ func (x *DeleteCiRuleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteCiRuleResponse.ProtoReflect.Descriptor instead.
 func (*DeleteCiRuleResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{150}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{151}
 }
 
 type ListOperatorsRequest struct {
@@ -10177,7 +10255,7 @@ type ListOperatorsRequest struct {
 
 func (x *ListOperatorsRequest) Reset() {
 	*x = ListOperatorsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[151]
+	mi := &file_engine_api_cluster_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10189,7 +10267,7 @@ func (x *ListOperatorsRequest) String() string {
 func (*ListOperatorsRequest) ProtoMessage() {}
 
 func (x *ListOperatorsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[151]
+	mi := &file_engine_api_cluster_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10202,7 +10280,7 @@ func (x *ListOperatorsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperatorsRequest.ProtoReflect.Descriptor instead.
 func (*ListOperatorsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{151}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{152}
 }
 
 type ListOperatorsResponse struct {
@@ -10214,7 +10292,7 @@ type ListOperatorsResponse struct {
 
 func (x *ListOperatorsResponse) Reset() {
 	*x = ListOperatorsResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[152]
+	mi := &file_engine_api_cluster_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10226,7 +10304,7 @@ func (x *ListOperatorsResponse) String() string {
 func (*ListOperatorsResponse) ProtoMessage() {}
 
 func (x *ListOperatorsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[152]
+	mi := &file_engine_api_cluster_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10239,7 +10317,7 @@ func (x *ListOperatorsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperatorsResponse.ProtoReflect.Descriptor instead.
 func (*ListOperatorsResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{152}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *ListOperatorsResponse) GetOperators() []*Operator {
@@ -10258,7 +10336,7 @@ type DeleteOperatorRequest struct {
 
 func (x *DeleteOperatorRequest) Reset() {
 	*x = DeleteOperatorRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[153]
+	mi := &file_engine_api_cluster_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10270,7 +10348,7 @@ func (x *DeleteOperatorRequest) String() string {
 func (*DeleteOperatorRequest) ProtoMessage() {}
 
 func (x *DeleteOperatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[153]
+	mi := &file_engine_api_cluster_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10283,7 +10361,7 @@ func (x *DeleteOperatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteOperatorRequest.ProtoReflect.Descriptor instead.
 func (*DeleteOperatorRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{153}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *DeleteOperatorRequest) GetName() string {
@@ -10301,7 +10379,7 @@ type DeleteOperatorResponse struct {
 
 func (x *DeleteOperatorResponse) Reset() {
 	*x = DeleteOperatorResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[154]
+	mi := &file_engine_api_cluster_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10313,7 +10391,7 @@ func (x *DeleteOperatorResponse) String() string {
 func (*DeleteOperatorResponse) ProtoMessage() {}
 
 func (x *DeleteOperatorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[154]
+	mi := &file_engine_api_cluster_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10326,7 +10404,7 @@ func (x *DeleteOperatorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteOperatorResponse.ProtoReflect.Descriptor instead.
 func (*DeleteOperatorResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{154}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{155}
 }
 
 type BackupRequest struct {
@@ -10337,7 +10415,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[155]
+	mi := &file_engine_api_cluster_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10349,7 +10427,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[155]
+	mi := &file_engine_api_cluster_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10362,7 +10440,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{155}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{156}
 }
 
 type BackupChunk struct {
@@ -10374,7 +10452,7 @@ type BackupChunk struct {
 
 func (x *BackupChunk) Reset() {
 	*x = BackupChunk{}
-	mi := &file_engine_api_cluster_proto_msgTypes[156]
+	mi := &file_engine_api_cluster_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10386,7 +10464,7 @@ func (x *BackupChunk) String() string {
 func (*BackupChunk) ProtoMessage() {}
 
 func (x *BackupChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[156]
+	mi := &file_engine_api_cluster_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10399,7 +10477,7 @@ func (x *BackupChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupChunk.ProtoReflect.Descriptor instead.
 func (*BackupChunk) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{156}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *BackupChunk) GetData() []byte {
@@ -10417,7 +10495,7 @@ type ListRoutesRequest struct {
 
 func (x *ListRoutesRequest) Reset() {
 	*x = ListRoutesRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[157]
+	mi := &file_engine_api_cluster_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10429,7 +10507,7 @@ func (x *ListRoutesRequest) String() string {
 func (*ListRoutesRequest) ProtoMessage() {}
 
 func (x *ListRoutesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[157]
+	mi := &file_engine_api_cluster_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10442,7 +10520,7 @@ func (x *ListRoutesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRoutesRequest.ProtoReflect.Descriptor instead.
 func (*ListRoutesRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{157}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{158}
 }
 
 type ListRoutesResponse struct {
@@ -10454,7 +10532,7 @@ type ListRoutesResponse struct {
 
 func (x *ListRoutesResponse) Reset() {
 	*x = ListRoutesResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[158]
+	mi := &file_engine_api_cluster_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10466,7 +10544,7 @@ func (x *ListRoutesResponse) String() string {
 func (*ListRoutesResponse) ProtoMessage() {}
 
 func (x *ListRoutesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[158]
+	mi := &file_engine_api_cluster_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10479,7 +10557,7 @@ func (x *ListRoutesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRoutesResponse.ProtoReflect.Descriptor instead.
 func (*ListRoutesResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{158}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *ListRoutesResponse) GetRoutes() []*RouteStatus {
@@ -10507,7 +10585,7 @@ type RouteStatus struct {
 
 func (x *RouteStatus) Reset() {
 	*x = RouteStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[159]
+	mi := &file_engine_api_cluster_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10519,7 +10597,7 @@ func (x *RouteStatus) String() string {
 func (*RouteStatus) ProtoMessage() {}
 
 func (x *RouteStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[159]
+	mi := &file_engine_api_cluster_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10532,7 +10610,7 @@ func (x *RouteStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteStatus.ProtoReflect.Descriptor instead.
 func (*RouteStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{159}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *RouteStatus) GetHost() string {
@@ -10615,7 +10693,7 @@ type CertificateStatus struct {
 
 func (x *CertificateStatus) Reset() {
 	*x = CertificateStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[160]
+	mi := &file_engine_api_cluster_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10627,7 +10705,7 @@ func (x *CertificateStatus) String() string {
 func (*CertificateStatus) ProtoMessage() {}
 
 func (x *CertificateStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[160]
+	mi := &file_engine_api_cluster_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10640,7 +10718,7 @@ func (x *CertificateStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateStatus.ProtoReflect.Descriptor instead.
 func (*CertificateStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{160}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *CertificateStatus) GetState() string {
@@ -10715,7 +10793,7 @@ type RetryRouteRequest struct {
 
 func (x *RetryRouteRequest) Reset() {
 	*x = RetryRouteRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[161]
+	mi := &file_engine_api_cluster_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10727,7 +10805,7 @@ func (x *RetryRouteRequest) String() string {
 func (*RetryRouteRequest) ProtoMessage() {}
 
 func (x *RetryRouteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[161]
+	mi := &file_engine_api_cluster_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10740,7 +10818,7 @@ func (x *RetryRouteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetryRouteRequest.ProtoReflect.Descriptor instead.
 func (*RetryRouteRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{161}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *RetryRouteRequest) GetHost() string {
@@ -10758,7 +10836,7 @@ type RetryRouteResponse struct {
 
 func (x *RetryRouteResponse) Reset() {
 	*x = RetryRouteResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[162]
+	mi := &file_engine_api_cluster_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10770,7 +10848,7 @@ func (x *RetryRouteResponse) String() string {
 func (*RetryRouteResponse) ProtoMessage() {}
 
 func (x *RetryRouteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[162]
+	mi := &file_engine_api_cluster_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10783,7 +10861,7 @@ func (x *RetryRouteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetryRouteResponse.ProtoReflect.Descriptor instead.
 func (*RetryRouteResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{162}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{163}
 }
 
 type RenewRouteRequest struct {
@@ -10795,7 +10873,7 @@ type RenewRouteRequest struct {
 
 func (x *RenewRouteRequest) Reset() {
 	*x = RenewRouteRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[163]
+	mi := &file_engine_api_cluster_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10807,7 +10885,7 @@ func (x *RenewRouteRequest) String() string {
 func (*RenewRouteRequest) ProtoMessage() {}
 
 func (x *RenewRouteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[163]
+	mi := &file_engine_api_cluster_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10820,7 +10898,7 @@ func (x *RenewRouteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewRouteRequest.ProtoReflect.Descriptor instead.
 func (*RenewRouteRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{163}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *RenewRouteRequest) GetHost() string {
@@ -10838,7 +10916,7 @@ type RenewRouteResponse struct {
 
 func (x *RenewRouteResponse) Reset() {
 	*x = RenewRouteResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[164]
+	mi := &file_engine_api_cluster_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10850,7 +10928,7 @@ func (x *RenewRouteResponse) String() string {
 func (*RenewRouteResponse) ProtoMessage() {}
 
 func (x *RenewRouteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[164]
+	mi := &file_engine_api_cluster_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10863,7 +10941,7 @@ func (x *RenewRouteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewRouteResponse.ProtoReflect.Descriptor instead.
 func (*RenewRouteResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{164}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{165}
 }
 
 type AuditRequest struct {
@@ -10876,7 +10954,7 @@ type AuditRequest struct {
 
 func (x *AuditRequest) Reset() {
 	*x = AuditRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[165]
+	mi := &file_engine_api_cluster_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10888,7 +10966,7 @@ func (x *AuditRequest) String() string {
 func (*AuditRequest) ProtoMessage() {}
 
 func (x *AuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[165]
+	mi := &file_engine_api_cluster_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10901,7 +10979,7 @@ func (x *AuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRequest.ProtoReflect.Descriptor instead.
 func (*AuditRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{165}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *AuditRequest) GetFrom() uint64 {
@@ -10927,7 +11005,7 @@ type AuditResponse struct {
 
 func (x *AuditResponse) Reset() {
 	*x = AuditResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[166]
+	mi := &file_engine_api_cluster_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10939,7 +11017,7 @@ func (x *AuditResponse) String() string {
 func (*AuditResponse) ProtoMessage() {}
 
 func (x *AuditResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[166]
+	mi := &file_engine_api_cluster_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10952,7 +11030,7 @@ func (x *AuditResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditResponse.ProtoReflect.Descriptor instead.
 func (*AuditResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{166}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *AuditResponse) GetEntries() []*AuditEntry {
@@ -10977,7 +11055,7 @@ type PutWebhookRequest struct {
 
 func (x *PutWebhookRequest) Reset() {
 	*x = PutWebhookRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[167]
+	mi := &file_engine_api_cluster_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10989,7 +11067,7 @@ func (x *PutWebhookRequest) String() string {
 func (*PutWebhookRequest) ProtoMessage() {}
 
 func (x *PutWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[167]
+	mi := &file_engine_api_cluster_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11002,7 +11080,7 @@ func (x *PutWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutWebhookRequest.ProtoReflect.Descriptor instead.
 func (*PutWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{167}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *PutWebhookRequest) GetName() string {
@@ -11062,7 +11140,7 @@ type PutWebhookResponse struct {
 
 func (x *PutWebhookResponse) Reset() {
 	*x = PutWebhookResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[168]
+	mi := &file_engine_api_cluster_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11074,7 +11152,7 @@ func (x *PutWebhookResponse) String() string {
 func (*PutWebhookResponse) ProtoMessage() {}
 
 func (x *PutWebhookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[168]
+	mi := &file_engine_api_cluster_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11087,7 +11165,7 @@ func (x *PutWebhookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutWebhookResponse.ProtoReflect.Descriptor instead.
 func (*PutWebhookResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{168}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{169}
 }
 
 type ListWebhooksRequest struct {
@@ -11098,7 +11176,7 @@ type ListWebhooksRequest struct {
 
 func (x *ListWebhooksRequest) Reset() {
 	*x = ListWebhooksRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[169]
+	mi := &file_engine_api_cluster_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11110,7 +11188,7 @@ func (x *ListWebhooksRequest) String() string {
 func (*ListWebhooksRequest) ProtoMessage() {}
 
 func (x *ListWebhooksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[169]
+	mi := &file_engine_api_cluster_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11123,7 +11201,7 @@ func (x *ListWebhooksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWebhooksRequest.ProtoReflect.Descriptor instead.
 func (*ListWebhooksRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{169}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{170}
 }
 
 type ListWebhooksResponse struct {
@@ -11135,7 +11213,7 @@ type ListWebhooksResponse struct {
 
 func (x *ListWebhooksResponse) Reset() {
 	*x = ListWebhooksResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[170]
+	mi := &file_engine_api_cluster_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11147,7 +11225,7 @@ func (x *ListWebhooksResponse) String() string {
 func (*ListWebhooksResponse) ProtoMessage() {}
 
 func (x *ListWebhooksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[170]
+	mi := &file_engine_api_cluster_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11160,7 +11238,7 @@ func (x *ListWebhooksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWebhooksResponse.ProtoReflect.Descriptor instead.
 func (*ListWebhooksResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{170}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *ListWebhooksResponse) GetWebhooks() []*Webhook {
@@ -11179,7 +11257,7 @@ type RemoveWebhookRequest struct {
 
 func (x *RemoveWebhookRequest) Reset() {
 	*x = RemoveWebhookRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[171]
+	mi := &file_engine_api_cluster_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11191,7 +11269,7 @@ func (x *RemoveWebhookRequest) String() string {
 func (*RemoveWebhookRequest) ProtoMessage() {}
 
 func (x *RemoveWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[171]
+	mi := &file_engine_api_cluster_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11204,7 +11282,7 @@ func (x *RemoveWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveWebhookRequest.ProtoReflect.Descriptor instead.
 func (*RemoveWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{171}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *RemoveWebhookRequest) GetName() string {
@@ -11222,7 +11300,7 @@ type RemoveWebhookResponse struct {
 
 func (x *RemoveWebhookResponse) Reset() {
 	*x = RemoveWebhookResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[172]
+	mi := &file_engine_api_cluster_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11234,7 +11312,7 @@ func (x *RemoveWebhookResponse) String() string {
 func (*RemoveWebhookResponse) ProtoMessage() {}
 
 func (x *RemoveWebhookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[172]
+	mi := &file_engine_api_cluster_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11247,7 +11325,7 @@ func (x *RemoveWebhookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveWebhookResponse.ProtoReflect.Descriptor instead.
 func (*RemoveWebhookResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{172}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{173}
 }
 
 type TestWebhookRequest struct {
@@ -11259,7 +11337,7 @@ type TestWebhookRequest struct {
 
 func (x *TestWebhookRequest) Reset() {
 	*x = TestWebhookRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[173]
+	mi := &file_engine_api_cluster_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11271,7 +11349,7 @@ func (x *TestWebhookRequest) String() string {
 func (*TestWebhookRequest) ProtoMessage() {}
 
 func (x *TestWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[173]
+	mi := &file_engine_api_cluster_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11284,7 +11362,7 @@ func (x *TestWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestWebhookRequest.ProtoReflect.Descriptor instead.
 func (*TestWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{173}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *TestWebhookRequest) GetName() string {
@@ -11302,7 +11380,7 @@ type TestWebhookResponse struct {
 
 func (x *TestWebhookResponse) Reset() {
 	*x = TestWebhookResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[174]
+	mi := &file_engine_api_cluster_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11314,7 +11392,7 @@ func (x *TestWebhookResponse) String() string {
 func (*TestWebhookResponse) ProtoMessage() {}
 
 func (x *TestWebhookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[174]
+	mi := &file_engine_api_cluster_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11327,7 +11405,7 @@ func (x *TestWebhookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestWebhookResponse.ProtoReflect.Descriptor instead.
 func (*TestWebhookResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{174}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{175}
 }
 
 type SetMaintenanceRequest struct {
@@ -11342,7 +11420,7 @@ type SetMaintenanceRequest struct {
 
 func (x *SetMaintenanceRequest) Reset() {
 	*x = SetMaintenanceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[175]
+	mi := &file_engine_api_cluster_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11354,7 +11432,7 @@ func (x *SetMaintenanceRequest) String() string {
 func (*SetMaintenanceRequest) ProtoMessage() {}
 
 func (x *SetMaintenanceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[175]
+	mi := &file_engine_api_cluster_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11367,7 +11445,7 @@ func (x *SetMaintenanceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetMaintenanceRequest.ProtoReflect.Descriptor instead.
 func (*SetMaintenanceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{175}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *SetMaintenanceRequest) GetHost() string {
@@ -11408,7 +11486,7 @@ type SetMaintenanceResponse struct {
 
 func (x *SetMaintenanceResponse) Reset() {
 	*x = SetMaintenanceResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[176]
+	mi := &file_engine_api_cluster_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11420,7 +11498,7 @@ func (x *SetMaintenanceResponse) String() string {
 func (*SetMaintenanceResponse) ProtoMessage() {}
 
 func (x *SetMaintenanceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[176]
+	mi := &file_engine_api_cluster_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11433,7 +11511,7 @@ func (x *SetMaintenanceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetMaintenanceResponse.ProtoReflect.Descriptor instead.
 func (*SetMaintenanceResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{176}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *SetMaintenanceResponse) GetChanged() bool {
@@ -11458,7 +11536,7 @@ type GetRouteSettingsRequest struct {
 
 func (x *GetRouteSettingsRequest) Reset() {
 	*x = GetRouteSettingsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[177]
+	mi := &file_engine_api_cluster_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11470,7 +11548,7 @@ func (x *GetRouteSettingsRequest) String() string {
 func (*GetRouteSettingsRequest) ProtoMessage() {}
 
 func (x *GetRouteSettingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[177]
+	mi := &file_engine_api_cluster_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11483,7 +11561,7 @@ func (x *GetRouteSettingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRouteSettingsRequest.ProtoReflect.Descriptor instead.
 func (*GetRouteSettingsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{177}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{178}
 }
 
 // RouteSettingsStatus is the settings with their defaults filled in and without keys.
@@ -11497,7 +11575,7 @@ type RouteSettingsStatus struct {
 
 func (x *RouteSettingsStatus) Reset() {
 	*x = RouteSettingsStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[178]
+	mi := &file_engine_api_cluster_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11509,7 +11587,7 @@ func (x *RouteSettingsStatus) String() string {
 func (*RouteSettingsStatus) ProtoMessage() {}
 
 func (x *RouteSettingsStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[178]
+	mi := &file_engine_api_cluster_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11522,7 +11600,7 @@ func (x *RouteSettingsStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteSettingsStatus.ProtoReflect.Descriptor instead.
 func (*RouteSettingsStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{178}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *RouteSettingsStatus) GetSettings() *RouteSettings {
@@ -11562,7 +11640,7 @@ type SetRouteSettingsRequest struct {
 
 func (x *SetRouteSettingsRequest) Reset() {
 	*x = SetRouteSettingsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[179]
+	mi := &file_engine_api_cluster_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11574,7 +11652,7 @@ func (x *SetRouteSettingsRequest) String() string {
 func (*SetRouteSettingsRequest) ProtoMessage() {}
 
 func (x *SetRouteSettingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[179]
+	mi := &file_engine_api_cluster_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11587,7 +11665,7 @@ func (x *SetRouteSettingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRouteSettingsRequest.ProtoReflect.Descriptor instead.
 func (*SetRouteSettingsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{179}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *SetRouteSettingsRequest) GetHttpPort() uint32 {
@@ -11669,7 +11747,7 @@ type CreateLoginLinkRequest struct {
 
 func (x *CreateLoginLinkRequest) Reset() {
 	*x = CreateLoginLinkRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[180]
+	mi := &file_engine_api_cluster_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11681,7 +11759,7 @@ func (x *CreateLoginLinkRequest) String() string {
 func (*CreateLoginLinkRequest) ProtoMessage() {}
 
 func (x *CreateLoginLinkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[180]
+	mi := &file_engine_api_cluster_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11694,7 +11772,7 @@ func (x *CreateLoginLinkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateLoginLinkRequest.ProtoReflect.Descriptor instead.
 func (*CreateLoginLinkRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{180}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *CreateLoginLinkRequest) GetOperator() string {
@@ -11713,7 +11791,7 @@ type CreateLoginLinkResponse struct {
 
 func (x *CreateLoginLinkResponse) Reset() {
 	*x = CreateLoginLinkResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[181]
+	mi := &file_engine_api_cluster_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11725,7 +11803,7 @@ func (x *CreateLoginLinkResponse) String() string {
 func (*CreateLoginLinkResponse) ProtoMessage() {}
 
 func (x *CreateLoginLinkResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[181]
+	mi := &file_engine_api_cluster_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11738,7 +11816,7 @@ func (x *CreateLoginLinkResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateLoginLinkResponse.ProtoReflect.Descriptor instead.
 func (*CreateLoginLinkResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{181}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *CreateLoginLinkResponse) GetKey() string {
@@ -12091,7 +12169,7 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x06silent\x18\x02 \x03(\v2(.orch.v1.ListVolumesResponse.SilentEntryR\x06silent\x1a9\n" +
 	"\vSilentEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa6\x03\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xe8\x03\n" +
 	"\fVolumeStatus\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1d\n" +
 	"\n" +
@@ -12110,7 +12188,11 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x06asleep\x18\f \x01(\bR\x06asleep\x12\x16\n" +
 	"\x06unused\x18\r \x01(\bR\x06unused\x12\x12\n" +
 	"\x04note\x18\x0e \x01(\tR\x04note\x12\x18\n" +
-	"\areplica\x18\x10 \x01(\bR\areplicaB\a\n" +
+	"\areplica\x18\x10 \x01(\bR\areplica\x12\x1f\n" +
+	"\vadvice_code\x18\x11 \x01(\tR\n" +
+	"adviceCode\x12\x1f\n" +
+	"\vsafe_advice\x18\x12 \x01(\tR\n" +
+	"safeAdviceB\a\n" +
 	"\x05_size\"A\n" +
 	"\x13RemoveVolumeRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
@@ -12160,11 +12242,15 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x04node\x18\x05 \x01(\tR\x04node\x12\x0e\n" +
 	"\x02as\x18\x06 \x01(\tR\x02as\x12\x18\n" +
 	"\arecover\x18\a \x01(\bR\arecover\x12\x1a\n" +
-	"\bexpected\x18\b \x03(\tR\bexpected\"\x87\x01\n" +
+	"\bexpected\x18\b \x03(\tR\bexpected\"\xc9\x01\n" +
 	"\rVolumeRestore\x12'\n" +
 	"\x04move\x18\x01 \x01(\v2\x13.orch.v1.VolumeMoveR\x04move\x121\n" +
 	"\avolumes\x18\x02 \x03(\v2\x17.orch.v1.RestoredVolumeR\avolumes\x12\x1a\n" +
-	"\bwarnings\x18\x03 \x03(\tR\bwarnings\"\xd9\x01\n" +
+	"\bwarnings\x18\x03 \x03(\tR\bwarnings\x12@\n" +
+	"\x0fwarning_details\x18\x04 \x03(\v2\x17.orch.v1.RestoreWarningR\x0ewarningDetails\"G\n" +
+	"\x0eRestoreWarning\x12\x12\n" +
+	"\x04text\x18\x01 \x01(\tR\x04text\x12!\n" +
+	"\fother_backup\x18\x02 \x01(\tR\votherBackup\"\xd9\x01\n" +
 	"\x0eRestoredVolume\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12'\n" +
 	"\x06backup\x18\x02 \x01(\v2\x0f.orch.v1.BackupR\x06backup\x12?\n" +
@@ -12884,7 +12970,7 @@ func file_engine_api_cluster_proto_rawDescGZIP() []byte {
 	return file_engine_api_cluster_proto_rawDescData
 }
 
-var file_engine_api_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 196)
+var file_engine_api_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 197)
 var file_engine_api_cluster_proto_goTypes = []any{
 	(*InfoRequest)(nil),                 // 0: orch.v1.InfoRequest
 	(*InfoResponse)(nil),                // 1: orch.v1.InfoResponse
@@ -12941,654 +13027,656 @@ var file_engine_api_cluster_proto_goTypes = []any{
 	(*VolumeMove)(nil),                  // 52: orch.v1.VolumeMove
 	(*RestoreVolumeRequest)(nil),        // 53: orch.v1.RestoreVolumeRequest
 	(*VolumeRestore)(nil),               // 54: orch.v1.VolumeRestore
-	(*RestoredVolume)(nil),              // 55: orch.v1.RestoredVolume
-	(*WatchVolumeOperationRequest)(nil), // 56: orch.v1.WatchVolumeOperationRequest
-	(*VolumeOperationStatus)(nil),       // 57: orch.v1.VolumeOperationStatus
-	(*InspectServiceRequest)(nil),       // 58: orch.v1.InspectServiceRequest
-	(*InspectServiceResponse)(nil),      // 59: orch.v1.InspectServiceResponse
-	(*SetStackRequest)(nil),             // 60: orch.v1.SetStackRequest
-	(*SetStackResponse)(nil),            // 61: orch.v1.SetStackResponse
-	(*RollbackStackRequest)(nil),        // 62: orch.v1.RollbackStackRequest
-	(*ScaleServiceRequest)(nil),         // 63: orch.v1.ScaleServiceRequest
-	(*GetScalingRequest)(nil),           // 64: orch.v1.GetScalingRequest
-	(*GetScalingResponse)(nil),          // 65: orch.v1.GetScalingResponse
-	(*RestartServiceRequest)(nil),       // 66: orch.v1.RestartServiceRequest
-	(*RollbackServiceRequest)(nil),      // 67: orch.v1.RollbackServiceRequest
-	(*RemoveServiceRequest)(nil),        // 68: orch.v1.RemoveServiceRequest
-	(*SignalRolloutRequest)(nil),        // 69: orch.v1.SignalRolloutRequest
-	(*SignalRolloutResponse)(nil),       // 70: orch.v1.SignalRolloutResponse
-	(*ListJobsRequest)(nil),             // 71: orch.v1.ListJobsRequest
-	(*ListJobsResponse)(nil),            // 72: orch.v1.ListJobsResponse
-	(*JobStatus)(nil),                   // 73: orch.v1.JobStatus
-	(*RunJobRequest)(nil),               // 74: orch.v1.RunJobRequest
-	(*RunJobResponse)(nil),              // 75: orch.v1.RunJobResponse
-	(*CancelJobRequest)(nil),            // 76: orch.v1.CancelJobRequest
-	(*CancelJobResponse)(nil),           // 77: orch.v1.CancelJobResponse
-	(*WatchRolloutRequest)(nil),         // 78: orch.v1.WatchRolloutRequest
-	(*RolloutStatus)(nil),               // 79: orch.v1.RolloutStatus
-	(*TrafficSplit)(nil),                // 80: orch.v1.TrafficSplit
-	(*PreviewRolloutRequest)(nil),       // 81: orch.v1.PreviewRolloutRequest
-	(*PreviewRolloutResponse)(nil),      // 82: orch.v1.PreviewRolloutResponse
-	(*SlotStatus)(nil),                  // 83: orch.v1.SlotStatus
-	(*Signal)(nil),                      // 84: orch.v1.Signal
-	(*LogsRequest)(nil),                 // 85: orch.v1.LogsRequest
-	(*SetLogArchiveRequest)(nil),        // 86: orch.v1.SetLogArchiveRequest
-	(*SetLogArchiveResponse)(nil),       // 87: orch.v1.SetLogArchiveResponse
-	(*PreviewLossRequest)(nil),          // 88: orch.v1.PreviewLossRequest
-	(*PreviewLossResponse)(nil),         // 89: orch.v1.PreviewLossResponse
-	(*ExplainRequest)(nil),              // 90: orch.v1.ExplainRequest
-	(*Explanation)(nil),                 // 91: orch.v1.Explanation
-	(*DependencyStatus)(nil),            // 92: orch.v1.DependencyStatus
-	(*SlotExplanation)(nil),             // 93: orch.v1.SlotExplanation
-	(*NodeFit)(nil),                     // 94: orch.v1.NodeFit
-	(*GetPlaybookRequest)(nil),          // 95: orch.v1.GetPlaybookRequest
-	(*GetPlaybookResponse)(nil),         // 96: orch.v1.GetPlaybookResponse
-	(*ListConfigsRequest)(nil),          // 97: orch.v1.ListConfigsRequest
-	(*ListConfigsResponse)(nil),         // 98: orch.v1.ListConfigsResponse
-	(*ConfigStatus)(nil),                // 99: orch.v1.ConfigStatus
-	(*UpdateServiceRequest)(nil),        // 100: orch.v1.UpdateServiceRequest
-	(*EventsRequest)(nil),               // 101: orch.v1.EventsRequest
-	(*Event)(nil),                       // 102: orch.v1.Event
-	(*PutSecretRequest)(nil),            // 103: orch.v1.PutSecretRequest
-	(*PutSecretResponse)(nil),           // 104: orch.v1.PutSecretResponse
-	(*ListSecretsRequest)(nil),          // 105: orch.v1.ListSecretsRequest
-	(*ListSecretsResponse)(nil),         // 106: orch.v1.ListSecretsResponse
-	(*GetRecipientRequest)(nil),         // 107: orch.v1.GetRecipientRequest
-	(*GetRecipientResponse)(nil),        // 108: orch.v1.GetRecipientResponse
-	(*RemoveSecretRequest)(nil),         // 109: orch.v1.RemoveSecretRequest
-	(*RemoveSecretResponse)(nil),        // 110: orch.v1.RemoveSecretResponse
-	(*RotateSecretRequest)(nil),         // 111: orch.v1.RotateSecretRequest
-	(*RotateSecretResponse)(nil),        // 112: orch.v1.RotateSecretResponse
-	(*StartSecretRotationRequest)(nil),  // 113: orch.v1.StartSecretRotationRequest
-	(*StartSecretRotationResponse)(nil), // 114: orch.v1.StartSecretRotationResponse
-	(*WatchSecretRotationRequest)(nil),  // 115: orch.v1.WatchSecretRotationRequest
-	(*SecretRotationStatus)(nil),        // 116: orch.v1.SecretRotationStatus
-	(*InspectNodeRequest)(nil),          // 117: orch.v1.InspectNodeRequest
-	(*InspectNodeResponse)(nil),         // 118: orch.v1.InspectNodeResponse
-	(*UpdateNodeRequest)(nil),           // 119: orch.v1.UpdateNodeRequest
-	(*UpdateNodeResponse)(nil),          // 120: orch.v1.UpdateNodeResponse
-	(*DeleteNodeRequest)(nil),           // 121: orch.v1.DeleteNodeRequest
-	(*DeleteNodeResponse)(nil),          // 122: orch.v1.DeleteNodeResponse
-	(*RebalanceRequest)(nil),            // 123: orch.v1.RebalanceRequest
-	(*RebalanceResponse)(nil),           // 124: orch.v1.RebalanceResponse
-	(*Move)(nil),                        // 125: orch.v1.Move
-	(*CreateTokenRequest)(nil),          // 126: orch.v1.CreateTokenRequest
-	(*CreateTokenResponse)(nil),         // 127: orch.v1.CreateTokenResponse
-	(*AdmitRequest)(nil),                // 128: orch.v1.AdmitRequest
-	(*RotateCARequest)(nil),             // 129: orch.v1.RotateCARequest
-	(*RotateCAResponse)(nil),            // 130: orch.v1.RotateCAResponse
-	(*AutolockRequest)(nil),             // 131: orch.v1.AutolockRequest
-	(*AutolockResponse)(nil),            // 132: orch.v1.AutolockResponse
-	(*UnlockKeyRequest)(nil),            // 133: orch.v1.UnlockKeyRequest
-	(*UnlockKeyResponse)(nil),           // 134: orch.v1.UnlockKeyResponse
-	(*AddOperatorRequest)(nil),          // 135: orch.v1.AddOperatorRequest
-	(*LoginRequest)(nil),                // 136: orch.v1.LoginRequest
-	(*GetLoginRequest)(nil),             // 137: orch.v1.GetLoginRequest
-	(*LoginInfo)(nil),                   // 138: orch.v1.LoginInfo
-	(*SetLoginRequest)(nil),             // 139: orch.v1.SetLoginRequest
-	(*SetLoginResponse)(nil),            // 140: orch.v1.SetLoginResponse
-	(*RenewOperatorRequest)(nil),        // 141: orch.v1.RenewOperatorRequest
-	(*OperatorCredentials)(nil),         // 142: orch.v1.OperatorCredentials
-	(*ChangeAllowanceRequest)(nil),      // 143: orch.v1.ChangeAllowanceRequest
-	(*ListAllowancesRequest)(nil),       // 144: orch.v1.ListAllowancesRequest
-	(*ListAllowancesResponse)(nil),      // 145: orch.v1.ListAllowancesResponse
-	(*PutCiRuleRequest)(nil),            // 146: orch.v1.PutCiRuleRequest
-	(*ListCiRulesRequest)(nil),          // 147: orch.v1.ListCiRulesRequest
-	(*ListCiRulesResponse)(nil),         // 148: orch.v1.ListCiRulesResponse
-	(*DeleteCiRuleRequest)(nil),         // 149: orch.v1.DeleteCiRuleRequest
-	(*DeleteCiRuleResponse)(nil),        // 150: orch.v1.DeleteCiRuleResponse
-	(*ListOperatorsRequest)(nil),        // 151: orch.v1.ListOperatorsRequest
-	(*ListOperatorsResponse)(nil),       // 152: orch.v1.ListOperatorsResponse
-	(*DeleteOperatorRequest)(nil),       // 153: orch.v1.DeleteOperatorRequest
-	(*DeleteOperatorResponse)(nil),      // 154: orch.v1.DeleteOperatorResponse
-	(*BackupRequest)(nil),               // 155: orch.v1.BackupRequest
-	(*BackupChunk)(nil),                 // 156: orch.v1.BackupChunk
-	(*ListRoutesRequest)(nil),           // 157: orch.v1.ListRoutesRequest
-	(*ListRoutesResponse)(nil),          // 158: orch.v1.ListRoutesResponse
-	(*RouteStatus)(nil),                 // 159: orch.v1.RouteStatus
-	(*CertificateStatus)(nil),           // 160: orch.v1.CertificateStatus
-	(*RetryRouteRequest)(nil),           // 161: orch.v1.RetryRouteRequest
-	(*RetryRouteResponse)(nil),          // 162: orch.v1.RetryRouteResponse
-	(*RenewRouteRequest)(nil),           // 163: orch.v1.RenewRouteRequest
-	(*RenewRouteResponse)(nil),          // 164: orch.v1.RenewRouteResponse
-	(*AuditRequest)(nil),                // 165: orch.v1.AuditRequest
-	(*AuditResponse)(nil),               // 166: orch.v1.AuditResponse
-	(*PutWebhookRequest)(nil),           // 167: orch.v1.PutWebhookRequest
-	(*PutWebhookResponse)(nil),          // 168: orch.v1.PutWebhookResponse
-	(*ListWebhooksRequest)(nil),         // 169: orch.v1.ListWebhooksRequest
-	(*ListWebhooksResponse)(nil),        // 170: orch.v1.ListWebhooksResponse
-	(*RemoveWebhookRequest)(nil),        // 171: orch.v1.RemoveWebhookRequest
-	(*RemoveWebhookResponse)(nil),       // 172: orch.v1.RemoveWebhookResponse
-	(*TestWebhookRequest)(nil),          // 173: orch.v1.TestWebhookRequest
-	(*TestWebhookResponse)(nil),         // 174: orch.v1.TestWebhookResponse
-	(*SetMaintenanceRequest)(nil),       // 175: orch.v1.SetMaintenanceRequest
-	(*SetMaintenanceResponse)(nil),      // 176: orch.v1.SetMaintenanceResponse
-	(*GetRouteSettingsRequest)(nil),     // 177: orch.v1.GetRouteSettingsRequest
-	(*RouteSettingsStatus)(nil),         // 178: orch.v1.RouteSettingsStatus
-	(*SetRouteSettingsRequest)(nil),     // 179: orch.v1.SetRouteSettingsRequest
-	(*CreateLoginLinkRequest)(nil),      // 180: orch.v1.CreateLoginLinkRequest
-	(*CreateLoginLinkResponse)(nil),     // 181: orch.v1.CreateLoginLinkResponse
-	nil,                                 // 182: orch.v1.ServiceStatus.HandOversEntry
-	nil,                                 // 183: orch.v1.ServiceStatus.ConflictsEntry
-	nil,                                 // 184: orch.v1.ListTasksResponse.NodeNamesEntry
-	nil,                                 // 185: orch.v1.ListTasksResponse.ImagesEntry
-	nil,                                 // 186: orch.v1.ListNodesResponse.UnfitEntry
-	nil,                                 // 187: orch.v1.GetUsageResponse.NodesEntry
-	nil,                                 // 188: orch.v1.GetUsageResponse.SilentEntry
-	nil,                                 // 189: orch.v1.ListVolumesResponse.SilentEntry
-	nil,                                 // 190: orch.v1.ScaleServiceRequest.AlsoEntry
-	nil,                                 // 191: orch.v1.SlotExplanation.NodeNamesEntry
-	nil,                                 // 192: orch.v1.SecretRotationStatus.RefusalsEntry
-	nil,                                 // 193: orch.v1.UpdateNodeRequest.LabelsEntry
-	nil,                                 // 194: orch.v1.RebalanceResponse.SkippedEntry
-	nil,                                 // 195: orch.v1.AdmitRequest.LabelsEntry
-	(*Cluster)(nil),                     // 196: orch.v1.Cluster
-	(*durationpb.Duration)(nil),         // 197: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil),       // 198: google.protobuf.Timestamp
-	(*Bundle)(nil),                      // 199: orch.v1.Bundle
-	(*GivenSecret)(nil),                 // 200: orch.v1.GivenSecret
-	(*BuiltImages)(nil),                 // 201: orch.v1.BuiltImages
-	(*Change)(nil),                      // 202: orch.v1.Change
-	(*StackSpec)(nil),                   // 203: orch.v1.StackSpec
-	(*Reach)(nil),                       // 204: orch.v1.Reach
-	(*Source)(nil),                      // 205: orch.v1.Source
-	(*Image)(nil),                       // 206: orch.v1.Image
-	(*Op)(nil),                          // 207: orch.v1.Op
-	(*Volume)(nil),                      // 208: orch.v1.Volume
-	(*Rollout)(nil),                     // 209: orch.v1.Rollout
-	(*PortSpec)(nil),                    // 210: orch.v1.PortSpec
-	(*AutoscaleSpec)(nil),               // 211: orch.v1.AutoscaleSpec
-	(*ServiceProblem)(nil),              // 212: orch.v1.ServiceProblem
-	(*Release)(nil),                     // 213: orch.v1.Release
-	(*Task)(nil),                        // 214: orch.v1.Task
-	(*SidecarStatus)(nil),               // 215: orch.v1.SidecarStatus
-	(*Node)(nil),                        // 216: orch.v1.Node
-	(*Network)(nil),                     // 217: orch.v1.Network
-	(*Finding)(nil),                     // 218: orch.v1.Finding
-	(*Backup)(nil),                      // 219: orch.v1.Backup
-	(*VolumeWork)(nil),                  // 220: orch.v1.VolumeWork
-	(*BackupWork)(nil),                  // 221: orch.v1.BackupWork
-	(*Service)(nil),                     // 222: orch.v1.Service
-	(*Slot)(nil),                        // 223: orch.v1.Slot
-	(*Scale)(nil),                       // 224: orch.v1.Scale
-	(*Load)(nil),                        // 225: orch.v1.Load
-	(*LoadHistory)(nil),                 // 226: orch.v1.LoadHistory
-	(*ValueHistory)(nil),                // 227: orch.v1.ValueHistory
-	(*JobPolicy)(nil),                   // 228: orch.v1.JobPolicy
-	(*JobRun)(nil),                      // 229: orch.v1.JobRun
-	(*LogFilter)(nil),                   // 230: orch.v1.LogFilter
-	(*ConfigSpec)(nil),                  // 231: orch.v1.ConfigSpec
-	(*FieldChange)(nil),                 // 232: orch.v1.FieldChange
-	(*SecretValue)(nil),                 // 233: orch.v1.SecretValue
-	(*SecretRotation)(nil),              // 234: orch.v1.SecretRotation
-	(*PublicAddress)(nil),               // 235: orch.v1.PublicAddress
-	(*Phrase)(nil),                      // 236: orch.v1.Phrase
-	(*Peer)(nil),                        // 237: orch.v1.Peer
-	(*LoginSettings)(nil),               // 238: orch.v1.LoginSettings
-	(*Allowance)(nil),                   // 239: orch.v1.Allowance
-	(*CiRule)(nil),                      // 240: orch.v1.CiRule
-	(*Operator)(nil),                    // 241: orch.v1.Operator
-	(*RouteSpec)(nil),                   // 242: orch.v1.RouteSpec
-	(*Maintenance)(nil),                 // 243: orch.v1.Maintenance
-	(*AuditEntry)(nil),                  // 244: orch.v1.AuditEntry
-	(*Webhook)(nil),                     // 245: orch.v1.Webhook
-	(*RouteSettings)(nil),               // 246: orch.v1.RouteSettings
-	(*Issuer)(nil),                      // 247: orch.v1.Issuer
-	(*AcmeDirectory)(nil),               // 248: orch.v1.AcmeDirectory
-	(*DnsSettings)(nil),                 // 249: orch.v1.DnsSettings
-	(*Tracing)(nil),                     // 250: orch.v1.Tracing
-	(*NodeUsage)(nil),                   // 251: orch.v1.NodeUsage
-	(*FindImagesRequest)(nil),           // 252: orch.v1.FindImagesRequest
-	(*BeginPushRequest)(nil),            // 253: orch.v1.BeginPushRequest
-	(*PushLayerRequest)(nil),            // 254: orch.v1.PushLayerRequest
-	(*CommitImageRequest)(nil),          // 255: orch.v1.CommitImageRequest
-	(*ListImagesRequest)(nil),           // 256: orch.v1.ListImagesRequest
-	(*PlanImagePruneRequest)(nil),       // 257: orch.v1.PlanImagePruneRequest
-	(*PruneImagesRequest)(nil),          // 258: orch.v1.PruneImagesRequest
-	(*PutRegistryLoginRequest)(nil),     // 259: orch.v1.PutRegistryLoginRequest
-	(*ListRegistryLoginsRequest)(nil),   // 260: orch.v1.ListRegistryLoginsRequest
-	(*DeleteRegistryLoginRequest)(nil),  // 261: orch.v1.DeleteRegistryLoginRequest
-	(*PutBackupTargetRequest)(nil),      // 262: orch.v1.PutBackupTargetRequest
-	(*ListBackupTargetsRequest)(nil),    // 263: orch.v1.ListBackupTargetsRequest
-	(*DeleteBackupTargetRequest)(nil),   // 264: orch.v1.DeleteBackupTargetRequest
-	(*GetRecoveryKeyRequest)(nil),       // 265: orch.v1.GetRecoveryKeyRequest
-	(*ListBackupsRequest)(nil),          // 266: orch.v1.ListBackupsRequest
-	(*RunBackupRequest)(nil),            // 267: orch.v1.RunBackupRequest
-	(*CancelBackupRequest)(nil),         // 268: orch.v1.CancelBackupRequest
-	(*WatchBackupRunRequest)(nil),       // 269: orch.v1.WatchBackupRunRequest
-	(*DeleteBackupsRequest)(nil),        // 270: orch.v1.DeleteBackupsRequest
-	(*TunnelFrame)(nil),                 // 271: orch.v1.TunnelFrame
-	(*OpenTunnelRequest)(nil),           // 272: orch.v1.OpenTunnelRequest
-	(*FindImagesResponse)(nil),          // 273: orch.v1.FindImagesResponse
-	(*BeginPushResponse)(nil),           // 274: orch.v1.BeginPushResponse
-	(*PushLayerResponse)(nil),           // 275: orch.v1.PushLayerResponse
-	(*CommitImageResponse)(nil),         // 276: orch.v1.CommitImageResponse
-	(*ListImagesResponse)(nil),          // 277: orch.v1.ListImagesResponse
-	(*PlanImagePruneResponse)(nil),      // 278: orch.v1.PlanImagePruneResponse
-	(*PruneImagesResponse)(nil),         // 279: orch.v1.PruneImagesResponse
-	(*PutRegistryLoginResponse)(nil),    // 280: orch.v1.PutRegistryLoginResponse
-	(*ListRegistryLoginsResponse)(nil),  // 281: orch.v1.ListRegistryLoginsResponse
-	(*DeleteRegistryLoginResponse)(nil), // 282: orch.v1.DeleteRegistryLoginResponse
-	(*PutBackupTargetResponse)(nil),     // 283: orch.v1.PutBackupTargetResponse
-	(*ListBackupTargetsResponse)(nil),   // 284: orch.v1.ListBackupTargetsResponse
-	(*DeleteBackupTargetResponse)(nil),  // 285: orch.v1.DeleteBackupTargetResponse
-	(*GetRecoveryKeyResponse)(nil),      // 286: orch.v1.GetRecoveryKeyResponse
-	(*ListBackupsResponse)(nil),         // 287: orch.v1.ListBackupsResponse
-	(*RunBackupResponse)(nil),           // 288: orch.v1.RunBackupResponse
-	(*CancelBackupResponse)(nil),        // 289: orch.v1.CancelBackupResponse
-	(*BackupRunStatus)(nil),             // 290: orch.v1.BackupRunStatus
-	(*DeleteBackupsResponse)(nil),       // 291: orch.v1.DeleteBackupsResponse
-	(*LogBatch)(nil),                    // 292: orch.v1.LogBatch
-	(*OpenTunnelResponse)(nil),          // 293: orch.v1.OpenTunnelResponse
-	(*Membership)(nil),                  // 294: orch.v1.Membership
+	(*RestoreWarning)(nil),              // 55: orch.v1.RestoreWarning
+	(*RestoredVolume)(nil),              // 56: orch.v1.RestoredVolume
+	(*WatchVolumeOperationRequest)(nil), // 57: orch.v1.WatchVolumeOperationRequest
+	(*VolumeOperationStatus)(nil),       // 58: orch.v1.VolumeOperationStatus
+	(*InspectServiceRequest)(nil),       // 59: orch.v1.InspectServiceRequest
+	(*InspectServiceResponse)(nil),      // 60: orch.v1.InspectServiceResponse
+	(*SetStackRequest)(nil),             // 61: orch.v1.SetStackRequest
+	(*SetStackResponse)(nil),            // 62: orch.v1.SetStackResponse
+	(*RollbackStackRequest)(nil),        // 63: orch.v1.RollbackStackRequest
+	(*ScaleServiceRequest)(nil),         // 64: orch.v1.ScaleServiceRequest
+	(*GetScalingRequest)(nil),           // 65: orch.v1.GetScalingRequest
+	(*GetScalingResponse)(nil),          // 66: orch.v1.GetScalingResponse
+	(*RestartServiceRequest)(nil),       // 67: orch.v1.RestartServiceRequest
+	(*RollbackServiceRequest)(nil),      // 68: orch.v1.RollbackServiceRequest
+	(*RemoveServiceRequest)(nil),        // 69: orch.v1.RemoveServiceRequest
+	(*SignalRolloutRequest)(nil),        // 70: orch.v1.SignalRolloutRequest
+	(*SignalRolloutResponse)(nil),       // 71: orch.v1.SignalRolloutResponse
+	(*ListJobsRequest)(nil),             // 72: orch.v1.ListJobsRequest
+	(*ListJobsResponse)(nil),            // 73: orch.v1.ListJobsResponse
+	(*JobStatus)(nil),                   // 74: orch.v1.JobStatus
+	(*RunJobRequest)(nil),               // 75: orch.v1.RunJobRequest
+	(*RunJobResponse)(nil),              // 76: orch.v1.RunJobResponse
+	(*CancelJobRequest)(nil),            // 77: orch.v1.CancelJobRequest
+	(*CancelJobResponse)(nil),           // 78: orch.v1.CancelJobResponse
+	(*WatchRolloutRequest)(nil),         // 79: orch.v1.WatchRolloutRequest
+	(*RolloutStatus)(nil),               // 80: orch.v1.RolloutStatus
+	(*TrafficSplit)(nil),                // 81: orch.v1.TrafficSplit
+	(*PreviewRolloutRequest)(nil),       // 82: orch.v1.PreviewRolloutRequest
+	(*PreviewRolloutResponse)(nil),      // 83: orch.v1.PreviewRolloutResponse
+	(*SlotStatus)(nil),                  // 84: orch.v1.SlotStatus
+	(*Signal)(nil),                      // 85: orch.v1.Signal
+	(*LogsRequest)(nil),                 // 86: orch.v1.LogsRequest
+	(*SetLogArchiveRequest)(nil),        // 87: orch.v1.SetLogArchiveRequest
+	(*SetLogArchiveResponse)(nil),       // 88: orch.v1.SetLogArchiveResponse
+	(*PreviewLossRequest)(nil),          // 89: orch.v1.PreviewLossRequest
+	(*PreviewLossResponse)(nil),         // 90: orch.v1.PreviewLossResponse
+	(*ExplainRequest)(nil),              // 91: orch.v1.ExplainRequest
+	(*Explanation)(nil),                 // 92: orch.v1.Explanation
+	(*DependencyStatus)(nil),            // 93: orch.v1.DependencyStatus
+	(*SlotExplanation)(nil),             // 94: orch.v1.SlotExplanation
+	(*NodeFit)(nil),                     // 95: orch.v1.NodeFit
+	(*GetPlaybookRequest)(nil),          // 96: orch.v1.GetPlaybookRequest
+	(*GetPlaybookResponse)(nil),         // 97: orch.v1.GetPlaybookResponse
+	(*ListConfigsRequest)(nil),          // 98: orch.v1.ListConfigsRequest
+	(*ListConfigsResponse)(nil),         // 99: orch.v1.ListConfigsResponse
+	(*ConfigStatus)(nil),                // 100: orch.v1.ConfigStatus
+	(*UpdateServiceRequest)(nil),        // 101: orch.v1.UpdateServiceRequest
+	(*EventsRequest)(nil),               // 102: orch.v1.EventsRequest
+	(*Event)(nil),                       // 103: orch.v1.Event
+	(*PutSecretRequest)(nil),            // 104: orch.v1.PutSecretRequest
+	(*PutSecretResponse)(nil),           // 105: orch.v1.PutSecretResponse
+	(*ListSecretsRequest)(nil),          // 106: orch.v1.ListSecretsRequest
+	(*ListSecretsResponse)(nil),         // 107: orch.v1.ListSecretsResponse
+	(*GetRecipientRequest)(nil),         // 108: orch.v1.GetRecipientRequest
+	(*GetRecipientResponse)(nil),        // 109: orch.v1.GetRecipientResponse
+	(*RemoveSecretRequest)(nil),         // 110: orch.v1.RemoveSecretRequest
+	(*RemoveSecretResponse)(nil),        // 111: orch.v1.RemoveSecretResponse
+	(*RotateSecretRequest)(nil),         // 112: orch.v1.RotateSecretRequest
+	(*RotateSecretResponse)(nil),        // 113: orch.v1.RotateSecretResponse
+	(*StartSecretRotationRequest)(nil),  // 114: orch.v1.StartSecretRotationRequest
+	(*StartSecretRotationResponse)(nil), // 115: orch.v1.StartSecretRotationResponse
+	(*WatchSecretRotationRequest)(nil),  // 116: orch.v1.WatchSecretRotationRequest
+	(*SecretRotationStatus)(nil),        // 117: orch.v1.SecretRotationStatus
+	(*InspectNodeRequest)(nil),          // 118: orch.v1.InspectNodeRequest
+	(*InspectNodeResponse)(nil),         // 119: orch.v1.InspectNodeResponse
+	(*UpdateNodeRequest)(nil),           // 120: orch.v1.UpdateNodeRequest
+	(*UpdateNodeResponse)(nil),          // 121: orch.v1.UpdateNodeResponse
+	(*DeleteNodeRequest)(nil),           // 122: orch.v1.DeleteNodeRequest
+	(*DeleteNodeResponse)(nil),          // 123: orch.v1.DeleteNodeResponse
+	(*RebalanceRequest)(nil),            // 124: orch.v1.RebalanceRequest
+	(*RebalanceResponse)(nil),           // 125: orch.v1.RebalanceResponse
+	(*Move)(nil),                        // 126: orch.v1.Move
+	(*CreateTokenRequest)(nil),          // 127: orch.v1.CreateTokenRequest
+	(*CreateTokenResponse)(nil),         // 128: orch.v1.CreateTokenResponse
+	(*AdmitRequest)(nil),                // 129: orch.v1.AdmitRequest
+	(*RotateCARequest)(nil),             // 130: orch.v1.RotateCARequest
+	(*RotateCAResponse)(nil),            // 131: orch.v1.RotateCAResponse
+	(*AutolockRequest)(nil),             // 132: orch.v1.AutolockRequest
+	(*AutolockResponse)(nil),            // 133: orch.v1.AutolockResponse
+	(*UnlockKeyRequest)(nil),            // 134: orch.v1.UnlockKeyRequest
+	(*UnlockKeyResponse)(nil),           // 135: orch.v1.UnlockKeyResponse
+	(*AddOperatorRequest)(nil),          // 136: orch.v1.AddOperatorRequest
+	(*LoginRequest)(nil),                // 137: orch.v1.LoginRequest
+	(*GetLoginRequest)(nil),             // 138: orch.v1.GetLoginRequest
+	(*LoginInfo)(nil),                   // 139: orch.v1.LoginInfo
+	(*SetLoginRequest)(nil),             // 140: orch.v1.SetLoginRequest
+	(*SetLoginResponse)(nil),            // 141: orch.v1.SetLoginResponse
+	(*RenewOperatorRequest)(nil),        // 142: orch.v1.RenewOperatorRequest
+	(*OperatorCredentials)(nil),         // 143: orch.v1.OperatorCredentials
+	(*ChangeAllowanceRequest)(nil),      // 144: orch.v1.ChangeAllowanceRequest
+	(*ListAllowancesRequest)(nil),       // 145: orch.v1.ListAllowancesRequest
+	(*ListAllowancesResponse)(nil),      // 146: orch.v1.ListAllowancesResponse
+	(*PutCiRuleRequest)(nil),            // 147: orch.v1.PutCiRuleRequest
+	(*ListCiRulesRequest)(nil),          // 148: orch.v1.ListCiRulesRequest
+	(*ListCiRulesResponse)(nil),         // 149: orch.v1.ListCiRulesResponse
+	(*DeleteCiRuleRequest)(nil),         // 150: orch.v1.DeleteCiRuleRequest
+	(*DeleteCiRuleResponse)(nil),        // 151: orch.v1.DeleteCiRuleResponse
+	(*ListOperatorsRequest)(nil),        // 152: orch.v1.ListOperatorsRequest
+	(*ListOperatorsResponse)(nil),       // 153: orch.v1.ListOperatorsResponse
+	(*DeleteOperatorRequest)(nil),       // 154: orch.v1.DeleteOperatorRequest
+	(*DeleteOperatorResponse)(nil),      // 155: orch.v1.DeleteOperatorResponse
+	(*BackupRequest)(nil),               // 156: orch.v1.BackupRequest
+	(*BackupChunk)(nil),                 // 157: orch.v1.BackupChunk
+	(*ListRoutesRequest)(nil),           // 158: orch.v1.ListRoutesRequest
+	(*ListRoutesResponse)(nil),          // 159: orch.v1.ListRoutesResponse
+	(*RouteStatus)(nil),                 // 160: orch.v1.RouteStatus
+	(*CertificateStatus)(nil),           // 161: orch.v1.CertificateStatus
+	(*RetryRouteRequest)(nil),           // 162: orch.v1.RetryRouteRequest
+	(*RetryRouteResponse)(nil),          // 163: orch.v1.RetryRouteResponse
+	(*RenewRouteRequest)(nil),           // 164: orch.v1.RenewRouteRequest
+	(*RenewRouteResponse)(nil),          // 165: orch.v1.RenewRouteResponse
+	(*AuditRequest)(nil),                // 166: orch.v1.AuditRequest
+	(*AuditResponse)(nil),               // 167: orch.v1.AuditResponse
+	(*PutWebhookRequest)(nil),           // 168: orch.v1.PutWebhookRequest
+	(*PutWebhookResponse)(nil),          // 169: orch.v1.PutWebhookResponse
+	(*ListWebhooksRequest)(nil),         // 170: orch.v1.ListWebhooksRequest
+	(*ListWebhooksResponse)(nil),        // 171: orch.v1.ListWebhooksResponse
+	(*RemoveWebhookRequest)(nil),        // 172: orch.v1.RemoveWebhookRequest
+	(*RemoveWebhookResponse)(nil),       // 173: orch.v1.RemoveWebhookResponse
+	(*TestWebhookRequest)(nil),          // 174: orch.v1.TestWebhookRequest
+	(*TestWebhookResponse)(nil),         // 175: orch.v1.TestWebhookResponse
+	(*SetMaintenanceRequest)(nil),       // 176: orch.v1.SetMaintenanceRequest
+	(*SetMaintenanceResponse)(nil),      // 177: orch.v1.SetMaintenanceResponse
+	(*GetRouteSettingsRequest)(nil),     // 178: orch.v1.GetRouteSettingsRequest
+	(*RouteSettingsStatus)(nil),         // 179: orch.v1.RouteSettingsStatus
+	(*SetRouteSettingsRequest)(nil),     // 180: orch.v1.SetRouteSettingsRequest
+	(*CreateLoginLinkRequest)(nil),      // 181: orch.v1.CreateLoginLinkRequest
+	(*CreateLoginLinkResponse)(nil),     // 182: orch.v1.CreateLoginLinkResponse
+	nil,                                 // 183: orch.v1.ServiceStatus.HandOversEntry
+	nil,                                 // 184: orch.v1.ServiceStatus.ConflictsEntry
+	nil,                                 // 185: orch.v1.ListTasksResponse.NodeNamesEntry
+	nil,                                 // 186: orch.v1.ListTasksResponse.ImagesEntry
+	nil,                                 // 187: orch.v1.ListNodesResponse.UnfitEntry
+	nil,                                 // 188: orch.v1.GetUsageResponse.NodesEntry
+	nil,                                 // 189: orch.v1.GetUsageResponse.SilentEntry
+	nil,                                 // 190: orch.v1.ListVolumesResponse.SilentEntry
+	nil,                                 // 191: orch.v1.ScaleServiceRequest.AlsoEntry
+	nil,                                 // 192: orch.v1.SlotExplanation.NodeNamesEntry
+	nil,                                 // 193: orch.v1.SecretRotationStatus.RefusalsEntry
+	nil,                                 // 194: orch.v1.UpdateNodeRequest.LabelsEntry
+	nil,                                 // 195: orch.v1.RebalanceResponse.SkippedEntry
+	nil,                                 // 196: orch.v1.AdmitRequest.LabelsEntry
+	(*Cluster)(nil),                     // 197: orch.v1.Cluster
+	(*durationpb.Duration)(nil),         // 198: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil),       // 199: google.protobuf.Timestamp
+	(*Bundle)(nil),                      // 200: orch.v1.Bundle
+	(*GivenSecret)(nil),                 // 201: orch.v1.GivenSecret
+	(*BuiltImages)(nil),                 // 202: orch.v1.BuiltImages
+	(*Change)(nil),                      // 203: orch.v1.Change
+	(*StackSpec)(nil),                   // 204: orch.v1.StackSpec
+	(*Reach)(nil),                       // 205: orch.v1.Reach
+	(*Source)(nil),                      // 206: orch.v1.Source
+	(*Image)(nil),                       // 207: orch.v1.Image
+	(*Op)(nil),                          // 208: orch.v1.Op
+	(*Volume)(nil),                      // 209: orch.v1.Volume
+	(*Rollout)(nil),                     // 210: orch.v1.Rollout
+	(*PortSpec)(nil),                    // 211: orch.v1.PortSpec
+	(*AutoscaleSpec)(nil),               // 212: orch.v1.AutoscaleSpec
+	(*ServiceProblem)(nil),              // 213: orch.v1.ServiceProblem
+	(*Release)(nil),                     // 214: orch.v1.Release
+	(*Task)(nil),                        // 215: orch.v1.Task
+	(*SidecarStatus)(nil),               // 216: orch.v1.SidecarStatus
+	(*Node)(nil),                        // 217: orch.v1.Node
+	(*Network)(nil),                     // 218: orch.v1.Network
+	(*Finding)(nil),                     // 219: orch.v1.Finding
+	(*Backup)(nil),                      // 220: orch.v1.Backup
+	(*VolumeWork)(nil),                  // 221: orch.v1.VolumeWork
+	(*BackupWork)(nil),                  // 222: orch.v1.BackupWork
+	(*Service)(nil),                     // 223: orch.v1.Service
+	(*Slot)(nil),                        // 224: orch.v1.Slot
+	(*Scale)(nil),                       // 225: orch.v1.Scale
+	(*Load)(nil),                        // 226: orch.v1.Load
+	(*LoadHistory)(nil),                 // 227: orch.v1.LoadHistory
+	(*ValueHistory)(nil),                // 228: orch.v1.ValueHistory
+	(*JobPolicy)(nil),                   // 229: orch.v1.JobPolicy
+	(*JobRun)(nil),                      // 230: orch.v1.JobRun
+	(*LogFilter)(nil),                   // 231: orch.v1.LogFilter
+	(*ConfigSpec)(nil),                  // 232: orch.v1.ConfigSpec
+	(*FieldChange)(nil),                 // 233: orch.v1.FieldChange
+	(*SecretValue)(nil),                 // 234: orch.v1.SecretValue
+	(*SecretRotation)(nil),              // 235: orch.v1.SecretRotation
+	(*PublicAddress)(nil),               // 236: orch.v1.PublicAddress
+	(*Phrase)(nil),                      // 237: orch.v1.Phrase
+	(*Peer)(nil),                        // 238: orch.v1.Peer
+	(*LoginSettings)(nil),               // 239: orch.v1.LoginSettings
+	(*Allowance)(nil),                   // 240: orch.v1.Allowance
+	(*CiRule)(nil),                      // 241: orch.v1.CiRule
+	(*Operator)(nil),                    // 242: orch.v1.Operator
+	(*RouteSpec)(nil),                   // 243: orch.v1.RouteSpec
+	(*Maintenance)(nil),                 // 244: orch.v1.Maintenance
+	(*AuditEntry)(nil),                  // 245: orch.v1.AuditEntry
+	(*Webhook)(nil),                     // 246: orch.v1.Webhook
+	(*RouteSettings)(nil),               // 247: orch.v1.RouteSettings
+	(*Issuer)(nil),                      // 248: orch.v1.Issuer
+	(*AcmeDirectory)(nil),               // 249: orch.v1.AcmeDirectory
+	(*DnsSettings)(nil),                 // 250: orch.v1.DnsSettings
+	(*Tracing)(nil),                     // 251: orch.v1.Tracing
+	(*NodeUsage)(nil),                   // 252: orch.v1.NodeUsage
+	(*FindImagesRequest)(nil),           // 253: orch.v1.FindImagesRequest
+	(*BeginPushRequest)(nil),            // 254: orch.v1.BeginPushRequest
+	(*PushLayerRequest)(nil),            // 255: orch.v1.PushLayerRequest
+	(*CommitImageRequest)(nil),          // 256: orch.v1.CommitImageRequest
+	(*ListImagesRequest)(nil),           // 257: orch.v1.ListImagesRequest
+	(*PlanImagePruneRequest)(nil),       // 258: orch.v1.PlanImagePruneRequest
+	(*PruneImagesRequest)(nil),          // 259: orch.v1.PruneImagesRequest
+	(*PutRegistryLoginRequest)(nil),     // 260: orch.v1.PutRegistryLoginRequest
+	(*ListRegistryLoginsRequest)(nil),   // 261: orch.v1.ListRegistryLoginsRequest
+	(*DeleteRegistryLoginRequest)(nil),  // 262: orch.v1.DeleteRegistryLoginRequest
+	(*PutBackupTargetRequest)(nil),      // 263: orch.v1.PutBackupTargetRequest
+	(*ListBackupTargetsRequest)(nil),    // 264: orch.v1.ListBackupTargetsRequest
+	(*DeleteBackupTargetRequest)(nil),   // 265: orch.v1.DeleteBackupTargetRequest
+	(*GetRecoveryKeyRequest)(nil),       // 266: orch.v1.GetRecoveryKeyRequest
+	(*ListBackupsRequest)(nil),          // 267: orch.v1.ListBackupsRequest
+	(*RunBackupRequest)(nil),            // 268: orch.v1.RunBackupRequest
+	(*CancelBackupRequest)(nil),         // 269: orch.v1.CancelBackupRequest
+	(*WatchBackupRunRequest)(nil),       // 270: orch.v1.WatchBackupRunRequest
+	(*DeleteBackupsRequest)(nil),        // 271: orch.v1.DeleteBackupsRequest
+	(*TunnelFrame)(nil),                 // 272: orch.v1.TunnelFrame
+	(*OpenTunnelRequest)(nil),           // 273: orch.v1.OpenTunnelRequest
+	(*FindImagesResponse)(nil),          // 274: orch.v1.FindImagesResponse
+	(*BeginPushResponse)(nil),           // 275: orch.v1.BeginPushResponse
+	(*PushLayerResponse)(nil),           // 276: orch.v1.PushLayerResponse
+	(*CommitImageResponse)(nil),         // 277: orch.v1.CommitImageResponse
+	(*ListImagesResponse)(nil),          // 278: orch.v1.ListImagesResponse
+	(*PlanImagePruneResponse)(nil),      // 279: orch.v1.PlanImagePruneResponse
+	(*PruneImagesResponse)(nil),         // 280: orch.v1.PruneImagesResponse
+	(*PutRegistryLoginResponse)(nil),    // 281: orch.v1.PutRegistryLoginResponse
+	(*ListRegistryLoginsResponse)(nil),  // 282: orch.v1.ListRegistryLoginsResponse
+	(*DeleteRegistryLoginResponse)(nil), // 283: orch.v1.DeleteRegistryLoginResponse
+	(*PutBackupTargetResponse)(nil),     // 284: orch.v1.PutBackupTargetResponse
+	(*ListBackupTargetsResponse)(nil),   // 285: orch.v1.ListBackupTargetsResponse
+	(*DeleteBackupTargetResponse)(nil),  // 286: orch.v1.DeleteBackupTargetResponse
+	(*GetRecoveryKeyResponse)(nil),      // 287: orch.v1.GetRecoveryKeyResponse
+	(*ListBackupsResponse)(nil),         // 288: orch.v1.ListBackupsResponse
+	(*RunBackupResponse)(nil),           // 289: orch.v1.RunBackupResponse
+	(*CancelBackupResponse)(nil),        // 290: orch.v1.CancelBackupResponse
+	(*BackupRunStatus)(nil),             // 291: orch.v1.BackupRunStatus
+	(*DeleteBackupsResponse)(nil),       // 292: orch.v1.DeleteBackupsResponse
+	(*LogBatch)(nil),                    // 293: orch.v1.LogBatch
+	(*OpenTunnelResponse)(nil),          // 294: orch.v1.OpenTunnelResponse
+	(*Membership)(nil),                  // 295: orch.v1.Membership
 }
 var file_engine_api_cluster_proto_depIdxs = []int32{
-	196, // 0: orch.v1.InfoResponse.cluster:type_name -> orch.v1.Cluster
+	197, // 0: orch.v1.InfoResponse.cluster:type_name -> orch.v1.Cluster
 	2,   // 1: orch.v1.InfoResponse.engines:type_name -> orch.v1.EngineStatus
-	197, // 2: orch.v1.InfoResponse.commit_stall:type_name -> google.protobuf.Duration
-	197, // 3: orch.v1.InfoResponse.max_ttl:type_name -> google.protobuf.Duration
-	198, // 4: orch.v1.EngineStatus.heard:type_name -> google.protobuf.Timestamp
-	199, // 5: orch.v1.PlanRequest.bundle:type_name -> orch.v1.Bundle
-	200, // 6: orch.v1.PlanRequest.secrets:type_name -> orch.v1.GivenSecret
-	201, // 7: orch.v1.PlanRequest.builds:type_name -> orch.v1.BuiltImages
+	198, // 2: orch.v1.InfoResponse.commit_stall:type_name -> google.protobuf.Duration
+	198, // 3: orch.v1.InfoResponse.max_ttl:type_name -> google.protobuf.Duration
+	199, // 4: orch.v1.EngineStatus.heard:type_name -> google.protobuf.Timestamp
+	200, // 5: orch.v1.PlanRequest.bundle:type_name -> orch.v1.Bundle
+	201, // 6: orch.v1.PlanRequest.secrets:type_name -> orch.v1.GivenSecret
+	202, // 7: orch.v1.PlanRequest.builds:type_name -> orch.v1.BuiltImages
 	5,   // 8: orch.v1.PlanResponse.plan:type_name -> orch.v1.Plan
-	202, // 9: orch.v1.Plan.changes:type_name -> orch.v1.Change
-	203, // 10: orch.v1.Plan.spec:type_name -> orch.v1.StackSpec
+	203, // 9: orch.v1.Plan.changes:type_name -> orch.v1.Change
+	204, // 10: orch.v1.Plan.spec:type_name -> orch.v1.StackSpec
 	10,  // 11: orch.v1.Plan.rollouts:type_name -> orch.v1.PlannedRollout
 	11,  // 12: orch.v1.Plan.tasks:type_name -> orch.v1.PlannedTask
 	14,  // 13: orch.v1.Plan.images:type_name -> orch.v1.ResolvedImage
 	9,   // 14: orch.v1.Plan.volumes:type_name -> orch.v1.PlannedVolume
 	8,   // 15: orch.v1.Plan.builds:type_name -> orch.v1.PlannedBuild
-	204, // 16: orch.v1.Plan.reaches:type_name -> orch.v1.Reach
-	205, // 17: orch.v1.Plan.source:type_name -> orch.v1.Source
-	205, // 18: orch.v1.Plan.base_source:type_name -> orch.v1.Source
+	205, // 16: orch.v1.Plan.reaches:type_name -> orch.v1.Reach
+	206, // 17: orch.v1.Plan.source:type_name -> orch.v1.Source
+	206, // 18: orch.v1.Plan.base_source:type_name -> orch.v1.Source
 	6,   // 19: orch.v1.Plan.detached:type_name -> orch.v1.DetachedData
 	7,   // 20: orch.v1.DetachedData.copies:type_name -> orch.v1.DetachedCopy
-	206, // 21: orch.v1.PlannedBuild.images:type_name -> orch.v1.Image
-	207, // 22: orch.v1.PlannedRollout.ops:type_name -> orch.v1.Op
-	197, // 23: orch.v1.PlannedRollout.takes:type_name -> google.protobuf.Duration
-	199, // 24: orch.v1.ApplyRequest.bundle:type_name -> orch.v1.Bundle
+	207, // 21: orch.v1.PlannedBuild.images:type_name -> orch.v1.Image
+	208, // 22: orch.v1.PlannedRollout.ops:type_name -> orch.v1.Op
+	198, // 23: orch.v1.PlannedRollout.takes:type_name -> google.protobuf.Duration
+	200, // 24: orch.v1.ApplyRequest.bundle:type_name -> orch.v1.Bundle
 	14,  // 25: orch.v1.ApplyRequest.images:type_name -> orch.v1.ResolvedImage
-	200, // 26: orch.v1.ApplyRequest.secrets:type_name -> orch.v1.GivenSecret
-	201, // 27: orch.v1.ApplyRequest.builds:type_name -> orch.v1.BuiltImages
-	205, // 28: orch.v1.ApplyRequest.source:type_name -> orch.v1.Source
-	202, // 29: orch.v1.ApplyResponse.changes:type_name -> orch.v1.Change
+	201, // 26: orch.v1.ApplyRequest.secrets:type_name -> orch.v1.GivenSecret
+	202, // 27: orch.v1.ApplyRequest.builds:type_name -> orch.v1.BuiltImages
+	206, // 28: orch.v1.ApplyRequest.source:type_name -> orch.v1.Source
+	203, // 29: orch.v1.ApplyResponse.changes:type_name -> orch.v1.Change
 	14,  // 30: orch.v1.ApplyResponse.images:type_name -> orch.v1.ResolvedImage
 	9,   // 31: orch.v1.ApplyResponse.volumes:type_name -> orch.v1.PlannedVolume
-	198, // 32: orch.v1.ApplyResponse.expires_at:type_name -> google.protobuf.Timestamp
-	208, // 33: orch.v1.ApplyResponse.snapshots:type_name -> orch.v1.Volume
-	205, // 34: orch.v1.ApplyResponse.source:type_name -> orch.v1.Source
+	199, // 32: orch.v1.ApplyResponse.expires_at:type_name -> google.protobuf.Timestamp
+	209, // 33: orch.v1.ApplyResponse.snapshots:type_name -> orch.v1.Volume
+	206, // 34: orch.v1.ApplyResponse.source:type_name -> orch.v1.Source
 	6,   // 35: orch.v1.ApplyResponse.detached:type_name -> orch.v1.DetachedData
 	17,  // 36: orch.v1.StackStatus.services:type_name -> orch.v1.ServiceStatus
-	208, // 37: orch.v1.StackStatus.unowned:type_name -> orch.v1.Volume
-	198, // 38: orch.v1.StackStatus.expires_at:type_name -> google.protobuf.Timestamp
-	209, // 39: orch.v1.ServiceStatus.rollout:type_name -> orch.v1.Rollout
-	210, // 40: orch.v1.ServiceStatus.ports:type_name -> orch.v1.PortSpec
-	198, // 41: orch.v1.ServiceStatus.since:type_name -> google.protobuf.Timestamp
-	198, // 42: orch.v1.ServiceStatus.deadline:type_name -> google.protobuf.Timestamp
-	198, // 43: orch.v1.ServiceStatus.monitored_until:type_name -> google.protobuf.Timestamp
-	182, // 44: orch.v1.ServiceStatus.hand_overs:type_name -> orch.v1.ServiceStatus.HandOversEntry
-	211, // 45: orch.v1.ServiceStatus.autoscale:type_name -> orch.v1.AutoscaleSpec
+	209, // 37: orch.v1.StackStatus.unowned:type_name -> orch.v1.Volume
+	199, // 38: orch.v1.StackStatus.expires_at:type_name -> google.protobuf.Timestamp
+	210, // 39: orch.v1.ServiceStatus.rollout:type_name -> orch.v1.Rollout
+	211, // 40: orch.v1.ServiceStatus.ports:type_name -> orch.v1.PortSpec
+	199, // 41: orch.v1.ServiceStatus.since:type_name -> google.protobuf.Timestamp
+	199, // 42: orch.v1.ServiceStatus.deadline:type_name -> google.protobuf.Timestamp
+	199, // 43: orch.v1.ServiceStatus.monitored_until:type_name -> google.protobuf.Timestamp
+	183, // 44: orch.v1.ServiceStatus.hand_overs:type_name -> orch.v1.ServiceStatus.HandOversEntry
+	212, // 45: orch.v1.ServiceStatus.autoscale:type_name -> orch.v1.AutoscaleSpec
 	19,  // 46: orch.v1.ServiceStatus.next_start:type_name -> orch.v1.NextStart
-	183, // 47: orch.v1.ServiceStatus.conflicts:type_name -> orch.v1.ServiceStatus.ConflictsEntry
+	184, // 47: orch.v1.ServiceStatus.conflicts:type_name -> orch.v1.ServiceStatus.ConflictsEntry
 	18,  // 48: orch.v1.ServiceStatus.roles:type_name -> orch.v1.RoleStatus
-	212, // 49: orch.v1.ServiceStatus.problems:type_name -> orch.v1.ServiceProblem
+	213, // 49: orch.v1.ServiceStatus.problems:type_name -> orch.v1.ServiceProblem
 	16,  // 50: orch.v1.ListStacksResponse.stacks:type_name -> orch.v1.StackStatus
-	213, // 51: orch.v1.ListReleasesResponse.releases:type_name -> orch.v1.Release
-	214, // 52: orch.v1.ListTasksResponse.tasks:type_name -> orch.v1.Task
-	184, // 53: orch.v1.ListTasksResponse.node_names:type_name -> orch.v1.ListTasksResponse.NodeNamesEntry
-	185, // 54: orch.v1.ListTasksResponse.images:type_name -> orch.v1.ListTasksResponse.ImagesEntry
+	214, // 51: orch.v1.ListReleasesResponse.releases:type_name -> orch.v1.Release
+	215, // 52: orch.v1.ListTasksResponse.tasks:type_name -> orch.v1.Task
+	185, // 53: orch.v1.ListTasksResponse.node_names:type_name -> orch.v1.ListTasksResponse.NodeNamesEntry
+	186, // 54: orch.v1.ListTasksResponse.images:type_name -> orch.v1.ListTasksResponse.ImagesEntry
 	26,  // 55: orch.v1.ListTasksResponse.summaries:type_name -> orch.v1.TaskSummary
-	198, // 56: orch.v1.TaskSummary.since:type_name -> google.protobuf.Timestamp
-	198, // 57: orch.v1.TaskSummary.deadline:type_name -> google.protobuf.Timestamp
-	215, // 58: orch.v1.TaskSummary.sidecars:type_name -> orch.v1.SidecarStatus
+	199, // 56: orch.v1.TaskSummary.since:type_name -> google.protobuf.Timestamp
+	199, // 57: orch.v1.TaskSummary.deadline:type_name -> google.protobuf.Timestamp
+	216, // 58: orch.v1.TaskSummary.sidecars:type_name -> orch.v1.SidecarStatus
 	16,  // 59: orch.v1.ListServicesResponse.stacks:type_name -> orch.v1.StackStatus
-	216, // 60: orch.v1.ListNodesResponse.nodes:type_name -> orch.v1.Node
-	186, // 61: orch.v1.ListNodesResponse.unfit:type_name -> orch.v1.ListNodesResponse.UnfitEntry
-	187, // 62: orch.v1.GetUsageResponse.nodes:type_name -> orch.v1.GetUsageResponse.NodesEntry
-	188, // 63: orch.v1.GetUsageResponse.silent:type_name -> orch.v1.GetUsageResponse.SilentEntry
+	217, // 60: orch.v1.ListNodesResponse.nodes:type_name -> orch.v1.Node
+	187, // 61: orch.v1.ListNodesResponse.unfit:type_name -> orch.v1.ListNodesResponse.UnfitEntry
+	188, // 62: orch.v1.GetUsageResponse.nodes:type_name -> orch.v1.GetUsageResponse.NodesEntry
+	189, // 63: orch.v1.GetUsageResponse.silent:type_name -> orch.v1.GetUsageResponse.SilentEntry
 	37,  // 64: orch.v1.ListNetworksResponse.networks:type_name -> orch.v1.NetworkStatus
-	217, // 65: orch.v1.NetworkStatus.network:type_name -> orch.v1.Network
+	218, // 65: orch.v1.NetworkStatus.network:type_name -> orch.v1.Network
 	38,  // 66: orch.v1.NetworkStatus.services:type_name -> orch.v1.NetworkMember
 	38,  // 67: orch.v1.NetworkStatus.tasks:type_name -> orch.v1.NetworkMember
-	218, // 68: orch.v1.CheckNetworksResponse.findings:type_name -> orch.v1.Finding
-	212, // 69: orch.v1.CheckStackResponse.problems:type_name -> orch.v1.ServiceProblem
+	219, // 68: orch.v1.CheckNetworksResponse.findings:type_name -> orch.v1.Finding
+	213, // 69: orch.v1.CheckStackResponse.problems:type_name -> orch.v1.ServiceProblem
 	45,  // 70: orch.v1.ListVolumesResponse.volumes:type_name -> orch.v1.VolumeStatus
-	189, // 71: orch.v1.ListVolumesResponse.silent:type_name -> orch.v1.ListVolumesResponse.SilentEntry
-	208, // 72: orch.v1.VolumeStatus.row:type_name -> orch.v1.Volume
-	198, // 73: orch.v1.RemoveVolumeResponse.until:type_name -> google.protobuf.Timestamp
-	208, // 74: orch.v1.VolumeResponse.volumes:type_name -> orch.v1.Volume
-	208, // 75: orch.v1.VolumeResponse.forgotten:type_name -> orch.v1.Volume
-	197, // 76: orch.v1.MoveVolumeRequest.max_stop:type_name -> google.protobuf.Duration
+	190, // 71: orch.v1.ListVolumesResponse.silent:type_name -> orch.v1.ListVolumesResponse.SilentEntry
+	209, // 72: orch.v1.VolumeStatus.row:type_name -> orch.v1.Volume
+	199, // 73: orch.v1.RemoveVolumeResponse.until:type_name -> google.protobuf.Timestamp
+	209, // 74: orch.v1.VolumeResponse.volumes:type_name -> orch.v1.Volume
+	209, // 75: orch.v1.VolumeResponse.forgotten:type_name -> orch.v1.Volume
+	198, // 76: orch.v1.MoveVolumeRequest.max_stop:type_name -> google.protobuf.Duration
 	45,  // 77: orch.v1.VolumeMove.volumes:type_name -> orch.v1.VolumeStatus
-	208, // 78: orch.v1.VolumeMove.displaced:type_name -> orch.v1.Volume
-	198, // 79: orch.v1.RestoreVolumeRequest.at:type_name -> google.protobuf.Timestamp
+	209, // 78: orch.v1.VolumeMove.displaced:type_name -> orch.v1.Volume
+	199, // 79: orch.v1.RestoreVolumeRequest.at:type_name -> google.protobuf.Timestamp
 	52,  // 80: orch.v1.VolumeRestore.move:type_name -> orch.v1.VolumeMove
-	55,  // 81: orch.v1.VolumeRestore.volumes:type_name -> orch.v1.RestoredVolume
-	219, // 82: orch.v1.RestoredVolume.backup:type_name -> orch.v1.Backup
-	198, // 83: orch.v1.RestoredVolume.written_until:type_name -> google.protobuf.Timestamp
-	208, // 84: orch.v1.VolumeOperationStatus.volumes:type_name -> orch.v1.Volume
-	220, // 85: orch.v1.VolumeOperationStatus.progress:type_name -> orch.v1.VolumeWork
-	221, // 86: orch.v1.VolumeOperationStatus.backup_progress:type_name -> orch.v1.BackupWork
-	222, // 87: orch.v1.InspectServiceResponse.service:type_name -> orch.v1.Service
-	17,  // 88: orch.v1.InspectServiceResponse.status:type_name -> orch.v1.ServiceStatus
-	223, // 89: orch.v1.InspectServiceResponse.slots:type_name -> orch.v1.Slot
-	214, // 90: orch.v1.InspectServiceResponse.tasks:type_name -> orch.v1.Task
-	209, // 91: orch.v1.InspectServiceResponse.rollouts:type_name -> orch.v1.Rollout
-	190, // 92: orch.v1.ScaleServiceRequest.also:type_name -> orch.v1.ScaleServiceRequest.AlsoEntry
-	211, // 93: orch.v1.GetScalingResponse.spec:type_name -> orch.v1.AutoscaleSpec
-	224, // 94: orch.v1.GetScalingResponse.scale:type_name -> orch.v1.Scale
-	225, // 95: orch.v1.GetScalingResponse.now:type_name -> orch.v1.Load
-	198, // 96: orch.v1.GetScalingResponse.sleeps_at:type_name -> google.protobuf.Timestamp
-	226, // 97: orch.v1.GetScalingResponse.load:type_name -> orch.v1.LoadHistory
-	227, // 98: orch.v1.GetScalingResponse.values:type_name -> orch.v1.ValueHistory
-	73,  // 99: orch.v1.ListJobsResponse.jobs:type_name -> orch.v1.JobStatus
-	228, // 100: orch.v1.JobStatus.policy:type_name -> orch.v1.JobPolicy
-	229, // 101: orch.v1.JobStatus.last:type_name -> orch.v1.JobRun
-	229, // 102: orch.v1.JobStatus.active:type_name -> orch.v1.JobRun
-	198, // 103: orch.v1.JobStatus.next_at:type_name -> google.protobuf.Timestamp
-	229, // 104: orch.v1.JobStatus.runs:type_name -> orch.v1.JobRun
-	209, // 105: orch.v1.RolloutStatus.rollout:type_name -> orch.v1.Rollout
-	17,  // 106: orch.v1.RolloutStatus.status:type_name -> orch.v1.ServiceStatus
-	198, // 107: orch.v1.RolloutStatus.since:type_name -> google.protobuf.Timestamp
-	198, // 108: orch.v1.RolloutStatus.until:type_name -> google.protobuf.Timestamp
-	83,  // 109: orch.v1.RolloutStatus.slots:type_name -> orch.v1.SlotStatus
-	84,  // 110: orch.v1.RolloutStatus.signals:type_name -> orch.v1.Signal
-	80,  // 111: orch.v1.RolloutStatus.traffic:type_name -> orch.v1.TrafficSplit
-	205, // 112: orch.v1.RolloutStatus.from_source:type_name -> orch.v1.Source
-	205, // 113: orch.v1.RolloutStatus.to_source:type_name -> orch.v1.Source
-	207, // 114: orch.v1.PreviewRolloutResponse.ops:type_name -> orch.v1.Op
-	197, // 115: orch.v1.PreviewRolloutResponse.takes:type_name -> google.protobuf.Duration
-	198, // 116: orch.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
-	230, // 117: orch.v1.LogsRequest.filter:type_name -> orch.v1.LogFilter
-	11,  // 118: orch.v1.PreviewLossResponse.tasks:type_name -> orch.v1.PlannedTask
-	197, // 119: orch.v1.PreviewLossResponse.takes:type_name -> google.protobuf.Duration
-	17,  // 120: orch.v1.Explanation.status:type_name -> orch.v1.ServiceStatus
-	92,  // 121: orch.v1.Explanation.dependencies:type_name -> orch.v1.DependencyStatus
-	93,  // 122: orch.v1.Explanation.slots:type_name -> orch.v1.SlotExplanation
-	214, // 123: orch.v1.SlotExplanation.tasks:type_name -> orch.v1.Task
-	191, // 124: orch.v1.SlotExplanation.node_names:type_name -> orch.v1.SlotExplanation.NodeNamesEntry
-	94,  // 125: orch.v1.SlotExplanation.nodes:type_name -> orch.v1.NodeFit
-	199, // 126: orch.v1.GetPlaybookResponse.bundle:type_name -> orch.v1.Bundle
-	99,  // 127: orch.v1.ListConfigsResponse.configs:type_name -> orch.v1.ConfigStatus
-	231, // 128: orch.v1.ConfigStatus.config:type_name -> orch.v1.ConfigSpec
-	198, // 129: orch.v1.ConfigStatus.since:type_name -> google.protobuf.Timestamp
-	232, // 130: orch.v1.UpdateServiceRequest.fields:type_name -> orch.v1.FieldChange
-	198, // 131: orch.v1.Event.time:type_name -> google.protobuf.Timestamp
-	205, // 132: orch.v1.Event.source:type_name -> orch.v1.Source
-	102, // 133: orch.v1.Event.follows:type_name -> orch.v1.Event
-	233, // 134: orch.v1.ListSecretsResponse.secrets:type_name -> orch.v1.SecretValue
-	13,  // 135: orch.v1.RotateSecretResponse.releases:type_name -> orch.v1.ApplyResponse
-	234, // 136: orch.v1.StartSecretRotationResponse.rotation:type_name -> orch.v1.SecretRotation
-	234, // 137: orch.v1.SecretRotationStatus.rotation:type_name -> orch.v1.SecretRotation
-	192, // 138: orch.v1.SecretRotationStatus.refusals:type_name -> orch.v1.SecretRotationStatus.RefusalsEntry
-	216, // 139: orch.v1.InspectNodeResponse.node:type_name -> orch.v1.Node
-	214, // 140: orch.v1.InspectNodeResponse.tasks:type_name -> orch.v1.Task
-	2,   // 141: orch.v1.InspectNodeResponse.engine:type_name -> orch.v1.EngineStatus
-	193, // 142: orch.v1.UpdateNodeRequest.labels:type_name -> orch.v1.UpdateNodeRequest.LabelsEntry
-	235, // 143: orch.v1.UpdateNodeRequest.public_address:type_name -> orch.v1.PublicAddress
-	216, // 144: orch.v1.UpdateNodeResponse.node:type_name -> orch.v1.Node
-	125, // 145: orch.v1.RebalanceResponse.moves:type_name -> orch.v1.Move
-	194, // 146: orch.v1.RebalanceResponse.skipped:type_name -> orch.v1.RebalanceResponse.SkippedEntry
-	236, // 147: orch.v1.Move.reason_phrase:type_name -> orch.v1.Phrase
-	197, // 148: orch.v1.CreateTokenRequest.valid:type_name -> google.protobuf.Duration
-	237, // 149: orch.v1.CreateTokenResponse.engines:type_name -> orch.v1.Peer
-	198, // 150: orch.v1.CreateTokenResponse.expires_at:type_name -> google.protobuf.Timestamp
-	195, // 151: orch.v1.AdmitRequest.labels:type_name -> orch.v1.AdmitRequest.LabelsEntry
-	197, // 152: orch.v1.AddOperatorRequest.valid:type_name -> google.protobuf.Duration
-	237, // 153: orch.v1.LoginInfo.engines:type_name -> orch.v1.Peer
-	238, // 154: orch.v1.LoginInfo.settings:type_name -> orch.v1.LoginSettings
-	238, // 155: orch.v1.SetLoginRequest.settings:type_name -> orch.v1.LoginSettings
-	237, // 156: orch.v1.OperatorCredentials.engines:type_name -> orch.v1.Peer
-	197, // 157: orch.v1.ChangeAllowanceRequest.ttl:type_name -> google.protobuf.Duration
-	239, // 158: orch.v1.ListAllowancesResponse.allowances:type_name -> orch.v1.Allowance
-	240, // 159: orch.v1.PutCiRuleRequest.rule:type_name -> orch.v1.CiRule
-	240, // 160: orch.v1.ListCiRulesResponse.rules:type_name -> orch.v1.CiRule
-	241, // 161: orch.v1.ListOperatorsResponse.operators:type_name -> orch.v1.Operator
-	159, // 162: orch.v1.ListRoutesResponse.routes:type_name -> orch.v1.RouteStatus
-	242, // 163: orch.v1.RouteStatus.spec:type_name -> orch.v1.RouteSpec
-	160, // 164: orch.v1.RouteStatus.certificate:type_name -> orch.v1.CertificateStatus
-	243, // 165: orch.v1.RouteStatus.maintenance:type_name -> orch.v1.Maintenance
-	198, // 166: orch.v1.CertificateStatus.expires_at:type_name -> google.protobuf.Timestamp
-	198, // 167: orch.v1.CertificateStatus.renews_at:type_name -> google.protobuf.Timestamp
-	198, // 168: orch.v1.CertificateStatus.retry_at:type_name -> google.protobuf.Timestamp
-	244, // 169: orch.v1.AuditResponse.entries:type_name -> orch.v1.AuditEntry
-	245, // 170: orch.v1.ListWebhooksResponse.webhooks:type_name -> orch.v1.Webhook
-	246, // 171: orch.v1.RouteSettingsStatus.settings:type_name -> orch.v1.RouteSettings
-	247, // 172: orch.v1.RouteSettingsStatus.issuers:type_name -> orch.v1.Issuer
-	248, // 173: orch.v1.SetRouteSettingsRequest.directories:type_name -> orch.v1.AcmeDirectory
-	249, // 174: orch.v1.SetRouteSettingsRequest.dns:type_name -> orch.v1.DnsSettings
-	250, // 175: orch.v1.SetRouteSettingsRequest.tracing:type_name -> orch.v1.Tracing
-	251, // 176: orch.v1.GetUsageResponse.NodesEntry.value:type_name -> orch.v1.NodeUsage
-	0,   // 177: orch.v1.ClusterService.Info:input_type -> orch.v1.InfoRequest
-	3,   // 178: orch.v1.ClusterService.Plan:input_type -> orch.v1.PlanRequest
-	12,  // 179: orch.v1.ClusterService.Apply:input_type -> orch.v1.ApplyRequest
-	252, // 180: orch.v1.ClusterService.FindImages:input_type -> orch.v1.FindImagesRequest
-	253, // 181: orch.v1.ClusterService.BeginPush:input_type -> orch.v1.BeginPushRequest
-	254, // 182: orch.v1.ClusterService.PushLayer:input_type -> orch.v1.PushLayerRequest
-	255, // 183: orch.v1.ClusterService.CommitImage:input_type -> orch.v1.CommitImageRequest
-	256, // 184: orch.v1.ClusterService.ListImages:input_type -> orch.v1.ListImagesRequest
-	257, // 185: orch.v1.ClusterService.PlanImagePrune:input_type -> orch.v1.PlanImagePruneRequest
-	258, // 186: orch.v1.ClusterService.PruneImages:input_type -> orch.v1.PruneImagesRequest
-	259, // 187: orch.v1.ClusterService.PutRegistryLogin:input_type -> orch.v1.PutRegistryLoginRequest
-	260, // 188: orch.v1.ClusterService.ListRegistryLogins:input_type -> orch.v1.ListRegistryLoginsRequest
-	261, // 189: orch.v1.ClusterService.DeleteRegistryLogin:input_type -> orch.v1.DeleteRegistryLoginRequest
-	15,  // 190: orch.v1.ClusterService.WatchStack:input_type -> orch.v1.WatchStackRequest
-	20,  // 191: orch.v1.ClusterService.ListStacks:input_type -> orch.v1.ListStacksRequest
-	22,  // 192: orch.v1.ClusterService.ListReleases:input_type -> orch.v1.ListReleasesRequest
-	24,  // 193: orch.v1.ClusterService.ListTasks:input_type -> orch.v1.ListTasksRequest
-	27,  // 194: orch.v1.ClusterService.ListServices:input_type -> orch.v1.ListServicesRequest
-	29,  // 195: orch.v1.ClusterService.ListNodes:input_type -> orch.v1.ListNodesRequest
-	31,  // 196: orch.v1.ClusterService.GetUsage:input_type -> orch.v1.GetUsageRequest
-	33,  // 197: orch.v1.ClusterService.GetMetrics:input_type -> orch.v1.GetMetricsRequest
-	35,  // 198: orch.v1.ClusterService.ListNetworks:input_type -> orch.v1.ListNetworksRequest
-	41,  // 199: orch.v1.ClusterService.CheckStack:input_type -> orch.v1.CheckStackRequest
-	39,  // 200: orch.v1.ClusterService.CheckNetworks:input_type -> orch.v1.CheckNetworksRequest
-	43,  // 201: orch.v1.ClusterService.ListVolumes:input_type -> orch.v1.ListVolumesRequest
-	46,  // 202: orch.v1.ClusterService.RemoveVolume:input_type -> orch.v1.RemoveVolumeRequest
-	49,  // 203: orch.v1.ClusterService.UndeleteVolume:input_type -> orch.v1.VolumeRequest
-	49,  // 204: orch.v1.ClusterService.PurgeVolume:input_type -> orch.v1.VolumeRequest
-	49,  // 205: orch.v1.ClusterService.AdoptVolume:input_type -> orch.v1.VolumeRequest
-	47,  // 206: orch.v1.ClusterService.RenameVolume:input_type -> orch.v1.RenameVolumeRequest
-	49,  // 207: orch.v1.ClusterService.AbandonVolume:input_type -> orch.v1.VolumeRequest
-	51,  // 208: orch.v1.ClusterService.PlanVolumeMove:input_type -> orch.v1.MoveVolumeRequest
-	51,  // 209: orch.v1.ClusterService.MoveVolume:input_type -> orch.v1.MoveVolumeRequest
-	49,  // 210: orch.v1.ClusterService.ImportVolume:input_type -> orch.v1.VolumeRequest
-	49,  // 211: orch.v1.ClusterService.CancelVolumeOperation:input_type -> orch.v1.VolumeRequest
-	56,  // 212: orch.v1.ClusterService.WatchVolumeOperation:input_type -> orch.v1.WatchVolumeOperationRequest
-	53,  // 213: orch.v1.ClusterService.PlanVolumeRestore:input_type -> orch.v1.RestoreVolumeRequest
-	53,  // 214: orch.v1.ClusterService.RestoreVolume:input_type -> orch.v1.RestoreVolumeRequest
-	262, // 215: orch.v1.ClusterService.PutBackupTarget:input_type -> orch.v1.PutBackupTargetRequest
-	263, // 216: orch.v1.ClusterService.ListBackupTargets:input_type -> orch.v1.ListBackupTargetsRequest
-	264, // 217: orch.v1.ClusterService.DeleteBackupTarget:input_type -> orch.v1.DeleteBackupTargetRequest
-	265, // 218: orch.v1.ClusterService.GetRecoveryKey:input_type -> orch.v1.GetRecoveryKeyRequest
-	266, // 219: orch.v1.ClusterService.ListBackups:input_type -> orch.v1.ListBackupsRequest
-	267, // 220: orch.v1.ClusterService.RunBackup:input_type -> orch.v1.RunBackupRequest
-	268, // 221: orch.v1.ClusterService.CancelBackup:input_type -> orch.v1.CancelBackupRequest
-	269, // 222: orch.v1.ClusterService.WatchBackupRun:input_type -> orch.v1.WatchBackupRunRequest
-	270, // 223: orch.v1.ClusterService.DeleteBackups:input_type -> orch.v1.DeleteBackupsRequest
-	58,  // 224: orch.v1.ClusterService.InspectService:input_type -> orch.v1.InspectServiceRequest
-	90,  // 225: orch.v1.ClusterService.Explain:input_type -> orch.v1.ExplainRequest
-	95,  // 226: orch.v1.ClusterService.GetPlaybook:input_type -> orch.v1.GetPlaybookRequest
-	97,  // 227: orch.v1.ClusterService.ListConfigs:input_type -> orch.v1.ListConfigsRequest
-	60,  // 228: orch.v1.ClusterService.SetStack:input_type -> orch.v1.SetStackRequest
-	62,  // 229: orch.v1.ClusterService.RollbackStack:input_type -> orch.v1.RollbackStackRequest
-	63,  // 230: orch.v1.ClusterService.ScaleService:input_type -> orch.v1.ScaleServiceRequest
-	64,  // 231: orch.v1.ClusterService.GetScaling:input_type -> orch.v1.GetScalingRequest
-	100, // 232: orch.v1.ClusterService.UpdateService:input_type -> orch.v1.UpdateServiceRequest
-	66,  // 233: orch.v1.ClusterService.RestartService:input_type -> orch.v1.RestartServiceRequest
-	67,  // 234: orch.v1.ClusterService.RollbackService:input_type -> orch.v1.RollbackServiceRequest
-	68,  // 235: orch.v1.ClusterService.RemoveService:input_type -> orch.v1.RemoveServiceRequest
-	69,  // 236: orch.v1.ClusterService.SignalRollout:input_type -> orch.v1.SignalRolloutRequest
-	71,  // 237: orch.v1.ClusterService.ListJobs:input_type -> orch.v1.ListJobsRequest
-	74,  // 238: orch.v1.ClusterService.RunJob:input_type -> orch.v1.RunJobRequest
-	76,  // 239: orch.v1.ClusterService.CancelJob:input_type -> orch.v1.CancelJobRequest
-	78,  // 240: orch.v1.ClusterService.WatchRollout:input_type -> orch.v1.WatchRolloutRequest
-	81,  // 241: orch.v1.ClusterService.PreviewRollout:input_type -> orch.v1.PreviewRolloutRequest
-	85,  // 242: orch.v1.ClusterService.Logs:input_type -> orch.v1.LogsRequest
-	86,  // 243: orch.v1.ClusterService.SetLogArchive:input_type -> orch.v1.SetLogArchiveRequest
-	101, // 244: orch.v1.ClusterService.Events:input_type -> orch.v1.EventsRequest
-	271, // 245: orch.v1.ClusterService.Tunnel:input_type -> orch.v1.TunnelFrame
-	272, // 246: orch.v1.ClusterService.OpenTunnel:input_type -> orch.v1.OpenTunnelRequest
-	103, // 247: orch.v1.ClusterService.PutSecret:input_type -> orch.v1.PutSecretRequest
-	105, // 248: orch.v1.ClusterService.ListSecrets:input_type -> orch.v1.ListSecretsRequest
-	109, // 249: orch.v1.ClusterService.RemoveSecret:input_type -> orch.v1.RemoveSecretRequest
-	107, // 250: orch.v1.ClusterService.GetRecipient:input_type -> orch.v1.GetRecipientRequest
-	111, // 251: orch.v1.ClusterService.RotateSecret:input_type -> orch.v1.RotateSecretRequest
-	113, // 252: orch.v1.ClusterService.StartSecretRotation:input_type -> orch.v1.StartSecretRotationRequest
-	115, // 253: orch.v1.ClusterService.WatchSecretRotation:input_type -> orch.v1.WatchSecretRotationRequest
-	157, // 254: orch.v1.ClusterService.ListRoutes:input_type -> orch.v1.ListRoutesRequest
-	161, // 255: orch.v1.ClusterService.RetryRoute:input_type -> orch.v1.RetryRouteRequest
-	163, // 256: orch.v1.ClusterService.RenewRoute:input_type -> orch.v1.RenewRouteRequest
-	165, // 257: orch.v1.ClusterService.Audit:input_type -> orch.v1.AuditRequest
-	167, // 258: orch.v1.ClusterService.PutWebhook:input_type -> orch.v1.PutWebhookRequest
-	169, // 259: orch.v1.ClusterService.ListWebhooks:input_type -> orch.v1.ListWebhooksRequest
-	171, // 260: orch.v1.ClusterService.RemoveWebhook:input_type -> orch.v1.RemoveWebhookRequest
-	173, // 261: orch.v1.ClusterService.TestWebhook:input_type -> orch.v1.TestWebhookRequest
-	177, // 262: orch.v1.ClusterService.GetRouteSettings:input_type -> orch.v1.GetRouteSettingsRequest
-	179, // 263: orch.v1.ClusterService.SetRouteSettings:input_type -> orch.v1.SetRouteSettingsRequest
-	175, // 264: orch.v1.ClusterService.SetMaintenance:input_type -> orch.v1.SetMaintenanceRequest
-	117, // 265: orch.v1.ClusterService.InspectNode:input_type -> orch.v1.InspectNodeRequest
-	119, // 266: orch.v1.ClusterService.UpdateNode:input_type -> orch.v1.UpdateNodeRequest
-	88,  // 267: orch.v1.ClusterService.PreviewLoss:input_type -> orch.v1.PreviewLossRequest
-	121, // 268: orch.v1.ClusterService.DeleteNode:input_type -> orch.v1.DeleteNodeRequest
-	123, // 269: orch.v1.ClusterService.Rebalance:input_type -> orch.v1.RebalanceRequest
-	126, // 270: orch.v1.ClusterService.CreateToken:input_type -> orch.v1.CreateTokenRequest
-	128, // 271: orch.v1.ClusterService.Admit:input_type -> orch.v1.AdmitRequest
-	129, // 272: orch.v1.ClusterService.RotateCA:input_type -> orch.v1.RotateCARequest
-	131, // 273: orch.v1.ClusterService.Autolock:input_type -> orch.v1.AutolockRequest
-	133, // 274: orch.v1.ClusterService.UnlockKey:input_type -> orch.v1.UnlockKeyRequest
-	135, // 275: orch.v1.ClusterService.AddOperator:input_type -> orch.v1.AddOperatorRequest
-	151, // 276: orch.v1.ClusterService.ListOperators:input_type -> orch.v1.ListOperatorsRequest
-	153, // 277: orch.v1.ClusterService.DeleteOperator:input_type -> orch.v1.DeleteOperatorRequest
-	141, // 278: orch.v1.ClusterService.RenewOperator:input_type -> orch.v1.RenewOperatorRequest
-	136, // 279: orch.v1.ClusterService.Login:input_type -> orch.v1.LoginRequest
-	137, // 280: orch.v1.ClusterService.GetLogin:input_type -> orch.v1.GetLoginRequest
-	139, // 281: orch.v1.ClusterService.SetLogin:input_type -> orch.v1.SetLoginRequest
-	143, // 282: orch.v1.ClusterService.ChangeAllowance:input_type -> orch.v1.ChangeAllowanceRequest
-	144, // 283: orch.v1.ClusterService.ListAllowances:input_type -> orch.v1.ListAllowancesRequest
-	146, // 284: orch.v1.ClusterService.PutCiRule:input_type -> orch.v1.PutCiRuleRequest
-	147, // 285: orch.v1.ClusterService.ListCiRules:input_type -> orch.v1.ListCiRulesRequest
-	149, // 286: orch.v1.ClusterService.DeleteCiRule:input_type -> orch.v1.DeleteCiRuleRequest
-	180, // 287: orch.v1.ClusterService.CreateLoginLink:input_type -> orch.v1.CreateLoginLinkRequest
-	155, // 288: orch.v1.ClusterService.Backup:input_type -> orch.v1.BackupRequest
-	1,   // 289: orch.v1.ClusterService.Info:output_type -> orch.v1.InfoResponse
-	4,   // 290: orch.v1.ClusterService.Plan:output_type -> orch.v1.PlanResponse
-	13,  // 291: orch.v1.ClusterService.Apply:output_type -> orch.v1.ApplyResponse
-	273, // 292: orch.v1.ClusterService.FindImages:output_type -> orch.v1.FindImagesResponse
-	274, // 293: orch.v1.ClusterService.BeginPush:output_type -> orch.v1.BeginPushResponse
-	275, // 294: orch.v1.ClusterService.PushLayer:output_type -> orch.v1.PushLayerResponse
-	276, // 295: orch.v1.ClusterService.CommitImage:output_type -> orch.v1.CommitImageResponse
-	277, // 296: orch.v1.ClusterService.ListImages:output_type -> orch.v1.ListImagesResponse
-	278, // 297: orch.v1.ClusterService.PlanImagePrune:output_type -> orch.v1.PlanImagePruneResponse
-	279, // 298: orch.v1.ClusterService.PruneImages:output_type -> orch.v1.PruneImagesResponse
-	280, // 299: orch.v1.ClusterService.PutRegistryLogin:output_type -> orch.v1.PutRegistryLoginResponse
-	281, // 300: orch.v1.ClusterService.ListRegistryLogins:output_type -> orch.v1.ListRegistryLoginsResponse
-	282, // 301: orch.v1.ClusterService.DeleteRegistryLogin:output_type -> orch.v1.DeleteRegistryLoginResponse
-	16,  // 302: orch.v1.ClusterService.WatchStack:output_type -> orch.v1.StackStatus
-	21,  // 303: orch.v1.ClusterService.ListStacks:output_type -> orch.v1.ListStacksResponse
-	23,  // 304: orch.v1.ClusterService.ListReleases:output_type -> orch.v1.ListReleasesResponse
-	25,  // 305: orch.v1.ClusterService.ListTasks:output_type -> orch.v1.ListTasksResponse
-	28,  // 306: orch.v1.ClusterService.ListServices:output_type -> orch.v1.ListServicesResponse
-	30,  // 307: orch.v1.ClusterService.ListNodes:output_type -> orch.v1.ListNodesResponse
-	32,  // 308: orch.v1.ClusterService.GetUsage:output_type -> orch.v1.GetUsageResponse
-	34,  // 309: orch.v1.ClusterService.GetMetrics:output_type -> orch.v1.GetMetricsResponse
-	36,  // 310: orch.v1.ClusterService.ListNetworks:output_type -> orch.v1.ListNetworksResponse
-	42,  // 311: orch.v1.ClusterService.CheckStack:output_type -> orch.v1.CheckStackResponse
-	40,  // 312: orch.v1.ClusterService.CheckNetworks:output_type -> orch.v1.CheckNetworksResponse
-	44,  // 313: orch.v1.ClusterService.ListVolumes:output_type -> orch.v1.ListVolumesResponse
-	48,  // 314: orch.v1.ClusterService.RemoveVolume:output_type -> orch.v1.RemoveVolumeResponse
-	50,  // 315: orch.v1.ClusterService.UndeleteVolume:output_type -> orch.v1.VolumeResponse
-	50,  // 316: orch.v1.ClusterService.PurgeVolume:output_type -> orch.v1.VolumeResponse
-	50,  // 317: orch.v1.ClusterService.AdoptVolume:output_type -> orch.v1.VolumeResponse
-	13,  // 318: orch.v1.ClusterService.RenameVolume:output_type -> orch.v1.ApplyResponse
-	50,  // 319: orch.v1.ClusterService.AbandonVolume:output_type -> orch.v1.VolumeResponse
-	52,  // 320: orch.v1.ClusterService.PlanVolumeMove:output_type -> orch.v1.VolumeMove
-	52,  // 321: orch.v1.ClusterService.MoveVolume:output_type -> orch.v1.VolumeMove
-	52,  // 322: orch.v1.ClusterService.ImportVolume:output_type -> orch.v1.VolumeMove
-	50,  // 323: orch.v1.ClusterService.CancelVolumeOperation:output_type -> orch.v1.VolumeResponse
-	57,  // 324: orch.v1.ClusterService.WatchVolumeOperation:output_type -> orch.v1.VolumeOperationStatus
-	54,  // 325: orch.v1.ClusterService.PlanVolumeRestore:output_type -> orch.v1.VolumeRestore
-	54,  // 326: orch.v1.ClusterService.RestoreVolume:output_type -> orch.v1.VolumeRestore
-	283, // 327: orch.v1.ClusterService.PutBackupTarget:output_type -> orch.v1.PutBackupTargetResponse
-	284, // 328: orch.v1.ClusterService.ListBackupTargets:output_type -> orch.v1.ListBackupTargetsResponse
-	285, // 329: orch.v1.ClusterService.DeleteBackupTarget:output_type -> orch.v1.DeleteBackupTargetResponse
-	286, // 330: orch.v1.ClusterService.GetRecoveryKey:output_type -> orch.v1.GetRecoveryKeyResponse
-	287, // 331: orch.v1.ClusterService.ListBackups:output_type -> orch.v1.ListBackupsResponse
-	288, // 332: orch.v1.ClusterService.RunBackup:output_type -> orch.v1.RunBackupResponse
-	289, // 333: orch.v1.ClusterService.CancelBackup:output_type -> orch.v1.CancelBackupResponse
-	290, // 334: orch.v1.ClusterService.WatchBackupRun:output_type -> orch.v1.BackupRunStatus
-	291, // 335: orch.v1.ClusterService.DeleteBackups:output_type -> orch.v1.DeleteBackupsResponse
-	59,  // 336: orch.v1.ClusterService.InspectService:output_type -> orch.v1.InspectServiceResponse
-	91,  // 337: orch.v1.ClusterService.Explain:output_type -> orch.v1.Explanation
-	96,  // 338: orch.v1.ClusterService.GetPlaybook:output_type -> orch.v1.GetPlaybookResponse
-	98,  // 339: orch.v1.ClusterService.ListConfigs:output_type -> orch.v1.ListConfigsResponse
-	61,  // 340: orch.v1.ClusterService.SetStack:output_type -> orch.v1.SetStackResponse
-	13,  // 341: orch.v1.ClusterService.RollbackStack:output_type -> orch.v1.ApplyResponse
-	13,  // 342: orch.v1.ClusterService.ScaleService:output_type -> orch.v1.ApplyResponse
-	65,  // 343: orch.v1.ClusterService.GetScaling:output_type -> orch.v1.GetScalingResponse
-	13,  // 344: orch.v1.ClusterService.UpdateService:output_type -> orch.v1.ApplyResponse
-	13,  // 345: orch.v1.ClusterService.RestartService:output_type -> orch.v1.ApplyResponse
-	13,  // 346: orch.v1.ClusterService.RollbackService:output_type -> orch.v1.ApplyResponse
-	13,  // 347: orch.v1.ClusterService.RemoveService:output_type -> orch.v1.ApplyResponse
-	70,  // 348: orch.v1.ClusterService.SignalRollout:output_type -> orch.v1.SignalRolloutResponse
-	72,  // 349: orch.v1.ClusterService.ListJobs:output_type -> orch.v1.ListJobsResponse
-	75,  // 350: orch.v1.ClusterService.RunJob:output_type -> orch.v1.RunJobResponse
-	77,  // 351: orch.v1.ClusterService.CancelJob:output_type -> orch.v1.CancelJobResponse
-	79,  // 352: orch.v1.ClusterService.WatchRollout:output_type -> orch.v1.RolloutStatus
-	82,  // 353: orch.v1.ClusterService.PreviewRollout:output_type -> orch.v1.PreviewRolloutResponse
-	292, // 354: orch.v1.ClusterService.Logs:output_type -> orch.v1.LogBatch
-	87,  // 355: orch.v1.ClusterService.SetLogArchive:output_type -> orch.v1.SetLogArchiveResponse
-	102, // 356: orch.v1.ClusterService.Events:output_type -> orch.v1.Event
-	271, // 357: orch.v1.ClusterService.Tunnel:output_type -> orch.v1.TunnelFrame
-	293, // 358: orch.v1.ClusterService.OpenTunnel:output_type -> orch.v1.OpenTunnelResponse
-	104, // 359: orch.v1.ClusterService.PutSecret:output_type -> orch.v1.PutSecretResponse
-	106, // 360: orch.v1.ClusterService.ListSecrets:output_type -> orch.v1.ListSecretsResponse
-	110, // 361: orch.v1.ClusterService.RemoveSecret:output_type -> orch.v1.RemoveSecretResponse
-	108, // 362: orch.v1.ClusterService.GetRecipient:output_type -> orch.v1.GetRecipientResponse
-	112, // 363: orch.v1.ClusterService.RotateSecret:output_type -> orch.v1.RotateSecretResponse
-	114, // 364: orch.v1.ClusterService.StartSecretRotation:output_type -> orch.v1.StartSecretRotationResponse
-	116, // 365: orch.v1.ClusterService.WatchSecretRotation:output_type -> orch.v1.SecretRotationStatus
-	158, // 366: orch.v1.ClusterService.ListRoutes:output_type -> orch.v1.ListRoutesResponse
-	162, // 367: orch.v1.ClusterService.RetryRoute:output_type -> orch.v1.RetryRouteResponse
-	164, // 368: orch.v1.ClusterService.RenewRoute:output_type -> orch.v1.RenewRouteResponse
-	166, // 369: orch.v1.ClusterService.Audit:output_type -> orch.v1.AuditResponse
-	168, // 370: orch.v1.ClusterService.PutWebhook:output_type -> orch.v1.PutWebhookResponse
-	170, // 371: orch.v1.ClusterService.ListWebhooks:output_type -> orch.v1.ListWebhooksResponse
-	172, // 372: orch.v1.ClusterService.RemoveWebhook:output_type -> orch.v1.RemoveWebhookResponse
-	174, // 373: orch.v1.ClusterService.TestWebhook:output_type -> orch.v1.TestWebhookResponse
-	178, // 374: orch.v1.ClusterService.GetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
-	178, // 375: orch.v1.ClusterService.SetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
-	176, // 376: orch.v1.ClusterService.SetMaintenance:output_type -> orch.v1.SetMaintenanceResponse
-	118, // 377: orch.v1.ClusterService.InspectNode:output_type -> orch.v1.InspectNodeResponse
-	120, // 378: orch.v1.ClusterService.UpdateNode:output_type -> orch.v1.UpdateNodeResponse
-	89,  // 379: orch.v1.ClusterService.PreviewLoss:output_type -> orch.v1.PreviewLossResponse
-	122, // 380: orch.v1.ClusterService.DeleteNode:output_type -> orch.v1.DeleteNodeResponse
-	124, // 381: orch.v1.ClusterService.Rebalance:output_type -> orch.v1.RebalanceResponse
-	127, // 382: orch.v1.ClusterService.CreateToken:output_type -> orch.v1.CreateTokenResponse
-	294, // 383: orch.v1.ClusterService.Admit:output_type -> orch.v1.Membership
-	130, // 384: orch.v1.ClusterService.RotateCA:output_type -> orch.v1.RotateCAResponse
-	132, // 385: orch.v1.ClusterService.Autolock:output_type -> orch.v1.AutolockResponse
-	134, // 386: orch.v1.ClusterService.UnlockKey:output_type -> orch.v1.UnlockKeyResponse
-	142, // 387: orch.v1.ClusterService.AddOperator:output_type -> orch.v1.OperatorCredentials
-	152, // 388: orch.v1.ClusterService.ListOperators:output_type -> orch.v1.ListOperatorsResponse
-	154, // 389: orch.v1.ClusterService.DeleteOperator:output_type -> orch.v1.DeleteOperatorResponse
-	142, // 390: orch.v1.ClusterService.RenewOperator:output_type -> orch.v1.OperatorCredentials
-	142, // 391: orch.v1.ClusterService.Login:output_type -> orch.v1.OperatorCredentials
-	138, // 392: orch.v1.ClusterService.GetLogin:output_type -> orch.v1.LoginInfo
-	140, // 393: orch.v1.ClusterService.SetLogin:output_type -> orch.v1.SetLoginResponse
-	239, // 394: orch.v1.ClusterService.ChangeAllowance:output_type -> orch.v1.Allowance
-	145, // 395: orch.v1.ClusterService.ListAllowances:output_type -> orch.v1.ListAllowancesResponse
-	240, // 396: orch.v1.ClusterService.PutCiRule:output_type -> orch.v1.CiRule
-	148, // 397: orch.v1.ClusterService.ListCiRules:output_type -> orch.v1.ListCiRulesResponse
-	150, // 398: orch.v1.ClusterService.DeleteCiRule:output_type -> orch.v1.DeleteCiRuleResponse
-	181, // 399: orch.v1.ClusterService.CreateLoginLink:output_type -> orch.v1.CreateLoginLinkResponse
-	156, // 400: orch.v1.ClusterService.Backup:output_type -> orch.v1.BackupChunk
-	289, // [289:401] is the sub-list for method output_type
-	177, // [177:289] is the sub-list for method input_type
-	177, // [177:177] is the sub-list for extension type_name
-	177, // [177:177] is the sub-list for extension extendee
-	0,   // [0:177] is the sub-list for field type_name
+	56,  // 81: orch.v1.VolumeRestore.volumes:type_name -> orch.v1.RestoredVolume
+	55,  // 82: orch.v1.VolumeRestore.warning_details:type_name -> orch.v1.RestoreWarning
+	220, // 83: orch.v1.RestoredVolume.backup:type_name -> orch.v1.Backup
+	199, // 84: orch.v1.RestoredVolume.written_until:type_name -> google.protobuf.Timestamp
+	209, // 85: orch.v1.VolumeOperationStatus.volumes:type_name -> orch.v1.Volume
+	221, // 86: orch.v1.VolumeOperationStatus.progress:type_name -> orch.v1.VolumeWork
+	222, // 87: orch.v1.VolumeOperationStatus.backup_progress:type_name -> orch.v1.BackupWork
+	223, // 88: orch.v1.InspectServiceResponse.service:type_name -> orch.v1.Service
+	17,  // 89: orch.v1.InspectServiceResponse.status:type_name -> orch.v1.ServiceStatus
+	224, // 90: orch.v1.InspectServiceResponse.slots:type_name -> orch.v1.Slot
+	215, // 91: orch.v1.InspectServiceResponse.tasks:type_name -> orch.v1.Task
+	210, // 92: orch.v1.InspectServiceResponse.rollouts:type_name -> orch.v1.Rollout
+	191, // 93: orch.v1.ScaleServiceRequest.also:type_name -> orch.v1.ScaleServiceRequest.AlsoEntry
+	212, // 94: orch.v1.GetScalingResponse.spec:type_name -> orch.v1.AutoscaleSpec
+	225, // 95: orch.v1.GetScalingResponse.scale:type_name -> orch.v1.Scale
+	226, // 96: orch.v1.GetScalingResponse.now:type_name -> orch.v1.Load
+	199, // 97: orch.v1.GetScalingResponse.sleeps_at:type_name -> google.protobuf.Timestamp
+	227, // 98: orch.v1.GetScalingResponse.load:type_name -> orch.v1.LoadHistory
+	228, // 99: orch.v1.GetScalingResponse.values:type_name -> orch.v1.ValueHistory
+	74,  // 100: orch.v1.ListJobsResponse.jobs:type_name -> orch.v1.JobStatus
+	229, // 101: orch.v1.JobStatus.policy:type_name -> orch.v1.JobPolicy
+	230, // 102: orch.v1.JobStatus.last:type_name -> orch.v1.JobRun
+	230, // 103: orch.v1.JobStatus.active:type_name -> orch.v1.JobRun
+	199, // 104: orch.v1.JobStatus.next_at:type_name -> google.protobuf.Timestamp
+	230, // 105: orch.v1.JobStatus.runs:type_name -> orch.v1.JobRun
+	210, // 106: orch.v1.RolloutStatus.rollout:type_name -> orch.v1.Rollout
+	17,  // 107: orch.v1.RolloutStatus.status:type_name -> orch.v1.ServiceStatus
+	199, // 108: orch.v1.RolloutStatus.since:type_name -> google.protobuf.Timestamp
+	199, // 109: orch.v1.RolloutStatus.until:type_name -> google.protobuf.Timestamp
+	84,  // 110: orch.v1.RolloutStatus.slots:type_name -> orch.v1.SlotStatus
+	85,  // 111: orch.v1.RolloutStatus.signals:type_name -> orch.v1.Signal
+	81,  // 112: orch.v1.RolloutStatus.traffic:type_name -> orch.v1.TrafficSplit
+	206, // 113: orch.v1.RolloutStatus.from_source:type_name -> orch.v1.Source
+	206, // 114: orch.v1.RolloutStatus.to_source:type_name -> orch.v1.Source
+	208, // 115: orch.v1.PreviewRolloutResponse.ops:type_name -> orch.v1.Op
+	198, // 116: orch.v1.PreviewRolloutResponse.takes:type_name -> google.protobuf.Duration
+	199, // 117: orch.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
+	231, // 118: orch.v1.LogsRequest.filter:type_name -> orch.v1.LogFilter
+	11,  // 119: orch.v1.PreviewLossResponse.tasks:type_name -> orch.v1.PlannedTask
+	198, // 120: orch.v1.PreviewLossResponse.takes:type_name -> google.protobuf.Duration
+	17,  // 121: orch.v1.Explanation.status:type_name -> orch.v1.ServiceStatus
+	93,  // 122: orch.v1.Explanation.dependencies:type_name -> orch.v1.DependencyStatus
+	94,  // 123: orch.v1.Explanation.slots:type_name -> orch.v1.SlotExplanation
+	215, // 124: orch.v1.SlotExplanation.tasks:type_name -> orch.v1.Task
+	192, // 125: orch.v1.SlotExplanation.node_names:type_name -> orch.v1.SlotExplanation.NodeNamesEntry
+	95,  // 126: orch.v1.SlotExplanation.nodes:type_name -> orch.v1.NodeFit
+	200, // 127: orch.v1.GetPlaybookResponse.bundle:type_name -> orch.v1.Bundle
+	100, // 128: orch.v1.ListConfigsResponse.configs:type_name -> orch.v1.ConfigStatus
+	232, // 129: orch.v1.ConfigStatus.config:type_name -> orch.v1.ConfigSpec
+	199, // 130: orch.v1.ConfigStatus.since:type_name -> google.protobuf.Timestamp
+	233, // 131: orch.v1.UpdateServiceRequest.fields:type_name -> orch.v1.FieldChange
+	199, // 132: orch.v1.Event.time:type_name -> google.protobuf.Timestamp
+	206, // 133: orch.v1.Event.source:type_name -> orch.v1.Source
+	103, // 134: orch.v1.Event.follows:type_name -> orch.v1.Event
+	234, // 135: orch.v1.ListSecretsResponse.secrets:type_name -> orch.v1.SecretValue
+	13,  // 136: orch.v1.RotateSecretResponse.releases:type_name -> orch.v1.ApplyResponse
+	235, // 137: orch.v1.StartSecretRotationResponse.rotation:type_name -> orch.v1.SecretRotation
+	235, // 138: orch.v1.SecretRotationStatus.rotation:type_name -> orch.v1.SecretRotation
+	193, // 139: orch.v1.SecretRotationStatus.refusals:type_name -> orch.v1.SecretRotationStatus.RefusalsEntry
+	217, // 140: orch.v1.InspectNodeResponse.node:type_name -> orch.v1.Node
+	215, // 141: orch.v1.InspectNodeResponse.tasks:type_name -> orch.v1.Task
+	2,   // 142: orch.v1.InspectNodeResponse.engine:type_name -> orch.v1.EngineStatus
+	194, // 143: orch.v1.UpdateNodeRequest.labels:type_name -> orch.v1.UpdateNodeRequest.LabelsEntry
+	236, // 144: orch.v1.UpdateNodeRequest.public_address:type_name -> orch.v1.PublicAddress
+	217, // 145: orch.v1.UpdateNodeResponse.node:type_name -> orch.v1.Node
+	126, // 146: orch.v1.RebalanceResponse.moves:type_name -> orch.v1.Move
+	195, // 147: orch.v1.RebalanceResponse.skipped:type_name -> orch.v1.RebalanceResponse.SkippedEntry
+	237, // 148: orch.v1.Move.reason_phrase:type_name -> orch.v1.Phrase
+	198, // 149: orch.v1.CreateTokenRequest.valid:type_name -> google.protobuf.Duration
+	238, // 150: orch.v1.CreateTokenResponse.engines:type_name -> orch.v1.Peer
+	199, // 151: orch.v1.CreateTokenResponse.expires_at:type_name -> google.protobuf.Timestamp
+	196, // 152: orch.v1.AdmitRequest.labels:type_name -> orch.v1.AdmitRequest.LabelsEntry
+	198, // 153: orch.v1.AddOperatorRequest.valid:type_name -> google.protobuf.Duration
+	238, // 154: orch.v1.LoginInfo.engines:type_name -> orch.v1.Peer
+	239, // 155: orch.v1.LoginInfo.settings:type_name -> orch.v1.LoginSettings
+	239, // 156: orch.v1.SetLoginRequest.settings:type_name -> orch.v1.LoginSettings
+	238, // 157: orch.v1.OperatorCredentials.engines:type_name -> orch.v1.Peer
+	198, // 158: orch.v1.ChangeAllowanceRequest.ttl:type_name -> google.protobuf.Duration
+	240, // 159: orch.v1.ListAllowancesResponse.allowances:type_name -> orch.v1.Allowance
+	241, // 160: orch.v1.PutCiRuleRequest.rule:type_name -> orch.v1.CiRule
+	241, // 161: orch.v1.ListCiRulesResponse.rules:type_name -> orch.v1.CiRule
+	242, // 162: orch.v1.ListOperatorsResponse.operators:type_name -> orch.v1.Operator
+	160, // 163: orch.v1.ListRoutesResponse.routes:type_name -> orch.v1.RouteStatus
+	243, // 164: orch.v1.RouteStatus.spec:type_name -> orch.v1.RouteSpec
+	161, // 165: orch.v1.RouteStatus.certificate:type_name -> orch.v1.CertificateStatus
+	244, // 166: orch.v1.RouteStatus.maintenance:type_name -> orch.v1.Maintenance
+	199, // 167: orch.v1.CertificateStatus.expires_at:type_name -> google.protobuf.Timestamp
+	199, // 168: orch.v1.CertificateStatus.renews_at:type_name -> google.protobuf.Timestamp
+	199, // 169: orch.v1.CertificateStatus.retry_at:type_name -> google.protobuf.Timestamp
+	245, // 170: orch.v1.AuditResponse.entries:type_name -> orch.v1.AuditEntry
+	246, // 171: orch.v1.ListWebhooksResponse.webhooks:type_name -> orch.v1.Webhook
+	247, // 172: orch.v1.RouteSettingsStatus.settings:type_name -> orch.v1.RouteSettings
+	248, // 173: orch.v1.RouteSettingsStatus.issuers:type_name -> orch.v1.Issuer
+	249, // 174: orch.v1.SetRouteSettingsRequest.directories:type_name -> orch.v1.AcmeDirectory
+	250, // 175: orch.v1.SetRouteSettingsRequest.dns:type_name -> orch.v1.DnsSettings
+	251, // 176: orch.v1.SetRouteSettingsRequest.tracing:type_name -> orch.v1.Tracing
+	252, // 177: orch.v1.GetUsageResponse.NodesEntry.value:type_name -> orch.v1.NodeUsage
+	0,   // 178: orch.v1.ClusterService.Info:input_type -> orch.v1.InfoRequest
+	3,   // 179: orch.v1.ClusterService.Plan:input_type -> orch.v1.PlanRequest
+	12,  // 180: orch.v1.ClusterService.Apply:input_type -> orch.v1.ApplyRequest
+	253, // 181: orch.v1.ClusterService.FindImages:input_type -> orch.v1.FindImagesRequest
+	254, // 182: orch.v1.ClusterService.BeginPush:input_type -> orch.v1.BeginPushRequest
+	255, // 183: orch.v1.ClusterService.PushLayer:input_type -> orch.v1.PushLayerRequest
+	256, // 184: orch.v1.ClusterService.CommitImage:input_type -> orch.v1.CommitImageRequest
+	257, // 185: orch.v1.ClusterService.ListImages:input_type -> orch.v1.ListImagesRequest
+	258, // 186: orch.v1.ClusterService.PlanImagePrune:input_type -> orch.v1.PlanImagePruneRequest
+	259, // 187: orch.v1.ClusterService.PruneImages:input_type -> orch.v1.PruneImagesRequest
+	260, // 188: orch.v1.ClusterService.PutRegistryLogin:input_type -> orch.v1.PutRegistryLoginRequest
+	261, // 189: orch.v1.ClusterService.ListRegistryLogins:input_type -> orch.v1.ListRegistryLoginsRequest
+	262, // 190: orch.v1.ClusterService.DeleteRegistryLogin:input_type -> orch.v1.DeleteRegistryLoginRequest
+	15,  // 191: orch.v1.ClusterService.WatchStack:input_type -> orch.v1.WatchStackRequest
+	20,  // 192: orch.v1.ClusterService.ListStacks:input_type -> orch.v1.ListStacksRequest
+	22,  // 193: orch.v1.ClusterService.ListReleases:input_type -> orch.v1.ListReleasesRequest
+	24,  // 194: orch.v1.ClusterService.ListTasks:input_type -> orch.v1.ListTasksRequest
+	27,  // 195: orch.v1.ClusterService.ListServices:input_type -> orch.v1.ListServicesRequest
+	29,  // 196: orch.v1.ClusterService.ListNodes:input_type -> orch.v1.ListNodesRequest
+	31,  // 197: orch.v1.ClusterService.GetUsage:input_type -> orch.v1.GetUsageRequest
+	33,  // 198: orch.v1.ClusterService.GetMetrics:input_type -> orch.v1.GetMetricsRequest
+	35,  // 199: orch.v1.ClusterService.ListNetworks:input_type -> orch.v1.ListNetworksRequest
+	41,  // 200: orch.v1.ClusterService.CheckStack:input_type -> orch.v1.CheckStackRequest
+	39,  // 201: orch.v1.ClusterService.CheckNetworks:input_type -> orch.v1.CheckNetworksRequest
+	43,  // 202: orch.v1.ClusterService.ListVolumes:input_type -> orch.v1.ListVolumesRequest
+	46,  // 203: orch.v1.ClusterService.RemoveVolume:input_type -> orch.v1.RemoveVolumeRequest
+	49,  // 204: orch.v1.ClusterService.UndeleteVolume:input_type -> orch.v1.VolumeRequest
+	49,  // 205: orch.v1.ClusterService.PurgeVolume:input_type -> orch.v1.VolumeRequest
+	49,  // 206: orch.v1.ClusterService.AdoptVolume:input_type -> orch.v1.VolumeRequest
+	47,  // 207: orch.v1.ClusterService.RenameVolume:input_type -> orch.v1.RenameVolumeRequest
+	49,  // 208: orch.v1.ClusterService.AbandonVolume:input_type -> orch.v1.VolumeRequest
+	51,  // 209: orch.v1.ClusterService.PlanVolumeMove:input_type -> orch.v1.MoveVolumeRequest
+	51,  // 210: orch.v1.ClusterService.MoveVolume:input_type -> orch.v1.MoveVolumeRequest
+	49,  // 211: orch.v1.ClusterService.ImportVolume:input_type -> orch.v1.VolumeRequest
+	49,  // 212: orch.v1.ClusterService.CancelVolumeOperation:input_type -> orch.v1.VolumeRequest
+	57,  // 213: orch.v1.ClusterService.WatchVolumeOperation:input_type -> orch.v1.WatchVolumeOperationRequest
+	53,  // 214: orch.v1.ClusterService.PlanVolumeRestore:input_type -> orch.v1.RestoreVolumeRequest
+	53,  // 215: orch.v1.ClusterService.RestoreVolume:input_type -> orch.v1.RestoreVolumeRequest
+	263, // 216: orch.v1.ClusterService.PutBackupTarget:input_type -> orch.v1.PutBackupTargetRequest
+	264, // 217: orch.v1.ClusterService.ListBackupTargets:input_type -> orch.v1.ListBackupTargetsRequest
+	265, // 218: orch.v1.ClusterService.DeleteBackupTarget:input_type -> orch.v1.DeleteBackupTargetRequest
+	266, // 219: orch.v1.ClusterService.GetRecoveryKey:input_type -> orch.v1.GetRecoveryKeyRequest
+	267, // 220: orch.v1.ClusterService.ListBackups:input_type -> orch.v1.ListBackupsRequest
+	268, // 221: orch.v1.ClusterService.RunBackup:input_type -> orch.v1.RunBackupRequest
+	269, // 222: orch.v1.ClusterService.CancelBackup:input_type -> orch.v1.CancelBackupRequest
+	270, // 223: orch.v1.ClusterService.WatchBackupRun:input_type -> orch.v1.WatchBackupRunRequest
+	271, // 224: orch.v1.ClusterService.DeleteBackups:input_type -> orch.v1.DeleteBackupsRequest
+	59,  // 225: orch.v1.ClusterService.InspectService:input_type -> orch.v1.InspectServiceRequest
+	91,  // 226: orch.v1.ClusterService.Explain:input_type -> orch.v1.ExplainRequest
+	96,  // 227: orch.v1.ClusterService.GetPlaybook:input_type -> orch.v1.GetPlaybookRequest
+	98,  // 228: orch.v1.ClusterService.ListConfigs:input_type -> orch.v1.ListConfigsRequest
+	61,  // 229: orch.v1.ClusterService.SetStack:input_type -> orch.v1.SetStackRequest
+	63,  // 230: orch.v1.ClusterService.RollbackStack:input_type -> orch.v1.RollbackStackRequest
+	64,  // 231: orch.v1.ClusterService.ScaleService:input_type -> orch.v1.ScaleServiceRequest
+	65,  // 232: orch.v1.ClusterService.GetScaling:input_type -> orch.v1.GetScalingRequest
+	101, // 233: orch.v1.ClusterService.UpdateService:input_type -> orch.v1.UpdateServiceRequest
+	67,  // 234: orch.v1.ClusterService.RestartService:input_type -> orch.v1.RestartServiceRequest
+	68,  // 235: orch.v1.ClusterService.RollbackService:input_type -> orch.v1.RollbackServiceRequest
+	69,  // 236: orch.v1.ClusterService.RemoveService:input_type -> orch.v1.RemoveServiceRequest
+	70,  // 237: orch.v1.ClusterService.SignalRollout:input_type -> orch.v1.SignalRolloutRequest
+	72,  // 238: orch.v1.ClusterService.ListJobs:input_type -> orch.v1.ListJobsRequest
+	75,  // 239: orch.v1.ClusterService.RunJob:input_type -> orch.v1.RunJobRequest
+	77,  // 240: orch.v1.ClusterService.CancelJob:input_type -> orch.v1.CancelJobRequest
+	79,  // 241: orch.v1.ClusterService.WatchRollout:input_type -> orch.v1.WatchRolloutRequest
+	82,  // 242: orch.v1.ClusterService.PreviewRollout:input_type -> orch.v1.PreviewRolloutRequest
+	86,  // 243: orch.v1.ClusterService.Logs:input_type -> orch.v1.LogsRequest
+	87,  // 244: orch.v1.ClusterService.SetLogArchive:input_type -> orch.v1.SetLogArchiveRequest
+	102, // 245: orch.v1.ClusterService.Events:input_type -> orch.v1.EventsRequest
+	272, // 246: orch.v1.ClusterService.Tunnel:input_type -> orch.v1.TunnelFrame
+	273, // 247: orch.v1.ClusterService.OpenTunnel:input_type -> orch.v1.OpenTunnelRequest
+	104, // 248: orch.v1.ClusterService.PutSecret:input_type -> orch.v1.PutSecretRequest
+	106, // 249: orch.v1.ClusterService.ListSecrets:input_type -> orch.v1.ListSecretsRequest
+	110, // 250: orch.v1.ClusterService.RemoveSecret:input_type -> orch.v1.RemoveSecretRequest
+	108, // 251: orch.v1.ClusterService.GetRecipient:input_type -> orch.v1.GetRecipientRequest
+	112, // 252: orch.v1.ClusterService.RotateSecret:input_type -> orch.v1.RotateSecretRequest
+	114, // 253: orch.v1.ClusterService.StartSecretRotation:input_type -> orch.v1.StartSecretRotationRequest
+	116, // 254: orch.v1.ClusterService.WatchSecretRotation:input_type -> orch.v1.WatchSecretRotationRequest
+	158, // 255: orch.v1.ClusterService.ListRoutes:input_type -> orch.v1.ListRoutesRequest
+	162, // 256: orch.v1.ClusterService.RetryRoute:input_type -> orch.v1.RetryRouteRequest
+	164, // 257: orch.v1.ClusterService.RenewRoute:input_type -> orch.v1.RenewRouteRequest
+	166, // 258: orch.v1.ClusterService.Audit:input_type -> orch.v1.AuditRequest
+	168, // 259: orch.v1.ClusterService.PutWebhook:input_type -> orch.v1.PutWebhookRequest
+	170, // 260: orch.v1.ClusterService.ListWebhooks:input_type -> orch.v1.ListWebhooksRequest
+	172, // 261: orch.v1.ClusterService.RemoveWebhook:input_type -> orch.v1.RemoveWebhookRequest
+	174, // 262: orch.v1.ClusterService.TestWebhook:input_type -> orch.v1.TestWebhookRequest
+	178, // 263: orch.v1.ClusterService.GetRouteSettings:input_type -> orch.v1.GetRouteSettingsRequest
+	180, // 264: orch.v1.ClusterService.SetRouteSettings:input_type -> orch.v1.SetRouteSettingsRequest
+	176, // 265: orch.v1.ClusterService.SetMaintenance:input_type -> orch.v1.SetMaintenanceRequest
+	118, // 266: orch.v1.ClusterService.InspectNode:input_type -> orch.v1.InspectNodeRequest
+	120, // 267: orch.v1.ClusterService.UpdateNode:input_type -> orch.v1.UpdateNodeRequest
+	89,  // 268: orch.v1.ClusterService.PreviewLoss:input_type -> orch.v1.PreviewLossRequest
+	122, // 269: orch.v1.ClusterService.DeleteNode:input_type -> orch.v1.DeleteNodeRequest
+	124, // 270: orch.v1.ClusterService.Rebalance:input_type -> orch.v1.RebalanceRequest
+	127, // 271: orch.v1.ClusterService.CreateToken:input_type -> orch.v1.CreateTokenRequest
+	129, // 272: orch.v1.ClusterService.Admit:input_type -> orch.v1.AdmitRequest
+	130, // 273: orch.v1.ClusterService.RotateCA:input_type -> orch.v1.RotateCARequest
+	132, // 274: orch.v1.ClusterService.Autolock:input_type -> orch.v1.AutolockRequest
+	134, // 275: orch.v1.ClusterService.UnlockKey:input_type -> orch.v1.UnlockKeyRequest
+	136, // 276: orch.v1.ClusterService.AddOperator:input_type -> orch.v1.AddOperatorRequest
+	152, // 277: orch.v1.ClusterService.ListOperators:input_type -> orch.v1.ListOperatorsRequest
+	154, // 278: orch.v1.ClusterService.DeleteOperator:input_type -> orch.v1.DeleteOperatorRequest
+	142, // 279: orch.v1.ClusterService.RenewOperator:input_type -> orch.v1.RenewOperatorRequest
+	137, // 280: orch.v1.ClusterService.Login:input_type -> orch.v1.LoginRequest
+	138, // 281: orch.v1.ClusterService.GetLogin:input_type -> orch.v1.GetLoginRequest
+	140, // 282: orch.v1.ClusterService.SetLogin:input_type -> orch.v1.SetLoginRequest
+	144, // 283: orch.v1.ClusterService.ChangeAllowance:input_type -> orch.v1.ChangeAllowanceRequest
+	145, // 284: orch.v1.ClusterService.ListAllowances:input_type -> orch.v1.ListAllowancesRequest
+	147, // 285: orch.v1.ClusterService.PutCiRule:input_type -> orch.v1.PutCiRuleRequest
+	148, // 286: orch.v1.ClusterService.ListCiRules:input_type -> orch.v1.ListCiRulesRequest
+	150, // 287: orch.v1.ClusterService.DeleteCiRule:input_type -> orch.v1.DeleteCiRuleRequest
+	181, // 288: orch.v1.ClusterService.CreateLoginLink:input_type -> orch.v1.CreateLoginLinkRequest
+	156, // 289: orch.v1.ClusterService.Backup:input_type -> orch.v1.BackupRequest
+	1,   // 290: orch.v1.ClusterService.Info:output_type -> orch.v1.InfoResponse
+	4,   // 291: orch.v1.ClusterService.Plan:output_type -> orch.v1.PlanResponse
+	13,  // 292: orch.v1.ClusterService.Apply:output_type -> orch.v1.ApplyResponse
+	274, // 293: orch.v1.ClusterService.FindImages:output_type -> orch.v1.FindImagesResponse
+	275, // 294: orch.v1.ClusterService.BeginPush:output_type -> orch.v1.BeginPushResponse
+	276, // 295: orch.v1.ClusterService.PushLayer:output_type -> orch.v1.PushLayerResponse
+	277, // 296: orch.v1.ClusterService.CommitImage:output_type -> orch.v1.CommitImageResponse
+	278, // 297: orch.v1.ClusterService.ListImages:output_type -> orch.v1.ListImagesResponse
+	279, // 298: orch.v1.ClusterService.PlanImagePrune:output_type -> orch.v1.PlanImagePruneResponse
+	280, // 299: orch.v1.ClusterService.PruneImages:output_type -> orch.v1.PruneImagesResponse
+	281, // 300: orch.v1.ClusterService.PutRegistryLogin:output_type -> orch.v1.PutRegistryLoginResponse
+	282, // 301: orch.v1.ClusterService.ListRegistryLogins:output_type -> orch.v1.ListRegistryLoginsResponse
+	283, // 302: orch.v1.ClusterService.DeleteRegistryLogin:output_type -> orch.v1.DeleteRegistryLoginResponse
+	16,  // 303: orch.v1.ClusterService.WatchStack:output_type -> orch.v1.StackStatus
+	21,  // 304: orch.v1.ClusterService.ListStacks:output_type -> orch.v1.ListStacksResponse
+	23,  // 305: orch.v1.ClusterService.ListReleases:output_type -> orch.v1.ListReleasesResponse
+	25,  // 306: orch.v1.ClusterService.ListTasks:output_type -> orch.v1.ListTasksResponse
+	28,  // 307: orch.v1.ClusterService.ListServices:output_type -> orch.v1.ListServicesResponse
+	30,  // 308: orch.v1.ClusterService.ListNodes:output_type -> orch.v1.ListNodesResponse
+	32,  // 309: orch.v1.ClusterService.GetUsage:output_type -> orch.v1.GetUsageResponse
+	34,  // 310: orch.v1.ClusterService.GetMetrics:output_type -> orch.v1.GetMetricsResponse
+	36,  // 311: orch.v1.ClusterService.ListNetworks:output_type -> orch.v1.ListNetworksResponse
+	42,  // 312: orch.v1.ClusterService.CheckStack:output_type -> orch.v1.CheckStackResponse
+	40,  // 313: orch.v1.ClusterService.CheckNetworks:output_type -> orch.v1.CheckNetworksResponse
+	44,  // 314: orch.v1.ClusterService.ListVolumes:output_type -> orch.v1.ListVolumesResponse
+	48,  // 315: orch.v1.ClusterService.RemoveVolume:output_type -> orch.v1.RemoveVolumeResponse
+	50,  // 316: orch.v1.ClusterService.UndeleteVolume:output_type -> orch.v1.VolumeResponse
+	50,  // 317: orch.v1.ClusterService.PurgeVolume:output_type -> orch.v1.VolumeResponse
+	50,  // 318: orch.v1.ClusterService.AdoptVolume:output_type -> orch.v1.VolumeResponse
+	13,  // 319: orch.v1.ClusterService.RenameVolume:output_type -> orch.v1.ApplyResponse
+	50,  // 320: orch.v1.ClusterService.AbandonVolume:output_type -> orch.v1.VolumeResponse
+	52,  // 321: orch.v1.ClusterService.PlanVolumeMove:output_type -> orch.v1.VolumeMove
+	52,  // 322: orch.v1.ClusterService.MoveVolume:output_type -> orch.v1.VolumeMove
+	52,  // 323: orch.v1.ClusterService.ImportVolume:output_type -> orch.v1.VolumeMove
+	50,  // 324: orch.v1.ClusterService.CancelVolumeOperation:output_type -> orch.v1.VolumeResponse
+	58,  // 325: orch.v1.ClusterService.WatchVolumeOperation:output_type -> orch.v1.VolumeOperationStatus
+	54,  // 326: orch.v1.ClusterService.PlanVolumeRestore:output_type -> orch.v1.VolumeRestore
+	54,  // 327: orch.v1.ClusterService.RestoreVolume:output_type -> orch.v1.VolumeRestore
+	284, // 328: orch.v1.ClusterService.PutBackupTarget:output_type -> orch.v1.PutBackupTargetResponse
+	285, // 329: orch.v1.ClusterService.ListBackupTargets:output_type -> orch.v1.ListBackupTargetsResponse
+	286, // 330: orch.v1.ClusterService.DeleteBackupTarget:output_type -> orch.v1.DeleteBackupTargetResponse
+	287, // 331: orch.v1.ClusterService.GetRecoveryKey:output_type -> orch.v1.GetRecoveryKeyResponse
+	288, // 332: orch.v1.ClusterService.ListBackups:output_type -> orch.v1.ListBackupsResponse
+	289, // 333: orch.v1.ClusterService.RunBackup:output_type -> orch.v1.RunBackupResponse
+	290, // 334: orch.v1.ClusterService.CancelBackup:output_type -> orch.v1.CancelBackupResponse
+	291, // 335: orch.v1.ClusterService.WatchBackupRun:output_type -> orch.v1.BackupRunStatus
+	292, // 336: orch.v1.ClusterService.DeleteBackups:output_type -> orch.v1.DeleteBackupsResponse
+	60,  // 337: orch.v1.ClusterService.InspectService:output_type -> orch.v1.InspectServiceResponse
+	92,  // 338: orch.v1.ClusterService.Explain:output_type -> orch.v1.Explanation
+	97,  // 339: orch.v1.ClusterService.GetPlaybook:output_type -> orch.v1.GetPlaybookResponse
+	99,  // 340: orch.v1.ClusterService.ListConfigs:output_type -> orch.v1.ListConfigsResponse
+	62,  // 341: orch.v1.ClusterService.SetStack:output_type -> orch.v1.SetStackResponse
+	13,  // 342: orch.v1.ClusterService.RollbackStack:output_type -> orch.v1.ApplyResponse
+	13,  // 343: orch.v1.ClusterService.ScaleService:output_type -> orch.v1.ApplyResponse
+	66,  // 344: orch.v1.ClusterService.GetScaling:output_type -> orch.v1.GetScalingResponse
+	13,  // 345: orch.v1.ClusterService.UpdateService:output_type -> orch.v1.ApplyResponse
+	13,  // 346: orch.v1.ClusterService.RestartService:output_type -> orch.v1.ApplyResponse
+	13,  // 347: orch.v1.ClusterService.RollbackService:output_type -> orch.v1.ApplyResponse
+	13,  // 348: orch.v1.ClusterService.RemoveService:output_type -> orch.v1.ApplyResponse
+	71,  // 349: orch.v1.ClusterService.SignalRollout:output_type -> orch.v1.SignalRolloutResponse
+	73,  // 350: orch.v1.ClusterService.ListJobs:output_type -> orch.v1.ListJobsResponse
+	76,  // 351: orch.v1.ClusterService.RunJob:output_type -> orch.v1.RunJobResponse
+	78,  // 352: orch.v1.ClusterService.CancelJob:output_type -> orch.v1.CancelJobResponse
+	80,  // 353: orch.v1.ClusterService.WatchRollout:output_type -> orch.v1.RolloutStatus
+	83,  // 354: orch.v1.ClusterService.PreviewRollout:output_type -> orch.v1.PreviewRolloutResponse
+	293, // 355: orch.v1.ClusterService.Logs:output_type -> orch.v1.LogBatch
+	88,  // 356: orch.v1.ClusterService.SetLogArchive:output_type -> orch.v1.SetLogArchiveResponse
+	103, // 357: orch.v1.ClusterService.Events:output_type -> orch.v1.Event
+	272, // 358: orch.v1.ClusterService.Tunnel:output_type -> orch.v1.TunnelFrame
+	294, // 359: orch.v1.ClusterService.OpenTunnel:output_type -> orch.v1.OpenTunnelResponse
+	105, // 360: orch.v1.ClusterService.PutSecret:output_type -> orch.v1.PutSecretResponse
+	107, // 361: orch.v1.ClusterService.ListSecrets:output_type -> orch.v1.ListSecretsResponse
+	111, // 362: orch.v1.ClusterService.RemoveSecret:output_type -> orch.v1.RemoveSecretResponse
+	109, // 363: orch.v1.ClusterService.GetRecipient:output_type -> orch.v1.GetRecipientResponse
+	113, // 364: orch.v1.ClusterService.RotateSecret:output_type -> orch.v1.RotateSecretResponse
+	115, // 365: orch.v1.ClusterService.StartSecretRotation:output_type -> orch.v1.StartSecretRotationResponse
+	117, // 366: orch.v1.ClusterService.WatchSecretRotation:output_type -> orch.v1.SecretRotationStatus
+	159, // 367: orch.v1.ClusterService.ListRoutes:output_type -> orch.v1.ListRoutesResponse
+	163, // 368: orch.v1.ClusterService.RetryRoute:output_type -> orch.v1.RetryRouteResponse
+	165, // 369: orch.v1.ClusterService.RenewRoute:output_type -> orch.v1.RenewRouteResponse
+	167, // 370: orch.v1.ClusterService.Audit:output_type -> orch.v1.AuditResponse
+	169, // 371: orch.v1.ClusterService.PutWebhook:output_type -> orch.v1.PutWebhookResponse
+	171, // 372: orch.v1.ClusterService.ListWebhooks:output_type -> orch.v1.ListWebhooksResponse
+	173, // 373: orch.v1.ClusterService.RemoveWebhook:output_type -> orch.v1.RemoveWebhookResponse
+	175, // 374: orch.v1.ClusterService.TestWebhook:output_type -> orch.v1.TestWebhookResponse
+	179, // 375: orch.v1.ClusterService.GetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
+	179, // 376: orch.v1.ClusterService.SetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
+	177, // 377: orch.v1.ClusterService.SetMaintenance:output_type -> orch.v1.SetMaintenanceResponse
+	119, // 378: orch.v1.ClusterService.InspectNode:output_type -> orch.v1.InspectNodeResponse
+	121, // 379: orch.v1.ClusterService.UpdateNode:output_type -> orch.v1.UpdateNodeResponse
+	90,  // 380: orch.v1.ClusterService.PreviewLoss:output_type -> orch.v1.PreviewLossResponse
+	123, // 381: orch.v1.ClusterService.DeleteNode:output_type -> orch.v1.DeleteNodeResponse
+	125, // 382: orch.v1.ClusterService.Rebalance:output_type -> orch.v1.RebalanceResponse
+	128, // 383: orch.v1.ClusterService.CreateToken:output_type -> orch.v1.CreateTokenResponse
+	295, // 384: orch.v1.ClusterService.Admit:output_type -> orch.v1.Membership
+	131, // 385: orch.v1.ClusterService.RotateCA:output_type -> orch.v1.RotateCAResponse
+	133, // 386: orch.v1.ClusterService.Autolock:output_type -> orch.v1.AutolockResponse
+	135, // 387: orch.v1.ClusterService.UnlockKey:output_type -> orch.v1.UnlockKeyResponse
+	143, // 388: orch.v1.ClusterService.AddOperator:output_type -> orch.v1.OperatorCredentials
+	153, // 389: orch.v1.ClusterService.ListOperators:output_type -> orch.v1.ListOperatorsResponse
+	155, // 390: orch.v1.ClusterService.DeleteOperator:output_type -> orch.v1.DeleteOperatorResponse
+	143, // 391: orch.v1.ClusterService.RenewOperator:output_type -> orch.v1.OperatorCredentials
+	143, // 392: orch.v1.ClusterService.Login:output_type -> orch.v1.OperatorCredentials
+	139, // 393: orch.v1.ClusterService.GetLogin:output_type -> orch.v1.LoginInfo
+	141, // 394: orch.v1.ClusterService.SetLogin:output_type -> orch.v1.SetLoginResponse
+	240, // 395: orch.v1.ClusterService.ChangeAllowance:output_type -> orch.v1.Allowance
+	146, // 396: orch.v1.ClusterService.ListAllowances:output_type -> orch.v1.ListAllowancesResponse
+	241, // 397: orch.v1.ClusterService.PutCiRule:output_type -> orch.v1.CiRule
+	149, // 398: orch.v1.ClusterService.ListCiRules:output_type -> orch.v1.ListCiRulesResponse
+	151, // 399: orch.v1.ClusterService.DeleteCiRule:output_type -> orch.v1.DeleteCiRuleResponse
+	182, // 400: orch.v1.ClusterService.CreateLoginLink:output_type -> orch.v1.CreateLoginLinkResponse
+	157, // 401: orch.v1.ClusterService.Backup:output_type -> orch.v1.BackupChunk
+	290, // [290:402] is the sub-list for method output_type
+	178, // [178:290] is the sub-list for method input_type
+	178, // [178:178] is the sub-list for extension type_name
+	178, // [178:178] is the sub-list for extension extendee
+	0,   // [0:178] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_cluster_proto_init() }
@@ -13615,17 +13703,17 @@ func file_engine_api_cluster_proto_init() {
 	file_engine_api_cluster_proto_msgTypes[7].OneofWrappers = []any{}
 	file_engine_api_cluster_proto_msgTypes[45].OneofWrappers = []any{}
 	file_engine_api_cluster_proto_msgTypes[49].OneofWrappers = []any{}
-	file_engine_api_cluster_proto_msgTypes[65].OneofWrappers = []any{}
-	file_engine_api_cluster_proto_msgTypes[86].OneofWrappers = []any{}
-	file_engine_api_cluster_proto_msgTypes[143].OneofWrappers = []any{}
-	file_engine_api_cluster_proto_msgTypes[179].OneofWrappers = []any{}
+	file_engine_api_cluster_proto_msgTypes[66].OneofWrappers = []any{}
+	file_engine_api_cluster_proto_msgTypes[87].OneofWrappers = []any{}
+	file_engine_api_cluster_proto_msgTypes[144].OneofWrappers = []any{}
+	file_engine_api_cluster_proto_msgTypes[180].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_engine_api_cluster_proto_rawDesc), len(file_engine_api_cluster_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   196,
+			NumMessages:   197,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

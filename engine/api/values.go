@@ -205,6 +205,28 @@ const (
 	BackupOff     = "off"
 )
 
+// Kinds of errors in work on backups.
+const (
+	BackupErrorDamaged       = "damaged"        // the repository lacks data, or has corrupt data
+	BackupErrorKeyless       = "keyless"        // the repository has lost its config or its keys
+	BackupErrorWrongPassword = "wrong_password" // the repository was written with another recovery key
+	BackupErrorNoRestic      = "no_restic"      // restic is missing on the node, or is too old
+	BackupErrorNoFolder      = "no_folder"      // the target's folder doesn't exist on the node
+	BackupErrorNoRepository  = "no_repository"
+	BackupErrorNoSnapshot    = "no_snapshot"
+	BackupErrorOther         = "other"
+)
+
+// Steps that the advice about a backup or a volume recommends.
+const (
+	AdviceRunBackup     = "run_backup"
+	AdviceVerifyBackup  = "verify_backup"
+	AdviceRecoverVolume = "recover_volume"
+	AdviceInspectTasks  = "inspect_tasks"  // only to look at the tasks of the stack
+	AdviceInspectVolume = "inspect_volume" // only to look at the volume
+	AdviceManual        = "manual"         // any other step, which only the text describes
+)
+
 // Steps of the test of a backup target.
 const (
 	TargetWrite  = "write"

@@ -2,7 +2,6 @@ package backup
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -14,18 +13,32 @@ import (
 // readAllDays is the number of days in which checks read all data of a repository.
 const readAllDays = 30
 
-// damagedWords are in the error of a verification that blames the repository, and not its job: restic.ErrDamaged.
-const damagedWords = "the repository is damaged"
+// result is the work of a run or the check of a backup. It may be a nil pointer.
+type result interface {
+	GetError() string
+	GetErrorCode() string
+}
 
-// keylessWords are in the error of a run whose repository can't be opened any more: restic.ErrKeyless.
-const keylessWords = "the repository has lost its config or its keys"
+// errorCode returns the kind of a result's error, or "" if it has none.
+func errorCode(r result) string {
+	if r.GetError() == "" {
+		return ""
+	}
+	if code := r.GetErrorCode(); code != "" {
+		return code
+	}
+	return legacyErrorCode(r.GetError())
+}
+
+// foundDamage reports whether a result blames the repository, and not the node, the network or a job.
+func foundDamage(r result) bool { return errorCode(r) == api.BackupErrorDamaged }
 
 // isKeyless reports whether the last attempt to add to a backup's repository has found that without its keys.
 func (s *subject) isKeyless(b *api.Backup) bool {
 	last := first(s.ended, func(r *api.BackupRun) bool {
 		return r.Kind == api.RunBackup && r.Target == b.Target && r.Outcome != api.OutcomeCancelled
 	})
-	return strings.Contains(last.GetWork().GetError(), keylessWords)
+	return errorCode(last.GetWork()) == api.BackupErrorKeyless
 }
 
 // lastRead returns the last verification or restore that shows whether the track's backups can be read, or nil.
@@ -41,7 +54,7 @@ func (t *track) lastRead() *api.BackupRun {
 func (t *track) repositoryCheck(run *api.BackupRun) *api.RepositoryCheck {
 	c, now, last := &api.RepositoryCheck{}, run.CreatedAt.AsTime(), t.startOf(run.Backup)
 	wasUnreadable := slices.ContainsFunc(t.ended, func(r *api.BackupRun) bool {
-		return r.Kind == api.RunRestore && strings.Contains(r.Work.GetError(), damagedWords) &&
+		return r.Kind == api.RunRestore && foundDamage(r.Work) &&
 			!r.EndedAt.AsTime().Before(last)
 	})
 	for _, b := range t.usable {
@@ -52,12 +65,12 @@ func (t *track) repositoryCheck(run *api.BackupRun) *api.RepositoryCheck {
 		default:
 			c.Whole = append(c.Whole, b.ShortID())
 			wasUnreadable = wasUnreadable ||
-				strings.Contains(b.Check.GetError(), damagedWords) && !b.Check.At.AsTime().Before(last)
+				foundDamage(b.Check) && !b.Check.At.AsTime().Before(last)
 		}
 	}
 	switch {
 	case run.By == "" && run.Failures%4 == 3 &&
-		!strings.Contains(t.runOf(t.ended, api.RunBackup).GetWork().GetError(), damagedWords):
+		!foundDamage(t.runOf(t.ended, api.RunBackup).GetWork()):
 		return nil // the check itself may be what fails, as for lack of memory
 	case run.Backup == nil:
 	case run.By == "" && run.Failures%2 == 1: // a read that can't finish must not prevent all backups

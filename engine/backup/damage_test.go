@@ -149,3 +149,20 @@ func TestAllBackupsCanBeGivenUpOnceTheirKeysAreLost(t *testing.T) {
 	w.must(w.ChangeBackups(backup.Delete(w.view(), data, nil, w.Now)))
 	require.False(t, w.view().HasBackups(data, "offsite"))
 }
+
+func TestTheCodeOfAnErrorCountsAndNotItsWording(t *testing.T) {
+	w := newWorld(t)
+	s, _ := hourly()
+	w.run(s)
+	quoted := "the job has printed: the repository is damaged"
+	w.report(api.RunVerify, &api.BackupWork{Refuted: true, Error: quoted, ErrorCode: api.BackupErrorOther})
+	require.NotContains(t, w.status().Advice, "repairs it")
+
+	w.report(api.RunVerify, &api.BackupWork{Refuted: true, Error: "any wording", ErrorCode: api.BackupErrorDamaged})
+	require.Contains(t, w.status().Advice, "repairs it")
+	require.Equal(t, api.AdviceRunBackup, w.status().AdviceCode)
+
+	run := w.report(api.RunBackup, &api.BackupWork{Error: "any wording", ErrorCode: api.BackupErrorKeyless})
+	require.EqualValues(t, 1, run.RepositoryCheck.Parts)
+	w.must(w.ChangeBackups(backup.Delete(w.view(), data, nil, w.Now)))
+}

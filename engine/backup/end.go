@@ -173,7 +173,7 @@ func (p *pass) checked(run *api.BackupRun) []*api.Backup {
 	}
 	b.Check = &api.BackupCheck{
 		At: timestamppb.New(p.now), Ok: run.Work.Error == "", Took: run.Work.Took, NodeName: run.NodeName,
-		Job: run.Spec.GetVerify(), Error: run.Work.Error,
+		Job: run.Spec.GetVerify(), Error: run.Work.Error, ErrorCode: run.Work.ErrorCode,
 	}
 	return []*api.Backup{b}
 }

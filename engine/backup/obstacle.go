@@ -15,7 +15,7 @@ import (
 // obstacle is why a run can't start.
 type obstacle struct {
 	why    *api.Phrase
-	advice string // the commands that remove it; empty: none are known
+	advice advice // how to remove it, if that is known
 	passes bool   // it ends by itself
 	wakes  bool   // it ends once a run is queued, which wakes the service of its dump
 }
@@ -39,13 +39,14 @@ func (s *subject) obstacleOf(v state.View, run *api.BackupRun) *obstacle {
 func nodeObstacle(n *api.Node, name string) *obstacle {
 	switch {
 	case n == nil:
-		return &obstacle{why: phrase.HolderRemoved(name), advice: "see `orch volume ls`"}
+		return &obstacle{why: phrase.HolderRemoved(name), advice: adviseVolumeList()}
 	case n.Status != api.NodeUp:
-		return &obstacle{why: phrase.NodeDown(name), advice: fmt.Sprintf("start orch on node %q", name)}
+		return &obstacle{why: phrase.NodeDown(name), advice: manualAdvice(fmt.Sprintf("start orch on node %q", name))}
 	case n.Facts.GetRestic() == "":
 		return &obstacle{
-			why:    phrase.NoRestic(name),
-			advice: "install it there, as with `apt-get install restic`, or run `orch bootstrap --install-restic`",
+			why: phrase.NoRestic(name),
+			advice: manualAdvice("install it there, as with `apt-get install restic`, " +
+				"or run `orch bootstrap --install-restic`"),
 		}
 	}
 	return nil
@@ -63,7 +64,7 @@ func (t *track) obstacle(v state.View) *obstacle {
 	case v.BackupTarget(t.spec.Target) == nil:
 		return &obstacle{
 			why:    phrase.NoBackupTarget(t.spec.Target),
-			advice: "add it: `orch backup target add " + t.spec.Target + " URL`",
+			advice: manualAdvice("add it: `orch backup target add " + t.spec.Target + " URL`"),
 		}
 	case t.row == nil:
 		return &obstacle{why: phrase.NeverReady}
@@ -77,7 +78,7 @@ func (t *track) obstacle(v state.View) *obstacle {
 // dataObstacle returns why the row must not be read, or nil.
 func (t *track) dataObstacle() *obstacle {
 	unsettled := func(how string) *obstacle {
-		return &obstacle{why: phrase.DataUnsettled(t.row.NodeName, how), advice: "see `orch volume ls`"}
+		return &obstacle{why: phrase.DataUnsettled(t.row.NodeName, how), advice: adviseVolumeList()}
 	}
 	switch row := t.row; {
 	case row.Missing:
@@ -97,7 +98,7 @@ func (t *track) dataObstacle() *obstacle {
 // taskObstacle returns what the stack and its tasks put in the way of a backup, or nil.
 func (t *track) taskObstacle(v state.View) *obstacle {
 	stack, tasks := v.Stack(t.row.Stack()), t.tasks(v)
-	inspect := "see `orch ps " + stack.Name + "`"
+	inspect := adviseTaskList(stack.Name)
 	if name := t.replacedService(v, stack); name != "" {
 		return &obstacle{why: phrase.AwaitsUpdate(stack.Release, name), advice: inspect, passes: true}
 	}

@@ -77,19 +77,20 @@ func (p *pass) deletesRepository(s *subject, run *api.BackupRun) bool {
 		len(runs) > 0 && p.reached(runs[0].EndedAt.AsTime().Add(keepOrphaned)) && s.isDisposed(p.v)
 }
 
-// fate says what will become of the backups of an orphaned track.
-func (t *track) fate(v state.View) (problem, advice string) {
+// orphanProblem says what will become of the backups of a track whose stack is gone.
+func (t *track) orphanProblem(v state.View) problem {
 	if slices.ContainsFunc(t.usable, func(b *api.Backup) bool { return !b.Disposable }) {
-		return "its stack is gone", "the backups stay until an admin runs `orch backup rm " + t.id + " --all`"
+		text := "the backups stay until an admin runs `orch backup rm " + t.id + " --all`"
+		return problem{"its stack is gone", manualAdvice(text)}
 	}
-	advice = "the backups expire once the volume has left the trash"
+	text := "the backups expire once the volume has left the trash"
 	if slices.ContainsFunc(v.Copies(t.id), func(row *api.Volume) bool { return !row.InTrash() }) {
-		advice = "the backups expire once the volume is removed with `orch volume rm " + t.id + "` and purged"
+		text = "the backups expire once the volume is removed with `orch volume rm " + t.id + "` and purged"
 	}
 	if since := t.usable[0].OrphanedAt; since != nil {
-		advice += ", but not before " + since.AsTime().Add(keepOrphaned).Format(time.RFC3339)
+		text += ", but not before " + since.AsTime().Add(keepOrphaned).Format(time.RFC3339)
 	}
-	return "its stack had a ttl and is gone", advice
+	return problem{"its stack had a ttl and is gone", manualAdvice(text)}
 }
 
 // stuckDeletions returns a status for each repository whose deletion keeps failing. No track is left to report that.
@@ -106,6 +107,7 @@ func (s *subject) stuckDeletions(v state.View) (all []*api.BackupStatus) {
 				Problem: "its stack is gone, but its backups cannot be removed: " + phrase.Reason(last),
 				Advice: fmt.Sprintf("an admin can fix the cause, or delete the folder %s on target %q if nobody "+
 					"needs it; orch tries again every hour", api.RepositoryPath(s.id), t.Name),
+				AdviceCode: api.AdviceManual,
 			})
 		}
 	}

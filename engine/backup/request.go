@@ -144,10 +144,10 @@ func (s *subject) requestChecks(
 }
 
 func (o *obstacle) refusal(what string) error {
-	if o.advice == "" {
+	if o.advice.text == "" {
 		return refuse(state.InUse, "%s: %s", what, phrase.Text(o.why))
 	}
-	return refuse(state.InUse, "%s: %s; %s", what, phrase.Text(o.why), o.advice)
+	return refuse(state.InUse, "%s: %s; %s", what, phrase.Text(o.why), o.advice.text)
 }
 
 func (t *track) title() string { return Title(t.id, t.copy, t.target) }

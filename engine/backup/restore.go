@@ -21,6 +21,8 @@ type Restoration struct {
 
 	Volumes  []*api.RestoredVolume // in the order of the rows
 	Warnings []string
+	// WarningDetails has the same warnings for clients that have no flag --backup.
+	WarningDetails []*api.RestoreWarning
 }
 
 // Changes returns what starts the operation and its runs, or nil.
@@ -92,19 +94,21 @@ func describe(
 		if l, err := v.LoaderOf(started.Runs[i]); err == nil && isDump(b) {
 			restored.Loader, restored.LoaderImage = l.Service.Id, spec.ShortImage(l.Service.Spec.Task.Image)
 			if l.Volume != row.Id {
-				out.Warnings = append(out.Warnings, fmt.Sprintf("no service of %s is known to load this dump, so the "+
+				out.warn(fmt.Sprintf("no service of %s is known to load this dump, so the "+
 					"data gets the format and the passwords of %s; to use another service, first deploy it with this "+
 					"volume and a dump as its backup, using `orch deploy --no-start`", row.Id, l.Service.Id))
 			}
 		}
 		out.Volumes = append(out.Volumes, restored)
-		out.Warnings = append(out.Warnings, warningsAbout(v, row, b)...)
-		out.Warnings = append(out.Warnings, skippedFor(v, r, b)...)
+		out.warnAboutBackup(v, row, b)
+		out.warnIfRefutedIsSkipped(v, r, b)
 	}
 	if len(r.Expected) > 0 && len(r.Expected) != len(out.Volumes) {
 		return nil, planChanged(r.Volume)
 	}
-	out.Warnings = append(out.Warnings, warnings...)
+	for _, text := range warnings {
+		out.warn(text)
+	}
 	return out, nil
 }
 
@@ -147,50 +151,6 @@ func writtenUntil(v state.View, row *api.Volume, now time.Time) *timestamppb.Tim
 		}
 	}
 	return timestamppb.New(now)
-}
-
-// warningsAbout returns what an operator should know before a row gets the data of a backup.
-func warningsAbout(v state.View, row *api.Volume, b *api.Backup) (all []string) {
-	if v.Backup(b.Subject, b.Id) == nil {
-		all = append(all, unlistedWarning(b))
-	}
-	if b.Check != nil && !b.Check.Ok {
-		instead := "no backup of it is verified"
-		verified := filter(Usable(v, b.Subject), func(o *api.Backup) bool {
-			return o.Copy == b.Copy && o.Check.GetOk()
-		})
-		if len(verified) > 0 {
-			instead = fmt.Sprintf("the newest verified one is from %s: `--backup %s` chooses it",
-				verified[0].TakenAt.AsTime().Format(time.RFC3339), verified[0].ShortID())
-		}
-		all = append(all, fmt.Sprintf("backup %s of %s FAILED its check: %s; %s",
-			b.ShortID(), b.Subject, b.Check.Error, instead))
-	}
-	if row.Id == b.Subject && row.Exists && !isOfRow(v, b, row) {
-		all = append(all, fmt.Sprintf("backup %s is of another copy of %s, which was on node %s",
-			b.ShortID(), b.Subject, cmp.Or(b.NodeName, "unknown")))
-	}
-	if row.Id == b.Subject && row.Exists && isOfRow(v, b, row) && isDiscarded(b, row, backupsOfRow(v, row)) {
-		all = append(all, fmt.Sprintf("backup %s has data that was in %s before its present copy came back from the "+
-			"trash, so more is lost than the time since that backup", b.ShortID(), b.Subject))
-	}
-	if b.Runtime != row.Runtime && b.Spec.GetConsistency() != api.ConsistencyDump {
-		all = append(all, fmt.Sprintf("backup %s was made in runtime %s, and %s is in runtime %s: its files keep "+
-			"their owners, which the tasks may not expect", b.ShortID(), b.Runtime, row.Id, row.Runtime))
-	}
-	return all
-}
-
-// skippedFor warns about the newest of the refuted backups that were passed over for b.
-func skippedFor(v state.View, r *api.RestoreVolumeRequest, b *api.Backup) []string {
-	skipped := first(Usable(v, b.Subject), func(o *api.Backup) bool {
-		return o.Copy == b.Copy && isRefuted(o) && isInTime(o, r) && o.TakenAt.AsTime().After(b.TakenAt.AsTime())
-	})
-	if skipped == nil || r.Backup != "" && b.Subject == r.Volume {
-		return nil
-	}
-	return []string{fmt.Sprintf("backup %s of %s is newer, but is skipped, as it failed its check: %s; "+
-		"`--backup %[1]s` chooses it anyway", skipped.ShortID(), b.Subject, skipped.Check.Error)}
 }
 
 // leftAsTheyAre warns about the other volumes of an operation's tasks, whose data may not match the backup.

@@ -64,7 +64,7 @@ func (t *track) status(v state.View, now time.Time) *api.BackupStatus {
 	}
 	if t.spec == nil {
 		if st.Target = t.usable[0].Target; t.isOrphaned(v) && !v.IsRehearsal() {
-			st.Problem, st.Advice = t.fate(v)
+			t.orphanProblem(v).writeTo(st)
 		}
 		if note := renameNote(v, t.id); note != "" {
 			st.Problem = strings.TrimSuffix(note+"; "+st.Problem, "; ")
@@ -85,99 +85,10 @@ func (t *track) status(v state.View, now time.Time) *api.BackupStatus {
 	if !lateAt.IsZero() {
 		st.LateAt = timestamppb.New(lateAt)
 	}
-	t.judge(v, st, now)
+	var worst problem
+	st.State, worst = t.diagnose(v, st, now)
+	worst.writeTo(st)
 	return st
-}
-
-// judge sets the state of a declared track, with the worst of its problems.
-func (t *track) judge(v state.View, st *api.BackupStatus, now time.Time) {
-	why, advice, failed := t.trouble(v)
-	checked := lastChecked(t.usable)
-	switch {
-	case st.LateAt != nil && !now.Before(st.LateAt.AsTime()):
-		st.State, st.Problem = api.BackupLate, "there is no good backup"
-		if st.Last != nil {
-			st.Problem = "the last good backup is " + age(now.Sub(st.Last.TakenAt.AsTime())) + " old"
-		}
-		if why = cmp.Or(why, st.WaitsFor); why != "" {
-			st.Problem += ": " + why
-		}
-		st.Advice = cmp.Or(advice, "run `orch backup run "+t.id+"`")
-	case len(t.newest().GetCorrupt()) > 0:
-		st.State = api.BackupRefuted
-		st.Problem, st.Advice = phrase.CorruptFiles(t.id, st.Target, t.newest().Corrupt)
-	case isRefuted(checked):
-		st.State = api.BackupRefuted
-		st.Problem = fmt.Sprintf("backup %s failed its check: %s", checked.ShortID(), checked.Check.Error)
-		st.Advice = fmt.Sprintf("fix the cause, then run `orch backup run %s` and `orch backup verify %[1]s`", t.id)
-		if strings.Contains(checked.Check.Error, damagedWords) {
-			st.Advice = fmt.Sprintf("`orch backup run %s` repairs it; then run `orch backup verify %[1]s`", t.id)
-		}
-	case failed:
-		st.State, st.Problem, st.Advice = api.BackupFailing, why, advice
-	case t.isCluster() && OtherWriter(v, t.target) != "":
-		st.State, st.Problem, st.Advice = api.BackupFailing, OtherWriter(v, t.target), OtherWriterAdvice
-	case st.Last == nil:
-		st.State, st.Problem, st.Advice = api.BackupPending, why, advice
-	default:
-		st.State = api.BackupOK
-		if st.Problem, st.Advice = t.neglect(v, now); st.Problem != "" {
-			st.State = api.BackupFailing
-		} else if o := t.obstacle(v); o != nil && !o.passes {
-			st.Problem, st.Advice = why, advice
-		}
-	}
-}
-
-// trouble returns what keeps a track from getting a backup, if anything, and whether its last run has failed.
-func (t *track) trouble(v state.View) (why, advice string, failed bool) {
-	last := t.runOf(t.ended, api.RunBackup)
-	failed = last.GetOutcome() == api.OutcomeFailed && !t.isAtRest(v)
-	switch o := t.obstacle(v); {
-	case o != nil && (!failed || !o.passes):
-		return phrase.Text(o.why), o.advice, failed
-	case failed && phrase.ReasonOf(last).GetCode() == phrase.ClusterRestored.Code:
-		return "the last run was cut off: " + phrase.Reason(last), "run `orch backup run " + t.id + "`", true
-	case failed:
-		return "the last run failed: " + phrase.Reason(last),
-			"fix the cause, then run `orch backup run " + t.id + "`", true
-	case t.runOf(t.open, api.RunBackup).GetStep() != "":
-		return "a backup is in progress", "wait for its end, or run `orch backup cancel " + t.id + "`", false
-	}
-	return "", "", false
-}
-
-// neglect returns what is wrong with the checks or the removal of the backups of a track that has good ones, or "".
-func (t *track) neglect(v state.View, now time.Time) (problem, advice string) {
-	if every := t.spec.VerifyEvery.AsDuration(); every > 0 {
-		due := t.checkDue()
-		if due.IsZero() {
-			asked := t.declaredSince(v, func(b *api.BackupSpec) bool { return b.GetVerifyEvery().AsDuration() > 0 })
-			due = span.Later(asked, t.usable[len(t.usable)-1].TakenAt.AsTime())
-		}
-		if now.Sub(due) >= grace(every) {
-			problem = "a check has been overdue for " + age(now.Sub(due))
-			if _, o := t.newCheck(v, t.usable[0], nil, now); o != nil {
-				problem += ": " + phrase.Text(o.why)
-			} else if last := t.runOf(t.ended, api.RunVerify); last.GetOutcome() == api.OutcomeFailed {
-				problem += ": " + phrase.Reason(last)
-			}
-			return problem, "run `orch backup verify " + t.id + "`"
-		}
-	}
-	if why := t.whyUnproven(); why != "" {
-		return "no dump has been loaded yet: " + why, "fix the cause, then run `orch backup verify " + t.id + "`"
-	}
-	if r := t.lastRead(); r.GetWork().GetUnreadable() && !r.Work.Refuted {
-		return "the last attempt to read a backup failed: " + r.Work.Error,
-			"fix the cause, then run `orch backup verify " + t.id + "`"
-	}
-	// The target fills up if this goes on.
-	last := t.lastLike(&api.BackupRun{Kind: api.RunForget, Target: t.spec.Target})
-	if keepsFailing(last) {
-		return "old backups cannot be removed: " + phrase.Reason(last), "fix the cause; orch tries again every hour"
-	}
-	return "", ""
 }
 
 // lateAt returns when a declared track with that last good backup, or nil, is late; zero: never, as things are. It

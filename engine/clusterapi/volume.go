@@ -114,14 +114,12 @@ type heldCopy struct {
 // rowStatus returns the status of a row. h is what its node says about it, or nil.
 func rowStatus(v state.View, row *api.Volume, h *api.HostVolume) *api.VolumeStatus {
 	d := volume.Diagnose(v, row)
-	if drain.MayBeLost(v.Node(row.NodeId), time.Now()) {
-		d.Advice += d.LastResort
-	}
 	x := &api.VolumeStatus{
 		Id: row.Id, Node: row.NodeName, Runtime: row.Runtime, Slots: volume.Users(v, row), Row: row,
-		Condition: d.Condition, Problem: d.Problem, Advice: d.Advice,
+		Condition: d.Condition, Problem: d.Problem,
 		Unpinned: v.DeclarationOf(row) == state.Unpinned, Unused: volume.IsUnused(v, row), Replica: v.IsReplica(row),
 	}
+	d.SetAdvice(v, x, drain.MayBeLost(v.Node(row.NodeId), time.Now()))
 	x.Asleep = slices.ContainsFunc(x.Slots, func(id string) bool {
 		svc := v.Service(v.Slot(id).GetServiceId())
 		return state.IsAsleep(svc) && !v.Idle(svc)

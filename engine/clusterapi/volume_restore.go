@@ -83,7 +83,9 @@ func (s *Server) findUnlisted(ctx context.Context, r *api.RestoreVolumeRequest) 
 
 // describeRestore returns a restore as clients get it.
 func describeRestore(v state.View, r *backup.Restoration) *api.VolumeRestore {
-	return &api.VolumeRestore{Move: describeMove(v, r.Started), Volumes: r.Volumes, Warnings: r.Warnings}
+	return &api.VolumeRestore{
+		Move: describeMove(v, r.Started), Volumes: r.Volumes, Warnings: r.Warnings, WarningDetails: r.WarningDetails,
+	}
 }
 
 // restoreProgress returns how far those targets that answer in time have got with the runs of a restore.

@@ -41,7 +41,7 @@ func (d *Dispatcher) Ask(ctx context.Context, node string, ask *api.Ask) (*api.A
 	select {
 	case a := <-answer:
 		if a.Error != "" {
-			return nil, &agentError{d.name(node), a.Error}
+			return nil, &agentError{d.name(node), a.Error, a.ErrorCode}
 		}
 		return a, nil
 	case <-s.closed:
@@ -58,9 +58,12 @@ func (d *Dispatcher) AskWhenConnected(ctx context.Context, node string, ask *api
 }
 
 // agentError is an error that an agent has answered with.
-type agentError struct{ node, text string }
+type agentError struct{ node, text, code string }
 
 func (e *agentError) Error() string { return "node " + e.node + ": " + e.text }
 
 // WithoutNode returns the error for a reader who knows which node it is about.
 func (e *agentError) WithoutNode() string { return e.text }
+
+// ErrorCode returns Answer.error_code.
+func (e *agentError) ErrorCode() string { return e.code }

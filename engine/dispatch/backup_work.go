@@ -112,6 +112,7 @@ const maxWorkDetails = 256 << 10
 func checkedWork(run *api.BackupRun, reported *api.BackupWork, now time.Time) *api.BackupWork {
 	w := proto.CloneOf(reported)
 	w.ProtoReflect().SetUnknown(nil)
+	w.ErrorCode = shortened(w.ErrorCode)
 	w.Error, w.Mark, w.Doing, w.Done = shortened(w.Error), shortened(w.Mark), "", 0
 	switch uploads := run.Kind == api.RunBackup && (w.Step == api.BackupRunning || w.Step == api.BackupUpload); {
 	case !uploads || w.Error != "":

@@ -143,6 +143,10 @@ func (r rig) has(want ...string) {
 		d := volume.Diagnose(r.view(), row)
 		require.NotContains(r, d.Problem+d.Advice, "%!")
 		require.Equal(r, d.Problem == "", d.Advice == "")
+		status := &api.VolumeStatus{Row: row}
+		d.SetAdvice(r.view(), status, true)
+		namesRecovery := strings.Contains(status.Advice, "`orch volume recover ")
+		require.Equal(r, namesRecovery, status.AdviceCode == api.AdviceRecoverVolume, status.Advice)
 		got = append(got, fmt.Sprintf("%s@%d %s %s", row.Name(), row.Generation, row.NodeId, d.Condition))
 	}
 	r.same(want, got)

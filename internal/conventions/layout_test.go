@@ -261,7 +261,7 @@ var may = map[string][]string{
 
 	"engine": {"engine/...", "internal/..."},
 
-	"agent": {"agent/...", "engine/api", "engine/api/apiconnect", "internal/restic"},
+	"agent": {"agent/...", "engine/api", "engine/api/apiconnect", "engine/api/repository", "internal/restic"},
 	"agent/backup": {
 		"engine/api", "engine/api/repository", "agent/task", "agent/volume", "agent/backup/localcopy",
 		"agent/worker", "engine/api/volumeorders", "internal/restic",

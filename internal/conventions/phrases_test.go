@@ -3,6 +3,7 @@ package conventions
 import (
 	"go/ast"
 	"go/importer"
+	"go/parser"
 	"go/token"
 	"go/types"
 	"io"
@@ -57,44 +58,139 @@ func TestPhrasesInApply(t *testing.T) {
 
 // No code matches on a sentence, and none passes one of its own off as a quotation.
 func TestPhrasesAreNotParsed(t *testing.T) {
-	sentence := regexp.MustCompile(`\.(Get)?(Reason|StopReason|StatusReason|HoldWhy|Note|Cause)(\(\))?$|` +
-		`\.(Message|GetMessage\(\))$|^phrase\.(Text|Reason|Cause)\(`)
-	matches := regexp.MustCompile(`^strings\.(Has|Contains|Cut|Index|TrimPrefix|Split|Fields)|\.(Match|Find)\w*String`)
-	isSentence := func(e ast.Expr) bool { return e != nil && sentence.MatchString(types.ExprString(e)) }
-	isWords := func(e ast.Expr) bool { l, ok := e.(*ast.BasicLit); return ok && l.Value != `""` }
 	for _, f := range files(t) {
 		reads := strings.HasPrefix(f.pkg, "engine") || strings.HasPrefix(f.pkg, "cmd") || f.pkg == "playbooks/playtest"
-		if !reads || f.test || f.name == "engine/state/phrase/cause.go" { // it reads the rows of older versions
+		if !reads || f.test {
 			continue
 		}
-		ast.Inspect(f.tree, func(n ast.Node) bool {
-			var parsed ast.Expr
-			switch n := n.(type) {
-			case *ast.CallExpr:
-				name := types.ExprString(n.Fun)
-				// Releases of older versions keep a library whose by_cpu returns neither a code nor a field.
-				readsOldLibrary := name == "strings.HasPrefix" && types.ExprString(n.Args[1]) == "cpuFloor"
-				if matches.MatchString(name) && slices.ContainsFunc(n.Args, isSentence) && !readsOldLibrary {
-					parsed = n
-				}
-				if name == "phrase.Quote" && strings.Contains(types.ExprString(n.Args[0]), `"`) {
-					t.Errorf("%s: %s: declare a code in package phrase", f.name, types.ExprString(n))
-				}
-			case *ast.BinaryExpr:
-				if (n.Op == token.EQL || n.Op == token.NEQ) && isSentence(n.X) && isWords(n.Y) {
-					parsed = n
-				}
-			case *ast.SwitchStmt:
-				if isSentence(n.Tag) {
-					parsed = n.Tag
-				}
-			}
-			if parsed != nil {
-				t.Errorf("%s: %s depends on a wording: use a code or a field", f.name, types.ExprString(parsed))
-			}
-			return true
-		})
+		if strings.HasPrefix(path.Base(f.name), "legacy_") || slices.Contains(parsesSentences, f.name) {
+			continue
+		}
+		for _, fault := range wordingFaults(f.pkg, f.tree) {
+			t.Errorf("%s: %s", f.name, fault)
+		}
 	}
+}
+
+func TestParsedPhrasesAreFound(t *testing.T) {
+	for code, want := range map[string]int{
+		`_ = strings.Contains(last.GetWork().GetError(), damagedWords)`:  1,
+		`_ = strings.Contains(checked.Check.Error, damagedWords)`:        1,
+		`_ = strings.Contains(err.Error(), kind.Error())`:                1,
+		`_, _, _ = strings.Cut(f.Advice, "; if the data is lost")`:       1,
+		`_, _, _ = strings.Cut(f.Problem, ": ")`:                         1,
+		`_ = f.Advice == "see orch ps " + stack`:                         1,
+		`text := f.Problem; _ = strings.HasPrefix(text, "it is down")`:   1,
+		`for _, w := range plan.Warnings { hint.FindStringSubmatch(w) }`: 1,
+		`_, _, _ = strings.Cut(check.Error, "\n")`:                       0,
+		`_ = f.Problem == ""`:                                            0,
+	} {
+		tree, err := parser.ParseFile(token.NewFileSet(), "", "package p; func f() {"+code+"}", 0)
+		require.NoError(t, err)
+		require.Len(t, wordingFaults("engine/backup", tree), want, code)
+	}
+}
+
+// parsesSentences lists the files, besides those for earlier releases, whose input has no codes.
+var parsesSentences = []string{
+	"engine/state/phrase/cause.go", // the rows of older versions
+	"engine/control/probe/get.go",  // an error of net/http
+	"cmd/demo/dashboard/influx.go", // an error of InfluxDB
+}
+
+var (
+	sentenceSource = regexp.MustCompile(`\.(Get)?(Reason|StopReason|StatusReason|HoldWhy|Note|Cause|` +
+		`Problem|Advice|SafeAdvice|About|Warning|Warnings|WaitsFor)(\(\))?$|` +
+		`\.(Message|GetMessage\(\)|Error|GetError\(\))$|^phrase\.(Text|Reason|Cause)\(`)
+	textMatcher = regexp.MustCompile(`^strings\.(Has|Contains|Cut|Index|TrimPrefix|Split|Fields)|` +
+		`\.(Match|Find)\w*String`)
+)
+
+// sentences recognizes the expressions of one declaration that hold a sentence.
+type sentences struct {
+	variables map[string]bool
+	// withErrors includes the texts of Go errors. Commands also get those from other programs, which have no codes.
+	withErrors bool
+}
+
+func (s sentences) has(e ast.Expr) bool {
+	if e == nil {
+		return false
+	}
+	text := types.ExprString(e)
+	if s.withErrors && strings.HasSuffix(text, ".Error()") {
+		return true
+	}
+	return s.variables[text] || sentenceSource.MatchString(text)
+}
+
+// areMatchedBy reports whether a call searches a sentence for words.
+func (s sentences) areMatchedBy(call *ast.CallExpr) bool {
+	if !textMatcher.MatchString(types.ExprString(call.Fun)) || !slices.ContainsFunc(call.Args, s.has) {
+		return false
+	}
+	sought := call.Args[len(call.Args)-1]
+	if types.ExprString(call.Fun) == "strings.TrimPrefix" && !hasWords(sought) {
+		return false // it drops another field's sentence, so as not to show that twice
+	}
+	switch types.ExprString(sought) {
+	case `"\n"`: // a text is only split into its lines
+		return false
+	case "cpuFloor": // releases of older versions keep a library whose by_cpu returns neither a code nor a field
+		return false
+	}
+	return true
+}
+
+// hasWords reports whether an expression is a text literal that isn't empty, or a concatenation with one.
+func hasWords(e ast.Expr) bool {
+	if sum, ok := e.(*ast.BinaryExpr); ok {
+		return hasWords(sum.X) || hasWords(sum.Y)
+	}
+	literal, ok := e.(*ast.BasicLit)
+	return ok && literal.Kind == token.STRING && literal.Value != `""`
+}
+
+// wordingFaults describes the places in a file that depend on a wording.
+func wordingFaults(pkg string, tree *ast.File) (faults []string) {
+	s := sentences{variables: map[string]bool{}, withErrors: strings.HasPrefix(pkg, "engine")}
+	report := func(e ast.Expr) {
+		faults = append(faults, types.ExprString(e)+" depends on a wording: use a code or a field")
+	}
+	ast.Inspect(tree, func(n ast.Node) bool {
+		switch n := n.(type) {
+		case *ast.FuncDecl:
+			clear(s.variables)
+		case *ast.AssignStmt:
+			if n.Tok == token.DEFINE && len(n.Lhs) == len(n.Rhs) {
+				for i, value := range n.Rhs {
+					s.variables[types.ExprString(n.Lhs[i])] = s.has(value)
+				}
+			}
+		case *ast.RangeStmt:
+			if n.Value != nil {
+				s.variables[types.ExprString(n.Value)] = s.has(n.X)
+			}
+		case *ast.CallExpr:
+			if s.areMatchedBy(n) {
+				report(n)
+			}
+			if types.ExprString(n.Fun) == "phrase.Quote" && strings.Contains(types.ExprString(n.Args[0]), `"`) {
+				faults = append(faults, types.ExprString(n)+": declare a code in package phrase")
+			}
+		case *ast.BinaryExpr:
+			isComparison := n.Op == token.EQL || n.Op == token.NEQ
+			if isComparison && s.has(n.X) && hasWords(n.Y) {
+				report(n)
+			}
+		case *ast.SwitchStmt:
+			if s.has(n.Tag) {
+				report(n.Tag)
+			}
+		}
+		return true
+	})
+	return faults
 }
 
 // mostlyText lists the text fields that have a phrase beside them only for the few reasons that Apply puts there.

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 	"time"
 
 	"connectrpc.com/connect"
@@ -57,12 +56,6 @@ func Open(ctx context.Context, client clients.Cluster, start *api.TunnelStart) (
 	}
 	go func() { l.ended <- l.Run() }() // Close waits for it
 	return l, nil
-}
-
-// isUnknownKind reports whether a released engine has refused a kind of tunnel that is newer than it is.
-func isUnknownKind(err error) bool {
-	return connect.CodeOf(err) == connect.CodeInvalidArgument &&
-		strings.HasSuffix(err.Error(), "this engine may be too old for that")
 }
 
 // Cancel ends the tunnel, without waiting for that.

@@ -133,16 +133,11 @@ func (s *clusterState) problems(findings []problem.Finding) (all []notice) {
 	return urgentFirst(all, 0, func(n notice) tone { return n.Tone })
 }
 
-// byCause groups the findings of nodes that have the same problem; other findings stay alone. The details after the
-// colon may differ, such as the process that holds a port, and so may the time for which nodes have been down.
+// byCause groups the findings of nodes that have the same problem; other findings stay alone.
 func byCause(findings []problem.Finding) (all [][]problem.Finding) {
 	places := map[string]int{} // in all
 	for _, f := range findings {
-		cause, _, _ := strings.Cut(f.Problem, ": ")
-		if f.Code == problem.CodeNodeDown {
-			cause = ""
-		}
-		key := fmt.Sprintln(f.Subject.Kind, f.Code, cause)
+		key := fmt.Sprintln(f.Subject.Kind, f.Code, cmp.Or(f.Group, f.Problem))
 		if _, ok := places[key]; !ok || f.Subject.Kind != problem.KindNode {
 			places[key], all = len(all), append(all, nil)
 		}
@@ -157,7 +152,8 @@ func about(same []problem.Finding) string {
 	if names = slices.Compact(names); len(names) == 1 {
 		return same[0].About
 	}
-	return strings.Fields(same[0].About)[0] + "s " + prose.List(names)
+	noun := strings.TrimSuffix(same[0].About, " "+same[0].Subject.ID)
+	return noun + "s " + prose.List(names)
 }
 
 // nodeArgument matches the name of a node in the commands that the doctor advises.

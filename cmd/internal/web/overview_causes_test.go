@@ -31,6 +31,7 @@ func TestNodesWithOneCauseAreOneBox(t *testing.T) {
 	findings = append(findings, onNodes(problem.CodePortClosed, "port 80 is taken", "stop it", "n1", "n2")...)
 	findings = append(findings, onNodes(problem.CodePortClosed, "port 81 is taken", "stop it", "n3")...)
 	findings[6].Problem, findings[7].Problem = "port 80 is taken: by process 1", "port 80 is taken: by process 2"
+	findings[6].Group, findings[7].Group = "port 80", "port 80"
 	findings[1].Advice, findings[7].Severity = "enlarge it", problem.Critical
 	all := cs.problems(findings)
 	require.Len(t, all, 3)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -56,9 +55,6 @@ func describeLoss(v *api.RestoredVolume, m *api.VolumeMove) string {
 	return "You would lose " + render.RestoreLoss(v, m) + "."
 }
 
-// backupAdvice matches the end of a warning that names a flag of the CLI. A plan has a button instead.
-var backupAdvice = regexp.MustCompile("[:;] `--backup (\\w+)` chooses it( anyway)?$")
-
 // otherBackupButton returns the link to the plan of the same request with another backup.
 func otherBackupButton(r *api.RestoreVolumeRequest, backup string) button {
 	query := []string{"restore", backup}
@@ -98,10 +94,14 @@ func describeRestore(r *api.RestoreVolumeRequest, plan *api.VolumeRestore) stora
 		ask.Text = append(ask.Text, fmt.Sprintf("Volume %s will be %s from backup %s, taken at %s. %s",
 			v.Id, restoredWord(r), b.ShortID(), dayAndSecond(b.TakenAt), describeLoss(v, m)))
 	}
-	for _, w := range plan.Warnings {
-		p.Warnings = append(p.Warnings, asSentence(backupAdvice.ReplaceAllString(w, "")))
-		if advice := backupAdvice.FindStringSubmatch(w); advice != nil && len(plan.Volumes) == 1 {
-			p.Buttons = append(p.Buttons, otherBackupButton(r, advice[1]))
+	warnings := plan.WarningDetails
+	if len(warnings) == 0 {
+		warnings = legacyRestoreWarnings(plan.Warnings)
+	}
+	for _, w := range warnings {
+		p.Warnings = append(p.Warnings, asSentence(w.Text))
+		if w.OtherBackup != "" && len(plan.Volumes) == 1 {
+			p.Buttons = append(p.Buttons, otherBackupButton(r, w.OtherBackup))
 		}
 	}
 	if effect := strings.Join(strings.Fields(render.RestoreEffect(m)), " "); effect != "" {

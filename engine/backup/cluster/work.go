@@ -27,7 +27,7 @@ func (l *Loop) work(ctx context.Context, run *api.BackupRun) *api.BackupWork {
 	started := time.Now()
 	work := &api.BackupWork{Subject: run.Subject, Run: run.Id, Step: run.Step}
 	if err := l.do(ctx, run, work); err != nil {
-		work.Error = err.Error()
+		work.Error, work.ErrorCode = err.Error(), repository.ErrorCode(err)
 	}
 	work.Took = durationpb.New(time.Since(started))
 	return work

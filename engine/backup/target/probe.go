@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -31,7 +30,7 @@ const (
 	askTimeout     = 4 * time.Minute // nodes give up sooner, and say why
 )
 
-// Nodes sends queries to nodes, by their ids.
+// Nodes sends queries to nodes, by their ids. An error that a node has answered with has a method ErrorCode.
 type Nodes interface {
 	Ask(ctx context.Context, node string, ask *api.Ask) (*api.Answer, error)
 	Connected(ctx context.Context, node string) bool
@@ -100,7 +99,7 @@ func (p *probe) checkBackups(ctx context.Context) error {
 			found[subject], err = p.ask(ctx, p.writer, r, api.TargetRead, "")
 		}
 		switch {
-		case says(err, restic.ErrWrongPassword):
+		case errorCode(err) == api.BackupErrorWrongPassword:
 			return fmt.Errorf("%s has backups under another recovery key: pass that one with --key FILE if they "+
 				"are this cluster's, or choose another path", url)
 		case err != nil:
@@ -186,18 +185,19 @@ func (p *probe) judge(nodes []*api.Node, errs []error) error {
 	var down, old, engines, workers, apart, failed []string
 	var first error
 	for i, n := range nodes {
-		switch err := errs[i]; {
+		err := errs[i]
+		switch code := errorCode(err); {
 		case err == nil:
 			p.result.Tested = append(p.result.Tested, n.Name)
 		case err == errDown:
 			down = append(down, n.Name)
 		case err == errOld:
 			old = append(old, n.Name)
-		case says(err, restic.ErrMissing) && n.Role == api.RoleEngine:
+		case code == api.BackupErrorNoRestic && n.Role == api.RoleEngine:
 			engines = append(engines, n.Name)
-		case says(err, restic.ErrMissing):
+		case code == api.BackupErrorNoRestic:
 			workers = append(workers, n.Name)
-		case says(err, restic.ErrNoFolder), says(err, restic.ErrNoRepository), says(err, restic.ErrNoSnapshot):
+		case code == api.BackupErrorNoFolder, code == api.BackupErrorNoRepository, code == api.BackupErrorNoSnapshot:
 			apart = append(apart, n.Name)
 		default:
 			failed, first = append(failed, n.Name), cmp.Or(first, err)
@@ -249,7 +249,16 @@ func (p *probe) warn(format string, args ...any) {
 	p.result.Warnings = append(p.result.Warnings, fmt.Sprintf(format, args...))
 }
 
-// says reports whether a node's error, of which only the text arrives, is of a kind.
-func says(err, kind error) bool { return err != nil && strings.Contains(err.Error(), kind.Error()) }
+// errorCode returns the kind of an error that a node has answered with, or "" for nil.
+func errorCode(err error) string {
+	if err == nil {
+		return ""
+	}
+	var answered interface{ ErrorCode() string }
+	if errors.As(err, &answered) && answered.ErrorCode() != "" {
+		return answered.ErrorCode()
+	}
+	return legacyErrorCode(err.Error())
+}
 
 func names(all []string) string { return prose.First(5, all) }

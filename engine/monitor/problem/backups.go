@@ -19,7 +19,7 @@ func (p *Evidence) examineBackups(add func(Finding)) {
 			about += fmt.Sprintf(" (%s)", st.Copy)
 		}
 		add(subject(KindBackup, st.Subject).finding(CodeBackupUnhealthy, st.Problem, st.Advice).called(about).
-			withEngineAdvice().causedBy(p.backupCause(st)))
+			withEngineAdvice(st).causedBy(p.backupCause(st)))
 	}
 }
 

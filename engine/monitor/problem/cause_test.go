@@ -54,10 +54,10 @@ func withDeadNode(t *testing.T, fault func(*simulate.World)) *Evidence {
 	p.Network = []*api.Finding{{Node: "c", What: api.CheckNode}, {Node: "a", Peer: "c", What: api.CheckMesh}}
 	row := v.Volumes()[0]
 	d := volume.Diagnose(v, row)
-	d.Advice += d.LastResort
 	p.Volumes = []*api.VolumeStatus{
-		{Id: row.Id, Node: row.NodeName, Row: row, Condition: d.Condition, Problem: d.Problem, Advice: d.Advice},
+		{Id: row.Id, Node: row.NodeName, Row: row, Condition: d.Condition, Problem: d.Problem},
 	}
+	d.SetAdvice(v, p.Volumes[0], true)
 	p.Tasks = map[string][]*api.Task{}
 	for _, task := range v.Tasks() {
 		if state.Wanted(task) {

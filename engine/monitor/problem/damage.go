@@ -4,7 +4,7 @@ import "orch/engine/api"
 
 // damagedEngine returns the finding about an engine whose log is damaged.
 func (p *Evidence) damagedEngine(e *api.EngineStatus) Finding {
-	f := subject(KindNode, e.Name).finding(CodeEngineDamaged, e.Damage, "").called("engine " + e.Name)
+	f := subject(KindNode, e.Name).finding(CodeEngineDamaged, e.Damage, "").called("engine " + e.Name).groupedByCode()
 	switch {
 	case p.Info.Leader == "":
 		f.Advice = "it rejoins by itself once the other engines have a leader; if they are lost or damaged too, " +

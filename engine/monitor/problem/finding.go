@@ -1,6 +1,10 @@
 package problem
 
-import "strings"
+import (
+	"strings"
+
+	"orch/engine/api"
+)
 
 // Finding is a problem. Its texts may hold what tasks or other operators wrote, so callers must escape them.
 type Finding struct {
@@ -9,6 +13,9 @@ type Finding struct {
 	Subject  Subject
 	// About names the subject for people, as in "service shop/web".
 	About, Problem string
+	// Group is an opaque key. Nodes have the same problem if their findings have the same Code and Group, although
+	// details may differ, such as the process that holds a port. If it is empty, Problem is the key.
+	Group string
 	// Summary, if set, introduces the Problem of a failed release: what serves, and what became of the release.
 	Summary string
 	Fix
@@ -130,21 +137,33 @@ func (f Finding) withLink(to Subject) Finding {
 	return f
 }
 
-// withEngineAdvice sets the remedy or the link of a finding about a volume or a backup. Engines of all versions send
-// that advice as text, and the commands in it never change their names.
-func (f Finding) withEngineAdvice() Finding {
-	names := func(command string) bool { return strings.Contains(f.Advice, "`orch "+command+" "+f.Subject.ID+"`") }
-	switch {
-	case names("backup run"):
-		f.Remedy = RemedyRunBackup
-	case names("backup verify"):
-		f.Remedy = RemedyVerifyBackup
-	case names("volume recover"):
-		f.Remedy, f.Severity = RemedyRecoverVolume, Critical
-	case f.Advice == "see `orch ps "+f.Subject.Stack+"`":
-		f.See = subject(KindStack, f.Subject.Stack)
-	case f.Advice == "see `orch volume ls`":
-		f.See = subject(KindVolume, f.Subject.ID)
+// withEngineAdvice sets the remedy or the link that the status of a volume or a backup recommends.
+func (f Finding) withEngineAdvice(status advised) Finding {
+	switch adviceCode(status, f.Subject) {
+	case api.AdviceRunBackup:
+		return f.withRemedy(RemedyRunBackup)
+	case api.AdviceVerifyBackup:
+		return f.withRemedy(RemedyVerifyBackup)
+	case api.AdviceRecoverVolume:
+		return f.withRemedy(RemedyRecoverVolume).criticalIf(true)
+	case api.AdviceInspectTasks:
+		return f.withLink(subject(KindStack, f.Subject.Stack))
+	case api.AdviceInspectVolume:
+		return f.withLink(subject(KindVolume, f.Subject.ID))
+	default:
+		return f
 	}
+}
+
+// withDetail appends a detail to the problem. Nodes count as having the same problem even if their details differ.
+func (f Finding) withDetail(detail string) Finding {
+	f.Group = f.Problem
+	f.Problem += ": " + detail
+	return f
+}
+
+// groupedByCode makes all nodes with the finding's code count as having the same problem.
+func (f Finding) groupedByCode() Finding {
+	f.Group = string(f.Code)
 	return f
 }

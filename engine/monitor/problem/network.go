@@ -36,9 +36,9 @@ func (p *Evidence) networks(add func(Finding)) {
 		if more := count[kind{f.Node, f.What}] - 1; more > 0 {
 			check += fmt.Sprintf(", and %d more", more)
 		}
-		problem := fmt.Sprintf("a network check failed (%s): %s", check, f.Text)
+		problem := fmt.Sprintf("a network check failed (%s)", check)
 		found := subject(KindNode, f.Node).finding(CodeNetworkFailing, problem,
-			"run `orch network check --from "+f.Node+"`")
+			"run `orch network check --from "+f.Node+"`").withDetail(f.Text)
 		found.part = f.What
 		add(found)
 	}

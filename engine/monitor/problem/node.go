@@ -35,7 +35,7 @@ func NodeDown(n *api.Node, now time.Time, volumes ...*api.VolumeStatus) Finding 
 	} else if slices.ContainsFunc(volumes, func(v *api.VolumeStatus) bool { return v.Row.NodeId == n.Id }) {
 		advice += "; once it has been down for 5 minutes, `orch doctor` also says how to do without it and its volumes"
 	}
-	return subject(KindNode, n.Name).finding(CodeNodeDown, problem, advice).criticalIf(true).asCause().
+	return subject(KindNode, n.Name).finding(CodeNodeDown, problem, advice).groupedByCode().criticalIf(true).asCause().
 		plannedIf(drain.IsPlannedStop(n, n.LastOutage))
 }
 
@@ -50,7 +50,7 @@ func (p *Evidence) node(n *api.Node, add func(Finding)) {
 	}
 	if why := strings.ReplaceAll(p.Unfit[n.Id], "\n", "; "); why != "" {
 		unfit := node.finding(CodeEngineUnfit, why,
-			"fix that on its host, for example by freeing space or repairing its disk")
+			"fix that on its host, for example by freeing space or repairing its disk").groupedByCode()
 		if spec.IsUnwritable(n) {
 			unfit = unfit.causedBy(node)
 		}
@@ -59,28 +59,29 @@ func (p *Evidence) node(n *api.Node, add func(Finding)) {
 	f := n.Facts
 	for _, r := range f.GetRuntimes() {
 		if r.Unwritable {
-			add(node.finding(CodeRuntimeUnusable, "it can't start tasks: "+r.Error, "on its host, `dmesg` shows why; "+
-				"run `orch node drain "+n.Name+"`, repair the disk, and restart the host").asCause())
+			add(node.finding(CodeRuntimeUnusable, "it can't start tasks", "on its host, `dmesg` shows why; "+
+				"run `orch node drain "+n.Name+"`, repair the disk, and restart the host").
+				withDetail(r.Error).asCause())
 			break // the runtimes usually share their disk
 		}
 		if r.Name == api.RuntimeDocker && r.Error != "" && p.NeedsDocker() { // a host may do without
-			add(node.finding(CodeRuntimeUnusable, "Docker can't be used: "+r.Error,
-				"on its host, run `systemctl status docker`").asCause().
+			add(node.finding(CodeRuntimeUnusable, "Docker can't be used",
+				"on its host, run `systemctl status docker`").withDetail(r.Error).asCause().
 				plannedIf(drain.IsPlannedStop(n, n.LastRuntimeOutage)))
 		}
 	}
 	p.examineDisks(n, add)
 	if why := spec.Isolated(n); why != "" && p.NeedsDocker() {
-		add(node.finding(CodeRuntimeUnusable, "it can't connect to containers: "+why,
-			`use health.cmd() and ports with mode = "host", or Docker Engine running as root`))
+		add(node.finding(CodeRuntimeUnusable, "it can't connect to containers",
+			`use health.cmd() and ports with mode = "host", or Docker Engine running as root`).withDetail(why))
 	}
 	if spec.HasPodman(n) && p.NeedsDocker() {
 		add(node.finding(CodeRuntimeUnusable, "Podman is not supported: "+spec.PodmanLimits, "install Docker Engine"))
 	}
 	for _, port := range f.GetPlane().GetClosed() {
 		add(node.finding(CodePortClosed,
-			fmt.Sprintf("orch can't listen on the published port %d: %s", port.Port, port.Why),
-			"stop the other program there, or publish another port"))
+			fmt.Sprintf("orch can't listen on the published port %d", port.Port),
+			"stop the other program there, or publish another port").withDetail(port.Why))
 	}
 	if until := f.GetCertificateUntil(); until != nil && until.AsTime().Before(p.Now.Add(certificateLeft)) {
 		end := until.AsTime().Local().Format(time.DateTime)

@@ -25,10 +25,10 @@ func (p *Evidence) examineVolumes(add func(Finding)) {
 	for _, v := range p.Volumes {
 		onNode[v.Row.NodeId] = append(onNode[v.Row.NodeId], v)
 		if v.Problem != "" {
-			f := subject(KindVolume, v.Id).finding(CodeVolumeUnusable, v.Problem, v.Advice).withEngineAdvice()
+			f := subject(KindVolume, v.Id).finding(CodeVolumeUnusable, v.Problem, v.Advice).withEngineAdvice(v)
 			if v.Condition == api.VolumeUnreachable && !v.Row.Missing && !v.Row.Unowned && !v.Row.Outdated {
 				f.cause = subject(KindNode, v.Node)
-				f.Advice, _, _ = strings.Cut(f.Advice, "; if the data is lost") // the node's finding says that once
+				f.Advice = safeAdvice(v) // the node's finding has the other steps, once for all volumes
 			}
 			add(f.criticalIf(v.Condition != api.VolumeUnowned))
 		}
@@ -53,9 +53,9 @@ func (p *Evidence) examineVolumes(add func(Finding)) {
 		}
 		switch {
 		case len(holding) > 0 && n.DrainStops:
-			add(node.finding(CodeDrainBlocked, "it is draining, but tasks can't stop yet: "+p.stopWait(n),
+			add(node.finding(CodeDrainBlocked, "it is draining, but tasks can't stop yet",
 				"`orch stack stop` stops a whole stack without waiting, and `orch node activate "+n.Name+
-					"` ends the drain").withRemedy(RemedyActivateNode).plannedIf(true))
+					"` ends the drain").withDetail(p.stopWait(n)).withRemedy(RemedyActivateNode).plannedIf(true))
 		case len(holding) > 0 && n.Availability == api.NodeDrain:
 			add(node.finding(CodeDrainBlocked, "it is draining, but tasks stay there for "+volumeList(holding),
 				"`orch node drain "+n.Name+" --volumes` moves them, and --stop stops them; `orch node activate "+n.Name+
@@ -95,7 +95,7 @@ func removalSteps(n *api.Node, volumes []*api.VolumeStatus) (steps []string) {
 	for _, v := range volumes {
 		switch {
 		case v.Row.NodeId != n.Id || v.Problem == "":
-		case strings.Contains(v.Advice, "`orch volume recover "+v.Id+"`"):
+		case adviceCode(v, subject(KindVolume, v.Id)) == api.AdviceRecoverVolume:
 			command = "run `orch volume recover --from " + n.Name + "`" // which also has the replicas filled
 		case !v.Replica:
 			lost = append(lost, v.Id)

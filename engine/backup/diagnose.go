@@ -1,0 +1,145 @@
+package backup
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"orch/engine/api"
+	"orch/engine/state"
+	"orch/engine/state/phrase"
+	"orch/internal/span"
+)
+
+// diagnose returns the BackupStatus.state of a declared track, and the worst of its problems. It reads the other fields
+// of the track's status.
+func (t *track) diagnose(v state.View, st *api.BackupStatus, now time.Time) (string, problem) {
+	if st.LateAt != nil && !now.Before(st.LateAt.AsTime()) {
+		return api.BackupLate, t.lateProblem(v, st, now)
+	}
+	if corrupt := t.newest().GetCorrupt(); len(corrupt) > 0 {
+		text, steps := phrase.CorruptFiles(t.id, st.Target, corrupt)
+		return api.BackupRefuted, problem{text, advice{api.AdviceRunBackup, steps}}
+	}
+	if checked := lastChecked(t.usable); isRefuted(checked) {
+		return api.BackupRefuted, t.refutedProblem(checked)
+	}
+	if t.lastBackupFailed(v) {
+		return api.BackupFailing, t.whyNoNewBackup(v)
+	}
+	if t.isCluster() {
+		if text := OtherWriter(v, t.target); text != "" {
+			return api.BackupFailing, problem{text, manualAdvice(OtherWriterAdvice)}
+		}
+	}
+	if st.Last == nil {
+		return api.BackupPending, t.whyNoNewBackup(v)
+	}
+	if p := t.maintenanceProblem(v, now); p.exists() {
+		return api.BackupFailing, p
+	}
+	// The last backup is recent enough, but the next one won't start unless something changes.
+	if o := t.obstacle(v); o != nil && !o.passes {
+		return api.BackupOK, o.problem()
+	}
+	return api.BackupOK, problem{}
+}
+
+func (t *track) lateProblem(v state.View, st *api.BackupStatus, now time.Time) problem {
+	late := problem{"there is no good backup", adviseBackup(t.id)}
+	if st.Last != nil {
+		late.text = "the last good backup is " + age(now.Sub(st.Last.TakenAt.AsTime())) + " old"
+	}
+	cause := t.whyNoNewBackup(v)
+	if why := cmp.Or(cause.text, st.WaitsFor); why != "" {
+		late.text += ": " + why
+	}
+	if cause.advice.text != "" {
+		late.advice = cause.advice
+	}
+	return late
+}
+
+func (t *track) refutedProblem(b *api.Backup) problem {
+	text := fmt.Sprintf("backup %s failed its check: %s", b.ShortID(), b.Check.Error)
+	steps := fmt.Sprintf("fix the cause, then run `orch backup run %s` and `orch backup verify %[1]s`", t.id)
+	if foundDamage(b.Check) {
+		steps = fmt.Sprintf("`orch backup run %s` repairs it; then run `orch backup verify %[1]s`", t.id)
+	}
+	return problem{text, advice{api.AdviceRunBackup, steps}}
+}
+
+// lastBackupFailed reports whether the last attempt at a backup has failed. That doesn't count for a dump whose tasks
+// an operator has stopped, because it can't be retried.
+func (t *track) lastBackupFailed(v state.View) bool {
+	return t.runOf(t.ended, api.RunBackup).GetOutcome() == api.OutcomeFailed && !t.isAtRest(v)
+}
+
+// whyNoNewBackup returns what keeps a track from getting a backup, if anything. What needs an operator comes first.
+func (t *track) whyNoNewBackup(v state.View) problem {
+	o := t.obstacle(v)
+	if o != nil && !o.passes {
+		return o.problem()
+	}
+	if t.lastBackupFailed(v) {
+		last := t.runOf(t.ended, api.RunBackup)
+		if phrase.ReasonOf(last).GetCode() == phrase.ClusterRestored.Code {
+			return problem{"the last run was cut off: " + phrase.Reason(last), adviseBackup(t.id)}
+		}
+		return problem{"the last run failed: " + phrase.Reason(last), adviseBackup(t.id).afterFix()}
+	}
+	if o != nil {
+		return o.problem()
+	}
+	if run := t.runOf(t.open, api.RunBackup); run != nil && !IsQueued(run) {
+		steps := "wait for its end, or run `orch backup cancel " + t.id + "`"
+		return problem{"a backup is in progress", manualAdvice(steps)}
+	}
+	return problem{}
+}
+
+func (o *obstacle) problem() problem { return problem{phrase.Text(o.why), o.advice} }
+
+// maintenanceProblem returns what is wrong with the checks or the removal of backups, for a track that has good ones.
+func (t *track) maintenanceProblem(v state.View, now time.Time) problem {
+	if p := t.overdueCheckProblem(v, now); p.exists() {
+		return p
+	}
+	verifyAgain := adviseVerification(t.id).afterFix()
+	if why := t.whyUnproven(); why != "" {
+		return problem{"no dump has been loaded yet: " + why, verifyAgain}
+	}
+	if read := t.lastRead().GetWork(); read.GetUnreadable() && !read.Refuted {
+		return problem{"the last attempt to read a backup failed: " + read.Error, verifyAgain}
+	}
+	// The target fills up if this goes on.
+	if last := t.lastLike(&api.BackupRun{Kind: api.RunForget, Target: t.spec.Target}); keepsFailing(last) {
+		text := "old backups cannot be removed: " + phrase.Reason(last)
+		return problem{text, manualAdvice("fix the cause; orch tries again every hour")}
+	}
+	return problem{}
+}
+
+func (t *track) overdueCheckProblem(v state.View, now time.Time) problem {
+	every := t.spec.VerifyEvery.AsDuration()
+	if every <= 0 {
+		return problem{}
+	}
+	due := t.checkDue()
+	if due.IsZero() {
+		// The first check has been due since there has been both a backup and a playbook that asks for checks.
+		asksForChecks := func(b *api.BackupSpec) bool { return b.GetVerifyEvery().AsDuration() > 0 }
+		oldest := t.usable[len(t.usable)-1]
+		due = span.Later(t.declaredSince(v, asksForChecks), oldest.TakenAt.AsTime())
+	}
+	if now.Sub(due) < grace(every) {
+		return problem{}
+	}
+	text := "a check has been overdue for " + age(now.Sub(due))
+	if _, o := t.newCheck(v, t.usable[0], nil, now); o != nil {
+		text += ": " + phrase.Text(o.why)
+	} else if last := t.runOf(t.ended, api.RunVerify); last.GetOutcome() == api.OutcomeFailed {
+		text += ": " + phrase.Reason(last)
+	}
+	return problem{text, adviseVerification(t.id)}
+}

@@ -1,0 +1,74 @@
+package backup
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"orch/engine/api"
+	"orch/engine/state"
+)
+
+func (r *Restoration) warn(text string) {
+	r.Warnings = append(r.Warnings, text)
+	r.WarningDetails = append(r.WarningDetails, &api.RestoreWarning{Text: text})
+}
+
+// warnAndOffer adds a warning that offers another backup. On the command line, flagHint continues its text.
+func (r *Restoration) warnAndOffer(text string, other *api.Backup, flagHint string) {
+	r.Warnings = append(r.Warnings, text+flagHint)
+	r.WarningDetails = append(r.WarningDetails, &api.RestoreWarning{Text: text, OtherBackup: other.ShortID()})
+}
+
+// warnAboutBackup adds what an operator should know before a row gets the data of a backup.
+func (r *Restoration) warnAboutBackup(v state.View, row *api.Volume, b *api.Backup) {
+	if v.Backup(b.Subject, b.Id) == nil {
+		r.warn(unlistedWarning(b))
+	}
+	if isRefuted(b) {
+		r.warnAboutRefuted(v, b)
+	}
+	if row.Id == b.Subject && row.Exists {
+		if !isOfRow(v, b, row) {
+			r.warn(fmt.Sprintf("backup %s is of another copy of %s, which was on node %s",
+				b.ShortID(), b.Subject, cmp.Or(b.NodeName, "unknown")))
+		} else if isDiscarded(b, row, backupsOfRow(v, row)) {
+			r.warn(fmt.Sprintf("backup %s has data that was in %s before its present copy came back from the "+
+				"trash, so more is lost than the time since that backup", b.ShortID(), b.Subject))
+		}
+	}
+	if b.Runtime != row.Runtime && !isDump(b) {
+		r.warn(fmt.Sprintf("backup %s was made in runtime %s, and %s is in runtime %s: its files keep "+
+			"their owners, which the tasks may not expect", b.ShortID(), b.Runtime, row.Id, row.Runtime))
+	}
+}
+
+func (r *Restoration) warnAboutRefuted(v state.View, b *api.Backup) {
+	text := fmt.Sprintf("backup %s of %s FAILED its check: %s", b.ShortID(), b.Subject, b.Check.Error)
+	verified := first(Usable(v, b.Subject), func(other *api.Backup) bool {
+		return other.Copy == b.Copy && isVerified(other)
+	})
+	if verified == nil {
+		r.warn(text + "; no backup of it is verified")
+		return
+	}
+	text += "; the newest verified one is from " + verified.TakenAt.AsTime().Format(time.RFC3339)
+	r.warnAndOffer(text, verified, ": `--backup "+verified.ShortID()+"` chooses it")
+}
+
+// warnIfRefutedIsSkipped warns about the newest of the refuted backups that were passed over for the chosen one.
+func (r *Restoration) warnIfRefutedIsSkipped(v state.View, request *api.RestoreVolumeRequest, chosen *api.Backup) {
+	if request.Backup != "" && chosen.Subject == request.Volume {
+		return // the operator has chosen it
+	}
+	skipped := first(Usable(v, chosen.Subject), func(b *api.Backup) bool {
+		isNewer := b.Copy == chosen.Copy && b.TakenAt.AsTime().After(chosen.TakenAt.AsTime())
+		return isNewer && isRefuted(b) && isInTime(b, request)
+	})
+	if skipped == nil {
+		return
+	}
+	text := fmt.Sprintf("backup %s of %s is newer, but is skipped, as it failed its check: %s",
+		skipped.ShortID(), chosen.Subject, skipped.Check.Error)
+	r.warnAndOffer(text, skipped, "; `--backup "+skipped.ShortID()+"` chooses it anyway")
+}

@@ -1,0 +1,49 @@
+// Legacy: engines up to 0.2.0 send their advice about volumes and backups only as text.
+
+package problem
+
+import (
+	"strings"
+
+	"orch/engine/api"
+)
+
+// advised is the status of a volume or of its backups.
+type advised interface {
+	GetAdvice() string
+	GetAdviceCode() string
+}
+
+// adviceCode returns the advice_code of a status. If an older engine has sent it, the code is derived from the text.
+func adviceCode(status advised, about Subject) string {
+	if code := status.GetAdviceCode(); code != "" {
+		return code
+	}
+	text := status.GetAdvice()
+	names := func(command string) bool { return strings.Contains(text, "`orch "+command+" "+about.ID+"`") }
+	switch {
+	case names("backup run"):
+		return api.AdviceRunBackup
+	case names("backup verify"):
+		return api.AdviceVerifyBackup
+	case names("volume recover"):
+		return api.AdviceRecoverVolume
+	case text == "see `orch ps "+about.Stack+"`":
+		return api.AdviceInspectTasks
+	case text == "see `orch volume ls`":
+		return api.AdviceInspectVolume
+	}
+	return api.AdviceManual
+}
+
+// safeAdvice returns the advice about a volume on a node that is down, without the steps that discard its data.
+func safeAdvice(v *api.VolumeStatus) string {
+	if v.SafeAdvice != "" {
+		return v.SafeAdvice
+	}
+	if v.AdviceCode != "" {
+		return v.Advice // it has no such steps yet
+	}
+	text, _, _ := strings.Cut(v.Advice, "; if the data is lost")
+	return text
+}

@@ -1,0 +1,26 @@
+package volume
+
+import (
+	"orch/engine/api"
+	"orch/engine/state"
+)
+
+// SetAdvice sets the advice in the status of a row, and its code. mayBeLost says that the row's node has been down for
+// so long that the advice includes the last resort.
+func (d Diagnosis) SetAdvice(v state.View, status *api.VolumeStatus, mayBeLost bool) {
+	if d.Advice == "" {
+		return
+	}
+	status.Advice = d.Advice
+	status.AdviceCode = api.AdviceManual
+	coversLoss := d.Condition == api.VolumeStranded || d.Condition == api.VolumeMissing
+	if mayBeLost && d.LastResort != "" {
+		status.Advice += d.LastResort
+		status.SafeAdvice = d.Advice
+		coversLoss = true
+	}
+	// A replica is filled again by its peers, even if it has a backup.
+	if coversLoss && !v.CanRefill(status.Row) && v.HasBackup(status.Row.Id) {
+		status.AdviceCode = api.AdviceRecoverVolume
+	}
+}
