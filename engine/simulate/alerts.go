@@ -14,8 +14,9 @@ import (
 	"orch/internal/span"
 )
 
-// alerts checks the alerts that are due, if the Play watches them. It returns next, or an earlier time at which one is.
-func (r *run) alerts(next time.Time) (time.Time, error) {
+// checkAlerts checks the alerts that are due, if the Play watches them. It returns next, or the time of the next check
+// if that is earlier.
+func (r *run) checkAlerts(next time.Time) (time.Time, error) {
 	if r.Watch == 0 {
 		return next, nil
 	}
@@ -25,7 +26,7 @@ func (r *run) alerts(next time.Time) (time.Time, error) {
 	v := r.State.View()
 	for _, svc := range v.ServicesOf(r.After.Spec.Name) {
 		for _, a := range svc.Spec.Alerts {
-			due, err := r.check(v, svc, a)
+			due, err := r.checkAlert(v, svc, a)
 			if err != nil {
 				return next, err
 			}
@@ -35,21 +36,22 @@ func (r *run) alerts(next time.Time) (time.Time, error) {
 	return next, nil
 }
 
-// check checks an alert if it is due, and returns when it is next.
-func (r *run) check(v state.View, svc *api.Service, a *api.AlertSpec) (due time.Time, err error) {
+// checkAlert checks an alert if it is due, and returns when it is next.
+func (r *run) checkAlert(v state.View, svc *api.Service, a *api.AlertSpec) (due time.Time, err error) {
 	name := svc.Name + ":" + a.Name
 	if r.watches[name] == nil {
 		r.watches[name] = &alert.Watch{}
 	}
-	w := r.watches[name]
-	if r.Now.Before(w.Due) {
-		return w.Due, nil
+	watch := r.watches[name]
+	if r.Now.Before(watch.Due) {
+		return watch.Due, nil
 	}
-	ask := func(p rollout.ProbeOf) *api.Sample { return r.Prober.(*answers).sample(name, p) }
-	if change := w.Judge(svc, a, alert.Sample(v, svc, a, r.Play.Strategy, ask), r.Now); change != nil {
+	probe := func(p rollout.ProbeOf) *api.Sample { return r.Prober.(*playProber).sample(name, p) }
+	sample := alert.Sample(v, svc, a, r.Play.Strategy, probe)
+	if change := watch.Judge(svc, a, sample, r.Now); change != nil {
 		_, err = r.Propose(&api.Command{Kind: &api.Command_SetAlert{SetAlert: change}})
 	}
-	return w.Due, err
+	return watch.Due, err
 }
 
 // Notification is an event that a webhook of the playbook would get.
@@ -62,7 +64,8 @@ type Notification struct {
 func (p *Played) notify(v state.View, d state.Delta) {
 	for _, h := range v.Webhooks() {
 		for _, e := range event.Describe(d) {
-			if e.Time = timestamppb.New(p.last); webhook.Wants(h, e) {
+			e.Time = timestamppb.New(p.last)
+			if webhook.Wants(h, e) {
 				p.Notifications = append(p.Notifications,
 					Notification{rollout.Short(h.Name), e.Type, webhook.Fill(h.Template, "", e), p.last.Sub(p.started)})
 			}

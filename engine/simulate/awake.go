@@ -7,20 +7,22 @@ import (
 	"orch/engine/state"
 )
 
-// rouse marks the nodes whose tasks or volumes changed.
+// rouse gives a turn to the agents whose tasks, backup runs or volumes an entry has changed.
 func (w *World) rouse(deltas []state.Delta) {
 	for _, d := range deltas {
 		for _, row := range []any{d.Before, d.After} {
 			switch row := row.(type) {
 			case *api.Task:
-				w.roused[row.GetNodeId()], w.electing[row.GetServiceId()] = true, true
+				w.roused[row.GetNodeId()] = true
+				w.electing[row.GetServiceId()] = true
 			case *api.BackupRun:
 				w.roused[row.GetNodeId()] = true
 			case *api.Volume:
-				w.order(row)
+				w.outdateOrders(row)
 			}
 		}
-		if before, is := d.Before.(*api.Cluster); is && before != nil && !before.VolumesRecorded {
+		// Agents get no orders until the cluster has recorded its volumes, which this entry may have done.
+		if before, ok := d.Before.(*api.Cluster); ok && before != nil && !before.VolumesRecorded {
 			for host := range w.disks {
 				w.touch(host)
 			}
@@ -28,12 +30,13 @@ func (w *World) rouse(deltas []state.Delta) {
 	}
 }
 
-// order gives new orders to the nodes that a row concerns.
-func (w *World) order(row *api.Volume) {
+// outdateOrders makes the node of a row, and the target of its operation, fetch their orders again.
+func (w *World) outdateOrders(row *api.Volume) {
 	w.hasVolumes = true
 	for _, id := range []string{row.GetNodeId(), row.GetOperation().GetTarget()} {
 		if a := w.agents[id]; a != nil {
-			a.keeper.outdated, w.roused[id] = true, true
+			a.keeper.outdated = true
+			w.roused[id] = true
 		}
 	}
 }
@@ -47,7 +50,8 @@ func (w *World) rouseAll() {
 // awake returns the nodes whose agents may have something to do, in order. If tasks have fates, or
 // are held or broken, these are all nodes, as that depends on more than the state.
 func (w *World) awake() []string {
-	if w.Fate != nil || len(w.holds)+len(w.broken)+len(w.faults) > 0 {
+	hasFaults := len(w.holds) > 0 || len(w.broken) > 0 || len(w.faults) > 0
+	if w.Fate != nil || hasFaults {
 		return sortedKeys(w.agents)
 	}
 	if w.hasVolumes {

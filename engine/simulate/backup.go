@@ -2,7 +2,6 @@ package simulate
 
 import (
 	"cmp"
-	"slices"
 	"time"
 
 	"orch/engine/api"
@@ -14,10 +13,10 @@ import (
 type targets struct {
 	planner   *backup.Planner    // nil: nothing is scheduled, as in a plan, which shows only its release
 	snapshots map[string][]Write // by id
-	made      int
-	faults    map[string]string // by name of a target
-	damaged   map[string]bool   // by id of a snapshot
-	leader    worker            // does the runs of the cluster's state
+	made      int                // how many snapshots there have been
+	faults    map[string]string  // by name of a target
+	damaged   map[string]bool    // by id of a snapshot
+	leader    worker             // does the runs of the cluster's state
 }
 
 // Restic is the version of restic on the nodes.
@@ -32,7 +31,8 @@ const (
 // stallTimeout is the default of restic.Repository.StallTimeout.
 const stallTimeout = 5 * time.Minute
 
-// AddTarget adds a backup target. From then on, the world schedules backups. every is that of the cluster's state.
+// AddTarget adds a backup target. From then on, the world schedules backups. every is the interval between
+// backups of the cluster's state.
 func (w *World) AddTarget(name string, every time.Duration) error {
 	w.targets.planner = cmp.Or(w.targets.planner, &backup.Planner{})
 	t := &api.BackupTarget{Name: name, Url: "/" + name, Sealed: []byte{1}, ClusterEvery: Duration(every)}
@@ -82,12 +82,16 @@ func (w *World) nextBackups(v state.View, now time.Time) ([]*api.Command, time.T
 	return w.targets.planner.Next(v, now)
 }
 
-// nextStates is the leader's loop that does the runs of the cluster's state.
-func (w *World) nextStates(v state.View, _ time.Time) ([]*api.Command, time.Time) {
-	runs := slices.DeleteFunc(v.OpenBackupRuns(), func(run *api.BackupRun) bool {
-		return run.Subject != api.ClusterSubject
-	})
-	return w.targets.leader.do(w, nil, runs), w.targets.leader.next()
+// nextStateBackups is the leader's loop that works on the backup runs of the cluster's own state.
+func (w *World) nextStateBackups(v state.View, _ time.Time) ([]*api.Command, time.Time) {
+	var runs []*api.BackupRun
+	for _, run := range v.OpenBackupRuns() {
+		if run.Subject == api.ClusterSubject {
+			runs = append(runs, run)
+		}
+	}
+	commands := w.targets.leader.do(w, nil, runs)
+	return commands, w.targets.leader.next()
 }
 
 // noteBackups tells the planner of an entry.
@@ -99,7 +103,8 @@ func (w *World) noteBackups(deltas []state.Delta) {
 
 // forgetLeader drops what the leader knows of backups outside the log.
 func (t *targets) forgetLeader() {
-	if t.leader = (worker{}); t.planner != nil {
+	t.leader = worker{}
+	if t.planner != nil {
 		t.planner = &backup.Planner{}
 	}
 }

@@ -23,9 +23,9 @@ type worker struct {
 // chore is the work on a run.
 type chore struct {
 	step        string
-	begun, ends time.Time // of the step; ends is zero if it hangs
-	work        *api.BackupWork
-	content     []Write // what the newest pass has read: that of its beginning, the least that it can have seen
+	begun, ends time.Time       // of the step; ends is zero if it hangs
+	work        *api.BackupWork // the result of the step in progress; nil once it was reported
+	content     []Write         // the volume when the newest pass began, which is the least that a real pass would copy
 }
 
 // doRuns works on the node's runs, and reports the steps that have ended.
@@ -46,8 +46,9 @@ func (k *worker) do(w *World, a *agent, runs []*api.BackupRun) (commands []*api.
 	k.chores = nil
 	for _, run := range runs {
 		c := cmp.Or(old[run.Id], &chore{})
-		if set(&k.chores, run.Id, c); run.Worked() || run.Step == api.BackupStop {
-			continue
+		set(&k.chores, run.Id, c)
+		if run.Worked() || run.Step == api.BackupStop {
+			continue // it is the leader's turn: to take the next step, or to stop the tasks
 		}
 		if c.step != run.Step || c.work == nil {
 			c.begin(w, a, run)
@@ -78,96 +79,142 @@ func usesTarget(run *api.BackupRun) bool {
 
 // begin reads the volume if the step does that, and works out how long it takes.
 func (c *chore) begin(w *World, a *agent, run *api.BackupRun) {
-	size, hasPassed := cmp.Or(w.Data[run.Subject].Size, usualSize), c.step == api.BackupLastPass
-	c.step, c.begun, c.ends = run.Step, w.Now, w.Now.Add(scanTime)
+	size := cmp.Or(w.Data[run.Subject].Size, defaultSize)
+	previousStep := c.step
+	c.step = run.Step
 	c.work = &api.BackupWork{
 		Subject: run.Subject, Run: run.Id, Step: run.Step, Size: size, Files: 1, TakenAt: timestamppb.New(w.Now),
 	}
-	if run.Step != api.BackupLastPass {
-		seconds := float64(size) / float64(cmp.Or(w.Link, usualLink))
-		c.ends = c.ends.Add(time.Duration(seconds * float64(time.Second)).Round(time.Millisecond))
+	c.begun = w.Now
+	c.ends = w.Now.Add(scanTime)
+	if run.Step != api.BackupLastPass { // the last pass finds next to nothing to copy
+		c.ends = c.ends.Add(w.transferTime(size))
 	}
-	switch {
-	case usesTarget(run) && w.targets.faults[run.Target] == Hangs:
+
+	switch fault := w.targets.faultFor(run); {
+	case fault == Hangs:
 		c.ends = time.Time{}
-	case usesTarget(run) && w.targets.faults[run.Target] == Stalls:
-		c.ends, c.work.Error = w.Now.Add(stallTimeout), "the target doesn't answer"
-	case a == nil:
+	case fault == Stalls:
+		c.ends = w.Now.Add(stallTimeout)
+		c.work.Error = "the target doesn't answer"
+	case a == nil: // the leader works on the cluster's state
 		c.work.Index = w.State.View().Index()
-	case run.Step == api.BackupUpload:
-		if c.work.TakenAt = run.Work.GetTakenAt(); !hasPassed {
+	case run.Step == api.BackupUpload: // it uploads what the last pass has read
+		c.work.TakenAt = run.Work.GetTakenAt()
+		if previousStep != api.BackupLastPass {
 			c.work.Error = "the agent was restarted after the last pass"
 		}
 	case run.Kind == api.RunBackup || run.Kind == api.RunSnapshot:
-		a.assume(w)
-		row := w.State.View().Volume(run.VolumeKey)
-		var from *Copy
-		if row != nil {
-			from = w.disk(a.host).copies[locateRow(row, run.Generation)]
-		}
-		if from == nil || isGone(row, from) {
-			c.work.Error = fmt.Sprintf("node %q doesn't have the volume", a.host)
-			return
-		}
-		c.content = from.Writes
-		a.writeAll(w) // a pass misses what is written while it runs
+		c.readVolume(w, a, run)
 	}
+}
+
+// faultFor returns the fault of a run's target, or "" if it has none or the step doesn't need it.
+func (t *targets) faultFor(run *api.BackupRun) string {
+	if !usesTarget(run) {
+		return ""
+	}
+	return t.faults[run.Target]
+}
+
+// readVolume takes the current content of a run's volume, or fails the step.
+func (c *chore) readVolume(w *World, a *agent, run *api.BackupRun) {
+	a.seedDisk(w)
+	row := w.State.View().Volume(run.VolumeKey)
+	var from *Copy
+	if row != nil {
+		from = w.disk(a.host).copies[locateRow(row, run.Generation)]
+	}
+	if from == nil || isGone(row, from) {
+		c.work.Error = fmt.Sprintf("node %q doesn't have the volume", a.host)
+		return
+	}
+	c.content = from.Writes
+	a.writeAll(w) // a pass misses what is written while it runs
 }
 
 // end carries out a step, and returns its result.
 func (c *chore) end(w *World, a *agent, run *api.BackupRun) *api.BackupWork {
-	work, t := c.work, &w.targets
-	c.work, work.Took = nil, durationpb.New(c.ends.Sub(c.begun))
-	if fault := t.faults[run.Target]; usesTarget(run) {
-		work.Error = cmp.Or(work.Error, fault)
-		work.Unreadable = work.Error != "" && (run.Kind == api.RunVerify || run.Kind == api.RunRestore)
+	work := c.work
+	c.work = nil
+	work.Took = durationpb.New(c.ends.Sub(c.begun))
+	if work.Error == "" {
+		work.Error = w.targets.faultFor(run)
 	}
-	if work.Error != "" || run.Step == api.BackupCopy {
+	if work.Error != "" {
+		readsBackup := run.Kind == api.RunVerify || run.Kind == api.RunRestore
+		work.Unreadable = usesTarget(run) && readsBackup
 		return work
 	}
-	switch v := w.State.View(); run.Kind {
+	if run.Step == api.BackupCopy {
+		return work // nothing is stored before the last pass
+	}
+
+	v := w.State.View()
+	switch run.Kind {
 	case api.RunBackup:
 		if usesTarget(run) {
-			t.made++
-			work.Snapshot = fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, t.made)))
-			set(&t.snapshots, work.Snapshot, c.content)
+			work.Snapshot = w.targets.store(c.content)
 		}
 	case api.RunSnapshot:
 		into := v.Volume(run.IntoKey)
 		a.fill(w, into, into.GetGeneration(), run.Id, c.content, work)
 	case api.RunForget:
 		for _, id := range run.Forget {
-			delete(t.snapshots, id)
+			delete(w.targets.snapshots, id)
 		}
 	case api.RunVerify, api.RunRestore:
-		content, ok := t.snapshots[run.Backup.GetId()]
-		if !ok && w.origin == nil || t.damaged[run.Backup.GetId()] {
-			work.Error, work.Refuted = "the backup is damaged", run.Kind == api.RunVerify
+		id := run.Backup.GetId()
+		if !w.isBackupIntact(id) {
+			work.Error = "the backup is damaged"
+			work.Refuted = run.Kind == api.RunVerify
 		} else if run.Kind == api.RunRestore {
-			a.fill(w, v.Volume(run.VolumeKey), run.Generation, run.Operation, content, work)
+			a.fill(w, v.Volume(run.VolumeKey), run.Generation, run.Operation, w.targets.snapshots[id], work)
 		}
 	}
 	return work
 }
 
-// fill gives a generation of a row's volume its content, for a run or an operation by its id.
+// store adds a restic snapshot, and returns its id.
+func (t *targets) store(content []Write) string {
+	t.made++
+	id := fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, t.made)))
+	set(&t.snapshots, id, content)
+	return id
+}
+
+// isBackupIntact reports whether a restic snapshot can be read.
+func (w *World) isBackupIntact(id string) bool {
+	if w.targets.damaged[id] {
+		return false
+	}
+	_, exists := w.targets.snapshots[id]
+	return exists || w.origin != nil // the copy of a cluster assumes that the real backups are there
+}
+
+// fill gives a generation of a row's volume its content, and records the result in work. by is the id of the run or
+// the operation that does it.
 func (a *agent) fill(w *World, row *api.Volume, generation uint64, by string, content []Write, work *api.BackupWork) {
 	if row == nil {
 		work.Error = "the volume has no row"
 		return
 	}
 	d := w.disk(a.host)
-	switch into := d.copies[locateRow(row, generation)]; {
-	case into != nil && len(into.Writes) > 0 && into.filledBy != by:
+	into := d.copies[locateRow(row, generation)]
+	if into.hasForeignData(by) {
 		work.Error = into.Name + " is not empty"
-	case work.Size > d.free:
-		work.Error = "no space left on device"
-	default:
-		if into == nil {
-			into = w.createFor(a.host, row, generation)
-		}
-		w.erasing(into)
-		into.filledBy, into.Writes, work.Mark = by, content, into.mark
-		w.touch(a.host)
+		return
 	}
+	if work.Size > d.free {
+		work.Error = "no space left on device"
+		return
+	}
+	if into == nil {
+		into = w.createFor(a.host, row, generation)
+	}
+	w.erasing(into)
+	into.filledBy = by
+	into.Writes = content
+	work.Mark = into.mark
+	w.touch(a.host)
 }

@@ -33,38 +33,33 @@ func Coming(
 		out.Reason = "the service has no rollout"
 		return out, nil
 	case r.Outcome != "" && !state.Halted(r):
-		out.Outcome, out.Reason, out.Takes = r.Outcome, phrase.Reason(r), durationpb.New(0)
+		out.Outcome, out.Reason = r.Outcome, phrase.Reason(r)
+		out.Takes = durationpb.New(0)
 		return out, nil
 	case v.Stack(svc.Stack).GetStopped():
 		out.Reason = "the stack is stopped"
 		return out, nil
 	}
-	w, past := flawless(v, s, now), len(r.Journal)
+
+	w := flawless(v, s, now)
+	past := len(r.Journal) // ops that have begun in the real cluster
 	if state.Halted(r) {
 		if err := w.Signal(svc.Id, api.SignalResume); err != nil {
 			return nil, err
 		}
 		if past > 0 && len(w.State.View().Rollout(r.Id).Journal) == 0 {
-			out.Restarts, past = true, 0
+			out.Restarts = true // resuming has cleared the journal, so all ops are still to come
+			past = 0
 		}
 	}
 	if err := w.passChecks(svc.Stack); err != nil {
 		return nil, err
 	}
-	isDone := func(v state.View) bool {
-		r = v.Rollout(r.Id)
-		return r.Outcome != "" || len(r.Journal) > past+maxComing
-	}
-	w.planOnly(svc.Stack, func(v state.View, _ []state.Delta) error {
-		if v.Rollout(r.Id) == nil || isDone(v) {
-			return errSeenEnough
-		}
-		return ctx.Err()
-	})
-	err := w.runUntil(ctx, svc.Stack, isDone)
-	if err != nil && !errors.Is(err, errSeenEnough) && !errors.Is(err, ctx.Err()) {
+	r, err := w.continueRollout(ctx, svc.Stack, r, past+maxComing)
+	if err != nil {
 		return nil, err
 	}
+
 	ops := r.Journal[min(past, len(r.Journal)):]
 	for _, op := range ops[:min(len(ops), maxComing)] {
 		out.Ops = append(out.Ops, withoutResults(op))
@@ -73,7 +68,8 @@ func Coming(
 	case len(ops) > maxComing:
 		out.Reason = fmt.Sprintf("only the next %d steps are shown", maxComing)
 	case r.Outcome != "":
-		out.Outcome, out.Reason, out.Takes = r.Outcome, phrase.Reason(r), durationpb.New(w.Now.Sub(now))
+		out.Outcome, out.Reason = r.Outcome, phrase.Reason(r)
+		out.Takes = durationpb.New(w.Now.Sub(now))
 	case ctx.Err() != nil:
 		out.Reason = "the simulation of further steps takes too long"
 	default:
@@ -83,6 +79,30 @@ func Coming(
 	return out, nil
 }
 
+// continueRollout simulates until a rollout has ended, is deleted or has more than maxOps ops, or until ctx has ended.
+// It returns the rollout as it was last seen.
+func (w *World) continueRollout(ctx context.Context, stack string, r *api.Rollout, maxOps int) (*api.Rollout, error) {
+	refreshAndCheck := func(v state.View) (isDone bool) {
+		current := v.Rollout(r.Id)
+		if current == nil {
+			return true
+		}
+		r = current
+		return r.Outcome != "" || len(r.Journal) > maxOps
+	}
+	w.planOnly(stack, func(v state.View, _ []state.Delta) error {
+		if refreshAndCheck(v) {
+			return errSeenEnough
+		}
+		return ctx.Err()
+	})
+	err := w.runUntil(ctx, stack, refreshAndCheck)
+	if errors.Is(err, errSeenEnough) || errors.Is(err, ctx.Err()) {
+		return r, nil
+	}
+	return r, err
+}
+
 // passChecks makes the tasks of a stack ready that run their service's version and wait for a health check to pass.
 // Simulated agents wouldn't: their own tasks are ready as soon as they run.
 func (w *World) passChecks(stack string) error {
@@ -90,9 +110,9 @@ func (w *World) passChecks(stack string) error {
 	var reports []*api.ReportStatus
 	for _, svc := range v.ServicesOf(stack) {
 		for _, t := range v.TasksOf(svc.Id) {
-			isRunning := t.Status.GetState() == api.TaskState_TASK_STATE_RUNNING
-			if isRunning && !t.Status.Ready && state.Wanted(t) && t.Version == svc.Version {
-				ready := w.to(t.Status, api.TaskState_TASK_STATE_RUNNING, "")
+			awaitsCheck := t.Status.GetState() == api.TaskState_TASK_STATE_RUNNING && !t.Status.Ready
+			if awaitsCheck && state.Wanted(t) && t.Version == svc.Version {
+				ready := w.withState(t.Status, api.TaskState_TASK_STATE_RUNNING, "")
 				ready.TaskId = t.Id
 				reports = append(reports, &api.ReportStatus{NodeId: t.NodeId, Statuses: []*api.TaskStatus{ready}})
 			}
@@ -101,13 +121,13 @@ func (w *World) passChecks(stack string) error {
 	if len(reports) == 0 {
 		return nil
 	}
-	return w.commit(&api.Command{Kind: &api.Command_Reports{Reports: &api.Reports{Reports: reports}}})
+	return w.commitReports(reports...)
 }
 
 // withoutResults returns a copy of a simulated op without what the simulation has made up.
 func withoutResults(op *api.Op) *api.Op {
 	op = proto.CloneOf(phrase.Worded(op))
-	op.BegunAt, op.EndedAt, op.Deadline, op.Nodes, op.Places = nil, nil, nil, nil, nil
+	clearTimesAndPlaces(op)
 	if len(op.Samples) > 0 {
 		op.Reason = "" // it is that of the last sample
 	}

@@ -19,51 +19,69 @@ type Data struct {
 }
 
 const (
-	usualSize = 100 << 20
-	usualLink = 100 << 20              // bytes per second
-	scanTime  = 100 * time.Millisecond // what a pass takes if nothing differs
+	defaultSize = 100 << 20
+	defaultLink = 100 << 20              // bytes per second
+	scanTime    = 100 * time.Millisecond // what a pass takes if nothing differs
 )
 
 // job is what the target of an operation does for one row in one step or pass.
 type job struct {
 	work        *api.VolumeWork
 	begun, ends time.Time
-	content     []Write // what a pass has read: that of its beginning, the least that it can have seen
+	content     []Write // the source when the pass began, which is the least that a real pass would copy
 	ended       bool
 }
 
-// work begins the jobs that the orders ask for, ends those that are due, and drops the others.
-func (a *agent) work(w *World) {
+// doJobs begins the jobs that the orders ask for, ends those that are due, and drops the others.
+func (a *agent) doJobs(w *World) {
 	k := &a.keeper
-	old := k.jobs
+	previous := k.jobs
 	k.jobs = nil
 	for _, row := range k.orders.GetVolumes() {
-		op := row.Operation
-		if !row.Busy() || op.Target != a.node || op.Run != "" || !volumeop.Steps[op.Step].HasWork {
+		if !a.hasJobFor(row) {
 			continue
 		}
-		j := old[row.Key()]
-		if j == nil || j.work.Operation != op.Id || j.work.Seq != op.Seq {
-			if op.Work != nil {
-				continue
+		j := previous[row.Key()]
+		if !j.isFor(row.Operation) {
+			if row.Operation.Work != nil {
+				continue // the leader has the result already, as from before a restart of the agent
 			}
-			j = a.begin(w, row)
+			j = a.beginJob(w, row)
 		}
 		if !j.ended && !w.Now.Before(j.ends) {
-			a.end(w, row, j)
+			a.endJob(w, row, j)
 		}
 		set(&k.jobs, row.Key(), j)
 	}
 }
 
-// begin reads the source, and works out how long the job takes.
-func (a *agent) begin(w *World, row *api.Volume) *job {
+// hasJobFor reports whether the current step of a row's operation is work for this agent's keeper.
+func (a *agent) hasJobFor(row *api.Volume) bool {
+	op := row.Operation
+	if !row.Busy() || op.Target != a.node {
+		return false
+	}
+	if op.Run != "" {
+		return false // a backup run does the work; see worker
+	}
+	return volumeop.Steps[op.Step].HasWork
+}
+
+// isFor reports whether a job, which may be nil, belongs to the current step or pass of an operation.
+func (j *job) isFor(op *api.VolumeOperation) bool {
+	return j != nil && j.work.Operation == op.Id && j.work.Seq == op.Seq
+}
+
+// beginJob reads the source, and works out how long the job takes. A check or a failure takes no time.
+func (a *agent) beginJob(w *World, row *api.Volume) *job {
 	op, data := row.Operation, w.Data[row.Id]
-	work := &api.VolumeWork{Key: row.Key(), Operation: op.Id, Seq: op.Seq, Size: cmp.Or(data.Size, usualSize), Files: 1}
+	work := &api.VolumeWork{
+		Key: row.Key(), Operation: op.Id, Seq: op.Seq, Size: cmp.Or(data.Size, defaultSize), Files: 1,
+	}
 	j := &job{work: work, begun: w.Now, ends: w.Now}
 	d := w.disk(a.host)
 	into := d.copies[locateRow(row, op.Generation)]
-	if into != nil && len(into.Writes) > 0 && into.filledBy != op.Id {
+	if into.hasForeignData(op.Id) {
 		work.Error = fmt.Sprintf("%s is not empty", into.Name)
 		return j
 	}
@@ -71,9 +89,11 @@ func (a *agent) begin(w *World, row *api.Volume) *job {
 		into = w.createFor(a.host, row, op.Generation)
 	}
 	into.filledBy = op.Id
-	var from *Copy
+
+	var from *Copy // nil for an import
 	if volumeop.Of(op).Transfers {
-		if from, work.Error = w.source(row); from == nil {
+		from, work.Error = w.source(row)
+		if from == nil {
 			return j
 		}
 		j.content = from.Writes
@@ -82,17 +102,24 @@ func (a *agent) begin(w *World, row *api.Volume) *job {
 		work.Free = d.free
 		return j
 	}
-	if work.Sent = work.Size; from != nil {
+
+	work.Sent = work.Size
+	if from != nil {
 		w.agents[op.Source].writeAll(w) // a pass misses what is written while it runs
-		if !into.copiedAt.IsZero() {
-			busy := max(0, from.writtenAt.Sub(into.copiedAt))
-			work.Sent = min(work.Size, uint64(float64(data.Change)*busy.Seconds()))
+		if !into.copiedAt.IsZero() {    // a later pass only sends what has changed since the one before
+			writtenFor := max(0, from.writtenAt.Sub(into.copiedAt))
+			work.Sent = min(work.Size, uint64(float64(data.Change)*writtenFor.Seconds()))
 		}
 	}
 	work.Read = work.Sent
-	sending := float64(work.Sent) / float64(cmp.Or(w.Link, usualLink))
-	j.ends = w.Now.Add(scanTime + time.Duration(sending*float64(time.Second)).Round(time.Millisecond))
+	j.ends = w.Now.Add(scanTime + w.transferTime(work.Sent))
 	return j
+}
+
+// transferTime returns how long it takes to send bytes over the world's link.
+func (w *World) transferTime(bytes uint64) time.Duration {
+	seconds := float64(bytes) / float64(cmp.Or(w.Link, defaultLink))
+	return time.Duration(seconds * float64(time.Second)).Round(time.Millisecond)
 }
 
 // source returns the copy that a row's move reads, or why it can't.
@@ -101,23 +128,28 @@ func (w *World) source(row *api.Volume) (from *Copy, failure string) {
 	if a == nil || a.down {
 		return nil, fmt.Sprintf("cannot reach node %q", row.NodeName)
 	}
-	a.assume(w)
+	a.seedDisk(w)
 	from = w.disk(a.host).copies[locateRow(row, row.Generation)]
-	if from == nil || isGone(row, from) || from.Unowned && !row.Adopted {
+	isForeign := from != nil && from.Unowned && !row.Adopted
+	if from == nil || isGone(row, from) || isForeign {
 		return nil, fmt.Sprintf("node %q doesn't have the volume", row.NodeName)
 	}
 	return from, ""
 }
 
-// end stores what a job has read.
-func (a *agent) end(w *World, row *api.Volume, j *job) {
-	op, work, d := row.Operation, j.work, w.disk(a.host)
-	j.ended, a.keeper.changed, work.Took = true, true, durationpb.New(j.ends.Sub(j.begun))
+// endJob stores what a job has read in the new copy, unless something has gone wrong in the meantime.
+func (a *agent) endJob(w *World, row *api.Volume, j *job) {
+	op, work := row.Operation, j.work
+	d := w.disk(a.host)
+	j.ended = true
+	a.keeper.changed = true
+	work.Took = durationpb.New(j.ends.Sub(j.begun))
 	if work.Error != "" || op.Step == api.VolumeCheck {
 		return
 	}
 	if volumeop.Of(op).Transfers {
-		if _, work.Error = w.source(row); work.Error != "" {
+		_, work.Error = w.source(row) // the source must have lasted until now
+		if work.Error != "" {
 			return
 		}
 	}
@@ -131,7 +163,8 @@ func (a *agent) end(w *World, row *api.Volume, j *job) {
 		return
 	}
 	w.erasing(into)
-	if into.Writes = j.content; op.Step == api.VolumeReceive {
+	into.Writes = j.content
+	if op.Step == api.VolumeReceive {
 		w.write(into, "import")
 	}
 	into.copiedAt, work.Mark = j.begun, into.mark

@@ -19,7 +19,8 @@ type Step struct {
 // at returns the value at a time, and until when it holds.
 func (c Curve) at(t time.Duration) (value float64, until time.Duration) {
 	n := sort.Search(len(c), func(i int) bool { return c[i].From > max(t, 0) })
-	if until = math.MaxInt64; n < len(c) {
+	until = math.MaxInt64 // the last step holds forever
+	if n < len(c) {
 		until = c[n].From
 	}
 	if n > 0 {
@@ -33,7 +34,8 @@ func (c Curve) sum(from, to time.Duration) (total float64) {
 	for from < to {
 		rate, until := c.at(from)
 		until = min(until, to)
-		total, from = total+rate*(until-from).Seconds(), until
+		total += rate * (until - from).Seconds()
+		from = until
 	}
 	return total
 }

@@ -3,24 +3,22 @@ package simulate
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strings"
-	"time"
 
 	"orch/engine/api"
 	"orch/engine/control/rollout"
-	"orch/engine/control/status"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
 )
 
-// Describe returns what an operator would see of one row's change, or "".
+// Describe returns what an operator would see of one row's change, or "". The first character of a line says what it is
+// about: + a task is created or placed, - it has ended, ? it waits, ~ a rollout, = a release, * a volume, @ a backup.
 func (w *World) Describe(d state.Delta) string {
 	v := w.State.View()
 	switch after := d.After.(type) {
 	case *api.Task:
 		before, _ := d.Before.(*api.Task)
-		return task(v, before, after)
+		return taskText(v, before, after)
 	case *api.Rollout:
 		before, _ := d.Before.(*api.Rollout)
 		return rolloutText(v, before, after)
@@ -35,13 +33,7 @@ func (w *World) Describe(d state.Delta) string {
 		return w.runText(before, after)
 	case *api.Service:
 		before, _ := d.Before.(*api.Service)
-		var lines []string
-		for _, run := range state.ChangedRuns(before, after) {
-			text := fmt.Sprintf("%s: run %d %s: %s",
-				after.Id, run.Number, cmp.Or(run.Outcome, "begins"), phrase.Reason(run))
-			lines = append(lines, strings.TrimSuffix(text, ": "))
-		}
-		return strings.Join(lines, "\n")
+		return jobRunsText(before, after)
 	case nil:
 		switch gone := d.Before.(type) {
 		case *api.Service:
@@ -55,51 +47,74 @@ func (w *World) Describe(d state.Delta) string {
 	return ""
 }
 
-func task(v state.View, before, after *api.Task) string {
+// taskText describes the change of a task, and a new reason for which it waits. before is nil for a new task.
+func taskText(v state.View, before, after *api.Task) string {
 	before, after = phrase.Worded(before), phrase.Worded(after)
-	was, is := before.GetStatus().GetState(), after.Status.GetState()
-	text := ""
-	switch {
-	case before == nil || before.NodeId != after.NodeId:
-		text = "+ " + after.Id + " " + Image(v, after)
-		if after.NodeId != "" {
-			text += " on " + v.Node(after.NodeId).GetName()
-		}
-		if after.Failures > 0 {
-			text += fmt.Sprintf(" (failures %d)", after.Failures)
-		}
-		if after.Note != "" {
-			text += ": " + after.Note
-		}
-	case was != is && state.Ended(is):
-		text = "- " + after.Id + " " + api.StateName(is)
-		if after.Status.Message != "" {
-			text += ": " + after.Status.Message
-		} else if after.StopReason != "" {
-			text += ": " + after.StopReason
-		}
-	case before.Desired != after.Desired:
-		text = "  " + after.Id + " stops: " + after.StopReason
-	case before.Revision.GetId() != after.Revision.GetId():
-		text = "  " + after.Id + " reloads"
-	case !before.Drained && after.Drained:
-		text = "  " + after.Id + " has drained"
-		if after.Cut > 0 {
-			text += fmt.Sprintf(" with %d in flight", after.Cut)
-		}
-	case !before.Status.GetReady() && after.Status.GetReady():
-		text = "  " + after.Id + " ready"
-	case is == api.TaskState_TASK_STATE_PREPARING && after.Status.HostFaultSince == nil && after.Wait == nil &&
-		after.Status.Message != "" && after.Status.Message != before.Status.GetMessage():
-		text = "? " + after.Id + ": its agent refuses: " + after.Status.Message
-	case before.Status.GetReady() && !after.Status.GetReady() && is == api.TaskState_TASK_STATE_RUNNING:
-		text = "  " + after.Id + " unready: " + after.Status.Message
+	text := taskEventText(v, before, after)
+	if after.Wait == nil || after.Wait.Reason == before.GetWait().GetReason() {
+		return text
 	}
-	if w := after.Wait; w != nil && w.Reason != before.GetWait().GetReason() {
-		text = cmp.Or(text, "? "+after.Id)
-		text += ": " + w.Reason
+	if text == "" {
+		text = "? " + after.Id
+	}
+	return text + ": " + after.Wait.Reason
+}
+
+// taskEventText describes the most important thing that has happened to a task, or returns "".
+func taskEventText(v state.View, before, after *api.Task) string {
+	if before == nil || before.NodeId != after.NodeId {
+		return placementText(v, after)
+	}
+	oldState, newState := before.Status.GetState(), after.Status.GetState()
+	wasReady, isReady := before.Status.GetReady(), after.Status.GetReady()
+	switch {
+	case oldState != newState && state.Ended(newState):
+		text := "- " + after.Id + " " + api.StateName(newState)
+		if reason := cmp.Or(after.Status.Message, after.StopReason); reason != "" {
+			text += ": " + reason
+		}
+		return text
+	case before.Desired != after.Desired:
+		return "  " + after.Id + " stops: " + after.StopReason
+	case before.Revision.GetId() != after.Revision.GetId():
+		return "  " + after.Id + " reloads"
+	case !before.Drained && after.Drained:
+		if after.Cut > 0 {
+			return fmt.Sprintf("  %s has drained with %d in flight", after.Id, after.Cut)
+		}
+		return "  " + after.Id + " has drained"
+	case !wasReady && isReady:
+		return "  " + after.Id + " ready"
+	case isRefusedByAgent(after) && after.Status.Message != before.Status.GetMessage():
+		return "? " + after.Id + ": its agent refuses: " + after.Status.Message
+	case wasReady && !isReady && newState == api.TaskState_TASK_STATE_RUNNING:
+		return "  " + after.Id + " unready: " + after.Status.Message
+	}
+	return ""
+}
+
+// placementText describes a task that is new, or has just got its node.
+func placementText(v state.View, t *api.Task) string {
+	text := "+ " + t.Id + " " + Image(v, t)
+	if t.NodeId != "" {
+		text += " on " + v.Node(t.NodeId).GetName()
+	}
+	if t.Failures > 0 {
+		text += fmt.Sprintf(" (failures %d)", t.Failures)
+	}
+	if t.Note != "" {
+		text += ": " + t.Note
 	}
 	return text
+}
+
+// isRefusedByAgent reports whether only its agent's guard of volumes keeps a task from starting, and neither a fault of
+// the host nor the engine.
+func isRefusedByAgent(t *api.Task) bool {
+	if t.Status.GetState() != api.TaskState_TASK_STATE_PREPARING || t.Status.Message == "" {
+		return false
+	}
+	return t.Status.HostFaultSince == nil && t.Wait == nil
 }
 
 // Image returns the image of a task.
@@ -107,20 +122,16 @@ func Image(v state.View, t *api.Task) string {
 	return v.Version(t.ServiceId, t.Version).GetTask().GetImage()
 }
 
+// rolloutText describes the change of a rollout: of its last op, a new op, its phase and its outcome, a line for each.
 func rolloutText(v state.View, before, after *api.Rollout) string {
-	name := func(hash string) string { return v.Version(after.ServiceId, hash).GetTask().GetImage() }
+	imageOf := func(hash string) string { return v.Version(after.ServiceId, hash).GetTask().GetImage() }
 	text := ""
 	if before == nil {
-		return fmt.Sprintf("~ %s: %s -> %s", after.Id, name(after.FromVersion), name(after.ToVersion))
+		return fmt.Sprintf("~ %s: %s -> %s", after.Id, imageOf(after.FromVersion), imageOf(after.ToVersion))
 	}
 	if n := len(before.Journal); n > 0 && n <= len(after.Journal) {
-		switch was, is := before.Journal[n-1], after.Journal[n-1]; {
-		case was.EndedAt == nil && is.EndedAt != nil && (!is.Ok || len(is.Failed) > 0):
-			text = fmt.Sprintf("~ %s: %s failed: %s\n", after.Id, is.Kind, phrase.Reason(is))
-		case len(is.Samples) > len(was.Samples):
-			text = fmt.Sprintf("~ %s: sample %d: %s\n", after.Id, len(is.Samples), is.Samples[len(is.Samples)-1].Reason)
-		case was.EndedAt == nil && is.By != "":
-			text = fmt.Sprintf("~ %s: %s by %s\n", after.Id, is.Text, is.By)
+		if progress := opProgressText(before.Journal[n-1], after.Journal[n-1]); progress != "" {
+			text = fmt.Sprintf("~ %s: %s\n", after.Id, progress)
 		}
 	}
 	if len(after.Journal) > len(before.Journal) {
@@ -141,60 +152,31 @@ func rolloutText(v state.View, before, after *api.Rollout) string {
 	return strings.TrimSuffix(text, "\n")
 }
 
-// Show returns each service's status and its live tasks, as text.
-func (w *World) Show() string {
-	v := w.State.View()
-	var out strings.Builder
-	for _, svc := range v.Services() {
-		s := status.Service(v, svc, w.Now)
-		fmt.Fprintf(&out, "%s %s %d/%d", svc.Id, s.State, s.Ready, s.Want)
-		if s.Reason != "" {
-			fmt.Fprintf(&out, ": %s", s.Reason)
-		}
-		out.WriteString("\n")
-		tasks := v.TasksOf(svc.Id)
-		slices.SortFunc(tasks, func(a, b *api.Task) int {
-			return cmp.Or(state.CompareSlots(a.SlotId, b.SlotId), cmp.Compare(a.Attempt, b.Attempt))
-		})
-		for _, t := range tasks {
-			if !state.Live(t) {
-				continue
-			}
-			fmt.Fprintf(&out, "  %s %s %s", t.Id, Image(v, t), api.StateName(t.Status.GetState()))
-			if t.NodeId != "" {
-				fmt.Fprintf(&out, " on %s", cmp.Or(v.Node(t.NodeId).GetName(), t.NodeId))
-			}
-			if t.Status.GetState() == api.TaskState_TASK_STATE_RUNNING && !state.Ready(t) {
-				out.WriteString(" (not ready)")
-			}
-			if t.Wait != nil {
-				fmt.Fprintf(&out, ": %s, since %s", phrase.Reason(t.Wait), w.clock(t.Wait.Since.AsTime()))
-				if t.Wait.Deadline != nil {
-					fmt.Fprintf(&out, ", until %s", w.clock(t.Wait.Deadline.AsTime()))
-				}
-			}
-			out.WriteString("\n")
-		}
+// opProgressText describes the change of an op that had begun before, or returns "".
+func opProgressText(before, after *api.Op) string {
+	wasOpen := before.EndedAt == nil
+	hasFailed := after.EndedAt != nil && (!after.Ok || len(after.Failed) > 0)
+	switch {
+	case wasOpen && hasFailed:
+		return fmt.Sprintf("%s failed: %s", after.Kind, phrase.Reason(after))
+	case len(after.Samples) > len(before.Samples):
+		return fmt.Sprintf("sample %d: %s", len(after.Samples), after.Samples[len(after.Samples)-1].Reason)
+	case wasOpen && after.By != "": // an operator has sent a signal
+		return fmt.Sprintf("%s by %s", after.Text, after.By)
 	}
-	return out.String()
+	return ""
 }
 
-// Really returns what actually runs on each node, whatever the engine believes, as text.
-func (w *World) Really() string {
-	var out strings.Builder
-	for _, id := range sortedKeys(w.agents) {
-		fmt.Fprintf(&out, "%s:", cmp.Or(w.State.View().Node(id).GetName(), id))
-		for _, task := range sortedKeys(w.agents[id].local) {
-			if st := w.agents[id].local[task].State; st >= api.TaskState_TASK_STATE_STARTING && !state.Ended(st) {
-				out.WriteString(" " + task)
-			}
-		}
-		out.WriteString("\n")
+// jobRunsText describes the runs of a job that have begun or ended.
+func jobRunsText(before, after *api.Service) string {
+	var lines []string
+	for _, run := range state.ChangedRuns(before, after) {
+		text := fmt.Sprintf("%s: run %d %s: %s",
+			after.Id, run.Number, cmp.Or(run.Outcome, "begins"), phrase.Reason(run))
+		lines = append(lines, strings.TrimSuffix(text, ": "))
 	}
-	return out.String()
+	return strings.Join(lines, "\n")
 }
-
-func (w *World) clock(t time.Time) string { return t.UTC().Format("15:04:05") }
 
 // releaseText describes the change of a release of more than one service.
 func releaseText(before, after *api.Release) string {
@@ -213,7 +195,7 @@ func releaseText(before, after *api.Release) string {
 		add("goes back: %s", phrase.Reason(after))
 	}
 	for _, s := range after.Steps {
-		if was := state.Step(before, s.Service); was.GetState() != s.State && s.Action != api.ActionChange {
+		if state.Step(before, s.Service).GetState() != s.State && s.Action != api.ActionChange {
 			add("%s %s: %s", s.Service, s.State, phrase.Reason(s))
 		}
 	}

@@ -12,8 +12,8 @@ import (
 // BackupTime is the layout of times in texts about backups.
 const BackupTime = "Jan 2 15:04:05"
 
-// runText describes the change of a run. before may be nil. Those of the cluster's state follow most other changes,
-// and would drown them, so they are left out.
+// runText describes the change of a run. before may be nil. Backups of the cluster's state follow most other changes
+// and would drown them out, so they are left out.
 func (w *World) runText(before, after *api.BackupRun) string {
 	label := fmt.Sprintf("@ %s %s: %s", w.Now.Format(BackupTime), SubjectLabel(after.Subject, after.Copy), after.Kind)
 	switch {

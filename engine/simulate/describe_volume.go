@@ -3,7 +3,6 @@ package simulate
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strings"
 
 	"orch/engine/api"
@@ -12,8 +11,7 @@ import (
 	"orch/engine/state/phrase"
 )
 
-// volumeText describes the change of a volume's row. Either side may be nil. The usual beginning of a volume, on the
-// node of its first task, isn't worth a line.
+// volumeText describes the change of a volume's row. Either side may be nil.
 func volumeText(v state.View, before, after *api.Volume) string {
 	if after == nil {
 		return "* " + volumeLabel(before) + ": forgotten"
@@ -22,12 +20,21 @@ func volumeText(v state.View, before, after *api.Volume) string {
 	if text := operationText(v, before.GetOperation(), after.Operation); text != "" {
 		lines = append(lines, fmt.Sprintf("* %s: %s", after.Id, text))
 	}
-	switch was, is := condition(before), condition(after); {
-	case before == nil && (is != "" || after.Exists), before != nil && volumeLabel(before) != volumeLabel(after),
-		before != nil && before.NodeId != after.NodeId, was != is:
-		lines = append(lines, fmt.Sprintf("* %s: %s", volumeLabel(after), cmp.Or(is, "current")))
+	if isNotable(before, after) {
+		lines = append(lines, fmt.Sprintf("* %s: %s", volumeLabel(after), cmp.Or(condition(after), "current")))
 	}
 	return strings.Join(lines, "\n")
+}
+
+// isNotable reports whether the change of a row is worth a line, apart from its operation.
+func isNotable(before, after *api.Volume) bool {
+	if condition(before) != condition(after) {
+		return true
+	}
+	if before == nil {
+		return after.Exists // usually the row comes first, and its first task creates the volume
+	}
+	return volumeLabel(before) != volumeLabel(after) || before.NodeId != after.NodeId
 }
 
 func volumeLabel(row *api.Volume) string {
@@ -52,6 +59,7 @@ func condition(row *api.Volume) string {
 	return ""
 }
 
+// operationText describes that an operation has ended, waits for a new reason or has entered a step, or returns "".
 func operationText(v state.View, before, after *api.VolumeOperation) string {
 	if after == nil {
 		return ""
@@ -60,42 +68,20 @@ func operationText(v state.View, before, after *api.VolumeOperation) string {
 	if volumeop.Of(after).Transfers {
 		text += " to " + cmp.Or(v.Node(after.Target).GetName(), after.Target)
 	}
-	switch same := before.GetId() == after.Id; {
-	case same && before.Outcome != after.Outcome:
-		if text += " " + after.Outcome; after.Stopped.AsDuration() > 0 {
+	isSameOperation := before.GetId() == after.Id
+	switch {
+	case isSameOperation && before.Outcome != after.Outcome:
+		text += " " + after.Outcome
+		if after.Stopped.AsDuration() > 0 {
 			text += fmt.Sprintf(" (stopped for %s)", after.Stopped.AsDuration())
 		}
 		return strings.TrimSuffix(text+": "+phrase.Reason(after), ": ")
 	case after.Outcome != "":
+		return "" // it had ended before
 	case after.Wait != nil && phrase.Reason(after.Wait) != phrase.Reason(before.GetWait()):
 		return fmt.Sprintf("%s: %s: %s", text, after.Step, phrase.Reason(after.Wait))
-	case !same || before.Step != after.Step:
+	case !isSameOperation || before.Step != after.Step:
 		return text + ": " + after.Step
 	}
 	return ""
-}
-
-// ShowVolumes returns the rows of all volumes, as text.
-func (w *World) ShowVolumes() string {
-	v := w.State.View()
-	var out strings.Builder
-	for _, row := range v.Volumes() {
-		facts := []string{condition(row)}
-		for _, f := range []struct {
-			holds bool
-			text  string
-		}{
-			{row.Kind != api.VolumeManaged, row.Kind}, {!row.Exists, "not created yet"}, {row.PerNode, "per node"},
-			{row.Adopted, "adopted"}, {v.Node(row.NodeId) == nil, "its node was removed"},
-			{row.Busy(), operationText(v, nil, row.Operation)},
-			{len(row.Slots) > 0, "of " + strings.Join(row.Slots, " ")},
-		} {
-			if f.holds {
-				facts = append(facts, f.text)
-			}
-		}
-		facts = slices.DeleteFunc(facts, func(f string) bool { return f == "" })
-		fmt.Fprintln(&out, strings.TrimSuffix(volumeLabel(row)+": "+strings.Join(facts, ", "), ": "))
-	}
-	return out.String()
 }

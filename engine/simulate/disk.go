@@ -29,10 +29,21 @@ type Copy struct {
 	Unowned    bool    // it has no cluster's labels
 	Writes     []Write // its content, oldest first
 
-	runtime, mark, onRemove string
-	filledBy                string    // id of the operation that has written all of it, until it is committed
-	copiedAt                time.Time // when the newest pass into it began
-	writtenAt               time.Time
+	runtime   string    // empty for a folder
+	mark      string    // tells it from an earlier copy of the same name
+	onRemove  string    // as in api.Volume
+	filledBy  string    // id of the operation that has written all of it, until it is committed
+	copiedAt  time.Time // when the newest pass into it began
+	writtenAt time.Time // of the newest write
+}
+
+func (c *Copy) isManaged() bool { return c.ID != "" }
+
+func (c *Copy) location() location { return location{c.runtime, c.Name} }
+
+// hasForeignData reports whether a copy, which may be nil, has data that an operation didn't put there.
+func (c *Copy) hasForeignData(operation string) bool {
+	return c != nil && len(c.Writes) > 0 && c.filledBy != operation
 }
 
 // disk is what a host stores.
@@ -45,6 +56,7 @@ type disk struct {
 // location identifies a copy on its disk. Folders have no runtime.
 type location struct{ runtime, name string }
 
+// locate returns where a generation of a volume is. Only managed volumes have a location for each generation.
 func locate(kind, runtime, id string, generation uint64) location {
 	_, name, _ := strings.Cut(id, "/")
 	switch kind {
@@ -57,6 +69,8 @@ func locate(kind, runtime, id string, generation uint64) location {
 	}
 }
 
+// locateRow is like locate for a row. Its current generation may be a volume from before the cluster, which has kept
+// its former name.
 func locateRow(row *api.Volume, generation uint64) location {
 	if row.Former != "" && generation == row.Generation {
 		return location{row.Runtime, row.Former}
@@ -64,12 +78,12 @@ func locateRow(row *api.Volume, generation uint64) location {
 	return locate(row.Kind, row.Runtime, row.Id, generation)
 }
 
-const usualFree = 1 << 40
+const defaultFree = 1 << 40
 
 // disk returns the disk of a host, given by its node's name.
 func (w *World) disk(host string) *disk {
 	if w.disks[host] == nil {
-		w.disks[host] = &disk{copies: map[location]*Copy{}, free: usualFree}
+		w.disks[host] = &disk{copies: map[location]*Copy{}, free: defaultFree}
 	}
 	return w.disks[host]
 }
@@ -110,8 +124,9 @@ func (w *World) write(c *Copy, by string) {
 
 // touch lets the agent of a host look at its disk again.
 func (w *World) touch(host string) {
-	if a := w.agents[w.node(host)]; a != nil {
-		a.keeper.changed, w.roused[a.node] = true, true
+	if a := w.agents[w.nodeID(host)]; a != nil {
+		a.keeper.changed = true
+		w.roused[a.node] = true
 	}
 }
 
@@ -151,6 +166,7 @@ func (w *World) PutCopy(host, name, by string) *Copy {
 	w.Erase(host, name)
 	c := w.create(host, at, "", 0)
 	if rest, ok := strings.CutPrefix(name, "orch_"); ok {
+		// orch_STACK_NAME looks like the managed volume STACK/NAME, but lacks its labels.
 		c.ID, c.Unowned = strings.Replace(rest, "_", "/", 1), true
 	}
 	if by != "" {
@@ -167,7 +183,7 @@ func (w *World) Erase(host, name string) {
 		if name != "" && c.Name != name {
 			continue
 		}
-		if a := w.agents[w.node(host)]; a != nil {
+		if a := w.agents[w.nodeID(host)]; a != nil {
 			a.failUsers(w, c)
 		}
 		delete(d.copies, at)
@@ -186,7 +202,7 @@ func (a *agent) failUsers(w *World, c *Copy) {
 		}
 		delete(a.keeper.mounted, id)
 		if st := a.local[id]; st != nil && !state.Ended(st.State) {
-			a.local[id] = w.to(st, api.TaskState_TASK_STATE_FAILED, crashed)
+			a.local[id] = w.withState(st, api.TaskState_TASK_STATE_FAILED, crashed)
 		}
 	}
 }

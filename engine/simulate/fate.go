@@ -3,8 +3,6 @@ package simulate
 import (
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"orch/engine/api"
 	"orch/internal/span"
 )
@@ -35,43 +33,36 @@ const (
 	sick      = "not ready: its health check fails"
 )
 
-// befalls returns the status that a task's fate gives it now (nil: it stays as it is), which
-// precedes all other changes; decided is false if the fate has no effect now.
-func (f Fate) befalls(w *World, st *api.TaskStatus) (next *api.TaskStatus, decided bool) {
+// override returns the status that a task's fate gives it now, in place of its usual progress. If decided is false, the
+// fate has no effect now. Otherwise a nil status means that the task stays as it is.
+func (f Fate) override(w *World, st *api.TaskStatus) (next *api.TaskStatus, decided bool) {
 	switch st.State {
 	case api.TaskState_TASK_STATE_STARTING:
-		switch {
-		case f.Crash != nil && f.Early:
-			return w.to(st, api.TaskState_TASK_STATE_FAILED, crashed), true
-		case f.Never || f.Start > 0 && w.Now.Before(st.StartedAt.AsTime().Add(f.Start)):
-			return withMessage(st, firstGood), true
+		if f.Crash != nil && f.Early {
+			return w.withState(st, api.TaskState_TASK_STATE_FAILED, crashed), true
+		}
+		isStillStarting := f.Start > 0 && !w.hasElapsed(f.Start, st.StartedAt)
+		if f.Never || isStillStarting {
+			return turnNotReady(st, firstGood), true
 		}
 	case api.TaskState_TASK_STATE_RUNNING:
-		if f.Crash != nil && !w.Now.Before(st.ReadySince.AsTime().Add(*f.Crash)) {
-			return w.to(st, api.TaskState_TASK_STATE_FAILED, crashed), true
+		if f.Crash != nil && w.hasElapsed(*f.Crash, st.ReadySince) {
+			return w.withState(st, api.TaskState_TASK_STATE_FAILED, crashed), true
 		}
-		if f.Sick != nil && !w.Now.Before(st.ReadySince.AsTime().Add(*f.Sick)) {
-			return withMessage(st, sick), true
+		if f.Sick != nil && w.hasElapsed(*f.Sick, st.ReadySince) {
+			return turnNotReady(st, sick), true
 		}
 	}
 	return nil, false
 }
 
-// withMessage returns st with another message, or nil if it has it already.
-func withMessage(st *api.TaskStatus, message string) *api.TaskStatus {
-	if st.Message == message && !st.Ready {
-		return nil
-	}
-	st = proto.CloneOf(st)
-	st.Message, st.Ready, st.Slow = message, false, false
-	return st
-}
-
 // due returns when a task's fate changes its status next, or zero.
 func (f Fate) due(st *api.TaskStatus) (at time.Time) {
 	switch {
-	case st.State == api.TaskState_TASK_STATE_STARTING && f.Start > 0 && !f.Never && st.StartedAt != nil:
-		return st.StartedAt.AsTime().Add(f.Start)
+	case st.State == api.TaskState_TASK_STATE_STARTING && st.StartedAt != nil:
+		if f.Start > 0 && !f.Never {
+			at = st.StartedAt.AsTime().Add(f.Start)
+		}
 	case st.State == api.TaskState_TASK_STATE_RUNNING && st.ReadySince != nil:
 		for _, d := range []*time.Duration{f.Crash, f.Sick} {
 			if d != nil {

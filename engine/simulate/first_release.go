@@ -33,7 +33,8 @@ func First(from Source) (events []string, result string, err error) {
 	if err != nil {
 		return nil, "", err
 	}
-	for started := w.Now; ; {
+	started := w.Now
+	for {
 		if err := w.Settle(); err != nil {
 			return nil, "", err
 		}
@@ -43,7 +44,7 @@ func First(from Source) (events []string, result string, err error) {
 		case rel.GetOutcome() == api.OutcomeSucceeded:
 			return events, fmt.Sprintf("succeeded after %s", w.Now.Sub(started)), nil
 		case rel.GetOutcome() != "" || next.IsZero() || next.Sub(started) > time.Hour:
-			return events, "doesn't succeed: " + w.why(rel), nil
+			return events, "doesn't succeed: " + w.whyUnfinished(rel), nil
 		}
 		w.Now = next
 	}

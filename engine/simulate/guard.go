@@ -10,33 +10,37 @@ import (
 
 // admit returns the copies that a task starts with, and creates new ones; or why the task must wait. A task that is
 // held gets none.
-func (a *agent) admit(w *World, v state.View, t *api.Task, task *api.TaskSpec) (all []Use, refusal string) {
-	if all = uses(v, t, task); len(all) == 0 {
+func (a *agent) admit(w *World, v state.View, t *api.Task, task *api.TaskSpec) (mounts []Use, refusal string) {
+	mounts = uses(v, t, task)
+	if len(mounts) == 0 {
 		return nil, ""
 	}
 	if a.keeper.orders == nil {
 		a.takeOrders(w)
 	}
-	claims, err := a.guard(w, v, t, task, all).Admit()
+	claims, err := a.guard(w, v, t, task, mounts).Admit()
 	if err != nil {
 		return nil, err.Error()
 	}
-	for _, u := range all { // Docker's runtime also refuses an unowned volume that has no row yet
+	for _, u := range mounts { // Docker's runtime also refuses an unowned volume that has no row yet
 		c := a.copyFor(w, u, task.Runtime, t.Generations[u.ID])
-		if claim := claims[u.name]; c != nil && c.Unowned && c.ID == u.ID && !claim.Adopted && !claim.Incoming {
+		isUnowned := c != nil && c.Unowned && c.ID == u.ID
+		mayBeUnowned := claims[u.name].Adopted || claims[u.name].Incoming
+		if isUnowned && !mayBeUnowned {
 			return nil, volumeorders.Unowned(u.ID, c.Name).Error()
 		}
 	}
 	if t.Hold {
 		return nil, ""
 	}
-	for i, u := range all {
+	for i, u := range mounts {
 		generation := t.Generations[u.ID]
-		if all[i].Copy = a.copyFor(w, u, task.Runtime, generation); all[i].Copy == nil {
-			all[i].Copy = w.createFor(a.host, &api.Volume{Id: u.ID, Kind: u.Kind, Runtime: task.Runtime}, generation)
+		mounts[i].Copy = a.copyFor(w, u, task.Runtime, generation)
+		if mounts[i].Copy == nil {
+			mounts[i].Copy = w.createFor(a.host, &api.Volume{Id: u.ID, Kind: u.Kind, Runtime: task.Runtime}, generation)
 		}
 	}
-	return all, ""
+	return mounts, ""
 }
 
 // copyFor returns the copy on the node that a mount means, or nil.
@@ -47,33 +51,27 @@ func (a *agent) copyFor(w *World, u Use, runtime string, generation uint64) *Cop
 	return w.disk(a.host).copies[locate(u.Kind, runtime, u.ID, generation)]
 }
 
-// former returns the volume from before the cluster that is a generation on the node, or nil.
+// former returns the Docker volume from before the cluster that holds a generation under its former name, or nil.
 func (a *agent) former(w *World, id string, generation uint64) *Copy {
-	named := func(name string) *Copy { return w.disk(a.host).copies[location{api.RuntimeDocker, name}] }
-	return named(a.rows().Former(id, generation, func(name string) bool { return named(name) != nil }))
+	copies := w.disk(a.host).copies
+	exists := func(name string) bool { return copies[location{api.RuntimeDocker, name}] != nil }
+	name := a.rows().Former(id, generation, exists)
+	return copies[location{api.RuntimeDocker, name}]
 }
 
+// rows returns the rows in the agent's newest orders.
 func (a *agent) rows() volumeorders.Rows {
 	return volumeorders.Rows{Node: a.node, All: a.keeper.orders.GetVolumes()}
 }
 
 // guard returns the real agents' guard for a task, which looks at the simulated disk.
-func (a *agent) guard(w *World, v state.View, t *api.Task, task *api.TaskSpec, all []Use) volumeorders.Guard {
+func (a *agent) guard(w *World, v state.View, t *api.Task, task *api.TaskSpec, mounts []Use) volumeorders.Guard {
 	d := w.disk(a.host)
 	g := volumeorders.Guard{
 		Rows: a.rows(), Stack: v.Service(t.ServiceId).GetStack(), Spec: state.NamesOf(v, t).FillSpec(task),
 		Generations: t.Generations, Starting: !t.Hold,
 		ReplacedAt: func(id string, generation uint64) time.Time { return d.replaced.At(a.rows(), id, generation) },
-		List: func() (found []volumeorders.Volume, _ error) {
-			for _, c := range d.sorted() {
-				if c.runtime == task.Runtime {
-					found = append(found, volumeorders.Volume{
-						ID: c.ID, Generation: c.Generation, Unowned: c.Unowned, Place: c.Name, Folder: c.Name,
-					})
-				}
-			}
-			return found, nil
-		},
+		List:       func() ([]volumeorders.Volume, error) { return d.list(task.Runtime), nil },
 		Folder: func(row *api.Volume) (*volumeorders.Volume, error) {
 			return &volumeorders.Volume{Place: row.Name(), Folder: row.Name()}, nil
 		},
@@ -81,11 +79,14 @@ func (a *agent) guard(w *World, v state.View, t *api.Task, task *api.TaskSpec, a
 			if found == nil {
 				return nil, nil
 			}
-			at := location{locate(row.Kind, task.Runtime, row.Id, 0).runtime, found.Place}
-			return d.copies[at].held(row.Id, row.Kind, row.Runtime), nil
+			at := location{task.Runtime, found.Place}
+			if row.Kind == api.VolumeFolder {
+				at.runtime = ""
+			}
+			return d.copies[at].asReported(row.Id, row.Kind, row.Runtime), nil
 		},
 	}
-	for _, u := range all {
+	for _, u := range mounts {
 		if u.Kind != api.VolumeFolder {
 			g.Volumes = append(g.Volumes, &api.VolumeSpec{Name: u.name, External: u.Kind == api.VolumeExternal})
 		}
@@ -93,7 +94,19 @@ func (a *agent) guard(w *World, v state.View, t *api.Task, task *api.TaskSpec, a
 	return g
 }
 
+// list returns the volumes of a runtime.
+func (d *disk) list(runtime string) (found []volumeorders.Volume) {
+	for _, c := range d.sorted() {
+		if c.runtime == runtime {
+			found = append(found, volumeorders.Volume{
+				ID: c.ID, Generation: c.Generation, Unowned: c.Unowned, Place: c.Name, Folder: c.Name,
+			})
+		}
+	}
+	return found
+}
+
 // isGone reports whether the data of a row isn't in a copy, which is nil if it is absent.
 func isGone(row *api.Volume, c *Copy) bool {
-	return volumeorders.IsGone(row, c.held(row.Id, row.Kind, row.Runtime))
+	return volumeorders.IsGone(row, c.asReported(row.Id, row.Kind, row.Runtime))
 }

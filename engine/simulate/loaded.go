@@ -27,95 +27,131 @@ type loaded struct {
 	scaler   scale.Scaler
 	out      Scaled
 
-	// What look has found in the state:
-	at      scale.Situation // without a Spec: the service has no autoscale now
-	policy  scale.Policy
-	serving []time.Time   // since when each task that serves is ready
-	latency time.Duration // their mean
+	// What refresh has found in the state:
+	situation scale.Situation
+	policy    scale.Policy
+	serving   []time.Time   // since when each task that serves is ready
+	latency   time.Duration // the mean of those tasks
 }
 
-func (l *loaded) look(r *run) {
+// isAutoscaled reports whether autoscale applies now. One of the two releases may lack it, or the service may be idle.
+func (l *loaded) isAutoscaled() bool { return l.situation.Spec != nil }
+
+// refresh reads the service and its tasks from the state.
+func (l *loaded) refresh(r *run) {
 	v := r.State.View()
 	svc := v.Service(l.id)
-	l.at, l.serving, l.latency = scale.Situation{}, l.serving[:0], 0
+	l.situation = scale.Situation{}
+	l.serving = l.serving[:0]
+	l.latency = 0
 	for _, t := range v.TasksOf(l.id) {
-		if state.Serving(t) && v.Node(t.NodeId).GetStatus() == api.NodeUp {
+		if getsRequests(v, t) {
 			l.serving = append(l.serving, t.Status.ReadySince.AsTime())
-			l.latency += cmp.Or(r.fate(t).Latency, usualLatency)
+			l.latency += cmp.Or(r.fate(t).Latency, defaultLatency)
 		}
 	}
 	l.latency /= time.Duration(max(len(l.serving), 1))
 	if svc.GetSpec().GetAutoscale() != nil && !v.Idle(svc) {
-		l.at, l.policy = scale.Situate(v, svc, r.Now), scale.PolicyOf(v, svc)
+		l.situation, l.policy = scale.Situate(v, svc, r.Now), scale.PolicyOf(v, svc)
 	}
 }
 
 // decide commits what the leader decides at a tick.
 func (l *loaded) decide(r *run, probers scale.Probers) (err error) {
-	if l.at.NotDown != "" && r.State.View().NodesDown() > 0 { // that reason ends with time
-		l.look(r)
+	// A node that is down only prevents scaling down for a while, and no entry marks the end of that.
+	if l.situation.NotDown != "" && r.State.View().NodesDown() > 0 {
+		l.refresh(r)
 	}
-	l.at.ProbedBy = probers[l.id]
-	reading, warm := l.queue.read(l.latency), 0
-	for _, since := range l.serving {
-		if r.Now.Sub(since) >= l.at.Spec.WarmUp.AsDuration() {
-			warm++
-		}
-	}
-	reading.CPUs *= float64(warm) / float64(max(len(l.serving), 1))
-	l.scaler.Observe(l.at, reading, r.Now)
+	l.situation.ProbedBy = probers[l.id]
+	reading := l.queue.read(l.latency)
+	reading.CPUs *= l.warmShare(r.Now) // tasks that are warming up aren't measured
+	l.scaler.Observe(l.situation, reading, r.Now)
+
 	var wish scale.Wish
-	if l.at.AsksPolicy() {
-		if wish, err = l.ask(r); err != nil {
+	if l.situation.AsksPolicy() {
+		if wish, err = l.runPolicy(r); err != nil {
 			return err
 		}
 	}
-	d := l.scaler.Decide(l.at, wish, r.Now)
-	if d.Alert != nil {
-		_, err = r.Propose(&api.Command{Kind: &api.Command_SetAlert{SetAlert: d.Alert}})
+	decision := l.scaler.Decide(l.situation, wish, r.Now)
+	if decision.Alert != nil {
+		if err := r.commit(&api.Command{Kind: &api.Command_SetAlert{SetAlert: decision.Alert}}); err != nil {
+			return err
+		}
 	}
-	if d.Scale != nil && err == nil {
-		_, err = r.Propose(&api.Command{Kind: &api.Command_SetScale{SetScale: d.Scale}})
+	if decision.Scale == nil {
+		return nil
 	}
-	return err
+	return r.commit(&api.Command{Kind: &api.Command_SetScale{SetScale: decision.Scale}})
 }
 
-// ask runs the policy. It is an error if that fails, except for a probe that has no value in the Play or by its meter.
-func (l *loaded) ask(r *run) (wish scale.Wish, err error) {
-	elapsed, isExcused := r.Now.Sub(r.started), false
-	wish = scale.Ask(l.policy, l.at, l.scaler.Input(l.at), r.Play.Strategy, func(p *api.Probe) *api.Sample {
-		var s *api.Sample
-		if len(l.serving) == 0 && scale.NeedsOwnTask(l.id, p) {
-			s = &api.Sample{Reason: "the service has no ready task"}
-		} else if curve := r.valuesOf(l.name, p); curve != nil {
-			s = &api.Sample{Reason: "it is supposed to fail"}
-			if value, _ := curve.at(elapsed); !math.IsNaN(value) {
-				s = &api.Sample{Ok: true, Value: &value}
-			}
-		} else if s = r.measured(r.World, rollout.ProbeOf{Probe: p, Service: l.id}, r.MeasureValue); s == nil {
-			err = fmt.Errorf("the policy of service %q runs %s, which has no value: write values = {%q: 100}",
-				l.name, scale.ProbeKey(p), l.name)
+// warmShare returns the fraction of the serving tasks whose warm-up is over.
+func (l *loaded) warmShare(now time.Time) float64 {
+	warm := 0
+	for _, since := range l.serving {
+		if now.Sub(since) >= l.situation.Spec.WarmUp.AsDuration() {
+			warm++
+		}
+	}
+	return float64(warm) / float64(max(len(l.serving), 1))
+}
+
+// runPolicy returns what the service's policy wishes. A policy that fails is an error, unless its last probe has
+// failed, which is part of the scenario. A probe for which the Play has no answer at all is an error, too.
+func (l *loaded) runPolicy(r *run) (scale.Wish, error) {
+	var unanswered *api.Probe
+	lastProbeFailed := false
+	probe := func(p *api.Probe) *api.Sample {
+		sample := l.sample(r, p)
+		if sample == nil {
+			unanswered = p
 			return nil
 		}
-		isExcused = s.Value == nil
-		return s
-	})
-	if wish.Failed && !isExcused && err == nil {
-		when := "before the release"
-		if elapsed >= 0 {
-			when = fmt.Sprint("after ", elapsed)
-		}
-		err = fmt.Errorf("the policy of service %q fails %s: %s", l.name, when, wish.Reason)
+		lastProbeFailed = sample.Value == nil
+		return sample
 	}
-	return wish, err
+	wish := scale.Ask(l.policy, l.situation, l.scaler.Input(l.situation), r.Play.Strategy, probe)
+	if unanswered != nil {
+		return wish, fmt.Errorf("the policy of service %q runs %s, which has no value: write values = {%q: 100}",
+			l.name, scale.ProbeKey(unanswered), l.name)
+	}
+	if !wish.Failed || lastProbeFailed {
+		return wish, nil
+	}
+	when := "before the release"
+	if elapsed := r.Now.Sub(r.started); elapsed >= 0 {
+		when = fmt.Sprint("after ", elapsed)
+	}
+	return wish, fmt.Errorf("the policy of service %q fails %s: %s", l.name, when, wish.Reason)
+}
+
+// sample answers a policy's probe from Play.Values, or else from the simulated traffic. It returns nil if neither can.
+func (l *loaded) sample(r *run, p *api.Probe) *api.Sample {
+	if len(l.serving) == 0 && scale.NeedsOwnTask(l.id, p) {
+		return &api.Sample{Reason: "the service has no ready task"}
+	}
+	curve := r.valuesOf(l.name, p)
+	if curve == nil {
+		return r.measured(r.World, rollout.ProbeOf{Probe: p, Service: l.id}, r.MeasureValue)
+	}
+	value, _ := curve.at(r.Now.Sub(r.started))
+	if math.IsNaN(value) {
+		return &api.Sample{Reason: "it is supposed to fail"}
+	}
+	return &api.Sample{Ok: true, Value: &value}
 }
 
 // valuesOf returns the values of a policy's probe under the longest key that fits it, or nil.
 func (p *Play) valuesOf(service string, probe *api.Probe) Curve {
-	best, what := service, probe.Url+"\n"+probe.Query+"\n"+strings.Join(probe.Command, " ")
+	probeText := probe.Url + "\n" + probe.Query + "\n" + strings.Join(probe.Command, " ")
+	best := service
 	for key := range p.Values {
 		text, ok := strings.CutPrefix(key, service+":")
-		if ok && strings.Contains(what, text) && (len(key) > len(best) || len(key) == len(best) && key < best) {
+		if !ok || !strings.Contains(probeText, text) {
+			continue
+		}
+		winsTie := len(key) == len(best) && key < best // the map's order must not matter
+		if len(key) > len(best) || winsTie {
 			best = key
 		}
 	}
@@ -132,6 +168,7 @@ func (l *loaded) note(v state.View, now time.Time) string {
 	if c.From == c.To {
 		return ""
 	}
+	// The change is attributed to the release, unless the service has just recorded it with a reason of its own.
 	if all := svc.GetScale().GetChanges(); len(all) > 0 {
 		if last := all[len(all)-1]; last.From == c.From && last.To == c.To && last.At.AsTime().Equal(now) {
 			c = proto.CloneOf(last)

@@ -82,8 +82,9 @@ func (a *agent) noteState(w *World, task string, before, after api.TaskState) {
 func (a *agent) stopGivenUp(w *World, v state.View) {
 	for _, id := range sortedKeys(a.keeper.mounted) {
 		t, st := v.Task(id), a.local[id]
-		// A service that was created again uses the same ids.
-		if t.GetNodeId() != a.node || !state.Live(t) || st.GetStartedAt().AsTime().Before(t.CreatedAt.AsTime()) {
+		isAssigned := t.GetNodeId() == a.node && state.Live(t)
+		// A service that was created again uses the same ids, so what runs here may be older than the task with its id.
+		if !isAssigned || st.GetStartedAt().AsTime().Before(t.CreatedAt.AsTime()) {
 			a.noteState(w, id, st.GetState(), api.TaskState_TASK_STATE_STOPPED)
 			delete(a.local, id)
 		}

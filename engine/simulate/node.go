@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -19,17 +20,28 @@ import (
 func (w *World) NodeUp(n *api.Node) error {
 	n = proto.CloneOf(n)
 	n.Name = cmp.Or(n.Name, n.Id)
-	was := func(r *api.RemovedNode) bool { return r.Id == n.Id }
-	for w.removed[n.Id] || slices.ContainsFunc(w.State.View().Cluster().GetRemoved(), was) {
+	for w.wasRemoved(n.Id) {
 		n.Id += "'"
 	}
-	if old := w.State.View().Node(n.Id); old != nil {
+	if w.State.View().Node(n.Id) != nil {
 		w.agents[n.Id].down = false
 		w.agents[n.Id].reconnect(w)
 		up := &api.SetNode{Id: n.Id, Status: api.NodeUp, StatusReasonPhrase: phrase.AgentCameBack}
 		return w.commit(&api.Command{Kind: &api.Command_SetNode{SetNode: up}})
 	}
 	n.Status, n.StatusSince = api.NodeUp, timestamppb.New(w.Now)
+	setNodeDefaults(n)
+	w.startAgent(n)
+	return w.commit(&api.Command{Kind: &api.Command_PutNode{PutNode: n}})
+}
+
+// wasRemoved reports whether a node with this id was removed, in this world or in its origin.
+func (w *World) wasRemoved(id string) bool {
+	hasID := func(r *api.RemovedNode) bool { return r.Id == id }
+	return w.removed[id] || slices.ContainsFunc(w.State.View().Cluster().GetRemoved(), hasID)
+}
+
+func setNodeDefaults(n *api.Node) {
 	n.CreatedAt = cmp.Or(n.CreatedAt, n.StatusSince)
 	n.Availability = cmp.Or(n.Availability, api.NodeActive)
 	n.Role = cmp.Or(n.Role, api.RoleAgent)
@@ -38,10 +50,15 @@ func (w *World) NodeUp(n *api.Node) error {
 		n.Facts.Runtimes = []*api.RuntimeFacts{{Name: api.RuntimeDocker}, {Name: api.RuntimeProcess}}
 		n.Facts.CommandSet, n.Facts.Restic = api.CommandSet, Restic
 	}
+}
+
+// startAgent creates the agent of a new node, and puts the volumes that its facts list on its disk.
+func (w *World) startAgent(n *api.Node) {
 	a := &agent{node: n.Id, host: n.Name, local: map[string]*api.TaskStatus{}}
-	if w.agents[n.Id] = a; w.disks[n.Name] != nil {
+	w.agents[n.Id] = a
+	if d := w.disks[n.Name]; d != nil { // the host brings a disk, as when it joins again
 		a.reconnect(w)
-		for _, c := range w.disks[n.Name].copies {
+		for _, c := range d.copies {
 			c.filledBy = "" // an agent undoes nothing that it did under another id
 		}
 	}
@@ -55,28 +72,27 @@ func (w *World) NodeUp(n *api.Node) error {
 	if w.hasVolumes { // the leader waits for its first report
 		a.reconnect(w)
 	}
-	return w.commit(&api.Command{Kind: &api.Command_PutNode{PutNode: n}})
 }
 
 // NodeDown disconnects a node; its tasks run on.
 func (w *World) NodeDown(name string) error {
 	w.Cut(name)
-	w.review()
+	w.replayReports()
 	return w.NodeSet(name, &api.SetNode{Status: api.NodeDown, StatusReasonPhrase: phrase.HeartbeatsEnded})
 }
 
 // NodeRemove removes a node from the cluster.
 func (w *World) NodeRemove(name string) error {
-	return w.commit(&api.Command{Kind: &api.Command_RemoveNode{RemoveNode: &api.RemoveNode{Id: w.node(name)}}})
+	return w.commit(&api.Command{Kind: &api.Command_RemoveNode{RemoveNode: &api.RemoveNode{Id: w.nodeID(name)}}})
 }
 
 // dropAgents ends the agents of the nodes that an entry has removed.
 func (w *World) dropAgents(deltas []state.Delta) {
 	for _, d := range deltas {
-		if gone, is := d.Before.(*api.Node); is && d.After == nil {
+		if gone, ok := d.Before.(*api.Node); ok && d.After == nil {
 			delete(w.agents, gone.Id)
 			set(&w.removed, gone.Id, true)
-			w.review()
+			w.replayReports()
 		}
 	}
 }
@@ -94,12 +110,12 @@ func (w *World) Abandon(name string) error {
 
 // NodeSet changes a node, as operators do.
 func (w *World) NodeSet(name string, s *api.SetNode) error {
-	s.Id = w.node(name)
+	s.Id = w.nodeID(name)
 	return w.commit(&api.Command{Kind: &api.Command_SetNode{SetNode: s}})
 }
 
-// node returns the id of the node of that name.
-func (w *World) node(name string) string {
+// nodeID returns the id of the node of that name, or the name itself if there is none.
+func (w *World) nodeID(name string) string {
 	return cmp.Or(w.State.View().NodeNamed(name).GetId(), name)
 }
 
@@ -119,7 +135,7 @@ func (w *World) Rebalance() ([]*api.Move, error) {
 
 // Has reports whether a node of that name is in the cluster, and whether it is disconnected.
 func (w *World) Has(name string) (known, down bool) {
-	a := w.agents[w.node(name)]
+	a := w.agents[w.nodeID(name)]
 	return a != nil, a != nil && a.down
 }
 
@@ -131,8 +147,9 @@ func (w *World) Running() map[string]int {
 	n := map[string]int{}
 	for _, a := range w.agents {
 		for id, st := range a.local {
-			if st.State >= api.TaskState_TASK_STATE_STARTING && !state.Ended(st.State) {
-				n[id[:slices.Index([]byte(id), '#')]]++
+			if hasProcess(st.State) {
+				slot, _, _ := strings.Cut(id, "#")
+				n[slot]++
 			}
 		}
 	}

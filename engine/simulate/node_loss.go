@@ -12,8 +12,8 @@ import (
 	"orch/engine/state/phrase"
 )
 
-// lossWithin is how long after its loss the tasks of a node may be replaced to be seen.
-const lossWithin = 10 * time.Minute
+// lossHorizon is how much time Loss simulates. It doesn't show tasks that would be replaced later.
+const lossHorizon = 10 * time.Minute
 
 // Loss returns where the tasks of a node, given by name, would go if it were lost now, and after what time the last of
 // them would be ready, if all are ready at once. Sleeping services that could no longer wake are listed too.
@@ -22,26 +22,29 @@ func Loss(
 	ctx context.Context, v state.View, node string, s rollout.Strategy, now time.Time,
 ) (tasks []*api.PlannedTask, takes time.Duration, err error) {
 	w := flawless(v, s, now)
-	made := map[string]*api.PlannedTask{}
+	forecast := newForecast()
 	w.Committed = func(v state.View, deltas []state.Delta) error {
 		for _, d := range deltas {
-			note(v, made, d)
-			if t, ok := d.After.(*api.Task); ok && t.Status.GetReady() && made[t.SlotId] != nil {
+			forecast.notePlacement(v, d)
+			if t, ok := d.After.(*api.Task); ok && t.Status.GetReady() && forecast.tasks[t.SlotId] != nil {
 				takes = w.Now.Sub(now)
 			}
 		}
 		return ctx.Err()
 	}
-	before := slices.DeleteFunc(v.TasksOn(w.node(node)), func(t *api.Task) bool { return !state.Wanted(t) })
+	before := v.TasksOn(w.nodeID(node))
 	if err := w.NodeDown(node); err != nil {
 		return nil, 0, err
 	}
-	if err := w.Advance(lossWithin); err != nil {
+	if err := w.Advance(lossHorizon); err != nil {
 		return nil, 0, err
 	}
 	after := w.State.View()
 	for _, t := range before {
-		successor := made[t.SlotId]
+		if !state.Wanted(t) {
+			continue
+		}
+		successor := forecast.tasks[t.SlotId]
 		if successor == nil { // it has to wait for its node
 			successor = &api.PlannedTask{Slot: t.SlotId, Reason: phrase.Reason(after.Task(t.Id).GetWait())}
 		}

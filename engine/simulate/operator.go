@@ -16,8 +16,8 @@ const operator = "ann"
 // Move starts a move, as `orch volume move` does.
 func (w *World) Move(m Move) error {
 	started, err := operation.Move(w.State.View(), operation.MoveRequest{
-		ID: w.operationID(), By: operator, Volume: m.Volume, From: w.node(m.From), To: w.node(m.To), MaxStop: m.MaxStop,
-		Force: m.Force,
+		ID: w.operationID(), By: operator, Volume: m.Volume,
+		From: w.nodeID(m.From), To: w.nodeID(m.To), MaxStop: m.MaxStop, Force: m.Force,
 	}, w.Now)
 	if err != nil {
 		return err
@@ -28,7 +28,7 @@ func (w *World) Move(m Move) error {
 // Import starts an import, as `orch volume import` does. Its archive has one write. The node may be empty.
 func (w *World) Import(id, node string) error {
 	started, err := operation.Import(w.State.View(), operation.ImportRequest{
-		ID: w.operationID(), By: operator, Volume: id, Node: w.node(node),
+		ID: w.operationID(), By: operator, Volume: id, Node: w.nodeID(node),
 	}, w.Now)
 	if err != nil {
 		return err
@@ -66,9 +66,14 @@ func (w *World) Act(action VolumeAction, r *api.VolumeRequest) error {
 }
 
 // TiedTo returns the rows that `orch node drain --volumes` moves off a node.
-func (w *World) TiedTo(name string) []*api.Volume {
-	id := w.node(name)
-	return slices.DeleteFunc(w.State.View().VolumesAt(id), func(row *api.Volume) bool {
-		return row.NodeId != id || !row.Exists || row.PerNode || row.Missing || row.Unowned || row.InTrash()
-	})
+func (w *World) TiedTo(name string) (rows []*api.Volume) {
+	id := w.nodeID(name)
+	for _, row := range w.State.View().VolumesAt(id) {
+		hasDataHere := row.NodeId == id && row.Exists && !row.Missing
+		staysBehind := row.PerNode || row.Unowned || row.InTrash()
+		if hasDataHere && !staysBehind {
+			rows = append(rows, row)
+		}
+	}
+	return rows
 }

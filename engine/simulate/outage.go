@@ -21,7 +21,7 @@ func (w *World) DockerHangs(node string) error { return w.setDocker(node, noDock
 // DockerStops is like DockerHangs, but the containers end, too.
 func (w *World) DockerStops(node string) error {
 	v := w.State.View()
-	for _, t := range v.TasksOn(w.node(node)) {
+	for _, t := range v.TasksOn(w.nodeID(node)) {
 		if isContainer(v, t) && w.agents[t.NodeId].local[t.Id].GetStartedAt() != nil {
 			w.End(t.Id, "exited with code 255")
 		}
@@ -33,8 +33,9 @@ func (w *World) DockerStops(node string) error {
 func (w *World) DockerReturns(node string) error { return w.setDocker(node, "") }
 
 func (w *World) setDocker(node, problem string) error {
-	id := w.node(node)
-	w.agents[id].noDocker, w.roused[id] = problem != "", true
+	id := w.nodeID(node)
+	w.agents[id].noDocker = problem != ""
+	w.roused[id] = true
 	facts := proto.CloneOf(w.State.View().Node(id).Facts)
 	for _, r := range facts.Runtimes {
 		if r.Name == api.RuntimeDocker {
@@ -50,22 +51,31 @@ func isContainer(v state.View, t *api.Task) bool {
 
 // withoutDocker returns the status that the agent reports of a container while its Docker doesn't answer.
 func (a *agent) withoutDocker(w *World, t *api.Task) *api.TaskStatus {
-	real := a.local[t.Id]
-	switch started := real.StartedAt != nil; {
-	case !started && t.Desired == api.TaskDesired_TASK_DESIRED_STOP:
-		a.local[t.Id] = w.to(real, api.TaskState_TASK_STATE_STOPPED, "")
+	actual := a.local[t.Id]
+	hasStarted := actual.StartedAt != nil
+
+	// A task that has never started can be stopped without Docker.
+	if !hasStarted && t.Desired == api.TaskDesired_TASK_DESIRED_STOP {
+		a.local[t.Id] = w.withState(actual, api.TaskState_TASK_STATE_STOPPED, "")
 		return a.local[t.Id]
-	case started && !state.Ended(real.State):
-		if t.Desired == api.TaskDesired_TASK_DESIRED_STOP && (t.Drained || w.Followed == nil) {
-			a.local[t.Id] = cmp.Or(withMessage(real, "cannot stop it: "+noDocker), real)
+	}
+	// The agent sees the process of a running container, but can't stop it.
+	if hasStarted && !state.Ended(actual.State) {
+		if w.isDueToStop(t) {
+			if next := turnNotReady(actual, "cannot stop it: "+noDocker); next != nil {
+				a.local[t.Id] = next
+			}
 		}
 		return a.local[t.Id]
 	}
-	st := proto.CloneOf(t.Status)
-	st.Ready, st.Slow, st.Message = false, false, "its state is unknown: "+noDocker
-	st.UnobservedSince = cmp.Or(st.UnobservedSince, timestamppb.New(w.Now))
-	if st.State < api.TaskState_TASK_STATE_STARTING {
-		st.Message, st.HostFaultSince = noDocker, cmp.Or(st.HostFaultSince, st.UnobservedSince)
+	// There is no process, and only Docker could say why. The agent repeats the state that the engine knows.
+	st := notReady(t.Status, "its state is unknown: "+noDocker)
+	if st.UnobservedSince == nil {
+		st.UnobservedSince = timestamppb.New(w.Now)
+	}
+	if st.State < api.TaskState_TASK_STATE_STARTING { // the outage keeps it from starting
+		st.Message = noDocker
+		st.HostFaultSince = cmp.Or(st.HostFaultSince, st.UnobservedSince)
 	}
 	return st
 }

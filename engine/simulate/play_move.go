@@ -37,13 +37,13 @@ const drainTimeout = 10 * time.Minute
 
 // mover is how far a run has come with what follows its release.
 type mover struct {
-	moved, drained int      // how many of the Play's Moves and Drain have begun
-	tried          []string // ids of the volumes that were asked to leave the node that was drained last
-	actedAt        time.Time
+	moved, drained int       // how many of the Play's Moves and Drain have begun
+	tried          []string  // ids of the volumes that were asked to leave the node that was drained last
+	actedAt        time.Time // of the operator's last request
 }
 
 // operate makes the operator's next request, unless a move is in progress, and reports whether it has made one.
-func (r *run) operate() (did bool, err error) {
+func (r *run) operate() (requested bool, err error) {
 	v := r.State.View()
 	if len(v.BusyVolumes()) > 0 {
 		return false, nil
@@ -52,7 +52,7 @@ func (r *run) operate() (did bool, err error) {
 		r.moved++
 		return true, r.move(r.Moves[r.moved-1])
 	}
-	if r.drained > 0 {
+	if r.drained > 0 { // each volume gets one attempt to leave its node before the next node is drained
 		node := r.Drain[r.drained-1]
 		for _, row := range r.TiedTo(node) {
 			if !slices.Contains(r.tried, row.Id) {
@@ -63,42 +63,52 @@ func (r *run) operate() (did bool, err error) {
 	if r.drained == len(r.Drain) {
 		return false, nil
 	}
-	r.drained, r.tried, r.actedAt = r.drained+1, nil, r.Now
+	r.drained++
+	r.tried = nil
+	r.actedAt = r.Now
 	return true, r.NodeSet(r.Drain[r.drained-1], &api.SetNode{Availability: api.NodeDrain})
 }
 
 // move requests a move. A refusal is one of the Play's results.
 func (r *run) move(m Move) error {
 	m.Volume = r.State.View().StoredVolume(m.Volume)
-	r.tried, r.actedAt, m.MaxStop = append(r.tried, m.Volume), r.Now, r.MaxStop
-	n := len(r.out.Moves)
+	m.MaxStop = r.MaxStop
+	r.tried = append(r.tried, m.Volume)
+	r.actedAt = r.Now
+	number := len(r.out.Moves)
 	err := r.Move(m)
-	if len(r.out.Moves) > n {
-		for _, name := range r.out.Moves[n].Volumes {
+	if hasBegun := len(r.out.Moves) > number; hasBegun {
+		// noteMove has recorded it, with all the volumes that move along.
+		for _, name := range r.out.Moves[number].Volumes {
 			r.tried = append(r.tried, api.VolumeID(r.After.Spec.Name, name))
 		}
 		return err
 	}
+	// No operation has begun: the request was refused, or there was nothing to copy.
 	played := &PlayedMove{
 		Volumes: []string{rollout.Short(m.Volume)}, From: m.From, To: m.To, Outcome: api.OutcomeSucceeded,
 	}
 	r.out.Moves = append(r.out.Moves, played)
-	if refusal := (*state.Refusal)(nil); errors.As(err, &refusal) {
+	var refusal *state.Refusal
+	if errors.As(err, &refusal) {
 		played.Outcome, played.Reason = "refused", refusal.Text
 		return nil
 	}
 	return err
 }
 
-// operating reports whether the operator still waits for a move or a drain. next is when any event is due.
-func (r *run) operating(next time.Time) bool {
-	v := r.State.View()
-	if next.IsZero() || r.actedAt.IsZero() || next.Sub(r.actedAt) > farthest {
-		return false
+// isOperatorWaiting reports whether the operator waits for a move or a drain until next, when the next event is due.
+func (r *run) isOperatorWaiting(next time.Time) bool {
+	if next.IsZero() || r.actedAt.IsZero() {
+		return false // nothing will happen any more, or nothing was requested
 	}
-	return len(v.BusyVolumes()) > 0 || slices.ContainsFunc(r.Drain, func(node string) bool {
-		return next.Sub(r.actedAt) < drainTimeout && slices.ContainsFunc(v.TasksOn(r.node(node)), state.Live)
-	})
+	v := r.State.View()
+	waited := next.Sub(r.actedAt)
+	if len(v.BusyVolumes()) > 0 {
+		return waited <= maxLookAhead
+	}
+	hasLiveTasks := func(node string) bool { return slices.ContainsFunc(v.TasksOn(r.nodeID(node)), state.Live) }
+	return waited < drainTimeout && slices.ContainsFunc(r.Drain, hasLiveTasks)
 }
 
 // noteMove records the change of a row. If a move has entered a step with it, noteMove returns the number of the move

@@ -1,7 +1,6 @@
 package simulate
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -43,29 +42,40 @@ func (r *run) scaleOlder(ctx context.Context) error {
 	}
 	r.tick = r.Now.Add(api.LoadInterval)
 	for r.Now.Before(r.started) {
-		if err := cmp.Or(r.advance(ctx, span.Earlier(r.started, r.nextWake())), r.Settle()); err != nil {
+		if err := r.advance(ctx, span.Earlier(r.started, r.nextWake())); err != nil {
+			return err
+		}
+		if err := r.Settle(); err != nil {
 			return err
 		}
 	}
-	for _, l := range r.loaded {
-		l.out, l.queue.backlog = newScaled(state.Replicas(r.State.View().Service(l.id))), 0
+	for _, l := range r.loaded { // the lead-in doesn't count in the results
+		l.out = newScaled(state.Replicas(r.State.View().Service(l.id)))
+		l.queue.backlog = 0
 	}
 	return nil
 }
 
-// advance moves the clock of a settled world to a time. It stops earlier if autoscale has changed something, so that
-// the many intervals in which it doesn't cost no pass of the leader.
+// advance moves the clock of a settled world to a time. It stops earlier if autoscale has committed something, which
+// the caller then settles. The many intervals without a change thus need no pass of the leader.
 func (r *run) advance(ctx context.Context, until time.Time) error {
 	if len(r.loaded) == 0 {
 		r.Now = until
 		return nil
 	}
 	for _, l := range r.loaded {
-		l.look(r)
+		l.refresh(r)
 	}
-	for entries := r.Entries; r.Now.Before(until); {
-		if err := cmp.Or(r.autoscale(), tooLong(ctx)); err != nil || r.Entries != entries {
+	entriesBefore := r.Entries
+	for r.Now.Before(until) {
+		if err := r.autoscale(); err != nil {
 			return err
+		}
+		if err := tooLong(ctx); err != nil {
+			return err
+		}
+		if r.Entries != entriesBefore {
+			return nil
 		}
 		r.flow(span.Earlier(until, r.tick))
 	}
@@ -94,12 +104,12 @@ func (r *run) autoscale() error {
 	}
 	probers := scale.Probers{}
 	for _, l := range r.loaded {
-		if l.at.Spec != nil {
+		if l.isAutoscaled() {
 			probers.Add(r.State.View(), l.id, &l.scaler)
 		}
 	}
 	for _, l := range r.loaded {
-		if l.at.Spec == nil {
+		if !l.isAutoscaled() {
 			continue
 		}
 		if isTick {
@@ -107,7 +117,9 @@ func (r *run) autoscale() error {
 				return err
 			}
 		}
-		if rate, _ := r.Load[l.name].at(r.Now.Sub(r.started)); l.at.Count == 0 && rate+l.queue.backlog > 0 {
+		rate, _ := r.Load[l.name].at(r.Now.Sub(r.started))
+		hasRequests := rate+l.queue.backlog > 0
+		if l.situation.Count == 0 && hasRequests {
 			if err := r.wakeUp(l.id); err != nil {
 				return err
 			}
@@ -130,7 +142,7 @@ func (r *run) wakeUp(service string) error {
 // failOver lets the time pass in which there is no leader. The next one knows nothing of the load.
 func (r *run) failOver() {
 	for _, l := range r.loaded {
-		l.look(r)
+		l.refresh(r)
 	}
 	for end := r.Now.Add(failover); r.Now.Before(end); {
 		r.flow(end)

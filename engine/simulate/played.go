@@ -48,7 +48,9 @@ type ServicePlayed struct {
 	Alerts          []*api.Alert // that are raised at the end
 	Scaled          *Scaled      // from the start of the release; nil: the Play hasn't run autoscale for it
 
-	least, most int // replicas, of both releases and of autoscale
+	// The range of the replicas that both releases and autoscale have asked for. Unavailable counts what is missing
+	// below it, and Surge what runs above it.
+	minReplicas, maxReplicas int
 }
 
 // PlayedOp is an op of a rollout, with short names of slots.
@@ -73,16 +75,16 @@ func newPlayed(p *Play, w *World) *Played {
 			if row := w.State.View().Service(spec.ServiceID(s.Name, svc.Name)); row != nil && svc.Autoscale != nil {
 				n = int(state.Replicas(row))
 			}
-			if have := out.Services[svc.Name]; have != nil {
-				have.least, have.most = min(have.least, n), max(have.most, n)
+			if known := out.Services[svc.Name]; known != nil {
+				known.allowReplicas(n)
 			} else {
-				out.Services[svc.Name] = &ServicePlayed{least: n, most: n}
+				out.Services[svc.Name] = &ServicePlayed{minReplicas: n, maxReplicas: n}
 			}
 		}
 	}
 	for name, s := range out.Services { // a service that is new or removed is never unavailable
 		if VersionOf(p.Before.Spec, name) == "" || VersionOf(p.After.Spec, name) == "" {
-			s.least = 0
+			s.minReplicas = 0
 		}
 	}
 	return out
@@ -111,43 +113,53 @@ func (p *Played) note(v state.View, w *World, deltas []state.Delta) {
 	}
 	for id := range touched {
 		_, name := spec.SplitServiceID(id)
-		if !p.play.own(id) {
+		if !p.play.isPlayed(id) {
 			continue
 		}
-		if s, svc := p.Services[name], v.Service(id); s != nil && svc != nil && svc.Spec.Mode != api.ModeJob {
-			s.count(v, svc)
+		s, svc := p.Services[name], v.Service(id)
+		if s != nil && svc != nil && svc.Spec.Mode != api.ModeJob {
+			s.updatePeaks(v, svc)
 		}
 	}
 }
 
-// count updates the highest numbers of slots without a serving task, and of tasks beside the slots.
-func (s *ServicePlayed) count(v state.View, svc *api.Service) {
-	regular := map[string]bool{} // whether one of the slot's tasks serves
+// allowReplicas widens the range of replicas to include n.
+func (s *ServicePlayed) allowReplicas(n int) {
+	s.minReplicas = min(s.minReplicas, n)
+	s.maxReplicas = max(s.maxReplicas, n)
+}
+
+// updatePeaks raises Unavailable and Surge to their current values.
+func (s *ServicePlayed) updatePeaks(v state.View, svc *api.Service) {
+	declared := map[string]bool{} // ids of slots
 	for _, slot := range v.SlotsOf(svc.Id) {
 		if state.Declared(slot) {
-			regular[slot.Id] = false
+			declared[slot.Id] = true
 		}
 	}
-	if n := int(state.Replicas(svc)); svc.Spec.Autoscale != nil { // scaling is neither an outage nor a surge
-		s.least, s.most = min(s.least, n), max(s.most, n)
+	if svc.Spec.Autoscale != nil { // scaling is neither an outage nor a surge
+		s.allowReplicas(int(state.Replicas(svc)))
 	}
-	least, most, serve, live := s.least, s.most, 0, 0
+	needed, allowed := s.minReplicas, s.maxReplicas
 	if svc.Spec.Mode == api.ModeGlobal {
-		least, most = len(regular), len(regular)
+		needed, allowed = len(declared), len(declared)
 	}
+
+	var runningTasks, servingSlots int
 	for _, t := range v.TasksOf(svc.Id) {
 		if v.Node(t.NodeId).GetStatus() != api.NodeUp {
 			continue
 		}
-		if st := t.Status.GetState(); st >= api.TaskState_TASK_STATE_STARTING && !state.Ended(st) {
-			live++
+		if hasProcess(t.Status.GetState()) {
+			runningTasks++
 		}
-		if served, ok := regular[t.SlotId]; ok && !served && state.Serving(t) {
-			regular[t.SlotId] = true
-			serve++
+		if declared[t.SlotId] && state.Serving(t) {
+			delete(declared, t.SlotId) // a slot counts once, even if two of its tasks serve
+			servingSlots++
 		}
 	}
-	s.Unavailable, s.Surge = max(s.Unavailable, least-serve), max(s.Surge, live-most)
+	s.Unavailable = max(s.Unavailable, needed-servingSlots)
+	s.Surge = max(s.Surge, runningTasks-allowed)
 }
 
 // end fills in the results once the Play has ended.
@@ -160,37 +172,58 @@ func (p *Played) end(number uint64) *Played {
 		p.Took = rel.EndedAt.AsTime().Sub(p.started)
 	}
 	for name, s := range p.Services {
-		svc := v.Service(spec.ServiceID(rel.GetStack(), name))
-		ro := v.Rollout(svc.GetRolloutId())
-		if ro.GetRelease() != number {
-			ro = nil
-		}
-		s.judge(v, rel, ro, name, p.world.Now)
-		for _, op := range ro.GetJournal() {
-			s.Ops = append(s.Ops, p.op(v, ro.Journal[0].Places, op))
-		}
-		if svc != nil {
-			s.Tasks, s.Alerts = p.tasks(v, svc), svc.Alerts
-		}
-		if p.Outcome == "" && (s.Outcome == "paused" || s.Outcome == "needs_operator") {
+		p.endService(v, rel, number, name)
+		// A release has no outcome of its own while one of its rollouts waits for an operator.
+		isHalted := s.Outcome == "paused" || s.Outcome == "needs_operator"
+		if p.Outcome == "" && isHalted {
 			p.Outcome, p.Reason = s.Outcome, name+": "+s.Reason
 		}
 	}
-	p.Volumes = map[string][]string{}
-	for _, row := range v.VolumesOf(p.play.After.Spec.Name) {
-		if !row.InTrash() {
-			p.Volumes[row.Name()] = append(p.Volumes[row.Name()], row.NodeName)
-			slices.Sort(p.Volumes[row.Name()])
-		}
-	}
 	if p.Outcome == "" {
-		p.Outcome, p.Reason = "under_way", p.world.why(rel)
+		p.Outcome, p.Reason = "under_way", p.world.whyUnfinished(rel)
 	}
+	p.Volumes = nodesByVolume(v, p.play.After.Spec.Name)
 	return p
 }
 
-// judge sets the outcome of a service; ro is its rollout in the release, or nil.
-func (s *ServicePlayed) judge(v state.View, rel *api.Release, ro *api.Rollout, name string, now time.Time) {
+// endService fills in the results of one service.
+func (p *Played) endService(v state.View, rel *api.Release, number uint64, name string) {
+	s := p.Services[name]
+	svc := v.Service(spec.ServiceID(rel.GetStack(), name)) // nil if it was removed
+	ro := v.Rollout(svc.GetRolloutId())
+	if ro.GetRelease() != number {
+		ro = nil // it belongs to another release
+	}
+	s.setOutcome(v, rel, ro, name, p.world.Now)
+	for _, op := range ro.GetJournal() {
+		s.Ops = append(s.Ops, p.playedOp(v, ro.Journal[0].Places, op))
+	}
+	if svc != nil {
+		s.Tasks = p.liveTasks(v, svc)
+		s.Alerts = svc.Alerts
+	}
+}
+
+// nodesByVolume returns Played.Volumes.
+func nodesByVolume(v state.View, stack string) map[string][]string {
+	nodes := map[string][]string{}
+	for _, row := range v.VolumesOf(stack) {
+		if !row.InTrash() {
+			nodes[row.Name()] = append(nodes[row.Name()], row.NodeName)
+			slices.Sort(nodes[row.Name()])
+		}
+	}
+	return nodes
+}
+
+// outcomeOfAction is the outcome of a service whose step of the release is done and has had no rollout.
+var outcomeOfAction = map[string]string{
+	"create": "created", "remove": "removed", "change": "changed", "scale": "changed",
+	"rollout": "unchanged", "run": "succeeded", "reload": "changed",
+}
+
+// setOutcome sets the outcome of a service; ro is its rollout in the release, or nil.
+func (s *ServicePlayed) setOutcome(v state.View, rel *api.Release, ro *api.Rollout, name string, now time.Time) {
 	step := state.Step(rel, name)
 	s.Reason = phrase.Reason(step)
 	switch {
@@ -205,10 +238,7 @@ func (s *ServicePlayed) judge(v state.View, rel *api.Release, ro *api.Rollout, n
 			s.Reason, _, _ = rollout.Waits(v, ro, now)
 		}
 	case step.State == api.StepDone:
-		s.Outcome = map[string]string{
-			"create": "created", "remove": "removed", "change": "changed", "scale": "changed",
-			"rollout": "unchanged", "run": "succeeded", "reload": "changed",
-		}[step.Action]
+		s.Outcome = outcomeOfAction[step.Action]
 	case step.State == api.StepRestored:
 		s.Outcome, s.Reason = "rolled_back", cmp.Or(s.Reason, phrase.Reason(rel))
 	case step.State == api.StepFailed:
@@ -218,7 +248,8 @@ func (s *ServicePlayed) judge(v state.View, rel *api.Release, ro *api.Rollout, n
 	}
 }
 
-func (p *Played) op(v state.View, places map[string]string, op *api.Op) PlayedOp {
+// playedOp converts an op. places has the node of each slot when the rollout began.
+func (p *Played) playedOp(v state.View, places map[string]string, op *api.Op) PlayedOp {
 	op = proto.CloneOf(phrase.Worded(op))
 	var nodes []string
 	for _, slot := range op.Slots {
@@ -238,14 +269,14 @@ func (p *Played) op(v state.View, places map[string]string, op *api.Op) PlayedOp
 	return out
 }
 
-func (p *Played) tasks(v state.View, svc *api.Service) []PlayedTask {
+func (p *Played) liveTasks(v state.View, svc *api.Service) []PlayedTask {
 	var all []PlayedTask
 	for _, t := range v.TasksOf(svc.Id) {
 		if st := t.Status.GetState(); !state.Ended(st) {
 			all = append(all, PlayedTask{
 				Slot: rollout.Short(t.SlotId), Node: v.Node(t.NodeId).GetName(), State: api.StateName(st),
 				Version: p.play.version(t),
-				Serving: state.Serving(t) && v.Node(t.NodeId).GetStatus() == api.NodeUp,
+				Serving: getsRequests(v, t),
 			})
 		}
 	}

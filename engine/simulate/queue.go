@@ -18,24 +18,30 @@ type queue struct {
 
 // pass lets time pass at a constant rate of arrivals per second. It returns for how much of it requests were waiting.
 func (q *queue) pass(d time.Duration, rate float64, ready int32) (queued time.Duration) {
-	work, able := q.backlog+rate*d.Seconds(), q.capacity*float64(ready)
-	left := max(work-able*d.Seconds(), 0)
+	arrived := rate * d.Seconds()
+	work := q.backlog + arrived
+	throughput := q.capacity * float64(ready) // requests per second
+	left := max(work-throughput*d.Seconds(), 0)
 	switch {
-	case q.capacity == 0 && ready > 0:
+	case q.capacity == 0 && ready > 0: // a task handles any number
 		left = 0
-	case left > work*1e-6: // less is an error of rounding
+	case left > work*1e-6: // the tasks don't catch up; a smaller rest is a rounding error
 		queued = d
-	case q.backlog > 0 && able > rate:
-		left, queued = 0, min(time.Duration(q.backlog/(able-rate)*float64(time.Second)), d)
-	default:
+	case q.backlog > 0 && throughput > rate: // they catch up within d
+		secondsToCatchUp := q.backlog / (throughput - rate)
+		queued = min(time.Duration(secondsToCatchUp*float64(time.Second)), d)
+		left = 0
+	default: // they keep up all the time
 		left = 0
 	}
 	q.backlog = left
-	q.seconds, q.arrived, q.handled = q.seconds+d.Seconds(), q.arrived+rate*d.Seconds(), q.handled+work-left
+	q.seconds += d.Seconds()
+	q.arrived += arrived
+	q.handled = q.handled + work - left
 	return queued
 }
 
-// read returns the load since the last reading. A request that is handled is in flight for the time of latency, and a
+// read returns the load since the last reading, and starts the next. A handled request is in flight for latency, and a
 // task at its capacity uses one CPU.
 func (q *queue) read(latency time.Duration) scale.Reading {
 	r := scale.Reading{Queue: q.backlog, InFlight: q.backlog}

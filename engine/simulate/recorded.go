@@ -15,10 +15,12 @@ func Recorded(h *api.LoadHistory) Scaled {
 	if !isWhole(h) {
 		return Scaled{}
 	}
-	out, interval, waiting := newScaled(h.Count[0]), h.Interval.AsDuration(), backlogs(h)
+	out := newScaled(h.Count[0])
+	interval := h.Interval.AsDuration()
+	waiting := backlogs(h)
 	for i, count := range h.Count {
 		if count != out.Last {
-			out.change(&api.ScaleChange{From: out.Last, To: count, At: timestamppb.New(endOf(h, i-1))})
+			out.change(&api.ScaleChange{From: out.Last, To: count, At: timestamppb.New(startOf(h, i))})
 		}
 		var queued time.Duration
 		if waiting[i] > 0 {
@@ -34,9 +36,19 @@ func Recorded(h *api.LoadHistory) Scaled {
 // isWhole reports whether a history has at least one interval, and all of its lists.
 func isWhole(h *api.LoadHistory) bool {
 	n := len(h.GetCount())
-	return n > 0 && h.Interval.AsDuration() > 0 &&
-		len(h.Requests) == n && len(h.InFlight) == n && len(h.Queue) == n && len(h.Cpus) == n && len(h.Ready) == n
+	if n == 0 || h.Interval.AsDuration() <= 0 {
+		return false
+	}
+	for _, length := range []int{len(h.Requests), len(h.InFlight), len(h.Queue), len(h.Cpus), len(h.Ready)} {
+		if length != n {
+			return false
+		}
+	}
+	return true
 }
+
+// startOf returns when an interval of a history has begun.
+func startOf(h *api.LoadHistory, i int) time.Time { return endOf(h, i-1) }
 
 // endOf returns when an interval of a history has ended.
 func endOf(h *api.LoadHistory, i int) time.Time {
@@ -48,16 +60,17 @@ func endOf(h *api.LoadHistory, i int) time.Time {
 // where no task is ready, or where the queue is much longer than that.
 func backlogs(h *api.LoadHistory) []float64 {
 	const noise = 10 // requests; a few wait briefly long before the tasks are overloaded
-	var times []float64
+	var responseTimes []float64
 	for i, rate := range h.Requests {
 		if rate > 0 && h.Ready[i] > 0 {
-			times = append(times, float64(h.Queue[i]/rate))
+			responseTimes = append(responseTimes, float64(h.Queue[i]/rate))
 		}
 	}
-	usual := quantile(times, 0.25) // the tasks may have been overloaded most of the time
+	usualTime := quantile(responseTimes, 0.25) // not the median: the tasks may have been overloaded most of the time
 	all := make([]float64, len(h.Queue))
 	for i, queue := range h.Queue {
-		if working := usual * float64(h.Requests[i]); h.Ready[i] == 0 {
+		working := usualTime * float64(h.Requests[i])
+		if h.Ready[i] == 0 {
 			all[i] = float64(queue)
 		} else if float64(queue) > 2*working+noise {
 			all[i] = float64(queue) - working
@@ -75,11 +88,14 @@ func capacityIn(h *api.LoadHistory, waiting []float64) (capacity float64, isLowe
 		if h.Ready[i] == 0 || h.Ready[before] == 0 {
 			continue
 		}
-		handled := float64(rate) - (waiting[i]-waiting[before])/h.Interval.AsDuration().Seconds()
-		each := handled / float64(min(h.Ready[i], h.Ready[before]))
-		capacity = max(capacity, each)
-		if i > 0 && waiting[i] > 0 && waiting[before] > 0 && h.Ready[i] == h.Ready[before] && each > 0 {
-			overloaded = append(overloaded, each)
+		backlogGrowth := (waiting[i] - waiting[before]) / h.Interval.AsDuration().Seconds()
+		handled := float64(rate) - backlogGrowth
+		perTask := handled / float64(min(h.Ready[i], h.Ready[before]))
+		capacity = max(capacity, perTask)
+		// With a backlog at both ends of an interval, the tasks have worked at their limit.
+		wasSaturated := i > 0 && waiting[before] > 0 && waiting[i] > 0
+		if wasSaturated && h.Ready[i] == h.Ready[before] && perTask > 0 {
+			overloaded = append(overloaded, perTask)
 		}
 	}
 	if len(overloaded) >= 3 { // fewer may be a hiccup
@@ -91,14 +107,21 @@ func capacityIn(h *api.LoadHistory, waiting []float64) (capacity float64, isLowe
 // startIn returns the median time from a rise of the count until the new tasks were ready.
 func startIn(h *api.LoadHistory) time.Duration {
 	var starting []int // for each new task, the last interval without it
-	var took []float64
+	var took []float64 // intervals
 	for i := 1; i < len(h.Count); i++ {
-		for range h.Count[i] - h.Count[i-1] {
+		added := int(h.Count[i] - h.Count[i-1])
+		for range max(added, 0) {
 			starting = append(starting, i-1)
 		}
-		starting = starting[:max(len(starting)-int(max(h.Count[i-1]-h.Count[i], 0)), 0)]
-		for len(starting) > int(max(h.Count[i]-h.Ready[i], 0)) {
-			took, starting = append(took, float64(i-starting[0])), starting[1:]
+		if added < 0 { // scaling down is assumed to remove the newest tasks
+			removed := min(-added, len(starting))
+			starting = starting[:len(starting)-removed]
+		}
+		// The oldest tasks are assumed to get ready first.
+		unready := int(max(h.Count[i]-h.Ready[i], 0))
+		for len(starting) > unready {
+			took = append(took, float64(i-starting[0]))
+			starting = starting[1:]
 		}
 	}
 	return time.Duration(quantile(took, 0.5)) * h.Interval.AsDuration()

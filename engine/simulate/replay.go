@@ -31,92 +31,165 @@ type Replay struct {
 
 // Run replays the load, from the count that it starts with. It returns an error if the policy fails.
 func (r Replay) Run() (Scaled, error) {
-	h := r.Load
-	at := scale.Situation{Service: r.Policy.Service, Spec: r.Policy.Spec, GetsRequests: spec.GetsRequests(r.Spec)}
-	switch {
-	case !isWhole(h):
+	if !isWhole(r.Load) {
 		return Scaled{}, errors.New("no load has been recorded yet; try again in a minute")
-	case at.Spec.GetPolicy() == "" && !at.GetsRequests:
+	}
+	if r.Policy.Spec.GetPolicy() == "" && !spec.GetsRequests(r.Spec) {
 		return Scaled{}, fmt.Errorf("service %q has no policy and gets no requests, so its load decides nothing",
-			at.Service)
+			r.Policy.Service)
 	}
-	was, waiting, interval := Recorded(h), backlogs(h), h.Interval.AsDuration()
-	out := newScaled(min(max(h.Count[0], at.Spec.Min), at.Spec.Max))
-	out.Capacity, out.Start = cmp.Or(r.Capacity, was.Capacity), cmp.Or(r.Start, was.Start)
-	out.IsLowerBound = r.Capacity == 0 && was.IsLowerBound
-
-	var scaler scale.Scaler
-	q := queue{capacity: out.Capacity}
-	tasks := make(readyTimes, min(out.Last, h.Ready[0])).resize(out.Last, endOf(h, -1).Add(out.Start))
-	change := func(c *api.ScaleChange, now time.Time) {
-		c.At, c.Reason = timestamppb.New(now), phrase.Reason(c)
-		out.change(c)
-		tasks = tasks.resize(c.To, now.Add(out.Start))
-	}
-	for i, rate := range h.Requests {
-		from, now := endOf(h, i-1), endOf(h, i)
-		if out.Last == 0 && at.Sleeps() && rate > 0 {
-			change(&api.ScaleChange{Kind: api.ScaleWake, To: 1, ReasonPhrase: phrase.ScaleReplayed}, from)
-		}
-		for t := from; t.Before(now); {
-			ready, next := tasks.ready(t, now)
-			out.spend(next.Sub(t), q.pass(next.Sub(t), float64(rate), ready))
-			t = next
-		}
-		at.Count = out.Last
-		at.Ready, _ = tasks.ready(now, now)
-		more := q.backlog - waiting[i]
-		scaler.Observe(at, scale.Reading{
-			Requests: float64(rate), CPUs: float64(h.Cpus[i]),
-			InFlight: max(float64(h.InFlight[i])+more, q.backlog), Queue: max(float64(h.Queue[i])+more, q.backlog),
-		}, now)
-		var wish scale.Wish
-		if at.AsksPolicy() {
-			var err error
-			if wish, err = r.ask(at, scaler.Input(at), now); err != nil {
-				return Scaled{}, fmt.Errorf("cannot replay the load, %s into it: %w", time.Duration(i+1)*interval, err)
-			}
-		}
-		if d := scaler.Decide(at, wish, now); d.Scale != nil {
-			change(d.Scale.Change, now)
+	p := newReplayer(r)
+	for i := range r.Load.Requests {
+		p.serve(i)
+		p.observe(i)
+		if err := p.decide(endOf(r.Load, i)); err != nil {
+			elapsed := time.Duration(i+1) * r.Load.Interval.AsDuration()
+			return Scaled{}, fmt.Errorf("cannot replay the load, %s into it: %w", elapsed, err)
 		}
 	}
-	return out, nil
+	return p.out, nil
 }
 
-// ask runs the policy. Before the first value of one of its probes it fails without an error, which keeps the count.
-func (r Replay) ask(at scale.Situation, in *api.ScaleInput, now time.Time) (wish scale.Wish, err error) {
-	isEarly := false
-	wish = scale.Ask(r.Policy, at, in, r.Strategy, func(p *api.Probe) *api.Sample {
-		key, recorded := scale.ProbeKey(p), []string{}
-		for _, h := range r.Values {
-			its := api.ReadableUrls(h.Key) // an older engine's has placeholders
-			if recorded = append(recorded, its); its != key || len(h.Values) != len(h.Times) {
-				continue
-			}
-			n, found := slices.BinarySearchFunc(h.Times, now, func(a *timestamppb.Timestamp, b time.Time) int {
-				return a.AsTime().Compare(b)
-			})
-			if !found {
-				n--
-			}
-			if isEarly = n < 0; isEarly {
-				return nil
-			}
-			return &api.Sample{Ok: true, Value: &h.Values[n]}
-		}
-		err = fmt.Errorf("the policy runs %s, which wasn't recorded; only the probes of the deployed policy are (%s)",
-			key, cmp.Or(strings.Join(recorded, ", "), "it has none"))
-		if slices.Contains(recorded, key+" #1") { // see scale.ProbeKeys
-			err = fmt.Errorf("the policy runs %s, but several such probes were recorded, and a replay can't tell "+
-				"them apart", key)
-		}
-		return nil
-	})
-	if wish.Failed && !isEarly && err == nil {
-		err = fmt.Errorf("the policy fails: %s", wish.Reason)
+// replayer is a Replay in progress.
+type replayer struct {
+	Replay
+	recordedBacklogs []float64 // at the end of each interval
+
+	situation scale.Situation
+	scaler    scale.Scaler
+	queue     queue
+	tasks     readyTimes
+	out       Scaled // out.Last is the current count
+}
+
+func newReplayer(r Replay) *replayer {
+	h, limits := r.Load, r.Policy.Spec
+	recorded := Recorded(h)
+	count := min(max(h.Count[0], limits.Min), limits.Max)
+	out := newScaled(count)
+	out.Capacity = cmp.Or(r.Capacity, recorded.Capacity)
+	out.Start = cmp.Or(r.Start, recorded.Start)
+	out.IsLowerBound = r.Capacity == 0 && recorded.IsLowerBound
+
+	// The tasks that were ready in the first interval have always been. The others start with the history.
+	alwaysReady := make(readyTimes, min(count, h.Ready[0]))
+	return &replayer{
+		Replay:           r,
+		recordedBacklogs: backlogs(h),
+		situation: scale.Situation{
+			Service: r.Policy.Service, Spec: r.Policy.Spec, GetsRequests: spec.GetsRequests(r.Spec),
+		},
+		queue: queue{capacity: out.Capacity},
+		tasks: alwaysReady.resize(count, startOf(h, 0).Add(out.Start)),
+		out:   out,
 	}
-	return wish, err
+}
+
+// serve lets the requests of interval i arrive. They wake a service that is asleep.
+func (p *replayer) serve(i int) {
+	now, end := startOf(p.Load, i), endOf(p.Load, i)
+	rate := float64(p.Load.Requests[i])
+	if p.out.Last == 0 && p.situation.Sleeps() && rate > 0 {
+		p.changeCount(&api.ScaleChange{Kind: api.ScaleWake, To: 1, ReasonPhrase: phrase.ScaleReplayed}, now)
+	}
+	for now.Before(end) { // in parts, as tasks may get ready within the interval
+		ready, until := p.tasks.ready(now, end)
+		queued := p.queue.pass(until.Sub(now), rate, ready)
+		p.out.spend(until.Sub(now), queued)
+		now = until
+	}
+}
+
+// observe gives the scaler the recorded load of interval i, with the simulated backlog in place of the recorded one.
+func (p *replayer) observe(i int) {
+	h, now := p.Load, endOf(p.Load, i)
+	p.situation.Count = p.out.Last
+	p.situation.Ready, _ = p.tasks.ready(now, now)
+	extraBacklog := p.queue.backlog - p.recordedBacklogs[i]
+	p.scaler.Observe(p.situation, scale.Reading{
+		Requests: float64(h.Requests[i]),
+		CPUs:     float64(h.Cpus[i]),
+		InFlight: max(float64(h.InFlight[i])+extraBacklog, p.queue.backlog),
+		Queue:    max(float64(h.Queue[i])+extraBacklog, p.queue.backlog),
+	}, now)
+}
+
+// decide changes the count as the leader would.
+func (p *replayer) decide(now time.Time) (err error) {
+	var wish scale.Wish
+	if p.situation.AsksPolicy() {
+		if wish, err = p.runPolicy(now); err != nil {
+			return err
+		}
+	}
+	if d := p.scaler.Decide(p.situation, wish, now); d.Scale != nil {
+		p.changeCount(d.Scale.Change, now)
+	}
+	return nil
+}
+
+func (p *replayer) changeCount(c *api.ScaleChange, now time.Time) {
+	c.At = timestamppb.New(now)
+	c.Reason = phrase.Reason(c)
+	p.out.change(c)
+	p.tasks = p.tasks.resize(c.To, now.Add(p.out.Start))
+}
+
+// runPolicy returns what the policy wishes. Before the first recorded value of one of its probes, the wish fails
+// without an error, which keeps the count.
+func (p *replayer) runPolicy(now time.Time) (scale.Wish, error) {
+	var notRecorded error
+	isTooEarly := false
+	answer := func(probe *api.Probe) *api.Sample {
+		h, err := p.historyOf(scale.ProbeKey(probe))
+		if err != nil {
+			notRecorded = err
+			return nil
+		}
+		sample := sampleAt(h, now)
+		isTooEarly = sample == nil
+		return sample
+	}
+	wish := scale.Ask(p.Policy, p.situation, p.scaler.Input(p.situation), p.Strategy, answer)
+	if notRecorded != nil {
+		return wish, notRecorded
+	}
+	if wish.Failed && !isTooEarly {
+		return wish, fmt.Errorf("the policy fails: %s", wish.Reason)
+	}
+	return wish, nil
+}
+
+// historyOf returns the recorded values of the probe with a key.
+func (r Replay) historyOf(key string) (*api.ValueHistory, error) {
+	var recorded []string
+	for _, h := range r.Values {
+		recordedKey := api.ReadableUrls(h.Key) // the keys of an older engine have placeholders
+		if recordedKey == key && len(h.Values) == len(h.Times) {
+			return h, nil
+		}
+		recorded = append(recorded, recordedKey)
+	}
+	if slices.Contains(recorded, key+" #1") { // see scale.ProbeKeys
+		return nil, fmt.Errorf("the policy runs %s, but several such probes were recorded, and a replay can't tell "+
+			"them apart", key)
+	}
+	return nil, fmt.Errorf("the policy runs %s, which wasn't recorded; only the probes of the deployed policy are (%s)",
+		key, cmp.Or(strings.Join(recorded, ", "), "it has none"))
+}
+
+// sampleAt returns the newest value that was recorded up to now, or nil.
+func sampleAt(h *api.ValueHistory, now time.Time) *api.Sample {
+	i, found := slices.BinarySearchFunc(h.Times, now, func(a *timestamppb.Timestamp, b time.Time) int {
+		return a.AsTime().Compare(b)
+	})
+	if !found {
+		i--
+	}
+	if i < 0 {
+		return nil
+	}
+	return &api.Sample{Ok: true, Value: &h.Values[i]}
 }
 
 // readyTimes has the time at which each task is ready, oldest first.

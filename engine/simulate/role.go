@@ -18,13 +18,11 @@ func (w *World) elect() (worked bool, err error) {
 	v := w.State.View()
 	var reports []*api.ReportStatus
 	for _, id := range sortedKeys(w.electing) {
-		if delete(w.electing, id); len(v.Service(id).GetRoles()) == 0 {
+		delete(w.electing, id)
+		if len(v.Service(id).GetRoles()) == 0 {
 			continue
 		}
-		tasks := slices.DeleteFunc(v.TasksOf(id), func(t *api.Task) bool {
-			a := w.agents[t.NodeId]
-			return a == nil || a.down || !state.Wanted(t) || t.Status.GetState() != api.TaskState_TASK_STATE_RUNNING
-		})
+		tasks := w.candidates(v, id)
 		for _, t := range tasks {
 			roles := w.rolesOf(v, t, tasks)
 			if slices.Equal(roles, t.Status.Roles) {
@@ -41,15 +39,29 @@ func (w *World) elect() (worked bool, err error) {
 	if len(reports) == 0 {
 		return false, nil
 	}
-	_, err = w.Propose(&api.Command{Kind: &api.Command_Reports{Reports: &api.Reports{Reports: reports}}})
-	return true, err
+	return true, w.commitReports(reports...)
+}
+
+// roleKey identifies a role of a service.
+type roleKey struct{ service, role string }
+
+// candidates returns the tasks of a service that take part in an election: they can be reached, are wanted and run.
+func (w *World) candidates(v state.View, service string) (tasks []*api.Task) {
+	for _, t := range v.TasksOf(service) {
+		a := w.agents[t.NodeId]
+		isReachable := a != nil && !a.down
+		if isReachable && state.Wanted(t) && t.Status.GetState() == api.TaskState_TASK_STATE_RUNNING {
+			tasks = append(tasks, t)
+		}
+	}
+	return tasks
 }
 
 // rolesOf returns the roles that t, one of the running tasks of its service, should have.
 func (w *World) rolesOf(v state.View, t *api.Task, running []*api.Task) (roles []string) {
 	for _, r := range v.Version(t.ServiceId, t.Version).GetTask().GetRoles() {
 		has := !r.Single || elected(v, r.Name, running) == t
-		if slots, isSet := w.roles[[2]string{t.ServiceId, r.Name}]; isSet {
+		if slots, isSet := w.roles[roleKey{t.ServiceId, r.Name}]; isSet {
 			has = slices.Contains(slots, t.SlotId)
 		}
 		if has {
@@ -59,7 +71,8 @@ func (w *World) rolesOf(v state.View, t *api.Task, running []*api.Task) (roles [
 	return roles
 }
 
-// elected returns the running task that should have a single role, or nil.
+// elected returns the running task that should have a single role: the one that gained it last, or else the first one
+// whose version declares it. It returns nil if none does.
 func elected(v state.View, role string, running []*api.Task) (found *api.Task) {
 	for _, t := range running {
 		declared := spec.FindRole(v.Version(t.ServiceId, t.Version).GetTask(), role)
@@ -72,11 +85,11 @@ func elected(v state.View, role string, running []*api.Task) (found *api.Task) {
 
 // SetRole gives a role of a service to the tasks in these slots and no others, until ElectRole.
 func (w *World) SetRole(service, role string, slots ...string) {
-	w.roles[[2]string{service, role}], w.electing[service] = slots, true
+	w.roles[roleKey{service, role}], w.electing[service] = slots, true
 }
 
 // ElectRole ends a SetRole.
 func (w *World) ElectRole(service, role string) {
-	delete(w.roles, [2]string{service, role})
+	delete(w.roles, roleKey{service, role})
 	w.electing[service] = true
 }

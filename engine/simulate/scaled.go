@@ -28,11 +28,14 @@ type Scaled struct {
 func newScaled(count int32) Scaled { return Scaled{First: count, Last: count, Peak: count} }
 
 func (s *Scaled) change(c *api.ScaleChange) {
-	s.Changes, s.Last, s.Peak = append(s.Changes, c), c.To, max(s.Peak, c.To)
+	s.Changes = append(s.Changes, c)
+	s.Last = c.To
+	s.Peak = max(s.Peak, c.To)
 }
 
 // spend records a time in which the count stayed the same.
 func (s *Scaled) spend(d, queued time.Duration) {
 	s.TaskMinutes += float64(s.Last) * d.Minutes()
-	s.Queued, s.Took = s.Queued+queued, s.Took+d
+	s.Queued += queued
+	s.Took += d
 }

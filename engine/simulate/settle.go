@@ -11,12 +11,12 @@ import (
 	"orch/internal/span"
 )
 
-// mostPasses bounds the passes at one instant in which no rollout advances; more mean that the cluster never comes to
+// maxPasses bounds the passes at one instant in which no rollout advances; more mean that the cluster never comes to
 // rest. It is not a user's limit.
-const mostPasses = 3000
+const maxPasses = 3000
 
 // errRestless means that the leader never came to rest.
-var errRestless = fmt.Errorf("not at rest after %d passes", mostPasses)
+var errRestless = fmt.Errorf("not at rest after %d passes", maxPasses)
 
 // Settle lets the leader and the agents work until neither has anything left to do at this instant.
 func (w *World) Settle() error { return w.settle(2 * rollout.MaxOps) } // a rollout and its rollback
@@ -27,32 +27,41 @@ func (w *World) settle(lastOp uint64) error {
 		a.stopOverdue(w)
 	}
 	begun := map[string]uint64{}
-	for left := mostPasses; left > 0; left-- {
+	for left := maxPasses; left > 0; left-- {
 		changes, err := w.pass()
 		if err != nil {
 			return err
 		}
 		if advanced := noteOps(begun, changes, lastOp); advanced {
-			left = mostPasses // a rollout may take all of its ops at one instant, and has a limit of its own
+			left = maxPasses // a rollout may take all of its ops at one instant, and has a limit of its own
 		}
-		worked, err := w.tend()
+		loopsWorked, err := w.runLoops()
 		if err != nil {
 			return err
 		}
-		worked = worked || len(changes) > 0
-		for _, id := range w.awake() {
-			delete(w.roused, id)
-			did, err := w.agents[id].step(w)
-			if err != nil {
-				return err
-			}
-			worked = worked || did
-		}
-		if did, err := w.elect(); err != nil || !worked && !did {
+		agentsWorked, err := w.stepAgents()
+		if err != nil {
 			return err
+		}
+		if len(changes) == 0 && !loopsWorked && !agentsWorked {
+			return nil
 		}
 	}
 	return errRestless
+}
+
+// stepAgents gives a turn to each agent that may have something to do, and then lets the tasks elect their roles.
+func (w *World) stepAgents() (worked bool, err error) {
+	for _, id := range w.awake() {
+		delete(w.roused, id)
+		stepped, err := w.agents[id].step(w)
+		if err != nil {
+			return false, err
+		}
+		worked = worked || stepped
+	}
+	rolesChanged, err := w.elect()
+	return worked || rolesChanged, err
 }
 
 // noteOps records in begun, by rollout, the number of the newest op that changes begin, and reports whether one has
@@ -70,10 +79,11 @@ func noteOps(begun map[string]uint64, changes []*api.Changes, lastOp uint64) (ad
 
 // Plan returns what the leader would do now with all services.
 func (w *World) Plan() control.Pass {
-	return control.Plan(w.State.View(), w.services(), w.asks(), w.Now)
+	return control.Plan(w.State.View(), w.services(), w.controlWorld(), w.Now)
 }
 
-func (w *World) asks() control.World {
+// controlWorld returns what control.Plan needs from outside the state.
+func (w *World) controlWorld() control.World {
 	followed := state.Everywhere
 	if w.Followed != nil {
 		followed = w.Followed()
@@ -96,7 +106,7 @@ func (w *World) pass() ([]*api.Changes, error) {
 	if w.Choose != nil {
 		ids = w.Choose(v, w.Now)
 	}
-	p := control.Plan(v, ids, w.asks(), w.Now)
+	p := control.Plan(v, ids, w.controlWorld(), w.Now)
 	if w.Planned != nil {
 		w.Planned(p)
 	}
@@ -131,18 +141,18 @@ func (w *World) Advance(d time.Duration) error {
 
 // nextWake returns when the leader or an agent is due next, or zero.
 func (w *World) nextWake() (next time.Time) {
-	soon := func(at time.Time) {
+	consider := func(at time.Time) {
 		if at.After(w.Now) {
 			next = span.Earlier(next, at)
 		}
 	}
-	soon(w.wake)
-	soon(w.volumesWake)
+	consider(w.wake)
+	consider(w.loopsWake)
 	for _, a := range w.agents {
-		soon(a.wake(w))
 		if !a.down {
-			soon(a.nextJob())
-			soon(a.worker.next())
+			consider(a.nextTaskChange(w))
+			consider(a.nextJob())
+			consider(a.worker.next())
 		}
 	}
 	return next

@@ -16,11 +16,11 @@ import (
 
 // Response is how a task answers requests.
 type Response struct {
-	Latency time.Duration // until the first byte; 0: usualLatency
+	Latency time.Duration // until the first byte; 0: defaultLatency
 	Failed  float64       // fraction of the requests with a status of 500 or more, 0 to 1
 }
 
-const usualLatency = 10 * time.Millisecond
+const defaultLatency = 10 * time.Millisecond
 
 // meter counts the requests to a service as the ingress of all nodes would.
 type meter struct {
@@ -45,36 +45,50 @@ type flow struct {
 
 // flows returns how the requests to a service are spread: over its serving tasks alike,
 // or, where a rollout steers them, by its percentage for the new version.
-func flows(v state.View, svc *api.Service, fate func(*api.Task) Fate) []flow {
+func flows(v state.View, svc *api.Service, fate func(*api.Task) Fate) (all []flow) {
 	r := v.Rollout(svc.RolloutId)
 	split := state.TrafficOf(r)
-	percent, steered := split.New, split.Steered
-	var groups [2][]*api.Task // the new version last
+	var steered, others []*api.Task // steered are the tasks of the new version, if it has a percentage
 	for _, t := range v.TasksOf(svc.Id) {
-		if !state.Serving(t) || v.Node(t.NodeId).GetStatus() != api.NodeUp {
+		if !getsRequests(v, t) {
 			continue
 		}
-		group := 0
-		if steered && t.Version == r.ToVersion {
-			group = 1
+		if split.Steered && t.Version == r.ToVersion {
+			steered = append(steered, t)
+		} else {
+			others = append(others, t)
 		}
-		groups[group] = append(groups[group], t)
 	}
-	share := [2]float64{1 - float64(percent)/100, float64(percent) / 100}
-	if len(groups[0]) == 0 || len(groups[1]) == 0 { // one version alone gets all
-		share = [2]float64{1, 1}
+	steeredShare := float64(split.New) / 100
+	othersShare := 1 - steeredShare
+	if len(steered) == 0 || len(others) == 0 { // one version alone gets all
+		steeredShare, othersShare = 1, 1
 	}
-	var all []flow
-	for i, tasks := range groups {
-		for _, t := range tasks {
-			part := flow{t.Version, share[i] / float64(len(tasks)), fate(t).Response}
-			same := func(f flow) bool { return f.version == part.version && f.Response == part.Response }
-			if n := slices.IndexFunc(all, same); n >= 0 {
-				all[n].share += part.share
-			} else if part.share > 0 {
-				all = append(all, part)
-			}
+	for _, t := range others {
+		all = addFlow(all, flow{t.Version, othersShare / float64(len(others)), fate(t).Response})
+	}
+	for _, t := range steered {
+		all = addFlow(all, flow{t.Version, steeredShare / float64(len(steered)), fate(t).Response})
+	}
+	return all
+}
+
+// getsRequests reports whether a task serves on a node that is up. Unlike state.ServingOnUpNode, it ignores whether
+// the task is marked as unreachable.
+func getsRequests(v state.View, t *api.Task) bool {
+	return state.Serving(t) && v.Node(t.NodeId).GetStatus() == api.NodeUp
+}
+
+// addFlow merges the requests to one task into the flow of the same version and response, or appends them.
+func addFlow(all []flow, part flow) []flow {
+	for i, f := range all {
+		if f.version == part.version && f.Response == part.Response {
+			all[i].share += part.share
+			return all
 		}
+	}
+	if part.share > 0 {
+		all = append(all, part)
 	}
 	return all
 }
@@ -89,8 +103,9 @@ func (m *meter) note(now time.Time, flows []flow) {
 // count returns the requests to a version from one time to another.
 func (m *meter) count(version string, from, to time.Time) *api.TrafficCount {
 	sum := &api.TrafficCount{Latency: make([]uint64, api.LatencyBuckets)}
-	first := sort.Search(len(m.sections), func(i int) bool { return m.sections[i].from.After(from) })
-	for i := max(first-1, 0); i < len(m.sections); i++ {
+	// Start at the section that contains from, and count the part of each section that is within the window.
+	firstLater := sort.Search(len(m.sections), func(i int) bool { return m.sections[i].from.After(from) })
+	for i := max(firstLater-1, 0); i < len(m.sections); i++ {
 		s := m.sections[i]
 		start, end := span.Later(s.from, from), to
 		if i+1 < len(m.sections) && m.sections[i+1].from.Before(end) {
@@ -104,13 +119,28 @@ func (m *meter) count(version string, from, to time.Time) *api.TrafficCount {
 				continue
 			}
 			n := math.Round(f.share * m.rate.sum(start.Sub(m.started), end.Sub(m.started)))
-			latency := cmp.Or(f.Latency, usualLatency)
+			latency := cmp.Or(f.Latency, defaultLatency)
 			sum.Requests += uint64(n)
 			sum.Failures += uint64(math.Round(n * f.Failed))
 			sum.Latency[api.LatencyBucket(latency)] += uint64(n)
 		}
 	}
 	return sum
+}
+
+// startMeters creates a meter for each service with a load. started is time 0 of the curves.
+func (p *Play) startMeters(w *World, started time.Time) {
+	p.meters = map[string]*meter{}
+	for service, rate := range p.Load {
+		p.meters[service] = &meter{rate: rate, started: started}
+	}
+	p.noteTraffic(w.State.View(), w)
+	// A probe's window may reach into the past, when the requests were spread as they are now.
+	for _, m := range p.meters {
+		for i := range m.sections {
+			m.sections[i].from = time.Time{}
+		}
+	}
 }
 
 // noteTraffic updates the meters after an entry was committed.
@@ -124,18 +154,18 @@ func (p *Play) noteTraffic(v state.View, w *World) {
 
 // Measure answers a probe of traffic. It is given the requests that were counted in a window up to now: those to the
 // new version, or to the one before.
-type Measure func(ask rollout.ProbeOf, count func(before bool, window time.Duration) *api.TrafficCount) *api.Sample
+type Measure func(request rollout.ProbeOf, count func(before bool, window time.Duration) *api.TrafficCount) *api.Sample
 
 // measured returns the sample of a probe of traffic, or nil if the Play has no load for
 // its service.
-func (p *Play) measured(w *World, ask rollout.ProbeOf, measure Measure) *api.Sample {
-	_, name := spec.SplitServiceID(ask.Service)
+func (p *Play) measured(w *World, request rollout.ProbeOf, measure Measure) *api.Sample {
+	_, name := spec.SplitServiceID(request.Service)
 	m := p.meters[name]
-	if m == nil || !slices.Contains([]string{api.ProbeTraffic, api.ProbeCompare, api.ProbeCount}, ask.Probe.Type) {
+	if m == nil || !slices.Contains([]string{api.ProbeTraffic, api.ProbeCompare, api.ProbeCount}, request.Probe.Type) {
 		return nil
 	}
 	v, now := w.State.View(), w.Now
-	return measure(ask, func(before bool, window time.Duration) *api.TrafficCount {
-		return m.count(v.Probed(v.Service(ask.Service), before), now.Add(-window), now)
+	return measure(request, func(before bool, window time.Duration) *api.TrafficCount {
+		return m.count(v.Probed(v.Service(request.Service), before), now.Add(-window), now)
 	})
 }

@@ -14,6 +14,7 @@ import (
 	"orch/engine/control"
 	"orch/engine/control/rollout"
 	"orch/engine/state"
+	"orch/engine/volume"
 )
 
 // World is a cluster of one leader and fake agents.
@@ -58,23 +59,23 @@ type World struct {
 	// Witness is told what happens on the disks; it may be nil.
 	Witness Witness
 
-	index    uint64
-	agents   map[string]*agent // by node id
-	flawless bool              // nothing fails
-	roused   map[string]bool   // nodes whose tasks have changed since their agents looked
-	electing map[string]bool   // services whose tasks have changed since their roles were given out
-	holds    map[string]api.TaskState
-	broken   map[string]broken
-	faults   map[string]string      // by node id
-	roles    map[[2]string][]string // see SetRole: slots, by service and role
-	wake     time.Time
-	removed  map[string]bool // ids of nodes; the cluster forgets them after a while
+	index    uint64                   // of the newest entry
+	agents   map[string]*agent        // by node id
+	flawless bool                     // nothing fails
+	roused   map[string]bool          // nodes whose tasks have changed since their agents looked
+	electing map[string]bool          // services whose tasks have changed since their roles were given out
+	holds    map[string]api.TaskState // see Hold; by prefix of task ids
+	broken   map[string]broken        // see Break; by image
+	faults   map[string]string        // see HostFault; by node id
+	roles    map[roleKey][]string     // see SetRole: slots, by service and role
+	wake     time.Time                // when the control loop is due
+	removed  map[string]bool          // ids of nodes; the cluster forgets them after a while
 
 	disks         map[string]*disk // by name of the node
 	origin        *state.View      // the cluster that the world is a copy of; nil: none
 	hasVolumes    bool             // it has had a row of a volume
-	volumesWake   time.Time
-	marks, writes int // how many there have been
+	loopsWake     time.Time        // when one of the leader's other loops is due
+	marks, writes int              // how many copies were created, and how many writes made; they number the next ones
 	targets       targets
 }
 
@@ -106,7 +107,7 @@ func empty(now time.Time) *World {
 		State: state.New(), Now: now, agents: map[string]*agent{}, roused: map[string]bool{},
 		holds: map[string]api.TaskState{}, broken: map[string]broken{}, faults: map[string]string{},
 		Data: map[string]Data{}, disks: map[string]*disk{},
-		roles: map[[2]string][]string{}, electing: map[string]bool{},
+		roles: map[roleKey][]string{}, electing: map[string]bool{},
 	}
 }
 
@@ -162,3 +163,26 @@ func sortedKeys[T any](m map[string]T) []string { return slices.Sorted(maps.Keys
 
 // Duration returns d as specs hold it.
 func Duration(d time.Duration) *durationpb.Duration { return durationpb.New(d) }
+
+// changeVolumes commits a change, which may be nil.
+func (w *World) changeVolumes(c *api.ChangeVolumes) error {
+	if c == nil {
+		return nil
+	}
+	return w.commit(volume.Command(c))
+}
+
+// Upgrade raises the command set of the cluster to the newest.
+func (w *World) Upgrade() error {
+	w.CommandSet = 0
+	raise := &api.SetCluster{Version: state.CommandSet}
+	return w.commit(&api.Command{Kind: &api.Command_SetCluster{SetCluster: raise}})
+}
+
+// set stores a value in a map that may be nil: most agents never need theirs.
+func set[T any](m *map[string]T, key string, value T) {
+	if *m == nil {
+		*m = map[string]T{}
+	}
+	(*m)[key] = value
+}

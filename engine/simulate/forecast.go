@@ -1,0 +1,94 @@
+package simulate
+
+import (
+	"time"
+
+	"orch/engine/api"
+	"orch/engine/control"
+	"orch/engine/state"
+	"orch/engine/state/phrase"
+)
+
+// forecast collects what a plan shows about tasks, from the entries of a simulation.
+type forecast struct {
+	tasks  map[string]*api.PlannedTask // the newest task that was created in a slot, by slot id
+	down   map[string]bool             // ids of the services that have lost their last serving task at some time
+	advice map[string]string           // caches control.Advice, which is expensive, by service id
+}
+
+func newForecast() *forecast {
+	return &forecast{tasks: map[string]*api.PlannedTask{}, down: map[string]bool{}, advice: map[string]string{}}
+}
+
+// notePlacement records where the newest task of a slot is placed, or why it isn't.
+func (f *forecast) notePlacement(v state.View, d state.Delta) {
+	t, ok := d.After.(*api.Task)
+	if !ok {
+		return
+	}
+	r := v.Rollout(v.Service(t.ServiceId).GetRolloutId())
+	isRollback := r.GetPhase() == api.PhaseRollback && t.Version != r.ToVersion
+	if isRollback && f.tasks[t.SlotId].GetReason() != "" {
+		return // the node of the old version would hide why the new one has none
+	}
+	if before, _ := d.Before.(*api.Task); before == nil {
+		f.tasks[t.SlotId] = &api.PlannedTask{Slot: t.SlotId, Replaces: predecessorOf(v, t)}
+	}
+	planned := f.tasks[t.SlotId]
+	if planned == nil || t.Attempt < v.Slot(t.SlotId).GetAttempts() {
+		return // t is older than the simulation, or has a successor
+	}
+
+	planned.AwaitsData = t.NodeId == "" && phrase.IsAboutData(t.Wait.GetReasonPhrase())
+	t = phrase.Worded(t)
+	if t.HoldWhy != "" { // the plan still shows it after the hold has ended
+		planned.HoldWhy = t.HoldWhy
+	}
+	if n := v.Node(t.NodeId); n != nil {
+		planned.Node = n.Name
+		planned.Reason, planned.Advice = "", ""
+	} else if t.Wait != nil {
+		planned.Reason = t.Wait.Reason
+	}
+}
+
+// predecessorOf returns the id of the last other live task in the slot of a new task, or "".
+func predecessorOf(v state.View, t *api.Task) (id string) {
+	for _, other := range v.TasksIn(t.SlotId) {
+		if other.Id != t.Id && state.Live(other) {
+			id = other.Id
+		}
+	}
+	return id
+}
+
+// noteAdvice records what an operator could do for a new task that no node fits.
+func (f *forecast) noteAdvice(v state.View, d state.Delta, now time.Time) {
+	t, ok := d.After.(*api.Task)
+	if !ok || f.tasks[t.GetSlotId()] == nil {
+		return
+	}
+	if t.NodeId != "" || !phrase.IsAboutNodes(t.Wait.GetReasonPhrase()) {
+		return
+	}
+	if _, ok := f.advice[t.ServiceId]; !ok {
+		f.advice[t.ServiceId] = control.Advice(v, v.Service(t.ServiceId), now)
+	}
+	f.tasks[t.SlotId].Advice = f.advice[t.ServiceId]
+}
+
+// noteDown records the service of a task that was the last one to serve, and no longer does.
+func (f *forecast) noteDown(v state.View, d state.Delta) {
+	before, _ := d.Before.(*api.Task)
+	after, _ := d.After.(*api.Task)
+	stopsServing := state.Serving(before) && !state.Serving(after)
+	if !stopsServing || f.down[before.ServiceId] {
+		return
+	}
+	for t := range v.EachTaskOf(before.ServiceId) {
+		if state.Serving(t) {
+			return
+		}
+	}
+	f.down[before.ServiceId] = true
+}

@@ -1,0 +1,115 @@
+package simulate
+
+import (
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"orch/engine/api"
+	"orch/engine/control/rollout"
+	"orch/engine/state"
+)
+
+// From returns a world that is a copy of a cluster. Its disks are as the rows of volumes say.
+func From(v state.View, now time.Time) *World {
+	w := fork(v, now)
+	for _, t := range v.Tasks() {
+		if a := w.agents[t.NodeId]; a != nil && state.Live(t) {
+			a.local[t.Id] = proto.CloneOf(t.Status)
+		}
+	}
+	w.rouseAll()
+	return w
+}
+
+// flawless is like From for a world in which nothing fails. So its agents needn't look at tasks that serve.
+func flawless(v state.View, s rollout.Strategy, now time.Time) *World {
+	w := fork(v, now)
+	w.Strategy = s
+	w.Prober = Good{}
+	w.JobsEnd = true
+	w.Quick = true
+	w.flawless = true
+	for node := range v.ChangingByNode() {
+		w.roused[node] = true
+	}
+	return w
+}
+
+// fork returns a world with the state of a cluster, and an agent for each node that knows no task yet.
+func fork(v state.View, now time.Time) *World {
+	w := empty(now)
+	w.State = v.Fork()
+	w.index = v.Index()
+	w.origin = &v
+	w.hasVolumes = len(v.Volumes()) > 0
+	for _, n := range v.Nodes() {
+		w.agents[n.Id] = &agent{
+			node: n.Id, host: n.Name, down: n.Status == api.NodeDown, local: map[string]*api.TaskStatus{},
+		}
+		if len(n.VolumesUnreported) > 0 {
+			w.agents[n.Id].reconnect(w)
+		}
+	}
+	for _, row := range v.BusyVolumes() {
+		w.outdateOrders(row)
+	}
+	return w
+}
+
+// Good is a Prober whose probes always succeed.
+type Good struct{}
+
+// Probe implements rollout.Prober. A watch gets plenty of requests, so that a plan has all steps and the shortest time.
+func (Good) Probe(_ string, request rollout.ProbeOf) *api.Sample {
+	if request.Probe.GetType() == api.ProbeCount {
+		return &api.Sample{Ok: true, Requests: 1e6, OldRequests: 1e6}
+	}
+	return &api.Sample{Ok: true, Reason: "supposed to be good"}
+}
+
+// seedDisk makes up a node's disk when it is first needed in a world that is the copy of a cluster. The disk gets what
+// the origin's rows say is there, and the running tasks have it mounted.
+func (a *agent) seedDisk(w *World) {
+	if w.origin == nil || a.keeper.seeded {
+		return
+	}
+	a.keeper.seeded = true
+	a.seedCopies(w)
+	a.seedMounts(w)
+}
+
+func (a *agent) seedCopies(w *World) {
+	d := w.disk(a.host)
+	for _, row := range w.origin.VolumesAt(a.node) {
+		if row.NodeId != a.node {
+			continue // this node is only the target of its operation
+		}
+		isOnDisk := !row.Missing && (row.Exists || row.Unowned)
+		if !isOnDisk || d.copies[locateRow(row, row.Generation)] != nil {
+			continue
+		}
+		c := w.createFor(a.host, row, row.Generation)
+		c.mark = row.Mark
+		c.Unowned = row.Unowned || row.Adopted // adopting a volume gives it no labels
+		if !row.Empty {
+			w.write(c, "earlier tasks")
+		}
+	}
+}
+
+func (a *agent) seedMounts(w *World) {
+	for id, st := range a.local {
+		t := w.origin.Task(id)
+		if t == nil || st.State != api.TaskState_TASK_STATE_RUNNING {
+			continue
+		}
+		task := w.origin.Version(t.ServiceId, t.Version).GetTask()
+		for _, u := range uses(*w.origin, t, task) {
+			u.Copy = a.copyFor(w, u, task.Runtime, t.Generations[u.ID])
+			if u.Copy != nil {
+				set(&a.keeper.mounted, id, append(a.keeper.mounted[id], u))
+			}
+		}
+	}
+}

@@ -1,0 +1,67 @@
+package simulate
+
+import (
+	"errors"
+	"time"
+
+	"orch/engine/api"
+	"orch/engine/control/release"
+	"orch/engine/control/scale"
+	"orch/engine/state"
+	"orch/engine/volume"
+	"orch/engine/volume/operation"
+	"orch/engine/volume/volumesnapshot"
+	"orch/internal/span"
+)
+
+// leaderLoop returns the commands that one of the leader's loops proposes now, and when it is due again.
+type leaderLoop = func(state.View, time.Time) ([]*api.Command, time.Time)
+
+// volumeLoops are the leader's loops for volumes, as engine/lead.go lists them.
+var volumeLoops = []leaderLoop{volume.Next, operation.Next, volumesnapshot.Next}
+
+// runLoops runs each of the leader's loops once, except for the control loop (see pass).
+func (w *World) runLoops() (worked bool, err error) {
+	w.loopsWake = time.Time{}
+	for _, next := range w.leaderLoops() {
+		commands, wake := next(w.State.View(), w.Now)
+		w.loopsWake = span.Earlier(w.loopsWake, wake)
+		for _, c := range commands {
+			worked = true
+			// After a stale command, the loop decides again in the next round.
+			if err := w.commit(c); err != nil && !isStale(err) {
+				return true, err
+			}
+		}
+	}
+	return worked, nil
+}
+
+func isStale(err error) bool {
+	var refusal *state.Refusal
+	return errors.As(err, &refusal) && refusal.Kind == state.Stale
+}
+
+// leaderLoops returns the loops that this world needs, in the order in which they run.
+func (w *World) leaderLoops() (loops []leaderLoop) {
+	managesVolumes := w.managesVolumes()
+	if managesVolumes {
+		loops = append(loops, volumeLoops...)
+	}
+	if managesVolumes || w.targets.planner != nil {
+		loops = append(loops, w.nextBackups, w.nextStateBackups)
+	}
+	loops = append(loops, scale.Wakes)
+	if w.Expires {
+		loops = append(loops, release.Expire)
+	}
+	return append(loops, w.Loops...)
+}
+
+// managesVolumes reports whether the cluster has volumes, or has yet to record them.
+func (w *World) managesVolumes() bool {
+	if w.origin != nil && !w.origin.Cluster().GetVolumesRecorded() {
+		return false // the engines of the real cluster may be too old to record them
+	}
+	return w.hasVolumes || !w.State.View().Cluster().GetVolumesRecorded()
+}

@@ -1,0 +1,62 @@
+package simulate
+
+import "orch/engine/api"
+
+// This file has what can happen to the session between an agent and the leader.
+
+// RestartAgent lets the agent of a node forget its orders and its work on volumes. Its tasks run on.
+func (w *World) RestartAgent(name string) {
+	a := w.agents[w.nodeID(name)]
+	a.keeper.orders = nil
+	a.keeper.jobs = nil
+	a.worker = worker{}
+	a.reconnect(w)
+}
+
+// Reboot ends the tasks of a node without warning, and restarts its agent.
+func (w *World) Reboot(name string) {
+	a := w.agents[w.nodeID(name)]
+	for id, st := range a.local {
+		if hasProcess(st.State) {
+			a.local[id] = w.withState(st, api.TaskState_TASK_STATE_FAILED, "its host was restarted")
+		}
+	}
+	a.keeper.mounted = nil
+	w.RestartAgent(name)
+}
+
+// Cut disconnects a node before the leader notices; NodeDown is when it does. NodeUp ends either.
+func (w *World) Cut(name string) { w.agents[w.nodeID(name)].down = true }
+
+// reconnect starts a new session: what was on its way is lost, and the agent gets its orders again.
+func (a *agent) reconnect(w *World) {
+	a.keeper.pending = nil
+	a.keeper.delivered = nil
+	a.keeper.outdated = true
+	w.roused[a.node] = true
+}
+
+// replayReports has the leader evaluate the nodes' last reports again, as it does when a node is down or removed.
+func (w *World) replayReports() {
+	for _, a := range w.agents {
+		if a.keeper.delivered != nil && len(a.keeper.pending) == 0 {
+			a.keeper.pending = append(a.keeper.pending, a.keeper.delivered)
+			w.roused[a.node] = true
+		}
+	}
+}
+
+// DelayReports keeps a node's reports of volumes from the leader, or delivers them in their order.
+func (w *World) DelayReports(name string, delay bool) {
+	a := w.agents[w.nodeID(name)]
+	a.keeper.delays = delay
+	w.roused[a.node] = true
+}
+
+// RepeatReport gives the leader a node's last report of volumes again.
+func (w *World) RepeatReport(name string) (err error) {
+	if a := w.agents[w.nodeID(name)]; !a.down && a.keeper.delivered != nil {
+		_, err = w.observe(a.node, a.keeper.delivered)
+	}
+	return err
+}
