@@ -15,11 +15,18 @@ import (
 // scheduleCheck starts a check of a track's newest backup if one is due.
 func (p *pass) scheduleCheck(t *track) {
 	every := t.spec.GetVerifyEvery().AsDuration()
-	if every == 0 || len(t.usable) == 0 || t.runOf(t.open, api.RunVerify) != nil ||
-		!p.reached(span.Later(t.checkDue(), t.retryAt(p.v, t.runOf(t.ended, api.RunVerify), every))) {
+	if every == 0 || len(t.usable) == 0 || t.openRun(api.RunVerify) != nil {
 		return
 	}
-	if run, o := t.newCheck(p.v, t.usable[0], nil, p.now); o == nil {
+	retry := t.retryAt(p.v, t.lastRun(api.RunVerify), every)
+	if p.reachedOrWake(span.Later(t.checkDue(), retry)) {
+		p.startCheck(t)
+	}
+}
+
+// startCheck starts a scheduled check of a track's newest backup, unless no node can run it.
+func (p *pass) startCheck(t *track) {
+	if run, obstacle := t.newCheck(p.v, t.usable[0], nil, p.now); obstacle == nil {
 		p.startScheduled(t.subject, run)
 	}
 }
@@ -37,62 +44,75 @@ func (t *track) checkDue() time.Time {
 }
 
 // newCheck returns a queued run that checks a backup on a node or, for nil, on the best one.
-func (t *track) newCheck(v state.View, b *api.Backup, on *api.Node, now time.Time) (*api.BackupRun, *obstacle) {
-	how := cmp.Or(t.spec, declared(t.release, t.id), b.Spec)
-	run := newRun(v, t.subject, api.RunVerify, b.Target, t.copy, how, now)
-	if run.Backup = b; t.isCluster() {
-		return run, nil
+func (t *track) newCheck(v state.View, b *api.Backup, node *api.Node, now time.Time) (*api.BackupRun, *obstacle) {
+	// An operator may also check a backup whose copy is gone, or whose volume is no longer declared.
+	declaration := cmp.Or(t.spec, declaredBackup(t.release, t.id), b.Spec)
+	run := newRun(v, t.subject, api.RunVerify, b.Target, t.copy, declaration, now)
+	run.Backup = b
+	if t.isCluster() {
+		return run, nil // the leader does the work
 	}
-	needs := t.needs(b, how)
-	if on == nil {
-		on = t.checker(v, b, needs, t.lastLike(run))
+	services := t.servicesOfCheck(b, declaration)
+	if node == nil {
+		node = t.nodeForCheck(v, b, services, t.lastLike(run))
 	}
-	name := cmp.Or(on.GetName(), t.row.GetNodeName(), b.NodeName)
-	if o := nodeObstacle(on, name); o != nil {
+	// If there is no node, the obstacle names the one that had the volume.
+	run.NodeName = cmp.Or(node.GetName(), t.row.GetNodeName(), b.NodeName)
+	if o := nodeObstacle(node, run.NodeName); o != nil {
 		return nil, o
 	}
-	if why := misfit(on, b, needs); why != "" {
-		return nil, &obstacle{why: phrase.NoNodeForCheck(name, why)}
+	if why := whyUnsuitable(node, b, services); why != "" {
+		return nil, &obstacle{why: phrase.NoNodeForCheck(run.NodeName, why)}
 	}
-	run.NodeName = name
 	return run, nil
 }
 
-// needs returns the services whose tasks a check runs.
-func (t *track) needs(b *api.Backup, how *api.BackupSpec) []*api.ServiceSpec {
+// servicesOfCheck returns the services whose tasks a check runs: the playbook's job, and the one that loads a dump.
+func (t *track) servicesOfCheck(b *api.Backup, declaration *api.BackupSpec) []*api.ServiceSpec {
 	return filter(t.release.GetSpec().GetServices(), func(svc *api.ServiceSpec) bool {
-		return svc.Name == how.GetVerify() ||
-			b.Spec.GetConsistency() == api.ConsistencyDump && svc.Name == b.Spec.Service
+		loadsDump := isDump(b) && svc.Name == b.Spec.Service
+		return loadsDump || svc.Name == declaration.GetVerify()
 	})
 }
 
-// checker returns the node for a check: another one than the volume's, as only that shows that the backup is of use
-// without it. A node on which the last check couldn't run comes last. It returns nil if there is none.
-func (t *track) checker(v state.View, b *api.Backup, needs []*api.ServiceSpec, last *api.BackupRun) *api.Node {
+// nodeForCheck chooses the node for a check. It prefers another one than the volume's, as only that shows that the
+// backup is of use without it. If no node fits, it returns the volume's, which is nil if it was removed.
+func (t *track) nodeForCheck(
+	v state.View, b *api.Backup, services []*api.ServiceSpec, lastCheck *api.BackupRun,
+) *api.Node {
 	own := v.NodeNamed(cmp.Or(t.row.GetNodeName(), b.NodeName))
-	fits := func(n *api.Node) bool { return nodeObstacle(n, "") == nil && misfit(n, b, needs) == "" }
-	var best, failed *api.Node
+	fits := func(n *api.Node) bool { return canRunRestic(n) && whyUnsuitable(n, b, services) == "" }
+	var busy *api.Node   // the first one that fits, but has other runs
+	var failed *api.Node // it fits, but the last check couldn't run there
 	for id := range v.NodesByLoad() {
-		switch n := v.Node(id); {
-		case n == own || !fits(n) || n.Availability != api.NodeActive:
-		case last.GetOutcome() == api.OutcomeFailed && !last.Work.GetRefuted() && last.NodeId == id:
+		n := v.Node(id)
+		if n == own || !fits(n) || n.Availability != api.NodeActive {
+			continue
+		}
+		if hasFailed(lastCheck) && !lastCheck.Work.GetRefuted() && lastCheck.NodeId == id {
 			failed = n
-		case len(v.BackupRunsAt(id)) == 0:
+			continue
+		}
+		if len(v.BackupRunsAt(id)) == 0 {
 			return n
-		case best == nil:
-			best = n
+		}
+		if busy == nil {
+			busy = n
 		}
 	}
-	if best == nil && fits(own) {
-		return own
+	if busy != nil {
+		return busy
 	}
-	return cmp.Or(best, failed, own)
+	if failed != nil && !fits(own) {
+		return failed
+	}
+	return own
 }
 
-// misfit returns why a node can't hold a backup's data or run the tasks of its check, or "".
-func misfit(n *api.Node, b *api.Backup, needs []*api.ServiceSpec) string {
+// whyUnsuitable returns why a node can't hold a backup's data or run the tasks of its check, or "".
+func whyUnsuitable(n *api.Node, b *api.Backup, services []*api.ServiceSpec) string {
 	runtimes := []string{b.Runtime}
-	for _, svc := range needs {
+	for _, svc := range services {
 		runtimes = append(runtimes, svc.Task.GetRuntime())
 		if len(spec.StoredImages(svc.Task)) > 0 && spec.MissingPlatform(svc.Task, n) != "" {
 			return fmt.Sprintf("%q has no image for its platform", svc.Name)

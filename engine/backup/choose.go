@@ -20,15 +20,11 @@ type choice struct {
 
 // choose resolves a request. It never guesses between the copies of a volume.
 func choose(v state.View, r *api.RestoreVolumeRequest, unlisted *api.Backup) (c choice, err error) {
-	switch c.node = cmp.Or(v.NodeNamed(r.Node), v.Node(r.Node)); {
-	case r.Recover && r.As != "", r.Backup != "" && r.At != nil:
-		return c, refuse(state.Invalid, "a recovery takes no --as, and --at can't be combined with --backup")
-	case r.Volume == api.ClusterSubject:
-		return c, refuse(state.Invalid, "the cluster's state isn't a volume: `orch cluster restore` restores it")
-	case len(Usable(v, r.Volume)) == 0 && unlisted == nil:
-		return c, refuse(state.NotFound, "there is no backup of volume %q; `orch backup ls` lists the backups",
-			r.Volume)
-	case c.node == nil && r.Node != "":
+	if err := checkRestoreRequest(v, r, unlisted); err != nil {
+		return c, err
+	}
+	c.node = findNode(v, r.Node)
+	if c.node == nil && r.Node != "" {
 		return c, refuse(state.NotFound, "there is no node %q; `orch node ls` lists them", r.Node)
 	}
 	if unlisted != nil {
@@ -39,22 +35,33 @@ func choose(v state.View, r *api.RestoreVolumeRequest, unlisted *api.Backup) (c 
 	if err != nil {
 		return c, err
 	}
-	own, backups, err := chooseCopy(v, r, c)
+	from, err := chooseSource(v, r, c)
 	if err != nil {
 		return c, err
 	}
-	switch c.backup = cmp.Or(c.backup, newestUntil(withoutDiscarded(backups, own, r), r)); {
-	case len(r.Expected) > 0 && !slices.Contains(r.Expected, c.backup.GetId()):
-		return c, planChanged(r.Volume)
-	case c.backup == nil && len(backups) > 0:
-		return c, refuse(state.NotFound, "volume %q has no backup from %s or earlier; its oldest one is from %s",
-			r.Volume, r.At.AsTime().Format(time.RFC3339), backups[len(backups)-1].TakenAt.AsTime().Format(time.RFC3339))
-	case c.backup == nil:
-		return c, refuse(state.NotFound, "the copy of volume %q on node %q has no backup; `orch backup ls %[1]s` "+
-			"lists those of other copies, and --backup chooses one", r.Volume, own.GetNodeName())
+	if c.backup == nil {
+		c.backup = newestAllowed(withoutDiscarded(from.backups, from.row, r), r)
 	}
-	c.row, err = destination(v, r, c.node, own)
+	if !isExpected(c.backup, r) {
+		return c, planChanged(r.Volume)
+	}
+	if c.backup == nil {
+		return c, from.noBackupError(r)
+	}
+	c.row, err = destination(v, r, c.node, from.row)
 	return c, err
+}
+
+func checkRestoreRequest(v state.View, r *api.RestoreVolumeRequest, unlisted *api.Backup) error {
+	switch {
+	case r.Recover && r.As != "", r.Backup != "" && r.At != nil:
+		return refuse(state.Invalid, "a recovery takes no --as, and --at can't be combined with --backup")
+	case r.Volume == api.ClusterSubject:
+		return refuse(state.Invalid, "the cluster's state isn't a volume: `orch cluster restore` restores it")
+	case len(Usable(v, r.Volume)) == 0 && unlisted == nil:
+		return refuse(state.NotFound, "there is no backup of volume %q; `orch backup ls` lists the backups", r.Volume)
+	}
+	return nil
 }
 
 func planChanged(volume string) error {
@@ -62,75 +69,140 @@ func planChanged(volume string) error {
 		"command again", volume)
 }
 
-// chooseCopy returns the row of the copy that a request means, which may be gone, and its backups.
-func chooseCopy(v state.View, r *api.RestoreVolumeRequest, c choice) (*api.Volume, []*api.Backup, error) {
-	all, backups := rowsInUse(v, r.Volume), Usable(v, r.Volume)
-	rows, from := all, r.From
-	onNode := filter(all, func(row *api.Volume) bool {
-		return c.node != nil && (row.NodeId == c.node.Id || row.PerNode && row.NodeName == c.node.Name)
-	})
-	switch {
-	case from != "":
-		rows = filter(all, func(row *api.Volume) bool {
-			return row.NodeName == from || slices.Contains(row.Slots, from)
-		})
-		backups = filter(backups, func(b *api.Backup) bool {
-			return b.Copy == from || b.NodeName == from || b.Copy == "" && strings.HasSuffix(from, ".1")
-		})
-	case c.backup != nil:
-		rows = filter(all, func(row *api.Volume) bool { return isOfRow(v, c.backup, row) })
-		backups = []*api.Backup{c.backup}
-	case len(all) > 1 && len(onNode) > 0 && (!r.Recover || operation.IsLost(v, onNode[0])):
-		rows = onNode
-	case len(all) > 1 && r.Recover:
-		rows = filter(all, func(row *api.Volume) bool {
-			return operation.IsLost(v, row) || row.Busy() && row.Operation.Kind == api.OperationRecover
-		})
-		if len(rows) == 0 {
-			rows = all[:1] // the refusal says that it isn't lost
-		}
+// source is the copy of a volume whose data a request wants back.
+type source struct {
+	row     *api.Volume   // nil: the copy is gone
+	backups []*api.Backup // newest first
+}
+
+func (s source) noBackupError(r *api.RestoreVolumeRequest) error {
+	if len(s.backups) == 0 {
+		return refuse(state.NotFound, "the copy of volume %q on node %q has no backup; `orch backup ls %[1]s` "+
+			"lists those of other copies, and --backup chooses one", r.Volume, s.row.GetNodeName())
 	}
+	oldest := s.backups[len(s.backups)-1]
+	return refuse(state.NotFound, "volume %q has no backup from %s or earlier; its oldest one is from %s",
+		r.Volume, r.At.AsTime().Format(time.RFC3339), takenAt(oldest).Format(time.RFC3339))
+}
+
+// chooseSource returns the copy that a request means. named has the backup and the node that it names, if any.
+func chooseSource(v state.View, r *api.RestoreVolumeRequest, named choice) (source, error) {
+	all := rowsInUse(v, r.Volume)
+	rows := candidateRows(v, r, named, all)
 	if len(rows) == 1 {
-		return rows[0], backupsOfRow(v, rows[0]), nil
+		return source{rows[0], backupsOfRow(v, rows[0])}, nil
 	}
 	var copies []string
-	for _, row := range rows {
-		copies = append(copies, row.NodeName)
+	if len(rows) > 1 {
+		for _, row := range rows {
+			copies = append(copies, row.NodeName)
+		}
+		return source{}, severalCopies(r.Volume, copies)
 	}
-	if len(rows) == 0 {
+
+	// No row fits, as after the volume was removed. So the backups have to identify the copy.
+	backups := candidateBackups(v, r, named)
+	if len(backups) == 0 {
+		return source{}, refuse(state.NotFound, "volume %q has no copy %q; `orch backup ls %[1]s` lists its backups",
+			r.Volume, r.From)
+	}
+	if slices.ContainsFunc(backups, func(b *api.Backup) bool { return b.Copy != backups[0].Copy }) {
 		for _, b := range backups {
 			copies = append(copies, cmp.Or(b.Copy, b.NodeName))
 		}
-		if len(backups) == 0 {
-			return nil, nil, refuse(state.NotFound, "volume %q has no copy %q; `orch backup ls %[1]s` lists its "+
-				"backups", r.Volume, from)
-		}
-		if b := backups[0]; !slices.ContainsFunc(backups, func(o *api.Backup) bool { return o.Copy != b.Copy }) {
-			// The copy may have moved since it was on the node that the operator has named.
-			return first(all, func(row *api.Volume) bool { return isOfRow(v, b, row) }), backups, nil
-		}
+		return source{}, severalCopies(r.Volume, copies)
 	}
-	slices.Sort(copies)
-	return nil, nil, refuse(state.Invalid, "volume %q has several copies (%s): choose one with --from",
-		r.Volume, strings.Join(slices.Compact(copies), ", "))
+	// The copy may have moved since it was on the node that the operator has named.
+	moved := first(all, func(row *api.Volume) bool { return isOfRow(v, backups[0], row) })
+	return source{moved, backups}, nil
 }
 
-// destination returns the row that gets the data, or nil for a new one. node and own may be nil.
-func destination(v state.View, r *api.RestoreVolumeRequest, node *api.Node, own *api.Volume) (*api.Volume, error) {
+// candidateRows returns those of a volume's rows that a request may mean as its source.
+func candidateRows(v state.View, r *api.RestoreVolumeRequest, named choice, all []*api.Volume) []*api.Volume {
+	if r.From != "" { // a node or a slot
+		return filter(all, func(row *api.Volume) bool {
+			return row.NodeName == r.From || slices.Contains(row.Slots, r.From)
+		})
+	}
+	if named.backup != nil {
+		return filter(all, func(row *api.Volume) bool { return isOfRow(v, named.backup, row) })
+	}
+	if len(all) <= 1 {
+		return all
+	}
+	// --node names the destination. A copy that is there is also the source, but a recovery only means a lost one.
+	onNode := filter(all, func(row *api.Volume) bool { return belongsToNode(row, named.node) })
+	if len(onNode) > 0 && (!r.Recover || operation.IsLost(v, onNode[0])) {
+		return onNode
+	}
+	if !r.Recover {
+		return all
+	}
+	lost := filter(all, func(row *api.Volume) bool {
+		isRecovering := row.Busy() && row.Operation.Kind == api.OperationRecover
+		return operation.IsLost(v, row) || isRecovering
+	})
+	if len(lost) == 0 {
+		return all[:1] // operation.Recover refuses it, and says that it isn't lost
+	}
+	return lost
+}
+
+// belongsToNode reports whether a row is a node's copy. The copy of a global service also belongs to a new host that
+// has taken its node's name. node may be nil.
+func belongsToNode(row *api.Volume, node *api.Node) bool {
+	if node == nil {
+		return false
+	}
+	return row.NodeId == node.Id || (row.PerNode && row.NodeName == node.Name)
+}
+
+// candidateBackups returns the backups of the copies that a request may mean as its source.
+func candidateBackups(v state.View, r *api.RestoreVolumeRequest, named choice) []*api.Backup {
+	if r.From != "" {
+		namesFirstSlot := strings.HasSuffix(r.From, ".1") // whose copy has no name
+		return filter(Usable(v, r.Volume), func(b *api.Backup) bool {
+			if namesFirstSlot && b.Copy == "" {
+				return true
+			}
+			return b.Copy == r.From || b.NodeName == r.From
+		})
+	}
+	if named.backup != nil {
+		return []*api.Backup{named.backup}
+	}
+	return Usable(v, r.Volume)
+}
+
+func severalCopies(volume string, copies []string) error {
+	slices.Sort(copies)
+	return refuse(state.Invalid, "volume %q has several copies (%s): choose one with --from",
+		volume, strings.Join(slices.Compact(copies), ", "))
+}
+
+// destination returns the row that gets the data, or nil for a new one. node and sourceRow may be nil.
+func destination(
+	v state.View, r *api.RestoreVolumeRequest, node *api.Node, sourceRow *api.Volume,
+) (*api.Volume, error) {
+	if r.Recover && sourceRow != nil {
+		return sourceRow, nil // a recovery takes the lost row to another node
+	}
 	id := cmp.Or(r.As, r.Volume)
-	if there := v.CopyOn(id, node.GetId()); there != nil && (!r.Recover || own == nil) {
-		return there, nil
+	if onNode := v.CopyOn(id, node.GetId()); onNode != nil {
+		return onNode, nil
 	}
 	rows := rowsInUse(v, id)
-	switch {
-	case id == r.Volume && own != nil:
-		return own, nil
-	case id == r.Volume: // another command may be creating it
-		return first(rows, func(row *api.Volume) bool { return row.Busy() && !row.Exists }), nil
-	case len(rows) > 1:
-		return nil, refuse(state.Invalid, "volume %q is on several nodes: choose one of them with --node", id)
+	if id != r.Volume { // --as names another volume
+		if len(rows) > 1 {
+			return nil, refuse(state.Invalid, "volume %q is on several nodes: choose one of them with --node", id)
+		}
+		return firstOrNil(rows), nil
 	}
-	return cmp.Or(rows...), nil
+	if sourceRow != nil {
+		return sourceRow, nil
+	}
+	// The copy is gone, but another command may already be creating it again.
+	return first(rows, func(row *api.Volume) bool { return row.Busy() && !row.Exists }), nil
 }
 
 // rowsInUse returns the rows of a volume outside the trash. Copies that were merely found on a node only count if there
@@ -153,15 +225,18 @@ func backupsOfRow(v state.View, row *api.Volume) []*api.Backup {
 	return filter(Usable(v, row.Id), func(b *api.Backup) bool { return isOfRow(v, b, row) })
 }
 
-// newestUntil returns the first of some backups that a request allows, or nil. It is only a refuted one if all are. A
-// backup that was made after the plan was confirmed doesn't replace the one in it.
-func newestUntil(backups []*api.Backup, r *api.RestoreVolumeRequest) *api.Backup {
-	allowed := filter(backups, func(b *api.Backup) bool {
-		return isInTime(b, r) && (len(r.Expected) == 0 || slices.Contains(r.Expected, b.Id))
-	})
-	return cmp.Or(first(allowed, isGood), first(allowed, isRefuted))
+// newestAllowed returns the first of some backups that a request allows, or nil. It is only a refuted one if all are.
+func newestAllowed(backups []*api.Backup, r *api.RestoreVolumeRequest) *api.Backup {
+	return preferGood(filter(backups, func(b *api.Backup) bool { return isInTime(b, r) && isExpected(b, r) }))
 }
 
+// isExpected reports whether a backup is in the plan that the operator has confirmed, if there was one. So a backup
+// that was made since then doesn't replace the one that the plan has shown. b may be nil.
+func isExpected(b *api.Backup, r *api.RestoreVolumeRequest) bool {
+	return len(r.Expected) == 0 || slices.Contains(r.Expected, b.GetId())
+}
+
+// isInTime reports whether a backup is old enough for a request's --at, if it has one.
 func isInTime(b *api.Backup, r *api.RestoreVolumeRequest) bool {
 	return r.At == nil || !b.TakenAt.AsTime().After(r.At.AsTime())
 }

@@ -34,13 +34,22 @@ func clusterSpec(t *api.BackupTarget) *api.BackupSpec {
 
 // stateDue returns when the cluster's state is due on a target, given when its schedule asks for it.
 func (p *pass) stateDue(t *track, scheduled time.Time) time.Time {
-	has, last := t.newest().GetIndex(), t.runOf(t.ended, api.RunBackup)
-	switch urgent := p.urgent[t.target]; {
-	case last == nil, has < urgent && (last.Outcome == api.OutcomeSucceeded || last.Epoch < urgent):
+	last := t.lastRun(api.RunBackup)
+	if last == nil {
 		return time.Time{}
-	case has < p.changed:
-		return span.Later(last.CreatedAt.AsTime().Add(min(stateGap, t.spec.Every.AsDuration())),
-			t.retryAt(p.v, last, t.spec.Every.AsDuration()))
+	}
+	savedIndex := t.newest().GetIndex()
+
+	// An operator's command waits until its backup is in a saved state. That gets one attempt at once.
+	urgentIndex := p.urgent[t.target]
+	hasFailedSince := last.Outcome != api.OutcomeSucceeded && last.Epoch >= urgentIndex
+	if savedIndex < urgentIndex && !hasFailedSince {
+		return time.Time{}
+	}
+	if savedIndex < p.changed { // an important change isn't saved yet
+		every := t.spec.Every.AsDuration()
+		afterGap := last.CreatedAt.AsTime().Add(min(stateGap, every))
+		return span.Later(afterGap, t.retryAt(p.v, last, every))
 	}
 	return scheduled
 }
@@ -52,14 +61,15 @@ func isImportant(d state.Delta) bool {
 	switch row := cmp.Or(d.After, d.Before).(type) {
 	case *api.Backup:
 		old, _ := d.Before.(*api.Backup)
-		return row.Subject != api.ClusterSubject && (old == nil || old.ExpiredAt == nil && row.ExpiredAt != nil)
+		hasExpired := old.GetExpiredAt() == nil && row.ExpiredAt != nil
+		return row.Subject != api.ClusterSubject && (old == nil || hasExpired)
 	case *api.Volume:
 		old, _ := d.Before.(*api.Volume)
 		return cameOrWent || old.Generation != row.Generation || old.NodeId != row.NodeId
 	case *api.Node:
 		return cameOrWent || !maps.Equal(d.Before.(*api.Node).Labels, row.Labels)
 	case *api.Operator:
-		return row.Ci == nil
+		return row.Ci == nil // the operator of a CI job is temporary
 	case *api.Cluster, *api.Stack, *api.SecretValue, *api.Image, *api.Certificate, *api.BackupTarget, *api.Webhook,
 		*api.RegistryLogin, *api.Allowance, *api.CiRule, *api.RouteSettings:
 		return true
@@ -79,8 +89,9 @@ const OtherWriterAdvice = "remove one of them with `orch bootstrap --reset`, or 
 // OtherWriter returns the problem if the last backup of the state has found another cluster writing to a target, or "".
 func OtherWriter(v state.View, target string) string {
 	last := first(v.BackupRunsOf(api.ClusterSubject), func(r *api.BackupRun) bool {
-		return r.Target == target && r.Outcome == api.OutcomeSucceeded &&
-			(r.Kind == api.RunBackup || r.Kind == api.RunRestore)
+		// The run that marks a restored cluster has no work, so it hides what the old cluster has found.
+		isRelevant := r.Kind == api.RunBackup || r.Kind == api.RunRestore
+		return isRelevant && r.Target == target && r.Outcome == api.OutcomeSucceeded
 	})
 	if other := last.GetWork().GetOtherWriter(); other != "" {
 		return "another cluster writes to the same target (" + other + ")"
@@ -91,12 +102,12 @@ func OtherWriter(v state.View, target string) string {
 // Recorded reports whether the wait is over for a backup of the cluster's state that knows what a run has made. If it
 // is over because that has failed, it also returns why.
 func Recorded(v state.View, run *api.BackupRun) (over bool, failure *api.Phrase) {
-	if newestState(v, run.Target).GetIndex() >= run.Epoch {
+	if newestState(v, run.Target).GetIndex() >= run.Epoch { // it includes the entry that has ended the run
 		return true, nil
 	}
 	failed := first(v.BackupRunsOf(api.ClusterSubject), func(r *api.BackupRun) bool {
-		return r.Kind == api.RunBackup && r.Target == run.Target && r.Epoch > run.Epoch && !r.Open() &&
-			r.Outcome != api.OutcomeSucceeded
+		isLaterAttempt := r.Kind == api.RunBackup && r.Target == run.Target && r.Epoch > run.Epoch
+		return isLaterAttempt && !r.Open() && r.Outcome != api.OutcomeSucceeded
 	})
 	return failed != nil, phrase.ReasonOf(failed)
 }

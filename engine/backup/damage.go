@@ -43,47 +43,113 @@ func (s *subject) isKeyless(b *api.Backup) bool {
 
 // lastRead returns the last verification or restore that shows whether the track's backups can be read, or nil.
 func (t *track) lastRead() *api.BackupRun {
-	return first(t.ended, func(r *api.BackupRun) bool {
-		w := r.Work
-		return (r.Kind == api.RunVerify || r.Kind == api.RunRestore) && t.has(r) &&
-			w != nil && (w.Error == "" || w.Refuted || w.Unreadable)
-	})
+	return first(t.ended, func(run *api.BackupRun) bool { return t.owns(run) && isConclusiveRead(run) })
 }
+
+// isConclusiveRead reports whether a run has got as far as reading a backup. One that was cancelled, or has failed
+// because of its node, says nothing about the target.
+func isConclusiveRead(run *api.BackupRun) bool {
+	reads := run.Kind == api.RunVerify || run.Kind == api.RunRestore
+	if !reads || run.Work == nil {
+		return false
+	}
+	return run.Work.Error == "" || run.Work.Refuted || run.Work.Unreadable
+}
+
+// checkDepth is how thoroughly a run checks its repository before it backs up.
+type checkDepth int
+
+const (
+	noCheck checkDepth = iota
+	checkStructure
+	readPartOfData
+	readAllData
+)
 
 // repositoryCheck returns how a run checks its repository before it backs up the track, or nil if it doesn't.
 func (t *track) repositoryCheck(run *api.BackupRun) *api.RepositoryCheck {
-	c, now, last := &api.RepositoryCheck{}, run.CreatedAt.AsTime(), t.startOf(run.Backup)
-	wasUnreadable := slices.ContainsFunc(t.ended, func(r *api.BackupRun) bool {
-		return r.Kind == api.RunRestore && foundDamage(r.Work) &&
-			!r.EndedAt.AsTime().Before(last)
-	})
+	check := &api.RepositoryCheck{}
+	switch t.depthOfCheck(run) {
+	case noCheck:
+		return nil
+	case readPartOfData:
+		check.Part, check.Parts = partToRead(run)
+	case readAllData:
+		check.Part, check.Parts = 1, 1
+	}
 	for _, b := range t.usable {
-		switch {
-		case b.Target != run.Target:
-		case b.Check.GetOfRepository():
-			c.Broken = append(c.Broken, b.ShortID())
-		default:
-			c.Whole = append(c.Whole, b.ShortID())
-			wasUnreadable = wasUnreadable ||
-				foundDamage(b.Check) && !b.Check.At.AsTime().Before(last)
+		if b.Target != run.Target {
+			continue
+		}
+		if b.Check.GetOfRepository() { // such a check is only recorded if the backup lacks data
+			check.Broken = append(check.Broken, b.ShortID())
+		} else {
+			check.Whole = append(check.Whole, b.ShortID())
 		}
 	}
-	switch {
-	case run.By == "" && run.Failures%4 == 3 &&
-		!foundDamage(t.runOf(t.ended, api.RunBackup).GetWork()):
-		return nil // the check itself may be what fails, as for lack of memory
-	case run.Backup == nil:
-	case run.By == "" && run.Failures%2 == 1: // a read that can't finish must not prevent all backups
-	case run.By == "" && run.Failures == 0 && !wasUnreadable && isSamePeriod(last, now, time.Hour):
-		return nil
-	case wasUnreadable, len(run.Backup.Corrupt) > 0:
-		c.Part, c.Parts = 1, 1
-	case t.isFirstOfDay(run):
-		days := max(1, int64(run.Spec.GetEvery().AsDuration()/day))
-		parts := max(1, readAllDays/days)
-		c.Part, c.Parts = uint32(now.Unix()/86400/days%parts+1), uint32(parts)
+	return check
+}
+
+func (t *track) depthOfCheck(run *api.BackupRun) checkDepth {
+	scheduled := !isRequested(run)
+	attempt := run.Failures + 1
+	previous := run.Backup
+
+	// The check itself may be what fails, as for lack of memory. So every fourth attempt goes without one, unless the
+	// last attempt has found real damage.
+	if scheduled && attempt%4 == 0 && !foundDamage(t.lastRun(api.RunBackup).GetWork()) {
+		return noCheck
 	}
-	return c
+	if previous == nil {
+		return checkStructure // there is no earlier backup whose data could be read
+	}
+	// A read that can never finish must not prevent all backups, so every second attempt reads no data.
+	if scheduled && attempt%2 == 0 {
+		return checkStructure
+	}
+	previousStart := t.startOf(previous)
+	if t.foundDamageSince(previousStart, run.Target) {
+		return readAllData // this run is the repair
+	}
+	// Frequent backups would spend most of their time on checks, so one in an hour is enough.
+	if scheduled && attempt == 1 && isSamePeriod(previousStart, run.CreatedAt.AsTime(), time.Hour) {
+		return noCheck
+	}
+	if len(previous.Corrupt) > 0 {
+		return readAllData // only a read shows whether an operator has removed the corrupt files
+	}
+	if t.isFirstOfDay(run) {
+		return readPartOfData
+	}
+	return checkStructure
+}
+
+// foundDamageSince reports whether a restore of the subject, or a verification of one of the track's backups on a
+// target, has met a damaged repository at or after a time.
+func (t *track) foundDamageSince(since time.Time, target string) bool {
+	for _, run := range t.ended {
+		if run.Kind == api.RunRestore && foundDamage(run.Work) && !run.EndedAt.AsTime().Before(since) {
+			return true
+		}
+	}
+	for _, b := range t.usable {
+		if b.Target != target || b.Check.GetOfRepository() {
+			continue
+		}
+		if foundDamage(b.Check) && !b.Check.At.AsTime().Before(since) {
+			return true
+		}
+	}
+	return false
+}
+
+// partToRead divides a repository's data so that all of it is read within readAllDays: daily backups read one of 30
+// parts, and weekly ones one of 4. The date chooses the part, counted from 1, so nothing has to be stored.
+func partToRead(run *api.BackupRun) (part, parts uint32) {
+	daysPerRead := max(1, int64(run.Spec.GetEvery().AsDuration()/day))
+	count := max(1, readAllDays/daysPerRead)
+	readsSinceEpoch := dayNumber(run.CreatedAt.AsTime()) / daysPerRead
+	return uint32(readsSinceEpoch%count + 1), uint32(count)
 }
 
 func isSamePeriod(a, b time.Time, length time.Duration) bool {
@@ -99,13 +165,16 @@ func (s *subject) startOf(b *api.Backup) time.Time {
 	return b.GetTakenAt().AsTime()
 }
 
-// isFirstOfDay reports whether no copy has been backed up to a run's repository on its day, or is reading that now.
+// isFirstOfDay reports whether a run is the one that reads its day's part of the data. All copies of a volume share
+// one repository, so it isn't if any of them has been backed up on that day, or is reading data now.
 func (s *subject) isFirstOfDay(run *api.BackupRun) bool {
 	newest := first(s.backups, func(b *api.Backup) bool { return b.Target == run.Target })
-	return !isSamePeriod(s.startOf(newest), run.CreatedAt.AsTime(), day) &&
-		!slices.ContainsFunc(s.open, func(r *api.BackupRun) bool {
-			return r.Target == run.Target && r.RepositoryCheck.GetParts() > 0
-		})
+	if isSamePeriod(s.startOf(newest), run.CreatedAt.AsTime(), day) {
+		return false
+	}
+	return !slices.ContainsFunc(s.open, func(other *api.BackupRun) bool {
+		return other.Target == run.Target && other.RepositoryCheck.GetParts() > 0
+	})
 }
 
 // corruptAfter returns the Backup.corrupt of a run. Only a check that reads data shows that such files are gone.
@@ -116,19 +185,20 @@ func corruptAfter(run *api.BackupRun) []string {
 	return run.Backup.GetCorrupt()
 }
 
-// broken returns the backups that a run has found to lack data, as refuted ones. They aren't given up, because restic
-// can restore the rest of their files, and what they lack may be put back.
-func (p *pass) broken(s *subject, run *api.BackupRun, lost []*api.Backup) (all []*api.Backup) {
-	for _, b := range s.backups {
-		if b.Target == run.Target && b.Copy == run.Copy && !slices.Contains(lost, b) &&
-			slices.Contains(run.Work.Damage.GetBroken(), b.ShortID()) {
-			b = proto.CloneOf(b)
-			b.Check = &api.BackupCheck{
-				At: timestamppb.New(p.now), NodeName: run.NodeName, OfRepository: true,
-				Error: "the target has lost some of its data",
-			}
-			all = append(all, b)
+// refuteBroken returns the backups that a run has found to lack data, with a failed check. They aren't given up,
+// because restic can restore the rest of their files, and what they lack may be put back.
+func (p *pass) refuteBroken(s *subject, run *api.BackupRun, lost []*api.Backup) (refuted []*api.Backup) {
+	for _, b := range s.backupsLike(run) {
+		isBroken := slices.Contains(run.Work.Damage.GetBroken(), b.ShortID())
+		if !isBroken || slices.Contains(lost, b) {
+			continue
 		}
+		b = proto.CloneOf(b)
+		b.Check = &api.BackupCheck{
+			At: timestamppb.New(p.now), NodeName: run.NodeName, OfRepository: true,
+			Error: "the target has lost some of its data",
+		}
+		refuted = append(refuted, b)
 	}
-	return all
+	return refuted
 }

@@ -39,7 +39,7 @@ func (t *track) diagnose(v state.View, st *api.BackupStatus, now time.Time) (str
 		return api.BackupFailing, p
 	}
 	// The last backup is recent enough, but the next one won't start unless something changes.
-	if o := t.obstacle(v); o != nil && !o.passes {
+	if o := t.obstacle(v); o != nil && !o.temporary {
 		return api.BackupOK, o.problem()
 	}
 	return api.BackupOK, problem{}
@@ -72,17 +72,17 @@ func (t *track) refutedProblem(b *api.Backup) problem {
 // lastBackupFailed reports whether the last attempt at a backup has failed. That doesn't count for a dump whose tasks
 // an operator has stopped, because it can't be retried.
 func (t *track) lastBackupFailed(v state.View) bool {
-	return t.runOf(t.ended, api.RunBackup).GetOutcome() == api.OutcomeFailed && !t.isAtRest(v)
+	return t.lastRun(api.RunBackup).GetOutcome() == api.OutcomeFailed && !t.isAtRest(v)
 }
 
 // whyNoNewBackup returns what keeps a track from getting a backup, if anything. What needs an operator comes first.
 func (t *track) whyNoNewBackup(v state.View) problem {
 	o := t.obstacle(v)
-	if o != nil && !o.passes {
+	if o != nil && !o.temporary {
 		return o.problem()
 	}
 	if t.lastBackupFailed(v) {
-		last := t.runOf(t.ended, api.RunBackup)
+		last := t.lastRun(api.RunBackup)
 		if phrase.ReasonOf(last).GetCode() == phrase.ClusterRestored.Code {
 			return problem{"the last run was cut off: " + phrase.Reason(last), adviseBackup(t.id)}
 		}
@@ -91,7 +91,7 @@ func (t *track) whyNoNewBackup(v state.View) problem {
 	if o != nil {
 		return o.problem()
 	}
-	if run := t.runOf(t.open, api.RunBackup); run != nil && !IsQueued(run) {
+	if run := t.openRun(api.RunBackup); run != nil && !IsQueued(run) {
 		steps := "wait for its end, or run `orch backup cancel " + t.id + "`"
 		return problem{"a backup is in progress", manualAdvice(steps)}
 	}
@@ -113,7 +113,7 @@ func (t *track) maintenanceProblem(v state.View, now time.Time) problem {
 		return problem{"the last attempt to read a backup failed: " + read.Error, verifyAgain}
 	}
 	// The target fills up if this goes on.
-	if last := t.lastLike(&api.BackupRun{Kind: api.RunForget, Target: t.spec.Target}); keepsFailing(last) {
+	if last := t.lastForget(t.spec.Target); keepsFailing(last) {
 		text := "old backups cannot be removed: " + phrase.Reason(last)
 		return problem{text, manualAdvice("fix the cause; orch tries again every hour")}
 	}
@@ -138,7 +138,7 @@ func (t *track) overdueCheckProblem(v state.View, now time.Time) problem {
 	text := "a check has been overdue for " + age(now.Sub(due))
 	if _, o := t.newCheck(v, t.usable[0], nil, now); o != nil {
 		text += ": " + phrase.Text(o.why)
-	} else if last := t.runOf(t.ended, api.RunVerify); last.GetOutcome() == api.OutcomeFailed {
+	} else if last := t.lastRun(api.RunVerify); hasFailed(last) {
 		text += ": " + phrase.Reason(last)
 	}
 	return problem{text, adviseVerification(t.id)}

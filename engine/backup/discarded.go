@@ -8,17 +8,34 @@ import (
 )
 
 // A volume's newest backup may have data that an operator has since replaced, by a restore or from the trash.
+//
+// For example, a restore sends generation 1 of a volume to the trash, and fills generation 2, which is backed up. The
+// operator then undeletes generation 1. The newest backup now has discarded data, and a recovery must not choose it.
 
 // isDiscarded reports whether a row has returned from the trash after a backup was taken of the data in its place.
 // backups are the row's.
 func isDiscarded(b *api.Backup, row *api.Volume, backups []*api.Backup) bool {
-	// A new row may have the generation of a volume that was removed.
-	isOfItsTime := func(b *api.Backup) bool { return b.TakenAt.AsTime().After(row.CreatedAt.AsTime()) }
-	return b.Generation != row.Generation && isOfItsTime(b) && (b.Generation > row.Generation ||
-		slices.ContainsFunc(backups, func(own *api.Backup) bool {
-			return own.Generation == row.Generation && isOfItsTime(own) &&
-				own.TakenAt.AsTime().Before(b.TakenAt.AsTime())
-		}))
+	// Backups from before the row belong to a volume that was removed, whose generations say nothing about this one.
+	isSinceCreation := func(b *api.Backup) bool { return takenAt(b).After(row.CreatedAt.AsTime()) }
+	if b.Generation == row.Generation || !isSinceCreation(b) {
+		return false
+	}
+	if b.Generation > row.Generation {
+		return true // only a return from the trash lowers the generation
+	}
+	// If the row's data was also backed up before b, it has been away in between.
+	return slices.ContainsFunc(backups, func(own *api.Backup) bool {
+		return own.Generation == row.Generation && isSinceCreation(own) && takenAt(own).Before(takenAt(b))
+	})
+}
+
+// isUndoneByRestore reports whether a row's last operation has taken it back to one of its backups from before b.
+func isUndoneByRestore(b *api.Backup, row *api.Volume) bool {
+	op := row.Operation
+	if op.GetKind() != api.OperationRestore || op.RunSubject != row.Id || !op.Committed() {
+		return false
+	}
+	return b.Generation != row.Generation && takenAt(b).After(op.TakenAt.AsTime())
 }
 
 // withoutDiscarded removes a row's backups of discarded data, unless the request names a time or a backup, or no good
@@ -27,11 +44,11 @@ func withoutDiscarded(backups []*api.Backup, row *api.Volume, r *api.RestoreVolu
 	if row == nil || r.At != nil || r.Backup != "" {
 		return backups
 	}
-	op := row.Operation
-	wentBack := r.Recover && op.GetKind() == api.OperationRestore && op.RunSubject == row.Id && op.Committed()
 	kept := filter(backups, func(b *api.Backup) bool {
-		isPassed := wentBack && b.Generation != row.Generation && b.TakenAt.AsTime().After(op.TakenAt.AsTime())
-		return !isPassed && !isDiscarded(b, row, backups)
+		if r.Recover && isUndoneByRestore(b, row) {
+			return false
+		}
+		return !isDiscarded(b, row, backups)
 	})
 	if !slices.ContainsFunc(kept, isGood) {
 		return backups
@@ -41,10 +58,18 @@ func withoutDiscarded(backups []*api.Backup, row *api.Volume, r *api.RestoreVolu
 
 // returnedAt returns when a track's copy came out of the trash in place of the data in b, or else the zero time.
 func (t *track) returnedAt(b *api.Backup) time.Time {
-	row, op := t.row, t.row.GetOperation()
-	if row == nil || b.Generation == row.Generation || row.CreatedAt.AsTime().After(b.TakenAt.AsTime()) ||
-		row.Busy() || op != nil && !op.EndedAt.AsTime().Before(row.ChosenAt.AsTime()) {
+	row := t.row
+	if row == nil || b.Generation == row.Generation {
 		return time.Time{}
 	}
-	return row.ChosenAt.AsTime()
+	if row.CreatedAt.AsTime().After(takenAt(b)) {
+		return time.Time{} // it is a new volume under an old name
+	}
+	// An operation, such as a move or a restore, changes the generation as well. It has set ChosenAt before its end.
+	chosenAt := row.ChosenAt.AsTime()
+	isChosenByOperation := row.Operation != nil && !row.Operation.EndedAt.AsTime().Before(chosenAt)
+	if row.Busy() || isChosenByOperation {
+		return time.Time{}
+	}
+	return chosenAt
 }

@@ -3,8 +3,10 @@ package backup
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"orch/engine/api"
+	"orch/engine/state"
 	"orch/engine/state/phrase"
 	"orch/internal/span"
 )
@@ -18,36 +20,47 @@ func isDump(b *api.Backup) bool { return b.Spec.GetConsistency() == api.Consiste
 // isUnproven reports whether a track makes dumps, none of which has passed a check. Retention keeps the newest one that
 // has, so nothing else has to remember it.
 func (t *track) isUnproven() bool {
-	return t.spec != nil && len(t.usable) > 0 && isDump(t.usable[0]) &&
-		!slices.ContainsFunc(t.usable, func(b *api.Backup) bool { return isDump(b) && isVerified(b) })
+	if t.spec == nil || len(t.usable) == 0 || !isDump(t.usable[0]) {
+		return false
+	}
+	return !slices.ContainsFunc(t.usable, func(b *api.Backup) bool { return isDump(b) && isVerified(b) })
 }
 
 // scheduleLoad checks the newest dump of a track until one has passed, even if the playbook asks for no checks.
 func (p *pass) scheduleLoad(t *track) {
-	if !t.isUnproven() || isRefuted(t.usable[0]) || t.runOf(t.open, api.RunVerify) != nil {
+	if !t.isUnproven() || t.openRun(api.RunVerify) != nil {
 		return
 	}
-	last := t.runOf(t.ended, api.RunVerify)
-	due := t.retryAt(p.v, last, day)
-	if !due.IsZero() && (last.Failures+1 >= quickLoads || last.Outcome == api.OutcomeCancelled) {
-		due = last.EndedAt.AsTime().Add(day)
+	if isRefuted(t.usable[0]) {
+		return // this dump is known to be bad, so the next one is tried
+	}
+	if p.reachedOrWake(t.loadDue(p.v)) {
+		p.startCheck(t)
+	}
+}
+
+// loadDue returns when an unproven track's next attempt to load a dump is due; zero: at once.
+func (t *track) loadDue(v state.View) time.Time {
+	last := t.lastRun(api.RunVerify)
+	due := t.retryAt(v, last, day)
+	if !due.IsZero() { // the last attempt didn't succeed
+		attempts := last.Failures + 1
+		if attempts >= quickLoads || last.Outcome == api.OutcomeCancelled {
+			due = last.EndedAt.AsTime().Add(day)
+		}
 	}
 	// A release may have been the repair, even if it came while that run was in progress. Its services may only have
 	// changed by its end.
-	if at := cmp.Or(t.release.GetEndedAt(), t.release.GetCreatedAt()).AsTime(); at.After(last.GetCreatedAt().AsTime()) {
-		due = span.Earlier(due, at)
+	releasedAt := cmp.Or(t.release.GetEndedAt(), t.release.GetCreatedAt()).AsTime()
+	if releasedAt.After(last.GetCreatedAt().AsTime()) {
+		return span.Earlier(due, releasedAt)
 	}
-	if !p.reached(due) {
-		return
-	}
-	if run, o := t.newCheck(p.v, t.usable[0], nil, p.now); o == nil {
-		p.startScheduled(t.subject, run)
-	}
+	return due
 }
 
 // whyUnproven returns what has kept a track's first dump from being loaded, or "".
 func (t *track) whyUnproven() string {
-	if last := t.runOf(t.ended, api.RunVerify); t.isUnproven() && last.GetOutcome() == api.OutcomeFailed {
+	if last := t.lastRun(api.RunVerify); t.isUnproven() && hasFailed(last) {
 		return phrase.Reason(last)
 	}
 	return ""

@@ -15,18 +15,13 @@ import (
 	"orch/internal/span"
 )
 
-const (
-	// nodePatience is how long a node may be down without failing its runs, so that they survive an agent's restart.
-	nodePatience = time.Minute
-	// keptRuns is how many ended runs of each kind, target and copy stay.
-	keptRuns = 3
-	// keepOrphanedRuns is how long runs stay whose subject has neither data nor backups.
-	keepOrphanedRuns = 24 * time.Hour
-)
+// nodeDownTimeout is how long a node may be down without failing its runs, so that they survive an agent's restart.
+const nodeDownTimeout = time.Minute
 
 // EndRuns is the part of Next that ends runs, for simulations in which no schedule is to start any.
 func EndRuns(v state.View, now time.Time) (commands []*api.Command, wake time.Time) {
-	p, last := &pass{v: v, now: now}, ""
+	p := &pass{v: v, now: now}
+	last := "" // the runs are sorted by subject
 	for _, run := range v.OpenBackupRuns() {
 		if run.Subject != last {
 			p.endRuns(load(v, run.Subject))
@@ -39,66 +34,93 @@ func EndRuns(v state.View, now time.Time) (commands []*api.Command, wake time.Ti
 // endRuns ends the runs of a subject that are done or can't go on.
 func (p *pass) endRuns(s *subject) {
 	for _, run := range s.open {
-		switch why := p.failure(run); {
-		case why != nil:
-			c := &api.ChangeBackups{PutRuns: []*api.BackupRun{ended(run, api.OutcomeFailed, why, p.now)}}
-			if run.Kind == api.RunVerify && run.Work.GetRefuted() {
-				c.Put = p.checked(run)
-			}
-			p.propose(c)
-		case isDone(run):
+		if why := p.failure(run); why != nil {
+			p.fail(run, why)
+		} else if isDone(run) {
 			p.succeed(s, run)
-		case run.Kind == api.RunForget && slices.ContainsFunc(s.open, func(r *api.BackupRun) bool {
-			return r.Kind == api.RunRestore && r.Target == run.Target
-		}):
-			yields := ended(run, api.OutcomeCancelled, phrase.YieldsToRestore, p.now)
-			p.propose(&api.ChangeBackups{PutRuns: []*api.BackupRun{yields}})
+		} else if run.Kind == api.RunForget && s.isRestoringFrom(run.Target) {
+			// A removal locks its repository exclusively, so it would hold up the restore.
+			p.putRun(ended(run, api.OutcomeCancelled, phrase.YieldsToRestore, p.now))
 		}
 	}
 }
 
+func (s *subject) isRestoringFrom(target string) bool {
+	return slices.ContainsFunc(s.open, func(run *api.BackupRun) bool {
+		return run.Kind == api.RunRestore && run.Target == target
+	})
+}
+
 // isDone reports whether the work of a run's last step was reported.
 func isDone(run *api.BackupRun) bool {
-	return run.Worked() && (run.Step == api.BackupRunning || run.Step == api.BackupUpload ||
-		run.Step == api.BackupLastPass && run.Kind == api.RunSnapshot)
+	if !run.Worked() {
+		return false
+	}
+	if run.Step == api.BackupLastPass {
+		return run.Kind == api.RunSnapshot // a volume snapshot stays on its node, so it has no upload
+	}
+	return run.Step == api.BackupRunning || run.Step == api.BackupUpload
 }
 
 // failure returns why an open run has failed, or nil. Package operation ends those whose operation has ended.
 func (p *pass) failure(run *api.BackupRun) *api.Phrase {
-	row := p.v.Volume(run.VolumeKey)
-	switch {
-	case run.Work.GetError() != "":
+	if run.Work.GetError() != "" {
 		return phrase.Quote(run.Work.Error)
-	case (run.Kind == api.RunBackup || run.Kind == api.RunSnapshot) && run.NodeId != "" && !isSameData(row, run):
+	}
+	isOnNode := run.NodeId != "" // otherwise it is queued, or the leader does the work
+	readsVolume := run.Kind == api.RunBackup || run.Kind == api.RunSnapshot
+	if isOnNode && readsVolume && !isSameData(p.v.Volume(run.VolumeKey), run) {
 		return phrase.RowChanged(run.Subject)
-	case isDone(run) && run.Kind == api.RunBackup && run.Work.Snapshot == "":
-		return phrase.NoSnapshotID
-	case isDone(run):
-		return nil
-	case run.Deadline != nil && p.reached(run.Deadline.AsTime()):
+	}
+	if isDone(run) {
+		if run.Kind == api.RunBackup && run.Work.Snapshot == "" {
+			return phrase.NoSnapshotID
+		}
+		return nil // neither its deadline nor its node matters any more
+	}
+	if run.Deadline != nil && p.reachedOrWake(run.Deadline.AsTime()) {
 		return phrase.RunTimedOut(run.Deadline.AsTime().Sub(run.CreatedAt.AsTime()).Round(time.Minute))
-	case run.NodeId == "":
+	}
+	if !isOnNode {
 		return nil
 	}
-	switch n := p.v.Node(run.NodeId); {
-	case n == nil:
+	node := p.v.Node(run.NodeId)
+	if node == nil {
 		return phrase.HolderRemoved(run.NodeName)
-	case n.Status != api.NodeUp && p.reached(n.StatusSince.AsTime().Add(nodePatience)):
-		return phrase.NodeDown(n.Name)
+	}
+	if node.Status != api.NodeUp && p.reachedOrWake(node.StatusSince.AsTime().Add(nodeDownTimeout)) {
+		return phrase.NodeDown(node.Name)
 	}
 	return nil
 }
 
 // isSameData reports whether a row is still the one that a run began to read.
 func isSameData(row *api.Volume, run *api.BackupRun) bool {
-	return row != nil && !row.InTrash() && !row.Missing && !row.Outdated && row.NodeId == run.NodeId &&
-		row.Generation == run.Generation
+	if row == nil || row.InTrash() {
+		return false
+	}
+	if row.Missing || row.Outdated {
+		return false
+	}
+	return row.NodeId == run.NodeId && row.Generation == run.Generation
 }
 
+// ended returns a copy of a run with its outcome.
 func ended(run *api.BackupRun, outcome string, why *api.Phrase, now time.Time) *api.BackupRun {
 	run = proto.CloneOf(run)
-	run.Outcome, run.ReasonPhrase, run.EndedAt = outcome, why, timestamppb.New(now)
+	run.Outcome = outcome
+	run.ReasonPhrase = why
+	run.EndedAt = timestamppb.New(now)
 	return run
+}
+
+// fail ends a run as failed. A verification only refutes its backup if that is at fault, and not the target or node.
+func (p *pass) fail(run *api.BackupRun, why *api.Phrase) {
+	c := &api.ChangeBackups{PutRuns: []*api.BackupRun{ended(run, api.OutcomeFailed, why, p.now)}}
+	if run.Kind == api.RunVerify && run.Work.GetRefuted() {
+		c.Put = p.checked(run)
+	}
+	p.propose(c)
 }
 
 // succeed ends a run together with what it means for the backups.
@@ -115,12 +137,7 @@ func (p *pass) succeed(s *subject, run *api.BackupRun) {
 			if run.Operation != "" && p.v.Volume(run.VolumeKey).Operation.GetId() == run.Operation {
 				b.Paused = durationpb.New(paused)
 			}
-			c.Delete = lost(s, run)
-			c.Put = p.broken(s, run, c.Delete)
-			if len(c.Delete)+len(c.Put)+len(b.Corrupt) == 0 { // else retention would count backups that are of no use
-				c.Put = p.expire(s.track(run.Copy, run.Target), b)
-			}
-			c.Put = append(c.Put, b)
+			p.addBackup(c, s, run, b)
 		}
 	case api.RunVerify:
 		c.Put = p.checked(run)
@@ -134,28 +151,57 @@ func (p *pass) succeed(s *subject, run *api.BackupRun) {
 	p.propose(c)
 }
 
-// lost returns the backups that a run has found missing from their repository. It leaves out those of other copies,
-// which may be newer than its list. They must not expire: they may only be out of sight, and would be pruned later.
-func lost(s *subject, run *api.BackupRun) (all []*api.Backup) {
-	for _, b := range s.backups {
-		if left := run.Work.Remaining; len(left) > 0 && !slices.Contains(left, b.Id) &&
-			b.ExpiredAt == nil && b.Target == run.Target && b.Copy == run.Copy {
-			all = append(all, b)
-		}
+// addBackup adds the backup that a run has made to a change, with what that means for the older ones.
+func (p *pass) addBackup(c *api.ChangeBackups, s *subject, run *api.BackupRun, made *api.Backup) {
+	lost := s.lostBackups(run)
+	broken := p.refuteBroken(s, run, lost)
+	c.Delete = lost
+	c.Put = broken
+	// In a damaged repository, retention would count backups that are of no use.
+	isIntact := len(lost) == 0 && len(broken) == 0 && len(made.Corrupt) == 0
+	if isIntact {
+		c.Put = p.expire(s.track(run.Copy, run.Target), made)
 	}
-	return all
+	c.Put = append(c.Put, made)
+}
+
+// lostBackups returns the backups that a run has found missing from their repository. Their rows are deleted instead of
+// expired: the backups may only be on a disk that is away, and expired ones would be pruned when it returns.
+func (s *subject) lostBackups(run *api.BackupRun) []*api.Backup {
+	remaining := run.Work.Remaining
+	if len(remaining) == 0 {
+		return nil // a node only lists the repository if it misses a backup
+	}
+	// The backups of other copies may be newer than the list.
+	return filter(s.backupsLike(run), func(b *api.Backup) bool {
+		return b.ExpiredAt == nil && !slices.Contains(remaining, b.Id)
+	})
+}
+
+// backupsLike returns the backups with the target and the copy of a run, including those that have expired.
+func (s *subject) backupsLike(run *api.BackupRun) []*api.Backup {
+	return filter(s.backups, func(b *api.Backup) bool { return b.Target == run.Target && b.Copy == run.Copy })
+}
+
+// dateBackup returns the time of the backup that a run has made.
+func (p *pass) dateBackup(s *subject, run *api.BackupRun) time.Time {
+	// Retention and lateness depend on this time, so a node with a wrong clock must not move it out of its run.
+	taken := span.Later(run.CreatedAt.AsTime(), span.Earlier(run.Work.TakenAt.AsTime(), p.now))
+	if len(s.backups) == 0 {
+		return taken
+	}
+	// Backups are ordered by their times, even if two are taken at once or the clock was set back.
+	newest := takenAt(s.backups[0])
+	if newest.Sub(taken).Abs() < time.Microsecond || newest.After(p.now) {
+		return newest.Add(time.Nanosecond)
+	}
+	return taken
 }
 
 // backupOf returns the row for the backup that a run has made.
 func (p *pass) backupOf(s *subject, run *api.BackupRun) *api.Backup {
 	w := run.Work
-	// Retention and lateness depend on this time, so a node with a wrong clock must not move it out of its run.
-	taken := span.Later(run.CreatedAt.AsTime(), span.Earlier(w.TakenAt.AsTime(), p.now))
-	if len(s.backups) > 0 { // there must be an order, also after the clock was set back
-		if last := s.backups[0].TakenAt.AsTime(); last.Sub(taken).Abs() < time.Microsecond || last.After(p.now) {
-			taken = last.Add(time.Nanosecond)
-		}
-	}
+	taken := p.dateBackup(s, run)
 	return &api.Backup{
 		Subject: s.id, Id: w.Snapshot, Target: run.Target, Copy: run.Copy, TakenAt: timestamppb.New(taken),
 		NodeName: run.NodeName, Runtime: p.v.Volume(run.VolumeKey).GetRuntime(), Generation: run.Generation,
@@ -176,28 +222,4 @@ func (p *pass) checked(run *api.BackupRun) []*api.Backup {
 		Job: run.Spec.GetVerify(), Error: run.Work.Error, ErrorCode: run.Work.ErrorCode,
 	}
 	return []*api.Backup{b}
-}
-
-// trim deletes the ended runs of a subject that nobody needs any more.
-func (p *pass) trim(s *subject) {
-	isOrphan := len(s.tracks)+len(s.backups) == 0 && len(p.v.Copies(s.id)) == 0 &&
-		!slices.ContainsFunc(s.ended, (*api.BackupRun).GetDisposable)
-	seen := map[[3]string]int{}
-	old := filter(s.ended, func(run *api.BackupRun) bool {
-		key := [3]string{run.Kind, run.Target, run.Copy}
-		seen[key]++
-		t := s.track(run.Copy, run.Target)
-		return !isNamed(p.v, run) && (t == nil || t.lastRead() != run) &&
-			(seen[key] > keptRuns || isOrphan && p.reached(run.EndedAt.AsTime().Add(keepOrphanedRuns)))
-	})
-	if len(old) > 0 {
-		p.propose(&api.ChangeBackups{DeleteRuns: old})
-	}
-}
-
-// isNamed reports whether an operation in progress or a snapshot refers to a run.
-func isNamed(v state.View, run *api.BackupRun) bool {
-	row := v.Volume(run.VolumeKey)
-	return row.Busy() && row.Operation.Run == run.Id ||
-		v.Volume(run.IntoKey).GetTrash().GetSnapshot().GetRun() == run.Id
 }

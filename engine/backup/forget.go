@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -21,53 +20,68 @@ const (
 // repositories that are no longer needed.
 func (p *pass) scheduleForget(s *subject) {
 	expired := filter(s.backups, func(b *api.Backup) bool { return b.ExpiredAt != nil })
-	if len(expired) == 0 && !s.isOrphaned(p.v) || !p.reached(heldUntil(p.v)) {
+	if len(expired) == 0 && !s.isOrphaned(p.v) {
 		return
 	}
-	if p.leap != 0 {
+	if !p.reachedOrWake(heldUntil(p.v)) {
+		return
+	}
+	if p.leap != 0 { // the clock may be wrong
 		p.awaitsState = true // no other event revisits a stack that is gone
 		return
 	}
 	for _, target := range p.v.BackupTargets() {
-		there := filter(expired, func(b *api.Backup) bool { return b.Target == target.Name })
-		if len(there)+len(s.disposableRuns(target.Name)) == 0 {
-			continue
+		onTarget := filter(expired, func(b *api.Backup) bool { return b.Target == target.Name })
+		if len(onTarget) > 0 || len(s.disposableRuns(target.Name)) > 0 {
+			p.scheduleForgetOn(s, target.Name, onTarget)
 		}
-		run := newRun(p.v, s, api.RunForget, target.Name, "", nil, p.now)
-		last := s.lastLike(run)
-		due := s.retryAt(p.v, last, forgetEvery)
-		if last.GetOutcome() == api.OutcomeSucceeded && len(there) < forgetBatch {
-			due = last.EndedAt.AsTime().Add(forgetEvery)
+	}
+}
+
+// scheduleForgetOn is scheduleForget for one target, with the expired backups there.
+func (p *pass) scheduleForgetOn(s *subject, target string, expired []*api.Backup) {
+	last := s.lastForget(target)
+	due := s.retryAt(p.v, last, forgetEvery)
+	if last.GetOutcome() == api.OutcomeSucceeded && len(expired) < forgetBatch {
+		due = last.EndedAt.AsTime().Add(forgetEvery)
+	}
+	if !p.reachedOrWake(due) {
+		return
+	}
+	run := newRun(p.v, s, api.RunForget, target, "", nil, p.now)
+	// A removal locks the repository, so it also lets queued runs go first.
+	if s.blockingRun(run) != nil || slices.ContainsFunc(s.open, IsQueued) {
+		return
+	}
+	if len(expired) > 0 {
+		run.Forget = p.removable(expired)
+		if len(run.Forget) == 0 {
+			p.awaitsState = true
 		}
-		if !p.reached(due) || s.rival(run) != nil || slices.ContainsFunc(s.open, IsQueued) {
-			continue
-		}
-		if len(there) > 0 {
-			run.Forget = p.removable(there)
-		}
-		if run.DeletesRepository = p.deletesRepository(s, run); run.DeletesRepository || len(run.Forget) > 0 {
-			run.NodeName = s.forgetter(p.v, cmp.Or(there...), last)
-			p.startScheduled(s, run)
-		}
+	}
+	run.DeletesRepository = p.deletesRepository(s, run)
+	if run.DeletesRepository || len(run.Forget) > 0 {
+		run.NodeName = s.nodeForForget(p.v, firstOrNil(expired), last)
+		p.startScheduled(s, run)
 	}
 }
 
 // removable returns the ids of those expired backups on one target that a cluster which is restored from there
 // wouldn't ask for.
 func (p *pass) removable(expired []*api.Backup) (ids []string) {
-	seen := newestState(p.v, expired[0].Target).GetIndex()
+	savedIndex := newestState(p.v, expired[0].Target).GetIndex()
 	for _, b := range expired {
-		if b.Epoch <= seen || p.reached(b.ExpiredAt.AsTime().Add(forgetUnseen)) {
+		isExpirySaved := b.Epoch <= savedIndex // the epoch is the index of the row's last change
+		if isExpirySaved || p.reachedOrWake(b.ExpiredAt.AsTime().Add(forgetUnseen)) {
 			ids = append(ids, b.Id)
 		}
 	}
-	p.awaitsState = p.awaitsState || len(ids) == 0
 	return ids
 }
 
-// forgetter returns the name of the node that removes a backup, or "" for the leader. A node that has the volume is
-// preferred, as it knows the repository's password anyway. b may be nil.
-func (s *subject) forgetter(v state.View, b *api.Backup, last *api.BackupRun) string {
+// nodeForForget returns the name of the node that removes a backup, or "" for the leader. A node that has the volume
+// is preferred, as it knows the repository's password anyway. b may be nil.
+func (s *subject) nodeForForget(v state.View, b *api.Backup, last *api.BackupRun) string {
 	if s.isCluster() {
 		return ""
 	}
@@ -75,20 +89,22 @@ func (s *subject) forgetter(v state.View, b *api.Backup, last *api.BackupRun) st
 	for _, row := range filter(v.Copies(s.id), isCurrent) {
 		candidates = append(candidates, v.Node(row.NodeId))
 	}
-	candidates = append(append(candidates, v.NodeNamed(b.GetNodeName())), v.Engines()...)
-	able := filter(candidates, func(n *api.Node) bool { return nodeObstacle(n, "") == nil })
+	candidates = append(candidates, v.NodeNamed(b.GetNodeName()))
+	candidates = append(candidates, v.Engines()...)
+	able := filter(candidates, canRunRestic)
 	if len(able) == 0 {
-		able = filter(v.Nodes(), func(n *api.Node) bool { return nodeObstacle(n, "") == nil })
+		able = filter(v.Nodes(), canRunRestic)
 	}
 	for _, n := range able {
-		if last.GetOutcome() != api.OutcomeFailed || last.NodeId != n.Id {
+		failedThere := hasFailed(last) && last.NodeId == n.Id
+		if !failedThere {
 			return n.Name
 		}
 	}
 	if len(able) > 0 {
 		return able[0].Name
 	}
-	return b.GetNodeName()
+	return b.GetNodeName() // no node can run restic, so the run won't start
 }
 
 // keepsFailing reports whether a run, which may be nil, is at least the third in a row to fail.

@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
@@ -14,10 +13,10 @@ import (
 
 // obstacle is why a run can't start.
 type obstacle struct {
-	why    *api.Phrase
-	advice advice // how to remove it, if that is known
-	passes bool   // it ends by itself
-	wakes  bool   // it ends once a run is queued, which wakes the service of its dump
+	why          *api.Phrase
+	advice       advice // how to remove it, if that is known
+	temporary    bool   // it ends by itself
+	wakesService bool   // it ends once a run is queued, which wakes the service of its dump
 }
 
 // obstacleOf returns why a queued run can't start, apart from other runs, or nil.
@@ -27,13 +26,17 @@ func (s *subject) obstacleOf(v state.View, run *api.BackupRun) *obstacle {
 		return nil
 	case run.Kind == api.RunBackup:
 		return s.track(run.Copy, run.Target).obstacle(v)
-	case run.Kind == api.RunVerify && !slices.ContainsFunc(s.backups, func(b *api.Backup) bool {
-		return b.Id == run.Backup.GetId() && b.ExpiredAt == nil
-	}):
+	case run.Kind == api.RunVerify && !s.hasUsable(run.Backup.GetId()):
 		return &obstacle{why: phrase.BackupDeleted(run.Backup.ShortID())}
 	}
 	return nodeObstacle(v.NodeNamed(run.NodeName), run.NodeName)
 }
+
+func (s *subject) hasUsable(id string) bool {
+	return slices.ContainsFunc(s.backups, func(b *api.Backup) bool { return b.Id == id && b.ExpiredAt == nil })
+}
+
+func canRunRestic(n *api.Node) bool { return nodeObstacle(n, "") == nil }
 
 // nodeObstacle returns why a node can't run restic, or nil. n is nil if it was removed.
 func nodeObstacle(n *api.Node, name string) *obstacle {
@@ -72,7 +75,10 @@ func (t *track) obstacle(v state.View) *obstacle {
 	if o := nodeObstacle(v.Node(t.row.NodeId), t.row.NodeName); o != nil {
 		return o
 	}
-	return cmp.Or(t.dataObstacle(), t.taskObstacle(v))
+	if o := t.dataObstacle(); o != nil {
+		return o
+	}
+	return t.taskObstacle(v)
 }
 
 // dataObstacle returns why the row must not be read, or nil.
@@ -88,7 +94,7 @@ func (t *track) dataObstacle() *obstacle {
 	case row.Unowned:
 		return unsettled("unowned")
 	case row.Busy():
-		return &obstacle{why: phrase.AwaitsOperation(volumeop.Of(row.Operation).Noun), passes: true}
+		return &obstacle{why: phrase.AwaitsOperation(volumeop.Of(row.Operation).Noun), temporary: true}
 	case !row.Exists:
 		return &obstacle{why: phrase.NeverReady}
 	}
@@ -100,38 +106,57 @@ func (t *track) taskObstacle(v state.View) *obstacle {
 	stack, tasks := v.Stack(t.row.Stack()), t.tasks(v)
 	inspect := adviseTaskList(stack.Name)
 	if name := t.replacedService(v, stack); name != "" {
-		return &obstacle{why: phrase.AwaitsUpdate(stack.Release, name), advice: inspect, passes: true}
+		return &obstacle{why: phrase.AwaitsUpdate(stack.Release, name), advice: inspect, temporary: true}
 	}
-	svc := v.Service(spec.ServiceID(stack.Name, t.spec.Service))
-	mayWake := svc.GetSpec().GetAutoscale() != nil && !v.Idle(svc)
-	if t.spec.Consistency == api.ConsistencyDump && mayWake && state.IsAsleep(svc) {
-		return &obstacle{why: phrase.WakesForDump(t.spec.Service), advice: inspect, passes: true, wakes: true}
+	if t.spec.Consistency == api.ConsistencyDump {
+		if o := t.dumpObstacle(v, stack.Name, tasks); o != nil {
+			return o
+		}
 	}
-	if t.spec.Consistency == api.ConsistencyDump && !slices.ContainsFunc(tasks, func(task *api.Task) bool {
-		return state.Serving(task) && v.Service(task.ServiceId).GetName() == t.spec.Service
-	}) {
-		return &obstacle{why: phrase.NoTaskToDump(t.spec.Service), advice: inspect, passes: mayWake}
+	if !t.isInitialized(stack, tasks) {
+		return &obstacle{why: phrase.NeverReady, advice: inspect}
 	}
-	// A database that is still creating its files isn't worth a backup. Old tasks are deleted, so a volume also counts
-	// as used if it has backups of this generation, or is at rest in a stack that has worked.
-	wasReady := func(task *api.Task) bool {
-		s := task.Status
-		return s.GetReadySince() != nil || s.GetState() == api.TaskState_TASK_STATE_RUNNING ||
-			s.GetState() == api.TaskState_TASK_STATE_COMPLETE
-	}
-	if slices.ContainsFunc(tasks, wasReady) || len(t.usable) > 0 && t.usable[0].Generation == t.row.Generation ||
-		stack.StableRelease > 0 && !slices.ContainsFunc(tasks, state.Live) {
-		return nil
-	}
-	return &obstacle{why: phrase.NeverReady, advice: inspect}
+	return nil
 }
 
-// tasks returns the tasks that use the row, or have used it.
-func (t *track) tasks(v state.View) (all []*api.Task) {
-	for _, slot := range t.row.Slots {
-		all = append(all, filter(v.TasksIn(slot), func(task *api.Task) bool {
-			return task.NodeId == t.row.NodeId && task.Generations[t.id] == t.row.Generation
-		})...)
+// dumpObstacle returns why none of a row's tasks can make a dump, or nil.
+func (t *track) dumpObstacle(v state.View, stack string, tasks []*api.Task) *obstacle {
+	name := t.spec.Service
+	svc := v.Service(spec.ServiceID(stack, name))
+	mayWake := svc.GetSpec().GetAutoscale() != nil && !v.Idle(svc)
+	if mayWake && state.IsAsleep(svc) {
+		return &obstacle{
+			why: phrase.WakesForDump(name), advice: adviseTaskList(stack), temporary: true, wakesService: true,
+		}
 	}
-	return all
+	for _, task := range tasks {
+		if state.Serving(task) && v.Service(task.ServiceId).GetName() == name {
+			return nil
+		}
+	}
+	// A service that can sleep may have just been woken, so that its task is still starting.
+	return &obstacle{why: phrase.NoTaskToDump(name), advice: adviseTaskList(stack), temporary: mayWake}
+}
+
+// isInitialized reports whether a task has finished setting up the row's data. A database that is still creating its
+// files can't be restored.
+func (t *track) isInitialized(stack *api.Stack, tasks []*api.Task) bool {
+	if slices.ContainsFunc(tasks, hasBeenReady) {
+		return true
+	}
+	// Old tasks are deleted, so two other signs count as well: a backup of the same data, or a stack that has worked
+	// and runs no task on the volume now.
+	if len(t.usable) > 0 && t.usable[0].Generation == t.row.Generation {
+		return true
+	}
+	return stack.StableRelease > 0 && !slices.ContainsFunc(tasks, state.Live)
+}
+
+func hasBeenReady(task *api.Task) bool {
+	switch task.Status.GetState() {
+	case api.TaskState_TASK_STATE_RUNNING, api.TaskState_TASK_STATE_COMPLETE:
+		return true
+	default:
+		return task.Status.GetReadySince() != nil
+	}
 }

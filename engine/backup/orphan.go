@@ -25,16 +25,18 @@ func (s *subject) isOrphaned(v state.View) bool {
 
 // isDisposed reports whether a subject has no stack, no data on any node, and no run in progress.
 func (s *subject) isDisposed(v state.View) bool {
-	return s.isOrphaned(v) && len(v.Copies(s.id))+len(s.open) == 0
+	return s.isOrphaned(v) && len(v.Copies(s.id)) == 0 && len(s.open) == 0
 }
 
-// isHeld reports whether nothing of an orphaned subject may leave a target now.
-func (p *pass) isHeld(target string) bool {
-	if p.leap != 0 || OtherWriter(p.v, target) != "" { // the stack may still run in the other cluster
+// postponeDeletion reports whether nothing of an orphaned subject may leave a target now. If that will change, it also
+// arranges for the pass to be repeated.
+func (p *pass) postponeDeletion(target string) bool {
+	// The clock may be wrong, or the stack may still run in another cluster that uses the target.
+	if p.leap != 0 || OtherWriter(p.v, target) != "" {
 		p.awaitsState = true
 		return true
 	}
-	return p.v.IsRehearsal() || !p.reached(heldUntil(p.v))
+	return p.v.IsRehearsal() || !p.reachedOrWake(heldUntil(p.v))
 }
 
 // expireOrphans dates the disposable backups of a stack that is gone, and gives them up when their time has passed.
@@ -44,13 +46,15 @@ func (p *pass) expireOrphans(s *subject) {
 	}
 	c := &api.ChangeBackups{}
 	for _, b := range s.backups {
+		if !b.Disposable || b.ExpiredAt != nil || p.postponeDeletion(b.Target) {
+			continue
+		}
 		switch {
-		case !b.Disposable, b.ExpiredAt != nil, p.isHeld(b.Target):
-		case b.OrphanedAt == nil:
+		case b.OrphanedAt == nil: // the countdown starts
 			b = proto.CloneOf(b)
 			b.OrphanedAt = timestamppb.New(p.now)
 			c.Put = append(c.Put, b)
-		case p.reached(b.OrphanedAt.AsTime().Add(keepOrphaned)) && s.isDisposed(p.v):
+		case p.reachedOrWake(b.OrphanedAt.AsTime().Add(keepOrphaned)) && s.isDisposed(p.v):
 			c.Put = append(c.Put, expiredAt(b, p.now))
 		}
 	}
@@ -67,14 +71,23 @@ func (s *subject) disposableRuns(target string) []*api.BackupRun {
 
 // deletesRepository reports whether a forget run leaves its repository without any use.
 func (p *pass) deletesRepository(s *subject, run *api.BackupRun) bool {
-	if !s.isOrphaned(p.v) || slices.ContainsFunc(s.backups, func(b *api.Backup) bool {
-		return b.Target == run.Target && !slices.Contains(run.Forget, b.Id)
-	}) || p.isHeld(run.Target) {
+	if !s.isOrphaned(p.v) {
 		return false
 	}
-	runs := s.disposableRuns(run.Target)
-	return len(run.Forget) > 0 ||
-		len(runs) > 0 && p.reached(runs[0].EndedAt.AsTime().Add(keepOrphaned)) && s.isDisposed(p.v)
+	for _, b := range s.backups {
+		if b.Target == run.Target && !slices.Contains(run.Forget, b.Id) {
+			return false
+		}
+	}
+	if p.postponeDeletion(run.Target) {
+		return false
+	}
+	if len(run.Forget) > 0 {
+		return true // it removes the last backups
+	}
+	// A first backup that was cut off leaves a repository without rows. That stays for as long as a backup would.
+	last := firstOrNil(s.disposableRuns(run.Target))
+	return last != nil && p.reachedOrWake(last.EndedAt.AsTime().Add(keepOrphaned)) && s.isDisposed(p.v)
 }
 
 // orphanProblem says what will become of the backups of a track whose stack is gone.
@@ -99,9 +112,8 @@ func (s *subject) stuckDeletions(v state.View) (all []*api.BackupStatus) {
 		return nil
 	}
 	for _, t := range v.BackupTargets() {
-		last := s.lastLike(&api.BackupRun{Kind: api.RunForget, Target: t.Name})
-		if last.GetDeletesRepository() && keepsFailing(last) &&
-			first(s.backups, func(b *api.Backup) bool { return b.Target == t.Name && b.ExpiredAt == nil }) == nil {
+		last := s.lastForget(t.Name)
+		if last.GetDeletesRepository() && keepsFailing(last) && !s.hasUsableOn(t.Name) {
 			all = append(all, &api.BackupStatus{
 				Subject: s.id, Target: t.Name, State: api.BackupFailing, Runs: []*api.BackupRun{last},
 				Problem: "its stack is gone, but its backups cannot be removed: " + phrase.Reason(last),

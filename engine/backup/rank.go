@@ -10,13 +10,14 @@ import (
 	"orch/engine/spec"
 )
 
-// rank is how early in its set a volume is backed up. Rows name files, so the files must not be older than the rows.
+// rank is how early in its set a volume is backed up. The rows of a database name files, so the backup of the
+// files must not be older than that of the database.
 type rank int
 
 const (
 	rankDatabase   rank = iota + 1
 	rankStandalone      // its service needs no other one, so it may be a database that orch doesn't know
-	rankDependent
+	rankDependent       // its service needs others, so it is probably an application
 	rankFiles
 )
 
@@ -35,17 +36,13 @@ func rankOf(stack *api.StackSpec, name string, b *api.BackupSpec) rank {
 		return rankDatabase
 	}
 	svc := first(stack.Services, func(s *api.ServiceSpec) bool { return s.Name == b.Service })
-	task := svc.GetTask()
-	mount := first(task.GetMounts(), func(m *api.Mount) bool {
-		return m.Type == api.MountVolume && spec.MayName(m.Source, name)
-	})
-	image, _, _ := strings.Cut(path.Base(task.GetImage()), ":")
-	program := path.Base(slices.Concat(task.GetEntrypoint(), task.GetCommand(), []string{""})[0])
-	for _, text := range []string{image, program, mount.GetTarget(), name, b.Service} { // the most telling first
+	for _, text := range namesAround(svc.GetTask(), name, b.Service) {
+		// The last known word decides, so "db-uploads" counts as files.
 		for _, word := range slices.Backward(words.FindAllString(strings.ToLower(text), -1)) {
 			if slices.Contains(databaseWords, word) {
 				return rankDatabase
-			} else if slices.Contains(fileWords, word) {
+			}
+			if slices.Contains(fileWords, word) {
 				return rankFiles
 			}
 		}
@@ -57,4 +54,17 @@ func rankOf(stack *api.StackSpec, name string, b *api.BackupSpec) rank {
 		return rankDependent
 	}
 	return rankStandalone
+}
+
+// namesAround returns the names that may reveal what a volume holds, the most telling first.
+func namesAround(task *api.TaskSpec, volume, service string) []string {
+	image, _, _ := strings.Cut(path.Base(task.GetImage()), ":")
+	program := ""
+	if args := slices.Concat(task.GetEntrypoint(), task.GetCommand()); len(args) > 0 {
+		program = path.Base(args[0])
+	}
+	mount := first(task.GetMounts(), func(m *api.Mount) bool {
+		return m.Type == api.MountVolume && spec.MayName(m.Source, volume)
+	})
+	return []string{image, program, mount.GetTarget(), volume, service}
 }

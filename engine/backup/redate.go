@@ -16,39 +16,62 @@ import (
 // whether there were any. Such a backup would otherwise stay the newest: none would be due or late until its date, and
 // a restore would choose it over later ones.
 func (p *pass) redate(s *subject) bool {
-	if p.leap < 0 { // the rows may be right
+	if p.leap < 0 { // the clock has jumped back and may be wrong now, so the rows may be right
 		return false
 	}
-	isFuture := func(t *timestamppb.Timestamp) bool { return t.AsTime().After(p.now) }
-	c := &api.ChangeBackups{}
-	var times, deadlines []*timestamppb.Timestamp
+	change, times := p.cloneFutureRows(s)
+	if len(times) == 0 {
+		return false
+	}
+	latest := times[len(times)-1].AsTime()
+	if !state.IsMisdated(latest, p.now) {
+		return false
+	}
+	// All times move back by the same amount, so that the latest becomes the present. But none moves before the newest
+	// backup that is dated correctly, or before the time that precedes it.
+	ahead := latest.Sub(p.now)
+	previous := takenAt(first(s.backups, func(b *api.Backup) bool { return !p.isFuture(b.TakenAt) }))
+	for _, t := range times {
+		corrected := span.Later(previous.Add(time.Nanosecond), t.AsTime().Add(-ahead))
+		t.Seconds, t.Nanos = corrected.Unix(), int32(corrected.Nanosecond())
+		previous = corrected
+	}
+	for _, run := range change.PutRuns {
+		if p.isFuture(run.Deadline) {
+			run.Deadline.Seconds -= int64(ahead.Seconds())
+		}
+	}
+	p.propose(change)
+	return true
+}
+
+// cloneFutureRows returns a change with a clone of each row that dates a past event in the future. It also returns
+// those dates, earliest first. They point into the clones, so that correcting them corrects the change.
+func (p *pass) cloneFutureRows(s *subject) (*api.ChangeBackups, []*timestamppb.Timestamp) {
+	change := &api.ChangeBackups{}
+	var times []*timestamppb.Timestamp
 	for _, b := range s.backups {
-		if isFuture(b.TakenAt) || isFuture(b.ExpiredAt) || isFuture(b.Check.GetAt()) || isFuture(b.OrphanedAt) {
+		if slices.ContainsFunc(timesOf(b), p.isFuture) {
 			b = proto.CloneOf(b)
-			c.Put, times = append(c.Put, b), append(times, b.TakenAt, b.ExpiredAt, b.Check.GetAt(), b.OrphanedAt)
+			change.Put = append(change.Put, b)
+			times = append(times, timesOf(b)...)
 		}
 	}
 	for _, run := range slices.Concat(s.open, s.ended) {
-		if isFuture(run.CreatedAt) || isFuture(run.EndedAt) {
+		if p.isFuture(run.CreatedAt) || p.isFuture(run.EndedAt) {
 			run = proto.CloneOf(run)
-			c.PutRuns, times = append(c.PutRuns, run), append(times, run.CreatedAt, run.EndedAt)
-			deadlines = append(deadlines, run.Deadline)
+			change.PutRuns = append(change.PutRuns, run)
+			times = append(times, run.CreatedAt, run.EndedAt)
 		}
 	}
-	times = filter(times, isFuture)
+	times = filter(times, p.isFuture)
 	slices.SortFunc(times, func(a, b *timestamppb.Timestamp) int { return a.AsTime().Compare(b.AsTime()) })
-	if len(times) == 0 || !state.IsMisdated(times[len(times)-1].AsTime(), p.now) {
-		return false
-	}
-	ahead := times[len(times)-1].AsTime().Sub(p.now)
-	at := first(s.backups, func(b *api.Backup) bool { return !isFuture(b.TakenAt) }).GetTakenAt().AsTime()
-	for _, t := range times {
-		at = span.Later(at.Add(time.Nanosecond), t.AsTime().Add(-ahead))
-		t.Seconds, t.Nanos = at.Unix(), int32(at.Nanosecond())
-	}
-	for _, t := range filter(deadlines, isFuture) {
-		t.Seconds -= int64(ahead.Seconds())
-	}
-	p.propose(c)
-	return true
+	return change, times
 }
+
+// timesOf returns all times in a backup's row. Those that aren't set are nil.
+func timesOf(b *api.Backup) []*timestamppb.Timestamp {
+	return []*timestamppb.Timestamp{b.TakenAt, b.ExpiredAt, b.Check.GetAt(), b.OrphanedAt}
+}
+
+func (p *pass) isFuture(t *timestamppb.Timestamp) bool { return t.AsTime().After(p.now) }

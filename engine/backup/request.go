@@ -23,7 +23,7 @@ func refuse(kind state.RefusalKind, format string, args ...any) error {
 func find(v state.View, id string) (*subject, error) {
 	s := loadInStack(v, id)
 	switch {
-	case len(s.tracks)+len(s.open)+len(s.stuckDeletions(v)) > 0:
+	case len(s.tracks) > 0, len(s.open) > 0, len(s.stuckDeletions(v)) > 0:
 		return s, nil
 	case s.isCluster():
 		return nil, refuse(state.NotFound, "the cluster has no backup target; add one with `orch backup target add`")
@@ -49,31 +49,20 @@ func Request(
 	if err != nil {
 		return nil, nil, err
 	}
-	on := cmp.Or(v.NodeNamed(r.Node), v.Node(r.Node))
-	var runs []*api.BackupRun
-	switch {
-	case r.Node != "" && on == nil:
-		err = refuse(state.NotFound, "there is no node %q; `orch node ls` lists them", r.Node)
-	case r.Target != "" && v.BackupTarget(r.Target) == nil:
-		err = refuse(state.NotFound, "there is no backup target %q; `orch backup target ls` lists them", r.Target)
-	case r.Kind == api.RunBackup:
-		runs, err = s.requestBackups(v, on, r.Target, now)
-	case r.Kind == api.RunVerify:
-		runs, err = s.requestChecks(v, on, r.Backup, r.Target, now)
-	default:
-		err = refuse(state.Invalid, "invalid kind of run %q: want backup or verify", r.Kind)
-	}
+	runs, err := s.requestedRuns(v, r, now)
 	if err != nil {
 		return nil, nil, err
 	}
 	var queued []*api.BackupRun
 	for i, run := range runs {
 		if open := first(s.open, func(o *api.BackupRun) bool { return isSameRequest(o, run) }); open != nil {
-			runs[i] = open
+			runs[i] = open // a command that is repeated follows the run of the first one
 			continue
 		}
-		if run.By = by; s.isCluster() { // the leader does the runs on a target one after the other
-			if run.Step = api.BackupRunning; run.Kind == api.RunBackup {
+		run.By = by
+		if s.isCluster() { // it needs no queue, as the leader does the runs on a target one after the other
+			run.Step = api.BackupRunning
+			if run.Kind == api.RunBackup {
 				run.RepositoryCheck = s.track("", run.Target).repositoryCheck(run)
 			}
 		}
@@ -85,19 +74,51 @@ func Request(
 	return runs, &api.ChangeBackups{PutRuns: queued}, nil
 }
 
+// isSameRequest reports whether an operator has already asked for what a new run would do.
 func isSameRequest(open, run *api.BackupRun) bool {
-	return open.By != "" && open.Kind == run.Kind && open.Copy == run.Copy && open.Target == run.Target &&
-		(run.Kind != api.RunVerify || open.Backup.GetId() == run.Backup.GetId())
+	if !isRequested(open) || open.Kind != run.Kind {
+		return false
+	}
+	if run.Kind == api.RunVerify && open.Backup.GetId() != run.Backup.GetId() {
+		return false
+	}
+	return open.Copy == run.Copy && open.Target == run.Target
 }
 
+// requestedRuns returns a new run for each track that a request means.
+func (s *subject) requestedRuns(v state.View, r *api.RunBackupRequest, now time.Time) ([]*api.BackupRun, error) {
+	node := findNode(v, r.Node)
+	if r.Node != "" && node == nil {
+		return nil, refuse(state.NotFound, "there is no node %q; `orch node ls` lists them", r.Node)
+	}
+	if r.Target != "" && v.BackupTarget(r.Target) == nil {
+		return nil, refuse(state.NotFound, "there is no backup target %q; `orch backup target ls` lists them", r.Target)
+	}
+	switch r.Kind {
+	case api.RunBackup:
+		return s.requestBackups(v, node, r.Target, now)
+	case api.RunVerify:
+		return s.requestChecks(v, node, r.Backup, r.Target, now)
+	default:
+		return nil, refuse(state.Invalid, "invalid kind of run %q: want backup or verify", r.Kind)
+	}
+}
+
+// requestBackups returns a backup for each declared track. A node or a target, if given, selects among them.
 func (s *subject) requestBackups(
-	v state.View, on *api.Node, target string, now time.Time,
+	v state.View, node *api.Node, target string, now time.Time,
 ) (runs []*api.BackupRun, err error) {
 	for _, t := range s.tracks {
-		if t.spec == nil || on != nil && t.row.GetNodeId() != on.Id || target != "" && t.spec.Target != target {
+		if t.spec == nil {
 			continue
 		}
-		if o := t.obstacle(v); o != nil && !o.passes {
+		if node != nil && t.row.GetNodeId() != node.Id {
+			continue
+		}
+		if target != "" && t.spec.Target != target {
+			continue
+		}
+		if o := t.obstacle(v); o != nil && !o.temporary {
 			return nil, o.refusal("cannot back up " + t.title())
 		}
 		runs = append(runs, t.newBackup(v, now))
@@ -105,19 +126,21 @@ func (s *subject) requestBackups(
 	switch {
 	case len(runs) > 0:
 		return runs, nil
-	case !s.isCluster() && declared(s.release, s.id) == nil:
+	case !s.isCluster() && declaredBackup(s.release, s.id) == nil:
 		return nil, refuse(state.InUse, "cannot back up volume %q: no stack declares a backup for it", s.id)
-	case on != nil:
+	case node != nil:
 		return nil, refuse(state.NotFound, "%q has no copy on node %q; `orch backup ls` shows the copies",
-			s.id, on.Name)
+			s.id, node.Name)
 	}
 	return nil, refuse(state.Invalid, "volume %q is not backed up to %q: its playbook chooses the target", s.id, target)
 }
 
+// requestChecks returns a check of the backup with an id, or for "" of the newest one of each track. A target, if
+// given, selects among the tracks. A node, if given, runs the checks.
 func (s *subject) requestChecks(
-	v state.View, on *api.Node, id, target string, now time.Time,
+	v state.View, node *api.Node, id, target string, now time.Time,
 ) (runs []*api.BackupRun, err error) {
-	if s.isCluster() && on != nil {
+	if s.isCluster() && node != nil {
 		return nil, refuse(state.Invalid, "the leader verifies the cluster's state: leave out --node")
 	}
 	var chosen *api.Backup
@@ -127,11 +150,16 @@ func (s *subject) requestChecks(
 		}
 	}
 	for _, t := range s.tracks {
-		if len(t.usable) == 0 || chosen != nil && s.track(chosen.Copy, chosen.Target) != t ||
-			target != "" && t.usable[0].Target != target {
+		if len(t.usable) == 0 {
 			continue
 		}
-		run, o := t.newCheck(v, cmp.Or(chosen, t.usable[0]), on, now)
+		if chosen != nil && s.track(chosen.Copy, chosen.Target) != t {
+			continue
+		}
+		if target != "" && t.usable[0].Target != target {
+			continue
+		}
+		run, o := t.newCheck(v, cmp.Or(chosen, t.usable[0]), node, now)
 		if o != nil {
 			return nil, o.refusal("cannot verify " + t.title())
 		}
@@ -205,17 +233,29 @@ func Delete(v state.View, subject string, ids []string, now time.Time) (*api.Cha
 	if v.IsRehearsal() {
 		return nil, (&obstacle{why: phrase.Rehearsal}).refusal("cannot delete backups")
 	}
-	var chosen []*api.Backup
-	if len(ids) == 0 {
-		if chosen = Usable(v, subject); s.isCluster() || declared(s.release, subject) != nil {
-			if chosen = filter(chosen, s.isKeyless); len(chosen) == 0 {
-				return nil, refuse(state.InUse, "%q is still being backed up, so its backups can only be deleted by "+
-					"their ids; `orch backup ls %[1]s` lists them", subject)
-			}
+	chosen, err := s.backupsToDelete(v, ids)
+	if err != nil {
+		return nil, err
+	}
+	// Without its earlier forget runs, the subject's next one is due at once: an admin may need the room.
+	c := &api.ChangeBackups{DeleteRuns: filter(s.ended, func(r *api.BackupRun) bool { return r.Kind == api.RunForget })}
+	for _, b := range chosen {
+		if s.isBeingRead(b) {
+			return nil, refuse(state.InUse, "backup %s of %q is being restored or verified; try again when that has "+
+				"ended", b.ShortID(), subject)
 		}
+		c.Put = append(c.Put, expiredAt(b, now))
+	}
+	return c, nil
+}
+
+// backupsToDelete returns the backups that a request for a deletion means, each once.
+func (s *subject) backupsToDelete(v state.View, ids []string) (chosen []*api.Backup, err error) {
+	if len(ids) == 0 {
+		return s.allDeletable(v)
 	}
 	for _, id := range ids {
-		b, err := Find(v, subject, id)
+		b, err := Find(v, s.id, id)
 		if err != nil {
 			return nil, err
 		}
@@ -223,14 +263,19 @@ func Delete(v state.View, subject string, ids []string, now time.Time) (*api.Cha
 			chosen = append(chosen, b)
 		}
 	}
-	// Without its earlier forget runs, the subject's next one is due at once: an admin may need the room.
-	c := &api.ChangeBackups{DeleteRuns: filter(s.ended, func(r *api.BackupRun) bool { return r.Kind == api.RunForget })}
-	for _, b := range chosen {
-		if s.isRead(b) {
-			return nil, refuse(state.InUse, "backup %s of %q is being restored or verified; try again when that has "+
-				"ended", b.ShortID(), subject)
-		}
-		c.Put = append(c.Put, expiredAt(b, now))
+	return chosen, nil
+}
+
+// allDeletable returns the backups that `orch backup rm --all` gives up.
+func (s *subject) allDeletable(v state.View) ([]*api.Backup, error) {
+	all := Usable(v, s.id)
+	if !s.isCluster() && declaredBackup(s.release, s.id) == nil {
+		return all, nil
 	}
-	return c, nil
+	// A repository that has lost its keys is only created again once the rows of its backups are gone.
+	if keyless := filter(all, s.isKeyless); len(keyless) > 0 {
+		return keyless, nil
+	}
+	return nil, refuse(state.InUse, "%q is still being backed up, so its backups can only be deleted by "+
+		"their ids; `orch backup ls %[1]s` lists them", s.id)
 }

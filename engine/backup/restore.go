@@ -3,7 +3,6 @@ package backup
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -49,59 +48,57 @@ func RestoreUnlisted(
 	if err != nil {
 		return nil, err
 	}
-	var all parts
+	// A volume that gets its own data back should match the rest of its stack, which may take an older backup.
+	var matched parts
 	if c.row != nil && r.As == "" {
-		all = partsAround(v, r, c)
-		c.backup = all.backupOf(c.row, c.backup)
+		matched = partsAround(v, r, c)
+		c.backup = matched.backupOf(c.row, c.backup)
 	}
-	started, node := inProgress(v, r, c), c.node.GetId()
-	switch {
-	case started != nil:
-	case r.Recover && c.row != nil:
-		started, err = operation.Recover(v, operation.RecoverRequest{
-			ID: id, By: by, Row: c.row, Node: node,
-			BackupOf: func(row *api.Volume) *api.Backup {
-				if row.Id == r.Volume {
-					return c.backup
-				}
-				return all.backupOf(row, newestUntil(withoutDiscarded(backupsOfRow(v, row), row, r), r))
-			},
-		}, now)
-	default:
-		started, err = operation.Restore(v, operation.RestoreRequest{
-			ID: id, By: by, Volume: cmp.Or(r.As, r.Volume), Row: c.row, Node: node, Backup: c.backup,
-		}, now)
+	started := inProgress(v, r, c)
+	if started == nil {
+		started, err = startRestore(v, r, c, matched, id, by, now)
+		if err != nil {
+			return nil, err
+		}
 	}
-	if err != nil {
-		return nil, err
-	}
-	return describe(v, r, started, append(all.warnings(started.Rows, r), leftAsTheyAre(v, started)...), now)
+	warnings := append(matched.warnings(started.Rows, r), otherVolumeWarnings(v, started)...)
+	return describe(v, r, started, warnings, now)
 }
 
-// describe returns the answer to a request for an operation, with more warnings than those about single backups.
+// startRestore returns a new operation for a request. The recovery of a volume that has no row is a plain restore.
+func startRestore(
+	v state.View, r *api.RestoreVolumeRequest, c choice, matched parts, id, by string, now time.Time,
+) (*operation.Started, error) {
+	if !r.Recover || c.row == nil {
+		return operation.Restore(v, operation.RestoreRequest{
+			ID: id, By: by, Volume: cmp.Or(r.As, r.Volume), Row: c.row, Node: c.node.GetId(), Backup: c.backup,
+		}, now)
+	}
+	// A recovery also brings back the other volumes that the same tasks need.
+	backupOf := func(row *api.Volume) *api.Backup {
+		if row.Id == r.Volume {
+			return c.backup
+		}
+		newest := newestAllowed(withoutDiscarded(backupsOfRow(v, row), row, r), r)
+		return matched.backupOf(row, newest)
+	}
+	request := operation.RecoverRequest{ID: id, By: by, Row: c.row, Node: c.node.GetId(), BackupOf: backupOf}
+	return operation.Recover(v, request, now)
+}
+
+// describe returns the answer to a request for an operation, with warnings about each backup and the given ones.
 func describe(
 	v state.View, r *api.RestoreVolumeRequest, started *operation.Started, warnings []string, now time.Time,
 ) (*Restoration, error) {
 	out := &Restoration{Started: started}
 	for i, row := range started.Rows {
-		b := started.Runs[i].Backup
-		if len(r.Expected) > 0 && !slices.Contains(r.Expected, b.Id) {
+		run := started.Runs[i]
+		if !isExpected(run.Backup, r) {
 			return nil, planChanged(r.Volume)
 		}
-		restored := &api.RestoredVolume{
-			Id: row.Id, Backup: b, WrittenUntil: writtenUntil(v, row, now), Node: started.Runs[i].NodeName,
-		}
-		if l, err := v.LoaderOf(started.Runs[i]); err == nil && isDump(b) {
-			restored.Loader, restored.LoaderImage = l.Service.Id, spec.ShortImage(l.Service.Spec.Task.Image)
-			if l.Volume != row.Id {
-				out.warn(fmt.Sprintf("no service of %s is known to load this dump, so the "+
-					"data gets the format and the passwords of %s; to use another service, first deploy it with this "+
-					"volume and a dump as its backup, using `orch deploy --no-start`", row.Id, l.Service.Id))
-			}
-		}
-		out.Volumes = append(out.Volumes, restored)
-		out.warnAboutBackup(v, row, b)
-		out.warnIfRefutedIsSkipped(v, r, b)
+		out.addVolume(v, row, run, now)
+		out.warnAboutBackup(v, row, run.Backup)
+		out.warnIfRefutedIsSkipped(v, r, run.Backup)
 	}
 	if len(r.Expected) > 0 && len(r.Expected) != len(out.Volumes) {
 		return nil, planChanged(r.Volume)
@@ -112,12 +109,41 @@ func describe(
 	return out, nil
 }
 
-// inProgress returns the operation that does what a request asks for already, or nil. So the same command follows it.
+// addVolume describes what a run restores into a row and, for a dump, which service loads it.
+func (r *Restoration) addVolume(v state.View, row *api.Volume, run *api.BackupRun, now time.Time) {
+	restored := &api.RestoredVolume{
+		Id: row.Id, Backup: run.Backup, WrittenUntil: writtenUntil(v, row, now), Node: run.NodeName,
+	}
+	r.Volumes = append(r.Volumes, restored)
+	loader, err := v.LoaderOf(run)
+	if err != nil || !isDump(run.Backup) {
+		return
+	}
+	restored.Loader = loader.Service.Id
+	restored.LoaderImage = spec.ShortImage(loader.Service.Spec.Task.Image)
+	if loader.Volume != row.Id {
+		r.warn(fmt.Sprintf("no service of %s is known to load this dump, so the "+
+			"data gets the format and the passwords of %s; to use another service, first deploy it with this "+
+			"volume and a dump as its backup, using `orch deploy --no-start`", row.Id, loader.Service.Id))
+	}
+}
+
+// inProgress returns the operation that already does what a request asks for, or nil. So a command that is repeated
+// follows that operation, instead of being refused.
 func inProgress(v state.View, r *api.RestoreVolumeRequest, c choice) *operation.Started {
 	op := c.row.GetOperation()
-	if !c.row.Busy() || !volumeop.Of(op).Restores || (op.Kind == api.OperationRecover) != r.Recover ||
-		cmp.Or(c.node.GetId(), op.Target) != op.Target || op.RunSubject != r.Volume ||
-		(r.Backup != "" || r.At != nil) && !op.TakenAt.AsTime().Equal(c.backup.TakenAt.AsTime()) {
+	if !c.row.Busy() || !volumeop.Of(op).Restores {
+		return nil
+	}
+	isRecovery := op.Kind == api.OperationRecover
+	if isRecovery != r.Recover || op.RunSubject != r.Volume {
+		return nil
+	}
+	if c.node != nil && c.node.Id != op.Target {
+		return nil
+	}
+	namesBackup := r.Backup != "" || r.At != nil
+	if namesBackup && !op.TakenAt.AsTime().Equal(takenAt(c.backup)) {
 		return nil
 	}
 	return resumed(v, op)
@@ -151,23 +177,4 @@ func writtenUntil(v state.View, row *api.Volume, now time.Time) *timestamppb.Tim
 		}
 	}
 	return timestamppb.New(now)
-}
-
-// leftAsTheyAre warns about the other volumes of an operation's tasks, whose data may not match the backup.
-func leftAsTheyAre(v state.View, s *operation.Started) (all []string) {
-	op := s.Operation
-	for _, row := range v.VolumesOf(s.Rows[0].Stack()) {
-		takesPart := func(slot string) bool { return slices.Contains(op.Slots, slot) }
-		if !slices.ContainsFunc(v.VolumeUsers(row), takesPart) || row.Kind != api.VolumeManaged ||
-			slices.Contains(op.Rows, row.Key()) {
-			continue
-		}
-		if row.Missing {
-			all = append(all, fmt.Sprintf("the same tasks also need %s, which is missing: they wait until it is back",
-				row.Id))
-		} else {
-			all = append(all, fmt.Sprintf("the same tasks also use %s, which keeps its present data", row.Id))
-		}
-	}
-	return all
 }

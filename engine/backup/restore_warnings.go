@@ -3,10 +3,12 @@ package backup
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	"orch/engine/api"
 	"orch/engine/state"
+	"orch/engine/volume/operation"
 )
 
 func (r *Restoration) warn(text string) {
@@ -71,4 +73,23 @@ func (r *Restoration) warnIfRefutedIsSkipped(v state.View, request *api.RestoreV
 	text := fmt.Sprintf("backup %s of %s is newer, but is skipped, as it failed its check: %s",
 		skipped.ShortID(), chosen.Subject, skipped.Check.Error)
 	r.warnAndOffer(text, skipped, "; `--backup "+skipped.ShortID()+"` chooses it anyway")
+}
+
+// otherVolumeWarnings warns about the other volumes of an operation's tasks, whose data may not match the backup.
+func otherVolumeWarnings(v state.View, s *operation.Started) (all []string) {
+	op := s.Operation
+	for _, row := range v.VolumesOf(s.Rows[0].Stack()) {
+		takesPart := func(slot string) bool { return slices.Contains(op.Slots, slot) }
+		if !slices.ContainsFunc(v.VolumeUsers(row), takesPart) || row.Kind != api.VolumeManaged ||
+			slices.Contains(op.Rows, row.Key()) {
+			continue
+		}
+		if row.Missing {
+			all = append(all, fmt.Sprintf("the same tasks also need %s, which is missing: they wait until it is back",
+				row.Id))
+		} else {
+			all = append(all, fmt.Sprintf("the same tasks also use %s, which keeps its present data", row.Id))
+		}
+	}
+	return all
 }

@@ -8,46 +8,59 @@ import (
 	"orch/internal/span"
 )
 
-// The pause after a failure doubles from firstRetry to lastRetry. It starts at firstStopRetry if tasks are stopped.
-const firstRetry, firstStopRetry, lastRetry = time.Minute, 10 * time.Minute, time.Hour
+// The pause after a failure doubles with each further one.
+const (
+	firstRetry     = time.Minute
+	firstStopRetry = 10 * time.Minute // instead of firstRetry, if each attempt stops tasks
+	lastRetry      = time.Hour        // the longest pause
+)
 
 // scheduleBackup starts a backup of a track if one is due.
 func (p *pass) scheduleBackup(t *track) {
-	if t.spec == nil || t.runOf(t.open, api.RunBackup) != nil {
+	if t.spec == nil || t.openRun(api.RunBackup) != nil {
 		return
 	}
 	due := t.backupDue(p.v)
 	if t.isCluster() {
 		due = p.stateDue(t, due)
 	}
-	if p.reached(due) {
+	if p.reachedOrWake(due) {
 		p.startScheduled(t.subject, t.newBackup(p.v, p.now))
 	}
 }
 
 // backupDue returns when the next backup of a declared track is due; zero: at once.
-func (t *track) backupDue(v state.View) (due time.Time) {
-	every, last := t.spec.Every.AsDuration(), t.runOf(t.ended, api.RunBackup)
-	if b := t.newest(); b != nil && last.GetOutcome() != api.OutcomeFailed {
-		due = b.TakenAt.AsTime().Add(every)
-		if last.GetWork().GetSnapshot() == b.Id { // from start to start, or the backups would drift
-			due = last.CreatedAt.AsTime().Add(every)
-		}
-		if at := span.Later(t.filledAt(), t.returnedAt(b)); b.TakenAt.AsTime().Before(at) {
-			due = span.Earlier(due, at)
-		}
-		if t.isCalled() {
-			due = time.Time{}
-		}
+func (t *track) backupDue(v state.View) time.Time {
+	last := t.lastRun(api.RunBackup)
+	return span.Later(t.backupNeededAt(last), t.retryAt(v, last, t.spec.Every.AsDuration()))
+}
+
+// backupNeededAt is backupDue without the pause after a failure. last is the track's last attempt, or nil.
+func (t *track) backupNeededAt(last *api.BackupRun) time.Time {
+	newest := t.newest()
+	if newest == nil || hasFailed(last) || t.isDueForSet() {
+		return time.Time{}
 	}
-	return span.Later(due, t.retryAt(v, last, every))
+	start := takenAt(newest)
+	if last.GetWork().GetSnapshot() == newest.Id { // count from start to start, or the backups would drift
+		start = last.CreatedAt.AsTime()
+	}
+	due := start.Add(t.spec.Every.AsDuration())
+
+	// Data that has replaced what the newest backup has is unprotected, so it doesn't wait for the schedule.
+	replacedAt := span.Later(t.filledAt(), t.returnedAt(newest))
+	if takenAt(newest).Before(replacedAt) {
+		return span.Earlier(due, replacedAt)
+	}
+	return due
 }
 
 // filledAt returns when a track's copy got data that its backups can't have, by an import or from another volume's
 // backup, or else the zero time. A copy that started empty doesn't count: see DESIGN.md.
 func (t *track) filledAt() time.Time {
 	op := t.row.GetOperation()
-	isForeign := op.GetKind() == api.OperationImport || op.GetKind() == api.OperationRestore && op.RunSubject != t.id
+	isFromOtherVolume := op.GetKind() == api.OperationRestore && op.RunSubject != t.id
+	isForeign := isFromOtherVolume || op.GetKind() == api.OperationImport
 	if !isForeign || op.Outcome != api.OutcomeSucceeded || op.Generation != t.row.Generation {
 		return time.Time{}
 	}
@@ -59,15 +72,24 @@ func (s *subject) retryAt(v state.View, last *api.BackupRun, every time.Duration
 	if last == nil || last.Outcome == api.OutcomeSucceeded {
 		return time.Time{}
 	}
-	end, pause := last.EndedAt.AsTime(), firstRetry
-	follows := func(at time.Time) bool { return at.After(end) && !state.IsMisdated(at, end) }
-	switch {
-	case follows(s.release.GetCreatedAt().AsTime()), follows(v.BackupTarget(last.Target).GetUpdatedAt().AsTime()):
-		return time.Time{} // that may have been the repair
-	case last.Outcome == api.OutcomeCancelled:
-		pause = lastRetry
-	case last.Kind == api.RunBackup && last.Spec.GetConsistency() == api.ConsistencyStop:
+	end := last.EndedAt.AsTime()
+	isAfterEnd := func(at time.Time) bool { return at.After(end) && !state.IsMisdated(at, end) }
+	releasedAt := s.release.GetCreatedAt().AsTime()
+	if isAfterEnd(releasedAt) || isAfterEnd(v.BackupTarget(last.Target).GetUpdatedAt().AsTime()) {
+		return time.Time{} // the new release or the changed target may have been the repair
+	}
+	interval := max(every, firstRetry) // a retry comes no later than the next regular run would
+	return end.Add(min(retryPause(last), interval))
+}
+
+func retryPause(last *api.BackupRun) time.Duration {
+	if last.Outcome == api.OutcomeCancelled {
+		return lastRetry
+	}
+	pause := firstRetry
+	if stopsTasks(last) {
 		pause = firstStopRetry
 	}
-	return end.Add(min(pause<<min(last.Failures, 10), lastRetry, max(every, firstRetry)))
+	doublings := min(last.Failures, 10) // the limit keeps the shift from overflowing
+	return min(pause<<doublings, lastRetry)
 }

@@ -13,14 +13,19 @@ import (
 
 // A set is the tracks of a stack that have the same target and period. Its backups are taken in the order of their
 // ranks, and each records which earlier ones it follows. DESIGN.md has the reasons.
+//
+// For example, a shop has a database whose rows name uploaded files. The database is the earlier track, and the files
+// are the later one. A new backup of the database makes the files due, and their backup then follows it. Restored
+// together, the two have a file for each row.
 
-// link gives the declared tracks of a stack their sets.
-func link(subjects []*subject) {
+// assignSets gives the declared tracks of a stack their sets.
+func assignSets(subjects []*subject) {
 	type schedule struct {
 		target string
 		every  time.Duration
 	}
-	sets, all := map[schedule][]*track{}, ranked(subjects)
+	all := ranked(subjects)
+	sets := map[schedule][]*track{}
 	for _, t := range all {
 		key := schedule{t.spec.Target, t.spec.Every.AsDuration()}
 		sets[key] = append(sets[key], t)
@@ -54,102 +59,158 @@ func loadInStack(v state.View, id string) *subject {
 // earlier returns the tracks of its set that are backed up before this one.
 func (t *track) earlier() []*track { return t.before(t.set) }
 
-// before returns the tracks in all, which is sorted by rank, that come before this one.
+// before returns the tracks with a lower rank than this one. all is its set or its stack.
 func (t *track) before(all []*track) []*track {
-	return all[:max(0, slices.IndexFunc(all, func(o *track) bool { return o.rank == t.rank }))]
+	for i, other := range all {
+		if other.rank == t.rank {
+			return all[:i]
+		}
+	}
+	return nil
 }
 
-// followable returns the backup of an earlier track that this one's next backup follows, or nil. That is the newest
-// one, unless this track's data has been replaced since: it then only has the files for what its origin follows.
-func (t *track) followable(e *track) *api.Backup {
-	b := first(e.usable, func(b *api.Backup) bool { return b.Target == e.spec.Target && isGood(b) })
-	if b == nil || len(t.usable) == 0 || !b.TakenAt.AsTime().Before(t.row.GetChosenAt().AsTime()) {
-		return b
+// follows reports whether b was complete before the backup with that place in its set began. place may be nil.
+func follows(place *api.BackupSet, b *api.Backup) bool {
+	return slices.Contains(place.GetFollows(), b.ShortID())
+}
+
+// backupToFollow returns the backup of an earlier track that this one's next backup follows, or nil.
+func (t *track) backupToFollow(earlier *track) *api.Backup {
+	newest := first(earlier.usable, func(b *api.Backup) bool { return b.Target == earlier.spec.Target && isGood(b) })
+	if newest == nil || len(t.usable) == 0 {
+		return newest
+	}
+	isReplacedSince := takenAt(newest).Before(t.row.GetChosenAt().AsTime())
+	if !isReplacedSince {
+		return newest
+	}
+	// Files that were restored lack what the database's newer backups name, so they only follow what their origin did.
+	origin := first(t.usable, t.isOriginOfData)
+	return first(earlier.usable, func(b *api.Backup) bool { return follows(origin.GetSet(), b) })
+}
+
+// isOriginOfData reports whether the track's present data continues the data in one of its backups.
+func (t *track) isOriginOfData(b *api.Backup) bool {
+	if b.Generation == t.row.Generation {
+		return true
 	}
 	op := t.row.Operation
-	origin := first(t.usable, func(f *api.Backup) bool {
-		return f.Generation == t.row.Generation || op.GetGeneration() == t.row.Generation &&
-			(op.GetKind() == api.OperationMove || proto.Equal(f.TakenAt, op.GetTakenAt()))
-	})
-	return first(e.usable, func(b *api.Backup) bool { return follows(origin.GetSet(), b) })
+	if op.GetGeneration() != t.row.Generation {
+		return false // the data doesn't come from the row's last operation
+	}
+	if op.GetKind() == api.OperationMove {
+		return true // a move changes the generation, but not the data
+	}
+	return proto.Equal(b.TakenAt, op.GetTakenAt()) // the operation has restored this backup
 }
 
-// place returns the place in its set of a backup that starts now, or nil if it has none. An operator's request for a
-// stack makes a set of all its volumes. One for a single volume begins no set, so it starts no other backup.
-func (t *track) place(run *api.BackupRun) *api.BackupSet {
-	set, place := t.set, &api.BackupSet{}
-	if run.Set != nil {
+// isRequestedAlone reports whether an operator has asked for a queued run by naming its volume, and not its stack.
+func isRequestedAlone(queued *api.BackupRun) bool { return isRequested(queued) && queued.Set == nil }
+
+// placeInSet returns the BackupRun.set of a queued backup that starts now, or nil if it belongs to no set.
+func (t *track) placeInSet(queued *api.BackupRun) *api.BackupSet {
+	set := t.set
+	if queued.Set != nil { // an operator has named the stack, which makes a set of all its volumes
 		set = t.stack
 	}
-	if len(set) < 2 || run.By != "" && run.Set == nil && (t.rank == set[0].rank || t.rank < set[len(set)-1].rank) {
+	if len(set) < 2 {
 		return nil
 	}
-	for _, e := range t.before(set) {
-		if b := t.followable(e); b != nil {
+	// A request for one volume must not make others due, as their backups may stop tasks. So it can only end a set.
+	endsSet := t.rank > set[0].rank && t.rank == set[len(set)-1].rank
+	if isRequestedAlone(queued) && !endsSet {
+		return nil
+	}
+	place := &api.BackupSet{}
+	for _, earlier := range t.before(set) {
+		if b := t.backupToFollow(earlier); b != nil {
 			place.Follows = append(place.Follows, b.ShortID())
 		}
 	}
 	return place
 }
 
-func follows(place *api.BackupSet, b *api.Backup) bool {
-	return slices.Contains(place.GetFollows(), b.ShortID())
-}
-
 // isBehind reports whether an earlier track has begun a set that this one has yet to complete.
-func (t *track) isBehind(e *track) bool {
-	b := t.followable(e)
-	return b.GetSet() != nil && !slices.ContainsFunc(t.usable, func(f *api.Backup) bool { return follows(f.Set, b) })
+func (t *track) isBehind(earlier *track) bool {
+	begun := t.backupToFollow(earlier)
+	if begun.GetSet() == nil {
+		return false
+	}
+	return !slices.ContainsFunc(t.usable, func(own *api.Backup) bool { return follows(own.Set, begun) })
 }
 
-// isCalled reports whether its set needs a backup of a track before its own schedule does. The first track of a set
-// sets the pace for tracks of the same rank, and all others follow the earlier ones.
-func (t *track) isCalled() bool {
-	if len(t.set) == 0 || t.set[0].rank < t.rank {
+// isDueForSet reports whether its set needs a backup of a track now, whatever its own schedule says.
+func (t *track) isDueForSet() bool {
+	if len(t.set) == 0 || t == t.set[0] {
+		return false
+	}
+	head := t.set[0]
+	if head.rank < t.rank {
 		return slices.ContainsFunc(t.earlier(), t.isBehind)
 	}
-	pace := t.set[0]
-	run := cmp.Or(pace.runOf(pace.open, api.RunBackup), pace.runOf(pace.ended, api.RunBackup))
+	// Tracks of the first rank have nothing to follow. They keep pace with the regular runs of the set's first track.
+	run := head.openOrLastRun(api.RunBackup)
+	if run.GetSet() == nil || isRequested(run) || run.Failures > 0 {
+		return false
+	}
 	// The margin keeps a track that has started just before the first one from running twice.
-	return t != pace && run.GetSet() != nil && run.By == "" && run.Failures == 0 &&
-		run.CreatedAt.AsTime().Sub(t.newest().GetTakenAt().AsTime()) > t.spec.Every.AsDuration()/10
+	margin := t.spec.Every.AsDuration() / 10
+	return run.CreatedAt.AsTime().Sub(takenAt(t.newest())) > margin
 }
 
-// predecessor returns an earlier track whose backup a run waits for, or nil. A run of the schedule only waits until a
-// time, so that a database that hangs can't make its files late.
-func (t *track) predecessor(run *api.BackupRun, now time.Time) (awaited *track, until time.Time) {
-	if t == nil || run.Kind != api.RunBackup || run.By != "" && run.Set == nil {
+// predecessor returns an earlier track whose backup a queued run waits for, or nil, and the deadline of that wait if
+// it has one. t may be nil.
+func (t *track) predecessor(queued *api.BackupRun, now time.Time) (awaited *track, until time.Time) {
+	if t == nil || queued.Kind != api.RunBackup || isRequestedAlone(queued) {
 		return nil, time.Time{}
 	}
-	for _, e := range t.before(t.stack) {
-		if run.By != "" && slices.ContainsFunc(e.open, func(r *api.BackupRun) bool {
-			return r.Kind == api.RunBackup && r.By != ""
-		}) {
-			return e, time.Time{}
-		}
+	if isRequested(queued) { // for the whole stack
+		return first(t.before(t.stack), (*track).hasRequestedBackup), time.Time{}
 	}
-	for _, e := range t.earlier() {
-		if r := e.runOf(e.open, api.RunBackup); r != nil && run.By == "" && !t.isBehind(e) {
-			every, due := t.spec.Every.AsDuration(), r.CreatedAt.AsTime()
-			if b := t.newest(); b != nil {
-				due = b.TakenAt.AsTime().Add(every)
-			}
-			if until = due.Add(grace(every) / 2); now.Before(until) {
-				return e, until
-			}
+	for _, earlier := range t.earlier() {
+		running := earlier.openRun(api.RunBackup)
+		if running == nil || t.isBehind(earlier) { // in the second case, it has an older set to complete
+			continue
+		}
+		if deadline := t.waitDeadline(running); now.Before(deadline) {
+			return earlier, deadline
 		}
 	}
 	return nil, time.Time{}
 }
 
-// isFollowed reports whether a later track needs a backup to complete one of its own: one that is in progress, its
-// newest, or any if both are kept by the same policy.
+// hasRequestedBackup reports whether an operator's backup of any copy of the subject is queued or in progress.
+func (s *subject) hasRequestedBackup() bool {
+	return slices.ContainsFunc(s.open, func(r *api.BackupRun) bool { return r.Kind == api.RunBackup && isRequested(r) })
+}
+
+// waitDeadline returns until when a track's scheduled backup waits for the run of an earlier track. It gives up half
+// of its grace period at most, so that a database that hangs can't make its files late.
+func (t *track) waitDeadline(awaited *api.BackupRun) time.Time {
+	every := t.spec.Every.AsDuration()
+	due := awaited.CreatedAt.AsTime()
+	if newest := t.newest(); newest != nil {
+		due = takenAt(newest).Add(every)
+	}
+	return due.Add(grace(every) / 2)
+}
+
+// isFollowed reports whether retention has to keep one of a track's backups for the sake of a later track.
 func (t *track) isFollowed(b *api.Backup) bool {
-	return slices.ContainsFunc(t.set, func(l *track) bool {
-		newest := first(l.usable, func(f *api.Backup) bool { return isGood(f) && len(f.Set.GetFollows()) > 0 })
-		return l.rank > t.rank && (follows(l.runOf(l.open, api.RunBackup).GetSet(), b) ||
-			slices.ContainsFunc(l.usable, func(f *api.Backup) bool {
-				return follows(f.Set, b) && (f == newest || proto.Equal(f.Spec.GetKeep(), b.Spec.GetKeep()))
-			}))
+	return slices.ContainsFunc(t.set, func(other *track) bool { return other.rank > t.rank && other.dependsOn(b) })
+}
+
+// dependsOn reports whether a track needs a backup of an earlier track to complete one of its own sets.
+func (t *track) dependsOn(b *api.Backup) bool {
+	if follows(t.openRun(api.RunBackup).GetSet(), b) {
+		return true
+	}
+	newestInSet := first(t.usable, func(own *api.Backup) bool { return isGood(own) && len(own.Set.GetFollows()) > 0 })
+	if follows(newestInSet.GetSet(), b) {
+		return true
+	}
+	// Older sets only stay whole if both have the same policy. Otherwise this track's would override the other's.
+	return slices.ContainsFunc(t.usable, func(own *api.Backup) bool {
+		return follows(own.Set, b) && proto.Equal(own.Spec.GetKeep(), b.Spec.GetKeep())
 	})
 }

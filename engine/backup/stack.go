@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -16,12 +15,12 @@ import (
 // findStack returns the tracks that a stack declares, databases first. A global service's copy on a node that was
 // removed isn't part of the stack any more.
 func findStack(v state.View, name string) ([]*track, error) {
-	switch tracks := slices.DeleteFunc(ranked(subjectsOf(v, name)), func(t *track) bool {
-		return t.row.GetPerNode() && v.Node(t.row.NodeId) == nil
-	}); {
-	case len(tracks) > 0:
+	isOfRemovedNode := func(t *track) bool { return t.row.GetPerNode() && v.Node(t.row.NodeId) == nil }
+	tracks := slices.DeleteFunc(ranked(subjectsOf(v, name)), isOfRemovedNode)
+	if len(tracks) > 0 {
 		return tracks, nil
-	case v.ReleaseInForce(name) != nil:
+	}
+	if v.ReleaseInForce(name) != nil {
 		return nil, refuse(state.NotFound, "stack %q has no volume with backups; declare them in its playbook with "+
 			"`backup = backup(TARGET)`, see `orch doc backup`", name)
 	}
@@ -32,7 +31,7 @@ func findStack(v state.View, name string) ([]*track, error) {
 // requestStack is Request for all volumes of a stack, in the order of their backups.
 func requestStack(
 	v state.View, r *api.RunBackupRequest, by string, now time.Time,
-) (runs []*api.BackupRun, c *api.ChangeBackups, err error) {
+) ([]*api.BackupRun, *api.ChangeBackups, error) {
 	tracks, err := findStack(v, r.Subject)
 	if err != nil {
 		return nil, nil, err
@@ -41,28 +40,41 @@ func requestStack(
 		return nil, nil, refuse(state.Invalid, "a stack is backed up as a whole: leave out --node and --target")
 	}
 	if slices.ContainsFunc(tracks, (*track).hasData) { // a volume that no task has used yet doesn't hold up the others
-		tracks = slices.DeleteFunc(tracks, func(t *track) bool { return !t.hasData() })
+		tracks = filter(tracks, (*track).hasData)
 	}
+	var runs, queued []*api.BackupRun
 	for _, t := range tracks {
-		if o := t.obstacle(v); o != nil && !o.passes {
+		if o := t.obstacle(v); o != nil && !o.temporary {
 			return nil, nil, o.refusal("cannot back up " + t.title())
 		}
 		run := t.newBackup(v, now)
-		run.By, run.Set = by, &api.BackupSet{}
-		// After a new run, one that has started would be too early.
-		open := first(t.open, func(o *api.BackupRun) bool {
-			return isSameRequest(o, run) && o.Set != nil && (c == nil || IsQueued(o))
+		run.By = by
+		run.Set = &api.BackupSet{} // on a queued run, this marks a request for the stack
+
+		// A command that is repeated follows the runs of the first one. But once an earlier track has got a new run, a
+		// run that has already started would be older than that.
+		open := first(t.open, func(other *api.BackupRun) bool {
+			isTooEarly := len(queued) > 0 && !IsQueued(other)
+			return isSameRequest(other, run) && other.Set != nil && !isTooEarly
 		})
-		if runs = append(runs, cmp.Or(open, run)); open == nil {
-			c = &api.ChangeBackups{PutRuns: append(c.GetPutRuns(), run)}
+		if open != nil {
+			runs = append(runs, open)
+			continue
 		}
+		runs = append(runs, run)
+		queued = append(queued, run)
 	}
-	return runs, c, nil
+	if len(queued) == 0 {
+		return runs, nil, nil
+	}
+	return runs, &api.ChangeBackups{PutRuns: queued}, nil
 }
 
 // restoreStack is Restore for all volumes of a stack, which get matching backups in one operation.
 func restoreStack(v state.View, r *api.RestoreVolumeRequest, id, by string, now time.Time) (*Restoration, error) {
-	if r.Recover || r.Backup != "" || r.As != "" || r.From != "" || r.Node != "" {
+	namesSource := r.Backup != "" || r.From != ""
+	namesDestination := r.As != "" || r.Node != ""
+	if r.Recover || namesSource || namesDestination {
 		return nil, refuse(state.Invalid, "a stack is restored where it is, and only takes --at; for anything else, "+
 			"name a volume as STACK/VOLUME")
 	}
@@ -70,38 +82,62 @@ func restoreStack(v state.View, r *api.RestoreVolumeRequest, id, by string, now 
 	if err != nil {
 		return nil, err
 	}
-	all := partsOf(v, tracks, r, func(*track) bool { return true })
+	var all parts
+	for _, t := range tracks {
+		all = append(all, &part{track: t, allowed: t.allowedBackups(v, r)})
+	}
 	all.match(r)
+	started, err := all.startOrResume(v, r, id, by, now)
+	if err != nil {
+		return nil, err
+	}
+	warnings := append(all.warnings(started.Rows, r), leftOutWarnings(v, r.Volume, started.Operation)...)
+	return describe(v, r, started, warnings, now)
+}
+
+// startOrResume returns the operation that restores the chosen backups of a stack, which may be in progress already.
+func (all parts) startOrResume(
+	v state.View, r *api.RestoreVolumeRequest, id, by string, now time.Time,
+) (*operation.Started, error) {
 	var requests []operation.RestoreRequest
-	var started *operation.Started
-	var kept []string
+	var running *operation.Started
 	for _, p := range all {
-		switch op := p.row.GetOperation(); {
-		case p.row.Busy() && op.OfStack && (r.At == nil || op.TakenAt.AsTime().Equal(p.chosen.GetTakenAt().AsTime())):
-			started = resumed(v, op)
-		case p.chosen != nil:
+		if p.isBeingRestoredWithStack(r) {
+			running = resumed(v, p.row.Operation)
+		} else if p.chosen != nil {
 			requests = append(requests, operation.RestoreRequest{
 				ID: id, By: by, Volume: p.id, Row: p.row, Backup: p.chosen,
 			})
 		}
 	}
 	switch {
-	case started != nil:
-	case len(requests) == 0 && r.At != nil:
+	case running != nil:
+		return running, nil
+	case len(requests) > 0:
+		return operation.RestoreStack(v, requests, now)
+	case r.At != nil:
 		return nil, refuse(state.NotFound, "stack %q has no backup from %s or earlier; `orch backup ls %s` lists "+
 			"one volume's backups", r.Volume, r.At.AsTime().Format(time.RFC3339), all[0].id)
-	case len(requests) == 0:
-		return nil, refuse(state.NotFound, "stack %q has no backup yet; `orch backup run %[1]s` makes one", r.Volume)
-	default:
-		if started, err = operation.RestoreStack(v, requests, now); err != nil {
-			return nil, err
+	}
+	return nil, refuse(state.NotFound, "stack %q has no backup yet; `orch backup run %[1]s` makes one", r.Volume)
+}
+
+// isBeingRestoredWithStack reports whether a part's operation already does what a request for its stack asks for.
+func (p *part) isBeingRestoredWithStack(r *api.RestoreVolumeRequest) bool {
+	if !p.row.Busy() || !p.row.Operation.OfStack {
+		return false
+	}
+	return r.At == nil || p.row.Operation.TakenAt.AsTime().Equal(takenAt(p.chosen))
+}
+
+// leftOutWarnings names the volumes in use that the restore of their stack leaves out. Replicas aren't named, as only
+// the first one is meant to have backups.
+func leftOutWarnings(v state.View, stack string, op *api.VolumeOperation) (texts []string) {
+	for _, row := range v.VolumesOf(stack) {
+		isInUse := !row.InTrash() && row.Exists && len(v.VolumeUsers(row)) > 0
+		if isInUse && !v.IsReplica(row) && !slices.Contains(op.Rows, row.Key()) {
+			texts = append(texts, fmt.Sprintf("%s has no backup to restore, so it keeps its present data", row.Id))
 		}
 	}
-	for _, row := range v.VolumesOf(r.Volume) {
-		if !row.InTrash() && row.Exists && len(v.VolumeUsers(row)) > 0 && !v.IsReplica(row) &&
-			!slices.Contains(started.Operation.Rows, row.Key()) {
-			kept = append(kept, fmt.Sprintf("%s has no backup to restore, so it keeps its present data", row.Id))
-		}
-	}
-	return describe(v, r, started, slices.Concat(all.warnings(started.Rows, r), slices.Compact(kept)), now)
+	return slices.Compact(texts) // the copies of a volume have the same text
 }

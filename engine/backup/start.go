@@ -15,7 +15,6 @@ import (
 	"orch/engine/state"
 	"orch/engine/state/phrase"
 	"orch/engine/volume/operation"
-	"orch/internal/span"
 )
 
 const (
@@ -25,7 +24,7 @@ const (
 	queueTimeout = 10 * time.Minute
 	// maxRunsPerNode is how many runs on one target a node may have before the schedule waits. Operators don't.
 	maxRunsPerNode = 4
-	// recheckAfter is when to look again at an obstacle whose end may not mark the stack.
+	// recheckAfter is when to look again at an obstacle whose end Planner.Note may not notice.
 	recheckAfter = 5 * time.Second
 )
 
@@ -41,10 +40,15 @@ func newRun(v state.View, s *subject, kind, target, copy string, spec *api.Backu
 	if spec != nil {
 		run.Spec.Origin = ""
 	}
-	if last := s.lastLike(run); last.GetOutcome() == api.OutcomeFailed {
+	if last := s.lastLike(run); hasFailed(last) {
 		run.Failures = last.Failures + 1
 	}
 	return run
+}
+
+// lastForget returns the last forget run that has ended on a target, or nil.
+func (s *subject) lastForget(target string) *api.BackupRun {
+	return s.lastLike(&api.BackupRun{Target: target, Kind: api.RunForget})
 }
 
 // lastLike returns the last run that has ended with the same kind, target and copy, or nil.
@@ -64,33 +68,45 @@ func (t *track) newBackup(v state.View, now time.Time) *api.BackupRun {
 // IsQueued reports whether a run waits for the leader's loop to start it.
 func IsQueued(run *api.BackupRun) bool { return run.Open() && run.Step == "" }
 
-// rival returns the started run that another one has to wait for, or nil.
-func (s *subject) rival(run *api.BackupRun) *api.BackupRun {
-	// The first backup creates the repository, and two that do so at once would damage it.
-	creates := first(s.backups, func(b *api.Backup) bool { return b.Target == run.Target && b.ExpiredAt == nil }) == nil
-	return first(s.open, func(r *api.BackupRun) bool {
-		switch {
-		case IsQueued(r):
-			return false
-		case r.Kind == run.Kind && r.Copy == run.Copy && !s.isCluster():
-			return true
-		case r.Target != run.Target:
-			return false
-		}
-		return r.Kind == api.RunForget || run.Kind == api.RunForget ||
-			r.Kind == run.Kind && (creates || s.isCluster())
-	})
+// blockingRun returns the started run that another one has to wait for, or nil.
+func (s *subject) blockingRun(run *api.BackupRun) *api.BackupRun {
+	return first(s.open, func(other *api.BackupRun) bool { return !IsQueued(other) && s.areExclusive(run, other) })
 }
 
-// admit starts the queued runs, oldest first, or fails those that can't start.
-func (p *pass) admit(s *subject) {
+// areExclusive reports whether two runs of the subject must not be in progress at the same time.
+func (s *subject) areExclusive(a, b *api.BackupRun) bool {
+	// A copy of a volume has one run of each kind at a time, even if its target has changed.
+	if !s.isCluster() && a.Kind == b.Kind && a.Copy == b.Copy {
+		return true
+	}
+	if a.Target != b.Target {
+		return false
+	}
+	if a.Kind == api.RunForget || b.Kind == api.RunForget {
+		return true // restic locks the repository exclusively for a removal
+	}
+	if a.Kind != b.Kind {
+		return false
+	}
+	if s.isCluster() {
+		return true // both belong to the same track
+	}
+	// The first backup creates the repository, and two copies that do so at once would damage it.
+	return !s.hasUsableOn(a.Target)
+}
+
+// startQueued starts the queued runs, oldest first, or fails those that can't start.
+func (p *pass) startQueued(s *subject) {
 	for _, run := range slices.Backward(filter(s.open, IsQueued)) {
-		if s.rival(run) != nil || p.awaitsPredecessor(s, run) {
+		if s.blockingRun(run) != nil || p.awaitsPredecessor(s, run) {
 			continue
 		}
 		o := p.start(s, run)
-		if o != nil && (!o.passes || p.reached(run.CreatedAt.AsTime().Add(queueTimeout))) {
-			p.propose(&api.ChangeBackups{PutRuns: []*api.BackupRun{ended(run, api.OutcomeFailed, o.why, p.now)}})
+		if o == nil {
+			continue
+		}
+		if !o.temporary || p.reachedOrWake(run.CreatedAt.AsTime().Add(queueTimeout)) {
+			p.putRun(ended(run, api.OutcomeFailed, o.why, p.now))
 		}
 	}
 }
@@ -102,47 +118,67 @@ func (p *pass) start(s *subject, queued *api.BackupRun) *obstacle {
 	}
 	run := proto.CloneOf(queued)
 	run.Step = api.BackupRunning
-	c := &api.ChangeBackups{PutRuns: []*api.BackupRun{run}}
 	if run.Kind == api.RunBackup {
-		t := s.track(run.Copy, run.Target)
-		if run.Backup = t.newest(); t.row != nil {
-			run.NodeId, run.NodeName = t.row.NodeId, t.row.NodeName
-			run.VolumeKey, run.Generation = t.row.Key(), t.row.Generation
-		}
-		run.RepositoryCheck, run.Set = t.repositoryCheck(run), t.place(run)
+		s.track(run.Copy, run.Target).prepareBackup(run)
 	} else if !s.isCluster() {
 		run.NodeId = p.v.NodeNamed(run.NodeName).Id
 	}
-	if run.Kind == api.RunBackup && run.Spec.GetConsistency() == api.ConsistencyStop {
-		var err error
-		if c.Volumes, err = operation.StopForBackup(p.v, run, p.now); err != nil {
+	change := &api.ChangeBackups{PutRuns: []*api.BackupRun{run}}
+	if stopsTasks(run) {
+		stop, err := operation.StopForBackup(p.v, run, p.now)
+		if err != nil {
 			var refusal *state.Refusal
-			passes := errors.As(err, &refusal) && refusal.Kind == state.InUse
-			return &obstacle{why: phrase.Quote(err.Error()), passes: passes}
+			isInUse := errors.As(err, &refusal) && refusal.Kind == state.InUse
+			return &obstacle{why: phrase.Quote(err.Error()), temporary: isInUse}
 		}
+		change.Volumes = stop
 	}
-	p.started[[2]string{run.NodeId, run.Target}]++
+	p.started[nodeAndTarget{run.NodeId, run.Target}]++
 	s.open = append(s.open, run)
-	p.propose(c)
+	p.propose(change)
 	return nil
+}
+
+func stopsTasks(run *api.BackupRun) bool {
+	return run.Kind == api.RunBackup && run.Spec.GetConsistency() == api.ConsistencyStop
+}
+
+// prepareBackup fills in the fields of a backup's run that may have changed while it was queued.
+func (t *track) prepareBackup(run *api.BackupRun) {
+	run.Backup = t.newest()
+	if t.row != nil {
+		run.NodeId, run.NodeName = t.row.NodeId, t.row.NodeName
+		run.VolumeKey, run.Generation = t.row.Key(), t.row.Generation
+	}
+	run.RepositoryCheck = t.repositoryCheck(run)
+	run.Set = t.placeInSet(run)
 }
 
 // startScheduled starts a run of the schedule if nothing is in its way.
 func (p *pass) startScheduled(s *subject, run *api.BackupRun) {
-	if s.rival(run) != nil || p.v.IsRehearsal() || p.awaitsPredecessor(s, run) {
+	if s.blockingRun(run) != nil || p.v.IsRehearsal() || p.awaitsPredecessor(s, run) {
 		return
 	}
-	if o := s.obstacleOf(p.v, run); o != nil && !o.wakes {
+	if o := s.obstacleOf(p.v, run); o != nil && !o.wakesService {
 		return
 	}
+	if p.isNodeFull(run) {
+		p.wakeAt(p.now.Add(recheckAfter)) // the node's runs may belong to other stacks
+		return
+	}
+	if o := p.start(s, run); o != nil {
+		// Its tasks sleep, or can't be stopped now. So it is queued, and startQueued starts it later or fails it.
+		p.putRun(run)
+	}
+}
+
+// isNodeFull reports whether a run's node has reached maxRunsPerNode, including the runs that aren't stored yet.
+func (p *pass) isNodeFull(run *api.BackupRun) bool {
 	n := p.v.NodeNamed(run.NodeName)
-	if n != nil && runsAt(p.v, n, run.Target)+p.started[[2]string{n.Id, run.Target}] >= maxRunsPerNode {
-		p.reached(p.now.Add(recheckAfter))
-		return
+	if n == nil {
+		return false
 	}
-	if p.start(s, run) != nil { // its tasks sleep or can't be stopped now; in the queue, it starts later or fails
-		p.propose(&api.ChangeBackups{PutRuns: []*api.BackupRun{run}})
-	}
+	return runsAt(p.v, n, run.Target)+p.started[nodeAndTarget{n.Id, run.Target}] >= maxRunsPerNode
 }
 
 // runsAt returns how many runs on a target a node has.
@@ -150,9 +186,10 @@ func runsAt(v state.View, n *api.Node, target string) int {
 	return len(filter(v.BackupRunsAt(n.Id), func(r *api.BackupRun) bool { return r.Target == target }))
 }
 
-// awaitsPredecessor reports whether a run waits for an earlier backup of its set.
+// awaitsPredecessor reports whether a run waits for an earlier backup of its set. If that wait has a deadline,
+// the pass is repeated then.
 func (p *pass) awaitsPredecessor(s *subject, run *api.BackupRun) bool {
 	t, until := s.track(run.Copy, run.Target).predecessor(run, p.now)
-	p.wake = span.Earlier(p.wake, until)
+	p.wakeAt(until)
 	return t != nil
 }

@@ -21,18 +21,6 @@ type subject struct {
 	rank    rank // 0: it isn't a declared volume
 }
 
-// track is what has a schedule and a retention of its own: a copy of a volume, or the cluster's state on one target.
-type track struct {
-	*subject
-	copy   string
-	target string          // only for the cluster's state: a volume's track continues when its target changes
-	spec   *api.BackupSpec // nil: no stack asks for backups
-	row    *api.Volume     // nil: the cluster's state, or the copy doesn't exist
-	usable []*api.Backup   // newest first
-	// The tracks of its set, and all that its stack declares, by rank. Only subjectsOf sets these.
-	set, stack []*track
-}
-
 // Usable returns the backups of a subject that haven't expired, newest first.
 func Usable(v state.View, subject string) []*api.Backup {
 	return filter(v.BackupsOf(subject), func(b *api.Backup) bool { return b.ExpiredAt == nil })
@@ -41,26 +29,39 @@ func Usable(v state.View, subject string) []*api.Backup {
 // CopyOf returns the Backup.copy of a row. It is empty for the data of a service's first slot, whether or not there are
 // others, so that scaling doesn't change it.
 func CopyOf(v state.View, row *api.Volume) string {
-	switch {
-	case row.PerNode:
+	if row.PerNode {
 		return row.NodeName
-	case len(row.Slots) == 0:
-		return ""
-	case hasFirstSlot(row) && (row.InTrash() || !slices.ContainsFunc(v.Copies(row.Id), func(c *api.Volume) bool {
-		return c.Number < row.Number && !c.InTrash() && hasFirstSlot(c)
-	})):
+	}
+	if len(row.Slots) == 0 || isUnnamedCopy(v, row) {
 		return ""
 	}
 	return slices.MinFunc(row.Slots, state.CompareSlots)
+}
+
+// isUnnamedCopy reports whether a row has the data of a first slot. Several services may each have their own copy of
+// one volume. Their backups must stay apart, so outside the trash only the oldest such row counts.
+func isUnnamedCopy(v state.View, row *api.Volume) bool {
+	if !hasFirstSlot(row) {
+		return false
+	}
+	if row.InTrash() {
+		return true
+	}
+	for _, other := range v.Copies(row.Id) {
+		if other.Number < row.Number && !other.InTrash() && hasFirstSlot(other) {
+			return false
+		}
+	}
+	return true
 }
 
 func hasFirstSlot(row *api.Volume) bool {
 	return !row.PerNode && slices.ContainsFunc(row.Slots, func(id string) bool { return strings.HasSuffix(id, ".1") })
 }
 
-// declared returns the backup that a release declares for a volume, by its id, or nil. Replicas have the same
+// declaredBackup returns the backup that a release declares for a volume, by its id, or nil. Replicas have the same
 // data, and their backups from different moments wouldn't fit together, so only the first slot's volume has one.
-func declared(r *api.Release, id string) *api.BackupSpec {
+func declaredBackup(r *api.Release, id string) *api.BackupSpec {
 	_, name, _ := strings.Cut(id, "/")
 	vol := state.VolumeSpecOf(r.GetSpec(), name)
 	if vol.GetReplica() && !spec.MayName(inFirstSlot.Fill(vol.Name), name) {
@@ -87,36 +88,46 @@ func stacksOf(v state.View) []string {
 	return slices.Compact(all)
 }
 
-// subjectsOf returns those volumes of a stack that have or should have backups or runs, or for "" the cluster's state.
+// subjectsOf returns those volumes of a stack that have or should have backups or runs. For stateStack, it
+// returns the cluster's state.
 func subjectsOf(v state.View, stack string) (all []*subject) {
-	if stack == "" {
+	if stack == stateStack {
 		if len(v.BackupTargets()) == 0 {
 			return nil
 		}
 		return []*subject{load(v, api.ClusterSubject)}
 	}
-	ids, r := v.BackupSubjects(api.VolumeID(stack, "")), v.ReleaseInForce(stack)
-	wanted := filter(r.GetSpec().GetVolumes(), func(vol *api.VolumeSpec) bool { return vol.Backup != nil })
+	ids := append(v.BackupSubjects(api.VolumeID(stack, "")), declaredVolumes(v, stack)...)
+	slices.Sort(ids)
+	for _, id := range slices.Compact(ids) {
+		all = append(all, load(v, id))
+	}
+	assignSets(all)
+	return all
+}
+
+// declaredVolumes returns the ids of the volumes for which a stack asks for backups. An id may be repeated.
+func declaredVolumes(v state.View, stack string) (ids []string) {
+	release := v.ReleaseInForce(stack)
+	wanted := filter(release.GetSpec().GetVolumes(), func(vol *api.VolumeSpec) bool { return vol.Backup != nil })
+	if len(wanted) == 0 {
+		return nil
+	}
 	for _, vol := range wanted {
 		if !api.PerTask(vol.Name) {
 			ids = append(ids, api.VolumeID(stack, vol.Name))
 		}
 	}
-	if len(wanted) > 0 {
-		for _, row := range v.VolumesOf(stack) {
-			if isCurrent(row) && declared(r, row.Id) != nil {
-				ids = append(ids, row.Id)
-			}
+	// If a name has a placeholder, such as the slot, only the rows show which volumes there are.
+	for _, row := range v.VolumesOf(stack) {
+		if isCurrent(row) && declaredBackup(release, row.Id) != nil {
+			ids = append(ids, row.Id)
 		}
 	}
-	slices.Sort(ids)
-	for _, id := range slices.Compact(ids) {
-		all = append(all, load(v, id))
-	}
-	link(all)
-	return all
+	return ids
 }
 
+// isCurrent reports whether a row is a volume that orch manages, and is outside the trash.
 func isCurrent(row *api.Volume) bool { return row.Kind == api.VolumeManaged && !row.InTrash() }
 
 // load reads a subject.
@@ -142,7 +153,7 @@ func load(v state.View, id string) *subject {
 			continue
 		}
 		t := s.track(b.Copy, b.Target)
-		if t == nil {
+		if t == nil { // the copy is gone or no longer declared, and only its backups are left
 			t = &track{subject: s, copy: b.Copy}
 			s.tracks = append(s.tracks, t)
 		}
@@ -155,7 +166,7 @@ func load(v state.View, id string) *subject {
 // loadCopies adds a track for each copy of a volume that a stack wants backed up, or one if there is no copy yet.
 func (s *subject) loadCopies(v state.View) {
 	s.release = v.ReleaseInForce(api.StackOfSubject(s.id))
-	spec := declared(s.release, s.id)
+	spec := declaredBackup(s.release, s.id)
 	if spec == nil {
 		return
 	}
@@ -180,48 +191,19 @@ func (s *subject) loadCopies(v state.View) {
 
 // track returns the track of a backup or a run, or nil.
 func (s *subject) track(copy, target string) *track {
-	return first(s.tracks, func(t *track) bool { return t.copy == copy && (t.target == "" || t.target == target) })
+	return first(s.tracks, func(t *track) bool { return t.matches(copy, target) })
+}
+
+// hasUsableOn reports whether the subject has a backup on a target that hasn't expired.
+func (s *subject) hasUsableOn(target string) bool {
+	return slices.ContainsFunc(s.backups, func(b *api.Backup) bool { return b.Target == target && b.ExpiredAt == nil })
 }
 
 func (s *subject) isCluster() bool { return s.id == api.ClusterSubject }
 
-// isRead reports whether an open run reads a backup.
-func (s *subject) isRead(b *api.Backup) bool {
+// isBeingRead reports whether an open run reads a backup.
+func (s *subject) isBeingRead(b *api.Backup) bool {
 	return slices.ContainsFunc(s.open, func(r *api.BackupRun) bool {
 		return r.Kind != api.RunBackup && r.Backup.GetId() == b.Id
 	})
 }
-
-// runOf returns the first run of a kind that belongs to the track, or nil.
-func (t *track) runOf(runs []*api.BackupRun, kind string) *api.BackupRun {
-	return first(runs, func(r *api.BackupRun) bool { return r.Kind == kind && t.has(r) })
-}
-
-func (t *track) has(r *api.BackupRun) bool {
-	return r.Copy == t.copy && (t.target == "" || t.target == r.Target)
-}
-
-// hasData reports whether a track's copy exists, or has existed.
-func (t *track) hasData() bool { return t.row.GetExists() }
-
-// newest returns the newest backup on the declared target, or nil.
-func (t *track) newest() *api.Backup {
-	return first(t.usable, func(b *api.Backup) bool { return b.Target == t.spec.GetTarget() })
-}
-
-// lastChecked returns the backup that was last restored for a check, or nil.
-func lastChecked(backups []*api.Backup) (last *api.Backup) {
-	for _, b := range backups {
-		if b.Check != nil && !b.Check.OfRepository &&
-			(last == nil || b.Check.At.AsTime().After(last.Check.At.AsTime())) {
-			last = b
-		}
-	}
-	return last
-}
-
-func isVerified(b *api.Backup) bool { return b.GetCheck().GetOk() }
-
-func isRefuted(b *api.Backup) bool { return b.GetCheck() != nil && !b.Check.Ok }
-
-func isGood(b *api.Backup) bool { return !isRefuted(b) }

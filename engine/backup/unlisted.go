@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -15,20 +14,34 @@ import (
 // IsUnlisted reports whether a request names a backup that has no row, of a volume that the cluster knows. Its target
 // may have it all the same: from another fork, or from after the state that was restored.
 func IsUnlisted(v state.View, r *api.RestoreVolumeRequest) bool {
-	rows := v.BackupsOf(r.Volume)
-	return r.Backup != "" && r.Volume != api.ClusterSubject && len(rows)+len(v.Copies(r.Volume)) > 0 &&
-		!slices.ContainsFunc(rows, func(b *api.Backup) bool { return strings.HasPrefix(b.Id, r.Backup) })
+	if r.Backup == "" || r.Volume == api.ClusterSubject {
+		return false
+	}
+	listed := v.BackupsOf(r.Volume)
+	if len(listed) == 0 && len(v.Copies(r.Volume)) == 0 {
+		return false
+	}
+	return !slices.ContainsFunc(listed, func(b *api.Backup) bool { return strings.HasPrefix(b.Id, r.Backup) })
 }
 
 // completed returns an unlisted backup with what only rows record, which it takes from the volume and its backups.
 func completed(v state.View, unlisted *api.Backup) (*api.Backup, error) {
-	b, s := proto.CloneOf(unlisted), load(v, unlisted.Subject)
-	like := cmp.Or(first(s.backups, func(o *api.Backup) bool { return o.Copy == b.Copy }), cmp.Or(s.backups...))
-	b.Root, b.Runtime = like.GetRoot(), cmp.Or(like.GetRuntime(), cmp.Or(v.Copies(s.id)...).GetRuntime())
-	if b.Spec.GetConsistency() != api.ConsistencyDump {
+	b := proto.CloneOf(unlisted)
+	s := load(v, unlisted.Subject)
+	similar := first(s.backups, func(other *api.Backup) bool { return other.Copy == b.Copy })
+	if similar == nil {
+		similar = firstOrNil(s.backups)
+	}
+	b.Root = similar.GetRoot()
+	b.Runtime = similar.GetRuntime()
+	if b.Runtime == "" {
+		b.Runtime = firstOrNil(v.Copies(s.id)).GetRuntime()
+	}
+	if !isDump(b) {
 		return b, nil
 	}
-	specs := []*api.BackupSpec{declared(s.release, s.id)}
+	// The repository doesn't have the command that loads a dump, so the newest declaration of one provides it.
+	specs := []*api.BackupSpec{declaredBackup(s.release, s.id)}
 	for _, o := range s.backups {
 		specs = append(specs, o.Spec)
 	}

@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -15,40 +14,61 @@ import (
 // shortestRest is how long an op of a rollout must wait for backups to start meanwhile.
 const shortestRest = time.Minute
 
-// replacedService returns the name of a service whose update a track's backup waits for, or "". A backup that stops
-// tasks would also disturb the updates of their clients, and can't share its tasks with a rollout that rests.
+// replacedService returns the name of a service whose update a track's backup waits for, or "".
 func (t *track) replacedService(v state.View, stack *api.Stack) string {
-	r, stops := v.Release(stack.Name, stack.Release), t.spec.Consistency == api.ConsistencyStop
-	if r.GetOutcome() != "" || stack.Stopped || t.spec.Consistency == api.ConsistencyLive {
-		return ""
+	release := v.Release(stack.Name, stack.Release)
+	if release.GetOutcome() != "" || stack.Stopped {
+		return "" // no task is being replaced
 	}
-	return first(r.GetSteps(), func(step *api.ReleaseStep) bool {
-		id := spec.ServiceID(stack.Name, step.Service)
-		isOwn := slices.ContainsFunc(t.row.Slots, func(slot string) bool { return strings.HasPrefix(slot, id+".") })
-		if step.State != api.StepBegun && step.State != api.StepRestoring {
-			return stops && isOwn && step.State == ""
+	if t.spec.Consistency == api.ConsistencyLive {
+		return "" // such a backup needs nothing from the tasks
+	}
+	for _, step := range release.GetSteps() {
+		if t.awaitsStep(v, step, spec.ServiceID(stack.Name, step.Service)) {
+			return step.Service
 		}
-		return stops && isOwn || (stops || isOwn) && !isResting(v, v.Service(id))
-	}).GetService()
+	}
+	return ""
+}
+
+// awaitsStep reports whether a track's backup waits for the step of a release that updates a service.
+func (t *track) awaitsStep(v state.View, step *api.ReleaseStep, serviceID string) bool {
+	isServiceSlot := func(slot string) bool { return strings.HasPrefix(slot, serviceID+".") }
+	usesVolume := slices.ContainsFunc(t.row.Slots, isServiceSlot)
+	stops := t.spec.Consistency == api.ConsistencyStop
+	isPending := step.State == ""
+	isInProgress := step.State == api.StepBegun || step.State == api.StepRestoring
+
+	switch {
+	case usesVolume && stops:
+		// The backup can't share its tasks with a rollout, even one that rests or has yet to begin.
+		return isPending || isInProgress
+	case usesVolume, stops:
+		// Either its own tasks may be replaced, or stopping them would disturb the update of a client.
+		return isInProgress && !isResting(v, v.Service(serviceID))
+	}
+	return false
 }
 
 // isResting reports whether the rollout of a service replaces no task for a while: it waits for a person, or observes.
 func isResting(v state.View, svc *api.Service) bool {
-	r := v.Rollout(svc.GetRolloutId())
-	if r.GetOutcome() != "" || len(r.GetJournal()) == 0 {
-		return state.Halted(r)
+	rollout := v.Rollout(svc.GetRolloutId())
+	if rollout.GetOutcome() != "" || len(rollout.GetJournal()) == 0 {
+		return state.Halted(rollout)
 	}
-	switch op := r.Journal[len(r.Journal)-1]; {
-	case op.EndedAt != nil:
-		return false
-	case op.Kind == api.OpWaitHealthy && slices.ContainsFunc(v.TasksOf(svc.Id), func(t *api.Task) bool {
-		return state.Live(t) && !state.Serving(t)
-	}):
-		return false
-	default:
-		return op.Kind == api.OpWaitSignal || op.During != "" ||
-			max(op.Duration.AsDuration(), op.Interval.AsDuration()*time.Duration(op.Count)) >= shortestRest
+	op := rollout.Journal[len(rollout.Journal)-1]
+	if op.EndedAt != nil {
+		return false // the next op is about to start
 	}
+	isUnsettled := func(t *api.Task) bool { return state.Live(t) && !state.Serving(t) }
+	if op.Kind == api.OpWaitHealthy && slices.ContainsFunc(v.TasksOf(svc.Id), isUnsettled) {
+		return false // tasks are still starting or stopping
+	}
+	if op.Kind == api.OpWaitSignal || op.During != "" {
+		return true // it waits for a person, or for certain hours
+	}
+	samplingTime := op.Interval.AsDuration() * time.Duration(op.Count)
+	return max(op.Duration.AsDuration(), samplingTime) >= shortestRest
 }
 
 // Awaited returns what a queued run waits for, or nil.
@@ -57,7 +77,7 @@ func Awaited(v state.View, run *api.BackupRun, now time.Time) *api.Phrase {
 }
 
 func (s *subject) awaited(v state.View, run *api.BackupRun, now time.Time) *api.Phrase {
-	if r := s.rival(run); r != nil {
+	if r := s.blockingRun(run); r != nil {
 		return phrase.AwaitsRun(r.Kind)
 	}
 	if o := s.obstacleOf(v, run); o != nil {
@@ -66,7 +86,7 @@ func (s *subject) awaited(v state.View, run *api.BackupRun, now time.Time) *api.
 	if t, _ := s.track(run.Copy, run.Target).predecessor(run, now); t != nil {
 		return phrase.AwaitsBackupOf(t.id)
 	}
-	if n := v.NodeNamed(run.NodeName); n != nil && run.By == "" && runsAt(v, n, run.Target) >= maxRunsPerNode {
+	if n := v.NodeNamed(run.NodeName); n != nil && !isRequested(run) && runsAt(v, n, run.Target) >= maxRunsPerNode {
 		return phrase.AwaitsOtherRuns(n.Name)
 	}
 	return nil
@@ -74,9 +94,12 @@ func (s *subject) awaited(v state.View, run *api.BackupRun, now time.Time) *api.
 
 // waitsFor returns what keeps a declared track's queued run, or else the backup that is due, from starting; or nil.
 func (t *track) waitsFor(v state.View, now time.Time) *api.Phrase {
-	run := first(t.open, func(r *api.BackupRun) bool { return t.has(r) && IsQueued(r) })
-	if run == nil && (t.runOf(t.open, api.RunBackup) != nil || t.backupDue(v).After(now)) {
+	if queued := first(t.open, func(r *api.BackupRun) bool { return t.owns(r) && IsQueued(r) }); queued != nil {
+		return t.awaited(v, queued, now)
+	}
+	if t.openRun(api.RunBackup) != nil || t.backupDue(v).After(now) {
 		return nil
 	}
-	return t.awaited(v, cmp.Or(run, t.newBackup(v, now)), now)
+	// A scheduled backup has no run while it waits, so this asks about the one that it would get.
+	return t.awaited(v, t.newBackup(v, now), now)
 }

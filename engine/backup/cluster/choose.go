@@ -28,7 +28,7 @@ func choiceOf(why string, all []*stored) ChoiceError {
 
 // choose returns the wanted one of some states, newest first. It never guesses between forks.
 func (w Wanted) choose(all []*stored) (*stored, error) {
-	named := slices.DeleteFunc(slices.Clone(all), func(s *stored) bool { return !strings.HasPrefix(s.ID, w.Backup) })
+	named := filter(all, func(s *stored) bool { return strings.HasPrefix(s.ID, w.Backup) })
 	own := w.own(named)
 	switch {
 	case len(named) == 0:
@@ -54,11 +54,19 @@ func (w Wanted) choose(all []*stored) (*stored, error) {
 
 // own returns the states that may be the wanted cluster's.
 func (w Wanted) own(all []*stored) []*stored {
-	return slices.DeleteFunc(slices.Clone(all), func(s *stored) bool {
-		return w.ClusterID != "" && !s.mayBeOf(w.ClusterID, w.Cluster)
-	})
+	return filter(all, func(s *stored) bool { return w.ClusterID == "" || s.mayBeOf(w.ClusterID, w.Cluster) })
 }
 
+func filter(all []*stored, keep func(*stored) bool) (kept []*stored) {
+	for _, s := range all {
+		if keep(s) {
+			kept = append(kept, s)
+		}
+	}
+	return kept
+}
+
+// foreign returns the error for a state of another cluster than the wanted one.
 func (w Wanted) foreign(s *stored) error {
 	return fmt.Errorf("the key file is for cluster %q (%s), but backup %.8s is of another cluster, named %q: check "+
 		`the URL and the key file; to restore that cluster, use a copy of the file without the line "cluster-id"`,

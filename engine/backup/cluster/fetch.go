@@ -14,7 +14,7 @@ import (
 func Fetch(ctx context.Context, repo restic.Repository, w Wanted, dir string) (Folder, error) {
 	folder := Folder{Dir: dir, Password: repo.Password}
 	all, err := repo.Snapshots(ctx)
-	isPartial := errors.Is(err, restic.ErrDamaged) && len(all) > 0
+	isPartial := isPartialList(all, err)
 	switch {
 	case errors.Is(err, restic.ErrWrongPassword):
 		return folder, fmt.Errorf("the key doesn't open %s: it belongs to another target or cluster", repo.URL)
@@ -37,13 +37,20 @@ func Fetch(ctx context.Context, repo restic.Repository, w Wanted, dir string) (F
 	}
 	repo.RepairsIndex = true
 	err = repo.Restore(ctx, chosen.ID, dir, nil)
+	// All backups share the index, so an older one only helps if the damage is elsewhere.
 	if errors.Is(err, restic.ErrDamaged) && !errors.Is(err, restic.ErrIndex) {
 		return folder, fmt.Errorf("%w; --at %s chooses an older backup",
 			err, chosen.Time.Add(-time.Second).UTC().Format(time.RFC3339))
-	} else if err != nil {
+	}
+	if err != nil {
 		return folder, restic.WithoutCluster(err)
 	}
 	return folder, w.checkCluster(folder, chosen, states)
+}
+
+// isPartialList reports whether a listing has failed for some damaged snapshots, but has returned others.
+func isPartialList(listed []restic.Snapshot, err error) bool {
+	return errors.Is(err, restic.ErrDamaged) && len(listed) > 0
 }
 
 // checkCluster returns an error unless a state that was fetched is the wanted cluster's. Without a tag, only its

@@ -91,7 +91,8 @@ func (f Folder) checkLayers(v state.View, stop func() error) error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	done, files := strings.Fields(string(text)), f.Layers()
+	done := strings.Fields(string(text)) // the lost layers, and then also those that have been read
+	files := f.Layers()
 	for _, image := range v.Images() {
 		for _, l := range image.Layers {
 			if slices.Contains(done, l.DiffId) {

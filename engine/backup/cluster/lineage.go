@@ -16,6 +16,10 @@ import (
 	"orch/internal/restic"
 )
 
+// Each restore starts a lineage, which records up to which index it has the log of each ancestor. If a cluster is
+// restored from index 100, but had also stored a state at index 120, neither that state nor the new ones have all
+// changes: they are forks.
+
 // original stands for the id of the lineage of a cluster that was never restored.
 const original = "original"
 
@@ -30,8 +34,8 @@ func NewLineage(from state.View, id string, now time.Time) *api.Lineage {
 // tagsOf returns the tags of a state's snapshot. Engines of command set 11 write only the first, and sort by it.
 func tagsOf(v state.View) []string {
 	tags := []string{fmt.Sprintf("index=%020d", v.Index()), target.ClusterTag + "=" + v.Cluster().GetId()}
-	if address := cmp.Or(v.Engines()...).GetEngineAddress(); address != "" {
-		tags = append(tags, "engine="+address)
+	if engines := v.Engines(); len(engines) > 0 && engines[0].EngineAddress != "" {
+		tags = append(tags, "engine="+engines[0].EngineAddress)
 	}
 	if l := v.Cluster().GetLineage(); l != nil {
 		tags = append(tags, "lineage="+l.Id, "restored="+l.StartedAt.AsTime().Format(time.RFC3339))
@@ -56,8 +60,10 @@ func statesOf(snapshots []restic.Snapshot) (all []*stored) {
 	byID := map[string]*stored{}
 	for _, snap := range snapshots {
 		s := &stored{Snapshot: snap, cluster: snap.Tag(target.ClusterTag)}
-		s.lineage, s.index = cmp.Or(s.Tag("lineage"), original), s.number("index")
-		all, byID[s.ID] = append(all, s), s
+		s.lineage = cmp.Or(s.Tag("lineage"), original)
+		s.index = s.number("index")
+		all = append(all, s)
+		byID[s.ID] = s
 	}
 	for _, s := range all {
 		if p := byID[s.Parent]; p != nil && p.index < s.index {
@@ -86,29 +92,42 @@ func (s *stored) mayBeOf(id, name string) bool {
 
 // continues reports whether a state has all the history of another one.
 func (s *stored) continues(old *stored) bool {
-	switch {
-	case !old.mayBeOf(s.cluster, s.Host), cmp.Or(cmp.Compare(s.index, old.index), cmp.Compare(s.ID, old.ID)) <= 0:
+	if !old.mayBeOf(s.cluster, s.Host) || !s.isAheadOf(old) {
 		return false
-	case s.lineage != old.lineage:
-		return old.index <= s.number("from-"+old.lineage)
 	}
-	// A lineage has two writers if an earlier release has restored it, or if disks were cloned. Parents show that. A
-	// sibling doesn't: a state whose run was interrupted has one.
-	for p := s.parent; p != nil && p != old.parent; p = p.parent {
-		if p == old {
+	if s.lineage != old.lineage {
+		inheritedIndex := s.number("from-" + old.lineage) // 0 unless that lineage is an ancestor
+		return old.index <= inheritedIndex
+	}
+	// A lineage has two writers if an earlier release has restored it, or if disks were cloned. Parents show that.
+	for ancestor := s.parent; ancestor != nil; ancestor = ancestor.parent {
+		if ancestor == old {
 			return true
 		}
-		if old.parent != nil && p.index < old.parent.index {
-			return false
+		if ancestor == old.parent {
+			break // a common parent proves no fork: a single writer also skips a state whose run was interrupted
+		}
+		if old.parent != nil && ancestor.index < old.parent.index {
+			return false // the chain has bypassed both old and its parent, so those are another writer's
 		}
 	}
+	// The parents don't tell. But a single writer would not have stored the lower index later.
 	return !old.Time.After(s.Time)
+}
+
+// isAheadOf reports whether a state has more of the log than another. The ids break a tie, so that two states never
+// continue each other.
+func (s *stored) isAheadOf(other *stored) bool {
+	if s.index != other.index {
+		return s.index > other.index
+	}
+	return s.ID > other.ID
 }
 
 // forks returns the states that no other one continues.
 func forks(all []*stored) []*stored {
-	return slices.DeleteFunc(slices.Clone(all), func(old *stored) bool {
-		return slices.ContainsFunc(all, func(s *stored) bool { return s.continues(old) })
+	return filter(all, func(old *stored) bool {
+		return !slices.ContainsFunc(all, func(s *stored) bool { return s.continues(old) })
 	})
 }
 
@@ -131,11 +150,18 @@ func otherWriter(v state.View, t *api.BackupTarget, snapshots []restic.Snapshot,
 	if i < 0 {
 		return ""
 	}
-	own, recent := all[i], 2*cmp.Or(t.GetClusterEvery().AsDuration(), time.Hour)
+	own := all[i]
+	twoIntervals := 2 * cmp.Or(t.GetClusterEvery().AsDuration(), time.Hour)
+	addedAt := t.GetCreatedAt().AsTime()
+	restoredAt := v.Cluster().GetLineage().GetStartedAt().AsTime()
 	for _, s := range all {
-		if s != own && v.Backup(api.ClusterSubject, s.ID) == nil && own.Time.Sub(s.Time).Abs() < recent &&
-			s.Time.After(t.GetCreatedAt().AsTime()) && s.Time.After(v.Cluster().GetLineage().GetStartedAt().AsTime()) &&
-			!own.continues(s) {
+		if s == own || v.Backup(api.ClusterSubject, s.ID) != nil {
+			continue // this cluster lists it
+		}
+		if !s.Time.After(addedAt) || !s.Time.After(restoredAt) {
+			continue // it is from before this cluster used the target
+		}
+		if own.Time.Sub(s.Time).Abs() < twoIntervals && !own.continues(s) {
 			return "backup " + s.String()
 		}
 	}

@@ -45,43 +45,70 @@ func (l *Loop) Run(ctx context.Context, r *loop.Run) error {
 	}
 	rows := []proto.Message{&api.BackupRun{}}
 	if time.Now().Before(heldUntil(l.Store.View(), restored)) {
-		rows = append(rows, &api.Node{})
+		rows = append(rows, &api.Node{}) // the hold ends once the last host has joined
 	}
 	r.Watch(rows...)
-	jobs := map[string]job{} // by target: one at a time, as a prune needs the repository for itself
-	var failed error
-	for failed == nil {
-		v, wait := l.Store.View(), loop.Wait{}
-		for _, j := range jobs {
-			if !v.BackupRun(api.ClusterSubject, j.run).Open() {
-				j.stop()
-			}
-		}
-		for _, run := range v.BackupRunsOf(api.ClusterSubject) {
-			if _, busy := jobs[run.Target]; busy || !run.Open() || run.Worked() {
-				continue
-			}
-			if until := heldUntil(v, restored); run.Kind == api.RunBackup && time.Now().Before(until) {
-				wait.Until = until
-				continue
-			}
-			working, stop := context.WithCancel(ctx)
-			jobs[run.Target] = job{run.Id, stop}
-			r.Go(func() {
-				defer stop()
-				work := l.work(working, run)
-				var err error
-				if working.Err() == nil {
-					err = l.store(ctx, work)
-				}
-				r.Post(func() { delete(jobs, run.Target); failed = errors.Join(failed, err) })
-			})
-		}
-		if _, ok := r.Wait(ctx, wait); !ok {
+	w := &workers{loop: l, driver: r, restored: restored, jobs: map[string]job{}}
+	for w.err == nil {
+		v := l.Store.View()
+		w.stopEnded(v)
+		retryAt := w.startOpen(ctx, v)
+		if _, ok := r.Wait(ctx, loop.Wait{Until: retryAt}); !ok {
 			break
 		}
 	}
-	return failed
+	return w.err
+}
+
+// workers has the jobs of one call of Run. Only the goroutine of that call changes it.
+type workers struct {
+	loop     *Loop
+	driver   *loop.Run
+	restored *datadir.Restored // may be nil
+	jobs     map[string]job    // by target: one at a time, as a prune needs the repository for itself
+	err      error             // why results couldn't be stored
+}
+
+// stopEnded cancels the work on runs that have ended, as by a timeout or an operator's command.
+func (w *workers) stopEnded(v state.View) {
+	for _, j := range w.jobs {
+		if !v.BackupRun(api.ClusterSubject, j.run).Open() {
+			j.stop()
+		}
+	}
+}
+
+// startOpen starts the work on the runs that need it. If a backup is held, it returns until when.
+func (w *workers) startOpen(ctx context.Context, v state.View) (retryAt time.Time) {
+	for _, run := range v.BackupRunsOf(api.ClusterSubject) {
+		if _, busy := w.jobs[run.Target]; busy || !run.Open() || run.Worked() {
+			continue
+		}
+		if until := heldUntil(v, w.restored); run.Kind == api.RunBackup && time.Now().Before(until) {
+			retryAt = until
+			continue
+		}
+		w.start(ctx, run)
+	}
+	return retryAt
+}
+
+// start does the work of a run in the background, and stores its result unless it was cancelled.
+func (w *workers) start(ctx context.Context, run *api.BackupRun) {
+	working, stop := context.WithCancel(ctx)
+	w.jobs[run.Target] = job{run.Id, stop}
+	w.driver.Go(func() {
+		defer stop()
+		work := w.loop.work(working, run)
+		var err error
+		if working.Err() == nil {
+			err = w.loop.store(ctx, work)
+		}
+		w.driver.Post(func() { // this runs on the loop's goroutine
+			delete(w.jobs, run.Target)
+			w.err = errors.Join(w.err, err)
+		})
+	})
 }
 
 // holdFor is how long after a restore the state isn't backed up while hosts are still to join.
@@ -112,6 +139,7 @@ func (l *Loop) store(ctx context.Context, work *api.BackupWork) error {
 		_, err := l.Store.Propose(ctx, &api.Command{Time: timestamppb.Now(), Kind: &api.Command_ChangeBackups{
 			ChangeBackups: &api.ChangeBackups{PutRuns: []*api.BackupRun{run}},
 		}})
+		// Another attempt only helps if the row has changed in the meantime.
 		if err == nil || l.Store.View().BackupRun(work.Subject, work.Run).GetEpoch() == run.Epoch {
 			return err
 		}

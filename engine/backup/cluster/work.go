@@ -65,10 +65,44 @@ func (l *Loop) do(ctx context.Context, run *api.BackupRun, work *api.BackupWork)
 	}
 }
 
+// backUp saves the present state by way of the folder, and records the result in work.
 func (l *Loop) backUp(
 	ctx context.Context, repo restic.Repository, folder Folder, run *api.BackupRun, work *api.BackupWork,
 ) error {
 	now, v := time.Now(), l.Store.View()
+	if err := l.fill(ctx, folder, v); err != nil {
+		return err
+	}
+	summary, err := repo.Backup(ctx, folder.Dir, restic.BackupOptions{
+		Host: v.Cluster().GetName(), Tags: tagsOf(v), Time: now, Parent: parent(v, run.Backup),
+		Linked: true,
+	})
+	if err != nil {
+		return err
+	}
+	all, err := repo.Snapshots(ctx)
+	// A restore starts with the same list, and can do without the snapshots that are damaged. A check names those.
+	if err != nil && !isPartialList(all, err) {
+		return fmt.Errorf("the state is saved, but the repository can't list its backups: %w", err)
+	}
+	work.OtherWriter = otherWriter(v, v.BackupTarget(run.Target), all, summary.ID)
+	if work.OtherWriter != "" && v.Cluster().GetVersion() < storesOtherWriter { // the log would refuse the field
+		l.Logger.Warn("another cluster writes to a backup target", "target", run.Target, "found", work.OtherWriter)
+		work.OtherWriter = ""
+	}
+	if summary.ParentMissing { // the cluster must not go on offering what is lost
+		if work.Remaining, err = repo.IDs(ctx); err != nil {
+			return fmt.Errorf("the repository has lost the previous backup, and can't list the others: %w", err)
+		}
+	}
+	work.Snapshot = summary.ID
+	work.Size, work.Files, work.Added = summary.Size, summary.Files, summary.Added
+	work.TakenAt, work.Index = timestamppb.New(now), v.Index()
+	return nil
+}
+
+// fill puts a state and the layers of its images into an empty folder.
+func (l *Loop) fill(ctx context.Context, folder Folder, v state.View) error {
 	lost, err := l.Link(ctx, v.Images(), folder.Layers())
 	if err == nil && len(lost) > 0 {
 		l.Logger.Warn("the backup of the cluster lacks layers of images that no engine has", "layers", len(lost))
@@ -80,30 +114,6 @@ func (l *Loop) backUp(
 	if err := folder.writeState(v, l.Key, l.Version); err != nil {
 		return fmt.Errorf("cannot write the cluster's state: %w", err)
 	}
-	summary, err := repo.Backup(ctx, folder.Dir, restic.BackupOptions{
-		Host: v.Cluster().GetName(), Tags: tagsOf(v), Time: now, Parent: parent(v, run.Backup),
-		Linked: true,
-	})
-	if err != nil {
-		return err
-	}
-	all, err := repo.Snapshots(ctx)
-	// A restore starts with the same list, and can do without the snapshots that are damaged. A check names those.
-	if err != nil && (!errors.Is(err, restic.ErrDamaged) || len(all) == 0) {
-		return fmt.Errorf("the state is saved, but the repository can't list its backups: %w", err)
-	}
-	work.OtherWriter = otherWriter(v, v.BackupTarget(run.Target), all, summary.ID)
-	if work.OtherWriter != "" && v.Cluster().GetVersion() < storesOtherWriter {
-		l.Logger.Warn("another cluster writes to a backup target", "target", run.Target, "found", work.OtherWriter)
-		work.OtherWriter = ""
-	}
-	if summary.ParentMissing { // the cluster must not go on offering what is lost
-		if work.Remaining, err = repo.IDs(ctx); err != nil {
-			return fmt.Errorf("the repository has lost the previous backup, and can't list the others: %w", err)
-		}
-	}
-	work.Snapshot, work.Size, work.Files, work.Added = summary.ID, summary.Size, summary.Files, summary.Added
-	work.TakenAt, work.Index = timestamppb.New(now), v.Index()
 	return nil
 }
 
@@ -116,12 +126,15 @@ func parent(v state.View, previous *api.Backup) string {
 	return previous.GetId()
 }
 
+// verify restores a backup into the folder, and reads all of it.
 func (l *Loop) verify(
 	ctx context.Context, repo restic.Repository, folder Folder, b *api.Backup, work *api.BackupWork,
 ) error {
-	if room, err := l.Layers.Room(); err != nil {
+	room, err := l.Layers.Room()
+	if err != nil {
 		return err
-	} else if room < b.GetSize() {
+	}
+	if room < b.GetSize() {
 		return fmt.Errorf("the leader has no room to restore %s: free up disk space there", bytesize.Format(b.Size))
 	}
 	if err := repo.Restore(ctx, b.GetId(), folder.Dir, nil); err != nil {
@@ -136,6 +149,7 @@ func (l *Loop) verify(
 	if err == nil {
 		err = folder.checkLayers(s.View(), ctx.Err)
 	}
-	work.Refuted, work.Size, work.Index = err != nil, b.Size, header.Index
+	work.Refuted = err != nil // restic has restored the files, so their content is at fault
+	work.Size, work.Index = b.Size, header.Index
 	return err
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -22,7 +21,7 @@ import (
 const (
 	defaultClusterEvery = time.Hour
 	minClusterEvery     = time.Minute
-	maxSecrets          = 256 << 10 // each order has them
+	maxSecrets          = 256 << 10 // bytes; they are sent to a node with each run
 )
 
 // Change is a request that is valid, and whose target is yet to be tested.
@@ -45,7 +44,7 @@ func NewChange(v state.View, key seal.Key, r *api.PutBackupTargetRequest, by str
 	if !spec.IsName(r.Name) {
 		return nil, fmt.Errorf("invalid target name %q: use lowercase letters, digits and hyphens", r.Name)
 	}
-	l, err := restic.ParseURL(r.Url)
+	location, err := restic.ParseURL(r.Url)
 	if err != nil {
 		return nil, err
 	}
@@ -56,17 +55,21 @@ func NewChange(v state.View, key seal.Key, r *api.PutBackupTargetRequest, by str
 			return nil, err
 		}
 	}
+	// A request that leaves out the recovery key or the interval keeps the old one.
 	c.secrets = &api.BackupSecrets{
 		RecoveryKey: cmp.Or(r.Secrets.GetRecoveryKey(), old.GetRecoveryKey()),
 		Access:      cmp.Or(r.Secrets.GetAccess(), &api.BackupAccess{}),
 	}
 	c.Target = &api.BackupTarget{
-		Name: r.Name, Url: l.URL, KeyDigest: restic.KeyDigest(c.secrets.RecoveryKey), CreatedBy: by,
+		Name: r.Name, Url: location.URL, KeyDigest: restic.KeyDigest(c.secrets.RecoveryKey), CreatedBy: by,
 		ClusterEvery: cmp.Or(r.ClusterEvery, c.Old.GetClusterEvery(), durationpb.New(defaultClusterEvery)),
 	}
-	c.Unchanged = c.Old.GetUrl() == l.URL && proto.Equal(old, c.secrets) &&
+	c.Unchanged = c.Old.GetUrl() == location.URL && proto.Equal(old, c.secrets) &&
 		proto.Equal(c.Old.ClusterEvery, c.Target.ClusterEvery)
-	if err := cmp.Or(l.Check(repository.Access(c.secrets.Access)), c.check(v)); err != nil {
+	if err := location.Check(repository.Access(c.secrets.Access)); err != nil {
+		return nil, err
+	}
+	if err := c.check(v); err != nil {
 		return nil, err
 	}
 	c.Target.Sealed, err = Seal(key, r.Name, c.secrets)
@@ -111,6 +114,7 @@ func (c *Change) CheckSince(tested, now state.View) error {
 	if !c.isMove() {
 		return nil
 	}
+	// The test has seen all backups at the new place. Any that is written to the old one since would be left behind.
 	for _, run := range now.OpenBackupRuns() {
 		if run.Target == name {
 			return fmt.Errorf("a %s of %q is using %s; try again when it has ended", run.Kind, run.Subject, c.Old.Url)
@@ -125,6 +129,11 @@ func (c *Change) CheckSince(tested, now state.View) error {
 }
 
 // backupsOn returns the backups on a target that haven't expired, by subject.
-func backupsOn(v state.View, target string) []*api.Backup {
-	return slices.DeleteFunc(v.Backups(), func(b *api.Backup) bool { return b.Target != target || b.ExpiredAt != nil })
+func backupsOn(v state.View, target string) (all []*api.Backup) {
+	for _, b := range v.Backups() {
+		if b.Target == target && b.ExpiredAt == nil {
+			all = append(all, b)
+		}
+	}
+	return all
 }

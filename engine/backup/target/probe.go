@@ -43,6 +43,7 @@ type probe struct {
 	nodes  Nodes
 	writer *api.Node
 	result *api.PutBackupTargetResponse
+	listed map[string][]restic.Snapshot // the repositories that have been listed, by subject
 }
 
 // Test has the node with the id `writer` write an object to the target, all nodes read it, and the first delete it. It
@@ -50,7 +51,10 @@ type probe struct {
 func (c *Change) Test(
 	ctx context.Context, v state.View, nodes Nodes, writer string,
 ) (*api.PutBackupTargetResponse, error) {
-	p := &probe{Change: c, view: v, nodes: nodes, writer: v.Node(writer), result: &api.PutBackupTargetResponse{}}
+	p := &probe{
+		Change: c, view: v, nodes: nodes, writer: v.Node(writer),
+		result: &api.PutBackupTargetResponse{}, listed: map[string][]restic.Snapshot{},
+	}
 	if p.writer == nil {
 		return nil, errors.New("the leader's node is still starting; try again")
 	}
@@ -67,89 +71,34 @@ func (c *Change) Test(
 		return nil, fmt.Errorf("cannot write to %s: %w", c.Target.Url, err)
 	}
 	if isNewBucket {
-		b, lacks := restic.BucketOf(ctx, c.Target.Url, access), ""
-		if !b.IsVersioned {
-			lacks = " without versioning, so nothing that is deleted there can be brought back"
-		}
-		p.warn("the bucket %q didn't exist, and was created%s. If its name is a typo, run `orch backup target rm %s` "+
-			"and delete the bucket", b.Name, lacks, c.Target.Name)
+		p.warnAboutNewBucket(ctx, access)
 	}
-	unread := p.readEverywhere(ctx, written[0].ID)
-	_, err = p.ask(ctx, p.writer, p.probeRepository(), api.TargetDelete, written[0].ID)
-	if err != nil && unread == nil {
-		return nil, fmt.Errorf("cannot delete from %s, so old backups would stay forever: %w", c.Target.Url, err)
+	readErr := p.readEverywhere(ctx, written[0].ID)
+	// The object is deleted even if a node couldn't read it.
+	_, deleteErr := p.ask(ctx, p.writer, p.probeRepository(), api.TargetDelete, written[0].ID)
+	if readErr != nil {
+		return p.result, readErr
 	}
-	return p.result, unread
+	if deleteErr != nil {
+		return nil, fmt.Errorf("cannot delete from %s, so old backups would stay forever: %w", c.Target.Url, deleteErr)
+	}
+	return p.result, nil
+}
+
+func (p *probe) warnAboutNewBucket(ctx context.Context, access restic.Access) {
+	bucket := restic.BucketOf(ctx, p.Target.Url, access)
+	caveat := ""
+	if !bucket.IsVersioned {
+		caveat = " without versioning, so nothing that is deleted there can be brought back"
+	}
+	p.warn("the bucket %q didn't exist, and was created%s. If its name is a typo, run `orch backup target rm %s` "+
+		"and delete the bucket", bucket.Name, caveat, p.Target.Name)
 }
 
 func (p *probe) probeRepository() *api.BackupRepository {
-	r := at(p.Target.Url, p.secrets, restic.ProbePath)
+	r := repositoryAt(p.Target.Url, p.secrets, restic.ProbePath)
 	r.Password = probePassword
 	return r
-}
-
-// checkBackups compares what is on the target with the rows. Every target in use has the cluster's repository, so that
-// one shows whether another key is in use there.
-func (p *probe) checkBackups(ctx context.Context) error {
-	url, known := p.Target.Url, backupsOn(p.view, p.Target.Name)
-	found := map[string][]restic.Snapshot{}
-	list := func(subject string) (err error) {
-		if _, isListed := found[subject]; !isListed {
-			r := at(url, p.secrets, api.RepositoryPath(subject))
-			found[subject], err = p.ask(ctx, p.writer, r, api.TargetRead, "")
-		}
-		switch {
-		case errorCode(err) == api.BackupErrorWrongPassword:
-			return fmt.Errorf("%s has backups under another recovery key: pass that one with --key FILE if they "+
-				"are this cluster's, or choose another path", url)
-		case err != nil:
-			return fmt.Errorf("cannot use %s: %w", url, err)
-		}
-		return nil
-	}
-	if err := list(api.ClusterSubject); err != nil {
-		return err
-	}
-	hasState := len(found[api.ClusterSubject]) > 0
-	hadState := slices.ContainsFunc(known, func(b *api.Backup) bool { return b.Subject == api.ClusterSubject })
-	switch {
-	case p.isMove():
-		for _, b := range known {
-			if err := list(b.Subject); err != nil {
-				return err
-			}
-			if !slices.ContainsFunc(found[b.Subject], func(s restic.Snapshot) bool { return s.ID == b.Id }) {
-				return fmt.Errorf("%s lacks backup %s of %q: copy all of %s there, or add it under another name",
-					url, b.ShortID(), b.Subject, p.Old.Url)
-			}
-		}
-	case hadState && !hasState && !p.replace:
-		return fmt.Errorf("the backups are gone from %s: mount its disk; "+
-			"or if they are lost, start over with --replace", url)
-	case hadState && !hasState:
-		for _, b := range known {
-			if err := list(b.Subject); err != nil {
-				return err
-			} else if len(found[b.Subject]) == 0 {
-				p.Lost = append(p.Lost, b)
-			}
-		}
-		p.warn("the earlier backups are gone from %s; `orch backup run` takes new ones", url)
-	case p.Old == nil && hasState && !p.replace && p.isForeign(found[api.ClusterSubject]):
-		return fmt.Errorf("%s has the backups of another cluster, and each cluster needs its own path: choose another "+
-			"one; or if that cluster is gone for good, take its path over with --replace", url)
-	case p.Old == nil && hasState:
-		p.warn("%s has backups that this cluster doesn't list. They stay, and restic alone can restore them. "+
-			"No other cluster may use this path any more", url)
-	}
-	return nil
-}
-
-// isForeign reports whether another cluster has written the newest of some stored states. If that has no tag, the key's
-// file tells whose it is.
-func (p *probe) isForeign(states []restic.Snapshot) bool {
-	own := p.view.Cluster().GetId()
-	return cmp.Or(states[len(states)-1].Tag(ClusterTag), p.keyCluster, own) != own
 }
 
 func (p *probe) readEverywhere(ctx context.Context, snapshot string) error {
@@ -172,7 +121,7 @@ func (p *probe) readEverywhere(ctx context.Context, snapshot string) error {
 		}
 	}
 	readers.Wait()
-	return p.judge(nodes, errs)
+	return p.reportReads(nodes, errs)
 }
 
 var (
@@ -180,10 +129,16 @@ var (
 	errOld  = errors.New("the node's orch is too old")
 )
 
-// judge turns the outcome of each node's read into an error or warnings.
-func (p *probe) judge(nodes []*api.Node, errs []error) error {
-	var down, old, engines, workers, apart, failed []string
-	var first error
+// reportReads turns the outcome of each node's read into an error or warnings.
+func (p *probe) reportReads(nodes []*api.Node, errs []error) error {
+	// The names of the nodes that couldn't read the object, by the reason.
+	var (
+		down, old        []string // they weren't asked
+		engines, workers []string // they lack restic
+		elsewhere        []string // they see another folder under the same URL
+		failed           []string // any other error
+		first            error    // of those that have failed
+	)
 	for i, n := range nodes {
 		err := errs[i]
 		switch code := errorCode(err); {
@@ -198,9 +153,12 @@ func (p *probe) judge(nodes []*api.Node, errs []error) error {
 		case code == api.BackupErrorNoRestic:
 			workers = append(workers, n.Name)
 		case code == api.BackupErrorNoFolder, code == api.BackupErrorNoRepository, code == api.BackupErrorNoSnapshot:
-			apart = append(apart, n.Name)
+			elsewhere = append(elsewhere, n.Name)
 		default:
-			failed, first = append(failed, n.Name), cmp.Or(first, err)
+			failed = append(failed, n.Name)
+			if first == nil {
+				first = err
+			}
 		}
 	}
 	url := p.Target.Url
@@ -208,10 +166,10 @@ func (p *probe) judge(nodes []*api.Node, errs []error) error {
 	case len(engines) > 0:
 		return fmt.Errorf("engines back up the cluster's state, but restic is missing on %s: %s",
 			names(engines), restic.InstallHint)
-	case len(apart) > 0:
+	case len(elsewhere) > 0:
 		return fmt.Errorf("%s is not the same on all nodes: what %s has written there is missing on %s; "+
 			"mount one shared file system on all nodes, or use an sftp: or s3: target that all of them reach",
-			url, p.writer.Name, names(apart))
+			url, p.writer.Name, names(elsewhere))
 	case len(failed) > 0:
 		return fmt.Errorf("cannot read from %s on %s: %w", url, names(failed), first)
 	}

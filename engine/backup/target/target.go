@@ -49,12 +49,12 @@ func Repository(key seal.Key, t *api.BackupTarget, subject string) (*api.BackupR
 	if err != nil {
 		return nil, err
 	}
-	r := at(t.Url, secrets, api.RepositoryPath(subject))
+	r := repositoryAt(t.Url, secrets, api.RepositoryPath(subject))
 	r.ReadOnly = t.ReadOnly
 	return r, nil
 }
 
-func at(url string, secrets *api.BackupSecrets, path string) *api.BackupRepository {
+func repositoryAt(url string, secrets *api.BackupSecrets, path string) *api.BackupRepository {
 	r := restic.At(url, secrets.RecoveryKey, path, restic.Access{})
 	return &api.BackupRepository{Url: r.URL, Password: r.Password, Access: secrets.Access}
 }

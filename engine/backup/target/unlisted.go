@@ -35,6 +35,7 @@ func Unlisted(ctx context.Context, v state.View, key seal.Key, volume, id string
 	return nil, fmt.Errorf("%q has no backup %q; `orch backup ls %[1]s` lists them%[3]s", volume, id, notes)
 }
 
+// unlistedOn is Unlisted for one target. It also describes the other snapshots without rows there, oldest first.
 func unlistedOn(
 	ctx context.Context, v state.View, key seal.Key, t *api.BackupTarget, volume, id string,
 ) (b *api.Backup, others []string, err error) {
@@ -49,25 +50,34 @@ func unlistedOn(
 	if errors.Is(err, restic.ErrNoRepository) {
 		return nil, nil, nil
 	}
+	// A damaged repository lists some snapshots despite its error, which only counts if the wanted one isn't there.
 	for _, s := range all {
+		if v.Backup(volume, s.ID) != nil {
+			continue
+		}
 		switch {
-		case v.Backup(volume, s.ID) != nil:
 		case !strings.HasPrefix(s.ID, id):
 			others = append(others, fmt.Sprintf("%.8s (%s)", s.ID, s.Time.UTC().Format("2006-01-02 15:04 MST")))
 		case b != nil:
 			return nil, nil, errors.New("several ids start like that, so give more of it")
 		default:
-			b = &api.Backup{Subject: volume, Id: s.ID, Target: t.Name, TakenAt: timestamppb.New(s.Time)}
-			if s.Host != "orch" { // see hostOf in agent/backup
-				b.Copy = s.Host
-			}
-			if s.IsDump() {
-				b.Spec = &api.BackupSpec{Consistency: api.ConsistencyDump}
-			}
+			b = backupOf(s, volume, t.Name)
 		}
 	}
 	if b != nil {
 		b.Size, err = repo.Size(ctx, b.Id)
 	}
 	return b, others, err
+}
+
+// backupOf returns as much of a row as a snapshot provides.
+func backupOf(s restic.Snapshot, volume, target string) *api.Backup {
+	b := &api.Backup{Subject: volume, Id: s.ID, Target: target, TakenAt: timestamppb.New(s.Time)}
+	if s.Host != "orch" { // restic's host is the name of the copy, if it has one: see hostOf in agent/backup
+		b.Copy = s.Host
+	}
+	if s.IsDump() {
+		b.Spec = &api.BackupSpec{Consistency: api.ConsistencyDump}
+	}
+	return b
 }

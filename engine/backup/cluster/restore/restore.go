@@ -40,25 +40,25 @@ type Host struct {
 }
 
 // FromFile turns a data directory into that of the only engine of a backup's cluster. The cluster's other engines are
-// removed. Its workers stay, unless r names the hosts that replace them. After an error, it may be called again.
-func FromFile(f *datadir.Folder, from io.Reader, r Host) error {
-	h, s, err := backup.Read(from)
+// removed. Its workers stay, unless host.Hosts replace them. After an error, it may be called again.
+func FromFile(f *datadir.Folder, from io.Reader, host Host) error {
+	header, s, err := backup.Read(from)
 	if err != nil {
 		return err
 	}
-	if s.View().IsRehearsal() && !r.Rehearsal {
+	if s.View().IsRehearsal() && !host.Rehearsal {
 		return errors.New("this is the backup of a rehearsal: restore one of the real cluster")
 	}
-	if err := beginRestore(f, recordOf(h, s.View(), r)); err != nil {
+	if err := beginRestore(f, recordOf(header, s.View(), host)); err != nil {
 		return err
 	}
-	return restore(f, h, s.View(), r, nil)
+	return restore(f, header, s.View(), host, nil)
 }
 
 // FromTarget is like FromFile for a backup of the key file's cluster on a target; at and id are as in
 // cluster.Wanted. The images come back, too. From then on, the cluster reaches the target as the key file does.
 func FromTarget(
-	ctx context.Context, f *datadir.Folder, from restic.KeyFile, at time.Time, id string, r Host,
+	ctx context.Context, f *datadir.Folder, from restic.KeyFile, at time.Time, id string, host Host,
 ) error {
 	location, err := restic.ParseURL(from.URL)
 	if err == nil {
@@ -71,21 +71,21 @@ func FromTarget(
 	work := cluster.WorkDir(layers.Dir)
 	defer os.RemoveAll(work)
 	repo := from.Repository(api.RepositoryPath(api.ClusterSubject))
-	repo.ReadOnly = r.Rehearsal
+	repo.ReadOnly = host.Rehearsal
 	wanted := cluster.Wanted{ClusterID: from.ClusterID, Cluster: from.Cluster, At: at, Backup: id}
 	folder, err := cluster.Fetch(ctx, repo, wanted, work)
 	if err != nil {
 		return err
 	}
-	h, s, err := folder.ReadState()
+	header, s, err := folder.ReadState()
 	if err != nil {
 		return err
 	}
-	t, err := targetAt(h, s.View(), from)
+	t, err := targetAt(header, s.View(), from)
 	if err != nil {
 		return err
 	}
-	record := recordOf(h, s.View(), r)
+	record := recordOf(header, s.View(), host)
 	record.Target = t.Name
 	if err := beginRestore(f, record); err != nil {
 		return err
@@ -93,18 +93,19 @@ func FromTarget(
 	if err := layers.Take(folder.Layers()); err != nil {
 		return fmt.Errorf("cannot store the backup's images: %w", err)
 	}
-	return restore(f, h, s.View(), r, &api.Command{Kind: &api.Command_PutBackupTarget{PutBackupTarget: t}})
+	return restore(f, header, s.View(), host, &api.Command{Kind: &api.Command_PutBackupTarget{PutBackupTarget: t}})
 }
 
 // IsChoice reports whether an error of FromTarget lists backups, one of which the operator has to name.
 func IsChoice(err error) bool { return errors.As(err, new(cluster.ChoiceError)) }
 
 // targetAt returns the row of a key file's target, with the URL and the credentials of the file.
-func targetAt(h backup.Header, v state.View, from restic.KeyFile) (*api.BackupTarget, error) {
-	key, err := seal.KeyOf(h.DataKey)
+func targetAt(header backup.Header, v state.View, from restic.KeyFile) (*api.BackupTarget, error) {
+	key, err := seal.KeyOf(header.DataKey)
 	if err != nil {
 		return nil, err
 	}
+	// Several targets may have the same key. Then the name in the key file decides.
 	var t *api.BackupTarget
 	for _, other := range v.BackupTargets() {
 		if other.KeyDigest == restic.KeyDigest(from.Key) && (t == nil || other.Name == from.Target) {
@@ -121,19 +122,24 @@ func targetAt(h backup.Header, v state.View, from restic.KeyFile) (*api.BackupTa
 }
 
 // isReplaced reports whether the restore removes a node of the backup.
-func (r Host) isReplaced(n *api.Node) bool {
-	return len(r.Hosts) > 0 || r.Rehearsal || n.Role == string(ca.Engine) || n.Name == r.Node
+func (host Host) isReplaced(n *api.Node) bool {
+	if len(host.Hosts) > 0 || host.Rehearsal {
+		return true // other hosts replace all nodes, or the nodes stay with the real cluster
+	}
+	return n.Role == string(ca.Engine) || n.Name == host.Node
 }
 
-func recordOf(h backup.Header, v state.View, r Host) *datadir.Restored {
-	record := &datadir.Restored{Source: r.Source, TakenAt: h.CreatedAt, At: time.Now().UTC(), Hosts: r.Hosts}
-	record.Rehearsal = r.Rehearsal
+func recordOf(header backup.Header, v state.View, host Host) *datadir.Restored {
+	record := &datadir.Restored{
+		Source: host.Source, Hosts: host.Hosts, Rehearsal: host.Rehearsal,
+		TakenAt: header.CreatedAt, At: time.Now().UTC(),
+	}
 	if l := v.Cluster().GetLineage(); l != nil {
 		record.Earlier = l.StartedAt.AsTime()
 	}
 	for _, n := range v.Nodes() {
 		former := datadir.FormerNode{
-			ID: n.Id, Name: n.Name, Removed: r.isReplaced(n), Availability: n.Availability, Labels: n.Labels,
+			ID: n.Id, Name: n.Name, Removed: host.isReplaced(n), Availability: n.Availability, Labels: n.Labels,
 		}
 		if n.Role == string(ca.Engine) {
 			former.Address = api.OperatorEndpoint(n)
@@ -160,8 +166,8 @@ func beginRestore(f *datadir.Folder, record *datadir.Restored) error {
 }
 
 // restore writes the log and then the membership, which completes the restore. also is a further change, or nil.
-func restore(f *datadir.Folder, h backup.Header, v state.View, r Host, also *api.Command) error {
-	key, err := seal.KeyOf(h.DataKey)
+func restore(f *datadir.Folder, header backup.Header, v state.View, host Host, also *api.Command) error {
+	key, err := seal.KeyOf(header.DataKey)
 	if err != nil {
 		return err
 	}
@@ -173,41 +179,24 @@ func restore(f *datadir.Folder, h backup.Header, v state.View, r Host, also *api
 		return err
 	}
 	s := v.WithRenewedTTLs(time.Now())
-	change := func(c *api.Command) error {
-		c.Time, c.Version = timestamppb.Now(), state.CommandSet
-		return s.Apply(s.View().Index()+1, c).Err
-	}
-	if err := restoreVolumes(s, change); err != nil {
+	if err := restoreVolumes(s); err != nil {
 		return fmt.Errorf("cannot record the backup's volumes: %w", err)
 	}
-	self, err := enroll.FirstEngine(f.ID, r.Node, r.Address, keys.Node.Public())
+	self, err := enroll.FirstEngine(f.ID, host.Node, host.Address, keys.Node.Public())
 	if err != nil {
 		return err
 	}
-	if former := v.NodeNamed(r.Node); former != nil {
+	if former := v.NodeNamed(host.Node); former != nil {
 		self.Labels, self.Availability = former.Labels, former.Availability
 	}
-	lineage := cluster.NewLineage(v, rand.Text(), time.Now())
-	lineage.Rehearsal = r.Rehearsal
-	commands := []*api.Command{{Kind: &api.Command_SetCluster{SetCluster: &api.SetCluster{Lineage: lineage}}}}
-	if also != nil {
-		commands = append(commands, also)
+	if err := apply(s, takeoverCommands(v, host, self, also)...); err != nil {
+		return fmt.Errorf("cannot make this host the cluster's engine: %w", err)
 	}
-	for _, n := range v.Nodes() {
-		if r.isReplaced(n) {
-			remove := &api.Command_RemoveNode{RemoveNode: &api.RemoveNode{Id: n.Id}}
-			commands = append(commands, &api.Command{Kind: remove})
-		}
-	}
-	for _, c := range append(commands, &api.Command{Kind: &api.Command_PutNode{PutNode: self}}) {
-		if err := change(c); err != nil {
-			return fmt.Errorf("cannot make this host the cluster's engine: %w", err)
-		}
-	}
-	config := store.Config{Dir: f.Dir, NodeID: f.ID, Address: r.Address, Key: keys.Disk}
+	config := store.Config{Dir: f.Dir, NodeID: f.ID, Address: host.Address, Key: keys.Disk}
 	if err := store.Seed(config, s.View()); err != nil {
 		return err
 	}
+	// No engine runs yet, so the host signs its own certificate with the CA in the restored state.
 	csr, err := ca.Request(keys.Node)
 	if err != nil {
 		return err
@@ -219,27 +208,47 @@ func restore(f *datadir.Folder, h backup.Header, v state.View, r Host, also *api
 	return f.SetMembership(m)
 }
 
-// restoreVolumes gives the volumes in a backup of an older release their rows, so that no task starts without them, and
-// protects what may have changed since the backup. This host gets its volumes back once it reports their data.
-func restoreVolumes(s *state.State, change func(*api.Command) error) error {
-	changeAll := func(commands []*api.Command) error {
-		for _, c := range commands {
-			if err := change(c); err != nil {
-				return err
-			}
+// takeoverCommands returns the commands that start a new lineage, and replace the backup's engines with the node self.
+func takeoverCommands(v state.View, host Host, self *api.Node, also *api.Command) []*api.Command {
+	lineage := cluster.NewLineage(v, rand.Text(), time.Now())
+	lineage.Rehearsal = host.Rehearsal
+	commands := []*api.Command{{Kind: &api.Command_SetCluster{SetCluster: &api.SetCluster{Lineage: lineage}}}}
+	if also != nil {
+		commands = append(commands, also)
+	}
+	for _, n := range v.Nodes() {
+		if host.isReplaced(n) {
+			remove := &api.Command_RemoveNode{RemoveNode: &api.RemoveNode{Id: n.Id}}
+			commands = append(commands, &api.Command{Kind: remove})
 		}
-		return nil
 	}
-	raise := &api.Command{Kind: &api.Command_SetCluster{SetCluster: &api.SetCluster{Version: state.CommandSet}}}
-	if err := change(raise); err != nil { // this is the only engine
-		return err
-	}
-	for !s.View().Cluster().GetVolumesRecorded() {
-		if err := changeAll(volume.Migrate(s.View())); err != nil {
+	return append(commands, &api.Command{Kind: &api.Command_PutNode{PutNode: self}})
+}
+
+// apply applies commands directly to a state that has no log yet. It stops at the first error.
+func apply(s *state.State, commands ...*api.Command) error {
+	for _, c := range commands {
+		c.Time, c.Version = timestamppb.Now(), state.CommandSet
+		if err := s.Apply(s.View().Index()+1, c).Err; err != nil {
 			return err
 		}
 	}
-	return changeAll(restored(s.View(), time.Now()))
+	return nil
+}
+
+// restoreVolumes gives the volumes in a backup of an older release their rows, so that no task starts without them, and
+// protects what may have changed since the backup. This host gets its volumes back once it reports their data.
+func restoreVolumes(s *state.State) error {
+	raise := &api.Command{Kind: &api.Command_SetCluster{SetCluster: &api.SetCluster{Version: state.CommandSet}}}
+	if err := apply(s, raise); err != nil { // no older engine is left that would prevent it
+		return err
+	}
+	for !s.View().Cluster().GetVolumesRecorded() {
+		if err := apply(s, volume.Migrate(s.View())...); err != nil {
+			return err
+		}
+	}
+	return apply(s, restored(s.View(), time.Now())...)
 }
 
 // frozen is a state that can't be changed.

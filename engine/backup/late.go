@@ -1,0 +1,104 @@
+package backup
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"orch/engine/api"
+	"orch/engine/state"
+	"orch/internal/span"
+)
+
+// The time that a backup may be overdue before it is late is half of its interval, within these bounds.
+const shortestGrace, longestGrace = 5 * time.Minute, 6 * time.Hour
+
+func grace(every time.Duration) time.Duration { return min(max(every/2, shortestGrace), longestGrace) }
+
+// lateAt returns when a declared track is late, given its last good backup or nil. It returns the zero time if the
+// track can't become late as things are. The time doesn't depend on runs, so it also comes if none starts.
+func (t *track) lateAt(v state.View, last *api.Backup) time.Time {
+	if !t.isCluster() && t.row == nil {
+		return time.Time{} // there is nothing to lose
+	}
+	if last == nil {
+		return t.firstBackupLateAt(v)
+	}
+	overdue := overdueAt(last, t.spec)
+	if t.spec.Consistency == api.ConsistencyDump {
+		return t.dumpLateAt(v, overdue)
+	}
+	return overdue
+}
+
+// firstBackupLateAt is lateAt for a track that has no good backup.
+func (t *track) firstBackupLateAt(v state.View) time.Time {
+	margin := grace(t.spec.Every.AsDuration())
+	if t.isCluster() {
+		return v.BackupTarget(t.target).CreatedAt.AsTime().Add(margin)
+	}
+	if !t.row.Exists && !t.row.Unowned {
+		return time.Time{} // the volume has no data yet
+	}
+	declaredAt := t.declaredSince(v, func(b *api.BackupSpec) bool { return b != nil })
+	return span.Later(declaredAt, t.row.CreatedAt.AsTime()).Add(margin)
+}
+
+// overdueAt returns by when the backup after b should be complete. That one is assumed to take as long as b did.
+func overdueAt(b *api.Backup, spec *api.BackupSpec) time.Time {
+	every, took := spec.Every.AsDuration(), b.Took.AsDuration()
+	nextStart := takenAt(b).Add(max(every, took))
+	return nextStart.Add(took + grace(every))
+}
+
+// dumpLateAt is lateAt for a dump, given when it is overdue by its age. Nothing is written while no task runs, so a
+// dump that was in time when they stopped stays so, until they have been back for long enough to make the next one.
+func (t *track) dumpLateAt(v state.View, overdue time.Time) time.Time {
+	var runningSince time.Time
+	for _, task := range t.tasks(v) {
+		if state.Live(task) {
+			runningSince = span.Earlier(runningSince, task.CreatedAt.AsTime())
+		} else if task.Status.GetStateSince().AsTime().After(overdue) {
+			return overdue // the dump was already late when this task stopped
+		}
+	}
+	if t.isAtRest(v) {
+		// The tasks of a stopped stack are deleted, but an attempt at a dump shows that they were still there.
+		run := t.openOrLastRun(api.RunBackup)
+		attemptedAt := cmp.Or(run.GetEndedAt(), run.GetCreatedAt()).AsTime()
+		if attemptedAt.After(overdue) {
+			return overdue
+		}
+		return time.Time{}
+	}
+	if runningSince.After(overdue) {
+		return runningSince.Add(shortestGrace)
+	}
+	return overdue
+}
+
+// isAtRest reports whether a track needs a task for its dump, and an operator has stopped all that use the volume.
+func (t *track) isAtRest(v state.View) bool {
+	if t.spec.Consistency != api.ConsistencyDump || t.row == nil {
+		return false
+	}
+	if slices.ContainsFunc(t.tasks(v), state.Live) {
+		return false
+	}
+	return v.Stack(t.row.Stack()).GetStopped() || len(v.VolumeUsers(t.row)) == 0
+}
+
+// declaredSince returns since when all releases have declared a backup that meets a condition. If all releases in the
+// history have, it returns the zero time, so that frequent releases can't put lateness off.
+func (t *track) declaredSince(v state.View, meets func(*api.BackupSpec) bool) (since time.Time) {
+	for _, release := range slices.Backward(v.Releases(t.release.Stack)) {
+		if release.Number > t.release.Number {
+			continue // it isn't in force
+		}
+		if !meets(declaredBackup(release, t.id)) {
+			return since
+		}
+		since = release.CreatedAt.AsTime()
+	}
+	return time.Time{}
+}
