@@ -1,4 +1,4 @@
-// Package alert has the leader ask the probes of alerts, and raises an alert whose probe stays bad.
+// Package alert has the leader run the probes of alerts, and raises an alert whose probe keeps failing.
 package alert
 
 import (
@@ -20,30 +20,34 @@ type Watch struct {
 	badSince time.Time // zero: the last sample was good
 }
 
-// Judge returns the change that a sample means for an alert of a service, or nil. result may be nil.
+// Judge records a sample and sets when the next one is due. It returns the change that raises or ends the alert, or
+// nil. result is nil if no sample could be taken.
 func (w *Watch) Judge(svc *api.Service, a *api.AlertSpec, result *api.Sample, now time.Time) *api.SetAlert {
 	w.Due = now.Add(a.Every.AsDuration())
-	switch {
-	case state.IsAsleep(svc), isWaking(svc, now) && !result.GetOk():
+	if state.IsAsleep(svc) || (isWaking(svc, now) && !result.GetOk()) {
 		w.badSince = time.Time{} // a raised alert stays: only a good sample shows that its cause is gone
 		return nil
-	case result == nil:
+	}
+	if result == nil {
 		return nil
-	case result.Ok:
+	}
+	isRaised := slices.ContainsFunc(svc.GetAlerts(), func(raised *api.Alert) bool { return raised.Name == a.Name })
+	alert := &api.Alert{Name: a.Name, Reason: result.Reason}
+	if result.Ok {
 		w.badSince = time.Time{}
-	case w.badSince.IsZero():
+		if !isRaised {
+			return nil
+		}
+		return &api.SetAlert{ServiceId: svc.GetId(), Alert: alert, Ended: true}
+	}
+	if w.badSince.IsZero() {
 		w.badSince = now
 	}
-	change := &api.SetAlert{ServiceId: svc.GetId(), Alert: &api.Alert{Name: a.Name, Reason: result.Reason}}
-	switch raised := slices.ContainsFunc(svc.GetAlerts(), func(x *api.Alert) bool { return x.Name == a.Name }); {
-	case raised && result.Ok:
-		change.Ended = true
-	case !raised && !result.Ok && now.Sub(w.badSince) >= a.After.AsDuration():
-		change.Alert.Since = timestamppb.New(w.badSince)
-	default:
+	if isRaised || now.Sub(w.badSince) < a.After.AsDuration() {
 		return nil
 	}
-	return change
+	alert.Since = timestamppb.New(w.badSince)
+	return &api.SetAlert{ServiceId: svc.GetId(), Alert: alert}
 }
 
 func isWaking(svc *api.Service, now time.Time) bool {

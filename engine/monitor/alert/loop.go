@@ -11,10 +11,11 @@ import (
 	"orch/engine/api"
 	"orch/engine/control/loop"
 	"orch/engine/control/rollout"
+	"orch/engine/state"
 	"orch/internal/wake"
 )
 
-// Loop asks the probes of alerts while it runs. Only the leader may run it. After a change of the leader, a probe has
+// Loop runs the probes of alerts. Only the leader may run it. After a change of the leader, a probe has
 // to be bad for its whole time again.
 type Loop struct {
 	Store    loop.Store
@@ -24,72 +25,89 @@ type Loop struct {
 }
 
 const (
-	// lookEvery is how often the loop looks which probes are due.
-	lookEvery = time.Second
-	// atOnce is the maximum number of probes that are asked at the same time.
-	atOnce = 32
+	// pollEvery is how often the loop looks which probes are due.
+	pollEvery = time.Second
+	// maxInFlight is the maximum number of probes that run at the same time.
+	maxInFlight = 32
 )
 
-// watch is a declared alert between two questions.
+// watch is a Watch with what the loop needs to take its samples.
 type watch struct {
 	Watch
-	service string // id
-	spec    *api.AlertSpec
-	asking  bool
+	service    string // id
+	spec       *api.AlertSpec
+	isSampling bool
 }
 
 // Run runs the loop until ctx ends.
 func (l *Loop) Run(ctx context.Context, r *loop.Run) error {
-	asked := 0
-	var all map[string]*watch
+	inFlight := 0
+	var watches map[alertKey]*watch
 	for {
-		all = l.declared(ctx, all)
-		for _, w := range all {
-			if w.asking || time.Now().Before(w.Due) || asked == atOnce {
+		v := l.Store.View()
+		services := v.AlertingServices()
+		watches = declaredWatches(v, services, watches)
+		l.endUnwatched(ctx, v, services, watches)
+		for _, w := range watches {
+			if w.isSampling || time.Now().Before(w.Due) || inFlight == maxInFlight {
 				continue
 			}
-			w.asking = true
-			asked++
+			w.isSampling = true
+			inFlight++
 			r.Go(func() {
 				result := l.sample(ctx, w)
-				r.Post(func() {
-					asked--
-					l.judged(ctx, w, result)
+				r.Post(func() { // this runs on the loop's goroutine
+					inFlight--
+					l.recordSample(ctx, w, result)
 				})
 			})
 		}
-		if !r.Sleep(ctx, wake.Aligned(lookEvery)) {
+		if !r.Sleep(ctx, wake.Aligned(pollEvery)) {
 			return nil
 		}
 	}
 }
 
-// declared returns the alerts of all services that run. Of those that were known, it keeps what is known. Alerts that
-// are raised but no longer declared end.
-func (l *Loop) declared(ctx context.Context, known map[string]*watch) map[string]*watch {
-	v, all := l.Store.View(), map[string]*watch{}
-	for _, svc := range v.AlertingServices() {
-		runs := !svc.Removed && !v.Stack(svc.Stack).GetStopped()
+// alertKey identifies an alert by the id of its service and its name.
+type alertKey struct{ service, name string }
+
+func isRunning(v state.View, svc *api.Service) bool {
+	return !svc.Removed && !v.Stack(svc.Stack).GetStopped()
+}
+
+// declaredWatches returns a watch for each alert of a running service. An unchanged alert keeps its previous one.
+func declaredWatches(v state.View, services []*api.Service, previous map[alertKey]*watch) map[alertKey]*watch {
+	watches := map[alertKey]*watch{}
+	for _, svc := range services {
+		if !isRunning(v, svc) {
+			continue
+		}
 		for _, spec := range svc.Spec.GetAlerts() {
-			if !runs {
-				break
-			}
-			id := svc.Id + " " + spec.Name
-			w := known[id]
+			key := alertKey{svc.Id, spec.Name}
+			w := previous[key]
 			if w == nil || !proto.Equal(w.spec, spec) {
 				w = &watch{service: svc.Id, spec: spec}
 			}
-			all[id] = w
-		}
-		for _, a := range svc.Alerts {
-			isPolicys := a.Name == api.PolicyAlert && runs && svc.Spec.GetAutoscale() != nil // package scale ends it
-			if all[svc.Id+" "+a.Name] == nil && !isPolicys {
-				a = &api.Alert{Name: a.Name, Reason: "it is not declared any more, or its service is stopped"}
-				l.propose(ctx, &api.SetAlert{ServiceId: svc.Id, Alert: a, Ended: true})
-			}
+			watches[key] = w
 		}
 	}
-	return all
+	return watches
+}
+
+// endUnwatched ends the raised alerts that have no watch, as no sample would ever end them.
+func (l *Loop) endUnwatched(ctx context.Context, v state.View, services []*api.Service, watches map[alertKey]*watch) {
+	for _, svc := range services {
+		for _, raised := range svc.Alerts {
+			if watches[alertKey{svc.Id, raised.Name}] != nil {
+				continue
+			}
+			if raised.Name == api.PolicyAlert && isRunning(v, svc) && svc.Spec.GetAutoscale() != nil {
+				continue // it is about the scaling policy, and package scale ends it
+			}
+			end := &api.Alert{Name: raised.Name, Reason: "it is not declared any more, or its service is stopped"}
+			l.propose(ctx, &api.SetAlert{ServiceId: svc.Id, Alert: end, Ended: true})
+		}
+	}
 }
 
 func (l *Loop) sample(ctx context.Context, w *watch) *api.Sample {
@@ -101,8 +119,8 @@ func (l *Loop) sample(ctx context.Context, w *watch) *api.Sample {
 	return Sample(v, svc, w.spec, l.Strategy, func(p rollout.ProbeOf) *api.Sample { return l.Ask(ctx, p) })
 }
 
-func (l *Loop) judged(ctx context.Context, w *watch, result *api.Sample) {
-	w.asking = false
+func (l *Loop) recordSample(ctx context.Context, w *watch, result *api.Sample) {
+	w.isSampling = false
 	if change := w.Judge(l.Store.View().Service(w.service), w.spec, result, time.Now()); change != nil {
 		l.propose(ctx, change)
 	}

@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	mostProbes = 16  // in one call of a function
-	mostReason = 400 // bytes
+	maxProbes = 16  // in one call of a function
+	maxReason = 400 // bytes
 )
 
 // Sample checks an alert of a service once: by its probe, or by its function, which is replayed for each probe as a
@@ -26,20 +26,22 @@ func Sample(
 	}
 	var serving []string
 	for _, t := range v.TasksOf(svc.Id) {
-		if state.Serving(t) && !t.Unreachable {
+		if state.IsServingReachable(t) {
 			serving = append(serving, t.Id)
 		}
 	}
-	if a.When == "" {
+	if a.When == "" { // it has a probe, and no function
 		return ask(rollout.ProbeOf{Probe: a.Check, Service: svc.Id, Tasks: serving})
 	}
+	// The function is run like the strategy of a rollout. Each call replays the results in the journal, and then
+	// returns the next probe that it needs, or its verdict.
 	begin := &api.Op{Kind: api.OpBegin, Slots: serving, Replicas: int32(v.Declared(svc.Id))}
 	release := v.FunctionsOf(svc)
 	q := rollout.Question{
 		Alert: true, Rollout: &api.Rollout{ServiceId: svc.Id, Policy: &api.RolloutPolicy{Strategy: a.When}},
 		Journal: []*api.Op{begin}, Bundle: v.Bundle(release.GetBundleHash()), ParamsJson: release.GetParamsJson(),
 	}
-	for range mostProbes + 1 {
+	for range maxProbes + 1 {
 		op, err := run.Next(q)
 		switch {
 		case errors.Is(err, rollout.ErrUnavailable):
@@ -54,10 +56,10 @@ func Sample(
 			Kind: op.Kind, Probe: op.Probe, Origin: op.Origin, Ok: result.Ok, Reason: result.Reason,
 		})
 	}
-	return &api.Sample{Reason: fmt.Sprintf("its function runs more than %d probes", mostProbes)}
+	return &api.Sample{Reason: fmt.Sprintf("its function runs more than %d probes", maxProbes)}
 }
 
 func firstLine(text string) string {
 	text, _, _ = strings.Cut(text, "\n")
-	return strings.ToValidUTF8(text[:min(len(text), mostReason)], "")
+	return strings.ToValidUTF8(text[:min(len(text), maxReason)], "")
 }

@@ -12,18 +12,19 @@ func OfProblem(row *api.Problem) *api.Event {
 		Message: row.Text,
 	}
 	switch e.Scope {
-	case api.ScopeCluster, api.ScopeStack:
+	case api.ScopeCluster, api.ScopeStack: // Stack already says all
 	case api.ScopeNode:
 		e.Node = row.Subject
 	case api.ScopeService:
 		_, e.Service = spec.SplitServiceID(row.Subject)
 	case api.ScopeVolume:
 		e.Volume = row.Subject
-	default: // no field names it
+	default: // the message has to name the subject
 		if e.Scope == "webhook" {
 			e.Webhook = row.Subject
 		}
-		e.Scope, e.Message = api.ScopeCluster, row.SubjectKind+" "+row.Subject+": "+e.Message
+		e.Scope = api.ScopeCluster
+		e.Message = row.SubjectKind + " " + row.Subject + ": " + e.Message
 	}
 	also := ". Also: "
 	if row.Ended {
@@ -32,7 +33,8 @@ func OfProblem(row *api.Problem) *api.Event {
 		// The text is the alarm's, so that a reader can match the two. None of it need be true any more.
 		e.Message = "this is over: " + e.Message + " (quoted from its alarm)"
 	} else {
-		e.Fix, e.Message = row.Fix, e.Message+". To fix it: "+row.Fix
+		e.Fix = row.Fix
+		e.Message += ". To fix it: " + row.Fix
 	}
 	for _, other := range row.Others {
 		e.Message += also + other

@@ -35,7 +35,7 @@ func (r *Ring) Add(changes []state.Change) {
 			for _, e := range Describe(d) {
 				e.Time, e.Index = timestamppb.New(c.Time), c.Index
 				if _, isProblem := d.After.(*api.Problem); isProblem {
-					e.Routine = r.isNoted(e)
+					e.Routine = r.isNoted(e) // then default webhooks have got the note
 				}
 				r.all = append(r.all, e)
 				r.next++
@@ -43,7 +43,7 @@ func (r *Ring) Add(changes []state.Change) {
 		}
 	}
 	if r.next != before {
-		r.added()
+		r.trimAndNotify()
 	}
 }
 
@@ -55,7 +55,8 @@ func (r *Ring) isNoted(e *api.Event) bool {
 	for _, old := range slices.Backward(r.all) {
 		if old.Type == e.Type && old.Message == e.Message && hasSameSubject(old, e) {
 			// A note from before the entry was proposed is about an earlier occurrence of the problem.
-			return old.Index == 0 && !old.Time.AsTime().Before(e.Time.AsTime())
+			isNote := old.Index == 0
+			return isNote && !old.Time.AsTime().Before(e.Time.AsTime())
 		}
 	}
 	return false
@@ -70,23 +71,30 @@ func hasSameSubject(a, b *api.Event) bool {
 func (r *Ring) Note(repeats bool, e *api.Event) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for i := len(r.all) - 1; repeats && i >= 0; i-- {
-		old := r.all[i]
-		if e.Time.AsTime().Sub(old.Time.AsTime()) > repeatedWithin {
-			break
-		}
-		if old.Type == e.Type && old.Task == e.Task && old.Message == e.Message {
-			return false
-		}
+	if repeats && r.hasRecent(e) {
+		return false
 	}
 	r.all = append(r.all, e)
 	r.next++
-	r.added()
+	r.trimAndNotify()
 	return true
 }
 
-// added drops the oldest events and wakes those who wait for new ones; r.mu is held.
-func (r *Ring) added() {
+// hasRecent reports whether the ring has the same event from within repeatedWithin. r.mu is held.
+func (r *Ring) hasRecent(e *api.Event) bool {
+	for _, old := range slices.Backward(r.all) {
+		if e.Time.AsTime().Sub(old.Time.AsTime()) > repeatedWithin {
+			return false
+		}
+		if old.Type == e.Type && old.Task == e.Task && old.Message == e.Message {
+			return true
+		}
+	}
+	return false
+}
+
+// trimAndNotify drops the oldest events and wakes those who wait for new ones; r.mu is held.
+func (r *Ring) trimAndNotify() {
 	if n := len(r.all) - ringSize; n > 0 {
 		clear(r.all[:n])
 		r.all = r.all[n:]

@@ -25,13 +25,8 @@ func volumeEvent(v *api.Volume, kind, message string) *api.Event {
 
 // volumeEvents returns the events of a change of a volume's row. One of the two may be nil.
 func volumeEvents(before, after *api.Volume) (all []*api.Event) {
-	switch {
-	case after == nil && before.InTrash() && (before.Kind == api.VolumeFolder || before.Kind == api.VolumeExternal):
-		return append(all, volumeEvent(before, "purged", "it is no longer tracked on "+before.NodeName))
-	case after == nil && before.InTrash():
-		return append(all, volumeEvent(before, "purged", "the copy in the trash on "+before.NodeName+" is gone"))
-	case after == nil:
-		return nil
+	if after == nil {
+		return purgeEvent(before)
 	}
 	if kind, message := rowChange(before, after); kind != "" {
 		all = append(all, volumeEvent(after, kind, message))
@@ -45,39 +40,79 @@ func volumeEvents(before, after *api.Volume) (all []*api.Event) {
 	return all
 }
 
-// rowChange describes what has become of a copy, apart from operations. before may be nil.
+// purgeEvent returns the event of a row that was deleted, if it was in the trash.
+func purgeEvent(gone *api.Volume) []*api.Event {
+	if !gone.InTrash() {
+		return nil
+	}
+	message := "the copy in the trash on " + gone.NodeName + " is gone"
+	if gone.Kind == api.VolumeFolder || gone.Kind == api.VolumeExternal { // orch doesn't delete their data
+		message = "it is no longer tracked on " + gone.NodeName
+	}
+	return []*api.Event{volumeEvent(gone, "purged", message)}
+}
+
+// rowChange describes what has become of a copy, apart from operations. before may be nil. Here and below, an empty
+// kind means that there is no event.
 func rowChange(before, after *api.Volume) (kind, message string) {
-	id, node := after.Id, after.NodeName
 	switch {
-	case state.IsIncomplete(before) && state.VolumeSnapshotOf(after).GetTakenAt() != nil:
-		return "snapshot_taken", fmt.Sprintf("on %s, before release %d", node, after.Trash.Snapshot.Release)
-	case state.VolumeSnapshotOf(after) != nil:
-	case state.VolumeSnapshotOf(before) != nil && !after.InTrash():
-		return "snapshot_restored", fmt.Sprintf("its data on %s is as before release %d", node,
-			before.Trash.Snapshot.Release)
-	case state.IsAbandoned(after) && !state.IsAbandoned(before):
-		return "abandoned", "its data on " + node + " was given up" + by(after.Trash.By)
-	case after.InTrash() && !before.InTrash() && !after.Trash.Purge:
-		until := "it is purged"
-		if after.Trash.Until != nil {
-			until = after.Trash.Until.AsTime().Format(time.RFC3339)
-		}
-		return "trashed", fmt.Sprintf("the copy on %s is in the trash until %s: %s",
-			node, until, phrase.Reason(after.Trash))
 	case after.InTrash():
+		return changeInTrash(before, after)
+	case state.VolumeSnapshotOf(before) != nil:
+		return "snapshot_restored", fmt.Sprintf("its data on %s is as before release %d", after.NodeName,
+			before.Trash.Snapshot.Release)
 	case before.InTrash():
-		return "undeleted", "the copy on " + node + " is back from the trash"
-	case after.Missing && !before.GetMissing():
+		return "undeleted", "the copy on " + after.NodeName + " is back from the trash"
+	}
+	return changeInUse(before, after)
+}
+
+// changeInTrash is rowChange for a row that is in the trash now, where volume snapshots are kept as well.
+func changeInTrash(before, after *api.Volume) (kind, message string) {
+	node := after.NodeName
+	if snapshot := state.VolumeSnapshotOf(after); snapshot != nil {
+		if state.IsIncomplete(before) && snapshot.TakenAt != nil {
+			return "snapshot_taken", fmt.Sprintf("on %s, before release %d", node, snapshot.Release)
+		}
+		return "", ""
+	}
+	if state.IsAbandoned(after) && !state.IsAbandoned(before) {
+		return "abandoned", "its data on " + node + " was given up" + by(after.Trash.By)
+	}
+	if before.InTrash() || after.Trash.Purge { // it isn't new there, or won't stay
+		return "", ""
+	}
+	until := "it is purged"
+	if after.Trash.Until != nil {
+		until = after.Trash.Until.AsTime().Format(time.RFC3339)
+	}
+	why := phrase.Reason(after.Trash)
+	return "trashed", fmt.Sprintf("the copy on %s is in the trash until %s: %s", node, until, why)
+}
+
+// changeInUse is rowChange for a row that neither is nor was in the trash.
+func changeInUse(before, after *api.Volume) (kind, message string) {
+	node := after.NodeName
+	if after.Missing && !before.GetMissing() {
 		return "missing", fmt.Sprintf("its data is gone from %s: put it back, or run "+
-			"`orch volume abandon %s --node %[1]s` to start on an empty volume", node, id)
-	case after.Unowned && !before.GetUnowned():
+			"`orch volume abandon %s --node %[1]s` to start on an empty volume", node, after.Id)
+	}
+	if after.Unowned && !before.GetUnowned() {
 		return "unowned", fmt.Sprintf("%s has a volume of this name that no cluster owns: "+
-			"`orch volume adopt %s --node %[1]s` uses its data", node, id)
-	case before == nil:
-	case before.Unowned && !after.Unowned && after.Adopted,
-		!after.Busy() && !proto.Equal(before.ChosenAt, after.ChosenAt):
+			"`orch volume adopt %s --node %[1]s` uses its data", node, after.Id)
+	}
+	if before == nil {
+		return "", ""
+	}
+	// An operation also changes ChosenAt and the node, but it has its own events.
+	isChosen := !after.Busy() && !proto.Equal(before.ChosenAt, after.ChosenAt)
+	hasOtherNode := !after.Busy() && before.NodeId != after.NodeId
+	isClaimed := before.Unowned && !after.Unowned && after.Adopted
+	isBack := before.Missing && !after.Missing
+	switch {
+	case isClaimed, isChosen:
 		return "adopted", "its tasks use the copy on " + node
-	case before.Missing && !after.Missing, before.NodeId != after.NodeId && !after.Busy():
+	case isBack, hasOtherNode:
 		return "found", "its data is on " + node
 	}
 	return "", ""
@@ -85,39 +120,52 @@ func rowChange(before, after *api.Volume) (kind, message string) {
 
 // operationChange describes how the operation on a row has advanced. before may be nil.
 func operationChange(before, after *api.Volume) (kind, message string) {
-	was, is := before.GetOperation(), after.Operation
-	if was.GetId() != is.Id {
-		was = nil
+	old, op := before.GetOperation(), after.Operation
+	isNew := old == nil || old.Id != op.Id
+	if op.Outcome != "" {
+		if isNew || old.Outcome != "" {
+			return "", "" // it hasn't ended with this change
+		}
+		return op.Outcome, endMessage(after)
 	}
 	switch {
-	case is.Outcome != "" && was.GetOutcome() == "" && was != nil:
-		message = "the data is on " + after.NodeName
-		if reason := phrase.Reason(is); reason != "" {
-			message = reason
-		} else if d := is.Stopped.AsDuration(); d > 0 {
-			message += fmt.Sprintf("; its tasks were stopped for %s", d.Round(10*time.Millisecond))
-		}
-		return is.Outcome, message
-	case is.Outcome != "":
-	case was == nil && volumeop.Of(is).Restores:
-		return "started", "to the backup of " + is.TakenAt.AsTime().Format(time.RFC3339) + with(after) + by(is.By)
-	case was == nil && volumeop.Of(is).Transfers:
-		return "started", "from " + after.NodeName + with(after) + by(is.By)
-	case was == nil:
-		return "started", "on " + after.NodeName + with(after) + by(is.By)
-	case is.Committed() && !was.Committed():
+	case isNew:
+		return "started", startMessage(after) + withOtherVolumes(after) + by(op.By)
+	case op.Committed() && !old.Committed():
 		return "committed", "tasks now use the new copy on " + after.NodeName
-	case is.Wait != nil && phrase.ReasonOf(is.Wait).GetCode() != phrase.ReasonOf(was.Wait).GetCode():
-		return "waiting", phrase.Reason(is.Wait) // not for each new estimate
+	case op.Wait != nil && phrase.ReasonOf(op.Wait).GetCode() != phrase.ReasonOf(old.Wait).GetCode():
+		return "waiting", phrase.Reason(op.Wait) // only the code counts, or each new estimate would be an event
 	}
 	return "", ""
 }
 
-// with returns the other volumes of a row's operation as the end of a message, or "".
-func with(v *api.Volume) string {
+func startMessage(row *api.Volume) string {
+	switch kind := volumeop.Of(row.Operation); {
+	case kind.Restores:
+		return "to the backup of " + row.Operation.TakenAt.AsTime().Format(time.RFC3339)
+	case kind.Transfers:
+		return "from " + row.NodeName
+	}
+	return "on " + row.NodeName
+}
+
+func endMessage(row *api.Volume) string {
+	if reason := phrase.Reason(row.Operation); reason != "" {
+		return reason
+	}
+	message := "the data is on " + row.NodeName
+	if stopped := row.Operation.Stopped.AsDuration(); stopped > 0 {
+		message += fmt.Sprintf("; its tasks were stopped for %s", stopped.Round(10*time.Millisecond))
+	}
+	return message
+}
+
+// withOtherVolumes returns the other volumes of a row's operation as the end of a message, or "".
+func withOtherVolumes(v *api.Volume) string {
 	var others []string
 	for _, key := range v.Operation.Rows {
-		if id, _, _ := strings.Cut(key, api.VolumeKeys("")); id != v.Id && !slices.Contains(others, id) {
+		id, _, _ := strings.Cut(key, api.VolumeKeys("")) // a row's key starts with the id of its volume
+		if id != v.Id && !slices.Contains(others, id) {
 			others = append(others, id)
 		}
 	}

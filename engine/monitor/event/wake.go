@@ -4,8 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"google.golang.org/protobuf/types/known/timestamppb"
-
 	"orch/engine/api"
 	"orch/engine/control"
 	"orch/engine/control/status"
@@ -17,29 +15,42 @@ const wakeNotice = 15 * time.Minute
 
 // failedWakes reports, once for each wake, the services that have been woken and don't get a ready task.
 func (w *Warnings) failedWakes(v state.View, now time.Time) (all []*api.Event) {
-	judged := map[string]time.Time{}
+	previous := w.wakes
+	w.wakes = map[string]time.Time{}
 	for _, svc := range v.AutoscaledServices() {
 		sleep, wake := state.LastSleep(svc)
 		if wake == nil || v.Idle(svc) || now.Sub(wake.At.AsTime()) > wakeNotice {
 			continue
 		}
-		wasReady := func(t *api.Task) bool { return t.Status.GetReadySince() != nil }
-		if !w.wakes[svc.Id].Equal(wake.At.AsTime()) && !slices.ContainsFunc(v.PlacedSince(svc.Id, sleep), wasReady) {
-			why := control.NextStart(v, svc, now).GetProblem()
-			if s := status.Progress(v, svc, now); why == "" && s.Ready == 0 &&
-				(s.Failed || s.LastFailure != "" || now.Sub(wake.At.AsTime()) >= status.RiseTimeout) {
-				why = "it has no ready task: " + s.Reason
-			}
-			if why == "" {
-				continue // it is still starting
-			}
+		wokenAt := wake.At.AsTime()
+		isSettled := previous[svc.Id].Equal(wokenAt) // it has succeeded, or has been reported
+		if isSettled || slices.ContainsFunc(v.PlacedSince(svc.Id, sleep), hasBeenReady) {
+			w.wakes[svc.Id] = wokenAt
+			continue
+		}
+		if why := whyWakeFailed(v, svc, wokenAt, now); why != "" {
+			w.wakes[svc.Id] = wokenAt
 			all = append(all, &api.Event{
-				Scope: api.ScopeService, Type: "service.wake_failed", Stack: svc.Stack, Service: svc.Name,
-				Message: why, Time: timestamppb.New(now),
+				Scope: api.ScopeService, Type: "service.wake_failed", Stack: svc.Stack, Service: svc.Name, Message: why,
 			})
 		}
-		judged[svc.Id] = wake.At.AsTime()
 	}
-	w.wakes = judged
 	return all
+}
+
+func hasBeenReady(t *api.Task) bool { return t.Status.GetReadySince() != nil }
+
+// whyWakeFailed returns why a service that was woken doesn't come up, or "" if it may still be starting.
+func whyWakeFailed(v state.View, svc *api.Service, wokenAt, now time.Time) string {
+	if problem := control.NextStart(v, svc, now).GetProblem(); problem != "" {
+		return problem
+	}
+	progress := status.Progress(v, svc, now)
+	if progress.Ready > 0 {
+		return ""
+	}
+	if progress.Failed || progress.LastFailure != "" || now.Sub(wokenAt) >= status.RiseTimeout {
+		return "it has no ready task: " + progress.Reason
+	}
+	return ""
 }

@@ -34,36 +34,58 @@ const (
 )
 
 // Next returns the risks that are new since the last call, or have lasted for a day.
-func (w *Warnings) Next(v state.View, now time.Time) (all []*api.Event) {
-	reported := map[string]time.Time{}
-	for _, e := range slices.Concat(quorumAtRisk(v), unrenewed(v, now), w.ownCertificates(v, now), unusableVolumes(v)) {
-		risk := e.Volume + e.Message
-		if _, twice := reported[risk]; twice {
-			continue
-		}
-		if reported[risk] = w.reported[risk]; now.Sub(reported[risk]) >= remindAfter {
-			e.Time, reported[risk] = timestamppb.New(now), now
-			all = append(all, e)
-		}
+func (w *Warnings) Next(v state.View, now time.Time) []*api.Event {
+	risks := slices.Concat(quorumAtRisk(v), unrenewed(v, now), w.ownCertificates(v, now), unusableVolumes(v))
+	all := slices.Concat(w.dueRisks(risks, now), w.lateBackups(v, now), w.sharedTargets(v, now), w.failedWakes(v, now))
+	for _, e := range all {
+		e.Time = timestamppb.New(now)
 	}
-	w.reported = reported
-	return slices.Concat(all, w.lateBackups(v, now), w.sharedTargets(v, now), w.failedWakes(v, now))
+	return all
 }
 
+// dueRisks returns those of the present risks that are to be reported now. It forgets the risks that are gone, so one
+// that returns is reported at once.
+func (w *Warnings) dueRisks(risks []*api.Event, now time.Time) (due []*api.Event) {
+	previous := w.reported
+	w.reported = map[string]time.Time{}
+	for _, e := range risks {
+		key := e.Volume + e.Message
+		if _, isDuplicate := w.reported[key]; isDuplicate {
+			continue
+		}
+		reportedAt := previous[key]
+		if isDue(reportedAt, now) {
+			reportedAt = now
+			due = append(due, e)
+		}
+		w.reported[key] = reportedAt
+	}
+	return due
+}
+
+// isDue reports whether to report a risk now. reportedAt is the zero time for a new one.
+func isDue(reportedAt, now time.Time) bool { return now.Sub(reportedAt) >= remindAfter }
+
+// quorumAtRisk reports that so many engines are down that the cluster can't lose another.
 func quorumAtRisk(v state.View) []*api.Event {
-	engines, down, isPlanned := 0, []string(nil), true
-	for _, n := range v.Engines() {
-		if engines++; n.Status == api.NodeDown {
+	engines := v.Engines()
+	var down []string
+	allPlanned := true
+	for _, n := range engines {
+		if n.Status == api.NodeDown {
 			down = append(down, n.Name)
-			isPlanned = isPlanned && drain.IsPlannedStop(n, n.LastOutage)
+			allPlanned = allPlanned && drain.IsPlannedStop(n, n.LastOutage)
 		}
 	}
-	if down == nil || engines-len(down) > engines/2+1 {
+	up := len(engines) - len(down)
+	quorum := len(engines)/2 + 1
+	if len(down) == 0 || up > quorum {
 		return nil
 	}
-	return []*api.Event{{Scope: api.ScopeCluster, Type: "quorum.at_risk", Routine: isPlanned, Message: fmt.Sprintf(
+	message := fmt.Sprintf(
 		"%d of %d engines are up (down: %s): if one more fails, no task is replaced; see `orch cluster info`",
-		engines-len(down), engines, strings.Join(down, ", "))}}
+		up, len(engines), strings.Join(down, ", "))
+	return []*api.Event{{Scope: api.ScopeCluster, Type: "quorum.at_risk", Routine: allPlanned, Message: message}}
 }
 
 // unrenewed reports certificates for which half of the time to renew them is over.
@@ -77,7 +99,7 @@ func unrenewed(v state.View, now time.Time) (all []*api.Event) {
 	return all
 }
 
-// ownCertificates reports the certificates that routes have in secrets.
+// ownCertificates reports the certificates that routes have in secrets, if they expire soon.
 func (w *Warnings) ownCertificates(v state.View, now time.Time) (all []*api.Event) {
 	for _, svc := range v.RoutedServices() {
 		for _, r := range svc.Spec.GetRoutes() {
@@ -93,6 +115,7 @@ func (w *Warnings) ownCertificates(v state.View, now time.Time) (all []*api.Even
 
 // endOf returns when a route's own certificate expires, or zero if it has no valid one.
 func (w *Warnings) endOf(v state.View, stack string, r *api.RouteSpec) time.Time {
+	// The secret is the stack's or the cluster's, and the digest says which of its values the route uses.
 	for _, s := range slices.Concat(v.SecretValues(stack, r.Certificate), v.SecretValues("", r.Certificate)) {
 		if s.Digest != r.Digests[r.Certificate] {
 			continue

@@ -41,62 +41,75 @@ type Cluster interface {
 	CheckNetworks(context.Context, request[api.CheckNetworksRequest]) (response[api.CheckNetworksResponse], error)
 }
 
-// call returns the worded response of a method. An engine that is too old for the method has nothing to report.
-func call[Q, A any, P interface {
-	*A
+type messagePointer[T any] interface {
+	*T
 	proto.Message
-}](ctx context.Context, method func(context.Context, request[Q]) (response[A], error), q *Q) (P, error) {
-	r, err := method(ctx, connect.NewRequest(q))
+}
+
+// call returns the worded response of a method. An engine that is too old for the method has nothing to report. The
+// response is never nil, even with an error. Ptr only says that *Response is a protobuf message.
+func call[Request, Response any, Ptr messagePointer[Response]](
+	ctx context.Context, method func(context.Context, request[Request]) (response[Response], error), req *Request,
+) (Ptr, error) {
+	r, err := method(ctx, connect.NewRequest(req))
 	switch {
 	case connect.CodeOf(err) == connect.CodeUnimplemented:
-		return new(A), nil
+		return new(Response), nil
 	case err != nil:
-		return new(A), err
+		return new(Response), err
 	}
-	return phrase.Worded(P(r.Msg)), nil
+	return phrase.Worded(Ptr(r.Msg)), nil
 }
 
 // Gather returns the evidence that the engines have. Images and Networks return what only nodes know.
 func Gather(ctx context.Context, c Cluster) (*problem.Evidence, error) {
-	p := &problem.Evidence{Now: time.Now()}
+	ev := &problem.Evidence{Now: time.Now()}
 	var err error
-	if p.Info, err = call(ctx, c.Info, &api.InfoRequest{}); err != nil {
+	if ev.Info, err = call(ctx, c.Info, &api.InfoRequest{}); err != nil {
 		return nil, err
 	}
 	var calls errgroup.Group // each call waits for a leader before it settles for what its engine knows
 	calls.Go(func() error {
 		r, err := call(ctx, c.ListNodes, &api.ListNodesRequest{})
-		p.Nodes, p.Unfit = r.Nodes, r.Unfit
+		ev.Nodes, ev.Unfit = r.Nodes, r.Unfit
 		return err
 	})
-	calls.Go(func() error { return gatherStacks(ctx, c, p) })
+	calls.Go(func() error { return gatherStacks(ctx, c, ev) })
 	calls.Go(func() error {
 		r, err := call(ctx, c.ListBackups, &api.ListBackupsRequest{})
-		p.Backups = r.Statuses
+		ev.Backups = r.Statuses
 		return err
 	})
 	calls.Go(func() error {
 		r, err := call(ctx, c.ListRoutes, &api.ListRoutesRequest{})
-		p.Routes = r.Routes
+		ev.Routes = r.Routes
 		return err
 	})
 	calls.Go(func() error {
 		r, err := call(ctx, c.ListWebhooks, &api.ListWebhooksRequest{})
-		p.Webhooks = r.Webhooks
+		ev.Webhooks = r.Webhooks
 		return err
 	})
-	if err := calls.Wait(); err != nil || !p.IsLed() {
-		return p, err
+	if err := calls.Wait(); err != nil {
+		return ev, err
 	}
-	gatherTasks(ctx, c, p)
-	return p, gatherVolumes(ctx, c, p)
+	if !ev.IsLed() {
+		return ev, nil
+	}
+	gatherTasks(ctx, c, ev)
+	return ev, gatherVolumes(ctx, c, ev)
 }
 
 // gatherStacks gets the stacks, and the newest release of those in which that has failed.
-func gatherStacks(ctx context.Context, c Cluster, p *problem.Evidence) error {
+func gatherStacks(ctx context.Context, c Cluster, ev *problem.Evidence) error {
 	stacks, err := call(ctx, c.ListStacks, &api.ListStacksRequest{})
-	p.Stacks, p.FailedReleases, p.HasSucceeded = stacks.Stacks, map[string]*api.Release{}, map[string]bool{}
-	for _, s := range p.Stacks {
+	if err != nil {
+		return err
+	}
+	ev.Stacks = stacks.Stacks
+	ev.FailedReleases = map[string]*api.Release{}
+	ev.HasSucceeded = map[string]bool{}
+	for _, s := range ev.Stacks {
 		if s.Outcome != api.OutcomeFailed {
 			continue
 		}
@@ -105,33 +118,33 @@ func gatherStacks(ctx context.Context, c Cluster, p *problem.Evidence) error {
 			return err
 		}
 		if len(r.Releases) > 0 {
-			p.FailedReleases[s.Stack] = r.Releases[0]
-			p.HasSucceeded[s.Stack] = slices.ContainsFunc(r.Releases, func(r *api.Release) bool {
+			ev.FailedReleases[s.Stack] = r.Releases[0]
+			ev.HasSucceeded[s.Stack] = slices.ContainsFunc(r.Releases, func(r *api.Release) bool {
 				return r.Outcome == api.OutcomeSucceeded
 			})
 		}
 	}
-	return err
+	return nil
 }
 
 // gatherTasks gets the tasks of the services that have an outage. It ignores errors: without its tasks, a service's
 // finding is neither folded nor transient.
-func gatherTasks(ctx context.Context, c Cluster, p *problem.Evidence) {
+func gatherTasks(ctx context.Context, c Cluster, ev *problem.Evidence) {
 	var mu sync.Mutex
 	var calls errgroup.Group
 	calls.SetLimit(8)
-	p.Tasks = map[string][]*api.Task{}
-	for _, s := range p.Stacks {
+	ev.Tasks = map[string][]*api.Task{}
+	for _, s := range ev.Stacks {
 		for _, svc := range s.Services {
-			if status.Outage(s, svc, p.Now) == "" {
+			if status.Outage(s, svc, ev.Now) == "" {
 				continue
 			}
 			calls.Go(func() error {
 				id := spec.ServiceID(s.Stack, svc.Name)
-				if r, err := call(ctx, c.ListTasks, &api.ListTasksRequest{Service: id, NoNodeNames: true}); err == nil {
+				if tasks, err := wantedTasks(ctx, c, id); err == nil {
 					mu.Lock()
 					defer mu.Unlock()
-					p.Tasks[id] = slices.DeleteFunc(r.Tasks, func(t *api.Task) bool { return !state.Wanted(t) })
+					ev.Tasks[id] = tasks
 				}
 				return nil
 			})
@@ -140,31 +153,42 @@ func gatherTasks(ctx context.Context, c Cluster, p *problem.Evidence) {
 	_ = calls.Wait() // none fails
 }
 
+func wantedTasks(ctx context.Context, c Cluster, service string) (wanted []*api.Task, err error) {
+	r, err := call(ctx, c.ListTasks, &api.ListTasksRequest{Service: service, NoNodeNames: true})
+	for _, t := range r.Tasks {
+		if state.Wanted(t) {
+			wanted = append(wanted, t)
+		}
+	}
+	return wanted, err
+}
+
 // gatherVolumes gets the volumes, and the tasks of the drained nodes that have some.
-func gatherVolumes(ctx context.Context, c Cluster, p *problem.Evidence) error {
-	if !p.Info.Cluster.GetVolumesRecorded() {
+func gatherVolumes(ctx context.Context, c Cluster, ev *problem.Evidence) error {
+	if !ev.Info.Cluster.GetVolumesRecorded() {
 		return nil
 	}
 	r, err := call(ctx, c.ListVolumes, &api.ListVolumesRequest{RowsOnly: true})
 	if err != nil {
 		return err
 	}
-	p.Volumes = slices.DeleteFunc(r.Volumes, func(v *api.VolumeStatus) bool { return v.Row == nil })
+	ev.Volumes = slices.DeleteFunc(r.Volumes, func(v *api.VolumeStatus) bool { return v.Row == nil })
 	trash, err := call(ctx, c.ListVolumes, &api.ListVolumesRequest{Trash: true, RowsOnly: true})
 	if err != nil {
 		return err
 	}
-	p.Orphans = slices.DeleteFunc(trash.Volumes, func(v *api.VolumeStatus) bool { return v.Problem == "" })
-	for _, n := range p.Nodes {
+	// In the trash, only an orphaned copy has a problem.
+	ev.Orphans = slices.DeleteFunc(trash.Volumes, func(v *api.VolumeStatus) bool { return v.Problem == "" })
+	for _, n := range ev.Nodes {
 		isTied := func(v *api.VolumeStatus) bool { return drain.IsTiedTo(v.Row, n) }
-		if n.Availability != api.NodeDrain || !slices.ContainsFunc(p.Volumes, isTied) {
+		if n.Availability != api.NodeDrain || !slices.ContainsFunc(ev.Volumes, isTied) {
 			continue
 		}
 		tasks, err := call(ctx, c.ListTasks, &api.ListTasksRequest{Node: n.Id, NoNodeNames: true})
 		if err != nil {
 			return err
 		}
-		p.Undrained = append(p.Undrained, tasks.Tasks...)
+		ev.Undrained = append(ev.Undrained, tasks.Tasks...)
 	}
 	return nil
 }

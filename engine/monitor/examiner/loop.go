@@ -60,61 +60,101 @@ func (l *Loop) Run(ctx context.Context, r *loop.Run) error {
 	var (
 		watch    problem.Watch
 		checks   nodeChecks
-		examined string // the inputs of the last examination
-		at       = time.Now()
-		unstored = map[string]*api.Problem{}
-		retried  time.Time
+		last     = examination{at: time.Now()}
+		unstored = map[string]*api.Problem{} // the rows that were told although the log didn't take them, by id
+		retried  time.Time                   // when storeLate was last called
 	)
+	// Post runs its function on this goroutine, so checks needs no lock.
 	r.Go(func() { l.checkNodes(ctx, func(c nodeChecks) { r.Post(func() { checks = c }) }) })
 	for r.Sleep(ctx, wake.Aligned(Interval)) {
 		if len(unstored) > 0 && time.Since(retried) >= retryInterval {
 			l.storeLate(ctx, unstored)
 			retried = time.Now()
 		}
-		info, _ := call(ctx, l.Cluster.Info, &api.InfoRequest{}) // the leader's own returns no error
-		inputs := fmt.Sprint(info.AppliedIndex, info.CommitStall, info.Engines, checks.revision)
-		nodes, tasks := l.Store.View().Size()
-		size := time.Duration(tasks + nodes)
-		pause := size * intervalPerRow
-		if inputs == examined {
-			pause = max(restInterval, size*restPerRow)
-		}
-		if time.Since(at) >= pause {
-			p, err := Gather(ctx, l.Cluster)
+		inputs := l.fingerprint(ctx, checks)
+		if time.Since(last.at) >= l.pause(inputs != last.inputs) {
+			at, err := l.examine(ctx, checks)
 			if err != nil {
 				return fmt.Errorf("cannot examine the cluster: %w", err)
 			}
-			p.Network, p.Images = checks.network, checks.images
-			found := p.Examine()
-			l.findings.Store(&found)
-			examined, at = inputs, p.Now
+			last = examination{at, inputs}
 		}
-		if inputs != examined { // outdated findings would make a moment look like a minute
+		if inputs != last.inputs {
+			// A large cluster is still in its pause. Its outdated findings would make a moment look like a minute.
 			continue
 		}
-		isReplaced := func(p *api.Problem) bool { return unstored[p.Id] != nil }
-		stored := slices.AppendSeq(slices.DeleteFunc(l.Store.View().Problems(), isReplaced), maps.Values(unstored))
-		l.store(ctx, watch.Next(l.Findings(), stored, l.History, time.Now()), unstored)
+		rows := watch.Next(l.Findings(), l.toldProblems(unstored), l.History, time.Now())
+		l.store(ctx, rows, unstored)
 	}
 	return nil
+}
+
+// examination says when the cluster was examined, and in which state.
+type examination struct {
+	at     time.Time
+	inputs string // see fingerprint
+}
+
+// fingerprint returns a text that changes with anything that an examination reads, except for the time.
+func (l *Loop) fingerprint(ctx context.Context, checks nodeChecks) string {
+	info, _ := call(ctx, l.Cluster.Info, &api.InfoRequest{}) // the leader's own returns no error
+	return fmt.Sprint(info.AppliedIndex, info.CommitStall, info.Engines, checks.revision)
+}
+
+// pause returns the shortest time from one examination to the next.
+func (l *Loop) pause(hasChanged bool) time.Duration {
+	nodes, tasks := l.Store.View().Size()
+	rows := time.Duration(tasks + nodes)
+	if hasChanged {
+		return rows * intervalPerRow
+	}
+	return max(restInterval, rows*restPerRow)
+}
+
+// examine updates the findings, and returns the time of their evidence.
+func (l *Loop) examine(ctx context.Context, checks nodeChecks) (time.Time, error) {
+	evidence, err := Gather(ctx, l.Cluster)
+	if err != nil {
+		return time.Time{}, err
+	}
+	evidence.Network, evidence.Images = checks.network, checks.images
+	found := evidence.Examine()
+	l.findings.Store(&found)
+	return evidence.Now, nil
+}
+
+// toldProblems returns the newest row of each problem, whether or not the log has taken it.
+func (l *Loop) toldProblems(unstored map[string]*api.Problem) (rows []*api.Problem) {
+	for _, row := range l.Store.View().Problems() {
+		if unstored[row.Id] == nil {
+			rows = append(rows, row)
+		}
+	}
+	return slices.AppendSeq(rows, maps.Values(unstored))
 }
 
 // store stores rows, which makes them events. If the log doesn't take them, that is all the more reason to tell: it
 // adds their events itself, and keeps the rows in unstored. Only then may the next leader repeat them.
 func (l *Loop) store(ctx context.Context, rows []*api.Problem, unstored map[string]*api.Problem) {
-	if len(rows) == 0 && !slices.ContainsFunc(l.Store.View().Problems(), (*api.Problem).GetEnded) { // to be deleted
+	// A command without rows still deletes those that have ended.
+	if len(rows) == 0 && !slices.ContainsFunc(l.Store.View().Problems(), (*api.Problem).GetEnded) {
 		return
 	}
 	err := l.propose(ctx, rows)
-	if err != nil && ctx.Err() == nil && l.Store.View().Cluster().GetVersion() >= state.KeepsProblems {
+	if err == nil || ctx.Err() != nil {
+		for _, row := range rows {
+			delete(unstored, row.Id)
+		}
+		return
+	}
+	if l.Store.View().Cluster().GetVersion() >= state.KeepsProblems { // with older engines, the refusal is expected
 		l.Logger.Warn("cannot store problems; the next leader may report them again", "error", err)
 	}
 	for _, row := range rows {
-		if delete(unstored, row.Id); err != nil && ctx.Err() == nil {
-			e := event.OfProblem(row)
-			e.Time, unstored[row.Id] = timestamppb.Now(), row
-			l.Note(e)
-		}
+		unstored[row.Id] = row
+		e := event.OfProblem(row)
+		e.Time = timestamppb.Now()
+		l.Note(e)
 	}
 }
 

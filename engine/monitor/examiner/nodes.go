@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"orch/engine/api"
+	"orch/engine/state"
 	"orch/internal/wake"
 )
 
@@ -21,7 +22,7 @@ const (
 
 // nodeChecks is the evidence that only nodes have.
 type nodeChecks struct {
-	network  []*api.Finding
+	network  []*api.Finding // the checks that have failed
 	images   []*api.ListedImage
 	revision int // changes with anything that may be a problem
 }
@@ -29,37 +30,66 @@ type nodeChecks struct {
 // checkNodes has the nodes check their networks in turns, and lists the images, until ctx ends. It passes the evidence
 // to report after each round.
 func (l *Loop) checkNodes(ctx context.Context, report func(nodeChecks)) {
-	var c nodeChecks
-	for round, pause := 0, checkInterval; wake.Sleep(ctx, pause); round++ {
+	var checks nodeChecks
+	pause := checkInterval
+	for round := 0; wake.Sleep(ctx, pause); round++ {
 		v := l.Store.View()
-		nodes, from := v.Nodes(), []string(nil)
-		for _, f := range c.network {
-			if len(from) < checkedNodes && !slices.Contains(from, f.Node) {
-				from = append(from, f.Node)
-			}
+		nodes := v.Nodes()
+		wasClean := checks.isClean(v)
+		checks.updateNetwork(ctx, l.Cluster, v, checks.nodesToAsk(nodes, round))
+		checks.updateImages(ctx, l.Cluster, v, round)
+		if !wasClean || !checks.isClean(v) {
+			checks.revision++
 		}
-		for i := range min(checkedNodes, len(nodes)) {
-			if name := nodes[(round*checkedNodes+i)%len(nodes)].Name; !slices.Contains(from, name) {
-				from = append(from, name)
-			}
+		report(checks)
+
+		pause = max(checkInterval, time.Duration(len(nodes))*pausePerNode)
+		if len(checks.network) > 0 {
+			pause = checkInterval // a failure must be seen again before it counts as having lasted
 		}
-		found, _ := Networks(ctx, l.Cluster, from) // it only fails for a node that has just been removed
-		lacksCopy := func(i *api.ListedImage) bool { return len(i.Engines) < len(v.Engines()) }
-		wasClean := len(c.network) == 0 && !slices.ContainsFunc(c.images, lacksCopy)
-		c.network = append(slices.DeleteFunc(slices.Clone(c.network), func(f *api.Finding) bool {
-			return slices.Contains(from, f.Node) || v.NodeNamed(f.Node) == nil
-		}), found...)
-		if len(v.Images()) == 0 {
-			c.images = nil
-		} else if round%imageRounds == 0 || slices.ContainsFunc(c.images, lacksCopy) {
-			c.images, _ = Images(ctx, l.Cluster) // it only fails for an unknown stack
+	}
+}
+
+func (c *nodeChecks) isClean(v state.View) bool { return len(c.network) == 0 && !c.lacksImageCopy(v) }
+
+func (c *nodeChecks) lacksImageCopy(v state.View) bool {
+	return slices.ContainsFunc(c.images, func(i *api.ListedImage) bool { return len(i.Engines) < len(v.Engines()) })
+}
+
+// nodesToAsk returns the names of the nodes that check their networks in a round: some whose last check has failed, and
+// those whose turn it is.
+func (c *nodeChecks) nodesToAsk(nodes []*api.Node, round int) (names []string) {
+	for _, failure := range c.network {
+		if len(names) < checkedNodes && !slices.Contains(names, failure.Node) {
+			names = append(names, failure.Node)
 		}
-		if !wasClean || len(c.network) > 0 || slices.ContainsFunc(c.images, lacksCopy) {
-			c.revision++
+	}
+	for i := range min(checkedNodes, len(nodes)) {
+		next := nodes[(round*checkedNodes+i)%len(nodes)]
+		if !slices.Contains(names, next.Name) {
+			names = append(names, next.Name)
 		}
-		if pause = checkInterval; len(c.network) == 0 { // a failure must be seen again before it has lasted
-			pause = max(pause, time.Duration(len(nodes))*pausePerNode)
+	}
+	return names
+}
+
+// updateNetwork has some nodes check their networks, and keeps the earlier failures of the others.
+func (c *nodeChecks) updateNetwork(ctx context.Context, cluster Cluster, v state.View, asked []string) {
+	found, _ := Networks(ctx, cluster, asked) // it only fails for a node that has just been removed
+
+	var earlier []*api.Finding // a new slice, because the old one has been passed to another goroutine
+	for _, failure := range c.network {
+		if !slices.Contains(asked, failure.Node) && v.NodeNamed(failure.Node) != nil {
+			earlier = append(earlier, failure)
 		}
-		report(c)
+	}
+	c.network = append(earlier, found...)
+}
+
+func (c *nodeChecks) updateImages(ctx context.Context, cluster Cluster, v state.View, round int) {
+	if len(v.Images()) == 0 {
+		c.images = nil
+	} else if round%imageRounds == 0 || c.lacksImageCopy(v) {
+		c.images, _ = Images(ctx, cluster) // it only fails for an unknown stack
 	}
 }

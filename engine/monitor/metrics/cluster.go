@@ -88,7 +88,7 @@ func (c *Cluster) service(out samples, svc *api.Service, now time.Time) {
 	}
 	counts := map[api.TaskState]int{}
 	for _, t := range c.View.TasksOf(svc.Id) {
-		counts[max(t.Status.GetState(), api.TaskState_TASK_STATE_PENDING)]++
+		counts[max(t.Status.GetState(), api.TaskState_TASK_STATE_PENDING)]++ // one without a status is pending
 	}
 	for st := api.TaskState_TASK_STATE_PENDING; !state.Ended(st); st++ {
 		name := strings.ToLower(strings.TrimPrefix(st.String(), "TASK_STATE_"))

@@ -36,7 +36,8 @@ func (t *Timings) Planned(services int, took time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.passes++
-	t.planning, t.due = t.planning+took, services
+	t.planning += took
+	t.due = services
 }
 
 func (t *Timings) collect(out samples) {

@@ -87,12 +87,15 @@ const (
 
 // buckets returns the number of requests by upper bound in seconds, each with those of the bounds below.
 func buckets(latency []uint64) map[float64]uint64 {
-	all, sum, next := map[float64]uint64{}, uint64(0), 0
+	all := map[float64]uint64{}
+	var sum uint64 // of latency[:next]
+	next := 0
 	for bound := firstBucket; bound <= lastBucket; bound += bucketStep {
 		for ; next <= bound && next < len(latency); next++ {
 			sum += latency[next]
 		}
-		all[float64(api.LatencyBound(bound))/float64(time.Second)] = sum // Seconds returns 1.6383999999999999
+		// Duration.Seconds would give labels such as 1.6383999999999999.
+		all[float64(api.LatencyBound(bound))/float64(time.Second)] = sum
 	}
 	return all
 }

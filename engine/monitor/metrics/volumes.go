@@ -28,16 +28,18 @@ func (c *Cluster) volumes(out samples) {
 		out.add(volumes, float64(n), state)
 	}
 	for kind, traits := range volumeop.Kinds {
-		if traits.Routine {
+		if traits.Routine { // backups have their own metrics
 			continue
 		}
 		running, waiting := map[string]bool{}, map[string]bool{} // by id: several rows may have one
 		for _, row := range c.View.BusyVolumes() {
-			switch op := row.Operation; {
-			case op.Kind != kind:
-			case op.Wait != nil:
+			op := row.Operation
+			if op.Kind != kind {
+				continue
+			}
+			if op.Wait != nil {
 				waiting[op.Id] = true
-			default:
+			} else {
 				running[op.Id] = true
 			}
 		}

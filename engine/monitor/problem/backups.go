@@ -7,8 +7,8 @@ import (
 )
 
 // examineBackups adds the backups that are late, failing or refuted.
-func (p *Evidence) examineBackups(add func(Finding)) {
-	for _, st := range p.Backups {
+func (ev *Evidence) examineBackups(add func(Finding)) {
+	for _, st := range ev.Backups {
 		about := "backup of " + st.Subject
 		switch {
 		case st.State == api.BackupOK, st.State == api.BackupPending, st.State == api.BackupOff:
@@ -19,24 +19,30 @@ func (p *Evidence) examineBackups(add func(Finding)) {
 			about += fmt.Sprintf(" (%s)", st.Copy)
 		}
 		add(subject(KindBackup, st.Subject).finding(CodeBackupUnhealthy, st.Problem, st.Advice).called(about).
-			withEngineAdvice(st).causedBy(p.backupCause(st)))
+			withEngineAdvice(st).causedBy(ev.backupCause(st)))
 	}
 }
 
 // backupCause returns the node of a backup's data, if the backup has only been late or failing since that went down.
-func (p *Evidence) backupCause(st *api.BackupStatus) Subject {
-	return p.downNode(func(n *api.Node) bool {
-		since := n.StatusSince.AsTime()
-		isExplained := st.State == api.BackupLate && st.LateAt.AsTime().After(since)
-		for _, r := range st.Runs {
-			if r.Outcome != api.OutcomeFailed {
-				continue
-			}
-			if r.NodeId != n.Id || r.EndedAt.AsTime().Before(since) {
-				return false
-			}
-			isExplained = isExplained || st.State == api.BackupFailing
+func (ev *Evidence) backupCause(st *api.BackupStatus) Subject {
+	return ev.downNode(func(n *api.Node) bool { return n.Name == st.Node && explainsBackup(n, st) })
+}
+
+// explainsBackup reports whether the outage of a node accounts for all that is wrong with a backup.
+func explainsBackup(down *api.Node, st *api.BackupStatus) bool {
+	downSince := down.StatusSince.AsTime()
+	hasFailedRun := false
+	for _, run := range st.Runs {
+		if run.Outcome != api.OutcomeFailed {
+			continue
 		}
-		return isExplained && n.Name == st.Node
-	})
+		if run.NodeId != down.Id || run.EndedAt.AsTime().Before(downSince) {
+			return false // this failure has another cause, which would outlast the outage
+		}
+		hasFailedRun = true
+	}
+	if st.State == api.BackupLate {
+		return st.LateAt.AsTime().After(downSince)
+	}
+	return st.State == api.BackupFailing && hasFailedRun
 }

@@ -12,19 +12,16 @@ import (
 // fold moves each finding that has a cause into the consequences of the finding about that cause. The checks only
 // name a cause that explains the whole finding, so a fault that would outlast it remains a finding of its own.
 func fold(all []Finding) []Finding {
-	isCause := func(f Finding) bool {
-		return f.cause == Subject{} &&
-			(f.isCause || f.Code == CodeServiceUnready || f.Code == CodeServiceFailing)
-	}
 	causes := map[Subject]*Finding{}
 	for i, f := range all {
-		if isCause(f) {
+		if f.mayExplainOthers() {
 			causes[f.Subject] = &all[i]
 		}
 	}
 	for _, f := range all {
 		if cause := causes[f.cause]; cause != nil {
-			cause.Consequences, cause.Severity = append(cause.Consequences, f), max(cause.Severity, f.Severity)
+			cause.Consequences = append(cause.Consequences, f)
+			cause.Severity = max(cause.Severity, f.Severity)
 		}
 	}
 	order := []Kind{KindService, KindVolume, KindBackup, KindNode} // what users notice comes first
@@ -37,9 +34,18 @@ func fold(all []Finding) []Finding {
 	return slices.DeleteFunc(all, func(f Finding) bool { return causes[f.cause] != nil })
 }
 
+// mayExplainOthers reports whether a finding takes in the findings that name its subject as their cause.
+func (f Finding) mayExplainOthers() bool {
+	if f.cause != (Subject{}) {
+		return false // consequences have no consequences of their own
+	}
+	// The outage of a service explains the failure of its release.
+	return f.isCause || f.Code == CodeServiceUnready || f.Code == CodeServiceFailing
+}
+
 // downNode returns the first node that is down and matches, or the zero value.
-func (p *Evidence) downNode(matches func(*api.Node) bool) Subject {
-	for _, n := range p.Nodes {
+func (ev *Evidence) downNode(matches func(*api.Node) bool) Subject {
+	for _, n := range ev.Nodes {
 		if n.Status == api.NodeDown && matches(n) {
 			return subject(KindNode, n.Name)
 		}
@@ -48,21 +54,30 @@ func (p *Evidence) downNode(matches func(*api.Node) bool) Subject {
 }
 
 // nodeByID returns a node, or nil.
-func (p *Evidence) nodeByID(id string) *api.Node {
-	if i := slices.IndexFunc(p.Nodes, func(n *api.Node) bool { return n.Id == id }); i >= 0 {
-		return p.Nodes[i]
+func (ev *Evidence) nodeByID(id string) *api.Node {
+	if i := slices.IndexFunc(ev.Nodes, func(n *api.Node) bool { return n.Id == id }); i >= 0 {
+		return ev.Nodes[i]
 	}
 	return nil
 }
 
 // awaitsReboot reports whether a stack lacks a task because an operator has drained its node to stop it.
-func (p *Evidence) awaitsReboot(s *api.StackStatus) bool {
-	isHeldUp := func(t *api.Task) bool {
-		return !state.Ready(t) && slices.ContainsFunc(p.Nodes, func(n *api.Node) bool {
-			return n.DrainStops && (t.NodeId == n.Id || t.NodeId == "")
-		})
+func (ev *Evidence) awaitsReboot(s *api.StackStatus) bool {
+	for _, svc := range s.Services {
+		for _, t := range ev.Tasks[spec.ServiceID(s.Stack, svc.Name)] {
+			if !state.Ready(t) && ev.mayAwaitStoppedNode(t) {
+				return true
+			}
+		}
 	}
-	return slices.ContainsFunc(s.Services, func(svc *api.ServiceStatus) bool {
-		return slices.ContainsFunc(p.Tasks[spec.ServiceID(s.Stack, svc.Name)], isHeldUp)
-	})
+	return false
+}
+
+// mayAwaitStoppedNode reports whether a task is on a node that is drained with --stop. A task that has no node may be
+// waiting for any such node.
+func (ev *Evidence) mayAwaitStoppedNode(t *api.Task) bool {
+	if t.NodeId == "" {
+		return slices.ContainsFunc(ev.Nodes, (*api.Node).GetDrainStops)
+	}
+	return ev.nodeByID(t.NodeId).GetDrainStops()
 }

@@ -1,6 +1,8 @@
 package problem
 
 import (
+	"slices"
+
 	"orch/engine/api"
 	"orch/engine/control/status"
 )
@@ -75,3 +77,8 @@ var severityNames = []string{"note", "transient", "warning", "critical"}
 
 // String returns the name of a severity in JSON and in metrics.
 func (s Severity) String() string { return severityNames[s-Note] }
+
+// severityOf returns the severity that a row has stored by its name. An unknown one is below all others.
+func severityOf(row *api.Problem) Severity {
+	return Note + Severity(slices.Index(severityNames, row.Level))
+}

@@ -3,10 +3,10 @@ package problem
 import "orch/engine/api"
 
 // damagedEngine returns the finding about an engine whose log is damaged.
-func (p *Evidence) damagedEngine(e *api.EngineStatus) Finding {
+func (ev *Evidence) damagedEngine(e *api.EngineStatus) Finding {
 	f := subject(KindNode, e.Name).finding(CodeEngineDamaged, e.Damage, "").called("engine " + e.Name).groupedByCode()
 	switch {
-	case p.Info.Leader == "":
+	case ev.Info.Leader == "":
 		f.Advice = "it rejoins by itself once the other engines have a leader; if they are lost or damaged too, " +
 			"run `orch cluster recover` on an engine whose log is intact"
 	case e.State == api.EngineJoining:

@@ -1,6 +1,10 @@
 // Package problem finds the problems of a cluster, each with the next step, for `orch doctor`, the web UI and the
 // leader. It alone words findings, judges their severity and folds consequences into their cause; callers only lay them
 // out. It is pure, and only needs what the API returns, so a client can examine a cluster of an older version.
+//
+// Evidence.Examine returns the findings of one moment. On the leader, a Watch follows them over time: it raises a
+// problem that has lasted, and ends one that has stayed away. Either stores a row (api.Problem), which causes an event.
+// An event may follow another one that tells the same news; a webhook that gets the first then skips it.
 package problem
 
 import (

@@ -2,7 +2,6 @@ package problem
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -11,18 +10,37 @@ import (
 )
 
 // Examine returns all problems, those of the cluster first.
-func (p *Evidence) Examine() (all []Finding) {
+func (ev *Evidence) Examine() (all []Finding) {
 	add := func(f Finding) { all = append(all, f) }
-	if p.Info.Leader == "" {
-		add(NoLeader(p.Info))
+	if ev.Info.Leader == "" {
+		add(NoLeader(ev.Info))
 	}
-	p.examineCommits(add)
-	for _, e := range p.Info.Engines {
+	ev.examineCommits(add)
+	ev.examineEngines(add)
+	for _, n := range ev.Nodes {
+		ev.examineNode(n, add)
+	}
+	ev.examineNetworks(add)
+	ev.examineVersions(add)
+	ev.examineVolumes(add)
+	ev.examineBackups(add)
+	ev.examineImages(add)
+	for _, s := range ev.Stacks {
+		ev.examineStack(s, add)
+	}
+	ev.examineForwardAuth(add)
+	ev.examineCertificates(add)
+	ev.examineWebhooks(add)
+	return fold(all)
+}
+
+func (ev *Evidence) examineEngines(add func(Finding)) {
+	for _, e := range ev.Info.Engines {
 		if e.Damage != "" {
-			add(p.damagedEngine(e))
+			add(ev.damagedEngine(e))
 		} else if e.State == api.EngineUnreachable {
 			advice := restartAdvice
-			if p.Info.Autolock {
+			if ev.Info.Autolock {
 				advice += "; on that host, run `orch cluster unlock` if it has restarted"
 			}
 			node := subject(KindNode, e.Name)
@@ -30,52 +48,44 @@ func (p *Evidence) Examine() (all []Finding) {
 				causedBy(node))
 		}
 	}
-	for _, n := range p.Nodes {
-		p.node(n, add)
-	}
-	p.networks(add)
-	versions := map[string][]string{}
-	for _, n := range p.Nodes {
-		if v := n.Facts.GetVersion(); v != "" {
-			versions[v] = append(versions[v], n.Name)
+}
+
+func (ev *Evidence) examineVersions(add func(Finding)) {
+	nodes := map[string][]string{} // by version
+	for _, n := range ev.Nodes {
+		if version := n.Facts.GetVersion(); version != "" {
+			nodes[version] = append(nodes[version], n.Name)
 		}
 	}
-	if len(versions) > 1 {
-		text := ""
-		for _, v := range slices.Sorted(maps.Keys(versions)) {
-			text += fmt.Sprintf("; %s on %s", v, strings.Join(versions[v], ", "))
-		}
-		add(subject(KindCluster, "").finding(CodeMixedVersions, "they run different versions of orch: "+text[2:],
-			"run `orch upgrade`").called("nodes").plannedIf(true))
+	if len(nodes) <= 1 {
+		return
 	}
-	p.examineVolumes(add)
-	p.examineBackups(add)
-	p.examineImages(add)
-	for _, s := range p.Stacks {
-		isPlanned := p.awaitsReboot(s) // the stack's other services may need the one that is stopped
-		p.examineStack(s, func(f Finding) {
-			// What a node's outage causes is only as planned as that outage, which may be another node's.
-			if isPlanned && f.cause.Kind != KindNode {
-				f.Planned = true
-			}
-			add(f)
-		})
+	var groups []string
+	for _, version := range slices.Sorted(maps.Keys(nodes)) {
+		groups = append(groups, version+" on "+strings.Join(nodes[version], ", "))
 	}
-	p.examineForwardAuth(add)
-	for _, r := range p.Routes {
+	problem := "they run different versions of orch: " + strings.Join(groups, "; ")
+	f := subject(KindCluster, "").finding(CodeMixedVersions, problem, "run `orch upgrade`")
+	add(f.called("nodes").plannedIf(true)) // an upgrade is probably under way
+}
+
+func (ev *Evidence) examineCertificates(add func(Finding)) {
+	for _, r := range ev.Routes {
 		if c := r.Certificate; c.GetState() == api.CertificateFailing {
 			add(subject(KindRoute, r.Host).finding(CodeCertificateNotRenewed,
 				"its certificate can't be renewed: "+c.Reason, "run `orch route check "+r.Host+"`").
 				withRemedy(RemedyRetryRoute))
 		}
 	}
-	for _, h := range p.Webhooks {
+}
+
+func (ev *Evidence) examineWebhooks(add func(Finding)) {
+	for _, h := range ev.Webhooks {
 		if h.Error != "" {
 			add(subject(KindWebhook, h.Name).finding(CodeWebhookFailing, h.Error, "run `orch webhook test "+h.Name+"`").
 				withRemedy(RemedyTestWebhook))
 		}
 	}
-	return fold(all)
 }
 
 // NoLeader returns the finding about a cluster that has no leader.

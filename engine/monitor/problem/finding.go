@@ -122,6 +122,7 @@ func (f Finding) causedBy(cause Subject) Finding {
 	return f
 }
 
+// called sets how the subject is named for people.
 func (f Finding) called(about string) Finding {
 	f.About = about
 	return f

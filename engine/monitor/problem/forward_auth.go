@@ -8,48 +8,73 @@ import (
 )
 
 // examineForwardAuth adds the routes whose authentication service an operator has stopped, which has no finding itself.
-func (p *Evidence) examineForwardAuth(add func(Finding)) {
-	starts := p.startCommands()
+func (ev *Evidence) examineForwardAuth(add func(Finding)) {
+	startCommands := ev.startCommands()
+	isStopped := func(service string) bool { return startCommands[service] != "" }
+	routes := ev.routesRunningFirst(isStopped)
 	var specs []*api.RouteSpec
-	var services []string
-	for _, isStopped := range []bool{false, true} { // of two equal routes, the running one serves
-		for _, r := range p.Routes {
-			if r.Spec != nil && r.Redirect == "" && (starts[r.Service] != "") == isStopped {
-				specs, services = append(specs, r.Spec), append(services, r.Service)
-			}
-		}
+	for _, route := range routes {
+		specs = append(specs, route.Spec)
 	}
-	for i, r := range specs {
-		if r.ForwardAuth == nil || starts[services[i]] != "" {
+	for _, route := range routes {
+		auth := route.Spec.ForwardAuth
+		if auth == nil || isStopped(route.Service) {
 			continue
 		}
-		site, otherwise := subject(KindService, services[i]), ""
-		asked := spec.ServiceID(site.Stack, r.ForwardAuth.Service)
-		if to := spec.AuthRoute(r.ForwardAuth, specs); to >= 0 {
-			asked = services[to]
-			otherwise = fmt.Sprintf("; if %s has moved out of the cluster, remove its route", specs[to].Host)
+		// forward_auth names either a service of the same stack, or a URL that may lead to one of the routes.
+		site := subject(KindService, route.Service)
+		authService := spec.ServiceID(site.Stack, auth.Service)
+		alternative := ""
+		if i := spec.AuthRoute(auth, specs); i >= 0 {
+			authService = routes[i].Service
+			alternative = fmt.Sprintf("; if %s has moved out of the cluster, remove its route", specs[i].Host)
 		}
-		if start := starts[asked]; start != "" {
+		if isStopped(authService) {
 			problem := fmt.Sprintf("its route %s admits nobody, because its forward_auth service %s is stopped",
-				r.Host+spec.RoutePath(r), asked)
-			add(site.finding(CodeAuthStopped, problem, "run `"+start+"`"+otherwise).criticalIf(true))
+				route.Spec.Host+spec.RoutePath(route.Spec), authService)
+			advice := "run `" + startCommands[authService] + "`" + alternative
+			add(site.finding(CodeAuthStopped, problem, advice).criticalIf(true))
 		}
 	}
 }
 
+// routesRunningFirst returns the routes that lead to services. Those of stopped services come last, because of two
+// equal routes, the running one gets the requests.
+func (ev *Evidence) routesRunningFirst(isStopped func(service string) bool) []*api.RouteStatus {
+	var running, stopped []*api.RouteStatus
+	for _, route := range ev.Routes {
+		if route.Spec == nil || route.Redirect != "" {
+			continue
+		}
+		if isStopped(route.Service) {
+			stopped = append(stopped, route)
+		} else {
+			running = append(running, route)
+		}
+	}
+	return append(running, stopped...)
+}
+
 // startCommands returns the commands that start the services which are stopped or scaled to 0, by service id.
-func (p *Evidence) startCommands() map[string]string {
+func (ev *Evidence) startCommands() map[string]string {
 	all := map[string]string{}
-	for _, s := range p.Stacks {
+	for _, s := range ev.Stacks {
 		for _, svc := range s.Services {
 			switch id := spec.ServiceID(s.Stack, svc.Name); {
 			case s.Stopped:
 				all[id] = "orch stack start " + s.Stack
-			case svc.Mode == api.ModeReplicated && svc.Converged && svc.Want == 0 &&
-				(svc.Autoscale == nil || svc.Pinned):
+			case isScaledToZero(svc):
 				all[id] = "orch service scale " + id + "=1"
 			}
 		}
 	}
 	return all
+}
+
+// isScaledToZero reports whether a service stays without tasks until an operator scales it.
+func isScaledToZero(svc *api.ServiceStatus) bool {
+	if svc.Autoscale != nil && !svc.Pinned {
+		return false // it only sleeps, and a request wakes it
+	}
+	return svc.Mode == api.ModeReplicated && svc.Converged && svc.Want == 0
 }

@@ -6,25 +6,26 @@ import (
 	"orch/engine/api"
 )
 
-// networks adds one problem for each node and kind of check that failed there.
-func (p *Evidence) networks(add func(Finding)) {
-	if p.NetworkError != nil {
+// examineNetworks adds one problem for each node and kind of check that failed there.
+func (ev *Evidence) examineNetworks(add func(Finding)) {
+	if ev.NetworkError != nil {
 		add(subject(KindCluster, "").finding(CodeNetworkUnchecked,
-			"its networks could not be checked: "+p.NetworkError.Error(), "run `orch network check`"))
+			"its networks could not be checked: "+ev.NetworkError.Error(), "run `orch network check`"))
 	}
 	nodes := map[string]*api.Node{}
-	for _, n := range p.Nodes {
+	for _, n := range ev.Nodes {
 		nodes[n.Name] = n
 	}
 	type kind struct{ node, what string }
-	var first []*api.Finding
+	var first []*api.Finding // of each kind
 	count := map[kind]int{}
-	for _, f := range p.Network {
+	for _, f := range ev.Network {
 		if !isNetworkProblem(f, nodes) {
 			continue
 		}
 		k := kind{f.Node, f.What}
-		if count[k]++; count[k] == 1 {
+		count[k]++
+		if count[k] == 1 {
 			first = append(first, f)
 		}
 	}
@@ -52,7 +53,7 @@ func isNetworkProblem(f *api.Finding, nodes map[string]*api.Node) bool {
 		return false
 	case f.What == api.CheckClock: // no traffic depends on it
 		return false
-	case f.What == api.CheckPorts:
+	case f.What == api.CheckPorts: // a port that the node reports as taken has its own finding
 		return len(n.Facts.GetPlane().GetClosed()) == 0
 	case f.What == api.CheckNetworks: // a host may do without them, and then gets no task that needs them
 		return n.Facts.GetPlane().GetError() == ""

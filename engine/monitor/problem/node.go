@@ -39,64 +39,70 @@ func NodeDown(n *api.Node, now time.Time, volumes ...*api.VolumeStatus) Finding 
 		plannedIf(drain.IsPlannedStop(n, n.LastOutage))
 }
 
-func (p *Evidence) node(n *api.Node, add func(Finding)) {
+func (ev *Evidence) examineNode(n *api.Node, add func(Finding)) {
 	node := subject(KindNode, n.Name)
 	if n.Status == api.NodeDown {
-		add(NodeDown(n, p.Now, p.Volumes...))
+		add(NodeDown(n, ev.Now, ev.Volumes...))
 		return // what it said about itself is old
 	}
 	if why := LostNodeAddress(n); why != "" {
 		add(node.finding(CodeAddressLost, why, AdvertiseHint))
 	}
-	if why := strings.ReplaceAll(p.Unfit[n.Id], "\n", "; "); why != "" {
+	if why := strings.ReplaceAll(ev.Unfit[n.Id], "\n", "; "); why != "" {
 		unfit := node.finding(CodeEngineUnfit, why,
 			"fix that on its host, for example by freeing space or repairing its disk").groupedByCode()
-		if spec.IsUnwritable(n) {
+		if spec.IsUnwritable(n) { // examineRuntimes reports the disk
 			unfit = unfit.causedBy(node)
 		}
 		add(unfit)
 	}
-	f := n.Facts
-	for _, r := range f.GetRuntimes() {
-		if r.Unwritable {
-			add(node.finding(CodeRuntimeUnusable, "it can't start tasks", "on its host, `dmesg` shows why; "+
-				"run `orch node drain "+n.Name+"`, repair the disk, and restart the host").
-				withDetail(r.Error).asCause())
-			break // the runtimes usually share their disk
-		}
-		if r.Name == api.RuntimeDocker && r.Error != "" && p.NeedsDocker() { // a host may do without
-			add(node.finding(CodeRuntimeUnusable, "Docker can't be used",
-				"on its host, run `systemctl status docker`").withDetail(r.Error).asCause().
-				plannedIf(drain.IsPlannedStop(n, n.LastRuntimeOutage)))
-		}
-	}
-	p.examineDisks(n, add)
-	if why := spec.Isolated(n); why != "" && p.NeedsDocker() {
+	ev.examineRuntimes(n, add)
+	ev.examineDisks(n, add)
+	if why := spec.Isolated(n); why != "" && ev.NeedsDocker() {
 		add(node.finding(CodeRuntimeUnusable, "it can't connect to containers",
 			`use health.cmd() and ports with mode = "host", or Docker Engine running as root`).withDetail(why))
 	}
-	if spec.HasPodman(n) && p.NeedsDocker() {
+	if spec.HasPodman(n) && ev.NeedsDocker() {
 		add(node.finding(CodeRuntimeUnusable, "Podman is not supported: "+spec.PodmanLimits, "install Docker Engine"))
 	}
-	for _, port := range f.GetPlane().GetClosed() {
+	for _, port := range n.Facts.GetPlane().GetClosed() {
 		add(node.finding(CodePortClosed,
 			fmt.Sprintf("orch can't listen on the published port %d", port.Port),
 			"stop the other program there, or publish another port").withDetail(port.Why))
 	}
-	if until := f.GetCertificateUntil(); until != nil && until.AsTime().Before(p.Now.Add(certificateLeft)) {
+	if until := n.Facts.GetCertificateUntil(); until != nil && until.AsTime().Before(ev.Now.Add(certificateLeft)) {
 		end := until.AsTime().Local().Format(time.DateTime)
 		add(node.finding(CodeCertificateNotRenewed, "its certificate expires at "+end+" and wasn't renewed",
 			"on its host, run `journalctl -u orch`"))
 	}
 }
 
+// examineRuntimes adds the runtimes of a node that report an error.
+func (ev *Evidence) examineRuntimes(n *api.Node, add func(Finding)) {
+	node := subject(KindNode, n.Name)
+	for _, r := range n.Facts.GetRuntimes() {
+		if r.Unwritable {
+			add(node.finding(CodeRuntimeUnusable, "it can't start tasks", "on its host, `dmesg` shows why; "+
+				"run `orch node drain "+n.Name+"`, repair the disk, and restart the host").
+				withDetail(r.Error).asCause())
+			break // the runtimes usually share their disk
+		}
+		if r.Name == api.RuntimeDocker && r.Error != "" && ev.NeedsDocker() { // a host may do without
+			add(node.finding(CodeRuntimeUnusable, "Docker can't be used",
+				"on its host, run `systemctl status docker`").withDetail(r.Error).asCause().
+				plannedIf(drain.IsPlannedStop(n, n.LastRuntimeOutage)))
+		}
+	}
+}
+
 // examineDisks adds the disks of a node that are nearly full. That of orch's data folder is usually Docker's, too.
-func (p *Evidence) examineDisks(n *api.Node, add func(Finding)) {
-	node, full := subject(KindNode, n.Name), map[string][]string{}
+func (ev *Evidence) examineDisks(n *api.Node, add func(Finding)) {
+	node := subject(KindNode, n.Name)
+	full := map[string][]string{} // folders, by runtime
 	for _, r := range n.Facts.GetRuntimes() {
 		full[r.Name] = r.FullFolders
 	}
-	if len(full[api.RuntimeDocker]) > 0 && p.NeedsDocker() {
+	if len(full[api.RuntimeDocker]) > 0 && ev.NeedsDocker() {
 		for _, folder := range full[api.RuntimeDocker] {
 			add(node.finding(CodeDiskFull, "the disk of "+folder+" is nearly full, so tasks may fail to start",
 				"run `orch image prune`; if that isn't enough, enlarge the disk or delete other data "+
@@ -111,8 +117,8 @@ func (p *Evidence) examineDisks(n *api.Node, add func(Finding)) {
 }
 
 // NeedsDocker reports whether any service runs in containers.
-func (p *Evidence) NeedsDocker() bool {
-	for _, s := range p.Stacks {
+func (ev *Evidence) NeedsDocker() bool {
+	for _, s := range ev.Stacks {
 		for _, svc := range s.Services {
 			if svc.Runtime == api.RuntimeDocker {
 				return true

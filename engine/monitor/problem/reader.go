@@ -19,6 +19,7 @@ var (
 	changingStack = regexp.MustCompile(`^orch (build|cp|deploy|exec|job|rollback|rollout|run|secret|service|stack|` +
 		`backup (cancel|run|verify)|route (maintenance|renew|retry)|` +
 		`volume (abandon|adopt|export|import|move|recover|restore|rm|undelete)) `)
+	// namedStack captures the stack in `orch stack stop shop`, or else in `orch service restart shop/web`.
 	namedStack = regexp.MustCompile(`^orch (?:stack \w+ (\w[\w-]*) |\w+ \w+ (\w[\w-]*)/)`)
 )
 
@@ -53,10 +54,11 @@ func AllFor(reader *api.InfoResponse, all []Finding) []Finding {
 	return all
 }
 
-// whomToAsk returns the remark for a command in the advice about a stack, or "" if the reader may run it.
+// whomToAsk returns the remark for a command in the advice about a stack, or "" if the reader may run it. The
+// command ends with a space, so that the patterns match whole words.
 func whomToAsk(reader *api.InfoResponse, command, stack string) string {
 	if m := namedStack.FindStringSubmatch(command); m != nil {
-		stack = m[1] + m[2]
+		stack = m[1] + m[2] // only one of the two has matched
 	}
 	switch {
 	case reading.MatchString(command):

@@ -11,17 +11,23 @@ import (
 
 // examineRoles adds what is wrong with a running service that has roles. Such a service may refuse all work while it
 // lacks a role or a replica, so nothing has a grace period, not even during a release.
-func (p *Evidence) examineRoles(s *api.StackStatus, svc *api.ServiceStatus, add func(Finding)) {
-	if len(svc.Roles) == 0 || s.Stopped || s.Removed || svc.Want == 0 {
+func (ev *Evidence) examineRoles(s *api.StackStatus, svc *api.ServiceStatus, add func(Finding)) {
+	if len(svc.Roles) == 0 {
+		return
+	}
+	if s.Stopped || s.Removed || svc.Want == 0 {
 		return
 	}
 	id := spec.ServiceID(s.Stack, svc.Name)
-	service, isReleasing := subject(KindService, id), s.Outcome == ""
+	service := subject(KindService, id)
+	isReleasing := s.Outcome == ""
 	advice := "run `orch ps " + id + "` and `orch logs " + id + "`"
-	if svc.Ready < svc.Want && status.Outage(s, svc, p.Now) == "" {
+	if svc.Ready < svc.Want && status.Outage(s, svc, ev.Now) == "" { // otherwise examineOutage reports it
 		problem := fmt.Sprintf("only %d of its %d tasks are ready: %s", svc.Ready, svc.Want, svc.Reason)
 		f := service.finding(CodeServiceUnready, strings.TrimSuffix(problem, ": "), advice).withLink(service)
-		if isReleasing && (svc.Ready == svc.Want-1 || svc.State != api.ServiceUpdating) {
+		// Tasks are expected to be missing during a release, but an update should only take one at a time.
+		lacksSeveralInUpdate := svc.State == api.ServiceUpdating && svc.Want-svc.Ready > 1
+		if isReleasing && !lacksSeveralInUpdate {
 			f.Severity = Transient
 		}
 		add(f)

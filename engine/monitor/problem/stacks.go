@@ -9,33 +9,64 @@ import (
 )
 
 // examineStack adds the problems of a stack's newest release, and what is wrong with its services now.
-func (p *Evidence) examineStack(s *api.StackStatus, add func(Finding)) {
-	ended := s.Outcome != "" && s.Outcome != api.OutcomeSucceeded
-	isStuck := s.Outcome == api.OutcomePaused || s.Outcome == api.OutcomeNeedsOperator
-	hasFailed := isStuck || s.Failed && ended && !status.HasRecovered(s, p.FailedReleases[s.Stack])
-	if hasFailed {
-		stack := subject(KindStack, s.Stack)
-		f := stack.finding(CodeReleaseFailed, cmp.Or(s.Reason, "its newest release failed"),
-			"run `orch status "+s.Stack+"`").withLink(stack).criticalIf(s.Outcome != api.OutcomeRolledBack)
-		if isStuck {
-			f.Code = CodeReleaseHalted
-		}
-		if a := status.AftermathOf(s); a != nil {
-			f.Summary, f.Problem = a.Summary(), cmp.Or(a.Reason, f.Problem)
-			f.Advice = "deploy the version that should run" // an operator may have aborted a good one
-			if a.Log != "" {
-				f.Advice = "read `orch logs " + shellwords.Quote(a.Log) + "`, then " + f.Advice
-			}
-		}
-		if p.HasSucceeded[s.Stack] {
-			f.Remedy = RemedyRollBackStack
-		}
-		add(f.causedBy(releaseCause(s.Stack, p.FailedReleases[s.Stack])))
+func (ev *Evidence) examineStack(s *api.StackStatus, add func(Finding)) {
+	if ev.awaitsReboot(s) { // this covers all services of the stack, as they may need the one that is stopped
+		add = addAsPlanned(add)
+	}
+	releaseFailed := isHalted(s) || ev.hasUnresolvedFailure(s)
+	if releaseFailed {
+		add(ev.releaseFinding(s))
 	}
 	for _, svc := range s.Services {
-		p.examineService(s, svc, hasFailed, add)
-		p.examineRoles(s, svc, add)
+		ev.examineService(s, svc, releaseFailed, add)
+		ev.examineRoles(s, svc, add)
 	}
+}
+
+// addAsPlanned returns a function that marks findings as planned before it adds them.
+func addAsPlanned(add func(Finding)) func(Finding) {
+	return func(f Finding) {
+		// What a node's outage causes is only as planned as that outage, which may be another node's.
+		if f.cause.Kind != KindNode {
+			f.Planned = true
+		}
+		add(f)
+	}
+}
+
+// isHalted reports whether a stack's newest release waits for an operator.
+func isHalted(s *api.StackStatus) bool {
+	return s.Outcome == api.OutcomePaused || s.Outcome == api.OutcomeNeedsOperator
+}
+
+// hasUnresolvedFailure reports whether a stack's newest release has failed, and the stack hasn't recovered since.
+func (ev *Evidence) hasUnresolvedFailure(s *api.StackStatus) bool {
+	if !s.Failed || s.Outcome == "" || s.Outcome == api.OutcomeSucceeded {
+		return false
+	}
+	return !status.HasRecovered(s, ev.FailedReleases[s.Stack])
+}
+
+// releaseFinding returns the finding about a release that has failed or halted.
+func (ev *Evidence) releaseFinding(s *api.StackStatus) Finding {
+	stack := subject(KindStack, s.Stack)
+	f := stack.finding(CodeReleaseFailed, cmp.Or(s.Reason, "its newest release failed"),
+		"run `orch status "+s.Stack+"`").withLink(stack).criticalIf(s.Outcome != api.OutcomeRolledBack)
+	if isHalted(s) {
+		f.Code = CodeReleaseHalted
+	}
+	if aftermath := status.AftermathOf(s); aftermath != nil {
+		f.Summary = aftermath.Summary()
+		f.Problem = cmp.Or(aftermath.Reason, f.Problem)
+		f.Advice = "deploy the version that should run" // an operator may have aborted a good one
+		if aftermath.Log != "" {
+			f.Advice = "read `orch logs " + shellwords.Quote(aftermath.Log) + "`, then " + f.Advice
+		}
+	}
+	if ev.HasSucceeded[s.Stack] {
+		f.Remedy = RemedyRollBackStack
+	}
+	return f.causedBy(releaseCause(s.Stack, ev.FailedReleases[s.Stack]))
 }
 
 // releaseCause returns the service that has made a release fail, or the zero value. r may be nil.

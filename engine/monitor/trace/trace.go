@@ -29,20 +29,21 @@ func Release(v state.View, stack string, number uint64) *trace.TracesData {
 	t := &builder{seed: fmt.Sprintf("%s %s %d", v.Cluster().GetId(), stack, number)}
 	root := t.add("", "release", fmt.Sprintf("release %d of %s", number, stack), r.CreatedAt, r.EndedAt)
 	root.Attributes = []*common.KeyValue{
-		text("orch.stack", stack), text("orch.release", fmt.Sprint(number)), text("orch.cause", phrase.Cause(r)),
-		text("orch.operator", r.By), text("orch.outcome", r.Outcome),
+		attribute("orch.stack", stack), attribute("orch.release", fmt.Sprint(number)),
+		attribute("orch.cause", phrase.Cause(r)), attribute("orch.operator", r.By),
+		attribute("orch.outcome", r.Outcome),
 	}
-	result(root, r.Outcome == api.OutcomeSucceeded, phrase.Reason(r))
+	setStatus(root, r.Outcome == api.OutcomeSucceeded, phrase.Reason(r))
 	for _, svc := range v.ServicesOf(stack) {
 		for _, ro := range v.RolloutsOf(svc.Id) {
 			if ro.Release == number {
-				t.rollout(svc, ro)
+				t.addRollout(svc, ro)
 			}
 		}
 	}
 	return &trace.TracesData{ResourceSpans: []*trace.ResourceSpans{{
 		Resource: &resource.Resource{Attributes: []*common.KeyValue{
-			text("service.name", "orch"), text("service.namespace", v.Cluster().GetName()),
+			attribute("service.name", "orch"), attribute("service.namespace", v.Cluster().GetName()),
 		}},
 		ScopeSpans: []*trace.ScopeSpans{{Scope: &common.InstrumentationScope{Name: "orch"}, Spans: t.spans}},
 	}}}
@@ -53,16 +54,16 @@ type builder struct {
 	spans []*trace.Span
 }
 
-func (b *builder) rollout(svc *api.Service, ro *api.Rollout) {
+func (b *builder) addRollout(svc *api.Service, ro *api.Rollout) {
 	span := b.add("release", ro.Id, "rollout of "+svc.Name, ro.CreatedAt, ro.EndedAt)
 	span.Attributes = []*common.KeyValue{
-		text("orch.service", svc.Id), text("orch.strategy", ro.Policy.GetStrategy()),
-		text("orch.version", ro.ToVersion), text("orch.outcome", ro.Outcome),
+		attribute("orch.service", svc.Id), attribute("orch.strategy", ro.Policy.GetStrategy()),
+		attribute("orch.version", ro.ToVersion), attribute("orch.outcome", ro.Outcome),
 	}
-	result(span, ro.Outcome == api.OutcomeSucceeded, phrase.Reason(ro))
+	setStatus(span, ro.Outcome == api.OutcomeSucceeded, phrase.Reason(ro))
 	for _, op := range ro.Journal {
 		step := b.add(ro.Id, fmt.Sprint(ro.Id, " ", op.Seq), rollout.Text(op), op.BegunAt, op.EndedAt)
-		result(step, op.Ok && op.Kind != api.OpFail, phrase.Reason(op))
+		setStatus(step, op.Ok && op.Kind != api.OpFail, phrase.Reason(op))
 	}
 }
 
@@ -90,13 +91,13 @@ func nanos(t *timestamppb.Timestamp) uint64 {
 	return uint64(t.AsTime().Sub(time.Unix(0, 0)))
 }
 
-func result(s *trace.Span, ok bool, reason string) {
+func setStatus(s *trace.Span, ok bool, reason string) {
 	s.Status = &trace.Status{Code: trace.Status_STATUS_CODE_OK}
 	if !ok {
 		s.Status = &trace.Status{Code: trace.Status_STATUS_CODE_ERROR, Message: reason}
 	}
 }
 
-func text(key, value string) *common.KeyValue {
+func attribute(key, value string) *common.KeyValue {
 	return &common.KeyValue{Key: key, Value: &common.AnyValue{Value: &common.AnyValue_StringValue{StringValue: value}}}
 }

@@ -35,31 +35,32 @@ type Loop struct {
 const (
 	// pollEvery is how often the loop looks for changed webhooks.
 	pollEvery = 2 * time.Second
-	// within is how long a request may take.
-	within = 10 * time.Second
-	// firstPause is the pause before an event is sent again; it doubles up to mostPause.
-	firstPause, mostPause = time.Second, 5 * time.Minute
-	// giveUp is the age at which an event is dropped that a webhook didn't accept.
-	giveUp = time.Hour
+	// requestTimeout is how long a request may take.
+	requestTimeout = 10 * time.Second
+	// firstPause is the pause before an event is sent again; it doubles up to maxPause.
+	firstPause, maxPause = time.Second, 5 * time.Minute
+	// giveUpAfter is the age at which an event is dropped that a webhook didn't accept.
+	giveUpAfter = time.Hour
 )
 
 // Run runs the loop until ctx ends.
 func (l *Loop) Run(ctx context.Context, r *loop.Run) error {
-	served := map[string]context.CancelFunc{} // by the webhook's settings
+	served := map[string]context.CancelFunc{} // by settingsKey
 	for {
-		now := map[string]bool{}
+		declared := map[string]bool{}
 		for _, h := range l.Store.View().Webhooks() {
-			id := fmt.Sprintf("%q", []any{h.Name, h.Url, h.On, h.Stack, h.Format, h.Secret, h.Job, h.Template})
-			if now[id] = true; served[id] == nil && !l.Store.View().IsRehearsal() {
-				one, stop := context.WithCancel(ctx)
-				served[id] = stop
-				r.Go(func() { l.serve(one, h) })
+			key := settingsKey(h)
+			declared[key] = true
+			if served[key] == nil && !l.Store.View().IsRehearsal() {
+				serving, stop := context.WithCancel(ctx)
+				served[key] = stop
+				r.Go(func() { l.serve(serving, h) })
 			}
 		}
-		for id, stop := range served {
-			if !now[id] {
+		for key, stop := range served {
+			if !declared[key] {
 				stop()
-				delete(served, id)
+				delete(served, key)
 			}
 		}
 		if !r.Sleep(ctx, wake.Aligned(pollEvery)) {
@@ -68,20 +69,23 @@ func (l *Loop) Run(ctx context.Context, r *loop.Run) error {
 	}
 }
 
+// settingsKey identifies a webhook with its settings, but without its progress. So its goroutine is only replaced if
+// someone changes it.
+func settingsKey(h *api.Webhook) string {
+	return fmt.Sprintf("%q", []any{h.Name, h.Url, h.On, h.Stack, h.Format, h.Secret, h.Job, h.Template})
+}
+
 // serve sends a webhook the events that it hasn't got, one after the other.
 func (l *Loop) serve(ctx context.Context, h *api.Webhook) {
-	number, first := uint64(0), true
+	var from uint64   // the number of the next event to read
+	isBacklog := true // the events are from before this call
 	for {
-		events, next, more := l.Since(number)
-		if lost := next - number - uint64(len(events)); lost > 0 && !first {
+		events, next, more := l.Since(from)
+		if lost := next - from - uint64(len(events)); lost > 0 && !isBacklog {
 			l.Logger.Warn("a webhook was too slow and misses events", "webhook", h.Name, "events", lost)
 		}
 		for i, e := range events {
-			known := e.Index <= h.Index
-			if e.Index == 0 { // it isn't in the log, so this engine alone knows it
-				known = first
-			}
-			if known || !Wants(h, e) {
+			if !isNew(h, e, isBacklog) || !Wants(h, e) {
 				continue
 			}
 			err := l.deliver(ctx, h, e)
@@ -89,20 +93,12 @@ func (l *Loop) serve(ctx context.Context, h *api.Webhook) {
 				return
 			}
 			if err != nil {
-				l.missed(h, e, err)
+				l.reportMissed(h, e, err)
 			}
-			index := e.Index
-			for _, later := range events[i+1:] {
-				if index == 0 || later.Index != index {
-					break
-				}
-				if Wants(h, later) { // the entry has caused more for this webhook
-					index = 0
-				}
-			}
-			l.mark(ctx, h.Name, index, err)
+			l.storeProgress(ctx, h.Name, completedIndex(h, e, events[i+1:]), err)
 		}
-		number, first = next, false
+		from = next
+		isBacklog = false
 		select {
 		case <-ctx.Done():
 			return
@@ -111,8 +107,34 @@ func (l *Loop) serve(ctx context.Context, h *api.Webhook) {
 	}
 }
 
-// missed reports that a delivery was given up. Other webhooks get that as an event.
-func (l *Loop) missed(h *api.Webhook, e *api.Event, err error) {
+// isNew reports whether an event has yet to be offered to a webhook.
+func isNew(h *api.Webhook, e *api.Event, isBacklog bool) bool {
+	if e.Index == 0 {
+		// It isn't in the log, so nothing records whether it was sent. Only those that come while serving are.
+		return !isBacklog
+	}
+	return e.Index > h.Index
+}
+
+// completedIndex returns the index of the log entry that a webhook is done with once it has got an event. It returns 0
+// if that entry has caused further events for the webhook, which a new leader would otherwise skip.
+func completedIndex(h *api.Webhook, sent *api.Event, later []*api.Event) uint64 {
+	if sent.Index == 0 {
+		return 0
+	}
+	for _, e := range later {
+		if e.Index != sent.Index {
+			break
+		}
+		if Wants(h, e) {
+			return 0
+		}
+	}
+	return sent.Index
+}
+
+// reportMissed reports that a delivery was given up. Other webhooks get that as an event.
+func (l *Loop) reportMissed(h *api.Webhook, e *api.Event, err error) {
 	l.Logger.Warn("a webhook missed an event", "webhook", h.Name, "event", e.Type, "error", err)
 	if l.Note != nil && e.Type != failedType {
 		l.Note(&api.Event{
@@ -125,13 +147,13 @@ func (l *Loop) missed(h *api.Webhook, e *api.Event, err error) {
 // deliver sends an event until the webhook accepts or refuses it, or it is too old.
 func (l *Loop) deliver(ctx context.Context, h *api.Webhook, e *api.Event) error {
 	reported := false
-	for pause := firstPause; ; pause = min(2*pause, mostPause) {
+	for pause := firstPause; ; pause = min(2*pause, maxPause) {
 		err := l.Send(ctx, h, e)
-		if err == nil || errors.Is(err, post.ErrRefused) || time.Since(e.Time.AsTime()) > giveUp {
+		if err == nil || errors.Is(err, post.ErrRefused) || time.Since(e.Time.AsTime()) > giveUpAfter {
 			return err
 		}
 		if !reported { // `orch webhook ls` says why nothing comes
-			l.mark(ctx, h.Name, 0, err)
+			l.storeProgress(ctx, h.Name, 0, err)
 			reported = true
 		}
 		if !wake.Sleep(ctx, pause) {
@@ -140,7 +162,8 @@ func (l *Loop) deliver(ctx context.Context, h *api.Webhook, e *api.Event) error 
 	}
 }
 
-func (l *Loop) mark(ctx context.Context, name string, index uint64, failed error) {
+// storeProgress stores the result of a delivery, and up to which log entry a webhook has got unless index is 0.
+func (l *Loop) storeProgress(ctx context.Context, name string, index uint64, failed error) {
 	m := &api.MarkWebhook{Name: name, Index: index}
 	if failed != nil {
 		m.Error = strings.ToValidUTF8(failed.Error(), "?")
@@ -166,9 +189,10 @@ func (l *Loop) Send(ctx context.Context, h *api.Webhook, e *api.Event) error {
 	if err != nil {
 		return fmt.Errorf("%w: cannot read the URL: %w", post.ErrRefused, err)
 	}
-	ctx, cancel := context.WithTimeout(ctx, within)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	v, format := l.Store.View(), cmp.Or(h.Format, Format(address.Hostname()))
+	v := l.Store.View()
+	format := cmp.Or(h.Format, Format(address.Hostname()))
 	client := l.clientFor(h)
 	if format == api.FormatOTLP { // without a release, it is an empty request
 		return post.Traces(ctx, client, address.String(), trace.Release(v, e.Stack, e.Release))

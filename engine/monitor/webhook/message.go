@@ -5,7 +5,6 @@ package webhook
 import (
 	"cmp"
 	"encoding/json"
-	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -14,51 +13,6 @@ import (
 	"orch/engine/api"
 	"orch/engine/spec"
 )
-
-// Important are the types of events that a webhook gets unless it names others: those after which somebody may have to
-// act, and what ends them.
-var Important = []string{
-	"release.failed", "release.rolled_back", "release.paused", "release.needs_operator", "rollout.wait_signal",
-	"job.failed", "job.missed", "node.down", "node.up", "certificate.failed", "alert.raised", "alert.ended",
-	"certificate.expiring", "quorum.at_risk", "webhook.failed", "volume.missing", "volume.found", "volume.unowned",
-	"volume.stranded", "volume.split", "volume.outdated", "volume.mismatched", "volume.adopted", "volume.abandoned",
-	"volume.move_waiting", "volume.move_failed", "volume.import_failed", "engine.damaged", "engine.rejoined",
-	"engine.repaired", "engine.clock_jumped", "node.runtime_down", "node.runtime_up",
-	"backup.late", "backup.late_ended", "backup.failed", "backup.refuted", "backup.lost", "backup.other_writer",
-	"backup.damaged", "service.wake_failed", api.ProblemRaised, api.ProblemEnded, "node.removed",
-}
-
-// ended are the types of events after which a release is a complete trace.
-var ended = []string{
-	"release." + api.OutcomeSucceeded,
-	"release." + api.OutcomeFailed,
-	"release." + api.OutcomeRolledBack,
-}
-
-// failedType is the type of the event that a webhook has missed another one.
-const failedType = "webhook.failed"
-
-// Wants reports whether a webhook gets an event.
-func Wants(h *api.Webhook, e *api.Event) bool {
-	on := h.On
-	switch {
-	case h.Format == api.FormatOTLP:
-		on = ended
-	case e.Follows != nil && Wants(h, e.Follows), len(on) == 0 && e.Routine:
-		return false
-	case len(on) == 0:
-		on = Important
-	}
-	if h.Job == e.Stack+"/"+e.Service || e.Webhook != "" && e.Webhook == h.Name {
-		return false // a delivery must not cause the next one
-	}
-	// A playbook may name events of the cluster, but no problems: their messages list those of any stack.
-	asked := h.Declared && e.Stack == "" && len(h.On) > 0 && e.Type != api.ProblemRaised && e.Type != api.ProblemEnded
-	return (h.Stack == "" || h.Stack == e.Stack || asked) && slices.ContainsFunc(on, func(pattern string) bool {
-		match, _ := path.Match(pattern, e.Type)
-		return match
-	})
-}
 
 // Format returns the format for the host of a URL.
 func Format(host string) string {
@@ -105,7 +59,7 @@ func escape(format, text string) string {
 	text = strings.TrimSpace(control.ReplaceAllString(text, " "))
 	if format == api.FormatDiscord {
 		text = markdown.ReplaceAllStringFunc(text, func(found string) string {
-			if len(found) > 1 {
+			if len(found) > 1 { // a code span
 				return found
 			}
 			return `\` + found
@@ -113,6 +67,9 @@ func escape(format, text string) string {
 	}
 	return strings.ReplaceAll(text, "](", "]\u200b(") // also in code spans, which a chat may delimit differently
 }
+
+// maxDiscordText is the number of characters that Discord accepts in a message.
+const maxDiscordText = 2000
 
 // Body returns the request's content for an event.
 func Body(format, template, cluster string, e *api.Event) []byte {
@@ -122,9 +79,8 @@ func Body(format, template, cluster string, e *api.Event) []byte {
 	case api.FormatSlack:
 		content = map[string]any{"text": slackText(text)}
 	case api.FormatDiscord:
-		const most = 2000 // characters
-		if r := []rune(text); len(r) > most {
-			text = string(r[:most-1]) + "…"
+		if r := []rune(text); len(r) > maxDiscordText {
+			text = string(r[:maxDiscordText-1]) + "…"
 		}
 		content = map[string]any{"content": text, "allowed_mentions": map[string]any{"parse": []string{}}}
 	default:
@@ -136,7 +92,7 @@ func Body(format, template, cluster string, e *api.Event) []byte {
 	}
 	b, err := json.Marshal(content)
 	if err != nil {
-		panic(err) // texts and a time
+		panic(err) // strings and a time always encode
 	}
 	return b
 }

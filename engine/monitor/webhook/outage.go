@@ -75,6 +75,6 @@ func isAffected(v state.View, svc *api.Service, n *api.Node) bool {
 	if canRunIt(n) {
 		return false // the outage is already over, or only concerns the other runtime
 	}
-	serves := func(t *api.Task) bool { return state.Ready(t) && canRunIt(v.Node(t.NodeId)) }
-	return !slices.ContainsFunc(v.TasksOf(svc.Id), serves)
+	isReadyElsewhere := func(t *api.Task) bool { return state.Ready(t) && canRunIt(v.Node(t.NodeId)) }
+	return !slices.ContainsFunc(v.TasksOf(svc.Id), isReadyElsewhere)
 }

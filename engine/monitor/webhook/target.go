@@ -29,7 +29,7 @@ func (l *Loop) address(h *api.Webhook) (*url.URL, error) {
 		return nil, err
 	}
 	u, err := url.Parse(strings.TrimSpace(string(text)))
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" {
+	if err != nil || (u.Scheme != "http" && u.Scheme != "https") {
 		return nil, errors.New("it doesn't start with https:// or http://")
 	}
 	return u, nil

@@ -1,0 +1,109 @@
+package problem
+
+import (
+	"time"
+
+	"orch/engine/api"
+)
+
+// Some problems have an event of their own, such as node.down. This file finds those, so that no webhook hears twice.
+
+// announcers has the types of the events that report a problem as soon as it begins.
+var announcers = map[Code][]string{
+	CodeNodeDown:              {"node.down"},
+	CodeRuntimeUnusable:       {"node.runtime_down"},
+	CodeEngineDamaged:         {"engine.damaged"},
+	CodeCertificateNotRenewed: {"certificate.failed"},
+	CodeReleaseFailed:         {"release.failed", "release.rolled_back"},
+	CodeReleaseHalted:         {"release.paused", "release.needs_operator"},
+	CodeServiceUnready:        {"job.failed", "service.wake_failed"},
+	CodeServiceWarning:        {"job.failed", "alert.raised"},
+	CodeVolumeUnusable: {
+		"volume.missing", "volume.unowned", "volume.stranded", "volume.split", "volume.outdated", "volume.mismatched",
+	},
+	CodeOperationWaiting: {"volume.move_waiting"},
+	CodeOperationFailed:  {"volume.move_failed", "volume.import_failed"},
+	CodeBackupUnhealthy: {
+		"backup.late", "backup.failed", "backup.refuted", "backup.lost", "backup.damaged", "backup.other_writer",
+	},
+	CodeWebhookFailing: {"webhook.failed"},
+}
+
+// ends maps the type of such an event to the type of the event that takes it back.
+var ends = map[string]string{
+	"node.down": "node.up", "node.runtime_down": "node.runtime_up", "engine.damaged": "engine.rejoined",
+	"alert.raised": "alert.ended", "volume.missing": "volume.found", "volume.unowned": "volume.adopted",
+	"backup.late": "backup.late_ended",
+}
+
+// eventIndex has the newest events that default webhooks may have got.
+type eventIndex map[eventKey]*api.Event
+
+type eventKey struct{ eventType, subjectID string }
+
+func indexEvents(history []*api.Event) eventIndex {
+	index := eventIndex{}
+	for _, e := range history {
+		if !e.Routine && e.Scope != api.ScopeTask {
+			index[eventKey{e.Type, subjectID(e)}] = e
+		}
+		if e.Type == "volume.abandoned" { // the volume is no longer missing then, either
+			index[eventKey{ends["volume.missing"], subjectID(e)}] = e
+		}
+	}
+	return index
+}
+
+// subjectID returns what an event is about, as in Subject.ID.
+func subjectID(e *api.Event) string {
+	switch {
+	case e.Scope == api.ScopeNode:
+		return e.Node
+	case e.Webhook != "":
+		return e.Webhook
+	case e.Volume != "":
+		return e.Volume
+	case e.Service != "":
+		return e.Stack + "/" + e.Service
+	}
+	return e.Stack
+}
+
+// newest returns the newest event of a type about a subject, or nil.
+func (index eventIndex) newest(eventType string, kind Kind, id string) *api.Event {
+	isStateBackup := kind == KindBackup && id == api.ClusterSubject
+	if kind == KindRoute || isStateBackup { // their events have no field for the id
+		id = ""
+	}
+	return index[eventKey{eventType, id}]
+}
+
+// announcement returns the event that has reported a problem, or nil.
+func (index eventIndex) announcement(f Finding, firstSeen time.Time) *api.Event {
+	for _, eventType := range announcers[f.Code] {
+		e := index.newest(eventType, f.Subject.Kind, f.Subject.ID)
+		if e == nil || firstSeen.Sub(e.Time.AsTime()) >= maxGap { // an older one is about an earlier occurrence
+			continue
+		}
+		end := index.newest(ends[eventType], f.Subject.Kind, f.Subject.ID)
+		stillHolds := end.GetTime().AsTime().Before(e.Time.AsTime()) // also if there is no end
+		if stillHolds {
+			return e
+		}
+	}
+	for _, c := range f.Consequences {
+		if c.Subject.Kind == KindStack { // a service has made its release fail, and the release has had an event
+			return index.announcement(c, firstSeen)
+		}
+	}
+	return nil
+}
+
+// endOf returns the event that has taken back the one that announced a problem, or nil.
+func (index eventIndex) endOf(row *api.Problem) *api.Event {
+	e := index.newest(ends[row.AnnouncedBy], Kind(row.SubjectKind), row.Subject)
+	if e == nil || e.Time.AsTime().Before(row.BeganAt.AsTime()) {
+		return nil
+	}
+	return e
+}

@@ -1,0 +1,147 @@
+package problem
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"orch/engine/api"
+)
+
+// sighting is how a problem shows in one examination.
+type sighting struct {
+	Finding
+	isCaused bool // a problem of a node explains it
+}
+
+// outageCodes are all one problem for the clients of a service, however that shows at the moment. They share a row.
+var outageCodes = append([]Code{
+	CodeServiceUnready, CodeServiceFailing, CodeRoleVacant, CodeNotListening, CodeRequestsFailing,
+}, unreadyReasons...)
+
+// unreadyReasons are the codes that say why tasks aren't ready.
+var unreadyReasons = []Code{CodeOutOfMemory, CodeOutOfPids, CodeTaskPaused, CodeTaskRestarting}
+
+// id returns the id of a finding's row.
+func (f Finding) id() string {
+	code := f.Code
+	if slices.Contains(outageCodes, code) {
+		code = CodeServiceUnready
+	}
+	return strings.TrimSpace(strings.Join([]string{string(f.Subject.Kind), f.Subject.ID, string(code), f.part}, " "))
+}
+
+// sightings has the worst finding for each row, by its id.
+type sightings map[string]sighting
+
+// sightingsOf returns the sightings for the result of an examination, including the consequences.
+func sightingsOf(found []Finding) sightings {
+	all := sightings{}
+	hitStacks := map[string]bool{} // those with a service that a node's problem affects
+	for _, f := range found {      // those of nodes come first
+		// Requests probably fail because the service needs another one of its stack, whose node has failed.
+		all.add(sighting{Finding: f, isCaused: f.Code == CodeRequestsFailing && hitStacks[f.Subject.Stack]})
+
+		isOfNode := f.Subject.Kind == KindNode
+		for _, consequence := range f.Consequences {
+			if f.Planned {
+				consequence.Planned = true
+			}
+			all.add(sighting{Finding: consequence, isCaused: isOfNode})
+			if isOfNode && consequence.Subject.Kind == KindService {
+				hitStacks[consequence.Subject.Stack] = true
+			}
+		}
+	}
+	return all
+}
+
+func (all sightings) add(s sighting) {
+	if s.Code == CodeInMaintenance {
+		return // an operator has asked for it, so it never becomes an event
+	}
+	if s.Severity == Transient {
+		s.Planned = true // it gets as much time as a planned one
+	}
+	id := s.id()
+	old, exists := all[id]
+	if slices.Contains(unreadyReasons, s.Code) && old.Code == CodeServiceUnready && !old.isCaused {
+		// The message starts with why the tasks aren't ready, such as a lack of memory, and has the advice for that.
+		s.Severity = max(s.Severity, old.Severity)
+		s.Problem += "; " + old.Problem
+		all[id] = s
+		return
+	}
+	if !exists || s.Severity > old.Severity {
+		all[id] = s
+	}
+}
+
+// isWorseThan reports whether a sighting is news to those who were told a row, which may be nil.
+func (s sighting) isWorseThan(row *api.Problem) bool {
+	if row == nil || s.Severity > severityOf(row) {
+		return true
+	}
+	return row.Caused && !s.isCaused // it has outlasted its cause
+}
+
+// countsTowardNotice reports whether the time for which a problem shows like this brings it closer to being raised.
+func (s sighting) countsTowardNotice() bool {
+	if s.isSilent {
+		return false
+	}
+	// A closed port is planned until a client fails. Then the time for which it has been closed counts.
+	return !s.Planned || s.Code == CodeNotListening
+}
+
+// trackedProblem is what a Watch remembers of a problem from one examination to the next.
+type trackedProblem struct {
+	sighting        // the latest
+	wasRaised  bool // it has a row, or has had one
+	firstSeen  time.Time
+	lastSeen   time.Time
+	unreported time.Duration // how long it has been there without a row, or worse than its row says
+	endDelay   time.Duration // how long it has to be gone to end; this grows if it flaps
+}
+
+// update records that a problem is there now. row is its open row or nil, and previous is the time of the examination
+// before this one.
+func (t *trackedProblem) update(current sighting, row *api.Problem, previous, now time.Time) {
+	if t.lastSeen.Before(previous) { // it was gone, and has come back
+		gap := now.Sub(t.lastSeen)
+		if t.isFlapping(current, gap) {
+			t.endDelay = min(max(t.endDelay, 2*gap), maxEndDelay) // so that the next such gap doesn't end it
+		}
+		if gap > maxGap {
+			t.restart(now)
+		}
+	}
+	if !current.isWorseThan(row) {
+		t.unreported = 0
+	} else if current.countsTowardNotice() {
+		t.unreported += now.Sub(previous)
+	}
+	t.sighting = current
+	t.lastSeen = now
+}
+
+// isFlapping reports whether the return of a problem after a gap is a sign that it comes and goes.
+func (t *trackedProblem) isFlapping(current sighting, gap time.Duration) bool {
+	if t.Code != current.Code {
+		return false // it is another problem with the same row
+	}
+	if t.Planned || current.Planned {
+		return false // one of the two is expected, as while a service starts
+	}
+	if t.wasRaised {
+		return true
+	}
+	// A moment of trouble must not delay the end of a later problem.
+	return gap <= maxGap && t.unreported >= Notice/2
+}
+
+// restart lets the time for which a problem has lasted count from 0 again.
+func (t *trackedProblem) restart(now time.Time) {
+	t.firstSeen = now
+	t.unreported = 0
+}
