@@ -14,43 +14,51 @@ const (
 	reportAfter = time.Second
 )
 
-// appendInBatches sends the entries of q in batches of limited size. It may stop early and report success: then it
-// shortens q.Entries to those that the follower has, from which raft reads where to continue.
+// appendInBatches sends the entries of req in batches of limited size. It may stop early and report success: then it
+// shortens req.Entries to those that the follower has, from which raft reads where to continue.
 func appendInBatches(
-	q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse,
+	req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
 	send func(*raft.AppendEntriesRequest, *raft.AppendEntriesResponse) error,
 ) error {
-	if batchLength(q.Entries) == len(q.Entries) {
-		return send(q, a)
+	if batchLength(req.Entries) == len(req.Entries) {
+		return send(req, resp)
 	}
-	start, batch := time.Now(), *q
-	for done := 0; ; {
-		batch.Entries = q.Entries[done:][:batchLength(q.Entries[done:])]
+	start := time.Now()
+	batch := *req
+	stored := 0 // entries that the follower has confirmed
+	for stored < len(req.Entries) {
+		rest := req.Entries[stored:]
+		batch.Entries = rest[:batchLength(rest)]
 		last := batch.Entries[len(batch.Entries)-1]
 		// What the follower has beyond this batch may be from another leader, and must not be committed.
-		batch.LeaderCommitIndex = min(q.LeaderCommitIndex, last.Index)
-		var response raft.AppendEntriesResponse
-		err := send(&batch, &response)
-		if err == nil && response.Success {
-			*a, done = response, done+len(batch.Entries)
-			if done < len(q.Entries) && time.Since(start) < reportAfter {
-				batch.PrevLogEntry, batch.PrevLogTerm = last.Index, last.Term
-				continue
-			}
-		} else if done == 0 {
-			*a = response
+		batch.LeaderCommitIndex = min(req.LeaderCommitIndex, last.Index)
+
+		var batchResp raft.AppendEntriesResponse
+		err := send(&batch, &batchResp)
+		failed := err != nil || !batchResp.Success
+		if failed && stored > 0 {
+			break // report the earlier batches; raft's next request meets the failure again
+		}
+		*resp = batchResp
+		if failed {
 			return err
 		}
-		q.Entries = q.Entries[:done] // after a failure, raft's next request meets it again
-		return nil
+		stored += len(batch.Entries)
+		if time.Since(start) >= reportAfter {
+			break
+		}
+		batch.PrevLogEntry, batch.PrevLogTerm = last.Index, last.Term
 	}
+	req.Entries = req.Entries[:stored]
+	return nil
 }
 
 // batchLength returns how many of the entries fit into one request.
 func batchLength(entries []*raft.Log) int {
 	size := 0
 	for i, e := range entries {
-		if size += len(e.Data); size > maxBatchBytes && i > 0 {
+		size += len(e.Data)
+		if size > maxBatchBytes && i > 0 {
 			return i
 		}
 	}

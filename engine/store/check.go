@@ -18,7 +18,7 @@ var termKey = []byte("CurrentTerm")
 
 // check reads the log and the newest snapshots of a store that isn't running, and changes nothing. It returns an error
 // if they can't be used, and otherwise the damaged snapshots that the store can do without.
-func (f *files) check(c Config) (spare []storedSnapshot, err error) {
+func (f *files) check(c Config) (dispensable []storedSnapshot, err error) {
 	path := filepath.Join(c.Dir, logFile)
 	if _, err := os.Stat(path); errors.Is(err, os.ErrNotExist) {
 		return nil, nil
@@ -33,6 +33,7 @@ func (f *files) check(c Config) (spare []storedSnapshot, err error) {
 	if openErr == nil {
 		defer bolt.Close()
 	}
+	// Damage explains more than the error of opening a damaged file, so it comes first.
 	switch torn, err := checkPages(path); {
 	case err != nil:
 		return nil, err
@@ -41,23 +42,24 @@ func (f *files) check(c Config) (spare []storedSnapshot, err error) {
 	case torn && c.Replicated:
 		return nil, corrupt(path, "a meta page is invalid, so the last entry or vote may be lost")
 	}
-	err = catching(path, func() error {
-		if is, err := isNew(path); is || err != nil {
+	err = catchPanic(path, func() error {
+		if empty, err := isNew(path); empty || err != nil {
 			return err
 		}
 		if err := checkKey(bolt, path, f.aead); err != nil {
 			return err
 		}
-		spare, err = f.checkContent(c, bolt)
+		dispensable, err = f.checkContent(c, bolt)
 		return err
 	})
-	return spare, err
+	return dispensable, err
 }
 
-// checkContent checks that the newest snapshot that can be read and the entries after it leave no gap.
-func (f *files) checkContent(c Config, bolt *raftboltdb.BoltStore) (spare []storedSnapshot, err error) {
+// checkContent checks that the newest snapshot that can be read and the entries after it leave no gap. It records
+// those entries in f.entries.
+func (f *files) checkContent(c Config, bolt *raftboltdb.BoltStore) (dispensable []storedSnapshot, err error) {
 	path, logs := filepath.Join(c.Dir, logFile), f.decrypted(bolt, c.Dir)
-	usable, spare, err := checkSnapshots(f.snaps, c.Dir)
+	usable, dispensable, err := checkSnapshots(f.snaps, c.Dir)
 	if err != nil {
 		return nil, err
 	}
@@ -66,32 +68,57 @@ func (f *files) checkContent(c Config, bolt *raftboltdb.BoltStore) (spare []stor
 	if err := errors.Join(firstErr, lastErr); err != nil {
 		return nil, fmt.Errorf("cannot read the raft log %s: %w", path, err)
 	}
-	for _, s := range spare {
-		var l raft.Log
-		if s.index > usable.index && (first > usable.index+1 || logs.GetLog(s.index, &l) != nil || l.Term != s.term) {
+	// A damaged snapshot is only dispensable if the log leads from the usable one up to it.
+	continuesUsable := first <= usable.index+1
+	for _, s := range dispensable {
+		if s.index <= usable.index {
+			continue
+		}
+		if !continuesUsable || !hasEntry(logs, s.index, s.term) {
 			return nil, s.damage
 		}
 	}
-	from, term := usable.index+1, usable.term
-	if c.Replicated && first > 0 { // older entries are only read for other engines
-		from = min(from, first)
+
+	needed := span{usable.index + 1, last}
+	if c.Replicated && first > 0 { // other engines may need the entries that the snapshot contains, too
+		needed.first = min(needed.first, first)
 	}
-	for i := from; i <= last; i++ {
+	term, err := checkEntries(logs, path, needed, usable)
+	if err != nil {
+		return nil, err
+	}
+	// An engine that has lost its term could vote twice in one.
+	storedTerm, _ := bolt.GetUint64(termKey) // 0 if it is missing
+	if c.Replicated && storedTerm < term {
+		return nil, corrupt(path, fmt.Sprintf("its term is %d, but it has entries of term %d", storedTerm, term))
+	}
+	f.entries = span{max(first, usable.index+1), last}
+	return dispensable, nil
+}
+
+func hasEntry(logs raft.LogStore, index, term uint64) bool {
+	var l raft.Log
+	return logs.GetLog(index, &l) == nil && l.Term == term
+}
+
+// checkEntries reads a range of entries, and returns the highest term among them and the snapshot.
+func checkEntries(logs raft.LogStore, path string, entries span, snap storedSnapshot) (term uint64, err error) {
+	term = snap.term
+	for i := entries.first; i <= entries.last; i++ {
 		var l raft.Log
-		switch err := readEntry(logs, path, i, &l); {
-		case errors.Is(err, raft.ErrLogNotFound) && i <= usable.index: // a leader's snapshot leaves a gap
-		case errors.Is(err, raft.ErrLogNotFound):
-			return nil, damaged("the raft log %s lacks entry %d, and no snapshot has it", path, i)
-		case err != nil:
-			return nil, err
+		err := readEntry(logs, path, i, &l)
+		if errors.Is(err, raft.ErrLogNotFound) {
+			if i <= snap.index {
+				continue // a snapshot that was installed by a leader leaves a gap before it
+			}
+			return 0, damaged("the raft log %s lacks entry %d, and no snapshot has it", path, i)
+		}
+		if err != nil {
+			return 0, err
 		}
 		term = max(term, l.Term)
 	}
-	if current, _ := bolt.GetUint64(termKey); c.Replicated && current < term { // 0 if it is missing
-		return nil, corrupt(path, fmt.Sprintf("its term is %d, but it has entries of term %d", current, term))
-	}
-	f.entries = span{max(first, usable.index+1), last}
-	return spare, nil
+	return term, nil
 }
 
 // readEntry reads an entry. Its error is raft.ErrLogNotFound, that of a closed log, or damage.

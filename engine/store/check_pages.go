@@ -2,27 +2,10 @@ package store
 
 import (
 	"bytes"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/fnv"
 	"os"
 )
-
-// The layout of a bbolt file, from go.etcd.io/bbolt/internal/common: page.go, meta.go and bucket.go. Numbers have the
-// byte order of the machine.
-const (
-	pageHeader   = 16 // id (8 bytes), flags (2), count (2), overflow (4)
-	pageElement  = 16 // branch: pos (4), key size (4), child (8); leaf: flags, pos, key size, value size (4 each)
-	bucketHeader = 16 // root (8), sequence (8); if root is 0, the bucket's only page follows
-	metaSize     = 64 // magic, version, page size, flags (4 each); root (16); freelist, pages, txid, sum (8 each)
-
-	branchPage, leafPage, freelistPage = 0x01, 0x02, 0x10
-	bucketElement                      = 0x01
-	boltMagic, boltVersion             = 0xED0CDAED, 2
-)
-
-var native = binary.NativeEndian
 
 // checkPages returns an error if the structure of a bbolt file is damaged. bbolt itself trusts its pages, and not even
 // its own check survives all invalid ones: it faults, recurses or allocates without a limit. So this reads the file
@@ -39,30 +22,59 @@ func checkPages(path string) (torn bool, err error) {
 	if err != nil {
 		return false, fmt.Errorf("cannot read the raft log: %w", err)
 	}
-	p := &pages{file: file}
-	meta, torn, err := p.newestMeta()
-	if err == nil {
-		if version := native.Uint32(meta[4:]); version != boltVersion {
-			return false, fmt.Errorf("the raft log %s has bbolt's format %d, this orch reads %d: upgrade orch",
-				path, version, boltVersion)
-		}
-		p.size = uint64(native.Uint32(meta[8:]))
-		count := native.Uint64(meta[40:])
-		if count > uint64(info.Size())/p.size {
-			return false, damaged("the raft log %s is truncated (%d of %d bytes)", path, info.Size(), count*p.size)
-		}
-		p.used = make([]bool, count)
-		if _, err = p.tree(native.Uint64(meta[16:]), nil, true); err == nil {
-			err = p.freelist(native.Uint64(meta[32:]))
-		}
+	meta, torn, err := newestMeta(file)
+	if err != nil {
+		return false, pageError(path, err)
 	}
-	switch {
-	case isHostError(err):
-		return false, fmt.Errorf("cannot read the raft log: %w", err)
-	case err != nil:
-		return false, corrupt(path, err)
+	if meta.version() != boltVersion {
+		return false, fmt.Errorf("the raft log %s has bbolt's format %d, this orch reads %d: upgrade orch",
+			path, meta.version(), boltVersion)
+	}
+	count, size := meta.pageCount(), meta.pageSize()
+	if count > uint64(info.Size())/size {
+		return false, damaged("the raft log %s is truncated (%d of %d bytes)", path, info.Size(), count*size)
+	}
+	p := &pages{file: file, size: size, used: make([]bool, count)}
+	if _, err := p.checkTree(meta.root(), nil, treeOfBuckets); err != nil {
+		return false, pageError(path, err)
+	}
+	if err := p.checkFreelist(meta.freelist()); err != nil {
+		return false, pageError(path, err)
 	}
 	return torn, nil
+}
+
+// pageError turns an error of reading or checking a page into damage, unless the host is to blame.
+func pageError(path string, err error) error {
+	if isHostError(err) {
+		return fmt.Errorf("cannot read the raft log: %w", err)
+	}
+	return corrupt(path, err)
+}
+
+// newestMeta returns the meta that bbolt uses, and whether the other one is invalid.
+func newestMeta(file *os.File) (newest boltMeta, torn bool, err error) {
+	valid := 0
+	// The first is at the start, and the second after one page. As only a valid meta has the size of pages, this tries
+	// each power of two.
+	for offset := uint64(0); offset <= maxPageSize && valid < metaPages; offset = max(2*offset, minPageSize) {
+		page := make([]byte, pageHeader+metaSize)
+		if _, err := file.ReadAt(page, int64(offset)); isHostError(err) {
+			return nil, false, err
+		}
+		meta := boltMeta(page[pageHeader:]) // after any other error, it is invalid
+		if !meta.isValidAt(offset) {
+			continue
+		}
+		valid++
+		if newest == nil || meta.txid() > newest.txid() {
+			newest = meta
+		}
+	}
+	if newest == nil {
+		return nil, false, errors.New("it has no valid meta page")
+	}
+	return newest, valid < metaPages, nil
 }
 
 // pages reads the pages of a bbolt file, each at most once.
@@ -72,35 +84,9 @@ type pages struct {
 	used []bool // by id
 }
 
-// newestMeta returns the meta that bbolt uses, and whether the other one is invalid.
-func (p *pages) newestMeta() (newest []byte, torn bool, err error) {
-	valid := 0
-	// The first is at the start, the second after one page, whose size is a power of two.
-	for at := int64(0); at <= 64<<10 && valid < 2; at = max(2*at, 1<<10) {
-		page := make([]byte, pageHeader+metaSize)
-		if _, err := p.file.ReadAt(page, at); isHostError(err) {
-			return nil, false, err
-		}
-		meta, sum := page[pageHeader:], fnv.New64a()
-		sum.Write(meta[:metaSize-8])
-		size := int64(native.Uint32(meta[8:]))
-		if native.Uint32(meta) != boltMagic || native.Uint64(meta[metaSize-8:]) != sum.Sum64() ||
-			size < 1<<10 || at != 0 && at != size {
-			continue
-		}
-		if valid++; newest == nil || native.Uint64(meta[48:]) > native.Uint64(newest[48:]) {
-			newest = meta
-		}
-	}
-	if newest == nil {
-		return nil, false, errors.New("it has no valid meta page")
-	}
-	return newest, valid < 2, nil
-}
-
 // use marks a page as in use.
 func (p *pages) use(id uint64) error {
-	if id < 2 || id >= uint64(len(p.used)) || p.used[id] {
+	if id < metaPages || id >= uint64(len(p.used)) || p.used[id] {
 		return fmt.Errorf("page %d is out of range or used twice", id)
 	}
 	p.used[id] = true
@@ -108,18 +94,18 @@ func (p *pages) use(id uint64) error {
 }
 
 // read returns a page with its overflow pages.
-func (p *pages) read(id uint64) ([]byte, error) {
+func (p *pages) read(id uint64) (boltPage, error) {
 	if err := p.use(id); err != nil {
 		return nil, err
 	}
-	header := make([]byte, pageHeader)
+	header := make(boltPage, pageHeader)
 	if _, err := p.file.ReadAt(header, int64(id*p.size)); err != nil {
 		return nil, err
 	}
-	if native.Uint64(header) != id {
+	if header.id() != id {
 		return nil, fmt.Errorf("page %d has an invalid header", id)
 	}
-	overflow := uint64(native.Uint32(header[12:]))
+	overflow := header.overflow()
 	for i := range overflow {
 		if err := p.use(id + 1 + i); err != nil {
 			return nil, err
@@ -130,74 +116,96 @@ func (p *pages) read(id uint64) ([]byte, error) {
 	return page, err
 }
 
-// tree checks a page and those below it, whose keys must not be less than least. It returns their greatest key. Only
-// the top tree holds buckets.
-func (p *pages) tree(id uint64, least []byte, top bool) ([]byte, error) {
+// treeKind says what the leaves of a tree hold. The log has no nested buckets.
+type treeKind int
+
+const (
+	treeOfBuckets treeKind = iota // the top tree of the file
+	treeOfValues                  // the content of a bucket
+)
+
+func invalidPage(id uint64) error { return fmt.Errorf("page %d is invalid", id) }
+
+// checkTree checks a page and those below it, whose keys must not be less than minKey. It returns their greatest key.
+func (p *pages) checkTree(id uint64, minKey []byte, tree treeKind) (lastKey []byte, err error) {
 	page, err := p.read(id)
 	if err != nil {
 		return nil, err
 	}
-	if !top && native.Uint16(page[10:]) == 0 { // an empty bucket has no page of its own
+	if tree == treeOfValues && page.count() == 0 { // an empty bucket has no page of its own
 		return nil, fmt.Errorf("page %d is empty", id)
 	}
-	return p.elements(id, page, least, top)
+	return p.checkElements(id, page, minKey, tree)
 }
 
-// elements checks the elements of a page. bbolt writes their keys and values in order and without gaps.
-func (p *pages) elements(id uint64, page, least []byte, top bool) (greatest []byte, err error) {
-	invalid := func() ([]byte, error) { return nil, fmt.Errorf("page %d is invalid", id) }
-	kind, count := native.Uint16(page[8:]), uint64(native.Uint16(page[10:]))
-	next := pageHeader + count*pageElement
-	if kind != branchPage && kind != leafPage || next > uint64(len(page)) {
-		return invalid()
+// checkElements is like checkTree for a page that has been read. bbolt writes the keys and values behind the elements,
+// in order and without gaps.
+func (p *pages) checkElements(id uint64, page boltPage, minKey []byte, tree treeKind) (lastKey []byte, err error) {
+	if page.kind() != branchPage && page.kind() != leafPage {
+		return nil, invalidPage(id)
 	}
-	for i := range count {
-		at := pageHeader + i*pageElement
-		field := func(n uint64) uint64 { return uint64(native.Uint32(page[at+4*n:])) }
-		flags, pos, keySize, valueSize := field(0), field(1), field(2), field(3)
-		if kind == branchPage {
-			flags, pos, keySize, valueSize = 0, field(0), field(1), 0
+	nextKeyAt := pageHeader + page.count()*pageElement
+	if nextKeyAt > uint64(len(page)) {
+		return nil, invalidPage(id)
+	}
+	for i := range page.count() {
+		e := page.element(i)
+		valueAt := e.keyAt + e.keySize
+		end := valueAt + e.valueSize
+		if e.keyAt != nextKeyAt || e.keySize == 0 || end > uint64(len(page)) {
+			return nil, invalidPage(id)
 		}
-		if at+pos != next || keySize == 0 || next+keySize+valueSize > uint64(len(page)) {
-			return invalid()
+		key, value := page[e.keyAt:valueAt], page[valueAt:end]
+		if bytes.Compare(key, minKey) < 0 || bytes.Compare(key, lastKey) <= 0 {
+			return nil, invalidPage(id)
 		}
-		key, value := page[next:next+keySize], page[next+keySize:next+keySize+valueSize]
-		if bytes.Compare(key, least) < 0 || bytes.Compare(key, greatest) <= 0 {
-			return invalid()
-		}
-		greatest, next = key, next+keySize+valueSize
+		lastKey = key
+		nextKeyAt = end
+
 		switch {
-		case kind == branchPage:
-			greatest, err = p.tree(native.Uint64(page[at+8:]), key, top)
-		case !top && flags == 0:
-		case !top || flags != bucketElement || len(value) < bucketHeader:
-			return invalid()
-		case native.Uint64(value) != 0:
-			_, err = p.tree(native.Uint64(value), nil, false)
-		case len(value) < bucketHeader+pageHeader || native.Uint16(value[bucketHeader+8:]) != leafPage:
-			return invalid()
-		default:
-			_, err = p.elements(id, value[bucketHeader:], nil, false)
+		case page.kind() == branchPage:
+			lastKey, err = p.checkTree(e.child, key, tree)
+		case tree == treeOfBuckets:
+			err = p.checkBucket(id, e, value)
+		case e.flags != 0: // a plain value has none
+			err = invalidPage(id)
 		}
 		if err != nil {
 			return nil, err
 		}
 	}
-	return greatest, nil
+	return lastKey, nil
 }
 
-// freelist checks that the free pages are not in use. bbolt would overwrite them.
-func (p *pages) freelist(id uint64) error {
+// checkBucket checks that an element of the leaf id is a bucket, and checks its content.
+func (p *pages) checkBucket(id uint64, e boltElement, value []byte) error {
+	if e.flags != bucketElement || len(value) < bucketHeader {
+		return invalidPage(id)
+	}
+	if root := native.Uint64(value); root != 0 {
+		_, err := p.checkTree(root, nil, treeOfValues)
+		return err
+	}
+	inline := boltPage(value[bucketHeader:]) // a small bucket has its only leaf in the value
+	if len(inline) < pageHeader || inline.kind() != leafPage {
+		return invalidPage(id)
+	}
+	_, err := p.checkElements(id, inline, nil, treeOfValues)
+	return err
+}
+
+// checkFreelist checks that the free pages are not in use. bbolt would overwrite them.
+func (p *pages) checkFreelist(id uint64) error {
 	page, err := p.read(id)
 	if err != nil {
 		return err
 	}
-	count, ids := uint64(native.Uint16(page[10:])), page[pageHeader:]
-	if count == 0xFFFF { // it didn't fit into the header
+	count, ids := page.count(), page[pageHeader:]
+	if count == countInBody { // it didn't fit into the header
 		count, ids = native.Uint64(ids), ids[8:]
 	}
-	if native.Uint16(page[8:]) != freelistPage || count > uint64(len(ids))/8 {
-		return fmt.Errorf("page %d is invalid", id)
+	if page.kind() != freelistPage || count > uint64(len(ids))/8 {
+		return invalidPage(id)
 	}
 	for i := range count {
 		if err := p.use(native.Uint64(ids[8*i:])); err != nil {

@@ -26,11 +26,33 @@ type storedSnapshot struct {
 }
 
 // checkSnapshots returns the newest snapshot that can be read, or the zero value, and the damaged ones that are newer.
-// It goes by the names of the folders, as raft's list leaves out a snapshot whose meta.json is damaged.
 func checkSnapshots(snaps raft.SnapshotStore, dir string) (usable storedSnapshot, newer []storedSnapshot, err error) {
+	all, err := listSnapshots(dir)
+	if err != nil {
+		return storedSnapshot{}, nil, err
+	}
+	for _, s := range all {
+		switch err := s.read(snaps); {
+		case err == nil:
+			return s, newer, nil
+		case isHostError(err):
+			return storedSnapshot{}, nil, fmt.Errorf("cannot read the snapshot %s: %w", s.path, err)
+		case IsDamage(err):
+			s.damage = err
+		default:
+			s.damage = damaged("the snapshot %s is corrupt (%w)", s.path, err)
+		}
+		newer = append(newer, s)
+	}
+	return storedSnapshot{}, newer, nil
+}
+
+// listSnapshots returns the complete snapshots, newest first. It goes by the names of the folders, TERM-INDEX-TIME, as
+// raft's list leaves out a snapshot whose meta.json is damaged.
+func listSnapshots(dir string) ([]storedSnapshot, error) {
 	folders, err := os.ReadDir(filepath.Join(dir, snapshotFolder))
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		return usable, nil, fmt.Errorf("cannot read the snapshots: %w", err)
+		return nil, fmt.Errorf("cannot read the snapshots: %w", err)
 	}
 	var all []storedSnapshot
 	for _, folder := range folders {
@@ -43,22 +65,10 @@ func checkSnapshots(snaps raft.SnapshotStore, dir string) (usable storedSnapshot
 	slices.SortFunc(all, func(a, b storedSnapshot) int {
 		return cmp.Or(cmp.Compare(b.term, a.term), cmp.Compare(b.index, a.index), cmp.Compare(b.id, a.id))
 	})
-	for _, s := range all {
-		switch err := s.read(snaps); {
-		case err == nil:
-			return s, newer, nil
-		case isHostError(err):
-			return usable, nil, fmt.Errorf("cannot read the snapshot %s: %w", s.path, err)
-		case IsDamage(err):
-			s.damage = err
-		default:
-			s.damage = damaged("the snapshot %s is corrupt (%w)", s.path, err)
-		}
-		newer = append(newer, s)
-	}
-	return usable, newer, nil
+	return all, nil
 }
 
+// read reads a whole snapshot, to see whether it is intact.
 func (s storedSnapshot) read(snaps raft.SnapshotStore) error {
 	meta, r, err := snaps.Open(s.id)
 	if err != nil {
@@ -66,11 +76,14 @@ func (s storedSnapshot) read(snaps raft.SnapshotStore) error {
 	}
 	defer r.Close()
 	size, err := io.Copy(io.Discard, r)
-	if err == nil && (meta.ID != s.id || meta.Index != s.index || meta.Term != s.term || meta.Size != size ||
-		meta.Version != raft.SnapshotVersionMax) {
+	if err != nil {
+		return err
+	}
+	matchesName := meta.ID == s.id && meta.Index == s.index && meta.Term == s.term
+	if !matchesName || meta.Size != size || meta.Version != raft.SnapshotVersionMax {
 		return errors.New("its meta.json doesn't match it")
 	}
-	return err
+	return nil
 }
 
 // setSnapshotsAside moves damaged snapshots away, and returns a sentence about the newest.
@@ -100,28 +113,26 @@ const repairPause = 5 * time.Second
 // repair replaces the newest snapshot if another engine needs it and it is damaged, until the store is closed. Raft
 // would try to send it forever, although the state in memory is intact.
 func (s *Store) repair(dir string, listed <-chan struct{}) {
-	for {
-		select {
-		case <-s.resign.end:
-			return
-		case <-listed:
-		}
+	for s.await(listed) {
 		if err := s.repairSnapshot(dir); err != nil {
 			s.log.Error("cannot check or replace the newest snapshot", "error", err)
 		}
-		select {
-		case <-s.resign.end:
+		if !s.sleep(repairPause) {
 			return
-		case <-time.After(repairPause):
 		}
 	}
 }
 
+// repairSnapshot writes a new snapshot if the newest one is damaged or missing.
 func (s *Store) repairSnapshot(dir string) error {
 	newest, _ := strconv.ParseUint(s.raft.Stats()["last_snapshot_index"], 10, 64)
-	usable, spare, err := checkSnapshots(s.files.snaps, dir)
-	if err != nil || spare == nil && usable.index >= newest {
+	usable, unreadable, err := checkSnapshots(s.files.snaps, dir)
+	if err != nil {
 		return err
+	}
+	isMissing := usable.index < newest
+	if unreadable == nil && !isMissing {
+		return nil
 	}
 	// After a change of the engines, raft writes no snapshot until another entry is applied.
 	ctx, cancel := context.WithTimeout(context.Background(), repairPause) // raft may never answer if it shuts down
@@ -133,8 +144,8 @@ func (s *Store) repairSnapshot(dir string) error {
 		return err
 	}
 	what := fmt.Sprintf("a snapshot in %s was missing; nothing was lost", filepath.Join(dir, snapshotFolder))
-	if spare != nil {
-		if what, err = setSnapshotsAside(dir, spare); err != nil {
+	if unreadable != nil {
+		if what, err = setSnapshotsAside(dir, unreadable); err != nil {
 			return err
 		}
 	}

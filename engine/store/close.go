@@ -6,13 +6,13 @@ import (
 	"time"
 )
 
-// answeredWithin is how long Close waits for raft to answer open calls. Raft answers them as soon
+// closeTimeout is how long Close waits for raft to answer open calls. Raft answers them as soon
 // as it has lost an unconfirmed leadership.
-const answeredWithin = 2 * time.Second
+const closeTimeout = 2 * time.Second
 
 // Close hands leadership over, if another engine can take it, and stops the store.
 func (s *Store) Close() error {
-	ctx, cancel := context.WithTimeout(context.Background(), answeredWithin)
+	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()
 	if s.Damage().Err() != nil { // raft may no longer answer
 		return s.end()
@@ -23,6 +23,7 @@ func (s *Store) Close() error {
 	return s.end()
 }
 
+// end stops the store without a handover.
 func (s *Store) end() error {
 	s.mu.Lock()
 	s.closing = true
@@ -32,8 +33,8 @@ func (s *Store) end() error {
 	ended := s.raft.Shutdown()
 	s.trans.Close() // raft waits for its open requests to others
 	err := ended.Error()
-	close(s.resign.end)
-	s.resign.work.Wait()
+	close(s.stopped)
+	s.background.Wait()
 	return errors.Join(err, s.files.close())
 }
 
@@ -44,10 +45,30 @@ func (s *Store) drain() {
 		s.calls.Wait()
 		close(done)
 	}()
-	t := time.NewTimer(answeredWithin)
+	t := time.NewTimer(closeTimeout)
 	defer t.Stop()
 	select {
 	case <-done:
 	case <-t.C:
+	}
+}
+
+// sleep pauses a background goroutine. It returns false if the store is closed meanwhile.
+func (s *Store) sleep(d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-s.stopped:
+		return false
+	}
+}
+
+// await makes a background goroutine wait for a signal. It returns false if the store is closed meanwhile.
+func (s *Store) await(signal <-chan struct{}) bool {
+	select {
+	case <-signal:
+		return true
+	case <-s.stopped:
+		return false
 	}
 }

@@ -40,18 +40,24 @@ func Missing(dir string) error {
 
 // isHostError reports whether a read failed for a reason that says nothing about the file's content.
 func isHostError(err error) bool {
-	var no syscall.Errno
-	if !errors.As(err, &no) {
+	var errno syscall.Errno
+	if !errors.As(err, &errno) {
 		return false
 	}
-	// File systems report bad sectors and failed checksums with the last three.
-	return no != syscall.ENOENT && no != syscall.EIO && no != syscall.EBADMSG && no != syscall.EUCLEAN
+	switch errno {
+	case syscall.ENOENT: // the content is gone
+		return false
+	case syscall.EIO, syscall.EBADMSG, syscall.EUCLEAN: // bad sectors, or failed checksums of the file system
+		return false
+	}
+	return true
 }
 
-// catching calls bbolt, and returns a panic as damage of the file at path. bbolt panics on an invalid page, and faults
-// if the mapped file is truncated or can't be read.
-func catching(path string, do func() error) (err error) {
-	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
+// catchPanic calls bbolt, and returns a panic as damage of the file at path. bbolt panics on an invalid page, and
+// faults if the mapped file is truncated or can't be read.
+func catchPanic(path string, do func() error) (err error) {
+	previous := debug.SetPanicOnFault(true)
+	defer debug.SetPanicOnFault(previous)
 	defer func() {
 		p := recover()
 		if _, isFault := p.(interface{ Addr() uintptr }); isFault {
@@ -71,6 +77,7 @@ func SetAside(dir string) (string, error) {
 	return moveAside(dir, filepath.Join(dir, logFile), filepath.Join(dir, snapshotFolder))
 }
 
+// moveAside moves those of the paths that exist into a new folder below dir/damaged, and returns it, or "".
 func moveAside(dir string, paths ...string) (aside string, err error) {
 	for _, path := range paths {
 		if _, err := os.Lstat(path); errors.Is(err, os.ErrNotExist) {

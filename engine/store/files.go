@@ -51,34 +51,41 @@ func openFiles(c Config) (f files, err error) {
 		}
 		f.snaps = &sealedSnapshots{f.snaps, f.aead, filepath.Join(c.Dir, snapshotFolder)}
 	}
-	spare, err := f.check(c)
-	if err == nil && spare != nil {
-		f.repaired, err = setSnapshotsAside(c.Dir, spare)
-	}
+	dispensable, err := f.check(c)
 	if err != nil {
 		return f, err
 	}
+	if dispensable != nil {
+		if f.repaired, err = setSnapshotsAside(c.Dir, dispensable); err != nil {
+			return f, err
+		}
+	}
+	if err := f.openLog(c.Dir); err != nil {
+		f.close()
+		return f, err
+	}
+	return f, nil
+}
+
+// openLog opens the log for writing. An entry passes through a cache, the guard and the encryption on its way to bbolt.
+func (f *files) openLog(dir string) error {
+	path := filepath.Join(dir, logFile)
 	bolt, err := raftboltdb.New(raftboltdb.Options{Path: path, BoltOptions: &bbolt.Options{Timeout: time.Second}})
 	if err != nil {
-		return f, fmt.Errorf("cannot open the raft log %s: %w", path, err)
+		return fmt.Errorf("cannot open the raft log %s: %w", path, err)
 	}
-	f.guard = &guard{path: path, bolt: bolt, logs: f.decrypted(bolt, c.Dir), entries: f.entries}
+	f.guard = &guard{path: path, bolt: bolt, logs: f.decrypted(bolt, dir), entries: f.entries}
 	f.guard.damage, f.guard.damaged = context.WithCancelCause(context.Background())
 	f.stable = f.guard
-	defer func() {
-		if err != nil {
-			f.close()
-		}
-	}()
 	if f.guard.file, err = os.Stat(path); err != nil {
-		return f, fmt.Errorf("cannot open the raft log: %w", err)
+		return fmt.Errorf("cannot open the raft log: %w", err)
 	}
 	if err := markKey(f.stable, f.aead); err != nil {
-		return f, fmt.Errorf("cannot write the raft log %s: %w", path, err)
+		return fmt.Errorf("cannot write the raft log %s: %w", path, err)
 	}
 	// New entries are soon read again, to be sent to followers.
 	f.logs, err = raft.NewLogCache(cachedLogs, f.guard)
-	return f, err
+	return err
 }
 
 // decrypted returns the entries of the log in dir as plain text.

@@ -29,7 +29,7 @@ func (f *fsm) Apply(l *raft.Log) any {
 	if len(r.Deltas) > 0 {
 		f.s.notify(state.Change{Index: l.Index, Time: c.Time.AsTime(), Deltas: r.Deltas})
 	}
-	if f.s.growth.bytes.Add(int64(len(l.Data))) > leastReplay {
+	if f.s.growth.bytes.Add(int64(len(l.Data))) > compactAfter {
 		f.s.growth.due.Set()
 	}
 	return &r
@@ -46,7 +46,7 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 		return f.tooNew
 	}
 	if err := f.s.state.Restore(r); err != nil {
-		if newer := (*state.TooNewError)(nil); errors.As(err, &newer) {
+		if _, ok := errors.AsType[*state.TooNewError](err); ok {
 			f.tooNew = err
 		}
 		return err

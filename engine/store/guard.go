@@ -25,7 +25,7 @@ type guard struct {
 
 	mu        sync.Mutex
 	entries   span // which must all exist
-	deletions int
+	deletions int  // how many have begun
 }
 
 // span is a range of indexes. It is empty if last is less than first.
@@ -40,7 +40,7 @@ func guarded[T any](g *guard, do func() (T, error)) (T, error) {
 	}
 	done := make(chan error, 1)
 	go func() {
-		done <- catching(g.path, func() (err error) {
+		done <- catchPanic(g.path, func() (err error) {
 			result, err = do()
 			return err
 		})
@@ -67,9 +67,11 @@ func (g *guard) write(do func() error) error {
 // GetLog implements raft.LogStore. The methods below implement it and raft.StableStore.
 func (g *guard) GetLog(index uint64, to *raft.Log) error {
 	l, err := guarded(g, func() (l raft.Log, err error) {
-		expected, deletions := g.expects(index)
+		expected, deletionsBefore := g.expects(index)
 		err = readEntry(g.logs, g.path, index, &l)
-		if _, now := g.expects(index); errors.Is(err, raft.ErrLogNotFound) && expected && now == deletions {
+		_, deletionsAfter := g.expects(index)
+		// Raft also asks for entries that it has deleted, even during this read. Only others that are missing are lost.
+		if errors.Is(err, raft.ErrLogNotFound) && expected && deletionsAfter == deletionsBefore {
 			err = corrupt(g.path, fmt.Sprintf("entry %d is gone", index))
 		}
 		return l, err
@@ -81,7 +83,7 @@ func (g *guard) GetLog(index uint64, to *raft.Log) error {
 }
 
 // expects reports whether an entry must exist, and how many deletions have begun.
-func (g *guard) expects(index uint64) (bool, int) {
+func (g *guard) expects(index uint64) (mustExist bool, deletions int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.entries.first <= index && index <= g.entries.last, g.deletions
@@ -95,6 +97,7 @@ func (g *guard) StoreLogs(all []*raft.Log) error {
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	// The range starts over in an empty log, or after the gap that a leader's snapshot leaves.
 	if all[0].Index != g.entries.last+1 || g.entries.last == 0 {
 		g.entries.first = all[0].Index
 	}
@@ -104,9 +107,10 @@ func (g *guard) StoreLogs(all []*raft.Log) error {
 
 func (g *guard) DeleteRange(first, last uint64) error {
 	g.mu.Lock()
-	if g.deletions++; first <= g.entries.first {
+	g.deletions++
+	if first <= g.entries.first { // the start of the log, after a snapshot
 		g.entries.first = max(g.entries.first, last+1)
-	} else {
+	} else { // its end, which conflicts with a new leader's log
 		g.entries.last = min(g.entries.last, first-1)
 	}
 	g.mu.Unlock()
@@ -139,6 +143,7 @@ func (g *guard) Close() error {
 		return err
 	case <-g.damage.Done():
 	}
+	// After a panic, bbolt may wait for its own lock forever.
 	select {
 	case <-done:
 	case <-time.After(time.Second):
@@ -149,7 +154,8 @@ func (g *guard) Close() error {
 // unlinked returns an error if the open file is no longer the one at its path. The store still works then.
 func (g *guard) unlinked() error {
 	now, err := os.Stat(g.path)
-	if errors.Is(err, os.ErrNotExist) || err == nil && !os.SameFile(g.file, now) {
+	isReplaced := err == nil && !os.SameFile(g.file, now)
+	if errors.Is(err, os.ErrNotExist) || isReplaced {
 		return fmt.Errorf("its raft log %s was deleted or replaced while in use: run `orch cluster backup FILE`, "+
 			"then restart orch on its host", g.path)
 	}

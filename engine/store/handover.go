@@ -24,40 +24,40 @@ func (s *Store) TransferTo(ctx context.Context, ids ...string) error {
 	return s.transfer(ctx, func(id string) bool { return slices.Contains(ids, id) })
 }
 
-func (s *Store) transfer(ctx context.Context, may func(id string) bool) error {
+func (s *Store) transfer(ctx context.Context, isEligible func(id string) bool) error {
 	if !s.Leads() {
 		return ErrNotLeader
 	}
-	there := slices.DeleteFunc(s.Members(), func(m Member) bool {
+	var candidates []Member
+	for _, m := range s.voters() {
 		id := raft.ServerID(m.ID)
-		return !m.Voter || id == s.id || !may(m.ID) || !s.trans.answered(id, s.timing.Heartbeat)
-	})
-	if len(there) == 0 {
+		if id != s.id && isEligible(m.ID) && s.trans.answered(id, s.timing.Heartbeat) {
+			candidates = append(candidates, m)
+		}
+	}
+	if len(candidates) == 0 {
 		return ErrNobody
 	}
-	_, err := s.call(ctx, func(time.Duration) outcome { return outcome{err: s.handOver(ctx, there)} })
+	_, err := s.call(ctx, func(time.Duration) outcome { return outcome{err: s.handOver(ctx, candidates)} })
 	return err
 }
 
 // handOver refuses new calls, waits until the open ones have ended and a successor has the whole log, and makes that
 // one stand for election (Ongaro's thesis, 2014, section 3.10). It must itself be an open call.
-func (s *Store) handOver(ctx context.Context, successors []Member) error {
-	if s.handing.Swap(true) {
+func (s *Store) handOver(ctx context.Context, candidates []Member) error {
+	if s.handingOver.Swap(true) { // another handover is in progress
 		return ErrNotLeader
 	}
-	defer s.handing.Store(false)
+	defer s.handingOver.Store(false)
 	ctx, cancel := context.WithTimeout(ctx, 2*s.timing.Election)
 	defer cancel()
-	for told := false; s.Leads(); {
-		idle, end := s.commits.openCalls() == 1, position{s.Term(), s.raft.LastIndex()}
-		i := slices.IndexFunc(successors, func(m Member) bool { return s.trans.hasStored(raft.ServerID(m.ID), end) })
-		if !told && idle && i >= 0 {
-			id, address := raft.ServerID(successors[i].ID), raft.ServerAddress(successors[i].Address)
-			err := s.trans.TimeoutNow(id, address, s.trans.standRequest(s.id), &raft.TimeoutNowResponse{})
-			if err != nil {
-				return fmt.Errorf("cannot tell engine %s to take over: %w", id, err)
+	told := false
+	for s.Leads() {
+		if !told {
+			var err error
+			if told, err = s.tellSuccessor(candidates); err != nil {
+				return err
 			}
-			told = true
 		}
 		select {
 		case <-time.After(time.Millisecond):
@@ -66,4 +66,26 @@ func (s *Store) handOver(ctx context.Context, successors []Member) error {
 		}
 	}
 	return nil
+}
+
+// tellSuccessor makes the first candidate that has the whole log stand for election. It returns false if it is too
+// early for that.
+func (s *Store) tellSuccessor(candidates []Member) (told bool, err error) {
+	if s.commits.openCalls() != 1 {
+		return false, nil // a call other than the handover itself may still append to the log
+	}
+	endOfLog := position{s.Term(), s.raft.LastIndex()}
+	for _, m := range candidates {
+		id := raft.ServerID(m.ID)
+		if !s.trans.hasStored(id, endOfLog) {
+			continue
+		}
+		request := s.trans.standRequest(s.id)
+		err := s.trans.TimeoutNow(id, raft.ServerAddress(m.Address), request, &raft.TimeoutNowResponse{})
+		if err != nil {
+			return false, fmt.Errorf("cannot tell engine %s to take over: %w", id, err)
+		}
+		return true, nil
+	}
+	return false, nil
 }

@@ -7,6 +7,15 @@ import (
 	"github.com/hashicorp/raft"
 )
 
+// A disk can block a write instead of failing it. This file notices that, and has a leader resign if another engine
+// would do better:
+//
+//  1. retryLog.timed tracks every write to the log.
+//  2. While a leader's write hangs, Store.watchWrites probes the other engines' disks.
+//  3. Each of them tries a write of its own, in retryLog.answerProbe.
+//  4. If enough of them are quick, the leader gives up its write. That counts as a failed write, so it resigns
+//     (resign.go).
+
 const (
 	// hangAfter is how long a write may take before its disk counts as hanging.
 	hangAfter = 3 * time.Second
@@ -16,95 +25,159 @@ const (
 	distrustFor = 30 * time.Second
 	// probeEvery is the interval for checking writes in progress, and for probing while one hangs.
 	probeEvery = 500 * time.Millisecond
+	// probesToResign is how many probes in a row the other engines must pass. One isn't enough: a stall of shared
+	// storage ends for all engines at about the same time, so the leader's write may be about to return, too.
+	probesToResign = 2
 )
 
-// timed runs a write, and records how long it waits for the disk.
-func (p *retryLog) timed(write func() error) error {
-	p.count(+1)
-	defer p.count(-1)
+// writeTracker follows the writes that wait for the disk. retryLog.mu guards it.
+type writeTracker struct {
+	pending      int
+	lastProgress time.Time // when a write last returned, or began on an idle disk
+	lastHang     time.Time
+}
+
+func (t *writeTracker) begin() {
+	t.noteHang()
+	if t.pending == 0 { // a write that queues behind another one is no progress
+		t.lastProgress = time.Now()
+	}
+	t.pending++
+}
+
+func (t *writeTracker) end() {
+	t.noteHang()
+	t.lastProgress = time.Now()
+	t.pending--
+}
+
+func (t *writeTracker) noteHang() {
+	if t.isHanging() {
+		t.lastHang = time.Now()
+	}
+}
+
+// isHanging reports whether writes have been waiting for hangAfter without one of them returning.
+func (t *writeTracker) isHanging() bool {
+	return t.pending > 0 && time.Since(t.lastProgress) >= hangAfter
+}
+
+// timed runs a write, and tracks how long it waits for the disk.
+func (r *retryLog) timed(write func() error) error {
+	r.beginWrite()
+	defer r.endWrite()
 	return write()
 }
 
-func (p *retryLog) count(writes int) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.waiting() >= hangAfter {
-		p.hung = time.Now()
-	}
-	if writes < 0 || p.writes == 0 {
-		p.progress = time.Now()
-	}
-	if p.writes += writes; writes < 0 && p.isGivenUp {
-		p.setLocked(nil)
-	}
-	p.writing.Set()
+func (r *retryLog) beginWrite() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.writes.begin()
+	r.writing.Set()
 }
 
-// waiting returns how long writes have been waiting without one of them returning. The caller must hold mu.
-func (p *retryLog) waiting() time.Duration {
-	if p.writes == 0 {
-		return 0
+func (r *retryLog) endWrite() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.writes.end()
+	if r.isGivenUp { // the disk responds again
+		r.setErrorLocked(nil)
 	}
-	return time.Since(p.progress)
+	r.writing.Set()
+}
+
+func (r *retryLog) isWriting() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.writes.pending > 0
 }
 
 // Hang returns an error while a write to the log has been waiting for several seconds. That write may still succeed.
-func (s *Store) Hang() error {
-	_, err := s.disk.hang(false)
-	return err
-}
+func (s *Store) Hang() error { return s.disk.hangError() }
 
-// hang reports whether a write is in progress, and returns an error if it hangs. With giveUp, it then counts as failing
-// until it returns.
-func (p *retryLog) hang(giveUp bool) (isWriting bool, err error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if d := p.waiting(); d >= hangAfter {
-		err = fmt.Errorf("its disk hangs: a write to the raft log in %s has been waiting for %s", p.dir,
-			d.Round(time.Second))
-		if giveUp && p.err == nil {
-			p.setLocked(fmt.Errorf("cannot write the raft log in %s: its disk hangs", p.dir))
-			p.isGivenUp = true
-		}
+func (r *retryLog) hangError() error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !r.writes.isHanging() {
+		return nil
 	}
-	return p.writes > 0, err
+	waited := time.Since(r.writes.lastProgress).Round(time.Second)
+	return fmt.Errorf("its disk hangs: a write to the raft log in %s has been waiting for %s", r.dir, waited)
 }
 
-// watchWrites gives up a leader's write that hangs, which makes the leader resign, if the disks of the others work.
-// They must pass two probes in a row, because a stall of shared storage ends for all engines at about the same time.
+// giveUp makes a write that hangs count as failed until a write returns.
+func (r *retryLog) giveUp() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !r.writes.isHanging() {
+		return // it has returned during the probes
+	}
+	if r.err != nil {
+		return // writes count as failed already
+	}
+	r.setErrorLocked(fmt.Errorf("cannot write the raft log in %s: its disk hangs", r.dir))
+	r.isGivenUp = true
+}
+
+// watchWrites gives up a leader's write that hangs while the disks of the other engines work. It runs until the store
+// is closed.
 func (s *Store) watchWrites() {
-	var again <-chan time.Time // nil while nothing is written
-	for passed := false; ; {
-		writing := s.disk.writing.C()
-		if again != nil {
-			writing = nil
+	passedInARow := 0
+	for s.awaitWriteCheck() {
+		if s.Hang() != nil && s.Leads() && s.replaceable(s.canWrite) {
+			passedInARow++
+		} else {
+			passedInARow = 0
 		}
-		select {
-		case <-s.resign.end:
-			return
-		case <-writing:
-		case <-again:
-		}
-		passes := s.Hang() != nil && s.Leads() && s.replaceable(s.canWrite)
-		isWriting, _ := s.disk.hang(passed && passes)
-		if passed, again = passes, nil; isWriting {
-			again = time.After(probeEvery)
+		if passedInARow >= probesToResign {
+			s.disk.giveUp()
 		}
 	}
 }
 
-// canWrite probes another engine's disk. A probe is a pre-vote for term 0, which raft never sends, and which older
-// engines refuse.
-func (s *Store) canWrite(m Member) bool {
-	q, a := raft.RequestPreVoteRequest{RPCHeader: s.trans.standRequest(s.id).RPCHeader}, raft.RequestPreVoteResponse{}
-	return s.trans.RequestPreVote(raft.ServerID(m.ID), raft.ServerAddress(m.Address), &q, &a) == nil && a.Granted
+// awaitWriteCheck waits for probeEvery while a write is in progress, and otherwise for the next write, so that an idle
+// engine needs no timer. It returns false if the store is closed.
+func (s *Store) awaitWriteCheck() bool {
+	if s.disk.isWriting() {
+		return s.sleep(probeEvery)
+	}
+	return s.await(s.disk.writing.C())
 }
 
-// answerProbe responds to a probe. It adds no write to a disk that is busy or has just been slow.
-func (p *retryLog) answerProbe(rpc raft.RPC) {
-	p.mu.Lock()
-	isIdle, start := p.writes == 0 && time.Since(p.hung) >= distrustFor, time.Now()
-	p.mu.Unlock()
-	works := isIdle && p.timed(func() error { return p.StableStore.SetUint64([]byte("orch-opened"), 1) }) == nil
-	rpc.Respond(&raft.RequestPreVoteResponse{Granted: works && time.Since(start) < probeTimeout}, nil)
+// canWrite probes another engine's disk.
+func (s *Store) canWrite(m Member) bool {
+	probe := raft.RequestPreVoteRequest{RPCHeader: s.trans.header(s.id), Term: 0} // see isProbe
+	var response raft.RequestPreVoteResponse
+	err := s.trans.RequestPreVote(raft.ServerID(m.ID), raft.ServerAddress(m.Address), &probe, &response)
+	return err == nil && response.Granted
 }
+
+// isProbe reports whether a request is a probe of the disk. A probe is a pre-vote for term 0, which raft never sends,
+// and which older engines refuse.
+func isProbe(rpc raft.RPC) bool {
+	request, ok := rpc.Command.(*raft.RequestPreVoteRequest)
+	return ok && request.Term == 0
+}
+
+func (r *retryLog) answerProbe(rpc raft.RPC) {
+	rpc.Respond(&raft.RequestPreVoteResponse{Granted: r.runProbe()}, nil)
+}
+
+// runProbe reports whether the disk completes a write within probeTimeout.
+func (r *retryLog) runProbe() bool {
+	r.mu.Lock()
+	writes := r.writes
+	r.mu.Unlock()
+	if writes.pending > 0 {
+		return false // probes must not pile up on a slow disk
+	}
+	if time.Since(writes.lastHang) < distrustFor {
+		return false // stalls that come and go on all engines must not pass leadership around
+	}
+	start := time.Now()
+	err := r.timed(func() error { return testWrite(r.StableStore) })
+	return err == nil && time.Since(start) < probeTimeout
+}
+
+// testWrite writes a record that nothing reads, to see whether the disk works.
+func testWrite(stable raft.StableStore) error { return stable.SetUint64([]byte("orch-opened"), 1) }

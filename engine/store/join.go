@@ -21,8 +21,11 @@ type joining struct {
 func (f *files) joining() (*joining, error) {
 	target, _ := f.stable.GetUint64(joinKey) // 0 if it is missing
 	last, err := f.lastIndex()
-	if err != nil || last > 0 && last >= target {
+	if err != nil {
 		return nil, err
+	}
+	if hasCaughtUp := last > 0 && last >= target; hasCaughtUp {
+		return nil, nil
 	}
 	j := &joining{}
 	j.target.Store(target)
@@ -45,13 +48,13 @@ func (f *files) lastIndex() (uint64, error) {
 // note stores the target before raft gets a leader's first request, which refers to the end of that leader's log.
 func (j *joining) note(request any, stable raft.StableStore) error {
 	var index uint64
-	switch q := request.(type) {
+	switch req := request.(type) {
 	case *raft.AppendEntriesRequest:
-		if !heartbeat(q) {
-			index = max(q.PrevLogEntry, q.LeaderCommitIndex, 1)
+		if !isHeartbeat(req) {
+			index = max(req.PrevLogEntry, req.LeaderCommitIndex, 1) // 0 would mean that there is no target
 		}
 	case *raft.InstallSnapshotRequest:
-		index = q.LastLogIndex
+		index = req.LastLogIndex
 	}
 	if index == 0 || j.target.Load() != 0 {
 		return nil
@@ -77,7 +80,7 @@ func (s *Store) awaitLog(isReached func(last uint64) bool) {
 	defer tick.Stop()
 	for !isReached(s.raft.LastIndex()) {
 		select {
-		case <-s.resign.end:
+		case <-s.stopped:
 			return
 		case <-tick.C:
 		}
@@ -95,6 +98,17 @@ func (s *Store) awaitLog(isReached func(last uint64) bool) {
 type filtered struct {
 	*transport
 	rpcs chan raft.RPC
+}
+
+// startFilter returns the transport for an engine that is joining, or rejoining if join is nil.
+func (s *Store) startFilter(join *joining) raft.Transport {
+	admit := s.abstain
+	if join != nil {
+		admit = func(request any) error { return join.note(request, s.disk) }
+	}
+	f := filtered{s.trans, make(chan raft.RPC)}
+	s.background.Go(func() { f.filter(admit) })
+	return f
 }
 
 func (f filtered) Consumer() <-chan raft.RPC { return f.rpcs }

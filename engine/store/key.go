@@ -19,26 +19,32 @@ var keyMark = []byte("orch-sealed")
 
 // markKey records in a new log that it is encrypted, unless aead is nil.
 func markKey(stable raft.StableStore, aead cipher.AEAD) error {
-	if _, err := stable.Get(keyMark); aead == nil || err == nil { // the error is raft-boltdb's "not found"
+	_, err := stable.Get(keyMark) // the error is raft-boltdb's "not found"
+	isMarked := err == nil
+	if aead == nil || isMarked {
 		return nil
 	}
 	return stable.Set(keyMark, (&sealedLog{aead: aead}).seal(&raft.Log{}, sealedData, nil))
 }
 
 // isNew reports whether a log was created, but never initialized. The names of the buckets are raft-boltdb's.
-func isNew(path string) (is bool, err error) {
+func isNew(path string) (unused bool, err error) {
 	db, err := bbolt.Open(path, 0o600, &bbolt.Options{ReadOnly: true, Timeout: time.Second})
 	if err != nil {
 		return false, fmt.Errorf("cannot open the raft log %s: %w", path, err)
 	}
 	defer db.Close()
 	err = db.View(func(tx *bbolt.Tx) error {
-		if is = tx.ID() <= 1; !is && (tx.Bucket([]byte("conf")) == nil || tx.Bucket([]byte("logs")) == nil) {
+		unused = tx.ID() <= 1 // bbolt creates a file with the transactions 0 and 1
+		if unused {
+			return nil
+		}
+		if tx.Bucket([]byte("conf")) == nil || tx.Bucket([]byte("logs")) == nil {
 			return corrupt(path, "a bucket is missing")
 		}
 		return nil
 	})
-	return is, err
+	return unused, err
 }
 
 // checkKey returns an error if a log was created with another key than that of aead (nil: none).
@@ -50,13 +56,16 @@ func checkKey(bolt *raftboltdb.BoltStore, path string, aead cipher.AEAD) error {
 	switch {
 	case aead == nil && mark != nil:
 		return wrong("is encrypted, and no key was given")
-	case aead == nil, mark == nil && term == 0 && last == 0:
+	case aead == nil:
 		return nil
+	case mark == nil && term == 0 && last == 0:
+		return nil // nothing was written yet, so any key will do
 	}
 	logs := &sealedLog{bolt, aead, path}
 	if _, err := logs.open(&raft.Log{}, sealedData, mark); err == nil {
 		return nil
 	}
+	// The mark doesn't fit. If the key opens an entry, it is the right one, and the mark is damaged.
 	first, _ := bolt.FirstIndex()
 	switch {
 	case logs.GetLog(first, &raft.Log{}) == nil || logs.GetLog(last, &raft.Log{}) == nil:

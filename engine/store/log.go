@@ -30,14 +30,19 @@ type lines struct {
 	logged map[string]time.Time
 }
 
-// repeated reports whether a similar line was logged less than repeatAfter ago.
-func (l *lines) repeated(text []byte) bool {
-	about := subject.Find(text)
-	what, _, _ := bytes.Cut(text, []byte(": ")) // "raft"
-	if rest := text[min(len(what)+2, len(text)):]; len(rest) > 0 {
-		what, _, _ = bytes.Cut(rest, []byte(": "))
+// topicOf returns what similar lines have in common: the message of "raft: MESSAGE: KEY=VALUE ...", and the engine that
+// it is about.
+func topicOf(line []byte) string {
+	message, rest, _ := bytes.Cut(line, []byte(": "))
+	if len(rest) > 0 { // the first part was only the logger's name
+		message, _, _ = bytes.Cut(rest, []byte(": "))
 	}
-	key, now := string(what)+" "+string(about), time.Now()
+	return string(message) + " " + string(subject.Find(line))
+}
+
+// note records a line, unless a similar one was logged less than repeatAfter ago.
+func (l *lines) note(text []byte) (isRepeated bool) {
+	key, now := topicOf(text), time.Now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	maps.DeleteFunc(l.logged, func(_ string, at time.Time) bool { return now.Sub(at) >= repeatAfter })
@@ -68,8 +73,10 @@ func (l *lines) Write(p []byte) (int, error) {
 	if _, rest, ok := bytes.Cut(text, []byte("] ")); ok {
 		text = bytes.TrimSpace(rest)
 	}
-	if level > slog.LevelDebug && l.repeated(text) {
-		level = slog.LevelDebug
+	if level > slog.LevelDebug {
+		if isRepeated := l.note(text); isRepeated {
+			level = slog.LevelDebug
+		}
 	}
 	l.to.Log(context.Background(), level, string(text))
 	return len(p), nil

@@ -32,28 +32,38 @@ func (s *Store) Members() []Member {
 	return all
 }
 
+// voters returns the Members that have a vote.
+func (s *Store) voters() (all []Member) {
+	for _, m := range s.Members() {
+		if m.Voter {
+			all = append(all, m)
+		}
+	}
+	return all
+}
+
 // AddNonvoter adds a server that replicates the log without a vote, or changes the address of an
 // existing one, which keeps its vote. Like the methods below, it returns once the change is committed,
 // returns ErrNotLeader unless this engine leads, and may still take effect after ErrLost.
 func (s *Store) AddNonvoter(ctx context.Context, id, address string) error {
-	return s.change(ctx, func(within time.Duration) raft.Future {
-		return s.raft.AddNonvoter(raft.ServerID(id), raft.ServerAddress(address), 0, within)
+	return s.change(ctx, func(timeout time.Duration) raft.Future {
+		return s.raft.AddNonvoter(raft.ServerID(id), raft.ServerAddress(address), 0, timeout)
 	})
 }
 
 // AddVoter gives a server a vote, or changes its address. It counts for the majority immediately,
 // so let it catch up as a nonvoter first.
 func (s *Store) AddVoter(ctx context.Context, id, address string) error {
-	return s.change(ctx, func(within time.Duration) raft.Future {
-		return s.raft.AddVoter(raft.ServerID(id), raft.ServerAddress(address), 0, within)
+	return s.change(ctx, func(timeout time.Duration) raft.Future {
+		return s.raft.AddVoter(raft.ServerID(id), raft.ServerAddress(address), 0, timeout)
 	})
 }
 
 // Remove removes a server. It is no error if there is no such server. A leader that removes itself
 // steps down.
 func (s *Store) Remove(ctx context.Context, id string) error {
-	return s.change(ctx, func(within time.Duration) raft.Future {
-		return s.raft.RemoveServer(raft.ServerID(id), 0, within)
+	return s.change(ctx, func(timeout time.Duration) raft.Future {
+		return s.raft.RemoveServer(raft.ServerID(id), 0, timeout)
 	})
 }
 
@@ -75,14 +85,15 @@ func (s *Store) Term() uint64 { return s.raft.CurrentTerm() }
 // Applied returns the index of the last entry that this engine has applied.
 func (s *Store) Applied() uint64 { return s.raft.AppliedIndex() }
 
-func (s *Store) change(ctx context.Context, begin func(within time.Duration) raft.Future) error {
-	_, err := s.call(ctx, func(within time.Duration) outcome {
-		if err := begin(within).Error(); err != nil {
+// change begins a change of raft's configuration, and waits until it is committed.
+func (s *Store) change(ctx context.Context, begin func(timeout time.Duration) raft.Future) error {
+	_, err := s.call(ctx, func(timeout time.Duration) outcome {
+		if err := begin(timeout).Error(); err != nil {
 			return outcome{err: explain("cannot change the engines", err)}
 		}
 		return outcome{}
 	})
-	if err != nil && ctx.Err() != nil && !errors.Is(err, ErrLost) {
+	if err != nil && ctx.Err() != nil && !errors.Is(err, ErrLost) { // such as the bare error of ctx
 		return fmt.Errorf("cannot change the engines: %w", err)
 	}
 	return err

@@ -124,8 +124,8 @@ func (t tap) Close() error {
 	return t.Layer.Close()
 }
 
-// dialWithin is the timeout for dialing a host that doesn't answer.
-const dialWithin = time.Second
+// dialTimeout is the timeout for dialing a host that doesn't answer.
+const dialTimeout = time.Second
 
 // refused is an address without a listener.
 const refused = "127.0.0.1:1"
@@ -135,7 +135,7 @@ func (t tap) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, 
 	w := &wire{network: t.network, link: link{t.id, t.network.ids[string(address)]}, ended: make(chan struct{})}
 	t.network.dialed[w.link]++
 	t.network.mu.Unlock()
-	w.late = time.Now().Add(min(timeout, dialWithin))
+	w.late = time.Now().Add(min(timeout, dialTimeout))
 	switch err := w.wait(silent, deaf); err {
 	case nil:
 	case net.ErrClosed:

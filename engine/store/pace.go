@@ -38,7 +38,8 @@ func newPacer(timeout time.Duration) *pacer {
 func (p *pacer) hurry() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.busy = time.Now(); p.urgent != nil {
+	p.busy = time.Now()
+	if p.urgent != nil {
 		close(p.urgent)
 		p.urgent = nil
 	}
@@ -46,29 +47,42 @@ func (p *pacer) hurry() {
 
 // await returns when a request may be sent. It never makes the gap between two heartbeats longer than 2/5 of the
 // timeout, so those on a slow link aren't held at all.
-func (p *pacer) await(to raft.ServerID, q *raft.AppendEntriesRequest) {
-	if len(q.Entries) > 0 {
+func (p *pacer) await(to raft.ServerID, req *raft.AppendEntriesRequest) {
+	if len(req.Entries) > 0 {
 		p.hurry()
 		return
 	}
-	l, every := lane{to, heartbeat(q)}, 2*p.timeout
-	if l.heartbeats {
-		every = p.timeout * 2 / 5
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	pause := min(wake.Aligned(every), every-time.Since(p.sent[l]))
-	if pause > 0 && time.Since(p.busy) >= idleAfter*p.timeout {
-		if p.urgent == nil {
-			p.urgent = make(chan struct{})
-		}
-		urgent := p.urgent
-		p.mu.Unlock()
+	l := lane{to: to, heartbeats: isHeartbeat(req)}
+	if pause, urgent := p.hold(l); pause > 0 {
 		select {
 		case <-time.After(pause):
 		case <-urgent:
 		}
-		p.mu.Lock()
 	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	p.sent[l] = time.Now()
+}
+
+// hold returns how long the next request of a lane waits, and a channel that ends the wait early.
+func (p *pacer) hold(l lane) (pause time.Duration, urgent <-chan struct{}) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if isBusy := time.Since(p.busy) < idleAfter*p.timeout; isBusy {
+		return 0, nil
+	}
+	interval := 2 * p.timeout // for copies of the commit index
+	if l.heartbeats {
+		interval = p.timeout * 2 / 5
+	}
+	untilTick := wake.Aligned(interval)
+	untilOverdue := interval - time.Since(p.sent[l])
+	pause = min(untilTick, untilOverdue)
+	if pause <= 0 {
+		return 0, nil
+	}
+	if p.urgent == nil {
+		p.urgent = make(chan struct{})
+	}
+	return pause, p.urgent
 }

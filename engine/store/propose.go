@@ -22,23 +22,23 @@ var (
 	errClosing = errors.New("the engine is shutting down")
 )
 
-// askWithin limits how long raft may take to accept a call without another limit.
-const askWithin = 10 * time.Second
+// enqueueTimeout limits how long raft may take to accept a call without another limit.
+const enqueueTimeout = 10 * time.Second
 
 // Propose commits c, in the cluster's current command set, and returns the result of applying it on
 // this engine. It refuses a command that not every engine supports yet, as engines would apply it
 // differently. After an error, nothing was or will be changed, except after ErrLost, which is also
 // returned if ctx ends: then the command may still be committed.
 func (s *Store) Propose(ctx context.Context, c *api.Command) (state.Result, error) {
-	known := s.View().Cluster().GetVersion()
+	clusterSet := s.View().Cluster().GetVersion() // 0 until the cluster is created
 	c.Version = state.CommandSet
-	if known > 0 {
-		c.Version = min(known, state.CommandSet)
+	if clusterSet > 0 {
+		c.Version = min(clusterSet, state.CommandSet)
 	}
 	c = state.ForSet(c, c.Version)
-	if set := state.SetBeyond(c, known); known > 0 && set > known {
+	if set := state.SetBeyond(c, clusterSet); clusterSet > 0 && set > clusterSet {
 		return state.Result{}, fmt.Errorf("command set %d required, cluster is at %d: upgrade all engines first",
-			set, known)
+			set, clusterSet)
 	}
 	data, err := proto.Marshal(c)
 	if err != nil {
@@ -48,8 +48,8 @@ func (s *Store) Propose(ctx context.Context, c *api.Command) (state.Result, erro
 		defer func(start time.Time) { s.proposed(time.Since(start)) }(time.Now())
 	}
 	// Even raft.Apply can block for long, as raft waits for the disk.
-	return s.call(ctx, func(within time.Duration) outcome {
-		f := s.raft.Apply(data, within)
+	return s.call(ctx, func(timeout time.Duration) outcome {
+		f := s.raft.Apply(data, timeout)
 		if err := f.Error(); err != nil {
 			return outcome{err: explain("cannot write the raft log", err)}
 		}
@@ -60,6 +60,7 @@ func (s *Store) Propose(ctx context.Context, c *api.Command) (state.Result, erro
 	})
 }
 
+// outcome is the result of a call to raft.
 type outcome struct {
 	result state.Result
 	err    error
@@ -67,7 +68,7 @@ type outcome struct {
 
 // call runs a call to raft and returns its outcome. It stops waiting if ctx ends or the disk takes
 // no writes.
-func (s *Store) call(ctx context.Context, do func(within time.Duration) outcome) (state.Result, error) {
+func (s *Store) call(ctx context.Context, do func(timeout time.Duration) outcome) (state.Result, error) {
 	if err := ctx.Err(); err != nil {
 		return state.Result{}, err
 	}
@@ -75,9 +76,9 @@ func (s *Store) call(ctx context.Context, do func(within time.Duration) outcome)
 	if err != nil {
 		return state.Result{}, err
 	}
-	within := askWithin
+	timeout := enqueueTimeout
 	if d, ok := ctx.Deadline(); ok {
-		within = min(within, time.Until(d))
+		timeout = min(timeout, time.Until(d))
 	}
 	if !s.beginCall() {
 		return state.Result{}, errClosing
@@ -88,12 +89,17 @@ func (s *Store) call(ctx context.Context, do func(within time.Duration) outcome)
 		defer s.calls.Done()
 		s.observeCommits(+1) // first, so that a handover either waits for this call or is seen by it
 		o := outcome{err: ErrNotLeader}
-		if !s.handing.Load() {
-			o = do(within)
+		if !s.handingOver.Load() {
+			o = do(timeout)
 		}
 		s.observeCommits(-1)
 		done <- o
 	}()
+	return s.awaitOutcome(ctx, done, trouble)
+}
+
+// awaitOutcome waits for a call that raft may have accepted. So if it stops waiting, the error is ErrLost.
+func (s *Store) awaitOutcome(ctx context.Context, done <-chan outcome, trouble <-chan struct{}) (state.Result, error) {
 	for {
 		select {
 		case o := <-done:

@@ -24,28 +24,38 @@ func Recover(c Config, amend ...Amendment) error {
 	if _, err := os.Stat(filepath.Join(c.Dir, logFile)); errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("there is nothing in %s to recover: %w", c.Dir, Missing(c.Dir))
 	}
-	return offline(c, func(rc *raft.Config, s *Store, f files, to raft.Configuration) error {
-		last, err := f.logs.LastIndex()
-		if err != nil {
-			return fmt.Errorf("cannot read the raft log in %s: %w", c.Dir, err)
-		}
-		if all, err := f.snaps.List(); err != nil || last == 0 && len(all) == 0 {
-			return errors.Join(fmt.Errorf("there is nothing in %s to recover", c.Dir), err)
-		}
-		if _, reached, err := f.removal(); err != nil || !reached {
-			return errors.Join(fmt.Errorf("the log in %s replaces a damaged one and is still incomplete: "+
-				"recover on another engine, or restore a backup", c.Dir), err)
-		}
-		if _, err := lastCommand(f.logs); err != nil {
-			return fmt.Errorf("cannot read the raft log in %s: %w", c.Dir, err)
+	return offline(c, func(rc *raft.Config, s *Store, f files, alone raft.Configuration) error {
+		if err := f.checkRecoverable(c.Dir); err != nil {
+			return err
 		}
 		machine := &fsm{s: s}
-		err = raft.RecoverCluster(rc, amended{machine, amend}, f.logs, f.stable, f.snaps, noTransport(), to)
+		err := raft.RecoverCluster(rc, amended{machine, amend}, f.logs, f.stable, f.snaps, noTransport(), alone)
 		if err != nil {
 			return fmt.Errorf("cannot recover: %w", cmp.Or(machine.tooNew, err))
 		}
-		return f.stable.SetUint64(joinKey, 0) // no leader will send the rest
+		return f.stable.SetUint64(joinKey, 0) // it stops joining, as no leader will send the rest of the log
 	})
+}
+
+// checkRecoverable returns an error if the log in dir is empty, incomplete, or needs a newer orch.
+func (f *files) checkRecoverable(dir string) error {
+	last, err := f.logs.LastIndex()
+	if err != nil {
+		return fmt.Errorf("cannot read the raft log in %s: %w", dir, err)
+	}
+	snapshots, err := f.snaps.List()
+	isEmpty := last == 0 && len(snapshots) == 0
+	if err != nil || isEmpty {
+		return errors.Join(fmt.Errorf("there is nothing in %s to recover", dir), err)
+	}
+	if _, reached, err := f.removal(); err != nil || !reached {
+		return errors.Join(fmt.Errorf("the log in %s replaces a damaged one and is still incomplete: "+
+			"recover on another engine, or restore a backup", dir), err)
+	}
+	if _, err := lastCommand(f.logs); err != nil {
+		return fmt.Errorf("cannot read the raft log in %s: %w", dir, err)
+	}
+	return nil
 }
 
 // Amendment returns commands for a state.
@@ -61,7 +71,8 @@ func (a amended) Snapshot() (raft.FSMSnapshot, error) {
 	for _, amend := range a.amend {
 		v, now := a.s.View(), time.Now()
 		for _, c := range amend(v, now) {
-			c.Time, c.Version = timestamppb.New(now), min(v.Cluster().GetVersion(), state.CommandSet)
+			c.Time = timestamppb.New(now)
+			c.Version = min(v.Cluster().GetVersion(), state.CommandSet)
 			if err := a.s.state.Apply(v.Index(), c).Err; err != nil { // there is no entry for them
 				return nil, err
 			}
@@ -73,22 +84,24 @@ func (a amended) Snapshot() (raft.FSMSnapshot, error) {
 // Seed creates a log in c.Dir, which must not have one, for the only voter of a cluster with the
 // state v.
 func Seed(c Config, v state.View) error {
-	return offline(c, func(_ *raft.Config, _ *Store, f files, to raft.Configuration) error {
+	return offline(c, func(_ *raft.Config, _ *Store, f files, alone raft.Configuration) error {
 		if known, err := raft.HasExistingState(f.logs, f.stable, f.snaps); err != nil || known {
 			return errors.Join(fmt.Errorf("there is a log in %s already", c.Dir), err)
 		}
-		sink, err := f.snaps.Create(raft.SnapshotVersionMax, max(v.Index(), 1), 1, to, 1, noTransport())
+		const term, configIndex = 1, 1
+		sink, err := f.snaps.Create(raft.SnapshotVersionMax, max(v.Index(), 1), term, alone, configIndex, noTransport())
 		if err != nil {
 			return fmt.Errorf("cannot write the snapshot: %w", err)
 		}
 		if err := (snapshot{v}).Persist(sink); err != nil {
 			return fmt.Errorf("cannot write the snapshot: %w", err)
 		}
-		return f.stable.SetUint64([]byte("CurrentTerm"), 1)
+		return f.stable.SetUint64(termKey, term)
 	})
 }
 
-// offline runs do with the files of a store that isn't running.
+// offline runs do with the files of a store that isn't running. do also gets raft's settings, a Store that has only an
+// empty state, and a configuration in which this engine is the only voter.
 func offline(c Config, do func(*raft.Config, *Store, files, raft.Configuration) error) error {
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)

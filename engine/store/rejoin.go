@@ -20,13 +20,16 @@ type Removal struct {
 	StateIndex  uint64 // of the last command that was applied by then
 }
 
+// isReached reports whether a log with this last index contains the removal.
+func (r Removal) isReached(last uint64) bool { return last >= r.Index }
+
 // Expel removes a server whose log is damaged, and returns where that was committed. It commits an entry even if there
 // is no such server, as an earlier removal may not be committed yet.
 func (s *Store) Expel(ctx context.Context, id string) (Removal, error) {
 	term := s.raft.CurrentTerm()
 	var removed raft.IndexFuture
-	err := s.change(ctx, func(within time.Duration) raft.Future {
-		removed = s.raft.RemoveServer(raft.ServerID(id), 0, within)
+	err := s.change(ctx, func(timeout time.Duration) raft.Future {
+		removed = s.raft.RemoveServer(raft.ServerID(id), 0, timeout)
 		return removed
 	})
 	if err != nil {
@@ -80,7 +83,7 @@ func (f *files) removal() (at Removal, reached bool, err error) {
 		return at, false, corrupt(f.guard.path, "the record of its last removal is invalid")
 	}
 	last, err := f.lastIndex()
-	return at, last >= at.Index, err
+	return at, at.isReached(last), err
 }
 
 // Rejoining reports whether the log replaces a damaged one and doesn't reach the engine's removal yet. Until then, its

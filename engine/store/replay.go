@@ -51,13 +51,14 @@ func (s *Store) Replayed() bool {
 	if s.replayed.Load() {
 		return true
 	}
-	applied, logged := s.state.View().Index(), s.logged
-	if applied < logged && s.Committed() > 0 { // a leader drops the entries that were never committed
+	applied, needed := s.state.View().Index(), s.lastCommandAtOpen
+	// A leader drops the entries that were never committed, so the log may have become shorter since.
+	if applied < needed && s.Committed() > 0 {
 		if last, err := lastCommand(s.files.logs); err == nil {
-			logged = last
+			needed = last
 		}
 	}
-	if applied >= max(logged, s.replaced) {
+	if applied >= max(needed, s.lastCommandLost) {
 		s.replayed.Store(true)
 	}
 	return s.replayed.Load()

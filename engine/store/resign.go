@@ -16,14 +16,12 @@ const resignAfter = time.Second
 // electing a new leader. So this engine stops sending to them and counts as a follower of the leader
 // that they elect.
 type resignation struct {
-	raftLeads chan bool   // from raft
-	silent    atomic.Bool // this engine resigned
-	end       chan struct{}
-	work      sync.WaitGroup
+	raftLeads chan bool   // raft sends whether it leads
+	silent    atomic.Bool // this engine has resigned, and sends no entries or heartbeats
 
-	mu        sync.Mutex
-	successor Member    // the leader since then
-	heard     time.Time // when that has last sent anything
+	mu       sync.Mutex
+	followed Member    // the other engine that last sent entries or heartbeats; a resignation clears it
+	heard    time.Time // when that has last sent anything
 }
 
 // Trouble returns why the disk takes no writes or won't keep them, or nil.
@@ -35,79 +33,100 @@ func (s *Store) Trouble() error {
 	return err
 }
 
-// lookAgain is the interval for checking a disk that takes no writes.
-const lookAgain = 50 * time.Millisecond
+// recheckDiskEvery is the interval for checking a disk that takes no writes.
+const recheckDiskEvery = 50 * time.Millisecond
 
-// lead sends changes of this engine's leadership to the channel of Leading.
-func (s *Store) lead() {
-	leads, told := false, false
-	var since time.Time // when the disk stopped taking writes; zero: it takes them
+// watchLeadership resigns while this engine's disk takes no writes, and sends each change of its leadership to the
+// channel of Leading. It runs until the store is closed.
+func (s *Store) watchLeadership() {
+	var (
+		raftLeads    bool      // what raft believes, which doesn't know of a resignation
+		announced    bool      // the last value that was sent to Leading
+		failingSince time.Time // zero while the disk takes writes
+	)
 	for {
 		trouble, err := s.disk.state()
-		var again <-chan time.Time
+		var recheck <-chan time.Time
 		if err == nil {
-			since = time.Time{}
+			failingSince = time.Time{}
 		} else {
-			trouble, again = nil, time.After(lookAgain)
-			if since.IsZero() {
-				since = time.Now()
+			if failingSince.IsZero() {
+				failingSince = time.Now()
 			}
+			// The channel stays closed while writes fail, and nothing signals their recovery, so poll instead.
+			trouble = nil
+			recheck = time.After(recheckDiskEvery)
 		}
-		s.fallSilent(leads && err != nil && (time.Since(since) > resignAfter || s.Hang() != nil))
-		if now := leads && !s.resign.silent.Load(); now != told {
-			told = now
+
+		if raftLeads && s.hasFailedTooLong(failingSince) {
+			s.resignIfReplaceable()
+		} else {
+			s.resign.silent.Store(false)
+		}
+		if leads := raftLeads && !s.resign.silent.Load(); leads != announced {
 			select {
-			case s.leading <- now:
-			case <-s.resign.end:
+			case s.leading <- leads:
+				announced = leads
+			case <-s.stopped:
 				return
 			}
 		}
+
 		select {
-		case leads = <-s.resign.raftLeads:
+		case raftLeads = <-s.resign.raftLeads:
 		case <-trouble:
-		case <-again:
-		case <-s.resign.end:
+		case <-recheck:
+		case <-s.stopped:
 			return
 		}
 	}
 }
 
-// fallSilent resigns this engine's leadership, if the others can elect a new leader, or lets raft
-// send again.
-func (s *Store) fallSilent(silent bool) {
-	was := s.resign.silent.Load()
-	silent = silent && (was || s.replaceable(func(Member) bool { return true }))
-	if silent && !was {
-		s.resign.mu.Lock()
-		s.resign.successor = Member{} // naming the previous leader would send agents in circles
-		s.resign.mu.Unlock()
-		s.log.Error("this engine no longer leads: its disk takes no writes")
+// hasFailedTooLong reports whether a leader should resign whose writes have failed since a time, which is zero if they
+// work. A write that hangs has already waited longer than resignAfter.
+func (s *Store) hasFailedTooLong(since time.Time) bool {
+	if since.IsZero() {
+		return false
 	}
-	s.resign.silent.Store(silent)
+	return time.Since(since) > resignAfter || s.Hang() != nil
 }
 
-// replaceable reports whether the other voters that are fit can elect a leader without this engine.
+// resignIfReplaceable makes this engine stop sending, if the others can elect a new leader.
+func (s *Store) resignIfReplaceable() {
+	if s.resign.silent.Load() {
+		return
+	}
+	anyEngine := func(Member) bool { return true }
+	if !s.replaceable(anyEngine) {
+		return
+	}
+	s.resign.mu.Lock()
+	s.resign.followed = Member{} // naming the previous leader would send agents in circles
+	s.resign.mu.Unlock()
+	s.log.Error("this engine no longer leads: its disk takes no writes")
+	s.resign.silent.Store(true)
+}
+
+// replaceable reports whether the other voters that answer and are fit can elect a leader without this engine.
 func (s *Store) replaceable(isFit func(Member) bool) bool {
-	voters, there := 0, 0
-	for _, m := range s.Members() {
-		if !m.Voter {
-			continue
-		}
-		voters++
-		if m.ID != string(s.id) && s.trans.answered(raft.ServerID(m.ID), 2*s.timing.Heartbeat) && isFit(m) {
-			there++
+	voters := s.voters()
+	available := 0
+	for _, m := range voters {
+		id := raft.ServerID(m.ID)
+		if id != s.id && s.trans.answered(id, 2*s.timing.Heartbeat) && isFit(m) {
+			available++
 		}
 	}
-	return there > voters/2
+	return available > len(voters)/2
 }
 
 // noteLeader remembers the sender of entries and heartbeats. Raft doesn't learn it while it blocks
 // on the disk.
 func (r *resignation) noteLeader(rpc raft.RPC) {
-	if q, ok := rpc.Command.(*raft.AppendEntriesRequest); ok {
+	if req, ok := rpc.Command.(*raft.AppendEntriesRequest); ok {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		r.successor, r.heard = Member{ID: string(q.ID), Address: string(q.Addr)}, time.Now()
+		r.followed, r.heard = Member{ID: string(req.ID), Address: string(req.Addr)}, time.Now()
 	}
 }
 
@@ -115,12 +134,12 @@ func (r *resignation) noteLeader(rpc raft.RPC) {
 func (r *resignation) leader() (id, address string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.successor.ID, r.successor.Address
+	return r.followed.ID, r.followed.Address
 }
 
 // Predecessor returns the id of the last other engine that this one has followed, or "", and when it was last heard.
 func (s *Store) Predecessor() (id string, heard time.Time) {
 	s.resign.mu.Lock()
 	defer s.resign.mu.Unlock()
-	return s.resign.successor.ID, s.resign.heard
+	return s.resign.followed.ID, s.resign.heard
 }

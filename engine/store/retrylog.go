@@ -24,16 +24,13 @@ type retryLog struct {
 	writing wake.Signal     // a write has begun or ended
 	damage  context.Context // see Store.Damage
 	running atomic.Bool     // raft's goroutines have started
+	closing chan struct{}   // closed when the store begins to close
 
-	mu      sync.Mutex
-	err     error         // of the write that is being retried
-	trouble chan struct{} // closed while err is set
-	closing chan struct{}
-
-	writes    int       // in progress
-	progress  time.Time // when the first of them began, or the last one returned
-	hung      time.Time // when a write last hung
-	isGivenUp bool      // err is about a write that hangs
+	mu        sync.Mutex
+	err       error         // of the write that is being retried
+	trouble   chan struct{} // closed while err is set
+	isGivenUp bool          // err is about a write that hangs; see giveUp
+	writes    writeTracker
 }
 
 func newRetryLog(f files, dir string, log *slog.Logger) *retryLog {
@@ -43,30 +40,31 @@ func newRetryLog(f files, dir string, log *slog.Logger) *retryLog {
 	}
 }
 
-// writeAgain is the interval between attempts to write.
-const writeAgain = 500 * time.Millisecond
+// retryWriteEvery is the interval between attempts to write.
+const retryWriteEvery = 500 * time.Millisecond
 
-func (p *retryLog) write(what string, do func() error) error {
-	err := p.timed(do)
+// write calls do until it succeeds or the store closes. It doesn't retry if the first attempt finds the log damaged.
+func (r *retryLog) write(what string, do func() error) error {
+	err := r.timed(do)
 	if err == nil {
 		return nil
 	}
-	if p.damage.Err() != nil {
-		return p.halt()
+	if r.damage.Err() != nil {
+		return r.halt()
 	}
-	p.set(fmt.Errorf("cannot write the raft log: %w; nothing is lost, and the engine continues once writes succeed",
-		err))
-	p.log.Error("cannot write "+what+"; retrying", "error", err)
-	defer p.set(nil)
-	t := time.NewTicker(writeAgain)
+	r.setError(fmt.Errorf(
+		"cannot write the raft log: %w; nothing is lost, and the engine continues once writes succeed", err))
+	r.log.Error("cannot write "+what+"; retrying", "error", err)
+	defer r.setError(nil)
+	t := time.NewTicker(retryWriteEvery)
 	defer t.Stop()
 	for {
 		select {
-		case <-p.closing:
+		case <-r.closing:
 			return fmt.Errorf("%w: %w", ErrLost, err) // a part of it may be on the disk
 		case <-t.C:
-			if err = p.timed(do); err == nil {
-				p.log.Info("writing the raft log works again")
+			if err = r.timed(do); err == nil {
+				r.log.Info("writing the raft log works again")
 				return nil
 			}
 		}
@@ -74,72 +72,74 @@ func (p *retryLog) write(what string, do func() error) error {
 }
 
 // halt blocks one of raft's goroutines until the store closes, as the log is damaged. Before raft runs, it returns.
-func (p *retryLog) halt() error {
-	damage := context.Cause(p.damage)
-	if p.running.Load() {
-		p.set(damage)
-		<-p.closing
+func (r *retryLog) halt() error {
+	damage := context.Cause(r.damage)
+	if r.running.Load() {
+		r.setError(damage)
+		<-r.closing
 	}
 	return fmt.Errorf("%w: %w", ErrLost, damage)
 }
 
 // GetLog doesn't return damage to a running raft, which would panic.
-func (p *retryLog) GetLog(index uint64, l *raft.Log) error {
-	err := p.LogStore.GetLog(index, l)
-	if err != nil && p.damage.Err() != nil {
-		return p.orEnd(p.halt())
+func (r *retryLog) GetLog(index uint64, l *raft.Log) error {
+	err := r.LogStore.GetLog(index, l)
+	if err != nil && r.damage.Err() != nil {
+		return r.exitIfClosing(r.halt())
 	}
 	return err
 }
 
-func (p *retryLog) set(err error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.setLocked(err)
+// setError records why writes fail, or with nil that they work again.
+func (r *retryLog) setError(err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.setErrorLocked(err)
 }
 
-func (p *retryLog) setLocked(err error) {
-	p.isGivenUp = false
-	if err != nil && p.err == nil {
-		close(p.trouble)
+func (r *retryLog) setErrorLocked(err error) {
+	r.isGivenUp = false
+	if err != nil && r.err == nil {
+		close(r.trouble)
 	}
-	if err == nil && p.err != nil {
-		p.trouble = make(chan struct{})
+	if err == nil && r.err != nil {
+		r.trouble = make(chan struct{})
 	}
-	p.err = err
+	r.err = err
 }
 
 // state returns a channel that is closed when writes fail, and the error while they do.
-func (p *retryLog) state() (<-chan struct{}, error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.trouble, p.err
+func (r *retryLog) state() (<-chan struct{}, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.trouble, r.err
 }
 
-func (p *retryLog) StoreLog(l *raft.Log) error {
-	return p.write("the raft log", func() error { return p.LogStore.StoreLog(l) })
+func (r *retryLog) StoreLog(l *raft.Log) error {
+	return r.write("the raft log", func() error { return r.LogStore.StoreLog(l) })
 }
 
-func (p *retryLog) StoreLogs(l []*raft.Log) error {
-	return p.write("the raft log", func() error { return p.LogStore.StoreLogs(l) })
+func (r *retryLog) StoreLogs(l []*raft.Log) error {
+	return r.write("the raft log", func() error { return r.LogStore.StoreLogs(l) })
 }
 
-func (p *retryLog) Set(k, v []byte) error {
-	return p.orEnd(p.write("raft's vote", func() error { return p.StableStore.Set(k, v) }))
+func (r *retryLog) Set(k, v []byte) error {
+	return r.exitIfClosing(r.write("raft's vote", func() error { return r.StableStore.Set(k, v) }))
 }
 
-func (p *retryLog) SetUint64(k []byte, v uint64) error {
-	return p.orEnd(p.write("raft's term", func() error { return p.StableStore.SetUint64(k, v) }))
+func (r *retryLog) SetUint64(k []byte, v uint64) error {
+	return r.exitIfClosing(r.write("raft's term", func() error { return r.StableStore.SetUint64(k, v) }))
 }
 
-// orEnd ends raft's goroutine if the store closes before a vote was saved. Given the error, raft would
-// panic; without it, raft might vote twice.
-func (p *retryLog) orEnd(err error) error {
+// exitIfClosing returns err, unless the store is closing: then an error ends raft's calling goroutine. That is the only
+// safe answer for a vote that wasn't saved. Given the error, raft would panic; without it, raft might vote twice.
+func (r *retryLog) exitIfClosing(err error) error {
+	if err == nil {
+		return nil
+	}
 	select {
-	case <-p.closing:
-		if err != nil {
-			runtime.Goexit()
-		}
+	case <-r.closing:
+		runtime.Goexit()
 	default:
 	}
 	return err

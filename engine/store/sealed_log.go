@@ -31,7 +31,7 @@ const (
 	sealedExtensions
 )
 
-func about(l *raft.Log, field byte) []byte {
+func associatedData(l *raft.Log, field byte) []byte {
 	b := make([]byte, 0, 19)
 	b = binary.BigEndian.AppendUint64(b, l.Index)
 	b = binary.BigEndian.AppendUint64(b, l.Term)
@@ -47,7 +47,7 @@ func (s *sealedLog) seal(l *raft.Log, field byte, plain []byte) []byte {
 	out := make([]byte, 1+n, 1+n+len(plain)+s.aead.Overhead())
 	out[0] = sealedFormat
 	rand.Read(out[1:]) // never fails: crypto/rand ends the process instead
-	return s.aead.Seal(out, out[1:], plain, about(l, field))
+	return s.aead.Seal(out, out[1:], plain, associatedData(l, field))
 }
 
 func (s *sealedLog) open(l *raft.Log, field byte, sealed []byte) ([]byte, error) {
@@ -55,7 +55,7 @@ func (s *sealedLog) open(l *raft.Log, field byte, sealed []byte) ([]byte, error)
 	if len(sealed) < 1+n || sealed[0] != sealedFormat {
 		return nil, damaged("entry %d of the raft log %s has an unknown encryption format", l.Index, s.path)
 	}
-	plain, err := s.aead.Open(nil, sealed[1:1+n], sealed[1+n:], about(l, field))
+	plain, err := s.aead.Open(nil, sealed[1:1+n], sealed[1+n:], associatedData(l, field))
 	if err != nil {
 		return nil, damaged("entry %d of the raft log %s is corrupt: it can't be decrypted", l.Index, s.path)
 	}

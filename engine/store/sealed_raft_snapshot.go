@@ -85,13 +85,13 @@ func (s *sealedSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, er
 	if err != nil {
 		return nil, nil, err
 	}
-	where := filepath.Join(s.path, id, "state.bin")
+	path := filepath.Join(s.path, id, "state.bin")
 	head := make([]byte, len(sealMagic)+sealPrefix)
 	if _, err := io.ReadFull(r, head); err != nil || string(head[:len(sealMagic)]) != sealMagic {
-		return nil, nil, errors.Join(damaged("the snapshot %s has an unknown encryption format", where), r.Close())
+		return nil, nil, errors.Join(damaged("the snapshot %s has an unknown encryption format", path), r.Close())
 	}
 	in := &sealedReader{
-		where: where, from: bufio.NewReaderSize(r, sealChunk+sealTag), close: r.Close,
+		path: path, from: bufio.NewReaderSize(r, sealChunk+sealTag), close: r.Close,
 		chunks: newChunks(s.aead, m.Index, m.Term),
 	}
 	copy(in.chunks.nonce, head[len(sealMagic):])
@@ -102,19 +102,19 @@ func (s *sealedSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, er
 
 // chunks generates the nonces of a snapshot's chunks, in order.
 type chunks struct {
-	aead   cipher.AEAD
-	nonce  []byte
-	number uint32
-	about  []byte
+	aead           cipher.AEAD
+	nonce          []byte
+	number         uint32
+	associatedData []byte
 }
 
 func newChunks(aead cipher.AEAD, index, term uint64) chunks {
-	about := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, index), term)
-	return chunks{aead: aead, nonce: make([]byte, aead.NonceSize()), about: about}
+	associatedData := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, index), term)
+	return chunks{aead: aead, nonce: make([]byte, aead.NonceSize()), associatedData: associatedData}
 }
 
-// next returns the nonce of the next chunk.
-func (c *chunks) next(last bool) []byte {
+// nextNonce returns the nonce of the next chunk.
+func (c *chunks) nextNonce(last bool) []byte {
 	binary.BigEndian.PutUint32(c.nonce[sealPrefix:], c.number)
 	c.nonce[sealPrefix+4] = 0
 	if last {
@@ -147,8 +147,9 @@ func (s *sealedSink) Write(p []byte) (int, error) {
 	return written, nil
 }
 
+// flush encrypts and writes the current chunk.
 func (s *sealedSink) flush(last bool) error {
-	s.out = s.aead.Seal(s.out[:0], s.next(last), s.buf, s.about)
+	s.out = s.aead.Seal(s.out[:0], s.nextNonce(last), s.buf, s.associatedData)
 	s.buf = s.buf[:0]
 	_, err := s.SnapshotSink.Write(s.out)
 	if s.number%syncEvery == 0 {
@@ -178,7 +179,7 @@ func (s *sealedSink) Close() error {
 
 type sealedReader struct {
 	chunks
-	where string
+	path  string
 	from  *bufio.Reader
 	close func() error
 	chunk []byte
@@ -200,6 +201,7 @@ func (r *sealedReader) Read(p []byte) (int, error) {
 	return n, nil
 }
 
+// fill reads and decrypts the next chunk.
 func (r *sealedReader) fill() error {
 	if r.chunk == nil {
 		r.chunk = make([]byte, sealChunk+sealTag)
@@ -208,10 +210,11 @@ func (r *sealedReader) fill() error {
 	if err != nil && !errors.Is(err, io.ErrUnexpectedEOF) && !errors.Is(err, io.EOF) {
 		return err
 	}
-	_, more := r.from.Peek(1)
-	r.ended = more != nil
-	if r.plain, err = r.aead.Open(r.chunk[:0], r.next(r.ended), r.chunk[:n], r.about); err != nil {
-		return damaged("the snapshot %s is corrupt: it can't be decrypted", r.where)
+	// The last chunk is the one that nothing follows. In a truncated file, it then gets the wrong nonce.
+	_, err = r.from.Peek(1)
+	r.ended = err != nil
+	if r.plain, err = r.aead.Open(r.chunk[:0], r.nextNonce(r.ended), r.chunk[:n], r.associatedData); err != nil {
+		return damaged("the snapshot %s is corrupt: it can't be decrypted", r.path)
 	}
 	return nil
 }

@@ -9,20 +9,23 @@ import (
 // concurrently.
 type commitWatch struct {
 	mu     sync.Mutex
-	calls  int // that raft hasn't answered
-	commit uint64
+	calls  int       // that raft hasn't answered
+	commit uint64    // the commit index at since
 	since  time.Time // zero: nothing waits
 }
 
 // observe notes a change in the number of open calls, and raft's indexes. It returns the length of the stall.
-func (w *commitWatch) observe(now time.Time, calls int, commit, last uint64) time.Duration {
+func (w *commitWatch) observe(now time.Time, addedCalls int, commit, last uint64) time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	switch w.calls += calls; {
-	case w.calls == 0 && last <= commit: // a call counts, too: raft raises the last index only after the disk's write
+	w.calls += addedCalls
+	// An open call waits even if no entry does: raft raises the last index only after the write to the disk.
+	isWaiting := w.calls > 0 || last > commit
+	if !isWaiting {
 		w.since = time.Time{}
 		return 0
-	case w.since.IsZero() || commit > w.commit:
+	}
+	if w.since.IsZero() || commit > w.commit { // the wait begins, or starts over after a commit
 		w.commit, w.since = commit, now
 	}
 	return now.Sub(w.since)
@@ -34,8 +37,8 @@ func (w *commitWatch) openCalls() int {
 	return w.calls
 }
 
-func (s *Store) observeCommits(calls int) time.Duration {
-	return s.commits.observe(time.Now(), calls, s.raft.CommitIndex(), s.raft.LastIndex())
+func (s *Store) observeCommits(addedCalls int) time.Duration {
+	return s.commits.observe(time.Now(), addedCalls, s.raft.CommitIndex(), s.raft.LastIndex())
 }
 
 // Stalled returns how long changes have been waiting without any commit. It is 0 unless this engine leads.

@@ -25,7 +25,7 @@ import (
 
 func TestMain(m *testing.M) {
 	// After a panic, bbolt may hold its locks for good.
-	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("orch/engine/store.catching"),
+	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("orch/engine/store.catchPanic"),
 		goleak.IgnoreAnyFunction("go.etcd.io/bbolt.(*DB).Close"))
 }
 

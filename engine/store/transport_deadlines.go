@@ -51,7 +51,10 @@ func (l *patientLayer) noteAnswer(from raft.ServerAddress) {
 func (l *patientLayer) timeLeft(to raft.ServerAddress, sent int64, since time.Time) time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	grace := min(max(l.heard[to].Sub(since), 0), time.Duration(sent/graceBytes)*stallTimeout)
+	earned := time.Duration(sent/graceBytes) * stallTimeout
+	// The grace only lasts while the engine answers on other connections, so a dead link is still noticed in time.
+	aliveFor := max(l.heard[to].Sub(since), 0)
+	grace := min(earned, aliveFor)
 	return time.Until(since.Add(stallTimeout + grace))
 }
 
@@ -91,7 +94,8 @@ func (c *patientConn) Write(p []byte) (written int, err error) {
 		c.begin(len(part))
 		var n int
 		n, err = c.Conn.Write(part)
-		written, err = written+n, c.end(err)
+		written += n
+		err = c.end(err)
 	}
 	return written, err
 }
@@ -100,7 +104,8 @@ func (c *patientConn) Write(p []byte) (written int, err error) {
 func (c *patientConn) begin(n int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.sent, c.since = c.sent+int64(n), time.Now()
+	c.sent += int64(n)
+	c.since = time.Now()
 	if c.watch == nil {
 		c.watch = time.AfterFunc(stallTimeout, c.check)
 	} else {
@@ -113,7 +118,8 @@ func (c *patientConn) end(err error) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.watch.Stop()
-	if c.since = (time.Time{}); c.stalled {
+	c.since = time.Time{}
+	if c.stalled {
 		return os.ErrDeadlineExceeded
 	}
 	return err

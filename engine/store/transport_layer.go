@@ -78,9 +78,9 @@ func (l *Layer) Addr() net.Addr { return l.address }
 
 var errDial = errors.New("cannot reach the engine at")
 
-// Dial connects to another engine's layer, within dialWithin at most.
+// Dial connects to another engine's layer, within dialTimeout at most.
 func (l *Layer) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(l.ctx, min(timeout, dialWithin))
+	ctx, cancel := context.WithTimeout(l.ctx, min(timeout, dialTimeout))
 	defer cancel()
 	c, err := l.connect(ctx, string(address))
 	if err != nil {

@@ -9,7 +9,9 @@ import (
 // Barrier returns once all entries that were committed before are applied here. It writes an entry. It
 // returns ErrNotLeader unless this engine leads.
 func (s *Store) Barrier(ctx context.Context) error {
-	return s.read(ctx, func(within time.Duration) error { return s.raft.Barrier(min(within, askWithin)).Error() })
+	return s.read(ctx, func(timeout time.Duration) error {
+		return s.raft.Barrier(min(timeout, enqueueTimeout)).Error()
+	})
 }
 
 // Verify returns once a majority of the voters has confirmed that this engine still leads. A View taken
@@ -28,20 +30,20 @@ func (s *Store) Verify(ctx context.Context) error {
 			return err
 		}
 	}
-	err := s.read(ctx, func(time.Duration) error { return s.raft.VerifyLeader().Error() })
-	if err == nil && s.raft.CurrentTerm() != term {
-		err = ErrNotLeader
+	if err := s.read(ctx, func(time.Duration) error { return s.raft.VerifyLeader().Error() }); err != nil {
+		return err
 	}
-	if err == nil {
-		s.caughtUp.Store(term)
+	if s.raft.CurrentTerm() != term {
+		return ErrNotLeader // it leads again, but another engine may have committed entries in between
 	}
-	return err
+	s.caughtUp.Store(term)
+	return nil
 }
 
 // read calls raft for something that changes nothing.
 func (s *Store) read(ctx context.Context, do func(time.Duration) error) error {
-	_, err := s.call(ctx, func(within time.Duration) outcome {
-		if err := do(within); err != nil {
+	_, err := s.call(ctx, func(timeout time.Duration) outcome {
+		if err := do(timeout); err != nil {
 			return outcome{err: explain("cannot ask the other engines", err)}
 		}
 		return outcome{}

@@ -13,12 +13,13 @@ const maxPending = 200_000
 
 // Watcher collects changes of the state until Take.
 type Watcher struct {
-	news    wake.Signal
-	of      *watchers
+	news wake.Signal
+	of   *watchers
+
 	mu      sync.Mutex
 	pending []state.Change
-	count   int
-	all     bool
+	count   int  // of the deltas in pending
+	all     bool // see Take
 }
 
 type watchers struct {
@@ -54,7 +55,8 @@ func (w *Watcher) Take() (changes []state.Change, all bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	changes, all = w.pending, w.all
-	w.pending, w.count, w.all = nil, 0, false
+	w.pending, w.count = nil, 0
+	w.all = false
 	return changes, all
 }
 
@@ -64,16 +66,24 @@ func (ws *watchers) notify(c state.Change) {
 			return
 		}
 		w.pending = append(w.pending, c)
-		if w.count += len(c.Deltas); w.count > maxPending {
-			w.pending, w.count, w.all = nil, 0, true
+		w.count += len(c.Deltas)
+		if w.count > maxPending {
+			w.dropChanges()
 		}
 	})
 }
 
 func (ws *watchers) notifyAll() {
-	ws.each(func(w *Watcher) { w.pending, w.count, w.all = nil, 0, true })
+	ws.each((*Watcher).dropChanges)
 }
 
+// dropChanges makes the next Take tell its caller to look at everything. w.mu must be held.
+func (w *Watcher) dropChanges() {
+	w.pending, w.count = nil, 0
+	w.all = true
+}
+
+// each calls do with each watcher locked, and wakes it.
 func (ws *watchers) each(do func(*Watcher)) {
 	ws.mu.Lock()
 	defer ws.mu.Unlock()

@@ -49,27 +49,39 @@ func withWindow(c net.Conn, err error) (net.Conn, error) {
 type windowConn struct {
 	*net.TCPConn
 	socket         syscall.RawConn
-	written, acked int64
+	written, acked int64 // totals in bytes; acked is as of the last measure
 	window         window
 }
 
 func (c *windowConn) Write(p []byte) (int, error) {
-	if len(p) >= smallWrite && c.written-c.acked >= minWindow {
-		// The kernel has no event for an acknowledgment. The limit lets the write notice its deadline.
-		for start := time.Now(); c.isFull() && time.Since(start) < stallTimeout; {
-			wake.Sleep(context.Background(), 50*time.Microsecond+time.Since(start)/4)
-		}
+	mayBeFull := c.written-c.acked >= minWindow // saves the system calls otherwise
+	if len(p) >= smallWrite && mayBeFull {
+		c.awaitRoom()
 	}
 	n, err := c.TCPConn.Write(p)
 	c.written += int64(n)
 	return n, err
 }
 
-// isFull reports whether a write has to wait. It doesn't if the connection has ended: then the write fails.
-func (c *windowConn) isFull() (full bool) {
+// awaitRoom polls with growing pauses, as the kernel has no event for an acknowledgment. It gives up after
+// stallTimeout, so that the write can notice its deadline.
+func (c *windowConn) awaitRoom() {
+	start := time.Now()
+	for {
+		if full := c.measure(); !full || time.Since(start) >= stallTimeout {
+			return
+		}
+		wake.Sleep(context.Background(), 50*time.Microsecond+time.Since(start)/4)
+	}
+}
+
+// measure asks the kernel what has been acknowledged, and reports whether a write has to wait. It doesn't if the
+// connection has ended: then the write fails.
+func (c *windowConn) measure() (full bool) {
 	_ = c.socket.Control(func(fd uintptr) {
-		queued, err := unix.IoctlGetInt(int(fd), unix.SIOCOUTQ)
-		if c.acked = c.written - int64(queued); err != nil || queued < minWindow {
+		queued, err := unix.IoctlGetInt(int(fd), unix.SIOCOUTQ) // bytes that are unsent or unacknowledged
+		c.acked = c.written - int64(queued)
+		if err != nil || queued < minWindow {
 			return
 		}
 		info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO)
@@ -96,7 +108,7 @@ func (w *window) size(now time.Time, acked int64, span time.Duration) int64 {
 	for len(w.samples) > 0 && now.Sub(w.samples[0].at) > span {
 		w.samples = w.samples[1:]
 	}
-	if n := len(w.samples); n == 0 || now.Sub(w.samples[n-1].at) >= span/32 {
+	if n := len(w.samples); n == 0 || now.Sub(w.samples[n-1].at) >= span/32 { // limits the number of samples
 		w.samples = append(w.samples, sample{now, acked})
 	}
 	return minWindow + acked - w.samples[0].acked

@@ -1,0 +1,128 @@
+package store
+
+import (
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// This file has what the transport knows about the other engines: where they are, and whether they answer.
+
+// position is an index in the log of a term's leader.
+type position struct{ term, index uint64 }
+
+// move is an engine's new address that is not in raft's configuration yet. The leader that would write
+// it there may only be electable once the engine is reachable.
+type move struct{ from, to raft.ServerAddress }
+
+// noteAddress remembers the address that a request names as its sender's, if raft has another one.
+func (t *transport) noteAddress(rpc raft.RPC) {
+	req, ok := rpc.Command.(raft.WithRPCHeader)
+	r := t.raft.Load()
+	if !ok || r == nil {
+		return
+	}
+	header := req.GetRPCHeader()
+	id, actual := raft.ServerID(header.ID), raft.ServerAddress(header.Addr)
+	known, ok := addressOf(r, id)
+	if !ok || actual == "" {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if known == actual {
+		delete(t.moved, id)
+	} else {
+		t.moved[id] = move{from: known, to: actual}
+	}
+}
+
+// currentAddress returns where to reach an engine that raft knows at address known.
+func (t *transport) currentAddress(id raft.ServerID, known raft.ServerAddress) raft.ServerAddress {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if m, ok := t.moved[id]; ok && m.from == known {
+		return m.to
+	}
+	return known
+}
+
+// addressOf returns an engine's address in raft's newest configuration.
+func addressOf(r *raft.Raft, id raft.ServerID) (address raft.ServerAddress, ok bool) {
+	f := r.GetConfiguration()
+	if f.Error() != nil {
+		return "", false
+	}
+	for _, s := range f.Configuration().Servers {
+		if s.ID == id {
+			return s.Address, true
+		}
+	}
+	return "", false
+}
+
+// noteAway records that an engine hasn't answered the leader of a term.
+func (t *transport) noteAway(id raft.ServerID, term uint64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.away[id] = term
+	t.pace.hurry() // an engine that restarts needs the commit index
+}
+
+// noteResponse records that an engine has answered, and up to where it has the log.
+func (t *transport) noteResponse(id raft.ServerID, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.heard[id] = time.Now()
+	delete(t.away, id)
+	if resp.Success && !isHeartbeat(req) {
+		t.stored[id] = position{req.Term, req.PrevLogEntry + uint64(len(req.Entries))}
+	}
+}
+
+// hasStored reports whether the last entry that an engine has confirmed is at p.
+func (t *transport) hasStored(id raft.ServerID, p position) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.stored[id] == p
+}
+
+// answered reports whether an engine has answered within the last d.
+func (t *transport) answered(id raft.ServerID, d time.Duration) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	at, ok := t.heard[id]
+	return ok && time.Since(at) <= d
+}
+
+// awaitPeer returns nil once an engine answers, or an error if raft no longer leads in that term or
+// the engine is no longer a member.
+func (t *transport) awaitPeer(id raft.ServerID, term uint64) error {
+	tick := time.NewTicker(20 * time.Millisecond)
+	defer tick.Stop()
+	for {
+		t.mu.Lock()
+		away := t.away[id] == term
+		t.mu.Unlock()
+		if !away {
+			return nil
+		}
+		if r := t.raft.Load(); r != nil && !isReplicatingTo(r, id, term) {
+			return errAway
+		}
+		select {
+		case <-tick.C:
+		case <-t.end:
+			return errAway
+		}
+	}
+}
+
+// isReplicatingTo reports whether raft still leads in a term, and still has an engine as a member.
+func isReplicatingTo(r *raft.Raft, id raft.ServerID, term uint64) bool {
+	if r.State() != raft.Leader || r.CurrentTerm() != term {
+		return false
+	}
+	_, isMember := addressOf(r, id)
+	return isMember
+}
