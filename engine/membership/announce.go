@@ -30,8 +30,8 @@ func (m *Member) announcement() *api.AnnounceRequest {
 const (
 	// announceEvery is the interval between announcements.
 	announceEvery = time.Second
-	// announceAgain is the interval between attempts while no engine can be reached.
-	announceAgain = 200 * time.Millisecond
+	// retryEvery is the interval between attempts while no engine can be reached.
+	retryEvery = 200 * time.Millisecond
 )
 
 // announce announces this engine to the leader until ctx ends, and stores the membership that it
@@ -40,38 +40,42 @@ func (m *Member) announce(ctx context.Context) {
 	client := enginepool.New(m.addresses, m.Wallet.Client(ca.ProtoHTTP))
 	defer client.CloseIdleConnections()
 	others := apiconnect.NewNodeServiceClient(client, enginepool.URL, connect.WithGRPC())
-	again := time.NewTimer(0)
-	defer again.Stop()
-	logged, informed := "", "" // the last error, and the leader that the last announcement went to
-	ahead := time.Duration(0)  // of the leader's clock
+	timer := time.NewTimer(0)
+	defer timer.Stop()
+	var (
+		loggedError string        // so that an error that repeats is logged once
+		lastLeader  string        // the address of the leader at the last announcement
+		ahead       time.Duration // how far this host's clock is ahead of the leader's
+	)
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-again.C:
+		case <-timer.C:
 		case <-m.Store.NewLeader(): // announce to it immediately
-			if leader := m.OtherLeader(); leader == informed || leader == "" {
+			if leader := m.OtherLeader(); leader == lastLeader || leader == "" {
 				continue
 			}
 		}
-		informed = m.OtherLeader()
-		own, err := m.announceOnce(ctx, others, &ahead)
-		switch {
-		case ctx.Err() != nil:
+		lastLeader = m.OtherLeader()
+		membership, err := m.announceOnce(ctx, others, &ahead)
+		if ctx.Err() != nil {
 			return
-		case err != nil:
-			client.CloseIdleConnections() // the next connection uses the current certificate
-			if text := err.Error(); text != logged {
-				m.Logger.Warn("cannot reach the leader", "error", err)
-				logged = text
-			}
-			again.Reset(announceAgain)
-			continue
-		case own != nil && m.Changed != nil:
-			m.Changed(own)
 		}
-		logged = ""
-		again.Reset(wake.Aligned(announceEvery))
+		if err != nil {
+			client.CloseIdleConnections() // the next connection uses the current certificate
+			if text := err.Error(); text != loggedError {
+				m.Logger.Warn("cannot reach the leader", "error", err)
+				loggedError = text
+			}
+			timer.Reset(retryEvery)
+			continue
+		}
+		if membership != nil && m.Changed != nil {
+			m.Changed(membership)
+		}
+		loggedError = ""
+		timer.Reset(wake.Aligned(announceEvery))
 	}
 }
 
@@ -80,7 +84,7 @@ func (m *Member) announce(ctx context.Context) {
 func (m *Member) announceOnce(
 	ctx context.Context, others apiconnect.NodeServiceClient, ahead *time.Duration,
 ) (*api.Membership, error) {
-	if m.Store.Leads() {
+	if m.Store.Leads() { // Lead notes its announcement, and its own state has the membership
 		m.Wallet.SetLeaderTime(time.Now())
 		if !m.isLoaded() { // an old state may have this host as a worker, which would delete its log
 			return nil, nil
@@ -98,6 +102,7 @@ func (m *Member) announceOnce(
 	}
 	if r.Msg.Now != nil { // older engines don't send it
 		m.Wallet.SetLeaderTime(r.Msg.Now.AsTime())
+		// Round(0) drops the monotonic readings, as wall clocks are compared.
 		*ahead = fitness.Ahead(sent.Round(0), r.Msg.Now.AsTime(), time.Now().Round(0))
 	}
 	if m.OtherLeader() != "" {

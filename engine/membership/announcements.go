@@ -28,9 +28,9 @@ func (m *Member) Elected() {
 	h.all, h.since = nil, time.Now()
 }
 
-// fresh reports whether an engine announced itself recently, or hasn't had time for it since this
+// isPresumedUp reports whether an engine announced itself recently, or hasn't had time for it since this
 // engine became leader.
-func (h *announcements) fresh(id string) bool {
+func (h *announcements) isPresumedUp(id string) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if a := h.all[id]; a != nil {
@@ -39,6 +39,16 @@ func (h *announcements) fresh(id string) bool {
 	return time.Since(h.since) < quorum.Fresh
 }
 
+// recent returns an engine's last announcement if that still counts, or nil.
+func (h *announcements) recent(id string) *announcement {
+	a := h.get(id)
+	if a == nil || time.Since(a.at) >= quorum.Fresh {
+		return nil
+	}
+	return a
+}
+
+// get returns an engine's last announcement, however old, or nil.
 func (h *announcements) get(id string) *announcement {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -51,9 +61,9 @@ func (h *announcements) forget(id string) {
 	delete(h.all, id)
 }
 
-// young reports whether this engine became leader so recently that not all engines may have
+// isLeaderNew reports whether this engine became leader so recently that not all engines may have
 // announced themselves yet.
-func (h *announcements) young() bool {
+func (h *announcements) isLeaderNew() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return time.Since(h.since) < 2*announceEvery

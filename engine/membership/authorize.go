@@ -34,15 +34,27 @@ func (m *Member) Authorize(r *http.Request) error {
 	if !m.isLoaded() {
 		ctx, cancel := context.WithTimeout(r.Context(), loadTimeout)
 		defer cancel()
-		_ = until(ctx, func() bool { return m.isLoaded() || !m.hasLeader() })
+		_ = pollUntil(ctx, func() bool { return m.isLoaded() || !m.hasLeader() })
 	}
-	isLoaded, caller := m.isLoaded(), ca.From(r.Context())
+	isLoaded := m.isLoaded() // before the View is taken, so that it holds for that View
+	caller := ca.From(r.Context())
 	err := access.Check(m.Store.View(), caller, r.URL.Path)
-	switch {
-	case isLoaded, err == nil && r.URL.Path == access.Metrics: // an engine's own metrics don't come from the state
+	if isLoaded {
 		return err
-	case r.URL.Path == apiconnect.NodeServiceRejoinProcedure && caller.Verified && m.knows(caller):
+	}
+	// Two requests don't need the state.
+	if r.URL.Path == access.Metrics && err == nil {
+		return nil // these are the engine's own metrics
+	}
+	if r.URL.Path == apiconnect.NodeServiceRejoinProcedure && caller.Verified && m.isKnownEngine(caller) {
 		return nil // it only records the damage
+	}
+	return m.notLoadedError(caller)
+}
+
+// notLoadedError tells a caller why this engine hasn't loaded its state.
+func (m *Member) notLoadedError(caller ca.Identity) error {
+	switch {
 	case m.IsStalled():
 		return connect.NewError(connect.CodeUnavailable, errors.New(m.WhyNoLeader()))
 	case m.hasLeader():
@@ -51,7 +63,7 @@ func (m *Member) Authorize(r *http.Request) error {
 		return loading
 	}
 	why := m.whyNoQuorum()
-	if caller.Verified {
+	if caller.Verified { // strangers don't get the engines' names and addresses
 		why += m.missingEngines()
 	}
 	refusal := connect.NewError(connect.CodeUnavailable, errors.New(why))
@@ -59,19 +71,24 @@ func (m *Member) Authorize(r *http.Request) error {
 	return refusal
 }
 
-// knows reports whether a peer is an engine by raft's configuration or this host's membership, which need no state.
-func (m *Member) knows(peer ca.Identity) bool {
+// isKnownEngine reports whether a peer is an engine by raft's configuration or this host's membership, which need
+// no state.
+func (m *Member) isKnownEngine(peer ca.Identity) bool {
 	return peer.Role == ca.Engine && (m.isServer(peer.ID) || slices.Contains(m.Wallet.Credentials().Engines, peer.ID))
 }
 
 // AuthorizeRaft returns nil if a peer may exchange raft messages with this engine. The state may not show yet that the
 // peer was removed, so the engines that this host knows get the first chance to load it.
 func (m *Member) AuthorizeRaft(peer ca.Identity) error {
-	if !m.knows(peer) && !m.isLoaded() && (m.Store.Leads() || time.Since(m.Opened) < electionTimeout) {
+	if !m.isKnownEngine(peer) && !m.isLoaded() && m.mayLoadSoon() {
 		return errors.New("it is not a known engine, and the log isn't read yet")
 	}
 	return access.Raft(m.Store.View(), peer)
 }
+
+// mayLoadSoon reports whether this engine can expect to load its state without engines that it doesn't know: it leads,
+// or its first election may still be in progress.
+func (m *Member) mayLoadSoon() bool { return m.Store.Leads() || time.Since(m.Opened) < electionTimeout }
 
 // WhileAllowed wraps next, whose requests are long: they end when the caller may not make them any more.
 func (m *Member) WhileAllowed(next http.Handler) http.Handler {

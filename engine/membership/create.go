@@ -30,7 +30,9 @@ func Create(f *datadir.Folder, cluster, node, address string) error {
 	data := seal.NewKey()
 	// Write the keys before the membership, so that a directory with a membership always has them.
 	err = f.UpdateKeys(func(k *datadir.Keys) {
-		k.Data, k.Authority, k.Certificate = data[:], key, authority.Certificate()
+		k.Data = data[:]
+		k.Authority = key
+		k.Certificate = authority.Certificate()
 	})
 	if err != nil {
 		return err
@@ -60,8 +62,11 @@ func (m *Member) CreateCluster(ctx context.Context) error {
 		return err
 	}
 	keys, err := m.Folder.Keys()
-	if err != nil || keys.Authority == nil {
+	if err != nil {
 		return err
+	}
+	if keys.Authority == nil {
+		return nil // only the first engine has the CA's key in its folder, and only until the rows exist
 	}
 	now := timestamppb.Now()
 	own := m.Folder.Membership()

@@ -19,6 +19,8 @@ type damages struct {
 	all map[string]*damage
 }
 
+// damage is the last report of one engine. Usually, the leader then removes that engine from the voters, the engine
+// comes back with an empty log, and finally it votes again.
 type damage struct {
 	what    string
 	at      time.Time // of the last report
@@ -29,7 +31,10 @@ type damage struct {
 // damageFresh is how long a report counts while its engine is still a voter. The engine repeats it far more often.
 const damageFresh = 15 * time.Second
 
-// report records a report, and reports whether it is news.
+// isCurrent reports whether the engine is still stopped and keeps reporting its damage.
+func (r *damage) isCurrent(now time.Time) bool { return !r.back && now.Sub(r.at) <= damageFresh }
+
+// report records the damage of an engine. It returns false if that only repeats the current report.
 func (d *damages) report(id, what string, now time.Time) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -38,7 +43,8 @@ func (d *damages) report(id, what string, now time.Time) bool {
 	}
 	old := d.all[id]
 	d.all[id] = &damage{what: what, at: now}
-	return old == nil || old.back || old.what != what || now.Sub(old.at) > damageFresh
+	isRepeated := old != nil && old.isCurrent(now) && old.what == what
+	return !isRepeated
 }
 
 // update changes the record of an engine, if there is one.
@@ -53,21 +59,24 @@ func (d *damages) update(id string, change func(*damage)) {
 // of returns the damage that keeps an engine from voting, or "".
 func (d *damages) of(id string, voter bool, now time.Time) (what string) {
 	d.update(id, func(r *damage) {
-		if !r.back && now.Sub(r.at) <= damageFresh || r.removed && !voter {
+		awaitsVote := r.removed && !voter // it stops reporting once it is removed, but has yet to copy the log
+		if r.isCurrent(now) || awaitsVote {
 			what = r.what
 		}
 	})
 	return what
 }
 
-// hasRejoined reports, once, that a voter is one that this engine had removed.
-func (d *damages) hasRejoined(voter string) (is bool) {
+// completeRejoin is called for a voter. If this engine had removed it and it has come back, completeRejoin forgets the
+// removal and returns true.
+func (d *damages) completeRejoin(voter string) (completed bool) {
 	d.update(voter, func(r *damage) {
-		if is = r.removed && r.back; is {
+		if r.removed && r.back {
 			r.removed = false
+			completed = true
 		}
 	})
-	return is
+	return completed
 }
 
 // NodeService implements api.NodeService.
@@ -76,7 +85,8 @@ type NodeService struct {
 	Member *Member
 }
 
-// Rejoin implements api.NodeService.
+// Rejoin implements api.NodeService. Any engine records the caller's damage, and the leader also removes the caller
+// from the voters.
 func (s NodeService) Rejoin(
 	ctx context.Context, r *connect.Request[api.RejoinRequest],
 ) (*connect.Response[api.RejoinResponse], error) {
@@ -104,7 +114,7 @@ func (s NodeService) Rejoin(
 // noteRejoined adds an event for each engine that votes again after damage.
 func (m *Member) noteRejoined() {
 	for _, s := range m.servers() {
-		if s.Voter && m.damages.hasRejoined(s.ID) {
+		if s.Voter && m.damages.completeRejoin(s.ID) {
 			m.noteEngine("engine.rejoined", s.ID, false, "it has copied the log from the leader and votes again")
 		}
 	}
@@ -114,13 +124,16 @@ func (m *Member) noteRejoined() {
 func (m *Member) describeDamage(s *api.EngineStatus) {
 	voter := s.State != api.EngineJoining
 	s.Damage = m.damages.of(s.NodeId, voter, time.Now())
-	if a := m.announcements.get(s.NodeId); s.Damage == "" && a != nil && a.Rejoining && !voter {
-		s.Damage = "its raft log was damaged" // it has told an earlier leader how
+	a := m.announcements.get(s.NodeId)
+	isRejoining := !voter && a != nil && a.Rejoining
+	if s.Damage == "" && isRejoining {
+		s.Damage = "its raft log was damaged" // only an earlier leader got the details
 	}
 	if s.Damage == "" {
 		return
 	}
-	if s.Reason = s.Damage; voter {
+	s.Reason = s.Damage
+	if voter {
 		s.State = api.EngineUnreachable
 	}
 }

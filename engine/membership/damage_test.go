@@ -18,12 +18,12 @@ func TestDamageLastsUntilTheEngineVotes(t *testing.T) {
 
 	d.update("b", func(r *damage) { r.removed = true })
 	require.Equal(t, "corrupt", d.of("b", false, now.Add(time.Hour)))
-	require.False(t, d.hasRejoined("b"))
+	require.False(t, d.completeRejoin("b"))
 	d.update("b", func(r *damage) { r.back = true })
 	require.Equal(t, "corrupt", d.of("b", false, now))
 	require.Empty(t, d.of("b", true, now))
-	require.True(t, d.hasRejoined("b"))
-	require.False(t, d.hasRejoined("b"))
+	require.True(t, d.completeRejoin("b"))
+	require.False(t, d.completeRejoin("b"))
 	require.Empty(t, d.of("b", false, now))
 	require.True(t, d.report("b", "corrupt", now), "it is damaged again")
 }

@@ -23,7 +23,7 @@ func (m *Member) watchFitness(ctx context.Context) {
 		now := time.Now()
 		m.Fitness.Add(now, errors.Join(fitness.Host(m.Folder.Dir), m.Store.Trouble()))
 		if m.Serving() {
-			m.Fitness.Add(now, m.clocks()[m.ID])
+			m.Fitness.Add(now, m.clockErrors()[m.ID])
 		}
 		if why := m.Fitness.Why(now); why != "" && m.Store.Leads() {
 			if fit := m.otherFitEngines(); len(fit) > 0 {
@@ -51,11 +51,13 @@ func (m *Member) HandOver() {
 func (m *Member) transfer(ctx context.Context, fit []string) {
 	ctx, cancel := context.WithTimeout(ctx, transferTimeout)
 	defer cancel()
-	hand := m.Store.Transfer
+	var err error
 	if len(fit) > 0 {
-		hand = func(ctx context.Context) error { return m.Store.TransferTo(ctx, fit...) }
+		err = m.Store.TransferTo(ctx, fit...)
+	} else {
+		err = m.Store.Transfer(ctx)
 	}
-	if err := hand(ctx); err != nil {
+	if err != nil {
 		m.Logger.Warn("cannot hand leadership over", "error", err)
 	}
 }
@@ -65,19 +67,21 @@ func (m *Member) otherFitEngines() []string {
 	unfit := m.Unfit()
 	var fit []string
 	for _, s := range m.servers() {
-		heard := m.announcements.get(s.ID) != nil && m.announcements.fresh(s.ID)
-		if s.ID != m.ID && s.Voter && heard && unfit[s.ID] == "" {
+		if s.ID == m.ID || !s.Voter {
+			continue
+		}
+		if m.announcements.recent(s.ID) != nil && unfit[s.ID] == "" {
 			fit = append(fit, s.ID)
 		}
 	}
 	return fit
 }
 
-// clocks returns the errors of engines' clocks, by engine id, as the leader knows them.
-func (m *Member) clocks() map[string]error {
+// clockErrors returns the errors of engines' clocks, by engine id, as the leader knows them.
+func (m *Member) clockErrors() map[string]error {
 	ahead := map[string]time.Duration{m.ID: 0}
 	for _, s := range m.servers() {
-		if a := m.announcements.get(s.ID); a != nil && s.ID != m.ID && m.announcements.fresh(s.ID) {
+		if a := m.announcements.recent(s.ID); a != nil && s.ID != m.ID {
 			ahead[s.ID] = a.ClockAhead.AsDuration()
 		}
 	}
@@ -89,7 +93,7 @@ func (m *Member) clocks() map[string]error {
 func (m *Member) Unfit() map[string]string {
 	unfit := map[string]string{}
 	if m.Serving() {
-		for id, err := range m.clocks() {
+		for id, err := range m.clockErrors() {
 			unfit[id] = err.Error()
 		}
 		for _, s := range m.servers() {
@@ -113,7 +117,8 @@ func (m *Member) WhyUnfit() string {
 	return m.Fitness.Why(time.Now())
 }
 
-// Failed implements clusterapi.Engines.
+// Failed implements clusterapi.Engines. It reports whether this host is to blame for an error, and if so, makes the
+// engine unfit.
 func (m *Member) Failed(err error) bool {
 	if !fitness.IsHostError(err) {
 		return false

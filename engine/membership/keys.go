@@ -54,21 +54,14 @@ func FetchKeys(ctx context.Context, f *datadir.Folder, wallet *ca.Wallet, logger
 	client := enginepool.New(addresses, wallet.Client(ca.ProtoHTTP))
 	defer client.CloseIdleConnections()
 	others := apiconnect.NewNodeServiceClient(client, enginepool.URL, connect.WithGRPC())
-	again := time.NewTicker(announceAgain)
+	again := time.NewTicker(retryEvery)
 	defer again.Stop()
 	for {
 		try, cancel := context.WithTimeout(ctx, 5*time.Second)
 		r, err := others.Keys(try, connect.NewRequest(&api.KeysRequest{}))
 		cancel()
 		if err == nil {
-			if err := f.UpdateKeys(func(k *datadir.Keys) { k.Data = r.Msg.DataKey }); err != nil {
-				return err
-			}
-			var key datadir.UnlockKey
-			if len(r.Msg.UnlockKey) > 0 {
-				key = r.Msg.UnlockKey
-			}
-			return f.SetUnlockKey(key)
+			return storeKeys(f, r.Msg)
 		}
 		logger.Warn("cannot get the cluster's data key yet; retrying", "error", err)
 		select {
@@ -77,4 +70,14 @@ func FetchKeys(ctx context.Context, f *datadir.Folder, wallet *ca.Wallet, logger
 		case <-again.C:
 		}
 	}
+}
+
+func storeKeys(f *datadir.Folder, keys *api.KeysResponse) error {
+	if err := f.UpdateKeys(func(k *datadir.Keys) { k.Data = keys.DataKey }); err != nil {
+		return err
+	}
+	if len(keys.UnlockKey) == 0 { // autolock is off
+		return f.SetUnlockKey(nil)
+	}
+	return f.SetUnlockKey(keys.UnlockKey)
 }

@@ -35,11 +35,16 @@ type Member struct {
 	Fitness              fitness.Record
 	Logger               *slog.Logger
 
-	Serving     func() bool // reports whether the engine leads and serves requests
+	// Serving reports whether the engine leads and serves requests.
+	Serving func() bool
+	// LacksImages reports whether another engine has yet to copy layers of images.
 	LacksImages func(ctx context.Context, engine string) bool
-	Note        func(repeats bool, event *api.Event) bool
-	Ready       func()                // called whenever another engine has responded as the leader
-	Changed     func(*api.Membership) // called when this host's membership may have changed; may be nil
+	// Note adds an event. repeats is set for one that may be noted again and again.
+	Note func(repeats bool, event *api.Event) bool
+	// Ready is called whenever another engine has responded as the leader.
+	Ready func()
+	// Changed is called when this host's membership may have changed. It may be nil.
+	Changed func(*api.Membership)
 
 	announcements announcements
 	damages       damages
@@ -79,9 +84,9 @@ func (m *Member) isServer(node string) bool {
 	return slices.ContainsFunc(m.servers(), func(s quorum.Server) bool { return s.ID == node })
 }
 
-// until polls a condition until it is true or ctx ends.
-func until(ctx context.Context, is func() bool) error {
-	for !is() {
+// pollUntil polls a condition until it is true or ctx ends.
+func pollUntil(ctx context.Context, isDone func() bool) error {
+	for !isDone() {
 		if !wake.Sleep(ctx, 25*time.Millisecond) {
 			return ctx.Err()
 		}

@@ -56,36 +56,44 @@ func requestRemoval(
 ) (*api.RejoinResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, rejoinTimeout)
 	defer cancel()
-	responses, errs := make([]*connect.Response[api.RejoinResponse], len(others)), make([]error, len(others))
+	responses := make([]*connect.Response[api.RejoinResponse], len(others))
+	errs := make([]error, len(others))
 	var calls sync.WaitGroup
 	for i, p := range others {
 		calls.Go(func() {
 			client := enginepool.New(func() []string { return []string{p.Address} }, wallet.Client(ca.ProtoHTTP))
 			defer client.CloseIdleConnections()
-			responses[i], errs[i] = apiconnect.NewNodeServiceClient(client, enginepool.URL, connect.WithGRPC()).
-				Rejoin(ctx, connect.NewRequest(&api.RejoinRequest{Damage: damage.Error()}))
+			engine := apiconnect.NewNodeServiceClient(client, enginepool.URL, connect.WithGRPC())
+			responses[i], errs[i] = engine.Rejoin(ctx, connect.NewRequest(&api.RejoinRequest{Damage: damage.Error()}))
 		})
 	}
 	calls.Wait()
+	for i, err := range errs {
+		if err == nil { // only the leader accepts the request
+			return responses[i].Msg, nil
+		}
+	}
+	return nil, notRemovedError(node, others, errs)
+}
+
+// notRemovedError says why each of the other engines has failed to remove a node, and what an operator can do.
+func notRemovedError(node string, others []*api.Peer, errs []error) error {
 	var reasons []string
-	way := "it rejoins by itself once a majority of the other engines runs; if they are lost or damaged too, run " +
+	advice := "it rejoins by itself once a majority of the other engines runs; if they are lost or damaged too, run " +
 		"`orch cluster recover` on an engine whose log is intact, or `orch cluster restore FILE` with a backup"
 	for i, err := range errs {
 		var refusal *connect.Error
 		why := "it can't be reached"
 		switch {
-		case err == nil:
-			return responses[i].Msg, nil
-		case !errors.As(err, &refusal):
-		case refusal.Code() == connect.CodeUnimplemented:
+		case connect.CodeOf(err) == connect.CodeUnimplemented:
 			why = "it runs an older orch"
-			way = fmt.Sprintf("upgrade the other engines, or run `orch node demote %s` and then "+
+			advice = fmt.Sprintf("upgrade the other engines, or run `orch node demote %s` and then "+
 				"`orch node promote %[1]s` on one of them", node)
-		case connect.IsWireError(err):
+		case connect.IsWireError(err) && errors.As(err, &refusal): // the engine itself has refused
 			why = refusal.Message()
 		}
 		reasons = append(reasons, others[i].Name+": "+why)
 	}
-	return nil, fmt.Errorf("nothing was changed, as no leader has removed this engine from the voters (%s): %s",
-		strings.Join(reasons, "; "), way)
+	return fmt.Errorf("nothing was changed, as no leader has removed this engine from the voters (%s): %s",
+		strings.Join(reasons, "; "), advice)
 }

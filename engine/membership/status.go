@@ -16,10 +16,28 @@ import (
 
 // Engines implements clusterapi.Engines. It returns the engines' status as the leader knows it.
 func (m *Member) Engines() []*api.EngineStatus {
+	all := m.listEngines()
+	unfit := m.Unfit()
+	isLeader := m.Serving() // only the leader gets announcements
+	// Each of these overrides the reason from before.
+	for _, s := range all {
+		if why := unfit[s.NodeId]; why != "" {
+			s.Reason = why
+		}
+		m.describeDamage(s)
+		if isLeader {
+			m.describeAnnouncement(s)
+		}
+	}
+	return all
+}
+
+// listEngines returns the nodes that are meant to be engines and the servers that raft has, sorted by name. The two
+// differ while an engine joins or leaves.
+func (m *Member) listEngines() (all []*api.EngineStatus) {
 	v := m.Store.View()
 	leader, _ := m.Store.Leader()
 	byID := map[string]*api.EngineStatus{}
-	var all []*api.EngineStatus
 	for _, n := range v.Nodes() {
 		if n.Role == string(ca.Engine) {
 			s := &api.EngineStatus{
@@ -32,41 +50,36 @@ func (m *Member) Engines() []*api.EngineStatus {
 	}
 	for _, server := range m.Store.Members() {
 		s := byID[server.ID]
-		if s == nil {
-			s = &api.EngineStatus{NodeId: server.ID, Address: server.Address, Reason: "it is leaving"}
+		if s == nil { // it is leaving
+			s = &api.EngineStatus{NodeId: server.ID, Address: server.Address}
 			all = append(all, s)
 		}
-		if server.Voter {
+		switch {
+		case server.Voter:
 			s.State, s.Reason = api.EngineVoter, ""
-		} else {
+		case len(v.Images()) > 0:
+			s.Reason = "it is catching up with the log and the images"
+		default:
 			s.Reason = "it is catching up with the log"
-			if len(v.Images()) > 0 {
-				s.Reason += " and the images"
-			}
 		}
 		if server.ID == leader {
 			s.State = api.EngineLeader
 		}
 	}
 	slices.SortFunc(all, func(a, b *api.EngineStatus) int { return cmp.Compare(a.Name, b.Name) })
-	unfit := m.Unfit()
-	for _, s := range all {
-		s.Reason = cmp.Or(unfit[s.NodeId], s.Reason)
-		m.describeDamage(s)
-	}
-	if !m.Serving() {
-		return all
-	}
-	for _, s := range all {
-		a := m.announcements.get(s.NodeId)
-		if a != nil {
-			s.Applied, s.Version, s.Heard = a.Applied, a.Version, timestamppb.New(a.at)
-		}
-		if s.State == api.EngineVoter && !m.announcements.fresh(s.NodeId) {
-			s.State, s.Reason = api.EngineUnreachable, "no recent announcement"
-		}
-	}
 	return all
+}
+
+// describeAnnouncement adds an engine's last announcement to its status, and marks a silent voter as unreachable.
+func (m *Member) describeAnnouncement(s *api.EngineStatus) {
+	if a := m.announcements.get(s.NodeId); a != nil {
+		s.Applied = a.Applied
+		s.Version = a.Version
+		s.Heard = timestamppb.New(a.at)
+	}
+	if s.State == api.EngineVoter && !m.announcements.isPresumedUp(s.NodeId) {
+		s.State, s.Reason = api.EngineUnreachable, "no recent announcement"
+	}
 }
 
 // stalledAfter is how long a new leader may commit nothing before requests stop waiting for it.
@@ -84,12 +97,13 @@ func (m *Member) WhyNoLeader() string {
 }
 
 func (m *Member) whyNoQuorum() string {
-	return quorum.Reach(m.servers(), m.announcements.forQuorum(), time.Now())
+	return quorum.Reach(m.servers())
 }
 
 // Condition adds to a response what only this engine knows: why it can't commit, and whether it believes its clock.
 func (m *Member) Condition(info *api.InfoResponse) {
-	if info.ClockDoubt = m.Clock.Doubt(); info.Leader == "" {
+	info.ClockDoubt = m.Clock.Doubt()
+	if info.Leader == "" {
 		info.Reason = m.whyNoQuorum()
 	}
 	if d := m.Store.Stalled(); d > 0 {
@@ -105,7 +119,7 @@ func (m *Member) NoQuorum() string {
 	return m.whyNoQuorum() + m.missingEngines()
 }
 
-// missingEngines returns the next step for an engine that has had no leader since it started, to follow the reason.
+// missingEngines returns the advice that is appended to whyNoQuorum if this engine has had no leader since it started.
 func (m *Member) missingEngines() string {
 	var names []string
 	for _, p := range m.Folder.OtherEngines() {

@@ -19,9 +19,9 @@ import (
 // without a node. A new leader first waits a moment for their announcements. If the node is the leader itself, it
 // hands over while it is still an engine, as the election may need its vote, and the error says to ask its successor.
 func (m *Member) MayLeave(node string) (err error) {
-	_ = until(context.Background(), func() bool {
+	_ = pollUntil(context.Background(), func() bool {
 		err = quorum.Removal(node, m.Store.View().Nodes(), m.servers(), m.announcements.forQuorum(), time.Now())
-		return err == nil || !m.announcements.young()
+		return err == nil || !m.announcements.isLeaderNew()
 	})
 	if err == nil && node == m.ID {
 		m.HandOver()
@@ -38,14 +38,14 @@ func (errHandingOver) Error() string {
 }
 func (errHandingOver) Again() bool { return true }
 
-// goneWithin is the time limit for removing an engine from raft's servers.
-const goneWithin = 10 * time.Second
+// goneTimeout is the time limit for removing an engine from raft's servers.
+const goneTimeout = 10 * time.Second
 
 // Gone returns once an engine is no longer one of raft's servers.
 func (m *Member) Gone(ctx context.Context, node string) error {
-	ctx, cancel := context.WithTimeout(ctx, goneWithin)
+	ctx, cancel := context.WithTimeout(ctx, goneTimeout)
 	defer cancel()
-	return until(ctx, func() bool { return !m.isServer(node) })
+	return pollUntil(ctx, func() bool { return !m.isServer(node) })
 }
 
 // forgottenAfter is the time without contact to a leader after which a demoted engine was removed from
@@ -57,7 +57,7 @@ const forgottenAfter = 5 * time.Second
 func (m *Member) Retire(ctx context.Context) {
 	m.HandOver()
 	heard := time.Now()
-	_ = until(ctx, func() bool {
+	_ = pollUntil(ctx, func() bool {
 		if id, _ := m.Store.Leader(); id != "" {
 			heard = time.Now()
 		}
@@ -72,13 +72,13 @@ const membersEvery, idleAfter = 250 * time.Millisecond, 10 * time.Second
 // Lead is the loop that adjusts raft's servers to the wanted engines, one step at a time, and advances a rotation
 // of the CA and the cluster's command set.
 func (m *Member) Lead(ctx context.Context, r *loop.Run) error {
-	applied, grown := m.Store.Applied(), time.Now()
+	applied, grownAt := m.Store.Applied(), time.Now()
 	for {
-		if now := m.Store.Applied(); now != applied {
-			applied, grown = now, time.Now()
+		if index := m.Store.Applied(); index != applied {
+			applied, grownAt = index, time.Now()
 		}
 		pause := membersEvery
-		if time.Since(grown) > idleAfter {
+		if time.Since(grownAt) > idleAfter {
 			pause = wake.Aligned(announceEvery)
 		}
 		if !r.Sleep(ctx, pause) {
@@ -93,7 +93,7 @@ func (m *Member) Lead(ctx context.Context, r *loop.Run) error {
 			return err
 		}
 		m.noteRejoined()
-		if err := errors.Join(m.Enroll.Step(ctx), m.raise(ctx, v)); err != nil {
+		if err := errors.Join(m.Enroll.Step(ctx), m.raiseCommandSet(ctx, v)); err != nil {
 			return err
 		}
 	}
@@ -119,7 +119,7 @@ func (m *Member) changeMembers(ctx context.Context, v state.View) error {
 		err = m.Store.Remove(ctx, s.ID)
 	case s.Action == quorum.Promote, s.Action == quorum.Move && s.Voter:
 		err = m.Store.AddVoter(ctx, s.ID, s.Address)
-	default:
+	default: // a new engine, or one without a vote that has moved
 		err = m.Store.AddNonvoter(ctx, s.ID, s.Address)
 	}
 	if err != nil {
@@ -128,13 +128,13 @@ func (m *Member) changeMembers(ctx context.Context, v state.View) error {
 	return nil
 }
 
-// raise sets the cluster's command set to the newest one that all engines support.
-func (m *Member) raise(ctx context.Context, v state.View) error {
+// raiseCommandSet sets the cluster's command set to the newest one that all engines support.
+func (m *Member) raiseCommandSet(ctx context.Context, v state.View) error {
 	set := uint32(state.CommandSet)
 	for _, s := range m.servers() {
 		a := m.announcements.get(s.ID)
 		if a == nil {
-			return nil
+			return nil // it may run an older orch
 		}
 		set = min(set, a.CommandSet)
 	}
@@ -149,13 +149,17 @@ func (m *Member) raise(ctx context.Context, v state.View) error {
 
 // announcedWithImages returns the engines' announcements, and marks those that must copy layers before they may vote.
 func (m *Member) announcedWithImages(ctx context.Context) map[string]quorum.Announcement {
-	behind := map[string]bool{}
+	lacksImages := map[string]bool{}
 	for _, s := range m.servers() {
-		behind[s.ID] = !s.Voter && (!m.announcements.fresh(s.ID) || m.LacksImages(ctx, s.ID))
+		if s.Voter {
+			continue
+		}
+		// A silent engine isn't asked, and counts as lacking them.
+		lacksImages[s.ID] = !m.announcements.isPresumedUp(s.ID) || m.LacksImages(ctx, s.ID)
 	}
 	announced := m.announcements.forQuorum()
 	for id, a := range announced {
-		a.LacksImages = behind[id]
+		a.LacksImages = lacksImages[id]
 		announced[id] = a
 	}
 	return announced

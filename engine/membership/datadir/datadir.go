@@ -24,16 +24,11 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"syscall"
 
-	"google.golang.org/protobuf/encoding/protojson"
-	"google.golang.org/protobuf/proto"
-
 	"orch/engine/api"
-	"orch/engine/security/ca"
 	"orch/internal/atomicfile"
 )
 
@@ -48,16 +43,16 @@ const LogArchive = "log-archive"
 
 // Folder is an open data directory.
 type Folder struct {
-	Dir    string
-	ID     string // of the node
-	unlock func()
-	mine   bool // this process has locked it
+	Dir      string
+	ID       string // of the node
+	unlock   func()
+	writable bool // this process has locked it
 
 	updating sync.Mutex // held during UpdateSettings
 
 	mu         sync.Mutex
 	keys       keyFile
-	open       *Keys // nil while they are locked
+	plainKeys  *Keys // nil while they are locked
 	unlockKey  UnlockKey
 	membership *api.Membership
 }
@@ -72,7 +67,7 @@ func Open(dir string) (f *Folder, err error) {
 	if f.unlock, err = Lock(dir); err != nil {
 		return nil, err
 	}
-	f.mine = true
+	f.writable = true
 	if err := f.read(); err != nil {
 		f.unlock()
 		return nil, err
@@ -104,26 +99,13 @@ func (f *Folder) read() (err error) {
 	if err := f.checkFormat(); err != nil {
 		return err
 	}
-	if f.ID, err = identity(f.path("node-id")); err != nil {
+	if f.ID, err = readOrCreateID(f.path("node-id")); err != nil {
 		return err
 	}
 	if err := f.readKeys(); err != nil {
 		return err
 	}
-	b, err := os.ReadFile(f.path("membership.json"))
-	if errors.Is(err, os.ErrNotExist) {
-		return nil
-	}
-	if err != nil {
-		return fmt.Errorf("cannot read this host's membership: %w", err)
-	}
-	m := &api.Membership{}
-	if err := (protojson.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(b, m); err != nil {
-		return fmt.Errorf("%s is corrupt (%w): restore it from a backup, or leave the cluster and join again",
-			f.path("membership.json"), err)
-	}
-	f.membership = m
-	return nil
+	return f.readMembership()
 }
 
 // format is incremented when the meaning of the log's entries changes.
@@ -144,86 +126,13 @@ func (f *Folder) checkFormat() error {
 			"move the folder away, create the cluster again and deploy its stacks",
 			f.Dir, cmp.Or(strings.TrimSpace(string(b)), "1"), format)
 	}
-	if !f.mine {
+	if !f.writable {
 		return nil
 	}
 	if err := atomicfile.WriteFile(f.path("format"), []byte(format+"\n"), 0o600); err != nil {
 		return fmt.Errorf("cannot write the data folder's format: %w", err)
 	}
 	return nil
-}
-
-// Membership returns the host's membership of a cluster, or nil if it has none.
-func (f *Folder) Membership() *api.Membership {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.membership
-}
-
-// SetMembership stores the membership. If m has no certificate or no engines, the old ones stay.
-func (f *Folder) SetMembership(m *api.Membership) error {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	m = proto.CloneOf(m)
-	m.Renew = false
-	if len(m.Certificate) == 0 {
-		m.Certificate = f.membership.GetCertificate()
-	}
-	if len(m.Engines) == 0 {
-		m.Engines = f.membership.GetEngines()
-	}
-	return f.writeMembership(m)
-}
-
-// writeMembership stores m if it differs; f.mu is held.
-func (f *Folder) writeMembership(m *api.Membership) error {
-	if proto.Equal(m, f.membership) {
-		return nil
-	}
-	b, err := protojson.MarshalOptions{UseProtoNames: true, Multiline: true}.Marshal(m)
-	if err != nil {
-		return err
-	}
-	if err := atomicfile.WriteFile(f.path("membership.json"), b, 0o600); err != nil {
-		return fmt.Errorf("cannot write this host's membership: %w", err)
-	}
-	f.membership = m
-	return nil
-}
-
-// Settings are an operator's settings for this host, which its daemon uses at each start.
-type Settings struct {
-	Listen    string `json:"listen,omitempty"`    // host:port of its engine, if the host is or becomes one
-	Advertise string `json:"advertise,omitempty"` // host:port where others reach it
-	// Guessed means that orch has guessed Advertise, and may guess again. Older versions don't record that, so their
-	// addresses count as chosen.
-	Guessed bool   `json:"guessed,omitempty"`
-	Link    string `json:"link,omitempty"`     // on which the host had the address; "": it never had it
-	StandIn bool   `json:"stand_in,omitempty"` // the guess is from another link, as Link had no address
-	Moved   bool   `json:"moved,omitempty"`    // Advertise has changed at some time
-	// Alone means that the other engines are lost. They are removed once this one leads.
-	Alone bool `json:"alone,omitempty"`
-}
-
-// Settings returns the stored settings.
-func (f *Folder) Settings() (Settings, error) {
-	var s Settings
-	b, err := os.ReadFile(f.path("host.json"))
-	if errors.Is(err, os.ErrNotExist) {
-		return s, nil
-	}
-	if err == nil {
-		err = json.Unmarshal(b, &s)
-	}
-	if err != nil {
-		return s, fmt.Errorf("cannot read this host's settings in %s: %w", f.path("host.json"), err)
-	}
-	return s, nil
-}
-
-// SetSettings stores the settings.
-func (f *Folder) SetSettings(s Settings) error {
-	return f.writeJSON("host.json", s, "write this host's settings")
 }
 
 // writeJSON replaces a file of the folder. action is what an error says could not be done.
@@ -236,22 +145,6 @@ func (f *Folder) writeJSON(name string, value any, action string) error {
 		return fmt.Errorf("cannot %s: %w", action, err)
 	}
 	return nil
-}
-
-// Credentials returns the node's credentials. They have no key while the keys are locked.
-func (f *Folder) Credentials() ca.Credentials {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	c := ca.Credentials{
-		Certificate: f.membership.GetCertificate(), Roots: f.membership.GetRoots(), Bridges: f.membership.GetBridges(),
-	}
-	for _, e := range f.membership.GetEngines() {
-		c.Engines = append(c.Engines, e.NodeId)
-	}
-	if f.open != nil {
-		c.Key = f.open.Node
-	}
-	return c
 }
 
 // Leave deletes all that belongs to the cluster: the log, the keys, the id. Then it creates a new id and new
@@ -271,7 +164,7 @@ func (f *Folder) Leave() error {
 		return fmt.Errorf("cannot delete the cluster's files: %w", failed)
 	}
 	f.membership = nil
-	return f.readFresh()
+	return f.recreateIdentity()
 }
 
 // Clock is the file in which an engine records when it last ran: a fitness.Timeline.
@@ -312,16 +205,17 @@ func (f *Folder) HasLog() bool {
 	return err == nil
 }
 
-func (f *Folder) readFresh() (err error) {
-	if f.ID, err = identity(f.path("node-id")); err != nil {
+// recreateIdentity creates an id and keys in place of the deleted ones.
+func (f *Folder) recreateIdentity() (err error) {
+	if f.ID, err = readOrCreateID(f.path("node-id")); err != nil {
 		return err
 	}
-	f.open = nil
+	f.plainKeys = nil
 	return f.readKeys()
 }
 
-// identity returns the node's id and creates it if it is missing.
-func identity(path string) (string, error) {
+// readOrCreateID returns the node's id and creates it if it is missing.
+func readOrCreateID(path string) (string, error) {
 	b, err := os.ReadFile(path)
 	switch {
 	case err == nil && len(strings.TrimSpace(string(b))) > 0:
@@ -343,10 +237,4 @@ func NewID() string {
 		panic(err)
 	}
 	return strings.ToLower(base32.StdEncoding.EncodeToString(b))
-}
-
-// OtherEngines returns the cluster's other engines, as far as a host knows them.
-func (f *Folder) OtherEngines() []*api.Peer {
-	all := slices.Clone(f.Membership().GetEngines())
-	return slices.DeleteFunc(all, func(p *api.Peer) bool { return p.NodeId == f.ID })
 }

@@ -94,17 +94,17 @@ var ErrLocked = errors.New("this engine is locked: `orch cluster unlock` opens i
 func (f *Folder) Keys() (Keys, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.open == nil {
+	if f.plainKeys == nil {
 		return Keys{}, ErrLocked
 	}
-	return *f.open, nil
+	return *f.plainKeys, nil
 }
 
 // Unlock unlocks the keys. It does nothing if they aren't locked.
 func (f *Folder) Unlock(key UnlockKey) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.open != nil {
+	if f.plainKeys != nil {
 		return nil
 	}
 	aead, err := chacha20poly1305.NewX(key)
@@ -125,7 +125,7 @@ func (f *Folder) Unlock(key UnlockKey) error {
 		return f.damaged(err)
 	}
 	f.unlockKey = key
-	return f.use(&k)
+	return f.loadKeys(&k)
 }
 
 // SetUnlockKey locks the keys with key in the file, or stores them in plain text if key is nil.
@@ -133,7 +133,7 @@ func (f *Folder) Unlock(key UnlockKey) error {
 func (f *Folder) SetUnlockKey(key UnlockKey) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.open == nil {
+	if f.plainKeys == nil {
 		return ErrLocked
 	}
 	if string(key) == string(f.unlockKey) {
@@ -141,7 +141,7 @@ func (f *Folder) SetUnlockKey(key UnlockKey) error {
 	}
 	old := f.unlockKey
 	f.unlockKey = key
-	if err := f.writeKeys(*f.open); err != nil {
+	if err := f.writeKeys(*f.plainKeys); err != nil {
 		f.unlockKey = old
 		return err
 	}
@@ -152,10 +152,10 @@ func (f *Folder) SetUnlockKey(key UnlockKey) error {
 func (f *Folder) UpdateKeys(change func(*Keys)) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.open == nil {
+	if f.plainKeys == nil {
 		return ErrLocked
 	}
-	k := *f.open
+	k := *f.plainKeys
 	change(&k)
 	return f.writeKeys(k)
 }
@@ -182,7 +182,7 @@ func (f *Folder) readKeys() error {
 	}
 	switch {
 	case f.keys.Keys != nil:
-		return f.use(f.keys.Keys)
+		return f.loadKeys(f.keys.Keys)
 	case f.keys.Sealed == nil:
 		return f.damaged(errors.New("it has no keys"))
 	}
@@ -202,15 +202,17 @@ func (f *Folder) makeKeys() error {
 	return f.writeKeys(Keys{Node: node, Disk: disk})
 }
 
-func (f *Folder) use(k *keysJSON) error {
+// loadKeys checks the keys from the file, and makes them available.
+func (f *Folder) loadKeys(k *keysJSON) error {
 	node, err := ca.ParseKey(k.Node)
 	if err != nil {
 		return f.damaged(err)
 	}
-	if len(k.Disk) != 32 || len(k.Data) != 0 && len(k.Data) != 32 {
+	isDataKeyValid := len(k.Data) == 0 || len(k.Data) == 32 // only engines have one
+	if len(k.Disk) != 32 || !isDataKeyValid {
 		return f.damaged(errors.New("a key has the wrong length"))
 	}
-	f.open = &Keys{
+	f.plainKeys = &Keys{
 		Node: node, Disk: k.Disk, Data: k.Data, Log: k.Log, Authority: k.Authority, Certificate: k.Certificate,
 		Format: f.keys.Format,
 	}
@@ -235,7 +237,7 @@ func (f *Folder) writeKeys(k Keys) error {
 	if err := f.writeJSON("keys.json", file, "write the host's keys"); err != nil {
 		return err
 	}
-	f.keys, f.open = file, &k
+	f.keys, f.plainKeys = file, &k
 	return nil
 }
 

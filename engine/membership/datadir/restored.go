@@ -13,8 +13,9 @@ import (
 // restoredFile has a Restored. It is written before anything else of a restore, and has no secrets.
 const restoredFile = "restored.json"
 
-// RehearsalFile returns the path of a copy of the membership that a host has had in a rehearsal. That has the real
-// cluster's id, so its volumes would pass for real ones. The file is beside the data folder, and stays as long as they.
+// RehearsalFile returns the path of a copy of the membership that a host had in a rehearsal of a restore. A rehearsal
+// uses the real cluster's id, so its volumes would pass for real ones. The file is next to the data folder, and stays
+// as long as those volumes do.
 func RehearsalFile(dir string) string { return filepath.Clean(dir) + ".rehearsal" }
 
 // RehearsedError returns the refusal of a host that has a RehearsalFile.
@@ -37,7 +38,7 @@ type Restored struct {
 	Hosts []string `json:"hosts,omitempty"`
 	// Earlier is when the cluster that wrote the backup was itself restored; zero: never.
 	Earlier time.Time `json:"earlier,omitzero"`
-	// Rehearsal is for commands. Engines go by their state.
+	// Rehearsal tells commands that the restore is a rehearsal. Engines read that from their state instead.
 	Rehearsal bool `json:"rehearsal,omitempty"`
 }
 

@@ -69,12 +69,14 @@ type dialer struct {
 	last string
 }
 
-type answer struct {
+// attempt is the result of dialing one address.
+type attempt struct {
 	address string
 	conn    net.Conn
 	err     error
 }
 
+// dial returns the first connection that succeeds. It tries one more address after each failure and each stagger.
 func (d *dialer) dial(ctx context.Context, _, _ string) (net.Conn, error) {
 	all := d.ordered()
 	if len(all) == 0 {
@@ -82,48 +84,41 @@ func (d *dialer) dial(ctx context.Context, _, _ string) (net.Conn, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	answers := make(chan answer)
-	begun, ended := 0, 0
-	begin := func() {
-		address := all[begun]
-		begun++
-		go func() { // ends with ctx at the latest
-			conn, err := (&tls.Dialer{Config: d.config}).DialContext(ctx, "tcp", address)
-			select {
-			case answers <- answer{address, conn, err}:
-			case <-ctx.Done():
-				if conn != nil {
-					conn.Close()
-				}
-			}
-		}()
-	}
-	begin()
 	tick := time.NewTicker(stagger)
 	defer tick.Stop()
-	var failed []string
-	for {
+	results := make(chan attempt)
+	untried := all
+	var failures []string
+	for len(failures) < len(all) {
+		if len(untried) > 0 {
+			go d.try(ctx, untried[0], results) // ends with ctx at the latest
+			untried = untried[1:]
+		}
 		select {
 		case <-ctx.Done():
 			return nil, &SilenceError{all, ctx.Err()}
 		case <-tick.C:
-			if begun < len(all) {
-				begin()
-			}
-		case a := <-answers:
-			if a.err == nil {
+		case result := <-results:
+			if result.err == nil {
 				d.mu.Lock()
-				d.last = a.address
+				d.last = result.address
 				d.mu.Unlock()
-				return a.conn, nil
+				return result.conn, nil
 			}
-			ended++
-			failed = append(failed, a.address+": "+plain(a.err))
-			if begun < len(all) {
-				begin()
-			} else if ended == begun {
-				return nil, errors.New("no engine answers: " + strings.Join(failed, "; "))
-			}
+			failures = append(failures, result.address+": "+plain(result.err))
+		}
+	}
+	return nil, errors.New("no engine answers: " + strings.Join(failures, "; "))
+}
+
+// try dials an address and sends the result. It closes a connection that dial no longer waits for.
+func (d *dialer) try(ctx context.Context, address string, results chan<- attempt) {
+	conn, err := (&tls.Dialer{Config: d.config}).DialContext(ctx, "tcp", address)
+	select {
+	case results <- attempt{address, conn, err}:
+	case <-ctx.Done():
+		if conn != nil {
+			conn.Close()
 		}
 	}
 }
@@ -136,6 +131,7 @@ func plain(err error) string {
 	return err.Error()
 }
 
+// ordered returns the addresses, starting with the one that answered last.
 func (d *dialer) ordered() []string {
 	all := slices.Clone(d.addresses())
 	d.mu.Lock()

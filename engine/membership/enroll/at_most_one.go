@@ -6,9 +6,9 @@ import (
 	"orch/engine/state"
 )
 
-// runsSingleton returns an error if a node has a task of a service with at_most_one. A node that leaves is removed
+// checkAtMostOne returns an error if a node has a task of a service with at_most_one. A node that leaves is removed
 // before its tasks have stopped, and the successor would start at once.
-func runsSingleton(v state.View, node string) error {
+func checkAtMostOne(v state.View, node string) error {
 	for _, t := range v.TasksOn(node) {
 		if svc := v.Service(t.ServiceId); state.IsReplica(t) && svc.GetSpec().GetAtMostOne() {
 			return fmt.Errorf("this node can't leave: it runs %s, which has at_most_one and must end first: "+

@@ -1,7 +1,6 @@
 package enroll
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,7 +19,7 @@ import (
 const TokenLife = time.Hour
 
 // Token creates a join token.
-func (d *Server) Token(ctx context.Context, r *api.CreateTokenRequest, by string) (*api.CreateTokenResponse, error) {
+func (s *Server) Token(ctx context.Context, r *api.CreateTokenRequest, by string) (*api.CreateTokenResponse, error) {
 	role := ca.Role(r.Role)
 	if role != ca.Engine && role != ca.Agent {
 		return nil, connect.NewError(connect.CodeInvalidArgument,
@@ -28,26 +27,27 @@ func (d *Server) Token(ctx context.Context, r *api.CreateTokenRequest, by string
 	}
 	life := TokenLife
 	if r.Valid != nil {
-		if life = r.Valid.AsDuration(); life <= 0 {
+		life = r.Valid.AsDuration()
+		if life <= 0 {
 			return nil, connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("a token can't be valid for %s", life))
 		}
 	}
 	if r.Rotate {
-		if err := d.propose(ctx, removeTokens(&api.RemoveTokens{Role: r.Role})); err != nil {
+		if err := s.propose(ctx, removeTokens(&api.RemoveTokens{Role: r.Role})); err != nil {
 			return nil, err
 		}
 	}
-	if err := d.propose(ctx, removeTokens(&api.RemoveTokens{Expired: true})); err != nil {
+	if err := s.propose(ctx, removeTokens(&api.RemoveTokens{Expired: true})); err != nil {
 		return nil, err
 	}
-	v := d.Store.View()
+	v := s.Store.View()
 	t := ca.NewToken(role, ca.Digest(v.Cluster().GetTrust().GetCurrent().GetCertificate()))
 	now := time.Now()
 	row := &api.JoinToken{
 		Id: t.ID, Role: r.Role, Hash: t.Hash(), CreatedAt: timestamppb.New(now),
 		ExpiresAt: timestamppb.New(now.Add(life)), CreatedBy: by,
 	}
-	if err := d.propose(ctx, &api.Command{Kind: &api.Command_PutToken{PutToken: row}}); err != nil {
+	if err := s.propose(ctx, &api.Command{Kind: &api.Command_PutToken{PutToken: row}}); err != nil {
 		return nil, err
 	}
 	return &api.CreateTokenResponse{Token: t.String(), Engines: Engines(v), ExpiresAt: row.ExpiresAt}, nil
@@ -58,7 +58,7 @@ func removeTokens(r *api.RemoveTokens) *api.Command {
 }
 
 // Join implements api.NodeService. It admits the host that has a valid token.
-func (d *Server) Join(
+func (s *Server) Join(
 	ctx context.Context, r *connect.Request[api.JoinRequest],
 ) (*connect.Response[api.Membership], error) {
 	m := r.Msg
@@ -66,7 +66,7 @@ func (d *Server) Join(
 	if err != nil {
 		return nil, connect.NewError(connect.CodeInvalidArgument, err)
 	}
-	row := d.Store.View().Token(t.ID)
+	row := s.Store.View().Token(t.ID)
 	switch {
 	case row == nil || !t.Matches(row.Hash) || row.Role != string(t.Role):
 		return nil, connect.NewError(connect.CodePermissionDenied,
@@ -78,13 +78,13 @@ func (d *Server) Join(
 	}
 	// An existing node keeps its role: tokens don't promote it.
 	role := row.Role
-	if n := d.Store.View().Node(m.NodeId); n != nil {
+	if n := s.Store.View().Node(m.NodeId); n != nil {
 		role = n.Role
 	}
 	audit.Describe(ctx, &api.AuditEntry{
 		By: "node " + m.Name, Detail: api.RoleName(role) + ", with a token created by " + row.CreatedBy,
 	})
-	out, err := d.Admit(ctx, &api.AdmitRequest{
+	out, err := s.Admit(ctx, &api.AdmitRequest{
 		Csr: m.Csr, NodeId: m.NodeId, Name: m.Name, Role: role, EngineAddress: m.EngineAddress,
 	})
 	if err != nil {
@@ -94,10 +94,10 @@ func (d *Server) Join(
 }
 
 // Renew implements api.NodeService. Package access has checked that the caller has the node's key.
-func (d *Server) Renew(
+func (s *Server) Renew(
 	ctx context.Context, r *connect.Request[api.RenewRequest],
 ) (*connect.Response[api.Membership], error) {
-	out, err := d.Sign(ca.From(ctx).ID, r.Msg.Csr)
+	out, err := s.Sign(ca.From(ctx).ID, r.Msg.Csr)
 	if err != nil {
 		return nil, err
 	}
@@ -105,81 +105,84 @@ func (d *Server) Renew(
 }
 
 // Announce implements api.NodeService. It also updates the engine's address.
-func (d *Server) Announce(
+func (s *Server) Announce(
 	ctx context.Context, r *connect.Request[api.AnnounceRequest],
 ) (*connect.Response[api.AnnounceResponse], error) {
 	r.Msg.NodeId = ca.From(ctx).ID
-	if err := d.Move(ctx, r.Msg.NodeId, r.Msg.Address); err != nil {
+	if err := s.Move(ctx, r.Msg.NodeId, r.Msg.Address); err != nil {
 		return nil, err
 	}
-	d.Announced(r.Msg)
+	s.Announced(r.Msg)
 	return connect.NewResponse(&api.AnnounceResponse{
-		Membership: Membership(d.Store.View(), r.Msg.NodeId), Now: timestamppb.Now(),
+		Membership: Membership(s.Store.View(), r.Msg.NodeId), Now: timestamppb.Now(),
 	}), nil
 }
 
 // Move sets the address at which other nodes reach an engine, if it has changed.
-func (d *Server) Move(ctx context.Context, engine, address string) error {
-	n := d.Store.View().Node(engine)
+func (s *Server) Move(ctx context.Context, engine, address string) error {
+	n := s.Store.View().Node(engine)
 	if n == nil || n.EngineAddress == address {
 		return nil
 	}
-	return d.propose(ctx, setNode(&api.SetNode{Id: n.Id, EngineAddress: address}))
+	return s.propose(ctx, setNode(&api.SetNode{Id: n.Id, EngineAddress: address}))
 }
 
-func setNode(s *api.SetNode) *api.Command {
-	return &api.Command{Kind: &api.Command_SetNode{SetNode: s}}
+func setNode(set *api.SetNode) *api.Command {
+	return &api.Command{Kind: &api.Command_SetNode{SetNode: set}}
 }
 
 // unlockName is the name under which the unlock key is sealed.
 const unlockName = "unlock"
 
 // Keys implements api.NodeService.
-func (d *Server) Keys(context.Context, *connect.Request[api.KeysRequest]) (*connect.Response[api.KeysResponse], error) {
-	out := &api.KeysResponse{DataKey: d.Key[:]}
+func (s *Server) Keys(context.Context, *connect.Request[api.KeysRequest]) (*connect.Response[api.KeysResponse], error) {
+	out := &api.KeysResponse{DataKey: s.Key[:]}
 	var err error
-	if out.UnlockKey, err = d.UnlockKey(d.Store.View()); err != nil {
+	if out.UnlockKey, err = s.UnlockKey(s.Store.View()); err != nil {
 		return nil, err
 	}
 	return connect.NewResponse(out), nil
 }
 
 // UnlockKey returns the key with which engines lock their keys, or nil if autolock is off.
-func (d *Server) UnlockKey(v state.View) ([]byte, error) {
+func (s *Server) UnlockKey(v state.View) ([]byte, error) {
 	sealed := v.Cluster().GetUnlockKey()
 	if len(sealed) == 0 {
 		return nil, nil
 	}
-	return d.Key.Open(unlockName, sealed)
+	return s.Key.Open(unlockName, sealed)
 }
 
 // SetUnlockKey makes all engines lock their keys with key, or turns autolock off if key is nil.
-func (d *Server) SetUnlockKey(ctx context.Context, key []byte) error {
-	set := &api.SetCluster{Generation: d.Store.View().Cluster().GetGeneration(), ClearUnlockKey: key == nil}
+func (s *Server) SetUnlockKey(ctx context.Context, key []byte) error {
+	set := &api.SetCluster{Generation: s.Store.View().Cluster().GetGeneration(), ClearUnlockKey: key == nil}
 	if key != nil {
 		var err error
-		if set.UnlockKey, err = d.Key.Seal(unlockName, key); err != nil {
+		if set.UnlockKey, err = s.Key.Seal(unlockName, key); err != nil {
 			return err
 		}
 	}
-	return d.propose(ctx, &api.Command{Kind: &api.Command_SetCluster{SetCluster: set}})
+	return s.propose(ctx, &api.Command{Kind: &api.Command_SetCluster{SetCluster: set}})
 }
 
 // Leave implements api.NodeService. It returns once a leaving engine has no vote any more.
-func (d *Server) Leave(
+func (s *Server) Leave(
 	ctx context.Context, r *connect.Request[api.LeaveRequest],
 ) (*connect.Response[api.LeaveResponse], error) {
 	id := ca.From(ctx).ID
-	if err := HoldsVolumes(d.Store.View(), id); err != nil && !r.Msg.AbandonVolumes {
+	if err := HoldsVolumes(s.Store.View(), id); err != nil && !r.Msg.AbandonVolumes {
 		return nil, connect.NewError(connect.CodeFailedPrecondition, err)
 	}
-	if err := cmp.Or(holdsNeededReplica(d.Store.View(), id), runsSingleton(d.Store.View(), id)); err != nil {
+	if err := checkOtherReplicas(s.Store.View(), id); err != nil {
 		return nil, connect.NewError(connect.CodeFailedPrecondition, err)
 	}
-	if err := d.remove(ctx, &api.RemoveNode{Id: id, AbandonVolumes: r.Msg.AbandonVolumes}); err != nil {
+	if err := checkAtMostOne(s.Store.View(), id); err != nil {
+		return nil, connect.NewError(connect.CodeFailedPrecondition, err)
+	}
+	if err := s.remove(ctx, &api.RemoveNode{Id: id, AbandonVolumes: r.Msg.AbandonVolumes}); err != nil {
 		return nil, err
 	}
-	if err := d.Gone(ctx, id); err != nil {
+	if err := s.Gone(ctx, id); err != nil {
 		return nil, connect.NewError(connect.CodeUnavailable,
 			fmt.Errorf("this node was removed, but its engine still has a vote: %w", err))
 	}
@@ -187,14 +190,14 @@ func (d *Server) Leave(
 }
 
 // remove removes a node that leaves, unless the other engines need it.
-func (d *Server) remove(ctx context.Context, r *api.RemoveNode) error {
-	d.Departing.Lock()
-	defer d.Departing.Unlock()
-	if err := d.MayLeave(r.Id); err != nil {
+func (s *Server) remove(ctx context.Context, r *api.RemoveNode) error {
+	s.Departing.Lock()
+	defer s.Departing.Unlock()
+	if err := s.MayLeave(r.Id); err != nil {
 		return Refusal(fmt.Errorf("this node can't leave: %w", err))
 	}
 	if r.AbandonVolumes {
 		audit.Describe(ctx, &api.AuditEntry{Detail: "abandoning its volumes"})
 	}
-	return d.propose(ctx, &api.Command{Kind: &api.Command_RemoveNode{RemoveNode: r}})
+	return s.propose(ctx, &api.Command{Kind: &api.Command_RemoveNode{RemoveNode: r}})
 }

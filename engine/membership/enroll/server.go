@@ -51,11 +51,12 @@ func NewTrust(certificate, key []byte, data seal.Key) (*api.Trust, error) {
 	return &api.Trust{Current: &api.Root{Certificate: certificate, Key: sealed}, Since: timestamppb.Now()}, nil
 }
 
-func (d *Server) authority(r *api.Root) (*ca.Authority, error) {
+// authority unseals the key of a CA, so that it can sign.
+func (s *Server) authority(r *api.Root) (*ca.Authority, error) {
 	if r == nil {
 		return nil, connect.NewError(connect.CodeUnavailable, errors.New("the cluster has no CA yet"))
 	}
-	key, err := d.Key.Open(keyName, r.Key)
+	key, err := s.Key.Open(keyName, r.Key)
 	if err != nil {
 		return nil, err
 	}
@@ -101,8 +102,8 @@ func Membership(v state.View, node string) *api.Membership {
 }
 
 // Sign returns a node's membership with a certificate for its key.
-func (d *Server) Sign(node string, csr []byte) (*api.Membership, error) {
-	v := d.Store.View()
+func (s *Server) Sign(node string, csr []byte) (*api.Membership, error) {
+	v := s.Store.View()
 	m := Membership(v, node)
 	if m == nil {
 		return nil, connect.NewError(connect.CodeNotFound, fmt.Errorf("there is no node %s", node))
@@ -114,7 +115,7 @@ func (d *Server) Sign(node string, csr []byte) (*api.Membership, error) {
 	if digest != v.Node(node).KeyDigest {
 		return nil, connect.NewError(connect.CodePermissionDenied, fmt.Errorf("node %q has another key", m.Name))
 	}
-	signer, err := d.authority(v.Cluster().Trust.Current)
+	signer, err := s.authority(v.Cluster().Trust.Current)
 	if err != nil {
 		return nil, err
 	}
@@ -125,7 +126,7 @@ func (d *Server) Sign(node string, csr []byte) (*api.Membership, error) {
 
 // Admit makes a host a node, or returns a new certificate for an existing node with the same key.
 // It adds the labels to those that the node has.
-func (d *Server) Admit(ctx context.Context, r *api.AdmitRequest) (*api.Membership, error) {
+func (s *Server) Admit(ctx context.Context, r *api.AdmitRequest) (*api.Membership, error) {
 	_, digest, err := ca.ParseRequest(r.Csr)
 	switch {
 	case err != nil:
@@ -139,20 +140,21 @@ func (d *Server) Admit(ctx context.Context, r *api.AdmitRequest) (*api.Membershi
 		return nil, connect.NewError(connect.CodeInvalidArgument,
 			errors.New("an engine needs an address where the others reach it"))
 	}
-	if err := d.put(ctx, r, digest); err != nil {
+	if err := s.put(ctx, r, digest); err != nil {
 		return nil, err
 	}
-	return d.Sign(r.NodeId, r.Csr)
+	return s.Sign(r.NodeId, r.Csr)
 }
 
-func (d *Server) put(ctx context.Context, r *api.AdmitRequest, digest string) error {
-	old := d.Store.View().Node(r.NodeId)
+// put updates the row of a node that is admitted again with the same key and name, or else proposes a new row.
+func (s *Server) put(ctx context.Context, r *api.AdmitRequest, digest string) error {
+	old := s.Store.View().Node(r.NodeId)
 	if old != nil && old.KeyDigest == digest && old.Name == r.Name {
-		return d.propose(ctx, &api.Command{Kind: &api.Command_SetNode{SetNode: &api.SetNode{
+		return s.propose(ctx, &api.Command{Kind: &api.Command_SetNode{SetNode: &api.SetNode{
 			Id: r.NodeId, Labels: r.Labels, Role: r.Role, EngineAddress: r.EngineAddress, HostKey: r.HostKey,
 		}}})
 	}
-	return d.propose(ctx, &api.Command{Kind: &api.Command_PutNode{PutNode: newNode(r, digest)}})
+	return s.propose(ctx, &api.Command{Kind: &api.Command_PutNode{PutNode: newNode(r, digest)}})
 }
 
 func newNode(r *api.AdmitRequest, digest string) *api.Node {
@@ -173,9 +175,9 @@ func FirstEngine(id, name, address string, public crypto.PublicKey) (*api.Node, 
 }
 
 // propose commits a command. It returns refusals with the code that clients act on.
-func (d *Server) propose(ctx context.Context, c *api.Command) error {
+func (s *Server) propose(ctx context.Context, c *api.Command) error {
 	c.Time = timestamppb.Now()
-	_, err := d.Store.Propose(ctx, c)
+	_, err := s.Store.Propose(ctx, c)
 	var refusal *state.Refusal
 	switch {
 	case err == nil:
@@ -212,18 +214,20 @@ func isAgain(err error) bool {
 }
 
 // Operator returns an operator's credentials with a certificate for the key of a request.
-func (d *Server) Operator(o *api.Operator, csr []byte, s ca.Subject) (*api.OperatorCredentials, error) {
-	v := d.Store.View()
+func (s *Server) Operator(o *api.Operator, csr []byte, subject ca.Subject) (*api.OperatorCredentials, error) {
+	v := s.Store.View()
 	public, _, err := ca.ParseRequest(csr)
 	if err != nil {
 		return nil, connect.NewError(connect.CodeInvalidArgument, err)
 	}
-	signer, err := d.authority(v.Cluster().GetTrust().GetCurrent())
+	signer, err := s.authority(v.Cluster().GetTrust().GetCurrent())
 	if err != nil {
 		return nil, err
 	}
-	s.Role, s.ID, s.Level = ca.Operator, o.Name, o.Role
-	cert, err := signer.Sign(s, public)
+	subject.Role = ca.Operator
+	subject.ID = o.Name
+	subject.Level = o.Role
+	cert, err := signer.Sign(subject, public)
 	if err != nil {
 		return nil, err
 	}
@@ -232,9 +236,4 @@ func (d *Server) Operator(o *api.Operator, csr []byte, s ca.Subject) (*api.Opera
 		ClusterId: c.Id, ClusterName: c.Name, Certificate: cert, Roots: Roots(c.Trust), Bridges: c.Trust.Bridges,
 		Engines: api.OperatorPeers(v.Engines()), Role: o.Role,
 	}, nil
-}
-
-// trusts reports whether a node's agent trusts a root.
-func trusts(n *api.Node, root *api.Root) bool {
-	return slices.Contains(n.Facts.GetRoots(), ca.Digest(root.GetCertificate()))
 }

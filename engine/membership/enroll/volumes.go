@@ -12,90 +12,135 @@ import (
 // HoldsVolumes returns an error that lists the data on a node and the slots that use it, or nil if there is none.
 func HoldsVolumes(v state.View, node string) error {
 	n := v.Node(node)
-	if !v.Cluster().GetVolumesRecorded() {
+	if !v.Cluster().GetVolumesRecorded() { // an older cluster has no rows of volumes
 		var all []string
 		for _, held := range v.VolumesOn(node) {
 			all = append(all, fmt.Sprintf("%q of %s", held.Volume, held.Slot))
 		}
-		return holds(n, all, "save it first, or give it up with --abandon-volumes")
+		return dataLossError(n, all, "save it first, or give it up with --abandon-volumes")
 	}
-	var all []string
-	var movable, unused, perNode, saved, replica *api.Volume
+	data := dataOn(v, node)
+	if n.GetStatus() != api.NodeUp {
+		return dataLossError(n, data.descriptions, data.adviceWhileDown(n.GetName()))
+	}
+	return dataLossError(n, data.descriptions, data.adviceWhileUp(n.Name))
+}
+
+// nodeData is the data that the cluster would lose with a node.
+type nodeData struct {
+	descriptions []string // one for each volume
+
+	// The advice names the last volume of each kind as an example. nil: there is none of that kind.
+	movable  *api.Volume
+	perNode  *api.Volume // of a global service, so it can't move
+	unused   *api.Volume // no slot uses it
+	replica  *api.Volume // its service can refill it from other replicas
+	backedUp *api.Volume // it can be recovered on another node
+}
+
+func dataOn(v state.View, node string) nodeData {
+	var data nodeData
+	isDown := v.Node(node).GetStatus() != api.NodeUp
 	for _, row := range v.VolumesAt(node) {
 		if row.NodeId != node || !v.HoldsData(row) {
 			continue
 		}
-		isOwn := func(b *api.Backup) bool { return b.Copy == row.NodeName && b.ExpiredAt == nil }
-		if n.GetStatus() != api.NodeUp && row.PerNode && slices.ContainsFunc(v.BackupsOf(row.Id), isOwn) {
+		if isDown && row.PerNode && hasOwnBackup(v, row) {
 			continue // its row stays, and only a new node of this name can recover it
 		}
-		if v.CanRefill(row) {
-			replica = row
-		} else if !row.PerNode && v.HasBackup(row.Id) {
-			saved = row
-		}
-		users := v.VolumeUsers(row)
-		if len(users) == 0 {
-			all, unused = append(all, fmt.Sprintf("%q (not in use)", row.Id)), row
-		} else {
-			all = append(all, fmt.Sprintf("%q of %s", row.Name(), strings.Join(users, " and ")))
-		}
-		if row.PerNode {
-			perNode = row
-		} else {
-			movable = row
-		}
+		data.add(v, row)
 	}
-	if n.GetStatus() != api.NodeUp && replica != nil {
-		return holds(n, all, fmt.Sprintf("bring the node back; if it is gone for good, run "+
-			"`orch volume abandon --replicas --node %s` first", n.GetName()))
-	}
-	if n.GetStatus() != api.NodeUp && saved != nil {
-		return holds(n, all, fmt.Sprintf("bring the node back; "+rejoinAdvice+"; if it is gone for good, run "+
-			"`orch volume recover %s` first; --abandon-volumes lets the tasks start on empty volumes instead",
-			saved.Id))
-	}
-	if n.GetStatus() != api.NodeUp {
-		return holds(n, all, fmt.Sprintf("bring the node back, so that `orch node drain %s --volumes` can move it; "+
-			rejoinAdvice+"; only if the data is lost, give it up with --abandon-volumes", n.GetName()))
-	}
-	var ways []string
-	if movable != nil {
-		ways = append(ways, fmt.Sprintf("`orch node drain %s --volumes` moves it to other nodes, `orch volume "+
-			"move %s` moves one volume, and `orch volume export %[2]s` saves a copy", n.Name, movable.Id))
-	}
-	if perNode != nil {
-		ways = append(ways, fmt.Sprintf("the volumes of global services don't move, but `orch volume export %s "+
-			"--node %s` saves a copy", perNode.Id, n.Name))
-	}
-	if unused != nil {
-		ways = append(ways, fmt.Sprintf("`orch volume rm %s --node %s` removes one that isn't needed", unused.Id,
-			n.Name))
-	}
-	return holds(n, all, strings.Join(append(ways, "or give it up with --abandon-volumes"), "; "))
+	return data
 }
 
-// holdsNeededReplica returns an error if a node has a replica whose service has too few other ready ones.
-func holdsNeededReplica(v state.View, node string) error {
+// hasOwnBackup reports whether a volume that exists once per node has an unexpired backup of this node's copy.
+func hasOwnBackup(v state.View, row *api.Volume) bool {
+	isOwn := func(b *api.Backup) bool { return b.Copy == row.NodeName && b.ExpiredAt == nil }
+	return slices.ContainsFunc(v.BackupsOf(row.Id), isOwn)
+}
+
+func (d *nodeData) add(v state.View, row *api.Volume) {
+	if v.CanRefill(row) {
+		d.replica = row
+	} else if !row.PerNode && v.HasBackup(row.Id) {
+		d.backedUp = row
+	}
+	if users := v.VolumeUsers(row); len(users) > 0 {
+		d.descriptions = append(d.descriptions, fmt.Sprintf("%q of %s", row.Name(), strings.Join(users, " and ")))
+	} else {
+		d.descriptions = append(d.descriptions, fmt.Sprintf("%q (not in use)", row.Id))
+		d.unused = row
+	}
+	if row.PerNode {
+		d.perNode = row
+	} else {
+		d.movable = row
+	}
+}
+
+// adviceWhileDown names one way to go on without a node that can't be reached: replicas, a backup, or nothing.
+func (d *nodeData) adviceWhileDown(node string) string {
+	if d.replica != nil {
+		return fmt.Sprintf("bring the node back; if it is gone for good, run "+
+			"`orch volume abandon --replicas --node %s` first", node)
+	}
+	if d.backedUp != nil {
+		return fmt.Sprintf("bring the node back; "+rejoinAdvice+"; if it is gone for good, run "+
+			"`orch volume recover %s` first; --abandon-volumes lets the tasks start on empty volumes instead",
+			d.backedUp.Id)
+	}
+	return fmt.Sprintf("bring the node back, so that `orch node drain %s --volumes` can move it; "+
+		rejoinAdvice+"; only if the data is lost, give it up with --abandon-volumes", node)
+}
+
+// adviceWhileUp lists all the ways to get the data off a node.
+func (d *nodeData) adviceWhileUp(node string) string {
+	var ways []string
+	if d.movable != nil {
+		ways = append(ways, fmt.Sprintf("`orch node drain %s --volumes` moves it to other nodes, `orch volume "+
+			"move %s` moves one volume, and `orch volume export %[2]s` saves a copy", node, d.movable.Id))
+	}
+	if d.perNode != nil {
+		ways = append(ways, fmt.Sprintf("the volumes of global services don't move, but `orch volume export %s "+
+			"--node %s` saves a copy", d.perNode.Id, node))
+	}
+	if d.unused != nil {
+		ways = append(ways, fmt.Sprintf("`orch volume rm %s --node %s` removes one that isn't needed",
+			d.unused.Id, node))
+	}
+	ways = append(ways, "or give it up with --abandon-volumes")
+	return strings.Join(ways, "; ")
+}
+
+// checkOtherReplicas returns an error if a node has a replica whose service has too few other ready ones.
+func checkOtherReplicas(v state.View, node string) error {
 	for _, row := range v.VolumesAt(node) {
 		if row.NodeId != node || !row.Exists || !v.IsReplica(row) {
 			continue
 		}
 		for _, slot := range v.VolumeUsers(row) {
-			id, _, _ := strings.Cut(slot, ".")
-			serving, out := v.Peers(id, row.Slots)
-			least := min(v.MinAvailable(v.Service(id), v.Declared(id)), len(serving)+len(out))
-			if len(serving) < max(least, 1) {
+			service, _, _ := strings.Cut(slot, ".")
+			if !hasEnoughOtherReplicas(v, service, row) {
 				return fmt.Errorf("cannot abandon volume %q: %s has too few other ready replicas; try again once "+
 					"`orch ps %[2]s` shows them, or give it up anyway with `orch node rm %s --abandon-volumes --force`",
-					row.Id, id, row.NodeName)
+					row.Id, service, row.NodeName)
 			}
 		}
 	}
 	return nil
 }
 
-func holds(n *api.Node, volumes []string, advice string) error {
+// hasEnoughOtherReplicas reports whether a service can do without the slots that use a volume. Its minimum of available
+// replicas must serve, or all the others if there are fewer. At least one must in any case.
+func hasEnoughOtherReplicas(v state.View, service string, row *api.Volume) bool {
+	serving, notServing := v.Peers(service, row.Slots)
+	minAvailable := v.MinAvailable(v.Service(service), v.Declared(service))
+	needed := min(minAvailable, len(serving)+len(notServing))
+	return len(serving) >= max(needed, 1)
+}
+
+// dataLossError lists up to ten volumes of a node, followed by advice. It returns nil if there are none.
+func dataLossError(n *api.Node, volumes []string, advice string) error {
 	if len(volumes) == 0 {
 		return nil
 	}

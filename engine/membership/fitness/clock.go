@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// clocksWithin is the greatest difference between clocks that is harmless for deadlines in the log.
-const clocksWithin = time.Second
+// maxClockSkew is the greatest difference between clocks that is harmless for deadlines in the log.
+const maxClockSkew = time.Second
 
 // Ahead returns a lower bound of how far a clock is ahead of another one. By that clock, the request for
 // the other one's time was sent at sent and answered at received. The result is 0 if the duration of the
@@ -26,17 +26,10 @@ func Ahead(sent, other, received time.Time) time.Duration {
 // Clocks returns the errors of engines' clocks, by engine id. ahead is how far each clock is ahead of the
 // leader's, which is included with 0. The time of the majority is right; of two, the leader's.
 func Clocks(leader string, ahead map[string]time.Duration) map[string]error {
-	right := time.Duration(0)
-	if len(ahead) > 2 {
-		all := slices.Sorted(maps.Values(ahead))
-		right = all[len(all)/2]
-		if len(all)%2 == 0 && all[len(all)/2-1].Abs() < right.Abs() {
-			right = all[len(all)/2-1] // of two halves, the leader's
-		}
-	}
+	right := majorityOffset(ahead)
 	wrong := map[string]error{}
 	for id, d := range ahead {
-		if off := d - right; off.Abs() > clocksWithin {
+		if off := d - right; off.Abs() > maxClockSkew {
 			side := "ahead of"
 			if off < 0 {
 				side = "behind"
@@ -46,4 +39,18 @@ func Clocks(leader string, ahead map[string]time.Duration) map[string]error {
 		}
 	}
 	return wrong
+}
+
+// majorityOffset returns how far the right time is ahead of the leader's clock: the median of all clocks.
+func majorityOffset(ahead map[string]time.Duration) time.Duration {
+	if len(ahead) <= 2 {
+		return 0 // nobody can outvote the leader
+	}
+	sorted := slices.Sorted(maps.Values(ahead))
+	// An even number of clocks has two medians. The one that is closer to the leader's wins.
+	lower, upper := sorted[(len(sorted)-1)/2], sorted[len(sorted)/2]
+	if lower.Abs() < upper.Abs() {
+		return lower
+	}
+	return upper
 }

@@ -25,10 +25,10 @@ const (
 // Host returns an error if the host keeps an engine with its data in dir from working. It writes
 // nothing.
 func Host(dir string) error {
-	if err := files(); err != nil {
+	if err := checkFiles(); err != nil {
 		return err
 	}
-	return disk(dir)
+	return checkDisk(dir)
 }
 
 // IsHostError reports whether the cause of an error is a lack of file descriptors, processes,
@@ -39,9 +39,9 @@ func IsHostError(err error) bool {
 		slices.Contains([]unix.Errno{unix.EMFILE, unix.ENFILE, unix.EAGAIN, unix.ENOMEM, unix.ENOSPC, unix.EROFS}, no)
 }
 
-// files checks that spareFiles more files can be opened, by the limits of the process and of the
+// checkFiles checks that spareFiles more files can be opened, by the limits of the process and of the
 // system.
-func files() (err error) {
+func checkFiles() (err error) {
 	for range spareFiles {
 		fd, openErr := unix.Open(os.DevNull, unix.O_CLOEXEC, 0) // os.Open makes five more system calls
 		if errors.Is(openErr, unix.EMFILE) || errors.Is(openErr, unix.ENFILE) {
@@ -51,12 +51,12 @@ func files() (err error) {
 		if openErr != nil {
 			return fmt.Errorf("it cannot open %s: %w", os.DevNull, openErr)
 		}
-		defer unix.Close(fd)
+		defer unix.Close(fd) // all of them must be open at once
 	}
 	return nil
 }
 
-func disk(dir string) error {
+func checkDisk(dir string) error {
 	d, err := diskspace.Of(dir)
 	if err != nil {
 		return fmt.Errorf("it cannot read its data folder: %w", errors.Unwrap(err))

@@ -43,7 +43,8 @@ func (c *Clock) Advance(now time.Time) Timeline {
 	return c.timeline
 }
 
-// IfBelieved returns a decision that is next while the clock is believed, and otherwise instead, which may be nil.
+// IfBelieved wraps the decision of a leader's loop. The result calls next while the clock is believed. Otherwise it
+// calls instead, or does nothing if that is nil.
 func (c *Clock) IfBelieved(next, instead loop.Next) loop.Next {
 	return func(v state.View, now time.Time) ([]*api.Command, time.Time) {
 		switch {
@@ -59,8 +60,9 @@ func (c *Clock) IfBelieved(next, instead loop.Next) loop.Next {
 // Doubt returns why the clock isn't believed, or "" if it is.
 func (c *Clock) Doubt() string {
 	t := c.Advance(time.Now())
-	days, left := math.Round(t.Leap.Abs().Hours()/24), math.Ceil((DoubtFor - t.Doubted).Hours())
-	held := fmt.Sprintf("the trash, backups, images and previews don't expire for another %.0fh", left)
+	days := math.Round(t.Leap.Abs().Hours() / 24)
+	hoursLeft := math.Ceil((DoubtFor - t.Doubted).Hours())
+	held := fmt.Sprintf("the trash, backups, images and previews don't expire for another %.0fh", hoursLeft)
 	switch {
 	case t.Leap > 0:
 		return fmt.Sprintf("it was off for %.0fd, or its clock has jumped ahead; in case the clock is wrong, %s",
@@ -85,6 +87,7 @@ func OpenClock(file string, leaf *x509.Certificate, logger *slog.Logger) *Clock 
 		c.logger.Warn("cannot read when this engine last ran; going by its certificate", "error", err)
 	}
 	c.timeline = Timeline{Expected: c.at.Round(0)}
+	// A running engine renews its certificate in time. If that isn't valid now, count the leap from when it was issued.
 	if c.at.After(leaf.NotAfter) || c.at.Before(leaf.NotBefore) {
 		c.timeline.Expected = leaf.NotBefore
 	}
@@ -93,28 +96,45 @@ func OpenClock(file string, leaf *x509.Certificate, logger *slog.Logger) *Clock 
 
 // Watch follows the clock until ctx ends. It stores the timeline, and reports a leap once this engine leads.
 func (c *Clock) Watch(ctx context.Context, leads func() bool, report func(doubt string)) {
-	var saved time.Time
-	var before time.Duration
-	for isReported := false; ctx.Err() == nil; wake.Sleep(ctx, wake.Aligned(time.Second)) {
+	var (
+		savedAt      time.Time
+		previousLeap time.Duration
+		isReported   bool
+	)
+	for ctx.Err() == nil {
 		t := c.Advance(time.Now())
-		if t.Leap == 0 && before != 0 || t.Leap < before-state.ClockTolerance {
+		corrected := isCorrection(previousLeap, t.Leap)
+		previousLeap = t.Leap
+		if corrected {
 			c.Corrected.Set()
-			isReported, saved = false, time.Time{}
+			isReported = false
 		}
-		if before = t.Leap; t.Leap != 0 && !isReported && leads() {
+		if t.Leap != 0 && !isReported && leads() {
 			c.logger.Warn("this engine doubts its clock", "reason", c.Doubt())
 			report(c.Doubt())
 			isReported = true
 		}
-		if time.Since(saved) < saveClockEvery {
-			continue
+		if corrected || time.Since(savedAt) >= saveClockEvery {
+			if err := c.save(t); err != nil {
+				c.logger.Warn("cannot record that this engine runs", "error", err)
+			}
+			savedAt = time.Now()
 		}
-		b, err := json.Marshal(t)
-		if err == nil {
-			err = atomicfile.WriteFile(c.file, b, 0o600)
-		}
-		if saved = time.Now(); err != nil {
-			c.logger.Warn("cannot record that this engine runs", "error", err)
-		}
+		wake.Sleep(ctx, wake.Aligned(time.Second))
 	}
+}
+
+// isCorrection reports whether a change of Timeline.Leap invalidates the times for which the leader's loops wait.
+func isCorrection(before, after time.Duration) bool {
+	isBelievedAgain := before != 0 && after == 0
+	wasSetBack := after < before-state.ClockTolerance
+	return isBelievedAgain || wasSetBack
+}
+
+func (c *Clock) save(t Timeline) error {
+	b, err := json.Marshal(t)
+	if err != nil {
+		return err
+	}
+	return atomicfile.WriteFile(c.file, b, 0o600)
 }

@@ -25,11 +25,12 @@ type Timeline struct {
 func (t Timeline) Advance(ran time.Duration, now time.Time, tolerance time.Duration) Timeline {
 	now = now.Round(0) // the monotonic clock doesn't leap
 	next := Timeline{Expected: t.Expected.Add(ran), Doubted: t.Doubted + ran}
-	if next.Leap = now.Sub(next.Expected); (next.Leap - t.Leap).Abs() > furtherLeap {
+	next.Leap = now.Sub(next.Expected)
+	if hasLeaptAgain := (next.Leap - t.Leap).Abs() > furtherLeap; hasLeaptAgain {
 		next.Doubted = 0
 	}
 	if next.Leap.Abs() > tolerance && next.Doubted < DoubtFor {
 		return next
 	}
-	return Timeline{Expected: now}
+	return Timeline{Expected: now} // the clock is believed
 }

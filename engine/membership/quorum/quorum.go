@@ -32,9 +32,9 @@ type Announcement struct {
 const (
 	// Fresh is how long an announcement counts.
 	Fresh = 3 * time.Second
-	// near is how many log entries a new engine may be behind the leader and still count as caught
+	// maxLag is how many log entries a new engine may be behind the leader and still count as caught
 	// up.
-	near = 256
+	maxLag = 256
 )
 
 // Action is the kind of a step.
@@ -66,26 +66,31 @@ func Next(nodes []*api.Node, servers []Server, announced map[string]Announcement
 	known := map[string]bool{}
 	for _, s := range servers {
 		known[s.ID] = true
-		a, fresh := lately(announced, s.ID, now)
+		a, fresh := lastAnnouncement(announced, s.ID, now)
 		switch {
 		case !wanted[s.ID]:
 			return &Step{Action: Remove, ID: s.ID}
 		case fresh && a.Address != s.Address:
 			return &Step{Move, s.ID, a.Address, s.Voter}
-		case fresh && !s.Voter && !a.Rejoining && !a.LacksImages && a.Applied+near >= applied:
+		case fresh && !s.Voter && a.hasCaughtUp(applied):
 			return &Step{Promote, s.ID, s.Address, true}
 		}
 	}
 	for _, n := range nodes {
-		if a, fresh := lately(announced, n.Id, now); wanted[n.Id] && !known[n.Id] && fresh {
+		if a, fresh := lastAnnouncement(announced, n.Id, now); wanted[n.Id] && !known[n.Id] && fresh {
 			return &Step{Action: Add, ID: n.Id, Address: a.Address}
 		}
 	}
 	return nil
 }
 
-// lately returns the announcement of an engine, and reports whether it is fresh.
-func lately(announced map[string]Announcement, id string, now time.Time) (Announcement, bool) {
+// hasCaughtUp reports whether an engine has all that it needs to vote, given the index that the leader has applied.
+func (a Announcement) hasCaughtUp(applied uint64) bool {
+	return !a.Rejoining && !a.LacksImages && a.Applied+maxLag >= applied
+}
+
+// lastAnnouncement returns the announcement of an engine, and reports whether it is fresh.
+func lastAnnouncement(announced map[string]Announcement, id string, now time.Time) (Announcement, bool) {
 	a, ok := announced[id]
 	return a, ok && now.Sub(a.At) < Fresh
 }
@@ -94,56 +99,61 @@ func lately(announced map[string]Announcement, id string, now time.Time) (Announ
 // majority of the remaining voters can be reached. Servers that are no engines any more are about to be removed, before
 // or after this one, so the quorum must hold both with and without them.
 func Removal(id string, nodes []*api.Node, servers []Server, announced map[string]Announcement, now time.Time) error {
-	staying := slices.DeleteFunc(slices.Clone(servers), func(s Server) bool {
+	if !slices.ContainsFunc(servers, func(s Server) bool { return s.ID == id }) {
+		return nil
+	}
+	var others, staying []Server // voters
+	for _, s := range servers {
+		if s.ID == id || !s.Voter {
+			continue
+		}
+		others = append(others, s)
 		isEngine := func(n *api.Node) bool { return n.Id == s.ID && n.Role == api.RoleEngine }
-		return s.ID != id && !slices.ContainsFunc(nodes, isEngine)
-	})
-	return cmp.Or(checkWithout(id, servers, announced, now), checkWithout(id, staying, announced, now))
+		if slices.ContainsFunc(nodes, isEngine) {
+			staying = append(staying, s)
+		}
+	}
+	if err := checkQuorum(others, announced, now); err != nil {
+		return err
+	}
+	return checkQuorum(staying, announced, now)
 }
 
-// checkWithout returns an error if the servers other than id have no quorum.
-func checkWithout(id string, servers []Server, announced map[string]Announcement, now time.Time) error {
-	stay, there, is := 0, 0, false
-	for _, s := range servers {
-		switch {
-		case s.ID == id:
-			is = true
-		case s.Voter:
-			stay++
-			if _, fresh := lately(announced, s.ID, now); fresh {
-				there++
-			}
+// checkQuorum returns an error unless a majority of the voters that remain after a removal can be reached.
+func checkQuorum(voters []Server, announced map[string]Announcement, now time.Time) error {
+	reachable := 0
+	for _, s := range voters {
+		if _, fresh := lastAnnouncement(announced, s.ID, now); fresh {
+			reachable++
 		}
 	}
 	switch {
-	case !is:
-		return nil
-	case stay == 0:
+	case len(voters) == 0:
 		return fmt.Errorf("it is the only engine: promote another node first")
-	case there < stay/2+1:
+	case reachable < majority(len(voters)):
 		return fmt.Errorf("only %d of the other %s can be reached, fewer than a majority: without it the cluster "+
-			"would lose its quorum; bring an engine back, or promote another node first", there, engines(stay))
+			"would lose its quorum; bring an engine back, or promote another node first",
+			reachable, engines(len(voters)))
 	}
 	return nil
 }
 
 // Reach returns why no engine leads, in words for people.
-func Reach(servers []Server, announced map[string]Announcement, now time.Time) string {
-	voters, there := 0, 0
+func Reach(servers []Server) string {
+	voters := 0
 	for _, s := range servers {
 		if s.Voter {
 			voters++
-			if _, fresh := lately(announced, s.ID, now); fresh {
-				there++
-			}
 		}
 	}
 	if voters == 0 {
 		return "this engine isn't one of the cluster's voters yet"
 	}
 	return fmt.Sprintf("the cluster has %s but no quorum, and can change nothing until %d of them reach "+
-		"each other; tasks run on", engines(voters), voters/2+1)
+		"each other; tasks run on", engines(voters), majority(voters))
 }
+
+func majority(voters int) int { return voters/2 + 1 }
 
 func engines(n int) string {
 	if n == 1 {
