@@ -7,28 +7,30 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"orch/engine/api"
-	"orch/engine/state"
 )
 
 // A rollback and a full promotion replace tasks as soon as their successors are ready. Without a health check, that is
 // at once, so both end with one short wait, the confirmation, which catches a version that exits right after its start.
 
-// confirms is the text of that wait.
-const confirms = "confirm"
+// confirmationText is the text of that wait.
+const confirmationText = "confirm"
 
 // The longest durations of that wait. A database may read its data for a while before it refuses it.
 const (
-	confirmFor     = 10 * time.Second
-	confirmDataFor = time.Minute
+	maxConfirmTime         = 10 * time.Second
+	maxConfirmTimeWithData = time.Minute
 )
 
 // IsConfirmation reports whether op is that wait. No replaced task keeps serving during it.
-func IsConfirmation(op *api.Op) bool { return op.Kind == api.OpWaitHealthy && op.Text == confirms }
+func IsConfirmation(op *api.Op) bool {
+	return op.Kind == api.OpWaitHealthy && op.Text == confirmationText
+}
 
+// confirmTime returns the duration of the confirmation: the target's `monitor`, up to a limit.
 func (s *step) confirmTime() *durationpb.Duration {
-	longest := confirmFor
-	if s.hasData() && !s.r.Kept {
-		longest = confirmDataFor
+	longest := maxConfirmTime
+	if s.hasData() && !s.rollout.Kept {
+		longest = maxConfirmTimeWithData
 	}
 	return durationpb.New(min(s.targetSpec().GetUpdate().GetMonitor().AsDuration(), longest))
 }
@@ -39,35 +41,26 @@ func (s *step) confirm(journal []*api.Op) *api.Op {
 		return nil
 	}
 	return &api.Op{
-		Kind: api.OpWaitHealthy, Text: confirms, Slots: ids(s.slots), Duration: s.confirmTime(), Engine: true,
+		Kind: api.OpWaitHealthy, Text: confirmationText, Slots: ids(s.slots), Duration: s.confirmTime(), Engine: true,
 	}
 }
 
-// skips reports whether an op ends at once, because its rollout is hurried. A single check takes no time and may guard
-// the next op, so it still runs, unless it judges the requests of a time that was skipped.
+// skips reports whether an op ends at once, because its rollout is hurried.
 func (s *step) skips(op *api.Op) bool {
-	judgesRequests := op.Probe.GetType() == api.ProbeCompare || op.Probe.GetType() == api.ProbeTraffic
-	return s.r.Hurried && (op.Kind == api.OpPause || op.Kind == api.OpWaitSignal || op.Kind == api.OpAnalyze ||
-		op.Kind == api.OpWatch || op.Kind == api.OpCheck && judgesRequests)
+	if !s.rollout.Hurried {
+		return false
+	}
+	switch op.Kind {
+	case api.OpPause, api.OpWaitSignal, api.OpAnalyze, api.OpWatch:
+		return true
+	case api.OpCheck:
+		// A single check takes no time and may guard the next op, so it still runs, unless it judges the requests of a
+		// time that was skipped.
+		return op.Probe.GetType() == api.ProbeCompare || op.Probe.GetType() == api.ProbeTraffic
+	default:
+		return false
+	}
 }
 
 // skipsDuration reports whether a wait for health ends as soon as its tasks are ready.
-func (s *step) skipsDuration(op *api.Op) bool { return s.r.Hurried && !IsConfirmation(op) }
-
-// waitsSince returns when the timeout of a wait starts for tasks that haven't started. In an operator's rollback, it
-// starts again when a slot's node is back, and whenever a task becomes ready, since those without room take turns.
-func (s *step) waitsSince(op *api.Op) time.Time {
-	times := []time.Time{op.BegunAt.AsTime()}
-	if !s.r.Plain {
-		return times[0]
-	}
-	for _, id := range op.Slots {
-		for _, t := range s.view.TasksIn(id) {
-			times = append(times, s.view.Node(t.NodeId).GetStatusSince().AsTime())
-			if t.Version == s.target() && ready(t) {
-				times = append(times, state.ReadySince(t, s.now))
-			}
-		}
-	}
-	return slices.MaxFunc(times, time.Time.Compare)
-}
+func (s *step) skipsDuration(op *api.Op) bool { return s.rollout.Hurried && !IsConfirmation(op) }

@@ -9,34 +9,34 @@ import (
 	"orch/engine/api"
 )
 
-// crashLoopWithin is the time within which two failures in a slot are a crash loop. Kubernetes resets its
+// crashLoopWindow is the time within which two failures in a slot are a crash loop. Kubernetes resets its
 // CrashLoopBackOff after as long.
-const crashLoopWithin = 10 * time.Minute
+const crashLoopWindow = 10 * time.Minute
 
 // addCrashLoops adds slots to failed whose new tasks keep failing, unless they were counted before. Without it, a
 // version that crashes just after `monitor` would replace all tasks, and succeed.
 func (s *step) addCrashLoops(failed map[string]string) {
-	if some, _ := s.view.FailuresByNode(s.svc.Id, s.target()); len(some) == 0 || s.r.Phase != api.PhaseForward {
+	failuresByNode, _ := s.view.FailuresByNode(s.svc.Id, s.target())
+	if len(failuresByNode) == 0 || s.rollout.Phase != api.PhaseForward {
 		return
 	}
-	s.load()
+	s.loadSlots()
 	for _, slot := range slices.Concat(s.slots, s.surge) {
 		if failed[slot.Id] != "" {
 			continue
 		}
-		if recent := s.recentFailures(slot); len(recent) > 1 && !slices.Contains(s.r.FailedTasks, slot.Id) {
+		if recent := s.recentFailures(slot); len(recent) > 1 && !slices.Contains(s.rollout.FailedTasks, slot.Id) {
 			last := slices.MaxFunc(recent, func(a, b *api.Task) int { return cmp.Compare(a.Attempt, b.Attempt) })
 			failed[slot.Id] = "keeps failing: " + howFailed(last)
 		}
 	}
 }
 
-// recentFailures returns the tasks of this rollout in a slot that have failed within crashLoopWithin.
+// recentFailures returns the tasks of this rollout in a slot that have failed within crashLoopWindow.
 func (s *step) recentFailures(slot *api.Slot) (all []*api.Task) {
 	for _, t := range s.view.TasksIn(slot.Id) {
-		ours := t.Version == s.target() && t.RolloutId == s.mark()
-		if ours && t.Status.GetState() == api.TaskState_TASK_STATE_FAILED &&
-			s.now.Sub(t.Status.StateSince.AsTime()) < crashLoopWithin {
+		hasFailed := t.Status.GetState() == api.TaskState_TASK_STATE_FAILED
+		if hasFailed && s.hasCreated(t) && s.now.Sub(t.Status.StateSince.AsTime()) < crashLoopWindow {
 			all = append(all, t)
 		}
 	}

@@ -17,9 +17,20 @@ const hostPatience = 30 * time.Second
 // patienceWith returns hostPatience, or more if the task's runtime doesn't answer: it may only be slow.
 func patienceWith(t *api.Task) time.Duration {
 	if t.Status.UnobservedSince != nil {
-		return healthyWithin
+		return healthyTimeout
 	}
 	return hostPatience
+}
+
+// examineHostFault judges a task that its host keeps from starting.
+func (s *step) examineHostFault(t *api.Task) slotHealth {
+	if deadline := t.Status.HostFaultSince.AsTime().Add(patienceWith(t)); s.now.Before(deadline) {
+		return s.notReady(t, deadline)
+	}
+	if s.fitsElsewhere(t) {
+		return s.notReady(t, time.Time{}) // reconcile moves it there
+	}
+	return slotHealth{verdict: slotFailed, why: "can't be started on any node" + s.because(t)}
 }
 
 // fitsElsewhere reports whether there is another node for task t whose host hasn't kept its version
@@ -34,7 +45,9 @@ func (s *step) fitsElsewhere(t *api.Task) bool {
 	}
 	_, faults := s.view.FailuresByNode(s.svc.Id, t.Version)
 	return slices.ContainsFunc(s.view.Nodes(), func(n *api.Node) bool {
-		return faults[n.Id] == 0 && n.Status == api.NodeUp && n.Availability == api.NodeActive &&
-			spec.CanRun(s.svc.Spec, n) && (home == nil || home.Group.Suits(n))
+		if faults[n.Id] > 0 || !takesTasks(n) || !spec.CanRun(s.svc.Spec, n) {
+			return false
+		}
+		return home == nil || home.Group.Suits(n)
 	})
 }

@@ -26,9 +26,9 @@ func (s *step) after(op *api.Op, from time.Time, d time.Duration) time.Time {
 	return h.After(from, d)
 }
 
-// due returns when op's duration has passed since from. An op with hours always ends within them: if there
+// endOfDuration returns when op's duration has passed since from. An op with hours always ends within them: if there
 // was no leader at that time, it is due now or when its hours start again.
-func (s *step) due(op *api.Op, from time.Time) time.Time {
+func (s *step) endOfDuration(op *api.Op, from time.Time) time.Time {
 	if s.skipsDuration(op) {
 		return from
 	}
@@ -39,13 +39,27 @@ func (s *step) due(op *api.Op, from time.Time) time.Time {
 	return at
 }
 
-// limit returns until when op waits for the task t, or nil before it exists, that was started at from.
-func (s *step) limit(op *api.Op, t *api.Task, from time.Time) time.Time {
+// readyDeadline returns until when op waits for a task whose timeout has started at from. t is nil if the task doesn't
+// exist yet.
+func (s *step) readyDeadline(op *api.Op, t *api.Task, from time.Time) time.Time {
 	if op.Timeout != nil {
 		return from.Add(op.Timeout.AsDuration())
 	}
-	if !s.r.Hurried {
+	if !s.rollout.Hurried {
 		from = s.after(op, from, op.Duration.AsDuration())
 	}
-	return from.Add(healthyWithin + s.startPeriod(t))
+	return from.Add(healthyTimeout + s.startPeriod(t))
+}
+
+// healthyTimeout bounds each wait for health, from the start of the container, in addition to the op's duration and
+// the health check's start period.
+const healthyTimeout = 5 * time.Minute
+
+// startPeriod returns the start period of the health check of t, which is nil before the task exists.
+func (s *step) startPeriod(t *api.Task) time.Duration {
+	check := t.GetStatus().GetImageHealth()
+	if check == nil {
+		check = s.view.Version(s.svc.Id, s.target()).GetTask().GetHealth()
+	}
+	return check.GetStartPeriod().AsDuration()
 }

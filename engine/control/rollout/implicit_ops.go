@@ -13,9 +13,9 @@ import (
 // The engine adds ops of its own to each strategy, which the strategy doesn't
 // see: jobs before and after, and the remaining work once it has succeeded.
 
-// jobs returns the op that runs the first of a list of jobs which hasn't run in
-// this execution, or nil if all have.
-func (s *step) jobs(journal []*api.Op, names []string) *api.Op {
+// nextJob returns the op that runs the first of a list of jobs which hasn't run in
+// this execution, or nil if all have. If one has failed, it returns the op that fails the rollout.
+func (s *step) nextJob(journal []*api.Op, names []string) *api.Op {
 	for _, name := range names {
 		i := slices.IndexFunc(journal, func(op *api.Op) bool {
 			return op.Engine && op.Kind == api.OpRun && op.Text == name
@@ -23,8 +23,8 @@ func (s *step) jobs(journal []*api.Op, names []string) *api.Op {
 		switch {
 		case i < 0:
 			return &api.Op{Kind: api.OpRun, Text: name, Engine: true}
-		case !journal[i].Ok && s.rollbackRelease() == nil:
-			return &api.Op{Kind: api.OpFail, Policy: s.onFailure(), Reason: journal[i].Reason, Engine: true}
+		case !journal[i].Ok && s.rollbackRelease() == nil: // an operator's rollback tolerates failed jobs
+			return s.failOp(journal[i].Reason)
 		}
 	}
 	return nil
@@ -32,22 +32,23 @@ func (s *step) jobs(journal []*api.Op, names []string) *api.Op {
 
 // rollbackRelease returns the rollout's release if that rolls its service back, or nil.
 func (s *step) rollbackRelease() *api.Release {
-	if rel := s.view.Release(s.svc.Stack, s.r.Release); state.PaceOf(rel, s.svc.Name) != "" {
+	if rel := s.view.Release(s.svc.Stack, s.rollout.Release); state.PaceOf(rel, s.svc.Name) != "" {
 		return rel
 	}
 	return nil
 }
 
-// first returns the next op of a service's first rollout, which has no strategy.
-func (s *step) first(journal []*api.Op) *api.Op {
+// nextOfFirstRollout returns the next op of a service's first rollout, which has no strategy.
+func (s *step) nextOfFirstRollout(journal []*api.Op) *api.Op {
 	last := journal[len(journal)-1]
 	switch {
 	case last.Kind == api.OpWaitHealthy && !last.Ok:
-		return &api.Op{Kind: api.OpFail, Policy: s.onFailure(), Reason: last.Reason, Engine: true}
+		return s.failOp(last.Reason)
 	case len(s.remaining()) > 0:
 		order := api.OrderStartFirst
-		if slices.ContainsFunc(s.view.TasksOf(s.svc.Id), state.Live) { // it was declared again before they had ended
-			order = cmp.Or(s.r.Policy.GetOrder(), order)
+		// A service that was removed and declared again may still have old tasks, so its order matters.
+		if slices.ContainsFunc(s.view.TasksOf(s.svc.Id), state.Live) {
+			order = cmp.Or(s.rollout.Policy.GetOrder(), order)
 		}
 		return &api.Op{Kind: api.OpReplace, Slots: ids(s.remaining()), Order: order, Engine: true}
 	}
@@ -60,16 +61,17 @@ func (s *step) first(journal []*api.Op) *api.Op {
 func (s *step) finish(journal []*api.Op, succeed *api.Op) *api.Op {
 	last := journal[len(journal)-1]
 	if last.Engine && last.Kind == api.OpWaitHealthy && !last.Ok {
-		return &api.Op{Kind: api.OpFail, Policy: s.onFailure(), Reason: last.Reason, Engine: true}
+		return s.failOp(last.Reason)
 	}
 	if rest := s.remaining(); len(rest) > 0 {
 		rest, turn := s.turns().first(rest)
+		// The holder of a role is only replaced once the candidates for that role are healthy.
 		if turn != turnOfOthers {
 			if op := s.awaitUpdated(journal); op != nil {
 				return op
 			}
 		}
-		order := cmp.Or(s.r.Policy.GetOrder(), api.OrderStartFirst)
+		order := cmp.Or(s.rollout.Policy.GetOrder(), api.OrderStartFirst)
 		return &api.Op{Kind: api.OpReplace, Slots: ids(rest), Order: order, Engine: true}
 	}
 	if len(s.surge) > 0 {
@@ -78,10 +80,11 @@ func (s *step) finish(journal []*api.Op, succeed *api.Op) *api.Op {
 	if op := s.awaitUpdated(journal); op != nil {
 		return op
 	}
-	if op := s.confirm(journal); op != nil && s.r.Hurried {
+	// A full promotion has skipped the monitoring of its batches, so it ends with one short wait for all tasks.
+	if op := s.confirm(journal); op != nil && s.rollout.Hurried {
 		return op
 	}
-	if op := s.jobs(journal, s.r.Policy.GetAfter()); op != nil {
+	if op := s.nextJob(journal, s.rollout.Policy.GetAfter()); op != nil {
 		return op
 	}
 	return succeed
@@ -89,17 +92,17 @@ func (s *step) finish(journal []*api.Op, succeed *api.Op) *api.Op {
 
 // awaitUpdated returns a wait for the slots of the target version that no op has waited for, or nil.
 func (s *step) awaitUpdated(journal []*api.Op) *api.Op {
-	updated := slices.DeleteFunc(slices.Clone(s.slots), func(slot *api.Slot) bool { return slot.Version != s.target() })
-	unseen := unwaited(ids(updated), journal)
+	updated := filter(s.slots, func(slot *api.Slot) bool { return slot.Version == s.target() })
+	unseen := notAwaited(ids(updated), journal)
 	if len(unseen) == 0 {
 		return nil
 	}
-	monitor := cmp.Or(s.r.Policy.GetMonitor(), durationpb.New(0))
+	monitor := cmp.Or(s.rollout.Policy.GetMonitor(), durationpb.New(0))
 	return &api.Op{Kind: api.OpWaitHealthy, Slots: unseen, Duration: monitor, Engine: true}
 }
 
-// unwaited returns the slots that no wait of the journal covers, or that were replaced after it.
-func unwaited(slots []string, journal []*api.Op) []string {
+// notAwaited returns the slots that no wait of the journal covers, or that were replaced after it.
+func notAwaited(slots []string, journal []*api.Op) []string {
 	waited := map[string]bool{}
 	for _, op := range journal {
 		for _, s := range op.Slots {
@@ -112,13 +115,5 @@ func unwaited(slots []string, journal []*api.Op) []string {
 			}
 		}
 	}
-	return slices.DeleteFunc(slices.Clone(slots), func(s string) bool { return waited[s] })
-}
-
-func ids(slots []*api.Slot) []string {
-	all := make([]string, len(slots))
-	for i, s := range slots {
-		all[i] = s.Id
-	}
-	return all
+	return filter(slots, func(slot string) bool { return !waited[slot] })
 }

@@ -22,84 +22,56 @@ type opWords struct {
 
 // wordsOf is the one place that words each kind of op. format writes the durations in the label.
 func wordsOf(op *api.Op, format func(time.Duration) string, isRollback bool) (w opWords) {
-	slots, duration := shorts(op.Slots), op.Duration.AsDuration()
-	w.label = prefixed(" ", strings.Join(slots, " ")) + prefixed(", ", op.Order) + prefixed(" ", op.Text)
+	slots := shorts(op.Slots)
+	w.label = defaultLabel(op, slots)
 	w.sentence = op.Kind + w.label // for a kind from a newer engine
 	switch op.Kind {
 	case api.OpBegin:
-		w.label, w.sentence = prefixed(" ", op.Text), "Start the rollback"
+		w.label = prefixed(" ", op.Text)
+		w.sentence = "Start the rollback"
 	case api.OpReplace:
-		verb, from, to := "Replace ", "old", "new"
-		if isRollback {
-			verb, from, to = "Roll back ", "new", "old"
-		}
-		w.sentence, w.note = verb+slotWords(slots), "Start "+to+", stop "+from
-		if op.Order == api.OrderStopFirst {
-			w.note = "Stop " + from + ", start " + to
-		}
-		w.args = fmt.Sprintf("%s, order = %q", listLiteral(slots), op.Order)
+		return replacementWords(op, slots, isRollback)
 	case api.OpSurge:
 		w.label = fmt.Sprintf(" %s %d", op.Group, op.Count)
 		w.sentence = "Run " + counted(int(op.Count), "new task") + " beside the old ones"
 		w.args = fmt.Sprintf("%q, %d", op.Group, op.Count)
 	case api.OpAdopt:
-		w.label, w.args = " "+op.Group, strconv.Quote(op.Group)
-		w.sentence, w.note = "Keep "+groupWords(op), prefixed("Replacing ", prose.FirstFew(shorts(op.Removed)))
-		if isTakeover(op) {
-			w.sentence, w.note = "Replace "+prose.FirstFew(shorts(op.Slots)), "The "+op.Group+" tasks serve meanwhile"
-		}
+		return adoptionWords(op)
 	case api.OpDrop:
-		w.label, w.args = " "+op.Group, strconv.Quote(op.Group)
+		w.label = " " + op.Group
+		w.args = strconv.Quote(op.Group)
 		w.sentence = "Stop the " + op.Group + " tasks"
 	case api.OpWaitHealthy:
 		return healthWords(op, slots, format)
 	case api.OpPause:
-		w.label, w.args = " "+format(duration)+duringText(op), strconv.Quote(span.Format(duration))
-		w.sentence, w.note = "Wait for "+span.Format(duration), prefixed("During ", op.During)
-		if duration == 0 && op.During != "" {
-			w.sentence, w.note = "Wait for the time window "+op.During, ""
-		}
+		return pauseWords(op, format)
 	case api.OpCheck:
-		w.label, w.args = prefixed(" ", ProbeText(op.Probe)), probeCall(op.Probe)
+		w.label = prefixed(" ", ProbeText(op.Probe))
+		w.args = probeCall(op.Probe)
 		w.sentence = "Check " + ProbeText(op.Probe)
 	case api.OpAnalyze:
-		interval := op.Interval.AsDuration()
-		w.label = fmt.Sprintf("%s %d times, %s apart", prefixed(" ", ProbeText(op.Probe)), op.Count, format(interval))
-		w.sentence = "Watch " + ProbeText(op.Probe)
-		w.note = counted(int(op.Count), "sample") + ", " + span.Format(interval) + " apart"
-		w.args = fmt.Sprintf("%s, interval = %q, count = %d", probeCall(op.Probe), span.Format(interval), op.Count) +
-			optionalArg("fail_limit", op.FailLimit)
+		return analysisWords(op, format)
 	case api.OpWatch:
-		w.label, w.sentence = " "+format(duration), "Watch the error rate for "+span.Format(duration)
-		w.args = fmt.Sprintf("%q, error_rate = %v", span.Format(duration), op.Probe.GetMargins()[api.TrafficErrorRate])
-		if op.Count > 0 {
-			w.label += " or " + counted(int(op.Count), "request")
-			w.sentence += ", or for " + counted(int(op.Count), "request")
-			w.args += optionalArg("enough", op.Count)
-		}
+		return watchWords(op, format)
 	case api.OpTraffic:
 		return trafficWords(op)
 	case api.OpWaitSignal:
-		w.sentence, w.args = fmt.Sprintf("Wait for the signal %q", op.Text), strconv.Quote(op.Text)
+		w.sentence = fmt.Sprintf("Wait for the signal %q", op.Text)
+		w.args = strconv.Quote(op.Text)
 		if op.Text == api.SignalPromote {
 			w.sentence = "Wait for an operator to promote"
 		}
 	case api.OpRun:
-		w.sentence, w.args = "Run the job "+op.Text, strconv.Quote(op.Text)
+		w.sentence = "Run the job " + op.Text
+		w.args = strconv.Quote(op.Text)
 	case api.OpEvent:
-		w.sentence, w.note, w.args = "Record an event", op.Text, strconv.Quote(op.Text)
+		w.sentence = "Record an event"
+		w.note = op.Text
+		w.args = strconv.Quote(op.Text)
 	case api.OpHolders:
-		w.label = prefixed(" of ", op.Text) + prefixed(" ", strings.Join(slots, " "))
-		w.sentence, w.note = "Find the tasks to replace last", prefixed("Found ", prose.FirstFew(slots))
-		if op.Text != "" {
-			w.sentence, w.args = "Find the tasks with the role "+op.Text, strconv.Quote(op.Text)
-		}
+		return holdersWords(op, slots)
 	case api.OpSnapshot:
-		w.label, w.sentence = prefixed(" ", op.Text), "Take a snapshot of "+op.Text
-		if op.Order == api.OrderStopFirst {
-			w.label += ", finished once the old task has stopped"
-			w.note = "It finishes once the old task has stopped"
-		}
+		return snapshotWords(op)
 	case api.OpSucceed:
 		w.sentence = "Finish the rollout"
 		if isRollback {
@@ -111,16 +83,110 @@ func wordsOf(op *api.Op, format func(time.Duration) string, isRollback bool) (w 
 	return w
 }
 
+func defaultLabel(op *api.Op, slots []string) string {
+	return prefixed(" ", strings.Join(slots, " ")) + prefixed(", ", op.Order) + prefixed(" ", op.Text)
+}
+
+func replacementWords(op *api.Op, slots []string, isRollback bool) (w opWords) {
+	w.label = defaultLabel(op, slots)
+	verb := "Replace "
+	from, to := "old", "new"
+	if isRollback {
+		verb = "Roll back "
+		from, to = "new", "old"
+	}
+	w.sentence = verb + slotWords(slots)
+	w.note = "Start " + to + ", stop " + from
+	if op.Order == api.OrderStopFirst {
+		w.note = "Stop " + from + ", start " + to
+	}
+	w.args = fmt.Sprintf("%s, order = %q", listLiteral(slots), op.Order)
+	return w
+}
+
+func adoptionWords(op *api.Op) (w opWords) {
+	w.label = " " + op.Group
+	w.args = strconv.Quote(op.Group)
+	w.sentence = "Keep " + groupWords(op)
+	w.note = prefixed("Replacing ", prose.FirstFew(shorts(op.Removed)))
+	if isTakeover(op) {
+		w.sentence = "Replace " + prose.FirstFew(shorts(op.Slots))
+		w.note = "The " + op.Group + " tasks serve meanwhile"
+	}
+	return w
+}
+
+func pauseWords(op *api.Op, format func(time.Duration) string) (w opWords) {
+	duration := op.Duration.AsDuration()
+	w.label = " " + format(duration) + duringText(op)
+	w.args = strconv.Quote(span.Format(duration))
+	w.sentence = "Wait for " + span.Format(duration)
+	w.note = prefixed("During ", op.During)
+	if duration == 0 && op.During != "" {
+		w.sentence = "Wait for the time window " + op.During
+		w.note = ""
+	}
+	return w
+}
+
+func analysisWords(op *api.Op, format func(time.Duration) string) (w opWords) {
+	interval := op.Interval.AsDuration()
+	w.label = fmt.Sprintf("%s %d times, %s apart", prefixed(" ", ProbeText(op.Probe)), op.Count, format(interval))
+	w.sentence = "Watch " + ProbeText(op.Probe)
+	w.note = counted(int(op.Count), "sample") + ", " + span.Format(interval) + " apart"
+	w.args = fmt.Sprintf("%s, interval = %q, count = %d", probeCall(op.Probe), span.Format(interval), op.Count) +
+		optionalArg("fail_limit", op.FailLimit)
+	return w
+}
+
+func watchWords(op *api.Op, format func(time.Duration) string) (w opWords) {
+	duration := op.Duration.AsDuration()
+	w.label = " " + format(duration)
+	w.sentence = "Watch the error rate for " + span.Format(duration)
+	w.args = fmt.Sprintf("%q, error_rate = %v", span.Format(duration), op.Probe.GetMargins()[api.TrafficErrorRate])
+	if op.Count > 0 {
+		w.label += " or " + counted(int(op.Count), "request")
+		w.sentence += ", or for " + counted(int(op.Count), "request")
+		w.args += optionalArg("enough", op.Count)
+	}
+	return w
+}
+
+func holdersWords(op *api.Op, slots []string) (w opWords) {
+	w.label = prefixed(" of ", op.Text) + prefixed(" ", strings.Join(slots, " "))
+	w.sentence = "Find the tasks to replace last"
+	w.note = prefixed("Found ", prose.FirstFew(slots))
+	if op.Text != "" {
+		w.sentence = "Find the tasks with the role " + op.Text
+		w.args = strconv.Quote(op.Text)
+	}
+	return w
+}
+
+func snapshotWords(op *api.Op) (w opWords) {
+	w.label = prefixed(" ", op.Text)
+	w.sentence = "Take a snapshot of " + op.Text
+	if op.Order == api.OrderStopFirst {
+		w.label += ", finished once the old task has stopped"
+		w.note = "It finishes once the old task has stopped"
+	}
+	return w
+}
+
 func healthWords(op *api.Op, slots []string, format func(time.Duration) string) opWords {
 	w := opWords{label: prefixed(" ", strings.Join(slots, " ")), args: listLiteral(slots)}
-	subject, is, stays := slotWords(slots), "are", "stay"
+	subject := slotWords(slots)
+	is, stays := "are", "stay"
 	if op.Group != "" {
-		subject, w.label, w.args = groupWords(op), " "+op.Group, strconv.Quote(op.Group)
+		subject = groupWords(op)
+		w.label = " " + op.Group
+		w.args = strconv.Quote(op.Group)
 	}
 	if len(slots) == 1 {
 		is, stays = "is", "stays"
 	}
-	w.sentence, w.note = fmt.Sprintf("Wait until %s %s healthy", subject, is), prefixed("During ", op.During)
+	w.sentence = fmt.Sprintf("Wait until %s %s healthy", subject, is)
+	w.note = prefixed("During ", op.During)
 	if d := op.Duration.AsDuration(); d > 0 {
 		w.label += " for " + format(d)
 		w.sentence = fmt.Sprintf("Check that %s %s healthy for %s", subject, stays, span.Format(d))
@@ -161,7 +227,8 @@ func trafficWords(op *api.Op) (w opWords) {
 }
 
 func failWords(op *api.Op) (w opWords) {
-	w.label, w.args = prefixed(" ", op.Policy)+prefixed(": ", phrase.Reason(op)), strconv.Quote(op.Policy)
+	w.label = prefixed(" ", op.Policy) + prefixed(": ", phrase.Reason(op))
+	w.args = strconv.Quote(op.Policy)
 	if op.Text != "" {
 		w.args += fmt.Sprintf(", %q", op.Text)
 	}

@@ -20,7 +20,7 @@ const (
 	turnCount
 )
 
-// turns has the turn of each slot, by id.
+// turns has the turn of each slot, by id. A slot that is missing has turnOfOthers.
 type turns map[string]int
 
 func (s *step) turns() turns {
@@ -37,7 +37,8 @@ func (s *step) turns() turns {
 		}
 	}
 	for _, tasks := range holders {
-		if slot := tasks[0].SlotId; len(tasks) == 1 {
+		if len(tasks) == 1 {
+			slot := tasks[0].SlotId
 			all[slot] = max(all[slot], turnOfSoleHolder)
 		}
 	}
@@ -49,20 +50,20 @@ func (t turns) compare(a, b *api.Slot) int { return cmp.Compare(t[a.Id], t[b.Id]
 // first returns the slots with the earliest turn, and that turn. There must be at least one slot.
 func (t turns) first(slots []*api.Slot) ([]*api.Slot, int) {
 	turn := t[slices.MinFunc(slots, t.compare).Id]
-	return slices.DeleteFunc(slices.Clone(slots), func(slot *api.Slot) bool { return t[slot.Id] != turn }), turn
+	return filter(slots, func(slot *api.Slot) bool { return t[slot.Id] == turn }), turn
 }
 
 // findHolders ends an op with the slots that have its role or, without one, with those to replace last, in their order.
 func (s *step) findHolders(op *api.Op) {
-	turns := s.turns()
-	holds := func(t *api.Task) bool { return slices.Contains(state.Roles(t), op.Text) }
-	found := slices.DeleteFunc(slices.Clone(s.slots), func(slot *api.Slot) bool {
-		if op.Text == "" {
-			return turns[slot.Id] == turnOfOthers
-		}
-		return !slices.ContainsFunc(s.view.TasksIn(slot.Id), holds)
-	})
-	if op.Text == "" {
+	var found []*api.Slot
+	if role := op.Text; role != "" {
+		hasRole := func(t *api.Task) bool { return slices.Contains(state.Roles(t), role) }
+		found = filter(s.slots, func(slot *api.Slot) bool {
+			return slices.ContainsFunc(s.view.TasksIn(slot.Id), hasRole)
+		})
+	} else {
+		turns := s.turns()
+		found = filter(s.slots, func(slot *api.Slot) bool { return turns[slot.Id] != turnOfOthers })
 		slices.SortStableFunc(found, turns.compare)
 	}
 	op.Slots = append(op.Slots, ids(found)...)

@@ -1,24 +1,21 @@
 package rollout
 
 import (
-	"cmp"
 	"slices"
 
 	"orch/engine/api"
 	"orch/engine/spec"
-	"orch/engine/state"
 	"orch/engine/state/phrase"
 )
 
 // beginsRollback is the text of a rollback's first op, by which it is found in journals.
 const beginsRollback = "rollback"
 
-// rollback returns the next op that brings slots back to a version: first, all at once, those that lose nothing by it;
-// then the rest in the policy's batches, the only holders of roles last. Tasks of that version that still run are
-// used again.
+// rollback returns the next op that brings slots back to a version. It repeats three ops until no slot is left: replace
+// a batch, wait until it is healthy, and pause. Tasks of that version that still run are used again.
 func (s *step) rollback(journal []*api.Op) *api.Op {
 	policy := s.rollbackPolicy()
-	done := journal[rollbackStart(journal):]
+	done := journal[rollbackStart(journal):] // the ops of this rollback so far
 	if len(done) == 0 {
 		return &api.Op{Kind: api.OpBegin, Text: beginsRollback, ReasonPhrase: s.rollbackCause(), Engine: true}
 	}
@@ -26,7 +23,7 @@ func (s *step) rollback(journal []*api.Op) *api.Op {
 	switch last := done[len(done)-1]; {
 	case last.Kind == api.OpReplace:
 		op := &api.Op{Kind: api.OpWaitHealthy, Slots: last.Slots, Duration: policy.Monitor, Engine: true}
-		if s.r.Plain {
+		if s.rollout.Plain { // an operator's rollback
 			op.MaxFailed = max(tolerance(done), 0)
 		}
 		return op
@@ -37,61 +34,30 @@ func (s *step) rollback(journal []*api.Op) *api.Op {
 	case len(remaining) == 0:
 		return s.finishRollback(done, policy)
 	}
-	batch := slices.DeleteFunc(slices.Clone(remaining), func(slot *api.Slot) bool {
-		return !s.r.Hurried && s.serves(slot, slot.Version) && !s.serves(slot, s.target())
-	})
-	if len(batch) == 0 {
-		size, err := spec.BatchSize(policy.Parallelism, len(s.slots))
-		if err != nil {
-			size = 1
-		}
-		remaining, _ = s.turns().first(remaining)
-		batch = remaining[:min(size, len(remaining))]
+	return &api.Op{Kind: api.OpReplace, Slots: ids(s.nextBatch(remaining, policy)), Order: policy.Order, Engine: true}
+}
+
+// nextBatch returns the remaining slots that a rollback replaces next.
+func (s *step) nextBatch(remaining []*api.Slot, policy *api.RolloutPolicy) []*api.Slot {
+	if s.rollout.Hurried {
+		return remaining
 	}
-	return &api.Op{Kind: api.OpReplace, Slots: ids(batch), Order: policy.Order, Engine: true}
+	// Slots that lose nothing go first, all at once: their current version doesn't serve, or the target still does.
+	losesNothing := func(slot *api.Slot) bool { return !s.serves(slot, slot.Version) || s.serves(slot, s.target()) }
+	if batch := filter(remaining, losesNothing); len(batch) > 0 {
+		return batch
+	}
+	size, err := spec.BatchSize(policy.Parallelism, len(s.slots))
+	if err != nil {
+		size = 1
+	}
+	candidates, _ := s.turns().first(remaining) // the only holders of roles go last
+	return candidates[:min(size, len(candidates))]
 }
 
 // rollbackCause returns why the rollback began, or nil. It outlasts the rollback's own failures, because the operator
 // has to remove this cause before deploying again.
-func (s *step) rollbackCause() *api.Phrase { return phrase.RollbackCause(phrase.ReasonOf(s.r)) }
-
-// rollbackPolicy returns the rollback policy of the target, as it applies now.
-func (s *step) rollbackPolicy() *api.RolloutPolicy {
-	declared := state.RollbackPolicy(s.targetSpec())
-	p := &api.RolloutPolicy{
-		Parallelism: declared.Parallelism, Delay: declared.Delay, Monitor: declared.Monitor,
-		Order: cmp.Or(declared.Order, api.OrderStartFirst), OnFailure: cmp.Or(declared.OnFailure, api.OnFailurePause),
-	}
-	if declared.OverlapIfUnwritten && s.r.Phase == api.PhaseRollback { // tasks may have written since it was decided
-		p.Order = cmp.Or(s.r.To.GetUpdate().GetOrder(), api.OrderStopFirst)
-	}
-	if s.hasFallback() && p.OnFailure != api.OnFailureContinue {
-		p.OnFailure = api.OnFailureRollback
-	}
-	switch least := s.confirmTime(); {
-	case s.r.Hurried:
-		p.Delay, p.Monitor = nil, nil
-	case s.hasFallback() && s.hasData() && p.Order == api.OrderStopFirst && p.Monitor.AsDuration() < least.AsDuration():
-		p.Monitor = least // a version that refuses the data must not take all replicas down
-	}
-	return p
-}
-
-// hasFallback reports whether a rollback that fails returns to the version that it has left. An automatic one does so
-// only if that version worked, and may have converted the service's data [rollback_keeps_a_database].
-func (s *step) hasFallback() bool {
-	if s.r.Phase == api.PhaseRollback {
-		return s.r.HasRun && s.hasData() && s.r.FromVersion != s.r.ToVersion &&
-			!slices.ContainsFunc(s.view.TasksOf(s.svc.Id), isCutOff) // then no version is to blame
-	}
-	return !s.r.Kept
-}
-
-func (s *step) hasData() bool {
-	task := s.r.To.GetTask()
-	return spec.Exclusive(task) != "" ||
-		slices.ContainsFunc(task.GetMounts(), func(m *api.Mount) bool { return m.Shared && !m.ReadOnly })
-}
+func (s *step) rollbackCause() *api.Phrase { return phrase.RollbackCause(phrase.ReasonOf(s.rollout)) }
 
 // finishRollback returns the next op of a rollback whose slots all have their version.
 func (s *step) finishRollback(done []*api.Op, policy *api.RolloutPolicy) *api.Op {
@@ -100,65 +66,40 @@ func (s *step) finishRollback(done []*api.Op, policy *api.RolloutPolicy) *api.Op
 	}
 	var touched []string
 	for _, slot := range s.slots {
-		if s.mine(slot) || s.r.Plain { // it may have overtaken another rollback
+		if s.hasSetVersionOf(slot) || s.rollout.Plain { // an operator's rollback may have overtaken another rollback
 			touched = append(touched, slot.Id)
 		}
 	}
-	if unseen := unwaited(touched, done); len(unseen) > 0 {
+	if unseen := notAwaited(touched, done); len(unseen) > 0 {
 		return &api.Op{Kind: api.OpWaitHealthy, Slots: unseen, Duration: policy.Monitor, Engine: true}
 	}
-	op := s.confirm(done)
-	if op != nil && (s.r.Kept || s.hasFallback()) && policy.Monitor.AsDuration() < op.Duration.AsDuration() {
-		op.MaxFailed = int32(len(op.Slots) / 2) // see tolerance
+	if op := s.confirmRollback(done, policy); op != nil {
 		return op
 	}
-	if rel := s.rollbackRelease(); rel != nil && s.r.Phase == api.PhaseForward && !s.r.Kept {
-		if op := s.jobs(done, s.view.JobsAfterRollback(rel, s.r.To)); op != nil {
+	// An operator's rollback ends with jobs, unless it had to turn around.
+	hasTurnedAround := s.rollout.Phase != api.PhaseForward || s.rollout.Kept
+	if rel := s.rollbackRelease(); rel != nil && !hasTurnedAround {
+		if op := s.nextJob(done, s.view.JobsAfterRollback(rel, s.rollout.To)); op != nil {
 			return op
 		}
 	}
 	return &api.Op{Kind: api.OpSucceed, ReasonPhrase: s.rollbackCause(), Engine: true}
 }
 
-// tolerance returns how many more slots may fail in an operator's rollback: half of those that it has replaced. One
-// crash during an incident must not bring the bad version back.
-func tolerance(done []*api.Op) int32 {
-	replaced, failed := 0, 0
-	for _, op := range done {
-		if failed += len(op.Failed); op.Kind == api.OpReplace {
-			replaced += len(op.Slots)
-		}
+// confirmRollback returns the confirmation if a rollback still needs it, or nil.
+func (s *step) confirmRollback(done []*api.Op, policy *api.RolloutPolicy) *api.Op {
+	op := s.confirm(done)
+	if op == nil {
+		return nil
 	}
-	return int32(replaced/2 - failed)
-}
-
-func isCutOff(t *api.Task) bool { return state.Live(t) && t.Unreachable }
-
-// isStranded reports whether a slot had nowhere to run when an operator's rollback began, and still hasn't. t is its
-// task of the target version, or nil. Waiting for it would keep the bad version in all other slots.
-func (s *step) isStranded(slot string, t *api.Task) bool {
-	if !s.r.Plain {
-		return false
+	if !s.rollout.Kept && !s.hasFallback() {
+		return nil // this is an automatic rollback with no other version to turn to
 	}
-	if t == nil {
-		t = state.Latest(s.view.TasksIn(slot))
+	if policy.Monitor.AsDuration() >= op.Duration.AsDuration() {
+		return nil // each batch has been monitored for at least as long
 	}
-	if t.GetNodeId() != "" {
-		return t.Unreachable || t.Hold && slices.ContainsFunc(s.view.TasksIn(slot), isCutOff)
-	}
-	i := rollbackStart(s.r.Journal)
-	return t.GetWait() != nil && t.Version == s.target() && t.Failures == 0 && i < len(s.r.Journal) &&
-		s.view.Node(s.r.Journal[i].Places[slot]).GetStatus() != api.NodeUp &&
-		!phrase.IsAboutDependency(t.Wait.ReasonPhrase) && len(s.r.Journal[i].Places) > 0
-}
-
-// isDataOutOfReach reports whether a service has data, and all of its slots are stranded. Its rollback then waits,
-// because only a start shows whether the old version takes that data.
-func (s *step) isDataOutOfReach() bool {
-	s.load()
-	return s.hasData() && !slices.ContainsFunc(s.slots, func(slot *api.Slot) bool {
-		return !s.isStranded(slot.Id, s.task(slot.Id, s.target()))
-	})
+	op.MaxFailed = int32(len(op.Slots) / 2) // see tolerance
+	return op
 }
 
 // rollbackStart returns the index of the first op of the rollback in progress, or the journal's length if that has yet
@@ -175,4 +116,5 @@ func rollbackStart(journal []*api.Op) int {
 	return len(journal)
 }
 
+// isInterrupted reports whether an op is marked as the one at which its rollout was turned around.
 func isInterrupted(op *api.Op) bool { return phrase.Same(op.ReasonPhrase, phrase.RolloutRolledBack) }

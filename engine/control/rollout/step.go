@@ -30,56 +30,81 @@ type World struct {
 // something changes).
 func Step(v state.View, r *api.Rollout, w World, now time.Time) (advance *api.RolloutAdvance, wake time.Time) {
 	svc := v.Service(r.ServiceId)
-	if r.Outcome != "" || svc == nil || svc.Removed || svc.RolloutId != r.Id ||
-		v.Stack(svc.Stack).GetStopped() || held(v, r) {
+	if !mayAdvance(v, r, svc) {
 		return nil, time.Time{}
 	}
 	s := &step{
-		view: v, r: r, svc: svc, world: w, now: now,
+		view: v, rollout: r, svc: svc, world: w, now: now,
 		out: &api.RolloutAdvance{Id: r.Id, Generation: r.Generation, Seq: uint64(len(r.Journal))},
 	}
-	// Most events come while a batch is awaited, which takes no other slots.
-	if kind := s.open().GetKind(); kind != api.OpWaitHealthy && kind != api.OpPause && kind != api.OpWaitSignal {
-		s.load()
+	// Most events come while a batch is awaited. Evaluating such an op doesn't need the service's other slots.
+	kind := s.openOp().GetKind()
+	isOnlyWaiting := kind == api.OpWaitHealthy || kind == api.OpPause || kind == api.OpWaitSignal
+	if !isOnlyWaiting {
+		s.loadSlots()
 	}
 	if r.Deadline != nil && !now.Before(r.Deadline.AsTime()) {
 		s.expire()
 		return s.out, time.Time{}
 	}
-	if s.loseVolumeSnapshot() {
+	if s.abortIfSnapshotFailed() {
 		return s.out, time.Time{}
 	}
-	if open := s.open(); open != nil {
+	if open := s.openOp(); open != nil {
 		wake := s.evaluate(open)
-		switch {
-		case s.out.Update != nil || s.out.Run != nil || len(s.out.Slots) > 0: // the next op depends on these changes
-			return s.out, time.Time{}
-		case s.out.End == nil:
-			return nil, s.sooner(wake)
+		if s.out.Update != nil || s.out.Run != nil || len(s.out.Slots) > 0 {
+			return s.out, time.Time{} // the next op depends on these changes, so they are committed first
+		}
+		if s.out.End == nil {
+			return nil, s.wakeByDeadline(wake)
 		}
 		s.countFailures(s.out.End)
 	}
-	s.load()
+	return s.beginNextOp()
+}
+
+// mayAdvance reports whether r is the rollout in progress of its service, and nothing holds it. svc may be nil.
+func mayAdvance(v state.View, r *api.Rollout, svc *api.Service) bool {
+	if svc == nil || svc.Removed {
+		return false
+	}
+	if r.Outcome != "" || svc.RolloutId != r.Id {
+		return false
+	}
+	return !v.Stack(svc.Stack).GetStopped() && !awaitsItsTurn(v, r)
+}
+
+// beginNextOp completes a Step once no op is open. If the next op can't begin yet, it returns no change at all, so the
+// end of one op is committed together with the start of the next.
+func (s *step) beginNextOp() (advance *api.RolloutAdvance, wake time.Time) {
+	s.loadSlots()
 	op, err := s.next(s.journal())
 	switch {
-	case errors.Is(err, ErrPending), err == nil && s.awaitsData(op):
-		return nil, s.sooner(time.Time{})
-	case err == nil && len(r.Journal) >= MaxOps && !state.IsGoingBack(r):
-		s.out.Outcome, s.out.ReasonPhrase = api.OutcomeNeedsOperator, phrase.TooManyOps(MaxOps)
+	case errors.Is(err, ErrPending):
+		return nil, s.wakeByDeadline(time.Time{})
 	case err != nil:
-		s.out.Outcome, s.out.ReasonPhrase = api.OutcomeNeedsOperator, phrase.Quote(firstLine(err.Error()))
+		s.stopForOperator(phrase.Quote(firstLine(err.Error())))
+	case s.awaitsData(op):
+		return nil, s.wakeByDeadline(time.Time{})
+	case len(s.rollout.Journal) >= MaxOps && !state.IsGoingBack(s.rollout):
+		s.stopForOperator(phrase.TooManyOps(MaxOps))
 	default:
 		s.begin(op)
 	}
 	return s.out, time.Time{}
 }
 
-// sooner returns wake, or the rollout's deadline if that is earlier.
-func (s *step) sooner(wake time.Time) time.Time {
-	if s.r.Deadline == nil {
+func (s *step) stopForOperator(why *api.Phrase) {
+	s.out.Outcome = api.OutcomeNeedsOperator
+	s.out.ReasonPhrase = why
+}
+
+// wakeByDeadline returns wake, or the rollout's deadline if that is earlier.
+func (s *step) wakeByDeadline(wake time.Time) time.Time {
+	if s.rollout.Deadline == nil {
 		return wake
 	}
-	return span.Earlier(wake, s.r.Deadline.AsTime())
+	return span.Earlier(wake, s.rollout.Deadline.AsTime())
 }
 
 // firstLine returns the first line of an error, as the rest doesn't fit into a table.
@@ -88,59 +113,64 @@ func firstLine(text string) string {
 	return line
 }
 
-// held reports whether other services of the release have to come first.
-func held(v state.View, r *api.Rollout) bool {
+// awaitsItsTurn reports whether other services of the release have to come first.
+func awaitsItsTurn(v state.View, r *api.Rollout) bool {
 	if len(r.Journal) > 0 || r.Kept {
 		return false
 	}
 	stack, name := spec.SplitServiceID(r.ServiceId)
 	step := state.Step(v.Release(stack, r.Release), name)
-	return step != nil && step.State != api.StepBegun && r.Phase == api.PhaseForward &&
-		!(r.Plain && step.State == api.StepRestoring)
+	if step == nil || r.Phase != api.PhaseForward {
+		return false
+	}
+	// A plain rollout goes on while its release is being undone, as it is going back already.
+	isRestoring := r.Plain && step.State == api.StepRestoring
+	return step.State != api.StepBegun && !isRestoring
 }
 
+// step is the working set of one call of Step.
 type step struct {
-	view   state.View
-	r      *api.Rollout
-	svc    *api.Service
-	world  World
-	slots  []*api.Slot // the service's, in order
-	surge  []*api.Slot // slots of this rollout's surges
-	loaded bool        // slots and surge are set
-	now    time.Time
-	hours  map[string]*hours.Hours // of ops, by their text; nil: they are invalid
-	out    *api.RolloutAdvance
+	view    state.View
+	rollout *api.Rollout
+	svc     *api.Service
+	world   World
+	slots   []*api.Slot // the service's regular slots, in order
+	surge   []*api.Slot // slots of this rollout's surges
+	loaded  bool        // slots and surge are set
+	now     time.Time
+	hours   map[string]*hours.Hours // a cache of parsed hours, by Op.During; nil for invalid ones
+	out     *api.RolloutAdvance     // the change that Step returns
 }
 
-func (s *step) load() {
+// loadSlots reads s.slots and s.surge, unless that was done before. It leaves out the surges of earlier rollouts,
+// which reconcile removes.
+func (s *step) loadSlots() {
 	if s.loaded {
 		return
 	}
 	s.loaded = true
 	for _, slot := range s.view.SlotsOf(s.svc.Id) {
-		switch {
-		case slot.Removed:
-		case slot.Group != "" && !s.mine(slot): // of an earlier rollout; reconcile removes it
-		case slot.Group != "":
-			s.surge = append(s.surge, slot)
-		default:
+		role := state.SlotRoleOf(slot)
+		if role == state.SlotRegular {
 			s.slots = append(s.slots, slot)
+		} else if role.InSurge() && s.hasSetVersionOf(slot) {
+			s.surge = append(s.surge, slot)
 		}
 	}
 	state.SortSlots(s.slots)
 	state.SortSlots(s.surge)
 }
 
-func (s *step) open() *api.Op {
-	if n := len(s.r.Journal); n > 0 && s.r.Journal[n-1].EndedAt == nil {
-		return s.r.Journal[n-1]
+func (s *step) openOp() *api.Op {
+	if n := len(s.rollout.Journal); n > 0 && s.rollout.Journal[n-1].EndedAt == nil {
+		return s.rollout.Journal[n-1]
 	}
 	return nil
 }
 
 // journal returns the journal as it will be once the open op has ended.
 func (s *step) journal() []*api.Op {
-	j := s.r.Journal
+	j := s.rollout.Journal
 	if s.out.End != nil {
 		j = append(slices.Clone(j[:len(j)-1]), s.out.End)
 	}
@@ -149,73 +179,81 @@ func (s *step) journal() []*api.Op {
 
 // target returns the version that the rollout is bringing slots to.
 func (s *step) target() string {
-	if s.r.Phase == api.PhaseRollback {
-		return s.r.FromVersion
+	if s.rollout.Phase == api.PhaseRollback {
+		return s.rollout.FromVersion
 	}
-	return s.r.ToVersion
+	return s.rollout.ToVersion
 }
 
 func (s *step) targetSpec() *api.ServiceSpec {
-	if s.r.Phase == api.PhaseRollback {
-		return s.r.From
+	if s.rollout.Phase == api.PhaseRollback {
+		return s.rollout.From
 	}
-	return s.r.To
+	return s.rollout.To
 }
 
 // remaining returns the slots that don't have the target version yet.
 func (s *step) remaining() []*api.Slot {
-	return slices.DeleteFunc(slices.Clone(s.slots), func(slot *api.Slot) bool { return slot.Version == s.target() })
+	return filter(s.slots, func(slot *api.Slot) bool { return slot.Version != s.target() })
 }
 
-// mark returns the id that slots and tasks keep of the rollout which set their version. It changes
+// generationID returns the id that slots and tasks keep of the rollout which set their version. It changes
 // when the rollout restarts, so that older failures don't count.
-func (s *step) mark() string {
-	if s.r.Generation == 0 {
-		return s.r.Id
+func (s *step) generationID() string {
+	if s.rollout.Generation == 0 {
+		return s.rollout.Id
 	}
-	return fmt.Sprintf("%s/%d", s.r.Id, s.r.Generation)
+	return fmt.Sprintf("%s/%d", s.rollout.Id, s.rollout.Generation)
 }
 
-// mine reports whether this rollout set a slot's version.
-func (s *step) mine(slot *api.Slot) bool {
-	return slot.RolloutId == s.r.Id || strings.HasPrefix(slot.RolloutId, s.r.Id+"/")
+// hasSetVersionOf reports whether this rollout set a slot's version.
+func (s *step) hasSetVersionOf(slot *api.Slot) bool {
+	return slot.RolloutId == s.rollout.Id || strings.HasPrefix(slot.RolloutId, s.rollout.Id+"/")
 }
 
-// next returns the op that comes after the journal.
+// next returns the op that comes after the journal. A forward rollout has these parts: the first op, a volume snapshot,
+// the jobs that run before it, the ops of the strategy, and those that finish it.
 func (s *step) next(journal []*api.Op) (*api.Op, error) {
 	switch {
-	case state.IsGoingBack(s.r):
+	case state.IsGoingBack(s.rollout):
 		return s.rollback(journal), nil
 	case len(journal) == 0:
 		return &api.Op{Kind: api.OpBegin, Engine: true}, nil
 	}
 	if len(journal) == 1 {
-		if op := volumesnapshot.Op(s.view, s.r, IsPlain(s.r.Policy)); op != nil {
+		if op := volumesnapshot.Op(s.view, s.rollout, IsPlain(s.rollout.Policy)); op != nil {
 			return op, nil
 		}
 	}
-	if op := s.jobs(journal, s.r.Policy.GetBefore()); op != nil {
+	if op := s.nextJob(journal, s.rollout.Policy.GetBefore()); op != nil {
 		return op, nil
 	}
 	if op := s.awaitTakeover(journal); op != nil {
 		return op, nil
 	}
-	var op *api.Op
-	var err error
-	if s.r.From == nil {
-		op = s.first(journal)
-	} else if len(strategyOps(journal)) == 1 && len(s.slots) == 0 {
-		op = &api.Op{Kind: api.OpSucceed} // there is nothing to replace
-	} else {
-		op, err = s.world.Strategy.Next(Question{
-			Rollout: s.r, Journal: strategyOps(journal),
-			Bundle: s.view.Bundle(s.r.BundleHash), ParamsJson: s.r.ParamsJson,
-		})
+	op, err := s.nextOfStrategy(journal)
+	if err != nil {
+		return nil, err
 	}
-	if err == nil && op.Kind == api.OpSucceed {
+	if op.Kind == api.OpSucceed {
 		return s.finish(journal, op), nil
 	}
-	return op, err
+	return op, nil
+}
+
+// nextOfStrategy returns the strategy's next op. The engine stands in for the strategy if there is nothing to replace.
+func (s *step) nextOfStrategy(journal []*api.Op) (*api.Op, error) {
+	if s.rollout.From == nil {
+		return s.nextOfFirstRollout(journal), nil
+	}
+	known := strategyOps(journal)
+	if len(known) == 1 && len(s.slots) == 0 {
+		return &api.Op{Kind: api.OpSucceed}, nil
+	}
+	return s.world.Strategy.Next(Question{
+		Rollout: s.rollout, Journal: known,
+		Bundle: s.view.Bundle(s.rollout.BundleHash), ParamsJson: s.rollout.ParamsJson,
+	})
 }
 
 // IsPlain reports whether the strategy of a policy is known to do nothing but replace slots in the policy's order.
@@ -234,45 +272,6 @@ func strategyOps(journal []*api.Op) []*api.Op {
 	return own
 }
 
-// countFailures records the slots that failed, each once.
-func (s *step) countFailures(op *api.Op) {
-	all := slices.Clone(s.r.FailedTasks)
-	for _, slot := range op.Failed {
-		if !slices.Contains(all, slot) {
-			all = append(all, slot)
-		}
-	}
-	s.out.FailedTasks = all
-}
-
-// expire fails a rollout whose deadline has passed.
-func (s *step) expire() {
-	why := fmt.Sprintf("it took longer than its deadline (%s)", s.r.Deadline.AsTime().UTC().Format(time.RFC3339))
-	if what, _, _ := Waits(s.view, s.r, s.now); what != "" && s.open() != nil {
-		why += ": " + what
-	}
-	s.abort(why)
-}
-
-// abort fails a rollout, with the op that is open.
-func (s *step) abort(why string) {
-	if open := s.open(); open != nil {
-		open = proto.CloneOf(open)
-		s.end(open, false)
-		open.Reason, open.ReasonPhrase = why, nil
-		s.out.End = open
-	}
-	s.begin(&api.Op{Kind: api.OpFail, Policy: s.onFailure(), Reason: why, Engine: true})
-}
-
-// onFailure returns the policy for failures of the engine's own ops.
-func (s *step) onFailure() string {
-	if p := s.r.Policy.GetOnFailure(); p != "" && p != "continue" {
-		return p
-	}
-	return "rollback"
-}
-
 // begin appends op to the journal, with the change that it makes. Ops that don't wait end at once.
 func (s *step) begin(op *api.Op) {
 	op = proto.CloneOf(op)
@@ -285,14 +284,16 @@ func (s *step) begin(op *api.Op) {
 	}
 	switch op.Kind {
 	case api.OpRun, api.OpCheck, api.OpSnapshot:
+		// These change nothing when they begin: evaluate carries them out.
 	case api.OpBegin:
-		if cause := s.rollbackCause(); !phrase.Same(cause, phrase.ReasonOf(s.r)) { // a failed rollback was resumed
+		// When a failed rollback is resumed, its own failure is dropped from the reason, and only its cause remains.
+		if cause := s.rollbackCause(); !phrase.Same(cause, phrase.ReasonOf(s.rollout)) {
 			s.out.ReasonPhrase = cause
 		}
 	case api.OpReplace:
 		s.replace(op)
 	case api.OpSurge:
-		s.grow(op)
+		s.resizeSurge(op)
 	case api.OpAdopt:
 		s.adopt(op)
 	case api.OpDrop:
@@ -300,18 +301,12 @@ func (s *step) begin(op *api.Op) {
 	case api.OpHolders:
 		s.findHolders(op)
 	case api.OpWaitHealthy:
-		if op.Group != "" {
-			op.Slots = append(op.Slots, ids(s.groupOf(op.Group))...)
-			if len(op.Slots) == 0 {
-				s.refuse(op, fmt.Sprintf("no surge %q", op.Group))
-				break
-			}
-		}
-		op.Deadline = timestamppb.New(s.limit(op, nil, s.now))
+		s.beginWaitHealthy(op)
 	case api.OpPause, api.OpWatch:
-		op.Deadline = timestamppb.New(s.due(op, s.now))
+		op.Deadline = timestamppb.New(s.endOfDuration(op, s.now))
 	case api.OpAnalyze:
-		op.Deadline = timestamppb.New(s.now.Add(time.Duration(max(op.Count, 1)-1) * op.Interval.AsDuration()))
+		intervals := max(op.Count, 1) - 1 // the first sample is taken at once
+		op.Deadline = timestamppb.New(s.now.Add(time.Duration(intervals) * op.Interval.AsDuration()))
 	case api.OpWaitSignal:
 		if op.Timeout != nil {
 			op.Deadline = timestamppb.New(s.now.Add(op.Timeout.AsDuration()))
@@ -321,15 +316,14 @@ func (s *step) begin(op *api.Op) {
 	case api.OpSucceed:
 		s.end(op, true)
 		s.out.Outcome = api.OutcomeSucceeded
-		if s.r.Phase == api.PhaseRollback {
+		if s.rollout.Phase == api.PhaseRollback {
 			s.out.Outcome = api.OutcomeRolledBack
 		}
 	case api.OpFail:
 		s.end(op, true)
 		s.fail(op)
 	default:
-		s.out.Outcome = api.OutcomeNeedsOperator
-		s.out.ReasonPhrase = phrase.UnknownOp(op.Kind)
+		s.stopForOperator(phrase.UnknownOp(op.Kind))
 		return
 	}
 	s.out.Begin = op
@@ -344,47 +338,3 @@ func (s *step) refuse(op *api.Op, why string) {
 	s.end(op, false)
 	op.Reason = why
 }
-
-// fail ends the rollout, or starts its rollback, as the policy of a failed op says.
-func (s *step) fail(op *api.Op) {
-	s.out.ReasonPhrase = phrase.ReasonOf(op)
-	switch {
-	case s.r.Phase == api.PhaseRollback && s.hasFallback():
-		why := phrase.OldVersionFailed(phrase.ReasonOf(op))
-		s.out.Keep, s.out.ReasonPhrase = true, phrase.ServiceKept(s.svc.Name, why, s.rollbackCause())
-	case s.r.Phase == api.PhaseRollback, s.r.Kept:
-		s.out.Outcome = api.OutcomePaused
-		if op.Policy == api.OnFailureRollback { // it can't be rolled back any further
-			s.out.Outcome = api.OutcomeFailed
-		}
-		// The old version may be failing on the new data.
-		failure := volumesnapshot.Explain(s.view, s.view.Release(s.svc.Stack, s.r.Release),
-			phrase.RollbackFailed(phrase.ReasonOf(op)))
-		s.out.ReasonPhrase = phrase.WithRollbackCause(failure, s.rollbackCause())
-	case op.Policy == api.OnFailureContinue || s.r.From == nil:
-		s.out.Outcome = api.OutcomeFailed
-	case op.Policy == api.OnFailureRollback && s.r.FromVersion != s.r.ToVersion:
-		s.out.Phase = api.PhaseRollback
-	default:
-		s.out.Outcome = api.OutcomePaused
-	}
-}
-
-// task returns the slot's newest task of a version that is live and not being stopped, or nil.
-func (s *step) task(slot, version string) *api.Task {
-	var newest *api.Task
-	for _, t := range s.view.TasksIn(slot) {
-		if t.Version == version && state.Wanted(t) && (newest == nil || t.Attempt > newest.Attempt) {
-			newest = t
-		}
-	}
-	return newest
-}
-
-func (s *step) serves(slot *api.Slot, version string) bool {
-	return ready(s.task(slot.Id, version))
-}
-
-// ready reports whether a task serves and is reachable. A node that has been down for less than
-// reschedule_after doesn't count as unreachable yet, so that it interrupts no rollout.
-func ready(t *api.Task) bool { return state.Serving(t) && !t.Unreachable }

@@ -46,6 +46,7 @@ func Call(op *api.Op) string {
 	return op.Kind + "(" + args + ")"
 }
 
+// resultDuration matches the durations in results that have a shorter form, as in "no answer within 1m0s".
 var resultDuration = regexp.MustCompile(`(no (signal "[^"]*"|answer) within|(requests|version) in) (\d+h)?\d+m0s`)
 
 // Readable shortens the durations in the result of an op, or in a reason that quotes one. Results have them in Go's

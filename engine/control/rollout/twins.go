@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"google.golang.org/protobuf/proto"
-
 	"orch/engine/api"
 	"orch/engine/spec"
 	"orch/engine/state"
@@ -17,11 +15,16 @@ import (
 // in the twin of a slot instead (see state.TwinOf).
 
 // isDataOfSlots reports whether a version has data that a slot with a new number might not get. That is all data but a
-// folder with a single copy, or one that each node has for a global service.
+// folder that is only read, one with a single copy, or one that each node has for a global service.
 func (s *step) isDataOfSlots(version string) bool {
 	return slices.ContainsFunc(s.view.DataOf(s.svc.Id, version), func(d spec.Data) bool {
-		return d.Kind != api.VolumeFolder || d.Writes && s.svc.Spec.Mode != api.ModeGlobal &&
-			(api.PerTask(d.Name) || len(place.NewLedger(s.view).Rows(s.svc.Stack, d)) > 1)
+		if d.Kind != api.VolumeFolder {
+			return true
+		}
+		if !d.Writes || s.svc.Spec.Mode == api.ModeGlobal {
+			return false
+		}
+		return api.PerTask(d.Name) || len(place.NewLedger(s.view).Rows(s.svc.Stack, d)) > 1
 	})
 }
 
@@ -31,11 +34,10 @@ func (s *step) usesTwins() bool {
 	switch {
 	case s.svc.Spec.Mode == api.ModeGlobal:
 		return false
-	case len(s.surge) > 0:
-		_, isTwin := state.TwinOf(s.surge[0].Id)
-		return isTwin
+	case len(s.surge) > 0: // all surges of a rollout are of the same kind
+		return state.SlotRoleOf(s.surge[0]) == state.SlotTwin
 	}
-	return (s.isDataOfSlots(s.r.ToVersion) || s.isDataOfSlots(s.r.FromVersion)) && s.supportsTwins()
+	return (s.isDataOfSlots(s.rollout.ToVersion) || s.isDataOfSlots(s.rollout.FromVersion)) && s.supportsTwins()
 }
 
 // supportsTwins reports whether the engines and all nodes that are up know twins. An older agent gives their containers
@@ -46,21 +48,24 @@ func (s *step) supportsTwins() bool {
 		!slices.ContainsFunc(s.view.NodesBefore(state.HasTwins), isUp)
 }
 
-// whyNotBeside returns why what the new version mounts or uses allows no surge, or "".
-func (s *step) whyNotBeside() string {
-	const otherwise = "use a strategy without r.surge, such as the default one"
-	task, hasData := s.svc.Spec.Task, s.isDataOfSlots(s.svc.Version)
-	switch why := spec.Exclusive(task); {
-	case why != "" && (hasData || s.r.Policy.GetOrder() != api.OrderStartFirst):
-		ways := "set shared = True on the volume or bind if several tasks may write to it at once, mount it with " +
-			"read_only = True, or "
-		if spec.Exclusive(&api.TaskSpec{Mounts: task.Mounts}) == "" { // a device
-			ways = ""
+// whyNoSurge returns why the mounts or devices of the new version allow no surge, or "".
+func (s *step) whyNoSurge() string {
+	const useOtherStrategy = "use a strategy without r.surge, such as the default one"
+	task := s.svc.Spec.Task
+	hasData := s.isDataOfSlots(s.svc.Version)
+	// A policy that says start-first accepts that tasks overlap on an exclusive resource. That doesn't extend to data.
+	acceptsOverlap := !hasData && s.rollout.Policy.GetOrder() == api.OrderStartFirst
+	if exclusive := spec.Exclusive(task); exclusive != "" && !acceptsOverlap {
+		advice := useOtherStrategy
+		if hasExclusiveMount := spec.Exclusive(&api.TaskSpec{Mounts: task.Mounts}) != ""; hasExclusiveMount {
+			advice = "set shared = True on the volume or bind if several tasks may write to it at once, mount it " +
+				"with read_only = True, or " + useOtherStrategy
 		}
-		return fmt.Sprintf("no task may run beside another, since %s: %s", spec.Shown(why), ways+otherwise)
-	case hasData && !s.supportsTwins():
+		return fmt.Sprintf("no task may run beside another, since %s: %s", spec.Shown(exclusive), advice)
+	}
+	if hasData && !s.supportsTwins() {
 		return "extra tasks can't use the service's data until all nodes are upgraded: run `orch upgrade`, or " +
-			otherwise
+			useOtherStrategy
 	}
 	return ""
 }
@@ -69,6 +74,7 @@ func (s *step) whyNotBeside() string {
 // them those whose nodes take new tasks, and then those whose roles let them go first.
 func (s *step) byFitness() []*api.Slot {
 	turns := s.turns()
+	// The lowest rank comes first. Each criterion weighs more than all the following ones together.
 	rank := func(slot *api.Slot) (n int) {
 		if slot.Version == s.target() {
 			n += 2 * turnCount
@@ -91,21 +97,22 @@ func takesTasks(n *api.Node) bool {
 // stop-first, so that needs no more room than the surge had.
 func (s *step) adoptTwins(op *api.Op, twins []*api.Slot) {
 	for _, twin := range twins {
-		if n := s.view.Node(s.task(twin.Id, s.target()).NodeId); n.GetAvailability() != api.NodeActive {
+		n := s.view.Node(s.wantedTask(twin.Id, s.target()).NodeId)
+		if n.GetAvailability() != api.NodeActive {
 			s.refuse(op, fmt.Sprintf("node %q has the data of %s, but takes no new tasks: run `orch node activate "+
 				"%[1]s` or move the data, and deploy again", n.GetName(), Short(state.OtherKey(twin.Id))))
 			return
 		}
 	}
 	for _, twin := range twins {
-		twin = gone(twin)
+		twin = markedRemoved(twin)
 		if slot := s.view.Slot(state.OtherKey(twin.Id)); state.Declared(slot) {
-			slot = proto.CloneOf(slot)
-			slot.Version, slot.Order, slot.RolloutId = s.target(), api.OrderStopFirst, s.mark()
+			s.setTarget(slot, api.OrderStopFirst)
+			op.Slots = append(op.Slots, slot.Id)
 			twin.Order = api.OrderStartFirst // it stops after the slot's task has started
-			op.Slots, s.out.Slots = append(op.Slots, slot.Id), append(s.out.Slots, slot)
 		}
-		op.Removed, s.out.Slots = append(op.Removed, twin.Id), append(s.out.Slots, twin)
+		op.Removed = append(op.Removed, twin.Id)
+		s.out.Slots = append(s.out.Slots, twin)
 	}
 	s.end(op, true)
 }
@@ -121,11 +128,14 @@ func isTakeover(op *api.Op) bool {
 // awaitTakeover returns the op that follows an adoption of twins, or nil. The strategy takes the adopted slots for
 // healthy, so it only continues once they are.
 func (s *step) awaitTakeover(journal []*api.Op) *api.Op {
-	switch n, last := len(journal), journal[len(journal)-1]; {
-	case isTakeover(last):
-		return &api.Op{Kind: api.OpWaitHealthy, Slots: last.Slots, Duration: s.r.Policy.GetMonitor(), Engine: true}
-	case n > 1 && isTakeover(journal[n-2]) && !last.Ok:
-		return &api.Op{Kind: api.OpFail, Policy: s.onFailure(), Reason: last.Reason, Engine: true}
+	last := journal[len(journal)-1]
+	if isTakeover(last) {
+		monitor := s.rollout.Policy.GetMonitor()
+		return &api.Op{Kind: api.OpWaitHealthy, Slots: last.Slots, Duration: monitor, Engine: true}
+	}
+	lastAwaitedTakeover := len(journal) > 1 && isTakeover(journal[len(journal)-2])
+	if lastAwaitedTakeover && !last.Ok {
+		return s.failOp(last.Reason)
 	}
 	return nil
 }

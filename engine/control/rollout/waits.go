@@ -23,14 +23,8 @@ func Waits(v state.View, r *api.Rollout, now time.Time) (what string, since, unt
 	if r.Outcome != "" || svc == nil {
 		return "", nil, nil
 	}
-	stack, name := spec.SplitServiceID(r.ServiceId)
-	if held(v, r) {
-		rel := v.Release(stack, r.Release)
-		what = "waiting for its turn in release " + fmt.Sprint(rel.GetNumber()) + Before(rel, name)
-		if r.Plain && !r.Hurried {
-			what += "; `orch rollback " + stack + " --now` is faster"
-		}
-		return what, r.CreatedAt, nil
+	if awaitsItsTurn(v, r) {
+		return turnText(v, r), r.CreatedAt, nil
 	}
 	if len(r.Journal) == 0 {
 		if r.Plain {
@@ -40,64 +34,107 @@ func Waits(v state.View, r *api.Rollout, now time.Time) (what string, since, unt
 	}
 	op := r.Journal[len(r.Journal)-1]
 	since, until = op.BegunAt, op.Deadline
-	s := &step{view: v, r: r, svc: svc, now: now, out: &api.RolloutAdvance{}}
-	s.load()
+	s := &step{view: v, rollout: r, svc: svc, now: now, out: &api.RolloutAdvance{}}
+	s.loadSlots()
 	switch {
-	case r.Phase == api.PhaseRollback && len(volumesnapshot.Rewinding(v, stack)) > 0:
+	case r.Phase == api.PhaseRollback && len(volumesnapshot.Rewinding(v, svc.Stack)) > 0:
 		what = "stopping the tasks that write, and restoring the snapshot of their data"
 	case op.EndedAt != nil:
-		what, since, until = "starting the next step", op.EndedAt, nil
-		if r.Plain != (r.Phase == api.PhaseRollback) && !r.Kept { // otherwise it returns to the new version
+		since, until = op.EndedAt, nil
+		what = "starting the next step"
+		if targetsPreviousVersion(r) {
 			what = "restoring the previous version"
 		}
-	case op.Kind == api.OpBegin:
-		what = "preparing the first step"
-	case op.Kind == api.OpSurge:
-		what = "waiting for old tasks to stop and make room for " + op.Group
-	case op.Kind == api.OpPause:
-		what = "pausing for " + span.Format(max(0, s.due(op, op.BegunAt.AsTime()).Sub(now)).Round(time.Second))
-		if op.During != "" {
-			what += fmt.Sprintf(" (%s%s)", span.Format(op.Duration.AsDuration()), duringText(op))
-		}
-	case op.Kind == api.OpWaitHealthy:
-		what = "waiting for " + names(op.Slots) + " to become healthy"
-		if d := op.Duration.AsDuration(); d > 0 && !s.skipsDuration(op) {
-			what = "waiting for " + names(op.Slots) + " to stay healthy for " + span.Format(d)
-		}
-		if op.During != "" && !s.skipsDuration(op) {
-			what += duringText(op)
-		}
-		failed, waiting := s.examine(op, func(time.Time) {})
-		for _, all := range []map[string]string{failed, waiting} {
-			maps.DeleteFunc(all, func(_, why string) bool { return why == "" })
-			if len(all) > 0 {
-				what += ": " + first(all)
-				break
-			}
-		}
-	case op.Kind == api.OpWaitSignal:
-		what = "waiting for an operator: " + SignalCommand(r.ServiceId, op.Text)
-	case op.Kind == api.OpCheck:
-		what = "checking " + ProbeText(op.Probe)
-	case op.Kind == api.OpAnalyze:
-		what = fmt.Sprintf("analyzing %s: %d of %d samples", ProbeText(op.Probe), len(op.Samples), op.Count)
-	case op.Kind == api.OpWatch:
-		what = s.watchText(op)
-	case op.Kind == api.OpSnapshot:
-		what = "waiting for the snapshot of " + op.Text
-	case op.Kind == api.OpRun:
-		what = fmt.Sprintf("waiting until job %q is done", op.Text)
 	default:
-		what = Label(op)
+		what = s.openOpText(op)
 	}
-	if until == nil && r.Deadline != nil {
+	if until == nil {
 		until = r.Deadline
 	}
 	return what, since, until
 }
 
-// first returns the reason of the first slot, and how many others there are.
-func first(why map[string]string) string {
+// targetsPreviousVersion reports whether a rollout is bringing its slots to the older of its two versions.
+func targetsPreviousVersion(r *api.Rollout) bool {
+	if r.Kept {
+		return false
+	}
+	if r.Plain {
+		return r.Phase != api.PhaseRollback // undoing an operator's rollback returns to the newer version
+	}
+	return r.Phase == api.PhaseRollback
+}
+
+// turnText returns what a rollout waits for while other services of its release come first.
+func turnText(v state.View, r *api.Rollout) string {
+	stack, name := spec.SplitServiceID(r.ServiceId)
+	rel := v.Release(stack, r.Release)
+	text := "waiting for its turn in release " + fmt.Sprint(rel.GetNumber()) + Before(rel, name)
+	if r.Plain && !r.Hurried {
+		text += "; `orch rollback " + stack + " --now` is faster"
+	}
+	return text
+}
+
+// openOpText returns what the open op waits for.
+func (s *step) openOpText(op *api.Op) string {
+	switch op.Kind {
+	case api.OpBegin:
+		return "preparing the first step"
+	case api.OpSurge:
+		return "waiting for old tasks to stop and make room for " + op.Group
+	case api.OpPause:
+		return s.pauseText(op)
+	case api.OpWaitHealthy:
+		return s.waitHealthyText(op)
+	case api.OpWaitSignal:
+		return "waiting for an operator: " + SignalCommand(s.rollout.ServiceId, op.Text)
+	case api.OpCheck:
+		return "checking " + ProbeText(op.Probe)
+	case api.OpAnalyze:
+		return fmt.Sprintf("analyzing %s: %d of %d samples", ProbeText(op.Probe), len(op.Samples), op.Count)
+	case api.OpWatch:
+		return s.watchText(op)
+	case api.OpSnapshot:
+		return "waiting for the snapshot of " + op.Text
+	case api.OpRun:
+		return fmt.Sprintf("waiting until job %q is done", op.Text)
+	default:
+		return Label(op)
+	}
+}
+
+func (s *step) pauseText(op *api.Op) string {
+	left := max(0, s.endOfDuration(op, op.BegunAt.AsTime()).Sub(s.now))
+	text := "pausing for " + span.Format(left.Round(time.Second))
+	if op.During != "" {
+		text += fmt.Sprintf(" (%s%s)", span.Format(op.Duration.AsDuration()), duringText(op))
+	}
+	return text
+}
+
+func (s *step) waitHealthyText(op *api.Op) string {
+	text := "waiting for " + names(op.Slots) + " to become healthy"
+	if !s.skipsDuration(op) {
+		if d := op.Duration.AsDuration(); d > 0 {
+			text = "waiting for " + names(op.Slots) + " to stay healthy for " + span.Format(d)
+		}
+		text += duringText(op)
+	}
+	batch := s.examine(op)
+	if len(batch.failed) > 0 {
+		return text + ": " + firstReason(batch.failed)
+	}
+	// Slots that only have to stay ready for longer need no explanation.
+	maps.DeleteFunc(batch.waiting, func(_, why string) bool { return why == "" })
+	if len(batch.waiting) > 0 {
+		return text + ": " + firstReason(batch.waiting)
+	}
+	return text
+}
+
+// firstReason returns the reason of the first slot, and how many others there are.
+func firstReason(why map[string]string) string {
 	slots := slices.SortedFunc(maps.Keys(why), state.CompareSlots)
 	text := Short(slots[0]) + " " + why[slots[0]]
 	if n := len(slots) - 1; n > 0 {

@@ -19,9 +19,10 @@ import (
 // them. Each count covers the whole watch, so the op keeps only the latest.
 
 const (
-	// longestCount is how far back nodes can count. They do so in slices, and may miss the first halfSlice of a window.
-	longestCount = 5 * time.Minute
-	halfSlice    = 2500 * time.Millisecond
+	// maxCountWindow is how far back nodes can count. They do so in slices, and may miss the first halfSlice of a
+	// window.
+	maxCountWindow = 5 * time.Minute
+	halfSlice      = 2500 * time.Millisecond
 	// overtime is how much longer a watch may take while its evidence is suspicious, or its requests can't be counted.
 	overtime = 30 * time.Second
 	// fewRequests is the number of requests below which a watch says that it has seen little.
@@ -30,6 +31,7 @@ const (
 
 // Levels of evidence. A version that is no worse reaches n in at most one of n watches.
 const (
+	neutral    = 1
 	suspicious = 10
 	conclusive = 1000
 )
@@ -42,108 +44,139 @@ var riskRatios = []float64{3, 10, 100, 10_000}
 // are alike, each failure is the new version's with the probability of its share of the requests, however the error
 // rate varies (Lindon and Malek, "Anytime-Valid Inference for Multinomial Count Data", 2022). Unlike theirs, this
 // mixture only has worse alternatives.
-func evidence(x *api.Sample) float64 {
-	share := float64(x.Requests) / float64(max(x.Requests+x.OldRequests, 1))
-	own, all := float64(x.Failures), float64(x.Failures+x.OldFailures)
+func evidence(sample *api.Sample) float64 {
+	share := float64(sample.Requests) / float64(max(sample.Requests+sample.OldRequests, 1))
+	newFailures := float64(sample.Failures)
+	allFailures := float64(sample.Failures + sample.OldFailures)
 	sum := 0.0
 	for _, ratio := range riskRatios {
-		sum += math.Exp(own*math.Log(ratio) - all*math.Log(ratio*share+1-share))
+		sum += math.Exp(newFailures*math.Log(ratio) - allFailures*math.Log(ratio*share+1-share))
 	}
 	return sum / float64(len(riskRatios))
 }
 
 // doubt returns the evidence against the new version, or 0 if its error rate is within the op's margin.
-func doubt(op *api.Op, x *api.Sample) float64 {
+func doubt(op *api.Op, sample *api.Sample) float64 {
 	rate := func(failures, requests uint64) float64 { return float64(failures) / float64(max(requests, 1)) }
-	if rate(x.Failures, x.Requests)-rate(x.OldFailures, x.OldRequests) <= op.Probe.GetMargins()[api.TrafficErrorRate] {
+	increase := rate(sample.Failures, sample.Requests) - rate(sample.OldFailures, sample.OldRequests)
+	if increase <= op.Probe.GetMargins()[api.TrafficErrorRate] {
 		return 0
 	}
-	return evidence(x)
+	return evidence(sample)
 }
 
 // watch takes the next count of a watch once that is due, and judges it.
-func (s *step) watch(op *api.Op, over func(bool, string)) time.Time {
-	begun, end, last := op.BegunAt.AsTime(), op.Deadline.AsTime(), &api.Sample{At: op.BegunAt}
+func (s *step) watch(op *api.Op) (wake time.Time) {
+	last := &api.Sample{At: op.BegunAt}
 	if len(op.Samples) > 0 {
 		last = op.Samples[0]
 	}
-	// Each count is an entry in the log, so a long watch takes fewer.
-	due := last.At.AsTime().Add(min(max(last.At.AsTime().Sub(begun)/60, time.Second), 10*time.Second))
-	if s.now.Before(due) {
+	if due := nextCountAt(op.BegunAt.AsTime(), last.At.AsTime()); s.now.Before(due) {
 		return due
 	}
-	x := s.count(op, last)
-	if x == nil {
+	sample := s.count(op, last)
+	if sample == nil {
 		return time.Time{}
 	}
-	op.Samples = []*api.Sample{x}
-	isOver, isLate := !s.now.Before(end), !s.now.Before(end.Add(overtime))
-	hasEnough := op.Count > 0 && x.Requests >= uint64(op.Count)
-	switch doubt := doubt(op, x); {
-	case !x.Ok && isLate:
-		over(false, x.Reason)
-	case x.Ok && doubt >= conclusive:
-		x.Ok, x.Reason = false, comparison(x)
-		over(false, x.Reason)
-	case x.Ok && (isLate || isOver && doubt < suspicious || hasEnough && doubt <= 1):
-		over(true, x.Reason)
+	op.Samples = []*api.Sample{sample}
+	isCounted := sample.Ok
+	switch {
+	case !isCounted && s.isOvertimeOver(op):
+		s.endOpenOp(op, false, sample.Reason)
+	case isCounted && doubt(op, sample) >= conclusive:
+		sample.Ok, sample.Reason = false, comparison(sample)
+		s.endOpenOp(op, false, sample.Reason)
+	case isCounted && s.isGoodEnough(op, sample):
+		s.endOpenOp(op, true, sample.Reason)
 	default:
 		s.out.Update = op
 	}
 	return time.Time{}
 }
 
+// nextCountAt returns when a watch counts again. Each count is an entry in the log, so the interval grows with the age
+// of the watch, from 1 to 10 seconds.
+func nextCountAt(begun, lastCount time.Time) time.Time {
+	interval := lastCount.Sub(begun) / 60
+	return lastCount.Add(min(max(interval, time.Second), 10*time.Second))
+}
+
+// isGoodEnough reports whether a watch without conclusive evidence may pass now. The earlier it ends, the less doubt
+// it tolerates.
+func (s *step) isGoodEnough(op *api.Op, sample *api.Sample) bool {
+	if s.isOvertimeOver(op) {
+		return true
+	}
+	if !s.now.Before(op.Deadline.AsTime()) {
+		return doubt(op, sample) < suspicious
+	}
+	hasEnoughRequests := op.Count > 0 && sample.Requests >= uint64(op.Count)
+	return hasEnoughRequests && doubt(op, sample) <= neutral
+}
+
+func (s *step) isOvertimeOver(op *api.Op) bool {
+	return !s.now.Before(op.Deadline.AsTime().Add(overtime))
+}
+
 // count returns the requests since a watch began, or nil if they are still being counted. During a standby, it uses the
 // old version's last five minutes as the baseline. If counting fails, the sample is bad and keeps the previous numbers.
 func (s *step) count(op *api.Op, last *api.Sample) *api.Sample {
 	// A watch that is resumed begins again, but what has failed since the op before it still counts.
-	elapsed := min(s.now.Sub(s.r.Journal[len(s.r.Journal)-2].EndedAt.AsTime()), longestCount-halfSlice)
+	previousOp := s.rollout.Journal[len(s.rollout.Journal)-2]
+	elapsed := min(s.now.Sub(previousOp.EndedAt.AsTime()), maxCountWindow-halfSlice)
 	window := elapsed + halfSlice
-	ask := ProbeOf{
+	request := ProbeOf{
 		Probe: &api.Probe{Type: api.ProbeCount, Window: durationpb.New(window)}, Service: s.svc.Id, OldWindow: window,
 	}
-	if state.IsStandingBy(s.r) {
-		ask.OldWindow = longestCount
+	if state.IsStandingBy(s.rollout) {
+		request.OldWindow = maxCountWindow
 	}
 	got := &api.Sample{Reason: "this engine can't run probes"}
 	if s.world.Prober != nil {
-		got = s.world.Prober.Probe(fmt.Sprintf("%s/%d", s.key(op), last.At.AsTime().UnixNano()), ask)
+		got = s.world.Prober.Probe(fmt.Sprintf("%s/%d", s.opKey(op), last.At.AsTime().UnixNano()), request)
 	}
 	if got == nil {
 		return nil
 	}
-	x := proto.CloneOf(last)
-	x.At, x.Ok = timestamppb.New(s.now), got.Ok
+	sample := proto.CloneOf(last)
+	sample.At, sample.Ok = timestamppb.New(s.now), got.Ok
 	if !got.Ok {
-		x.Reason = "cannot count the requests: " + got.Reason
-		return x
+		sample.Reason = "cannot count the requests: " + got.Reason
+		return sample
 	}
-	x.Requests, x.Failures = got.Requests, got.Failures
-	if !state.IsStandingBy(s.r) || x.OldRequests == 0 {
-		x.OldRequests, x.OldFailures = got.OldRequests, got.OldFailures
+	sample.Requests, sample.Failures = got.Requests, got.Failures
+	// Old tasks that stand by get no requests, so the first baseline is kept.
+	if !state.IsStandingBy(s.rollout) || sample.OldRequests == 0 {
+		sample.OldRequests, sample.OldFailures = got.OldRequests, got.OldFailures
 	}
-	switch within := span.Format(elapsed.Round(time.Second)); {
-	case x.Requests == 0:
-		x.Reason = "the new version got no requests in the last " + within + ", so it is untested"
-	case x.OldRequests == 0:
-		x.Reason = comparison(x) + "; without requests to the old version, they could not be compared"
-	case x.Requests < fewRequests:
-		x.Reason = fmt.Sprintf("%s; that is too little traffic in the last %s to judge it", comparison(x), within)
-	default:
-		x.Reason = fmt.Sprintf("%s; that covers its last %s", comparison(x), within)
-	}
-	return x
+	sample.Reason = describeCount(sample, elapsed)
+	return sample
 }
 
-func comparison(x *api.Sample) string {
+// describeCount says what a count over the elapsed time has found, and how much that proves.
+func describeCount(sample *api.Sample, elapsed time.Duration) string {
+	within := span.Format(elapsed.Round(time.Second))
+	switch {
+	case sample.Requests == 0:
+		return "the new version got no requests in the last " + within + ", so it is untested"
+	case sample.OldRequests == 0:
+		return comparison(sample) + "; without requests to the old version, they could not be compared"
+	case sample.Requests < fewRequests:
+		return fmt.Sprintf("%s; that is too little traffic in the last %s to judge it", comparison(sample), within)
+	default:
+		return fmt.Sprintf("%s; that covers its last %s", comparison(sample), within)
+	}
+}
+
+func comparison(sample *api.Sample) string {
 	return fmt.Sprintf("the new version failed %d of %s, and the old one %d of %d",
-		x.Failures, counted(int(x.Requests), "request"), x.OldFailures, x.OldRequests)
+		sample.Failures, counted(int(sample.Requests), "request"), sample.OldFailures, sample.OldRequests)
 }
 
 // watchText returns what a rollout waits for during a watch.
 func (s *step) watchText(op *api.Op) string {
-	switch t := state.TrafficOf(s.r); {
-	case state.IsStandingBy(s.r):
+	switch t := state.TrafficOf(s.rollout); {
+	case state.IsStandingBy(s.rollout):
 		return "watching the new version with all requests, while the old tasks stand by for " +
 			span.Format(op.Duration.AsDuration())
 	case t.Steered:

@@ -1,0 +1,86 @@
+package rollout
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"orch/engine/api"
+	"orch/engine/state/phrase"
+	"orch/engine/volume/volumesnapshot"
+)
+
+// countFailures records the slots that failed, each once.
+func (s *step) countFailures(op *api.Op) {
+	all := slices.Clone(s.rollout.FailedTasks)
+	for _, slot := range op.Failed {
+		if !slices.Contains(all, slot) {
+			all = append(all, slot)
+		}
+	}
+	s.out.FailedTasks = all
+}
+
+// expire fails a rollout whose deadline has passed.
+func (s *step) expire() {
+	why := fmt.Sprintf("it took longer than its deadline (%s)", s.rollout.Deadline.AsTime().UTC().Format(time.RFC3339))
+	if what, _, _ := Waits(s.view, s.rollout, s.now); what != "" && s.openOp() != nil {
+		why += ": " + what
+	}
+	s.abort(why)
+}
+
+// abort fails a rollout, with the op that is open.
+func (s *step) abort(why string) {
+	if open := s.openOp(); open != nil {
+		s.endOpenOp(proto.CloneOf(open), false, why)
+	}
+	s.begin(s.failOp(why))
+}
+
+// failOp returns the op that fails the rollout because one of the engine's own ops has failed. The policy "continue"
+// doesn't apply to those.
+func (s *step) failOp(why string) *api.Op {
+	policy := s.rollout.Policy.GetOnFailure()
+	if policy == "" || policy == api.OnFailureContinue {
+		policy = api.OnFailureRollback
+	}
+	return &api.Op{Kind: api.OpFail, Policy: policy, Reason: why, Engine: true}
+}
+
+// fail ends the rollout, or starts its rollback, as the policy of a failed op says.
+func (s *step) fail(op *api.Op) {
+	r := s.rollout
+	s.out.ReasonPhrase = phrase.ReasonOf(op)
+	switch {
+	case r.Phase == api.PhaseRollback && s.hasFallback():
+		// The old version doesn't start, but the new one has worked, so the rollout turns forward again.
+		why := phrase.OldVersionFailed(phrase.ReasonOf(op))
+		s.out.Keep = true
+		s.out.ReasonPhrase = phrase.ServiceKept(s.svc.Name, why, s.rollbackCause())
+	case r.Phase == api.PhaseRollback || r.Kept:
+		s.failRollback(op)
+	case op.Policy == api.OnFailureContinue:
+		s.out.Outcome = api.OutcomeFailed
+	case r.From == nil: // a first rollout has nothing to return to
+		s.out.Outcome = api.OutcomeFailed
+	case op.Policy == api.OnFailureRollback && r.FromVersion != r.ToVersion:
+		s.out.Phase = api.PhaseRollback
+	default:
+		s.out.Outcome = api.OutcomePaused
+	}
+}
+
+// failRollback ends a rollout that has already turned around, and has no other version to return to.
+func (s *step) failRollback(op *api.Op) {
+	s.out.Outcome = api.OutcomePaused
+	if op.Policy == api.OnFailureRollback { // it can't be rolled back any further
+		s.out.Outcome = api.OutcomeFailed
+	}
+	// The old version may be failing on the new data.
+	release := s.view.Release(s.svc.Stack, s.rollout.Release)
+	failure := volumesnapshot.Explain(s.view, release, phrase.RollbackFailed(phrase.ReasonOf(op)))
+	s.out.ReasonPhrase = phrase.WithRollbackCause(failure, s.rollbackCause())
+}

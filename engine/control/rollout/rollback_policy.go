@@ -1,0 +1,73 @@
+package rollout
+
+import (
+	"cmp"
+	"slices"
+
+	"orch/engine/api"
+	"orch/engine/spec"
+	"orch/engine/state"
+)
+
+// rollbackPolicy returns the rollback policy of the target, as it applies now.
+func (s *step) rollbackPolicy() *api.RolloutPolicy {
+	declared := state.RollbackPolicy(s.targetSpec())
+	p := &api.RolloutPolicy{
+		Parallelism: declared.Parallelism, Delay: declared.Delay, Monitor: declared.Monitor,
+		Order: cmp.Or(declared.Order, api.OrderStartFirst), OnFailure: cmp.Or(declared.OnFailure, api.OnFailurePause),
+	}
+	// The declared order assumed that no task has written to its data, which may no longer be true.
+	if declared.OverlapIfUnwritten && s.rollout.Phase == api.PhaseRollback {
+		p.Order = cmp.Or(s.rollout.To.GetUpdate().GetOrder(), api.OrderStopFirst)
+	}
+	// Failing with the policy "rollback" turns the rollout around, to the version that it has left.
+	if s.hasFallback() && p.OnFailure != api.OnFailureContinue {
+		p.OnFailure = api.OnFailureRollback
+	}
+	if s.rollout.Hurried {
+		p.Delay, p.Monitor = nil, nil
+		return p
+	}
+	// A version that refuses the data must not take all replicas down, so each batch is monitored for a minimum time.
+	if s.hasFallback() && s.hasData() && p.Order == api.OrderStopFirst {
+		if minimum := s.confirmTime(); p.Monitor.AsDuration() < minimum.AsDuration() {
+			p.Monitor = minimum
+		}
+	}
+	return p
+}
+
+// hasFallback reports whether a rollback that fails returns to the version that it has left.
+func (s *step) hasFallback() bool {
+	r := s.rollout
+	if r.Phase != api.PhaseRollback {
+		return !r.Kept // an operator's rollback does, but a rollout falls back at most once
+	}
+	// An automatic rollback does only if the new version has worked, and may have converted the service's data
+	// [rollback_keeps_a_database].
+	if !r.HasRun || !s.hasData() || r.FromVersion == r.ToVersion {
+		return false
+	}
+	// While a task is cut off, no version is to blame for the failure.
+	return !slices.ContainsFunc(s.view.TasksOf(s.svc.Id), isCutOff)
+}
+
+// hasData reports whether ToVersion has an exclusive resource, such as a volume, or writes to a shared mount.
+func (s *step) hasData() bool {
+	task := s.rollout.To.GetTask()
+	return spec.Exclusive(task) != "" ||
+		slices.ContainsFunc(task.GetMounts(), func(m *api.Mount) bool { return m.Shared && !m.ReadOnly })
+}
+
+// tolerance returns how many more slots may fail in an operator's rollback: half of those that it has replaced. One
+// crash during an incident must not bring the bad version back.
+func tolerance(done []*api.Op) int32 {
+	replaced, failed := 0, 0
+	for _, op := range done {
+		failed += len(op.Failed)
+		if op.Kind == api.OpReplace {
+			replaced += len(op.Slots)
+		}
+	}
+	return int32(replaced/2 - failed)
+}

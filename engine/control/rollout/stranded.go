@@ -1,0 +1,68 @@
+package rollout
+
+import (
+	"slices"
+
+	"orch/engine/api"
+	"orch/engine/state"
+	"orch/engine/state/phrase"
+)
+
+// isStranded reports whether a slot had nowhere to run when an operator's rollback began, and still hasn't. t is its
+// task of the target version, or nil. Waiting for it would keep the bad version in all other slots.
+func (s *step) isStranded(slot string, t *api.Task) bool {
+	if !s.rollout.Plain {
+		return false
+	}
+	if t == nil {
+		t = state.Latest(s.view.TasksIn(slot))
+	}
+	if t.GetNodeId() != "" {
+		if t.Unreachable {
+			return true
+		}
+		// A held task starts once its predecessor has stopped, which a node that is cut off can't report.
+		return t.Hold && slices.ContainsFunc(s.view.TasksIn(slot), isCutOff)
+	}
+	return s.lacksOnlyANode(t) && s.isFormerNodeGone(slot)
+}
+
+// lacksOnlyANode reports whether an unplaced task of the target version waits for a node, and neither for a dependency
+// nor for its restart after a failure. t may be nil.
+func (s *step) lacksOnlyANode(t *api.Task) bool {
+	if t.GetWait() == nil || t.Version != s.target() {
+		return false
+	}
+	return t.Failures == 0 && !phrase.IsAboutDependency(t.Wait.ReasonPhrase)
+}
+
+// isFormerNodeGone reports whether a slot had no node when the rollback began, or one that isn't up now.
+func (s *step) isFormerNodeGone(slot string) bool {
+	journal := s.rollout.Journal
+	start := rollbackStart(journal)
+	if start == len(journal) {
+		return false
+	}
+	nodeOfSlot := journal[start].Places
+	if len(nodeOfSlot) == 0 {
+		return false // no slot had a node, so waiting keeps the bad version nowhere
+	}
+	return s.view.Node(nodeOfSlot[slot]).GetStatus() != api.NodeUp
+}
+
+// isDataOutOfReach reports whether a service has data, and all of its slots are stranded. Its rollback then waits,
+// because only a start shows whether the old version takes that data.
+func (s *step) isDataOutOfReach() bool {
+	s.loadSlots()
+	if !s.hasData() {
+		return false
+	}
+	for _, slot := range s.slots {
+		if !s.isStranded(slot.Id, s.wantedTask(slot.Id, s.target())) {
+			return false
+		}
+	}
+	return true
+}
+
+func isCutOff(t *api.Task) bool { return state.Live(t) && t.Unreachable }

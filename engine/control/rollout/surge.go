@@ -1,0 +1,202 @@
+package rollout
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+
+	"google.golang.org/protobuf/proto"
+
+	"orch/engine/api"
+	"orch/engine/spec"
+	"orch/engine/state"
+)
+
+// groupOf returns the slots of the surge with a name.
+func (s *step) groupOf(name string) []*api.Slot {
+	return filter(s.surge, func(slot *api.Slot) bool { return slot.Group == name })
+}
+
+// resizeSurge brings a surge to its count: extra tasks of the new version, for which no other task has to stop.
+// Existing ones stay. The op stays open until there are free slots for all.
+func (s *step) resizeSurge(op *api.Op) {
+	existing := s.groupOf(op.Group)
+	want := int(op.Count)
+	inOtherSurges := len(s.surge) - len(existing)
+	if why := s.whySurgeIsRefused(inOtherSurges + want); why != "" {
+		s.refuse(op, why)
+		return
+	}
+	if len(existing) > want {
+		for _, slot := range existing[want:] {
+			s.out.Slots = append(s.out.Slots, markedRemoved(slot))
+		}
+		existing = existing[:want]
+	}
+	missing := want - len(existing)
+	keys := s.freeKeys(missing)
+	if len(keys) < missing {
+		hasEnoughNodes := s.svc.Spec.Mode == api.ModeGlobal && want <= len(s.slots)
+		if hasEnoughNodes || s.usesTwins() {
+			return // stopping tasks still occupy the slots, so the op stays open
+		}
+		s.refuse(op, fmt.Sprintf("there are only %d nodes for it, not %d", len(keys)+len(existing), want))
+		return
+	}
+	op.Slots = append(op.Slots, ids(existing)...)
+	for _, key := range keys {
+		slot := &api.Slot{
+			Id: state.SlotID(s.svc.Id, key), ServiceId: s.svc.Id, Key: key,
+			Version: s.target(), Group: op.Group, RolloutId: s.generationID(),
+		}
+		op.Slots = append(op.Slots, slot.Id)
+		s.out.Slots = append(s.out.Slots, slot)
+	}
+	s.end(op, true)
+}
+
+// whySurgeIsRefused returns why the rollout's surges may not have this many tasks in total, or "".
+func (s *step) whySurgeIsRefused(total int) string {
+	limit, err := s.maxSurge()
+	if err != nil {
+		return "max_surge " + err.Error()
+	}
+	if s.svc.Spec.AtMostOne {
+		return "no task may run beside another, since the service has at_most_one: use r.replace"
+	}
+	if total > limit {
+		return fmt.Sprintf("max_surge allows %s beside the slots, not %d", counted(limit, "task"), total)
+	}
+	if why := s.whyNoSurge(); why != "" {
+		return why
+	}
+	if total > len(s.slots) && s.usesTwins() {
+		return "each extra task uses the data of one replica, and the service has only " +
+			counted(len(s.slots), "replica")
+	}
+	return ""
+}
+
+// maxSurge returns how many extra tasks the service allows. The default is one for each slot.
+func (s *step) maxSurge() (int, error) {
+	declared := s.svc.Spec.GetUpdate().GetMaxSurge()
+	if declared == "" {
+		return len(s.slots), nil
+	}
+	return spec.Amount(declared, len(s.slots))
+}
+
+// freeKeys returns the keys of up to n slots without tasks: twins, the second slots on the nodes of a global service,
+// or else the lowest free numbers.
+func (s *step) freeKeys(n int) []string {
+	taken := map[string]bool{}
+	for _, slot := range s.view.SlotsOf(s.svc.Id) {
+		isRemoved := state.SlotRoleOf(slot).IsRemoved()
+		taken[slot.Key] = !isRemoved || slices.ContainsFunc(s.view.TasksIn(slot.Id), state.Live)
+	}
+	if s.usesTwins() {
+		return s.freePartnerKeys(s.byFitness(), taken, n)
+	}
+	if s.svc.Spec.Mode == api.ModeGlobal {
+		return s.freePartnerKeys(s.slots, taken, n)
+	}
+	var keys []string
+	for i := 1; len(keys) < n; i++ {
+		if key := strconv.Itoa(i); !taken[key] {
+			keys = append(keys, key)
+		}
+	}
+	return keys
+}
+
+// freePartnerKeys returns up to n free keys that form pairs with slots, as "2+" does with "2", and "n1" with "n1+".
+func (s *step) freePartnerKeys(slots []*api.Slot, taken map[string]bool, n int) []string {
+	hasSurge := map[string]bool{} // by the key without "+"
+	for _, slot := range s.surge {
+		hasSurge[state.SlotNode(slot)] = true
+	}
+	var keys []string
+	for _, slot := range slots {
+		partner := state.OtherKey(slot.Key)
+		if !hasSurge[state.SlotNode(slot)] && !taken[partner] && len(keys) < n {
+			keys = append(keys, partner)
+		}
+	}
+	return keys
+}
+
+// adopt makes the tasks of a surge, which must be ready, the service's own. They run on unchanged, and slots of the old
+// version are removed instead.
+func (s *step) adopt(op *api.Op) {
+	group := s.groupOf(op.Group)
+	if len(group) == 0 {
+		s.refuse(op, fmt.Sprintf("no surge %q", op.Group))
+		return
+	}
+	for _, slot := range group {
+		if t := s.wantedTask(slot.Id, s.target()); !state.IsServingReachable(t) {
+			s.refuse(op, fmt.Sprintf("%s isn't ready%s", Short(slot.Id), s.because(t)))
+			return
+		}
+	}
+	if s.usesTwins() {
+		s.adoptTwins(op, group)
+		return
+	}
+	for _, slot := range group {
+		slot = proto.CloneOf(slot)
+		slot.Group = ""
+		op.Slots = append(op.Slots, slot.Id)
+		s.out.Slots = append(s.out.Slots, slot)
+	}
+	for _, slot := range s.displacedBy(group) {
+		op.Removed = append(op.Removed, slot.Id)
+		s.out.Slots = append(s.out.Slots, markedRemoved(slot))
+	}
+	s.end(op, true)
+}
+
+// displacedBy returns the slots that make way for adopted ones. For a global service, those are on the same nodes.
+// Another service loses as many slots of the old version as exceed its count.
+func (s *step) displacedBy(adopted []*api.Slot) []*api.Slot {
+	if s.svc.Spec.Mode == api.ModeGlobal {
+		nodes := map[string]bool{}
+		for _, slot := range adopted {
+			nodes[state.SlotNode(slot)] = true
+		}
+		return filter(s.slots, func(slot *api.Slot) bool { return nodes[state.SlotNode(slot)] })
+	}
+	old := s.remaining()
+	slices.SortStableFunc(old, s.compareForRemoval)
+	slices.SortStableFunc(old, s.turns().compare) // the holders of roles go last in any case
+	surplus := max(len(s.slots)+len(adopted)-int(state.Replicas(s.svc)), 0)
+	return old[:min(surplus, len(old))]
+}
+
+// compareForRemoval puts the slots that don't serve first, and then the highest numbers.
+func (s *step) compareForRemoval(a, b *api.Slot) int {
+	aServes, bServes := s.serves(a, a.Version), s.serves(b, b.Version)
+	if aServes == bServes {
+		return state.CompareSlots(b.Key, a.Key)
+	}
+	if aServes {
+		return 1
+	}
+	return -1
+}
+
+// drop removes a surge.
+func (s *step) drop(op *api.Op) {
+	for _, slot := range s.groupOf(op.Group) {
+		op.Slots = append(op.Slots, slot.Id)
+		s.out.Slots = append(s.out.Slots, markedRemoved(slot))
+	}
+	s.end(op, true)
+}
+
+// markedRemoved returns a copy of a slot that is marked as removed.
+func markedRemoved(slot *api.Slot) *api.Slot {
+	slot = proto.CloneOf(slot)
+	slot.Removed, slot.Group = true, ""
+	return slot
+}

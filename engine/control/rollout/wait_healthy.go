@@ -1,0 +1,139 @@
+package rollout
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"orch/engine/api"
+	"orch/engine/state"
+	"orch/internal/span"
+)
+
+// beginWaitHealthy resolves the surge that a wait names, if any, and sets the wait's deadline.
+func (s *step) beginWaitHealthy(op *api.Op) {
+	if op.Group != "" {
+		op.Slots = append(op.Slots, ids(s.groupOf(op.Group))...)
+		if len(op.Slots) == 0 {
+			s.refuse(op, fmt.Sprintf("no surge %q", op.Group))
+			return
+		}
+	}
+	op.Deadline = timestamppb.New(s.readyDeadline(op, nil, s.now))
+}
+
+// evaluateWaitHealthy ends a wait once each of its slots has served the target version for the op's duration or has
+// failed. It ends it early if too many have failed.
+func (s *step) evaluateWaitHealthy(op *api.Op) (wake time.Time) {
+	batch := s.examine(op)
+	if len(batch.waiting) == 0 { // only then, as it reads all slots
+		s.addCrashLoops(batch.failed)
+	}
+	tooManyFailed := len(batch.failed) > max(int(op.MaxFailed), 0)
+	if len(batch.waiting) > 0 && !tooManyFailed {
+		return batch.wake
+	}
+	s.end(op, !tooManyFailed)
+	if len(batch.failed) > 0 {
+		op.Failed = slices.AppendSeq(op.Failed, maps.Keys(batch.failed))
+		slices.Sort(op.Failed)
+		op.Reason = describeFailures(batch.failed)
+		op.FailedTask = s.failedTask(op.Failed[0])
+	}
+	s.out.End = op
+	return time.Time{}
+}
+
+// batchHealth says which slots of a wait aren't healthy.
+type batchHealth struct {
+	failed  map[string]string // why, by slot id
+	waiting map[string]string // why, by slot id; "" for a slot that only has to stay ready for longer
+	wake    time.Time         // when that may change without an event; zero: never
+}
+
+// examine judges each slot of a wait.
+func (s *step) examine(op *api.Op) batchHealth {
+	batch := batchHealth{failed: map[string]string{}, waiting: map[string]string{}}
+	failuresSince := s.failuresCountSince(op)
+	waitsSince := s.waitsSince(op)
+	for _, id := range op.Slots {
+		health := s.examineSlot(op, id, failuresSince, waitsSince)
+		switch health.verdict {
+		case slotDone:
+			continue
+		case slotFailed:
+			batch.failed[id] = health.why
+		case slotWaiting:
+			batch.waiting[id] = health.why
+			batch.wake = span.Earlier(batch.wake, health.until)
+		}
+	}
+	return batch
+}
+
+// failuresCountSince returns since when failures of an op's slots count: when they were last replaced.
+func (s *step) failuresCountSince(op *api.Op) time.Time {
+	if IsConfirmation(op) { // it covers the tasks that haven't run for its duration yet
+		return op.BegunAt.AsTime().Add(-op.Duration.AsDuration())
+	}
+	for _, earlier := range slices.Backward(s.rollout.Journal) {
+		startedTasks := earlier.Kind == api.OpReplace || earlier.Kind == api.OpSurge
+		if startedTasks && earlier.Seq < op.Seq {
+			return earlier.BegunAt.AsTime()
+		}
+	}
+	return op.BegunAt.AsTime()
+}
+
+// waitsSince returns when the timeout of a wait starts for tasks that haven't started. In an operator's rollback, it
+// starts again when a slot's node is back, and whenever a task becomes ready, since those without room take turns.
+func (s *step) waitsSince(op *api.Op) time.Time {
+	since := op.BegunAt.AsTime()
+	if !s.rollout.Plain {
+		return since
+	}
+	for _, id := range op.Slots {
+		for _, t := range s.view.TasksIn(id) {
+			since = span.Later(since, s.view.Node(t.NodeId).GetStatusSince().AsTime())
+			if t.Version == s.target() && state.IsServingReachable(t) {
+				since = span.Later(since, state.ReadySince(t, s.now))
+			}
+		}
+	}
+	return since
+}
+
+// failedTask returns the id of the rollout's last task in a slot that has ended, or else of the one that still runs.
+// Tasks that never started don't count, as they have no log.
+func (s *step) failedTask(slot string) string {
+	started := filter(s.view.TasksIn(slot), func(t *api.Task) bool {
+		return s.hasCreated(t) && t.Status.GetStartedAt() != nil
+	})
+	ended := filter(started, func(t *api.Task) bool { return !state.Live(t) })
+	if last := state.Latest(ended); last != nil {
+		return last.Id
+	}
+	return state.Latest(started).GetId()
+}
+
+// describeFailures joins the reasons of the first three failed slots.
+func describeFailures(failed map[string]string) string {
+	var all []string
+	for slot, why := range failed {
+		all = append(all, Short(slot)+" "+why)
+	}
+	slices.Sort(all)
+	if n := len(all); n > 3 {
+		all = append(all[:3], fmt.Sprintf("and %d more", n-3))
+	}
+	return strings.Join(all, "; ")
+}
+
+// hasCreated reports whether the current generation of the rollout has created a task.
+func (s *step) hasCreated(t *api.Task) bool {
+	return t.Version == s.target() && t.RolloutId == s.generationID()
+}
