@@ -10,64 +10,84 @@ import (
 	"orch/engine/volume/volumesnapshot"
 )
 
-// back restores the steps whose successors have been restored.
-func (p *plan) back() {
-	next := &api.Release{Steps: slices.Clone(p.r.Steps)}
+// stepStuck is a result of judgeRestoring that is never stored: the step's rollback needs an operator.
+const stepStuck = "stuck"
+
+// rollBack undoes the steps of a release in reverse order, and ends the release once they and its data are restored.
+// A service that can't go back is "kept": its step counts as restored, but it stays as the release declares it.
+func (p *plan) rollBack() {
+	next := &api.Release{Steps: slices.Clone(p.release.Steps)}
 	for i, s := range next.Steps {
 		if s.State != api.StepRestoring {
 			continue
 		}
-		state, why := p.restored(s)
-		switch {
-		case state == "stuck":
-			p.out.Outcome, p.out.ReasonPhrase = api.OutcomePaused, phrase.StepFailed(s.Service, why)
+		newState, why := p.judgeRestoring(s)
+		if newState == stepStuck {
+			p.end(api.OutcomePaused, phrase.StepFailed(s.Service, why))
 			return
-		case state != s.State:
-			next.Steps[i] = p.put(s, state, why)
-			if ro := p.rollout(s); ro.GetKept() {
-				next.Steps[i].Kept = true
-				next.Steps[i].ReasonPhrase, _ = phrase.SplitKept(phrase.ReasonOf(ro))
-			}
+		}
+		if newState == api.StepRestored {
+			next.Steps[i] = p.markRestored(s)
 		}
 	}
-	open, needed := false, map[string]bool{} // by steps that are still to be restored
-	need := func(s *api.ReleaseStep) {
-		for _, on := range s.After {
-			needed[on] = needed[on] || s.State != api.StepRestored && s.State != ""
+	isUnrestored := func(s *api.ReleaseStep) bool { return s.State != api.StepRestored }
+	if slices.ContainsFunc(next.Steps, isUnrestored) {
+		p.startRestoring(next)
+		return
+	}
+	if len(volumesnapshot.Rewinding(p.view, p.release.Stack)) > 0 {
+		return
+	}
+	why := phrase.ReasonOf(p.release)
+	for _, s := range next.Steps {
+		if s.Kept {
+			why = phrase.ServiceKept(s.Service, phrase.ReasonOf(s), why)
+		}
+	}
+	p.end(api.OutcomeRolledBack, why)
+}
+
+// markRestored ends a step's rollback, and notes whether its service was kept.
+func (p *plan) markRestored(s *api.ReleaseStep) *api.ReleaseStep {
+	s = p.setState(s, api.StepRestored, nil)
+	if ro := p.rollout(s); ro.GetKept() {
+		s.Kept = true
+		s.ReasonPhrase, _ = phrase.SplitKept(phrase.ReasonOf(ro))
+	}
+	return s
+}
+
+// startRestoring starts to undo the steps whose successors have been restored, or have never begun.
+func (p *plan) startRestoring(next *api.Release) {
+	awaitsSuccessor := map[string]bool{} // by service
+	holdPredecessors := func(s *api.ReleaseStep) {
+		for _, service := range s.After {
+			awaitsSuccessor[service] = true
 		}
 	}
 	for _, s := range next.Steps {
-		need(s)
+		if s.State != api.StepRestored && s.State != stepPending {
+			holdPredecessors(s)
+		}
 	}
 	for i, s := range next.Steps {
-		if s.State == api.StepRestored {
+		if s.State == api.StepRestored || s.State == api.StepRestoring || awaitsSuccessor[s.Service] {
 			continue
 		}
-		open = true
-		if s.State == api.StepRestoring || needed[s.Service] {
-			continue
-		}
-		if name := p.keptFor(next, s); name != "" {
-			next.Steps[i] = p.put(s, api.StepRestored, phrase.NeededByKept(name))
+		// Undoing a creation removes the service, which would break a kept service that needs it.
+		if dependent := p.keptDependent(next, s); dependent != "" {
+			next.Steps[i] = p.setState(s, api.StepRestored, phrase.NeededByKept(dependent))
 			next.Steps[i].Kept = true
-		} else {
-			next.Steps[i] = p.put(s, api.StepRestoring, nil)
-			need(next.Steps[i])
+			continue
 		}
-	}
-	if !open && len(volumesnapshot.Rewinding(p.view, p.r.Stack)) == 0 {
-		p.out.Outcome, p.out.ReasonPhrase = api.OutcomeRolledBack, phrase.ReasonOf(p.r)
-		for _, s := range next.Steps {
-			if s.Kept {
-				p.out.ReasonPhrase = phrase.ServiceKept(s.Service, phrase.ReasonOf(s), p.out.ReasonPhrase)
-			}
-		}
+		next.Steps[i] = p.setState(s, api.StepRestoring, nil)
+		holdPredecessors(s)
 	}
 }
 
-// restored returns whether a step has been undone.
-func (p *plan) restored(s *api.ReleaseStep) (state string, why *api.Phrase) {
-	svc := p.view.Service(spec.ServiceID(p.r.Stack, s.Service))
+// judgeRestoring returns the new state of a step that is being undone, or stepStuck with the reason.
+func (p *plan) judgeRestoring(s *api.ReleaseStep) (state string, why *api.Phrase) {
+	svc := p.view.Service(spec.ServiceID(p.release.Stack, s.Service))
 	if svc == nil || svc.Removed {
 		if svc != nil && len(p.view.TasksOf(svc.Id)) > 0 {
 			return api.StepRestoring, nil
@@ -78,26 +98,26 @@ func (p *plan) restored(s *api.ReleaseStep) (state string, why *api.Phrase) {
 		return api.StepRestoring, nil
 	}
 	ro := p.view.Rollout(svc.RolloutId)
-	if ro == nil || ro.Release != p.r.Number || s.Action != api.ActionRollout {
+	if ro == nil || ro.Release != p.release.Number || s.Action != api.ActionRollout {
 		return api.StepRestored, nil
 	}
 	switch ro.Outcome {
 	case "":
 		return api.StepRestoring, nil
 	case api.OutcomePaused, api.OutcomeFailed, api.OutcomeNeedsOperator:
-		return "stuck", phrase.ReasonOf(ro)
+		return stepStuck, phrase.ReasonOf(ro)
 	default:
 		return api.StepRestored, nil
 	}
 }
 
-// keptFor returns the name of a kept service that needs the one which a step has created, or "".
-func (p *plan) keptFor(next *api.Release, s *api.ReleaseStep) string {
+// keptDependent returns the name of a kept service that needs the one which a step has created, or "".
+func (p *plan) keptDependent(next *api.Release, s *api.ReleaseStep) string {
 	if s.Action != api.ActionCreate {
 		return ""
 	}
 	for _, other := range next.Steps {
-		if other.Kept && slices.Contains(spec.Needs(spec.Find(p.r.Spec.Services, other.Service)), s.Service) {
+		if other.Kept && slices.Contains(spec.Needs(spec.Find(p.release.Spec.Services, other.Service)), s.Service) {
 			return other.Service
 		}
 	}

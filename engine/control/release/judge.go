@@ -1,0 +1,133 @@
+package release
+
+import (
+	"slices"
+
+	"orch/engine/api"
+	"orch/engine/control/status"
+	"orch/engine/spec"
+	"orch/engine/state/phrase"
+	"orch/engine/volume/volumesnapshot"
+)
+
+// judgeSteps returns the release's steps with their new states. Of the steps in progress, it only judges those that are
+// failing, or whose services may have changed.
+func (p *plan) judgeSteps(changed []string) []*api.ReleaseStep {
+	hasChanged := make(map[string]bool, len(changed))
+	for _, name := range changed {
+		hasChanged[name] = true
+	}
+	steps := slices.Clone(p.release.Steps)
+	for i, s := range steps {
+		isDue := s.State == api.StepBegun && (isFailing(s) || hasChanged[s.Service])
+		if !isDue {
+			continue
+		}
+		newState, why := p.judge(s)
+		if newState != s.State || !phrase.Same(why, phrase.ReasonOf(s)) {
+			steps[i] = p.setState(s, newState, why)
+			steps[i].Tolerated = newState == api.StepFailed && p.isTolerated(s)
+		}
+	}
+	return steps
+}
+
+// judge returns the new state of a step in progress, and why it fails.
+func (p *plan) judge(s *api.ReleaseStep) (state string, why *api.Phrase) {
+	svc := p.view.Service(spec.ServiceID(p.release.Stack, s.Service))
+	if s.Action == api.ActionRemove {
+		return api.StepDone, nil
+	}
+	if svc == nil || svc.Removed {
+		return api.StepFailed, phrase.StepRemoved
+	}
+	if ro := p.view.Rollout(svc.RolloutId); ro != nil && ro.Release == p.release.Number {
+		return p.judgeRollout(s, ro)
+	}
+	if s.Action == api.ActionRollout {
+		return api.StepDone, nil // changed back before the rollout started
+	}
+	if _, why := volumesnapshot.HoldsJob(p.view, svc); why != nil {
+		return api.StepFailed, why
+	}
+	if p.takesDataBack() && slices.ContainsFunc(p.view.TasksOf(svc.Id), p.view.IsOutgoing) {
+		return api.StepBegun, nil // the outgoing tasks count as ready until they have stopped
+	}
+	return p.judgeByStatus(s, svc)
+}
+
+// judgeRollout is judge for a step that has a rollout.
+func (p *plan) judgeRollout(s *api.ReleaseStep, ro *api.Rollout) (state string, why *api.Phrase) {
+	switch ro.Outcome {
+	case api.OutcomeSucceeded:
+		return p.judgeSucceeded(ro)
+	case api.OutcomeRolledBack, api.OutcomeFailed:
+		return api.StepFailed, phrase.ReasonOf(ro)
+	default:
+		// In an operator's rollback, a rollout that has paused itself must not hold up the other services.
+		hasPausedItself := ro.Outcome != "" && lastOp(ro).GetKind() == api.OpFail
+		if hasPausedItself && p.rollsBack(s.Service) {
+			return api.StepFailed, phrase.ReasonOf(ro)
+		}
+		return api.StepBegun, nil
+	}
+}
+
+// judgeSucceeded is judge for a rollout that has succeeded.
+func (p *plan) judgeSucceeded(ro *api.Rollout) (string, *api.Phrase) {
+	if ro.Kept { // it has only succeeded in returning from a rollback that failed
+		why := phrase.ReasonOf(ro)
+		if p.isUndoneOnFailure() { // the release then names the kept services itself
+			_, why = phrase.SplitKept(why)
+		}
+		return api.StepFailed, why
+	}
+	// An operator's rollback succeeds even if its jobs fail, and notes them.
+	var notes *api.Phrase
+	for _, op := range ro.Journal {
+		if op.Engine && op.Kind == api.OpRun && !op.Ok {
+			notes = phrase.And(notes, phrase.ToleratedInRollback(phrase.ReasonOf(op)))
+		}
+	}
+	return api.StepDone, notes
+}
+
+// judgeByStatus is judge for a step without a rollout, such as one that scales a service or runs a job.
+func (p *plan) judgeByStatus(s *api.ReleaseStep, svc *api.Service) (state string, why *api.Phrase) {
+	current := status.Progress(p.view, svc, p.now)
+	// A job is marked as tolerated if an operator's rollback has set its version.
+	hasToleratedFailure := svc.Tolerated && current.State == api.ServiceFailed
+	hasJobFailed := svc.Spec.Mode == api.ModeJob && (current.Failed || hasToleratedFailure)
+	switch {
+	case hasJobFailed && p.rollsBack(s.Service):
+		return api.StepDone, phrase.ToleratedInRollback(phrase.NamedJobFailed(s.Service, phrase.Quote(current.Reason)))
+	case hasJobFailed && svc.Tolerated: // a playbook has run it again, and now its failure counts
+		return api.StepFailed, phrase.Quote(current.Reason)
+	case current.MonitoredUntil != nil:
+		p.wake[s.Service] = current.MonitoredUntil.AsTime()
+		return api.StepBegun, nil
+	case current.Converged:
+		return api.StepDone, nil
+	case current.Failed && p.stack.StableRelease == 0:
+		// In a first release, it may recover once the other services have started. See isFailing.
+		return api.StepBegun, phrase.Quote(current.Reason)
+	case current.Failed:
+		return api.StepFailed, phrase.Quote(current.Reason)
+	}
+	return api.StepBegun, nil
+}
+
+// isTolerated reports whether a step's rollout has failed under the policy to continue nevertheless.
+func (p *plan) isTolerated(s *api.ReleaseStep) bool {
+	last := lastOp(p.rollout(s))
+	return last.GetKind() == api.OpFail && last.Policy == api.OnFailureContinue
+}
+
+// lastOp returns the last op of a rollout, or nil. ro may be nil.
+func lastOp(ro *api.Rollout) *api.Op {
+	journal := ro.GetJournal()
+	if len(journal) == 0 {
+		return nil
+	}
+	return journal[len(journal)-1]
+}

@@ -1,0 +1,98 @@
+package release
+
+import (
+	"slices"
+
+	"orch/engine/api"
+	"orch/engine/spec"
+	"orch/engine/state"
+	"orch/engine/state/phrase"
+)
+
+// isFailing reports whether a service of a stack's first release fails, but may recover: others,
+// which it may need without declaring it, are still starting.
+func isFailing(s *api.ReleaseStep) bool { return s.State == api.StepBegun && phrase.ReasonOf(s) != nil }
+
+// giveUp fails the steps that are failing once no other step makes progress. One that waits for its turn makes none:
+// it may wait for a step that is failing.
+func (p *plan) giveUp(next *api.Release) {
+	if !slices.ContainsFunc(next.Steps, isFailing) || len(state.Startable(next)) > 0 {
+		return
+	}
+	for _, s := range next.Steps {
+		if s.State == api.StepBegun && !isFailing(s) && !isBlocked(next, s) {
+			return
+		}
+	}
+	// If a step has just changed, that may be what the failing ones needed, so they are judged once more.
+	hasStepChanged := len(p.out.Steps) > 0
+	for i, s := range next.Steps {
+		if !isFailing(s) {
+			continue
+		}
+		if hasStepChanged {
+			p.wake[s.Service] = p.now
+		} else {
+			next.Steps[i] = p.setState(s, api.StepFailed, phrase.ReasonOf(s))
+		}
+	}
+}
+
+// isBlocked reports whether a service that is being created can't become ready, as one that it
+// depends on fails.
+func isBlocked(r *api.Release, s *api.ReleaseStep) bool {
+	if s.Action != api.ActionCreate {
+		return false
+	}
+	return slices.ContainsFunc(spec.Find(r.Spec.Services, s.Service).GetDependsOn(), func(d *api.Dependency) bool {
+		return isStalled(r, d.Service)
+	})
+}
+
+// isStalled reports whether the step of a service fails, or waits for one that does.
+func isStalled(r *api.Release, service string) bool {
+	switch s := state.Step(r, service); {
+	case s == nil:
+		return false
+	case s.State == stepPending:
+		return slices.ContainsFunc(s.After, func(on string) bool {
+			return !state.Step(r, on).GetTolerated() && isStalled(r, on)
+		})
+	case state.PaceOf(r, service) != "" && s.Action == api.ActionRollout:
+		// If an operator's rollback fails, the version that ran before serves again.
+		return false
+	case s.State == api.StepBegun:
+		return isFailing(s) || isBlocked(r, s)
+	default:
+		return s.State == api.StepFailed
+	}
+}
+
+// skipDependents fails the pending steps whose predecessors have failed, directly or through other steps.
+func (p *plan) skipDependents(next *api.Release) {
+	for again := true; again; {
+		again = false
+		for i, s := range next.Steps {
+			if s.State != stepPending {
+				continue
+			}
+			if failed := p.failedPredecessor(next, s); failed != "" {
+				next.Steps[i] = p.setState(s, api.StepFailed, phrase.DependencyFailed(failed))
+				next.Steps[i].Skipped = true
+				again = true
+			}
+		}
+	}
+}
+
+// failedPredecessor returns the name of a service whose failure keeps a step from starting, or "". A service that an
+// operator couldn't roll back doesn't count, as the version that ran before serves again.
+func (p *plan) failedPredecessor(next *api.Release, s *api.ReleaseStep) string {
+	for _, service := range s.After {
+		before := state.Step(next, service)
+		if before.GetState() == api.StepFailed && !before.Tolerated && !p.rollsBack(service) {
+			return service
+		}
+	}
+	return ""
+}
