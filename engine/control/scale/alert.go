@@ -11,22 +11,22 @@ import (
 // alertAfter is how long a policy has to fail before its alert is raised.
 const alertAfter = 10 * time.Second
 
-// judge returns how a wish changes the alert of the policy, or nil.
-func (s *Scaler) judge(at Situation, w Wish, now time.Time) *api.SetAlert {
+// alertChange returns how a wish changes the alert of the policy, or nil.
+func (s *Scaler) alertChange(sit Situation, w Wish, now time.Time) *api.SetAlert {
 	if !w.Failed {
 		s.failingSince = time.Time{}
 	} else if s.failingSince.IsZero() {
 		s.failingSince = now
 	}
 	switch {
-	case at.HasAlert && !w.Failed:
+	case sit.HasAlert && !w.Failed:
 		why := "it is not failing"
-		if !at.AsksPolicy() {
+		if !sit.AsksPolicy() {
 			why = "the service has no tasks or no policy"
 		}
-		return &api.SetAlert{ServiceId: at.Service, Alert: &api.Alert{Name: api.PolicyAlert, Reason: why}, Ended: true}
-	case !at.HasAlert && w.Failed && now.Sub(s.failingSince) >= alertAfter:
-		return &api.SetAlert{ServiceId: at.Service, Alert: &api.Alert{
+		return &api.SetAlert{ServiceId: sit.Service, Alert: &api.Alert{Name: api.PolicyAlert, Reason: why}, Ended: true}
+	case !sit.HasAlert && w.Failed && now.Sub(s.failingSince) >= alertAfter:
+		return &api.SetAlert{ServiceId: sit.Service, Alert: &api.Alert{
 			Name: api.PolicyAlert, Since: timestamppb.New(s.failingSince), Reason: w.Reason,
 		}}
 	}

@@ -15,8 +15,8 @@ const cpuFloor = "0 CPUs at "
 
 // Ask returns the wish of a policy. For a service that may sleep, it also asks what the policy would wish for if the
 // service were asleep. That one question both keeps the service awake and wakes it, so the two can't alternate.
-func Ask(p Policy, at Situation, in *api.ScaleInput, run rollout.Strategy, probe func(*api.Probe) *api.Sample) Wish {
-	a := asker{policy: p, at: at, run: run, probe: probe}
+func Ask(p Policy, sit Situation, in *api.ScaleInput, run rollout.Strategy, probe func(*api.Probe) *api.Sample) Wish {
+	a := asker{policy: p, sit: sit, run: run, probe: probe}
 	w := a.wish(in)
 	w.Probed = a.probed
 	return w
@@ -25,64 +25,104 @@ func Ask(p Policy, at Situation, in *api.ScaleInput, run rollout.Strategy, probe
 // asker is the working set of one call of Ask.
 type asker struct {
 	policy Policy
-	at     Situation
+	sit    Situation
 	run    rollout.Strategy
 	probe  func(*api.Probe) *api.Sample
 
-	probed     []string
-	lacksValue bool // a probe has failed
+	probed     []string // see Wish.Probed
+	lacksValue bool     // a probe has failed
 }
 
+// loadKind says what load a call of a policy is shown.
+type loadKind int
+
+const (
+	measuredLoad loadKind = iota
+	noLoad
+)
+
 func (a *asker) wish(in *api.ScaleInput) Wish {
-	if a.at.IsAsleep() {
+	if a.sit.IsAsleep() {
 		return a.withoutLoad(in)
 	}
-	w := a.call(in, false)
-	switch {
-	case !a.at.Sleeps() || a.at.Spec.Policy == spec.ByRequests || w.Failed:
-	case w.IsExternal || api.MeanLoad(in.Load.Requests, api.LoadInterval) == 0:
-		idle := a.withoutLoad(in)
-		w.IsDemand = idle.IsDemand || idle.Failed && w.IsExternal && w.Count > 0
+	w := a.call(in, measuredLoad)
+	// The policy by_requests only looks at requests, so it never has a demand.
+	mayHaveDemand := a.sit.Sleeps() && a.sit.Spec.Policy != spec.ByRequests
+	if w.Failed || !mayHaveDemand {
+		return w
+	}
+	hasRequests := api.MeanLoad(in.Load.Requests, api.LoadInterval) != 0
+	if hasRequests && !w.IsExternal {
+		return w // the requests keep the service awake, and the policy has seen nothing else
+	}
+	idle := a.withoutLoad(in)
+	if idle.Failed {
+		// The policy can't say what it wants without load, so its ordinary wish has to do.
+		w.IsDemand = w.IsExternal && w.Count > 0
+	} else {
+		w.IsDemand = idle.IsDemand
 	}
 	return w
 }
 
 // withoutLoad returns the wish for a service that has neither tasks nor load. A count that depends on neither a probe
 // nor the clock, as in max(2, ...), only applies while the service is awake: otherwise it could never sleep.
-func (a *asker) withoutLoad(now *api.ScaleInput) Wish {
+func (a *asker) withoutLoad(current *api.ScaleInput) Wish {
 	none := []float32{0}
-	in := &api.ScaleInput{Min: now.Min, Max: now.Max, Load: &api.LoadHistory{
-		Interval: now.Load.Interval, Until: now.Load.Until, Requests: none, InFlight: none, Queue: none, Cpus: none,
+	in := &api.ScaleInput{Min: current.Min, Max: current.Max, Load: &api.LoadHistory{
+		Interval: current.Load.Interval, Until: current.Load.Until,
+		Requests: none, InFlight: none, Queue: none, Cpus: none,
 	}}
-	w := a.call(in, true)
-	if w.Failed && !a.lacksValue { // it may divide by its count
+	w := a.call(in, noLoad)
+	// A policy that fails although its probes work may have divided by the count, so it gets another try with one task.
+	if w.Failed && !a.lacksValue {
 		in.Count, in.Ready = 1, 1
-		w = a.call(in, true)
+		w = a.call(in, noLoad)
 	}
-	if !w.Failed && (!w.IsExternal || w.Count == 1 && strings.HasPrefix(w.Reason, cpuFloor)) {
+	if w.Failed {
+		return w
+	}
+	isCPUFloor := w.Count == 1 && strings.HasPrefix(w.Reason, cpuFloor)
+	if !w.IsExternal || isCPUFloor {
 		w.Count, w.Reason = 0, ""
 	}
 	w.IsDemand = w.Count > 0
 	return w
 }
 
-// call runs the policy once, and notes what it has probed. isIdle says that the service has no traffic.
-func (a *asker) call(in *api.ScaleInput, isIdle bool) Wish {
-	service, hasProbed := a.policy.Service, false
-	w := call(a.policy, in, a.run, func(p *api.Probe) *api.Sample {
-		isTraffic := p.Type == api.ProbeTraffic
-		if isTraffic && isIdle || a.at.IsAsleep() && NeedsOwnTask(service, p) {
+// call runs the policy once, and notes what it has probed.
+func (a *asker) call(in *api.ScaleInput, load loadKind) Wish {
+	hasExternalProbe := false
+	w := callPolicy(a.policy, in, a.run, func(p *api.Probe) *api.Sample {
+		if a.isKnownToBeZero(p, load) {
 			return &api.Sample{Ok: true, Value: new(float64)}
 		}
-		for _, id := range targets(service, p) {
-			if id != service && !slices.Contains(a.probed, id) {
-				a.probed = append(a.probed, id)
-			}
+		if p.Type != api.ProbeTraffic { // the service's own traffic is part of its load
+			hasExternalProbe = true
 		}
-		s := a.probe(p)
-		hasProbed, a.lacksValue = hasProbed || !isTraffic, s == nil || s.Value == nil
-		return s
+		return a.runProbe(p)
 	})
-	w.IsExternal = w.IsExternal || hasProbed
+	w.IsExternal = w.IsExternal || hasExternalProbe
 	return w
+}
+
+// isKnownToBeZero reports whether a probe counts as 0 without being run: there is no traffic to measure, or no task to
+// ask.
+func (a *asker) isKnownToBeZero(p *api.Probe, load loadKind) bool {
+	if p.Type == api.ProbeTraffic && load == noLoad {
+		return true
+	}
+	return a.sit.IsAsleep() && NeedsOwnTask(a.policy.Service, p)
+}
+
+// runProbe runs a probe, and notes the other services that it connects to.
+func (a *asker) runProbe(p *api.Probe) *api.Sample {
+	for _, id := range targets(a.policy.Service, p) {
+		if id != a.policy.Service && !slices.Contains(a.probed, id) {
+			a.probed = append(a.probed, id)
+		}
+	}
+	sample := a.probe(p)
+	a.lacksValue = sample == nil || sample.Value == nil
+	return sample
 }

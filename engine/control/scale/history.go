@@ -26,26 +26,35 @@ type history struct {
 	count, ready                    []int32
 }
 
-// add appends a reading. It also stands for the intervals that were missed since the last one, unless the service had
-// no tasks then.
-func (h *history) add(at Situation, r Reading, now time.Time) {
+// add appends a reading.
+func (h *history) add(sit Situation, r Reading, now time.Time) {
 	if !h.until.IsZero() {
-		gapAt, gap := at, r
-		if h.endsWithoutTasks() {
-			gapAt, gap = Situation{}, Reading{}
-		}
-		for range intervals(min(now.Sub(h.until), Kept)+api.LoadInterval/2) - 1 {
-			h.push(gapAt, gap)
-		}
+		h.fillGap(sit, r, now)
 	}
-	h.push(at, r)
+	h.push(sit, r)
 	h.until = now
 }
 
-func (h *history) push(at Situation, r Reading) {
-	h.requests, h.inFlight = push(h.requests, float32(r.Requests)), push(h.inFlight, float32(r.InFlight))
-	h.queue, h.cpus = push(h.queue, float32(r.Queue)), push(h.cpus, float32(r.CPUs))
-	h.count, h.ready = push(h.count, at.Count), push(h.ready, at.Ready)
+// fillGap repeats a new reading for the intervals that were missed before it. If the service had no tasks at the last
+// reading, those intervals had no load.
+func (h *history) fillGap(sit Situation, r Reading, now time.Time) {
+	if h.endsWithoutTasks() {
+		sit, r = Situation{}, Reading{}
+	}
+	elapsed := min(now.Sub(h.until), Kept).Round(api.LoadInterval)
+	missed := intervals(elapsed) - 1 // the last interval is the reading's own
+	for range missed {
+		h.push(sit, r)
+	}
+}
+
+func (h *history) push(sit Situation, r Reading) {
+	h.requests = push(h.requests, float32(r.Requests))
+	h.inFlight = push(h.inFlight, float32(r.InFlight))
+	h.queue = push(h.queue, float32(r.Queue))
+	h.cpus = push(h.cpus, float32(r.CPUs))
+	h.count = push(h.count, sit.Count)
+	h.ready = push(h.ready, sit.Ready)
 }
 
 func (h *history) endsWithoutTasks() bool { return len(h.count) > 0 && h.count[len(h.count)-1] == 0 }
@@ -62,9 +71,11 @@ func (h *history) last(window time.Duration) *api.LoadHistory {
 
 func intervals(d time.Duration) int { return int(d / api.LoadInterval) }
 
+// push appends x, and drops what is older than Kept.
 func push[T any](list []T, x T) []T {
 	list = append(list, x)
 	return list[max(len(list)-intervals(Kept), 0):]
 }
 
+// tail returns the last n elements, without spare capacity, so that appending to them can't change the list.
 func tail[T any](list []T, n int) []T { return list[max(len(list)-n, 0):len(list):len(list)] }

@@ -43,8 +43,8 @@ type Wish struct {
 	Probed   []string // ids of the other services that its probes connect to
 }
 
-// call runs a policy once. Like an alert's function, it is replayed for each probe whose value it needs.
-func call(p Policy, in *api.ScaleInput, run rollout.Strategy, probe func(*api.Probe) *api.Sample) Wish {
+// callPolicy runs a policy once. Like an alert's function, it is replayed for each probe whose value it needs.
+func callPolicy(p Policy, in *api.ScaleInput, run rollout.Strategy, probe func(*api.Probe) *api.Sample) Wish {
 	q := rollout.Question{
 		Scale: in, Bundle: p.Bundle, ParamsJson: p.ParamsJSON, Journal: []*api.Op{{Kind: api.OpBegin}},
 		Rollout: &api.Rollout{
@@ -59,7 +59,7 @@ func call(p Policy, in *api.ScaleInput, run rollout.Strategy, probe func(*api.Pr
 		case op.Kind == api.OpSucceed:
 			return Wish{
 				Count: op.Count, Reason: firstLine(op.Reason), Values: probeValues(q.Journal[1:]),
-				IsExternal: op.During != "",
+				IsExternal: op.During != "", // it is set if the policy has looked at the clock
 			}
 		case op.Kind != api.OpCheck:
 			return failure("it returned no count: %s", cmp.Or(op.Reason, op.Kind))
@@ -84,7 +84,8 @@ func probeValues(checks []*api.Op) map[string]float64 {
 	var numbers []float64
 	for _, op := range checks {
 		if !slices.ContainsFunc(probes, func(p *api.Probe) bool { return IsSameProbe(p, op.Probe) }) {
-			probes, numbers = append(probes, op.Probe), append(numbers, op.Samples[0].GetValue())
+			probes = append(probes, op.Probe)
+			numbers = append(numbers, op.Samples[0].GetValue())
 		}
 	}
 	values := map[string]float64{}

@@ -33,13 +33,16 @@ func withoutCredentials(url string) string {
 // ProbeKeys returns the keys of different probes. Those that would be equal are all numbered, so that looking a probe
 // up by its ProbeKey never finds the value of another.
 func ProbeKeys(probes []*api.Probe) []string {
-	keys, total, seen := make([]string, len(probes)), map[string]int{}, map[string]int{}
+	keys := make([]string, len(probes))
+	total := map[string]int{}
+	seen := map[string]int{}
 	for i, p := range probes {
 		keys[i] = ProbeKey(p)
 		total[keys[i]]++
 	}
 	for i, key := range keys {
-		if seen[key]++; total[key] > 1 {
+		seen[key]++
+		if total[key] > 1 {
 			keys[i] = fmt.Sprintf("%s #%d", key, seen[key])
 		}
 	}
@@ -50,7 +53,10 @@ func ProbeKeys(probes []*api.Probe) []string {
 func IsSameProbe(a, b *api.Probe) bool {
 	measured := func(p *api.Probe) *api.Probe {
 		p = proto.CloneOf(p)
-		p.Origin, p.Timeout, p.Below, p.Above = "", nil, nil, nil
+		p.Origin = ""
+		p.Timeout = nil
+		p.Below = nil
+		p.Above = nil
 		return p
 	}
 	return proto.Equal(measured(a), measured(b))

@@ -1,7 +1,6 @@
 package scale
 
 import (
-	"cmp"
 	"fmt"
 	"time"
 
@@ -28,7 +27,7 @@ type Scaler struct {
 	unheldAt     time.Time // of the last decision in which no tunnel stood in the way of a lower count
 	failingSince time.Time
 	probed       []string // as in the last wish
-	// peaks are the wishes that no later one has reached, oldest and highest first.
+	// peaks are the wishes of the last down_after that no later one has reached. So the first is the highest of all.
 	peaks []peak
 }
 
@@ -46,45 +45,44 @@ type Decision struct {
 }
 
 // Observe records the load of the interval that ends now. A service without tasks has the zero Reading.
-func (s *Scaler) Observe(at Situation, r Reading, now time.Time) {
+func (s *Scaler) Observe(sit Situation, r Reading, now time.Time) {
 	if s.started.IsZero() {
 		s.started = now
 	} else if r.Silent != "" {
-		s.pause(now.Sub(s.history.until))
+		s.pauseDownAfter(now.Sub(s.history.until))
 	}
 	if r.Requests+r.InFlight > 0 || s.history.endsWithoutTasks() {
 		s.usedAt = now
 	}
 	s.reading = r
-	s.history.add(at, r, now)
-	s.note(at, now) // a slow policy leaves out calls of Decide
+	s.history.add(sit, r, now)
+	s.restartDelays(sit, now) // Decide does this too, but isn't called while a slow policy runs
 }
 
-// pause keeps a time from counting for down_after. That is for a silent node, which is too common in a large cluster to
-// restart down_after. It needn't delay sleep either: its counters will show whether there were requests.
-func (s *Scaler) pause(d time.Duration) {
+// pauseDownAfter keeps a time from counting for down_after. That is for a silent node, which is too common in a large
+// cluster to restart down_after. It needn't delay sleep either: its counters will show whether there were requests.
+func (s *Scaler) pauseDownAfter(d time.Duration) {
 	for i := range s.peaks {
 		s.peaks[i].at = s.peaks[i].at.Add(d)
 	}
 }
 
-// note restarts down_after and sleep_after if the situation calls for that. It reports whether the service may sleep.
-func (s *Scaler) note(at Situation, now time.Time) (maySleep bool) {
-	isHeld := s.hold(at, now) != ""
+// restartDelays restarts down_after and sleep_after if the situation calls for that.
+func (s *Scaler) restartDelays(sit Situation, now time.Time) {
+	isHeld := s.whyHeld(sit, now) != ""
 	if isHeld { // the load may be wrong, so down_after starts afterwards
-		s.highest(at.Count, at.Spec, now)
+		s.recordWish(sit.Count, sit.Spec, now)
 	}
-	if isHeld || at.keepsATask() {
+	if isHeld || sit.keepsATask() {
 		s.usedAt = now
-		return false
 	}
-	return at.Sleeps() && s.reading.Silent == "" && s.reading.Requests+s.reading.InFlight == 0
 }
 
 // Input returns what the policy sees.
-func (s *Scaler) Input(at Situation) *api.ScaleInput {
+func (s *Scaler) Input(sit Situation) *api.ScaleInput {
 	return &api.ScaleInput{
-		Count: at.Count, Ready: at.Ready, Min: at.Spec.Min, Max: at.Spec.Max, Load: s.history.last(api.MaxLoadWindow),
+		Count: sit.Count, Ready: sit.Ready, Min: sit.Spec.Min, Max: sit.Spec.Max,
+		Load: s.history.last(api.MaxLoadWindow),
 	}
 }
 
@@ -92,85 +90,118 @@ func (s *Scaler) Input(at Situation) *api.ScaleInput {
 func (s *Scaler) History() *api.LoadHistory { return s.history.last(Kept) }
 
 // Load summarizes the inputs of a wish for operators.
-func (s *Scaler) Load(at Situation, w Wish) *api.Load {
+func (s *Scaler) Load(sit Situation, w Wish) *api.Load {
 	return &api.Load{
 		Requests: api.MeanLoad(s.history.requests, 6*time.Second), Cpus: api.MeanLoad(s.history.cpus, time.Minute),
-		InFlight: s.reading.InFlight, Queue: s.reading.Queue, Ready: at.Ready, Values: w.Values,
+		InFlight: s.reading.InFlight, Queue: s.reading.Queue, Ready: sit.Ready, Values: w.Values,
 	}
 }
 
 // Decide returns what follows from a wish and the last Observe.
-func (s *Scaler) Decide(at Situation, w Wish, now time.Time) Decision {
-	d := Decision{Alert: s.judge(at, w, now)}
+func (s *Scaler) Decide(sit Situation, w Wish, now time.Time) Decision {
+	d := Decision{Alert: s.alertChange(sit, w, now)}
 	s.probed = w.Probed
 	if w.IsDemand {
 		s.demandedAt = now
 	}
-	if at.Count == 0 && (at.Sleeps() || at.IsPinned) {
-		s.usedAt, s.peaks, d.Scale = now, nil, wakeForPolicy(at, w)
+	// A service that sleeps or is pinned at 0 doesn't follow wishes. At most, it is woken.
+	if sit.Count == 0 && (sit.Sleeps() || sit.IsPinned) {
+		s.usedAt = now
+		s.peaks = nil
+		d.Scale = wakeForPolicy(sit, w)
 		return d
 	}
-	mayHaveWork := w.IsDemand || w.Failed && w.IsExternal
-	if s.note(at, now) && !mayHaveWork {
-		d.SleepsAt = s.usedAt.Add(at.sleepAfter())
-		d.SleepsAt = span.Later(d.SleepsAt, s.demandedAt.Add(at.Spec.DownAfter.AsDuration()))
+	s.restartDelays(sit, now)
+	if s.maySleep(sit, w, now) {
+		d.SleepsAt = span.Later(s.usedAt.Add(sit.sleepAfter()), s.demandedAt.Add(sit.Spec.DownAfter.AsDuration()))
 	}
-	want, notDown := bounded(at, w), s.hold(at, now)
-	floor := s.highest(want, at.Spec, now)
-	if !at.IsEntered || floor >= at.Count {
-		s.unheldAt = now
-	} else if now.Sub(s.unheldAt) < maxEnteredHold {
-		floor, notDown = at.Count, "an operator is connected to one of its tasks"
-	}
-	if s.reading.Silent != "" {
-		floor = max(floor, at.Count)
-		notDown = cmp.Or(notDown, fmt.Sprintf("node %s doesn't report its load", s.reading.Silent))
-	}
+	want := boundedCount(sit, w)
+	floor, whyNotLower := s.updateFloor(sit, want, now)
 	switch {
 	case !d.SleepsAt.IsZero() && !now.Before(d.SleepsAt):
-		d.Scale = sleep(at)
-	case want == at.Count:
-	case at.IsPinned:
-		d.Held = notDown
-	case want > at.Count && at.NotUp != "":
-		d.Held = at.NotUp
-	case want > at.Count:
-		d.Scale = s.change(at, w, want)
-	case floor >= at.Count:
-		d.Held = cmp.Or(notDown,
-			"the count only falls to the highest wish of the last "+span.Format(at.Spec.DownAfter.AsDuration()))
+		d.Scale = sleep(sit)
+	case want == sit.Count:
+		return d
+	case sit.IsPinned:
+		d.Held = whyNotLower
+	case want > sit.Count && sit.NotUp != "":
+		d.Held = sit.NotUp
+	case want > sit.Count:
+		d.Scale = s.change(sit, w, want)
+	case floor < sit.Count:
+		d.Scale = s.change(sit, w, floor)
+	case whyNotLower != "":
+		d.Held = whyNotLower
 	default:
-		d.Scale = s.change(at, w, floor)
+		d.Held = "the count only falls to the highest wish of the last " + span.Format(sit.Spec.DownAfter.AsDuration())
 	}
 	return d
 }
 
-// bounded returns the count that a wish amounts to.
-func bounded(at Situation, w Wish) int32 {
-	switch {
-	case w.Failed:
-		return at.Count
-	case at.Sleeps() || at.Spec.Policy == "" || at.keepsATask():
-		return min(max(w.Count, at.Spec.Min, 1), at.Spec.Max)
+// maySleep reports whether the service is unused now, so that it sleeps if it stays that way.
+func (s *Scaler) maySleep(sit Situation, w Wish, now time.Time) bool {
+	if !sit.Sleeps() || sit.keepsATask() || s.whyHeld(sit, now) != "" {
+		return false
 	}
-	return min(max(w.Count, at.Spec.Min), at.Spec.Max)
+	// If a policy with a probe has failed, nobody knows whether there is work, such as in a queue.
+	mayHaveWork := w.IsDemand || (w.Failed && w.IsExternal)
+	if mayHaveWork {
+		return false
+	}
+	return s.reading.Silent == "" && s.reading.Requests+s.reading.InFlight == 0
 }
 
-// hold returns why the count may fall neither now nor within down_after, or "".
-func (s *Scaler) hold(at Situation, now time.Time) string {
+// updateFloor records a wish, and returns the lowest count to which the service may fall now. why is "" unless
+// something other than down_after holds the count.
+func (s *Scaler) updateFloor(sit Situation, want int32, now time.Time) (floor int32, why string) {
+	s.recordWish(want, sit.Spec, now)
+	floor = s.peaks[0].count
+	why = s.whyHeld(sit, now) // restartDelays has then recorded the current count as a wish
+
+	isTunnelInTheWay := sit.IsEntered && floor < sit.Count
+	if !isTunnelInTheWay {
+		s.unheldAt = now
+	} else if now.Sub(s.unheldAt) < maxEnteredHold {
+		floor = sit.Count
+		why = "an operator is connected to one of its tasks"
+	}
+	if s.reading.Silent != "" { // the real load may be higher
+		floor = max(floor, sit.Count)
+		if why == "" {
+			why = fmt.Sprintf("node %s doesn't report its load", s.reading.Silent)
+		}
+	}
+	return floor, why
+}
+
+// boundedCount returns the count that a wish amounts to within min and max. A failed policy keeps the current one.
+func boundedCount(sit Situation, w Wish) int32 {
+	if w.Failed {
+		return sit.Count
+	}
+	lowest := sit.Spec.Min
+	// A service that sleeps only loses its last task by going to sleep, and one without a policy has no wish for 0.
+	if sit.Sleeps() || sit.Spec.Policy == "" || sit.keepsATask() {
+		lowest = max(lowest, 1)
+	}
+	return min(max(w.Count, lowest), sit.Spec.Max)
+}
+
+// whyHeld returns why the count may fall neither now nor within down_after, or "".
+func (s *Scaler) whyHeld(sit Situation, now time.Time) string {
 	switch {
-	case at.IsPinned:
+	case sit.IsPinned:
 		return "an operator has pinned the count"
-	case at.NotDown != "":
-		return at.NotDown
+	case sit.NotDown != "":
+		return sit.NotDown
 	case now.Sub(s.started) < settleTime:
 		return "the leader has only just started to measure the load"
 	}
 	return ""
 }
 
-// highest records a wish, and returns the highest one of the last down_after.
-func (s *Scaler) highest(count int32, a *api.AutoscaleSpec, now time.Time) int32 {
+// recordWish adds a wish to s.peaks, and drops those that it reaches or that are older than down_after.
+func (s *Scaler) recordWish(count int32, a *api.AutoscaleSpec, now time.Time) {
 	for len(s.peaks) > 0 && s.peaks[len(s.peaks)-1].count <= count {
 		s.peaks = s.peaks[:len(s.peaks)-1]
 	}
@@ -178,22 +209,21 @@ func (s *Scaler) highest(count int32, a *api.AutoscaleSpec, now time.Time) int32
 	for len(s.peaks) > 1 && now.Sub(s.peaks[0].at) > a.DownAfter.AsDuration() {
 		s.peaks = s.peaks[1:]
 	}
-	return s.peaks[0].count
 }
 
-func (s *Scaler) change(at Situation, w Wish, to int32) *api.SetScale {
-	return &api.SetScale{ServiceId: at.Service, Change: &api.ScaleChange{
-		Kind: api.ScalePolicy, From: at.Count, To: to, Wish: w.Count, ReasonPhrase: phrase.Quote(w.Reason),
-		Load: s.Load(at, w),
+func (s *Scaler) change(sit Situation, w Wish, to int32) *api.SetScale {
+	return &api.SetScale{ServiceId: sit.Service, Change: &api.ScaleChange{
+		Kind: api.ScalePolicy, From: sit.Count, To: to, Wish: w.Count, ReasonPhrase: phrase.Quote(w.Reason),
+		Load: s.Load(sit, w),
 	}}
 }
 
-func sleep(at Situation) *api.SetScale {
+func sleep(sit Situation) *api.SetScale {
 	why := phrase.ScaleUnneeded
-	if at.GetsRequests {
-		why = phrase.ScaleNoRequests(span.Format(at.sleepAfter()))
+	if sit.GetsRequests {
+		why = phrase.ScaleNoRequests(span.Format(sit.sleepAfter()))
 	}
 	return &api.SetScale{
-		ServiceId: at.Service, Change: &api.ScaleChange{Kind: api.ScaleSleep, From: at.Count, ReasonPhrase: why},
+		ServiceId: sit.Service, Change: &api.ScaleChange{Kind: api.ScaleSleep, From: sit.Count, ReasonPhrase: why},
 	}
 }

@@ -42,45 +42,52 @@ type Situation struct {
 
 // Situate returns the situation of a service with autoscale.
 func Situate(v state.View, svc *api.Service, now time.Time) Situation {
-	at := Situation{
+	sit := Situation{
 		Service: svc.Id, Spec: svc.Spec.Autoscale, Count: state.Replicas(svc), IsPinned: state.IsPinned(svc),
-		GetsRequests: spec.GetsRequests(svc.Spec), IsNeeded: v.Need(svc) != nil, NotDown: notDown(v, svc, now),
+		GetsRequests: spec.GetsRequests(svc.Spec), IsNeeded: v.Need(svc) != nil, NotDown: whyNotDown(v, svc, now),
 		HasAlert: slices.ContainsFunc(svc.Alerts, func(a *api.Alert) bool { return a.Name == api.PolicyAlert }),
 	}
-	at.IsDependency = len(v.Needing(svc.Id)) > 0
-	at.IsNeeded = at.IsNeeded || hasLiveDependent(v, svc.Id, map[string]bool{})
+	sit.IsDependency = len(v.Needing(svc.Id)) > 0
+	sit.IsNeeded = sit.IsNeeded || hasLiveDependent(v, svc.Id, map[string]bool{})
 	for slot, tasks := range v.SlotTasks(svc.Id) {
-		if state.Declared(slot) && slices.ContainsFunc(tasks, isServing) {
-			at.Ready++
+		standing := state.StandingOf(slot, tasks, v.Node)
+		if standing.Role == state.SlotRegular && standing.Serving >= state.ServingReachable {
+			sit.Ready++
 		}
-		at.IsFailing = at.IsFailing || slices.ContainsFunc(tasks, isFailing)
+		sit.IsFailing = sit.IsFailing || slices.ContainsFunc(tasks, isFailing)
 		if slices.ContainsFunc(tasks, waitsForRoom) {
-			at.NotUp = "tasks are waiting for a node with room"
+			sit.NotUp = "tasks are waiting for a node with room"
 		}
 	}
-	return at
+	return sit
 }
 
 // hasLiveDependent reports whether a service that needs another one still has tasks, such as those that drain. Like
 // View.Need, it looks past a job that stands between them.
 func hasLiveDependent(v state.View, service string, seen map[string]bool) bool {
 	seen[service] = true
-	return slices.ContainsFunc(v.Needing(service), func(other *api.Service) bool {
-		return len(v.LiveByNode(other.Id)) > 0 ||
-			!seen[other.Id] && !v.Idle(other) && hasLiveDependent(v, other.Id, seen)
-	})
+	for _, dependent := range v.Needing(service) {
+		if len(v.LiveByNode(dependent.Id)) > 0 {
+			return true
+		}
+		if !seen[dependent.Id] && !v.Idle(dependent) && hasLiveDependent(v, dependent.Id, seen) {
+			return true
+		}
+	}
+	return false
 }
 
-func isServing(t *api.Task) bool { return state.Serving(t) && !t.Unreachable }
-
 func isFailing(t *api.Task) bool {
-	return state.Wanted(t) && !state.Ready(t) && (t.Failures > 0 || t.NodeId == "")
+	if !state.Wanted(t) || state.Ready(t) {
+		return false
+	}
+	return t.Failures > 0 || t.NodeId == ""
 }
 
 // ServingTasks returns the ids of the tasks in which the probes of a service's policy may run.
 func ServingTasks(v state.View, service string) (ids []string) {
 	for t := range v.EachTaskOf(service) {
-		if isServing(t) {
+		if state.IsServingReachable(t) {
 			ids = append(ids, t.Id)
 		}
 	}
@@ -91,7 +98,7 @@ func waitsForRoom(t *api.Task) bool {
 	return state.Wanted(t) && t.NodeId == "" && phrase.IsNoNodeFits(t.Wait.GetReasonPhrase())
 }
 
-func notDown(v state.View, svc *api.Service, now time.Time) string {
+func whyNotDown(v state.View, svc *api.Service, now time.Time) string {
 	if v.IsReleasing(svc) {
 		return "a release or a rollout hasn't finished"
 	}
@@ -127,25 +134,36 @@ func ReportingNodes(v state.View) []*api.Node {
 
 // Sleeps reports whether the service goes to sleep when it is unused, and is woken by those who use it. Another one
 // with a min of 0 only has no tasks when its policy says so.
-func (at Situation) Sleeps() bool { return at.Spec.Min == 0 && (at.GetsRequests || at.IsDependency) }
+func (sit Situation) Sleeps() bool {
+	return sit.Spec.Min == 0 && (sit.GetsRequests || sit.IsDependency)
+}
 
 // AsksPolicy reports whether a decision needs the policy's wish.
-func (at Situation) AsksPolicy() bool {
-	isMoot := at.Count == 0 && at.IsPinned || at.IsAsleep() && at.Spec.Policy == spec.ByRequests
-	return at.Spec.Policy != "" && !isMoot
+func (sit Situation) AsksPolicy() bool {
+	switch {
+	case sit.Spec.Policy == "":
+		return false
+	case sit.Count == 0 && sit.IsPinned:
+		return false
+	case sit.IsAsleep() && sit.Spec.Policy == spec.ByRequests:
+		return false // a request wakes the service without its policy
+	}
+	return true
 }
 
 // IsAsleep reports whether the service Sleeps and has no tasks now.
-func (at Situation) IsAsleep() bool { return at.Count == 0 && at.Sleeps() }
+func (sit Situation) IsAsleep() bool { return sit.Count == 0 && sit.Sleeps() }
 
 // keepsATask reports whether the count may not fall to 0. For a service that isn't healthy, that would hide the fault.
-func (at Situation) keepsATask() bool {
-	return at.IsNeeded || at.IsEntered || at.ProbedBy != "" || at.Ready < at.Count || at.IsFailing
+func (sit Situation) keepsATask() bool {
+	isInUse := sit.IsNeeded || sit.IsEntered || sit.ProbedBy != ""
+	isUnhealthy := sit.Ready < sit.Count || sit.IsFailing
+	return isInUse || isUnhealthy
 }
 
-func (at Situation) sleepAfter() time.Duration {
-	if at.Spec.SleepAfter == nil && at.GetsRequests {
+func (sit Situation) sleepAfter() time.Duration {
+	if sit.Spec.SleepAfter == nil && sit.GetsRequests {
 		return defaultSleepAfter
 	}
-	return at.Spec.SleepAfter.AsDuration()
+	return sit.Spec.SleepAfter.AsDuration()
 }

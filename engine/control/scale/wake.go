@@ -34,13 +34,14 @@ func Wakes(v state.View, _ time.Time) (due []*api.Command, next time.Time) {
 }
 
 // wakeForPolicy returns the change that wakes a sleeping service for its own policy or for another one's probe, or nil.
-func wakeForPolicy(at Situation, w Wish) *api.SetScale {
+func wakeForPolicy(sit Situation, w Wish) *api.SetScale {
 	switch {
-	case at.IsPinned:
+	case sit.IsPinned:
+		return nil
 	case w.IsDemand:
-		return Wake(at.Service, phrase.Quote(w.Reason)).GetSetScale()
-	case at.ProbedBy != "":
-		return Wake(at.Service, phrase.ScaleProbed(at.ProbedBy)).GetSetScale()
+		return Wake(sit.Service, phrase.Quote(w.Reason)).GetSetScale()
+	case sit.ProbedBy != "":
+		return Wake(sit.Service, phrase.ScaleProbed(sit.ProbedBy)).GetSetScale()
 	}
 	return nil
 }
@@ -55,7 +56,7 @@ func (p Probers) Add(v state.View, service string, s *Scaler) {
 	stack, _ := spec.SplitServiceID(service)
 	for _, id := range s.probed {
 		if v.Service(id).GetStack() == stack || slices.Contains(v.Needing(id), v.Service(service)) {
-			p[id] = max(p[id], service)
+			p[id] = max(p[id], service) // of several, the same one is chosen in any order of calls
 		}
 	}
 }

@@ -30,6 +30,11 @@ type policyRun struct {
 	isFinal   bool      // it does so for as long as the service sleeps, as nothing that it depends on can change
 }
 
+// isReusable reports whether the wish of a run still applies, so that the policy needn't run again.
+func (run policyRun) isReusable(sit scale.Situation, now time.Time) bool {
+	return now.Before(run.validTill) || (run.isFinal && sit.IsAsleep())
+}
+
 // observe records the load of all services, and starts the decisions that follow from it.
 func (l *Loop) observe(ctx context.Context, r *loop.Run, p poll) {
 	l.mu.Lock()
@@ -43,39 +48,48 @@ func (l *Loop) observe(ctx context.Context, r *loop.Run, p poll) {
 		}
 	}
 	for _, polled := range p.services {
-		s, svc := l.known(polled), v.Service(polled.Id)
-		if s == nil || !isScaled(v, svc) {
-			continue
-		}
-		if state.Replicas(polled) == 0 && state.Replicas(svc) > 0 {
-			s.meter.rest(state.IsAsleep(polled), p.at)
-			continue // it got tasks during the poll, which has left it out
-		}
-		reading, ok := s.measure(v, polled, p)
-		if !ok {
-			continue
-		}
-		at := l.situate(v, svc, p.at)
-		s.scaler.Observe(at, reading, p.at)
-		s.load = s.scaler.Load(at, s.last.wish)
-		if s.last.release != svc.Release || !at.AsksPolicy() {
-			s.last = policyRun{}
-		}
-		switch {
-		case s.isBusy:
-		case !at.AsksPolicy() || p.at.Before(s.last.validTill) || s.last.isFinal && at.IsAsleep():
-			l.decide(ctx, r, s, at)
-		default:
-			l.startPolicy(ctx, r, s, v, svc, at)
-		}
+		l.observeService(ctx, r, v, polled, p)
+	}
+}
+
+// observeService records the load of one service, and starts its decision. polled is the service as it was when the
+// poll began. l.mu is held.
+func (l *Loop) observeService(ctx context.Context, r *loop.Run, v state.View, polled *api.Service, p poll) {
+	s := l.known(polled)
+	svc := v.Service(polled.Id)
+	if s == nil || !isScaled(v, svc) {
+		return
+	}
+	if state.Replicas(polled) == 0 && state.Replicas(svc) > 0 {
+		s.meter.rest(state.IsAsleep(polled), p.at)
+		return // it got tasks during the poll, which has left it out
+	}
+	reading, ok := s.measure(v, polled, p)
+	if !ok {
+		return
+	}
+	sit := l.situate(v, svc, p.at)
+	s.scaler.Observe(sit, reading, p.at)
+	s.load = s.scaler.Load(sit, s.last.wish)
+	if s.last.release != svc.Release || !sit.AsksPolicy() {
+		s.last = policyRun{} // that wish is from a policy which no longer applies
+	}
+	if s.isBusy {
+		return // the previous round's policy or decision hasn't finished
+	}
+	if sit.AsksPolicy() && !s.last.isReusable(sit, p.at) {
+		l.startPolicy(ctx, r, s, v, svc, sit)
+	} else {
+		l.decide(ctx, r, s, sit)
 	}
 }
 
 // situate returns the situation of a service that the loop knows. l.mu is held.
 func (l *Loop) situate(v state.View, svc *api.Service, now time.Time) scale.Situation {
-	at := scale.Situate(v, svc, now)
-	at.ProbedBy, at.IsEntered = l.probers[svc.Id], now.Sub(l.known(svc).enteredAt) < enteredFor
-	return at
+	sit := scale.Situate(v, svc, now)
+	sit.ProbedBy = l.probers[svc.Id]
+	sit.IsEntered = now.Sub(l.known(svc).enteredAt) < enteredFor
+	return sit
 }
 
 // measure returns the load of a service in a poll, and false if the poll has only set the baseline.
@@ -94,13 +108,15 @@ func (l *Loop) startPolicy(
 	ctx context.Context, r *loop.Run, s *service, v state.View, svc *api.Service, asked scale.Situation,
 ) {
 	s.isBusy = true
-	input, calls := s.scaler.Input(asked), &policyCalls{ctx: ctx, lanes: l.lanes, wasSuspect: s.last.isSuspect}
-	r.Go(func() {
-		wish := scale.Ask(scale.PolicyOf(v, svc), asked, input, calls, func(p *api.Probe) *api.Sample {
-			return s.values.sample(p, input.Load.Until.AsTime(), func() *api.Sample {
-				return l.Probe(ctx, rollout.ProbeOf{Probe: p, Service: svc.Id, Tasks: scale.ServingTasks(v, svc.Id)})
-			})
+	input := s.scaler.Input(asked)
+	calls := &policyCalls{ctx: ctx, lanes: l.lanes, wasSuspect: s.last.isSuspect}
+	cachedProbe := func(p *api.Probe) *api.Sample {
+		return s.values.sample(p, input.Load.Until.AsTime(), func() *api.Sample {
+			return l.Probe(ctx, rollout.ProbeOf{Probe: p, Service: svc.Id, Tasks: scale.ServingTasks(v, svc.Id)})
 		})
+	}
+	r.Go(func() {
+		wish := scale.Ask(scale.PolicyOf(v, svc), asked, input, calls, cachedProbe)
 		run := policyRun{release: svc.Release, wish: wish, isSuspect: calls.wasSlow || calls.hasFailed}
 		run.isFinal = asked.IsAsleep() && !wish.IsExternal && !wish.Failed
 		if calls.wasSlow && calls.hasFailed {
@@ -114,31 +130,33 @@ func (l *Loop) startPolicy(
 func (l *Loop) finishPolicy(ctx context.Context, r *loop.Run, s *service, asked scale.Situation, run policyRun) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	s.isBusy, s.last = false, run
+	s.isBusy = false
+	s.last = run
 	v := l.Store.View()
 	svc := v.Service(asked.Service)
 	if !isScaled(v, svc) || l.known(svc) != s {
 		return
 	}
-	if at := l.situate(v, svc, time.Now()); at.Count == asked.Count && proto.Equal(at.Spec, asked.Spec) {
-		l.decide(ctx, r, s, at)
+	if sit := l.situate(v, svc, time.Now()); sit.Count == asked.Count && proto.Equal(sit.Spec, asked.Spec) {
+		l.decide(ctx, r, s, sit)
 	}
 }
 
 // decide commits what follows from the last wish, in the background. l.mu is held.
-func (l *Loop) decide(ctx context.Context, r *loop.Run, s *service, at scale.Situation) {
-	d := s.scaler.Decide(at, s.last.wish, time.Now())
-	s.decision, s.load = d, s.scaler.Load(at, s.last.wish)
+func (l *Loop) decide(ctx context.Context, r *loop.Run, s *service, sit scale.Situation) {
+	d := s.scaler.Decide(sit, s.last.wish, time.Now())
+	s.decision = d
+	s.load = s.scaler.Load(sit, s.last.wish)
 	if d.Scale == nil && d.Alert == nil {
 		return
 	}
 	s.isBusy = true
 	r.Go(func() {
 		if d.Scale != nil {
-			l.propose(ctx, at.Service, &api.Command{Kind: &api.Command_SetScale{SetScale: d.Scale}})
+			l.propose(ctx, sit.Service, &api.Command{Kind: &api.Command_SetScale{SetScale: d.Scale}})
 		}
 		if d.Alert != nil {
-			l.propose(ctx, at.Service, &api.Command{Kind: &api.Command_SetAlert{SetAlert: d.Alert}})
+			l.propose(ctx, sit.Service, &api.Command{Kind: &api.Command_SetAlert{SetAlert: d.Alert}})
 		}
 		l.mu.Lock()
 		defer l.mu.Unlock()
@@ -155,8 +173,11 @@ func (l *Loop) propose(ctx context.Context, service string, c *api.Command) {
 
 // describe adds what only the leader knows to a response.
 func (s *service) describe(out *api.GetScalingResponse, history bool) {
-	out.Now, out.Reason, out.Held = s.load, s.last.wish.Reason, s.decision.Held
-	if s.last.release != 0 && !s.last.wish.Failed && !s.last.isFinal {
+	out.Now = s.load
+	out.Reason = s.last.wish.Reason
+	out.Held = s.decision.Held
+	wasAsked := s.last.release != 0
+	if wasAsked && !s.last.wish.Failed && !s.last.isFinal {
 		out.Wish = proto.Int32(s.last.wish.Count)
 	}
 	if !s.decision.SleepsAt.IsZero() && out.Scale.Count > 0 {

@@ -46,6 +46,7 @@ func (c *policyCalls) Next(q rollout.Question) (*api.Op, error) {
 	}
 	start := time.Now()
 	op, err := l.strategy.Next(q)
-	c.wasSlow, c.hasFailed = c.wasSlow || time.Since(start) > slowCall, err != nil
+	c.wasSlow = c.wasSlow || time.Since(start) > slowCall
+	c.hasFailed = err != nil
 	return op, err
 }

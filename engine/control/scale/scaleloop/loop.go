@@ -28,7 +28,8 @@ type Loop struct {
 	Policies, SuspectPolicies rollout.Strategy
 	Logger                    *slog.Logger
 
-	lanes lanes // set by Run, before any background work
+	lanes     lanes // set by Run, before any background work
+	isPolling bool  // only Run's goroutine uses it
 
 	mu       sync.Mutex
 	services map[string]*service // by id
@@ -56,29 +57,37 @@ func (l *Loop) Run(ctx context.Context, r *loop.Run) error {
 	defer l.track(nil)
 	r.Watch(&api.Service{}, &api.Stack{})
 	var next time.Time // zero: there is nothing to scale
-	isPolling := false
+	l.isPolling = false
 	for {
 		if now := time.Now(); !now.Before(next) {
-			v := l.Store.View()
-			all := scaled(v)
-			l.track(all)
-			if next = nextRound(now); len(all) == 0 {
-				next = time.Time{}
-			} else if !isPolling {
-				isPolling = true
-				r.Go(func() {
-					p := l.poll(ctx, v, all, now)
-					r.Post(func() {
-						isPolling = false
-						l.observe(ctx, r, p)
-					})
-				})
-			}
+			next = l.startRound(ctx, r, now)
 		}
 		if _, ok := r.Wait(ctx, loop.Wait{Until: next}); !ok {
 			return nil
 		}
 	}
+}
+
+// startRound polls the nodes in the background, unless the previous poll is still running. It returns the time of the
+// next round, or zero if there is nothing to scale.
+func (l *Loop) startRound(ctx context.Context, r *loop.Run, now time.Time) (next time.Time) {
+	v := l.Store.View()
+	all := scaled(v)
+	l.track(all)
+	if len(all) == 0 {
+		return time.Time{}
+	}
+	if !l.isPolling {
+		l.isPolling = true
+		r.Go(func() {
+			p := l.poll(ctx, v, all, now)
+			r.Post(func() {
+				l.isPolling = false
+				l.observe(ctx, r, p)
+			})
+		})
+	}
+	return nextRound(now)
 }
 
 // nextRound returns the time of the round after one that starts now. It keeps a distance even from a late one, as a
@@ -104,13 +113,15 @@ func scaled(v state.View) []*api.Service {
 func (l *Loop) track(all []*api.Service) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	kept := make(map[string]*service, len(all))
+	tracked := make(map[string]*service, len(all))
 	for _, svc := range all {
-		if kept[svc.Id] = l.known(svc); kept[svc.Id] == nil {
-			kept[svc.Id] = &service{created: svc.CreatedAt.AsTime()}
+		s := l.known(svc)
+		if s == nil {
+			s = &service{created: svc.CreatedAt.AsTime()}
 		}
+		tracked[svc.Id] = s
 	}
-	l.services = kept
+	l.services = tracked
 }
 
 // known returns what is known about a service, or nil. l.mu is held.

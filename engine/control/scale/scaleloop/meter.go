@@ -24,7 +24,7 @@ type nodeLoad struct {
 type taskCPU struct {
 	id      string
 	seconds float64
-	warmAt  time.Time
+	warmAt  time.Time // when its warm_up ends
 }
 
 // meter turns the counters of a service into rates. It divides each increase by the time in which it has built up, so
@@ -63,7 +63,7 @@ func (c counter) rateSince(old counter) float64 {
 func (m *meter) rest(isAsleep bool, now time.Time) {
 	if isAsleep {
 		m.sleptAt = now
-	} else { // requests are refused, but may be counted
+	} else { // its requests are refused but may still be counted, so the next reading needs a new baseline
 		*m = meter{}
 	}
 }
@@ -71,9 +71,11 @@ func (m *meter) rest(isAsleep bool, now time.Time) {
 // read returns the load since the last call. It returns false if the counters are only the baseline for the next one.
 func (m *meter) read(c counters) (r scale.Reading, ok bool) {
 	hasWoken := !m.sleptAt.IsZero()
-	ok = m.nodes != nil || hasWoken
+	hasBaseline := m.nodes != nil || hasWoken
 	if m.nodes == nil {
-		m.nodes, m.proxies, m.tasks = map[string]time.Time{}, map[process]counter{}, map[string]counter{}
+		m.nodes = map[string]time.Time{}
+		m.proxies = map[process]counter{}
+		m.tasks = map[string]counter{}
 	}
 	if hasWoken {
 		m.skipSleep()
@@ -84,18 +86,14 @@ func (m *meter) read(c counters) (r scale.Reading, ok bool) {
 		r.Queue += float64(load.Queue)
 	}
 	for _, t := range c.tasks {
-		used := counter{t.seconds, c.at}
-		if old, isKnown := m.tasks[t.id]; isKnown && !old.at.Before(t.warmAt) && used.value >= old.value {
-			r.CPUs += used.rateSince(old)
-		}
-		m.tasks[t.id] = used
+		r.CPUs += m.cpuRate(t, c.at)
 	}
 	for node := range c.answered {
 		m.nodes[node] = c.at
 	}
 	m.sleptAt = time.Time{}
 	m.forget(c.at)
-	return r, ok
+	return r, hasBaseline
 }
 
 // skipSleep moves the last readings to the end of the sleep. Any earlier request would have ended it.
@@ -110,7 +108,8 @@ func (m *meter) skipSleep() {
 
 // arrivalRate records the counter of a process, and returns its arrivals per second.
 func (m *meter) arrivalRate(load nodeLoad, now time.Time) float64 {
-	p, arrived := process{load.node, load.Proxy}, counter{float64(load.Arrivals), now}
+	p := process{load.node, load.Proxy}
+	arrived := counter{float64(load.Arrivals), now}
 	old, isKnown := m.proxies[p]
 	m.proxies[p] = arrived
 	answeredAt, hasAnswered := m.nodes[load.node]
@@ -123,6 +122,18 @@ func (m *meter) arrivalRate(load nodeLoad, now time.Time) float64 {
 		return counter{float64(load.InFlight), now}.rateSince(counter{0, m.sleptAt})
 	}
 	return 0
+}
+
+// cpuRate records the counter of a task, and returns how many CPUs it has used since the last one. An interval doesn't
+// count if it began during the task's warm-up, or if the counter has fallen.
+func (m *meter) cpuRate(t taskCPU, now time.Time) float64 {
+	used := counter{t.seconds, now}
+	old, isKnown := m.tasks[t.id]
+	m.tasks[t.id] = used
+	if !isKnown || old.at.Before(t.warmAt) || used.value < old.value {
+		return 0
+	}
+	return used.rateSince(old)
 }
 
 // forget drops the nodes, processes and tasks that have not been reported for long.

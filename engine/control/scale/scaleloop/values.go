@@ -49,7 +49,7 @@ func (v *probeValues) sample(p *api.Probe, now time.Time, run func() *api.Sample
 func (v *probeValues) recent(p *api.Probe, now time.Time) (float64, bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	// Rounds are a little early or late.
+	// Rounds are a little early or late, so half an interval of slack keeps a value from lasting a round too long.
 	if s := v.find(p); s != nil && now.Sub(s.newest()) < reuseFor-api.LoadInterval/2 {
 		return s.values[len(s.values)-1], true
 	}
@@ -64,9 +64,11 @@ func (v *probeValues) add(p *api.Probe, value float64, now time.Time) {
 		s = &series{probe: p}
 		v.all = append(v.all, s)
 	}
-	s.times, s.values = append(s.times, now), append(s.values, value)
+	s.times = append(s.times, now)
+	s.values = append(s.values, value)
 	for len(s.times) > 1 && now.Sub(s.times[1]) >= scale.Kept { // the value before the hour is valid at its start
-		s.times, s.values = s.times[1:], s.values[1:]
+		s.times = s.times[1:]
+		s.values = s.values[1:]
 	}
 	if len(v.all) > maxKeptProbes {
 		stalest := slices.MinFunc(v.all, func(a, b *series) int { return a.newest().Compare(b.newest()) })
