@@ -24,7 +24,9 @@ func Declared(v state.View, svc *api.Service, release uint64) (*api.ServiceSpec,
 			release, svc.GetId(), svc.GetStack())
 	}
 	running := v.Release(svc.Stack, svc.Release).GetSpec().GetSecrets()
-	for _, ref := range s.Task.Secrets { // like a rollback, a console never returns to the cluster's value
+	// The old release may have used a secret of the cluster, for which the stack has its own by now. Like a rollback,
+	// a console then gets the stack's value.
+	for _, ref := range s.Task.Secrets {
 		isOwn := v.HasOwnSecret(svc.Stack, ref.Name) || spec.Find(running, ref.Name).GetOwn()
 		if isOwn && spec.IsClusterSecret(spec.Find(stack.Secrets, ref.Name)) {
 			ref.Digest = v.CurrentSecret(svc.Stack, ref.Name).GetDigest()

@@ -18,39 +18,35 @@ import (
 // be in the root folder of the host.
 const nowhere = "/dev/null/not-mounted"
 
+// onlySharedWritable is why a console can't write to an exclusive volume.
+const onlySharedWritable = "a console only writes to shared ones"
+
 // addMounts gives a placed console the declared mounts that are safe, and returns a note about each of the others.
 func addMounts(v state.View, c *api.StartConsole, declared *api.TaskSpec) (notes []string) {
 	svc := v.Service(c.ServiceId)
-	stack := v.Declaring(svc, declared)
-	folders, isProcess := spec.FoldersOf(stack), declared.Runtime == api.RuntimeProcess
-	names := state.NamesOf(v, &api.Task{Id: "TASK", ServiceId: svc.Id, SlotId: c.SlotId, NodeId: c.NodeId})
+	plan := mountPlan{
+		view: v, console: c, stackName: svc.Stack, stack: v.Declaring(svc, declared),
+		names:     state.NamesOf(v, &api.Task{Id: "TASK", ServiceId: svc.Id, SlotId: c.SlotId, NodeId: c.NodeId}),
+		isProcess: declared.Runtime == api.RuntimeProcess,
+	}
+	folders := spec.FoldersOf(plan.stack)
 	c.Generations = map[string]uint64{}
 	for _, m := range declared.Mounts {
-		data := spec.DataOf(stack, folders, svc.Name, &api.TaskSpec{Mounts: []*api.Mount{m}})
-		generations, why := findData(v, c, names, data)
-		isElsewhere, isSecond := m.Type == api.MountVolume && len(data) == 0, isSecondWriter(v, svc.Stack, m)
-		const oneWriter = "a console only writes to shared ones"
-		switch {
-		case why != "":
-		case strings.Contains(m.Source, api.TaskPlaceholder("id")):
-			why = "each task has its own"
-		case isElsewhere && !isProvided(v, c, spec.DeclaredVolume(stack, m.Source)):
-			why = "node " + names.Node + " may have no copy of it"
-		// A process reaches its volumes by their paths on the host, and a driver may detach a disk from its writer.
-		case isSecond && (isProcess || isElsewhere):
-			why = oneWriter
+		what := fmt.Sprintf("%s %q at %s", m.Type, plan.names.Fill(m.Source), m.Target)
+		data := spec.DataOf(plan.stack, folders, svc.Name, &api.TaskSpec{Mounts: []*api.Mount{m}})
+		generations, why := plan.findData(data)
+		if why == "" {
+			why = plan.whyUnsafe(m, data)
 		}
-		what := fmt.Sprintf("%s %q at %s", m.Type, names.Fill(m.Source), m.Target)
 		if why != "" {
 			notes = append(notes, what+" is not mounted: "+why)
-			if isProcess && m.Type == api.MountVolume {
-				variable := "ORCH_MOUNT_" + api.EnvName(names.Fill(cmp.Or(m.Alias, m.Source)))
-				proto.Merge(c.Task, &api.TaskSpec{Env: map[string]string{variable: nowhere}})
-			}
+			plan.pointNowhere(m)
 			continue
 		}
-		if m = proto.CloneOf(m); isSecond {
-			m.ReadOnly, notes = true, append(notes, what+" is read-only: "+oneWriter)
+		m = proto.CloneOf(m)
+		if isSecondWriter(v, svc.Stack, m) {
+			m.ReadOnly = true
+			notes = append(notes, what+" is read-only: "+onlySharedWritable)
 		}
 		c.Task.Mounts = append(c.Task.Mounts, m)
 		maps.Copy(c.Generations, generations)
@@ -58,50 +54,105 @@ func addMounts(v state.View, c *api.StartConsole, declared *api.TaskSpec) (notes
 	return notes
 }
 
+// mountPlan is the working set of addMounts.
+type mountPlan struct {
+	view      state.View
+	console   *api.StartConsole
+	stackName string
+	stack     *api.StackSpec
+	names     api.TaskNames // fills in the placeholders of mounts
+	isProcess bool          // the console runs on the host, not in a container
+}
+
+// whyUnsafe returns why the console can't have a mount, not even read-only, or "". data is what the engine tracks of
+// it.
+func (p mountPlan) whyUnsafe(m *api.Mount, data []spec.Data) string {
+	if strings.Contains(m.Source, api.TaskPlaceholder("id")) {
+		return "each task has its own"
+	}
+	isUntrackedVolume := m.Type == api.MountVolume && len(data) == 0
+	if isUntrackedVolume && !p.isProvided(spec.DeclaredVolume(p.stack, m.Source)) {
+		return "node " + p.names.Node + " may have no copy of it"
+	}
+	// Read-only is no protection for these: a process reaches its volumes by their paths on the host, and a driver may
+	// detach a disk from its writer.
+	if (p.isProcess || isUntrackedVolume) && isSecondWriter(p.view, p.stackName, m) {
+		return onlySharedWritable
+	}
+	return ""
+}
+
+// pointNowhere gives a process an unusable path for a volume that it doesn't get.
+func (p mountPlan) pointNowhere(m *api.Mount) {
+	if !p.isProcess || m.Type != api.MountVolume {
+		return
+	}
+	variable := "ORCH_MOUNT_" + api.EnvName(p.names.Fill(cmp.Or(m.Alias, m.Source)))
+	proto.Merge(p.console.Task, &api.TaskSpec{Env: map[string]string{variable: nowhere}})
+}
+
 // findData returns the generations of some data on the node of a console, or why it can't have that data.
-func findData(
-	v state.View, c *api.StartConsole, names api.TaskNames, data []spec.Data,
-) (generations map[string]uint64, why string) {
+func (p mountPlan) findData(data []spec.Data) (generations map[string]uint64, why string) {
 	generations = map[string]uint64{}
-	isOfSlot := func(row *api.Volume) bool { return !row.InTrash() && slices.Contains(row.Slots, c.SlotId) }
 	for _, d := range data {
-		id := api.VolumeID(names.Stack, d.NameFor(names))
-		switch row := v.CopyOn(id, c.NodeId); {
-		case !row.GetExists(), !isOfSlot(row) && slices.ContainsFunc(v.Copies(id), isOfSlot):
-			return nil, "node " + names.Node + " doesn't have its data"
-		case row.Missing, row.Unowned, row.Outdated:
+		id := api.VolumeID(p.names.Stack, d.NameFor(p.names))
+		row := p.view.CopyOn(id, p.console.NodeId)
+		if !row.GetExists() || p.slotHasOtherCopy(id, row) {
+			return nil, "node " + p.names.Node + " doesn't have its data"
+		}
+		if row.Missing || row.Unowned || row.Outdated {
 			return nil, "its data is unusable: see `orch volume ls`"
-		case row.GetOperation().Halts(), d.Writes && d.Shared && needsRest(v, row):
+		}
+		consoleWrites := d.Writes && d.Shared
+		if row.GetOperation().Halts() || (consoleWrites && mustNotBeWritten(p.view, row)) {
 			return nil, "it is being moved, copied or replaced"
-		case row.Generation > 0:
+		}
+		if row.Generation > 0 {
 			generations[id] = row.Generation
 		}
 	}
 	return generations, ""
 }
 
+// slotHasOtherCopy reports whether the console's slot uses another copy of a volume than the one on the console's node.
+func (p mountPlan) slotHasOtherCopy(id string, local *api.Volume) bool {
+	isOfSlot := func(row *api.Volume) bool { return !row.InTrash() && slices.Contains(row.Slots, p.console.SlotId) }
+	return !isOfSlot(local) && slices.ContainsFunc(p.view.Copies(id), isOfSlot)
+}
+
 // isProvided reports whether a console can mount a volume that is tied to no node without creating an empty one.
-func isProvided(v state.View, c *api.StartConsole, vol *api.VolumeSpec) bool {
-	return vol.External || vol.Driver != "" && vol.Driver != "local" || len(vol.Options) > 0 ||
-		slices.ContainsFunc(v.TasksOf(c.ServiceId), func(t *api.Task) bool {
-			return t.NodeId == c.NodeId && t.SlotId == c.SlotId && t.Status.GetStartedAt() != nil
-		})
+func (p mountPlan) isProvided(vol *api.VolumeSpec) bool {
+	hasOtherDriver := vol.Driver != "" && vol.Driver != "local"
+	if vol.External || hasOtherDriver || len(vol.Options) > 0 {
+		return true
+	}
+	// An ordinary local volume only exists where a task of the slot has started.
+	return slices.ContainsFunc(p.view.TasksOf(p.console.ServiceId), func(t *api.Task) bool {
+		return t.NodeId == p.console.NodeId && t.SlotId == p.console.SlotId && t.Status.GetStartedAt() != nil
+	})
 }
 
 // isSecondWriter reports whether a mount writes to something that a stack's task may need exclusively. That holds even
 // while no such task runs, since one may start at any time.
 func isSecondWriter(v state.View, stack string, m *api.Mount) bool {
-	excludes := func(o *api.Mount) bool {
+	isExclusiveUse := func(o *api.Mount) bool {
 		return o.Type == m.Type && o.Source == m.Source && spec.Exclusive(&api.TaskSpec{Mounts: []*api.Mount{o}}) != ""
 	}
-	return excludes(m) || !m.ReadOnly && slices.ContainsFunc(v.PossibleSpecs(stack), func(s *api.ServiceSpec) bool {
-		return slices.ContainsFunc(s.Task.GetMounts(), excludes)
+	if isExclusiveUse(m) {
+		return true
+	}
+	if m.ReadOnly {
+		return false
+	}
+	// This mount is shared, but another service or version may mount the same source exclusively.
+	return slices.ContainsFunc(v.PossibleSpecs(stack), func(s *api.ServiceSpec) bool {
+		return slices.ContainsFunc(s.Task.GetMounts(), isExclusiveUse)
 	})
 }
 
-// needsRest reports whether a release may be waiting until nothing writes to a row: to take a snapshot of it, or to put
-// one back.
-func needsRest(v state.View, row *api.Volume) bool {
+// mustNotBeWritten reports whether a release may be waiting until nothing writes to a row: to take a snapshot of it, or
+// to put one back.
+func mustNotBeWritten(v state.View, row *api.Volume) bool {
 	r := v.Underway(row.Stack())
 	return r != nil && slices.ContainsFunc(v.VolumeSnapshotsOf(row.Stack()), func(snap *api.Volume) bool {
 		return snap.Id == row.Id && (state.IsIncomplete(snap) || state.TakesDataBack(r))

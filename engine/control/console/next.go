@@ -5,6 +5,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/api/volumeop"
+	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
 	"orch/internal/span"
@@ -21,20 +22,24 @@ const downTimeout = 30 * time.Second
 // The node ends a console with its tunnel. A node that was down removes the deleted ones when it is back.
 func Next(v state.View, now time.Time) (due []*api.Command, wake time.Time) {
 	c := &api.Changes{}
-	hasPassed := func(at time.Time) bool {
-		if now.Before(at) {
-			wake = span.Earlier(wake, at)
-		}
-		return !now.Before(at)
-	}
 	for _, t := range v.Consoles() {
 		n := v.Node(t.NodeId)
-		if !state.Live(t) || n == nil || n.Status != api.NodeUp && hasPassed(n.StatusSince.AsTime().Add(downTimeout)) {
+		if !state.Live(t) || n == nil {
 			c.DeleteTasks = append(c.DeleteTasks, t.Id)
 			continue
 		}
-		why := obstructs(v, t)
-		if hasPassed(t.CreatedAt.AsTime().Add(maxAge)) {
+		if n.Status != api.NodeUp {
+			lostAt := n.StatusSince.AsTime().Add(downTimeout)
+			if !now.Before(lostAt) {
+				c.DeleteTasks = append(c.DeleteTasks, t.Id)
+				continue
+			}
+			wake = span.Earlier(wake, lostAt)
+		}
+		why := whyInTheWay(v, t)
+		if expiresAt := t.CreatedAt.AsTime().Add(maxAge); now.Before(expiresAt) {
+			wake = span.Earlier(wake, expiresAt)
+		} else {
 			why = phrase.ConsoleExpired(int(maxAge.Hours()))
 		}
 		if why != nil && state.Wanted(t) {
@@ -48,8 +53,8 @@ func Next(v state.View, now time.Time) (due []*api.Command, wake time.Time) {
 	return due, wake
 }
 
-// obstructs returns what a console has to make way for, or nil.
-func obstructs(v state.View, t *api.Task) *api.Phrase {
+// whyInTheWay returns what a console has to make way for, or nil.
+func whyInTheWay(v state.View, t *api.Task) *api.Phrase {
 	svc, node := v.Service(t.ServiceId), v.Node(t.NodeId)
 	switch {
 	case svc.Removed:
@@ -59,14 +64,12 @@ func obstructs(v state.View, t *api.Task) *api.Phrase {
 	case node.Availability == api.NodeDrain:
 		return phrase.ConsoleDrained(node.Name)
 	}
-	if id := v.Mismatch(t); id != "" {
+	if id := v.Mismatch(t); id != "" { // its data is no longer the current one
 		return phrase.ConsoleInWay(id)
 	}
 	for _, d := range v.TaskData(t) {
 		id := api.VolumeID(svc.Stack, d.Name)
-		row := v.CopyOn(id, t.NodeId)
-		if op := row.GetOperation(); row == nil || op.Halts() && (d.Writes || !volumeop.Of(op).KeepsData) ||
-			d.Writes && needsRest(v, row) {
+		if mustRelease(v, v.CopyOn(id, t.NodeId), d) {
 			return phrase.ConsoleInWay(id)
 		}
 	}
@@ -76,4 +79,17 @@ func obstructs(v state.View, t *api.Task) *api.Phrase {
 		}
 	}
 	return nil
+}
+
+// mustRelease reports whether a console has to let go of data that it has mounted. row is the copy on its node, or nil.
+func mustRelease(v state.View, row *api.Volume, d spec.Data) bool {
+	if row == nil {
+		return true
+	}
+	op := row.GetOperation()
+	if d.Writes {
+		return op.Halts() || mustNotBeWritten(v, row)
+	}
+	// A reader may stay during an operation that leaves the data as it is, such as a backup.
+	return op.Halts() && !volumeop.Of(op).KeepsData
 }

@@ -16,8 +16,8 @@ import (
 	"orch/engine/state/phrase"
 )
 
-// since is the command set since which agents know consoles. An older one would start the service's own command.
-const since = 12
+// consoleSet is the command set since which agents know consoles. An older one would start the service's own command.
+const consoleSet = 12
 
 // Open returns the command that starts a console with a specification of a service, without its number and operator.
 // The notes say what the console lacks.
@@ -30,13 +30,15 @@ func Open(v state.View, svc *api.Service, s *api.ServiceSpec) (c *api.StartConso
 	var d schedule.Decision
 	for _, h := range homes(v, svc, s.Task) {
 		r.Pin = h.node
-		if d = schedule.Place(v, []schedule.Request{r})[0]; d.Node != "" {
-			c = &api.StartConsole{ServiceId: svc.Id, SlotId: h.slot, NodeId: d.Node, Task: task}
-			if svc.Spec.Mode == api.ModeGlobal {
-				c.SlotId = state.SlotID(svc.Id, v.Node(d.Node).Name)
-			}
-			return c, append(notes, addMounts(v, c, s.Task)...), nil
+		d = schedule.Place(v, []schedule.Request{r})[0]
+		if d.Node == "" {
+			continue
 		}
+		c = &api.StartConsole{ServiceId: svc.Id, SlotId: h.slot, NodeId: d.Node, Task: task}
+		if svc.Spec.Mode == api.ModeGlobal {
+			c.SlotId = state.SlotID(svc.Id, v.Node(d.Node).Name)
+		}
+		return c, append(notes, addMounts(v, c, s.Task)...), nil
 	}
 	return nil, nil, errors.New(phrase.Text(d.Reason))
 }
@@ -48,13 +50,21 @@ func taskOf(declared *api.TaskSpec) (t *api.TaskSpec, notes []string) {
 	for _, s := range t.Sidecars {
 		notes = append(notes, fmt.Sprintf("sidecar %q is not started", s.Name))
 	}
-	t.Sidecars, t.Mounts, t.HostPorts, t.Health, t.Liveness, t.Roles, t.Log = nil, nil, nil, nil, nil, nil, nil
-	t.Hostname = "" // Docker's DNS would resolve it
-	if r := t.Resources; r != nil {
-		r.CpusMilli, r.Memory = 0, 0
+	t.Sidecars = nil
+	t.Mounts = nil
+	t.HostPorts = nil
+	t.Health = nil
+	t.Liveness = nil
+	t.Roles = nil
+	t.Log = nil
+	t.Hostname = ""                 // Docker's DNS would resolve it
+	if r := t.Resources; r != nil { // a console reserves no room
+		r.CpusMilli = 0
+		r.Memory = 0
 	}
 	if reserved, _ := spec.GPUs(t); reserved > 0 {
-		t.Gpus, notes = "", append(notes, "the GPUs are left out: they are reserved for the service's tasks")
+		t.Gpus = ""
+		notes = append(notes, "the GPUs are left out: they are reserved for the service's tasks")
 	}
 	t.Devices = nil
 	for _, d := range declared.Devices {
@@ -77,7 +87,7 @@ func request(v state.View, svc *api.Service, s *api.ServiceSpec, task *api.TaskS
 		Task: &api.Task{}, Spec: task, Stack: v.Declaring(svc, s.Task),
 		Service: &api.Service{Id: svc.Id + state.ConsoleSuffix, Spec: &api.ServiceSpec{Placement: placement}},
 		Unfit: func(node string) *api.Phrase {
-			if state.AgentSet(v.Node(node)) < since {
+			if state.AgentSet(v.Node(node)) < consoleSet {
 				return phrase.HasOlderOrch("consoles")
 			}
 			return nil
@@ -93,37 +103,44 @@ func request(v state.View, svc *api.Service, s *api.ServiceSpec, task *api.TaskS
 	return r
 }
 
-// home is a node for a console, and the slot whose placeholders and data it gets there. Both are ids.
+// home is a node for a console, and the slot whose placeholders and data it gets there. Both are ids; without a node,
+// any will do.
 type home struct{ slot, node string }
 
 // homes returns where a console may run, best first: with the service's data, beside a task that has its image, and
 // finally anywhere.
 func homes(v state.View, svc *api.Service, task *api.TaskSpec) (all []home) {
-	seen := map[string]bool{"": true}
+	seen := map[string]bool{}
 	add := func(slot, node string) {
-		if !seen[node] {
-			seen[node], all = true, append(all, home{slot, node})
+		if node != "" && !seen[node] {
+			seen[node] = true
+			all = append(all, home{slot, node})
 		}
 	}
-	slots, first := v.SlotsOf(svc.Id), state.SlotID(svc.Id, v.WakingKey(svc.Id))
+	slots := v.SlotsOf(svc.Id)
+	defaultSlot := state.SlotID(svc.Id, v.WakingKey(svc.Id))
 	state.SortSlots(slots)
-	for _, isDeclared := range []bool{true, false} {
-		for _, s := range slots {
-			if state.Declared(s) == isDeclared {
-				add(s.Id, s.NodeId)
-			}
+	// The nodes that slots are bound to, those of regular slots first.
+	for _, s := range slots {
+		if state.Declared(s) {
+			add(s.Id, s.NodeId)
 		}
 	}
+	for _, s := range slots {
+		add(s.Id, s.NodeId)
+	}
+	// Other nodes with a copy of its data.
 	stack := v.Declaring(svc, task)
 	for _, d := range spec.DataOf(stack, spec.FoldersOf(stack), svc.Name, task) {
 		for _, row := range v.Copies(api.VolumeID(svc.Stack, d.Name)) {
 			if !row.InTrash() {
-				add(first, row.NodeId)
+				add(defaultSlot, row.NodeId)
 			}
 		}
 	}
+	// The nodes of its latest tasks, which have the image.
 	for _, s := range slots {
 		add(s.Id, state.Latest(v.TasksIn(s.Id)).GetNodeId())
 	}
-	return append(all, home{slot: first})
+	return append(all, home{slot: defaultSlot})
 }

@@ -70,11 +70,16 @@ type News struct {
 
 // Wait returns when the loop may have something to do. It returns false if ctx has ended.
 func (r *Run) Wait(ctx context.Context, w Wait) (n News, ok bool) {
+	// The wait ends once something has woken it and the rest is over. A channel that is nil never fires.
 	var until, rest <-chan time.Time
 	var changed <-chan struct{}
-	woken := !w.Until.IsZero() && !w.Until.After(time.Now())
-	if !woken && !w.Until.IsZero() {
-		until = time.After(time.Until(w.Until))
+	woken := false
+	if !w.Until.IsZero() {
+		if left := time.Until(w.Until); left > 0 {
+			until = time.After(left)
+		} else {
+			woken = true
+		}
 	}
 	if w.Rest > 0 {
 		rest = time.After(w.Rest)
@@ -88,13 +93,19 @@ func (r *Run) Wait(ctx context.Context, w Wait) (n News, ok bool) {
 		case <-rest:
 			rest = nil
 		case <-until:
-			n.Expired, woken = !woken, true
+			n.Expired = !woken
+			woken = true
 		case <-w.Or:
-			woken, w.Or = true, nil
+			woken = true
+			w.Or = nil // once is enough; a closed channel would keep firing during the rest
 		case <-r.news.C():
-			woken = r.callPosted(ctx) || woken
+			if r.callPosted(ctx) {
+				woken = true
+			}
 		case <-changed: // also during the rest: the changes of a large deploy would overflow the watcher
-			woken = r.take(&n) || woken
+			if r.take(&n) {
+				woken = true
+			}
 		}
 	}
 	r.callPosted(ctx)

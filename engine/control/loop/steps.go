@@ -40,11 +40,13 @@ func (r *Run) Steps(ctx context.Context, next Next, note func(News)) error {
 		if err != nil {
 			return err
 		}
-		if backoff = min(max(2*backoff, firstBackoff), maxBackoff); !refused {
+		if refused {
+			backoff = min(max(2*backoff, firstBackoff), maxBackoff)
+		} else {
 			backoff = 0
 		}
 		if len(commands) > 0 {
-			until = now
+			until = now // further commands may follow from these
 		}
 		news, ok := r.Wait(ctx, Wait{Until: until, Rest: backoff})
 		if !ok {

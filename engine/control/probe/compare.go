@@ -24,8 +24,8 @@ const confidence = 2.576
 // Gentleman, "On Judging the Significance of Differences by Examining the Overlap Between Confidence
 // Intervals", 2001). So equal versions fail it less than once in 100 times, which matters as a rollout
 // compares them often.
-func (a *Asker) compare(ctx context.Context, ask rollout.ProbeOf) (string, error) {
-	p := ask.Probe
+func (a *Asker) compare(ctx context.Context, request rollout.ProbeOf) (string, error) {
+	p := request.Probe
 	if len(p.Margins) == 0 {
 		return "", errors.New("it compares no metric")
 	}
@@ -33,53 +33,57 @@ func (a *Asker) compare(ctx context.Context, ask rollout.ProbeOf) (string, error
 	if window <= 0 {
 		window = DefaultWindow
 	}
-	before, after, err := a.countBoth(ctx, ask.Service, window, window)
+	before, after, err := a.countBoth(ctx, request.Service, window, window)
 	if err != nil {
 		return "", err
 	}
+	// The version with fewer requests decides whether there are enough.
+	fewerRequests, version := after.Requests, "new"
+	if before.Requests < fewerRequests {
+		fewerRequests, version = before.Requests, "previous"
+	}
 	var same, worse []string
 	for _, metric := range slices.Sorted(maps.Keys(p.Margins)) {
-		few, version := after.Requests, "new"
-		if before.Requests < few {
-			few, version = before.Requests, "previous"
-		}
-		if least := max(uint64(p.Least), fewest(metric)); few < least {
+		if needed := max(uint64(p.Least), minRequests(metric)); fewerRequests < needed {
 			return "", fmt.Errorf("%d requests to the %s version in %s are too few to compare %s: "+
-				"at least %d are needed%s", few, version, window, metric, least, uncopied(after))
+				"at least %d are needed%s", fewerRequests, version, window, metric, needed, unmirroredText(after))
 		}
-		is, bad, err := compared(metric, before, after, p.Margins[metric])
+		text, isWorse, err := compareMetric(metric, before, after, p.Margins[metric])
 		switch {
 		case err != nil:
 			return "", err
-		case bad:
-			worse = append(worse, is)
+		case isWorse:
+			worse = append(worse, text)
 		default:
-			same = append(same, is)
+			same = append(same, text)
 		}
 	}
-	of := fmt.Sprintf("of %d and %d requests in %s%s", after.Requests, before.Requests, window, uncopied(after))
+	basis := fmt.Sprintf("of %d and %d requests in %s%s",
+		after.Requests, before.Requests, window, unmirroredText(after))
 	if len(worse) > 0 {
-		return "", fmt.Errorf("worse than the previous version: %s, %s", strings.Join(worse, ", "), of)
+		return "", fmt.Errorf("worse than the previous version: %s, %s", strings.Join(worse, ", "), basis)
 	}
-	return fmt.Sprintf("not worse than the previous version: %s, %s", strings.Join(same, ", "), of), nil
+	return fmt.Sprintf("not worse than the previous version: %s, %s", strings.Join(same, ", "), basis), nil
 }
 
-// compared returns a metric of both versions as text, and whether the new one is worse.
-func compared(metric string, before, after *api.TrafficCount, margin float64) (text string, worse bool, err error) {
-	q, ok := percentiles[metric]
+// compareMetric returns a metric of both versions as text, and whether the new one is worse.
+func compareMetric(
+	metric string, before, after *api.TrafficCount, margin float64,
+) (text string, worse bool, err error) {
+	q, isPercentile := percentiles[metric]
 	switch {
-	case ok:
+	case isPercentile:
 		low, _ := latencyInterval(after, q)
 		_, high := latencyInterval(before, q)
 		worse = low.Seconds() > high.Seconds()*(1+margin)
-		text = fmt.Sprintf("%s %s vs %s s", metric, number(percentile(after.Latency, q).Seconds()),
-			number(percentile(before.Latency, q).Seconds()))
+		text = fmt.Sprintf("%s %s vs %s s", metric, formatNumber(percentile(after.Latency, q).Seconds()),
+			formatNumber(percentile(before.Latency, q).Seconds()))
 	case metric == api.TrafficErrorRate:
 		low, _ := shareInterval(after.Failures, after.Requests)
 		_, high := shareInterval(before.Failures, before.Requests)
 		worse = low > high+margin
-		text = fmt.Sprintf("%s %s vs %s", metric, number(float64(after.Failures)/float64(after.Requests)),
-			number(float64(before.Failures)/float64(before.Requests)))
+		text = fmt.Sprintf("%s %s vs %s", metric, formatNumber(float64(after.Failures)/float64(after.Requests)),
+			formatNumber(float64(before.Failures)/float64(before.Requests)))
 	default:
 		return "", false, fmt.Errorf("traffic has no %q to compare", metric)
 	}
@@ -90,7 +94,9 @@ func compared(metric string, before, after *api.TrafficCount, margin float64) (t
 // all (Wilson, "Probable Inference, the Law of Succession, and Statistical Inference", 1927). Unlike the
 // usual formula it holds for few or no events, too.
 func shareInterval(n, all uint64) (low, high float64) {
-	seen, size, square := float64(n)/float64(all), float64(all), confidence*confidence
+	seen := float64(n) / float64(all)
+	size := float64(all)
+	square := confidence * confidence
 	middle := seen + square/(2*size)
 	half := confidence * math.Sqrt(seen*(1-seen)/size+square/(4*size*size))
 	return (middle - half) / (1 + square/size), (middle + half) / (1 + square/size)
@@ -108,11 +114,11 @@ func latencyInterval(count *api.TrafficCount, q float64) (low, high time.Duratio
 	return low, api.LatencyBound(api.LatencyBucketAt(count.Latency, min(q+shift, 1)))
 }
 
-// fewest returns how many requests a metric needs: with fewer, no measured latency is certain to be above
+// minRequests returns how many requests a metric needs: with fewer, no measured latency is certain to be above
 // a percentile.
-func fewest(metric string) uint64 {
-	q, ok := percentiles[metric]
-	if !ok {
+func minRequests(metric string) uint64 {
+	q, isPercentile := percentiles[metric]
+	if !isPercentile {
 		return 1
 	}
 	return uint64(confidence*confidence*q/(1-q)) + 1

@@ -27,24 +27,25 @@ type influxdb struct {
 
 // influx runs an InfluxQL query. It returns the last column of the last row of every series.
 func (a *Asker) influx(ctx context.Context, p *api.Probe) ([]series, error) {
-	var said influxdb
-	answer, err := a.query(ctx, p, "query", url.Values{"db": {p.Db}, "q": {p.Query}}, &said)
+	var result influxdb
+	response, err := a.query(ctx, p, "query", url.Values{"db": {p.Db}, "q": {p.Query}}, &result)
 	switch {
 	case err != nil:
 		return nil, err
-	case said.Error != "":
-		return nil, errors.New(withDetail(answer.said, said.Error))
-	case answer.StatusCode != http.StatusOK || said.Results == nil:
-		return nil, answer.refused(", but not the answer of an InfluxDB", nil)
+	case result.Error != "":
+		return nil, errors.New(withDetail(response.summary, result.Error))
+	case response.StatusCode != http.StatusOK || result.Results == nil:
+		return nil, response.unexpected(", but not the answer of an InfluxDB", nil)
 	}
 	var all []series
-	for _, r := range said.Results {
+	for _, r := range result.Results {
 		if r.Error != "" {
-			return nil, errors.New(withDetail(answer.said, r.Error))
+			return nil, errors.New(withDetail(response.summary, r.Error))
 		}
 		for _, s := range r.Series {
-			one := last(s.Values)
-			if one.name = labelled(s.Name, s.Tags); r.Partial || s.Partial {
+			one := lastValue(s.Values)
+			one.name = labelled(s.Name, s.Tags)
+			if r.Partial || s.Partial {
 				one.problem = "has more rows than one answer holds, so the last is unknown"
 			}
 			all = append(all, one)
@@ -53,9 +54,9 @@ func (a *Asker) influx(ctx context.Context, p *api.Probe) ([]series, error) {
 	return all, nil
 }
 
-// last returns the value of a series that counts. If it is null, as for a period without points, an
+// lastValue returns the value of a series that counts. If it is null, as for a period without points, an
 // older value is not used instead: it says nothing about the present.
-func last(rows [][]any) series {
+func lastValue(rows [][]any) series {
 	if len(rows) == 0 || len(rows[len(rows)-1]) == 0 {
 		return series{problem: "has no rows"}
 	}

@@ -26,29 +26,29 @@ type prometheus struct {
 
 // metric runs a PromQL query for the present. It returns its scalar, or every sample of its vector.
 func (a *Asker) metric(ctx context.Context, p *api.Probe) ([]series, error) {
-	var said prometheus
-	answer, err := a.query(ctx, p, "api/v1/query", url.Values{"query": {p.Query}}, &said)
+	var result prometheus
+	response, err := a.query(ctx, p, "api/v1/query", url.Values{"query": {p.Query}}, &result)
 	switch {
 	case err != nil:
 		return nil, err
-	case said.Error != "":
-		return nil, errors.New(withDetail(answer.said, said.ErrorType+": "+said.Error))
-	case answer.StatusCode != http.StatusOK || said.Status != "success":
-		return nil, answer.refused(", but not the answer of a Prometheus", nil)
+	case result.Error != "":
+		return nil, errors.New(withDetail(response.summary, result.ErrorType+": "+result.Error))
+	case response.StatusCode != http.StatusOK || result.Status != "success":
+		return nil, response.unexpected(", but not the answer of a Prometheus", nil)
 	}
-	all, err := said.samples()
+	all, err := result.samples()
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", oneLine(p.Query, maxQuote), err)
 	}
 	return all, nil
 }
 
-func (said *prometheus) samples() ([]series, error) {
+func (result *prometheus) samples() ([]series, error) {
 	broken := errors.New("the answer is not one of a Prometheus")
-	switch said.Data.Type {
+	switch result.Data.Type {
 	case "scalar":
 		var value []any
-		if json.Unmarshal(said.Data.Result, &value) != nil {
+		if json.Unmarshal(result.Data.Result, &value) != nil {
 			return nil, broken
 		}
 		return []series{sample("scalar", value)}, nil
@@ -57,7 +57,7 @@ func (said *prometheus) samples() ([]series, error) {
 			Metric map[string]string `json:"metric"`
 			Value  []any             `json:"value"` // empty for a histogram
 		}
-		if json.Unmarshal(said.Data.Result, &vector) != nil {
+		if json.Unmarshal(result.Data.Result, &vector) != nil {
 			return nil, broken
 		}
 		var all []series
@@ -68,7 +68,7 @@ func (said *prometheus) samples() ([]series, error) {
 		}
 		return all, nil
 	}
-	return nil, fmt.Errorf("the answer is a %s, want a scalar or an instant vector", said.Data.Type)
+	return nil, fmt.Errorf("the answer is a %s, want a scalar or an instant vector", result.Data.Type)
 }
 
 // sample decodes [unix time, "number"].

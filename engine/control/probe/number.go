@@ -1,7 +1,6 @@
 package probe
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,10 +22,10 @@ type series struct {
 // errNoBounds is the error for a probe that any number would pass.
 var errNoBounds = errors.New("it sets neither below nor above")
 
-func bounded(p *api.Probe) bool { return p.Below != nil || p.Above != nil }
+func hasBounds(p *api.Probe) bool { return p.Below != nil || p.Above != nil }
 
-// bounds returns the probe's bounds as text, such as "above 1 and below 2".
-func bounds(p *api.Probe) string {
+// boundsText returns the probe's bounds as text, such as "above 1 and below 2".
+func boundsText(p *api.Probe) string {
 	var all []string
 	if p.Above != nil {
 		all = append(all, fmt.Sprintf("above %v", *p.Above))
@@ -37,16 +36,18 @@ func bounds(p *api.Probe) string {
 	return strings.Join(all, " and ")
 }
 
-// good reports whether v is strictly within the bounds. NaN never is.
-func good(p *api.Probe, v float64) bool {
-	return !math.IsNaN(v) && (p.Below == nil || v < *p.Below) && (p.Above == nil || v > *p.Above)
+// isWithinBounds reports whether v is strictly within the bounds. NaN never is.
+func isWithinBounds(p *api.Probe, v float64) bool {
+	isLowEnough := p.Below == nil || v < *p.Below
+	isHighEnough := p.Above == nil || v > *p.Above
+	return !math.IsNaN(v) && isLowEnough && isHighEnough
 }
 
 // judgeQuery runs the query of a probe that has bounds, and judges its result.
 func judgeQuery(
 	ctx context.Context, p *api.Probe, query func(context.Context, *api.Probe) ([]series, error),
 ) (string, error) {
-	if !bounded(p) {
+	if !hasBounds(p) {
 		return "", errNoBounds
 	}
 	all, err := query(ctx, p)
@@ -62,29 +63,31 @@ func judge(p *api.Probe, all []series) (string, error) {
 	if len(all) == 0 {
 		return "", fmt.Errorf("%s: the answer is empty", query)
 	}
-	var first *series // that is bad
-	bad := 0
-	for i, s := range all {
-		if s.problem == "" && good(p, s.value) {
-			continue
-		}
-		if bad++; first == nil {
-			first = &all[i]
+	var bad []series
+	for _, s := range all {
+		if s.problem != "" || !isWithinBounds(p, s.value) {
+			bad = append(bad, s)
 		}
 	}
+	bounds := boundsText(p)
 	switch {
-	case first == nil && len(all) == 1:
-		return fmt.Sprintf("%s = %v, %s", query, all[0].value, bounds(p)), nil
-	case first == nil:
-		return fmt.Sprintf("%s: all %d series are %s", query, len(all), bounds(p)), nil
+	case len(bad) == 0 && len(all) == 1:
+		return fmt.Sprintf("%s = %v, %s", query, all[0].value, bounds), nil
+	case len(bad) == 0:
+		return fmt.Sprintf("%s: all %d series are %s", query, len(all), bounds), nil
+	case len(all) == 1:
+		return "", fmt.Errorf("%s %s, want it %s", query, bad[0].valueText(), bounds)
 	}
-	is := cmp.Or(first.problem, fmt.Sprintf("= %v", first.value))
-	text := fmt.Sprintf("%s %s, want it %s", query, is, bounds(p))
-	if len(all) > 1 {
-		text = fmt.Sprintf("%s: %d of %d series are not %s: %s %s", query, bad, len(all), bounds(p),
-			oneLine(first.name, maxQuote), is)
+	return "", fmt.Errorf("%s: %d of %d series are not %s: %s %s", query, len(bad), len(all), bounds,
+		oneLine(bad[0].name, maxQuote), bad[0].valueText())
+}
+
+// valueText returns what follows the name of a series in a reason: "= 3", or its problem.
+func (s series) valueText() string {
+	if s.problem != "" {
+		return s.problem
 	}
-	return "", errors.New(text)
+	return fmt.Sprintf("= %v", s.value)
 }
 
 // labelled returns a series' name with its labels, as its database writes it.

@@ -45,15 +45,15 @@ type Asker struct {
 	Allow func(service, url string) error
 }
 
-// Ask runs ask.Probe once, within its timeout. The sample is never nil, and has a reason or the numbers of a count. It
-// is bad if there is no result for whatever cause, also if ctx ends: whoever cancels ctx should ignore it.
-func (a *Asker) Ask(ctx context.Context, ask rollout.ProbeOf) *api.Sample {
-	ctx, cancel := withTimeout(ctx, ask.Probe)
+// Ask runs request.Probe once, within its timeout. The sample is never nil, and has a reason or the numbers of a count.
+// It is bad if there is no result for whatever cause, also if ctx ends: whoever cancels ctx should ignore it.
+func (a *Asker) Ask(ctx context.Context, request rollout.ProbeOf) *api.Sample {
+	ctx, cancel := withTimeout(ctx, request.Probe)
 	defer cancel()
-	if ask.Probe.GetType() == api.ProbeCount {
-		return a.tally(ctx, ask)
+	if request.Probe.GetType() == api.ProbeCount {
+		return a.tally(ctx, request)
 	}
-	reason, bad := a.ask(ctx, ask)
+	reason, bad := a.ask(ctx, request)
 	if bad != nil {
 		reason = bad.Error()
 	}
@@ -61,8 +61,8 @@ func (a *Asker) Ask(ctx context.Context, ask rollout.ProbeOf) *api.Sample {
 }
 
 // ask returns the reason for a good result, or an error with the reason for a bad or missing one.
-func (a *Asker) ask(ctx context.Context, ask rollout.ProbeOf) (good string, bad error) {
-	p, err := a.allowed(ctx, ask)
+func (a *Asker) ask(ctx context.Context, request rollout.ProbeOf) (good string, bad error) {
+	p, err := a.allowed(ctx, request)
 	if err != nil {
 		return "", err
 	}
@@ -73,31 +73,31 @@ func (a *Asker) ask(ctx context.Context, ask rollout.ProbeOf) (good string, bad 
 			return "", err
 		}
 		response.Body.Close()
-		return response.said, nil
+		return response.summary, nil
 	case api.ProbeMetric:
 		return judgeQuery(ctx, p, a.metric)
 	case api.ProbeInflux:
 		return judgeQuery(ctx, p, a.influx)
 	case api.ProbeExec:
-		said, line, err := a.exec(ctx, p, ask.Tasks)
-		return withDetail(said, line), err
+		summary, line, err := a.exec(ctx, p, request.Tasks)
+		return withDetail(summary, line), err
 	case api.ProbeTraffic:
-		return a.traffic(ctx, ask)
+		return a.traffic(ctx, request)
 	case api.ProbeCompare:
-		return a.compare(ctx, ask)
+		return a.compare(ctx, request)
 	default:
 		return "", fmt.Errorf("there is no probe of type %q", p.GetType())
 	}
 }
 
 // allowed returns the probe as this engine has to run it, or an error if the service may not request its URL.
-func (a *Asker) allowed(ctx context.Context, of rollout.ProbeOf) (*api.Probe, error) {
-	if url := of.Probe.GetUrl(); url != "" && a.Allow != nil {
-		if err := a.Allow(of.Service, url); err != nil {
+func (a *Asker) allowed(ctx context.Context, request rollout.ProbeOf) (*api.Probe, error) {
+	if url := request.Probe.GetUrl(); url != "" && a.Allow != nil {
+		if err := a.Allow(request.Service, url); err != nil {
 			return nil, err
 		}
 	}
-	return a.reachable(ctx, of)
+	return a.reachable(ctx, request)
 }
 
 func withTimeout(ctx context.Context, p *api.Probe) (context.Context, context.CancelFunc) {
@@ -116,8 +116,8 @@ func timeoutOf(p *api.Probe) time.Duration {
 	return DefaultTimeout
 }
 
-// cause returns why ctx ended.
-func cause(ctx context.Context) error {
+// whyEnded returns why ctx ended.
+func whyEnded(ctx context.Context) error {
 	switch why := context.Cause(ctx); {
 	case errors.Is(why, context.Canceled):
 		return errors.New("the probe was canceled")

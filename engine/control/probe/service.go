@@ -15,8 +15,8 @@ import (
 )
 
 // reachable returns the probe with an address for each service's own url() in its URL.
-func (a *Asker) reachable(ctx context.Context, ask rollout.ProbeOf) (*api.Probe, error) {
-	p := ask.Probe
+func (a *Asker) reachable(ctx context.Context, request rollout.ProbeOf) (*api.Probe, error) {
+	p := request.Probe
 	if len(api.Urls(p.GetUrl())) == 0 {
 		return p, nil
 	}
@@ -28,7 +28,7 @@ func (a *Asker) reachable(ctx context.Context, ask rollout.ProbeOf) (*api.Probe,
 	p.Url = api.ResolveUrls(p.Url, func(u api.Url) string {
 		id := u.Service
 		if !strings.Contains(id, "/") {
-			stack, _, _ := strings.Cut(ask.Service, "/")
+			stack, _, _ := strings.Cut(request.Service, "/")
 			id = stack + "/" + id
 		}
 		at, err := a.Address(ctx, id, uint32(u.Port))

@@ -12,12 +12,12 @@ const (
 	maxQuote  = 200 // of a quoted response or query; not a user's limit
 )
 
-// oneLine returns text as one printable line of at most most bytes. The text may come from an
+// oneLine returns text as one printable line of at most limit bytes. The text may come from an
 // untrusted source.
-func oneLine(text string, most int) string {
+func oneLine(text string, limit int) string {
 	const cut = "..."
-	if len(text) > 4*most {
-		text = text[:4*most] // the rest would be cut anyway
+	if len(text) > 4*limit {
+		text = text[:4*limit] // the rest would be cut anyway
 	}
 	text = strings.Map(func(r rune) rune {
 		if !unicode.IsPrint(r) {
@@ -26,10 +26,10 @@ func oneLine(text string, most int) string {
 		return r
 	}, strings.ToValidUTF8(text, "?"))
 	text = strings.Join(strings.Fields(text), " ")
-	if len(text) <= most {
+	if len(text) <= limit {
 		return text
 	}
-	end := most - len(cut)
+	end := limit - len(cut)
 	for end > 0 && !utf8.RuneStart(text[end]) {
 		end--
 	}
@@ -47,9 +47,9 @@ func lastLine(text string) string {
 }
 
 // withDetail appends a detail to a reason, unless it is empty.
-func withDetail(reason, said string) string {
-	if said == "" {
+func withDetail(reason, detail string) string {
+	if detail == "" {
 		return reason
 	}
-	return reason + ": " + said
+	return reason + ": " + detail
 }

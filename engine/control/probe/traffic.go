@@ -23,40 +23,41 @@ const (
 var percentiles = map[string]float64{"p50": 0.50, "p90": 0.90, "p99": 0.99}
 
 // traffic checks the traffic to a version, from all nodes' ingress.
-func (a *Asker) traffic(ctx context.Context, ask rollout.ProbeOf) (string, error) {
-	p := ask.Probe
-	if !bounded(p) {
+func (a *Asker) traffic(ctx context.Context, request rollout.ProbeOf) (string, error) {
+	p := request.Probe
+	if !hasBounds(p) {
 		return "", errNoBounds
 	}
-	count, window, err := a.count(ctx, ask)
+	count, window, err := a.count(ctx, request)
 	if err != nil {
 		return "", err
 	}
 	if isTooFew(p, count) {
 		return "", fmt.Errorf("%d requests in %s are too few to judge: at least %d are needed%s",
-			count.Requests, window, max(p.Least, defaultLeast), uncopied(count))
+			count.Requests, window, max(p.Least, defaultLeast), unmirroredText(count))
 	}
 	value, err := measure(p, count)
 	if err != nil {
 		return "", err
 	}
-	is := fmt.Sprintf("%s %s of %d requests in %s%s", p.Query, number(value), count.Requests, window, uncopied(count))
-	if !good(p, value) {
-		return "", fmt.Errorf("%s, want it %s", is, bounds(p))
+	measured := fmt.Sprintf("%s %s of %d requests in %s%s",
+		p.Query, formatNumber(value), count.Requests, window, unmirroredText(count))
+	if !isWithinBounds(p, value) {
+		return "", fmt.Errorf("%s, want it %s", measured, boundsText(p))
 	}
-	return is + ", " + bounds(p), nil
+	return measured + ", " + boundsText(p), nil
 }
 
 // count returns the traffic within the probe's window, and that window.
-func (a *Asker) count(ctx context.Context, of rollout.ProbeOf) (*api.TrafficCount, time.Duration, error) {
+func (a *Asker) count(ctx context.Context, request rollout.ProbeOf) (*api.TrafficCount, time.Duration, error) {
 	if a.Traffic == nil {
 		return nil, 0, errors.New("traffic is not counted here")
 	}
-	window := of.Probe.Window.AsDuration()
+	window := request.Probe.Window.AsDuration()
 	if window <= 0 {
 		window = DefaultWindow
 	}
-	count, err := a.Traffic(ctx, of.Service, of.Probe.Stable, window)
+	count, err := a.Traffic(ctx, request.Service, request.Probe.Stable, window)
 	return count, window, err
 }
 
@@ -81,8 +82,8 @@ func (a *Asker) countBoth(
 }
 
 // tally returns the sample of a probe of type count. A request that its client gave up on has failed, too.
-func (a *Asker) tally(ctx context.Context, ask rollout.ProbeOf) *api.Sample {
-	before, after, err := a.countBoth(ctx, ask.Service, ask.OldWindow, ask.Probe.Window.AsDuration())
+func (a *Asker) tally(ctx context.Context, request rollout.ProbeOf) *api.Sample {
+	before, after, err := a.countBoth(ctx, request.Service, request.OldWindow, request.Probe.Window.AsDuration())
 	if err != nil {
 		return &api.Sample{At: timestamppb.Now(), Reason: oneLine(err.Error(), maxReason)}
 	}
@@ -110,8 +111,8 @@ func measure(p *api.Probe, count *api.TrafficCount) (float64, error) {
 	return 0, fmt.Errorf("traffic has no %q", p.Query)
 }
 
-// uncopied returns how many requests were not mirrored, and why, as the end of a sentence. It is "" if all were.
-func uncopied(count *api.TrafficCount) string {
+// unmirroredText returns how many requests were not mirrored, and why, as the end of a sentence. It is "" if all were.
+func unmirroredText(count *api.TrafficCount) string {
 	text := ""
 	if n := count.GetDropped(); n > 0 {
 		text += fmt.Sprintf("; %d more were not copied, as too many copies were unanswered", n)
@@ -122,7 +123,7 @@ func uncopied(count *api.TrafficCount) string {
 	return text
 }
 
-func number(v float64) string { return fmt.Sprintf("%.4g", v) }
+func formatNumber(v float64) string { return fmt.Sprintf("%.4g", v) }
 
 // percentile returns the upper bound of the bucket that contains the fraction part of all
 // latencies. See api.TrafficCount for the buckets.

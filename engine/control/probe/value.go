@@ -15,12 +15,12 @@ import (
 	"orch/engine/control/rollout"
 )
 
-// Value runs of.Probe once, within its timeout, for a policy of autoscale. The sample is never nil. It has the finite
-// number that the probe measured, whatever its bounds, or else the reason why that is missing.
-func (a *Asker) Value(ctx context.Context, of rollout.ProbeOf) *api.Sample {
-	ctx, cancel := withTimeout(ctx, of.Probe)
+// Value runs request.Probe once, within its timeout, for a policy of autoscale. The sample is never nil. It has the
+// finite number that the probe measured, whatever its bounds, or else the reason why that is missing.
+func (a *Asker) Value(ctx context.Context, request rollout.ProbeOf) *api.Sample {
+	ctx, cancel := withTimeout(ctx, request.Probe)
 	defer cancel()
-	v, err := a.value(ctx, of)
+	v, err := a.value(ctx, request)
 	if err == nil && (math.IsNaN(v) || math.IsInf(v, 0)) {
 		err = fmt.Errorf("the result is %v, not a finite number", v)
 	}
@@ -30,8 +30,8 @@ func (a *Asker) Value(ctx context.Context, of rollout.ProbeOf) *api.Sample {
 	return &api.Sample{At: timestamppb.Now(), Ok: true, Value: &v}
 }
 
-func (a *Asker) value(ctx context.Context, of rollout.ProbeOf) (float64, error) {
-	p, err := a.allowed(ctx, of)
+func (a *Asker) value(ctx context.Context, request rollout.ProbeOf) (float64, error) {
+	p, err := a.allowed(ctx, request)
 	if err != nil {
 		return 0, err
 	}
@@ -43,16 +43,16 @@ func (a *Asker) value(ctx context.Context, of rollout.ProbeOf) (float64, error) 
 	case api.ProbeInflux:
 		return single(a.influx(ctx, p))
 	case api.ProbeExec:
-		if len(of.Tasks) == 0 {
+		if len(request.Tasks) == 0 {
 			return 0, errors.New("the service has no ready task to run the command in; if that lasts, set min = 1")
 		}
-		said, line, err := a.exec(ctx, p, of.Tasks)
+		summary, line, err := a.exec(ctx, p, request.Tasks)
 		if err != nil {
 			return 0, err
 		}
-		return parseNumber(line, said+", but its last line")
+		return parseNumber(line, summary+", but its last line")
 	case api.ProbeTraffic:
-		count, _, err := a.count(ctx, of)
+		count, _, err := a.count(ctx, request)
 		if err != nil || isTooFew(p, count) { // an idle service has neither errors nor latency, and may scale down
 			return 0, err
 		}
@@ -72,11 +72,11 @@ func (a *Asker) body(ctx context.Context, p *api.Probe) (float64, error) {
 	body, err := io.ReadAll(io.LimitReader(response.Body, maxQuote+1))
 	switch {
 	case err != nil:
-		return 0, fmt.Errorf("%s: %w", response.said, plain(ctx, err))
+		return 0, fmt.Errorf("%s: %w", response.summary, rootCause(ctx, err))
 	case len(body) > maxQuote:
-		return 0, fmt.Errorf("%s, but its body is too long for a number: %s", response.said, firstLine(string(body)))
+		return 0, fmt.Errorf("%s, but its body is too long for a number: %s", response.summary, firstLine(string(body)))
 	}
-	return parseNumber(string(body), response.said+", but its body")
+	return parseNumber(string(body), response.summary+", but its body")
 }
 
 func parseNumber(text, what string) (float64, error) {

@@ -12,17 +12,18 @@ import (
 	"orch/engine/state"
 )
 
-// lookEvery is how often the stack of a step in progress is looked at. Its status depends on its tasks and on the time,
-// and watching those would wake the loop in every cluster, whether or not it rotates a secret.
-const lookEvery = 250 * time.Millisecond
+// pollInterval is how often the stack of a step in progress is looked at. Its status depends on its tasks and on the
+// time, and watching those would wake the loop in every cluster, whether or not it rotates a secret.
+const pollInterval = 250 * time.Millisecond
 
 // Next returns the next command of each rotation that can advance, and when to look again. It is a loop.Next.
 func (p Planner) Next(v state.View, now time.Time) (commands []*api.Command, wake time.Time) {
 	for _, r := range v.OpenSecretRotations() {
-		step, outcome := lastStep(r), ""
-		if step != nil && step.Outcome == "" {
-			if outcome = judge(v, step, now); outcome == "" {
-				wake = now.Add(lookEvery)
+		outcome := "" // of the step that has just ended, if any
+		if step := lastStep(r); step != nil && step.Outcome == "" {
+			outcome = judge(v, step, now)
+			if outcome == "" {
+				wake = now.Add(pollInterval)
 				continue
 			}
 		}
@@ -61,7 +62,9 @@ func lastStep(r *api.SecretRotation) *api.SecretRotationStep {
 func judge(v state.View, step *api.SecretRotationStep, now time.Time) string {
 	s := status.Release(v, step.Stack, step.Release, now)
 	switch {
-	case s == nil || s.Removed || s.Stopped || s.Outcome == api.OutcomeSuperseded:
+	case s == nil || s.Removed || s.Stopped:
+		return api.OutcomeSuperseded
+	case s.Outcome == api.OutcomeSuperseded:
 		return api.OutcomeSuperseded
 	case s.Outcome == api.OutcomeRolledBack:
 		return api.OutcomeRolledBack
@@ -84,22 +87,26 @@ func endStep(v state.View, put *api.PutSecretRotation, outcome string) {
 		// another turn: mostly its newer release has the value, too, and is waited for instead.
 		r.Pending = slices.Insert(r.Pending, 0, step.Stack)
 	case outcome == api.OutcomeSucceeded:
+		return // the next pass proceeds to the next stack
 	case r.Phase == api.PhaseRollback:
-		// A stack that can't return is no reason to leave the others with the new value.
-	case outcome == api.OutcomeFailed || has(v, step.Stack, r.Digest):
+		return // a stack that can't return is no reason to leave the others with the new value
+	case outcome == api.OutcomeFailed || hasAnyValue(v, step.Stack, r.Digest):
 		// The stack keeps the value: its policy is to stop for an operator, or what was rolled back is a later release.
 		r.Outcome = api.OutcomeFailed
 	case r.Digest == r.Replaced:
 		// The value was current before, and the rotation only brings it to more stacks: there is none to return to.
-		r.Outcome, r.Pending = api.OutcomeFailed, slices.Insert(r.Pending, 0, step.Stack)
-	case !isOwn(r, put.Expected):
+		r.Outcome = api.OutcomeFailed
+		r.Pending = slices.Insert(r.Pending, 0, step.Stack)
+	case !isValueOfRotation(r, put.Expected):
 		r.Outcome = api.OutcomeSuperseded // returning would overwrite the value that somebody has set meanwhile
 	default:
+		// The stack has rolled the value back, so the rotation reverts too.
 		// All stacks are candidates: one that the rotation hasn't reached may have got the value with another release.
-		r.Phase, r.Pending = api.PhaseRollback, slices.Clone(r.Stacks)
+		r.Phase = api.PhaseRollback
+		r.Pending = slices.Clone(r.Stacks)
 		slices.Reverse(r.Pending)
 		if put.Expected != r.Replaced { // from now on, no other release must get the value that has failed
-			put.Current = kept(v, r.Name, r.Replaced)
+			put.Current = storedValue(v, r.Name, r.Replaced)
 		}
 	}
 }
@@ -119,7 +126,9 @@ func (p Planner) proceed(v state.View, put *api.PutSecretRotation, value *api.Se
 	r.Steps = append(r.Steps, step)
 	d, err := p.draft(v, step.Stack, value)
 	if err != nil {
-		step.Refused, step.Outcome = true, api.OutcomeFailed
+		step.Refused = true
+		step.Outcome = api.OutcomeFailed
+		// A refusal ends a rotation on its way forward. One that reverts goes on with the other stacks.
 		if r.Phase == api.PhaseForward {
 			r.Outcome = api.OutcomeFailed
 		} else {
@@ -127,32 +136,44 @@ func (p Planner) proceed(v state.View, put *api.PutSecretRotation, value *api.Se
 		}
 		return
 	}
-	r.Pending, step.Release, step.Changes, step.Stopped = r.Pending[1:], d.Base, d.Changes, d.KeepStopped
-	if len(d.Changes) > 0 { // else not even a failed release is retried: that is left to `orch run`
+	r.Pending = r.Pending[1:]
+	step.Release = d.Base
+	step.Changes = d.Changes
+	step.Stopped = d.KeepStopped
+	// Without changes, the step waits for the stack's current release. Retrying a failed one is left to `orch run`.
+	if len(d.Changes) > 0 {
 		put.Release = d.Command(r.By).GetPutRelease()
 		step.Release++
 	}
-	if step.Stopped {
+	if step.Stopped { // a stopped stack has no tasks to wait for
 		step.Outcome = api.OutcomeSucceeded
 	}
 }
 
 // needsStep reports whether a pending stack has to be released or waited for.
 func needsStep(v state.View, r *api.SecretRotation, stack string, value *api.SecretValue) bool {
+	if !uses(v, stack, value) {
+		return false
+	}
+	if r.Phase == api.PhaseForward {
+		return true
+	}
+	// A rotation that reverts only visits the stacks that have its value, and one whose step was just superseded.
 	last := lastStep(r)
-	again := last.GetStack() == stack && last.Outcome == api.OutcomeSuperseded
-	return uses(v, stack, value) && (r.Phase == api.PhaseForward || again || has(v, stack, brought(r)...))
+	hasAnotherTurn := last.GetStack() == stack && last.Outcome == api.OutcomeSuperseded
+	return hasAnotherTurn || hasAnyValue(v, stack, digestsToRevert(r)...)
 }
 
 // finalOutcome returns the outcome of a rotation that has been through all stacks of its phase.
 func finalOutcome(r *api.SecretRotation) string {
-	switch {
-	case r.Phase == api.PhaseForward:
+	if r.Phase == api.PhaseForward {
 		return api.OutcomeSucceeded
-	case slices.ContainsFunc(r.Steps, func(s *api.SecretRotationStep) bool {
-		return s.Phase == api.PhaseRollback && (s.Outcome == api.OutcomeFailed || s.Outcome == api.OutcomeRolledBack)
-	}):
-		return api.OutcomeFailed
+	}
+	for _, step := range r.Steps {
+		hasFailed := step.Outcome == api.OutcomeFailed || step.Outcome == api.OutcomeRolledBack
+		if step.Phase == api.PhaseRollback && hasFailed {
+			return api.OutcomeFailed
+		}
 	}
 	return api.OutcomeRolledBack
 }
@@ -162,7 +183,8 @@ func command(put *api.PutSecretRotation) *api.Command {
 	c := &api.Command{Kind: &api.Command_PutSecretRotation{PutSecretRotation: put}}
 	if put.Release != nil {
 		c.Audit = draft.AuditEntry(put.Release)
-		c.Audit.By, c.Audit.From = put.Rotation.By, put.Rotation.From
+		c.Audit.By = put.Rotation.By
+		c.Audit.From = put.Rotation.From
 	}
 	return c
 }

@@ -23,16 +23,23 @@ func Stacks(v state.View, s *api.SecretValue) []string {
 
 // uses reports whether the next release of a stack would get a secret, with whichever value.
 func uses(v state.View, stack string, s *api.SecretValue) bool {
-	return (s.Stack == "" || s.Stack == stack) &&
-		slices.ContainsFunc(draft.Running(v, stack).GetSecrets(), func(declared *api.SecretSpec) bool {
-			return declared.Name == s.Name &&
-				(declared.External && !declared.Own && !v.HasOwnSecret(stack, s.Name)) == (s.Stack == "")
-		})
+	isClusterSecret := s.Stack == ""
+	if !isClusterSecret && s.Stack != stack {
+		return false
+	}
+	return slices.ContainsFunc(draft.Running(v, stack).GetSecrets(), func(declared *api.SecretSpec) bool {
+		if declared.Name != s.Name {
+			return false
+		}
+		// A stack's own secret hides the cluster's secret of the same name.
+		getsClusterSecret := declared.External && !declared.Own && !v.HasOwnSecret(stack, s.Name)
+		return getsClusterSecret == isClusterSecret
+	})
 }
 
-// has reports whether a stack has one of these values. After a failed release, its services may have other values
-// than it declares.
-func has(v state.View, stack string, digests ...string) bool {
+// hasAnyValue reports whether a stack has one of these values. After a failed release, its services may have
+// other values than it declares.
+func hasAnyValue(v state.View, stack string, digests ...string) bool {
 	s := draft.Running(v, stack)
 	var all []string
 	for _, declared := range s.GetSecrets() {
@@ -60,7 +67,7 @@ func (p Planner) draft(v state.View, stack string, value *api.SecretValue) (*dra
 func (p Planner) Refusals(v state.View, r *api.SecretRotation) map[string]string {
 	all := map[string]string{}
 	for _, step := range r.Steps {
-		if value := kept(v, r.Name, target(r, step.Phase)); step.Refused && value != nil {
+		if value := storedValue(v, r.Name, target(r, step.Phase)); step.Refused && value != nil {
 			if _, err := p.draft(v, step.Stack, value); err != nil {
 				all[step.Stack] = err.Error()
 			}
@@ -69,8 +76,8 @@ func (p Planner) Refusals(v state.View, r *api.SecretRotation) map[string]string
 	return all
 }
 
-// kept returns a value of a secret of the cluster as a command brings it, or nil if it isn't kept.
-func kept(v state.View, name, digest string) *api.SecretValue {
+// storedValue returns a value of a secret of the cluster as a command brings it, or nil if it isn't kept.
+func storedValue(v state.View, name, digest string) *api.SecretValue {
 	for _, s := range v.SecretValues("", name) {
 		if s.Digest == digest {
 			return &api.SecretValue{Name: name, Digest: digest, Sealed: s.Sealed}

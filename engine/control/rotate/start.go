@@ -23,8 +23,10 @@ type Planner struct {
 // InProgress returns the rotation that is taking this value through the stacks now, or nil.
 func InProgress(v state.View, value *api.SecretValue) *api.SecretRotation {
 	r := v.SecretRotation(value.Name)
-	if r == nil || r.Outcome != "" || r.Phase != api.PhaseForward || r.Digest != value.Digest ||
-		v.CurrentSecret("", r.Name).GetDigest() != r.Digest {
+	if r == nil || r.Outcome != "" || r.Phase != api.PhaseForward {
+		return nil
+	}
+	if r.Digest != value.Digest || v.CurrentSecret("", r.Name).GetDigest() != r.Digest {
 		return nil
 	}
 	return r
@@ -33,17 +35,23 @@ func InProgress(v state.View, value *api.SecretValue) *api.SecretRotation {
 // Start returns the command that starts to rotate an existing secret to a sealed value, in the name of an operator at
 // an address. If a release with the value can't be built for one of the stacks, it returns the error of package draft.
 func (p Planner) Start(v state.View, value *api.SecretValue, by, from string) (*api.Command, error) {
-	current, last := v.CurrentSecret("", value.Name), v.SecretRotation(value.Name)
+	current := v.CurrentSecret("", value.Name)
+	last := v.SecretRotation(value.Name)
 	stacks := Stacks(v, current)
 	r := &api.SecretRotation{
 		Name: value.Name, Number: last.GetNumber() + 1, Generation: last.GetGeneration(), Digest: value.Digest,
 		Replaced: current.Digest, By: by, From: from, Stacks: stacks, Pending: stacks, Phase: api.PhaseForward,
 	}
-	// The value of an unfinished rotation is nothing to return to: some stacks have never run with it.
-	if last != nil && last.Outcome == "" && isOwn(last, current.Digest) && value.Digest != last.Replaced {
-		r.Replaced, r.Superseded = last.Replaced, brought(last)
+	// The value of an unfinished rotation is nothing to return to: some stacks have never run with it. So the new
+	// rotation inherits the value to revert to, unless that is the very value which it brings.
+	supersedesLast := last != nil && last.Outcome == "" && isValueOfRotation(last, current.Digest)
+	if supersedesLast && value.Digest != last.Replaced {
+		r.Replaced = last.Replaced
+		r.Superseded = digestsToRevert(last)
 	}
-	if value = proto.CloneOf(value); value.Digest != current.Digest {
+	value = proto.CloneOf(value)
+	isNewValue := value.Digest != current.Digest
+	if isNewValue {
 		value.Replaces = current.Digest
 	}
 	for _, stack := range stacks {
@@ -53,16 +61,21 @@ func (p Planner) Start(v state.View, value *api.SecretValue, by, from string) (*
 	}
 	put := &api.PutSecretRotation{Rotation: r, Expected: current.Digest}
 	p.proceed(v, put, value)
-	if put.Release == nil && value.Digest != current.Digest { // else the release brings it
-		value.Replaces, put.Current = "", value
+	// The first release makes the value current. If there is none, the command has to do that itself.
+	if put.Release == nil && isNewValue {
+		value.Replaces = ""
+		put.Current = value
 	}
 	return command(put), nil
 }
 
-// brought returns the digests of the values that a rotation has to take back if it fails.
-func brought(r *api.SecretRotation) []string { return append(slices.Clone(r.Superseded), r.Digest) }
+// digestsToRevert returns the digests of the values that a rotation has to take back if it fails.
+func digestsToRevert(r *api.SecretRotation) []string {
+	return append(slices.Clone(r.Superseded), r.Digest)
+}
 
-// isOwn reports whether a value can be current without anybody having set the secret since a rotation started.
-func isOwn(r *api.SecretRotation, digest string) bool {
-	return digest == r.Replaced || slices.Contains(brought(r), digest)
+// isValueOfRotation reports whether a value can be current without anybody having set the secret since a rotation
+// started.
+func isValueOfRotation(r *api.SecretRotation, digest string) bool {
+	return digest == r.Replaced || slices.Contains(digestsToRevert(r), digest)
 }

@@ -33,7 +33,8 @@ func (s *Store) Propose(ctx context.Context, c *api.Command) (state.Result, erro
 	if ctx.Err() != nil {
 		return state.Result{}, ctx.Err()
 	}
-	if c.Version = state.CommandSet; c.Time == nil {
+	c.Version = state.CommandSet
+	if c.Time == nil {
 		c.Time = timestamppb.Now()
 	}
 	s.mu.Lock()
@@ -109,7 +110,8 @@ func (w *watcher) Wake() <-chan struct{} { return w.news.C() }
 func (w *watcher) Take() (changes []state.Change, missed bool) {
 	w.of.mu.Lock()
 	defer w.of.mu.Unlock()
-	changes, missed, w.changes, w.missed = w.changes, w.missed, nil, false
+	changes, missed = w.changes, w.missed
+	w.changes, w.missed = nil, false
 	return changes, missed
 }
 
