@@ -2,127 +2,136 @@ package schedule
 
 import (
 	"cmp"
-	"strings"
 
 	"orch/engine/api"
 	"orch/engine/state/phrase"
 )
 
-// leave decides for tasks that may move from a node to a better one: the best that fits, if the old
+// placeIfBetter decides for tasks that may move from a node to a better one: the best that fits, if the old
 // node stays busier than the new one by at least this task. So no move causes another one in the
 // opposite direction.
-func (p *placer) leave(requests []Request, out []Decision) {
+func (p *placer) placeIfBetter(requests []Request, out []Decision) {
 	first := requests[0]
 	from := p.node(first.Leave)
 	fit := p.fitting(first, from)
 	room := roomFilters(first)
 	for i, r := range requests {
-		to := (*candidate)(nil)
+		var to *candidate
 		if from != nil && r.Pin == "" {
-			to = better(from, fit, room)
+			to = betterNode(from, fit, room)
 		}
 		if to == nil {
 			out[i].Reason = phrase.NoBetterNode
 			continue
 		}
 		out[i].Node = to.Id
-		p.take(to, r.Service.Id, r.Task.Id, r.Spec)
-		p.counted(to, 1)
+		p.addTask(to, r.Service.Id, r.Task.Id, r.Spec)
+		p.adjustCounts(to, 1)
 	}
 }
 
-// fitting returns the nodes that fit a request if they have room, prepared to be compared with one
-// another and with also.
-func (p *placer) fitting(r Request, also *candidate) []*candidate {
+// fitting returns the nodes that fit a request if they have room, prepared for comparisons. It includes the node
+// current, unless that is nil, even if it doesn't fit.
+func (p *placer) fitting(r Request, current *candidate) []*candidate {
 	filters := fixedFilters(r)
 	var fit []*candidate
 	for _, c := range p.all() {
 		p.prepare(c, r)
-		c.around = nil
-		if c == also || explain(filters, c) == nil {
+		c.domainSlots = nil
+		if c == current || firstRefusal(filters, c) == nil {
 			c.failed = p.hasFailed(r, c.Id)
 			fit = append(fit, c)
 		}
 	}
 	if spread := r.Service.Spec.GetPlacement().GetSpread(); len(spread) > 0 {
-		p.neighbourhoods(fit, r.Service.Id, spread)
+		p.countDomains(fit, r.Service.Id, spread)
 	}
 	return fit
 }
 
-// counted adds n tasks of the current service to the counts of c.
-func (p *placer) counted(c *candidate, n int) {
-	c.mine += n
-	c.slots += n
-	for _, around := range c.around {
-		*around += n
+// adjustCounts adds n tasks of the current service to the counts of c.
+func (p *placer) adjustCounts(c *candidate, n int) {
+	c.serviceTasks += n
+	c.serviceSlots += n
+	for _, slots := range c.domainSlots {
+		*slots += n
 	}
 }
 
-// better returns the node of fit on which a task of from would be better, or nil.
-func better(from *candidate, fit []*candidate, room []filter) *candidate {
-	best := from
+// betterNode returns the best node of fit to move a task of from to, or nil if no move improves the balance.
+func betterNode(from *candidate, fit []*candidate, room []filter) *candidate {
+	var best *candidate
 	for _, c := range fit {
-		if c == from || without(from, c, from) >= 0 {
+		improvesBalance := c != from && compareLoad(from, c, from) < 0
+		if !improvesBalance {
 			continue
 		}
-		order := without(from, c, best)
-		switch {
-		case best == from:
-		case c.failed != best.failed && serviceOrder(from, c, best) == 0:
-			order = oneIf(c.failed) - oneIf(best.failed)
-		case order == 0:
-			order = strings.Compare(c.Id, best.Id)
-		}
-		if order < 0 && explain(room, c) == nil {
+		isBestSoFar := best == nil || isBetterTarget(from, c, best)
+		if isBestSoFar && firstRefusal(room, c) == nil {
 			best = c
 		}
-	}
-	if best == from {
-		return nil
 	}
 	return best
 }
 
-// without compares the load of a and b without one task of from (nil: of none), in the order of
-// Place, except for failures and ids.
-func without(from, a, b *candidate) int {
-	return cmp.Or(serviceOrder(from, a, b), cmp.Compare(a.total-oneIf(a == from), b.total-oneIf(b == from)))
+// isBetterTarget reports whether a task of from had better move to a than to b, in the order of Place.
+func isBetterTarget(from, a, b *candidate) bool {
+	if order := compareServiceLoad(from, a, b); order != 0 {
+		return order < 0
+	}
+	if a.failed != b.failed {
+		return b.failed
+	}
+	return a.load().less(b.load())
 }
 
-// serviceOrder is like without, but counts only the tasks of the service.
-func serviceOrder(from, a, b *candidate) int {
-	for i := range a.around {
-		x, y := *a.around[i], *b.around[i]
-		if from != nil && a.around[i] == from.around[i] {
-			x--
-		}
-		if from != nil && b.around[i] == from.around[i] {
-			y--
-		}
-		if x != y {
-			return cmp.Compare(x, y)
+// compareLoad compares a and b by the tasks of the service, and then by all tasks. It is negative if a is less busy.
+// The task that is about to leave the node from isn't counted; from is nil if there is no such task.
+func compareLoad(from, a, b *candidate) int {
+	if order := compareServiceLoad(from, a, b); order != 0 {
+		return order
+	}
+	return cmp.Compare(a.tasks-a.leaving(from), b.tasks-b.leaving(from))
+}
+
+// compareServiceLoad is like compareLoad, but only counts the service's tasks: in each domain, and then on the node.
+func compareServiceLoad(from, a, b *candidate) int {
+	for level := range a.domainSlots {
+		if order := cmp.Compare(a.stayingInDomain(level, from), b.stayingInDomain(level, from)); order != 0 {
+			return order
 		}
 	}
-	return cmp.Compare(a.mine-oneIf(a == from), b.mine-oneIf(b == from))
+	return cmp.Compare(a.serviceTasks-a.leaving(from), b.serviceTasks-b.leaving(from))
 }
 
-func oneIf(is bool) int {
-	if is {
+// leaving returns how many tasks c loses if one leaves the node from.
+func (c *candidate) leaving(from *candidate) int {
+	if c == from {
 		return 1
 	}
 	return 0
 }
 
-// gain returns why a task is better on to than on from.
-func gain(service string, spread []string, from, to *candidate) *api.Phrase {
-	for i := range from.around {
-		if from.around[i] != to.around[i] && *from.around[i]-1 > *to.around[i] {
-			return phrase.InDomain(spread[i], phrase.FewerOfService(to.Name, *to.around[i], service, *from.around[i]))
+// stayingInDomain returns how many slots of the service stay in one of c's domains if a task leaves the node from.
+func (c *candidate) stayingInDomain(level int, from *candidate) int {
+	slots := *c.domainSlots[level]
+	isSameDomain := from != nil && c.domainSlots[level] == from.domainSlots[level]
+	if isSameDomain {
+		return slots - 1
+	}
+	return slots
+}
+
+// whyBetter returns why a task is better on to than on from.
+func whyBetter(service string, spread []string, from, to *candidate) *api.Phrase {
+	for level := range from.domainSlots {
+		fromSlots, toSlots := *from.domainSlots[level], *to.domainSlots[level]
+		if fromSlots-1 > toSlots {
+			return phrase.InDomain(spread[level], phrase.FewerOfService(to.Name, toSlots, service, fromSlots))
 		}
 	}
-	if from.mine-1 > to.mine {
-		return phrase.FewerOfService(to.Name, to.mine, service, from.mine)
+	if from.serviceTasks-1 > to.serviceTasks {
+		return phrase.FewerOfService(to.Name, to.serviceTasks, service, from.serviceTasks)
 	}
-	return phrase.FewerTasks(to.Name, to.total, from.total)
+	return phrase.FewerTasks(to.Name, to.tasks, from.tasks)
 }

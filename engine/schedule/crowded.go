@@ -13,16 +13,18 @@ func OnlyNode(v state.View, svc *api.Service, now time.Time) string {
 	if state.Replicas(svc) < 2 {
 		return ""
 	}
-	on := v.LiveByNode(svc.Id)
-	if len(on) != 1 {
+	tasksByNode := v.LiveByNode(svc.Id)
+	if len(tasksByNode) != 1 {
 		return ""
 	}
 	r := newRebalancer(v, now)
-	if m, _ := r.movable(svc); m != nil && r.step(m) {
-		for node, tasks := range on {
-			if tasks > 1 {
-				return v.Node(node).GetName()
-			}
+	m, _ := r.movable(svc)
+	if m == nil || !r.balance(m) {
+		return ""
+	}
+	for node, tasks := range tasksByNode { // there is only one
+		if tasks > 1 {
+			return v.Node(node).GetName()
 		}
 	}
 	return ""

@@ -6,58 +6,71 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/state"
+	"orch/internal/span"
 )
 
 // FailureMemory is how long a failure counts against its node.
 const FailureMemory = 5 * time.Minute
 
-// badNode is how many failures of one version on a node count against the node.
-const badNode = 3
+// failureThreshold is how many failures of one version on a node count against the node.
+const failureThreshold = 3
 
-// failures is what went wrong with the tasks of one version, by node.
+type versionKey struct{ service, version string }
+
+// failures is what went wrong with the tasks of one version. Its maps are by node id.
 type failures struct {
-	own, host map[string]int // the kept tasks that have failed, and those that their host kept from starting
-	times     map[string]failureTimes
+	own   map[string]int          // tasks that have failed by themselves, as far as the state still has them
+	host  map[string]int          // tasks that their host kept from starting
+	times map[string]failureTimes // the results of timesOn so far
 }
 
-// failureTimes has the times up to which a node's failures of one version were enough to count. They are zero if there
-// are too few.
+// failureTimes says when one version has failed on one node. A time is zero if there are too few failures.
 type failureTimes struct {
-	own, host time.Time
-	isStuck   bool // the host keeps a task from starting right now
+	own     time.Time // the oldest of the last failureThreshold failures: if it is recent, all of them are
+	host    time.Time // the last fault of the host
+	isStuck bool      // the host keeps a task from starting right now
 }
 
 // timesOn returns when the version of a request has failed on a node. It reads the node's tasks only if there may be
 // enough failures.
 func (p *placer) timesOn(r Request, node string) failureTimes {
-	key := [2]string{r.Service.Id, r.Task.Version}
+	key := versionKey{r.Service.Id, r.Task.Version}
 	f, known := p.failures[key]
 	if !known {
 		f.own, f.host = p.cluster.FailuresByNode(r.Service.Id, r.Task.Version)
 		f.times = map[string]failureTimes{}
 		p.failures[key] = f
 	}
-	at, known := f.times[node]
-	if known || f.own[node] < badNode && f.host[node] == 0 {
-		return at
+	if f.own[node] < failureThreshold && f.host[node] == 0 {
+		return failureTimes{}
 	}
-	var ends []time.Time
-	for _, t := range p.cluster.TasksOn(node) {
-		switch end := t.Status.GetStateSince().AsTime(); {
-		case t.ServiceId != r.Service.Id || t.Version != r.Task.Version:
-		case t.Status.GetHostFaultSince() != nil:
-			if at.isStuck = at.isStuck || state.Live(t); end.After(at.host) {
-				at.host = end
-			}
-		case t.Status.GetState() == api.TaskState_TASK_STATE_FAILED:
-			ends = append(ends, end)
+	if _, known := f.times[node]; !known {
+		f.times[node] = failureTimesOf(key, p.cluster.TasksOn(node))
+	}
+	return f.times[node]
+}
+
+// failureTimesOf finds the failures of a version among the tasks of a node.
+func failureTimesOf(key versionKey, tasks []*api.Task) failureTimes {
+	var times failureTimes
+	var ownFailures []time.Time
+	for _, t := range tasks {
+		if t.ServiceId != key.service || t.Version != key.version {
+			continue
+		}
+		at := t.Status.GetStateSince().AsTime()
+		if t.Status.GetHostFaultSince() != nil {
+			times.isStuck = times.isStuck || state.Live(t)
+			times.host = span.Later(times.host, at)
+		} else if t.Status.GetState() == api.TaskState_TASK_STATE_FAILED {
+			ownFailures = append(ownFailures, at)
 		}
 	}
-	if slices.SortFunc(ends, time.Time.Compare); len(ends) >= badNode {
-		at.own = ends[len(ends)-badNode]
+	if len(ownFailures) >= failureThreshold {
+		slices.SortFunc(ownFailures, time.Time.Compare)
+		times.own = ownFailures[len(ownFailures)-failureThreshold]
 	}
-	f.times[node] = at
-	return at
+	return times
 }
 
 // hasHostFault reports whether a node's host has recently kept the version of a request from starting.

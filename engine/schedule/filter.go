@@ -17,8 +17,8 @@ import (
 // filter returns why a node doesn't fit, or nil. The phrase follows a count, as in "2 nodes lack memory".
 type filter func(*candidate) *api.Phrase
 
-// explain returns the reason of the first filter that a node fails, or nil.
-func explain(filters []filter, c *candidate) *api.Phrase {
+// firstRefusal returns the reason of the first filter that a node fails, or nil.
+func firstRefusal(filters []filter, c *candidate) *api.Phrase {
 	for _, f := range filters {
 		if why := f(c); why != nil {
 			return why
@@ -31,22 +31,22 @@ func filtersFor(r Request) []filter { return append(fixedFilters(r), roomFilters
 
 // fixedFilters returns the filters whose result doesn't depend on other tasks.
 func fixedFilters(r Request) []filter {
-	fs := []filter{available}
+	filters := []filter{available}
 	if r.Tolerant {
-		fs[0] = isUp
+		filters[0] = isUp
 	}
-	fs = append(fs, runtimeFilter(r.Spec.GetRuntime()), agentFilter(r))
+	filters = append(filters, runtimeFilter(r.Spec.GetRuntime()), agentFilter(r))
 	if len(spec.StoredImages(r.Spec)) > 0 {
-		fs = append(fs, platformFilter(r.Spec))
+		filters = append(filters, platformFilter(r.Spec))
 	}
 	if spec.HasNetworkCheck(r.Spec) {
-		fs = append(fs, isolationFilter)
+		filters = append(filters, isolationFilter)
 	}
 	if r.Networked {
-		fs = append(fs, planeFilter)
+		filters = append(filters, planeFilter)
 	}
 	for _, name := range r.External {
-		fs = append(fs, func(c *candidate) *api.Phrase {
+		filters = append(filters, func(c *candidate) *api.Phrase {
 			if !spec.HasNetwork(c.Node, name) {
 				return phrase.HasNoNetwork(name)
 			}
@@ -54,7 +54,7 @@ func fixedFilters(r Request) []filter {
 		})
 	}
 	for _, name := range r.Volumes {
-		fs = append(fs, func(c *candidate) *api.Phrase {
+		filters = append(filters, func(c *candidate) *api.Phrase {
 			if !spec.HasVolume(c.Node, name) {
 				return phrase.HasNoVolume(name)
 			}
@@ -62,34 +62,41 @@ func fixedFilters(r Request) []filter {
 		})
 	}
 	if r.Unfit != nil {
-		fs = append(fs, func(c *candidate) *api.Phrase { return r.Unfit(c.Id) })
+		filters = append(filters, func(c *candidate) *api.Phrase { return r.Unfit(c.Id) })
 	}
-	if p := r.Service.Spec.GetPlacement(); p != nil {
-		for _, text := range p.Constraints {
-			c, err := spec.ParseConstraint(text)
-			fs = append(fs, func(n *candidate) *api.Phrase {
-				if err != nil || !c.Holds(n.Node) {
-					return phrase.FailsConstraint(text)
-				}
-				return nil
-			})
+	for _, text := range r.Service.Spec.GetPlacement().GetConstraints() {
+		filters = append(filters, constraintFilter(text))
+	}
+	return filters
+}
+
+// constraintFilter rejects the nodes that fail a constraint, or all if it is invalid.
+func constraintFilter(text string) filter {
+	constraint, err := spec.ParseConstraint(text)
+	return func(c *candidate) *api.Phrase {
+		if err != nil || !constraint.Holds(c.Node) {
+			return phrase.FailsConstraint(text)
 		}
+		return nil
 	}
-	return fs
 }
 
 // roomFilters returns the filters that compare a request with the free room of a node.
 func roomFilters(r Request) []filter {
-	var fs []filter
-	if most := int(r.Service.Spec.GetPlacement().GetMaxPerNode()); most > 0 {
-		fs = append(fs, func(c *candidate) *api.Phrase {
-			if c.mine-r.insteadOn(c) >= most {
-				return phrase.HasMaxPerNode(most)
+	var filters []filter
+	if limit := int(r.Service.Spec.GetPlacement().GetMaxPerNode()); limit > 0 {
+		filters = append(filters, func(c *candidate) *api.Phrase {
+			staying := c.serviceTasks
+			if r.replacesTaskOn(c) {
+				staying--
+			}
+			if staying >= limit {
+				return phrase.HasMaxPerNode(limit)
 			}
 			return nil
 		})
 	}
-	return append(fs, resourceFilter(r), portFilter(r))
+	return append(filters, resourceFilter(r), portFilter(r))
 }
 
 // IsOut reports whether a node is unfit for a request in a way that it also is while it boots: it is down, or the
@@ -99,7 +106,7 @@ func IsOut(n *api.Node, r Request) bool {
 	if r.Networked {
 		filters = append(filters, planeFilter)
 	}
-	return explain(filters, &candidate{Node: n}) != nil
+	return firstRefusal(filters, &candidate{Node: n}) != nil
 }
 
 func isUp(c *candidate) *api.Phrase {
@@ -115,7 +122,7 @@ func available(c *candidate) *api.Phrase {
 		return phrase.IsDown
 	case c.DrainStops:
 		return phrase.IsDrainedToStop(c.Name)
-	case c.Availability == "drain":
+	case c.Availability == api.NodeDrain:
 		return phrase.IsDrained
 	case c.Availability == api.NodePause:
 		return phrase.IsPaused
@@ -178,31 +185,35 @@ func planeFilter(c *candidate) *api.Phrase {
 	return phrase.HasNoDataPlane(why)
 }
 
-// insteadOn returns 1 if the task that a request replaces is on c, else 0.
-func (r Request) insteadOn(c *candidate) int {
-	if r.Instead != nil && r.Instead.NodeId == c.Id {
-		return 1
-	}
-	return 0
+// replacesTaskOn reports whether the request gets the room of a task on c.
+func (r Request) replacesTaskOn(c *candidate) bool {
+	return r.Instead != nil && r.Instead.NodeId == c.Id
 }
 
 func resourceFilter(request Request) filter {
 	cpus, memory := spec.Reserved(request.Spec)
 	oldCPUs, oldMemory := spec.Reserved(request.InsteadSpec)
-	gpus, any := spec.GPUs(request.Spec)
+	gpus, usesGPUs := spec.GPUs(request.Spec)
 	oldGPUs, _ := spec.GPUs(request.InsteadSpec)
 	return func(c *candidate) *api.Phrase {
-		n := int64(request.insteadOn(c))
-		if cpus > 0 && c.cpus-n*oldCPUs+cpus > c.Facts.GetCpusMilli() {
+		freeCPUs := c.Facts.GetCpusMilli() - c.cpus
+		freeMemory := c.Facts.GetMemory() - c.memory
+		releasedGPUs := 0
+		if request.replacesTaskOn(c) {
+			freeCPUs += oldCPUs
+			freeMemory += oldMemory
+			releasedGPUs = oldGPUs
+		}
+		if cpus > 0 && cpus > freeCPUs {
 			return phrase.LacksCPUs(float64(cpus) / 1000)
 		}
-		if memory > 0 && c.memory-n*oldMemory+memory > c.Facts.GetMemory() {
+		if memory > 0 && memory > freeMemory {
 			return phrase.LacksMemory(bytesize.Format(memory))
 		}
-		if !any {
-			return nil
+		if usesGPUs {
+			return lacksGPUs(c, gpus, releasedGPUs)
 		}
-		return lacksGPUs(c, gpus, int(n)*oldGPUs)
+		return nil
 	}
 }
 
@@ -223,7 +234,7 @@ func portFilter(r Request) filter {
 	return func(c *candidate) *api.Phrase {
 		for _, p := range r.Spec.GetHostPorts() {
 			for _, o := range c.ports[portKey(p)] {
-				if o.task == r.Instead.GetId() && r.Instead != nil {
+				if r.Instead != nil && o.task == r.Instead.Id {
 					continue
 				}
 				if p.HostIp == "" || o.ip == "" || p.HostIp == o.ip {
@@ -242,8 +253,8 @@ func portKey(p *api.HostPort) string {
 	return fmt.Sprintf("%d/tcp", p.Port)
 }
 
-// pinned returns the reason if the only allowed node doesn't fit.
-func pinned(r Request, n *candidate, why *api.Phrase) *api.Phrase {
+// pinnedRefusal returns the reason if the only allowed node doesn't fit.
+func pinnedRefusal(r Request, n *candidate, why *api.Phrase) *api.Phrase {
 	if r.PinWhy != nil {
 		return phrase.PinnedNodeRefuses(n.Name, r.PinWhy, why)
 	}

@@ -1,7 +1,6 @@
 package schedule
 
 import (
-	"cmp"
 	"container/heap"
 	"iter"
 	"maps"
@@ -31,28 +30,33 @@ type Cluster interface {
 // candidate is a node with its load.
 type candidate struct {
 	*api.Node
-	at    int  // in the result of the placer's all
-	rank  int  // in its byLoad
-	alone bool // the cluster's only node
-	total int  // tasks
-	// What tasks reserve; until the node is measured, only those that the placer has added.
+	index     int  // its position in nodeSet.all
+	heapIndex int  // its position in nodeSet.byLoad
+	alone     bool // it is the cluster's only node
+	tasks     int  // the live tasks of all services
+
+	// What tasks reserve. Until the node is measured, this only covers the tasks that the placer has added.
 	measured     bool
 	cpus, memory int64
 	gpus         int
-	ports        map[string][]occupant
-	// For the current group of requests:
-	mine    int    // tasks of the service
-	slots   int    // slots of the service whose newest task is here
-	failed  bool   // the version has recently failed here
-	avoided bool   // the node is the last choice
-	keep    bool   // the request would keep the node
-	near    int    // slots of the service under the same spread values
-	around  []*int // the counts that near is computed from
+	ports        map[string][]occupant // by portKey
+
+	// The rest is about the request that is being decided.
+	serviceTasks int  // live tasks of its service
+	serviceSlots int  // slots of its service whose newest task is here
+	failed       bool // its version has recently failed here
+	avoided      bool // the node is the last choice
+	keep         bool // the node is Request.Keep
+	// domainSlots counts the service's slots in each of the node's domains, the largest first. All nodes of a domain
+	// share one counter, so equal pointers mean the same domain.
+	domainSlots []*int
+	spreadScore int // domainSlots as one number; lower is better
 }
 
 // occupant is a task that uses a port, on one address or (empty) on all.
 type occupant struct{ task, ip string }
 
+// placer is the load of the cluster, including the tasks that were placed so far. It reads what it needs on demand.
 type placer struct {
 	nodeSet
 	newest map[string]*api.Task // by slot
@@ -61,16 +65,16 @@ type placer struct {
 	// influence placement.
 	perService map[string]map[string]int
 	perSlot    map[string]map[string]int
-	failures   map[[2]string]failures // by service and version
-	paths      map[string][][]string  // see domains; by spread keys, then as nodes
-	joined     map[string]string      // the node of each Together, by its id
+	failures   map[versionKey]failures
+	paths      map[string][][]string // see domains; by spread keys, then as nodes
+	groupNode  map[string]string     // the node of each Together, by its id
 }
 
 func newPlacer(cluster Cluster) *placer {
 	return &placer{
 		nodeSet: newNodeSet(cluster), newest: map[string]*api.Task{},
 		perService: map[string]map[string]int{}, perSlot: map[string]map[string]int{},
-		failures: map[[2]string]failures{}, joined: map[string]string{},
+		failures: map[versionKey]failures{}, groupNode: map[string]string{},
 	}
 }
 
@@ -79,12 +83,15 @@ func (p *placer) countService(id string, pins ...string) {
 	if p.perService[id] != nil {
 		return
 	}
-	if p.perService[id] = map[string]int{}; len(pins) == 0 {
+	if len(pins) == 0 {
 		p.perService[id] = p.cluster.LiveByNode(id)
+	} else {
+		p.perService[id] = map[string]int{}
+		for _, node := range pins {
+			p.perService[id][node] = p.cluster.LiveOf(id, node)
+		}
 	}
-	for _, node := range pins {
-		p.perService[id][node] = p.cluster.LiveOf(id, node)
-	}
+	// The count of slots is that of tasks, less those that have a newer one in their slot.
 	p.perSlot[id] = maps.Clone(p.perService[id])
 	tasks := p.cluster.TasksOf(id)
 	for _, t := range tasks {
@@ -99,7 +106,7 @@ func (p *placer) countService(id string, pins ...string) {
 	}
 }
 
-func count(m map[string]map[string]int, key, node string) {
+func increment(m map[string]map[string]int, key, node string) {
 	if m[key] == nil {
 		m[key] = map[string]int{}
 	}
@@ -109,7 +116,8 @@ func count(m map[string]map[string]int, key, node string) {
 // prepare gives a node the counts that the filters and the score of a request need.
 func (p *placer) prepare(c *candidate, r Request) {
 	p.countService(r.Service.Id)
-	c.mine, c.slots = p.perService[r.Service.Id][c.Id], p.perSlot[r.Service.Id][c.Id]
+	c.serviceTasks = p.perService[r.Service.Id][c.Id]
+	c.serviceSlots = p.perSlot[r.Service.Id][c.Id]
 	if TakesRoom(r.Spec) {
 		p.measure(c)
 	}
@@ -118,7 +126,8 @@ func (p *placer) prepare(c *candidate, r Request) {
 // TakesRoom reports whether a task reserves anything on its node.
 func TakesRoom(t *api.TaskSpec) bool {
 	cpus, memory := spec.Reserved(t)
-	return cpus > 0 || memory > 0 || t.GetGpus() != "" || len(t.GetHostPorts()) > 0
+	reservesResources := cpus > 0 || memory > 0 || t.GetGpus() != ""
+	return reservesResources || len(t.GetHostPorts()) > 0
 }
 
 // measure adds what the tasks on a node reserve, once.
@@ -134,19 +143,38 @@ func (p *placer) measure(c *candidate) {
 	}
 }
 
-// take adds a task to a node.
-func (p *placer) take(c *candidate, service, task string, s *api.TaskSpec) {
-	c.total++
-	heap.Fix(&p.byLoad, c.rank)
-	count(p.perService, service, c.Id)
-	count(p.perSlot, service, c.Id)
+// addTask adds a task to a node.
+func (p *placer) addTask(c *candidate, service, task string, s *api.TaskSpec) {
+	c.tasks++
+	heap.Fix(&p.byLoad, c.heapIndex)
+	increment(p.perService, service, c.Id)
+	increment(p.perSlot, service, c.Id)
 	c.reserve(task, s)
+}
+
+// removeTask undoes addTask.
+func (p *placer) removeTask(c *candidate, t *api.Task, s *api.TaskSpec) {
+	c.tasks--
+	heap.Fix(&p.byLoad, c.heapIndex)
+	p.perService[t.ServiceId][c.Id]--
+	p.perSlot[t.ServiceId][c.Id]--
+	cpus, memory := spec.Reserved(s)
+	c.cpus -= cpus
+	c.memory -= memory
+	gpus, _ := spec.GPUs(s)
+	c.gpus -= gpus
+	for _, port := range s.GetHostPorts() {
+		isOfTask := func(o occupant) bool { return o.task == t.Id }
+		c.ports[portKey(port)] = slices.DeleteFunc(c.ports[portKey(port)], isOfTask)
+	}
 }
 
 func (c *candidate) reserve(task string, s *api.TaskSpec) {
 	cpus, memory := spec.Reserved(s)
 	gpus, _ := spec.GPUs(s)
-	c.cpus, c.memory, c.gpus = c.cpus+cpus, c.memory+memory, c.gpus+gpus
+	c.cpus = c.cpus + cpus
+	c.memory = c.memory + memory
+	c.gpus = c.gpus + gpus
 	for _, port := range s.GetHostPorts() {
 		if c.ports == nil {
 			c.ports = map[string][]occupant{}
@@ -155,23 +183,34 @@ func (c *candidate) reserve(task string, s *api.TaskSpec) {
 	}
 }
 
-// candidates returns the nodes to consider for a request: the one that it would keep, and then the least busy ones
-// until there are enough. With spread, any node may be the best. No task may be added meanwhile.
+// candidates returns the nodes to consider for a request. A pinned one has only its node. With spread, any node may be
+// the best. Otherwise they are the node that it would keep, and then the least busy ones until there are enough. No
+// task may be added during the iteration.
 func (p *placer) candidates(r Request, enough func() bool) iter.Seq[*candidate] {
 	if r.Pin == "" && len(r.Service.Spec.GetPlacement().GetSpread()) > 0 {
 		return slices.Values(p.all())
 	}
 	return func(yield func(*candidate) bool) {
-		first := p.node(cmp.Or(r.Pin, r.Keep))
-		if first != nil && !yield(first) || r.Pin != "" {
+		if r.Pin != "" {
+			if pinned := p.node(r.Pin); pinned != nil {
+				yield(pinned)
+			}
 			return
 		}
-		var seen []*candidate
-		for more := true; more && !enough() && p.readLeastBusy(); {
-			c := heap.Pop(&p.byLoad).(*candidate)
-			seen, more = append(seen, c), c == first || yield(c)
+		preferred := p.node(r.Keep)
+		if preferred != nil && !yield(preferred) {
+			return
 		}
-		for _, c := range seen {
+		// A heap can only be walked in order by popping it, so the nodes are put back afterwards.
+		var popped []*candidate
+		for !enough() && p.readLeastBusy() {
+			c := heap.Pop(&p.byLoad).(*candidate)
+			popped = append(popped, c)
+			if c != preferred && !yield(c) {
+				break
+			}
+		}
+		for _, c := range popped {
 			heap.Push(&p.byLoad, c)
 		}
 	}

@@ -9,12 +9,12 @@ import (
 // nodeSet reads the nodes of a cluster when they are needed, so a few tasks take no longer in a large one.
 type nodeSet struct {
 	cluster Cluster
-	size    int                   // of the cluster
-	byID    map[string]*candidate // those that were read
-	byLoad  byLoad                // likewise, unless they are being considered
-	sorted  []*candidate          // see all; nil: not yet
-	ranked  int                   // how many were read in the order of their load
-	bound   load                  // of the last of these, before any placement: unread nodes are busier
+	size    int                   // the number of nodes in the cluster
+	byID    map[string]*candidate // the nodes that were read
+	byLoad  byLoad                // the same nodes, except while placer.candidates has popped them
+	sorted  []*candidate          // the result of all; nil until it is called
+	ranked  int                   // how many nodes were read from Cluster.NodesByLoad
+	bound   load                  // the load of the last of those before any placement; all unread nodes are busier
 }
 
 func newNodeSet(cluster Cluster) nodeSet {
@@ -22,7 +22,7 @@ func newNodeSet(cluster Cluster) nodeSet {
 	return nodeSet{cluster: cluster, size: size, byID: map[string]*candidate{}}
 }
 
-// node returns a node by its id, or nil.
+// node returns a node by its id, or nil. It reads the node if it hasn't yet.
 func (s *nodeSet) node(id string) *candidate {
 	if s.byID[id] == nil && id != "" {
 		if n := s.cluster.Node(id); n != nil {
@@ -33,7 +33,7 @@ func (s *nodeSet) node(id string) *candidate {
 }
 
 func (s *nodeSet) add(n *api.Node) *candidate {
-	c := &candidate{Node: n, alone: s.size == 1, total: s.cluster.LiveOn(n.Id)}
+	c := &candidate{Node: n, alone: s.size == 1, tasks: s.cluster.LiveOn(n.Id)}
 	s.byID[n.Id] = c
 	heap.Push(&s.byLoad, c)
 	return c
@@ -49,29 +49,46 @@ func (s *nodeSet) all() []*candidate {
 		if c == nil {
 			c = s.add(n)
 		}
-		c.at, s.sorted = i, append(s.sorted, c)
+		c.index = i
+		s.sorted = append(s.sorted, c)
 	}
 	return s.sorted
 }
 
-// readLeastBusy reads nodes until no unread one is less busy than the first of byLoad. It reports whether that
-// exists.
+// readLeastBusy reads nodes until the first of byLoad is less busy than all unread ones. It returns false if no node is
+// left.
 func (s *nodeSet) readLeastBusy() bool {
-	for len(s.byID) < s.size && (len(s.byLoad) == 0 || s.bound.less(s.byLoad[0].load())) {
-		if s.ranked = 4*s.ranked + 1; s.ranked >= s.size {
+	for s.mayHaveLessBusyUnread() {
+		// Each read starts again at the least busy node, so their sizes grow geometrically: 1, 5, 21, and so on.
+		s.ranked = 4*s.ranked + 1
+		if s.ranked >= s.size {
 			s.all()
 			break
 		}
-		read := 0
-		for id := range s.cluster.NodesByLoad() {
-			s.node(id)
-			if read++; read == s.ranked {
-				s.bound = load{s.cluster.LiveOn(id), id}
-				break
-			}
-		}
+		s.readRanked()
 	}
 	return len(s.byLoad) > 0
+}
+
+// mayHaveLessBusyUnread reports whether a node that wasn't read could come before the first of byLoad.
+func (s *nodeSet) mayHaveLessBusyUnread() bool {
+	if len(s.byID) >= s.size {
+		return false
+	}
+	return len(s.byLoad) == 0 || s.bound.less(s.byLoad[0].load())
+}
+
+// readRanked reads the s.ranked least busy nodes, and sets s.bound.
+func (s *nodeSet) readRanked() {
+	read := 0
+	for id := range s.cluster.NodesByLoad() {
+		s.node(id)
+		read++
+		if read == s.ranked {
+			s.bound = load{s.cluster.LiveOn(id), id}
+			break
+		}
+	}
 }
 
 // load is what nodes are ordered by.
@@ -80,9 +97,14 @@ type load struct {
 	node  string
 }
 
-func (c *candidate) load() load { return load{c.total, c.Id} }
+func (c *candidate) load() load { return load{c.tasks, c.Id} }
 
-func (a load) less(b load) bool { return a.tasks < b.tasks || a.tasks == b.tasks && a.node < b.node }
+func (a load) less(b load) bool {
+	if a.tasks != b.tasks {
+		return a.tasks < b.tasks
+	}
+	return a.node < b.node
+}
 
 // byLoad is a heap of nodes by their number of tasks, and then by id.
 type byLoad []*candidate
@@ -92,10 +114,10 @@ func (q byLoad) Len() int           { return len(q) }
 func (q byLoad) Less(i, j int) bool { return q[i].load().less(q[j].load()) }
 func (q byLoad) Swap(i, j int) {
 	q[i], q[j] = q[j], q[i]
-	q[i].rank, q[j].rank = i, j
+	q[i].heapIndex, q[j].heapIndex = i, j
 }
 func (q *byLoad) Push(x any) {
-	x.(*candidate).rank = len(*q)
+	x.(*candidate).heapIndex = len(*q)
 	*q = append(*q, x.(*candidate))
 }
 func (q *byLoad) Pop() any {

@@ -1,333 +1,174 @@
 package schedule
 
 import (
-	"cmp"
-	"container/heap"
-	"slices"
-	"strings"
-	"time"
-
 	"orch/engine/api"
-	"orch/engine/spec"
 	"orch/engine/state/phrase"
 )
-
-// Request asks for a node for one task.
-type Request struct {
-	Task    *api.Task
-	Service *api.Service
-	Spec    *api.TaskSpec
-	Stack   *api.StackSpec // declares its volumes and networks
-	Pin     string         // id of the only allowed node; empty: any
-	PinWhy  *api.Phrase    // what ties the task to it, for people; nil: the service is global
-	Loose   bool           // any node will do if Pin can't run the task
-	// Unfit returns why the task's volumes rule a node out, by its id, or nil. It may be nil. Requests that are
-	// otherwise alike share the first one's.
-	Unfit func(node string) *api.Phrase
-	// Together is set if the task has to run with others, or should.
-	Together *Together
-	// Leave is the node of a task that this one shall replace only if that balances the nodes;
-	// empty: the task needs a node.
-	Leave string
-	Avoid string // id of the node that is the last choice
-	Keep  string // id of the node that is chosen among those with equally few tasks of the service
-	// Instead is the task whose room and ports this one gets on its node, or nil.
-	Instead     *api.Task
-	InsteadSpec *api.TaskSpec
-	// Before is the task that this one replaces, and that may stop first if no node has room for
-	// both; nil: it can't.
-	Before     *api.Task
-	BeforeSpec *api.TaskSpec
-	Networked  bool     // it needs networks across hosts
-	External   []string // networks that must be on the node
-	Volumes    []string // external volumes that must be on the node
-	Elsewhere  bool     // only a node whose host hasn't kept this version from starting
-	Moves      bool     // its slot has a task that keeps running until there is room for this one
-	Tolerant   bool     // the node of Pin will do although it is drained or paused
-	Fallback   string   // id of a node that will do although it is drained or paused, if no other one fits
-	// Forget is the time up to which failures of the version on a node don't count. Later ones break ties.
-	Forget time.Time
-	// Wary makes the nodes with such failures the last choice.
-	Wary bool
-}
-
-// IsTied reports whether only the node of Pin will do.
-func (r Request) IsTied() bool { return r.Pin != "" && !r.Loose }
-
-// Decision is the answer to the request at the same position: a node, or the reason why no node
-// fits. If both are set, the node has room once Request.Before has stopped, and the reason is why
-// no node has room for both tasks.
-type Decision struct {
-	Node   string
-	Reason *api.Phrase
-}
 
 // Place decides all requests, each with regard to those before it. Those that data or an anchor ties to a node come
 // first, so that no task with a choice takes their room; otherwise their order counts. It only reads the tasks of their
 // services and, if they reserve anything, of the nodes that it considers.
 func Place(c Cluster, requests []Request) []Decision {
 	p := newPlacer(c)
-	pins := map[string][]string{} // by service
-	for _, r := range requests {
-		if r.Pin == "" || r.Loose || r.Leave != "" {
-			p.countService(r.Service.Id)
-		} else {
-			pins[r.Service.Id] = append(pins[r.Service.Id], r.Pin)
-		}
-	}
-	for service, nodes := range pins {
-		p.countService(service, nodes...)
-	}
+	p.countServices(requests)
 	p.vacate(requests)
 	out := make([]Decision, len(requests))
-	p.placeAll(requests, out, true)
-	p.placeAll(requests, out, false)
+	p.placeMatching(requests, out, Request.goesFirst)
+	p.placeMatching(requests, out, func(r Request) bool { return !r.goesFirst() })
+	// Refused requests have two last resorts: their fallback node, and the room of the task that they replace.
 	for i, r := range requests {
 		if out[i].Node == "" && r.Fallback != "" {
 			out[i] = p.fallBack(r, out[i])
 		}
 		if out[i].Node == "" && r.Before != nil {
 			r.Instead, r.InsteadSpec = r.Before, r.BeforeSpec
-			out[i].Node = p.one(r).Node
+			out[i].Node = p.placeOne(r).Node // the reason stays: see Decision
 		}
 	}
 	return out
 }
 
-// placeAll decides either the requests that go first, or all others.
-func (p *placer) placeAll(requests []Request, out []Decision, first bool) {
-	for from, to := 0, 1; from < len(requests); from, to = to, to+1 {
-		r := requests[from]
-		if r.goesFirst() != first {
-			continue
+// countServices counts the tasks of the requests' services. If all requests of a service are tied to nodes, it only
+// counts on those.
+func (p *placer) countServices(requests []Request) {
+	pins := map[string][]string{} // by service
+	for _, r := range requests {
+		if r.IsTied() && r.Leave == "" {
+			pins[r.Service.Id] = append(pins[r.Service.Id], r.Pin)
+		} else {
+			p.countService(r.Service.Id)
 		}
-		for to < len(requests) && alike(r, requests[to]) {
-			to++
-		}
-		switch {
-		case r.Leave != "":
-			p.leave(requests[from:to], out[from:to])
-		case r.isSingle():
-			out[from] = p.one(r)
-		default:
-			p.group(requests[from:to], out[from:to])
-		}
+	}
+	for service, nodes := range pins {
+		p.countService(service, nodes...)
 	}
 }
 
-// goesFirst reports whether data or an anchor leaves a task only one node, and it has no other to stay on.
-func (r Request) goesFirst() bool { return r.IsTied() && r.PinWhy != nil && !r.Moves }
+// placeMatching decides the requests that match. Neighbors that are alike are decided together, so that the nodes are
+// only filtered and scored once for all of them.
+func (p *placer) placeMatching(requests []Request, out []Decision, matches func(Request) bool) {
+	for start := 0; start < len(requests); {
+		r := requests[start]
+		if !matches(r) {
+			start++
+			continue
+		}
+		end := start + 1
+		for end < len(requests) && areAlike(r, requests[end]) {
+			end++
+		}
+		switch {
+		case r.Leave != "":
+			p.placeIfBetter(requests[start:end], out[start:end])
+		case r.isSingle():
+			out[start] = p.placeOne(r)
+		default:
+			p.placeAlike(requests[start:end], out[start:end])
+		}
+		start = end
+	}
+}
 
 // fallBack places a refused request on its fallback, unless it has to run with tasks that were placed elsewhere.
 func (p *placer) fallBack(r Request, refused Decision) Decision {
-	if r.Together != nil && cmp.Or(p.joined[r.Together.ID], r.Fallback) != r.Fallback {
-		return refused
+	if r.Together != nil {
+		if node := p.groupNode[r.Together.ID]; node != "" && node != r.Fallback {
+			return refused
+		}
 	}
-	r.Pin, r.Loose, r.Tolerant = r.Fallback, false, true
-	if d := p.one(r); d.Node != "" {
+	r.Pin = r.Fallback
+	r.Loose = false
+	r.Tolerant = true
+	if d := p.placeOne(r); d.Node != "" {
 		return d
 	}
 	return refused
 }
 
-// alike reports whether two requests differ in nothing that a filter or a score depends on.
-func alike(a, b Request) bool {
-	return !a.isSingle() && !b.isSingle() && a.goesFirst() == b.goesFirst() &&
-		a.Service.Id == b.Service.Id && a.Task.Version == b.Task.Version && a.Pin == b.Pin &&
-		a.Leave == b.Leave && a.Avoid == b.Avoid && a.Keep == b.Keep && a.Tolerant == b.Tolerant &&
-		a.Wary == b.Wary && a.Forget.Equal(b.Forget) &&
-		a.Elsewhere == b.Elsewhere && a.Instead == nil && b.Instead == nil && slices.Equal(a.Volumes, b.Volumes)
-}
-
-// vacate removes the slots that requests are for from the counts.
+// vacate removes the slots that requests are for from the counts of their former nodes. A task that is being replaced
+// must not influence where others go.
 func (p *placer) vacate(requests []Request) {
 	for _, r := range requests {
 		old := p.newest[r.Task.SlotId]
-		if r.Leave == "" && old != nil && old.Id != r.Task.Id && p.node(old.NodeId) != nil {
+		replacesOld := r.Leave == "" && old != nil && old.Id != r.Task.Id
+		if replacesOld && p.node(old.NodeId) != nil {
 			p.perSlot[old.ServiceId][old.NodeId]--
 			delete(p.newest, r.Task.SlotId)
 		}
 	}
 }
 
-// group places requests that are alike, on nodes that pass their filters and some more.
-func (p *placer) group(requests []Request, out []Decision, more ...filter) {
+// placeAlike places requests that are alike, on nodes that pass their own filters and the extra ones.
+func (p *placer) placeAlike(requests []Request, out []Decision, extra ...filter) {
 	first := requests[0]
-	filters := append(filtersFor(first), more...)
-	var fit []*candidate
+	filters := append(filtersFor(first), extra...)
 	refused := refusals{}
-	// Nodes that fit and have no task of the service. Each takes at least one, and is better than any busier node.
-	unused := 0
-	for c := range p.candidates(first, func() bool { return unused >= len(requests) }) {
-		p.prepare(c, first)
-		why := explain(filters, c)
-		if why == nil && first.Elsewhere && p.hasHostFault(first, c.Id) {
+	queue := p.orderByScore(first, p.shortlist(first, len(requests), filters, refused))
+	for i, r := range requests {
+		c := bestWithRoom(queue, filters, refused)
+		if c == nil {
+			out[i].Reason = p.whyUnplaced(first, refused)
+			continue
+		}
+		out[i].Node = c.Id
+		p.addTask(c, r.Service.Id, r.Task.Id, r.Spec)
+		c.serviceTasks++
+		c.serviceSlots++
+		queue.taken()
+	}
+}
+
+// shortlist returns nodes that fit a request, among which are the best ones for so many tasks. It adds the nodes that
+// it has ruled out to refused.
+func (p *placer) shortlist(r Request, tasks int, filters []filter, refused refusals) []*candidate {
+	var fit []*candidate
+	// An ideal node has no slot of the service, and nothing speaks against it. It takes at least one task and is better
+	// than any busier node, so the search ends once there is one for each task.
+	ideal := 0
+	for c := range p.candidates(r, func() bool { return ideal >= tasks }) {
+		p.prepare(c, r)
+		why := firstRefusal(filters, c)
+		if why == nil && r.Elsewhere && p.hasHostFault(r, c.Id) {
 			why = phrase.CannotStart
 		}
 		if why != nil {
 			refused.add(why)
 			continue
 		}
-		c.near = 0
-		c.failed = first.Pin == "" && p.hasFailed(first, c.Id)
-		c.avoided = first.Pin == "" && c.Id == first.Avoid || c.failed && first.Wary
-		c.keep = c.Id == first.Keep
-		if fit = append(fit, c); c.slots == 0 && !c.failed && !c.avoided {
-			unused++
+		p.setPreferences(c, r)
+		fit = append(fit, c)
+		if c.serviceSlots == 0 && !c.failed && !c.avoided {
+			ideal++
 		}
 	}
-	queue := &byScore{nodes: fit}
-	if spread := first.Service.Spec.GetPlacement().GetSpread(); len(spread) > 0 && first.Pin == "" {
-		queue.spread = true
-		p.neighbourhoods(fit, first.Service.Id, spread)
-	} else {
-		heap.Init(queue)
-	}
-	for i, r := range requests {
-		for queue.Len() > 0 {
-			c := queue.best()
-			if why := explain(filters, c); why != nil { // filled up by the group itself
-				refused.add(why)
-				queue.drop()
-				continue
-			}
-			out[i].Node = c.Id
-			p.take(c, r.Service.Id, r.Task.Id, r.Spec)
-			c.mine++
-			c.slots++
-			queue.taken()
-			break
+	return fit
+}
+
+// bestWithRoom returns the best node of a queue, or nil. It drops the nodes that earlier tasks have filled up.
+func bestWithRoom(queue *byScore, filters []filter, refused refusals) *candidate {
+	for queue.Len() > 0 {
+		c := queue.best()
+		why := firstRefusal(filters, c)
+		if why == nil {
+			return c
 		}
-		if out[i].Node == "" {
-			out[i].Reason = refused.reason(p.size)
-			if first.Pin != "" {
-				out[i].Reason = phrase.NodeGone
-				if first.PinWhy != nil {
-					out[i].Reason = phrase.PinnedGone(first.PinWhy)
-				}
-				for _, misfit := range refused {
-					out[i].Reason = pinned(first, p.node(first.Pin), misfit.Why)
-				}
-			}
-		}
+		refused.add(why)
+		queue.drop()
 	}
+	return nil
 }
 
-// neighbourhoods gives each candidate the counts of the service's tasks on nodes that share its
-// values of the spread keys; the first key has the highest weight.
-func (p *placer) neighbourhoods(fit []*candidate, service string, spread []string) {
-	counts := map[string]*int{}
-	count := func(name string) *int {
-		if counts[name] == nil {
-			counts[name] = new(int)
-		}
-		return counts[name]
+// whyUnplaced returns the reason for a request that has found no node.
+func (p *placer) whyUnplaced(r Request, refused refusals) *api.Phrase {
+	if r.Pin == "" {
+		return refused.reason(p.size)
 	}
-	paths := p.domains(spread)
-	for node, n := range p.perSlot[service] {
-		if c := p.node(node); c != nil && n > 0 {
-			for _, name := range paths[c.at] {
-				*count(name) += n
-			}
-		}
+	// Only the pinned node was considered. So there is one refusal, or none if that node no longer exists.
+	for _, misfit := range refused {
+		return pinnedRefusal(r, p.node(r.Pin), misfit.Why)
 	}
-	for _, c := range fit {
-		c.around = c.around[:0]
-		for _, name := range paths[c.at] {
-			c.around = append(c.around, count(name))
-		}
+	if r.PinWhy != nil {
+		return phrase.PinnedGone(r.PinWhy)
 	}
-}
-
-// domains returns the nested groups that each node belongs to, by its values of the spread keys.
-func (p *placer) domains(spread []string) [][]string {
-	key := strings.Join(spread, "\x00")
-	if all, known := p.paths[key]; known {
-		return all
-	}
-	all := make([][]string, p.size)
-	for i, c := range p.all() {
-		path := ""
-		for _, key := range spread {
-			path += "/" + spec.NodeValue(c.Node, key)
-			all[i] = append(all[i], path)
-		}
-	}
-	if p.paths == nil {
-		p.paths = map[string][][]string{}
-	}
-	p.paths[key] = all
-	return all
-}
-
-// byScore keeps the best candidate first: as a heap, since a task changes only the score of its own
-// node, or, with spread, where it changes those of many, by comparing all.
-type byScore struct {
-	nodes  []*candidate
-	spread bool
-}
-
-func (q *byScore) best() *candidate {
-	if q.spread {
-		least := 0
-		for i, c := range q.nodes {
-			c.near = 0
-			for _, n := range c.around {
-				c.near = c.near*10_000 + *n
-			}
-			if q.Less(i, least) {
-				least = i
-			}
-		}
-		q.Swap(0, least)
-	}
-	return q.nodes[0]
-}
-
-// drop removes the best candidate.
-func (q *byScore) drop() {
-	if !q.spread {
-		heap.Pop(q)
-		return
-	}
-	q.Swap(0, q.Len()-1)
-	q.Pop()
-}
-
-// taken updates the order after the best candidate got a task.
-func (q *byScore) taken() {
-	if !q.spread {
-		heap.Fix(q, 0)
-		return
-	}
-	for _, n := range q.nodes[0].around {
-		*n++
-	}
-}
-
-// Len, Swap, Push, Pop and Less implement heap.Interface.
-func (q *byScore) Len() int      { return len(q.nodes) }
-func (q *byScore) Swap(i, j int) { q.nodes[i], q.nodes[j] = q.nodes[j], q.nodes[i] }
-func (q *byScore) Push(x any)    { q.nodes = append(q.nodes, x.(*candidate)) }
-func (q *byScore) Pop() any {
-	last := len(q.nodes) - 1
-	c := q.nodes[last]
-	q.nodes = q.nodes[:last]
-	return c
-}
-
-// Less reports whether node i is a better choice than node j.
-func (q *byScore) Less(i, j int) bool {
-	a, b := q.nodes[i], q.nodes[j]
-	switch order := cmp.Or(cmp.Compare(a.near, b.near), cmp.Compare(a.slots, b.slots)); {
-	case a.avoided != b.avoided:
-		return b.avoided
-	case order != 0:
-		return order < 0
-	case a.failed != b.failed:
-		return b.failed
-	case a.keep != b.keep:
-		return a.keep
-	}
-	return cmp.Or(cmp.Compare(a.total, b.total), strings.Compare(a.Id, b.Id)) < 0
+	return phrase.NodeGone
 }

@@ -2,14 +2,12 @@ package schedule
 
 import (
 	"cmp"
-	"container/heap"
 	"maps"
 	"slices"
 	"strings"
 	"time"
 
 	"orch/engine/api"
-	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
 )
@@ -25,7 +23,8 @@ import (
 // Moves are sorted by task id; From and To are names. The final node is chosen when a task is
 // actually moved. skipped has the services whose tasks could move later but not now, with the reason, by id.
 func Rebalance(v state.View, stack string, now time.Time) (moves []*api.Move, skipped map[string]string) {
-	r, skipped := newRebalancer(v, now), map[string]string{}
+	r := newRebalancer(v, now)
+	skipped = map[string]string{}
 	var services []*movable
 	for _, svc := range v.Services() {
 		if stack == "" || svc.Stack == stack {
@@ -42,7 +41,7 @@ func Rebalance(v state.View, stack string, now time.Time) (moves []*api.Move, sk
 	for again := true; again; {
 		again = false
 		for _, m := range services {
-			for r.step(m) {
+			for r.balance(m) {
 				again = true
 			}
 		}
@@ -52,101 +51,123 @@ func Rebalance(v state.View, stack string, now time.Time) (moves []*api.Move, sk
 
 type rebalancer struct {
 	*placer
-	view  state.View
-	now   time.Time
-	moves map[string]*api.Move
-	at    map[string]*candidate // the original nodes of the moved tasks
+	view   state.View
+	now    time.Time
+	moves  map[string]*api.Move
+	origin map[string]*candidate // the original nodes of the moved tasks
 }
 
 func newRebalancer(v state.View, now time.Time) *rebalancer {
 	return &rebalancer{
-		placer: newPlacer(v), view: v, now: now, moves: map[string]*api.Move{}, at: map[string]*candidate{},
+		placer: newPlacer(v), view: v, now: now, moves: map[string]*api.Move{}, origin: map[string]*candidate{},
 	}
 }
 
 // movable is a service whose tasks may move, with the tasks by their nodes.
 type movable struct {
 	request Request // for any of them
-	on      map[*candidate][]*api.Task
+	tasksOn map[*candidate][]*api.Task
 }
 
 // movable returns the tasks of a service that may move, or nil. why is set if they may not for the time being.
 func (r *rebalancer) movable(svc *api.Service) (m *movable, why string) {
 	v := r.view
 	task := v.Version(svc.Id, svc.Version).GetTask()
-	if svc.Removed || svc.Spec.GetMode() != api.ModeReplicated || v.Stack(svc.Stack).GetStopped() || r.size < 2 ||
-		task == nil || len(v.DataOf(svc.Id, svc.Version)) > 0 || svc.Spec.GetPlacement().GetNear() != "" {
+	if task == nil || !r.isEverMovable(svc) {
 		return nil, ""
 	}
 	if !v.Settled(svc) {
 		return nil, "its newest rollout is in progress, paused or has failed"
 	}
+	// A move that starts the new task first needs a free address for it.
 	if full := v.Crowded(svc.Id, svc.Version); full != nil && svc.Spec.Update.GetOrder() != api.OrderStopFirst {
 		return nil, phrase.Text(full)
 	}
-	m = &movable{on: map[*candidate][]*api.Task{}}
-	slots, some := map[string]bool{}, (*api.Task)(nil)
+	m = &movable{tasksOn: map[*candidate][]*api.Task{}}
+	hasTask := map[string]bool{} // by slot id
+	var example *api.Task        // stands for all movable tasks in the request
 	for _, t := range v.TasksOf(svc.Id) {
 		switch {
 		case !state.Live(t):
 			continue
-		case slots[t.SlotId]:
+		case hasTask[t.SlotId]:
 			return nil, "one of its tasks is being replaced"
 		case !state.Serving(t):
 			return nil, "not all of its tasks are ready" // the control loop would wait for that
 		}
-		slots[t.SlotId] = true
+		hasTask[t.SlotId] = true
 		if c := r.node(t.NodeId); c != nil && t.Version == svc.Version && t.Run == 0 {
-			m.on[c], some = append(m.on[c], t), t
+			m.tasksOn[c] = append(m.tasksOn[c], t)
+			example = t
 		}
 	}
-	if some == nil {
+	if example == nil {
 		return nil, ""
 	}
 	m.request = Request{
-		Service: svc, Task: some, Spec: task, Stack: v.Release(svc.Stack, svc.Release).GetSpec(),
+		Service: svc, Task: example, Spec: task, Stack: v.Release(svc.Stack, svc.Release).GetSpec(),
 		Networked: len(v.AttachedTo(svc.Id, svc.Version)) > 0, External: v.ExternalNetworks(svc.Id, svc.Version),
-		Volumes: v.ExternalVolumes(some), Forget: r.now.Add(-FailureMemory),
+		Volumes: v.ExternalVolumes(example), Forget: r.now.Add(-FailureMemory),
 	}
 	return m, ""
 }
 
-// step moves tasks of a service while that helps, and reports whether it moved any.
-func (r *rebalancer) step(m *movable) bool {
+// isEverMovable reports whether a service is one whose tasks Rebalance moves at all.
+func (r *rebalancer) isEverMovable(svc *api.Service) bool {
+	if r.size < 2 || svc.Spec.GetMode() != api.ModeReplicated {
+		return false
+	}
+	if svc.Removed || r.view.Stack(svc.Stack).GetStopped() {
+		return false
+	}
+	hasData := len(r.view.DataOf(svc.Id, svc.Version)) > 0
+	followsAnchor := svc.Spec.GetPlacement().GetNear() != ""
+	return !hasData && !followsAnchor
+}
+
+// balance moves tasks of a service while that helps, and reports whether it moved any.
+func (r *rebalancer) balance(m *movable) bool {
 	fit := r.fitting(m.request, nil)
 	room := roomFilters(m.request)
-	sources := slices.DeleteFunc(slices.Clone(fit), func(c *candidate) bool { return len(m.on[c]) == 0 })
+	var sources []*candidate // the nodes that have a task to give away
+	for _, c := range fit {
+		if len(m.tasksOn[c]) > 0 {
+			sources = append(sources, c)
+		}
+	}
 	moved := false
 	for len(sources) > 0 {
-		from, to := busiest(sources, fit, room)
+		from, to := nextMove(sources, fit, room)
 		if to == nil {
 			break
 		}
 		r.move(m, from, to)
 		moved = true
-		if len(m.on[from]) == 0 {
+		if len(m.tasksOn[from]) == 0 {
 			sources = slices.DeleteFunc(sources, func(c *candidate) bool { return c == from })
 		}
-		if len(m.on[to]) == 1 {
+		if len(m.tasksOn[to]) == 1 {
 			sources = append(sources, to)
 		}
 	}
 	return moved
 }
 
-// busiest returns the node to take a task from, and a better one for it, or nil, nil. Without
+// nextMove returns the node to take a task from, and a better one for it, or nil, nil. Without
 // spread keys no other node gains if the busiest doesn't.
-func busiest(sources, fit []*candidate, room []filter) (from, to *candidate) {
+func nextMove(sources, fit []*candidate, room []filter) (from, to *candidate) {
 	busier := func(a, b *candidate) int {
-		return cmp.Or(-without(nil, a, b), strings.Compare(a.Id, b.Id))
+		return cmp.Or(compareLoad(nil, b, a), strings.Compare(a.Id, b.Id))
 	}
 	from = slices.MinFunc(sources, busier)
-	if to = better(from, fit, room); to != nil || len(from.around) == 0 {
+	to = betterNode(from, fit, room)
+	if to != nil || len(from.domainSlots) == 0 {
 		return from, to
 	}
 	slices.SortFunc(sources, busier)
 	for _, from = range sources[1:] {
-		if to = better(from, fit, room); to != nil {
+		to = betterNode(from, fit, room)
+		if to != nil {
 			return from, to
 		}
 	}
@@ -156,40 +177,24 @@ func busiest(sources, fit []*candidate, room []filter) (from, to *candidate) {
 // move moves the last of a service's tasks on a node to another one.
 func (r *rebalancer) move(m *movable, from, to *candidate) {
 	svc := m.request.Service
-	why := gain(svc.Id, svc.Spec.GetPlacement().GetSpread(), from, to)
-	last := len(m.on[from]) - 1
-	t := m.on[from][last]
-	m.on[from] = m.on[from][:last]
-	m.on[to] = append(m.on[to], t)
-	r.give(from, t, m.request.Spec)
-	r.counted(from, -1)
-	r.take(to, t.ServiceId, t.Id, m.request.Spec)
-	r.counted(to, 1)
-	if r.at[t.Id] == nil {
-		r.at[t.Id] = from
+	why := whyBetter(svc.Id, svc.Spec.GetPlacement().GetSpread(), from, to)
+	last := len(m.tasksOn[from]) - 1
+	t := m.tasksOn[from][last]
+	m.tasksOn[from] = m.tasksOn[from][:last]
+	m.tasksOn[to] = append(m.tasksOn[to], t)
+	r.removeTask(from, t, m.request.Spec)
+	r.adjustCounts(from, -1)
+	r.addTask(to, t.ServiceId, t.Id, m.request.Spec)
+	r.adjustCounts(to, 1)
+	// A task may move several times here. The result has one move for it, or none if it ends up where it started.
+	if r.origin[t.Id] == nil {
+		r.origin[t.Id] = from
 		r.moves[t.Id] = &api.Move{TaskId: t.Id, From: from.Name, ReasonPhrase: why}
 	}
 	r.moves[t.Id].To = to.Name
-	if r.at[t.Id] == to {
-		delete(r.at, t.Id)
+	if r.origin[t.Id] == to {
+		delete(r.origin, t.Id)
 		delete(r.moves, t.Id)
-	}
-}
-
-// give undoes take.
-func (p *placer) give(c *candidate, t *api.Task, s *api.TaskSpec) {
-	c.total--
-	heap.Fix(&p.byLoad, c.rank)
-	p.perService[t.ServiceId][c.Id]--
-	p.perSlot[t.ServiceId][c.Id]--
-	cpus, memory := spec.Reserved(s)
-	c.cpus -= cpus
-	c.memory -= memory
-	gpus, _ := spec.GPUs(s)
-	c.gpus -= gpus
-	for _, port := range s.GetHostPorts() {
-		its := func(o occupant) bool { return o.task == t.Id }
-		c.ports[portKey(port)] = slices.DeleteFunc(c.ports[portKey(port)], its)
 	}
 }
 

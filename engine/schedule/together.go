@@ -9,53 +9,66 @@ import (
 // Together is the tasks that have to run on the node of a request. The first of them that is placed chooses for all.
 type Together struct {
 	ID       string             // the same in all of their requests; empty: only Beside counts
-	Services []*api.ServiceSpec // that of the request, too
-	Slots    []int              // of each service
+	Services []*api.ServiceSpec // including the request's own
+	Slots    []int              // the number of slots of each of Services
 	Beside   []*api.ServiceSpec // global services whose nodes are preferred
 }
 
-// isSingle reports whether a request depends on those before it, or may need several tries.
-func (r Request) isSingle() bool { return r.Loose || r.Together != nil }
+// placeOne places a single request. If it belongs to a group, it follows the group's node, or chooses it.
+func (p *placer) placeOne(r Request) Decision {
+	group := r.Together
+	if group == nil {
+		group = &Together{}
+	}
+	chosen := p.groupNode[group.ID]
+	if chosen != "" && !r.IsTied() {
+		r.Pin, r.PinWhy = chosen, phrase.ItsGroup
+		r.Loose = false
+	}
+	decision := p.placeByPreference(r, group)
+	if decision.Node != "" && group.ID != "" && chosen == "" {
+		p.groupNode[group.ID] = decision.Node
+	}
+	return decision
+}
 
-// one places a single request.
-func (p *placer) one(r Request) (out Decision) {
-	try := func(r Request, more ...filter) bool {
-		decisions := make([]Decision, 1)
-		p.group([]Request{r}, decisions, more...)
-		out = decisions[0]
-		return out.Node != ""
+// placeByPreference tries the pinned node, then the nodes with room for the whole group, and then all that meet the
+// group's constraints.
+func (p *placer) placeByPreference(r Request, group *Together) Decision {
+	if r.IsTied() {
+		return p.try(r)
 	}
-	with := r.Together
-	if with == nil {
-		with = &Together{}
-	}
-	if node := p.joined[with.ID]; node != "" && (r.Pin == "" || r.Loose) {
-		r.Pin, r.PinWhy, r.Loose = node, phrase.ItsGroup, false
-	}
-	suits := with.constraints(r)
-	switch {
-	case r.IsTied():
-		try(r)
-	case r.Pin != "" && !p.hasHostFault(r, r.Pin) && try(r, suits):
-	default:
-		if r.Pin, r.PinWhy = "", nil; r.Together == nil || !try(r, suits, p.roomFor(with)) {
-			try(r, suits)
+	suitsGroup := group.constraints(r)
+	if r.Pin != "" && !p.hasHostFault(r, r.Pin) {
+		if decision := p.try(r, suitsGroup); decision.Node != "" {
+			return decision
 		}
 	}
-	if out.Node != "" && with.ID != "" && p.joined[with.ID] == "" {
-		p.joined[with.ID] = out.Node
+	r.Pin, r.PinWhy = "", nil
+	// Room for all is only a preference, because free capacity can change.
+	if r.Together != nil {
+		if decision := p.try(r, suitsGroup, p.roomFor(group)); decision.Node != "" {
+			return decision
+		}
 	}
-	return out
+	return p.try(r, suitsGroup)
+}
+
+// try places a request on a node that also passes some extra filters, if there is one.
+func (p *placer) try(r Request, extra ...filter) Decision {
+	decisions := make([]Decision, 1)
+	p.placeAlike([]Request{r}, decisions, extra...)
+	return decisions[0]
 }
 
 // constraints returns a filter for the constraints and platforms of the other services.
 func (g *Together) constraints(r Request) filter {
 	return func(c *candidate) *api.Phrase {
 		for _, svc := range g.Services {
-			if text := spec.Fails(svc, c.Node); text != "" && svc.Name != r.Service.Name {
-				return phrase.FailsForGroup(text, svc.Name)
+			if svc.Name == r.Service.Name {
+				continue
 			}
-			if why := platformFilter(svc.Task)(c); why != nil && svc.Name != r.Service.Name {
+			if why := whyUnsuitable(svc, c); why != nil {
 				return why
 			}
 		}
@@ -66,31 +79,39 @@ func (g *Together) constraints(r Request) filter {
 // roomFor returns a filter for the nodes that are preferred, as all of the tasks could start there. Jobs seldom run at
 // once, so only the largest one counts.
 func (p *placer) roomFor(g *Together) filter {
-	var sum, job api.Resources
+	var sum, largestJob api.Resources
 	all := &api.TaskSpec{Resources: &sum}
 	var filters []filter
 	for i, svc := range g.Services {
 		cpus, memory := spec.Reserved(svc.Task)
 		if svc.Mode == api.ModeJob {
-			job.CpusMilli, job.Memory = max(job.CpusMilli, cpus), max(job.Memory, memory)
+			largestJob.CpusMilli = max(largestJob.CpusMilli, cpus)
+			largestJob.Memory = max(largestJob.Memory, memory)
 		} else {
-			sum.CpusMilli, sum.Memory = sum.CpusMilli+cpus*int64(g.Slots[i]), sum.Memory+memory*int64(g.Slots[i])
+			sum.CpusMilli += cpus * int64(g.Slots[i])
+			sum.Memory += memory * int64(g.Slots[i])
 		}
 		all.HostPorts = append(all.HostPorts, svc.Task.GetHostPorts()...)
 		filters = append(filters, runtimeFilter(svc.Task.GetRuntime()), resourceFilter(Request{Spec: svc.Task}))
 	}
-	sum.CpusMilli, sum.Memory = sum.CpusMilli+job.CpusMilli, sum.Memory+job.Memory
+	sum.CpusMilli += largestJob.CpusMilli
+	sum.Memory += largestJob.Memory
 	filters = append(filters, resourceFilter(Request{Spec: all}), portFilter(Request{Spec: all}))
 	return func(c *candidate) *api.Phrase {
 		for _, svc := range g.Beside {
-			if text := spec.Fails(svc, c.Node); text != "" {
-				return phrase.FailsForGroup(text, svc.Name)
-			}
-			if why := platformFilter(svc.Task)(c); why != nil {
+			if why := whyUnsuitable(svc, c); why != nil {
 				return why
 			}
 		}
 		p.measure(c)
-		return explain(filters, c)
+		return firstRefusal(filters, c)
 	}
+}
+
+// whyUnsuitable returns why the constraints or the platforms of a service rule a node out, or nil.
+func whyUnsuitable(svc *api.ServiceSpec, c *candidate) *api.Phrase {
+	if constraint := spec.Fails(svc, c.Node); constraint != "" {
+		return phrase.FailsForGroup(constraint, svc.Name)
+	}
+	return platformFilter(svc.Task)(c)
 }

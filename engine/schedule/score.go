@@ -1,0 +1,157 @@
+package schedule
+
+import (
+	"container/heap"
+	"strings"
+
+	"orch/engine/spec"
+)
+
+// setPreferences notes what speaks for or against a node that fits a request.
+func (p *placer) setPreferences(c *candidate, r Request) {
+	c.spreadScore = 0
+	c.keep = c.Id == r.Keep
+	if r.Pin != "" { // there is no other node to prefer
+		c.failed, c.avoided = false, false
+		return
+	}
+	c.failed = p.hasFailed(r, c.Id)
+	c.avoided = c.Id == r.Avoid || (c.failed && r.Wary)
+}
+
+// orderByScore returns a queue of the nodes that fit a request.
+func (p *placer) orderByScore(r Request, fit []*candidate) *byScore {
+	queue := &byScore{nodes: fit}
+	if spread := r.Service.Spec.GetPlacement().GetSpread(); len(spread) > 0 && r.Pin == "" {
+		queue.spread = true
+		p.countDomains(fit, r.Service.Id, spread)
+	} else {
+		heap.Init(queue)
+	}
+	return queue
+}
+
+// countDomains counts the slots of a service in each domain, and sets the domainSlots of the candidates.
+func (p *placer) countDomains(fit []*candidate, service string, spread []string) {
+	counts := map[string]*int{}
+	count := func(name string) *int {
+		if counts[name] == nil {
+			counts[name] = new(int)
+		}
+		return counts[name]
+	}
+	paths := p.domains(spread)
+	for node, n := range p.perSlot[service] {
+		if c := p.node(node); c != nil && n > 0 {
+			for _, name := range paths[c.index] {
+				*count(name) += n
+			}
+		}
+	}
+	for _, c := range fit {
+		c.domainSlots = c.domainSlots[:0]
+		for _, name := range paths[c.index] {
+			c.domainSlots = append(c.domainSlots, count(name))
+		}
+	}
+}
+
+// domains returns the names of the domains of each node, such as "/eu" and "/eu/rack1", by candidate.index.
+func (p *placer) domains(spread []string) [][]string {
+	key := strings.Join(spread, "\x00")
+	if all, known := p.paths[key]; known {
+		return all
+	}
+	all := make([][]string, p.size)
+	for i, c := range p.all() {
+		path := ""
+		for _, key := range spread {
+			path += "/" + spec.NodeValue(c.Node, key)
+			all[i] = append(all[i], path)
+		}
+	}
+	if p.paths == nil {
+		p.paths = map[string][][]string{}
+	}
+	p.paths[key] = all
+	return all
+}
+
+// byScore keeps the best candidate first. Without spread it is a heap, since a new task only changes the score of its
+// own node. With spread it changes the scores of whole domains, so all nodes are compared again for each task.
+type byScore struct {
+	nodes  []*candidate
+	spread bool
+}
+
+// domainWeight is how much more a slot counts in a domain than in the next smaller one.
+const domainWeight = 10_000
+
+// best moves the best candidate to the front, and returns it.
+func (q *byScore) best() *candidate {
+	if !q.spread {
+		return q.nodes[0]
+	}
+	best := 0
+	for i, c := range q.nodes {
+		c.spreadScore = 0
+		for _, slots := range c.domainSlots {
+			c.spreadScore = c.spreadScore*domainWeight + *slots
+		}
+		if q.Less(i, best) {
+			best = i
+		}
+	}
+	q.Swap(0, best)
+	return q.nodes[0]
+}
+
+// drop removes the best candidate.
+func (q *byScore) drop() {
+	if !q.spread {
+		heap.Pop(q)
+		return
+	}
+	q.Swap(0, q.Len()-1)
+	q.Pop()
+}
+
+// taken updates the order after the best candidate got a task.
+func (q *byScore) taken() {
+	if !q.spread {
+		heap.Fix(q, 0)
+		return
+	}
+	for _, n := range q.nodes[0].domainSlots {
+		*n++
+	}
+}
+
+// Len, Swap, Push, Pop and Less implement heap.Interface.
+func (q *byScore) Len() int      { return len(q.nodes) }
+func (q *byScore) Swap(i, j int) { q.nodes[i], q.nodes[j] = q.nodes[j], q.nodes[i] }
+func (q *byScore) Push(x any)    { q.nodes = append(q.nodes, x.(*candidate)) }
+func (q *byScore) Pop() any {
+	last := len(q.nodes) - 1
+	c := q.nodes[last]
+	q.nodes = q.nodes[:last]
+	return c
+}
+
+// Less reports whether node i is a better choice than node j. The first criterion in which they differ decides.
+func (q *byScore) Less(i, j int) bool {
+	a, b := q.nodes[i], q.nodes[j]
+	switch {
+	case a.avoided != b.avoided:
+		return b.avoided
+	case a.spreadScore != b.spreadScore:
+		return a.spreadScore < b.spreadScore
+	case a.serviceSlots != b.serviceSlots:
+		return a.serviceSlots < b.serviceSlots
+	case a.failed != b.failed:
+		return b.failed
+	case a.keep != b.keep:
+		return a.keep
+	}
+	return a.load().less(b.load())
+}
