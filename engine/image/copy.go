@@ -21,7 +21,7 @@ func (s *Service) SyncLayers(
 	ctx context.Context, r *connect.Request[api.SyncLayersRequest],
 	stream *connect.ServerStream[api.SyncLayersResponse],
 ) error {
-	return s.coded(s.sync(ctx, r.Msg.Layers, func(fetched uint64) {
+	return s.withCode(s.sync(ctx, r.Msg.Layers, func(fetched uint64) {
 		_ = stream.Send(&api.SyncLayersResponse{Fetched: fetched}) // if the caller is gone, ctx ends
 	}))
 }
@@ -30,7 +30,8 @@ func (s *Service) SyncLayers(
 // fetched, it calls progress with the bytes so far.
 func (s *Service) sync(ctx context.Context, layers []*api.Layer, progress func(fetched uint64)) error {
 	if lacking := s.lacking(layers); len(lacking) > 0 {
-		all, fetched := s.locate(ctx, lacking), uint64(0)
+		all := s.locate(ctx, lacking)
+		fetched := uint64(0)
 		for _, l := range lacking {
 			if err := s.fetch(ctx, l, all.holders(l.DiffId)); err != nil {
 				return err
@@ -55,7 +56,7 @@ func (s *Service) lacking(layers []*api.Layer) (lacking []*api.Layer) {
 
 // fetch copies a layer from one of its holders. If that fails, the next one continues at the same place.
 func (s *Service) fetch(ctx context.Context, l *api.Layer, holders reports) error {
-	err := fmt.Errorf("no engine that answers has layer %s", short(l.DiffId))
+	err := fmt.Errorf("no engine that answers has layer %s", shortID(l.DiffId))
 	for _, i := range rand.Perm(len(holders)) {
 		err = s.fetchFrom(ctx, l, holders[i].Engine)
 		if errors.Is(err, layerfile.ErrConflict) { // what an earlier upload had left was wrong, and is gone
@@ -68,6 +69,7 @@ func (s *Service) fetch(ctx context.Context, l *api.Layer, holders reports) erro
 	return err
 }
 
+// fetchFrom copies the part of a layer that this engine lacks from another one.
 func (s *Service) fetchFrom(ctx context.Context, l *api.Layer, from Engine) error {
 	w, err := s.Files.Begin(l.DiffId)
 	if err != nil {
@@ -78,9 +80,11 @@ func (s *Service) fetchFrom(ctx context.Context, l *api.Layer, from Engine) erro
 		return nil
 	}
 	// Don't fill the disk in each attempt, only to find that the layer doesn't fit.
-	if room, err := s.Files.Room(); err != nil {
+	room, err := s.Files.Room()
+	if err != nil {
 		return err
-	} else if room < l.Stored-min(l.Stored, w.Offset()) {
+	}
+	if remaining := l.Stored - min(l.Stored, w.Offset()); room < remaining {
 		return layerfile.ErrFull
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -102,7 +106,7 @@ func (s *Service) fetchFrom(ctx context.Context, l *api.Layer, from Engine) erro
 	}
 	// An offset beyond the layer's end means that the partial file is wrong, which Commit finds out.
 	if err != nil && connect.CodeOf(err) != connect.CodeInvalidArgument {
-		return fmt.Errorf("cannot fetch layer %s from %s: %s", short(l.DiffId), s.name(from.ID), text(err))
+		return fmt.Errorf("cannot fetch layer %s from %s: %s", shortID(l.DiffId), s.nodeName(from.ID), messageOf(err))
 	}
 	return w.Commit()
 }

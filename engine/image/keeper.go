@@ -31,19 +31,21 @@ func (s *Service) Wake() { s.changed.Set() }
 // Run keeps this engine's files level with the rows until ctx ends.
 func (s *Service) Run(ctx context.Context) {
 	k := s.keeper()
-	retry, logged := keepPause, ""
+	retry := keepPause // the pause after the next pass that fails
+	logged := ""       // the last error that was logged, so that it isn't repeated
 	for {
 		pause := wake.Aligned(keepEvery)
 		if err := k.pass(ctx, time.Now()); err == nil {
 			retry, logged = keepPause, ""
 		} else {
-			pause, retry = retry, min(2*retry, keepEvery)
+			pause = retry
+			retry = min(2*retry, keepEvery)
 			if err.Error() != logged && ctx.Err() == nil && !errors.Is(err, errOutdated) {
 				s.Logger.Warn("cannot bring this engine's images up to date", "error", err)
 				logged = err.Error()
 			}
 		}
-		wake.Sleep(ctx, keepPause)
+		wake.Sleep(ctx, keepPause) // Wake can't shorten this part of the pause
 		select {
 		case <-ctx.Done():
 			return
@@ -70,35 +72,37 @@ var errOutdated = errors.New("this engine's state may be outdated")
 func (k *keeper) pass(ctx context.Context, now time.Time) error {
 	current := k.IsCurrent() // before the view is taken
 	images := k.View().Images()
-	layers, swept := layersOf(images...), errOutdated
+	layers := layersOf(images...)
+	// An outdated view may lack rows, so nothing is deleted by it. Fetching is safe with any view.
+	sweepErr := errOutdated
 	if current {
-		swept = k.sweep(images, now)
+		sweepErr = k.sweep(images, now)
 	}
 	k.scrub(ctx, layers, now)
-	if err := k.complete(ctx, images, k.lacking(layers), now); err != nil {
+	if err := k.fetchLacking(ctx, images, k.lacking(layers), now); err != nil {
 		return err
 	}
-	return swept
+	return sweepErr
 }
 
 // sweep deletes the layers that no row names, and that no push in progress needs.
 func (k *keeper) sweep(images []*api.Image, now time.Time) error {
-	pushed := map[string]time.Time{}
+	lastPush := map[string]time.Time{} // of each layer that a row names, by diff id
 	for _, image := range images {
 		for _, l := range image.Layers {
-			if at := image.PushedAt.AsTime(); at.After(pushed[l.DiffId]) {
-				pushed[l.DiffId] = at
+			if at := image.PushedAt.AsTime(); at.After(lastPush[l.DiffId]) {
+				lastPush[l.DiffId] = at
 			}
 		}
 	}
 	var failed error
-	for id, at := range pushed {
+	for id, at := range lastPush {
 		// A later touch is from another push, whose row may be stored just after this one is removed.
 		if err := k.Files.Release(id, at.Add(clockSlack)); !errors.Is(err, layerfile.ErrMissing) {
 			failed = errors.Join(failed, err)
 		}
 	}
-	isNamed := func(id string) bool { return !pushed[id].IsZero() }
+	isNamed := func(id string) bool { return !lastPush[id].IsZero() }
 	maps.DeleteFunc(k.scrubbed, func(id string, _ time.Time) bool { return !isNamed(id) })
 	return errors.Join(failed, k.Files.Sweep(isNamed, now.Add(-keepPushedFor)))
 }
@@ -119,8 +123,8 @@ func (k *keeper) scrub(ctx context.Context, layers []*api.Layer, now time.Time) 
 	}
 }
 
-// complete fetches the lacking layers from other engines. The leader asks nodes for those that no engine has.
-func (k *keeper) complete(ctx context.Context, images []*api.Image, lacking []*api.Layer, now time.Time) error {
+// fetchLacking fetches the lacking layers from other engines. The leader asks nodes for those that no engine has.
+func (k *keeper) fetchLacking(ctx context.Context, images []*api.Image, lacking []*api.Layer, now time.Time) error {
 	if len(lacking) == 0 {
 		clear(k.asked)
 		return nil
@@ -129,7 +133,7 @@ func (k *keeper) complete(ctx context.Context, images []*api.Image, lacking []*a
 	if lost := all.missing(lacking); len(lost) > 0 && k.Leads() {
 		k.requestSupplies(ctx, images, lost, now)
 	}
-	var first error
+	var firstErr error
 	left := 0
 	for _, l := range lacking {
 		err := k.fetch(ctx, l, all.holders(l.DiffId))
@@ -137,13 +141,14 @@ func (k *keeper) complete(ctx context.Context, images []*api.Image, lacking []*a
 			err = k.Files.Release(l.DiffId, time.Now()) // it is here for its row, and not for a push
 		}
 		if err != nil {
-			if left++; first == nil {
-				first = err
+			left++
+			if firstErr == nil {
+				firstErr = err
 			}
 		}
 	}
-	if first != nil {
-		return fmt.Errorf("it lacks %d of their layers: %w", left, first)
+	if firstErr != nil {
+		return fmt.Errorf("it lacks %d of their layers: %w", left, firstErr)
 	}
 	return nil
 }

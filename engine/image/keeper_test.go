@@ -83,7 +83,7 @@ func TestUnnamedLayersAreDeleted(t *testing.T) {
 func TestANodeSuppliesWhatNoEngineHas(t *testing.T) {
 	c, l, now := newCluster(t), newLayer(1), time.Now()
 	images := []*api.Image{c.store(l)}
-	c.wantCode(c.a.Available(t.Context(), images), connect.CodeFailedPrecondition, short(images[0].Id), "--rebuild")
+	c.wantCode(c.a.Available(t.Context(), images), connect.CodeFailedPrecondition, shortID(images[0].Id), "--rebuild")
 	c.docker["w2"] = true
 	c.must(c.a.Available(t.Context(), images))
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"orch/engine/api"
 	"orch/engine/image/layerfile"
@@ -29,10 +28,10 @@ func (s *Service) Link(ctx context.Context, images []*api.Image, to *layerfile.S
 		return nil, nil
 	}
 	all := s.locate(ctx, lacking)
-	haveAnswered := !slices.ContainsFunc(all, func(r report) bool { return !r.answered })
+	allHaveAnswered := len(all.answered()) == len(all)
 	for _, l := range lacking {
 		holders := all.holders(l.DiffId)
-		if len(holders) == 0 && haveAnswered {
+		if len(holders) == 0 && allHaveAnswered {
 			lost = append(lost, l.DiffId)
 			continue
 		}
@@ -42,7 +41,7 @@ func (s *Service) Link(ctx context.Context, images []*api.Image, to *layerfile.S
 		}
 		if err != nil {
 			return nil, fmt.Errorf("engine %s lacks a layer of an image: %w; `orch image ls` shows who has it",
-				s.name(s.ID), err)
+				s.nodeName(s.ID), err)
 		}
 	}
 	return lost, nil

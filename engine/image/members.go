@@ -19,16 +19,19 @@ func (s *Service) IsBehind(ctx context.Context, engine string) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, behindTimeout)
 	defer cancel()
-	hasMajority := func(all reports) bool {
-		return len(all.voters().where(func(r report) bool { return r.answered })) >= majority(len(all.voters()))
-	}
-	its := func(all reports) reports { return all.where(func(r report) bool { return r.ID == engine }) }
 	all := s.survey(ctx, layers, func(all reports) bool {
-		return slices.ContainsFunc(its(all), func(r report) bool { return r.answered }) && hasMajority(all)
+		return len(all.of(engine).answered()) > 0 && all.hasMajority()
 	})
-	lacking := its(all).missing(layers)
-	// Only a majority can tell that no engine has a layer.
-	return len(lacking) > 0 && !hasMajority(all) || len(all.voters().missing(lacking)) < len(lacking)
+	lacking := all.of(engine).missing(layers)
+	if len(lacking) == 0 {
+		return false
+	}
+	if !all.hasMajority() {
+		return true // only a majority can tell that no engine has a layer
+	}
+	// Layers that no voter has are lost, so waiting for them would keep the engine from ever voting.
+	lost := all.voters().missing(lacking)
+	return len(lost) < len(lacking)
 }
 
 // MayLeave returns an error if an engine has layers that a majority of the other voters might lack. An engine that
@@ -42,14 +45,15 @@ func (s *Service) MayLeave(ctx context.Context, engine string) error {
 	// An engine that was just demoted still votes for a moment, but is about to delete its layers.
 	v := s.View()
 	others := all.voters().where(func(r report) bool { return r.ID != engine && isEngine(v, r.ID) })
+	// With this many copies, every majority of the others includes one.
 	needed := len(others) - majority(len(others)) + 1
 	for _, image := range images {
 		for _, l := range image.Layers {
-			hasIt := slices.ContainsFunc(all.holders(l.DiffId), func(r report) bool { return r.ID == engine })
+			hasIt := len(all.of(engine).holders(l.DiffId)) > 0
 			if hasIt && len(others.holders(l.DiffId)) < needed {
 				return fmt.Errorf("too few other engines have image %s of stack %q yet: try again once "+
 					"`orch image ls` shows their copies; if they don't appear, see `orch doctor`",
-					short(image.Id), image.Stack)
+					shortID(image.Id), image.Stack)
 			}
 		}
 	}

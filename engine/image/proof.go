@@ -19,24 +19,28 @@ import (
 // only after sending its content. The engine that has checked it stores a receipt: a tiny layer that only engines can
 // name. The leader looks for that as for any layer, and the keeper deletes it after a day, as no row names it.
 
-// foreign returns the layers that only images of stacks have which the caller may not change, by diff id.
-func (s *Service) foreign(ctx context.Context) map[string]*api.Layer {
+// foreignLayers returns the layers that are only in images of stacks which the caller may not change, by diff id.
+func (s *Service) foreignLayers(ctx context.Context) map[string]*api.Layer {
 	v, by := s.View(), ca.From(ctx)
 	if access.MayChange(v, by, "") == nil {
-		return nil
+		return nil // the caller may change all stacks
 	}
-	all, own := map[string]*api.Layer{}, map[string]bool{}
+	foreign := map[string]*api.Layer{}
+	own := map[string]bool{}
 	for _, image := range v.Images() {
 		isOwn := access.MayChange(v, by, image.Stack) == nil
 		for _, l := range image.Layers {
-			if own[l.DiffId] = own[l.DiffId] || isOwn; own[l.DiffId] {
-				delete(all, l.DiffId)
+			if isOwn {
+				own[l.DiffId] = true
 			} else {
-				all[l.DiffId] = l
+				foreign[l.DiffId] = l
 			}
 		}
 	}
-	return all
+	for id := range own {
+		delete(foreign, id)
+	}
+	return foreign
 }
 
 // receipt returns the diff id and the content of the receipt for the caller's upload of a layer.
@@ -48,12 +52,14 @@ func (s *Service) receipt(ctx context.Context, layer string) (id string, content
 
 // unproven returns the diff ids of the foreign ones among the layers for which the caller has no receipt.
 func (s *Service) unproven(ctx context.Context, layers []*api.Layer) (ids []string) {
-	foreign, layerOf := s.foreign(ctx), map[string]string{}
+	foreign := s.foreignLayers(ctx)
+	layerOf := map[string]string{}
 	var receipts []*api.Layer
 	for _, l := range layers {
 		if foreign[l.DiffId] != nil {
 			id, _ := s.receipt(ctx, l.DiffId)
-			receipts, layerOf[id] = append(receipts, &api.Layer{DiffId: id}), l.DiffId
+			receipts = append(receipts, &api.Layer{DiffId: id})
+			layerOf[id] = l.DiffId
 		}
 	}
 	if len(receipts) == 0 {
@@ -76,9 +82,9 @@ func (s *Service) toPush(ctx context.Context, layers, lost []*api.Layer) []strin
 	return ids
 }
 
-// owed returns the layer with this diff id if it is foreign and this engine has no receipt for it, or else nil.
-func (s *Service) owed(ctx context.Context, id string) *api.Layer {
-	l := s.foreign(ctx)[id]
+// layerToProve returns the layer with this diff id if it is foreign and this engine has no receipt for it, or else nil.
+func (s *Service) layerToProve(ctx context.Context, id string) *api.Layer {
+	l := s.foreignLayers(ctx)[id]
 	if l == nil {
 		return nil
 	}
@@ -94,26 +100,45 @@ func (s *Service) prove(ctx context.Context, stream *Upload, l *api.Layer) error
 	if err := stream.Send(&api.PushLayerResponse{}); err != nil {
 		return err
 	}
-	hash, size, plain := sha256.New(), uint64(0), []byte(nil)
-	for size <= l.Size {
+	size, err := checkContent(ctx, stream, l)
+	if err != nil {
+		return err
+	}
+	if err := s.storeReceipt(ctx, l); err != nil {
+		return err
+	}
+	return stream.Send(&api.PushLayerResponse{Offset: size, Stored: true})
+}
+
+// checkContent reads an upload without storing it, and returns its size if it has the hash of the layer.
+func checkContent(ctx context.Context, stream *Upload, l *api.Layer) (size uint64, err error) {
+	hash := sha256.New()
+	var plain []byte
+	for size <= l.Size { // more content can't have the right hash
 		m, err := stream.Receive()
 		if ctx.Err() != nil {
-			return context.Cause(ctx)
-		} else if errors.Is(err, io.EOF) {
+			return 0, context.Cause(ctx)
+		}
+		if errors.Is(err, io.EOF) {
 			break
-		} else if err != nil {
-			return err
+		}
+		if err != nil {
+			return 0, err
 		}
 		if plain, err = layerchunk.Decode(plain, m.GetChunk().GetFrame()); err != nil {
-			return fmt.Errorf("%w: layer %s: %w", layerfile.ErrInvalid, l.DiffId, err)
+			return 0, fmt.Errorf("%w: layer %s: %w", layerfile.ErrInvalid, l.DiffId, err)
 		}
 		hash.Write(plain)
 		size += uint64(len(plain))
 	}
 	if got := fmt.Sprintf("sha256:%x", hash.Sum(nil)); got != l.DiffId {
-		return fmt.Errorf("%w: the content that was sent as layer %s has the hash %s",
+		return 0, fmt.Errorf("%w: the content that was sent as layer %s has the hash %s",
 			layerfile.ErrInvalid, l.DiffId, got)
 	}
+	return size, nil
+}
+
+func (s *Service) storeReceipt(ctx context.Context, l *api.Layer) error {
 	id, content := s.receipt(ctx, l.DiffId)
 	w, err := s.Files.Begin(id)
 	if err != nil {
@@ -123,8 +148,5 @@ func (s *Service) prove(ctx context.Context, stream *Upload, l *api.Layer) error
 	if err := w.Append(layerchunk.Encode(nil, content)); err != nil {
 		return err
 	}
-	if err := w.Commit(); err != nil {
-		return err
-	}
-	return stream.Send(&api.PushLayerResponse{Offset: size, Stored: true})
+	return w.Commit()
 }

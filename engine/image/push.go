@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -34,7 +33,7 @@ func (s *Service) Missing(ctx context.Context, layers []*api.Layer) ([]string, e
 			return nil, connect.NewError(connect.CodeInvalidArgument, err)
 		}
 	}
-	layers = layersOf(&api.Image{Layers: layers})
+	layers = distinctLayers(layers)
 	all := s.survey(ctx, layers, func(all reports) bool { return s.checkRoom(all, layers) == nil })
 	if err := s.checkRoom(all, layers); err != nil {
 		return nil, err
@@ -42,39 +41,35 @@ func (s *Service) Missing(ctx context.Context, layers []*api.Layer) ([]string, e
 	return s.toPush(ctx, layers, all.missing(layers)), nil
 }
 
+// checkRoom returns an error unless a majority of the voters has answered, and has room for the layers that it lacks.
 func (s *Service) checkRoom(all reports, layers []*api.Layer) error {
-	voters, code := all.voters(), connect.CodeUnavailable
+	voters := all.voters()
+	code := connect.CodeUnavailable
 	var problems []string
 	for _, r := range voters {
-		need := uint64(0)
-		for _, l := range r.lacks(layers) {
-			if holders := all.holders(l.DiffId); len(holders) > 0 {
-				l = holders[0].held[l.DiffId] // its real size
-			}
-			need += min(l.Stored, math.MaxUint64-need)
-		}
+		need := all.storedSize(r.lacks(layers))
 		if !r.answered {
-			problems = append(problems, s.name(r.ID)+" doesn't answer")
+			problems = append(problems, s.nodeName(r.ID)+" doesn't answer")
 		} else if need > r.room {
 			code = connect.CodeResourceExhausted
 			problems = append(problems, fmt.Sprintf("%s needs up to %s of disk space and has %s to spare",
-				s.name(r.ID), bytesize.Format(need), bytesize.Format(r.room)))
+				s.nodeName(r.ID), bytesize.Format(need), bytesize.Format(r.room)))
 		}
 	}
 	if len(voters)-len(problems) >= majority(len(voters)) {
 		return nil
 	}
-	wayOut := "see `orch doctor`"
+	advice := "see `orch doctor`"
 	if code == connect.CodeResourceExhausted {
-		wayOut = makeRoom
+		advice = fullDiskAdvice
 	}
 	return connect.NewError(code,
-		fmt.Errorf("too few engines can store the image: %s; %s", strings.Join(problems, ", "), wayOut))
+		fmt.Errorf("too few engines can store the image: %s; %s", strings.Join(problems, ", "), advice))
 }
 
 // Receive stores the layer of an operator's upload on this engine.
 func (s *Service) Receive(ctx context.Context, stream *Upload) error {
-	return s.coded(s.receive(ctx, stream, func(string) (uint64, error) { return math.MaxUint64, nil }))
+	return s.withCode(s.receive(ctx, stream, func(string) (uint64, error) { return math.MaxUint64, nil }))
 }
 
 // receive stores an upload if admit returns the size that its layer may have.
@@ -88,7 +83,7 @@ func (s *Service) receive(ctx context.Context, stream *Upload, admit func(id str
 	if err != nil {
 		return err
 	}
-	if l := s.owed(ctx, id); l != nil {
+	if l := s.layerToProve(ctx, id); l != nil {
 		return s.prove(ctx, stream, l)
 	}
 	w, err := s.Files.Begin(id)
@@ -100,6 +95,11 @@ func (s *Service) receive(ctx context.Context, stream *Upload, admit func(id str
 	if err := stream.Send(&api.PushLayerResponse{Offset: w.Offset(), Stored: stored}); err != nil || stored {
 		return err
 	}
+	return receiveChunks(ctx, stream, w, id, limit)
+}
+
+// receiveChunks writes the rest of an upload, and commits the layer at its end. limit is its uncompressed size at most.
+func receiveChunks(ctx context.Context, stream *Upload, w *layerfile.Writer, id string, limit uint64) error {
 	for {
 		m, err := stream.Receive()
 		switch {
@@ -129,7 +129,7 @@ func (s *Service) Replicate(
 	for _, id := range ids {
 		layers = append(layers, &api.Layer{DiffId: id})
 	}
-	distinct := layersOf(&api.Image{Layers: layers})
+	distinct := distinctLayers(layers)
 	all := s.locate(ctx, distinct)
 	if missing := s.toPush(ctx, distinct, all.missing(distinct)); len(missing) > 0 {
 		return nil, missing, ctx.Err()
@@ -137,7 +137,7 @@ func (s *Service) Replicate(
 	for i, id := range ids {
 		layers[i] = all.holders(id)[0].held[id]
 	}
-	if err = s.syncMajority(ctx, layersOf(&api.Image{Layers: layers}), progress); err == nil {
+	if err = s.syncMajority(ctx, distinctLayers(layers), progress); err == nil {
 		return layers, nil, nil
 	}
 	// The only copy may have turned out to be damaged, or its engine may have died.
@@ -167,51 +167,70 @@ func (s *Service) syncMajority(ctx context.Context, layers []*api.Layer, progres
 	for _, e := range engines {
 		work.Go(func() { outcomes <- outcome{e.ID, s.syncAt(ctx, e, layers)} })
 	}
-	ended, code := map[string]error{}, connect.CodeUnavailable
+	ended := map[string]error{} // by engine id
+	code := connect.CodeUnavailable
 	for range engines {
 		o := <-outcomes
 		ended[o.id] = o.err
-		var problems []string
-		synced, voters := 0, slices.DeleteFunc(s.Engines(), func(e Engine) bool { return !e.Voter }) // they may change
-		for _, e := range voters {
-			if err, has := ended[e.ID]; err != nil {
-				problems = append(problems, text(err))
-				if connect.CodeOf(err) == connect.CodeResourceExhausted {
-					code = connect.CodeResourceExhausted
-				}
-			} else if has {
-				synced++
-			}
+		tally := tallySyncs(s.Engines(), ended) // the voters may have changed meanwhile
+		if tally.hasFullDisk {
+			code = connect.CodeResourceExhausted
 		}
-		needed := majority(len(voters))
+		needed := majority(tally.voters)
 		if o.err == nil {
-			progress(synced, needed)
+			progress(tally.synced, needed)
 		}
-		if synced >= needed {
+		if tally.synced >= needed {
 			return nil
 		}
-		if len(voters)-len(problems) < needed {
+		if tally.voters-len(tally.problems) < needed {
 			return connect.NewError(code, fmt.Errorf("too few engines can store the image: %s",
-				strings.Join(problems, "; ")))
+				strings.Join(tally.problems, "; ")))
 		}
 	}
 	return connect.NewError(code, errors.New("the engines changed while they copied the image: try again"))
 }
 
+// syncTally says how far the voters have got with copying an image.
+type syncTally struct {
+	voters, synced int
+	problems       []string // one for each voter that has failed
+	hasFullDisk    bool     // one of them lacks room
+}
+
+// tallySyncs counts the voters among the engines. ended has the results of the engines that have finished, by id.
+func tallySyncs(engines []Engine, ended map[string]error) syncTally {
+	var tally syncTally
+	for _, e := range engines {
+		if !e.Voter {
+			continue
+		}
+		tally.voters++
+		err, hasEnded := ended[e.ID]
+		if err != nil {
+			tally.problems = append(tally.problems, messageOf(err))
+			tally.hasFullDisk = tally.hasFullDisk || connect.CodeOf(err) == connect.CodeResourceExhausted
+		} else if hasEnded {
+			tally.synced++
+		}
+	}
+	return tally
+}
+
 // syncAt makes an engine fetch layers. Its errors name the engine.
 func (s *Service) syncAt(ctx context.Context, e Engine, layers []*api.Layer) error {
 	if e.ID == s.ID {
-		return s.coded(s.sync(ctx, layers, func(uint64) {}))
+		return s.withCode(s.sync(ctx, layers, func(uint64) {}))
 	}
 	stream, err := s.Client(e.Address).SyncLayers(ctx, connect.NewRequest(&api.SyncLayersRequest{Layers: layers}))
 	if err == nil {
 		defer stream.Close()
-		for stream.Receive() {
+		for stream.Receive() { // the messages only report progress; the end of the stream has the result
 		}
 		err = stream.Err()
 	}
 	if err != nil && !connect.IsWireError(err) {
-		return fmt.Errorf("engine %s doesn't answer: %s", s.name(e.ID), text(err))
+		return fmt.Errorf("engine %s doesn't answer: %s", s.nodeName(e.ID), messageOf(err))
 	}
 	return err
 }

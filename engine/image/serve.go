@@ -27,14 +27,16 @@ const (
 func (s *Service) DescribeImage(
 	ctx context.Context, r *connect.Request[api.DescribeImageRequest],
 ) (*connect.Response[api.DescribeImageResponse], error) {
-	v, node, ref := s.View(), ca.From(ctx).ID, r.Msg.GetImage()
+	v := s.View()
+	node := ca.From(ctx).ID
+	ref := r.Msg.GetImage()
 	image := v.Image(ref.GetStack(), ref.GetId())
 	switch {
 	case !isEngine(v, node) && !slices.Contains(imagesFor(v, node), image):
 		return nil, s.refuse(connect.CodePermissionDenied,
-			"node %s has no task that needs image %s", s.name(node), short(ref.GetId()))
+			"node %s has no task that needs image %s", s.nodeName(node), shortID(ref.GetId()))
 	case image == nil:
-		return nil, s.refuse(connect.CodeNotFound, "stack %q has no image %s", ref.GetStack(), short(ref.GetId()))
+		return nil, s.refuse(connect.CodeNotFound, "stack %q has no image %s", ref.GetStack(), shortID(ref.GetId()))
 	}
 	return connect.NewResponse(&api.DescribeImageResponse{Image: image}), nil
 }
@@ -47,10 +49,10 @@ func (s *Service) FetchLayer(
 	if v, node := s.View(), ca.From(ctx).ID; !isEngine(v, node) {
 		if findLayer(imagesFor(v, node), id) == nil {
 			return s.refuse(connect.CodePermissionDenied,
-				"node %s has no task that needs layer %s", s.name(node), short(id))
+				"node %s has no task that needs layer %s", s.nodeName(node), shortID(id))
 		}
 		if err := s.takeTurn(ctx); err != nil {
-			return s.coded(err)
+			return s.withCode(err)
 		}
 		defer func() { <-s.turns }()
 	}
@@ -61,9 +63,10 @@ func (s *Service) FetchLayer(
 		s.noteUnreadable(err)
 		s.Wake()
 	}
-	return s.coded(err)
+	return s.withCode(err)
 }
 
+// takeTurn waits until fewer than maxFetches layers are being sent. The caller ends its turn by receiving from s.turns.
 func (s *Service) takeTurn(ctx context.Context) error {
 	s.turnsOnce.Do(func() { s.turns = make(chan struct{}, maxFetches) })
 	select {
@@ -81,7 +84,8 @@ func (s *Service) takeTurn(ctx context.Context) error {
 func (s *Service) refuse(code connect.Code, format string, args ...any) error {
 	err := fmt.Errorf(format, args...)
 	if !s.Leads() {
-		code, err = connect.CodeUnavailable, fmt.Errorf("%w, as far as engine %s knows: try again", err, s.name(s.ID))
+		code = connect.CodeUnavailable
+		err = fmt.Errorf("%w, as far as engine %s knows: try again", err, s.nodeName(s.ID))
 	}
 	return connect.NewError(code, err)
 }
@@ -91,11 +95,13 @@ func isEngine(v state.View, node string) bool { return v.Node(node).GetRole() ==
 // imagesFor returns the images that a worker may fetch: those of the services that it has tasks of, in any kept
 // release, so that it can prefetch the next one; and those with which it restores or verifies a backup.
 func imagesFor(v state.View, node string) (images []*api.Image) {
-	seen, seenServices := map[*api.Image]bool{nil: true}, map[string]bool{}
+	seen := map[*api.Image]bool{}
+	seenServices := map[string]bool{}
 	add := func(stack string, task *api.TaskSpec) {
 		for _, stored := range spec.StoredImages(task) {
-			if image := v.Image(stack, stored.Id); !seen[image] {
-				seen[image], images = true, append(images, image)
+			if image := v.Image(stack, stored.Id); image != nil && !seen[image] {
+				seen[image] = true
+				images = append(images, image)
 			}
 		}
 	}

@@ -23,7 +23,7 @@ func (c *cluster) release(web, db *api.Image) {
 		Release: &api.Release{Stack: "shop", BundleHash: "b", Spec: &api.StackSpec{
 			Name: "shop", Services: []*api.ServiceSpec{service("db", db), service("web", web)},
 		}},
-		Bundle: &api.Bundle{Hash: "b"}, Versions: map[string]string{"web": short(web.Id), "db": short(db.Id)},
+		Bundle: &api.Bundle{Hash: "b"}, Versions: map[string]string{"web": shortID(web.Id), "db": shortID(db.Id)},
 	}}})
 }
 
@@ -33,9 +33,9 @@ func TestAWorkerGetsOnlyTheImagesOfItsServices(t *testing.T) {
 	c.release(web, db)
 	const slot, task = "shop/web.1", "shop/web.1#1"
 	c.apply(&api.Command{Kind: &api.Command_Changes{Changes: &api.Changes{
-		PutSlots: []*api.Slot{{Id: slot, ServiceId: "shop/web", Key: "1", Version: short(web.Id)}},
+		PutSlots: []*api.Slot{{Id: slot, ServiceId: "shop/web", Key: "1", Version: shortID(web.Id)}},
 		Create: []*api.Task{{
-			Id: task, ServiceId: "shop/web", SlotId: slot, Attempt: 1, Version: short(web.Id),
+			Id: task, ServiceId: "shop/web", SlotId: slot, Attempt: 1, Version: shortID(web.Id),
 			Desired: api.TaskDesired_TASK_DESIRED_RUN,
 			Status:  &api.TaskStatus{TaskId: task, State: api.TaskState_TASK_STATE_PENDING},
 		}},

@@ -54,8 +54,8 @@ type Service struct {
 		context.Context, *connect.Request[api.GetRegistryCredentialRequest],
 	) (*connect.Response[api.GetRegistryCredentialResponse], error)
 
-	changed   wake.Signal // wakes Run
-	turns     chan struct{}
+	changed   wake.Signal   // wakes Run
+	turns     chan struct{} // has a value for each layer that is being sent to a worker
 	turnsOnce sync.Once
 }
 
@@ -79,11 +79,11 @@ func (s *Service) GetRegistryCredential(
 	return s.RegistryCredential(ctx, r)
 }
 
-// makeRoom is the way out of a full disk.
-const makeRoom = "free up disk space there, or have an admin run `orch image prune --recent --old-releases`"
+// fullDiskAdvice is the way out of a full disk.
+const fullDiskAdvice = "free up disk space there, or have an admin run `orch image prune --recent --old-releases`"
 
-// coded gives an error of this engine's files the code that clients act on.
-func (s *Service) coded(err error) error {
+// withCode gives an error of this engine's files the code that clients act on.
+func (s *Service) withCode(err error) error {
 	if _, has := errors.AsType[*connect.Error](err); has || err == nil {
 		return err
 	}
@@ -98,21 +98,22 @@ func (s *Service) coded(err error) error {
 	case errors.Is(err, layerfile.ErrDamaged):
 		code = connect.CodeDataLoss
 	case errors.Is(err, layerfile.ErrFull):
-		code, err = connect.CodeResourceExhausted, fmt.Errorf("%w: %s", err, makeRoom)
+		code = connect.CodeResourceExhausted
+		err = fmt.Errorf("%w: %s", err, fullDiskAdvice)
 	}
-	return connect.NewError(code, fmt.Errorf("engine %s: %w", s.name(s.ID), err))
+	return connect.NewError(code, fmt.Errorf("engine %s: %w", s.nodeName(s.ID), err))
 }
 
-// text returns an error's message without its code.
-func text(err error) string {
+// messageOf returns an error's message without its code.
+func messageOf(err error) string {
 	if coded, ok := errors.AsType[*connect.Error](err); ok {
 		return coded.Message()
 	}
 	return err.Error()
 }
 
-// name returns the name of a node.
-func (s *Service) name(id string) string { return cmp.Or(s.View().Node(id).GetName(), id) }
+// nodeName returns the name of a node.
+func (s *Service) nodeName(id string) string { return cmp.Or(s.View().Node(id).GetName(), id) }
 
 // layersOf returns the distinct layers of images, in their order.
 func layersOf(images ...*api.Image) []*api.Layer {
@@ -121,12 +122,15 @@ func layersOf(images ...*api.Image) []*api.Layer {
 	for _, image := range images {
 		for _, l := range image.GetLayers() {
 			if !seen[l.DiffId] {
-				seen[l.DiffId], all = true, append(all, l)
+				seen[l.DiffId] = true
+				all = append(all, l)
 			}
 		}
 	}
 	return all
 }
+
+func distinctLayers(layers []*api.Layer) []*api.Layer { return layersOf(&api.Image{Layers: layers}) }
 
 func diffIDs(layers []*api.Layer) []string {
 	ids := make([]string, len(layers))
@@ -136,4 +140,4 @@ func diffIDs(layers []*api.Layer) []string {
 	return ids
 }
 
-var short = imagearchive.ShortID
+var shortID = imagearchive.ShortID

@@ -1,7 +1,6 @@
 package image
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -36,14 +35,14 @@ func (s *Service) SupplyLayer(ctx context.Context, stream *Upload) error {
 	err := s.receive(ctx, stream, func(id string) (uint64, error) {
 		l := findLayer(s.View().Images(), id)
 		if l == nil {
-			return 0, s.refuse(connect.CodePermissionDenied, "no stored image has layer %s", short(id))
+			return 0, s.refuse(connect.CodePermissionDenied, "no stored image has layer %s", shortID(id))
 		}
 		return l.Size, nil
 	})
 	if err == nil {
 		s.Wake()
 	}
-	return s.coded(err)
+	return s.withCode(err)
 }
 
 // Available returns an error unless every layer of the images is on some engine, or a node that has the image can
@@ -53,24 +52,25 @@ func (s *Service) Available(ctx context.Context, images []*api.Image) error {
 		return nil
 	}
 	all := s.locate(ctx, layersOf(images...))
-	var supplied []*api.Image
-	lost := slices.DeleteFunc(slices.Clone(images), func(image *api.Image) bool {
+	var supplied, lost []*api.Image
+	for _, image := range images {
 		if len(all.missing(image.GetLayers())) == 0 {
-			return true
+			continue
 		}
 		if s.supplier(ctx, image) == "" {
-			return false
+			lost = append(lost, image)
+			continue
 		}
-		s.Wake()
 		supplied = append(supplied, image)
-		return true
-	})
+		s.Wake() // the keeper asks for its layers
+	}
+	// An image that no node has is still available if its missing layers come with the supplied ones.
 	for _, image := range lost {
 		for _, l := range all.missing(image.Layers) {
 			if findLayer(supplied, l.DiffId) == nil {
 				return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf(
 					"no engine or node that answers has image %s of stack %q: "+
-						"build and push it again with `orch run --rebuild`", short(image.Id), image.Stack))
+						"build and push it again with `orch run --rebuild`", shortID(image.Id), image.Stack))
 			}
 		}
 	}
@@ -80,19 +80,27 @@ func (s *Service) Available(ctx context.Context, images []*api.Image) error {
 // supplier returns the id of a node whose Docker has an image, or "". Nodes that run its stack are asked first.
 func (s *Service) supplier(ctx context.Context, image *api.Image) string {
 	v := s.View()
-	runs := map[string]int{}
+	runsStack := map[string]bool{} // by node id
 	for _, svc := range v.ServicesOf(image.Stack) {
 		for node := range v.LiveByNode(svc.Id) {
-			runs[node] = 1
+			runsStack[node] = true
 		}
 	}
-	nodes := slices.DeleteFunc(slices.Clone(v.Nodes()), func(n *api.Node) bool {
-		return n.Status != api.NodeUp || state.AgentSet(n) < CommandSet
-	})
-	// Shuffled, so that a node that fails to deliver isn't chosen each time.
+	// They are shuffled, so that a node that fails to deliver isn't chosen each time.
+	nodes := slices.Clone(v.Nodes())
 	rand.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
-	slices.SortStableFunc(nodes, func(a, b *api.Node) int { return runs[b.Id] - runs[a.Id] })
-	for batch := range slices.Chunk(nodes, askAtOnce) {
+	var likely, others []*api.Node
+	for _, n := range nodes {
+		if n.Status != api.NodeUp || state.AgentSet(n) < CommandSet {
+			continue
+		}
+		if runsStack[n.Id] {
+			likely = append(likely, n)
+		} else {
+			others = append(others, n)
+		}
+	}
+	for batch := range slices.Chunk(slices.Concat(likely, others), askAtOnce) {
 		if node := s.firstWith(ctx, batch, image); node != "" {
 			return node
 		}
@@ -131,42 +139,79 @@ type request struct {
 	layers []string // that a node has agreed to send; none: no node had the image
 }
 
-// requestSupplies asks nodes to send the lost layers to this engine, a few images at a time, the newest first.
+// requestSupplies asks nodes to send the lost layers to this engine, a few images at a time.
 func (k *keeper) requestSupplies(ctx context.Context, images []*api.Image, lost []*api.Layer, now time.Time) {
-	wanted := map[string]bool{}
+	plan := supplyPlan{wanted: map[string]bool{}}
 	for _, l := range lost {
-		wanted[l.DiffId] = true
-	}
-	isWanted := func(id string) bool { return wanted[id] }
-	busy := 0
-	expect := func(layers []string) {
-		busy++
-		for _, id := range layers {
-			delete(wanted, id)
-		}
+		plan.wanted[l.DiffId] = true
 	}
 	for _, r := range k.asked {
-		underway := now.Sub(r.at) < supplyTimeout || slices.ContainsFunc(r.layers, k.Files.IsReceiving)
-		if underway && slices.ContainsFunc(r.layers, isWanted) {
-			expect(r.layers)
+		isUnderway := now.Sub(r.at) < supplyTimeout || slices.ContainsFunc(r.layers, k.Files.IsReceiving)
+		if isUnderway && len(plan.wantedAmong(r.layers)) > 0 {
+			plan.expect(r.layers)
 		}
 	}
-	for _, image := range slices.SortedFunc(slices.Values(images), func(a, b *api.Image) int {
-		return cmp.Or(k.asked[a.Id].at.Compare(k.asked[b.Id].at), b.PushedAt.AsTime().Compare(a.PushedAt.AsTime()))
-	}) {
-		ids := slices.DeleteFunc(diffIDs(layersOf(image)), func(id string) bool { return !wanted[id] })
+	for _, image := range slices.SortedFunc(slices.Values(images), k.compareUrgency) {
+		if plan.underway >= suppliesAtOnce {
+			return
+		}
+		ids := plan.wantedAmong(diffIDs(layersOf(image)))
 		last := k.asked[image.Id]
-		if len(ids) == 0 || busy >= suppliesAtOnce || last.layers == nil && now.Sub(last.at) < searchAgainAfter {
+		hasJustSearchedInVain := last.layers == nil && now.Sub(last.at) < searchAgainAfter
+		if len(ids) == 0 || hasJustSearchedInVain {
 			continue
 		}
-		k.asked[image.Id] = request{at: now}
-		node := k.supplier(ctx, image)
-		q := &api.SupplyQuery{Image: image, DiffIds: ids, Engine: k.View().Node(k.ID).GetEngineAddress()}
-		if node != "" && k.askSupply(ctx, node, q) == nil {
-			k.Logger.Info("no engine has all layers of an image; a node supplies them",
-				"stack", image.Stack, "image", short(image.Id), "node", k.name(node))
-			k.asked[image.Id] = request{now, ids}
-			expect(ids)
+		attempt := request{at: now}
+		if k.requestSupply(ctx, image, ids) {
+			attempt.layers = ids
+			plan.expect(ids)
 		}
+		k.asked[image.Id] = attempt
+	}
+}
+
+// compareUrgency puts the images first that haven't been asked for the longest, and among them the newest.
+func (k *keeper) compareUrgency(a, b *api.Image) int {
+	if order := k.asked[a.Id].at.Compare(k.asked[b.Id].at); order != 0 {
+		return order
+	}
+	return b.PushedAt.AsTime().Compare(a.PushedAt.AsTime())
+}
+
+// requestSupply looks for a node with an image, and reports whether it has agreed to send the layers with these ids.
+func (k *keeper) requestSupply(ctx context.Context, image *api.Image, ids []string) bool {
+	node := k.supplier(ctx, image)
+	if node == "" {
+		return false
+	}
+	q := &api.SupplyQuery{Image: image, DiffIds: ids, Engine: k.View().Node(k.ID).GetEngineAddress()}
+	if k.askSupply(ctx, node, q) != nil {
+		return false
+	}
+	k.Logger.Info("no engine has all layers of an image; a node supplies them",
+		"stack", image.Stack, "image", shortID(image.Id), "node", k.nodeName(node))
+	return true
+}
+
+// supplyPlan is the working set of requestSupplies.
+type supplyPlan struct {
+	wanted   map[string]bool // the diff ids of the lost layers that no node is sending
+	underway int             // the number of images that nodes are sending
+}
+
+func (p *supplyPlan) wantedAmong(ids []string) (wanted []string) {
+	for _, id := range ids {
+		if p.wanted[id] {
+			wanted = append(wanted, id)
+		}
+	}
+	return wanted
+}
+
+// expect notes that a node is sending these layers of one image.
+func (p *supplyPlan) expect(ids []string) {
+	p.underway++
+	for _, id := range ids {
+		delete(p.wanted, id)
 	}
 }

@@ -3,6 +3,7 @@ package image
 import (
 	"context"
 	"errors"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -24,8 +25,8 @@ const (
 type report struct {
 	Engine
 	answered bool
-	held     map[string]*api.Layer
-	room     uint64
+	held     map[string]*api.Layer // by diff id
+	room     uint64                // bytes that it can still store
 }
 
 // lacks returns those of the layers that the engine doesn't have.
@@ -36,8 +37,27 @@ func (r report) lacks(layers []*api.Layer) []*api.Layer {
 // reports has a report for each engine.
 type reports []report
 
-func (all reports) where(is func(report) bool) reports {
-	return slices.DeleteFunc(slices.Clone(all), func(r report) bool { return !is(r) })
+func (all reports) where(matches func(report) bool) reports {
+	found := make(reports, 0, len(all))
+	for _, r := range all {
+		if matches(r) {
+			found = append(found, r)
+		}
+	}
+	return found
+}
+
+// of returns the report of one engine, or none if the id is unknown.
+func (all reports) of(engine string) reports {
+	return all.where(func(r report) bool { return r.ID == engine })
+}
+
+func (all reports) answered() reports { return all.where(func(r report) bool { return r.answered }) }
+
+// hasMajority reports whether a majority of the voters has answered.
+func (all reports) hasMajority() bool {
+	voters := all.voters()
+	return len(voters.answered()) >= majority(len(voters))
 }
 
 func (all reports) voters() reports { return all.where(func(r report) bool { return r.Voter }) }
@@ -54,6 +74,20 @@ func (all reports) missing(layers []*api.Layer) []*api.Layer {
 	return layers
 }
 
+// storedSize returns how much disk space layers take. It only uses the size that a client has announced if no engine
+// has the layer.
+func (all reports) storedSize(layers []*api.Layer) uint64 {
+	var sum uint64
+	for _, l := range layers {
+		size := l.Stored
+		if holders := all.holders(l.DiffId); len(holders) > 0 {
+			size = holders[0].held[l.DiffId].Stored
+		}
+		sum += min(size, math.MaxUint64-sum) // announced sizes must not overflow the sum
+	}
+	return sum
+}
+
 // majority returns how many of the voters are a majority.
 func majority(voters int) int { return voters/2 + 1 }
 
@@ -64,8 +98,10 @@ func (s *Service) survey(ctx context.Context, layers []*api.Layer, isEnough func
 	defer work.Wait()
 	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
 	defer cancel()
-	engines, ids := s.Engines(), diffIDs(layers)
-	all, answers := make(reports, len(engines)), make(chan report, len(engines))
+	engines := s.Engines()
+	ids := diffIDs(layers)
+	all := make(reports, len(engines))
+	answers := make(chan report, len(engines))
 	for i, e := range engines {
 		all[i].Engine = e
 		work.Go(func() { answers <- s.check(ctx, e, ids) })
@@ -113,7 +149,7 @@ func (s *Service) CheckLayers(
 ) (*connect.Response[api.CheckLayersResponse], error) {
 	room, err := s.Files.Spare()
 	if err != nil {
-		return nil, s.coded(err)
+		return nil, s.withCode(err)
 	}
 	out := &api.CheckLayersResponse{Room: room}
 	for _, id := range r.Msg.DiffIds {
@@ -121,7 +157,7 @@ func (s *Service) CheckLayers(
 		case err == nil:
 			out.Held = append(out.Held, &api.Layer{DiffId: id, Size: info.Size, Stored: info.Stored})
 		case errors.Is(err, layerfile.ErrInvalid):
-			return nil, s.coded(err)
+			return nil, s.withCode(err)
 		default:
 			s.noteUnreadable(err)
 		}
@@ -145,7 +181,8 @@ func (s *Service) Holders(ctx context.Context, images []*api.Image) [][]string {
 	if len(images) == 0 {
 		return nil
 	}
-	all, holders := s.survey(ctx, layersOf(images...), nil), make([][]string, len(images))
+	all := s.survey(ctx, layersOf(images...), nil)
+	holders := make([][]string, len(images))
 	for i, image := range images {
 		for _, r := range all {
 			if r.answered && len(r.lacks(image.GetLayers())) == 0 {

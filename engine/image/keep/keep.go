@@ -10,6 +10,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/clusterapi/draft"
 	"orch/engine/state"
+	"orch/internal/span"
 )
 
 // pushedFor is how long an image is kept after its latest push, so that a release can follow.
@@ -23,12 +24,13 @@ func Unused(v state.View, now time.Time) (unused []*api.Image, next time.Time) {
 		if named[image.Stack] == nil {
 			named[image.Stack] = v.NamedImages(image.Stack)
 		}
-		switch due := image.PushedAt.AsTime().Add(pushedFor); {
-		case named[image.Stack][image.Id]:
-		case !due.After(now):
+		if named[image.Stack][image.Id] {
+			continue
+		}
+		if keptUntil := image.PushedAt.AsTime().Add(pushedFor); keptUntil.After(now) {
+			next = span.Earlier(next, keptUntil)
+		} else {
 			unused = append(unused, image)
-		case next.IsZero() || due.Before(next):
-			next = due
 		}
 	}
 	return unused, next
@@ -52,7 +54,9 @@ func Reasons(v state.View, now time.Time, images ...*api.Image) (reasons []strin
 
 // namedFor returns the strongest reason for each image that a stack names, by id.
 func namedFor(v state.View, stack string) map[string]string {
-	reasons, used, previous := map[string]string{}, v.UsedImages(stack), state.ImageSet{}
+	reasons := map[string]string{}
+	used := v.UsedImages(stack)
+	previous := state.ImageSet{}
 	if st := v.Stack(stack); st != nil && !st.Removed {
 		used.Add(draft.Effective(v, st).GetServices()...) // what scaling and restarts deploy
 		previous.Add(draft.RollbackTargets(v, stack)...)

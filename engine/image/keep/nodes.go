@@ -11,7 +11,8 @@ import (
 
 // OnNodes returns the images that nodes must not remove, sorted.
 func OnNodes(v state.View) *api.ListKeptImagesResponse {
-	ids, refs := map[string]bool{}, map[string]bool{}
+	ids := map[string]bool{}  // of images that the engines store
+	refs := map[string]bool{} // of images from registries
 	var add func(*api.TaskSpec)
 	add = func(t *api.TaskSpec) {
 		for _, image := range t.GetImages() {
@@ -47,7 +48,8 @@ func currentAndPrevious(v state.View, st *api.Stack) []*api.ServiceSpec {
 	}
 	all := draft.RollbackTargets(v, st.Name)
 	for _, r := range v.Releases(st.Name) {
-		if r.Number+1 >= st.Release || r.Number == st.StableRelease || r.Outcome == "" {
+		isRecent := r.Number+1 >= st.Release // the current release, the one before it, or a later one
+		if isRecent || r.Number == st.StableRelease || r.Outcome == "" {
 			all = append(all, r.GetSpec().GetServices()...)
 		}
 	}

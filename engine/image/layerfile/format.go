@@ -30,7 +30,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // mark is a header or the trailer.
 type mark struct {
 	magic uint32
-	value uint64
+	value uint64 // in a header, the length of the frame; in the trailer, the size of the layer
 	crc   uint32
 }
 
@@ -97,7 +97,8 @@ func (c *cursor) skip() (mark, error) {
 	if m.magic != chunkMagic || m.value > frameLimit {
 		return m, fmt.Errorf("invalid header at byte %d", c.at)
 	}
-	c.at, c.number = c.at+markSize+int64(m.value), c.number+1
+	c.at += markSize + int64(m.value)
+	c.number++
 	return m, nil
 }
 

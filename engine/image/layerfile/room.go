@@ -54,14 +54,19 @@ func (s *Store) Spare() (uint64, error) {
 
 // makeRoom reports whether some bytes fit, after removing the interrupted uploads if they don't.
 func (s *Store) makeRoom(need uint64) (bool, error) {
-	if room, err := s.Room(); err != nil || room >= need {
-		return err == nil, err
+	room, err := s.Room()
+	if err != nil {
+		return false, err
+	}
+	if room >= need {
+		return true, nil
 	}
 	for id, info := range s.interrupted() {
-		if err := s.remove(id, filepath.Join(s.Dir, info.Name()), info.ModTime().Add(time.Nanosecond)); err != nil {
+		afterLastWrite := info.ModTime().Add(time.Nanosecond) // an upload that was resumed meanwhile stays
+		if err := s.remove(id, filepath.Join(s.Dir, info.Name()), afterLastWrite); err != nil {
 			return false, err
 		}
 	}
-	room, err := s.Room()
+	room, err = s.Room()
 	return room >= need, err
 }

@@ -91,7 +91,8 @@ func (s *Store) Read(id string, offset uint64, emit func(frame []byte) error) er
 		return err
 	}
 	defer f.Close()
-	if offset > info.Size || offset%layerchunk.Size != 0 && offset != info.Size {
+	isAtBoundary := offset%layerchunk.Size == 0 || offset == info.Size
+	if offset > info.Size || !isAtBoundary {
 		return fmt.Errorf("%w: no chunk of layer %s starts at byte %d", ErrInvalid, id, offset)
 	}
 	c := cursor{file: f}
@@ -153,6 +154,7 @@ func (s *Store) Release(id string, upTo time.Time) error {
 	})
 }
 
+// setTime sets the modification time of a layer, if isDue accepts its current one.
 func (s *Store) setTime(id string, to time.Time, isDue func(touched time.Time) bool) error {
 	path, err := s.path(id)
 	if err != nil {
@@ -164,8 +166,10 @@ func (s *Store) setTime(id string, to time.Time, isDue func(touched time.Time) b
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return fmt.Errorf("%w: %s", ErrMissing, id)
-	case err != nil || !isDue(stat.ModTime()):
+	case err != nil:
 		return err
+	case !isDue(stat.ModTime()):
+		return nil
 	}
 	return os.Chtimes(path+complete, to, to)
 }
@@ -180,13 +184,15 @@ func (s *Store) Sweep(isNeeded func(id string) bool, since time.Time) error {
 	for _, e := range entries {
 		ext := filepath.Ext(e.Name())
 		id := idPrefix + strings.TrimSuffix(e.Name(), ext)
-		if (ext == complete || ext == partial) && imagearchive.CheckID(id) == nil && !isNeeded(id) {
+		isLayerFile := (ext == complete || ext == partial) && imagearchive.CheckID(id) == nil
+		if isLayerFile && !isNeeded(id) {
 			err = errors.Join(err, s.remove(id, filepath.Join(s.Dir, e.Name()), since))
 		}
 	}
 	return err
 }
 
+// remove deletes a file of a layer, unless the layer is being uploaded or the file was modified at or after since.
 func (s *Store) remove(id, path string, since time.Time) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

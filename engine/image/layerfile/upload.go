@@ -30,9 +30,9 @@ type upload struct {
 	size     uint64 // uncompressed
 	hash     hash.Hash
 	plain    []byte // buffer
-	unsynced int
-	stored   bool
-	failed   error // why the file was discarded
+	unsynced int    // bytes since the last sync
+	stored   bool   // the layer is complete and synced
+	failed   error  // why the file was discarded
 }
 
 // Writer adds a layer to a Store. It is for one goroutine, which must call Close.
@@ -76,11 +76,13 @@ func (s *Store) IsReceiving(id string) bool {
 	return s.uploads[id] != nil
 }
 
+// join sets the offset at which a new writer starts. The first writer also finds out what the disk has of the layer.
 func (w *Writer) join() error {
 	s, u := w.store, w.upload
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if u.end.file == nil && !u.stored && u.failed == nil {
+	isFirstWriter := u.end.file == nil && !u.stored && u.failed == nil
+	if isFirstWriter {
 		if info, err := s.Stat(u.id); err == nil && s.Touch(u.id) == nil {
 			u.size, u.stored = info.Size, true
 			w.detach()
@@ -88,7 +90,8 @@ func (w *Writer) join() error {
 			return w.discard(err)
 		}
 	}
-	if w.offset = u.size; !u.stored {
+	w.offset = u.size
+	if !u.stored {
 		w.offset -= u.size % layerchunk.Size // a sender can only start at a chunk
 	}
 	return u.failed
@@ -108,16 +111,26 @@ func (u *upload) resume() error {
 		return err
 	}
 	u.end, u.hash = cursor{file: file}, sha256.New()
+	u.skipIntactChunks()
+	return file.Truncate(u.end.at)
+}
+
+// skipIntactChunks moves u.end behind the full and intact chunks at the start of the file, and hashes them.
+func (u *upload) skipIntactChunks() {
 	var frame []byte
-	for c := u.end; ; u.end = c {
-		if frame, err = c.next(frame); err == nil {
-			u.plain, err = layerchunk.Decode(u.plain, frame)
+	for {
+		ahead := u.end
+		var err error
+		if frame, err = ahead.next(frame); err != nil {
+			return
 		}
+		u.plain, err = layerchunk.Decode(u.plain, frame)
 		if err != nil || len(u.plain) != layerchunk.Size {
-			return file.Truncate(u.end.at)
+			return
 		}
 		u.hash.Write(u.plain)
 		u.size += layerchunk.Size
+		u.end = ahead
 	}
 }
 
@@ -139,7 +152,7 @@ func (w *Writer) Append(frame []byte) (err error) {
 	switch {
 	case u.failed != nil:
 		return u.failed
-	case w.offset < u.size:
+	case w.offset < u.size: // another writer has appended this chunk already
 		w.offset = min(w.offset+layerchunk.Size, u.size)
 		return nil
 	case u.stored:
@@ -151,12 +164,15 @@ func (w *Writer) Append(frame []byte) (err error) {
 	}
 	if u.plain, err = layerchunk.Decode(u.plain, frame); err != nil {
 		return fmt.Errorf("%w: layer %s: %w", ErrInvalid, u.id, err)
-	} else if len(u.plain) == 0 {
+	}
+	if len(u.plain) == 0 {
 		return fmt.Errorf("%w: a chunk of layer %s is empty", ErrInvalid, u.id)
 	}
-	if fits, err := w.store.makeRoom(uint64(len(frame)) + 2*markSize); err != nil {
+	fits, err := w.store.makeRoom(uint64(len(frame)) + 2*markSize) // with its header, and the trailer
+	if err != nil {
 		return err
-	} else if !fits {
+	}
+	if !fits {
 		return w.discard(ErrFull)
 	}
 	if err := u.write(frame); err != nil {
@@ -164,7 +180,8 @@ func (w *Writer) Append(frame []byte) (err error) {
 	}
 	u.hash.Write(u.plain)
 	u.size += uint64(len(u.plain))
-	w.offset, w.own = u.size, w.own+uint64(len(u.plain))
+	w.offset = u.size
+	w.own += uint64(len(u.plain))
 	return nil
 }
 
@@ -176,7 +193,8 @@ func (u *upload) write(frame []byte) error {
 		u.end.at += int64(len(b))
 	}
 	u.end.number++
-	if u.unsynced += len(frame); u.unsynced < syncEvery {
+	u.unsynced += len(frame)
+	if u.unsynced < syncEvery {
 		return nil
 	}
 	u.unsynced = 0
@@ -253,7 +271,8 @@ func (w *Writer) Close() {
 	s, u := w.store, w.upload
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if u.writers--; u.writers > 0 {
+	u.writers--
+	if u.writers > 0 {
 		return
 	}
 	if s.uploads[u.id] == u {

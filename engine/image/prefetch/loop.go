@@ -24,21 +24,24 @@ type Loop struct {
 func (l *Loop) Run(ctx context.Context, r *loop.Run) error {
 	r.Watch(&api.Release{})
 	var sent map[Load]bool
-	for ok := true; ok; _, ok = r.Wait(ctx, loop.Wait{}) {
+	for {
 		var queries map[string]*api.PrefetchQuery
 		queries, sent = unsent(Plan(l.View()), sent)
 		for node, query := range queries {
 			r.Go(func() { l.send(ctx, node, query) })
 		}
+		if _, ok := r.Wait(ctx, loop.Wait{}); !ok {
+			return nil
+		}
 	}
-	return nil
 }
 
 // unsent returns the queries, by node, for the loads that aren't in sent, and what counts as sent afterwards.
 func unsent(loads []Load, sent map[Load]bool) (map[string]*api.PrefetchQuery, map[Load]bool) {
 	queries, all := map[string]*api.PrefetchQuery{}, map[Load]bool{}
 	for _, load := range loads {
-		if all[load] = true; sent[load] {
+		all[load] = true
+		if sent[load] {
 			continue
 		}
 		if queries[load.Node] == nil {

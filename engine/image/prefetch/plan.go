@@ -26,21 +26,32 @@ func Plan(v state.View) (loads []Load) {
 			continue
 		}
 		for _, svc := range r.Spec.GetServices() {
-			images := spec.StoredImages(svc.Task)
-			if len(images) == 0 || !startsTasks(state.Step(r, svc.Name)) {
-				continue
+			for _, load := range loadsFor(v, r, svc) {
+				if !seen[load] {
+					seen[load] = true
+					loads = append(loads, load)
+				}
 			}
-			for _, id := range slices.Sorted(maps.Keys(v.LiveByNode(spec.ServiceID(r.Stack, svc.Name)))) {
-				n := v.Node(id)
-				if !mayGetTasks(n, svc) {
-					continue
-				}
-				for _, image := range images {
-					load := Load{Node: id, Stack: r.Stack, Image: image.Id, Release: r.Number}
-					if image.Platform == spec.NodePlatform(n) && !seen[load] {
-						loads, seen[load] = append(loads, load), true
-					}
-				}
+		}
+	}
+	return loads
+}
+
+// loadsFor returns the loads for one service of a release.
+func loadsFor(v state.View, r *api.Release, svc *api.ServiceSpec) (loads []Load) {
+	images := spec.StoredImages(svc.Task)
+	if len(images) == 0 || !startsTasks(state.Step(r, svc.Name)) {
+		return nil
+	}
+	tasksByNode := v.LiveByNode(spec.ServiceID(r.Stack, svc.Name))
+	for _, id := range slices.Sorted(maps.Keys(tasksByNode)) {
+		n := v.Node(id)
+		if !mayGetTasks(n, svc) {
+			continue
+		}
+		for _, image := range images {
+			if image.Platform == spec.NodePlatform(n) {
+				loads = append(loads, Load{Node: id, Stack: r.Stack, Image: image.Id, Release: r.Number})
 			}
 		}
 	}
@@ -49,11 +60,17 @@ func Plan(v state.View) (loads []Load) {
 
 // startsTasks reports whether a step has yet to start tasks of a new version.
 func startsTasks(step *api.ReleaseStep) bool {
-	return (step.GetAction() == api.ActionRollout || step.GetAction() == api.ActionRun) &&
-		(step.State == "" || step.State == api.StepBegun)
+	if step.GetAction() != api.ActionRollout && step.GetAction() != api.ActionRun {
+		return false
+	}
+	isPending := step.State == ""
+	return isPending || step.State == api.StepBegun
 }
 
+// mayGetTasks reports whether a node, which may be nil, could run the new tasks of a service.
 func mayGetTasks(n *api.Node, svc *api.ServiceSpec) bool {
-	return n.GetStatus() == api.NodeUp && n.Availability != api.NodeDrain && spec.CanRun(svc, n) &&
-		state.AgentSet(n) >= state.TaskNeed(svc.Task, nil, nil).Set
+	if n.GetStatus() != api.NodeUp || n.Availability == api.NodeDrain {
+		return false
+	}
+	return spec.CanRun(svc, n) && state.AgentSet(n) >= state.TaskNeed(svc.Task, nil, nil).Set
 }
