@@ -19,13 +19,13 @@ import (
 // leader removes it in any case.
 
 const (
-	// visibleWithin is how long the servers of a zone may take until all have a new record. Then the CA is asked to
-	// look for it nevertheless, and says what is wrong.
-	visibleWithin = 5 * time.Minute
-	// silentWithin replaces it while no server of the zone can be asked from here.
-	silentWithin = 30 * time.Second
-	// withdrawals is how often the removal of a record is tried: for about 18 h.
-	withdrawals = 8
+	// propagationTimeout is how long the servers of a zone may take until all have a new record. Then the CA is asked
+	// to look for it nevertheless, and says what is wrong.
+	propagationTimeout = 5 * time.Minute
+	// unreachableZoneTimeout replaces it while no server of the zone can be asked from here.
+	unreachableZoneTimeout = 30 * time.Second
+	// maxWithdrawals is how often the removal of a record is tried: for about 18 h.
+	maxWithdrawals = 8
 )
 
 // Wildcard reports whether a host name is one such as "*.example.com", which CAs only verify by DNS.
@@ -43,6 +43,7 @@ func Challenges(s *api.RouteSettings, name string, c *api.Certificate) []string 
 	case s.GetDns() != nil:
 		all = append([]string{api.ChallengeDNS}, all...)
 	}
+	// The list is rotated, so that it starts with the type that challengeAfter has chosen, if any.
 	i := max(slices.Index(all, c.GetChallenge()), 0)
 	return slices.Concat(all[i:], all[:i])
 }
@@ -55,9 +56,9 @@ func challengeAfter(c *api.Certificate) string {
 		return api.ChallengeHTTP
 	case api.ChallengeHTTP:
 		return api.ChallengeALPN
-	case api.ChallengeALPN:
+	default:
+		return "" // the first one again
 	}
-	return "" // the first one again
 }
 
 // Record returns the TXT record that answers the challenge of an order for a name (RFC 8555, section 8.4), or nil if
@@ -79,12 +80,12 @@ func Unneeded(c *api.Certificate) []*api.DnsRecord {
 	return slices.DeleteFunc(slices.Clone(c.GetRecords()), func(r *api.DnsRecord) bool { return r.Value == needed })
 }
 
-// withdraw plans the removal of a name's records that aren't needed any more, and reports whether that comes first: a
-// CA may ask for the same record again.
-func (p *planner) withdraw(c *api.Certificate) bool {
+// planWithdrawal plans the removal of a name's records that aren't needed any more, and reports whether that comes
+// first: a CA may ask for the same record again.
+func (p *planner) planWithdrawal(c *api.Certificate) bool {
 	for _, r := range Unneeded(c) {
-		if p.over(r.Failure.GetRetryAt()) {
-			p.step(Step{Withdraw, c.Name, ""})
+		if p.hasPassedElseWake(r.Failure.GetRetryAt()) {
+			p.addStep(Step{Withdraw, c.Name, ""})
 			return true
 		}
 	}
@@ -93,12 +94,15 @@ func (p *planner) withdraw(c *api.Certificate) bool {
 
 // Published returns the row of a name after the record of its order was created.
 func Published(c *api.Certificate, now time.Time) *api.Certificate {
-	if c = proto.CloneOf(c); c.Order != nil {
+	c = proto.CloneOf(c)
+	if c.Order != nil {
 		c.Order.PublishedAt = timestamppb.New(now)
 	}
 	for _, r := range c.Records {
 		if r.Value == Record(c.Name, c.Order).GetValue() {
-			r.Failure = nil // to remove it after an earlier attempt: Let's Encrypt reuses pending orders
+			// Let's Encrypt reuses pending orders, so this may be a record whose removal has failed before. That
+			// failure must not delay its next removal.
+			r.Failure = nil
 		}
 	}
 	return c
@@ -107,11 +111,15 @@ func Published(c *api.Certificate, now time.Time) *api.Certificate {
 // Awaited returns the row of a name after its record was looked for: visible says that all servers of the zone have it,
 // and silent that none could be asked. It returns nil if the CA has to wait.
 func Awaited(c *api.Certificate, visible, silent bool, now time.Time) *api.Certificate {
-	since := now.Sub(c.GetOrder().GetPublishedAt().AsTime())
-	if !visible && since < visibleWithin && (!silent || since < silentWithin) {
+	timeout := propagationTimeout
+	if silent {
+		timeout = unreachableZoneTimeout
+	}
+	if !visible && now.Sub(c.GetOrder().GetPublishedAt().AsTime()) < timeout {
 		return nil
 	}
-	if c = proto.CloneOf(c); c.Order != nil {
+	c = proto.CloneOf(c)
+	if c.Order != nil {
 		c.Order.Visible = true
 	}
 	return c
@@ -123,17 +131,22 @@ func Withdrawn(c *api.Certificate, r *api.DnsRecord, failure error, now time.Tim
 	next *api.Certificate, abandoned bool,
 ) {
 	c = proto.CloneOf(c)
-	i := slices.IndexFunc(c.Records, func(o *api.DnsRecord) bool { return o.Value == r.Value })
+	i := recordIndex(c, r)
 	if i < 0 {
 		return c, false
 	}
 	if failure != nil {
-		f := failed(c.Records[i].Failure, "", &Problem{Reason: failure.Error()}, now)
-		if f.Count < withdrawals {
+		f := nextFailure(c.Records[i].Failure, "", &Problem{Reason: failure.Error()}, now)
+		if f.Count < maxWithdrawals {
 			c.Records[i].Failure = f
 			return c, false
 		}
 	}
 	c.Records = slices.Delete(c.Records, i, i+1)
 	return c, failure != nil
+}
+
+// recordIndex returns the position of a record among those of a name, or -1.
+func recordIndex(c *api.Certificate, r *api.DnsRecord) int {
+	return slices.IndexFunc(c.Records, func(known *api.DnsRecord) bool { return known.Value == r.Value })
 }

@@ -11,7 +11,6 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/engine/api"
-	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/internal/span"
 )
@@ -20,20 +19,20 @@ import (
 const InternalLife = 90 * 24 * time.Hour
 
 const (
-	// since is the command set that has certificates.
-	since = 5
-	// atOnce is how many names may be in progress at once.
-	atOnce = 8
-	// answersWithin is how long nodes may take until they answer a challenge. Then the CA is asked to validate
+	// certificatesSince is the command set that has certificates.
+	certificatesSince = 5
+	// maxInProgress is how many names may be in progress at once.
+	maxInProgress = 8
+	// challengeSpreadTimeout is how long nodes may take until they answer a challenge. Then the CA is asked to validate
 	// even if one can't apply the endpoint table, as it may reach another one.
-	answersWithin = 30 * time.Second
+	challengeSpreadTimeout = 30 * time.Second
 	// orderLife is how long a CA may take for an order, before there is another one.
 	orderLife = 30 * time.Minute
 	// unusedLife is how long a certificate is kept that no route uses. A stack that is removed and declared again would
 	// otherwise exhaust the number of certificates that a CA issues for a name, such as 5 a week.
 	unusedLife = 48 * time.Hour
-	// looksAgain is the pause between two looks at what is in effect on the nodes.
-	looksAgain = 250 * time.Millisecond
+	// nodePollInterval is the pause between two looks at what is in effect on the nodes.
+	nodePollInterval = 250 * time.Millisecond
 )
 
 // Kind is what a step does.
@@ -68,14 +67,14 @@ type Plan struct {
 
 // Next returns what is to be done. applied is the epoch of the endpoint table that all nodes which are up have applied.
 func Next(v state.View, applied uint64, now time.Time) Plan {
-	if known := v.Cluster().GetVersion(); known > 0 && known < since {
+	if known := v.Cluster().GetVersion(); known > 0 && known < certificatesSince {
 		return Plan{}
 	}
 	p := &planner{view: v, settings: state.Defaults(v.RouteSettings()), applied: applied, now: now}
 	wanted := Names(v)
 	for _, c := range v.Certificates() {
 		if wanted[c.Name] == "" {
-			p.unused(c)
+			p.planUnused(c)
 		}
 	}
 	// First those without a certificate, then the next to expire.
@@ -84,61 +83,14 @@ func Next(v state.View, applied uint64, now time.Time) Plan {
 		return cmp.Or(x.Compare(y), strings.Compare(a, b))
 	})
 	for _, name := range names {
-		p.name(name, issuers(p.settings, wanted[name]))
+		p.planName(name, issuers(p.settings, wanted[name]))
 	}
-	p.contacts()
-	p.tickets()
+	p.planContacts()
+	p.planTickets()
 	return p.Plan
 }
 
-// Names returns the host names of routes that need certificates, with the source: api.TLSAcme or api.TLSInternal.
-func Names(v state.View) map[string]string {
-	own, _ := names(v)
-	return own
-}
-
-// names returns Names, and for each other host name the wildcard whose certificate it uses. A name does that if a route
-// has the wildcard with the same source, its certificate is issued, and the name has none. So previews don't exhaust
-// the number of certificates that a CA issues for a domain.
-func names(v state.View) (all, covered map[string]string) {
-	all, covered = map[string]string{}, map[string]string{}
-	takenOver := map[string]bool{} // a hand-over waits for the name's own certificate
-	for _, svc := range v.RoutedServices() {
-		for _, r := range svc.Spec.GetRoutes() {
-			if svc.Removed || r.Tls != api.TLSAcme && r.Tls != api.TLSInternal {
-				continue
-			}
-			for _, name := range spec.RouteNames(r) {
-				if all[name] != api.TLSAcme { // routes of different paths may differ: a public CA serves all clients
-					all[name] = r.Tls
-				}
-				takenOver[name] = takenOver[name] || r.TakeOver != ""
-			}
-		}
-	}
-	for name, source := range all {
-		_, parent, _ := strings.Cut(name, ".")
-		if wildcard := "*." + parent; all[wildcard] == source && !takenOver[name] && v.Certificate(name) == nil &&
-			len(v.Certificate(wildcard).GetChain()) > 0 {
-			covered[name] = wildcard
-			delete(all, name)
-		}
-	}
-	return all, covered
-}
-
-// issuers returns the ids of the issuers for a source of certificates, in the order in which they are tried.
-func issuers(s *api.RouteSettings, source string) []string {
-	if source == api.TLSInternal {
-		return []string{api.TLSInternal}
-	}
-	var all []string
-	for _, d := range s.Directories {
-		all = append(all, d.Url)
-	}
-	return all
-}
-
+// planner is the working set of one call of Next.
 type planner struct {
 	Plan
 	view     state.View
@@ -152,8 +104,8 @@ func (p *planner) wake(at time.Time) {
 	p.Wake = span.Earlier(p.Wake, at)
 }
 
-// over reports whether a time has come, and wakes the caller then if it hasn't. Unset times have.
-func (p *planner) over(t *timestamppb.Timestamp) bool {
+// hasPassedElseWake reports whether a time has come, and otherwise makes the plan wake then. An unset time has passed.
+func (p *planner) hasPassedElseWake(t *timestamppb.Timestamp) bool {
 	if t == nil || !t.AsTime().After(p.now) {
 		return true
 	}
@@ -161,92 +113,126 @@ func (p *planner) over(t *timestamppb.Timestamp) bool {
 	return false
 }
 
-func (p *planner) step(s Step) {
+// addStep adds a step to the plan, once. A cluster that is a rehearsal takes no steps that reach outside.
+func (p *planner) addStep(s Step) {
 	isInternal := s.Kind == Create || s.Kind == Sign || s.Kind == Rotate // all others reach a CA or a DNS server
 	if !slices.Contains(p.Steps, s) && (isInternal || !p.view.IsRehearsal()) {
 		p.Steps = append(p.Steps, s)
 	}
 }
 
-// unused marks a certificate that no route has any more, and deletes it later.
-func (p *planner) unused(c *api.Certificate) {
-	if p.withdraw(c) {
+// planUnused marks a certificate that no route has any more, and deletes it later.
+func (p *planner) planUnused(c *api.Certificate) {
+	if p.planWithdrawal(c) {
 		return
 	}
+	remove := &api.Certify{Certificate: c, Remove: true}
+	// Only a certificate from a public CA is worth keeping, as those limit how often they issue one.
+	isWorthKeeping := isIssued(c) && c.Issuer != api.TLSInternal
 	switch {
-	case len(c.Records) > 0 && c.UnusedSince != nil: // the next attempt to remove them comes first
-	case len(c.Records) == 0 && (len(c.Chain) == 0 || c.Issuer == api.TLSInternal),
-		c.UnusedSince != nil && p.over(timestamppb.New(c.UnusedSince.AsTime().Add(unusedLife))):
-		p.Changes = append(p.Changes, &api.Certify{Certificate: c, Remove: true})
+	case !isWorthKeeping && len(c.Records) == 0:
+		p.Changes = append(p.Changes, remove)
 	case c.UnusedSince == nil:
 		c = proto.CloneOf(c)
-		c.UnusedSince, c.Order = timestamppb.New(p.now), nil
+		c.UnusedSince = timestamppb.New(p.now)
+		c.Order = nil
 		p.Changes = append(p.Changes, &api.Certify{Certificate: c})
+	case len(c.Records) > 0:
+		return // the row stays until the next attempt to remove its TXT records
+	case p.hasPassedElseWake(timestamppb.New(c.UnusedSince.AsTime().Add(unusedLife))):
+		p.Changes = append(p.Changes, remove)
 	}
 }
 
-// name plans the next step for a host name, whose certificate may come from these issuers.
-func (p *planner) name(name string, issuers []string) {
+// planName plans the next step for a host name, whose certificate may come from these issuers.
+func (p *planner) planName(name string, issuers []string) {
 	c := p.view.Certificate(name)
-	if c.GetUnusedSince() != nil {
+	if c.GetUnusedSince() != nil { // a route has the name again
 		c = proto.CloneOf(c)
 		c.UnusedSince = nil
 		p.Changes = append(p.Changes, &api.Certify{Certificate: c})
 		return
 	}
-	if p.withdraw(c) {
+	if p.planWithdrawal(c) {
 		return
 	}
-	if len(c.GetChain()) > 0 && slices.Contains(issuers, c.Issuer) && !p.isPostdated(c) && !p.over(c.RenewsAt) {
+	if !p.needsNewCertificate(c, issuers) {
 		return
 	}
-	if p.view.IsRehearsal() && !slices.Contains(issuers, api.TLSInternal) {
-		return // it must not count as busy
+	needsPublicCA := !slices.Contains(issuers, api.TLSInternal)
+	if needsPublicCA && p.view.IsRehearsal() {
+		return // a rehearsal orders nothing, so the name must not count as busy
 	}
-	if p.busy >= atOnce {
+	if p.busy >= maxInProgress {
 		return // one of the others will change the state when it is done
 	}
-	if !slices.Contains(issuers, api.TLSInternal) && len(Challenges(p.settings, name, c)) == 0 {
-		return // until the settings change
+	if needsPublicCA && len(Challenges(p.settings, name, c)) == 0 {
+		return // a wildcard has to wait until the settings have a way to change DNS
 	}
-	if o := c.GetOrder(); o != nil && slices.Contains(issuers, o.Issuer) && p.free(c, o.Issuer) &&
-		p.now.Before(o.CreatedAt.AsTime().Add(orderLife)) {
+	if p.mayContinueOrder(c, issuers) {
 		p.busy++
-		answered := o.CreatedAt.AsTime().Add(answersWithin)
-		switch dns := o.Challenge == api.ChallengeDNS; {
-		case o.Token == "" || o.AcceptedAt != nil:
-			p.step(Step{Complete, name, o.Issuer})
-		case dns && o.PublishedAt == nil:
-			p.step(Step{Publish, name, o.Issuer})
-		case dns && !o.Visible:
-			p.step(Step{Await, name, o.Issuer})
-		case !dns && p.applied < c.Epoch && p.now.Before(answered):
-			p.wake(p.now.Add(looksAgain))
-		default:
-			p.step(Step{Accept, name, o.Issuer})
-		}
+		p.continueOrder(c)
 		return
 	}
 	for _, id := range issuers {
-		if p.free(c, id) {
+		if p.mayAsk(c, id) {
 			p.busy++
-			p.from(name, id)
+			p.planNewOrder(name, id)
 			return
 		}
 	}
 }
 
-// free reports whether an issuer may be asked for a certificate now.
-func (p *planner) free(c *api.Certificate, issuer string) bool {
-	if i := p.view.Issuer(issuer); i.GetAccount() == "" && !p.mayRetry(i.GetFailure()) {
-		return false
+// needsNewCertificate reports whether a name lacks a usable certificate from one of its issuers, or is due for renewal.
+// c may be nil.
+func (p *planner) needsNewCertificate(c *api.Certificate, issuers []string) bool {
+	if !isIssued(c) || !slices.Contains(issuers, c.Issuer) {
+		return true
 	}
-	return p.mayRetry(failure(c, issuer))
+	return p.isPostdated(c) || p.hasPassedElseWake(c.RenewsAt)
 }
 
-// mayRetry reports whether the pause after a failure is over. f may be nil.
+// mayContinueOrder reports whether a name has an order that can go on now. c may be nil.
+func (p *planner) mayContinueOrder(c *api.Certificate, issuers []string) bool {
+	o := c.GetOrder()
+	if o == nil || !slices.Contains(issuers, o.Issuer) {
+		return false
+	}
+	return p.mayAsk(c, o.Issuer) && p.now.Before(o.CreatedAt.AsTime().Add(orderLife))
+}
+
+// continueOrder plans the next step of a name's order.
+func (p *planner) continueOrder(c *api.Certificate) {
+	o := c.Order
+	needsProof := o.Token != ""
+	usesDNS := o.Challenge == api.ChallengeDNS
+	// The CA may reach any node, so all of them should know the answer to the challenge first.
+	awaitsNodes := p.applied < c.Epoch && p.now.Before(o.CreatedAt.AsTime().Add(challengeSpreadTimeout))
+	switch {
+	case !needsProof || o.AcceptedAt != nil:
+		p.addStep(Step{Complete, c.Name, o.Issuer})
+	case usesDNS && o.PublishedAt == nil:
+		p.addStep(Step{Publish, c.Name, o.Issuer})
+	case usesDNS && !o.Visible:
+		p.addStep(Step{Await, c.Name, o.Issuer})
+	case !usesDNS && awaitsNodes:
+		p.wake(p.now.Add(nodePollInterval))
+	default:
+		p.addStep(Step{Accept, c.Name, o.Issuer})
+	}
+}
+
+// mayAsk reports whether an issuer may be asked for a certificate now.
+func (p *planner) mayAsk(c *api.Certificate, issuer string) bool {
+	if i := p.view.Issuer(issuer); i.GetAccount() == "" && !p.mayRetry(i.GetFailure()) {
+		return false // the registration of the account has failed
+	}
+	return p.mayRetry(failureWith(c, issuer))
+}
+
+// mayRetry reports whether the pause after a failure is over, or was set by a clock that was wrong. f may be nil.
 func (p *planner) mayRetry(f *api.CertificateFailure) bool {
-	return state.IsMisdated(f.GetAt().AsTime(), p.now) || p.over(f.GetRetryAt())
+	return state.IsMisdated(f.GetAt().AsTime(), p.now) || p.hasPassedElseWake(f.GetRetryAt())
 }
 
 // isPostdated reports whether the cluster has signed a certificate while its clock was ahead, so that clients take it
@@ -255,32 +241,32 @@ func (p *planner) isPostdated(c *api.Certificate) bool {
 	return c.Issuer == api.TLSInternal && c.ExpiresAt.AsTime().Sub(p.now) > InternalLife+time.Hour
 }
 
-// from plans the next step towards a certificate from an issuer.
-func (p *planner) from(name, issuer string) {
+// planNewOrder plans the next step towards a certificate from an issuer.
+func (p *planner) planNewOrder(name, issuer string) {
 	switch i := p.view.Issuer(issuer); {
 	case i == nil:
-		p.step(Step{Kind: Create, Issuer: issuer})
+		p.addStep(Step{Kind: Create, Issuer: issuer})
 	case issuer == api.TLSInternal:
-		p.step(Step{Sign, name, issuer})
+		p.addStep(Step{Sign, name, issuer})
 	case i.Account == "":
-		p.step(Step{Kind: Register, Issuer: issuer})
+		p.addStep(Step{Kind: Register, Issuer: issuer})
 	default:
-		p.step(Step{Order, name, issuer})
+		p.addStep(Step{Order, name, issuer})
 	}
 }
 
-// contacts plans to change the contact of the accounts that have another one than the settings.
-func (p *planner) contacts() {
+// planContacts plans to change the contact of the accounts that have another one than the settings.
+func (p *planner) planContacts() {
 	for _, d := range p.settings.Directories {
-		if i := p.view.Issuer(d.Url); i.GetAccount() != "" && i.Email != p.settings.Email &&
-			p.mayRetry(i.Failure) {
-			p.step(Step{Kind: Register, Issuer: d.Url})
+		i := p.view.Issuer(d.Url)
+		if i.GetAccount() != "" && i.Email != p.settings.Email && p.mayRetry(i.Failure) {
+			p.addStep(Step{Kind: Register, Issuer: d.Url})
 		}
 	}
 }
 
-// failure returns the last failed attempt with an issuer, or nil.
-func failure(c *api.Certificate, issuer string) *api.CertificateFailure {
+// failureWith returns the last failed attempt with an issuer, or nil.
+func failureWith(c *api.Certificate, issuer string) *api.CertificateFailure {
 	for _, f := range c.GetFailures() {
 		if f.Issuer == issuer {
 			return f
@@ -288,3 +274,6 @@ func failure(c *api.Certificate, issuer string) *api.CertificateFailure {
 	}
 	return nil
 }
+
+// isIssued reports whether a row has a certificate, valid or not. c may be nil.
+func isIssued(c *api.Certificate) bool { return len(c.GetChain()) > 0 }

@@ -50,7 +50,7 @@ func (w world) view(t *testing.T) state.View {
 		}
 	}
 	apply(&api.Command{Kind: &api.Command_PutCluster{PutCluster: &api.Cluster{
-		Id: "c", Version: cmp.Or(w.set, since), Lineage: w.lineage,
+		Id: "c", Version: cmp.Or(w.set, certificatesSince), Lineage: w.lineage,
 	}}})
 	if w.tls != "" {
 		svc := &api.ServiceSpec{Name: "web", Mode: api.ModeReplicated, Task: &api.TaskSpec{Image: "v1"}}

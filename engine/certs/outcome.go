@@ -14,7 +14,7 @@ import (
 	"orch/engine/state"
 )
 
-// The rows after the outcome of a step. They are based on the current row, which they don't change.
+// The functions of this file return what a row becomes after a step. They copy the current row, and never change it.
 
 // Problem is why a step failed.
 type Problem struct {
@@ -43,8 +43,8 @@ func backoff(n uint32) time.Duration {
 	return min(d, lastRetry)
 }
 
-// failed returns the failure that follows an earlier one, which may be nil.
-func failed(before *api.CertificateFailure, issuer string, p *Problem, now time.Time) *api.CertificateFailure {
+// nextFailure returns the failure that follows an earlier one, which may be nil.
+func nextFailure(before *api.CertificateFailure, issuer string, p *Problem, now time.Time) *api.CertificateFailure {
 	n := before.GetCount() + 1
 	return &api.CertificateFailure{
 		Issuer: issuer, Count: n, Reason: p.Reason, At: timestamppb.New(now),
@@ -55,10 +55,9 @@ func failed(before *api.CertificateFailure, issuer string, p *Problem, now time.
 // Failed returns the row of a name after a failed step with an issuer.
 func Failed(c *api.Certificate, issuer string, p *Problem, now time.Time) *api.Certificate {
 	c = proto.CloneOf(c)
-	f := failed(failure(c, issuer), issuer, p, now)
-	c.Failures = append(slices.DeleteFunc(c.Failures, func(f *api.CertificateFailure) bool {
-		return f.Issuer == issuer
-	}), f)
+	f := nextFailure(failureWith(c, issuer), issuer, p, now)
+	c.Failures = slices.DeleteFunc(c.Failures, func(old *api.CertificateFailure) bool { return old.Issuer == issuer })
+	c.Failures = append(c.Failures, f)
 	if p.Unproven {
 		c.Challenge = challengeAfter(c)
 	}
@@ -74,14 +73,16 @@ func Unregistered(i *api.Issuer, p *Problem, now time.Time) *api.Issuer {
 	if p.NoAccount {
 		i.Account = ""
 	}
-	i.Failure = failed(i.Failure, i.Id, p, now)
+	i.Failure = nextFailure(i.Failure, i.Id, p, now)
 	return i
 }
 
 // Registered returns the row of an issuer where the cluster has an account.
 func Registered(i *api.Issuer, account, email string) *api.Issuer {
 	i = proto.CloneOf(i)
-	i.Account, i.Email, i.Failure = account, email, nil
+	i.Account = account
+	i.Email = email
+	i.Failure = nil
 	return i
 }
 
@@ -90,9 +91,8 @@ func Ordered(c *api.Certificate, o *api.CertificateOrder, now time.Time) *api.Ce
 	c, o = proto.CloneOf(c), proto.CloneOf(o)
 	o.CreatedAt = timestamppb.New(now)
 	c.Order = o
-	if r := Record(c.Name, o); r != nil && !slices.ContainsFunc(c.Records, func(known *api.DnsRecord) bool {
-		return known.Value == r.Value
-	}) {
+	// A TXT record is committed before it is created, so that any leader can remove it.
+	if r := Record(c.Name, o); r != nil && recordIndex(c, r) < 0 {
 		c.Records = append(c.Records, r)
 	}
 	return c
@@ -100,7 +100,7 @@ func Ordered(c *api.Certificate, o *api.CertificateOrder, now time.Time) *api.Ce
 
 // Issued returns the row of a name with its new certificate. chain is DER, key is sealed. The error is a *Problem.
 func Issued(c *api.Certificate, issuer string, chain [][]byte, key []byte) (*api.Certificate, error) {
-	leaf, err := x509.ParseCertificate(slices.Concat(chain[:min(1, len(chain))]...))
+	leaf, err := parseLeaf(chain)
 	if err != nil {
 		return nil, &Problem{Reason: fmt.Sprintf("the certificate that it issued is invalid: %v", err), Over: true}
 	}
@@ -115,15 +115,24 @@ func Issued(c *api.Certificate, issuer string, chain [][]byte, key []byte) (*api
 	}, nil
 }
 
+// parseLeaf parses the first certificate of a chain. An empty chain fails like an empty certificate.
+func parseLeaf(chain [][]byte) (*x509.Certificate, error) {
+	var der []byte
+	if len(chain) > 0 {
+		der = chain[0]
+	}
+	return x509.ParseCertificate(der)
+}
+
 // renewal returns when a certificate is renewed: after two thirds of its life, up to a twentieth of it earlier, so that
 // names which got their certificates together don't stay together.
 func renewal(name string, from, until time.Time) time.Time {
 	life := until.Sub(from)
-	return from.Add(life*2/3 - part(name, life/20)).Truncate(time.Second)
+	return from.Add(life*2/3 - jitter(name, life/20)).Truncate(time.Second)
 }
 
-// part returns a part of a duration that depends on a host name, and so spreads what happens for many.
-func part(name string, of time.Duration) time.Duration {
+// jitter returns a part of a duration that depends on a host name, and so spreads what happens for many.
+func jitter(name string, of time.Duration) time.Duration {
 	h := fnv.New32a()
 	h.Write([]byte(name))
 	return of / 1000 * time.Duration(h.Sum32()%1000)

@@ -23,32 +23,32 @@ const (
 	NewTicketKeys = 2
 )
 
-// tickets plans to create, rotate or remove the keys of session tickets.
-func (p *planner) tickets() {
+// planTickets plans to create, rotate or remove the keys of session tickets.
+func (p *planner) planTickets() {
 	if known := p.view.Cluster().GetVersion(); known > 0 && known < ticketsSince {
 		return
 	}
-	if rotates(p.view, p.now) {
-		p.step(Step{Kind: Rotate})
+	if isRotationDue(p.view, p.now) {
+		p.addStep(Step{Kind: Rotate})
 	} else if k := p.view.TicketKeys(); k != nil {
-		p.wake(rotation(k))
+		p.wake(nextRotation(k))
 	}
 }
 
-// rotates reports whether there is to be another set of keys of session tickets now, or none any more.
-func rotates(v state.View, now time.Time) bool {
+// isRotationDue reports whether there is to be another set of keys of session tickets now, or none any more.
+func isRotationDue(v state.View, now time.Time) bool {
 	k := v.TicketKeys()
-	if !secured(v) {
+	if !hasHTTPSRoute(v) {
 		return k != nil
 	}
-	return k == nil || !rotation(k).After(now) || state.IsMisdated(k.RotatedAt.AsTime(), now)
+	return k == nil || !nextRotation(k).After(now) || state.IsMisdated(k.RotatedAt.AsTime(), now)
 }
 
-// rotation returns when keys of session tickets are replaced.
-func rotation(k *api.TicketKeys) time.Time { return k.GetRotatedAt().AsTime().Add(ticketRotation) }
+// nextRotation returns when keys of session tickets are replaced.
+func nextRotation(k *api.TicketKeys) time.Time { return k.GetRotatedAt().AsTime().Add(ticketRotation) }
 
-// secured reports whether there is a route that serves HTTPS.
-func secured(v state.View) bool {
+// hasHTTPSRoute reports whether there is a route that serves HTTPS.
+func hasHTTPSRoute(v state.View) bool {
 	return slices.ContainsFunc(v.RoutedServices(), func(svc *api.Service) bool {
 		return !svc.Removed && slices.ContainsFunc(svc.Spec.GetRoutes(), func(r *api.RouteSpec) bool {
 			return r.Tls != api.TLSOff
@@ -59,19 +59,28 @@ func secured(v state.View) bool {
 // Rotated returns the keys of session tickets after a rotation, or a row without keys if no route needs any. fresh has
 // NewTicketKeys random keys, sealed. It returns nil if there is nothing to do any more.
 func Rotated(v state.View, fresh [][]byte, now time.Time) *api.TicketKeys {
-	if !rotates(v, now) {
+	if !isRotationDue(v, now) {
 		return nil
 	}
 	old := v.TicketKeys()
-	next, due := &api.TicketKeys{RotatedAt: timestamppb.New(now), Epoch: old.GetEpoch()}, rotation(old)
-	switch {
-	case !secured(v):
-	case len(old.GetKeys()) < 2:
-		next.Keys = fresh
-	case now.Sub(due).Abs() >= ticketRotation: // no leader, or a wrong clock: the key in use has tickets of any age
-		next.Keys = [][]byte{old.Keys[1], fresh[0]}
-	default: // also after a late rotation, the next one deletes the previous key in time
-		next.Keys, next.RotatedAt = [][]byte{old.Keys[1], fresh[0], old.Keys[0]}, timestamppb.New(due)
+	rotated := &api.TicketKeys{RotatedAt: timestamppb.New(now), Epoch: old.GetEpoch()}
+	if !hasHTTPSRoute(v) {
+		return rotated
 	}
-	return next
+	if len(old.GetKeys()) < 2 {
+		rotated.Keys = fresh
+		return rotated
+	}
+	// The keys are in this order: the one that encrypts, the next one, and the previous one, which still decrypts.
+	inUse, upcoming := old.Keys[0], old.Keys[1]
+	due := nextRotation(old)
+	if now.Sub(due).Abs() >= ticketRotation {
+		// There was no leader, or the clock was wrong. The key in use may have tickets of any age, so it is dropped.
+		rotated.Keys = [][]byte{upcoming, fresh[0]}
+		return rotated
+	}
+	rotated.Keys = [][]byte{upcoming, fresh[0], inUse}
+	// A late rotation is dated back, so that the next one still deletes the previous key in time.
+	rotated.RotatedAt = timestamppb.New(due)
+	return rotated
 }

@@ -29,7 +29,8 @@ type Progress struct {
 // Accepted returns the row of a name after the CA was asked to validate the challenge of its order. That is recorded
 // because Let's Encrypt doesn't show it: a challenge stays pending until its validation has ended.
 func Accepted(c *api.Certificate, now time.Time) *api.Certificate {
-	if c = proto.CloneOf(c); c.Order != nil {
+	c = proto.CloneOf(c)
+	if c.Order != nil {
 		c.Order.AcceptedAt = timestamppb.New(now)
 	}
 	return c
@@ -51,7 +52,8 @@ func Polled(o *api.CertificateOrder, p Progress, now time.Time) (pause time.Dura
 
 // Retrying returns the row of a name whose CA has failed to validate it for this reason, and keeps trying.
 func Retrying(c *api.Certificate, reason string) *api.Certificate {
-	if c = proto.CloneOf(c); c.Order != nil {
+	c = proto.CloneOf(c)
+	if c.Order != nil {
 		c.Order.ValidationError = reason
 	}
 	return c

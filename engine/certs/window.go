@@ -25,34 +25,35 @@ type Window struct {
 
 const (
 	// A CA is asked again after the pause that it asks for, within these bounds.
-	leastPause = 6 * time.Hour
-	mostPause  = 24 * time.Hour
-	// longestURL limits what is stored of a CA's response.
-	longestURL = 1000
+	minAskInterval = 6 * time.Hour
+	maxAskInterval = 24 * time.Hour
+	// maxURLLength limits what is stored of a CA's response.
+	maxURLLength = 1000
 )
 
 // Asks has the times before which a CA isn't asked for its suggestion, by host name. Only the leader knows them.
 type Asks map[string]time.Time
 
 // Next returns the host name whose CA is asked next, and when. It returns "" if there is none. A name that is new to
-// the leader gets its turn within leastPause, at a time of the day that is the same for each leader. So many names are
-// spread, and none is left out if the leader changes often.
+// the leader gets its turn within minAskInterval, at a time of the day that is the same for each leader. So many names
+// are spread, and none is left out if the leader changes often.
 func (a Asks) Next(v state.View, now time.Time) (name string, at time.Time) {
 	if v.IsRehearsal() {
 		return "", time.Time{}
 	}
-	all, directories := Names(v), issuers(state.Defaults(v.RouteSettings()), api.TLSAcme)
+	all := Names(v)
+	directories := issuers(state.Defaults(v.RouteSettings()), api.TLSAcme)
 	maps.DeleteFunc(a, func(name string, _ time.Time) bool { return all[name] == "" })
 	for _, n := range slices.Sorted(maps.Keys(all)) {
 		c := v.Certificate(n)
-		if len(c.GetChain()) == 0 || !slices.Contains(directories, c.Issuer) || !c.RenewsAt.AsTime().After(now) {
+		if !isIssued(c) || !slices.Contains(directories, c.Issuer) {
 			continue
 		}
+		if !c.RenewsAt.AsTime().After(now) {
+			continue // it is being renewed already
+		}
 		if a[n].IsZero() {
-			a[n] = now.Truncate(leastPause).Add(part(n, leastPause))
-			if a[n].Before(now) {
-				a[n] = a[n].Add(leastPause)
-			}
+			a[n] = firstTurn(n, now)
 		}
 		if name == "" || a[n].Before(at) {
 			name, at = n, a[n]
@@ -61,33 +62,56 @@ func (a Asks) Next(v state.View, now time.Time) (name string, at time.Time) {
 	return name, at
 }
 
+// firstTurn returns the next of the fixed times of day that belong to a name.
+func firstTurn(name string, now time.Time) time.Time {
+	turn := now.Truncate(minAskInterval).Add(jitter(name, minAskInterval))
+	if turn.Before(now) {
+		return turn.Add(minAskInterval)
+	}
+	return turn
+}
+
 // Asked notes that a CA was asked, and after which pause it wants to be asked again; 0: it didn't say.
 func (a Asks) Asked(name string, pause time.Duration, now time.Time) {
-	a[name] = now.Add(min(max(pause, leastPause), mostPause))
+	a[name] = now.Add(min(max(pause, minAskInterval), maxAskInterval))
 }
 
 // Suggested returns the row of a name after its CA has suggested a window for the renewal of its certificate. It
 // returns nil if nothing changes, also because the window has nothing to do with the certificate's life.
 func Suggested(c *api.Certificate, w Window) *api.Certificate {
-	leaf, err := x509.ParseCertificate(slices.Concat(c.Chain[:min(1, len(c.Chain))]...))
-	if err != nil || !w.From.Before(w.Until) || w.From.Before(leaf.NotBefore.Add(-24*time.Hour)) ||
-		w.Until.After(leaf.NotAfter) {
+	leaf, err := parseLeaf(c.Chain)
+	if err != nil || !w.fitsLifeOf(leaf) {
 		return nil
 	}
-	at := w.From.Add(part(c.Name, w.Until.Sub(w.From)))
+	at := w.From.Add(jitter(c.Name, w.Until.Sub(w.From)))
 	life := leaf.NotAfter.Sub(leaf.NotBefore)
 	if latest := leaf.NotAfter.Add(-life / 6); at.After(latest) {
 		at = latest // time enough for retries
 	}
-	if at = at.Truncate(time.Second); at.Equal(c.RenewsAt.AsTime()) {
+	at = at.Truncate(time.Second)
+	if at.Equal(c.RenewsAt.AsTime()) {
 		return nil
 	}
 	c = proto.CloneOf(c)
 	c.RenewsAt, c.Explanation = timestamppb.New(at), ""
 	c.RenewsEarly = w.Until.Before(renewal(c.Name, leaf.NotBefore, leaf.NotAfter))
-	if u, err := url.Parse(w.Explanation); err == nil && len(w.Explanation) <= longestURL &&
-		(u.Scheme == "https" || u.Scheme == "http") {
+	if isWebLink(w.Explanation) {
 		c.Explanation = w.Explanation
 	}
 	return c
+}
+
+// fitsLifeOf reports whether a window isn't empty, and lies within the life of a certificate or up to a day before it.
+func (w Window) fitsLifeOf(leaf *x509.Certificate) bool {
+	earliest := leaf.NotBefore.Add(-24 * time.Hour)
+	return w.From.Before(w.Until) && !w.From.Before(earliest) && !w.Until.After(leaf.NotAfter)
+}
+
+// isWebLink reports whether a CA's text is a URL that may be stored and shown as a link.
+func isWebLink(text string) bool {
+	u, err := url.Parse(text)
+	if err != nil || len(text) > maxURLLength {
+		return false
+	}
+	return u.Scheme == "https" || u.Scheme == "http"
 }

@@ -34,11 +34,11 @@ func (c Client) Accept(ctx context.Context, a issuer.Account, o *api.Certificate
 	defer done()
 	order, err := client.GetOrder(ctx, o.Url)
 	if err != nil {
-		return over(err)
+		return orderProblem(err)
 	}
 	for _, url := range order.AuthzURLs {
 		if err := accept(ctx, client, url, o.Challenge); err != nil {
-			return over(err)
+			return orderProblem(err)
 		}
 	}
 	return nil
@@ -48,28 +48,32 @@ func (c Client) Accept(ctx context.Context, a issuer.Account, o *api.Certificate
 // committing it. Let's Encrypt then validates again or answers with status 409; other CAs refuse the request because
 // the challenge isn't pending.
 func accept(ctx context.Context, client *acme.Client, url, kind string) error {
-	c, err := pending(ctx, client, url, kind)
-	if c == nil {
+	c, err := pendingChallenge(ctx, client, url, kind)
+	if err != nil || c == nil {
 		return err
 	}
 	_, err = client.Accept(ctx, c)
-	var refused *acme.Error
-	if err == nil || errors.As(err, &refused) && refused.StatusCode == http.StatusConflict {
+	if err == nil {
 		return nil
 	}
-	if c, failure := pending(ctx, client, url, kind); c == nil && failure == nil {
+	if refusal, ok := errors.AsType[*acme.Error](err); ok && refusal.StatusCode == http.StatusConflict {
+		return nil
+	}
+	// Any other refusal is harmless if the challenge is no longer pending.
+	if c, failure := pendingChallenge(ctx, client, url, kind); c == nil && failure == nil {
 		return nil
 	}
 	return err
 }
 
-// pending returns the challenge of this type from the authorization at url if both are pending, or else nil.
-func pending(ctx context.Context, client *acme.Client, url, kind string) (*acme.Challenge, error) {
-	z, err := client.GetAuthorization(ctx, url)
+// pendingChallenge returns the challenge of this type from the authorization at url if both are pending, or else nil.
+func pendingChallenge(ctx context.Context, client *acme.Client, url, kind string) (*acme.Challenge, error) {
+	authz, err := client.GetAuthorization(ctx, url)
 	if err != nil {
 		return nil, err
 	}
-	if c := choose(z.Challenges, kind); c != nil && z.Status == acme.StatusPending && c.Status == acme.StatusPending {
+	c := choose(authz.Challenges, kind)
+	if c != nil && authz.Status == acme.StatusPending && c.Status == acme.StatusPending {
 		return c, nil
 	}
 	return nil, nil
@@ -80,16 +84,17 @@ func pending(ctx context.Context, client *acme.Client, url, kind string) (*acme.
 func validation(ctx context.Context, client *acme.Client, order *acme.Order) (certs.Progress, error) {
 	progress := certs.Progress{Validating: true}
 	for _, url := range order.AuthzURLs {
-		z, err := client.GetAuthorization(ctx, url)
+		authz, err := client.GetAuthorization(ctx, url)
 		if err != nil {
-			return certs.Progress{}, over(err)
+			return certs.Progress{}, orderProblem(err)
 		}
-		for _, c := range z.Challenges {
-			if c.Error == nil || z.Status == acme.StatusValid || c.Status == acme.StatusValid {
+		for _, c := range authz.Challenges {
+			if c.Error == nil || authz.Status == acme.StatusValid || c.Status == acme.StatusValid {
 				continue
 			}
 			p := describe(c.Error)
-			if z.Status != acme.StatusPending || c.Status != acme.StatusProcessing {
+			willRetry := authz.Status == acme.StatusPending && c.Status == acme.StatusProcessing
+			if !willRetry {
 				p.Over, p.Unproven = true, true
 				return certs.Progress{}, p
 			}

@@ -18,12 +18,12 @@ import (
 )
 
 const (
-	// answerWithin limits how long a CA may take for one request.
-	answerWithin = 30 * time.Second
-	// issueWithin is how long a call waits for a certificate. A later call gets one that takes longer.
-	issueWithin = 20 * time.Second
-	// nonces is how often a request is repeated because the CA doesn't accept its nonce.
-	nonces = 8
+	// requestTimeout limits how long a CA may take for one request.
+	requestTimeout = 30 * time.Second
+	// issueTimeout is how long a call waits for a certificate. A later call gets one that takes longer.
+	issueTimeout = 20 * time.Second
+	// maxNonceRetries is how often a request is repeated because the CA doesn't accept its nonce.
+	maxNonceRetries = 8
 )
 
 // Client asks CAs. It implements issuer.CAs and may be used concurrently.
@@ -40,9 +40,9 @@ func (c Client) open(a issuer.Account) (*acme.Client, func(), error) {
 	return &acme.Client{
 		Key: a.Key, DirectoryURL: a.Directory.Url, KID: acme.KeyID(a.URL), UserAgent: c.UserAgent,
 		HTTPClient: client,
-		// Other failures are repeated by who has the whole picture: package certs.
+		// Only a refused nonce is retried here. Package certs decides when to repeat other failures.
 		RetryBackoff: func(n int, _ *http.Request, r *http.Response) time.Duration {
-			if r.StatusCode == http.StatusBadRequest && n <= nonces { // only a refused nonce leads here
+			if r.StatusCode == http.StatusBadRequest && n <= maxNonceRetries { // only a refused nonce leads here
 				return time.Millisecond
 			}
 			return 0
@@ -60,7 +60,7 @@ func connect(d *api.AcmeDirectory) (*http.Client, func(), error) {
 		}
 		transport.TLSClientConfig = &tls.Config{RootCAs: roots}
 	}
-	return &http.Client{Transport: transport, Timeout: answerWithin}, transport.CloseIdleConnections, nil
+	return &http.Client{Transport: transport, Timeout: requestTimeout}, transport.CloseIdleConnections, nil
 }
 
 // Register implements issuer.CAs. It accepts the CA's terms of service.
@@ -100,14 +100,14 @@ func (c Client) Order(
 	}
 	o := &api.CertificateOrder{Url: order.URI}
 	for _, url := range order.AuthzURLs {
-		z, err := client.GetAuthorization(ctx, url)
+		authz, err := client.GetAuthorization(ctx, url)
 		if err != nil {
 			return nil, problem(err)
 		}
-		if z.Status != acme.StatusPending {
+		if authz.Status != acme.StatusPending {
 			continue // a proof from an earlier order still counts
 		}
-		chosen := choose(z.Challenges, challenges...)
+		chosen := choose(authz.Challenges, challenges...)
 		if chosen == nil {
 			return nil, &certs.Problem{Reason: fmt.Sprintf("for %s, it doesn't offer %s", name,
 				strings.Join(challenges, " or "))}
@@ -131,20 +131,21 @@ func (c Client) Complete(
 	defer done()
 	order, err := client.GetOrder(ctx, o.Url)
 	if err != nil {
-		return certs.Progress{}, over(err)
+		return certs.Progress{}, orderProblem(err)
 	}
 	var chain [][]byte
 	switch order.Status {
 	case acme.StatusPending:
 		return validation(ctx, client, order)
 	case acme.StatusReady:
-		ctx, cancel := context.WithTimeout(ctx, issueWithin)
+		ctx, cancel := context.WithTimeout(ctx, issueTimeout)
 		defer cancel()
 		chain, _, err = client.CreateCertFromOrder(ctx, order, request, true)
 		if ctx.Err() != nil {
-			return certs.Progress{}, nil
+			return certs.Progress{}, nil // a later call fetches the certificate
 		}
 	case acme.StatusProcessing:
+		return certs.Progress{}, nil // the CA is issuing the certificate
 	case acme.StatusValid:
 		chain, err = client.FetchCert(ctx, order.CertURL, true)
 	default:
@@ -153,5 +154,5 @@ func (c Client) Complete(
 		}
 		err = &acme.OrderError{Status: order.Status, Problem: order.Error}
 	}
-	return certs.Progress{Chain: chain}, over(err)
+	return certs.Progress{Chain: chain}, orderProblem(err)
 }

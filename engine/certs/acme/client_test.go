@@ -67,7 +67,7 @@ func TestProblems(t *testing.T) {
 		"lost account": {400, nil, problem("accountDoesNotExist", "unknown account"),
 			certs.Problem{Reason: "unknown account", NoAccount: true}, 1},
 		"nonces": {400, map[string]string{"Replay-Nonce": "m"}, problem("badNonce", "used"),
-			certs.Problem{Reason: "used"}, 1 + nonces},
+			certs.Problem{Reason: "used"}, 1 + maxNonceRetries},
 	} {
 		a, requests := answers(t, tc.status, tc.header, tc.body)
 		_, err := Client{}.Order(t.Context(), a, "shop.test", nil)

@@ -15,8 +15,8 @@ import (
 	"orch/engine/certs"
 )
 
-// rateLimited is the pause after a rate limit if the CA names none.
-const rateLimited = time.Hour
+// rateLimitPause is the pause after a rate limit if the CA names none.
+const rateLimitPause = time.Hour
 
 // problem returns an error of a CA, or of the way there, as a *certs.Problem; nil for nil.
 func problem(err error) error {
@@ -26,18 +26,27 @@ func problem(err error) error {
 	return describe(err)
 }
 
-// over is problem for a step of an order. After the CA has refused a step for another reason than its load, the order
-// can't be completed any more.
-func over(err error) error {
+// orderProblem is problem for a step of an order. After the CA has refused a step for another reason than its load, the
+// order can't be completed any more.
+func orderProblem(err error) error {
 	if err == nil {
 		return nil
 	}
 	p := describe(err)
-	var refused *acme.Error
-	var invalid *acme.OrderError
-	p.Over = errors.As(err, &invalid) || errors.As(err, &refused) && refused.StatusCode/100 == 4 &&
-		refused.StatusCode != http.StatusTooManyRequests
+	p.Over = endsOrder(err)
 	return p
+}
+
+func endsOrder(err error) bool {
+	if _, isInvalid := errors.AsType[*acme.OrderError](err); isInvalid {
+		return true
+	}
+	refusal, isRefusal := errors.AsType[*acme.Error](err)
+	if !isRefusal {
+		return false
+	}
+	isClientError := refusal.StatusCode/100 == 4
+	return isClientError && refusal.StatusCode != http.StatusTooManyRequests
 }
 
 func describe(err error) *certs.Problem {
@@ -48,19 +57,19 @@ func describe(err error) *certs.Problem {
 			err = invalid.Problem
 		}
 	}
-	var said *acme.Error
+	var refusal *acme.Error
 	var request *url.Error
 	var syntax *json.SyntaxError
 	switch {
-	case errors.As(err, &said):
-		p.Reason = cmp.Or(said.Detail, strings.TrimSpace(strconv.Itoa(said.StatusCode)+" "+said.ProblemType))
-		for _, s := range said.Subproblems {
+	case errors.As(err, &refusal):
+		p.Reason = cmp.Or(refusal.Detail, strings.TrimSpace(strconv.Itoa(refusal.StatusCode)+" "+refusal.ProblemType))
+		for _, s := range refusal.Subproblems {
 			p.Reason += "; " + s.Detail
 		}
-		kind := said.ProblemType[strings.LastIndex(said.ProblemType, ":")+1:]
-		p.RetryAfter = retryAfter(said.Header.Get("Retry-After"))
+		kind := refusal.ProblemType[strings.LastIndex(refusal.ProblemType, ":")+1:]
+		p.RetryAfter = retryAfter(refusal.Header.Get("Retry-After"))
 		if strings.EqualFold(kind, "rateLimited") && p.RetryAfter == 0 {
-			p.RetryAfter = rateLimited
+			p.RetryAfter = rateLimitPause
 		}
 		p.NoAccount = kind == "accountDoesNotExist"
 	case errors.As(err, &request):

@@ -20,8 +20,8 @@ import (
 const (
 	// notOffered is the pause before a CA that makes no suggestions is asked again whether it does.
 	notOffered = 24 * time.Hour
-	// mostJSON limits the size in bytes of a response.
-	mostJSON = 64 << 10
+	// maxResponseSize limits the size in bytes of a response.
+	maxResponseSize = 64 << 10
 )
 
 // Renewal implements issuer.CAs by ACME Renewal Information (RFC 9773), which golang.org/x/crypto/acme lacks. It needs
@@ -67,16 +67,16 @@ func (c Client) get(ctx context.Context, client *http.Client, url string, to any
 		return 0, err
 	}
 	r.Header.Set("User-Agent", cmp.Or(c.UserAgent, "orch")) // CAs may insist on one
-	a, err := client.Do(r)
+	response, err := client.Do(r)
 	if err != nil {
 		return 0, err
 	}
-	defer a.Body.Close()
-	pause := retryAfter(a.Header.Get("Retry-After"))
-	if a.StatusCode != http.StatusOK {
-		return pause, fmt.Errorf("%s answers with status %s", url, a.Status)
+	defer response.Body.Close()
+	pause := retryAfter(response.Header.Get("Retry-After"))
+	if response.StatusCode != http.StatusOK {
+		return pause, fmt.Errorf("%s answers with status %s", url, response.Status)
 	}
-	if err := json.NewDecoder(io.LimitReader(a.Body, mostJSON)).Decode(to); err != nil {
+	if err := json.NewDecoder(io.LimitReader(response.Body, maxResponseSize)).Decode(to); err != nil {
 		return pause, fmt.Errorf("%s: %w", url, err)
 	}
 	return pause, nil

@@ -14,16 +14,16 @@ import (
 )
 
 const (
-	// runWithin limits how long a command may take.
-	runWithin = time.Minute
-	// mostOutput is how much of a command's last output an error has, in bytes.
-	mostOutput = 400
+	// commandTimeout limits how long a command may take.
+	commandTimeout = time.Minute
+	// maxOutput is how much of a command's last output an error has, in bytes.
+	maxOutput = 400
 )
 
 // run runs a command like lego's provider "exec": COMMAND present|cleanup NAME VALUE. Its error has what the command
 // wrote to stderr.
 func run(ctx context.Context, command, action string, r *api.DnsRecord) error {
-	ctx, cancel := context.WithTimeout(ctx, runWithin)
+	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, command, action, r.Name, r.Value)
 	out := &tail{}
@@ -50,7 +50,7 @@ type tail struct{ last []byte }
 
 func (t *tail) Write(b []byte) (int, error) {
 	t.last = append(t.last, b...)
-	if cut := len(t.last) - mostOutput; cut > 0 {
+	if cut := len(t.last) - maxOutput; cut > 0 {
 		t.last = bytes.Clone(bytes.ToValidUTF8(t.last[cut:], nil))
 	}
 	return len(b), nil

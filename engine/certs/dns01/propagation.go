@@ -14,10 +14,10 @@ import (
 )
 
 const (
-	// aliases is how many aliases are followed.
-	aliases = 8
-	// lookWithin limits how long a look at all servers of a zone takes.
-	lookWithin = 15 * time.Second
+	// maxAliases is how many aliases are followed.
+	maxAliases = 8
+	// lookupTimeout limits how long a look at all servers of a zone takes.
+	lookupTimeout = 15 * time.Second
 )
 
 // resolvers returns the servers that resolve names for this host.
@@ -36,10 +36,10 @@ func (c Client) resolvers() (all []server) {
 	return all
 }
 
-// target returns the name that an alias leads to, or the name itself. CAs follow aliases, too.
-func (c Client) target(ctx context.Context, name string) string {
-	for range aliases {
-		answer, err := query(ctx, c.resolvers(), name, dns.TypeCNAME, true)
+// followAliases returns the name that an alias leads to, or the name itself. CAs follow aliases, too.
+func (c Client) followAliases(ctx context.Context, name string) string {
+	for range maxAliases {
+		answer, err := query(ctx, c.resolvers(), name, dns.TypeCNAME, recursive)
 		if err != nil || len(answer.Answer) == 0 {
 			break
 		}
@@ -55,14 +55,14 @@ func (c Client) target(ctx context.Context, name string) string {
 // Visible reports whether all servers of the zone have a TXT record, except those that don't answer. It returns an
 // error if none does.
 func (c Client) Visible(ctx context.Context, r *api.DnsRecord) (bool, error) {
-	ctx, cancel := context.WithTimeout(ctx, lookWithin)
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
-	name := c.target(ctx, r.Name)
-	zone, err := zoneOf(ctx, c.resolvers(), name, true)
+	name := c.followAliases(ctx, r.Name)
+	zone, err := zoneOf(ctx, c.resolvers(), name, recursive)
 	if err != nil {
 		return false, err
 	}
-	servers, err := query(ctx, c.resolvers(), zone, dns.TypeNS, true)
+	servers, err := query(ctx, c.resolvers(), zone, dns.TypeNS, recursive)
 	if err != nil {
 		return false, err
 	}
@@ -72,31 +72,48 @@ func (c Client) Visible(ctx context.Context, r *api.DnsRecord) (bool, error) {
 			hosts = append(hosts, ns.Ns)
 		}
 	}
-	type result struct{ answers, has bool }
-	results := make(chan result, len(hosts))
+	results := make(chan presence, len(hosts))
 	for _, host := range hosts {
-		go func() {
-			answers, has := c.has(ctx, host, name, r.Value)
-			results <- result{answers, has}
-		}()
+		go func() { results <- c.lookUp(ctx, host, name, r.Value) }()
 	}
-	answered, all := false, true
+	count := map[presence]int{}
 	for range hosts {
-		r := <-results
-		answered = answered || r.answers
-		all = all && (r.has || !r.answers)
+		count[<-results]++
 	}
-	if !answered {
+	if count[noResponse] == len(hosts) {
 		return false, fmt.Errorf("no server of the zone %s can be asked", zone)
 	}
-	return all, nil
+	return count[absent] == 0, nil
 }
 
-// has reports whether a server of a zone answers, and has a TXT record.
-func (c Client) has(ctx context.Context, host, name, value string) (answers, has bool) {
+// presence is what one server says about a record.
+type presence int
+
+const (
+	noResponse presence = iota
+	absent
+	present
+)
+
+// lookUp asks one server of a zone whether it has a TXT record with a value.
+func (c Client) lookUp(ctx context.Context, host, name, value string) presence {
+	answer, err := query(ctx, c.addressesOf(ctx, host), name, dns.TypeTXT, authoritative)
+	if err != nil {
+		return noResponse
+	}
+	for _, rr := range answer.Answer {
+		if txt, ok := rr.(*dns.TXT); ok && strings.Join(txt.Txt, "") == value {
+			return present
+		}
+	}
+	return absent
+}
+
+// addressesOf returns the IPv4 and IPv6 addresses of a zone's server, as far as they can be resolved.
+func (c Client) addressesOf(ctx context.Context, host string) []server {
 	var addresses []server
 	for _, kind := range []uint16{dns.TypeA, dns.TypeAAAA} {
-		found, err := query(ctx, c.resolvers(), host, kind, true)
+		found, err := query(ctx, c.resolvers(), host, kind, recursive)
 		if err != nil {
 			continue
 		}
@@ -113,14 +130,5 @@ func (c Client) has(ctx context.Context, host, name, value string) (answers, has
 			addresses = append(addresses, server{address: net.JoinHostPort(ip, cmp.Or(c.Port, "53"))})
 		}
 	}
-	answer, err := query(ctx, addresses, name, dns.TypeTXT, false)
-	if err != nil {
-		return false, false
-	}
-	for _, rr := range answer.Answer {
-		if txt, ok := rr.(*dns.TXT); ok && strings.Join(txt.Txt, "") == value {
-			return true, true
-		}
-	}
-	return true, false
+	return addresses
 }

@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// answerWithin limits how long a server may take to answer by UDP, and again by TCP.
-	answerWithin = 3 * time.Second
+	// responseTimeout limits how long a server may take to answer by UDP, and again by TCP.
+	responseTimeout = 3 * time.Second
 	// fudge is how far the clocks of the engine and the server may differ, in seconds.
 	fudge = 300
 )
@@ -27,7 +27,8 @@ type server struct {
 // ask sends a request, by UDP, and then by TCP if the answer is truncated or missing.
 func (s server) ask(ctx context.Context, m *dns.Msg) (answer *dns.Msg, err error) {
 	for _, network := range []string{"udp", "tcp"} {
-		client, request := &dns.Client{Net: network, Timeout: answerWithin}, m.Copy()
+		client := &dns.Client{Net: network, Timeout: responseTimeout}
+		request := m.Copy()
 		if s.key != "" {
 			key := dns.CanonicalName(s.key)
 			client.TsigSecret = map[string]string{key: base64.StdEncoding.EncodeToString(s.secret)}
@@ -52,10 +53,14 @@ func (s server) refusal(answer *dns.Msg) error {
 	if answer == nil || s.key == "" {
 		return nil
 	}
-	code := uint16(answer.Rcode)
-	if t := answer.IsTsig(); t != nil && t.Error != 0 {
-		code = t.Error
-	} else if answer.Rcode != dns.RcodeNotAuth || t != nil {
+	// The reason is in the signature of the response. NOTAUTH is only about the key if the response isn't signed.
+	var code uint16
+	switch signature := answer.IsTsig(); {
+	case signature != nil && signature.Error != 0:
+		code = signature.Error
+	case signature == nil && answer.Rcode == dns.RcodeNotAuth:
+		code = dns.RcodeNotAuth
+	default:
 		return nil
 	}
 	switch code {
@@ -69,10 +74,18 @@ func (s server) refusal(answer *dns.Msg) error {
 	return fmt.Errorf("%s doesn't accept the key %q: %s", s.address, s.key, dns.RcodeToString[int(code)])
 }
 
+// queryMode says whether a server may ask others.
+type queryMode int
+
+const (
+	authoritative queryMode = iota // it answers from its own zones
+	recursive
+)
+
 // query asks servers one after the other until one answers.
-func query(ctx context.Context, servers []server, name string, kind uint16, recursive bool) (*dns.Msg, error) {
+func query(ctx context.Context, servers []server, name string, kind uint16, mode queryMode) (*dns.Msg, error) {
 	m := new(dns.Msg).SetQuestion(name, kind)
-	m.RecursionDesired = recursive
+	m.RecursionDesired = mode == recursive
 	err := errors.New("the host has no DNS server")
 	for _, s := range servers {
 		var answer *dns.Msg
@@ -83,10 +96,10 @@ func query(ctx context.Context, servers []server, name string, kind uint16, recu
 	return nil, err
 }
 
-// zoneOf returns the zone that a name is in, as servers know it: by themselves, or recursive by asking others.
-func zoneOf(ctx context.Context, servers []server, name string, recursive bool) (string, error) {
+// zoneOf returns the zone that a name is in. It asks for the SOA record of the name, and then of each of its parents.
+func zoneOf(ctx context.Context, servers []server, name string, mode queryMode) (string, error) {
 	for at, end := 0, false; !end; at, end = dns.NextLabel(name, at) {
-		answer, err := query(ctx, servers, name[at:], dns.TypeSOA, recursive)
+		answer, err := query(ctx, servers, name[at:], dns.TypeSOA, mode)
 		if err != nil {
 			return "", err
 		}

@@ -42,8 +42,8 @@ func (c Client) update(
 	ctx context.Context, s *api.DnsSettings, r *api.DnsRecord, change func(*dns.Msg, []dns.RR),
 ) error {
 	to := server{address: s.Server, key: s.KeyName, secret: s.Key}
-	name := c.target(ctx, r.Name)
-	zone, err := zoneOf(ctx, []server{to}, name, false)
+	name := c.followAliases(ctx, r.Name)
+	zone, err := zoneOf(ctx, []server{to}, name, authoritative)
 	if err != nil {
 		return err
 	}

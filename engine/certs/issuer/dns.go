@@ -22,8 +22,8 @@ type DNS interface {
 	Visible(ctx context.Context, r *api.DnsRecord) (bool, error)
 }
 
-// looksAgain is the pause before the servers of a zone are asked again for a record.
-const looksAgain = 2 * time.Second
+// recordPollInterval is the pause before the servers of a zone are asked again for a record.
+const recordPollInterval = 2 * time.Second
 
 var errNoDNS = errors.New("the settings of routes have no way to change DNS any more")
 
@@ -55,6 +55,7 @@ func (l *Loop) publish(ctx context.Context, step certs.Step) error {
 		err = l.DNS.Create(ctx, s, r)
 	}
 	if err != nil {
+		// This also covers errNoDNS. It ends the order, so that the next one tries another challenge.
 		return &certs.Problem{
 			Reason: fmt.Sprintf("it asks for a TXT record %s, which can't be created: %v", r.Name, err),
 			Over:   true, Unproven: true,
@@ -73,18 +74,19 @@ func (l *Loop) await(ctx context.Context, step certs.Step) (pause time.Duration,
 		return 0, nil // it was replaced meanwhile
 	}
 	visible, err := l.DNS.Visible(ctx, r)
+	isZoneSilent := err != nil
 	if ctx.Err() != nil {
 		return 0, ctx.Err()
 	}
-	if certs.Awaited(c, visible, err != nil, time.Now()) == nil {
-		return looksAgain, nil
+	if certs.Awaited(c, visible, isZoneSilent, time.Now()) == nil {
+		return recordPollInterval, nil
 	}
 	if !visible {
 		l.Logger.Warn("not all servers of a zone have a new TXT record; the CA is asked nevertheless",
 			"record", r.Name, "error", err)
 	}
 	return 0, l.change(ctx, step.Name, func(c *api.Certificate) (*api.Certificate, error) {
-		if next := certs.Awaited(c, visible, err != nil, time.Now()); next != nil {
+		if next := certs.Awaited(c, visible, isZoneSilent, time.Now()); next != nil {
 			return next, nil
 		}
 		return c, nil
@@ -93,12 +95,13 @@ func (l *Loop) await(ctx context.Context, step certs.Step) (pause time.Duration,
 
 // withdraw removes the records of a name that no order needs any more.
 func (l *Loop) withdraw(ctx context.Context, name string) error {
-	s, err := l.dns()
-	if err != nil && !errors.Is(err, errNoDNS) {
-		return err
+	// Without a way to change DNS, each removal counts as failed, so that the records are abandoned in the end.
+	s, settingsErr := l.dns()
+	if settingsErr != nil && !errors.Is(settingsErr, errNoDNS) {
+		return settingsErr
 	}
 	for _, r := range certs.Unneeded(l.Store.View().Certificate(name)) {
-		failure := err
+		failure := settingsErr
 		if failure == nil {
 			failure = l.DNS.Remove(ctx, s, r)
 		}

@@ -488,7 +488,7 @@ func TestCAHangs(t *testing.T) {
 		m := newMemory()
 		m.declare(t, acmeRoutes("a.test")...)
 		go m.Lead(t.Context(), leader(m, hanging{newAuthority(t)}, seal.NewKey()).Run)
-		<-time.After(stepWithin + time.Second)
+		<-time.After(stepTimeout + time.Second)
 		if f := m.View().Certificate("a.test").GetFailures(); len(f) != 1 {
 			t.Fatalf("failures: %v", f)
 		}

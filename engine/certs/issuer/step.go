@@ -41,29 +41,29 @@ type Account struct {
 }
 
 const (
-	// stepWithin limits the time of a step, in case a CA doesn't answer.
-	stepWithin = 2 * time.Minute
-	// troubled is the pause before a step is repeated that failed on this engine.
-	troubled = 5 * time.Second
+	// stepTimeout limits the time of a step, in case a CA doesn't answer.
+	stepTimeout = 2 * time.Minute
+	// retryPause is the pause before a step is repeated that failed on this engine.
+	retryPause = 5 * time.Second
 )
 
 // take takes a step and commits its outcome. It returns a pause before the step may be repeated.
 func (l *Loop) take(ctx context.Context, step certs.Step) (pause time.Duration) {
 	pause, err := l.attempt(ctx, step)
 	if p, ok := errors.AsType[*certs.Problem](err); ok {
-		err = l.failed(ctx, step, p)
+		err = l.commitFailure(ctx, step, p)
 	}
-	if err != nil && ctx.Err() == nil && !stale(err) {
+	if err != nil && ctx.Err() == nil && !isStale(err) {
 		l.Logger.Warn("cannot take a step towards a certificate; retrying", "host", step.Name, "ca", step.Issuer,
 			"error", err)
-		return troubled
+		return retryPause
 	}
 	return pause
 }
 
-// attempt takes a step within stepWithin.
+// attempt takes a step within stepTimeout.
 func (l *Loop) attempt(ctx context.Context, step certs.Step) (pause time.Duration, err error) {
-	ctx, cancel := context.WithTimeout(ctx, stepWithin)
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	switch step.Kind {
 	case certs.Create:
@@ -145,7 +145,7 @@ func (l *Loop) sign(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	return l.issued(ctx, name, i.Id, [][]byte{leaf}, sealed)
+	return l.commitCertificate(ctx, name, i.Id, [][]byte{leaf}, sealed)
 }
 
 // order orders a certificate. Its key is committed with the order, before the CA gets to know it.
@@ -216,71 +216,18 @@ func (l *Loop) complete(ctx context.Context, step certs.Step) (pause time.Durati
 		return 0, err
 	}
 	if len(progress.Chain) > 0 {
-		return 0, l.issued(ctx, step.Name, step.Issuer, progress.Chain, o.Key)
+		return 0, l.commitCertificate(ctx, step.Name, step.Issuer, progress.Chain, o.Key)
 	}
-	if pause, err = certs.Polled(o, progress, time.Now()); err != nil || progress.Reason == o.ValidationError {
+	pause, err = certs.Polled(o, progress, time.Now())
+	if err != nil {
 		return pause, err
+	}
+	if progress.Reason == o.ValidationError {
+		return pause, nil // there is nothing new to commit
 	}
 	return pause, l.change(ctx, step.Name, func(c *api.Certificate) (*api.Certificate, error) {
 		return certs.Retrying(c, progress.Reason), nil
 	})
-}
-
-func (l *Loop) issued(ctx context.Context, name, issuer string, chain [][]byte, key []byte) error {
-	err := l.change(ctx, name, func(c *api.Certificate) (*api.Certificate, error) {
-		return certs.Issued(c, issuer, chain, key)
-	})
-	if err == nil {
-		l.Logger.Info("a host name has a new certificate", "host", name, "ca", issuer)
-	}
-	return err
-}
-
-// failed commits why a step failed, and so when there is another attempt.
-func (l *Loop) failed(ctx context.Context, step certs.Step, p *certs.Problem) error {
-	if ctx.Err() != nil {
-		return ctx.Err() // this engine no longer leads; the CA has refused nothing
-	}
-	l.Logger.Warn("a CA refused a step towards a certificate", "host", step.Name, "ca", step.Issuer, "reason", p.Reason)
-	if step.Name == "" || p.NoAccount {
-		err := l.changeIssuer(ctx, step.Issuer, func(i *api.Issuer) *api.Issuer {
-			return certs.Unregistered(i, p, time.Now())
-		})
-		if err != nil || step.Name == "" {
-			return err
-		}
-	}
-	return l.change(ctx, step.Name, func(c *api.Certificate) (*api.Certificate, error) {
-		return certs.Failed(c, step.Issuer, p, time.Now()), nil
-	})
-}
-
-// change commits a new row for a name. It is computed again if the row has changed meanwhile, as by an operator.
-func (l *Loop) change(
-	ctx context.Context, name string, to func(*api.Certificate) (*api.Certificate, error),
-) error {
-	for {
-		c := l.Store.View().Certificate(name)
-		if c == nil {
-			c = &api.Certificate{Name: name}
-		}
-		c, err := to(c)
-		if err != nil {
-			return err
-		}
-		if err := l.propose(ctx, &api.Certify{Certificate: c}); !stale(err) {
-			return err
-		}
-	}
-}
-
-// changeIssuer is change for the row of an issuer.
-func (l *Loop) changeIssuer(ctx context.Context, id string, to func(*api.Issuer) *api.Issuer) error {
-	for {
-		if err := l.propose(ctx, &api.Certify{Issuer: to(l.Store.View().Issuer(id))}); !stale(err) {
-			return err
-		}
-	}
 }
 
 // account returns the cluster's account at a CA, with the keys in clear.

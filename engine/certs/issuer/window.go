@@ -24,7 +24,7 @@ func (l *Loop) followWindows(ctx context.Context) {
 			asks.Asked(name, l.askWindow(ctx, name), time.Now())
 			continue
 		}
-		pause := idle // then there may be other certificates
+		pause := maxIdle // then there may be other certificates
 		if name != "" {
 			pause = min(pause, at.Sub(now))
 		}
@@ -35,7 +35,7 @@ func (l *Loop) followWindows(ctx context.Context) {
 // askWindow asks a CA when it wants the certificate of a host name to be renewed, and commits the answer. It returns
 // the pause that the CA asks for. After a failure, the time of the renewal stays.
 func (l *Loop) askWindow(ctx context.Context, name string) (pause time.Duration) {
-	ctx, cancel := context.WithTimeout(ctx, stepWithin)
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	v := l.Store.View()
 	c := v.Certificate(name)
@@ -46,7 +46,7 @@ func (l *Loop) askWindow(ctx context.Context, name string) (pause time.Duration)
 	}
 	w, pause, err := l.CAs.Renewal(ctx, all[i], c.Chain[0])
 	if err == nil && w != nil {
-		err = l.suggested(ctx, c, *w)
+		err = l.commitWindow(ctx, c, *w)
 	}
 	if err != nil && ctx.Err() == nil {
 		l.Logger.Debug("cannot get to know when a CA wants a certificate to be renewed", "host", name, "ca", c.Issuer,
@@ -55,8 +55,8 @@ func (l *Loop) askWindow(ctx context.Context, name string) (pause time.Duration)
 	return pause
 }
 
-// suggested commits what a CA has suggested for a certificate, unless that is known already.
-func (l *Loop) suggested(ctx context.Context, about *api.Certificate, w certs.Window) error {
+// commitWindow commits what a CA has suggested for a certificate, unless that is known already.
+func (l *Loop) commitWindow(ctx context.Context, about *api.Certificate, w certs.Window) error {
 	for {
 		c := l.Store.View().Certificate(about.Name)
 		if len(c.GetChain()) == 0 || !bytes.Equal(c.Chain[0], about.Chain[0]) ||
@@ -72,7 +72,7 @@ func (l *Loop) suggested(ctx context.Context, about *api.Certificate, w certs.Wi
 			l.Logger.Info("a CA asks for the earlier renewal of a certificate", "host", c.Name, "ca", c.Issuer,
 				"at", next.RenewsAt.AsTime(), "explanation", next.Explanation)
 		}
-		if !stale(err) {
+		if !isStale(err) {
 			return err
 		}
 	}

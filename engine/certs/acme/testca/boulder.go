@@ -80,6 +80,11 @@ func (c *CA) boulder(v validator, exclusive bool) (http.Handler, error) {
 		authorizations: map[string]*authorization{},
 	}
 	c.front = b
+	return b.handler(), nil
+}
+
+// handler routes the requests of ACME. It verifies each POST, and handles it with b.mu held.
+func (b *boulder) handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET "+directory, func(w http.ResponseWriter, r *http.Request) {
 		url := request{Request: r}.url
@@ -111,7 +116,7 @@ func (c *CA) boulder(v validator, exclusive bool) (http.Handler, error) {
 			}
 		})
 	}
-	return mux, nil
+	return mux
 }
 
 func reply(w http.ResponseWriter, status int, body any) {
@@ -138,7 +143,8 @@ func (b *boulder) verify(r *http.Request) (request, *problem) {
 		return signed, newProblem(http.StatusBadRequest, "malformed", err.Error())
 	}
 	header := jws.Signatures[0].Protected
-	if signed.key = b.accounts[path.Base(header.KeyID)]; r.URL.Path == NewAccount {
+	signed.key = b.accounts[path.Base(header.KeyID)]
+	if r.URL.Path == NewAccount {
 		signed.key = header.JSONWebKey
 	}
 	if signed.key == nil {

@@ -70,6 +70,7 @@ func (b *boulder) challenge(w http.ResponseWriter, r request) *problem {
 	case z == nil || !slices.Contains(z.types(), kind):
 		return newProblem(http.StatusNotFound, "malformed", "no such challenge")
 	case len(r.payload) == 0 || z.status == "valid":
+		// The client only polls, or there is nothing left to validate.
 	case z.status != "pending":
 		return newProblem(http.StatusBadRequest, "malformed", "authorization must be pending")
 	case z.processing && b.exclusive:

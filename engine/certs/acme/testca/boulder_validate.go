@@ -21,6 +21,9 @@ import (
 
 const validationTimeout = 20 * time.Second
 
+// acmeIdentifierOID identifies the extension that answers a tls-alpn-01 challenge (RFC 8737).
+const acmeIdentifierOID = "1.3.6.1.5.5.7.1.31"
+
 // validator validates challenges as Boulder's package va does. Its two ports stand for 80 and 443.
 type validator struct {
 	names               *Names
@@ -108,9 +111,11 @@ func (v validator) byALPN(ctx context.Context, name string, digest []byte) error
 		return fmt.Errorf("%s presents no self-signed certificate for its name over %s", name, protocol)
 	}
 	for _, e := range leaf.Extensions {
+		if e.Id.String() != acmeIdentifierOID || !e.Critical {
+			continue
+		}
 		var value []byte
-		if _, err := asn1.Unmarshal(e.Value, &value); err == nil && e.Id.String() == "1.3.6.1.5.5.7.1.31" &&
-			e.Critical && bytes.Equal(value, digest) {
+		if _, err := asn1.Unmarshal(e.Value, &value); err == nil && bytes.Equal(value, digest) {
 			return nil
 		}
 	}

@@ -109,7 +109,8 @@ func (n *Names) ServeDNS(w dns.ResponseWriter, q *dns.Msg) {
 		r.Rcode = dns.RcodeNotAuth
 		r.SetTsig(signature.Hdr.Name, signature.Algorithm, signature.Fudge, int64(signature.TimeSigned))
 		refusal := r.IsTsig()
-		if refusal.Error = dns.RcodeBadSig; signature.Hdr.Name != DNSKey+"." {
+		refusal.Error = dns.RcodeBadSig
+		if signature.Hdr.Name != DNSKey+"." {
 			refusal.Error = dns.RcodeBadKey
 		}
 		_ = w.WriteMsg(r) // a client that has gone needs none
@@ -139,7 +140,7 @@ func (n *Names) update(all []dns.RR) {
 		}
 		name := txt.Hdr.Name
 		n.records[name] = slices.DeleteFunc(n.records[name], func(value string) bool { return value == txt.Txt[0] })
-		if txt.Hdr.Class == dns.ClassINET {
+		if txt.Hdr.Class == dns.ClassINET { // a removal has the class NONE
 			n.records[name] = append(n.records[name], txt.Txt[0])
 		}
 	}
