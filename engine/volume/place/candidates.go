@@ -8,59 +8,95 @@ import (
 	"orch/engine/state"
 )
 
-// candidates sets the rows that could be meant by a need: those that list the slot, or else those that are due to it.
-func (l *Ledger) candidates(h *Home, n *need) {
-	s := l.survey(h.groups, h.svc.Stack, n.Data)
-	consider := func(rows []*api.Volume) bool {
-		for _, row := range rows {
-			if !l.isLoose(h, row, n.shared) {
-				n.firm = append(n.firm, row)
-			} else if !slices.Contains(n.loose, row) {
-				n.loose = append(n.loose, row)
-			}
-		}
-		return len(n.firm) > 0
-	}
+// findCandidates fills in the rows that a slot could get for one of its volumes. It stops at the first of these that
+// has a firm row: the slot's own rows, for a surge the rows that other slots use, and the rows that are due to it.
+func (l *Ledger) findCandidates(h *Home, n *need) {
+	s := l.surveyFor(h, n.Data)
 	n.anyWillDo = h.groups.MayStaySpread(n.Name)
-	if consider(s.own[h.slot]) {
+
+	l.addCandidates(h, n, s.bySlot[h.slot])
+	if len(n.firm) > 0 {
 		l.addGlobalCopies(h, n, s)
 		return
 	}
-	if h.surge != "" && (consider(s.usedBy[h.svc.Name]) || consider(s.used)) {
-		return
+	// A surge may take the place of the regular slots, so it runs on the data that is in use: preferably by its own
+	// service, otherwise by any.
+	if h.surge != "" {
+		l.addCandidates(h, n, s.usedBy[h.svc.Name])
+		if len(n.firm) == 0 {
+			l.addCandidates(h, n, s.used)
+		}
+		if len(n.firm) > 0 {
+			return
+		}
 	}
-	due, empty := l.due(h, n)
-	isHeir := func(row *api.Volume) bool { return rowOn(s.former[h.key], row.NodeId) != nil }
-	switch {
-	case len(due) == 0 && len(s.used) == 0:
-		n.firm = l.overlapping(h, n)
-	case n.shared:
-		n.firm = prefer(due, func(row *api.Volume) bool { return len(s.holders[row.NodeId]) > 0 })
-		n.firm = prefer(n.firm, func(row *api.Volume) bool { return s.holders[row.NodeId][h.svc.Name] })
-	default:
-		n.firm = prefer(due, isHeir)
-	}
-	isUnused := func(row *api.Volume) bool { return len(s.holders[row.NodeId]) == 0 || !n.shared && isHeir(row) }
-	n.unused = slices.ContainsFunc(n.firm, isUnused)
-	// An older release may have spread a service that shares its volume. Its slots keep a copy on each node.
-	n.anyWillDo = !n.unused && (n.anyWillDo || !n.shared || len(s.usedBy[h.svc.Name]) > 1)
-	l.preferGlobalCopies(h, n, s)
-	n.loose = append(n.loose, only(empty, func(row *api.Volume) bool { return len(n.firm) == 0 || !isUnused(row) })...)
+	l.findFirstCopy(h, n, s)
 }
 
-// overlapping returns the rows of folders inside or around a new one that a slot, or the one that it succeeds, has
-// written to: a release has changed the path of its mount.
-func (l *Ledger) overlapping(h *Home, n *need) (rows []*api.Volume) {
+// addCandidates adds each row to the firm or to the loose ones of a need.
+func (l *Ledger) addCandidates(h *Home, n *need, rows []*api.Volume) {
+	for _, row := range rows {
+		if !l.isLoose(h, row, n.shared) {
+			n.firm = append(n.firm, row)
+		} else if !slices.Contains(n.loose, row) {
+			n.loose = append(n.loose, row)
+		}
+	}
+}
+
+// findFirstCopy fills in the candidates for a slot that has no data in a volume yet.
+func (l *Ledger) findFirstCopy(h *Home, n *need, s *survey) {
+	due, empty := l.unclaimedCopies(h, n)
+	switch {
+	case len(due) == 0 && len(s.used) == 0:
+		// There is no data under this name. A folder may have some under its previous path.
+		n.firm = l.overlappingFolders(h, n)
+	case n.shared:
+		// The slot joins a copy that is in use, preferably by its own service.
+		n.firm = prefer(due, s.isUsed)
+		n.firm = prefer(n.firm, func(row *api.Volume) bool { return s.isUsedBy(row, h.svc.Name) })
+	default:
+		// Each replica has its own copy. If the service was renamed, each gets the one that its number had.
+		n.firm = prefer(due, func(row *api.Volume) bool { return s.isInheritedBy(row, h.key) })
+	}
+
+	// A slot either takes a copy over, or joins the slots that use it. An heir takes over in any case.
+	wouldTakeOver := func(row *api.Volume) bool {
+		return !s.isUsed(row) || (!n.shared && s.isInheritedBy(row, h.key))
+	}
+	n.unused = slices.ContainsFunc(n.firm, wouldTakeOver)
+	switch {
+	case n.unused:
+		n.anyWillDo = false // the copies that it doesn't take might stay unused
+	case !n.shared:
+		n.anyWillDo = true // all copies stay in use, whichever it joins
+	case len(s.usedBy[h.svc.Name]) > 1:
+		n.anyWillDo = true // an older release has spread the service, whose slots keep a copy on each node
+	}
+	l.preferGlobalCopies(h, n, s)
+
+	// Without data, any empty copy is a good place to start. With data, the empty copies only matter if other slots
+	// are on them, as those may have to come along; see leaveLooseRows.
+	for _, row := range empty {
+		if len(n.firm) == 0 || !wouldTakeOver(row) {
+			n.loose = append(n.loose, row)
+		}
+	}
+}
+
+// overlappingFolders returns the rows of folders inside or around a new one that a slot has or inherits, at most one
+// for each node. If a release changes a mount from /srv/db to /srv/db/data, the files are still on the same node.
+func (l *Ledger) overlappingFolders(h *Home, n *need) (rows []*api.Volume) {
 	if n.Kind != api.VolumeFolder {
 		return nil
 	}
-	for _, id := range l.ids(h.svc.Stack) {
+	for _, id := range l.volumeIDs(h.svc.Stack) {
 		path := (&api.Volume{Id: id}).Name()
 		if path == n.Name || !spec.Overlap(path, n.Name) {
 			continue
 		}
-		s := l.survey(h.groups, h.svc.Stack, spec.Data{Kind: api.VolumeFolder, Name: path})
-		for _, row := range slices.Concat(s.own[h.slot], s.former[h.key]) {
+		s := l.surveyFor(h, spec.Data{Kind: api.VolumeFolder, Name: path})
+		for _, row := range slices.Concat(s.bySlot[h.slot], s.inherited[h.key]) {
 			if l.mayHaveData(row) && rowOn(rows, row.NodeId) == nil {
 				rows = append(rows, row)
 			}
@@ -69,25 +105,39 @@ func (l *Ledger) overlapping(h *Home, n *need) (rows []*api.Volume) {
 	return rows
 }
 
-// isLoose reports whether a row that a slot or its group uses may be left behind: no task has started on it, and none
-// that shares it is about to.
+// isLoose reports whether a task may leave a row behind: no task has started on it, and none that shares it is about
+// to. shared says that the task shares the row with all slots that it lists, and not only with its twin.
 func (l *Ledger) isLoose(h *Home, row *api.Volume, shared bool) bool {
 	if HoldsData(row) || row.Written {
 		return false
 	}
-	others := false
+	hasPartner := l.hasPartnerOn(h, row, shared)
+	if row.Exists {
+		// The copy was empty when its node last looked. Only a host that fails to start the task confirms that.
+		_, hostFaults := l.view.FailuresByNode(h.svc.Id, h.version)
+		return hostFaults[row.NodeId] > 0 && !hasPartner
+	}
+	if !hasPartner {
+		return true
+	}
+	// The partner is about to create the copy. The task only leaves if it can't join it there.
+	node := l.view.Node(row.NodeId)
+	return l.isStuckOn(h.taskSlot, row.NodeId) || node.GetStatus() != api.NodeUp || node.Availability == api.NodeDrain
+}
+
+// hasPartnerOn reports whether another slot that shares a row with a task has a wanted task on the row's node.
+func (l *Ledger) hasPartnerOn(h *Home, row *api.Volume, shared bool) bool {
+	isWantedThere := func(t *api.Task) bool { return t.NodeId == row.NodeId && state.Wanted(t) }
 	for _, slot := range row.Slots {
-		isTied := shared || slot == state.OtherKey(h.user)
-		for _, t := range l.view.TasksIn(slot) {
-			others = others || isTied && t.NodeId == row.NodeId && slot != h.user && state.Wanted(t)
+		if slot == h.taskSlot {
+			continue
+		}
+		isPartner := shared || slot == state.OtherKey(h.taskSlot) // OtherKey maps a slot to its twin, and back
+		if isPartner && slices.ContainsFunc(l.view.TasksIn(slot), isWantedThere) {
+			return true
 		}
 	}
-	_, faults := l.view.FailuresByNode(h.svc.Id, h.version)
-	if row.Exists { // it was empty when its node last looked, which only a host that can't start the task confirms
-		return faults[row.NodeId] > 0 && !others
-	}
-	n := l.view.Node(row.NodeId)
-	return !others || l.isStuckOn(h.user, row.NodeId) || n.GetStatus() != api.NodeUp || n.Availability == api.NodeDrain
+	return false
 }
 
 // isStuckOn reports whether a node's host has kept the newest placed task of a slot from starting. Earlier faults don't
@@ -95,15 +145,9 @@ func (l *Ledger) isLoose(h *Home, row *api.Volume, shared bool) bool {
 func (l *Ledger) isStuckOn(slot, node string) bool {
 	var newest *api.Task
 	for _, t := range l.view.TasksIn(slot) {
-		if t.NodeId != "" && t.Attempt > newest.GetAttempt() {
+		if isPlaced(t) && t.Attempt > newest.GetAttempt() {
 			newest = t
 		}
 	}
 	return newest.GetNodeId() == node && newest.Status.GetHostFaultSince() != nil
-}
-
-// mounts reports whether a placed task has the data of a row.
-func (l *Ledger) mounts(t *api.Task, row *api.Volume) bool {
-	return t.Generations[row.Id] == row.Generation &&
-		slices.ContainsFunc(l.view.TaskData(t), func(d spec.Data) bool { return d.Name == row.Name() })
 }

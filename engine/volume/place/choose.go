@@ -1,7 +1,6 @@
 package place
 
 import (
-	"cmp"
 	"slices"
 
 	"orch/engine/api"
@@ -9,67 +8,93 @@ import (
 	"orch/engine/state/phrase"
 )
 
-// choose sets the node that has all of a task's data, or the reason why there isn't exactly one.
-func (l *Ledger) choose(h *Home) {
-	var first *need
-	var rows []*api.Volume // of first, on the nodes that are left
-	for _, n := range h.needs {
-		if len(n.firm) == 0 {
-			continue
-		}
-		if first == nil {
-			first, rows = n, n.firm
-			continue
-		}
-		both := only(rows, func(row *api.Volume) bool { return rowOn(n.firm, row.NodeId) != nil })
-		if len(both) == 0 {
-			a, b := rows[0], n.firm[0]
-			h.Wait = cmp.Or(l.problem(a), l.problem(b), phrase.VolumesApart(a.Id, l.NodeName(a), b.Id, l.NodeName(b)))
-			return
-		}
-		rows = both
-	}
-	if first == nil {
+// chooseNode sets the node that has a firm row of each of a task's volumes, or a wait if there is no such node, or if
+// an operator has to choose between several. It sets nothing if no volume has a firm row.
+func (l *Ledger) chooseNode(h *Home) {
+	i := slices.IndexFunc(h.needs, func(n *need) bool { return len(n.firm) > 0 })
+	if i < 0 {
 		return
 	}
+	// From here on, the rows of the first volume stand for their nodes.
+	first := h.needs[i]
+	rows, wait := l.onCommonNodes(first.firm, h.needs[i+1:])
+	if wait != nil {
+		h.Wait = wait
+		return
+	}
+
+	// A constraint is one way for an operator to choose between copies.
 	rows = prefer(rows, func(row *api.Volume) bool { return l.suits(h, row) })
-	if len(rows) > 1 && !first.anyWillDo && !l.oneForEach(h, first, len(rows)) {
+	if len(rows) > 1 && !first.anyWillDo && !l.hasSlotForEach(h, first, len(rows)) {
 		h.Wait = l.awaitChoice(rows, first.unused)
 		return
 	}
-	rows = prefer(prefer(rows, hasFiles), func(row *api.Volume) bool {
-		return !first.anyWillDo || l.problem(row) == nil && l.view.Node(row.NodeId).GetAvailability() == api.NodeActive
-	})
-	h.Node, h.Row, h.Own = rows[0].NodeId, rows[0], true
+	rows = prefer(rows, hasConfirmedData)
+	if first.anyWillDo {
+		rows = prefer(rows, l.isUsableNow)
+	}
+	h.goToOwn(rows[0])
+
+	// The other replicas in this pass must not take the same copies, and leave the remaining ones unused.
 	for _, n := range h.needs {
 		if row := rowOn(n.firm, h.Node); row != nil && (n.unused || n.anyWillDo) {
-			l.claimed[choice{row.Key(), h.svc.Id, h.surge}] = true
+			l.chosen[h.choiceOf(row)] = true
 		}
 	}
 }
 
-// suits reports whether the constraints of a task and its group allow the node of a row. A removed node may be meant,
-// too.
-func (l *Ledger) suits(h *Home, row *api.Volume) bool {
-	n := l.view.Node(row.NodeId)
-	return n == nil || spec.Fits(h.svc.Spec, n) && h.Group.Suits(n)
+// onCommonNodes narrows rows to those whose nodes also have the data of the other needs. If none is left, the task's
+// volumes are on different nodes, and it returns a wait.
+func (l *Ledger) onCommonNodes(rows []*api.Volume, others []*need) ([]*api.Volume, *api.Phrase) {
+	for _, other := range others {
+		if len(other.firm) == 0 {
+			continue // it has no data yet, so it can be created anywhere
+		}
+		common := filter(rows, func(row *api.Volume) bool { return rowOn(other.firm, row.NodeId) != nil })
+		if len(common) == 0 {
+			return nil, l.awaitSameNode(rows[0], other.firm[0])
+		}
+		rows = common
+	}
+	return rows, nil
 }
 
-// oneForEach reports whether a service has enough slots without a copy to use all of so many unused ones. Then none is
-// passed over, whichever slot gets it.
-func (l *Ledger) oneForEach(h *Home, n *need, copies int) bool {
+// awaitSameNode returns the wait for two rows that a task needs together. If one of them is lost or faulty, that has
+// to be resolved first.
+func (l *Ledger) awaitSameNode(a, b *api.Volume) *api.Phrase {
+	if why := l.problem(a); why != nil {
+		return why
+	}
+	if why := l.problem(b); why != nil {
+		return why
+	}
+	return phrase.VolumesApart(a.Id, l.NodeName(a), b.Id, l.NodeName(b))
+}
+
+// suits reports whether the constraints of a task and its group allow the node of a row. A removed node counts as
+// allowed, because its labels are unknown, and its copy may be the one that is meant.
+func (l *Ledger) suits(h *Home, row *api.Volume) bool {
+	node := l.view.Node(row.NodeId)
+	if node == nil {
+		return true
+	}
+	return spec.Fits(h.svc.Spec, node) && h.Group.Suits(node)
+}
+
+// isUsableNow reports whether a new task could start on a row without waiting.
+func (l *Ledger) isUsableNow(row *api.Volume) bool {
+	return l.problem(row) == nil && l.view.Node(row.NodeId).GetAvailability() == api.NodeActive
+}
+
+// hasSlotForEach reports whether there are enough slots without a copy to use a number of unused copies, as when three
+// new replicas find three copies. Then none is passed over, whichever slot gets which.
+func (l *Ledger) hasSlotForEach(h *Home, n *need, copies int) bool {
 	if !n.unused || n.shared {
 		return false
 	}
-	s := l.survey(h.groups, h.svc.Stack, n.Data)
-	isClaimed := func(row *api.Volume) bool { return l.claimed[choice{row.Key(), h.svc.Id, h.surge}] }
-	return copies <= len(h.groups.users[n.Name])-s.users[h.svc.Name]-len(only(s.unused, isClaimed))
-}
-
-// prefer returns the rows that are better, or all if none is.
-func prefer(rows []*api.Volume, isBetter func(*api.Volume) bool) []*api.Volume {
-	if slices.ContainsFunc(rows, isBetter) {
-		return only(rows, isBetter)
-	}
-	return rows
+	s := l.surveyFor(h, n.Data)
+	chosenInThisPass := filter(s.unused, func(row *api.Volume) bool { return l.chosen[h.choiceOf(row)] })
+	slotsWithCopy := s.userCount[h.svc.Name] + len(chosenInThisPass)
+	slotsWithoutCopy := len(h.groups.Users(n.Name)) - slotsWithCopy
+	return copies <= slotsWithoutCopy
 }

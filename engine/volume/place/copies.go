@@ -1,7 +1,6 @@
 package place
 
 import (
-	"maps"
 	"slices"
 
 	"orch/engine/api"
@@ -9,19 +8,33 @@ import (
 	"orch/engine/state"
 )
 
+// Whether data has one copy or one on each node. A stack may choose that with `copies`. Note that a mount's
+// `shared = True` (spec.Data.Shared) only allows several writers, whereas Groups.IsShared means one copy for all slots.
+
 // GroupsOf returns the groups of a stack, which may be nil, as far as they don't depend on a cluster.
-func GroupsOf(stack *api.StackSpec) *Groups { return newGroups(stack).separate(nil) }
+func GroupsOf(stack *api.StackSpec) *Groups {
+	g := newGroups(stack)
+	g.separate((*Group).neverFits)
+	return g
+}
 
 // GroupsIn returns the groups of a stack, which may be nil, in a cluster.
-func GroupsIn(v state.View, stack *api.StackSpec) *Groups { return newGroups(stack).separate(&v) }
+func GroupsIn(v state.View, stack *api.StackSpec) *Groups {
+	g := newGroups(stack)
+	g.separate(func(group *Group) bool { return group.neverFits() || group.lacksCommonNode(v, stack.Name) })
+	return g
+}
 
 // noteChoices records the copies that the stack has chosen for the mounts of a service.
 func (g *Groups) noteChoices(svc *api.ServiceSpec) {
 	for _, mount := range svc.Task.GetMounts() {
-		if copies := spec.CopiesOf(g.stack, svc, mount); copies != "" {
-			for _, m := range MembersOf(svc) {
-				g.copies[m.NameOf(spec.Data{Name: spec.SourceOf(g.stack, svc.Name, mount)})] = copies
-			}
+		copies := spec.CopiesOf(g.stack, svc, mount)
+		if copies == "" {
+			continue
+		}
+		data := spec.Data{Name: spec.SourceOf(g.stack, svc.Name, mount)}
+		for _, m := range MembersOf(svc) {
+			g.copies[m.NameOf(data)] = copies
 		}
 	}
 }
@@ -31,21 +44,22 @@ func (g *Groups) Copies(name string) string { return g.copies[name] }
 
 // IsPerNode reports whether data has a copy on each node, however many services use it.
 func (g *Groups) IsPerNode(name string) bool {
-	return g.copies[name] == api.CopiesPerNode || g.apart[name]
+	return g.copies[name] == api.CopiesPerNode || g.separated[name]
 }
 
-// isOfNodes reports whether the copies of some data belong to their nodes, and not to the slots of one service.
-func (g *Groups) isOfNodes(name string) bool { return g.IsPerNode(name) && len(g.mounters[name]) > 1 }
+// belongsToNodes reports whether the copies of some data belong to their nodes, and not to the slots of one service.
+func (g *Groups) belongsToNodes(name string) bool {
+	return g.IsPerNode(name) && len(g.mounters[name]) > 1
+}
 
-// MayStaySpread reports whether services share some data that has shared = True and no choice. If that has several
-// copies in use already, another service joins one of them.
+// MayStaySpread reports whether data that several services share can do with several copies: it allows several writers,
+// and the stack hasn't chosen its copies. If several are in use already, another service joins any of them.
 func (g *Groups) MayStaySpread(name string) bool {
-	return g.copies[name] == "" && g.IsShared(name) && g.allowsWriters(name)
+	return g.copies[name] == "" && g.IsShared(name) && g.allowsSeveralWriters(name)
 }
 
-// separate gives a copy on each node to the data with shared = True and no choice whose services can't share a node.
-// The data's own users are examined first, so that the rest of their group stays together if it can. v may be nil.
-func (g *Groups) separate(v *state.View) *Groups {
+// separate gives the data that may stay spread a copy on each node, if its slots can't run on one node.
+func (g *Groups) separate(cannotShareNode func(*Group) bool) {
 	var names []string
 	for name := range g.mounters {
 		if g.MayStaySpread(name) {
@@ -53,45 +67,64 @@ func (g *Groups) separate(v *state.View) *Groups {
 		}
 	}
 	slices.Sort(names)
-	for _, wholeGroup := range []bool{false, true} {
-		for _, name := range names {
-			if g.apart[name] {
-				continue
-			}
-			group := &Group{Members: g.users[name], Shared: []string{name}}
-			if first := group.Members[0]; wholeGroup {
-				group = g.Of(first.Service.Name, first.Key)
-			}
-			if group.neverFits() || v != nil && group.lacksNode(*v, g.stack.Name) {
-				g.apart[name] = true
-				g.regroup()
-			}
+
+	// First, separate the data whose own users conflict. The rest of their group may then stay together.
+	for _, name := range names {
+		if cannotShareNode(&Group{Members: g.users[name], Shared: []string{name}}) {
+			g.separated[name] = true
+			g.regroup()
 		}
 	}
-	return g
+	// Then, separate the data whose users are still tied to slots that they conflict with.
+	for _, name := range names {
+		user := g.users[name][0]
+		if !g.separated[name] && cannotShareNode(g.Of(user.Service.Name, user.Key)) {
+			g.separated[name] = true
+			g.regroup()
+		}
+	}
 }
 
 // mountsOf returns how each service that isn't global mounts some data.
-func (g *Groups) mountsOf(name string) (all []spec.Data) {
-	for i, m := range g.users[name] {
-		if i == 0 || m.Service != g.users[name][i-1].Service {
-			all = append(all, slices.DeleteFunc(g.Data(m), func(d spec.Data) bool { return d.Name != name })...)
+func (g *Groups) mountsOf(name string) (mounts []spec.Data) {
+	var previous *api.ServiceSpec
+	for _, user := range g.users[name] {
+		if user.Service == previous {
+			continue // all slots of a service mount it in the same way
+		}
+		previous = user.Service
+		for _, d := range g.Data(user) {
+			if d.Name == name {
+				mounts = append(mounts, d)
+			}
 		}
 	}
-	return all
+	return mounts
 }
 
-// allowsWriters reports whether data is declared with shared = True.
-func (g *Groups) allowsWriters(name string) bool {
-	mounts := g.mountsOf(name)
-	return slices.ContainsFunc(mounts, func(d spec.Data) bool { return d.Shared }) &&
-		!slices.ContainsFunc(mounts, func(d spec.Data) bool { return d.Writes && !d.Shared })
+// allowsSeveralWriters reports whether some mount of the data has `shared = True`, and no writable one lacks it.
+func (g *Groups) allowsSeveralWriters(name string) bool {
+	allows := false
+	for _, mount := range g.mountsOf(name) {
+		if mount.Shared {
+			allows = true
+		} else if mount.Writes {
+			return false
+		}
+	}
+	return allows
 }
 
-// FitsOneNode reports whether one node may run so many slots of a service.
+// FitsOneNode reports whether one node may run a number of slots of a service.
 func FitsOneNode(svc *api.ServiceSpec, slots int) bool {
-	most := int(svc.GetPlacement().GetMaxPerNode())
-	return svc.Mode == api.ModeJob || slots < 2 || len(svc.Task.GetHostPorts()) == 0 && (most == 0 || slots <= most)
+	if slots < 2 || svc.Mode == api.ModeJob { // the tasks of a job can run one after another
+		return true
+	}
+	if len(svc.Task.GetHostPorts()) > 0 {
+		return false
+	}
+	maxPerNode := int(svc.GetPlacement().GetMaxPerNode())
+	return maxPerNode == 0 || slots <= maxPerNode
 }
 
 // neverFits reports whether the slots of a group couldn't share a node in any cluster.
@@ -106,28 +139,37 @@ func (g *Group) neverFits() bool {
 	return false
 }
 
-// lacksNode reports whether the services of a group have nodes, but none in common. A node on which a service has the
-// data already counts as one of its own, so a changed label or a removed node splits no group.
-func (g *Group) lacksNode(v state.View, stack string) bool {
+// lacksCommonNode reports whether the services of a group have suitable nodes, but none in common.
+func (g *Group) lacksCommonNode(v state.View, stack string) bool {
 	services, _ := g.Services()
-	services = slices.DeleteFunc(services, func(s *api.ServiceSpec) bool {
-		return len(s.Placement.GetConstraints()) == 0
+	constrained := slices.DeleteFunc(services, func(svc *api.ServiceSpec) bool {
+		return len(svc.Placement.GetConstraints()) == 0
 	})
-	if len(services) < 2 {
+	if len(constrained) < 2 {
 		return false
 	}
-	var common map[string]bool
-	for _, svc := range services {
-		if nodes := g.nodesOf(v, stack, svc); common == nil && len(nodes) > 0 {
-			common = nodes
-		} else if len(nodes) > 0 { // otherwise it waits for a node, which may suit the others, too
-			maps.DeleteFunc(common, func(id string, _ bool) bool { return !nodes[id] })
+	servicesWithNodes := 0
+	suited := map[string]int{} // by the id of a node, how many of those services it suits
+	for _, svc := range constrained {
+		nodes := g.nodesOf(v, stack, svc)
+		if len(nodes) == 0 {
+			continue // it waits for a new node, which may suit the others too
+		}
+		servicesWithNodes++
+		for id := range nodes {
+			suited[id]++
 		}
 	}
-	return common != nil && len(common) == 0
+	for _, count := range suited {
+		if count == servicesWithNodes {
+			return false
+		}
+	}
+	return servicesWithNodes > 0
 }
 
-// nodesOf returns the ids of the nodes that suit a service, or on which it has used the group's data.
+// nodesOf returns the ids of the nodes that suit a service, or on which it has used the group's data. The
+// latter count so that a changed label or a removed node splits no group.
 func (g *Group) nodesOf(v state.View, stack string, svc *api.ServiceSpec) map[string]bool {
 	nodes := map[string]bool{}
 	for _, n := range v.Nodes() {

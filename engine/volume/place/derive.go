@@ -12,17 +12,17 @@ import (
 // Unrecorded returns the rows that a stack's slots and tasks imply and that the view lacks: what a cluster knew about
 // its data before it recorded volumes. Rows that exist already, also in the trash, are left out.
 func Unrecorded(v state.View, stack string) []*api.Volume {
-	d := &deriver{view: v, stack: stack, at: map[[2]string]*api.Volume{}, numbers: map[string]uint64{}}
+	d := &deriver{view: v, stack: stack, rowAt: map[location]*api.Volume{}, lastNumber: map[string]uint64{}}
 	for _, svc := range v.ServicesOf(stack) {
 		if len(svc.Spec.Task.GetMounts())+len(svc.StableSpec.GetTask().GetMounts()) == 0 {
 			continue
 		}
 		for slot, tasks := range v.SlotTasks(svc.Id) {
-			d.slot(svc, slot, tasks)
+			d.addDataOfSlot(svc, slot, tasks)
 		}
 	}
 	for _, r := range d.readers {
-		if row := d.at[r.place]; row != nil {
+		if row := d.rowAt[r.location]; row != nil {
 			addSlot(row, r.slot)
 			row.PerNode = false
 		}
@@ -30,27 +30,32 @@ func Unrecorded(v state.View, stack string) []*api.Volume {
 	return d.rows
 }
 
+// deriver collects the rows for Unrecorded.
 type deriver struct {
-	view    state.View
-	stack   string
-	rows    []*api.Volume
-	at      map[[2]string]*api.Volume // by id and node
-	numbers map[string]uint64         // the last ones, by id
-	readers []reader
+	view       state.View
+	stack      string
+	rows       []*api.Volume
+	rowAt      map[location]*api.Volume
+	lastNumber map[string]uint64 // by the id of a volume
+	readers    []reader
 }
 
-// reader is a slot that reads a folder. It only joins a row that a writer has on its node.
+// location is the ids of a volume and of a node.
+type location struct{ volume, node string }
+
+// reader is a slot that only reads a folder. It gets no row of its own, but joins one that a writer has on its node.
 type reader struct {
-	place [2]string
-	slot  string
+	location location
+	slot     string
 }
 
-// slot adds the data of the versions that a slot should run, runs, or would be rolled back to.
-func (d *deriver) slot(svc *api.Service, slot *api.Slot, tasks []*api.Task) {
+// addDataOfSlot adds the data of the versions that a slot should run, runs, or would be rolled back to. tasks are the
+// slot's, oldest first.
+func (d *deriver) addDataOfSlot(svc *api.Service, slot *api.Slot, tasks []*api.Task) {
 	versions := []string{slot.Version}
 	for _, t := range slices.Backward(tasks) {
-		matters := t.NodeId != "" && (state.Live(t) || t.Version == svc.StableVersion)
-		if matters && !slices.Contains(versions, t.Version) {
+		runsOrMayReturn := state.Live(t) || t.Version == svc.StableVersion
+		if isPlaced(t) && runsOrMayReturn && !slices.Contains(versions, t.Version) {
 			versions = append(versions, t.Version)
 		}
 	}
@@ -61,74 +66,112 @@ func (d *deriver) slot(svc *api.Service, slot *api.Slot, tasks []*api.Task) {
 				continue
 			}
 			seen[data.Name] = true
-			if node, exists := d.locate(svc, slot, tasks, data); node != "" {
-				d.add(svc, slot, data, node, exists)
+			users := d.tasksThatMount(svc, tasks, data.Name)
+			if node := d.locate(svc, slot, users, data); node != "" {
+				d.add(svc, slot, data, node, mayHaveStartedOn(node, slot, tasks, users))
 			}
 		}
 	}
 }
 
-// locate returns the node of a slot's data, or "", and whether a task may have written to it.
-func (d *deriver) locate(svc *api.Service, slot *api.Slot, tasks []*api.Task, data spec.Data) (string, bool) {
-	var users []*api.Task // newest first
-	placed := false
+// tasksThatMount returns the placed tasks that mount a volume or folder, newest first.
+func (d *deriver) tasksThatMount(svc *api.Service, tasks []*api.Task, name string) (users []*api.Task) {
+	hasName := func(data spec.Data) bool { return data.Name == name }
 	for _, t := range slices.Backward(tasks) {
-		placed = placed || t.NodeId != ""
-		if t.NodeId != "" && slices.ContainsFunc(d.view.DataOf(svc.Id, t.Version), func(o spec.Data) bool {
-			return o.Name == data.Name
-		}) {
+		if isPlaced(t) && slices.ContainsFunc(d.view.DataOf(svc.Id, t.Version), hasName) {
 			users = append(users, t)
 		}
 	}
-	node := slot.NodeId
-	switch {
-	case svc.Spec.Mode == api.ModeGlobal:
-		node = d.view.NodeNamed(state.SlotNode(slot)).GetId()
-	case len(users) > 0 && (node == "" || data.Kind == api.VolumeFolder):
-		// Slots were never bound to folders, nor those of jobs between their runs.
-		node = users[max(slices.IndexFunc(users, hasStarted), 0)].NodeId
-	}
-	if d.view.Node(node) == nil && (node != slot.NodeId || data.Kind == api.VolumeFolder) {
-		return "", false // an operator has removed the node, and the slot was free to go on
-	}
-	started := slices.ContainsFunc(users, func(t *api.Task) bool { return t.NodeId == node && hasStarted(t) })
-	// Tasks are deleted when their stack is stopped, their slot is removed, or newer ones keep failing.
-	forgotten := !placed || len(users) > 0 && slot.Attempts > uint64(len(tasks))
-	if svc.Spec.Mode == api.ModeGlobal && !started && len(users) == 0 {
-		return "", false // its node reports what it has
-	}
-	return node, started || forgotten
+	return users
 }
 
-func (d *deriver) add(svc *api.Service, slot *api.Slot, data spec.Data, node string, exists bool) {
-	name := d.view.Node(node).GetName()
-	for _, gone := range d.view.Cluster().GetRemoved() {
-		if name == "" && gone.Id == node {
-			name = gone.Name
+// locate returns the id of the node that has a slot's data, or "". users are its tasks with that data, newest first.
+func (d *deriver) locate(svc *api.Service, slot *api.Slot, users []*api.Task, data spec.Data) string {
+	if svc.Spec.Mode == api.ModeGlobal {
+		if len(users) == 0 {
+			return "" // if the slot's node has a copy, it will report it
 		}
+		return d.view.NodeNamed(state.SlotNode(slot)).GetId()
 	}
+	// A slot was bound to the node of its volumes, and waits for it even if it was removed.
+	if slot.NodeId != "" && data.Kind != api.VolumeFolder {
+		return slot.NodeId
+	}
+	// Slots were never bound to folders, nor were those of jobs between their runs. So their tasks tell the node.
+	node := slot.NodeId
+	if i := slices.IndexFunc(users, hasStarted); i >= 0 {
+		node = users[i].NodeId
+	} else if len(users) > 0 {
+		node = users[0].NodeId
+	}
+	if d.view.Node(node) == nil {
+		return "" // an operator has removed the node, and the slot was free to go on without it
+	}
+	return node
+}
+
+// mayHaveStartedOn reports whether a task of a slot may have written to some data on a node. tasks are all of the
+// slot's, and users those that mount the data.
+func mayHaveStartedOn(node string, slot *api.Slot, tasks, users []*api.Task) bool {
+	if slices.ContainsFunc(users, func(t *api.Task) bool { return t.NodeId == node && hasStarted(t) }) {
+		return true
+	}
+	// The task that did may have been deleted. All are when their stack is stopped or their slot is removed, and the
+	// older ones when newer ones keep failing.
+	if !slices.ContainsFunc(tasks, isPlaced) {
+		return true
+	}
+	return len(users) > 0 && slot.Attempts > uint64(len(tasks))
+}
+
+// add lists a slot in the row of some data on a node, which it creates if necessary.
+func (d *deriver) add(svc *api.Service, slot *api.Slot, data spec.Data, node string, exists bool) {
 	names := state.SlotNames(d.view, &api.Slot{ServiceId: svc.Id, Key: slot.Key, NodeId: node})
-	names.Node = name
-	id, global := api.VolumeID(d.stack, data.NameFor(names)), svc.Spec.Mode == api.ModeGlobal
-	place := [2]string{id, node}
+	names.Node = d.nodeName(node)
+	id := api.VolumeID(d.stack, data.NameFor(names))
+	at := location{volume: id, node: node}
 	if data.Kind == api.VolumeFolder && !data.Writes {
-		d.readers = append(d.readers, reader{place, slot.Id})
+		d.readers = append(d.readers, reader{at, slot.Id})
 		return
 	}
-	row := d.at[place]
+	row := d.rowAt[at]
 	if row == nil {
 		if rowOn(d.view.Copies(id), node) != nil {
-			return
+			return // it is recorded already
 		}
 		next, _ := d.view.NextCopy(id)
-		d.numbers[id] = max(next, d.numbers[id]+1)
-		name = cmp.Or(name, node)
+		d.lastNumber[id] = max(next, d.lastNumber[id]+1)
 		row = &api.Volume{
-			Id: id, Number: d.numbers[id], Kind: data.Kind, Runtime: svc.Spec.Task.GetRuntime(), NodeId: node,
-			NodeName: name, PerNode: true, OnRemove: data.OnRemove,
+			Id:       id,
+			Number:   d.lastNumber[id],
+			Kind:     data.Kind,
+			Runtime:  svc.Spec.Task.GetRuntime(),
+			NodeId:   node,
+			NodeName: cmp.Or(names.Node, node),
+			PerNode:  true, // until a slot joins that isn't global
+			OnRemove: data.OnRemove,
 		}
-		d.at[place], d.rows = row, append(d.rows, row)
+		d.rowAt[at] = row
+		d.rows = append(d.rows, row)
 	}
 	addSlot(row, slot.Id)
-	row.Exists, row.PerNode = row.Exists || exists, row.PerNode && global
+	if exists {
+		row.Exists = true
+	}
+	if svc.Spec.Mode != api.ModeGlobal {
+		row.PerNode = false
+	}
+}
+
+// nodeName returns the name of a node that may have been removed, or "" if the cluster has forgotten it.
+func (d *deriver) nodeName(id string) string {
+	if node := d.view.Node(id); node != nil {
+		return node.Name
+	}
+	for _, gone := range d.view.Cluster().GetRemoved() {
+		if gone.Id == id {
+			return gone.Name
+		}
+	}
+	return ""
 }

@@ -25,111 +25,171 @@ type claims struct {
 
 // isSpokenFor has all reasons for which a slot may start empty although a copy has data.
 func (c claims) isSpokenFor() bool {
-	return c.ofGlobal ||
-		!c.oneCopy && c.ofReplica ||
-		!c.oneCopy && c.perNode && (c.ofOtherService || c.outOfReach) ||
-		!c.oneCopy && c.followsAnchor
+	if c.ofGlobal {
+		return true
+	}
+	if c.oneCopy {
+		return false // whoever else has the copy, the slot has to join them
+	}
+	isLeftToItsNode := c.perNode && (c.ofOtherService || c.outOfReach)
+	return c.ofReplica || isLeftToItsNode || c.followsAnchor
 }
 
-// passesOver returns a wait if a task could start empty on a node although a copy is due to it, or nil.
-func (l *Ledger) passesOver(h *Home, node string) *api.Phrase {
+// checkNoneIsPassedOver returns a wait if a task could start empty on a node although a copy is due to it, or nil.
+func (l *Ledger) checkNoneIsPassedOver(h *Home, node string) *api.Phrase {
+	if !h.wasSearched() {
+		return nil
+	}
 	for _, n := range h.needs {
-		chosen := rowOn(n.firm, node)
-		if h.groups == nil || chosen != nil && (lists(chosen, h.slot) || hasFiles(chosen)) {
-			continue
-		}
-		due, _ := l.due(h, n)
-		if chosen == nil && len(due) > 0 && rowOn(due, node) == nil {
-			return phrase.AwaitsCopy(n.Name) // it has been given out in this pass, and the next one sees that
-		}
-		others := only(due, func(row *api.Volume) bool {
-			return row.NodeId != node && (HoldsData(row) || row.Written && !l.view.HasWriter(row))
-		})
-		if chosen != nil && len(others) > 0 { // the chosen one may never get any data
-			return l.awaitChoice(append(others, chosen), true)
+		if wait := l.checkNeed(h, n, node); wait != nil {
+			return wait
 		}
 	}
 	return nil
 }
 
-// due returns the copies that a slot would pass over by starting empty, and the others that nobody has spoken for.
-func (l *Ledger) due(h *Home, n *need) (due, empty []*api.Volume) {
-	s := l.survey(h.groups, h.svc.Stack, n.Data)
-	if !n.shared && len(s.usedBy[h.svc.Name]) == len(s.rows) && len(s.former[h.key]) == 0 {
-		return nil, nil // other replicas have all copies, which keeps a large service from taking quadratic time
+// checkNeed is checkNoneIsPassedOver for one volume.
+func (l *Ledger) checkNeed(h *Home, n *need, node string) *api.Phrase {
+	chosen := rowOn(n.firm, node)
+	if chosen == nil {
+		// The search found no data. But this pass may have given a copy on another node to a task since then. The next
+		// pass will see that, and send this task there.
+		due, _ := l.unclaimedCopies(h, n)
+		if len(due) > 0 && rowOn(due, node) == nil {
+			return phrase.AwaitsCopy(n.Name)
+		}
+		return nil
+	}
+	if listsSlot(chosen, h.slot) || hasConfirmedData(chosen) {
+		return nil
+	}
+	// The chosen copy may be empty. If one on another node has data, or had a writer that has ended, an operator has
+	// to choose.
+	due, _ := l.unclaimedCopies(h, n)
+	others := filter(due, func(row *api.Volume) bool {
+		if row.NodeId == node {
+			return false
+		}
+		return HoldsData(row) || (row.Written && !l.view.HasWriter(row))
+	})
+	if len(others) > 0 {
+		return l.awaitChoice(append(others, chosen), true)
+	}
+	return nil
+}
+
+// unclaimedCopies returns the copies of a volume that aren't a slot's own, and aren't spoken for. Those that may have
+// data, or are about to get some, are due to the slot. The others are empty.
+func (l *Ledger) unclaimedCopies(h *Home, n *need) (due, empty []*api.Volume) {
+	s := l.surveyFor(h, n.Data)
+	// This shortcut keeps a service with many replicas from taking quadratic time.
+	replicasHaveAll := len(s.usedBy[h.svc.Name]) == len(s.rows)
+	if replicasHaveAll && !n.shared && len(s.inherited[h.key]) == 0 {
+		return nil, nil
 	}
 	for _, row := range s.rows {
-		awaits := func(slot string) bool { return l.isAwaited(row, slot) }
-		switch {
-		case lists(row, h.slot), l.deleted[row.Key()], l.claimsOn(h, n, s, row).isSpokenFor():
-		case l.mayHaveData(row), l.given[row.Key()]:
+		if listsSlot(row, h.slot) || l.deleted[row.Key()] || l.claimsOn(h, n, s, row).isSpokenFor() {
+			continue
+		}
+		if l.mayHaveData(row) || l.isAboutToBeFilled(h, s, row) {
 			due = append(due, row)
-		case (len(s.holders[row.NodeId]) > 0 || slices.ContainsFunc(row.Slots, awaits)) && !l.isLoose(h, row, true):
-			due = append(due, row) // another task is about to fill it
-		default:
+		} else {
 			empty = append(empty, row)
 		}
 	}
 	return due, empty
 }
 
+// isAboutToBeFilled reports whether another task is going to start on a row that has no data yet.
+func (l *Ledger) isAboutToBeFilled(h *Home, s *survey, row *api.Volume) bool {
+	if l.givenRows[row.Key()] {
+		return true
+	}
+	hasTask := func(slot string) bool { return l.hasWantedTaskOn(row, slot) }
+	if !s.isUsed(row) && !slices.ContainsFunc(row.Slots, hasTask) {
+		return false
+	}
+	return !l.isLoose(h, row, true)
+}
+
+// claimsOn collects what is known about a row, as seen from a task's slot.
 func (l *Ledger) claimsOn(h *Home, n *need, s *survey, row *api.Volume) claims {
-	g, holders := h.groups, s.holders[row.NodeId]
-	keeps := func(svc *api.ServiceSpec) bool { // the task's release may be older than what became of the service
-		now, next := l.view.Service(spec.ServiceID(h.svc.Stack, svc.Name)), h.next.services[svc.Name]
-		return now != nil && !now.Removed && now.Spec.Mode == svc.Mode && next.GetMode() == svc.Mode &&
-			slices.Contains(slices.Concat(h.next.mounters[n.Name], h.next.global[n.Name]), next)
-	}
+	g := h.groups
+	keepsVolume := func(svc *api.ServiceSpec) bool { return l.keepsMounting(h, svc, n.Name) }
 	c := claims{
-		ofGlobal: s.ofGlobal[row.Key()] && slices.ContainsFunc(g.global[n.Name], keeps),
-		oneCopy:  n.shared, perNode: g.IsPerNode(n.Name), outOfReach: g.isOfNodes(n.Name) && !l.suits(h, row),
-		followsAnchor: g.follows(g.services[h.svc.Name], n.Name),
+		ofGlobal:      s.ofGlobal[row.Key()] && slices.ContainsFunc(g.Global(n.Name), keepsVolume),
+		oneCopy:       n.shared,
+		perNode:       g.IsPerNode(n.Name),
+		outOfReach:    g.belongsToNodes(n.Name) && !l.suits(h, row),
+		followsAnchor: g.followsAnchor(g.Service(h.svc.Name), n.Name),
 	}
-	if rowOn(s.former[h.key], row.NodeId) == nil { // a slot that succeeds another one joins whoever shared its copy
-		c.ofReplica = holders[h.svc.Name] || l.isReserved(h, n, s, row)
-		c.ofOtherService = slices.ContainsFunc(g.mounters[n.Name], func(svc *api.ServiceSpec) bool {
-			return holders[svc.Name] && keeps(svc)
-		})
+	if s.isInheritedBy(row, h.key) {
+		return c // other slots can't keep a copy from its heir, which joins whoever shared it before
 	}
+	c.ofReplica = s.isUsedBy(row, h.svc.Name) || l.isReservedForReplica(h, n, s, row)
+	c.ofOtherService = slices.ContainsFunc(g.mounters[n.Name], func(svc *api.ServiceSpec) bool {
+		return s.isUsedBy(row, svc.Name) && keepsVolume(svc)
+	})
 	return c
 }
 
-// hasFiles reports whether a row's node has confirmed its data, or an operator has to.
-func hasFiles(row *api.Volume) bool { return HoldsData(row) && !row.Written || isFaulty(row) }
-
-// mayHaveData reports whether a row has data, or the cluster can't rule that out.
-func (l *Ledger) mayHaveData(row *api.Volume) bool {
-	isCurrent := !row.Written && l.view.Cluster().GetVersion() >= state.KnowsWriters &&
-		l.view.Node(row.NodeId).GetStatus() == api.NodeUp
-	return HoldsData(row) || row.Exists && !isCurrent
+// keepsMounting reports whether a service that mounts a volume in the release of a task goes on doing so, in the same
+// mode. That release may be old, and no copy must be left to a service that has been removed or changed since.
+func (l *Ledger) keepsMounting(h *Home, svc *api.ServiceSpec, name string) bool {
+	current := l.view.Service(spec.ServiceID(h.svc.Stack, svc.Name))
+	if current == nil || current.Removed || current.Spec.Mode != svc.Mode {
+		return false
+	}
+	g := h.targetGroups
+	target := g.Service(svc.Name)
+	if target.GetMode() != svc.Mode {
+		return false
+	}
+	return slices.Contains(g.mounters[name], target) || slices.Contains(g.Global(name), target)
 }
 
-// isAwaited reports whether a slot has a task that is wanted, and has been placed on a row.
-func (l *Ledger) isAwaited(row *api.Volume, slot string) bool {
+// hasWantedTaskOn reports whether a slot has a wanted task that has been placed on a row.
+func (l *Ledger) hasWantedTaskOn(row *api.Volume, slot string) bool {
 	return slices.ContainsFunc(l.view.TasksIn(slot), func(t *api.Task) bool {
 		return state.Wanted(t) && t.NodeId == row.NodeId && l.mounts(t, row)
 	})
 }
 
-// isReserved reports whether a row is for another slot of a task's service: one that has chosen it, that runs on it at
-// an earlier version, that succeeds the slot that it lists, or that has other data on its node.
-func (l *Ledger) isReserved(h *Home, n *need, s *survey, row *api.Volume) bool {
-	if l.claimed[choice{row.Key(), h.svc.Id, h.surge}] {
-		return true
+// isReservedForReplica reports whether a row is for another replica of a task's service, although the survey doesn't
+// count that replica as a user.
+func (l *Ledger) isReservedForReplica(h *Home, n *need, s *survey, row *api.Volume) bool {
+	if l.chosen[h.choiceOf(row)] {
+		return true // a replica has chosen it earlier in this pass
 	}
 	for _, slot := range row.Slots {
 		service, key := splitSlot(slot)
-		heir := state.SlotID(h.svc.Id, key)
-		if !isNumber(key) || key == h.key || !l.isWanted(h.svc.Spec, heir, key) {
+		replica := state.SlotID(h.svc.Id, key) // the one with the same number as the listed slot
+		if !isNumbered(key) || key == h.key || !l.isSlotWanted(h.svc.Spec, replica, key) {
 			continue
 		}
-		// A surge may be about to take the place of the heir, under another number.
-		if service == h.svc.Name && l.isAwaited(row, slot) || h.surge == "" && len(s.own[heir]) == 0 {
+		if service == h.svc.Name && l.hasWantedTaskOn(row, slot) {
+			return true // the replica runs on it, at an earlier version
+		}
+		// The replica has no copy, so it will inherit this one. That doesn't count against a surge, which may be
+		// about to take the replica's place under another number.
+		if h.surge == "" && len(s.bySlot[replica]) == 0 {
 			return true
 		}
 	}
-	return slices.ContainsFunc(h.needs, func(other *need) bool {
-		theirs := rowOn(l.survey(h.groups, h.svc.Stack, other.Data).usedBy[h.svc.Name], row.NodeId)
-		return other != n && !other.shared && theirs != nil && !lists(theirs, h.slot)
-	})
+	return l.isReplicaTiedTo(h, n, row.NodeId)
+}
+
+// isReplicaTiedTo reports whether another replica of a task's service has its copy of another volume than n on a
+// node. That replica can only run there, so it also gets the node's copy of n.
+func (l *Ledger) isReplicaTiedTo(h *Home, n *need, node string) bool {
+	for _, other := range h.needs {
+		if other == n || other.shared {
+			continue
+		}
+		row := rowOn(l.surveyFor(h, other.Data).usedBy[h.svc.Name], node)
+		if row != nil && !listsSlot(row, h.slot) {
+			return true
+		}
+	}
+	return false
 }

@@ -1,54 +1,58 @@
 package place
 
 import (
-	"slices"
-
 	"orch/engine/api"
 	"orch/engine/state/phrase"
 )
 
 // How the tasks of a group come to one node.
 
-// follow sends a task that has no data yet to the node of its group's data.
-func (l *Ledger) follow(h *Home, groups *Groups) {
-	rank := func(row *api.Volume, firm bool) (n int) {
-		for _, good := range []bool{firm, l.view.Node(row.NodeId) != nil && l.suits(h, row)} {
-			if n *= 2; good {
-				n++
-			}
-		}
-		return n
+// followGroup sends a task that has no data yet to the node of its group's data, if there is any. groups is where
+// h.Group is from.
+func (l *Ledger) followGroup(h *Home, groups *Groups) {
+	rows := l.rowsOfGroup(h, groups)
+	if len(rows) == 0 {
+		return
 	}
-	best, seen := -1, map[string]bool{}
-	for _, m := range h.Group.Members {
-		for _, d := range groups.Data(m) {
+	// Data matters more than constraints: the task rather waits for a firm row than starts beside a loose one.
+	isFirm := func(row *api.Volume) bool { return !l.isLoose(h, row, true) }
+	rows = prefer(rows, isFirm)
+	rows = prefer(rows, func(row *api.Volume) bool { return l.view.Node(row.NodeId) != nil && l.suits(h, row) })
+	h.Row = rows[0]
+	h.Node = h.Row.NodeId
+	h.Loose = !isFirm(h.Row)
+}
+
+// rowsOfGroup returns the rows that are in use or may have data, of all volumes that a task's group mounts.
+func (l *Ledger) rowsOfGroup(h *Home, groups *Groups) (rows []*api.Volume) {
+	seen := map[string]bool{}
+	for _, member := range h.Group.Members {
+		for _, d := range groups.Data(member) {
 			if seen[d.Name] {
 				continue
 			}
 			seen[d.Name] = true
 			s := l.survey(groups, h.svc.Stack, d)
-			for _, row := range slices.Concat(s.used, only(s.unused, l.mayHaveData)) {
-				firm := !l.isLoose(h, row, true)
-				if r := rank(row, firm); r > best {
-					best, h.Node, h.Row, h.Loose = r, row.NodeId, row, !firm
-				}
-			}
+			rows = append(rows, s.used...)
+			rows = append(rows, filter(s.unused, l.mayHaveData)...)
 		}
 	}
+	return rows
 }
 
-// claimShared decides that the shared data which a task still lacks is created beside its own. It returns a wait if an
-// earlier task of this pass has chosen another node for it.
-func (l *Ledger) claimShared(h *Home) *api.Phrase {
+// reserveNewShared notes that the shared volumes which a task still lacks will be created on the node of its other
+// data. It returns a wait if an earlier task of this pass has chosen another node, as each would create a copy.
+func (l *Ledger) reserveNewShared(h *Home) *api.Phrase {
 	for _, n := range h.needs {
 		if !n.shared || len(n.firm) > 0 || api.PerTask(n.Name) {
 			continue
 		}
 		id := api.VolumeID(h.svc.Stack, n.Name)
-		if first := l.beside[id]; first == nil {
-			l.beside[id] = h.Row
-		} else if first.NodeId != h.Node {
-			return phrase.VolumesApart(first.Id, l.NodeName(first), h.Row.Id, l.NodeName(h.Row))
+		earlier := l.createNextTo[id]
+		if earlier == nil {
+			l.createNextTo[id] = h.Row
+		} else if earlier.NodeId != h.Node {
+			return phrase.VolumesApart(earlier.Id, l.NodeName(earlier), h.Row.Id, l.NodeName(h.Row))
 		}
 	}
 	return nil

@@ -1,53 +1,78 @@
 package place
 
 import (
-	"slices"
-
 	"orch/engine/api"
 	"orch/engine/api/volumeorders"
 	"orch/engine/spec"
 	"orch/engine/state"
 )
 
-// offer gives a volume that has no rows an unowned one on each node that lists one of its former volumes. Its tasks
-// then wait as for any other unowned volume. Those lists may be seconds old, so the agent looks again; see isFirst.
-func (l *Ledger) offer(stack string, d spec.Data) {
+// A former volume is a Docker volume that may have a volume's data from before orch managed it. A playbook names them
+// with `formerly`.
+
+// offerFormerVolumes gives a volume that has no rows an unowned one on each node that lists one of its former volumes.
+// Its tasks then wait until an operator adopts or declines them. The nodes' lists may be seconds old, so the agent
+// looks again before it creates the volume; see isNew.
+func (l *Ledger) offerFormerVolumes(stack string, d spec.Data) {
 	if len(d.Formerly) == 0 || !l.recorded {
 		return
 	}
 	id := api.VolumeID(stack, d.Name)
 	c := l.copiesOf(id)
-	if c.offered || len(c.live)+len(c.trash) > 0 {
+	if c.offered || len(c.live) > 0 || len(c.trash) > 0 {
 		return
 	}
 	c.offered = true
-	for _, n := range l.view.Nodes() {
-		i := slices.IndexFunc(d.Formerly, func(name string) bool {
-			return spec.ListsVolume(n, name) &&
-				volumeorders.Rows{Node: n.Id, All: l.view.VolumesAt(n.Id)}.Adopter(name) == nil
-		})
-		if i < 0 {
+	for _, node := range l.view.Nodes() {
+		former, found := l.formerVolumeOn(node, d.Formerly)
+		if !found {
 			continue
 		}
-		row := &api.Volume{
-			Id: id, Number: c.number, Kind: api.VolumeManaged, Runtime: api.RuntimeDocker, NodeId: n.Id,
-			NodeName: n.Name, OnRemove: d.OnRemove, Unowned: true, Formerly: d.Formerly, Former: d.Formerly[i],
-		}
-		// An older agent needs generation 0 if the offer is declined, and no generation may hide another volume.
-		if !state.KnowsRows(n) {
-			row.Generation = 1
-		}
-		for spec.ListsVolume(n, api.VolumeName(id, row.Generation)) {
-			row.Generation++
-		}
-		c.number++
-		l.changed[row.Key()], c.live[n.Id] = row, row
+		l.add(&api.Volume{
+			Id:         id,
+			Kind:       api.VolumeManaged,
+			Runtime:    api.RuntimeDocker,
+			NodeId:     node.Id,
+			NodeName:   node.Name,
+			Generation: generationOfOffer(id, node),
+			OnRemove:   d.OnRemove,
+			Unowned:    true,
+			Formerly:   d.Formerly,
+			Former:     former,
+		})
 	}
 }
 
-// isFirst reports whether a volume has never existed and nothing was declined, so that a new row's agent has to look
+// formerVolumeOn returns the first of some Docker volumes that a node has, and that no other volume has adopted.
+func (l *Ledger) formerVolumeOn(node *api.Node, names []string) (name string, found bool) {
+	for _, name := range names {
+		if !spec.ListsVolume(node, name) {
+			continue
+		}
+		rows := volumeorders.Rows{Node: node.Id, All: l.view.VolumesAt(node.Id)}
+		if rows.Adopter(name) == nil {
+			return name, true
+		}
+	}
+	return "", false
+}
+
+// generationOfOffer returns the generation for the row of a former volume on a node.
+func generationOfOffer(id string, node *api.Node) uint64 {
+	var generation uint64
+	if !state.KnowsRows(node) {
+		generation = 1 // an older agent needs generation 0 for the empty volume, if the offer is declined
+	}
+	// The row would hide a Docker volume that has the name of its generation.
+	for spec.ListsVolume(node, api.VolumeName(id, generation)) {
+		generation++
+	}
+	return generation
+}
+
+// isNew reports whether a volume has never existed and nothing was declined, so that a new row's agent has to look
 // for its former volumes.
-func (c *copies) isFirst() bool {
+func (c *copies) isNew() bool {
 	for _, row := range c.live {
 		if row.Exists {
 			return false
@@ -56,10 +81,6 @@ func (c *copies) isFirst() bool {
 	return len(c.trash) == 0
 }
 
-// HasOneCopy reports whether all tasks that mount a volume are to use the same copy.
-func (g *Groups) HasOneCopy(name string) bool {
-	return len(g.global[name]) == 0 && (g.IsShared(name) || len(g.users[name]) == 1)
-}
-
-// blocksFirstName reports whether a row in the trash keeps a new one on its node from having generation 0.
+// blocksFirstName reports whether a row in the trash keeps a new one on its node from having generation 0. All
+// do, except for a former volume that was offered with a higher generation, to leave that name free.
 func blocksFirstName(row *api.Volume) bool { return row.Former == "" || row.Generation == 0 }

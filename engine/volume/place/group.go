@@ -5,28 +5,34 @@ import (
 	"maps"
 	"slices"
 	"strconv"
-	"strings"
 
 	"orch/engine/api"
 	"orch/engine/spec"
 )
 
-// Groups knows which services of a stack use which data. Data that two services use is shared: all slots that use it
-// run on one node. Of other data, each node of the service's slots has a copy. A service that is near another
-// one uses that one's copies, so it doesn't count as a second one. Global services are in no group. A stack may
-// override either rule with a choice of copies.
+// Groups knows which services of a stack use which data, and which slots have to share a node because of that.
+//
+// Data that two services use is shared: all slots that use it run on one node. Data that only one service uses has a
+// copy on each node that the service runs on. A service that is `near` another one uses that one's copies, so it
+// doesn't count as a second service. Global services are in no group. A stack may override these rules with `copies`.
 type Groups struct {
-	stack    *api.StackSpec
-	copies   map[string]string // the stack's choices, by the name of the data
-	apart    map[string]bool   // see separate
+	stack *api.StackSpec
+
+	// By the name of a service.
 	services map[string]*api.ServiceSpec
-	data     map[string][]spec.Data        // by service
-	users    map[string][]Member           // by the name of the data, see nameFor
-	mounters map[string][]*api.ServiceSpec // the services of users
-	isShared map[string]bool
-	global   map[string][]*api.ServiceSpec
-	near     map[Member][]Member
-	of       map[Member]*Group
+	data     map[string][]spec.Data
+
+	// By the name of the data. For slots that aren't global, their keys are filled in.
+	users     map[string][]Member           // the slots that mount it, except for global ones
+	mounters  map[string][]*api.ServiceSpec // the services of those slots
+	global    map[string][]*api.ServiceSpec // the global services that mount it
+	copies    map[string]string             // the stack's choice, see Copies
+	separated map[string]bool               // its services can't share a node, see separate
+
+	// What follows from the above. regroup resets it.
+	near     map[Member][]Member // the slots that `near` ties to a slot, in both directions
+	isShared map[string]bool     // the cache of IsShared
+	groups   map[Member]*Group   // the cache of Of
 }
 
 // Member is a slot of a service.
@@ -43,14 +49,22 @@ type Group struct {
 
 func newGroups(stack *api.StackSpec) *Groups {
 	g := &Groups{
-		stack: stack, copies: map[string]string{}, apart: map[string]bool{},
-		services: map[string]*api.ServiceSpec{}, data: map[string][]spec.Data{}, users: map[string][]Member{},
-		global: map[string][]*api.ServiceSpec{}, near: map[Member][]Member{}, of: map[Member]*Group{},
-		mounters: map[string][]*api.ServiceSpec{}, isShared: map[string]bool{},
+		stack:     stack,
+		services:  map[string]*api.ServiceSpec{},
+		data:      map[string][]spec.Data{},
+		users:     map[string][]Member{},
+		mounters:  map[string][]*api.ServiceSpec{},
+		global:    map[string][]*api.ServiceSpec{},
+		copies:    map[string]string{},
+		separated: map[string]bool{},
+		near:      map[Member][]Member{},
+		isShared:  map[string]bool{},
+		groups:    map[Member]*Group{},
 	}
 	folders := spec.FoldersOf(stack)
 	for _, svc := range stack.GetServices() {
-		g.services[svc.Name], g.data[svc.Name] = svc, spec.DataOf(stack, folders, svc.Name, svc.Task)
+		g.services[svc.Name] = svc
+		g.data[svc.Name] = spec.DataOf(stack, folders, svc.Name, svc.Task)
 		g.noteChoices(svc)
 		for _, d := range g.data[svc.Name] {
 			if svc.Mode == api.ModeGlobal {
@@ -68,28 +82,36 @@ func newGroups(stack *api.StackSpec) *Groups {
 	return g
 }
 
-// regroup starts over with all that follows from which data is shared.
+// regroup resets everything that depends on which data is shared.
 func (g *Groups) regroup() {
 	clear(g.isShared)
 	clear(g.near)
-	clear(g.of)
+	clear(g.groups)
 	for _, svc := range g.stack.GetServices() {
 		g.joinAnchors(svc)
 	}
 }
 
-// joinAnchors ties the slots that share data to those that they run near, so that the whole group follows.
+// joinAnchors ties each slot of a service that shares data to its anchor, so that its whole group follows the anchor.
+// The anchor is the slot with the same number in the service that it is `near`.
 func (g *Groups) joinAnchors(svc *api.ServiceSpec) {
-	on := g.services[svc.Placement.GetNear()]
-	if on == nil || svc.Mode == api.ModeGlobal || len(g.data[on.Name]) == 0 {
+	anchorService := g.anchorOf(svc)
+	if anchorService == nil || svc.Mode == api.ModeGlobal || len(g.data[anchorService.Name]) == 0 {
 		return
 	}
-	anchors := MembersOf(on)
-	for i, m := range MembersOf(svc) {
-		if i < len(anchors) && len(g.shared(m)) > 0 {
-			g.near[m], g.near[anchors[i]] = append(g.near[m], anchors[i]), append(g.near[anchors[i]], m)
+	anchors := MembersOf(anchorService)
+	for i, member := range MembersOf(svc) {
+		if i < len(anchors) && len(g.sharedData(member)) > 0 {
+			anchor := anchors[i]
+			g.near[member] = append(g.near[member], anchor)
+			g.near[anchor] = append(g.near[anchor], member)
 		}
 	}
+}
+
+// anchorOf returns the service that a service is `near`, or nil.
+func (g *Groups) anchorOf(svc *api.ServiceSpec) *api.ServiceSpec {
+	return g.services[svc.GetPlacement().GetNear()]
 }
 
 // Slots returns how many slots a replicated service or a job can have.
@@ -138,25 +160,38 @@ func (g *Groups) Data(m Member) []spec.Data {
 // IsShared reports whether data ties all of its slots to one node. Without a choice of copies, it does if it is used by
 // several services that aren't global, and that choose their nodes themselves.
 func (g *Groups) IsShared(name string) bool {
-	is, known := g.isShared[name]
-	if !known {
-		n := 0
-		for _, svc := range g.mounters[name] {
-			if !g.follows(svc, name) {
-				n++
-			}
-		}
-		is = g.copies[name] == api.CopiesOne || n > 1 && !g.IsPerNode(name)
-		g.isShared[name] = is
+	if shared, known := g.isShared[name]; known {
+		return shared
 	}
-	return is
+	shared := g.copies[name] == api.CopiesOne
+	if !shared && !g.IsPerNode(name) {
+		shared = len(g.independentMounters(name)) > 1
+	}
+	g.isShared[name] = shared
+	return shared
 }
 
-// follows reports whether a service runs near one that uses the same data, directly or through others. Each of its
-// slots then uses the copy of its anchor.
-func (g *Groups) follows(svc *api.ServiceSpec, name string) bool {
-	for range g.services { // a cycle is refused, but must not hang
-		if svc = g.services[svc.GetPlacement().GetNear()]; svc == nil {
+// HasOneCopy reports whether all tasks that mount a volume are to use the same copy.
+func (g *Groups) HasOneCopy(name string) bool {
+	return len(g.global[name]) == 0 && (g.IsShared(name) || len(g.users[name]) == 1)
+}
+
+// independentMounters returns the services that mount some data, aren't global, and don't follow an anchor to it.
+func (g *Groups) independentMounters(name string) (services []*api.ServiceSpec) {
+	for _, svc := range g.mounters[name] {
+		if !g.followsAnchor(svc, name) {
+			services = append(services, svc)
+		}
+	}
+	return services
+}
+
+// followsAnchor reports whether a service runs near one that uses the same data, directly or through others. Each of
+// its slots then uses the copy of its anchor.
+func (g *Groups) followsAnchor(svc *api.ServiceSpec, name string) bool {
+	for range len(g.services) { // validation refuses a cycle of `near`, but this must not hang on one
+		svc = g.anchorOf(svc)
+		if svc == nil {
 			return false
 		}
 		if slices.Contains(g.mounters[name], svc) {
@@ -166,7 +201,7 @@ func (g *Groups) follows(svc *api.ServiceSpec, name string) bool {
 	return false
 }
 
-// Users returns the slots of the other services that use data.
+// Users returns the slots that use some data, except for those of global services.
 func (g *Groups) Users(name string) []Member { return g.users[name] }
 
 // Global returns the global services that use data.
@@ -177,7 +212,8 @@ func (g *Groups) uses(service, key, name string) bool {
 	return slices.ContainsFunc(g.data[service], func(d spec.Data) bool { return d.NameInSlot(key) == name })
 }
 
-func (g *Groups) shared(m Member) (names []string) {
+// sharedData returns the names of the shared data that a slot mounts.
+func (g *Groups) sharedData(m Member) (names []string) {
 	for _, d := range g.Data(m) {
 		if g.IsShared(d.Name) {
 			names = append(names, d.Name)
@@ -192,43 +228,66 @@ func (g *Groups) Of(service, key string) *Group {
 	if first.Service == nil || first.Service.Mode == api.ModeGlobal {
 		return nil
 	}
-	if group, known := g.of[first]; known {
+	if group, known := g.groups[first]; known {
 		return group
 	}
-	group, names := &Group{Members: []Member{first}}, map[string]bool{}
-	g.of[first] = group
-	for i := 0; i < len(group.Members); i++ {
-		next := slices.Clone(g.near[group.Members[i]])
-		for _, name := range g.shared(group.Members[i]) {
-			if !names[name] {
-				names[name], next = true, append(next, g.users[name]...)
-			}
-		}
-		for _, m := range next {
-			if g.of[m] != group {
-				g.of[m], group.Members = group, append(group.Members, m)
-			}
-		}
-	}
-	if len(names) == 0 {
-		g.of[first] = nil
+	group := g.collectGroup(first)
+	if len(group.Shared) == 0 {
+		g.groups[first] = nil
 		return nil
 	}
-	group.Shared = slices.Sorted(maps.Keys(names))
-	slices.SortFunc(group.Members, func(a, b Member) int {
-		return cmp.Or(strings.Compare(a.Service.Name, b.Service.Name), len(a.Key)-len(b.Key), cmp.Compare(a.Key, b.Key))
-	})
 	return group
+}
+
+// collectGroup finds all slots that shared data or `near` ties to a slot, directly or through others, by a
+// breadth-first search. It enters each of them into g.groups.
+func (g *Groups) collectGroup(first Member) *Group {
+	group := &Group{}
+	join := func(members ...Member) {
+		for _, m := range members {
+			if g.groups[m] != group {
+				g.groups[m] = group
+				group.Members = append(group.Members, m)
+			}
+		}
+	}
+	join(first)
+	shared := map[string]bool{}
+	for i := 0; i < len(group.Members); i++ { // the list grows meanwhile
+		member := group.Members[i]
+		join(g.near[member]...)
+		for _, name := range g.sharedData(member) {
+			if !shared[name] {
+				shared[name] = true
+				join(g.users[name]...)
+			}
+		}
+	}
+	group.Shared = slices.Sorted(maps.Keys(shared))
+	slices.SortFunc(group.Members, compareMembers)
+	return group
+}
+
+// compareMembers orders slots by their service, and then by their number.
+func compareMembers(a, b Member) int {
+	return cmp.Or(
+		cmp.Compare(a.Service.Name, b.Service.Name),
+		cmp.Compare(len(a.Key), len(b.Key)), // "9" comes before "10"
+		cmp.Compare(a.Key, b.Key),
+	)
 }
 
 // All returns the groups of the stack, in the order of their first services.
 func (g *Groups) All() (all []*Group) {
 	for _, name := range slices.Sorted(maps.Keys(g.services)) {
-		if svc := g.services[name]; svc.Mode != api.ModeGlobal && len(g.data[name]) > 0 {
-			for _, m := range MembersOf(svc) {
-				if group := g.Of(name, m.Key); group != nil && group.Members[0] == m {
-					all = append(all, group)
-				}
+		svc := g.services[name]
+		if svc.Mode == api.ModeGlobal || len(g.data[name]) == 0 {
+			continue
+		}
+		for _, m := range MembersOf(svc) {
+			// Each group is added once, for its first member.
+			if group := g.Of(name, m.Key); group != nil && group.Members[0] == m {
+				all = append(all, group)
 			}
 		}
 	}
@@ -238,8 +297,10 @@ func (g *Groups) All() (all []*Group) {
 // Services returns the services of a group, each with the number of its slots in it.
 func (g *Group) Services() (services []*api.ServiceSpec, slots []int) {
 	for i, m := range g.Members {
-		if i == 0 || m.Service != g.Members[i-1].Service {
-			services, slots = append(services, m.Service), append(slots, 0)
+		isFirstOfService := i == 0 || m.Service != g.Members[i-1].Service
+		if isFirstOfService {
+			services = append(services, m.Service)
+			slots = append(slots, 0)
 		}
 		slots[len(slots)-1]++
 	}
@@ -252,5 +313,10 @@ func (g *Group) Suits(n *api.Node) bool {
 		return true
 	}
 	services, _ := g.Services()
-	return !slices.ContainsFunc(services, func(svc *api.ServiceSpec) bool { return !spec.Fits(svc, n) })
+	for _, svc := range services {
+		if !spec.Fits(svc, n) {
+			return false
+		}
+	}
+	return true
 }

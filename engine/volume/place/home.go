@@ -1,158 +1,222 @@
 package place
 
 import (
-	"cmp"
 	"strings"
 
 	"orch/engine/api"
 	"orch/engine/spec"
 	"orch/engine/state"
-	"orch/engine/state/phrase"
 )
 
 // Home is where a task has to run because of its data.
 type Home struct {
 	Node  string      // id; empty: any node
-	Row   *api.Volume // on Node: of the task's data if Own is set, otherwise of its group's
-	Own   bool
+	Row   *api.Volume // the row on Node that sends the task there
+	Own   bool        // Row is one of the task's own volumes, and not just one of its group's
 	Loose bool        // Row holds no data, so another node will do if Node can't run the task
 	Wait  *api.Phrase // why the task can't be placed
-	// Group is set if the task's slot is in one, and the rows of its own don't decide.
-	Group *Group
-	// Beside has the global services that mount one of its volumes, likewise.
-	Beside []*api.ServiceSpec
 
-	svc       *api.Service
-	version   string
-	slot, key string
-	user      string  // id of the task's own slot: slot, or its twin
-	surge     string  // the one that slot belongs to; empty for a regular slot and its twin
-	groups    *Groups // of the release that declares the version; nil if the rows of its own decide
-	next      *Groups // of the release that the service is heading for
-	needs     []*need
+	// These two are only set after a search, and not for a slot that stays with its data.
+	Group  *Group             // nil if the slot is in none
+	Beside []*api.ServiceSpec // the global services that mount one of the task's volumes
+
+	svc      *api.Service
+	version  string
+	slot     string // id of the slot that the data belongs to
+	key      string // of slot
+	taskSlot string // id of the slot that the task runs in: slot, or its twin
+	surge    string // the surge that slot belongs to; empty for a regular slot and its twin
+	needs    []*need
+
+	// These two are only set after a search as well.
+	groups       *Groups // of the release that declares the task's version
+	targetGroups *Groups // of the release that the service runs, or is being updated to
 }
 
-// IsFixed reports whether a task with this home, which may be nil, can run on no other node.
-func (h *Home) IsFixed() bool { return h != nil && (h.Node != "" && !h.Loose || h.Wait != nil) }
-
-// need is one volume or folder of a task, with the rows that could be meant.
+// need is one volume or folder of a task, with the rows that the task could get for it.
 type need struct {
 	spec.Data
 	shared    bool          // all slots that mount it have one copy
-	firm      []*api.Volume // the task has to run on one of them
-	loose     []*api.Volume // they hold no data
+	firm      []*api.Volume // if there are any, the task has to run on one of them
+	loose     []*api.Volume // they hold no data, so the task only prefers them
 	unused    bool          // firm has rows that no slot uses
 	anyWillDo bool          // no operator has to choose between the rows of firm
 }
 
+// needsOf returns a need without rows for each volume and folder of the slot with a key.
+func needsOf(data []spec.Data, key string) (needs []*need) {
+	for _, d := range data {
+		d.Name = d.NameInSlot(key)
+		needs = append(needs, &need{Data: d})
+	}
+	return needs
+}
+
+// IsFixed reports whether a task with this home, which may be nil, can run on no other node.
+func (h *Home) IsFixed() bool {
+	if h == nil {
+		return false
+	}
+	return h.Wait != nil || (h.Node != "" && !h.Loose)
+}
+
+// wasSearched reports whether the home is the result of a search. It isn't for a slot that stays with its data, nor
+// for the task of a global service.
+func (h *Home) wasSearched() bool { return h.groups != nil }
+
+// goToOwn sends the task to the row of one of its own volumes.
+func (h *Home) goToOwn(row *api.Volume) {
+	h.Node = row.NodeId
+	h.Row = row
+	h.Own = true
+}
+
+// isListedAtHome reports whether each of the task's volumes has a firm row on h.Node that already lists a slot.
+func (h *Home) isListedAtHome(slot string) bool {
+	for _, n := range h.needs {
+		if !listsSlot(rowOn(n.firm, h.Node), slot) {
+			return false
+		}
+	}
+	return true
+}
+
+// choiceOf returns the key under which Ledger.chosen keeps a row from the task's fellow replicas.
+func (h *Home) choiceOf(row *api.Volume) choice {
+	return choice{rowKey: row.Key(), service: h.svc.Id, surge: h.surge}
+}
+
+// addWait makes the task wait, unless it has a reason already or why is nil.
+func (h *Home) addWait(why *api.Phrase) {
+	if h.Wait == nil {
+		h.Wait = why
+	}
+}
+
 // Home returns where a task of a replicated service or a job has to run, or nil if it has no data. Only the task's slot
-// and version count.
+// and version count. The ledger remembers what it has chosen, for the later tasks of the pass.
 func (l *Ledger) Home(svc *api.Service, t *api.Task) *Home {
 	data := l.view.DataOf(svc.Id, t.Version)
 	if len(data) == 0 {
 		return nil
 	}
-	id, _ := state.TwinOf(t.SlotId)
-	h := &Home{svc: svc, version: t.Version, slot: id, user: t.SlotId, key: strings.TrimPrefix(id, svc.Id+".")}
-	for _, d := range data {
-		d.Name = d.NameInSlot(h.key)
-		h.needs = append(h.needs, &need{Data: d})
+	slotID, _ := state.TwinOf(t.SlotId) // a twin uses the data of its slot
+	slot := l.view.Slot(slotID)
+	key := strings.TrimPrefix(slotID, svc.Id+".")
+	h := &Home{
+		svc:      svc,
+		version:  t.Version,
+		slot:     slotID,
+		key:      key,
+		taskSlot: t.SlotId,
+		surge:    slot.GetGroup(),
+		needs:    needsOf(data, key),
 	}
-	slot := l.view.Slot(id)
-	wasGlobal := svc.StableSpec.GetMode() == api.ModeGlobal // its data may have moved on since the slot last ran
-	if h.surge = slot.GetGroup(); wasGlobal || !l.stays(h, slot.GetNodeId()) {
-		l.find(h)
+	// If the service has been global since the slot last ran, it may have newer data on other nodes.
+	if h.wasGlobal() || !l.tryToStay(h, slot.GetNodeId()) {
+		l.search(h)
 	}
 	if h.Wait == nil {
-		h.Wait = cmp.Or(l.obstacle(h), l.awaitTwin(h))
+		h.addWait(l.obstacle(h))
+		h.addWait(l.takeTurnWithTwin(h))
 	}
 	return h
 }
 
-// stays reports whether all of a slot's data is on the node where it last ran, and makes that its home. This is the
-// usual case, and reads only these rows.
-func (l *Ledger) stays(h *Home, node string) bool {
+// tryToStay makes the node where a slot last ran its home if all of its data is there, and reports whether it is. This
+// is the usual case, and reads only these rows.
+func (l *Ledger) tryToStay(h *Home, node string) bool {
 	var rows []*api.Volume
 	for _, n := range h.needs {
-		row := l.on(l.idOn(h.svc.Stack, n.Data, node, ""), node)
-		if !lists(row, h.slot) || !HoldsData(row) && !row.Written {
+		row := l.copyOn(l.idOn(h.svc.Stack, n.Data, node, ""), node)
+		if !listsSlot(row, h.slot) {
 			return false
+		}
+		if !HoldsData(row) && !row.Written {
+			return false // the row may be loose
 		}
 		rows = append(rows, row)
 	}
 	for i, n := range h.needs {
 		n.firm = rows[i : i+1]
 	}
-	h.Node, h.Row, h.Own = node, rows[0], true
+	h.goToOwn(rows[0])
 	return true
 }
 
-// find sets the home of a task from all rows of its data: the node of the copies that are its own or due to it, or else
-// the node of its group, or else one that it was about to start on.
-func (l *Ledger) find(h *Home) {
-	// A task of an earlier version shares what its stack is about to share, or its data would stay apart.
-	h.groups, h.next = l.groupsOf(l.view.StackOf(h.svc, h.version)), l.groupsOf(l.heading(h.svc))
-	grouping := h.next
-	if h.Group = grouping.Of(h.svc.Name, h.key); h.Group == nil {
-		grouping, h.Group = h.groups, h.groups.Of(h.svc.Name, h.key)
+// search sets the home of a task from all rows of its data: the node of the copies that are its own or due to it, or
+// else the node of its group, or else one that it was about to start on.
+func (l *Ledger) search(h *Home) {
+	h.groups = l.groupsOf(l.view.StackOf(h.svc, h.version))
+	h.targetGroups = l.groupsOf(l.targetStack(h.svc))
+
+	// A task of an earlier version already shares what its stack is about to share. Otherwise it could create its data
+	// on another node than the services that it is going to share it with.
+	grouping := h.targetGroups
+	if grouping.Of(h.svc.Name, h.key) == nil {
+		grouping = h.groups
 	}
+	h.Group = grouping.Of(h.svc.Name, h.key)
 	for _, n := range h.needs {
-		n.shared = h.groups.IsShared(n.Name) || h.next.IsShared(n.Name)
-	}
-	for _, n := range h.needs {
-		if l.candidates(h, n); n.Kind != api.VolumeFolder {
-			h.Beside = append(h.Beside, h.groups.global[n.Name]...)
+		n.shared = h.groups.IsShared(n.Name) || h.targetGroups.IsShared(n.Name)
+		if n.Kind != api.VolumeFolder {
+			h.Beside = append(h.Beside, h.groups.Global(n.Name)...)
 		}
 	}
-	switch l.choose(h); {
-	case h.Wait != nil:
-		return
-	case h.Node != "":
-		h.Wait = cmp.Or(l.passesOver(h, h.Node), l.claimShared(h))
-	case h.Group != nil:
-		l.follow(h, grouping)
-	}
+
 	for _, n := range h.needs {
-		if h.Node == "" && len(n.loose) > 0 {
-			h.Node, h.Row, h.Own, h.Loose = n.loose[0].NodeId, n.loose[0], true, true
-			l.claimed[choice{h.Row.Key(), h.svc.Id, h.surge}] = true
+		l.findCandidates(h, n)
+	}
+	l.chooseNode(h)
+	if h.Wait != nil {
+		return
+	}
+	if h.Node != "" {
+		h.addWait(l.checkNoneIsPassedOver(h, h.Node))
+		h.addWait(l.reserveNewShared(h))
+		return
+	}
+
+	// None of the task's own volumes has data for it.
+	if h.Group != nil {
+		l.followGroup(h, grouping)
+	}
+	if h.Node == "" {
+		l.preferLooseRow(h)
+	}
+}
+
+// preferLooseRow sends a task to the first loose row of its volumes, if there is one.
+func (l *Ledger) preferLooseRow(h *Home) {
+	for _, n := range h.needs {
+		if len(n.loose) > 0 {
+			h.goToOwn(n.loose[0])
+			h.Loose = true
+			l.chosen[h.choiceOf(h.Row)] = true
+			return
 		}
 	}
 }
 
-// heading returns the stack that a service runs, or is being updated to.
-func (l *Ledger) heading(svc *api.Service) *api.StackSpec {
-	if r := l.view.Underway(svc.Stack); r.GetPhase() == api.PhaseForward {
-		return r.Spec
+// targetStack returns the stack that a service runs, or is being updated to.
+func (l *Ledger) targetStack(svc *api.Service) *api.StackSpec {
+	if release := l.view.Underway(svc.Stack); release.GetPhase() == api.PhaseForward {
+		return release.Spec
 	}
 	return l.view.StackOf(svc, svc.Version)
 }
 
-// Everywhere returns the home of a global service's task on a node, or nil if it has no data.
+// Everywhere returns the home of a global service's task on a node, or nil if it has no data. There is no node to
+// choose, but the task may have to wait.
 func (l *Ledger) Everywhere(svc *api.Service, t *api.Task, node *api.Node) *Home {
-	h := &Home{Node: node.GetId(), svc: svc, slot: t.SlotId, user: t.SlotId, key: node.GetName()}
-	for _, d := range l.view.DataOf(svc.Id, t.Version) {
-		d.Name = d.NameInSlot(h.key)
-		h.needs = append(h.needs, &need{Data: d})
-	}
-	if len(h.needs) == 0 || node == nil || !l.recorded {
+	needs := needsOf(l.view.DataOf(svc.Id, t.Version), node.GetName())
+	if len(needs) == 0 || node == nil || !l.recorded {
 		return nil
 	}
-	for _, n := range h.needs {
-		l.offer(svc.Stack, n.Data)
-		id := l.idOn(svc.Stack, n.Data, node.Id, "")
-		if row := l.on(id, node.Id); row != nil {
-			h.Wait = cmp.Or(h.Wait, Fault(l.view, row))
-			if row.Operation.Halts() { // Apply would refuse to place it
-				h.Wait = cmp.Or(h.Wait, phrase.AwaitsVolumeOperation(row.Id))
-			}
-			continue
-		}
-		for _, row := range l.copiesOf(id).live { // a host of this name may have had it
-			if row.NodeName == node.Name && (row.Exists || HoldsData(row)) && l.view.Node(row.NodeId) == nil {
-				h.Wait = cmp.Or(h.Wait, l.problem(row))
-			}
-		}
+	h := &Home{Node: node.Id, svc: svc, slot: t.SlotId, taskSlot: t.SlotId, key: node.Name, needs: needs}
+	for _, n := range needs {
+		l.offerFormerVolumes(svc.Stack, n.Data)
+		h.addWait(l.globalObstacle(l.idOn(svc.Stack, n.Data, node.Id, ""), node))
 	}
 	return h
 }

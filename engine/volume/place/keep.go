@@ -23,57 +23,68 @@ func (l *Ledger) Keep(svc *api.Service) {
 	for slot, tasks := range l.view.SlotTasks(svc.Id) {
 		for _, t := range tasks {
 			if state.Wanted(t) && !t.Hold && l.view.Node(t.NodeId) != nil {
-				l.enter(svc, t)
+				for _, d := range l.view.TaskData(t) {
+					l.listPlacedTask(svc, t, d)
+				}
 			}
 		}
 		for _, d := range data {
-			if d.Name = d.NameInSlot(state.SlotNode(slot)); seen[d.Name] {
+			d.Name = d.NameInSlot(state.SlotNode(slot))
+			if seen[d.Name] {
 				continue
 			}
 			seen[d.Name] = true
 			for _, row := range l.Rows(svc.Stack, d) {
-				l.describe(row, d, svc)
-				l.dropTwins(row)
+				l.updateDeclaration(row, d, svc)
+				l.dropEndedTwins(row)
 			}
 		}
 	}
 }
 
-// enter lists the slot of a placed task in the rows on its node, unless the rows say that its data is elsewhere or was
-// given up: then the task is replaced.
-func (l *Ledger) enter(svc *api.Service, t *api.Task) {
-	global := svc.Spec.Mode == api.ModeGlobal
-	for _, d := range l.view.TaskData(t) {
-		id := api.VolumeID(svc.Stack, d.Name)
-		row, reads := l.on(id, t.NodeId), d.Kind == api.VolumeFolder && !d.Writes
-		if lists(row, t.SlotId) || row.GetGeneration() != t.Generations[id] || row.Busy() {
-			continue
-		}
-		all := l.all(id)
-		if !global && slices.ContainsFunc(all, func(row *api.Volume) bool { return lists(row, t.SlotId) }) {
-			continue
-		}
-		if row == nil {
-			if rowOn(l.copiesOf(id).trash, t.NodeId) != nil || reads && (len(all) > 0 || d.Indirect) {
-				continue
-			}
-			row = l.create(id, d, svc, t.NodeId, 0)
-			row.Exists = hasStarted(t)
-		}
-		addSlot(l.edit(row), t.SlotId)
+// listPlacedTask lists the slot of a placed task in the row of one of its volumes on its node, and creates that row if
+// necessary. It does nothing if the rows say that the slot's data is elsewhere or was given up, because the control
+// loop then replaces the task.
+func (l *Ledger) listPlacedTask(svc *api.Service, t *api.Task, d spec.Data) {
+	id := api.VolumeID(svc.Stack, d.Name)
+	row := l.copyOn(id, t.NodeId) // may be nil
+	if listsSlot(row, t.SlotId) {
+		return // the usual case
 	}
+	if row.GetGeneration() != t.Generations[id] {
+		return // the task's data has been replaced
+	}
+	if row.Busy() {
+		return // an operation has already chosen its slots
+	}
+	live := l.liveCopies(id)
+	isOwn := func(other *api.Volume) bool { return listsSlot(other, t.SlotId) }
+	if svc.Spec.Mode != api.ModeGlobal && slices.ContainsFunc(live, isOwn) {
+		return // the slot's data is on another node
+	}
+	if row == nil {
+		if rowOn(l.copiesOf(id).trash, t.NodeId) != nil {
+			return // the task's copy was given up
+		}
+		// The data of a folder is where its writer runs, so a task that only reads it is no sign of another copy.
+		onlyReadsFolder := d.Kind == api.VolumeFolder && !d.Writes
+		if onlyReadsFolder && (len(live) > 0 || d.Indirect) {
+			return
+		}
+		row = l.createRow(id, d, svc, t.NodeId, 0)
+		row.Exists = hasStarted(t)
+	}
+	addSlot(l.edit(row), t.SlotId)
 }
 
-// describe updates what a row says about its declaration. Services that share it may be of different releases, so the
-// stack's newest one counts.
-func (l *Ledger) describe(row *api.Volume, d spec.Data, svc *api.Service) {
-	perNode, onRemove := row.PerNode, row.OnRemove
-	if len(row.Slots) > 0 { // slots of global services are named after their nodes
-		perNode = !slices.ContainsFunc(row.Slots, func(slot string) bool {
-			_, key := splitSlot(slot)
-			return isNumber(key)
-		})
+// updateDeclaration updates the fields of a row that follow from the playbook: PerNode and OnRemove.
+func (l *Ledger) updateDeclaration(row *api.Volume, d spec.Data, svc *api.Service) {
+	perNode := row.PerNode
+	if len(row.Slots) > 0 {
+		perNode = !listsNumberedSlot(row) // only global services use it
 	}
+	// The services that share the row may be of different releases. The stack's newest one counts.
+	onRemove := row.OnRemove
 	if svc.Release == l.view.Stack(svc.Stack).GetRelease() {
 		onRemove = d.OnRemove
 	}

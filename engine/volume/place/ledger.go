@@ -15,61 +15,80 @@ import (
 // Ledger has the rows of a view together with the changes of one pass. Call Keep first, then Home for all tasks, then
 // Record. Until the cluster records volumes, it works on rows that it derives from the slots, and changes none.
 type Ledger struct {
-	view     state.View
-	recorded bool
-	derived  map[string][]*api.Volume // by stack, see Unrecorded
-	copies   map[string]*copies       // by id, once they were needed
-	changed  map[string]*api.Volume   // by key; the ledger's own
-	deleted  map[string]bool          // keys of changed
-	taken    map[string]bool          // keys of changed that are in an entry
-	claimed  map[choice]bool
-	beside   map[string]*api.Volume // by id of shared data without a row, the row whose node gets it
-	choosing map[string]string      // by slot, whether it or its twin chooses a node for its data
-	given    map[string]bool        // keys of the rows that tasks have got which aren't global
-	placed   map[string]bool        // the slots that Record has had, whose tasks aren't in the view yet
-	slots    map[string]*api.Slot   // see Expect
-	groups   map[*api.StackSpec]*Groups
-	surveys  map[string]map[*Groups]*survey // by id, which may have placeholders
+	view         state.View
+	recorded     bool                 // Cluster.volumes_recorded
+	plannedSlots map[string]*api.Slot // see Expect; nil outside a pass
+
+	// Caches, which are filled on demand.
+	derived map[string][]*api.Volume // by stack, see Unrecorded
+	copies  map[string]*copies       // by the id of a volume; they include the changes below
+	groups  map[*api.StackSpec]*Groups
+	surveys map[string]map[*Groups]*survey // by the id of a volume, which may have placeholders
+
+	// The changes of rows, by their keys.
+	changed map[string]*api.Volume // new rows and clones, which belong to the ledger
+	deleted map[string]bool        // the changed rows that are to be deleted
+	taken   map[string]bool        // the changed rows that Take has added to an entry
+
+	// What earlier tasks of this pass have decided. The view doesn't show it yet, but later tasks have to respect it.
+	chosen       map[choice]bool        // by Home
+	createNextTo map[string]*api.Volume // by the id of a new shared volume, the row whose node gets it
+	chooser      map[string]string      // by slot, the one that chooses the node for its data: itself or its twin
+	givenRows    map[string]bool        // keys of the rows that Record has given to tasks after a search
+	placedSlots  map[string]bool        // ids of the slots whose tasks Record has placed
 }
 
-// choice says that a slot has chosen a row that it doesn't have yet. It only counts within its surge, or outside all.
-type choice struct{ key, service, surge string }
+// choice says that a slot of a service has chosen a row that doesn't list it yet. It only keeps the row from slots of
+// the same surge, or from other regular slots if surge is empty, because a rollout may end with either of the two.
+type choice struct{ rowKey, service, surge string }
 
-// copies is the rows of one id.
+// copies has the rows of one volume.
 type copies struct {
-	live               map[string]*api.Volume // by node
-	trash              []*api.Volume
-	number, generation uint64 // the next ones
-	offered            bool   // see offer
+	live           map[string]*api.Volume // by the id of their node
+	trash          []*api.Volume
+	nextNumber     uint64
+	nextGeneration uint64
+	offered        bool // offerFormerVolumes has already searched the nodes
 }
 
 // NewLedger returns a ledger without changes. It reads nothing yet.
 func NewLedger(v state.View) *Ledger {
 	return &Ledger{
-		view: v, recorded: v.Cluster().GetVolumesRecorded(), derived: map[string][]*api.Volume{},
-		copies: map[string]*copies{}, changed: map[string]*api.Volume{}, deleted: map[string]bool{},
-		taken: map[string]bool{}, claimed: map[choice]bool{}, groups: map[*api.StackSpec]*Groups{},
-		surveys: map[string]map[*Groups]*survey{}, beside: map[string]*api.Volume{}, choosing: map[string]string{},
-		given: map[string]bool{}, placed: map[string]bool{},
+		view:         v,
+		recorded:     v.Cluster().GetVolumesRecorded(),
+		derived:      map[string][]*api.Volume{},
+		copies:       map[string]*copies{},
+		groups:       map[*api.StackSpec]*Groups{},
+		surveys:      map[string]map[*Groups]*survey{},
+		changed:      map[string]*api.Volume{},
+		deleted:      map[string]bool{},
+		taken:        map[string]bool{},
+		chosen:       map[choice]bool{},
+		createNextTo: map[string]*api.Volume{},
+		chooser:      map[string]string{},
+		givenRows:    map[string]bool{},
+		placedSlots:  map[string]bool{},
 	}
 }
 
-// Expect tells the ledger which slots the pass writes, by id. One that it removes no longer speaks for its copy.
-func (l *Ledger) Expect(slots map[string]*api.Slot) { l.slots = slots }
+// Expect tells the ledger which slots the pass writes, by id. No copy is kept for a slot that the pass removes.
+func (l *Ledger) Expect(slots map[string]*api.Slot) { l.plannedSlots = slots }
 
+// copiesOf returns all rows of a volume, and reads them if necessary.
 func (l *Ledger) copiesOf(id string) *copies {
 	if c := l.copies[id]; c != nil {
 		return c
 	}
 	c := &copies{live: map[string]*api.Volume{}}
-	c.number, c.generation = l.view.NextCopy(id)
+	c.nextNumber, c.nextGeneration = l.view.NextCopy(id)
 	stack, _, _ := strings.Cut(id, "/")
 	for _, row := range slices.Concat(l.view.Copies(id), l.unrecorded(stack)) {
-		switch {
-		case row.Id != id:
-		case row.InTrash():
+		if row.Id != id {
+			continue
+		}
+		if row.InTrash() {
 			c.trash = append(c.trash, row)
-		default:
+		} else {
 			c.live[row.NodeId] = row
 		}
 	}
@@ -77,6 +96,7 @@ func (l *Ledger) copiesOf(id string) *copies {
 	return c
 }
 
+// unrecorded returns the rows that are derived from a stack's slots, or nil once the cluster records volumes.
 func (l *Ledger) unrecorded(stack string) []*api.Volume {
 	rows, known := l.derived[stack]
 	if !known && !l.recorded {
@@ -86,23 +106,23 @@ func (l *Ledger) unrecorded(stack string) []*api.Volume {
 	return rows
 }
 
-// on returns the row of a volume on a node, or nil. It reads no other rows.
-func (l *Ledger) on(id, node string) *api.Volume {
+// copyOn returns the live row of a volume on a node, or nil. It reads no other rows.
+func (l *Ledger) copyOn(id, node string) *api.Volume {
 	if l.copies[id] == nil && l.recorded {
 		return l.view.CopyOn(id, node)
 	}
 	return l.copiesOf(id).live[node]
 }
 
-// all returns the rows of a volume that are not in the trash, oldest first.
-func (l *Ledger) all(id string) []*api.Volume {
+// liveCopies returns the rows of a volume that are not in the trash, oldest first.
+func (l *Ledger) liveCopies(id string) []*api.Volume {
 	return slices.SortedFunc(maps.Values(l.copiesOf(id).live), func(a, b *api.Volume) int {
 		return int(a.Number) - int(b.Number)
 	})
 }
 
-// ids returns the ids of a stack's rows, sorted.
-func (l *Ledger) ids(stack string) (ids []string) {
+// volumeIDs returns the ids of a stack's rows, sorted.
+func (l *Ledger) volumeIDs(stack string) (ids []string) {
 	for _, row := range slices.Concat(l.view.VolumesOf(stack), l.unrecorded(stack)) {
 		ids = append(ids, row.Id)
 	}
@@ -113,11 +133,11 @@ func (l *Ledger) ids(stack string) (ids []string) {
 // Rows returns the rows outside the trash of a stack's data, whose name may have placeholders for the node.
 func (l *Ledger) Rows(stack string, d spec.Data) (rows []*api.Volume) {
 	if !api.PerTask(d.Name) {
-		l.offer(stack, d)
-		return l.all(api.VolumeID(stack, d.Name))
+		l.offerFormerVolumes(stack, d)
+		return l.liveCopies(api.VolumeID(stack, d.Name))
 	}
-	for _, id := range l.ids(stack) {
-		for _, row := range l.all(id) {
+	for _, id := range l.volumeIDs(stack) {
+		for _, row := range l.liveCopies(id) {
 			if l.idOn(stack, d, row.NodeId, row.NodeName) == id {
 				rows = append(rows, row)
 			}
@@ -126,7 +146,13 @@ func (l *Ledger) Rows(stack string, d spec.Data) (rows []*api.Volume) {
 	return rows
 }
 
-// idOn returns the id that data has on a node. formerName counts if the node was removed.
+// Trash returns the rows of a volume that are in the trash and can still be undeleted.
+func (l *Ledger) Trash(id string) []*api.Volume {
+	return filter(l.copiesOf(id).trash, func(row *api.Volume) bool { return !row.Trash.Purge })
+}
+
+// idOn returns the id that data has on a node, whose name and labels fill in its placeholders. If the node was
+// removed, formerName is used as its name.
 func (l *Ledger) idOn(stack string, d spec.Data, node, formerName string) string {
 	if !api.PerTask(d.Name) {
 		return api.VolumeID(stack, d.Name)
@@ -138,23 +164,40 @@ func (l *Ledger) idOn(stack string, d spec.Data, node, formerName string) string
 	return api.VolumeID(stack, d.NameFor(names))
 }
 
-// edit returns the ledger's own copy of a row, which may be changed.
+// edit returns the ledger's own clone of a live row, which may be changed.
 func (l *Ledger) edit(row *api.Volume) *api.Volume {
-	if l.changed[row.Key()] == nil {
-		row = proto.CloneOf(row)
-		l.changed[row.Key()], l.copiesOf(row.Id).live[row.NodeId] = row, row
+	if clone := l.changed[row.Key()]; clone != nil {
+		return clone
 	}
-	return l.changed[row.Key()]
+	clone := proto.CloneOf(row)
+	l.changed[row.Key()] = clone
+	l.copiesOf(row.Id).live[row.NodeId] = clone
+	return clone
+}
+
+// add gives a new row its number, and makes it the live copy on its node.
+func (l *Ledger) add(row *api.Volume) {
+	c := l.copiesOf(row.Id)
+	row.Number = c.nextNumber
+	c.nextNumber++
+	c.live[row.NodeId] = row
+	l.changed[row.Key()] = row
 }
 
 // Take adds the changes of the rows with these keys to an entry, unless an earlier entry has them.
 func (l *Ledger) Take(keys []string, entry *api.Changes) (added int) {
+	if !l.recorded {
+		return 0
+	}
 	for _, key := range keys {
 		row := l.changed[key]
-		if row == nil || l.taken[key] || !l.recorded || l.deleted[key] && row.Epoch == 0 {
+		if row == nil || l.taken[key] {
 			continue
 		}
-		if l.taken[key], added = true, added+1; entry.Volumes == nil {
+		if l.deleted[key] && row.Epoch == 0 {
+			continue // this pass has created it, so it was never stored
+		}
+		if entry.Volumes == nil {
 			entry.Volumes = &api.ChangeVolumes{}
 		}
 		if l.deleted[key] {
@@ -162,6 +205,8 @@ func (l *Ledger) Take(keys []string, entry *api.Changes) (added int) {
 		} else {
 			entry.Volumes.Put = append(entry.Volumes.Put, row)
 		}
+		l.taken[key] = true
+		added++
 	}
 	return added
 }
@@ -175,29 +220,4 @@ func (l *Ledger) groupsOf(s *api.StackSpec) *Groups {
 		l.groups[s] = GroupsIn(l.view, s)
 	}
 	return l.groups[s]
-}
-
-// splitSlot returns the name of the service and the key in the id of a slot.
-func splitSlot(id string) (service, key string) {
-	_, name := spec.SplitServiceID(id)
-	service, key, _ = strings.Cut(name, ".")
-	return service, key
-}
-
-func lists(row *api.Volume, slot string) bool {
-	_, is := slices.BinarySearch(row.GetSlots(), slot)
-	return is
-}
-
-func addSlot(row *api.Volume, slot string) {
-	if i, is := slices.BinarySearch(row.Slots, slot); !is {
-		row.Slots = slices.Insert(row.Slots, i, slot)
-	}
-}
-
-// hasStarted reports whether the program of a task has run.
-func hasStarted(t *api.Task) bool {
-	st := t.Status.GetState()
-	return t.Status.GetStartedAt() != nil || st == api.TaskState_TASK_STATE_STARTING ||
-		st == api.TaskState_TASK_STATE_RUNNING || st == api.TaskState_TASK_STATE_COMPLETE
 }

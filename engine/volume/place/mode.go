@@ -8,46 +8,66 @@ import (
 	"orch/engine/state"
 )
 
-// Which copy a slot gets during the release that ends its service's global mode.
+// Which copy a slot gets during the release that makes a global service replicated. The service has had a copy on each
+// of its nodes until now. This file calls those its global copies.
 
-// addGlobalCopies makes a choice of a slot's own copy, if that is from before its service was global, and the service
-// has gone on with other copies.
+// wasGlobal reports whether the last stable version of a task's service is global.
+func (h *Home) wasGlobal() bool { return h.svc.StableSpec.GetMode() == api.ModeGlobal }
+
+// addGlobalCopies handles a service that was replicated, then global, and now becomes replicated again. Its slot still
+// has its own copy from the first period, but the global tasks may have written newer data to other ones. Those become
+// candidates too, so that a constraint or an operator has to choose. n.firm has the slot's own rows.
 func (l *Ledger) addGlobalCopies(h *Home, n *need, s *survey) {
-	wasUsed := func(row *api.Volume) bool { return l.wasOfGlobalTask(h, row) }
-	isPlaced := func(t *api.Task) bool { return t.NodeId != "" }
-	if h.svc.StableSpec.GetMode() == api.ModeGlobal && h.groups.HasOneCopy(n.Name) &&
-		!slices.ContainsFunc(n.firm, wasUsed) && !slices.ContainsFunc(l.view.TasksIn(h.slot), isPlaced) {
-		newer := l.globalCopies(h, s.unused)
-		if !l.suits(h, n.firm[0]) { // constraints would choose, and must not choose an empty one
-			newer = only(newer, hasFiles)
-		}
-		n.firm, n.unused, n.anyWillDo = append(n.firm, newer...), len(newer) > 0, false
-	}
-}
-
-// preferGlobalCopies narrows the copies that are due to those that the service has been using, of which any will do. A
-// slot that can run on none of their nodes joins another replica on such a copy.
-func (l *Ledger) preferGlobalCopies(h *Home, n *need, s *survey) {
-	left := only(n.firm, func(row *api.Volume) bool { return l.wasOfGlobalTask(h, row) })
-	if len(left) == 0 {
+	if !h.wasGlobal() || !h.groups.HasOneCopy(n.Name) {
 		return
 	}
-	if n.firm, n.anyWillDo = left, true; len(l.globalCopies(h, left)) == 0 {
-		n.firm = append(left, l.globalCopies(h, s.rows)...)
+	if slices.ContainsFunc(n.firm, func(row *api.Volume) bool { return l.isGlobalCopy(h, row) }) {
+		return // a global task has gone on with the slot's own copy, so that is up to date
+	}
+	if slices.ContainsFunc(l.view.TasksIn(h.slot), isPlaced) {
+		return // the slot has already chosen
+	}
+	newer := l.usableGlobalCopies(h, s.unused)
+	if !l.suits(h, n.firm[0]) {
+		// The constraints rule out its own copy, so nobody will be asked. They must not choose one that may be empty.
+		newer = filter(newer, hasConfirmedData)
+	}
+	n.firm = append(n.firm, newer...)
+	n.unused = len(newer) > 0
+	n.anyWillDo = false
+}
+
+// preferGlobalCopies narrows the candidates of a slot without a copy to the global copies, of which any will do.
+func (l *Ledger) preferGlobalCopies(h *Home, n *need, s *survey) {
+	global := filter(n.firm, func(row *api.Volume) bool { return l.isGlobalCopy(h, row) })
+	if len(global) == 0 {
+		return
+	}
+	n.firm = global
+	n.anyWillDo = true
+	// If the slot can use none of those that are still free, it may join another replica on a global copy.
+	if len(l.usableGlobalCopies(h, global)) == 0 {
+		n.firm = append(n.firm, l.usableGlobalCopies(h, s.rows)...)
 	}
 }
 
-// globalCopies returns the rows that a task's service has been using, that may have data, and that the task can run on.
-func (l *Ledger) globalCopies(h *Home, rows []*api.Volume) []*api.Volume {
-	return only(rows, func(row *api.Volume) bool {
-		return l.wasOfGlobalTask(h, row) && l.suits(h, row) && l.mayHaveData(row)
+// usableGlobalCopies returns the global copies among rows that may have data, and whose nodes suit the task.
+func (l *Ledger) usableGlobalCopies(h *Home, rows []*api.Volume) []*api.Volume {
+	return filter(rows, func(row *api.Volume) bool {
+		return l.isGlobalCopy(h, row) && l.suits(h, row) && l.mayHaveData(row)
 	})
 }
 
-// wasOfGlobalTask reports whether a task's service has used a row as a global one, until the release in progress.
-func (l *Ledger) wasOfGlobalTask(h *Home, row *api.Volume) bool {
-	before, node := h.svc.StableSpec, l.view.Node(row.NodeId)
+// isGlobalCopy reports whether a task's service has used a row as a global service, until the release in progress.
+func (l *Ledger) isGlobalCopy(h *Home, row *api.Volume) bool {
+	if !h.wasGlobal() {
+		return false
+	}
+	node := l.view.Node(row.NodeId)
+	if node == nil || !spec.Fits(h.svc.StableSpec, node) {
+		return false // the service had already left that node
+	}
+	// A global service can have two slots on a node, such as web.n1 and web.n1+.
 	slot := state.SlotID(h.svc.Id, row.NodeName)
-	return before.GetMode() == api.ModeGlobal && node != nil && spec.Fits(before, node) &&
-		(lists(row, slot) || lists(row, state.OtherKey(slot)))
+	return listsSlot(row, slot) || listsSlot(row, state.OtherKey(slot))
 }

@@ -6,7 +6,6 @@ import (
 	"orch/engine/api"
 	"orch/engine/spec"
 	"orch/engine/state"
-	"orch/engine/state/phrase"
 )
 
 // Placed is what follows from a task's node.
@@ -17,161 +16,193 @@ type Placed struct {
 	Left        []state.Writing   // tasks that must not start any more, as their slots have left their rows
 }
 
-// Unfit returns why a node, by its id, can't take a task, or nil: it has a copy that the task would have to use and
-// can't, it may be about to report one, or its agent is too old to leave the one in its trash alone.
-func (l *Ledger) Unfit(h *Home, node string) *api.Phrase {
-	host := l.view.Node(node)
-	for _, n := range h.needs {
-		id := l.idOn(h.svc.Stack, n.Data, node, "")
-		switch row := l.on(id, node); {
-		case row != nil && (isFaulty(row) || isMoving(row) && !lists(row, h.slot)),
-			row == nil && l.hadNamesake(id, host):
-			return phrase.HasUnusableCopy(id)
-		case row == nil && slices.Contains(host.GetVolumesUnreported(), h.svc.Spec.Task.GetRuntime()) &&
-			state.KnowsRows(host):
-			return phrase.HasNotReported
-		case row == nil && n.Kind == api.VolumeManaged && !state.KnowsRows(host) &&
-			rowOn(only(l.copiesOf(id).trash, blocksFirstName), node) != nil:
-			return phrase.HasOlderOrch("generations of volumes")
-		}
-	}
-	return nil
-}
-
-// hadNamesake reports whether a removed node with the name of this one had data of a volume. A new row would hide that
-// from the global tasks that wait for it.
-func (l *Ledger) hadNamesake(id string, node *api.Node) bool {
-	return slices.ContainsFunc(l.view.Cluster().GetRemoved(), func(gone *api.RemovedNode) bool {
-		return gone.Name == node.GetName() && l.on(id, gone.Id).GetExists()
-	})
-}
-
 // Record notes that a task gets a node: its slot is listed in the rows there, which are created if necessary. If the
 // slot would pass over a copy that is due to it, Record changes nothing and returns a wait.
-func (l *Ledger) Record(h *Home, node string) (p Placed, wait *api.Phrase) {
-	if wait := l.passesOver(h, node); wait != nil || !l.recorded {
-		return p, wait
+func (l *Ledger) Record(h *Home, node string) (Placed, *api.Phrase) {
+	if wait := l.checkNoneIsPassedOver(h, node); wait != nil {
+		return Placed{}, wait
 	}
-	l.placed[h.slot], l.placed[h.user] = true, true
+	if !l.recorded {
+		return Placed{}, nil
+	}
+	l.placedSlots[h.slot] = true
+	l.placedSlots[h.taskSlot] = true
+
+	var placed Placed
 	for _, n := range h.needs {
-		id := l.idOn(h.svc.Stack, n.Data, node, "")
-		row := l.on(id, node)
-		if row == nil {
-			row = l.create(id, n.Data, h.svc, node, l.freeGeneration(id, n.Data, h.svc, node))
+		row := l.giveRow(h, n, node)
+		if n.unused {
+			placed.Found = true
+			l.leaveOlderCopies(h, n, node, &placed)
 		}
-		if h.groups != nil {
-			l.given[row.Key()] = true
-			for _, s := range l.surveys[api.VolumeID(h.svc.Stack, n.Name)] {
-				s.use(row, h.svc.Name)
+		l.leaveLooseRows(h, n, row, &placed)
+		placed.Keys = append(placed.Keys, row.Key())
+		if row.Generation > 0 {
+			if placed.Generations == nil {
+				placed.Generations = map[string]uint64{}
 			}
-		}
-		p.Found = p.Found || n.unused
-		if !lists(row, h.slot) || !lists(row, h.user) {
-			row = l.edit(row)
-			addSlot(row, h.slot)
-			addSlot(row, h.user)
-			l.succeed(h, n, row)
-			l.describe(row, n.Data, h.svc)
-		}
-		for _, older := range n.firm { // constraints have chosen between its own and the one of a global task
-			if n.unused && older.NodeId != node && lists(older, h.slot) {
-				older = l.edit(older)
-				older.Slots = slices.DeleteFunc(older.Slots, func(slot string) bool { return slot == h.slot })
-				p.Keys = append(p.Keys, older.Key())
-			}
-		}
-		for _, left := range n.loose {
-			if left.NodeId != node && !l.deleted[left.Key()] && (n.shared || lists(left, h.slot)) {
-				row = l.edit(row)
-				p.Left = append(p.Left, l.leave(h, n, l.edit(left), row)...)
-			}
-			p.Keys = append(p.Keys, left.Key())
-		}
-		if p.Keys = append(p.Keys, row.Key()); row.Generation > 0 {
-			if p.Generations == nil {
-				p.Generations = map[string]uint64{}
-			}
-			p.Generations[id] = row.Generation
+			placed.Generations[row.Id] = row.Generation
 		}
 	}
-	return p, nil
+	return placed, nil
 }
 
-func (l *Ledger) create(id string, d spec.Data, svc *api.Service, node string, generation uint64) *api.Volume {
-	c := l.copiesOf(id)
-	row := &api.Volume{
-		Id: id, Number: c.number, Kind: d.Kind, Runtime: svc.Spec.Task.GetRuntime(), NodeId: node,
-		NodeName: l.view.Node(node).GetName(), Generation: generation, OnRemove: d.OnRemove,
-		PerNode: svc.Spec.Mode == api.ModeGlobal,
+// giveRow lists a task's slot in the row of one of its volumes on a node, and returns that row, which may be new.
+func (l *Ledger) giveRow(h *Home, n *need, node string) *api.Volume {
+	id := l.idOn(h.svc.Stack, n.Data, node, "")
+	row := l.copyOn(id, node)
+	if row == nil {
+		row = l.createRow(id, n.Data, h.svc, node, l.freeGeneration(id, n.Data, h.svc, node))
 	}
-	if c.isFirst() {
-		row.Formerly = d.Formerly
+	// The later tasks of this pass have to see that the row is in use, whichever release they are of.
+	if h.wasSearched() {
+		l.givenRows[row.Key()] = true
+		for _, s := range l.surveys[api.VolumeID(h.svc.Stack, n.Name)] {
+			s.addUser(row, h.svc.Name)
+		}
 	}
-	c.number++
-	l.changed[row.Key()], c.live[node] = row, row
+	if listsSlot(row, h.slot) && listsSlot(row, h.taskSlot) {
+		return row
+	}
+	row = l.edit(row)
+	addSlot(row, h.slot)
+	addSlot(row, h.taskSlot)
+	if h.wasSearched() {
+		l.dropFormerSlots(h, n, row)
+	}
+	l.updateDeclaration(row, n.Data, h.svc)
 	return row
 }
 
-// freeGeneration returns the generation of a new row. It is 0, which has the documented name, unless the node has that
-// name in the trash, or a removed node may come back with it and be mistaken for this one.
-func (l *Ledger) freeGeneration(id string, d spec.Data, svc *api.Service, node string) uint64 {
+// createRow adds a row without slots for a copy that doesn't exist yet.
+func (l *Ledger) createRow(id string, d spec.Data, svc *api.Service, node string, generation uint64) *api.Volume {
+	row := &api.Volume{
+		Id:         id,
+		Kind:       d.Kind,
+		Runtime:    svc.Spec.Task.GetRuntime(),
+		NodeId:     node,
+		NodeName:   l.view.Node(node).GetName(),
+		Generation: generation,
+		OnRemove:   d.OnRemove,
+		PerNode:    svc.Spec.Mode == api.ModeGlobal,
+	}
+	if l.copiesOf(id).isNew() {
+		row.Formerly = d.Formerly
+	}
+	l.add(row)
+	return row
+}
+
+// freeGeneration returns the generation of a new row on a node. It is 0, which has the documented name, unless other
+// data with that name could be mistaken for the new copy.
+func (l *Ledger) freeGeneration(id string, d spec.Data, svc *api.Service, nodeID string) uint64 {
 	if d.Kind != api.VolumeManaged {
-		return 0
+		return 0 // folders and external volumes have no generations
 	}
-	c, n := l.copiesOf(id), l.view.Node(node)
-	confusable := func(row *api.Volume) bool {
-		return row.NodeId == node || l.view.Node(row.NodeId) == nil && state.AgentSet(n) >= state.RecordsVolumes &&
-			(svc.Spec.Mode != api.ModeGlobal || row.NodeName == n.GetName())
+	c := l.copiesOf(id)
+	node := l.view.Node(nodeID)
+	isGlobal := svc.Spec.Mode == api.ModeGlobal
+
+	// A generation 0 that was replaced long ago may still be on a host. Global services keep the documented name, and
+	// older agents know no other.
+	wasReplaced := c.nextGeneration > 1
+	if wasReplaced && !isGlobal && state.KnowsRows(node) {
+		return c.nextGeneration
 	}
-	// A generation 0 that was replaced long ago may still be on a host. Global services keep the documented name.
-	replaced := c.generation > 1 && svc.Spec.Mode != api.ModeGlobal && state.KnowsRows(n)
-	if replaced || slices.ContainsFunc(only(c.trash, blocksFirstName), confusable) {
-		return c.generation
+	mayBeMistaken := func(row *api.Volume) bool {
+		if row.NodeId == nodeID {
+			return true
+		}
+		if l.view.Node(row.NodeId) != nil || !state.KnowsRows(node) {
+			return false
+		}
+		// The row's node was removed, and its host may come back with the copy. A global service has a copy on each
+		// node anyway, so only one with the same name matters.
+		return !isGlobal || row.NodeName == node.GetName()
+	}
+	for _, row := range c.trash {
+		if blocksFirstName(row) && mayBeMistaken(row) {
+			return c.nextGeneration
+		}
 	}
 	for _, row := range c.live {
-		if row.Exists && confusable(row) || row.Busy() && row.Operation.Target == node {
-			return c.generation
+		isArriving := row.Busy() && row.Operation.Target == nodeID
+		if isArriving || (row.Exists && mayBeMistaken(row)) {
+			return c.nextGeneration
 		}
 	}
 	return 0
 }
 
-// succeed takes the slots off a row whose place a task's slot has taken, as after a service was renamed. If it has no
-// data, that is all former ones: their heirs would pass over other copies for it.
-func (l *Ledger) succeed(h *Home, n *need, row *api.Volume) {
-	if h.groups == nil {
-		return
-	}
+// dropFormerSlots takes the slots off a row whose place a task's slot has taken, as after a service was renamed.
+func (l *Ledger) dropFormerSlots(h *Home, n *need, row *api.Volume) {
 	isEmpty := !l.mayHaveData(row)
 	row.Slots = slices.DeleteFunc(row.Slots, func(slot string) bool {
 		service, key := splitSlot(slot)
-		return !l.placed[slot] && (key == h.key || isEmpty) && !h.groups.uses(service, key, n.Name) &&
-			!slices.ContainsFunc(l.view.TasksIn(slot), state.Live)
+		if h.groups.uses(service, key, n.Name) {
+			return false
+		}
+		// A slot with another key stays, so that its own heir finds the data. If there is no data, it goes too, as its
+		// heir would pass over other copies for this empty one.
+		if key != h.key && !isEmpty {
+			return false
+		}
+		hasTask := l.placedSlots[slot] || slices.ContainsFunc(l.view.TasksIn(slot), state.Live)
+		return !hasTask
 	})
 }
 
-// leave takes a slot off a row without data, as its task goes to another node. The slots that share it come along.
-// It returns the tasks that they have there.
-func (l *Ledger) leave(h *Home, n *need, left, to *api.Volume) (tasks []state.Writing) {
-	if n.shared && !left.Exists {
-		for _, slot := range left.Slots {
-			if service, _ := splitSlot(slot); h.groups.services[service].GetMode() != api.ModeGlobal {
+// leaveOlderCopies takes a slot off its own rows on other nodes. It has such a row if constraints have chosen the copy
+// of a global task instead; see addGlobalCopies.
+func (l *Ledger) leaveOlderCopies(h *Home, n *need, node string, placed *Placed) {
+	for _, older := range n.firm {
+		if older.NodeId != node && listsSlot(older, h.slot) {
+			older = l.edit(older)
+			older.Slots = slices.DeleteFunc(older.Slots, func(slot string) bool { return slot == h.slot })
+			placed.Keys = append(placed.Keys, older.Key())
+		}
+	}
+}
+
+// leaveLooseRows takes a slot off the loose rows of a volume, if it has got a row on another node.
+func (l *Ledger) leaveLooseRows(h *Home, n *need, got *api.Volume, placed *Placed) {
+	for _, loose := range n.loose {
+		placed.Keys = append(placed.Keys, loose.Key())
+		if loose.NodeId == got.NodeId || l.deleted[loose.Key()] {
+			continue
+		}
+		if n.shared || listsSlot(loose, h.slot) {
+			to := l.edit(got)
+			from := l.edit(loose)
+			placed.Left = append(placed.Left, l.moveSlots(h, n, from, to)...)
+		}
+	}
+}
+
+// moveSlots moves a slot from a row without data to one on another node, together with the slots that have to share
+// its copy. It returns the tasks that they leave behind, which must not start any more.
+func (l *Ledger) moveSlots(h *Home, n *need, from, to *api.Volume) (leftBehind []state.Writing) {
+	if n.shared && !from.Exists {
+		for _, slot := range from.Slots {
+			service, _ := splitSlot(slot)
+			if h.groups.Service(service).GetMode() != api.ModeGlobal { // a global service's slot can't leave its node
 				addSlot(to, slot)
 			}
 		}
 	}
-	if twin := state.OtherKey(h.slot); lists(left, twin) {
+	if twin := state.OtherKey(h.slot); listsSlot(from, twin) {
 		addSlot(to, twin)
 	}
-	for _, t := range l.view.TasksOn(left.NodeId) {
-		if state.Wanted(t) && lists(left, t.SlotId) && lists(to, t.SlotId) && l.mounts(t, left) {
-			tasks = append(tasks, state.Writing{Task: t, Data: left.Id})
+	for _, t := range l.view.TasksOn(from.NodeId) {
+		hasMoved := listsSlot(from, t.SlotId) && listsSlot(to, t.SlotId)
+		if hasMoved && state.Wanted(t) && l.mounts(t, from) {
+			leftBehind = append(leftBehind, state.Writing{Task: t, Data: from.Id})
 		}
 	}
-	left.Slots = slices.DeleteFunc(left.Slots, func(slot string) bool { return lists(to, slot) })
-	if len(left.Slots) == 0 && !left.Exists {
-		l.deleted[left.Key()] = true
-		delete(l.copiesOf(left.Id).live, left.NodeId)
+	from.Slots = slices.DeleteFunc(from.Slots, func(slot string) bool { return listsSlot(to, slot) })
+	if len(from.Slots) == 0 && !from.Exists {
+		l.deleted[from.Key()] = true
+		delete(l.copiesOf(from.Id).live, from.NodeId)
 	}
-	return tasks
+	return leftBehind
 }

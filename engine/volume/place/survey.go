@@ -1,9 +1,6 @@
 package place
 
 import (
-	"cmp"
-	"slices"
-	"strconv"
 	"strings"
 
 	"orch/engine/api"
@@ -11,48 +8,56 @@ import (
 	"orch/engine/state"
 )
 
-// survey sorts the rows of some data by who uses them. A user is a slot that the stack declares with this data, of a
-// service that isn't global.
+// survey sorts the live rows of one volume by who uses them, according to one release of its stack. A row's users are
+// the numbered slots that it lists, provided that they are wanted and still mount the volume. The slots of global
+// services aren't users.
 type survey struct {
-	rows     []*api.Volume
-	own      map[string][]*api.Volume   // by the slots that they list
-	former   map[string][]*api.Volume   // by the keys of slots whose services no longer use the data, as after a rename
-	used     []*api.Volume              // they have users
-	usedBy   map[string][]*api.Volume   // by service
-	holders  map[string]map[string]bool // by node, the services of the users
-	users    map[string]int             // how many of each service have a row
-	ofGlobal map[string]bool            // by key, whether a row only holds what a global service keeps on its node
-	unused   []*api.Volume              // the others
+	rows   []*api.Volume
+	used   []*api.Volume // the rows that have users
+	unused []*api.Volume // the rows that had no users when the survey was made, and weren't ofGlobal
+
+	bySlot    map[string][]*api.Volume // by the id of each slot that they list, user or not
+	usedBy    map[string][]*api.Volume // by the name of each service with a user
+	inherited map[string][]*api.Volume // by the key of each listed slot whose service no longer mounts the volume
+
+	servicesOn map[string]map[string]bool // by the id of a node, the services that have users there
+	userCount  map[string]int             // by the name of a service
+	// ofGlobal has an entry for the key of each row: whether it only holds what a global service keeps on its node.
+	ofGlobal map[string]bool
 }
 
+func (s *survey) isUsed(row *api.Volume) bool { return len(s.servicesOn[row.NodeId]) > 0 }
+
+func (s *survey) isUsedBy(row *api.Volume, service string) bool {
+	return s.servicesOn[row.NodeId][service]
+}
+
+// isInheritedBy reports whether the slots with a key are heirs to a row, as after their service was renamed.
+func (s *survey) isInheritedBy(row *api.Volume, key string) bool {
+	return rowOn(s.inherited[key], row.NodeId) != nil
+}
+
+// surveyFor returns the survey of a volume according to the release that declares a task's version.
+func (l *Ledger) surveyFor(h *Home, d spec.Data) *survey { return l.survey(h.groups, h.svc.Stack, d) }
+
+// survey returns the survey of a volume according to the release that g describes. It is made once for each pass, and
+// Record adds the slots that the pass places.
 func (l *Ledger) survey(g *Groups, stack string, d spec.Data) *survey {
 	id := api.VolumeID(stack, d.Name)
 	if s := l.surveys[id][g]; s != nil {
 		return s
 	}
 	s := &survey{
-		rows: l.Rows(stack, d), own: map[string][]*api.Volume{}, former: map[string][]*api.Volume{},
-		usedBy: map[string][]*api.Volume{}, holders: map[string]map[string]bool{}, users: map[string]int{},
-		ofGlobal: map[string]bool{},
+		rows:       l.Rows(stack, d),
+		bySlot:     map[string][]*api.Volume{},
+		usedBy:     map[string][]*api.Volume{},
+		inherited:  map[string][]*api.Volume{},
+		servicesOn: map[string]map[string]bool{},
+		userCount:  map[string]int{},
+		ofGlobal:   map[string]bool{},
 	}
 	for _, row := range s.rows {
-		isBrought := row.Unowned || row.Adopted && len(row.Slots) == 0 // by an operator, for whichever service
-		s.ofGlobal[row.Key()] = len(g.global[d.Name]) > 0 && !isBrought
-		for _, slot := range row.Slots {
-			s.own[slot] = append(s.own[slot], row)
-			service, key := splitSlot(slot)
-			s.ofGlobal[row.Key()] = s.ofGlobal[row.Key()] && !isNumber(key)
-			switch svc := g.services[service]; {
-			case !g.uses(service, key, d.Name):
-				s.former[key] = appendOnce(s.former[key], row)
-			case svc.Mode == api.ModeGlobal, !isNumber(key): // it is no user, or its service has had another mode
-			case l.isWanted(svc, slot, key):
-				s.use(row, service)
-			}
-		}
-		if len(s.holders[row.NodeId]) == 0 && !s.ofGlobal[row.Key()] {
-			s.unused = append(s.unused, row)
-		}
+		l.classify(s, g, d.Name, row)
 	}
 	if l.surveys[id] == nil {
 		l.surveys[id] = map[*Groups]*survey{}
@@ -61,94 +66,93 @@ func (l *Ledger) survey(g *Groups, stack string, d spec.Data) *survey {
 	return s
 }
 
-// isWanted reports whether a service has a slot once the pass is carried out. Outside a pass, and with autoscale, each
-// slot within its count may come.
-func (l *Ledger) isWanted(svc *api.ServiceSpec, id, key string) bool {
-	slot := cmp.Or(l.slots[id], l.view.Slot(id))
-	service, _, _ := strings.Cut(id, ".")
-	isComing := slot == nil && l.view.Declared(service) < Slots(svc) // its service isn't in this pass
-	return state.Declared(slot) || declares(svc, key) && (isComing || l.slots == nil || svc.Autoscale != nil)
+// classify enters a row into the lists of a survey. name is the volume's name in its stack.
+func (l *Ledger) classify(s *survey, g *Groups, name string, row *api.Volume) {
+	// Data that an operator has put on a node may be meant for any service, not only for the global one there.
+	isFromOperator := row.Unowned || (row.Adopted && len(row.Slots) == 0)
+	s.ofGlobal[row.Key()] = len(g.Global(name)) > 0 && !isFromOperator && !listsNumberedSlot(row)
+
+	for _, slot := range row.Slots {
+		s.bySlot[slot] = append(s.bySlot[slot], row)
+		service, key := splitSlot(slot)
+		if !g.uses(service, key, name) {
+			s.inherited[key] = appendOnce(s.inherited[key], row)
+			continue
+		}
+		// Both the mode and the key are checked, because the slot may be from before a change of mode.
+		svc := g.Service(service)
+		if svc.Mode != api.ModeGlobal && isNumbered(key) && l.isSlotWanted(svc, slot, key) {
+			s.addUser(row, service)
+		}
+	}
+	if !s.isUsed(row) && !s.ofGlobal[row.Key()] {
+		s.unused = append(s.unused, row)
+	}
 }
 
-// use adds a user of a service to a row, which may be new.
-func (s *survey) use(row *api.Volume, service string) {
+// isSlotWanted reports whether a service has a slot once the pass is carried out, or may get it later. A copy is only
+// kept for such a slot.
+func (l *Ledger) isSlotWanted(svc *api.ServiceSpec, id, key string) bool {
+	slot := l.plannedSlots[id]
+	if slot == nil {
+		slot = l.view.Slot(id)
+	}
+	if state.Declared(slot) {
+		return true
+	}
+	if !isWithinCount(svc, key) {
+		return false
+	}
+	// Outside a pass, and with autoscaling, each slot within the count may come.
+	if l.plannedSlots == nil || svc.Autoscale != nil {
+		return true
+	}
+	// A service that isn't in this pass gets the slots that it lacks in a later one. If it lacks none, because a
+	// canary has given them other numbers, this one won't come.
+	serviceID, _, _ := strings.Cut(id, ".")
+	return slot == nil && l.view.Declared(serviceID) < Slots(svc)
+}
+
+// addUser notes that one more slot of a service uses a row, which may be new.
+func (s *survey) addUser(row *api.Volume, service string) {
 	if _, isKnown := s.ofGlobal[row.Key()]; !isKnown {
 		s.rows = append(s.rows, row)
 	}
-	if s.holders[row.NodeId] == nil {
-		s.holders[row.NodeId], s.used = map[string]bool{}, append(s.used, row)
+	if !s.isUsed(row) {
+		s.servicesOn[row.NodeId] = map[string]bool{}
+		s.used = append(s.used, row)
 	}
-	if !s.holders[row.NodeId][service] {
-		s.holders[row.NodeId][service], s.usedBy[service] = true, append(s.usedBy[service], row)
+	if !s.isUsedBy(row, service) {
+		s.servicesOn[row.NodeId][service] = true
+		s.usedBy[service] = append(s.usedBy[service], row)
 	}
 	s.ofGlobal[row.Key()] = false
-	s.users[service]++
+	s.userCount[service]++
 }
 
-// Known returns the rows of a slot's data that list the slot, and those that it would have to choose from otherwise. It
-// leaves out rows that never existed. g may be of a release that isn't committed.
+// Known predicts for a plan which copy of a volume a slot gets. It returns the slot's own rows, and those that it
+// would have to choose from if it had none. It leaves out rows that never existed. g may be of a release that isn't
+// committed.
 func (l *Ledger) Known(g *Groups, stack string, m Member, d spec.Data) (own, others []*api.Volume) {
 	s := l.survey(g, stack, d)
 	exists := func(row *api.Volume) bool { return row.Exists || HoldsData(row) }
-	own, others = only(s.own[state.SlotID(spec.ServiceID(stack, m.Service.Name), m.Key)], exists), only(s.used, exists)
-	switch heirs := only(s.former[m.Key], l.mayHaveData); {
-	case g.isOfNodes(d.Name):
-		others = nil
-	case g.IsShared(d.Name) && len(others) > 0:
-	case !g.IsShared(d.Name) && len(heirs) > 0:
-		others = heirs
-	case g.IsShared(d.Name) || len(g.users[d.Name]) == 1:
-		others = only(s.unused, l.mayHaveData)
-	default: // it may get a copy of its own
-		others = nil
+	slot := state.SlotID(spec.ServiceID(stack, m.Service.Name), m.Key)
+	own = filter(s.bySlot[slot], exists)
+
+	if g.belongsToNodes(d.Name) {
+		return own, nil // it gets the copy of whichever node it runs on
 	}
-	return own, others
-}
-
-// Trash returns the rows of a volume that are in the trash and can still be undeleted.
-func (l *Ledger) Trash(id string) []*api.Volume {
-	return only(l.copiesOf(id).trash, func(row *api.Volume) bool { return !row.Trash.Purge })
-}
-
-// declares reports whether a key is among the first slots of a service, as many as it declares.
-func declares(svc *api.ServiceSpec, key string) bool {
-	n, err := strconv.Atoi(key)
-	return err == nil && n <= Slots(svc)
-}
-
-// isNumber reports whether a key belongs to a numbered slot or its twin.
-func isNumber(key string) bool {
-	_, err := strconv.Atoi(state.SlotNode(&api.Slot{Key: key}))
-	return err == nil
-}
-
-// appendOnce appends an item to a list unless it is the last one already.
-func appendOnce[T comparable](list []T, item T) []T {
-	if len(list) > 0 && list[len(list)-1] == item {
-		return list
-	}
-	return append(list, item)
-}
-
-// only returns the rows for which keep holds, in a new slice.
-func only(rows []*api.Volume, keep func(*api.Volume) bool) []*api.Volume {
-	return slices.DeleteFunc(slices.Clone(rows), func(row *api.Volume) bool { return !keep(row) })
-}
-
-// rowOn returns the one of rows that is on a node, or nil.
-func rowOn(rows []*api.Volume, node string) *api.Volume {
-	for _, row := range rows {
-		if row.NodeId == node {
-			return row
+	if g.IsShared(d.Name) {
+		if used := filter(s.used, exists); len(used) > 0 {
+			return own, used
 		}
+		return own, filter(s.unused, l.mayHaveData)
 	}
-	return nil
-}
-
-// HoldsData reports whether the cluster knows of data in a row, or has to assume some.
-func HoldsData(row *api.Volume) bool { return row.Exists && !row.Empty || isFaulty(row) || row.Busy() }
-
-// isFaulty reports whether no task may start on a row, whatever the state of its node.
-func isFaulty(row *api.Volume) bool {
-	return row.Missing || row.Unowned || row.Outdated || state.IsUnfilled(row)
+	if inherited := filter(s.inherited[m.Key], l.mayHaveData); len(inherited) > 0 {
+		return own, inherited
+	}
+	if len(g.Users(d.Name)) == 1 {
+		return own, filter(s.unused, l.mayHaveData) // no other slot could take them
+	}
+	return own, nil // as one of several replicas, it may get a new copy
 }

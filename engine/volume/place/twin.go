@@ -11,29 +11,35 @@ import (
 
 // A twin (see state.TwinOf) has the home of its slot. The rows list both, but the twin only until its tasks have ended.
 
-// awaitTwin returns a wait if a slot's data has no node yet, and the other one of slot and twin chooses it in this
-// pass.
-func (l *Ledger) awaitTwin(h *Home) *api.Phrase {
-	if !slices.ContainsFunc(h.needs, func(n *need) bool { return !lists(rowOn(n.firm, h.Node), h.slot) }) {
-		return nil
+// takeTurnWithTwin lets only one of a slot and its twin choose a node for their data in a pass, as they could choose
+// different ones. It notes the first of the two that asks, and returns a wait to the second.
+func (l *Ledger) takeTurnWithTwin(h *Home) *api.Phrase {
+	if h.isListedAtHome(h.slot) {
+		return nil // the data has its node already
 	}
-	if first := l.choosing[h.slot]; first != "" && first != h.user {
+	if first := l.chooser[h.slot]; first != "" && first != h.taskSlot {
 		_, name := spec.SplitServiceID(first)
 		return phrase.AwaitsAnchorNode(name)
 	}
-	l.choosing[h.slot] = h.user
+	l.chooser[h.slot] = h.taskSlot
 	return nil
 }
 
-// dropTwins takes the twins that have ended off a row.
-func (l *Ledger) dropTwins(row *api.Volume) {
-	hasEnded := func(id string) bool {
-		_, isTwin := state.TwinOf(id)
-		return isTwin && (l.view.Slot(id) == nil || l.view.Slot(id).Removed) &&
-			!slices.ContainsFunc(l.view.TasksIn(id), state.Live)
-	}
-	if !row.Busy() && slices.ContainsFunc(row.Slots, hasEnded) {
+// dropEndedTwins takes the twins that have ended off a row, unless an operation is working on it.
+func (l *Ledger) dropEndedTwins(row *api.Volume) {
+	if !row.Busy() && slices.ContainsFunc(row.Slots, l.isEndedTwin) {
 		row = l.edit(row)
-		row.Slots = slices.DeleteFunc(row.Slots, hasEnded)
+		row.Slots = slices.DeleteFunc(row.Slots, l.isEndedTwin)
 	}
+}
+
+// isEndedTwin reports whether a slot is a twin that was removed, and whose tasks have all ended.
+func (l *Ledger) isEndedTwin(id string) bool {
+	if _, isTwin := state.TwinOf(id); !isTwin {
+		return false
+	}
+	if !state.SlotRoleOf(l.view.Slot(id)).IsRemoved() {
+		return false
+	}
+	return !slices.ContainsFunc(l.view.TasksIn(id), state.Live)
 }

@@ -14,33 +14,74 @@ import (
 // obstacle returns why a task can't be placed at its home now, or nil.
 func (l *Ledger) obstacle(h *Home) *api.Phrase {
 	if h.Node == "" || h.Loose {
-		return nil
+		return nil // the scheduler may choose another node
 	}
-	rows, joins := []*api.Volume{h.Row}, false
+	rows := []*api.Volume{h.Row}
 	for _, n := range h.needs {
-		row, there := rowOn(n.firm, h.Node), l.on(l.idOn(h.svc.Stack, n.Data, h.Node, ""), h.Node)
-		if joins = joins || !lists(row, h.user); row == nil && (there == nil || !isFaulty(there)) {
-			continue // without a row of its own, it gets whichever the node has
+		row := l.rowToCheck(h, n)
+		if row == nil {
+			continue
 		}
-		if row = cmp.Or(row, there); l.problem(row) != nil {
-			return cmp.Or(l.putBack(h, n, row), l.problem(row))
+		if why := l.problem(row); why != nil {
+			if adoption := l.awaitAdoption(h, n, row); adoption != nil {
+				return adoption
+			}
+			return why
 		}
 		rows = append(rows, row)
 	}
+	// An operation would leave a slot behind that joins its rows before the commit. And while it has its tasks
+	// stopped, Apply refuses to place any.
+	joins := !h.isListedAtHome(h.taskSlot)
 	for _, row := range rows {
-		if joins && isMoving(row) || row.Operation.Halts() { // Apply would refuse to place it
+		if (joins && isBeforeCommit(row)) || row.Operation.Halts() {
 			return phrase.AwaitsVolumeOperation(row.Id)
 		}
 	}
-	return l.nodeProblem(h.Row)
+	return l.nodeProblem(h.Row) // the row may be the group's, which wasn't checked above
 }
 
-// awaitChoice returns the wait for an operator to choose between rows. If all of them are gone, none can be adopted, so
-// it returns the wait for the first one.
+// rowToCheck returns the row of one volume that could keep a task from starting at its home, or nil.
+func (l *Ledger) rowToCheck(h *Home, n *need) *api.Volume {
+	if row := rowOn(n.firm, h.Node); row != nil {
+		return row
+	}
+	// Without a firm row, the task gets whichever copy the node has. That only matters if the copy is faulty.
+	row := l.copyOn(l.idOn(h.svc.Stack, n.Data, h.Node, ""), h.Node)
+	if row != nil && isFaulty(row) {
+		return row
+	}
+	return nil
+}
+
+// globalObstacle returns why the task of a global service can't use a volume on its node now, or nil.
+func (l *Ledger) globalObstacle(id string, node *api.Node) *api.Phrase {
+	if row := l.copyOn(id, node.Id); row != nil {
+		if why := Fault(l.view, row); why != nil {
+			return why
+		}
+		if row.Operation.Halts() { // Apply would refuse to place the task
+			return phrase.AwaitsVolumeOperation(row.Id)
+		}
+		return nil
+	}
+	// A removed node with the same name had the same slot, so the task waits for that node's data.
+	for _, row := range l.copiesOf(id).live {
+		isOfNamesake := row.NodeName == node.Name && l.view.Node(row.NodeId) == nil
+		if isOfNamesake && (row.Exists || HoldsData(row)) {
+			return l.problem(row)
+		}
+	}
+	return nil
+}
+
+// awaitChoice returns the wait for an operator to choose between rows. unused says that some of them have no users.
 func (l *Ledger) awaitChoice(rows []*api.Volume, unused bool) *api.Phrase {
-	isPresent := func(row *api.Volume) bool { return !row.Missing && l.view.Node(row.NodeId) != nil }
-	if why := l.problem(rows[0]); why != nil && !slices.ContainsFunc(rows, isPresent) {
-		return why
+	// If all copies are gone, none can be adopted, so it would be useless to advise that.
+	if !slices.ContainsFunc(rows, l.isPresent) {
+		if why := l.problem(rows[0]); why != nil {
+			return why
+		}
 	}
 	var nodes []string
 	for _, row := range rows {
@@ -53,18 +94,20 @@ func (l *Ledger) awaitChoice(rows []*api.Volume, unused bool) *api.Phrase {
 	return phrase.VolumeSpread(rows[0].Id, strings.Join(nodes, ", "))
 }
 
-// isMoving reports whether a row is in an operation that has chosen its slots and rows, and would leave new ones
-// behind.
-func isMoving(row *api.Volume) bool { return row.Busy() && !row.Operation.Committed() }
+// isPresent reports whether a row's data is on a node of the cluster, which may be down.
+func (l *Ledger) isPresent(row *api.Volume) bool {
+	return !row.Missing && l.view.Node(row.NodeId) != nil
+}
 
-// putBack returns the wait for a copy that an operator seems to have put back in place of a lost row, or nil.
-func (l *Ledger) putBack(h *Home, n *need, lost *api.Volume) *api.Phrase {
-	if !lost.Missing && l.view.Node(lost.NodeId) != nil {
+// awaitAdoption returns a wait if a task's own copy is gone and another node has an unowned one, which an operator has
+// probably put there in its place. Otherwise it returns nil.
+func (l *Ledger) awaitAdoption(h *Home, n *need, own *api.Volume) *api.Phrase {
+	if l.isPresent(own) {
 		return nil
 	}
 	for _, row := range l.Rows(h.svc.Stack, n.Data) {
-		if row.Unowned && row.Key() != lost.Key() {
-			return phrase.VolumePutBack(row.Id, l.NodeName(lost), l.NodeName(row))
+		if row.Unowned && row.Key() != own.Key() {
+			return phrase.VolumePutBack(row.Id, l.NodeName(own), l.NodeName(row))
 		}
 	}
 	return nil
@@ -72,39 +115,53 @@ func (l *Ledger) putBack(h *Home, n *need, lost *api.Volume) *api.Phrase {
 
 // problem returns why no task can start on a row, or nil.
 func (l *Ledger) problem(row *api.Volume) *api.Phrase {
-	return cmp.Or(l.nodeProblem(row), Fault(l.view, row))
+	if why := l.nodeProblem(row); why != nil {
+		return why
+	}
+	return Fault(l.view, row)
 }
 
-// nodeProblem returns the wait for a row whose node is down or was removed, or nil. Until volumes are recorded, the
-// commands that it names don't work, so the scheduler gives the reason.
+// nodeProblem returns the wait for a row whose node is down or was removed, or nil.
 func (l *Ledger) nodeProblem(row *api.Volume) *api.Phrase {
-	switch n := l.view.Node(row.NodeId); {
-	case !l.recorded:
-	case n == nil:
+	if !l.recorded {
+		return nil // the commands that these waits advise don't work yet, so the scheduler gives the reason
+	}
+	node := l.view.Node(row.NodeId)
+	if node == nil {
 		return Lost(l.view, row, phrase.VolumeOnRemovedNode(row.Id, row.NodeName))
-	case n.Status == api.NodeDown:
-		return Lost(l.view, row, phrase.VolumeOnDownNode(row.Id, n.Name))
+	}
+	if node.Status == api.NodeDown {
+		return Lost(l.view, row, phrase.VolumeOnDownNode(row.Id, node.Name))
 	}
 	return nil
 }
 
-// Lost returns the wait for a row whose data is missing or out of reach: why, with the way back from a backup if there
-// is one, and if no peer has newer data.
+// Lost returns the wait for a row whose data is missing or out of reach. It names the best way to get the data back.
+// If there is none, it is just why.
 func Lost(v state.View, row *api.Volume, why *api.Phrase) *api.Phrase {
-	replica, backup := phrase.ReplicaLost, phrase.Recoverable
-	if v.Node(row.NodeId).GetStatus() == api.NodeDown {
-		replica, backup = phrase.ReplicaOnDownNode, phrase.BackedUp
+	if isBeforeCommit(row) && volumeop.Of(row.Operation).Restores {
+		return phrase.AwaitsCommit(volumeop.Of(row.Operation).Noun, row.Id) // the data is already on its way back
 	}
-	switch {
-	case row.Busy() && volumeop.Of(row.Operation).Restores && !row.Operation.Committed():
-		return phrase.AwaitsCommit(volumeop.Of(row.Operation).Noun, row.Id)
-	case v.CanRefill(row) && !row.Missing:
-		return replica(row.Id, row.NodeName)
-	case v.CanRefill(row):
-	case v.HasBackup(row.Id):
-		return backup(row.Id, why)
+	isNodeDown := v.Node(row.NodeId).GetStatus() == api.NodeDown
+
+	// The peers of a replica have newer data than any backup, so a backup isn't mentioned.
+	if v.CanRefill(row) {
+		switch {
+		case row.Missing:
+			return why
+		case isNodeDown:
+			return phrase.ReplicaOnDownNode(row.Id, row.NodeName)
+		default:
+			return phrase.ReplicaLost(row.Id, row.NodeName)
+		}
 	}
-	return why
+	if !v.HasBackup(row.Id) {
+		return why
+	}
+	if isNodeDown {
+		return phrase.BackedUp(row.Id, why)
+	}
+	return phrase.Recoverable(row.Id, why)
 }
 
 // Fault returns why the agent of a row's node starts no task on it, or nil.
@@ -118,15 +175,15 @@ func Fault(v state.View, row *api.Volume) *api.Phrase {
 		return phrase.VolumeFormer(row.Id, node, row.Former)
 	case row.Unowned:
 		return phrase.VolumeUnowned(row.Id, node)
-	case row.Missing && row.Kind != api.VolumeManaged: // nothing is imported into it
+	case row.Missing && row.Kind != api.VolumeManaged: // imports and restores only fill managed volumes
 		return phrase.UnmanagedMissing(row.Id, node)
 	case row.Missing:
 		return Lost(v, row, phrase.VolumeMissing(row.Id, node))
-	case state.IsUnfilled(row) && row.Busy():
+	case state.IsUnfilled(row) && row.Busy(): // a restore has created it, and is still filling it
 		return phrase.AwaitsVolumeOperation(row.Id)
-	case state.IsUnfilled(row) && row.Operation.RunSubject == row.Id:
+	case state.IsUnfilled(row) && row.Operation.RunSubject == row.Id: // that restore has ended without data
 		return phrase.VolumeUnfilled(row.Id, row.Id, node)
-	case state.IsUnfilled(row):
+	case state.IsUnfilled(row): // the same, from the backup of another volume
 		return phrase.VolumeUnfilled(row.Id, row.Operation.RunSubject+" --as "+row.Id, node)
 	}
 	return phrase.VolumeOutdated(row.Id, node)

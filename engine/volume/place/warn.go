@@ -32,91 +32,123 @@ func (g *Groups) Warnings(rows []*api.Volume) (all []Warning) {
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(g.mounters)) {
-		if g.copies[name] != "" || g.IsShared(name) || api.PerTask(name) || len(g.global[name]) > 0 ||
-			!slices.ContainsFunc(g.mountsOf(name), func(d spec.Data) bool { return d.Writes }) {
+		if !g.isSpreadByDefault(name) {
 			continue
 		}
-		if problem := g.surprise(name, holders[name]); problem != "" {
-			all = append(all, Warning{name, g.mounters[name][0].Origin, problem + ": " + g.choices(name)})
+		if problem := g.describeSpread(name, holders[name]); problem != "" {
+			text := problem + ": " + g.adviseChoice(name)
+			all = append(all, Warning{Name: name, Origin: g.mounters[name][0].Origin, Text: text})
 		}
 	}
 	return all
 }
 
-// surprise returns what an operator may not expect of some data, or "". holders are the nodes with a copy.
-func (g *Groups) surprise(name string, holders []string) string {
-	var services []string
-	var svc *api.ServiceSpec
-	for _, s := range g.mounters[name] {
-		if !g.follows(s, name) {
-			svc, services = s, append(services, strconv.Quote(s.Name))
-		}
+// isSpreadByDefault reports whether tasks write to some data that gets a copy on each of their nodes, although
+// nothing in the stack asks for that.
+func (g *Groups) isSpreadByDefault(name string) bool {
+	if g.copies[name] != "" || g.IsShared(name) {
+		return false
 	}
-	const separate = "so each node has its own copy of %s, and a task only sees the files on its node"
+	if api.PerTask(name) || len(g.global[name]) > 0 {
+		return false // with a placeholder in the name, or a global service, separate copies are no surprise
+	}
+	return slices.ContainsFunc(g.mountsOf(name), func(d spec.Data) bool { return d.Writes })
+}
+
+// describeSpread says why such data has several copies, or returns "" if it won't have. holders are the names of the
+// nodes that have a copy now.
+func (g *Groups) describeSpread(name string, holders []string) string {
+	consequence := "so each node has its own copy of " + Described(name) +
+		", and a task only sees the files on its node"
+	services := g.independentMounters(name)
+	if g.separated[name] {
+		var quoted []string
+		for _, svc := range services {
+			quoted = append(quoted, strconv.Quote(svc.Name))
+		}
+		return prose.List(quoted) + " can't all run on one node, " + consequence
+	}
+	if len(services) == 0 {
+		return "" // a cycle of `near`, which validation refuses
+	}
+	svc := services[0] // the only one, or the data would be shared
 	switch {
-	case g.apart[name]:
-		return fmt.Sprintf("%s can't all run on one node, "+separate, prose.List(services), Described(name))
 	case Slots(svc) == 0:
+		return ""
 	case len(holders) > Slots(svc):
 		return fmt.Sprintf("the nodes %s each have a copy of %s, but %s, so some copies are unreachable",
-			prose.List(slices.Sorted(slices.Values(holders))), Described(name), counted(svc))
-	case g.mostNodes(name) > 1:
-		return fmt.Sprintf("%s, "+separate, counted(svc), Described(name))
+			prose.List(slices.Sorted(slices.Values(holders))), Described(name), describeCount(svc))
+	case g.maxNodes(name) > 1:
+		return describeCount(svc) + ", " + consequence
 	}
 	return ""
 }
 
-// mostNodes returns on how many nodes the users of some data can run at once.
-func (g *Groups) mostNodes(name string) int {
-	deciders := map[Member]bool{} // the slots that choose a node
-	for _, m := range g.users[name] {
-		for range g.services { // a cycle is refused, but must not hang
-			anchor := g.services[m.Service.Placement.GetNear()]
-			if anchor == nil {
-				break
-			}
-			if m.Service = anchor; !declares(anchor, m.Key) {
-				m.Key = "1"
-			}
-		}
-		if group := g.Of(m.Service.Name, m.Key); group != nil {
-			m = group.Members[0]
-		} else if spec.NamesOneNode(m.Service) {
-			m.Key = "1"
-		}
-		deciders[m] = true
+// maxNodes returns on how many nodes the users of some data can run at once.
+func (g *Groups) maxNodes(name string) int {
+	representatives := map[Member]bool{}
+	for _, user := range g.users[name] {
+		representatives[g.representative(user)] = true
 	}
-	return len(deciders)
+	return len(representatives)
 }
 
-func counted(svc *api.ServiceSpec) string {
-	kind, has, unit := "service", "has", "replica"
-	if svc.Mode == api.ModeJob {
-		kind, unit = "job", "task"
-	} else if svc.Autoscale != nil {
-		has = "has up to"
+// representative returns the same slot for all slots that always run on the same node.
+func (g *Groups) representative(m Member) Member {
+	for range len(g.services) { // validation refuses a cycle of `near`, but this must not hang on one
+		anchor := g.anchorOf(m.Service)
+		if anchor == nil {
+			break
+		}
+		m.Service = anchor
+		if !isWithinCount(anchor, m.Key) {
+			m.Key = "1" // the anchor has fewer slots, so this one adds no node
+		}
 	}
-	if Slots(svc) != 1 {
-		unit += "s"
+	if group := g.Of(m.Service.Name, m.Key); group != nil {
+		return group.Members[0]
 	}
-	return fmt.Sprintf("%s %q %s %d %s", kind, svc.Name, has, Slots(svc), unit)
+	if spec.NamesOneNode(m.Service) {
+		m.Key = "1"
+	}
+	return m
 }
 
-func (g *Groups) choices(name string) string {
-	builtin, needs := "volume()", ""
+// describeCount returns a text such as `service "web" has 2 replicas`.
+func describeCount(svc *api.ServiceSpec) string {
+	count := Slots(svc)
+	plural := "s"
+	if count == 1 {
+		plural = ""
+	}
+	switch {
+	case svc.Mode == api.ModeJob:
+		return fmt.Sprintf("job %q has %d task%s", svc.Name, count, plural)
+	case svc.Autoscale != nil:
+		return fmt.Sprintf("service %q has up to %d replica%s", svc.Name, count, plural)
+	}
+	return fmt.Sprintf("service %q has %d replica%s", svc.Name, count, plural)
+}
+
+// adviseChoice says how to choose the copies of some data.
+func (g *Groups) adviseChoice(name string) string {
+	builtin := "volume()"
 	if strings.HasPrefix(name, "/") {
 		builtin = "bind()"
 	}
-	if g.apart[name] || (&Group{Members: g.users[name]}).neverFits() {
-		needs = " once their constraints, max_per_node and ports allow that"
+	condition := ""
+	users := &Group{Members: g.users[name]}
+	if g.separated[name] || users.neverFits() {
+		condition = " once their constraints, max_per_node and ports allow that"
 	}
 	return fmt.Sprintf(`in %s, set copies = "one" to run all tasks on one node with the same files%s, or `+
-		`copies = "per_node" to keep separate copies (Compose: x-orch-copies)`, builtin, needs)
+		`copies = "per_node" to keep separate copies (Compose: x-orch-copies)`, builtin, condition)
 }
 
 // Described returns the name of a volume, or the path of a folder, for people.
 func Described(name string) string {
-	if name = spec.Shown(name); strings.HasPrefix(name, "/") {
+	name = spec.Shown(name)
+	if strings.HasPrefix(name, "/") {
 		return "folder " + name
 	}
 	return fmt.Sprintf("volume %q", name)

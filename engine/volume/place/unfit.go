@@ -1,0 +1,56 @@
+package place
+
+import (
+	"slices"
+
+	"orch/engine/api"
+	"orch/engine/state"
+	"orch/engine/state/phrase"
+)
+
+// Unfit returns why a node, given by its id, can't take a task because of the task's volumes, or nil.
+func (l *Ledger) Unfit(h *Home, nodeID string) *api.Phrase {
+	node := l.view.Node(nodeID)
+	for _, n := range h.needs {
+		id := l.idOn(h.svc.Stack, n.Data, nodeID, "")
+
+		// A node has only one live copy of a volume, so the task would have to use that.
+		if row := l.copyOn(id, nodeID); row != nil {
+			joinsOperation := isBeforeCommit(row) && !listsSlot(row, h.slot)
+			if isFaulty(row) || joinsOperation {
+				return phrase.HasUnusableCopy(id)
+			}
+			continue
+		}
+
+		// Otherwise, the task would get a new copy there.
+		if l.hadNamesake(id, node) {
+			return phrase.HasUnusableCopy(id)
+		}
+		if state.KnowsRows(node) {
+			// A host that has just joined may be about to report a copy.
+			if slices.Contains(node.GetVolumesUnreported(), h.svc.Spec.Task.GetRuntime()) {
+				return phrase.HasNotReported
+			}
+		} else if n.Kind == api.VolumeManaged && l.isFirstNameInTrash(id, nodeID) {
+			// An older agent knows no generations, and would give the task the copy in the trash.
+			return phrase.HasOlderOrch("generations of volumes")
+		}
+	}
+	return nil
+}
+
+// hadNamesake reports whether a removed node with the name of this one had data of a volume. A new row would hide that
+// from the global tasks that wait for it.
+func (l *Ledger) hadNamesake(id string, node *api.Node) bool {
+	return slices.ContainsFunc(l.view.Cluster().GetRemoved(), func(gone *api.RemovedNode) bool {
+		return gone.Name == node.GetName() && l.copyOn(id, gone.Id).GetExists()
+	})
+}
+
+// isFirstNameInTrash reports whether a node's trash keeps a new copy of a volume from having generation 0.
+func (l *Ledger) isFirstNameInTrash(id, node string) bool {
+	return slices.ContainsFunc(l.copiesOf(id).trash, func(row *api.Volume) bool {
+		return row.NodeId == node && blocksFirstName(row)
+	})
+}
