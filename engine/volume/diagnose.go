@@ -3,9 +3,11 @@ package volume
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"orch/engine/api"
 	"orch/engine/state"
+	"orch/engine/volume/place"
 )
 
 // Diagnosis is the condition of a copy in words.
@@ -19,77 +21,147 @@ type Diagnosis struct {
 
 // Diagnose returns the condition of a row, whether or not a slot uses it.
 func Diagnose(v state.View, row *api.Volume) Diagnosis {
-	say := func(condition, problem, advice string, args ...any) Diagnosis {
-		args = append([]any{row.Id, row.NodeName}, args...)
-		return Diagnosis{condition, fmt.Sprintf(problem, args...), fmt.Sprintf(advice, args...), ""}
-	}
-	abandon := "`orch volume abandon %[1]s --node %[2]s` lets its tasks start on an empty volume"
+	node := v.Node(row.NodeId)
 	switch {
-	case row.InTrash() || !isInDoubt(v, row):
-	case v.CanRefill(row):
-		abandon = "`orch volume abandon --replicas --node %[2]s` lets the other replicas fill an empty volume"
-	case v.HasBackup(row.Id):
-		abandon = "`orch volume recover %[1]s` brings it back from its backup, and " + abandon
-	}
-	abandon = "if the data is lost, " + abandon
-	switch n := v.Node(row.NodeId); {
-	case state.IsOrphaned(row) && !row.Trash.Unseen && !row.Trash.Purge && !row.Missing && n != nil:
-		return say(api.VolumeInTrash,
-			"node %[2]q is back with an orphaned copy of volume %[1]q, which may have data that its backup lacked",
-			"`orch volume undelete %[1]s %[3]s` returns to that copy; `orch volume purge %[1]s %[3]s` deletes it",
-			flagsOf(row, v.Copies(row.Id)))
 	case row.InTrash():
-		return Diagnosis{Condition: api.VolumeInTrash}
-	case n == nil && v.NodeNamed(row.NodeName) != nil:
-		return say(api.VolumeStranded,
-			"volume %[1]q was on an earlier node %[2]q, and the new one hasn't reported that data",
-			"join the host that has the data, or put it on a node and run "+
-				"`orch volume adopt %[1]s --node NODE`; "+abandon)
-	case n == nil:
-		return say(api.VolumeStranded, "volume %[1]q is on node %[2]q, which was removed",
-			"orch finds the data once you join that host again; "+abandon)
-	case n.Status != api.NodeUp:
-		d := say(api.VolumeUnreachable, "volume %[1]q is on node %[2]q, which is down",
-			"bring node %[2]s back; if its host has left the cluster, orch finds the data once you join it again "+
-				"under another name, as a worker with the same labels")
-		if d.LastResort = fmt.Sprintf("; "+abandon, row.Id, row.NodeName); n.Availability == api.NodeDrain {
-			d.Problem += " and drained"
-		}
-		return d
+		return diagnoseTrashed(v, row)
+	case node == nil:
+		return diagnoseRemovedNode(v, row)
+	case node.Status != api.NodeUp:
+		return diagnoseDownNode(v, row, node)
 	case row.Missing:
-		return say(api.VolumeMissing, "volume %[1]q is gone from node %[2]q",
-			"put it back there or mount its disk%[3]s; "+abandon, trashHint(v, row))
-	case row.Unowned && row.Former != "":
-		return say(api.VolumeUnowned, "node %[2]q has the Docker volume %[3]q, which may hold the data of volume %[1]q",
-			"`orch volume adopt %[1]s --node %[2]s` uses it; `orch volume abandon %[1]s --node %[2]s` leaves it "+
-				"as it is, and lets tasks start on an empty volume", row.Former)
+		return Diagnosis{
+			Condition: api.VolumeMissing,
+			Problem:   fmt.Sprintf("volume %q is gone from node %q", row.Id, row.NodeName),
+			Advice:    "put it back there or mount its disk" + trashHint(v, row) + "; " + adviceIfLost(v, row),
+		}
 	case row.Unowned:
-		return say(api.VolumeUnowned, "volume %[1]q exists on node %[2]q, but no cluster owns it",
-			"`orch volume adopt %[1]s --node %[2]s` uses it; `orch volume abandon %[1]s --node %[2]s` leaves it "+
-				"as it is, and lets tasks start on an empty volume")
+		return diagnoseUnowned(row)
 	case row.Outdated:
-		return say(api.VolumeOutdated, "volume %[1]q on node %[2]q was replaced after the backup that the cluster was "+
-			"restored from", "%[3]s; `orch volume adopt %[1]s %[4]s` keeps the older data",
-			newerHint(v, row), flagsOf(row, v.Copies(row.Id)))
+		return Diagnosis{
+			Condition: api.VolumeOutdated,
+			Problem: fmt.Sprintf("volume %q on node %q was replaced after the backup that the cluster was "+
+				"restored from", row.Id, row.NodeName),
+			Advice: fmt.Sprintf("%s; `orch volume adopt %s %s` keeps the older data",
+				newerHint(v, row), row.Id, flagsOf(row, v.Copies(row.Id))),
+		}
 	case !row.Exists:
 		return Diagnosis{Condition: api.VolumeNew}
 	}
+	return diagnoseUse(v, row)
+}
+
+// diagnoseTrashed only finds a problem if a copy is back after its volume was recovered from a backup.
+func diagnoseTrashed(v state.View, row *api.Volume) Diagnosis {
+	d := Diagnosis{Condition: api.VolumeInTrash}
+	isPresent := !row.Trash.Unseen && !row.Missing && v.Node(row.NodeId) != nil
+	if state.IsOrphaned(row) && isPresent && isRetained(row) {
+		d.Problem = fmt.Sprintf("node %q is back with an orphaned copy of volume %q, which may have data that its "+
+			"backup lacked", row.NodeName, row.Id)
+		d.Advice = fmt.Sprintf("`orch volume undelete %[1]s %[2]s` returns to that copy; "+
+			"`orch volume purge %[1]s %[2]s` deletes it", row.Id, flagsOf(row, v.Copies(row.Id)))
+	}
+	return d
+}
+
+func diagnoseRemovedNode(v state.View, row *api.Volume) Diagnosis {
+	if v.NodeNamed(row.NodeName) != nil {
+		return Diagnosis{
+			Condition: api.VolumeStranded,
+			Problem: fmt.Sprintf("volume %q was on an earlier node %q, and the new one hasn't reported that data",
+				row.Id, row.NodeName),
+			Advice: fmt.Sprintf("join the host that has the data, or put it on a node and run "+
+				"`orch volume adopt %s --node NODE`; %s", row.Id, adviceIfLost(v, row)),
+		}
+	}
+	return Diagnosis{
+		Condition: api.VolumeStranded,
+		Problem:   fmt.Sprintf("volume %q is on node %q, which was removed", row.Id, row.NodeName),
+		Advice:    "orch finds the data once you join that host again; " + adviceIfLost(v, row),
+	}
+}
+
+func diagnoseDownNode(v state.View, row *api.Volume, node *api.Node) Diagnosis {
+	problem := fmt.Sprintf("volume %q is on node %q, which is down", row.Id, row.NodeName)
+	if node.Availability == api.NodeDrain {
+		problem += " and drained"
+	}
+	return Diagnosis{
+		Condition: api.VolumeUnreachable,
+		Problem:   problem,
+		Advice: fmt.Sprintf("bring node %s back; if its host has left the cluster, orch finds the data once you "+
+			"join it again under another name, as a worker with the same labels", row.NodeName),
+		LastResort: "; " + adviceIfLost(v, row),
+	}
+}
+
+func diagnoseUnowned(row *api.Volume) Diagnosis {
+	problem := fmt.Sprintf("volume %q exists on node %q, but no cluster owns it", row.Id, row.NodeName)
+	if row.Former != "" {
+		problem = fmt.Sprintf("node %q has the Docker volume %q, which may hold the data of volume %q",
+			row.NodeName, row.Former, row.Id)
+	}
+	return Diagnosis{
+		Condition: api.VolumeUnowned,
+		Problem:   problem,
+		Advice: fmt.Sprintf("`orch volume adopt %[1]s --node %[2]s` uses it; `orch volume abandon %[1]s --node %[2]s` "+
+			"leaves it as it is, and lets tasks start on an empty volume", row.Id, row.NodeName),
+	}
+}
+
+// diagnoseUse checks that a sound copy fits the way in which its services use it.
+func diagnoseUse(v state.View, row *api.Volume) Diagnosis {
 	if how := mismatch(v, row); how != "" {
-		return say(api.VolumeMismatched, "volume %[1]q on node %[2]q has data, but %[3]s",
-			"declare it as before; or `orch volume abandon %[1]s --node %[2]s` lets its tasks start without that data",
-			how)
+		return Diagnosis{
+			Condition: api.VolumeMismatched,
+			Problem:   fmt.Sprintf("volume %q on node %q has data, but %s", row.Id, row.NodeName, how),
+			Advice: fmt.Sprintf("declare it as before; or `orch volume abandon %s --node %s` lets its tasks start "+
+				"without that data", row.Id, row.NodeName),
+		}
 	}
 	if other := apartFrom(v, row); other != nil {
-		return say(api.VolumeSplit,
-			"volume %[1]q is on node %[2]q, but its tasks also need %[3]q, which is on node %[4]q",
-			"`orch volume move %[1]s %[4]s --node %[2]s` brings them together", other.Id, other.NodeName)
+		return Diagnosis{
+			Condition: api.VolumeSplit,
+			Problem: fmt.Sprintf("volume %q is on node %q, but its tasks also need %q, which is on node %q",
+				row.Id, row.NodeName, other.Id, other.NodeName),
+			Advice: fmt.Sprintf("`orch volume move %s %s --node %s` brings them together",
+				row.Id, other.NodeName, row.NodeName),
+		}
 	}
-	if other := twinOf(v, row); other != nil {
-		return say(api.VolumeSplit,
-			"the services that share volume %[1]q use one copy on node %[2]q and another on %[3]q",
-			"%[4]s", other.NodeName, splitAdvice(v, row))
+	if other := secondCopyInUse(v, row); other != nil {
+		return Diagnosis{
+			Condition: api.VolumeSplit,
+			Problem: fmt.Sprintf("the services that share volume %q use one copy on node %q and another on %q",
+				row.Id, row.NodeName, other.NodeName),
+			Advice: splitAdvice(v, row),
+		}
 	}
 	return Diagnosis{Condition: api.VolumeOK}
+}
+
+// adviceIfLost says how to go on without a row's data. Peers come before a backup, as their data is newer.
+func adviceIfLost(v state.View, row *api.Volume) string {
+	if v.CanRefill(row) {
+		return fmt.Sprintf("if the data is lost, `orch volume abandon --replicas --node %s` lets the other replicas "+
+			"fill an empty volume", row.NodeName)
+	}
+	abandon := fmt.Sprintf("`orch volume abandon %s --node %s` lets its tasks start on an empty volume",
+		row.Id, row.NodeName)
+	if v.HasBackup(row.Id) {
+		return fmt.Sprintf("if the data is lost, `orch volume recover %s` brings it back from its backup, and %s",
+			row.Id, abandon)
+	}
+	return "if the data is lost, " + abandon
+}
+
+// splitAdvice returns what to do about a row whose services use several copies. It only names an adoption that works.
+func splitAdvice(v state.View, row *api.Volume) string {
+	const keep = `to keep separate copies, set copies = "per_node" in its playbook (Compose: x-orch-copies)`
+	request := &api.VolumeRequest{Volume: row.Id, Node: row.NodeId, Generation: &row.Generation, Only: true}
+	if _, err := Adopt(v, request, "", time.Time{}); err != nil {
+		return keep
+	}
+	return keep + "; otherwise, " + place.MergeAdvice(row)
 }
 
 // mismatch returns how a service declares a row's volume so that its tasks would get another one, or "". The agent
@@ -102,11 +174,13 @@ func mismatch(v state.View, row *api.Volume) string {
 		slot := v.Slot(id)
 		svc := v.Service(slot.ServiceId)
 		for _, d := range v.DataOf(svc.Id, svc.Version) {
-			switch runtime := svc.Spec.GetTask().GetRuntime(); {
-			case svc.Removed || d.NameFor(state.SlotNames(v, slot)) != row.Name():
-			case d.Kind != row.Kind:
+			if svc.Removed || d.NameFor(state.SlotNames(v, slot)) != row.Name() {
+				continue
+			}
+			if d.Kind != row.Kind {
 				return fmt.Sprintf("service %s now declares it as %s", svc.Id, d.Kind)
-			case runtime != row.Runtime:
+			}
+			if runtime := svc.Spec.GetTask().GetRuntime(); runtime != row.Runtime {
 				return fmt.Sprintf("service %s now has runtime %s instead of %s", svc.Id, runtime, row.Runtime)
 			}
 		}
@@ -114,14 +188,15 @@ func mismatch(v state.View, row *api.Volume) string {
 	return ""
 }
 
-// twinOf returns another copy in use of a volume that should have only one, as older releases have made them; or nil.
-func twinOf(v state.View, row *api.Volume) *api.Volume {
+// secondCopyInUse returns another copy in use of a volume that should have only one, or nil. Older releases of
+// orch have made such copies.
+func secondCopyInUse(v state.View, row *api.Volume) *api.Volume {
 	if row.PerNode || len(v.VolumeUsers(row)) == 0 {
 		return nil
 	}
 	for _, c := range v.Copies(row.Id) {
 		if c.Key() != row.Key() && !c.PerNode && len(v.VolumeUsers(c)) > 0 {
-			if !isShared(v, row) { // last, as it reads the whole stack
+			if !groupsOf(v, row).IsShared(row.Name()) { // this is checked last, as it reads the whole stack
 				return nil
 			}
 			return c
@@ -130,13 +205,18 @@ func twinOf(v state.View, row *api.Volume) *api.Volume {
 	return nil
 }
 
+// isAdoptable reports whether a copy still has data that could replace another one.
+func isAdoptable(v state.View, row *api.Volume) bool {
+	return isRetained(row) && checkPresent(v, row) == nil
+}
+
 // trashHint names the newest copy in the trash that could replace a row, or returns "".
 func trashHint(v state.View, row *api.Volume) string {
 	copies := v.Copies(row.Id)
 	for _, c := range slices.Backward(copies) {
-		if c.InTrash() && isKept(c) && checkPresent(v, c) == nil && (c.NodeId == row.NodeId || sharesSlot(c, row)) {
-			return fmt.Sprintf(", or take the copy in the trash with `orch volume adopt %s %s`", c.Id, flagsOf(c,
-				copies))
+		if c.InTrash() && isAdoptable(v, c) && excludeEachOther(c, row) {
+			return fmt.Sprintf(", or take the copy in the trash with `orch volume adopt %s %s`",
+				c.Id, flagsOf(c, copies))
 		}
 	}
 	return ""
@@ -151,7 +231,10 @@ func newerHint(v state.View, row *api.Volume) string {
 	var newest *api.Volume
 	for _, c := range copies {
 		isFree := c.InTrash() || len(c.Slots) == 0
-		if c != row && isFree && isKept(c) && checkPresent(v, c) == nil && c.Generation >= newest.GetGeneration() {
+		if c == row || !isFree || !isAdoptable(v, c) {
+			continue
+		}
+		if c.Generation >= newest.GetGeneration() {
 			newest = c
 		}
 	}

@@ -12,100 +12,173 @@ import (
 	"orch/engine/state/phrase"
 )
 
-// maxStrays is how many rows without slots a node's reports create: the engines keep them, whatever a host holds.
+// maxStrays limits how many rows without slots a node's reports create, so that no host can fill the engines' state.
 const maxStrays = 1000
 
 // maxName is the maximum length of the names and marks in a new row.
 const maxName = 512
 
-// discover handles the copies on a node that have no row there. It creates at most room rows.
-func (e *edit) discover(n *api.Node, held []*api.HostVolume, room int) {
-	held = slices.DeleteFunc(held, func(h *api.HostVolume) bool {
-		return !isWellFormed(h) || e.isClaimed(h, n) || isFormer(h)
-	})
-	// Of several generations, the newest may become the node's copy. Owned ones get the room first.
-	slices.SortStableFunc(held, func(a, b *api.HostVolume) int {
-		rank := map[bool]int{true: 1}
-		return cmp.Or(rank[a.Unowned]-rank[b.Unowned], strings.Compare(a.Id, b.Id), cmp.Compare(b.Generation,
-			a.Generation))
-	})
-	held = slices.DeleteFunc(held, func(h *api.HostVolume) bool {
-		old := e.former(n, h, e.awayCopies(h.Id))
-		if old == nil || !old.InTrash() && e.hasCopyOn(h.Id, n.Id) {
-			return false
+// discover handles the copies on a node that have no row there. It creates at most maxNew rows.
+func (e *edit) discover(n *api.Node, held []*api.HostVolume, maxNew int) {
+	var found []*api.HostVolume
+	for _, h := range held {
+		if isWellFormed(h) && !e.isIncoming(h, n) && !isFormer(h) {
+			found = append(found, h)
 		}
-		e.rebind(old, n, h)
-		return true
-	})
-	for _, h := range held[:min(len(held), max(room, 0))] {
+	}
+	slices.SortStableFunc(found, compareFound)
+
+	// If the host has been in the cluster before, its copies have rows under its earlier id. A live one can't return
+	// if the node has got another live copy meanwhile.
+	var unknown []*api.HostVolume
+	for _, h := range found {
+		old := e.findEarlierRow(n, h, e.awayCopies(h.Id))
+		if old != nil && (old.InTrash() || !e.hasCopyOn(h.Id, n.Id)) {
+			e.rebind(old, n, h)
+		} else {
+			unknown = append(unknown, h)
+		}
+	}
+	for i, h := range unknown {
+		if i >= maxNew {
+			break
+		}
 		e.addFound(n, h)
 	}
 }
 
-// isWellFormed reports whether a report's entry is a managed volume that can have a row.
-func isWellFormed(h *api.HostVolume) bool {
-	stack, name, _ := strings.Cut(h.Id, "/")
-	return cmp.Or(h.Kind, api.VolumeManaged) == api.VolumeManaged && stack != "" && name != "" &&
-		!strings.Contains(name, "/") && !strings.ContainsFunc(h.Id, unicode.IsControl) && h.Generation < 1<<32 &&
-		max(len(h.Id), len(h.Mark), len(h.Runtime), len(h.OnRemove), len(h.OptionsHash)) <= maxName
+// compareFound puts the cluster's own copies first, in case not all get a row. Of several generations of a volume, the
+// newest comes first, so that it is the one that may become the node's live copy.
+func compareFound(a, b *api.HostVolume) int {
+	switch {
+	case !a.Unowned && b.Unowned:
+		return -1
+	case a.Unowned && !b.Unowned:
+		return 1
+	case a.Id != b.Id:
+		return cmp.Compare(a.Id, b.Id)
+	}
+	return cmp.Compare(b.Generation, a.Generation)
 }
 
-// isFormer reports whether a report's entry is a former volume, which is nothing to the cluster without its row.
+// isWellFormed reports whether a report's entry is a managed volume that can have a row.
+func isWellFormed(h *api.HostVolume) bool {
+	if h.Kind != "" && h.Kind != api.VolumeManaged {
+		return false
+	}
+	stack, name, _ := strings.Cut(h.Id, "/")
+	if stack == "" || name == "" || strings.Contains(name, "/") {
+		return false
+	}
+	longest := max(len(h.Id), len(h.Mark), len(h.Runtime), len(h.OnRemove), len(h.OptionsHash))
+	return longest <= maxName && h.Generation < 1<<32 && !strings.ContainsFunc(h.Id, unicode.IsControl)
+}
+
+// isFormer reports whether a report's entry is a former volume, which only matters while a row asks for it.
 func isFormer(h *api.HostVolume) bool {
 	return h.Unowned && h.Place != "" && !api.IsVolumeName(h.Place)
 }
 
-// isClaimed reports whether a copy is the incoming generation of an operation in progress.
-func (e *edit) isClaimed(h *api.HostVolume, n *api.Node) bool {
-	return slices.ContainsFunc(e.view.Copies(h.Id), func(c *api.Volume) bool {
-		return c.Busy() && c.Operation.Generation == h.Generation && !volumeop.Of(c.Operation).KeepsData &&
-			(c.Operation.Target == n.Id || e.view.Node(c.Operation.Target).GetStatus() != api.NodeUp)
-	})
+// isIncoming reports whether a copy on a node is the new generation that an operation in progress is filling.
+func (e *edit) isIncoming(h *api.HostVolume, n *api.Node) bool {
+	for _, c := range e.view.Copies(h.Id) {
+		op := c.Operation
+		if !c.Busy() || volumeop.Of(op).KeepsData || op.Generation != h.Generation {
+			continue
+		}
+		// If the target isn't up, this node may be its host under a new id.
+		if op.Target == n.Id || !isNodeUp(e.view, op.Target) {
+			return true
+		}
+	}
+	return false
 }
 
-// addFound creates the row of a copy that the cluster didn't know. One that isn't the newest goes to the trash, and
-// stays there unless it is empty: nobody has said that it may be deleted.
+// addFound creates the row of a copy that the cluster didn't know.
 func (e *edit) addFound(n *api.Node, h *api.HostVolume) {
 	row := &api.Volume{Id: h.Id, Kind: api.VolumeManaged, Runtime: h.Runtime, Generation: h.Generation}
-	see(row, h)
-	if row.Outdated = false; h.OnRemove == api.OnRemoveDelete {
+	updateFromReport(row, h)
+	row.Outdated = false // if it was replaced, it goes to the trash instead
+	if h.OnRemove == api.OnRemoveDelete {
 		row.OnRemove = h.OnRemove
 	}
-	live := slices.DeleteFunc(e.view.Copies(h.Id), (*api.Volume).InTrash)
-	rivals := filter(live, func(c *api.Volume) bool { // a global service has a copy on each node, also if it shares one
-		return c.NodeName == n.Name ||
-			!c.PerNode && !slices.ContainsFunc(c.Slots, func(id string) bool { return isGlobal(e.view, id) })
-	})
-	superseded := !h.Unowned && len(rivals) > 0 &&
-		!slices.ContainsFunc(rivals, func(c *api.Volume) bool { return c.Generation <= h.Generation })
-	discarded := row.OnRemove == api.OnRemoveDelete && e.view.Stack(row.Stack()) == nil
-	if superseded || discarded || e.isLeftOver(h, live) || h.ReplacedAt != nil || e.hasCopyOn(h.Id, n.Id) {
-		why := phrase.TrashFound
-		if discarded {
-			why = phrase.TrashStackRemoved
-		}
-		if row.Trash = state.NewTrash(why, "", e.now); !row.Empty {
-			row.Trash.Until = nil
-		}
+
+	live := filter(e.view.Copies(h.Id), isLive)
+	if row.OnRemove == api.OnRemoveDelete && e.view.Stack(row.Stack()) == nil {
+		row.Trash = state.NewTrash(phrase.TrashStackRemoved, "", e.now)
+	} else if e.isObsolete(n, h, live) || e.hasCopyOn(h.Id, n.Id) {
+		row.Trash = state.NewTrash(phrase.TrashFound, "", e.now)
 	}
-	// A generation that the cluster has never given out was written after the backup that it was restored from.
-	// One that was in the trash beside the live copy may be a rollout's snapshot, and proves nothing: that node reports
-	// by itself whether the live copy was replaced.
-	_, next := e.view.NextCopy(h.Id)
-	if h.Generation >= next && !h.Unowned && !h.Empty && len(live) == 1 && live[0].Restored && !live[0].PerNode &&
-		(h.ReplacedAt == nil || live[0].NodeId != n.Id) {
-		if key := live[0].Key(); !e.has(key) || e.rows[key] != nil {
-			e.row(live[0]).Outdated = true
-		}
+	if row.InTrash() && !row.Empty {
+		row.Trash.Until = nil // nobody has said that this data may be deleted
+	}
+
+	if len(live) == 1 && e.provesOutdated(n, h, live[0]) && !e.isDeleted(live[0].Key()) {
+		e.modify(live[0]).Outdated = true
 	}
 	e.add(row, n)
 }
 
-// isLeftOver reports whether a copy has a generation that the cluster has given out and forgotten, such as that of a
-// move whose target was removed halfway. live has the volume's rows outside the trash.
+// isObsolete reports whether a found copy isn't the current data of its volume, which has these live rows.
+func (e *edit) isObsolete(n *api.Node, h *api.HostVolume, live []*api.Volume) bool {
+	return h.ReplacedAt != nil || e.isSuperseded(n, h, live) || e.isLeftOver(h, live)
+}
+
+// isSuperseded reports whether a found copy is older than all live copies that could have replaced it.
+func (e *edit) isSuperseded(n *api.Node, h *api.HostVolume, live []*api.Volume) bool {
+	if h.Unowned {
+		return false // it isn't one of the cluster's generations
+	}
+	isGlobal := func(slot string) bool { return isGlobalSlot(e.view, slot) }
+	hasNewer := false
+	for _, c := range live {
+		// A global service has a copy on each node, even if it shares one. That says nothing about other nodes.
+		isOfGlobal := c.PerNode || slices.ContainsFunc(c.Slots, isGlobal)
+		if isOfGlobal && c.NodeName != n.Name {
+			continue
+		}
+		if c.Generation <= h.Generation {
+			return false
+		}
+		hasNewer = true
+	}
+	return hasNewer
+}
+
+// isLeftOver reports whether a found copy has a generation that the cluster has given out and forgotten, such as that
+// of a move whose target was removed halfway.
 func (e *edit) isLeftOver(h *api.HostVolume, live []*api.Volume) bool {
-	_, next := e.view.NextCopy(h.Id)
-	return h.Generation > 0 && len(live) > 0 && !slices.ContainsFunc(live, func(c *api.Volume) bool {
-		return c.Restored && h.Generation >= next || c.Generation == h.Generation
-	})
+	if h.Generation == 0 || len(live) == 0 {
+		return false
+	}
+	for _, c := range live {
+		if c.Generation == h.Generation || e.isFromAfterBackup(h, c) {
+			return false
+		}
+	}
+	return true
+}
+
+// isFromAfterBackup reports whether a row was restored from a backup of the cluster, and a found copy is newer than
+// that backup: it has a generation that the restored state has never given out.
+func (e *edit) isFromAfterBackup(h *api.HostVolume, row *api.Volume) bool {
+	if !row.Restored {
+		return false
+	}
+	_, nextGeneration := e.view.NextCopy(h.Id)
+	return h.Generation >= nextGeneration
+}
+
+// provesOutdated reports whether a found copy shows that the only live row of its volume was replaced after the backup
+// that the cluster was restored from.
+func (e *edit) provesOutdated(n *api.Node, h *api.HostVolume, live *api.Volume) bool {
+	if h.Unowned || h.Empty || live.PerNode {
+		return false
+	}
+	// A copy that was in the trash on the live copy's node may be a rollout's snapshot, and proves nothing. That node
+	// reports by itself whether the live copy was replaced.
+	if h.ReplacedAt != nil && live.NodeId == n.Id {
+		return false
+	}
+	return e.isFromAfterBackup(h, live)
 }

@@ -11,7 +11,7 @@ import (
 	"orch/engine/state/phrase"
 )
 
-// edit collects changes of rows.
+// edit collects changes of rows. Parameters named old are the view's rows, which must not be changed.
 type edit struct {
 	view    state.View
 	now     time.Time
@@ -20,7 +20,8 @@ type edit struct {
 	placed  map[copyOn]*api.Volume // rows that the edit brings to a node
 	numbers map[string]uint64      // the last one given to a new row, by id
 	reports []*api.FirstReport
-	only    bool // a chosen copy replaces all others
+
+	replacesAll bool // a chosen copy replaces all others, as with `orch volume adopt --only`
 }
 
 type copyOn struct{ id, node string }
@@ -33,21 +34,24 @@ func newEdit(v state.View, now time.Time) *edit {
 }
 
 func (e *edit) set(key string, row *api.Volume) {
-	if !e.has(key) {
+	if !e.isTouched(key) {
 		e.keys = append(e.keys, key)
 	}
 	e.rows[key] = row
 }
 
-// has reports whether a row was touched.
-func (e *edit) has(key string) bool {
+// isTouched reports whether the edit has added, deleted or cloned a row.
+func (e *edit) isTouched(key string) bool {
 	_, ok := e.rows[key]
 	return ok
 }
 
-// row returns a row to change. It must not have been deleted.
-func (e *edit) row(old *api.Volume) *api.Volume {
-	if !e.has(old.Key()) {
+// isDeleted reports whether the edit deletes a row.
+func (e *edit) isDeleted(key string) bool { return e.isTouched(key) && e.rows[key] == nil }
+
+// modify returns the edit's clone of a row, which may be changed. The row must not have been deleted.
+func (e *edit) modify(old *api.Volume) *api.Volume {
+	if !e.isTouched(old.Key()) {
 		e.set(old.Key(), proto.CloneOf(old))
 	}
 	return e.rows[old.Key()]
@@ -59,14 +63,15 @@ func (e *edit) delete(old *api.Volume) { e.set(old.Key(), nil) }
 // row stays as purged until that node has seen it: an agent that misses the commit would undo the move.
 func (e *edit) forget(old *api.Volume) {
 	n := e.view.Node(old.NodeId)
-	if old.Kind == api.VolumeManaged || old.Operation == nil || n == nil || !state.KnowsRows(n) {
+	isMovedFolder := old.Kind != api.VolumeManaged && old.Operation != nil
+	if !isMovedFolder || n == nil || !state.KnowsRows(n) {
 		e.delete(old)
 		return
 	}
 	if !old.InTrash() {
 		e.trash(old, phrase.TrashRemoved, "")
 	}
-	e.row(old).Trash.Purge = true
+	e.modify(old).Trash.Purge = true
 }
 
 // add gives a new row its number and its node.
@@ -88,17 +93,21 @@ func (e *edit) place(row *api.Volume, n *api.Node) {
 
 // hasCopyOn reports whether a node will have a row of a volume outside the trash.
 func (e *edit) hasCopyOn(id, node string) bool {
-	row := e.view.CopyOn(id, node)
-	if row != nil && e.has(row.Key()) {
-		row = e.rows[row.Key()]
+	if e.placed[copyOn{id, node}] != nil {
+		return true
 	}
-	return row != nil && !row.InTrash() && row.NodeId == node || e.placed[copyOn{id, node}] != nil
+	row := e.view.CopyOn(id, node)
+	if row != nil && e.isTouched(row.Key()) {
+		row = e.rows[row.Key()] // the edit may have deleted, trashed or moved it
+	}
+	return row != nil && !row.InTrash() && row.NodeId == node
 }
 
 // trash puts a row into the trash. A copy that orch doesn't own stays there until somebody else deletes it.
 func (e *edit) trash(old *api.Volume, why *api.Phrase, by string) *api.Volume {
-	row := e.row(old)
-	if row.Trash = state.NewTrash(why, by, e.now); row.Unowned {
+	row := e.modify(old)
+	row.Trash = state.NewTrash(why, by, e.now)
+	if row.Unowned {
 		row.Trash.Until = nil
 	}
 	return row
@@ -108,7 +117,8 @@ func (e *edit) trash(old *api.Volume, why *api.Phrase, by string) *api.Volume {
 func (e *edit) change() *api.ChangeVolumes {
 	c := &api.ChangeVolumes{Reported: e.reports}
 	for _, key := range e.keys {
-		switch old, row := e.view.Volume(key), e.rows[key]; {
+		old, row := e.view.Volume(key), e.rows[key]
+		switch {
 		case row == nil:
 			c.Delete = append(c.Delete, &api.Volume{Id: old.Id, Number: old.Number, Epoch: old.Epoch})
 		case !proto.Equal(old, row):

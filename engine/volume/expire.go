@@ -16,27 +16,48 @@ const reportTimeout = time.Hour
 func expire(v state.View, now time.Time, mayExpire bool) (commands []*api.Command, wake time.Time) {
 	e := newEdit(v, now)
 	for _, row := range v.TrashedVolumes() {
+		if row.Busy() {
+			continue
+		}
 		n := v.Node(row.NodeId)
-		switch until := expiry(row, n); {
-		case row.Busy():
-		case row.Trash.Purge:
+		if row.Trash.Purge {
 			if n == nil {
-				e.delete(row)
+				e.delete(row) // a removed node will never confirm the purge
 			}
-		case n != nil && e.isUsedAgain(row):
-			row = e.row(row)
-			row.Trash = nil
-			e.place(row, n)
-		case until.IsZero(), !mayExpire:
-		case now.Before(until):
+			continue
+		}
+		if n != nil && e.isUsedAgain(row) {
+			undeleted := e.modify(row)
+			undeleted.Trash = nil
+			e.place(undeleted, n)
+			continue
+		}
+		until := expiry(row, n)
+		if until.IsZero() || !mayExpire {
+			continue
+		}
+		if now.Before(until) {
 			wake = span.Earlier(wake, until)
-		case n == nil, row.Kind != api.VolumeManaged:
-			e.forget(row)
-		case n.Status == api.NodeUp && state.KnowsRows(n) && !isLastResort(v, row) && len(borrowers(v, row)) == 0:
-			e.row(row).Trash.Purge = true
+		} else {
+			e.purgeExpired(row, n)
 		}
 	}
 	return batches(e.change()), wake
+}
+
+// purgeExpired purges a row whose time in the trash is up, unless it has to stay for now. n is nil for a removed node.
+func (e *edit) purgeExpired(row *api.Volume, n *api.Node) {
+	if n == nil || row.Kind != api.VolumeManaged {
+		e.forget(row) // orch can't delete this data
+		return
+	}
+	if n.Status != api.NodeUp || !state.KnowsRows(n) {
+		return // its node can't delete it now, so it may as well remain available to Undelete
+	}
+	if isLastResort(e.view, row) || len(borrowers(e.view, row)) > 0 {
+		return
+	}
+	e.modify(row).Trash.Purge = true
 }
 
 // expiry returns when a row is to leave the trash, or the zero time for never. n is nil for a removed node.
@@ -45,8 +66,10 @@ func expiry(row *api.Volume, n *api.Node) time.Time {
 		return time.Time{}
 	}
 	until := row.Trash.Until.AsTime()
-	if reported := n.GetStatusSince().AsTime().Add(reportTimeout); row.Trash.Unseen && reported.After(until) {
-		return reported
+	// A node that has just come back gets time to report an abandoned copy, which restarts its time in the trash.
+	reportDeadline := n.GetStatusSince().AsTime().Add(reportTimeout)
+	if row.Trash.Unseen && reportDeadline.After(until) {
+		return reportDeadline
 	}
 	return until
 }
@@ -54,23 +77,17 @@ func expiry(row *api.Volume, n *api.Node) time.Time {
 // isUsedAgain reports whether a copy in the trash is that of a volume which is declared again and isn't pinned. Such a
 // volume has no generations, so its tasks get the same copy, and its driver might delete the data for all nodes.
 func (e *edit) isUsedAgain(row *api.Volume) bool {
-	return row.Kind == api.VolumeManaged && row.Generation == 0 && !e.hasCopyOn(row.Id, row.NodeId) &&
-		e.view.DeclarationOf(row) == state.Unpinned
+	if row.Kind != api.VolumeManaged || row.Generation != 0 {
+		return false
+	}
+	return !e.hasCopyOn(row.Id, row.NodeId) && e.view.DeclarationOf(row) == state.Unpinned
 }
 
 // isLastResort reports whether the copy that has taken the place of one in the trash is lost or in doubt.
 func isLastResort(v state.View, row *api.Volume) bool {
 	return slices.ContainsFunc(v.Copies(row.Id), func(c *api.Volume) bool {
-		replaces := sharesSlot(c, row) || row.Trash.Operation != "" && row.Trash.Operation == c.Operation.GetId()
+		sameOperation := row.Trash.Operation != "" && row.Trash.Operation == c.Operation.GetId()
+		replaces := sameOperation || sharesSlot(c, row)
 		return !c.InTrash() && replaces && isInDoubt(v, c)
 	})
-}
-
-// isInDoubt reports whether tasks can't use a row until its node or its data is back, or an operator decides.
-func isInDoubt(v state.View, row *api.Volume) bool {
-	return row.Missing || row.Outdated || row.Unowned || v.Node(row.NodeId).GetStatus() != api.NodeUp
-}
-
-func sharesSlot(a, b *api.Volume) bool {
-	return slices.ContainsFunc(a.Slots, func(id string) bool { return slices.Contains(b.Slots, id) })
 }

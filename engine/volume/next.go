@@ -39,7 +39,7 @@ func Migrate(v state.View) []*api.Command {
 		c.Put = append(c.Put, place.Unrecorded(v, st.Name)...)
 	}
 	if len(c.Put) > maxBatch {
-		return batches(c)
+		return batches(c) // the next call finds fewer rows
 	}
 	c.Recorded = true
 	return []*api.Command{Command(c)}

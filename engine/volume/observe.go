@@ -22,35 +22,34 @@ func Observe(v state.View, node string, report *api.VolumeReport, now time.Time)
 	for _, h := range report.GetHeld() {
 		held[IdentityOfHeld(h)] = h
 	}
-	e, known, strays := newEdit(v, now), map[Identity]bool{}, 0
+	e := newEdit(v, now)
+	known := map[Identity]bool{}
+	strays := 0
 	for _, row := range v.VolumesAt(node) {
 		if row.Busy() && row.Operation.Target == node {
-			recordWork(e.row(row), report.GetWork())
+			recordWork(e.modify(row), report.GetWork())
 		}
 		if row.NodeId != node {
-			continue
+			continue // an operation is only bringing it here
 		}
 		known[IdentityOf(row)] = true
 		if len(row.Slots) == 0 {
 			strays++
 		}
-		h := held[IdentityOf(row)]
-		// An index beyond the log's is from before a restore.
-		current := row.Epoch <= report.GetIndex() && report.GetIndex() <= v.Index()
-		switch {
-		case current && (h != nil || slices.Contains(report.GetRuntimes(), row.Runtime)):
-			e.observe(row, h)
-		case h != nil && !h.Unowned && !row.Exists:
-			see(e.row(row), h)
+		e.observe(row, held[IdentityOf(row)], report)
+	}
+
+	var unknown []*api.HostVolume
+	for _, h := range report.GetHeld() {
+		if !known[IdentityOfHeld(h)] {
+			known[IdentityOfHeld(h)] = true // in case the report has it twice
+			unknown = append(unknown, h)
 		}
 	}
-	unknown := slices.DeleteFunc(slices.Clone(report.GetHeld()), func(h *api.HostVolume) bool {
-		seen := known[IdentityOfHeld(h)]
-		known[IdentityOfHeld(h)] = true
-		return seen
-	})
 	e.discover(n, unknown, maxStrays-strays)
 	e.followName(n)
+
+	// A new node gets no new copies until it has reported what it brings.
 	for _, runtime := range n.VolumesUnreported {
 		if slices.Contains(report.GetRuntimes(), runtime) {
 			e.reports = append(e.reports, &api.FirstReport{NodeId: node, Runtime: runtime})
@@ -76,20 +75,40 @@ func IdentityOfHeld(h *api.HostVolume) Identity {
 }
 
 func identity(id, kind, runtime string, generation uint64) Identity {
-	if kind = cmp.Or(kind, api.VolumeManaged); kind != api.VolumeManaged { // it has one name for all
+	kind = cmp.Or(kind, api.VolumeManaged)
+	if kind != api.VolumeManaged { // its name depends neither on a runtime nor on a generation
 		return Identity{id: id, kind: kind}
 	}
 	return Identity{id, kind, runtime, generation}
 }
 
-// observe applies what a node that knew a row says about it. h is nil if the node doesn't hold it.
-func (e *edit) observe(old *api.Volume, h *api.HostVolume) {
-	if old.InTrash() {
-		e.observeTrash(old, h)
+// observe applies what a report says about a row. h is its entry in the report, or nil.
+func (e *edit) observe(old *api.Volume, h *api.HostVolume, report *api.VolumeReport) {
+	// The node must have had the row as it is now. An index beyond the log's is from before a restore of the cluster.
+	knewRow := old.Epoch <= report.GetIndex() && report.GetIndex() <= e.view.Index()
+	if !knewRow {
+		// Such a report can still show that a new volume has been created.
+		if h != nil && !h.Unowned && !old.Exists {
+			updateFromReport(e.modify(old), h)
+		}
 		return
 	}
-	row := e.row(old)
-	if see(row, h); h != nil && !row.Missing && e.view.Cluster().GetVersion() >= state.KnowsWriters {
+	if h == nil && !slices.Contains(report.GetRuntimes(), old.Runtime) {
+		return // the runtime didn't answer, so the copy may well be there
+	}
+	if old.InTrash() {
+		e.observeTrashed(old, h)
+	} else {
+		e.observeLive(old, h)
+	}
+}
+
+// observeLive updates a row outside the trash. h is nil if the node doesn't have the copy.
+func (e *edit) observeLive(old *api.Volume, h *api.HostVolume) {
+	row := e.modify(old)
+	updateFromReport(row, h)
+	// The node has just looked at the copy. If it was empty, only a task that still runs can have changed that.
+	if h != nil && !row.Missing && e.view.Cluster().GetVersion() >= state.KnowsWriters {
 		row.Written = row.Empty && e.view.HasWriter(row)
 	}
 	if e.isNeedless(row, h) {
@@ -97,80 +116,141 @@ func (e *edit) observe(old *api.Volume, h *api.HostVolume) {
 	}
 }
 
-func (e *edit) observeTrash(old *api.Volume, h *api.HostVolume) {
-	isOurs := h != nil && old.Kind == api.VolumeManaged && (!h.Unowned || old.Adopted) && old.Former == ""
-	switch {
-	case old.Busy(), state.IsIncomplete(old) && !old.Trash.Purge: // its run creates it
-	case old.Trash.Purge && !isOurs, !old.Exists && h == nil:
-		e.delete(old)
-	case old.Trash.Purge, old.Kind != api.VolumeManaged:
-	default:
-		row := e.row(old)
-		if see(row, h); row.Trash.Unseen && h != nil && !row.Missing {
-			e.keepAgain(row)
+// observeTrashed updates a row in the trash. h is nil if the node doesn't have the copy.
+func (e *edit) observeTrashed(old *api.Volume, h *api.HostVolume) {
+	if old.Busy() {
+		return
+	}
+	if old.Trash.Purge {
+		if !isLeftToPurge(old, h) {
+			e.delete(old)
 		}
+		return
+	}
+	if state.IsIncomplete(old) {
+		return // the run of this snapshot is still creating it
+	}
+	if !old.Exists && h == nil {
+		e.delete(old) // there is nothing to undelete
+		return
+	}
+	if old.Kind != api.VolumeManaged {
+		return
+	}
+	row := e.modify(old)
+	updateFromReport(row, h)
+	if row.Trash.Unseen && h != nil && !row.Missing {
+		e.restartExpiry(row)
 	}
 }
 
-// keepAgain restarts the time in the trash of a copy that was out of reach.
-func (e *edit) keepAgain(row *api.Volume) {
-	if row.Trash.Unseen = false; row.Trash.Until != nil {
+// isLeftToPurge reports whether a node still has data that it has to delete for a row. Agents never delete folders,
+// external volumes, former volumes, or volumes that aren't the cluster's.
+func isLeftToPurge(row *api.Volume, h *api.HostVolume) bool {
+	return h != nil && isDiscoverable(row) && !isForeign(row, h)
+}
+
+// isForeign reports whether the reported copy of a row has no cluster's labels, and nobody has adopted it.
+func isForeign(row *api.Volume, h *api.HostVolume) bool { return h.Unowned && !row.Adopted }
+
+// restartExpiry restarts the time in the trash of a copy that was out of reach.
+func (e *edit) restartExpiry(row *api.Volume) {
+	row.Trash.Unseen = false
+	if row.Trash.Until != nil {
 		row.Trash.Until = timestamppb.New(e.now.Add(state.TrashFor))
 	}
 }
 
-// see changes a row by what its node holds, which may be nil. While the data is gone, the row keeps its mark.
-func see(row *api.Volume, h *api.HostVolume) {
-	row.Missing, row.Unowned = false, false
+// updateFromReport changes a row by what its node has, which may be nil. While its data is missing, the row keeps its
+// mark, so that an empty replacement is never accepted.
+func updateFromReport(row *api.Volume, h *api.HostVolume) {
+	row.Missing = false
+	row.Unowned = false
 	switch {
-	case h == nil:
-		if row.Missing = row.Exists; !row.Exists {
-			row.Former, row.Mark = "", ""
-		}
-	case row.Exists && !row.Empty && h.Empty && row.Mark != "" && h.Mark != "" && h.Mark != row.Mark:
+	case h == nil && row.Exists:
 		row.Missing = true
-	case h.Unowned && !row.Adopted:
-		if row.Unowned = true; slices.Contains(row.Formerly, h.Place) {
-			row.Former = h.Place
-		}
-		if !row.Exists || row.Empty { // so that an empty replacement isn't taken for the data that an operator adopts
-			if row.Mark = ""; !h.Empty && !row.PerNode {
-				row.Mark = h.Mark
-			} else if !h.Empty {
-				row.Mark = unknownMark
-			}
-		}
+	case h == nil: // it has yet to be created, and any unowned volume that was in its place is gone
+		row.Former = ""
+		row.Mark = ""
+	case isEmptyReplacement(row, h):
+		row.Missing = true
+	case isForeign(row, h):
+		updateUnowned(row, h)
 	default:
-		row.Formerly = nil
-		row.Exists, row.Empty, row.Mark = true, h.Empty, cmp.Or(h.Mark, row.Mark)
-		row.OptionsHash = h.OptionsHash
-		if !row.InTrash() && h.ReplacedAt != nil && !h.ReplacedAt.AsTime().Before(row.ChosenAt.AsTime()) {
-			row.Outdated = true
-		}
+		updateOwned(row, h)
 	}
 }
 
-// isNeedless reports whether a row protects nothing: nothing is going to use it, and it stands for no data.
-func (e *edit) isNeedless(row *api.Volume, h *api.HostVolume) bool {
-	if row.Busy() || row.Kind == api.VolumeManaged && h != nil {
-		return false
+// isEmptyReplacement reports whether a copy that had files was deleted and created again. A copy that a task has only
+// emptied still has its mark.
+func isEmptyReplacement(row *api.Volume, h *api.HostVolume) bool {
+	hasOtherMark := row.Mark != "" && h.Mark != "" && h.Mark != row.Mark
+	return hadFiles(row) && h.Empty && hasOtherMark
+}
+
+// updateUnowned notes that a row's node has a volume that an operator would have to adopt.
+func updateUnowned(row *api.Volume, h *api.HostVolume) {
+	row.Unowned = true
+	if slices.Contains(row.Formerly, h.Place) {
+		row.Former = h.Place
 	}
-	if len(e.view.VolumeUsers(row)) > 0 {
+	if hadFiles(row) {
+		return // it keeps the mark of the cluster's own data
+	}
+	// The row gets a mark now, so that an empty replacement isn't taken for the data that an operator adopts.
+	switch {
+	case h.Empty:
+		row.Mark = ""
+	case row.PerNode:
+		row.Mark = unknownMark
+	default:
+		row.Mark = h.Mark
+	}
+}
+
+// updateOwned notes that a row's node has its copy.
+func updateOwned(row *api.Volume, h *api.HostVolume) {
+	row.Exists = true
+	row.Empty = h.Empty
+	row.OptionsHash = h.OptionsHash
+	row.Formerly = nil // the agent no longer has to look for former volumes
+	if h.Mark != "" {  // otherwise the agent can't read the directory
+		row.Mark = h.Mark
+	}
+	// The node remembers a replacement that the cluster has forgotten, as it was restored from an older backup.
+	replacedSinceChosen := h.ReplacedAt != nil && !h.ReplacedAt.AsTime().Before(row.ChosenAt.AsTime())
+	if replacedSinceChosen && isLive(row) {
+		row.Outdated = true
+	}
+}
+
+// isNeedless reports whether a live row protects nothing: nothing is going to use it, and it stands for no data.
+func (e *edit) isNeedless(row *api.Volume, h *api.HostVolume) bool {
+	if row.Kind == api.VolumeManaged && h != nil {
+		return false // the next report would bring it back
+	}
+	if row.Busy() || len(e.view.VolumeUsers(row)) > 0 {
 		return false
 	}
 	switch e.view.DeclarationOf(row) {
 	case state.Undeclared:
-		if row.Missing && len(e.view.Mounters(row)) > 0 { // a rollback must not start without the data
+		if row.Missing && len(e.view.Mounters(row)) > 0 {
+			return false // a rollback must not start without the data
+		}
+		if row.PerNode && row.Kind != api.VolumeManaged {
+			return true // a global service returns to every node anyway
+		}
+		return !row.Exists || (row.Empty && !row.Written)
+	case state.Pinned:
+		if row.Exists || len(row.Slots) > 0 || state.IsUnfilled(row) {
 			return false
 		}
-		return !row.Exists || row.Empty && !row.Written || row.PerNode && row.Kind != api.VolumeManaged
-	case state.Pinned:
 		// While its node still lists a former volume that is gone, placement would offer that again and again.
-		listed := func(name string) bool { return spec.ListsVolume(e.view.Node(row.NodeId), name) }
-		return !row.Exists && len(row.Slots) == 0 && !slices.ContainsFunc(row.Formerly, listed) &&
-			!state.IsUnfilled(row)
+		isListed := func(name string) bool { return spec.ListsVolume(e.view.Node(row.NodeId), name) }
+		return !slices.ContainsFunc(row.Formerly, isListed)
+	default: // the volume isn't pinned, or was that of a single task, so no task would follow the row
+		return true
 	}
-	return true
 }
 
 // recordWork stores the result of the current step of a row's operation.

@@ -1,7 +1,6 @@
 package volume
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -16,51 +15,72 @@ const unknownMark = "unknown"
 
 // awayCopies returns the rows of a volume whose nodes are down or removed.
 func (e *edit) awayCopies(id string) []*api.Volume {
-	return slices.DeleteFunc(e.view.Copies(id), func(c *api.Volume) bool {
-		return e.view.Node(c.NodeId).GetStatus() == api.NodeUp
-	})
+	return filter(e.view.Copies(id), func(c *api.Volume) bool { return !isNodeUp(e.view, c.NodeId) })
 }
 
-// former returns the one of the away rows whose data a node holds, or nil. The evidence is, from the strongest: the
-// same mark; the name of a removed node; or that no other row could be meant.
-func (e *edit) former(n *api.Node, h *api.HostVolume, away []*api.Volume) *api.Volume {
+// findEarlierRow returns the row that a reported copy had under an earlier id of its host, or nil if there is any
+// doubt. away is the result of awayCopies.
+func (e *edit) findEarlierRow(n *api.Node, h *api.HostVolume, away []*api.Volume) *api.Volume {
 	candidates := filter(away, func(c *api.Volume) bool {
-		return c.NodeId != n.Id && IdentityOf(c) == IdentityOfHeld(h) && !e.has(c.Key())
+		return c.NodeId != n.Id && IdentityOf(c) == IdentityOfHeld(h) && !e.isTouched(c.Key())
 	})
-	isRemoved := func(c *api.Volume) bool { return e.view.Node(c.NodeId) == nil }
-	for _, fits := range []func(*api.Volume) bool{
-		func(c *api.Volume) bool { return c.Mark != "" && c.Mark == h.Mark },
-		func(c *api.Volume) bool { return isRemoved(c) && c.NodeName == n.Name && !c.InTrash() },
-		func(c *api.Volume) bool { return isRemoved(c) && c.NodeName == n.Name },
-		func(c *api.Volume) bool {
-			return len(candidates) == 1 && !c.InTrash() && !c.PerNode && e.joinedAfter(n, c.NodeId) &&
-				!e.isOtherHost(n, c.NodeId)
-		},
-	} {
-		found := filter(candidates, fits)
-		if len(found) == 0 {
-			continue
-		}
-		// The host may have been back before, and its copy got a second row while the first was busy.
-		used := filter(found, func(c *api.Volume) bool { return len(c.Slots) > 0 && !c.InTrash() })
-		if len(used) == 1 && used[0].Mark != "" && used[0].Mark == h.Mark {
-			found = used
-		}
-		c := found[0]
-		if len(found) > 1 || c.Busy() || h.Empty && c.Exists && !c.Empty || h.Unowned && !c.Adopted && !c.Unowned {
-			return nil
-		}
-		return c
+	matches := e.bestMatches(n, h, candidates)
+	if len(matches) != 1 {
+		return nil
 	}
-	return nil
+	row := matches[0]
+	switch {
+	case row.Busy():
+		return nil // an operation, such as a recovery, has to end first
+	case h.Empty && hadFiles(row):
+		return nil // it may be the same host, but it isn't the data
+	case isForeign(row, h) && !row.Unowned:
+		return nil // the row's copy had the cluster's labels
+	}
+	return row
+}
+
+// bestMatches returns the candidates with the strongest evidence of being a reported copy: the same mark, or else a
+// removed node with the same name, or else that no other row could be meant.
+func (e *edit) bestMatches(n *api.Node, h *api.HostVolume, candidates []*api.Volume) []*api.Volume {
+	sameMark := filter(candidates, func(c *api.Volume) bool { return c.Mark != "" && c.Mark == h.Mark })
+	if len(sameMark) > 0 {
+		// The host may have been back before, and its copy got a second row while the first was busy.
+		return prefer(sameMark, func(c *api.Volume) bool { return isLive(c) && len(c.Slots) > 0 })
+	}
+	sameName := filter(candidates, func(c *api.Volume) bool {
+		return e.view.Node(c.NodeId) == nil && c.NodeName == n.Name
+	})
+	if len(sameName) > 0 {
+		return prefer(sameName, isLive)
+	}
+	if len(candidates) != 1 {
+		return nil
+	}
+	only := candidates[0]
+	if only.InTrash() || only.PerNode { // any host may have a copy of a global service's volume
+		return nil
+	}
+	if !e.joinedAfter(n, only.NodeId) || e.isOtherHost(n, only.NodeId) {
+		return nil
+	}
+	return candidates
 }
 
 // joinedAfter reports whether a node has joined after a removed one was last up. Otherwise they are two hosts, and the
 // node's copy is other data, such as an older release has left behind.
 func (e *edit) joinedAfter(n *api.Node, removed string) bool {
 	return slices.ContainsFunc(e.view.Cluster().GetRemoved(), func(gone *api.RemovedNode) bool {
-		return gone.Id == removed && !n.CreatedAt.AsTime().Before(cmp.Or(gone.DownSince, gone.At).AsTime())
+		return gone.Id == removed && !n.CreatedAt.AsTime().Before(lastUp(gone))
 	})
+}
+
+// lastUp returns when a removed node went down, or when it was removed if it was up until then.
+func lastUp(gone *api.RemovedNode) time.Time {
+	if gone.DownSince != nil {
+		return gone.DownSince.AsTime()
+	}
+	return gone.At.AsTime()
 }
 
 // isOtherHost reports whether a node has the name of another removed node than this one, and so is probably that host.
@@ -72,18 +92,19 @@ func (e *edit) isOtherHost(n *api.Node, removed string) bool {
 
 // rebind gives a row to the node that holds its data. Apply has the slots follow.
 func (e *edit) rebind(old *api.Volume, n *api.Node, h *api.HostVolume) {
-	row := e.row(old)
-	if row.PerNode && row.NodeName != n.Name { // they are named after the node
+	row := e.modify(old)
+	if row.PerNode && row.NodeName != n.Name { // the slots of global services are named after the old node
 		row.Slots = nil
 	}
 	e.place(row, n)
-	if see(row, h); row.InTrash() {
-		e.keepAgain(row)
+	updateFromReport(row, h)
+	if row.InTrash() {
+		e.restartExpiry(row)
 	}
 	e.followHost(old.NodeId, n)
 }
 
-// followName lets a node inherit from the removed ones with its name.
+// followName treats the removed nodes with the name of a node as earlier ids of its host, newest first.
 func (e *edit) followName(n *api.Node) {
 	for _, gone := range slices.Backward(e.view.Cluster().GetRemoved()) {
 		if gone.Name == n.Name {
@@ -92,36 +113,48 @@ func (e *edit) followName(n *api.Node) {
 	}
 }
 
-// followHost gives a node those rows of its former id that no report could lead to: folders, external and former
+// followHost gives a node those rows of an earlier id that no report could lead to: folders, external and former
 // volumes, which an agent only looks for if it has their rows, and volumes that were never created. If the data isn't
 // there after all, the agent starts no task on it, and reports it as missing.
-func (e *edit) followHost(former string, n *api.Node) {
-	for _, old := range e.view.VolumesAt(former) {
-		switch {
-		case old.NodeId != former, old.InTrash(), old.Busy(), e.has(old.Key()), e.hasCopyOn(old.Id, n.Id):
-		case isListed(old) && (old.Exists || old.Unowned), old.PerNode && old.NodeName != n.Name:
-		default:
-			e.relocate(e.row(old), n)
+func (e *edit) followHost(earlierID string, n *api.Node) {
+	for _, old := range e.view.VolumesAt(earlierID) {
+		if old.NodeId == earlierID && e.mayFollowHost(old, n) {
+			e.relocate(e.modify(old), n)
 		}
 	}
 }
 
-// isListed reports whether an agent reports a copy even without its row.
-func isListed(row *api.Volume) bool { return row.Kind == api.VolumeManaged && row.Former == "" }
+// mayFollowHost reports whether a row can go to the new id of its host without a report of its data.
+func (e *edit) mayFollowHost(old *api.Volume, n *api.Node) bool {
+	switch {
+	case old.InTrash() || old.Busy() || e.isTouched(old.Key()):
+		return false
+	case e.hasCopyOn(old.Id, n.Id):
+		return false // a node has only one live copy
+	case isDiscoverable(old) && (old.Exists || old.Unowned):
+		return false // the node reports it if it has it
+	case old.PerNode && old.NodeName != n.Name:
+		return false // the slots of global services go by the node's name
+	}
+	return true
+}
 
 // relocate says that a node has the data of a row, without a report that shows it.
 func (e *edit) relocate(row *api.Volume, n *api.Node) {
-	if e.place(row, n); row.Exists {
-		row.Mark = cmp.Or(row.Mark, unknownMark)
+	e.place(row, n)
+	if row.Exists && row.Mark == "" {
+		row.Mark = unknownMark
 	}
 }
 
-// recognize returns the changes for copies that were reported before their former nodes went down or were removed.
+// recognize handles hosts that joined again before their earlier nodes went down or were removed. Their copies became
+// strays then. It replaces each such stray with the copy's earlier row.
 func recognize(v state.View, now time.Time) (commands []*api.Command) {
 	if len(v.Cluster().GetRemoved()) == 0 && v.NodesDown() == 0 {
 		return nil
 	}
-	e, away := newEdit(v, now), map[string][]*api.Volume{}
+	e := newEdit(v, now)
+	away := map[string][]*api.Volume{} // the cache of awayCopies
 	for _, stray := range v.StrayVolumes() {
 		n := v.Node(stray.NodeId)
 		if n.GetStatus() != api.NodeUp || stray.Busy() {
@@ -130,11 +163,11 @@ func recognize(v state.View, now time.Time) (commands []*api.Command) {
 		if _, known := away[stray.Id]; !known {
 			away[stray.Id] = e.awayCopies(stray.Id)
 		}
-		h := &api.HostVolume{
+		h := &api.HostVolume{ // as its node has reported it
 			Id: stray.Id, Runtime: stray.Runtime, Generation: stray.Generation, Mark: stray.Mark, Empty: stray.Empty,
 			Unowned: stray.Unowned || stray.Adopted,
 		}
-		if old := e.former(n, h, away[stray.Id]); old != nil && len(e.keys) < maxBatch {
+		if old := e.findEarlierRow(n, h, away[stray.Id]); old != nil && len(e.keys) < maxBatch {
 			e.delete(stray)
 			e.rebind(old, n, h)
 		}
@@ -143,9 +176,4 @@ func recognize(v state.View, now time.Time) (commands []*api.Command) {
 		commands = append(commands, Command(c))
 	}
 	return commands
-}
-
-// filter returns the rows that fit, and leaves the list as it is.
-func filter(rows []*api.Volume, fits func(*api.Volume) bool) []*api.Volume {
-	return slices.DeleteFunc(slices.Clone(rows), func(row *api.Volume) bool { return !fits(row) })
 }

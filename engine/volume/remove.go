@@ -17,7 +17,7 @@ func Remove(v state.View, r *api.VolumeRequest, by string, now time.Time) (*api.
 	if err != nil {
 		return nil, err
 	}
-	live := slices.DeleteFunc(found, (*api.Volume).InTrash)
+	live := filter(found, isLive)
 	if len(live) == 0 {
 		return nil, refuse(state.NotFound,
 			"volume %q is in the trash already; `orch volume purge %[1]s` deletes it now",
@@ -46,12 +46,13 @@ func HasNoTrash(v state.View, row *api.Volume) bool {
 	return n != nil && !state.KnowsRows(n)
 }
 
+// checkUnused returns an error if a slot or an operation uses a row, or a task could at any time.
 func checkUnused(v state.View, row *api.Volume) error {
 	if users := Users(v, row); len(users) > 0 {
 		return InUse(row.Id, row.NodeName, users)
 	}
 	if slots := borrowers(v, row); len(slots) > 0 && !row.Unowned {
-		return borrowed(row, slots)
+		return refuseBorrowed(row, slots)
 	}
 	if row.Kind == api.VolumeManaged && v.DeclarationOf(row) == state.Unpinned {
 		return refuse(state.InUse, "volume %q is the same on every node, and its stack still declares it: remove the "+
@@ -74,7 +75,7 @@ func borrowers(v state.View, row *api.Volume) (slots []string) {
 	return slots
 }
 
-func borrowed(row *api.Volume, slots []string) error {
+func refuseBorrowed(row *api.Volume, slots []string) error {
 	return refuse(state.InUse, "volume %q on node %q is used by %s, as the external volume %s: remove the service "+
 		"from its playbook, or the stack, first",
 		row.Id, row.NodeName, strings.Join(slots, ", "), api.VolumeName(row.Id, row.Generation))
@@ -93,19 +94,19 @@ func Users(v state.View, row *api.Volume) []string {
 		if row.InTrash() || !state.Live(t) || v.Service(t.ServiceId).GetStack() != row.Stack() {
 			continue
 		}
-		if slices.ContainsFunc(v.Version(t.ServiceId, t.Version).GetTask().GetMounts(), func(m *api.Mount) bool {
-			return m.Type == api.MountVolume && state.NamesOf(v, t).Fill(m.Source) == row.Name()
-		}) {
-			users = append(users, t.SlotId)
+		for _, m := range v.Version(t.ServiceId, t.Version).GetTask().GetMounts() {
+			if m.Type == api.MountVolume && state.NamesOf(v, t).Fill(m.Source) == row.Name() {
+				users = append(users, t.SlotId)
+			}
 		}
 	}
-	slices.SortFunc(users, strings.Compare)
+	slices.Sort(users)
 	return slices.Compact(users)
 }
 
 // Purge has the copies in the trash that a request names deleted now. It returns nil if that is under way already.
 func Purge(v state.View, r *api.VolumeRequest, _ string, now time.Time) (*api.ChangeVolumes, error) {
-	rows, err := findTrashed(v, r, isKept)
+	rows, err := findTrashed(v, r)
 	if err != nil {
 		return nil, err
 	}
@@ -114,26 +115,25 @@ func Purge(v state.View, r *api.VolumeRequest, _ string, now time.Time) (*api.Ch
 		switch {
 		case row.Busy():
 			return nil, checkIdle(row)
-		case v.Node(row.NodeId) == nil, !isListed(row) && isKept(row):
+		case v.Node(row.NodeId) == nil: // no agent could delete the data
+			e.forget(row)
+		case !isDiscoverable(row) && isRetained(row): // orch never deletes folders, external or former volumes
 			e.forget(row)
 		case row.Unowned:
 			return nil, refuse(state.InUse, "volume %q on node %q isn't this cluster's, so orch doesn't delete "+
 				"it: run `docker volume rm %s` there", row.Id, row.NodeName, api.VolumeName(row.Id, row.Generation))
-		case isKept(row) && len(borrowers(v, row)) > 0:
-			return nil, borrowed(row, borrowers(v, row))
+		case isRetained(row) && len(borrowers(v, row)) > 0:
+			return nil, refuseBorrowed(row, borrowers(v, row))
 		case HasNoTrash(v, row):
 			return nil, refuse(state.InUse,
 				"cannot purge volume %q: the agent of node %q is too old for that; upgrade it",
 				row.Id, row.NodeName)
 		default:
-			e.row(row).Trash.Purge = true
+			e.modify(row).Trash.Purge = true
 		}
 	}
 	return e.change(), nil
 }
-
-// isKept reports whether a row in the trash isn't being purged.
-func isKept(row *api.Volume) bool { return !row.Trash.GetPurge() }
 
 // Abandon gives up a copy that is missing, out of reach, mismatched or not the cluster's own, so that its slots start
 // on an empty one. If the copy comes back, it is in the trash.
@@ -142,9 +142,10 @@ func Abandon(v state.View, r *api.VolumeRequest, by string, now time.Time) (*api
 	if err != nil {
 		return nil, err
 	}
-	live := slices.DeleteFunc(found, (*api.Volume).InTrash)
+	live := filter(found, isLive)
 	lost := filter(live, func(c *api.Volume) bool {
-		return c.Missing || c.Unowned || v.Node(c.NodeId).GetStatus() != api.NodeUp || mismatch(v, c) != ""
+		isOutOfReach := c.Missing || !isNodeUp(v, c.NodeId)
+		return isOutOfReach || c.Unowned || mismatch(v, c) != ""
 	})
 	switch {
 	case len(live) == 0:
@@ -154,17 +155,22 @@ func Abandon(v state.View, r *api.VolumeRequest, by string, now time.Time) (*api
 			"%[1]s` takes it to another node, and `orch volume rm %[1]s` removes it once no service uses it",
 			r.Volume, live[0].NodeName)
 	case len(lost) > 1:
-		return nil, ambiguous(lost)
-	case lost[0].Busy():
-		return nil, checkIdle(lost[0])
+		return nil, refuseAmbiguous(lost)
 	}
-	if err := checkReplaceable(v, lost[0], now); err != nil && !r.Force {
+	row := lost[0]
+	if err := checkIdle(row); err != nil {
 		return nil, err
 	}
-	e, why := newEdit(v, now), phrase.TrashAbandoned
-	if lost[0].Unowned && !lost[0].Exists {
-		why = phrase.TrashSetAside
+	if !r.Force {
+		if err := checkReplaceable(v, row, now); err != nil {
+			return nil, err
+		}
 	}
-	e.trash(lost[0], why, by)
+	why := phrase.TrashAbandoned
+	if row.Unowned && !row.Exists {
+		why = phrase.TrashSetAside // the cluster never had data in it, so nothing is lost
+	}
+	e := newEdit(v, now)
+	e.trash(row, why, by)
 	return e.change(), nil
 }

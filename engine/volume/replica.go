@@ -1,7 +1,6 @@
 package volume
 
 import (
-	"cmp"
 	"time"
 
 	"orch/engine/api"
@@ -9,14 +8,19 @@ import (
 	"orch/internal/span"
 )
 
-// replicaPatience is how long a node must have been down before its replicas are given up. The new, empty member has
-// the name of the old one, which may only be cut off, and may hold a lease among its peers until that expires.
-const replicaPatience = 2 * time.Minute
+// A replica, here, is a volume whose service can fill an empty copy from its other tasks, the peers.
+
+// minReplicaDowntime is how long a node must have been down before its replicas are given up. The new, empty member
+// has the name of the old one, which may only be cut off, and may hold a lease among its peers until that expires.
+const minReplicaDowntime = 2 * time.Minute
 
 // CheckReplicasOn returns why one of the replicas on a node, given by its id, shouldn't start empty now, or nil.
 func CheckReplicasOn(v state.View, node string, now time.Time) error {
 	for _, row := range v.VolumesAt(node) {
-		if err := checkReplaceable(v, row, now); err != nil && row.NodeId == node {
+		if row.NodeId != node {
+			continue // an operation is only bringing it here
+		}
+		if err := checkReplaceable(v, row, now); err != nil {
 			return err
 		}
 	}
@@ -25,25 +29,29 @@ func CheckReplicasOn(v state.View, node string, now time.Time) error {
 
 // checkReplaceable returns why a replica shouldn't start empty now, or nil. Other rows pass.
 func checkReplaceable(v state.View, row *api.Volume, now time.Time) error {
-	if !v.IsReplica(row) || row.Unowned || row.InTrash() || len(row.Slots) == 0 || IsUnused(v, row) {
+	if !v.IsReplica(row) || row.Unowned || row.InTrash() {
 		return nil
+	}
+	if len(row.Slots) == 0 || IsUnused(v, row) {
+		return nil // no task would start empty in its place
 	}
 	if !v.HasReadyPeer(row) {
 		return refuse(state.InUse, "cannot abandon volume %q: its service has no ready replica to fill it from; %s; "+
 			"--force starts it empty anyway", row.Id, wayToAPeer(v, row))
 	}
-	if down := now.Sub(lostAt(v, row.NodeId)); down < replicaPatience {
+	if down := now.Sub(lostAt(v, row.NodeId)); down < minReplicaDowntime {
 		return refuse(state.InUse, "cannot abandon volume %q yet: node %q has only been down for %s, so its replica "+
 			"may still be running; try again in %s, or pass --force if its host is switched off",
 			row.Id, row.NodeName, span.Format(down.Truncate(time.Second)),
-			span.Format(replicaPatience-down.Truncate(time.Second)))
+			span.Format(minReplicaDowntime-down.Truncate(time.Second)))
 	}
 	return nil
 }
 
 // wayToAPeer returns what to do about a lost replica whose service has no ready one.
 func wayToAPeer(v state.View, row *api.Volume) string {
-	switch stack := row.Stack(); {
+	stack := row.Stack()
+	switch {
 	case v.CanRefill(row) && v.Stack(stack).Stopped:
 		return "run `orch stack start " + stack + "`, which will keep waiting for this one, and try again once " +
 			"another is ready"
@@ -62,7 +70,7 @@ func lostAt(v state.View, node string) time.Time {
 	}
 	for _, gone := range v.Cluster().GetRemoved() {
 		if gone.Id == node {
-			return cmp.Or(gone.DownSince, gone.At).AsTime()
+			return lastUp(gone)
 		}
 	}
 	return time.Time{}

@@ -31,7 +31,8 @@ func Find(v state.View, r *api.VolumeRequest) ([]*api.Volume, error) {
 		return IsOn(c, r.Node) && (r.Generation == nil || c.Generation == *r.Generation)
 	})
 	if len(found) == 0 {
-		return nil, refuse(state.NotFound, "volume %q has no copy with %s; it has %s", r.Volume, asked(r), choices(all))
+		return nil, refuse(state.NotFound, "volume %q has no copy with %s; it has %s",
+			r.Volume, flagsOfRequest(r), listFlags(all))
 	}
 	return found, nil
 }
@@ -58,8 +59,8 @@ func IsOn(row *api.Volume, node string) bool {
 	return node == "" || node == row.NodeName || node == row.NodeId
 }
 
-// asked returns the flags by which a request tells copies apart.
-func asked(r *api.VolumeRequest) string {
+// flagsOfRequest returns the flags by which a request tells copies apart.
+func flagsOfRequest(r *api.VolumeRequest) string {
 	var flags []string
 	if r.Node != "" {
 		flags = append(flags, "--node "+r.Node)
@@ -73,17 +74,18 @@ func asked(r *api.VolumeRequest) string {
 // flagsOf returns the flags that tell a row from the other copies.
 func flagsOf(row *api.Volume, copies []*api.Volume) string {
 	namesakes := filter(copies, func(c *api.Volume) bool { return c.NodeName == row.NodeName })
-	switch {
-	case len(namesakes) <= 1:
+	if len(namesakes) <= 1 {
 		return "--node " + row.NodeName
-	case len(filter(namesakes, func(c *api.Volume) bool { return c.Generation == row.Generation })) > 1:
+	}
+	sameGeneration := filter(namesakes, func(c *api.Volume) bool { return c.Generation == row.Generation })
+	if len(sameGeneration) > 1 { // a removed node has had the same name, so only the id tells them apart
 		return fmt.Sprintf("--node %s --generation %d", row.NodeId, row.Generation)
 	}
 	return fmt.Sprintf("--node %s --generation %d", row.NodeName, row.Generation)
 }
 
-// choices lists the flags of some copies.
-func choices(copies []*api.Volume) string {
+// listFlags lists the flags of some copies.
+func listFlags(copies []*api.Volume) string {
 	const maxListed = 8
 	var all []string
 	for _, c := range copies[:min(len(copies), maxListed)] {
@@ -99,13 +101,13 @@ func choices(copies []*api.Volume) string {
 	return strings.Join(all, ", ")
 }
 
-func ambiguous(copies []*api.Volume) error {
+func refuseAmbiguous(copies []*api.Volume) error {
 	return refuse(state.Invalid, "volume %q has %d copies; choose one: %s", copies[0].Id, len(copies),
-		choices(copies))
+		listFlags(copies))
 }
 
 // findTrashed returns the rows in the trash that a request names. Several are only meant if they went there together.
-func findTrashed(v state.View, r *api.VolumeRequest, fits func(*api.Volume) bool) ([]*api.Volume, error) {
+func findTrashed(v state.View, r *api.VolumeRequest) ([]*api.Volume, error) {
 	found, err := Find(v, r)
 	if err != nil {
 		return nil, err
@@ -115,22 +117,28 @@ func findTrashed(v state.View, r *api.VolumeRequest, fits func(*api.Volume) bool
 		return nil, refuse(state.NotFound, "volume %q on node %q is not in the trash; `orch volume rm %[1]s` puts it "+
 			"there, and `orch volume ls --trash` lists what is", r.Volume, found[0].NodeName)
 	}
-	isNoSnapshot := func(c *api.Volume) bool { return state.VolumeSnapshotOf(c) == nil }
-	for _, prefer := range []func(*api.Volume) bool{fits, isNoSnapshot} {
-		if preferred := filter(trashed, prefer); len(preferred) > 0 {
-			trashed = preferred
-		}
-	}
-	nodes := map[string]bool{}
-	for _, c := range trashed {
-		if nodes[c.NodeId] || !c.Trash.At.AsTime().Equal(trashed[0].Trash.At.AsTime()) ||
-			c != trashed[0] && sharesSlot(c, trashed[0]) {
-			return nil, refuse(state.Invalid, "%v; `orch volume ls --trash` shows why each is there",
-				ambiguous(trashed))
-		}
-		nodes[c.NodeId] = true
+	trashed = prefer(trashed, isRetained)
+	trashed = prefer(trashed, func(c *api.Volume) bool { return state.VolumeSnapshotOf(c) == nil })
+	if !wereTrashedTogether(trashed) {
+		return nil, refuse(state.Invalid, "%v; `orch volume ls --trash` shows why each is there",
+			refuseAmbiguous(trashed))
 	}
 	return trashed, nil
+}
+
+// wereTrashedTogether reports whether rows are the copies of different replicas that went to the trash at once, rather
+// than several versions of the same data.
+func wereTrashedTogether(rows []*api.Volume) bool {
+	first := rows[0]
+	nodes := map[string]bool{first.NodeId: true}
+	for _, row := range rows[1:] {
+		sameTime := row.Trash.At.AsTime().Equal(first.Trash.At.AsTime())
+		if !sameTime || nodes[row.NodeId] || sharesSlot(row, first) {
+			return false
+		}
+		nodes[row.NodeId] = true
+	}
+	return true
 }
 
 // lastReplaced returns one of the rows that the last operation of the stack in a request has put into the trash.
@@ -143,9 +151,10 @@ func lastReplaced(v state.View, r *api.VolumeRequest) ([]*api.Volume, error) {
 		return nil, refuse(state.NotFound, "the trash has no data that a restore or a move of stack %q has "+
 			"replaced; `orch volume ls --trash` lists what it has", r.Volume)
 	}
-	return []*api.Volume{slices.MaxFunc(rows, func(a, b *api.Volume) int {
+	newest := slices.MaxFunc(rows, func(a, b *api.Volume) int {
 		return a.Trash.At.AsTime().Compare(b.Trash.At.AsTime())
-	})}, nil
+	})
+	return []*api.Volume{newest}, nil
 }
 
 // checkIdle returns an error if an operation on one of the rows is in progress.

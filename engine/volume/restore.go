@@ -1,6 +1,7 @@
 package volume
 
 import (
+	"slices"
 	"time"
 
 	"orch/engine/api"
@@ -15,27 +16,42 @@ import (
 func Restored(v state.View, now time.Time) []*api.Command {
 	e := newEdit(v, now)
 	for _, old := range v.Volumes() {
-		row := e.row(old)
-		if row.Restored = true; row.InTrash() {
+		row := e.modify(old)
+		row.Restored = true
+		if row.InTrash() {
 			row.Trash.Until, row.Trash.Purge = nil, false
 		}
-		if state.IsIncomplete(old) {
+		if state.IsIncomplete(old) { // it becomes ordinary trash, which no rollback uses or purges
 			row.Trash.Snapshot, row.Trash.ReasonPhrase = nil, phrase.TrashInterrupted(api.RunSnapshot)
 		}
-		if !old.Busy() {
-			continue
-		}
-		op := old.Operation
-		row.Operation = nil
-		if target := v.Node(op.Target); target != nil && !op.Committed() && row.Kind == api.VolumeManaged &&
-			!volumeop.Of(op).KeepsData {
-			incoming := &api.Volume{
-				Id: row.Id, Kind: row.Kind, Runtime: row.Runtime, Generation: op.Generation, Slots: row.Slots,
-				OnRemove: row.OnRemove, Trash: state.NewTrash(phrase.TrashInterrupted(volumeop.Of(op).Noun), "", now),
-			}
-			incoming.Trash.Until, incoming.Trash.Operation = nil, op.Id
-			e.add(incoming, target)
+		if old.Busy() {
+			row.Operation = nil
+			e.keepIncoming(old)
 		}
 	}
 	return batches(e.change())
+}
+
+// keepIncoming adds a row in the trash for the generation that a row's operation was filling, if any. The operation
+// may have committed after the backup, so that copy never expires.
+func (e *edit) keepIncoming(old *api.Volume) {
+	op := old.Operation
+	kind := volumeop.Of(op)
+	hasIncoming := old.Kind == api.VolumeManaged && !kind.KeepsData && !op.Committed()
+	target := e.view.Node(op.Target)
+	if !hasIncoming || target == nil {
+		return
+	}
+	trash := state.NewTrash(phrase.TrashInterrupted(kind.Noun), "", e.now)
+	trash.Until = nil
+	trash.Operation = op.Id
+	e.add(&api.Volume{
+		Id:         old.Id,
+		Kind:       old.Kind,
+		Runtime:    old.Runtime,
+		Generation: op.Generation,
+		Slots:      slices.Clone(old.Slots),
+		OnRemove:   old.OnRemove,
+		Trash:      trash,
+	}, target)
 }

@@ -2,7 +2,6 @@ package volume
 
 import (
 	"slices"
-	"strconv"
 
 	"orch/engine/api"
 	"orch/engine/spec"
@@ -13,8 +12,11 @@ import (
 // IsUnused reports whether a copy exists that no service or job uses, or would use at its next start. One that is
 // asleep, stopped or scaled to 0 still uses its copies.
 func IsUnused(v state.View, row *api.Volume) bool {
-	if !row.Exists || row.InTrash() || checkUnused(v, row) != nil || v.DeclarationOf(row) == state.Unpinned {
+	if !row.Exists || row.InTrash() || checkUnused(v, row) != nil {
 		return false
+	}
+	if v.DeclarationOf(row) == state.Unpinned {
+		return false // tasks use such a volume whatever its rows say
 	}
 	return !slices.ContainsFunc(v.ServicesOf(row.Stack()), func(svc *api.Service) bool {
 		return !svc.Removed && mayReturnTo(v, svc, row)
@@ -27,26 +29,32 @@ func mayReturnTo(v state.View, svc *api.Service, row *api.Volume) bool {
 	if len(data) == 0 {
 		return false
 	}
+	// The name of a volume may depend on the slot and on the node.
 	mounts := func(key string) bool {
 		names := state.SlotNames(v, &api.Slot{ServiceId: svc.Id, Key: key, NodeId: row.NodeId})
 		return slices.ContainsFunc(data, func(d spec.Data) bool { return d.NameFor(names) == row.Name() })
 	}
 	if svc.Spec.Mode == api.ModeGlobal {
-		return mounts(row.NodeName)
+		return mounts(row.NodeName) // its slots are named after their nodes
 	}
 	if svc.StableSpec.GetMode() == api.ModeGlobal && row.PerNode && mounts("1") {
-		return true // its change of mode may be waiting for a choice
+		return true // it is no longer global, and may be waiting for a choice between the copies that it had
 	}
-	if place.Slots(svc.Spec) == 0 && slices.ContainsFunc(v.SlotsOf(svc.Id), func(slot *api.Slot) bool {
-		return slices.Contains(row.Slots, slot.Id) && mounts(slot.Key)
-	}) {
-		return true // nobody knows with how many replicas it will return
+	// Nobody knows with how many replicas a service will return that is scaled to 0, so all of its slots count.
+	if place.Slots(svc.Spec) == 0 {
+		for _, slot := range v.SlotsOf(svc.Id) {
+			if slices.Contains(row.Slots, slot.Id) && mounts(slot.Key) {
+				return true
+			}
+		}
 	}
-	others := filter(v.Copies(row.Id), func(c *api.Volume) bool { return !c.InTrash() && c.Key() != row.Key() })
-	for i := range max(place.Slots(svc.Spec), 1) {
-		key := strconv.Itoa(i + 1)
-		lists := func(c *api.Volume) bool { return slices.Contains(c.Slots, state.SlotID(svc.Id, key)) }
-		if mounts(key) && (lists(row) || !slices.ContainsFunc(others, lists)) {
+	others := otherLiveCopies(v, row)
+	for _, member := range place.MembersOf(svc.Spec) {
+		if !mounts(member.Key) {
+			continue
+		}
+		slot := state.SlotID(svc.Id, member.Key)
+		if slices.Contains(row.Slots, slot) || !isSlotListed(others, slot) {
 			return true
 		}
 	}

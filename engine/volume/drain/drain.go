@@ -10,8 +10,13 @@ import (
 
 // IsTiedTo reports whether a row has data on a node that only a move takes elsewhere. row may be nil.
 func IsTiedTo(row *api.Volume, n *api.Node) bool {
-	return row != nil && row.NodeId == n.Id && row.Exists && !row.PerNode && !row.Missing && !row.Unowned &&
-		!row.InTrash()
+	if row == nil || row.NodeId != n.Id || row.InTrash() {
+		return false
+	}
+	if row.PerNode {
+		return false // the copies of global services never move
+	}
+	return row.Exists && !row.Missing && !row.Unowned
 }
 
 // IsLeaving reports whether an operation is taking a volume to another node.
@@ -19,13 +24,20 @@ func IsLeaving(v *api.VolumeStatus) bool {
 	return v.Row.Busy() && v.Row.Operation.Source != v.Row.Operation.Target
 }
 
-// IsHeldUpBy reports whether a volume keeps a sleeping service or one of the tasks on its node. A job's task ends by
-// itself.
+// IsHeldUpBy reports whether a drain is held up by a volume, which keeps a sleeping service or one of the tasks on its
+// node.
 func IsHeldUpBy(v *api.VolumeStatus, tasks []*api.Task) bool {
-	return !IsLeaving(v) && (v.Asleep || slices.ContainsFunc(tasks, func(t *api.Task) bool {
-		return t.NodeId == v.Row.NodeId && t.Run == 0 && t.Desired != api.TaskDesired_TASK_DESIRED_STOP &&
-			slices.Contains(v.Slots, t.SlotId)
-	}))
+	if IsLeaving(v) {
+		return false
+	}
+	if v.Asleep {
+		return true
+	}
+	return slices.ContainsFunc(tasks, func(t *api.Task) bool {
+		usesVolume := t.NodeId == v.Row.NodeId && slices.Contains(v.Slots, t.SlotId)
+		isJob := t.Run != 0 // it ends by itself
+		return usesVolume && !isJob && t.Desired != api.TaskDesired_TASK_DESIRED_STOP
+	})
 }
 
 // IsPlannedStop reports whether an operator had prepared a node for one of its outages, and still keeps it drained.

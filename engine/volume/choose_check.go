@@ -1,0 +1,161 @@
+package volume
+
+import (
+	"fmt"
+	"slices"
+
+	"orch/engine/api"
+	"orch/engine/spec"
+	"orch/engine/state"
+	"orch/engine/volume/place"
+)
+
+// The reasons to refuse an operator's choice of a copy.
+
+// checkCanReplace returns an error if a chosen copy can't take the place of its rivals now.
+func checkCanReplace(v state.View, chosen *api.Volume, rivals []*api.Volume) error {
+	if err := checkIdle(rivals...); err != nil {
+		return err
+	}
+	if err := checkIdle(chosen); err != nil {
+		return err
+	}
+	if err := checkFormer(v, chosen); err != nil {
+		return err
+	}
+	if len(rivals) == 0 {
+		return nil // it replaces nothing, so its data may be out of reach
+	}
+	return checkPresent(v, chosen)
+}
+
+// checkComplete returns an error if a row is a snapshot that hasn't been filled.
+func checkComplete(row *api.Volume) error {
+	if state.IsIncomplete(row) {
+		return refuse(state.InUse, "generation %d of volume %q is a snapshot that isn't complete, so it can't be used",
+			row.Generation, row.Id)
+	}
+	return nil
+}
+
+// checkPresent returns an error unless a copy's data is on a node of the cluster.
+func checkPresent(v state.View, row *api.Volume) error {
+	if err := checkComplete(row); err != nil {
+		return err
+	}
+	switch {
+	case v.Node(row.NodeId) == nil:
+		return refuse(state.InUse, "volume %q is on node %q, which was removed: join its host again first",
+			row.Id, row.NodeName)
+	case row.Missing:
+		return refuse(state.InUse, "volume %q is gone from node %q: put it back first", row.Id,
+			row.NodeName)
+	case !row.Exists && !row.Unowned:
+		return refuse(state.InUse, "volume %q on node %q has no data yet",
+			row.Id, row.NodeName)
+	}
+	return nil
+}
+
+// checkFormer returns an error if a row's former volume can't become the data of its tasks.
+func checkFormer(v state.View, row *api.Volume) error {
+	if row.Former == "" {
+		return nil
+	}
+	if HasNoTrash(v, row) {
+		return refuse(state.InUse, "cannot use the Docker volume %q: the agent of node %q is too old for that; "+
+			"upgrade it, or declare volume(%[1]q, external = True)", row.Former, row.NodeName)
+	}
+	for _, c := range v.VolumesAt(row.NodeId) {
+		if c.Id == row.Id || c.InTrash() {
+			continue
+		}
+		usesAsExternal := c.Kind == api.VolumeExternal && c.Name() == row.Former && len(v.VolumeUsers(c)) > 0
+		hasAdopted := c.Adopted && c.Former == row.Former
+		if usesAsExternal || hasAdopted {
+			return refuse(state.InUse, "the Docker volume %q on node %q already has the data of volume %q: "+
+				"`orch volume abandon %s --node %[2]s` lets the tasks start on an empty one",
+				row.Former, row.NodeName, c.Id, row.Id)
+		}
+	}
+	return nil
+}
+
+// checkNodes returns an error if the edit takes a sound copy from a service that can't run on the chosen one.
+func (e *edit) checkNodes(chosen *api.Volume) error {
+	for _, key := range e.keys {
+		old := e.view.Volume(key)
+		if old.Id != chosen.Id || old.NodeId == chosen.NodeId {
+			continue // no slot changes its node because of this row
+		}
+		if old.InTrash() || isInDoubt(e.view, old) {
+			continue // its slots couldn't run on it anyway
+		}
+		moving := old.Slots
+		if row := e.rows[key]; row != chosen && isLive(row) {
+			moving = without(old.Slots, row.Slots) // the row stays, with some of its slots
+		}
+		for _, id := range servicesOf(e.view, moving) {
+			if why := e.misfit(e.view.Service(id), old, chosen); why != "" {
+				return refuse(state.InUse, "cannot adopt volume %q on node %q, because that would leave service %q "+
+					`without a node: %s; change that first, or set copies = "per_node" in its playbook to keep a copy `+
+					"on each node", chosen.Id, chosen.NodeName, id, why)
+			}
+		}
+	}
+	return nil
+}
+
+// misfit returns why a service that can run on one copy can't run on another one, or "".
+func (e *edit) misfit(svc *api.Service, from, to *api.Volume) string {
+	v := e.view
+	n := v.Node(to.NodeId)
+	if n == nil || svc.Spec.Mode == api.ModeGlobal {
+		return ""
+	}
+	stillMounts := slices.ContainsFunc(v.Mounters(from), func(s *api.ServiceSpec) bool { return s.Name == svc.Name })
+	if !stillMounts || !spec.Fits(svc.Spec, v.Node(from.NodeId)) {
+		return "" // it doesn't run on its present copy either, so it loses nothing
+	}
+	if constraint := spec.Fails(svc.Spec, n); constraint != "" {
+		return fmt.Sprintf("it needs %q", constraint)
+	}
+	// Only a merge with --only needs an active node. Other adoptions may come before their node is activated, such as
+	// the way back from a failed drain.
+	if e.replacesAll && (n.Status != api.NodeUp || n.Availability != api.NodeActive) {
+		return "that node is down, drained or paused"
+	}
+	slots := 0
+	for _, id := range to.Slots {
+		slot := v.Slot(id)
+		if !state.Declared(slot) {
+			continue
+		}
+		if slot.ServiceId == svc.Id {
+			slots++
+		} else if hasSamePort(svc.Spec, v.Service(slot.ServiceId).GetSpec()) {
+			return fmt.Sprintf("it needs the same port of its node as %q", slot.ServiceId)
+		}
+	}
+	if !place.FitsOneNode(svc.Spec, slots) {
+		return fmt.Sprintf("its max_per_node or its ports don't allow %d replicas on one node", slots)
+	}
+	return ""
+}
+
+// hasSamePort reports whether two services keep the same port of their node for as long as they run.
+func hasSamePort(a, b *api.ServiceSpec) bool {
+	if a.Mode == api.ModeJob || b.GetMode() == api.ModeJob || place.Slots(a) == 0 {
+		return false
+	}
+	for _, p := range a.Task.GetHostPorts() {
+		for _, q := range b.GetTask().GetHostPorts() {
+			sameProtocol := (p.Protocol == api.ProtocolUDP) == (q.Protocol == api.ProtocolUDP)
+			sameAddress := p.HostIp == "" || q.HostIp == "" || p.HostIp == q.HostIp // "" stands for all addresses
+			if p.Port == q.Port && sameProtocol && sameAddress {
+				return true
+			}
+		}
+	}
+	return false
+}
