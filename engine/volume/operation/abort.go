@@ -19,7 +19,9 @@ func Cancel(v state.View, id, by string, now time.Time) (*api.ChangeVolumes, err
 	if len(rows) == 0 {
 		return nil, refuse(state.NotFound, "there is no operation %q on a volume", id)
 	}
-	switch row, op := rows[0], rows[0].Operation; {
+	row := rows[0]
+	op := row.Operation
+	switch {
 	case op.Outcome == api.OutcomeCancelled:
 		return nil, nil
 	case op.Committed() && volumeop.Of(op).KeepsData:
@@ -33,7 +35,7 @@ func Cancel(v state.View, id, by string, now time.Time) (*api.ChangeVolumes, err
 		return nil, refuse(state.InUse, "the %s of volume %q has failed already: %s",
 			volumeop.Of(op).Noun, row.Id, phrase.Reason(op))
 	}
-	r := newRun(v, rows, now)
+	r := newRunner(v, rows, now)
 	r.abort(api.OutcomeCancelled, phrase.CancelledBy(by))
 	return r.changes.Volumes, nil
 }
@@ -44,38 +46,60 @@ func Fail(v state.View, id string, why *api.Phrase, now time.Time) *api.ChangeVo
 	if len(rows) == 0 || !rows[0].Busy() || rows[0].Operation.Committed() {
 		return nil
 	}
-	r := newRun(v, rows, now)
+	r := newRunner(v, rows, now)
 	r.abort(api.OutcomeFailed, why)
 	return r.changes.Volumes
 }
 
 // abort ends an operation before its commit, and has the target delete what it has got. The rows stay as they were, so
 // their tasks start again.
-func (r *run) abort(outcome string, why *api.Phrase) {
-	if r.kind.KeepsData && r.op.Step == api.VolumeLastPass && phrase.Same(why, phrase.StopTimedOut) {
-		why = phrase.LastPassTooLong(r.op.MaxStop.AsDuration())
+func (r *runner) abort(outcome string, why *api.Phrase) {
+	inLastPass := r.op.Step == api.VolumeLastPass
+	if r.kind.KeepsData && inLastPass && phrase.Same(why, phrase.StopTimedOut) {
+		why = phrase.LastPassTooLong(r.op.MaxStop.AsDuration()) // that deadline was the backup's max_pause
 	}
-	r.measureStop(r.now)
-	if r.end(outcome, why); r.kind.KeepsData {
-		return // it has made no generation
-	}
-	if r.op.Step == api.VolumeLastPass { // a source that never sees this end takes its copies for replaced
-		for _, row := range r.rows {
-			row.ChosenAt = timestamppb.New(r.op.StepAt.AsTime().Add(time.Nanosecond))
-		}
+	r.measureStop()
+	r.end(outcome, why)
+	if r.kind.KeepsData {
+		return // a backup has made no new generation
 	}
 	for _, row := range r.rows {
-		target := r.view.Node(row.Operation.Target)
-		if target == nil || row.Kind != api.VolumeManaged {
-			continue // a folder has no name of its own; the agent removes what it wrote
+		// Once the last pass begins, the source notes its copies as replaced, in case it misses the commit
+		// (volumeorders.Replacement). A later ChosenAt revokes that, even if the source never sees this outcome.
+		if inLastPass {
+			row.ChosenAt = timestamppb.New(r.op.StepAt.AsTime().Add(time.Nanosecond))
 		}
-		if row.Restored && row.Operation.Work.GetMark() == "" && slices.Index(r.kind.Steps, r.op.Step) == 0 {
-			continue // the target hasn't claimed it, and may have data of that generation from after the backup
-		}
-		left := r.trash(&api.Volume{
-			Id: row.Id, Kind: row.Kind, Runtime: row.Runtime, Generation: row.Operation.Generation,
-			NodeId: target.Id, NodeName: target.Name,
-		}, phrase.Unfinished(r.kind.Noun), 0)
-		left.Trash.Purge, left.Trash.By = true, ""
+		r.purgeIncoming(row)
 	}
+}
+
+// purgeIncoming has the target delete the unfinished generation of a row, by adding a row for it to the trash.
+func (r *runner) purgeIncoming(row *api.Volume) {
+	target := r.view.Node(row.Operation.Target)
+	if target == nil {
+		return
+	}
+	if row.Kind != api.VolumeManaged {
+		return // a folder has no generations; the agent removes what it wrote by itself
+	}
+	// After a restore of the cluster, the target may have real data under this generation, from after the backup. That
+	// is only ruled out once the target has claimed the generation in the first step.
+	hasClaimed := row.Operation.Work.GetMark() != "" || slices.Index(r.kind.Steps, r.op.Step) != 0
+	if row.Restored && !hasClaimed {
+		return
+	}
+	incoming := &api.Volume{
+		Id:         row.Id,
+		Kind:       row.Kind,
+		Runtime:    row.Runtime,
+		Generation: row.Operation.Generation,
+		NodeId:     target.Id,
+		NodeName:   target.Name,
+	}
+	r.addToTrash(incoming, &api.VolumeTrash{
+		At:           r.timestamp(),
+		Until:        r.timestamp(),
+		Purge:        true,
+		ReasonPhrase: phrase.Unfinished(r.kind.Noun),
+	})
 }

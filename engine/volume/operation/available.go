@@ -16,10 +16,10 @@ import (
 
 // shortage is a service that would have too few ready replicas while a move stops some.
 type shortage struct {
-	service string
-	least   int      // how many of the other slots have to serve
-	out     []string // those that don't
-	isAsked bool     // the move has to wait for them
+	service    string
+	required   int      // how many of the slots that don't move have to serve
+	notServing []string // the ids of those that don't
+	mustWait   bool     // false: the operator only gets a warning
 }
 
 // shortages returns the services that can't spare the tasks of a move now. stopping has the slots that other
@@ -29,58 +29,71 @@ func shortages(v state.View, rows []*api.Volume, stopping []string) (all []short
 	if op.GetKind() != api.OperationMove || op.Forced {
 		return nil
 	}
-	// A member of a replicated database counts while it runs: it may only be unready because its peers are.
-	hasReplica := slices.ContainsFunc(rows, v.IsReplica)
-	counts := func(t *api.Task) bool {
-		hasStarted := t.Status.GetState() >= api.TaskState_TASK_STATE_STARTING
-		return state.Serving(t) || hasReplica && hasStarted && state.Wanted(t)
-	}
-	var services []string
-	for _, slot := range op.Slots {
-		if tasks := v.TasksIn(slot); slices.ContainsFunc(tasks, counts) {
-			services = append(services, tasks[0].ServiceId)
-		}
-	}
-	for _, id := range slices.Compact(services) {
+	movesReplica := slices.ContainsFunc(rows, v.IsReplica)
+	for _, id := range interruptedServices(v, op, movesReplica) {
 		svc := v.Service(id)
-		serving, out := v.Peers(id, op.Slots)
-		others := len(serving) + len(out)
+		serving, notServing := v.Peers(id, op.Slots)
+		peers := len(serving) + len(notServing)
 		for _, slot := range serving {
 			if slices.Contains(stopping, slot) {
-				out = append(out, slot)
+				notServing = append(notServing, slot)
 			}
 		}
-		if least := min(v.MinAvailable(svc, v.Declared(id)), others); others-len(out) < least {
-			isAsked := svc.Spec.GetUpdate().GetMinAvailable() != "" || hasReplica
-			all = append(all, shortage{id, least, out, isAsked})
+		available := peers - len(notServing)
+		required := min(v.MinAvailable(svc, v.Declared(id)), peers)
+		if available < required {
+			all = append(all, shortage{
+				service:    id,
+				required:   required,
+				notServing: notServing,
+				mustWait:   movesReplica || svc.Spec.GetUpdate().GetMinAvailable() != "",
+			})
 		}
 	}
 	return all
 }
 
-// AwaitsPeers returns why the operation of some rows may not stop its tasks now, or nil.
-func AwaitsPeers(v state.View, rows []*api.Volume) *api.Phrase {
-	return newRun(v, rows, time.Time{}).awaitsPeers()
+// interruptedServices returns the ids of the services that would lose a working task to a move.
+func interruptedServices(v state.View, op *api.VolumeOperation, movesReplica bool) (ids []string) {
+	isWorking := func(t *api.Task) bool {
+		if state.Serving(t) {
+			return true
+		}
+		// A member of a replicated database counts while it runs: it may only be unready because its peers are.
+		return movesReplica && state.Wanted(t) && t.Status.GetState() >= api.TaskState_TASK_STATE_STARTING
+	}
+	for _, slot := range op.Slots {
+		if tasks := v.TasksIn(slot); slices.ContainsFunc(tasks, isWorking) {
+			ids = append(ids, tasks[0].ServiceId)
+		}
+	}
+	return slices.Compact(ids) // the slots are sorted
 }
 
-func (r *run) awaitsPeers() *api.Phrase {
+// AwaitsPeers returns why the operation of some rows may not stop its tasks now, or nil.
+func AwaitsPeers(v state.View, rows []*api.Volume) *api.Phrase {
+	return newRunner(v, rows, time.Time{}).awaitsPeers()
+}
+
+func (r *runner) awaitsPeers() *api.Phrase {
 	for _, s := range shortages(r.view, r.rows, r.stopping) {
-		if s.isAsked {
-			return phrase.MoveAwaitsPeers(r.named(), r.target(), phrase.TooFewReady(s.service, s.least, s.out))
+		if s.mustWait {
+			why := phrase.TooFewReady(s.service, s.required, s.notServing)
+			return phrase.MoveAwaitsPeers(r.commandArgument(), r.targetName(), why)
 		}
 	}
 	return nil
 }
 
-// Warning returns that a move stops a replica although others don't serve, or "".
+// Warning returns a warning if a move stops a replica although others don't serve, or "".
 func (s *Started) Warning(v state.View) string {
 	if s.Operation == nil || s.Operation.Committed() {
 		return ""
 	}
 	for _, short := range shortages(v, s.Rows, nil) {
-		if !short.isAsked {
+		if !short.mustWait {
 			return fmt.Sprintf("the move stops a replica of %s although others aren't ready (%s); it would wait for "+
-				"them if the service set min_available", short.service, strings.Join(short.out, ", "))
+				"them if the service set min_available", short.service, strings.Join(short.notServing, ", "))
 		}
 	}
 	return ""

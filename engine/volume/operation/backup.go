@@ -2,7 +2,6 @@ package operation
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"time"
 
@@ -21,18 +20,21 @@ func StopForBackup(v state.View, run *api.BackupRun, now time.Time) (*api.Change
 	if row == nil || row.InTrash() || !hasData(v, row) {
 		return nil, refuse(state.NotFound, "volume %q has no data to back up", run.Subject)
 	}
-	g := alone(v, row)
-	maps.DeleteFunc(g.users, func(_ string, u *user) bool { return u.svc != nil && !writes(v, u.task, row) })
-	if err := cmp.Or(checkAgent(v.Node(row.NodeId)), checkIdle(v, g), checkHalted(v, g)); err != nil {
+	// Tasks that only read the volume keep running.
+	g := groupOfRow(v, row).withUsers(func(u *user) bool { return u.isDeclared() && writes(v, u.task, row) })
+	if err := firstError(checkAgent(v.Node(row.NodeId)), checkIdle(v, g), checkHalted(v, g)); err != nil {
 		return nil, cannot("back up", row.Id, err)
 	}
-	run.Operation, run.Step = cmp.Or(run.Operation, run.Id), api.BackupCopy
+	if run.Operation == "" {
+		run.Operation = run.Id
+	}
+	run.Step = api.BackupCopy
 	s := begin(v, g, &api.VolumeOperation{
 		Id: run.Operation, Kind: api.OperationBackup, By: run.By, Source: row.NodeId, Target: row.NodeId,
 		MaxStop: run.Spec.GetMaxPause(), RunSubject: run.Subject, Run: run.Id,
 		Deadline: cmp.Or(run.Deadline, timestamppb.New(now.Add(receiveTimeout))),
 	}, now)
-	s.Operation.Generation = row.Generation
+	s.Operation.Generation = row.Generation // begin has chosen a new one, but a backup keeps the data
 	return s.Change, nil
 }
 
@@ -41,7 +43,8 @@ func StopForBackup(v state.View, run *api.BackupRun, now time.Time) (*api.Change
 func Pause(v state.View, run *api.BackupRun) (d time.Duration, known bool) {
 	row := v.Volume(run.VolumeKey)
 	op := row.GetOperation()
-	return op.GetStopped().AsDuration(), op.GetId() != run.Operation || op.GetStopped() != nil || !row.Busy()
+	isPending := row.Busy() && op.Id == run.Operation && op.Stopped == nil
+	return op.GetStopped().AsDuration(), !isPending
 }
 
 // writes reports whether a task may write to a row's volume.

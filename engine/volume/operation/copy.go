@@ -1,7 +1,6 @@
 package operation
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -15,99 +14,149 @@ const (
 	minMargin = 64 << 20
 	// Passes go on while each saves a tenth of the one before, and at least minGain.
 	minGain = 50 * time.Millisecond
-	// calmPause is the least time between the passes of a move that waits.
-	calmPause  = 30 * time.Second
-	keptPasses = 5
+	// minPause is the least time between the passes of a move that waits.
+	minPause = 30 * time.Second
+	// maxRecordedPasses is how many passes a row remembers: the first one, and the newest.
+	maxRecordedPasses = 5
+	// firstPassTimeout allows for terabytes over a slow link.
+	firstPassTimeout = 7 * 24 * time.Hour
 )
 
-// checked continues if the target has room. Rows with about the same free space count as being on one file system.
-func (r *run) checked() {
+// lackOfRoom returns a reason if the step `check` has shown that the volumes don't fit on the target, or nil.
+func (r *runner) lackOfRoom() *api.Phrase {
 	for _, row := range r.rows {
-		free, size := row.Operation.Work.Free, uint64(0)
-		for _, other := range r.rows {
-			if w := other.Operation.Work; max(w.Free, free)-min(w.Free, free) <= free/100 {
-				size += w.Size
-			}
-		}
-		if need := size + size/10 + minMargin; need > free {
-			r.abort(api.OutcomeFailed, phrase.NoRoom(r.target(), bytesize.Format(free), bytesize.Format(need)))
-			return
+		free := row.Operation.Work.Free
+		size := r.sizeOnFileSystem(free)
+		if needed := size + size/10 + minMargin; needed > free {
+			return phrase.NoRoom(r.targetName(), bytesize.Format(free), bytesize.Format(needed))
 		}
 	}
-	r.proceed()
+	return nil
 }
 
-// passTimeout returns how long a pass may take. The first one may be terabytes over a slow link.
-func (r *run) passTimeout() time.Duration {
-	if len(r.op.Passes) == 0 {
-		return 7 * 24 * time.Hour
+// sizeOnFileSystem returns the total size of the volumes that go to one file system of the target. Reports don't name
+// file systems, so those whose free space differs by at most 1% count as the same.
+func (r *runner) sizeOnFileSystem(free uint64) (size uint64) {
+	for _, row := range r.rows {
+		work := row.Operation.Work
+		if difference := max(work.Free, free) - min(work.Free, free); difference <= free/100 {
+			size += work.Size
+		}
 	}
-	return waitTimeout + 2*r.took(0)
+	return size
+}
+
+// passTimeout returns how long a pass may take.
+func (r *runner) passTimeout() time.Duration {
+	if len(r.op.Passes) == 0 {
+		return firstPassTimeout
+	}
+	return waitTimeout + 2*r.passDuration(0)
+}
+
+// isPassRecorded reports whether the work of the current pass is already in the list of passes.
+func (r *runner) isPassRecorded() bool {
+	passes := r.op.Passes
+	return len(passes) > 0 && passes[len(passes)-1].Seq == r.op.Seq
 }
 
 // recordPass adds the work that has ended to the passes, once.
-func (r *run) recordPass() {
-	if n := len(r.op.Passes); n > 0 && r.op.Passes[n-1].Seq == r.op.Seq {
+func (r *runner) recordPass() {
+	if r.isPassRecorded() {
 		return
 	}
-	r.set(func(op *api.VolumeOperation) {
-		op.StepAt = r.stamp() // a pause counts from here
-		if op.Passes = append(op.Passes, op.Work); len(op.Passes) > keptPasses {
-			op.Passes = slices.Delete(op.Passes, 1, 2)
+	r.update(func(op *api.VolumeOperation) {
+		op.StepAt = r.timestamp() // a pause counts from here
+		op.Passes = append(op.Passes, op.Work)
+		if len(op.Passes) > maxRecordedPasses {
+			op.Passes = slices.Delete(op.Passes, 1, 2) // the first one stays, for passTimeout
 		}
 	})
 }
 
-// took returns how long a recorded pass took for all rows.
-func (r *run) took(pass int) (sum time.Duration) {
+// passDuration returns how long a recorded pass took for all rows.
+func (r *runner) passDuration(pass int) (sum time.Duration) {
 	for _, row := range r.rows {
 		sum += row.Operation.Passes[pass].Took.AsDuration()
 	}
 	return sum
 }
 
-// copied decides after a pass whether to copy again, to wait, or to stop the tasks.
-func (r *run) copied() {
+// afterPass decides whether a move copies again, waits, or stops its tasks. It is called when a pass has ended, and
+// again and again during the pause that may follow.
+func (r *runner) afterPass() {
+	hasJustEnded := !r.isPassRecorded()
 	r.recordPass()
-	n, fresh := len(r.op.Passes), r.changes != nil
-	last := r.took(n - 1)
-	shrinks := n == 1 || last < r.took(n-2)-max(r.took(n-2)/10, minGain)
-	why := cmp.Or(r.unstoppable(), r.tooLong(last))
-	switch {
-	case fresh && shrinks && r.op.Wait == nil && len(r.running()) > 0:
-		r.enter(api.VolumeCopy, r.passTimeout())
-	case why == nil && fresh:
-		r.stop(last)
-	case why == nil: // after a pause, the last pass would be longer than the one that was measured
-		r.enter(api.VolumeCopy, r.passTimeout())
-	case r.passed(r.op.StepAt.AsTime().Add(max(calmPause, last))):
-		r.enter(api.VolumeCopy, r.passTimeout())
-	default:
-		r.await(why)
+	latest := r.passDuration(len(r.op.Passes) - 1)
+
+	if hasJustEnded && r.isWorthAnotherPass() {
+		r.startPass()
+		return
 	}
+	// While the tasks can't be stopped, a pass now and then keeps the target up to date.
+	if why := firstReason(r.reasonNotToStop(), r.stopTooLong(latest)); why != nil {
+		pause := max(minPause, latest)
+		if r.hasPassed(r.op.StepAt.AsTime().Add(pause)) {
+			r.startPass()
+		} else {
+			r.await(why)
+		}
+		return
+	}
+	// Changes have piled up during a pause, so the last pass would take longer than the one that was measured.
+	if !hasJustEnded {
+		r.startPass()
+		return
+	}
+	r.enterStop(latest)
 }
 
-// tooLong returns a wait if the tasks would be stopped for longer than the operator allows, or nil.
-func (r *run) tooLong(pass time.Duration) *api.Phrase {
-	running, restart := r.running(), time.Duration(0)
-	for _, t := range running {
-		if st := t.Status; st.State == api.TaskState_TASK_STATE_RUNNING && st.StartedAt != nil {
-			restart = max(restart, st.StateSince.AsTime().Sub(st.StartedAt.AsTime()))
-		}
+func (r *runner) startPass() { r.enter(api.VolumeCopy, r.passTimeout()) }
+
+// isWorthAnotherPass reports whether copying again right away is likely to shorten the downtime.
+func (r *runner) isWorthAnotherPass() bool {
+	if r.op.Wait != nil {
+		return false // a move that waits pauses between its passes
 	}
-	expected, limit := pass+restart, r.op.MaxStop.AsDuration()
-	if len(running) == 0 || expected <= limit {
+	if len(r.runningTasks()) == 0 {
+		return false // there is no downtime
+	}
+	count := len(r.op.Passes)
+	if count == 1 {
+		return true // the first pass has copied everything
+	}
+	previous := r.passDuration(count - 2)
+	gain := previous - r.passDuration(count-1)
+	return gain > max(previous/10, minGain)
+}
+
+// stopTooLong returns a wait if the tasks would be stopped for longer than the operator allows, or nil. It expects a
+// last pass of the given duration, and a restart that takes as long as the slowest task took to become ready.
+func (r *runner) stopTooLong(pass time.Duration) *api.Phrase {
+	running := r.runningTasks()
+	if len(running) == 0 {
 		return nil
 	}
-	enough := (expected + expected/4).Truncate(time.Second) + time.Second
-	return phrase.StopTooLong(rounded(expected), rounded(pass), limit,
-		phrase.AllowLongerStop(r.named(), r.target(), enough))
+	var restart time.Duration
+	for _, t := range running {
+		if status := t.Status; status.State == api.TaskState_TASK_STATE_RUNNING && status.StartedAt != nil {
+			restart = max(restart, status.StateSince.AsTime().Sub(status.StartedAt.AsTime()))
+		}
+	}
+	expected := pass + restart
+	limit := r.op.MaxStop.AsDuration()
+	if expected <= limit {
+		return nil
+	}
+	suggested := (expected + expected/4).Truncate(time.Second) + time.Second // a quarter more, rounded up
+	advice := phrase.AllowLongerStop(r.commandArgument(), r.targetName(), suggested)
+	return phrase.StopTooLong(rounded(expected), rounded(pass), limit, advice)
 }
 
-// named returns how commands name the operation's first row.
-func (r *run) named() string {
+// commandArgument returns how commands name the operation's first row.
+func (r *runner) commandArgument() string {
 	row := r.rows[0]
-	if len(current(r.view, row.Id)) > 1 {
+	if len(liveCopies(r.view, row.Id)) > 1 {
 		return row.Id + " --node " + row.NodeName
 	}
 	return row.Id

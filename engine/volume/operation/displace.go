@@ -19,16 +19,20 @@ func holdsUpDrain(v state.View, g group) bool {
 		slices.ContainsFunc(g.rows, func(row *api.Volume) bool { return !volume.IsUnused(v, row) })
 }
 
-// isDisplaceable reports whether a copy can make way for another one. Only managed volumes have a trash, and a copy in
-// doubt needs an operator.
+// isDisplaceable reports whether a copy can make way for another one.
 func isDisplaceable(v state.View, row *api.Volume) bool {
-	return row.Kind == api.VolumeManaged && volume.IsUnused(v, row) && (row.Missing || place.Fault(v, row) == nil)
+	if row.Kind != api.VolumeManaged || !volume.IsUnused(v, row) { // only managed volumes have a trash
+		return false
+	}
+	// A missing copy has nothing to lose. Other faults, such as an outdated copy, need an operator's decision.
+	return row.Missing || place.Fault(v, row) == nil
 }
 
 // displace puts the target's own copies into the trash as a move starts. Nobody gave them up, so they never expire.
 func (s *Started) displace(v state.View, now time.Time) {
 	for _, row := range s.Rows {
-		if op, old := row.Operation, v.CopyOn(row.Id, row.Operation.Target); old != nil {
+		op := row.Operation
+		if old := v.CopyOn(row.Id, op.Target); old != nil {
 			old = proto.CloneOf(old)
 			old.Trash = state.NewTrash(phrase.TrashReplaced(op.Generation, old.NodeName), op.By, now)
 			old.Trash.Until = nil

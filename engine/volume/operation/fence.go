@@ -1,8 +1,6 @@
 package operation
 
 import (
-	"slices"
-
 	"orch/engine/api"
 	"orch/engine/api/volumeop"
 	"orch/engine/state"
@@ -13,25 +11,32 @@ import (
 // are lost and its data is in the trash.
 
 // isSourceLost reports whether the operation is a recovery from a node that is down or removed.
-func (r *run) isSourceLost() bool { return volumeop.IsFenced(r.op, r.view.Node(r.op.Source)) }
+func (r *runner) isSourceLost() bool { return volumeop.IsFenced(r.op, r.view.Node(r.op.Source)) }
 
-// returnedData returns where the data that a recovery is about to replace has turned up again, or nil. A host that has
-// joined again has a new id, and its copy a row of its own.
-func (r *run) returnedData() *api.Phrase {
+// returnedData returns where the data that a recovery is about to replace has turned up again, or nil.
+func (r *runner) returnedData() *api.Phrase {
 	if !r.kind.Fences {
 		return nil
 	}
 	for _, row := range r.rows {
-		copies := current(r.view, row.Id)
-		if i := slices.IndexFunc(copies, func(c *api.Volume) bool {
-			rejoined := len(c.Slots) == 0 && c.Generation == row.Generation && c.Exists && !c.Empty &&
-				(c.Mark == row.Mark || c.NodeName == row.NodeName)
-			return (c.Number == row.Number || rejoined) && !IsLost(r.view, c)
-		}); i >= 0 {
-			return phrase.DataReturned(row.Id, copies[i].NodeName)
+		for _, c := range liveCopies(r.view, row.Id) {
+			isSameData := c.Number == row.Number || isRejoinedCopy(c, row)
+			if isSameData && !IsLost(r.view, c) {
+				return phrase.DataReturned(row.Id, c.NodeName)
+			}
 		}
 	}
 	return nil
+}
+
+// isRejoinedCopy reports whether a copy is the data of a lost row, on a host that has joined again. That host has a
+// new id, so its copy has got a row of its own, without slots.
+func isRejoinedCopy(c, lost *api.Volume) bool {
+	hasFiles := c.Exists && !c.Empty
+	if !hasFiles || len(c.Slots) > 0 || c.Generation != lost.Generation {
+		return false
+	}
+	return c.Mark == lost.Mark || c.NodeName == lost.NodeName
 }
 
 // IsLost reports whether a row's data is missing or out of reach.
@@ -40,14 +45,26 @@ func IsLost(v state.View, row *api.Volume) bool {
 }
 
 // giveUpTasks ends the tasks that the successors replace, in the entry of the commit. That includes those which must
-// not run twice: the operator has answered for their host.
-func (r *run) giveUpTasks() {
-	for _, t := range r.tasks(func(t *api.Task) bool { return state.Live(t) && t.Operation != r.op.Id }) {
-		if t.NodeId == r.op.Source || t.NodeId == "" && !r.isJob(t) && r.view.NeedsSuccessor(r.op, t.SlotId) {
-			r.changes.Change = append(r.changes.Change, &api.TaskChange{
-				Id: t.Id, Lost: t.NodeId != "", Desired: api.TaskDesired_TASK_DESIRED_STOP,
-				StopReasonPhrase: phrase.RecoveredOn(r.rows[0].Id, r.target()),
-			})
-		}
+// not run twice: by asking for a recovery, the operator has declared their host gone.
+func (r *runner) giveUpTasks() {
+	for _, t := range r.tasks(r.isReplacedByRecovery) {
+		r.changes.Change = append(r.changes.Change, &api.TaskChange{
+			Id:               t.Id,
+			Lost:             t.NodeId != "",
+			Desired:          api.TaskDesired_TASK_DESIRED_STOP,
+			StopReasonPhrase: phrase.RecoveredOn(r.rows[0].Id, r.targetName()),
+		})
 	}
+}
+
+func (r *runner) isReplacedByRecovery(t *api.Task) bool {
+	isSuccessor := t.Operation == r.op.Id
+	if isSuccessor || !state.Live(t) {
+		return false
+	}
+	if t.NodeId != "" {
+		return t.NodeId == r.op.Source
+	}
+	// The task is waiting for a node. If its slot gets no successor, it stays, and is placed after the commit.
+	return !r.isJob(t) && r.view.NeedsSuccessor(r.op, t.SlotId)
 }

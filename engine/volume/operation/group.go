@@ -3,38 +3,38 @@ package operation
 import (
 	"maps"
 	"slices"
-	"strconv"
+	"strings"
 
 	"orch/engine/api"
 	"orch/engine/spec"
 	"orch/engine/state"
+	"orch/engine/volume/place"
 )
+
+// Which rows and slots take part in an operation.
 
 // user is a slot that is bound to a node, or will be: a job has no slots before its first run.
 type user struct {
-	svc  *api.Service // nil: the slot is no longer declared, and only its rows remember it
-	task *api.Task    // stands for its tasks on the node
-	ids  []string     // of the volumes that it has there
+	svc     *api.Service // nil: the slot is no longer declared, and only its rows remember it
+	task    *api.Task    // see sampleTasks; nil like svc
+	volumes []string     // ids of the volumes that it has on the node
 }
+
+func (u *user) isDeclared() bool { return u.svc != nil }
+
+func (u *user) isGlobal() bool { return u.svc.GetSpec().GetMode() == api.ModeGlobal }
 
 // usersOn returns the slots of a stack that have data or tasks on a node, by id.
 func usersOn(v state.View, stack, node string) map[string]*user {
 	users := map[string]*user{}
 	for _, svc := range v.ServicesOf(stack) {
-		for _, t := range prototypes(v, svc, node) {
-			u := &user{svc: svc, task: t}
-			bound := lastNode(v, t.SlotId) == node || wakesNearAnchor(v, svc)
-			for _, d := range v.TaskData(t) {
-				id := api.VolumeID(stack, d.Name)
-				if row := v.CopyOn(id, node); row != nil && (bound || belongsTo(v, row, t.SlotId)) {
-					u.ids = append(u.ids, id)
-				}
-			}
-			if bound || len(u.ids) > 0 {
+		for _, t := range sampleTasks(v, svc, node) {
+			if u := userOf(v, svc, t); u != nil {
 				users[t.SlotId] = u
 			}
 		}
 	}
+	// A slot that is no longer declared may come back, and then needs all of its volumes on one node.
 	for _, row := range v.VolumesOf(stack) {
 		if row.NodeId != node || row.InTrash() {
 			continue
@@ -43,12 +43,28 @@ func usersOn(v state.View, stack, node string) map[string]*user {
 			if users[slot] == nil && !state.Declared(v.Slot(slot)) {
 				users[slot] = &user{}
 			}
-			if u := users[slot]; u != nil && u.svc == nil {
-				u.ids = append(u.ids, row.Id)
+			if u := users[slot]; u != nil && !u.isDeclared() {
+				u.volumes = append(u.volumes, row.Id)
 			}
 		}
 	}
 	return users
+}
+
+// userOf returns the slot of a sample task as a user of the task's node, or nil if it neither runs nor has data there.
+func userOf(v state.View, svc *api.Service, t *api.Task) *user {
+	u := &user{svc: svc, task: t}
+	runsHere := lastNode(v, t.SlotId) == t.NodeId || wakesNearAnchor(v, svc)
+	for _, d := range v.TaskData(t) {
+		row := v.CopyOn(api.VolumeID(svc.Stack, d.Name), t.NodeId)
+		if row != nil && (runsHere || belongsTo(v, row, t.SlotId)) {
+			u.volumes = append(u.volumes, row.Id)
+		}
+	}
+	if !runsHere && len(u.volumes) == 0 {
+		return nil
+	}
+	return u
 }
 
 // wakesNearAnchor reports whether a service is asleep, and will wake wherever the one that it is near is by then.
@@ -62,32 +78,35 @@ func lastNode(v state.View, slot string) string {
 	return state.Latest(placed).GetNodeId()
 }
 
-// prototypes returns a task on a node for each slot that a service wants and that could be there.
-func prototypes(v state.View, svc *api.Service, node string) (all []*api.Task) {
-	add := func(slot, version string) {
-		all = append(all, &api.Task{
-			Id: state.TaskID(slot, 0), ServiceId: svc.Id, SlotId: slot, Version: version, NodeId: node,
-		})
+// sampleTasks makes up a task on a node for each slot that a service wants and that could be there. They are never
+// stored, and only serve to ask which data the slot would mount, and whether it would fit.
+func sampleTasks(v state.View, svc *api.Service, node string) (tasks []*api.Task) {
+	if svc.Removed {
+		return nil
 	}
-	switch {
-	case svc.Removed:
-	case svc.Spec.Mode == api.ModeJob:
-		for i := range max(svc.Spec.Job.GetCompletions(), 1) {
-			add(state.SlotID(svc.Id, strconv.Itoa(int(i)+1)), svc.Version)
-		}
-	default:
-		for _, slot := range v.SlotsOf(svc.Id) {
-			elsewhere := svc.Spec.Mode == api.ModeGlobal && state.SlotNode(slot) != nameOf(v, node)
-			if (!slot.Removed || v.IsSleeping(slot)) && !elsewhere { // it may wake at any time
-				add(slot.Id, slot.Version)
-			}
-		}
+	sample := func(slot, version string) *api.Task {
+		return &api.Task{Id: state.TaskID(slot, 0), ServiceId: svc.Id, SlotId: slot, Version: version, NodeId: node}
 	}
-	return all
+	if svc.Spec.Mode == api.ModeJob {
+		for _, member := range place.MembersOf(svc.Spec) {
+			tasks = append(tasks, sample(state.SlotID(svc.Id, member.Key), svc.Version))
+		}
+		return tasks
+	}
+	for _, slot := range v.SlotsOf(svc.Id) {
+		if state.SlotRoleOf(slot).IsRemoved() && !v.IsSleeping(slot) { // a sleeping slot may wake at any time
+			continue
+		}
+		if svc.Spec.Mode == api.ModeGlobal && state.SlotNode(slot) != lastKnownName(v, node) {
+			continue // it is the slot of another node
+		}
+		tasks = append(tasks, sample(slot.Id, slot.Version))
+	}
+	return tasks
 }
 
-// nameOf returns the name of a node, which may have been removed. A new host of that name inherits its global slots.
-func nameOf(v state.View, node string) string {
+// lastKnownName returns the name of a node, which may have been removed.
+func lastKnownName(v state.View, node string) string {
 	if n := v.Node(node); n != nil {
 		return n.Name
 	}
@@ -101,78 +120,115 @@ func nameOf(v state.View, node string) string {
 
 // belongsTo reports whether a slot that mounts a volume has its data in this row, or will get it from there.
 func belongsTo(v state.View, row *api.Volume, slot string) bool {
-	return slices.Contains(row.Slots, slot) || len(current(v, row.Id)) == 1
+	return slices.Contains(row.Slots, slot) || len(liveCopies(v, row.Id)) == 1
 }
 
-// current returns the rows of a volume that are not in the trash.
-func current(v state.View, id string) []*api.Volume {
+// liveCopies returns the rows of a volume that are not in the trash.
+func liveCopies(v state.View, id string) []*api.Volume {
 	return slices.DeleteFunc(v.Copies(id), (*api.Volume).InTrash)
 }
 
-// group is rows on one node, and the slots that take part in an operation on them.
+// group has the rows and the slots that take part in an operation. They are on one node, except in the restore of a
+// stack.
 type group struct {
-	rows      []*api.Volume // sorted by key
-	users     map[string]*user
-	displaces bool // it may take the place of unused copies on its target
+	rows        []*api.Volume    // sorted by key
+	users       map[string]*user // by the id of the slot
+	mayDisplace bool             // it may take the place of unused copies on its target
 }
 
 // slots returns the ids of the slots that are declared, sorted.
-func (g group) slots() []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(g.users)), func(id string) bool { return g.users[id].svc == nil })
+func (g group) slots() (ids []string) {
+	for id, u := range g.users {
+		if u.isDeclared() {
+			ids = append(ids, id)
+		}
+	}
+	slices.Sort(ids)
+	return ids
 }
 
-// isGlobal reports whether a slot of the group is one of a global service.
-func (g group) isGlobal(slot string) bool {
-	return g.users[slot].svc.GetSpec().GetMode() == api.ModeGlobal
+// globalUser returns the group's first slot of a global service, or nil.
+func (g group) globalUser() *user {
+	for _, slot := range g.slots() {
+		if u := g.users[slot]; u.isGlobal() {
+			return u
+		}
+	}
+	return nil
 }
 
-// alone returns the group of one row and the slots that use it.
-func alone(v state.View, row *api.Volume) group {
-	users := usersOn(v, row.Stack(), row.NodeId)
-	maps.DeleteFunc(users, func(_ string, u *user) bool { return !slices.Contains(u.ids, row.Id) })
-	return group{rows: []*api.Volume{row}, users: users}
+// withUsers returns the group with only the users that match.
+func (g group) withUsers(matches func(*user) bool) group {
+	users := map[string]*user{}
+	for slot, u := range g.users {
+		if matches(u) {
+			users[slot] = u
+		}
+	}
+	g.users = users
+	return g
 }
 
-// tiedTo returns all that has to be on the same node as a row: the slots that use it, the slots that those are near or
-// that are near them, the other volumes of all these, and so on.
-func tiedTo(v state.View, row *api.Volume) group {
-	rest := usersOn(v, row.Stack(), row.NodeId)
-	ids, users := map[string]bool{row.Id: true}, map[string]*user{}
-	joins := func(u *user) bool {
-		for _, member := range users {
-			if follows(v, u, member) || follows(v, member, u) {
+// withoutGlobalUsers returns the group without the slots of global services, which belong to their node.
+func (g group) withoutGlobalUsers() group {
+	return g.withUsers(func(u *user) bool { return !u.isGlobal() })
+}
+
+// groupOfRow returns the group of one row and the slots that use it.
+func groupOfRow(v state.View, row *api.Volume) group {
+	g := group{rows: []*api.Volume{row}, users: usersOn(v, row.Stack(), row.NodeId)}
+	return g.withUsers(func(u *user) bool { return slices.Contains(u.volumes, row.Id) })
+}
+
+// groupTiedTo returns all that has to be on the same node as a row: the slots that use it, the slots that those are
+// near or that are near them, the other volumes of all these, and so on.
+func groupTiedTo(v state.View, row *api.Volume) group {
+	g := group{users: map[string]*user{}}
+	volumes := map[string]bool{row.Id: true}
+	isTied := func(u *user) bool {
+		for _, member := range g.users {
+			if mayBeNear(v, u, member) || mayBeNear(v, member, u) {
 				return true
 			}
 		}
-		return slices.ContainsFunc(u.ids, func(id string) bool { return ids[id] })
+		return slices.ContainsFunc(u.volumes, func(id string) bool { return volumes[id] })
 	}
-	for grown := true; grown; {
-		grown = false
-		for slot, u := range rest {
-			if joins(u) {
-				users[slot], grown = u, true
-				delete(rest, slot)
-				for _, id := range u.ids {
-					ids[id] = true
-				}
+
+	// Each slot that joins may tie further ones, so this repeats until the group stops growing.
+	outside := usersOn(v, row.Stack(), row.NodeId)
+	for hasGrown := true; hasGrown; {
+		hasGrown = false
+		for slot, u := range outside {
+			if !isTied(u) {
+				continue
 			}
+			delete(outside, slot)
+			g.users[slot] = u
+			for _, id := range u.volumes {
+				volumes[id] = true
+			}
+			hasGrown = true
 		}
 	}
-	g := group{users: users}
-	for _, id := range slices.Sorted(maps.Keys(ids)) {
+	for _, id := range slices.Sorted(maps.Keys(volumes)) {
 		g.rows = append(g.rows, v.CopyOn(id, row.NodeId))
 	}
 	return g
 }
 
-// follows reports whether a slot may have another one on its node as its anchor. Global services need no operation to
-// follow, and can't be moved by one.
-func follows(v state.View, u, anchor *user) bool {
-	if u.svc == nil || anchor.svc == nil || u.svc.Spec.Mode == api.ModeGlobal ||
-		anchor.svc.Spec.Mode == api.ModeGlobal ||
-		spec.ServiceID(u.svc.Stack, u.svc.Spec.GetPlacement().GetNear()) != anchor.svc.Id {
+// mayBeNear reports whether a slot may have another one on its node as its anchor.
+func mayBeNear(v state.View, u, anchor *user) bool {
+	if !u.isDeclared() || !anchor.isDeclared() {
 		return false
 	}
-	namesake := anchor.svc.Id + u.task.SlotId[len(u.svc.Id):]
-	return namesake == anchor.task.SlotId || !state.Declared(v.Slot(namesake))
+	if u.isGlobal() || anchor.isGlobal() {
+		return false // global services need no operation to follow, and can't be moved by one
+	}
+	if spec.ServiceID(u.svc.Stack, u.svc.Spec.GetPlacement().GetNear()) != anchor.svc.Id {
+		return false
+	}
+	// The anchor of web.2 is db.2. If there is no such slot, it may be any of db's.
+	key := strings.TrimPrefix(u.task.SlotId, u.svc.Id+".")
+	sameNumber := state.SlotID(anchor.svc.Id, key)
+	return sameNumber == anchor.task.SlotId || !state.Declared(v.Slot(sameNumber))
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
-	"slices"
 	"strings"
 	"time"
 
@@ -44,7 +43,8 @@ func Import(v state.View, r ImportRequest, now time.Time) (*Started, error) {
 	if err != nil {
 		return nil, err
 	}
-	g, target := alone(v, row), v.Node(cmp.Or(r.Node, row.NodeId))
+	g := groupOfRow(v, row)
+	target := v.Node(cmp.Or(r.Node, row.NodeId))
 	if err := checkImport(v, g, target); err != nil {
 		return nil, cannot("import", r.Volume, err)
 	}
@@ -61,105 +61,149 @@ func hasData(v state.View, row *api.Volume) bool {
 
 // isAboutToExist reports whether a task may be creating a row's volume right now.
 func isAboutToExist(v state.View, row *api.Volume) bool {
-	return !row.Exists && slices.ContainsFunc(row.Slots, func(slot string) bool {
-		return slices.ContainsFunc(v.TasksIn(slot), func(t *api.Task) bool {
-			return state.Live(t) && t.NodeId == row.NodeId
-		})
-	})
+	if row.Exists {
+		return false
+	}
+	for _, slot := range row.Slots {
+		for _, t := range v.TasksIn(slot) {
+			if state.Live(t) && t.NodeId == row.NodeId {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // rowToFill returns the row that a request means, which may be a new one.
 func rowToFill(v state.View, r ImportRequest) (*api.Volume, error) {
-	rows := current(v, r.Volume)
-	if nodes, _ := v.Size(); r.Node == "" && len(rows) == 0 && nodes == 1 {
-		r.Node = v.Nodes()[0].Id
+	if r.Node == "" {
+		return onlyRowToFill(v, r.Volume)
 	}
-	lost := slices.DeleteFunc(slices.Clone(rows), func(row *api.Volume) bool { return hasData(v, row) || row.PerNode })
-	switch {
-	case r.Node == "" && len(rows) == 0:
-		return nil, refuse(state.Invalid, "volume %q is on no node yet: choose one with --node", r.Volume)
-	case r.Node == "" && len(rows) > 1:
-		return nil, refuse(state.Invalid, "volume %q is on several nodes (%s): choose one with --node",
-			r.Volume, NodeNames(rows))
-	case r.Node == "" && v.Node(rows[0].NodeId) == nil:
-		return nil, refuse(state.Invalid, "volume %q was on node %q, which was removed: choose another one with --node",
-			r.Volume, rows[0].NodeName)
-	case r.Node == "":
-		return rows[0], nil
-	case v.Node(r.Node) == nil:
+	node := v.Node(r.Node)
+	if node == nil {
 		return nil, refuse(state.NotFound, "there is no node %q; `orch node ls` lists them", r.Node)
-	case v.CopyOn(r.Volume, r.Node) != nil:
-		return v.CopyOn(r.Volume, r.Node), nil
-	case len(rows) == 0:
-		return newRow(v, r.Volume, v.Node(r.Node))
-	case len(lost) == 1:
-		return lost[0], nil
-	case len(lost) > 1:
+	}
+	if row := v.CopyOn(r.Volume, r.Node); row != nil {
+		return row, nil
+	}
+	rows := liveCopies(v, r.Volume)
+	if len(rows) == 0 {
+		return newRow(v, r.Volume, node)
+	}
+	// The volume is on other nodes. A row may only come to this one if it has no data to lose.
+	lost := filter(rows, func(row *api.Volume) bool { return !hasData(v, row) && !row.PerNode })
+	if len(lost) == 0 {
+		return nil, refuse(state.InUse, "volume %q is on %s, not on node %q: import it there, or move it first with "+
+			"`orch volume move`", r.Volume, NodeNames(rows), node.Name)
+	}
+	if len(lost) > 1 {
 		return nil, refuse(state.InUse, "volume %q has lost several copies (on %s), and the archive could be any of "+
 			"them: give the others up with `orch volume abandon %s --node NODE`", r.Volume, NodeNames(lost), r.Volume)
 	}
-	return nil, refuse(state.InUse, "volume %q is on %s, not on node %q: import it there, or move it first with "+
-		"`orch volume move`", r.Volume, NodeNames(rows), v.Node(r.Node).Name)
+	return lost[0], nil
+}
+
+// onlyRowToFill returns the row for a request that names no node, if there is no choice to make.
+func onlyRowToFill(v state.View, id string) (*api.Volume, error) {
+	rows := liveCopies(v, id)
+	nodeCount, _ := v.Size()
+	switch {
+	case len(rows) == 0 && nodeCount == 1:
+		return newRow(v, id, v.Nodes()[0])
+	case len(rows) == 0:
+		return nil, refuse(state.Invalid, "volume %q is on no node yet: choose one with --node", id)
+	case len(rows) > 1:
+		return nil, refuse(state.Invalid, "volume %q is on several nodes (%s): choose one with --node",
+			id, NodeNames(rows))
+	case v.Node(rows[0].NodeId) == nil:
+		return nil, refuse(state.Invalid, "volume %q was on node %q, which was removed: choose another one with --node",
+			id, rows[0].NodeName)
+	}
+	return rows[0], nil
 }
 
 // newRow returns the row for a volume that has none, as its stack declares it. Before the stack exists, it is a managed
 // volume of the node's preferred runtime.
 func newRow(v state.View, id string, n *api.Node) (*api.Volume, error) {
 	row := &api.Volume{Id: id, Kind: api.VolumeManaged, Runtime: api.RuntimeDocker, NodeId: n.Id, NodeName: n.Name}
+	row.Number, row.Generation = v.NextCopy(id)
 	if v.Stack(row.Stack()) != nil {
-		if !describe(v, row) {
+		if !applyDeclaration(v, row) {
 			return nil, refuse(state.NotFound,
 				"no service of stack %q keeps data in %q; `orch volume ls` lists the volumes", row.Stack(), row.Name())
 		}
-	} else if !isManagedID(id) {
+		return row, nil
+	}
+	if !isManagedID(id) {
 		return nil, refuse(state.Invalid, "%q is not the id of a managed volume, such as shop/data", id)
-	} else if !spec.HasRuntime(n, api.RuntimeDocker) {
+	}
+	if !spec.HasRuntime(n, api.RuntimeDocker) {
 		row.Runtime = api.RuntimeProcess
 	}
-	row.Number, row.Generation = v.NextCopy(id)
 	return row, nil
 }
 
-// describe fills in a new row from the services that would mount it on its node, and reports whether there is one.
-func describe(v state.View, row *api.Volume) (found bool) {
-	row.PerNode = true
+// applyDeclaration fills in a new row from the services that would mount it on its node, and reports whether any would.
+func applyDeclaration(v state.View, row *api.Volume) (found bool) {
+	onlyGlobal := true
 	for _, svc := range v.ServicesOf(row.Stack()) {
-		first := &api.Task{
-			ServiceId: svc.Id, SlotId: state.SlotID(svc.Id, "1"), Version: svc.Version, NodeId: row.NodeId,
+		d, mounts := mountOf(v, svc, row)
+		if !mounts {
+			continue
 		}
-		for _, t := range append(prototypes(v, svc, row.NodeId), first) {
-			for _, d := range v.TaskData(t) {
-				if d.Name == row.Name() && !svc.Removed {
-					row.Kind, row.OnRemove, row.Runtime = d.Kind, d.OnRemove, svc.Spec.Task.GetRuntime()
-					row.PerNode, found = row.PerNode && svc.Spec.Mode == api.ModeGlobal, true
-				}
+		found = true
+		row.Kind = d.Kind
+		row.OnRemove = d.OnRemove
+		row.Runtime = svc.Spec.Task.GetRuntime()
+		if svc.Spec.Mode != api.ModeGlobal {
+			onlyGlobal = false
+		}
+	}
+	row.PerNode = found && onlyGlobal
+	return found
+}
+
+// mountOf returns how a service would mount a row on its node, if at all. If its slots differ, the last one counts.
+func mountOf(v state.View, svc *api.Service, row *api.Volume) (mount spec.Data, found bool) {
+	if svc.Removed {
+		return spec.Data{}, false
+	}
+	// The service may have no slots now, so one is added with its newest version.
+	extra := &api.Task{ServiceId: svc.Id, SlotId: state.SlotID(svc.Id, "1"), Version: svc.Version, NodeId: row.NodeId}
+	for _, t := range append(sampleTasks(v, svc, row.NodeId), extra) {
+		for _, d := range v.TaskData(t) {
+			if d.Name == row.Name() {
+				mount, found = d, true
 			}
 		}
 	}
-	return found
+	return mount, found
 }
 
 // checkImport returns why the row of a group can't get new data on a node, or nil.
 func checkImport(v state.View, g group, target *api.Node) error {
 	row := g.rows[0]
-	if err := cmp.Or(checkAgent(target), checkIdle(v, g)); err != nil {
+	if err := firstError(checkAgent(target), checkIdle(v, g)); err != nil {
 		return err
 	}
 	switch {
 	case row.Unowned:
 		return fmt.Errorf("it belongs to no cluster; run `orch volume adopt %s` first", row.Id)
 	case row.Outdated, v.DeclarationOf(row) == state.Unpinned:
-		return fmt.Errorf("it %s", immovable(v, row))
+		return fmt.Errorf("it %s", whyImmovable(v, row))
 	case row.Kind != api.VolumeManaged:
 		return errors.New("orch doesn't replace a folder or an external volume: stop the stack, and unpack the " +
 			"archive there yourself with `tar -xpf`")
-	case hasData(v, row): // otherwise a release may be waiting for this very data
+	}
+	// Releases only have to end first if the row has data. Otherwise they may be waiting for this very import.
+	if hasData(v, row) {
 		return checkSettled(v, g)
 	}
 	if target.Id == row.NodeId {
 		return nil
 	}
-	for _, other := range tiedTo(v, row).rows {
+	// The row and its tasks go to another node, and must leave no data behind.
+	for _, other := range groupTiedTo(v, row).rows {
 		if hasData(v, other) || isAboutToExist(v, other) {
 			return fmt.Errorf("it is tied to %q, which is on node %q: import it there", other.Id, other.NodeName)
 		}

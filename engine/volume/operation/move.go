@@ -3,7 +3,6 @@ package operation
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -42,20 +41,20 @@ func Move(v state.View, r MoveRequest, now time.Time) (*Started, error) {
 	if err != nil {
 		return nil, err
 	}
-	op := row.Operation
-	switch {
-	case row.Busy() && op.Kind == api.OperationMove && (r.To == op.Target || r.To == "" && r.From != op.Target):
-		return again(v, op, r), nil
-	case row.NodeId == r.To, r.From != "" && row.NodeId != r.From:
+	if r.isInProgress(row) {
+		return updateMove(v, row.Operation, r), nil
+	}
+	if r.isDone(row) {
 		return &Started{Rows: []*api.Volume{row}}, nil
 	}
-	g := tiedTo(v, row)
-	if err := cmp.Or(checkSource(v, g, row), checkIdle(v, g), checkSettled(v, g)); err != nil {
+	g := groupTiedTo(v, row)
+	if err := firstError(checkSource(v, g, row), checkIdle(v, g), checkSettled(v, g)); err != nil {
 		return nil, cannot("move", r.Volume, err)
 	}
 	target, err := chooseTarget(v, g, r.To)
 	if err != nil && holdsUpDrain(v, g) {
-		g.displaces = true
+		// Only a drain that has no other target may push an unused copy into the trash.
+		g.mayDisplace = true
 		target, err = chooseTarget(v, g, r.To)
 	}
 	if err != nil {
@@ -69,12 +68,30 @@ func Move(v state.View, r MoveRequest, now time.Time) (*Started, error) {
 	return started, nil
 }
 
-// rowToMove returns the row that a request means. It may have left the node r.From by the requested move.
+// isInProgress reports whether a row is in the very move that the request asks for.
+func (r MoveRequest) isInProgress(row *api.Volume) bool {
+	op := row.Operation
+	if !row.Busy() || op.Kind != api.OperationMove {
+		return false
+	}
+	if r.To != "" {
+		return r.To == op.Target
+	}
+	return r.From != op.Target // any target will do, except for the node that the volume is to leave
+}
+
+// isDone reports whether a row has already reached the requested node, or left the one that it is to leave.
+func (r MoveRequest) isDone(row *api.Volume) bool {
+	hasLeft := r.From != "" && row.NodeId != r.From
+	return hasLeft || row.NodeId == r.To
+}
+
+// rowToMove returns the row that a request means.
 func rowToMove(v state.View, r MoveRequest) (*api.Volume, error) {
-	rows := current(v, r.Volume)
+	rows := liveCopies(v, r.Volume)
 	switch {
 	case len(rows) == 0:
-		return nil, unknown(v, r.Volume)
+		return nil, refuseUnknown(v, r.Volume)
 	case r.From == "" && len(rows) == 1:
 		return rows[0], nil
 	case r.From == "":
@@ -84,8 +101,13 @@ func rowToMove(v state.View, r MoveRequest) (*api.Volume, error) {
 	if row := v.CopyOn(r.Volume, r.From); row != nil {
 		return row, nil
 	}
+	// A request may be repeated after its move has taken the row away from r.From.
 	for _, row := range rows {
-		if op := row.Operation; op.Committed() && op.Source == r.From && cmp.Or(r.To, op.Target) == row.NodeId {
+		op := row.Operation
+		if !op.Committed() || op.Source != r.From {
+			continue
+		}
+		if destination := cmp.Or(r.To, op.Target); row.NodeId == destination {
 			return row, nil
 		}
 	}
@@ -93,14 +115,17 @@ func rowToMove(v state.View, r MoveRequest) (*api.Volume, error) {
 		r.Volume, NodeNames(rows), cmp.Or(v.Node(r.From).GetName(), r.From))
 }
 
-// again answers a request for a move that is in progress.
-func again(v state.View, op *api.VolumeOperation, r MoveRequest) *Started {
+// updateMove applies a request's MaxStop and Force to a move in progress, unless that has begun to stop its tasks.
+func updateMove(v state.View, op *api.VolumeOperation, r MoveRequest) *Started {
 	s := &Started{Rows: Rows(v, op.Id)}
-	maxStop, force := cmp.Or(r.MaxStop, op.MaxStop.AsDuration()), r.Force || op.Forced
-	if (maxStop != op.MaxStop.AsDuration() || force != op.Forced) && !op.Halts() && !op.Committed() {
+	maxStop := cmp.Or(r.MaxStop, op.MaxStop.AsDuration())
+	force := r.Force || op.Forced
+	differs := maxStop != op.MaxStop.AsDuration() || force != op.Forced
+	if differs && !op.Halts() && !op.Committed() {
 		for i, row := range s.Rows {
 			s.Rows[i] = proto.CloneOf(row)
-			s.Rows[i].Operation.MaxStop, s.Rows[i].Operation.Forced = durationpb.New(maxStop), force
+			s.Rows[i].Operation.MaxStop = durationpb.New(maxStop)
+			s.Rows[i].Operation.Forced = force
 		}
 		s.Change = &api.ChangeVolumes{Put: s.Rows}
 	}
@@ -119,25 +144,24 @@ func checkSource(v state.View, g group, asked *api.Volume) error {
 		return err
 	}
 	for _, row := range g.rows {
-		it := "it"
-		if row.Id != asked.Id {
-			it = fmt.Sprintf("it is tied to %q, which", row.Id)
+		why := whyImmovable(v, row)
+		if why == "" {
+			continue
 		}
-		if why := immovable(v, row); why != "" {
-			return fmt.Errorf("%s %s", it, why)
+		if row.Id == asked.Id {
+			return fmt.Errorf("it %s", why)
 		}
+		return fmt.Errorf("it is tied to %q, which %s", row.Id, why)
 	}
-	for _, slot := range g.slots() {
-		if u := g.users[slot]; u.svc.Spec.Mode == api.ModeGlobal {
-			return fmt.Errorf("the global service %s uses %q on node %q, and stays there",
-				u.svc.Id, u.ids[0], source.Name)
-		}
+	if u := g.globalUser(); u != nil {
+		return fmt.Errorf("the global service %s uses %q on node %q, and stays there",
+			u.svc.Id, u.volumes[0], source.Name)
 	}
 	return nil
 }
 
-// immovable returns why a row can't leave its node, as the rest of a sentence about it, or "".
-func immovable(v state.View, row *api.Volume) string {
+// whyImmovable returns why a row can't leave its node, as the rest of a sentence about it, or "".
+func whyImmovable(v state.View, row *api.Volume) string {
 	switch {
 	case row.PerNode:
 		return "belongs to a global service, so each node keeps its own; `orch volume export` saves its data"
@@ -166,12 +190,13 @@ func sharedWith(v state.View, row *api.Volume, node string) *api.Volume {
 	if row.Kind == api.VolumeManaged {
 		return nil
 	}
-	rows := v.VolumesAt(node)
-	if i := slices.IndexFunc(rows, func(o *api.Volume) bool {
-		return o.Stack() != row.Stack() && o.Kind == row.Kind && !o.InTrash() && v.Stack(o.Stack()) != nil &&
-			spec.Overlap(o.Name(), row.Name())
-	}); i >= 0 {
-		return rows[i]
+	for _, other := range v.VolumesAt(node) {
+		if other.Stack() == row.Stack() || other.InTrash() || v.Stack(other.Stack()) == nil {
+			continue
+		}
+		if other.Kind == row.Kind && spec.Overlap(other.Name(), row.Name()) {
+			return other
+		}
 	}
 	return nil
 }

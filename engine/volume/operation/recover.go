@@ -1,10 +1,9 @@
 package operation
 
 import (
-	"cmp"
 	"fmt"
-	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -32,20 +31,23 @@ func Recover(v state.View, r RecoverRequest, now time.Time) (*Started, error) {
 		return nil, refuse(state.InUse, "volume %q isn't lost: node %q is up and has it; `orch volume restore %[1]s` "+
 			"replaces its data with a backup", row.Id, row.NodeName)
 	}
-	g, stays := lostWith(v, row)
+	g, intact := lostWith(v, row)
 	if i := slices.IndexFunc(g.rows, v.CanRefill); i >= 0 {
 		return nil, cannot("recover", row.Id, newerReplicas(g.rows[i]))
 	}
-	backups, err := backupsOf(v, g, r.BackupOf)
-	if err = cmp.Or(checkIdle(v, g), err); err != nil {
+	if err := checkIdle(v, g); err != nil {
 		return nil, cannot("recover", row.Id, err)
 	}
-	target, err := recoveryTarget(v, g, r, stays)
+	backups, err := backupsOf(v, g, r.BackupOf)
 	if err != nil {
 		return nil, cannot("recover", row.Id, err)
 	}
-	if target.Name != row.NodeName { // the slots of global services belong to their node
-		maps.DeleteFunc(g.users, func(slot string, _ *user) bool { return g.isGlobal(slot) })
+	target, err := recoveryTarget(v, g, r, intact)
+	if err != nil {
+		return nil, cannot("recover", row.Id, err)
+	}
+	if target.Name != row.NodeName { // only a node with the same name inherits the slots of global services
+		g = g.withoutGlobalUsers()
 	}
 	op := &api.VolumeOperation{Id: r.ID, Kind: api.OperationRecover, By: r.By, Target: target.Id}
 	return beginRestore(v, g, op, backups, now), nil
@@ -58,66 +60,81 @@ func newerReplicas(row *api.Volume) error {
 		"%[1]s` after that", row.Id, row.NodeName)
 }
 
-// lostWith returns the group of a lost row with only the rows that are lost, and a tied row that isn't, or nil. The
-// folders of global services are on every node, so they don't count.
-func lostWith(v state.View, row *api.Volume) (g group, stays *api.Volume) {
-	g = tiedTo(v, row)
-	g.rows = slices.DeleteFunc(g.rows, func(other *api.Volume) bool {
-		if other.PerNode && other.Kind != api.VolumeManaged && other.Id != row.Id {
-			return true
+// lostWith returns the group of a lost row, with only the rows that are lost. If the node is up and only some volumes
+// are missing, it also returns one that is intact.
+func lostWith(v state.View, row *api.Volume) (lost group, intact *api.Volume) {
+	tied := groupTiedTo(v, row)
+	lost.users = tied.users
+	for _, other := range tied.rows {
+		isGlobalFolder := other.PerNode && other.Kind != api.VolumeManaged
+		if isGlobalFolder && other.Id != row.Id {
+			continue // every node has its own
 		}
-		if !IsLost(v, other) {
-			stays = other
+		if IsLost(v, other) {
+			lost.rows = append(lost.rows, other)
+		} else {
+			intact = other
 		}
-		return stays == other
-	})
-	return g, stays
+	}
+	return lost, intact
 }
 
 // backupsOf returns the backup of each row of a group. Tasks need all of their volumes, and only an operator may decide
 // that one of them starts empty.
-func backupsOf(v state.View, g group, of func(*api.Volume) *api.Backup) (all []*api.Backup, err error) {
-	var ids, commands []string
-	for _, row := range g.rows {
-		b := of(row)
-		if b == nil {
-			ids = append(ids, fmt.Sprintf("%q", row.Id))
+func backupsOf(v state.View, g group, backupOf func(*api.Volume) *api.Backup) ([]*api.Backup, error) {
+	backups := make([]*api.Backup, len(g.rows))
+	var lacking, commands []string
+	for i, row := range g.rows {
+		backups[i] = backupOf(row)
+		if backups[i] == nil {
+			lacking = append(lacking, strconv.Quote(row.Id))
 			commands = append(commands, fmt.Sprintf("`orch volume abandon %s --node %s`", row.Id, row.NodeName))
-			continue
 		}
-		all, err = append(all, b), cmp.Or(err, checkFillable(v, row, b))
 	}
-	if len(ids) > 0 {
+	if len(lacking) > 0 {
 		return nil, fmt.Errorf("its tasks also need %s, of which there is no backup; to start them without that data, "+
-			"run %s first", strings.Join(ids, ", "), strings.Join(commands, " and "))
+			"run %s first", strings.Join(lacking, ", "), strings.Join(commands, " and "))
 	}
-	return all, err
+	for i, row := range g.rows {
+		if err := checkFillable(v, row, backups[i]); err != nil {
+			return nil, err
+		}
+	}
+	return backups, nil
 }
 
-// recoveryTarget returns the node on which a group comes back, preferably one with the name of its old node. stays is a
-// tied row that isn't lost, or nil.
-func recoveryTarget(v state.View, g group, r RecoverRequest, stays *api.Volume) (*api.Node, error) {
-	row, want := r.Row, r.Node
-	namesake := v.NodeNamed(row.NodeName)
-	switch {
-	case stays != nil && cmp.Or(want, stays.NodeId) != stays.NodeId:
-		return nil, fmt.Errorf("it is tied to %q, which is on node %q: recover it there, and then take both to "+
-			"another node with `orch volume move %s NODE`", stays.Id, stays.NodeName, row.Id)
-	case stays != nil:
-		want = stays.NodeId
-	case !row.PerNode:
-	case namesake.GetStatus() != api.NodeUp || cmp.Or(want, namesake.Id) != namesake.Id:
-		return nil, fmt.Errorf("it belongs to a global service, so it only comes back on a node named %q: remove the "+
-			"old node with `orch node rm %[1]s`, and join a host under its name", row.NodeName)
-	default:
-		want = namesake.Id
+// recoveryTarget returns the node on which a group comes back, preferably one with the name of its old node. intact is
+// a tied row that isn't lost, or nil.
+func recoveryTarget(v state.View, g group, r RecoverRequest, intact *api.Volume) (*api.Node, error) {
+	namesake := v.NodeNamed(r.Row.NodeName)
+	required, err := r.requiredNode(intact, namesake)
+	if err != nil {
+		return nil, err
 	}
-	return firstFit(v, want, namesake.GetId(), func(n *api.Node) error {
-		if n.Id == row.NodeId {
-			return cmp.Or(checkAgent(n), checkRestic(n))
+	return firstFit(v, required, namesake.GetId(), func(n *api.Node) error {
+		if n.Id == r.Row.NodeId { // no task changes its node
+			return firstError(checkAgent(n), checkRestic(n))
 		}
-		moving := group{rows: g.rows, users: maps.Clone(g.users)}
-		maps.DeleteFunc(moving.users, func(slot string, _ *user) bool { return g.isGlobal(slot) })
-		return cmp.Or(checkTarget(v, moving, n), checkRestic(n))
+		return firstError(checkTarget(v, g.withoutGlobalUsers(), n), checkRestic(n))
 	})
+}
+
+// requiredNode returns the id of the only node that a recovery can go to, or "" if any will do.
+func (r RecoverRequest) requiredNode(intact *api.Volume, namesake *api.Node) (string, error) {
+	allows := func(node string) bool { return r.Node == "" || r.Node == node }
+	if intact != nil {
+		if !allows(intact.NodeId) {
+			return "", fmt.Errorf("it is tied to %q, which is on node %q: recover it there, and then take both to "+
+				"another node with `orch volume move %s NODE`", intact.Id, intact.NodeName, r.Row.Id)
+		}
+		return intact.NodeId, nil
+	}
+	if r.Row.PerNode {
+		if namesake.GetStatus() != api.NodeUp || !allows(namesake.Id) {
+			return "", fmt.Errorf("it belongs to a global service, so it only comes back on a node named %q: "+
+				"remove the old node with `orch node rm %[1]s`, and join a host under its name", r.Row.NodeName)
+		}
+		return namesake.Id, nil
+	}
+	return r.Node, nil
 }

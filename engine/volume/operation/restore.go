@@ -41,15 +41,19 @@ func Restore(v state.View, r RestoreRequest, now time.Time) (*Started, error) {
 // RestoreStack starts one operation for several requests without a node, so that their tasks stop once, and their rows
 // change in one entry. Errors are refusals.
 func RestoreStack(v state.View, requests []RestoreRequest, now time.Time) (*Started, error) {
-	all, backups := group{users: map[string]*user{}}, []*api.Backup{}
-	for _, r := range slices.SortedFunc(slices.Values(requests), func(a, b RestoreRequest) int {
+	sorted := slices.Clone(requests) // the rows of a group are sorted
+	slices.SortFunc(sorted, func(a, b RestoreRequest) int {
 		return cmp.Or(cmp.Compare(a.Volume, b.Volume), cmp.Compare(a.Row.GetNumber(), b.Row.GetNumber()))
-	}) {
+	})
+	all := group{users: map[string]*user{}}
+	var backups []*api.Backup
+	for _, r := range sorted {
 		g, _, err := planRestore(v, r)
 		if err != nil {
 			return nil, err
 		}
-		all.rows, backups = append(all.rows, g.rows[0]), append(backups, r.Backup)
+		all.rows = append(all.rows, g.rows[0])
+		backups = append(backups, r.Backup)
 		maps.Copy(all.users, g.users)
 	}
 	op := &api.VolumeOperation{Id: requests[0].ID, Kind: api.OperationRestore, By: requests[0].By, OfStack: true}
@@ -61,23 +65,23 @@ func planRestore(v state.View, r RestoreRequest) (group, *api.Node, error) {
 	if err := checkRecorded(v, "restore", r.Volume); err != nil {
 		return group{}, nil, err
 	}
-	choose := groupToReplace
-	if r.Row == nil {
-		choose = groupToCreate
-	}
-	g, target, err := choose(v, r)
-	if err == nil {
-		err = cmp.Or(checkFillable(v, g.rows[0], r.Backup), checkIdle(v, g))
-	}
+	g, target, err := groupToRestore(v, r)
 	if err != nil {
-		err = cannot("restore", r.Volume, err)
+		return group{}, nil, cannot("restore", r.Volume, err)
 	}
-	return g, target, err
+	if err := firstError(checkFillable(v, g.rows[0], r.Backup), checkIdle(v, g)); err != nil {
+		return group{}, nil, cannot("restore", r.Volume, err)
+	}
+	return g, target, nil
 }
 
-// groupToReplace returns the group and the target of a restore into an existing row.
-func groupToReplace(v state.View, r RestoreRequest) (group, *api.Node, error) {
-	row, source := r.Row, v.Node(r.Row.NodeId)
+// groupToRestore returns the group and the target of a restore: into a new row, in place, or onto another node.
+func groupToRestore(v state.View, r RestoreRequest) (group, *api.Node, error) {
+	row := r.Row
+	if row == nil {
+		return groupToCreate(v, r)
+	}
+	source := v.Node(row.NodeId)
 	if source.GetStatus() != api.NodeUp && v.CanRefill(row) {
 		return group{}, nil, fmt.Errorf("its node %q is down or was removed, and %w", row.NodeName, newerReplicas(row))
 	}
@@ -86,42 +90,62 @@ func groupToReplace(v state.View, r RestoreRequest) (group, *api.Node, error) {
 			"for good, run `orch volume recover %s`", row.NodeName, row.Id)
 	}
 	if r.Node == "" || r.Node == source.Id {
-		return alone(v, row), source, cmp.Or(checkAgent(source), checkRestic(source))
+		return groupOfRow(v, row), source, firstError(checkAgent(source), checkRestic(source))
 	}
-	g := tiedTo(v, row)
+	return groupToRelocate(v, r, source)
+}
+
+// groupToRelocate returns the group and the target of a restore that takes a row and its tasks to another node. It
+// copies nothing from the source, so it is refused if the tasks have other data there.
+func groupToRelocate(v state.View, r RestoreRequest, source *api.Node) (group, *api.Node, error) {
+	row := r.Row
+	g := groupTiedTo(v, row)
 	for _, other := range g.rows {
 		if other.Id != row.Id && (other.Exists || isAboutToExist(v, other)) {
 			return g, nil, fmt.Errorf("it is tied to %q, which is on node %q: restore it there, and then take both "+
 				"to another node with `orch volume move %s NODE`", other.Id, other.NodeName, row.Id)
 		}
 	}
-	if row.PerNode || slices.ContainsFunc(g.slots(), g.isGlobal) {
+	if row.PerNode || g.globalUser() != nil {
 		return g, nil, fmt.Errorf("a global service uses it, so it stays on node %q: restore it there, or fill "+
 			"another volume with --as", source.Name)
 	}
 	// Only the task's own node can see whether it has data there. For a dump, the task that loads it shows that.
-	if path := hiddenBy(v, row); path != "" && r.Backup.Spec.GetConsistency() != api.ConsistencyDump {
+	if path := imageVolumeInside(v, row); path != "" && r.Backup.Spec.GetConsistency() != api.ConsistencyDump {
 		return g, nil, fmt.Errorf("the image's VOLUME %s hides a part of it, and any data there is deleted with the "+
 			"task: restore it without --node, which checks that first", path)
 	}
 	g.rows = []*api.Volume{row}
 	target, err := firstFit(v, r.Node, "", func(n *api.Node) error {
-		return cmp.Or(checkTarget(v, g, n), checkRestic(n))
+		return firstError(checkTarget(v, g, n), checkRestic(n))
 	})
 	return g, target, err
 }
 
-// hiddenBy returns a VOLUME of a live task's image that lies inside the task's mount of a row, or "".
-func hiddenBy(v state.View, row *api.Volume) string {
+// imageVolumeInside returns a VOLUME of a live task's image that lies inside the task's mount of a row, or "". Docker
+// mounts an anonymous volume there, so the files below that path aren't in the row's volume.
+func imageVolumeInside(v state.View, row *api.Volume) string {
 	for _, slot := range row.Slots {
 		for _, t := range v.TasksIn(slot) {
-			for _, m := range v.Service(t.ServiceId).GetSpec().GetTask().GetMounts() {
-				isRow := m.Type == api.MountVolume && (m.Source == row.Name() || api.PerTask(m.Source))
-				for _, path := range t.Status.GetImageVolumes() {
-					if isRow && state.Live(t) && strings.HasPrefix(path, strings.TrimSuffix(m.Target, "/")+"/") {
-						return path
-					}
-				}
+			if path := imageVolumeOfTask(v, t, row); path != "" && state.Live(t) {
+				return path
+			}
+		}
+	}
+	return ""
+}
+
+// imageVolumeOfTask is imageVolumeInside for one task.
+func imageVolumeOfTask(v state.View, t *api.Task, row *api.Volume) string {
+	for _, m := range v.Service(t.ServiceId).GetSpec().GetTask().GetMounts() {
+		mayBeRow := m.Source == row.Name() || api.PerTask(m.Source)
+		if m.Type != api.MountVolume || !mayBeRow {
+			continue
+		}
+		prefix := strings.TrimSuffix(m.Target, "/") + "/"
+		for _, path := range t.Status.GetImageVolumes() {
+			if strings.HasPrefix(path, prefix) {
+				return path
 			}
 		}
 	}
@@ -129,48 +153,74 @@ func hiddenBy(v state.View, row *api.Volume) string {
 }
 
 // groupToCreate returns the group of a new row, and its node: preferably the one where the backup was made.
-func groupToCreate(v state.View, r RestoreRequest) (g group, target *api.Node, err error) {
+func groupToCreate(v state.View, r RestoreRequest) (group, *api.Node, error) {
 	if !isManagedID(r.Volume) {
-		return g, nil, errors.New("that is not the id of a managed volume, such as shop/data")
+		return group{}, nil, errors.New("that is not the id of a managed volume, such as shop/data")
 	}
-	b := r.Backup
-	target, err = firstFit(v, r.Node, v.NodeNamed(b.NodeName).GetId(), func(n *api.Node) error {
-		row := &api.Volume{Id: r.Volume, Kind: api.VolumeManaged, Runtime: b.Runtime, NodeId: n.Id, NodeName: n.Name}
-		declared := describe(v, row)
-		if row.PerNode = row.PerNode && declared; row.PerNode && r.Node == "" && n.Name != b.NodeName {
+	preferred := v.NodeNamed(r.Backup.NodeName).GetId()
+	target, err := firstFit(v, r.Node, preferred, func(n *api.Node) error {
+		row := newRowForBackup(v, r, n)
+		if row.PerNode && r.Node == "" && n.Name != r.Backup.NodeName {
 			return fmt.Errorf("each node has its own copy, and the backup is not that of %q: choose a node with --node",
 				n.Name)
 		}
-		if b.Subject == row.Id && strings.Contains(b.Copy, "/") { // the replica gets its own data back
-			row.Slots = []string{b.Copy}
-		}
-		row.Number, row.Generation = v.NextCopy(row.Id)
-		g = group{rows: []*api.Volume{row}}
-		return cmp.Or(checkTarget(v, g, n), checkRestic(n), checkMounters(v, row, n))
+		g := group{rows: []*api.Volume{row}}
+		return firstError(checkTarget(v, g, n), checkRestic(n), checkMounters(v, row, n))
 	})
-	return g, target, err
+	if err != nil {
+		return group{}, nil, err
+	}
+	return group{rows: []*api.Volume{newRowForBackup(v, r, target)}}, target, nil
+}
+
+// newRowForBackup returns the row that a restore would create on a node. No service has to declare the volume.
+func newRowForBackup(v state.View, r RestoreRequest, n *api.Node) *api.Volume {
+	b := r.Backup
+	row := &api.Volume{Id: r.Volume, Kind: api.VolumeManaged, Runtime: b.Runtime, NodeId: n.Id, NodeName: n.Name}
+	applyDeclaration(v, row)
+	// If the backup names its copy by the id of a slot, that replica gets its own data back.
+	if b.Subject == row.Id && strings.Contains(b.Copy, "/") {
+		row.Slots = []string{b.Copy}
+	}
+	row.Number, row.Generation = v.NextCopy(row.Id)
+	return row
 }
 
 // checkMounters returns why the tasks that will use a new row couldn't run on its node, or nil.
 func checkMounters(v state.View, row *api.Volume, n *api.Node) error {
-	g, ledger := group{users: map[string]*user{}}, place.NewLedger(v)
+	g := group{users: map[string]*user{}}
+	ledger := place.NewLedger(v)
 	for _, svc := range v.ServicesOf(row.Stack()) {
-		tasks := prototypes(v, svc, n.Id)
-		i := slices.IndexFunc(tasks, func(t *api.Task) bool {
-			return slices.ContainsFunc(v.TaskData(t), func(d spec.Data) bool { return d.Name == row.Name() }) &&
-				!slices.ContainsFunc(current(v, row.Id), func(c *api.Volume) bool {
-					return slices.Contains(c.Slots, t.SlotId)
-				})
-		})
-		if i < 0 || svc.Spec.Mode == api.ModeGlobal {
+		if svc.Spec.Mode == api.ModeGlobal {
+			continue // its tasks don't follow the row
+		}
+		t := firstWithoutCopy(v, svc, row)
+		if t == nil {
 			continue
 		}
-		if h := ledger.Home(svc, tasks[i]); h.IsFixed() && h.Row != nil && h.Row.Id != row.Id && h.Node != n.Id {
-			return fmt.Errorf("it is tied to %q, which is on node %q, not on %q", h.Row.Id, h.Row.NodeName, n.Name)
+		home := ledger.Home(svc, t)
+		isTiedByOtherData := home.IsFixed() && home.Row != nil && home.Row.Id != row.Id
+		if isTiedByOtherData && home.Node != n.Id {
+			return fmt.Errorf("it is tied to %q, which is on node %q, not on %q",
+				home.Row.Id, home.Row.NodeName, n.Name)
 		}
-		g.users[tasks[i].SlotId] = &user{svc: svc, task: tasks[i]}
+		g.users[t.SlotId] = &user{svc: svc, task: t}
 	}
 	return checkTasks(v, g, n)
+}
+
+// firstWithoutCopy returns a sample task for the slot of a service that would get a new row, or nil. That is the first
+// one that mounts the volume and has no copy of it.
+func firstWithoutCopy(v state.View, svc *api.Service, row *api.Volume) *api.Task {
+	copies := liveCopies(v, row.Id)
+	for _, t := range sampleTasks(v, svc, row.NodeId) {
+		mounts := slices.ContainsFunc(v.TaskData(t), func(d spec.Data) bool { return d.Name == row.Name() })
+		hasCopy := slices.ContainsFunc(copies, func(c *api.Volume) bool { return slices.Contains(c.Slots, t.SlotId) })
+		if mounts && !hasCopy {
+			return t
+		}
+	}
+	return nil
 }
 
 // checkRestic returns an error unless a node can read backups.
@@ -193,35 +243,60 @@ func checkFillable(v state.View, row *api.Volume, b *api.Backup) error {
 	case row.Unowned:
 		return fmt.Errorf("%q belongs to no cluster; run `orch volume adopt %[1]s` first", row.Id)
 	case row.Outdated, v.DeclarationOf(row) == state.Unpinned:
-		return fmt.Errorf("%q %s", row.Id, immovable(v, row))
-	case b.Spec.GetConsistency() != api.ConsistencyDump:
-		return nil
+		return fmt.Errorf("%q %s", row.Id, whyImmovable(v, row))
+	case b.Spec.GetConsistency() == api.ConsistencyDump:
+		return checkLoader(v, row, b)
 	}
-	l, err := v.LoaderOf(&api.BackupRun{
-		Kind: api.RunRestore, Subject: b.Subject, Backup: b, VolumeKey: row.Key(), NodeName: row.NodeName,
-	})
-	if err == nil && l.Service.Spec.Task.GetRuntime() != row.Runtime {
-		return fmt.Errorf("backup %s is a dump, which service %s loads in runtime %s, but %q is in runtime %s",
-			b.ShortID(), l.Service.Id, l.Service.Spec.Task.GetRuntime(), row.Id, row.Runtime)
-	}
-	return err
+	return nil
 }
 
-// beginRestore starts an operation that fills each row of a group from its backup, with a run on the target.
-func beginRestore(v state.View, g group, op *api.VolumeOperation, backups []*api.Backup, now time.Time) *Started {
-	op.Deadline = timestamppb.New(now.Add(receiveTimeout))
-	s := begin(v, g, op, now)
-	for i, row := range s.Rows {
-		b, op := backups[i], row.Operation
-		op.Source, op.Target = row.NodeId, cmp.Or(op.Target, row.NodeId)
-		run := &api.BackupRun{
-			Subject: b.Subject, Id: fmt.Sprintf("%s-%d", op.Id, i+1), Kind: api.RunRestore, Target: b.Target,
-			Copy: b.Copy, NodeId: op.Target, NodeName: v.Node(op.Target).Name, By: op.By, CreatedAt: op.StartedAt,
-			Deadline: op.Deadline, VolumeKey: row.Key(), Generation: op.Generation, Backup: b,
-			Operation: op.Id, Step: api.BackupRunning,
-		}
-		op.RunSubject, op.Run, op.TakenAt = run.Subject, run.Id, b.TakenAt
-		s.Runs = append(s.Runs, run)
+// checkLoader returns an error unless a service can load a dump into a row.
+func checkLoader(v state.View, row *api.Volume, b *api.Backup) error {
+	loader, err := v.LoaderOf(&api.BackupRun{
+		Kind: api.RunRestore, Subject: b.Subject, Backup: b, VolumeKey: row.Key(), NodeName: row.NodeName,
+	})
+	if err != nil {
+		return err
 	}
-	return s
+	if runtime := loader.Service.Spec.Task.GetRuntime(); runtime != row.Runtime {
+		return fmt.Errorf("backup %s is a dump, which service %s loads in runtime %s, but %q is in runtime %s",
+			b.ShortID(), loader.Service.Id, runtime, row.Id, row.Runtime)
+	}
+	return nil
+}
+
+// beginRestore starts an operation that fills each row of a group from the backup with the same index, with a run on
+// the target.
+func beginRestore(v state.View, g group, common *api.VolumeOperation, backups []*api.Backup, now time.Time) *Started {
+	common.Deadline = timestamppb.New(now.Add(receiveTimeout))
+	started := begin(v, g, common, now)
+	for i, row := range started.Rows {
+		b := backups[i]
+		op := row.Operation
+		op.Source = row.NodeId
+		if op.OfStack {
+			op.Target = row.NodeId // each row stays on its node
+		}
+		op.RunSubject = b.Subject
+		op.Run = fmt.Sprintf("%s-%d", op.Id, i+1)
+		op.TakenAt = b.TakenAt
+		started.Runs = append(started.Runs, &api.BackupRun{
+			Subject:    op.RunSubject,
+			Id:         op.Run,
+			Kind:       api.RunRestore,
+			Step:       api.BackupRunning,
+			Operation:  op.Id,
+			By:         op.By,
+			CreatedAt:  op.StartedAt,
+			Deadline:   op.Deadline,
+			Backup:     b,
+			Target:     b.Target,
+			Copy:       b.Copy,
+			NodeId:     op.Target,
+			NodeName:   v.Node(op.Target).Name,
+			VolumeKey:  row.Key(),
+			Generation: op.Generation,
+		})
+	}
+	return started
 }

@@ -1,7 +1,6 @@
 package operation
 
 import (
-	"cmp"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -12,39 +11,43 @@ import (
 	"orch/engine/state/phrase"
 )
 
-// A BackupRun does the work of a restore, a recovery or a backup. If either of the two fails, so does the other.
+// A BackupRun does the work of a restore, a recovery or a backup. If the run or its operation fails, so does the other.
 
 // runOf returns the run that does the work for a row, or nil.
-func (r *run) runOf(row *api.Volume) *api.BackupRun {
+func (r *runner) runOf(row *api.Volume) *api.BackupRun {
 	return r.view.BackupRun(row.Operation.RunSubject, row.Operation.Run)
 }
 
 // endedRun returns the outcome and the reason that follow from a run that won't do its work; or "" and nil.
-func (r *run) endedRun() (outcome string, why *api.Phrase) {
+func (r *runner) endedRun() (outcome string, why *api.Phrase) {
 	for _, row := range r.rows {
 		op := row.Operation
-		if op.Run == "" || r.kind.Restores && (op.Step != api.VolumeRestoring || op.Work != nil) {
-			continue
+		if op.Run == "" {
+			continue // moves and imports have no runs
 		}
-		switch run := r.runOf(row); {
+		if r.kind.Restores && (op.Step != api.VolumeRestoring || op.Work != nil) {
+			continue // collectRuns has stored the result, so the run is no longer needed
+		}
+		run := r.runOf(row)
+		switch {
 		case run == nil:
 			return api.OutcomeFailed, phrase.RunGone
 		case run.Outcome == api.OutcomeCancelled:
 			return run.Outcome, phrase.ReasonOf(run)
 		case run.Work.GetError() != "":
-			return api.OutcomeFailed, phrase.WorkFailed(row.Id, r.nameOf(op.Target), phrase.Quote(run.Work.Error))
+			return api.OutcomeFailed, phrase.WorkFailed(row.Id, r.nodeName(op.Target), phrase.Quote(run.Work.Error))
 		case run.Outcome == api.OutcomeFailed:
-			return run.Outcome, phrase.WorkFailed(row.Id, r.nameOf(op.Target), phrase.ReasonOf(run))
+			return run.Outcome, phrase.WorkFailed(row.Id, r.nodeName(op.Target), phrase.ReasonOf(run))
 		}
 	}
 	return "", nil
 }
 
 // collectRuns stores the result of each run of a restore that has succeeded as the work of its row.
-func (r *run) collectRuns() {
+func (r *runner) collectRuns() {
 	for i, row := range r.rows {
 		if run := r.runOf(row); row.Operation.Work == nil && run.GetOutcome() == api.OutcomeSucceeded {
-			r.set(func(*api.VolumeOperation) {})
+			r.beginChanges()
 			w := run.Work
 			r.rows[i].Operation.Work = &api.VolumeWork{
 				Key: row.Key(), Operation: r.op.Id, Seq: r.op.Seq,
@@ -54,21 +57,25 @@ func (r *run) collectRuns() {
 	}
 }
 
-// endOrphans returns the commands that end the runs whose operation has ended before its commit, or was dropped when
-// the cluster was restored. They have entries of their own, so that nothing delays the start of stopped tasks.
-func endOrphans(v state.View, now time.Time) (commands []*api.Command) {
+// endOrphanedRuns returns the commands that end the runs whose operation has ended before its commit, or was dropped
+// when the cluster was restored. They have entries of their own, so that nothing delays the start of stopped tasks.
+func endOrphanedRuns(v state.View, now time.Time) (commands []*api.Command) {
 	for _, run := range v.OpenBackupRuns() {
-		depends := run.Kind == api.RunRestore || run.Kind == api.RunBackup && run.Step != api.BackupUpload
-		op := v.Volume(run.VolumeKey).GetOperation()
-		if op.GetId() != run.Operation {
-			op = nil
+		if !needsOperation(run) {
+			continue
 		}
-		if run.Operation == "" || !depends || op != nil && op.Outcome == "" || run.Work.GetError() != "" {
+		if run.Work.GetError() != "" {
 			continue // package backup ends a run that has failed by itself
 		}
+		op := operationOf(v, run)
+		if op != nil && op.Outcome == "" {
+			continue
+		}
 		run = proto.CloneOf(run)
-		run.Outcome, run.EndedAt = api.OutcomeCancelled, timestamppb.New(now)
-		run.ReasonPhrase = cmp.Or(op.GetReasonPhrase(), phrase.OperationGone)
+		run.EndedAt = timestamppb.New(now)
+		run.ReasonPhrase = firstReason(op.GetReasonPhrase(), phrase.OperationGone)
+		run.Outcome = api.OutcomeCancelled
+		// Operators don't see the operation of a backup, so its run has to show the failure.
 		if run.Kind == api.RunBackup && op.GetOutcome() == api.OutcomeFailed {
 			run.Outcome = api.OutcomeFailed
 		}
@@ -76,4 +83,23 @@ func endOrphans(v state.View, now time.Time) (commands []*api.Command) {
 		commands = append(commands, &api.Command{Kind: &api.Command_Changes{Changes: changes}})
 	}
 	return commands
+}
+
+// needsOperation reports whether a run can only go on while its operation does.
+func needsOperation(run *api.BackupRun) bool {
+	if run.Operation == "" {
+		return false
+	}
+	if run.Kind == api.RunBackup {
+		return run.Step != api.BackupUpload // the upload follows the commit, and may outlast the operation
+	}
+	return run.Kind == api.RunRestore
+}
+
+// operationOf returns the operation of a run, or nil if its row no longer has it.
+func operationOf(v state.View, run *api.BackupRun) *api.VolumeOperation {
+	if op := v.Volume(run.VolumeKey).GetOperation(); op.GetId() == run.Operation {
+		return op
+	}
+	return nil
 }

@@ -1,6 +1,7 @@
 package operation
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -27,8 +28,13 @@ type Started struct {
 // begin returns the change that gives an operation to the rows of a group.
 func begin(v state.View, g group, op *api.VolumeOperation, now time.Time) *Started {
 	stack := v.Stack(g.rows[0].Stack())
-	op.Slots, op.Release, op.StackStopped = g.slots(), stack.GetRelease(), stack.GetStopped()
-	op.Step, op.Seq, op.StartedAt, op.StepAt = volumeop.Of(op).Steps[0], 1, timestamppb.New(now), timestamppb.New(now)
+	op.Slots = g.slots()
+	op.Release = stack.GetRelease()
+	op.StackStopped = stack.GetStopped()
+	op.Step = volumeop.Of(op).Steps[0]
+	op.Seq = 1
+	op.StartedAt = timestamppb.New(now)
+	op.StepAt = timestamppb.New(now)
 	for _, row := range g.rows {
 		op.Rows = append(op.Rows, row.Key())
 	}
@@ -38,17 +44,21 @@ func begin(v state.View, g group, op *api.VolumeOperation, now time.Time) *Start
 		row.Operation = proto.CloneOf(op)
 		if row.Kind == api.VolumeManaged {
 			_, next := v.NextCopy(row.Id)
-			row.Operation.Generation = max(next, row.Generation+1)
+			row.Operation.Generation = max(next, row.Generation+1) // the row may be new, and not in the view
 		}
 		s.Rows = append(s.Rows, row)
 	}
-	s.Change, s.Operation = &api.ChangeVolumes{Put: s.Rows}, s.Rows[0].Operation
+	s.Change = &api.ChangeVolumes{Put: s.Rows}
+	s.Operation = s.Rows[0].Operation
 	return s
 }
 
 func refuse(kind state.RefusalKind, format string, args ...any) error {
 	return &state.Refusal{Kind: kind, Text: fmt.Sprintf(format, args...)}
 }
+
+// firstError returns the first error that isn't nil, or nil.
+func firstError(errs ...error) error { return cmp.Or(errs...) }
 
 // cannot returns the refusal of an operation that the state of the cluster doesn't allow now.
 func cannot(verb, id string, why error) error {
@@ -64,8 +74,8 @@ func checkRecorded(v state.View, verb, id string) error {
 		"`orch node ls` shows their versions", verb, id)
 }
 
-// unknown returns the refusal for a volume that has no row outside the trash.
-func unknown(v state.View, id string) error {
+// refuseUnknown returns the refusal for a volume that has no row outside the trash.
+func refuseUnknown(v state.View, id string) error {
 	if len(v.Copies(id)) > 0 {
 		return refuse(state.NotFound, "volume %q is in the trash; `orch volume undelete %s` brings it back", id, id)
 	}
@@ -97,11 +107,14 @@ func checkAgent(n *api.Node) error {
 func checkIdle(v state.View, g group) error {
 	rows := slices.Clone(g.rows)
 	for _, slot := range g.slots() {
-		rows = append(rows, v.MovedRow(slot))
+		rows = append(rows, v.MovedRow(slot)) // a slot may take part through another of its volumes; may be nil
 	}
 	for _, row := range rows {
-		switch kind := volumeop.Of(row.GetOperation()); {
-		case !row.Busy():
+		if !row.Busy() {
+			continue
+		}
+		kind := volumeop.Of(row.Operation)
+		switch {
 		case kind.Routine && row.Operation.Committed():
 			return fmt.Errorf("the tasks of %q are starting again after a backup; try again when they are ready",
 				row.Id)
@@ -125,9 +138,9 @@ func checkSettled(v state.View, g group) error {
 	if v.Stack(stack).GetRemoved() {
 		return fmt.Errorf("stack %q is being removed; try again when it is gone", stack)
 	}
-	// A release may be waiting for this very operation. It has then placed none of the group's tasks.
+	// A release only counts if the group has placed tasks. Otherwise it may be waiting for this very operation.
 	placed := slices.ContainsFunc(g.slots(), func(slot string) bool {
-		return slices.ContainsFunc(v.TasksIn(slot), func(t *api.Task) bool { return state.Live(t) && t.NodeId != "" })
+		return slices.ContainsFunc(v.TasksIn(slot), isLiveOnNode)
 	})
 	for _, r := range v.Releases(stack) {
 		if placed && r.Outcome == "" && !v.Stack(stack).GetStopped() {
@@ -151,9 +164,19 @@ func checkHalted(v state.View, g group) error {
 
 // Rows returns the rows that take or took part in an operation, by its id.
 func Rows(v state.View, id string) []*api.Volume {
-	other := func(row *api.Volume) bool { return row.Operation == nil || row.Operation.Id != id }
-	if rows := slices.DeleteFunc(v.BusyVolumes(), other); len(rows) > 0 {
+	takesPart := func(row *api.Volume) bool { return row.Operation != nil && row.Operation.Id == id }
+	if rows := filter(v.BusyVolumes(), takesPart); len(rows) > 0 {
 		return rows
 	}
-	return slices.DeleteFunc(v.Volumes(), other)
+	return filter(v.Volumes(), takesPart) // only an operation that has ended needs a search of all rows
+}
+
+// filter returns the rows that match, in a new slice.
+func filter(rows []*api.Volume, matches func(*api.Volume) bool) (matching []*api.Volume) {
+	for _, row := range rows {
+		if matches(row) {
+			matching = append(matching, row)
+		}
+	}
+	return matching
 }

@@ -33,13 +33,13 @@ func chooseTarget(v state.View, g group, id string) (*api.Node, error) {
 // errSource rules out a node without a reason that is worth listing.
 var errSource = errors.New("it is the source")
 
-// firstFit returns the node with that id if check accepts it. For "", it returns the preferred node, which may be
-// empty, or else the least busy one that check accepts. The node that it returns is the last one that it has checked.
-func firstFit(v state.View, id, preferred string, check func(*api.Node) error) (*api.Node, error) {
-	if id != "" {
-		n := v.Node(id)
+// firstFit returns a node that check accepts. If one is required, it tries no other. Otherwise it tries the preferred
+// one, and then all nodes, from the least busy. required and preferred are ids, and may be empty.
+func firstFit(v state.View, required, preferred string, check func(*api.Node) error) (*api.Node, error) {
+	if required != "" {
+		n := v.Node(required)
 		if n == nil {
-			return nil, fmt.Errorf("there is no node %q; `orch node ls` lists them", id)
+			return nil, fmt.Errorf("there is no node %q; `orch node ls` lists them", required)
 		}
 		return n, check(n)
 	}
@@ -52,9 +52,11 @@ func firstFit(v state.View, id, preferred string, check func(*api.Node) error) (
 		if n == nil {
 			continue
 		}
-		if err := check(n); err == nil {
+		err := check(n)
+		if err == nil {
 			return n, nil
-		} else if err != errSource {
+		}
+		if !errors.Is(err, errSource) {
 			reasons = append(reasons, err.Error())
 		}
 	}
@@ -74,11 +76,14 @@ func checkTarget(v state.View, g group, n *api.Node) error {
 		return err
 	}
 	if n.Availability != api.NodeActive {
-		is := map[string]string{api.NodeDrain: "drained", api.NodePause: "paused"}[n.Availability]
-		return fmt.Errorf("node %q is %s; `orch node activate %s` lets it take tasks again", n.Name, is, n.Name)
+		condition := "paused"
+		if n.Availability == api.NodeDrain {
+			condition = "drained"
+		}
+		return fmt.Errorf("node %q is %s; `orch node activate %s` lets it take tasks again", n.Name, condition, n.Name)
 	}
 	for _, row := range g.rows {
-		if err := checkPlace(v, row, n, g.displaces); err != nil {
+		if err := checkPlace(v, row, n, g.mayDisplace); err != nil {
 			return err
 		}
 	}
@@ -86,10 +91,12 @@ func checkTarget(v state.View, g group, n *api.Node) error {
 }
 
 // checkPlace returns why a row can't come to a node, or nil.
-func checkPlace(v state.View, row *api.Volume, n *api.Node, displaces bool) error {
-	for _, other := range current(v, row.Id) {
+func checkPlace(v state.View, row *api.Volume, n *api.Node, mayDisplace bool) error {
+	for _, other := range liveCopies(v, row.Id) {
+		if other.NodeId == n.Id && mayDisplace && isDisplaceable(v, other) {
+			continue
+		}
 		switch {
-		case other.NodeId == n.Id && displaces && isDisplaceable(v, other):
 		case other.NodeId == n.Id && other.Kind == api.VolumeManaged && volume.IsUnused(v, other):
 			return fmt.Errorf("node %q has its own copy of %q (nothing uses it: "+
 				"`orch volume rm %[2]s --node %[1]s` puts it into the trash)", n.Name, row.Id)
@@ -115,6 +122,7 @@ func checkTasks(v state.View, g group, n *api.Node) error {
 		u := g.users[slot]
 		t := proto.CloneOf(u.task)
 		t.NodeId = n.Id
+		// The names can't be compared if the old node was removed, as they may depend on its name and labels.
 		if v.Node(u.task.NodeId) != nil && !slices.EqualFunc(v.TaskData(t), v.TaskData(u.task), sameName) {
 			return fmt.Errorf("%s would mount other data on node %q, as its name depends on the node", slot, n.Name)
 		}

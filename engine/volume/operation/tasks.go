@@ -1,7 +1,6 @@
 package operation
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -12,21 +11,21 @@ import (
 	"orch/engine/volume/place"
 )
 
-// Package reconcile prepares, stops and starts the tasks of an operation. This file only looks at them.
+// Package reconcile prepares, stops and starts the tasks of an operation. This file mostly just looks at them.
 
 const (
 	defaultStopGrace = 10 * time.Second // of both runtimes
 	// stopMargin is added to the time that tasks may take to stop: nodes have to hear of it, and to report.
 	stopMargin = 30 * time.Second
-	// hostPatience is how long the target's host may keep a task from being prepared.
-	hostPatience = 30 * time.Second
+	// hostFaultTimeout is how long the target's host may keep a task from being prepared.
+	hostFaultTimeout = 30 * time.Second
 )
 
-// tasks returns the tasks of the operation's slots for which is holds.
-func (r *run) tasks(is func(*api.Task) bool) (all []*api.Task) {
+// tasks returns the tasks of the operation's slots that match.
+func (r *runner) tasks(matches func(*api.Task) bool) (all []*api.Task) {
 	for _, slot := range r.op.Slots {
 		for _, t := range r.view.TasksIn(slot) {
-			if is(t) {
+			if matches(t) {
 				all = append(all, t)
 			}
 		}
@@ -35,46 +34,57 @@ func (r *run) tasks(is func(*api.Task) bool) (all []*api.Task) {
 }
 
 // successors returns the tasks that were prepared for the operation.
-func (r *run) successors() []*api.Task {
+func (r *runner) successors() []*api.Task {
 	return r.tasks(func(t *api.Task) bool { return t.Operation == r.op.Id })
 }
 
-// running returns the tasks that the operation interrupts.
-func (r *run) running() []*api.Task {
+// runningTasks returns the tasks that the operation interrupts.
+func (r *runner) runningTasks() []*api.Task {
 	return r.tasks(func(t *api.Task) bool { return state.Runs(t) && !r.isJob(t) })
 }
 
-func (r *run) isJob(t *api.Task) bool {
+func (r *runner) isJob(t *api.Task) bool {
 	return r.view.Service(t.ServiceId).GetSpec().GetMode() == api.ModeJob
 }
 
-// unprepared returns a successor that isn't prepared yet, or stands in for one that is still to be created; or nil.
-func (r *run) unprepared() *api.Task {
-	successors := r.successors()
-	for _, t := range successors {
+// unpreparedSuccessor returns a successor that its node hasn't prepared yet, or nil.
+func (r *runner) unpreparedSuccessor() *api.Task {
+	for _, t := range r.successors() {
 		if t.Status.GetPreparedAt() == nil {
 			return t
-		}
-	}
-	for _, slot := range r.op.Slots {
-		if !slices.ContainsFunc(successors, func(s *api.Task) bool { return s.SlotId == slot }) &&
-			r.view.NeedsSuccessor(cmp.Or(r.view.MovedRow(slot).GetOperation(), r.op), slot) {
-			return &api.Task{SlotId: slot}
 		}
 	}
 	return nil
 }
 
-// failedTask returns why a successor won't start, or why a task can't be known to have stopped; or nil.
-func (r *run) failedTask() *api.Phrase {
-	for _, t := range r.successors() {
-		fault := t.Status.GetHostFaultSince()
-		if !state.Wanted(t) || t.NodeId == "" && t.Wait != nil ||
-			fault != nil && r.passed(fault.AsTime().Add(hostPatience)) {
-			return phrase.NotPrepared(t.SlotId, r.nameOf(cmp.Or(t.NodeId, r.op.Target)), trouble(t))
+// lacksSuccessor reports whether package reconcile has yet to create the successor of a slot.
+func (r *runner) lacksSuccessor() bool {
+	successors := r.successors()
+	for _, slot := range r.op.Slots {
+		if slices.ContainsFunc(successors, func(t *api.Task) bool { return t.SlotId == slot }) {
+			continue
+		}
+		// In the restore of a stack, each row has its own target, so the row on the slot's node counts.
+		op := r.view.MovedRow(slot).GetOperation()
+		if op == nil {
+			op = r.op
+		}
+		if r.view.NeedsSuccessor(op, slot) {
+			return true
 		}
 	}
-	for _, t := range r.lost() {
+	return false
+}
+
+// failedTask returns why a successor won't start, or why a task can't be known to have stopped; or nil.
+func (r *runner) failedTask() *api.Phrase {
+	for _, t := range r.successors() {
+		if r.cannotBePrepared(t) {
+			return phrase.NotPrepared(t.SlotId, r.nodeNameOf(t), whyNotRunning(t))
+		}
+	}
+	// A task that was lost before the operation began only delays it; see reasonNotToStop.
+	for _, t := range r.lostTasks() {
 		if !t.Status.StateSince.AsTime().Before(r.op.StartedAt.AsTime()) {
 			return phrase.MayStillRun(t.Id)
 		}
@@ -82,49 +92,86 @@ func (r *run) failedTask() *api.Phrase {
 	return nil
 }
 
-// trouble returns what is known about why a task doesn't run.
-func trouble(t *api.Task) *api.Phrase {
-	return cmp.Or(phrase.ReasonOf(t.Wait), phrase.Of(t.Status.GetMessage(), t.Status.GetMessagePhrase()),
-		phrase.Of(t.StopReason, t.StopReasonPhrase))
+func (r *runner) cannotBePrepared(successor *api.Task) bool {
+	if !state.Wanted(successor) {
+		return true // it has failed, as for a missing image, or was stopped
+	}
+	if successor.NodeId == "" && successor.Wait != nil {
+		return true // the scheduler can't place it on the target
+	}
+	faultSince := successor.Status.GetHostFaultSince()
+	return faultSince != nil && r.hasPassed(faultSince.AsTime().Add(hostFaultTimeout))
 }
 
-// lost returns the tasks on the source of a move or a backup whose end no agent has confirmed.
-func (r *run) lost() []*api.Task {
+// whyNotRunning returns what is known about why a task doesn't run.
+func whyNotRunning(t *api.Task) *api.Phrase {
+	return firstReason(
+		phrase.ReasonOf(t.Wait),
+		phrase.Of(t.Status.GetMessage(), t.Status.GetMessagePhrase()),
+		phrase.Of(t.StopReason, t.StopReasonPhrase),
+	)
+}
+
+// lostTasks returns the tasks that may still write to the data that is being copied, as no agent has confirmed their
+// end. A standby task is a successor that was never allowed to start.
+func (r *runner) lostTasks() []*api.Task {
+	if !r.readsOldData() {
+		return nil
+	}
 	return r.tasks(func(t *api.Task) bool {
-		return r.reads() && t.NodeId == r.op.Source && !state.IsStandby(t) &&
-			t.Status.GetState() == api.TaskState_TASK_STATE_LOST
+		return t.Status.GetState() == api.TaskState_TASK_STATE_LOST && t.NodeId == r.op.Source && !state.IsStandby(t)
 	})
 }
 
-// unstoppable returns what has to end or to become ready before the tasks are stopped, or nil.
-func (r *run) unstoppable() *api.Phrase {
-	if jobs := r.tasks(func(t *api.Task) bool { return state.Live(t) && t.NodeId != "" && r.isJob(t) }); len(jobs) > 0 {
+// reasonNotToStop returns what has to end or to become ready before the tasks are stopped, or nil.
+func (r *runner) reasonNotToStop() *api.Phrase {
+	jobs := r.tasks(func(t *api.Task) bool { return isLiveOnNode(t) && r.isJob(t) })
+	if len(jobs) > 0 {
 		return phrase.AwaitsJob(jobs[0].Id)
 	}
-	// An agent that is back stops the tasks that were given up, but can't report that any more.
-	for _, t := range r.lost() {
-		if !r.passed(r.view.Node(r.op.Source).StatusSince.AsTime().Add(r.stopTime(t) + stopMargin)) {
+	// An agent that is back stops the tasks that were given up, but can't report that any more. So it gets time for it.
+	for _, t := range r.lostTasks() {
+		backSince := r.view.Node(r.op.Source).StatusSince.AsTime()
+		if !r.hasPassed(backSince.Add(r.stopTime(t) + stopMargin)) {
 			return phrase.AwaitsLostTask(t.Id)
 		}
 	}
-	for _, t := range r.tasks(state.Serving) {
-		n, runtime := r.view.Node(t.NodeId), r.view.Version(t.ServiceId, t.Version).GetTask().GetRuntime()
-		if why := spec.RuntimeError(n, runtime); why != "" && r.reads() && !r.op.Forced {
-			wait := phrase.WouldStayDown(t.Id, n.Name, why)
-			if r.op.Kind == api.OperationMove {
-				wait = phrase.ForcedMove(r.named(), r.target(), wait)
-			}
-			return wait
-		}
+	if why := r.awaitsRuntime(); why != nil {
+		return why
 	}
 	return r.awaitsPeers()
 }
 
+// isLiveOnNode reports whether a task has been placed, and hasn't ended.
+func isLiveOnNode(t *api.Task) bool { return state.Live(t) && t.NodeId != "" }
+
+// awaitsRuntime returns a wait if a task serves on a node whose runtime couldn't start it again, as it has to after a
+// backup or a failed move. Otherwise it returns nil.
+func (r *runner) awaitsRuntime() *api.Phrase {
+	if !r.readsOldData() || r.op.Forced {
+		return nil
+	}
+	for _, t := range r.tasks(state.Serving) {
+		node := r.view.Node(t.NodeId)
+		runtime := r.view.Version(t.ServiceId, t.Version).GetTask().GetRuntime()
+		problem := spec.RuntimeError(node, runtime)
+		if problem == "" {
+			continue
+		}
+		wait := phrase.WouldStayDown(t.Id, node.Name, problem)
+		if r.op.Kind == api.OperationMove {
+			return phrase.ForcedMove(r.commandArgument(), r.targetName(), wait) // it adds how to move anyway
+		}
+		return wait
+	}
+	return nil
+}
+
 // stopBlockedJobs stops the tasks of jobs that wait on their node for the missing data, and so would never end.
-func (r *run) stopBlockedJobs() {
+func (r *runner) stopBlockedJobs() {
 	for _, t := range r.tasks(func(t *api.Task) bool { return state.Wanted(t) && r.isJob(t) }) {
 		if place.Blocked(r.view, r.view.Service(t.ServiceId), t) != nil {
-			r.set(func(*api.VolumeOperation) {})
+			r.beginChanges()
 			r.changes.Change = append(r.changes.Change, &api.TaskChange{
 				Id: t.Id, Desired: api.TaskDesired_TASK_DESIRED_STOP,
 				StopReasonPhrase: phrase.StopsForCopy(r.kind.Noun, r.rows[0].Id),
@@ -134,39 +181,64 @@ func (r *run) stopBlockedJobs() {
 }
 
 // stopTime returns how long a task may take to drain and stop.
-func (r *run) stopTime(t *api.Task) time.Duration {
-	task, grace := r.view.Version(t.ServiceId, t.Version).GetTask(), defaultStopGrace
+func (r *runner) stopTime(t *api.Task) time.Duration {
+	task := r.view.Version(t.ServiceId, t.Version).GetTask()
+	grace := defaultStopGrace
 	if task.GetStopGrace() != nil {
 		grace = task.StopGrace.AsDuration()
 	}
 	return task.GetDrain().AsDuration() + grace
 }
 
-// stop enters the step in which tasks stop, with the deadline at which they start again whatever happens. pass is how
-// long the last pass is expected to take. Services may stop one after the other.
-func (r *run) stop(pass time.Duration) {
-	timeout, running := stopMargin+2*max(pass, r.op.MaxStop.AsDuration()), r.running()
-	for _, t := range slices.CompactFunc(running, func(a, b *api.Task) bool { return a.ServiceId == b.ServiceId }) {
-		timeout += r.stopTime(t)
+// enterStop enters the step in which tasks stop, with the deadline at which they start again whatever happens.
+// lastPass is how long the last pass is expected to take.
+func (r *runner) enterStop(lastPass time.Duration) {
+	timeout := stopMargin + 2*max(lastPass, r.op.MaxStop.AsDuration())
+	// The tasks of a service stop together, but services may stop one after the other.
+	running := r.runningTasks()
+	counted := map[string]bool{}
+	for _, t := range running {
+		if !counted[t.ServiceId] {
+			counted[t.ServiceId] = true
+			timeout += r.stopTime(t)
+		}
 	}
 	r.enter(api.VolumeStop, timeout)
 	if len(running) > 0 {
-		r.set(func(op *api.VolumeOperation) { op.StoppedAt = r.stamp() })
+		r.update(func(op *api.VolumeOperation) { op.StoppedAt = r.timestamp() })
 	}
 }
 
-// stopped reports whether nothing can write to the volumes any more.
-func (r *run) stopped() bool {
-	if len(r.tasks(func(t *api.Task) bool {
-		return state.Live(t) && !state.IsStandby(t) && (t.NodeId != "" || !r.isJob(t))
-	})) > 0 {
-		return false
+// haveTasksStopped reports whether nothing can write to the volumes any more.
+func (r *runner) haveTasksStopped() bool {
+	for _, t := range r.tasks(isActive) {
+		isQueuedJob := t.NodeId == "" && r.isJob(t) // it gets no node while the tasks are stopped
+		if !isQueuedJob {
+			return false
+		}
 	}
 	// Slots that are no longer wanted don't take part, but their tasks may still be stopping.
-	return !slices.ContainsFunc(r.sources(), func(node string) bool {
-		return slices.ContainsFunc(r.view.TasksOn(node), func(t *api.Task) bool {
-			return state.Live(t) && !state.IsStandby(t) && r.view.Halting(t).GetOperation().GetId() == r.op.Id &&
-				(!r.kind.KeepsData || writes(r.view, t, r.rows[0]))
-		})
-	})
+	for _, node := range r.sources() {
+		if slices.ContainsFunc(r.view.TasksOn(node), r.stillUsesData) {
+			return false
+		}
+	}
+	return true
+}
+
+// isActive reports whether a task hasn't ended, and isn't a successor that is still held.
+func isActive(t *api.Task) bool { return state.Live(t) && !state.IsStandby(t) }
+
+// stillUsesData reports whether the operation has to wait for the end of a task, whichever slot it is in.
+func (r *runner) stillUsesData(t *api.Task) bool {
+	if !isActive(t) {
+		return false
+	}
+	if mounted := r.view.Halting(t); mounted.GetOperation().GetId() != r.op.Id {
+		return false // it mounts none of the operation's rows
+	}
+	if r.kind.KeepsData {
+		return writes(r.view, t, r.rows[0]) // readers keep running during a backup
+	}
+	return true
 }

@@ -1,0 +1,106 @@
+package operation
+
+import (
+	"time"
+
+	"orch/engine/api"
+	"orch/engine/state"
+	"orch/engine/state/phrase"
+)
+
+// The steps after the commit, in which the successors start and are monitored.
+
+// minMonitor is how long new tasks have to stay up, unless their services are monitored for longer after updates.
+const minMonitor = 2 * time.Second
+
+// watchSuccessors ends a committed operation once its tasks have been ready for a while, or one of them fails.
+func (r *runner) watchSuccessors() {
+	var starting *api.Task
+	for _, t := range r.successors() {
+		if why := r.failureOf(t); why != nil {
+			r.failAfterCommit(why)
+			return
+		}
+		if r.isStillStarting(t) {
+			starting = t
+		}
+	}
+	if starting != nil {
+		if r.hasPassed(r.op.Deadline.AsTime()) {
+			r.failAfterCommit(phrase.NotReady(starting.Id, startTimeout))
+		}
+		return
+	}
+
+	// All tasks are ready.
+	switch {
+	case !r.kind.Has(api.VolumeMonitor):
+		r.measureStop()
+		r.end(api.OutcomeSucceeded, nil)
+	case r.op.Step == api.VolumeStart:
+		r.measureStop()
+		r.enter(api.VolumeMonitor, r.monitorPeriod()+startTimeout)
+	case r.hasPassed(r.op.StepAt.AsTime().Add(r.monitorPeriod())):
+		r.end(api.OutcomeSucceeded, nil)
+	}
+}
+
+// failureOf returns how a successor has failed, or nil.
+func (r *runner) failureOf(t *api.Task) *api.Phrase {
+	switch t.Status.GetState() {
+	case api.TaskState_TASK_STATE_FAILED, api.TaskState_TASK_STATE_LOST:
+		return phrase.FailsOnTarget(t.Id, r.nodeNameOf(t), whyNotRunning(t))
+	}
+	if state.Wanted(t) && r.view.Node(t.NodeId).GetStatus() != api.NodeUp {
+		return phrase.NodeDown(r.nodeNameOf(t))
+	}
+	return nil
+}
+
+// isStillStarting reports whether the operation has to wait for a successor to become ready.
+func (r *runner) isStillStarting(t *api.Task) bool {
+	if !state.Wanted(t) {
+		return false // an operator has stopped or replaced it meanwhile
+	}
+	// A recovery doesn't fail just because a task depends on a service whose own recovery takes longer.
+	if t.Hold && r.kind.Fences && r.hasPassed(r.op.Deadline.AsTime()) {
+		return false
+	}
+	return !state.Ready(t)
+}
+
+// monitorPeriod returns how long the successors have to stay up.
+func (r *runner) monitorPeriod() time.Duration {
+	period := minMonitor
+	for _, t := range r.successors() {
+		update := r.view.Service(t.ServiceId).GetSpec().GetUpdate()
+		period = max(period, update.GetMonitor().AsDuration())
+	}
+	return period
+}
+
+// failAfterCommit ends a committed operation as failed. The new data stays, because a task may have written to it.
+func (r *runner) failAfterCommit(why *api.Phrase) {
+	if r.kind.KeepsData {
+		r.measureStop()
+		r.end(api.OutcomeFailed, why)
+		return
+	}
+	r.end(api.OutcomeFailed, phrase.StaysOnTarget(r.targetName(), why, r.wayBack()))
+}
+
+// wayBack tells an operator how to return to the data from before the commit.
+func (r *runner) wayBack() *api.Phrase {
+	for _, row := range r.rows {
+		for _, old := range r.view.Copies(row.Id) {
+			if old.Trash.GetOperation() == r.op.Id && !old.Missing && !old.Trash.Unseen {
+				return phrase.UndeleteHint(row.Id, old.NodeName)
+			}
+		}
+	}
+	// Folders and external volumes have no trash, but a move leaves their files on the source.
+	if source := r.view.Node(r.op.Source); source != nil && r.kind.Transfers {
+		return phrase.OldCopyHint(r.rows[0].Id, source.Name)
+	}
+	return phrase.NoOldCopy
+}
