@@ -8,7 +8,7 @@ import (
 	"orch/engine/state/phrase"
 )
 
-// What waits for a snapshot, besides the op of its rollout. A failed snapshot holds it, too.
+// The tasks and jobs that must not touch a volume before its snapshot is complete. They keep waiting if it has failed.
 
 // HoldsTask returns why a task of a service may not start before a snapshot is complete, or nil.
 func HoldsTask(v state.View, svc *api.Service, t *api.Task) *api.Phrase {
@@ -16,27 +16,51 @@ func HoldsTask(v state.View, svc *api.Service, t *api.Task) *api.Phrase {
 		return nil
 	}
 	r := v.Rollout(svc.RolloutId)
-	if r.GetPhase() != api.PhaseForward || v.Settled(svc) || t.Version == r.FromVersion ||
-		len(r.Journal) > 1 && opOf(r) == nil {
+	if r.GetPhase() != api.PhaseForward || v.Settled(svc) || !mayLackSnapshots(r) {
 		return nil
 	}
-	// The held successor of a superseded rollout waits as well. A task that restarts a version which has run doesn't.
-	op := opOf(r)
-	if !t.Hold && t.Version != r.ToVersion || op.GetOk() && op.Order != api.OrderStopFirst {
+	if !bringsNewCode(r, t) {
 		return nil
 	}
-	for _, row := range sources(v, r) {
-		if slices.Contains(row.Slots, t.SlotId) && !isComplete(of(v, r, row)) && !hasStartedOn(v, r, row) {
+	for _, row := range rowsToSnapshot(v, r) {
+		if !slices.Contains(row.Slots, t.SlotId) || isComplete(snapshotOf(v, r, row)) {
+			continue
+		}
+		if !hasStartedOn(v, r, row) { // otherwise it is too late for a snapshot
 			return phrase.AwaitsSnapshot(row.Id)
 		}
 	}
 	return nil
 }
 
+// mayLackSnapshots reports whether a rollout's journal leaves open that its snapshots are incomplete.
+func mayLackSnapshots(r *api.Rollout) bool {
+	if isBeforeOp(r) {
+		return true
+	}
+	op := opOf(r)
+	if op == nil {
+		return false // it needed none
+	}
+	return !op.Ok || op.Order == api.OrderStopFirst // with stop-first, the last pass follows the op
+}
+
+// bringsNewCode reports whether a task's version may not have run on the data yet.
+func bringsNewCode(r *api.Rollout, t *api.Task) bool {
+	switch t.Version {
+	case r.FromVersion:
+		return false
+	case r.ToVersion:
+		return true
+	}
+	// It has the version of a superseded rollout. Its held successor waits too, but a task that only restarts doesn't.
+	return t.Hold
+}
+
 // HoldsJob returns why a job may not run for its release yet, or nil: a service that depends on it has a snapshot to
 // take, and the job may be its migration. failure is set if that snapshot has failed.
 func HoldsJob(v state.View, job *api.Service) (wait, failure *api.Phrase) {
-	if !runsOnce(job.Spec) || state.DeclaredRun(job).GetVersion() == job.Version || !v.HasVolumes(job.Stack) {
+	if !runsOnce(job.Spec) || hasRun(job) || !v.HasVolumes(job.Stack) {
 		return nil, nil
 	}
 	isJob := func(other *api.Service) bool { return other.Id == job.Id }
@@ -45,14 +69,16 @@ func HoldsJob(v state.View, job *api.Service) (wait, failure *api.Phrase) {
 		if r.GetRelease() != job.Release || r.Outcome == api.OutcomeSucceeded || r.Outcome == api.OutcomeSuperseded {
 			continue
 		}
-		for _, row := range sources(v, r) {
-			switch {
-			case isComplete(of(v, r, row)) || !slices.ContainsFunc(neededJobs(v, r), isJob):
-			case r.Phase == api.PhaseRollback: // nothing takes it any more
-				return phrase.AwaitsSnapshot(row.Id), phrase.SnapshotFailed(row.Id, phrase.ReasonOf(r))
-			default:
-				return phrase.AwaitsSnapshot(row.Id), need{rollout: r, since: r.CreatedAt}.failure(v, row)
+		for _, row := range rowsToSnapshot(v, r) {
+			if isComplete(snapshotOf(v, r, row)) || !slices.ContainsFunc(neededJobs(v, r), isJob) {
+				continue
 			}
+			wait = phrase.AwaitsSnapshot(row.Id)
+			if r.Phase == api.PhaseRollback { // nothing will take the snapshot any more
+				return wait, phrase.SnapshotFailed(row.Id, phrase.ReasonOf(r))
+			}
+			n := need{rollout: r, since: r.CreatedAt}
+			return wait, n.failure(v, row)
 		}
 	}
 	return nil, nil

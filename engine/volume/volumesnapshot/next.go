@@ -30,32 +30,22 @@ const reportTimeout = 15 * time.Second
 func Next(v state.View, now time.Time) (commands []*api.Command, wake time.Time) {
 	l := &loop{view: v, now: now, started: map[string]bool{}}
 	for _, r := range v.OpenRollouts() {
-		n := needOf(v, r)
-		for _, row := range n.rows {
-			// An operation ends soon, as its stack has changed.
-			if of(v, r, row) == nil && !l.started[row.Id] && !row.Busy() && n.failure(v, row) == nil &&
-				!v.Stack(row.Stack()).GetStopped() {
-				l.start(n, row)
-			}
-		}
+		l.startNeeded(r)
 	}
 	var stacks []string
 	for _, snap := range v.VolumeSnapshots() {
-		if stacks = append(stacks, snap.Stack()); state.IsIncomplete(snap) {
+		stacks = append(stacks, snap.Stack())
+		if state.IsIncomplete(snap) {
 			l.advance(snap)
 		}
 	}
 	for _, stack := range slices.Compact(stacks) {
-		if !l.rewind(stack) {
+		// Both change the rows of snapshots, so only one of them can be committed.
+		if hasRewound := l.rewind(stack); !hasRewound {
 			l.retain(stack)
 		}
 	}
-	for _, run := range v.OpenBackupRuns() {
-		snap := v.Volume(run.IntoKey)
-		if run.Kind == api.RunSnapshot && (state.VolumeSnapshotOf(snap).GetRun() != run.Id || snap.Trash.Purge) {
-			l.commit(l.ended(run, api.OutcomeFailed, phrase.SnapshotPurged))
-		}
-	}
+	l.failRunsOfPurged()
 	return l.commands, time.Time{}
 }
 
@@ -67,8 +57,8 @@ type loop struct {
 	commands []*api.Command
 }
 
-// commit adds a command that stores a run, which may be nil, and rows.
-func (l *loop) commit(run *api.BackupRun, rows ...*api.Volume) {
+// store adds a command that stores a run, which may be nil, and rows.
+func (l *loop) store(run *api.BackupRun, rows ...*api.Volume) {
 	c := &api.ChangeBackups{}
 	if run != nil {
 		c.PutRuns = []*api.BackupRun{run}
@@ -79,72 +69,151 @@ func (l *loop) commit(run *api.BackupRun, rows ...*api.Volume) {
 	l.commands = append(l.commands, &api.Command{Kind: &api.Command_ChangeBackups{ChangeBackups: c}})
 }
 
+// startNeeded starts the snapshots that a rollout needs now, and doesn't have yet.
+func (l *loop) startNeeded(r *api.Rollout) {
+	n := needOf(l.view, r)
+	for _, row := range n.rows {
+		if snapshotOf(l.view, r, row) != nil || l.started[row.Id] {
+			continue
+		}
+		if row.Busy() {
+			continue // the operation ends soon, as its stack has changed
+		}
+		if n.failure(l.view, row) == nil && !l.view.Stack(row.Stack()).GetStopped() {
+			l.start(n, row)
+		}
+	}
+}
+
 // start creates the snapshot of a row, with the run that fills it.
 func (l *loop) start(n need, row *api.Volume) {
 	l.started[row.Id] = true
-	r, created := n.rollout, later(timestamppb.New(l.now), n.rollout.CreatedAt) // by another leader's clock
-	declared := spec.DeclaredVolume(l.view.Release(row.Stack(), r.Release).GetSpec(), row.Name()).GetBackup()
-	run := &api.BackupRun{
-		Subject: row.Id, Id: fmt.Sprintf("snapshot-%x-%x-%d", l.now.Unix(), l.view.Index(), len(l.commands)),
-		Kind: api.RunSnapshot, NodeId: row.NodeId, NodeName: row.NodeName, VolumeKey: row.Key(),
-		Generation: row.Generation, Step: api.BackupRunning,
-		Spec:     &api.BackupSpec{MaxPause: cmp.Or(declared.GetMaxPause(), durationpb.New(defaultMaxPause))},
-		Deadline: timestamppb.New(l.now.Add(cmp.Or(declared.GetTimeout().AsDuration(), defaultTimeout))),
-	}
-	if n.stops {
-		run.Step = api.BackupCopy
-	}
+	r := n.rollout
+	run := l.newRun(n, row)
+	// snapshotOf ignores a snapshot that is older than its rollout, which another leader's clock may have dated.
+	created := later(timestamppb.New(l.now), r.CreatedAt)
 	snap := &api.Volume{
-		Id: row.Id, Kind: row.Kind, Runtime: row.Runtime, NodeId: row.NodeId, NodeName: row.NodeName, Slots: row.Slots,
-		PerNode: row.PerNode, OnRemove: row.OnRemove, CreatedAt: created,
+		Id:        row.Id,
+		Kind:      row.Kind,
+		Runtime:   row.Runtime,
+		NodeId:    row.NodeId,
+		NodeName:  row.NodeName,
+		Slots:     row.Slots,
+		PerNode:   row.PerNode,
+		OnRemove:  row.OnRemove,
+		CreatedAt: created,
 		Trash: &api.VolumeTrash{
-			At: created, ReasonPhrase: phrase.TrashSnapshot(r.Release),
-			Snapshot: &api.ReleaseSnapshot{Release: r.Release, Rollout: r.Id, Run: run.Id, OfKey: row.Key()},
+			At:           created,
+			ReasonPhrase: phrase.TrashSnapshot(r.Release),
+			Snapshot:     &api.ReleaseSnapshot{Release: r.Release, Rollout: r.Id, Run: run.Id, OfKey: row.Key()},
 		},
 	}
 	snap.Number, snap.Generation = l.view.NextCopy(row.Id)
 	run.IntoKey = snap.Key()
-	l.commit(run, row, snap) // with the row, as an operation that starts now would take the same generation
+	// The unchanged row is stored too, so that an operation that starts now can't take the same generation.
+	l.store(run, row, snap)
+}
+
+// newRun returns a run that copies a row, with the limits that the volume has for its backups.
+func (l *loop) newRun(n need, row *api.Volume) *api.BackupRun {
+	stack := l.view.Release(row.Stack(), n.rollout.Release).GetSpec()
+	limits := spec.DeclaredVolume(stack, row.Name()).GetBackup()
+	maxPause := cmp.Or(limits.GetMaxPause(), durationpb.New(defaultMaxPause))
+	timeout := cmp.Or(limits.GetTimeout().AsDuration(), defaultTimeout)
+	step := api.BackupRunning
+	if n.stopsFirst {
+		step = api.BackupCopy
+	}
+	return &api.BackupRun{
+		Subject:    row.Id,
+		Id:         fmt.Sprintf("snapshot-%x-%x-%d", l.now.Unix(), l.view.Index(), len(l.commands)),
+		Kind:       api.RunSnapshot,
+		NodeId:     row.NodeId,
+		NodeName:   row.NodeName,
+		VolumeKey:  row.Key(),
+		Generation: row.Generation,
+		Step:       step,
+		Spec:       &api.BackupSpec{MaxPause: maxPause},
+		Deadline:   timestamppb.New(l.now.Add(timeout)),
+	}
 }
 
 // advance takes an incomplete snapshot to its next step, or discards it.
 func (l *loop) advance(snap *api.Volume) {
-	v, s := l.view, snap.Trash.Snapshot
-	run, row, r := v.BackupRun(snap.Id, s.Run), v.Volume(s.OfKey), v.Rollout(s.Rollout)
-	switch {
-	case run == nil, !run.Open() && run.Outcome != api.OutcomeSucceeded, !isNeeded(v, snap, run),
-		row.Generation != run.Generation,
-		run.Step == api.BackupLastPass && s.ServedAt != nil: // a task has started during the pass
+	v := l.view
+	info := snap.Trash.Snapshot
+	run := v.BackupRun(snap.Id, info.Run)
+	if isUseless(v, snap, run) {
 		snap = proto.CloneOf(snap)
 		snap.Trash.Purge = true
-		l.commit(l.ended(run, api.OutcomeCancelled, phrase.SnapshotNeedless), snap)
-	case !run.Open():
-		l.commit(nil, completed(snap, run.Work, l.now))
-	case run.Work.GetError() != "":
-	case run.Step == api.BackupCopy && run.Worked():
-		run = proto.CloneOf(run)
-		run.Step, run.Deadline = api.BackupStop, later(run.Deadline, r.Deadline) // other replicas may come first
-		l.commit(run)
-	case run.Step == api.BackupStop && isReplaced(v, r, row) && v.Writer(row) == nil:
-		run = proto.CloneOf(run)
-		run.Step = api.BackupLastPass
-		run.Deadline = timestamppb.New(l.now.Add(run.Spec.MaxPause.AsDuration() + reportTimeout))
-		l.commit(run)
+		l.store(l.ended(run, api.OutcomeCancelled, phrase.SnapshotNeedless), snap)
+		return
+	}
+	if run.Outcome == api.OutcomeSucceeded {
+		l.store(nil, completed(snap, run.Work, l.now))
+		return
+	}
+	if run.Work.GetError() != "" {
+		return // package backup is about to end the run
+	}
+
+	rollout := v.Rollout(info.Rollout)
+	switch run.Step {
+	case api.BackupCopy:
+		if run.Worked() {
+			// The rollout may replace other replicas first, so the run waits for as long as that may take.
+			l.enterStep(run, api.BackupStop, later(run.Deadline, rollout.Deadline))
+		}
+	case api.BackupStop:
+		row := v.Volume(info.OfKey)
+		if !mayRestartOldTask(v, rollout, row) && v.Writer(row) == nil {
+			deadline := l.now.Add(run.Spec.MaxPause.AsDuration() + reportTimeout)
+			l.enterStep(run, api.BackupLastPass, timestamppb.New(deadline))
+		}
 	}
 }
 
-// isNeeded reports whether a rollout waits for an incomplete snapshot. Only its own one stops tasks for it.
-func isNeeded(v state.View, snap *api.Volume, run *api.BackupRun) bool {
-	return slices.ContainsFunc(v.ServicesOf(snap.Stack()), func(svc *api.Service) bool {
-		n := needOf(v, v.Rollout(svc.RolloutId))
-		fits := run.Step == api.BackupRunning || n.stops && svc.RolloutId == snap.Trash.Snapshot.Rollout
-		return fits && slices.ContainsFunc(n.rows, func(row *api.Volume) bool { return of(v, n.rollout, row) == snap })
-	})
+func (l *loop) enterStep(run *api.BackupRun, step string, deadline *timestamppb.Timestamp) {
+	run = proto.CloneOf(run)
+	run.Step = step
+	run.Deadline = deadline
+	l.store(run)
 }
 
-// isReplaced reports whether all slots of a rollout's service on a row have its version, so that no old task restarts.
-func isReplaced(v state.View, r *api.Rollout, row *api.Volume) bool {
-	return !slices.ContainsFunc(row.Slots, func(id string) bool {
+// isUseless reports whether an incomplete snapshot has to be discarded. Its run may be nil.
+func isUseless(v state.View, snap *api.Volume, run *api.BackupRun) bool {
+	if run == nil || hasFailed(run) || !isNeeded(v, snap, run) {
+		return true
+	}
+	info := snap.Trash.Snapshot
+	if v.Volume(info.OfKey).Generation != run.Generation {
+		return true // the volume has got other data meanwhile
+	}
+	return run.Step == api.BackupLastPass && info.ServedAt != nil // a task has started during the last pass
+}
+
+// isNeeded reports whether a rollout waits for an incomplete snapshot.
+func isNeeded(v state.View, snap *api.Volume, run *api.BackupRun) bool {
+	needsStop := run.Step != api.BackupRunning
+	for _, svc := range v.ServicesOf(snap.Stack()) {
+		n := needOf(v, v.Rollout(svc.RolloutId))
+		// Only the rollout that has started a snapshot stops its tasks for it.
+		providesStop := n.stopsFirst && svc.RolloutId == snap.Trash.Snapshot.Rollout
+		if needsStop && !providesStop {
+			continue
+		}
+		for _, row := range n.rows {
+			if snapshotOf(v, n.rollout, row) == snap {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// mayRestartOldTask reports whether a slot of a rollout's service on a row has yet to get the new version.
+func mayRestartOldTask(v state.View, r *api.Rollout, row *api.Volume) bool {
+	return slices.ContainsFunc(row.Slots, func(id string) bool {
 		slot := v.Slot(id)
 		return state.Declared(slot) && slot.ServiceId == r.ServiceId && slot.Version != r.ToVersion
 	})
@@ -153,13 +222,30 @@ func isReplaced(v state.View, r *api.Rollout, row *api.Volume) bool {
 // completed returns a snapshot as it is after the last work of its run.
 func completed(snap *api.Volume, work *api.BackupWork, now time.Time) *api.Volume {
 	snap = proto.CloneOf(snap)
-	snap.Exists, snap.Missing, snap.Mark = true, false, work.GetMark()
+	snap.Exists = true
+	snap.Missing = false
+	snap.Mark = work.GetMark()
 	snap.Empty = work.GetFiles() == 0 && work.GetSize() == 0
-	s := snap.Trash.Snapshot
-	if s.TakenAt = cmp.Or(work.GetTakenAt(), timestamppb.New(now)); s.ServedAt != nil {
-		s.ServedAt = later(s.ServedAt, s.TakenAt)
+	info := snap.Trash.Snapshot
+	info.TakenAt = cmp.Or(work.GetTakenAt(), timestamppb.New(now))
+	if info.ServedAt != nil {
+		info.ServedAt = later(info.ServedAt, info.TakenAt) // earlier writes are in the snapshot
 	}
 	return snap
+}
+
+// failRunsOfPurged ends the runs whose snapshots are gone, or are being purged.
+func (l *loop) failRunsOfPurged() {
+	for _, run := range l.view.OpenBackupRuns() {
+		if run.Kind != api.RunSnapshot {
+			continue
+		}
+		snap := l.view.Volume(run.IntoKey)
+		isGone := state.VolumeSnapshotOf(snap).GetRun() != run.Id
+		if isGone || snap.Trash.Purge {
+			l.store(l.ended(run, api.OutcomeFailed, phrase.SnapshotPurged))
+		}
+	}
 }
 
 // ended returns a run with an outcome, or nil unless it is in progress.
@@ -168,7 +254,9 @@ func (l *loop) ended(run *api.BackupRun, outcome string, why *api.Phrase) *api.B
 		return nil
 	}
 	run = proto.CloneOf(run)
-	run.Outcome, run.ReasonPhrase, run.EndedAt = outcome, why, timestamppb.New(l.now)
+	run.Outcome = outcome
+	run.ReasonPhrase = why
+	run.EndedAt = timestamppb.New(l.now)
 	return run
 }
 

@@ -13,32 +13,46 @@ import (
 // maxSnapshots is how many snapshots of each copy of a volume are kept, besides those of a release that hasn't ended.
 const maxSnapshots = 3
 
-// Complete returns the snapshots that a stack's releases have taken, oldest first for each volume. Those of an earlier
-// stack of that name are left out: their numbers mean other releases.
-func Complete(v state.View, stack string) []*api.Volume {
+// Complete returns the snapshots that a stack's releases have taken, oldest first for each volume.
+func Complete(v state.View, stack string) (complete []*api.Volume) {
 	st := v.Stack(stack)
-	return slices.DeleteFunc(v.VolumeSnapshotsOf(stack), func(snap *api.Volume) bool {
-		return !isComplete(snap) || st == nil || snap.CreatedAt.AsTime().Before(v.NumberedSince(st))
-	})
+	for _, snap := range v.VolumeSnapshotsOf(stack) {
+		if isComplete(snap) && belongsTo(v, snap, st) {
+			complete = append(complete, snap)
+		}
+	}
+	return complete
 }
 
-// undecided returns the release that may still be rolled back to before a snapshot, or nil: the snapshot's own one or,
-// if that was superseded, the one that has taken its place.
-func undecided(v state.View, snap *api.Volume) *api.Release {
-	st := v.Stack(snap.Stack())
-	if st == nil || snap.CreatedAt.AsTime().Before(v.NumberedSince(st)) {
+// belongsTo reports whether a snapshot is of a stack, which may be nil, and not of an earlier one with that name. The
+// release numbers of such a snapshot would mean other releases.
+func belongsTo(v state.View, snap *api.Volume, stack *api.Stack) bool {
+	return stack != nil && !snap.CreatedAt.AsTime().Before(v.NumberedSince(stack))
+}
+
+// undecidedRelease returns the release whose rollback could still need a snapshot, or nil. That is the snapshot's own
+// release or, if that was superseded, the one that has taken its place.
+func undecidedRelease(v state.View, snap *api.Volume) *api.Release {
+	stack := v.Stack(snap.Stack())
+	if !belongsTo(v, snap, stack) {
 		return nil
 	}
-	for _, r := range v.Releases(st.Name) {
-		switch {
-		case r.Number < snap.Trash.Snapshot.Release:
-		case r.Number <= st.StableRelease:
-			return nil
-		case r.Outcome == "", r.Outcome == api.OutcomePaused && r.Number == st.Release:
-			return r
-		case r.Outcome != api.OutcomeSuperseded && r.Outcome != api.OutcomePaused:
-			return nil
+	for _, release := range v.Releases(stack.Name) { // oldest first
+		if release.Number < snap.Trash.Snapshot.Release {
+			continue
 		}
+		if release.Number <= stack.StableRelease {
+			return nil // no automatic rollback goes back further than the stable release
+		}
+		isPaused := release.Outcome == api.OutcomePaused
+		wasOvertaken := release.Outcome == api.OutcomeSuperseded || (isPaused && release.Number != stack.Release)
+		if wasOvertaken {
+			continue
+		}
+		if release.Outcome == "" || isPaused {
+			return release
+		}
+		return nil
 	}
 	return nil
 }
@@ -46,24 +60,36 @@ func undecided(v state.View, snap *api.Volume) *api.Release {
 // retain sets when the snapshots of a stack expire.
 func (l *loop) retain(stack string) {
 	type copyOn struct{ id, node string }
-	newer := map[copyOn]int{}
+	newer := map[copyOn]int{} // how many snapshots of each copy the loop has seen, starting with the newest
 	for _, snap := range slices.Backward(l.view.VolumeSnapshotsOf(stack)) {
-		if !isComplete(snap) || snap.Restored { // the state may have forgotten that it has become the volume's data
+		if !isComplete(snap) {
 			continue
 		}
-		until, at := snap.Trash.Until, copyOn{snap.Id, snap.NodeId}
-		switch newer[at]++; {
-		case undecided(l.view, snap) != nil:
-			until = nil
-		case newer[at] > maxSnapshots && (until == nil || until.AsTime().After(l.now)):
-			until = timestamppb.New(l.now)
-		case until == nil:
-			until = timestamppb.New(l.now.Add(state.TrashFor))
+		if snap.Restored {
+			continue // a restored state may have forgotten that it has become the volume's data, so it never expires
 		}
-		if until != snap.Trash.Until {
+		of := copyOn{snap.Id, snap.NodeId}
+		until := l.expiryOf(snap, newer[of])
+		newer[of]++
+		if !proto.Equal(until, snap.Trash.Until) {
 			snap = proto.CloneOf(snap)
 			snap.Trash.Until = until
-			l.commit(nil, snap)
+			l.store(nil, snap)
 		}
 	}
+}
+
+// expiryOf returns when a snapshot expires, or nil for not yet. newer is how many later ones its copy has.
+func (l *loop) expiryOf(snap *api.Volume, newer int) *timestamppb.Timestamp {
+	if undecidedRelease(l.view, snap) != nil {
+		return nil
+	}
+	until := snap.Trash.Until
+	if until == nil { // its release has just ended
+		until = timestamppb.New(l.now.Add(state.TrashFor))
+	}
+	if newer >= maxSnapshots && until.AsTime().After(l.now) {
+		return timestamppb.New(l.now)
+	}
+	return until
 }

@@ -2,7 +2,6 @@ package volumesnapshot
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -21,50 +20,97 @@ func Rewinding(v state.View, stack string) (due []*api.Volume) {
 	}
 	all := Complete(v, stack)
 	for _, snap := range all {
-		s := snap.Trash.Snapshot
-		isOlder := func(c *api.Volume) bool { return c.Trash.Snapshot.OfKey == s.OfKey }
-		// The volumes of a rollout go back together, or not at all.
-		isInDoubt := func(c *api.Volume) bool { return c.Trash.Snapshot.Rollout == s.Rollout && !isSafe(v, c) }
-		if s.ChangedBy != "" && !slices.ContainsFunc(due, isOlder) && !slices.ContainsFunc(all, isInDoubt) &&
-			isRollingBack(v, snap) {
+		info := snap.Trash.Snapshot
+		if info.ChangedBy == "" {
+			continue // no task of the release could write to the volume, so there is nothing to undo
+		}
+		isOfSameCopy := func(other *api.Volume) bool { return other.Trash.Snapshot.OfKey == info.OfKey }
+		if slices.ContainsFunc(due, isOfSameCopy) {
+			continue // the copy goes back to an older snapshot
+		}
+		if areSafe(v, all, info.Rollout) && isRollingBack(v, snap) {
 			due = append(due, snap)
 		}
 	}
 	return due
 }
 
-// isSafe reports whether a snapshot is known to lack only what its release has written.
+// areSafe reports whether all snapshots that one rollout has taken are safe. They go back together, or not at all.
+func areSafe(v state.View, snaps []*api.Volume, rollout string) bool {
+	for _, snap := range snaps {
+		if snap.Trash.Snapshot.Rollout == rollout && !isSafe(v, snap) {
+			return false
+		}
+	}
+	return true
+}
+
+// isSafe reports whether a snapshot can be used, and is known to lack only what its release has written.
 func isSafe(v state.View, snap *api.Volume) bool {
-	s, row := snap.Trash.Snapshot, v.CopyOn(snap.Id, snap.NodeId)
-	isSameData := row != nil && row.Key() == s.OfKey && row.Generation < snap.Generation && !row.Busy()
-	return s.ServedAt == nil && isSameData && !snap.Missing && !snap.Restored &&
-		v.Node(snap.NodeId).GetStatus() == api.NodeUp
+	info := snap.Trash.Snapshot
+	if info.ServedAt != nil {
+		return false // clients may have written since
+	}
+	if snap.Restored {
+		return false // a restored state may have forgotten that they did
+	}
+	if snap.Missing || v.Node(snap.NodeId).GetStatus() != api.NodeUp {
+		return false
+	}
+	// The live copy must be the one that was copied. An import or a restore gives it a higher generation.
+	row := v.CopyOn(snap.Id, snap.NodeId)
+	isSameData := row != nil && row.Key() == info.OfKey && row.Generation < snap.Generation
+	return isSameData && !row.Busy()
 }
 
 // isRollingBack reports whether all code that may depend on what has changed since a snapshot is going back.
 func isRollingBack(v state.View, snap *api.Volume) bool {
-	rel := undecided(v, snap)
-	if rel == nil || rel.Phase == api.PhaseRollback {
-		return rel != nil
+	release := undecidedRelease(v, snap)
+	if release == nil {
+		return false
 	}
-	// A rollout is rolled back before its release is, and would start the old version on the new data.
-	follows := state.OnFailure(rel) != api.OnFailureContinue && state.OnFailure(rel) != api.OnFailurePause &&
-		v.Stack(rel.Stack).GetStableRelease() > 0
-	found := false
-	for _, step := range rel.Steps {
-		svc := v.Service(spec.ServiceID(rel.Stack, step.Service))
-		r := v.Rollout(svc.GetRolloutId())
-		names := r.GetRelease() == rel.Number && state.IsNamed(snap, r.Policy.GetSnapshot())
-		switch {
-		case svc == nil, step.State == "":
-		case r.GetRelease() == rel.Number && r.Phase == api.PhaseRollback:
-			found = found || names
-		case step.Action != api.ActionRollout && step.Action != api.ActionCreate && step.Action != api.ActionRun:
-		case !follows, svc.Spec.Mode != api.ModeJob && (names || v.MayWrite(svc, svc.Version, snap)):
-			return false
+	if release.Phase == api.PhaseRollback {
+		return true
+	}
+	// A rollout is rolled back before its release is, and would start the old version on the new data. So the data
+	// already goes back with a rollout that asked for the snapshot, unless another service needs the new data.
+	goesBack := false
+	for _, step := range release.Steps {
+		svc := v.Service(spec.ServiceID(release.Stack, step.Service))
+		if svc == nil || step.State == "" {
+			continue // the service is gone, or the release hasn't reached it
+		}
+		rollout := v.Rollout(svc.RolloutId)
+		isOfRelease := rollout.GetRelease() == release.Number
+		askedForSnapshot := isOfRelease && state.IsNamed(snap, rollout.Policy.GetSnapshot())
+		if isOfRelease && rollout.Phase == api.PhaseRollback {
+			goesBack = goesBack || askedForSnapshot
+			continue
+		}
+		if !startsNewCode(step) {
+			continue
+		}
+		if !rollsBackOnFailure(v, release) {
+			return false // this service will keep its new version
+		}
+		if svc.Spec.Mode != api.ModeJob && (askedForSnapshot || v.MayWrite(svc, svc.Version, snap)) {
+			return false // its new version uses the data until the whole release is rolled back
 		}
 	}
-	return found
+	return goesBack
+}
+
+func startsNewCode(step *api.ReleaseStep) bool {
+	return step.Action == api.ActionRollout || step.Action == api.ActionCreate || step.Action == api.ActionRun
+}
+
+// rollsBackOnFailure reports whether a release is rolled back as a whole once one of its rollouts has failed.
+func rollsBackOnFailure(v state.View, release *api.Release) bool {
+	switch state.OnFailure(release) {
+	case api.OnFailureContinue, api.OnFailurePause:
+		return false
+	}
+	return v.Stack(release.Stack).GetStableRelease() > 0
 }
 
 // rewind makes the snapshots that are due the data of their volumes, once nothing of the failed release can write to
@@ -78,7 +124,7 @@ func (l *loop) rewind(stack string) bool {
 		rows = append(rows, Switch(l.view, snap, "", l.now)...)
 	}
 	if len(rows) > 0 {
-		l.commit(nil, rows...)
+		l.store(nil, rows...)
 	}
 	return len(rows) > 0
 }
@@ -86,64 +132,49 @@ func (l *loop) rewind(stack string) bool {
 // isAtRest reports whether the tasks that write to a snapshot's volume have ended, and the next ones will have the
 // version from before the release.
 func isAtRest(v state.View, snap *api.Volume) bool {
-	rel, slots := undecided(v, snap), v.CopyOn(snap.Id, snap.NodeId).Slots
-	return v.Writer(snap) == nil && !slices.ContainsFunc(slots, func(id string) bool {
-		slot := v.Slot(id)
-		svc := v.Service(slot.GetServiceId())
-		switch step := state.Step(rel, svc.GetName()); {
-		case svc == nil || svc.Removed || slot.Removed || !v.MayWrite(svc, slot.Version, snap):
+	if v.Writer(snap) != nil {
+		return false
+	}
+	release := undecidedRelease(v, snap)
+	for _, slot := range v.CopyOn(snap.Id, snap.NodeId).Slots {
+		if mayStartNewWriter(v, v.Slot(slot), release, snap) {
 			return false
-		case svc.Spec.Mode == api.ModeJob:
-			return state.ActiveRun(svc) != nil
-		case rel.Phase == api.PhaseRollback && step != nil && step.State != api.StepRestoring &&
-			step.State != api.StepRestored:
-			return true
 		}
-		return slot.Version != svc.Version
-	})
+	}
+	return true
+}
+
+// mayStartNewWriter reports whether a slot, which may be nil, could still start a task of a failed release that writes
+// to a snapshot's volume.
+func mayStartNewWriter(v state.View, slot *api.Slot, release *api.Release, snap *api.Volume) bool {
+	if state.SlotRoleOf(slot).IsRemoved() {
+		return false
+	}
+	svc := v.Service(slot.ServiceId)
+	if svc == nil || svc.Removed || !v.MayWrite(svc, slot.Version, snap) {
+		return false
+	}
+	if svc.Spec.Mode == api.ModeJob {
+		return state.ActiveRun(svc) != nil
+	}
+	if step := state.Step(release, svc.Name); step != nil && release.Phase == api.PhaseRollback {
+		if step.State != api.StepRestoring && step.State != api.StepRestored {
+			return true // the release's rollback has yet to reach this service
+		}
+	}
+	return slot.Version != svc.Version // the service has its old version back, but the slot may not
 }
 
 // Switch returns the rows to store so that a snapshot becomes the data of its volume, and the present data goes to the
 // trash. The volume must be on the snapshot's node. by is an operator's name, or empty for the engine.
 func Switch(v state.View, snap *api.Volume, by string, now time.Time) []*api.Volume {
-	old, row := proto.CloneOf(v.CopyOn(snap.Id, snap.NodeId)), proto.CloneOf(snap)
+	old := proto.CloneOf(v.CopyOn(snap.Id, snap.NodeId))
 	old.Trash = state.NewTrash(phrase.TrashRewound(snap.Trash.Snapshot.Release), by, now)
-	row.Trash, row.Slots, row.PerNode, row.OnRemove = nil, old.Slots, old.PerNode, old.OnRemove
+
+	row := proto.CloneOf(snap)
+	row.Trash = nil
+	row.Slots = old.Slots
+	row.PerNode = old.PerNode
+	row.OnRemove = old.OnRemove
 	return []*api.Volume{old, row}
-}
-
-// Explain adds to the reason why a release ends, or its rollback is stuck, what has become of the data of the code that
-// has gone back. rel may be nil.
-func Explain(v state.View, rel *api.Release, reason *api.Phrase) *api.Phrase {
-	if rel == nil || isExplained(reason) {
-		return reason
-	}
-	var back, stayed []string
-	for _, row := range v.VolumesOf(rel.Stack) {
-		t := row.Trash
-		if t.GetReasonPhrase().GetCode() == phrase.TrashRewound(0).Code && t.By == "" &&
-			!t.At.AsTime().Before(rel.CreatedAt.AsTime()) {
-			back = append(back, row.Id)
-		}
-	}
-	for _, snap := range Complete(v, rel.Stack) {
-		s := snap.Trash.Snapshot
-		wentBack := rel.Phase == api.PhaseRollback || v.Rollout(s.Rollout).GetPhase() == api.PhaseRollback
-		if wentBack && undecided(v, snap) == rel && (s.ServedAt != nil || s.ChangedBy != "") &&
-			v.CopyOn(snap.Id, snap.NodeId).Key() == s.OfKey {
-			stayed = append(stayed, snap.Id)
-		}
-	}
-	if len(back) > 0 {
-		reason = phrase.DataWentBack(strings.Join(slices.Compact(back), ", "), reason)
-	}
-	if len(stayed) > 0 {
-		reason = phrase.DataStayed(strings.Join(slices.Compact(stayed), ", "), rel.Stack, reason)
-	}
-	return reason
-}
-
-func isExplained(p *api.Phrase) bool {
-	return p.GetCode() == phrase.DataStayed("", "", nil).Code || p.GetCode() == phrase.DataWentBack("", nil).Code ||
-		slices.ContainsFunc(p.GetParts(), isExplained)
 }

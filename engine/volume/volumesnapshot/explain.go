@@ -1,0 +1,68 @@
+package volumesnapshot
+
+import (
+	"slices"
+	"strings"
+
+	"orch/engine/api"
+	"orch/engine/state"
+	"orch/engine/state/phrase"
+)
+
+// Explain extends the reason why a release has ended, or why its rollback is stuck. It adds which volumes have gone
+// back with the code, and which have kept their new data. release may be nil.
+func Explain(v state.View, release *api.Release, reason *api.Phrase) *api.Phrase {
+	if release == nil || isExplained(reason) {
+		return reason
+	}
+	if ids := rewoundVolumes(v, release); len(ids) > 0 {
+		reason = phrase.DataWentBack(strings.Join(ids, ", "), reason)
+	}
+	if ids := volumesWithNewData(v, release); len(ids) > 0 {
+		reason = phrase.DataStayed(strings.Join(ids, ", "), release.Stack, reason)
+	}
+	return reason
+}
+
+// rewoundVolumes returns the ids of the volumes that the engine has taken back to a snapshot since a release began.
+// Their replaced data is in the trash.
+func rewoundVolumes(v state.View, release *api.Release) (ids []string) {
+	for _, row := range v.VolumesOf(release.Stack) {
+		trash := row.Trash
+		if trash.GetReasonPhrase().GetCode() != phrase.TrashRewound(0).Code {
+			continue
+		}
+		byEngine := trash.By == ""
+		if byEngine && !trash.At.AsTime().Before(release.CreatedAt.AsTime()) {
+			ids = append(ids, row.Id)
+		}
+	}
+	return slices.Compact(ids)
+}
+
+// volumesWithNewData returns the ids of the volumes that may have changed since their snapshots, and have stayed that
+// way although their code has gone back.
+func volumesWithNewData(v state.View, release *api.Release) (ids []string) {
+	for _, snap := range Complete(v, release.Stack) {
+		info := snap.Trash.Snapshot
+		codeWentBack := release.Phase == api.PhaseRollback || v.Rollout(info.Rollout).GetPhase() == api.PhaseRollback
+		if !codeWentBack || undecidedRelease(v, snap) != release {
+			continue
+		}
+		mayHaveChanged := info.ServedAt != nil || info.ChangedBy != ""
+		isStillLive := v.CopyOn(snap.Id, snap.NodeId).Key() == info.OfKey
+		if mayHaveChanged && isStillLive {
+			ids = append(ids, snap.Id)
+		}
+	}
+	return slices.Compact(ids)
+}
+
+// isExplained reports whether a reason already contains a result of Explain.
+func isExplained(reason *api.Phrase) bool {
+	switch reason.GetCode() {
+	case phrase.DataStayed("", "", nil).Code, phrase.DataWentBack("", nil).Code:
+		return true
+	}
+	return slices.ContainsFunc(reason.GetParts(), isExplained)
+}

@@ -1,0 +1,160 @@
+package volumesnapshot
+
+import (
+	"slices"
+	"strings"
+
+	"orch/engine/api"
+	"orch/engine/spec"
+	"orch/engine/state"
+)
+
+// Which volumes a rollout takes snapshots of, and in which of the two ways.
+
+// Op returns the op with which a rollout that has just begun takes its snapshots, or nil if it needs none. If the op
+// has the order stop-first, it ends before their last pass, which follows the stop of the old task. That is only
+// possible if isPlain is set: the strategy is known to do nothing but replace slots in the policy's order.
+func Op(v state.View, r *api.Rollout, isPlain bool) *api.Op {
+	rows := rowsToSnapshot(v, r)
+	if len(rows) == 0 {
+		return nil
+	}
+	var names []string
+	for _, row := range rows {
+		names = append(names, row.Name())
+	}
+	op := &api.Op{Kind: api.OpSnapshot, Text: strings.Join(slices.Compact(names), ", "), Engine: true}
+	if isPlain && canFinishAfterStop(v, r, rows) {
+		op.Order = api.OrderStopFirst
+	}
+	return op
+}
+
+// opIndex is the place of a rollout's snapshot op in its journal, right after the op with which the rollout begins.
+const opIndex = 1
+
+// isBeforeOp reports whether a rollout has yet to reach the place of its snapshot op.
+func isBeforeOp(r *api.Rollout) bool { return len(r.GetJournal()) <= opIndex }
+
+// opOf returns the op with which a rollout takes its snapshots, or nil.
+func opOf(r *api.Rollout) *api.Op {
+	if isBeforeOp(r) || r.Journal[opIndex].Kind != api.OpSnapshot {
+		return nil
+	}
+	return r.Journal[opIndex]
+}
+
+// rowsToSnapshot returns the live rows that a rollout takes snapshots of.
+func rowsToSnapshot(v state.View, r *api.Rollout) (rows []*api.Volume) {
+	names := r.GetPolicy().GetSnapshot()
+	if len(names) == 0 {
+		return nil
+	}
+	stack, _ := spec.SplitServiceID(r.ServiceId)
+	release := v.Release(stack, r.Release)
+	if IsRollback(release) && opOf(r) == nil {
+		return nil
+	}
+	for _, row := range v.VolumesOf(stack) {
+		if row.InTrash() || row.Kind != api.VolumeManaged || !state.IsNamed(row, names) {
+			continue
+		}
+		if !row.Exists || len(row.Slots) == 0 {
+			continue // it has no data, or no task would change it
+		}
+		// What the first release has created itself has no earlier state to go back to.
+		hasOlderData := row.Adopted || row.CreatedAt.AsTime().Before(release.GetCreatedAt().AsTime())
+		if r.Release == 1 && !hasOlderData {
+			continue
+		}
+		rows = append(rows, row)
+	}
+	return rows
+}
+
+// IsRollback reports whether an operator has asked for a release as a rollback, of the stack or of single services.
+// Its rollouts take no snapshots.
+func IsRollback(r *api.Release) bool { return r.GetRepeats() > 0 || len(r.GetOrigins()) > 0 }
+
+// canFinishAfterStop reports whether the snapshots of some rows can have their last pass between the stop of a
+// rollout's old task and the start of its successor.
+func canFinishAfterStop(v state.View, r *api.Rollout, rows []*api.Volume) bool {
+	replacesTasks := r.From != nil && r.FromVersion != r.ToVersion
+	if !replacesTasks || r.Policy.Order != api.OrderStopFirst {
+		return false // there is no such moment
+	}
+	if len(r.Policy.Before) > 0 || len(dueJobs(v, r)) > 0 {
+		return false // these run before the stop, and may migrate the data
+	}
+	for _, row := range rows {
+		if !isOnlyWriter(v, r, row) {
+			return false
+		}
+	}
+	return true
+}
+
+// isOnlyWriter reports whether a rollout's service writes to a row, and nothing does once its old tasks have stopped.
+func isOnlyWriter(v state.View, r *api.Rollout, row *api.Volume) bool {
+	svc := v.Service(r.ServiceId)
+	if !v.MayWrite(svc, r.ToVersion, row) {
+		return false
+	}
+	for _, other := range v.ServicesOf(svc.Stack) {
+		if other.Id != svc.Id && v.MayWrite(other, other.Version, row) {
+			return false
+		}
+	}
+	// Tasks of earlier versions and of other stacks may write to it, too.
+	for _, t := range v.TasksOn(row.NodeId) {
+		willBeStopped := t.ServiceId == svc.Id && t.Version != r.ToVersion
+		if !willBeStopped && state.MayRun(t) && v.Writes(t, row) {
+			return false
+		}
+	}
+	return true
+}
+
+// JobsBefore returns the names of the jobs that a service depends on, also through other services, and that run once
+// for each version.
+func JobsBefore(stack *api.StackSpec, svc *api.ServiceSpec) (names []string) {
+	seen := map[string]bool{}
+	queue := spec.Needs(svc)
+	for len(queue) > 0 {
+		dependency := spec.Find(stack.GetServices(), queue[0])
+		queue = queue[1:]
+		if dependency == nil || seen[dependency.Name] {
+			continue
+		}
+		seen[dependency.Name] = true
+		queue = append(queue, spec.Needs(dependency)...)
+		if runsOnce(dependency) {
+			names = append(names, dependency.Name)
+		}
+	}
+	return names
+}
+
+// runsOnce reports whether a service is a job that runs once for each version, as a migration does.
+func runsOnce(s *api.ServiceSpec) bool {
+	return s.GetMode() == api.ModeJob && !s.Job.GetOnDemand() && s.Job.GetSchedule() == ""
+}
+
+// neededJobs returns those of the JobsBefore a rollout's service that belong to its release.
+func neededJobs(v state.View, r *api.Rollout) (jobs []*api.Service) {
+	stack, _ := spec.SplitServiceID(r.ServiceId)
+	for _, name := range JobsBefore(v.Release(stack, r.Release).GetSpec(), r.To) {
+		if job := v.Service(spec.ServiceID(stack, name)); job.GetRelease() == r.Release {
+			jobs = append(jobs, job)
+		}
+	}
+	return jobs
+}
+
+// dueJobs returns the neededJobs that have yet to run.
+func dueJobs(v state.View, r *api.Rollout) []*api.Service {
+	return slices.DeleteFunc(neededJobs(v, r), hasRun)
+}
+
+// hasRun reports whether the run for a job's present version has begun.
+func hasRun(job *api.Service) bool { return state.DeclaredRun(job).GetVersion() == job.Version }
