@@ -22,34 +22,48 @@ func (n *Names) Changes(old, stack *api.StackSpec) []*api.Change {
 	if len(n.row.Aliases) == 0 {
 		return spec.Changes(old, stack)
 	}
-	if old = proto.CloneOf(old); old != nil {
-		for _, was := range old.Volumes { // a volume that gets or loses per-slot names is neither dropped nor created
-			for _, vol := range stack.Volumes {
-				if spec.IsSameVolume(was.Name, vol.Name) && spec.DeclaredVolume(stack, was.Name) == nil &&
-					spec.DeclaredVolume(old, vol.Name) == nil {
-					was.Name = vol.Name
-				}
-			}
-		}
-		spec.Normalize(old)
-	}
-	changes := spec.Changes(old, stack)
+	changes := spec.Changes(withNamesOf(old, stack), stack)
 	for _, c := range changes {
 		if c.Kind == "volume" {
 			c.Name = n.Declared(c.Name)
 		}
-		for _, f := range c.Fields {
-			if was, is := withoutRenamed(f.Old), withoutRenamed(f.New); was != is {
-				f.Old, f.New = was, is
+		// The lists of exceptions are internal, so they are only shown if nothing else has changed.
+		for _, field := range c.Fields {
+			before, after := withoutExceptions(field.Old), withoutExceptions(field.New)
+			if before != after {
+				field.Old, field.New = before, after
 			}
 		}
 	}
 	return slices.Concat(n.Renames, changes)
 }
 
-// withoutRenamed returns the value of a field without the list of api.JoinRenamed.
-func withoutRenamed(value string) string {
-	if name, renamed := api.SplitRenamed(strings.Trim(value, `"`)); renamed != nil {
+// withNamesOf returns a clone of an old stack, which may be nil, whose volumes are named as in the next one. Otherwise,
+// a volume that gets or loses a per-slot name would be shown as dropped and created.
+func withNamesOf(old, next *api.StackSpec) *api.StackSpec {
+	if old == nil {
+		return nil
+	}
+	old = proto.CloneOf(old)
+	for _, before := range old.Volumes {
+		for _, after := range next.Volumes {
+			if !spec.IsSameVolume(before.Name, after.Name) {
+				continue
+			}
+			seemsDropped := spec.DeclaredVolume(next, before.Name) == nil
+			seemsCreated := spec.DeclaredVolume(old, after.Name) == nil
+			if seemsDropped && seemsCreated {
+				before.Name = after.Name
+			}
+		}
+	}
+	spec.Normalize(old)
+	return old
+}
+
+// withoutExceptions returns the quoted value of a field without the list that api.JoinRenamed has added, if any.
+func withoutExceptions(value string) string {
+	if name, exceptions := api.SplitRenamed(strings.Trim(value, `"`)); exceptions != nil {
 		return `"` + name + `"`
 	}
 	return value

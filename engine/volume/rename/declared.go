@@ -3,9 +3,6 @@ package rename
 import (
 	"errors"
 	"fmt"
-	"regexp"
-	"slices"
-	"strings"
 
 	"orch/engine/api"
 	"orch/engine/spec"
@@ -14,34 +11,31 @@ import (
 
 // IsPossible reports whether a volume of a resolved stack would get the data of another one through renamed_from.
 func IsPossible(v state.View, stack *api.StackSpec, from, to string) bool {
-	n, vol := Of(v, stack.Name), &api.VolumeSpec{Name: to, RenamedFrom: from}
-	return from != "" && spec.CheckRenamedFrom(vol) == nil && n.follow(stack, vol) == nil && len(n.Renames) > 0 &&
-		n.checkDistinct(stack) == nil
+	vol := &api.VolumeSpec{Name: to, RenamedFrom: from}
+	if from == "" || spec.CheckRenamedFrom(vol) != nil {
+		return false
+	}
+	trial := Of(v, stack.Name)
+	if err := trial.applyRenamedFrom(stack, vol); err != nil {
+		return false
+	}
+	return len(trial.Renames) > 0 && trial.checkDistinct(stack) == nil
 }
 
-// follow carries out a volume's renamed_from. A single volume that gets a name for each slot goes to the first one.
-func (n *Names) follow(stack *api.StackSpec, vol *api.VolumeSpec) error {
+// applyRenamedFrom carries out a volume's renamed_from, for each service that mounts it.
+func (n *Names) applyRenamedFrom(stack *api.StackSpec, vol *api.VolumeSpec) error {
 	for _, svc := range stack.Services {
 		if !spec.Mounts(svc.Task, vol.Name) {
 			continue
 		}
-		slots := []string{"1"}
-		if api.PerTask(vol.RenamedFrom) {
-			slots = nil
-			old := pattern(stack.Name, svc, vol.RenamedFrom)
-			for _, name := range n.all() {
-				if m := old.FindStringSubmatch(name); m != nil && !isDeclared(stack, name) {
-					slots = append(slots, m[1])
-				}
-			}
-		}
-		for _, slot := range slots {
+		for _, slot := range n.slotsToRename(stack, svc, vol.RenamedFrom) {
 			names := api.TaskNames{Slot: slot}
-			if err := n.followSlot(svc, vol, names); err != nil {
+			from, to := names.Fill(vol.RenamedFrom), names.Fill(vol.Name)
+			if err := n.renameIfDue(svc, vol, from, to); err != nil {
 				return err
 			}
-			if api.PerTask(vol.RenamedFrom) &&
-				n.row.Stored(names.Fill(vol.RenamedFrom)) == n.row.Stored(names.Fill(vol.Name)) {
+			// Once the volume of any slot is renamed, the per-slot name follows, for the slots that are added later.
+			if api.PerTask(vol.RenamedFrom) && n.isSameVolume(from, to) {
 				n.renameSlots(vol.RenamedFrom, vol.Name)
 			}
 		}
@@ -49,71 +43,61 @@ func (n *Names) follow(stack *api.StackSpec, vol *api.VolumeSpec) error {
 	return nil
 }
 
-func (n *Names) followSlot(svc *api.ServiceSpec, vol *api.VolumeSpec, slot api.TaskNames) error {
-	from, to := slot.Fill(vol.RenamedFrom), slot.Fill(vol.Name)
-	stored := n.row.Stored(from)
-	copies := len(n.live(stored))
-	displaced, isMounted := n.Displaced(from, to)
-	switch isSplit := api.PerTask(vol.Name) && !api.PerTask(vol.RenamedFrom); {
-	case stored == n.row.Stored(to):
-		if n.row.Present(stored) != from {
-			return nil
+// slotsToRename returns the keys of the slots that may have a volume under a previous declared name.
+func (n *Names) slotsToRename(stack *api.StackSpec, svc *api.ServiceSpec, previous string) (slots []string) {
+	if !api.PerTask(previous) {
+		return []string{"1"} // there is one volume; if its new name is per-slot, the first slot gets it
+	}
+	perSlot := pattern(stack.Name, svc, previous)
+	for _, name := range n.allNames() {
+		// A volume that the stack still mounts keeps its name, even if that matches.
+		if match := perSlot.FindStringSubmatch(name); match != nil && !isDeclared(stack, name) {
+			slots = append(slots, match[1])
 		}
-	case !n.isKnown(stored), copies == 0 && n.isKnown(n.row.Stored(to)):
-		return nil
-	case isSplit && (copies > 1 || svc.Mode == api.ModeGlobal):
+	}
+	return slots
+}
+
+// renameIfDue carries out renamed_from for one volume, whose names have their placeholders filled in. The line may stay
+// in a playbook for good, so it does nothing if it no longer applies, and it never discards data.
+func (n *Names) renameIfDue(svc *api.ServiceSpec, vol *api.VolumeSpec, from, to string) error {
+	stored := n.row.Stored(from)
+	if n.isSameVolume(from, to) {
+		if n.row.Present(stored) != from {
+			return nil // an earlier release has renamed it
+		}
+		return n.Rename(from, to, vol.Origin) // it gets one of its previous names back
+	}
+	if !n.isKnown(stored) {
+		return nil // there is nothing to rename, as in a new cluster
+	}
+	copies := len(n.liveCopies(stored))
+	if copies == 0 && n.isKnown(n.row.Stored(to)) {
+		return nil // the old volume has no live data, and the stack has gone on with the new one
+	}
+	becomesPerSlot := api.PerTask(vol.Name) && !api.PerTask(vol.RenamedFrom)
+	if becomesPerSlot && (copies > 1 || svc.Mode == api.ModeGlobal) {
 		return fmt.Errorf("volume %q has a copy on each node, and a rename can't divide those among slots: "+
 			"use `orch volume export` and `orch volume import` instead of renamed_from", from)
-	case len(displaced) > 0 || isMounted:
-		if err := n.check(from, to); err != nil {
-			return err
-		}
-		replace := fmt.Sprintf("run `orch volume rename %s %s --replace` first", n.id(from), to)
-		if st := n.view.Stack(n.row.Stack); st == nil || st.Removed {
-			replace = fmt.Sprintf("deploy the stack with the name %q and %s", from, replace)
-		}
-		if advice := n.TrashAdvice(from, to, replace); advice != "" {
-			return errors.New(advice)
-		}
-		return fmt.Errorf("volumes %q and %q both exist. To continue with the data of %[1]q, %[3]s, "+
-			"which puts the other one in the trash. To keep the data of %[2]q, remove renamed_from", from, to, replace)
+	}
+	if displaced, isMounted := n.Displaced(from, to); len(displaced) > 0 || isMounted {
+		return n.refuseTakenName(from, to)
 	}
 	return n.Rename(from, to, vol.Origin)
 }
 
-// pattern matches the names that a declared name has for the tasks of a service. Its first group is the slot.
-func pattern(stack string, svc *api.ServiceSpec, declared string) *regexp.Regexp {
-	const slot, other = "\x00", "\x01"
-	slots := `([1-9]\d*)`
-	if svc.Mode == api.ModeGlobal {
-		slots = `([^/]+)`
+// refuseTakenName returns the error for a renamed_from whose new name belongs to another volume.
+func (n *Names) refuseTakenName(from, to string) error {
+	if err := n.checkRename(from, to); err != nil {
+		return err // the command that is advised below would fail too
 	}
-	filled := api.TaskNames{Slot: slot, Node: other, ID: "/", Service: svc.Name, Stack: stack}.Fill(declared)
-	wild := strings.NewReplacer(slot, slots, other, ".+")
-	return regexp.MustCompile("^" + wild.Replace(regexp.QuoteMeta(filled)) + "$")
-}
-
-// yields reports whether a task of a service may mean a name by a declared one.
-func yields(stack string, svc *api.ServiceSpec, declared, name string) bool {
-	if !api.PerTask(declared) {
-		return declared == name
+	replace := fmt.Sprintf("run `orch volume rename %s %s --replace` first", n.id(from), to)
+	if stack := n.view.Stack(n.row.Stack); stack == nil || stack.Removed {
+		replace = fmt.Sprintf("deploy the stack with the name %q and %s", from, replace)
 	}
-	declared, renamed := api.SplitRenamed(declared)
-	for _, stored := range renamed {
-		if stored == name {
-			return true
-		}
+	if advice := n.TrashAdvice(from, to, replace); advice != "" {
+		return errors.New(advice)
 	}
-	return renamed[name] == "" && !api.PerTask(name) && pattern(stack, svc, declared).MatchString(name)
-}
-
-// mounts reports whether any task of a stack may mean a name by a declared one.
-func mounts(stack *api.StackSpec, declared, name string) bool {
-	return spec.MayName(declared, name) && slices.ContainsFunc(stack.Services, func(svc *api.ServiceSpec) bool {
-		return spec.Mounts(svc.Task, declared) && yields(stack.Name, svc, declared, name)
-	})
-}
-
-func isDeclared(stack *api.StackSpec, name string) bool {
-	return slices.ContainsFunc(stack.Volumes, func(vol *api.VolumeSpec) bool { return mounts(stack, vol.Name, name) })
+	return fmt.Errorf("volumes %q and %q both exist. To continue with the data of %[1]q, %[3]s, "+
+		"which puts the other one in the trash. To keep the data of %[2]q, remove renamed_from", from, to, replace)
 }

@@ -17,7 +17,7 @@ func (n *Names) Resolve(stack *api.StackSpec) error {
 		if vol.RenamedFrom == "" {
 			continue
 		}
-		if err := n.follow(stack, vol); err != nil {
+		if err := n.applyRenamedFrom(stack, vol); err != nil {
 			text := fmt.Sprintf("cannot rename volume %q: %v", vol.RenamedFrom, err)
 			return spec.Problem{Origin: vol.Origin, Text: text}
 		}
@@ -36,17 +36,7 @@ func (n *Names) Resolve(stack *api.StackSpec) error {
 	if err := n.checkDistinct(stack); err != nil {
 		return err
 	}
-	stored, volumes := map[string]string{}, map[string]*api.VolumeSpec{}
-	for _, vol := range stack.Volumes {
-		name := n.resolved(stack, vol)
-		isMounted := func(svc *api.ServiceSpec) bool { return spec.Mounts(svc.Task, vol.Name) }
-		// What a stack runs after a release that has failed may still declare the other name.
-		if stored[vol.Name] = name; volumes[name] == nil || slices.ContainsFunc(stack.Services, isMounted) {
-			volumes[name], n.declared[name] = vol, vol.Name
-		}
-		vol.Name = name
-	}
-	stack.Volumes = slices.Collect(maps.Values(volumes))
+	stored := n.resolveVolumes(stack)
 	for _, svc := range stack.Services {
 		replaceNames(svc, stored)
 	}
@@ -54,46 +44,86 @@ func (n *Names) Resolve(stack *api.StackSpec) error {
 	return nil
 }
 
-// resolved returns the name that a volume has in a release.
-func (n *Names) resolved(stack *api.StackSpec, vol *api.VolumeSpec) string {
+// resolveVolumes gives the volumes of a stack their stored names, and returns these by the declared names.
+func (n *Names) resolveVolumes(stack *api.StackSpec) map[string]string {
+	stored := map[string]string{}
+	volumes := map[string]*api.VolumeSpec{} // by stored name
+	for _, vol := range stack.Volumes {
+		declared := vol.Name
+		vol.Name = n.storedName(stack, vol)
+		stored[declared] = vol.Name
+
+		// What a stack runs after a failed release may declare a volume under two names. The mounted one counts.
+		mountsIt := func(svc *api.ServiceSpec) bool { return spec.Mounts(svc.Task, declared) }
+		if volumes[vol.Name] == nil || slices.ContainsFunc(stack.Services, mountsIt) {
+			volumes[vol.Name] = vol
+			n.declared[vol.Name] = declared
+		}
+	}
+	stack.Volumes = slices.Collect(maps.Values(volumes))
+	return stored
+}
+
+// storedName returns the name that a volume has in a release. A per-slot name gets a list of exceptions: those of its
+// expansions that are aliases. After a rename from data to data-{slot}, that is data-1=data.
+func (n *Names) storedName(stack *api.StackSpec, vol *api.VolumeSpec) string {
 	if vol.External {
 		return vol.Name
 	}
 	if !api.PerTask(vol.Name) {
 		return n.row.Stored(vol.Name)
 	}
-	name, before := api.SplitRenamed(vol.Name)
-	name, renamed := n.row.Stored(name), map[string]string{}
+	declared, oldExceptions := api.SplitRenamed(vol.Name) // it has some if the stack was resolved before
+	template := n.row.Stored(declared)
+	exceptions := map[string]string{}
 	for alias, stored := range n.row.Aliases {
-		isMeant := func(svc *api.ServiceSpec) bool {
-			return spec.Mounts(svc.Task, vol.Name) && yields(stack.Name, svc, name, alias)
+		if !spec.MayName(template, alias) {
+			continue
 		}
-		if spec.MayName(name, alias) && (before[alias] != "" || slices.ContainsFunc(stack.Services, isMeant)) {
-			renamed[alias] = stored
+		usesAlias := func(svc *api.ServiceSpec) bool {
+			return spec.Mounts(svc.Task, vol.Name) && expandsTo(stack.Name, svc, template, alias)
+		}
+		if oldExceptions[alias] != "" || slices.ContainsFunc(stack.Services, usesAlias) {
+			exceptions[alias] = stored
 		}
 	}
-	return api.JoinRenamed(name, renamed)
+	return api.JoinRenamed(template, exceptions)
 }
 
 // checkDistinct refuses a stack that mounts a volume under two of its names, and warns about a previous name.
 func (n *Names) checkDistinct(stack *api.StackSpec) error {
-	seen := map[string]string{} // by stored name
-	for _, name := range append(slices.Sorted(maps.Keys(n.row.Newest)), slices.Sorted(maps.Keys(n.row.Aliases))...) {
-		stored := n.row.Stored(name)
-		i := slices.IndexFunc(stack.Volumes, func(vol *api.VolumeSpec) bool {
-			return (!vol.External || name == stored) && mounts(stack, vol.Name, name)
-		})
-		if i < 0 {
+	storedNames := slices.Sorted(maps.Keys(n.row.Newest))
+	aliases := slices.Sorted(maps.Keys(n.row.Aliases))
+	mountedAs := map[string]string{} // by stored name
+	for _, name := range slices.Concat(storedNames, aliases) {
+		vol := n.mountedVolume(stack, name)
+		if vol == nil {
 			continue
 		}
-		if seen[stored] != "" {
-			return spec.Problem{Origin: stack.Volumes[i].Origin, Text: fmt.Sprintf("the stack mounts both %q and %q, "+
+		stored := n.row.Stored(name)
+		if other := mountedAs[stored]; other != "" {
+			return spec.Problem{Origin: vol.Origin, Text: fmt.Sprintf("the stack mounts both %q and %q, "+
 				"which a rename makes the same volume: deploy a playbook that has only one of these names. A renamed "+
-				"volume keeps its previous names, so that rollbacks find its data", seen[stored], name)}
+				"volume keeps its previous names, so that rollbacks find its data", other, name)}
 		}
-		if seen[stored] = name; name != n.row.Present(stored) && !stack.Volumes[i].External {
-			n.Warnings = append(n.Warnings, fmt.Sprintf("Volume %q was renamed to %q. Both names mean the same data.",
-				name, n.row.Present(stored)))
+		mountedAs[stored] = name
+		if present := n.row.Present(stored); name != present && !vol.External {
+			warning := fmt.Sprintf("Volume %q was renamed to %q. Both names mean the same data.", name, present)
+			n.Warnings = append(n.Warnings, warning)
+		}
+	}
+	return nil
+}
+
+// mountedVolume returns the declaration by which a stack mounts a stored name or an alias, or nil.
+func (n *Names) mountedVolume(stack *api.StackSpec, name string) *api.VolumeSpec {
+	isAlias := n.row.Stored(name) != name
+	for _, vol := range stack.Volumes {
+		if vol.External && isAlias {
+			continue // an external volume keeps its name, so it doesn't become the renamed one
+		}
+		if mountsAs(stack, vol.Name, name) {
+			return vol
 		}
 	}
 	return nil
@@ -106,8 +136,9 @@ func replaceNames(svc *api.ServiceSpec, stored map[string]string) {
 		if m.Type != api.MountVolume || name == "" || name == m.Source {
 			continue
 		}
-		if svc.Task.Runtime == api.RuntimeProcess {
-			m.Alias = cmp.Or(m.Alias, m.Source)
+		// A process finds its volume through a variable, which has to keep the declared name.
+		if svc.Task.Runtime == api.RuntimeProcess && m.Alias == "" {
+			m.Alias = m.Source
 		}
 		m.Source = name
 	}

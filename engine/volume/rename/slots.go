@@ -12,63 +12,80 @@ import (
 	"orch/engine/state"
 )
 
-// A rename from one per-slot name to another also makes the new name an alias, with its placeholder. Releases keep the
-// first name, so a slot that is added at any time has the same volume in all of them.
+// A rename from old-{slot} to new-{slot} also makes new-{slot} itself an alias, with its placeholder. Releases keep
+// old-{slot}, so a slot that is added at any time has the same volume in the releases before and after the rename.
 
 // renameSlots records such a rename, once the volumes of existing slots have been renamed.
 func (n *Names) renameSlots(from, to string) {
 	stored := n.row.Stored(from)
-	if n.row.Stored(to) == stored && n.row.Present(stored) != from { // it was renamed again since
-		return
+	if n.isSameVolume(from, to) && n.row.Present(stored) != from {
+		return // it is recorded already, and a later rename must not be undone
 	}
-	if n.row.Newest[stored] = to; to != stored {
-		n.row.Aliases[to] = stored
-	}
+	n.setPresent(stored, to)
 }
 
-// linkSlots makes all names of a per-slot volume lead each slot of a service to the same data.
+// linkSlots adds the aliases of single slots, such as new-3 for old-3, if the source of a service's mount is a per-slot
+// name that was renamed. All names of the volume then lead each slot to the same data.
 func (n *Names) linkSlots(svc *api.ServiceSpec, source string) error {
 	declared, _ := api.SplitRenamed(source)
-	first := n.row.Stored(declared)
-	if !api.PerTask(first) || n.row.Newest[first] == "" {
+	stored := n.row.Stored(declared)
+	if !api.PerTask(stored) || !n.wasRenamed(stored) {
 		return nil
 	}
-	names := []string{first}
+	perSlotNames := []string{stored}
 	for _, alias := range slices.Sorted(maps.Keys(n.row.Aliases)) {
-		if n.row.Aliases[alias] == first {
-			names = append(names, alias)
+		if n.row.Aliases[alias] == stored {
+			perSlotNames = append(perSlotNames, alias)
 		}
 	}
-	for _, slot := range n.slotsOf(svc, names) {
-		if err := n.linkSlot(names, api.TaskNames{Slot: slot}); err != nil {
+	for _, slot := range n.slotsOf(svc, perSlotNames) {
+		if err := n.linkSlot(perSlotNames, api.TaskNames{Slot: slot}); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// linkSlot is linkSlots for one slot. Its volume is stored under the first name, unless it exists under another one.
-func (n *Names) linkSlot(names []string, slot api.TaskNames) error {
-	stored, exists := slot.Fill(names[0]), false
-	for _, name := range names {
-		switch other := n.row.Stored(slot.Fill(name)); {
-		case n.row.Newest[other] == "" && len(n.live(other)) == 0:
-		case exists && other != stored:
-			return fmt.Errorf("volumes %q and %q both exist, but a rename gives them to the same slot: remove one "+
-				"with `orch volume rm`", n.id(stored), n.id(other))
-		default:
-			stored, exists = other, true
-		}
+// linkSlot is linkSlots for one slot. perSlotNames has the stored name first, and then its aliases.
+func (n *Names) linkSlot(perSlotNames []string, slot api.TaskNames) error {
+	var names []string
+	for _, name := range perSlotNames {
+		names = append(names, slot.Fill(name))
+	}
+	stored, err := n.chooseStoredName(names)
+	if err != nil {
+		return err
 	}
 	for _, name := range names {
-		if name = slot.Fill(name); name != stored {
+		if name != stored {
 			n.row.Aliases[name] = stored
 		}
 	}
-	if n.row.Newest[stored] == "" {
-		n.row.Newest[stored] = slot.Fill(n.row.Present(names[0]))
+	if !n.wasRenamed(stored) {
+		n.row.Newest[stored] = slot.Fill(n.row.Present(perSlotNames[0]))
 	}
 	return nil
+}
+
+// chooseStoredName returns under which name a slot's volume is stored: that of the volume which one of its names
+// already leads to, or else the first name.
+func (n *Names) chooseStoredName(names []string) (string, error) {
+	existing := ""
+	for _, name := range names {
+		stored := n.row.Stored(name)
+		if !n.wasRenamed(stored) && len(n.liveCopies(stored)) == 0 {
+			continue // no volume has this name
+		}
+		if existing != "" && existing != stored {
+			return "", fmt.Errorf("volumes %q and %q both exist, but a rename gives them to the same slot: remove one "+
+				"with `orch volume rm`", n.id(existing), n.id(stored))
+		}
+		existing = stored
+	}
+	if existing == "" {
+		return names[0], nil
+	}
+	return existing, nil
 }
 
 // slotsOf returns the slots that a service may have, and those that have a volume with one of the per-slot names.
@@ -81,7 +98,7 @@ func (n *Names) slotsOf(svc *api.ServiceSpec, names []string) (slots []string) {
 	}
 	for _, declared := range names {
 		perSlot := pattern(n.row.Stack, svc, declared)
-		for _, name := range n.all() {
+		for _, name := range n.allNames() {
 			if m := perSlot.FindStringSubmatch(name); m != nil {
 				slots = append(slots, m[1])
 			}
@@ -104,7 +121,11 @@ func CheckCounts(v state.View, stack *api.StackSpec) error {
 		}
 		stable := v.Version(old.Id, cmp.Or(old.StableVersion, old.Version)).GetTask()
 		for _, m := range svc.Task.GetMounts() {
-			if m.Type == api.MountVolume && spec.MountsSame(stable, m.Source) && !spec.Mounts(stable, m.Source) {
+			if m.Type != api.MountVolume {
+				continue
+			}
+			hadOtherName := spec.MountsSame(stable, m.Source) && !spec.Mounts(stable, m.Source)
+			if hadOtherName {
 				return spec.Problem{Origin: svc.Origin, Text: fmt.Sprintf("service %q can't get more replicas while "+
 					"its volume is renamed: deploy the new name first, and add replicas once that has succeeded",
 					svc.Name)}
