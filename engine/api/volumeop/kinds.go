@@ -21,10 +21,12 @@ type Kind struct {
 	// or findings of its own.
 	Routine bool
 
-	Noun, Doing string // in sentences, and as the state of its volumes
-	Title, Done Text   // above its steps, and once it has succeeded
-	Cancel      Text   // the command that cancels it
-	Retry       Text   // the advice after a failure before the commit
+	Noun   string // its name in sentences
+	Doing  string // the state of its volumes
+	Title  Text   // the heading above its steps
+	Done   Text   // the message once it has succeeded
+	Cancel Text   // the command that cancels it
+	Retry  Text   // the advice after a failure before the commit
 }
 
 var restoreSteps = []string{api.VolumeRestoring, api.VolumePrepare, api.VolumeStop, api.VolumeStart, api.VolumeMonitor}
@@ -36,33 +38,55 @@ var Kinds = map[string]Kind{
 			api.VolumeCheck, api.VolumePrepare, api.VolumeCopy, api.VolumeStop, api.VolumeLastPass, api.VolumeStart,
 			api.VolumeMonitor,
 		},
-		Transfers: true, NeedsSource: true,
-		Noun: "move", Doing: "moving", Title: "Move from {source} to {target}", Done: "Moved {volume} to {target}",
-		Cancel: "orch volume move {volume} --cancel",
-		Retry:  "its data is still on {source}; `orch volume move {volume}` tries again",
+		Transfers:   true,
+		NeedsSource: true,
+		Noun:        "move",
+		Doing:       "moving",
+		Title:       "Move from {source} to {target}",
+		Done:        "Moved {volume} to {target}",
+		Cancel:      "orch volume move {volume} --cancel",
+		Retry:       "its data is still on {source}; `orch volume move {volume}` tries again",
 	},
 	api.OperationImport: {
-		Steps: []string{api.VolumeReceive, api.VolumePrepare, api.VolumeStop, api.VolumeStart, api.VolumeMonitor},
-		Noun:  "import", Doing: "importing", Title: "Import on {target}", Done: "Imported {volume} on {target}",
+		Steps:  []string{api.VolumeReceive, api.VolumePrepare, api.VolumeStop, api.VolumeStart, api.VolumeMonitor},
+		Noun:   "import",
+		Doing:  "importing",
+		Title:  "Import on {target}",
+		Done:   "Imported {volume} on {target}",
 		Cancel: "orch volume move {volume} --cancel",
 		Retry:  "its data is unchanged; `orch volume import {volume} FILE` tries again",
 	},
 	api.OperationRestore: {
-		Steps: restoreSteps, Restores: true, NeedsSource: true,
-		Noun: "restore", Doing: "restoring", Title: "Restore on {target}", Done: "Restored {volume} on {target}",
-		Cancel: "orch volume restore {volume} --cancel",
-		Retry:  "its data is unchanged; `orch volume restore {volume}` replaces it with the newest backup",
+		Steps:       restoreSteps,
+		Restores:    true,
+		NeedsSource: true,
+		Noun:        "restore",
+		Doing:       "restoring",
+		Title:       "Restore on {target}",
+		Done:        "Restored {volume} on {target}",
+		Cancel:      "orch volume restore {volume} --cancel",
+		Retry:       "its data is unchanged; `orch volume restore {volume}` replaces it with the newest backup",
 	},
 	api.OperationRecover: {
-		Steps: restoreSteps, Restores: true, Fences: true,
-		Noun: "recovery", Doing: "recovering", Title: "Recovery on {target}", Done: "Recovered {volume} on {target}",
-		Cancel: "orch volume recover {volume} --cancel",
-		Retry:  "its data is unchanged; `orch volume recover {volume}` tries again",
+		Steps:    restoreSteps,
+		Restores: true,
+		Fences:   true,
+		Noun:     "recovery",
+		Doing:    "recovering",
+		Title:    "Recovery on {target}",
+		Done:     "Recovered {volume} on {target}",
+		Cancel:   "orch volume recover {volume} --cancel",
+		Retry:    "its data is unchanged; `orch volume recover {volume}` tries again",
 	},
 	api.OperationBackup: {
-		Steps:     []string{api.VolumeCopy, api.VolumePrepare, api.VolumeStop, api.VolumeLastPass, api.VolumeStart},
-		KeepsData: true, NeedsSource: true, Routine: true,
-		Noun: "backup", Doing: "backing up", Title: "Backup on {target}", Cancel: "orch backup cancel {volume}",
+		Steps:       []string{api.VolumeCopy, api.VolumePrepare, api.VolumeStop, api.VolumeLastPass, api.VolumeStart},
+		KeepsData:   true,
+		NeedsSource: true,
+		Routine:     true,
+		Noun:        "backup",
+		Doing:       "backing up",
+		Title:       "Backup on {target}",
+		Cancel:      "orch backup cancel {volume}",
 	},
 }
 
@@ -74,8 +98,12 @@ func Of(op *api.VolumeOperation) Kind {
 		return k
 	}
 	return Kind{
-		Noun: name, Doing: name, Title: Text(name), Done: Text("Finished the " + name + " of {volume}"),
-		Cancel: Kinds[api.OperationMove].Cancel, Retry: "see `orch volume ls`",
+		Noun:   name,
+		Doing:  name,
+		Title:  Text(name),
+		Done:   Text("Finished the " + name + " of {volume}"),
+		Cancel: Kinds[api.OperationMove].Cancel,
+		Retry:  "see `orch volume ls`",
 	}
 }
 

@@ -39,23 +39,19 @@ type Guard struct {
 func (g Guard) Admit() (map[string]Claim, error) {
 	claims := map[string]Claim{}
 	for _, v := range g.Volumes {
-		check := g.managed
-		if v.External {
-			check = g.external
-		}
-		claim, err := check(v.Name)
+		claim, err := g.admitVolume(v)
 		if err != nil {
 			return nil, err
 		}
 		claims[v.Name] = claim
 	}
 	for _, m := range g.Spec.GetMounts() {
-		if row := g.First(func(row *api.Volume) bool { return g.intrudes(m, row) }); row != nil {
+		if row := g.First(func(row *api.Volume) bool { return g.disturbsMove(m, row) }); row != nil {
 			return nil, blocked("volume %s is being copied to %s on this node: its move has to end first",
 				row.Id, row.Name())
 		}
 		if m.Type == api.MountBind && !m.Unpinned {
-			if err := g.folders(m.Source); err != nil {
+			if err := g.checkFolders(m.Source); err != nil {
 				return nil, err
 			}
 		}
@@ -63,71 +59,92 @@ func (g Guard) Admit() (map[string]Claim, error) {
 	return claims, nil
 }
 
-func (g Guard) managed(name string) (none Claim, err error) {
-	id := api.VolumeID(g.Stack, name)
-	row, generation := g.Current(id), g.Generations[id]
-	if row != nil && !IsManaged(row) {
-		if row.Exists {
-			return none, otherKind(row)
-		}
-		row = nil
+func (g Guard) admitVolume(v *api.VolumeSpec) (Claim, error) {
+	if v.External {
+		return g.admitExternal(v.Name)
 	}
-	switch is := row != nil && row.Generation == generation; {
-	case g.Incoming(id, generation) != nil:
+	return g.admitManaged(v.Name)
+}
+
+// admitManaged checks a managed volume against the rows first, and only then looks at the disk.
+func (g Guard) admitManaged(name string) (Claim, error) {
+	id := api.VolumeID(g.Stack, name)
+	generation := g.Generations[id]
+	row := g.Current(id)
+	if row != nil && !IsManaged(row) { // it was declared as external before
+		if row.Exists {
+			return Claim{}, otherKind(row)
+		}
+		row = nil // it has no data to protect
+	}
+	if g.Incoming(id, generation) != nil {
 		return g.awaitCommit(id)
-	case !is && g.Trashed(id, generation) != nil:
-		return none, blocked("volume %s is in the trash on this node: `orch volume undelete %s` brings it back", id, id)
-	case !is && (row != nil || generation > 0):
-		return none, blocked("this task is for generation %d of volume %s, which isn't the current one on this node: "+
-			"see `orch volume ls`", generation, id)
-	case !is:
-		return none, nil
-	case row.Exists && row.Runtime != g.Spec.Runtime:
-		return none, blocked("the data of volume %s is in runtime %s, and this task has runtime %s: "+
+	}
+	if row != nil && row.Generation == generation {
+		return g.admitCurrent(row)
+	}
+	if g.Trashed(id, generation) != nil {
+		return Claim{}, blocked("volume %s is in the trash on this node: `orch volume undelete %s` brings it back",
+			id, id)
+	}
+	if row == nil && generation == 0 {
+		return Claim{}, nil // no row knows of any data, as for a volume that isn't pinned
+	}
+	return Claim{}, blocked("this task is for generation %d of volume %s, which isn't the current one on this node: "+
+		"see `orch volume ls`", generation, id)
+}
+
+// admitCurrent checks that the task's runtime has the data of the row that the task is meant for.
+func (g Guard) admitCurrent(row *api.Volume) (Claim, error) {
+	if row.Exists && row.Runtime != g.Spec.Runtime {
+		return Claim{}, blocked("the data of volume %s is in runtime %s, and this task has runtime %s: "+
 			"go back to that runtime, or start with an empty volume: `orch volume abandon %s`",
-			id, row.Runtime, g.Spec.Runtime, id)
+			row.Id, row.Runtime, g.Spec.Runtime, row.Id)
 	}
 	found, err := g.List()
 	if err != nil {
-		return none, err
+		return Claim{}, err
 	}
-	v := g.GenerationIn(found, id, generation)
-	switch former, _ := g.FormerIn(found, id, generation); {
-	case former != nil && !row.Adopted:
-		return none, blocked("the Docker volume %s may hold the data of volume %s: use it with `orch volume adopt "+
-			"%[2]s`, or start with an empty one: `orch volume abandon %[2]s`", former.Place, id)
-	case v != nil && v.Unowned && !row.Adopted:
-		return none, Unowned(id, v.Place)
-	case row.Adopted:
-		return Claim{Exists: row.Exists, Adopted: true, Former: row.Former}, g.present(row, v)
+	v := g.GenerationIn(found, row.Id, row.Generation)
+	if row.Adopted {
+		return Claim{Exists: row.Exists, Adopted: true, Former: row.Former}, g.checkData(row, v)
 	}
-	return Claim{Exists: row.Exists}, g.present(row, v)
+	// Data that the cluster hasn't created is neither used nor passed over without an operator's decision.
+	if former, _ := g.FormerIn(found, row.Id, row.Generation); former != nil {
+		return Claim{}, blocked("the Docker volume %s may hold the data of volume %s: use it with `orch volume adopt "+
+			"%[2]s`, or start with an empty one: `orch volume abandon %[2]s`", former.Place, row.Id)
+	}
+	if v != nil && v.Unowned {
+		return Claim{}, Unowned(row.Id, v.Place)
+	}
+	return Claim{Exists: row.Exists}, g.checkData(row, v)
 }
 
-func (g Guard) external(name string) (none Claim, err error) {
+// admitExternal checks an external volume, given by its name in the runtime.
+func (g Guard) admitExternal(name string) (Claim, error) {
 	id := api.VolumeID(g.Stack, name)
 	if g.Incoming(id, 0).GetKind() == api.VolumeExternal {
 		return g.awaitCommit(id)
 	}
 	found, err := g.List()
 	if err != nil {
-		return none, err
+		return Claim{}, err
 	}
 	v := At(found, name)
-	if v != nil && v.ID != "" {
-		if err := g.borrow(v); err != nil {
-			return none, err
+	if v != nil && v.ID != "" { // it has the name of a managed volume, usually of another stack
+		if err := g.checkBorrowed(v); err != nil {
+			return Claim{}, err
 		}
 	}
+	claim := Claim{Adopted: v != nil && v.Unowned && g.Adopted(v.ID, v.Generation)}
 	row := g.Current(id)
-	switch {
-	case !row.GetExists():
-	case row.Kind != api.VolumeExternal:
-		err = otherKind(row)
-	default:
-		err = g.present(row, v)
+	if !row.GetExists() {
+		return claim, nil // the cluster knows of no data
 	}
-	return Claim{Adopted: v != nil && v.Unowned && g.Adopted(v.ID, v.Generation)}, err
+	if row.Kind != api.VolumeExternal {
+		return Claim{}, otherKind(row)
+	}
+	return claim, g.checkData(row, v)
 }
 
 // otherKind returns the error for a volume that was declared external and isn't any more, or the other way round.
@@ -136,15 +153,17 @@ func otherKind(row *api.Volume) error {
 		"or give that data up: `orch volume abandon %s`", row.Id, row.Kind, row.Id)
 }
 
-// borrow returns why a task can't use a volume of the cluster as an external one, or nil. The runtime looks for other
+// checkBorrowed returns why a task can't use a managed volume as an external one, or nil. The runtime looks for other
 // writers.
-func (g Guard) borrow(v *Volume) error {
-	row := g.Current(v.ID)
-	switch is := row != nil && row.Generation == v.Generation; {
-	case !is && g.Trashed(v.ID, v.Generation) != nil:
+func (g Guard) checkBorrowed(v *Volume) error {
+	row := g.currentGeneration(v.ID, v.Generation)
+	if row == nil && g.Trashed(v.ID, v.Generation) != nil {
 		return blocked("external volume %s is a copy of volume %s that is in the trash: "+
 			"`orch volume ls` shows where the current one is", v.Place, v.ID)
-	case g.Incoming(v.ID, v.Generation) != nil, is && row.Busy() && Writes(g.Spec, v.Place):
+	}
+	// An operation doesn't stop the tasks of other stacks, so it could lose what they write.
+	writesDuringOperation := row.Busy() && Writes(g.Spec, v.Place)
+	if writesDuringOperation || g.Incoming(v.ID, v.Generation) != nil {
 		return blocked("external volume %s is volume %s, whose move, import, restore or backup has to end first",
 			v.Place, v.ID)
 	}
@@ -158,46 +177,57 @@ func Writes(task *api.TaskSpec, name string) bool {
 	})
 }
 
-// folders checks the stack's folders that a bind has, is in, or contains. A task that only reads one needs it, too.
-func (g Guard) folders(source string) error {
+// checkFolders checks the stack's folders that overlap the source of a bind mount. A task that only reads a folder
+// needs its data, too.
+func (g Guard) checkFolders(source string) error {
 	source = path.Clean(source)
 	for _, row := range g.All {
 		if row.Kind != api.VolumeFolder || row.Stack() != g.Stack || !overlap(row.Name(), source) {
 			continue
 		}
-		var err error
-		if g.Incoming(row.Id, 0) != nil {
-			_, err = g.awaitCommit(row.Id)
-		} else if row == g.Current(row.Id) {
-			var v *Volume
-			if v, err = g.Folder(row); err == nil {
-				err = g.present(row, v)
-			}
-		}
-		if err != nil {
+		if err := g.checkFolder(row); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// intrudes reports whether a mount writes to a folder or an external volume that another stack's move is filling. The
-// copier would delete what it writes. A bind around the folder doesn't count: some have the host's whole file system.
-func (g Guard) intrudes(m *api.Mount, row *api.Volume) bool {
+func (g Guard) checkFolder(row *api.Volume) error {
+	if g.Incoming(row.Id, 0) != nil {
+		_, err := g.awaitCommit(row.Id)
+		return err
+	}
+	if row != g.Current(row.Id) {
+		return nil // it is in the trash
+	}
+	folder, err := g.Folder(row)
+	if err != nil {
+		return err
+	}
+	return g.checkData(row, folder)
+}
+
+// disturbsMove reports whether a mount writes to a folder or an external volume that another stack's move is filling.
+// The copier would delete what it writes.
+func (g Guard) disturbsMove(m *api.Mount, row *api.Volume) bool {
 	if m.ReadOnly || row.Stack() == g.Stack || g.Incoming(row.Id, 0) != row {
 		return false
 	}
-	if row.Kind == api.VolumeFolder {
-		return m.Type == api.MountBind && strings.HasPrefix(path.Clean(m.Source)+"/", row.Name()+"/")
+	switch row.Kind {
+	case api.VolumeFolder:
+		// A bind around the folder doesn't count, as some tasks mount the host's whole file system.
+		return m.Type == api.MountBind && isWithin(path.Clean(m.Source), row.Name())
+	case api.VolumeExternal:
+		declaresIt := func(v *api.VolumeSpec) bool { return v.External && v.Name == m.Source }
+		return m.Type == api.MountVolume && m.Source == row.Name() && slices.ContainsFunc(g.Volumes, declaresIt)
 	}
-	return row.Kind == api.VolumeExternal && m.Type == api.MountVolume && m.Source == row.Name() &&
-		slices.ContainsFunc(g.Volumes, func(v *api.VolumeSpec) bool { return v.External && v.Name == m.Source })
+	return false
 }
 
-// overlap reports whether two clean paths are the same, or one is below the other. Nothing counts as below "/".
-func overlap(a, b string) bool {
-	return strings.HasPrefix(a+"/", b+"/") || strings.HasPrefix(b, a+"/")
-}
+// isWithin reports whether a clean path is a folder itself, or below it. Nothing counts as below "/".
+func isWithin(name, folder string) bool { return strings.HasPrefix(name+"/", folder+"/") }
+
+func overlap(a, b string) bool { return isWithin(a, b) || isWithin(b, a) }
 
 // awaitCommit lets a task be prepared for a volume that an operation is still filling, but not start.
 func (g Guard) awaitCommit(id string) (Claim, error) {
@@ -207,8 +237,8 @@ func (g Guard) awaitCommit(id string) (Claim, error) {
 	return Claim{Incoming: true}, nil
 }
 
-// present returns an error unless v, which may be nil, has the data of a row.
-func (g Guard) present(row *api.Volume, v *Volume) error {
+// checkData returns an error unless v, which may be nil, has the data of a row.
+func (g Guard) checkData(row *api.Volume, v *Volume) error {
 	switch {
 	case g.Damage != nil:
 		return Blocked(g.Damage.Error())

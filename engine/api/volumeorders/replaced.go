@@ -20,61 +20,86 @@ type Replacement struct {
 	Purging bool `json:"purging,omitempty"`
 }
 
-// Replacements is never modified, but replaced.
+func (r Replacement) isOf(id string, generation uint64) bool {
+	return r.ID == id && r.Generation == generation
+}
+
+// Replacements is all that a node remembers. Its methods don't modify it.
 type Replacements []Replacement
 
 // After returns the replacements once the node has had some orders.
-func (old Replacements) After(r Rows) (all Replacements) {
-	for _, e := range old {
-		row := r.Current(e.ID)
-		if e.Purging && r.Trashed(e.ID, e.Generation) == nil && (row == nil || row.Generation != e.Generation) {
+func (old Replacements) After(rows Rows) Replacements {
+	var next Replacements
+	for _, r := range old {
+		if row := rows.currentGeneration(r.ID, r.Generation); row != nil {
+			// The orders call the copy current. Unless they show why, they may be from a restored cluster.
+			if !r.isUndone(row) {
+				next = append(next, r)
+			}
 			continue
 		}
-		if row == nil || row.Generation != e.Generation {
-			e.Move = ""
-		} else if e.isUndone(row) {
-			continue
+		if r.Purging && rows.Trashed(r.ID, r.Generation) == nil {
+			continue // the purge is complete
 		}
-		all = append(all, e)
+		r.Move = "" // the copy is no longer current, so any move has been committed
+		next = append(next, r)
 	}
-	for _, row := range r.All {
-		e := Replacement{ID: row.Id, Generation: row.Generation}
-		switch op := row.Operation; {
-		case row.NodeId != r.Node:
-			continue
-		case row.InTrash() && !row.Exists && !row.Unowned: // there is no copy, and a new row may get its generation
-			continue
-		case IsManaged(row) && row.InTrash():
-			e.At, e.Purging = row.Trash.At.AsTime(), row.Trash.Purge
-		case row.Busy() && op.Step == api.VolumeLastPass && op.Target != r.Node && !volumeop.Of(op).KeepsData:
-			e.At, e.Move = op.StepAt.AsTime(), op.Id // a folder's row leaves the node without a trace
-		default:
+	for _, row := range rows.All {
+		if row.NodeId != rows.Node {
 			continue
 		}
-		all = append(all.without(e.ID, e.Generation), e)
+		if r, found := replacementIn(row); found {
+			next = slices.DeleteFunc(next, func(earlier Replacement) bool { return earlier.isOf(r.ID, r.Generation) })
+			next = append(next, r)
+		}
 	}
-	return all
+	return next
+}
+
+// replacementIn returns what a node has to remember if a row says that its copy was replaced, or is about to be.
+func replacementIn(row *api.Volume) (r Replacement, found bool) {
+	if row.InTrash() && !row.Exists && !row.Unowned {
+		return Replacement{}, false // there is no copy, and a new row may get its generation
+	}
+	r = Replacement{ID: row.Id, Generation: row.Generation}
+	if row.InTrash() && IsManaged(row) {
+		r.At = row.Trash.At.AsTime()
+		r.Purging = row.Trash.Purge
+		return r, true
+	}
+	// A move is noted before its commit, because the row of a folder then leaves the node without a trace.
+	op := row.Operation
+	isMovingAway := row.Busy() && op.Target != row.NodeId && !volumeop.Of(op).KeepsData
+	if isMovingAway && op.Step == api.VolumeLastPass {
+		r.At = op.StepAt.AsTime()
+		r.Move = op.Id
+		return r, true
+	}
+	return Replacement{}, false
 }
 
 // isUndone reports whether the current row of a copy shows that it is the volume's data after all.
-func (e Replacement) isUndone(row *api.Volume) bool {
-	op := row.Operation
-	failed := e.Move != "" && (op.GetId() == e.Move && !row.Busy() || op.GetStartedAt().AsTime().After(e.At))
-	return failed || row.ChosenAt.AsTime().After(e.At)
-}
-
-func (old Replacements) without(id string, generation uint64) Replacements {
-	return slices.DeleteFunc(slices.Clone(old), func(e Replacement) bool {
-		return e.ID == id && e.Generation == generation
-	})
+func (r Replacement) isUndone(row *api.Volume) bool {
+	if row.ChosenAt.AsTime().After(r.At) {
+		return true // it was chosen again, as by an undelete
+	}
+	if r.Move == "" {
+		return false
+	}
+	// The row is still on this node, so the move has failed if it has ended, or if a later operation has begun.
+	hasEnded := row.Operation.GetId() == r.Move && !row.Busy()
+	return hasEnded || row.Operation.GetStartedAt().AsTime().After(r.At)
 }
 
 // At returns when a copy was replaced, or the zero time. A move that is still in progress hasn't replaced it.
-func (old Replacements) At(r Rows, id string, generation uint64) time.Time {
-	for _, e := range old {
-		if e.ID == id && e.Generation == generation &&
-			(e.Move == "" || r.Current(id).GetOperation().GetId() != e.Move) {
-			return e.At
+func (old Replacements) At(rows Rows, id string, generation uint64) time.Time {
+	for _, r := range old {
+		if !r.isOf(id, generation) {
+			continue
+		}
+		isStillMoving := r.Move != "" && rows.Current(id).GetOperation().GetId() == r.Move
+		if !isStillMoving {
+			return r.At
 		}
 	}
 	return time.Time{}

@@ -28,10 +28,23 @@ func (r Rows) Current(id string) *api.Volume {
 	return r.First(func(v *api.Volume) bool { return v.Id == id && v.NodeId == r.Node && !v.InTrash() })
 }
 
+// currentGeneration is like Current, but returns nil if the row has another generation.
+func (r Rows) currentGeneration(id string, generation uint64) *api.Volume {
+	if row := r.Current(id); row != nil && row.Generation == generation {
+		return row
+	}
+	return nil
+}
+
+// isRowOf reports whether a row, in the trash or not, stands for a generation of a volume on this node.
+func (r Rows) isRowOf(row *api.Volume, id string, generation uint64) bool {
+	return row.Id == id && row.NodeId == r.Node && row.Generation == generation
+}
+
 // Trashed returns the row of a managed volume's generation that is in this node's trash, or nil.
 func (r Rows) Trashed(id string, generation uint64) *api.Volume {
 	return r.First(func(v *api.Volume) bool {
-		return v.Id == id && v.NodeId == r.Node && v.InTrash() && IsManaged(v) && v.Generation == generation
+		return r.isRowOf(v, id, generation) && v.InTrash() && IsManaged(v)
 	})
 }
 
@@ -39,34 +52,38 @@ func (r Rows) Trashed(id string, generation uint64) *api.Volume {
 func (r Rows) Incoming(id string, generation uint64) *api.Volume {
 	return r.First(func(v *api.Volume) bool {
 		op := v.Operation
-		if v.Id != id || !v.Busy() || op.Target != r.Node || op.Committed() || volumeop.Of(op).KeepsData {
+		if v.Id != id || !v.Busy() || op.Target != r.Node {
 			return false
+		}
+		if op.Committed() || volumeop.Of(op).KeepsData {
+			return false // the data has arrived, or this is a backup, which brings none
 		}
 		if IsManaged(v) {
 			return op.Generation == generation
 		}
-		return v.NodeId != r.Node
+		return v.NodeId != r.Node // folders and external volumes have no generations
 	})
 }
 
 // Adopted reports whether an operator has adopted a generation on this node.
 func (r Rows) Adopted(id string, generation uint64) bool {
-	return nil != r.First(func(v *api.Volume) bool {
-		return v.Id == id && v.NodeId == r.Node && v.Generation == generation && v.Adopted
-	})
+	return slices.ContainsFunc(r.All, func(v *api.Volume) bool { return r.isRowOf(v, id, generation) && v.Adopted })
 }
 
-// Former returns the name of the Docker volume from before the cluster that is a generation on this node, or "". Until
-// a row has one or exists, that is the first of its Formerly that the node has and no other row has adopted.
+// Former returns the name of the former volume that stands for a generation on this node, or "". That is a Docker
+// volume from before the cluster, which a playbook names with `formerly`. has reports whether Docker has a volume.
 func (r Rows) Former(id string, generation uint64, has func(name string) bool) string {
-	row := r.First(func(v *api.Volume) bool {
-		return v.Id == id && v.NodeId == r.Node && v.Generation == generation && IsManaged(v)
-	})
-	switch {
-	case row == nil:
+	row := r.First(func(v *api.Volume) bool { return r.isRowOf(v, id, generation) && IsManaged(v) })
+	if row == nil {
 		return ""
-	case row.Former != "", row.Exists, row.Adopted, row.InTrash(), has(api.VolumeName(id, generation)):
+	}
+	if row.Former != "" {
 		return row.Former
+	}
+	// Only a volume that has yet to be created looks for one.
+	isNew := !row.Exists && !row.Adopted && !row.InTrash()
+	if !isNew || has(api.VolumeName(id, generation)) {
+		return ""
 	}
 	for _, name := range row.Formerly {
 		if has(name) && r.Adopter(name) == nil {
@@ -79,7 +96,8 @@ func (r Rows) Former(id string, generation uint64, has func(name string) bool) s
 // Adopter returns the row outside the trash that has adopted a former volume of this node, or nil.
 func (r Rows) Adopter(name string) *api.Volume {
 	return r.First(func(v *api.Volume) bool {
-		return v.Former == name && v.Adopted && v.NodeId == r.Node && !v.InTrash()
+		isCurrent := v.NodeId == r.Node && !v.InTrash()
+		return isCurrent && v.Adopted && v.Former == name
 	})
 }
 
@@ -88,12 +106,14 @@ func (r Rows) Adopter(name string) *api.Volume {
 func (r Rows) MayPurge(runtime, id string, generation uint64, unowned bool) bool {
 	purge := false
 	for _, row := range r.All {
-		if row.Id == id && row.NodeId == r.Node && row.Generation == generation && IsManaged(row) &&
-			row.Runtime == runtime {
-			if !row.GetTrash().GetPurge() || row.Former != "" {
-				return false
-			}
-			purge = purge || row.Adopted || !unowned
+		if !r.isRowOf(row, id, generation) || !IsManaged(row) || row.Runtime != runtime {
+			continue
+		}
+		if !row.GetTrash().GetPurge() || row.Former != "" {
+			return false
+		}
+		if !unowned || row.Adopted {
+			purge = true
 		}
 	}
 	return purge && r.Incoming(id, generation) == nil
@@ -108,5 +128,10 @@ func IsGone(row *api.Volume, held *api.HostVolume) bool {
 	if !row.Exists {
 		return false
 	}
-	return held == nil || held.Empty && !row.Empty && row.Mark != "" && held.Mark != "" && held.Mark != row.Mark
+	if held == nil {
+		return true
+	}
+	hasLostFiles := !row.Empty && held.Empty
+	hasOtherMark := row.Mark != "" && held.Mark != "" && held.Mark != row.Mark
+	return hasLostFiles && hasOtherMark
 }

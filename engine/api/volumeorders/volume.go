@@ -15,30 +15,38 @@ type Volume struct {
 	OptionsHash string
 }
 
-// GenerationIn finds a generation of a managed volume in a list of volumes, or returns nil. An earlier release may have
-// created it under another name, beside an unowned one: its tasks have been writing to that, so it comes first.
-func (r Rows) GenerationIn(found []Volume, id string, generation uint64) (is *Volume) {
-	if former, named := r.FormerIn(found, id, generation); named {
+// GenerationIn finds a generation of a managed volume in a list of volumes, or returns nil.
+func (r Rows) GenerationIn(found []Volume, id string, generation uint64) *Volume {
+	if former, isFormer := r.FormerIn(found, id, generation); isFormer {
 		return former
 	}
+	// There may be two: if an unowned volume had the name, an earlier release of orch created its own under another
+	// one. Tasks have been writing to that, so it counts, unless an operator has adopted the unowned one.
+	var match *Volume
 	for i, v := range found {
-		if v.ID == id && v.Generation == generation && (is == nil || v.Unowned == r.Adopted(id, generation)) {
-			is = &found[i]
+		if v.ID != id || v.Generation != generation {
+			continue
+		}
+		wantsUnowned := r.Adopted(id, generation)
+		if match == nil || v.Unowned == wantsUnowned {
+			match = &found[i]
 		}
 	}
-	return is
+	return match
 }
 
 // FormerIn reports whether a generation is a volume from before the cluster, and returns that as an unowned volume, or
 // nil if it is absent. The list stays as it is, so that nothing purges the volume.
-func (r Rows) FormerIn(found []Volume, id string, generation uint64) (is *Volume, named bool) {
+func (r Rows) FormerIn(found []Volume, id string, generation uint64) (former *Volume, isFormer bool) {
 	name := r.Former(id, generation, func(name string) bool { return At(found, name) != nil })
-	if v := At(found, name); name != "" && v != nil {
-		is = &Volume{
-			ID: id, Generation: generation, Unowned: true, Place: name, Folder: v.Folder, Opaque: v.Opaque,
-		}
+	if name == "" {
+		return nil, false
 	}
-	return is, name != ""
+	v := At(found, name)
+	if v == nil {
+		return nil, true
+	}
+	return &Volume{ID: id, Generation: generation, Unowned: true, Place: name, Folder: v.Folder, Opaque: v.Opaque}, true
 }
 
 // At returns the volume that is at a place, or nil.
