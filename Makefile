@@ -20,7 +20,7 @@ export RAPID_SEED ?= 1
 .PHONY: all install uninstall dist help demo build check check-tags lint fmt docs screenshots proto clean FORCE \
 	test test-tour test-packages test-e2e test-all test-race test-race-core test-hosts test-hosts-core \
 	test-browser test-install test-arm64 test-restic test-unprivileged test-demo test-docker29 test-vm search slowest \
-	compare bench bench-cluster bench-network bench-scale soak
+	search-sequences compare bench bench-cluster bench-network bench-scale soak
 
 help: ## this list
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-18s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -182,8 +182,11 @@ test-demo: $(test-programs) ## how the demo recovers from faults, with InfluxDB 
 slowest: ## the ten slowest tests of the last runs
 	@echo 'The slowest tests:'; cat bin/test*.json | go tool gotestsum tool slowest --num 10
 
-search: $(test-programs) ## all properties with fresh seeds, for MINUTES=30; prints the command that repeats each failure
+search: $(test-programs) $(if $(RUN),,search-sequences) ## all properties with fresh seeds, for MINUTES=30; prints the command that repeats each failure
 	$(test-env) go run ./cmd/search -minutes '$(or $(MINUTES),30)' -run '$(value RUN)'
+
+search-sequences: ## the first part of search: all sequences of DEPTH=5 events on a service with one replica
+	go test -vet=off -timeout 0 -v ./engine/simulate/simtest -run '^TestOneReplicaHasOneCopy$$' -depth '$(or $(DEPTH),5)'
 
 compare: ## shows that the engine decides exactly as it did at BASE=HEAD, in 1,000 random scripts and the transcripts
 	.ci/compare '$(or $(BASE),HEAD)'

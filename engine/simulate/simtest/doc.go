@@ -186,7 +186,7 @@
 //	    volume_adopt_beside_a_global_service volume_global_becomes_replicated volume_adopted_before_a_new_mode
 //	    volume_written_stays_with_its_node volume_written_after_its_report volume_left_before_a_start
 //	    volume_of_a_dropped_slot volume_choice_after_a_new_mode volume_kept_for_a_stopping_slot
-//	    TestReleasesKeepData TestEveryChangeOfModeKeepsData
+//	    TestReleasesKeepData TestEveryChangeOfModeKeepsData TestOneReplicaHasOneCopy
 //	    volume_scaled_down_to_a_new_slot volume_goes_to_a_renumbered_slot volume_for_a_slot_and_its_canary
 //	    volume_replaced_after_its_adoption volume_replaced_twice volume_abandoned_during_a_rename
 //	    volume_of_a_removed_node_is_inherited volume_missing_before_a_rollback volume_begun_by_a_second_replica

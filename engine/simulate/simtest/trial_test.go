@@ -15,7 +15,7 @@ import (
 	"orch/engine/state/phrase"
 )
 
-// trial is a world of three nodes whose data an oracle watches.
+// trial is a world whose data an oracle watches.
 type trial struct {
 	*simulate.World
 	t      failer
@@ -36,7 +36,9 @@ var (
 	errPaused = errors.New("paused")
 )
 
-func newTrial(t failer, w *simulate.World) *trial {
+func newTrial(t failer, w *simulate.World) *trial { return newTrialOn(t, w, hosts) }
+
+func newTrialOn(t failer, w *simulate.World, hosts []string) *trial {
 	w.Strategy, w.JobsEnd = byPolicy{}, true
 	r := &trial{World: w, t: t, oracle: simtest.NewOracle(w)}
 	w.Committed = r.committed
