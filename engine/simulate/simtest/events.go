@@ -73,9 +73,8 @@ func drawService(t *rapid.T, name string, earlier []*api.ServiceSpec) *api.Servi
 	}
 	s.RescheduleAfter = Seconds.Draw(t, "reschedule after")
 	for _, e := range earlier {
-		// It isn't drawn whether a service is near another one, so that failures from before can be reproduced.
-		if s.Restart.MaxAttempts == 1 && e.Mode == api.ModeReplicated && len(s.Placement.Spread) == 0 &&
-			(len(s.Task.Mounts) == 0 || len(e.Task.Mounts) > 0 || s.Mode == api.ModeGlobal) {
+		// Another field serves as the coin, because one more draw would change the case of every seed.
+		if s.Restart.MaxAttempts == 1 && mayRunNear(s, e) {
 			s.Placement.Near = e.Name
 		}
 		if rapid.IntRange(0, 2).Draw(t, "depends") == 0 {
@@ -88,6 +87,16 @@ func drawService(t *rapid.T, name string, earlier []*api.ServiceSpec) *api.Servi
 	return s
 }
 
+// mayRunNear reports whether a service could follow the tasks of another one.
+func mayRunNear(s, anchor *api.ServiceSpec) bool {
+	if anchor.Mode != api.ModeReplicated || len(s.Placement.Spread) > 0 {
+		return false
+	}
+	// A service that its data ties to a node can only follow one that is tied, too.
+	isTied := len(s.Task.Mounts) > 0 && s.Mode != api.ModeGlobal
+	return !isTied || len(anchor.Task.Mounts) > 0
+}
+
 func drawStack(t *rapid.T) *api.StackSpec {
 	s := &api.StackSpec{Name: "app", Volumes: []*api.VolumeSpec{{Name: "data"}},
 		Networks: []*api.NetworkSpec{{Name: "small", Subnet: "10.1.0.0/29"}}} // too few addresses for most
@@ -95,6 +104,28 @@ func drawStack(t *rapid.T) *api.StackSpec {
 		s.Services = append(s.Services, drawService(t, fmt.Sprintf("s%d", i), s.Services))
 	}
 	return s
+}
+
+// drawUpdate returns the newest release's stack with another image or count, or a new one if that has no service.
+func drawUpdate(t *rapid.T, w *simulate.World) *api.StackSpec {
+	v := w.State.View()
+	r := v.Release("app", v.Stack("app").GetRelease())
+	if r == nil || len(r.Spec.Services) == 0 {
+		return withAutoscale(w, drawStack(t))
+	}
+	next := proto.CloneOf(r.Spec)
+	svc := rapid.SampledFrom(next.Services).Draw(t, "service")
+	scales := rapid.IntRange(0, 2).Draw(t, "scale") == 0
+	if !scales || svc.Mode != api.ModeReplicated {
+		svc.Task.Image = rapid.SampledFrom([]string{"v1", "v2", "v3", "bad"}).Draw(t, "image")
+		return next
+	}
+	svc.Replicas = rapid.Int32Range(0, 4).Draw(t, "replicas")
+	svc.Autoscale = nil
+	if svc.Replicas%2 == 0 { // otherwise it has a fixed count from now on
+		return withAutoscale(w, next)
+	}
+	return next
 }
 
 // RandomEvent causes one random event: a release, a change of a node, the end of a task, an
@@ -107,27 +138,13 @@ func RandomEvent(t *rapid.T, w *simulate.World) error {
 			return err
 		}
 	}
+	// An event with several numbers is that much more likely.
 	switch rapid.IntRange(0, 16).Draw(t, "event") {
 	case 0, 1:
 		_, err := w.Apply(withAutoscale(w, drawStack(t)), "run")
 		return err
-	case 11, 12, 13: // the newest release, with another image or count
-		r := v.Release("app", v.Stack("app").GetRelease())
-		if r == nil || len(r.Spec.Services) == 0 {
-			_, err := w.Apply(withAutoscale(w, drawStack(t)), "run")
-			return err
-		}
-		next := proto.CloneOf(r.Spec)
-		svc := rapid.SampledFrom(next.Services).Draw(t, "service")
-		if rapid.IntRange(0, 2).Draw(t, "scale") == 0 && svc.Mode == api.ModeReplicated {
-			svc.Replicas, svc.Autoscale = rapid.Int32Range(0, 4).Draw(t, "replicas"), nil
-			if svc.Replicas%2 == 0 { // otherwise it has a fixed count from now on
-				withAutoscale(w, next)
-			}
-		} else {
-			svc.Task.Image = rapid.SampledFrom([]string{"v1", "v2", "v3", "bad"}).Draw(t, "image")
-		}
-		_, err := w.Apply(next, "run")
+	case 11, 12, 13:
+		_, err := w.Apply(drawUpdate(t, w), "run")
 		return err
 	case 2:
 		if known, down := w.Has(id); !known || down {

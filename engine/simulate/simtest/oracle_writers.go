@@ -8,28 +8,94 @@ import (
 	"orch/engine/state"
 )
 
-// checkOthers checks that a task doesn't start to write while one that it replaces still does.
-func (o *Oracle) checkOthers(t *api.Task, u simulate.Use) {
-	v := o.world.State.View()
-	for id, uses := range o.world.Mounted() {
-		slot, _, _ := strings.Cut(id, "#")
-		isSurge := v.Slot(slot).GetGroup() != "" &&
-			strings.HasPrefix(v.Slot(slot).RolloutId+"/", v.Service(t.ServiceId).GetRolloutId()+"/")
-		slot, isTwin := state.TwinOf(slot)
-		isSurge = isSurge || isTwin && !o.isFresh[t.Id] // it was one when the task was placed
-		for _, other := range uses {
-			isSame := other.Copy == u.Copy
-			switch {
-			case id == t.Id || other.ID != u.ID || o.history(other.Copy).givenUp || IsTemporary(u.ID):
-			case u.ReadOnly || other.ReadOnly || u.Shared && isSame:
-			case slot == t.SlotId && !isSame && o.history(other.Copy).ofNode && !isOfNode(slot):
-			case !isSame && len(other.Copy.Writes) > 0 && o.dataOf(slot, u.ID) == nil: // constraints have chosen
-			case isSurge && other.Shared && isSame: // the release in progress lets both versions write
-			case slot == t.SlotId, isSame && o.succeeds(t, v.Task(id)):
-				o.failf("%s starts to write to %s, while %s writes to %s", t.Id, where(u.Copy), id, where(other.Copy))
+// writer is a task that mounts a copy writable.
+type writer struct {
+	task string
+	simulate.Use
+}
+
+// slot returns the id of the writer's slot, which may be a twin.
+func (w writer) slot() string {
+	slot, _, _ := strings.Cut(w.task, "#")
+	return slot
+}
+
+// isIn reports whether the writer is in a slot or its twin.
+func (w writer) isIn(slot string) bool {
+	regular, _ := state.TwinOf(w.slot())
+	return regular == slot
+}
+
+// checkOtherWriters checks that a task doesn't start to write while one that it replaces still does.
+func (o *Oracle) checkOtherWriters(t *api.Task, u simulate.Use) {
+	if u.ReadOnly || IsTemporary(u.ID) {
+		return
+	}
+	for _, other := range o.writersOf(u.ID) {
+		if other.task == t.Id || o.history(other.Copy).givenUp {
+			continue
+		}
+		var conflicts bool
+		if other.Copy == u.Copy {
+			conflicts = o.corruptsCopy(t, u, other)
+		} else {
+			conflicts = o.splitsData(t, other)
+		}
+		if conflicts {
+			o.failf("%s starts to write to %s, while %s writes to %s",
+				t.Id, where(u.Copy), other.task, where(other.Copy))
+		}
+	}
+}
+
+// writersOf returns the tasks that may write to any copy of a volume.
+func (o *Oracle) writersOf(id string) (writers []writer) {
+	for task, uses := range o.world.Mounted() {
+		for _, u := range uses {
+			if u.ID == id && !u.ReadOnly {
+				writers = append(writers, writer{task, u})
 			}
 		}
 	}
+	return writers
+}
+
+// corruptsCopy reports whether a task must not join another writer on the same copy.
+func (o *Oracle) corruptsCopy(t *api.Task, u simulate.Use, other writer) bool {
+	if u.Shared {
+		return false
+	}
+	if other.Shared && o.isSurgeBeside(t, other.slot()) {
+		return false // the release in progress lets both versions write
+	}
+	return other.isIn(t.SlotId) || o.succeeds(t, o.world.State.View().Task(other.task))
+}
+
+// splitsData reports whether a task starts on one copy while an earlier task of its slot writes to another one.
+func (o *Oracle) splitsData(t *api.Task, other writer) bool {
+	if !other.isIn(t.SlotId) {
+		return false
+	}
+	if o.history(other.Copy).onlyGlobal && isNumberedSlot(t.SlotId) {
+		return false // an operator has adopted the new copy for the slot
+	}
+	// See leaveDispensableCopy: only the operator's constraints take a copy with data from its slot.
+	isChosenByConstraint := len(other.Copy.Writes) > 0 && o.dataOf(t.SlotId, other.ID) == nil
+	return !isChosenByConstraint
+}
+
+// isSurgeBeside reports whether a slot is in a surge of the rollout of a task's service, or was when the task was
+// placed.
+func (o *Oracle) isSurgeBeside(t *api.Task, slotID string) bool {
+	if _, isTwin := state.TwinOf(slotID); isTwin && !o.isFresh[t.Id] {
+		return true
+	}
+	v := o.world.State.View()
+	slot := v.Slot(slotID)
+	if !state.SlotRoleOf(slot).InSurge() {
+		return false
+	}
+	return strings.HasPrefix(slot.RolloutId+"/", v.Service(t.ServiceId).GetRolloutId()+"/")
 }
 
 // succeeds reports whether a task has been placed for a release that removes the service of another one, or changes its
@@ -41,5 +107,6 @@ func (o *Oracle) succeeds(t, other *api.Task) bool {
 	if other.ServiceId != t.ServiceId {
 		return o.world.State.View().Service(other.ServiceId).GetRemoved()
 	}
-	return isOfNode(t.SlotId) != isOfNode(other.SlotId) || (t.Run > 0) != (other.Run > 0)
+	isJob := func(t *api.Task) bool { return t.Run > 0 }
+	return isGlobalSlot(t.SlotId) != isGlobalSlot(other.SlotId) || isJob(t) != isJob(other)
 }

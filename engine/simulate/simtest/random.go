@@ -26,8 +26,8 @@ func fill(t *rapid.T, m protoreflect.Message, depth int) {
 	}
 	for i := range fields.Len() {
 		f := fields.Get(i)
-		if f.Kind() == protoreflect.MessageKind && depth == 0 && !f.IsMap() ||
-			rapid.IntRange(0, 2).Draw(t, "set") == 0 {
+		isTooDeep := f.Kind() == protoreflect.MessageKind && depth == 0 && !f.IsMap()
+		if isTooDeep || rapid.IntRange(0, 2).Draw(t, "set") == 0 {
 			continue
 		}
 		switch {

@@ -21,80 +21,102 @@ func New() *simulate.World {
 // then, and transcripts must have the same result with either.
 type Rolling struct{}
 
-// Next implements rollout.Strategy.
+// Next implements rollout.Strategy. Like a strategy in Starlark, it starts from the top each time, takes the results of
+// past ops from the journal, and returns the first op that the journal lacks.
 func (Rolling) Next(q rollout.Question) (*api.Op, error) {
-	begin, p := q.Journal[0], q.Rollout.Policy
-	size, err := spec.BatchSize(p.GetParallelism(), len(begin.Slots))
+	policy := q.Rollout.Policy
+	slots := q.Journal[0].Slots // the first op is "begin"
+	past := journal(q.Journal[1:])
+	size, err := spec.BatchSize(policy.GetParallelism(), len(slots))
 	if err != nil {
 		return nil, err
 	}
-	order := cmp.Or(p.GetOrder(), "start-first")
-	at, failed, why := 1, 0, ""
-	onFailure := cmp.Or(p.GetOnFailure(), "rollback")
-	allowed := p.GetMaxFailureRatio() * float64(len(begin.Slots))
-	roles := slices.Concat(q.Rollout.From.GetTask().GetRoles(), q.Rollout.To.GetTask().GetRoles())
-	batches := slices.Collect(slices.Chunk(begin.Slots, max(size, 1)))
+	order := cmp.Or(policy.GetOrder(), api.OrderStartFirst)
+	onFailure := cmp.Or(policy.GetOnFailure(), api.OnFailureRollback)
+	hasRoles := len(q.Rollout.From.GetTask().GetRoles()) > 0 || len(q.Rollout.To.GetTask().GetRoles()) > 0
+
+	failuresLeft := int(policy.GetMaxFailureRatio() * float64(len(slots)))
+	lastFailure := ""
+	batches := slices.Collect(slices.Chunk(slots, max(size, 1)))
 	for i := 0; len(batches) > 0; i++ {
-		if i > 0 && p.GetDelay().AsDuration() > 0 {
-			if at == len(q.Journal) {
-				return &api.Op{Kind: api.OpPause, Duration: p.GetDelay()}, nil
+		if i > 0 && policy.GetDelay().AsDuration() > 0 {
+			if past.take() == nil {
+				return &api.Op{Kind: api.OpPause, Duration: policy.GetDelay()}, nil
 			}
-			at++
 		}
 		var batch, holders []string
-		if len(roles) > 0 {
-			if at == len(q.Journal) {
+		if hasRoles {
+			found := past.take()
+			if found == nil {
 				return &api.Op{Kind: api.OpHolders}, nil
 			}
-			holders, at = q.Journal[at].Slots, at+1
+			holders = found.Slots
 		}
 		batch, batches = takeBatch(batches, holders)
-		if at == len(q.Journal) {
+		if past.take() == nil {
 			return &api.Op{Kind: api.OpReplace, Slots: batch, Order: order}, nil
 		}
-		at++
-		if at == len(q.Journal) {
-			more := int32(max(int(allowed)-failed, 0))
-			return &api.Op{Kind: api.OpWaitHealthy, Slots: batch, Duration: p.GetMonitor(), MaxFailed: more}, nil
+		health := past.take()
+		if health == nil {
+			return &api.Op{
+				Kind: api.OpWaitHealthy, Slots: batch, Duration: policy.GetMonitor(), MaxFailed: int32(failuresLeft),
+			}, nil
 		}
-		failed += len(q.Journal[at].Failed)
-		if !q.Journal[at].Ok && onFailure != "continue" {
-			return &api.Op{Kind: api.OpFail, Policy: onFailure, Reason: q.Journal[at].Reason}, nil
+		failuresLeft = max(failuresLeft-len(health.Failed), 0)
+		if health.Ok {
+			continue
 		}
-		if !q.Journal[at].Ok {
-			why = q.Journal[at].Reason
+		if onFailure != api.OnFailureContinue {
+			return &api.Op{Kind: api.OpFail, Policy: onFailure, Reason: health.Reason}, nil
 		}
-		at++
+		lastFailure = health.Reason
 	}
-	if why != "" {
-		return &api.Op{Kind: api.OpFail, Policy: api.OnFailureContinue, Reason: why}, nil
+	if lastFailure != "" {
+		return &api.Op{Kind: api.OpFail, Policy: api.OnFailureContinue, Reason: lastFailure}, nil
 	}
 	return &api.Op{Kind: api.OpSucceed}, nil
 }
 
-// takeBatch returns the next batch and the remaining ones, in which holders stay until the end. Those come one
-// by one, in their order.
+// journal has the finished ops that Next has yet to pass.
+type journal []*api.Op
+
+// take removes and returns the oldest op, or nil if none is left.
+func (j *journal) take() *api.Op {
+	if len(*j) == 0 {
+		return nil
+	}
+	op := (*j)[0]
+	*j = (*j)[1:]
+	return op
+}
+
+// takeBatch returns the next batch and the remaining ones. The slots that hold a role, such as a database's primary,
+// stay until the end, and then come one by one, in their order.
 func takeBatch(batches [][]string, holders []string) (batch []string, rest [][]string) {
-	for i := 0; i < len(batches) && len(holders) > 0; i++ {
-		var kept []string
-		for _, slot := range batches[i] {
-			if slices.Contains(holders, slot) {
-				kept = append(kept, slot)
-			} else {
-				batch = append(batch, slot)
-			}
-		}
-		if batches[i] = kept; batch != nil {
-			return batch, slices.DeleteFunc(batches, func(b []string) bool { return b == nil })
+	if len(holders) == 0 {
+		return batches[0], batches[1:]
+	}
+	for _, b := range batches {
+		if others := without(b, holders); len(others) > 0 {
+			return others, removeSlots(batches, others)
 		}
 	}
-	for _, slot := range holders {
-		for i, b := range batches {
-			if at := slices.Index(b, slot); at >= 0 {
-				batches[i] = slices.Delete(b, at, at+1)
-				return []string{slot}, slices.DeleteFunc(batches, func(b []string) bool { return len(b) == 0 })
-			}
+	left := slices.Concat(batches...) // all of them are holders
+	first := slices.IndexFunc(holders, func(slot string) bool { return slices.Contains(left, slot) })
+	batch = []string{holders[first]}
+	return batch, removeSlots(batches, batch)
+}
+
+// removeSlots returns the batches without some slots, and without those batches that become empty.
+func removeSlots(batches [][]string, slots []string) (rest [][]string) {
+	for _, b := range batches {
+		if left := without(b, slots); len(left) > 0 {
+			rest = append(rest, left)
 		}
 	}
-	return batches[0], batches[1:]
+	return rest
+}
+
+func without(slots, excluded []string) []string {
+	return slices.DeleteFunc(slices.Clone(slots), func(slot string) bool { return slices.Contains(excluded, slot) })
 }

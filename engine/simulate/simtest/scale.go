@@ -43,9 +43,10 @@ func RandomScale(t *rapid.T, w *simulate.World) error {
 	if len(all) == 0 {
 		return nil
 	}
-	svc, to := rapid.SampledFrom(all).Draw(t, "service"), int32(0)
+	svc := rapid.SampledFrom(all).Draw(t, "service")
 	kinds := []string{api.ScaleSleep, api.ScalePolicy, api.ScaleWake, api.ScaleAuto, api.ScalePin}
 	kind := rapid.SampledFrom(kinds).Draw(t, "change")
+	var to int32
 	if kind == api.ScalePolicy || kind == api.ScalePin {
 		to = rapid.Int32Range(0, svc.Spec.Autoscale.Max).Draw(t, "count")
 	}
@@ -53,14 +54,19 @@ func RandomScale(t *rapid.T, w *simulate.World) error {
 }
 
 // withAutoscale gives some replicated services of a stack bounds around their count, unless the cluster is too old.
-// That isn't drawn, so that failures from before can be reproduced.
 func withAutoscale(w *simulate.World, stack *api.StackSpec) *api.StackSpec {
+	if w.CommandSet != 0 {
+		return stack
+	}
 	for _, s := range stack.Services {
-		switch {
-		case w.CommandSet != 0, s.Mode != api.ModeReplicated, s.Restart.GetMaxAttempts() < 2:
-		case len(s.Task.Mounts) > 0:
-			s.Autoscale = Autoscale(0, 1)
-		default:
+		// Another field serves as the coin, because one more draw would change the case of every seed.
+		isChosen := s.Restart.GetMaxAttempts() >= 2
+		if s.Mode != api.ModeReplicated || !isChosen {
+			continue
+		}
+		if len(s.Task.Mounts) > 0 {
+			s.Autoscale = Autoscale(0, 1) // a service with data may only sleep and wake
+		} else {
 			s.Autoscale = Autoscale(max(s.Replicas-2, 0), s.Replicas+1)
 		}
 	}
