@@ -98,6 +98,9 @@ func (o *Oracle) begin(b *beginning, t *api.Task) {
 func (o *Oracle) hasWaitingReplica(t *api.Task, id string) bool {
 	v := o.world.State.View()
 	for _, other := range v.TasksOf(t.ServiceId) {
+		if v.Slot(other.SlotId).GetGroup() != v.Slot(t.SlotId).GetGroup() {
+			continue // a canary is not another replica, since it takes the place of a regular slot or is dropped
+		}
 		isWaiting := state.Wanted(other) && other.NodeId == "" && other.Wait != nil
 		if isWaiting && o.dataOf(other.SlotId, id) == nil {
 			return true
@@ -173,7 +176,7 @@ func (o *Oracle) CheckAtRest() {
 			continue
 		}
 		own := o.dataOf(b.slot, b.id) // nil until a task has started
-		if own == nil || !o.uses(b.slot, b.id) || !o.isAtRest(b.id) {
+		if own == nil || !o.isStillUsed(b, own) || !o.isAtRest(b.id) {
 			continue
 		}
 		for _, d := range o.setsOf(b.id) {
@@ -182,6 +185,14 @@ func (o *Oracle) CheckAtRest() {
 			}
 		}
 	}
+}
+
+// isStillUsed reports whether the copy that a slot has begun is still used by its service. That may be under another
+// number, if a canary has joined the slot and replaced it.
+func (o *Oracle) isStillUsed(b *beginning, own *dataset) bool {
+	return slices.ContainsFunc(own.slots, func(slot string) bool {
+		return isNumberedSlot(slot) && o.serviceOf(slot) == o.serviceOf(b.slot) && o.uses(slot, b.id)
+	})
 }
 
 // checkOtherData fails if a slot that began empty should have got some other data of its volume instead.
