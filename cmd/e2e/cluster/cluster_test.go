@@ -68,13 +68,13 @@ func TestLeaderKilled(t *testing.T) {
 		t.Errorf("%s leads, %s did", now, second)
 	}
 	f.up(first, "n1", "n2", "n3")
-	f.same(first, "the leader was killed and came back", before)
+	f.sameAfterRestart(first, "the leader was killed and came back", before)
 	// An engine that stops hands leadership over.
 	f.signal(second, syscall.SIGTERM)
 	f.on(f.other(second), "node", "label", at, "after=term")
 	f.start(second)
 	f.up(second, "n1", "n2", "n3")
-	f.same(second, "the leader was ended and came back", before)
+	f.sameAfterRestart(second, "the leader was ended and came back", before)
 	f.doctor(second).Healed()
 }
 
@@ -115,7 +115,7 @@ func TestQuorumLost(t *testing.T) {
 	}
 	f.voters("n1", "n1", "n2", "n3")
 	f.up("n1", "n1", "n2", "n3")
-	f.same("n1", "all engines were killed and came back", before)
+	f.sameAfterRestart("n1", "all engines were killed and came back", before)
 	f.on("n1", "service", "scale", "web/app=4")
 	f.doctor("n1").Healed()
 }

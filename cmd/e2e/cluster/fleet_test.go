@@ -323,15 +323,18 @@ func (f *fleet) tasks(at string) map[string]string {
 	return tasks
 }
 
-// same fails if a task was touched. It waits for as many ready tasks as before, because a busy machine can have a node
-// marked down for a moment. A task that was replaced has another id.
+// sameAfterRestart is like same after a daemon was restarted. Its node is marked down if that takes long, and its tasks
+// then aren't ready until the agent has reported them. A task that was replaced still fails, as it has another id.
+func (f *fleet) sameAfterRestart(at, when string, before map[string]string) {
+	f.Helper()
+	e2e.Becomes(e2e.Awaited, func() bool { return len(f.tasks(at)) >= len(before) })
+	f.same(at, when, before)
+}
+
+// same fails if a task was touched, or isn't ready.
 func (f *fleet) same(at, when string, before map[string]string) {
 	f.Helper()
-	var after map[string]string
-	e2e.Becomes(e2e.Awaited, func() bool {
-		after = f.tasks(at)
-		return len(after) >= len(before)
-	})
+	after := f.tasks(at)
 	for id, was := range before {
 		if after[id] != was {
 			f.Errorf("%s: %s is %q, was %q", when, id, after[id], was)
