@@ -26,6 +26,8 @@ type beginning struct {
 	isExcused bool
 }
 
+func (b *beginning) isOn(id, host string) bool { return b.id == id && b.host == host }
+
 // placed notes that a task has got its node.
 func (o *Oracle) placed(t *api.Task) {
 	v := o.world.State.View()
@@ -67,17 +69,7 @@ func (o *Oracle) beginningOf(slot, id string) *beginning {
 func (o *Oracle) begin(b *beginning, t *api.Task) {
 	b.isExcused = isGlobalSlot(b.slot) // only the copy on its own node counts
 	b.leftToReplica = o.hasWaitingReplica(t, b.id)
-	b.opensCopy = true
-	for _, other := range o.beginnings {
-		if other.id != b.id || other.host != b.host {
-			continue
-		}
-		b.opensCopy = false
-		// The slot of a renamed service joins its predecessor, so what excuses that one excuses both.
-		if other.isExcused && haveSameKey(other.slot, b.slot) && o.uses(other.slot, b.id) {
-			b.isExcused = true
-		}
-	}
+	b.opensCopy = !slices.ContainsFunc(o.beginnings, func(other *beginning) bool { return other.isOn(b.id, b.host) })
 	for _, d := range o.setsOf(b.id) {
 		if d.copy.Host == b.host {
 			b.opensCopy = false

@@ -76,8 +76,10 @@ func (o *Oracle) noteStart(t *api.Task, u simulate.Use) {
 	if d == nil {
 		d = &dataset{id: u.ID, copy: u.Copy, writes: u.Copy.Writes, optional: IsTemporary(u.ID)}
 		o.sets = append(o.sets, d)
-		if b := o.beginningOf(t.SlotId, u.ID); b != nil && len(u.Copy.Writes) > 0 {
-			b.isExcused = true // an operator has put data there, so the slot doesn't start empty
+		for _, b := range o.beginnings {
+			if b.isOn(u.ID, u.Copy.Host) && len(u.Copy.Writes) > 0 {
+				b.isExcused = true // an operator has put data there, so none of these slots starts empty
+			}
 		}
 	}
 	if !u.ReadOnly {

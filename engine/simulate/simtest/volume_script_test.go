@@ -30,7 +30,7 @@ func (s *session) volumeCommand(t *testing.T, d *datadriven.TestData, arg func(i
 		return uint64(number(t, text) * (1 << 20))
 	}
 	switch d.Cmd {
-	case "oracle": // judges the tasks that start from now on; it isn't told of lost disks
+	case "oracle": // judges the tasks that start from now on
 		s.oracle = simtest.NewOracle(s.World)
 	case "volumes":
 		s.out.WriteString(s.ShowVolumes())
@@ -49,9 +49,9 @@ func (s *session) volumeCommand(t *testing.T, d *datadriven.TestData, arg func(i
 		}
 		s.PutCopy(arg(0), arg(1), by)
 	case "disk-erase": // NODE NAME|/PATH
-		s.Erase(arg(0), arg(1))
+		s.erase(arg(0), arg(1))
 	case "disk-wipe":
-		s.Erase(arg(0), "")
+		s.erase(arg(0), "")
 	case "move": // VOLUME [NODE] from= max-stop= force
 		m := simulate.Move{Volume: volumeID(arg(0)), From: option("from"), Force: d.HasArg("force")}
 		if len(d.CmdArgs) > 1 && d.CmdArgs[1].Vals == nil {
@@ -98,6 +98,7 @@ func (s *session) volumeCommand(t *testing.T, d *datadriven.TestData, arg func(i
 	case "command-set": // as the first command
 		older := simulate.NewOlder(uint32(number(t, arg(0))))
 		older.Strategy, older.Prober, older.Committed = s.Strategy, s.Prober, s.Committed
+		older.Proposed = s.Proposed
 		s.World = older
 	case "upgrade":
 		return s.Upgrade()
@@ -105,6 +106,15 @@ func (s *session) volumeCommand(t *testing.T, d *datadriven.TestData, arg func(i
 		return s.backupCommand(t, d, arg)
 	}
 	return nil
+}
+
+// erase deletes a copy behind the cluster's back, or all copies of a host if name is empty.
+func (s *session) erase(host, name string) {
+	if s.oracle != nil {
+		s.oracle.Destroy(host, name)
+	} else {
+		s.Erase(host, name)
+	}
 }
 
 var volumeActions = map[string]simulate.VolumeAction{
