@@ -5,13 +5,17 @@ import "orch/engine/api"
 // AtMostOne reports whether a task of s is only replaced once its end is certain, because two must never run at the
 // same time. A job without retries is like that unless it sets reschedule_after.
 func AtMostOne(s *api.ServiceSpec) bool {
-	return s.GetAtMostOne() || s.GetMode() == api.ModeJob && s.Job.GetRetries() == 0 && s.RescheduleAfter == nil
+	if s.GetAtMostOne() {
+		return true
+	}
+	return s.GetMode() == api.ModeJob && s.Job.GetRetries() == 0 && s.RescheduleAfter == nil
 }
 
 // AtMostOneConflict returns which setting of s contradicts its at_most_one, and what to do about it, or "".
 func AtMostOneConflict(s *api.ServiceSpec) string {
 	switch {
 	case !s.AtMostOne:
+		return ""
 	case s.RescheduleAfter != nil:
 		return "at_most_one waits for a node that is down, but reschedule_after replaces its task: " +
 			"leave out one of the two"

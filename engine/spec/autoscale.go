@@ -33,9 +33,12 @@ func MaxReplicas(s *api.ServiceSpec) int32 {
 // those can wake it.
 func GetsRequests(s *api.ServiceSpec) bool {
 	return len(s.GetRoutes()) > 0 || slices.ContainsFunc(s.GetPorts(), func(p *api.PortSpec) bool {
-		return p.Publish != 0 && p.Mode != api.PortHost && p.Protocol != api.ProtocolUDP
+		return isBehindIngress(p) && p.Protocol != api.ProtocolUDP
 	})
 }
+
+// isBehindIngress reports whether a port is published by the nodes' ingress, rather than by each task on its host.
+func isBehindIngress(p *api.PortSpec) bool { return p.Publish != 0 && p.Mode != api.PortHost }
 
 // minReplicas returns the lowest count that a replicated service can reach by itself.
 func minReplicas(s *api.ServiceSpec) int32 {
@@ -68,7 +71,9 @@ func autoscaleFields(old, new *api.ServiceSpec, fields []*api.FieldChange) []*ap
 	fields = slices.DeleteFunc(fields, func(f *api.FieldChange) bool { return f.Path == "replicas" })
 	for _, f := range fields {
 		if f.Path == "autoscale" {
-			f.Path, f.Old, f.New = "replicas", replicasText(old), replicasText(new)
+			f.Path = "replicas"
+			f.Old = replicasText(old)
+			f.New = replicasText(new)
 		}
 	}
 	return fields
@@ -103,7 +108,7 @@ func replicasText(s *api.ServiceSpec) string {
 		text += fmt.Sprintf(", warm_up = %q", span.Format(d))
 	}
 	if len(a.Ignore) > 0 {
-		text += ", ignore = " + plain(a.Ignore)
+		text += ", ignore = " + plainJSON(a.Ignore)
 	}
 	return text + ")"
 }

@@ -20,8 +20,7 @@ const (
 // AutoscaleConflict returns which parameter of autoscale() no service could have, why, and what to do about it. why
 // is "" if all are valid.
 func AutoscaleConflict(a *api.AutoscaleSpec) (param, why string) {
-	var params map[string]any
-	switch file := strings.LastIndexByte(a.Policy, ':'); {
+	switch {
 	case a.Min < 0:
 		return "min", fmt.Sprintf("min is %d, less than 0", a.Min)
 	case a.Max < 1:
@@ -36,9 +35,9 @@ func AutoscaleConflict(a *api.AutoscaleSpec) (param, why string) {
 			"or set max = %[2]d", a.Max, FirstCount(a))
 	case a.Policy == "" && a.ParamsJson != "":
 		return "params", "params_json has arguments for a policy, but no policy is set: remove it, or set policy"
-	case a.Policy != "" && (file <= 0 || file == len(a.Policy)-1):
+	case a.Policy != "" && !isFunctionID(a.Policy):
 		return "policy", fmt.Sprintf("policy %q is not of the form FILE:FUNCTION, such as %s", a.Policy, ByRequests)
-	case a.ParamsJson != "" && (json.Unmarshal([]byte(a.ParamsJson), &params) != nil || params == nil):
+	case a.ParamsJson != "" && !isJSONObject(a.ParamsJson):
 		return "params", `params_json must be a JSON object, such as {"target": 70}`
 	case a.SleepAfter != nil && a.Min > 0:
 		return "sleep_after", fmt.Sprintf("a service with min = %d never sleeps: set min = 0, or leave out sleep_after",
@@ -66,8 +65,20 @@ func AutoscaleConflict(a *api.AutoscaleSpec) (param, why string) {
 	return "", ""
 }
 
-// autoscale checks whether a service can have its autoscale.
-func (v *validator) autoscale(s *api.ServiceSpec) {
+// isFunctionID reports whether a text has the form FILE:FUNCTION.
+func isFunctionID(id string) bool {
+	colon := strings.LastIndexByte(id, ':')
+	return colon > 0 && colon < len(id)-1
+}
+
+func isJSONObject(text string) bool {
+	var fields map[string]any
+	err := json.Unmarshal([]byte(text), &fields)
+	return err == nil && fields != nil // "null" is no error, but leaves the map nil
+}
+
+// checkAutoscale checks whether a service can have its autoscale.
+func (v *validator) checkAutoscale(s *api.ServiceSpec) {
 	a := s.Autoscale
 	if a == nil {
 		return
@@ -90,10 +101,8 @@ func (v *validator) autoscale(s *api.ServiceSpec) {
 		refuse("its process listens on the published port %d itself, so the ingress can't count or hold its requests: "+
 			"publish another port than the target, or use a route", bypassedPort(s))
 	case a.Max > 1:
-		if v.folders == nil {
-			v.folders = FoldersOf(v.spec)
-		}
-		if data := slices.DeleteFunc(DataOf(v.spec, v.folders, s.Name, s.Task), v.hasCopies); len(data) > 0 {
+		// Data only lets the service scale if the stack has chosen how many copies it has.
+		if data := slices.DeleteFunc(v.dataOf(s), v.hasCopies); len(data) > 0 {
 			kind := "volume"
 			if data[0].Kind == api.VolumeFolder {
 				kind = "folder"
@@ -110,7 +119,7 @@ func (v *validator) autoscale(s *api.ServiceSpec) {
 func bypassedPort(s *api.ServiceSpec) uint32 {
 	for _, p := range s.Ports {
 		isOwn := func(h *api.HostPort) bool { return h.Port == p.Publish }
-		if p.Publish != 0 && p.Mode != api.PortHost && slices.ContainsFunc(s.Task.GetHostPorts(), isOwn) {
+		if isBehindIngress(p) && slices.ContainsFunc(s.Task.GetHostPorts(), isOwn) {
 			return p.Publish
 		}
 	}
@@ -120,6 +129,6 @@ func bypassedPort(s *api.ServiceSpec) uint32 {
 // getsHTTP reports whether the ingress sees the paths of some requests for a service.
 func getsHTTP(s *api.ServiceSpec) bool {
 	return slices.ContainsFunc(s.Routes, SeesRequests) || slices.ContainsFunc(s.Ports, func(p *api.PortSpec) bool {
-		return p.Publish != 0 && p.Mode != api.PortHost && p.Protocol == api.ProtocolHTTP
+		return isBehindIngress(p) && p.Protocol == api.ProtocolHTTP
 	})
 }

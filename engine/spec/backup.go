@@ -23,31 +23,38 @@ func DefaultVerifyEvery() *durationpb.Duration { return durationpb.New(7 * 24 * 
 // BackupService returns the service for the backup of a volume that doesn't name one: the first that writes to it, with
 // services before jobs. It returns "" if the backup has commands, and several services could run them.
 func BackupService(stack *api.StackSpec, v *api.VolumeSpec) string {
-	best, names := -1, []string{""}
+	var writingServices, writingJobs, readingServices, readingJobs []string
 	for _, s := range stack.Services {
 		if !Mounts(s.Task, v.Name) {
 			continue
 		}
-		rank := 0
-		if s.Mode != api.ModeJob {
-			rank++
-		}
-		if slices.ContainsFunc(s.Task.Mounts, func(m *api.Mount) bool {
-			return m.Type == api.MountVolume && m.Source == v.Name && !m.ReadOnly
-		}) {
-			rank += 2
-		}
-		if rank > best {
-			best, names = rank, nil
-		}
-		if rank == best {
-			names = append(names, s.Name)
+		isJob := s.Mode == api.ModeJob
+		switch writes := writesTo(s.Task, v.Name); {
+		case writes && isJob:
+			writingJobs = append(writingJobs, s.Name)
+		case writes:
+			writingServices = append(writingServices, s.Name)
+		case isJob:
+			readingJobs = append(readingJobs, s.Name)
+		default:
+			readingServices = append(readingServices, s.Name)
 		}
 	}
-	if len(names) > 1 && len(backupWords(v.Backup)) > 0 {
-		return ""
+	for _, names := range [][]string{writingServices, writingJobs, readingServices, readingJobs} {
+		if len(names) > 1 && len(backupWords(v.Backup)) > 0 {
+			return ""
+		}
+		if len(names) > 0 {
+			return slices.Min(names)
+		}
 	}
-	return slices.Min(names)
+	return ""
+}
+
+func writesTo(t *api.TaskSpec, volume string) bool {
+	return slices.ContainsFunc(t.Mounts, func(m *api.Mount) bool {
+		return m.Type == api.MountVolume && m.Source == volume && !m.ReadOnly
+	})
 }
 
 // backupWords returns the words of the commands of a backup.
@@ -62,14 +69,14 @@ func whyNoCopies(v *api.VolumeSpec) string {
 		return "it is external, and orch never replaces the data of such a volume; take it over with formerly"
 	case !IsLocal(v):
 		return "its data isn't on one node; use the tools of its storage"
-	case v.Driver != "" && v.Driver != "local" || len(v.Options) > 0:
+	case v.Driver != "" && v.Driver != "local", len(v.Options) > 0:
 		return "it has a driver or options, so orch can't read its files; use the tools of its storage"
 	}
 	return ""
 }
 
-// backups checks the backups of volumes, and the snapshots of rollouts.
-func (v *validator) backups() {
+// checkBackups checks the backups of volumes, and the snapshots of rollouts.
+func (v *validator) checkBackups() {
 	for _, vol := range v.spec.Volumes {
 		if vol.Backup == nil {
 			continue
@@ -82,8 +89,8 @@ func (v *validator) backups() {
 			continue
 		}
 		checkBackup(vol.Backup, problem)
-		v.backupService(vol, problem)
-		v.backupJob(vol.Backup, problem)
+		v.checkBackupService(vol, problem)
+		v.checkBackupJob(vol.Backup, problem)
 	}
 	for _, s := range v.spec.Services {
 		for _, name := range s.GetUpdate().GetSnapshot() {
@@ -112,14 +119,15 @@ func checkBackup(b *api.BackupSpec, problem func(string, ...any)) {
 	if b.MaxPause.AsDuration() <= 0 || b.Timeout.AsDuration() <= 0 {
 		problem("max_pause and timeout must be longer than 0s")
 	}
-	k := b.GetKeep()
-	if most := max(k.GetHourly(), k.GetDaily(), k.GetWeekly(), k.GetMonthly(), k.GetYearly()); most == 0 {
+	keep := b.GetKeep()
+	largest := max(keep.GetHourly(), keep.GetDaily(), keep.GetWeekly(), keep.GetMonthly(), keep.GetYearly())
+	if largest == 0 {
 		problem(`keep would keep no earlier backup: write it as in {"daily": 14}`)
-	} else if most > MaxKept {
-		problem("keep has %d backups for one period, more than the %d that it may have", most, MaxKept)
+	} else if largest > MaxKept {
+		problem("keep has %d backups for one period, more than the %d that it may have", largest, MaxKept)
 	}
 	switch b.Consistency {
-	case api.ConsistencyPause, api.ConsistencyStop, api.ConsistencyLive:
+	case api.ConsistencyPause, api.ConsistencyStop, api.ConsistencyLive: // these need no commands
 	case api.ConsistencyDump:
 		if len(b.Dump) == 0 || len(b.Restore) == 0 {
 			problem("a dump needs a command that writes it, and one that loads it")
@@ -133,8 +141,8 @@ func checkBackup(b *api.BackupSpec, problem func(string, ...any)) {
 	}
 }
 
-// backupService reports what is wrong with the service that a backup uses.
-func (v *validator) backupService(vol *api.VolumeSpec, problem func(string, ...any)) {
+// checkBackupService reports what is wrong with the service that a backup uses.
+func (v *validator) checkBackupService(vol *api.VolumeSpec, problem func(string, ...any)) {
 	b := vol.Backup
 	switch s := v.services[b.Service]; {
 	case b.Service == "":
@@ -149,12 +157,12 @@ func (v *validator) backupService(vol *api.VolumeSpec, problem func(string, ...a
 	}
 }
 
-// backupJob reports what is wrong with the job that verifies a backup.
-func (v *validator) backupJob(b *api.BackupSpec, problem func(string, ...any)) {
+// checkBackupJob reports what is wrong with the job that verifies a backup.
+func (v *validator) checkBackupJob(b *api.BackupSpec, problem func(string, ...any)) {
 	if b.Verify == "" {
 		return
 	}
-	hasData := func(m *api.Mount) bool { return m.Type == api.MountVolume || m.Type == api.MountBind && !m.ReadOnly }
+	hasData := func(m *api.Mount) bool { return m.Type == api.MountVolume || (m.Type == api.MountBind && !m.ReadOnly) }
 	switch job := v.services[b.Verify]; {
 	case job.GetMode() != api.ModeJob:
 		problem("the stack has no job %q to verify it", b.Verify)

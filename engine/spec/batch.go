@@ -30,7 +30,7 @@ func BatchSize(parallelism string, n int) (int, error) {
 func Amount(text string, n int) (int, error) {
 	if p, ok := strings.CutSuffix(text, "%"); ok {
 		v, err := strconv.ParseFloat(p, 64)
-		if err != nil || !(v >= 0 && v <= 100) {
+		if err != nil || !(v >= 0 && v <= 100) { // negated so that NaN fails, too
 			return 0, fmt.Errorf("%q isn't between 0%% and 100%%", text)
 		}
 		return int(math.Ceil(v * float64(n) / 100)), nil

@@ -54,10 +54,11 @@ func CheckBuild(b *api.BuildSpec) error {
 			ways++
 		}
 	}
+	hasDockerfileOptions := b.Dockerfile != "" || b.Target != "" || len(b.Args)+len(b.Secrets) > 0
 	switch {
 	case ways != 1:
 		return errors.New("give exactly one of context, image and command")
-	case b.Context == "" && (b.Dockerfile != "" || b.Target != "" || len(b.Args)+len(b.Secrets) > 0):
+	case b.Context == "" && hasDockerfileOptions:
 		return errors.New("dockerfile, target, args and secrets need a context")
 	case b.Context == "" && len(b.Contexts)+len(b.Ssh)+len(b.CacheFrom)+len(b.CacheTo) > 0:
 		return errors.New("contexts, ssh, cache_from and cache_to need a context")
@@ -77,7 +78,8 @@ func CheckBuild(b *api.BuildSpec) error {
 		}
 	}
 	for i, p := range b.Platforms {
-		if !isPlatform(p) || i > 0 && b.Platforms[i-1] >= p {
+		isInOrder := i == 0 || b.Platforms[i-1] < p
+		if !isPlatform(p) || !isInOrder {
 			return fmt.Errorf("platforms must be sorted, distinct and like linux/arm64, which %q is not", p)
 		}
 	}
@@ -86,15 +88,22 @@ func CheckBuild(b *api.BuildSpec) error {
 			return err
 		}
 	}
-	return cmp.Or(checkBuildSecrets(b.Secrets), checkBuildSSH(b.Ssh), checkBuildPaths(b))
+	if err := checkBuildSecrets(b.Secrets); err != nil {
+		return err
+	}
+	if err := checkBuildSSH(b.Ssh); err != nil {
+		return err
+	}
+	return checkBuildPaths(b)
 }
 
 func checkBuildSSH(all []string) error {
 	seen := map[string]bool{}
 	for _, ssh := range all {
 		id, file, hasFile := strings.Cut(ssh, "=")
+		isOneFile := file != "" && !strings.Contains(file, ",")
 		switch {
-		case !buildWord.MatchString(id) || hasFile && file == "" || strings.Contains(file, ","):
+		case !buildWord.MatchString(id), hasFile && !isOneFile:
 			return fmt.Errorf(`ssh has %q: write "default" for your agent, or "ID=PATH" for one key`, ssh)
 		case seen[id]:
 			return fmt.Errorf("ssh has the id %q twice", id)
@@ -122,30 +131,43 @@ func checkBuildSecrets(secrets []*api.BuildSecret) error {
 // that builds can see links.
 func checkBuildPaths(b *api.BuildSpec) error {
 	folders := []string{strings.TrimPrefix(b.Context, LibraryPrefix)}
-	if IsLibrary(b.Context) && (!fs.ValidPath(folders[0]) || b.Dockerfile != "" || len(b.Contexts) > 0) {
+	usesOneFolder := fs.ValidPath(folders[0]) && b.Dockerfile == "" && len(b.Contexts) == 0
+	if IsLibrary(b.Context) && !usesOneFolder {
 		return errors.New("a build of the library can only use one of its folders, with the Dockerfile in that")
 	}
 	for _, name := range slices.Sorted(maps.Keys(b.Contexts)) {
 		switch value, isImage := strings.CutPrefix(b.Contexts[name], ImageContext); {
 		case !imageWord.MatchString(name):
 			return fmt.Errorf("contexts has the name %q: use a lowercase name, like that of an image", name)
-		case value == "" || isImage && !imageWord.MatchString(value):
+		case value == "", isImage && !imageWord.MatchString(value):
 			return fmt.Errorf("the context %q must be a folder, or %s and an image's name", name, ImageContext)
 		case !isImage:
 			folders = append(folders, value)
 		}
 	}
 	for _, p := range append(folders, b.Dockerfile, b.Within) {
-		if p != "" && (path.IsAbs(p) || p != path.Clean(p) || strings.ContainsAny(p, "\\\x00")) {
+		if p != "" && !isCleanRelative(p) {
 			return fmt.Errorf("%q is not a clean relative path", p)
 		}
 	}
+	if b.Within != "" {
+		return checkPackageBuild(b, folders)
+	}
+	return nil
+}
+
+func isCleanRelative(p string) bool {
+	return !path.IsAbs(p) && p == path.Clean(p) && !strings.ContainsAny(p, "\\\x00")
+}
+
+// checkPackageBuild checks that a build which a package declares uses nothing of the operator's, and that its folders
+// are inside the package's, b.Within.
+func checkPackageBuild(b *api.BuildSpec, folders []string) error {
 	isOutside := func(p string) bool {
 		rest, ok := strings.CutPrefix(p+"/", b.Within+"/")
 		return !ok || strings.HasPrefix(rest, "../")
 	}
 	switch {
-	case b.Within == "":
 	case b.Context == "" || len(b.Secrets) > 0:
 		return errors.New("a package's build can't run commands, or use your images, variables or files")
 	case len(b.Ssh)+len(b.CacheFrom)+len(b.CacheTo) > 0:
@@ -156,8 +178,8 @@ func checkBuildPaths(b *api.BuildSpec) error {
 	return nil
 }
 
-// build checks the build and the stored images of a task or a sidecar. A sidecar is named as in Programs.
-func (v *validator) build(origin, name string, t *api.TaskSpec) {
+// checkTaskBuild checks the build and the stored images of a task or a sidecar. A sidecar is named as in Programs.
+func (v *validator) checkTaskBuild(origin, name string, t *api.TaskSpec) {
 	switch {
 	case t.GetBuild() == nil:
 		if len(t.GetImages()) > 0 {

@@ -25,7 +25,9 @@ func PlaybookHash(b *api.Bundle) string {
 // ScriptFolder returns the folder of a config that the library declares as one of its scripts, or "".
 func ScriptFolder(config, origin string) string {
 	folder, _, isInFolder := strings.Cut(config, "/")
-	if lastPlace := origin[strings.LastIndexByte(origin, ' ')+1:]; !isInFolder || !IsLibrary(lastPlace) {
+	// An origin may list several places, from the playbook's call down to the one that declares the config.
+	lastPlace := origin[strings.LastIndexByte(origin, ' ')+1:]
+	if !isInFolder || !IsLibrary(lastPlace) {
 		return ""
 	}
 	return folder

@@ -13,8 +13,8 @@ type Conflict struct {
 	Route  *api.RouteSpec // nil for a port
 }
 
-// Conflicts returns what the service a of stack x can't have beside the service b of stack y. Either may be nil.
-func Conflicts(x string, a *api.ServiceSpec, y string, b *api.ServiceSpec) (all []Conflict) {
+// Conflicts returns what the service a of stackA can't have beside the service b of stackB. Either may be nil.
+func Conflicts(stackA string, a *api.ServiceSpec, stackB string, b *api.ServiceSpec) (all []Conflict) {
 	for _, ours := range a.GetPorts() {
 		for _, theirs := range b.GetPorts() {
 			if !samePort(ours, theirs) {
@@ -29,7 +29,7 @@ func Conflicts(x string, a *api.ServiceSpec, y string, b *api.ServiceSpec) (all 
 	}
 	for _, ours := range a.GetRoutes() {
 		for _, theirs := range b.GetRoutes() {
-			if clash := RouteClash(ours, theirs); clash != "" && !HandsOver(x, ours, y, theirs) {
+			if clash := RouteClash(ours, theirs); clash != "" && !HandsOver(stackA, ours, stackB, theirs) {
 				all = append(all, Conflict{What: clash, Origin: ours.Origin, Route: ours})
 			}
 		}
@@ -39,7 +39,12 @@ func Conflicts(x string, a *api.ServiceSpec, y string, b *api.ServiceSpec) (all 
 
 // samePort reports whether two ports can't both be published on a node.
 func samePort(a, b *api.PortSpec) bool {
-	return a.Publish > 0 && a.Publish == b.Publish &&
-		(a.Protocol == api.ProtocolUDP) == (b.Protocol == api.ProtocolUDP) &&
-		(a.HostIp == "" || b.HostIp == "" || a.HostIp == b.HostIp)
+	if a.Publish == 0 || a.Publish != b.Publish {
+		return false
+	}
+	sameTransport := (a.Protocol == api.ProtocolUDP) == (b.Protocol == api.ProtocolUDP) // all others use TCP
+	return sameTransport && hostIPsOverlap(a.HostIp, b.HostIp)
 }
+
+// hostIPsOverlap reports whether two ports listen on a common address. "" stands for all addresses.
+func hostIPsOverlap(a, b string) bool { return a == "" || b == "" || a == b }

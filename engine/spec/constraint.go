@@ -1,6 +1,7 @@
 package spec
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -42,33 +43,13 @@ func parseTerm(s string) (term, error) {
 		}
 		t := term{key: strings.TrimSpace(key), op: strings.TrimSpace(op)}
 		value = strings.TrimSpace(value)
-		if !validKey(t.key) {
+		if !isNodeKey(t.key) {
 			return t, fmt.Errorf("%q is not one of node.id, node.name, node.hostname, node.role, node.os, node.arch, "+
 				"node.labels.NAME", t.key)
 		}
-		switch t.op {
-		case "in":
-			inner, ok := strings.CutPrefix(value, "(")
-			inner, closed := strings.CutSuffix(inner, ")")
-			if !ok || !closed {
-				return t, fmt.Errorf("`in` needs a list in parentheses, such as (a, b)")
-			}
-			for _, v := range strings.Split(inner, ",") {
-				if v = strings.TrimSpace(v); v == "" {
-					return t, fmt.Errorf("`in` needs values between its commas")
-				}
-				t.values = append(t.values, v)
-			}
-		case ">=":
-			if _, err := strconv.ParseFloat(value, 64); err != nil {
-				return t, fmt.Errorf("`>=` needs a number, not %q", value)
-			}
-			fallthrough
-		default:
-			if value == "" {
-				return t, fmt.Errorf("no value after %s", t.op)
-			}
-			t.values = []string{value}
+		var err error
+		if t.values, err = parseValues(t.op, value); err != nil {
+			return t, err
 		}
 		for i, v := range t.values {
 			if role := api.ParseRole(v); t.key == "node.role" && role != "" {
@@ -80,7 +61,39 @@ func parseTerm(s string) (term, error) {
 	return term{}, fmt.Errorf("expected `key == value`, `key != value`, `key >= number` or `key in (a, b)`")
 }
 
-func validKey(k string) bool {
+// parseValues parses what follows an operator. It returns at least one value.
+func parseValues(op, text string) ([]string, error) {
+	if op == "in" {
+		return parseValueList(text)
+	}
+	if op == ">=" {
+		if _, err := strconv.ParseFloat(text, 64); err != nil {
+			return nil, fmt.Errorf("`>=` needs a number, not %q", text)
+		}
+	}
+	if text == "" {
+		return nil, fmt.Errorf("no value after %s", op)
+	}
+	return []string{text}, nil
+}
+
+func parseValueList(text string) ([]string, error) {
+	inner, isOpened := strings.CutPrefix(text, "(")
+	inner, isClosed := strings.CutSuffix(inner, ")")
+	if !isOpened || !isClosed {
+		return nil, errors.New("`in` needs a list in parentheses, such as (a, b)")
+	}
+	values := strings.Split(inner, ",")
+	for i := range values {
+		values[i] = strings.TrimSpace(values[i])
+		if values[i] == "" {
+			return nil, errors.New("`in` needs values between its commas")
+		}
+	}
+	return values, nil
+}
+
+func isNodeKey(k string) bool {
 	switch k {
 	case "node.id", "node.name", "node.hostname", "node.role", "node.os", "node.arch":
 		return true
@@ -112,11 +125,14 @@ func (c Constraint) NeverHolds() string {
 // empty if the label has to be removed.
 func (c Constraint) Label() (key, value string) {
 	for _, t := range c.terms {
-		if key, ok := strings.CutPrefix(t.key, "node.labels."); ok && t.op == "!=" {
-			return key, ""
-		} else if ok {
-			return key, t.values[0]
+		label, isLabel := strings.CutPrefix(t.key, "node.labels.")
+		if !isLabel {
+			continue
 		}
+		if t.op == "!=" {
+			return label, ""
+		}
+		return label, t.values[0]
 	}
 	return "", ""
 }
@@ -128,18 +144,21 @@ func (c Constraint) Holds(n *api.Node) bool {
 
 func (t term) holds(n *api.Node) bool {
 	value := NodeValue(n, t.key)
-	is := func(want string) bool {
-		return strings.EqualFold(value, want) || t.key == "node.role" && roles[strings.ToLower(want)] == value
+	equals := func(want string) bool {
+		if strings.EqualFold(value, want) {
+			return true
+		}
+		return t.key == "node.role" && roles[strings.ToLower(want)] == value
 	}
 	switch t.op {
 	case "!=":
-		return !is(t.values[0])
+		return !equals(t.values[0])
 	case ">=":
 		have, err := strconv.ParseFloat(value, 64)
 		want, _ := strconv.ParseFloat(t.values[0], 64)
 		return err == nil && have >= want
 	}
-	return slices.ContainsFunc(t.values, is)
+	return slices.ContainsFunc(t.values, equals)
 }
 
 // Fits reports whether n satisfies all constraints of a service.

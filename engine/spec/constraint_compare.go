@@ -12,8 +12,7 @@ import (
 func Contradict(a, b *api.ServiceSpec) bool {
 	for _, x := range plainTerms(a) {
 		for _, y := range plainTerms(b) {
-			same := strings.EqualFold(x.values[0], y.values[0])
-			if x.key == y.key && (same && x.op != y.op || !same && x.op == "==" && y.op == "==") {
+			if x.contradicts(y) {
 				return true
 			}
 		}
@@ -21,18 +20,34 @@ func Contradict(a, b *api.ServiceSpec) bool {
 	return false
 }
 
+// contradicts reports whether no node can satisfy two terms, each of which has == or !=.
+func (t term) contradicts(other term) bool {
+	if t.key != other.key {
+		return false
+	}
+	if strings.EqualFold(t.values[0], other.values[0]) {
+		return t.op != other.op // zone == a, and zone != a
+	}
+	return t.op == "==" && other.op == "==" // zone == a, and zone == b
+}
+
 // NamesOneNode reports whether the constraints of a service allow only one node in any cluster.
 func NamesOneNode(svc *api.ServiceSpec) bool {
 	return slices.ContainsFunc(plainTerms(svc), func(t term) bool {
-		return t.op == "==" && NodeValue(&api.Node{Id: "unique", Name: "unique"}, t.key) != ""
+		isUniqueKey := t.key == "node.id" || t.key == "node.name" || t.key == "node.hostname"
+		return t.op == "==" && isUniqueKey
 	})
 }
 
+// plainTerms returns the constraints of a service that consist of a single term with == or !=.
 func plainTerms(svc *api.ServiceSpec) (all []term) {
 	for _, text := range svc.GetPlacement().GetConstraints() {
 		c, err := ParseConstraint(text)
-		if err == nil && len(c.terms) == 1 && (c.terms[0].op == "==" || c.terms[0].op == "!=") {
-			all = append(all, c.terms[0])
+		if err != nil || len(c.terms) != 1 {
+			continue
+		}
+		if t := c.terms[0]; t.op == "==" || t.op == "!=" {
+			all = append(all, t)
 		}
 	}
 	return all

@@ -35,18 +35,22 @@ func (v *validator) hasCopies(d Data) bool {
 	return false
 }
 
-// copies checks the choices between one copy and a copy for each node.
-func (v *validator) copies() {
+// checkCopies checks the choices between one copy and a copy for each node.
+func (v *validator) checkCopies() {
 	chosen := map[string]string{} // by source
 	for _, svc := range v.spec.Services {
 		for _, m := range svc.Task.GetMounts() {
-			copies, source := CopiesOf(v.spec, svc, m), SourceOf(v.spec, svc.Name, m)
+			copies := CopiesOf(v.spec, svc, m)
+			source := SourceOf(v.spec, svc.Name, m)
 			if copies == "" {
 				continue
 			}
-			kind, origin, isPinned := "folder", cmp.Or(m.Origin, svc.Origin), mayHoldData(m)
+			kind := "folder"
+			origin := cmp.Or(m.Origin, svc.Origin)
+			isPinned := mayHoldData(m)
 			if m.Type == api.MountVolume {
-				kind, isPinned = "volume", IsLocal(DeclaredVolume(v.spec, m.Source))
+				kind = "volume"
+				isPinned = IsLocal(DeclaredVolume(v.spec, m.Source))
 			}
 			v.oneOf(origin, kind, source, "copies", copies, api.CopiesOne, api.CopiesPerNode)
 			switch other := chosen[source]; {
@@ -56,11 +60,10 @@ func (v *validator) copies() {
 			case other != "" && other != copies:
 				v.problem(origin, "%s %q has copies = %q here and %q in another mount: use the same value in both",
 					kind, source, copies, other)
-			case copies != api.CopiesOne:
-			case api.PerNode(source):
+			case copies == api.CopiesOne && api.PerNode(source):
 				v.problem(origin, `the name of %s %q depends on the node, so it can't have copies = "one": `+
 					"change the name, or leave out copies", kind, source)
-			case svc.Mode == api.ModeGlobal && svc.Placement.GetNear() == "":
+			case copies == api.CopiesOne && svc.Mode == api.ModeGlobal && svc.Placement.GetNear() == "":
 				v.problem(origin, `%s %q has copies = "one", but the global service %q would have a copy on each `+
 					"node: give the service replicas instead, or leave out copies", kind, source, svc.Name)
 			}

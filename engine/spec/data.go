@@ -18,7 +18,7 @@ type Data struct {
 	OnRemove string
 	Formerly []string // Docker volumes that may have the data from before
 	Writes   bool     // the task may write to it
-	Shared   bool     // beside other tasks
+	Shared   bool     // other tasks may write to it at the same time
 	// Indirect is set for a folder that another service writes to, while the task mounts a path inside it or around it.
 	Indirect bool
 }
@@ -38,7 +38,9 @@ func DataOf(stack *api.StackSpec, folders *Folders, service string, t *api.TaskS
 				continue
 			}
 			d := Data{Kind: api.VolumeManaged, Name: name, OnRemove: vol.GetOnRemove()}
-			if d.Writes, d.Shared = !m.ReadOnly, m.Shared; vol.GetExternal() {
+			d.Writes = !m.ReadOnly
+			d.Shared = m.Shared
+			if vol.GetExternal() {
 				d.Kind = api.VolumeExternal
 			} else if t.Runtime == api.RuntimeDocker {
 				d.Formerly = vol.GetFormerly()
@@ -51,8 +53,9 @@ func DataOf(stack *api.StackSpec, folders *Folders, service string, t *api.TaskS
 			all = append(all, folders.writtenNear(service, name)...)
 		}
 	}
+	// A task may reach the same data through several mounts. The strongest use sorts first, and only that is kept.
 	slices.SortStableFunc(all, func(a, b Data) int {
-		return cmp.Or(strings.Compare(a.Name, b.Name), b.use()-a.use())
+		return cmp.Or(strings.Compare(a.Name, b.Name), b.strengthOfUse()-a.strengthOfUse())
 	})
 	return slices.CompactFunc(all, func(a, b Data) bool { return a.Name == b.Name })
 }
@@ -70,8 +73,8 @@ func (d Data) NameInSlot(key string) string {
 	return api.SettleRenamed(strings.ReplaceAll(d.Name, api.TaskPlaceholder("slot"), key))
 }
 
-// use ranks the mounts of the same data: the highest one counts.
-func (d Data) use() int {
+// strengthOfUse ranks the ways to use data, from mounting a path near it up to being its only writer.
+func (d Data) strengthOfUse() int {
 	switch {
 	case d.Indirect:
 		return 0

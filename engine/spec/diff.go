@@ -2,11 +2,9 @@ package spec
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"strings"
 
-	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
@@ -36,9 +34,11 @@ func (d *differ) message(path string, old, new protoreflect.Message, origin stri
 			continue
 		}
 		at := join(path, f)
-		a, b := old.Get(f), new.Get(f)
+		a := old.Get(f)
+		b := new.Get(f)
 		switch {
-		case !has(old, f) && !has(new, f):
+		case !isPresent(old, f) && !isPresent(new, f):
+			continue
 		case f.IsMap():
 			d.mapping(at, f, a.Map(), b.Map(), origin)
 		case f.IsList() && f.Kind() == protoreflect.MessageKind:
@@ -47,15 +47,15 @@ func (d *differ) message(path string, old, new protoreflect.Message, origin stri
 			if !a.Equal(b) {
 				d.add(at, listText(f, a.List()), listText(f, b.List()), origin)
 			}
-		case f.Kind() == protoreflect.MessageKind && !isLeaf(f):
-			if has(old, f) && has(new, f) {
+		case hasFields(f):
+			if isPresent(old, f) && isPresent(new, f) {
 				d.message(at, a.Message(), b.Message(), origin)
 			} else {
-				d.add(at, present(old, f), present(new, f), cmp.Or(originOf(b.Message()), origin))
+				d.add(at, fieldText(old, f), fieldText(new, f), cmp.Or(originOf(b.Message()), origin))
 			}
 		default:
 			if old.Has(f) != new.Has(f) || !a.Equal(b) {
-				d.add(at, present(old, f), present(new, f), origin)
+				d.add(at, fieldText(old, f), fieldText(new, f), origin)
 			}
 		}
 	}
@@ -68,36 +68,36 @@ func (d *differ) mapping(path string, f protoreflect.FieldDescriptor, old, new p
 		}
 	}
 	for _, k := range sortedKeys(new) {
-		was := ""
+		oldText := ""
 		if old.Has(k) {
-			was = text(f.MapValue(), old.Get(k))
+			oldText = text(f.MapValue(), old.Get(k))
 		}
-		if is := text(f.MapValue(), new.Get(k)); is != was {
-			d.add(fmt.Sprintf("%s[%s]", path, k.String()), was, is, origin)
+		if newText := text(f.MapValue(), new.Get(k)); newText != oldText {
+			d.add(fmt.Sprintf("%s[%s]", path, k.String()), oldText, newText, origin)
 		}
 	}
 }
 
 func (d *differ) list(path string, old, new protoreflect.List, origin string) {
-	was := map[string]protoreflect.Message{}
-	order, names := keys(old), keys(new)
-	for i, k := range order {
-		was[k] = old.Get(i).Message()
+	oldKeys := keys(old)
+	oldByKey := map[string]protoreflect.Message{}
+	for i, k := range oldKeys {
+		oldByKey[k] = old.Get(i).Message()
 	}
-	seen := map[string]bool{}
-	for i, k := range names {
-		m := new.Get(i).Message()
-		seen[k] = true
+	inNew := map[string]bool{}
+	for i, k := range keys(new) {
+		element := new.Get(i).Message()
+		inNew[k] = true
 		at := fmt.Sprintf("%s[%s]", path, k)
-		if o, ok := was[k]; ok {
-			d.message(at, o, m, origin)
+		if before, ok := oldByKey[k]; ok {
+			d.message(at, before, element, origin)
 		} else {
-			d.add(at, "", messageText(m), cmp.Or(originOf(m), origin))
+			d.add(at, "", messageText(element), cmp.Or(originOf(element), origin))
 		}
 	}
-	for _, k := range order {
-		if !seen[k] {
-			d.add(fmt.Sprintf("%s[%s]", path, k), messageText(was[k]), "", origin)
+	for _, k := range oldKeys {
+		if !inNew[k] {
+			d.add(fmt.Sprintf("%s[%s]", path, k), messageText(oldByKey[k]), "", origin)
 		}
 	}
 }
@@ -109,8 +109,10 @@ func keys(l protoreflect.List) []string {
 	times := map[string]int{}
 	for i := range all {
 		k := key(l.Get(i).Message(), i)
-		for times[k]++; times[k] > 1; times[k]++ { // another element may have the numbered name
+		times[k]++
+		for times[k] > 1 { // another element may have the numbered name, too
 			k += fmt.Sprintf("#%d", times[k])
+			times[k]++
 		}
 		all[i] = k
 	}
@@ -153,88 +155,14 @@ func originOf(m protoreflect.Message) string {
 	return ""
 }
 
+// hasFields reports whether a field holds a single message whose own fields are compared one by one.
+func hasFields(f protoreflect.FieldDescriptor) bool { return isSingleMessage(f) && !isLeaf(f) }
+
+func isSingleMessage(f protoreflect.FieldDescriptor) bool {
+	return !f.IsList() && !f.IsMap() && f.Kind() == protoreflect.MessageKind
+}
+
+// isLeaf reports whether the messages of a field count as single values, as durations and times do.
 func isLeaf(f protoreflect.FieldDescriptor) bool {
 	return f.Message().FullName() == "google.protobuf.Duration" || f.Message().FullName() == "google.protobuf.Timestamp"
-}
-
-func present(m protoreflect.Message, f protoreflect.FieldDescriptor) string {
-	if !has(m, f) {
-		return ""
-	}
-	return text(f, m.Get(f))
-}
-
-func listText(f protoreflect.FieldDescriptor, l protoreflect.List) string {
-	if l.Len() == 0 {
-		return ""
-	}
-	var all []json.RawMessage
-	for i := range l.Len() {
-		all = append(all, json.RawMessage(text(f, l.Get(i))))
-	}
-	return plain(all)
-}
-
-// text returns a value as JSON.
-func text(f protoreflect.FieldDescriptor, v protoreflect.Value) string {
-	switch f.Kind() {
-	case protoreflect.MessageKind:
-		return messageText(v.Message())
-	case protoreflect.BytesKind:
-		return quote(string(v.Bytes()))
-	case protoreflect.StringKind:
-		if f.Name() == "params_json" {
-			return v.String()
-		}
-		return quote(v.String())
-	}
-	return v.String()
-}
-
-func messageText(m protoreflect.Message) string {
-	c := proto.Clone(m.Interface())
-	clearOrigins(c.ProtoReflect())
-	b, err := protojson.Marshal(c)
-	if err != nil {
-		return quote(err.Error())
-	}
-	// protojson adds spaces at random on purpose; compact them away.
-	var raw any
-	if json.Unmarshal(b, &raw) != nil {
-		return string(b)
-	}
-	return plain(raw)
-}
-
-func clearOrigins(m protoreflect.Message) {
-	if f := m.Descriptor().Fields().ByName(originField); f != nil {
-		m.Clear(f)
-	}
-	m.Range(func(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
-		switch {
-		case f.IsMap() || f.Kind() != protoreflect.MessageKind:
-		case f.IsList():
-			for i := range v.List().Len() {
-				clearOrigins(v.List().Get(i).Message())
-			}
-		default:
-			clearOrigins(v.Message())
-		}
-		return true
-	})
-}
-
-func quote(s string) string {
-	return plain(s)
-}
-
-// plain returns v as JSON for people, without the escapes that HTML needs.
-func plain(v any) string {
-	var b strings.Builder
-	e := json.NewEncoder(&b)
-	e.SetEscapeHTML(false)
-	if err := e.Encode(v); err != nil {
-		return err.Error()
-	}
-	return strings.TrimSuffix(b.String(), "\n")
 }

@@ -32,20 +32,23 @@ func Edit(m proto.Message, changes []*api.FieldChange) error {
 	return nil
 }
 
+// edit sets what a path names in m to a value, or removes it if the value is empty.
 func edit(m protoreflect.Message, path, value string) error {
-	name, key, keyed, rest, err := splitPath(path)
+	step, err := firstStep(path)
 	if err != nil {
 		return err
 	}
+	name, rest := step.field, step.rest
 	f := m.Descriptor().Fields().ByName(protoreflect.Name(name))
 	if f == nil || f.Name() == originField {
 		return fmt.Errorf("there is no field %q among %s", name, strings.Join(fieldNames(m), ", "))
 	}
-	if keyed {
-		return editElement(m, f, key, rest, value)
-	}
 	switch {
-	case rest != "" && (f.Kind() != protoreflect.MessageKind || f.IsList() || f.IsMap()):
+	case step.hasKey && f.IsMap() && rest == "":
+		return editMapEntry(m, f, step.key, value)
+	case step.hasKey:
+		return editElement(m, f, step.key, rest, value)
+	case rest != "" && !isSingleMessage(f):
 		return fmt.Errorf("%s has no fields", name)
 	case rest != "":
 		return edit(m.Mutable(f).Message(), rest, value)
@@ -60,20 +63,22 @@ func edit(m protoreflect.Message, path, value string) error {
 	return err
 }
 
-// editElement changes an element of a map, or of a list of messages, or a field of that element.
-func editElement(m protoreflect.Message, f protoreflect.FieldDescriptor, key, rest, value string) error {
-	if f.IsMap() && rest == "" {
-		k := protoreflect.ValueOfString(key).MapKey()
-		if value == "" {
-			m.Mutable(f).Map().Clear(k)
-			return nil
-		}
-		parsed, err := parse(m, f, fmt.Sprintf("{%s: %s}", quote(key), literal(f.MapValue(), value)))
-		if err == nil {
-			m.Mutable(f).Map().Set(k, parsed.Get(f).Map().Get(k))
-		}
+func editMapEntry(m protoreflect.Message, f protoreflect.FieldDescriptor, key, value string) error {
+	mapKey := protoreflect.ValueOfString(key).MapKey()
+	if value == "" {
+		m.Mutable(f).Map().Clear(mapKey)
+		return nil
+	}
+	parsed, err := parse(m, f, fmt.Sprintf("{%s: %s}", quote(key), literal(f.MapValue(), value)))
+	if err != nil {
 		return err
 	}
+	m.Mutable(f).Map().Set(mapKey, parsed.Get(f).Map().Get(mapKey))
+	return nil
+}
+
+// editElement changes an element of a list of messages, or what the path rest names in that element.
+func editElement(m protoreflect.Message, f protoreflect.FieldDescriptor, key, rest, value string) error {
 	if !f.IsList() || f.Kind() != protoreflect.MessageKind {
 		return fmt.Errorf("%s has no elements with names", f.Name())
 	}
@@ -87,10 +92,7 @@ func editElement(m protoreflect.Message, f protoreflect.FieldDescriptor, key, re
 	case value == "" && at < 0:
 		return nil
 	case value == "":
-		for ; at < list.Len()-1; at++ {
-			list.Set(at, list.Get(at+1))
-		}
-		list.Truncate(at)
+		removeElement(list, at)
 		return nil
 	}
 	parsed, err := parse(m, f, "["+value+"]")
@@ -103,6 +105,14 @@ func editElement(m protoreflect.Message, f protoreflect.FieldDescriptor, key, re
 		list.Set(at, parsed.Get(f).List().Get(0))
 	}
 	return nil
+}
+
+func removeElement(list protoreflect.List, at int) {
+	last := list.Len() - 1
+	for i := at; i < last; i++ {
+		list.Set(i, list.Get(i+1))
+	}
+	list.Truncate(last)
 }
 
 // parse returns a message like m with one field, whose value is given in JSON.
@@ -124,8 +134,10 @@ func parse(m protoreflect.Message, f protoreflect.FieldDescriptor, value string)
 
 // literal returns a value as JSON, though texts may be written without quotes.
 func literal(f protoreflect.FieldDescriptor, value string) string {
-	isText := f.Kind() == protoreflect.StringKind || f.Kind() == protoreflect.MessageKind && isLeaf(f)
-	if isText && !(strings.HasPrefix(value, `"`) && json.Valid([]byte(value))) {
+	isTime := f.Kind() == protoreflect.MessageKind && isLeaf(f)
+	needsQuotes := f.Kind() == protoreflect.StringKind || isTime
+	isQuoted := strings.HasPrefix(value, `"`) && json.Valid([]byte(value))
+	if needsQuotes && !isQuoted {
 		return quote(value)
 	}
 	return value
@@ -145,23 +157,30 @@ func expected(f protoreflect.FieldDescriptor) string {
 	return "number"
 }
 
-// splitPath splits "env[A.B].rest" into "env", "A.B" and "rest". keyed reports whether there are brackets.
-func splitPath(path string) (name, key string, keyed bool, rest string, err error) {
+// pathStep is the start of a path. "ports[80].mode" has the field "ports", the key "80" and the rest "mode".
+type pathStep struct {
+	field  string
+	key    string // it may be empty, or contain dots
+	hasKey bool
+	rest   string
+}
+
+func firstStep(path string) (pathStep, error) {
 	end := strings.IndexAny(path, ".[")
 	if end < 0 {
-		return path, "", false, "", nil
+		return pathStep{field: path}, nil
 	}
-	name, rest = path[:end], path[end:]
-	if rest[0] == '.' {
-		return name, "", false, rest[1:], nil
+	field, after := path[:end], path[end+1:]
+	if path[end] == '.' {
+		return pathStep{field: field, rest: after}, nil
 	}
-	if key, rest, keyed = strings.Cut(rest[1:], "]."); keyed {
-		return name, key, true, rest, nil
+	if key, rest, ok := strings.Cut(after, "]."); ok {
+		return pathStep{field: field, key: key, hasKey: true, rest: rest}, nil
 	}
-	if key, keyed = strings.CutSuffix(key, "]"); !keyed {
-		return "", "", false, "", fmt.Errorf("%s has no closing bracket", path)
+	if key, ok := strings.CutSuffix(after, "]"); ok {
+		return pathStep{field: field, key: key, hasKey: true}, nil
 	}
-	return name, key, true, "", nil
+	return pathStep{}, fmt.Errorf("%s has no closing bracket", path)
 }
 
 func fieldNames(m protoreflect.Message) (all []string) {

@@ -15,6 +15,7 @@ func Exclusive(t *api.TaskSpec) string {
 	for _, m := range t.GetMounts() {
 		switch {
 		case !IsExclusive(m):
+			continue
 		case m.Type == api.MountVolume:
 			name, _ := api.SplitRenamed(m.Source)
 			return fmt.Sprintf("it writes to volume %q", name)
@@ -23,7 +24,7 @@ func Exclusive(t *api.TaskSpec) string {
 		}
 	}
 	for _, d := range t.GetDevices() {
-		if host, _, _ := strings.Cut(d, ":"); !shareable(host) {
+		if host, _, _ := strings.Cut(d, ":"); !isShareable(host) {
 			return "it uses device " + host
 		}
 	}
@@ -32,7 +33,10 @@ func Exclusive(t *api.TaskSpec) string {
 
 // IsExclusive reports whether a task writes to the source of a mount, and expects no other writer there.
 func IsExclusive(m *api.Mount) bool {
-	return !m.ReadOnly && !m.Shared && m.Type != api.MountTmpfs && (m.Type == api.MountVolume || !shareable(m.Source))
+	if m.ReadOnly || m.Shared || m.Type == api.MountTmpfs {
+		return false
+	}
+	return m.Type == api.MountVolume || !isShareable(m.Source)
 }
 
 // KeepsAll reports whether a policy, which may be nil, could never replace a task of a service: its order is
@@ -45,8 +49,8 @@ func KeepsAll(s *api.ServiceSpec, r *api.RolloutPolicy) bool {
 	if s.Mode == api.ModeGlobal && strings.HasSuffix(r.MinAvailable, "%") {
 		slots = 100 // any number will do: the percentage counts
 	}
-	least, err := Amount(r.MinAvailable, slots)
-	return err == nil && least >= slots && slots > 0
+	minAvailable, err := Amount(r.MinAvailable, slots)
+	return err == nil && minAvailable >= slots && slots > 0
 }
 
 // sharedPaths, and the paths below them, are made for many users at once.
@@ -55,9 +59,9 @@ var sharedPaths = []string{
 	"/dev/shm", "/dev/urandom", "/dev/vhost-net", "/dev/zero",
 }
 
-// shareable reports whether two tasks can use a path of the host at once: sockets, and what the
+// isShareable reports whether two tasks can use a path of the host at once: sockets, and what the
 // kernel provides to many.
-func shareable(path string) bool {
+func isShareable(path string) bool {
 	return strings.HasSuffix(path, ".sock") || strings.HasSuffix(path, ".socket") ||
 		slices.ContainsFunc(sharedPaths, func(p string) bool { return path == p || strings.HasPrefix(path, p+"/") })
 }

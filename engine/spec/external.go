@@ -32,7 +32,8 @@ func ListsNetwork(n *api.Node, name string) bool {
 
 // HasDockerNames reports whether the name of an external network means one on which Docker gives names to containers.
 func HasDockerNames(network string) bool {
-	return !Elsewhere(network) && network != "host" && network != "none" && network != "bridge"
+	isPredefined := network == "host" || network == "none" || network == "bridge"
+	return !isPredefined && !Elsewhere(network)
 }
 
 var composeProject = regexp.MustCompile(`^[a-z0-9][a-z0-9_-]{0,62}$`)

@@ -11,7 +11,10 @@ import (
 
 // CheckVolumeFiles returns why a volume can't start with files, or "".
 func CheckVolumeFiles(v *api.VolumeSpec) string {
-	if len(v.Files) > 0 && (v.External || v.Unpinned || api.OptionsHash(v.Driver, v.Options) != plainOptions) {
+	if len(v.Files) == 0 {
+		return ""
+	}
+	if v.External || v.Unpinned || api.OptionsHash(v.Driver, v.Options) != plainOptions {
 		return "only a volume without external, driver, options and pin can start with files, because any other " +
 			"may have data already"
 	}
@@ -20,8 +23,8 @@ func CheckVolumeFiles(v *api.VolumeSpec) string {
 
 var plainOptions = api.OptionsHash("", nil)
 
-// files checks the files of volumes and of whole folders, and the flags of tmpfs mounts.
-func (v *validator) files() {
+// checkFiles checks the files of volumes and of whole folders, and the flags of tmpfs mounts.
+func (v *validator) checkFiles() {
 	for _, vol := range v.spec.Volumes {
 		if why := CheckVolumeFiles(vol); why != "" {
 			v.problem(vol.Origin, "volume %q: %s", vol.Name, why)
@@ -30,19 +33,18 @@ func (v *validator) files() {
 			if Find(v.spec.Configs, f.Name) == nil {
 				v.problem(vol.Origin, "volume %q: config %q is not in the stack", vol.Name, f.Name)
 			}
-			if !IsInner(f.Path) && (f.Path != "." || !f.IsFolder) {
+			isRoot := f.Path == "." && f.IsFolder
+			if !IsInner(f.Path) && !isRoot {
 				v.problem(vol.Origin, "volume %q: %q is not a path inside it", vol.Name, f.Path)
 			}
 		}
 	}
 	for _, s := range v.spec.Services {
 		for _, f := range s.Task.GetConfigs() {
-			name, isBelow := strings.CutPrefix(f.Path, f.Folder+"/")
 			switch {
 			case f.Folder == "" && (f.IsLink || f.IsFolder):
 				v.problem(s.Origin, "service %q: config %q is a link or a subfolder, but in no folder", s.Name, f.Name)
-			case f.Folder == "":
-			case !isBelow || !IsInner(name) || !path.IsAbs(f.Folder) || f.Writable || f.OnChange != "":
+			case f.Folder != "" && !isFixedInFolder(f):
 				v.problem(s.Origin, "service %q: config %q is not a fixed file inside %s", s.Name, f.Name, f.Folder)
 			}
 		}
@@ -54,6 +56,15 @@ func (v *validator) files() {
 			}
 		}
 	}
+}
+
+// isFixedInFolder reports whether a config of a whole folder is inside that, and never changes while its task runs.
+func isFixedInFolder(f *api.FileRef) bool {
+	if f.Writable || f.OnChange != "" {
+		return false
+	}
+	name, isBelow := strings.CutPrefix(f.Path, f.Folder+"/")
+	return path.IsAbs(f.Folder) && isBelow && IsInner(name)
 }
 
 // IsInner reports whether a path is clean and relative, and names something inside the folder that it starts from.

@@ -44,12 +44,14 @@ func (f *Folders) writtenNear(service, mounted string) (all []Data) {
 			all = append(all, Data{Kind: api.VolumeFolder, Name: path, Indirect: path != mounted})
 		}
 	}
+	// First come the folders around the path, then the path itself.
 	for i := range len(mounted) {
 		if mounted[i] == '/' {
 			add(mounted[:i])
 		}
 	}
 	add(mounted)
+	// The folders inside it have a common prefix, so they are next to each other in the sorted list.
 	i, _ := slices.BinarySearch(f.paths, mounted+"/")
 	for ; i < len(f.paths) && Inside(f.paths[i], mounted); i++ {
 		add(f.paths[i])

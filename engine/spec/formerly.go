@@ -15,6 +15,7 @@ var dockerVolumeName = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9_.-]{1,254}$`)
 func CheckFormerly(v *api.VolumeSpec) error {
 	switch {
 	case len(v.Formerly) == 0:
+		return nil
 	case v.External:
 		return errors.New("an external volume already refers to a Docker volume by its name: remove formerly")
 	case api.PerTask(v.Name):

@@ -6,23 +6,24 @@ import (
 	"orch/engine/api"
 )
 
-// HandsOver reports whether one of two routes, of the stacks x and y, takes over from the other's stack.
-func HandsOver(x string, a *api.RouteSpec, y string, b *api.RouteSpec) bool {
-	return x != y && (a.TakeOver == y || b.TakeOver == x)
+// HandsOver reports whether one of two routes, each given with its stack, takes over from the other's stack.
+func HandsOver(stackA string, a *api.RouteSpec, stackB string, b *api.RouteSpec) bool {
+	return stackA != stackB && (a.TakeOver == stackB || b.TakeOver == stackA)
 }
 
 // NameClashes reports whether another route takes the requests that a route takes for one of its host names.
 func NameClashes(r *api.RouteSpec, name string, other *api.RouteSpec) bool {
-	if name != r.Host {
+	if name != r.Host { // it is a redirect, which takes all paths of its name
 		return slices.Contains(RouteNames(other), name)
 	}
 	return RouteClash(&api.RouteSpec{Host: r.Host, Path: r.Path, Tls: r.Tls, Prefix: r.Prefix}, other) != ""
 }
 
-// takeOver reports a route that can't take over from the stack that it names.
-func (v *validator) takeOver(s *api.ServiceSpec, r *api.RouteSpec, origin string) {
+// checkTakeOver reports a route that can't take over from the stack that it names.
+func (v *validator) checkTakeOver(s *api.ServiceSpec, r *api.RouteSpec, origin string) {
 	switch {
 	case r.TakeOver == "":
+		return
 	case !IsName(r.TakeOver):
 		v.problem(origin, "service %q: route %q: take_over must be the name of a stack, not %q",
 			s.Name, r.Host, r.TakeOver)

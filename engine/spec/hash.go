@@ -28,6 +28,8 @@ func Hash(m proto.Message) string {
 	return hex.EncodeToString(h.Sum(nil))
 }
 
+// hasher writes each item as a letter for its kind, and eight bytes with its value or its length. Stored versions
+// depend on this encoding, so a change to it would replace all tasks.
 type hasher struct {
 	hash.Hash
 	buf [9]byte
@@ -47,7 +49,7 @@ func (h *hasher) bytes(kind byte, b []byte) {
 func (h *hasher) message(m protoreflect.Message) {
 	fields := m.Descriptor().Fields()
 	for _, f := range byNumber(fields) {
-		if f.Name() == originField || !has(m, f) {
+		if f.Name() == originField || !isPresent(m, f) {
 			continue
 		}
 		h.uint('f', uint64(f.Number()))
@@ -103,14 +105,18 @@ func (h *hasher) value(f protoreflect.FieldDescriptor, v protoreflect.Value) {
 
 const originField = "origin"
 
-// has reports whether a field counts as present.
-func has(m protoreflect.Message, f protoreflect.FieldDescriptor) bool {
-	if !m.Has(f) || f.IsList() || f.IsMap() || f.Kind() != protoreflect.MessageKind || isLeaf(f) {
-		return m.Has(f)
+// isPresent reports whether a field counts as present.
+func isPresent(m protoreflect.Message, f protoreflect.FieldDescriptor) bool {
+	if !m.Has(f) {
+		return false
 	}
+	if !hasFields(f) {
+		return true
+	}
+	// A message only counts if something in it does.
 	part := m.Get(f).Message()
 	return slices.ContainsFunc(byNumber(part.Descriptor().Fields()), func(g protoreflect.FieldDescriptor) bool {
-		return g.Name() != originField && has(part, g)
+		return g.Name() != originField && isPresent(part, g)
 	})
 }
 

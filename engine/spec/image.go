@@ -44,7 +44,8 @@ func Unkept(stack *api.StackSpec, svc *api.ServiceSpec, paths []string) string {
 // Moves reports whether a task's image comes from a registry and is named by a tag alone, which may
 // refer to another image tomorrow.
 func Moves(t *api.TaskSpec) bool {
-	return t.GetRuntime() == api.RuntimeDocker && t.Build == nil && t.Pull != api.PullNever && t.Image == Tag(t.Image)
+	isFromRegistry := t.GetRuntime() == api.RuntimeDocker && t.Build == nil && t.Pull != api.PullNever
+	return isFromRegistry && t.Image == Tag(t.Image)
 }
 
 // Kept returns the image that a service keeps from the stack's previous release, so that a moved
@@ -55,8 +56,9 @@ func Kept(old *api.StackSpec, svc *api.ServiceSpec) string {
 	if svc.Task.Pull == api.PullAlways {
 		return ""
 	}
-	for _, was := range old.GetServices() {
-		if was.Name == svc.Name && was.Task.GetImage() == svc.Task.Image && Version(was.Task) != Version(svc.Task) {
+	for _, running := range old.GetServices() {
+		runsWithoutDigest := running.Name == svc.Name && running.Task.GetImage() == svc.Task.Image
+		if runsWithoutDigest && Version(running.Task) != Version(svc.Task) {
 			return ""
 		}
 	}
@@ -67,11 +69,12 @@ func Kept(old *api.StackSpec, svc *api.ServiceSpec) string {
 // else another service's, or "" if the tag is new.
 func Before(old *api.StackSpec, svc *api.ServiceSpec) string {
 	found := ""
-	for _, was := range old.GetServices() {
-		if was.Task.GetBuild() != nil { // its name, such as "build:api", may look like a tag
+	for _, running := range old.GetServices() {
+		if running.Task.GetBuild() != nil { // its name, such as "build:api", may look like a tag
 			continue
 		}
-		if image := was.Task.GetImage(); Tag(image) == svc.Task.Image && (found == "" || was.Name == svc.Name) {
+		image := running.Task.GetImage()
+		if Tag(image) == svc.Task.Image && (found == "" || running.Name == svc.Name) {
 			found = image
 		}
 	}

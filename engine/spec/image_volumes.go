@@ -35,43 +35,63 @@ func WithoutImageVolumes(svc *api.ServiceSpec) string {
 // KeepPaths makes paths the only ones at which a service has such volumes, and declares those in its stack. It reports
 // whether that has changed anything; if so, the stack has to be normalized again.
 func KeepPaths(stack *api.StackSpec, svc *api.ServiceSpec, paths []string) (changed bool) {
-	t, wanted := svc.Task, []string{}
+	var wanted []string
 	for _, p := range paths {
-		if p = path.Clean(p); path.IsAbs(p) && p != "/" && !isDeclaredAt(t, p) {
+		p = path.Clean(p)
+		if path.IsAbs(p) && p != "/" && !isDeclaredAt(svc.Task, p) {
 			wanted = append(wanted, p)
 		}
 	}
-	for _, m := range slices.Clone(t.Mounts) {
-		if !m.FromImage || slices.Contains(wanted, m.Target) {
-			continue
-		}
-		t.Mounts, changed = slices.DeleteFunc(t.Mounts, func(o *api.Mount) bool { return o == m }), true
-		if !slices.ContainsFunc(stack.Services, func(s *api.ServiceSpec) bool { return Mounts(s.Task, m.Source) }) {
-			stack.Volumes = slices.DeleteFunc(stack.Volumes, func(v *api.VolumeSpec) bool { return v.Name == m.Source })
+	for _, m := range slices.Clone(svc.Task.Mounts) {
+		if m.FromImage && !slices.Contains(wanted, m.Target) {
+			removeImageVolume(stack, svc, m)
+			changed = true
 		}
 	}
 	for _, p := range wanted {
-		if slices.Contains(KeptPaths(t), p) {
-			continue
-		}
-		m := &api.Mount{Type: api.MountVolume, Source: keptName(svc, p), Target: p, FromImage: true, Origin: svc.Origin}
-		if t.Mounts, changed = append(t.Mounts, m), true; DeclaredVolume(stack, m.Source) == nil {
-			stack.Volumes = append(stack.Volumes, &api.VolumeSpec{
-				Name: m.Source, Driver: "local", OnRemove: api.OnRemoveKeep, Origin: svc.Origin,
-			})
+		if !slices.Contains(KeptPaths(svc.Task), p) {
+			addImageVolume(stack, svc, p)
+			changed = true
 		}
 	}
 	return changed
 }
 
+// removeImageVolume removes a mount from a service, and its volume from the stack unless something else mounts that.
+func removeImageVolume(stack *api.StackSpec, svc *api.ServiceSpec, m *api.Mount) {
+	svc.Task.Mounts = slices.DeleteFunc(svc.Task.Mounts, func(other *api.Mount) bool { return other == m })
+	if !slices.ContainsFunc(stack.Services, func(s *api.ServiceSpec) bool { return Mounts(s.Task, m.Source) }) {
+		stack.Volumes = slices.DeleteFunc(stack.Volumes, func(v *api.VolumeSpec) bool { return v.Name == m.Source })
+	}
+}
+
+// addImageVolume mounts a volume at a path of a service, and declares it in the stack.
+func addImageVolume(stack *api.StackSpec, svc *api.ServiceSpec, target string) {
+	name := keptName(svc, target)
+	svc.Task.Mounts = append(svc.Task.Mounts, &api.Mount{
+		Type: api.MountVolume, Source: name, Target: target, FromImage: true, Origin: svc.Origin,
+	})
+	if DeclaredVolume(stack, name) == nil {
+		stack.Volumes = append(stack.Volumes, &api.VolumeSpec{
+			Name: name, Driver: "local", OnRemove: api.OnRemoveKeep, Origin: svc.Origin,
+		})
+	}
+}
+
 // isDeclaredAt reports whether a playbook puts something at exactly a path of a task. Docker creates a volume for a
 // VOLUME even inside another mount.
 func isDeclaredAt(t *api.TaskSpec, target string) bool {
-	return slices.ContainsFunc(t.Mounts, func(m *api.Mount) bool {
-		return !m.FromImage && path.Clean(m.Target) == target
-	}) || slices.ContainsFunc(slices.Concat(t.Configs, t.Secrets), func(f *api.FileRef) bool {
-		return path.Clean(f.Path) == target || path.Clean(f.Folder) == target
-	})
+	for _, m := range t.Mounts {
+		if !m.FromImage && path.Clean(m.Target) == target {
+			return true
+		}
+	}
+	for _, f := range slices.Concat(t.Configs, t.Secrets) {
+		if path.Clean(f.Path) == target || path.Clean(f.Folder) == target {
+			return true
+		}
+	}
+	return false
 }
 
 var notInName = regexp.MustCompile(`[^a-zA-Z0-9]+`)

@@ -46,7 +46,7 @@ func mayHoldData(m *api.Mount) bool {
 	if Inside(p, "/run/media") { // where desktops mount disks
 		return true
 	}
-	return !shareable(p) && !slices.Contains(hostPaths, p) &&
+	return !isShareable(p) && !slices.Contains(hostPaths, p) &&
 		!slices.ContainsFunc(hostTrees, func(tree string) bool { return p == tree || Inside(p, tree) })
 }
 

@@ -19,8 +19,8 @@ func Needs(s *api.ServiceSpec) []string {
 	return all
 }
 
-// near checks whether a service can run near the one that its placement names.
-func (v *validator) near(s *api.ServiceSpec) {
+// checkNear checks whether a service can run near the one that its placement names.
+func (v *validator) checkNear(s *api.ServiceSpec) {
 	name := s.GetPlacement().GetNear()
 	if name == "" {
 		return
@@ -28,27 +28,26 @@ func (v *validator) near(s *api.ServiceSpec) {
 	refuse := func(format string, args ...any) {
 		v.problem(s.Origin, "service %q can't run near %q"+format, append([]any{s.Name, name}, args...)...)
 	}
-	if v.folders == nil {
-		v.folders = FoldersOf(v.spec)
-	}
 	// A folder is no reason to refuse: earlier releases accepted it. Its task stays, and says so.
-	volumes := slices.DeleteFunc(DataOf(v.spec, v.folders, s.Name, s.Task), func(d Data) bool {
-		return d.Kind == api.VolumeFolder
-	})
-	switch on, ok := v.services[name]; {
+	volumes := slices.DeleteFunc(v.dataOf(s), func(d Data) bool { return d.Kind == api.VolumeFolder })
+	switch anchor, ok := v.services[name]; {
 	case !ok:
 		refuse(", which is not in the stack: put it into services")
-	case on == s:
+	case anchor == s:
 		refuse(", which is itself")
-	case on.Mode == api.ModeJob:
+	case anchor.Mode == api.ModeJob:
 		refuse(", which is a job: its tasks end")
-	case on.Mode == api.ModeGlobal:
+	case anchor.Mode == api.ModeGlobal:
 		refuse(", which runs on every node that meets its constraints: leave out near, and use the same constraints")
 	case len(s.Placement.Spread) > 0:
 		refuse(" and spread over nodes by itself: leave out spread or near")
-	case s.Mode != api.ModeGlobal && len(volumes) > 0 && FirstVolume(on.Task) == nil &&
-		len(DataOf(v.spec, v.folders, on.Name, on.Task)) == 0:
+	case s.Mode != api.ModeGlobal && len(volumes) > 0 && v.mayMove(anchor):
 		refuse(": its volume %q stays on one node, while tasks of %q may move: mount a volume in %q, too, "+
 			"or leave out near", volumes[0].Name, name, name)
 	}
+}
+
+// mayMove reports whether a service has neither a volume nor a folder that could keep its tasks on their nodes.
+func (v *validator) mayMove(s *api.ServiceSpec) bool {
+	return FirstVolume(s.Task) == nil && len(v.dataOf(s)) == 0
 }

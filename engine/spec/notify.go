@@ -14,12 +14,26 @@ var eventSubjects = strings.Fields(
 
 // CheckEventType returns an error unless a pattern can match types of events.
 func CheckEventType(pattern string) error {
-	subject, _, _ := strings.Cut(pattern, ".")
-	if _, err := path.Match(pattern, ""); err != nil || !strings.ContainsAny(pattern, ".*") ||
-		!slices.ContainsFunc(eventSubjects, func(s string) bool { ok, _ := path.Match(subject, s); return ok }) {
+	if !canMatchEvents(pattern) {
 		return fmt.Errorf(`%q is not an event type such as "node.down" or "release.*"`, pattern)
 	}
 	return nil
+}
+
+func canMatchEvents(pattern string) bool {
+	if _, err := path.Match(pattern, ""); err != nil {
+		return false // it is malformed
+	}
+	if !strings.ContainsAny(pattern, ".*") {
+		return false // every type has a dot after its subject
+	}
+	subjectPattern, _, _ := strings.Cut(pattern, ".")
+	for _, subject := range eventSubjects {
+		if matches, _ := path.Match(subjectPattern, subject); matches {
+			return true
+		}
+	}
+	return false
 }
 
 // TemplateFields are what the text of a notification may contain.

@@ -216,9 +216,14 @@ func (p *Private) Conceal(s *api.StackSpec) *api.StackSpec {
 // ConcealChanges removes both sides of the changes to the content of configs that are private on either side.
 func (p *Private) ConcealChanges(changes []*api.Change, old, new *api.StackSpec) {
 	for _, c := range changes {
+		if c.Kind != api.KindConfig {
+			continue
+		}
 		for _, f := range c.Fields {
-			if c.Kind == api.KindConfig && f.Path == "content" &&
-				(p.Has(Find(old.Configs, c.Name)) || p.Has(Find(new.Configs, c.Name))) {
+			if f.Path != "content" {
+				continue
+			}
+			if p.Has(Find(old.Configs, c.Name)) || p.Has(Find(new.Configs, c.Name)) {
 				f.Old, f.New = quote(Withheld), quote(Withheld)
 			}
 		}

@@ -54,12 +54,14 @@ func FilePaths(vol *api.VolumeSpec) (paths []string) {
 	return paths
 }
 
-// FileVersions returns VolumeSpec.file_versions for a volume and some releases of its stack, sorted by path.
+// FileVersions returns VolumeSpec.file_versions for a volume and some releases of its stack, sorted by path. That is
+// each digest that a file has in the volume or in those releases, and an empty one if any of them lacks the file.
 func FileVersions(vol *api.VolumeSpec, releases ...*api.Release) (all []*api.FileRef) {
-	lists, digests := [][]*api.FileRef{vol.Files}, map[string][]string{}
+	lists := [][]*api.FileRef{vol.Files}
+	digests := map[string][]string{}
 	for _, r := range releases {
-		if was := DeclaredVolume(r.Spec, vol.Name); was != nil {
-			lists = append(lists, was.Files)
+		if released := DeclaredVolume(r.Spec, vol.Name); released != nil {
+			lists = append(lists, released.Files)
 		}
 	}
 	for _, f := range slices.Concat(lists...) {
@@ -80,7 +82,8 @@ func FileVersions(vol *api.VolumeSpec, releases ...*api.Release) (all []*api.Fil
 	return all
 }
 
-// DeliversEdits returns VolumeSpec.delivers_edits for a volume of a stack.
+// DeliversEdits returns VolumeSpec.delivers_edits for a volume of a stack: whether nodes bring a project's edits into
+// its existing copies. They do if some mount has a hash of its files.
 func DeliversEdits(stack *api.StackSpec, volume string) bool {
 	for _, svc := range stack.GetServices() {
 		for _, m := range svc.Task.GetMounts() {

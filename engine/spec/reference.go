@@ -31,41 +31,47 @@ type Reference struct {
 func References(s *api.StackSpec) []Reference {
 	var all []Reference
 	for _, svc := range s.GetServices() {
-		first := len(all)
-		add := func(r Reference) {
-			same := func(o Reference) bool {
-				return o.To == r.To && o.Condition == r.Condition && o.Role == r.Role && o.Port == r.Port &&
-					o.Auth == r.Auth
-			}
-			if Elsewhere(r.To) && !slices.ContainsFunc(all[first:], same) {
-				r.Service = svc.Name
-				all = append(all, r)
-			}
+		all = append(all, referencesOf(s, svc)...)
+	}
+	return all
+}
+
+func referencesOf(stack *api.StackSpec, svc *api.ServiceSpec) (all []Reference) {
+	add := func(r Reference) {
+		r.Service = svc.Name
+		if Elsewhere(r.To) && !slices.ContainsFunc(all, r.isSameUse) {
+			all = append(all, r)
 		}
-		for _, d := range svc.DependsOn {
-			add(Reference{To: d.Service, Condition: d.Condition, Role: d.Role, Origin: cmp.Or(d.Origin, svc.Origin)})
+	}
+	addAddressesIn := func(text, origin string) {
+		for _, u := range api.Urls(text) {
+			add(Reference{To: u.Service, Port: uint32(u.Port), Origin: origin})
 		}
-		for _, r := range svc.Routes {
-			if a := r.ForwardAuth; a != nil {
-				add(Reference{To: a.Service, Port: a.Port, Auth: true, Origin: cmp.Or(r.Origin, svc.Origin)})
-			}
+	}
+	for _, d := range svc.DependsOn {
+		add(Reference{To: d.Service, Condition: d.Condition, Role: d.Role, Origin: cmp.Or(d.Origin, svc.Origin)})
+	}
+	for _, r := range svc.Routes {
+		if auth := r.ForwardAuth; auth != nil {
+			add(Reference{To: auth.Service, Port: auth.Port, Auth: true, Origin: cmp.Or(r.Origin, svc.Origin)})
 		}
-		read := func(text, origin string) {
-			for _, u := range api.Urls(text) {
-				add(Reference{To: u.Service, Port: uint32(u.Port), Origin: origin})
-			}
-		}
-		env := svc.GetTask().GetEnv()
-		for _, name := range slices.Sorted(maps.Keys(env)) {
-			read(env[name], svc.Origin)
-		}
-		for _, ref := range svc.GetTask().GetConfigs() {
-			if c := Find(s.Configs, ref.Name); c != nil {
-				read(string(c.Content), cmp.Or(c.Origin, svc.Origin))
-			}
+	}
+	env := svc.GetTask().GetEnv()
+	for _, name := range slices.Sorted(maps.Keys(env)) {
+		addAddressesIn(env[name], svc.Origin)
+	}
+	for _, ref := range svc.GetTask().GetConfigs() {
+		if c := Find(stack.Configs, ref.Name); c != nil {
+			addAddressesIn(string(c.Content), cmp.Or(c.Origin, svc.Origin))
 		}
 	}
 	return all
+}
+
+// isSameUse reports whether two references differ at most in where they are written.
+func (r Reference) isSameUse(other Reference) bool {
+	other.Origin = r.Origin
+	return r == other
 }
 
 // ReferredTo returns the ids of the services of other stacks that a stack uses, sorted.
@@ -78,8 +84,8 @@ func ReferredTo(s *api.StackSpec) []string {
 	return slices.Compact(all)
 }
 
-// references checks the names by which the stack refers to services of others.
-func (v *validator) references() {
+// checkReferences checks the names by which the stack refers to services of others.
+func (v *validator) checkReferences() {
 	for _, r := range References(v.spec) {
 		stack, name := SplitServiceID(r.To)
 		switch {
@@ -92,8 +98,8 @@ func (v *validator) references() {
 	}
 }
 
-// networks checks the networks of the stack, and how it refers to those of others.
-func (v *validator) networks() {
+// checkNetworks checks the networks of the stack, and how it refers to those of others.
+func (v *validator) checkNetworks() {
 	for _, s := range v.spec.Services {
 		if s.ComposeProject != "" && !IsComposeProject(s.ComposeProject) {
 			v.problem(s.Origin, "service %q: compose_project %q: use 1 to 63 of a-z, 0-9, _ and -, starting with a "+
@@ -102,19 +108,25 @@ func (v *validator) networks() {
 	}
 	for _, n := range v.spec.Networks {
 		origin := cmp.Or(n.Origin, v.spec.Origin)
-		stack, name := SplitServiceID(n.Name)
 		switch why := subnetProblem(n.Subnet); {
-		case !Elsewhere(n.Name) && n.External && n.Shared:
+		case Elsewhere(n.Name):
+			v.checkOtherStacksNetwork(n, origin)
+		case n.External && n.Shared:
 			v.problem(origin, "network %q is external: only a network that the stack declares can be shared", n.Name)
-		case !Elsewhere(n.Name) && why != "" && !n.External:
+		case !n.External && why != "":
 			v.problem(origin, "network %q: %s", n.Name, why)
-		case !Elsewhere(n.Name):
-		case !n.External:
-			v.problem(origin, "network %q belongs to another stack: add external = True", n.Name)
-		case !validName.MatchString(stack) || name == "" || Elsewhere(name):
-			v.problem(origin, "network %q is not of the form STACK/NETWORK", n.Name)
-		case stack == v.spec.Name:
-			v.problem(origin, "network %q belongs to this stack: use network(%q), without external", n.Name, name)
 		}
+	}
+}
+
+func (v *validator) checkOtherStacksNetwork(n *api.NetworkSpec, origin string) {
+	stack, name := SplitServiceID(n.Name)
+	switch {
+	case !n.External:
+		v.problem(origin, "network %q belongs to another stack: add external = True", n.Name)
+	case !validName.MatchString(stack) || name == "" || Elsewhere(name):
+		v.problem(origin, "network %q is not of the form STACK/NETWORK", n.Name)
+	case stack == v.spec.Name:
+		v.problem(origin, "network %q belongs to this stack: use network(%q), without external", n.Name, name)
 	}
 }

@@ -29,7 +29,10 @@ func SourceLine(text string) string {
 
 // ServiceSource returns the code that a release's source gives to one service, or nil if that is unknown.
 func ServiceSource(s *api.Source, service string) *api.Source {
-	if s = cmp.Or(s.GetServices()[service], s); s.GetCommit() == "" && s.GetMessage() == "" {
+	if exception := s.GetServices()[service]; exception != nil {
+		s = exception
+	}
+	if s.GetCommit() == "" && s.GetMessage() == "" {
 		return nil
 	}
 	return &api.Source{Commit: s.Commit, Subject: s.Subject, Dirty: s.Dirty, Message: s.Message}
@@ -47,32 +50,44 @@ func ShortCommit(s *api.Source) string {
 // SourceText describes a source in a line, such as `web: 91be004 (Add search); the rest: 3f2a1c9 (Fix the cart)`. It
 // returns "" for nil.
 func SourceText(s *api.Source) string {
-	var texts []string
-	services := map[string][]string{} // by text
-	for _, name := range slices.Sorted(maps.Keys(s.GetServices())) {
-		text := cmp.Or(commitText(s.Services[name]), "unknown")
-		if services[text] == nil {
-			texts = append(texts, text)
-		}
-		services[text] = append(services[text], name)
-	}
-	join := func(all []string, separator string) string {
-		if more := len(all) - maxSourceNames; more > 0 {
-			all = append(all[:maxSourceNames], fmt.Sprintf("%d more", more))
-		}
-		return strings.Join(all, separator)
-	}
-	for i, text := range texts {
-		texts[i] = join(services[text], ", ") + ": " + text
-	}
-	own, others := commitText(s), join(texts, "; ")
+	own := commitText(s)
+	exceptions := exceptionsText(s)
 	switch {
-	case own == "" || others == "":
-		return own + others
-	case s.Commit == "":
-		return others + "; " + own
+	case exceptions == "":
+		return own
+	case own == "":
+		return exceptions
+	case s.Commit == "": // own is only the release's message
+		return exceptions + "; " + own
 	}
-	return others + "; the rest: " + own
+	return exceptions + "; the rest: " + own
+}
+
+// exceptionsText describes the services that run other code than their release's, grouped by that code.
+func exceptionsText(s *api.Source) string {
+	var commits []string
+	services := map[string][]string{} // by the text of their commit
+	for _, name := range slices.Sorted(maps.Keys(s.GetServices())) {
+		commit := cmp.Or(commitText(s.Services[name]), "unknown")
+		if services[commit] == nil {
+			commits = append(commits, commit)
+		}
+		services[commit] = append(services[commit], name)
+	}
+	var groups []string
+	for _, commit := range commits {
+		groups = append(groups, joinFirstFew(services[commit], ", ")+": "+commit)
+	}
+	return joinFirstFew(groups, "; ")
+}
+
+// joinFirstFew joins up to maxSourceNames texts, and says how many more there are.
+func joinFirstFew(texts []string, separator string) string {
+	more := len(texts) - maxSourceNames
+	if more <= 0 {
+		return strings.Join(texts, separator)
+	}
+	return strings.Join(texts[:maxSourceNames], separator) + separator + fmt.Sprintf("%d more", more)
 }
 
 // SourceLabel returns the label for the text of sources: "Source", or "Message" if none of them names a commit.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"unicode"
 
 	"orch/engine/api"
 )
@@ -12,7 +13,7 @@ import (
 // of "tasks".
 func CheckRoleName(name string) error {
 	switch {
-	case !IsName(name) || name[0] < 'a':
+	case !IsName(name) || unicode.IsDigit(rune(name[0])):
 		return errors.New("use 1 to 63 of a-z, 0-9 and -, starting with a letter and ending with a letter or digit")
 	case name == "tasks":
 		return errors.New("tasks.SERVICE already resolves to all ready tasks, so choose another name")
@@ -32,6 +33,7 @@ func RolesConflict(s *api.ServiceSpec) string {
 func PortRoleConflict(p *api.PortSpec) string {
 	switch {
 	case p.Role == "":
+		return ""
 	case p.Mode == api.PortHost:
 		return `role is for mode "ingress"; in mode "host" every task holds the port itself`
 	case p.Publish == 0:
@@ -42,8 +44,8 @@ func PortRoleConflict(p *api.PortSpec) string {
 	return ""
 }
 
-// roles checks the roles of a service, and the ports that refer to them.
-func (v *validator) roles(s *api.ServiceSpec) {
+// checkRoles checks the roles of a service, and the ports that refer to them.
+func (v *validator) checkRoles(s *api.ServiceSpec) {
 	if why := RolesConflict(s); why != "" {
 		v.problem(s.Origin, "service %q: %s", s.Name, why)
 	}

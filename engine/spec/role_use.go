@@ -22,7 +22,7 @@ func FindRole(t *api.TaskSpec, name string) *api.Role {
 // their role, so a strategy can't steer any traffic.
 func PublishesOnlyRoles(s *api.ServiceSpec) bool {
 	hasRole := func(p *api.PortSpec) bool { return p.Role != "" }
-	isSteered := func(p *api.PortSpec) bool { return p.Publish > 0 && p.Mode != api.PortHost && !hasRole(p) }
+	isSteered := func(p *api.PortSpec) bool { return isBehindIngress(p) && !hasRole(p) }
 	return len(s.Routes) == 0 && slices.ContainsFunc(s.Ports, hasRole) && !slices.ContainsFunc(s.Ports, isSteered)
 }
 

@@ -15,11 +15,12 @@ import (
 // RouteHost returns the host name of a route in lower case and ASCII. If the name can't be one, problem says why.
 func RouteHost(name string) (ascii, problem string) {
 	rest, wildcard := strings.CutPrefix(name, "*.")
-	_, address := netip.ParseAddr(strings.Trim(rest, "[]"))
+	_, err := netip.ParseAddr(strings.Trim(rest, "[]"))
+	isAddress := err == nil
 	switch {
 	case strings.Contains(name, "://") || strings.Contains(name, "/"):
 		return "", "give the host name alone, without https:// and a path"
-	case address == nil:
+	case isAddress:
 		return "", "a route needs a host name, not an address"
 	case strings.Contains(rest, ":"):
 		return "", "give the host name alone, without a port"
@@ -28,7 +29,7 @@ func RouteHost(name string) (ascii, problem string) {
 	case strings.Contains(rest, "*"):
 		return "", `"*" can only stand for the whole first label, as in "*.example.com"`
 	}
-	ascii, err := idna.Lookup.ToASCII(strings.TrimSuffix(rest, "."))
+	ascii, err = idna.Lookup.ToASCII(strings.TrimSuffix(rest, "."))
 	if err != nil || ascii == "" {
 		return "", "it is not a valid host name"
 	}
@@ -57,16 +58,19 @@ func RouteNames(r *api.RouteSpec) []string { return append([]string{r.Host}, r.R
 // RouteURL returns the address of a route for people, such as "https://shop.example.com/cart". http and https are the
 // ports that clients use.
 func RouteURL(r *api.RouteSpec, http, https uint32) string {
-	scheme, port, usual := "https://", https, uint32(443)
+	scheme, port := "https", https
 	if r.Tls == api.TLSOff {
-		scheme, port, usual = "http://", http, 80
+		scheme, port = "http", http
 	}
 	host := r.Host
-	if port != usual {
+	if int(port) != defaultPorts[scheme] {
 		host = fmt.Sprintf("%s:%d", host, port)
 	}
-	return scheme + host + strings.TrimSuffix(r.Path, "/")
+	return scheme + "://" + host + strings.TrimSuffix(r.Path, "/")
 }
+
+// defaultPorts has the ports that URLs leave out, by scheme.
+var defaultPorts = map[string]int{"http": 80, "https": 443}
 
 // RoutePath returns the path of a route as playbooks write it.
 func RoutePath(r *api.RouteSpec) string {
@@ -82,19 +86,25 @@ func SeesRequests(r *api.RouteSpec) bool { return r.Tls != api.TLSPassthrough }
 // RouteClash returns the host name and path that two routes both take, or "".
 func RouteClash(a, b *api.RouteSpec) string {
 	for _, name := range RouteNames(a) {
-		for _, other := range RouteNames(b) {
-			// Redirects, and tasks that terminate TLS, take all paths of their name.
-			if name == other && (a.Path == b.Path || name != a.Host || other != b.Host ||
-				a.Tls == api.TLSPassthrough || b.Tls == api.TLSPassthrough) {
-				return name + strings.TrimSuffix(a.Path, "/")
-			}
+		if !slices.Contains(RouteNames(b), name) {
+			continue
+		}
+		if a.Path == b.Path || takesAllPaths(a, name) || takesAllPaths(b, name) {
+			return name + strings.TrimSuffix(a.Path, "/")
 		}
 	}
 	return ""
 }
 
-// routes reports routes that can't work, and those that take the same requests.
-func (v *validator) routes() {
+// takesAllPaths reports whether a route takes every request for one of its host names, whatever its own path. Redirects
+// do, and so do tasks that terminate TLS.
+func takesAllPaths(r *api.RouteSpec, name string) bool {
+	isRedirect := name != r.Host
+	return isRedirect || !SeesRequests(r)
+}
+
+// checkRoutes reports routes that can't work, and those that take the same requests.
+func (v *validator) checkRoutes() {
 	type owned struct {
 		route   *api.RouteSpec
 		service string
@@ -103,10 +113,10 @@ func (v *validator) routes() {
 	for _, s := range v.spec.Services {
 		for _, r := range s.Routes {
 			origin := cmp.Or(r.Origin, s.Origin)
-			v.route(s, r, origin)
-			v.takeOver(s, r, origin)
-			v.routeAccess(s, r, origin)
-			v.routeTransfer(s, r, origin)
+			v.checkRoute(s, r, origin)
+			v.checkTakeOver(s, r, origin)
+			v.checkRouteAccess(s, r, origin)
+			v.checkRouteTransfer(s, r, origin)
 			for _, name := range RouteNames(r) {
 				for _, o := range byName[name] {
 					if clash := RouteClash(r, o.route); clash != "" {
@@ -121,7 +131,7 @@ func (v *validator) routes() {
 	}
 }
 
-func (v *validator) route(s *api.ServiceSpec, r *api.RouteSpec, origin string) {
+func (v *validator) checkRoute(s *api.ServiceSpec, r *api.RouteSpec, origin string) {
 	for _, name := range RouteNames(r) {
 		if ascii, problem := RouteHost(name); problem != "" || ascii != name {
 			v.problem(origin, "service %q: route %q: %s", s.Name, name,
@@ -130,12 +140,10 @@ func (v *validator) route(s *api.ServiceSpec, r *api.RouteSpec, origin string) {
 	}
 	v.oneOf(origin, "route", r.Host, "tls", r.Tls, api.TLSAcme, api.TLSInternal, api.TLSSecret,
 		api.TLSPassthrough, api.TLSOff)
-	if !slices.ContainsFunc(s.Ports, func(p *api.PortSpec) bool {
-		return p.Target == r.Port && p.Protocol != api.ProtocolUDP
-	}) {
+	if !slices.Contains(StreamPorts(s), r.Port) {
 		v.problem(origin, "service %q: route %q targets port %d, which is not among its ports", s.Name, r.Host, r.Port)
 	}
-	v.errorPages(s, r, origin)
+	v.checkErrorPages(s, r, origin)
 	for _, pattern := range r.ShareWith {
 		if !IsStackPattern(pattern) {
 			v.problem(origin, `service %q: route %q: share_with takes names of stacks or patterns such as "shop-*", `+

@@ -24,28 +24,41 @@ func ForwardAuthProblem(a *api.ForwardAuth) (param, problem string) {
 			return "copy_headers", fmt.Sprintf("copy_headers: nodes set %s themselves; remove it", name)
 		}
 	}
-	u, err := url.Parse(a.Url)
-	_, invalidPath := url.ParseRequestURI(a.Path)
 	switch {
 	case a.Timeout.AsDuration() <= 0:
 		return "timeout", "timeout must be longer than 0s"
 	case a.Url != "" && a.Service != "":
 		return "url", "give either a service or a url"
-	case a.Url != "" && (err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" ||
-		strings.ContainsAny(a.Url, " #") || strings.Contains(a.Url, "${orch:")):
-		return "url", `url must look like "https://auth.example.com/verify"; for a service of the cluster, ` +
-			"pass the service instead"
-	case a.Url != "" && u.User != nil:
-		return "url", "url can't contain a user name or password, because it is stored unencrypted"
 	case a.Url != "":
+		return authURLProblem(a.Url)
 	case a.Service == "":
 		return "", "give the authentication service, or the url of a server outside the cluster"
 	case a.Port == 0:
 		return "port", fmt.Sprintf("add the port that %q listens on, as in port = 9091", a.Service)
-	case invalidPath != nil || !strings.HasPrefix(a.Path, "/") || strings.ContainsAny(a.Path, " #"):
+	case !isRequestPath(a.Path):
 		return "path", fmt.Sprintf(`path must look like "/verify" or "/verify?group=staff", not %q`, a.Path)
 	}
 	return "", ""
+}
+
+func authURLProblem(text string) (param, problem string) {
+	u, err := url.Parse(text)
+	isWebURL := err == nil && slices.Contains([]string{"http", "https"}, u.Scheme) && u.Hostname() != ""
+	hasPlaceholder := strings.Contains(text, "${orch:")
+	if !isWebURL || hasPlaceholder || strings.ContainsAny(text, " #") {
+		return "url", `url must look like "https://auth.example.com/verify"; for a service of the cluster, ` +
+			"pass the service instead"
+	}
+	if u.User != nil {
+		return "url", "url can't contain a user name or password, because it is stored unencrypted"
+	}
+	return "", ""
+}
+
+// isRequestPath reports whether a text is an absolute path with an optional query.
+func isRequestPath(text string) bool {
+	_, err := url.ParseRequestURI(text)
+	return err == nil && strings.HasPrefix(text, "/") && !strings.ContainsAny(text, " #")
 }
 
 // AuthRoute returns the index of the first route with the longest path that takes the url of a forward_auth, or -1. It
@@ -55,15 +68,27 @@ func AuthRoute(a *api.ForwardAuth, routes []*api.RouteSpec) int {
 	if err != nil || u.Host == "" || !slices.Contains([]string{"", "80", "443"}, u.Port()) {
 		return -1
 	}
-	host, best := strings.ToLower(u.Hostname()), -1
+	host := strings.ToLower(u.Hostname())
+	best := -1
 	for i, r := range routes {
-		rest, ok := strings.CutPrefix(u.Path, strings.TrimSuffix(r.Path, "/"))
-		takes := r.Host == host && ok && (rest == "" || rest[0] == '/' || r.Prefix)
-		if takes && (best < 0 || len(r.Path) > len(routes[best].Path)) {
+		if r.Host != host || !matchesPath(r, u.Path) {
+			continue
+		}
+		if best < 0 || len(r.Path) > len(routes[best].Path) {
 			best = i
 		}
 	}
 	return best
+}
+
+// matchesPath reports whether a route takes the requests for a path. The route "/api" takes "/api" and "/api/v1", but
+// "/apis" only if it is a prefix route.
+func matchesPath(r *api.RouteSpec, path string) bool {
+	rest, ok := strings.CutPrefix(path, strings.TrimSuffix(r.Path, "/"))
+	if !ok {
+		return false
+	}
+	return rest == "" || rest[0] == '/' || r.Prefix
 }
 
 // foldHeader maps a character of a header's name as nodes do when they compare it with copy_headers.
@@ -82,14 +107,16 @@ var uncopied = []string{
 
 // CorsProblem checks a route's cors.
 func CorsProblem(c *api.Cors) (param, problem string) {
-	if len(c.Origins) == 0 && (len(c.Methods)+len(c.Headers)+len(c.Expose) > 0 || c.Credentials || c.MaxAge != nil) {
+	hasOtherArguments := len(c.Methods)+len(c.Headers)+len(c.Expose) > 0 || c.Credentials || c.MaxAge != nil
+	if len(c.Origins) == 0 && hasOtherArguments {
 		return "origins", "without origins, the tasks set the CORS headers: add origins, or remove the other arguments"
 	}
 	for _, origin := range c.Origins {
-		switch usual := usualOrigin(origin); {
+		switch usual := canonicalOrigin(origin); {
 		case origin == "*" && c.Credentials:
 			return "origins", `origins: "*" with credentials would let every site act as your users; list the origins`
 		case origin == "*":
+			continue
 		case usual == "":
 			return "origins", fmt.Sprintf(`origins: %q is not an origin such as "https://app.example.com"`, origin)
 		case usual != origin:
@@ -117,21 +144,21 @@ func CorsProblem(c *api.Cors) (param, problem string) {
 	return "", ""
 }
 
-// usualOrigin returns an origin as browsers write it (RFC 6454, section 6.2), or "" if it is none.
-func usualOrigin(origin string) string {
+// canonicalOrigin returns an origin as browsers write it (RFC 6454, section 6.2), or "" if it is none.
+func canonicalOrigin(origin string) string {
 	u, err := url.Parse(origin)
 	if err != nil || u.Scheme == "" || u.Hostname() == "" {
 		return ""
 	}
 	host, problem := RouteHost(u.Hostname())
-	switch {
-	case problem == "":
-	case strings.Contains(u.Hostname(), "*"):
-		return ""
-	default: // such as an IP address
+	if problem != "" {
+		if strings.Contains(u.Hostname(), "*") {
+			return "" // an invalid wildcard
+		}
+		// An origin may have a host that no route can have, such as an IP address.
 		host = strings.ToLower(strings.TrimSuffix(u.Host, ":"+u.Port()))
 	}
-	if port, _ := strconv.Atoi(u.Port()); port > 0 && port != map[string]int{"http": 80, "https": 443}[u.Scheme] {
+	if port, _ := strconv.Atoi(u.Port()); port > 0 && port != defaultPorts[u.Scheme] {
 		host += ":" + strconv.Itoa(port)
 	}
 	return u.Scheme + "://" + host
@@ -179,8 +206,8 @@ func AuthServices(stack string, s *api.ServiceSpec) (all []string) {
 	return all
 }
 
-// routeAccess reports a route's forward_auth, cors and rate_limit if they can't work.
-func (v *validator) routeAccess(s *api.ServiceSpec, r *api.RouteSpec, origin string) {
+// checkRouteAccess reports a route's forward_auth, cors and rate_limit if they can't work.
+func (v *validator) checkRouteAccess(s *api.ServiceSpec, r *api.RouteSpec, origin string) {
 	report := func(option, problem string) {
 		if !SeesRequests(r) {
 			problem = `it can't apply: with tls = "passthrough", only the tasks see the requests`
@@ -199,13 +226,24 @@ func (v *validator) routeAccess(s *api.ServiceSpec, r *api.RouteSpec, origin str
 	}
 	if a := r.ForwardAuth; a != nil {
 		_, problem := ForwardAuthProblem(a)
-		switch to := Find(v.spec.Services, a.Service); {
-		case problem != "", a.Url != "", Elsewhere(a.Service): // only the cluster knows other stacks
-		case to == nil:
-			problem = fmt.Sprintf("service %q is not in the stack", a.Service)
-		case !slices.Contains(StreamPorts(to), a.Port):
-			problem = fmt.Sprintf("nodes can only connect to declared ports: give %q ports = [%d]", a.Service, a.Port)
+		if problem == "" && a.Service != "" {
+			problem = v.authServiceProblem(a)
 		}
 		report("forward_auth", problem)
 	}
+}
+
+// authServiceProblem returns why nodes can't connect to the service of a forward_auth, or "".
+func (v *validator) authServiceProblem(a *api.ForwardAuth) string {
+	if Elsewhere(a.Service) {
+		return "" // only the cluster knows other stacks
+	}
+	svc := Find(v.spec.Services, a.Service)
+	if svc == nil {
+		return fmt.Sprintf("service %q is not in the stack", a.Service)
+	}
+	if !slices.Contains(StreamPorts(svc), a.Port) {
+		return fmt.Sprintf("nodes can only connect to declared ports: give %q ports = [%d]", a.Service, a.Port)
+	}
+	return ""
 }

@@ -48,21 +48,25 @@ func RouteConfigs(r *api.RouteSpec) []string {
 // ConfigKey starts the keys of configs among the digests of a route. The names of secrets have no colon.
 const ConfigKey = "config:"
 
-// errorPages reports error pages that nodes can't serve.
-func (v *validator) errorPages(s *api.ServiceSpec, r *api.RouteSpec, origin string) {
+// checkErrorPages reports error pages that nodes can't serve.
+func (v *validator) checkErrorPages(s *api.ServiceSpec, r *api.RouteSpec, origin string) {
 	for _, key := range slices.Sorted(maps.Keys(r.ErrorPages)) {
-		c, problem := Find(v.spec.Configs, r.ErrorPages[key]), PageKeyProblem(key)
-		switch {
-		case problem != "":
-		case !SeesRequests(r):
-			problem = `with tls = "passthrough", only the tasks see the requests`
-		case c == nil:
-			problem = fmt.Sprintf("config %q is not in the stack", r.ErrorPages[key])
-		default:
-			problem = PageProblem(c)
-		}
-		if problem != "" {
+		if problem := v.errorPageProblem(r, key); problem != "" {
 			v.problem(origin, "service %q: route %q: error_pages: %s", s.Name, r.Host, problem)
 		}
 	}
+}
+
+func (v *validator) errorPageProblem(r *api.RouteSpec, key string) string {
+	if problem := PageKeyProblem(key); problem != "" {
+		return problem
+	}
+	if !SeesRequests(r) {
+		return `with tls = "passthrough", only the tasks see the requests`
+	}
+	config := Find(v.spec.Configs, r.ErrorPages[key])
+	if config == nil {
+		return fmt.Sprintf("config %q is not in the stack", r.ErrorPages[key])
+	}
+	return PageProblem(config)
 }

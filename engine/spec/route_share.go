@@ -10,8 +10,14 @@ import (
 
 // IsStackPattern reports whether s is the name of a stack, or a pattern that such names can match.
 func IsStackPattern(s string) bool {
-	_, err := path.Match(s, "")
-	return err == nil && (IsName(s) || strings.ContainsAny(s, "*?[") && !strings.ContainsAny(s, "/, "))
+	if _, err := path.Match(s, ""); err != nil {
+		return false // it is malformed
+	}
+	if IsName(s) {
+		return true
+	}
+	hasWildcard := strings.ContainsAny(s, "*?[")
+	return hasWildcard && !strings.ContainsAny(s, "/, ")
 }
 
 // SharesWith reports whether a route lets another stack have routes for its host names.

@@ -11,9 +11,10 @@ import (
 // CompressedTypeProblem returns why a route can't compress this content type, or "".
 func CompressedTypeProblem(t string) string {
 	kind, sub, _ := strings.Cut(strings.ToLower(t), "/")
+	isLiteral := func(s string) bool { return isToken(s) && !strings.Contains(s, "*") }
+	isValid := isLiteral(kind) && (sub == "*" || isLiteral(sub))
 	switch {
-	case !isToken(kind) || !isToken(sub) || strings.Contains(kind, "*") ||
-		sub != "*" && strings.Contains(sub, "*"):
+	case !isValid:
 		return fmt.Sprintf(`%q is not a content type such as "application/json" or "text/*"`, t)
 	case kind == "text" && sub == "event-stream", kind == "application" && strings.HasPrefix(sub, "grpc"):
 		return fmt.Sprintf("%q is a stream, and streams are never compressed", t)
@@ -61,7 +62,8 @@ func TransferProblems(r *api.RouteSpec) (all []OptionProblem) {
 		}
 		return all
 	}
-	if t := r.TaskTls; t != nil && t.ServerName == "" && !t.Insecure && strings.HasPrefix(r.Host, "*.") {
+	verifiesRouteHost := r.TaskTls != nil && r.TaskTls.ServerName == "" && !r.TaskTls.Insecure
+	if verifiesRouteHost && strings.HasPrefix(r.Host, "*.") {
 		add("task_tls", ": a wildcard route needs the name in the tasks' certificates: task_tls(server_name = ...)")
 	}
 	if r.Sticky != nil && (hasField(r.RequestHeaders, "Cookie") || hasField(r.Headers, "Set-Cookie")) {
@@ -79,8 +81,8 @@ func hasField(fields map[string]string, name string) bool {
 	return false
 }
 
-// routeTransfer reports what is wrong with a route's compress, sticky and task_tls.
-func (v *validator) routeTransfer(s *api.ServiceSpec, r *api.RouteSpec, origin string) {
+// checkRouteTransfer reports what is wrong with a route's compress, sticky and task_tls.
+func (v *validator) checkRouteTransfer(s *api.ServiceSpec, r *api.RouteSpec, origin string) {
 	report := func(problem string) {
 		if problem != "" {
 			v.problem(origin, "service %q: route %q: %s", s.Name, r.Host, problem)

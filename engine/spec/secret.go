@@ -11,7 +11,8 @@ var secretName = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9._-]{0,62}$`)
 
 // SplitSecretName splits STACK/NAME. Anything else is the name of a cluster's secret, and has no stack.
 func SplitSecretName(text string) (stack, name string) {
-	if stack, name, _ = strings.Cut(text, "/"); IsName(stack) && secretName.MatchString(name) {
+	stack, name, _ = strings.Cut(text, "/")
+	if IsName(stack) && secretName.MatchString(name) {
 		return stack, name
 	}
 	return "", text

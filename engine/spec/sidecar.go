@@ -20,18 +20,19 @@ func Reserved(t *api.TaskSpec) (cpusMilli, memory int64) {
 
 // GPUs returns how many GPUs a task reserves, with its sidecars, and whether it needs a node that has any: with "all",
 // it shares them with others.
-func GPUs(t *api.TaskSpec) (reserved int, any bool) {
+func GPUs(t *api.TaskSpec) (reserved int, needsGPU bool) {
 	add := func(gpus string) {
 		if gpus != "" {
 			n, _ := strconv.Atoi(gpus) // "all": none of its own
-			reserved, any = reserved+n, true
+			reserved += n
+			needsGPU = true
 		}
 	}
 	add(t.GetGpus())
 	for _, s := range t.GetSidecars() {
 		add(s.Task.GetGpus())
 	}
-	return reserved, any
+	return reserved, needsGPU
 }
 
 func sidecarTasks(t *api.TaskSpec) (all []*api.TaskSpec) {
@@ -56,12 +57,12 @@ func Programs(s *api.StackSpec) *api.StackSpec {
 	return all
 }
 
-// sidecars checks the sidecars of a service's tasks.
-func (v *validator) sidecars(s *api.ServiceSpec) {
+// checkSidecars checks the sidecars of a service's tasks.
+func (v *validator) checkSidecars(s *api.ServiceSpec) {
 	seen := map[string]bool{}
 	for _, side := range s.Task.GetSidecars() {
 		origin := cmp.Or(side.Origin, s.Origin)
-		v.name("sidecar", side.Name, origin)
+		v.checkName("sidecar", side.Name, origin)
 		if seen[side.Name] {
 			v.problem(origin, "service %q: sidecar %q is declared twice", s.Name, side.Name)
 		}
@@ -69,7 +70,7 @@ func (v *validator) sidecars(s *api.ServiceSpec) {
 		v.oneOf(origin, "sidecar", side.Name, "start", side.Start, "before", "after")
 		v.oneOf(origin, "sidecar", side.Name, "restart", side.Restart, "alone", "task")
 		t := side.Task
-		v.build(origin, s.Name+"/"+side.Name, t)
+		v.checkTaskBuild(origin, s.Name+"/"+side.Name, t)
 		switch {
 		case t.GetRuntime() != s.Task.Runtime:
 			v.problem(origin, "service %q: sidecar %q has runtime %q, but its task has %q",
@@ -85,8 +86,8 @@ func (v *validator) sidecars(s *api.ServiceSpec) {
 	}
 }
 
-// programNames refuses a secret in the name of a process's program: nodes store the errors that quote it.
-func (v *validator) programNames(s *api.ServiceSpec) {
+// checkProgramNames refuses a secret in the name of a process's program: nodes store the errors that quote it.
+func (v *validator) checkProgramNames(s *api.ServiceSpec) {
 	if s.Task.Runtime != api.RuntimeProcess {
 		return
 	}

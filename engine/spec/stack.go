@@ -65,32 +65,36 @@ type object interface {
 	GetOrigin() string
 }
 
+// compare returns the changes between two lists of objects, which it matches by name. effect says what creating or
+// updating one does to tasks, and gets nil as the old version of a new one. It is nil for objects without tasks.
 func compare[T object](old, new []T, kind func(T) string, effect func(old, new T) string) []*api.Change {
-	was := map[string]T{}
+	oldByName := map[string]T{}
 	for _, o := range old {
-		was[o.GetName()] = o
+		oldByName[o.GetName()] = o
 	}
-	is := map[string]bool{}
+	inNew := map[string]bool{}
 	var all []*api.Change
-	for _, n := range new {
-		is[n.GetName()] = true
+	for _, next := range new {
+		inNew[next.GetName()] = true
 		c := &api.Change{
-			Action: api.ChangeCreate, Kind: kind(n), Name: n.GetName(), Origin: n.GetOrigin(), Effect: api.EffectNone,
+			Action: api.ChangeCreate, Kind: kind(next), Name: next.GetName(),
+			Origin: next.GetOrigin(), Effect: api.EffectNone,
 		}
-		o, ok := was[n.GetName()]
+		o, ok := oldByName[next.GetName()]
 		if ok {
 			c.Action = api.ChangeUpdate
-			if c.Fields = Diff(o, n); len(c.Fields) == 0 {
+			c.Fields = Diff(o, next)
+			if len(c.Fields) == 0 {
 				continue
 			}
 		}
 		if effect != nil {
-			c.Effect = effect(o, n)
+			c.Effect = effect(o, next)
 		}
 		all = append(all, c)
 	}
 	for _, o := range old {
-		if !is[o.GetName()] {
+		if !inNew[o.GetName()] {
 			c := &api.Change{
 				Action: api.ChangeDelete, Kind: kind(o), Name: o.GetName(),
 				Origin: o.GetOrigin(), Effect: api.EffectNone, Kept: isKept(o),
@@ -117,6 +121,7 @@ func isKept(o object) bool {
 	return false
 }
 
+// kind returns an argument of compare for objects that all have the same kind.
 func kind[T any](name string) func(T) string { return func(T) string { return name } }
 
 func kindOf(s *api.ServiceSpec) string {
@@ -142,6 +147,7 @@ func serviceEffect(old, new *api.ServiceSpec) string {
 	return "in-place"
 }
 
+// stackOnly returns the settings of a stack itself, without its objects.
 func stackOnly(s *api.StackSpec) *api.StackSpec {
 	return &api.StackSpec{
 		Name: s.Name, OnFailure: s.OnFailure, MaxParallel: s.MaxParallel, Labels: s.Labels, Notify: s.Notify,

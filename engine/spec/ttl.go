@@ -1,7 +1,7 @@
 package spec
 
-// ttl checks a stack's ttl, and that no other stack can keep it from being removed.
-func (v *validator) ttl() {
+// checkTTL checks a stack's ttl, and that no other stack can keep it from being removed.
+func (v *validator) checkTTL() {
 	s := v.spec
 	if s.Ttl == nil {
 		return

@@ -1,7 +1,6 @@
 package spec
 
 import (
-	"maps"
 	"slices"
 	"strings"
 
@@ -31,18 +30,31 @@ func MayName(declared, name string) bool {
 	if !api.PerTask(declared) {
 		return declared == name
 	}
-	declared, renamed := api.SplitRenamed(declared)
-	if isStored := slices.Contains(slices.Collect(maps.Values(renamed)), name); isStored || renamed[name] != "" {
-		return isStored
+	// After a rename, the declared name lists exceptions: names whose data is stored under another name.
+	pattern, storedAs := api.SplitRenamed(declared)
+	for _, stored := range storedAs {
+		if stored == name {
+			return true
+		}
 	}
-	const wild = "\x00"
+	if storedAs[name] != "" {
+		return false // the pattern gives this name, but an exception replaces it
+	}
+	return matchesPlaceholders(pattern, name)
+}
+
+// matchesPlaceholders reports whether a name matches a pattern in which each placeholder stands for any text.
+func matchesPlaceholders(pattern, name string) bool {
+	const gap = "\x00"
 	names := api.TaskNames{
-		Slot: wild, Node: wild, ID: wild, Service: wild, Stack: wild, Label: func(string) string { return wild },
+		Slot: gap, Node: gap, ID: gap, Service: gap, Stack: gap, Label: func(string) string { return gap },
 	}
-	parts := strings.Split(names.Fill(declared), wild)
-	rest, ok := strings.CutPrefix(name, parts[0])
-	for i := 1; ok && i < len(parts)-1; i++ {
-		_, rest, ok = strings.Cut(rest, parts[i])
+	// The name must start with the first fixed part, end with the last, and have the others in between, in order.
+	fixed := strings.Split(names.Fill(pattern), gap)
+	last := len(fixed) - 1
+	rest, ok := strings.CutPrefix(name, fixed[0])
+	for i := 1; ok && i < last; i++ {
+		_, rest, ok = strings.Cut(rest, fixed[i])
 	}
-	return ok && strings.HasSuffix(rest, parts[len(parts)-1])
+	return ok && strings.HasSuffix(rest, fixed[last])
 }

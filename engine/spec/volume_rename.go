@@ -24,48 +24,52 @@ func CheckVolumeName(name string) error {
 // CheckRenamedFrom returns why a volume can't be renamed as it declares, or nil.
 func CheckRenamedFrom(v *api.VolumeSpec) error {
 	slot := api.TaskPlaceholder("slot")
-	switch first := strings.ReplaceAll(v.RenamedFrom, slot, "1"); {
+	switch ofFirstSlot := strings.ReplaceAll(v.RenamedFrom, slot, "1"); {
 	case v.RenamedFrom == "":
 		return nil
 	case v.External:
 		return errors.New("orch never renames an external volume: remove renamed_from")
 	case v.RenamedFrom == v.Name:
 		return errors.New("renamed_from must be the volume's previous name, not its own")
-	case api.PerTask(first), api.PerTask(strings.ReplaceAll(v.Name, slot, "1")):
+	case api.PerTask(ofFirstSlot), api.PerTask(strings.ReplaceAll(v.Name, slot, "1")):
 		return errors.New("with renamed_from, names can only depend on task.slot: use `orch volume rename` for each " +
 			"volume instead")
 	case api.PerTask(v.RenamedFrom) && !api.PerTask(v.Name):
-		return fmt.Errorf("the volumes of several slots can't become one: choose one, as in renamed_from = %q", first)
+		return fmt.Errorf("the volumes of several slots can't become one: choose one, as in renamed_from = %q",
+			ofFirstSlot)
 	default:
-		return CheckVolumeName(first)
+		return CheckVolumeName(ofFirstSlot)
 	}
 }
 
-// renames checks the previous names of volumes.
-func (v *validator) renames() {
-	heirs := map[string]string{}
+// checkRenames checks the previous names of volumes.
+func (v *validator) checkRenames() {
+	renamedTo := map[string]string{}
 	for _, vol := range v.spec.Volumes {
-		switch from, err := vol.RenamedFrom, CheckRenamedFrom(vol); {
-		case from == "":
+		from := vol.RenamedFrom
+		if from == "" {
+			continue
+		}
+		switch err := CheckRenamedFrom(vol); {
 		case err != nil:
 			v.problem(vol.Origin, "volume %q: %v", vol.Name, err)
 		case DeclaredVolume(v.spec, from) != nil:
 			v.problem(vol.Origin, "volume %q is renamed from %q, which the stack still mounts: use the new name "+
 				"everywhere, and give any other volume another name", vol.Name, from)
-		case heirs[from] != "":
+		case renamedTo[from] != "":
 			v.problem(vol.Origin, "volumes %q and %q are both renamed from %q: only one can have its data",
-				heirs[from], vol.Name, from)
+				renamedTo[from], vol.Name, from)
 		default:
-			heirs[from] = vol.Name
+			renamedTo[from] = vol.Name
 		}
 	}
 }
 
 // IsSameVolume reports whether the names of two volumes in releases are equal, or share data because of a rename.
 func IsSameVolume(a, b string) bool {
-	x, ofA := api.SplitRenamed(a)
-	y, ofB := api.SplitRenamed(b)
-	covers := func(declared string, renamed map[string]string) bool {
+	patternA, renamesOfA := api.SplitRenamed(a)
+	patternB, renamesOfB := api.SplitRenamed(b)
+	mayNameStored := func(declared string, renamed map[string]string) bool {
 		for _, stored := range renamed {
 			if MayName(declared, stored) {
 				return true
@@ -73,7 +77,7 @@ func IsSameVolume(a, b string) bool {
 		}
 		return false
 	}
-	return x == y || covers(a, ofB) || covers(b, ofA)
+	return patternA == patternB || mayNameStored(a, renamesOfB) || mayNameStored(b, renamesOfA)
 }
 
 // MountsSame is like Mounts for a volume of any release; see IsSameVolume.

@@ -16,29 +16,39 @@ const maxYears = 41
 // runs once, right after the gap. A job whose minute or hour is a wildcard follows the clocks.
 func (s Schedule) Next(from time.Time) time.Time {
 	limit := from.AddDate(maxYears, 0, 0)
-	for since := from; since.Before(limit); { // the zone's offset is that of since, and the result is after from
-		before := offset(since)
-		wall := s.nextOnClock(from.UTC().Add(before))
-		due := wall.Add(-before).In(from.Location())
-		change := nextChange(since, due)
+	// Each round assumes that the zone keeps the offset that it has at periodStart. If it doesn't, the search continues
+	// from the change, with the new offset.
+	periodStart := from
+	for periodStart.Before(limit) {
+		oldOffset := offset(periodStart)
+		reading := s.nextOnClock(from.UTC().Add(oldOffset))
+		due := reading.Add(-oldOffset).In(from.Location())
+
+		change := nextChange(periodStart, due)
 		if change.IsZero() {
-			if !s.fixed || !isRepeated(due) {
-				return due
+			if s.fixed && isRepeated(due) {
+				// The clocks were put back, and the job was due when they showed this time first.
+				periodStart, from = due, due
+				continue
 			}
-			since, from = due, due
-			continue
+			return due
 		}
-		if after := offset(change); s.fixed && after-before < maxShift && wall.Add(-after).Before(change) {
-			return change // the clocks skip that time
+
+		newOffset := offset(change)
+		isSkipped := reading.Add(-newOffset).Before(change) // the clocks jump over that reading
+		if s.fixed && isSkipped && newOffset-oldOffset < maxShift {
+			return change
 		}
-		since, from = change, change.Add(-time.Nanosecond)
+		periodStart = change
+		from = change.Add(-time.Nanosecond) // the job may be due at the very moment of the change
 	}
 	return time.Time{}
 }
 
 // nextOnClock returns the first reading of a clock after t that matches. Readings are written as times in UTC.
 func (s Schedule) nextOnClock(t time.Time) time.Time {
-	for t = t.Truncate(time.Minute).Add(time.Minute); ; {
+	t = t.Truncate(time.Minute).Add(time.Minute)
+	for {
 		switch {
 		case !s.months.has(int(t.Month())):
 			t = time.Date(t.Year(), t.Month()+1, 1, 0, 0, 0, 0, time.UTC)
@@ -56,7 +66,10 @@ func (s Schedule) nextOnClock(t time.Time) time.Time {
 
 func (s Schedule) hasDay(t time.Time) bool {
 	day, weekday := s.days.has(t.Day()), s.weekdays.has(int(t.Weekday()))
-	return day && weekday || s.either && (day || weekday)
+	if s.either {
+		return day || weekday
+	}
+	return day && weekday
 }
 
 func offset(t time.Time) time.Duration {

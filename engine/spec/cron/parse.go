@@ -1,7 +1,6 @@
 package cron
 
 import (
-	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
@@ -26,6 +25,8 @@ type Schedule struct {
 type set uint64
 
 func (s set) has(n int) bool { return s&(1<<n) != 0 }
+
+func (s set) hasAnyUpTo(n int) bool { return s&(1<<(n+1)-1) != 0 }
 
 var nicknames = map[string]string{
 	"@yearly": "0 0 1 1 *", "@annually": "0 0 1 1 *", "@monthly": "0 0 1 * *", "@weekly": "0 0 * * 0",
@@ -73,18 +74,18 @@ func parseFields(words []string, seed string) (s Schedule, err error) {
 			return Schedule{}, err
 		}
 	}
-	if s.weekdays.has(7) {
+	if s.weekdays.has(7) { // Sunday is both 0 and 7
 		s.weekdays |= 1 << time.Sunday
 	}
 	// Like cron, look only at the first character: "*/2" counts as a wildcard.
 	isWild := func(i int) bool { return words[i][0] == '*' }
-	s.fixed = !isWild(0) && !isWild(1)
-	s.either = !isWild(2) && !isWild(4)
+	s.fixed = !isWild(minuteField) && !isWild(hourField)
+	s.either = !isWild(dayField) && !isWild(weekdayField)
 	// cron never runs "0 0 31 2 */2", but stored jobs may have such a schedule and run on its days of the week.
 	if !s.occurs() && IsNumeric(strings.Join(words, " ")) {
-		first, _, _ := strings.Cut(words[4], ",")
-		_, _, step, _ := fields[4].parseRange(first)
-		s.either = step > 1
+		firstItem, _, _ := strings.Cut(words[weekdayField], ",")
+		weekdays, _ := fields[weekdayField].parseRange(firstItem) // it was parsed above
+		s.either = weekdays.step > 1
 	}
 	return s, nil
 }
@@ -94,7 +95,7 @@ func (s Schedule) occurs() bool {
 	const leapYear = 2024
 	for month := time.January; month <= time.December; month++ {
 		length := time.Date(leapYear, month+1, 0, 0, 0, 0, 0, time.UTC).Day()
-		if s.months.has(int(month)) && (s.either || s.days&(1<<(length+1)-1) != 0) {
+		if s.months.has(int(month)) && (s.either || s.days.hasAnyUpTo(length)) {
 			return true
 		}
 	}
@@ -109,54 +110,94 @@ type field struct {
 	names    []string // of the values, from min
 }
 
+// The positions of the fields in a schedule.
+const (
+	minuteField = iota
+	hourField
+	dayField
+	monthField
+	weekdayField
+)
+
 var fields = []field{
-	{"minute", 0, 59, 59, nil},
-	{"hour", 0, 23, 23, nil},
-	{"day of month", 1, 31, 31, nil},
-	{"month", 1, 12, 12, strings.Fields("jan feb mar apr may jun jul aug sep oct nov dec")},
-	{"day of week", 0, 7, 6, strings.Fields("sun mon tue wed thu fri sat")},
+	minuteField:  {"minute", 0, 59, 59, nil},
+	hourField:    {"hour", 0, 23, 23, nil},
+	dayField:     {"day of month", 1, 31, 31, nil},
+	monthField:   {"month", 1, 12, 12, strings.Fields("jan feb mar apr may jun jul aug sep oct nov dec")},
+	weekdayField: {"day of week", 0, 7, 6, strings.Fields("sun mon tue wed thu fri sat")},
 }
 
 func (f field) parseList(text, seed string) (all set, err error) {
 	for i, item := range strings.Split(text, ",") {
-		from, to, step, ok := f.parseRange(item)
+		r, ok := f.parseRange(item)
 		if !ok {
 			return 0, f.invalid(item)
 		}
-		if strings.Contains(item, "~") {
-			sum := sha256.Sum256(fmt.Appendf(nil, "%s/%s/%d", seed, f.name, i))
-			from += int(binary.BigEndian.Uint32(sum[:]) % uint32(to-from+1))
-			to = from
+		if r.isRandom {
+			all |= 1 << r.draw(fmt.Sprintf("%s/%s/%d", seed, f.name, i))
+			continue
 		}
-		for n := from; n <= to; n += min(step, f.max+1) {
+		step := min(r.step, f.max+1) // a huge step would overflow
+		for n := r.from; n <= r.to; n += step {
 			all |= 1 << n
 		}
 	}
 	return all, nil
 }
 
+// valueRange is an item of a list. It includes both of its bounds.
+type valueRange struct {
+	from, to, step int
+	isRandom       bool // it stands for just one of its values
+}
+
+// draw returns a value of the range that only depends on seed.
+func (r valueRange) draw(seed string) int {
+	sum := sha256.Sum256([]byte(seed))
+	return r.from + int(binary.BigEndian.Uint32(sum[:])%uint32(r.to-r.from+1))
+}
+
 // parseRange parses an item of a list: "*", "a" or "a-b", each with an optional "/step", or "a~b".
-func (f field) parseRange(item string) (from, to, step int, ok bool) {
-	bounds, stepText, stepped := strings.Cut(item, "/")
-	step = 1
-	if stepped {
-		var err error
-		if step, err = strconv.Atoi(stepText); err != nil || step < 1 {
-			return 0, 0, 0, false
+func (f field) parseRange(item string) (r valueRange, ok bool) {
+	bounds, stepText, hasStep := strings.Cut(item, "/")
+	r.step = 1
+	if hasStep {
+		step, err := strconv.Atoi(stepText)
+		if err != nil || step < 1 {
+			return valueRange{}, false
 		}
+		r.step = step
 	}
-	if a, b, random := strings.Cut(item, "~"); random {
-		from, to = f.value(cmp.Or(a, strconv.Itoa(f.min))), f.value(cmp.Or(b, strconv.Itoa(f.last)))
-	} else if a, b, ranged := strings.Cut(bounds, "-"); ranged {
-		if from, to = f.value(a), f.value(b); from > 0 && to == 0 && f.last < f.max {
-			to = f.max // "fri-sun"
+	switch {
+	case strings.Contains(item, "~"):
+		from, to, _ := strings.Cut(item, "~") // either may be left out
+		r.from, r.to = f.valueOr(from, f.min), f.valueOr(to, f.last)
+		r.isRandom = true
+	case strings.Contains(bounds, "-"):
+		from, to, _ := strings.Cut(bounds, "-")
+		r.from, r.to = f.value(from), f.value(to)
+		maxRepeatsMin := f.last < f.max
+		if maxRepeatsMin && r.from > 0 && r.to == 0 {
+			r.to = f.max // "fri-sun" is 5 to 7
 		}
-	} else if bounds == "*" {
-		from, to = f.min, f.last
-	} else if from, to = f.value(bounds), f.value(bounds); stepped {
-		to = max(from, f.last)
+	case bounds == "*":
+		r.from, r.to = f.min, f.last
+	case hasStep: // "5/15" is "5-59/15"
+		r.from = f.value(bounds)
+		r.to = max(r.from, f.last)
+	default:
+		r.from = f.value(bounds)
+		r.to = r.from
 	}
-	return from, to, step, f.min <= from && from <= to && to <= f.max
+	return r, f.min <= r.from && r.from <= r.to && r.to <= f.max
+}
+
+// valueOr is like value, with a default for an empty text.
+func (f field) valueOr(text string, ifEmpty int) int {
+	if text == "" {
+		return ifEmpty
+	}
+	return f.value(text)
 }
 
 // value returns the value of a number or a name, or -1.
@@ -185,7 +226,8 @@ func IsNumeric(text string) bool {
 	if len(words) != len(fields) || strings.Trim(text, "0123456789+*,-/ ") != "" {
 		return false
 	}
-	_, err := field{max: 6, last: 6}.parseList(words[4], "")
+	sundayToSaturday := field{max: 6, last: 6}
+	_, err := sundayToSaturday.parseList(words[weekdayField], "")
 	return err == nil
 }
 
@@ -197,8 +239,9 @@ func (s Schedule) WithEarlierDays(text string) Schedule {
 		return slices.Contains(items, "*") || slices.Contains(items, "*/1")
 	}
 	earlier := s
-	if words := strings.Fields(text); IsNumeric(text) {
-		earlier.either = !isWild(words[2]) && !isWild(words[4])
+	if IsNumeric(text) {
+		words := strings.Fields(text)
+		earlier.either = !isWild(words[dayField]) && !isWild(words[weekdayField])
 	}
 	if !earlier.occurs() {
 		return s

@@ -21,45 +21,60 @@ type span struct {
 	from, to int
 }
 
-// mostSpans is how many parts After adds up at most.
-const mostSpans = 1000
+// maxSpans is how many parts After adds up at most.
+const maxSpans = 1000
 
 // After returns when d has passed since t, counting only time within the hours. The result is within the
 // hours, too: with d = 0 it is t, or the next time at which they start.
 func (h *Hours) After(t time.Time, d time.Duration) time.Time {
-	for range mostSpans {
+	for range maxSpans {
 		begin, end := h.next(t)
-		if left := end.Sub(begin); d >= left {
-			d, t = d-left, end
-			continue
+		length := end.Sub(begin)
+		if d < length {
+			return begin.Add(d)
 		}
-		return begin.Add(d)
+		d -= length
+		t = end
 	}
 	return t
 }
 
-// next returns the rest of the part that contains t, or else the next one.
+// next returns the rest of the part that contains t, or else the next one. Of parts that begin together, it returns the
+// longest.
 func (h *Hours) next(t time.Time) (begin, end time.Time) {
-	local := t.In(h.zone)
-	year, month, today := local.Date()
 	for _, s := range h.spans {
-		for day := -1; day <= 14; day++ { // from today; a part may be lost in the change to summer time
-			if !s.days[(int(local.Weekday())+day+7)%7] {
-				continue
-			}
-			b := time.Date(year, month, today+day, 0, s.from, 0, 0, h.zone)
-			e := time.Date(year, month, today+day, 0, s.to, 0, 0, h.zone)
-			if !b.Before(e) || !t.Before(e) {
-				continue
-			}
-			if b.Before(t) {
-				b = t
-			}
-			if begin.IsZero() || b.Before(begin) || b.Equal(begin) && e.After(end) {
-				begin, end = b, e
-			}
-			break
+		spanBegin, spanEnd, ok := s.next(t, h.zone)
+		if !ok {
+			continue
+		}
+		isEarlier := begin.IsZero() || spanBegin.Before(begin)
+		isLonger := spanBegin.Equal(begin) && spanEnd.After(end)
+		if isEarlier || isLonger {
+			begin, end = spanBegin, spanEnd
 		}
 	}
 	return begin, end
+}
+
+// next returns the first occurrence of a span that ends after t, without what is before t.
+func (s span) next(t time.Time, zone *time.Location) (begin, end time.Time, ok bool) {
+	local := t.In(zone)
+	year, month, today := local.Date()
+	// Yesterday's occurrence may reach into today. It takes two weeks, because the change to summer time may skip one.
+	for daysAhead := -1; daysAhead <= 14; daysAhead++ {
+		weekday := (int(local.Weekday()) + daysAhead + 7) % 7
+		if !s.days[weekday] {
+			continue
+		}
+		begin = time.Date(year, month, today+daysAhead, 0, s.from, 0, 0, zone)
+		end = time.Date(year, month, today+daysAhead, 0, s.to, 0, 0, zone)
+		if !end.After(begin) || !end.After(t) {
+			continue // the clocks skip it, or it is over
+		}
+		if begin.Before(t) {
+			begin = t
+		}
+		return begin, end, true
+	}
+	return time.Time{}, time.Time{}, false
 }
