@@ -17,8 +17,8 @@ import (
 	"orch/engine/state/phrase"
 )
 
-// revision returns a draft of what a stack runs now, to be changed.
-func revision(v state.View, st *api.Stack) *Draft {
+// draftOfRunning returns a draft of what a stack runs now, to be changed.
+func draftOfRunning(v state.View, st *api.Stack) *Draft {
 	d := &Draft{Release: contentOf(current(v, st)), Base: st.Release}
 	d.Release.Spec = proto.CloneOf(Effective(v, st))
 	d.keepConfined(v, st)
@@ -50,7 +50,7 @@ func (b *Builder) amend(
 	if svc == nil || svc.Removed {
 		return nil, &Missing{"service", id}
 	}
-	d := revision(v, v.Stack(svc.Stack))
+	d := draftOfRunning(v, v.Stack(svc.Stack))
 	if s := declared(d.Release, svc.Name); s != nil {
 		var err error
 		if d.Release.CausePhrase, err = change(d, s); err != nil {
@@ -62,7 +62,8 @@ func (b *Builder) amend(
 
 // Scale returns a draft that sets the replica count of a service, and of other services of its stack, by their ids.
 func (b *Builder) Scale(ctx context.Context, id string, replicas int32, also map[string]int32) (*Draft, error) {
-	v, counts := b.View(), map[string]int32{}
+	v := b.View()
+	counts := map[string]int32{}
 	maps.Copy(counts, also)
 	counts[id] = replicas
 	stack, _, _ := strings.Cut(id, "/")
@@ -111,7 +112,7 @@ func (b *Builder) Restart(ctx context.Context, id string) (*Draft, error) {
 	}
 	return b.amend(ctx, id, func(d *Draft, svc *api.ServiceSpec) (*api.Phrase, error) {
 		svc.Task.Generation++
-		d.pins = func(name string) bool { return name == svc.Name }
+		d.resolvesTags = func(name string) bool { return name == svc.Name }
 		if svc.Task.Pull == api.PullAlways {
 			unpin(svc.Task)
 		}
@@ -138,39 +139,53 @@ func (b *Builder) Update(ctx context.Context, id string, fields []*api.FieldChan
 		return nil, err
 	}
 	return b.amend(ctx, id, func(d *Draft, svc *api.ServiceSpec) (*api.Phrase, error) {
-		name, image := svc.Name, svc.Task.GetImage()
-		before := proto.CloneOf(svc)
-		d.newContent = true
-		if err := spec.Edit(svc, fields); err != nil {
+		if err := d.editService(id, svc, fields); err != nil {
 			return nil, err
 		}
-		if svc.Name != name {
-			return nil, errors.New("a service can't be renamed: declare it under another name, and remove this one")
+		var paths []string
+		for _, field := range fields {
+			recordChoice(svc, field.Path)
+			paths = append(paths, field.Path)
 		}
-		setsCount := func(f *api.FieldChange) bool { return f.Path == "replicas" }
-		if svc.Autoscale != nil && slices.ContainsFunc(fields, setsCount) {
-			return nil, fmt.Errorf("service %q has autoscale: `orch service scale %[1]s=%d` pins its count, "+
-				"and its playbook sets min and max", id, svc.Replicas)
-		}
-		if err := editBuilds(before, svc); err != nil {
-			return nil, err
-		}
-		if svc.Task.GetImage() != image {
-			d.pins = func(service string) bool { return service == name }
-			d.setSource(name, nil)
-		}
-		paths := make([]string, len(fields))
-		ordered := map[string]*api.RolloutPolicy{"update.order": svc.Update, "rollback.order": svc.Rollback}
-		for i, f := range fields {
-			if paths[i] = f.Path; f.Path == "task.drain" {
-				svc.FixedDrain = svc.Task.GetDrain().AsDuration() == spec.DefaultDrain
-			}
-			if p := ordered[f.Path]; p != nil {
-				p.OverlapIfUnwritten = false // the operator has decided
-			}
-		}
-		return phrase.Update(name, strings.Join(paths, ", ")), nil
+		return phrase.Update(svc.Name, strings.Join(paths, ", ")), nil
 	})
+}
+
+// editService changes fields of the draft's service svc, whose id is given, unless only a playbook may change them.
+func (d *Draft) editService(id string, svc *api.ServiceSpec, fields []*api.FieldChange) error {
+	before := proto.CloneOf(svc)
+	d.newContent = true
+	if err := spec.Edit(svc, fields); err != nil {
+		return err
+	}
+	if svc.Name != before.Name {
+		return errors.New("a service can't be renamed: declare it under another name, and remove this one")
+	}
+	setsCount := func(f *api.FieldChange) bool { return f.Path == "replicas" }
+	if svc.Autoscale != nil && slices.ContainsFunc(fields, setsCount) {
+		return fmt.Errorf("service %q has autoscale: `orch service scale %[1]s=%d` pins its count, "+
+			"and its playbook sets min and max", id, svc.Replicas)
+	}
+	if err := editBuilds(before, svc); err != nil {
+		return err
+	}
+	if svc.Task.GetImage() != before.Task.GetImage() {
+		d.resolvesTags = func(service string) bool { return service == before.Name }
+		d.setSource(before.Name, nil) // the commit of the new image is unknown
+	}
+	return nil
+}
+
+// recordChoice marks a field as set by an operator, if orch would otherwise take its value for a default.
+func recordChoice(svc *api.ServiceSpec, field string) {
+	switch {
+	case field == "task.drain":
+		svc.FixedDrain = svc.Task.GetDrain().AsDuration() == spec.DefaultDrain
+	case field == "update.order" && svc.Update != nil:
+		svc.Update.OverlapIfUnwritten = false
+	case field == "rollback.order" && svc.Rollback != nil:
+		svc.Rollback.OverlapIfUnwritten = false
+	}
 }
 
 // RemoveService returns a draft without one service. Unless it is forced, it refuses to break other stacks.
@@ -181,22 +196,19 @@ func (b *Builder) RemoveService(ctx context.Context, id string, force bool) (*Dr
 		return nil, &Missing{"service", id}
 	}
 	st := v.Stack(svc.Stack)
-	d := revision(v, st)
-	d.KeepStopped, d.Release.CausePhrase = st.Stopped, phrase.Remove(svc.Name)
-	var needed []string
-	d.Release.Spec.Services = slices.DeleteFunc(d.Release.Spec.Services, func(other *api.ServiceSpec) bool {
-		if slices.Contains(spec.Needs(other), svc.Name) {
-			needed = append(needed, other.Name)
-		}
-		return other.Name == svc.Name
-	})
-	if len(needed) > 0 {
-		return nil, invalid("cannot remove service %q: %s depends on it", svc.Id, strings.Join(needed, ", "))
+	d := draftOfRunning(v, st)
+	d.KeepStopped = st.Stopped
+	d.Release.CausePhrase = phrase.Remove(svc.Name)
+	stack := d.Release.Spec
+	needsIt := func(other *api.ServiceSpec) bool { return slices.Contains(spec.Needs(other), svc.Name) }
+	if dependents := spec.Names(filter(stack.Services, needsIt)); len(dependents) > 0 {
+		return nil, invalid("cannot remove service %q: %s depends on it", svc.Id, strings.Join(dependents, ", "))
 	}
+	stack.Services = slices.DeleteFunc(stack.Services, func(s *api.ServiceSpec) bool { return s.Name == svc.Name })
 	if _, err := b.complete(ctx, d); err != nil {
 		return nil, err
 	}
-	if err := intact(d.Broken); err != nil && !force {
+	if err := refuseBroken(d.Broken); err != nil && !force {
 		return nil, err
 	}
 	return d, nil
@@ -210,8 +222,9 @@ func (b *Builder) Rotate(ctx context.Context, stack string, value *api.SecretVal
 	if st == nil {
 		return nil, &Missing{"stack", stack}
 	}
-	d := revision(v, st)
-	d.KeepStopped, d.Release.CausePhrase = st.Stopped, phrase.RotateSecret(value.Name)
+	d := draftOfRunning(v, st)
+	d.KeepStopped = st.Stopped
+	d.Release.CausePhrase = phrase.RotateSecret(value.Name)
 	d.newContent = true
 	if v.CurrentSecret(value.Stack, value.Name).GetDigest() != value.Digest {
 		d.secrets = []*api.SecretValue{proto.CloneOf(value)}

@@ -11,23 +11,26 @@ import (
 	"orch/internal/spelling"
 )
 
-// backups refuses a new backup that could never be taken, and warns about one that ends. A backup that the stack has
-// already, or that a rollback brings back, never keeps a release from starting.
-func (c *dataCheck) backups(fromPlaybook bool) {
-	// After a release that has failed or paused, its backups are made, but revisions start from the stable one.
-	old, base := c.view.ReleaseInForce(c.stack.Name).GetSpec(), Running(c.view, c.stack.Name)
+// checkBackups refuses a new backup that could never be taken, and warns about one that ends. A backup that the stack
+// has already, or that a rollback brings back, never keeps a release from starting.
+func (c *dataCheck) checkBackups(hasNewContent bool) {
+	// These differ after a release that has failed or paused: its backups are made, but operators' changes start from
+	// the stable release.
+	inForce := c.view.ReleaseInForce(c.stack.Name).GetSpec()
+	running := Running(c.view, c.stack.Name)
 	for _, vol := range c.stack.Volumes {
-		had := spec.DeclaredVolume(old, vol.Name).GetBackup()
+		oldBackup := spec.DeclaredVolume(inForce, vol.Name).GetBackup()
 		if vol.Backup == nil {
-			if had != nil {
-				c.report(true, vol.Origin, "warning: volume %q will no longer be backed up; its backups on %s stay",
-					vol.Name, had.Target)
+			if oldBackup != nil {
+				c.warn("warning: volume %q will no longer be backed up; its backups on %s stay",
+					vol.Name, oldBackup.Target)
 			}
 			continue
 		}
-		c.partialDump(vol)
-		tolerated := !fromPlaybook || had.GetTarget() == vol.Backup.Target ||
-			spec.DeclaredVolume(base, vol.Name).GetBackup().GetTarget() == vol.Backup.Target
+		c.warnOfPartialDump(vol)
+		hasTargetAlready := oldBackup.GetTarget() == vol.Backup.Target ||
+			spec.DeclaredVolume(running, vol.Name).GetBackup().GetTarget() == vol.Backup.Target
+		tolerated := hasTargetAlready || !hasNewContent
 		if c.view.BackupTarget(vol.Backup.Target) == nil {
 			c.report(tolerated, vol.Backup.Origin, "volume %q can't be backed up: %s", vol.Name,
 				noTarget(c.view, vol.Backup.Target))
@@ -39,12 +42,14 @@ func (c *dataCheck) backups(fromPlaybook bool) {
 	}
 }
 
-// partialDump warns about a dump whose service may keep a part of its data elsewhere.
-func (c *dataCheck) partialDump(vol *api.VolumeSpec) {
+// warnOfPartialDump warns about a dump whose service may keep a part of its data elsewhere.
+func (c *dataCheck) warnOfPartialDump(vol *api.VolumeSpec) {
+	if vol.Backup.Consistency != api.ConsistencyDump {
+		return
+	}
 	for _, m := range spec.Find(c.stack.Services, vol.Backup.Service).Task.Mounts {
-		if vol.Backup.Consistency == api.ConsistencyDump && m.Type == api.MountVolume && m.Source != vol.Name &&
-			!m.ReadOnly {
-			c.report(true, vol.Backup.Origin, "warning: a restore of the dump of volume %q keeps nothing that service "+
+		if m.Type == api.MountVolume && m.Source != vol.Name && !m.ReadOnly {
+			c.warn("warning: a restore of the dump of volume %q keeps nothing that service "+
 				"%q writes to volume %q meanwhile; if that has a part of the database, keep all of it in one volume",
 				vol.Name, vol.Backup.Service, m.Source)
 		}
@@ -63,11 +68,16 @@ func noTarget(v state.View, name string) string {
 func (c *dataCheck) withoutRestic(vol *api.VolumeSpec) (names []string) {
 	svc := spec.Find(c.stack.Services, vol.Backup.Service)
 	id := api.VolumeID(c.stack.Name, vol.Name)
+	// A single replica stays with the copy that it has, so no other node gets one.
 	isPlaced := svc.Mode != api.ModeGlobal && spec.MaxReplicas(svc) <= 1 &&
 		slices.ContainsFunc(c.view.Copies(id), func(row *api.Volume) bool { return !row.InTrash() })
 	for _, n := range c.view.Nodes() {
-		mayGet := !isPlaced && n.Availability == api.NodeActive && spec.Fits(svc, n)
-		if (mayGet || c.view.CopyOn(id, n.Id) != nil) && len(n.Facts.GetRuntimes()) > 0 && n.Facts.Restic == "" {
+		hasReported := len(n.Facts.GetRuntimes()) > 0
+		if !hasReported || n.Facts.Restic != "" {
+			continue
+		}
+		mayGetCopy := !isPlaced && n.Availability == api.NodeActive && spec.Fits(svc, n)
+		if mayGetCopy || c.view.CopyOn(id, n.Id) != nil {
 			names = append(names, n.Name)
 		}
 	}

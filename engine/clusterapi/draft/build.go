@@ -1,7 +1,6 @@
 package draft
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -15,6 +14,14 @@ import (
 
 // unbuilt is the id that a plan gives an image which doesn't exist yet. No row has it, so no release can name it.
 const unbuilt = "unbuilt"
+
+// settleBuilds makes sure that each task with a build names images that the stack has. Only a playbook brings new ones.
+func (d *Draft) settleBuilds(v state.View) error {
+	if d.isFromPlaybook() {
+		return d.fillBuilds(v)
+	}
+	return checkPruned(v, d.Release.Spec)
+}
 
 // fillBuilds gives each task of a playbook's draft the images that the request's table has for its build.
 func (d *Draft) fillBuilds(v state.View) error {
@@ -30,7 +37,8 @@ func (d *Draft) fillBuilds(v state.View) error {
 		}
 		d.builds = append(d.builds, planned)
 		for _, svc := range build.Services {
-			svc.Task.Images, svc.Task.Image = images, builtName(build.Spec, images)
+			svc.Task.Images = images
+			svc.Task.Image = builtName(build.Spec, images)
 			svc.Task.Build = spec.WithoutCaches(svc.Task.Build)
 		}
 	}
@@ -39,7 +47,8 @@ func (d *Draft) fillBuilds(v state.View) error {
 
 // imagesOf returns the images that the request names for a build, in a new slice.
 func (d *Draft) imagesOf(v state.View, build *spec.Build) ([]*api.PlatformImage, error) {
-	name, first := spec.BuildName(build.Spec), build.Services[0]
+	name := spec.BuildName(build.Spec)
+	first := build.Services[0]
 	i := slices.IndexFunc(d.built, func(b *api.BuiltImages) bool { return b.Key == build.Key })
 	switch {
 	case i < 0 && d.onlyPlan:
@@ -60,8 +69,8 @@ func (d *Draft) imagesOf(v state.View, build *spec.Build) ([]*api.PlatformImage,
 // that the stack runs for the same build, or else unbuilt ones.
 func (d *Draft) assumeImages(v state.View, build *spec.Build) ([]*api.PlatformImage, error) {
 	if images := runningImages(v, d.Release.Stack)[build.Key]; images != nil {
-		d.Warnings = append(d.Warnings, fmt.Sprintf("This plan assumes that the source of %s is unchanged; "+
-			"`orch plan` checks it.", spec.BuildName(build.Spec)))
+		d.warnf("This plan assumes that the source of %s is unchanged; "+
+			"`orch plan` checks it.", spec.BuildName(build.Spec))
 		return slices.Clone(images), nil
 	}
 	platforms, err := platformsOf(build, v.Nodes())
@@ -99,8 +108,8 @@ func (d *Draft) checkImages(v state.View, build *spec.Build, images []*api.Platf
 				image.Id, out.Name, row.Platform, image.Platform)
 		default:
 			if isUntested(v, row) {
-				d.Warnings = append(d.Warnings, fmt.Sprintf("The image of %s for %s is untested: no release of stack "+
-					"%s has succeeded with it.", out.Name, row.Platform, row.TakenFrom))
+				d.warnf("The image of %s for %s is untested: no release of stack "+
+					"%s has succeeded with it.", out.Name, row.Platform, row.TakenFrom)
 			}
 			row = proto.CloneOf(row)
 			row.Config = nil
@@ -118,7 +127,8 @@ func (d *Draft) imageRow(v state.View, id string) *api.Image {
 	for _, built := range d.built {
 		for _, ref := range built.Offered {
 			if row := proto.CloneOf(v.Image(ref.Stack, ref.Id)); row != nil && row.Id == id {
-				row.Stack, row.TakenFrom = d.Release.Stack, row.Stack
+				row.TakenFrom = row.Stack
+				row.Stack = d.Release.Stack
 				return row
 			}
 		}
@@ -140,7 +150,12 @@ func checkPruned(v state.View, stack *api.StackSpec) error {
 
 // builtName returns the name that people see for the images of a build, such as "build:.@1a2b3c4d5e6f".
 func builtName(build *api.BuildSpec, images []*api.PlatformImage) string {
-	shown := images[max(0, slices.IndexFunc(images, func(i *api.PlatformImage) bool { return i.Id == unbuilt }))]
+	shown := images[0]
+	for _, image := range images {
+		if image.Id == unbuilt { // a plan says so if any platform still has to be built
+			shown = image
+		}
+	}
 	id := strings.TrimPrefix(shown.Id, "sha256:")
 	return spec.BuildName(build) + "@" + id[:min(len(id), 12)]
 }
@@ -159,27 +174,39 @@ func runningImages(v state.View, stack string) map[string][]*api.PlatformImage {
 // editBuilds completes an operator's edit of a service: a task or sidecar whose image was set no longer has a build.
 // Any other change to a build needs its source, and so is refused.
 func editBuilds(before, after *api.ServiceSpec) error {
-	was := map[string]*api.TaskSpec{}
-	for _, p := range programsOf(before) {
-		was[p.Name] = p.Task
+	oldTasks := map[string]*api.TaskSpec{}
+	for _, program := range programsOf(before) {
+		oldTasks[program.Name] = program.Task
 	}
-	for _, p := range programsOf(after) {
-		old, t := cmp.Or(was[p.Name], &api.TaskSpec{}), p.Task
-		isSet := old.Build != nil && t.GetImage() != old.Image
+	for _, program := range programsOf(after) {
+		old, task := oldTasks[program.Name], program.Task
+		if task == nil {
+			continue // validation reports it
+		}
+		replacesBuild := old.GetBuild() != nil && task.Image != old.Image
 		switch {
-		case t == nil: // validation reports it
-		case isSet && strings.HasPrefix(t.Image+"@", spec.BuildName(old.Build)+"@"):
+		case replacesBuild && isNameOfBuild(task.Image, old.Build):
 			return fmt.Errorf("%s names a build, not an image in a registry: `orch run` builds it, and "+
-				"`orch service rollback` returns to an earlier image", t.Image)
-		case isSet:
-			t.Build, t.Images = nil, nil
-		case !proto.Equal(&api.TaskSpec{Build: t.Build, Images: t.Images},
-			&api.TaskSpec{Build: old.Build, Images: old.Images}):
+				"`orch service rollback` returns to an earlier image", task.Image)
+		case replacesBuild:
+			task.Build, task.Images = nil, nil
+		case !proto.Equal(buildFields(task), buildFields(old)):
 			return fmt.Errorf("cannot change the build of %q here: change the playbook, and deploy it with `orch run`",
-				p.Name)
+				program.Name)
 		}
 	}
 	return nil
+}
+
+// isNameOfBuild reports whether an image is a build's name, with or without the id that builtName adds.
+func isNameOfBuild(image string, build *api.BuildSpec) bool {
+	name := spec.BuildName(build)
+	return image == name || strings.HasPrefix(image, name+"@")
+}
+
+// buildFields returns only the build and the built images of a task, which may be nil.
+func buildFields(task *api.TaskSpec) *api.TaskSpec {
+	return &api.TaskSpec{Build: task.GetBuild(), Images: task.GetImages()}
 }
 
 // NeededImages returns the rows of the stored images that nodes need for the tasks which the draft starts.
@@ -189,15 +216,21 @@ func (d *Draft) NeededImages(v state.View) (rows []*api.Image) {
 		platforms[spec.NodePlatform(n)] = true
 	}
 	for _, svc := range d.Release.Spec.Services {
-		starts := d.revive || slices.ContainsFunc(d.Changes, func(c *api.Change) bool {
-			return c.Name == svc.Name && (c.Effect == api.EffectStart || c.Effect == api.EffectRollout)
-		})
+		if !d.startsTasksOf(svc.Name) {
+			continue
+		}
 		for _, image := range spec.StoredImages(svc.Task) {
 			row := v.Image(d.Release.Stack, image.Id)
-			if starts && row != nil && platforms[row.Platform] && !slices.Contains(rows, row) {
+			if row != nil && platforms[row.Platform] && !slices.Contains(rows, row) {
 				rows = append(rows, row)
 			}
 		}
 	}
 	return rows
+}
+
+func (d *Draft) startsTasksOf(service string) bool {
+	return d.revive || slices.ContainsFunc(d.Changes, func(c *api.Change) bool {
+		return c.Name == service && (c.Effect == api.EffectStart || c.Effect == api.EffectRollout)
+	})
 }

@@ -1,7 +1,6 @@
 package draft
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -23,7 +22,8 @@ func (b *Builder) FindImages(ctx context.Context, req *api.FindImagesRequest) ([
 		b.awaitFirstReport(ctx)
 	}
 	v := b.View()
-	running, past := runningImages(v, stack), verdictsOf(v, stack)
+	running := runningImages(v, stack)
+	past := verdictsOf(v, stack)
 	var all []*api.FoundImages
 	for _, build := range builds {
 		platforms, err := platformsOf(build, v.Nodes())
@@ -66,26 +66,11 @@ func platformsOf(build *spec.Build, nodes []*api.Node) ([]string, error) {
 // outage changes no image. If there are none, the service will wait for a node like those that the cluster has: one
 // whose Docker is repaired, or one that gets a label.
 func candidates(svc *api.ServiceSpec, nodes []*api.Node) []*api.Node {
-	var ranks [4][]*api.Node
-	for _, n := range nodes {
-		if spec.Runtime(n, api.RuntimeDocker) == nil || spec.NodePlatform(n) == "" {
-			continue
-		}
-		rank := 0
-		if !spec.HasRuntime(n, api.RuntimeDocker) {
-			rank++
-		}
-		if !spec.Fits(svc, n) {
-			rank += 2
-		}
-		ranks[rank] = append(ranks[rank], n)
-	}
-	for _, best := range ranks {
-		if len(best) > 0 {
-			return best
-		}
-	}
-	return nil
+	nodes = filter(nodes, func(n *api.Node) bool {
+		return spec.Runtime(n, api.RuntimeDocker) != nil && spec.NodePlatform(n) != ""
+	})
+	nodes = preferred(nodes, func(n *api.Node) bool { return spec.Fits(svc, n) })
+	return preferred(nodes, func(n *api.Node) bool { return spec.HasRuntime(n, api.RuntimeDocker) })
 }
 
 // bySource returns an image of a source for each platform that has one, sorted by platform. It prefers the running
@@ -100,13 +85,19 @@ func bySource(rows []*api.Image, source string, running []*api.PlatformImage, pa
 		}
 		return 2
 	}
+	isBetter := func(a, b *api.Image) bool {
+		if rank(a) != rank(b) {
+			return rank(a) < rank(b)
+		}
+		return a.PushedAt.AsTime().After(b.PushedAt.AsTime())
+	}
 	best := map[string]*api.Image{}
 	for _, row := range rows {
 		if source == "" || !slices.Contains(row.Sources, source) {
 			continue
 		}
 		other := best[row.Platform]
-		if other == nil || cmp.Or(rank(row)-rank(other), other.PushedAt.AsTime().Compare(row.PushedAt.AsTime())) < 0 {
+		if other == nil || isBetter(row, other) {
 			best[row.Platform] = row
 		}
 	}

@@ -20,13 +20,17 @@ type verdicts map[string]verdict
 // verdictsOf returns the verdicts of a stack's kept releases. A failed release only counts against the images that it
 // introduced.
 func verdictsOf(v state.View, stack string) verdicts {
-	all, stable := verdicts{}, state.ImageSet{}
+	all := verdicts{}
+	stable := state.ImageSet{} // of the last release so far that has succeeded
 	for _, r := range v.Releases(stack) {
 		images := state.ImageSet{}
-		switch images.Add(r.GetSpec().GetServices()...); r.Outcome {
+		images.Add(r.GetSpec().GetServices()...)
+		switch r.Outcome {
 		case "", api.OutcomeSuperseded:
+			continue // it hasn't shown whether its images work
 		case api.OutcomeSucceeded:
-			if isRollback := r.Repeats > 0 || len(r.Origins) > 0; isRollback {
+			if isRollbackRelease(r) {
+				// The operator has left these images. Those that the rollback still has are cleared below.
 				for id := range stable {
 					all[id] = rejected
 				}

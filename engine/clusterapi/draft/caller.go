@@ -1,10 +1,8 @@
 package draft
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"fmt"
 
 	"orch/engine/api"
 	"orch/engine/security/access"
@@ -17,14 +15,22 @@ import (
 
 // admit refuses a draft for a caller who may not change its stack, unless it is only planned. Such a plan is blind.
 func (d *Draft) admit(ctx context.Context, v state.View) error {
-	by, stack := ca.From(ctx), d.Release.Stack
+	caller := ca.From(ctx)
+	stack := d.Release.Stack
 	if !d.onlyPlan {
-		return cmp.Or(access.MayChange(v, by, stack), access.MayRunImages(v, by, d.Release.Spec))
+		if err := access.MayChange(v, caller, stack); err != nil {
+			return err
+		}
+		return access.MayRunImages(v, caller, d.Release.Spec)
 	}
-	if d.blind = !registry.MayDeploy(v, by, stack); d.blind {
+	d.blind = !registry.MayDeploy(v, caller, stack)
+	if d.blind {
 		return nil
 	}
-	return cmp.Or(access.MayRoute(v, by, d.Release.Spec), access.MayRunImages(v, by, d.Release.Spec))
+	if err := access.MayRoute(v, caller, d.Release.Spec); err != nil {
+		return err
+	}
+	return access.MayRunImages(v, caller, d.Release.Spec)
 }
 
 // errUnknownRegistry is why no node is asked about a tag in a blind plan.
@@ -41,8 +47,8 @@ func mayAskAbout(ctx context.Context, v state.View, t *tag) bool {
 // assume returns the value that a blind plan gives a secret with a source: old, its current one, or else a random one.
 func (b *Builder) assume(d *Draft, sec *api.SecretSpec, old *api.SecretValue) (*api.SecretValue, error) {
 	if old != nil {
-		d.Warnings = append(d.Warnings, fmt.Sprintf("note: this plan assumes that secret %q is unchanged, as only "+
-			"operators who may deploy stack %q can compare its value", sec.Name, d.Release.Stack))
+		d.warnf("note: this plan assumes that secret %q is unchanged, as only "+
+			"operators who may deploy stack %q can compare its value", sec.Name, d.Release.Stack)
 		return old, nil
 	}
 	value, err := b.Generate(d.Release.Stack, &api.SecretSpec{Name: sec.Name, Generate: 32})

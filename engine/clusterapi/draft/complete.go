@@ -5,127 +5,198 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/spec"
+	"orch/engine/state"
 )
 
-// complete validates a draft's spec and fills in what only the cluster knows.
+// complete validates a draft's spec and fills in what only the cluster knows. Every kind of draft goes through it.
+//
+// The phases change the draft in place, and each says what it needs from the earlier ones. Within a phase, the order
+// also decides which refusal an operator sees first, and the order of the warnings.
 func (b *Builder) complete(ctx context.Context, d *Draft) (*Draft, error) {
-	stack := d.Release.Spec
 	v := b.View()
-	if err := d.settleTTL(v); err != nil {
+	if err := d.validate(v); err != nil {
 		return nil, err
+	}
+	if err := b.authorize(ctx, v, d); err != nil {
+		return nil, err
+	}
+	if err := d.checkAgainstCluster(ctx, v); err != nil {
+		return nil, err
+	}
+
+	old := Running(v, d.Release.Spec.Name) // nil for a new or removed stack
+	if err := b.fillContent(v, old, d); err != nil {
+		return nil, err
+	}
+	if err := b.checkContent(v, old, d); err != nil {
+		return nil, err
+	}
+	if err := b.settleTasks(ctx, v, old, d); err != nil {
+		return nil, err
+	}
+	b.settleRollouts(ctx, v, old, d)
+	b.summarize(v, old, d)
+	return d, nil
+}
+
+// validate needs the spec as a playbook or an operator's change has left it. It leaves a normalized and valid spec,
+// with the ttl and the volumes for VOLUMEs that the stack keeps. From here on, each service has a task.
+func (d *Draft) validate(v state.View) error {
+	if err := d.settleTTL(v); err != nil {
+		return err
 	}
 	d.carryImageVolumes(v)
-	spec.Normalize(stack)
-	if err := spec.Validate(stack); err != nil {
-		return nil, refusal(Invalid, err)
-	}
+	spec.Normalize(d.Release.Spec)
+	return refusal(Invalid, spec.Validate(d.Release.Spec))
+}
+
+// authorize needs a valid spec. It leaves a draft that its caller may make, and that says whether it is blind or
+// confined. Its volumes have their stored names and all of their files, and its external secrets have their owners.
+// No secret is opened and no node is asked before this phase has passed.
+func (b *Builder) authorize(ctx context.Context, v state.View, d *Draft) error {
 	if err := d.admit(ctx, v); err != nil {
-		return nil, err
+		return err
 	}
+
+	// Grants go by what the tasks really get, such as whose value an external secret has. So that is settled first.
 	d.settleOwnSecrets(v)
 	if err := d.resolveVolumes(v); err != nil {
-		return nil, err
+		return err
 	}
-	if d.bundle != nil {
+	if d.isFromPlaybook() {
 		if err := d.keepMissingFiles(v); err != nil {
-			return nil, err
+			return err
 		}
 	}
-	isTeamContent := false
-	if b.Admit != nil {
-		holder, err := b.Admit(ctx, v, stack)
-		if err != nil {
-			return nil, err
-		}
-		if d.newContent && holder != "" { // a field or a secret's value can name a URL, just as a playbook can
-			d.Release.ConfinedTo, isTeamContent = holder, true
-		}
+
+	if b.Admit == nil {
+		return nil
 	}
-	if err := plausibleSize(v, stack); err != nil {
-		return nil, err
+	holder, err := b.Admit(ctx, v, d.Release.Spec)
+	if err != nil {
+		return err
 	}
-	if d.bundle != nil {
-		if err := d.fillBuilds(v); err != nil {
-			return nil, err
-		}
-	} else if err := checkPruned(v, stack); err != nil {
-		return nil, err
+	if d.newContent && holder != "" { // a field or a secret's value can name a URL, just as a playbook can
+		d.Release.ConfinedTo = holder
+		d.hasConfinedContent = true
+	}
+	return nil
+}
+
+// checkAgainstCluster needs the stored names of the volumes. It refuses a spec that doesn't fit the cluster's nodes,
+// stored images, data or other stacks. It leaves the built images in the tasks, Draft.Volumes and Draft.Broken.
+func (d *Draft) checkAgainstCluster(ctx context.Context, v state.View) error {
+	stack := d.Release.Spec
+	// The size comes first, because checkData looks at every slot.
+	if err := checkSize(v, stack); err != nil {
+		return err
+	}
+	if err := d.settleBuilds(v); err != nil {
+		return err
 	}
 	if err := CheckClaims(ctx, v, stack, d.KeepStopped); err != nil {
-		return nil, err
+		return err
 	}
 	if err := d.checkData(v); err != nil {
-		return nil, err
+		return err
 	}
-	if err := externalObjects(v, stack); err != nil {
-		return nil, err
+	if err := checkExternalObjects(v, stack); err != nil {
+		return err
 	}
-	if err := networksJoin(v, stack); err != nil {
-		return nil, err
+	if err := checkSharedNetworks(v, stack); err != nil {
+		return err
 	}
-	if err := d.references(v); err != nil {
-		return nil, err
-	}
-	if d.bundle != nil && !d.blind {
+	return d.checkReferences(v)
+}
+
+// fillContent needs the owners of the secrets and the files of the volumes. It leaves the digests of both in the spec,
+// and the new values of secrets in the draft. It also ties the draft to the release that it follows, whose restarts
+// the tasks keep.
+func (b *Builder) fillContent(v state.View, old *api.StackSpec, d *Draft) error {
+	stack := d.Release.Spec
+	if d.isFromPlaybook() && !d.blind {
 		decrypted, err := b.decrypt(stack, d.bundle)
 		if err != nil {
-			return nil, err
+			return err
 		}
 		d.given = append(decrypted, d.given...)
 	}
-	if err := b.secrets(v, d); err != nil {
-		return nil, err
+	if err := b.fillSecrets(v, d); err != nil {
+		return err
 	}
+
 	st := v.Stack(stack.Name)
 	d.Base = st.GetRelease()
-	d.revive = st.GetStopped() && !d.KeepStopped || st.GetRemoved()
-	var old *api.StackSpec
+	d.revive = st.GetRemoved() || (st.GetStopped() && !d.KeepStopped)
 	if st != nil && !st.Removed {
-		old = Effective(v, st)
 		keepGenerations(v, stack)
 	}
 	for _, svc := range stack.Services {
-		d.hashProjectFiles(v, old, svc, false)
+		d.hashProjectFiles(v, old, svc, ifEdited)
 	}
-	if isTeamContent && !d.blind {
+	return nil
+}
+
+// checkContent needs the values of the secrets, because they count toward the limits and hold the URLs of notify(). It
+// leaves the spec as it is, and adds the warnings about what the services declare.
+func (b *Builder) checkContent(v state.View, old *api.StackSpec, d *Draft) error {
+	stack := d.Release.Spec
+	if d.hasConfinedContent && !d.blind {
 		if err := b.checkNotify(v, old, d); err != nil {
-			return nil, err
+			return err
 		}
 	}
 	if d.newContent {
 		if err := b.checkLimits(v, old, d); err != nil {
-			return nil, err
+			return err
 		}
-		d.Warnings = append(d.Warnings, cpuWarnings(v.Nodes(), spec.Programs(stack))...)
+		d.warn(cpuWarnings(v.Nodes(), spec.Programs(stack))...)
 	}
-	d.Warnings = append(d.Warnings, exposureHints(old, stack)...)
-	d.Warnings = append(d.Warnings, cookieWarnings(v, stack)...)
-	d.Warnings = append(d.Warnings, authLoopWarnings(v, stack)...)
-	d.Warnings = append(d.Warnings, rolePortWarnings(v, stack)...)
-	if d.pins != nil {
-		if err := b.resolve(ctx, old, d); err != nil {
-			return nil, err
+	d.warn(exposureHints(old, stack)...)
+	d.warn(cookieWarnings(v, stack)...)
+	d.warn(authLoopWarnings(v, stack)...)
+	d.warn(rolePortWarnings(v, stack)...)
+	return nil
+}
+
+// settleTasks needs tasks that have their content, because several of its steps only change a task that is replaced
+// anyway. It leaves the images, their VOLUMEs, the modes of secret files and the library's scripts. That decides which
+// services get new tasks. It is the first phase that asks nodes.
+func (b *Builder) settleTasks(ctx context.Context, v state.View, old *api.StackSpec, d *Draft) error {
+	if d.resolvesTags != nil {
+		if err := b.resolveTags(ctx, old, d); err != nil {
+			return err
 		}
 		if err := b.fillImageVolumes(ctx, v, old, d); err != nil {
-			return nil, err
+			return err
 		}
 	}
 	b.keepSecretModes(ctx, v, old, d)
-	if d.bundle != nil {
+	if d.isFromPlaybook() {
 		d.keepScripts(old)
 	}
+	return nil
+}
+
+// settleRollouts needs to know which services get new tasks. It decides how those replace the old ones, and warns of
+// what that means for their files, data and traffic. It leaves the final spec.
+func (b *Builder) settleRollouts(ctx context.Context, v state.View, old *api.StackSpec, d *Draft) {
 	b.followProjects(ctx, v, old, d)
 	b.findUnwritten(ctx, old, d)
 	d.noteChangedFiles(v, old)
 	b.previewProjects(ctx, v, old, d)
-	d.postponeFixedDrains(v)
-	d.Warnings = append(d.Warnings, missingSnapshots(old, d.Release)...)
-	d.Warnings = append(d.Warnings, standbyWarnings(v, stack)...)
+	d.postponeFixedDrains(v) // the last change to the spec, because it compares the spec's hash with a saved plan's
+	d.warn(missingSnapshots(old, d.Release)...)
+	d.warn(standbyWarnings(v, d.Release.Spec)...)
+}
+
+// summarize needs the final spec. It leaves what operators read: the release's source, and Draft.Volumes and
+// Draft.Changes with the declared names of volumes and without the content of private configs.
+func (b *Builder) summarize(v state.View, old *api.StackSpec, d *Draft) {
 	d.settleSource(v)
-	for _, p := range d.Volumes {
-		p.Name = d.names.Declared(p.Name)
+	for _, planned := range d.Volumes {
+		planned.Name = d.names.Declared(planned.Name)
 	}
-	d.Changes = d.names.Changes(old, stack)
+	d.Changes = d.names.Changes(old, d.Release.Spec)
 	b.conceal(v, old, d)
-	return d, nil
 }

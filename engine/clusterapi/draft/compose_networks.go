@@ -1,7 +1,6 @@
 package draft
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -31,13 +30,13 @@ type composeNetworks struct {
 // gives them their names there.
 func (b *Builder) resolveComposeNetworks(ctx context.Context, d *Draft) error {
 	c := &composeNetworks{stack: d.Release.Spec}
-	externals := slices.DeleteFunc(slices.Clone(c.stack.Networks), func(n *api.NetworkSpec) bool {
-		return !isDockerNetwork(n) || len(c.servicesOn(n.Name)) == 0
+	externals := filter(c.stack.Networks, func(n *api.NetworkSpec) bool {
+		return isDockerNetwork(n) && len(c.servicesOn(n.Name)) > 0
 	})
 	if len(externals) > 0 {
 		b.awaitFirstReport(ctx)
 	}
-	c.look(ctx, b)
+	c.readCluster(ctx, b)
 	c.nameOwnNetworks()
 	var problems []error
 	for _, n := range externals {
@@ -48,12 +47,12 @@ func (b *Builder) resolveComposeNetworks(ctx context.Context, d *Draft) error {
 	if len(problems) > 0 {
 		return refusal(Blocked, errors.Join(problems...))
 	}
-	d.Warnings = append(d.Warnings, c.warnings...)
+	d.warn(c.warnings...)
 	return nil
 }
 
-// look takes the present state of the cluster.
-func (c *composeNetworks) look(ctx context.Context, b *Builder) {
+// readCluster takes the present state of the cluster.
+func (c *composeNetworks) readCluster(ctx context.Context, b *Builder) {
 	c.view = b.View()
 	c.mayFind = func(n *api.Network) bool { return b.MayFindNetwork == nil || b.MayFindNetwork(ctx, c.view, n) }
 	c.deployed = Running(c.view, c.stack.Name)
@@ -66,8 +65,8 @@ func isDockerNetwork(n *api.NetworkSpec) bool {
 
 // servicesOn returns the services with compose_project that are on a network.
 func (c *composeNetworks) servicesOn(network string) []*api.ServiceSpec {
-	return slices.DeleteFunc(slices.Clone(c.stack.Services), func(svc *api.ServiceSpec) bool {
-		return svc.ComposeProject == "" || !slices.Contains(svc.Task.GetNetworks(), network)
+	return filter(c.stack.Services, func(svc *api.ServiceSpec) bool {
+		return svc.ComposeProject != "" && slices.Contains(svc.Task.GetNetworks(), network)
 	})
 }
 
@@ -90,7 +89,7 @@ func (c *composeNetworks) nameOwnNetworks() {
 				"external: true in one of the projects", others[0].Stack, n.ComposeName)
 		} else if nodes := c.nodesWith(n.ComposeName); len(nodes) > 0 {
 			c.warn(n, "Docker on %s also has a network named %q, and the two aren't connected: set external: true "+
-				"to use Docker's, or %s", prose.First(maxNamed, nodes), n.ComposeName, removal(n.ComposeName))
+				"to use Docker's, or %s", prose.First(maxNamed, nodes), n.ComposeName, removalAdvice(n.ComposeName))
 		}
 		for _, svc := range services {
 			nameNetwork(svc, n.Name, n.ComposeName)
@@ -98,8 +97,8 @@ func (c *composeNetworks) nameOwnNetworks() {
 	}
 }
 
-// removal says how to remove a network from Docker, which refuses that while containers are on it.
-func removal(name string) string {
+// removalAdvice says how to remove a network from Docker, which refuses that while containers are on it.
+func removalAdvice(name string) string {
 	return fmt.Sprintf("stop the stacks on Docker's network with `orch stack stop` (they are down until you deploy "+
 		"them again), then run `docker network rm %s` on the nodes", name)
 }
@@ -113,8 +112,8 @@ func nameNetwork(svc *api.ServiceSpec, inStack, underCompose string) {
 
 // named returns the networks of other stacks that have a name under Compose, oldest first.
 func (c *composeNetworks) named(name string) []*api.Network {
-	all := slices.DeleteFunc(c.view.Networks(), func(n *api.Network) bool {
-		return n.Spec.ComposeName != name || n.Stack == c.stack.Name || c.view.Stack(n.Stack).GetRemoved()
+	all := filter(c.view.Networks(), func(n *api.Network) bool {
+		return n.Spec.ComposeName == name && n.Stack != c.stack.Name && !c.view.Stack(n.Stack).GetRemoved()
 	})
 	slices.SortStableFunc(all, func(a, b *api.Network) int {
 		return a.CreatedAt.AsTime().Compare(b.CreatedAt.AsTime())
@@ -147,39 +146,42 @@ func (c *composeNetworks) resolve(n *api.NetworkSpec) (problem string) {
 		if len(others) > 0 {
 			c.warn(n, "network %q is Docker's network on %s, which isn't connected to the one that stack %q creates: "+
 				"to join that one, %s, and deploy again",
-				n.Name, prose.First(maxNamed, nodes), others[0].Stack, removal(n.Name))
+				n.Name, prose.First(maxNamed, nodes), others[0].Stack, removalAdvice(n.Name))
 		}
 		c.useDockers(n)
 		return ""
 	}
 	for _, other := range others {
-		if c.view.Stack(other.Stack).GetExpiresAt() != nil {
-			problem = fmt.Sprintf("network %q belongs to stack %q, which has a ttl, so other stacks can't join it: "+
-				"create the network in a stack without a ttl", n.Name, other.Stack)
-		} else if !c.mayFind(other) {
-			problem = fmt.Sprintf("network %q belongs to stack %q, which isn't the same team's: set attachable: true "+
-				"on the network there, and name: %s here", n.Name, other.Stack, other.Id)
-		} else {
+		problem = c.joinProblem(n, other)
+		if problem == "" {
 			c.join(n, other)
 			return ""
 		}
 	}
-	mayHaveIt := func(node *api.Node) bool { return mayHaveNetwork(node, n.Name) }
-	lacksIt := func(node *api.Node) bool { return !spec.HasNetwork(node, n.Name) }
-	nodes := c.view.Nodes()
-	if problem == "" && (slices.ContainsFunc(nodes, mayHaveIt) || !slices.ContainsFunc(nodes, lacksIt)) {
+	if problem != "" {
+		return problem
+	}
+	if !isKnownToBeMissing(c.view, n.Name, spec.HasNetwork) {
 		c.useDockers(n) // the nodes don't report their networks
 		return ""
 	}
-	return cmp.Or(problem, fmt.Sprintf("network %q is external, and no stack or node has it: deploy the project that "+
+	return fmt.Sprintf("network %q is external, and no stack or node has it: deploy the project that "+
 		"creates it first, or run `docker network create %s` on the nodes, which notice it within 10s. If an earlier "+
 		"version of orch deployed that project, set attachable: true on its network, and deploy it again",
-		n.Name, n.Name))
+		n.Name, n.Name)
 }
 
-// mayHaveNetwork reports whether a node has Docker, and that has a network or doesn't report its networks.
-func mayHaveNetwork(node *api.Node, name string) bool {
-	return spec.HasRuntime(node, api.RuntimeDocker) && spec.HasNetwork(node, name)
+// joinProblem returns why the network of another stack can't take the place of n, or "" if it can.
+func (c *composeNetworks) joinProblem(n *api.NetworkSpec, other *api.Network) string {
+	if c.view.Stack(other.Stack).GetExpiresAt() != nil {
+		return fmt.Sprintf("network %q belongs to stack %q, which has a ttl, so other stacks can't join it: "+
+			"create the network in a stack without a ttl", n.Name, other.Stack)
+	}
+	if !c.mayFind(other) {
+		return fmt.Sprintf("network %q belongs to stack %q, which isn't the same team's: set attachable: true "+
+			"on the network there, and name: %s here", n.Name, other.Stack, other.Id)
+	}
+	return ""
 }
 
 // join puts services on the network of another stack instead of n.
@@ -191,41 +193,46 @@ func (c *composeNetworks) join(n *api.NetworkSpec, other *api.Network) {
 		svc.Task.Networks = networks
 		nameNetwork(svc, other.Id, n.Name)
 	}
+	// A service without compose_project may still be on Docker's network, which then stays declared.
 	isUsed := slices.ContainsFunc(c.stack.Services, func(svc *api.ServiceSpec) bool {
 		return slices.Contains(svc.Task.GetNetworks(), n.Name)
 	})
-	isReplaced := func(o *api.NetworkSpec) bool { return o == n && !isUsed || o.Name == other.Id }
+	isReplaced := func(o *api.NetworkSpec) bool { return (o == n && !isUsed) || o.Name == other.Id }
 	c.stack.Networks = append(slices.DeleteFunc(c.stack.Networks, isReplaced),
 		&api.NetworkSpec{Name: other.Id, External: true, ComposeName: n.Name, Origin: n.Origin})
 }
 
-// useDockers gives services their names on a network of Docker. That network ends at each node, so they also get one
-// of the stack's own beside it, on which they reach each other and the cluster's DNS. It is internal and comes last, so
-// that Docker's network still decides how they reach anything else. No playbook can declare its name.
+// companionPrefix starts the name of a companion network. No playbook can declare such a name.
+const companionPrefix = "_"
+
+// useDockers gives services their names on a network of Docker. That network ends at each node, so they also get a
+// companion: a network of the stack's own, on which they reach each other and the cluster's DNS. It is internal and
+// comes last, so that Docker's network still decides how they reach anything else.
 func (c *composeNetworks) useDockers(n *api.NetworkSpec) {
-	beside := &api.NetworkSpec{Name: "_" + n.Name, Encrypted: true, Internal: true, Origin: n.Origin}
-	c.stack.Networks = append(c.stack.Networks, beside)
+	companion := &api.NetworkSpec{Name: companionPrefix + n.Name, Encrypted: true, Internal: true, Origin: n.Origin}
+	c.stack.Networks = append(c.stack.Networks, companion)
 	for _, svc := range c.servicesOn(n.Name) {
-		svc.Task.Networks = append(slices.Clip(svc.Task.Networks), beside.Name)
+		svc.Task.Networks = append(slices.Clip(svc.Task.Networks), companion.Name)
 		svc.Task.DockerAliases = dockerAliases(svc)
-		nameNetwork(svc, beside.Name, n.Name)
+		nameNetwork(svc, companion.Name, n.Name)
 	}
 	if len(c.view.Nodes()) > 1 {
 		c.warn(n, "network %q is Docker's, so it ends at each node: the services of this stack reach each other on "+
 			"any node, but other stacks and containers only on the same one. To connect stacks across nodes, %s, "+
-			"and let one project create it with name: %[1]s instead of external: true", n.Name, removal(n.Name))
+			"and let one project create it with name: %[1]s instead of external: true", n.Name, removalAdvice(n.Name))
 	}
 }
 
 // dockerAliases returns the names that the containers of a service have under Compose.
 func dockerAliases(svc *api.ServiceSpec) []string {
 	names := append([]string{svc.Name}, svc.Aliases...)
-	all, slot := slices.Clone(names), api.TaskPlaceholder("slot")
+	all := slices.Clone(names)
+	slot := api.TaskPlaceholder("slot")
 	for _, name := range names {
 		// Of the aliases, only a name that orch had to change is the service's name in the project.
 		if strings.NewReplacer("_", "-", ".", "-").Replace(name) == svc.Name {
-			dashed, scored := svc.ComposeProject+"-"+name, svc.ComposeProject+"_"+name
-			all = append(all, dashed+"-"+slot, scored+"_"+slot, scored)
+			dashed, underscored := svc.ComposeProject+"-"+name, svc.ComposeProject+"_"+name
+			all = append(all, dashed+"-"+slot, underscored+"_"+slot, underscored)
 		}
 	}
 	slices.Sort(all)

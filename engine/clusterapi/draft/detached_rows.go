@@ -11,6 +11,9 @@ import (
 	"orch/engine/volume/place"
 )
 
+// firstSlot is the key of a service's first replica. It stands for all slots where they have the same data.
+const firstSlot = "1"
+
 // keysOf returns the keys of the slots that a service may have.
 func (c *mountCheck) keysOf(svc *api.ServiceSpec) (keys []string) {
 	if svc.Mode == api.ModeGlobal {
@@ -27,7 +30,7 @@ func (c *mountCheck) keysToCompare(svc *api.ServiceSpec, a, b *api.Mount) []stri
 	if strings.Contains(a.Source+b.GetSource(), api.TaskPlaceholder("slot")) {
 		return c.keysOf(svc)
 	}
-	return []string{"1"}
+	return []string{firstSlot}
 }
 
 // rowsAt returns the rows of what a slot has at a mount, which may be nil.
@@ -41,7 +44,8 @@ func (c *mountCheck) rowsAt(stack *api.StackSpec, svc *api.ServiceSpec, m *api.M
 		if vol.GetOptions()["type"] == "tmpfs" {
 			return nil
 		}
-		d.Kind, d.Formerly = api.VolumeManaged, vol.GetFormerly()
+		d.Kind = api.VolumeManaged
+		d.Formerly = vol.GetFormerly()
 	}
 	d.Name = place.Member{Service: svc, Key: key}.NameOf(d)
 	return c.ledger.Rows(stack.Name, d)
@@ -76,8 +80,13 @@ func (c *mountCheck) isSameSource(svc *api.ServiceSpec, m *api.Mount, next *api.
 		return m.Type == n.Type
 	}
 	// A volume with a device is only a name for storage that exists by itself.
-	a, b := spec.DeclaredVolume(c.old, m.Source).GetOptions(), spec.DeclaredVolume(c.next, n.Source).GetOptions()
-	return a["device"] != "" && maps.Equal(a, b) || path.Clean(a["device"]) == to || path.Clean(b["device"]) == from
+	oldOptions := spec.DeclaredVolume(c.old, m.Source).GetOptions()
+	nextOptions := spec.DeclaredVolume(c.next, n.Source).GetOptions()
+	if oldOptions["device"] != "" && maps.Equal(oldOptions, nextOptions) {
+		return true
+	}
+	// One side may mount the folder directly that is the device of the other side's volume.
+	return path.Clean(oldOptions["device"]) == to || path.Clean(nextOptions["device"]) == from
 }
 
 // isAliasOf reports whether a mount of the release, which may be nil, names a row's Docker volume as an external one.
@@ -94,27 +103,30 @@ func (c *mountCheck) mayHaveData(row *api.Volume) bool {
 
 // hasData reports whether a copy is known to have data, or makes its tasks wait instead of starting empty.
 func (c *mountCheck) hasData(row *api.Volume) bool {
-	h := c.held(row)
-	return place.HoldsData(row) || h != nil && !h.Empty
+	report := c.held(row)
+	return place.HoldsData(row) || (report != nil && !report.Empty)
 }
 
 // isFilled reports whether a mount without rows, which may be nil, has data on every node that may run a slot. It asks
 // held about all of those, whatever the first one says.
 func (c *mountCheck) isFilled(svc *api.ServiceSpec, m *api.Mount, key string) bool {
-	if c.isBlind || m.GetType() != api.MountBind && !spec.DeclaredVolume(c.next, m.GetSource()).GetExternal() {
+	// Without a row, only a host's folder or an external volume can exist already.
+	mayExist := m.GetType() == api.MountBind || spec.DeclaredVolume(c.next, m.GetSource()).GetExternal()
+	if c.isBlind || !mayExist {
 		return false
 	}
 	d := spec.Data{Kind: api.VolumeFolder, Name: spec.SourceOf(c.next, svc.Name, m)}
 	if m.Type == api.MountVolume {
 		d.Kind = api.VolumeExternal
 	}
-	nodes, filled := c.nodesOf(svc, m, key), 0
+	nodes := c.nodesOf(svc, m, key)
+	filled := 0
 	for _, n := range nodes {
 		names := api.TaskNames{Slot: key, Node: n.Name, Label: func(name string) string { return n.Labels[name] }}
-		h := c.held(&api.Volume{
+		report := c.held(&api.Volume{
 			Id: api.VolumeID(c.next.Name, d.NameFor(names)), Kind: d.Kind, Runtime: svc.Task.Runtime, NodeId: n.Id,
 		})
-		if h != nil && !h.Empty {
+		if report != nil && !report.Empty {
 			filled++
 		}
 	}
@@ -123,7 +135,7 @@ func (c *mountCheck) isFilled(svc *api.ServiceSpec, m *api.Mount, key string) bo
 
 // nodesOf returns the nodes on which a slot of the release may get a mount, given its constraints and its other data.
 func (c *mountCheck) nodesOf(svc *api.ServiceSpec, m *api.Mount, key string) []*api.Node {
-	tied := map[string]bool{} // by id
+	tied := map[string]bool{} // the ids of the nodes that the slot is tied to, if any
 	switch {
 	case svc.Mode != api.ModeGlobal:
 		for _, d := range spec.DataOf(c.next, spec.FoldersOf(nil), svc.Name, svc.Task) {
@@ -134,9 +146,9 @@ func (c *mountCheck) nodesOf(svc *api.ServiceSpec, m *api.Mount, key string) []*
 			}
 		}
 	case strings.Contains(m.Source, api.TaskPlaceholder("slot")):
-		tied[c.view.NodeNamed(key).GetId()] = true
+		tied[c.view.NodeNamed(key).GetId()] = true // the key of a global service's slot is its node's name
 	}
-	return slices.DeleteFunc(slices.Clone(c.view.Nodes()), func(n *api.Node) bool {
-		return !spec.Fits(svc, n) || len(tied) > 0 && !tied[n.Id]
+	return filter(c.view.Nodes(), func(n *api.Node) bool {
+		return spec.Fits(svc, n) && (len(tied) == 0 || tied[n.Id])
 	})
 }

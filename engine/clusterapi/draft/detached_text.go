@@ -14,64 +14,69 @@ import (
 )
 
 // describe returns a detachment as clients get it.
-func (c *mountCheck) describe(x detachment) *api.DetachedData {
+func (c *mountCheck) describe(loss detachment) *api.DetachedData {
 	out := &api.DetachedData{
-		Service: x.service.Name, Path: x.target, Replacement: c.names.Declared(x.instead.GetSource()),
-		StartsEmpty: x.startsEmpty, Origin: cmp.Or(x.instead.GetOrigin(), x.service.Origin),
+		Service: loss.service.Name, Path: loss.target, Replacement: c.names.Declared(loss.instead.GetSource()),
+		StartsEmpty: loss.startsEmpty, Origin: cmp.Or(loss.instead.GetOrigin(), loss.service.Origin),
 	}
 	var copies []string
-	for _, row := range x.rows {
-		one, size := &api.DetachedCopy{Id: row.Id, Node: c.ledger.NodeName(row)}, ""
-		if h := c.held(row); h != nil && h.Size != nil {
-			one.Size, size = h.Size, bytesize.Format(*h.Size)+" "
+	for _, row := range loss.rows {
+		described := &api.DetachedCopy{Id: row.Id, Node: c.ledger.NodeName(row)}
+		size := ""
+		if report := c.held(row); report != nil && report.Size != nil {
+			described.Size = report.Size
+			size = bytesize.Format(*report.Size) + " "
 		}
-		out.Copies = append(out.Copies, one)
+		out.Copies = append(out.Copies, described)
 		name := describedName(c.view.VolumeNames(c.next.Name).Present(row.Name()))
-		copies = append(copies, fmt.Sprintf("%s (%son %s)", name, size, one.Node))
+		copies = append(copies, fmt.Sprintf("%s (%son %s)", name, size, described.Node))
 	}
-	change := "no longer has a mount at " + x.target
-	switch {
-	case x.isRemoved:
-		change = "is removed"
-	case x.isUnpinned:
-		change = fmt.Sprintf("gets %s at %s, which no longer ties it to a node and may be empty on others",
-			describedName(out.Replacement), x.target)
-	case x.isNowFolder:
-		change = "gets the files of a folder at " + x.target
-	case x.instead == nil && hasFileAt(x.service.Task, x.target):
-		change = "gets the deployed files at " + x.target
-	case x.instead == nil:
-	case x.instead.Type == api.MountTmpfs:
-		change = "gets an empty tmpfs at " + x.target
-	case !x.startsEmpty:
-		change = fmt.Sprintf("gets %s at %s", describedName(out.Replacement), x.target)
-	case c.isManaged(x.instead):
-		name := out.Replacement
-		if len(x.emptyKeys) == 1 {
-			name = spec.Data{Name: name}.NameInSlot(x.emptyKeys[0])
-		}
-		change = fmt.Sprintf("gets the empty %s at %s", describedName(name), x.target)
-	default:
-		change = fmt.Sprintf("gets %s at %s, which may be empty", describedName(out.Replacement), x.target)
+	change := c.describeChange(loss, out.Replacement)
+	out.Text = fmt.Sprintf("%s %s; its data is kept in %s", loss.subject(), change, prose.FirstFew(copies))
+	if loss.movedTo != "" {
+		out.Text += ", and is mounted at " + loss.movedTo
 	}
-	out.Text = fmt.Sprintf("%s %s; its data is kept in %s", x.subject(), change, prose.FirstFew(copies))
-	if x.movedTo != "" {
-		out.Text += ", and is mounted at " + x.movedTo
-	}
-	if x.startsEmpty {
-		out.Advice = c.advice(x) + c.dumpAdvice(x)
+	if loss.startsEmpty {
+		out.Advice = c.advice(loss) + c.dumpAdvice(loss)
 	}
 	return out
 }
 
+// describeChange says what happens to the service. replacement is the declared name of what it mounts instead.
+func (c *mountCheck) describeChange(loss detachment, replacement string) string {
+	switch {
+	case loss.isRemoved:
+		return "is removed"
+	case loss.isUnpinned:
+		return fmt.Sprintf("gets %s at %s, which no longer ties it to a node and may be empty on others",
+			describedName(replacement), loss.target)
+	case loss.isNowFolder:
+		return "gets the files of a folder at " + loss.target
+	case loss.instead == nil && hasFileAt(loss.service.Task, loss.target):
+		return "gets the deployed files at " + loss.target
+	case loss.instead == nil:
+		return "no longer has a mount at " + loss.target
+	case loss.instead.Type == api.MountTmpfs:
+		return "gets an empty tmpfs at " + loss.target
+	case !loss.startsEmpty:
+		return fmt.Sprintf("gets %s at %s", describedName(replacement), loss.target)
+	case c.isManaged(loss.instead):
+		if len(loss.emptyKeys) == 1 {
+			replacement = spec.Data{Name: replacement}.NameInSlot(loss.emptyKeys[0])
+		}
+		return fmt.Sprintf("gets the empty %s at %s", describedName(replacement), loss.target)
+	}
+	return fmt.Sprintf("gets %s at %s, which may be empty", describedName(replacement), loss.target)
+}
+
 // subject returns the service, or its slots that start empty if others don't.
-func (x detachment) subject() string {
-	if !x.startsEmpty || len(x.emptyKeys) == 0 {
-		return x.service.Name
+func (loss detachment) subject() string {
+	if !loss.startsEmpty || len(loss.emptyKeys) == 0 {
+		return loss.service.Name
 	}
 	var slots []string
-	for _, key := range x.emptyKeys {
-		slots = append(slots, x.service.Name+"."+key)
+	for _, key := range loss.emptyKeys {
+		slots = append(slots, loss.service.Name+"."+key)
 	}
 	if len(slots) == 1 {
 		return slots[0]
@@ -86,64 +91,83 @@ func (c *mountCheck) isManaged(m *api.Mount) bool {
 }
 
 // advice says how a service can keep using its data.
-func (c *mountCheck) advice(x detachment) string {
-	row := x.rows[0]
+func (c *mountCheck) advice(loss detachment) string {
+	row := loss.rows[0]
 	export := fmt.Sprintf("`orch volume export %s FILE --node %s`", row.Id, c.ledger.NodeName(row))
 	switch {
-	case x.isUnpinned:
+	case loss.isUnpinned:
 		return "Unless every node sees the same files there, save them with " + export +
 			", unpack that on shared storage, and mount it under a new name."
-	case x.isElsewhere:
+	case loss.isElsewhere:
 		return fmt.Sprintf("To keep the data, let it run on %s, or save it with %s.", c.ledger.NodeName(row), export)
-	case x.movedTo != "":
-		return fmt.Sprintf("Make sure that its program looks for the data at %s, or keep the path.", x.movedTo)
-	case x.isNowFolder:
+	case loss.movedTo != "":
+		return fmt.Sprintf("Make sure that its program looks for the data at %s, or keep the path.", loss.movedTo)
+	case loss.isNowFolder:
 		return "If it still needs the data, save it with " + export + ", and add its files to the folder."
-	case x.instead == nil && c.isRollback:
+	case loss.instead == nil && c.isRollback:
 		return "If it still needs the data, save it with " + export + ", or deploy the earlier version instead."
-	case x.instead == nil || x.instead.Type == api.MountTmpfs:
+	case loss.instead == nil || loss.instead.Type == api.MountTmpfs:
 		return "If it still needs the data, keep the mount."
-	case !c.isManaged(x.instead):
+	case !c.isManaged(loss.instead):
 		return "Unless the data is there already, copy it first: " + export + " saves it as an archive."
 	}
-	if ways := c.waysToRename(x); len(ways) > 0 {
+	if ways := c.waysToRename(loss); len(ways) > 0 {
 		advice := "To keep the data, " + strings.Join(ways, ", or ") + "."
-		if !api.PerTask(x.source) && len(c.keysToCompare(x.service, x.instead, nil)) > 1 {
+		if !api.PerTask(loss.source) && len(c.keysToCompare(loss.service, loss.instead, nil)) > 1 {
 			advice += " Only the first replica gets it."
 		}
 		return advice
 	}
-	key := slices.Concat(x.emptyKeys, c.keysOf(x.service), []string{"1"})[0]
-	target := spec.Shown(spec.Data{Name: c.names.Declared(x.instead.Source)}.NameInSlot(key))
+	return c.importAdvice(loss, export)
+}
+
+// exampleKey returns the key of the slot that a command in the advice is written for.
+func (c *mountCheck) exampleKey(loss detachment) string {
+	if len(loss.emptyKeys) > 0 {
+		return loss.emptyKeys[0]
+	}
+	if keys := c.keysOf(loss.service); len(keys) > 0 {
+		return keys[0]
+	}
+	return firstSlot
+}
+
+// importAdvice says how to copy the data into the new volume. export is the command that saves its first copy.
+func (c *mountCheck) importAdvice(loss detachment, export string) string {
+	key := c.exampleKey(loss)
+	target := spec.Shown(spec.Data{Name: c.names.Declared(loss.instead.Source)}.NameInSlot(key))
 	load := "`orch volume import " + api.VolumeID(c.next.Name, target) + " FILE`"
-	if len(x.emptyKeys) != 1 && len(c.keysToCompare(x.service, x.instead, nil)) > 1 {
+	if len(loss.emptyKeys) != 1 && len(c.keysToCompare(loss.service, loss.instead, nil)) > 1 {
 		load += " and so on"
 	}
 	save := "it with " + export
-	if len(x.rows) > 1 {
+	if len(loss.rows) > 1 {
 		save = "each copy, as with " + export
 	}
 	return "To carry the data over, save " + save + ", and run " + load + " after you deploy."
 }
 
 // waysToRename returns instructions, each of which gives the data the name of the new volume.
-func (c *mountCheck) waysToRename(x detachment) (ways []string) {
-	from, to := c.view.VolumeNames(c.next.Name).Present(x.rows[0].Name()), x.instead.Source
-	if slices.ContainsFunc(x.rows, func(row *api.Volume) bool { return row.Id != x.rows[0].Id }) ||
-		api.PerTask(x.source) && api.PerTask(to) {
-		from, _ = api.SplitRenamed(x.source)
+func (c *mountCheck) waysToRename(loss detachment) (ways []string) {
+	from := c.view.VolumeNames(c.next.Name).Present(loss.rows[0].Name())
+	to := loss.instead.Source
+	hasSeveralNames := slices.ContainsFunc(loss.rows, func(row *api.Volume) bool { return row.Id != loss.rows[0].Id })
+	staysPerTask := api.PerTask(loss.source) && api.PerTask(to)
+	if hasSeveralNames || staysPerTask {
+		from, _ = api.SplitRenamed(loss.source) // the name with its placeholders, which covers all slots
 	}
 	switch {
 	case !rename.IsPossible(c.view, c.next, from, to):
 		return nil
-	case x.instead.FromImage && c.old == nil: // a removed stack's volumes can't be renamed
+	case loss.instead.FromImage && c.old == nil: // a removed stack's volumes can't be renamed
 		return nil
-	case x.instead.FromImage && api.PerTask(from):
-		return []string{c.renameOfSlots(x, from)}
-	case c.isRollback, x.instead.FromImage: // it has no declaration that can be edited
-	case api.PerTask(from):
+	case loss.instead.FromImage && api.PerTask(from):
+		return []string{c.renameOfSlots(loss, from)}
+	}
+	canEditDeclaration := !c.isRollback && !loss.instead.FromImage
+	if canEditDeclaration && api.PerTask(from) {
 		ways = append(ways, "set the volume's renamed_from to its previous name")
-	default:
+	} else if canEditDeclaration {
 		ways = append(ways,
 			fmt.Sprintf("add renamed_from = %q to the volume (in Compose, x-orch-renamed-from: %[1]s)", from))
 	}
@@ -155,26 +179,28 @@ func (c *mountCheck) waysToRename(x detachment) (ways []string) {
 }
 
 // renameOfSlots returns the command that renames the volume of each slot. from has the slot's placeholder.
-func (c *mountCheck) renameOfSlots(x detachment, from string) string {
-	slot := api.TaskNames{Slot: slices.Concat(x.emptyKeys, c.keysOf(x.service), []string{"1"})[0]}
+func (c *mountCheck) renameOfSlots(loss detachment, from string) string {
+	slot := api.TaskNames{Slot: c.exampleKey(loss)}
 	way := fmt.Sprintf("run `orch volume rename %s %s` first",
 		api.VolumeID(c.next.Name, c.view.VolumeNames(c.next.Name).Present(slot.Fill(from))),
-		slot.Fill(x.instead.Source))
-	if len(x.rows) > 1 && len(x.emptyKeys) != 1 {
+		slot.Fill(loss.instead.Source))
+	if len(loss.rows) > 1 && len(loss.emptyKeys) != 1 {
 		way += ", and likewise for each other replica"
 	}
 	return way
 }
 
 // dumpAdvice says how a new volume gets the data from a dump before its service starts, if the old one has dumps.
-func (c *mountCheck) dumpAdvice(x detachment) string {
-	row := x.rows[0]
-	if x.movedTo != "" || x.isUnpinned || x.isElsewhere ||
-		spec.DeclaredVolume(c.old, row.Name()).GetBackup().GetConsistency() != api.ConsistencyDump {
+func (c *mountCheck) dumpAdvice(loss detachment) string {
+	row := loss.rows[0]
+	if loss.movedTo != "" || loss.isUnpinned || loss.isElsewhere {
+		return "" // the service keeps the same volume
+	}
+	if spec.DeclaredVolume(c.old, row.Name()).GetBackup().GetConsistency() != api.ConsistencyDump {
 		return ""
 	}
-	for _, m := range x.service.Task.GetMounts() {
-		if c.isManaged(m) && !api.PerTask(m.Source) && spec.Overlap(m.Target, x.target) {
+	for _, m := range loss.service.Task.GetMounts() {
+		if c.isManaged(m) && !api.PerTask(m.Source) && spec.Overlap(m.Target, loss.target) {
 			return fmt.Sprintf(" To load a dump instead, as for a new major version, back it up, stop the stack, "+
 				"deploy with --no-start, and run `orch volume restore %s --as %s`.",
 				row.Id, api.VolumeID(c.next.Name, m.Source))

@@ -12,37 +12,40 @@ import (
 	"orch/internal/shellwords"
 )
 
-// The ways to lose data in which one side has no rows to compare.
+// Only data that ties its tasks to a node has rows. This file covers the two losses that comparing rows can't find:
+// a mount that stops being such data, and data in a container that a new mount covers.
 
-// unpinned completes x if a mount keeps its source but no longer ties its tasks to the data, so that they may start on
-// a node without it.
-func (c *mountCheck) unpinned(x detachment, svc *api.ServiceSpec, m *api.Mount) detachment {
-	if !pins(c.old, svc, m) || pins(c.next, x.service, x.instead) || x.service.Mode == api.ModeGlobal {
-		return x
+// unpinned completes loss if a mount keeps its source but no longer ties its tasks to the data, so that they may start
+// on a node without it.
+func (c *mountCheck) unpinned(loss detachment, svc *api.ServiceSpec, m *api.Mount) detachment {
+	stopsPinning := isPinning(c.old, svc, m) && !isPinning(c.next, loss.service, loss.instead)
+	if !stopsPinning || loss.service.Mode == api.ModeGlobal {
+		return loss
 	}
-	for _, key := range c.keysToCompare(svc, m, x.instead) {
-		isEmpty := func(row *api.Volume) bool { return !c.mayHaveData(row) }
-		rows := slices.DeleteFunc(slices.Clone(c.rowsAt(c.old, svc, m, key)), isEmpty)
+	for _, key := range c.keysToCompare(svc, m, loss.instead) {
+		rows := filter(c.rowsAt(c.old, svc, m, key), c.mayHaveData)
 		lacksData := func(n *api.Node) bool {
 			return !slices.ContainsFunc(rows, func(row *api.Volume) bool { return row.NodeId == n.Id })
 		}
-		if slices.ContainsFunc(c.nodesOf(x.service, x.instead, key), lacksData) &&
-			!c.isFilled(x.service, x.instead, key) {
-			x.rows, x.isUnpinned, x.startsEmpty = append(x.rows, rows...), true, true
+		if slices.ContainsFunc(c.nodesOf(loss.service, loss.instead, key), lacksData) &&
+			!c.isFilled(loss.service, loss.instead, key) {
+			loss.rows = append(loss.rows, rows...)
+			loss.isUnpinned = true
+			loss.startsEmpty = true
 		}
 	}
-	return x
+	return loss
 }
 
-// pins reports whether a mount would tie a task that writes to it to a node.
-func pins(stack *api.StackSpec, svc *api.ServiceSpec, m *api.Mount) bool {
+// isPinning reports whether a mount would tie a task that writes to it to a node.
+func isPinning(stack *api.StackSpec, svc *api.ServiceSpec, m *api.Mount) bool {
 	task := &api.TaskSpec{Mounts: []*api.Mount{{Type: m.Type, Source: m.Source, Unpinned: m.Unpinned}}}
 	return len(spec.DataOf(stack, spec.FoldersOf(nil), svc.Name, task)) > 0
 }
 
-// covered returns the VOLUMEs of a service's image that the release gives a writable mount. Every update deletes what
-// they hold, but this is the one by which an operator means to keep it.
-func (c *mountCheck) covered(svc *api.ServiceSpec) (all []*api.DetachedData) {
+// coveredImageVolumes returns the VOLUMEs of a service's image that the release gives a writable mount. Every update
+// deletes what they hold, but this is the one by which an operator means to keep it.
+func (c *mountCheck) coveredImageVolumes(svc *api.ServiceSpec) (all []*api.DetachedData) {
 	old := spec.Find(c.old.GetServices(), svc.Name)
 	if old == nil || c.isRollback || svc.Mode == api.ModeJob {
 		return nil
@@ -63,7 +66,8 @@ func (c *mountCheck) covered(svc *api.ServiceSpec) (all []*api.DetachedData) {
 }
 
 func (c *mountCheck) describeCovered(svc *api.ServiceSpec, m *api.Mount, t *api.Task) *api.DetachedData {
-	target, source := path.Clean(m.Target), c.names.Declared(m.Source)
+	target := path.Clean(m.Target)
+	source := c.names.Declared(m.Source)
 	advice := fmt.Sprintf("To keep that, first save it with the database's own tools or `orch cp %s FOLDER`, and "+
 		"put it back after you deploy.", shellwords.Quote(t.SlotId+":"+target))
 	if m.FromImage {

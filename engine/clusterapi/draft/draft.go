@@ -2,6 +2,19 @@
 // runs. It validates the release against the cluster and fills in what only the cluster knows, such as the digests of
 // secrets and images. It changes nothing: whoever has a Draft, a handler or a loop of the leader, proposes its
 // Command. A Builder may be used concurrently; a Draft may not.
+//
+// playbook.go, amend.go and rollback.go start drafts, and complete.go lists the phases that all of them go through.
+//
+// Besides the terms of engine/DESIGN.md, the code uses these:
+//   - The current release is the one that a stack runs or is being updated to, and the stable one is the last that
+//     has succeeded. A spec named old is what the stack runs (see Running), and next is the draft's.
+//   - A plan is blind if its caller may not deploy the stack. It must reveal no secrets and no files of nodes.
+//   - A release is confined if its content comes from an operator who is limited to some stacks.
+//   - A program is a service's main program or one of its sidecars, in the form of a service (see spec.Programs).
+//   - A row is an api.Volume, which records one copy of a volume or a host's folder on one node.
+//   - A slot's key is the end of its name: its number, or its node's name if the service is global.
+//   - A project is a Compose project, and a checkout is the copy of its files that an operator deploys from.
+//   - VOLUME is the instruction of a Dockerfile. A task's kept paths are the VOLUMEs that orch has given a volume.
 package draft
 
 import (
@@ -80,13 +93,13 @@ type Draft struct {
 	switched *api.ChangeVolumes // makes Snapshots the data of their volumes; nil: the data stays
 	names    *rename.Names
 
-	bundle  *api.Bundle
-	secrets []*api.SecretValue
-	given   []*api.GivenSecret // with the playbook
-	built   []*api.BuiltImages // likewise
-	builds  []*api.PlannedBuild
-	counted *api.Release // see declaredCounts
-	private *spec.Private
+	bundle  *api.Bundle         // the playbook; nil if the draft is an operator's change
+	secrets []*api.SecretValue  // the new values, which are stored with the release
+	given   []*api.GivenSecret  // the values that came with the playbook
+	built   []*api.BuiltImages  // the images that came with the playbook
+	builds  []*api.PlannedBuild // what a plan shows about those images
+	counted *api.Release        // the replica counts of the previous playbook; see declaredCounts
+	private *spec.Private       // the configs whose content plans don't show
 	// unwritten has the VOLUMEs at which a change of the mount loses nothing.
 	unwritten map[mountPlace]bool
 	// onlyPlan: it is never committed, so its builds may lack images.
@@ -96,15 +109,17 @@ type Draft struct {
 	blind bool
 	// unreachable has a message for each service that no node could connect to. They are among the warnings, too.
 	unreachable []string
-	// pins reports whether to resolve the tag of a service's image to a digest; nil: none.
-	pins        func(service string) bool
-	refresh     []string             // the services that get the newest image and scripts
-	prune       []string             // as in api.ApplyRequest
-	kept        []*tag               // not resolved, as their services keep their images
-	planned     []*api.ResolvedImage // the tags that were resolved in the plan that is carried out
-	plannedHash string               // of the spec, in that plan; empty: there is none
+	// resolvesTags reports whether to resolve the tag of a service's image to a digest; nil: none.
+	resolvesTags func(service string) bool
+	refresh      []string             // the services that get the newest image and scripts
+	prune        []string             // as in api.ApplyRequest
+	keptTags     []*tag               // not resolved, as their services keep their images
+	planned      []*api.ResolvedImage // the tags that were resolved in the plan that is carried out
+	plannedHash  string               // of the spec, in that plan; empty: there is none
 	// newContent: it brings a playbook, fields or a secret's value, so limits apply. Scaling and rollbacks don't.
 	newContent bool
+	// hasConfinedContent: that new content comes from an operator who is limited to some stacks.
+	hasConfinedContent bool
 	// revive: the stack is removed or stopped and starts again, even without changes.
 	revive bool
 	// isRollback: it returns to specs that the stack had before.
@@ -113,10 +128,22 @@ type Draft struct {
 
 // IsNeeded reports whether committing the draft would do anything: change or start the stack, or retry its release.
 func (d *Draft) IsNeeded(v state.View) bool {
-	isFreed := d.Release.ConfinedTo == "" && v.Release(d.Release.Stack, d.Base).GetConfinedTo() != ""
-	return len(d.Changes) > 0 || d.Base == 0 || d.revive || isFreed || d.switched != nil || d.overtakes(v) ||
-		stuck(v, d.Release.Stack)
+	if len(d.Changes) > 0 || d.switched != nil {
+		return true // it changes the spec or the data
+	}
+	if d.Base == 0 || d.revive {
+		return true // it creates or starts the stack
+	}
+	endsConfinement := d.Release.ConfinedTo == "" && v.Release(d.Release.Stack, d.Base).GetConfinedTo() != ""
+	return endsConfinement || d.overtakes(v) || isStuck(v, d.Release.Stack)
 }
+
+// isFromPlaybook reports whether the draft deploys a playbook, as opposed to changing what the stack runs.
+func (d *Draft) isFromPlaybook() bool { return d.bundle != nil }
+
+func (d *Draft) warn(warnings ...string) { d.Warnings = append(d.Warnings, warnings...) }
+
+func (d *Draft) warnf(format string, args ...any) { d.warn(fmt.Sprintf(format, args...)) }
 
 // Command returns the command that commits the draft in the name of an operator. It has no time yet.
 func (d *Draft) Command(by string) *api.Command {
@@ -152,31 +179,31 @@ func (d *Draft) Hash() string {
 		return spec.Hash(s)
 	}
 	s = proto.CloneOf(s)
-	fresh := map[string]bool{}
-	for _, x := range d.secrets {
-		fresh[x.Name] = true
+	isNew := map[string]bool{}
+	for _, secret := range d.secrets {
+		isNew[secret.Name] = true
 	}
-	for _, x := range s.Secrets {
-		if fresh[x.Name] {
-			x.Digest = ""
+	for _, secret := range s.Secrets {
+		if isNew[secret.Name] {
+			secret.Digest = ""
 		}
 	}
 	for _, svc := range s.Services {
 		for _, ref := range svc.Task.Secrets {
-			if fresh[ref.Name] {
+			if isNew[ref.Name] {
 				ref.Digest = ""
 			}
 		}
 		for _, r := range svc.Routes {
-			maps.DeleteFunc(r.Digests, func(name, _ string) bool { return fresh[name] })
+			maps.DeleteFunc(r.Digests, func(name, _ string) bool { return isNew[name] })
 		}
 	}
 	return spec.Hash(s)
 }
 
-// stuck reports whether the newest release of a stack failed or is halted, so that the same release
+// isStuck reports whether the newest release of a stack failed or is halted, so that the same release
 // is a retry.
-func stuck(v state.View, stack string) bool {
+func isStuck(v state.View, stack string) bool {
 	r := v.Release(stack, v.Stack(stack).GetRelease())
 	if o := r.GetOutcome(); o != "" {
 		return o != api.OutcomeSucceeded

@@ -1,12 +1,10 @@
 package draft
 
 import (
-	"fmt"
 	"slices"
 
 	"orch/engine/api"
 	"orch/engine/state"
-	"orch/engine/state/phrase"
 )
 
 // fixesDrains is the command set since which all engines know ServiceSpec.fixed_drain.
@@ -18,20 +16,34 @@ func (d *Draft) postponeFixedDrains(v state.View) {
 	if !slices.ContainsFunc(d.Release.Spec.Services, (*api.ServiceSpec).GetFixedDrain) {
 		return
 	}
-	isOld := v.Cluster().GetVersion() < fixesDrains || d.plannedHash != "" && d.plannedHash != d.Hash()
-	var same *api.Release
-	if st := v.Stack(d.Release.Stack); st != nil && !st.Removed && d.bundle != nil {
-		for _, r := range []*api.Release{deployed(v, st.Name, phrase.Run, phrase.RunKeep), current(v, st)} {
-			if codeOf(v, r, nil) == codeOf(v, d.Release, d.bundle) {
-				same = r
-			}
-		}
-	}
+	hasOldEngines := v.Cluster().GetVersion() < fixesDrains
+	differsFromPlan := d.plannedHash != "" && d.plannedHash != d.Hash() // an earlier version may have saved that plan
+	samePlaybook := d.releaseOfSamePlaybook(v)
 	for _, svc := range d.Release.Spec.Services {
-		if was := declared(same, svc.Name); svc.FixedDrain && (isOld || was != nil && !was.FixedDrain) {
+		if !svc.FixedDrain {
+			continue
+		}
+		old := declared(samePlaybook, svc.Name)
+		wasDeployedWithout := old != nil && !old.FixedDrain
+		if hasOldEngines || differsFromPlan || wasDeployedWithout {
 			svc.FixedDrain = false
-			d.Warnings = append(d.Warnings, fmt.Sprintf(`note: drain = "10s" of %s doesn't limit tasks that are `+
-				"scaled away yet. It will once all engines are upgraded and you deploy a changed playbook.", svc.Name))
+			d.warnf(`note: drain = "10s" of %s doesn't limit tasks that are `+
+				"scaled away yet. It will once all engines are upgraded and you deploy a changed playbook.", svc.Name)
 		}
 	}
+}
+
+// releaseOfSamePlaybook returns the current release, or else the last one from a playbook, if it has the draft's
+// playbook and parameters. Otherwise it returns nil.
+func (d *Draft) releaseOfSamePlaybook(v state.View) *api.Release {
+	st := v.Stack(d.Release.Stack)
+	if st == nil || st.Removed || !d.isFromPlaybook() {
+		return nil
+	}
+	for _, r := range []*api.Release{current(v, st), lastDeployment(v, st.Name)} {
+		if codeOf(v, r, nil) == codeOf(v, d.Release, d.bundle) {
+			return r
+		}
+	}
+	return nil
 }

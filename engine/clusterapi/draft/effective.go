@@ -15,7 +15,7 @@ import (
 // was rolled back or failed.
 func current(v state.View, st *api.Stack) *api.Release {
 	newest := v.Release(st.Name, st.Release)
-	if o := newest.GetOutcome(); o != "" && o != api.OutcomeSucceeded {
+	if hasEndedWithoutSuccess(newest) {
 		if stable := v.Release(st.Name, st.StableRelease); stable != nil {
 			return stable
 		}
@@ -26,43 +26,56 @@ func current(v state.View, st *api.Stack) *api.Release {
 // Effective returns the spec that a stack runs or is being updated to: its current release, with
 // the present specs of services that have diverged from it.
 func Effective(v state.View, st *api.Stack) *api.StackSpec {
-	newest := current(v, st)
-	if newest == nil {
+	release := current(v, st)
+	if release == nil {
 		return nil
 	}
-	declared := map[string]bool{}
-	for _, svc := range newest.Spec.Services {
-		declared[svc.Name] = true
-	}
+	base := release.Spec
 	s := &api.StackSpec{
-		Name: newest.Spec.Name, Labels: newest.Spec.Labels, Notify: newest.Spec.Notify,
-		Networks: newest.Spec.Networks, Volumes: newest.Spec.Volumes,
-		Secrets: newest.Spec.Secrets, Configs: newest.Spec.Configs,
-		OnFailure: newest.Spec.OnFailure, MaxParallel: newest.Spec.MaxParallel, Ttl: ttlOf(v, st.Name),
+		Name: base.Name, Labels: base.Labels, Notify: base.Notify, Services: effectiveServices(v, st.Name, release),
+		Networks: base.Networks, Volumes: base.Volumes, Secrets: base.Secrets, Configs: base.Configs,
+		OnFailure: base.OnFailure, MaxParallel: base.MaxParallel, Ttl: ttlOf(v, st.Name),
 	}
 	for _, svc := range v.ServicesOf(st.Name) {
-		switch r := v.Rollout(svc.RolloutId); {
-		case svc.Removed, !declared[svc.Name] && newest.Outcome == "":
-		case r.GetOutcome() == "" && r.GetPhase() == api.PhaseForward && r.To != nil:
-			s.Services = append(s.Services, r.To)
-		default:
-			s.Services = append(s.Services, svc.Spec)
+		if svc.Removed {
+			continue
 		}
-	}
-	for _, svc := range v.ServicesOf(st.Name) {
 		from := v.StackOf(svc, svc.Version)
 		switch {
-		case svc.Removed:
-		case svc.Release > newest.Number:
+		case svc.Release > release.Number:
+			// A later release has updated the service before it failed, and may have declared new objects for it.
 			addObjects(s, svc.Spec, from)
-		case newest.Outcome != "" && newest.Outcome != api.OutcomeSucceeded:
+		case hasEndedWithoutSuccess(release):
 			// No release has succeeded, and the newest may have dropped what the service uses.
 			addObjects(s, svc.Spec, from)
-			addObjects(s, svc.Spec, newest.Spec)
+			addObjects(s, svc.Spec, base)
 		}
 	}
 	dropOrphanedBackups(s)
 	return s
+}
+
+// effectiveServices returns the spec that each service of a stack runs or is being updated to, given the stack's
+// current release.
+func effectiveServices(v state.View, stack string, release *api.Release) (services []*api.ServiceSpec) {
+	isDeclared := map[string]bool{}
+	for _, svc := range release.Spec.Services {
+		isDeclared[svc.Name] = true
+	}
+	for _, svc := range v.ServicesOf(stack) {
+		awaitsRemoval := !isDeclared[svc.Name] && release.Outcome == "" // a release removes services last
+		if svc.Removed || awaitsRemoval {
+			continue
+		}
+		r := v.Rollout(svc.RolloutId)
+		isRollingForward := r.GetOutcome() == "" && r.GetPhase() == api.PhaseForward
+		if isRollingForward && r.To != nil {
+			services = append(services, r.To)
+		} else {
+			services = append(services, svc.Spec)
+		}
+	}
+	return services
 }
 
 // dropOrphanedBackups leaves out the backups of volumes whose writers have all gone on to a release without them. They
@@ -71,13 +84,13 @@ func dropOrphanedBackups(s *api.StackSpec) {
 	for _, vol := range s.Volumes {
 		writes := func(m *api.Mount) bool { return m.Source == vol.Name && !m.ReadOnly }
 		needsBackup := func(svc *api.ServiceSpec) bool {
-			return svc.Name == vol.Backup.Service && spec.Mounts(svc.Task, vol.Name) ||
-				slices.ContainsFunc(svc.Task.GetMounts(), writes)
+			isItsService := svc.Name == vol.Backup.Service && spec.Mounts(svc.Task, vol.Name)
+			return isItsService || slices.ContainsFunc(svc.Task.GetMounts(), writes)
 		}
 		if vol.Backup != nil && !slices.ContainsFunc(spec.Programs(s).Services, needsBackup) {
 			plain := proto.CloneOf(vol)
 			plain.Backup = nil
-			s.Volumes = with(s.Volumes, []*api.VolumeSpec{plain}, vol.Name)
+			s.Volumes = withObject(s.Volumes, []*api.VolumeSpec{plain}, vol.Name)
 		}
 	}
 }
@@ -85,24 +98,24 @@ func dropOrphanedBackups(s *api.StackSpec) {
 // addObjects puts into s what a service uses of the spec of another release, replacing objects of the same name.
 func addObjects(s *api.StackSpec, svc *api.ServiceSpec, from *api.StackSpec) {
 	for _, name := range svc.Task.GetNetworks() {
-		s.Networks = with(s.Networks, from.GetNetworks(), name)
+		s.Networks = withObject(s.Networks, from.GetNetworks(), name)
 	}
 	for _, m := range svc.Task.GetMounts() {
-		s.Volumes = with(s.Volumes, from.GetVolumes(), m.Source)
+		s.Volumes = withObject(s.Volumes, from.GetVolumes(), m.Source)
 		for _, ref := range spec.DeclaredVolume(from, m.Source).GetFiles() {
-			s.Configs = with(s.Configs, from.GetConfigs(), ref.Name)
+			s.Configs = withObject(s.Configs, from.GetConfigs(), ref.Name)
 		}
 	}
 	for _, ref := range svc.Task.GetSecrets() {
-		s.Secrets = with(s.Secrets, from.GetSecrets(), ref.Name)
+		s.Secrets = withObject(s.Secrets, from.GetSecrets(), ref.Name)
 	}
 	for _, ref := range svc.Task.GetConfigs() {
-		s.Configs = with(s.Configs, from.GetConfigs(), ref.Name)
+		s.Configs = withObject(s.Configs, from.GetConfigs(), ref.Name)
 	}
 }
 
-// with returns a copy of a sorted list that has the object of that name from others, if there is one.
-func with[T interface{ GetName() string }](list, others []T, name string) []T {
+// withObject returns a copy of a sorted list that has the object of that name from others, if there is one.
+func withObject[T interface{ GetName() string }](list, others []T, name string) []T {
 	isIt := func(x T) bool { return x.GetName() == name }
 	if i := slices.IndexFunc(others, isIt); i >= 0 {
 		list = append(slices.DeleteFunc(slices.Clone(list), isIt), others[i])
@@ -118,4 +131,12 @@ func keepGenerations(v state.View, stack *api.StackSpec) {
 			svc.Task.Generation = max(svc.Task.Generation, old.Spec.Task.GetGeneration())
 		}
 	}
+}
+
+// Running returns the spec that a stack runs or is being updated to, or nil if there is no such stack.
+func Running(v state.View, stack string) *api.StackSpec {
+	if st := v.Stack(stack); st != nil && !st.Removed {
+		return Effective(v, st)
+	}
+	return nil
 }

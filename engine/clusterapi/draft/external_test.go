@@ -39,7 +39,7 @@ func TestExternalObjects(t *testing.T) {
 					t.Fatal(r.Err)
 				}
 			}
-			err := externalObjects(s.View(), stack)
+			err := checkExternalObjects(s.View(), stack)
 			if (err != nil) != c.refused ||
 				err != nil && (!strings.Contains(err.Error(), "docker network create shared") ||
 					!strings.Contains(err.Error(), "docker volume create data")) {

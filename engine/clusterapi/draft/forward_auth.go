@@ -19,16 +19,13 @@ func authLoopWarnings(v state.View, stack *api.StackSpec) (all []string) {
 	if !slices.ContainsFunc(own, func(r *api.RouteSpec) bool { return r.ForwardAuth.GetUrl() != "" }) {
 		return nil
 	}
-	routes, others := slices.Clone(own), declaredBy(v, stack.Name, nil).services
+	routes := slices.Clone(own)
+	others := declaredBy(v, stack.Name, nil).services
 	for _, id := range slices.Sorted(maps.Keys(others)) {
 		routes = append(routes, others[id].Routes...)
 	}
 	for start, r := range own {
-		asked := map[int]bool{}
-		for i := spec.AuthRoute(r.ForwardAuth, routes); i >= 0 && !asked[i]; {
-			asked[i], i = true, spec.AuthRoute(routes[i].ForwardAuth, routes)
-		}
-		if asked[start] {
+		if isInAuthLoop(routes, start) { // the stack's own routes come first in routes
 			all = append(all, spec.Problem{Origin: r.Origin, Text: fmt.Sprintf("warning: the forward_auth url of "+
 				"route %s leads back to that route, so requests get status 508 unless a load balancer sends the "+
 				"url elsewhere; give the url's path a route without forward_auth, or pass the service instead",
@@ -36,4 +33,15 @@ func authLoopWarnings(v state.View, stack *api.StackSpec) (all []string) {
 		}
 	}
 	return all
+}
+
+// isInAuthLoop reports whether following the forward_auth urls from routes[start] leads back to that route.
+func isInAuthLoop(routes []*api.RouteSpec, start int) bool {
+	visited := map[int]bool{}
+	next := spec.AuthRoute(routes[start].ForwardAuth, routes)
+	for next >= 0 && !visited[next] {
+		visited[next] = true
+		next = spec.AuthRoute(routes[next].ForwardAuth, routes)
+	}
+	return visited[start]
 }

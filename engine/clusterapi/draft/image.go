@@ -8,58 +8,36 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/spec"
+	"orch/engine/state"
 )
 
-// tag is an image that services name without a digest.
+// tag is an image that nodes are asked about, with the programs that name it and have the same pull policy. Its name
+// has no digest, except when describeImages asks about an image that is resolved already.
 type tag struct {
 	stack, image, pull string
 	services           []*api.ServiceSpec
-	isRefreshed        bool
+	isRefreshed        bool // the operator has asked for its newest image with --refresh
 }
+
+func (t *tag) hasDigest() bool { return t.image != spec.Tag(t.image) }
 
 // addService adds a service to the entry for its tag.
 func addService(tags []*tag, stack string, svc *api.ServiceSpec) []*tag {
 	i := slices.IndexFunc(tags, func(t *tag) bool { return t.image == svc.Task.Image && t.pull == svc.Task.Pull })
 	if i < 0 {
-		i, tags = len(tags), append(tags, &tag{stack: stack, image: svc.Task.Image, pull: svc.Task.Pull})
+		i = len(tags)
+		tags = append(tags, &tag{stack: stack, image: svc.Task.Image, pull: svc.Task.Pull})
 	}
 	tags[i].services = append(tags[i].services, svc)
 	return tags
 }
 
-// resolve replaces the tags of a draft's images by their current digests, so that all tasks of the
-// release run the same image, whenever and wherever they start. old is what the stack runs. It
-// fails if a tag with the pull policy "always" can't be resolved.
-func (b *Builder) resolve(ctx context.Context, old *api.StackSpec, d *Draft) error {
-	var tags []*tag
-	retry := stuck(b.View(), d.Release.Stack)
+// resolveTags replaces the tags of a draft's images by their current digests, so that all tasks of the release run the
+// same image, whenever and wherever they start. old is what the stack runs. It fails if a tag with the pull policy
+// "always" can't be resolved.
+func (b *Builder) resolveTags(ctx context.Context, old *api.StackSpec, d *Draft) error {
 	old = spec.Programs(old)
-	refreshed := map[string]bool{} // all services with such a tag get the new image, as they do with a build
-	programs := spec.Programs(d.Release.Spec).Services
-	for _, svc := range programs {
-		if slices.Contains(d.refresh, hostOf(svc)) {
-			refreshed[svc.Task.Image] = true
-		}
-	}
-	for _, svc := range programs {
-		if !d.pins(hostOf(svc)) || !spec.Moves(svc.Task) {
-			continue
-		}
-		kept := spec.Kept(old, svc)
-		if kept != "" && !(retry && kept == svc.Task.Image) && !refreshed[svc.Task.Image] {
-			d.kept = addService(d.kept, d.Release.Stack, svc)
-			svc.Task.Image = kept
-			continue
-		}
-		planned := slices.IndexFunc(d.planned, func(r *api.ResolvedImage) bool {
-			return r.Image == svc.Task.Image && spec.Tag(r.Resolved) == r.Image
-		})
-		if planned >= 0 {
-			svc.Task.Image = d.planned[planned].Resolved
-			continue
-		}
-		tags = addService(tags, d.Release.Stack, svc)
-	}
+	tags := d.reuseDigests(b.View(), old)
 	if len(tags) == 0 {
 		return nil
 	}
@@ -68,7 +46,6 @@ func (b *Builder) resolve(ctx context.Context, old *api.StackSpec, d *Draft) err
 	errs := make([]error, len(tags))
 	var work sync.WaitGroup
 	for i, t := range tags {
-		t.isRefreshed = refreshed[t.image]
 		work.Go(func() { d.Images[i], errs[i] = b.lookUp(ctx, t, nodes, spec.Before(old, t.services[0])) })
 	}
 	work.Wait()
@@ -78,4 +55,48 @@ func (b *Builder) resolve(ctx context.Context, old *api.StackSpec, d *Draft) err
 		}
 	}
 	return refusal(Blocked, errors.Join(errs...))
+}
+
+// reuseDigests gives programs the images that they keep from the running ones in old, or that a saved plan has
+// resolved. It returns the remaining tags, which nodes have to look up.
+func (d *Draft) reuseDigests(v state.View, old *api.StackSpec) (unresolved []*tag) {
+	programs := spec.Programs(d.Release.Spec).Services
+	refreshed := map[string]bool{} // all services with such a tag get the new image, as they do with a build
+	for _, svc := range programs {
+		if slices.Contains(d.refresh, hostOf(svc)) {
+			refreshed[svc.Task.Image] = true
+		}
+	}
+	isRetry := isStuck(v, d.Release.Stack)
+	for _, svc := range programs {
+		if !d.resolvesTags(hostOf(svc)) || !spec.Moves(svc.Task) {
+			continue
+		}
+		running := spec.Kept(old, svc)
+		lacksDigest := running == svc.Task.Image
+		needsLookup := refreshed[svc.Task.Image] || (isRetry && lacksDigest)
+		if running != "" && !needsLookup {
+			d.keptTags = addService(d.keptTags, d.Release.Stack, svc)
+			svc.Task.Image = running
+		} else if planned := d.plannedImage(svc.Task.Image); planned != nil {
+			svc.Task.Image = planned.Resolved
+		} else {
+			unresolved = addService(unresolved, d.Release.Stack, svc)
+		}
+	}
+	for _, t := range unresolved {
+		t.isRefreshed = refreshed[t.image]
+	}
+	return unresolved
+}
+
+// plannedImage returns what the saved plan has resolved a tag to, or nil. The client sends those entries, so one only
+// counts if it adds nothing but a digest to the tag.
+func (d *Draft) plannedImage(image string) *api.ResolvedImage {
+	for _, planned := range d.planned {
+		if planned.Image == image && spec.Tag(planned.Resolved) == image {
+			return planned
+		}
+	}
+	return nil
 }

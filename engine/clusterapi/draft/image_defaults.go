@@ -11,28 +11,29 @@ import (
 	"orch/engine/state"
 )
 
-// imageDefaults returns what services leave to their image, which a has: the health check, and the paths whose data is
+// imageDefaults returns notes on what services leave to their image: the health check, and the paths whose data is
 // deleted with each task.
-func imageDefaults(services []*api.ServiceSpec, a *api.ImageDigest) []string {
+func imageDefaults(services []*api.ServiceSpec, image *api.ImageDigest) []string {
 	var all []string
-	for _, s := range services {
-		if a.GetHealth() != nil && s.Task.Health == nil && s.Mode != api.ModeJob {
+	for _, svc := range services {
+		if image.GetHealth() != nil && svc.Task.Health == nil && svc.Mode != api.ModeJob {
 			all = append(all, fmt.Sprintf("%s is ready once the image's health check succeeds: %s",
-				s.Name, api.CheckCommand(a.Health)))
+				svc.Name, api.CheckCommand(image.Health)))
 		}
-		if strings.Contains(s.Name, "/") || s.Mode == api.ModeJob {
+		isSidecar := strings.Contains(svc.Name, "/")
+		if isSidecar || svc.Mode == api.ModeJob {
 			continue // a sidecar has the mounts of its task
 		}
-		if s.Task.KeepImageVolumes {
+		if svc.Task.KeepImageVolumes {
 			continue
 		}
-		lost := slices.DeleteFunc(slices.Clone(a.GetVolumes()), func(p string) bool {
-			return slices.ContainsFunc(s.Task.Mounts, func(m *api.Mount) bool {
+		lost := slices.DeleteFunc(slices.Clone(image.GetVolumes()), func(p string) bool {
+			return slices.ContainsFunc(svc.Task.Mounts, func(m *api.Mount) bool {
 				return path.Clean(m.Target) == path.Clean(p)
 			})
 		})
-		if hint := spec.Unkept(nil, s, lost); hint != "" {
-			all = append(all, s.Name+": "+hint)
+		if hint := spec.Unkept(nil, svc, lost); hint != "" {
+			all = append(all, svc.Name+": "+hint)
 		}
 	}
 	return all
@@ -51,7 +52,7 @@ func (d *Draft) noteUnkept(v state.View) {
 		}
 		for t := range v.EachTaskOf(spec.ServiceID(stack.Name, svc.Name)) {
 			if hint := spec.Unkept(stack, svc, t.Status.GetImageVolumes()); hint != "" && state.Live(t) {
-				d.Warnings = append(d.Warnings, "note: "+svc.Name+": "+hint)
+				d.warn("note: " + svc.Name + ": " + hint)
 				break
 			}
 		}

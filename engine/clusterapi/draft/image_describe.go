@@ -3,7 +3,6 @@ package draft
 import (
 	"context"
 	"encoding/json"
-	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -20,6 +19,23 @@ type declaredPaths func(*api.TaskSpec) (paths []string, isKnown bool)
 func (b *Builder) describeImages(
 	ctx context.Context, v state.View, old *api.StackSpec, d *Draft, services []*api.ServiceSpec,
 ) declaredPaths {
+	byImage := b.askAboutPulledImages(ctx, v, old, d, services)
+	return func(task *api.TaskSpec) (paths []string, isKnown bool) {
+		if task.Build != nil {
+			return d.builtPaths(v, task)
+		}
+		for _, a := range byImage[task.Image] {
+			paths = append(paths, a.image.GetVolumes()...)
+		}
+		return paths, slices.ContainsFunc(byImage[task.Image], answer.isDescribed)
+	}
+}
+
+// askAboutPulledImages returns what nodes say about the images of some services that come from registries, by image. It
+// warns of a new image whose VOLUMEs no node knows.
+func (b *Builder) askAboutPulledImages(
+	ctx context.Context, v state.View, old *api.StackSpec, d *Draft, services []*api.ServiceSpec,
+) map[string][]answer {
 	var tags []*tag
 	for _, program := range programsOf(services...) {
 		if program.Task.Build == nil {
@@ -30,9 +46,10 @@ func (b *Builder) describeImages(
 	if len(tags) > 0 {
 		nodes = b.withDocker(ctx)
 	}
-	retry := stuck(v, d.Release.Stack)
+	isRetry := isStuck(v, d.Release.Stack)
+	// An image is new to a program if the mounts of the running task don't show its VOLUMEs.
 	isNew := func(program *api.ServiceSpec) bool {
-		return retry || !isDescribedBy(taskOf(old, hostOf(program)), taskOf(d.Release.Spec, hostOf(program)), program)
+		return isRetry || !isDescribedBy(taskOf(old, hostOf(program)), taskOf(d.Release.Spec, hostOf(program)), program)
 	}
 	answers := make([][]answer, len(tags))
 	var work sync.WaitGroup
@@ -43,36 +60,30 @@ func (b *Builder) describeImages(
 	byImage := map[string][]answer{}
 	for i, t := range tags {
 		byImage[t.image] = append(byImage[t.image], answers[i]...)
-		// A tag that couldn't be resolved has a note already.
-		if t.image != spec.Tag(t.image) && len(answers[i]) > 0 && slices.ContainsFunc(t.services, isNew) &&
-			!slices.ContainsFunc(answers[i], answer.isDescribed) {
-			d.Warnings = append(d.Warnings, fmt.Sprintf("warning: cannot find out which VOLUMEs image %s has (%s). "+
+		if !t.hasDigest() {
+			continue // a tag that couldn't be resolved has a note already
+		}
+		noNodeKnows := len(answers[i]) > 0 && !slices.ContainsFunc(answers[i], answer.isDescribed)
+		if noNodeKnows && slices.ContainsFunc(t.services, isNew) {
+			d.warnf("warning: cannot find out which VOLUMEs image %s has (%s). "+
 				"If it has a new one, %s won't start until you deploy again.",
-				spec.Tag(t.image), problems(answers[i]), t.services[0].Name))
+				spec.Tag(t.image), describeProblems(answers[i]), t.services[0].Name)
 		}
 	}
-	return func(t *api.TaskSpec) (paths []string, isKnown bool) {
-		if t.Build != nil {
-			return d.builtPaths(v, t)
-		}
-		for _, a := range byImage[t.Image] {
-			paths, isKnown = append(paths, a.image.GetVolumes()...), isKnown || a.isDescribed()
-		}
-		return paths, isKnown
-	}
+	return byImage
 }
 
 // isDescribed reports whether a node knows an image's VOLUMEs. Older agents don't say that, but list them.
 func (a answer) isDescribed() bool { return a.image.GetDescribed() || len(a.image.GetVolumes()) > 0 }
 
-// isDescribedBy reports whether the deployed task was, which may be nil, shows all VOLUMEs that one of the programs of
+// isDescribedBy reports whether the deployed task old, which may be nil, shows all VOLUMEs that one of the programs of
 // its successor needs: it has the same image, and loses no mount that may have covered one.
-func isDescribedBy(was, next *api.TaskSpec, program *api.ServiceSpec) bool {
+func isDescribedBy(old, next *api.TaskSpec, program *api.ServiceSpec) bool {
 	isLost := func(m *api.Mount) bool {
 		return !slices.ContainsFunc(next.Mounts, func(o *api.Mount) bool { return o.Target == m.Target })
 	}
-	return was.GetKeepImageVolumes() && slices.Contains(imagesOf(was), program.Task.Image) &&
-		!slices.ContainsFunc(was.Mounts, isLost)
+	return old.GetKeepImageVolumes() && slices.Contains(imagesOf(old), program.Task.Image) &&
+		!slices.ContainsFunc(old.Mounts, isLost)
 }
 
 // askForVolumes asks nodes about an image that a release names. Only if none has it, and it is new to its services, do
@@ -83,25 +94,27 @@ func (b *Builder) askForVolumes(ctx context.Context, t *tag, nodes []*api.Node, 
 		return nil
 	}
 	login := b.loginFor(ctx, t)
-	fit := resolvers(t, login.prefer(withTasksFirst(v, t, nodes)))
-	answers := make([]answer, len(fit))
+	asked := resolvers(t, login.prefer(withTasksFirst(v, t, nodes)))
+	answers := make([]answer, len(asked))
 	var work sync.WaitGroup
-	for i, n := range fit {
+	for i, n := range asked {
 		work.Go(func() {
 			answers[i] = b.askNode(ctx, n, &api.ImageQuery{Image: t.image, Describe: true, LocalOnly: true})
 		})
 	}
 	work.Wait()
-	if !isNew || t.image == spec.Tag(t.image) || t.pull == api.PullNever {
+	if !isNew || !t.hasDigest() || t.pull == api.PullNever {
 		return answers
 	}
+
+	// One node after the other reads the image from the registry, until one succeeds.
 	ctx, cancel := context.WithTimeout(ctx, resolveAlwaysTimeout)
 	defer cancel()
-	for i, n := range fit {
+	for i, n := range asked {
 		if ctx.Err() != nil || slices.ContainsFunc(answers, answer.isDescribed) {
 			break
 		}
-		if answers[i].err == nil { // otherwise it would use up the time of the others
+		if answers[i].err == nil { // a node that didn't respond above would use up the time of the others
 			q := &api.ImageQuery{Image: t.image, Describe: true, Pull: api.PullAlways, Stack: t.stack}
 			q.Credential, _ = login.credentialFor(n) // resolving the tag has said why there is none
 			answers[i] = b.askNode(ctx, n, q)
@@ -112,14 +125,13 @@ func (b *Builder) askForVolumes(ctx context.Context, t *tag, nodes []*api.Node, 
 
 // withTasksFirst returns nodes with those first that have had tasks of a tag's services, and so may have its image.
 func withTasksFirst(v state.View, t *tag, nodes []*api.Node) []*api.Node {
-	has := map[string]bool{}
+	hadTask := map[string]bool{}
 	for _, program := range t.services {
 		for task := range v.EachTaskOf(spec.ServiceID(t.stack, hostOf(program))) {
-			has[task.NodeId] = true
+			hadTask[task.NodeId] = true
 		}
 	}
-	with := slices.DeleteFunc(slices.Clone(nodes), func(n *api.Node) bool { return !has[n.Id] })
-	return append(with, slices.DeleteFunc(slices.Clone(nodes), func(n *api.Node) bool { return has[n.Id] })...)
+	return matchingFirst(nodes, func(n *api.Node) bool { return hadTask[n.Id] })
 }
 
 // builtPaths returns the VOLUMEs of a task's built images. In a plan, those may not exist yet.
@@ -129,7 +141,9 @@ func (d *Draft) builtPaths(v state.View, t *api.TaskSpec) (paths []string, isKno
 		var stored struct {
 			Config struct{ Volumes map[string]any }
 		}
-		isKnown = json.Unmarshal(d.imageRow(v, image.Id).GetConfig(), &stored) == nil && isKnown
+		if err := json.Unmarshal(d.imageRow(v, image.Id).GetConfig(), &stored); err != nil {
+			isKnown = false
+		}
 		paths = append(paths, slices.Sorted(maps.Keys(stored.Config.Volumes))...)
 	}
 	return paths, isKnown

@@ -2,7 +2,6 @@ package draft
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"sync"
 
@@ -19,27 +18,29 @@ func (b *Builder) LookUpImages(ctx context.Context, stack *api.StackSpec) []*api
 			tags = addService(tags, stack.Name, program)
 		}
 	}
-	nodes, all := b.withDocker(ctx), make([]*api.ImageLookup, len(tags))
+	nodes := b.withDocker(ctx)
+	all := make([]*api.ImageLookup, len(tags))
 	var work sync.WaitGroup
 	for i, t := range tags {
-		work.Go(func() { all[i] = lookupOf(t, b.askAbout(ctx, t, nodes, false)) })
+		work.Go(func() { all[i] = lookupOf(t, b.askAbout(ctx, t, nodes, mayCostPull)) })
 	}
 	work.Wait()
 	return all
 }
 
+// lookupOf combines the nodes' answers. An image only counts as absent if the registry has said so to all of them.
 func lookupOf(t *tag, answers []answer) *api.ImageLookup {
 	out := &api.ImageLookup{Image: t.image}
 	hasIt := func(a answer) bool { return a.isLocal() || a.image.GetDigest() != "" }
-	isAnswer := func(a answer) bool { return a.err == nil && !a.image.Silent }
+	isConclusive := func(a answer) bool { return a.err == nil && !a.image.Silent } // the node and its Docker responded
 	switch {
-	case slices.ContainsFunc(answers, hasIt), len(answers) > 0 && errors.Is(answers[0].err, errUnknownRegistry):
+	case slices.ContainsFunc(answers, hasIt), wasNotAsked(answers):
 		return out
-	case !slices.ContainsFunc(answers, isAnswer):
-		out.Unknown = problems(answers)
+	case !slices.ContainsFunc(answers, isConclusive):
+		out.Unknown = describeProblems(answers)
 		return out
 	}
-	out.Problem = problems(answers)
+	out.Problem = describeProblems(answers)
 	out.Absent = !slices.ContainsFunc(answers, func(a answer) bool { return !a.image.GetAbsent() })
 	return out
 }

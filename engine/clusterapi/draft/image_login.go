@@ -3,7 +3,6 @@ package draft
 import (
 	"context"
 	"fmt"
-	"slices"
 
 	"orch/engine/api"
 	"orch/engine/security/ca"
@@ -25,7 +24,8 @@ type tagLogin struct {
 func (b *Builder) loginFor(ctx context.Context, t *tag) tagLogin {
 	v := b.View()
 	row := registry.Select(v.RegistryLogins(), registry.HostOf(t.image), t.stack)
-	return tagLogin{v, b.Key, t.stack, row, row != nil && !registry.MayDeploy(v, ca.From(ctx), t.stack)}
+	restricted := row != nil && !registry.MayDeploy(v, ca.From(ctx), t.stack)
+	return tagLogin{view: v, key: b.Key, stack: t.stack, row: row, restricted: restricted}
 }
 
 func (l tagLogin) isWithheldFrom(n *api.Node) bool {
@@ -34,15 +34,7 @@ func (l tagLogin) isWithheldFrom(n *api.Node) bool {
 
 // prefer returns nodes with those first that may have the login.
 func (l tagLogin) prefer(nodes []*api.Node) []*api.Node {
-	var with, without []*api.Node
-	for _, n := range nodes {
-		if l.isWithheldFrom(n) {
-			without = append(without, n)
-		} else {
-			with = append(with, n)
-		}
-	}
-	return slices.Concat(with, without)
+	return matchingFirst(nodes, func(n *api.Node) bool { return !l.isWithheldFrom(n) })
 }
 
 // credentialFor returns the credential for a query to a node, or why the node doesn't get it.

@@ -32,45 +32,63 @@ type answer struct {
 func (a answer) isLocal() bool        { return a.image.GetLocal() }
 func (a answer) isFromRegistry() bool { return a.image.GetDigest() != "" && a.image.Problem == "" }
 
+// wasNotAsked reports whether askAbout has contacted no node, because the caller may not reach the tag's registry.
+func wasNotAsked(answers []answer) bool {
+	return len(answers) > 0 && errors.Is(answers[0].err, errUnknownRegistry)
+}
+
+// lookupCost says whether nodes may send requests that registries count as pulls.
+type lookupCost int
+
+const (
+	mayCostPull lookupCost = iota
+	freeOnly
+)
+
 // lookUp resolves a tag on nodes where its tasks may run. before is its image in the previous release, or "".
 func (b *Builder) lookUp(ctx context.Context, t *tag, nodes []*api.Node, before string) (*api.ResolvedImage, error) {
-	answers := b.askAbout(ctx, t, nodes, false)
+	answers := b.askAbout(ctx, t, nodes, mayCostPull)
 	out, err := choose(t, before, answers)
 	for _, a := range answers {
-		if own := a.image; out.Declares == nil && own != nil &&
-			(own.Local || out.Resolved == t.image+"@"+own.Digest) {
-			out.Declares = imageDefaults(t.services, own)
+		if a.image == nil {
+			continue
+		}
+		isChosenImage := a.isLocal() || out.Resolved == t.image+"@"+a.image.Digest
+		if isChosenImage && out.Declares == nil {
+			out.Declares = imageDefaults(t.services, a.image)
 		}
 	}
 	return out, err
 }
 
 // askAbout returns what nodes know about a tag. Only the first node asks the registry; the others do if it fails.
-func (b *Builder) askAbout(ctx context.Context, t *tag, nodes []*api.Node, unmetered bool) []answer {
+func (b *Builder) askAbout(ctx context.Context, t *tag, nodes []*api.Node, cost lookupCost) []answer {
 	if !mayAskAbout(ctx, b.View(), t) {
 		return []answer{{err: errUnknownRegistry}}
 	}
 	login := b.loginFor(ctx, t)
-	fit := resolvers(t, login.prefer(nodes))
-	answers := make([]answer, len(fit))
+	eligible := resolvers(t, login.prefer(nodes))
+	answers := make([]answer, len(eligible))
 	var work sync.WaitGroup
 	start := func(i int, localOnly bool) {
-		localOnly = localOnly || t.pull == api.PullNever
-		q := &api.ImageQuery{Image: t.image, Pull: t.pull, LocalOnly: localOnly, Unmetered: unmetered, Stack: t.stack}
-		var withheld error
-		q.Credential, withheld = login.credentialFor(fit[i])
+		credential, withheld := login.credentialFor(eligible[i])
+		query := &api.ImageQuery{
+			Image: t.image, Pull: t.pull, Stack: t.stack, Credential: credential,
+			LocalOnly: localOnly || t.pull == api.PullNever, Unmetered: cost == freeOnly,
+		}
 		work.Go(func() {
-			if answers[i] = b.askNode(ctx, fit[i], q); withheld != nil && answers[i].image.GetProblem() != "" {
+			answers[i] = b.askNode(ctx, eligible[i], query)
+			if withheld != nil && answers[i].image.GetProblem() != "" {
 				answers[i].image.Problem += "; " + withheld.Error()
 			}
 		})
 	}
-	for i := range fit {
+	for i := range eligible {
 		start(i, i > 0)
 	}
 	work.Wait()
 	if !slices.ContainsFunc(answers, func(a answer) bool { return a.isLocal() || a.isFromRegistry() }) {
-		for i := 1; i < len(fit); i++ {
+		for i := 1; i < len(eligible); i++ {
 			start(i, false)
 		}
 		work.Wait()
@@ -80,8 +98,8 @@ func (b *Builder) askAbout(ctx context.Context, t *tag, nodes []*api.Node, unmet
 
 // resolvers returns the first few nodes on which a tag's tasks may run.
 func resolvers(t *tag, nodes []*api.Node) []*api.Node {
-	fit := slices.DeleteFunc(slices.Clone(nodes), func(n *api.Node) bool { return !spec.Fits(t.services[0], n) })
-	return fit[:min(len(fit), maxResolvers)]
+	eligible := filter(nodes, func(n *api.Node) bool { return spec.Fits(t.services[0], n) })
+	return eligible[:min(len(eligible), maxResolvers)]
 }
 
 func (b *Builder) askNode(ctx context.Context, n *api.Node, q *api.ImageQuery) answer {
@@ -99,12 +117,10 @@ func (b *Builder) askNode(ctx context.Context, n *api.Node, q *api.ImageQuery) a
 	return answer{n.Name, a.GetImage(), err}
 }
 
-// choose combines the nodes' answers: the registry's digest, unless the image exists only on a node. If no registry
-// answered, it is the digest of the previous release, or else that of a node's own image; with the pull policy
-// "always", that is an error as well.
+// choose combines the nodes' answers: the registry's digest, unless the image exists only on a node.
 func choose(t *tag, before string, answers []answer) (*api.ResolvedImage, error) {
 	out := &api.ResolvedImage{Image: t.image, Resolved: t.image}
-	wasPinned := before != "" && before != t.image
+	hadDigest := before != "" && before != t.image
 	if slices.ContainsFunc(answers, answer.isLocal) {
 		if t.isRefreshed {
 			out.Note = fmt.Sprintf("image %s: nodes have a local image with this tag, so --refresh can't update it; "+
@@ -115,7 +131,7 @@ func choose(t *tag, before string, answers []answer) (*api.ResolvedImage, error)
 	if i := slices.IndexFunc(answers, answer.isFromRegistry); i >= 0 {
 		a := answers[i]
 		out.Resolved = t.image + "@" + a.image.Digest
-		if wasPinned && before != out.Resolved {
+		if hadDigest && before != out.Resolved {
 			out.Previous = before
 		}
 		if a.image.Metered != "" {
@@ -124,43 +140,54 @@ func choose(t *tag, before string, answers []answer) (*api.ResolvedImage, error)
 		}
 		return out, nil
 	}
-	failure := fmt.Sprintf("cannot resolve image %s (%s)", t.image, problems(answers))
-	own := slices.IndexFunc(answers, func(a answer) bool { return a.image.GetDigest() != "" })
+	return chooseWithoutRegistry(t, before, answers)
+}
+
+// chooseWithoutRegistry falls back to the digest of the previous release, or else to that of a node's own image. With
+// --refresh or the pull policy "always", it returns an error as well.
+func chooseWithoutRegistry(t *tag, before string, answers []answer) (*api.ResolvedImage, error) {
+	out := &api.ResolvedImage{Image: t.image, Resolved: t.image}
+	hadDigest := before != "" && before != t.image
+	failure := fmt.Sprintf("cannot resolve image %s (%s)", t.image, describeProblems(answers))
+	cached := slices.IndexFunc(answers, func(a answer) bool { return a.image.GetDigest() != "" })
 	switch {
-	case len(answers) > 0 && errors.Is(answers[0].err, errUnknownRegistry):
+	case wasNotAsked(answers):
 		out.Note = failure
 		return out, nil
 	case t.isRefreshed:
 		return out, errors.New(failure + ". Nothing was changed, because --refresh needs the registry: try again later")
-	case wasPinned:
-		out.Resolved, out.Note = before, failure+": the image of the previous release is kept"
-	case own >= 0:
-		out.Resolved = t.image + "@" + answers[own].image.Digest
-		out.Note = fmt.Sprintf("%s: the image that node %s has is used", failure, answers[own].node)
+	case hadDigest:
+		out.Resolved = before
+		out.Note = failure + ": the image of the previous release is kept"
+	case cached >= 0:
+		out.Resolved = t.image + "@" + answers[cached].image.Digest
+		out.Note = fmt.Sprintf("%s: the image that node %s has is used", failure, answers[cached].node)
 	default:
 		out.Note = failure + ": each node uses the image that it has, or pulls it; " +
 			"`orch service restart` resolves it again"
 	}
 	// Without a node, a service that has no digest runs no image that could be stale: its tasks pull when they start.
-	if t.pull == api.PullAlways && (len(answers) > 0 || wasPinned) {
+	if t.pull == api.PullAlways && (len(answers) > 0 || hadDigest) {
 		return out, fmt.Errorf(`%s. Nothing was changed, because service %s has pull = "always": try again later, `+
 			`or set pull = "missing" to use the image that the cluster has`, failure, t.services[0].Name)
 	}
 	return out, nil
 }
 
-// problems returns why nodes could not resolve a tag, each reason once.
-func problems(answers []answer) string {
+// describeProblems returns why nodes could not resolve a tag, each reason once.
+func describeProblems(answers []answer) string {
 	if len(answers) == 0 {
 		return "no node with Docker that it may run on is up"
 	}
 	var all []string
 	seen := map[string]bool{}
 	for _, a := range answers {
-		if problem := a.image.GetProblem(); a.err != nil {
+		problem := a.image.GetProblem()
+		if a.err != nil {
 			all = append(all, a.err.Error())
 		} else if !seen[problem] {
-			all, seen[problem] = append(all, fmt.Sprintf("node %s: %s", a.node, problem)), true
+			all = append(all, fmt.Sprintf("node %s: %s", a.node, problem))
+			seen[problem] = true
 		}
 	}
 	return strings.Join(all, "; ")

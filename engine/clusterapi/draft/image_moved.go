@@ -11,15 +11,17 @@ import (
 
 // movedTags returns notes for a plan about the tags whose services keep their image although the tag has moved, and
 // about those that could not be checked.
-func (b *Builder) movedTags(ctx context.Context, kept []*tag) []*api.ResolvedImage {
-	kept = slices.DeleteFunc(slices.Clone(kept), func(t *tag) bool { return t.services[0].Task.Image == t.image })
-	if len(kept) == 0 { // none has a digest to compare
+func (b *Builder) movedTags(ctx context.Context, tags []*tag) []*api.ResolvedImage {
+	keepsDigest := func(t *tag) bool { return t.services[0].Task.Image != t.image }
+	tags = filter(tags, keepsDigest)
+	if len(tags) == 0 { // none has a digest to compare
 		return nil
 	}
-	nodes, notes := b.withDocker(ctx), make([]*api.ResolvedImage, len(kept))
+	nodes := b.withDocker(ctx)
+	notes := make([]*api.ResolvedImage, len(tags))
 	var work sync.WaitGroup
-	for i, t := range kept {
-		work.Go(func() { notes[i] = movedTag(t, b.askAbout(ctx, t, nodes, true)) })
+	for i, t := range tags {
+		work.Go(func() { notes[i] = movedTag(t, b.askAbout(ctx, t, nodes, freeOnly)) })
 	}
 	work.Wait()
 	return slices.DeleteFunc(notes, func(r *api.ResolvedImage) bool { return r == nil })
@@ -36,7 +38,8 @@ func movedTag(t *tag, answers []answer) *api.ResolvedImage {
 	}
 	i := slices.IndexFunc(answers, answer.isFromRegistry)
 	if i < 0 {
-		out.Note = fmt.Sprintf("image %s: cannot check whether the tag has moved (%s)", t.image, problems(answers))
+		out.Note = fmt.Sprintf("image %s: cannot check whether the tag has moved (%s)",
+			t.image, describeProblems(answers))
 		return out
 	}
 	for _, svc := range t.services {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"path"
 	"slices"
-	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -18,8 +17,8 @@ import (
 // carryImageVolumes gives a draft's services the volumes that they have had for VOLUMEs, until their images are known.
 func (d *Draft) carryImageVolumes(v state.View) {
 	stack := d.Release.Spec
-	old := stack
-	if d.bundle != nil {
+	old := stack // an operator's change starts from a release, which has those volumes already
+	if d.isFromPlaybook() {
 		old = Running(v, stack.Name)
 	}
 	for _, svc := range stack.Services {
@@ -35,28 +34,18 @@ func (d *Draft) carryImageVolumes(v state.View) {
 // ask for that. old is what the stack runs, or nil.
 func (b *Builder) fillImageVolumes(ctx context.Context, v state.View, old *api.StackSpec, d *Draft) error {
 	stack := d.Release.Spec
-	services := slices.DeleteFunc(slices.Clone(stack.Services), func(svc *api.ServiceSpec) bool {
-		return !svc.Task.KeepImageVolumes || !d.pins(svc.Name)
+	services := filter(stack.Services, func(svc *api.ServiceSpec) bool {
+		return svc.Task.KeepImageVolumes && d.resolvesTags(svc.Name)
 	})
-	declared, changed := b.describeImages(ctx, v, old, d, services), false
+	volumesOf := b.describeImages(ctx, v, old, d, services)
+	changed := false
 	for _, svc := range services {
-		was := taskOf(old, svc.Name)
-		var paths []string
-		// Only a playbook drops a volume, because only that asks for confirmation.
-		mayDrop := d.bundle != nil && !slices.Equal(imagesOf(was), imagesOf(svc.Task))
-		for _, program := range programsOf(svc) {
-			own, isKnown := declared(program.Task)
-			paths, mayDrop = append(paths, own...), mayDrop && isKnown
+		oldTask := taskOf(old, svc.Name)
+		if spec.KeepPaths(stack, svc, d.pathsToKeep(v, svc, oldTask, volumesOf)) {
+			changed = true
 		}
-		paths = slices.DeleteFunc(paths, func(p string) bool { // an older agent would refuse the task
-			return api.IsScratchPath(p) && !slices.Contains(spec.KeptPaths(svc.Task), path.Clean(p)) && !hasOldNodes(v)
-		})
-		if !mayDrop {
-			paths = append(paths, spec.KeptPaths(svc.Task)...)
-		}
-		changed = spec.KeepPaths(stack, svc, paths) || changed
-		d.noteImageVolumes(svc, was)
-		if err := checkNotShared(svc, declared); err != nil {
+		d.noteImageVolumes(svc, oldTask)
+		if err := checkNotShared(svc, volumesOf); err != nil {
 			return err
 		}
 		if len(spec.KeptPaths(svc.Task)) > 0 {
@@ -72,13 +61,40 @@ func (b *Builder) fillImageVolumes(ctx context.Context, v state.View, old *api.S
 	return b.recheckVolumes(v, old, d)
 }
 
+// pathsToKeep returns the paths at which a service gets volumes for VOLUMEs. oldTask is its running task, or nil.
+func (d *Draft) pathsToKeep(
+	v state.View, svc *api.ServiceSpec, oldTask *api.TaskSpec, volumesOf declaredPaths,
+) []string {
+	carried := spec.KeptPaths(svc.Task)
+	var paths []string
+	knowsAll := true
+	for _, program := range programsOf(svc) {
+		own, isKnown := volumesOf(program.Task)
+		knowsAll = knowsAll && isKnown
+		for _, p := range own {
+			// A scratch path gets no new volume, unless an older agent would refuse the task without one.
+			isNewScratchPath := api.IsScratchPath(p) && !slices.Contains(carried, path.Clean(p))
+			if !isNewScratchPath || hasOldNodes(v) {
+				paths = append(paths, p)
+			}
+		}
+	}
+	// A volume is only dropped for other images that are known to lack its VOLUME. And only a playbook drops one,
+	// because only that asks for confirmation.
+	hasOtherImages := !slices.Equal(imagesOf(oldTask), imagesOf(svc.Task))
+	if d.isFromPlaybook() && hasOtherImages && knowsAll {
+		return paths
+	}
+	return append(paths, carried...)
+}
+
 // checkNotShared refuses a VOLUME that two programs of a task have. Docker would give each its own, but the programs of
 // a task have the same mounts.
-func checkNotShared(svc *api.ServiceSpec, declared declaredPaths) error {
+func checkNotShared(svc *api.ServiceSpec, volumesOf declaredPaths) error {
 	for _, kept := range spec.KeptPaths(svc.Task) {
 		var names []string
 		for _, program := range programsOf(svc) {
-			own, _ := declared(program.Task)
+			own, _ := volumesOf(program.Task)
 			if slices.ContainsFunc(own, func(p string) bool { return path.Clean(p) == kept }) {
 				names = append(names, program.Name)
 			}
@@ -128,36 +144,42 @@ func (b *Builder) recheckVolumes(v state.View, old *api.StackSpec, d *Draft) err
 		return err
 	}
 	err := d.checkData(v)
-	seen := map[string]bool{}
-	d.Warnings = slices.DeleteFunc(d.Warnings, func(w string) (isRepeated bool) {
-		isRepeated, seen[w] = seen[w], true
-		return isRepeated
-	})
+	d.Warnings = withoutRepeats(d.Warnings) // the checks have added their warnings a second time
 	return err
+}
+
+func withoutRepeats(texts []string) (unique []string) {
+	seen := map[string]bool{}
+	for _, text := range texts {
+		if !seen[text] {
+			seen[text] = true
+			unique = append(unique, text)
+		}
+	}
+	return unique
 }
 
 // noteImageVolumes tells an operator what the volumes for VOLUMEs cost, whenever a service with them is replaced. One
 // that an earlier version has given to a scratch path is always named.
-func (d *Draft) noteImageVolumes(svc *api.ServiceSpec, was *api.TaskSpec) {
+func (d *Draft) noteImageVolumes(svc *api.ServiceSpec, oldTask *api.TaskSpec) {
 	kept := spec.KeptPaths(svc.Task)
-	if slices.ContainsFunc(kept, api.IsScratchPath) ||
-		len(kept) > 0 && (was == nil || spec.Version(was) != spec.Version(svc.Task)) {
-		d.Warnings = append(d.Warnings, fmt.Sprintf("note: %s keeps its image's data in %s, so its tasks stay on "+
+	if len(kept) == 0 {
+		return
+	}
+	isReplaced := oldTask == nil || spec.Version(oldTask) != spec.Version(svc.Task)
+	if isReplaced || slices.ContainsFunc(kept, api.IsScratchPath) {
+		d.warnf("note: %s keeps its image's data in %s, so its tasks stay on "+
 			"their nodes, and stop before they are replaced. If that data may be lost, %s.",
-			svc.Name, prose.List(kept), spec.WithoutImageVolumes(svc)))
+			svc.Name, prose.List(kept), spec.WithoutImageVolumes(svc))
 	}
 }
 
 func stopFirst(p *api.RolloutPolicy) *api.RolloutPolicy {
-	if p = proto.CloneOf(p); p != nil {
+	p = proto.CloneOf(p)
+	if p != nil {
 		p.Order = api.OrderStopFirst
 	}
 	return p
-}
-
-// programsOf returns a service and its sidecars, as in spec.Programs.
-func programsOf(services ...*api.ServiceSpec) []*api.ServiceSpec {
-	return spec.Programs(&api.StackSpec{Services: services}).Services
 }
 
 // imagesOf returns the images of a task, which may be nil, and of its sidecars.
@@ -166,10 +188,4 @@ func imagesOf(t *api.TaskSpec) (all []string) {
 		all = append(all, program.Task.GetImage())
 	}
 	return all
-}
-
-// hostOf returns the name of the service that a program belongs to.
-func hostOf(program *api.ServiceSpec) string {
-	name, _, _ := strings.Cut(program.Name, "/")
-	return name
 }

@@ -49,7 +49,8 @@ func connectionsTo(svc *api.ServiceSpec) (needs, instead []string) {
 		return nil, nil
 	}
 	if spec.HasNetworkCheck(svc.Task) {
-		needs, instead = append(needs, "an HTTP or TCP health check"), append(instead, "health.cmd()")
+		needs = append(needs, "an HTTP or TCP health check")
+		instead = append(instead, "health.cmd()")
 	}
 	proxied := func(p *api.PortSpec) bool { return p.Publish > 0 && p.Mode != api.PortHost }
 	switch {
@@ -68,6 +69,7 @@ func onlyIsolated(v state.View, svc *api.ServiceSpec) (isolated *api.Node) {
 	for _, n := range v.Nodes() {
 		switch {
 		case !spec.HasRuntime(n, api.RuntimeDocker) || !spec.Fits(svc, n):
+			continue
 		case spec.Isolated(n) == "":
 			return nil
 		case isolated == nil:
@@ -79,7 +81,8 @@ func onlyIsolated(v state.View, svc *api.ServiceSpec) (isolated *api.Node) {
 
 // refuseUnreachable returns an error if a draft would start or change a stack that has unreachable services.
 func refuseUnreachable(d *Draft) error {
-	if len(d.unreachable) == 0 || len(d.Changes) == 0 && !d.revive {
+	changesNothing := len(d.Changes) == 0 && !d.revive
+	if len(d.unreachable) == 0 || changesNothing {
 		return nil
 	}
 	return refusal(Blocked,

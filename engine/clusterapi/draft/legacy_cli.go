@@ -3,7 +3,6 @@
 package draft
 
 import (
-	"fmt"
 	"slices"
 
 	"orch/engine/api"
@@ -16,20 +15,22 @@ import (
 func (d *Draft) keepForOldCLI(v state.View) error {
 	old := Running(v, d.Release.Stack)
 	for _, svc := range d.Release.Spec.Services {
-		was := spec.Find(old.GetServices(), svc.Name)
-		if was == nil || !spec.IsFromComposeFile(svc) || svc.Labels[spec.CorrectedLabel]+svc.ComposeProject != "" {
+		running := spec.Find(old.GetServices(), svc.Name)
+		isFromNewerCLI := svc.Labels[spec.CorrectedLabel] != "" || svc.ComposeProject != ""
+		if running == nil || !spec.IsFromComposeFile(svc) || isFromNewerCLI {
 			continue
 		}
-		seen := current(v, v.Stack(old.Name)).Spec // after a release that has failed halfway, any CLI goes by this
-		follows := func(m *api.Mount) bool { return spec.ProjectVolume(seen, was, m) != nil }
-		if i := slices.IndexFunc(was.Task.Mounts, follows); i >= 0 {
+		// After a release that has failed halfway, any CLI goes by the current release, not by what services run.
+		seenByCLI := current(v, v.Stack(old.Name)).Spec
+		isProjectFolder := func(m *api.Mount) bool { return spec.ProjectVolume(seenByCLI, running, m) != nil }
+		if i := slices.IndexFunc(running.Task.Mounts, isProjectFolder); i >= 0 {
 			return invalidService(svc, "this version of orch is too old to send the files of %s to the volume of %s: "+
-				"upgrade orch on this machine, and deploy again", was.Task.Mounts[i].Target, svc.Name)
+				"upgrade orch on this machine, and deploy again", running.Task.Mounts[i].Target, svc.Name)
 		}
-		if len(spec.KeptPaths(was.Task)) > 0 {
+		if len(spec.KeptPaths(running.Task)) > 0 {
 			svc.Task.KeepImageVolumes = true
-			d.Warnings = append(d.Warnings, fmt.Sprintf("note: %s keeps the volumes for its image's data, which "+
-				"this version of orch doesn't know of: upgrade orch on this machine", svc.Name))
+			d.warnf("note: %s keeps the volumes for its image's data, which "+
+				"this version of orch doesn't know of: upgrade orch on this machine", svc.Name)
 		}
 	}
 	return nil

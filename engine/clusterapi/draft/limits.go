@@ -38,19 +38,19 @@ func (b *Builder) checkLimits(v state.View, old *api.StackSpec, d *Draft) error 
 	if err != nil || len(found) == 0 {
 		return err
 	}
-	had := map[string]int64{}
+	oldExcess := map[string]int64{}
 	if old != nil {
 		before, err := b.excesses(v, old, current(v, v.Stack(old.Name)).GetParamsJson(), d)
 		if err != nil {
 			return err
 		}
 		for _, e := range before {
-			had[e.subject] = e.by
+			oldExcess[e.subject] = e.by
 		}
 	}
 	found = slices.DeleteFunc(found, func(e excess) bool {
-		before, ok := had[e.subject]
-		return ok && e.by <= before+e.slack
+		before, hadIt := oldExcess[e.subject]
+		return hadIt && e.by <= before+e.slack
 	})
 	if len(found) == 0 {
 		return nil
@@ -72,9 +72,9 @@ func (b *Builder) excesses(v state.View, stack *api.StackSpec, params string, d 
 	if err != nil {
 		return nil, err
 	}
-	m.release(params)
+	m.checkRelease(params)
 	for _, svc := range stack.Services {
-		m.service(svc)
+		m.checkService(svc)
 	}
 	return m.found, nil
 }
@@ -91,9 +91,10 @@ func (m *meter) add(origin, subject string, by int64, format string, args ...any
 	m.found = append(m.found, excess{subject: subject, by: by, problem: problem})
 }
 
-// release checks the size of the release as a whole.
-func (m *meter) release(params string) {
-	s, whose := m.stack, fmt.Sprintf("stack %q: ", m.stack.Name)
+// checkRelease checks the size of the release as a whole.
+func (m *meter) checkRelease(params string) {
+	s := m.stack
+	whose := fmt.Sprintf("stack %q: ", m.stack.Name)
 	size, configs := int64(proto.Size(s)), int64(0)
 	for _, c := range s.Configs {
 		size -= int64(len(c.Content))

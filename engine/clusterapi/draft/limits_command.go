@@ -17,7 +17,8 @@ func (b *Builder) CheckCommand(v state.View, svc *api.Service, task *api.TaskSpe
 		return err
 	}
 	p := program{meter: m, svc: svc.Spec, task: task, isVerbatim: true}
-	if p.env() > p.execLimit() || len(m.found) > 0 {
+	envSize := p.checkEnv() // this also adds the variables that are too large to m.found
+	if envSize > p.execLimit() || len(m.found) > 0 {
 		return nil
 	}
 	p.task = &api.TaskSpec{Env: map[string]string{}, Ulimits: task.Ulimits}
@@ -26,7 +27,7 @@ func (b *Builder) CheckCommand(v state.View, svc *api.Service, task *api.TaskSpe
 		name, value, _ := strings.Cut(e, "=")
 		p.task.Env[name] = value
 	}
-	p.command("", "the command", args, p.env())
+	p.checkArguments("", "the command", args, p.checkEnv())
 	if len(m.found) > 0 {
 		return invalid("%s", m.found[0].problem.Text)
 	}

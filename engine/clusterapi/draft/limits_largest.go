@@ -19,59 +19,71 @@ type part struct {
 // largestPart returns the innermost part of a stack that still has most of the size of what contains it, such as
 // "services[web].labels[notes]". The contents of configs don't count.
 func largestPart(s *api.StackSpec) (origin, path string, size int64) {
-	at, origin := largestField(s), s.Origin
-	for at.message != nil {
-		if o, ok := at.message.(interface{ GetOrigin() string }); ok && o.GetOrigin() != "" {
+	outer := largestField(s)
+	origin = s.Origin
+	for outer.message != nil {
+		if o, ok := outer.message.(interface{ GetOrigin() string }); ok && o.GetOrigin() != "" {
 			origin = o.GetOrigin()
 		}
-		inner := largestField(at.message)
-		if inner.size <= at.size/2 {
+		inner := largestField(outer.message)
+		if inner.size <= outer.size/2 {
 			break
 		}
-		inner.path = at.path + "." + inner.path
-		at = inner
+		inner.path = outer.path + "." + inner.path
+		outer = inner
 	}
-	return origin, at.path, at.size
+	return origin, outer.path, outer.size
 }
 
 // largestField returns the largest field of m, or the element that has most of that field's size.
 func largestField(m proto.Message) (largest part) {
-	m.ProtoReflect().Range(func(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
-		whole, element := part{path: string(f.Name())}, part{}
-		add := func(key any, v protoreflect.Value, extra int) {
-			p := partOf(v)
-			if named, ok := p.message.(interface{ GetName() string }); ok {
-				key = named.GetName()
-			}
-			p.size += int64(extra)
-			if whole.size += p.size; p.size > element.size {
-				p.path = fmt.Sprintf("%s[%.63s]", f.Name(), fmt.Sprint(key))
-				element = p
-			}
+	for field, value := range m.ProtoReflect().Range {
+		if p := measureField(field, value); p.size > largest.size {
+			largest = p
 		}
-		switch {
-		case f.IsMap():
-			v.Map().Range(func(k protoreflect.MapKey, v protoreflect.Value) bool {
-				add(k.String(), v, len(k.String()))
-				return true
-			})
-		case f.IsList():
-			for i := range v.List().Len() {
-				add(i, v.List().Get(i), 0)
-			}
-		default:
-			p := partOf(v)
-			whole.size, whole.message = p.size, p.message
-		}
-		if element.size > whole.size/2 {
-			whole = element
-		}
-		if whole.size > largest.size {
-			largest = whole
-		}
-		return true
-	})
+	}
 	return largest
+}
+
+// measureField returns a field as a part, or else its element that has more than half of its size.
+func measureField(field protoreflect.FieldDescriptor, value protoreflect.Value) part {
+	if !field.IsMap() && !field.IsList() {
+		p := partOf(value)
+		p.path = string(field.Name())
+		return p
+	}
+	whole := part{path: string(field.Name())}
+	var largest part
+	add := func(key any, element part) {
+		whole.size += element.size
+		if element.size > largest.size {
+			largest = element
+			largest.path = elementPath(whole.path, key, element)
+		}
+	}
+	if field.IsMap() {
+		for key, v := range value.Map().Range {
+			entry := partOf(v)
+			entry.size += int64(len(key.String()))
+			add(key.String(), entry)
+		}
+	} else {
+		for i := range value.List().Len() {
+			add(i, partOf(value.List().Get(i)))
+		}
+	}
+	if largest.size > whole.size/2 {
+		return largest
+	}
+	return whole
+}
+
+// elementPath returns a path such as "services[web]". An element without a name goes by its key or index.
+func elementPath(field string, key any, element part) string {
+	if named, ok := element.message.(interface{ GetName() string }); ok {
+		key = named.GetName()
+	}
+	return fmt.Sprintf("%s[%.63s]", field, fmt.Sprint(key))
 }
 
 func partOf(v protoreflect.Value) part {

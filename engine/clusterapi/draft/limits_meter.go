@@ -14,7 +14,7 @@ type meter struct {
 	stack  *api.StackSpec
 	nodes  []*api.Node
 	growth map[string]int64  // by placeholder of a secret: how many bytes longer the value is
-	least  map[string]string // by name of a label: its shortest value on any node; by "": the shortest name of a node
+	least  map[string]string // caches the results of shortest
 	found  []excess
 }
 
@@ -51,14 +51,9 @@ func (m *meter) filledSize(svc *api.ServiceSpec, text string) int64 {
 	if !strings.Contains(text, "${") {
 		return int64(len(text))
 	}
-	var size int64
-	for _, name := range slices.Compact(slices.Sorted(slices.Values(api.SecretsIn(text)))) {
-		for _, forURL := range []bool{false, true} {
-			p := api.SecretPlaceholder(name, forURL)
-			size += int64(strings.Count(text, p)) * m.growth[p]
-		}
-	}
-	names := api.TaskNames{Slot: "1", Node: m.shortest(""), Service: svc.GetName(), Stack: m.stack.Name}
+	// The values of secrets and labels may be long, so they are only counted, and not put into the text.
+	size := m.growthBySecrets(text)
+	names := api.TaskNames{Slot: "1", Node: m.shortest(nodeNameLabel), Service: svc.GetName(), Stack: m.stack.Name}
 	if svc.GetMode() == api.ModeGlobal {
 		names.Slot = names.Node
 	}
@@ -80,19 +75,34 @@ func (m *meter) filledSize(svc *api.ServiceSpec, text string) int64 {
 	return size + int64(len(text))
 }
 
-// shortest returns the shortest value that any node has for a label, or for "" the shortest name of a node.
+// growthBySecrets returns how many bytes longer a text gets when the values of its secrets are filled in.
+func (m *meter) growthBySecrets(text string) (growth int64) {
+	names := slices.Sorted(slices.Values(api.SecretsIn(text)))
+	for _, name := range slices.Compact(names) {
+		for _, forURL := range []bool{false, true} {
+			placeholder := api.SecretPlaceholder(name, forURL)
+			growth += int64(strings.Count(text, placeholder)) * m.growth[placeholder]
+		}
+	}
+	return growth
+}
+
+// nodeNameLabel stands for a node's name where a label is expected.
+const nodeNameLabel = ""
+
+// shortest returns the shortest value that any node has for a label.
 func (m *meter) shortest(label string) string {
-	least, ok := m.least[label]
-	if ok {
+	least, found := m.least[label]
+	if found {
 		return least
 	}
 	for _, n := range m.nodes {
 		value, has := n.Labels[label]
-		if label == "" {
+		if label == nodeNameLabel {
 			value, has = n.Name, true
 		}
-		if has && (!ok || len(value) < len(least)) {
-			least, ok = value, true
+		if has && (!found || len(value) < len(least)) {
+			least, found = value, true
 		}
 	}
 	m.least[label] = least

@@ -34,17 +34,19 @@ const (
 	minCPUsMilli = 10      // of a limit
 )
 
-// service checks what Linux and Docker would refuse when they start a task of svc, or a command in one.
-func (m *meter) service(svc *api.ServiceSpec) {
+// checkService checks what Linux and Docker would refuse when they start a task of svc, or a command in one.
+func (m *meter) checkService(svc *api.ServiceSpec) {
 	noun := "service"
 	if svc.Mode == api.ModeJob {
 		noun = "job"
 	}
-	main := program{m, svc, svc.Task, svc.Origin, fmt.Sprintf("%s %q: ", noun, svc.Name), false}
+	main := program{meter: m, svc: svc, task: svc.Task, origin: svc.Origin}
+	main.whose = fmt.Sprintf("%s %q: ", noun, svc.Name)
 	main.check(svc.Alerts)
 	for _, side := range svc.Task.Sidecars {
 		whose := fmt.Sprintf("%ssidecar %q: ", main.whose, side.Name)
-		program{m, svc, side.Task, cmp.Or(side.Origin, svc.Origin), whose, false}.check(nil)
+		sidecar := program{meter: m, svc: svc, task: side.Task, origin: cmp.Or(side.Origin, svc.Origin), whose: whose}
+		sidecar.check(nil)
 	}
 }
 
@@ -54,46 +56,48 @@ type program struct {
 	svc    *api.ServiceSpec
 	task   *api.TaskSpec
 	origin string
-	whose  string // starts messages
+	whose  string // starts messages, as in `service "web": `
 
 	isVerbatim bool // its arguments have no placeholders
 }
 
 func (p program) check(alerts []*api.AlertSpec) {
-	t, env := p.task, p.env()
-	p.command(p.origin, "its command", slices.Concat(t.Entrypoint, t.Command), env)
+	t := p.task
+	env := p.checkEnv()
+	p.checkArguments(p.origin, "its command", slices.Concat(t.Entrypoint, t.Command), env)
 	if env > p.execLimit() {
-		env = 0 // once is enough to report it
+		env = 0 // the environment alone is too large, which the command has reported already
 	}
-	p.command(cmp.Or(t.Health.GetOrigin(), p.origin), "its health check", t.Health.GetCommand(), env)
-	p.command(cmp.Or(t.Liveness.GetOrigin(), p.origin), "its liveness check", t.Liveness.GetCommand(), env)
+	p.checkArguments(cmp.Or(t.Health.GetOrigin(), p.origin), "its health check", t.Health.GetCommand(), env)
+	p.checkArguments(cmp.Or(t.Liveness.GetOrigin(), p.origin), "its liveness check", t.Liveness.GetCommand(), env)
 	for _, r := range t.Roles {
-		p.command(cmp.Or(r.Check.GetOrigin(), p.origin), fmt.Sprintf("role %q", r.Name), r.Check.GetCommand(), env)
+		origin := cmp.Or(r.Check.GetOrigin(), p.origin)
+		p.checkArguments(origin, fmt.Sprintf("role %q", r.Name), r.Check.GetCommand(), env)
 	}
 	for _, a := range alerts {
-		p.command(cmp.Or(a.Origin, p.origin), fmt.Sprintf("alert %q", a.Name), a.Check.GetCommand(), env)
+		p.checkArguments(cmp.Or(a.Origin, p.origin), fmt.Sprintf("alert %q", a.Name), a.Check.GetCommand(), env)
 	}
 	p.atMost(p.origin, p.whose+"its hostname", p.filledSize(p.svc, t.Hostname), maxHostname, "shorten it")
-	p.path(p.origin, "its workdir", t.Workdir)
+	p.checkPath(p.origin, "its workdir", t.Workdir)
 	for _, mount := range t.Mounts {
 		origin := cmp.Or(mount.Origin, p.origin)
-		p.path(origin, "the target of a mount", mount.Target)
+		p.checkPath(origin, "the target of a mount", mount.Target)
 		if mount.Type == api.MountBind {
-			p.path(origin, "the source of a mount", mount.Source)
+			p.checkPath(origin, "the source of a mount", mount.Source)
 		}
 	}
 	for _, ref := range slices.Concat(t.Secrets, t.Configs) {
-		p.path(p.origin, "the path of "+ref.Name, ref.Path)
+		p.checkPath(p.origin, "the path of "+ref.Name, ref.Path)
 	}
 	if t.Runtime == api.RuntimeDocker {
-		p.resources()
+		p.checkResources()
 	}
 }
 
 const intoFile = "Linux can't start such a program; pass the data in a file, with config() or secret()"
 
-// env checks each variable, and returns the size of all that are not too large.
-func (p program) env() (total int64) {
+// checkEnv checks each variable, and returns the size of all that are not too large.
+func (p program) checkEnv() (total int64) {
 	for _, name := range slices.Sorted(maps.Keys(p.task.Env)) {
 		size := int64(len(name)+1) + p.filledSize(p.svc, p.task.Env[name])
 		if size > maxVariable {
@@ -106,8 +110,8 @@ func (p program) env() (total int64) {
 	return total
 }
 
-// command checks each argument of a command, and all of them together with an environment of env bytes.
-func (p program) command(origin, what string, args []string, env int64) {
+// checkArguments checks each argument of a command, and all of them together with an environment of env bytes.
+func (p program) checkArguments(origin, what string, args []string, env int64) {
 	total := env
 	for i, arg := range args {
 		size := int64(len(arg))
@@ -138,7 +142,7 @@ func (p program) execLimit() int64 {
 	return max(maxVariable+1, min(stack/4, maxExecAnyStack))
 }
 
-func (p program) path(origin, what, path string) {
+func (p program) checkPath(origin, what, path string) {
 	if len(path) <= maxFileName && !api.PerTask(path) {
 		return
 	}
@@ -151,7 +155,7 @@ func (p program) path(origin, what, path string) {
 	p.atMost(origin, p.whose+"a name in "+what, longest, maxFileName, "shorten it")
 }
 
-func (p program) resources() {
+func (p program) checkResources() {
 	r := p.task.Resources
 	origin := cmp.Or(r.GetOrigin(), p.origin)
 	memory := func(field string, size int64) {

@@ -41,7 +41,7 @@ func (b *Builder) awaitNodes(ctx context.Context, timeout time.Duration, matches
 	w := b.Watch()
 	defer w.Stop()
 	for {
-		found := slices.DeleteFunc(b.View().Nodes(), func(n *api.Node) bool { return !matches(n) })
+		found := filter(b.View().Nodes(), matches)
 		if len(found) > 0 {
 			return found
 		}

@@ -35,9 +35,9 @@ func (b *Builder) checkNotify(v state.View, old *api.StackSpec, d *Draft) error 
 			continue
 		}
 		problem := spec.Problem{Origin: n.Origin, Text: fmt.Sprintf("notify() with secret %q is %v", n.Name, err)}
-		isSame := func(was *api.NotifySpec) bool { return !was.Job && was.Name == n.Name }
+		isSame := func(o *api.NotifySpec) bool { return !o.Job && o.Name == n.Name }
 		if slices.ContainsFunc(old.GetNotify(), isSame) && spec.Find(old.Secrets, n.Name).GetDigest() == secret.Digest {
-			d.Warnings = append(d.Warnings, problem.Error())
+			d.warn(problem.Error())
 		} else {
 			problems = append(problems, problem)
 		}

@@ -18,13 +18,15 @@ import (
 
 // Plan returns what a draft would change, with notes about the tags that have moved although it keeps their images.
 func (b *Builder) Plan(ctx context.Context, d *Draft) (*api.Plan, error) {
-	moved := b.movedTags(ctx, d.kept)
+	moved := b.movedTags(ctx, d.keptTags)
 	p, err := b.simulate(ctx, d)
 	if err != nil {
 		return nil, err
 	}
-	p.Spec, p.BaseSource = d.private.Conceal(p.Spec), runningSource(b.View(), p.Stack)
-	p.Images, p.Warnings = slices.Concat(p.Images, moved), slices.Concat(p.Warnings, d.reruns(b.View()))
+	p.Spec = d.private.Conceal(p.Spec)
+	p.BaseSource = runningSource(b.View(), p.Stack)
+	p.Images = slices.Concat(p.Images, moved)
+	p.Warnings = slices.Concat(p.Warnings, d.reruns(b.View()))
 	// A saved plan is deployed without the usual question, because its reader has agreed to it.
 	for _, change := range d.Reverts(b.View(), time.Now()) {
 		p.Warnings = append(p.Warnings, "warning: this reverts what an operator has changed: "+change)
@@ -53,8 +55,8 @@ func (b *Builder) simulate(ctx context.Context, d *Draft) (*api.Plan, error) {
 	return p, nil
 }
 
-// lookFor limits how long the check for a hopeless rollout may delay a release.
-const lookFor = time.Second
+// simulationTimeout limits how long the check for a hopeless rollout may delay a release.
+const simulationTimeout = time.Second
 
 // refuseHopeless returns an error if a rollout of a draft would fail for lack of room. If the simulation
 // takes too long, the release is committed anyway, and its rollouts report the problem themselves.
@@ -62,11 +64,11 @@ func (b *Builder) refuseHopeless(ctx context.Context, d *Draft) error {
 	if !slices.ContainsFunc(d.Changes, func(c *api.Change) bool { return c.Effect == api.EffectRollout }) {
 		return nil
 	}
-	look, cancel := context.WithTimeout(ctx, lookFor)
+	limited, cancel := context.WithTimeout(ctx, simulationTimeout)
 	defer cancel()
-	plan, err := b.simulate(look, d)
-	if look.Err() != nil && ctx.Err() == nil {
-		return nil
+	plan, err := b.simulate(limited, d)
+	if limited.Err() != nil && ctx.Err() == nil {
+		return nil // the simulation has timed out, but the request hasn't
 	}
 	if err != nil {
 		return err
@@ -118,12 +120,12 @@ func planHash(p *api.Plan) string {
 	return spec.Hash(agreed)
 }
 
-// stale returns which part of a plan no longer holds.
-func stale(asked *api.ApplyRequest, now *api.Plan) string {
+// whyStale returns which part of a plan no longer holds.
+func whyStale(req *api.ApplyRequest, now *api.Plan) string {
 	switch {
-	case asked.BaseRelease != now.BaseRelease:
+	case req.BaseRelease != now.BaseRelease:
 		return "there is a newer release"
-	case asked.SpecHash != "" && asked.SpecHash != now.SpecHash:
+	case req.SpecHash != "" && req.SpecHash != now.SpecHash:
 		return "the playbook or its parameters have changed"
 	}
 	return "the ops of its rollouts have changed"

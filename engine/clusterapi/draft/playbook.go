@@ -24,52 +24,21 @@ func (b *Builder) ForPlan(ctx context.Context, req *api.PlanRequest) (*Draft, er
 }
 
 func (b *Builder) fromPlaybook(ctx context.Context, req *api.ApplyRequest, onlyPlan bool) (*Draft, error) {
-	bundle, params := req.Bundle, req.ParamsJson
-	if bundle == nil {
-		return nil, refusal(Invalid, errors.New("there is no bundle"))
+	d, err := b.evaluate(ctx, req)
+	if err != nil {
+		return nil, err
 	}
-	stack, warnings, err := b.Evaluator.Evaluate(ctx, bundle, params)
-	if err == nil && req.Keep {
-		if params, err = keepParams(b.View(), stack.Name, params); err == nil && params != req.ParamsJson {
-			stack, warnings, err = b.Evaluator.Evaluate(ctx, bundle, params)
-		}
-	}
-	switch {
-	case errors.As(err, new(Mistake)):
-		return nil, refusal(Invalid, err)
-	case ctx.Err() != nil:
-		return nil, ctx.Err()
-	case err != nil:
-		return nil, fmt.Errorf("%w: %w", ErrEvaluator, err)
-	}
-	counted, err := b.declaredCounts(ctx, stack.Name)
-	if errors.As(err, new(Mistake)) {
-		warnings = append(warnings, "warning: the stack's previous playbook can no longer be evaluated, so replica "+
-			"counts that operators have set may be reverted; `orch service scale` sets them again")
-	} else if err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrEvaluator, err)
-	}
-	if req.Keep && counted != nil {
-		for _, kept := range scaled(b.View(), counted, stack) {
-			kept.service.Replicas = kept.replicas
-		}
-	}
-	d := &Draft{bundle: bundle, Warnings: warnings, plannedHash: req.SpecHash, newContent: true,
-		pins: func(string) bool { return true }, planned: req.Images, given: req.Secrets,
-		built: req.Builds, onlyPlan: onlyPlan, counted: counted, refresh: req.Refresh, prune: req.Prune,
-		Release: &api.Release{Stack: stack.Name, BundleHash: bundle.Hash, ParamsJson: params, Spec: stack},
+	d.onlyPlan = onlyPlan
+	if err := b.settleCounts(ctx, d, req.Keep); err != nil {
+		return nil, err
 	}
 	if d.Release.Source, err = givenSource(req.Source); err != nil {
 		return nil, err
 	}
-	if d.KeepStopped = req.NoStart; req.NoStart {
-		if err := checkNoStart(b.View(), stack.Name); err != nil {
+	if req.NoStart {
+		if err := checkNoStart(b.View(), d.Release.Stack); err != nil {
 			return nil, err
 		}
-	}
-	d.Release.CausePhrase = phrase.Run
-	if req.Keep {
-		d.Release.CausePhrase = phrase.RunKeep
 	}
 	if err := d.keepForOldCLI(b.View()); err != nil {
 		return nil, err
@@ -81,14 +50,84 @@ func (b *Builder) fromPlaybook(ctx context.Context, req *api.ApplyRequest, onlyP
 		return nil, err
 	}
 	d.noteUnkept(b.View())
-	d.Warnings = append(d.Warnings, missingLabels(b.View(), stack)...)
-	b.awaitFacts(ctx, stack)
-	d.unreachable = unreachable(b.View(), stack)
-	d.Warnings = slices.Concat(d.Warnings, d.unreachable, podmanWarnings(b.View(), stack))
+	b.warnOfNodes(ctx, d)
 	if len(d.Changes) == 0 { // any release brings the functions along
 		d.Changes = d.functionChanges(b.View())
 	}
 	return d, nil
+}
+
+// evaluate runs the playbook of a request, and returns a draft with its spec and the request's options.
+func (b *Builder) evaluate(ctx context.Context, req *api.ApplyRequest) (*Draft, error) {
+	bundle, params := req.Bundle, req.ParamsJson
+	if bundle == nil {
+		return nil, refusal(Invalid, errors.New("there is no bundle"))
+	}
+	stack, warnings, err := b.Evaluator.Evaluate(ctx, bundle, params)
+	if err == nil && req.Keep {
+		// --keep adds the stack's current parameters, but only the first evaluation has shown which stack that is.
+		params, err = keepParams(b.View(), stack.Name, params)
+		if err == nil && params != req.ParamsJson {
+			stack, warnings, err = b.Evaluator.Evaluate(ctx, bundle, params)
+		}
+	}
+	switch {
+	case errors.As(err, new(Mistake)):
+		return nil, refusal(Invalid, err)
+	case ctx.Err() != nil:
+		return nil, ctx.Err()
+	case err != nil:
+		return nil, fmt.Errorf("%w: %w", ErrEvaluator, err)
+	}
+	cause := phrase.Run
+	if req.Keep {
+		cause = phrase.RunKeep
+	}
+	return &Draft{
+		Release: &api.Release{
+			Stack: stack.Name, BundleHash: bundle.Hash, ParamsJson: params, Spec: stack, CausePhrase: cause,
+		},
+		Warnings:     warnings,
+		KeepStopped:  req.NoStart,
+		bundle:       bundle,
+		given:        req.Secrets,
+		built:        req.Builds,
+		resolvesTags: func(string) bool { return true },
+		refresh:      req.Refresh,
+		prune:        req.Prune,
+		planned:      req.Images,
+		plannedHash:  req.SpecHash,
+		newContent:   true,
+	}, nil
+}
+
+// settleCounts finds the replica counts of the previous playbook, which show what operators have scaled since. With
+// --keep, the draft gets the operators' counts.
+func (b *Builder) settleCounts(ctx context.Context, d *Draft, keep bool) error {
+	counted, err := b.declaredCounts(ctx, d.Release.Stack)
+	if errors.As(err, new(Mistake)) {
+		d.warn("warning: the stack's previous playbook can no longer be evaluated, so replica " +
+			"counts that operators have set may be reverted; `orch service scale` sets them again")
+	} else if err != nil {
+		return fmt.Errorf("%w: %w", ErrEvaluator, err)
+	}
+	d.counted = counted
+	if keep && counted != nil {
+		for _, change := range scaledServices(b.View(), counted, d.Release.Spec) {
+			change.service.Replicas = change.replicas
+		}
+	}
+	return nil
+}
+
+// warnOfNodes warns of what the draft's services need, and the nodes that may run them lack.
+func (b *Builder) warnOfNodes(ctx context.Context, d *Draft) {
+	stack := d.Release.Spec
+	d.warn(missingLabels(b.View(), stack)...)
+	b.awaitFacts(ctx, stack)
+	d.unreachable = unreachable(b.View(), stack)
+	d.warn(d.unreachable...)
+	d.warn(podmanWarnings(b.View(), stack)...)
 }
 
 // Check returns an error if the draft of a playbook must not be committed: it differs from the plan that req carries
@@ -110,7 +149,7 @@ func (b *Builder) Check(ctx context.Context, d *Draft, req *api.ApplyRequest) er
 		if plan.Hash != want {
 			return refusal(Stale, fmt.Errorf(
 				"the plan for stack %q is out of date: %s; plan again",
-				d.Release.Stack, stale(req, plan)))
+				d.Release.Stack, whyStale(req, plan)))
 		}
 	}
 	if why := otherFile(b.View(), d.Release, d.bundle); why != "" && !req.Replace {
@@ -119,7 +158,7 @@ func (b *Builder) Check(ctx context.Context, d *Draft, req *api.ApplyRequest) er
 	if req.Force {
 		return nil
 	}
-	if err := intact(d.Broken); err != nil {
+	if err := refuseBroken(d.Broken); err != nil {
 		return err
 	}
 	if err := refuseUnreachable(d); err != nil {

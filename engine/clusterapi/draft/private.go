@@ -21,8 +21,8 @@ func (b *Builder) Private(v state.View, stack string) *spec.Private {
 // SecretValues returns the stored values of a stack's secrets.
 func (b *Builder) SecretValues(v state.View, s *api.StackSpec) (values [][]byte) {
 	for _, sec := range s.Secrets {
-		for _, x := range v.SecretValues(spec.SecretOwner(s.Name, sec), sec.Name) {
-			if value, err := b.Key.Open(state.SecretID(x.Stack, x.Name), x.Sealed); err == nil {
+		for _, stored := range v.SecretValues(spec.SecretOwner(s.Name, sec), sec.Name) {
+			if value, err := b.Key.Open(state.SecretID(stored.Stack, stored.Name), stored.Sealed); err == nil {
 				values = append(values, value)
 			}
 		}

@@ -16,34 +16,60 @@ import (
 
 // takeProjectFiles gives the volumes of a rollback the files that a service had in them in an earlier spec.
 func (d *Draft) takeProjectFiles(from *api.StackSpec, service string) {
-	stack, was := d.Release.Spec, spec.Find(from.GetServices(), service)
-	for _, m := range was.GetTask().GetMounts() {
-		old, vol := spec.ProjectVolume(from, was, m), spec.DeclaredVolume(stack, m.Source)
+	stack := d.Release.Spec
+	oldService := spec.Find(from.GetServices(), service)
+	for _, m := range oldService.GetTask().GetMounts() {
+		old := spec.ProjectVolume(from, oldService, m)
+		vol := spec.DeclaredVolume(stack, m.Source)
 		if old == nil || vol == nil {
 			continue
 		}
-		if vol.Files = proto.CloneOf(old).Files; spec.CheckVolumeFiles(vol) != "" {
-			vol.Files = nil
+		vol.Files = proto.CloneOf(old).Files
+		if spec.CheckVolumeFiles(vol) != "" {
+			vol.Files = nil // it has become a kind of volume that can't have any
 		}
 		for _, f := range vol.Files {
 			config := proto.CloneOf(spec.Find(from.Configs, f.Name))
-			stack.Configs = with(stack.Configs, []*api.ConfigSpec{config}, f.Name)
+			stack.Configs = withObject(stack.Configs, []*api.ConfigSpec{config}, f.Name)
 		}
 	}
 }
 
-// hashProjectFiles sets Mount.files. Where an earlier version has deployed the same files, it only does so if the
-// service's tasks are replaced anyway. old may be nil.
-func (d *Draft) hashProjectFiles(v state.View, old *api.StackSpec, svc *api.ServiceSpec, isReplaced bool) {
-	hash := func(vol *api.VolumeSpec) string { return spec.Hash(&api.VolumeSpec{Files: vol.GetFiles()})[:12] }
+// firstHash says when a mount that runs without a hash of its files gets one. That replaces its tasks, which an upgrade
+// of orch alone must not do.
+type firstHash int
+
+const (
+	ifEdited       firstHash = iota
+	evenIfUnedited           // for tasks that are replaced anyway
+)
+
+// hashProjectFiles sets Mount.files, the hash by which an edit to a project's folder replaces the tasks that mount it.
+// old may be nil.
+func (d *Draft) hashProjectFiles(v state.View, old *api.StackSpec, svc *api.ServiceSpec, when firstHash) {
 	for _, m := range svc.Task.GetMounts() {
 		vol := spec.ProjectVolume(d.Release.Spec, svc, m)
-		if vol == nil || d.bundle == nil && (!d.isRollback || m.Files == "") {
+		// Only playbooks and rollbacks change the files, and a rollback adds no hash that its release didn't have.
+		mayChangeHash := d.isFromPlaybook() || (d.isRollback && m.Files != "")
+		if vol == nil || !mayChangeHash {
 			continue
 		}
-		isHashed := mountAt(taskOf(old, svc.Name), path.Clean(m.Target)).GetFiles() != ""
-		if isHashed || !hasOldNodes(v) && (isReplaced || hash(vol) != hash(spec.DeclaredVolume(old, m.Source))) {
-			m.Files = hash(vol)
+		hash := hashOfFiles(vol)
+		running := mountAt(taskOf(old, svc.Name), path.Clean(m.Target))
+		if running.GetFiles() != "" {
+			m.Files = hash
+			continue
+		}
+		if hasOldNodes(v) {
+			continue // they don't deliver edits
+		}
+		if when == evenIfUnedited || hash != hashOfFiles(spec.DeclaredVolume(old, m.Source)) {
+			m.Files = hash
 		}
 	}
+}
+
+// hashOfFiles returns a short hash of the files of a volume, which may be nil.
+func hashOfFiles(vol *api.VolumeSpec) string {
+	return spec.Hash(&api.VolumeSpec{Files: vol.GetFiles()})[:12]
 }

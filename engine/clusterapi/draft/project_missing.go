@@ -2,7 +2,6 @@ package draft
 
 import (
 	"bytes"
-	"fmt"
 	"path"
 	"slices"
 	"strconv"
@@ -122,13 +121,13 @@ func isAtOrBelow(inner, outer string) bool {
 
 // missingFiles returns the deployed files that are only missing from a checkout. pruned is from prunedPaths.
 func missingFiles(deployed, checkout []*api.FileRef, pruned []string) (missing []*api.FileRef) {
-	for _, was := range deployed {
-		if was.IsFolder {
+	for _, file := range deployed {
+		if file.IsFolder {
 			continue // nodes only remove a folder together with its last file
 		}
-		isPruned := slices.ContainsFunc(pruned, func(p string) bool { return isAtOrBelow("/"+was.Path, p) })
-		if !isPruned && !hasReplacement(checkout, was.Path) && !isOutdatedJournal(deployed, checkout, was.Path) {
-			missing = append(missing, was)
+		isPruned := slices.ContainsFunc(pruned, func(p string) bool { return isAtOrBelow("/"+file.Path, p) })
+		if !isPruned && !hasReplacement(checkout, file.Path) && !isOutdatedJournal(deployed, checkout, file.Path) {
+			missing = append(missing, file)
 		}
 	}
 	return missing
@@ -181,7 +180,7 @@ func (d *Draft) carryFiles(vol *api.VolumeSpec, from *api.StackSpec, files []*ap
 			config.Name += "-" + spec.Hash(ref)[:8] // another file of the project has got its name
 			ref.Name = config.Name
 		}
-		stack.Configs = with(stack.Configs, []*api.ConfigSpec{config}, ref.Name)
+		stack.Configs = withObject(stack.Configs, []*api.ConfigSpec{config}, ref.Name)
 		vol.Files = append(vol.Files, ref)
 		d.Release.Source.Untracked = append(d.Release.Source.Untracked, path.Join(vol.Name, ref.Path))
 	}
@@ -207,9 +206,9 @@ func (d *Draft) noteMissingFiles(at projectMount, missing []*api.FileRef) {
 		return
 	}
 	example := shellwords.Quote(at.service.Name + ":" + path.Join(at.mount.Target, names[0]))
-	d.Warnings = append(d.Warnings, fmt.Sprintf("note: this checkout lacks %s of %s, which orch keeps because "+
+	d.warnf("note: this checkout lacks %s of %s, which orch keeps because "+
 		"Git shows no deletion: to delete a file, name it or its folder when you deploy, as in `--prune %s`",
-		quotedNames(names), describedName(at.volume.Name), example))
+		quotedNames(names), describedName(at.volume.Name), example)
 }
 
 // isOfDatabase reports whether a file of a volume is an SQLite database, or one of the files beside that.

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"path"
 	"regexp"
 	"slices"
@@ -23,18 +22,22 @@ import (
 func (b *Builder) followProjects(ctx context.Context, v state.View, old *api.StackSpec, d *Draft) {
 	for _, svc := range d.Release.Spec.Services {
 		if svc.Labels[spec.CorrectedLabel] == "" {
-			continue
+			continue // it isn't from a Compose file, or has the translation of 0.1.0
 		}
-		was := spec.Find(old.GetServices(), svc.Name)
-		isReplaced := was == nil || spec.Version(was.Task) != spec.Version(svc.Task)
-		d.hashProjectFiles(v, old, svc, isReplaced)
+		running := spec.Find(old.GetServices(), svc.Name)
+		isReplaced := running == nil || spec.Version(running.Task) != spec.Version(svc.Task)
+		if isReplaced {
+			d.hashProjectFiles(v, old, svc, evenIfUnedited)
+		} else {
+			d.hashProjectFiles(v, old, svc, ifEdited)
+		}
 
-		mayOverlap := onlyWritesToProjects(svc.Task) && !hasAlwaysStoppedFirst(old, was)
+		mayOverlap := onlyWritesToProjects(svc.Task) && !hasAlwaysStoppedFirst(old, running)
 		order := api.OrderStopFirst
 		if mayOverlap && svc.Update.GetOverlapIfUnwritten() {
 			if !isReplaced {
-				order = was.Update.GetOrder() // an unchanged file must plan no change
-			} else if b.isSafeToOverlap(ctx, d, was, svc) {
+				order = running.Update.GetOrder() // an unchanged file must plan no change
+			} else if b.isSafeToOverlap(ctx, d, running, svc) {
 				order = api.OrderStartFirst
 				d.noteOverlap(svc)
 			}
@@ -75,20 +78,20 @@ func onlyWritesToProjects(task *api.TaskSpec) bool {
 
 // hasAlwaysStoppedFirst reports whether a deployed service, which may be nil, has a writable folder and stops first
 // whatever is in that. 0.1.0 deployed all of them so, and their owners had no reason to ask for that order.
-func hasAlwaysStoppedFirst(old *api.StackSpec, was *api.ServiceSpec) bool {
-	if was.GetUpdate().GetOrder() != api.OrderStopFirst {
+func hasAlwaysStoppedFirst(old *api.StackSpec, running *api.ServiceSpec) bool {
+	if running.GetUpdate().GetOrder() != api.OrderStopFirst {
 		return false
 	}
-	if was.Update.OverlapIfUnwritten || was.Rollback.GetOverlapIfUnwritten() {
+	if running.Update.OverlapIfUnwritten || running.Rollback.GetOverlapIfUnwritten() {
 		return false
 	}
-	return slices.ContainsFunc(was.Task.GetMounts(), func(m *api.Mount) bool {
-		return !m.ReadOnly && spec.ProjectVolume(old, was, m) != nil
+	return slices.ContainsFunc(running.Task.GetMounts(), func(m *api.Mount) bool {
+		return !m.ReadOnly && spec.ProjectVolume(old, running, m) != nil
 	})
 }
 
-// isSafeToOverlap reports whether nothing shows that a service keeps data in its project's folders. was may be nil.
-func (b *Builder) isSafeToOverlap(ctx context.Context, d *Draft, was, svc *api.ServiceSpec) bool {
+// isSafeToOverlap reports whether nothing shows that a service keeps data in its project's folders. running may be nil.
+func (b *Builder) isSafeToOverlap(ctx context.Context, d *Draft, running, svc *api.ServiceSpec) bool {
 	stack := d.Release.Spec
 	for _, m := range svc.Task.Mounts {
 		vol := spec.ProjectVolume(stack, svc, m)
@@ -96,7 +99,7 @@ func (b *Builder) isSafeToOverlap(ctx context.Context, d *Draft, was, svc *api.S
 			return false
 		}
 	}
-	return was == nil || b.hasOnlyRead(ctx, d, was, svc)
+	return running == nil || b.hasOnlyRead(ctx, d, running, svc)
 }
 
 // sqliteHeader starts every SQLite database: https://www.sqlite.org/fileformat.html#the_database_header
@@ -146,18 +149,18 @@ func (d *Draft) noteOverlap(svc *api.ServiceSpec) {
 			targets = append(targets, m.Target)
 		}
 	}
-	if len(targets) == 0 || d.bundle == nil {
+	if len(targets) == 0 || !d.isFromPlaybook() {
 		return
 	}
-	d.Warnings = append(d.Warnings, fmt.Sprintf("note: the old and new tasks of %s share %s during an update, so the "+
+	d.warnf("note: the old and new tasks of %s share %s during an update, so the "+
 		"old ones see its edits too: add :ro to prevent that, or set deploy.update_config.order to stop-first if the "+
-		"program saves there when it stops", svc.Name, prose.List(targets)))
+		"program saves there when it stops", svc.Name, prose.List(targets))
 }
 
-// hasOnlyRead reports whether the tasks of was have written to none of the volumes that svc may write to.
-func (b *Builder) hasOnlyRead(ctx context.Context, d *Draft, was, svc *api.ServiceSpec) bool {
+// hasOnlyRead reports whether the running tasks have written to none of the volumes that svc may write to.
+func (b *Builder) hasOnlyRead(ctx context.Context, d *Draft, running, svc *api.ServiceSpec) bool {
 	stack := d.Release.Spec
-	for _, m := range was.Task.Mounts {
+	for _, m := range running.Task.Mounts {
 		vol := spec.ProjectVolume(stack, svc, m)
 		if vol == nil || m.ReadOnly {
 			continue
@@ -166,8 +169,8 @@ func (b *Builder) hasOnlyRead(ctx context.Context, d *Draft, was, svc *api.Servi
 		versions := spec.FileVersions(&api.VolumeSpec{Name: vol.Name}, b.View().Releases(stack.Name)...)
 		err := b.checkUnwritten(ctx, spec.ServiceID(stack.Name, svc.Name), path.Clean(m.Target), versions)
 		if err != nil && !errors.Is(err, errWritten) {
-			d.Warnings = append(d.Warnings, fmt.Sprintf("note: %s stops before it is replaced, because it is "+
-				"unknown whether it writes to %s: %v", svc.Name, m.Target, err))
+			d.warnf("note: %s stops before it is replaced, because it is "+
+				"unknown whether it writes to %s: %v", svc.Name, m.Target, err)
 		}
 		if err != nil {
 			return false

@@ -55,11 +55,11 @@ func (b *Builder) previewProjects(ctx context.Context, v state.View, old *api.St
 	asking.Wait()
 
 	for _, q := range edited {
-		d.Warnings = append(d.Warnings, q.describeDelivery()...)
+		d.warn(q.describeDelivery()...)
 	}
 	for _, q := range readOnly {
 		if warning := q.describeHiddenData(); warning != "" {
-			d.Warnings = append(d.Warnings, warning)
+			d.warn(warning)
 		}
 	}
 }
@@ -72,8 +72,8 @@ func getsEdits(old, next *api.StackSpec, volume string) bool {
 // editedFolders returns the mounts of next whose files differ from those in old, which may be nil.
 func editedFolders(old, next *api.StackSpec) (edited []projectMount) {
 	for _, at := range projectMounts(next) {
-		was := mountAt(taskOf(old, at.service.Name), path.Clean(at.mount.Target))
-		if len(at.volume.Files) > 0 && at.mount.Files != was.GetFiles() {
+		oldMount := mountAt(taskOf(old, at.service.Name), path.Clean(at.mount.Target))
+		if len(at.volume.Files) > 0 && at.mount.Files != oldMount.GetFiles() {
 			edited = append(edited, at)
 		}
 	}
@@ -93,17 +93,17 @@ func foldersMadeReadOnly(old, next *api.StackSpec) (replaced []projectMount) {
 }
 
 // noteFilesLeftBehind names the deployed files of a folder that becomes read-only, if the checkout lacks them.
-func (d *Draft) noteFilesLeftBehind(was projectMount) {
-	task := taskOf(d.Release.Spec, was.service.Name)
+func (d *Draft) noteFilesLeftBehind(old projectMount) {
+	task := taskOf(d.Release.Spec, old.service.Name)
 	var names []string
-	for _, f := range was.volume.Files {
-		if !f.IsFolder && !hasFileAt(task, path.Join(was.mount.Target, f.Path)) {
+	for _, f := range old.volume.Files {
+		if !f.IsFolder && !hasFileAt(task, path.Join(old.mount.Target, f.Path)) {
 			names = append(names, f.Path)
 		}
 	}
 	if len(names) > 0 {
-		d.Warnings = append(d.Warnings, fmt.Sprintf("warning: with :ro, %s no longer gets %s at %s, which this "+
-			"checkout lacks: add what it needs, or remove :ro", was.service.Name, quotedNames(names), was.mount.Target))
+		d.warnf("warning: with :ro, %s no longer gets %s at %s, which this "+
+			"checkout lacks: add what it needs, or remove :ro", old.service.Name, quotedNames(names), old.mount.Target)
 	}
 }
 

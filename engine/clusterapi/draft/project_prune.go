@@ -1,7 +1,6 @@
 package draft
 
 import (
-	"fmt"
 	"path"
 	"slices"
 	"strings"
@@ -57,8 +56,8 @@ func (d *Draft) noteIdlePrunes(at projectMount, pruned []string, releases []*api
 			why = "no release has put a file there: check the path, or delete a task's own file with `orch exec`"
 		}
 		if why != "" {
-			d.Warnings = append(d.Warnings, fmt.Sprintf("warning: --prune deletes nothing at %q, because %s",
-				path.Join(at.mount.Target, inVolume), why))
+			d.warnf("warning: --prune deletes nothing at %q, because %s",
+				path.Join(at.mount.Target, inVolume), why)
 		}
 	}
 }

@@ -16,24 +16,17 @@ import (
 // offer returns the images of a build's source that a stack may take from the caller's other stacks, sorted by
 // platform. If there is another one that it only takes on request, withheld says why.
 func offer(
-	v state.View, by ca.Identity, req *api.FindImagesRequest, build *spec.Build,
+	v state.View, caller ca.Identity, req *api.FindImagesRequest, build *spec.Build,
 ) (offered []*api.Image, withheld string) {
-	stack, source := req.Spec.Name, req.Sources[build.Key]
-	rows := slices.DeleteFunc(v.Images(), func(row *api.Image) bool {
-		return source == "" || !slices.Contains(row.Sources, source) || row.Stack == stack ||
-			req.From != "" && row.Stack != req.From || access.MayChange(v, by, row.Stack) != nil
-	})
-	ranks := map[*api.Image]int{}
-	for _, row := range rows {
-		ranks[row] = testedRank(v, row)
-	}
-	slices.SortStableFunc(rows, func(a, b *api.Image) int {
-		return cmp.Or(ranks[a]-ranks[b], b.PushedAt.AsTime().Compare(a.PushedAt.AsTime()))
-	})
+	stack := req.Spec.Name
+	isRequested := req.From != "" // with --images-from
 	best := map[string]*api.Image{}
-	for _, row := range rows {
-		if why := doubt(row, stack, build.Spec); why == "" || req.From != "" {
-			best[row.Platform] = cmp.Or(best[row.Platform], row)
+	for _, row := range imagesOfOtherStacks(v, caller, req, req.Sources[build.Key]) {
+		why := reasonToDoubt(row, stack, build.Spec)
+		if why == "" || isRequested {
+			if best[row.Platform] == nil {
+				best[row.Platform] = row
+			}
 		} else if withheld == "" {
 			withheld = fmt.Sprintf("Stack %s has an image of the same source as %s, but %s; --images-from %[1]s takes "+
 				"it anyway.", row.Stack, spec.BuildName(build.Spec), why)
@@ -45,22 +38,63 @@ func offer(
 	return offered, withheld
 }
 
-// testedRank is lowest for an image of a stack's stable release, and then for one of a preview's. Others go by their
-// verdict.
-func testedRank(v state.View, row *api.Image) int {
-	stable, images := v.Release(row.Stack, v.Stack(row.Stack).GetStableRelease()).GetSpec(), state.ImageSet{}
-	switch images.Add(stable.GetServices()...); {
-	case images[row.Id] && stable.Ttl == nil:
-		return 0
-	case images[row.Id]:
-		return 1
+// imagesOfOtherStacks returns the images of a source in the other stacks that the caller may change, or only in the one
+// that the request names. The best tested come first, and among those the latest push.
+func imagesOfOtherStacks(v state.View, caller ca.Identity, req *api.FindImagesRequest, source string) []*api.Image {
+	if source == "" {
+		return nil
 	}
-	return 2 + slices.Index([]verdict{worked, untried, rejected}, verdictsOf(v, row.Stack)[row.Id])
+	var rows []*api.Image
+	ranks := map[*api.Image]int{}
+	for _, row := range v.Images() {
+		if row.Stack == req.Spec.Name || !slices.Contains(row.Sources, source) {
+			continue
+		}
+		if req.From != "" && row.Stack != req.From {
+			continue
+		}
+		if access.MayChange(v, caller, row.Stack) == nil {
+			rows = append(rows, row)
+			ranks[row] = testedRank(v, row)
+		}
+	}
+	slices.SortStableFunc(rows, func(a, b *api.Image) int {
+		return cmp.Or(ranks[a]-ranks[b], b.PushedAt.AsTime().Compare(a.PushedAt.AsTime()))
+	})
+	return rows
 }
 
-// doubt returns why an image may not be what a build of its source would give a stack, or "". An image's sources are
-// only the word of its pushers, so a preview's operator could otherwise get any program into production.
-func doubt(row *api.Image, stack string, build *api.BuildSpec) string {
+// How well an image is tested in its stack, best first.
+const (
+	rankStable          = iota // the stack's stable release has it
+	rankStableInPreview        // likewise, but the stack has a ttl
+	rankWorked
+	rankUntried
+	rankRejected
+)
+
+func testedRank(v state.View, row *api.Image) int {
+	stable := v.Release(row.Stack, v.Stack(row.Stack).GetStableRelease()).GetSpec()
+	inStable := state.ImageSet{}
+	inStable.Add(stable.GetServices()...)
+	if inStable[row.Id] {
+		if stable.Ttl != nil {
+			return rankStableInPreview
+		}
+		return rankStable
+	}
+	switch verdictsOf(v, row.Stack)[row.Id] {
+	case worked:
+		return rankWorked
+	case rejected:
+		return rankRejected
+	}
+	return rankUntried
+}
+
+// reasonToDoubt returns why an image may not be what a build of its source would give a stack, or "". An image's
+// sources are only the word of its pushers, so a preview's operator could otherwise get any program into production.
+func reasonToDoubt(row *api.Image, stack string, build *api.BuildSpec) string {
 	switch {
 	case len(row.Pushers) == 0:
 		return "it was pushed before the upgrade, so its pusher is unknown"
@@ -76,7 +110,7 @@ func doubt(row *api.Image, stack string, build *api.BuildSpec) string {
 // once a release names it: the request may have been for a plan that was discarded.
 func ownImages(v state.View, stack string, build *api.BuildSpec) []*api.Image {
 	return slices.DeleteFunc(v.ImagesOf(stack), func(row *api.Image) bool {
-		return row.TakenFrom != "" && doubt(row, stack, build) != "" && !v.NamedImages(stack)[row.Id]
+		return row.TakenFrom != "" && reasonToDoubt(row, stack, build) != "" && !v.NamedImages(stack)[row.Id]
 	})
 }
 

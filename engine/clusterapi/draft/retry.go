@@ -10,14 +10,19 @@ import (
 
 // IsRetry reports whether the draft is a playbook's, and would give failing services new attempts. Then it is worth a
 // release even if it changes nothing.
-func (d *Draft) IsRetry(v state.View) bool { return d.bundle != nil && v.NeedsRetry(d.Release.Stack) }
+func (d *Draft) IsRetry(v state.View) bool {
+	return d.isFromPlaybook() && v.NeedsRetry(d.Release.Stack)
+}
 
 // reruns returns a warning for each failed job that a playbook's draft runs again. That is none of its changes.
 func (d *Draft) reruns(v state.View) (warnings []string) {
+	if !d.isFromPlaybook() {
+		return nil
+	}
 	for _, s := range d.Release.Spec.Services {
 		job := v.Service(spec.ServiceID(d.Release.Stack, s.Name))
-		isReleased := s.Mode == api.ModeJob && s.Job.GetSchedule() == "" && !s.Job.GetOnDemand()
-		if d.bundle != nil && isReleased && job != nil && state.HasFailedRun(job) {
+		runsWithRelease := s.Mode == api.ModeJob && s.Job.GetSchedule() == "" && !s.Job.GetOnDemand()
+		if runsWithRelease && job != nil && state.HasFailedRun(job) {
 			warnings = append(warnings, fmt.Sprintf("Job %s has not succeeded, so `orch run` starts it again.", job.Id))
 		}
 	}

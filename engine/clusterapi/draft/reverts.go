@@ -1,7 +1,6 @@
 package draft
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -17,9 +16,13 @@ import (
 	"orch/internal/span"
 )
 
-// deployed returns the newest release of a stack with one of the causes, or nil. Later releases are
-// operators' own changes. A release with --keep has the operators' replica counts instead of the playbook's.
-func deployed(v state.View, stack string, causes ...*api.Phrase) *api.Release {
+// lastDeployment returns the newest release that a playbook has made, or nil. Later releases are operators' changes.
+func lastDeployment(v state.View, stack string) *api.Release {
+	return lastWithCause(v, stack, phrase.Run, phrase.RunKeep)
+}
+
+// lastWithCause returns the newest release of a stack that has one of the causes and wasn't superseded, or nil.
+func lastWithCause(v state.View, stack string, causes ...*api.Phrase) *api.Release {
 	for _, r := range slices.Backward(v.Releases(stack)) {
 		isCause := func(c *api.Phrase) bool { return c.Code == phrase.CauseOf(r).GetCode() }
 		if slices.ContainsFunc(causes, isCause) && r.Outcome != api.OutcomeSuperseded {
@@ -30,16 +33,18 @@ func deployed(v state.View, stack string, causes ...*api.Phrase) *api.Release {
 }
 
 // declaredCounts returns the newest release that a playbook has made, with that playbook's own replica counts, or nil.
-// After --keep, only another evaluation shows them. If that fails, it returns the error with the newest other release.
+// A release with --keep has the operators' counts instead, so its playbook is evaluated again. If that fails, the error
+// is returned with the newest release without --keep.
 func (b *Builder) declaredCounts(ctx context.Context, stack string) (*api.Release, error) {
 	v := b.View()
-	last, plain := deployed(v, stack, phrase.Run, phrase.RunKeep), deployed(v, stack, phrase.Run)
-	if last == plain {
-		return plain, nil
+	last := lastDeployment(v, stack)
+	withoutKeep := lastWithCause(v, stack, phrase.Run)
+	if last == withoutKeep {
+		return withoutKeep, nil
 	}
 	s, _, err := b.Evaluator.Evaluate(ctx, v.Bundle(last.BundleHash), last.ParamsJson)
 	if err != nil {
-		return plain, err
+		return withoutKeep, err
 	}
 	return &api.Release{Stack: stack, Number: last.Number, Spec: s}, nil
 }
@@ -48,7 +53,7 @@ func (b *Builder) declaredCounts(ctx context.Context, stack string) (*api.Releas
 // scaled services, rollbacks, removed services, and parameters that are no longer given.
 func (d *Draft) Reverts(v state.View, now time.Time) []string {
 	next := d.Release
-	last := deployed(v, next.Stack, phrase.Run, phrase.RunKeep)
+	last := lastDeployment(v, next.Stack)
 	if last == nil || len(d.Changes) == 0 {
 		return nil
 	}
@@ -60,7 +65,8 @@ func (d *Draft) Reverts(v state.View, now time.Time) []string {
 			all = append(all, line)
 		}
 	}
-	if r := rolledBack(v, last); r != nil && declaresWith(v, next, d.bundle) == declares(v, last) {
+	// A rollback is only undone by deploying the very thing that it has left.
+	if r := rollbackInEffect(v, last); r != nil && contentHashWith(v, next, d.bundle) == contentHash(v, last) {
 		note(phrase.Cause(r), r)
 	}
 	for _, svc := range next.Spec.Services {
@@ -69,44 +75,60 @@ func (d *Draft) Reverts(v state.View, now time.Time) []string {
 		}
 	}
 	if d.counted != nil {
-		for _, s := range scaled(v, d.counted, next.Spec) {
+		for _, s := range scaledServices(v, d.counted, next.Spec) {
 			note(fmt.Sprintf("%s=%d", s.service.Name, s.replicas), s.by)
 		}
 	}
-	if last.Outcome == api.OutcomeRolledBack { // its parameters aren't in effect
-		last = current(v, v.Stack(next.Stack))
-	}
-	given, names := params(next), slices.Sorted(maps.Keys(params(last)))
-	last = cmp.Or(rolledBack(v, last), last) // a rollback may have dropped some, or changed their values
-	before := params(last)
-	for _, name := range names {
-		if given[name] == nil && before[name] != nil {
-			note(fmt.Sprintf("--set %s=%s", name, strings.Trim(string(before[name]), `"`)), last)
-		}
+	flags, setBy := droppedParams(v, last, next)
+	for _, flag := range flags {
+		note(flag, setBy)
 	}
 	return all
 }
 
-// rolledBack returns the rollback after a release if the stack still runs its result, or nil.
-func rolledBack(v state.View, last *api.Release) *api.Release {
-	newest := current(v, v.Stack(last.Stack))
-	for r := newest; r != nil && r.Number > last.Number; r = v.Release(last.Stack, r.Number-1) {
-		if (r.Repeats > 0 || len(r.Origins) > 0) && r.Outcome != api.OutcomeRolledBack &&
-			declares(v, newest) != declares(v, last) {
-			return r
+// droppedParams returns the parameters of the last deployment that are still in effect and that next doesn't give, as
+// --set flags, and the release that has their values.
+func droppedParams(v state.View, last, next *api.Release) (flags []string, setBy *api.Release) {
+	if last.Outcome == api.OutcomeRolledBack { // its parameters aren't in effect
+		last = current(v, v.Stack(next.Stack))
+	}
+	setBy = last
+	if rollback := rollbackInEffect(v, last); rollback != nil {
+		setBy = rollback // it may have dropped some, or changed their values
+	}
+	given, inEffect := params(next), params(setBy)
+	for _, name := range slices.Sorted(maps.Keys(params(last))) {
+		if given[name] == nil && inEffect[name] != nil {
+			flags = append(flags, fmt.Sprintf("--set %s=%s", name, strings.Trim(string(inEffect[name]), `"`)))
 		}
+	}
+	return flags, setBy
+}
+
+// rollbackInEffect returns the newest rollback after the release last, or nil. It also returns nil if the stack runs
+// what last declares again.
+func rollbackInEffect(v state.View, last *api.Release) *api.Release {
+	running := current(v, v.Stack(last.Stack))
+	for r := running; r != nil && r.Number > last.Number; r = v.Release(last.Stack, r.Number-1) {
+		if !isRollbackRelease(r) || r.Outcome == api.OutcomeRolledBack {
+			continue
+		}
+		if contentHash(v, running) == contentHash(v, last) {
+			return nil
+		}
+		return r
 	}
 	return nil
 }
 
 // removedBy returns the release in which an operator removed a service that last declares, or nil.
 func removedBy(v state.View, last *api.Release, service string) *api.Release {
-	now := current(v, v.Stack(last.Stack))
-	if count(last, service) < 0 || count(now, service) >= 0 {
+	running := current(v, v.Stack(last.Stack))
+	if declared(last, service) == nil || declared(running, service) != nil {
 		return nil
 	}
 	for _, r := range v.Releases(last.Stack) {
-		if r.Number > last.Number && count(r, service) < 0 {
+		if r.Number > last.Number && declared(r, service) == nil {
 			return r
 		}
 	}
@@ -120,39 +142,50 @@ type scale struct {
 	by       *api.Release
 }
 
-// scaled returns the services whose count an operator has changed from the one in last, and for which s
+// scaledServices returns the services whose count an operator has changed from the one in last, and for which next
 // declares the same count as last.
-func scaled(v state.View, last *api.Release, s *api.StackSpec) []scale {
+func scaledServices(v state.View, last *api.Release, next *api.StackSpec) []scale {
 	var all []scale
-	for _, svc := range s.GetServices() {
-		now := v.Service(spec.ServiceID(last.Stack, svc.Name))
-		before := count(last, svc.Name)
-		if svc.Mode != api.ModeReplicated || now == nil || now.Removed || before != svc.Replicas ||
-			now.Spec.Replicas == before {
+	for _, svc := range next.GetServices() {
+		running := v.Service(spec.ServiceID(last.Stack, svc.Name))
+		if svc.Mode != api.ModeReplicated || running == nil || running.Removed {
 			continue
 		}
-		if svc.Autoscale != nil || now.Spec.Autoscale != nil || declared(last, svc.Name).GetAutoscale() != nil {
-			continue // `replicas` is only its first count
+		if !hasCount(last, svc.Name, svc.Replicas) {
+			continue // the playbook changes the count on purpose
 		}
-		for _, r := range v.Releases(last.Stack) {
-			if r.Number >= last.Number && count(r, svc.Name) == now.Spec.Replicas {
-				for count(v.Release(r.Stack, r.Number-1), svc.Name) == now.Spec.Replicas { // --keep has carried it on
-					r = v.Release(r.Stack, r.Number-1)
-				}
-				all = append(all, scale{svc, now.Spec.Replicas, r})
-				break
-			}
+		if running.Spec.Replicas == svc.Replicas {
+			continue
+		}
+		if svc.Autoscale != nil || running.Spec.Autoscale != nil || declared(last, svc.Name).Autoscale != nil {
+			continue // with autoscale, `replicas` is only the first count
+		}
+		if by := scaledBy(v, last, svc.Name, running.Spec.Replicas); by != nil {
+			all = append(all, scale{service: svc, replicas: running.Spec.Replicas, by: by})
 		}
 	}
 	return all
 }
 
-// count returns the replicas of a service that a release declares, or -1.
-func count(r *api.Release, service string) int32 {
-	if s := declared(r, service); s != nil {
-		return s.Replicas
+// scaledBy returns the release that has given a service a count that it has had since the release last, or nil.
+func scaledBy(v state.View, last *api.Release, service string, replicas int32) *api.Release {
+	for _, r := range v.Releases(last.Stack) {
+		if r.Number < last.Number || !hasCount(r, service, replicas) {
+			continue
+		}
+		// The count may be older than last, if --keep has carried it on.
+		for hasCount(v.Release(r.Stack, r.Number-1), service, replicas) {
+			r = v.Release(r.Stack, r.Number-1)
+		}
+		return r
 	}
-	return -1
+	return nil
+}
+
+// hasCount reports whether a release, which may be nil, declares a service with that many replicas.
+func hasCount(r *api.Release, service string, replicas int32) bool {
+	svc := declared(r, service)
+	return svc != nil && svc.Replicas == replicas
 }
 
 // params returns the parameters of a release, in JSON.
@@ -176,7 +209,7 @@ func keepParams(v state.View, stack, given string) (string, error) {
 
 // Amendments returns what operators did to a stack since it was last deployed from a playbook, oldest first.
 func Amendments(v state.View, stack string) (all []string) {
-	last := deployed(v, stack, phrase.Run, phrase.RunKeep)
+	last := lastDeployment(v, stack)
 	for _, r := range v.Releases(stack) {
 		if r.Number > last.GetNumber() && r.Outcome != api.OutcomeRolledBack && r.Outcome != api.OutcomeSuperseded {
 			all = append(all, fmt.Sprintf("release %d by %s: %s", r.Number, r.By, phrase.Cause(r)))

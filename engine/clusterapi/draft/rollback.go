@@ -23,9 +23,11 @@ func (b *Builder) Rollback(ctx context.Context, stack string, number uint64) (*D
 	rotation := rotationNote(v, stack)
 	if number == 0 {
 		var err error
-		if number, err = earlier(v, stack); err != nil && rotation != "" {
+		number, err = rollbackTarget(v, stack)
+		if err != nil && rotation != "" {
 			return nil, refusal(Blocked, fmt.Errorf("%w. %s", err, rotation))
-		} else if err != nil {
+		}
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -36,12 +38,13 @@ func (b *Builder) Rollback(ctx context.Context, stack string, number uint64) (*D
 	}
 	d := &Draft{Release: contentOf(r), isRollback: true}
 	d.keepConfined(v, v.Stack(stack))
-	d.Release.CausePhrase, d.Release.Repeats = phrase.Rollback(number), number
+	d.Release.CausePhrase = phrase.Rollback(number)
+	d.Release.Repeats = number
 	if rotation != "" {
-		d.Warnings = append(d.Warnings, rotation)
+		d.warn(rotation)
 	}
 	if r.Outcome != api.OutcomeSucceeded {
-		d.Warnings = append(d.Warnings, fmt.Sprintf("Release %d has never succeeded.", number))
+		d.warnf("Release %d has never succeeded.", number)
 	}
 	for _, svc := range d.Release.Spec.Services {
 		d.keepRunning(v, number, svc)
@@ -63,40 +66,34 @@ func (b *Builder) Rollback(ctx context.Context, stack string, number uint64) (*D
 // unchanged. Release.Origins has the release that the spec comes from.
 func (b *Builder) RollbackService(ctx context.Context, id string) (*Draft, error) {
 	v := b.View()
-	from, err := earlierService(v, id)
+	from, err := serviceRollbackTarget(v, id)
 	if err != nil {
 		return nil, err
 	}
 	stack, name := spec.SplitServiceID(id)
 	st := v.Stack(stack)
-	d := revision(v, st)
-	d.KeepStopped, d.isRollback = st.Stopped, true
+	d := draftOfRunning(v, st)
+	d.KeepStopped = st.Stopped
+	d.isRollback = true
 	if note := rotationNote(v, stack); note != "" {
-		d.Warnings = append(d.Warnings, note)
+		d.warn(note)
 	}
 	if v.Release(stack, st.Release).GetOutcome() == api.OutcomeRolledBack && from.Number < st.StableRelease {
-		d.Warnings = append(d.Warnings, fmt.Sprintf("Release %d was already rolled back. This goes back further, "+
-			"from release %d to %d.", st.Release, st.StableRelease, from.Number))
+		d.warnf("Release %d was already rolled back. This goes back further, "+
+			"from release %d to %d.", st.Release, st.StableRelease, from.Number)
 	}
 	for i, svc := range d.Release.Spec.Services {
 		if svc.Name != name {
 			continue
 		}
-		back := proto.CloneOf(declared(from, name))
-		switch row := v.Service(id); {
-		case svc.Mode != api.ModeReplicated || back.Mode != api.ModeReplicated:
-		case back.Autoscale != nil, state.IsAsleep(row): // Apply keeps the count, or nothing would wake it
-		case svc.Autoscale != nil:
-			back.Replicas = state.Replicas(row)
-		default:
-			back.Replicas = svc.Replicas
+		restored := proto.CloneOf(declared(from, name))
+		restored.Replicas = countAfterRollback(v.Service(id), svc, restored)
+		d.keepRunning(v, from.Number, restored)
+		if what, _ := ownFunctions(restored); what != "" && codeOf(v, from, nil) != codeOf(v, d.Release, nil) {
+			d.warnf("Service %s keeps the current code of its %s, which is part "+
+				"of the playbook. `orch rollback %s` restores that too.", id, what, stack)
 		}
-		d.keepRunning(v, from.Number, back)
-		if what, _ := ownFunctions(back); what != "" && codeOf(v, from, nil) != codeOf(v, d.Release, nil) {
-			d.Warnings = append(d.Warnings, fmt.Sprintf("Service %s keeps the current code of its %s, which is part "+
-				"of the playbook. `orch rollback %s` restores that too.", id, what, stack))
-		}
-		d.Release.Spec.Services[i] = back
+		d.Release.Spec.Services[i] = restored
 		d.setSource(name, spec.ServiceSource(from.Source, name))
 	}
 	d.takeProjectFiles(from.Spec, name)
@@ -105,6 +102,22 @@ func (b *Builder) RollbackService(ctx context.Context, id string) (*Draft, error
 	d.Release.Origins = map[string]uint64{name: from.Number}
 	b.replaceDockerNetworks(ctx, d, from.Spec)
 	return b.complete(ctx, d)
+}
+
+// countAfterRollback returns the replicas of a service that goes back from one spec to another. The rollback of a
+// single service doesn't scale it, so that is the running count wherever one applies.
+func countAfterRollback(svc *api.Service, running, restored *api.ServiceSpec) int32 {
+	switch {
+	case running.Mode != api.ModeReplicated || restored.Mode != api.ModeReplicated:
+		return restored.Replicas
+	case restored.Autoscale != nil:
+		return restored.Replicas // that is only the first count, and Apply keeps the present one
+	case state.IsAsleep(svc):
+		return restored.Replicas // without autoscale, nothing would wake it from 0
+	case running.Autoscale != nil:
+		return state.Replicas(svc) // the autoscaler's count isn't in the spec
+	}
+	return running.Replicas
 }
 
 // rotationNote says how to undo the rotation of a secret that a stack is rolling out, or returns "" if there is none.
@@ -128,7 +141,7 @@ func (d *Draft) keepRunning(v state.View, release uint64, s *api.ServiceSpec) {
 	id := spec.ServiceID(d.Release.Stack, s.Name)
 	if n := v.KeptReplicas(v.Service(id), release, s); n > 0 {
 		s.Replicas = n
-		d.Warnings = append(d.Warnings, fmt.Sprintf("Service %s keeps running: an operator had scaled it to 0 in "+
-			"release %d. `orch service scale %s=0` stops it.", id, release, id))
+		d.warnf("Service %s keeps running: an operator had scaled it to 0 in "+
+			"release %d. `orch service scale %s=0` stops it.", id, release, id)
 	}
 }

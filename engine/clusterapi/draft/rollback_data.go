@@ -22,11 +22,8 @@ func (b *Builder) RollbackWithData(
 ) (*Draft, error) {
 	v := b.View()
 	if st := v.Stack(stack); st != nil && number == 0 {
-		runs := current(v, st)
-		hasStayed := runs.Number != st.Release && v.Release(stack, st.Release).GetPace() == "" // an update has failed
-		// An error doesn't make it go further back than the operator expects.
-		if snaps, err := snapshotsFor(v, runs); len(snaps) > 0 || err != nil || hasStayed {
-			number = runs.Number
+		if running := current(v, st); isDefaultDataTarget(v, st, running) {
+			number = running.Number
 		}
 	}
 	d, err := b.Rollback(ctx, stack, number)
@@ -42,14 +39,28 @@ func (b *Builder) RollbackWithData(
 			"has rollout(snapshot = [...]) for a volume of release %d. Leave out --data to roll back only the code",
 			stack, target))
 	}
-	d.Release.CausePhrase, d.switched = phrase.RollbackData(target), &api.ChangeVolumes{}
+	d.Release.CausePhrase = phrase.RollbackData(target)
+	d.switched = &api.ChangeVolumes{}
 	for _, snap := range d.Snapshots {
 		d.switched.Put = append(d.switched.Put, volumesnapshot.Switch(v, snap, by, now)...)
 	}
 	return d, nil
 }
 
-// absence is a range of releases, from first to last, during which a stack has run something else than a release.
+// isDefaultDataTarget reports whether a rollback with data that names no release stays at the running one, because the
+// code has gone back already, but the data hasn't.
+func isDefaultDataTarget(v state.View, st *api.Stack, running *api.Release) bool {
+	newestIsUpdate := v.Release(st.Name, st.Release).GetPace() == "" // only rollbacks have a pace
+	if newestIsUpdate && running.Number != st.Release {
+		return true // that update has failed
+	}
+	// Unusable snapshots count, too. Their error must not make it go further back than the operator expects.
+	snaps, err := snapshotsFor(v, running)
+	return len(snaps) > 0 || err != nil
+}
+
+// absence is a range of releases, from first to last, during which a stack has run something other than the target of
+// a rollback. The first snapshots in that range have the data as the target has left it.
 type absence struct {
 	first, last uint64
 	releases    []*api.Release // those that are kept
@@ -58,28 +69,36 @@ type absence struct {
 // stillAbsent is the last release of an absence that hasn't ended.
 const stillAbsent = math.MaxUint64
 
-// absences returns the times during which a stack has left what a release declares, oldest first.
+// absences returns the times during which a stack has left what target declares, oldest first. With the target A, the
+// releases A B C A D have the absences 2 to 3, and 5 onward. An automatic rollback to A also ends one.
 func absences(v state.View, releases []*api.Release, target *api.Release) (all []*absence) {
-	declared := declares(v, target)
-	var runs, isStable bool
-	var previous uint64
+	targetHash := contentHash(v, target)
+	var (
+		open           *absence // the one that hasn't ended, or nil
+		previous       uint64   // the number of the previous release that is kept
+		ranTarget      bool     // the stack ran the target after that release
+		stableIsTarget bool     // an automatic rollback would return to the target
+	)
 	for _, r := range releases {
-		same := declares(v, r) == declared && r.Outcome != api.OutcomeRolledBack
-		if n := len(all); n > 0 && (runs || same) {
-			all[n-1].last = min(all[n-1].last, previous)
+		isRolledBack := r.Outcome == api.OutcomeRolledBack
+		bringsTarget := contentHash(v, r) == targetHash && !isRolledBack
+		if open != nil && (ranTarget || bringsTarget) {
+			open.last = previous
+			open = nil
 		}
-		if runs && !same {
-			all = append(all, &absence{first: previous + 1, last: stillAbsent})
+		if ranTarget && !bringsTarget {
+			open = &absence{first: previous + 1, last: stillAbsent}
+			all = append(all, open)
 		}
-		if n := len(all); n > 0 && r.Number <= all[n-1].last {
-			all[n-1].releases = append(all[n-1].releases, r)
+		if open != nil {
+			open.releases = append(open.releases, r)
 		}
+
 		if r.Outcome == api.OutcomeSucceeded || state.TakesDataBack(r) {
-			isStable = same
+			stableIsTarget = bringsTarget
 		}
-		if runs, previous = same, r.Number; r.Outcome == api.OutcomeRolledBack {
-			runs = isStable
-		}
+		ranTarget = bringsTarget || (isRolledBack && stableIsTarget)
+		previous = r.Number
 	}
 	return all
 }
@@ -112,10 +131,13 @@ func snapshotsFor(v state.View, target *api.Release) ([]*api.Volume, error) {
 func (a *absence) oldest(v state.View, target *api.Release) (snaps []*api.Volume) {
 	declared := spec.Names(target.Spec.Volumes)
 	for _, snap := range volumesnapshot.Complete(v, target.Stack) {
-		isOlder := func(c *api.Volume) bool { return isSameCopy(c, snap) }
-		isLive := func(c *api.Volume) bool { return !c.InTrash() && isSameCopy(c, snap) }
-		if n := snap.Trash.Snapshot.Release; n >= a.first && n <= a.last && state.IsNamed(snap, declared) &&
-			!slices.ContainsFunc(snaps, isOlder) && slices.ContainsFunc(v.Copies(snap.Id), isLive) {
+		release := snap.Trash.Snapshot.Release
+		if release < a.first || release > a.last || !state.IsNamed(snap, declared) {
+			continue
+		}
+		hasOlder := slices.ContainsFunc(snaps, func(older *api.Volume) bool { return isSameCopy(older, snap) })
+		isLiveCopy := func(row *api.Volume) bool { return !row.InTrash() && isSameCopy(row, snap) }
+		if !hasOlder && slices.ContainsFunc(v.Copies(snap.Id), isLiveCopy) {
 			snaps = append(snaps, snap)
 		}
 	}
@@ -130,8 +152,11 @@ func isSameCopy(a, b *api.Volume) bool {
 
 // snapshotted returns the volumes of target that the rollouts of a release take snapshots of.
 func snapshotted(r, target *api.Release) (names []string) {
+	if volumesnapshot.IsRollback(r) {
+		return nil
+	}
 	for _, step := range r.Steps {
-		if volumesnapshot.IsRollback(r) || step.Action != api.ActionRollout && step.Action != api.ActionCreate {
+		if step.Action != api.ActionRollout && step.Action != api.ActionCreate {
 			continue
 		}
 		for _, name := range spec.Find(r.Spec.Services, step.Service).GetUpdate().GetSnapshot() {
@@ -145,17 +170,19 @@ func snapshotted(r, target *api.Release) (names []string) {
 }
 
 // checkWhole returns an error if a snapshot of an absence is gone. A later one has what its release has changed, so it
-// can't stand in. A release that didn't succeed may have taken none, or have gone back to it.
+// can't stand in.
 func (a *absence) checkWhole(v state.View, target *api.Release, snaps []*api.Volume) error {
 	const advice = "`orch volume ls --trash` lists the snapshots, and `orch backup ls` the backups"
 	for _, r := range a.releases {
+		if r.Outcome != api.OutcomeSucceeded {
+			continue // it may have taken no snapshot, or have gone back to it
+		}
+		names := snapshotted(r, target)
 		for _, row := range v.VolumesOf(r.Stack) {
-			isNewer := row.Generation == 0 && row.CreatedAt.AsTime().After(r.CreatedAt.AsTime())
 			covers := func(snap *api.Volume) bool {
 				return isSameCopy(snap, row) && snap.Trash.Snapshot.Release <= r.Number
 			}
-			if r.Outcome == api.OutcomeSucceeded && !row.InTrash() && row.Exists && len(row.Slots) > 0 && !isNewer &&
-				state.IsNamed(row, snapshotted(r, target)) && !slices.ContainsFunc(snaps, covers) {
+			if wasInUseBefore(row, r) && state.IsNamed(row, names) && !slices.ContainsFunc(snaps, covers) {
 				return fmt.Errorf("the snapshot of volume %q from before release %d has expired, or was used or "+
 					"purged; %s", row.Id, r.Number, advice)
 			}
@@ -166,6 +193,15 @@ func (a *absence) checkWhole(v state.View, target *api.Release, snaps []*api.Vol
 			"never completed; %s", a.releases[0].Number, advice)
 	}
 	return nil
+}
+
+// wasInUseBefore reports whether a copy has the data of some slots, and that data is older than a release. A row of a
+// later generation has replaced another one, so its own age doesn't tell.
+func wasInUseBefore(row *api.Volume, r *api.Release) bool {
+	if row.InTrash() || !row.Exists || len(row.Slots) == 0 {
+		return false
+	}
+	return row.Generation > 0 || !row.CreatedAt.AsTime().After(r.CreatedAt.AsTime())
 }
 
 // checkSnapshot returns an error if a snapshot can't become the data of its volume now.

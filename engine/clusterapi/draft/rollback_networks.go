@@ -1,9 +1,9 @@
 package draft
 
 import (
-	"cmp"
 	"context"
 	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -15,12 +15,9 @@ import (
 // a project creates: its services get that one. from is the spec that they come from.
 func (b *Builder) replaceDockerNetworks(ctx context.Context, d *Draft, from *api.StackSpec) {
 	c := &composeNetworks{stack: d.Release.Spec}
-	c.look(ctx, b)
-	project := ""
-	for _, svc := range slices.Concat(from.Services, c.deployed.GetServices()) {
-		project = cmp.Or(project, svc.ComposeProject)
-	}
-	if project = cmp.Or(project, from.Labels[spec.ComposeLabel]); project == "" {
+	c.readCluster(ctx, b)
+	project := c.projectOf(from)
+	if project == "" {
 		return
 	}
 	for _, n := range slices.Clone(from.Networks) {
@@ -28,21 +25,31 @@ func (b *Builder) replaceDockerNetworks(ctx context.Context, d *Draft, from *api
 			continue
 		}
 		if next := c.successor(n); next != nil && c.replace(n.Name, next, project) {
-			d.Warnings = append(d.Warnings, "Docker no longer has the network "+n.Name+", so the services use the "+
+			d.warn("Docker no longer has the network " + n.Name + ", so the services use the " +
 				"one that a project creates under that name.")
 		}
 	}
 }
 
+// projectOf returns the name of the Compose project that an earlier spec of the stack belongs to, or "".
+func (c *composeNetworks) projectOf(from *api.StackSpec) string {
+	for _, svc := range slices.Concat(from.Services, c.deployed.GetServices()) {
+		if svc.ComposeProject != "" {
+			return svc.ComposeProject
+		}
+	}
+	return from.Labels[spec.ComposeLabel]
+}
+
 // successor returns the network that has the name of Docker's network n now, as the stack would declare it, or nil.
 func (c *composeNetworks) successor(n *api.NetworkSpec) *api.NetworkSpec {
-	for _, has := range c.deployed.GetNetworks() {
-		if has.ComposeName == n.Name {
-			return proto.CloneOf(has)
+	for _, own := range c.deployed.GetNetworks() {
+		if own.ComposeName == n.Name {
+			return proto.CloneOf(own)
 		}
 	}
 	if slices.ContainsFunc(c.view.Nodes(), func(node *api.Node) bool { return mayHaveNetwork(node, n.Name) }) {
-		return nil
+		return nil // Docker's network may still exist on a node that doesn't report its networks
 	}
 	for _, other := range c.named(n.Name) {
 		if c.mayFind(other) && c.view.Stack(other.Stack).GetExpiresAt() == nil {
@@ -52,29 +59,41 @@ func (c *composeNetworks) successor(n *api.NetworkSpec) *api.NetworkSpec {
 	return nil
 }
 
-// replace moves services from a network of Docker, and from the one that useDockers has put beside it, to next. It
-// reports whether there were any.
+// replace moves services from a network of Docker, and from its companion (see useDockers), to next. It reports whether
+// there were any.
 func (c *composeNetworks) replace(name string, next *api.NetworkSpec, project string) (changed bool) {
-	beside := "_" + name
-	isOld := func(n string) bool { return n == name || n == beside || n == next.Name }
+	companion := companionPrefix + name
+	isOld := func(n string) bool { return n == name || n == companion || n == next.Name }
+	isCompanion := func(n string) bool { return strings.HasPrefix(n, companionPrefix) }
 	for _, svc := range c.stack.Services {
-		t := svc.Task
-		i := slices.Index(t.Networks, name)
-		if i < 0 || name == next.Name && svc.NetworkNames[name] == name {
+		task := svc.Task
+		i := slices.Index(task.Networks, name)
+		isOnNextAlready := name == next.Name && svc.NetworkNames[name] == name
+		if i < 0 || isOnNextAlready {
 			continue
 		}
-		before := slices.DeleteFunc(slices.Clone(t.Networks[:i]), isOld)
-		t.Networks = slices.Concat(before, []string{next.Name}, slices.DeleteFunc(t.Networks[i:], isOld))
-		if !slices.ContainsFunc(t.Networks, func(n string) bool { return n[0] == '_' }) {
-			t.DockerAliases = nil
+		// The new network takes the position of Docker's, and is only listed once.
+		before := slices.DeleteFunc(slices.Clone(task.Networks[:i]), isOld)
+		after := slices.DeleteFunc(task.Networks[i:], isOld)
+		task.Networks = slices.Concat(before, []string{next.Name}, after)
+		if !slices.ContainsFunc(task.Networks, isCompanion) {
+			task.DockerAliases = nil // it has left the last network of Docker that needed them
 		}
-		delete(svc.NetworkNames, beside)
+		delete(svc.NetworkNames, companion)
 		nameNetwork(svc, next.Name, name)
-		svc.ComposeProject, changed = cmp.Or(svc.ComposeProject, project), true // names only resolve between projects
+		if svc.ComposeProject == "" {
+			svc.ComposeProject = project // names only resolve between projects
+		}
+		changed = true
 	}
 	if changed {
 		others := slices.DeleteFunc(c.stack.Networks, func(n *api.NetworkSpec) bool { return isOld(n.Name) })
 		c.stack.Networks = append(others, next)
 	}
 	return changed
+}
+
+// mayHaveNetwork reports whether a node has Docker, and that has a network or doesn't report its networks.
+func mayHaveNetwork(node *api.Node, name string) bool {
+	return spec.HasRuntime(node, api.RuntimeDocker) && spec.HasNetwork(node, name)
 }

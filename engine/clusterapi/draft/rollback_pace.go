@@ -1,7 +1,6 @@
 package draft
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -20,19 +19,23 @@ func (d *Draft) SetPace(v state.View, pace string) error {
 	if err := rename.CheckCounts(v, d.Release.Spec); err != nil && pace == api.PaceStrategy {
 		return invalid("%v, or leave out --strategy", err)
 	}
-	set := v.Cluster().GetVersion()
-	switch pace = cmp.Or(pace, api.PacePolicy); {
+	if pace == "" {
+		pace = api.PacePolicy
+	}
+	commandSet := v.Cluster().GetVersion()
+	enginesKnowPaces := commandSet == 0 || commandSet >= state.PacesRollbacks
+	switch {
 	case pace != api.PacePolicy && pace != api.PaceNow && pace != api.PaceStrategy:
 		return invalid("unknown pace %q of a rollback: use policy, now or strategy", pace)
 	case pace == api.PaceStrategy && d.switched != nil:
 		return invalid("a strategy runs two versions at once, so it can't take the data back: leave out --strategy")
-	case set == 0 || set >= state.PacesRollbacks:
+	case enginesKnowPaces:
 		d.Release.Pace = pace
 		d.warnOfPace(v)
 	case pace == api.PaceNow:
 		return refusal(Blocked, errors.New("not all engines support --now: leave it out, or finish their upgrade"))
 	case pace == api.PacePolicy:
-		d.Warnings = append(d.Warnings, "Until all engines are upgraded, a rollback runs strategies and jobs like "+
+		d.warn("Until all engines are upgraded, a rollback runs strategies and jobs like " +
 			"an update.")
 	}
 	return nil
@@ -40,13 +43,15 @@ func (d *Draft) SetPace(v state.View, pace string) error {
 
 func (d *Draft) warnOfPace(v state.View) {
 	for _, s := range d.Release.Spec.Services {
-		svc, pace := v.Service(spec.ServiceID(d.Release.Stack, s.Name)), state.PaceOf(d.Release, s.Name)
+		svc := v.Service(spec.ServiceID(d.Release.Stack, s.Name))
+		pace := state.PaceOf(d.Release, s.Name)
 		switch {
 		case svc == nil || pace == "" || svc.Version == spec.Version(s.Task):
+			continue // the rollback replaces none of its tasks
 		case state.ActiveRun(svc) != nil:
-			d.Warnings = append(d.Warnings, fmt.Sprintf("Job %s is running, and the rollback stops it.", svc.Id))
+			d.warnf("Job %s is running, and the rollback stops it.", svc.Id)
 		case s.Mode == api.ModeJob && !s.Job.GetOnDemand() && v.SkipsJob(d.Release, s.Name):
-			d.Warnings = append(d.Warnings, fmt.Sprintf("Job %s stays out of rollbacks, so it doesn't run.", svc.Id))
+			d.warnf("Job %s stays out of rollbacks, so it doesn't run.", svc.Id)
 		case pace != api.PaceStrategy:
 			d.warnOfSkipped(v, svc.Id, s)
 		}
@@ -56,10 +61,11 @@ func (d *Draft) warnOfPace(v state.View) {
 // warnOfSkipped names what a service's updates would do besides replacing tasks, and its rollback doesn't.
 func (d *Draft) warnOfSkipped(v state.View, id string, s *api.ServiceSpec) {
 	file, name, _ := strings.Cut(s.Update.GetStrategy(), ":")
-	if file != "" && file != "@orch//rollout.star" && file != "@orch//traffic.star" && d.switched == nil {
+	isStandard := file == "" || file == "@orch//rollout.star" || file == "@orch//traffic.star"
+	if !isStandard && d.switched == nil {
 		// It may do more than replace tasks with care, such as switch a database's primary.
-		d.Warnings = append(d.Warnings, fmt.Sprintf("Service %s goes back without its strategy %s. To run it, use "+
-			"--strategy.", id, name))
+		d.warnf("Service %s goes back without its strategy %s. To run it, use "+
+			"--strategy.", id, name)
 	}
 	running := v.JobsAfterRollback(d.Release, s)
 	for _, job := range slices.Concat(s.Update.GetBefore(), s.Update.GetAfter()) {
@@ -71,12 +77,15 @@ func (d *Draft) warnOfSkipped(v state.View, id string, s *api.ServiceSpec) {
 		if slices.Contains(s.Update.After, job) {
 			text += `, or give it on_rollback = "always"`
 		}
-		d.Warnings = append(d.Warnings, text+".")
+		d.warn(text + ".")
 	}
 }
 
 // overtakes reports whether the draft is a rollback, and the release in progress has another pace or scope.
 func (d *Draft) overtakes(v state.View) bool {
 	r := v.Underway(d.Release.Stack)
-	return d.Release.Pace != "" && r != nil && (r.Pace != d.Release.Pace || !maps.Equal(r.Origins, d.Release.Origins))
+	if d.Release.Pace == "" || r == nil {
+		return false
+	}
+	return r.Pace != d.Release.Pace || !maps.Equal(r.Origins, d.Release.Origins)
 }

@@ -1,7 +1,6 @@
 package draft
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
@@ -13,65 +12,90 @@ import (
 	"orch/engine/state/phrase"
 )
 
-// earlier returns the release that a rollback of a stack deploys if none is named: the newest one
-// before the last change that succeeded and declares something else. A release that repeats another one counts
-// as that one, so each further rollback goes further back, never forward; but only once that has been reached.
-func earlier(v state.View, stack string) (uint64, error) {
+// rollbackTarget returns the release that a rollback of a stack deploys if none is named. That is the newest one
+// before the last change that has worked and declares something else.
+//
+// A rollback counts as the release that it repeats, so each further one goes further back, never forward. After the
+// releases v1, v2 and v3, the first rollback deploys v2, and the second v1.
+func rollbackTarget(v state.View, stack string) (uint64, error) {
 	st := v.Stack(stack)
-	refuse := func(format string, args ...any) (uint64, error) {
-		return 0, refusal(Blocked, fmt.Errorf(format, args...))
-	}
 	newest := v.Release(stack, st.Release)
 	if newest.GetOutcome() == api.OutcomeRolledBack {
-		return refuse("release %d was rolled back, and the last good one is %d. To go back further, name the release; "+
-			"`orch stack releases %s` lists them", st.Release, st.StableRelease, stack)
+		return 0, refusal(Blocked, fmt.Errorf("release %d was rolled back, and the last good one is %d. To go back "+
+			"further, name the release; `orch stack releases %s` lists them", st.Release, st.StableRelease, stack))
 	}
 	last := lastChange(v, stack)
-	declared, until := declares(v, last), origin(v, last)
-	hasWorked := func(r *api.Release) bool { return r.Outcome == api.OutcomeSucceeded || r.Number == st.StableRelease }
-	reaches := func(r *api.Release) bool {
-		return r.Number >= last.Number && r.Outcome == api.OutcomeSucceeded && declares(v, r) == declared
-	}
-	if v.Release(stack, last.GetRepeats()) != nil && !slices.ContainsFunc(v.Releases(stack), reaches) {
-		if st.StableRelease > 0 && !hasWorked(v.Release(stack, last.Repeats)) {
-			return st.StableRelease, nil
+
+	// If the last change is a rollback that is in progress or has failed, this one goes to the same target.
+	if target := v.Release(stack, last.GetRepeats()); target != nil && !wasReached(v, last) {
+		if st.StableRelease > 0 && !hasWorked(st, target) {
+			return st.StableRelease, nil // an operator has named a release that has never worked
 		}
-		return last.Repeats, nil
+		return target.Number, nil
 	}
+
+	undoneHash := contentHash(v, last)
+	before := originalNumber(v, last)
 	for _, r := range slices.Backward(v.Releases(stack)) {
-		switch {
-		case r.Number >= until || !hasWorked(r) || declares(v, r) == declared:
-		case hasWorked(newest) && declares(v, r) == declares(v, newest): // its services have gone back one by one
-			until = origin(v, r)
-		default: // the one that it repeats may no longer be kept
-			return cmp.Or(v.Release(stack, origin(v, r)), r).Number, nil
+		if r.Number >= before || !hasWorked(st, r) || contentHash(v, r) == undoneHash {
+			continue
 		}
+		if hasWorked(st, newest) && contentHash(v, r) == contentHash(v, newest) {
+			// The stack runs this one already, because its services have been rolled back one by one.
+			before = originalNumber(v, r)
+			continue
+		}
+		if original := v.Release(stack, originalNumber(v, r)); original != nil {
+			return original.Number, nil
+		}
+		return r.Number, nil // the release that it repeats is no longer kept
 	}
-	return refuse("stack %q has no release before %d that succeeded and differs from it: there is nothing "+
-		"to roll back to", stack, until)
+	return 0, refusal(Blocked, fmt.Errorf("stack %q has no release before %d that succeeded and differs from it: "+
+		"there is nothing to roll back to", stack, before))
+}
+
+func hasWorked(st *api.Stack, r *api.Release) bool {
+	return r.Outcome == api.OutcomeSucceeded || r.Number == st.StableRelease
+}
+
+// wasReached reports whether a release has succeeded, or a later one that declares the same.
+func wasReached(v state.View, release *api.Release) bool {
+	hash := contentHash(v, release)
+	return slices.ContainsFunc(v.Releases(release.Stack), func(r *api.Release) bool {
+		return r.Number >= release.Number && r.Outcome == api.OutcomeSucceeded && contentHash(v, r) == hash
+	})
 }
 
 // lastChange returns the release that a rollback undoes. Releases that only scaled or restarted services, rotated
 // secrets, or rolled back a single service don't count.
 func lastChange(v state.View, stack string) (last *api.Release) {
-	upkeep := []string{phrase.Scale(nil).Code, phrase.Restart("").Code, phrase.RotateSecret("").Code}
-	before := ""
+	previousHash := ""
 	for _, r := range v.Releases(stack) {
 		if r.Outcome == api.OutcomeRolledBack {
 			continue
 		}
-		declared := declares(v, r)
-		isUpkeep := len(r.Origins) > 0 || declared == before || slices.Contains(upkeep, phrase.CauseOf(r).GetCode())
-		if last == nil || r.Repeats > 0 || !isUpkeep {
+		hash := contentHash(v, r)
+		changesContent := hash != previousHash && !isMaintenance(r)
+		rollsStackBack := r.Repeats > 0
+		if last == nil || changesContent || rollsStackBack {
 			last = r
 		}
-		before = declared
+		previousHash = hash
 	}
 	return last
 }
 
-// origin returns the number of the release that r repeats, following repeats of repeats.
-func origin(v state.View, r *api.Release) uint64 {
+// isMaintenance reports whether a release scales or restarts services, rotates a secret, or rolls back one service.
+func isMaintenance(r *api.Release) bool {
+	switch phrase.CauseOf(r).GetCode() {
+	case phrase.Scale(nil).Code, phrase.Restart("").Code, phrase.RotateSecret("").Code:
+		return true
+	}
+	return len(r.Origins) > 0
+}
+
+// originalNumber returns the number of the release that r repeats, following repeats of repeats.
+func originalNumber(v state.View, r *api.Release) uint64 {
 	for r.GetRepeats() > 0 {
 		before := v.Release(r.Stack, r.Repeats)
 		if before == nil {
@@ -82,11 +106,11 @@ func origin(v state.View, r *api.Release) uint64 {
 	return r.GetNumber()
 }
 
-// declares returns a hash of what a stored release declares, including the code of its services' functions.
-func declares(v state.View, r *api.Release) string { return declaresWith(v, r, nil) }
+// contentHash returns a hash of what a stored release declares, including the code of its services' functions.
+func contentHash(v state.View, r *api.Release) string { return contentHashWith(v, r, nil) }
 
-// declaresWith is like declares for a release whose bundle the state may not have yet.
-func declaresWith(v state.View, r *api.Release, unstored *api.Bundle) string {
+// contentHashWith is like contentHash for a release whose bundle the state may not have yet.
+func contentHashWith(v state.View, r *api.Release, unstored *api.Bundle) string {
 	for _, svc := range r.GetSpec().GetServices() {
 		if what, _ := ownFunctions(svc); what != "" {
 			return declaredHash(r.Spec) + codeOf(v, r, unstored)

@@ -33,7 +33,7 @@ func TestEarlier(t *testing.T) {
 	}
 	back := func(want uint64) {
 		t.Helper()
-		got, err := earlier(w.State.View(), "app")
+		got, err := rollbackTarget(w.State.View(), "app")
 		if got != want || (err != nil) != (want == 0) {
 			t.Fatalf("goes to %d (%v), want %d", got, err, want)
 		}

@@ -1,40 +1,49 @@
 package draft
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
 	"orch/engine/api"
-	"orch/engine/spec"
 	"orch/engine/state"
 )
 
-// earlierService returns the newest release that succeeded before the one that brought the
+// serviceRollbackTarget returns the newest release that succeeded before the one that brought the
 // service's current spec, and that declares another spec for it, replica counts aside. Each further
 // rollback goes further back.
-func earlierService(v state.View, id string) (*api.Release, error) {
+func serviceRollbackTarget(v state.View, id string) (*api.Release, error) {
 	svc := v.Service(id)
 	if svc == nil || svc.Removed {
 		return nil, &Missing{"service", id}
 	}
-	runs, target := current(v, v.Stack(svc.Stack)), unreached(v, svc)
+	st := v.Stack(svc.Stack)
+
+	// If its last rollback is in progress or has failed, this one goes to the same target.
+	target := unreachedTarget(v, svc)
 	if target != nil && target.Outcome != api.OutcomeSucceeded { // an operator has named one that has never worked
-		target = cmp.Or(v.Release(svc.Stack, v.Stack(svc.Stack).StableRelease), target)
+		if stable := v.Release(svc.Stack, st.StableRelease); stable != nil {
+			target = stable
+		}
 	}
 	if declared(target, svc.Name) != nil {
 		return target, nil
 	}
-	is := serviceHash(runs, svc.Name)
-	newest := v.Release(svc.Stack, v.Stack(svc.Stack).Release)
-	has := &api.Release{Spec: &api.StackSpec{Services: []*api.ServiceSpec{svc.Spec}}}
-	if runs != newest && newest.GetPace() == "" && is != "" && serviceHash(has, svc.Name) != is {
-		return runs, nil // a release that didn't succeed has changed the service
+
+	// If an update has changed the service and then failed, the service returns to the current release.
+	running := current(v, st)
+	runningHash := serviceHash(declared(running, svc.Name))
+	newest := v.Release(svc.Stack, st.Release)
+	hasUpdateFailed := running != newest && newest.GetPace() == "" // only rollbacks have a pace
+	if hasUpdateFailed && runningHash != "" && serviceHash(svc.Spec) != runningHash {
+		return running, nil
 	}
-	until := serviceOrigin(v, runs, svc.Name)
+
+	until := serviceOrigin(v, running, svc.Name)
 	for _, r := range slices.Backward(v.Releases(svc.Stack)) {
-		if r.Number < until && r.Outcome == api.OutcomeSucceeded && declared(r, svc.Name) != nil &&
-			serviceHash(r, svc.Name) != is {
+		if r.Number >= until || r.Outcome != api.OutcomeSucceeded {
+			continue
+		}
+		if old := declared(r, svc.Name); old != nil && serviceHash(old) != runningHash {
 			return r, nil
 		}
 	}
@@ -43,48 +52,52 @@ func earlierService(v state.View, id string) (*api.Release, error) {
 			"roll back to", until, id))
 }
 
-// unreached returns the target of the service's last rollback if that is in progress or has failed, or nil.
-func unreached(v state.View, svc *api.Service) *api.Release {
+// unreachedTarget returns the target of the service's last rollback if that is in progress or has failed, or nil.
+func unreachedTarget(v state.View, svc *api.Service) *api.Release {
 	ro := v.Rollout(svc.RolloutId)
-	isOpen := ro.GetPlain() && !ro.Kept && ro.Outcome != api.OutcomeSucceeded // later releases may have joined it
+	// A plain rollout is that of a rollback, and Kept means that it has been given up.
+	isStillRollingBack := ro.GetPlain() && !ro.Kept && ro.Outcome != api.OutcomeSucceeded
 	for _, r := range slices.Backward(v.Releases(svc.Stack)) {
-		if state.PaceOf(r, svc.Name) != "" && state.Step(r, svc.Name) != nil && r.Outcome != api.OutcomeSucceeded {
-			return v.Release(svc.Stack, cmp.Or(r.Origins[svc.Name], r.Repeats))
+		rollsItBack := state.PaceOf(r, svc.Name) != "" && state.Step(r, svc.Name) != nil
+		if rollsItBack && r.Outcome != api.OutcomeSucceeded {
+			return v.Release(svc.Stack, restoredRelease(r, svc.Name))
 		}
-		if !isOpen {
+		// Only the newest release counts, unless later releases have joined the rollout of an older rollback.
+		if !isStillRollingBack {
 			break
 		}
 	}
 	return nil
 }
 
+// restoredRelease returns the number of the release that r rolls a service back to, or 0 if it doesn't.
+func restoredRelease(r *api.Release, service string) uint64 {
+	if number := r.Origins[service]; number > 0 {
+		return number
+	}
+	return r.Repeats
+}
+
 // serviceOrigin returns the number of the release that introduced what r declares for a service.
 func serviceOrigin(v state.View, r *api.Release, name string) uint64 {
 	for {
-		from := cmp.Or(r.Origins[name], r.Repeats)
-		if from == 0 {
+		from := restoredRelease(r, name)
+		if from == 0 { // it is no rollback, but it may have carried the spec over from the release before it
 			from = r.Number - 1
-			if serviceHash(v.Release(r.Stack, from), name) != serviceHash(r, name) {
+			if serviceHash(declared(v.Release(r.Stack, from), name)) != serviceHash(declared(r, name)) {
 				return r.Number
 			}
 		}
 		before := v.Release(r.Stack, from)
 		if before == nil {
-			return from
+			return from // that release is no longer kept
 		}
 		r = before
 	}
 }
 
-// declared returns a release's spec of a service, or nil.
-func declared(r *api.Release, name string) *api.ServiceSpec {
-	return spec.Find(r.GetSpec().GetServices(), name)
-}
-
-// serviceHash returns a hash of what a release declares for a service, without its count and
-// restarts, or "".
-func serviceHash(r *api.Release, name string) string {
-	svc := declared(r, name)
+// serviceHash is like declaredHash for one service. It returns "" for nil.
+func serviceHash(svc *api.ServiceSpec) string {
 	if svc == nil {
 		return ""
 	}

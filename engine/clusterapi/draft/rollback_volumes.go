@@ -17,9 +17,8 @@ func keepInRollback(v state.View, stack *api.StackSpec, svc *api.ServiceSpec) {
 	if row == nil || svc.Task.GetRuntime() != api.RuntimeDocker {
 		return
 	}
-	paths := slices.DeleteFunc(spec.KeptPaths(row.Spec.GetTask()), func(p string) bool {
-		return !slices.Contains(spec.KeptPaths(row.StableSpec.GetTask()), p)
-	})
+	stablePaths := spec.KeptPaths(row.StableSpec.GetTask())
+	paths := filter(spec.KeptPaths(row.Spec.GetTask()), func(p string) bool { return slices.Contains(stablePaths, p) })
 	if spec.KeepPaths(stack, svc, append(paths, spec.KeptPaths(svc.Task)...)) {
 		svc.Update, svc.Rollback = stopFirst(svc.Update), stopFirst(svc.Rollback)
 	}

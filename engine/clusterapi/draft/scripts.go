@@ -1,7 +1,6 @@
 package draft
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -32,39 +31,45 @@ func (d *Draft) keepScripts(old *api.StackSpec) {
 		}
 	}
 	for _, s := range slices.Sorted(maps.Keys(folders)) {
-		if kept := s.keep(old, d.Release.Spec, d.refresh); kept != nil {
-			d.Warnings = append(d.Warnings, fmt.Sprintf("note: a fix for the scripts of %s is waiting, because it "+
+		if services := s.keep(old, d.Release.Spec, d.refresh); services != nil {
+			d.warnf("note: a fix for the scripts of %s is waiting, because it "+
 				"may need a restart. It comes with the next change that restarts %s, or when you deploy with "+
-				"--refresh %[2]s.", prose.List(kept), kept[0]))
+				"--refresh %[2]s.", prose.List(services), services[0])
 		}
 	}
 }
 
 // keep puts the scripts of old into next, and returns the services that keep them. It changes nothing and returns nil
 // if the scripts are the same, or if one of those services is new, is replaced or is to be refreshed.
-func (s scripts) keep(old, next *api.StackSpec, refresh []string) (kept []string) {
-	tasks, isSame := map[*api.ServiceSpec]*api.TaskSpec{}, true
+func (s scripts) keep(old, next *api.StackSpec, refresh []string) (services []string) {
+	withOldScripts := map[*api.ServiceSpec]*api.TaskSpec{}
+	scriptsDiffer := false
 	for _, svc := range next.Services {
 		if !slices.ContainsFunc(svc.Task.Configs, s.isFile) {
 			continue
 		}
-		was := taskOf(old, svc.Name)
-		if !s.isStored(was, old) || slices.Contains(refresh, svc.Name) {
+		deployed := taskOf(old, svc.Name)
+		if !s.isStored(deployed, old) || slices.Contains(refresh, svc.Name) {
 			return nil
 		}
-		tasks[svc] = s.withFilesOf(was, svc.Task)
-		isSame = isSame && spec.SameRevision(&api.ServiceSpec{Task: tasks[svc]}, svc)
-		if svc.Mode != api.ModeJob {
-			if kept = append(kept, svc.Name); spec.Version(tasks[svc]) != spec.Version(was) {
-				return nil
-			}
+		task := s.withFilesOf(deployed, svc.Task)
+		withOldScripts[svc] = task
+		if !spec.SameRevision(&api.ServiceSpec{Task: task}, svc) {
+			scriptsDiffer = true
 		}
+		if svc.Mode == api.ModeJob {
+			continue // a job gets the same scripts as the services, but a change to it restarts none of them
+		}
+		if spec.Version(task) != spec.Version(deployed) {
+			return nil // the service is replaced anyway, so all get the new scripts
+		}
+		services = append(services, svc.Name)
 	}
-	if isSame || kept == nil {
+	if !scriptsDiffer || services == nil {
 		return nil
 	}
-	for svc, t := range tasks {
-		svc.Task = t
+	for svc, task := range withOldScripts {
+		svc.Task = task
 	}
 	next.Configs = slices.DeleteFunc(next.Configs, s.isConfig)
 	for _, c := range old.Configs {
@@ -73,28 +78,33 @@ func (s scripts) keep(old, next *api.StackSpec, refresh []string) (kept []string
 		}
 	}
 	spec.Normalize(next)
-	return kept
+	return services
 }
 
 // isStored reports whether a task has scripts, and its stack has their contents. After a release that failed halfway,
 // the stack may have others.
 func (s scripts) isStored(t *api.TaskSpec, stack *api.StackSpec) bool {
-	return slices.ContainsFunc(t.GetConfigs(), s.isFile) && !slices.ContainsFunc(t.Configs, func(f *api.FileRef) bool {
-		return s.isFile(f) && spec.Find(stack.Configs, f.Name).GetDigest() != f.Digest
-	})
+	files := filter(t.GetConfigs(), s.isFile)
+	for _, f := range files {
+		if spec.Find(stack.Configs, f.Name).GetDigest() != f.Digest {
+			return false
+		}
+	}
+	return len(files) > 0
 }
 
-// withFilesOf returns a copy of t with the scripts of the deployed task was.
-func (s scripts) withFilesOf(was, t *api.TaskSpec) *api.TaskSpec {
-	was, t = proto.CloneOf(was), proto.CloneOf(t)
-	if s.isLivenessOf(was) && s.isLivenessOf(t) {
-		t.Liveness = was.Liveness
+// withFilesOf returns a copy of t with the scripts of the deployed task.
+func (s scripts) withFilesOf(deployed, t *api.TaskSpec) *api.TaskSpec {
+	deployed, t = proto.CloneOf(deployed), proto.CloneOf(t)
+	if s.isLivenessOf(deployed) && s.isLivenessOf(t) {
+		t.Liveness = deployed.Liveness
 	}
-	if was.Image == spec.Tag(t.Image) && t.Pull != api.PullAlways { // only the new scripts have had it resolved
-		t.Image = was.Image
+	// A tag that runs without a digest gets one when its tasks are replaced. If only the new scripts have caused
+	// that, the digest must not replace the tasks either.
+	if deployed.Image == spec.Tag(t.Image) && t.Pull != api.PullAlways {
+		t.Image = deployed.Image
 	}
-	isOther := func(f *api.FileRef) bool { return !s.isFile(f) }
-	t.Configs = append(slices.DeleteFunc(t.Configs, s.isFile), slices.DeleteFunc(was.Configs, isOther)...)
+	t.Configs = append(slices.DeleteFunc(t.Configs, s.isFile), filter(deployed.Configs, s.isFile)...)
 	spec.Normalize(&api.StackSpec{Services: []*api.ServiceSpec{{Task: t}}})
 	return t
 }

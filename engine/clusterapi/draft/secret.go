@@ -1,7 +1,6 @@
 package draft
 
 import (
-	"cmp"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -15,79 +14,116 @@ import (
 	"orch/internal/textfile"
 )
 
-// secrets fills in the digests of the secrets that tasks get: those of d's own values, else of the current
-// ones. It generates the missing ones that have a length to generate.
-func (b *Builder) secrets(v state.View, d *Draft) error {
+// fillSecrets chooses a value for each secret of a draft, and puts its digest wherever the spec refers to the secret.
+// Values that the cluster doesn't have yet are added to d.secrets.
+func (b *Builder) fillSecrets(v state.View, d *Draft) error {
+	values, err := b.chooseSecretValues(v, d)
+	if err != nil {
+		return err
+	}
 	stack := d.Release.Spec
-	values, own := map[string]*api.SecretValue{}, map[string]*api.SecretValue{}
+	var problems []error
+	for _, svc := range stack.Services {
+		fillDigests(stack, svc, values)
+		if !d.blind {
+			problems = append(problems, b.checkSecretTexts(svc, values), b.checkUsers(v, stack.Name, svc, values))
+		}
+	}
+	return refusal(Invalid, errors.Join(problems...))
+}
+
+// chooseSecretValues returns the values of a draft's secrets by name, and sets the digests in their declarations. A
+// secret gets the first value that exists: the one from its source, the one that the draft rotates it to, its current
+// one, or a generated one.
+func (b *Builder) chooseSecretValues(v state.View, d *Draft) (map[string]*api.SecretValue, error) {
+	stack := d.Release.Spec
+	rotated := map[string]*api.SecretValue{}
 	for _, value := range d.secrets {
-		own[state.SecretID(value.Stack, value.Name)] = value
+		rotated[state.SecretID(value.Stack, value.Name)] = value
 	}
 	given := map[string]*api.GivenSecret{}
 	for _, g := range slices.Backward(d.given) { // the first one of a name counts
 		given[g.Name] = g
 	}
 	running := runningSecrets(v, stack.Name)
+
+	values := map[string]*api.SecretValue{}
 	for _, sec := range stack.Secrets {
-		where := spec.SecretOwner(stack.Name, sec)
-		value := cmp.Or(own[state.SecretID(where, sec.Name)], v.CurrentSecret(where, sec.Name))
-		var err error
-		switch g := given[sec.Name]; {
-		case sec.Source == nil:
-		case d.blind:
-			value, err = b.assume(d, sec, value)
-		case g != nil:
-			value, err = b.given(d, g, value)
+		owner := spec.SecretOwner(stack.Name, sec)
+		known := rotated[state.SecretID(owner, sec.Name)]
+		if known == nil {
+			known = v.CurrentSecret(owner, sec.Name)
 		}
-		if err = cmp.Or(err, d.checkKeepsOwn(v, sec, value)); err != nil {
-			return err
+		value, err := b.valueFromSource(d, sec, given[sec.Name], known)
+		if err != nil {
+			return nil, err
 		}
-		switch {
-		case value != nil:
-		case sec.Source != nil:
-			return refusal(Blocked, spec.Problem{Origin: sec.Origin, Text: fmt.Sprintf(
-				"secret %q has no value yet: %s where `orch run` runs", sec.Name, missing(sec.Source))})
-		case sec.External || sec.Generate == 0:
-			return refusal(Blocked, spec.Problem{Origin: sec.Origin, Text: fmt.Sprintf(
-				"secret %q has no value yet: %s", sec.Name, createAdvice(v, stack.Name, sec))})
-		default:
-			if value, err = b.Generate(stack.Name, sec); err != nil {
-				return err
+		if err := d.checkKeepsOwn(v, sec, value); err != nil {
+			return nil, err
+		}
+		if value == nil {
+			if value, err = b.generateFirstValue(v, d, sec); err != nil {
+				return nil, err
 			}
-			d.secrets = append(d.secrets, value)
 		}
 		sec.Digest = value.Digest
 		if err := d.keepFixed(v, spec.Find(running, sec.Name), sec); err != nil {
-			return err
+			return nil, err
 		}
 		values[sec.Name] = value
 	}
-	var problems []error
-	for _, svc := range stack.Services {
-		for _, ref := range svc.Task.Secrets {
-			ref.Digest = values[ref.Name].GetDigest()
-		}
-		for _, r := range svc.Routes {
-			r.Digests = map[string]string{}
-			for _, name := range spec.RouteSecrets(r) {
-				r.Digests[name] = values[name].GetDigest()
-			}
-			for _, name := range spec.RouteConfigs(r) { // so that a new page changes the service
-				r.Digests[spec.ConfigKey+name] = spec.Find(stack.Configs, name).GetDigest()
-			}
-		}
-		if !d.blind {
-			problems = append(problems, b.checkSecretTexts(svc, values), b.checkUsers(v, stack.Name, svc, values))
-		}
-	}
-	if err := errors.Join(problems...); err != nil {
-		return refusal(Invalid, err)
-	}
-	return nil
+	return values, nil
 }
 
-// given returns the value that the request brings for a secret, or old, its current one, if that is the same.
-func (b *Builder) given(d *Draft, g *api.GivenSecret, old *api.SecretValue) (*api.SecretValue, error) {
+// generateFirstValue adds a value to the draft for a secret that has none, or says how an operator provides one.
+func (b *Builder) generateFirstValue(v state.View, d *Draft, sec *api.SecretSpec) (*api.SecretValue, error) {
+	stack := d.Release.Spec.Name
+	if sec.Source != nil {
+		return nil, refusal(Blocked, spec.Problem{Origin: sec.Origin, Text: fmt.Sprintf(
+			"secret %q has no value yet: %s where `orch run` runs", sec.Name, sourceAdvice(sec.Source))})
+	}
+	if sec.External || sec.Generate == 0 {
+		return nil, refusal(Blocked, spec.Problem{Origin: sec.Origin, Text: fmt.Sprintf(
+			"secret %q has no value yet: %s", sec.Name, createAdvice(v, stack, sec))})
+	}
+	value, err := b.Generate(stack, sec)
+	if err != nil {
+		return nil, err
+	}
+	d.secrets = append(d.secrets, value)
+	return value, nil
+}
+
+// fillDigests sets the digests of the secrets that a service's tasks get, and of the secrets and configs of its routes.
+func fillDigests(stack *api.StackSpec, svc *api.ServiceSpec, values map[string]*api.SecretValue) {
+	for _, ref := range svc.Task.Secrets {
+		ref.Digest = values[ref.Name].GetDigest()
+	}
+	for _, r := range svc.Routes {
+		r.Digests = map[string]string{}
+		for _, name := range spec.RouteSecrets(r) {
+			r.Digests[name] = values[name].GetDigest()
+		}
+		for _, name := range spec.RouteConfigs(r) { // so that a new page changes the service
+			r.Digests[spec.ConfigKey+name] = spec.Find(stack.Configs, name).GetDigest()
+		}
+	}
+}
+
+// valueFromSource returns the value g that the request brings for a secret with a source. It returns old if the request
+// brings none, or the same. Both may be nil.
+func (b *Builder) valueFromSource(
+	d *Draft, sec *api.SecretSpec, g *api.GivenSecret, old *api.SecretValue,
+) (*api.SecretValue, error) {
+	if sec.Source == nil {
+		return old, nil
+	}
+	if d.blind {
+		return b.assume(d, sec, old)
+	}
+	if g == nil {
+		return old, nil
+	}
 	value, err := b.Seal(d.Release.Stack, g.Name, g.Value)
 	if err != nil {
 		return nil, err
@@ -96,15 +132,15 @@ func (b *Builder) given(d *Draft, g *api.GivenSecret, old *api.SecretValue) (*ap
 		return old, nil
 	}
 	if text := textfile.MarkWarning("secret "+g.Name, g.Value); text != "" {
-		d.Warnings = append(d.Warnings, text)
+		d.warn(text)
 	}
 	value.Replaces = old.GetDigest()
 	d.secrets = append(d.secrets, value)
 	return value, nil
 }
 
-// missing returns how to give a secret its value.
-func missing(s *api.SecretSource) string {
+// sourceAdvice returns how to give a secret its value.
+func sourceAdvice(s *api.SecretSource) string {
 	switch {
 	case s.Env != "":
 		return "set the variable " + s.Env

@@ -17,7 +17,11 @@ func CheckFixed(v state.View, owner, name, digest string) error {
 			continue
 		}
 		sec := RunningSecret(v, st.Name, name)
-		if sec.GetFixed() && sec.Digest != digest && (owner != "" || spec.IsClusterSecret(sec)) {
+		if !sec.GetFixed() || sec.Digest == digest {
+			continue
+		}
+		getsThisValue := owner != "" || spec.IsClusterSecret(sec)
+		if getsThisValue {
 			return fixedRefusal(st.Name, sec)
 		}
 	}
@@ -25,14 +29,17 @@ func CheckFixed(v state.View, owner, name, digest string) error {
 }
 
 // keepFixed refuses a draft that gives another value to a secret with rotate = False. Only a playbook can remove that
-// argument, so a rollback to a release without it keeps it. was is the secret as the stack runs it, or nil.
-func (d *Draft) keepFixed(v state.View, was, sec *api.SecretSpec) error {
-	if was.GetFixed() && !sec.Fixed && d.bundle == nil {
-		sec.Fixed, sec.FixedAdvice = true, was.FixedAdvice
+// argument, so a rollback to a release without it keeps it. running is the secret as the stack runs it, or nil.
+func (d *Draft) keepFixed(v state.View, running, sec *api.SecretSpec) error {
+	if running.GetFixed() && !sec.Fixed && !d.isFromPlaybook() {
+		sec.Fixed, sec.FixedAdvice = true, running.FixedAdvice
 	}
 	stack := d.Release.Spec.Name
-	kept := v.CurrentSecret(stack, sec.Name) // it may have outlived the stack, with its volumes
-	if before := cmp.Or(was.GetDigest(), kept.GetDigest()); sec.Fixed && before != "" && before != sec.Digest {
+	before := running.GetDigest()
+	if before == "" {
+		before = v.CurrentSecret(stack, sec.Name).GetDigest() // it may have outlived the stack, with its volumes
+	}
+	if sec.Fixed && before != "" && before != sec.Digest {
 		return fixedRefusal(stack, sec)
 	}
 	return nil

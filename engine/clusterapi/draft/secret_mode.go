@@ -1,9 +1,7 @@
 package draft
 
 import (
-	"cmp"
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -11,7 +9,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"orch/engine/api"
-	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/internal/prose"
 )
@@ -29,48 +26,66 @@ func (b *Builder) keepSecretModes(ctx context.Context, v state.View, old *api.St
 	for _, svc := range d.Release.Spec.Services {
 		declared[svc.Name] = svc.Task
 	}
-	// A stored mode doesn't show whether it was a default, so the playbook of the running release has to.
-	before := sync.OnceValue(func() map[string]*api.TaskSpec {
-		r := current(v, v.Stack(d.Release.Stack))
-		if r.BundleHash == d.Release.BundleHash && r.ParamsJson == d.Release.ParamsJson {
-			return declared
-		}
-		stack, _, err := b.Evaluator.Evaluate(ctx, v.Bundle(r.BundleHash), r.ParamsJson)
-		if err != nil {
-			return declared // the mode is kept, and the note says how to change it
-		}
-		tasks := maps.Clone(declared)
-		for _, svc := range stack.GetServices() {
-			tasks[svc.Name] = svc.Task
-		}
-		return tasks
-	})
-	var kept []string
+	// This may evaluate a playbook, so it only runs if some service has a file with the former mode.
+	declaredBefore := sync.OnceValue(func() map[string]*api.TaskSpec { return b.tasksAsDeployed(ctx, v, d, declared) })
+	var affected []string
 	for _, svc := range d.Release.Spec.Services {
 		if !slices.ContainsFunc(svc.Task.Secrets, (*api.FileRef).GetDefaultMode) {
 			continue
 		}
+		hasFormerDefault := func(f *api.FileRef) bool {
+			return f.Mode == formerSecretMode &&
+				wasDeclaredWithoutMode(f, declaredBefore()[svc.Name], declared[svc.Name])
+		}
+		svc.Task = withDefaultMode(svc.Task, modeAsEvaluated)
 		running := taskOf(old, svc.Name)
-		hasFormerDefault := slices.ContainsFunc(running.GetSecrets(), func(f *api.FileRef) bool {
-			if f.Mode != formerSecretMode {
-				return false
-			}
-			return cmp.Or(sameFile(before()[svc.Name], f), sameFile(declared[svc.Name], f)).GetDefaultMode()
-		})
-		svc.Task = withDefaultMode(svc.Task, 0)
+		if !slices.ContainsFunc(running.GetSecrets(), hasFormerDefault) {
+			continue
+		}
+		// The service keeps the former default for all of its files, except those that run with the new one already.
 		for i, f := range declared[svc.Name].Secrets {
-			if was := sameFile(running, f); hasFormerDefault && f.DefaultMode && was.GetMode() != f.Mode {
-				svc.Task.Secrets[i].Mode, kept = formerSecretMode, append(kept, svc.Name)
+			if f.DefaultMode && sameFile(running, f).GetMode() != f.Mode {
+				svc.Task.Secrets[i].Mode = formerSecretMode
+				affected = append(affected, svc.Name)
 			}
 		}
 	}
-	if len(kept) > 0 {
-		d.Warnings = append(d.Warnings, fmt.Sprintf(
+	if len(affected) > 0 {
+		d.warnf(
 			"note: the secret files of %s keep the earlier default mode, 0o400. Set mode = 0o444 to make them "+
 				"readable for all users in a task, or mode = 0o400 to keep them private in a new stack, too (Compose: "+
 				"mode: 0444 or 0400).",
-			prose.First(maxNamed, slices.Compact(kept))))
+			prose.First(maxNamed, slices.Compact(affected)))
 	}
+}
+
+// tasksAsDeployed returns the tasks that the playbook of the current release declares, by service. A stored mode
+// doesn't show whether it was a default, but these do. Where they are unknown, the draft's own, declared, stand in.
+func (b *Builder) tasksAsDeployed(
+	ctx context.Context, v state.View, d *Draft, declared map[string]*api.TaskSpec,
+) map[string]*api.TaskSpec {
+	r := current(v, v.Stack(d.Release.Stack))
+	if r.BundleHash == d.Release.BundleHash && r.ParamsJson == d.Release.ParamsJson {
+		return declared
+	}
+	stack, _, err := b.Evaluator.Evaluate(ctx, v.Bundle(r.BundleHash), r.ParamsJson)
+	if err != nil {
+		return declared // the mode is kept, and the note says how to change it
+	}
+	tasks := maps.Clone(declared)
+	for _, svc := range stack.GetServices() {
+		tasks[svc.Name] = svc.Task
+	}
+	return tasks
+}
+
+// wasDeclaredWithoutMode reports whether the deployed playbook gives a running secret file no mode. If that playbook
+// lacks the file, the next one decides.
+func wasDeclaredWithoutMode(f *api.FileRef, deployed, next *api.TaskSpec) bool {
+	if same := sameFile(deployed, f); same != nil {
+		return same.DefaultMode
+	}
+	return sameFile(next, f).GetDefaultMode()
 }
 
 // applyPlannedModes gives all secrets the former default if the draft carries out a plan that was made with it, and
@@ -83,7 +98,8 @@ func applyPlannedModes(d *Draft) bool {
 	for _, svc := range former.Services {
 		svc.Task = withDefaultMode(svc.Task, formerSecretMode)
 	}
-	if planned := (&Draft{Release: &api.Release{Spec: former}, secrets: d.secrets}); planned.Hash() != d.plannedHash {
+	planned := &Draft{Release: &api.Release{Spec: former}, secrets: d.secrets}
+	if planned.Hash() != d.plannedHash {
 		return false
 	}
 	for i, svc := range d.Release.Spec.Services {
@@ -92,14 +108,18 @@ func applyPlannedModes(d *Draft) bool {
 	return true
 }
 
-// withDefaultMode returns an evaluated task as a release stores it. Secrets that the playbook gives no mode get mode,
-// unless that is 0.
+// modeAsEvaluated tells withDefaultMode to leave the present default, which the evaluation has filled in.
+const modeAsEvaluated = 0
+
+// withDefaultMode returns a copy of an evaluated task as a release stores it, without the marks of default modes.
+// Secrets that the playbook gives no mode get mode.
 func withDefaultMode(t *api.TaskSpec, mode uint32) *api.TaskSpec {
 	t = proto.CloneOf(t)
 	for _, f := range t.Secrets {
-		if f.DefaultMode {
-			f.Mode, f.DefaultMode = cmp.Or(mode, f.Mode), false
+		if f.DefaultMode && mode != modeAsEvaluated {
+			f.Mode = mode
 		}
+		f.DefaultMode = false
 	}
 	return t
 }
@@ -109,6 +129,7 @@ func sameFile(t *api.TaskSpec, f *api.FileRef) (found *api.FileRef) {
 	for _, other := range t.GetSecrets() {
 		switch {
 		case other.ValueOnly:
+			continue // it has no file
 		case other.Path == f.Path:
 			return other
 		case other.Name == f.Name:
@@ -116,9 +137,4 @@ func sameFile(t *api.TaskSpec, f *api.FileRef) (found *api.FileRef) {
 		}
 	}
 	return found
-}
-
-// taskOf returns the task of a stack's service, or nil.
-func taskOf(stack *api.StackSpec, service string) *api.TaskSpec {
-	return spec.Find(stack.GetServices(), service).GetTask()
 }

@@ -11,10 +11,13 @@ import (
 	"orch/engine/state"
 )
 
+// An external secret gets the cluster's value, unless an operator has created one for its stack alone with
+// `orch secret create STACK/NAME`. That is the stack's own value, and SecretSpec.own records that a release uses it.
+
 // RunningSecret returns a secret as a stack declares it now, or nil.
 func RunningSecret(v state.View, stack, name string) *api.SecretSpec {
-	declares := func(r *api.Release) bool { return spec.Find(r.Spec.GetSecrets(), name) != nil }
-	if !slices.ContainsFunc(v.Releases(stack), declares) {
+	declaresIt := func(r *api.Release) bool { return spec.Find(r.Spec.GetSecrets(), name) != nil }
+	if !slices.ContainsFunc(v.Releases(stack), declaresIt) {
 		return nil
 	}
 	return spec.Find(runningSecrets(v, stack), name)
@@ -27,7 +30,7 @@ func runningSecrets(v state.View, stack string) []*api.SecretSpec {
 	if st == nil || st.Removed {
 		return nil
 	}
-	if r := v.Release(stack, st.Release); r.GetOutcome() == "" || r.Outcome == api.OutcomeSucceeded {
+	if r := v.Release(stack, st.Release); !hasEndedWithoutSuccess(r) {
 		return r.GetSpec().GetSecrets()
 	}
 	return Effective(v, st).GetSecrets()
@@ -48,21 +51,23 @@ func (d *Draft) settleOwnSecrets(v state.View) {
 	stack := d.Release.Spec
 	running := runningSecrets(v, stack.Name)
 	for _, sec := range stack.Secrets {
-		was := spec.Find(running, sec.Name)
-		staysOwn := d.bundle == nil && (sec.Own || was.GetOwn())
-		if sec.Own = sec.External && (staysOwn || v.HasOwnSecret(stack.Name, sec.Name)); !sec.External {
-			if d.bundle != nil && v.HasOwnSecret(stack.Name, sec.Name) {
-				d.Warnings = append(d.Warnings, fmt.Sprintf("note: secret %q isn't external, but has the value that "+
+		if !sec.External {
+			sec.Own = false
+			if d.isFromPlaybook() && v.HasOwnSecret(stack.Name, sec.Name) {
+				d.warnf("note: secret %q isn't external, but has the value that "+
 					"was created for the stack. To make it an ordinary secret of the stack, run `orch secret rm %s`",
-					sec.Name, state.SecretID(stack.Name, sec.Name)))
+					sec.Name, state.SecretID(stack.Name, sec.Name))
 			}
 			continue
 		}
-		if note := ownerNote(v, stack, was, sec); note != "" {
-			d.Warnings = append(d.Warnings, "note: "+note)
+		old := spec.Find(running, sec.Name)
+		staysOwn := !d.isFromPlaybook() && (sec.Own || old.GetOwn())
+		sec.Own = staysOwn || v.HasOwnSecret(stack.Name, sec.Name)
+		if note := ownerNote(v, stack, old, sec); note != "" {
+			d.warn("note: " + note)
 		}
-		if note := UnappliedSecret(v, state.SecretID(stack.Name, sec.Name)); note != "" && d.bundle != nil {
-			d.Warnings = append(d.Warnings, "note: "+note)
+		if note := UnappliedSecret(v, state.SecretID(stack.Name, sec.Name)); note != "" && d.isFromPlaybook() {
+			d.warn("note: " + note)
 		}
 	}
 }
@@ -70,8 +75,12 @@ func (d *Draft) settleOwnSecrets(v state.View) {
 // checkKeepsOwn refuses a playbook whose source for a secret would replace the stack's own value. That can't be read
 // back, and a rollback to the external secret would get the replacement.
 func (d *Draft) checkKeepsOwn(v state.View, sec *api.SecretSpec, value *api.SecretValue) error {
-	old := v.CurrentSecret(d.Release.Stack, sec.Name)
-	if d.bundle == nil || d.blind || sec.Source == nil || !old.GetExternal() || value.GetDigest() == old.Digest {
+	if !d.isFromPlaybook() || d.blind || sec.Source == nil {
+		return nil
+	}
+	stored := v.CurrentSecret(d.Release.Stack, sec.Name)
+	isOwnValue := stored.GetExternal()
+	if !isOwnValue || value.GetDigest() == stored.Digest {
 		return nil
 	}
 	return refusal(Blocked, spec.Problem{Origin: sec.Origin, Text: fmt.Sprintf("secret %q would overwrite the stack's "+
@@ -79,23 +88,31 @@ func (d *Draft) checkKeepsOwn(v state.View, sec *api.SecretSpec, value *api.Secr
 		sec.Name, state.SecretID(d.Release.Stack, sec.Name))})
 }
 
-// ownerNote says whose value an external secret gets if that may be unexpected, or returns "". was may be nil.
-func ownerNote(v state.View, stack *api.StackSpec, was, sec *api.SecretSpec) string {
-	hadOwn := func(r *api.Release) bool { return spec.Find(r.Spec.GetSecrets(), sec.Name).GetOwn() }
-	isOwnElsewhere := func(s *api.SecretValue) bool { return s.External && s.Name == sec.Name }
+// ownerNote says whose value an external secret gets if that may be unexpected, or returns "". old may be nil.
+func ownerNote(v state.View, stack *api.StackSpec, old, sec *api.SecretSpec) string {
 	switch {
-	case was.GetExternal() && was.Own == sec.Own:
-	case sec.Own && was.GetExternal():
+	case old.GetExternal() && old.Own == sec.Own:
+		return "" // nothing changes
+	case sec.Own && old.GetExternal():
 		return fmt.Sprintf("stack %q switches secret %q from the cluster's value to its own. If this release fails "+
 			"and is rolled back, its tasks return to the cluster's value.", stack.Name, sec.Name)
 	case sec.Own:
 		return fmt.Sprintf("stack %q gets its own value of secret %q", stack.Name, sec.Name)
-	case stack.Ttl != nil, // its own value may have expired
-		slices.ContainsFunc(v.Releases(stack.Name), hadOwn), slices.ContainsFunc(v.Secrets(), isOwnElsewhere):
+	case mayExpectOwnValue(v, stack, sec.Name):
 		return fmt.Sprintf("stack %q gets the cluster's value of secret %q; "+
 			"`orch secret create %[1]s/%[2]s FILE` gives it its own", stack.Name, sec.Name)
 	}
 	return ""
+}
+
+// mayExpectOwnValue reports whether an operator has a reason to think that a stack has its own value of a secret.
+func mayExpectOwnValue(v state.View, stack *api.StackSpec, secret string) bool {
+	if stack.Ttl != nil {
+		return true // its own value may have expired
+	}
+	hadOwn := func(r *api.Release) bool { return spec.Find(r.Spec.GetSecrets(), secret).GetOwn() }
+	isOwnElsewhere := func(s *api.SecretValue) bool { return s.External && s.Name == secret }
+	return slices.ContainsFunc(v.Releases(stack.Name), hadOwn) || slices.ContainsFunc(v.Secrets(), isOwnElsewhere)
 }
 
 // UnappliedSecret says how to make STACK/NAME apply if an earlier version of orch has stored it as a secret of the

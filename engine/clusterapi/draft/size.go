@@ -15,13 +15,13 @@ const (
 	replicasPerNode  = 1000
 )
 
-// plausibleSize returns an error if a service grows far beyond what the cluster's nodes could run.
-func plausibleSize(v state.View, stack *api.StackSpec) error {
+// checkSize returns an error if a service grows far beyond what the cluster's nodes could run.
+func checkSize(v state.View, stack *api.StackSpec) error {
 	nodes, _ := v.Size()
-	most := max(replicasAnywhere, nodes*replicasPerNode)
+	limit := max(replicasAnywhere, nodes*replicasPerNode)
 	for _, svc := range stack.Services {
-		now := spec.MaxReplicas(v.Service(spec.ServiceID(stack.Name, svc.Name)).GetSpec())
-		if n := spec.MaxReplicas(svc); int(n) > most && n > now {
+		running := spec.MaxReplicas(v.Service(spec.ServiceID(stack.Name, svc.Name)).GetSpec())
+		if n := spec.MaxReplicas(svc); int(n) > limit && n > running {
 			what := "replicas"
 			if svc.Autoscale != nil {
 				what = "the max of autoscale"
@@ -29,7 +29,7 @@ func plausibleSize(v state.View, stack *api.StackSpec) error {
 			return refusal(Invalid, fmt.Errorf(
 				"service %q: %s is %d, more than the %d that one service may have in this cluster; "+
 					"lower it, or add nodes until there is one for every %d",
-				svc.Name, what, n, most, replicasPerNode))
+				svc.Name, what, n, limit, replicasPerNode))
 		}
 	}
 	return nil

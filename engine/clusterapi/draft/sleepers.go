@@ -23,10 +23,11 @@ func stranded(before, after state.View, change string) (warnings []string) {
 }
 
 // Warnings returns the warnings of a draft that is about to be committed. It only simulates the release if that could
-// take the room of a sleeping service, and for no longer than lookFor: `orch doctor` reports the same afterward.
+// take the room of a sleeping service, and for no longer than simulationTimeout: `orch doctor` reports the same
+// afterward.
 func (b *Builder) Warnings(ctx context.Context, d *Draft) []string {
 	if mayStrand(b.View(), d.Release.Spec) {
-		ctx, cancel := context.WithTimeout(ctx, lookFor)
+		ctx, cancel := context.WithTimeout(ctx, simulationTimeout)
 		defer cancel()
 		if p, err := b.simulate(ctx, d); err == nil {
 			return p.Warnings
@@ -39,7 +40,7 @@ func (b *Builder) Warnings(ctx context.Context, d *Draft) []string {
 func (b *Builder) StartWarnings(ctx context.Context, stack string) []string {
 	v := b.View()
 	if st := v.Stack(stack); st.GetStopped() && mayStrand(v, v.Release(stack, st.Release).GetSpec()) {
-		ctx, cancel := context.WithTimeout(ctx, lookFor)
+		ctx, cancel := context.WithTimeout(ctx, simulationTimeout)
 		defer cancel()
 		if after, err := simulate.Started(ctx, v, stack, b.Strategy, time.Now()); err == nil {
 			return stranded(v, after, "start")

@@ -1,7 +1,6 @@
 package draft
 
 import (
-	"cmp"
 	"maps"
 	"path"
 	"regexp"
@@ -21,24 +20,35 @@ const recordsSources = 12
 var commitID = regexp.MustCompile(`^([0-9a-f]{40}|[0-9a-f]{64})$`)
 
 // givenSource returns what a release records of the source that a client has sent.
-func givenSource(given *api.Source) (out *api.Source, err error) {
-	clean := func(s *api.Source) *api.Source {
-		c := &api.Source{Message: spec.SourceLine(s.GetMessage())}
-		if commitID.MatchString(s.GetCommit()) {
-			c.Commit, c.Subject, c.Dirty = s.Commit, spec.SourceLine(s.Subject), s.Dirty
-		} else if s.GetCommit() != "" {
-			err = invalid("invalid commit %q: send the full id that `git rev-parse HEAD` prints",
-				spec.SourceLine(s.Commit))
+func givenSource(given *api.Source) (*api.Source, error) {
+	services := map[string]*api.Source{}
+	for name, source := range given.GetServices() {
+		cleaned, err := cleanSource(source)
+		if err != nil {
+			return nil, err
 		}
-		return c
+		services[name] = cleaned
 	}
-	out = clean(given)
+	out, err := cleanSource(given)
+	if err != nil {
+		return nil, err
+	}
 	out.Untracked = slices.Clone(given.GetUntracked())
-	out.Services = map[string]*api.Source{}
-	for name, s := range given.GetServices() {
-		out.Services[name] = clean(s)
+	out.Services = services
+	return out, nil
+}
+
+// cleanSource returns the message and the commit of a source, which may be nil, with each text cut to one line.
+func cleanSource(s *api.Source) (*api.Source, error) {
+	message := spec.SourceLine(s.GetMessage())
+	if s.GetCommit() == "" {
+		return &api.Source{Message: message}, nil
 	}
-	return out, err
+	if !commitID.MatchString(s.Commit) {
+		return nil, invalid("invalid commit %q: send the full id that `git rev-parse HEAD` prints",
+			spec.SourceLine(s.Commit))
+	}
+	return &api.Source{Message: message, Commit: s.Commit, Subject: spec.SourceLine(s.Subject), Dirty: s.Dirty}, nil
 }
 
 // settleSource drops what the draft's source says about services that it doesn't have. It drops all of it while an
@@ -84,25 +94,32 @@ func (d *Draft) setSource(service string, code *api.Source) {
 	if proto.Equal(spec.ServiceSource(r.Source, service), code) {
 		return
 	}
-	if !slices.ContainsFunc(r.Spec.Services, func(s *api.ServiceSpec) bool {
+	runsOtherCode := func(s *api.ServiceSpec) bool {
 		return s.Name != service && !proto.Equal(spec.ServiceSource(r.Source, s.Name), code)
-	}) {
+	}
+	if !slices.ContainsFunc(r.Spec.Services, runsOtherCode) {
 		r.Source = code
 		return
 	}
-	if r.Source = cmp.Or(r.Source, &api.Source{}); r.Source.Services == nil {
+	if r.Source == nil {
+		r.Source = &api.Source{}
+	}
+	if r.Source.Services == nil {
 		r.Source.Services = map[string]*api.Source{}
 	}
-	r.Source.Services[service] = cmp.Or(code, &api.Source{})
+	if code == nil {
+		code = &api.Source{} // without an entry, the service would have the release's source
+	}
+	r.Source.Services[service] = code
 }
 
 // setDivergedSources records the code of the services that don't run what the current release declares, as after a
 // release that failed halfway.
 func (d *Draft) setDivergedSources(v state.View, st *api.Stack) {
-	runs := current(v, st)
+	release := current(v, st)
 	for _, s := range d.Release.Spec.Services {
 		version := spec.Version(s.Task)
-		if was := declared(runs, s.Name); was == nil || spec.Version(was.Task) != version {
+		if inRelease := declared(release, s.Name); inRelease == nil || spec.Version(inRelease.Task) != version {
 			d.setSource(s.Name, v.VersionSource(st.Name, s.Name, version, st.Release+1))
 		}
 	}
@@ -114,5 +131,5 @@ func runningSource(v state.View, stack string) *api.Source {
 	if st == nil || st.Removed {
 		return nil
 	}
-	return revision(v, st).Release.Source
+	return draftOfRunning(v, st).Release.Source
 }

@@ -13,7 +13,6 @@ import (
 // cookieWarnings returns a warning for each sticky cookie that another service also sets for the same host name.
 func cookieWarnings(v state.View, stack *api.StackSpec) (all []string) {
 	declared := sync.OnceValue(func() declarations { return declaredBy(v, stack.Name, stack) })
-	fills := func(wildcard, r *api.RouteSpec) bool { return spec.Covers(wildcard.Host, r.Host) && r.Path != "/" }
 	for _, s := range stack.Services {
 		own := spec.ServiceID(stack.Name, s.Name)
 		for _, r := range s.Routes {
@@ -21,9 +20,8 @@ func cookieWarnings(v state.View, stack *api.StackSpec) (all []string) {
 			if cookie == "" {
 				continue
 			}
-			clashes := func(o *api.RouteSpec) bool {
-				isHandedOver := o.Host == r.Host && o.Path == r.Path
-				return o.Sticky.GetCookie() == cookie && !isHandedOver && (fills(o, r) || fills(r, o))
+			clashes := func(other *api.RouteSpec) bool {
+				return other.Sticky.GetCookie() == cookie && sharesHost(r, other)
 			}
 			for id, other := range declared().services {
 				if id != own && slices.ContainsFunc(other.Routes, clashes) {
@@ -36,4 +34,18 @@ func cookieWarnings(v state.View, stack *api.StackSpec) (all []string) {
 	}
 	slices.Sort(all)
 	return slices.Compact(all)
+}
+
+// sharesHost reports whether two routes get requests for the same host name at the same time.
+func sharesHost(a, b *api.RouteSpec) bool {
+	if a.Host == b.Host && a.Path == b.Path {
+		return false // one of them takes the route over from the other
+	}
+	return servesOtherPathsOf(a, b) || servesOtherPathsOf(b, a)
+}
+
+// servesOtherPathsOf reports whether partial leaves some paths of its host name to other routes, and route covers that
+// name, directly or with a wildcard.
+func servesOtherPathsOf(route, partial *api.RouteSpec) bool {
+	return partial.Path != "/" && spec.Covers(route.Host, partial.Host)
 }

@@ -11,11 +11,11 @@ import (
 // release.
 func RollbackTargets(v state.View, stack string) []*api.ServiceSpec {
 	var all []*api.ServiceSpec
-	if number, err := earlier(v, stack); err == nil {
+	if number, err := rollbackTarget(v, stack); err == nil {
 		all = slices.Clone(v.Release(stack, number).GetSpec().GetServices())
 	}
 	for _, svc := range v.ServicesOf(stack) {
-		if r, err := earlierService(v, svc.Id); err == nil {
+		if r, err := serviceRollbackTarget(v, svc.Id); err == nil {
 			all = append(all, declared(r, svc.Name))
 		}
 	}

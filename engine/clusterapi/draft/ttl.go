@@ -16,7 +16,7 @@ func ttlOf(v state.View, stack string) *durationpb.Duration {
 // settleTTL refuses a playbook's ttl that the stack can't get. Only a playbook changes the ttl, so a rollback keeps it.
 func (d *Draft) settleTTL(v state.View) error {
 	s := d.Release.Spec
-	if d.bundle == nil {
+	if !d.isFromPlaybook() {
 		s.Ttl = ttlOf(v, s.Name)
 	}
 	if err := v.CheckTTL(s); err != nil {
@@ -27,4 +27,4 @@ func (d *Draft) settleTTL(v state.View) error {
 
 // IsRenewal reports whether the draft is a playbook's with a ttl. Then it is worth a release even if it changes
 // nothing, since that moves the deadline.
-func (d *Draft) IsRenewal() bool { return d.bundle != nil && d.Release.Spec.Ttl != nil }
+func (d *Draft) IsRenewal() bool { return d.isFromPlaybook() && d.Release.Spec.Ttl != nil }

@@ -42,9 +42,13 @@ func (b *Builder) CheckUsers(stack, name string, content []byte) error {
 	v := b.View()
 	values := v.SecretValues(stack, name)
 	for _, svc := range v.RoutedServices() {
+		if svc.Removed {
+			continue
+		}
 		for _, r := range svc.Spec.GetRoutes() {
-			has := func(s *api.SecretValue) bool { return hasUsers(r, s) }
-			if !svc.Removed && (svc.Stack == stack && r.Auth == name || slices.ContainsFunc(values, has)) {
+			namesSecret := svc.Stack == stack && r.Auth == name
+			usesValue := func(value *api.SecretValue) bool { return hasUsers(r, value) }
+			if namesSecret || slices.ContainsFunc(values, usesValue) {
 				return invalid("%s", usersText(r, err))
 			}
 		}
@@ -72,6 +76,7 @@ func (b *Builder) UsersProblem(v state.View, stack string, r *api.RouteSpec) str
 	return ""
 }
 
+// hasUsers reports whether a route takes its users from this very value of a secret.
 func hasUsers(r *api.RouteSpec, value *api.SecretValue) bool {
 	return r.Auth == value.Name && r.Digests[r.Auth] == value.Digest
 }

@@ -4,18 +4,20 @@ import (
 	"slices"
 
 	"orch/engine/api"
+	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/engine/volume/place"
 	"orch/internal/prose"
 )
 
-// undecided warns of data that needs a choice of copies. Only a playbook repeats what is true of the stack already.
-func (c *dataCheck) undecided(isPlaybook bool) {
+// warnOfUndecidedCopies warns of data that needs a choice of copies. Only a playbook repeats what is true of the stack
+// already.
+func (c *dataCheck) warnOfUndecidedCopies(isPlaybook bool) {
 	rows := c.view.VolumesOf(c.stack.Name)
 	known := c.before.Warnings(rows)
 	for _, w := range c.groups.Warnings(rows) {
 		if isPlaybook || !slices.Contains(known, w) {
-			c.report(true, w.Origin, "%s", w)
+			c.warn("%s", w)
 		}
 	}
 }
@@ -29,24 +31,22 @@ func CopyNotes(v state.View, stack string) map[string]string {
 	return notes
 }
 
-// severalCopies refuses to tie a group to one node with copies = "one" while its data has several copies, and reports
-// whether it has. Unused and empty copies count, too, because the slots that they list would return to them.
-func (c *dataCheck) severalCopies(g *place.Group, tie string) (found bool) {
+// reportSeveralCopies refuses to tie a group to one node with copies = "one" while its data has several copies, and
+// reports whether it has. tie starts the message, as in checkGroup.
+func (c *dataCheck) reportSeveralCopies(g *place.Group, tie string) (found bool) {
 	isOne := func(name string) bool { return c.groups.Copies(name) == api.CopiesOne }
 	if !slices.ContainsFunc(g.Shared, isOne) {
 		return false
 	}
-	seen, home := map[string]bool{}, ""
+	seen := map[string]bool{}
+	home := "" // the node that the previous advice has chosen, so that all of the data ends up together
 	for _, m := range g.Members {
 		for _, d := range c.groups.Data(m) {
 			if seen[d.Name] || api.PerTask(d.Name) {
 				continue
 			}
 			seen[d.Name] = true
-			rows := slices.DeleteFunc(c.ledger.Rows(c.stack.Name, d), func(row *api.Volume) bool {
-				isForOthers := !c.groups.IsShared(d.Name) && !c.listsMember(row, g)
-				return row.Unowned || isForOthers || len(row.Slots) == 0 && !place.HoldsData(row)
-			})
+			rows := c.competingCopies(g, d)
 			if len(rows) < 2 {
 				continue
 			}
@@ -56,12 +56,26 @@ func (c *dataCheck) severalCopies(g *place.Group, tie string) (found bool) {
 			}
 			slices.Sort(nodes)
 			keep := c.bestCopy(g, rows, home)
-			found, home = true, keep.NodeId
-			c.report(!c.choosesOne(g), m.Service.Origin, "%s, but the nodes %s each have a copy of %s: %s",
+			found = true
+			home = keep.NodeId
+			runsLikeThat := !c.choosesOne(g)
+			c.report(runsLikeThat, m.Service.Origin, "%s, but the nodes %s each have a copy of %s: %s",
 				tie, prose.List(nodes), place.Described(d.Name), place.MergeAdvice(keep))
 		}
 	}
 	return found
+}
+
+// competingCopies returns the copies of some data that a group could run on. Unused and empty ones count if they list
+// slots, because those would return to them.
+func (c *dataCheck) competingCopies(g *place.Group, d spec.Data) []*api.Volume {
+	return filter(c.ledger.Rows(c.stack.Name, d), func(row *api.Volume) bool {
+		isForOthers := !c.groups.IsShared(d.Name) && !c.listsMember(row, g)
+		if row.Unowned || isForOthers {
+			return false
+		}
+		return len(row.Slots) > 0 || place.HoldsData(row)
+	})
 }
 
 // choosesOne reports whether the release adds copies = "one" to the data of a group.
@@ -79,19 +93,15 @@ func (c *dataCheck) listsMember(row *api.Volume, g *place.Group) bool {
 
 // bestCopy returns the copy that a group should keep. home is the node of its other data, or "".
 func (c *dataCheck) bestCopy(g *place.Group, rows []*api.Volume, home string) *api.Volume {
-	for _, isWorse := range []func(*api.Volume) bool{
-		func(row *api.Volume) bool {
-			return c.view.Node(row.NodeId).GetStatus() != api.NodeUp || !row.Exists || row.Missing
-		},
-		func(row *api.Volume) bool { n := c.view.Node(row.NodeId); return n == nil || !g.Suits(n) },
-		func(row *api.Volume) bool { return c.view.Node(row.NodeId).GetAvailability() != api.NodeActive },
-		func(row *api.Volume) bool { return row.NodeId != home },
-		func(row *api.Volume) bool { return !place.HoldsData(row) },
-		func(row *api.Volume) bool { return len(c.view.VolumeUsers(row)) == 0 },
-	} {
-		if better := slices.DeleteFunc(slices.Clone(rows), isWorse); len(better) > 0 {
-			rows = better
-		}
-	}
+	node := func(row *api.Volume) *api.Node { return c.view.Node(row.NodeId) }
+	// The most important criterion comes first.
+	rows = preferred(rows, func(row *api.Volume) bool {
+		return node(row).GetStatus() == api.NodeUp && row.Exists && !row.Missing
+	})
+	rows = preferred(rows, func(row *api.Volume) bool { return node(row) != nil && g.Suits(node(row)) })
+	rows = preferred(rows, func(row *api.Volume) bool { return node(row).GetAvailability() == api.NodeActive })
+	rows = preferred(rows, func(row *api.Volume) bool { return row.NodeId == home })
+	rows = preferred(rows, place.HoldsData)
+	rows = preferred(rows, func(row *api.Volume) bool { return len(c.view.VolumeUsers(row)) > 0 })
 	return rows[0]
 }

@@ -1,7 +1,6 @@
 package draft
 
 import (
-	"fmt"
 	"path"
 	"slices"
 
@@ -15,15 +14,18 @@ import (
 // noteChangedFiles warns of the volumes that exist, and so don't get the changes to the files that they have started
 // with. previewProjects speaks of those that follow a Compose project.
 func (d *Draft) noteChangedFiles(v state.View, old *api.StackSpec) {
-	stack, noted := d.Release.Spec, map[string]bool{}
+	stack := d.Release.Spec
+	noted := map[string]bool{}
 	for _, svc := range stack.Services {
 		for _, m := range svc.Task.GetMounts() {
 			vol := spec.DeclaredVolume(stack, m.Source)
-			exists := func(row *api.Volume) bool {
+			if m.ReadOnly || len(vol.GetFiles()) == 0 || noted[vol.Name] {
+				continue
+			}
+			isExistingCopy := func(row *api.Volume) bool {
 				return row.Exists && !row.InTrash() && state.VolumeSpecOf(stack, row.Name()) == vol
 			}
-			if m.ReadOnly || len(vol.GetFiles()) == 0 || noted[vol.Name] ||
-				!slices.ContainsFunc(v.VolumesOf(stack.Name), exists) {
+			if !slices.ContainsFunc(v.VolumesOf(stack.Name), isExistingCopy) {
 				continue
 			}
 			noted[vol.Name] = true
@@ -40,14 +42,14 @@ func (d *Draft) noteUndelivered(svc *api.ServiceSpec, m *api.Mount, vol *api.Vol
 	service := spec.ServiceID(d.Release.Spec.Name, svc.Name)
 	changed, deleted := changedFiles(vol, old)
 	if len(changed) > 0 {
-		d.Warnings = append(d.Warnings, fmt.Sprintf("%s exists already, so it does NOT get the changes to %s: copy a "+
+		d.warnf("%s exists already, so it does NOT get the changes to %s: copy a "+
 			"file into it with `orch cp FILE %s`, and restart the service", describedName(vol.Name),
-			prose.First(maxNamed, changed), shellwords.Quote(service+":"+path.Clean(m.Target)+"/")))
+			prose.First(maxNamed, changed), shellwords.Quote(service+":"+path.Clean(m.Target)+"/"))
 	}
 	if len(deleted) > 0 {
-		d.Warnings = append(d.Warnings, fmt.Sprintf("%s exists already, so this release does NOT delete %s from it: "+
+		d.warnf("%s exists already, so this release does NOT delete %s from it: "+
 			"only if its tasks don't need a file, delete it with `orch exec %s rm -f %s`", describedName(vol.Name),
-			prose.First(maxNamed, deleted), service, shellwords.Quote(path.Join(m.Target, "FILE"))))
+			prose.First(maxNamed, deleted), service, shellwords.Quote(path.Join(m.Target, "FILE")))
 	}
 }
 

@@ -14,8 +14,35 @@ import (
 
 const perNodeAdvice = `for a copy on each node, set copies = "per_node" (Compose: x-orch-copies)`
 
-// together refuses a group that can't run on one node.
-func (c *dataCheck) together(g *place.Group) {
+// checkGroup refuses a group, which is the slots that share some data, if they can't run on one node. Either their
+// services fit on no common node, or their data is on several nodes. It reports one of these reasons.
+func (c *dataCheck) checkGroup(g *place.Group) {
+	tie := describeTie(g)
+	old := c.formerGroup(g)
+	origin, misfit := c.misfit(g)
+	if misfit == "" && c.reportSeveralCopies(g, tie) {
+		return
+	}
+	// If both reasons apply, the data comes first, unless the playbook has made a choice of copies.
+	hasChosenCopies := slices.ContainsFunc(g.Shared, func(name string) bool { return c.groups.Copies(name) != "" })
+	if rows := c.rowsOfGroup(g); len(rows) > 1 && (misfit == "" || !hasChosenCopies) {
+		c.reportSpreadData(g, tie, rows, old != nil)
+		return
+	}
+	if misfit == "" {
+		return
+	}
+	runsLikeThat := false
+	if old != nil && !c.choosesOne(g) {
+		_, oldMisfit := c.misfit(old)
+		runsLikeThat = oldMisfit != ""
+	}
+	c.report(runsLikeThat, origin, "%s, but %s, or give each a volume of its own; "+perNodeAdvice+"; "+
+		"if the data is the same on every node, declare it with pin = False (Compose: x-orch-pin: false)", tie, misfit)
+}
+
+// describeTie says why a group has to run on one node. It starts all messages about the group.
+func describeTie(g *place.Group) string {
 	services, _ := g.Services()
 	var shared []string
 	for _, name := range g.Shared {
@@ -23,35 +50,22 @@ func (c *dataCheck) together(g *place.Group) {
 	}
 	tie := fmt.Sprintf("%s share %s, so they have to run on one node", namesOf(services), prose.List(shared))
 	if len(services) == 1 {
-		tie = "the tasks of " + tie
+		return "the tasks of " + tie
 	}
-	old := c.formerGroup(g)
-	origin, why := c.misfit(g)
-	if why == "" && c.severalCopies(g, tie) {
-		return
-	}
-	isChosen := slices.ContainsFunc(g.Shared, func(name string) bool { return c.groups.Copies(name) != "" })
-	if rows := c.rowsOfGroup(g); len(rows) > 1 && (why == "" || !isChosen) {
-		c.apart(g, tie, rows, old != nil)
-		return
-	}
-	if why != "" {
-		was := ""
-		if old != nil && !c.choosesOne(g) {
-			_, was = c.misfit(old)
-		}
-		c.report(was != "", origin, "%s, but %s, or give each a volume of its own; "+perNodeAdvice+"; "+
-			"if the data is the same on every node, declare it with pin = False (Compose: x-orch-pin: false)", tie, why)
-	}
+	return tie
 }
 
 // formerGroup returns the group of the running stack that shares all of g's data that exists, or nil.
 func (c *dataCheck) formerGroup(g *place.Group) *place.Group {
 	for _, m := range g.Members {
 		old := c.before.Of(m.Service.Name, m.Key)
-		if old != nil && !slices.ContainsFunc(g.Shared, func(name string) bool {
+		if old == nil {
+			continue
+		}
+		isNewlyShared := func(name string) bool {
 			return !slices.Contains(old.Shared, name) && len(c.ledger.Rows(c.stack.Name, dataNamed(name))) > 0
-		}) {
+		}
+		if !slices.ContainsFunc(g.Shared, isNewlyShared) {
 			return old
 		}
 	}
@@ -75,8 +89,8 @@ func (c *dataCheck) rowsOfGroup(g *place.Group) (rows []*api.Volume) {
 				own = others
 			}
 			for _, row := range own {
-				if c.view.Node(row.NodeId) != nil && !row.Unowned &&
-					!slices.ContainsFunc(rows, func(r *api.Volume) bool { return r.NodeId == row.NodeId }) {
+				isNodeListed := slices.ContainsFunc(rows, func(r *api.Volume) bool { return r.NodeId == row.NodeId })
+				if c.view.Node(row.NodeId) != nil && !row.Unowned && !isNodeListed {
 					rows = append(rows, row)
 				}
 			}
@@ -85,39 +99,55 @@ func (c *dataCheck) rowsOfGroup(g *place.Group) (rows []*api.Volume) {
 	return rows
 }
 
-// apart reports a group whose data is on several nodes. An older release may have placed it like that.
-func (c *dataCheck) apart(g *place.Group, tie string, rows []*api.Volume, joinedBefore bool) {
+// reportSpreadData reports a group whose data is on several nodes, of which rows has one each. That is only a warning
+// if the group existed before, since an older release may have placed it like that.
+func (c *dataCheck) reportSpreadData(g *place.Group, tie string, rows []*api.Volume, existedBefore bool) {
 	origin := g.Members[0].Service.Origin
-	needsOne := slices.ContainsFunc(g.Shared, func(name string) bool { return !c.groups.MayStaySpread(name) })
+	needsOneCopy := slices.ContainsFunc(g.Shared, func(name string) bool { return !c.groups.MayStaySpread(name) })
+
+	// The first case is one volume with copies on several nodes.
 	for _, name := range g.Shared {
-		var nodes []string
-		services := map[string]bool{}
-		for _, row := range c.ledger.Rows(c.stack.Name, dataNamed(name)) {
-			if row.Exists && len(row.Slots) > 0 && !row.PerNode {
-				nodes = append(nodes, c.ledger.NodeName(row))
-				for _, slot := range row.Slots {
-					service, _, _ := strings.Cut(slot, ".")
-					services[service] = true
-				}
-			}
-		}
-		if slices.Sort(nodes); len(nodes) < 2 {
+		nodes, services := c.copiesInUse(name)
+		if len(nodes) < 2 {
 			continue
 		}
-		if joinedBefore || len(services) > 1 || !needsOne && len(rows) <= len(nodes) {
-			c.report(true, origin, "%s, but the nodes %s each have a copy of %s, and tasks only see the one on their "+
+		isSharedAlready := existedBefore || services > 1
+		// With shared = True, a new service joins one of the copies, unless the group has data on yet another node.
+		canJoinCopy := !needsOneCopy && len(rows) <= len(nodes)
+		if isSharedAlready || canJoinCopy {
+			c.warn("%s, but the nodes %s each have a copy of %s, and tasks only see the one on their "+
 				"node; %s, or set it to \"one\" to see how to merge them",
 				tie, prose.List(nodes), describedName(name), perNodeAdvice)
 			return
 		}
-		c.report(false, origin, "%s, but the nodes %s each have a copy of %s: run the new service near the one that "+
+		c.refuse(origin, "%s, but the nodes %s each have a copy of %s: run the new service near the one that "+
 			"has them, or put task.slot into the name; %s, or set it to \"one\" to see how to merge them",
 			tie, prose.List(nodes), describedName(name), perNodeAdvice)
 		return
 	}
+
+	// Otherwise, different volumes are on different nodes, which a move can repair.
 	a, b := rows[0], rows[1]
-	c.report(joinedBefore, origin, "%s, but %s is on node %q and %s on node %q: run `orch volume move %s %s` first",
+	c.report(existedBefore, origin, "%s, but %s is on node %q and %s on node %q: run `orch volume move %s %s` first",
 		tie, described(a), c.ledger.NodeName(a), described(b), c.ledger.NodeName(b), b.Id, c.ledger.NodeName(a))
+}
+
+// copiesInUse returns the sorted names of the nodes on which slots have a copy of some data, and how many services
+// those slots belong to. Copies that only global services use don't count.
+func (c *dataCheck) copiesInUse(name string) (nodes []string, services int) {
+	users := map[string]bool{}
+	for _, row := range c.ledger.Rows(c.stack.Name, dataNamed(name)) {
+		if !row.Exists || len(row.Slots) == 0 || row.PerNode {
+			continue
+		}
+		nodes = append(nodes, c.ledger.NodeName(row))
+		for _, slot := range row.Slots {
+			service, _, _ := strings.Cut(slot, ".")
+			users[service] = true
+		}
+	}
+	slices.Sort(nodes)
+	return nodes, len(users)
 }
 
 // misfit returns why the services of a group can't share any node, with a way out, or "".
@@ -125,14 +155,8 @@ func (c *dataCheck) misfit(g *place.Group) (origin, why string) {
 	services, slots := g.Services()
 	var constraints []string
 	for i, svc := range services {
-		switch most := int(svc.Placement.GetMaxPerNode()); {
-		case svc.Mode == api.ModeJob:
-		case most > 0 && slots[i] > most:
-			return svc.Origin, fmt.Sprintf("%q has %d replicas and max_per_node = %d: raise that",
-				svc.Name, slots[i], most)
-		case slots[i] > 1 && len(svc.Task.HostPorts) > 0:
-			return svc.Origin, fmt.Sprintf("each of the %d replicas of %q needs port %d of its node: run one replica",
-				slots[i], svc.Name, svc.Task.HostPorts[0].Port)
+		if why := replicasMisfit(svc, slots[i]); why != "" {
+			return svc.Origin, why
 		}
 		if len(c.nodesFor(svc)) == 0 {
 			return "", "" // it waits for a node anyway, which may suit the others, too
@@ -149,22 +173,38 @@ func (c *dataCheck) misfit(g *place.Group) (origin, why string) {
 		strings.Join(constraints, "; "))
 }
 
-// besideGlobal checks the volumes that a service shares with global ones, which have a copy on each of their nodes.
-func (c *dataCheck) besideGlobal(svc *api.ServiceSpec) {
-	for _, d := range c.groups.Data(place.Member{Service: svc, Key: "1"}) {
+// replicasMisfit returns why that many replicas of a service can't run on one node, with a way out, or "".
+func replicasMisfit(svc *api.ServiceSpec, replicas int) string {
+	if svc.Mode == api.ModeJob {
+		return "" // its tasks can run one after the other
+	}
+	if limit := int(svc.Placement.GetMaxPerNode()); limit > 0 && replicas > limit {
+		return fmt.Sprintf("%q has %d replicas and max_per_node = %d: raise that", svc.Name, replicas, limit)
+	}
+	if replicas > 1 && len(svc.Task.HostPorts) > 0 {
+		return fmt.Sprintf("each of the %d replicas of %q needs port %d of its node: run one replica",
+			replicas, svc.Name, svc.Task.HostPorts[0].Port)
+	}
+	return ""
+}
+
+// checkSharedWithGlobal checks the volumes that a service shares with global ones, which have a copy on each node.
+func (c *dataCheck) checkSharedWithGlobal(svc *api.ServiceSpec) {
+	for _, d := range c.groups.Data(place.Member{Service: svc, Key: firstSlot}) {
 		for _, global := range c.groups.Global(d.Name) {
 			if d.Kind == api.VolumeFolder || global.Placement.GetNear() != "" {
 				continue
 			}
-			mine, theirs := c.nodesFor(svc), c.nodesFor(global)
+			ownNodes, globalNodes := c.nodesFor(svc), c.nodesFor(global)
 			switch {
-			case len(mine) > 0 && len(theirs) > 0 && len(c.nodesFor(svc, global)) == 0:
+			case len(ownNodes) > 0 && len(globalNodes) > 0 && len(c.nodesFor(svc, global)) == 0:
 				old, oldGlobal := c.before.Service(svc.Name), c.before.Service(global.Name)
-				c.report(old != nil && oldGlobal != nil && len(c.nodesFor(old, oldGlobal)) == 0, svc.Origin,
+				runsLikeThat := old != nil && oldGlobal != nil && len(c.nodesFor(old, oldGlobal)) == 0
+				c.report(runsLikeThat, svc.Origin,
 					"%q and the global service %q share volume %q, but no node meets the constraints of both: "+
 						"change these, or give each a volume of its own", svc.Name, global.Name, d.Name)
-			case len(theirs) > 1:
-				c.report(true, "", "the global service %q has a copy of volume %q on each node, and only sees the "+
+			case len(globalNodes) > 1:
+				c.warn("the global service %q has a copy of volume %q on each node, and only sees the "+
 					"data of %q where that runs; near = %q keeps it to these nodes",
 					global.Name, d.Name, svc.Name, svc.Name)
 			}
@@ -172,18 +212,19 @@ func (c *dataCheck) besideGlobal(svc *api.ServiceSpec) {
 	}
 }
 
-// inMemory warns of volumes in memory that several services mount. They hold no data, so they tie no task to a node.
-func (c *dataCheck) inMemory() {
+// warnOfMemoryVolumes warns of volumes in memory that several services mount. They hold no data, so they tie no task to
+// a node.
+func (c *dataCheck) warnOfMemoryVolumes() {
 	for _, vol := range c.stack.Volumes {
 		if vol.Options["type"] != api.MountTmpfs || len(c.view.Nodes()) < 2 {
 			continue
 		}
-		free := slices.DeleteFunc(slices.Clone(c.stack.Services), func(svc *api.ServiceSpec) bool {
-			return !spec.Mounts(svc.Task, vol.Name) || svc.Placement.GetNear() != "" || svc.Mode == api.ModeGlobal
+		placedFreely := filter(c.stack.Services, func(svc *api.ServiceSpec) bool {
+			return spec.Mounts(svc.Task, vol.Name) && svc.Placement.GetNear() == "" && svc.Mode != api.ModeGlobal
 		})
-		if len(free) > 1 {
-			c.report(true, "", "volume %q is in the memory of each node, so %s only share it on one node: "+
-				"run one near the other", vol.Name, namesOf(free))
+		if len(placedFreely) > 1 {
+			c.warn("volume %q is in the memory of each node, so %s only share it on one node: "+
+				"run one near the other", vol.Name, namesOf(placedFreely))
 		}
 	}
 }

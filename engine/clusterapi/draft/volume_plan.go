@@ -13,17 +13,19 @@ import (
 	"orch/engine/volume/place"
 )
 
-// found returns the copies that exist of the release's data, by id and node.
-func (c *dataCheck) found() (all []*api.PlannedVolume) {
-	seen, folders := map[string]bool{}, spec.FoldersOf(c.stack)
+// plannedVolumes returns the copies that exist of the release's data, by id and node.
+func (c *dataCheck) plannedVolumes() (all []*api.PlannedVolume) {
+	seen := map[string]bool{}
+	folders := spec.FoldersOf(c.stack)
 	for _, svc := range c.stack.Services {
 		for _, d := range spec.DataOf(c.stack, folders, svc.Name, svc.Task) {
 			declared := c.declaredName(svc, d)
 			for _, m := range c.slotsOf(svc) {
-				filled := d
-				if filled.Name = m.NameOf(d); !seen[filled.Name] {
-					seen[filled.Name] = true
-					all = append(all, c.copiesOf(declared, filled)...)
+				ofSlot := d
+				ofSlot.Name = m.NameOf(d)
+				if !seen[ofSlot.Name] {
+					seen[ofSlot.Name] = true
+					all = append(all, c.copiesOf(declared, ofSlot)...)
 				}
 			}
 		}
@@ -61,21 +63,37 @@ func (c *dataCheck) copiesOf(declared string, d spec.Data) (all []*api.PlannedVo
 	planned := func(row *api.Volume) *api.PlannedVolume {
 		return &api.PlannedVolume{
 			Id: row.Id, Name: declared, Kind: row.Kind, Node: c.ledger.NodeName(row), Unowned: row.Unowned,
-			Lost: row.Missing || c.view.Node(row.NodeId) == nil, InTrash: row.InTrash(), Former: row.Former,
+			Lost: c.isLost(row), InTrash: row.InTrash(), Former: row.Former,
 		}
 	}
-	owned := false
+	hasOwnData := false
 	for _, row := range c.ledger.Rows(c.stack.Name, d) {
-		if p := planned(row); row.Exists || row.Unowned {
-			all, owned = append(all, p), owned || place.HoldsData(row) && !p.Unowned && !p.Lost
+		if !row.Exists && !row.Unowned {
+			continue
+		}
+		all = append(all, planned(row))
+		if place.HoldsData(row) && !row.Unowned && !c.isLost(row) {
+			hasOwnData = true
 		}
 	}
-	if trash := c.ledger.Trash(api.VolumeID(c.stack.Name, d.Name)); len(all) == 0 && len(trash) > 0 {
-		if p := planned(trash[len(trash)-1]); !p.Lost && !p.Unowned {
-			return []*api.PlannedVolume{p}
-		}
+	if len(all) > 0 {
+		return slices.DeleteFunc(all, func(p *api.PlannedVolume) bool { return p.Unowned && (hasOwnData || p.Lost) })
 	}
-	return slices.DeleteFunc(all, func(p *api.PlannedVolume) bool { return p.Unowned && (owned || p.Lost) })
+
+	trash := c.ledger.Trash(api.VolumeID(c.stack.Name, d.Name))
+	if len(trash) == 0 {
+		return nil
+	}
+	newest := trash[len(trash)-1]
+	if c.isLost(newest) || newest.Unowned {
+		return nil
+	}
+	return []*api.PlannedVolume{planned(newest)}
+}
+
+// isLost reports whether a copy is gone from its node, or its node was removed.
+func (c *dataCheck) isLost(row *api.Volume) bool {
+	return row.Missing || c.view.Node(row.NodeId) == nil
 }
 
 // withAdoptions returns a view in which the unowned volumes that a release needs are adopted, since `orch run` asks for
@@ -87,16 +105,10 @@ func withAdoptions(v state.View, volumes []*api.PlannedVolume) state.View {
 	}
 	adopt := &api.ChangeVolumes{}
 	for _, p := range volumes {
-		node := v.NodeNamed(p.Node)
-		row := proto.CloneOf(v.CopyOn(p.Id, node.GetId()))
-		if row == nil && p.Former != "" && node != nil { // placement is about to offer it
-			row = &api.Volume{
-				Id: p.Id, Number: 1, Kind: p.Kind, Runtime: api.RuntimeDocker, NodeId: node.Id, NodeName: node.Name,
-				Former: p.Former,
-			}
+		if !p.Unowned || copies[p.Id] > 1 {
+			continue
 		}
-		if p.Unowned && copies[p.Id] == 1 && row != nil && (p.Former == "" || state.KnowsRows(node)) {
-			row.Unowned, row.Adopted, row.Exists = false, true, true
+		if row := adoptedRow(v, p); row != nil {
 			adopt.Put = append(adopt.Put, row)
 		}
 	}
@@ -108,4 +120,28 @@ func withAdoptions(v state.View, volumes []*api.PlannedVolume) state.View {
 		Version: state.CommandSet, Kind: &api.Command_ChangeVolumes{ChangeVolumes: adopt},
 	})
 	return fork.View()
+}
+
+// adoptedRow returns the row that an unowned volume would have once it is adopted, or nil if it can't be.
+func adoptedRow(v state.View, p *api.PlannedVolume) *api.Volume {
+	node := v.NodeNamed(p.Node)
+	row := proto.CloneOf(v.CopyOn(p.Id, node.GetId()))
+	hasFormerName := p.Former != "" // it is a Docker volume that `formerly` names
+	if row == nil && hasFormerName && node != nil {
+		// Placement is about to create this row, and to offer the volume for adoption.
+		row = &api.Volume{
+			Id: p.Id, Number: 1, Kind: p.Kind, Runtime: api.RuntimeDocker, NodeId: node.Id, NodeName: node.Name,
+			Former: p.Former,
+		}
+	}
+	if row == nil {
+		return nil
+	}
+	if hasFormerName && !state.KnowsRows(node) {
+		return nil // only the row has that name, and an older agent doesn't follow rows
+	}
+	row.Unowned = false
+	row.Adopted = true
+	row.Exists = true
+	return row
 }

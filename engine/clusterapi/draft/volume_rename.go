@@ -28,8 +28,8 @@ func (d *Draft) resolveVolumes(v state.View) error {
 	if err := rename.CheckCounts(v, d.Release.Spec); err != nil && !d.isRollback { // for those, SetPace decides
 		return refusal(Invalid, err)
 	}
-	if d.bundle != nil {
-		d.Warnings = append(d.Warnings, d.names.Warnings...)
+	if d.isFromPlaybook() {
+		d.warn(d.names.Warnings...)
 	}
 	return nil
 }
@@ -47,11 +47,14 @@ func (b *Builder) RenameVolume(
 	st := v.Stack(stack)
 	if st == nil && !v.HasVolumes(stack) {
 		return nil, &Missing{"stack", stack}
-	} else if st == nil || st.Removed {
+	}
+	if st == nil || st.Removed {
 		return refuse(fmt.Errorf("its stack was removed: deploy it with volume(%q, renamed_from = %q)", r.Name, from))
 	}
-	d := revision(v, st)
-	d.names, d.KeepStopped, d.Release.CausePhrase = rename.Of(v, stack), st.Stopped, phrase.RenameVolume(from, r.Name)
+	d := draftOfRunning(v, st)
+	d.names = rename.Of(v, stack)
+	d.KeepStopped = st.Stopped
+	d.Release.CausePhrase = phrase.RenameVolume(from, r.Name)
 	displaced, isMounted := d.names.Displaced(from, r.Name)
 	if err := d.names.Rename(from, r.Name, ""); err != nil {
 		return refuse(err)
@@ -70,7 +73,7 @@ func (b *Builder) RenameVolume(
 	if _, err := b.complete(ctx, d); err != nil {
 		return nil, err
 	}
-	d.Base = st.Release // the names are from this view
+	d.Base = st.Release // complete may have seen a newer release, but the names were checked against this one
 	return d, nil
 }
 
@@ -106,8 +109,8 @@ func (d *Draft) displace(v state.View, r *api.RenameVolumeRequest, rows []*api.V
 	change := &api.ChangeVolumes{}
 	for _, row := range rows {
 		if row.InTrash() {
-			d.Warnings = append(d.Warnings, fmt.Sprintf("Generation %d of %s on %s stays in the trash. It can still "+
-				"be undeleted and exported, but it can't be mounted.", row.Generation, row.Id, row.NodeName))
+			d.warnf("Generation %d of %s on %s stays in the trash. It can still "+
+				"be undeleted and exported, but it can't be mounted.", row.Generation, row.Id, row.NodeName)
 			continue
 		}
 		if n := v.Node(row.NodeId); n != nil && !state.KnowsRows(n) {
@@ -116,9 +119,10 @@ func (d *Draft) displace(v state.View, r *api.RenameVolumeRequest, rows []*api.V
 		row = proto.CloneOf(row)
 		row.Trash = proto.CloneOf(trash)
 		row.Trash.Until = nil // it may have the only copy of what was written since the name changed
-		change.Put, d.switched = append(change.Put, row), change
-		d.Warnings = append(d.Warnings, fmt.Sprintf("The data that %s has had on %s goes to the trash, and stays "+
-			"there until an admin runs `orch volume purge %[1]s`.", row.Id, row.NodeName))
+		change.Put = append(change.Put, row)
+		d.switched = change
+		d.warnf("The data that %s has had on %s goes to the trash, and stays "+
+			"there until an admin runs `orch volume purge %[1]s`.", row.Id, row.NodeName)
 	}
 	return nil
 }

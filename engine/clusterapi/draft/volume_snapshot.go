@@ -15,20 +15,20 @@ func missingSnapshots(old *api.StackSpec, r *api.Release) (warnings []string) {
 	if volumesnapshot.IsRollback(r) {
 		return nil
 	}
-	isNew := func(s *api.ServiceSpec) bool {
-		was := spec.Find(old.GetServices(), s.Name)
-		return was == nil || was.Mode != s.Mode || spec.Version(was.Task) != spec.Version(s.Task)
+	getsNewTasks := func(s *api.ServiceSpec) bool {
+		running := spec.Find(old.GetServices(), s.Name)
+		return running == nil || running.Mode != s.Mode || spec.Version(running.Task) != spec.Version(s.Task)
 	}
 	isTaken := func(volume, job string) bool {
 		return slices.ContainsFunc(r.Spec.Services, func(s *api.ServiceSpec) bool {
-			return slices.Contains(s.GetUpdate().GetSnapshot(), volume) && isNew(s) &&
+			return slices.Contains(s.GetUpdate().GetSnapshot(), volume) && getsNewTasks(s) &&
 				slices.Contains(volumesnapshot.JobsBefore(r.Spec, s), job)
 		})
 	}
 	for _, svc := range r.Spec.Services {
 		for _, volume := range svc.GetUpdate().GetSnapshot() {
 			for _, job := range volumesnapshot.JobsBefore(r.Spec, svc) {
-				if isNew(spec.Find(r.Spec.Services, job)) && !isTaken(volume, job) {
+				if getsNewTasks(spec.Find(r.Spec.Services, job)) && !isTaken(volume, job) {
 					warnings = append(warnings, fmt.Sprintf("warning: job %q runs without a snapshot of volume %q: "+
 						"only a rollout of service %q takes one, and that service doesn't change. Change it too, as "+
 						"with a variable in env, or back the volume up first", job, volume, svc.Name))

@@ -17,44 +17,55 @@ type writer struct {
 	names []string // that the volume has in Docker
 }
 
-// secondWriters refuses an external volume that is one which orch manages, if services write to it under both names.
-// Neither would wait for the other to stop.
-func (c *dataCheck) secondWriters() {
+// checkSecondWriters refuses an external volume that is one which orch manages, if services write to it under both
+// names. Neither would wait for the other to stop.
+func (c *dataCheck) checkSecondWriters() {
 	mine := c.writersOf(c.stack)
 	if len(mine) == 0 {
 		return
 	}
-	all, before := slices.Clone(mine), c.writersOf(Running(c.view, c.stack.Name))
+	all := slices.Clone(mine)
+	before := c.writersOf(Running(c.view, c.stack.Name))
 	for _, st := range c.view.Stacks() {
 		if st.Name != c.stack.Name {
 			all = append(all, c.writersOf(Running(c.view, st.Name))...)
 		}
 	}
-	for _, second := range all {
-		if second.data.Kind != api.VolumeExternal {
+	for _, external := range all {
+		if external.data.Kind != api.VolumeExternal {
 			continue
 		}
-		for _, first := range all {
-			if first.data.Kind != api.VolumeManaged || !slices.Contains(first.names, second.data.Name) ||
-				first.data.Shared && second.data.Shared || first.stack != c.stack.Name && second.stack != c.stack.Name {
-				continue
+		for _, managed := range all {
+			if managed.data.Kind == api.VolumeManaged && slices.Contains(managed.names, external.data.Name) {
+				c.checkWriterPair(managed, external, before)
 			}
-			isOld := func(w writer) bool {
-				return w.stack != c.stack.Name || slices.ContainsFunc(before, func(old writer) bool {
-					return old.svc.Name == w.svc.Name && old.data.Name == w.data.Name
-				})
-			}
-			ours, other := second, first
-			if second.stack != c.stack.Name {
-				ours, other = first, second
-			}
-			c.report(isOld(first) && isOld(second) || c.view.Stack(other.stack).GetStopped(), ours.svc.Origin,
-				"the external volume %q of %s is volume %q, which %s writes to, and a second writer can corrupt it: "+
-					"mount it with read_only = True, stop stack %q first, or declare both with shared = True",
-				second.data.Name, spec.ServiceID(second.stack, second.svc.Name),
-				api.VolumeID(first.stack, first.data.Name), spec.ServiceID(first.stack, first.svc.Name), other.stack)
 		}
 	}
+}
+
+// checkWriterPair reports two writers of one Docker volume. before has the writers that the stack runs now.
+func (c *dataCheck) checkWriterPair(managed, external writer, before []writer) {
+	if managed.data.Shared && external.data.Shared {
+		return
+	}
+	ours, other := external, managed
+	if ours.stack != c.stack.Name {
+		ours, other = managed, external
+	}
+	if ours.stack != c.stack.Name {
+		return // both belong to other stacks
+	}
+	writesAlready := func(w writer) bool {
+		return w.stack != c.stack.Name || slices.ContainsFunc(before, func(old writer) bool {
+			return old.svc.Name == w.svc.Name && old.data.Name == w.data.Name
+		})
+	}
+	runsLikeThat := writesAlready(managed) && writesAlready(external)
+	c.report(runsLikeThat || c.view.Stack(other.stack).GetStopped(), ours.svc.Origin,
+		"the external volume %q of %s is volume %q, which %s writes to, and a second writer can corrupt it: "+
+			"mount it with read_only = True, stop stack %q first, or declare both with shared = True",
+		external.data.Name, spec.ServiceID(external.stack, external.svc.Name),
+		api.VolumeID(managed.stack, managed.data.Name), spec.ServiceID(managed.stack, managed.svc.Name), other.stack)
 }
 
 // writersOf returns the writers of a stack, which may be nil: to managed volumes, and to external ones that are named
@@ -72,11 +83,13 @@ func (c *dataCheck) writersOf(stack *api.StackSpec) (all []writer) {
 			}
 			for _, m := range place.MembersOf(svc) {
 				w := writer{stack: stack.Name, svc: svc, data: d}
-				if w.data.Name = m.NameOf(d); d.Kind == api.VolumeManaged {
+				w.data.Name = m.NameOf(d)
+				if d.Kind == api.VolumeManaged {
 					w.names = c.dockerNames(stack.Name, w.data)
 				}
-				if all = append(all, w); w.data.Name == d.Name {
-					break
+				all = append(all, w)
+				if w.data.Name == d.Name {
+					break // the name doesn't depend on the slot, so one writer stands for all
 				}
 			}
 		}

@@ -30,19 +30,19 @@ func (d *Draft) checkData(v state.View) error {
 		groups: place.GroupsIn(v, stack), before: place.GroupsIn(v, Running(v, stack.Name)),
 	}
 	for _, g := range c.groups.All() {
-		c.together(g)
+		c.checkGroup(g)
 	}
 	for _, svc := range stack.Services {
 		if svc.Mode != api.ModeGlobal && len(svc.Task.GetMounts()) > 0 {
-			c.stays(svc)
-			c.besideGlobal(svc)
+			c.checkStaysWithData(svc)
+			c.checkSharedWithGlobal(svc)
 		}
 	}
-	c.undecided(d.bundle != nil)
-	c.inMemory()
-	c.unappliedChanges(d.isRollback)
-	c.secondWriters()
-	c.backups(d.newContent)
+	c.warnOfUndecidedCopies(d.isFromPlaybook())
+	c.warnOfMemoryVolumes()
+	c.checkVolumeOptions(d.isRollback)
+	c.checkSecondWriters()
+	c.checkBackups(d.newContent)
 	if len(c.problems) > 0 {
 		var all []error
 		for _, p := range c.problems {
@@ -50,55 +50,74 @@ func (d *Draft) checkData(v state.View) error {
 		}
 		return refusal(Invalid, errors.Join(all...))
 	}
-	d.Warnings, d.Volumes = append(d.Warnings, c.warnings...), c.found()
+	d.Warnings = append(d.Warnings, c.warnings...)
+	d.Volumes = c.plannedVolumes()
 	return nil
 }
 
-// Running returns the spec that a stack runs or is being updated to, or nil if there is no such stack.
-func Running(v state.View, stack string) *api.StackSpec {
-	if st := v.Stack(stack); st != nil && !st.Removed {
-		return Effective(v, st)
+// refuse adds a problem, unless it is listed already.
+func (c *dataCheck) refuse(origin, format string, args ...any) {
+	problem := spec.Problem{Origin: origin, Text: fmt.Sprintf(format, args...)}
+	if !slices.Contains(c.problems, problem) {
+		c.problems = append(c.problems, problem)
 	}
-	return nil
 }
 
-// report adds a problem once, or a warning if it is tolerated.
+// warn adds a warning, unless it is listed already.
+func (c *dataCheck) warn(format string, args ...any) {
+	if text := fmt.Sprintf(format, args...); !slices.Contains(c.warnings, text) {
+		c.warnings = append(c.warnings, text)
+	}
+}
+
+// report adds a problem, or only a warning if it is tolerated.
 func (c *dataCheck) report(tolerated bool, origin, format string, args ...any) {
-	p := spec.Problem{Origin: origin, Text: fmt.Sprintf(format, args...)}
-	switch {
-	case tolerated && !slices.Contains(c.warnings, p.Text):
-		c.warnings = append(c.warnings, p.Text)
-	case !tolerated && !slices.Contains(c.problems, p):
-		c.problems = append(c.problems, p)
+	if tolerated {
+		c.warn(format, args...)
+	} else {
+		c.refuse(origin, format, args...)
 	}
 }
 
-// stays refuses new constraints, and services to run near, that would separate a slot from its data.
-func (c *dataCheck) stays(svc *api.ServiceSpec) {
+// checkStaysWithData refuses new constraints, and services to run near, that would separate a slot from its data.
+func (c *dataCheck) checkStaysWithData(svc *api.ServiceSpec) {
 	old := c.before.Service(svc.Name)
-	sameNodes := old != nil && slices.Equal(old.Placement.GetConstraints(), svc.Placement.GetConstraints())
-	near := c.groups.Service(svc.Placement.GetNear())
+	hasNewConstraints := old == nil || !slices.Equal(old.Placement.GetConstraints(), svc.Placement.GetConstraints())
+	anchor := c.groups.Service(svc.Placement.GetNear())
+	hasNewAnchor := anchor != nil && old.GetPlacement().GetNear() != anchor.Name
 	for _, m := range place.MembersOf(svc) {
 		rows, own := c.rowsOf(m)
 		if len(rows) == 0 {
 			continue
 		}
-		if used := c.usedAsGlobal(m); own && len(used) > 0 && !c.fits(old, rows[0]) {
-			c.olderCopy(svc, rows[0], used[0])
-		} else if !sameNodes || !own && !c.hasSameData(m) {
-			c.reachable(m, rows)
+		usedSince := c.usedAsGlobal(m)
+		switch {
+		case own && len(usedSince) > 0 && !c.fits(old, rows[0]):
+			// The service was replicated, then global on other nodes, and now becomes replicated again.
+			c.refuseOlderCopy(svc, rows[0], usedSince[0])
+		case hasNewConstraints:
+			c.checkReachable(m, rows)
+		case !own && !c.hasSameData(m):
+			// The constraints are the same, but the slot gets data that exists already, perhaps on another node.
+			c.checkReachable(m, rows)
 		}
-		if near == nil || !own || old.GetPlacement().GetNear() == near.Name {
-			continue
-		}
-		if theirs, own := c.rowsOf(place.Member{Service: near, Key: m.Key}); own && theirs[0].NodeId != rows[0].NodeId {
-			there := c.ledger.NodeName(theirs[0])
-			c.report(false, svc.Origin, "service %q: %s of %s is on node %q, and that of %s on node %q, "+
-				"so it can't run near that: run `orch volume move %s %s` first, or leave out near",
-				svc.Name, described(rows[0]), c.slotOf(svc, m.Key), c.ledger.NodeName(rows[0]),
-				c.slotOf(near, m.Key), there, rows[0].Id, there)
+		if own && hasNewAnchor {
+			c.checkNear(m, rows[0], anchor)
 		}
 	}
+}
+
+// checkNear refuses to run a slot, whose data is in row, near an anchor that has its data on another node.
+func (c *dataCheck) checkNear(m place.Member, row *api.Volume, anchor *api.ServiceSpec) {
+	anchorRows, own := c.rowsOf(place.Member{Service: anchor, Key: m.Key})
+	if !own || anchorRows[0].NodeId == row.NodeId {
+		return
+	}
+	anchorNode := c.ledger.NodeName(anchorRows[0])
+	c.refuse(m.Service.Origin, "service %q: %s of %s is on node %q, and that of %s on node %q, "+
+		"so it can't run near that: run `orch volume move %s %s` first, or leave out near",
+		m.Service.Name, described(row), c.slotOf(m.Service, m.Key), c.ledger.NodeName(row),
+		c.slotOf(anchor, m.Key), anchorNode, row.Id, anchorNode)
 }
 
 // hasSameData reports whether a slot has the same data in the stack that runs.
@@ -115,7 +134,8 @@ func (c *dataCheck) rowsOf(m place.Member) (rows []*api.Volume, own bool) {
 	var others []*api.Volume
 	for _, d := range c.groups.Data(m) {
 		mine, theirs := c.ledger.Known(c.groups, c.stack.Name, m, d)
-		rows, others = append(rows, mine...), append(others, theirs...)
+		rows = append(rows, mine...)
+		others = append(others, theirs...)
 	}
 	if len(rows) > 0 {
 		return rows, true
@@ -128,9 +148,11 @@ func (c *dataCheck) rowsOf(m place.Member) (rows []*api.Volume, own bool) {
 
 // nodesFor returns the nodes that meet the constraints of all of some services.
 func (c *dataCheck) nodesFor(services ...*api.ServiceSpec) []*api.Node {
-	return slices.DeleteFunc(slices.Clone(c.view.Nodes()), func(n *api.Node) bool {
-		return slices.ContainsFunc(services, func(svc *api.ServiceSpec) bool { return !spec.Fits(svc, n) })
-	})
+	nodes := c.view.Nodes()
+	for _, svc := range services {
+		nodes = filter(nodes, func(n *api.Node) bool { return spec.Fits(svc, n) })
+	}
+	return nodes
 }
 
 // described returns the data of a row for people.

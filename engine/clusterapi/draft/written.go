@@ -22,10 +22,11 @@ var errWritten = errors.New("a task has written there")
 // wasn't given. versions is as in api.WrittenQuery. Otherwise it returns errWritten, or why that is unknown.
 func (b *Builder) checkUnwritten(ctx context.Context, service, folder string, versions []*api.FileRef) error {
 	v := b.View()
-	tasks := slices.DeleteFunc(slices.Collect(v.EachTaskOf(service)), func(t *api.Task) bool {
-		return !state.Live(t) || t.Status.GetStartedAt() == nil || t.Console != nil
+	tasks := filter(slices.Collect(v.EachTaskOf(service)), func(t *api.Task) bool {
+		return state.Live(t) && t.Status.GetStartedAt() != nil && t.Console == nil
 	})
-	if b.Nodes == nil || len(tasks) < int(max(v.Service(service).GetSpec().GetReplicas(), 1)) {
+	expected := max(v.Service(service).GetSpec().GetReplicas(), 1)
+	if b.Nodes == nil || len(tasks) < int(expected) {
 		return errors.New("some of its tasks aren't running")
 	}
 	ctx, cancel := context.WithTimeout(ctx, writtenTimeout)
@@ -62,12 +63,14 @@ type mountPlace struct{ service, target string }
 // findUnwritten finds the VOLUMEs that get a volume or lose it while they have nothing but their image's files.
 func (b *Builder) findUnwritten(ctx context.Context, old *api.StackSpec, d *Draft) {
 	d.unwritten = map[mountPlace]bool{}
-	for _, was := range old.GetServices() {
-		before, after := spec.KeptPaths(was.Task), spec.KeptPaths(taskOf(d.Release.Spec, was.Name))
+	for _, svc := range old.GetServices() {
+		before, after := spec.KeptPaths(svc.Task), spec.KeptPaths(taskOf(d.Release.Spec, svc.Name))
 		for _, p := range slices.Concat(before, after) {
-			if slices.Contains(before, p) != slices.Contains(after, p) {
-				d.unwritten[mountPlace{was.Name, p}] = api.IsScratchPath(p) ||
-					b.checkUnwritten(ctx, spec.ServiceID(old.Name, was.Name), p, nil) == nil
+			if slices.Contains(before, p) && slices.Contains(after, p) {
+				continue // it keeps its volume
+			}
+			if api.IsScratchPath(p) || b.checkUnwritten(ctx, spec.ServiceID(old.Name, svc.Name), p, nil) == nil {
+				d.unwritten[mountPlace{svc.Name, p}] = true
 			}
 		}
 	}

@@ -1,0 +1,95 @@
+package draft
+
+import (
+	"path"
+	"slices"
+	"strings"
+
+	"orch/engine/api"
+	"orch/engine/spec"
+)
+
+// filter returns the elements of a list that match, in a new slice.
+func filter[T any](list []T, matches func(T) bool) []T {
+	var found []T
+	for _, element := range list {
+		if matches(element) {
+			found = append(found, element)
+		}
+	}
+	return found
+}
+
+// preferred returns the elements of a list that match, or the whole list if none does.
+func preferred[T any](list []T, matches func(T) bool) []T {
+	if found := filter(list, matches); len(found) > 0 {
+		return found
+	}
+	return list
+}
+
+// matchingFirst returns a copy of a list with the elements that match before the others.
+func matchingFirst[T any](list []T, matches func(T) bool) []T {
+	var first, rest []T
+	for _, element := range list {
+		if matches(element) {
+			first = append(first, element)
+		} else {
+			rest = append(rest, element)
+		}
+	}
+	return append(first, rest...)
+}
+
+// isRollbackRelease reports whether an operator has made a release to roll back its stack, or one of its services.
+func isRollbackRelease(r *api.Release) bool { return r.Repeats > 0 || len(r.Origins) > 0 }
+
+// hasEndedWithoutSuccess reports whether a release has failed, or was rolled back or superseded. r may be nil.
+func hasEndedWithoutSuccess(r *api.Release) bool {
+	return r.GetOutcome() != "" && r.Outcome != api.OutcomeSucceeded
+}
+
+// declared returns a release's spec of a service, or nil.
+func declared(r *api.Release, name string) *api.ServiceSpec {
+	return spec.Find(r.GetSpec().GetServices(), name)
+}
+
+// taskOf returns the task of a stack's service, or nil.
+func taskOf(stack *api.StackSpec, service string) *api.TaskSpec {
+	return spec.Find(stack.GetServices(), service).GetTask()
+}
+
+// programsOf returns a service and its sidecars, as in spec.Programs.
+func programsOf(services ...*api.ServiceSpec) []*api.ServiceSpec {
+	return spec.Programs(&api.StackSpec{Services: services}).Services
+}
+
+// hostOf returns the name of the service that a program belongs to.
+func hostOf(program *api.ServiceSpec) string {
+	name, _, _ := strings.Cut(program.Name, "/")
+	return name
+}
+
+// mountAt returns what a task has at a clean path, or nil. That may be a part of a folder that it mounts further up.
+func mountAt(t *api.TaskSpec, target string) *api.Mount {
+	var outer *api.Mount
+	for _, m := range t.GetMounts() {
+		if at := path.Clean(m.Target); at == target {
+			return m
+		} else if spec.Inside(target, at) && len(m.Target) > len(outer.GetTarget()) {
+			outer = m
+		}
+	}
+	if outer.GetType() != api.MountBind {
+		return nil
+	}
+	source := path.Join(outer.Source, strings.TrimPrefix(target, path.Clean(outer.Target)))
+	return &api.Mount{Type: api.MountBind, Source: source, Target: target, Origin: outer.Origin}
+}
+
+// hasFileAt reports whether a task has a config or a secret at a path.
+func hasFileAt(t *api.TaskSpec, target string) bool {
+	return slices.ContainsFunc(slices.Concat(t.Configs, t.Secrets), func(f *api.FileRef) bool {
+		return path.Clean(f.Path) == target || f.Folder == target
+	})
+}
