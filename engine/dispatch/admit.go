@@ -19,9 +19,9 @@ const (
 	perHandshake = 3 * time.Millisecond
 	// maxLag is how much time handshakes may make up for. Sleeps as short as theirs often end late.
 	maxLag = 15 * time.Millisecond
-	// admitWithin is how long a handshake may wait, and leaderTimeout how long a session may then wait for a leader.
+	// admitTimeout is how long a handshake may wait, and leaderTimeout how long a session may then wait for a leader.
 	// Together, they are less than an agent waits for its welcome.
-	admitWithin   = 1500 * time.Millisecond
+	admitTimeout  = 1500 * time.Millisecond
 	leaderTimeout = time.Second
 )
 
@@ -32,20 +32,12 @@ var errCrowded = errors.New("too many agents are connecting")
 // raft's heartbeats until the new leader steps down, and all nodes connect again. The limit in package ca doesn't
 // prevent that: it lets handshakes take all cores, and has one queue for everyone.
 func Paced(server *tls.Config) *tls.Config {
-	paced, turn := server.Clone(), make(chan struct{}, 1)
-	var next time.Time // of the next handshake; turn guards it
+	agents := &pacer{turn: make(chan struct{}, 1)}
+	paced := server.Clone()
 	paced.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
-		if slices.Contains(hello.SupportedProtos, api.SessionProtocol) {
-			select {
-			case turn <- struct{}{}:
-			case <-time.After(admitWithin):
-				return nil, errCrowded
-			}
-			next = span.Later(next, time.Now().Add(-maxLag))
-			next = next.Add(perHandshake / time.Duration(runtime.GOMAXPROCS(0)))
-			wake.Sleep(context.Background(), time.Until(next))
-			runtime.Gosched() // the busier the engine, the longer this takes
-			<-turn
+		isAgent := slices.Contains(hello.SupportedProtos, api.SessionProtocol)
+		if isAgent && !agents.awaitTurn() {
+			return nil, errCrowded
 		}
 		if server.GetConfigForClient == nil {
 			return nil, nil
@@ -55,11 +47,36 @@ func Paced(server *tls.Config) *tls.Config {
 	return paced
 }
 
+// pacer spaces out the handshakes of agents.
+type pacer struct {
+	turn chan struct{} // a lock that can be waited for with a timeout
+	next time.Time     // when the next handshake may start
+}
+
+// awaitTurn waits until a handshake may start. It returns false if others are still ahead after admitTimeout.
+func (p *pacer) awaitTurn() bool {
+	select {
+	case p.turn <- struct{}{}:
+	case <-time.After(admitTimeout):
+		return false
+	}
+	p.next = span.Later(p.next, time.Now().Add(-maxLag))
+	p.next = p.next.Add(perHandshake / time.Duration(runtime.GOMAXPROCS(0)))
+	wake.Sleep(context.Background(), time.Until(p.next))
+	runtime.Gosched() // the busier the engine, the longer this takes
+	<-p.turn
+	return true
+}
+
 // AwaitLeader lets a new session wait for the end of an election, until known reports a leader. A refusal would cost
 // another handshake. In small clusters it returns at once: their agents have too little time to spend it on an engine
 // that is cut off. Any engine may call it.
 func (d *Dispatcher) AwaitLeader(ctx context.Context, known func() bool) {
-	end := time.Now().Add(min(d.heartbeat()-time.Second, leaderTimeout))
-	for !known() && time.Now().Before(end) && wake.Sleep(ctx, lookAgain) {
+	// Small clusters have a heartbeat of one second, which leaves no time to wait.
+	deadline := time.Now().Add(min(d.heartbeat()-time.Second, leaderTimeout))
+	for !known() && time.Now().Before(deadline) {
+		if !wake.Sleep(ctx, pollInterval) {
+			return
+		}
 	}
 }

@@ -56,7 +56,7 @@ func TestSessionsAwaitALeader(t *testing.T) {
 			require.NoError(t, err)
 		}
 		require.Zero(t, waited(0))
-		require.Equal(t, 3*lookAgain, waited(3*lookAgain))
+		require.Equal(t, 3*pollInterval, waited(3*pollInterval))
 		require.Equal(t, leaderTimeout, waited(time.Hour))
 	})
 }

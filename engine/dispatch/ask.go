@@ -3,14 +3,16 @@ package dispatch
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"orch/engine/api"
+	"orch/engine/spec"
 	"orch/internal/wake"
 )
 
-// lookAgain is how often Connected checks.
-const lookAgain = 50 * time.Millisecond
+// pollInterval is how often Connected checks.
+const pollInterval = 50 * time.Millisecond
 
 // Connected waits until a node has a session, and reports whether it has one before ctx ends. Nodes that are up
 // need a moment to connect to a new leader.
@@ -22,7 +24,7 @@ func (d *Dispatcher) Connected(ctx context.Context, node string) bool {
 		if s != nil {
 			return true
 		}
-		if !wake.Sleep(ctx, lookAgain) {
+		if !wake.Sleep(ctx, pollInterval) {
 			return false
 		}
 	}
@@ -67,3 +69,38 @@ func (e *agentError) WithoutNode() string { return e.text }
 
 // ErrorCode returns Answer.error_code.
 func (e *agentError) ErrorCode() string { return e.code }
+
+// queue queues m for a node and returns the node's session, or nil if it has none.
+func (d *Dispatcher) queue(node string, m *api.EngineMessage) *session {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	s := d.sessions[node]
+	if s == nil {
+		return nil
+	}
+	// To answer a query for the address of a service, the node first needs that stack's part of the table.
+	stack, _ := spec.SplitServiceID(m.GetAsk().GetAddress().GetService())
+	if stack != "" && !slices.Contains(s.probed, stack) {
+		s.probed = append(s.probed, stack)
+		d.startOver(s)
+	}
+	// To send the logs of tasks, it first needs their assignments.
+	s.tasks = append(s.tasks, m.GetLogs().GetTaskIds()...)
+	s.queue = append(s.queue, m)
+	s.news.Set()
+	return s
+}
+
+// name returns a node's name, or its id if the node is unknown.
+func (d *Dispatcher) name(node string) string {
+	v := d.Store.View()
+	if n := v.Node(node); n != nil {
+		return n.Name
+	}
+	for _, gone := range v.Cluster().GetRemoved() {
+		if gone.Id == node && gone.Name != "" {
+			return gone.Name + " (removed)"
+		}
+	}
+	return node
+}

@@ -24,21 +24,21 @@ func (d *Dispatcher) takeBackupReport(s *session, report *api.BackupReport) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.sessions[s.node] == s {
-		s.backups = true
+		s.hasBackupReport = true
 		s.news.Set()
-		d.results.put(s.node, report)
+		d.backupReports.put(s.node, report)
 	}
 }
 
-// results stores the work that nodes report in the rows of their runs. Sessions never wait for it.
-type results struct {
+// backupReports stores the work that nodes report in the rows of their runs. Sessions never wait for it.
+type backupReports struct {
 	filled wake.Signal // wakes run
 
 	mu      sync.Mutex
 	reports map[string]*api.BackupReport // the newest of each node, by its id, until it is stored
 }
 
-func (r *results) put(node string, report *api.BackupReport) {
+func (r *backupReports) put(node string, report *api.BackupReport) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.reports == nil {
@@ -49,42 +49,63 @@ func (r *results) put(node string, report *api.BackupReport) {
 }
 
 // run stores reports until ctx ends.
-func (r *results) run(ctx context.Context, store loop.Store, log *slog.Logger) {
+func (r *backupReports) run(ctx context.Context, store loop.Store, log *slog.Logger) {
 	r.filled.Each(ctx, func() {
 		r.mu.Lock()
 		reports := maps.Clone(r.reports)
 		r.mu.Unlock()
-		failed := false
+		needsRetry := false
 		for node, report := range reports {
-			var err error
-			if runs := workedRuns(store.View(), node, report, time.Now()); len(runs) > 0 {
-				_, err = store.Propose(ctx, &api.Command{
-					Time: timestamppb.Now(),
-					Kind: &api.Command_ChangeBackups{ChangeBackups: &api.ChangeBackups{PutRuns: runs}},
-				})
-			}
-			if refusal := (*state.Refusal)(nil); errors.As(err, &refusal) && refusal.Kind != state.Stale {
+			err := storeWork(ctx, store, node, report)
+			switch {
+			case err == nil:
+				r.forget(node, report)
+			case isFinalRefusal(err):
 				log.Error("cannot record the backups of a node", "node", node, "error", err)
-			} else if err != nil {
-				failed = true
-				continue
+				r.forget(node, report)
+			default:
+				needsRetry = true
 			}
-			r.mu.Lock()
-			if r.reports[node] == report {
-				delete(r.reports, node)
-			}
-			r.mu.Unlock()
 		}
-		if failed && wake.Sleep(ctx, reportAgain) {
+		if needsRetry && wake.Sleep(ctx, retryPause) {
 			r.filled.Set()
 		}
 	})
 }
 
-// workedRuns returns the runs that wait for work in a node's report, with that work.
+// forget drops a node's report, unless a newer one has arrived in the meantime.
+func (r *backupReports) forget(node string, report *api.BackupReport) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.reports[node] == report {
+		delete(r.reports, node)
+	}
+}
+
+// isFinalRefusal reports whether the state has refused a command for another reason than a lost race.
+func isFinalRefusal(err error) bool {
+	refusal, isRefusal := errors.AsType[*state.Refusal](err)
+	return isRefusal && refusal.Kind != state.Stale
+}
+
+// storeWork commits the work in a node's report that runs are waiting for.
+func storeWork(ctx context.Context, store loop.Store, node string, report *api.BackupReport) error {
+	runs := workedRuns(store.View(), node, report, time.Now())
+	if len(runs) == 0 {
+		return nil
+	}
+	_, err := store.Propose(ctx, &api.Command{
+		Time: timestamppb.Now(),
+		Kind: &api.Command_ChangeBackups{ChangeBackups: &api.ChangeBackups{PutRuns: runs}},
+	})
+	return err
+}
+
+// workedRuns returns copies of the runs whose current step a node's report completes, with the step's result as Work.
 func workedRuns(v state.View, node string, report *api.BackupReport, now time.Time) (all []*api.BackupRun) {
 	for _, run := range v.BackupRunsAt(node) {
-		if run.Worked() || run.Work.GetError() != "" || run.Step == api.BackupStop {
+		hasResult := run.Worked() || run.Work.GetError() != ""
+		if hasResult || run.Step == api.BackupStop {
 			continue
 		}
 		for _, w := range report.GetWork() {
@@ -108,33 +129,30 @@ const maxRemaining = 10_000
 // maxWorkDetails is the most bytes that the log gets of a folder's attributes and a repository's damage.
 const maxWorkDetails = 256 << 10
 
-// checkedWork returns a node's work as it is stored.
+// checkedWork returns a node's work as it is stored: limited in size, and without implausible values.
 func checkedWork(run *api.BackupRun, reported *api.BackupWork, now time.Time) *api.BackupWork {
 	w := proto.CloneOf(reported)
 	w.ProtoReflect().SetUnknown(nil)
 	w.ErrorCode = shortened(w.ErrorCode)
-	w.Error, w.Mark, w.Doing, w.Done = shortened(w.Error), shortened(w.Mark), "", 0
-	switch uploads := run.Kind == api.RunBackup && (w.Step == api.BackupRunning || w.Step == api.BackupUpload); {
+	w.Error = shortened(w.Error)
+	w.Mark = shortened(w.Mark)
+	w.Doing, w.Done = "", 0 // progress isn't stored
+
+	uploads := run.Kind == api.RunBackup && (w.Step == api.BackupRunning || w.Step == api.BackupUpload)
+	switch {
 	case !uploads || w.Error != "":
-		w.Snapshot = ""
+		w.Snapshot = "" // only a successful upload makes one
 	case isInvalidID(w.Snapshot):
-		w.Snapshot, w.Error = "", "the node reported no valid id of a snapshot"
+		failWork(w, "the node reported no valid id of a snapshot")
 	case w.TakenAt == nil:
 		w.TakenAt = run.CreatedAt
 	}
 	if proto.Size(w.Root)+proto.Size(w.Damage) > maxWorkDetails {
-		w.Snapshot, w.Root, w.Damage, w.Error = "", nil, nil, "the node's report is too large"
+		w.Root, w.Damage = nil, nil
+		failWork(w, "the node's report is too large")
 	}
-	// After a backup, those that the list lacks are given up, so a part of it would be worse than none.
-	if run.DeletesRepository {
-		w.Remaining = slices.DeleteFunc(w.Remaining[:min(len(w.Remaining), maxRemaining)], isInvalidID)
-	} else if !slices.Contains(w.Remaining, w.Snapshot) || slices.ContainsFunc(w.Remaining, isInvalidID) {
-		w.Remaining = nil
-	} else if len(w.Remaining) > maxRemaining {
-		w.Snapshot, w.Remaining = "", nil
-		w.Error = "the repository has lost a backup, and has too many snapshots to check the others; " +
-			"remove the lost one with `orch backup rm`"
-	}
+	limitRemaining(run, w)
+
 	// Schedules, retention and alerts rely on this time, and the node's clock may be wrong.
 	if w.TakenAt != nil && w.TakenAt.AsTime().After(now) {
 		w.TakenAt = timestamppb.New(now)
@@ -143,6 +161,32 @@ func checkedWork(run *api.BackupRun, reported *api.BackupWork, now time.Time) *a
 		w.TakenAt = run.CreatedAt
 	}
 	return w
+}
+
+// limitRemaining checks the list of restic snapshots that a node has found in the repository.
+func limitRemaining(run *api.BackupRun, w *api.BackupWork) {
+	if run.DeletesRepository {
+		// These snapshots have kept the repository from being deleted.
+		first := w.Remaining[:min(len(w.Remaining), maxRemaining)]
+		w.Remaining = slices.DeleteFunc(first, isInvalidID)
+		return
+	}
+	// After a backup, all backups that the list lacks are given up. So an incomplete list is worse than none.
+	isPlausible := slices.Contains(w.Remaining, w.Snapshot) && !slices.ContainsFunc(w.Remaining, isInvalidID)
+	if !isPlausible {
+		w.Remaining = nil
+		return
+	}
+	if len(w.Remaining) > maxRemaining {
+		w.Remaining = nil
+		failWork(w, "the repository has lost a backup, and has too many snapshots to check the others; "+
+			"remove the lost one with `orch backup rm`")
+	}
+}
+
+func failWork(w *api.BackupWork, reason string) {
+	w.Snapshot = ""
+	w.Error = reason
 }
 
 func isInvalidID(id string) bool { return len(id) != 64 || strings.Trim(id, "0123456789abcdef") != "" }

@@ -12,7 +12,7 @@ import (
 
 // sentBackups is the rows that a session has made orders for backups of.
 type sentBackups struct {
-	any     bool // it has sent orders
+	hasSent bool
 	runs    []*api.BackupRun
 	targets []*api.BackupTarget // of each run
 }
@@ -25,11 +25,13 @@ func (known *sentBackups) update(d *Dispatcher, v state.View, node string, repor
 	for _, run := range runs {
 		targets = append(targets, v.BackupTarget(run.Target))
 	}
-	// A row that changes is replaced.
-	if (known.any || !reported) && slices.Equal(runs, known.runs) && slices.Equal(targets, known.targets) {
+	// Comparing pointers is enough, because a row that changes is replaced.
+	isUnchanged := slices.Equal(runs, known.runs) && slices.Equal(targets, known.targets)
+	mayHaveOldOrders := reported && !known.hasSent
+	if isUnchanged && !mayHaveOldOrders {
 		return nil
 	}
-	*known = sentBackups{true, runs, targets}
+	*known = sentBackups{hasSent: true, runs: runs, targets: targets}
 	orders := &api.BackupOrders{Index: v.Index()}
 	for i, run := range runs {
 		o, err := d.backupOrder(v, run, targets[i])
@@ -48,7 +50,7 @@ const knowsReadOnly = 12
 func (d *Dispatcher) backupOrder(v state.View, run *api.BackupRun, t *api.BackupTarget) (*api.BackupOrder, error) {
 	o := &api.BackupOrder{Run: run}
 	if run.Kind == api.RunSnapshot {
-		return o, nil
+		return o, nil // a volume snapshot stays on its node, so it needs no target
 	}
 	if t == nil {
 		return nil, fmt.Errorf("there is no backup target %q; `orch backup target ls` lists them", run.Target)

@@ -77,9 +77,10 @@ func (b *batch) add(ctx context.Context, r *api.ReportStatus) error {
 	}
 }
 
-// reportAgain is the pause before reports that could not be committed are retried.
-const reportAgain = 250 * time.Millisecond
+// retryPause is the pause before reports that could not be committed are retried.
+const retryPause = 250 * time.Millisecond
 
+// run commits what is enqueued until ctx ends.
 func (b *batch) run(ctx context.Context, store loop.Store) {
 	b.mu.Lock()
 	b.ended = make(chan struct{})
@@ -91,38 +92,53 @@ func (b *batch) run(ctx context.Context, store loop.Store) {
 			b.fail(ctx.Err())
 			return
 		case <-b.filled.C():
-		}
-		b.mu.Lock()
-		reports, facts, waiters := b.pending, b.facts, b.waiters
-		b.taken, b.pending, b.facts, b.waiters = reports, nil, nil, nil
-		b.mu.Unlock()
-		err := commit(ctx, store, changing(store.View(), reports))
-		if err == nil {
-			b.mu.Lock()
-			b.taken = nil
-			b.mu.Unlock()
-		}
-		for node, f := range facts {
-			f = completeFacts(store.View().Node(node), f)
-			_, _ = store.Propose(ctx, &api.Command{ // if it fails, the next Hello repeats the facts
-				Time: timestamppb.Now(),
-				Kind: &api.Command_SetNode{SetNode: &api.SetNode{Id: node, Facts: f}},
-			})
-		}
-		for _, w := range waiters {
-			w <- err
-		}
-		if err != nil && ctx.Err() == nil {
-			// Keep the reports: the engine may be losing leadership, or its disk may be full.
-			b.requeue(reports)
-			wake.Sleep(ctx, reportAgain)
+			b.commitPending(ctx, store)
 		}
 	}
+}
+
+// commitPending makes one attempt to commit all that is enqueued, and passes the result to those who wait for it.
+func (b *batch) commitPending(ctx context.Context, store loop.Store) {
+	reports, facts, waiters := b.take()
+	err := commit(ctx, store, withoutKnownStatuses(store.View(), reports))
+	if err == nil {
+		b.mu.Lock()
+		b.taken = nil
+		b.mu.Unlock()
+	}
+	for node, f := range facts {
+		f = completeFacts(store.View().Node(node), f)
+		_, _ = store.Propose(ctx, &api.Command{ // if it fails, the next Hello repeats the facts
+			Time: timestamppb.Now(),
+			Kind: &api.Command_SetNode{SetNode: &api.SetNode{Id: node, Facts: f}},
+		})
+	}
+	for _, w := range waiters {
+		w <- err
+	}
+	if err != nil && ctx.Err() == nil {
+		// Keep the reports: the engine may be losing leadership, or its disk may be full.
+		b.requeue(reports)
+		wake.Sleep(ctx, retryPause)
+	}
+}
+
+// take empties the batch, and marks its reports as being committed.
+func (b *batch) take() ([]*api.ReportStatus, map[string]*api.NodeFacts, []chan error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	facts, waiters := b.facts, b.waiters
+	b.taken = b.pending
+	b.pending = nil
+	b.facts = nil
+	b.waiters = nil
+	return b.taken, facts, waiters
 }
 
 // entrySize is about the most statuses in one log entry. A larger one would hold up all other writes.
 const entrySize = 4000
 
+// commit proposes reports in their order, in entries of about entrySize statuses. It never splits a report.
 func commit(ctx context.Context, store loop.Store, reports []*api.ReportStatus) error {
 	for len(reports) > 0 {
 		n := 0
@@ -138,21 +154,26 @@ func commit(ctx context.Context, store loop.Store, reports []*api.ReportStatus) 
 	return nil
 }
 
-// changing returns reports without the statuses that the state has already, such as nearly all that older agents send
-// to a new leader. All statuses after a node's first change stay, as they may undo it.
-func changing(v state.View, reports []*api.ReportStatus) (all []*api.ReportStatus) {
-	changed := map[string]bool{} // by node
+// withoutKnownStatuses drops the statuses that would change nothing, such as nearly all that older agents send to a new
+// leader. All statuses after a node's first change stay, because they may undo it.
+func withoutKnownStatuses(v state.View, reports []*api.ReportStatus) (all []*api.ReportStatus) {
+	isChange := func(status *api.TaskStatus) bool {
+		t := v.Task(status.TaskId)
+		return state.Live(t) && !proto.Equal(t.Status, status)
+	}
+	hasChange := map[string]bool{} // by node
 	for _, r := range reports {
-		rest := r.Statuses
-		for len(rest) > 0 && !changed[r.NodeId] {
-			if t := v.Task(rest[0].TaskId); state.Live(t) && !proto.Equal(t.Status, rest[0]) {
-				changed[r.NodeId] = true
-			} else {
-				rest = rest[1:]
+		statuses := r.Statuses
+		if !hasChange[r.NodeId] {
+			first := slices.IndexFunc(statuses, isChange)
+			if first < 0 {
+				continue
 			}
+			hasChange[r.NodeId] = true
+			statuses = statuses[first:]
 		}
-		if len(rest) > 0 {
-			all = append(all, &api.ReportStatus{NodeId: r.NodeId, Statuses: rest})
+		if len(statuses) > 0 {
+			all = append(all, &api.ReportStatus{NodeId: r.NodeId, Statuses: statuses})
 		}
 	}
 	return all
@@ -172,5 +193,21 @@ func (b *batch) fail(err error) {
 	for _, w := range b.waiters {
 		w <- err
 	}
-	b.pending, b.taken, b.waiters = nil, nil, nil
+	b.pending, b.taken = nil, nil
+	b.waiters = nil
+}
+
+// flush waits for the next attempt to commit all reports that were enqueued, and returns its error.
+func (b *batch) flush(ctx context.Context) error {
+	done := make(chan error, 1)
+	b.mu.Lock()
+	b.waiters = append(b.waiters, done)
+	b.filled.Set()
+	b.mu.Unlock()
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case err := <-done:
+		return err
+	}
 }

@@ -45,7 +45,8 @@ func (w smallFrames) Write(p []byte) (written int, err error) {
 			w.Flush()
 		}
 		n, err := w.ResponseWriter.Write(frame)
-		if written += n; err != nil {
+		written += n
+		if err != nil {
 			return written, err
 		}
 	}

@@ -14,47 +14,19 @@ import (
 
 // note records what a change of the state means for the table and for the needs of nodes.
 func (f *feed) note(d state.Delta) {
-	switch r := cmp.Or(d.After, d.Before).(type) {
+	switch r := rowOf(d).(type) {
 	case *api.Task:
 		before, after := sides[*api.Task](d)
-		// Once its service has lost its ports, a task leaves the table without a new epoch. Nor has a slow one any.
-		if was, is := state.Listed(before), state.Listed(after); was != is ||
-			is && (before.Epoch != after.Epoch || state.IsSlow(before) || state.IsSlow(after)) {
-			f.enter(r.ServiceId, privateTopics(r.ServiceId, r.Addresses)) // jobs have no addresses of their own
-			f.touch(r.ServiceId, row{taskRow, r.Id})
+		if changesEndpoint(before, after) {
+			f.touchTask(r)
 		}
-		s := f.subscribers[after.GetNodeId()]
-		if s != nil && (before.GetNodeId() != after.NodeId || before.GetRevision() != after.Revision) {
-			for _, t := range f.neededBy(after) {
-				if !s.topics[t] {
-					s.lacks, f.due[s] = append(s.lacks, t), true
-				}
-			}
-		}
+		f.noteNeeds(before, after)
 	case *api.Service:
 		before, after := sides[*api.Service](d)
-		if after == nil {
-			f.deleted = append(f.deleted, r.Id)
-		} else if listed(after) {
-			f.enterService(after)
-		}
-		if before.GetSpec() != after.GetSpec() || before.GetRemoved() != after.GetRemoved() ||
-			len(before.GetAddresses()) != len(after.GetAddresses()) ||
-			!slices.EqualFunc(state.ServedRoles(before), state.ServedRoles(after), isSameRole) ||
-			!maps.Equal(before.GetNamedSince(), after.GetNamedSince()) ||
-			state.IsAsleep(before) != state.IsAsleep(after) ||
-			(state.Replicas(before) == 0) != (state.Replicas(after) == 0) {
-			f.touchService(r.Id)
-		}
-		if before.GetSpec().GetServeUnready() != after.GetSpec().GetServeUnready() {
-			for _, t := range f.view.TasksOf(r.Id) {
-				if state.Listed(t) {
-					f.touch(r.Id, row{taskRow, t.Id})
-				}
-			}
-		}
+		f.noteService(r.Id, before, after)
 	case *api.Rollout:
-		if before, after := sides[*api.Rollout](d); !state.TrafficOf(after).Equal(state.TrafficOf(before)) {
+		before, after := sides[*api.Rollout](d)
+		if !state.TrafficOf(after).Equal(state.TrafficOf(before)) {
 			f.touchService(r.ServiceId)
 		}
 	case *api.Stack:
@@ -65,11 +37,11 @@ func (f *feed) note(d state.Delta) {
 			}
 		}
 	case *api.Release:
-		if d.Before == nil || d.After == nil {
+		if isCreatedOrDeleted(d) { // the stack may refer to other stacks now
 			delete(f.referred, r.Stack)
 		}
 	case *api.Network:
-		if d.Before == nil || d.After == nil { // else only another address was assigned
+		if isCreatedOrDeleted(d) { // otherwise, only another address was assigned
 			f.touch(networksListing, row{networkRow, r.Id})
 		}
 	case *api.Certificate:
@@ -77,11 +49,78 @@ func (f *feed) note(d state.Delta) {
 	case *api.RouteSettings, *api.TicketKeys:
 		f.touch(routingListing, row{kind: routingRow})
 	case *api.Node:
-		if s := f.subscribers[r.Id]; s != nil && s.edge != edgeOf(r) {
-			s.full, f.due[s] = true, true
+		if s := f.subscribers[r.Id]; s != nil && s.edge != edgeOf(r) { // it needs another variant of the rows
+			f.scheduleFullUpdate(s)
 		}
 	}
 }
+
+// changesEndpoint reports whether the change of a task may affect its row of the table. Either side may be nil.
+func changesEndpoint(before, after *api.Task) bool {
+	wasListed, isListed := state.Listed(before), state.Listed(after)
+	// The epoch doesn't always show this: once its service has lost its ports, a task leaves without a new one.
+	if wasListed != isListed {
+		return true
+	}
+	if !isListed {
+		return false
+	}
+	// A task gets no new epoch for being slow either.
+	return before.Epoch != after.Epoch || state.IsSlow(before) || state.IsSlow(after)
+}
+
+// noteNeeds records the topics that a node lacks for a task that was just placed on it, or has a new revision.
+func (f *feed) noteNeeds(before, after *api.Task) {
+	s := f.subscribers[after.GetNodeId()]
+	if s == nil {
+		return
+	}
+	if before.GetNodeId() == after.NodeId && before.GetRevision() == after.Revision {
+		return
+	}
+	for _, t := range f.neededBy(after) {
+		if !s.topics[t] {
+			s.lacks = append(s.lacks, t)
+			f.due[s] = true
+		}
+	}
+}
+
+// noteService records the change of a service. Either side may be nil.
+func (f *feed) noteService(id string, before, after *api.Service) {
+	if after == nil {
+		f.deleted = append(f.deleted, id)
+	} else if isListed(after) {
+		f.enterService(after)
+	}
+	if changesServiceRow(before, after) {
+		f.touchService(id)
+	}
+	// The rows of its tasks depend on this setting, too: see endpointOf.
+	if before.GetSpec().GetServeUnready() != after.GetSpec().GetServeUnready() {
+		for _, t := range f.view.TasksOf(id) {
+			if state.Listed(t) {
+				f.touch(id, row{taskRow, t.Id})
+			}
+		}
+	}
+}
+
+// changesServiceRow reports whether anything has changed that assigner.service builds a service's row from.
+func changesServiceRow(before, after *api.Service) bool {
+	return before.GetSpec() != after.GetSpec() ||
+		before.GetRemoved() != after.GetRemoved() ||
+		len(before.GetAddresses()) != len(after.GetAddresses()) ||
+		!slices.EqualFunc(state.ServedRoles(before), state.ServedRoles(after), isSameRole) ||
+		!maps.Equal(before.GetNamedSince(), after.GetNamedSince()) ||
+		state.IsAsleep(before) != state.IsAsleep(after) ||
+		(state.Replicas(before) == 0) != (state.Replicas(after) == 0)
+}
+
+// rowOf returns the row of a change: the new one, or the old one if it was deleted.
+func rowOf(d state.Delta) any { return cmp.Or(d.After, d.Before) }
+
+func isCreatedOrDeleted(d state.Delta) bool { return d.Before == nil || d.After == nil }
 
 func isSameRole(a, b *api.ServiceRole) bool { return proto.Equal(a, b) }
 
@@ -100,24 +139,31 @@ func (f *feed) enter(service string, topics []topic) {
 		f.listings[service] = l
 	}
 	for _, t := range topics {
-		if p := f.part(t); !slices.Contains(l.parts, p) {
-			l.parts, p.listings[service], p.sum = append(l.parts, p), l, p.sum+l.sum
-			if len(l.cells) > 0 {
-				f.entered = append(f.entered, entry{l, p})
-			}
+		p := f.part(t)
+		if slices.Contains(l.parts, p) {
+			continue
+		}
+		l.parts = append(l.parts, p)
+		p.listings[service] = l
+		p.sum += l.sum
+		if len(l.cells) > 0 { // the topic's subscribers need the rows that the service already has
+			f.entered = append(f.entered, entry{l, p})
 		}
 	}
 }
 
-// enterService adds a service to its topics, and the services of its routes' forward_auth to that of the routes. Those
-// may not exist yet, or be deleted and declared again, so authServices remembers them until the feed starts over.
+// enterService adds a service to its topics. Nodes that serve its routes also need the services that these name as
+// forward_auth. Those may not exist yet, or be deleted and declared again, so authServices remembers them until the
+// feed starts over.
 func (f *feed) enterService(svc *api.Service) {
 	edge := []topic{{kind: edgeTopic}}
-	if f.enter(svc.Id, topicsOf(svc)); f.authServices[svc.Id] {
+	f.enter(svc.Id, topicsOf(svc))
+	if f.authServices[svc.Id] {
 		f.enter(svc.Id, edge)
 	}
 	for _, id := range append(spec.AuthServices(svc.Stack, svc.Spec), spec.AuthServices(svc.Stack, svc.StableSpec)...) {
-		if f.authServices[id] = true; f.listings[id] != nil {
+		f.authServices[id] = true
+		if f.listings[id] != nil {
 			f.enter(id, edge)
 		}
 	}
@@ -131,21 +177,30 @@ type entry struct {
 
 // forgetDeleted removes deleted services from their topics once their rows are gone, unless they were declared again.
 func (f *feed) forgetDeleted() {
-	f.deleted = slices.DeleteFunc(f.deleted, func(id string) bool {
+	stillListed := f.deleted[:0]
+	for _, id := range f.deleted {
 		l := f.listings[id]
 		if l == nil || f.view.Service(id) != nil {
-			return true
+			continue
 		}
 		if len(l.cells) > 0 {
-			return false
+			stillListed = append(stillListed, id)
+			continue
 		}
 		for _, p := range l.parts {
 			delete(p.listings, id)
 			f.release(p)
 		}
 		delete(f.listings, id)
-		return true
-	})
+	}
+	f.deleted = stillListed
+}
+
+// touchTask records that the row of a task has changed.
+func (f *feed) touchTask(t *api.Task) {
+	// A job has no addresses of its own, so only its tasks tell which networks' topics it belongs to.
+	f.enter(t.ServiceId, privateTopics(t.ServiceId, t.Addresses))
+	f.touch(t.ServiceId, row{taskRow, t.Id})
 }
 
 func (f *feed) touchService(id string) { f.touch(id, row{serviceRow, id}) }
@@ -160,11 +215,18 @@ func (f *feed) touch(name string, r row) {
 // restart forgets the table, and lists all rows of the view again.
 func (f *feed) restart() {
 	v := f.view
-	f.epoch, f.parts, f.listings, f.referred = v.Index(), map[topic]*part{}, map[string]*listing{}, map[string][]topic{}
-	f.touched, f.entered, f.authServices = map[row]*listing{}, nil, map[string]bool{}
+	f.epoch = v.Index()
+	f.parts = map[topic]*part{}
+	f.listings = map[string]*listing{}
+	f.referred = map[string][]topic{}
+	f.authServices = map[string]bool{}
+	f.touched = map[row]*listing{}
+	f.entered = nil
 	for _, s := range f.subscribers {
-		s.topics, s.full, f.due[s] = nil, true, true
+		s.topics = nil
+		f.scheduleFullUpdate(s)
 	}
+
 	f.enter(networksListing, []topic{{kind: clusterTopic}})
 	for _, n := range v.Networks() {
 		f.touch(networksListing, row{networkRow, n.Id})
@@ -175,15 +237,14 @@ func (f *feed) restart() {
 		f.touch(routingListing, row{certificateRow, c.Name})
 	}
 	for _, svc := range v.Services() {
-		if listed(svc) {
+		if isListed(svc) {
 			f.enterService(svc)
 			f.touchService(svc.Id)
 		}
 	}
 	for _, t := range v.Tasks() {
 		if state.Listed(t) {
-			f.enter(t.ServiceId, privateTopics(t.ServiceId, t.Addresses))
-			f.touch(t.ServiceId, row{taskRow, t.Id})
+			f.touchTask(t)
 		}
 	}
 }

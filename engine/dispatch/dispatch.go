@@ -13,9 +13,10 @@ import (
 )
 
 const (
-	// perSession is about what a change costs a session, with the answer; mostPause the longest pause between changes.
+	// perSession is about how much of the leader's time it takes to send a session a change, and to read its response.
 	perSession = 300 * time.Microsecond
-	mostPause  = 2 * time.Second
+	// maxPause is the longest pause between two rounds.
+	maxPause = 2 * time.Second
 )
 
 // Opener decrypts a secret's value.
@@ -35,24 +36,24 @@ type Dispatcher struct {
 	Predecessor func() (node string, heard time.Time)
 	Logger      *slog.Logger
 
-	mu         sync.Mutex
-	sessions   map[string]*session  // by node id
-	lastSeen   map[string]time.Time // time of the last message, by node id
-	greeting   map[string]int       // see greet
-	leading    bool
-	reports    batch
-	holdings   holdings
-	results    results
-	wakes      wakes
-	logs       subscriptions
-	commands   pending[*api.ExecResult]
-	asks       pending[*api.Answer]
-	progress   progress
-	unreported unreported
+	mu            sync.Mutex
+	sessions      map[string]*session  // by node id
+	lastSeen      map[string]time.Time // time of the last message, by node id
+	greeting      map[string]int       // how many hellos are being answered, by node id
+	leading       bool
+	reports       batch
+	volumeReports volumeReports
+	backupReports backupReports
+	wakes         wakes
+	logs          subscriptions
+	commands      pending[*api.ExecResult]
+	asks          pending[*api.Answer]
+	progress      progress
+	unreported    unreported
 	// For the next round:
-	turned map[string]bool // nodes whose sessions have started or ended, or have to start over with the table
-	heard  []silence       // all nodes; nil: they haven't changed
-	due    wake.Signal
+	resubscribe map[string]bool // nodes whose sessions have started or ended, or have to start over with the table
+	liveness    []nodeLiveness  // of all nodes; nil if it hasn't changed
+	due         wake.Signal     // starts a round without a change of the state
 
 	news         wake.Signal // the result of Followed may have changed
 	nodesChanged wake.Signal // rows of nodes have changed
@@ -66,16 +67,19 @@ func (d *Dispatcher) Run(ctx context.Context, r *loop.Run) error {
 	var work sync.WaitGroup
 	defer work.Wait()
 	work.Go(func() { d.reports.run(ctx, d.Store) })
-	work.Go(func() { d.holdings.run(ctx, d.Store, d.Logger) })
-	work.Go(func() { d.results.run(ctx, d.Store, d.Logger) })
+	work.Go(func() { d.volumeReports.run(ctx, d.Store, d.Logger) })
+	work.Go(func() { d.backupReports.run(ctx, d.Store, d.Logger) })
 	work.Go(func() { d.wakes.run(ctx, d.Store, d.Logger) })
 	work.Go(func() { d.supervise(ctx) })
-	for wait := (loop.Wait{Or: d.due.C()}); ; {
+	wait := loop.Wait{Or: d.due.C()}
+	for {
 		news, ok := r.Wait(ctx, wait)
 		if !ok {
 			return nil
 		}
-		wait.Rest = min(time.Duration(d.round(f, news.Changes, news.Missed))*perSession, mostPause)
+		// After a change that went to many nodes, the next ones are collected, so that they share a message.
+		woken := d.round(f, news.Changes, news.Missed)
+		wait.Rest = min(time.Duration(woken)*perSession, maxPause)
 	}
 }
 
@@ -83,11 +87,17 @@ func (d *Dispatcher) Run(ctx context.Context, r *loop.Run) error {
 func (d *Dispatcher) start() *feed {
 	v := d.Store.View()
 	d.mu.Lock()
-	d.sessions, d.lastSeen, d.turned = map[string]*session{}, map[string]time.Time{}, map[string]bool{}
-	d.leading, d.heard, d.progress = true, nil, progress{epoch: v.Index(), behind: map[string]bool{}}
+	d.leading = true
+	d.sessions = map[string]*session{}
+	d.lastSeen = map[string]time.Time{}
+	d.resubscribe = map[string]bool{}
+	d.liveness = nil
+	d.progress = progress{epoch: v.Index(), behind: map[string]bool{}}
+	// Until a node connects, this leader knows neither how its tasks are nor which table it has.
 	for _, n := range v.Nodes() {
 		d.unreported.set(n.Id, nil)
-		d.heard, d.progress.behind[n.Id] = append(d.heard, silence{n, n.Status != api.NodeUp}), true
+		d.progress.behind[n.Id] = true
+		d.liveness = append(d.liveness, nodeLiveness{Node: n, suspect: n.Status != api.NodeUp})
 	}
 	d.mu.Unlock()
 	return newFeed(assigner{v, d.Open, d.Logger})

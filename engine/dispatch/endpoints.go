@@ -32,27 +32,6 @@ const (
 	routingRow // what all routes have in common
 )
 
-// edgeSet returns the command set whose routes a node serves, or 0 if its labels say that it serves none.
-func edgeSet(n *api.Node) uint32 {
-	if !api.ServesRoutes(n.GetLabels()) {
-		return 0
-	}
-	return min(state.AgentSet(n), state.CommandSet)
-}
-
-// drainingEdge is added to the edgeSet of a node that is being drained, whose health path fails. So such nodes share
-// their frames and stamps, too.
-const drainingEdge = 1 << 15
-
-// edgeOf returns a node's edgeSet, with drainingEdge if that applies.
-func edgeOf(n *api.Node) uint32 {
-	set := edgeSet(n)
-	if set > 0 && n.GetAvailability() == api.NodeDrain {
-		return set | drainingEdge
-	}
-	return set
-}
-
 // table returns rows as the view has them, or their removal, for nodes that serve all routes.
 func (a assigner) table(rows ...row) *api.Endpoints {
 	v, m := a.view, &api.Endpoints{}
@@ -88,38 +67,52 @@ func putOrRemove[T any](put *[]*T, row *T, removed *[]string, id string) {
 
 // service returns a service's row of the table, or nil if it has none.
 func (a assigner) service(svc *api.Service) *api.EndpointService {
-	if !listed(svc) {
+	if !isListed(svc) {
 		return nil
 	}
 	s := &api.EndpointService{
-		Id: svc.Id, Ports: ports(a.view, svc), Addresses: byNetwork(svc.Stack, svc.Addresses), Idle: a.view.Idle(svc),
-		Aliases: svc.Spec.GetAliases(), Process: svc.Spec.GetTask().GetRuntime() == api.RuntimeProcess,
-		Routes: a.view.ServedRoutes(svc), ServeUnready: svc.Spec.GetServeUnready(),
-		ComposeProject: svc.Spec.GetComposeProject(), NetworkNames: byNetwork(svc.Stack, svc.Spec.GetNetworkNames()),
-		NamedSince: byNetwork(svc.Stack, state.NamedSince(svc)),
+		Id:             svc.Id,
+		Ports:          ports(a.view, svc),
+		Addresses:      byNetwork(svc.Stack, svc.Addresses),
+		Idle:           a.view.Idle(svc),
+		Aliases:        svc.Spec.GetAliases(),
+		Process:        svc.Spec.GetTask().GetRuntime() == api.RuntimeProcess,
+		Routes:         a.view.ServedRoutes(svc),
+		ServeUnready:   svc.Spec.GetServeUnready(),
+		ComposeProject: svc.Spec.GetComposeProject(),
+		NetworkNames:   byNetwork(svc.Stack, svc.Spec.GetNetworkNames()),
+		NamedSince:     byNetwork(svc.Stack, state.NamedSince(svc)),
 	}
 	addRoles(s, svc)
 	if auto := svc.Spec.GetAutoscale(); auto != nil {
-		s.Autoscaled, s.Asleep, s.Ignore = true, state.IsAsleep(svc) && !s.Idle, auto.Ignore
+		s.Autoscaled = true
+		s.Asleep = state.IsAsleep(svc) && !s.Idle // no request wakes an idle service, as in a stopped stack
+		s.Ignore = auto.Ignore
 	}
-	for _, r := range s.Routes {
-		for name, digest := range r.Digests {
-			if name, is := strings.CutPrefix(name, spec.ConfigKey); is {
+	for _, route := range s.Routes {
+		for key, digest := range route.Digests {
+			if name, isConfig := strings.CutPrefix(key, spec.ConfigKey); isConfig {
 				a.addConfig(s, svc, &api.FileRef{Name: name, Digest: digest})
-				continue
+			} else {
+				a.addSecret(s, svc, &api.FileRef{Name: key, Digest: digest})
 			}
-			if s.Secrets == nil {
-				s.Secrets = map[string][]byte{}
-			}
-			s.Secrets[name] = a.secret(svc, &api.FileRef{Name: name, Digest: digest}).GetContent()
 		}
 	}
-	r := a.view.Rollout(svc.RolloutId)
-	if t := state.TrafficOf(r); t.Steered {
-		s.Steered, s.NewVersion, s.NewPercent = true, r.ToVersion, t.New
-		s.MirrorPercent, s.MirrorMethods = t.Mirror, t.Methods
+	rollout := a.view.Rollout(svc.RolloutId)
+	if traffic := state.TrafficOf(rollout); traffic.Steered {
+		s.Steered = true
+		s.NewVersion, s.NewPercent = rollout.ToVersion, traffic.New
+		s.MirrorPercent, s.MirrorMethods = traffic.Mirror, traffic.Methods
 	}
 	return s
+}
+
+// addSecret adds a secret that a route refers to to a service's row.
+func (a assigner) addSecret(s *api.EndpointService, svc *api.Service, ref *api.FileRef) {
+	if s.Secrets == nil {
+		s.Secrets = map[string][]byte{}
+	}
+	s.Secrets[ref.Name] = a.secret(svc, ref).GetContent()
 }
 
 // addRoles adds a service's roles to its row. It moves their published ports to a field that older agents don't see.
@@ -131,7 +124,8 @@ func addRoles(s *api.EndpointService, svc *api.Service) {
 	s.Ports = slices.Clone(s.Ports)
 	for i, p := range s.Ports {
 		if p.Role != "" {
-			s.RolePorts, s.Ports[i] = append(s.RolePorts, p), proto.CloneOf(p)
+			s.RolePorts = append(s.RolePorts, p)
+			s.Ports[i] = proto.CloneOf(p)
 			s.Ports[i].Publish = 0
 		}
 	}
@@ -145,35 +139,6 @@ func (a assigner) addConfig(s *api.EndpointService, svc *api.Service, ref *api.F
 		}
 		s.Configs[c.Name] = c.Content
 	}
-}
-
-// limitRoutes changes a service's row to that for nodes with an edgeSet.
-func limitRoutes(s *api.EndpointService, edge uint32) {
-	if edge == 0 {
-		s.Routes, s.Secrets, s.Configs = nil, nil, nil
-	} else {
-		s.Routes = routesFor(edge, s.Routes)
-	}
-}
-
-// nobody is a network without clients.
-const nobody = "0.0.0.0/32"
-
-// routesFor returns routes as an agent of a command set gets them. One that the agent would get wrong admits nobody
-// there until it is upgraded. Leaving it out would not do: the requests for /admin, say, would go to the route for /,
-// which may ask for no client certificate.
-func routesFor(set uint32, routes []*api.RouteSpec) []*api.RouteSpec {
-	if set >= state.CommandSet {
-		return routes
-	}
-	routes = slices.Clone(routes)
-	for i, r := range routes {
-		if state.RouteNeed(r).Set > set {
-			routes[i] = proto.CloneOf(r)
-			routes[i].Allow = []string{nobody}
-		}
-	}
-	return routes
 }
 
 // endpointNetwork returns a network's row of the table, or nil for nil.
@@ -245,7 +210,7 @@ func endpointOf(v state.View, t *api.Task) *api.Endpoint {
 	if !state.Listed(t) {
 		return nil
 	}
-	part := state.RotationOf(t)
+	rotation := state.RotationOf(t)
 	task := v.Version(t.ServiceId, t.Version).GetTask()
 	service := t.ServiceId
 	if t.Console != nil { // nodes route its packets, but no name resolves to it
@@ -253,7 +218,7 @@ func endpointOf(v state.View, t *api.Task) *api.Endpoint {
 	}
 	e := &api.Endpoint{
 		TaskId: t.Id, ServiceId: service, NodeId: t.NodeId, Address: t.Status.GetAddress(),
-		Draining: part == state.Draining, Starting: part == state.Out, Slow: state.IsSlow(t),
+		Draining: rotation == state.Draining, Starting: rotation == state.Out, Slow: state.IsSlow(t),
 		Version: t.Version, HostPorts: task.GetHostPorts(), Resolvers: task.GetDns(),
 		Slot:       strings.TrimPrefix(t.SlotId, t.ServiceId+"."),
 		Addresses:  byNetwork(v.Service(t.ServiceId).GetStack(), t.Addresses),
@@ -261,7 +226,9 @@ func endpointOf(v state.View, t *api.Task) *api.Endpoint {
 		AsksDocker: len(task.GetDockerAliases()) > 0,
 	}
 	if len(task.GetRoles()) > 0 || e.Slow {
-		e.RoleSince, e.Stopping, e.Unreachable = t.RoleSince, !state.Wanted(t), t.Unreachable
+		e.RoleSince = t.RoleSince
+		e.Stopping = !state.Wanted(t)
+		e.Unreachable = t.Unreachable
 	}
 	return e
 }

@@ -14,12 +14,23 @@ type progress struct {
 	behind map[string]bool // nodes that may lag or have connections to draining tasks; Followed drops the others
 }
 
-// unknownEpoch stands for that of an update which a later round makes.
+// unknownEpoch is expected of a session whose next update a later round has yet to make. No agent can have applied it.
 const unknownEpoch = math.MaxUint64
 
 // expect records that a session's agent has to apply an update.
 func (p *progress) expect(s *session, epoch uint64) {
-	s.applied, s.expected, p.behind[s.node] = p.of(s), epoch, true
+	s.applied = p.of(s)
+	s.expected = epoch
+	p.behind[s.node] = true
+}
+
+// isSettled reports whether nothing has to wait for a session's agent: it has applied its newest update, and has no
+// connections to draining tasks.
+func (s *session) isSettled() bool {
+	if !s.appliesTable {
+		return true
+	}
+	return s.followed.GetEpoch() >= s.expected && len(s.followed.GetInFlight()) == 0
 }
 
 // of returns the newest epoch of which a session's agent has applied all that it needs.
@@ -42,17 +53,23 @@ func (d *Dispatcher) Followed() state.Followed {
 	f := state.Followed{Applied: p.epoch, InFlight: map[string]uint32{}}
 	f.Unreported, f.Reports = d.unreported.get()
 	for node := range p.behind {
-		switch s := d.sessions[node]; {
-		case s != nil && (!s.follows || s.followed.GetEpoch() >= s.expected && len(s.followed.GetInFlight()) == 0),
-			v.Node(node) == nil:
+		s := d.sessions[node]
+		if s != nil && s.isSettled() {
 			delete(p.behind, node)
-		case v.Node(node).Status != api.NodeUp:
+			continue
+		}
+		n := v.Node(node)
+		switch {
+		case n == nil: // it was removed
+			delete(p.behind, node)
+		case n.Status != api.NodeUp:
+			continue // it isn't waited for while it is down, but counts again when it returns
 		case s == nil:
 			f.Applied = 0
 		default:
 			f.Applied = min(f.Applied, p.of(s))
-			for task, n := range s.followed.GetInFlight() {
-				f.InFlight[task] += n
+			for task, connections := range s.followed.GetInFlight() {
+				f.InFlight[task] += connections
 			}
 		}
 	}
@@ -65,7 +82,8 @@ func (d *Dispatcher) News() <-chan struct{} { return d.news.C() }
 // follow stores a node's report on its data plane.
 func (d *Dispatcher) follow(s *session, f *api.Followed) {
 	d.mu.Lock()
-	s.followed, d.progress.behind[s.node] = f, true
+	s.followed = f
+	d.progress.behind[s.node] = true
 	d.mu.Unlock()
 	d.news.Set()
 }

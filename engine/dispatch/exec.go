@@ -14,9 +14,9 @@ import (
 const (
 	// commandTimeout is the default timeout of commands.
 	commandTimeout = 10 * time.Second
-	// answerWithin is how long after a command's timeout the agent may report that it killed the
+	// answerTimeout is how long after a command's timeout the agent may report that it killed the
 	// command. Agents that are too old for commands never answer.
-	answerWithin = 2 * time.Second
+	answerTimeout = 2 * time.Second
 )
 
 // Exec runs a command in a task on a node, both given by id, and returns its result. After timeout
@@ -40,7 +40,7 @@ func (d *Dispatcher) Exec(
 	if s == nil {
 		return -1, "", fmt.Errorf("node %s is not connected", d.name(node))
 	}
-	late := time.NewTimer(timeout + answerWithin)
+	late := time.NewTimer(timeout + answerTimeout)
 	defer late.Stop()
 	select {
 	case r := <-result:
@@ -54,7 +54,7 @@ func (d *Dispatcher) Exec(
 		return -1, "", fmt.Errorf("node %s is not connected any more: the command's result is unknown", d.name(node))
 	case <-late.C:
 		return -1, "", fmt.Errorf("node %s did not answer within %s: its agent may be too old to run commands in tasks",
-			d.name(node), timeout+answerWithin)
+			d.name(node), timeout+answerTimeout)
 	case <-ctx.Done():
 		return -1, "", fmt.Errorf("node %s has not returned the command's result: %w", d.name(node), ctx.Err())
 	}

@@ -25,11 +25,11 @@ type feed struct {
 	authServices map[string]bool // ids; see enterService
 
 	// Of the current round:
-	touched map[row]*listing
-	entered []entry
-	changed map[*part][]*cell
-	due     map[*subscriber]bool // that may get an update
-	deleted []string             // services
+	touched map[row]*listing     // the rows that have to be read from the view again
+	entered []entry              // the listings that have joined another topic
+	changed map[*part][]*cell    // the rows to send to the subscribers of each part
+	due     map[*subscriber]bool // the nodes that may get an update
+	deleted []string             // the ids of deleted services that may still have listings
 }
 
 // part is the rows of a topic.
@@ -39,31 +39,34 @@ type part struct {
 	listings    map[string]*listing
 	sum         uint64 // of the listings' sums
 	subscribers map[*subscriber]bool
-	whole, kept frames // all rows, and what replaces them; until one changes
+
+	// These are cached until a row changes:
+	whole   frames // all rows
+	resumed frames // the notice that a node can keep the rows that it has
 }
 
-// frames is rows as they were encoded for nodes, by their subscriber.edge. An empty one has no rows.
+// frames caches the encoding of the same rows for each subscriber.edge. An empty frame has no rows.
 type frames map[uint32]packed.Frame
 
 // subscriber is a node that applies the table.
 type subscriber struct {
 	node    string
-	unpacks bool     // it also takes changes of single nodes
-	probed  []string // stacks that the engine on it has asked addresses of
+	unpacks bool     // its agent reads packed messages, and so also accepts changes of single nodes
+	probed  []string // the stacks whose services the engine on this node probes through the node's ingress
 
-	edge   uint32 // see edgeOf
-	topics map[topic]bool
-	needed int // how many topics it needed when that was last checked
+	edge   uint32         // see edgeOf
+	topics map[topic]bool // the topics that it has, and gets updates of
+	needed int            // how many topics it needed when that was last checked
 
-	// Of the current round:
-	full   bool // it gets all that it needs, and drops the rest
-	agreed agreement
-	lacks  []topic
+	// What the current round has collected for it:
+	full   bool      // it gets all that it needs, and drops the rest
+	agreed agreement // what it has from an earlier session
+	lacks  []topic   // the topics that it needs from now on
 	frames []packed.Frame
 }
 
-// spareTopics is how many topics a node keeps without need, besides as many as it needs. Tasks often come back, and
-// dropping topics takes a full update.
+// A node may have twice as many topics as it needs, plus spareTopics. Tasks often come back, and dropping topics takes
+// a full update.
 const spareTopics = 16
 
 func newFeed(a assigner) *feed {
@@ -89,7 +92,14 @@ func (f *feed) advance(v state.View, changes []state.Change, missed bool) {
 // subscribe adds a node, or starts over with it.
 func (f *feed) subscribe(s *subscriber) {
 	f.unsubscribe(s.node)
-	f.subscribers[s.node], s.full, f.due[s] = s, true, true
+	f.subscribers[s.node] = s
+	f.scheduleFullUpdate(s)
+}
+
+// scheduleFullUpdate makes the current round replace a node's whole table.
+func (f *feed) scheduleFullUpdate(s *subscriber) {
+	s.full = true
+	f.due[s] = true
 }
 
 func (f *feed) unsubscribe(node string) {
@@ -108,6 +118,7 @@ func (f *feed) dropTopics(s *subscriber) {
 	s.topics = map[topic]bool{}
 }
 
+// part returns the part of a topic, which it creates if necessary.
 func (f *feed) part(t topic) *part {
 	if f.parts[t] == nil {
 		f.parts[t] = &part{
@@ -129,60 +140,93 @@ func (f *feed) release(p *part) {
 func (f *feed) updates() map[string][]packed.Frame {
 	f.changed = map[*part][]*cell{}
 	f.refresh()
+	f.addChangedRows()
+	f.addChangedNodes()
+	f.forgetDeleted()
+
+	all := make(map[string][]packed.Frame, len(f.due))
+	epochFrames := map[bool]packed.Frame{} // one for all full updates, and one for all others
+	for s := range f.due {
+		f.addMissingTopics(s)
+		if len(s.frames) > 0 {
+			if epochFrames[s.full] == nil {
+				epochFrames[s.full] = frameOf(&api.Endpoints{Full: s.full, Epoch: f.epoch})
+			}
+			all[s.node] = append(s.frames, epochFrames[s.full])
+		}
+		s.endRound()
+	}
+	f.changed = nil
+	f.due = map[*subscriber]bool{}
+	return all
+}
+
+// addChangedRows adds the changed rows of each topic to the updates of its subscribers.
+func (f *feed) addChangedRows() {
 	for p, cells := range f.changed {
 		var shared frames
 		for s := range p.subscribers {
 			f.add(s, &shared, func() packed.Frame { return p.frame(cells, s.edge) })
 		}
 	}
-	if changed := f.nodes.take(); changed != nil {
-		for _, s := range f.subscribers {
-			if f.due[s] = true; s.unpacks {
-				s.frames = append(s.frames, changed)
-			} else {
-				s.frames = append(s.frames, f.nodes.whole())
-			}
-		}
-	}
-	f.forgetDeleted()
-	all, heads := make(map[string][]packed.Frame, len(f.due)), map[bool]packed.Frame{}
-	for s := range f.due {
-		if f.complete(s); len(s.frames) > 0 {
-			if heads[s.full] == nil {
-				heads[s.full] = frameOf(&api.Endpoints{Full: s.full, Epoch: f.epoch})
-			}
-			all[s.node] = append(s.frames, heads[s.full])
-		}
-		s.full, s.agreed, s.lacks, s.frames = false, agreement{}, nil, nil
-	}
-	f.changed, f.due = nil, map[*subscriber]bool{}
-	return all
 }
 
-// complete adds the topics that a node lacks to its update.
-func (f *feed) complete(s *subscriber) {
-	if len(s.topics) > 2*s.needed+spareTopics {
+// addChangedNodes adds the changed rows of nodes to all updates.
+func (f *feed) addChangedNodes() {
+	changed := f.nodes.take()
+	if changed == nil {
+		return
+	}
+	for _, s := range f.subscribers {
+		f.due[s] = true
+		if s.unpacks {
+			s.frames = append(s.frames, changed)
+		} else { // an older agent only accepts the whole list
+			s.frames = append(s.frames, f.nodes.whole())
+		}
+	}
+}
+
+// addMissingTopics subscribes a node to the topics that it lacks, and adds their rows to its update.
+func (f *feed) addMissingTopics(s *subscriber) {
+	// Counting a node's needs reads all of its tasks, so that is only done once the last count is exceeded by far.
+	if s.hasTooManyTopics() {
 		s.needed = len(f.needs(s))
-		s.full = s.full || len(s.topics) > 2*s.needed+spareTopics
+		if s.hasTooManyTopics() {
+			s.full = true
+		}
 	}
 	if s.full {
 		f.dropTopics(s)
 		s.edge = edgeOf(f.view.Node(s.node))
-		s.lacks, s.frames = slices.Collect(maps.Keys(f.needs(s))), []packed.Frame{f.nodes.resume(s.agreed.stamps)}
+		s.lacks = slices.Collect(maps.Keys(f.needs(s)))
 		s.needed = len(s.lacks)
+		s.frames = []packed.Frame{f.nodes.resume(s.agreed.stamps)} // replaces the changes that were added so far
 	}
 	for _, t := range s.lacks {
+		if s.topics[t] {
+			continue // several new tasks need the same topic
+		}
 		p := f.part(t)
-		switch {
-		case s.topics[t]:
-		case s.agreed.stamps.has(p.stamp(s.edge)):
-			f.add(s, &p.kept, func() packed.Frame { return p.keptFrame(s.edge) })
-		default:
+		if s.agreed.stamps.has(p.stamp(s.edge)) {
+			f.add(s, &p.resumed, func() packed.Frame { return p.resumedFrame(s.edge) })
+		} else {
 			f.add(s, &p.whole, func() packed.Frame { return p.frame(p.cells(), s.edge) })
 		}
-		s.topics[t], p.subscribers[s] = true, true
+		s.topics[t] = true
+		p.subscribers[s] = true
 	}
 }
+
+// endRound forgets what the round has collected for a subscriber.
+func (s *subscriber) endRound() {
+	s.full = false
+	s.agreed = agreement{}
+	s.lacks = nil
+	s.frames = nil
+}
+
+func (s *subscriber) hasTooManyTopics() bool { return len(s.topics) > 2*s.needed+spareTopics }
 
 // add adds a frame to a node's update, and builds it unless shared has it.
 func (f *feed) add(s *subscriber, shared *frames, build func() packed.Frame) {
@@ -195,7 +239,8 @@ func (f *feed) add(s *subscriber, shared *frames, build func() packed.Frame) {
 		(*shared)[s.edge] = frame
 	}
 	if len(frame) > 0 {
-		s.frames, f.due[s] = append(s.frames, frame), true
+		s.frames = append(s.frames, frame)
+		f.due[s] = true
 	}
 }
 

@@ -196,9 +196,9 @@ func TestNodesHaveWhatTheyNeed(t *testing.T) {
 				w.advance(v, nil, true)
 				w.changes = nil
 			case 11:
-				var nodes []silence
+				var nodes []nodeLiveness
 				for _, n := range v.Nodes()[:rapid.IntRange(1, 4).Draw(t, "nodes")] {
-					nodes = append(nodes, silence{n, rapid.Bool().Draw(t, "suspect")})
+					nodes = append(nodes, nodeLiveness{n, rapid.Bool().Draw(t, "suspect")})
 				}
 				w.nodes.set(nodes)
 			}

@@ -38,8 +38,9 @@ const crowd = 8
 
 // next extends the grace if the leader wasn't listening, or a crowd of nodes is still arriving.
 func (g grace) next(now time.Time, listened bool, missing int) grace {
-	if !listened || g.missing > crowd && missing < g.missing {
-		return grace{now, missing}
+	isCrowdArriving := g.missing > crowd && missing < g.missing
+	if !listened || isCrowdArriving {
+		return grace{from: now, missing: missing}
 	}
 	return g
 }
@@ -56,25 +57,29 @@ func (g grace) forPredecessor(heard time.Time, heartbeat time.Duration) time.Tim
 // contact is when a node was last heard.
 type contact struct {
 	last      time.Time
-	every     time.Duration // of its heartbeats
+	interval  time.Duration // of its heartbeats
 	connected bool
 }
 
 // suspectAfter returns the silence after which the node's endpoints are used last: one heartbeat is missing then.
-func (c contact) suspectAfter() time.Duration { return c.every + c.every/2 }
+func (c contact) suspectAfter() time.Duration { return c.interval + c.interval/2 }
 
-// nextCheck returns how long nothing can change for any node unless its row does: from a tenth of
-// heartbeat to all of it.
+// nextCheck returns the time until the liveness of a node can next change, unless its row does. The result is between
+// a tenth of a heartbeat and a whole one.
 func nextCheck(nodes []*api.Node, contacts []contact, heartbeat time.Duration, now time.Time) time.Duration {
+	shortest := heartbeat / 10
 	pause := heartbeat
 	for i, c := range contacts {
-		if up := nodes[i].Status == api.NodeUp; up != c.connected {
-			pause = 0
-		} else if up {
-			pause = min(pause, c.last.Add(c.suspectAfter()).Sub(now))
+		isUp := nodes[i].Status == api.NodeUp
+		if isUp != c.connected {
+			return shortest // it may have to be marked up or down soon
+		}
+		if isUp {
+			suspectAt := c.last.Add(c.suspectAfter())
+			pause = min(pause, suspectAt.Sub(now))
 		}
 	}
-	return max(pause, heartbeat/10)
+	return max(pause, shortest)
 }
 
 // awaitCheck waits for pause, or only a tenth of a heartbeat if nodes change. It returns false if ctx has ended.
@@ -88,18 +93,20 @@ func (d *Dispatcher) awaitCheck(ctx context.Context, pause time.Duration) bool {
 	return wake.Sleep(ctx, time.Until(earliest))
 }
 
-// contacts returns those of nodes, and how many of them are up without a session.
+// contacts returns the last contact with each of the nodes, and how many of them are up without a session.
 func (d *Dispatcher) contacts(nodes []*api.Node, now time.Time) (all []contact, missing int) {
-	all, usual := make([]contact, len(nodes)), d.heartbeat()
+	all = make([]contact, len(nodes))
+	usual := d.heartbeat()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for i, n := range nodes {
-		c := contact{last: d.lastSeen[n.Id], every: usual}
+		c := contact{last: d.lastSeen[n.Id], interval: usual}
 		if d.greeting[n.Id] > 0 {
-			c.last = now
+			c.last = now // it is waiting for the leader's welcome
 		}
-		if s := d.sessions[n.Id]; s != nil { // the cluster may have shrunk since it started
-			c.every, c.connected = max(usual, s.every), true
+		if s := d.sessions[n.Id]; s != nil {
+			c.connected = true
+			c.interval = max(usual, s.interval) // the cluster may have shrunk since the session started
 		} else if n.Status == api.NodeUp {
 			missing++
 		}
@@ -110,46 +117,81 @@ func (d *Dispatcher) contacts(nodes []*api.Node, now time.Time) (all []contact, 
 
 // supervise marks nodes down that have missed their heartbeats, and connected ones up.
 func (d *Dispatcher) supervise(ctx context.Context) {
-	g := grace{missing: math.MaxInt}
-	var before []silence
-	predecessor, heard := "", time.Time{}
+	clock := silenceClock{grace: grace{missing: math.MaxInt}}
 	if d.Predecessor != nil {
-		predecessor, heard = d.Predecessor()
+		clock.predecessor, clock.predecessorHeard = d.Predecessor()
 	}
+	var published []nodeLiveness
 	var pause time.Duration
-	for slept := time.Now(); d.awaitCheck(ctx, pause); slept = time.Now() {
-		now, nodes := time.Now(), d.Store.View().Nodes()
+	for {
+		wakeAt := time.Now().Add(pause)
+		if !d.awaitCheck(ctx, pause) {
+			return
+		}
+		now := time.Now()
+		nodes := d.Store.View().Nodes()
 		contacts, missing := d.contacts(nodes, now)
-		// It doesn't listen while it replays its log, or while its process is stalled.
-		g = g.next(now, (d.Serves == nil || d.Serves()) && now.Sub(slept) < pause+d.heartbeat()*9/10, missing)
+		clock.grace = clock.grace.next(now, d.wasListening(now.Sub(wakeAt)), missing)
 		pause = nextCheck(nodes, contacts, d.heartbeat(), now)
-		all := make([]silence, len(nodes))
-		var marks errgroup.Group
-		marks.SetLimit(markAtOnce)
-		for i, n := range nodes {
-			c, from := contacts[i], g.from
-			if n.Id == predecessor {
-				from = g.forPredecessor(heard, c.every)
-			}
-			silent, limit := min(now.Sub(c.last), now.Sub(from)), downAfter*c.every
-			all[i] = silence{n, n.Status != api.NodeUp || silent >= c.suspectAfter()}
-			switch {
-			case n.Status == api.NodeUp && silent >= limit:
-				marks.Go(func() error { return d.mark(ctx, n, api.NodeDown, phrase.NoHeartbeat(limit)) })
-			case n.Status != api.NodeUp && c.connected && now.Sub(c.last) < limit: // it connected while being marked
-				marks.Go(func() error { return d.mark(ctx, n, api.NodeUp, nil) })
-			}
-		}
-		if err := marks.Wait(); err != nil && ctx.Err() == nil {
-			d.Logger.Warn("cannot mark a node as up or down; retrying", "error", err)
-		}
-		if !slices.Equal(all, before) {
+
+		liveness := d.markNodes(ctx, nodes, contacts, clock, now)
+		if !slices.Equal(liveness, published) {
+			published = liveness
 			d.mu.Lock()
-			d.heard, before = all, all
+			d.liveness = liveness
 			d.mu.Unlock()
 			d.due.Set()
 		}
 	}
+}
+
+// wasListening reports whether heartbeats could reach the leader before a check that started with some delay.
+func (d *Dispatcher) wasListening(delay time.Duration) bool {
+	if d.Serves != nil && !d.Serves() {
+		return false // it is still replaying its log
+	}
+	return delay < d.heartbeat()*9/10 // a longer delay means that its process was stalled
+}
+
+// silenceClock measures the silence of nodes, without the time that the leader may be to blame for.
+type silenceClock struct {
+	grace            grace
+	predecessor      string    // the node of the previous leader
+	predecessorHeard time.Time // when this engine last heard from it
+}
+
+func (s silenceClock) silenceOf(node string, c contact, now time.Time) time.Duration {
+	countsFrom := s.grace.from
+	if node == s.predecessor {
+		countsFrom = s.grace.forPredecessor(s.predecessorHeard, c.interval)
+	}
+	return min(now.Sub(c.last), now.Sub(countsFrom))
+}
+
+// markNodes commits the status of each node that has gone down or come back, and returns which nodes are suspect.
+func (d *Dispatcher) markNodes(
+	ctx context.Context, nodes []*api.Node, contacts []contact, clock silenceClock, now time.Time,
+) []nodeLiveness {
+	all := make([]nodeLiveness, len(nodes))
+	var marks errgroup.Group
+	marks.SetLimit(markAtOnce)
+	for i, n := range nodes {
+		c := contacts[i]
+		isUp := n.Status == api.NodeUp
+		silence := clock.silenceOf(n.Id, c, now)
+		limit := downAfter * c.interval
+		all[i] = nodeLiveness{Node: n, suspect: !isUp || silence >= c.suspectAfter()}
+		switch {
+		case isUp && silence >= limit:
+			marks.Go(func() error { return d.mark(ctx, n, api.NodeDown, phrase.NoHeartbeat(limit)) })
+		case !isUp && c.connected && now.Sub(c.last) < limit: // it connected while it was being marked down
+			marks.Go(func() error { return d.mark(ctx, n, api.NodeUp, nil) })
+		}
+	}
+	if err := marks.Wait(); err != nil && ctx.Err() == nil {
+		d.Logger.Warn("cannot mark a node as up or down; retrying", "error", err)
+	}
+	return all
 }
 
 func (d *Dispatcher) mark(ctx context.Context, n *api.Node, status string, why *api.Phrase) error {

@@ -40,7 +40,7 @@ func TestNextCheck(t *testing.T) {
 		"back":              {api.NodeDown, true, 0, 100 * ms},
 	} {
 		now := time.Now()
-		heard := []contact{{last: now.Add(-c.silent), every: time.Second, connected: c.connected}}
+		heard := []contact{{last: now.Add(-c.silent), interval: time.Second, connected: c.connected}}
 		if got := nextCheck([]*api.Node{{Status: c.status}}, heard, time.Second, now); got != c.want {
 			t.Errorf("%s: %s, want %s", name, got, c.want)
 		}

@@ -7,27 +7,48 @@ import (
 	"orch/engine/api"
 )
 
-// hostnameNetwork returns the network on which nodes connect to a task that has several. It returns nil if the task's
-// host name is left to Docker, because its clients may just as well be on another network.
-func hostnameNetwork(s *api.ServiceSpec, t *api.TaskSpec, all []*api.TaskNetwork) *api.TaskNetwork {
-	connects := func(c *api.HealthCheck) bool { return c.GetType() == api.HealthHTTP || c.GetType() == api.HealthTCP }
-	isPublished := func(p *api.PortSpec) bool { return p.Publish != 0 }
-	switch {
-	case len(all) < 2 || all[0].Address == "":
+// hostnameNetwork chooses the network in which a task's host name resolves, if the task has several: the one on which
+// nodes connect to it. It returns nil to leave the choice to Docker.
+func hostnameNetwork(svc *api.ServiceSpec, task *api.TaskSpec, all []*api.TaskNetwork) *api.TaskNetwork {
+	if len(all) < 2 || isExternal(all[0]) {
 		return nil
-	case len(s.Routes) > 0 || slices.ContainsFunc(api.Checks(t), connects):
-		return all[0]
-	case !slices.ContainsFunc(s.Ports, isPublished) && len(t.HostPorts) == 0,
-		slices.ContainsFunc(all, func(n *api.TaskNetwork) bool { return n.Address == "" }):
-		return nil
-	case !slices.ContainsFunc(s.Ports, (*api.PortSpec).GetKeepClientAddress) && len(t.HostPorts) == 0:
+	}
+	// Routes and health checks connect to the task's address in its first network.
+	if len(svc.Routes) > 0 || slices.ContainsFunc(api.Checks(task), isNetworkCheck) {
 		return all[0]
 	}
-	// Such ports use the network with the default route, which Docker picks by name (Endpoint.Less in libnetwork).
-	name := func(n *api.TaskNetwork) string { return strings.Replace(n.Id, "/", "_", 1) }
+	hasHostPorts := len(task.HostPorts) > 0
+	hasPublishedPorts := slices.ContainsFunc(svc.Ports, func(p *api.PortSpec) bool { return p.Publish != 0 })
+	if !hasHostPorts && !hasPublishedPorts {
+		return nil // only other tasks connect to it, and they may be on any of its networks
+	}
+	if slices.ContainsFunc(all, isExternal) {
+		return nil // its clients may just as well be on that network
+	}
+	// These two kinds of ports use the network with the default route.
+	if hasHostPorts || slices.ContainsFunc(svc.Ports, (*api.PortSpec).GetKeepClientAddress) {
+		return defaultRouteNetwork(all)
+	}
+	return all[0]
+}
+
+// isExternal reports whether a network is one of Docker's, in which the engine assigns no addresses.
+func isExternal(n *api.TaskNetwork) bool { return n.Address == "" }
+
+func isNetworkCheck(c *api.HealthCheck) bool {
+	return c.GetType() == api.HealthHTTP || c.GetType() == api.HealthTCP
+}
+
+// defaultRouteNetwork returns the network that Docker gives the default route: the first by name that isn't internal
+// (Endpoint.Less in libnetwork). If all are internal, it returns the first in the list.
+func defaultRouteNetwork(all []*api.TaskNetwork) *api.TaskNetwork {
+	dockerName := func(n *api.TaskNetwork) string { return strings.Replace(n.Id, "/", "_", 1) }
 	best := all[0]
 	for _, n := range all {
-		if !n.Spec.Internal && (best.Spec.Internal || name(n) < name(best)) {
+		if n.Spec.Internal {
+			continue
+		}
+		if best.Spec.Internal || dockerName(n) < dockerName(best) {
 			best = n
 		}
 	}

@@ -55,10 +55,13 @@ func encode(m proto.Message) []byte {
 
 // forEdge returns the encoded row for nodes with a result of edgeOf.
 func (c *cell) forEdge(edge uint32) []byte {
-	if c.kind == routingRow && edge&drainingEdge != 0 { // decoding merges the two messages
+	isDraining := edge&drainingEdge != 0
+	set := edge &^ drainingEdge
+	if c.kind == routingRow && isDraining { // decoding merges the two messages
 		return slices.Concat(c.encoded, encode(&api.Endpoints{Routing: &api.EndpointRouting{Draining: true}}))
 	}
-	if edge &^= drainingEdge; c.kind != serviceRow || edge == state.CommandSet {
+	// Only services have routes, and an agent that is up to date serves them as they are.
+	if c.kind != serviceRow || set == state.CommandSet {
 		return c.encoded
 	}
 	m := &api.Endpoints{}
@@ -66,7 +69,7 @@ func (c *cell) forEdge(edge uint32) []byte {
 		panic(err) // encode wrote it
 	}
 	for _, s := range m.Services {
-		limitRoutes(s, edge)
+		limitRoutes(s, set)
 	}
 	return encode(m)
 }
@@ -76,12 +79,14 @@ func (f *feed) refresh() {
 	f.touchRivals()
 	for r, l := range f.touched {
 		c, exists := f.cellOf(r)
-		difference := c.digest
+		difference := c.digest // it may wrap around, as the sums do
 		if old := l.cells[r.id]; old != nil {
 			difference -= old.digest
 		}
-		if delete(l.cells, r.id); exists {
+		if exists {
 			l.cells[r.id] = c
+		} else {
+			delete(l.cells, r.id)
 		}
 		l.sum += difference
 		for _, p := range l.parts {
@@ -99,7 +104,8 @@ func (f *feed) refresh() {
 
 // change records that a row of a part has changed.
 func (f *feed) change(p *part, c *cell) {
-	if p.whole, p.kept = nil, nil; len(p.subscribers) > 0 {
+	p.whole, p.resumed = nil, nil
+	if len(p.subscribers) > 0 {
 		f.changed[p] = append(f.changed[p], c)
 	}
 }
@@ -112,7 +118,8 @@ func (p *part) cells() (all []*cell) {
 	return all
 }
 
-// stamp returns that of a part's rows for nodes with an edgeSet. What these get also depends on the engine's version.
+// stamp returns the digest of a part's rows, as nodes with an edge get them. The edge and the engine's version are
+// mixed in, because forEdge makes other bytes of the same cells if either differs.
 func (p *part) stamp(edge uint32) *api.Stamp {
 	return &api.Stamp{Part: p.key, Digest: p.sum + uint64(edge)<<16 + state.CommandSet}
 }
@@ -128,19 +135,22 @@ func (p *part) frame(cells []*cell, edge uint32) packed.Frame {
 	slices.SortFunc(cells, func(a, b *cell) int { return cmp.Or(cmp.Compare(a.kind, b.kind), cmp.Compare(a.id, b.id)) })
 	table := encode(&api.Endpoints{Stamps: []*api.Stamp{p.stamp(edge)}})
 	for i, c := range cells {
-		if i == 0 || c != cells[i-1] {
+		if i == 0 || c != cells[i-1] { // a row is there twice if it changed in the round in which it joined the topic
 			table = append(table, c.forEdge(edge)...)
 		}
 	}
-	return packed.Compress(protowire.AppendBytes(protowire.AppendTag(nil, tableField, protowire.BytesType), table))
+	// The cells are already encoded, so the api.EngineMessage around them is written by hand.
+	tag := protowire.AppendTag(nil, tableField, protowire.BytesType)
+	return packed.Compress(protowire.AppendBytes(tag, table))
 }
 
-// keptFrame returns what replaces the rows of a part for nodes that have its stamp.
-func (p *part) keptFrame(edge uint32) packed.Frame {
+// resumedFrame tells nodes that have a part's current stamp which rows they can keep, instead of sending these again.
+func (p *part) resumedFrame(edge uint32) packed.Frame {
 	kept := &api.KeptRows{}
 	for name, l := range p.listings {
 		switch {
-		case len(l.cells) == 0: // the stamp doesn't vouch for rows that the node has from another topic
+		case len(l.cells) == 0:
+			continue // the stamp doesn't vouch for rows that the node has from another topic
 		case name == networksListing:
 			kept.Networks = true
 		case name == routingListing:

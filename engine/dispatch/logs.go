@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
 	"time"
 
@@ -13,13 +12,24 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/security/ca"
-	"orch/engine/spec"
 )
 
 // subscriptions holds the open log streams by id.
 type subscriptions struct {
 	mu  sync.Mutex
 	all map[string]*subscription
+}
+
+// add registers a stream under a new id.
+func (s *subscriptions) add(sub *subscription) (id string) {
+	id = rand.Text()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.all == nil {
+		s.all = map[string]*subscription{}
+	}
+	s.all[id] = sub
+	return id
 }
 
 type subscription struct {
@@ -33,9 +43,9 @@ type logPart struct {
 	batch *api.LogBatch
 }
 
-// confirmWithin is how long an agent may take to confirm that it reads its access log. It does that at once, unless it
+// confirmTimeout is how long an agent may take to confirm that it reads its access log. It does that at once, unless it
 // is too old to know what that is.
-const confirmWithin = 5 * time.Second
+const confirmTimeout = 5 * time.Second
 
 // Logs requests the logs of tasks, given by node, or the nodes' access logs, and passes them to emit until all nodes
 // have sent their last line, ctx ends, or emit fails. For a node that isn't connected or doesn't answer, it emits a
@@ -44,22 +54,17 @@ func (d *Dispatcher) Logs(
 	ctx context.Context, byNode map[string][]string, ask *api.LogRequest, emit func(*api.LogBatch) error,
 ) error {
 	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
 	sub := &subscription{lines: make(chan logPart, 64), done: ctx.Done()}
-	id := rand.Text()
-	d.logs.mu.Lock()
-	if d.logs.all == nil {
-		d.logs.all = map[string]*subscription{}
-	}
-	d.logs.all[id] = sub
-	d.logs.mu.Unlock()
+	id := d.logs.add(sub)
 	defer d.forget(id, byNode)
-
-	waiting, unconfirmed := map[string]bool{}, map[string]bool{}
-	gone := make(chan string)
 	var watches sync.WaitGroup
 	defer watches.Wait()
 	defer cancel()
+
+	relay := &logRelay{
+		request: ask, emit: emit, nodeName: d.name,
+		waiting: map[string]bool{}, unconfirmed: map[string]bool{}, disconnected: make(chan string),
+	}
 	for node, tasks := range byNode {
 		request := &api.LogRequest{
 			Subscription: id, TaskIds: tasks, Follow: ask.Follow, Tail: ask.Tail, Since: ask.Since,
@@ -67,78 +72,64 @@ func (d *Dispatcher) Logs(
 		}
 		s := d.queue(node, &api.EngineMessage{Kind: &api.EngineMessage_Logs{Logs: request}})
 		if s == nil {
-			missing := fmt.Sprintf("the logs of %d of its tasks are missing", len(tasks))
-			if ask.AccessOf != "" {
-				missing = "its access log is missing"
-			}
-			text := fmt.Sprintf("node %s isn't connected: %s", d.name(node), missing)
-			if err := emit(&api.LogBatch{Error: text}); err != nil {
+			if err := relay.reportUnconnected(node, len(tasks)); err != nil {
 				return err
 			}
 			continue
 		}
-		waiting[node] = true
+		relay.waiting[node] = true
 		if ask.AccessOf != "" {
-			unconfirmed[node] = true
+			relay.unconfirmed[node] = true
 		}
-		watches.Go(func() {
-			select {
-			case <-ctx.Done():
-				return
-			case <-s.closed:
-			}
-			select {
-			case <-ctx.Done():
-			case gone <- node:
-			}
-		})
+		watches.Go(func() { relay.watch(ctx, node, s.closed) })
 	}
-	silent := time.NewTimer(confirmWithin)
-	defer silent.Stop()
-	for len(waiting) > 0 {
+	return relay.run(ctx, sub.lines)
+}
+
+// logRelay passes on the lines that nodes send for one request, and says which nodes' lines are missing.
+type logRelay struct {
+	request  *api.LogRequest
+	emit     func(*api.LogBatch) error
+	nodeName func(id string) string
+
+	waiting      map[string]bool // the nodes that have yet to send their last line
+	unconfirmed  map[string]bool // the nodes that have yet to confirm a request for access logs
+	disconnected chan string     // receives the nodes whose sessions end
+}
+
+// watch tells run when the session of a node is closed.
+func (r *logRelay) watch(ctx context.Context, node string, closed <-chan struct{}) {
+	select {
+	case <-ctx.Done():
+		return
+	case <-closed:
+	}
+	select {
+	case <-ctx.Done():
+	case r.disconnected <- node:
+	}
+}
+
+// run emits lines until no node is waited for.
+func (r *logRelay) run(ctx context.Context, lines <-chan logPart) error {
+	confirmation := time.NewTimer(confirmTimeout)
+	defer confirmation.Stop()
+	for len(r.waiting) > 0 {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case node := <-gone:
-			if !waiting[node] {
-				continue
-			}
-			delete(waiting, node)
-			text := fmt.Sprintf("node %s disconnected: its logs may be incomplete", d.name(node))
-			if err := emit(&api.LogBatch{Error: text}); err != nil {
+		case node := <-r.disconnected:
+			if err := r.giveUp(node, "disconnected: its logs may be incomplete"); err != nil {
 				return err
 			}
-		case <-silent.C:
-			for node := range unconfirmed {
-				if !waiting[node] {
-					continue
-				}
-				delete(waiting, node)
-				text := fmt.Sprintf("node %s doesn't answer: its access log is missing", d.name(node))
-				if err := emit(&api.LogBatch{Error: text}); err != nil {
+		case <-confirmation.C:
+			for node := range r.unconfirmed {
+				if err := r.giveUp(node, "doesn't answer: its access log is missing"); err != nil {
 					return err
 				}
 			}
-		case p := <-sub.lines:
-			if p.batch.Access {
-				delete(unconfirmed, p.node)
-			}
-			if p.batch.End && unconfirmed[p.node] && waiting[p.node] {
-				const text = "node %s runs a version of orch that has no access logs: upgrade it"
-				p.batch.Error = fmt.Sprintf(text, d.name(p.node))
-			}
-			if ask.Filter != nil && len(p.batch.Lines) > 0 && !p.batch.Filtered {
-				if !waiting[p.node] {
-					continue
-				}
-				delete(waiting, p.node)
-				const text = "node %s runs a version of orch that can't filter logs: upgrade it"
-				p.batch = &api.LogBatch{Error: fmt.Sprintf(text, d.name(p.node))}
-			}
-			if p.batch.End {
-				delete(waiting, p.node)
-			}
-			if err := emit(p.batch); err != nil {
+		case p := <-lines:
+			if err := r.pass(p.node, p.batch); err != nil {
 				return err
 			}
 		}
@@ -146,36 +137,42 @@ func (d *Dispatcher) Logs(
 	return nil
 }
 
-// name returns a node's name, or its id if the node is unknown.
-func (d *Dispatcher) name(node string) string {
-	v := d.Store.View()
-	if n := v.Node(node); n != nil {
-		return n.Name
+// pass emits a node's batch. Older agents ignore the fields of a request that they don't know, which shows here.
+func (r *logRelay) pass(node string, b *api.LogBatch) error {
+	if b.Access {
+		delete(r.unconfirmed, node)
 	}
-	for _, gone := range v.Cluster().GetRemoved() {
-		if gone.Id == node && gone.Name != "" {
-			return gone.Name + " (removed)"
+	if r.request.Filter != nil && len(b.Lines) > 0 && !b.Filtered {
+		return r.giveUp(node, "runs a version of orch that can't filter logs: upgrade it")
+	}
+	if b.End {
+		if r.unconfirmed[node] && r.waiting[node] {
+			b.Error = r.describe(node, "runs a version of orch that has no access logs: upgrade it")
 		}
+		delete(r.waiting, node)
 	}
-	return node
+	return r.emit(b)
 }
 
-// queue queues m for a node and returns the node's session, or nil if it has none.
-func (d *Dispatcher) queue(node string, m *api.EngineMessage) *session {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	s := d.sessions[node]
-	if s != nil {
-		stack, _ := spec.SplitServiceID(m.GetAsk().GetAddress().GetService())
-		if stack != "" && !slices.Contains(s.probed, stack) { // the node needs the stack's part of the table first
-			s.probed = append(s.probed, stack)
-			d.startOver(s)
-		}
-		s.tasks = append(s.tasks, m.GetLogs().GetTaskIds()...) // the node needs their assignments first
-		s.queue = append(s.queue, m)
-		s.news.Set()
+// giveUp stops waiting for a node and emits its problem, unless its log has already ended.
+func (r *logRelay) giveUp(node, problem string) error {
+	if !r.waiting[node] {
+		return nil
 	}
-	return s
+	delete(r.waiting, node)
+	return r.emit(&api.LogBatch{Error: r.describe(node, problem)})
+}
+
+func (r *logRelay) reportUnconnected(node string, tasks int) error {
+	missing := fmt.Sprintf("the logs of %d of its tasks are missing", tasks)
+	if r.request.AccessOf != "" {
+		missing = "its access log is missing"
+	}
+	return r.emit(&api.LogBatch{Error: r.describe(node, "isn't connected: "+missing)})
+}
+
+func (r *logRelay) describe(node, problem string) string {
+	return fmt.Sprintf("node %s %s", r.nodeName(node), problem)
 }
 
 // forget ends a log stream and cancels it on the nodes.

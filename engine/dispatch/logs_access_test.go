@@ -52,7 +52,7 @@ func TestAccessLogs(t *testing.T) {
 				lines[node] <- logPart{node, b}
 			}
 		}
-		<-time.After(confirmWithin)
+		<-time.After(confirmTimeout)
 		synctest.Wait()
 		lines["slow"] <- logPart{"slow", &api.LogBatch{End: true}}
 		if err := <-ended; err != nil {

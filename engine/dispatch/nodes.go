@@ -11,45 +11,55 @@ import (
 
 // nodes is the part of the endpoint table with the nodes' addresses, and which nodes are silent. All nodes get it.
 type nodes struct {
-	all     map[string]nodeRow
-	changed []*api.EndpointNode // since take
-	removed bool                // likewise
-	frame   packed.Frame        // of all; nil: not encoded yet
-	kept    packed.Frame        // replaces frame for nodes that have its stamp; likewise
-	sum     uint64              // of the digests of all
+	all map[string]nodeRow // by node id
+	sum uint64             // of the digests of all rows
+
+	// Since the last call of take:
+	changed []*api.EndpointNode
+	removed bool
+
+	// These are cached until a row changes:
+	frame     packed.Frame // all rows
+	stampOnly packed.Frame // for nodes that have all rows already
 }
 
 type nodeRow struct {
-	from   silence
+	from   nodeLiveness
 	node   *api.EndpointNode
 	digest uint64
 }
 
-// silence is a node with whether its heartbeats are missing.
-type silence struct {
+// nodeLiveness is a node, and whether it is suspect: down, or late with a heartbeat.
+type nodeLiveness struct {
 	*api.Node
 	suspect bool
 }
 
-// set replaces the nodes.
-func (n *nodes) set(all []silence) {
-	next, stay := make(map[string]nodeRow, len(all)), 0
+// set replaces the nodes, and records what that changes.
+func (n *nodes) set(all []nodeLiveness) {
+	next := make(map[string]nodeRow, len(all))
+	remaining := 0
 	n.sum = 0
-	for _, s := range all {
-		r, known := n.all[s.Id]
-		if known {
-			stay++
+	for _, node := range all {
+		old, isKnown := n.all[node.Id]
+		if isKnown {
+			remaining++
 		}
-		if r.from != s {
-			old, e := r.digest, endpointNode(s.Node, s.suspect)
-			if r = (nodeRow{s, e, resume.Sum(encode(e))}); r.digest != old {
-				n.changed, n.frame, n.kept = append(n.changed, e), nil, nil
-			}
+		current := old
+		if old.from != node {
+			endpoint := endpointNode(node.Node, node.suspect)
+			current = nodeRow{from: node, node: endpoint, digest: resume.Sum(encode(endpoint))}
 		}
-		next[s.Id], n.sum = r, n.sum+r.digest
+		if current.digest != old.digest { // the table has only a few of a node's fields
+			n.changed = append(n.changed, current.node)
+			n.frame, n.stampOnly = nil, nil
+		}
+		next[node.Id] = current
+		n.sum += current.digest
 	}
-	if stay < len(n.all) {
-		n.removed, n.frame, n.kept = true, nil, nil
+	if remaining < len(n.all) {
+		n.removed = true
+		n.frame, n.stampOnly = nil, nil
 	}
 	n.all = next
 }
@@ -59,7 +69,7 @@ func (n *nodes) take() packed.Frame {
 	changed, removed := n.changed, n.removed
 	n.changed, n.removed = nil, false
 	switch {
-	case removed:
+	case removed: // only the whole list can say that a node is gone
 		return n.whole()
 	case changed != nil:
 		return frameOf(&api.Endpoints{Nodes: changed, Stamps: []*api.Stamp{n.stamp()}})
@@ -79,16 +89,16 @@ func (n *nodes) whole() packed.Frame {
 	return n.frame
 }
 
-// stamp returns that of the nodes. They are part 0 of the table.
+// stamp returns the digest of the nodes. They are part 0 of the table.
 func (n *nodes) stamp() *api.Stamp { return &api.Stamp{Digest: n.sum} }
 
 // resume returns all nodes, or only their stamp if a node has it.
-func (n *nodes) resume(has stamps) packed.Frame {
-	if !has.has(n.stamp()) {
+func (n *nodes) resume(offered stamps) packed.Frame {
+	if !offered.has(n.stamp()) {
 		return n.whole()
 	}
-	if n.kept == nil {
-		n.kept = frameOf(&api.Endpoints{Stamps: []*api.Stamp{n.stamp()}})
+	if n.stampOnly == nil {
+		n.stampOnly = frameOf(&api.Endpoints{Stamps: []*api.Stamp{n.stamp()}})
 	}
-	return n.kept
+	return n.stampOnly
 }

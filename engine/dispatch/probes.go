@@ -12,9 +12,9 @@ import (
 	"orch/engine/state"
 )
 
-// Traffic returns the traffic from the ingress of all nodes that are up to a service's new version, or to
-// the previous one. While a rollout mirrors requests, it is that of the mirrored ones: their copies, or
-// themselves. It fails if a node doesn't answer, as that node may have had all the traffic.
+// Traffic sums up the requests that all nodes that are up have routed to a service's new version or, with before, to
+// the previous one. While a rollout mirrors requests, only the mirrored ones count: the copies for the new version, and
+// the originals for the previous one. It fails if a node doesn't answer, as that node may have had all the traffic.
 func (d *Dispatcher) Traffic(
 	ctx context.Context, service string, before bool, window time.Duration,
 ) (*api.TrafficCount, error) {
@@ -23,7 +23,8 @@ func (d *Dispatcher) Traffic(
 	if svc == nil {
 		return nil, fmt.Errorf("there is no service %q any more", service)
 	}
-	version, mirrored := v.Probed(svc, before), false
+	version := v.Probed(svc, before)
+	mirrored := false
 	if r := v.Rollout(svc.RolloutId); r != nil {
 		mirrored = state.TrafficOf(r).Mirror > 0
 	}

@@ -16,15 +16,19 @@ type unreported struct {
 	revision uint64
 }
 
-// set replaces the unreported tasks of a node; nil: all of them.
+// set replaces the unreported tasks of a node. A nil set stands for all of its tasks, and an empty one for none.
 func (u *unreported) set(node string, tasks map[string]bool) {
 	if u.byNode == nil {
 		u.byNode = state.Unreported{}
 	}
-	if u.byNode[node] = tasks; tasks != nil && len(tasks) == 0 {
+	hasReportedAll := tasks != nil && len(tasks) == 0
+	if hasReportedAll {
 		delete(u.byNode, node)
+	} else {
+		u.byNode[node] = tasks
 	}
-	u.shared, u.revision = nil, u.revision+1
+	u.shared = nil
+	u.revision++
 }
 
 // get returns a copy of the unreported tasks, and a number that changes with them.
@@ -40,7 +44,7 @@ func (u *unreported) get() (state.Unreported, uint64) {
 func unreportedAfter(v state.View, h *api.Hello) map[string]bool {
 	tasks := map[string]bool{}
 	if len(h.Running) > 0 || len(h.Resume.GetTasks()) > 0 {
-		return tasks
+		return tasks // the agent has only reconnected, and its hello covers its tasks
 	}
 	for _, t := range v.TasksOn(h.NodeId) {
 		if state.Live(t) && t.Status.GetState() >= api.TaskState_TASK_STATE_STARTING {
@@ -64,29 +68,21 @@ func (d *Dispatcher) confirm(ctx context.Context, s *session, r *api.ReportStatu
 				return
 			}
 		}
-		d.mu.Lock()
-		defer d.mu.Unlock()
-		if rest := maps.Clone(d.unreported.byNode[s.node]); rest != nil && d.sessions[s.node] == s {
-			for _, st := range r.Statuses {
-				delete(rest, st.TaskId)
-			}
-			d.unreported.set(s.node, rest)
-			d.news.Set()
-		}
+		d.markReported(s, r.Statuses)
 	}()
 }
 
-// flush waits for the next attempt to commit all reports that were enqueued, and returns its error.
-func (b *batch) flush(ctx context.Context) error {
-	done := make(chan error, 1)
-	b.mu.Lock()
-	b.waiters = append(b.waiters, done)
-	b.filled.Set()
-	b.mu.Unlock()
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case err := <-done:
-		return err
+// markReported removes tasks from a node's unreported ones, unless the session that reported them has ended.
+func (d *Dispatcher) markReported(s *session, statuses []*api.TaskStatus) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	rest := maps.Clone(d.unreported.byNode[s.node])
+	if rest == nil || d.sessions[s.node] != s {
+		return
 	}
+	for _, st := range statuses {
+		delete(rest, st.TaskId)
+	}
+	d.unreported.set(s.node, rest)
+	d.news.Set()
 }

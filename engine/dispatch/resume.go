@@ -14,8 +14,8 @@ import (
 
 // agreement is what a node keeps from its earlier sessions. The zero value is that of a session that doesn't resume.
 type agreement struct {
-	kept   sentTasks
-	stamps stamps
+	matching sentTasks // the tasks that the agent has exactly as the state does
+	stamps   stamps    // of the parts of the table that it has
 
 	// Looking up a node's tasks takes longer than comparing them, so that isn't repeated while the state is the same.
 	view  state.View
@@ -30,13 +30,14 @@ func (a agreement) tasksOn(v state.View, node string) []*api.Task {
 	return v.TasksOn(node)
 }
 
-// differing returns the ids of the tasks that may not be as they were kept.
+// differing returns the ids of the tasks whose assignments may have to be sent. If the state has changed since the
+// comparison, that may be any of them.
 func (a agreement) differing(v state.View, node string) (ids []string) {
 	if v != a.view {
-		return a.kept.all(v, node)
+		return a.matching.all(v, node)
 	}
 	for _, t := range a.tasks {
-		if _, kept := a.kept[t.Id]; !kept {
+		if _, matches := a.matching[t.Id]; !matches {
 			ids = append(ids, t.Id)
 		}
 	}
@@ -72,28 +73,29 @@ func (d *Dispatcher) compare(h *api.Hello) (a agreement, recalled []uint64) {
 	if h.Resume == nil {
 		return a, nil
 	}
-	a.kept, a.stamps = make(sentTasks, len(h.Resume.Tasks)), make(stamps, len(h.Resume.Stamps))
+	a.matching = make(sentTasks, len(h.Resume.Tasks))
+	a.stamps = make(stamps, len(h.Resume.Stamps))
 	for _, s := range h.Resume.Stamps {
 		a.stamps[s.Part] = s.Digest
 	}
 	if !d.endReports(h.NodeId) {
-		return a, h.Resume.Tasks
+		return a, h.Resume.Tasks // the state is about to change, so no match with it can be trusted
 	}
-	left := make(map[uint64]bool, len(h.Resume.Tasks))
+	unmatched := make(map[uint64]bool, len(h.Resume.Tasks))
 	for _, digest := range h.Resume.Tasks {
-		left[digest] = true
+		unmatched[digest] = true
 	}
 	a.view = d.Store.View()
 	a.tasks = a.view.TasksOn(h.NodeId)
 	var hasher resume.Hasher
 	for _, t := range a.tasks {
-		is := sentOf(t)
-		if digest, ok := hasher.Digest(t.Id, is, t.Status); ok && left[digest] {
-			a.kept[t.Id] = is
-			delete(left, digest)
+		sent := sentOf(t)
+		if digest, ok := hasher.Digest(t.Id, sent, t.Status); ok && unmatched[digest] {
+			a.matching[t.Id] = sent
+			delete(unmatched, digest)
 		}
 	}
-	return a, slices.Sorted(maps.Keys(left))
+	return a, slices.Sorted(maps.Keys(unmatched))
 }
 
 // endReports ends the earlier session of a node, and reports whether all of its statuses are committed. One that isn't

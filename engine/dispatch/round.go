@@ -1,7 +1,6 @@
 package dispatch
 
 import (
-	"cmp"
 	"slices"
 
 	"orch/engine/api"
@@ -11,8 +10,8 @@ import (
 
 // A session that is further behind than this gets everything again instead of the changes.
 const (
-	mostUpdates = 1024    // of the endpoint table
-	mostTasks   = 1 << 16 // changed ones
+	maxQueuedUpdates = 1024    // of the endpoint table
+	maxQueuedTasks   = 1 << 16 // changed ones
 )
 
 // round hands changes of the state to the sessions that they concern, and returns how many these are. missed reports
@@ -20,62 +19,30 @@ const (
 func (d *Dispatcher) round(f *feed, changes []state.Change, missed bool) int {
 	f.advance(d.Store.View(), changes, missed)
 	started := d.subscribe(f)
-	updates, c := f.updates(), concernOf(changes)
+	updates := f.updates()
+	changed := impactOf(changes)
 
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	woken := map[*session]bool{}
+	woken := sessionSet{}
 	for _, s := range started {
-		s.tables, s.paused, woken[s] = nil, d.turned[s.node], true
+		s.tables = nil                   // this round's full update replaces them
+		s.paused = d.resubscribe[s.node] // it may have started over once more while the lock was released
+		woken[s] = true
 	}
 	for node, frames := range updates {
-		if s := d.sessions[node]; s != nil && s.follows && !s.paused {
+		if s := d.sessions[node]; s != nil && s.appliesTable && !s.paused {
 			d.queueTable(s, frames, f.epoch)
 			woken[s] = true
 		}
 	}
-	for node, ids := range c.tasks {
-		if s := d.sessions[node]; s != nil {
-			if s.tasks, woken[s] = append(s.tasks, ids...), true; len(s.tasks) > mostTasks {
-				s.tasks, s.allTasks = nil, true
-			}
-		}
+	d.queueTasks(changed, woken)
+	d.queueOrders(f.view, changed, woken)
+	if missed || slices.ContainsFunc(changed.left, func(node string) bool { return leavesData(f.view, node) }) {
+		d.volumeReports.review()
 	}
-	if c.targets {
-		for _, run := range f.view.OpenBackupRuns() {
-			c.volumes[run.NodeId] = true
-		}
-	}
-	for node := range c.volumes {
-		if s := d.sessions[node]; s != nil {
-			woken[s] = true
-		}
-	}
-	if missed || slices.ContainsFunc(c.left, func(node string) bool { return leavesData(f.view, node) }) {
-		d.holdings.review()
-	}
-	if missed {
-		for _, n := range f.view.Nodes() {
-			c.nodes[n.Id] = true
-		}
-	}
-	if missed || c.membership {
-		for node := range d.sessions {
-			c.nodes[node] = true
-		}
-	}
-	for node := range c.nodes {
-		d.nodesChanged.Set()
-		d.progress.behind[node] = true
-		switch s := d.sessions[node]; {
-		case d.Store.View().Node(node) == nil:
-			if delete(d.lastSeen, node); s != nil {
-				s.close()
-			}
-		case s != nil:
-			s.stale, s.allTasks, woken[s] = true, s.allTasks || missed, true
-		}
-	}
+	d.applyNodeChanges(f.view, changed, missed, woken)
+
 	for s := range woken {
 		s.news.Set()
 	}
@@ -84,15 +51,83 @@ func (d *Dispatcher) round(f *feed, changes []state.Change, missed bool) int {
 	return len(woken)
 }
 
+// sessionSet collects the sessions that a round has to wake.
+type sessionSet map[*session]bool
+
+// queueTasks puts the changed tasks into the outboxes of their nodes. d.mu is held.
+func (d *Dispatcher) queueTasks(changed impact, woken sessionSet) {
+	for node, ids := range changed.tasks {
+		s := d.sessions[node]
+		if s == nil {
+			continue
+		}
+		woken[s] = true
+		s.tasks = append(s.tasks, ids...)
+		if len(s.tasks) > maxQueuedTasks {
+			s.tasks = nil
+			s.allTasks = true
+		}
+	}
+}
+
+// queueOrders wakes the sessions whose orders may have changed. That is enough, because a session compares its orders
+// with the state whenever it is woken. d.mu is held.
+func (d *Dispatcher) queueOrders(v state.View, changed impact, woken sessionSet) {
+	if changed.targets { // the order for a run includes its target's address and credentials
+		for _, run := range v.OpenBackupRuns() {
+			changed.orders[run.NodeId] = true
+		}
+	}
+	for node := range changed.orders {
+		if s := d.sessions[node]; s != nil {
+			woken[s] = true
+		}
+	}
+}
+
+// applyNodeChanges closes the sessions of removed nodes, and has those of changed nodes check their membership. If
+// changes were missed, every node and task counts as changed. d.mu is held.
+func (d *Dispatcher) applyNodeChanges(v state.View, changed impact, missed bool, woken sessionSet) {
+	if missed {
+		for _, n := range v.Nodes() {
+			changed.nodes[n.Id] = true
+		}
+	}
+	if missed || changed.membership {
+		for node := range d.sessions {
+			changed.nodes[node] = true
+		}
+	}
+	for node := range changed.nodes {
+		d.nodesChanged.Set()
+		d.progress.behind[node] = true
+		isRemoved := d.Store.View().Node(node) == nil // v lacks a node that has joined during this round
+		if isRemoved {
+			delete(d.lastSeen, node)
+		}
+		s := d.sessions[node]
+		if s == nil {
+			continue
+		}
+		if isRemoved {
+			s.close()
+			continue
+		}
+		s.checkMembership = true
+		s.allTasks = s.allTasks || missed
+		woken[s] = true
+	}
+}
+
 // subscribe passes the nodes and their sessions to the feed, and returns the sessions that start over.
 func (d *Dispatcher) subscribe(f *feed) (started []*session) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.heard != nil {
-		f.nodes.set(d.heard)
+	if d.liveness != nil {
+		f.nodes.set(d.liveness)
 	}
-	for node := range d.turned {
-		if s := d.sessions[node]; s != nil && s.follows {
+	for node := range d.resubscribe {
+		if s := d.sessions[node]; s != nil && s.appliesTable {
 			f.subscribe(&subscriber{node: node, unpacks: s.unpacks, probed: slices.Clone(s.probed), agreed: s.agreed})
 			s.agreed = agreement{} // it is outdated after the first update
 			started = append(started, s)
@@ -100,7 +135,8 @@ func (d *Dispatcher) subscribe(f *feed) (started []*session) {
 			f.unsubscribe(node)
 		}
 	}
-	d.heard, d.turned = nil, map[string]bool{}
+	d.liveness = nil
+	d.resubscribe = map[string]bool{}
 	return started
 }
 
@@ -108,58 +144,70 @@ func (d *Dispatcher) subscribe(f *feed) (started []*session) {
 // held.
 func (d *Dispatcher) startOver(s *session) {
 	d.progress.expect(s, unknownEpoch)
-	s.paused, d.turned[s.node] = s.follows, true
+	s.paused = s.appliesTable // its tasks and queries must not overtake the rows that they need
+	d.resubscribe[s.node] = true
 	d.due.Set()
 }
 
 // queueTable queues an update of the table; d.mu is held.
 func (d *Dispatcher) queueTable(s *session, frames []packed.Frame, epoch uint64) {
 	d.progress.expect(s, epoch)
-	if s.tables = append(s.tables, frames); len(s.tables) > mostUpdates {
+	s.tables = append(s.tables, frames)
+	if len(s.tables) > maxQueuedUpdates {
 		d.startOver(s)
 	}
 }
 
-// concern is what changes mean to sessions, besides the endpoint table.
-type concern struct {
+// impact is what changes mean to sessions, besides the endpoint table.
+type impact struct {
 	tasks      map[string][]string // whose assignments have changed, by node
 	nodes      map[string]bool     // whose rows have changed
-	volumes    map[string]bool     // nodes whose orders for volumes or backups have changed
+	orders     map[string]bool     // nodes whose orders for volumes or backups have changed
 	targets    bool                // a backup target has changed
 	left       []string            // nodes that were removed or went down
 	membership bool                // the engines or the CA have changed
 }
 
-func concernOf(changes []state.Change) concern {
-	c := concern{tasks: map[string][]string{}, nodes: map[string]bool{}, volumes: map[string]bool{}}
+func impactOf(changes []state.Change) impact {
+	all := impact{tasks: map[string][]string{}, nodes: map[string]bool{}, orders: map[string]bool{}}
 	for _, change := range changes {
 		for _, d := range change.Deltas {
-			switch row := cmp.Or(d.After, d.Before).(type) {
-			case *api.Task:
-				if reassigned(sides[*api.Task](d)) {
-					c.tasks[row.NodeId] = append(c.tasks[row.NodeId], row.Id)
-				}
-			case *api.Node:
-				before, after := sides[*api.Node](d)
-				c.nodes[row.Id], c.membership = true, c.membership || engineAt(before) != engineAt(after)
-				if after == nil || before.GetStatus() == api.NodeUp && after.Status != api.NodeUp {
-					c.left = append(c.left, row.Id)
-				}
-			case *api.Volume:
-				before, after := sides[*api.Volume](d)
-				for _, v := range []*api.Volume{before, after} {
-					c.volumes[v.GetNodeId()], c.volumes[v.GetOperation().GetTarget()] = true, true
-				}
-			case *api.BackupRun:
-				c.volumes[row.NodeId] = true
-			case *api.BackupTarget:
-				c.targets = true
-			case *api.Cluster: // also when it starts to record volumes
-				c.membership = true
-			}
+			all.add(d)
 		}
 	}
-	return c
+	return all
+}
+
+func (im *impact) add(d state.Delta) {
+	switch row := rowOf(d).(type) {
+	case *api.Task:
+		if isReassigned(sides[*api.Task](d)) {
+			im.tasks[row.NodeId] = append(im.tasks[row.NodeId], row.Id)
+		}
+	case *api.Node:
+		before, after := sides[*api.Node](d)
+		im.nodes[row.Id] = true
+		if engineAt(before) != engineAt(after) {
+			im.membership = true
+		}
+		wentDown := before.GetStatus() == api.NodeUp && after.GetStatus() != api.NodeUp
+		if after == nil || wentDown {
+			im.left = append(im.left, row.Id)
+		}
+	case *api.Volume:
+		before, after := sides[*api.Volume](d)
+		for _, v := range []*api.Volume{before, after} {
+			im.orders[v.GetNodeId()] = true
+			im.orders[v.GetOperation().GetTarget()] = true
+		}
+	case *api.BackupRun:
+		im.orders[row.NodeId] = true
+	case *api.BackupTarget:
+		im.targets = true
+	case *api.Cluster:
+		// This wakes all sessions, so they also send their first orders when the cluster starts to record volumes.
+		im.membership = true
+	}
 }
 
 // engineAt returns the address of a node's engine, or "" if the node isn't an engine.

@@ -27,7 +27,7 @@ func TestStalledSessionCatchesUp(t *testing.T) {
 	f := newFed(t, "n")
 	d := &Dispatcher{Store: readOnly{of: f.State}}
 	feed := d.start()
-	s := &session{node: "n", follows: true, unpacks: true, outbox: outbox{allTasks: true}}
+	s := &session{node: "n", appliesTable: true, unpacks: true, outbox: outbox{allTasks: true}}
 	d.sessions["n"] = s
 	d.startOver(s)
 	deploy := func(name string) {
@@ -61,11 +61,11 @@ func TestStalledSessionCatchesUp(t *testing.T) {
 	// Tasks that come and go between two rounds.
 	brief := proto.CloneOf(f.State.View().Task("s/new.1#1"))
 	brief.Id = "s/new.2#1"
-	churn := []state.Change{{Deltas: slices.Repeat([]state.Delta{{Before: brief}}, mostTasks/mostUpdates+1)}}
-	for range mostUpdates + 10 {
+	churn := []state.Change{{Deltas: slices.Repeat([]state.Delta{{Before: brief}}, maxQueuedTasks/maxQueuedUpdates+1)}}
+	for range maxQueuedUpdates + 10 {
 		d.round(feed, churn, false)
-		require.LessOrEqual(t, len(s.tables), mostUpdates+1)
-		require.LessOrEqual(t, len(s.tasks), mostTasks)
+		require.LessOrEqual(t, len(s.tables), maxQueuedUpdates+1)
+		require.LessOrEqual(t, len(s.tasks), maxQueuedTasks)
 	}
 	require.True(t, s.allTasks)
 	require.Less(t, len(s.tables), 20)

@@ -13,37 +13,48 @@ import (
 	"orch/engine/state"
 )
 
-// addScratchTasks fills in the loader and the job of an order, if its run needs them. They are made of the services as
-// they are now. The agent isolates them.
+// addScratchTasks adds the temporary tasks that an order's run needs: the loader, a copy of the database's task into
+// which a dump is loaded, and the job that verifies the restored data. They are made from the services as they are now.
+// The agent isolates them.
 func (a assigner) addScratchTasks(o *api.BackupOrder) error {
 	run := o.Run
 	if !state.RunsTasks(run) {
 		return nil
 	}
-	stack, volume, _ := strings.Cut(run.Subject, "/")
-	l, err := a.view.LoaderOf(run)
-	if err == nil && run.Backup.GetSpec().GetConsistency() == api.ConsistencyDump {
-		err = a.addLoader(o, l)
-	}
+	loader, err := a.view.LoaderOf(run)
 	if err != nil {
 		return err
 	}
-	if run.Kind != api.RunVerify || run.Spec.GetVerify() == "" {
-		return nil
+	if run.Backup.GetSpec().GetConsistency() == api.ConsistencyDump {
+		if err := a.addLoader(o, loader); err != nil {
+			return err
+		}
 	}
+	if run.Kind == api.RunVerify && run.Spec.GetVerify() != "" {
+		return a.addVerifyJob(o, loader)
+	}
+	return nil
+}
+
+// addVerifyJob fills in the job that checks the restored data of an order.
+func (a assigner) addVerifyJob(o *api.BackupOrder, loader *state.Loader) (err error) {
+	run := o.Run
+	stack, volume, _ := strings.Cut(run.Subject, "/")
 	job := a.view.Service(stack + "/" + run.Spec.Verify)
 	if job.GetSpec().GetMode() != api.ModeJob || job.Removed {
 		return fmt.Errorf("stack %s no longer has the job %q: `orch backup verify %s` uses the one that it has now",
 			stack, run.Spec.Verify, run.Subject)
 	}
-	if o.Job, err = a.scratchTask(job, l.Names); err != nil {
+	if o.Job, err = a.scratchTask(job, loader.Names); err != nil {
 		return err
 	}
-	data := &api.Mount{Type: api.MountVolume, Source: volume, Target: l.Mount.Target}
-	data.Alias = l.Names.Fill(l.Mount.Alias)
+	// The job finds the data at the same path as the service does, in place of any mount of its own there.
+	data := &api.Mount{Type: api.MountVolume, Source: volume, Target: loader.Mount.Target}
+	data.Alias = loader.Names.Fill(loader.Mount.Alias)
 	isCovered := func(m *api.Mount) bool { return m.Target == data.Target }
 	o.Job.Spec.Mounts = append(slices.DeleteFunc(o.Job.Spec.Mounts, isCovered), data)
-	o.Job.Volumes, o.JobTimeout = append(o.Job.Volumes, &api.VolumeSpec{Name: volume}), job.Spec.Job.GetTimeout()
+	o.Job.Volumes = append(o.Job.Volumes, &api.VolumeSpec{Name: volume})
+	o.JobTimeout = job.Spec.Job.GetTimeout()
 	return nil
 }
 
@@ -51,8 +62,8 @@ func (a assigner) addScratchTasks(o *api.BackupOrder) error {
 const knowsLoaderVolume = 12
 
 // addLoader fills in the task and the command that load the dump of an order.
-func (a assigner) addLoader(o *api.BackupOrder, l *state.Loader) (err error) {
-	from, into := &api.Volume{Id: o.Run.Subject}, &api.Volume{Id: l.Volume}
+func (a assigner) addLoader(o *api.BackupOrder, loader *state.Loader) (err error) {
+	from, into := &api.Volume{Id: o.Run.Subject}, &api.Volume{Id: loader.Volume}
 	if into.Name() != from.Name() {
 		if a.view.Node(o.Run.NodeId).GetFacts().GetCommandSet() < knowsLoaderVolume {
 			return fmt.Errorf("node %q runs an older orch, which can't load a dump into a volume with another name: "+
@@ -61,21 +72,25 @@ func (a assigner) addLoader(o *api.BackupOrder, l *state.Loader) (err error) {
 		o.LoaderVolume = into.Name()
 	}
 	// Another service may run as another user than the one who owned the backup's folder.
-	if uid, gid, err := api.Owner(l.Declared.GetOwner()); err == nil && into.Id != from.Id && o.Run.Backup.Root != nil {
-		o.Run = proto.CloneOf(o.Run)
-		o.Run.Backup.Root.Uid, o.Run.Backup.Root.Gid = uint32(uid), uint32(gid)
+	if into.Id != from.Id && o.Run.Backup.Root != nil {
+		if uid, gid, err := api.Owner(loader.Declared.GetOwner()); err == nil {
+			o.Run = proto.CloneOf(o.Run)
+			o.Run.Backup.Root.Uid, o.Run.Backup.Root.Gid = uint32(uid), uint32(gid)
+		}
 	}
-	o.Load = currentPreset(l.Command, into.Stack() != from.Stack())
-	o.Loader, err = a.scratchTask(l.Service, l.Names)
+	keepPasswords := into.Stack() != from.Stack() // another stack has its own secrets
+	o.Load = currentPreset(loader.Command, keepPasswords)
+	o.Loader, err = a.scratchTask(loader.Service, loader.Names)
 	return err
 }
 
-// scratchTask returns the assignment for a service's task without networks, in which all addresses are its own.
+// scratchTask returns the assignment for an isolated copy of a service's task. It has no networks and no sidecars, and
+// the addresses of all services are replaced with its own loopback address.
 func (a assigner) scratchTask(svc *api.Service, names api.TaskNames) (*api.Assignment, error) {
 	names.Service = svc.Name
 	task := proto.CloneOf(svc.Spec.Task)
 	as := &api.Assignment{Stack: svc.Stack, Service: svc.Name, Version: svc.Version, Mode: svc.Spec.Mode}
-	if len(task.Sidecars) == 0 { // else they may be what listens
+	if len(task.Sidecars) == 0 { // otherwise a sidecar, which is left out, may be what listens on the ports
 		as.Ports = svc.Spec.Ports
 	}
 	task.Networks, task.Sidecars = nil, nil
@@ -88,17 +103,8 @@ func (a assigner) scratchTask(svc *api.Service, names api.TaskNames) (*api.Assig
 		}
 	}
 	as.Spec = names.FillSpec(task)
-	values := a.provide(as, svc, names, as.Spec.Command)
-	as.SecretValues = map[string]string{} // all of them, as older agents only conceal these
-	for _, ref := range task.Secrets {
-		value, ok := values[ref.Name]
-		if !ok {
-			return nil, fmt.Errorf("the value of secret %q of service %s is gone: see `orch secret ls`, and deploy "+
-				"the stack again", ref.Name, svc.Id)
-		}
-		if utf8.ValidString(value) { // other text couldn't be sent
-			as.SecretValues[ref.Name] = value
-		}
+	if err := a.addScratchFiles(as, svc, task, names); err != nil {
+		return nil, err
 	}
 	release := a.view.Release(svc.Stack, svc.Release).GetSpec()
 	for _, m := range task.Mounts {
@@ -106,16 +112,34 @@ func (a assigner) scratchTask(svc *api.Service, names api.TaskNames) (*api.Assig
 			as.Volumes = append(as.Volumes, &api.VolumeSpec{Name: names.Fill(m.Source), Owner: declared.Owner})
 		}
 	}
+	return as, nil
+}
+
+// addScratchFiles gives a scratch task its secrets and configs, and fails if one of them is gone.
+func (a assigner) addScratchFiles(as *api.Assignment, svc *api.Service, task *api.TaskSpec, names api.TaskNames) error {
+	values := a.provide(as, svc, names, as.Spec.Command)
+	as.SecretValues = map[string]string{} // it gets all values, because older agents only conceal those in this map
+	for _, ref := range task.Secrets {
+		value, ok := values[ref.Name]
+		if !ok {
+			return fmt.Errorf("the value of secret %q of service %s is gone: see `orch secret ls`, and deploy "+
+				"the stack again", ref.Name, svc.Id)
+		}
+		if utf8.ValidString(value) { // other text couldn't be sent
+			as.SecretValues[ref.Name] = value
+		}
+	}
 	configs := 0
 	for _, f := range as.Files {
 		if !f.Secret {
-			f.Content, configs = []byte(withOwnAddresses(string(f.Content))), configs+1
+			f.Content = []byte(withOwnAddresses(string(f.Content)))
+			configs++
 		}
 	}
 	if configs < len(task.Configs) {
-		return nil, fmt.Errorf("a config of service %s is gone: deploy the stack again", svc.Id)
+		return fmt.Errorf("a config of service %s is gone: deploy the stack again", svc.Id)
 	}
-	return as, nil
+	return nil
 }
 
 // withOwnAddresses returns text with the task's loopback address for those of all services.

@@ -16,12 +16,12 @@ import (
 
 // outbox is what a session has yet to send.
 type outbox struct {
-	stale    bool                 // the membership may have changed
-	tables   [][]packed.Frame     // updates of the endpoint table
-	tasks    []string             // whose assignments may have changed
-	allTasks bool                 // any may have
-	backups  bool                 // the agent has reported on backups
-	queue    []*api.EngineMessage // log requests, queries and commands
+	checkMembership bool                 // the membership may have changed
+	tables          [][]packed.Frame     // updates of the endpoint table
+	tasks           []string             // whose assignments may have changed
+	allTasks        bool                 // the assignment of any task may have changed
+	hasBackupReport bool                 // the agent has reported on backups
+	queue           []*api.EngineMessage // log requests, queries and commands
 }
 
 // delivered is what a session has sent.
@@ -42,13 +42,15 @@ func (d *Dispatcher) send(
 	received <-chan error, silent <-chan time.Time,
 ) error {
 	// Heartbeats answer those of the agent, which saves a wake-up. The timer is for when these are late.
-	patience := s.every + s.every/5
+	patience := s.interval + s.interval/5
 	late := time.NewTimer(patience)
 	defer late.Stop()
 	heartbeat := []*api.EngineMessage{{Kind: &api.EngineMessage_Heartbeat{Heartbeat: &api.Heartbeat{}}}}
-	var turn chan<- struct{} // nil: the outbox is empty
+	// turn is encoders while the outbox has something, and otherwise nil, which disables its case. So heartbeats go on
+	// while the session waits for its turn.
+	var turn chan<- struct{}
 	for {
-		next := heartbeat
+		var next []*api.EngineMessage
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
@@ -59,12 +61,15 @@ func (d *Dispatcher) send(
 		case <-silent:
 			return connect.NewError(connect.CodeDeadlineExceeded, errors.New("no heartbeat"))
 		case <-late.C:
+			next = heartbeat
 		case <-s.beat.C():
+			next = heartbeat
 		case <-s.news.C():
-			next, turn = nil, encoders
+			turn = encoders
 		case turn <- struct{}{}:
-			next, turn = d.messages(s, known), nil
+			next = d.messages(s, known)
 			<-encoders
+			turn = nil
 		}
 		for _, m := range next {
 			var err error
@@ -81,51 +86,77 @@ func (d *Dispatcher) send(
 	}
 }
 
-// messages empties a session's outbox.
-func (d *Dispatcher) messages(s *session, known *delivered) (all []*api.EngineMessage) {
-	var out outbox
-	d.mu.Lock()
-	if !s.paused {
-		out, s.outbox = s.outbox, outbox{}
-	}
-	d.mu.Unlock()
-	if out.stale {
+// messages empties a session's outbox, and returns its messages in the order in which the agent needs them.
+func (d *Dispatcher) messages(s *session, known *delivered) []*api.EngineMessage {
+	out := d.takeOutbox(s)
+	var head, tables, tasks []*api.EngineMessage
+	if out.checkMembership {
 		if m := d.membership(s.node); m != nil && !proto.Equal(m, known.membership) {
-			all = append(all, &api.EngineMessage{Kind: &api.EngineMessage_Membership{Membership: m}})
+			head = append(head, &api.EngineMessage{Kind: &api.EngineMessage_Membership{Membership: m}})
 			known.membership = m
 		}
 	}
-	var tables, tasks []*api.EngineMessage
 	for _, frames := range out.tables {
 		tables = append(tables, packed.Join(frames))
 	}
-	v, first := d.Store.View(), out.allTasks && known.tasks == nil
-	if s.keeps { // of the same view as the assignments, which may be newer than the last round
+
+	// Volumes and assignments come from the same view, so an agent never has a task that is newer than its volumes.
+	v := d.Store.View()
+	if s.takesOrders {
 		if m := known.volumes.update(v, s.node); m != nil {
-			all = append(all, packed.Pack(&api.EngineMessage{Kind: &api.EngineMessage_Volumes{Volumes: m}}))
+			head = append(head, packed.Pack(&api.EngineMessage{Kind: &api.EngineMessage_Volumes{Volumes: m}}))
 		}
 	}
-	resumed := first && known.agreed.kept != nil
-	switch {
-	case resumed:
-		known.tasks, out.tasks, known.agreed = known.agreed.kept, known.agreed.differing(v, s.node), agreement{}
-	case first:
-		known.tasks = sentTasks{}
-		fallthrough
-	case out.allTasks:
-		out.tasks = known.tasks.all(v, s.node)
+	assignments := known.updateTasks(assigner{v, d.Open, d.Logger}, s.node, out)
+	if assignments.Full || len(assignments.Tasks)+len(assignments.Removed) > 0 {
+		kind := &api.EngineMessage_Assignments{Assignments: assignments}
+		tasks = append(tasks, packed.Pack(&api.EngineMessage{Kind: kind}))
 	}
-	m := known.tasks.update(assigner{v, d.Open, d.Logger}, s.node, out.tasks)
-	if m.Full, m.Resumed = first, resumed; first || len(m.Tasks)+len(m.Removed) > 0 {
-		tasks = append(tasks, packed.Pack(&api.EngineMessage{Kind: &api.EngineMessage_Assignments{Assignments: m}}))
-	}
-	if s.keeps && known.tasks != nil { // after the tasks, in which runs have their commands run
-		if m := known.backups.update(d, v, s.node, out.backups); m != nil {
+	// Backups come after the assignments, because they run commands in tasks.
+	if s.takesOrders && known.tasks != nil {
+		if m := known.backups.update(d, v, s.node, out.hasBackupReport); m != nil {
 			tasks = append(tasks, packed.Pack(&api.EngineMessage{Kind: &api.EngineMessage_Backups{Backups: m}}))
 		}
 	}
-	if first { // an agent that has restarted adopts its tasks before it changes the routes to them
-		return slices.Concat(all, tasks, tables, out.queue)
+
+	if assignments.Full {
+		// An agent that has restarted has to adopt its tasks before it changes the routes to them.
+		return slices.Concat(head, tasks, tables, out.queue)
 	}
-	return slices.Concat(all, tables, tasks, out.queue) // a new task finds the services that it uses
+	// Later, the table comes first, so that a new task finds the services that it uses.
+	return slices.Concat(head, tables, tasks, out.queue)
+}
+
+// takeOutbox empties a session's outbox and returns its content. It returns nothing while the session is paused.
+func (d *Dispatcher) takeOutbox(s *session) outbox {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if s.paused {
+		return outbox{}
+	}
+	out := s.outbox
+	s.outbox = outbox{}
+	return out
+}
+
+// updateTasks returns the assignments for the tasks in an outbox, and records them as sent. Only the first assignments
+// of a session are marked as full.
+func (known *delivered) updateTasks(a assigner, node string, out outbox) *api.Assignments {
+	isFirst := out.allTasks && known.tasks == nil
+	isResumed := isFirst && known.agreed.matching != nil
+	ids := out.tasks
+	switch {
+	case isResumed:
+		known.tasks = known.agreed.matching
+		ids = known.agreed.differing(a.view, node)
+		known.agreed = agreement{}
+	case isFirst:
+		known.tasks = sentTasks{}
+		ids = known.tasks.all(a.view, node)
+	case out.allTasks:
+		ids = known.tasks.all(a.view, node)
+	}
+	m := known.tasks.update(a, node, ids)
+	m.Full, m.Resumed = isFirst, isResumed
+	return m
 }

@@ -20,15 +20,15 @@ import (
 
 // session is one agent's stream.
 type session struct {
-	node    string
-	every   time.Duration // of heartbeats
-	unpacks bool          // its agent reads packed messages
-	follows bool          // its agent applies the endpoint table
-	keeps   bool          // its agent follows orders for volumes and backups
-	news    wake.Signal   // there is something to send
-	beat    wake.Signal   // a heartbeat has arrived
-	closed  chan struct{}
-	end     sync.Once
+	node         string
+	interval     time.Duration // of heartbeats
+	unpacks      bool          // its agent reads packed messages
+	appliesTable bool          // its agent applies the endpoint table
+	takesOrders  bool          // its agent follows orders for volumes and backups
+	news         wake.Signal   // there is something to send
+	beat         wake.Signal   // a heartbeat has arrived
+	closed       chan struct{}
+	end          sync.Once
 
 	// Dispatcher.mu guards these:
 	outbox
@@ -40,11 +40,11 @@ type session struct {
 	applied  uint64        // epoch that it had applied before that
 }
 
-func newSession(h *api.Hello, agreed agreement, every time.Duration) *session {
+func newSession(h *api.Hello, agreed agreement, interval time.Duration) *session {
 	return &session{
-		node: h.NodeId, every: every, follows: h.Follows, unpacks: h.Unpacks, closed: make(chan struct{}),
-		outbox: outbox{stale: true, allTasks: true}, expected: unknownEpoch, agreed: agreed,
-		keeps: h.Facts.GetCommandSet() >= state.RecordsVolumes,
+		node: h.NodeId, interval: interval, appliesTable: h.Follows, unpacks: h.Unpacks, closed: make(chan struct{}),
+		outbox: outbox{checkMembership: true, allTasks: true}, expected: unknownEpoch, agreed: agreed,
+		takesOrders: h.Facts.GetCommandSet() >= state.RecordsVolumes,
 	}
 }
 
@@ -77,14 +77,14 @@ func (d *Dispatcher) Session(
 	defer d.finish(s)
 	observed, _, _ := net.SplitHostPort(stream.Peer().Addr)
 	err = stream.Send(&api.EngineMessage{Kind: &api.EngineMessage_Welcome{Welcome: &api.Welcome{
-		ClusterId: d.Store.View().Cluster().GetId(), Heartbeat: durationpb.New(s.every), Observed: observed,
+		ClusterId: d.Store.View().Cluster().GetId(), Heartbeat: durationpb.New(s.interval), Observed: observed,
 		OrdersVolumes: ordersVolumes(d.Store.View()), Resumes: true,
 	}}})
 	if err != nil {
 		return err
 	}
 	received := make(chan error, 1)
-	silence := time.NewTimer(downAfter * s.every)
+	silence := time.NewTimer(downAfter * s.interval)
 	defer silence.Stop()
 	go func() { // ends with the stream, which ends when Session returns
 		received <- d.receive(ctx, s, stream, silence)
@@ -92,6 +92,7 @@ func (d *Dispatcher) Session(
 	return d.send(ctx, s, &delivered{agreed: agreed}, stream, received, silence.C)
 }
 
+// begin commits the facts and statuses in a node's hello, and registers its session in place of any earlier one.
 func (d *Dispatcher) begin(ctx context.Context, h *api.Hello, agreed agreement) (*session, error) {
 	d.mu.Lock()
 	leading := d.leading
@@ -99,8 +100,8 @@ func (d *Dispatcher) begin(ctx context.Context, h *api.Hello, agreed agreement) 
 	if !leading {
 		return nil, connect.NewError(connect.CodeUnavailable, errors.New("this engine does not lead"))
 	}
-	d.greet(h.NodeId, 1)
-	defer d.greet(h.NodeId, -1)
+	d.countHello(h.NodeId, 1)
+	defer d.countHello(h.NodeId, -1)
 	if err := d.markUp(ctx, h); err != nil {
 		return nil, connect.NewError(connect.CodeUnavailable, err)
 	}
@@ -112,27 +113,29 @@ func (d *Dispatcher) begin(ctx context.Context, h *api.Hello, agreed agreement) 
 	unreported := unreportedAfter(d.Store.View(), h)
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if !d.leading {
+	if !d.leading { // it may have stepped down during the commits
 		return nil, connect.NewError(connect.CodeUnavailable, errors.New("this engine does not lead"))
 	}
 	if old := d.sessions[h.NodeId]; old != nil {
 		old.close()
 	}
-	d.sessions[h.NodeId], d.lastSeen[h.NodeId] = s, time.Now()
+	d.sessions[h.NodeId] = s
+	d.lastSeen[h.NodeId] = time.Now()
 	d.unreported.set(h.NodeId, unreported)
 	d.news.Set()
 	d.startOver(s)
 	return s, nil
 }
 
-// greet counts the hellos of a node that are being answered. A node that waits for the leader isn't silent.
-func (d *Dispatcher) greet(node string, n int) {
+// countHello counts the hellos of a node that are being answered. A node that waits for the leader isn't silent.
+func (d *Dispatcher) countHello(node string, n int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.greeting == nil {
 		d.greeting = map[string]int{}
 	}
-	if d.greeting[node] += n; d.greeting[node] == 0 {
+	d.greeting[node] += n
+	if d.greeting[node] == 0 {
 		delete(d.greeting, node)
 	}
 	d.lastSeen[node] = time.Now()
@@ -152,6 +155,7 @@ func (d *Dispatcher) markUp(ctx context.Context, h *api.Hello) error {
 	return err
 }
 
+// finish closes a session, and forgets what its node has reported, unless a newer session has replaced it.
 func (d *Dispatcher) finish(s *session) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -159,12 +163,13 @@ func (d *Dispatcher) finish(s *session) {
 	if d.sessions[s.node] == s {
 		delete(d.sessions, s.node)
 		d.unreported.set(s.node, nil)
-		d.holdings.put(s.node, nil)
+		d.volumeReports.put(s.node, nil)
 		d.startOver(s)
 	}
 	d.news.Set()
 }
 
+// receive handles the agent's messages until the stream fails. Each of them resets the timer silence.
 func (d *Dispatcher) receive(
 	ctx context.Context, s *session, stream *connect.BidiStream[api.AgentMessage, api.EngineMessage],
 	silence *time.Timer,
@@ -175,7 +180,7 @@ func (d *Dispatcher) receive(
 		if err != nil {
 			return err
 		}
-		silence.Reset(downAfter * s.every)
+		silence.Reset(downAfter * s.interval)
 		d.mu.Lock()
 		d.lastSeen[s.node] = time.Now()
 		d.mu.Unlock()
@@ -194,7 +199,7 @@ func (d *Dispatcher) receive(
 		case *api.AgentMessage_Followed:
 			d.follow(s, k.Followed)
 		case *api.AgentMessage_Volumes:
-			d.hold(s, k.Volumes)
+			d.takeVolumeReport(s, k.Volumes)
 		case *api.AgentMessage_Backups:
 			d.takeBackupReport(s, k.Backups)
 		case *api.AgentMessage_Wake:

@@ -24,9 +24,9 @@ const (
 	stackTopic                    // for nodes that reach a stack without a network, as processes do: its services
 )
 
-// listed reports whether the table has a row for a service, which may be nil. The row of a job only says which names
+// isListed reports whether the table has a row for a service, which may be nil. The row of a job only says which names
 // its tasks resolve.
-func listed(svc *api.Service) bool {
+func isListed(svc *api.Service) bool {
 	return len(svc.GetSpec().GetPorts())+len(svc.GetAddresses()) > 0 || svc.GetSpec().GetComposeProject() != ""
 }
 
@@ -35,9 +35,7 @@ func listed(svc *api.Service) bool {
 func topicsOf(svc *api.Service) []topic {
 	all := privateTopics(svc.Id, svc.Addresses)
 	for _, s := range []*api.ServiceSpec{svc.Spec, svc.StableSpec} {
-		if slices.ContainsFunc(s.GetPorts(), func(p *api.PortSpec) bool {
-			return p.Publish > 0 && p.Mode != api.PortHost
-		}) {
+		if slices.ContainsFunc(s.GetPorts(), isPublishedOnAllNodes) {
 			all = append(all, topic{kind: clusterTopic})
 		}
 		if len(s.GetRoutes()) > 0 {
@@ -46,6 +44,8 @@ func topicsOf(svc *api.Service) []topic {
 	}
 	return all
 }
+
+func isPublishedOnAllNodes(p *api.PortSpec) bool { return p.Publish > 0 && p.Mode != api.PortHost }
 
 // privateTopics returns networkTopics, and the topic of the service's stack.
 func privateTopics(service string, addresses map[string]string) []topic {
@@ -65,6 +65,7 @@ func networkTopics(service string, addresses map[string]string) (all []topic) {
 // neededBy returns the topics that the node of a task needs.
 func (f *feed) neededBy(t *api.Task) []topic {
 	all := networkTopics(t.ServiceId, t.Addresses)
+	// A process, or a container without addresses, reaches services without a network.
 	if all == nil || f.view.Version(t.ServiceId, t.Version).GetTask().GetRuntime() == api.RuntimeProcess {
 		stack, _ := spec.SplitServiceID(t.ServiceId)
 		all = append(all, f.stackTopics(stack)...)
@@ -72,7 +73,7 @@ func (f *feed) neededBy(t *api.Task) []topic {
 	return all
 }
 
-// stackTopics returns the topics of a stack, and of those that its kept releases refer to.
+// stackTopics returns the topics of a stack, and of those that its kept releases refer to. It caches them.
 func (f *feed) stackTopics(stack string) []topic {
 	if all := f.referred[stack]; all != nil {
 		return all
@@ -92,7 +93,7 @@ func (f *feed) stackTopics(stack string) []topic {
 // needs returns all topics that a node needs.
 func (f *feed) needs(s *subscriber) map[topic]bool {
 	all := map[topic]bool{{kind: clusterTopic}: true}
-	if s.edge > 0 {
+	if s.edge != noRoutes {
 		all[topic{kind: edgeTopic}] = true
 	}
 	for _, stack := range s.probed {

@@ -28,8 +28,8 @@ func ordersVolumes(v state.View) bool {
 
 // sentVolumes is the rows that a session has sent.
 type sentVolumes struct {
-	any  bool // it has sent orders
-	rows []*api.Volume
+	hasSent bool // it has sent orders
+	rows    []*api.Volume
 }
 
 // update returns the orders that bring the agent of a node up to date with a view, or nil if it is.
@@ -38,25 +38,25 @@ func (known *sentVolumes) update(v state.View, node string) *api.VolumeOrders {
 		return nil
 	}
 	rows := v.VolumesAt(node)
-	if known.any && slices.Equal(rows, known.rows) { // a row that changes is replaced
+	if known.hasSent && slices.Equal(rows, known.rows) { // a row that changes is replaced
 		return nil
 	}
-	known.any, known.rows = true, rows
+	known.hasSent, known.rows = true, rows
 	return &api.VolumeOrders{Index: v.Index(), Volumes: rows}
 }
 
-// hold takes a session's report on volumes, unless a newer session has replaced it.
-func (d *Dispatcher) hold(s *session, report *api.VolumeReport) {
+// takeVolumeReport takes a session's report on volumes, unless a newer session has replaced it.
+func (d *Dispatcher) takeVolumeReport(s *session, report *api.VolumeReport) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.sessions[s.node] == s {
-		d.holdings.put(s.node, report)
+		d.volumeReports.put(s.node, report)
 	}
 }
 
-// holdings turns what nodes report about their volumes into changes of the rows. It keeps each node's newest report,
-// and sessions never wait for it.
-type holdings struct {
+// volumeReports turns what nodes report about their volumes into changes of the rows. It keeps each node's newest
+// report, and sessions never wait for it.
+type volumeReports struct {
 	filled wake.Signal // wakes run
 
 	mu      sync.Mutex
@@ -65,22 +65,24 @@ type holdings struct {
 }
 
 // put replaces the report of a node. nil forgets it.
-func (h *holdings) put(node string, report *api.VolumeReport) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
+func (r *volumeReports) put(node string, report *api.VolumeReport) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	if report == nil {
-		delete(h.reports, node)
+		delete(r.reports, node)
 		return
 	}
-	if h.reports == nil {
-		h.reports, h.due = map[string]*api.VolumeReport{}, map[string]bool{}
+	if r.reports == nil {
+		r.reports, r.due = map[string]*api.VolumeReport{}, map[string]bool{}
 	}
-	h.reports[node], h.due[node] = report, true
-	h.filled.Set()
+	r.reports[node] = report
+	r.due[node] = true
+	r.filled.Set()
 }
 
-// leavesData reports whether a node that is down or removed has rows that its host may have reported under a new id.
-// Those of global services wait for the removal, so that a node that goes down usually costs nothing here.
+// leavesData reports whether a node that is down or removed has volumes that another node's report may include. That
+// happens when its host has joined again, under a new id. The volumes of global services only count once the node is
+// removed, so that a node that goes down usually causes no review.
 func leavesData(v state.View, node string) bool {
 	return slices.ContainsFunc(v.VolumesAt(node), func(row *api.Volume) bool {
 		return !row.PerNode || v.Node(node) == nil
@@ -88,89 +90,108 @@ func leavesData(v state.View, node string) bool {
 }
 
 // review has the reports of all nodes that hold volumes evaluated again.
-func (h *holdings) review() {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	for node, report := range h.reports {
+func (r *volumeReports) review() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for node, report := range r.reports {
 		if len(report.Held) > 0 {
-			h.due[node] = true
+			r.due[node] = true
 		}
 	}
-	h.filled.Set()
+	r.filled.Set()
 }
 
 // take returns the nodes whose reports are due, and clears that mark.
-func (h *holdings) take() []string {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	defer clear(h.due)
-	return slices.Collect(maps.Keys(h.due))
+func (r *volumeReports) take() []string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	defer clear(r.due)
+	return slices.Collect(maps.Keys(r.due))
 }
 
 // retry marks the reports of nodes as due again.
-func (h *holdings) retry(nodes []string) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
+func (r *volumeReports) retry(nodes []string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	for _, node := range nodes {
-		h.due[node] = true
+		r.due[node] = true
 	}
-	h.filled.Set()
+	r.filled.Set()
 }
 
 // maxObserved is about the most rows in one log entry.
 const maxObserved = 500
 
 // run evaluates reports until ctx ends.
-func (h *holdings) run(ctx context.Context, store loop.Store, log *slog.Logger) {
-	h.filled.Each(ctx, func() {
-		failed := false
-		for nodes, most := h.take(), maxObserved; len(nodes) > 0 && ctx.Err() == nil; {
-			change, n := h.observe(store.View(), nodes, most)
-			var err error
-			if len(change.Put)+len(change.Delete)+len(change.Reported) > 0 {
-				_, err = store.Propose(ctx, &api.Command{
-					Time: timestamppb.Now(), Kind: &api.Command_ChangeVolumes{ChangeVolumes: change},
-				})
-			}
-			switch refusal, refused := errors.AsType[*state.Refusal](err); {
-			case refused && most > 1:
-				most = 1 // again at once, and each node by itself, so that none holds up the others
-				continue
-			case refused && refusal.Kind != state.Stale:
-				log.Error("cannot record the volumes of a node", "node", nodes[n-1], "error", err)
-			case err != nil:
-				failed = true
-				h.retry(nodes[:n])
-			}
-			nodes = nodes[n:]
-		}
-		if failed {
-			wake.Sleep(ctx, reportAgain)
-		}
-	})
+func (r *volumeReports) run(ctx context.Context, store loop.Store, log *slog.Logger) {
+	r.filled.Each(ctx, func() { r.commitDue(ctx, store, log) })
 }
 
-// observe returns the changes that the reports of the first n of some nodes make together. It ends once it has most
-// rows, and before a node that would change a row again: that one must see the result first.
-func (h *holdings) observe(v state.View, nodes []string, most int) (all *api.ChangeVolumes, n int) {
-	all, keys := &api.ChangeVolumes{}, map[string]bool{}
-	for ; n < len(nodes) && len(keys) < most; n++ {
-		h.mu.Lock()
-		report := h.reports[nodes[n]]
-		h.mu.Unlock()
-		if report == nil || v.Node(nodes[n]) == nil || !v.Cluster().GetVolumesRecorded() {
+// commitDue commits the changes that follow from the reports that are due, in few log entries.
+func (r *volumeReports) commitDue(ctx context.Context, store loop.Store, log *slog.Logger) {
+	nodes := r.take()
+	maxRows := maxObserved
+	needsRetry := false
+	for len(nodes) > 0 && ctx.Err() == nil {
+		change, covered := r.observe(store.View(), nodes, maxRows)
+		err := proposeVolumes(ctx, store, change)
+		_, isRefused := errors.AsType[*state.Refusal](err)
+		switch {
+		case isRefused && maxRows > 1:
+			// Try again at once, with an entry for each node, so that none of them holds up the others.
+			maxRows = 1
+			continue
+		case isFinalRefusal(err):
+			// Only the last of the covered nodes can have rows in this entry.
+			log.Error("cannot record the volumes of a node", "node", nodes[covered-1], "error", err)
+		case err != nil:
+			needsRetry = true
+			r.retry(nodes[:covered])
+		}
+		nodes = nodes[covered:]
+	}
+	if needsRetry {
+		wake.Sleep(ctx, retryPause)
+	}
+}
+
+// proposeVolumes commits a change, unless it is empty.
+func proposeVolumes(ctx context.Context, store loop.Store, change *api.ChangeVolumes) error {
+	if len(change.Put)+len(change.Delete)+len(change.Reported) == 0 {
+		return nil
+	}
+	_, err := store.Propose(ctx, &api.Command{
+		Time: timestamppb.Now(), Kind: &api.Command_ChangeVolumes{ChangeVolumes: change},
+	})
+	return err
+}
+
+// observe merges the changes that follow from the reports of nodes, in their order, until it has maxRows rows. It also
+// returns how many of the nodes it has covered.
+func (r *volumeReports) observe(v state.View, nodes []string, maxRows int) (all *api.ChangeVolumes, covered int) {
+	all = &api.ChangeVolumes{}
+	changed := map[string]bool{} // by the key of the row
+	for i, node := range nodes {
+		if len(changed) >= maxRows {
+			return all, i
+		}
+		r.mu.Lock()
+		report := r.reports[node]
+		r.mu.Unlock()
+		if report == nil || v.Node(node) == nil || !v.Cluster().GetVolumesRecorded() {
 			continue
 		}
-		c := volume.Observe(v, nodes[n], report, time.Now())
+		c := volume.Observe(v, node, report, time.Now())
 		rows := slices.Concat(c.GetPut(), c.GetDelete())
-		if slices.ContainsFunc(rows, func(row *api.Volume) bool { return keys[row.Key()] }) {
-			break
+		if slices.ContainsFunc(rows, func(row *api.Volume) bool { return changed[row.Key()] }) {
+			return all, i // this report must be evaluated against the result of the earlier change
 		}
 		for _, row := range rows {
-			keys[row.Key()] = true
+			changed[row.Key()] = true
 		}
-		all.Put, all.Delete = append(all.Put, c.GetPut()...), append(all.Delete, c.GetDelete()...)
+		all.Put = append(all.Put, c.GetPut()...)
+		all.Delete = append(all.Delete, c.GetDelete()...)
 		all.Reported = append(all.Reported, c.GetReported()...)
 	}
-	return all, n
+	return all, len(nodes)
 }

@@ -67,9 +67,10 @@ func (w *wakes) run(ctx context.Context, store loop.Store, log *slog.Logger) {
 				}
 			})
 		}
-		if work.Wait(); len(failures) > 0 {
+		work.Wait()
+		if len(failures) > 0 {
 			log.Debug("cannot wake a service; retrying", "error", <-failures)
-			if wake.Sleep(ctx, reportAgain) {
+			if wake.Sleep(ctx, retryPause) {
 				w.filled.Set()
 			}
 		}

@@ -22,10 +22,10 @@ import (
 )
 
 const (
-	// openWithin is how long it may take until a node has joined.
-	openWithin = 20 * time.Second
-	// openAgain is the pause before another attempt.
-	openAgain = 200 * time.Millisecond
+	// openTimeout is how long it may take until a node has joined.
+	openTimeout = 20 * time.Second
+	// retryPause is the pause before another attempt.
+	retryPause = 200 * time.Millisecond
 	// maxPurpose is the maximum length of a command line in an event, in bytes.
 	maxPurpose = 1000
 )
@@ -93,34 +93,52 @@ func (x *Exchange) Operator(ctx context.Context, stream frames) error {
 // as it says that the service is waking. The node does nothing before it gets the first frame, so nothing happens
 // twice.
 func (x *Exchange) open(ctx context.Context, start *api.TunnelStart) (*tunnel, *api.TunnelTask, error) {
-	var console *api.TunnelConsole
-	if c := start.GetConsole(); c != nil {
-		console = &api.TunnelConsole{Release: c.Release}
-	}
-	for deadline := time.Now().Add(openWithin); ; {
-		within, stop := context.WithDeadline(ctx, deadline)
-		own, end := context.WithCancel(ctx)
-		t := &tunnel{make(chan *api.TunnelFrame), make(chan *api.TunnelFrame), nil, own.Done(), end}
-		id := x.add(t)
-		task, err := x.Open(within, &api.OpenTunnelRequest{
-			Id: id, Engine: x.Engine, Target: start.Target, Purpose: purpose(start), Repeats: start.GetPort() != nil,
-			Archive: start.GetArchive(), Console: console,
-		})
-		stop()
-		joined := x.take(id) == nil
-		switch {
-		case err == nil && joined:
+	deadline := time.Now().Add(openTimeout)
+	for {
+		t, task, err := x.tryOpen(ctx, start, deadline)
+		if err == nil {
 			return t, task, nil
-		case err == nil:
-			err = connect.NewError(connect.CodeInternal, errors.New("the node has not joined"))
-		case apiconnect.ReasonOf(err) == reasonWaking:
-			deadline = time.Now().Add(openWithin)
 		}
-		t.end() // the node may have joined nevertheless
-		if connect.CodeOf(err) != connect.CodeUnavailable || !wake.Sleep(ctx, openAgain) || time.Until(deadline) <= 0 {
+		if connect.CodeOf(err) != connect.CodeUnavailable {
+			return nil, nil, err
+		}
+		if apiconnect.ReasonOf(err) == reasonWaking { // the leader limits how long that may take
+			deadline = time.Now().Add(openTimeout)
+		}
+		if !wake.Sleep(ctx, retryPause) || time.Until(deadline) <= 0 {
 			return nil, nil, err
 		}
 	}
+}
+
+// tryOpen makes one attempt to have a node join a new tunnel before the deadline. The tunnel lasts until ctx ends.
+func (x *Exchange) tryOpen(
+	ctx context.Context, start *api.TunnelStart, deadline time.Time,
+) (*tunnel, *api.TunnelTask, error) {
+	lifetime, end := context.WithCancel(ctx)
+	t := &tunnel{
+		toNode: make(chan *api.TunnelFrame), toUser: make(chan *api.TunnelFrame), ended: lifetime.Done(), end: end,
+	}
+	id := x.add(t)
+	request := &api.OpenTunnelRequest{
+		Id: id, Engine: x.Engine, Target: start.Target, Purpose: purpose(start), Repeats: start.GetPort() != nil,
+		Archive: start.GetArchive(),
+	}
+	if c := start.GetConsole(); c != nil {
+		request.Console = &api.TunnelConsole{Release: c.Release}
+	}
+	attempt, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
+	task, err := x.Open(attempt, request)
+	hasJoined := x.take(id) == nil // a node takes the tunnel when it joins
+	if err == nil && !hasJoined {
+		err = connect.NewError(connect.CodeInternal, errors.New("the node has not joined"))
+	}
+	if err != nil {
+		t.end() // the node may have joined nevertheless
+		return nil, nil, err
+	}
+	return t, task, nil
 }
 
 // reasonWaking is the value of api.ReasonHeader that marks the errors of Waking.

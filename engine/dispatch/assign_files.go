@@ -1,0 +1,104 @@
+package dispatch
+
+import (
+	"slices"
+	"unicode/utf8"
+
+	"orch/engine/api"
+	"orch/engine/security/access"
+	"orch/engine/spec"
+	"orch/engine/state"
+)
+
+// provide gives an assignment its secrets, its configs and its rights to images, and returns the values of the secrets
+// by name. declared is the command in the service's spec.
+func (a assigner) provide(
+	as *api.Assignment, svc *api.Service, names api.TaskNames, declared []string,
+) map[string]string {
+	as.ImageRights = access.ImageRights(a.view, svc.Stack, as.Spec)
+	values := map[string]string{}
+	var secrets []*api.TaskFile
+	for _, ref := range as.Spec.GetSecrets() {
+		f := a.secret(svc, ref)
+		if f == nil {
+			continue
+		}
+		values[ref.Name] = string(f.Content)
+		if !ref.ValueOnly {
+			secrets = append(secrets, f)
+		}
+	}
+	fillSecrets(as, declared, values)
+	for _, ref := range as.Spec.GetConfigs() {
+		if c := a.config(svc, ref); c != nil {
+			text := api.FillSecrets(names.Fill(string(c.Content)), values)
+			as.Files = append(as.Files, &api.TaskFile{
+				Name: ref.Name, Path: ref.Path, Mode: ref.Mode, Content: []byte(text), OnChange: ref.OnChange,
+				Writable: ref.Writable, Folder: ref.Folder, IsLink: ref.IsLink, IsFolder: ref.IsFolder,
+				Private: c.Private,
+			})
+		}
+	}
+	as.Files = append(as.Files, secrets...)
+	return values
+}
+
+// fillSecrets gives an assignment the values of its secrets. The run of a job may have a command of its own, with text
+// from anywhere, such as an event. So only the words of the declared command are filled in.
+func fillSecrets(as *api.Assignment, declared []string, values map[string]string) {
+	// The agent fills in the secrets of health checks and sidecars itself.
+	names := api.CommandSecrets(as.Spec)
+	for _, ref := range as.Spec.GetSecrets() {
+		if ref.ValueOnly { // the agent has to conceal it, and finds the others in their files
+			names = append(names, ref.Name)
+		}
+	}
+	for _, name := range names {
+		if value, ok := values[name]; ok && utf8.ValidString(value) { // other text couldn't be sent
+			if as.SecretValues == nil {
+				as.SecretValues = map[string]string{}
+			}
+			as.SecretValues[name] = value
+		}
+	}
+	command := as.Spec.GetCommand()
+	as.Spec, as.SecretEnv = api.FillProgram(as.Spec, values)
+	for i, word := range command {
+		if api.HasSecret(word) && !slices.Contains(declared, word) {
+			as.Spec.Command[i] = word // puts the placeholder back, in the copy that FillProgram has made
+		}
+	}
+}
+
+// config returns the config's content that a version refers to, from the newest release that has
+// it, or nil.
+func (a assigner) config(svc *api.Service, ref *api.FileRef) *api.ConfigSpec {
+	all := a.view.Releases(svc.Stack)
+	for i := len(all) - 1; i >= 0; i-- {
+		if c := spec.Find(all[i].Spec.Configs, ref.Name); c != nil && c.Digest == ref.Digest {
+			return c
+		}
+	}
+	a.log.Error("cannot find the content of a config", "service", svc.Id, "config", ref.Name)
+	return nil
+}
+
+// secret returns the secret's decrypted value that a version refers to, or nil.
+func (a assigner) secret(svc *api.Service, ref *api.FileRef) *api.TaskFile {
+	for _, stack := range []string{svc.Stack, ""} { // "" has the cluster's secrets
+		for _, s := range a.view.SecretValues(stack, ref.Name) {
+			if s.Digest != ref.Digest {
+				continue
+			}
+			value, err := a.open(state.SecretID(stack, ref.Name), s.Sealed)
+			if err != nil {
+				a.log.Error("cannot decrypt a secret", "service", svc.Id, "secret", ref.Name, "error", err)
+				return nil
+			}
+			return &api.TaskFile{
+				Name: ref.Name, Path: ref.Path, Mode: ref.Mode, Content: value, Secret: true, OnChange: ref.OnChange,
+			}
+		}
+	}
+	return nil
+}
