@@ -31,7 +31,8 @@ func (s *Server) ChangeAllowance(
 			"grants and limits can't be changed until all engines are upgraded: `orch upgrade` upgrades them")
 	}
 	isRegistry := func(grant string) bool { return strings.HasPrefix(grant, confine.Registry) }
-	if !v.Cluster().GetRegistriesRecorded() && slices.ContainsFunc(r.Msg.Revoke, isRegistry) { // it would come back
+	// The upgrade would bring such a grant back.
+	if !v.Cluster().GetRegistriesRecorded() && slices.ContainsFunc(r.Msg.Revoke, isRegistry) {
 		return nil, blocked(
 			"grants for registries can't be revoked until all engines are upgraded: `orch upgrade` upgrades them")
 	}
@@ -54,7 +55,8 @@ func (s *Server) ChangeAllowance(
 // findHolder returns the holder that a name stands for, if that is limited to stacks. A trust rule needs its prefix
 // only if an operator has the same name.
 func findHolder(v state.View, name string) (string, error) {
-	holder, o := name, v.Operator(name)
+	holder := name
+	o := v.Operator(name)
 	if o == nil && v.CiRule(name) != nil {
 		holder = state.CiHolder(name)
 	}
@@ -62,12 +64,17 @@ func findHolder(v state.View, name string) (string, error) {
 	switch {
 	case len(patterns) > 0:
 		return holder, nil
-	case !exists && state.Holder(o) != "":
+	case !exists && state.Holder(o) != "": // it has logged in, so its trust rule or login role is the holder
 		return "", invalid("operator %q has the grants and limits of %s: use that name", name, state.Holder(o))
 	case exists || o != nil:
 		return "", blocked("%s isn't limited to stacks, so "+
 			"grants and limits don't apply to it; only the role deploy with stacks is confined", holder)
 	}
+	return "", unknownHolder(v, name)
+}
+
+// unknownHolder returns the error for a name that stands for no holder, with a suggestion.
+func unknownHolder(v state.View, name string) error {
 	hint := "`orch operator inspect` lists those that are limited to stacks"
 	if near := spelling.Nearest(name, v.Holders()); near != "" {
 		hint = fmt.Sprintf("did you mean %q?", near)
@@ -78,7 +85,7 @@ func findHolder(v state.View, name string) (string, error) {
 	if strings.HasPrefix(name, state.GroupHolder) {
 		noun = "login role"
 	}
-	return "", connect.NewError(connect.CodeNotFound, fmt.Errorf("there is no %s %q; %s", noun, name, hint))
+	return connect.NewError(connect.CodeNotFound, fmt.Errorf("there is no %s %q; %s", noun, name, hint))
 }
 
 // ListAllowances returns the allowance of every holder that is limited to stacks, even if it is empty.

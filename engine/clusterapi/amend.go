@@ -49,18 +49,21 @@ func (s *Server) RollbackService(
 		return nil, s.draftError(err)
 	}
 	out, err := s.previewOrCommit(ctx, d, r.Msg.Confirm)
-	if err == nil && r.Msg.Confirm {
+	if err == nil && r.Msg.Confirm { // a preview says which release and commit this one service returns to
 		_, name := spec.SplitServiceID(r.Msg.Service)
-		out.Msg.Repeats, out.Msg.Source = d.Release.Origins[name], spec.ServiceSource(out.Msg.Source, name)
+		out.Msg.Repeats = d.Release.Origins[name]
+		out.Msg.Source = spec.ServiceSource(out.Msg.Source, name)
 	}
 	return out, err
 }
 
-// previewOrCommit commits a draft that may change mounts or, in a dry run, returns what it would change.
+// previewOrCommit commits a draft that may change mounts or, in a dry run, returns what it would change. Despite
+// its name, the field Confirm of these requests asks for a dry run.
 func (s *Server) previewOrCommit(
 	ctx context.Context, d *draft.Draft, dryRun bool,
 ) (*connect.Response[api.ApplyResponse], error) {
-	detached := s.detached(ctx, d, false) // the web UI previews rollbacks whenever it shows their buttons
+	// Measuring would take too long: the web UI previews rollbacks whenever it shows their buttons.
+	detached := s.detached(ctx, d, withoutSizes)
 	if dryRun {
 		out := unconfirmed(d)
 		out.Warnings, out.Detached = d.Warnings, detached
@@ -126,6 +129,7 @@ func (s *Server) SetStack(
 	if v.Stack(r.Msg.Name) == nil {
 		return nil, notFound(v, "stack", r.Msg.Name)
 	}
+	// If other stacks still use its networks, Apply refuses the removal with a message of its own.
 	if r.Msg.Action == api.StackRemove && !r.Msg.Force && v.StillUsed(r.Msg.Name, nil) == "" {
 		if err := draft.CheckRemoval(v, r.Msg.Name); err != nil {
 			return nil, s.draftError(err)

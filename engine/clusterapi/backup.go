@@ -43,7 +43,8 @@ func (s *Server) ListBackups(
 	return connect.NewResponse(out), nil
 }
 
-// addRetries starts the problems of statuses with the reason for which restic repeats a request.
+// addRetries asks the nodes of open runs whether restic is retrying a request to the target. If so, it puts the reason
+// in front of the status's problem.
 func (s *Server) addRetries(ctx context.Context, statuses []*api.BackupStatus) {
 	var asking sync.WaitGroup
 	defer asking.Wait()
@@ -90,7 +91,8 @@ func (s *Server) DeleteBackups(
 	out := &api.DeleteBackupsResponse{}
 	err := s.changeBackups(ctx, r.Msg.Subject, func(v state.View) (*api.ChangeBackups, error) {
 		c, err := backup.Delete(v, r.Msg.Subject, r.Msg.Ids, time.Now())
-		if out.Backups = c.GetPut(); err != nil || r.Msg.DryRun {
+		out.Backups = c.GetPut()
+		if err != nil || r.Msg.DryRun {
 			return nil, err
 		}
 		var ids []string
@@ -136,7 +138,7 @@ func (s *Server) WatchBackupRun(
 	for {
 		v := s.Store.View()
 		run := v.BackupRun(r.Msg.Subject, r.Msg.Run)
-		if run == nil && last.GetRecording() { // newer runs have pushed it out
+		if run == nil && last.GetRecording() { // newer runs have replaced it while the state was being backed up
 			run = last.Run
 		}
 		if run == nil {
@@ -149,7 +151,8 @@ func (s *Server) WatchBackupRun(
 				return err
 			}
 		}
-		if last = status; !run.Open() && !status.Recording {
+		last = status
+		if !run.Open() && !status.Recording {
 			return nil
 		}
 		select {
@@ -178,19 +181,28 @@ func runStatus(v state.View, run *api.BackupRun, progress *api.BackupWork, now t
 	case run.Kind == api.RunVerify:
 		status.Backup = v.Backup(run.Subject, run.Backup.GetId())
 	case run.Kind == api.RunBackup && run.Outcome == api.OutcomeSucceeded:
-		if status.Backup = v.Backup(run.Subject, run.Work.Snapshot); run.Subject == api.ClusterSubject {
-			break
-		}
-		over, failure := backup.Recorded(v, run)
-		if !over && now.Sub(run.EndedAt.AsTime()) >= recordTimeout {
-			over, failure = true, phrase.RunTimedOut(recordTimeout)
-		}
-		if status.Recording = !over; failure != nil {
-			status.Warning = fmt.Sprintf("a cluster that is restored from %q would not know this backup yet, because "+
-				"the backup of the cluster's state failed: %s", run.Target, phrase.Text(failure))
+		status.Backup = v.Backup(run.Subject, run.Work.Snapshot)
+		if run.Subject != api.ClusterSubject {
+			addRecording(v, status, now)
 		}
 	}
 	return status
+}
+
+// addRecording says whether a volume's new backup still waits to be recorded in a backup of the cluster's state.
+// Until then, a cluster that is restored from the target wouldn't know it.
+func addRecording(v state.View, status *api.BackupRunStatus, now time.Time) {
+	run := status.Run
+	isOver, failure := backup.Recorded(v, run)
+	if !isOver && now.Sub(run.EndedAt.AsTime()) >= recordTimeout {
+		isOver = true
+		failure = phrase.RunTimedOut(recordTimeout)
+	}
+	status.Recording = !isOver
+	if failure != nil {
+		status.Warning = fmt.Sprintf("a cluster that is restored from %q would not know this backup yet, because "+
+			"the backup of the cluster's state failed: %s", run.Target, phrase.Text(failure))
+	}
 }
 
 // progressOfRun returns how far the node of a run has come, or nil if it doesn't answer in time.

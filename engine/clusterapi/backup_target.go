@@ -27,7 +27,7 @@ func (s *Server) PutBackupTarget(
 	audit.Describe(ctx, &api.AuditEntry{Detail: c.Target.Url})
 	out, err := c.Test(ctx, v, s.Nodes, s.NodeID)
 	if err == nil {
-		err = c.CheckSince(v, s.Store.View())
+		err = c.CheckSince(v, s.Store.View()) // the state may have changed during the test
 	}
 	if err != nil {
 		return nil, connect.NewError(connect.CodeFailedPrecondition, err)
@@ -48,7 +48,8 @@ func (s *Server) PutBackupTarget(
 }
 
 func withoutSecrets(t *api.BackupTarget) *api.BackupTarget {
-	if t = proto.CloneOf(t); t != nil {
+	t = proto.CloneOf(t)
+	if t != nil {
 		t.Sealed = nil
 	}
 	return t

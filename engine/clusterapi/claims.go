@@ -11,11 +11,19 @@ import (
 	"orch/engine/state"
 )
 
-// isClaiming reports whether a command can add to the View.PossibleSpecs of the running stacks, or to their consoles.
-// No other command and no loop can, so the rules between stacks hold if these are checked and committed one at a time.
+// isClaiming reports whether a command can make a stack use more ports, routes or resources: whether it adds to the
+// View.PossibleSpecs of the running stacks, or to their consoles. No other command and no loop can, so the rules
+// between stacks hold if these are checked and committed one at a time.
 func isClaiming(c *api.Command) bool {
-	return c.GetPutRelease() != nil || c.GetSetStack().GetAction() == api.StackStart ||
-		c.GetSignalRollout().GetSignal() == api.SignalRetry || c.GetStartConsole() != nil
+	switch kind := c.GetKind().(type) {
+	case *api.Command_PutRelease, *api.Command_StartConsole:
+		return true
+	case *api.Command_SetStack:
+		return kind.SetStack.GetAction() == api.StackStart
+	case *api.Command_SignalRollout:
+		return kind.SignalRollout.GetSignal() == api.SignalRetry
+	}
+	return false
 }
 
 // checkClaims returns an error if a command would take a port or a route of another stack, or exceed the caller's
@@ -38,6 +46,7 @@ func (s *Server) checkClaims(ctx context.Context, v state.View, c *api.Command) 
 	return s.draftError(draft.CheckClaims(ctx, v, put.Release.Spec, put.KeepStopped))
 }
 
+// checkStart returns an error if another stack has taken a port or a route of a stack while that was stopped.
 func checkStart(ctx context.Context, v state.View, stack string) error {
 	if !v.Stack(stack).GetStopped() {
 		return nil
@@ -47,7 +56,7 @@ func checkStart(ctx context.Context, v state.View, stack string) error {
 		return nil
 	}
 	code := connect.CodeFailedPrecondition
-	if holderOf(ctx, v) != "" {
+	if isConfined(ctx, v) {
 		code = connect.CodePermissionDenied
 	}
 	return connect.NewError(code, fmt.Errorf("cannot start stack %q:\n%w\n"+

@@ -61,25 +61,26 @@ func (s *Server) UnlockKey(
 	return connect.NewResponse(&api.UnlockKeyResponse{Key: datadir.UnlockKey(key).String()}), nil
 }
 
-// chunk is the size of a message of a backup, in bytes.
-const chunk = 256 << 10
+// chunkSize is the size of a message of a backup, in bytes.
+const chunkSize = 256 << 10
 
-// recordWithin is how long a backup waits for its audit entry.
-const recordWithin = 2 * time.Second
+// auditTimeout is how long a backup waits for its audit entry.
+const auditTimeout = 2 * time.Second
 
 // Backup streams a backup of the cluster.
 func (s *Server) Backup(
 	ctx context.Context, _ *connect.Request[api.BackupRequest], out *connect.ServerStream[api.BackupChunk],
 ) error {
-	recorded, cancel := context.WithTimeout(ctx, recordWithin)
-	if err := s.record(recorded); err != nil { // which may be broken
+	auditCtx, cancel := context.WithTimeout(ctx, auditTimeout)
+	// A cluster that can't commit anything must still be able to hand out a backup.
+	if err := s.record(auditCtx); err != nil {
 		s.Logger.Warn("the audit lacks a backup", "operator", ca.From(ctx).ID, "error", err)
 	}
 	cancel()
 	r, w := io.Pipe()
 	go func() { w.CloseWithError(backup.Write(w, s.Store.View(), s.Key, s.Version)) }() // ends when r is closed
 	defer r.Close()
-	buf := make([]byte, chunk)
+	buf := make([]byte, chunkSize)
 	for {
 		n, err := io.ReadFull(r, buf)
 		if n > 0 {
@@ -87,11 +88,10 @@ func (s *Server) Backup(
 				return err
 			}
 		}
-		switch err {
-		case nil:
-		case io.EOF, io.ErrUnexpectedEOF:
+		if err == io.EOF || err == io.ErrUnexpectedEOF { // the last chunk is shorter
 			return nil
-		default:
+		}
+		if err != nil {
 			return err
 		}
 	}

@@ -21,10 +21,10 @@ func (s *Server) ListConfigs(
 		return nil, notFound(v, "stack", name)
 	}
 	for _, st := range v.Stacks() {
-		if st.Removed || r.Msg.Stack != "" && r.Msg.Stack != st.Name {
+		if st.Removed || !matchesFilter(r.Msg.Stack, st.Name) {
 			continue
 		}
-		stack := s.withheld(ctx, v, st.Name).Conceal(draft.Effective(v, st))
+		stack := s.privateConfigs(ctx, v, st.Name).Conceal(draft.Effective(v, st))
 		for _, c := range stack.GetConfigs() {
 			out.Configs = append(out.Configs, configStatus(v, stack, c))
 		}
@@ -35,17 +35,11 @@ func (s *Server) ListConfigs(
 func configStatus(v state.View, stack *api.StackSpec, c *api.ConfigSpec) *api.ConfigStatus {
 	out := &api.ConfigStatus{Stack: stack.Name, Config: c}
 	for _, svc := range stack.Services {
-		isIt := func(f *api.FileRef) bool { return f.Name == c.Name }
-		mounts := slices.ContainsFunc(svc.Task.GetConfigs(), isIt) ||
-			slices.ContainsFunc(stack.Volumes, func(vol *api.VolumeSpec) bool {
-				return slices.ContainsFunc(vol.Files, isIt) && spec.Mounts(svc.Task, vol.Name)
-			})
-		if mounts || slices.ContainsFunc(svc.Routes, func(r *api.RouteSpec) bool {
-			return slices.Contains(spec.RouteConfigs(r), c.Name)
-		}) {
+		if usesConfig(stack, svc, c.Name) {
 			out.Services = append(out.Services, svc.Name)
 		}
 	}
+	// Find the release since which the content has stayed the same.
 	for _, r := range v.Releases(stack.Name) { // oldest first
 		switch old := spec.Find(r.Spec.GetConfigs(), c.Name); {
 		case old == nil || old.Digest != c.Digest:
@@ -55,4 +49,20 @@ func configStatus(v state.View, stack *api.StackSpec, c *api.ConfigSpec) *api.Co
 		}
 	}
 	return out
+}
+
+// usesConfig reports whether a service has a config as a file of its tasks, in a volume that they mount, or in a route.
+func usesConfig(stack *api.StackSpec, svc *api.ServiceSpec, config string) bool {
+	isConfig := func(f *api.FileRef) bool { return f.Name == config }
+	if slices.ContainsFunc(svc.Task.GetConfigs(), isConfig) {
+		return true
+	}
+	for _, vol := range stack.Volumes {
+		if slices.ContainsFunc(vol.Files, isConfig) && spec.Mounts(svc.Task, vol.Name) {
+			return true
+		}
+	}
+	return slices.ContainsFunc(svc.Routes, func(r *api.RouteSpec) bool {
+		return slices.Contains(spec.RouteConfigs(r), config)
+	})
 }

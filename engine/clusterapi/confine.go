@@ -18,11 +18,12 @@ import (
 	"orch/engine/state"
 )
 
-// confinement is what applies to a caller who is limited to stacks.
+// confinement is what applies to a caller who is limited to stacks. Whatever its services can access outside these
+// stacks, such as a host's folder, is a reach, and needs one of its grants.
 type confinement struct {
 	view     state.View
 	operator string
-	holder   string
+	holder   string           // see holderOf
 	stacks   []*api.StackSpec // that it may change, sorted by name
 	grants   []string
 }
@@ -34,6 +35,9 @@ func holderOf(ctx context.Context, v state.View) string {
 	}
 	return ""
 }
+
+// isConfined reports whether the caller in ctx is limited to stacks.
+func isConfined(ctx context.Context, v state.View) bool { return holderOf(ctx, v) != "" }
 
 // confinementOf returns the confinement of the caller in ctx, or nil if it isn't limited to stacks.
 func confinementOf(ctx context.Context, v state.View) *confinement {
@@ -48,15 +52,26 @@ func confinementOf(ctx context.Context, v state.View) *confinement {
 			continue
 		}
 		if s := draft.Effective(v, st); s != nil {
-			c.stacks, names = append(c.stacks, s), append(names, st.Name)
+			c.stacks = append(c.stacks, s)
+			names = append(names, st.Name)
 		}
 	}
-	// Without the key, the URLs of notify() are missing, which don't matter to a specification.
-	c.grants = slices.Concat(grants.Upgrade{}.Allowance(v, holder).GetGrants(), confine.Among(names))
+	// An Upgrade without a key can't derive the grants for the URLs of notify(), but no specification needs those.
+	allowance := grants.Upgrade{}.Allowance(v, holder)
+	c.grants = slices.Concat(allowance.GetGrants(), confine.Among(names)) // its stacks may always use one another
 	return c
 }
 
-// admit is the draft.Builder.Admit of all plans and releases that operators ask for.
+// ownsStack reports whether a stack exists, and the caller may change it.
+func (c *confinement) ownsStack(name string) bool { return spec.Find(c.stacks, name) != nil }
+
+// checkReaches returns an error that lists the reaches for which the caller has no grant, or nil.
+func (c *confinement) checkReaches(all []*api.Reach) error {
+	return confine.Refuse(c.holder, c.grants, all)
+}
+
+// admit checks the next release of a stack against the caller's grants and limits, and returns the caller's holder, if
+// it is confined. It is the draft.Builder.Admit of all plans and releases that operators ask for.
 func (s *Server) admit(ctx context.Context, v state.View, next *api.StackSpec) (holder string, err error) {
 	c := confinementOf(ctx, v)
 	if c == nil {
@@ -81,6 +96,7 @@ func recheckLimits(ctx context.Context, v state.View, next *api.StackSpec) error
 	return c.refuse(fmt.Sprintf("deploy stack %q like this", next.Name), c.checkLimits(next))
 }
 
+// checkGrants returns an error if a stack reaches anything that the caller has no grant for.
 func (c *confinement) checkGrants(next *api.StackSpec) error {
 	all := grants.Reaches(c.view, c.withJoinedNetworks(next))
 	// A Docker volume keeps the options that it was created with, whatever later releases declare.
@@ -89,26 +105,28 @@ func (c *confinement) checkGrants(next *api.StackSpec) error {
 			return !vol.External && !old.External && spec.IsSameVolume(old.Name, vol.Name)
 		})
 	}
-	return confine.Refuse(c.holder, c.grants, all)
+	return c.checkReaches(all)
 }
 
 func (c *confinement) checkLimits(next *api.StackSpec) error {
 	return confine.CheckLimits(c.view.Allowance(c.holder), c.usage(), next)
 }
 
+// usage returns what counts against the caller's limits: its stacks, and the memory of their consoles.
 func (c *confinement) usage() confine.Usage {
 	usage := confine.Usage{Stacks: c.stacks, Nodes: len(c.view.Nodes()), Possible: map[string][]*api.ServiceSpec{}}
 	for _, s := range c.stacks {
 		usage.Possible[s.Name] = c.view.PossibleSpecs(s.Name)
 	}
 	for _, t := range c.view.Consoles() {
-		if stack, _ := spec.SplitServiceID(t.ServiceId); state.Live(t) && spec.Find(c.stacks, stack) != nil {
+		if stack, _ := spec.SplitServiceID(t.ServiceId); state.Live(t) && c.ownsStack(stack) {
 			usage.Consoles += float64(c.view.Version(t.ServiceId, t.Version).GetTask().GetResources().GetMemoryLimit())
 		}
 	}
 	return usage
 }
 
+// refuse returns the error for an action that the caller may not take, or nil if why is nil.
 func (c *confinement) refuse(action string, why error) error {
 	if why == nil {
 		return nil
@@ -150,13 +168,14 @@ func mayEnter(ctx context.Context, v state.View, serviceID string, task *api.Tas
 	if task == nil {
 		return c.refuse(action, errors.New("the task's version is no longer kept"))
 	}
-	return c.refuse(action, confine.Refuse(c.holder, c.grants, c.taskReaches(stack, name, task)))
+	return c.refuse(action, c.checkReaches(c.taskReaches(stack, name, task)))
 }
 
 // taskReaches returns what a program reaches from inside a task of the service with a name.
 func (c *confinement) taskReaches(stack, name string, task *api.TaskSpec) []*api.Reach {
 	// A task only names its volumes, networks and secrets. Its release declares them, and may not be the newest.
-	all, version := confine.TaskReaches(spec.Find(c.stacks, stack), name, task), spec.Version(task)
+	all := confine.TaskReaches(spec.Find(c.stacks, stack), name, task)
+	version := spec.Version(task)
 	for _, r := range c.view.Releases(stack) {
 		if svc := spec.Find(r.Spec.GetServices(), name); svc != nil && spec.Version(svc.Task) == version {
 			all = append(all, confine.TaskReaches(r.Spec, name, task)...)
@@ -171,7 +190,7 @@ func (c *confinement) taskReaches(stack, name string, task *api.TaskSpec) []*api
 // addMissingGrants tells a confined caller what it may not do with a service in one of its own stacks.
 func addMissingGrants(ctx context.Context, v state.View, out *api.InspectServiceResponse) {
 	c, svc := confinementOf(ctx, v), out.Service
-	if c == nil || spec.Find(c.stacks, svc.Stack) == nil {
+	if c == nil || !c.ownsStack(svc.Stack) {
 		return
 	}
 	if err := c.checkGrants(draft.WithOwnSecrets(v, spec.Find(c.stacks, svc.Stack))); err != nil {
@@ -192,12 +211,15 @@ func changedReaches(v state.View, d *draft.Draft) []*api.Reach {
 	if st := v.Stack(d.Release.Stack); st != nil && !st.Removed {
 		before = grants.Reaches(v, draft.Effective(v, st))
 	}
-	return slices.DeleteFunc(grants.Reaches(v, d.Release.Spec), func(r *api.Reach) bool {
-		isChanged := slices.ContainsFunc(d.Changes, func(c *api.Change) bool {
+	var changed []*api.Reach
+	for _, r := range grants.Reaches(v, d.Release.Spec) {
+		serviceChanges := slices.ContainsFunc(d.Changes, func(c *api.Change) bool {
 			return c.Name == r.Service && (c.Kind == api.KindService || c.Kind == api.KindJob)
 		})
-		return !isChanged && slices.ContainsFunc(before, func(old *api.Reach) bool {
-			return old.Service == r.Service && old.Grant == r.Grant
-		})
-	})
+		isSame := func(old *api.Reach) bool { return old.Service == r.Service && old.Grant == r.Grant }
+		if serviceChanges || !slices.ContainsFunc(before, isSame) {
+			changed = append(changed, r)
+		}
+	}
+	return changed
 }

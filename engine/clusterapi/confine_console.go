@@ -1,7 +1,6 @@
 package clusterapi
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,16 +25,23 @@ func mayStartConsole(ctx context.Context, v state.View, svc *api.Service, releas
 			assigned.Networks = append(assigned.Networks, n)
 		}
 	}
-	why := confine.Refuse(c.holder, c.grants, confine.TaskReaches(assigned, svc.Name, task))
-	if release != 0 { // its volumes and secrets may have passed to a privileged service since
-		why = cmp.Or(why, c.checkGrants(draft.WithOwnSecrets(v, v.Release(svc.Stack, release).Spec)),
-			c.checkGrants(draft.Effective(v, v.Stack(svc.Stack))))
+	action := fmt.Sprintf("open a console of %q", svc.Id)
+	if err := c.checkReaches(confine.TaskReaches(assigned, svc.Name, task)); err != nil {
+		return c.refuse(action, err)
 	}
-	return c.refuse(fmt.Sprintf("open a console of %q", svc.Id), why)
+	if release == 0 {
+		return nil
+	}
+	// The volumes and secrets of the selected release may have passed to a privileged service since. So the caller
+	// needs the grants for the whole stack, both as it was then and as it is now.
+	if err := c.checkGrants(draft.WithOwnSecrets(v, v.Release(svc.Stack, release).Spec)); err != nil {
+		return c.refuse(action, err)
+	}
+	return c.refuse(action, c.checkGrants(draft.Effective(v, v.Stack(svc.Stack))))
 }
 
 // mayEnterConsole returns an error if the caller is confined, and a task is another operator's console. A console
-// outlives releases, so none of them may tell any more what it reaches.
+// can outlive its release, and then there is no telling what it reaches.
 func mayEnterConsole(ctx context.Context, v state.View, t *api.Task) error {
 	if t.Console == nil {
 		return nil

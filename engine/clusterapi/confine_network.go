@@ -13,43 +13,68 @@ import (
 	"orch/engine/state"
 )
 
-// mayFindNetwork is the draft.Builder.MayFindNetwork of all operators. A team finds the networks of its own stacks, and
-// shared ones, for which it still needs a grant. Nobody else finds a team's network, as a team could give it any name.
+// mayFindNetwork reports whether the name of an external network in the caller's Compose file may resolve to network n
+// of another stack. It is the draft.Builder.MayFindNetwork of all operators.
 func mayFindNetwork(ctx context.Context, v state.View, n *api.Network) bool {
-	isConfined := holderOf(ctx, v) != ""
-	switch {
-	case isConfined && access.MayChange(v, ca.From(ctx), n.Stack) == nil:
-		return true
-	case slices.ContainsFunc(v.Releases(n.Stack), func(r *api.Release) bool { return r.ConfinedTo != "" }):
+	isTeam := isConfined(ctx, v)
+	if isTeam && access.MayChange(v, ca.From(ctx), n.Stack) == nil {
+		return true // it belongs to one of the team's own stacks
+	}
+	// Nobody else finds a team's network, because the team could give it any name.
+	isByTeam := func(r *api.Release) bool { return r.ConfinedTo != "" }
+	if slices.ContainsFunc(v.Releases(n.Stack), isByTeam) {
 		return false
 	}
-	return !isConfined || n.Spec.GetShared()
+	if isTeam {
+		return n.Spec.GetShared() // it still needs a grant to join it
+	}
+	return true
 }
 
-// withJoinedNetworks returns a stack whose networks show where the names of its services need grants. Its own network
-// counts as shared if stacks outside the team have joined it by its name under Compose. Its tasks aren't on the network
-// of another of the team's stacks if that is neither shared nor joined like that.
+// withJoinedNetworks returns a copy of a stack for the check of its grants. The names of services need grants on
+// networks that stacks outside the team can see. Under Compose, a stack can join a network that isn't marked as shared,
+// so the copy is changed to show who really is on each network.
 func (c *confinement) withJoinedNetworks(next *api.StackSpec) *api.StackSpec {
-	isForeign := func(user string) bool {
-		stack, _ := spec.SplitServiceID(user)
-		return stack != next.Name && spec.Find(c.stacks, stack) == nil
-	}
-	isJoined := func(row *api.Network) bool {
-		return row != nil && slices.ContainsFunc(c.view.UsersElsewhere(row), isForeign)
-	}
 	next = proto.CloneOf(next)
 	for _, n := range next.Networks {
-		if !n.External {
-			n.Shared = n.Shared || isJoined(c.view.Network(state.NetworkID(next.Name, n.Name)))
+		if n.External {
+			// Names on a network that only the team uses need no grants.
+			if c.isPrivateToTeam(c.view.Network(n.Name), next.Name) {
+				leaveNetwork(next, n.Name)
+			}
 			continue
 		}
-		row := c.view.Network(n.Name)
-		if row == nil || spec.Find(c.stacks, row.Stack) == nil || row.Spec.GetShared() || isJoined(row) {
-			continue
-		}
-		for _, svc := range next.Services {
-			svc.Task.Networks = slices.DeleteFunc(svc.Task.Networks, func(name string) bool { return name == n.Name })
+		// The stack's own network counts as shared once an outsider has joined it.
+		if !n.Shared {
+			n.Shared = c.hasOutsiders(c.view.Network(state.NetworkID(next.Name, n.Name)), next.Name)
 		}
 	}
 	return next
+}
+
+// isPrivateToTeam reports whether a network, which may be nil, belongs to the team, and nobody else can be on it.
+func (c *confinement) isPrivateToTeam(n *api.Network, deployed string) bool {
+	if n == nil || !c.ownsStack(n.Stack) {
+		return false
+	}
+	return !n.Spec.GetShared() && !c.hasOutsiders(n, deployed)
+}
+
+// hasOutsiders reports whether a stack outside the team has joined a network, which may be nil. The stack that is being
+// deployed counts as one of the team's.
+func (c *confinement) hasOutsiders(n *api.Network, deployed string) bool {
+	if n == nil {
+		return false
+	}
+	return slices.ContainsFunc(c.view.UsersElsewhere(n), func(service string) bool {
+		stack, _ := spec.SplitServiceID(service)
+		return stack != deployed && !c.ownsStack(stack)
+	})
+}
+
+// leaveNetwork takes all services of a stack off a network.
+func leaveNetwork(stack *api.StackSpec, network string) {
+	for _, svc := range stack.Services {
+		svc.Task.Networks = slices.DeleteFunc(svc.Task.Networks, func(name string) bool { return name == network })
+	}
 }

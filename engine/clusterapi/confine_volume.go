@@ -9,31 +9,40 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/api/volumeop"
-	"orch/engine/security/confine"
 	"orch/engine/spec"
 	"orch/engine/state"
 )
 
 // mayChangeData returns an error if the caller is confined, and lacks grants for the volumes that a command changes.
-// Any change of a row counts as replacing its data, unless it is known to keep it.
 func mayChangeData(ctx context.Context, v state.View, c *api.Command) error {
+	// A command has at most one of these changes.
 	change := cmp.Or(c.GetChangeVolumes(), c.GetChangeBackups().GetVolumes(), c.GetPutRelease().GetVolumes())
 	for _, row := range slices.Concat(change.GetPut(), change.GetDelete()) {
-		var err error
-		switch kind := volumeop.Of(row.Operation); {
-		case v.Volume(row.Key()).Busy() && row.Operation.GetOutcome() == api.OutcomeCancelled:
-		case v.Volume(row.Key()) == nil && row.InTrash(): // what a cancelled operation has copied
-		case row.Busy() && kind.KeepsData:
-		case row.Busy() && kind.Transfers:
-			err = mayTransfer(ctx, v, row)
-		default:
-			err = mayReplace(ctx, v, row)
-		}
-		if err != nil {
+		if err := mayChangeRow(ctx, v, row); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// mayChangeRow checks one row that a command stores or deletes. Any change counts as replacing the volume's data,
+// unless it is known to keep it.
+func mayChangeRow(ctx context.Context, v state.View, row *api.Volume) error {
+	stored := v.Volume(row.Key())
+	if stored.Busy() && row.Operation.GetOutcome() == api.OutcomeCancelled {
+		return nil // cancelling an operation leaves the data as it was
+	}
+	if stored == nil && row.InTrash() {
+		return nil // this is what a cancelled operation has copied so far
+	}
+	kind := volumeop.Of(row.Operation)
+	if row.Busy() && kind.KeepsData {
+		return nil
+	}
+	if row.Busy() && kind.Transfers {
+		return mayTransfer(ctx, v, row)
+	}
+	return mayReplace(ctx, v, row)
 }
 
 // mayReplace returns an error if the caller is confined, and lacks grants of a service that mounts a row's volume.
@@ -48,7 +57,7 @@ func mayReplace(ctx context.Context, v state.View, row *api.Volume) error {
 		all = append(all, c.taskReaches(row.Stack(), svc.Name, svc.Task)...)
 	}
 	return c.refuse(fmt.Sprintf("replace the data of %q without the grants of the services that mount it", row.Id),
-		confine.Refuse(c.holder, c.grants, all))
+		c.checkReaches(all))
 }
 
 // mayTransfer returns an error if the caller is confined, and has no grant for the data that it copies.
@@ -59,17 +68,20 @@ func mayTransfer(ctx context.Context, v state.View, row *api.Volume) error {
 	}
 	name := row.Name()
 	all := c.withVolumes(nil, row.Stack(), func(vol *api.VolumeSpec) bool {
-		prefix, _, perTask := strings.Cut(vol.Name, "${")
-		return spec.MayName(vol.Name, name) || perTask && strings.HasPrefix(name, prefix)
+		if spec.MayName(vol.Name, name) {
+			return true
+		}
+		prefix, _, hasPlaceholder := strings.Cut(vol.Name, "${")
+		return hasPlaceholder && strings.HasPrefix(name, prefix)
 	})
-	if strings.HasPrefix(name, "/") {
+	if strings.HasPrefix(name, "/") { // the row of a bind mount is named after its path
 		all = append(all, &api.Reach{Grant: "bind:" + name, What: fmt.Sprintf("keeps data in the node's %q", name)})
 	}
-	return c.refuse(fmt.Sprintf("export, import or move %q", row.Id), confine.Refuse(c.holder, c.grants, all))
+	return c.refuse(fmt.Sprintf("export, import or move %q", row.Id), c.checkReaches(all))
 }
 
 // mayAdopt returns an error if the caller is confined, and has no grant for a Docker volume that rows take over. Its
-// name may be like the stack's, but the caller chooses that.
+// name may start with the stack's name, but that proves nothing, because the caller chooses the stack's name.
 func mayAdopt(ctx context.Context, v state.View, rows []*api.Volume) error {
 	c := confinementOf(ctx, v)
 	if c == nil {
@@ -82,5 +94,5 @@ func mayAdopt(ctx context.Context, v state.View, rows []*api.Volume) error {
 			all = append(all, &api.Reach{Grant: "volume:" + row.Former, What: what})
 		}
 	}
-	return c.refuse("adopt this volume", confine.Refuse(c.holder, c.grants, all))
+	return c.refuse("adopt this volume", c.checkReaches(all))
 }

@@ -57,9 +57,9 @@ func (s *Server) openConsole(
 		return nil, err
 	}
 	start.Operator = ca.From(ctx).ID
-	start.Number = 100_000 + uint64(crc32.ChecksumIEEE(fmt.Append(nil, m.Id, v.Index())))%900_000 // six digits
+	start.Number = consoleNumber(m.Id, v.Index())
 	t := &api.Task{Id: state.ConsoleID(svc.Id, start.Number), ServiceId: svc.Id, NodeId: start.NodeId}
-	audit.Describe(ctx, &api.AuditEntry{About: "task " + t.Id, Detail: program(m.Purpose)})
+	audit.Describe(ctx, &api.AuditEntry{About: "task " + t.Id, Detail: withoutArguments(m.Purpose)})
 	if _, err := s.propose(ctx, &api.Command{Kind: &api.Command_StartConsole{StartConsole: start}}); err != nil {
 		return nil, err
 	}
@@ -72,27 +72,33 @@ func (s *Server) openConsole(
 	return s.enter(ctx, v, m, t, notes)
 }
 
-// wakeNeeds calls wakeFor for each dependency of a service that the caller may enter. The others wake once the
-// console exists.
+// consoleNumber returns a number of six digits that is unlikely to be in use.
+func consoleNumber(tunnelID string, index uint64) uint64 {
+	hash := crc32.ChecksumIEEE(fmt.Append(nil, tunnelID, index))
+	return 100_000 + uint64(hash)%900_000
+}
+
+// wakeNeeds wakes all direct and indirect dependencies of a service, and returns the last error, which is
+// tunnel.Waking while one of them isn't ready. It skips those that the caller may not enter: they wake once the console
+// exists.
 func (s *Server) wakeNeeds(
 	ctx context.Context, v state.View, svc *api.Service, purpose string, seen map[string]bool,
-) (waking error) {
+) (lastErr error) {
+	note := func(err error) {
+		if err != nil && connect.CodeOf(err) != connect.CodePermissionDenied {
+			lastErr = err
+		}
+	}
 	for _, id := range state.Needs(svc) {
 		other := v.Service(id)
 		if seen[id] || other == nil {
 			continue
 		}
 		seen[id] = true
-		for _, err := range []error{
-			s.wakeFor(ctx, v, &api.OpenTunnelRequest{Target: id, Purpose: purpose}),
-			s.wakeNeeds(ctx, v, other, purpose, seen),
-		} {
-			if err != nil && connect.CodeOf(err) != connect.CodePermissionDenied {
-				waking = err
-			}
-		}
+		note(s.wakeFor(ctx, v, &api.OpenTunnelRequest{Target: id, Purpose: purpose}))
+		note(s.wakeNeeds(ctx, v, other, purpose, seen))
 	}
-	return waking
+	return lastErr
 }
 
 // checkConsole returns an error if one more console would exceed the limits of its service or of the caller.
@@ -111,10 +117,16 @@ func checkConsole(ctx context.Context, v state.View, start *api.StartConsole) er
 
 // suggestConsole suggests `orch console` in the error for a tunnel whose target has no running task.
 func suggestConsole(v state.View, m *api.OpenTunnelRequest, err error) error {
+	if m.Repeats {
+		return err // the tunnel is for a port, where a shell is no help
+	}
 	id, _, _ := strings.Cut(m.Target, ".")
-	var refusal *connect.Error
-	if svc := v.Service(id); m.Repeats || svc == nil || svc.Removed || v.Stack(svc.Stack).GetStopped() ||
-		!errors.As(err, &refusal) || refusal.Code() != connect.CodeFailedPrecondition {
+	svc := v.Service(id)
+	if svc == nil || svc.Removed || v.Stack(svc.Stack).GetStopped() {
+		return err // a console would be refused, too
+	}
+	refusal, ok := errors.AsType[*connect.Error](err)
+	if !ok || refusal.Code() != connect.CodeFailedPrecondition {
 		return err
 	}
 	return connect.NewError(refusal.Code(),

@@ -16,45 +16,89 @@ const (
 	measureTimeout = 5 * time.Second
 )
 
-// detached returns the data that a draft takes away from its mounts. If there may be any, it asks the nodes, because
-// the rows don't have sizes and are some seconds behind the disks.
-func (s *Server) detached(ctx context.Context, d *draft.Draft, sizes bool) []*api.DetachedData {
+// sizing says whether nodes measure their volumes, which takes longer.
+type sizing bool
+
+const (
+	withSizes    sizing = true
+	withoutSizes sizing = false
+)
+
+// detached returns the data that services have at their mounts now, and would no longer have there after a draft. If
+// the rows suggest that there is any, it asks the nodes, because rows have no sizes and are seconds behind the disks.
+func (s *Server) detached(ctx context.Context, d *draft.Draft, sizes sizing) []*api.DetachedData {
 	v := s.Store.View()
-	var nodes []*api.Node
-	var candidates []*api.Volume
-	index := map[string]int{} // in nodes, by id
-	isCandidate := map[volume.Identity]bool{}
+	// The first pass goes by the rows alone, and collects those that it would like to know more about.
+	var rows []*api.Volume
 	suspected := d.Detached(v, func(row *api.Volume) *api.HostVolume {
-		if _, listed := index[row.NodeId]; !listed && v.Node(row.NodeId) != nil && state.KnowsRows(v.Node(row.NodeId)) {
-			index[row.NodeId], nodes = len(nodes), append(nodes, v.Node(row.NodeId))
-		}
-		if id := volume.IdentityOf(row); !row.Exists && row.Kind != api.VolumeManaged && !isCandidate[id] {
-			isCandidate[id], candidates = true, append(candidates, row)
-		}
+		rows = append(rows, row)
 		return nil
 	})
 	if len(suspected) == 0 || !v.Cluster().GetVolumesRecorded() {
 		return suspected
 	}
-	timeout := inspectTimeout
-	if sizes {
-		timeout = measureTimeout
-	}
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	answers, silent := askAll(ctx, s.Nodes, nodes, func() *api.Ask {
-		return &api.Ask{What: &api.Ask_Volumes{Volumes: &api.VolumeQuery{Sizes: sizes, Candidates: candidates}}}
-	})
+	byNode := s.inspectVolumes(ctx, v, rows, sizes)
 	return d.Detached(v, func(row *api.Volume) *api.HostVolume {
-		i, asked := index[row.NodeId]
-		if !asked || silent[i] != nil {
-			return nil
-		}
-		for _, h := range answers[i].GetVolumes() {
-			if volume.IdentityOfHeld(h) == volume.IdentityOf(row) {
-				return h
+		for _, held := range byNode[row.NodeId] {
+			if volume.IdentityOfHeld(held) == volume.IdentityOf(row) {
+				return held
 			}
 		}
 		return nil
 	})
+}
+
+// inspectVolumes returns the volumes on the nodes of some rows, by node id. It leaves out nodes that don't answer.
+func (s *Server) inspectVolumes(
+	ctx context.Context, v state.View, rows []*api.Volume, sizes sizing,
+) map[string][]*api.HostVolume {
+	timeout := inspectTimeout
+	if sizes == withSizes {
+		timeout = measureTimeout
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	nodes := nodesToInspect(v, rows)
+	query := &api.VolumeQuery{Sizes: sizes == withSizes, Candidates: candidatesAmong(rows)}
+	answers, failures := askAll(ctx, s.Nodes, nodes, func() *api.Ask {
+		return &api.Ask{What: &api.Ask_Volumes{Volumes: query}}
+	})
+	byNode := map[string][]*api.HostVolume{}
+	for i, n := range nodes {
+		if failures[i] == nil {
+			byNode[n.Id] = answers[i].GetVolumes()
+		}
+	}
+	return byNode
+}
+
+// nodesToInspect returns the nodes of some rows, once each, except for those whose agents are too old to know rows.
+func nodesToInspect(v state.View, rows []*api.Volume) (nodes []*api.Node) {
+	seen := map[string]bool{}
+	for _, row := range rows {
+		if seen[row.NodeId] {
+			continue
+		}
+		seen[row.NodeId] = true
+		if n := v.Node(row.NodeId); n != nil && state.KnowsRows(n) {
+			nodes = append(nodes, n)
+		}
+	}
+	return nodes
+}
+
+// candidatesAmong returns the volumes that nodes have to be told to look for, once each: those that orch doesn't manage
+// and that aren't known to exist.
+func candidatesAmong(rows []*api.Volume) (candidates []*api.Volume) {
+	seen := map[volume.Identity]bool{}
+	for _, row := range rows {
+		if row.Exists || row.Kind == api.VolumeManaged {
+			continue
+		}
+		if id := volume.IdentityOf(row); !seen[id] {
+			seen[id] = true
+			candidates = append(candidates, row)
+		}
+	}
+	return candidates
 }

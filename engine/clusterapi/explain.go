@@ -17,105 +17,147 @@ import (
 	"orch/engine/state"
 )
 
-// explained is the maximum number of slots of a service that one answer explains.
-const explained = 3
+// maxExplainedSlots is the maximum number of slots of a service that one answer explains.
+const maxExplainedSlots = 3
 
 // Explain returns why a service, a slot or a task doesn't run.
 func (s *Server) Explain(
 	_ context.Context, r *connect.Request[api.ExplainRequest],
 ) (*connect.Response[api.Explanation], error) {
-	v, id, now := s.Store.View(), r.Msg.Id, time.Now()
-	slot, service := v.Slot(id), id
-	if strings.Contains(id, "#") {
-		t := v.Task(id)
-		if t == nil {
-			return nil, notFound(v, "task", id)
-		}
-		slot = v.Slot(t.SlotId)
-	}
-	if slot != nil {
-		service = slot.ServiceId
-	}
-	svc := v.Service(service)
-	if svc == nil {
-		return nil, notFound(v, "service", id)
+	v, now := s.Store.View(), time.Now()
+	svc, slot, err := findExplained(v, r.Msg.Id)
+	if err != nil {
+		return nil, err
 	}
 	out := &api.Explanation{
 		Service: svc.Id, Status: serviceStatus(v, svc, now), Dependencies: reconcile.Dependencies(v, svc, now),
 	}
-	if out.Advice = out.Status.NextStart.GetAdvice(); out.Advice == "" {
-		out.Advice = control.Advice(v, svc, now)
-	}
-	for _, d := range out.Dependencies {
-		if out.Advice == "" && d.Missing != "" && out.Status.Ready < out.Status.Want {
-			out.Advice = "see `orch explain " + spec.ServiceID(svc.Stack, d.Service) + "`"
-		}
-	}
+	out.Advice = adviceFor(v, svc, out, now)
 	notes := notesOf(v, v.VolumesOf(svc.Stack))
 	if slot != nil {
 		out.Slots = append(out.Slots, explainSlot(v, slot, notes, now))
-		return connect.NewResponse(out), nil
-	}
-	newest, rolledBack := map[string]*api.Task{}, map[string]bool{} // by slot
-	for slot, tasks := range v.SlotTasks(svc.Id) {
-		newest[slot.Id] = foremost(slot, tasks)
-		rolledBack[slot.Id] = out.Status.Failed && newest[slot.Id] != state.Latest(tasks) // its attempts show why
-	}
-	slots, seen := v.SlotsOf(svc.Id), map[string]bool{}
-	state.SortSlots(slots)
-	for _, slot := range slots {
-		t := known(v, newest[slot.Id])
-		why := cmp.Or(reason(t), notes.of(t), runtimeNote(v, t, v.Node(t.GetNodeId())))
-		switch {
-		case slot.Removed, state.Ready(t) && why == "" && !rolledBack[slot.Id],
-			t.GetStatus().GetState() == api.TaskState_TASK_STATE_COMPLETE:
-		case len(out.Slots) == explained || seen[why]:
-			if !state.Ready(t) {
-				out.More++ // mostly, all wait for the same
-			}
-		default:
-			out.Slots, seen[why] = append(out.Slots, explainSlot(v, slot, notes, now)), true
-		}
+	} else {
+		addProblemSlots(v, out, notes, now)
 	}
 	return connect.NewResponse(out), nil
+}
+
+// findExplained returns the service that an id belongs to and, if the id names a slot or a task, that slot.
+func findExplained(v state.View, id string) (*api.Service, *api.Slot, error) {
+	slot := v.Slot(id)
+	if strings.Contains(id, "#") {
+		t := v.Task(id)
+		if t == nil {
+			return nil, nil, notFound(v, "task", id)
+		}
+		slot = v.Slot(t.SlotId)
+	}
+	serviceID := id
+	if slot != nil {
+		serviceID = slot.ServiceId
+	}
+	svc := v.Service(serviceID)
+	if svc == nil {
+		return nil, nil, notFound(v, "service", id)
+	}
+	return svc, slot, nil
+}
+
+// adviceFor returns what an operator can do about a service, given its status and dependencies, or "".
+func adviceFor(v state.View, svc *api.Service, e *api.Explanation, now time.Time) string {
+	if advice := e.Status.NextStart.GetAdvice(); advice != "" {
+		return advice
+	}
+	if advice := control.Advice(v, svc, now); advice != "" {
+		return advice
+	}
+	if e.Status.Ready >= e.Status.Want {
+		return ""
+	}
+	for _, d := range e.Dependencies {
+		if d.Missing != "" {
+			return "see `orch explain " + spec.ServiceID(svc.Stack, d.Service) + "`"
+		}
+	}
+	return ""
+}
+
+// addProblemSlots explains the slots of a service that have a problem. Usually all of them wait for the same thing, so
+// it only explains the first slot with each reason, and counts the others that aren't ready.
+func addProblemSlots(v state.View, out *api.Explanation, notes volumeNotes, now time.Time) {
+	taskOf := map[string]*api.Task{}   // by slot
+	wasRolledBack := map[string]bool{} // by slot
+	for slot, tasks := range v.SlotTasks(out.Service) {
+		taskOf[slot.Id] = representativeTask(slot, tasks)
+		wasRolledBack[slot.Id] = out.Status.Failed && taskOf[slot.Id] != state.Latest(tasks)
+	}
+	slots := v.SlotsOf(out.Service)
+	state.SortSlots(slots)
+	isExplained := map[string]bool{} // by reason
+	for _, slot := range slots {
+		t := asShown(v, taskOf[slot.Id])
+		if state.SlotRoleOf(slot).IsRemoved() || t.GetStatus().GetState() == api.TaskState_TASK_STATE_COMPLETE {
+			continue
+		}
+		why := problemOf(v, t, notes)
+		// A slot that was rolled back is fine again, but its attempts show why the rollout has failed.
+		if state.Ready(t) && why == "" && !wasRolledBack[slot.Id] {
+			continue
+		}
+		if len(out.Slots) < maxExplainedSlots && !isExplained[why] {
+			isExplained[why] = true
+			out.Slots = append(out.Slots, explainSlot(v, slot, notes, now))
+		} else if !state.Ready(t) {
+			out.More++
+		}
+	}
+}
+
+// problemOf returns why a task, which may be nil, isn't ready, or else a note on its volumes or its runtime, or "".
+func problemOf(v state.View, t *api.Task, notes volumeNotes) string {
+	return cmp.Or(whyNotReady(t), notes.of(t), runtimeNote(v, t, v.Node(t.GetNodeId())))
 }
 
 func explainSlot(v state.View, slot *api.Slot, notes volumeNotes, now time.Time) *api.SlotExplanation {
 	out := &api.SlotExplanation{Id: slot.Id, Tasks: attempts(v, slot), NodeNames: map[string]string{}}
 	slices.Reverse(out.Tasks)
 	for i, t := range out.Tasks {
-		out.Tasks[i] = known(v, t)
+		out.Tasks[i] = asShown(v, t)
 		if n := v.Node(t.NodeId); n != nil {
 			out.NodeNames[n.Id] = n.Name
 		}
 	}
-	newest := known(v, foremost(slot, v.TasksIn(slot.Id)))
-	out.Reason = cmp.Or(reason(newest), notes.of(newest), runtimeNote(v, newest, v.Node(newest.GetNodeId())))
+	newest := asShown(v, representativeTask(slot, v.TasksIn(slot.Id)))
+	out.Reason = problemOf(v, newest, notes)
 	if state.Wanted(newest) && newest.NodeId == "" {
 		out.Nodes = control.Explain(v, newest, now)
 	}
 	return out
 }
 
-// foremost returns the task that stands for a slot, or nil: the newest one, but one that a move has prepared only once
-// the others have ended. If the slot has given the newest up, as in a rollback, it is the one that stays.
-func foremost(slot *api.Slot, tasks []*api.Task) *api.Task {
+// representativeTask returns the task that stands for a slot, which is usually its latest one, or nil.
+func representativeTask(slot *api.Slot, tasks []*api.Task) *api.Task {
 	latest := state.Latest(tasks)
 	if state.Wanted(latest) {
 		return latest
 	}
+	// The slot has given its latest task up, as in a rollback. Then the task that stays stands for it.
 	stays := func(t *api.Task) bool { return state.Wanted(t) && !state.IsStandby(t) && t.Version == slot.Version }
 	if i := slices.IndexFunc(tasks, stays); i >= 0 {
 		return tasks[i]
 	}
-	if i := slices.IndexFunc(tasks, state.Wanted); i >= 0 && !state.Live(latest) && state.IsStandby(tasks[i]) {
+	if state.Live(latest) {
+		return latest
+	}
+	// A task that the move of a volume has prepared only stands for the slot once the latest one has ended.
+	if i := slices.IndexFunc(tasks, state.Wanted); i >= 0 && state.IsStandby(tasks[i]) {
 		return tasks[i]
 	}
 	return latest
 }
 
-// reason returns why the newest task of a slot isn't ready, or "". The slot may have none yet: nil.
-func reason(newest *api.Task) string {
+// whyNotReady returns why the newest task of a slot isn't ready, or "". The slot may have none yet: nil.
+func whyNotReady(newest *api.Task) string {
 	if newest == nil {
 		return "it has no task yet"
 	}
@@ -124,7 +166,7 @@ func reason(newest *api.Task) string {
 
 // attempts returns the tasks of a slot, oldest first.
 func attempts(v state.View, slot *api.Slot) []*api.Task {
-	all := slices.DeleteFunc(v.TasksOf(slot.ServiceId), func(t *api.Task) bool { return t.SlotId != slot.Id })
+	all := filter(v.TasksOf(slot.ServiceId), func(t *api.Task) bool { return t.SlotId == slot.Id })
 	slices.SortFunc(all, func(a, b *api.Task) int { return cmp.Compare(a.Attempt, b.Attempt) })
 	return all
 }

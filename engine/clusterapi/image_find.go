@@ -11,34 +11,22 @@ import (
 	"orch/engine/clusterapi/draft"
 	"orch/engine/security/access"
 	"orch/engine/security/ca"
-	"orch/engine/security/confine"
 	"orch/engine/security/grants"
+	"orch/engine/state"
 )
 
 // FindImages says which platforms a stack's builds need, and which images there are for their sources.
 func (s *Server) FindImages(
 	ctx context.Context, r *connect.Request[api.FindImagesRequest],
 ) (*connect.Response[api.FindImagesResponse], error) {
-	// A release that lacks a grant is refused here already, before its images are built and stored. The limits are left
-	// to the release, which may keep the present replica counts.
 	v := s.Store.View()
 	stack := draft.WithOwnSecrets(v, r.Msg.GetSpec())
-	if c := confinementOf(ctx, v); c != nil && access.MayChange(v, ca.From(ctx), stack.GetName()) == nil {
-		if why := confine.Refuse(c.holder, c.grants, grants.Reaches(v, stack)); why != nil {
-			why = c.withSecretAdvice(why, stack)
-			return nil, c.refuse(fmt.Sprintf("deploy stack %q like this", stack.GetName()), why)
-		}
+	if err := checkGrantsBeforeBuild(ctx, v, stack); err != nil {
+		return nil, err
 	}
-	if from := r.Msg.From; from != "" {
-		switch {
-		case from == stack.GetName():
-			return nil, invalid("stack %q can't take images from itself: name another one", from)
-		case v.Stack(from) == nil && len(v.ImagesOf(from)) == 0:
-			return nil, notFound(v, "stack", from)
-		}
-		if access.MayChange(v, ca.From(ctx), from) != nil {
-			return nil, connect.NewError(connect.CodePermissionDenied, fmt.Errorf("you may not deploy stack %q, so "+
-				"you can't take its images: have someone who may deploy both stacks save a plan for you", from))
+	if r.Msg.From != "" {
+		if err := mayTakeImages(ctx, v, r.Msg.From, stack.GetName()); err != nil {
+			return nil, err
 		}
 	}
 	builds, err := s.drafts().FindImages(ctx, r.Msg)
@@ -56,6 +44,37 @@ func (s *Server) FindImages(
 		out.Lookups = s.drafts().LookUpImages(ctx, stack)
 	}
 	return connect.NewResponse(out), nil
+}
+
+// checkGrantsBeforeBuild refuses a stack that lacks a grant before its images are built and stored. The limits are left
+// to the release, which may keep the present replica counts.
+func checkGrantsBeforeBuild(ctx context.Context, v state.View, stack *api.StackSpec) error {
+	c := confinementOf(ctx, v)
+	if c == nil {
+		return nil
+	}
+	if access.MayChange(v, ca.From(ctx), stack.GetName()) != nil {
+		return nil // it isn't the caller's stack, so no grant would help, and a push is refused anyway
+	}
+	why := c.checkReaches(grants.Reaches(v, stack))
+	if why == nil {
+		return nil
+	}
+	return c.refuse(fmt.Sprintf("deploy stack %q like this", stack.GetName()), c.withSecretAdvice(why, stack))
+}
+
+// mayTakeImages returns an error if the caller can't use the images of one stack in another.
+func mayTakeImages(ctx context.Context, v state.View, from, to string) error {
+	switch {
+	case from == to:
+		return invalid("stack %q can't take images from itself: name another one", from)
+	case v.Stack(from) == nil && len(v.ImagesOf(from)) == 0:
+		return notFound(v, "stack", from)
+	case access.MayChange(v, ca.From(ctx), from) != nil:
+		return connect.NewError(connect.CodePermissionDenied, fmt.Errorf("you may not deploy stack %q, so "+
+			"you can't take its images: have someone who may deploy both stacks save a plan for you", from))
+	}
+	return nil
 }
 
 // withoutLost leaves out the images that no engine or node has, which have to be built and pushed again.

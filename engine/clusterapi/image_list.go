@@ -26,7 +26,8 @@ func (s *Server) ListImages(
 	images := v.Images()
 	if stack != "" {
 		// `orch build` pushes images before their stack exists.
-		if images = v.ImagesOf(stack); len(images) == 0 && v.Stack(stack) == nil {
+		images = v.ImagesOf(stack)
+		if len(images) == 0 && v.Stack(stack) == nil {
 			return nil, notFound(v, "stack", stack)
 		}
 	}
@@ -34,10 +35,12 @@ func (s *Server) ListImages(
 	holders := s.Images.Holders(ctx, images)
 	var onNodes []*api.NodeImage
 	onNodes, out.Silent = s.nodeImages(ctx, v)
-	nodes, refs := map[string][]string{}, imageRefs(v, stack)
+	nodes := map[string][]string{} // their names, by the key of the image
+	refs := imageRefs(v, stack)
 	for _, image := range onNodes {
 		nodes[image.Key] = append(nodes[image.Key], image.Node)
-		if !strings.HasPrefix(image.Key, "sha256:") && (stack == "" || refs[image.Key]) {
+		isPulled := !strings.HasPrefix(image.Key, "sha256:") // the key of a stored image is its id
+		if isPulled && (stack == "" || refs[image.Key]) {
 			out.Pulled = append(out.Pulled, image)
 		}
 	}
@@ -97,7 +100,8 @@ func imageUsers(v state.View, image *api.Image) (names []string, releases []uint
 	for _, r := range v.Releases(image.Stack) {
 		for _, svc := range spec.Programs(r.Spec).Services {
 			if slices.ContainsFunc(svc.Task.GetImages(), isImage) {
-				names, releases = append(names, spec.BuildName(svc.Task.Build)), append(releases, r.Number)
+				names = append(names, spec.BuildName(svc.Task.Build))
+				releases = append(releases, r.Number)
 			}
 		}
 	}

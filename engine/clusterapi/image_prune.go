@@ -51,12 +51,14 @@ func (s *Server) PruneImages(
 			return nil, blocked("the images of old releases can't " +
 				"be removed until all engines are upgraded: `orch cluster info` shows their versions")
 		}
-		switch _, err := s.propose(ctx, remove); {
-		case err == nil:
-			out.Stored = append(out.Stored, imageSummary(row))
-		case connect.CodeOf(err) != connect.CodeFailedPrecondition: // otherwise it is in use again
+		_, err := s.propose(ctx, remove)
+		if connect.CodeOf(err) == connect.CodeFailedPrecondition {
+			continue // it has come into use since the plan was made
+		}
+		if err != nil {
 			return nil, err
 		}
+		out.Stored = append(out.Stored, imageSummary(row))
 	}
 	out.OnNodes, out.Silent = s.pruneNodes(ctx, r.Msg.GetPrune().GetOnNodes())
 	return connect.NewResponse(&api.PruneImagesResponse{Removed: out}), nil
@@ -85,7 +87,8 @@ func (s *Server) pruneNodes(ctx context.Context, images []*api.NodeImage) (resul
 			silent = append(silent, name)
 		}
 		for _, image := range answers[i].GetImages() {
-			if image.Node = name; image.Removed || image.Error != "" {
+			image.Node = name
+			if image.Removed || image.Error != "" {
 				results = append(results, image)
 			}
 		}

@@ -83,16 +83,17 @@ func (s *Server) CommitImage(
 	if slices.ContainsFunc(r.Msg.Sources, func(source string) bool { return len(source) > maxSourceLength }) {
 		return invalid("a source of an image may have at most %d bytes", maxSourceLength)
 	}
-	last := &api.CommitImageResponse{}
+	response := &api.CommitImageResponse{}
 	layers, missing, err := s.Images.Replicate(ctx, config.DiffIDs, func(synced, needed int) {
-		last.Synced, last.Needed = uint32(synced), uint32(needed)
-		_ = stream.Send(last) // if the client is gone, ctx ends
+		response.Synced, response.Needed = uint32(synced), uint32(needed)
+		_ = stream.Send(response) // if the client is gone, ctx ends
 	})
 	if err != nil {
 		return err
 	}
-	if last.Missing = missing; len(missing) > 0 {
-		return stream.Send(last)
+	if len(missing) > 0 { // the client has to push these first
+		response.Missing = missing
+		return stream.Send(response)
 	}
 	image := &api.Image{
 		Stack: r.Msg.Stack, Id: config.ID, Platform: config.Platform, Config: config.JSON, Layers: layers,
@@ -108,10 +109,11 @@ func (s *Server) CommitImage(
 	if _, err := s.propose(ctx, putImage(image)); err != nil {
 		return err
 	}
-	if last.Image = s.Store.View().Image(image.Stack, image.Id); last.Image == nil {
+	response.Image = s.Store.View().Image(image.Stack, image.Id)
+	if response.Image == nil {
 		return connect.NewError(connect.CodeAborted, errors.New("the image was removed right away: push it again"))
 	}
-	return stream.Send(last)
+	return stream.Send(response)
 }
 
 // recordsPushers is the command set since which the row of an image says where it came from.
@@ -131,7 +133,8 @@ func recordOrigin(v state.View, by ca.Identity, image *api.Image, from string) e
 		if !by.Local {
 			pusher.Stacks = v.Operator(by.ID).GetStacks()
 		}
-		image.Pushers, image.TakenFrom = append(slices.Clone(state.Pushers(original)), pusher), from
+		image.Pushers = append(slices.Clone(state.Pushers(original)), pusher)
+		image.TakenFrom = from
 	}
 	return nil
 }

@@ -19,7 +19,7 @@ func (s *Server) ListJobs(
 ) (*connect.Response[api.ListJobsResponse], error) {
 	v, now := s.Store.View(), time.Now()
 	if r.Msg.Job != "" {
-		svc, err := job(v, r.Msg.Job)
+		svc, err := findJob(v, r.Msg.Job)
 		if err != nil {
 			return nil, err
 		}
@@ -33,7 +33,7 @@ func (s *Server) ListJobs(
 	leader, _ := s.Store.Leader()
 	out := &api.ListJobsResponse{}
 	for _, svc := range v.Services() {
-		if svc.Spec.Mode != api.ModeJob || svc.Removed || r.Msg.Stack != "" && svc.Stack != r.Msg.Stack {
+		if svc.Spec.Mode != api.ModeJob || svc.Removed || !matchesFilter(r.Msg.Stack, svc.Stack) {
 			continue
 		}
 		one := status.Job(v, svc, now)
@@ -48,6 +48,7 @@ func (s *Server) ListJobs(
 // knownRuns returns the runs of a job that are known, newest first.
 func knownRuns(job *api.Service) []*api.JobRun {
 	all := slices.Clone(job.EndedRuns)
+	// Once the newest run has ended, it is among the ended runs, if the row has any.
 	if run := job.Run; run != nil && (run.Outcome == "" || len(all) == 0) {
 		all = append(all, run)
 	}
@@ -55,8 +56,8 @@ func knownRuns(job *api.Service) []*api.JobRun {
 	return all
 }
 
-// job returns the job of that id, or an error for the caller.
-func job(v state.View, id string) (*api.Service, error) {
+// findJob returns the job of that id, or an error for the caller.
+func findJob(v state.View, id string) (*api.Service, error) {
 	svc := v.Service(id)
 	if svc == nil || svc.Removed {
 		return nil, notFound(v, "job", id)
@@ -72,14 +73,16 @@ func (s *Server) RunJob(
 	ctx context.Context, r *connect.Request[api.RunJobRequest],
 ) (*connect.Response[api.RunJobResponse], error) {
 	v := s.Store.View()
-	svc, err := job(v, r.Msg.Job)
+	svc, err := findJob(v, r.Msg.Job)
 	if err != nil {
 		return nil, err
 	}
 	if err := s.mayChange(ctx, svc.Stack); err != nil {
 		return nil, err
 	}
-	if task := svc.Spec.Task; len(r.Msg.Command) > 0 {
+	// A command of the caller's own can do as much as one that it runs in a task.
+	if len(r.Msg.Command) > 0 {
+		task := svc.Spec.Task
 		if err := mayEnter(ctx, v, svc.Id, task); err != nil {
 			return nil, err
 		}
@@ -98,7 +101,7 @@ func (s *Server) RunJob(
 func (s *Server) CancelJob(
 	ctx context.Context, r *connect.Request[api.CancelJobRequest],
 ) (*connect.Response[api.CancelJobResponse], error) {
-	if _, err := job(s.Store.View(), r.Msg.Job); err != nil {
+	if _, err := findJob(s.Store.View(), r.Msg.Job); err != nil {
 		return nil, err
 	}
 	number, err := s.changeRun(ctx, r.Msg.Job, &api.Command{Kind: &api.Command_CancelRun{CancelRun: &api.CancelRun{

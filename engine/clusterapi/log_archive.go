@@ -21,7 +21,7 @@ func (s *Server) SetLogArchive(
 	ctx context.Context, r *connect.Request[api.SetLogArchiveRequest],
 ) (*connect.Response[api.SetLogArchiveResponse], error) {
 	size := r.Msg.Size
-	if size == nil || *size > 0 && *size < 1<<20 { // a forgotten unit would delete all logs
+	if size == nil || (*size > 0 && *size < 1<<20) { // a forgotten unit would delete all logs
 		return nil, invalid("the log archive needs a size of at least 1 MiB, such as 500M or 2G, or 0 to keep no logs")
 	}
 	audit.Describe(ctx, &api.AuditEntry{Detail: bytesize.Format(*size)})
@@ -71,14 +71,23 @@ func jobOf(v state.View, m *api.LogsRequest) *api.Service {
 // logsQuery returns what to ask the nodes for a request, or nil if their archives can't add anything.
 func logsQuery(v state.View, m *api.LogsRequest) *api.LogsQuery {
 	q := &api.LogsQuery{Of: logSubject(m)}
-	name, _, _ := strings.Cut(q.Of, "/")
-	if v.Stack(name) == nil || v.Task(q.Of) != nil || m.Tail == 0 && checkLogSubject(v, m) == nil {
+	stackName, _, _ := strings.Cut(q.Of, "/")
+	stack := v.Stack(stackName)
+	if stack == nil {
 		return nil
 	}
-	q.StackCreatedAt = v.Stack(name).CreatedAt
+	if v.Task(q.Of) != nil {
+		return nil // the request is for one task, which the state still has
+	}
+	if m.Tail == 0 && checkLogSubject(v, m) == nil {
+		return nil // it wants no old lines, and the state knows what it names
+	}
+	q.StackCreatedAt = stack.CreatedAt // this excludes an earlier stack with the same name
 	if job := jobOf(v, m); job != nil {
-		if newest := newestRun(job, v.TasksOf(job.Id)); newest > 0 && cmp.Or(m.Run, newest) == newest {
-			return nil
+		newest := newestRun(job, v.TasksOf(job.Id))
+		wantsNewest := m.Run == 0 || m.Run == newest
+		if newest > 0 && wantsNewest {
+			return nil // the state has the tasks of that run
 		}
 		q.Run = m.Run
 	}
@@ -88,17 +97,17 @@ func logsQuery(v state.View, m *api.LogsRequest) *api.LogsQuery {
 	return q
 }
 
-// listLogs asks all nodes, or the one with the id on, which of a request's tasks they have logs of. It also says
-// which didn't answer, unless the request is for the newest lines, which the current tasks have.
+// listLogs asks all nodes, or the one with the id onlyNode, which of a request's tasks they have logs of. unanswered is
+// a clause that names the nodes that didn't answer, if that matters.
 func (s *Server) listLogs(
-	ctx context.Context, v state.View, m *api.LogsRequest, on string,
+	ctx context.Context, v state.View, m *api.LogsRequest, onlyNode string,
 ) (all []loggedTask, unanswered string) {
 	q := logsQuery(v, m)
 	if q == nil {
 		return nil, ""
 	}
-	nodes := slices.DeleteFunc(slices.Clone(v.Nodes()), func(n *api.Node) bool {
-		return on != "" && n.Id != on || state.AgentSet(n) < archivesLogs
+	nodes := filter(v.Nodes(), func(n *api.Node) bool {
+		return matchesFilter(onlyNode, n.Id) && state.AgentSet(n) >= archivesLogs
 	})
 	ctx, cancel := context.WithTimeout(ctx, listLogsTimeout)
 	defer cancel()
@@ -112,8 +121,11 @@ func (s *Server) listLogs(
 			all = append(all, loggedTask{taskKey{t.Id, t.Created}, n.Id, t.Run})
 		}
 	}
-	if len(silent) == 0 || isTailOnly(m) && len(loggingTasks(v, m)) > 0 {
+	if len(silent) == 0 {
 		return all, ""
+	}
+	if isTailOnly(m) && len(loggingTasks(v, m)) > 0 {
+		return all, "" // the current tasks have the newest lines
 	}
 	who := "node " + slices.Min(silent)
 	if len(silent) > 1 {
@@ -122,28 +134,42 @@ func (s *Server) listLogs(
 	return all, who + " didn't answer"
 }
 
-// removedTasks returns the listed tasks that a request selects and that the state no longer has. A task's name stands
-// for the newest task that had it, and a job for its newest run.
+// removedTasks returns the listed tasks that a request selects and that the state no longer has, newest first.
 func removedTasks(v state.View, m *api.LogsRequest, listed []loggedTask) (removed []loggedTask) {
+	if len(listed) == 0 {
+		return nil
+	}
 	slices.SortFunc(listed, func(a, b loggedTask) int { return cmp.Compare(b.created, a.created) })
-	job, inSlot := jobOf(v, m), map[string]int{}
-	for i, t := range listed {
+	if m.Task != "" {
+		listed = listed[:1] // a task's name stands for the newest task that had it
+	}
+	job := jobOf(v, m)
+	countInSlot := map[string]int{}
+	for _, t := range listed {
 		slot, _, _ := strings.Cut(t.id, "#")
-		switch inSlot[slot]++; {
-		case keyOf(v.Task(t.id)) == t.taskKey:
-		case m.Task != "" && i > 0:
-		case isTailOnly(m) && inSlot[slot] > maxTailedTasks:
-		case job != nil && (t.run != listed[0].run || t.created < job.CreatedAt.AsTime().UnixNano()):
-		default:
-			removed = append(removed, t)
+		countInSlot[slot]++
+		if keyOf(v.Task(t.id)) == t.taskKey {
+			continue // the state still has it
 		}
+		if isTailOnly(m) && countInSlot[slot] > maxTailedTasks {
+			continue
+		}
+		if job != nil && t.run != listed[0].run {
+			continue // a job stands for its newest run
+		}
+		if job != nil && t.created < job.CreatedAt.AsTime().UnixNano() {
+			continue // it belongs to an earlier job with the same name
+		}
+		removed = append(removed, t)
 	}
 	return removed
 }
 
 // limitSearch applies maxSearchedTasks to removed tasks, which are sorted newest first. It warns if it drops any.
-func limitSearch(m *api.LogsRequest, removed []loggedTask) (kept []loggedTask, warning string) {
-	if !m.Follow || m.Tail < 0 || m.Filter == nil || m.Since != nil || len(removed) <= maxSearchedTasks {
+func limitSearch(m *api.LogsRequest, removed []loggedTask) (searched []loggedTask, warning string) {
+	isFollowedSearch := m.Follow && m.Filter != nil
+	wantsNewestMatches := m.Tail >= 0 && m.Since == nil
+	if !isFollowedSearch || !wantsNewestMatches || len(removed) <= maxSearchedTasks {
 		return removed, ""
 	}
 	return removed[:maxSearchedTasks], fmt.Sprintf("only the newest %d of %d removed tasks were searched: "+

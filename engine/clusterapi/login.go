@@ -34,13 +34,20 @@ func (s *Server) Login(
 	if r.Msg.CiToken != "" {
 		return s.loginByCi(ctx, r.Msg, key)
 	}
+	return s.loginByProvider(ctx, r.Msg, key)
+}
+
+// loginByProvider gives a user of the cluster's identity provider a certificate for a key, whose digest is given.
+func (s *Server) loginByProvider(
+	ctx context.Context, r *api.LoginRequest, key string,
+) (*connect.Response[api.OperatorCredentials], error) {
 	v := s.Store.View()
 	settings := v.Cluster().GetLogin()
 	if settings == nil {
 		return nil, blocked(
 			"login is not enabled for this cluster: an admin can enable it with `orch cluster login set`")
 	}
-	user, err := login.Verify(ctx, settings, r.Msg, key)
+	user, err := login.Verify(ctx, settings, r, key)
 	if err != nil {
 		return nil, connect.NewError(connect.CodeUnauthenticated, err)
 	}
@@ -64,7 +71,7 @@ func (s *Server) Login(
 	if _, err := s.propose(ctx, &api.Command{Kind: &api.Command_PutOperator{PutOperator: o}}); err != nil {
 		return nil, err
 	}
-	out, err := s.credentials(o, r.Msg.Csr, cmp.Or(settings.Valid.AsDuration(), loginLife))
+	out, err := s.credentials(o, r.Csr, cmp.Or(settings.Valid.AsDuration(), loginLife))
 	if err != nil {
 		return nil, err
 	}

@@ -15,6 +15,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/security/audit"
 	"orch/engine/security/ca"
+	"orch/engine/state"
 )
 
 // linkLife is how long the key of a login link is valid.
@@ -57,16 +58,15 @@ func (l *links) take(key string) *api.Operator {
 	return found.operator
 }
 
-// CreateLoginLink returns a key with which an operator can log in once, elsewhere. A login can't create one, as it
-// would never end then.
+// CreateLoginLink returns a key with which an operator can log in once, elsewhere.
 func (s *Server) CreateLoginLink(
 	ctx context.Context, r *connect.Request[api.CreateLoginLinkRequest],
 ) (*connect.Response[api.CreateLoginLinkResponse], error) {
 	v, by := s.Store.View(), ca.From(ctx)
 	name := cmp.Or(r.Msg.Operator, by.ID)
-	caller, o := v.Operator(by.ID), v.Operator(name)
+	o := v.Operator(name)
 	switch {
-	case !by.Local && (caller.GetKeyDigest() != by.Key || name != by.ID && caller.GetRole() != api.RoleAdmin):
+	case !canCreateLink(v, by, name):
 		return nil, connect.NewError(connect.CodePermissionDenied,
 			fmt.Errorf("only an admin, or %q with its own certificate, may create this link", name))
 	case o == nil && r.Msg.Operator == "":
@@ -81,6 +81,19 @@ func (s *Server) CreateLoginLink(
 		return nil, err
 	}
 	return connect.NewResponse(&api.CreateLoginLinkResponse{Key: s.links.add(o)}), nil
+}
+
+// canCreateLink reports whether a caller may create a login link for an operator.
+func canCreateLink(v state.View, by ca.Identity, operator string) bool {
+	if by.Local {
+		return true
+	}
+	caller := v.Operator(by.ID)
+	// A caller that has logged in with a link has another key. If it could create links, its login would never end.
+	if caller.GetKeyDigest() != by.Key {
+		return false
+	}
+	return operator == by.ID || caller.GetRole() == api.RoleAdmin
 }
 
 // loginByLink gives the operator of a link a certificate for a further key, whose digest is given.

@@ -42,10 +42,11 @@ func (s *Server) SetMaintenance(
 		SetMaintenance: &api.SetMaintenance{Maintenance: m, On: r.Msg.On},
 	}}
 	old := v.Maintenance(m.Host)
-	changed := r.Msg.On != (old != nil) || old.GetMessage() != m.Message || !slices.Equal(old.GetAllow(), m.Allow)
+	wasOn := old != nil
+	changed := r.Msg.On != wasOn || old.GetMessage() != m.Message || !slices.Equal(old.GetAllow(), m.Allow)
 	if changed {
 		_, err = s.propose(ctx, command)
-	} else {
+	} else { // a caller without the permission is refused even if there is nothing to do
 		err = access.MayPropose(v, ca.From(ctx), command)
 	}
 	if err != nil {
@@ -92,14 +93,14 @@ func maintenanceOf(r *api.SetMaintenanceRequest) (*api.Maintenance, error) {
 		return nil, fmt.Errorf("the allow list has %d entries, and is limited to %d; use networks such as 10.0.0.0/8",
 			len(r.Allow), maxMaintenanceAllow)
 	}
-	allow, err := networks(r.Allow)
+	allow, err := parseNetworks(r.Allow)
 	return &api.Maintenance{Host: host, Allow: allow, Message: r.Message}, err
 }
 
 // checkMaintenance returns why the maintenance of a host name can't be turned on or off, or nil.
 func checkMaintenance(v state.View, host string, on bool) error {
 	if len(v.StacksServing(host)) == 0 {
-		return unserved(v, host)
+		return noRouteError(v, host)
 	}
 	if old := v.IgnoringMaintenance(); on && len(old) > 0 {
 		return blocked("orch on %s is too old for maintenance, and would keep serving %s: run `orch upgrade`",
@@ -108,14 +109,16 @@ func checkMaintenance(v state.View, host string, on bool) error {
 	return nil
 }
 
-// unserved returns the error for a host name without a route that maintenance can apply to.
-func unserved(v state.View, host string) error {
+// noRouteError returns the error for a host name without a route that maintenance can apply to.
+func noRouteError(v state.View, host string) error {
 	why := ""
 	for _, svc := range v.Services() {
+		if svc.Removed {
+			continue
+		}
 		for _, r := range svc.Spec.GetRoutes() {
 			switch {
-			case svc.Removed:
-			case r.Host == host:
+			case r.Host == host: // StacksServing has left this route out, so it is a passthrough
 				return blocked(
 					`%s can't be in maintenance: with tls = "passthrough", only the tasks see its requests`, host)
 			case slices.Contains(r.RedirectFrom, host):

@@ -1,7 +1,6 @@
 package clusterapi
 
 import (
-	"cmp"
 	"context"
 	"sync"
 	"time"
@@ -13,6 +12,7 @@ import (
 // nodeLogs merges the logs of several nodes by time.
 type nodeLogs struct {
 	access, filtered bool // of the batches that are sent
+	open             int  // how many logs were added whose end hasn't been sent yet
 
 	merge   timeline.Merge[entry]
 	entries chan []entry // in their order
@@ -33,7 +33,7 @@ type entry struct {
 // patience is how long a line waits for older ones of other nodes, if new lines are followed.
 const patience = 100 * time.Millisecond
 
-// mergeLogs returns the merged logs of no nodes so far. They end with close, or with ctx.
+// mergeLogs returns an empty set of logs for a request. They end with close, or with ctx.
 func mergeLogs(ctx context.Context, m *api.LogsRequest) *nodeLogs {
 	n := &nodeLogs{entries: make(chan []entry, 1), access: m.Access, filtered: m.Filter != nil}
 	n.ctx, n.cancel = context.WithCancel(ctx)
@@ -65,12 +65,14 @@ func (n *nodeLogs) close() {
 	n.running.Wait()
 }
 
-// add adds the log of a node, which read passes to emit. awaited is as for timeline.Merge.AwaitedStream.
+// add adds the log of a node, which read passes to emit. For the time awaited, the other logs wait for its lines
+// regardless of patience.
 func (n *nodeLogs) add(awaited time.Duration, read func(ctx context.Context, emit func(*api.LogBatch) error) error) {
+	n.open++
 	s := n.merge.AwaitedStream(awaited)
 	n.running.Go(func() {
 		defer s.Close()
-		var last time.Time
+		var last time.Time // problems and the end have no time of their own, and follow the line before them
 		err := read(n.ctx, func(b *api.LogBatch) error {
 			for _, l := range b.Lines {
 				last = l.Time.AsTime()
@@ -87,9 +89,9 @@ func (n *nodeLogs) add(awaited time.Duration, read func(ctx context.Context, emi
 	})
 }
 
-// send sends entries in as few batches as possible, and returns how many logs have ended. It stops at one that has
-// ended with an error.
-func (n *nodeLogs) send(all []entry, out func(*api.LogBatch) error) (ended int, err error) {
+// send sends entries in as few batches as possible, and counts the logs that end. It stops at one that has ended with
+// an error.
+func (n *nodeLogs) send(all []entry, out func(*api.LogBatch) error) error {
 	var lines []*api.LogLine
 	flush := func(problem string) error {
 		if len(lines) == 0 && problem == "" {
@@ -105,11 +107,14 @@ func (n *nodeLogs) send(all []entry, out func(*api.LogBatch) error) (ended int, 
 			continue
 		}
 		if e.end {
-			ended++
+			n.open--
 		}
-		if err := flush(e.problem); err != nil || e.err != nil {
-			return ended, cmp.Or(err, e.err)
+		if err := flush(e.problem); err != nil {
+			return err
+		}
+		if e.err != nil {
+			return e.err
 		}
 	}
-	return ended, flush("")
+	return flush("")
 }

@@ -62,39 +62,43 @@ func (s *Server) ListNetworks(
 		if !state.OnNetworks(t) {
 			continue
 		}
-		m := api.NetworkMember{Id: t.Id, Node: v.Node(t.NodeId).GetName(), State: api.MemberStarting}
-		switch state.RotationOf(t) {
-		case state.In:
-			m.State = api.MemberReady
-		case state.Draining:
-			m.State = api.MemberDraining
-		case state.Out:
-			if t.Desired == api.TaskDesired_TASK_DESIRED_STOP {
-				m.State = api.MemberStopping
-			}
-		}
+		node, status := v.Node(t.NodeId).GetName(), memberState(t)
 		for name, address := range t.Addresses {
 			if n := byID[state.NetworkID(v.Service(t.ServiceId).GetStack(), name)]; n != nil {
-				n.Tasks = append(n.Tasks, &api.NetworkMember{Id: m.Id, Address: address, Node: m.Node, State: m.State})
+				n.Tasks = append(n.Tasks, &api.NetworkMember{Id: t.Id, Address: address, Node: node, State: status})
 			}
 		}
 	}
 	return connect.NewResponse(out), nil
 }
 
-// checkWithin is the time limit for the nodes' answers to a check of networks or volumes.
-const checkWithin = 10 * time.Second
+// memberState returns a task's part in the traffic of its networks.
+func memberState(t *api.Task) string {
+	rotation := state.RotationOf(t)
+	switch {
+	case rotation == state.In:
+		return api.MemberReady
+	case rotation == state.Draining:
+		return api.MemberDraining
+	case rotation == state.Out && t.Desired == api.TaskDesired_TASK_DESIRED_STOP:
+		return api.MemberStopping
+	}
+	return api.MemberStarting
+}
+
+// checkTimeout is the time limit for the nodes' answers to a check of networks or volumes.
+const checkTimeout = 10 * time.Second
 
 // CheckNetworks has nodes check whether they reach each other.
 func (s *Server) CheckNetworks(
 	ctx context.Context, r *connect.Request[api.CheckNetworksRequest],
 ) (*connect.Response[api.CheckNetworksResponse], error) {
-	ctx, cancel := context.WithTimeout(ctx, checkWithin)
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	v := s.Store.View()
 	nodes := v.Nodes()
 	if r.Msg.From != "" {
-		n, err := node(v, r.Msg.From)
+		n, err := findNode(v, r.Msg.From)
 		if err != nil {
 			return nil, err
 		}
@@ -105,14 +109,7 @@ func (s *Server) CheckNetworks(
 	var work sync.WaitGroup
 	for i, n := range nodes {
 		work.Go(func() {
-			err := errors.New(phrase.Worded(n).StatusReason)
-			var a *api.Answer
-			if n.Status == api.NodeUp {
-				s.Nodes.Connected(ctx, n.Id) // as after an election; if it doesn't, Ask returns the error
-				a, err = s.Nodes.Ask(ctx, n.Id, &api.Ask{
-					What: &api.Ask_Check{Check: &api.CheckQuery{Now: timestamppb.Now()}},
-				})
-			}
+			a, err := s.checkNetworksOn(ctx, n)
 			if err != nil {
 				all[i] = []*api.Finding{{Node: n.Name, What: api.CheckNode, Text: "it can't be asked: " + err.Error()}}
 				return
@@ -122,4 +119,13 @@ func (s *Server) CheckNetworks(
 	}
 	work.Wait()
 	return connect.NewResponse(&api.CheckNetworksResponse{Findings: slices.Concat(all...)}), nil
+}
+
+// checkNetworksOn has one node check whether it reaches the others.
+func (s *Server) checkNetworksOn(ctx context.Context, n *api.Node) (*api.Answer, error) {
+	if n.Status != api.NodeUp {
+		return nil, errors.New(phrase.Worded(n).StatusReason)
+	}
+	s.Nodes.Connected(ctx, n.Id) // it may need a moment after an election; if it doesn't connect, Ask returns the error
+	return s.Nodes.Ask(ctx, n.Id, &api.Ask{What: &api.Ask_Check{Check: &api.CheckQuery{Now: timestamppb.Now()}}})
 }

@@ -11,20 +11,22 @@ import (
 )
 
 func serviceStatus(v state.View, svc *api.Service, now time.Time) *api.ServiceStatus {
-	return withNextStart(v, svc, status.Service(v, svc, now), now)
-}
-
-// withNextStart completes the status of a service that has no task but will need one. Until it does, a problem with
-// that start is also its first warning, which all clients show.
-func withNextStart(v state.View, svc *api.Service, s *api.ServiceStatus, now time.Time) *api.ServiceStatus {
-	if s.NextStart = control.NextStart(v, svc, now); s.NextStart.GetProblem() != "" && s.Converged {
-		s.Warning = strings.TrimSuffix(s.NextStart.Problem+"; "+s.Warning, "; ")
-	}
+	s := status.Service(v, svc, now)
+	addNextStart(v, svc, s, now)
 	return s
 }
 
-// sleeperOn returns the id of a sleeping service that can only wake on a node, or "".
-func sleeperOn(v state.View, n *api.Node) string {
+// addNextStart completes the status of a service that has no task but will need one. Until it does, a problem with
+// that start is also its first warning, which all clients show.
+func addNextStart(v state.View, svc *api.Service, s *api.ServiceStatus, now time.Time) {
+	s.NextStart = control.NextStart(v, svc, now)
+	if s.NextStart.GetProblem() != "" && s.Converged {
+		s.Warning = strings.TrimSuffix(s.NextStart.Problem+"; "+s.Warning, "; ")
+	}
+}
+
+// sleepingServiceOn returns the id of a sleeping service that can only wake on a node, or "".
+func sleepingServiceOn(v state.View, n *api.Node) string {
 	for _, svc := range v.AutoscaledServices() {
 		if next := control.NextStart(v, svc, time.Now()); next.GetNode() == n.Name && next.Problem == "" {
 			return svc.Id

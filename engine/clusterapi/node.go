@@ -3,7 +3,6 @@ package clusterapi
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -16,7 +15,6 @@ import (
 	"orch/engine/api"
 	"orch/engine/membership/enroll"
 	"orch/engine/schedule"
-	"orch/engine/security/access"
 	"orch/engine/security/audit"
 	"orch/engine/security/ca"
 	"orch/engine/state"
@@ -24,18 +22,20 @@ import (
 	"orch/engine/volume"
 )
 
-// node returns the node with a name or id.
-func node(v state.View, name string) (*api.Node, error) {
+// findNode returns the node with a name or id.
+func findNode(v state.View, name string) (*api.Node, error) {
 	if n := cmp.Or(v.Node(name), v.NodeNamed(name)); n != nil {
 		return n, nil
 	}
 	return nil, notFound(v, "node", name)
 }
 
-// joining returns a node as operators should see it: one that has never connected is joining, not
-// down.
-func joining(n *api.Node) *api.Node {
-	if n.Status != api.NodeDown || n.Facts != nil {
+// isJoining reports whether a node has never connected. The state has such a node as down.
+func isJoining(n *api.Node) bool { return n.Status == api.NodeDown && n.Facts == nil }
+
+// withJoiningStatus returns a node as operators should see it: one that has never connected is joining, not down.
+func withJoiningStatus(n *api.Node) *api.Node {
+	if !isJoining(n) {
 		return n
 	}
 	n = proto.CloneOf(phrase.Worded(n))
@@ -48,11 +48,11 @@ func (s *Server) InspectNode(
 	_ context.Context, r *connect.Request[api.InspectNodeRequest],
 ) (*connect.Response[api.InspectNodeResponse], error) {
 	v := s.Store.View()
-	n, err := node(v, r.Msg.Node)
+	n, err := findNode(v, r.Msg.Node)
 	if err != nil {
 		return nil, err
 	}
-	out := &api.InspectNodeResponse{Node: joining(n), Tasks: v.TasksOn(n.Id)}
+	out := &api.InspectNodeResponse{Node: withJoiningStatus(n), Tasks: v.TasksOn(n.Id)}
 	for _, e := range s.Engines.Engines() {
 		if e.NodeId == n.Id {
 			out.Engine = e
@@ -66,7 +66,7 @@ func (s *Server) UpdateNode(
 	ctx context.Context, r *connect.Request[api.UpdateNodeRequest],
 ) (*connect.Response[api.UpdateNodeResponse], error) {
 	m := r.Msg
-	n, err := node(s.Store.View(), m.Node)
+	n, err := findNode(s.Store.View(), m.Node)
 	if err != nil {
 		return nil, err
 	}
@@ -83,7 +83,7 @@ func (s *Server) UpdateNode(
 		return nil, invalid("%w", err)
 	}
 	role := api.ParseRole(m.Role)
-	if role == api.RoleAgent {
+	if role == api.RoleAgent { // engines leave one at a time, so that each check of the quorum sees the others
 		s.Enroll.Departing.Lock()
 		defer s.Enroll.Departing.Unlock()
 	}
@@ -114,16 +114,6 @@ func describeChange(set *api.SetNode) string {
 	return strings.Join(words, " ")
 }
 
-// invalid returns an error with the code InvalidArgument.
-func invalid(format string, args ...any) error {
-	return connect.NewError(connect.CodeInvalidArgument, fmt.Errorf(format, args...))
-}
-
-// blocked returns the error for a request that the cluster's present state doesn't allow.
-func blocked(format string, args ...any) error {
-	return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf(format, args...))
-}
-
 // mayBecome returns an error if a node can't have a role.
 func (s *Server) mayBecome(ctx context.Context, n *api.Node, role ca.Role) error {
 	switch {
@@ -139,9 +129,9 @@ func (s *Server) mayBecome(ctx context.Context, n *api.Node, role ca.Role) error
 	case n.EngineAddress == "":
 		return fmt.Errorf("node %q can't become an engine: it has no address where the others would reach it; "+
 			"run `orch cluster leave` there, and join again", n.Name)
-	case joining(n) != n:
+	case isJoining(n):
 		return fmt.Errorf("node %q can't become an engine: %s; try again once it is up",
-			n.Name, phrase.Worded(joining(n)).StatusReason)
+			n.Name, phrase.Worded(withJoiningStatus(n)).StatusReason)
 	case n.Status != api.NodeUp:
 		return fmt.Errorf("node %q can't become an engine: it is %s", n.Name, n.Status)
 	}
@@ -154,14 +144,15 @@ func (s *Server) DeleteNode(
 	ctx context.Context, r *connect.Request[api.DeleteNodeRequest],
 ) (*connect.Response[api.DeleteNodeResponse], error) {
 	v := s.Store.View()
-	n, err := node(v, r.Msg.Node)
-	id := cmp.Or(n.GetId(), removed(v, r.Msg.Node))
+	n, err := findNode(v, r.Msg.Node)
+	id := cmp.Or(n.GetId(), removedNodeID(v, r.Msg.Node))
 	if r.Msg.AbandonVolumes && !r.Msg.Force {
 		if err := volume.CheckReplicasOn(v, id, time.Now()); err != nil {
 			return nil, connect.NewError(connect.CodeFailedPrecondition, err)
 		}
 	}
-	if err != nil && id != "" && r.Msg.AbandonVolumes {
+	wasRemovedBefore := n == nil && id != ""
+	if wasRemovedBefore && r.Msg.AbandonVolumes {
 		return s.removeNode(ctx, &api.RemoveNode{Id: id, AbandonVolumes: true})
 	}
 	if err != nil {
@@ -196,10 +187,11 @@ func (s *Server) mayRetire(v state.View, n *api.Node) error {
 		return blocked("node %q %s: run `orch node drain %[1]s --volumes --wait` first; --force removes it "+
 			"immediately and stops its tasks", n.Name, problem)
 	}
-	if id := sleeperOn(v, n); id != "" {
+	if id := sleepingServiceOn(v, n); id != "" {
 		return blocked("service %s is asleep, and can only wake on node %q: let another node fit it, and run "+
 			"`orch node drain %[2]s --volumes --wait`; --force removes the node anyway", id, n.Name)
 	}
+	// A node that was just demoted may still be among raft's members.
 	isItsEngine := func(e *api.EngineStatus) bool { return e.NodeId == n.Id }
 	if n.Role == api.RoleEngine || slices.ContainsFunc(s.Engines.Engines(), isItsEngine) {
 		// A removed host stops at once, but the other engines may need its vote to go on without it.
@@ -216,8 +208,8 @@ func (s *Server) removeNode(ctx context.Context, r *api.RemoveNode) (*connect.Re
 	return respond(&api.DeleteNodeResponse{}, err)
 }
 
-// removed returns the id of a removed node, by name or id, or "".
-func removed(v state.View, name string) string {
+// removedNodeID returns the id of a removed node, by name or id, or "".
+func removedNodeID(v state.View, name string) string {
 	for _, gone := range slices.Backward(v.Cluster().GetRemoved()) {
 		if gone.Id == name || gone.Name == name {
 			return gone.Id
@@ -268,101 +260,14 @@ func (s *Server) Rebalance(
 	return respond(out, err)
 }
 
-var errNoOperator = errors.New("only operators have an operator's certificate")
-
-// AddOperator adds an operator and returns credentials for the operator's key.
-func (s *Server) AddOperator(
-	ctx context.Context, r *connect.Request[api.AddOperatorRequest],
-) (*connect.Response[api.OperatorCredentials], error) {
-	m := r.Msg
-	o, err := operatorRow(m, ca.From(ctx).ID)
-	if err != nil {
-		return nil, connect.NewError(connect.CodeInvalidArgument, err)
+// ListNodes returns all nodes.
+func (s *Server) ListNodes(
+	ctx context.Context, _ *connect.Request[api.ListNodesRequest],
+) (*connect.Response[api.ListNodesResponse], error) {
+	leader, _ := s.Store.Leader()
+	nodes := slices.Clone(s.Store.View().Nodes())
+	for i := range nodes {
+		nodes[i] = withJoiningStatus(nodes[i])
 	}
-	if old := s.Store.View().Operator(m.Name); old != nil && old.KeyDigest != o.KeyDigest {
-		return nil, connect.NewError(connect.CodeAlreadyExists,
-			fmt.Errorf("operator %q already exists, with another key: `orch operator rm` it first", m.Name))
-	}
-	audit.Describe(ctx, &api.AuditEntry{Detail: describeRights(o)})
-	if _, err := s.propose(ctx, &api.Command{Kind: &api.Command_PutOperator{PutOperator: o}}); err != nil {
-		return nil, err
-	}
-	life := ca.OperatorLife
-	if m.Valid != nil {
-		life = m.Valid.AsDuration()
-	}
-	return s.credentials(o, m.Csr, life)
-}
-
-// describeRights returns an operator's role, and the stacks that it is limited to.
-func describeRights(o *api.Operator) string {
-	return strings.Join(append([]string{o.Role}, o.Stacks...), " ")
-}
-
-func (s *Server) credentials(
-	o *api.Operator, csr []byte, life time.Duration,
-) (*connect.Response[api.OperatorCredentials], error) {
-	if life <= 0 {
-		return nil, invalid("a certificate can't be valid for %s", life)
-	}
-	return respond(s.Enroll.Operator(o, csr, ca.Subject{Life: life}))
-}
-
-func operatorRow(m *api.AddOperatorRequest, by string) (*api.Operator, error) {
-	_, digest, err := ca.ParseRequest(m.Csr)
-	switch {
-	case err != nil:
-		return nil, err
-	case m.Name == "":
-		return nil, errors.New("an operator needs a name")
-	}
-	if err := access.CheckRole(m.Role, m.Stacks); err != nil {
-		return nil, err
-	}
-	return &api.Operator{
-		Name: m.Name, Role: m.Role, KeyDigest: digest, CreatedAt: now(), CreatedBy: by, Stacks: m.Stacks,
-	}, nil
-}
-
-// ListOperators returns all operators.
-func (s *Server) ListOperators(
-	context.Context, *connect.Request[api.ListOperatorsRequest],
-) (*connect.Response[api.ListOperatorsResponse], error) {
-	return connect.NewResponse(&api.ListOperatorsResponse{Operators: s.Store.View().Operators()}), nil
-}
-
-// DeleteOperator revokes an operator's access immediately.
-func (s *Server) DeleteOperator(
-	ctx context.Context, r *connect.Request[api.DeleteOperatorRequest],
-) (*connect.Response[api.DeleteOperatorResponse], error) {
-	if v := s.Store.View(); v.Operator(r.Msg.Name) == nil {
-		return nil, notFound(v, "operator", r.Msg.Name)
-	}
-	_, err := s.propose(ctx, &api.Command{
-		Kind: &api.Command_RemoveOperator{RemoveOperator: &api.RemoveOperator{Name: r.Msg.Name}},
-	})
-	return respond(&api.DeleteOperatorResponse{}, err)
-}
-
-// RenewOperator returns a new certificate for the calling operator's key.
-func (s *Server) RenewOperator(
-	ctx context.Context, r *connect.Request[api.RenewOperatorRequest],
-) (*connect.Response[api.OperatorCredentials], error) {
-	who := ca.From(ctx)
-	o := s.Store.View().Operator(who.ID)
-	if who.Local || o == nil {
-		return nil, connect.NewError(connect.CodeFailedPrecondition, errNoOperator)
-	}
-	if o.Login != "" {
-		return nil, blocked("an operator who logged in through a provider must log in again")
-	}
-	_, digest, err := ca.ParseRequest(r.Msg.Csr)
-	if err != nil {
-		return nil, connect.NewError(connect.CodeInvalidArgument, err)
-	}
-	if digest != o.KeyDigest {
-		return nil, connect.NewError(connect.CodePermissionDenied, fmt.Errorf(
-			"operator %q has a different key", o.Name))
-	}
-	return s.credentials(o, r.Msg.Csr, ca.OperatorLife)
+	return connect.NewResponse(&api.ListNodesResponse{Nodes: nodes, Leader: leader, Unfit: s.Engines.Unfit()}), nil
 }

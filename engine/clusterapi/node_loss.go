@@ -2,6 +2,7 @@ package clusterapi
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"connectrpc.com/connect"
@@ -16,7 +17,7 @@ func (s *Server) PreviewLoss(
 	ctx context.Context, r *connect.Request[api.PreviewLossRequest],
 ) (*connect.Response[api.PreviewLossResponse], error) {
 	v := s.Store.View()
-	n, err := node(v, r.Msg.Node)
+	n, err := findNode(v, r.Msg.Node)
 	if err != nil {
 		return nil, err
 	}
@@ -31,19 +32,20 @@ func (s *Server) PreviewLoss(
 
 // losesQuorum reports whether the engines without one of them can't elect a leader.
 func losesQuorum(engines []*api.EngineStatus, lost string) bool {
-	voters, left, has := 0, 0, false
+	if !slices.ContainsFunc(engines, func(e *api.EngineStatus) bool { return e.NodeId == lost }) {
+		return false // the node is a worker
+	}
+	voters, remaining := 0, 0 // an engine that is still joining has no vote
 	for _, e := range engines {
-		has = has || e.NodeId == lost
 		switch e.State {
 		case api.EngineLeader, api.EngineVoter:
 			voters++
 			if e.NodeId != lost {
-				left++
+				remaining++
 			}
 		case api.EngineUnreachable:
 			voters++
-		case api.EngineJoining: // it has no vote yet
 		}
 	}
-	return has && left <= voters/2
+	return remaining <= voters/2
 }

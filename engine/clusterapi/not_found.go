@@ -51,7 +51,7 @@ func nearest(v state.View, noun, name string) string {
 			}
 		}
 	case "route":
-		for _, r := range routes(v, time.Time{}) {
+		for _, r := range routeStatuses(v, time.Time{}) {
 			known = append(known, r.Host)
 		}
 	case "webhook":
@@ -67,15 +67,17 @@ func nearest(v state.View, noun, name string) string {
 func nearestService(v state.View, id string) string {
 	stack, name, _ := strings.Cut(id, "/")
 	if v.Stack(stack) == nil {
-		if stack = spelling.Nearest(stack, spec.Names(v.Stacks())); stack == "" {
+		stack = spelling.Nearest(stack, spec.Names(v.Stacks()))
+		if stack == "" {
 			return ""
 		}
 	}
 	var known []string
 	for _, s := range v.ServicesOf(stack) {
-		if known = append(known, s.Name); s.Name == name {
-			return s.Id
+		if s.Name == name {
+			return s.Id // only the stack was misspelled
 		}
+		known = append(known, s.Name)
 	}
 	if near := spelling.Nearest(name, known); near != "" {
 		return stack + "/" + near
@@ -93,7 +95,7 @@ func nearestTask(v state.View, id string) string {
 	var newest *api.Task
 	rank := func(t *api.Task) uint64 {
 		if t.SlotId == slot {
-			return t.Attempt << 32
+			return t.Attempt << 32 // above any attempt of another slot
 		}
 		return t.Attempt
 	}

@@ -15,7 +15,8 @@ import (
 func (s *Server) GetPlaybook(
 	ctx context.Context, r *connect.Request[api.GetPlaybookRequest],
 ) (*connect.Response[api.GetPlaybookResponse], error) {
-	v, name, number := s.Store.View(), r.Msg.Stack, r.Msg.Release
+	v := s.Store.View()
+	name, number := r.Msg.Stack, r.Msg.Release
 	st := v.Stack(name)
 	if st == nil {
 		return nil, notFound(v, "stack", name)
@@ -29,7 +30,8 @@ func (s *Server) GetPlaybook(
 		return nil, connect.NewError(connect.CodeNotFound, fmt.Errorf(
 			"stack %q has no release %d; `orch stack releases %s` lists those that are kept", name, number, name))
 	}
-	if out.Bundle = v.Bundle(release.BundleHash); out.Bundle == nil {
+	out.Bundle = v.Bundle(release.BundleHash)
+	if out.Bundle == nil {
 		return nil, connect.NewError(connect.CodeNotFound, fmt.Errorf(
 			"the sources of release %d of stack %q are no longer kept", out.Release, name))
 	}

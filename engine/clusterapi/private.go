@@ -15,9 +15,9 @@ import (
 	"orch/engine/state"
 )
 
-// withheld returns the configs of a stack whose content the caller may not read. It is nil for those who may deploy the
-// stack, as they could read them from a task.
-func (s *Server) withheld(ctx context.Context, v state.View, stack string) *spec.Private {
+// privateConfigs returns the configs of a stack whose content the caller may not read. It is nil for those who may
+// deploy the stack, as they could read them from a task.
+func (s *Server) privateConfigs(ctx context.Context, v state.View, stack string) *spec.Private {
 	if registry.MayDeploy(v, ca.From(ctx), stack) {
 		return nil
 	}
@@ -27,7 +27,7 @@ func (s *Server) withheld(ctx context.Context, v state.View, stack string) *spec
 // mayReadSources refuses the whole bundle of a release that has a private file, because the content of a config may
 // come from any of the sources. A file counts even if no service uses it, as in a profile that is off.
 func (s *Server) mayReadSources(ctx context.Context, v state.View, r *api.Release, b *api.Bundle) error {
-	private := s.withheld(ctx, v, r.Stack)
+	private := s.privateConfigs(ctx, v, r.Stack)
 	if private == nil {
 		return nil
 	}

@@ -34,6 +34,7 @@ func (s *Server) PutRegistryLogin(
 	if _, err := s.propose(ctx, &api.Command{Kind: put}); err != nil {
 		return nil, err
 	}
+	// The new login also replaces those that are stored under other names of the same registry.
 	aliases := registry.Aliases(s.Store.View().RegistryLogins(), host, stacks)
 	if err := s.removeLogins(ctx, aliases); err != nil {
 		return nil, err
@@ -64,7 +65,8 @@ func (s *Server) DeleteRegistryLogin(
 	}
 	v := s.Store.View()
 	all := registry.Aliases(v.RegistryLogins(), host, stacks)
-	if len(all) == 0 || v.RegistryLogin(host, stacks) != nil { // the state refuses one that doesn't exist
+	// If there is no login under any name of the registry, the removal is still proposed, so that the state refuses it.
+	if len(all) == 0 || v.RegistryLogin(host, stacks) != nil {
 		all = append(all, &api.RegistryLogin{Host: host, Stacks: stacks})
 	}
 	return respond(&api.DeleteRegistryLoginResponse{}, s.removeLogins(ctx, all))

@@ -2,8 +2,6 @@ package clusterapi
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -31,7 +29,7 @@ func (s *Server) Plan(
 		return nil, s.draftError(err)
 	}
 	plan.Reaches = changedReaches(s.Store.View(), d)
-	plan.Detached = s.detached(ctx, d, true)
+	plan.Detached = s.detached(ctx, d, withSizes)
 	if access.HasViewers(s.Store.View(), plan.Stack) {
 		plan.ReadableConfigs = d.ReadableConfigs()
 	}
@@ -51,11 +49,15 @@ func (s *Server) Apply(
 		return nil, s.draftError(err)
 	}
 	reverts := d.Reverts(s.Store.View(), time.Now())
-	detached := s.detached(ctx, d, true)
+	detached := s.detached(ctx, d, withSizes)
 	empty := draft.EmptyStarts(detached)
-	if len(reverts) > 0 && r.Msg.Confirm || len(empty) > 0 && (r.Msg.Confirm || r.Msg.GuardData) {
+	// Despite its name, Confirm means that the client wants to be asked first. It implies GuardData.
+	asksAboutReverts := len(reverts) > 0 && r.Msg.Confirm
+	asksAboutData := len(empty) > 0 && (r.Msg.Confirm || r.Msg.GuardData)
+	if asksAboutReverts || asksAboutData {
 		out := unconfirmed(d)
-		out.Reverts, out.Detached, out.SpecHash = reverts, detached, d.Hash()
+		out.Reverts, out.Detached = reverts, detached
+		out.SpecHash = d.Hash()
 		if !r.Msg.GuardData { // an older client only shows this list
 			for _, x := range empty {
 				out.Reverts = append(out.Reverts, x.Text)
@@ -92,7 +94,7 @@ func (s *Server) commit(ctx context.Context, d *draft.Draft) (*connect.Response[
 		Warnings: slices.Concat(s.drafts().Warnings(ctx, d), d.Broken), Stopped: d.KeepStopped, Volumes: d.Volumes,
 		Pace: d.Release.Pace,
 	}
-	if v := s.Store.View(); !d.IsNeeded(v) && !d.IsRetry(v) && !d.IsRenewal() && !d.IsFromOtherFile(v) {
+	if !needsRelease(s.Store.View(), d) {
 		return connect.NewResponse(out), nil
 	}
 	c := d.Command(ca.From(ctx).ID)
@@ -107,38 +109,18 @@ func (s *Server) commit(ctx context.Context, d *draft.Draft) (*connect.Response[
 			out.Warnings = append(out.Warnings, note)
 		}
 	}
-	out.Release, out.Changed, out.Source = r.Release, true, state.OwnSource(d.Release)
+	out.Changed = true
+	out.Release = r.Release
+	out.Source = state.OwnSource(d.Release)
 	out.ExpiresAt = s.Store.View().Stack(out.Stack).GetExpiresAt()
 	return connect.NewResponse(out), nil
 }
 
-// draftError returns an error of package draft with the code that clients act on.
-func (s *Server) draftError(err error) error {
-	var missing *draft.Missing
-	var refusal *draft.Error
-	switch {
-	case errors.As(err, &missing):
-		return notFound(s.Store.View(), missing.Noun, missing.Name)
-	case errors.Is(err, draft.ErrEvaluator):
-		return s.failed(err)
-	case errors.As(err, &refusal):
-		codes := map[draft.Kind]connect.Code{
-			draft.Invalid: connect.CodeInvalidArgument, draft.NotFound: connect.CodeNotFound,
-			draft.Blocked: connect.CodeFailedPrecondition, draft.Stale: connect.CodeAborted,
-			draft.Internal: connect.CodeInternal,
-		}
-		return connect.NewError(codes[refusal.Kind], refusal.Err)
+// needsRelease reports whether a draft has to be committed.
+func needsRelease(v state.View, d *draft.Draft) bool {
+	if d.IsNeeded(v) {
+		return true
 	}
-	return err
-}
-
-// failed returns the error for a failure of this engine. Nothing was changed; if another engine may
-// succeed, the error says to retry.
-func (s *Server) failed(err error) error {
-	name := s.Store.View().Node(s.NodeID).GetName()
-	out := connect.NewError(connect.CodeInternal, fmt.Errorf("engine %q %w", name, err))
-	if s.Engines.Failed(err) {
-		out.Meta().Set(api.ReasonHeader, api.ReasonAgain)
-	}
-	return out
+	// The specification stays the same, but deploying it again has an effect.
+	return d.IsRetry(v) || d.IsRenewal() || d.IsFromOtherFile(v)
 }

@@ -18,8 +18,8 @@ import (
 	"orch/engine/state/phrase"
 )
 
-// ScaleService changes the replica counts of services of one stack. It pins or unpins those with autoscale, and changes
-// the others in one release.
+// ScaleService changes the replica counts of services of one stack. A service with autoscale is pinned at its count, or
+// unpinned with Auto, which needs no release. All others change in one release.
 func (s *Server) ScaleService(
 	ctx context.Context, r *connect.Request[api.ScaleServiceRequest],
 ) (*connect.Response[api.ApplyResponse], error) {
@@ -48,7 +48,7 @@ func (s *Server) ScaleService(
 		}
 	}
 	out := connect.NewResponse(&api.ApplyResponse{Stack: name, Release: stack.Release, Stopped: stack.Stopped})
-	if len(counts) > 0 { // first, as only the release may still be refused
+	if len(counts) > 0 { // the release comes before the pins, because only it may still be refused
 		id := slices.Min(slices.Collect(maps.Keys(counts)))
 		d, err := s.drafts().Scale(ctx, id, counts[id], counts)
 		if err != nil {
@@ -69,30 +69,34 @@ func (s *Server) ScaleService(
 // pinOf returns the command that pins or unpins a service of a stack, or nil if the service has no autoscale.
 func pinOf(v state.View, stack, id string, count int32, auto bool) (*api.SetScale, error) {
 	svc := v.Service(id)
-	a := svc.GetSpec().GetAutoscale()
+	autoscale := svc.GetSpec().GetAutoscale()
 	switch {
 	case svc == nil || svc.Removed:
 		return nil, notFound(v, "service", id)
 	case svc.Stack != stack:
 		return nil, invalid("service %q isn't in stack %q: scale it separately", id, stack)
-	case a == nil && auto:
+	case autoscale == nil && auto:
 		return nil, noAutoscale(id)
-	case a == nil:
+	case autoscale == nil:
 		return nil, nil
 	case auto:
 		return &api.SetScale{ServiceId: id, Change: &api.ScaleChange{Kind: api.ScaleAuto}}, nil
-	case count < 0 || count > a.Max:
+	case count < 0 || count > autoscale.Max:
 		return nil, invalid(
 			"cannot scale service %q to %d replicas: its autoscale allows 0 to %d; for more, raise max in the playbook",
-			id, count, a.Max)
+			id, count, autoscale.Max)
 	}
 	return &api.SetScale{ServiceId: id, Change: &api.ScaleChange{Kind: api.ScalePin, To: count}}, nil
 }
 
 // setPin commits a pin or its end, unless that changes nothing, and adds the change to a response.
 func (s *Server) setPin(ctx context.Context, m *api.SetScale, out *api.ApplyResponse) error {
-	old, pins := s.Store.View().Service(m.ServiceId), m.Change.Kind == api.ScalePin
-	if state.IsPinned(old) == pins && (!pins || state.Replicas(old) == m.Change.To) {
+	old := s.Store.View().Service(m.ServiceId)
+	pins := m.Change.Kind == api.ScalePin
+	if pins && state.IsPinned(old) && state.Replicas(old) == m.Change.To {
+		return nil
+	}
+	if !pins && !state.IsPinned(old) {
 		return nil
 	}
 	did := "unpin " + old.GetName()
@@ -115,7 +119,8 @@ func (s *Server) setPin(ctx context.Context, m *api.SetScale, out *api.ApplyResp
 	}
 	add("replicas", state.Replicas(old), state.Replicas(s.Store.View().Service(m.ServiceId)))
 	add("pinned", state.IsPinned(old), pins)
-	out.Changed, out.Changes = true, append(out.Changes, change)
+	out.Changed = true
+	out.Changes = append(out.Changes, change)
 	return nil
 }
 

@@ -31,11 +31,7 @@ func (s *Server) PutSecret(
 	if err != nil {
 		return nil, s.draftError(err)
 	}
-	denied := mayChangeOwnSecret(ctx, v, stack, name)
-	if err := draft.CheckFixed(v, stack, name, value.Digest); err != nil && denied == nil {
-		return nil, s.draftError(err)
-	}
-	if err := cmp.Or(checkOverwrite(v, stack, name, m), denied); err != nil {
+	if err := s.mayPutSecret(ctx, v, stack, name, value.Digest, m); err != nil {
 		return nil, err
 	}
 	if stack != "" {
@@ -51,6 +47,23 @@ func (s *Server) PutSecret(
 	return connect.NewResponse(&api.PutSecretResponse{Digest: value.Digest, Note: note}), nil
 }
 
+// mayPutSecret returns an error if the caller can't give a secret the value with a digest.
+func (s *Server) mayPutSecret(
+	ctx context.Context, v state.View, stack, name, digest string, r *api.PutSecretRequest,
+) error {
+	denied := mayChangeOwnSecret(ctx, v, stack, name)
+	// The result of CheckFixed shows whether the value is the current one, which a caller who is denied must not learn.
+	if denied == nil {
+		if err := draft.CheckFixed(v, stack, name, digest); err != nil {
+			return s.draftError(err)
+		}
+	}
+	if err := checkOverwrite(v, stack, name, r); err != nil {
+		return err
+	}
+	return denied
+}
+
 // ListSecrets returns the values of all secrets that are kept, without the values themselves: the current
 // one of each secret first, then the others, the newest first.
 func (s *Server) ListSecrets(
@@ -60,18 +73,28 @@ func (s *Server) ListSecrets(
 	users := v.SecretUsers()
 	for _, sec := range v.Secrets() {
 		sec = proto.CloneOf(sec)
-		sec.Sealed, sec.Services = nil, users[sec.Digest]
+		sec.Sealed = nil
+		sec.Services = users[sec.Digest]
 		if sec.Current {
 			sec.Note = secretNote(v, sec)
 		}
 		out.Secrets = append(out.Secrets, sec)
 	}
-	slices.SortStableFunc(out.Secrets, func(a, b *api.SecretValue) int {
-		rank := map[bool]int{true: 0, false: 1}
-		return cmp.Or(strings.Compare(a.Stack, b.Stack), strings.Compare(a.Name, b.Name),
-			cmp.Compare(rank[a.Current], rank[b.Current]), b.CreatedAt.AsTime().Compare(a.CreatedAt.AsTime()))
-	})
+	slices.SortStableFunc(out.Secrets, compareSecrets)
 	return connect.NewResponse(out), nil
+}
+
+func compareSecrets(a, b *api.SecretValue) int {
+	if byName := cmp.Or(strings.Compare(a.Stack, b.Stack), strings.Compare(a.Name, b.Name)); byName != 0 {
+		return byName
+	}
+	switch {
+	case a.Current && !b.Current:
+		return -1
+	case b.Current && !a.Current:
+		return 1
+	}
+	return b.CreatedAt.AsTime().Compare(a.CreatedAt.AsTime())
 }
 
 // RemoveSecret deletes a cluster-wide secret, or a stack's own value of one.
@@ -83,20 +106,24 @@ func (s *Server) RemoveSecret(
 	if err != nil {
 		return nil, err
 	}
-	if old := v.CurrentSecret(stack, name); old == nil {
+	old := v.CurrentSecret(stack, name)
+	if old == nil {
 		return nil, notFound(v, "secret", r.Msg.Name)
-	} else if stack != "" && !old.External {
+	}
+	if stack != "" && !old.External {
 		return nil, connect.NewError(connect.CodeNotFound, fmt.Errorf("there is no secret %q to remove: that value "+
 			"belongs to the stack's releases and volumes, and is deleted with the last one that needs it", r.Msg.Name))
 	}
 	if err := mayChangeOwnSecret(ctx, v, stack, name); err != nil {
 		return nil, err
 	}
-	if err := draft.CheckFixed(v, stack, name, ""); err != nil && !isPlaybookSecret(v, stack, name) {
+	// Only the removal of a stack's own value can be forced.
+	remove := &api.RemoveSecret{Id: state.SecretID(stack, name), Force: r.Msg.Force && stack != ""}
+	if isPlaybookSecret(v, stack, name) {
+		remove.Force = true // the stack keeps the value as its playbook's, so no task loses anything
+	} else if err := draft.CheckFixed(v, stack, name, ""); err != nil {
 		return nil, s.draftError(err)
 	}
-	remove := &api.RemoveSecret{Id: state.SecretID(stack, name), Force: r.Msg.Force && stack != ""}
-	remove.Force = remove.Force || isPlaybookSecret(v, stack, name) // no task loses anything
 	if _, err := s.propose(ctx, &api.Command{Kind: &api.Command_RemoveSecret{RemoveSecret: remove}}); err != nil {
 		return nil, err
 	}

@@ -15,8 +15,12 @@ import (
 	"orch/engine/state"
 )
 
+// A secret that a playbook declares as external gets the stack's own value, which an operator has set as STACK/NAME,
+// or else the cluster's value, whose stack is "". The row of an own value is marked as External. All other values of a
+// stack came with one of its releases, which may have generated them.
+
 // secretToChange returns the secret that a request creates or removes, if the caller may. STACK/NAME is a stack's own
-// value, unless the cluster still has a secret with that whole name.
+// value, unless an earlier version of orch has stored a secret of the cluster under that whole name.
 func (s *Server) secretToChange(ctx context.Context, v state.View, text string) (stack, name string, err error) {
 	note := draft.UnappliedSecret(v, text)
 	if note == "" {
@@ -31,35 +35,63 @@ func (s *Server) secretToChange(ctx context.Context, v state.View, text string) 
 
 // checkOverwrite returns an error if a new value must not take the place of a secret's current one.
 func checkOverwrite(v state.View, stack, name string, r *api.PutSecretRequest) error {
-	old, declared := v.CurrentSecret(stack, name), draft.RunningSecret(v, stack, name)
-	isGenerated := old.GetOpensVolumes() || slices.ContainsFunc(v.Releases(stack), func(r *api.Release) bool {
-		return spec.Find(r.Spec.GetSecrets(), name).GetGenerate() > 0
-	})
-	why := "`orch secret rotate` gives it a new value"
-	switch isOfPlaybook := stack != "" && !old.GetExternal(); {
-	case old == nil, isOfPlaybook && declared.GetExternal() && (r.Replace || !isGenerated):
+	why := whyNotOverwrite(v, stack, name, r.Replace)
+	if why == "" {
 		return nil
-	case isOfPlaybook && declared.GetGenerate() > 0:
-		why = "it was generated, and only " + why
-	case isOfPlaybook && old.OpensVolumes && !declared.GetExternal():
-		why = "it was generated, and the stack's volumes may need it; choose another name"
-	case r.Replace:
-		return nil
-	case isOfPlaybook:
-		why = "the stack has it from a release, and its data may need it; --replace overwrites it"
-	case draft.UnappliedSecret(v, name) != "":
-		why = draft.UnappliedSecret(v, name)
 	}
 	return connect.NewError(connect.CodeAlreadyExists, fmt.Errorf("secret %q already exists: %s", r.Name, why))
 }
 
+// whyNotOverwrite returns why a secret's current value must stay, or "". replace is the flag --replace.
+func whyNotOverwrite(v state.View, stack, name string, replace bool) string {
+	old := v.CurrentSecret(stack, name)
+	if old == nil {
+		return ""
+	}
+	if stack != "" && !old.External {
+		return whyKeepReleasedValue(v, old, replace)
+	}
+	if replace {
+		return ""
+	}
+	if note := draft.UnappliedSecret(v, name); note != "" {
+		return note
+	}
+	return "`orch secret rotate` gives it a new value"
+}
+
+// whyKeepReleasedValue is whyNotOverwrite for a value that came with a release. If it was generated, there may be no
+// other copy of it, and data such as a database may need it.
+func whyKeepReleasedValue(v state.View, old *api.SecretValue, replace bool) string {
+	declared := draft.RunningSecret(v, old.Stack, old.Name)
+	switch {
+	case declared.GetExternal() && (replace || !wasGenerated(v, old)):
+		return "" // the playbook now expects an operator's value, and the old one is left from an earlier release
+	case declared.GetGenerate() > 0:
+		return "it was generated, and only `orch secret rotate` gives it a new value"
+	case old.OpensVolumes && !declared.GetExternal():
+		return "it was generated, and the stack's volumes may need it; choose another name"
+	case replace:
+		return ""
+	}
+	return "the stack has it from a release, and its data may need it; --replace overwrites it"
+}
+
+// wasGenerated reports whether a release may have generated a stack's value.
+func wasGenerated(v state.View, value *api.SecretValue) bool {
+	return value.OpensVolumes || slices.ContainsFunc(v.Releases(value.Stack), func(r *api.Release) bool {
+		return spec.Find(r.Spec.GetSecrets(), value.Name).GetGenerate() > 0
+	})
+}
+
 // mayChangeOwnSecret returns an error if the caller is confined, and the value is for a stack that it lacks grants for.
-// The cluster's secrets don't count, or a team could never replace the first of two.
 func mayChangeOwnSecret(ctx context.Context, v state.View, stack, name string) error {
 	c := confinementOf(ctx, v)
 	if c == nil || draft.RunningSecret(v, stack, name) == nil {
 		return nil
 	}
+	// Grants for the cluster's secrets aren't required. Otherwise a team whose stack uses two of them without a grant
+	// could never replace the first one with its own value.
 	c.grants = append(c.grants, "secret:*")
 	return c.refuse(fmt.Sprintf("change a secret of stack %q", stack), c.checkGrants(spec.Find(c.stacks, stack)))
 }
@@ -77,9 +109,10 @@ func (c *confinement) withSecretAdvice(refusal error, stack *api.StackSpec) erro
 
 // createdNote says what follows from a value that was just set, or returns "" for an ordinary secret of the cluster.
 func createdNote(v state.View, s *api.SecretValue) string {
-	switch note := secretNote(v, s); {
-	case note != "":
+	if note := secretNote(v, s); note != "" {
 		return note
+	}
+	switch {
 	case s.Stack == "" && strings.Contains(s.Name, "/"):
 		return fmt.Sprintf("no playbook can use secret %q, because that is neither a valid NAME nor STACK/NAME", s.Name)
 	case s.Stack != "" && v.Stack(s.Stack) == nil:

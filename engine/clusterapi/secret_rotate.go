@@ -36,11 +36,12 @@ func (s *Server) RotateSecret(
 		return nil, invalid("stack %q has no secret %q any more: its value is only kept for rollbacks and volumes",
 			old.Stack, old.Name)
 	}
-	value, err := s.rotated(v, old, r.Msg)
+	value, err := s.newSecretValue(v, old, r.Msg)
 	if err != nil {
 		return nil, err
 	}
-	if err := draft.CheckFixed(v, old.Stack, old.Name, value.Digest); err != nil { // also in stacks that it leaves out
+	// Any stack with rotate = False prevents the rotation, even one that the request leaves out.
+	if err := draft.CheckFixed(v, old.Stack, old.Name, value.Digest); err != nil {
 		return nil, s.draftError(err)
 	}
 	if old.External {
@@ -53,14 +54,16 @@ func (s *Server) RotateSecret(
 		}
 		stacks = []string{r.Msg.Stack}
 	}
-	if len(stacks) == 0 && value.Digest != old.Digest && !r.Msg.Confirm {
+	dryRun := r.Msg.Confirm // despite its name
+	// If no stack uses the secret, there is no release that could bring the value or be rolled back.
+	if len(stacks) == 0 && value.Digest != old.Digest && !dryRun {
 		value.Replaces = ""
 		if _, err := s.propose(ctx, &api.Command{Kind: &api.Command_PutSecret{PutSecret: value}}); err != nil {
 			return nil, err
 		}
 	}
 	for _, stack := range stacks {
-		release, err := s.rotateIn(ctx, stack, value, r.Msg.Confirm)
+		release, err := s.rotateIn(ctx, stack, value, dryRun)
 		if err != nil {
 			return nil, err
 		}
@@ -104,6 +107,7 @@ func (s *Server) StartSecretRotation(
 // maxStarts is how often the start of a rotation is tried while the state changes under it.
 const maxStarts = 3
 
+// startRotation commits a new rotation, unless one to the same value is in progress, and returns it.
 func (s *Server) startRotation(ctx context.Context, value *api.SecretValue) (*api.SecretRotation, error) {
 	v, by := s.Store.View(), ca.From(ctx)
 	if v.CurrentSecret("", value.Name) == nil {
@@ -174,7 +178,8 @@ func findSecret(v state.View, name string) (*api.SecretValue, error) {
 	var names []string
 	for _, s := range v.Secrets() {
 		if s.Current && s.Name == name {
-			found, names = append(found, s), append(names, state.SecretID(s.Stack, s.Name))
+			found = append(found, s)
+			names = append(names, state.SecretID(s.Stack, s.Name))
 		}
 	}
 	switch len(found) {
@@ -186,25 +191,28 @@ func findSecret(v state.View, name string) (*api.SecretValue, error) {
 	return nil, invalid("several stacks have a secret %q: name one of %s", name, strings.Join(names, ", "))
 }
 
-// rotated returns the value that a request gives to a secret.
-func (s *Server) rotated(v state.View, old *api.SecretValue, ask *api.RotateSecretRequest) (*api.SecretValue, error) {
+// newSecretValue returns the value that a request gives to a secret: an earlier one that it names by its digest, the
+// one that it contains, or else a generated one.
+func (s *Server) newSecretValue(
+	v state.View, old *api.SecretValue, r *api.RotateSecretRequest,
+) (*api.SecretValue, error) {
 	var value *api.SecretValue
 	var err error
 	switch {
-	case ask.Digest != "":
+	case r.Digest != "":
 		for _, kept := range v.SecretValues(old.Stack, old.Name) {
-			if kept.Digest == ask.Digest {
+			if kept.Digest == r.Digest {
 				value = &api.SecretValue{Stack: old.Stack, Name: old.Name, Digest: kept.Digest, Sealed: kept.Sealed}
 			}
 		}
 		if value == nil {
 			return nil, connect.NewError(connect.CodeNotFound,
-				fmt.Errorf("secret %q has no value %q any more", old.Name, ask.Digest))
+				fmt.Errorf("secret %q has no value %q any more", old.Name, r.Digest))
 		}
-	case len(ask.Value) > 0:
-		value, err = s.drafts().Seal(old.Stack, old.Name, ask.Value)
-		if err == nil && old.Stack == "" { // before the first of its stacks is released
-			err = s.drafts().CheckUsers("", old.Name, ask.Value)
+	case len(r.Value) > 0:
+		value, err = s.drafts().Seal(old.Stack, old.Name, r.Value)
+		if err == nil && old.Stack == "" { // all of its stacks are checked before the first one is released
+			err = s.drafts().CheckUsers("", old.Name, r.Value)
 		}
 	default:
 		declared := draft.RunningSecret(v, old.Stack, old.Name)
@@ -225,13 +233,13 @@ func (s *Server) rotated(v state.View, old *api.SecretValue, ask *api.RotateSecr
 
 // rotateIn releases a stack with another value of a secret, or returns what that would change.
 func (s *Server) rotateIn(
-	ctx context.Context, stack string, value *api.SecretValue, confirm bool,
+	ctx context.Context, stack string, value *api.SecretValue, dryRun bool,
 ) (*api.ApplyResponse, error) {
 	d, err := s.drafts().Rotate(ctx, stack, value)
 	if err != nil {
 		return nil, s.draftError(err)
 	}
-	if confirm {
+	if dryRun {
 		out := unconfirmed(d)
 		out.Stopped = d.KeepStopped
 		return out, nil

@@ -2,14 +2,9 @@ package clusterapi
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"log/slog"
 	"os"
-	"slices"
-	"strings"
 	"sync"
-	"time"
 
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
@@ -18,17 +13,13 @@ import (
 	"orch/engine/api"
 	"orch/engine/clusterapi/draft"
 	"orch/engine/control/rollout"
-	"orch/engine/control/status"
 	"orch/engine/dispatch/tunnel"
 	"orch/engine/membership/enroll"
 	"orch/engine/monitor/event"
-	"orch/engine/schedule"
 	"orch/engine/security/access"
 	"orch/engine/security/ca"
 	"orch/engine/security/seal"
-	"orch/engine/spec"
 	"orch/engine/state"
-	"orch/engine/state/phrase"
 )
 
 // Store is the part of the replicated state that handlers need.
@@ -100,19 +91,13 @@ type Server struct {
 	targeting sync.Mutex // held while a backup target is tested and stored
 }
 
-// refusalCodes has the codes that clients act on.
-var refusalCodes = map[state.RefusalKind]connect.Code{
-	state.Invalid: connect.CodeInvalidArgument, state.Stale: connect.CodeAborted,
-	state.NotFound: connect.CodeNotFound, state.InUse: connect.CodeFailedPrecondition,
-}
-
 // propose commits a command. It returns refusals with the code that clients act on.
 func (s *Server) propose(ctx context.Context, c *api.Command) (state.Result, error) {
 	if isClaiming(c) {
 		s.releasing.Lock()
 		defer s.releasing.Unlock()
 		if err := ctx.Err(); err != nil {
-			return state.Result{}, coded(err)
+			return state.Result{}, withErrorCode(err)
 		}
 		ctx = context.WithoutCancel(ctx) // the next check must see the outcome, even if this caller hangs up
 	}
@@ -129,7 +114,7 @@ func (s *Server) propose(ctx context.Context, c *api.Command) (state.Result, err
 	c.Time = timestamppb.Now()
 	r, err := s.Store.Propose(ctx, c)
 	if err != nil {
-		return r, coded(err)
+		return r, withErrorCode(err)
 	}
 	return r, nil
 }
@@ -148,17 +133,6 @@ func respond[T any](message *T, err error) (*connect.Response[T], error) {
 	return connect.NewResponse(message), nil
 }
 
-// coded gives a refusal the code that clients act on. Any other error means that the cluster is unavailable.
-func coded(err error) error {
-	if connect.CodeOf(err) == connect.CodePermissionDenied {
-		return err
-	}
-	if refusal, ok := errors.AsType[*state.Refusal](err); ok {
-		return connect.NewError(refusalCodes[refusal.Kind], err)
-	}
-	return enroll.Unavailable(err)
-}
-
 // Info returns the status of the cluster and its engines.
 func (s *Server) Info(
 	ctx context.Context, _ *connect.Request[api.InfoRequest],
@@ -167,7 +141,10 @@ func (s *Server) Info(
 	leader, _ := s.Store.Leader()
 	c := proto.CloneOf(v.Cluster())
 	if c != nil {
-		c.Trust, c.UnlockKey, c.Removed, c.Login = nil, nil, nil, nil
+		c.Trust = nil
+		c.UnlockKey = nil
+		c.Removed = nil
+		c.Login = nil
 	}
 	info := &api.InfoResponse{
 		Cluster: c, Leader: leader, Version: s.Version, AppliedIndex: v.Index(), Pid: int32(os.Getpid()),
@@ -190,108 +167,4 @@ func roleOf(v state.View, id ca.Identity) string {
 		return api.RoleAdmin
 	}
 	return v.Operator(id.ID).GetRole()
-}
-
-// ListStacks returns the status of all stacks.
-func (s *Server) ListStacks(
-	ctx context.Context, _ *connect.Request[api.ListStacksRequest],
-) (*connect.Response[api.ListStacksResponse], error) {
-	return connect.NewResponse(&api.ListStacksResponse{Stacks: s.stacks("")}), nil
-}
-
-// ListServices returns the status of a stack's services, or of all.
-func (s *Server) ListServices(
-	ctx context.Context, r *connect.Request[api.ListServicesRequest],
-) (*connect.Response[api.ListServicesResponse], error) {
-	if v, name := s.Store.View(), r.Msg.Stack; name != "" && v.Stack(name) == nil {
-		return nil, notFound(v, "stack", name)
-	}
-	return connect.NewResponse(&api.ListServicesResponse{Stacks: s.stacks(r.Msg.Stack)}), nil
-}
-
-func (s *Server) stacks(only string) []*api.StackStatus {
-	v, now := s.Store.View(), time.Now()
-	var all []*api.StackStatus
-	for _, st := range v.Stacks() {
-		if only == "" || only == st.Name {
-			stack := status.Stack(v, st.Name, now)
-			for _, svc := range stack.Services {
-				row := v.Service(spec.ServiceID(st.Name, svc.Name))
-				if withNextStart(v, row, svc, now).Converged {
-					svc.OnlyNode = schedule.OnlyNode(v, row, now)
-				}
-			}
-			all = append(all, stack)
-		}
-	}
-	return all
-}
-
-// ListReleases returns a stack's releases, newest first.
-func (s *Server) ListReleases(
-	ctx context.Context, r *connect.Request[api.ListReleasesRequest],
-) (*connect.Response[api.ListReleasesResponse], error) {
-	v := s.Store.View()
-	if v.Stack(r.Msg.Stack) == nil {
-		return nil, notFound(v, "stack", r.Msg.Stack)
-	}
-	out := &api.ListReleasesResponse{}
-	all, private := v.Releases(r.Msg.Stack), s.withheld(ctx, v, r.Msg.Stack)
-	for i := len(all) - 1; i >= 0; i-- {
-		r := all[i]
-		if why := halted(v, r); why != "" {
-			r = proto.CloneOf(r)
-			r.Reason, r.ReasonPhrase = why, nil
-		}
-		if shown := private.Conceal(r.Spec); shown != r.Spec {
-			r = proto.CloneOf(r)
-			r.Spec = shown
-		}
-		out.Releases = append(out.Releases, r)
-	}
-	return connect.NewResponse(out), nil
-}
-
-// ListNodes returns all nodes.
-func (s *Server) ListNodes(
-	ctx context.Context, _ *connect.Request[api.ListNodesRequest],
-) (*connect.Response[api.ListNodesResponse], error) {
-	leader, _ := s.Store.Leader()
-	nodes := slices.Clone(s.Store.View().Nodes())
-	for i := range nodes {
-		nodes[i] = joining(nodes[i])
-	}
-	return connect.NewResponse(&api.ListNodesResponse{Nodes: nodes, Leader: leader, Unfit: s.Engines.Unfit()}), nil
-}
-
-// InspectService returns a service with its slots, tasks and rollouts.
-func (s *Server) InspectService(
-	ctx context.Context, r *connect.Request[api.InspectServiceRequest],
-) (*connect.Response[api.InspectServiceResponse], error) {
-	v := s.Store.View()
-	svc := v.Service(r.Msg.Service)
-	if svc == nil {
-		return nil, notFound(v, "service", r.Msg.Service)
-	}
-	out := &api.InspectServiceResponse{
-		Service: svc, Status: serviceStatus(v, svc, time.Now()), Slots: v.SlotsOf(svc.Id),
-		Tasks: v.TasksOf(svc.Id), Rollouts: v.RolloutsOf(svc.Id),
-	}
-	addMissingGrants(ctx, v, out)
-	return connect.NewResponse(out), nil
-}
-
-// halted returns which rollouts keep a release in progress from continuing until an operator
-// intervenes, or "".
-func halted(v state.View, r *api.Release) string {
-	if r.Outcome != "" || r.Phase == api.PhaseQueued {
-		return ""
-	}
-	var all []string
-	for _, svc := range v.ServicesOf(r.Stack) {
-		if ro := v.Rollout(svc.RolloutId); ro.GetRelease() == r.Number && state.Halted(ro) {
-			all = append(all, fmt.Sprintf("%s %s: %s", svc.Name, phrase.Outcome(ro.Outcome), phrase.Reason(ro)))
-		}
-	}
-	return strings.Join(all, "; ")
 }

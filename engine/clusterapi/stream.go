@@ -12,16 +12,16 @@ import (
 	"orch/engine/state"
 )
 
-// lookAgain is the interval at which a watched status is computed even without a change of the state,
+// refreshInterval is the interval at which a watched status is computed even without a change of the state,
 // as a status also depends on the time.
-const lookAgain = 250 * time.Millisecond
+const refreshInterval = 250 * time.Millisecond
 
 // WatchStack sends the stack's status after each change.
 func (s *Server) WatchStack(
 	ctx context.Context, r *connect.Request[api.WatchStackRequest], out *connect.ServerStream[api.StackStatus],
 ) error {
 	gone := &api.StackStatus{Stack: r.Msg.Stack, Removed: true, Converged: true}
-	if r.Msg.Release > 0 {
+	if r.Msg.Release > 0 { // for a client that waits for a release, the removal is a failure
 		gone = &api.StackStatus{
 			Stack: r.Msg.Stack, Release: r.Msg.Release, Removed: true,
 			Failed: true, Outcome: api.OutcomeRemoved, Reason: "the stack was removed",
@@ -52,23 +52,23 @@ func follow[T any, P message[T]](
 ) error {
 	w := s.Watch()
 	defer w.Stop()
-	tick := time.NewTicker(lookAgain)
+	tick := time.NewTicker(refreshInterval)
 	defer tick.Stop()
 	var last P
 	for {
-		now := look(s.Store.View())
+		current := look(s.Store.View())
 		switch {
-		case now == nil && last == nil:
+		case current == nil && last == nil:
 			return missing
-		case now == nil && gone == nil:
+		case current == nil && gone == nil:
 			return nil
-		case now == nil:
+		case current == nil:
 			return out.Send(gone)
-		case last == nil || !proto.Equal(last, now):
-			if err := out.Send(now); err != nil {
+		case last == nil || !proto.Equal(last, current):
+			if err := out.Send(current); err != nil {
 				return err
 			}
-			last = now
+			last = current
 		}
 		select {
 		case <-ctx.Done():
@@ -95,7 +95,9 @@ func (s *Server) Events(
 				sent++
 			}
 		}
-		if from = next; !r.Msg.Follow {
+		from = next
+		if !r.Msg.Follow {
+			// A removed stack may still have events, so its name only counts as unknown if it has none.
 			if v := s.Store.View(); r.Msg.Stack != "" && sent == 0 && v.Stack(r.Msg.Stack) == nil {
 				return notFound(v, "stack", r.Msg.Stack)
 			}

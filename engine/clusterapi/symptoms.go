@@ -4,52 +4,16 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"connectrpc.com/connect"
 
 	"orch/engine/api"
-	"orch/engine/control/rollout"
 	"orch/engine/control/status"
 	"orch/engine/state"
 	"orch/internal/wake"
 )
-
-// symptomNotes returns a function that returns what is wrong with a ready task on node n, which may be nil, or "".
-func symptomNotes(v state.View, now time.Time) func(t *api.Task, n *api.Node) string {
-	problems := map[string][]*api.ServiceProblem{} // by service
-	last, has := "", false                         // tasks come sorted by service
-	hasSymptoms := func(service string) bool {
-		if service != last {
-			last, has = service, len(v.NodesWithSymptoms(service)) > 0
-		}
-		return has
-	}
-	return func(t *api.Task, n *api.Node) string {
-		if !state.Ready(t) || !state.Wanted(t) {
-			return ""
-		}
-		for _, y := range n.GetFacts().GetSymptoms() {
-			if y.Task == t.Id {
-				return status.TaskProblem(v.Service(t.ServiceId), y).Text
-			}
-		}
-		all, isKnown := problems[t.ServiceId]
-		if !isKnown && (t.Attempt > status.RestartNotice || hasSymptoms(t.ServiceId)) {
-			all = status.Service(v, v.Service(t.ServiceId), now).Problems
-			problems[t.ServiceId] = all
-		}
-		for _, p := range all {
-			isOwn := p.Code == status.CodeRestarting && strings.HasPrefix(p.Text, rollout.Short(t.SlotId)+" ")
-			if isOwn || p.Code == api.SymptomRequestsFailing {
-				return p.Text
-			}
-		}
-		return ""
-	}
-}
 
 // listenTime is how long after its start a task has to open its ports, before a deployment warns.
 const listenTime = time.Second
@@ -64,7 +28,7 @@ func (s *Server) CheckStack(
 	if stack == nil {
 		return nil, notFound(v, "stack", r.Msg.Stack)
 	}
-	ctx, cancel := context.WithTimeout(ctx, listenTime+usageWithin)
+	ctx, cancel := context.WithTimeout(ctx, listenTime+usageTimeout)
 	defer cancel()
 	usage := sync.OnceValue(func() *api.GetUsageResponse {
 		return Usage(ctx, v, s.Nodes, &api.UsageQuery{Stack: stack.Name})
@@ -78,7 +42,8 @@ func (s *Server) CheckStack(
 		}
 		work.Go(func() {
 			ro := v.Rollout(svc.RolloutId)
-			if found[i] = s.closedPort(ctx, v, svc); found[i] == nil && isNew(v, stack, ro) {
+			found[i] = s.closedPort(ctx, v, svc)
+			if found[i] == nil && isRecentDeploy(v, stack, ro) {
 				found[i] = regression(svc, ro.FromVersion, usage(), status.FailureAdvice(v, svc, time.Now()))
 			}
 		})
@@ -88,14 +53,14 @@ func (s *Server) CheckStack(
 	return connect.NewResponse(&api.CheckStackResponse{Problems: found}), nil
 }
 
-// newFor is how long after its rollout a version is compared with the old one.
-const newFor = 10 * time.Minute
+// comparisonPeriod is how long after its rollout a version is compared with the old one.
+const comparisonPeriod = 10 * time.Minute
 
-// isNew reports whether a rollout, which may be nil, has just deployed a version. The proxies' counters of a version
-// that has served for longer, or that a rollback returns to, may have outages that are long over.
-func isNew(v state.View, stack *api.Stack, ro *api.Rollout) bool {
+// isRecentDeploy reports whether a rollout, which may be nil, has just deployed a version. The proxies' counters of a
+// version that has served for longer, or that a rollback returns to, may include outages that are long over.
+func isRecentDeploy(v state.View, stack *api.Stack, ro *api.Rollout) bool {
 	return ro.GetRelease() == stack.Release && state.IsDeploy(v.Release(stack.Name, stack.Release)) &&
-		time.Since(ro.GetEndedAt().AsTime()) < newFor
+		time.Since(ro.GetEndedAt().AsTime()) < comparisonPeriod
 }
 
 // closedPort has the node of one of a service's tasks connect to its ports. It returns nil if all are open.
@@ -106,7 +71,8 @@ func (s *Server) closedPort(ctx context.Context, v state.View, svc *api.Service)
 		return nil
 	}
 	t := tasks[i]
-	until := time.Now().Add(min(listenTime, listenTime-time.Since(t.Status.StartedAt.AsTime())))
+	age := max(0, time.Since(t.Status.StartedAt.AsTime())) // the node's clock may be ahead
+	until := time.Now().Add(listenTime - age)
 	for {
 		a, err := s.Nodes.Ask(ctx, t.NodeId, &api.Ask{What: &api.Ask_Ports{Ports: &api.PortsQuery{Task: t.Id}}})
 		if err != nil {
@@ -123,32 +89,58 @@ func (s *Server) closedPort(ctx context.Context, v state.View, svc *api.Service)
 	}
 }
 
-// A version fails far more requests than the one before if it has failed minFailed, and a share of them that is at
-// least minShare, and either worseFactor times as large or halfway to all of them.
-const minFailed, minShare, worseFactor = 5, 0.1, 5
+// These are the thresholds of failsFarMore.
+const (
+	minFailed   = 5   // requests
+	minShare    = 0.1 // of all requests
+	worseFactor = 5
+)
 
-// regression returns the problem of a service whose version fails far more requests than an older one, or nil.
-func regression(svc *api.Service, old string, usage *api.GetUsageResponse, advice string) *api.ServiceProblem {
-	failed, all, why := map[string]uint64{}, map[string]uint64{}, "" // by version
-	for _, u := range usage.Nodes {
-		for _, t := range u.Services {
-			if t.Service == svc.Id {
-				failed[t.Version] += t.Failed
-				all[t.Version] += t.Failed + t.Served()
+// requestCount is what the proxies of all nodes have counted for one version of a service.
+type requestCount struct {
+	failed, all uint64
+	lastFailure string
+}
+
+func countRequests(usage *api.GetUsageResponse, service, version string) (c requestCount) {
+	for _, node := range usage.Nodes {
+		for _, traffic := range node.Services {
+			if traffic.Service != service || traffic.Version != version {
+				continue
 			}
-			if t.Service == svc.Id && t.Version == svc.Version && t.Failed > 0 {
-				why = t.LastFailure
+			c.failed += traffic.Failed
+			c.all += traffic.Failed + traffic.Served()
+			if traffic.Failed > 0 {
+				c.lastFailure = traffic.LastFailure
 			}
 		}
 	}
-	share := func(version string) float64 { return float64(failed[version]) / float64(max(all[version], 1)) }
-	farMore := max(minShare, min(worseFactor*share(old), (1+share(old))/2))
-	if failed[svc.Version] < minFailed || share(svc.Version) < farMore {
+	return c
+}
+
+func (c requestCount) failedShare() float64 { return float64(c.failed) / float64(max(c.all, 1)) }
+
+// failsFarMore reports whether a version fails far more of its requests than an old one.
+func (c requestCount) failsFarMore(old requestCount) bool {
+	share := c.failedShare()
+	if c.failed < minFailed || share < minShare {
+		return false
+	}
+	// A share that was large already can't grow by worseFactor. Then it is enough to get halfway to all requests.
+	halfwayToAll := (1 + old.failedShare()) / 2
+	return share >= worseFactor*old.failedShare() || share >= halfwayToAll
+}
+
+// regression returns the problem of a service whose version fails far more requests than an older one, or nil.
+func regression(svc *api.Service, oldVersion string, usage *api.GetUsageResponse, advice string) *api.ServiceProblem {
+	current := countRequests(usage, svc.Id, svc.Version)
+	old := countRequests(usage, svc.Id, oldVersion)
+	if !current.failsFarMore(old) {
 		return nil
 	}
 	return &api.ServiceProblem{
 		Service: svc.Name, Code: api.SymptomRequestsFailing, Advice: advice,
 		Text: fmt.Sprintf("the new version has failed %d of %d requests, and the old one %d of %d: %s",
-			failed[svc.Version], all[svc.Version], failed[old], all[old], why),
+			current.failed, current.all, old.failed, old.all, current.lastFailure),
 	}
 }

@@ -4,90 +4,140 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"connectrpc.com/connect"
+	"google.golang.org/protobuf/proto"
 
 	"orch/engine/api"
 	"orch/engine/control/status"
 	"orch/engine/spec"
 	"orch/engine/state"
+	"orch/engine/state/phrase"
 )
 
 // ListTasks returns the tasks of a stack, a service or a node, or all.
 func (s *Server) ListTasks(
 	ctx context.Context, r *connect.Request[api.ListTasksRequest],
 ) (*connect.Response[api.ListTasksResponse], error) {
-	v, only := s.Store.View(), ""
+	v := s.Store.View()
+	nodeID := ""
 	switch {
 	case r.Msg.Stack != "" && v.Stack(r.Msg.Stack) == nil:
 		return nil, notFound(v, "stack", r.Msg.Stack)
 	case r.Msg.Service != "" && v.Service(r.Msg.Service) == nil:
 		return nil, notFound(v, "service", r.Msg.Service)
 	case r.Msg.Node != "":
-		n, err := node(v, r.Msg.Node)
+		n, err := findNode(v, r.Msg.Node)
 		if err != nil {
 			return nil, err
 		}
-		only = n.Id
+		nodeID = n.Id
 	}
+	return connect.NewResponse(listTasks(v, r.Msg, nodeID)), nil
+}
+
+// listTasks returns the tasks that a request selects, whole or as summaries, with notes on their problems.
+func listTasks(v state.View, r *api.ListTasksRequest, nodeID string) *api.ListTasksResponse {
 	out := &api.ListTasksResponse{NodeNames: map[string]string{}, Images: map[string]string{}}
-	nodeOf, images := v.NodeFinder(), map[[2]string]string{} // by service and version
-	notes, hasRoles := notesOf(v, selectedVolumes(v, r.Msg, only)), map[string]bool{}
-	symptomNote := symptomNotes(v, time.Now())
-	for _, t := range selected(v, r.Msg, only) {
-		image, known := images[[2]string{t.ServiceId, t.Version}]
-		if !known {
-			image = v.Version(t.ServiceId, t.Version).GetTask().GetImage()
-			images[[2]string{t.ServiceId, t.Version}] = image
-			hasRoles[t.ServiceId] = len(state.ServedRoles(v.Service(t.ServiceId))) > 0
-		}
+	nodeOf := v.NodeFinder()
+	versions := versionCache{}
+	notes := notesOf(v, selectedVolumes(v, r, nodeID))
+	symptoms := newSymptomNotes(v, time.Now())
+	for _, t := range selectedTasks(v, r, nodeID) {
+		version := versions.lookUp(v, t)
 		n := nodeOf(t.NodeId)
 		t = status.Known(t, n)
-		if t = notes.worded(t, cmp.Or(runtimeNote(v, t, n), symptomNote(t, n))); r.Msg.Summaries {
-			summary := api.Summarize(t, n.GetName(), spec.ShortImage(image))
-			summary.HasRoles = hasRoles[t.ServiceId]
+		note := cmp.Or(notes.of(t), runtimeNote(v, t, n), symptoms.of(t, n)) // only the first is shown
+		t = withNote(phrase.Worded(t), note)
+		if r.Summaries {
+			summary := api.Summarize(t, n.GetName(), spec.ShortImage(version.image))
+			summary.HasRoles = version.hasRoles
 			out.Summaries = append(out.Summaries, summary)
-		} else if out.Tasks = append(out.Tasks, t); image != "" {
-			out.Images[t.Id] = image
+			continue
+		}
+		out.Tasks = append(out.Tasks, t)
+		if version.image != "" {
+			out.Images[t.Id] = version.image
 		}
 	}
-	if !r.Msg.Summaries && !r.Msg.NoNodeNames {
+	if !r.Summaries && !r.NoNodeNames {
 		for _, n := range v.Nodes() {
 			out.NodeNames[n.Id] = n.Name
 		}
 	}
-	return connect.NewResponse(out), nil
+	return out
 }
 
-// selected returns the tasks that a request asks for; node is the id of its node, if it names one.
-func selected(v state.View, r *api.ListTasksRequest, node string) (all []*api.Task) {
+// withNote returns a task with a note, which may be empty, in front of its own.
+func withNote(t *api.Task, note string) *api.Task {
+	if note == "" {
+		return t
+	}
+	t = proto.CloneOf(t)
+	t.Note = strings.TrimSuffix(note+"; "+t.Note, "; ")
+	return t
+}
+
+// versionCache saves a long list from reading the same rows for each task.
+type versionCache map[versionKey]listedVersion
+
+type versionKey struct{ service, version string }
+
+// listedVersion is what a list shows of a task's version and service.
+type listedVersion struct {
+	image    string
+	hasRoles bool
+}
+
+func (c versionCache) lookUp(v state.View, t *api.Task) listedVersion {
+	key := versionKey{t.ServiceId, t.Version}
+	version, isCached := c[key]
+	if !isCached {
+		version.image = v.Version(t.ServiceId, t.Version).GetTask().GetImage()
+		version.hasRoles = len(state.ServedRoles(v.Service(t.ServiceId))) > 0
+		c[key] = version
+	}
+	return version
+}
+
+// selectedTasks returns the tasks that a request asks for; node is the id of its node, if it names one.
+func selectedTasks(v state.View, r *api.ListTasksRequest, node string) (all []*api.Task) {
 	switch {
 	case node != "":
 		all = v.TasksOn(node)
 	case r.Service != "":
-		all = v.TasksOf(r.Service)
+		all = append(v.TasksOf(r.Service), v.Consoles()...) // TasksOf leaves consoles out
 	case r.Stack != "":
 		for _, svc := range v.ServicesOf(r.Stack) {
 			all = append(all, v.TasksOf(svc.Id)...)
 		}
+		all = append(all, v.Consoles()...)
 	default:
 		all = v.Tasks()
 	}
-	if node == "" && r.Service+r.Stack != "" {
-		all = append(all, v.Consoles()...)
-	}
-	return slices.DeleteFunc(all, func(t *api.Task) bool {
-		stack, _ := spec.SplitServiceID(t.ServiceId)
-		return r.Stack != "" && stack != r.Stack || r.Service != "" && t.ServiceId != r.Service ||
-			!r.All && !state.Live(t) || t.Console != nil && !r.Consoles
-	})
+	return slices.DeleteFunc(all, func(t *api.Task) bool { return isFilteredOut(r, t) })
 }
 
-// selectedVolumes returns the rows that may concern the tasks of selected.
+func isFilteredOut(r *api.ListTasksRequest, t *api.Task) bool {
+	stack, _ := spec.SplitServiceID(t.ServiceId)
+	if !matchesFilter(r.Stack, stack) || !matchesFilter(r.Service, t.ServiceId) {
+		return true
+	}
+	if t.Console != nil && !r.Consoles {
+		return true
+	}
+	return !r.All && !state.Live(t)
+}
+
+// selectedVolumes returns the rows that may concern the selected tasks.
 func selectedVolumes(v state.View, r *api.ListTasksRequest, node string) []*api.Volume {
-	stack, _ := spec.SplitServiceID(r.Service)
-	switch stack = cmp.Or(r.Stack, stack); {
+	stack := r.Stack
+	if stack == "" {
+		stack, _ = spec.SplitServiceID(r.Service)
+	}
+	switch {
 	case node != "":
 		return v.VolumesAt(node)
 	case stack != "":
@@ -96,8 +146,8 @@ func selectedVolumes(v state.View, r *api.ListTasksRequest, node string) []*api.
 	return v.Volumes()
 }
 
-// known is like status.Known for a task, which may be nil, and its node.
-func known(v state.View, t *api.Task) *api.Task { return status.Known(t, v.Node(t.GetNodeId())) }
+// asShown returns a task, which may be nil, as operators should see it: while its node is down, it is unreachable.
+func asShown(v state.View, t *api.Task) *api.Task { return status.Known(t, v.Node(t.GetNodeId())) }
 
 // runtimeNote returns the note about a task on node n that is ready although Docker is unusable there, or "". Either
 // may be nil.

@@ -3,23 +3,18 @@ package clusterapi
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
-	"slices"
 	"strings"
 	"time"
 
 	"connectrpc.com/connect"
 
 	"orch/engine/api"
-	"orch/engine/clusterapi/draft"
 	"orch/engine/control/console"
 	"orch/engine/security/access"
 	"orch/engine/security/audit"
 	"orch/engine/security/ca"
 	"orch/engine/spec"
 	"orch/engine/state"
-	"orch/engine/state/phrase"
 )
 
 // Tunnel connects an operator with a task. Unlike the other methods, it is served by every engine.
@@ -50,18 +45,9 @@ func (s *Server) checkExec(by ca.Identity, start *api.TunnelStart) error {
 		return nil
 	}
 	v := s.Store.View()
-	svc := sleeperOf(v, start.Target)
-	task := svc.GetSpec().GetTask()
-	if t, _ := runningTask(v, start.Target); t != nil { // the leader reports why there is none
-		svc, task = v.Service(t.ServiceId), v.Version(t.ServiceId, t.Version).GetTask()
-	}
-	if start.GetConsole() != nil {
-		svc = v.Service(start.Target)
-		declared, _ := console.Declared(v, svc, start.GetConsole().Release) // the leader reports this, too
-		task = declared.GetTask()
-	}
+	svc, task := execTarget(v, start)
 	if svc == nil || task == nil {
-		return nil
+		return nil // the leader reports why there is no task
 	}
 	if err := access.MayChange(v, by, svc.Stack); err != nil { // the limits reveal how long the task's secrets are
 		return err
@@ -72,11 +58,25 @@ func (s *Server) checkExec(by ca.Identity, start *api.TunnelStart) error {
 	return nil
 }
 
+// execTarget returns the service and the spec of the task in which a tunnel's command would run. Either may be nil.
+func execTarget(v state.View, start *api.TunnelStart) (*api.Service, *api.TaskSpec) {
+	if c := start.GetConsole(); c != nil {
+		svc := v.Service(start.Target)
+		declared, _ := console.Declared(v, svc, c.Release)
+		return svc, declared.GetTask()
+	}
+	if t, _ := runningTask(v, start.Target); t != nil {
+		return v.Service(t.ServiceId), v.Version(t.ServiceId, t.Version).GetTask()
+	}
+	svc := wakeableService(v, start.Target)
+	return svc, svc.GetSpec().GetTask()
+}
+
 const (
-	// connectedWithin is how long a node may take to connect to a new leader.
-	connectedWithin = 5 * time.Second
-	// joinWithin is how long a node may take to join a tunnel.
-	joinWithin = 12 * time.Second
+	// connectTimeout is how long a node may take to connect to a new leader.
+	connectTimeout = 5 * time.Second
+	// joinTimeout is how long a node may take to join a tunnel.
+	joinTimeout = 12 * time.Second
 )
 
 // OpenTunnel has the node of a task or a volume join a tunnel at an engine.
@@ -111,10 +111,10 @@ func (s *Server) OpenTunnel(
 		s.NoteEntered(t.ServiceId)
 	}
 	describe := audit.Describe
-	if m.Repeats {
+	if m.Repeats { // each connection to a forwarded port is a tunnel
 		describe = audit.DescribeRepeated
 	}
-	describe(ctx, &api.AuditEntry{About: "task " + t.Id, Detail: program(m.Purpose)})
+	describe(ctx, &api.AuditEntry{About: "task " + t.Id, Detail: withoutArguments(m.Purpose)})
 	return s.enter(ctx, v, m, t, nil)
 }
 
@@ -128,20 +128,22 @@ func (s *Server) enter(
 		return nil, err
 	}
 	by := ca.From(ctx).ID
-	if s.History.Note(m.Repeats, &api.Event{
+	isNewEvent := s.History.Note(m.Repeats, &api.Event{
 		Time: now(), Index: v.Index(), Scope: api.ScopeTask, Type: "task.opened", Stack: stack, Service: service,
 		Task: t.Id, Node: t.NodeId, Message: by + ": " + m.Purpose,
-	}) { // the log outlives the events
+	})
+	if isNewEvent { // events are only in memory, and the engine's log outlives them
 		s.Logger.Info("an operator has entered a task", "operator", by, "task", t.Id, "node", n.GetName(),
 			"for", m.Purpose)
 	}
-	runs := v.Version(t.ServiceId, t.Version).GetTask()
+	task := v.Version(t.ServiceId, t.Version).GetTask()
 	return connect.NewResponse(&api.OpenTunnelResponse{
-		Task: &api.TunnelTask{Id: t.Id, Node: n.GetName(), Stdin: runs.GetStdin(), Tty: runs.GetTty(), Notes: notes},
+		Task: &api.TunnelTask{Id: t.Id, Node: n.GetName(), Stdin: task.GetStdin(), Tty: task.GetTty(), Notes: notes},
 	}), nil
 }
 
-// joinTunnel stores the audit entry of a tunnel, and has a node join it for request. which completes "node n1, which".
+// joinTunnel stores the audit entry of a tunnel, and has a node join it for request. which describes the node in
+// errors, as in "node n1, which runs web.1#3".
 func (s *Server) joinTunnel(
 	ctx context.Context, v state.View, m *api.OpenTunnelRequest, node, which string, request *api.TunnelRequest,
 ) error {
@@ -149,7 +151,7 @@ func (s *Server) joinTunnel(
 	if request.Engine == "" {
 		return invalid("there is no engine %q", m.Engine)
 	}
-	connected, cancel := context.WithTimeout(ctx, connectedWithin)
+	connected, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
 	if !s.Nodes.Connected(connected, node) {
 		return blocked("node %s, which %s, is not connected: `orch node ls`", v.Node(node).GetName(), which)
@@ -157,11 +159,13 @@ func (s *Server) joinTunnel(
 	if err := s.record(ctx); err != nil {
 		return err
 	}
-	joined, cancel := context.WithTimeout(ctx, joinWithin)
+	joined, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
 	if _, err := s.Nodes.Ask(joined, node, &api.Ask{What: &api.Ask_Tunnel{Tunnel: request}}); err != nil {
 		code := connect.CodeFailedPrecondition
-		if cancel(); !s.Nodes.Connected(joined, node) { // to this engine, which may not lead any more
+		cancel() // with a context that has ended, Connected doesn't wait
+		// If the node has left, this engine may no longer lead. This code makes the operator's engine try again.
+		if !s.Nodes.Connected(joined, node) {
 			code = connect.CodeUnavailable
 		}
 		return connect.NewError(code, err)
@@ -169,101 +173,11 @@ func (s *Server) joinTunnel(
 	return nil
 }
 
-// runningTask returns the running task that target names: a task, a slot, or a service, of which it returns the first
-// slot's task that serves. Operators also need to get into tasks that aren't ready: one of those is better than none.
-func runningTask(v state.View, target string) (*api.Task, error) {
-	if err := checkAwake(v, target); err != nil {
-		return nil, err
-	}
-	slot := v.Slot(target)
-	var all []*api.Task
-	switch {
-	case strings.Contains(target, "#"):
-		t := v.Task(target)
-		if t == nil {
-			return nil, notFound(v, "task", target)
-		}
-		all = []*api.Task{t}
-	case slot != nil:
-		all = v.TasksOf(slot.ServiceId)
-		all = slices.DeleteFunc(slices.Clone(all), func(t *api.Task) bool { return t.SlotId != slot.Id })
-	case v.Service(target) != nil:
-		all = v.TasksOf(target)
-	default:
-		return nil, notFound(v, "service", target)
-	}
-	var best *api.Task
-	for _, t := range all {
-		if runs(t) && (best == nil || compareTasks(t, best) < 0) {
-			best = t
-		}
-	}
-	if best == nil {
-		service := target
-		if slot != nil {
-			service = slot.ServiceId
-		}
-		if err := draft.CheckStarted(v, service); err != nil {
-			return nil, connect.NewError(connect.CodeFailedPrecondition, err)
-		}
-		if svc := v.Service(service); state.IsPinned(svc) && state.Replicas(svc) == 0 {
-			return nil, blocked("service %s is pinned at 0 tasks: `orch service scale %[1]s --auto` unpins it", service)
-		}
-		return nil, connect.NewError(connect.CodeFailedPrecondition, notRunning(target, all))
-	}
-	return best, nil
-}
-
-// runs reports whether the program of a task runs, healthy or not: one that is starting may have to be examined.
-func runs(t *api.Task) bool {
-	s := t.Status.GetState()
-	return s == api.TaskState_TASK_STATE_STARTING || s == api.TaskState_TASK_STATE_RUNNING
-}
-
-// compareTasks orders running tasks: first those that serve, then by slot, then the newest.
-func compareTasks(a, b *api.Task) int {
-	rank := func(t *api.Task) int {
-		switch {
-		case t.Unreachable:
-			return 3
-		case state.Serving(t):
-			return 0
-		case state.Wanted(t):
-			return 1
-		}
-		return 2
-	}
-	return cmp.Or(
-		cmp.Compare(rank(a), rank(b)), state.CompareSlots(a.SlotId, b.SlotId), cmp.Compare(b.Attempt, a.Attempt))
-}
-
-// notRunning returns the error for a target without a running task. It has the state of the newest one.
-func notRunning(target string, all []*api.Task) error {
-	var newest *api.Task
-	for _, t := range all {
-		if newest == nil || t.Attempt > newest.Attempt {
-			newest = t
-		}
-	}
-	if newest == nil {
-		return fmt.Errorf("%s has no tasks: `orch ps --all` lists them", target)
-	}
-	newest = phrase.Worded(newest)
-	why := cmp.Or(api.Failure(newest), newest.Wait.GetReason())
-	text := fmt.Sprintf("%s is not running: %s is %s", target, newest.Id, api.StateName(newest.Status.GetState()))
-	if newest.Id == target {
-		text = fmt.Sprintf("%s is not running: it is %s", target, api.StateName(newest.Status.GetState()))
-	}
-	if why != "" {
-		text += ": " + why
-	}
-	return errors.New(text)
-}
-
-// program returns a command without its arguments, which may contain passwords. The audit keeps them for long.
-func program(purpose string) string {
+// withoutArguments returns the purpose of a tunnel without the arguments of its command. They may contain passwords,
+// and the audit log is kept for a long time.
+func withoutArguments(purpose string) string {
 	name, arguments, _ := strings.Cut(purpose, " ")
-	if arguments == "" || name == "port" || name == "a" { // "a shell"
+	if arguments == "" || name == "port" || name == "a" { // "port 80" and "a shell" aren't commands
 		return purpose
 	}
 	return name + " ..."

@@ -22,8 +22,11 @@ const wakeTimeout = 2 * time.Minute
 // wakeFor wakes the service that a tunnel leads to, if it is asleep. It returns tunnel.Waking until a task is ready.
 // The wait depends only on the state, so another leader can continue it.
 func (s *Server) wakeFor(ctx context.Context, v state.View, m *api.OpenTunnelRequest) error {
-	svc := sleeperOf(v, m.Target)
-	if svc == nil || !state.IsAsleep(svc) && !isWaking(v, svc, time.Now()) {
+	svc := wakeableService(v, m.Target)
+	if svc == nil {
+		return nil
+	}
+	if !state.IsAsleep(svc) && !isWaking(v, svc, time.Now()) {
 		return nil
 	}
 	if err := s.mayChange(ctx, svc.Stack); err != nil {
@@ -34,7 +37,8 @@ func (s *Server) wakeFor(ctx context.Context, v state.View, m *api.OpenTunnelReq
 	}
 	s.NoteEntered(svc.Id)
 	if state.IsAsleep(svc) {
-		audit.Describe(ctx, &api.AuditEntry{Did: "wake", About: "service " + svc.Id, Detail: program(m.Purpose)})
+		entry := &api.AuditEntry{Did: "wake", About: "service " + svc.Id, Detail: withoutArguments(m.Purpose)}
+		audit.Describe(ctx, entry)
 		if _, err := s.propose(ctx, scale.Wake(svc.Id, phrase.ScaleEntered(ca.From(ctx).ID))); err != nil {
 			return err
 		}
@@ -42,13 +46,16 @@ func (s *Server) wakeFor(ctx context.Context, v state.View, m *api.OpenTunnelReq
 	return tunnel.Waking(svc.Id)
 }
 
-// sleeperOf returns the service with autoscale that would give the target of a tunnel a task by waking, or nil.
-func sleeperOf(v state.View, target string) *api.Service {
+// wakeableService returns the service with autoscale that would give the target of a tunnel a task by waking, or nil.
+// The service needn't be asleep now.
+func wakeableService(v state.View, target string) *api.Service {
 	id, slot, hasSlot := strings.Cut(target, ".")
 	svc := v.Service(id)
-	if svc.GetSpec().GetAutoscale() == nil || state.IsPinned(svc) || v.Idle(svc) ||
-		hasSlot && slot != v.WakingKey(id) {
+	if svc.GetSpec().GetAutoscale() == nil || state.IsPinned(svc) || v.Idle(svc) {
 		return nil
+	}
+	if hasSlot && slot != v.WakingKey(id) {
+		return nil // a service wakes with one slot, and the target is another one
 	}
 	return svc
 }
@@ -56,10 +63,23 @@ func sleeperOf(v state.View, target string) *api.Service {
 // isWaking reports whether a service has just woken, and its first task is on its way to being ready.
 func isWaking(v state.View, svc *api.Service, now time.Time) bool {
 	isRecentWake := func(c *api.ScaleChange) bool { return c.From == 0 && now.Sub(c.At.AsTime()) < wakeTimeout }
-	endsWait := func(t *api.Task) bool {
-		return state.Wanted(t) && (t.Status.GetReadySince() != nil || t.Failures > 0 ||
-			t.NodeId == "" && control.NextStart(v, svc, now).GetProblem() != "")
+	if !slices.ContainsFunc(svc.Scale.GetChanges(), isRecentWake) {
+		return false
 	}
-	return slices.ContainsFunc(svc.Scale.GetChanges(), isRecentWake) &&
-		!slices.ContainsFunc(v.TasksOf(svc.Id), endsWait)
+	for _, t := range v.TasksOf(svc.Id) {
+		if !state.Wanted(t) {
+			continue
+		}
+		if t.Status.GetReadySince() != nil {
+			return false // it is awake
+		}
+		// Waiting is no use if an attempt has failed, or if no node can take the task.
+		if t.Failures > 0 {
+			return false
+		}
+		if t.NodeId == "" && control.NextStart(v, svc, now).GetProblem() != "" {
+			return false
+		}
+	}
+	return true
 }

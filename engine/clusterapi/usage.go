@@ -13,8 +13,8 @@ import (
 	"orch/engine/state"
 )
 
-// usageWithin is the time limit for the nodes' answers. It is short, as `orch top` asks every second.
-const usageWithin = 2 * time.Second
+// usageTimeout is the time limit for the nodes' answers. It is short, as `orch top` asks every second.
+const usageTimeout = 2 * time.Second
 
 // GetUsage returns what the nodes, their tasks and services use.
 func (s *Server) GetUsage(
@@ -42,19 +42,18 @@ func (s *Server) GetMetrics(
 
 // Usage sends a query to all nodes at the same time. It applies the query's filters again, as older agents ignore them.
 func Usage(ctx context.Context, v state.View, ask Nodes, query *api.UsageQuery) *api.GetUsageResponse {
-	ctx, cancel := context.WithTimeout(ctx, usageWithin)
+	ctx, cancel := context.WithTimeout(ctx, usageTimeout)
 	defer cancel()
 	nodes := v.Nodes()
 	answers, silent := askAll(ctx, ask, nodes, func() *api.Ask {
 		return &api.Ask{What: &api.Ask_Usage{Usage: query}}
 	})
 	out := &api.GetUsageResponse{Nodes: map[string]*api.NodeUsage{}, Silent: map[string]string{}}
-	known := func(service string) bool { return v.Service(service) != nil && query.Selects(service) }
 	for i, n := range nodes {
 		u, err := answers[i].GetUsage(), silent[i]
 		switch {
 		case errors.Is(err, context.DeadlineExceeded):
-			err = fmt.Errorf("it did not answer within %s", usageWithin)
+			err = fmt.Errorf("it did not answer within %s", usageTimeout)
 		case err == nil && u == nil:
 			err = errors.New("its answer is empty")
 		}
@@ -62,18 +61,24 @@ func Usage(ctx context.Context, v state.View, ask Nodes, query *api.UsageQuery) 
 			out.Silent[n.Name] = withoutNode(err)
 			continue
 		}
-		u.Tasks = slices.DeleteFunc(u.Tasks, func(t *api.TaskUsage) bool {
-			return !known(v.Task(t.TaskId).GetServiceId())
-		})
-		u.Services = slices.DeleteFunc(u.Services, func(t *api.ServiceTraffic) bool {
-			return !known(t.Service) || v.Version(t.Service, t.Version) == nil
-		})
-		if h := u.Traffic; h != nil { // a version's history outlives the version
-			h.Versions = slices.DeleteFunc(h.Versions, func(t *api.VersionTraffic) bool { return !known(t.Service) })
-		}
+		filterUsage(v, query, u)
 		out.Nodes[n.Name] = u
 	}
 	return out
+}
+
+// filterUsage reduces a node's answer to the services that still exist and that the query selects.
+func filterUsage(v state.View, query *api.UsageQuery, u *api.NodeUsage) {
+	isExcluded := func(service string) bool { return v.Service(service) == nil || !query.Selects(service) }
+	u.Tasks = slices.DeleteFunc(u.Tasks, func(t *api.TaskUsage) bool {
+		return isExcluded(v.Task(t.TaskId).GetServiceId())
+	})
+	u.Services = slices.DeleteFunc(u.Services, func(t *api.ServiceTraffic) bool {
+		return isExcluded(t.Service) || v.Version(t.Service, t.Version) == nil
+	})
+	if h := u.Traffic; h != nil { // a version's history outlives the version
+		h.Versions = slices.DeleteFunc(h.Versions, func(t *api.VersionTraffic) bool { return isExcluded(t.Service) })
+	}
 }
 
 // withoutNode returns the text of an error from a node, for a list that already names the node.

@@ -28,8 +28,11 @@ func (s *Server) ListVolumes(
 	if err != nil {
 		return nil, err
 	}
-	if m.Stack != "" && len(out.Volumes) == 0 && v.Stack(m.Stack) == nil && len(v.VolumesOf(m.Stack)) == 0 {
-		return nil, notFound(v, "stack", m.Stack)
+	if m.Stack != "" && v.Stack(m.Stack) == nil {
+		// Volumes outlive their stack, so its name only counts as unknown if it has none.
+		if len(out.Volumes) == 0 && len(v.VolumesOf(m.Stack)) == 0 {
+			return nil, notFound(v, "stack", m.Stack)
+		}
 	}
 	return connect.NewResponse(out), nil
 }
@@ -39,23 +42,14 @@ func (s *Server) ListVolumes(
 func (s *Server) volumes(
 	ctx context.Context, v state.View, m *api.ListVolumesRequest,
 ) (*api.ListVolumesResponse, error) {
-	nodes, rows := v.Nodes(), v.Volumes()
-	if m.Node != "" {
-		rows = slices.DeleteFunc(rows, func(row *api.Volume) bool { return !volume.IsOn(row, m.Node) })
-		n, err := node(v, m.Node)
-		switch {
-		case err == nil:
-			nodes = []*api.Node{n}
-		case len(rows) == 0:
-			return nil, err
-		default: // it was removed
-			nodes = nil
-		}
+	nodes, rows, err := nodesAndRows(v, m.Node)
+	if err != nil {
+		return nil, err
 	}
 	if m.RowsOnly {
 		nodes = nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, checkWithin)
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	answers, silent := askAll(ctx, s.Nodes, nodes, func() *api.Ask {
 		return &api.Ask{What: &api.Ask_Volumes{Volumes: &api.VolumeQuery{Sizes: m.Sizes}}}
@@ -69,20 +63,21 @@ func (s *Server) volumes(
 		for _, h := range answers[i].GetVolumes() {
 			held[heldCopy{n.Id, volume.IdentityOfHeld(h)}] = h
 		}
-		if !m.Trash && !(v.Cluster().GetVolumesRecorded() && state.KnowsRows(n)) {
-			out.Volumes = append(out.Volumes, unrecorded(v, n, answers[i], silent[i] != nil)...)
+		allHaveRows := v.Cluster().GetVolumesRecorded() && state.KnowsRows(n)
+		if !allHaveRows && !m.Trash {
+			out.Volumes = append(out.Volumes, unrecordedVolumes(v, n, answers[i], silent[i] != nil)...)
 		}
 	}
-	isOther := func(id string) bool { return m.Stack != "" && !strings.HasPrefix(id, api.VolumeID(m.Stack, "")) }
-	out.Volumes = slices.DeleteFunc(out.Volumes, func(x *api.VolumeStatus) bool { return isOther(x.Id) })
+	isOtherStack := func(id string) bool { return m.Stack != "" && !strings.HasPrefix(id, api.VolumeID(m.Stack, "")) }
+	out.Volumes = slices.DeleteFunc(out.Volumes, func(status *api.VolumeStatus) bool { return isOtherStack(status.Id) })
 	for _, row := range rows {
-		if row.InTrash() == m.Trash && !isOther(row.Id) {
+		if row.InTrash() == m.Trash && !isOtherStack(row.Id) {
 			out.Volumes = append(out.Volumes, rowStatus(v, row, held[heldCopy{row.NodeId, volume.IdentityOf(row)}]))
 		}
 	}
 	addNotes(v, out.Volumes)
-	for _, x := range out.Volumes {
-		x.RenamedTo = presentID(v, x.Id)
+	for _, status := range out.Volumes {
+		status.RenamedTo = presentID(v, status.Id)
 	}
 	slices.SortStableFunc(out.Volumes, func(a, b *api.VolumeStatus) int {
 		return cmp.Or(strings.Compare(a.Id, b.Id), strings.Compare(a.Node, b.Node))
@@ -90,18 +85,35 @@ func (s *Server) volumes(
 	return out, nil
 }
 
-// addNotes marks the volumes that need a choice of copies. It reads each stack once.
+// nodesAndRows returns the node with a name or id and its rows, or all nodes and rows for "". A node that was removed
+// may still have rows.
+func nodesAndRows(v state.View, name string) ([]*api.Node, []*api.Volume, error) {
+	if name == "" {
+		return v.Nodes(), v.Volumes(), nil
+	}
+	rows := filter(v.Volumes(), func(row *api.Volume) bool { return volume.IsOn(row, name) })
+	n, err := findNode(v, name)
+	if err == nil {
+		return []*api.Node{n}, rows, nil
+	}
+	if len(rows) > 0 {
+		return nil, rows, nil
+	}
+	return nil, nil, err
+}
+
+// addNotes marks the volumes that have several copies, of which an operator has to choose. It reads each stack once.
 func addNotes(v state.View, volumes []*api.VolumeStatus) {
 	notes := map[string]map[string]string{} // by stack
-	for _, x := range volumes {
-		if x.Row == nil || x.Row.InTrash() {
+	for _, status := range volumes {
+		if status.Row == nil || status.Row.InTrash() {
 			continue
 		}
-		stack := x.Row.Stack()
+		stack := status.Row.Stack()
 		if notes[stack] == nil {
 			notes[stack] = draft.CopyNotes(v, stack)
 		}
-		x.Note = notes[stack][x.Row.Name()]
+		status.Note = notes[stack][status.Row.Name()]
 	}
 }
 
@@ -114,25 +126,25 @@ type heldCopy struct {
 // rowStatus returns the status of a row. h is what its node says about it, or nil.
 func rowStatus(v state.View, row *api.Volume, h *api.HostVolume) *api.VolumeStatus {
 	d := volume.Diagnose(v, row)
-	x := &api.VolumeStatus{
+	status := &api.VolumeStatus{
 		Id: row.Id, Node: row.NodeName, Runtime: row.Runtime, Slots: volume.Users(v, row), Row: row,
 		Condition: d.Condition, Problem: d.Problem,
 		Unpinned: v.DeclarationOf(row) == state.Unpinned, Unused: volume.IsUnused(v, row), Replica: v.IsReplica(row),
 	}
-	d.SetAdvice(v, x, drain.MayBeLost(v.Node(row.NodeId), time.Now()))
-	x.Asleep = slices.ContainsFunc(x.Slots, func(id string) bool {
+	d.SetAdvice(v, status, drain.MayBeLost(v.Node(row.NodeId), time.Now()))
+	status.Asleep = slices.ContainsFunc(status.Slots, func(id string) bool {
 		svc := v.Service(v.Slot(id).GetServiceId())
 		return state.IsAsleep(svc) && !v.Idle(svc)
 	})
 	if h != nil {
-		x.Place, x.Size = h.Place, h.Size
+		status.Place, status.Size = h.Place, h.Size
 	}
-	return x
+	return status
 }
 
-// unrecorded returns the volumes without rows that a node has. If it is silent, they are those that slots there are
-// known to use.
-func unrecorded(v state.View, n *api.Node, answer *api.Answer, silent bool) (all []*api.VolumeStatus) {
+// unrecordedVolumes returns the volumes without rows that a node has. If it hasn't answered, they are those that slots
+// there are known to use.
+func unrecordedVolumes(v state.View, n *api.Node, answer *api.Answer, silent bool) (all []*api.VolumeStatus) {
 	users := volumeUsers(v, n.Id)
 	if silent {
 		for id, slots := range users {
@@ -146,8 +158,8 @@ func unrecorded(v state.View, n *api.Node, answer *api.Answer, silent bool) (all
 			})
 		}
 	}
-	return slices.DeleteFunc(all, func(x *api.VolumeStatus) bool {
-		return slices.ContainsFunc(v.Copies(x.Id), func(c *api.Volume) bool { return c.NodeId == n.Id })
+	return slices.DeleteFunc(all, func(status *api.VolumeStatus) bool {
+		return slices.ContainsFunc(v.Copies(status.Id), func(c *api.Volume) bool { return c.NodeId == n.Id })
 	})
 }
 

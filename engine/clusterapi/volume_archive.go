@@ -3,7 +3,6 @@ package clusterapi
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -26,7 +25,7 @@ func (s *Server) ImportVolume(
 	err := s.changeOperation(ctx, r.Msg.Volume, func(v state.View) (*api.ChangeVolumes, error) {
 		request := operation.ImportRequest{ID: newOperationID(), By: ca.From(ctx).ID, Volume: r.Msg.Volume}
 		if r.Msg.Node != "" {
-			n, err := node(v, r.Msg.Node)
+			n, err := findNode(v, r.Msg.Node)
 			if err != nil {
 				return nil, err
 			}
@@ -56,19 +55,25 @@ func (s *Server) openArchive(
 	if err := access.MayChange(v, ca.From(ctx), stack); err != nil {
 		return nil, err
 	}
-	find, did, which := rowToExport, "export", "has volume "
-	if m.Archive.Operation != "" {
-		find, did, which = rowToImport, "upload", "is to receive volume "
+	find := rowToExport
+	did, which := "export", "has volume "
+	isImport := m.Archive.Operation != ""
+	if isImport {
+		find = rowToImport
+		did, which = "upload", "is to receive volume "
 	}
 	row, n, err := find(v, m.Target, m.Archive)
-	if err == nil {
-		err = mayTransfer(ctx, v, row)
-	}
-	if err == nil && m.Archive.Operation != "" { // another operator may have started the import
-		err = mayReplace(ctx, v, row)
-	}
 	if err != nil {
 		return nil, err
+	}
+	if err := mayTransfer(ctx, v, row); err != nil {
+		return nil, err
+	}
+	// This was checked when the import started, but another operator may have started it.
+	if isImport {
+		if err := mayReplace(ctx, v, row); err != nil {
+			return nil, err
+		}
 	}
 	audit.Describe(ctx, &api.AuditEntry{Did: did, About: "volume " + row.Id, Detail: "on " + n.Name})
 	request := &api.TunnelRequest{
@@ -84,7 +89,8 @@ func (s *Server) openArchive(
 func rowToImport(v state.View, id string, a *api.TunnelArchive) (*api.Volume, *api.Node, error) {
 	for _, row := range v.Copies(id) {
 		op := row.Operation
-		if row.Busy() && op.Id == a.Operation && op.Step == api.VolumeReceive && v.Node(op.Target) != nil {
+		awaitsArchive := row.Busy() && op.Id == a.Operation && op.Step == api.VolumeReceive
+		if awaitsArchive && v.Node(op.Target) != nil {
 			return row, v.Node(op.Target), nil
 		}
 	}
@@ -97,10 +103,7 @@ func rowToExport(v state.View, id string, a *api.TunnelArchive) (*api.Volume, *a
 	if len(all) == 0 {
 		return nil, nil, connect.NewError(connect.CodeNotFound, volume.Unknown(v, id))
 	}
-	rows := slices.DeleteFunc(slices.Clone(all), func(row *api.Volume) bool {
-		return a.Node != "" && a.Node != row.NodeName && a.Node != row.NodeId || row.Trash.GetPurge() ||
-			a.Generation == nil && row.InTrash() || a.Generation != nil && *a.Generation != row.Generation
-	})
+	rows := filter(all, func(row *api.Volume) bool { return isSelectedForExport(row, a) })
 	code, why := connect.CodeFailedPrecondition, ""
 	switch {
 	case len(rows) == 0:
@@ -119,15 +122,28 @@ func rowToExport(v state.View, id string, a *api.TunnelArchive) (*api.Volume, *a
 	return nil, nil, connect.NewError(code, fmt.Errorf("cannot export volume %q: %s", id, why))
 }
 
+// isSelectedForExport reports whether a row matches the flags --node and --generation of an export.
+func isSelectedForExport(row *api.Volume, a *api.TunnelArchive) bool {
+	if !volume.IsOn(row, a.Node) || row.Trash.GetPurge() {
+		return false
+	}
+	if a.Generation == nil {
+		return !row.InTrash() // a copy in the trash has to be named by its generation
+	}
+	return row.Generation == *a.Generation
+}
+
 // copiesToExport continues a sentence with the flags that select each of the rows.
 func copiesToExport(rows []*api.Volume) string {
 	var choices []string
 	for _, row := range rows {
-		switch flags := "--node " + row.NodeName; {
-		case row.Trash.GetPurge():
-		case row.InTrash():
+		if row.Trash.GetPurge() {
+			continue
+		}
+		flags := "--node " + row.NodeName
+		if row.InTrash() {
 			choices = append(choices, fmt.Sprintf("`%s --generation %d` (in the trash)", flags, row.Generation))
-		default:
+		} else {
 			choices = append(choices, "`"+flags+"`")
 		}
 	}

@@ -1,11 +1,7 @@
 package clusterapi
 
 import (
-	"cmp"
 	"fmt"
-	"strings"
-
-	"google.golang.org/protobuf/proto"
 
 	"orch/engine/api"
 	"orch/engine/api/volumeop"
@@ -14,62 +10,60 @@ import (
 	"orch/engine/volume"
 )
 
-// volumeNotes has what operators should know about the volumes of tasks that are ready, by the ids of slot and
-// node. Other tasks have it in their waits.
-type volumeNotes map[[2]string]string
+// volumeNotes has what operators should know about the volumes of tasks that are ready. Other tasks have it in their
+// waits.
+type volumeNotes map[slotOnNode]string
+
+type slotOnNode struct{ slot, node string } // ids
 
 // notesOf returns the notes that some rows cause.
 func notesOf(v state.View, rows []*api.Volume) volumeNotes {
 	notes := volumeNotes{}
 	for _, row := range rows {
-		note := ""
-		if d := volume.Diagnose(v, row); d.Problem != "" && !row.InTrash() {
-			note = d.Problem + ": " + d.Advice
-		} else if op := row.Operation; row.Busy() && !op.Committed() {
-			note = fmt.Sprintf("the %s of volume %q is in progress", volumeop.Of(op).Noun, row.Id)
-			if op.Wait != nil {
-				note = fmt.Sprintf("the %s of volume %q is waiting: %s",
-					volumeop.Of(op).Noun, row.Id, phrase.Reason(op.Wait))
-			}
-		}
-		for _, slot := range row.Slots {
-			if note != "" {
-				notes[[2]string{slot, row.NodeId}] = note
+		if note := volumeNote(v, row); note != "" {
+			for _, slot := range row.Slots {
+				notes[slotOnNode{slot, row.NodeId}] = note
 			}
 		}
 	}
 	return notes
 }
 
+// volumeNote describes the problem of a row, or else its operation if that isn't committed yet. It may return "".
+func volumeNote(v state.View, row *api.Volume) string {
+	if d := volume.Diagnose(v, row); d.Problem != "" && !row.InTrash() {
+		return d.Problem + ": " + d.Advice
+	}
+	op := row.Operation
+	if !row.Busy() || op.Committed() {
+		return ""
+	}
+	if op.Wait != nil {
+		return fmt.Sprintf("the %s of volume %q is waiting: %s", volumeop.Of(op).Noun, row.Id, phrase.Reason(op.Wait))
+	}
+	return fmt.Sprintf("the %s of volume %q is in progress", volumeop.Of(op).Noun, row.Id)
+}
+
 // of returns the note about a task, which may be nil, or "".
 func (notes volumeNotes) of(t *api.Task) string {
-	switch {
-	case !state.Ready(t):
+	if !state.Ready(t) {
 		return ""
-	case phrase.ReasonOf(t.Wait).GetCode() == heldByVolume, phrase.IsAboutStop(phrase.ReasonOf(t.Wait)):
+	}
+	// These waits say why a task keeps running on a node that is being drained.
+	if why := phrase.ReasonOf(t.Wait); why.GetCode() == heldByVolume || phrase.IsAboutStop(why) {
 		return phrase.Reason(t.Wait)
 	}
-	return notes[[2]string{t.SlotId, t.NodeId}]
+	return notes[slotOnNode{t.SlotId, t.NodeId}]
 }
 
 // heldByVolume is the code of the wait of a task that its volume keeps on a drained node.
 var heldByVolume = phrase.HeldByVolume("", "").Code
 
-// worded returns a task in words, with its note, or else another one.
-func (notes volumeNotes) worded(t *api.Task, other string) *api.Task {
-	note, t := cmp.Or(notes.of(t), other), phrase.Worded(t)
-	if note != "" {
-		t = proto.CloneOf(t)
-		t.Note = strings.TrimSuffix(note+"; "+t.Note, "; ")
-	}
-	return t
-}
-
 // awaitedAdoptions returns the unowned volumes of a stack that tasks wait for.
 func awaitedAdoptions(v state.View, stack string) (all []*api.Volume) {
 	for _, row := range v.VolumesOf(stack) {
 		why := phrase.VolumeUnowned(row.Id, row.NodeName)
-		if row.Former != "" {
+		if row.Former != "" { // its data is in a Docker volume that it would take over
 			why = phrase.VolumeFormer(row.Id, row.NodeName, row.Former)
 		}
 		if row.Unowned && !row.InTrash() && isAwaited(v, stack, why) {

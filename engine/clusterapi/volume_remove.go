@@ -27,42 +27,26 @@ func (s *Server) RemoveVolume(
 	if err := access.MayChange(v, ca.From(ctx), stack); err != nil {
 		return nil, err
 	}
-	atOnce, hasRows, err := s.planRemoval(ctx, v, request)
+	plan, err := s.planRemoval(ctx, v, request)
 	if err != nil {
 		return nil, err
 	}
-	if len(atOnce) > 0 { // no command is proposed for these
+	// No command is proposed for these copies, so propose doesn't check the caller's grants.
+	if len(plan.deleteOn) > 0 {
 		if err := mayReplace(ctx, v, &api.Volume{Id: request.Volume}); err != nil {
 			return nil, err
 		}
 	}
-	out := &api.RemoveVolumeResponse{}
-	for _, x := range atOnce {
-		out.Deleted = append(out.Deleted, x.Node)
-	}
-	audit.Describe(ctx, &api.AuditEntry{Detail: "on " + strings.Join(out.Deleted, ", ")})
-	for _, name := range out.Deleted {
-		if err := s.record(ctx); err != nil {
+	audit.Describe(ctx, &api.AuditEntry{Detail: "on " + strings.Join(plan.deleteOn, ", ")})
+	for _, name := range plan.deleteOn {
+		if err := s.deleteAtOnce(ctx, request.Volume, v.NodeNamed(name).GetId()); err != nil {
 			return nil, err
 		}
-		ask := &api.Ask{What: &api.Ask_Volumes{Volumes: &api.VolumeQuery{Remove: request.Volume}}}
-		if _, err := s.Nodes.Ask(ctx, v.NodeNamed(name).GetId(), ask); err != nil {
-			return nil, connect.NewError(connect.CodeFailedPrecondition, err)
-		}
 	}
-	out.Nodes = slices.Clone(out.Deleted)
-	if hasRows {
-		changed, err := s.decideVolume(ctx, request, volume.Remove)
-		if err != nil {
+	out := &api.RemoveVolumeResponse{Deleted: plan.deleteOn, Nodes: slices.Clone(plan.deleteOn)}
+	if plan.hasRows {
+		if err := s.removeRows(ctx, request, out); err != nil {
 			return nil, err
-		}
-		for _, row := range slices.Concat(changed.Volumes, changed.Forgotten) {
-			out.Nodes = append(out.Nodes, row.NodeName)
-			if row.Kind != api.VolumeManaged || row.Unowned {
-				out.Forgotten = append(out.Forgotten, row.NodeName)
-			} else if row.InTrash() {
-				out.Until = row.Trash.Until
-			}
 		}
 	}
 	slices.Sort(out.Nodes)
@@ -70,60 +54,125 @@ func (s *Server) RemoveVolume(
 	return connect.NewResponse(out), nil
 }
 
-// planRemoval returns the copies that have to be deleted at once, and whether any has a row. It fails if one can't
-// be removed.
-func (s *Server) planRemoval(
-	ctx context.Context, v state.View, r *api.VolumeRequest,
-) (atOnce []*api.VolumeStatus, hasRows bool, err error) {
-	recorded := v.Cluster().GetVolumesRecorded()
-	_, refusal := volume.Remove(v, r, "", time.Now())
-	if refusal == nil && len(v.NodesBefore(state.RecordsVolumes)) == 0 { // no node has to be asked
-		return nil, true, nil
+// deleteAtOnce stores the request's audit entry, and has a node delete its copy of a volume.
+func (s *Server) deleteAtOnce(ctx context.Context, volumeID, nodeID string) error {
+	if err := s.record(ctx); err != nil {
+		return err
 	}
-	if r.Node != "" && refusal != nil && len(v.Copies(r.Volume)) == 0 {
-		if _, err := node(v, r.Node); err != nil {
-			return nil, false, err
-		}
+	query := &api.Ask{What: &api.Ask_Volumes{Volumes: &api.VolumeQuery{Remove: volumeID}}}
+	if _, err := s.Nodes.Ask(ctx, nodeID, query); err != nil {
+		return connect.NewError(connect.CodeFailedPrecondition, err)
 	}
-	all, err := s.volumes(ctx, v, &api.ListVolumesRequest{})
+	return nil
+}
+
+// removeRows commits the removal of a volume's rows, and adds the result to a response.
+func (s *Server) removeRows(ctx context.Context, r *api.VolumeRequest, out *api.RemoveVolumeResponse) error {
+	changed, err := s.decideVolume(ctx, r, volume.Remove)
 	if err != nil {
-		return nil, false, err
+		return err
 	}
-	var known []string
-	for _, x := range all.Volumes {
-		known = append(known, x.Id)
-		n := v.NodeNamed(x.Node)
-		switch {
-		case x.Id != r.Volume, x.Row != nil && !volume.IsOn(x.Row, r.Node):
-			continue
-		case x.Row == nil && r.Node != "" && r.Node != x.Node && r.Node != n.GetId():
-			continue
-		case len(x.Slots) > 0:
-			return nil, false, coded(volume.InUse(x.Id, x.Node, x.Slots))
-		}
-		hasRows = hasRows || x.Row != nil
-		switch why, isSilent := all.Silent[x.Node]; {
-		case x.Row != nil && (x.Row.Kind != api.VolumeManaged || !volume.HasNoTrash(v, x.Row)):
-		case isSilent:
-			return nil, false, connect.NewError(connect.CodeUnavailable,
-				fmt.Errorf("node %q, which holds volume %q, is not responding: %s", x.Node, x.Id, why))
-		case x.Place != "":
-			atOnce = append(atOnce, x)
+	for _, row := range slices.Concat(changed.Volumes, changed.Forgotten) {
+		out.Nodes = append(out.Nodes, row.NodeName)
+		if row.Kind != api.VolumeManaged || row.Unowned { // the data isn't this cluster's, so only its row goes
+			out.Forgotten = append(out.Forgotten, row.NodeName)
+		} else if row.InTrash() {
+			out.Until = row.Trash.Until
 		}
 	}
+	return nil
+}
+
+// removal is how the copies of a volume are removed.
+type removal struct {
+	deleteOn []string // the names of the nodes that have no trash, and delete their copies at once
+	hasRows  bool     // some copies have rows, which volume.Remove changes
+}
+
+// planRemoval decides how to remove the copies that a request selects. It fails if one of them can't be removed.
+func (s *Server) planRemoval(ctx context.Context, v state.View, r *api.VolumeRequest) (removal, error) {
+	_, refusal := volume.Remove(v, r, "", time.Now())
+	if refusal == nil && len(v.NodesBefore(state.RecordsVolumes)) == 0 {
+		return removal{hasRows: true}, nil // the usual case: all copies have rows, and all nodes have a trash
+	}
+	// For a volume without any rows, an unknown node is reported before the nodes are asked.
+	if r.Node != "" && refusal != nil && len(v.Copies(r.Volume)) == 0 {
+		if _, err := findNode(v, r.Node); err != nil {
+			return removal{}, err
+		}
+	}
+
+	// There may be copies without rows, which only their nodes know.
+	listed, err := s.volumes(ctx, v, &api.ListVolumesRequest{})
+	if err != nil {
+		return removal{}, err
+	}
+	plan, err := removalOf(v, r, listed)
 	switch {
-	case hasRows && refusal != nil, !hasRows && len(atOnce) == 0 && recorded && len(v.Copies(r.Volume)) > 0:
-		return nil, false, coded(refusal)
-	case hasRows || len(atOnce) > 0:
-		return atOnce, hasRows, nil
+	case err != nil:
+		return removal{}, err
+	case plan.hasRows && refusal != nil:
+		return removal{}, withErrorCode(refusal)
+	case plan.hasRows || len(plan.deleteOn) > 0:
+		return plan, nil
+	case v.Cluster().GetVolumesRecorded() && len(v.Copies(r.Volume)) > 0:
+		// Its rows are on other nodes or in the trash, which the refusal explains.
+		return removal{}, withErrorCode(refusal)
 	}
-	return nil, false, connect.NewError(connect.CodeNotFound, noVolume(r.Volume, r.Node, known))
+	return removal{}, connect.NewError(connect.CodeNotFound, noVolume(r, listed.Volumes))
+}
+
+// removalOf returns the removal of the listed copies that a request selects.
+func removalOf(v state.View, r *api.VolumeRequest, listed *api.ListVolumesResponse) (removal, error) {
+	var plan removal
+	for _, vol := range listed.Volumes {
+		if vol.Id != r.Volume || !isListedOn(v, vol, r.Node) {
+			continue
+		}
+		if len(vol.Slots) > 0 {
+			return removal{}, withErrorCode(volume.InUse(vol.Id, vol.Node, vol.Slots))
+		}
+		if vol.Row != nil {
+			plan.hasRows = true
+		}
+		if !bypassesTrash(v, vol.Row) {
+			continue
+		}
+		if why, isSilent := listed.Silent[vol.Node]; isSilent {
+			return removal{}, connect.NewError(connect.CodeUnavailable,
+				fmt.Errorf("node %q, which holds volume %q, is not responding: %s", vol.Node, vol.Id, why))
+		}
+		if vol.Place != "" { // the node has found it on its disk
+			plan.deleteOn = append(plan.deleteOn, vol.Node)
+		}
+	}
+	return plan, nil
+}
+
+// isListedOn reports whether a listed copy is on the node with a name or id. All copies are on "".
+func isListedOn(v state.View, vol *api.VolumeStatus, node string) bool {
+	if vol.Row != nil {
+		return volume.IsOn(vol.Row, node)
+	}
+	return matchesFilter(node, vol.Node) || node == v.NodeNamed(vol.Node).GetId()
+}
+
+// bypassesTrash reports whether a copy has to be deleted at once, because it has no row or its agent is too old.
+func bypassesTrash(v state.View, row *api.Volume) bool {
+	if row == nil {
+		return true
+	}
+	return row.Kind == api.VolumeManaged && volume.HasNoTrash(v, row)
 }
 
 // noVolume returns the error for a volume that no node has, or not the requested one.
-func noVolume(id, node string, known []string) error {
-	if slices.Contains(known, id) {
-		return fmt.Errorf("node %q has no volume %q; `orch volume ls` shows where it is", node, id)
+func noVolume(r *api.VolumeRequest, listed []*api.VolumeStatus) error {
+	var known []string
+	for _, vol := range listed {
+		known = append(known, vol.Id)
 	}
-	return volume.NotFound(id, known)
+	if slices.Contains(known, r.Volume) {
+		return fmt.Errorf("node %q has no volume %q; `orch volume ls` shows where it is", r.Node, r.Volume)
+	}
+	return volume.NotFound(r.Volume, known)
 }

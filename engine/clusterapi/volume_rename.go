@@ -39,8 +39,12 @@ func presentID(v state.View, id string) string {
 	return ""
 }
 
-// ResolveVolumes returns the interceptor that lets requests refer to a volume by any of its names, so handlers only see
-// ids. A volume that a rename has replaced keeps its id, which wins wherever it still has something to act on.
+// ResolveVolumes returns the interceptor that lets requests refer to a volume by any of its names, so that handlers
+// only see ids. A rename doesn't change the id under which a volume is stored.
+//
+// A name can be ambiguous. If shop/old is renamed to shop/data and replaces a volume of that name, the replaced volume
+// keeps the id shop/data. A request then means the replaced volume wherever that still has something to act on, such
+// as a copy in the trash or a backup, and otherwise the volume that is stored as shop/old.
 func ResolveVolumes(view func() state.View) connect.UnaryInterceptorFunc {
 	return func(next connect.UnaryFunc) connect.UnaryFunc {
 		return func(ctx context.Context, r connect.AnyRequest) (connect.AnyResponse, error) {
@@ -52,60 +56,98 @@ func ResolveVolumes(view func() state.View) connect.UnaryInterceptorFunc {
 	}
 }
 
+// resolveVolumes replaces the names of volumes in a request with their ids.
 func resolveVolumes(v state.View, r connect.AnyRequest) error {
-	resolve := func(id *string) {
-		isLive := func(row *api.Volume) bool { return !row.InTrash() }
-		if !slices.ContainsFunc(v.Copies(*id), isLive) {
-			*id = v.StoredVolume(*id)
-		}
-	}
-	hasBackup := func(id, start string) bool {
-		return slices.ContainsFunc(v.BackupsOf(id), func(b *api.Backup) bool { return strings.HasPrefix(b.Id, start) })
-	}
 	switch m := r.Any().(type) {
 	case *api.VolumeRequest:
 		method := r.Spec().Procedure
-		isForTrash := strings.HasSuffix(method, "/UndeleteVolume") || strings.HasSuffix(method, "/PurgeVolume")
-		if !isForTrash || len(v.Copies(m.Volume)) == 0 {
-			resolve(&m.Volume)
+		if strings.HasSuffix(method, "/UndeleteVolume") || strings.HasSuffix(method, "/PurgeVolume") {
+			m.Volume = resolveIncludingTrash(v, m.Volume)
+		} else {
+			m.Volume = resolveVolume(v, m.Volume)
 		}
 	case *api.RemoveVolumeRequest:
-		if len(v.Copies(m.Volume)) == 0 {
-			resolve(&m.Volume)
-		}
+		// Removing the replaced volume twice must not remove the one that has its name now.
+		m.Volume = resolveIncludingTrash(v, m.Volume)
 	case *api.MoveVolumeRequest:
-		resolve(&m.Volume)
+		m.Volume = resolveVolume(v, m.Volume)
 	case *api.RestoreVolumeRequest:
-		volume, as := m.Volume, m.As
-		if m.Backup == "" || !hasBackup(m.Volume, m.Backup) {
-			resolve(&m.Volume)
-		}
-		if resolve(&m.As); m.As == m.Volume && as != volume {
-			return fmt.Errorf("%q and %q are names of the same volume: give --as another one", volume, as)
-		}
+		return resolveRestore(v, m)
 	case *api.OpenTunnelRequest:
 		if m.Archive != nil {
-			resolve(&m.Target)
+			m.Target = resolveVolume(v, m.Target)
 		}
 	case *api.ListBackupsRequest:
-		resolve(&m.Subject)
+		m.Subject = resolveVolume(v, m.Subject)
 	case *api.RunBackupRequest:
-		resolve(&m.Subject)
+		m.Subject = resolveVolume(v, m.Subject)
 	case *api.CancelBackupRequest:
-		resolve(&m.Subject)
+		m.Subject = resolveVolume(v, m.Subject)
 	case *api.DeleteBackupsRequest:
-		stored := v.StoredVolume(m.Subject)
-		switch hasOwn := hasBackup(m.Subject, ""); {
-		case stored == m.Subject:
-		case len(m.Ids) > 0 && !hasOwn:
-			resolve(&m.Subject)
-		case len(m.Ids) > 0 && !hasBackup(m.Subject, m.Ids[0]): // the operator may mean the replaced volume
-			return fmt.Errorf("%s is not one of the backups that are stored as %q, which belong to a volume that a "+
-				"rename has replaced: --all deletes those. The volume that has the name now is stored as %q",
-				m.Ids[0], m.Subject, stored)
-		case !hasOwn && hasBackup(stored, ""): // a repeated command must not reach further
-			return fmt.Errorf("the backups of %q are stored as %q: use that name to delete them all", m.Subject, stored)
-		}
+		return resolveBackupDeletion(v, m)
 	}
 	return nil
+}
+
+// resolveVolume returns the id that STACK/NAME stands for: itself, if a copy outside the trash is stored under it.
+func resolveVolume(v state.View, name string) string {
+	if slices.ContainsFunc(v.Copies(name), func(row *api.Volume) bool { return !row.InTrash() }) {
+		return name
+	}
+	return v.StoredVolume(name)
+}
+
+// resolveIncludingTrash is like resolveVolume, but a copy in the trash counts, too.
+func resolveIncludingTrash(v state.View, name string) string {
+	if len(v.Copies(name)) > 0 {
+		return name
+	}
+	return v.StoredVolume(name)
+}
+
+func resolveRestore(v state.View, m *api.RestoreVolumeRequest) error {
+	givenVolume, givenAs := m.Volume, m.As
+	// The id of a backup shows which volume is meant.
+	namesOwnBackup := m.Backup != "" && hasBackup(v, m.Volume, m.Backup)
+	if !namesOwnBackup {
+		m.Volume = resolveVolume(v, m.Volume)
+	}
+	m.As = resolveVolume(v, m.As)
+	if m.As == m.Volume && givenAs != givenVolume {
+		return fmt.Errorf("%q and %q are names of the same volume: give --as another one", givenVolume, givenAs)
+	}
+	return nil
+}
+
+// resolveBackupDeletion refuses a request that could delete the backups of another volume than the operator means.
+func resolveBackupDeletion(v state.View, m *api.DeleteBackupsRequest) error {
+	stored := v.StoredVolume(m.Subject)
+	if stored == m.Subject {
+		return nil // no volume was renamed to this name
+	}
+	replacedHasBackups := len(v.BackupsOf(m.Subject)) > 0
+	if len(m.Ids) == 0 {
+		// --all deletes the backups of the replaced volume. If it is repeated, it must not go on to the renamed one's.
+		if !replacedHasBackups && len(v.BackupsOf(stored)) > 0 {
+			return fmt.Errorf("the backups of %q are stored as %q: use that name to delete them all", m.Subject, stored)
+		}
+		return nil
+	}
+	if !replacedHasBackups {
+		m.Subject = resolveVolume(v, m.Subject)
+		return nil
+	}
+	if !hasBackup(v, m.Subject, m.Ids[0]) { // the operator may still mean the replaced volume
+		return fmt.Errorf("%s is not one of the backups that are stored as %q, which belong to a volume that a "+
+			"rename has replaced: --all deletes those. The volume that has the name now is stored as %q",
+			m.Ids[0], m.Subject, stored)
+	}
+	return nil
+}
+
+// hasBackup reports whether a backup whose id starts with a prefix is stored under the id of a volume.
+func hasBackup(v state.View, volumeID, prefix string) bool {
+	return slices.ContainsFunc(v.BackupsOf(volumeID), func(b *api.Backup) bool {
+		return strings.HasPrefix(b.Id, prefix)
+	})
 }

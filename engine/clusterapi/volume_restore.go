@@ -66,12 +66,15 @@ func (s *Server) RestoreVolume(
 	return respond(out, err)
 }
 
-// findUnlisted returns the snapshot that a request names if that has no row, or else nil. Only those who may restore it
-// can make the engine run restic.
+// findUnlisted looks on the backup target for the restic snapshot that a request names, if the state has no row for it.
+// Otherwise it returns nil.
 func (s *Server) findUnlisted(ctx context.Context, r *api.RestoreVolumeRequest) (*api.Backup, error) {
 	v := s.Store.View()
-	if !backup.IsUnlisted(v, r) || roleOf(v, ca.From(ctx)) == api.RoleView ||
-		s.mayChange(ctx, api.StackOfSubject(r.Volume)) != nil {
+	if !backup.IsUnlisted(v, r) {
+		return nil, nil
+	}
+	// Only those who may restore it can make the engine run restic.
+	if roleOf(v, ca.From(ctx)) == api.RoleView || s.mayChange(ctx, api.StackOfSubject(r.Volume)) != nil {
 		return nil, nil
 	}
 	b, err := target.Unlisted(ctx, v, s.Key, r.Volume, r.Backup)

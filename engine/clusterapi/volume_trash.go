@@ -1,7 +1,6 @@
 package clusterapi
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -67,20 +66,10 @@ func (s *Server) decideVolume(
 	err = s.changeOperation(ctx, r.Volume, func(v state.View) (*api.ChangeVolumes, error) {
 		c, err := decide(v, r, ca.From(ctx).ID, time.Now())
 		if err != nil {
-			return nil, coded(err)
+			return nil, withErrorCode(err)
 		}
-		out = &api.VolumeResponse{}
-		for _, row := range c.GetPut() {
-			if row.Kind != api.VolumeManaged && row.Trash.GetPurge() { // only the row goes, once its node has seen it
-				out.Forgotten = append(out.Forgotten, v.Volume(row.Key()))
-			} else {
-				out.Volumes = append(out.Volumes, row)
-			}
-		}
-		for _, row := range c.GetDelete() {
-			out.Forgotten = append(out.Forgotten, v.Volume(row.Key()))
-		}
-		if r.DryRun {
+		out = describeVolumeChange(v, c)
+		if r.DryRun { // it proposes nothing, but is refused like the real request
 			return nil, mayChangeData(ctx, v, volume.Command(c))
 		}
 		audit.Describe(ctx, &api.AuditEntry{Detail: describeCopies(r, out)})
@@ -89,12 +78,33 @@ func (s *Server) decideVolume(
 	if err != nil {
 		return nil, err
 	}
+	if r.DryRun {
+		return out, nil
+	}
+	// Return the rows as Apply has stored them, unless they are gone already.
 	for i, row := range out.Volumes {
-		if !r.DryRun {
-			out.Volumes[i] = cmp.Or(s.Store.View().Volume(row.Key()), row)
+		if stored := s.Store.View().Volume(row.Key()); stored != nil {
+			out.Volumes[i] = stored
 		}
 	}
 	return out, nil
+}
+
+// describeVolumeChange sorts the rows of a change into those that remain and those that the cluster forgets.
+func describeVolumeChange(v state.View, c *api.ChangeVolumes) *api.VolumeResponse {
+	out := &api.VolumeResponse{}
+	for _, row := range c.GetPut() {
+		// Purging a volume that orch doesn't manage leaves its data. Only the row goes, once its node has seen that.
+		if row.Kind != api.VolumeManaged && row.Trash.GetPurge() {
+			out.Forgotten = append(out.Forgotten, v.Volume(row.Key()))
+		} else {
+			out.Volumes = append(out.Volumes, row)
+		}
+	}
+	for _, row := range c.GetDelete() {
+		out.Forgotten = append(out.Forgotten, v.Volume(row.Key()))
+	}
+	return out
 }
 
 // describeCopies returns the nodes of the copies that a request has named, for the audit.
@@ -102,6 +112,7 @@ func describeCopies(r *api.VolumeRequest, out *api.VolumeResponse) string {
 	var nodes []string
 	all := slices.Concat(out.Volumes, out.Forgotten)
 	for _, row := range all {
+		// If the first copy comes into use, as after an undelete, those in the trash have only made room for it.
 		isReplaced := row.InTrash() && !all[0].InTrash()
 		if row.Id == r.Volume && !isReplaced && !slices.Contains(nodes, row.NodeName) {
 			nodes = append(nodes, row.NodeName)

@@ -62,7 +62,7 @@ func (s *Server) PutWebhook(
 // hostOf returns the host of an HTTP or HTTPS URL, with its port, or "" for anything else.
 func hostOf(address string) string {
 	u, err := url.Parse(address)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" {
+	if err != nil || (u.Scheme != "http" && u.Scheme != "https") {
 		return ""
 	}
 	return u.Host

@@ -58,71 +58,78 @@ func (f *Forwarder) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch {
 	case f.Leads():
 		f.Local.ServeHTTP(w, r)
-		return
 	case f.Stalled != nil && f.Stalled():
-		if api.PolicyOf(r.URL.Path).GetStale() {
-			w.Header().Set(api.StaleHeader, f.Why())
-			f.Local.ServeHTTP(w, r)
-		} else {
-			f.fail(w, r, f.Why())
-		}
-		return
+		f.serveWithoutLeader(w, r)
 	case ca.Forwarded(r):
+		// Another engine took this one for the leader. A request is forwarded only once.
 		err := connect.NewError(connect.CodeUnavailable, errors.New("the leader has just changed: try again"))
 		err.Meta().Set(api.ReasonHeader, api.ReasonAgain)
 		_ = errorWriter.Write(w, r, err)
-		return
+	default:
+		f.forward(w, r)
 	}
+}
+
+// forward waits for a leader, which may turn out to be this engine, and has it serve a request.
+func (f *Forwarder) forward(w http.ResponseWriter, r *http.Request) {
 	// None of these methods streams requests, so the body can be sent again.
 	body, err := io.ReadAll(r.Body)
 	if err != nil {
 		_ = errorWriter.Write(w, r, err) // the body is too large, or the client is gone
 		return
 	}
-	again := func() *http.Request {
-		r := r.Clone(r.Context())
-		r.Body = io.NopCloser(bytes.NewReader(body))
-		return r
+	timeout := leaderTimeout
+	if allowsStale(r) {
+		timeout /= 2
 	}
-	stale := api.PolicyOf(r.URL.Path).GetStale()
-	within := leaderTimeout
-	if stale {
-		within /= 2
-	}
-	ctx, cancel := context.WithTimeout(r.Context(), within)
+	ctx, cancel := context.WithTimeout(r.Context(), timeout)
 	defer cancel()
-	for between := pollEvery; ; between = min(2*between, maxPause) {
-		leads, address := f.wait(ctx)
-		switch {
-		case leads:
-			f.Local.ServeHTTP(w, again())
+	for pause := pollEvery; ; pause = min(2*pause, maxPause) {
+		attempt := withBody(r, body)
+		leads, address := f.awaitLeader(ctx)
+		if leads {
+			f.Local.ServeHTTP(w, attempt)
 			return
-		case address != "":
-			err := f.pass(w, again(), address)
-			if err == nil {
-				return
-			}
-			// A leader that was never reached has changed nothing. Another one may replace it soon.
-			if unreached(err) || stale {
-				if wake.Sleep(ctx, between/2+rand.N(between)) {
-					continue
-				}
-			}
+		}
+		if address == "" {
+			f.serveWithoutLeader(w, attempt)
+			return
+		}
+		err := f.pass(w, attempt, address)
+		if err == nil {
+			return
+		}
+		// Another leader may take over soon. The request can be repeated if it never arrived, or if it only reads.
+		isRepeatable := isDialError(err) || allowsStale(r)
+		if !isRepeatable || !wake.Sleep(ctx, pause/2+rand.N(pause)) {
 			f.fail(w, r, "the leader, at "+address+", does not answer: "+err.Error())
-			return
-		case stale:
-			w.Header().Set(api.StaleHeader, f.Why())
-			f.Local.ServeHTTP(w, again())
-			return
-		default:
-			f.fail(w, r, f.Why())
 			return
 		}
 	}
 }
 
-// unreached reports whether a request failed before it was sent.
-func unreached(err error) bool {
+// serveWithoutLeader answers a request from this engine's state if its method allows that, and fails it otherwise.
+func (f *Forwarder) serveWithoutLeader(w http.ResponseWriter, r *http.Request) {
+	if !allowsStale(r) {
+		f.fail(w, r, f.Why())
+		return
+	}
+	w.Header().Set(api.StaleHeader, f.Why())
+	f.Local.ServeHTTP(w, r)
+}
+
+// allowsStale reports whether a request only reads, and may be answered from a state that is out of date.
+func allowsStale(r *http.Request) bool { return api.PolicyOf(r.URL.Path).GetStale() }
+
+// withBody returns a copy of a request with a body that is yet to be read.
+func withBody(r *http.Request, body []byte) *http.Request {
+	r = r.Clone(r.Context())
+	r.Body = io.NopCloser(bytes.NewReader(body))
+	return r
+}
+
+// isDialError reports whether a request failed before it was sent.
+func isDialError(err error) bool {
 	var op *net.OpError
 	return errors.As(err, &op) && op.Op == "dial"
 }
@@ -132,9 +139,9 @@ func (f *Forwarder) fail(w http.ResponseWriter, r *http.Request, why string) {
 	_ = errorWriter.Write(w, r, connect.NewError(connect.CodeUnavailable, errors.New(why)))
 }
 
-// wait waits until there is a leader or ctx ends. It returns whether this engine leads, or else the
+// awaitLeader waits until there is a leader or ctx ends. It returns whether this engine leads, or else the
 // leader's address, or "".
-func (f *Forwarder) wait(ctx context.Context) (leads bool, address string) {
+func (f *Forwarder) awaitLeader(ctx context.Context) (leads bool, address string) {
 	for {
 		if f.Leads() {
 			return true, ""
@@ -153,7 +160,8 @@ func (f *Forwarder) pass(w http.ResponseWriter, r *http.Request, address string)
 	caller := ca.From(r.Context())
 	proxy := httputil.ReverseProxy{
 		Rewrite: func(p *httputil.ProxyRequest) {
-			p.Out.URL.Scheme, p.Out.URL.Host, p.Out.Host = "https", address, ca.ServerName
+			p.Out.URL.Scheme, p.Out.URL.Host = "https", address
+			p.Out.Host = ca.ServerName
 			ca.PassOn(p.Out.Header, caller)
 		},
 		Transport: f.Transport, FlushInterval: -1,

@@ -28,9 +28,9 @@ func Repeating(next http.Handler) http.Handler {
 		ctx, cancel := context.WithTimeout(r.Context(), 2*leaderTimeout)
 		defer cancel()
 		for {
-			attempt, held := r.Clone(r.Context()), &heldResponse{header: http.Header{}, status: http.StatusOK}
-			attempt.Body = io.NopCloser(bytes.NewReader(body))
-			next.ServeHTTP(held, attempt)
+			held := &heldResponse{header: http.Header{}, status: http.StatusOK}
+			next.ServeHTTP(held, withBody(r, body))
+			// A forwarded request is repeated by the engine that has forwarded it.
 			if !held.asksAgain() || ca.Forwarded(r) || !wake.Sleep(ctx, 5*pollEvery) {
 				held.send(w)
 				return

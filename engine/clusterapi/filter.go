@@ -1,0 +1,14 @@
+package clusterapi
+
+// filter returns a new slice with the items that match.
+func filter[T any](all []T, matches func(T) bool) (found []T) {
+	for _, item := range all {
+		if matches(item) {
+			found = append(found, item)
+		}
+	}
+	return found
+}
+
+// matchesFilter reports whether a value passes an optional field of a request, which selects everything if it is empty.
+func matchesFilter(wanted, value string) bool { return wanted == "" || wanted == value }

@@ -1,0 +1,215 @@
+package clusterapi
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"connectrpc.com/connect"
+
+	"orch/engine/api"
+	"orch/engine/api/logcursor"
+	"orch/engine/spec"
+	"orch/engine/state"
+	"orch/internal/wake"
+)
+
+// follower merges the logs of tasks, including those that are created while it runs.
+type follower struct {
+	*nodeLogs
+	server  *Server
+	request *api.LogsRequest
+	node    string           // the id of the only node whose tasks are read, or "" for all
+	known   map[taskKey]bool // the tasks that discover has found
+	queue   []queuedTask     // those of them that aren't being read yet
+
+	// The attempts of a single slot are sent one after another. The queue waits while an ended one is being read.
+	readsEndedAttempt bool
+}
+
+// allLines is the tail that reads a log from its first line.
+const allLines = -1
+
+type queuedTask struct {
+	*api.Task
+	tail int32
+}
+
+// run sends lines until all logs have ended, and no further ones are expected.
+func (f *follower) run(out func(*api.LogBatch) error) error {
+	w := f.server.Watch()
+	defer w.Stop()
+	f.readQueued()
+	f.start()
+	for {
+		if f.open == 0 && (!f.request.Follow || f.isFinished()) {
+			if f.request.Run > 0 {
+				f.readQueued() // a task of the run may have started and ended since the last call
+			}
+			if f.open == 0 {
+				return nil
+			}
+		}
+		select {
+		case <-f.ctx.Done():
+			return f.ctx.Err()
+		case entries := <-f.entries:
+			openBefore := f.open
+			if err := f.send(entries, out); err != nil {
+				return fmt.Errorf("cannot read the logs: %w", err)
+			}
+			if f.open < openBefore && namesSlot(f.request) {
+				f.readQueued() // it may be the next attempt's turn
+			}
+		case <-w.Wake():
+			w.Take()
+			if f.request.Follow {
+				f.readQueued()
+			}
+		}
+	}
+}
+
+// readRemoved adds the archived logs of removed tasks, which get no new lines.
+func (f *follower) readRemoved(tasks []loggedTask) {
+	f.read(tasks, false, f.request.Tail)
+	f.readsEndedAttempt = namesSlot(f.request)
+}
+
+// isFinished reports whether no more lines can come: the stack is stopped or gone, or the task or the run has ended.
+func (f *follower) isFinished() bool {
+	v := f.server.Store.View()
+	if f.request.Task != "" {
+		t := v.Task(f.request.Task)
+		return t == nil || state.Ended(t.Status.GetState())
+	}
+	if f.request.Run > 0 {
+		run := v.Service(spec.ServiceID(f.request.Stack, f.request.Service)).GetRun()
+		return run.GetNumber() != f.request.Run || run.Outcome != ""
+	}
+	st := v.Stack(f.request.Stack)
+	return st == nil || st.Stopped
+}
+
+// discover queues the tasks of a view that are new, to be read from their last tail lines on.
+func (f *follower) discover(v state.View, tail int32) {
+	for _, t := range loggingTasks(v, f.request) {
+		if t.NodeId != "" && !f.known[keyOf(t)] && matchesFilter(f.node, t.NodeId) {
+			f.known[keyOf(t)] = true
+			f.queue = append(f.queue, queuedTask{t, tail})
+		}
+	}
+}
+
+// readQueued adds the logs whose turn it is. Tasks that are newer than the request are read from their first line.
+func (f *follower) readQueued() {
+	if f.request.Follow || f.request.Run > 0 {
+		f.discover(f.server.Store.View(), allLines)
+	}
+	if f.readsEndedAttempt && f.open > 0 {
+		return
+	}
+	f.readsEndedAttempt = false
+	byTail := map[int32][]loggedTask{} // a request to a node has one tail for all of its tasks
+	for len(f.queue) > 0 {
+		t := f.queue[0]
+		f.queue = f.queue[1:]
+		byTail[t.tail] = append(byTail[t.tail], loggedTask{taskKey: keyOf(t.Task), node: t.NodeId})
+		if namesSlot(f.request) && state.Ended(t.Status.GetState()) {
+			f.readsEndedAttempt = true
+			break
+		}
+	}
+	for tail, tasks := range byTail {
+		f.read(tasks, f.request.Follow, tail)
+	}
+}
+
+// read adds the logs of tasks, with one request to each of their nodes.
+func (f *follower) read(tasks []loggedTask, follow bool, tail int32) {
+	byNode := map[string]*api.LogRequest{}
+	for _, t := range tasks {
+		request := byNode[t.node]
+		if request == nil {
+			request = &api.LogRequest{Follow: follow, Tail: tail, Since: f.request.Since, Filter: f.request.Filter}
+			byNode[t.node] = request
+		}
+		request.TaskIds = append(request.TaskIds, t.id)
+		request.Created = append(request.Created, t.created)
+	}
+	awaited := archivePatience
+	if follow {
+		awaited = 0
+	}
+	for node, request := range byNode {
+		f.add(awaited, func(ctx context.Context, emit func(*api.LogBatch) error) error {
+			err := f.server.logsOn(ctx, node, request, emit)
+			if errors.Is(err, context.Canceled) {
+				return nil
+			}
+			return err
+		})
+	}
+}
+
+// logsOn passes on the logs of tasks on a node. When they are followed, it continues after the node has reconnected.
+func (s *Server) logsOn(
+	ctx context.Context, node string, request *api.LogRequest, emit func(*api.LogBatch) error,
+) error {
+	if s.Store.View().Node(node).GetStatus() == api.NodeUp {
+		s.connectsSoon(ctx, node) // it may be on its way to a new leader; if not, Logs reports that
+	}
+	cursor := logcursor.New(request.Since, request.Tail)
+	for attempt := 1; ; attempt++ {
+		began := time.Now()
+		next := &api.LogRequest{Follow: request.Follow, Filter: request.Filter, Created: request.Created}
+		next.Since, next.Tail = cursor.Open(began)
+		wasInterrupted := false
+		err := s.LogSource.Logs(ctx, map[string][]string{node: request.TaskIds}, next, func(b *api.LogBatch) error {
+			wasInterrupted = wasInterrupted || b.Error != ""
+			cursor.Advance(b)
+			return emit(b)
+		})
+		if err != nil {
+			return err
+		}
+		if !wasInterrupted || !request.Follow {
+			return nil
+		}
+		if attempt > 1 && time.Since(began) < time.Second {
+			return nil // it has failed again at once, so the problem is a lasting one
+		}
+		if isBack, err := s.awaitReconnect(ctx, node, request.TaskIds); !isBack {
+			return err
+		}
+	}
+}
+
+// awaitReconnect waits until a node is connected again. It gives up without an error once all of the tasks have ended.
+func (s *Server) awaitReconnect(ctx context.Context, node string, tasks []string) (isBack bool, err error) {
+	isLive := func(id string) bool { return state.Live(s.Store.View().Task(id)) }
+	for {
+		// Its old session takes a moment to end.
+		if wake.Sleep(ctx, time.Second/4) && s.connectsSoon(ctx, node) {
+			return true, nil
+		}
+		if err := ctx.Err(); err != nil {
+			return false, err
+		}
+		if !slices.ContainsFunc(tasks, isLive) {
+			return false, nil
+		}
+		if leader, _ := s.Store.Leader(); leader != s.NodeID { // no node will connect
+			return false, connect.NewError(connect.CodeUnavailable, errors.New("this engine is no longer the leader"))
+		}
+	}
+}
+
+// connectsSoon waits briefly for a node to connect, and reports whether it has.
+func (s *Server) connectsSoon(ctx context.Context, node string) bool {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	return s.LogSource.Connected(ctx, node)
+}

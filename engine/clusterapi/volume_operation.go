@@ -1,0 +1,176 @@
+package clusterapi
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/proto"
+
+	"orch/engine/api"
+	"orch/engine/api/volumeop"
+	"orch/engine/security/access"
+	"orch/engine/security/ca"
+	"orch/engine/state"
+	"orch/engine/volume/operation"
+)
+
+const (
+	// progressEvery is how often a watcher gets the progress of a copy.
+	progressEvery = 500 * time.Millisecond
+	// maxRaces is how often a request is decided again because its rows have changed meanwhile.
+	maxRaces = 5
+)
+
+// newOperationID returns an id for an operation on volumes that nobody can guess.
+func newOperationID() string { return strings.ToLower(rand.Text()) }
+
+// changeOperation is proposeOperation for a change of rows alone.
+func (s *Server) changeOperation(
+	ctx context.Context, volume string, decide func(state.View) (*api.ChangeVolumes, error),
+) error {
+	return s.proposeOperation(ctx, volume, func(v state.View) (*api.Command, error) {
+		change, err := decide(v)
+		if err != nil || change == nil {
+			return nil, err
+		}
+		return &api.Command{Kind: &api.Command_ChangeVolumes{ChangeVolumes: change}}, nil
+	})
+}
+
+// proposeOperation proposes what decide returns for a volume, unless that is nil. Reports of nodes and the steps of an
+// operation change the same rows, so it decides again after losing a race.
+func (s *Server) proposeOperation(
+	ctx context.Context, volume string, decide func(state.View) (*api.Command, error),
+) error {
+	stack, _, _ := strings.Cut(volume, "/")
+	if err := access.MayChange(s.Store.View(), ca.From(ctx), stack); err != nil {
+		return err
+	}
+	for races := 0; ; races++ {
+		command, err := decide(s.Store.View())
+		if err != nil || command == nil {
+			return err
+		}
+		_, err = s.propose(ctx, command)
+		if connect.CodeOf(err) != connect.CodeAborted || races == maxRaces {
+			return err
+		}
+	}
+}
+
+// CancelVolumeOperation ends an operation that isn't committed yet.
+func (s *Server) CancelVolumeOperation(
+	ctx context.Context, r *connect.Request[api.VolumeRequest],
+) (*connect.Response[api.VolumeResponse], error) {
+	var id string
+	err := s.changeOperation(ctx, r.Msg.Volume, func(v state.View) (change *api.ChangeVolumes, err error) {
+		if id, err = operationOn(v, r.Msg); err != nil {
+			return nil, err
+		}
+		change, err = operation.Cancel(v, id, ca.From(ctx).ID, time.Now())
+		return change, refusedOperation(err)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return connect.NewResponse(&api.VolumeResponse{Volumes: operation.Rows(s.Store.View(), id)}), nil
+}
+
+// operationOn returns the id of the operation in progress on a volume, or else of its only one that was cancelled.
+func operationOn(v state.View, r *api.VolumeRequest) (string, error) {
+	nodeID, err := volumeNodeID(v, r.Volume, r.Node)
+	if err != nil {
+		return "", err
+	}
+	rows := v.Copies(r.Volume)
+	if api.IsStackName(r.Volume) {
+		rows = filter(v.VolumesOf(r.Volume), func(row *api.Volume) bool { return row.Operation.GetOfStack() })
+	}
+	rows = filter(rows, func(row *api.Volume) bool {
+		op := row.Operation
+		return op != nil && (matchesFilter(nodeID, op.Source) || matchesFilter(nodeID, op.Target))
+	})
+	// One row of each operation is enough.
+	rows = slices.CompactFunc(rows, func(a, b *api.Volume) bool { return a.Operation.Id == b.Operation.Id })
+	busy := filter(rows, (*api.Volume).Busy)
+	switch {
+	case len(busy) == 1:
+		return busy[0].Operation.Id, nil
+	case len(busy) > 1:
+		return "", invalid("volume %q has operations on several nodes: choose one with --node", r.Volume)
+	case len(rows) == 1 && rows[0].Operation.Outcome == api.OutcomeCancelled: // cancelling twice is no error
+		return rows[0].Operation.Id, nil
+	}
+	return "", connect.NewError(connect.CodeNotFound,
+		fmt.Errorf("no move, import or restore of volume %q is in progress; `orch volume ls` shows the volumes",
+			r.Volume))
+}
+
+// WatchVolumeOperation streams an operation with its progress, until it has ended.
+func (s *Server) WatchVolumeOperation(
+	ctx context.Context, r *connect.Request[api.WatchVolumeOperationRequest],
+	out *connect.ServerStream[api.VolumeOperationStatus],
+) error {
+	w := s.Watch()
+	defer w.Stop()
+	tick := time.NewTicker(progressEvery)
+	defer tick.Stop()
+	var last *api.VolumeOperationStatus
+	var progress []*api.VolumeWork
+	var restored []*api.BackupWork
+	for {
+		v := s.Store.View()
+		rows := operation.Rows(v, r.Msg.Operation)
+		if len(rows) == 0 {
+			return connect.NewError(connect.CodeNotFound, fmt.Errorf("there is no operation %q, or a newer one has "+
+				"replaced it; `orch volume ls` shows the volumes", r.Msg.Operation))
+		}
+		op := rows[0].Operation
+		hasEnded := op.Outcome != ""
+		status := &api.VolumeOperationStatus{Volumes: rows}
+		status.Source, status.Target = endsOf(v, rows)
+		if !hasEnded {
+			// The progress is from the last tick, and the operation may have gone on to another step since.
+			progress = filter(progress, func(p *api.VolumeWork) bool { return p.Operation == op.Id && p.Seq == op.Seq })
+			status.Progress = progress
+			if op.Step == api.VolumeRestoring {
+				status.BackupProgress = restored
+			}
+		}
+		if !proto.Equal(status, last) {
+			if err := out.Send(status); err != nil {
+				return err
+			}
+		}
+		last = status
+		if hasEnded {
+			return nil
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-w.Wake():
+			w.Take()
+		case <-tick.C:
+			progress = s.progressOf(ctx, op)
+			restored = s.restoreProgress(ctx, rows)
+		}
+	}
+}
+
+// progressOf returns what the target of an operation is copying, or nil if it doesn't answer in time.
+func (s *Server) progressOf(ctx context.Context, op *api.VolumeOperation) []*api.VolumeWork {
+	if !volumeop.Steps[op.Step].HasWork {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, 2*progressEvery)
+	defer cancel()
+	ask := &api.Ask{What: &api.Ask_Volumes{Volumes: &api.VolumeQuery{Progress: true}}}
+	answer, _ := s.Nodes.Ask(ctx, op.Target, ask)
+	return answer.GetVolumeWork()
+}
