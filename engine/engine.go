@@ -84,7 +84,7 @@ type Engine struct {
 // Open opens an engine in the data directory of a host that membership.Create, or a cluster, has made an engine. If
 // the host has just joined, it gets the cluster's data key from the other engines and waits for that
 // until ctx ends. The engine works while Run runs. The caller must call Close.
-func Open(ctx context.Context, cfg Config) (e *Engine, err error) {
+func Open(ctx context.Context, cfg Config) (*Engine, error) {
 	keys, err := cfg.Folder.Keys()
 	if err != nil {
 		return nil, err
@@ -92,47 +92,35 @@ func Open(ctx context.Context, cfg Config) (e *Engine, err error) {
 	if keys.Log && !cfg.Folder.HasLog() {
 		return nil, store.Missing(cfg.Folder.Dir)
 	}
-	e = &Engine{cfg: cfg, id: cfg.Folder.ID, history: event.NewRing(), ready: make(chan struct{})}
-	opened := e // `return nil, err` overwrites e
-	defer func() {
-		if err != nil {
-			opened.Close()
-			e = nil
-		}
-	}()
-	address := cmp.Or(cfg.Listen, "127.0.0.1:0")
-	if e.listener, err = net.Listen("tcp", address); err != nil {
-		return nil, fmt.Errorf("cannot listen: %w", err)
-	}
-	if e.address = cfg.Advertise; e.address == "" {
-		e.address = e.listener.Addr().String()
-	}
-	e.peers = &http.Transport{
-		IdleConnTimeout: time.Minute, // open connections are pinged every second
-		TLSClientConfig: cfg.Wallet.Client(ca.ProtoHTTP), ForceAttemptHTTP2: true,
-		DialContext: (&net.Dialer{Timeout: peerWithin}).DialContext, TLSHandshakeTimeout: handshakeWithin,
-		HTTP2: &http.HTTP2Config{SendPingTimeout: peerWithin, PingTimeout: peerWithin},
-	}
-	if keys.Data == nil {
-		if err := membership.FetchKeys(ctx, cfg.Folder, cfg.Wallet, cfg.Logger); err != nil {
-			return nil, err
-		}
-		if keys, err = cfg.Folder.Keys(); err != nil {
-			return nil, err
-		}
-	}
-	if e.key, err = seal.KeyOf(keys.Data); err != nil {
+	e := &Engine{cfg: cfg, id: cfg.Folder.ID, history: event.NewRing(), ready: make(chan struct{})}
+	if err := e.open(ctx, keys); err != nil {
+		e.Close()
 		return nil, err
 	}
-	return e, e.open(keys)
+	return e, nil
 }
 
-// peerWithin is the time limit for an answer by another engine's host.
-const peerWithin = time.Second
+// listen opens the engine's port, and creates the transport for requests to other engines.
+func (e *Engine) listen() (err error) {
+	if e.listener, err = net.Listen("tcp", cmp.Or(e.cfg.Listen, "127.0.0.1:0")); err != nil {
+		return fmt.Errorf("cannot listen: %w", err)
+	}
+	e.address = cmp.Or(e.cfg.Advertise, e.listener.Addr().String())
+	e.peers = &http.Transport{
+		IdleConnTimeout: time.Minute, // open connections are pinged every second
+		TLSClientConfig: e.cfg.Wallet.Client(ca.ProtoHTTP), ForceAttemptHTTP2: true,
+		DialContext: (&net.Dialer{Timeout: peerTimeout}).DialContext, TLSHandshakeTimeout: handshakeTimeout,
+		HTTP2: &http.HTTP2Config{SendPingTimeout: peerTimeout, PingTimeout: peerTimeout},
+	}
+	return nil
+}
 
-// handshakeWithin is the time limit for a TLS handshake. It is longer, as a busy engine answers
+// peerTimeout is the time limit for an answer by another engine's host.
+const peerTimeout = time.Second
+
+// handshakeTimeout is the time limit for a TLS handshake. It is longer, as a busy engine answers
 // late.
-const handshakeWithin = 3 * time.Second
+const handshakeTimeout = 3 * time.Second
 
 // advertised is an engine's address as a net.Addr for raft.
 type advertised string
@@ -140,25 +128,55 @@ type advertised string
 func (advertised) Network() string  { return "tcp" }
 func (a advertised) String() string { return string(a) }
 
-func (e *Engine) open(keys datadir.Keys) (err error) {
+// open opens the engine's port and its log, and creates its parts. After an error, the caller must call Close.
+func (e *Engine) open(ctx context.Context, keys datadir.Keys) (err error) {
+	if err := e.listen(); err != nil {
+		return err
+	}
+	if keys.Data == nil { // this host has just joined
+		if err := membership.FetchKeys(ctx, e.cfg.Folder, e.cfg.Wallet, e.cfg.Logger); err != nil {
+			return err
+		}
+		if keys, err = e.cfg.Folder.Keys(); err != nil {
+			return err
+		}
+	}
+	if e.key, err = seal.KeyOf(keys.Data); err != nil {
+		return err
+	}
+	if err := e.openStore(keys); err != nil {
+		return err
+	}
+	e.assemble()
+	return nil
+}
+
+// openStore opens the raft log, and bootstraps it on the first engine of a new cluster.
+func (e *Engine) openStore(keys datadir.Keys) (err error) {
+	createsCluster := keys.Authority != nil // the first engine has the CA's key until that is in the log
 	e.layer = store.NewLayer(advertised(e.address), e.cfg.Wallet.Client(ca.ProtoRaft))
 	e.store, err = store.Open(store.Config{
 		Dir: e.cfg.Folder.Dir, NodeID: e.id, Address: e.address, Layer: e.layer, Key: keys.Disk, Logger: e.cfg.Logger,
-		Proposed: e.timings.Proposed, Replicated: len(e.cfg.Folder.OtherEngines()) > 0, Joins: keys.Authority == nil,
+		Proposed: e.timings.Proposed, Replicated: len(e.cfg.Folder.OtherEngines()) > 0, Joins: !createsCluster,
 	})
 	if err != nil {
 		return err
 	}
-	if !keys.Log {
+	if !keys.Log { // from now on, Open takes a missing log for a lost one
 		if err := e.cfg.Folder.UpdateKeys(func(k *datadir.Keys) { k.Log = true }); err != nil {
 			return err
 		}
 	}
-	if keys.Authority != nil {
+	if createsCluster {
 		if err := e.store.Bootstrap(); err != nil {
 			return fmt.Errorf("cannot create the cluster: %w", err)
 		}
 	}
+	return nil
+}
+
+// assemble creates the parts that work on the store. Each one uses those before it.
+func (e *Engine) assemble() {
 	e.dispatcher = &dispatch.Dispatcher{
 		Store: e.store, Open: e.key.Open, Membership: enroll.Membership, Serves: e.serving.Load,
 		Predecessor: e.store.Predecessor, Logger: e.cfg.Logger,
@@ -171,12 +189,11 @@ func (e *Engine) open(keys datadir.Keys) (err error) {
 	e.Member = &membership.Member{
 		ID: e.id, Address: e.address, Version: e.cfg.Version, Opened: time.Now(), Folder: e.cfg.Folder,
 		Wallet: e.cfg.Wallet, Store: e.store, Logger: e.cfg.Logger, Serving: e.serving.Load,
-		LacksImages: e.images.IsBehind, Note: e.history.Note, Ready: e.isReady, Changed: e.cfg.Membership,
+		LacksImages: e.images.IsBehind, Note: e.history.Note, Ready: e.markReady, Changed: e.cfg.Membership,
 		Clock: fitness.OpenClock(filepath.Join(e.cfg.Folder.Dir, datadir.Clock), e.cfg.Wallet.Leaf(), e.cfg.Logger),
 	}
 	e.Member.Enroll = e.enrollThrough(e.store)
-	e.handlers()
-	return nil
+	e.createServer()
 }
 
 // ID returns the node's id.
@@ -203,7 +220,7 @@ func (e *Engine) Run(ctx context.Context) error {
 			cancel(fmt.Errorf("cannot serve: %w", err))
 		}
 	})
-	work.Go(func() { e.remember(ctx) })
+	work.Go(func() { e.followState(ctx) })
 	work.Go(func() { e.lead(ctx) })
 	work.Go(func() { e.Member.Run(ctx) })
 	work.Go(func() { e.images.Run(ctx) })
@@ -217,28 +234,28 @@ func (e *Engine) Run(ctx context.Context) error {
 	return context.Cause(ctx)
 }
 
-// remember records events, wakes the image store, and locks or unlocks this host's keys as the cluster requires.
+// followState records events, wakes the image store, and locks or unlocks this host's keys as the cluster requires.
 // It doesn't change the keys while the log is being replayed, as the state is outdated until then.
-func (e *Engine) remember(ctx context.Context) {
+func (e *Engine) followState(ctx context.Context) {
 	w := e.store.Watch()
 	defer w.Stop()
 	e.Member.RecordFormat()
-	stale := false
+	clusterChanged := false
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-w.Wake():
-			changes, all := w.Take()
+			changes, missed := w.Take()
 			e.history.Add(changes)
-			if all || hasChanged[*api.Image](changes) {
+			if missed || hasChanged[*api.Image](changes) {
 				e.images.Wake()
 			}
-			stale = stale || all || hasChanged[*api.Cluster](changes)
-			if stale && e.store.Replayed() {
+			clusterChanged = clusterChanged || missed || hasChanged[*api.Cluster](changes)
+			if clusterChanged && e.store.Replayed() {
 				e.Member.Relock()
 				e.Member.RecordFormat()
-				stale = false
+				clusterChanged = false
 			}
 		}
 	}
@@ -248,8 +265,9 @@ func (e *Engine) remember(ctx context.Context) {
 func hasChanged[Row any](changes []state.Change) bool {
 	for _, c := range changes {
 		for _, d := range c.Deltas {
-			_, was := d.Before.(Row)
-			if _, is := d.After.(Row); is || was {
+			_, isBefore := d.Before.(Row)
+			_, isAfter := d.After.(Row)
+			if isBefore || isAfter {
 				return true
 			}
 		}

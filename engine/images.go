@@ -28,7 +28,7 @@ func (e *Engine) openImages() {
 	e.bulk = &http.Transport{
 		IdleConnTimeout: 30 * time.Second, DisableCompression: true,
 		TLSClientConfig: e.cfg.Wallet.Client(ca.ProtoHTTP), ForceAttemptHTTP2: true,
-		DialContext: (&net.Dialer{Timeout: handshakeWithin}).DialContext, TLSHandshakeTimeout: handshakeWithin,
+		DialContext: (&net.Dialer{Timeout: handshakeTimeout}).DialContext, TLSHandshakeTimeout: handshakeTimeout,
 		HTTP2: &http.HTTP2Config{SendPingTimeout: bulkTimeout, PingTimeout: bulkTimeout},
 	}
 	dir := filepath.Join(e.cfg.Folder.Dir, datadir.Layers)

@@ -39,24 +39,25 @@ import (
 func (e *Engine) lead(ctx context.Context) {
 	stop := func() {}
 	defer func() { stop() }()
-	for leading := false; ; {
+	leading := false
+	for {
 		select {
 		case <-ctx.Done():
 			return
 		case leading = <-e.store.Leading():
-		case <-e.Member.Clock.Corrected.C():
+		case <-e.Member.Clock.Corrected.C(): // leading stays as it is, so a leader restarts its loops
 		}
 		e.serving.Store(false)
 		stop()
 		stop = func() {}
 		if leading {
-			stop = e.leader(ctx)
+			stop = e.startLoops(ctx)
 		}
 	}
 }
 
-// leader starts the leader's loops and returns a function that stops them.
-func (e *Engine) leader(ctx context.Context) (stop func()) {
+// startLoops starts the leader's loops and returns a function that stops them.
+func (e *Engine) startLoops(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	e.Member.Elected()
 	driver := loop.Driver{
@@ -80,7 +81,8 @@ func (e *Engine) loops() []loop.Loop {
 	}
 	alerts := &alert.Loop{Store: e.store, Ask: e.asker().Ask, Strategy: e.cfg.Strategy, Logger: e.cfg.Logger}
 	prefetches := &prefetch.Loop{View: e.store.View, Ask: e.dispatcher.Ask, Logger: e.cfg.Logger}
-	ifBelieved := e.Member.Clock.IfBelieved
+	// A clock that is wrong must not make anything expire. While it is in doubt, the second function runs, if any.
+	ifClockTrusted := e.Member.Clock.IfBelieved
 	return []loop.Loop{
 		{Name: "the control loop", Run: e.control},
 		// It has to accept sessions by the time that the control loop is ready.
@@ -94,7 +96,7 @@ func (e *Engine) loops() []loop.Loop {
 		{Name: "the alerts' loop", Run: alerts.Run},
 		{Name: "the autoscaling loop", Run: e.scaling.Run},
 		loop.Steps("the waking of services", scale.Wakes, &api.Service{}, &api.Stack{}, &api.Node{}, &api.BackupRun{},
-			&api.Version{}), // each console has one
+			&api.Version{}), // a new console creates a version, and its dependencies have to wake
 		loop.Steps("the consoles' loop", console.Next,
 			&api.Task{}, &api.Service{}, &api.Stack{}, &api.Node{}, &api.Volume{}, &api.Release{}),
 		{Name: "the prefetching of images", Run: prefetches.Run},
@@ -103,12 +105,12 @@ func (e *Engine) loops() []loop.Loop {
 		loop.Steps("the secrets' loop", rotate.Planner{Key: e.key}.Next, &api.SecretRotation{}, &api.Release{}),
 		loop.Steps("the CI logins' loop", cilogin.Next, &api.Operator{}, &api.CiToken{}),
 		loop.Steps("the upgrade to grants", grants.Upgrade{Key: e.key}.Next, &api.Cluster{}),
-		loop.Steps("the expiry of stacks", ifBelieved(release.Expire, nil), &api.Stack{}, &api.SecretValue{}),
+		loop.Steps("the expiry of stacks", ifClockTrusted(release.Expire, nil), &api.Stack{}, &api.SecretValue{}),
 		loop.Steps("the snapshots' loop", volumesnapshot.Next, &api.Rollout{}, &api.Release{}, &api.Volume{},
 			&api.BackupRun{}, &api.Task{}, &api.Service{}, &api.Node{}, &api.Stack{}),
-		loop.Steps("the images' loop", ifBelieved(keep.Next, nil),
+		loop.Steps("the images' loop", ifClockTrusted(keep.Next, nil),
 			&api.Image{}, &api.Release{}, &api.Version{}, &api.Stack{}),
-		loop.Steps("the volumes' loop", ifBelieved(volume.Next, volume.NextWithoutExpiry),
+		loop.Steps("the volumes' loop", ifClockTrusted(volume.Next, volume.NextWithoutExpiry),
 			&api.Cluster{}, &api.Volume{}, &api.Node{}, &api.Stack{}),
 		loop.Steps("the moves' loop", operation.Next, &api.Volume{}, &api.Task{}, &api.Node{}, &api.Stack{},
 			&api.BackupRun{}),
@@ -120,7 +122,8 @@ func (e *Engine) control(ctx context.Context, r *loop.Run) error {
 	if err := e.Member.CreateCluster(ctx); err != nil {
 		return err
 	}
-	if err := e.Member.Enroll.Move(ctx, e.id, e.address); err != nil { // other engines announce theirs
+	// This engine's address may have changed.
+	if err := e.Member.Enroll.Move(ctx, e.id, e.address); err != nil { // other engines announce their addresses
 		return err
 	}
 	l := control.Loop{
@@ -128,7 +131,7 @@ func (e *Engine) control(ctx context.Context, r *loop.Run) error {
 		Follower: e.dispatcher, Asker: e.asker(), Planned: e.timings.Planned,
 		Ready: func() {
 			e.serving.Store(ctx.Err() == nil)
-			e.isReady()
+			e.markReady()
 		},
 	}
 	return l.Run(ctx, r)
@@ -159,7 +162,7 @@ func (e *Engine) notifier() *webhook.Loop {
 	}
 }
 
-func (e *Engine) isReady() { e.readyOnce.Do(func() { close(e.ready) }) }
+func (e *Engine) markReady() { e.readyOnce.Do(func() { close(e.ready) }) }
 
 // scheduleBackups runs the loop that starts and ends the runs of backups.
 func (e *Engine) scheduleBackups(ctx context.Context, r *loop.Run) error {
@@ -170,7 +173,7 @@ func (e *Engine) scheduleBackups(ctx context.Context, r *loop.Run) error {
 		return p.Next(v, now)
 	}
 	return r.Steps(ctx, next, func(news loop.News) {
-		if news.Missed {
+		if news.Missed { // a new planner reads everything again
 			p = backup.Planner{}
 		}
 		for _, c := range news.Changes {

@@ -23,6 +23,7 @@ import (
 	"orch/engine/membership"
 	"orch/engine/membership/enginepool"
 	"orch/engine/membership/enroll"
+	"orch/engine/monitor/metrics"
 	"orch/engine/security/access"
 	"orch/engine/security/audit"
 	"orch/engine/security/ca"
@@ -32,15 +33,53 @@ import (
 // maxStreams is how many requests one connection may have in progress.
 const maxStreams = 1000
 
-// handlers creates the server for the API and raft on the engine's port.
-func (e *Engine) handlers() {
-	mux := http.NewServeMux()
+// createServer creates the server for the API and raft on the engine's port.
+func (e *Engine) createServer() {
 	exporter := e.exporter()
-	tunnels := &tunnel.Exchange{Engine: e.id, Open: e.openTunnel}
-	onlyLarge, limited := connect.WithCompressMinBytes(packed.Least), leaderproxy.LimitMessages()
+	e.services = e.routeRequests(e.localServices(exporter), exporter)
+	e.server = &http.Server{
+		Handler:           e.cfg.Wallet.Middleware(e.services),
+		TLSConfig:         dispatch.Paced(e.cfg.Wallet.Server()),
+		TLSNextProto:      map[string]func(*http.Server, *tls.Conn, http.Handler){ca.ProtoRaft: e.serveRaft},
+		ConnContext:       ca.ConnContext,
+		ReadHeaderTimeout: 10 * time.Second,
+		ErrorLog:          slog.NewLogLogger(e.cfg.Logger.Handler(), slog.LevelDebug),
+	}
+	e.server.Protocols = new(http.Protocols)
+	e.server.Protocols.SetHTTP1(true) // for curl
+	e.server.Protocols.SetHTTP2(true)
+	e.server.HTTP2 = &http.HTTP2Config{
+		MaxConcurrentStreams: maxStreams, SendPingTimeout: api.PingAfter, PingTimeout: 5 * time.Second,
+	}
+}
+
+// localServices returns the handler that serves requests on this engine, except for the sessions of agents. It has no
+// access control. It also creates the examiner, which calls the operators' API.
+func (e *Engine) localServices(exporter *metrics.Exporter) http.Handler {
 	// Handlers get the store and the nodes only behind the gate, so that they change nothing without an audit entry.
-	gate, audited := &audit.Gate{Store: e.store, Nodes: e.dispatcher}, connect.WithInterceptors(audit.Interceptor{})
-	enroll := e.enrollThrough(gate)
+	gate := &audit.Gate{Store: e.store, Nodes: e.dispatcher}
+	operators := e.operatorsAPI(gate, exporter)
+	e.examiner = e.examinerOf(operators)
+	e.images.RegistryCredential = registry.Server{View: e.store.View, Key: e.key}.GetRegistryCredential
+	nodes := membership.NodeService{Server: operators.Enroll, Member: e.Member}
+
+	audited := connect.WithInterceptors(audit.Interceptor{})
+	limited := leaderproxy.LimitMessages()
+	mux := http.NewServeMux()
+	mux.Handle(apiconnect.NewNodeServiceHandler(nodes, apiconnect.Uncompressed(), audited, limited))
+	// Compressing what operators upload would cost an engine 20 s of CPU time for each GB.
+	mux.Handle(apiconnect.NewTunnelServiceHandler(nodeEnds{operators.Tunnels}, apiconnect.Uncompressed()))
+	// The chunks of layers are compressed already.
+	mux.Handle(apiconnect.NewImageServiceHandler(e.images, apiconnect.Uncompressed(), limited))
+	mux.Handle(apiconnect.NewClusterServiceHandler(operators,
+		fastGzip(), connect.WithCompressMinBytes(packed.Least), audited, limited,
+		connect.WithInterceptors(clusterapi.ResolveVolumes(e.store.View)),
+		connect.WithInterceptors(clusterapi.Worded{}, clusterapi.NameEngines(e.store.View))))
+	return mux
+}
+
+// operatorsAPI returns the server of the operators' API, which makes all of its changes through a gate.
+func (e *Engine) operatorsAPI(gate *audit.Gate, exporter *metrics.Exporter) *clusterapi.Server {
 	notifier := e.notifier()
 	notify := func(ctx context.Context, hook *api.Webhook, event *api.Event) error {
 		if err := gate.Record(ctx); err != nil { // a webhook may run a job
@@ -48,82 +87,84 @@ func (e *Engine) handlers() {
 		}
 		return notifier.Send(ctx, hook, event)
 	}
-	nodes := membership.NodeService{Server: enroll, Member: e.Member}
-	mux.Handle(apiconnect.NewNodeServiceHandler(nodes, apiconnect.Uncompressed(), audited, limited))
-	// Compressing what operators upload would cost an engine 20 s of CPU time for each GB.
-	mux.Handle(apiconnect.NewTunnelServiceHandler(nodeEnds{tunnels}, apiconnect.Uncompressed()))
-	e.images.RegistryCredential = registry.Server{View: e.store.View, Key: e.key}.GetRegistryCredential
-	mux.Handle(apiconnect.NewImageServiceHandler(e.images, apiconnect.Uncompressed(), limited)) // chunks are compressed
-	// Operators wait for large answers: compression has to be fast.
-	compression := connect.WithCompression("gzip",
+	return &clusterapi.Server{
+		Store:       gate,
+		Nodes:       gate,
+		Enroll:      e.enrollThrough(gate),
+		Notify:      notify,
+		Watch:       func() clusterapi.Watcher { return e.store.Watch() },
+		Evaluator:   e.cfg.Evaluator,
+		Strategy:    e.cfg.Strategy,
+		LogSource:   e.dispatcher,
+		Key:         e.key,
+		History:     e.history,
+		Version:     e.cfg.Version,
+		Engines:     e.Member,
+		NodeID:      e.id,
+		Tunnels:     &tunnel.Exchange{Engine: e.id, Open: e.openTunnel},
+		Metrics:     exporter.Text,
+		Condition:   e.Member.Condition,
+		Images:      e.images,
+		Logger:      e.cfg.Logger,
+		Followed:    e.dispatcher.Followed,
+		Scaling:     e.scaling.Describe,
+		NoteEntered: e.scaling.NoteEntered,
+	}
+}
+
+// fastGzip compresses at the highest speed, because operators wait for large responses.
+func fastGzip() connect.HandlerOption {
+	return connect.WithCompression("gzip",
 		func() connect.Decompressor { return &gzip.Reader{} },
 		func() connect.Compressor {
 			w, _ := gzip.NewWriterLevel(io.Discard, gzip.BestSpeed) // fails only on an unknown level
 			return w
 		})
-	server := &clusterapi.Server{
-		Store: gate, Watch: func() clusterapi.Watcher { return e.store.Watch() },
-		Evaluator: e.cfg.Evaluator, Strategy: e.cfg.Strategy,
-		LogSource: e.dispatcher, Nodes: gate, Key: e.key, History: e.history, Version: e.cfg.Version,
-		Enroll: enroll, Engines: e.Member, NodeID: e.id, Tunnels: tunnels, Metrics: exporter.Text,
-		Notify: notify, Condition: e.Member.Condition, Images: e.images, Logger: e.cfg.Logger,
-		Followed: e.dispatcher.Followed, Scaling: e.scaling.Describe, NoteEntered: e.scaling.NoteEntered,
-	}
-	e.examiner = e.examinerOf(server)
-	mux.Handle(apiconnect.NewClusterServiceHandler(server, compression, onlyLarge, audited, limited,
-		connect.WithInterceptors(clusterapi.ResolveVolumes(e.store.View)),
-		connect.WithInterceptors(clusterapi.Worded{}, clusterapi.NameEngines(e.store.View))))
-	anywhere := &leaderproxy.Forwarder{
-		Local: e.checked(mux), Leads: e.serving.Load, Leader: e.Member.OtherLeader, Why: e.Member.WhyNoLeader,
-		Stalled: e.Member.IsStalled, Transport: e.peers, Logger: e.cfg.Logger,
-	}
-	path, agents := apiconnect.NewAgentServiceHandler(e.dispatcher, onlyLarge) // for agents that can't unpack
-	all := http.NewServeMux()
-	all.Handle(path, e.onlyLeader(dispatch.SmallBuffers(agents)))
+}
+
+// routeRequests returns the handler that decides which engine serves a request, and adds access control to local.
+func (e *Engine) routeRequests(local http.Handler, exporter *metrics.Exporter) http.Handler {
+	mux := http.NewServeMux()
+
+	// Agents have to connect to the leader itself. The compression is for those that can't read packed messages.
+	path, agents := apiconnect.NewAgentServiceHandler(e.dispatcher, connect.WithCompressMinBytes(packed.Least))
+	mux.Handle(path, e.onlyLeader(dispatch.SmallBuffers(agents)))
+
+	// Every engine serves these itself.
 	for procedure := range api.Methods() {
 		switch p := api.PolicyOf(procedure); {
 		case p.GetEveryEngine() && p.GetRevocable():
-			all.Handle(procedure, e.checked(e.Member.WhileAllowed(mux)))
+			mux.Handle(procedure, e.checked(e.Member.WhileAllowed(local)))
 		case p.GetEveryEngine():
-			all.Handle(procedure, e.checked(mux))
+			mux.Handle(procedure, e.checked(local))
 		}
 	}
-	all.Handle("GET "+access.Metrics, e.checked(exporter))
-	all.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
-	all.HandleFunc("GET /readyz", e.serveReadiness)
-	for _, procedure := range []string{ // see MayLeave
-		apiconnect.ClusterServiceUpdateNodeProcedure, apiconnect.ClusterServiceDeleteNodeProcedure,
-		apiconnect.ClusterServiceAdmitProcedure,
-	} {
-		all.Handle(procedure, leaderproxy.Repeating(anywhere))
+	mux.Handle("GET "+access.Metrics, e.checked(exporter))
+	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
+	mux.HandleFunc("GET /readyz", e.serveReadiness)
+
+	// All other requests are forwarded to the leader.
+	toLeader := &leaderproxy.Forwarder{
+		Local: e.checked(local), Leads: e.serving.Load, Leader: e.Member.OtherLeader, Why: e.Member.WhyNoLeader,
+		Stalled: e.Member.IsStalled, Transport: e.peers, Logger: e.cfg.Logger,
 	}
-	all.Handle("/", anywhere)
-	e.services = all
-	e.server = &http.Server{
-		Handler:           e.cfg.Wallet.Middleware(all),
-		TLSConfig:         dispatch.Paced(e.cfg.Wallet.Server()),
-		ConnContext:       ca.ConnContext,
-		ReadHeaderTimeout: 10 * time.Second,
-		ErrorLog:          slog.NewLogLogger(e.cfg.Logger.Handler(), slog.LevelDebug),
+	mux.Handle("/", toLeader)
+	// These can demote or remove the leader, which then hands over and leaves the request to its successor.
+	mux.Handle(apiconnect.ClusterServiceUpdateNodeProcedure, leaderproxy.Repeating(toLeader))
+	mux.Handle(apiconnect.ClusterServiceDeleteNodeProcedure, leaderproxy.Repeating(toLeader))
+	mux.Handle(apiconnect.ClusterServiceAdmitProcedure, leaderproxy.Repeating(toLeader))
+	return mux
+}
+
+// serveRaft passes a connection to raft, if its peer is authorized.
+func (e *Engine) serveRaft(_ *http.Server, c *tls.Conn, _ http.Handler) {
+	state := c.ConnectionState()
+	id := e.cfg.Wallet.Identify(&state)
+	if err := e.Member.AuthorizeRaft(id); err != nil {
+		e.cfg.Logger.Warn("refused a raft connection", "node", id.ID, "address", c.RemoteAddr(), "reason", err)
+		return
 	}
-	e.server.Protocols = new(http.Protocols)
-	e.server.Protocols.SetHTTP1(true) // curl
-	e.server.Protocols.SetHTTP2(true)
-	e.server.HTTP2 = &http.HTTP2Config{
-		MaxConcurrentStreams: maxStreams, SendPingTimeout: api.PingAfter, PingTimeout: 5 * time.Second,
-	}
-	e.server.TLSNextProto = map[string]func(*http.Server, *tls.Conn, http.Handler){
-		ca.ProtoRaft: func(_ *http.Server, c *tls.Conn, _ http.Handler) {
-			state := c.ConnectionState()
-			id := e.cfg.Wallet.Identify(&state)
-			if err := e.Member.AuthorizeRaft(id); err != nil {
-				e.cfg.Logger.Warn("refused a raft connection",
-					"node", id.ID, "address", c.RemoteAddr(), "reason", err)
-				return
-			}
-			e.layer.Serve(c)
-		},
-	}
+	e.layer.Serve(c)
 }
 
 // Local returns the handler of this host's socket. Whoever may open the socket is an admin; by
