@@ -35,7 +35,7 @@ func losesQuorum(engines []*api.EngineStatus, lost string) bool {
 	if !slices.ContainsFunc(engines, func(e *api.EngineStatus) bool { return e.NodeId == lost }) {
 		return false // the node is a worker
 	}
-	voters, remaining := 0, 0 // an engine that is still joining has no vote
+	voters, remaining := 0, 0
 	for _, e := range engines {
 		switch e.State {
 		case api.EngineLeader, api.EngineVoter:
@@ -45,6 +45,8 @@ func losesQuorum(engines []*api.EngineStatus, lost string) bool {
 			}
 		case api.EngineUnreachable:
 			voters++
+		case api.EngineJoining:
+			continue // it has no vote yet
 		}
 	}
 	return remaining <= voters/2

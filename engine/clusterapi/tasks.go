@@ -50,7 +50,7 @@ func listTasks(v state.View, r *api.ListTasksRequest, nodeID string) *api.ListTa
 		n := nodeOf(t.NodeId)
 		t = status.Known(t, n)
 		note := cmp.Or(notes.of(t), runtimeNote(v, t, n), symptoms.of(t, n)) // only the first is shown
-		t = withNote(phrase.Worded(t), note)
+		t = wordedWithNote(t, note)
 		if r.Summaries {
 			summary := api.Summarize(t, n.GetName(), spec.ShortImage(version.image))
 			summary.HasRoles = version.hasRoles
@@ -70,8 +70,9 @@ func listTasks(v state.View, r *api.ListTasksRequest, nodeID string) *api.ListTa
 	return out
 }
 
-// withNote returns a task with a note, which may be empty, in front of its own.
-func withNote(t *api.Task, note string) *api.Task {
+// wordedWithNote returns a task with its phrases as text, and with a note, which may be empty, in front of its own.
+func wordedWithNote(t *api.Task, note string) *api.Task {
+	t = phrase.Worded(t)
 	if note == "" {
 		return t
 	}
