@@ -12,7 +12,7 @@ import (
 )
 
 // tag is an image that nodes are asked about, with the programs that name it and have the same pull policy. Its name
-// has no digest, except when describeImages asks about an image that is resolved already.
+// has no digest, except in describeImages and LookUpImages, which also ask about images that have one.
 type tag struct {
 	stack, image, pull string
 	services           []*api.ServiceSpec

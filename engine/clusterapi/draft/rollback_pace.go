@@ -23,6 +23,7 @@ func (d *Draft) SetPace(v state.View, pace string) error {
 		pace = api.PacePolicy
 	}
 	commandSet := v.Cluster().GetVersion()
+	// The set is 0 until the cluster is created. Store.Propose then uses this engine's own, which has paces.
 	enginesKnowPaces := commandSet == 0 || commandSet >= state.PacesRollbacks
 	switch {
 	case pace != api.PacePolicy && pace != api.PaceNow && pace != api.PaceStrategy:

@@ -58,7 +58,7 @@ func (s scripts) keep(old, next *api.StackSpec, refresh []string) (services []st
 			scriptsDiffer = true
 		}
 		if svc.Mode == api.ModeJob {
-			continue // a job gets the same scripts as the services, but a change to it restarts none of them
+			continue // it shares the services' configs, but replacing it is no reason to restart them
 		}
 		if spec.Version(task) != spec.Version(deployed) {
 			return nil // the service is replaced anyway, so all get the new scripts

@@ -23,7 +23,8 @@ func (c *dataCheck) checkGroup(g *place.Group) {
 	if misfit == "" && c.reportSeveralCopies(g, tie) {
 		return
 	}
-	// If both reasons apply, the data comes first, unless the playbook has made a choice of copies.
+	// If both reasons apply, the data comes first: a group that is spread already may go on running, with a warning.
+	// But a playbook that has chosen its copies gets the misfit, because merging them wouldn't let the group run.
 	hasChosenCopies := slices.ContainsFunc(g.Shared, func(name string) bool { return c.groups.Copies(name) != "" })
 	if rows := c.rowsOfGroup(g); len(rows) > 1 && (misfit == "" || !hasChosenCopies) {
 		c.reportSpreadData(g, tie, rows, old != nil)
@@ -176,7 +177,7 @@ func (c *dataCheck) misfit(g *place.Group) (origin, why string) {
 // replicasMisfit returns why that many replicas of a service can't run on one node, with a way out, or "".
 func replicasMisfit(svc *api.ServiceSpec, replicas int) string {
 	if svc.Mode == api.ModeJob {
-		return "" // its tasks can run one after the other
+		return "" // its tasks can run one after the other, as place.FitsOneNode assumes
 	}
 	if limit := int(svc.Placement.GetMaxPerNode()); limit > 0 && replicas > limit {
 		return fmt.Sprintf("%q has %d replicas and max_per_node = %d: raise that", svc.Name, replicas, limit)
@@ -192,6 +193,7 @@ func replicasMisfit(svc *api.ServiceSpec, replicas int) string {
 func (c *dataCheck) checkSharedWithGlobal(svc *api.ServiceSpec) {
 	for _, d := range c.groups.Data(place.Member{Service: svc, Key: firstSlot}) {
 		for _, global := range c.groups.Global(d.Name) {
+			// A folder belongs to its host, so placement doesn't bring the two together for it (see place.Home.Beside).
 			if d.Kind == api.VolumeFolder || global.Placement.GetNear() != "" {
 				continue
 			}

@@ -3,7 +3,8 @@ package cron
 import "time"
 
 // maxShift is the largest change of a zone's offset that cron takes for daylight saving time. After a larger one, it
-// follows the new time at once.
+// follows the new time at once. cron compares the clock with the previous minute, so it sees three hours forward as 181
+// minutes, and three hours back as 179. That is why Next excludes this limit, and isRepeated includes it.
 const maxShift = 3 * time.Hour
 
 // maxYears limits the search. February 29 falls on each day of the week at least once in 40 years.
