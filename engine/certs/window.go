@@ -103,6 +103,7 @@ func Suggested(c *api.Certificate, w Window) *api.Certificate {
 
 // fitsLifeOf reports whether a window isn't empty, and lies within the life of a certificate or up to a day before it.
 func (w Window) fitsLifeOf(leaf *x509.Certificate) bool {
+	// A CA asks for a renewal now with a window in the past, which may start before a new certificate's life does.
 	earliest := leaf.NotBefore.Add(-24 * time.Hour)
 	return w.From.Before(w.Until) && !w.From.Before(earliest) && !w.Until.After(leaf.NotAfter)
 }

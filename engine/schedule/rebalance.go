@@ -96,6 +96,7 @@ func (r *rebalancer) movable(svc *api.Service) (m *movable, why string) {
 			return nil, "not all of its tasks are ready" // the control loop would wait for that
 		}
 		hasTask[t.SlotId] = true
+		// A service that was a job may still have a task of a run. Its version can match, as the mode isn't part of it.
 		if c := r.node(t.NodeId); c != nil && t.Version == svc.Version && t.Run == 0 {
 			m.tasksOn[c] = append(m.tasksOn[c], t)
 			example = t

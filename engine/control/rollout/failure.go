@@ -40,8 +40,9 @@ func (s *step) abort(why string) {
 	s.begin(s.failOp(why))
 }
 
-// failOp returns the op that fails the rollout because one of the engine's own ops has failed. The policy "continue"
-// doesn't apply to those.
+// failOp returns the op that fails the rollout because its deadline has passed, or one of the engine's own ops has
+// failed. The policy "continue" only tells the default strategy to go on with its next batch. Here it would abandon the
+// rollout, perhaps before its jobs or with old tasks left, and still let the services that depend on it be updated.
 func (s *step) failOp(why string) *api.Op {
 	policy := s.rollout.Policy.GetOnFailure()
 	if policy == "" || policy == api.OnFailureContinue {

@@ -49,6 +49,7 @@ func (s *step) nextBatch(remaining []*api.Slot, policy *api.RolloutPolicy) []*ap
 	}
 	size, err := spec.BatchSize(policy.Parallelism, len(s.slots))
 	if err != nil {
+		// Only playbooks validate the parallelism, not the API. A rollback must work anyway, and 1 is the default.
 		size = 1
 	}
 	candidates, _ := s.turns().first(remaining) // the only holders of roles go last

@@ -36,7 +36,8 @@ func (s *step) lacksOnlyANode(t *api.Task) bool {
 	return t.Failures == 0 && !phrase.IsAboutDependency(t.Wait.ReasonPhrase)
 }
 
-// isFormerNodeGone reports whether a slot had no node when the rollback began, or one that isn't up now.
+// isFormerNodeGone reports whether a slot had no node when the rollback began although others had, or one that
+// isn't up now.
 func (s *step) isFormerNodeGone(slot string) bool {
 	journal := s.rollout.Journal
 	start := rollbackStart(journal)

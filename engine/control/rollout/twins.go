@@ -53,7 +53,8 @@ func (s *step) whyNoSurge() string {
 	const useOtherStrategy = "use a strategy without r.surge, such as the default one"
 	task := s.svc.Spec.Task
 	hasData := s.isDataOfSlots(s.svc.Version)
-	// A policy that says start-first accepts that tasks overlap on an exclusive resource. That doesn't extend to data.
+	// With an exclusive resource, the default order is stop-first, so start-first means that tasks may overlap on it.
+	// That is enough for a device or a folder with a single copy, but data that belongs to slots has to be shared.
 	acceptsOverlap := !hasData && s.rollout.Policy.GetOrder() == api.OrderStartFirst
 	if exclusive := spec.Exclusive(task); exclusive != "" && !acceptsOverlap {
 		advice := useOtherStrategy
