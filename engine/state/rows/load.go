@@ -11,7 +11,12 @@ import (
 // faster than a transaction, most of all in the order of ids: chunks are decoded on several cores while their rows
 // are inserted, and indexes are filled last, in the order of their keys.
 func (s *Schema) Load(from Source) (*DB, error) {
-	l := &loader{s.Empty(), &owner{ascending: true}, map[*Index]map[string][]string{}, map[*Count]map[string]int{}}
+	l := &loader{
+		db:     s.Empty(),
+		owner:  &owner{ascending: true},
+		ids:    map[*Index]map[string][]string{},
+		counts: map[*Count]map[string]int{},
+	}
 	for b := range from.batches() {
 		if b.err != nil {
 			return nil, b.err
@@ -26,6 +31,7 @@ func (s *Schema) Load(from Source) (*DB, error) {
 	return l.db, nil
 }
 
+// loader fills a new DB. It inserts rows at once, and collects the entries of indexes and counts for later.
 type loader struct {
 	db     *DB
 	owner  *owner
@@ -48,7 +54,8 @@ func (l *loader) add(t *Table, row any) bool {
 	for _, c := range t.counts {
 		if key := c.key(row); key != "" {
 			counts := inner(l.counts, c)
-			if counts[key]++; len(counts) == mostCounts {
+			counts[key]++
+			if len(counts) == maxCounts {
 				l.flush(c)
 			}
 		}
@@ -56,20 +63,21 @@ func (l *loader) add(t *Table, row any) bool {
 	return true
 }
 
-// mostCounts is how many keys of a count are collected: more than there are nodes, but few enough for the CPU's cache.
-const mostCounts = 1 << 14
+// maxCounts is how many keys of a count are collected: more than there are nodes, but few enough for the CPU's cache.
+const maxCounts = 1 << 14
 
 // flush adds what was collected for a count to its tree.
 func (l *loader) flush(c *Count) {
 	t, counts := &l.db.trees[c.tree], l.counts[c]
 	for _, key := range slices.Sorted(maps.Keys(counts)) {
-		if before, ok := t.set(l.owner, key, counts[key]).(int); ok {
+		if before, ok := t.set(l.owner, key, counts[key]).(int); ok { // an earlier flush had the key too
 			t.set(l.owner, key, before+counts[key])
 		}
 	}
 	clear(counts)
 }
 
+// inner returns the map for a key, and creates it if there is none.
 func inner[K comparable, V any](outer map[K]map[string]V, key K) map[string]V {
 	if outer[key] == nil {
 		outer[key] = map[string]V{}

@@ -15,15 +15,18 @@ type Ranking struct {
 
 // NewRanking declares a ranking. A table or a count can only have one.
 func NewRanking(s *Schema, t *Table, c *Count) *Ranking {
-	r := &Ranking{s.next(), t, c}
-	t.ranking, c.ranking, s.rankings = r, r, append(s.rankings, r)
+	r := &Ranking{tree: s.next(), table: t, count: c}
+	t.ranking = r
+	c.ranking = r
+	s.rankings = append(s.rankings, r)
 	return r
 }
 
 // countSize is the length of the count with which the entries of a ranking start.
 const countSize = 4
 
-// entry returns the entry of a row, or "" if the DB doesn't have the row.
+// entry returns the key of a row in the ranking's tree, or "" if the DB doesn't have the row. The count comes first, in
+// big-endian order, so that the keys sort by it.
 func (r *Ranking) entry(db *DB, id string) string {
 	if db.trees[r.table.tree].get(id) == nil {
 		return ""
@@ -58,7 +61,8 @@ func (x *Txn) updateRanks() {
 	for row, old := range x.ranked {
 		r := row.table.ranking
 		if now := r.entry(x.DB, row.id); now != old {
-			if x.trees[r.tree].delete(x.owner, old); now != "" {
+			x.trees[r.tree].delete(x.owner, old)
+			if now != "" {
 				x.trees[r.tree].set(x.owner, now, true)
 			}
 		}

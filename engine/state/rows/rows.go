@@ -40,7 +40,11 @@ type Count struct {
 	ranking *Ranking // may be nil
 }
 
-func (s *Schema) next() int { s.trees++; return s.trees - 1 }
+// next reserves a position in DB.trees. Each table, index, count and ranking has its own tree.
+func (s *Schema) next() int {
+	s.trees++
+	return s.trees - 1
+}
 
 // NewTable declares a table.
 func NewTable[T any](s *Schema, id func(T) string) *Table {
@@ -53,7 +57,7 @@ func (s *Schema) Tables() int { return s.tables }
 
 // NewIndex declares an index. A row may have any number of keys, which are UTF-8.
 func NewIndex[T any](s *Schema, t *Table, keys func(T) []string) *Index {
-	x := &Index{s.next(), t, func(row any) []string {
+	x := &Index{tree: s.next(), table: t, keys: func(row any) []string {
 		if row == nil {
 			return nil
 		}
@@ -90,6 +94,7 @@ func (s *Schema) Empty() *DB { return &DB{trees: make([]tree, s.trees)} }
 // Metered returns the same rows in a DB that adds each row that it returns to reads, as do those that result from it.
 func (db *DB) Metered(reads *atomic.Int64) *DB { return &DB{db.trees, reads} }
 
+// read counts one read if the DB is metered, and returns row.
 func (db *DB) read(row any) any {
 	if db.reads != nil {
 		db.reads.Add(1)
@@ -112,7 +117,7 @@ func (db *DB) Count(c *Count, key string) int {
 	return n
 }
 
-// Counts returns the counts whose keys start with prefix, by the rest of their keys. None is 0.
+// Counts returns the counts whose keys start with prefix, by the rest of their keys. It omits counts of 0.
 func (db *DB) Counts(c *Count, prefix string) map[string]int {
 	all := map[string]int{}
 	db.trees[c.tree].ascend(prefix, func(key string, n any) bool {

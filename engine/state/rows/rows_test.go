@@ -108,7 +108,7 @@ func TestLoadRefusesAnIDTwice(t *testing.T) {
 }
 
 func TestLoadCountsManyKeys(t *testing.T) {
-	const keys = mostCounts + 100
+	const keys = maxCounts + 100
 	w := twin{rows: map[string]any{}}
 	for i := range 3 * keys {
 		w.rows[fmt.Sprint(i)] = &row{fmt.Sprint(i), []string{fmt.Sprint(i % keys)}}

@@ -11,11 +11,11 @@ type tree struct {
 	len  int
 }
 
-// mostKeys is the size at which a node is split. A change of one row copies a node on each level.
-const mostKeys = 32
+// maxKeys is the size at which a node is split. A change of one row copies a node on each level.
+const maxKeys = 32
 
-// node is a leaf, with a value for each key, or has one child more than keys: keys[i] is above all keys of children[i],
-// and above none of children[i+1].
+// node is either a leaf, with a value for each key, or an inner node, with one child more than keys. In an inner node,
+// the keys under children[i] are less than keys[i], and those under children[i+1] are equal to it or greater.
 type node struct {
 	owner    *owner
 	keys     []string // without spare capacity, they may be shared with the node that this one is a copy of
@@ -25,20 +25,25 @@ type node struct {
 
 // owner is a writer. It changes its own nodes, and copies others. It must not write once its trees have been copied.
 type owner struct {
-	ascending bool // most of its keys are above all others
+	ascending bool // it mostly inserts keys in ascending order, as when a snapshot is loaded
 }
 
+// own returns n if the owner may change it, and otherwise a copy that it may change.
 func (o *owner) own(n *node) *node {
 	if n.owner == o {
 		return n
 	}
-	return &node{o, slices.Clip(n.keys), slices.Clone(n.values), slices.Clone(n.children)}
+	// Most writes only replace a value, so the keys are shared. Without spare capacity, an insertion copies them.
+	return &node{
+		owner: o, keys: slices.Clip(n.keys), values: slices.Clone(n.values), children: slices.Clone(n.children),
+	}
 }
 
 func (n *node) leaf() bool { return n.children == nil }
 
 // search returns where a key is or belongs: its index in a leaf, or else that of a child.
 func (n *node) search(key string) (i int, found bool) {
+	// A binary search for the first key that is greater.
 	for end := len(n.keys); i < end; {
 		if mid := (i + end) / 2; n.keys[mid] <= key {
 			i = mid + 1
@@ -87,17 +92,25 @@ func (t tree) ascend(from string, yield func(key string, value any) bool) {
 }
 
 func (n *node) ascend(from string, yield func(string, any) bool) (more bool) {
-	i := 0
+	start := 0
 	if from != "" {
-		i, _ = n.search(from)
+		start, _ = n.search(from)
 	}
-	for more = true; more && i < len(n.values); i++ {
-		more = yield(n.keys[i], n.values[i])
+	if n.leaf() {
+		for i := start; i < len(n.values); i++ {
+			if !yield(n.keys[i], n.values[i]) {
+				return false
+			}
+		}
+		return true
 	}
-	for ; more && i < len(n.children); i++ {
-		more, from = n.children[i].ascend(from, yield), ""
+	for i := start; i < len(n.children); i++ {
+		if !n.children[i].ascend(from, yield) {
+			return false
+		}
+		from = "" // all keys of the later children are greater
 	}
-	return more
+	return true
 }
 
 // set sets a key to a value, which isn't nil, and returns the one before, or nil.
@@ -106,10 +119,11 @@ func (t *tree) set(o *owner, key string, value any) (old any) {
 		t.root = &node{owner: o}
 	}
 	t.root = o.own(t.root)
-	if old = t.root.set(key, value); old == nil {
+	old = t.root.set(key, value)
+	if old == nil {
 		t.len++
 	}
-	if len(t.root.keys) == mostKeys {
+	if len(t.root.keys) == maxKeys {
 		t.root = &node{owner: o, children: []*node{t.root}}
 		t.root.split(0)
 	}
@@ -118,17 +132,21 @@ func (t *tree) set(o *owner, key string, value any) (old any) {
 
 func (n *node) set(key string, value any) (old any) {
 	i, found := len(n.keys), false
-	if !n.owner.ascending || i > 0 && key <= n.keys[i-1] {
+	appends := n.owner.ascending && (i == 0 || key > n.keys[i-1]) // which saves the search
+	if !appends {
 		i, found = n.search(key)
 	}
 	switch {
 	case found:
 		old, n.values[i] = n.values[i], value
 	case n.leaf():
-		n.keys, n.values = slices.Insert(n.keys, i, key), slices.Insert(n.values, i, value)
+		n.keys = slices.Insert(n.keys, i, key)
+		n.values = slices.Insert(n.values, i, value)
 	default:
 		child := n.owner.own(n.children[i])
-		if n.children[i], old = child, child.set(key, value); len(child.keys) == mostKeys {
+		n.children[i] = child
+		old = child.set(key, value)
+		if len(child.keys) == maxKeys {
 			n.split(i)
 		}
 	}
@@ -138,30 +156,35 @@ func (n *node) set(key string, value any) (old any) {
 // split splits a child. Each half gets arrays of its own: a shared one would keep what the other half has replaced.
 func (n *node) split(i int) {
 	left, right := n.children[i], &node{owner: n.owner}
-	const half, last = mostKeys / 2, mostKeys - 1
-	keys, between := left.keys, left.keys[half]
+	const half, last = maxKeys / 2, maxKeys - 1
+	keys := left.keys
+	separator := left.keys[half]
 	switch {
-	case !left.leaf():
+	case !left.leaf(): // the middle key moves up to n
 		left.keys, right.keys = slices.Clone(keys[:half]), slices.Clone(keys[half+1:])
 		left.children, right.children = slices.Clone(left.children[:half+1]), slices.Clone(left.children[half+1:])
 	case n.owner.ascending && i == len(n.keys): // the next keys go to the right, so the left one stays full
-		between = keys[last]
-		right.keys = append(make([]string, 0, mostKeys), between)
-		right.values = append(make([]any, 0, mostKeys), left.values[last])
-		left.keys, left.values = keys[:last], slices.Delete(left.values, last, mostKeys)
-	default:
+		separator = keys[last]
+		right.keys = append(make([]string, 0, maxKeys), separator)
+		right.values = append(make([]any, 0, maxKeys), left.values[last])
+		left.keys = keys[:last]
+		left.values = slices.Delete(left.values, last, maxKeys)
+	default: // n gets a copy of the middle key
 		left.keys, right.keys = slices.Clone(keys[:half]), slices.Clone(keys[half:])
 		left.values, right.values = slices.Clone(left.values[:half]), slices.Clone(left.values[half:])
 	}
-	n.keys, n.children = slices.Insert(n.keys, i, between), slices.Insert(n.children, i+1, right)
+	n.keys = slices.Insert(n.keys, i, separator)
+	n.children = slices.Insert(n.children, i+1, right)
 }
 
 // delete removes a key, and returns its value, or nil.
 func (t *tree) delete(o *owner, key string) (old any) {
-	if old = t.get(key); old == nil {
+	old = t.get(key)
+	if old == nil {
 		return nil
 	}
-	t.root, t.len = o.own(t.root).without(key), t.len-1
+	t.root = o.own(t.root).without(key)
+	t.len--
 	for t.root != nil && len(t.root.children) == 1 {
 		t.root = t.root.children[0]
 	}
@@ -173,14 +196,24 @@ func (n *node) without(key string) *node {
 	i, _ := n.search(key)
 	if n.leaf() {
 		n.values = slices.Delete(n.values, i, i+1)
-	} else if n.children[i] = n.owner.own(n.children[i]).without(key); n.children[i] == nil {
-		n.children, i = slices.Delete(n.children, i, i+1), max(i-1, 0)
-	} else {
+		if len(n.values) == 0 {
+			return nil
+		}
+		n.deleteKey(i)
 		return n
 	}
-	if len(n.values)+len(n.children) == 0 {
+
+	n.children[i] = n.owner.own(n.children[i]).without(key)
+	if n.children[i] != nil {
+		return n
+	}
+	n.children = slices.Delete(n.children, i, i+1)
+	if len(n.children) == 0 {
 		return nil
 	}
-	n.keys = slices.Concat(n.keys[:i], n.keys[i+1:])
+	n.deleteKey(max(i-1, 0)) // the separator before the child, or after it if it was the first one
 	return n
 }
+
+// deleteKey removes keys[i]. It builds a new array, because another node may share the present one.
+func (n *node) deleteKey(i int) { n.keys = slices.Concat(n.keys[:i], n.keys[i+1:]) }

@@ -10,7 +10,7 @@ type Txn struct {
 	*DB
 	owner   *owner
 	changes []Change
-	newest  map[rowID]int    // in changes
+	newest  map[rowID]int    // the position of each row's change in changes
 	ranked  map[rowID]string // see noteRank
 }
 
@@ -36,7 +36,8 @@ func (x *Txn) Delete(t *Table, row any) { x.track(t, t.id(row), nil) }
 // Grow prepares a transaction that has no writes yet for about n of them.
 func (x *Txn) Grow(n int) {
 	if len(x.changes) == 0 {
-		x.changes, x.newest = make([]Change, 0, n), make(map[rowID]int, n)
+		x.changes = make([]Change, 0, n)
+		x.newest = make(map[rowID]int, n)
 	}
 }
 
@@ -47,10 +48,13 @@ func (x *Txn) Commit() (*DB, []Change) {
 	return x.DB, slices.DeleteFunc(x.changes, func(c Change) bool { return c == Change{} })
 }
 
+// track writes a row, or deletes it for nil, and records the change.
 func (x *Txn) track(t *Table, id string, row any) {
 	before := x.write(t, id, row)
 	if i, again := x.newest[rowID{t, id}]; again {
-		before, x.changes[i] = x.changes[i].Before, Change{}
+		// The two changes become one at the end of the list. Commit drops the empty one that is left here.
+		before = x.changes[i].Before
+		x.changes[i] = Change{}
 	}
 	x.newest[rowID{t, id}] = len(x.changes)
 	x.changes = append(x.changes, Change{before, row})
@@ -86,12 +90,14 @@ func (x *Txn) write(t *Table, id string, row any) (old any) {
 	return old
 }
 
+// add adds n to the count of a key.
 func (x *Txn) add(c *Count, key string, n int) {
 	if key == "" {
 		return
 	}
 	x.noteRank(c.ranking, key)
-	if n += x.Count(c, key); n == 0 {
+	n += x.Count(c, key)
+	if n == 0 {
 		x.trees[c.tree].delete(x.owner, key)
 	} else {
 		x.trees[c.tree].set(x.owner, key, n)
