@@ -7,7 +7,8 @@ import (
 	"orch/engine/api"
 )
 
-// Damage says what the check of its repository has found in a run, and what is left to do; "": it has found nothing.
+// Damage says what the check of its repository has found in a run, and what is left to do. It returns "" if the
+// check has found nothing.
 func Damage(run *api.BackupRun) string {
 	d := run.GetWork().GetDamage()
 	if d == nil {

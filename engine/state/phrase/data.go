@@ -62,13 +62,14 @@ var (
 
 // IsAboutData reports whether a phrase is one of the waits above.
 func IsAboutData(p *api.Phrase) bool {
-	return slices.ContainsFunc([]*api.Phrase{
+	examples := []*api.Phrase{ // only their codes matter
 		VolumeMissing("", ""), VolumeOnRemovedNode("", ""), VolumeOnDownNode("", ""), VolumeUnowned("", ""),
 		VolumeOutdated("", ""), VolumePutBack("", "", ""), VolumeAmbiguous("", ""), VolumeSpread("", ""),
 		VolumesApart("", "", "", ""), AwaitsVolumeOperation(""), UnmanagedMissing("", ""),
 		VolumeFormer("", "", ""), Recoverable("", nil), VolumeUnfilled("", "", ""), ReplicaLost("", ""),
 		ReplicaOnDownNode("", ""), BackedUp("", nil),
-	}, func(wait *api.Phrase) bool { return wait.Code == p.GetCode() })
+	}
+	return slices.ContainsFunc(examples, func(wait *api.Phrase) bool { return wait.Code == p.GetCode() })
 }
 
 // What ties a task to a node, and to other tasks.

@@ -13,7 +13,7 @@ type wording struct {
 	// arguments, followed by the parts in words.
 	formats     []string
 	args, parts int
-	durations   uint8 // a bit for each argument that is one
+	durations   uint8 // bit i is set if argument i is a duration
 }
 
 // wordings has all codes. It doesn't change once the package is initialized.
@@ -24,6 +24,8 @@ type operand interface {
 	string | int | int32 | uint32 | uint64 | float64 | time.Duration | *api.Phrase
 }
 
+// with0 declares a code without operands, and returns its phrase. with1 to with4 declare a code with that many
+// operands, and return the function that builds its phrases.
 func with0(code string, formats ...string) *api.Phrase {
 	define(code, formats)
 	return build(code)
@@ -49,6 +51,7 @@ func with4[A, B, C, D operand](code string, formats ...string) func(A, B, C, D) 
 	return func(a A, b B, c C, d D) *api.Phrase { return build(code, a, b, c, d) }
 }
 
+// define registers the wording of a code. The operands are zero values, of which only the types matter.
 func define(code string, formats []string, operands ...any) {
 	if _, taken := wordings[code]; taken {
 		panic("phrase: code " + code + " is declared twice")
@@ -70,6 +73,7 @@ func define(code string, formats []string, operands ...any) {
 	wordings[code] = w
 }
 
+// build returns a phrase. The operands that are phrases become its parts, and the others its arguments, as text.
 func build(code string, operands ...any) *api.Phrase {
 	p := &api.Phrase{Code: code}
 	for _, o := range operands {

@@ -73,7 +73,8 @@ type Misfit struct {
 func NoNodeFits(all []Misfit) *api.Phrase {
 	p := &api.Phrase{Code: noNodeFits}
 	for _, m := range all {
-		p.Args, p.Parts = append(p.Args, strconv.Itoa(m.Nodes)), append(p.Parts, m.Why)
+		p.Args = append(p.Args, strconv.Itoa(m.Nodes))
+		p.Parts = append(p.Parts, m.Why)
 	}
 	return p
 }

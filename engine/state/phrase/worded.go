@@ -20,8 +20,8 @@ func Worded[M proto.Message](m M) M {
 	return m
 }
 
-// worded walks the generated Go types instead of using protoreflect, which takes several times as long for a list of
-// tasks.
+// worded is Worded for the value of a field. out is only meaningful if changed is true. It walks the generated Go types
+// instead of using protoreflect, which takes several times as long for a list of tasks.
 func worded(v reflect.Value) (out reflect.Value, changed bool) {
 	if !v.IsValid() || v.IsNil() {
 		return v, false
@@ -30,33 +30,47 @@ func worded(v reflect.Value) (out reflect.Value, changed bool) {
 	case reflect.Interface: // a oneof
 		return worded(v.Elem())
 	case reflect.Slice:
-		for i := range v.Len() {
-			if item, itemChanged := worded(v.Index(i)); itemChanged {
-				if !changed {
-					out, changed = reflect.AppendSlice(reflect.MakeSlice(v.Type(), 0, v.Len()), v), true
-				}
-				out.Index(i).Set(item)
-			}
-		}
+		return wordedList(v)
 	case reflect.Map:
-		out = reflect.MakeMapWithSize(v.Type(), v.Len())
-		for _, key := range v.MapKeys() {
-			item := v.MapIndex(key)
-			if w, itemChanged := worded(item); itemChanged {
-				item, changed = w, true
-			}
-			out.SetMapIndex(key, item)
-		}
+		return wordedMap(v)
 	default:
 		return wordedMessage(v)
+	}
+}
+
+func wordedList(list reflect.Value) (out reflect.Value, changed bool) {
+	for i := range list.Len() {
+		item, itemChanged := worded(list.Index(i))
+		if !itemChanged {
+			continue
+		}
+		if !changed { // the first change copies the list
+			out = reflect.AppendSlice(reflect.MakeSlice(list.Type(), 0, list.Len()), list)
+			changed = true
+		}
+		out.Index(i).Set(item)
+	}
+	return out, changed
+}
+
+func wordedMap(m reflect.Value) (out reflect.Value, changed bool) {
+	out = reflect.MakeMapWithSize(m.Type(), m.Len())
+	for _, key := range m.MapKeys() {
+		item := m.MapIndex(key)
+		if wordedItem, itemChanged := worded(item); itemChanged {
+			item = wordedItem
+			changed = true
+		}
+		out.SetMapIndex(key, item)
 	}
 	return out, changed
 }
 
 func wordedMessage(m reflect.Value) (out reflect.Value, changed bool) {
-	l, fields := layoutOf(m.Type().Elem()), m.Elem()
+	l := layoutOf(m.Type().Elem())
+	fields := m.Elem()
 	set := func(field int, to reflect.Value) {
-		if !changed {
+		if !changed { // the first change copies the message
 			out, changed = l.shallowCopy(m), true
 		}
 		out.Elem().Field(field).Set(to)
@@ -80,9 +94,12 @@ func wordedMessage(m reflect.Value) (out reflect.Value, changed bool) {
 // layout is where a generated struct has phrases, by the indexes of its fields.
 type layout struct {
 	exported []int
-	pairs    []struct{ phrase, text int }
+	pairs    []fieldPair
 	nested   []int // fields that may contain phrases further down
 }
+
+// fieldPair is the indexes of a phrase field, such as ReasonPhrase, and of its text field, such as Reason.
+type fieldPair struct{ phrase, text int }
 
 var (
 	phraseType = reflect.TypeFor[*api.Phrase]()
@@ -105,8 +122,9 @@ func newLayout(t reflect.Type) *layout {
 		}
 		l.exported = append(l.exported, f.Index[0])
 		if f.Type == phraseType {
-			text, _ := t.FieldByName(strings.TrimSuffix(f.Name, "Phrase")) // TestEveryPhraseFieldIsWorded
-			l.pairs = append(l.pairs, struct{ phrase, text int }{f.Index[0], text.Index[0]})
+			// TestEveryPhraseFieldIsWorded checks that the text field exists.
+			text, _ := t.FieldByName(strings.TrimSuffix(f.Name, "Phrase"))
+			l.pairs = append(l.pairs, fieldPair{phrase: f.Index[0], text: text.Index[0]})
 		} else if mayHavePhrases(f.Type, map[reflect.Type]bool{}) {
 			l.nested = append(l.nested, f.Index[0])
 		}
@@ -120,7 +138,7 @@ func mayHavePhrases(t reflect.Type, seen map[reflect.Type]bool) bool {
 	}
 	seen[t] = true
 	switch t.Kind() {
-	case reflect.Interface:
+	case reflect.Interface: // a oneof, whose type doesn't say what it may hold
 		return true
 	case reflect.Pointer, reflect.Slice, reflect.Map:
 		return t == phraseType || mayHavePhrases(t.Elem(), seen)
