@@ -10,43 +10,45 @@ import (
 	"orch/engine/state/phrase"
 )
 
-// address allocates the next free address of a network, or returns "" if none is left.
-func (w *writer) address(id string) string {
+// allocateAddress allocates the next free address of a network, or returns "" if none is left.
+func (w *writer) allocateAddress(id string) string {
 	n := w.Network(id)
 	if n == nil {
 		return ""
 	}
-	place := w.freePlace(n)
-	if place == 0 {
+	offset := w.freeOffset(n)
+	if offset == 0 {
 		return ""
 	}
 	w.put(networkTable, &api.Network{
 		Id: n.Id, Stack: n.Stack, Spec: n.Spec, Vni: n.Vni,
-		Subnet: n.Subnet, Last: place, CreatedAt: n.CreatedAt, Mtu: n.Mtu,
+		Subnet: n.Subnet, Last: offset, CreatedAt: n.CreatedAt, Mtu: n.Mtu,
 	})
-	return at(netip.MustParsePrefix(n.Subnet), int(place)).String()
+	return nthAddress(netip.MustParsePrefix(n.Subnet), int(offset)).String()
 }
 
-// freePlace returns the offset in its subnet of a network's next free address, or 0 if none is
-// left.
-func (v View) freePlace(n *api.Network) uint32 {
-	p := netip.MustParsePrefix(n.Subnet)
-	size := 1 << (32 - p.Bits())
-	place := int(n.Last)
+// freeOffset returns the offset in its subnet of a network's next free address, or 0 if none is left. The search starts
+// after the address that was allocated last, so that addresses are reused as late as possible.
+func (v View) freeOffset(n *api.Network) uint32 {
+	const firstUsable = 2 // 0 is the network itself, and 1 is the gateway that every host has
+	subnet := netip.MustParsePrefix(n.Subnet)
+	size := 1 << (32 - subnet.Bits())
+	broadcast := size - 1
+	offset := int(n.Last)
 	for range size {
-		if place++; place >= size-1 {
-			place = 0
+		offset++
+		if offset >= broadcast {
+			offset = 0
 		}
-		// 0 is the network itself, 1 the gateway that every host has.
-		if place >= 2 && !v.addressTaken(n.Id, at(p, place).String()) {
-			return uint32(place)
+		if offset >= firstUsable && !v.isAddressTaken(n.Id, nthAddress(subnet, offset).String()) {
+			return uint32(offset)
 		}
 	}
 	return 0
 }
 
-// addressTaken reports whether a live task or a service has an address of a network.
-func (v View) addressTaken(network, address string) bool {
+// isAddressTaken reports whether a live task or a service has an address of a network.
+func (v View) isAddressTaken(network, address string) bool {
 	key := addressKey(network, address)
 	return exists(v.db.IDs(tasksByAddress, key)) || exists(v.db.IDs(servicesByAddress, key))
 }
@@ -61,14 +63,14 @@ func (w *writer) attach(t *api.Task) *api.Phrase {
 	}
 	// An entry may create thousands of tasks, and a full network is only known after a scan of all addresses.
 	version := VersionID(t.ServiceId, t.Version)
-	if w.full[version] == nil {
-		full := w.Crowded(t.ServiceId, t.Version)
-		if w.full == nil {
-			w.full = map[string]*api.Phrase{}
-		}
-		w.full[version] = full
+	if full := w.fullNetworks[version]; full != nil {
+		return full
 	}
-	if full := w.full[version]; full != nil {
+	if full := w.Crowded(t.ServiceId, t.Version); full != nil {
+		if w.fullNetworks == nil {
+			w.fullNetworks = map[string]*api.Phrase{}
+		}
+		w.fullNetworks[version] = full
 		return full
 	}
 	for _, id := range w.AttachedTo(t.ServiceId, t.Version) {
@@ -76,7 +78,7 @@ func (w *writer) attach(t *api.Task) *api.Phrase {
 			t.Addresses = map[string]string{}
 		}
 		stack, _ := spec.SplitServiceID(t.ServiceId)
-		t.Addresses[localName(stack, w.Network(id))] = w.address(id)
+		t.Addresses[localName(stack, w.Network(id))] = w.allocateAddress(id)
 	}
 	return nil
 }
@@ -108,7 +110,7 @@ func (v View) ExternalNetworks(service, version string) (names []string) {
 // Crowded returns which network of a version has no address left for another task, or nil if all have one.
 func (v View) Crowded(service, version string) *api.Phrase {
 	for _, id := range v.AttachedTo(service, version) {
-		if n := v.Network(id); v.freePlace(n) == 0 {
+		if n := v.Network(id); v.freeOffset(n) == 0 {
 			return phrase.NetworkFull(n.Spec.Name, n.Subnet)
 		}
 	}
@@ -119,30 +121,42 @@ func (v View) Crowded(service, version string) *api.Phrase {
 // versions.
 func (w *writer) putServiceRow(svc *api.Service) {
 	if svc.Spec.GetMode() != api.ModeJob {
-		for _, v := range w.versionsOf(svc.Id) {
-			names := v.Task.GetNetworks()
-			if v.Task.GetRuntime() == api.RuntimeProcess { // all networks of the stack can reach it
-				for _, n := range w.NetworksOf(svc.Stack) {
-					names = append(slices.Clip(names), n.Spec.Name)
-				}
-			}
-			for _, name := range names {
-				if svc.Addresses[name] != "" {
-					continue
-				}
-				if a := w.address(NetworkID(svc.Stack, name)); a != "" {
-					all := maps.Clone(svc.Addresses)
-					if all == nil {
-						all = map[string]string{}
-					}
-					all[name] = a
-					svc.Addresses = all
-				}
+		for _, version := range w.versionsOf(svc.Id) {
+			for _, network := range w.networksReaching(svc.Stack, version.Task) {
+				w.addVirtualAddress(svc, network)
 			}
 		}
 		svc.Roles = w.serviceRoles(svc)
 	}
 	w.put(serviceTable, svc)
+}
+
+// networksReaching returns the names of the networks from which a task can be reached: its own, and for a process, all
+// networks of its stack.
+func (v View) networksReaching(stack string, task *api.TaskSpec) []string {
+	if task.GetRuntime() != api.RuntimeProcess {
+		return task.GetNetworks()
+	}
+	names := slices.Clone(task.Networks)
+	for _, n := range v.NetworksOf(stack) {
+		names = append(names, n.Spec.Name)
+	}
+	return names
+}
+
+// addVirtualAddress gives svc, a shallow copy of a service's row, an address in a network unless it has one.
+func (w *writer) addVirtualAddress(svc *api.Service, network string) {
+	if svc.Addresses[network] != "" {
+		return
+	}
+	address := w.allocateAddress(NetworkID(svc.Stack, network))
+	if address == "" {
+		return // the network is external, or full
+	}
+	addresses := map[string]string{} // the stored row shares the present map
+	maps.Copy(addresses, svc.Addresses)
+	addresses[network] = address
+	svc.Addresses = addresses
 }
 
 // addressesOf returns the index keys of the addresses that a row holds. Tasks that have ended hold

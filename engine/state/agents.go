@@ -18,7 +18,7 @@ func AgentSet(n *api.Node) uint32 {
 	}
 	set := uint32(oldestAgent)
 	for _, r := range n.GetFacts().GetRuntimes() {
-		switch {
+		switch { // each flag stands for the set that introduced it
 		case r.Reloads:
 			set = max(set, 10)
 		case r.HostSettings:

@@ -15,13 +15,16 @@ func (w *writer) setAlert(m *api.SetAlert) error {
 	if old == nil {
 		return nil // it was removed meanwhile
 	}
-	is := func(a *api.Alert) bool { return a.Name == m.Alert.GetName() }
-	if raised := slices.ContainsFunc(old.Alerts, is); raised != m.Ended {
+	hasName := func(a *api.Alert) bool { return a.Name == m.Alert.GetName() }
+	isRaised := slices.ContainsFunc(old.Alerts, hasName)
+	shouldBeRaised := !m.Ended
+	if isRaised == shouldBeRaised {
 		return nil
 	}
 	svc := shallowService(old)
-	if svc.Alerts = slices.Clone(old.Alerts); m.Ended {
-		svc.Alerts = slices.DeleteFunc(svc.Alerts, is)
+	svc.Alerts = slices.Clone(old.Alerts)
+	if m.Ended {
+		svc.Alerts = slices.DeleteFunc(svc.Alerts, hasName)
 	} else {
 		svc.Alerts = append(svc.Alerts, m.Alert)
 	}

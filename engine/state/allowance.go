@@ -10,6 +10,9 @@ import (
 	"orch/engine/api"
 )
 
+// An allowance says what an operator who is limited to stacks may use, and how much. It belongs to a holder:
+// the operator itself, or the role of the login or the trust rule for CI through which it has logged in.
+
 // RecordsGrants is the command set since which operators who are limited to stacks have allowances.
 const RecordsGrants = 11
 
@@ -32,7 +35,8 @@ func Holder(o *api.Operator) string {
 	return cmp.Or(o.Holder, ownHolder(o.Name))
 }
 
-// ownHolder returns the holder of an operator's own allowance. No name gives it that of a role or a rule.
+// ownHolder returns the holder of an operator's own allowance. A name that looks like another holder, such as
+// "group:dev", gets a prefix, so that the operator doesn't get that holder's allowance.
 func ownHolder(name string) string {
 	for _, prefix := range []string{GroupHolder, TrustHolder, operatorHolder} {
 		if strings.HasPrefix(name, prefix) {
@@ -45,7 +49,7 @@ func ownHolder(name string) string {
 // Holders returns the holders that are limited to stacks, sorted.
 func (v View) Holders() (all []string) {
 	for _, o := range v.Operators() {
-		if o.Holder == "" && v.roleOf(o) == "" {
+		if o.Holder == "" && v.inferredRoleHolder(o) == "" {
 			all = append(all, ownHolder(o.Name))
 		}
 	}
@@ -55,14 +59,20 @@ func (v View) Holders() (all []string) {
 	for _, r := range v.CiRules() {
 		all = append(all, CiHolder(r.Name))
 	}
-	all = slices.DeleteFunc(all, func(h string) bool { patterns, _ := v.HolderStacks(h); return len(patterns) == 0 })
+	all = slices.DeleteFunc(all, v.lacksStackLimit)
 	slices.Sort(all)
 	return slices.Compact(all)
 }
 
-// roleOf returns the holder of the role that an operator has logged in with before the upgrade, when its row didn't say
-// so. It is empty unless exactly one role has the operator's stacks.
-func (v View) roleOf(o *api.Operator) (holder string) {
+// lacksStackLimit reports whether a holder is gone or isn't limited to stacks, so that it can have no allowance.
+func (v View) lacksStackLimit(holder string) bool {
+	patterns, _ := v.HolderStacks(holder)
+	return len(patterns) == 0
+}
+
+// inferredRoleHolder returns the holder for an operator who logged in before the cluster recorded grants, and whose row
+// therefore doesn't name its role. It returns "" unless exactly one role has the operator's stacks.
+func (v View) inferredRoleHolder(o *api.Operator) (holder string) {
 	if o.Login == "" || len(o.Stacks) == 0 || v.Cluster().GetGrantsRecorded() {
 		return ""
 	}
@@ -114,13 +124,12 @@ func (w *writer) putAllowances(m *api.PutAllowances) error {
 	}
 	for _, a := range m.GetAllowances() {
 		old := w.Allowance(a.GetHolder())
-		patterns, _ := w.HolderStacks(a.GetHolder())
 		switch {
-		case len(patterns) == 0:
+		case w.lacksStackLimit(a.GetHolder()):
 			return refuse(NotFound, "there is no %q that is limited to stacks", a.GetHolder())
 		case old.GetEpoch() != a.Epoch:
 			return refuse(Stale, "the allowance of %q has changed meanwhile: try again", a.Holder)
-		case proto.Equal(a, &api.Allowance{Holder: a.Holder, Epoch: a.Epoch}):
+		case proto.Equal(a, &api.Allowance{Holder: a.Holder, Epoch: a.Epoch}): // it has neither grants nor limits
 			w.dropAllowance(a.Holder)
 		default:
 			a = proto.CloneOf(a)
@@ -139,10 +148,10 @@ func (w *writer) putAllowances(m *api.PutAllowances) error {
 	return nil
 }
 
-// recordGrants ends the upgrade. Operators who are logged in get the allowances of their roles.
+// recordGrants ends the upgrade to RecordsGrants. Operators who are logged in get the allowances of their roles.
 func (w *writer) recordGrants() {
 	for _, o := range w.Operators() {
-		if holder := w.roleOf(o); o.Holder == "" && holder != "" {
+		if holder := w.inferredRoleHolder(o); o.Holder == "" && holder != "" {
 			o = proto.CloneOf(o)
 			o.Holder = holder
 			w.put(operatorTable, o)
@@ -163,7 +172,7 @@ func (w *writer) dropAllowance(holder string) {
 // pruneAllowance removes the allowance of a holder that is gone or no longer limited to stacks, so that it doesn't pass
 // to a later one of the same name.
 func (w *writer) pruneAllowance(holder string) {
-	if patterns, _ := w.HolderStacks(holder); len(patterns) == 0 {
+	if w.lacksStackLimit(holder) {
 		w.dropAllowance(holder)
 	}
 }

@@ -12,22 +12,32 @@ import (
 type writer struct {
 	View
 	txn     *rows.Txn
-	now     *timestamppb.Timestamp
-	set     uint32 // the entry's command set
-	release uint64
-	full    map[string]*api.Phrase // why a version can't be attached, see attach
+	now     *timestamppb.Timestamp // the entry's time
+	set     uint32                 // the entry's command set
+	release uint64                 // the number of the release that the entry has created, if any
 	strings interner
-	routed  bool // it has written rows that say which routes exist
+
+	fullNetworks    map[string]*api.Phrase // why tasks can get no addresses, by the id of their version; see attach
+	mayChangeRoutes bool                   // the entry has written rows that say which routes exist
 }
 
-func (w *writer) put(table *rows.Table, row any)    { w.note(table); w.txn.Put(table, row) }
-func (w *writer) delete(table *rows.Table, row any) { w.note(table); w.txn.Delete(table, row) }
-
-func (w *writer) note(table *rows.Table) {
-	w.routed = w.routed || table == serviceTable || table == releaseTable || table == stackTable
+func (w *writer) put(table *rows.Table, row any) {
+	w.noteWrite(table)
+	w.txn.Put(table, row)
 }
 
-func (w *writer) command(c *api.Command) error {
+func (w *writer) delete(table *rows.Table, row any) {
+	w.noteWrite(table)
+	w.txn.Delete(table, row)
+}
+
+func (w *writer) noteWrite(table *rows.Table) {
+	if table == serviceTable || table == releaseTable || table == stackTable {
+		w.mayChangeRoutes = true
+	}
+}
+
+func (w *writer) applyCommand(c *api.Command) error {
 	switch k := c.Kind.(type) {
 	case *api.Command_PutCluster:
 		return w.putCluster(k.PutCluster)
@@ -44,9 +54,9 @@ func (w *writer) command(c *api.Command) error {
 	case *api.Command_ExpireStack:
 		return w.expireStack(k.ExpireStack)
 	case *api.Command_Changes:
-		return w.changes(k.Changes)
+		return w.applyChanges(k.Changes)
 	case *api.Command_Reports:
-		w.reports(k.Reports.GetReports())
+		w.applyReports(k.Reports.GetReports())
 		return nil
 	case *api.Command_PutSecret:
 		return w.putSecret(k.PutSecret)
@@ -145,7 +155,7 @@ func (w *writer) changeStack(st *api.Stack, action string) error {
 	case api.StackStart:
 		if st.Stopped && !st.Removed {
 			for _, svc := range w.ServicesOf(st.Name) {
-				w.reopen(svc)
+				w.reopenRollout(svc)
 			}
 		}
 		st.Stopped = false
@@ -163,53 +173,4 @@ func (w *writer) changeStack(st *api.Stack, action string) error {
 	w.put(stackTable, st)
 	w.noteHandOvers(st.Name)
 	return nil
-}
-
-func (w *writer) reports(all []*api.ReportStatus) {
-	n := 0
-	for _, r := range all {
-		n += len(r.GetStatuses())
-	}
-	w.txn.Grow(n)
-	for _, r := range all {
-		w.report(r)
-	}
-}
-
-// report applies the statuses that an agent reports of its own tasks. States only advance.
-func (w *writer) report(r *api.ReportStatus) {
-	for _, s := range r.GetStatuses() {
-		old := w.Task(s.TaskId)
-		if !Live(old) || old.NodeId != r.NodeId || s.State < old.Status.GetState() {
-			continue
-		}
-		t := shallow(old)
-		t.Status, t.RoleSince = s, w.roleSince(old, s)
-		if (t.Note != "" || t.NotePhrase != nil) && s.Ready {
-			w.forgetAbandoned(t.SlotId)
-		}
-		if s.State > old.Status.GetState() {
-			t.Wait = nil
-		}
-		w.putTask(old, t)
-	}
-}
-
-// Ended reports whether a task in this state will never run again.
-func Ended(s api.TaskState) bool { return s >= api.TaskState_TASK_STATE_COMPLETE }
-
-// shallow copies a task's own fields; what they point to is shared and must be replaced, not
-// changed.
-func shallow(t *api.Task) *api.Task {
-	return &api.Task{
-		Id: t.Id, ServiceId: t.ServiceId, SlotId: t.SlotId, Attempt: t.Attempt, Version: t.Version, NodeId: t.NodeId,
-		Desired: t.Desired, Wait: t.Wait, Status: t.Status, CreatedAt: t.CreatedAt, NotBefore: t.NotBefore,
-		Failures: t.Failures, RolloutId: t.RolloutId, StopReason: t.StopReason, Run: t.Run, StopSince: t.StopSince,
-		Move: t.Move, Hold: t.Hold, Epoch: t.Epoch, Drained: t.Drained, Addresses: t.Addresses,
-		Unreachable: t.Unreachable, HoldWhy: t.HoldWhy, Note: t.Note, FailingSince: t.FailingSince,
-		Revision: t.Revision, StopReasonPhrase: t.StopReasonPhrase, MovePhrase: t.MovePhrase,
-		HoldWhyPhrase: t.HoldWhyPhrase, NotePhrase: t.NotePhrase, Generations: t.Generations, Console: t.Console,
-		Operation: t.Operation, MoveAttempt: t.MoveAttempt, Retried: t.Retried, Cut: t.Cut, Deadline: t.Deadline,
-		RoleSince: t.RoleSince,
-	}
 }

@@ -11,22 +11,26 @@ import (
 // KeepsAudit is the command set since which a command may have an audit entry.
 const KeepsAudit = 8
 
-// mostAudited is how many audit entries are kept.
-const mostAudited = 10000
+// maxAuditEntries is how many audit entries are kept.
+const maxAuditEntries = 10000
 
 func auditID(number uint64) string { return fmt.Sprintf("%020d", number) }
 
-// Audit returns what operators did, oldest first: at most so many entries from a number on, or the newest ones if that
-// is 0.
-func (v View) Audit(from uint64, most int) (all []*api.AuditEntry) {
-	last := v.lastAudited()
-	if from == 0 {
-		from = 1
-		if most > 0 && last > uint64(most) {
-			from = last - uint64(most) + 1
-		}
+// Audit returns what operators did, oldest first. It returns up to limit entries, or all if limit isn't positive. They
+// start at the number from; if that is 0, they are the newest ones.
+func (v View) Audit(from uint64, limit int) (all []*api.AuditEntry) {
+	newest := v.lastAudited()
+	oldest := uint64(1)
+	if newest > maxAuditEntries {
+		oldest = newest - maxAuditEntries + 1
 	}
-	for number := max(from, last-min(last, mostAudited)+1); number <= last && (most <= 0 || len(all) < most); number++ {
+	if from == 0 && limit > 0 && newest > uint64(limit) {
+		from = newest - uint64(limit) + 1
+	}
+	for number := max(from, oldest); number <= newest; number++ {
+		if limit > 0 && len(all) == limit {
+			break
+		}
 		if e := get[*api.AuditEntry](v, auditTable, auditID(number)); e != nil {
 			all = append(all, e)
 		}
@@ -46,10 +50,11 @@ func (w *writer) audit(e *api.AuditEntry) {
 		return
 	}
 	e = proto.CloneOf(e)
-	e.Number, e.Time = w.lastAudited()+1, w.now
+	e.Number = w.lastAudited() + 1
+	e.Time = w.now
 	w.put(auditTable, e)
-	if e.Number > mostAudited {
-		if old := get[*api.AuditEntry](w.View, auditTable, auditID(e.Number-mostAudited)); old != nil {
+	if e.Number > maxAuditEntries {
+		if old := get[*api.AuditEntry](w.View, auditTable, auditID(e.Number-maxAuditEntries)); old != nil {
 			w.delete(auditTable, old)
 		}
 	}

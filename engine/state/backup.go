@@ -10,6 +10,8 @@ import (
 	"orch/engine/state/rows"
 )
 
+// The subject of a backup or a run is what it backs up: a volume, given by its id, or the state of the cluster.
+
 // BackupTarget returns a target by its name, or nil.
 func (v View) BackupTarget(name string) *api.BackupTarget {
 	return get[*api.BackupTarget](v, backupTargetTable, name)
@@ -105,7 +107,8 @@ func (w *writer) putBackupTarget(t *api.BackupTarget) error {
 		return refuse(Invalid, "a backup target needs a name, a URL and a key")
 	}
 	t = proto.CloneOf(t)
-	t.CreatedAt, t.UpdatedAt, t.ReadOnly = w.now, w.now, w.IsRehearsal()
+	t.CreatedAt, t.UpdatedAt = w.now, w.now
+	t.ReadOnly = w.IsRehearsal() // the real cluster may be using the target
 	if old := w.BackupTarget(t.Name); old != nil {
 		t.CreatedAt, t.CreatedBy = old.CreatedAt, old.CreatedBy
 	}
@@ -118,25 +121,18 @@ func (w *writer) removeBackupTarget(name string) error {
 	if t == nil {
 		return refuse(NotFound, "there is no backup target %q; `orch backup target ls` lists them", name)
 	}
-	for _, stack := range w.Stacks() {
-		// The stable release is in force again if the newest one is rolled back.
-		inForce, stable := w.ReleaseInForce(stack.Name), w.Release(stack.Name, stack.StableRelease)
-		for _, volume := range slices.Concat(inForce.GetSpec().GetVolumes(), stable.GetSpec().GetVolumes()) {
-			if volume.GetBackup().GetTarget() == name && !stack.Removed {
-				return refuse(InUse, "volume %q is backed up to %q: change its playbook first",
-					api.VolumeID(stack.Name, volume.Name), name)
-			}
-		}
+	if err := w.checkTargetUndeclared(name); err != nil {
+		return err
 	}
 	for _, run := range w.BackupRuns() {
-		switch {
-		case run.Target != name:
-		case run.Open() && run.Operation != "":
+		if run.Target != name {
+			continue
+		}
+		if run.Open() && run.Operation != "" {
 			return refuse(InUse, "a %s of %q is using target %q; try again when it has ended",
 				run.Kind, run.Subject, name)
-		default:
-			w.delete(backupRunTable, run)
 		}
+		w.delete(backupRunTable, run)
 	}
 	for _, b := range w.Backups() {
 		if b.Target == name {
@@ -147,65 +143,105 @@ func (w *writer) removeBackupTarget(name string) error {
 	return nil
 }
 
+// checkTargetUndeclared returns a refusal if a stack backs up a volume to a target.
+func (w *writer) checkTargetUndeclared(name string) error {
+	for _, stack := range w.Stacks() {
+		// The stable release is in force again if the newest one is rolled back.
+		inForce := w.ReleaseInForce(stack.Name)
+		stable := w.Release(stack.Name, stack.StableRelease)
+		for _, volume := range slices.Concat(inForce.GetSpec().GetVolumes(), stable.GetSpec().GetVolumes()) {
+			if volume.GetBackup().GetTarget() == name && !stack.Removed {
+				return refuse(InUse, "volume %q is backed up to %q: change its playbook first",
+					api.VolumeID(stack.Name, volume.Name), name)
+			}
+		}
+	}
+	return nil
+}
+
 // deleteBackup deletes a row and, if it is the last one of a stack that is gone, the secrets that were kept for it.
 func (w *writer) deleteBackup(b *api.Backup) {
 	w.delete(backupTable, b)
-	if stack := api.StackOfSubject(b.Subject); w.Stack(stack) == nil && !w.hasVolumes(stack) {
+	if stack := api.StackOfSubject(b.Subject); w.Stack(stack) == nil && !w.hasVolumesOrBackups(stack) {
 		w.deleteRemains(stack)
 	}
 }
 
+// changeBackups deletes and stores backups and runs, each by compare-and-set.
 func (w *writer) changeBackups(c *api.ChangeBackups) error {
 	if c.GetVolumes() != nil {
 		if err := w.changeVolumes(c.Volumes); err != nil {
 			return err
 		}
 	}
-	stale := func(subject string) error { return refuse(Stale, "the backups of %q have changed meanwhile", subject) }
 	for _, b := range c.GetDelete() {
 		old := w.Backup(b.GetSubject(), b.GetId())
 		if old == nil || old.Epoch != b.Epoch {
-			return stale(b.GetSubject())
+			return refuseStaleBackups(b.GetSubject())
 		}
 		w.deleteBackup(old)
 	}
 	for _, run := range c.GetDeleteRuns() {
 		old := w.BackupRun(run.GetSubject(), run.GetId())
 		if old == nil || old.Epoch != run.Epoch {
-			return stale(run.GetSubject())
+			return refuseStaleBackups(run.GetSubject())
 		}
 		w.delete(backupRunTable, old)
 	}
 	for _, b := range c.GetPut() {
-		switch {
-		case b.GetSubject() == "" || b.Id == "":
-			return refuse(Invalid, "a backup needs a subject and an id")
-		case w.Backup(b.Subject, b.Id).GetEpoch() != b.Epoch, w.BackupTarget(b.Target) == nil,
-			b.OrphanedAt != nil && w.Stack(api.StackOfSubject(b.Subject)) != nil:
-			return stale(b.Subject)
+		if err := w.putBackup(b); err != nil {
+			return err
 		}
-		b = proto.CloneOf(b)
-		b.Epoch = w.index
-		w.put(backupTable, b)
 	}
 	for _, run := range c.GetPutRuns() {
-		switch {
-		case run.GetSubject() == "" || run.Id == "":
-			return refuse(Invalid, "a run needs a subject and an id")
-		case w.BackupRun(run.Subject, run.Id).GetEpoch() != run.Epoch,
-			run.Kind != api.RunSnapshot && w.BackupTarget(run.Target) == nil:
-			return stale(run.Subject)
+		if err := w.putBackupRun(run); err != nil {
+			return err
 		}
-		run = proto.CloneOf(run)
-		run.Epoch = w.index
-		if run.CreatedAt == nil {
-			run.CreatedAt = w.now
-		}
-		if w.BackupRun(run.Subject, run.Id).GetVolumeKey() == "" {
-			run.Disposable = w.isDisposableRun(run)
-		}
-		w.put(backupRunTable, run)
-		w.noteWriters(run)
 	}
 	return nil
+}
+
+func (w *writer) putBackup(b *api.Backup) error {
+	if b.GetSubject() == "" || b.Id == "" {
+		return refuse(Invalid, "a backup needs a subject and an id")
+	}
+	if w.Backup(b.Subject, b.Id).GetEpoch() != b.Epoch || w.BackupTarget(b.Target) == nil {
+		return refuseStaleBackups(b.Subject)
+	}
+	if b.OrphanedAt != nil && w.Stack(api.StackOfSubject(b.Subject)) != nil {
+		return refuseStaleBackups(b.Subject) // the leader found the stack gone, but it has been deployed again
+	}
+	b = proto.CloneOf(b)
+	b.Epoch = w.index
+	w.put(backupTable, b)
+	return nil
+}
+
+func (w *writer) putBackupRun(run *api.BackupRun) error {
+	if run.GetSubject() == "" || run.Id == "" {
+		return refuse(Invalid, "a run needs a subject and an id")
+	}
+	old := w.BackupRun(run.Subject, run.Id)
+	if old.GetEpoch() != run.Epoch {
+		return refuseStaleBackups(run.Subject)
+	}
+	needsTarget := run.Kind != api.RunSnapshot // a volume snapshot stays on its node
+	if needsTarget && w.BackupTarget(run.Target) == nil {
+		return refuseStaleBackups(run.Subject)
+	}
+	run = proto.CloneOf(run)
+	run.Epoch = w.index
+	if run.CreatedAt == nil {
+		run.CreatedAt = w.now
+	}
+	if old.GetVolumeKey() == "" { // this is decided once, when the run gets its volume
+		run.Disposable = w.isDisposableRun(run)
+	}
+	w.put(backupRunTable, run)
+	w.noteFinalStep(run)
+	return nil
+}
+
+func refuseStaleBackups(subject string) error {
+	return refuse(Stale, "the backups of %q have changed meanwhile", subject)
 }

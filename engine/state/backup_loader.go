@@ -23,61 +23,102 @@ type Loader struct {
 }
 
 // LoaderOf returns the loader for a run that RunsTasks. It belongs to the volume that a restore fills, unless no
-// service there can load the dump; then it belongs to the volume that the backup is from. What the stacks declare now
-// comes first, so that a command or a service can be corrected.
+// service there can load the dump; then it belongs to the volume that the backup is from.
 func (v View) LoaderOf(run *api.BackupRun) (*Loader, error) {
-	b := run.Backup
-	name, command := cmp.Or(run.Spec.GetService(), b.GetSpec().GetService()), b.GetSpec().GetRestore()
-	var source *Loader
-	for _, l := range v.mountsOf(run.Subject, b, b.NodeName) {
-		if name = cmp.Or(l.Declared.GetBackup().GetService(), name); l.Command != nil {
-			command = l.Command
-		}
-		if l.Service.Name == name {
-			source = l
-		}
-	}
-	chosen, into := source, run.Subject
-	if run.Kind == api.RunRestore {
-		id, _, _ := strings.Cut(run.VolumeKey, api.VolumeKeys(""))
-		if into = cmp.Or(id, into); into != run.Subject || source == nil {
-			chosen = cmp.Or(bestLoader(v.mountsOf(into, b, run.NodeName), source, name), source)
+	origin := v.originOfDump(run)
+	destination := destinationOf(run)
+	chosen := origin.loader
+	if run.Kind == api.RunRestore && (destination != run.Subject || origin.loader == nil) {
+		candidates := v.loadersOf(destination, run.Backup, run.NodeName)
+		if best := bestLoader(candidates, origin); best != nil {
+			chosen = best
 		}
 	}
 	if chosen == nil {
-		stack, volume, _ := strings.Cut(into, "/")
+		stack, volume, _ := strings.Cut(destination, "/")
 		return nil, fmt.Errorf("backup %s needs the service %q that mounts volume %s, and stack %s has none: deploy a "+
-			"playbook with it, then try again", b.ShortID(), name, volume, stack)
+			"playbook with it, then try again", run.Backup.ShortID(), origin.service, volume, stack)
 	}
-	if chosen.Names.ID = run.Subject + "#" + run.Id; chosen.Command == nil {
-		chosen.Command = command
+	chosen.Names.ID = run.Subject + "#" + run.Id // stands in for the id of a task
+	if chosen.Command == nil {
+		chosen.Command = origin.command
 	}
 	return chosen, nil
 }
 
-// bestLoader returns the one that should load a dump which a service with a name has made, or nil if that isn't clear.
-// source is nil if that service no longer mounts its volume.
-func bestLoader(all []*Loader, source *Loader, name string) *Loader {
+// dumpOrigin is how a dump is loaded on the volume that it was made of.
+type dumpOrigin struct {
+	service string   // the name of the service that makes the dumps
+	command []string // reads the dump
+	loader  *Loader  // nil if that service no longer mounts the volume
+}
+
+// originOfDump returns the origin of a run's backup. What the stack declares now takes precedence over what the run and
+// the backup have recorded, so that a command or a service can be corrected.
+func (v View) originOfDump(run *api.BackupRun) dumpOrigin {
+	recorded := run.Backup.GetSpec()
+	origin := dumpOrigin{service: cmp.Or(run.Spec.GetService(), recorded.GetService()), command: recorded.GetRestore()}
+	for _, l := range v.loadersOf(run.Subject, run.Backup, run.Backup.NodeName) {
+		if declared := l.Declared.GetBackup().GetService(); declared != "" {
+			origin.service = declared
+		}
+		if l.Command != nil {
+			origin.command = l.Command
+		}
+		if l.Service.Name == origin.service {
+			origin.loader = l
+		}
+	}
+	return origin
+}
+
+// destinationOf returns the id of the volume for which a run loads its dump. Only a restore may name another one than
+// the backup is from.
+func destinationOf(run *api.BackupRun) string {
+	separator := api.VolumeKeys("") // between the id and the number in the key of a row
+	id, _, _ := strings.Cut(run.VolumeKey, separator)
+	if run.Kind == api.RunRestore && id != "" {
+		return id
+	}
+	return run.Subject
+}
+
+// bestLoader returns the candidate that should load a dump, or nil if that isn't clear.
+func bestLoader(candidates []*Loader, origin dumpOrigin) *Loader {
 	var writers []*Loader
-	for _, l := range all {
+	for _, l := range candidates {
 		if l.Command != nil && l.Declared.Backup.Service == l.Service.Name {
-			return l
+			return l // the volume declares its own dumps, with this service
 		}
 		if !l.Mount.ReadOnly && l.Service.Spec.Mode != api.ModeJob {
 			writers = append(writers, l)
 		}
 	}
-	// These get the source's command, which a program that only looks at the files, such as a file browser, can't run.
-	for _, suits := range []func(*Loader) bool{
-		func(l *Loader) bool { return l.Service.Name == name },
-		func(l *Loader) bool { return source == nil || l.program() == source.program() },
-		func(l *Loader) bool { return source != nil && spec.Overlap(l.Mount.Target, source.Mount.Target) },
-	} {
-		if i := slices.IndexFunc(writers, suits); i >= 0 && !slices.ContainsFunc(writers[i+1:], suits) {
-			return writers[i]
-		}
+	// The loader gets the origin's command, which a program that only looks at the files, such as a file browser, can't
+	// run. So look for the one writer that resembles the origin: by its name, its program, or the path of its mount.
+	if named := onlyMatch(writers, func(l *Loader) bool { return l.Service.Name == origin.service }); named != nil {
+		return named
 	}
-	return nil
+	source := origin.loader
+	if source == nil { // there is nothing else to compare
+		if len(writers) == 1 {
+			return writers[0]
+		}
+		return nil
+	}
+	if similar := onlyMatch(writers, func(l *Loader) bool { return l.program() == source.program() }); similar != nil {
+		return similar
+	}
+	return onlyMatch(writers, func(l *Loader) bool { return spec.Overlap(l.Mount.Target, source.Mount.Target) })
+}
+
+// onlyMatch returns the loader that matches, or nil if none or several do.
+func onlyMatch(all []*Loader, matches func(*Loader) bool) *Loader {
+	i := slices.IndexFunc(all, matches)
+	if i < 0 || slices.ContainsFunc(all[i+1:], matches) {
+		return nil
+	}
+	return all[i]
 }
 
 // program returns the name of the service's image without its registry and version, or else its command.
@@ -90,30 +131,44 @@ func (l *Loader) program() string {
 	return name
 }
 
-// mountsOf returns a loader for each service that mounts a volume on a node. They only have a command if the volume
+// loadersOf returns a loader for each service that mounts a volume on a node. They only have a command if the volume
 // declares a dump.
-func (v View) mountsOf(id string, b *api.Backup, node string) (all []*Loader) {
+func (v View) loadersOf(id string, b *api.Backup, node string) (all []*Loader) {
 	stack, volume, _ := strings.Cut(id, "/")
-	labels, newest := v.NodeNamed(node).GetLabels(), v.Release(stack, v.Stack(stack).GetRelease()).GetSpec()
+	labels := v.NodeNamed(node).GetLabels()
+	newest := v.Release(stack, v.Stack(stack).GetRelease()).GetSpec()
 	names := api.TaskNames{Node: node, Stack: stack, Label: func(name string) string { return labels[name] }}
-	isData := func(m *api.Mount) bool { return m.Type == api.MountVolume && names.Fill(m.Source) == volume }
 	for _, svc := range v.ServicesOf(stack) {
-		names.Service = svc.Name
-		for _, names.Slot = range likelySlots(b, svc.Spec, node) {
-			i := slices.IndexFunc(svc.Spec.GetTask().GetMounts(), isData)
-			if i < 0 || svc.Removed {
+		if svc.Removed {
+			continue
+		}
+		// A mount may name its volume after the slot, so try the slots until one has this volume.
+		for _, slot := range likelySlots(b, svc.Spec, node) {
+			names.Service, names.Slot = svc.Name, slot
+			mount := findMount(svc.Spec.GetTask(), names, volume)
+			if mount == nil {
 				continue
 			}
-			l := &Loader{Service: svc, Volume: id, Mount: svc.Spec.Task.Mounts[i], Names: names}
-			l.Declared = spec.DeclaredVolume(newest, l.Mount.Source)
-			if declared := l.Declared.GetBackup(); declared.GetConsistency() == api.ConsistencyDump {
-				l.Command = declared.Restore
+			l := &Loader{Service: svc, Volume: id, Mount: mount, Names: names}
+			l.Declared = spec.DeclaredVolume(newest, mount.Source)
+			if backup := l.Declared.GetBackup(); backup.GetConsistency() == api.ConsistencyDump {
+				l.Command = backup.Restore
 			}
 			all = append(all, l)
 			break
 		}
 	}
 	return all
+}
+
+// findMount returns the mount of a task that names a volume once its placeholders are filled in, or nil.
+func findMount(task *api.TaskSpec, names api.TaskNames, volume string) *api.Mount {
+	for _, m := range task.GetMounts() {
+		if m.Type == api.MountVolume && names.Fill(m.Source) == volume {
+			return m
+		}
+	}
+	return nil
 }
 
 // likelySlots returns the values of the placeholder for the slot that a backup may be for, the most likely one first.

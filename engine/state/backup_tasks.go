@@ -8,7 +8,14 @@ import (
 // RunsTasks reports whether the node of a run starts scratch tasks: to load a dump, or to verify data.
 func RunsTasks(run *api.BackupRun) bool {
 	isDump := run.Backup.GetSpec().GetConsistency() == api.ConsistencyDump
-	return run.Kind == api.RunRestore && isDump || run.Kind == api.RunVerify && (isDump || run.Spec.GetVerify() != "")
+	switch run.Kind {
+	case api.RunRestore:
+		return isDump
+	case api.RunVerify:
+		return isDump || run.Spec.GetVerify() != ""
+	default:
+		return false
+	}
 }
 
 // ScratchServices returns the services whose tasks a node may start for its runs, and so needs the images of.

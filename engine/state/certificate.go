@@ -18,10 +18,12 @@ const letsEncrypt = "https://acme-v02.api.letsencrypt.org/directory"
 
 // Defaults returns the settings of routes with the defaults in place of unset ports and CAs.
 func Defaults(s *api.RouteSettings) *api.RouteSettings {
-	if s = proto.CloneOf(s); s == nil {
+	s = proto.CloneOf(s)
+	if s == nil {
 		s = &api.RouteSettings{}
 	}
-	s.HttpPort, s.HttpsPort = cmp.Or(s.HttpPort, 80), cmp.Or(s.HttpsPort, 443)
+	s.HttpPort = cmp.Or(s.HttpPort, 80)
+	s.HttpsPort = cmp.Or(s.HttpsPort, 443)
 	if len(s.Directories) == 0 {
 		s.Directories = []*api.AcmeDirectory{{Url: letsEncrypt}}
 	}
@@ -51,7 +53,7 @@ func (v View) Certificates() []*api.Certificate {
 	return list[*api.Certificate](v, certTable, "")
 }
 
-// The names under which keys of certificates are sealed. Those of secrets have a slash.
+// The names under which keys of certificates are sealed. The names of secrets have the form STACK/NAME instead.
 
 // CertificateKey returns the name of the key of a host name's certificate.
 func CertificateKey(name string) string { return "certificate:" + name }
@@ -65,34 +67,49 @@ func BindingKey(directory string) string { return "binding:" + directory }
 // DNSKey returns the name of the key that signs updates of DNS.
 func DNSKey(key string) string { return "dns:" + key }
 
-// certify stores or removes a row by compare-and-set, so that two leaders can't both take the next step.
+// certify changes either a certificate or an issuer. It uses compare-and-set, so that two leaders can't both take the
+// next step.
 func (w *writer) certify(c *api.Certify) error {
-	switch row, issuer := c.GetCertificate(), c.GetIssuer(); {
-	case row.GetName() == "" && issuer.GetId() == "" || row != nil && issuer != nil:
+	cert, issuer := c.GetCertificate(), c.GetIssuer()
+	hasNeither := cert.GetName() == "" && issuer.GetId() == ""
+	hasBoth := cert != nil && issuer != nil
+	if hasNeither || hasBoth {
 		return refuse(Invalid, "a change of certificates needs the name of one, or the id of an issuer")
-	case issuer != nil:
-		if w.Issuer(issuer.Id).GetEpoch() != issuer.Epoch {
-			return refuse(Stale, "the account at %s has changed meanwhile", issuer.Id)
-		}
-		issuer = proto.CloneOf(issuer)
-		issuer.Epoch = w.index
-		w.put(issuerTable, issuer)
-	case w.Certificate(row.Name).GetEpoch() != row.Epoch:
-		return refuse(Stale, "the certificate of %s has changed meanwhile", row.Name)
-	case !c.Remove:
-		isFirst := len(row.Chain) > 0 && len(w.Certificate(row.Name).GetChain()) == 0
-		row = proto.CloneOf(row)
-		row.Epoch = w.index
-		w.put(certTable, row)
-		if isFirst {
-			for _, svc := range find[*api.Service](w.View, servicesByFeature, takesOverHost+row.Name) {
-				w.noteServing(svc)
-			}
-		}
-	case row.Epoch > 0:
-		w.delete(certTable, row)
+	}
+	if issuer != nil {
+		return w.putIssuer(issuer)
+	}
+	if w.Certificate(cert.Name).GetEpoch() != cert.Epoch {
+		return refuse(Stale, "the certificate of %s has changed meanwhile", cert.Name)
+	}
+	if !c.Remove {
+		w.putCertificate(cert)
+	} else if cert.Epoch > 0 { // otherwise there is no such row
+		w.delete(certTable, cert)
 	}
 	return nil
+}
+
+func (w *writer) putIssuer(issuer *api.Issuer) error {
+	if w.Issuer(issuer.Id).GetEpoch() != issuer.Epoch {
+		return refuse(Stale, "the account at %s has changed meanwhile", issuer.Id)
+	}
+	issuer = proto.CloneOf(issuer)
+	issuer.Epoch = w.index
+	w.put(issuerTable, issuer)
+	return nil
+}
+
+func (w *writer) putCertificate(cert *api.Certificate) {
+	isFirstChain := len(cert.Chain) > 0 && len(w.Certificate(cert.Name).GetChain()) == 0
+	cert = proto.CloneOf(cert)
+	cert.Epoch = w.index
+	w.put(certTable, cert)
+	if isFirstChain { // a route may have waited for it before it takes over; see AwaitsCertificate
+		for _, svc := range find[*api.Service](w.View, servicesByFeature, takesOverHost+cert.Name) {
+			w.noteServing(svc)
+		}
+	}
 }
 
 func (w *writer) putRouteSettings(s *api.RouteSettings) error {

@@ -1,14 +1,10 @@
 package state
 
-import (
-	"google.golang.org/protobuf/proto"
+import "orch/engine/api"
 
-	"orch/engine/api"
-)
-
-// changes applies a batch of the control loop. Changes of rows that an operator's command has
+// applyChanges applies a batch of the control loop. Changes of rows that an operator's command has
 // removed meanwhile are skipped: the control loop sees that in its next pass.
-func (w *writer) changes(c *api.Changes) error {
+func (w *writer) applyChanges(c *api.Changes) error {
 	if c == nil {
 		return refuse(Invalid, "there are no changes")
 	}
@@ -29,10 +25,10 @@ func (w *writer) changes(c *api.Changes) error {
 		}
 	}
 	for _, r := range c.Rollouts {
-		w.advance(r)
+		w.advanceRollout(r)
 	}
 	for _, t := range c.Create {
-		w.create(t)
+		w.createTask(t)
 	}
 	for _, ch := range c.Change {
 		w.changeTask(ch)
@@ -43,6 +39,12 @@ func (w *writer) changes(c *api.Changes) error {
 	for _, r := range c.Releases {
 		w.changeRelease(r)
 	}
+	w.applyDeletions(c)
+	return nil
+}
+
+// applyDeletions deletes rows from the bottom up, so that one batch can delete a stack with all of its tasks.
+func (w *writer) applyDeletions(c *api.Changes) {
 	for _, id := range c.DeleteTasks {
 		if t := w.Task(id); t != nil {
 			w.delete(taskTable, t)
@@ -60,9 +62,9 @@ func (w *writer) changes(c *api.Changes) error {
 	for _, name := range c.DeleteStacks {
 		w.deleteStack(name)
 	}
-	return nil
 }
 
+// changeService starts or ends a run of a job.
 func (w *writer) changeService(c *api.ServiceChange) {
 	old := w.Service(c.GetId())
 	if old == nil || c.Run == nil {
@@ -72,7 +74,7 @@ func (w *writer) changeService(c *api.ServiceChange) {
 	switch {
 	case w.set < keepsRuns:
 		svc.Run = c.Run
-	case !follows(old.Run, c.Run):
+	case !canFollow(old.Run, c.Run):
 		return // an operator has started or cancelled a run meanwhile
 	default:
 		setRun(svc, c.Run)
@@ -80,109 +82,7 @@ func (w *writer) changeService(c *api.ServiceChange) {
 	w.put(serviceTable, svc)
 }
 
-func (w *writer) create(t *api.Task) {
-	slot := w.Slot(t.GetSlotId())
-	if slot == nil || t.Id != TaskID(slot.Id, slot.Attempts+1) || w.comesTooLate(t) {
-		return
-	}
-	slot = proto.CloneOf(slot)
-	slot.Attempts++
-	w.strings.row(slot)
-	w.put(slotTable, slot)
-	t = shallow(t)
-	w.strings.row(t)
-	t.SlotId = slot.Id
-	if n := w.Node(t.NodeId); n != nil {
-		t.NodeId = n.Id // an entry rarely has a node twice
-	}
-	t.CreatedAt = w.now
-	t.Revision, _ = w.Revision(w.Service(t.ServiceId), t.Version)
-	if !t.Hold && !w.mayStart(t) {
-		t.NodeId, t.Generations = "", nil // the control loop places it again
-		t.Status = &api.TaskStatus{TaskId: t.Id, State: api.TaskState_TASK_STATE_PENDING, StateSince: w.now}
-	}
-	if full := w.attach(t); full != nil {
-		t.NodeId, t.Wait = "", &api.Wait{Since: w.now}
-		t.Wait.Reason, t.Wait.ReasonPhrase = w.stored(full)
-		t.Status = &api.TaskStatus{TaskId: t.Id, State: api.TaskState_TASK_STATE_PENDING, StateSince: w.now}
-	}
-	w.noteAbandoned(t)
-	w.putTask(nil, t)
-}
-
-// repeatsMoves is the command set since which a task can be asked to move again after a move has failed.
-const repeatsMoves = 11
-
-// countsCut is the command set since which a task records what was in flight when its time to drain ended.
-const countsCut = 11
-
-func (w *writer) changeTask(c *api.TaskChange) {
-	old := w.Task(c.GetId())
-	if old == nil {
-		return
-	}
-	t := shallow(old)
-	if c.NodeId != "" && t.NodeId == "" && w.mayPlace(t, c) && w.attach(t) == nil {
-		t.NodeId, t.Wait, t.Generations = c.NodeId, nil, c.Generations
-		t.Status = &api.TaskStatus{TaskId: t.Id, State: api.TaskState_TASK_STATE_ASSIGNED, StateSince: w.now}
-		w.noteAbandoned(t)
-	}
-	if c.Desired > t.Desired {
-		t.Desired, t.StopSince = c.Desired, w.now
-		t.StopReason, t.StopReasonPhrase = c.StopReason, c.StopReasonPhrase
-		if t.NodeId == "" { // nothing to stop
-			t.Status = &api.TaskStatus{
-				TaskId: t.Id, State: api.TaskState_TASK_STATE_STOPPED, StateSince: w.now,
-				Message: c.StopReason, MessagePhrase: c.StopReasonPhrase,
-			}
-		}
-	}
-	if c.Revision != nil {
-		t.Revision = c.Revision
-	}
-	if c.Move != "" || c.MovePhrase != nil {
-		t.Move, t.MovePhrase = c.Move, c.MovePhrase
-		if w.set >= repeatsMoves {
-			t.MoveAttempt = w.Slot(t.SlotId).GetAttempts()
-		}
-	}
-	switch {
-	case c.ClearHold && !w.mayStart(t):
-	case c.ClearHold:
-		t.Hold, t.HoldWhy, t.HoldWhyPhrase = false, "", nil
-	case (c.Hold != "" || c.HoldPhrase != nil) && t.Status.GetState() < api.TaskState_TASK_STATE_STARTING:
-		t.Hold, t.HoldWhy, t.HoldWhyPhrase = true, c.Hold, c.HoldPhrase
-	}
-	if c.Unreachable != c.Reachable {
-		t.Unreachable = c.Unreachable
-	}
-	if c.Drained && t.Desired == api.TaskDesired_TASK_DESIRED_STOP {
-		if !t.Drained && w.set >= countsCut {
-			t.Cut = c.Cut
-		}
-		t.Drained, t.Wait = true, nil
-	}
-	switch {
-	case c.ClearWait:
-		t.Wait = nil
-	case c.Wait != nil:
-		t.Wait = c.Wait
-	}
-	if t.Desired != old.Desired {
-		w.drain(t)
-	}
-	if c.Lost && Live(t) {
-		was := t.Status
-		t.Status = &api.TaskStatus{
-			TaskId: t.Id, State: api.TaskState_TASK_STATE_LOST, StateSince: w.now,
-			Message: c.StopReason, MessagePhrase: c.StopReasonPhrase,
-			RuntimeId: was.GetRuntimeId(), Address: was.GetAddress(), StartedAt: was.GetStartedAt(),
-		}
-		t.Wait = nil
-	}
-	w.putTask(old, t)
-}
-
+// deleteService deletes a removed service with its rows, once its last task is gone.
 func (w *writer) deleteService(id string) {
 	svc := w.Service(id)
 	if svc == nil || !svc.Removed || len(w.TasksOf(id))+len(w.ConsolesOf(id)) > 0 {
@@ -200,6 +100,8 @@ func (w *writer) deleteService(id string) {
 	w.delete(serviceTable, svc)
 }
 
+// deleteStack deletes a removed stack, once its last service is gone. Volumes with data stay, and so do the secrets
+// that they may need.
 func (w *writer) deleteStack(name string) {
 	st := w.Stack(name)
 	if st == nil || !st.Removed || len(w.ServicesOf(name)) > 0 {

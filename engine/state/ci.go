@@ -2,7 +2,6 @@ package state
 
 import (
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/engine/api"
 )
@@ -52,8 +51,10 @@ func (w *writer) endCiLogins(rule string) {
 	}
 }
 
+// admitCi logs a CI job in as a temporary operator, and records its token as used.
 func (w *writer) admitCi(m *api.AdmitCi) error {
-	rule, token, o := w.CiRule(m.GetRule().GetName()), m.GetToken(), m.GetOperator()
+	rule := w.CiRule(m.GetRule().GetName())
+	token, o := m.GetToken(), m.GetOperator()
 	switch {
 	case token.GetId() == "" || token.ExpiresAt == nil || o.GetExpiresAt() == nil:
 		return refuse(Invalid, "a CI login needs a token and an operator that both expire")
@@ -84,9 +85,4 @@ func (w *writer) expireCi() {
 			w.delete(ciTokenTable, t)
 		}
 	}
-}
-
-// hasPassed reports whether a deadline is set and the entry's time has reached it.
-func (w *writer) hasPassed(deadline *timestamppb.Timestamp) bool {
-	return deadline != nil && !deadline.AsTime().After(w.now.AsTime())
 }

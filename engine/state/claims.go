@@ -14,37 +14,42 @@ import (
 // PossibleSpecs returns the specs that the services of a stack have, followed by the ones that they can get without
 // another release or a retry. It ignores whether the stack is stopped, and may return equal specs.
 func (v View) PossibleSpecs(stack string) (all []*api.ServiceSpec) {
-	if st := v.Stack(stack); st == nil || st.Removed {
+	st := v.Stack(stack)
+	if st == nil || st.Removed {
 		return nil
 	}
-	seen := map[*api.ServiceSpec]bool{nil: true}
+	seen := map[*api.ServiceSpec]bool{}
 	add := func(specs ...*api.ServiceSpec) {
 		for _, s := range specs {
-			if !seen[s] {
-				seen[s], all = true, append(all, s)
+			if s != nil && !seen[s] {
+				seen[s] = true
+				all = append(all, s)
 			}
 		}
 	}
-	services, underway := v.ServicesOf(stack), v.Underway(stack)
-	if newest := v.Release(stack, v.Stack(stack).Release); newest.GetOutcome() == api.OutcomePaused {
-		underway = newest // an abort rolls it back
-	}
+
+	// What the services have now.
+	services := v.ServicesOf(stack)
 	for _, svc := range services {
 		if !svc.Removed {
 			add(svc.Spec)
 		}
 	}
+
+	// What a rollout or a rollback may give them.
+	revertible := v.revertibleRelease(st)
 	for _, svc := range services {
-		hasStep := Step(underway, svc.Name) != nil
-		if svc.Removed && !hasStep {
-			continue
+		if svc.Removed && Step(revertible, svc.Name) == nil {
+			continue // no rollback brings it back
 		}
 		add(svc.Spec, svc.StableSpec)
-		ro := v.Rollout(svc.RolloutId)
-		if ro != nil && (ro.Outcome == "" || Halted(ro) || ro.Release == underway.GetNumber()) {
-			add(ro.From, ro.To)
+		rollout := v.Rollout(svc.RolloutId)
+		if rollout != nil && (isUnfinished(rollout) || rollout.Release == revertible.GetNumber()) {
+			add(rollout.From, rollout.To)
 		}
 	}
+
+	// What the releases declare that are queued or in progress.
 	for _, r := range v.Releases(stack) {
 		if r.Outcome == "" {
 			add(r.Spec.GetServices()...)
@@ -53,22 +58,36 @@ func (v View) PossibleSpecs(stack string) (all []*api.ServiceSpec) {
 	return all
 }
 
+// revertibleRelease returns the release of a stack that may still be rolled back, or nil.
+func (v View) revertibleRelease(st *api.Stack) *api.Release {
+	if newest := v.Release(st.Name, st.Release); newest.GetOutcome() == api.OutcomePaused {
+		return newest // an abort rolls it back
+	}
+	return v.Underway(st.Name)
+}
+
 // claimKeys returns the keys that published ports and routes have in servicesByFeature, and the keys of the ones that
 // they may conflict with. Thousands of routes can share a host name, so paths have their own keys.
 func claimKeys(ports []*api.PortSpec, routes ...*api.RouteSpec) (own, rival []string) {
 	for _, p := range ports {
 		if p.Publish > 0 {
 			key := "port:" + itoa(uint64(p.Publish))
-			own, rival = append(own, key), append(rival, key)
+			own = append(own, key)
+			rival = append(rival, key)
 		}
 	}
 	for _, r := range routes {
 		for _, name := range spec.RouteNames(r) {
-			path, anyPath, allPaths := "path:"+name+r.Path, "any-path:"+name, "all-paths:"+name
+			onePath := "path:" + name + r.Path // the routes that take only this path
+			allPaths := "all-paths:" + name    // the routes that take the whole host name
+			anyPath := "any-path:" + name      // the routes of both kinds
 			if name == r.Host && spec.SeesRequests(r) {
-				own, rival = append(own, anyPath, path), append(rival, allPaths, path)
-			} else { // as in spec.RouteClash
-				own, rival = append(own, anyPath, allPaths), append(rival, anyPath)
+				own = append(own, anyPath, onePath)
+				rival = append(rival, allPaths, onePath)
+			} else {
+				// A redirect, or a route whose requests nodes can't read, takes the whole name; see spec.RouteClash.
+				own = append(own, anyPath, allPaths)
+				rival = append(rival, anyPath)
 			}
 		}
 	}

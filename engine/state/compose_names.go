@@ -7,9 +7,12 @@ import (
 	"orch/engine/api"
 )
 
-// noteNames records since when a service has had the names of Compose on each of its networks, given the spec that it
-// is declared with. Of several stacks that have a name on a network, the first one keeps it.
-func (w *writer) noteNames(svc *api.Service, declared *api.ServiceSpec) {
+// A service from a Compose project also has the DNS names that Compose would give it. On a network that several stacks
+// have joined, those names may collide.
+
+// noteComposeNames records since when a service has had the names of Compose on each of its networks, given the spec
+// that it is declared with. Of several stacks that have a name on a network, the first one keeps it.
+func (w *writer) noteComposeNames(svc *api.Service, declared *api.ServiceSpec) {
 	var since map[string]int64
 	for _, s := range []*api.ServiceSpec{declared, svc.Spec, svc.StableSpec} {
 		if s.GetComposeProject() == "" {
@@ -19,8 +22,9 @@ func (w *writer) noteNames(svc *api.Service, declared *api.ServiceSpec) {
 			if since == nil {
 				since = map[string]int64{}
 			}
-			if since[name] = svc.NamedSince[name]; since[name] == 0 {
-				since[name] = max(1, w.now.AsTime().UnixNano())
+			since[name] = svc.NamedSince[name]
+			if since[name] == 0 {
+				since[name] = max(1, w.now.AsTime().UnixNano()) // 0 would mean that it has no names there
 			}
 		}
 	}
@@ -33,8 +37,11 @@ func NamedSince(svc *api.Service) map[string]int64 {
 		return nil
 	}
 	since := maps.Clone(svc.NamedSince)
-	maps.DeleteFunc(since, func(name string, _ int64) bool {
-		return !slices.Contains(svc.Spec.Task.GetNetworks(), name) || svc.Spec.NetworkNames[name] == ""
-	})
+	for network := range since {
+		isJoined := slices.Contains(svc.Spec.Task.GetNetworks(), network)
+		if !isJoined || svc.Spec.NetworkNames[network] == "" {
+			delete(since, network)
+		}
+	}
 	return since
 }

@@ -40,6 +40,7 @@ func (w *writer) startConsole(c *api.StartConsole) error {
 	if c.Task == nil {
 		return refuse(Invalid, "a console needs a task")
 	}
+	// The version comes first, because mayStart and attach read it.
 	w.put(versionTable, &api.Version{Id: versionOf(t), ServiceId: svc.Id, Hash: t.Version, Task: c.Task})
 	if w.Task(id) != nil || w.Node(t.NodeId) == nil || !w.mayStart(t) {
 		return refuse(Stale, "the cluster has changed while the console was being opened: try again")

@@ -32,7 +32,8 @@ func (v View) Declared(service string) int { return v.db.Count(declaredSlots, se
 
 func versionOf(t *api.Task) string { return VersionID(t.ServiceId, t.Version) }
 
-// countByNode declares a count of some tasks by a group, unless that is nil, and their node.
+// countByNode declares a count of the placed tasks for which counts is true. Its keys are "GROUP NODE", or only the
+// id of the node if group is nil.
 func countByNode(counts func(*api.Task) bool, group func(*api.Task) string) *rows.Count {
 	return rows.NewCount(schema, taskTable, func(t *api.Task) string {
 		if t.NodeId == "" || !counts(t) {
@@ -70,7 +71,15 @@ func (v View) FailuresByNode(service, version string) (failures, hostFaults map[
 
 // Changing reports whether a task's status is expected to change: it starts, stops or reloads, or is that of a job.
 func Changing(t *api.Task) bool {
-	return Live(t) && (!Serving(t) || t.Run > 0 || t.Revision.GetId() != t.Status.Revision)
+	if !Live(t) {
+		return false
+	}
+	if !Serving(t) {
+		return true
+	}
+	isJob := t.Run > 0
+	isReloading := t.Revision.GetId() != t.Status.Revision
+	return isJob || isReloading
 }
 
 // ChangingByNode returns the numbers of such tasks, by node id.

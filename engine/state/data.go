@@ -13,7 +13,8 @@ import (
 // DataOf returns the data that ties the tasks of a service's version to their nodes; see spec.DataOf. It reads no
 // release for a version without mounts.
 func (v View) DataOf(service, version string) []spec.Data {
-	svc, task := v.Service(service), v.Version(service, version).GetTask()
+	svc := v.Service(service)
+	task := v.Version(service, version).GetTask()
 	if task == nil && svc.GetVersion() == version {
 		task = svc.GetSpec().GetTask()
 	}
@@ -23,6 +24,7 @@ func (v View) DataOf(service, version string) []spec.Data {
 	if r := v.ReleaseOf(svc, version); r != nil {
 		return spec.DataOf(r.Spec, foldersOf(r.Spec), svc.Name, task)
 	}
+	// The version has no release if it is a console's, or the cluster is older than KnowsWriters.
 	stack := v.Declaring(svc, task)
 	return spec.DataOf(stack, foldersOf(v.sharingFolders(svc, task, stack)), svc.Name, task)
 }
@@ -30,25 +32,34 @@ func (v View) DataOf(service, version string) []spec.Data {
 // keepsReaders is the command set since which the readers of a folder stay with it during a release that drops it.
 const keepsReaders = 12
 
-// sharingFolders returns the stack that says who writes to the folders that a task reads. That is the given one, unless
-// its service lacks one of those mounts, and so may have lost the writer too. Apply needs it to replay set 12.
+// sharingFolders returns the spec of the stack that says who writes to the folders that a task reads. That is usually
+// the given one. But a release that drops the task's mount may have dropped the writer too, and the task has to stay
+// with the folder until it is replaced. So it then is the newest release that has the mounts. Apply needs this to
+// replay entries of command set 12.
 func (v View) sharingFolders(svc *api.Service, task *api.TaskSpec, stack *api.StackSpec) *api.StackSpec {
-	hasMounts := func(stack *api.StackSpec) bool {
-		return !slices.ContainsFunc(task.Mounts, func(m *api.Mount) bool {
-			isSame := func(other *api.Mount) bool { return other.Source == m.Source }
-			return m.Type == api.MountBind && m.ReadOnly &&
-				!slices.ContainsFunc(spec.Find(stack.GetServices(), svc.Name).GetTask().GetMounts(), isSame)
-		})
-	}
-	if hasMounts(stack) || v.Cluster().GetVersion() < keepsReaders {
+	if declaresReadFolders(stack, svc.Name, task) || v.Cluster().GetVersion() < keepsReaders {
 		return stack
 	}
 	for _, r := range slices.Backward(v.Releases(svc.Stack)) {
-		if hasMounts(r.Spec) {
+		if declaresReadFolders(r.Spec, svc.Name, task) {
 			return r.Spec
 		}
 	}
 	return stack
+}
+
+// declaresReadFolders reports whether a service of a stack mounts all folders that a task mounts read-only.
+func declaresReadFolders(stack *api.StackSpec, service string, task *api.TaskSpec) bool {
+	for _, m := range task.Mounts {
+		if m.Type != api.MountBind || !m.ReadOnly {
+			continue
+		}
+		declared := spec.Find(stack.GetServices(), service).GetTask().GetMounts()
+		if !slices.ContainsFunc(declared, func(other *api.Mount) bool { return other.Source == m.Source }) {
+			return false
+		}
+	}
+	return true
 }
 
 // knownFolders has the *spec.Folders of each stack that is still in memory, by a weak pointer to the stack.
@@ -58,11 +69,12 @@ var knownFolders sync.Map
 // for each of its services in each pass.
 func foldersOf(stack *api.StackSpec) *spec.Folders {
 	key := weak.Make(stack)
-	folders, ok := knownFolders.Load(key)
-	if !ok {
-		if folders, ok = knownFolders.LoadOrStore(key, spec.FoldersOf(stack)); !ok {
-			runtime.AddCleanup(stack, knownFolders.Delete, any(key))
-		}
+	if folders, ok := knownFolders.Load(key); ok {
+		return folders.(*spec.Folders)
+	}
+	folders, lostRace := knownFolders.LoadOrStore(key, spec.FoldersOf(stack))
+	if !lostRace {
+		runtime.AddCleanup(stack, knownFolders.Delete, any(key)) // the entry goes when the stack is collected
 	}
 	return folders.(*spec.Folders)
 }
@@ -70,17 +82,12 @@ func foldersOf(stack *api.StackSpec) *spec.Folders {
 // Declaring returns the stack for a task whose release isn't known (see ReleaseOf): the one of its service or, if that
 // has dropped the task's volumes, the newest one that has them.
 func (v View) Declaring(svc *api.Service, task *api.TaskSpec) *api.StackSpec {
-	declares := func(stack *api.StackSpec) bool {
-		return stack != nil && !slices.ContainsFunc(task.GetMounts(), func(m *api.Mount) bool {
-			return m.Type == api.MountVolume && spec.DeclaredVolume(stack, m.Source) == nil
-		})
-	}
 	current := v.Release(svc.GetStack(), svc.GetRelease()).GetSpec()
-	if declares(current) {
+	if declaresVolumes(current, task) {
 		return current
 	}
 	for _, r := range slices.Backward(v.Releases(svc.GetStack())) {
-		if declares(r.Spec) {
+		if declaresVolumes(r.Spec, task) {
 			return r.Spec
 		}
 	}
@@ -88,6 +95,19 @@ func (v View) Declaring(svc *api.Service, task *api.TaskSpec) *api.StackSpec {
 		return &api.StackSpec{Name: svc.GetStack()}
 	}
 	return current
+}
+
+// declaresVolumes reports whether a stack declares all volumes that a task mounts. It is false for a nil stack.
+func declaresVolumes(stack *api.StackSpec, task *api.TaskSpec) bool {
+	if stack == nil {
+		return false
+	}
+	for _, m := range task.GetMounts() {
+		if m.Type == api.MountVolume && spec.DeclaredVolume(stack, m.Source) == nil {
+			return false
+		}
+	}
+	return true
 }
 
 // DeclaredNetwork returns a network as the release of a service declares it. For a task of another version, it falls

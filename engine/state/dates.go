@@ -3,6 +3,8 @@ package state
 import (
 	"time"
 
+	"google.golang.org/protobuf/types/known/timestamppb"
+
 	"orch/engine/api"
 )
 
@@ -23,4 +25,12 @@ func ReadySince(t *api.Task, now time.Time) time.Time {
 		}
 	}
 	return time.Unix(0, 0)
+}
+
+// stateSince returns when a task entered its present state.
+func stateSince(t *api.Task) time.Time { return t.Status.GetStateSince().AsTime() }
+
+// hasPassed reports whether a deadline is set and the entry's time has reached it.
+func (w *writer) hasPassed(deadline *timestamppb.Timestamp) bool {
+	return deadline != nil && !deadline.AsTime().After(w.now.AsTime())
 }

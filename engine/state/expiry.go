@@ -10,7 +10,8 @@ import (
 	"orch/engine/state/phrase"
 )
 
-// Stacks with a ttl. Their data is disposable, so nothing that was ever meant to last may come under a deadline.
+// A stack with a ttl, also called a preview, is removed with its volumes when its deadline passes. So a stack or a
+// volume that was ever meant to last must never get such a deadline.
 
 // CheckTTL returns a *Refusal if a spec would give a deadline to a stack, or to volumes, that have none.
 func (v View) CheckTTL(s *api.StackSpec) error {
@@ -33,8 +34,8 @@ func (v View) CheckTTL(s *api.StackSpec) error {
 	return nil
 }
 
-// renew sets the deadline of a stack that gets a release.
-func (w *writer) renew(st *api.Stack, s *api.StackSpec) {
+// renewTTL sets the deadline of a stack that gets a release.
+func (w *writer) renewTTL(st *api.Stack, s *api.StackSpec) {
 	st.ExpiresAt, st.Expired = nil, false
 	if s.Ttl != nil {
 		st.ExpiresAt = timestamppb.New(w.now.AsTime().Add(s.Ttl.AsDuration()))
@@ -49,7 +50,7 @@ func (v View) WithRenewedTTLs(now time.Time) *State {
 	for _, st := range v.Stacks() {
 		if s := v.Release(st.Name, st.Release).GetSpec(); st.ExpiresAt != nil && !st.Removed && s.GetTtl() != nil {
 			st = proto.CloneOf(st)
-			w.renew(st, s)
+			w.renewTTL(st, s)
 			w.put(stackTable, st)
 		}
 	}
@@ -63,7 +64,7 @@ func (w *writer) expireStack(e *api.ExpireStack) error {
 	switch {
 	case st == nil || st.Removed || st.Release != e.Release:
 		return refuse(Stale, "stack %q has changed since release %d", e.GetName(), e.GetRelease())
-	case st.ExpiresAt == nil || w.now.AsTime().Before(st.ExpiresAt.AsTime()):
+	case !w.hasPassed(st.ExpiresAt):
 		return refuse(Invalid, "stack %q has not expired", st.Name)
 	}
 	st = proto.CloneOf(st)
@@ -73,7 +74,8 @@ func (w *writer) expireStack(e *api.ExpireStack) error {
 
 // isOwn reports whether orch has created a volume for its stack.
 func isOwn(row *api.Volume) bool {
-	return row.Kind == api.VolumeManaged && !row.Unowned && !row.Adopted && row.Former == ""
+	existedBefore := row.Unowned || row.Adopted || row.Former != ""
+	return row.Kind == api.VolumeManaged && !existedBefore
 }
 
 // trashPreviewVolumes puts the own volumes of a removed stack into the trash if it has a deadline, whoever removed it.
@@ -101,26 +103,32 @@ const disposesBackups = 12
 
 // isDisposableRun reports whether a run that starts now backs up data that is to go with its stack.
 func (w *writer) isDisposableRun(run *api.BackupRun) bool {
+	if w.set < disposesBackups || run.Kind != api.RunBackup {
+		return false
+	}
 	row := w.Volume(run.VolumeKey)
-	return w.set >= disposesBackups && run.Kind == api.RunBackup && row != nil && isOwn(row) &&
-		w.Stack(row.Stack()).GetExpiresAt() != nil
+	return row != nil && isOwn(row) && w.Stack(row.Stack()).GetExpiresAt() != nil
 }
 
 // reclaimBackups stops the countdown of the disposable backups of a stack that gets a release. Without a ttl, they
 // become permanent. The new epochs refuse an expiry that was decided before.
 func (w *writer) reclaimBackups(st *api.Stack) {
-	prefix, hasTTL := api.VolumeID(st.Name, ""), st.ExpiresAt != nil
+	prefix := api.VolumeID(st.Name, "")
+	hasTTL := st.ExpiresAt != nil
 	for _, b := range list[*api.Backup](w.View, backupTable, prefix) {
 		if b.Disposable && (!hasTTL || b.OrphanedAt != nil) {
 			b = proto.CloneOf(b)
-			b.Disposable, b.OrphanedAt, b.Epoch = hasTTL, nil, w.index
+			b.Disposable = hasTTL
+			b.OrphanedAt = nil // the start of the countdown
+			b.Epoch = w.index
 			w.put(backupTable, b)
 		}
 	}
 	for _, run := range list[*api.BackupRun](w.View, backupRunTable, prefix) {
 		if run.Disposable && !hasTTL {
 			run = proto.CloneOf(run)
-			if run.Disposable = false; run.Open() { // the epochs of ended runs are their order
+			run.Disposable = false
+			if run.Open() { // ended runs are ordered by their epochs, so they keep them
 				run.Epoch = w.index
 			}
 			w.put(backupRunTable, run)

@@ -1,7 +1,6 @@
 package state
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 
@@ -23,10 +22,13 @@ type Rival struct {
 }
 
 // Rivals returns the rivals with which a service's route has a hand-over.
-func (v View) Rivals(svc *api.Service, r *api.RouteSpec) []Rival {
-	return slices.DeleteFunc(v.AllRivals(svc, r), func(rival Rival) bool {
-		return !spec.HandsOver(svc.Stack, r, rival.Service.Stack, rival.Route)
-	})
+func (v View) Rivals(svc *api.Service, r *api.RouteSpec) (all []Rival) {
+	for _, rival := range v.AllRivals(svc, r) {
+		if spec.HandsOver(svc.Stack, r, rival.Service.Stack, rival.Route) {
+			all = append(all, rival)
+		}
+	}
+	return all
 }
 
 // AllRivals also returns the rivals without a hand-over, such as a stack that has got the route of a stopped one.
@@ -34,31 +36,48 @@ func (v View) AllRivals(svc *api.Service, r *api.RouteSpec) (all []Rival) {
 	for _, other := range v.claimants(svc.Stack, nil, r) {
 		for _, theirs := range other.Spec.GetRoutes() {
 			if spec.RouteClash(r, theirs) != "" {
-				all = append(all, Rival{other, theirs, v.prevails(other, theirs, svc, r)})
+				all = append(all, Rival{Service: other, Route: theirs, Serves: v.prevails(other, theirs, svc, r)})
 			}
 		}
 	}
 	return all
 }
 
-// prevails reports whether the route a of service x gets the requests, and not its rival b of service y.
-func (v View) prevails(x *api.Service, a *api.RouteSpec, y *api.Service, b *api.RouteSpec) bool {
-	if idle := v.Idle(y); idle != v.Idle(x) {
-		return idle
+// prevails reports whether a service's route gets the requests, and not the clashing route of a rival service.
+func (v View) prevails(svc *api.Service, route *api.RouteSpec, rival *api.Service, rivalRoute *api.RouteSpec) bool {
+	if isRivalIdle := v.Idle(rival); isRivalIdle != v.Idle(svc) {
+		return isRivalIdle // only one of them can serve
 	}
-	if !spec.HandsOver(x.Stack, a, y.Stack, b) {
+	if !spec.HandsOver(svc.Stack, route, rival.Stack, rivalRoute) {
 		return false
 	}
-	// A route that takes nothing over ranks above one that has yet to, and below one that has. If each route names the
-	// other's stack, the later hand-over counts.
-	rank := func(svc *api.Service, r *api.RouteSpec, from string) uint64 {
-		if r.TakeOver != from {
-			return 1
-		}
-		return 2 * v.Stack(svc.Stack).GetTakenOver()[handOverKey(r)]
+	rank := v.handOverRank(svc.Stack, route, rival.Stack)
+	rivalRank := v.handOverRank(rival.Stack, rivalRoute, svc.Stack)
+	if rank != rivalRank {
+		return rank > rivalRank
 	}
-	return cmp.Or(cmp.Compare(rank(x, a, y.Stack), rank(y, b, x.Stack)),
-		y.CreatedAt.AsTime().Compare(x.CreatedAt.AsTime()), cmp.Compare(y.Id, x.Id)) > 0
+	// Each route names the other's stack, and neither is ahead. The older service keeps the requests.
+	created, rivalCreated := svc.CreatedAt.AsTime(), rival.CreatedAt.AsTime()
+	if !created.Equal(rivalCreated) {
+		return created.Before(rivalCreated)
+	}
+	return svc.Id < rival.Id
+}
+
+// handOverRank returns how strong the claim of a stack's route is against a rival stack. The higher rank prevails.
+func (v View) handOverRank(stack string, r *api.RouteSpec, rivalStack string) uint64 {
+	const (
+		waiting   = 0 // it has yet to take over
+		incumbent = 1 // it takes nothing over from the rival
+	)
+	if r.TakeOver != rivalStack {
+		return incumbent
+	}
+	takenAt := v.Stack(stack).GetTakenOver()[handOverKey(r)] // the index of a log entry
+	if takenAt == 0 {
+		return waiting
+	}
+	return incumbent + takenAt // if each route has taken over from the other, the later one counts
 }
 
 // ServedRoutes returns the routes of a service without the host names that their rivals serve.
@@ -67,7 +86,7 @@ func (v View) ServedRoutes(svc *api.Service) (all []*api.RouteSpec) {
 		served := r
 		for _, rival := range v.AllRivals(svc, r) {
 			if rival.Serves && served != nil {
-				served = without(served, rival.Route)
+				served = withoutNamesOf(served, rival.Route)
 			}
 		}
 		if served != nil {
@@ -77,8 +96,9 @@ func (v View) ServedRoutes(svc *api.Service) (all []*api.RouteSpec) {
 	return all
 }
 
-// without returns what is left of a route beside another one, or nil if that takes the requests for its host name.
-func without(r, other *api.RouteSpec) *api.RouteSpec {
+// withoutNamesOf returns a route without the redirects that another route takes, or nil if that takes the requests for
+// its host name.
+func withoutNamesOf(r, other *api.RouteSpec) *api.RouteSpec {
 	if spec.NameClashes(r, r.Host, other) {
 		return nil
 	}
@@ -91,8 +111,8 @@ func without(r, other *api.RouteSpec) *api.RouteSpec {
 
 // Idle reports whether a service is to have no tasks, and no request would change that.
 func (v View) Idle(svc *api.Service) bool {
-	none := svc.Spec.GetMode() == api.ModeReplicated && Replicas(svc) == 0 && !IsAsleep(svc)
-	return none || svc.Removed || v.Stack(svc.Stack).GetStopped()
+	isScaledToZero := svc.Spec.GetMode() == api.ModeReplicated && Replicas(svc) == 0 && !IsAsleep(svc)
+	return isScaledToZero || svc.Removed || v.Stack(svc.Stack).GetStopped()
 }
 
 // handOverKey returns the key of a route in Stack.taken_over.
@@ -116,21 +136,44 @@ const (
 
 // Awaits returns what keeps a service's route from taking over, if it hasn't yet.
 func (v View) Awaits(svc *api.Service, r *api.RouteSpec) Awaited {
-	stable := v.Release(svc.Stack, v.Stack(svc.Stack).GetStableRelease())
-	isSame := func(other *api.RouteSpec) bool { return handOverKey(other) == handOverKey(r) }
-	serves := func(t *api.Task) bool { return RotationOf(t) == In }
-	lacksCertificate := func(name string) bool { return len(v.Certificate(name).GetChain()) == 0 }
-	isIssued := func(r *api.RouteSpec) bool { return r.Tls == api.TLSAcme || r.Tls == api.TLSInternal }
-	hasOwn := func(rival Rival) bool { return !isIssued(rival.Route) }
 	switch {
-	case !slices.ContainsFunc(spec.Find(stable.GetSpec().GetServices(), svc.Name).GetRoutes(), isSame):
+	case !v.isStableRoute(svc, r):
 		return AwaitsRelease
-	case v.Idle(svc) || !IsAsleep(svc) && !slices.ContainsFunc(v.TasksOf(svc.Id), serves):
+	case !v.canTakeRequests(svc):
 		return AwaitsTask
-	case isIssued(r) && lacksCertificate(r.Host) && slices.ContainsFunc(v.Rivals(svc, r), hasOwn):
+	case v.lacksCertificateToTakeOver(svc, r):
 		return AwaitsCertificate
 	}
 	return AwaitsNothing
+}
+
+// isStableRoute reports whether the stable release of a service's stack has a route with the same hand-over.
+func (v View) isStableRoute(svc *api.Service, r *api.RouteSpec) bool {
+	stable := v.Release(svc.Stack, v.Stack(svc.Stack).GetStableRelease())
+	routes := spec.Find(stable.GetSpec().GetServices(), svc.Name).GetRoutes()
+	return slices.ContainsFunc(routes, func(other *api.RouteSpec) bool { return handOverKey(other) == handOverKey(r) })
+}
+
+// canTakeRequests reports whether a service has a task in rotation, or a request would wake it.
+func (v View) canTakeRequests(svc *api.Service) bool {
+	if v.Idle(svc) {
+		return false
+	}
+	isInRotation := func(t *api.Task) bool { return RotationOf(t) == In }
+	return IsAsleep(svc) || slices.ContainsFunc(v.TasksOf(svc.Id), isInRotation)
+}
+
+// lacksCertificateToTakeOver reports whether a route needs a certificate that the cluster hasn't obtained yet, while a
+// rival works without it.
+func (v View) lacksCertificateToTakeOver(svc *api.Service, r *api.RouteSpec) bool {
+	if !usesClusterCertificate(r) || len(v.Certificate(r.Host).GetChain()) > 0 {
+		return false
+	}
+	return slices.ContainsFunc(v.Rivals(svc, r), func(rival Rival) bool { return !usesClusterCertificate(rival.Route) })
+}
+
+func usesClusterCertificate(r *api.RouteSpec) bool {
+	return r.Tls == api.TLSAcme || r.Tls == api.TLSInternal
 }
 
 // noteHandOvers records the routes that a stack is able to take over now, and forgets those that it no longer serves.
@@ -142,11 +185,13 @@ func (w *writer) noteHandOvers(stack string) {
 	taken := map[string]uint64{}
 	for _, svc := range find[*api.Service](w.View, servicesByFeature, takesOverIn+stack) {
 		for _, r := range svc.Spec.Routes {
-			switch key := handOverKey(r); {
-			case r.TakeOver == "" || w.Idle(svc):
-			case st.TakenOver[key] > 0:
-				taken[key] = st.TakenOver[key]
-			case w.Awaits(svc, r) == AwaitsNothing:
+			if r.TakeOver == "" || w.Idle(svc) {
+				continue
+			}
+			key := handOverKey(r)
+			if takenAt := st.TakenOver[key]; takenAt > 0 {
+				taken[key] = takenAt // it keeps the requests even while no task is ready
+			} else if w.Awaits(svc, r) == AwaitsNothing {
 				taken[key] = w.index
 			}
 		}
@@ -160,9 +205,8 @@ func (w *writer) noteHandOvers(stack string) {
 
 // noteServing calls noteHandOvers for a service that has got a task in rotation or a certificate, if it waits for that.
 func (w *writer) noteServing(svc *api.Service) {
-	if slices.ContainsFunc(svc.GetSpec().GetRoutes(), func(r *api.RouteSpec) bool {
-		return r.TakeOver != "" && !w.HasTakenOver(svc.Stack, r)
-	}) {
+	isWaiting := func(r *api.RouteSpec) bool { return r.TakeOver != "" && !w.HasTakenOver(svc.Stack, r) }
+	if slices.ContainsFunc(svc.GetSpec().GetRoutes(), isWaiting) {
 		w.noteHandOvers(svc.Stack)
 	}
 }

@@ -1,7 +1,6 @@
 package state
 
 import (
-	"cmp"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -60,7 +59,8 @@ func (v View) NamedImages(stack string) ImageSet {
 
 // UsedImages returns those of NamedImages that a stack runs, or may start without a new release.
 func (v View) UsedImages(stack string) ImageSet {
-	used, stable := ImageSet{}, v.Stack(stack).GetStableRelease()
+	used := ImageSet{}
+	stable := v.Stack(stack).GetStableRelease()
 	for _, r := range v.Releases(stack) {
 		if r.Outcome == "" || r.Number == stable {
 			used.Add(r.GetSpec().GetServices()...)
@@ -72,26 +72,33 @@ func (v View) UsedImages(stack string) ImageSet {
 	for _, svc := range v.ServicesOf(stack) {
 		used.Add(svc.Spec, svc.StableSpec)
 		if !v.hasVersion(svc.Id, addsImage) {
-			continue
+			continue // there is no need to read its slots and tasks
 		}
-		versions := map[string]bool{}
-		// A release that fails also undoes its rollouts that have succeeded, and not always to the stable version.
-		if r := v.Rollout(svc.RolloutId); !v.Settled(svc) || r != nil && r.Release == v.Underway(stack).GetNumber() {
-			versions[r.FromVersion], versions[r.ToVersion] = true, true
-		}
-		for _, slot := range v.SlotsOf(svc.Id) {
-			versions[slot.Version] = true
-		}
-		for _, t := range slices.Concat(v.TasksOf(svc.Id), v.ConsolesOf(svc.Id)) {
-			if Live(t) {
-				versions[t.Version] = true
-			}
-		}
-		for hash := range versions {
+		for hash := range v.runnableVersions(svc) {
 			used.addTask(v.Version(svc.Id, hash).GetTask())
 		}
 	}
 	return used
+}
+
+// runnableVersions returns the versions of a service's slots and live tasks, and those that its rollout may yet start.
+func (v View) runnableVersions(svc *api.Service) map[string]bool {
+	versions := map[string]bool{}
+	if r := v.Rollout(svc.RolloutId); r != nil {
+		// A release that fails also undoes its rollouts that have succeeded, and not always to the stable version.
+		if !v.Settled(svc) || r.Release == v.Underway(svc.Stack).GetNumber() {
+			versions[r.FromVersion], versions[r.ToVersion] = true, true
+		}
+	}
+	for _, slot := range v.SlotsOf(svc.Id) {
+		versions[slot.Version] = true
+	}
+	for _, t := range slices.Concat(v.TasksOf(svc.Id), v.ConsolesOf(svc.Id)) {
+		if Live(t) {
+			versions[t.Version] = true
+		}
+	}
+	return versions
 }
 
 // LacksImage reports whether a task names a stored image that its stack no longer has.
@@ -127,30 +134,52 @@ func (w *writer) putImage(image *api.Image) error {
 	}
 	image = proto.CloneOf(image)
 	old := w.Image(image.Stack, image.Id)
-	if len(image.Pushers) > 0 { // a later push doesn't make the sources of an earlier one more credible
-		all := slices.Concat(Pushers(old), image.Pushers)
-		compare := func(a, b *api.ImagePusher) int { return slices.Compare(a.Stacks, b.Stacks) }
-		slices.SortFunc(all, compare)
-		image.Pushers = slices.CompactFunc(all, func(a, b *api.ImagePusher) bool { return compare(a, b) == 0 })
+	if len(image.Pushers) > 0 {
+		// The earlier pushers stay, because a later push doesn't make the sources that they gave more credible.
+		image.Pushers = mergePushers(Pushers(old), image.Pushers)
 	}
-	image.TakenFrom = cmp.Or(old.GetTakenFrom(), image.TakenFrom)
-	earlier := slices.DeleteFunc(slices.Clone(old.GetSources()), func(source string) bool {
-		return slices.Contains(image.Sources, source)
-	})
-	sources := append(earlier, image.Sources...)
-	image.Sources, image.PushedAt = sources[max(0, len(sources)-maxImageSources):], w.now
+	if old.GetTakenFrom() != "" {
+		image.TakenFrom = old.TakenFrom
+	}
+	image.Sources = mergeSources(old.GetSources(), image.Sources)
+	image.PushedAt = w.now
 	w.put(imageTable, image)
 	return nil
 }
 
+// mergePushers returns the pushers of both lists, sorted by their stacks and without duplicates.
+func mergePushers(earlier, added []*api.ImagePusher) []*api.ImagePusher {
+	all := slices.Concat(earlier, added)
+	slices.SortFunc(all, func(a, b *api.ImagePusher) int { return slices.Compare(a.Stacks, b.Stacks) })
+	return slices.CompactFunc(all, func(a, b *api.ImagePusher) bool { return slices.Equal(a.Stacks, b.Stacks) })
+}
+
+// mergeSources returns the newest sources of an image, oldest first. One that is added again moves to the end.
+func mergeSources(earlier, added []string) (all []string) {
+	for _, source := range earlier {
+		if !slices.Contains(added, source) {
+			all = append(all, source)
+		}
+	}
+	all = append(all, added...)
+	return all[max(0, len(all)-maxImageSources):]
+}
+
 func (w *writer) removeImage(m *api.RemoveImage) error {
 	image := w.Image(m.GetStack(), m.GetId())
-	switch {
-	case image == nil:
+	if image == nil {
 		return nil
-	case !proto.Equal(image.PushedAt, m.PushedAt):
+	}
+	if !proto.Equal(image.PushedAt, m.PushedAt) {
 		return refuse(InUse, "image %s of stack %q was just pushed again", m.Id, m.Stack)
-	case m.OldReleases && w.UsedImages(m.Stack)[m.Id], !m.OldReleases && w.NamedImages(m.Stack)[m.Id]:
+	}
+	var needed ImageSet
+	if m.OldReleases { // the image may go although releases that have ended name it
+		needed = w.UsedImages(m.Stack)
+	} else {
+		needed = w.NamedImages(m.Stack)
+	}
+	if needed[m.Id] {
 		return refuse(InUse, "a release of stack %q uses image %s", m.Stack, m.Id)
 	}
 	w.delete(imageTable, image)

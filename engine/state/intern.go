@@ -19,7 +19,8 @@ func (in interner) intern(all ...*string) {
 	}
 }
 
-// row changes the strings of a slot or task that nobody reads yet to equal ones.
+// row replaces the strings of a slot or task with equal ones that are shared: with other rows, or as a part of the
+// row's own id. It writes to the row, so no other goroutine may have it yet.
 func (in interner) row(row any) {
 	switch r := row.(type) {
 	case *api.Slot:

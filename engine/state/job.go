@@ -25,10 +25,15 @@ const followsCron = 11
 func (w *writer) noteSchedule(old, svc *api.Service) {
 	before, after := old.Spec.GetJob(), svc.Spec.GetJob()
 	svc.ScheduleChangedAt = old.ScheduleChangedAt
-	if w.set >= followsCron &&
-		(before.GetSchedule() != after.GetSchedule() || before.GetTimeZone() != after.GetTimeZone()) {
+	hasChanged := before.GetSchedule() != after.GetSchedule() || before.GetTimeZone() != after.GetTimeZone()
+	if w.set >= followsCron && hasChanged {
 		svc.ScheduleChangedAt = w.now
 	}
+}
+
+// isStartedByReleases reports whether releases start the runs of a job, and not a schedule or only operators.
+func isStartedByReleases(job *api.JobPolicy) bool {
+	return job.GetSchedule() == "" && !job.GetOnDemand()
 }
 
 // DeclaredRun returns the newest run of a job that its playbook asked for, not an operator, or nil. Its release and the
@@ -51,17 +56,21 @@ func ActiveRun(job *api.Service) *api.JobRun {
 // ChangedRuns returns the runs of a job that have started, ended or were missed between two states of its row, oldest
 // first. One entry may end a run and start the next one.
 func ChangedRuns(before, after *api.Service) []*api.JobRun {
-	was, is := before.GetRun(), after.Run
-	if is == nil || was.GetNumber() == is.Number && was.GetOutcome() == is.Outcome {
+	previous, newest := before.GetRun(), after.Run
+	if newest == nil {
 		return nil
 	}
-	var all []*api.JobRun
+	if previous.GetNumber() == newest.Number && previous.GetOutcome() == newest.Outcome {
+		return nil
+	}
+	var changed []*api.JobRun
 	for _, run := range after.EndedRuns {
-		if run.Number < is.Number && run.Number == ActiveRun(before).GetNumber() {
-			all = append(all, run)
+		wasActive := run.Number == ActiveRun(before).GetNumber()
+		if wasActive && run.Number < newest.Number {
+			changed = append(changed, run)
 		}
 	}
-	return append(all, is)
+	return append(changed, newest)
 }
 
 // NewRun returns the next run of a job.
@@ -78,21 +87,25 @@ func EndRun(
 	v View, job string, run *api.JobRun, outcome string, reason *api.Phrase, now *timestamppb.Timestamp,
 ) *api.JobRun {
 	run = proto.CloneOf(run)
-	run.Outcome, run.Reason, run.ReasonPhrase, run.EndedAt = outcome, "", reason, now
-	var failed *api.Task
+	run.Outcome = outcome
+	run.Reason = ""
+	run.ReasonPhrase = reason
+	run.EndedAt = now
+	var lastFailed *api.Task
 	for _, t := range v.TasksOf(job) {
 		if t.Run != run.Number {
 			continue
 		}
 		run.Attempts++
-		since := t.Status.GetStateSince().AsTime()
-		if t.Status.GetState() == api.TaskState_TASK_STATE_FAILED &&
-			(failed == nil || since.After(failed.Status.StateSince.AsTime())) {
-			failed = t
+		if t.Status.GetState() != api.TaskState_TASK_STATE_FAILED {
+			continue
+		}
+		if lastFailed == nil || stateSince(t).After(stateSince(lastFailed)) {
+			lastFailed = t
 		}
 	}
 	if outcome != api.OutcomeSucceeded {
-		run.ExitCode = failed.GetStatus().GetExitCode()
+		run.ExitCode = lastFailed.GetStatus().GetExitCode()
 	}
 	return run
 }
@@ -100,12 +113,13 @@ func EndRun(
 // endRun is EndRun for a run that Apply ends.
 func (w *writer) endRun(job string, run *api.JobRun, outcome string, reason *api.Phrase) *api.JobRun {
 	run = EndRun(w.View, job, run, outcome, nil, w.now)
-	run.Reason, run.ReasonPhrase = w.stored(reason)
+	run.Reason, run.ReasonPhrase = w.textOrPhrase(reason)
 	return run
 }
 
 // setRun makes run the newest one of a job, and records it once it has ended.
 func setRun(job *api.Service, run *api.JobRun) {
+	// The field DeclaredRun only holds the declared run while an operator's run takes its place.
 	switch {
 	case run.Trigger != api.TriggerOperator:
 		job.DeclaredRun = nil
@@ -118,13 +132,15 @@ func setRun(job *api.Service, run *api.JobRun) {
 	}
 }
 
+// recordRun adds a run that has ended to the history of a job.
 func recordRun(job *api.Service, run *api.JobRun) {
 	all := append(slices.Clone(job.EndedRuns), run)
 	job.EndedRuns = all[max(len(all)-keptRuns, 0):]
 }
 
-// follows reports whether a job's run may become next: its own end, or the run after it.
-func follows(run, next *api.JobRun) bool {
+// canFollow reports whether next may replace a job's newest run, which may be nil. A run in progress can only be
+// replaced by its own end, and any other only by the run after it.
+func canFollow(run, next *api.JobRun) bool {
 	if run == nil || run.Outcome != "" {
 		return next.Number == run.GetNumber()+1
 	}

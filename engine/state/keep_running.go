@@ -9,14 +9,20 @@ import (
 	"orch/engine/spec"
 )
 
+// An operator scales a service to 0, and a later release starts it again. If that release is rolled back, restoring the
+// count of 0 would stop a service that works. So a rollback only restores a 0 that a playbook has declared.
+
 // keepsRunning is the command set since which automatic rollbacks don't return to an operator's count of 0.
 const keepsRunning = 11
 
 // KeptReplicas returns how many replicas svc keeps if it is rolled back to s, its spec in a release. That is 0 unless
 // svc runs and s would stop it only because an operator had scaled it to 0. svc may be nil.
 func (v View) KeptReplicas(svc *api.Service, release uint64, s *api.ServiceSpec) int32 {
-	if svc == nil || svc.Removed || s.GetMode() != api.ModeReplicated || s.Replicas > 0 ||
-		v.isDeclaredIdle(svc, release) {
+	if svc == nil || svc.Removed {
+		return 0
+	}
+	wouldStop := s.GetMode() == api.ModeReplicated && s.Replicas <= 0
+	if !wouldStop || v.isDeclaredIdle(svc, release) {
 		return 0
 	}
 	if svc.Spec.Mode == api.ModeGlobal {
@@ -27,24 +33,26 @@ func (v View) KeptReplicas(svc *api.Service, release uint64, s *api.ServiceSpec)
 
 // isDeclaredIdle reports whether a playbook is known to have set the count of 0 that a release has for a service.
 func (v View) isDeclaredIdle(svc *api.Service, release uint64) bool {
-	declared := false // by the oldest of the releases with that count
-	for r := v.Release(svc.Stack, release); r != nil; r = v.source(r) {
+	// Go back through the releases that have the 0, to the one that introduced it.
+	oldestIsFromPlaybook := false
+	for r := v.Release(svc.Stack, release); r != nil; r = v.baseOf(r) {
 		if s := spec.Find(r.Spec.Services, svc.Name); s == nil || s.Replicas > 0 {
-			return declared
+			return oldestIsFromPlaybook // r doesn't have the 0, so the release after it has set it
 		}
-		if declared = isFromPlaybook(r); declared && !keepsCounts(r) {
-			return true
+		oldestIsFromPlaybook = isFromPlaybook(r)
+		if oldestIsFromPlaybook && !keepsCounts(r) {
+			return true // without --keep, all counts are the playbook's own
 		}
 	}
-	return false
+	return false // the releases that would tell are no longer kept
 }
 
-// source returns the release from which r has taken what it doesn't set itself, or nil if that isn't kept.
-func (v View) source(r *api.Release) *api.Release {
+// baseOf returns the release from which r has taken what it doesn't set itself, or nil if that isn't kept.
+func (v View) baseOf(r *api.Release) *api.Release {
 	if r.Repeats >= r.Number { // no valid command says so, and Apply must not loop
 		return nil
 	}
-	if r.Repeats > 0 {
+	if r.Repeats > 0 { // r is a rollback to that release
 		return v.Release(r.Stack, r.Repeats)
 	}
 	before := v.Release(r.Stack, r.Number-1)

@@ -13,8 +13,8 @@ import (
 // schedules. A cluster that has run followsCron already follows cron's days, and keeps those.
 const keepsEarlierDays = 12
 
-// markEarlierDays marks the jobs whose days a switch between two command sets would change. The mark is the epoch as
-// ScheduleChangedAt, so it delays no run, and the next change of the schedule removes it.
+// markEarlierDays marks the jobs whose days a switch between two command sets would change. The mark is the Unix epoch
+// as ScheduleChangedAt, so it delays no run, and the next change of the schedule removes it.
 func (w *writer) markEarlierDays(from, to uint32) {
 	if from >= followsCron || to < keepsEarlierDays {
 		return

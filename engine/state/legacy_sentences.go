@@ -34,8 +34,8 @@ var sentences = map[string]struct{ text, beforeSet5 string }{
 	},
 }
 
-// stored returns the values for a text field and the phrase beside it, of which this entry sets one.
-func (w *writer) stored(p *api.Phrase) (string, *api.Phrase) {
+// textOrPhrase returns the values for a text field and the phrase beside it, of which this entry sets one.
+func (w *writer) textOrPhrase(p *api.Phrase) (string, *api.Phrase) {
 	if text, ok := phrase.Unquote(p); ok {
 		return text, nil
 	}

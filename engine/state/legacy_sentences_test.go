@@ -38,11 +38,11 @@ func TestSentencesAreFrozen(t *testing.T) {
 	}
 	for _, c := range all {
 		for set, want := range map[uint32]string{4: cmp.Or(c.beforeSet5, c.set10), 5: c.set10, 10: c.set10} {
-			if text, p := (&writer{set: set}).stored(c.phrase); text != want || p != nil {
+			if text, p := (&writer{set: set}).textOrPhrase(c.phrase); text != want || p != nil {
 				t.Errorf("set %d stores %q and %v, want %q", set, text, p, want)
 			}
 		}
-		if text, p := (&writer{set: 11}).stored(c.phrase); text != "" || p != c.phrase {
+		if text, p := (&writer{set: 11}).textOrPhrase(c.phrase); text != "" || p != c.phrase {
 			t.Errorf("set 11 stores %q and %v, want %v", text, p, c.phrase)
 		}
 	}
@@ -53,13 +53,13 @@ func TestStoredIsTotal(t *testing.T) {
 	newer := &api.Phrase{Code: "of_a_newer_engine", Args: []string{"a"}}
 	for _, set := range []uint32{10, 11} {
 		w := &writer{set: set}
-		if text, p := w.stored(newer); text != "" || p != newer {
+		if text, p := w.textOrPhrase(newer); text != "" || p != newer {
 			t.Errorf("set %d stores %q and %v", set, text, p)
 		}
-		if text, p := w.stored(phrase.Quote("exit 1")); text != "exit 1" || p != nil {
+		if text, p := w.textOrPhrase(phrase.Quote("exit 1")); text != "exit 1" || p != nil {
 			t.Errorf("set %d stores a quotation as %q and %v", set, text, p)
 		}
-		if text, p := w.stored(nil); text != "" || p != nil {
+		if text, p := w.textOrPhrase(nil); text != "" || p != nil {
 			t.Errorf("set %d stores no reason as %q and %v", set, text, p)
 		}
 	}

@@ -17,7 +17,7 @@ import (
 // maintenanceSet is the command set since which agents know maintenance.
 const maintenanceSet = 11
 
-// Maintenance returns that of a host name, or nil.
+// Maintenance returns the maintenance of a host name, or nil.
 func (v View) Maintenance(host string) *api.Maintenance {
 	for _, m := range v.RouteSettings().GetMaintenance() {
 		if m.Host == host {
@@ -49,7 +49,7 @@ func (v View) StacksServing(host string) (all []string) {
 				all = append(all, open.Stack)
 			}
 			if r.Outcome == api.OutcomeSucceeded {
-				break
+				break // no rollback goes further back
 			}
 		}
 	}
@@ -101,7 +101,10 @@ func (w *writer) endMaintenance() {
 }
 
 func (w *writer) putMaintenance(all []*api.Maintenance) {
-	s := cmp.Or(proto.CloneOf(w.RouteSettings()), &api.RouteSettings{})
+	s := proto.CloneOf(w.RouteSettings())
+	if s == nil {
+		s = &api.RouteSettings{}
+	}
 	s.Maintenance, s.Epoch = all, w.index
 	w.put(settingsTable, s)
 }

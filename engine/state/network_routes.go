@@ -7,13 +7,16 @@ import (
 	"orch/engine/api"
 )
 
+// The routes in this file are those in the kernels of the hosts. A network's subnet should overlap none of them, or its
+// host could no longer reach what is behind the route.
+
 // sharesRoutes is the command set since which a network may lie within a gateway's route, but has no node's address.
 const sharesRoutes = 13
 
 // takenSubnet is a range of addresses that a network or a node uses.
 type takenSubnet struct {
 	prefix  netip.Prefix
-	network string // its id, or else
+	network string // the id of the network that uses it; empty for a route
 	node    string // the name of a node that has the route or the address
 	// isGateway is set for a route that leads to a gateway. Such a range is often far larger than what is behind it.
 	isGateway bool
@@ -38,10 +41,14 @@ func (v View) hostRoutes(set uint32) (all []takenSubnet) {
 		}
 		for _, text := range routes {
 			p, err := netip.ParsePrefix(text)
+			if err != nil || !p.Addr().Is4() {
+				continue
+			}
 			isGateway := set >= sharesRoutes && slices.Contains(plane.GetGatewayRoutes(), text)
-			if t := (takenSubnet{prefix: p, isGateway: isGateway}); err == nil && p.Addr().Is4() && !seen[t] {
-				seen[t], t.node = true, n.Name
-				all = append(all, t)
+			key := takenSubnet{prefix: p, isGateway: isGateway}
+			if !seen[key] {
+				seen[key] = true
+				all = append(all, takenSubnet{prefix: p, isGateway: isGateway, node: n.Name})
 			}
 		}
 	}
@@ -50,38 +57,53 @@ func (v View) hostRoutes(set uint32) (all []takenSubnet) {
 
 // RouteOver returns a route that overlaps a network's subnet, and the name of a node that has it; or else no name.
 func (v View) RouteOver(n *api.Network) (route netip.Prefix, node string) {
-	t := narrowest(netip.MustParsePrefix(n.Subnet), v.hostRoutes(CommandSet))
+	t, _ := worstOverlap(netip.MustParsePrefix(n.Subnet), v.hostRoutes(CommandSet))
 	return t.prefix, t.node
 }
 
-// narrowest returns the range that is most in the way of a subnet: one that rules it out, or else the narrowest route
-// to a gateway that contains it, or else the zero value. The kernel prefers the subnet's own route to a wider one.
-func narrowest(p netip.Prefix, taken []takenSubnet) (found takenSubnet) {
+// mayContain reports whether a network with a prefix length may lie within the range. That is so for a wider route to a
+// gateway, because the kernel prefers the network's own, narrower route.
+func (t takenSubnet) mayContain(length int) bool { return t.isGateway && t.prefix.Bits() < length }
+
+// worstOverlap returns the range that is most in the way of a subnet: the first one that rules it out, or else the
+// narrowest route to a gateway that contains it.
+func worstOverlap(subnet netip.Prefix, taken []takenSubnet) (worst takenSubnet, found bool) {
 	for _, t := range taken {
-		switch {
-		case !t.prefix.Overlaps(p):
-		case t.rulesOut(p):
-			return t
-		case t.prefix.Bits() > found.prefix.Bits():
-			found = t
+		if !t.prefix.Overlaps(subnet) {
+			continue
+		}
+		if !t.mayContain(subnet.Bits()) {
+			return t, true
+		}
+		if !found || t.prefix.Bits() > worst.prefix.Bits() {
+			worst, found = t, true
 		}
 	}
-	return found
+	return worst, found
 }
 
-func (t takenSubnet) rulesOut(p netip.Prefix) bool {
-	return t.prefix.Overlaps(p) && (!t.isGateway || t.prefix.Bits() >= p.Bits())
-}
-
-// freeSubnet returns the first subnet of the pool, from a place on, that overlaps nothing. If there is none, it returns
-// the first one within the widest route to a gateway, as that is least likely to be in use; or else the zero value.
-func freeSubnet(length int, start uint64, taken []takenSubnet) (best netip.Prefix) {
-	places, bestBits := 1<<(length-pool.Bits()), length
-	for i := 0; i < places && bestBits >= 0; i++ {
-		p := nth(pool, length, (int(start%uint64(places))+i)%places)
-		if t := narrowest(p, taken); !p.Overlaps(meshPool) && !t.rulesOut(p) && t.prefix.Bits() < bestBits {
-			best, bestBits = p, t.prefix.Bits() // -1 without a route
+// freeSubnet returns the first subnet of the pool that overlaps nothing; seed says where the search starts. If there is
+// none, it returns the first one within the widest route to a gateway, as that is least likely to be in use. If there
+// is none of those either, it returns the zero value.
+func freeSubnet(length int, seed uint64, taken []takenSubnet) netip.Prefix {
+	count := 1 << (length - pool.Bits())
+	first := int(seed % uint64(count))
+	var fallback, fallbackRoute netip.Prefix
+	for i := range count {
+		subnet := nthSubnet(pool, length, (first+i)%count)
+		if subnet.Overlaps(meshPool) {
+			continue
+		}
+		overlap, found := worstOverlap(subnet, taken)
+		if !found {
+			return subnet
+		}
+		if !overlap.mayContain(length) {
+			continue
+		}
+		if !fallback.IsValid() || overlap.prefix.Bits() < fallbackRoute.Bits() {
+			fallback, fallbackRoute = subnet, overlap.prefix
 		}
 	}
-	return best
+	return fallback
 }

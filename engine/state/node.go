@@ -13,9 +13,12 @@ import (
 // that it might still hold is valid.
 const rememberRemoved = 10 * 24 * time.Hour
 
-// From the command set keepsRemoved on, the newest keptRemoved are remembered at any age. A host that was off when it
-// was removed may come back much later, and removed engines that have a quorum among them renew their certificates.
-const keepsRemoved, keptRemoved = 12, 256
+// keptRemoved is how many of the most recently removed nodes are remembered at any age. A host that was off when it was
+// removed may come back much later, and removed engines that have a quorum among them renew their certificates.
+const keptRemoved = 256
+
+// keepsRemoved is the command set since which keptRemoved applies.
+const keepsRemoved = 12
 
 // putNode creates a node, or replaces its row. A node keeps its first key: an empty key_digest
 // leaves it as it is.
@@ -23,10 +26,8 @@ func (w *writer) putNode(n *api.Node) error {
 	if n.GetId() == "" || n.Name == "" {
 		return refuse(Invalid, "a node needs an id and a name")
 	}
-	for _, gone := range w.Cluster().GetRemoved() {
-		if gone.Id == n.Id {
-			return refuse(InUse, "node %s was removed from the cluster: it joins again with a new id", n.Id)
-		}
+	if w.removedNode(n.Id) != nil {
+		return refuse(InUse, "node %s was removed from the cluster: it joins again with a new id", n.Id)
 	}
 	if other := w.NodeNamed(n.Name); other != nil && other.Id != n.Id {
 		return refuse(InUse,
@@ -34,31 +35,30 @@ func (w *writer) putNode(n *api.Node) error {
 				"under which a host that has left keeps its volumes; or, if that host is gone, "+
 				"remove it: orch node rm %s", n.Name, other.Id, n.Name)
 	}
+	n = proto.CloneOf(n)
 	if old := w.Node(n.Id); old != nil {
 		if n.KeyDigest != "" && old.KeyDigest != "" && n.KeyDigest != old.KeyDigest {
 			return refuse(InUse, "node %s has another key: remove node %q first, or join with a new id", n.Id, old.Name)
 		}
-		n = proto.CloneOf(n)
 		if n.KeyDigest == "" {
 			n.KeyDigest = old.KeyDigest
 		}
-		if n.RoleSince = old.RoleSince; n.Role != old.Role {
+		n.RoleSince = old.RoleSince
+		if n.Role != old.Role {
 			n.RoleSince = w.now
 		}
-	}
-	n = proto.CloneOf(n)
-	if old := w.Node(n.Id); old != nil {
 		n.VolumesUnreported = old.VolumesUnreported
-	} else if w.set >= KnowsWriters && exists(w.db.Prefix(volumeTable, "")) { // its host may bring one of them
+	} else if w.set >= KnowsWriters && exists(w.db.Prefix(volumeTable, "")) {
+		// A new node's host may bring one of the cluster's volumes, which only its first reports will show.
 		n.VolumesUnreported = []string{api.RuntimeDocker, api.RuntimeProcess}
 	}
-	w.join(n)
+	w.joinMesh(n)
 	w.put(nodeTable, n)
 	return nil
 }
 
-// join allocates the mesh address of a node that has a mesh key.
-func (w *writer) join(n *api.Node) {
+// joinMesh allocates the mesh address of a node that has a mesh key.
+func (w *writer) joinMesh(n *api.Node) {
 	if n.MeshAddress == "" {
 		n.MeshAddress = w.Node(n.Id).GetMeshAddress()
 	}
@@ -67,15 +67,24 @@ func (w *writer) join(n *api.Node) {
 	}
 }
 
+// removedNode returns what the cluster remembers of a removed node, or nil.
+func (v View) removedNode(id string) *api.RemovedNode {
+	for _, gone := range v.Cluster().GetRemoved() {
+		if gone.Id == id {
+			return gone
+		}
+	}
+	return nil
+}
+
 func (w *writer) removeNode(r *api.RemoveNode) error {
 	n := w.Node(r.GetId())
 	if n == nil {
-		is := func(gone *api.RemovedNode) bool { return gone.Id == r.GetId() }
-		i := slices.IndexFunc(w.Cluster().GetRemoved(), is)
-		if i < 0 || !r.AbandonVolumes {
-			return refuse(NotFound, "no node %q", r.GetId())
+		// An operator can still give up the volumes of a node that was removed earlier.
+		if gone := w.removedNode(r.GetId()); gone != nil && r.AbandonVolumes {
+			return w.abandonVolumes(gone.Id, gone.Name)
 		}
-		return w.abandonVolumes(r.Id, w.Cluster().Removed[i].Name)
+		return refuse(NotFound, "no node %q", r.GetId())
 	}
 	w.forgetVolumesOn(n.Id)
 	if r.AbandonVolumes {
@@ -84,16 +93,25 @@ func (w *writer) removeNode(r *api.RemoveNode) error {
 		}
 	}
 	w.delete(nodeTable, n)
+	w.recordRemoval(n)
+	return nil
+}
+
+// recordRemoval adds a node to the cluster's list of removed ones, and drops those that needn't be remembered any more.
+func (w *writer) recordRemoval(n *api.Node) {
 	old := w.Cluster()
 	if old == nil {
-		return nil
+		return
 	}
 	c := proto.CloneOf(old)
 	c.Removed = nil
 	for i, gone := range old.Removed {
-		recent := w.now.AsTime().Sub(gone.At.AsTime()) <= rememberRemoved ||
-			w.set >= keepsRemoved && len(old.Removed)-i < keptRemoved
-		if gone.Id != n.Id && (recent || len(w.VolumesAt(gone.Id)) > 0 || len(w.VolumesOn(gone.Id)) > 0) {
+		if gone.Id == n.Id {
+			continue
+		}
+		isRecent := w.now.AsTime().Sub(gone.At.AsTime()) <= rememberRemoved
+		isAmongNewest := w.set >= keepsRemoved && len(old.Removed)-i < keptRemoved
+		if isRecent || isAmongNewest || w.hasVolumesOnNode(gone.Id) {
 			c.Removed = append(c.Removed, gone)
 		}
 	}
@@ -103,22 +121,23 @@ func (w *writer) removeNode(r *api.RemoveNode) error {
 	}
 	c.Removed = append(c.Removed, gone)
 	w.put(clusterTable, c)
-	return nil
 }
 
+// hasVolumesOnNode reports whether the row of a volume, or a slot with a volume, still refers to a node.
+func (v View) hasVolumesOnNode(id string) bool {
+	return len(v.VolumesAt(id)) > 0 || len(v.VolumesOn(id)) > 0
+}
+
+// setNode changes the fields of a node that the command sets.
 func (w *writer) setNode(s *api.SetNode) error {
 	old := w.Node(s.GetId())
 	if old == nil {
 		return refuse(NotFound, "no node %q", s.GetId())
 	}
-	switch s.Availability {
-	case "", api.NodeActive, api.NodePause, api.NodeDrain:
-	default:
+	if !slices.Contains([]string{"", api.NodeActive, api.NodePause, api.NodeDrain}, s.Availability) {
 		return refuse(Invalid, "a node can be active, pause or drain, not %q", s.Availability)
 	}
-	switch s.Role {
-	case "", api.RoleEngine, api.RoleAgent:
-	default:
+	if !slices.Contains([]string{"", api.RoleEngine, api.RoleAgent}, s.Role) {
 		return refuse(Invalid, "a node's role is engine or agent, not %q", s.Role)
 	}
 	n := proto.CloneOf(old)
@@ -131,22 +150,16 @@ func (w *writer) setNode(s *api.SetNode) error {
 			n.AvailabilitySince = w.now
 		}
 		n.Availability = s.Availability
+		// Once a drain has --stop, it keeps that until the node is no longer drained.
 		n.DrainStops = n.Availability == api.NodeDrain && (n.DrainStops || s.DrainStops)
 	}
 	if s.Role != "" && s.Role != n.Role {
 		n.Role, n.RoleSince = s.Role, w.now
 	}
-	for k, v := range s.Labels {
-		if n.Labels == nil {
-			n.Labels = map[string]string{}
-		}
-		if n.Labels[k] = v; v == "" {
-			delete(n.Labels, k)
-		}
-	}
+	changeLabels(n, s.Labels)
 	if s.Facts != nil {
 		n.Facts = s.Facts
-		w.join(n)
+		w.joinMesh(n)
 	}
 	if s.EngineAddress != "" {
 		n.EngineAddress = s.EngineAddress
@@ -162,4 +175,18 @@ func (w *writer) setNode(s *api.SetNode) error {
 		w.put(nodeTable, n)
 	}
 	return nil
+}
+
+// changeLabels sets labels in n, a copy of a node's row. An empty value removes its label.
+func changeLabels(n *api.Node, changes map[string]string) {
+	for name, value := range changes {
+		if n.Labels == nil {
+			n.Labels = map[string]string{}
+		}
+		if value == "" {
+			delete(n.Labels, name)
+		} else {
+			n.Labels[name] = value
+		}
+	}
 }

@@ -65,6 +65,7 @@ func (v View) IsLeftBehind(t *api.Task) bool {
 	if Live(t) {
 		return true
 	}
+	// Find the slot's newest task that had a node, and see whether a newer one is waiting for a node.
 	isWaiting := false
 	for _, other := range slices.Backward(v.TasksIn(t.SlotId)) {
 		if other.NodeId != "" {

@@ -10,7 +10,7 @@ import (
 // The predicates on which decisions and reports agree. Where a package needs
 // another meaning, it starts from one of these, and a comment has the reason.
 
-// Live reports whether a task hasn't ended: it runs, or will. nil isn't live.
+// Live reports whether a task hasn't ended: it runs, or will. It is false for nil.
 func Live(t *api.Task) bool { return t != nil && !Ended(t.Status.GetState()) }
 
 // Wanted reports whether a task is live and not being stopped, so that it counts for its slot.
@@ -24,17 +24,20 @@ func Ready(t *api.Task) bool {
 
 // Serving reports whether a task is ready and not being stopped. It still is if its node is
 // unreachable: RotationOf returns whether it gets new connections.
-func Serving(t *api.Task) bool { return Ready(t) && Wanted(t) }
+func Serving(t *api.Task) bool { return ServingLevelOf(t, nil) >= ServingAsLastReported }
 
-// Declared reports whether a slot is one that its service wants: it is neither removed nor part of a surge. nil isn't.
-func Declared(slot *api.Slot) bool { return slot != nil && !slot.Removed && slot.Group == "" }
+// Declared reports whether a slot is one that its service wants: it is neither removed nor part of a surge. It is false
+// for nil.
+func Declared(slot *api.Slot) bool { return SlotRoleOf(slot) == SlotRegular }
 
 // Settled reports whether a service has no rollout that is under way, waits for an operator or has
 // failed.
 func (v View) Settled(svc *api.Service) bool {
 	r := v.Rollout(svc.RolloutId)
-	return r == nil || r.Outcome == api.OutcomeSucceeded || r.Outcome == api.OutcomeRolledBack ||
-		r.Outcome == api.OutcomeSuperseded
+	if r == nil {
+		return true
+	}
+	return r.Outcome == api.OutcomeSucceeded || r.Outcome == api.OutcomeRolledBack || r.Outcome == api.OutcomeSuperseded
 }
 
 // CompareSlots orders keys or ids of one service's slots by number, "web.2" before "web.10".
@@ -49,11 +52,25 @@ func SortSlots(slots []*api.Slot) {
 // the one before its newest rollout. After a rollback, that isn't the rollout's new version, which gets no requests.
 func (v View) Probed(svc *api.Service, before bool) string {
 	r := v.Rollout(svc.GetRolloutId())
-	if before && r != nil || r.GetPhase() == api.PhaseRollback {
+	if r != nil && (before || r.Phase == api.PhaseRollback) {
 		return r.FromVersion
 	}
 	return svc.GetVersion()
 }
 
-// ShouldMove reports whether a task should run on another node; nil should not.
+// ShouldMove reports whether a task should run on another node. It is false for nil.
 func ShouldMove(t *api.Task) bool { return t.GetMove() != "" || t.GetMovePhrase() != nil }
+
+// Ended reports whether a task in this state will never run again.
+func Ended(s api.TaskState) bool { return s >= api.TaskState_TASK_STATE_COMPLETE }
+
+// hasCompleted reports whether a task has exited successfully. It is false for nil.
+func hasCompleted(t *api.Task) bool {
+	return t.GetStatus().GetState() == api.TaskState_TASK_STATE_COMPLETE
+}
+
+// restartsAfterSuccess reports whether a service replaces a task that has completed.
+func restartsAfterSuccess(svc *api.Service) bool {
+	condition := svc.Spec.GetRestart().GetCondition()
+	return condition != api.RestartOnFailure && condition != api.RestartNone
+}

@@ -59,23 +59,10 @@ func (v View) WriteRaftSnapshot(to io.Writer) error {
 // Restore replaces all rows by those of a snapshot. After an error the state is unchanged.
 func (s *State) Restore(from io.Reader) error {
 	in := &raftSnapshotReader{r: bufio.NewReaderSize(from, 64<<10)}
-	magic := make([]byte, len(snapshotMagic))
-	if _, err := io.ReadFull(in.r, magic); err != nil || string(magic) != snapshotMagic {
-		return errors.New("not an orch snapshot")
-	}
-	header := &api.SnapshotHeader{}
-	first, err := in.record(nil)
-	if err == nil {
-		content, _ := protowire.ConsumeBytes(first)
-		err = proto.Unmarshal(content, header)
-	}
+	header, err := in.header()
 	if err != nil {
-		return fmt.Errorf("cannot read the snapshot's header: %w", err)
+		return err
 	}
-	if err := Format(header.Format).Check(); err != nil {
-		return fmt.Errorf("the snapshot has format %d: %w", header.Format, err)
-	}
-	in.sum = crc32.Checksum(append(magic, first...), castagnoli)
 	db, err := schema.Load(rows.Source{Next: in.chunk, NewDecoder: newDecoder})
 	if err != nil {
 		return fmt.Errorf("the snapshot is corrupt: %w", err)
@@ -93,9 +80,34 @@ func (s *State) Restore(from io.Reader) error {
 // raftSnapshotReader reads the records of a snapshot.
 type raftSnapshotReader struct {
 	r     *bufio.Reader
-	sum   uint32 // of the chunks so far, and of all before them
+	sum   uint32 // the checksum of the header and of the chunks so far
 	ended bool   // the empty record was read
 }
+
+// header reads the start of a snapshot, and checks that this binary can read the rest.
+func (s *raftSnapshotReader) header() (*api.SnapshotHeader, error) {
+	magic := make([]byte, len(snapshotMagic))
+	if _, err := io.ReadFull(s.r, magic); err != nil || string(magic) != snapshotMagic {
+		return nil, errors.New("not an orch snapshot")
+	}
+	record, err := s.record(nil)
+	if err != nil {
+		return nil, fmt.Errorf("cannot read the snapshot's header: %w", err)
+	}
+	content, _ := protowire.ConsumeBytes(record)
+	header := &api.SnapshotHeader{}
+	if err := proto.Unmarshal(content, header); err != nil {
+		return nil, fmt.Errorf("cannot read the snapshot's header: %w", err)
+	}
+	if err := Format(header.Format).Check(); err != nil {
+		return nil, fmt.Errorf("the snapshot has format %d: %w", header.Format, err)
+	}
+	s.sum = crc32.Checksum(append(magic, record...), castagnoli)
+	return header, nil
+}
+
+// emptyRecordSize is the size of the record that ends a snapshot, which only consists of its length.
+const emptyRecordSize = 1
 
 // chunkSize is the size from which a chunk takes no more records, in bytes.
 const chunkSize = 128 << 10
@@ -107,7 +119,7 @@ func (s *raftSnapshotReader) chunk(buf []byte) (_ []byte, err error) {
 		if buf, err = s.record(buf); err != nil {
 			return nil, err
 		}
-		s.ended = len(buf) == before+1
+		s.ended = len(buf) == before+emptyRecordSize
 	}
 	s.sum = crc32.Update(s.sum, castagnoli, buf)
 	return buf, nil
@@ -129,17 +141,18 @@ func (s *raftSnapshotReader) record(buf []byte) ([]byte, error) {
 		if err != nil {
 			return nil, noEOF(err)
 		}
-		buf, left = append(buf, part...), left-len(part)
+		buf = append(buf, part...)
+		left -= len(part)
 		_, _ = s.r.Discard(len(part)) // they are buffered
 	}
 	return buf, nil
 }
 
-// newDecoder is that of a rows.Source whose chunks are those of a raftSnapshotReader.
+// newDecoder implements rows.Source.NewDecoder for the chunks of a raftSnapshotReader.
 func newDecoder() func([]byte, func(*rows.Table, any)) error {
 	shared := interner{}
 	return func(chunk []byte, add func(*rows.Table, any)) error {
-		for len(chunk) > 1 { // else the empty record is left
+		for len(chunk) > emptyRecordSize {
 			content, n := protowire.ConsumeBytes(chunk)
 			table, row, err := readRecord(content)
 			if err != nil {

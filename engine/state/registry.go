@@ -17,7 +17,8 @@ func (v View) RegistryLogin(host, stacks string) *api.RegistryLogin {
 }
 
 func (w *writer) putRegistryLogin(login *api.RegistryLogin) error {
-	if login.GetHost() == "" || len(login.Sealed) == 0 && login.Helper == "" {
+	hasCredentials := len(login.GetSealed()) > 0 || login.GetHelper() != ""
+	if login.GetHost() == "" || !hasCredentials {
 		return refuse(Invalid, "a registry login needs a host, and a password or a helper")
 	}
 	login = proto.CloneOf(login)

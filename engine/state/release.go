@@ -11,9 +11,6 @@ import (
 	"orch/engine/state/phrase"
 )
 
-// keptReleases is how many releases of each stack are kept for rollbacks.
-const keptReleases = 10
-
 // judgesAll is the command set since which a release succeeds only once all services that it gives
 // new tasks have proven themselves. Before, one that only scaled succeeded at once.
 const judgesAll = 5
@@ -43,81 +40,39 @@ func (w *writer) putRelease(p *api.PutRelease) error {
 		}
 	}
 	r := p.GetRelease()
-	if r.GetStack() == "" || r.GetSpec().GetName() != r.GetStack() {
-		return refuse(Invalid, "a release needs a stack and its spec")
-	}
-	st := w.Stack(r.Stack)
-	if st.GetRelease() != p.BaseRelease {
-		return refuse(Stale, "stack %q is at release %d now, not %d: plan again",
-			r.Stack, st.GetRelease(), p.BaseRelease)
-	}
-	for _, s := range r.Spec.Services {
-		if p.Versions[s.Name] == "" {
-			return refuse(Invalid, "service %q comes without a version", s.Name)
-		}
-		if err := w.checkImages(r.Stack, s); err != nil {
-			return err
-		}
-	}
-	if err := w.CheckTTL(r.Spec); err != nil {
+	if err := w.checkRelease(p); err != nil {
 		return err
 	}
+
+	st := w.Stack(r.Stack)
+	isNewStack := st == nil
 	if st.GetRemoved() {
+		// The stack is deployed again before its removal has ended. It loses the same volumes as it would have then.
 		w.trashPreviewVolumes(st)
 		w.discardVolumes(r.Stack)
 	}
-	isNew := st == nil
-	if isNew {
-		st = &api.Stack{Name: r.Stack, CreatedAt: w.now, Stopped: p.KeepStopped && w.set >= CreatesStopped}
-	} else {
-		st = proto.CloneOf(st)
-	}
-	if st.Removed && w.set >= renewsStacks {
-		st.CreatedAt = w.now
-	}
-	st.Release++
-	w.renew(st, r.Spec)
+	st = w.stackWithRelease(st, p)
 	w.reclaimBackups(st)
 	w.putVolumeNames(r.Stack, p.VolumeNames)
-	w.release = st.Release
-	r = shallowRelease(r)
-	r.Number, r.CreatedAt, r.Phase = st.Release, w.now, api.PhaseForward
-	r.Outcome, r.Reason, r.ReasonPhrase, r.EndedAt, r.Steps = "", "", nil, nil, nil
+
+	r = w.newRelease(r, st.Release)
+	w.release = r.Number
 	if err := w.putNetworks(r); err != nil {
 		return err
 	}
 	if b := p.Bundle; b.GetHash() != "" && w.Bundle(b.Hash) == nil {
 		w.put(bundleTable, b)
 	}
-	w.setOwnSecretDeadlines(r.Stack, nil)
-	for _, s := range p.Secrets {
-		if s.GetReplaces() != "" {
-			s = proto.CloneOf(s)
-			s.ReleasedIn, s.Release = r.Stack, r.Number
-		}
-		if err := w.putSecret(s); err != nil {
-			return err
-		}
-	}
-	if err := w.checkOwnSecrets(r); err != nil {
+	if err := w.putReleaseSecrets(r, p.Secrets); err != nil {
 		return err
 	}
-	if isNew {
+	if isNewStack {
 		if err := w.checkKeptSecrets(r); err != nil {
 			return err
 		}
 	}
-	queued, mayWait := false, !st.Stopped && !st.Removed && !TakesDataBack(r) && r.Pace == ""
-	for _, other := range w.Releases(r.Stack) {
-		switch {
-		case other.Outcome != "":
-		case mayWait && other.Phase != api.PhaseQueued && w.queuesOthers(other):
-			queued = true
-		default:
-			w.endRelease(other, api.OutcomeSuperseded, phrase.NewerRelease)
-		}
-	}
-	if queued {
+
+	if mustWait := w.supersedeReleases(st, r); mustWait {
 		r.Phase = api.PhaseQueued
 		w.put(stackTable, st)
 		w.put(releaseTable, r)
@@ -130,11 +85,90 @@ func (w *writer) putRelease(p *api.PutRelease) error {
 	return nil
 }
 
+// checkRelease refuses a release that is incomplete, or doesn't fit the stack as it is now.
+func (w *writer) checkRelease(p *api.PutRelease) error {
+	r := p.GetRelease()
+	if r.GetStack() == "" || r.GetSpec().GetName() != r.GetStack() {
+		return refuse(Invalid, "a release needs a stack and its spec")
+	}
+	if newest := w.Stack(r.Stack).GetRelease(); newest != p.BaseRelease {
+		return refuse(Stale, "stack %q is at release %d now, not %d: plan again", r.Stack, newest, p.BaseRelease)
+	}
+	for _, s := range r.Spec.Services {
+		if p.Versions[s.Name] == "" {
+			return refuse(Invalid, "service %q comes without a version", s.Name)
+		}
+		if err := w.checkImages(r.Stack, s); err != nil {
+			return err
+		}
+	}
+	return w.CheckTTL(r.Spec)
+}
+
+// stackWithRelease returns a copy of a stack's row with the number and the ttl of a new release. old is nil for a new
+// stack.
+func (w *writer) stackWithRelease(old *api.Stack, p *api.PutRelease) *api.Stack {
+	st := proto.CloneOf(old)
+	if old == nil {
+		st = &api.Stack{Name: p.Release.Stack, CreatedAt: w.now, Stopped: p.KeepStopped && w.set >= CreatesStopped}
+	}
+	if st.Removed && w.set >= renewsStacks {
+		st.CreatedAt = w.now
+	}
+	st.Release++
+	w.renewTTL(st, p.Release.Spec)
+	return st
+}
+
+// newRelease returns the row for a proposed release, without any progress that the proposal may claim.
+func (w *writer) newRelease(proposed *api.Release, number uint64) *api.Release {
+	r := shallowRelease(proposed)
+	r.Number = number
+	r.CreatedAt = w.now
+	r.Phase = api.PhaseForward
+	r.Outcome, r.EndedAt = "", nil
+	r.Reason, r.ReasonPhrase = "", nil
+	r.Steps = nil
+	return r
+}
+
+// putReleaseSecrets stores the values that come with a release, and checks that the stack's own values still exist.
+func (w *writer) putReleaseSecrets(r *api.Release, values []*api.SecretValue) error {
+	w.setOwnSecretDeadlines(r.Stack, nil) // they only expire while the stack is gone
+	for _, value := range values {
+		if value.GetReplaces() != "" { // a rotation, which returnSecrets undoes if the release is rolled back
+			value = proto.CloneOf(value)
+			value.ReleasedIn, value.Release = r.Stack, r.Number
+		}
+		if err := w.putSecret(value); err != nil {
+			return err
+		}
+	}
+	return w.checkOwnSecrets(r)
+}
+
+// supersedeReleases ends the open releases of a stack in favor of r, except for one in progress that r has to wait for.
+func (w *writer) supersedeReleases(st *api.Stack, r *api.Release) (mustWait bool) {
+	isRollback := TakesDataBack(r) || r.Pace != "" // a rollback overtakes everything
+	mayWait := !st.Stopped && !st.Removed && !isRollback
+	for _, other := range w.Releases(r.Stack) {
+		if other.Outcome != "" {
+			continue
+		}
+		if mayWait && other.Phase != api.PhaseQueued && w.queuesOthers(other) {
+			mustWait = true
+		} else {
+			w.endRelease(other, api.OutcomeSuperseded, phrase.NewerRelease)
+		}
+	}
+	return mustWait
+}
+
 // queuesOthers reports whether newer releases are queued until r has ended.
 func (w *writer) queuesOthers(r *api.Release) bool {
 	return slices.ContainsFunc(w.ServicesOf(r.Stack), func(s *api.Service) bool {
-		ro := w.Rollout(s.RolloutId)
-		return ro != nil && ro.Outcome == "" && ro.Policy.GetSupersede() == api.SupersedeQueue
+		rollout := w.Rollout(s.RolloutId)
+		return rollout != nil && rollout.Outcome == "" && rollout.Policy.GetSupersede() == api.SupersedeQueue
 	})
 }
 
@@ -142,16 +176,39 @@ func (w *writer) queuesOthers(r *api.Release) bool {
 // that don't depend on others. versions maps the names of services to their versions. A stopped
 // stack starts, unless keepStopped is set.
 func (w *writer) beginRelease(st *api.Stack, r *api.Release, versions map[string]string, keepStopped bool) {
-	stopped := st.Stopped
-	st.Stopped, st.Removed = stopped && keepStopped && !st.Removed, false
+	wasStopped := st.Stopped
+	if !keepStopped || st.Removed {
+		st.Stopped = false
+	}
+	st.Removed = false
 	if TakesDataBack(r) {
 		st.StableRelease = r.Number // the code of no other release fits the data
 	}
 	w.put(stackTable, st)
 	w.declareWebhooks(r.Stack, r.Spec)
-	declared := map[string]bool{}
+
+	w.declareServices(r, versions, wasStopped)
+	w.addRemovalSteps(r, wasStopped)
+	if TakesDataBack(r) {
+		w.stopOutgoing(r)
+	}
+	orderSteps(r)
+	w.proveImagesFirst(r)
+	w.beginFirstSteps(r)
+	w.put(releaseTable, r)
+	hasWork := slices.ContainsFunc(r.Steps, func(s *api.ReleaseStep) bool { return s.State != api.StepDone })
+	if !hasWork {
+		w.endRelease(r, api.OutcomeSucceeded, nil)
+	}
+
+	w.noteHandOvers(r.Stack)
+	w.forgetNetworks(r)
+	w.forgetReleases(r.Stack)
+}
+
+// declareServices updates the services that a release declares, and adds a step for each one that needs it.
+func (w *writer) declareServices(r *api.Release, versions map[string]string, stopped bool) {
 	for _, s := range r.Spec.Services {
-		declared[s.Name] = true
 		action := w.putService(r, s, versions[s.Name], stopped)
 		if s.Mode == api.ModeJob && PaceOf(r, s.Name) != "" {
 			action = w.rollBackJob(r, s.Name, action)
@@ -160,25 +217,33 @@ func (w *writer) beginRelease(st *api.Stack, r *api.Release, versions map[string
 			r.Steps = append(r.Steps, &api.ReleaseStep{Service: s.Name, Action: action})
 		}
 	}
+}
+
+// addRemovalSteps adds a step for each service that a release no longer declares.
+func (w *writer) addRemovalSteps(r *api.Release, stopped bool) {
+	declared := map[string]bool{}
+	for _, s := range r.Spec.Services {
+		declared[s.Name] = true
+	}
 	for _, old := range w.ServicesOf(r.Stack) {
 		if declared[old.Name] || old.Removed {
 			continue
 		}
 		step := &api.ReleaseStep{Service: old.Name, Action: api.ActionRemove}
-		if stopped || TakesDataBack(r) || inTheWay(old.Spec, r.Spec, w.set >= judgesAll) ||
-			w.set >= RecordsVolumes && takesFolder(old.Spec, r.Spec) {
+		// Services are usually removed last. There is no need to wait if nothing runs, and no way to wait if the
+		// service's data is being replaced, or another service needs what it holds.
+		if stopped || TakesDataBack(r) || w.isInTheWay(old.Spec, r.Spec) {
 			step.State = api.StepDone
 			w.removeService(old)
 		}
 		r.Steps = append(r.Steps, step)
 	}
-	if TakesDataBack(r) {
-		w.stopOutgoing(r)
-	}
-	order(r)
-	w.proveImagesFirst(r)
+}
+
+// beginFirstSteps begins the steps of a new release that needn't wait for others.
+func (w *writer) beginFirstSteps(r *api.Release) {
 	for _, step := range r.Steps {
-		if step.Action == api.ActionChange {
+		if step.Action == api.ActionChange { // putService has already made the change
 			step.State = api.StepDone
 		}
 	}
@@ -190,13 +255,6 @@ func (w *writer) beginRelease(st *api.Stack, r *api.Release, versions map[string
 			w.removeService(w.Service(spec.ServiceID(r.Stack, step.Service)))
 		}
 	}
-	w.put(releaseTable, r)
-	if !slices.ContainsFunc(r.Steps, func(s *api.ReleaseStep) bool { return s.State != api.StepDone }) {
-		w.endRelease(r, api.OutcomeSucceeded, nil)
-	}
-	w.noteHandOvers(r.Stack)
-	w.forgetNetworks(r)
-	w.forgetReleases(r.Stack)
 }
 
 func (w *writer) removeService(old *api.Service) {
@@ -204,84 +262,4 @@ func (w *writer) removeService(old *api.Service) {
 	svc := shallowService(old)
 	svc.Removed, svc.UpdatedAt = true, w.now
 	w.put(serviceTable, svc)
-}
-
-// forgetVersions deletes the versions that no slot, task or rollback refers to.
-func (w *writer) forgetVersions(svc *api.Service) {
-	used := map[string]bool{svc.Version: true, svc.StableVersion: true}
-	if r := w.Rollout(svc.RolloutId); r != nil {
-		used[r.FromVersion], used[r.ToVersion] = true, true
-	}
-	for _, s := range w.SlotsOf(svc.Id) {
-		used[s.Version] = true
-	}
-	for _, t := range append(w.TasksOf(svc.Id), w.ConsolesOf(svc.Id)...) {
-		used[t.Version] = true
-	}
-	for _, v := range w.versionsOf(svc.Id) {
-		if !used[v.Hash] {
-			w.delete(versionTable, v)
-		}
-	}
-}
-
-// forgetReleases deletes the oldest releases, except those that a service still runs or could be
-// rolled back to, and then unreferenced bundles.
-func (w *writer) forgetReleases(stack string) {
-	needed := map[uint64]bool{w.Stack(stack).GetStableRelease(): true}
-	for _, s := range w.ServicesOf(stack) {
-		needed[s.Release], needed[s.StableRelease], needed[w.Rollout(s.RolloutId).GetRelease()] = true, true, true
-		needed[w.Rollout(s.RolloutId).GetFromRelease()] = true
-		for _, number := range w.releasesInUse(s) {
-			needed[number] = true
-		}
-	}
-	all := w.Releases(stack)
-	for i, r := range all {
-		if len(all)-i > keptReleases && !needed[r.Number] {
-			w.markSecretsOfVolumes(r)
-			w.delete(releaseTable, r)
-		}
-	}
-	w.forgetBundles()
-}
-
-func (w *writer) forgetBundles() {
-	used := map[string]bool{}
-	for _, st := range w.Stacks() {
-		for _, r := range w.Releases(st.Name) {
-			used[r.BundleHash] = true
-		}
-	}
-	for _, s := range w.Services() {
-		used[w.Rollout(s.RolloutId).GetBundleHash()] = true
-	}
-	for _, b := range w.bundles() {
-		if !used[b.Hash] {
-			w.delete(bundleTable, b)
-		}
-	}
-}
-
-// shallowRelease copies a release's own fields and its list of steps.
-func shallowRelease(r *api.Release) *api.Release {
-	return &api.Release{
-		Stack: r.Stack, Number: r.Number, BundleHash: r.BundleHash, ParamsJson: r.ParamsJson, Spec: r.Spec,
-		Cause: r.Cause, By: r.By, CreatedAt: r.CreatedAt, Phase: r.Phase, Outcome: r.Outcome, Reason: r.Reason,
-		EndedAt: r.EndedAt, Steps: slices.Clone(r.Steps), Repeats: r.Repeats, Origins: r.Origins,
-		CausePhrase: r.CausePhrase, ReasonPhrase: r.ReasonPhrase, ConfinedTo: r.ConfinedTo,
-		Source: r.Source, Pace: r.Pace,
-	}
-}
-
-// shallowService copies a service's own fields; specs are shared, as nobody changes them.
-func shallowService(s *api.Service) *api.Service {
-	return &api.Service{
-		Id: s.Id, Stack: s.Stack, Name: s.Name, Spec: s.Spec, Version: s.Version,
-		Release: s.Release, StableSpec: s.StableSpec, StableVersion: s.StableVersion,
-		RolloutId: s.RolloutId, Removed: s.Removed, CreatedAt: s.CreatedAt, UpdatedAt: s.UpdatedAt,
-		Run: s.Run, StableRelease: s.StableRelease, Addresses: s.Addresses, DeclaredRun: s.DeclaredRun,
-		EndedRuns: s.EndedRuns, Alerts: s.Alerts, ScheduleChangedAt: s.ScheduleChangedAt, Scale: s.Scale,
-		Tolerated: s.Tolerated, NamedSince: s.NamedSince, Roles: s.Roles,
-	}
 }

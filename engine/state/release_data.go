@@ -10,7 +10,8 @@ import (
 // A rollback that takes data back has no rollouts, which would run two versions on the same data. Its entry switches
 // the rows and the slots, and stops the tasks that belong to the other data.
 
-// TakesDataBack reports whether a release is such a rollback, or a rename that replaces a volume in use. nil isn't.
+// TakesDataBack reports whether a release is such a rollback, or a rename that replaces a volume in use. It is false
+// for nil.
 func TakesDataBack(r *api.Release) bool {
 	code := r.GetCausePhrase().GetCode()
 	return code == phrase.RollbackData(0).Code || code == phrase.ReplaceVolume("", "").Code
@@ -18,20 +19,25 @@ func TakesDataBack(r *api.Release) bool {
 
 // IsOutgoing reports whether a task has to end before those of a release that takes data back may start.
 func (v View) IsOutgoing(t *api.Task) bool {
+	if !Live(t) {
+		return false
+	}
 	svc := v.Service(t.ServiceId)
-	return Live(t) && (svc.Removed || t.Version != svc.Version || v.Mismatch(t) != "")
+	return svc.Removed || t.Version != svc.Version || v.Mismatch(t) != ""
 }
 
 // switchService gives a service its version at once, if a release that takes data back changes the version or the data
 // of any of its tasks, and reports whether it did. That version is its stable one from now on: the other one must not
 // come back by itself.
 func (w *writer) switchService(r *api.Release, old *api.Service, s *api.ServiceSpec, version string) bool {
-	if !TakesDataBack(r) || old == nil || s.Mode == api.ModeJob ||
-		old.Version == version && w.Settled(old) && !slices.ContainsFunc(w.TasksOf(old.Id), w.IsOutgoing) {
+	if !TakesDataBack(r) || old == nil || s.Mode == api.ModeJob {
 		return false
 	}
+	if old.Version == version && w.Settled(old) && !slices.ContainsFunc(w.TasksOf(old.Id), w.IsOutgoing) {
+		return false // neither its version nor its data changes
+	}
 	w.endRollout(old, api.OutcomeSuperseded, phrase.NewerRelease)
-	w.createService(r, old, s, version, true)
+	w.createService(r, old, s, version, stableAtOnce)
 	return true
 }
 

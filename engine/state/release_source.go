@@ -1,7 +1,6 @@
 package state
 
 import (
-	"cmp"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -42,14 +41,19 @@ func OwnSource(r *api.Release) *api.Source {
 // may declare that version, and the newest one that succeeded has the last word.
 func (v View) VersionSource(stack, service, version string, before uint64) (source *api.Source) {
 	for _, r := range slices.Backward(v.Releases(stack)) {
+		if r.Number >= before || r.Source == nil {
+			continue
+		}
 		s := spec.Find(r.Spec.GetServices(), service)
-		if r.Number >= before || r.Source == nil || s == nil || spec.Version(s.Task) != version {
+		if s == nil || spec.Version(s.Task) != version {
 			continue
 		}
 		if r.Outcome == api.OutcomeSucceeded {
 			return spec.ServiceSource(r.Source, service)
 		}
-		source = cmp.Or(source, spec.ServiceSource(r.Source, service))
+		if source == nil { // the newest one counts if none has succeeded
+			source = spec.ServiceSource(r.Source, service)
+		}
 	}
 	return source
 }

@@ -34,15 +34,15 @@ func (v View) MinAvailable(svc *api.Service, n int) int {
 // Peers returns the ids of a service's declared slots other than except: those that serve, and those that should but
 // don't. A slot whose tasks an operation on volumes is about to stop doesn't serve.
 func (v View) Peers(service string, except []string) (serving, out []string) {
-	serves := func(t *api.Task) bool {
-		return Serving(t) && !t.Unreachable && v.Node(t.NodeId).GetStatus() == api.NodeUp
-	}
 	for slot, tasks := range v.SlotTasks(service) {
+		if !Declared(slot) || slices.Contains(except, slot.Id) {
+			continue
+		}
+		serves := StandingOf(slot, tasks, v.Node).Serving == ServingOnUpNode
 		switch {
-		case !Declared(slot), slices.Contains(except, slot.Id):
-		case slices.ContainsFunc(tasks, serves) && !v.MovedRow(slot.Id).GetOperation().Halts():
+		case serves && !v.MovedRow(slot.Id).GetOperation().Halts():
 			serving = append(serving, slot.Id)
-		case Latest(tasks).GetStatus().GetState() != api.TaskState_TASK_STATE_COMPLETE:
+		case !hasCompleted(Latest(tasks)): // a slot that has done its work isn't missing
 			out = append(out, slot.Id)
 		}
 	}
@@ -74,10 +74,21 @@ func (v View) HasReadyPeer(row *api.Volume) bool {
 // a node that is up. That one needn't be ready, which it isn't during a failover or while the stack is stopped.
 func (v View) CanRefill(row *api.Volume) bool {
 	declared := v.replicaSpec(row)
-	isUnfilled := func(slot string) bool { return v.Slot(slot).GetAbandoned() != "" }
-	return declared != nil && slices.ContainsFunc(v.VolumesOf(row.Stack()), func(peer *api.Volume) bool {
-		return peer.Key() != row.Key() && v.replicaSpec(peer) == declared && peer.Exists && !peer.Missing &&
-			!peer.Outdated && v.Node(peer.NodeId).GetStatus() == api.NodeUp && len(v.VolumeUsers(peer)) > 0 &&
-			!slices.ContainsFunc(peer.Slots, isUnfilled)
+	if declared == nil {
+		return false
+	}
+	return slices.ContainsFunc(v.VolumesOf(row.Stack()), func(peer *api.Volume) bool {
+		isPeer := peer.Key() != row.Key() && v.replicaSpec(peer) == declared
+		return isPeer && v.canFillPeers(peer)
 	})
+}
+
+// canFillPeers reports whether a replica has its service's data, is on a node that is up, and is in use.
+func (v View) canFillPeers(row *api.Volume) bool {
+	if !isIntact(row) || v.Node(row.NodeId).GetStatus() != api.NodeUp {
+		return false
+	}
+	// A slot whose volume was abandoned has started empty, and lacks the data itself until its task is ready.
+	isBeingRefilled := func(slot string) bool { return v.Slot(slot).GetAbandoned() != "" }
+	return len(v.VolumeUsers(row)) > 0 && !slices.ContainsFunc(row.Slots, isBeingRefilled)
 }

@@ -27,19 +27,22 @@ func keepsCounts(r *api.Release) bool { return phrase.CauseOf(r).GetCode() == ph
 
 // NeedsRetry reports whether deploying a stack's playbook again would give a service a new attempt.
 func (v View) NeedsRetry(stack string) bool {
-	for _, svc := range v.ServicesOf(stack) {
-		switch {
-		case svc.Removed:
-		case svc.Spec.Mode == api.ModeJob:
-			if HasFailedRun(svc) {
-				return true
-			}
-		default:
-			for slot, tasks := range v.SlotTasks(svc.Id) {
-				if t := Latest(tasks); !slot.Removed && (isFailing(t) || isOverdue(t) || hasFailed(t)) {
-					return true
-				}
-			}
+	return slices.ContainsFunc(v.ServicesOf(stack), v.serviceNeedsRetry)
+}
+
+func (v View) serviceNeedsRetry(svc *api.Service) bool {
+	if svc.Removed {
+		return false
+	}
+	if svc.Spec.Mode == api.ModeJob {
+		return HasFailedRun(svc)
+	}
+	for slot, tasks := range v.SlotTasks(svc.Id) {
+		if slot.Removed {
+			continue
+		}
+		if t := Latest(tasks); isFailing(t) || isOverdue(t) || hasFailed(t) {
+			return true
 		}
 	}
 	return false
@@ -62,38 +65,26 @@ func hasFailed(t *api.Task) bool {
 
 // HasFailedRun reports whether a job that releases start has run its version without success.
 func HasFailedRun(job *api.Service) bool {
-	run, policy := DeclaredRun(job), job.Spec.GetJob()
-	return policy.GetSchedule() == "" && !policy.GetOnDemand() && run.GetVersion() == job.Version &&
-		(run.GetOutcome() == api.OutcomeFailed || run.GetOutcome() == api.OutcomeCancelled)
+	run := DeclaredRun(job)
+	if !isStartedByReleases(job.Spec.GetJob()) || run.GetVersion() != job.Version {
+		return false
+	}
+	return run.GetOutcome() == api.OutcomeFailed || run.GetOutcome() == api.OutcomeCancelled
 }
 
 // retryTasks makes a service's next attempts count from r: it ends back-offs, and resets counts of failures and the
-// timeouts of dependencies. Only a playbook also starts slots again that their restart policy has given up, so that
-// scaling one service doesn't repeat another one's work.
+// timeouts of dependencies.
 func (w *writer) retryTasks(r *api.Release, svc *api.Service) {
 	if w.set < retriesFailures {
 		return
 	}
-	policy := svc.Spec.Restart
-	mayRestart := svc.Spec.Mode != api.ModeJob &&
-		(isFromPlaybook(r) || policy.GetCondition() != api.RestartNone && policy.GetMaxAttempts() == 0)
-	var changed []*api.Task
+	mayRestart := restartsFailedSlots(r, svc)
+	var changed []*api.Task // the transaction must not write while SlotTasks iterates
 	for _, tasks := range w.SlotTasks(svc.Id) {
-		switch latest := latestIn(w.set, tasks); {
-		case mayRestart && hasFailed(latest):
-			for _, old := range slices.DeleteFunc(slices.Clone(tasks), Live) {
-				t := shallow(old)
-				t.Retried = true
-				changed = append(changed, t)
-			}
-		case !Wanted(latest):
-		case latest.NodeId == "" && (latest.Failures > 0 || latest.Wait.GetDeadline() != nil):
-			t := shallow(latest)
-			t.Failures, t.FailingSince, t.NotBefore, t.Wait = 0, nil, w.now, nil
-			changed = append(changed, t)
-		case latest.Failures > 0:
-			t := shallow(latest)
-			t.Failures, t.FailingSince = 0, nil
+		latest := latestIn(w.set, tasks)
+		if mayRestart && hasFailed(latest) {
+			changed = append(changed, markedAsRetried(tasks)...)
+		} else if t := w.withoutBackOff(latest); t != nil {
 			changed = append(changed, t)
 		}
 	}
@@ -102,15 +93,61 @@ func (w *writer) retryTasks(r *api.Release, svc *api.Service) {
 	}
 }
 
+// restartsFailedSlots reports whether a release gives a new attempt to the slots of a service whose tasks have failed.
+func restartsFailedSlots(r *api.Release, svc *api.Service) bool {
+	if svc.Spec.Mode == api.ModeJob {
+		return false // see retriesRun
+	}
+	// Only a playbook overrides a restart policy that gives up, so that scaling one service doesn't repeat another
+	// one's work.
+	policy := svc.Spec.Restart
+	neverGivesUp := policy.GetCondition() != api.RestartNone && policy.GetMaxAttempts() == 0
+	return neverGivesUp || isFromPlaybook(r)
+}
+
+// markedAsRetried returns copies of the tasks that have ended, which no longer count for the restart policy.
+func markedAsRetried(tasks []*api.Task) (ended []*api.Task) {
+	for _, t := range tasks {
+		if !Live(t) {
+			t = shallowTask(t)
+			t.Retried = true
+			ended = append(ended, t)
+		}
+	}
+	return ended
+}
+
+// withoutBackOff returns a copy of a wanted task without its count of failures and, if it has no node yet, without its
+// delay and its wait. It returns nil if there is nothing to reset.
+func (w *writer) withoutBackOff(old *api.Task) *api.Task {
+	if !Wanted(old) {
+		return nil
+	}
+	waitsWithTimeout := old.NodeId == "" && old.Wait.GetDeadline() != nil
+	if old.Failures == 0 && !waitsWithTimeout {
+		return nil
+	}
+	t := shallowTask(old)
+	t.Failures, t.FailingSince = 0, nil
+	if t.NodeId == "" {
+		t.NotBefore, t.Wait = w.now, nil
+	}
+	return t
+}
+
 // retriesRun reports whether r runs a job again that has failed.
 func (w *writer) retriesRun(r *api.Release, job *api.Service) bool {
-	return w.set >= retriesFailures && isFromPlaybook(r) && job.GetSpec().GetMode() == api.ModeJob && HasFailedRun(job)
+	if w.set < retriesFailures || !isFromPlaybook(r) {
+		return false
+	}
+	return job.GetSpec().GetMode() == api.ModeJob && HasFailedRun(job)
 }
 
 // setRunVersion sets the version that a job's declared run counts for. With none, the job runs again.
 func setRunVersion(job *api.Service, version string) {
 	run := proto.CloneOf(DeclaredRun(job))
-	if run.Version = version; job.Run.Trigger == api.TriggerOperator {
+	run.Version = version
+	if job.Run.Trigger == api.TriggerOperator {
 		job.DeclaredRun = run
 	} else {
 		job.Run = run

@@ -9,23 +9,30 @@ import (
 // reports whether a release has succeeded with it. A new revision counts from when its step of the release starts, and
 // no longer once that has failed.
 func (v View) Revision(svc *api.Service, version string) (r *api.Revision, proven bool) {
-	if version == svc.GetVersion() {
-		if r = spec.Revision(svc.GetSpec().GetTask()); r == nil {
-			return nil, true
+	isStable := version == svc.GetStableVersion()
+	if version != svc.GetVersion() { // such as the old tasks during a rollout
+		if isStable {
+			return spec.Revision(svc.GetStableSpec().GetTask()), true
 		}
+		return spec.Revision(v.Version(svc.GetId(), version).GetTask()), false
 	}
-	switch {
-	case version == svc.GetStableVersion():
-		stable := spec.Revision(svc.GetStableSpec().GetTask())
-		if r == nil || r.Id == stable.GetId() {
-			return stable, true
-		}
-		if is := Step(v.Release(svc.Stack, svc.Release), svc.Name).GetState(); is != api.StepBegun &&
-			is != api.StepDone {
-			return stable, true
-		}
-	case r == nil:
-		r = spec.Revision(v.Version(svc.GetId(), version).GetTask())
+
+	declared := spec.Revision(svc.GetSpec().GetTask())
+	if declared == nil {
+		return nil, true
 	}
-	return r, false
+	if !isStable {
+		return declared, false // a new version starts with its own files
+	}
+	stable := spec.Revision(svc.GetStableSpec().GetTask())
+	if declared.Id == stable.GetId() {
+		return stable, true
+	}
+
+	// A release has changed only the files, which the running tasks reload during its step.
+	step := Step(v.Release(svc.Stack, svc.Release), svc.Name)
+	if step.GetState() == api.StepBegun || step.GetState() == api.StepDone {
+		return declared, false
+	}
+	return stable, true
 }

@@ -9,6 +9,9 @@ import (
 	"orch/engine/spec"
 )
 
+// A role, such as the primary of a database, is held by the tasks that pass its check. It has its own virtual
+// addresses, which lead to those tasks.
+
 // Roles returns the roles that a task holds, sorted: those whose checks pass, whether or not it is ready. A task that
 // is unreachable or being stopped holds none.
 func Roles(t *api.Task) []string {
@@ -21,7 +24,12 @@ func Roles(t *api.Task) []string {
 // RoleHolders returns the tasks of a service that hold a role, starting with the one that got it last. If the role
 // is single, only that one gets its traffic.
 func (v View) RoleHolders(service, role string) []*api.Task {
-	all := slices.DeleteFunc(v.TasksOf(service), func(t *api.Task) bool { return !slices.Contains(Roles(t), role) })
+	var all []*api.Task
+	for _, t := range v.TasksOf(service) {
+		if slices.Contains(Roles(t), role) {
+			all = append(all, t)
+		}
+	}
 	slices.SortStableFunc(all, func(a, b *api.Task) int { return cmp.Compare(b.RoleSince[role], a.RoleSince[role]) })
 	return all
 }
@@ -42,47 +50,60 @@ func (v View) changesRoles(old, t *api.Task) bool {
 	if !maps.Equal(old.GetRoleSince(), t.RoleSince) {
 		return true
 	}
-	differs := Wanted(old) != Wanted(t) || old.GetUnreachable() != t.Unreachable
-	return differs && old.GetEpoch() > 0 && partOf(old).listed &&
-		len(v.Version(t.ServiceId, t.Version).GetTask().GetRoles()) > 0
+	// A task that is being stopped or is unreachable holds no roles, whatever it has reported.
+	if Wanted(old) == Wanted(t) && old.GetUnreachable() == t.Unreachable {
+		return false
+	}
+	wasListed := old.GetEpoch() > 0 && endpointOf(old).listed
+	return wasListed && len(v.Version(t.ServiceId, t.Version).GetTask().GetRoles()) > 0
 }
 
 // serviceRoles returns the roles of a service's versions, each with a virtual address in the networks of those
 // versions.
 func (w *writer) serviceRoles(svc *api.Service) []*api.ServiceRole {
-	byName, given := map[string]*api.ServiceRole{}, map[string]bool{}
-	for network, a := range svc.Addresses {
-		given[addressKey(network, a)] = true
+	allocated := map[string]bool{}
+	for network, address := range svc.Addresses {
+		allocated[addressKey(network, address)] = true
 	}
-	before := map[string]map[string]string{}
-	for _, r := range svc.Roles {
-		before[r.Name] = r.Addresses
+	formerAddresses := map[string]map[string]string{} // by role
+	for _, role := range svc.Roles {
+		formerAddresses[role.Name] = role.Addresses
 	}
-	for _, v := range w.versionsOf(svc.Id) {
-		for _, declared := range v.Task.GetRoles() {
-			r := byName[declared.Name]
-			if r == nil {
-				r = &api.ServiceRole{Name: declared.Name, Addresses: map[string]string{}}
-				maps.Copy(r.Addresses, before[r.Name])
-				byName[r.Name] = r
+	roles := map[string]*api.ServiceRole{}
+	for _, version := range w.versionsOf(svc.Id) {
+		for _, declared := range version.Task.GetRoles() {
+			role := roles[declared.Name]
+			if role == nil {
+				role = &api.ServiceRole{Name: declared.Name, Addresses: map[string]string{}}
+				maps.Copy(role.Addresses, formerAddresses[role.Name])
+				roles[role.Name] = role
 			}
-			for _, network := range v.Task.Networks {
-				if r.Addresses[network] != "" {
-					continue
-				}
-				// The row isn't written yet, so a network that is full offers its last address again.
-				if a := w.address(NetworkID(svc.Stack, network)); a != "" && !given[addressKey(network, a)] {
-					r.Addresses[network], given[addressKey(network, a)] = a, true
-				}
-			}
+			w.addRoleAddresses(role, svc.Stack, version.Task.Networks, allocated)
 		}
 	}
-	inOrder := func(a, b *api.ServiceRole) int { return cmp.Compare(a.Name, b.Name) }
-	return slices.SortedFunc(maps.Values(byName), inOrder)
+	byName := func(a, b *api.ServiceRole) int { return cmp.Compare(a.Name, b.Name) }
+	return slices.SortedFunc(maps.Values(roles), byName)
 }
 
-// ServedRoles returns the roles of a service that have a name, as its spec declares them. A role that the spec has
-// dropped stays until that spec is stable. After that, its addresses are only reserved for a rollback.
+// addRoleAddresses gives a role an address in each of the networks where it has none. allocated collects the addresses
+// of its service, by addressKey.
+func (w *writer) addRoleAddresses(role *api.ServiceRole, stack string, networks []string, allocated map[string]bool) {
+	for _, network := range networks {
+		if role.Addresses[network] != "" {
+			continue
+		}
+		address := w.allocateAddress(NetworkID(stack, network))
+		key := addressKey(network, address)
+		// The service's row isn't written yet, so a network that is full offers its last address again.
+		if address != "" && !allocated[key] {
+			role.Addresses[network] = address
+			allocated[key] = true
+		}
+	}
+}
+
+// ServedRoles returns the roles of a service that clients can connect to, as its spec declares them. A role that the
+// spec has dropped stays until that spec is stable. After that, its addresses are only reserved for a rollback.
 func ServedRoles(svc *api.Service) (all []*api.ServiceRole) {
 	for _, r := range svc.GetRoles() {
 		declared := cmp.Or(spec.FindRole(svc.Spec.GetTask(), r.Name), spec.FindRole(svc.StableSpec.GetTask(), r.Name))

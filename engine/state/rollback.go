@@ -1,7 +1,6 @@
 package state
 
 import (
-	"cmp"
 	"slices"
 
 	"orch/engine/api"
@@ -17,18 +16,21 @@ const PacesRollbacks = 12
 // PaceOf returns the pace at which a release rolls a service back, or "" if it doesn't. r may be nil.
 func PaceOf(r *api.Release, service string) string {
 	if len(r.GetOrigins()) > 0 && r.Origins[service] == 0 {
-		return ""
+		return "" // it only rolls back other services
 	}
 	return r.GetPace()
 }
 
 func skipsStrategy(pace string) bool { return pace == api.PacePolicy || pace == api.PaceNow }
 
-// SkipsTurn reports whether a service goes back without waiting for jobs and for the updates of others. Beside the
-// rollback of a single service, those were in progress before. r may be nil.
+// SkipsTurn reports whether a service goes back without waiting for jobs and for the updates of others. r may be nil.
 func SkipsTurn(r *api.Release, service string) bool {
 	pace := PaceOf(r, service)
-	return pace == api.PaceNow || pace != "" && len(r.Origins) > 0
+	if pace == "" {
+		return false
+	}
+	// If only single services are rolled back, the other steps are updates that were already in progress.
+	return pace == api.PaceNow || len(r.Origins) > 0
 }
 
 // OnFailure returns what a release does when a step fails. Undoing a rollback would bring the bad release back.
@@ -39,7 +41,8 @@ func OnFailure(r *api.Release) string {
 	return r.Spec.OnFailure
 }
 
-// IsGoingBack reports whether the engine itself returns a rollout's service to a version that it has had. nil isn't.
+// IsGoingBack reports whether the engine itself returns a rollout's service to a version that it has had. It is false
+// for nil.
 func IsGoingBack(r *api.Rollout) bool { return r.GetPlain() || r.GetPhase() == api.PhaseRollback }
 
 // IsRushingBack reports whether a rollout is in progress, and starts all tasks of an earlier version at once.
@@ -53,45 +56,77 @@ func RollbackPolicy(s *api.ServiceSpec) *api.RolloutPolicy {
 	return &api.RolloutPolicy{Parallelism: s.GetUpdate().GetParallelism(), Order: s.GetUpdate().GetOrder()}
 }
 
+// targetRelease returns the number of the release to which the rollback r returns a service.
+func targetRelease(r *api.Release, service string) uint64 {
+	if origin := r.Origins[service]; origin > 0 {
+		return origin
+	}
+	return r.Repeats
+}
+
 // SkipsJob reports whether a job stays out of the rollback r.
 func (v View) SkipsJob(r *api.Release, job string) bool {
-	target := cmp.Or(r.Origins[job], r.Repeats)
-	stable := v.Release(r.Stack, v.Stack(r.Stack).GetStableRelease())
-	if stable != nil && (target > stable.Number || TakesDataBack(stable) && target > stable.Repeats &&
-		stable.Repeats > 0 && target < stable.Number) {
-		return false // it goes forward, so the data may lack the job's work
+	target := targetRelease(r, job)
+	if v.isAheadOfData(r.Stack, target) {
+		return false // the rollback really goes forward, so the data may lack the job's work
 	}
-	return v.isSaidSince(r, target, job, (*api.JobPolicy).GetSkipsRollbacks)
+	return v.hasSettingSince(r, target, job, (*api.JobPolicy).GetSkipsRollbacks)
+}
+
+// isAheadOfData reports whether a release is newer than the one that a stack's data is known to fit.
+func (v View) isAheadOfData(stack string, release uint64) bool {
+	stable := v.Release(stack, v.Stack(stack).GetStableRelease())
+	if stable == nil {
+		return false
+	}
+	if release > stable.Number {
+		return true
+	}
+	// If release 5 has taken the data back to release 2, the work of releases 3 and 4 is undone.
+	if TakesDataBack(stable) && stable.Repeats > 0 {
+		return stable.Repeats < release && release < stable.Number
+	}
+	return false
 }
 
 // JobsAfterRollback returns the jobs in a service's `after` that run when the rollback r skips its strategy.
-func (v View) JobsAfterRollback(r *api.Release, s *api.ServiceSpec) []string {
-	target := cmp.Or(r.Origins[s.Name], r.Repeats)
-	return slices.DeleteFunc(slices.Clone(s.GetUpdate().GetAfter()), func(job string) bool {
-		return !v.isSaidSince(r, target, job, (*api.JobPolicy).GetFollowsRollbacks) || v.SkipsJob(r, job)
-	})
+func (v View) JobsAfterRollback(r *api.Release, s *api.ServiceSpec) (jobs []string) {
+	target := targetRelease(r, s.Name)
+	for _, job := range s.GetUpdate().GetAfter() {
+		if v.hasSettingSince(r, target, job, (*api.JobPolicy).GetFollowsRollbacks) && !v.SkipsJob(r, job) {
+			jobs = append(jobs, job)
+		}
+	}
+	return jobs
 }
 
-// isSaidSince reports whether a job has a setting in the rollback r, or in any release since its target, which may be
-// older than the setting.
-func (v View) isSaidSince(r *api.Release, target uint64, job string, setting func(*api.JobPolicy) bool) bool {
-	says := func(o *api.Release) bool { return setting(spec.Find(o.Spec.Services, job).GetJob()) }
-	return says(r) || target > 0 && slices.ContainsFunc(v.Releases(r.Stack), func(o *api.Release) bool {
-		return o.Number > target && says(o)
+// hasSettingSince reports whether a job has a setting in the rollback r, or in any release since its target, which may
+// be older than the setting.
+func (v View) hasSettingSince(r *api.Release, target uint64, job string, setting func(*api.JobPolicy) bool) bool {
+	hasSetting := func(release *api.Release) bool { return setting(spec.Find(release.Spec.Services, job).GetJob()) }
+	if hasSetting(r) {
+		return true
+	}
+	if target == 0 {
+		return false
+	}
+	return slices.ContainsFunc(v.Releases(r.Stack), func(later *api.Release) bool {
+		return later.Number > target && hasSetting(later)
 	})
 }
 
 // rollBackJob adjusts a job that the rollback r has just declared, and returns the action that its step has instead.
 func (w *writer) rollBackJob(r *api.Release, name, action string) string {
 	job := shallowService(w.Service(spec.ServiceID(r.Stack, name)))
-	if job.Spec.Job.GetOnDemand() || job.Spec.Job.GetSchedule() != "" {
+	if !isStartedByReleases(job.Spec.Job) {
 		return action
 	}
-	job.Tolerated = true
+	job.Tolerated = true // an old migration may refuse the newer schema, which must not hold up the rollback
 	if w.SkipsJob(r, name) && DeclaredRun(job).GetVersion() != job.Version {
 		if run := ActiveRun(job); run != nil {
 			recordRun(job, w.endRun(job.Id, run, api.OutcomeCancelled, phrase.ReleaseRolledBack(r.Number-1)))
 		}
+		// A run that has already succeeded keeps the control loop from starting one.
 		run := NewRun(job, api.TriggerRelease, w.now)
 		setRun(job, w.endRun(job.Id, run, api.OutcomeSucceeded, phrase.SkippedInRollback))
 		action = api.ActionChange
@@ -100,23 +135,42 @@ func (w *writer) rollBackJob(r *api.Release, name, action string) string {
 	return action
 }
 
-// aimAtWhatRan changes where the new rollout ro returns to if it fails, where the stable version won't do: that may be
-// its own target, or what a rollback is leaving. current is the rollout that it supersedes, or nil.
-func (w *writer) aimAtWhatRan(ro *api.Rollout, old *api.Service, current *api.Rollout, isRollback bool) {
+// aimAtWhatRan changes where the new rollout next returns to if it fails. That is usually the stable version, which
+// won't do around a rollback: it may be the rollout's own target, or the bad version that the service is leaving.
+// current is the rollout that next supersedes, or nil. pace is empty unless next is part of an operator's rollback.
+func (w *writer) aimAtWhatRan(next *api.Rollout, old *api.Service, current *api.Rollout, pace string) {
+	returnTo := func(s *api.ServiceSpec, version string, release uint64) {
+		next.From = s
+		next.FromVersion = version
+		next.FromRelease = release
+	}
+	isRollback := pace != ""
+	if isRollback && old.Version != next.ToVersion && w.servesEverywhere(old, old.Version) {
+		// If the earlier version no longer starts, the service returns to the one that serves now.
+		returnTo(old.Spec, old.Version, old.Release)
+		return
+	}
+	if !isUnfinished(current) {
+		return
+	}
 	switch {
-	case isRollback && old.Version != ro.ToVersion && w.servesEverywhere(old, old.Version):
-		ro.From, ro.FromVersion, ro.FromRelease = old.Spec, old.Version, old.Release
-	case current == nil || current.Outcome != "" && !Halted(current):
-	case mayYetKeep(current), current.Kept, current.Plain && current.Phase == api.PhaseForward && !isRollback:
-		ro.From, ro.FromVersion, ro.FromRelease = current.To, current.ToVersion, current.Release
+	case current.Kept || mayGiveUpRollback(current):
+		// The version before current has failed on the service's data, or still may.
+		returnTo(current.To, current.ToVersion, current.Release)
+	case !isRollback && current.Plain && current.Phase == api.PhaseForward:
+		// An ordinary release interrupts an operator's rollback. Its failure must not bring the bad version back.
+		returnTo(current.To, current.ToVersion, current.Release)
 	case current.FromRelease > 0:
-		ro.From, ro.FromVersion, ro.FromRelease = current.From, current.FromVersion, current.FromRelease
+		// One of these cases applied to current, so next inherits its target.
+		returnTo(current.From, current.FromVersion, current.FromRelease)
 	}
 }
 
-// mayYetKeep reports whether a rollout is rolling back to a version that may refuse the service's data. nil isn't.
-func mayYetKeep(r *api.Rollout) bool {
-	return r.GetHasRun() && r.Phase == api.PhaseRollback && r.Outcome == "" && spec.Exclusive(r.To.GetTask()) != ""
+// mayGiveUpRollback reports whether a rollout is rolling back from a version that has worked to one that may refuse the
+// service's data.
+func mayGiveUpRollback(r *api.Rollout) bool {
+	isRollingBack := r.Phase == api.PhaseRollback && r.Outcome == ""
+	return isRollingBack && r.HasRun && spec.Exclusive(r.To.GetTask()) != ""
 }
 
 // servesEverywhere reports whether a service has slots, and a version serves in each of them.
@@ -130,9 +184,9 @@ func (v View) servesEverywhere(svc *api.Service, version string) bool {
 	return v.Declared(svc.GetId()) > 0
 }
 
-// stopShielded stops the surges of a rollout that is being superseded, if it has kept traffic away from them. They
-// would get their full share until the next entry.
-func (w *writer) stopShielded(svc *api.Service, r *api.Rollout) {
+// stopShieldedSurges stops the surges of a rollout that is being superseded, if it has kept traffic away from them.
+// They would get their full share until the next entry.
+func (w *writer) stopShieldedSurges(svc *api.Service, r *api.Rollout) {
 	if w.set < PacesRollbacks || !TrafficOf(r).Steered || !w.servesEverywhere(svc, r.FromVersion) {
 		return
 	}
@@ -145,9 +199,12 @@ func (w *writer) stopShielded(svc *api.Service, r *api.Rollout) {
 	}
 }
 
-// keep gives up the rollback of r, which the caller has copied: its service returns to the new version.
-func (w *writer) keep(r *api.Rollout) {
-	r.Phase, r.Plain, r.Kept, r.Policy = api.PhaseForward, true, true, RollbackPolicy(r.To)
+// giveUpRollback gives up the rollback of r, which the caller has copied: its service returns to the new version.
+func (w *writer) giveUpRollback(r *api.Rollout) {
+	r.Phase = api.PhaseForward
+	r.Plain = true
+	r.Kept = true
+	r.Policy = RollbackPolicy(r.To)
 	r.Generation++
 	w.beginRollout(r)
 }

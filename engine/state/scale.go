@@ -13,14 +13,14 @@ const maxScaleChanges = 50
 
 // Replicas returns how many tasks a replicated service is to have. svc may be nil.
 func Replicas(svc *api.Service) int32 {
-	a, s := svc.GetSpec().GetAutoscale(), svc.GetScale()
-	switch {
-	case a == nil || s == nil:
+	bounds, scale := svc.GetSpec().GetAutoscale(), svc.GetScale()
+	if bounds == nil || scale == nil {
 		return svc.GetSpec().GetReplicas()
-	case s.Pinned:
-		return min(s.Count, a.Max)
 	}
-	return min(max(s.Count, a.Min), a.Max)
+	if scale.Pinned { // an operator may go below the minimum
+		return min(scale.Count, bounds.Max)
+	}
+	return min(max(scale.Count, bounds.Min), bounds.Max)
 }
 
 // IsPinned reports whether an operator has set the count of a service with autoscale.
@@ -41,7 +41,8 @@ func (v View) AutoscaledServices() []*api.Service {
 // IsReleasing reports whether the stack of a service has a release in progress, or the service isn't Settled.
 func (v View) IsReleasing(svc *api.Service) bool {
 	r := v.Release(svc.Stack, v.Stack(svc.Stack).GetRelease())
-	return r != nil && r.Outcome == "" || !v.Settled(svc)
+	isOpen := r != nil && r.Outcome == ""
+	return isOpen || !v.Settled(svc)
 }
 
 // LastScaleChange returns the newest change of a service's count, or nil. svc may be nil.
@@ -54,43 +55,46 @@ func LastScaleChange(svc *api.Service) *api.ScaleChange {
 
 // setScale changes the count of a service. It ignores a decision of the engine that the state has overtaken.
 func (w *writer) setScale(m *api.SetScale) error {
-	old, c := w.Service(m.GetServiceId()), m.GetChange()
-	a := old.GetSpec().GetAutoscale()
-	isOperators := c.GetKind() == api.ScalePin || c.GetKind() == api.ScaleAuto
-	switch {
-	case c == nil:
+	c := m.GetChange()
+	if c == nil {
 		return refuse(Invalid, "the change of the count is missing")
-	case (a == nil || old.Removed) && isOperators:
-		return refuse(Invalid, "service %q has no autoscale", m.ServiceId)
-	case a == nil || old.Removed:
-		return nil
-	case w.Stack(old.Stack).GetStopped() && !isOperators: // it starts again with the count that it had
+	}
+	old := w.Service(m.ServiceId)
+	bounds := old.GetSpec().GetAutoscale()
+	isByOperator := c.Kind == api.ScalePin || c.Kind == api.ScaleAuto
+	if bounds == nil || old.Removed {
+		if isByOperator {
+			return refuse(Invalid, "service %q has no autoscale", m.ServiceId)
+		}
 		return nil
 	}
+	if !isByOperator && w.Stack(old.Stack).GetStopped() {
+		return nil // it starts again with the count that it had
+	}
+
 	count := Replicas(old)
 	c = proto.CloneOf(c)
 	switch c.Kind {
 	case api.ScalePin:
-		if c.To < 0 || c.To > a.Max {
+		if c.To < 0 || c.To > bounds.Max {
 			return refuse(Invalid, "cannot scale service %q to %d replicas: its autoscale allows 0 to %d; "+
-				"for more, raise max first", old.Id, c.To, a.Max)
+				"for more, raise max first", old.Id, c.To, bounds.Max)
 		}
 		if IsPinned(old) && c.To == count {
 			return nil
 		}
-	case api.ScaleAuto:
+	case api.ScaleAuto: // an operator returns the count to the policy
 		if !IsPinned(old) {
 			return nil
 		}
-		c.To = max(count, a.Min, 1)
+		c.To = max(count, bounds.Min, 1)
 	case api.ScaleWake:
 		if !IsAsleep(old) {
 			return nil
 		}
 		c.To = 1
 	case api.ScalePolicy, api.ScaleSleep:
-		if IsPinned(old) || c.From != count || c.To == count || c.To < a.Min || c.To > a.Max ||
-			c.To < count && w.IsReleasing(old) || c.To == 0 && w.Need(old) != nil {
+		if !w.isDecisionCurrent(old, c) {
 			return nil
 		}
 	default:
@@ -103,12 +107,35 @@ func (w *writer) setScale(m *api.SetScale) error {
 	return nil
 }
 
+// isDecisionCurrent reports whether a count that the leader has chosen still fits a service with autoscale.
+func (v View) isDecisionCurrent(svc *api.Service, c *api.ScaleChange) bool {
+	count := Replicas(svc)
+	if IsPinned(svc) || c.From != count || c.To == count {
+		return false
+	}
+	if bounds := svc.Spec.Autoscale; c.To < bounds.Min || c.To > bounds.Max {
+		return false
+	}
+	// A sleep that was decided just before a release would let its rollout succeed without a task.
+	if c.To < count && v.IsReleasing(svc) {
+		return false
+	}
+	if c.To == 0 {
+		return v.Need(svc) == nil
+	}
+	return true
+}
+
 // changeScale records a change in a copy of a service's row.
 func (w *writer) changeScale(svc *api.Service, c *api.ScaleChange) {
 	c.At = w.now
 	w.noteSleepNode(svc, c)
-	pinned := c.Kind == api.ScalePin || c.Kind == api.ScaleBounds && svc.Scale.GetPinned()
-	changes := svc.Scale.GetChanges()
-	changes = slices.Clip(changes[max(len(changes)+1-maxScaleChanges, 0):])
-	svc.Scale = &api.Scale{Count: c.To, Pinned: pinned, Changes: append(changes, c)}
+	pinned := c.Kind == api.ScalePin
+	if c.Kind == api.ScaleBounds { // new bounds may change a pinned count, but it stays pinned
+		pinned = svc.Scale.GetPinned()
+	}
+	earlier := svc.Scale.GetChanges()
+	excess := max(len(earlier)+1-maxScaleChanges, 0)
+	earlier = slices.Clip(earlier[excess:]) // so that append copies the list, which the stored row shares
+	svc.Scale = &api.Scale{Count: c.To, Pinned: pinned, Changes: append(earlier, c)}
 }

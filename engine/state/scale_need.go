@@ -3,7 +3,6 @@ package state
 import (
 	"cmp"
 	"slices"
-	"strconv"
 
 	"orch/engine/api"
 	"orch/engine/state/phrase"
@@ -12,12 +11,12 @@ import (
 // Need returns why a service may not sleep, or nil: a dependent is to have tasks, a backup runs its dump in one of its
 // tasks, or an operation on volumes has counted on one.
 func (v View) Need(svc *api.Service) *api.Phrase {
-	if id := v.dependent(svc.Id, map[string]bool{}); id != "" {
+	if id := v.activeDependent(svc.Id, map[string]bool{}); id != "" {
 		return phrase.ScaleNeeded(id)
 	}
 	for _, run := range v.OpenBackupRuns() {
-		if run.Kind == api.RunBackup && run.Spec.GetConsistency() == api.ConsistencyDump &&
-			api.StackOfSubject(run.Subject) == svc.Stack && run.Spec.Service == svc.Name {
+		isDump := run.Kind == api.RunBackup && run.Spec.GetConsistency() == api.ConsistencyDump
+		if isDump && api.StackOfSubject(run.Subject) == svc.Stack && run.Spec.Service == svc.Name {
 			return phrase.ScaleBackup(run.Subject)
 		}
 	}
@@ -27,21 +26,22 @@ func (v View) Need(svc *api.Service) *api.Phrase {
 	return nil
 }
 
-// dependent returns the id of a service that is to have tasks and needs another one, or "". It looks past those that
-// have done their work, as a server may depend on its database only through the job that migrates it.
-func (v View) dependent(service string, seen map[string]bool) string {
+// activeDependent returns the id of a service that is to have tasks and needs another one, or "". It looks past those
+// that have done their work, as a server may depend on its database only through the job that migrates it.
+func (v View) activeDependent(service string, seen map[string]bool) string {
 	seen[service] = true
 	for _, other := range v.Needing(service) {
-		switch {
-		case slices.ContainsFunc(v.ConsolesOf(other.Id), Wanted):
+		if slices.ContainsFunc(v.ConsolesOf(other.Id), Wanted) {
+			return other.Id // a console may be open while its service has no tasks
+		}
+		if seen[other.Id] || v.Idle(other) || IsAsleep(other) {
+			continue
+		}
+		if !v.isDone(other) {
 			return other.Id
-		case seen[other.Id], v.Idle(other), IsAsleep(other):
-		case !v.isDone(other):
-			return other.Id
-		default:
-			if id := v.dependent(other.Id, seen); id != "" {
-				return id
-			}
+		}
+		if id := v.activeDependent(other.Id, seen); id != "" {
+			return id
 		}
 	}
 	return ""
@@ -52,28 +52,32 @@ func (v View) isDone(svc *api.Service) bool {
 	if svc.Spec.GetMode() == api.ModeJob {
 		return ActiveRun(svc) == nil
 	}
-	if c := svc.Spec.GetRestart().GetCondition(); c != api.RestartOnFailure && c != api.RestartNone {
+	if restartsAfterSuccess(svc) {
 		return false
 	}
 	done := 0
 	for slot, tasks := range v.SlotTasks(svc.Id) {
-		switch t := latestIn(v.Cluster().GetVersion(), tasks); {
-		case slot.Removed:
-		case t.GetStatus().GetState() != api.TaskState_TASK_STATE_COMPLETE || t.Version != svc.Version:
-			return false
-		default:
-			done++
+		if slot.Removed {
+			continue
 		}
+		latest := latestIn(v.Cluster().GetVersion(), tasks)
+		if !hasCompleted(latest) || latest.Version != svc.Version {
+			return false
+		}
+		done++
 	}
-	return done >= max(int(Replicas(svc)), 1)
+	return done >= max(int(Replicas(svc)), 1) // some slots may not have been created yet
 }
 
 // WakingKey returns the key of the slot that a sleeping service gets when it wakes: the first one with data, or "1".
 func (v View) WakingKey(service string) string {
 	key := ""
 	for _, slot := range v.SlotsOf(service) {
-		if _, err := strconv.Atoi(slot.Key); err == nil && slot.NodeId != "" &&
-			(key == "" || CompareSlots(slot.Key, key) < 0) {
+		hasData := slot.NodeId != "" // only data ties a numbered slot to a node
+		if !isNumbered(slot.Key) || !hasData {
+			continue
+		}
+		if key == "" || CompareSlots(slot.Key, key) < 0 {
 			key = slot.Key
 		}
 	}
@@ -88,11 +92,21 @@ func (v View) IsSleeping(slot *api.Slot) bool {
 // IsExcess reports whether a slot has never had room, and is only wanted by the policy of its service, whose first
 // count has been placed. That says nothing about a version, so releases don't wait for it. tasks are the slot's.
 func (v View) IsExcess(svc *api.Service, tasks []*api.Task) bool {
-	isPlaced := func(t *api.Task) bool { return t.NodeId != "" }
-	if t := Latest(tasks); svc.Spec.GetAutoscale() == nil || IsPinned(svc) || !Wanted(t) ||
-		!phrase.IsNoNodeFits(t.Wait.GetReasonPhrase()) || slices.ContainsFunc(tasks, isPlaced) {
+	if svc.Spec.GetAutoscale() == nil || IsPinned(svc) {
 		return false
 	}
+	latest := Latest(tasks)
+	waitsForRoom := Wanted(latest) && phrase.IsNoNodeFits(latest.Wait.GetReasonPhrase())
+	if !waitsForRoom || slices.ContainsFunc(tasks, isPlaced) {
+		return false
+	}
+	return v.hasPlacedFirstCount(svc)
+}
+
+func isPlaced(t *api.Task) bool { return t.NodeId != "" }
+
+// hasPlacedFirstCount reports whether as many slots of a service with autoscale have had a node as it starts with.
+func (v View) hasPlacedFirstCount(svc *api.Service) bool {
 	placed := map[string]bool{}
 	for t := range v.EachTaskOf(svc.Id) {
 		if isPlaced(t) && Declared(v.Slot(t.SlotId)) {

@@ -13,6 +13,7 @@ import (
 func countUnder(old *api.Service, s *api.ServiceSpec) int32 {
 	scale := old.GetScale()
 	if scale == nil && old.GetSpec().GetMode() == api.ModeReplicated {
+		// A service that gets autoscale starts from the fixed count that it had.
 		scale = &api.Scale{Count: max(old.Spec.Replicas, 1)}
 	}
 	return Replicas(&api.Service{Spec: s, Scale: scale})
@@ -20,8 +21,9 @@ func countUnder(old *api.Service, s *api.ServiceSpec) int32 {
 
 // keepCount sets the Scale of svc, a copy of the row old that may have another spec. old is nil if the service is new.
 func (w *writer) keepCount(old, svc *api.Service) {
-	a := svc.Spec.GetAutoscale()
-	if svc.Scale = old.GetScale(); a == nil {
+	bounds := svc.Spec.GetAutoscale()
+	svc.Scale = old.GetScale()
+	if bounds == nil {
 		if svc.StableSpec.GetAutoscale() == nil { // otherwise a rollback returns to the count and the pin
 			svc.Scale = nil
 		}
@@ -31,7 +33,8 @@ func (w *writer) keepCount(old, svc *api.Service) {
 	svc.Scale = &api.Scale{Count: count, Pinned: svc.Scale.GetPinned(), Changes: svc.Scale.GetChanges()}
 	if old.GetSpec().GetMode() == api.ModeReplicated && count != Replicas(old) {
 		w.changeScale(svc, &api.ScaleChange{
-			Kind: api.ScaleBounds, From: Replicas(old), To: count, ReasonPhrase: phrase.ScaleBounds(a.Min, a.Max),
+			Kind: api.ScaleBounds, From: Replicas(old), To: count,
+			ReasonPhrase: phrase.ScaleBounds(bounds.Min, bounds.Max),
 		})
 	}
 }

@@ -1,9 +1,7 @@
 package state
 
 import (
-	"fmt"
 	"slices"
-	"strings"
 
 	"orch/engine/api"
 	"orch/engine/state/rows"
@@ -50,20 +48,20 @@ var (
 
 // The indexes. What belongs to a stack or a service needs none, as its id starts with theirs.
 var (
-	nodesByName        = rows.NewIndex(schema, nodeTable, one((*api.Node).GetName))
-	nodesByRole        = rows.NewIndex(schema, nodeTable, one((*api.Node).GetRole))
-	nodesByAgentSet    = rows.NewIndex(schema, nodeTable, one(agentSetOf))
+	nodesByName        = rows.NewIndex(schema, nodeTable, singleKey((*api.Node).GetName))
+	nodesByRole        = rows.NewIndex(schema, nodeTable, singleKey((*api.Node).GetRole))
+	nodesByAgentSet    = rows.NewIndex(schema, nodeTable, singleKey(agentSetOf))
 	nodesByMeshAddress = rows.NewCount(schema, nodeTable, (*api.Node).GetMeshAddress)
 	nodesByStatus      = rows.NewCount(schema, nodeTable, (*api.Node).GetStatus)
 	nodesBySymptom     = rows.NewIndex(schema, nodeTable, servicesWithSymptoms)
-	servicesByMode     = rows.NewIndex(schema, serviceTable, one(modeOf))
+	servicesByMode     = rows.NewIndex(schema, serviceTable, singleKey(modeOf))
 	servicesByAddress  = rows.NewIndex(schema, serviceTable, addressesOf)
 	servicesByNeed     = rows.NewIndex(schema, serviceTable, Needs)
 	servicesByFeature  = rows.NewIndex(schema, serviceTable, featuresOf)
-	tasksByNode        = rows.NewIndex(schema, taskTable, one((*api.Task).GetNodeId))
-	lingeringTasks     = rows.NewIndex(schema, taskTable, one(lingeringKey))
+	tasksByNode        = rows.NewIndex(schema, taskTable, singleKey((*api.Task).GetNodeId))
+	lingeringTasks     = rows.NewIndex(schema, taskTable, singleKey(lingeringKey))
 	volumesByNode      = rows.NewIndex(schema, volumeTable, nodesOfVolume)
-	volumesByPlace     = rows.NewIndex(schema, volumeTable, one(placeOfVolume))
+	volumesByPlace     = rows.NewIndex(schema, volumeTable, singleKey(placeOfVolume))
 	volumesByMovedSlot = rows.NewIndex(schema, volumeTable, movedSlots)
 	snapshotVolumes    = rows.NewIndex(schema, volumeTable, keysOfVolumeSnapshot)
 	backupRunsByNode   = rows.NewIndex(schema, backupRunTable, nodeOfOpenRun)
@@ -102,6 +100,7 @@ const withRoutes, withAlerts, withAutoscale = "routes", "alerts", "autoscale"
 // The keys of servicesByFeature for a route with take_over. Its stack or its host name follows.
 const takesOverIn, takesOverHost = "take-over-in:", "take-over-host:"
 
+// featuresOf returns the keys of a service in servicesByFeature.
 func featuresOf(s *api.Service) []string {
 	all, _ := claimKeys(s.Spec.GetPorts(), s.Spec.GetRoutes()...)
 	for _, r := range s.Spec.GetRoutes() {
@@ -127,47 +126,12 @@ func agentSetOf(n *api.Node) string { return itoa(uint64(AgentSet(n))) }
 
 func modeOf(s *api.Service) string { return s.Spec.GetMode() }
 
-// one returns the keys of rows that have one, unless it is empty.
-func one[T any](key func(T) string) func(T) []string {
+// singleKey adapts a function that returns one key to an index. A row with an empty key isn't indexed.
+func singleKey[T any](key func(T) string) func(T) []string {
 	return func(row T) []string {
 		if k := key(row); k != "" {
 			return []string{k}
 		}
 		return nil
 	}
-}
-
-// All ids are built here, so that they sort and read alike.
-
-func releaseID(stack string, number uint64) string { return fmt.Sprintf("%s:%016x", stack, number) }
-
-func imageID(stack, id string) string { return stack + "/" + id }
-
-func registryLoginID(host, stacks string) string { return host + " " + stacks }
-
-// VersionID returns the id of a version of a service.
-func VersionID(service, hash string) string { return service + "@" + hash }
-
-// SlotID returns the id of a slot: "tick/influxdb.1".
-func SlotID(service, key string) string { return service + "." + key }
-
-// TaskID returns the id of an attempt: "tick/influxdb.1#3".
-func TaskID(slot string, attempt uint64) string { return slot + "#" + itoa(attempt) }
-
-// RolloutID returns the id of a rollout of a service: "tick/influxdb~2".
-func RolloutID(service string, number int) string { return fmt.Sprintf("%s~%d", service, number) }
-
-// beside marks the key of the second slot of a global service on one node, which exists during a
-// surge, or after the surge was adopted.
-const beside = "+"
-
-// SlotNode returns the name of the node that a slot of a global service belongs to.
-func SlotNode(s *api.Slot) string { return strings.TrimSuffix(s.Key, beside) }
-
-// OtherKey returns the key of the other slot of a global service on the same node.
-func OtherKey(key string) string {
-	if node, ok := strings.CutSuffix(key, beside); ok {
-		return node
-	}
-	return key + beside
 }

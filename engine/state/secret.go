@@ -2,7 +2,6 @@ package state
 
 import (
 	"slices"
-	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -10,17 +9,12 @@ import (
 	"orch/engine/spec"
 )
 
-// forgetsSecrets is the command set since which the values of a stack's secrets are deleted with
-// the last release that refers to them. Before, they stayed until the stack was removed.
-const forgetsSecrets = 5
+// A secret has one row for each of its values, identified by their digests. One value is current, and the others are
+// kept for the releases and tasks that still refer to them.
 
 // returnsSecrets is the command set since which a rotated secret returns to its earlier value when the
 // release that brought the new one is rolled back.
 const returnsSecrets = 5
-
-// retiredFor is how long a value of a secret of the cluster is kept at least after another one became
-// current: releases that were evaluated before may still refer to it.
-const retiredFor = time.Hour
 
 // SecretID returns the id of a secret, without the digest of its value: one of a stack, or (stack
 // "") one of the cluster, created with `orch secret create`.
@@ -31,7 +25,8 @@ func (w *writer) putSecret(s *api.SecretValue) error {
 		return refuse(Invalid, "a secret needs a name and a sealed value")
 	}
 	s = proto.CloneOf(s)
-	s.Id, s.CreatedAt = SecretID(s.Stack, s.Name)+"@"+s.Digest, w.now
+	s.Id = SecretID(s.Stack, s.Name) + "@" + s.Digest
+	s.CreatedAt = w.now
 	if s.External {
 		w.putOwnSecret(s)
 	} else {
@@ -54,7 +49,9 @@ func (w *writer) makeCurrent(s *api.SecretValue) {
 		}
 	}
 	s = proto.CloneOf(s)
-	s.Current, s.RetiredAt, s.External = true, nil, isExternal
+	s.Current = true
+	s.RetiredAt = nil
+	s.External = isExternal
 	w.put(secretTable, s)
 }
 
@@ -69,21 +66,30 @@ func (w *writer) returnSecrets(r *api.Release) {
 		if !s.Current {
 			continue
 		}
-		from := s
-		for s.Replaces != "" && s.ReleasedIn == r.Stack && s.Release > stable && s.Release <= r.Number {
-			before := w.secretValue(s.Stack, s.Name, s.Replaces)
-			if before == nil {
-				break
-			}
-			again := before.Release >= s.Release // it became current again later; before s, it was proven
-			if s = before; again {
-				break
-			}
-		}
-		if s != from {
-			w.makeCurrent(s)
+		if proven := w.lastProvenValue(s, r, stable); proven != s {
+			w.makeCurrent(proven)
 		}
 	}
+}
+
+// lastProvenValue follows the rotations of a secret back from a value, past those that the rollback of r undoes: the
+// ones that came with the releases of its stack after the stable one, up to r.
+func (v View) lastProvenValue(value *api.SecretValue, r *api.Release, stable uint64) *api.SecretValue {
+	isUndone := func(s *api.SecretValue) bool {
+		return s.ReleasedIn == r.Stack && stable < s.Release && s.Release <= r.Number
+	}
+	for value.Replaces != "" && isUndone(value) {
+		replaced := v.secretValue(value.Stack, value.Name, value.Replaces)
+		if replaced == nil {
+			return value
+		}
+		if replaced.Release >= value.Release {
+			// The secret went from A to B and back to A, so the chain is a loop. A was proven before B came.
+			return replaced
+		}
+		value = replaced
+	}
+	return value
 }
 
 // settlesSecrets is the command set since which values forget the releases of a stack that is gone.
@@ -131,8 +137,7 @@ func (v View) CurrentSecret(stack, name string) *api.SecretValue {
 
 func (w *writer) removeSecret(r *api.RemoveSecret) error {
 	stack, name := spec.SplitServiceID(r.GetId())
-	if at := w.CurrentSecret(stack, name).GetExpiresAt(); r.GetExpired() &&
-		(at == nil || w.now.AsTime().Before(at.AsTime())) {
+	if r.GetExpired() && !w.hasPassed(w.CurrentSecret(stack, name).GetExpiresAt()) {
 		return refuse(Stale, "secret %q has not expired", r.Id)
 	}
 	if stack != "" && w.HasOwnSecret(stack, name) {
@@ -142,24 +147,8 @@ func (w *writer) removeSecret(r *api.RemoveSecret) error {
 	if len(values) == 0 {
 		return refuse(NotFound, "no secret %q", name)
 	}
-	onlyUsesOwn := map[string]bool{}
-	for _, st := range w.Stacks() {
-		onlyUsesOwn[st.Name] = stack == "" && w.HasOwnSecret(st.Name, name) && !w.usesSecret(st.Name, "", name)
-	}
-	for _, svc := range w.Services() {
-		if onlyUsesOwn[svc.Stack] {
-			continue
-		}
-		for _, ref := range svc.Spec.GetTask().GetSecrets() {
-			if ref.Name == name && (stack == "" || svc.Stack == stack) {
-				return refuse(InUse, "secret %q is in use by service %q", name, svc.Id)
-			}
-		}
-		for _, r := range svc.Spec.GetRoutes() {
-			if slices.Contains(spec.RouteSecrets(r), name) && (stack == "" || svc.Stack == stack) {
-				return refuse(InUse, "secret %q is in use by a route of service %q", name, svc.Id)
-			}
-		}
+	if err := w.checkNoServiceUses(stack, name); err != nil {
+		return err
 	}
 	for _, h := range w.Webhooks() {
 		if h.Secret == r.Id {
@@ -175,110 +164,34 @@ func (w *writer) removeSecret(r *api.RemoveSecret) error {
 	return nil
 }
 
-// forgetSecrets deletes the values of a stack's own secrets that no kept release and no version in
-// use refers to. Only a new release may call this: one that was evaluated before relies on the values
-// that existed then, and is stale now. Secrets that operators created stay: only their
-// earlier values are deleted, once no stack refers to them and no rotation may return to them.
-func (w *writer) forgetSecrets(stack string) {
-	used := map[secretUse]bool{}
-	w.secretsIn(stack, used)
-	for _, s := range w.secretsOf(stack) {
-		if !used[secretUse{s.Name, s.Digest}] && !w.opensVolumes(s) && !isOwnSecret(s) {
-			w.delete(secretTable, s)
-		}
-	}
-	var retired []*api.SecretValue
-	for _, s := range w.secretsOf("") {
-		if !s.Current && w.now.AsTime().Sub(s.RetiredAt.AsTime()) > retiredFor {
-			retired = append(retired, s)
-		}
-	}
-	if retired == nil {
-		return
-	}
+// checkNoServiceUses returns a refusal if the tasks or routes of a service name a secret. The secret's owner is a
+// stack, or "" for the cluster.
+func (w *writer) checkNoServiceUses(owner, name string) error {
+	// A stack that has switched to its own value names the secret too, but doesn't need the cluster's value.
+	onlyUsesOwn := map[string]bool{}
 	for _, st := range w.Stacks() {
-		w.secretsIn(st.Name, used)
+		onlyUsesOwn[st.Name] = owner == "" && w.HasOwnSecret(st.Name, name) && !w.usesSecret(st.Name, "", name)
 	}
-	for _, r := range w.OpenSecretRotations() {
-		used[secretUse{r.Name, r.Replaced}] = true
-	}
-	for _, s := range retired {
-		if !used[secretUse{s.Name, s.Digest}] {
-			w.delete(secretTable, s)
+	for _, svc := range w.Services() {
+		canSeeSecret := owner == "" || svc.Stack == owner
+		if !canSeeSecret || onlyUsesOwn[svc.Stack] {
+			continue
 		}
-	}
-}
-
-// secretUse is a value of a secret, as specifications refer to it.
-type secretUse struct{ name, digest string }
-
-// secretsIn adds the values that a stack's kept releases and the versions of its services refer to.
-func (v View) secretsIn(stack string, used map[secretUse]bool) {
-	for _, r := range v.Releases(stack) {
-		for _, s := range r.Spec.GetSecrets() {
-			used[secretUse{s.Name, s.Digest}] = true
+		for _, ref := range svc.Spec.GetTask().GetSecrets() {
+			if ref.Name == name {
+				return refuse(InUse, "secret %q is in use by service %q", name, svc.Id)
+			}
 		}
-	}
-	for _, svc := range v.ServicesOf(stack) {
-		for _, version := range v.versionsOf(svc.Id) {
-			for _, ref := range version.Task.GetSecrets() {
-				used[secretUse{ref.Name, ref.Digest}] = true
+		for _, route := range svc.Spec.GetRoutes() {
+			if slices.Contains(spec.RouteSecrets(route), name) {
+				return refuse(InUse, "secret %q is in use by a route of service %q", name, svc.Id)
 			}
 		}
 	}
+	return nil
 }
 
-// SecretUsers returns the ids of the services whose tasks or routes have each value of a secret, or will have
-// it, by the value's digest.
-func (v View) SecretUsers() map[string][]string {
-	all := map[string][]string{}
-	for _, svc := range v.Services() {
-		for digest, is := range v.secretDigests(svc) {
-			if is {
-				all[digest] = append(all[digest], svc.Id)
-			}
-		}
-	}
-	return all
-}
-
-// HasSecretUser reports whether a service of a stack is among the SecretUsers of any value of a secret. The secret's
-// owner is the stack itself, or "" for the cluster.
-func (v View) HasSecretUser(stack, owner, name string) bool {
-	values := v.SecretValues(owner, name)
-	return len(values) > 0 && slices.ContainsFunc(v.ServicesOf(stack), func(svc *api.Service) bool {
-		used := v.secretDigests(svc)
-		return slices.ContainsFunc(values, func(s *api.SecretValue) bool { return used[s.Digest] })
-	})
-}
-
-// secretDigests returns whether a service is among the SecretUsers of each digest. It only reads the tasks if they may
-// have other values than the service declares.
-func (v View) secretDigests(svc *api.Service) map[string]bool {
-	used := map[string]bool{}
-	for _, ref := range svc.Spec.GetTask().GetSecrets() {
-		used[ref.Digest] = !svc.Removed
-	}
-	for _, r := range svc.Spec.GetRoutes() {
-		for _, digest := range r.Digests {
-			used[digest] = !svc.Removed
-		}
-	}
-	mayDiffer := func(ref *api.FileRef) bool { return ref.OnChange != "" || !used[ref.Digest] }
-	if !v.hasVersion(svc.Id, func(t *api.TaskSpec) bool { return slices.ContainsFunc(t.GetSecrets(), mayDiffer) }) {
-		return used
-	}
-	for _, t := range append(v.TasksOf(svc.Id), v.ConsolesOf(svc.Id)...) {
-		if Live(t) {
-			for _, ref := range spec.Revised(v.Version(svc.Id, t.Version).GetTask(), t.Revision).GetSecrets() {
-				used[ref.Digest] = true
-			}
-		}
-	}
-	return used
-}
-
-// secretsOf returns the values of all of a stack's own secrets.
+// secretsOf returns the values of all secrets that belong to a stack, or to the cluster for "".
 func (v View) secretsOf(stack string) []*api.SecretValue {
 	return list[*api.SecretValue](v, secretTable, SecretID(stack, ""))
 }

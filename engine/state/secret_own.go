@@ -29,14 +29,19 @@ func isOwnSecret(s *api.SecretValue) bool { return s.External && s.Current }
 
 // putOwnSecret stores a value that an operator has set for a stack.
 func (w *writer) putOwnSecret(s *api.SecretValue) {
-	old, isGone := w.CurrentSecret(s.Stack, s.Name), w.Stack(s.Stack) == nil
-	isForPreview := old.GetExpiresAt() != nil || !old.GetExternal() && w.Allowance(s.ConfinedTo).GetTtl() != nil
+	old := w.CurrentSecret(s.Stack, s.Name)
+	isGone := w.Stack(s.Stack) == nil
+	// Without a stack, nothing else would ever delete a value that is meant for a preview.
+	replacesExpiring := old.GetExpiresAt() != nil
+	isFirstValue := !old.GetExternal()
+	isLimitedToPreviews := w.Allowance(s.ConfinedTo).GetTtl() != nil // the operator who sets the value
+	isForPreview := replacesExpiring || (isFirstValue && isLimitedToPreviews)
 	if isGone && isForPreview {
 		s.ExpiresAt = w.ownSecretDeadline()
 	}
 	w.makeCurrent(s)
 	if isGone {
-		w.deleteSecrets(s.Stack)
+		w.deleteSecrets(s.Stack) // no release needs the value that it replaces
 	}
 }
 

@@ -22,6 +22,8 @@ func (v View) OpenSecretRotations() []*api.SecretRotation {
 	return slices.DeleteFunc(all, func(r *api.SecretRotation) bool { return r.Outcome != "" })
 }
 
+// putSecretRotation stores a step of a rotation together with its value and its release, by compare-and-set. So a new
+// leader repeats no release, and a value that somebody has set meanwhile isn't overwritten.
 func (w *writer) putSecretRotation(p *api.PutSecretRotation) error {
 	name := p.GetRotation().GetName()
 	current := w.CurrentSecret("", name)

@@ -13,7 +13,7 @@ import (
 func TestShallowCopies(t *testing.T) {
 	task, release, service, rollout := &api.Task{}, &api.Release{}, &api.Service{}, &api.Rollout{}
 	for row, shallow := range map[proto.Message]func() proto.Message{
-		task:    func() proto.Message { return shallow(task) },
+		task:    func() proto.Message { return shallowTask(task) },
 		release: func() proto.Message { return shallowRelease(release) },
 		service: func() proto.Message { return shallowService(service) },
 		rollout: func() proto.Message { return shallowRollout(rollout) },

@@ -1,7 +1,6 @@
 package state
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,8 +11,6 @@ import (
 	"orch/engine/spec"
 )
 
-// What stacks have of each other: networks, and services that others wait for.
-//
 // A shared network belongs to the stack that declares it. Services of other stacks join it by its
 // id, STACK/NETWORK; it stays, and stays shared, as long as one of them uses it. The same
 // holds for a network that they have joined by its name under Compose, which needn't be shared.
@@ -40,18 +37,22 @@ func (v View) JoinProblem(joined *api.NetworkSpec) string {
 			return fmt.Sprintf("stack %q has no shared network: declare network(%q, shared = True) there", stack, name)
 		}
 		return fmt.Sprintf("stack %q has no network %q; it shares %s", stack, name, strings.Join(shared, ", "))
-	case !n.Spec.GetShared() && (joined.ComposeName == "" || joined.ComposeName != n.Spec.ComposeName):
+	}
+	joinsByComposeName := joined.ComposeName != "" && joined.ComposeName == n.Spec.GetComposeName()
+	if !n.Spec.GetShared() && !joinsByComposeName {
 		return fmt.Sprintf("stack %q doesn't share it: declare network(%q, shared = True) there", stack, name)
 	}
 	return ""
 }
 
-// StillUsed returns which networks of a stack services of other stacks use although next, the
-// networks that the stack is to have, doesn't share them, or "".
+// StillUsed describes the networks that other stacks use, and would lose if a stack only had the networks next. It
+// returns "" if there are none.
 func (v View) StillUsed(stack string, next []*api.NetworkSpec) string {
 	var all []string
 	for _, n := range v.NetworksOf(stack) {
-		if shares(next, n.Spec.Name) || !n.Spec.Shared && composeName(next, n.Spec.Name) == n.Spec.ComposeName {
+		// Others can only have joined a network that isn't shared by its name under Compose.
+		keepsComposeName := !n.Spec.Shared && composeName(next, n.Spec.Name) == n.Spec.ComposeName
+		if shares(next, n.Spec.Name) || keepsComposeName {
 			continue
 		}
 		if users := v.UsersElsewhere(n); len(users) > 0 {
@@ -79,11 +80,15 @@ func (v View) UsersElsewhere(n *api.Network) (ids []string) {
 	if !n.Spec.GetShared() && n.Spec.GetComposeName() == "" {
 		return nil
 	}
+	// Only other stacks refer to the network by its id. Its own stack uses the name.
 	joins := func(s *api.ServiceSpec) bool { return slices.Contains(s.GetTask().GetNetworks(), n.Id) }
 	attached := func(t *api.Task) bool { return Live(t) && t.Addresses[n.Id] != "" }
 	for _, svc := range v.Services() {
-		if svc.Stack != n.Stack && (!svc.Removed && (joins(svc.Spec) || joins(svc.StableSpec)) ||
-			slices.ContainsFunc(v.TasksOf(svc.Id), attached)) {
+		if svc.Stack == n.Stack {
+			continue
+		}
+		declares := !svc.Removed && (joins(svc.Spec) || joins(svc.StableSpec))
+		if declares || slices.ContainsFunc(v.TasksOf(svc.Id), attached) {
 			ids = append(ids, svc.Id)
 		}
 	}
@@ -92,6 +97,7 @@ func (v View) UsersElsewhere(n *api.Network) (ids []string) {
 			ids = append(ids, t.Id)
 		}
 	}
+	// A release that is queued or in progress may not have changed its services yet.
 	for _, st := range v.Stacks() {
 		if st.Name == n.Stack || st.Removed {
 			continue
@@ -108,13 +114,21 @@ func (v View) UsersElsewhere(n *api.Network) (ids []string) {
 	return slices.Compact(ids)
 }
 
-// share records which of a stack's networks others may join: those that are declared as shared, and
+// updateSharing records which of a stack's networks others may join: those that are declared as shared, and
 // those that others use. It does the same for their names under Compose.
-func (w *writer) share(stack string, declared []*api.NetworkSpec) {
+func (w *writer) updateSharing(stack string, declared []*api.NetworkSpec) {
 	for _, old := range w.NetworksOf(stack) {
-		shared, name := shares(declared, old.Spec.Name), composeName(declared, old.Spec.Name)
-		if (old.Spec.Shared && !shared || old.Spec.ComposeName != "" && name == "") && len(w.UsersElsewhere(old)) > 0 {
-			shared, name = shared || old.Spec.Shared, cmp.Or(name, old.Spec.ComposeName)
+		shared := shares(declared, old.Spec.Name)
+		name := composeName(declared, old.Spec.Name)
+		stopsSharing := old.Spec.Shared && !shared
+		losesName := old.Spec.ComposeName != "" && name == ""
+		if (stopsSharing || losesName) && len(w.UsersElsewhere(old)) > 0 {
+			if stopsSharing {
+				shared = true
+			}
+			if losesName {
+				name = old.Spec.ComposeName
+			}
 		}
 		if shared == old.Spec.Shared && name == old.Spec.ComposeName {
 			continue

@@ -9,7 +9,10 @@ import (
 	"orch/engine/api"
 )
 
-// Need is the newest command set that a message has something of.
+// Fields in engine/api name the command set that introduced them, in the option `since`. This file reads those options
+// into a tree of newParts, once, and walks a message along that tree to find the set that its reader has to know.
+
+// Need is the command set that the reader of a message has to know.
 type Need struct {
 	Set     uint32
 	Feature string // path of a field of that set, such as "volumes.owner"
@@ -22,15 +25,20 @@ type newValue struct {
 	isIn    func(proto.Message) bool
 }
 
+// valueSince declares a newValue for messages of type M. isIn reports whether a message has the value.
 func valueSince[M proto.Message](set uint32, feature string, isIn func(M) bool) newValue {
 	var m M
-	return newValue{Need{set, feature}, proto.MessageName(m), func(m proto.Message) bool { return isIn(m.(M)) }}
+	return newValue{
+		Need:    Need{Set: set, Feature: feature},
+		message: proto.MessageName(m),
+		isIn:    func(m proto.Message) bool { return isIn(m.(M)) },
+	}
 }
 
 // newParts is what a type of message has gained since the first command set, as far as its older readers would get it
 // wrong.
 type newParts struct {
-	newest uint32 // of all below, at any depth
+	newest uint32 // the highest command set of its fields and values, at any depth
 	fields []newField
 	values []newValue
 }
@@ -53,51 +61,70 @@ var (
 
 // partsOf returns the new parts of root's type, without the fields that have the option exempt.
 func partsOf(root proto.Message, exempt protoreflect.ExtensionType, values []newValue) *newParts {
-	all := map[protoreflect.FullName]*newParts{}
-	var collect func(protoreflect.MessageDescriptor) *newParts
-	collect = func(message protoreflect.MessageDescriptor) *newParts {
-		if message == nil {
-			return nil
-		}
-		if p := all[message.FullName()]; p != nil {
-			return p
-		}
-		p := &newParts{}
-		all[message.FullName()] = p
-		for _, v := range values {
-			if v.message == message.FullName() {
-				p.values, p.newest = append(p.values, v), max(p.newest, v.Set)
-			}
-		}
-		for i := range message.Fields().Len() {
-			f := newField{FieldDescriptor: message.Fields().Get(i)}
-			if !proto.GetExtension(f.Options(), exempt).(bool) {
-				f.since = proto.GetExtension(f.Options(), api.E_Since).(uint32)
-			}
-			if f.IsMap() {
-				f.nested = collect(f.MapValue().Message())
-			} else {
-				f.nested = collect(f.Message())
-			}
-			if f.since > 0 || f.nested != nil {
-				p.fields = append(p.fields, f)
-			}
-		}
-		return p
+	c := partsCollector{exempt: exempt, values: values, byType: map[protoreflect.FullName]*newParts{}}
+	parts := c.collect(root.ProtoReflect().Descriptor())
+	c.propagateNewest()
+	return parts
+}
+
+// partsCollector builds the newParts of a type of message, and of all types that it contains.
+type partsCollector struct {
+	exempt protoreflect.ExtensionType
+	values []newValue
+	byType map[protoreflect.FullName]*newParts
+}
+
+// collect returns the new parts of a type of message, or nil for nil.
+func (c partsCollector) collect(message protoreflect.MessageDescriptor) *newParts {
+	if message == nil {
+		return nil
 	}
-	top := collect(root.ProtoReflect().Descriptor())
-	// Messages contain each other, as a task and its sidecars do, so one round isn't enough.
+	if known := c.byType[message.FullName()]; known != nil {
+		return known
+	}
+	parts := &newParts{}
+	c.byType[message.FullName()] = parts // before its fields, which may lead back to this type
+	for _, value := range c.values {
+		if value.message == message.FullName() {
+			parts.values = append(parts.values, value)
+			parts.newest = max(parts.newest, value.Set)
+		}
+	}
+	for i := range message.Fields().Len() {
+		if f := c.collectField(message.Fields().Get(i)); f.since > 0 || f.nested != nil {
+			parts.fields = append(parts.fields, f)
+		}
+	}
+	return parts
+}
+
+func (c partsCollector) collectField(field protoreflect.FieldDescriptor) newField {
+	f := newField{FieldDescriptor: field}
+	if !proto.GetExtension(f.Options(), c.exempt).(bool) {
+		f.since = proto.GetExtension(f.Options(), api.E_Since).(uint32)
+	}
+	if f.IsMap() {
+		f.nested = c.collect(f.MapValue().Message())
+	} else {
+		f.nested = c.collect(f.Message())
+	}
+	return f
+}
+
+// propagateNewest raises the newest set of each type to that of its fields. Messages contain each other, as a task and
+// its sidecars do, so it repeats that until nothing changes.
+func (c partsCollector) propagateNewest() {
 	for changed := true; changed; {
 		changed = false
-		for _, p := range all {
-			for _, f := range p.fields {
-				if f.newest() > p.newest {
-					p.newest, changed = f.newest(), true
+		for _, parts := range c.byType {
+			for _, f := range parts.fields {
+				if f.newest() > parts.newest {
+					parts.newest = f.newest()
+					changed = true
 				}
 			}
 		}
 	}
-	return top
 }
 
 func (f newField) newest() uint32 {
@@ -118,7 +145,7 @@ func (p *newParts) need(m protoreflect.Message, known uint32) Need {
 		if f.since > n.Set {
 			n = Need{f.since, string(f.Name())}
 		}
-		if f.newest() > n.Set {
+		if f.newest() > n.Set { // the messages in it may have something that is newer still
 			n = f.needOfMessages(m.Get(f.FieldDescriptor), n)
 		}
 	}
@@ -139,10 +166,14 @@ func (f newField) needOfMessages(value protoreflect.Value, n Need) Need {
 	}
 	switch {
 	case f.IsMap():
-		value.Map().Range(func(_ protoreflect.MapKey, v protoreflect.Value) bool { visit(v); return true })
+		value.Map().Range(func(_ protoreflect.MapKey, v protoreflect.Value) bool {
+			visit(v)
+			return true
+		})
 	case f.IsList():
-		for list, i := value.List(), 0; i < list.Len(); i++ {
-			visit(list.Get(i))
+		items := value.List()
+		for i := range items.Len() {
+			visit(items.Get(i))
 		}
 	default:
 		visit(value)

@@ -42,6 +42,10 @@ func LastSleep(svc *api.Service) (sleep, wake *api.ScaleChange) {
 // PlacedSince returns the tasks of a service that have a node, except for what is left from before a sleep.
 func (v View) PlacedSince(service string, sleep *api.ScaleChange) []*api.Task {
 	return slices.DeleteFunc(v.TasksOf(service), func(t *api.Task) bool {
-		return t.NodeId == "" || !Wanted(t) && !t.CreatedAt.AsTime().After(sleep.At.AsTime())
+		if t.NodeId == "" {
+			return true
+		}
+		isLeftOver := !Wanted(t) && !t.CreatedAt.AsTime().After(sleep.At.AsTime())
+		return isLeftOver
 	})
 }

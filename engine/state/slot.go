@@ -11,8 +11,9 @@ import (
 
 // TasksIn returns the tasks of a slot, oldest first.
 func (v View) TasksIn(slot string) []*api.Task {
-	other := func(t *api.Task) bool { return t.SlotId != slot } // of a node with # in its name
-	return byAttempt(slices.DeleteFunc(list[*api.Task](v, taskTable, slot+"#"), other))
+	// The prefix "web.a#" also finds the tasks of a global service on a node that is named "a#b".
+	isOfOtherSlot := func(t *api.Task) bool { return t.SlotId != slot }
+	return byAttempt(slices.DeleteFunc(list[*api.Task](v, taskTable, slot+"#"), isOfOtherSlot))
 }
 
 // SlotTasks returns the slots of a service in the order of their ids, each with its tasks, oldest first.
@@ -21,11 +22,13 @@ func (v View) SlotTasks(service string) iter.Seq2[*api.Slot, []*api.Task] {
 		tasks := v.TasksOf(service)
 		// They are in this order already, unless a key has a character that sorts before #.
 		slices.SortFunc(tasks, func(a, b *api.Task) int { return strings.Compare(a.SlotId, b.SlotId) })
+		// Both lists are sorted by slot, so each slot takes its tasks from the front.
 		for row := range v.db.Prefix(slotTable, SlotID(service, "")) {
-			slot, n := row.(*api.Slot), 0
+			slot := row.(*api.Slot)
 			for len(tasks) > 0 && tasks[0].SlotId < slot.Id {
-				tasks = tasks[1:]
+				tasks = tasks[1:] // its slot is gone
 			}
+			n := 0
 			for n < len(tasks) && tasks[n].SlotId == slot.Id {
 				n++
 			}

@@ -56,10 +56,10 @@ func (s *State) Apply(index uint64, c *api.Command) Result {
 	}
 	txn := s.db.Begin()
 	w := &writer{View: View{txn.DB, index}, txn: txn, now: c.Time, set: c.Version, strings: interner{}}
-	if err := w.command(c); err != nil {
+	if err := w.applyCommand(c); err != nil {
 		return s.refuse(index, err)
 	}
-	if w.routed {
+	if w.mayChangeRoutes {
 		w.endMaintenance()
 	}
 	w.audit(c.Audit)

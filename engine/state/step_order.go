@@ -7,42 +7,68 @@ import (
 	"orch/engine/spec"
 )
 
-// order sets the predecessors of each step of a release: a service follows those that it depends
+// orderSteps sets the predecessors of each step of a release: a service follows those that it depends
 // on or runs near, also through ones that don't change. New services needn't wait for one another,
 // as their tasks do so more precisely, unless max_parallel is set.
-func order(r *api.Release) {
-	steps := map[string]*api.ReleaseStep{}
-	for _, s := range r.Steps {
-		steps[s.Service] = s
+func orderSteps(r *api.Release) {
+	graph := stepGraph{release: r, steps: map[string]*api.ReleaseStep{}, needs: map[string][]string{}}
+	for _, step := range r.Steps {
+		graph.steps[step.Service] = step
 	}
-	needs := map[string][]string{}
 	for _, s := range r.Spec.Services {
-		needs[s.Name] = spec.Needs(s)
+		graph.needs[s.Name] = spec.Needs(s)
 	}
 	for _, step := range r.Steps {
-		seen := map[string]bool{step.Service: true}
-		var visit func(name string)
-		visit = func(name string) {
-			for _, on := range needs[name] {
-				if seen[on] {
-					continue
-				}
-				seen[on] = true
-				other := steps[on]
-				switch {
-				case other == nil, SkipsTurn(r, step.Service) && !goesDown(r, other),
-					PaceOf(r, on) != "" && other.Action == api.ActionChange: // such as a skipped job
-					visit(on)
-				case other.Action == api.ActionChange, other.Action == api.ActionScale,
-					step.Action == api.ActionCreate && other.Action == api.ActionCreate && r.Spec.MaxParallel == 0:
-				default:
-					step.After = append(step.After, on)
-				}
-			}
-		}
-		visit(step.Service)
+		graph.addPredecessors(step, step.Service, map[string]bool{step.Service: true})
 		slices.Sort(step.After)
 	}
+}
+
+// stepGraph has the steps and the dependencies of a release, by the names of their services.
+type stepGraph struct {
+	release *api.Release
+	steps   map[string]*api.ReleaseStep
+	needs   map[string][]string
+}
+
+// addPredecessors makes a step wait for the dependencies of a service, except for those that it has seen.
+func (g stepGraph) addPredecessors(step *api.ReleaseStep, service string, seen map[string]bool) {
+	for _, name := range g.needs[service] {
+		if seen[name] {
+			continue
+		}
+		seen[name] = true
+		dependency := g.steps[name]
+		if g.looksPast(step, dependency) {
+			g.addPredecessors(step, name, seen)
+		} else if g.waitsFor(step, dependency) {
+			step.After = append(step.After, name)
+		}
+	}
+}
+
+// looksPast reports whether a step ignores a dependency, and considers what that one depends on instead.
+func (g stepGraph) looksPast(step, dependency *api.ReleaseStep) bool {
+	if dependency == nil {
+		return true // the release doesn't change that service
+	}
+	if SkipsTurn(g.release, step.Service) && !goesDown(g.release, dependency) {
+		return true
+	}
+	// A service may depend on its database only through a migration that a rollback skips. It must still not start
+	// while the database is going back.
+	return PaceOf(g.release, dependency.Service) != "" && dependency.Action == api.ActionChange
+}
+
+// waitsFor reports whether a step may only begin once the step of a dependency is done.
+func (g stepGraph) waitsFor(step, dependency *api.ReleaseStep) bool {
+	if dependency.Action == api.ActionChange || dependency.Action == api.ActionScale {
+		return false // it replaces no task
+	}
+	if step.Action == api.ActionCreate && dependency.Action == api.ActionCreate {
+		return g.release.Spec.MaxParallel != 0
+	}
+	return true
 }
 
 // goesDown reports whether a step of a rollback stops its service first. Dependents that started meanwhile might fail.
@@ -60,49 +86,75 @@ func (w *writer) proveImagesFirst(r *api.Release) {
 	if w.set < provesImages {
 		return
 	}
-	var stopFirst []*api.ReleaseStep
-	startFirst := map[string][]string{} // by image
-	for _, step := range r.Steps {
-		if step.Action != api.ActionRollout || PaceOf(r, step.Service) != "" {
-			continue
-		}
-		s, old := spec.Find(r.Spec.Services, step.Service), w.Service(spec.ServiceID(r.Stack, step.Service))
-		switch image := s.GetTask().GetImage(); {
-		case image == "":
-		case s.Update.GetOrder() != api.OrderStopFirst:
-			if image != old.StableSpec.GetTask().GetImage() {
-				startFirst[image] = append(startFirst[image], s.Name)
-			}
-		case len(s.Update.Before) > 0, !slices.EqualFunc(old.Spec.GetTask().GetHostPorts(), s.Task.HostPorts, samePort):
-			// The others may need its migration, or a port that it gives up.
-		case image != old.Spec.GetTask().GetImage():
-			stopFirst = append(stopFirst, step)
-		}
-	}
+	stopFirst, startFirst := w.rolloutsOfNewImages(r)
 	if len(stopFirst) == 0 || len(startFirst) == 0 {
 		return
 	}
 	followers := map[string][]string{} // by the service that they wait for
 	for _, s := range r.Spec.Services {
-		for _, on := range slices.Concat(spec.Needs(s), s.Update.GetBefore(), s.Update.GetAfter()) {
-			followers[on] = append(followers[on], s.Name)
+		for _, awaited := range slices.Concat(spec.Needs(s), s.Update.GetBefore(), s.Update.GetAfter()) {
+			followers[awaited] = append(followers[awaited], s.Name)
 		}
 	}
 	for _, step := range stopFirst {
-		later := map[string]bool{}
-		for next := []string{step.Service}; len(next) > 0; next = next[1:] {
-			if !later[next[0]] {
-				later[next[0]], next = true, append(next, followers[next[0]]...)
+		waitsForStep := reachableFrom(step.Service, followers)
+		image := spec.Find(r.Spec.Services, step.Service).Task.Image
+		for _, name := range startFirst[image] {
+			if waitsForStep[name] {
+				continue // the two would wait for each other
 			}
-		}
-		for _, name := range startFirst[spec.Find(r.Spec.Services, step.Service).Task.Image] {
-			if !later[name] {
-				step.After, followers[name] = append(step.After, name), append(followers[name], step.Service)
-			}
+			step.After = append(step.After, name)
+			followers[name] = append(followers[name], step.Service)
 		}
 		slices.Sort(step.After)
 		step.After = slices.Compact(step.After)
 	}
+}
+
+// rolloutsOfNewImages returns the steps that stop first and can wait for their image to be proven, and by image, the
+// names of the services that start first and so can prove it. Rollbacks are in neither.
+func (v View) rolloutsOfNewImages(r *api.Release) (stopFirst []*api.ReleaseStep, startFirst map[string][]string) {
+	startFirst = map[string][]string{}
+	for _, step := range r.Steps {
+		if step.Action != api.ActionRollout || PaceOf(r, step.Service) != "" {
+			continue
+		}
+		s := spec.Find(r.Spec.Services, step.Service)
+		image := s.GetTask().GetImage()
+		if image == "" {
+			continue
+		}
+		old := v.Service(spec.ServiceID(r.Stack, step.Service))
+		if s.Update.GetOrder() != api.OrderStopFirst {
+			if image != old.StableSpec.GetTask().GetImage() {
+				startFirst[image] = append(startFirst[image], s.Name)
+			}
+			continue
+		}
+		changesPorts := !slices.EqualFunc(old.Spec.GetTask().GetHostPorts(), s.Task.HostPorts, samePort)
+		if len(s.Update.Before) > 0 || changesPorts {
+			continue // the others may need its migration, or a port that it gives up
+		}
+		if image != old.Spec.GetTask().GetImage() {
+			stopFirst = append(stopFirst, step)
+		}
+	}
+	return stopFirst, startFirst
+}
+
+// reachableFrom returns start and all names that the edges of a graph lead to from there.
+func reachableFrom(start string, edges map[string][]string) map[string]bool {
+	reached := map[string]bool{}
+	queue := []string{start}
+	for len(queue) > 0 {
+		name := queue[0]
+		queue = queue[1:]
+		if !reached[name] {
+			reached[name] = true
+			queue = append(queue, edges[name]...)
+		}
+	}
+	return reached
 }
 
 func samePort(a, b *api.HostPort) bool { return a.Port == b.Port }
@@ -113,39 +165,63 @@ func Startable(r *api.Release) []*api.ReleaseStep {
 	if r.Phase != api.PhaseForward || r.Outcome != "" {
 		return nil
 	}
-	under, waiting, failed := 0, 0, false
-	open := func(service string) bool {
-		s := Step(r, service)
-		isGivenUp := s.GetState() == api.StepFailed && PaceOf(r, service) != ""
-		return s.GetState() != api.StepDone && !s.GetTolerated() && !isGivenUp
-	}
-	for _, s := range r.Steps {
-		switch {
-		case s.State == api.StepDone || s.Tolerated:
-		case s.State == api.StepBegun:
-			under++
-		case s.State == api.StepFailed:
-			failed = true
-		}
-		if s.State != api.StepDone && s.State != api.StepFailed && s.Action != api.ActionRemove {
-			waiting++
-		}
-	}
-	if failed && OnFailure(r) != api.OnFailureContinue {
+	counts := countSteps(r)
+	if counts.failed > 0 && OnFailure(r) != api.OnFailureContinue {
 		return nil
 	}
-	var all []*api.ReleaseStep
-	for _, s := range r.Steps {
-		switch {
-		case s.State != "":
-		case s.Action == api.ActionRemove:
-			if waiting == 0 && !failed {
-				all = append(all, s)
+	isBlocking := func(service string) bool { return blocksFollowers(r, service) }
+	var startable []*api.ReleaseStep
+	for _, step := range r.Steps {
+		if step.State != stepPending {
+			continue
+		}
+		if step.Action == api.ActionRemove {
+			if counts.unfinished == 0 && counts.failed == 0 {
+				startable = append(startable, step)
 			}
-		case r.Spec.MaxParallel > 0 && under+len(all) >= int(r.Spec.MaxParallel) && !SkipsTurn(r, s.Service):
-		case !slices.ContainsFunc(s.After, open):
-			all = append(all, s)
+			continue
+		}
+		isAtLimit := r.Spec.MaxParallel > 0 && counts.running+len(startable) >= int(r.Spec.MaxParallel)
+		if isAtLimit && !SkipsTurn(r, step.Service) {
+			continue
+		}
+		if !slices.ContainsFunc(step.After, isBlocking) {
+			startable = append(startable, step)
 		}
 	}
-	return all
+	return startable
+}
+
+// stepCounts is the progress of a release.
+type stepCounts struct {
+	running    int // without tolerated steps
+	failed     int // without tolerated steps
+	unfinished int // neither done nor failed, without removals
+}
+
+func countSteps(r *api.Release) stepCounts {
+	var counts stepCounts
+	for _, step := range r.Steps {
+		if step.State == api.StepBegun && !step.Tolerated {
+			counts.running++
+		}
+		if step.State == api.StepFailed && !step.Tolerated {
+			counts.failed++
+		}
+		if step.State != api.StepDone && step.State != api.StepFailed && step.Action != api.ActionRemove {
+			counts.unfinished++
+		}
+	}
+	return counts
+}
+
+// blocksFollowers reports whether the steps that come after a service's step still have to wait.
+func blocksFollowers(r *api.Release, service string) bool {
+	step := Step(r, service)
+	if step.GetState() == api.StepDone || step.GetTolerated() {
+		return false
+	}
+	// An operator's rollback continues past a service that can't go back.
+	isGivenUp := step.GetState() == api.StepFailed && PaceOf(r, service) != ""
+	return !isGivenUp
 }

@@ -48,7 +48,8 @@ var storedTables = sync.OnceValue(func() []storedTable {
 	all := slices.Clone(declaredTables)
 	for i, t := range all {
 		name := string(proto.MessageName(t.newRow()))
-		if all[i].field = free[name]; all[i].field == 0 {
+		all[i].field = free[name]
+		if all[i].field == 0 {
 			panic(fmt.Sprintf("the table of %s needs a field of its own in api.Record", name))
 		}
 		delete(free, name)
@@ -64,12 +65,14 @@ func (w *recordWriter) write(to io.Writer, field protowire.Number, row proto.Mes
 	if w.row, err = marshal.MarshalAppend(w.row[:0], row); err != nil {
 		return err
 	}
+	// The head has the length of the record, the tag of its only field, and the length of the row.
 	w.head = protowire.AppendVarint(w.head[:0], uint64(protowire.SizeTag(field)+protowire.SizeBytes(len(w.row))))
 	w.head = protowire.AppendTag(w.head, field, protowire.BytesType)
 	w.head = protowire.AppendVarint(w.head, uint64(len(w.row)))
-	if _, err = to.Write(w.head); err == nil {
-		_, err = to.Write(w.row)
+	if _, err := to.Write(w.head); err != nil {
+		return err
 	}
+	_, err = to.Write(w.row)
 	return err
 }
 

@@ -7,29 +7,37 @@ import (
 	"orch/engine/spec"
 )
 
-// inTheWay reports whether a service that is removed holds a resource that one of the new services
-// needs to itself: a port of its host, or, since command set 5, a volume. Since then both may
-// publish one port, which leads to the tasks of either, so that renaming a service loses no
-// connection.
-func inTheWay(old *api.ServiceSpec, new *api.StackSpec, handsOver bool) bool {
-	taken := map[uint32]bool{}
-	for _, p := range old.Ports {
-		taken[p.Publish] = p.Publish > 0 && !(handsOver && publishedAlike(p, new))
-	}
-	if handsOver && takesVolume(old.Task, new) {
+// isInTheWay reports whether a service that a release removes holds a port, volume or folder that a service of that
+// release needs exclusively. It then has to be removed first.
+func (w *writer) isInTheWay(old *api.ServiceSpec, next *api.StackSpec) bool {
+	if w.set >= judgesAll && takesVolume(old.Task, next) {
 		return true
 	}
-	for _, p := range old.Task.GetHostPorts() {
-		taken[p.Port] = true
+	if w.takesPort(old, next) {
+		return true
 	}
-	for _, s := range new.Services {
+	return w.set >= RecordsVolumes && takesFolder(old, next)
+}
+
+// takesPort reports whether a service of a stack needs a port of the host that old can't share with it.
+func (w *writer) takesPort(old *api.ServiceSpec, next *api.StackSpec) bool {
+	exclusive := map[uint32]bool{}
+	for _, p := range old.Ports {
+		// A port that both publish alike routes to the tasks of both, so that renaming a service loses no connection.
+		canShare := w.set >= judgesAll && isPublishedAlike(p, next)
+		exclusive[p.Publish] = p.Publish > 0 && !canShare
+	}
+	for _, p := range old.Task.GetHostPorts() {
+		exclusive[p.Port] = true
+	}
+	for _, s := range next.Services {
 		for _, p := range s.Ports {
-			if taken[p.Publish] && p.Publish > 0 {
+			if p.Publish > 0 && exclusive[p.Publish] {
 				return true
 			}
 		}
 		for _, p := range s.Task.GetHostPorts() {
-			if taken[p.Port] {
+			if exclusive[p.Port] {
 				return true
 			}
 		}
@@ -39,16 +47,19 @@ func inTheWay(old *api.ServiceSpec, new *api.StackSpec, handsOver bool) bool {
 
 // takesFolder reports whether a service of a stack writes to a folder of the host that old writes to as well. Since
 // command set 11 both run on the folder's node.
-func takesFolder(old *api.ServiceSpec, new *api.StackSpec) bool {
-	folders := spec.FoldersOf(new)
-	writes := func(s *api.ServiceSpec) []spec.Data {
-		return slices.DeleteFunc(spec.DataOf(new, folders, s.Name, s.Task), func(d spec.Data) bool {
-			return d.Kind != api.VolumeFolder || !d.Writes || d.Shared
-		})
+func takesFolder(old *api.ServiceSpec, next *api.StackSpec) bool {
+	folders := spec.FoldersOf(next)
+	exclusiveFolders := func(s *api.ServiceSpec) (names []string) {
+		for _, d := range spec.DataOf(next, folders, s.Name, s.Task) {
+			if d.Kind == api.VolumeFolder && d.Writes && !d.Shared {
+				names = append(names, d.Name)
+			}
+		}
+		return names
 	}
-	for _, was := range writes(old) {
-		for _, s := range new.Services {
-			if slices.ContainsFunc(writes(s), func(d spec.Data) bool { return d.Name == was.Name }) {
+	for _, folder := range exclusiveFolders(old) {
+		for _, s := range next.Services {
+			if slices.Contains(exclusiveFolders(s), folder) {
 				return true
 			}
 		}
@@ -56,13 +67,15 @@ func takesFolder(old *api.ServiceSpec, new *api.StackSpec) bool {
 	return false
 }
 
-// publishedAlike reports whether all services of a stack that publish a port publish it in the same
-// way.
-func publishedAlike(old *api.PortSpec, new *api.StackSpec) bool {
-	for _, s := range new.Services {
+// isPublishedAlike reports whether all services of a stack that publish the port of old do so in the same way, and not
+// in host mode.
+func isPublishedAlike(old *api.PortSpec, next *api.StackSpec) bool {
+	for _, s := range next.Services {
 		for _, p := range s.Ports {
-			if p.Publish == old.Publish &&
-				(p.Protocol != old.Protocol || p.HostIp != old.HostIp || p.Mode != old.Mode) {
+			if p.Publish != old.Publish {
+				continue
+			}
+			if p.Protocol != old.Protocol || p.HostIp != old.HostIp || p.Mode != old.Mode {
 				return false
 			}
 		}
@@ -71,19 +84,23 @@ func publishedAlike(old *api.PortSpec, new *api.StackSpec) bool {
 }
 
 // takesVolume reports whether a service of a stack writes to a volume that old writes to as well.
-func takesVolume(old *api.TaskSpec, new *api.StackSpec) bool {
-	writes := func(t *api.TaskSpec, source string) bool {
-		return slices.ContainsFunc(t.GetMounts(), func(m *api.Mount) bool {
-			return m.Type == api.MountVolume && !m.ReadOnly && !m.Shared &&
-				(source == "" || spec.IsSameVolume(m.Source, source))
-		})
-	}
-	for _, m := range old.GetMounts() {
-		for _, s := range new.Services {
-			if writes(&api.TaskSpec{Mounts: []*api.Mount{m}}, "") && writes(s.Task, m.Source) {
+func takesVolume(old *api.TaskSpec, next *api.StackSpec) bool {
+	for _, held := range old.GetMounts() {
+		if !isExclusiveVolume(held) {
+			continue
+		}
+		conflicts := func(m *api.Mount) bool {
+			return isExclusiveVolume(m) && (held.Source == "" || spec.IsSameVolume(m.Source, held.Source))
+		}
+		for _, s := range next.Services {
+			if slices.ContainsFunc(s.Task.GetMounts(), conflicts) {
 				return true
 			}
 		}
 	}
 	return false
+}
+
+func isExclusiveVolume(m *api.Mount) bool {
+	return m.Type == api.MountVolume && !m.ReadOnly && !m.Shared
 }

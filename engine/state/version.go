@@ -14,7 +14,8 @@ import (
 // one that only ended tasks have, and before the command set KnowsWriters.
 func (v View) ReleaseOf(svc *api.Service, version string) *api.Release {
 	number := v.Version(svc.GetId(), version).GetRelease()
-	if version == svc.GetVersion() { // a newer release with this version has been rolled back
+	if version == svc.GetVersion() {
+		// The version's row names the newest release that declared it, but that one may have been rolled back.
 		number = min(number, svc.GetRelease())
 	}
 	return v.Release(svc.GetStack(), number)
@@ -33,7 +34,8 @@ func (w *writer) putVersion(r *api.Release, s *api.ServiceSpec, hash string) {
 	id := spec.ServiceID(r.Stack, s.Name)
 	old := w.Version(id, hash)
 	version := &api.Version{Id: VersionID(id, hash), ServiceId: id, Hash: hash, Task: old.GetTask()}
-	if old == nil || spec.Revision(s.Task) != nil { // a version has its newest revision
+	if old == nil || spec.Revision(s.Task) != nil {
+		// Files that tasks reload aren't part of the hash, so a known version may come with newer ones.
 		version.Task = s.Task
 	}
 	if w.set >= KnowsWriters {

@@ -124,8 +124,8 @@ func (v View) AlertingServices() []*api.Service {
 // may be nil. A release that only edits these has no step for the service, so its rollback leaves the row as it is.
 func (v View) FunctionsOf(svc *api.Service) *api.Release {
 	r := v.Release(svc.GetStack(), svc.GetRelease())
-	if stable := v.Release(svc.GetStack(), svc.GetStableRelease()); r.GetOutcome() == api.OutcomeRolledBack &&
-		stable != nil {
+	stable := v.Release(svc.GetStack(), svc.GetStableRelease())
+	if r.GetOutcome() == api.OutcomeRolledBack && stable != nil {
 		return stable
 	}
 	return r
@@ -235,15 +235,18 @@ func (v View) Operators() []*api.Operator {
 	return list[*api.Operator](v, operatorTable, "")
 }
 
+// get returns the row with an id, or nil.
 func get[T any](v View, table *rows.Table, id string) T {
 	row, _ := v.db.Get(table, id).(T)
 	return row
 }
 
+// list returns the rows whose ids start with a prefix.
 func list[T any](v View, table *rows.Table, prefix string) []T {
 	return collect[T](v.db.Prefix(table, prefix))
 }
 
+// find returns the rows that have a key in an index.
 func find[T any](v View, index *rows.Index, key string) []T { return collect[T](v.db.Find(index, key)) }
 
 func collect[T any](found iter.Seq[any]) (all []T) {

@@ -13,10 +13,10 @@ import (
 // HeldVolume is a volume on a node that holds the data of a slot.
 type HeldVolume struct{ Volume, Slot string }
 
-// VolumesOn returns the volumes on a node that hold data of slots, by slot: local volumes of
+// VolumesOn returns the volumes on a node that hold data of slots, one for each slot: local volumes of
 // replicated services, and those of global ones. Volumes that are no longer declared don't count.
 func (v View) VolumesOn(node string) []HeldVolume {
-	return v.held(node, func(t *api.TaskSpec) []*api.Mount {
+	return v.heldVolumes(node, func(t *api.TaskSpec) []*api.Mount {
 		if m := spec.FirstVolume(t); m != nil {
 			return []*api.Mount{m}
 		}
@@ -26,7 +26,7 @@ func (v View) VolumesOn(node string) []HeldVolume {
 
 // MountedOn returns all volumes that slots on a node use, by slot.
 func (v View) MountedOn(node string) []HeldVolume {
-	return v.held(node, func(t *api.TaskSpec) (all []*api.Mount) {
+	return v.heldVolumes(node, func(t *api.TaskSpec) (all []*api.Mount) {
 		for _, m := range t.GetMounts() {
 			if m.Type == api.MountVolume {
 				all = append(all, m)
@@ -36,17 +36,18 @@ func (v View) MountedOn(node string) []HeldVolume {
 	})
 }
 
-func (v View) held(node string, mounts func(*api.TaskSpec) []*api.Mount) (all []HeldVolume) {
+// heldVolumes returns the volumes of the slots that are bound to a node. mounts selects which of them count.
+func (v View) heldVolumes(node string, mounts func(*api.TaskSpec) []*api.Mount) (all []HeldVolume) {
 	for _, svc := range v.Services() {
 		if svc.Removed {
 			continue
 		}
 		for _, slot := range v.SlotsOf(svc.Id) {
-			there := slot.NodeId == node
+			isOnNode := slot.NodeId == node
 			if svc.Spec.GetMode() == api.ModeGlobal {
-				there = SlotNode(slot) == v.Node(node).GetName()
+				isOnNode = SlotNode(slot) == v.Node(node).GetName()
 			}
-			if !there || slot.Removed {
+			if !isOnNode || slot.Removed {
 				continue
 			}
 			for _, m := range mounts(v.Version(svc.Id, slot.Version).GetTask()) {
@@ -89,7 +90,7 @@ func (w *writer) abandonSlots(node, name string) {
 // starts without the data.
 func (w *writer) noteAbandoned(t *api.Task) {
 	if slot := w.Slot(t.SlotId); slot.GetAbandoned() != "" && t.NodeId != "" {
-		t.Note, t.NotePhrase = w.stored(phrase.VolumeAbandoned(slot.Abandoned))
+		t.Note, t.NotePhrase = w.textOrPhrase(phrase.VolumeAbandoned(slot.Abandoned))
 	}
 }
 

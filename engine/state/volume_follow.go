@@ -10,20 +10,28 @@ import (
 	"orch/engine/api"
 )
 
-// What follows from a change of a row or of a task on it, in the same entry.
+// What follows from a change of a volume's row, in the same entry: its slots follow it, and the remains of a removed
+// stack go with it.
 
-// choose sets chosen_at of a row that is about to be stored, if the change makes its copy the volume's data. A copy
-// that is merely discovered, or recognized on a returning host, isn't chosen. old may be nil.
-func (w *writer) choose(old, row *api.Volume) {
-	switch {
-	case row.InTrash():
-		return
-	case old == nil:
-		if (row.Exists || row.Unowned) && row.Operation == nil {
-			return
-		}
-	case old.InTrash(), old.Generation != row.Generation, old.NodeId != row.NodeId && old.Busy():
-	default:
+// becomesCurrent reports whether a change of a row makes its copy the volume's data. old is nil for a new row.
+func becomesCurrent(old, row *api.Volume) bool {
+	if row.InTrash() {
+		return false
+	}
+	if old == nil {
+		isOnlyDiscovered := (row.Exists || row.Unowned) && row.Operation == nil
+		return !isOnlyDiscovered
+	}
+	if old.InTrash() || old.Generation != row.Generation {
+		return true // it was undeleted, or has got other data
+	}
+	// Without an operation, another node only means that the copy was recognized on a host that has joined again.
+	return old.NodeId != row.NodeId && old.Busy()
+}
+
+// noteChosen sets chosen_at of a row that is about to be stored, if its copy becomes the volume's data. old may be nil.
+func (w *writer) noteChosen(old, row *api.Volume) {
+	if !becomesCurrent(old, row) {
 		return
 	}
 	row.ChosenAt, row.Restored = w.now, false
@@ -37,34 +45,49 @@ func (w *writer) choose(old, row *api.Volume) {
 // An operator has taken such a volume out of the trash, or is restoring it.
 const keepsUndeleted = 12
 
-// followVolume makes the changes that follow from that of a row. Either may be nil.
+// followVolume makes the changes that follow when row replaces old. old is nil for a new row, and row for a deleted
+// one.
 func (w *writer) followVolume(old, row *api.Volume) {
 	if old == nil {
 		return
 	}
+	wasLive := !old.InTrash()
 	isLive := row != nil && !row.InTrash()
 	switch {
-	case old.InTrash() && isLive:
+	case !wasLive && isLive:
 		w.bindSlots(row)
-	case !old.InTrash() && (!isLive || row.NodeId != old.NodeId):
+	case wasLive && (!isLive || row.NodeId != old.NodeId):
 		w.releaseSlots(old, IsAbandoned(row))
 	}
-	switch {
-	case w.Stack(old.Stack()) != nil:
-	case row == nil:
-		w.deleteRemains(old.Stack())
-	case !old.Busy() || row.Busy():
-	case w.set >= keepsUndeleted && old.Operation.Release == 0 && row.Exists && isDisposable(row):
-	default: // the stack went during the operation
-		w.releaseVolume(row)
+	if w.Stack(old.Stack()) == nil {
+		w.finishStackRemoval(old, row)
 	}
+}
+
+// finishStackRemoval does what the removal of a stack had to leave undone because of a row, which has now changed.
+func (w *writer) finishStackRemoval(old, row *api.Volume) {
+	if row == nil {
+		w.deleteRemains(old.Stack()) // it may have been the last one
+		return
+	}
+	endsOperation := old.Busy() && !row.Busy()
+	if !endsOperation {
+		return
+	}
+	beganWithoutStack := old.Operation.Release == 0
+	wasBroughtBack := beganWithoutStack && row.Exists && isDisposable(row)
+	if w.set >= keepsUndeleted && wasBroughtBack {
+		return
+	}
+	w.releaseVolume(row) // the removal skips a row with an operation in progress
 }
 
 // bindSlots ties the slots of a row that has left the trash to its node.
 func (w *writer) bindSlots(row *api.Volume) {
 	for _, id := range row.Slots {
 		w.updateSlot(id, func(slot *api.Slot) {
-			if slot.Abandoned = ""; !w.isGlobal(slot) {
+			slot.Abandoned = ""
+			if !w.isGlobal(slot) {
 				slot.NodeId = row.NodeId
 			}
 		})
@@ -73,26 +96,33 @@ func (w *writer) bindSlots(row *api.Volume) {
 
 // releaseSlots ties the slots of a row that has left its node to the copy that has their data now, or to no node.
 func (w *writer) releaseSlots(old *api.Volume, abandoned bool) {
-	heirs := map[string]string{}
-	if !old.PerNode && len(old.Slots) > 0 {
-		for _, c := range w.Copies(old.Id) {
-			for _, id := range c.Slots {
-				if !c.InTrash() && slices.Contains(old.Slots, id) {
-					heirs[id] = c.NodeId
-				}
-			}
-		}
-	}
+	newNodes := w.currentNodesOfSlots(old)
 	for _, id := range old.Slots {
 		w.updateSlot(id, func(slot *api.Slot) {
 			if slot.NodeId == old.NodeId && !w.isGlobal(slot) {
-				slot.NodeId = heirs[id]
+				slot.NodeId = newNodes[id]
 			}
 			if abandoned {
 				slot.Abandoned = old.NodeName
 			}
 		})
 	}
+}
+
+// currentNodesOfSlots returns, by slot, the nodes whose copies now have the data of a row's slots.
+func (v View) currentNodesOfSlots(old *api.Volume) map[string]string {
+	if old.PerNode || len(old.Slots) == 0 {
+		return nil
+	}
+	nodes := map[string]string{}
+	for _, row := range v.Copies(old.Id) {
+		for _, slot := range row.Slots {
+			if !row.InTrash() && slices.Contains(old.Slots, slot) {
+				nodes[slot] = row.NodeId
+			}
+		}
+	}
+	return nodes
 }
 
 func (w *writer) isGlobal(slot *api.Slot) bool {
@@ -106,13 +136,8 @@ func (w *writer) updateSlot(id string, change func(*api.Slot)) {
 		return
 	}
 	slot := proto.CloneOf(old)
-	if change(slot); !proto.Equal(slot, old) {
+	change(slot)
+	if !proto.Equal(slot, old) {
 		w.put(slotTable, slot)
 	}
-}
-
-// hasStarted reports whether a task runs or has run.
-func hasStarted(s *api.TaskStatus) bool {
-	return s.GetStartedAt() != nil ||
-		s.GetState() >= api.TaskState_TASK_STATE_STARTING && s.GetState() <= api.TaskState_TASK_STATE_COMPLETE
 }

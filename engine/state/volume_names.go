@@ -28,15 +28,16 @@ func (v View) StoredVolume(id string) string {
 // putVolumeNames stores the names that come with a release. Only releases change them, so the check of the release's
 // base guards them too.
 func (w *writer) putVolumeNames(stack string, names *api.VolumeNames) {
-	switch {
-	case names == nil || w.set < RenamesVolumes:
-	case len(names.Aliases) == 0:
-		w.deleteVolumeNames(stack)
-	default:
-		names = proto.CloneOf(names)
-		names.Stack = stack
-		w.put(volumeNamesTable, names)
+	if names == nil || w.set < RenamesVolumes {
+		return
 	}
+	if len(names.Aliases) == 0 {
+		w.deleteVolumeNames(stack)
+		return
+	}
+	names = proto.CloneOf(names)
+	names.Stack = stack
+	w.put(volumeNamesTable, names)
 }
 
 func (w *writer) deleteVolumeNames(stack string) {
@@ -47,7 +48,8 @@ func (w *writer) deleteVolumeNames(stack string) {
 
 // deleteRemains deletes what a stack that is gone has kept only for its volumes and backups, once they are gone too.
 func (w *writer) deleteRemains(stack string) {
-	if w.deleteSecrets(stack); !w.hasVolumes(stack) {
+	w.deleteSecrets(stack)
+	if !w.hasVolumesOrBackups(stack) {
 		w.deleteVolumeNames(stack)
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"orch/engine/state/phrase"
 )
 
-// IsOrphaned reports whether a row is in the trash because its volume was recovered elsewhere. nil isn't.
+// IsOrphaned reports whether a row is in the trash because its volume was recovered elsewhere. It is false for nil.
 func IsOrphaned(row *api.Volume) bool {
 	return row.GetTrash().GetReasonPhrase().GetCode() == phrase.Orphaned.Code
 }
@@ -16,37 +16,52 @@ func IsOrphaned(row *api.Volume) bool {
 // NeedsSuccessor reports whether an operation prepares a task for a slot that takes part. It does so for a task that
 // runs. A restore also does for one that fails or waits, perhaps for this very data, provided that the successor will
 // have all of its volumes; otherwise placement decides after the commit.
-func (v View) NeedsSuccessor(op *api.VolumeOperation, id string) bool {
-	slot, tasks := v.Slot(id), v.TasksIn(id)
+func (v View) NeedsSuccessor(op *api.VolumeOperation, slotID string) bool {
+	slot, tasks := v.Slot(slotID), v.TasksIn(slotID)
 	svc := v.Service(slot.GetServiceId())
-	switch {
-	case svc == nil, svc.Spec.Mode == api.ModeJob:
+	if svc == nil || svc.Spec.Mode == api.ModeJob {
 		return false
-	case !volumeop.Of(op).Restores:
+	}
+	if !volumeop.Of(op).Restores {
 		return slices.ContainsFunc(tasks, Runs)
-	case !Declared(slot), slot.Version == "", op.StackStopped:
-		return false
 	}
-	policy := svc.Spec.Restart.GetCondition()
-	if Latest(tasks).GetStatus().GetState() == api.TaskState_TASK_STATE_COMPLETE &&
-		(policy == api.RestartOnFailure || policy == api.RestartNone) {
-		return false
+	if !Declared(slot) || slot.Version == "" || op.StackStopped {
+		return false // the slot isn't meant to have a task now
 	}
-	for _, d := range v.TaskData(&api.Task{ServiceId: svc.Id, SlotId: id, Version: slot.Version, NodeId: op.Target}) {
+	if hasCompleted(Latest(tasks)) && !restartsAfterSuccess(svc) {
+		return false // it has done its work
+	}
+	return v.hasAllVolumesAfter(op, svc, slot)
+}
+
+// hasAllVolumesAfter reports whether each volume of a slot is restored by an operation, or is intact on its target.
+func (v View) hasAllVolumesAfter(op *api.VolumeOperation, svc *api.Service, slot *api.Slot) bool {
+	successor := &api.Task{ServiceId: svc.Id, SlotId: slot.Id, Version: slot.Version, NodeId: op.Target}
+	for _, d := range v.TaskData(successor) {
 		row := v.CopyOn(api.VolumeID(svc.Stack, d.Name), op.Source)
-		sound := row.GetExists() && !row.Missing && !row.Outdated && op.Source == op.Target
-		if !slices.Contains(row.GetSlots(), id) || !sound && row.Operation.GetId() != op.Id {
+		if !slices.Contains(row.GetSlots(), slot.Id) {
+			return false
+		}
+		isRestored := row.Operation.GetId() == op.Id
+		isAlreadyThere := op.Source == op.Target && isIntact(row)
+		if !isRestored && !isAlreadyThere {
 			return false
 		}
 	}
 	return true
 }
 
+// isIntact reports whether a copy has been created, is still there, and hasn't been replaced by another one.
+func isIntact(row *api.Volume) bool { return row.Exists && !row.Missing && !row.Outdated }
+
 // IsUnfilled reports whether a restore has created a row, and hasn't given it data, whether it is still in progress or
 // has ended. No task starts on such a row, as it would be empty.
 func IsUnfilled(row *api.Volume) bool {
 	op := row.GetOperation()
-	return op.GetKind() == api.OperationRestore && !op.Committed() && !row.Exists && len(row.Slots) == 0
+	if op.GetKind() != api.OperationRestore || op.Committed() {
+		return false
+	}
+	return !row.Exists && len(row.Slots) == 0
 }
 
 // HasBackup reports whether a volume has a backup that can be restored.

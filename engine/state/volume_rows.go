@@ -47,8 +47,12 @@ func (v View) BusyVolumes() []*api.Volume { return find[*api.Volume](v, busyVolu
 // StrayVolumes returns the managed volumes outside the trash that nodes have reported, and that no slot has taken.
 func (v View) StrayVolumes() []*api.Volume { return find[*api.Volume](v, strayVolumes, marked) }
 
-func isStray(v *api.Volume) bool {
-	return v.Kind == api.VolumeManaged && !v.InTrash() && len(v.Slots) == 0 && (v.Exists || v.Unowned) && !v.Missing
+func isStray(row *api.Volume) bool {
+	if row.Kind != api.VolumeManaged || row.InTrash() {
+		return false
+	}
+	isOnDisk := (row.Exists || row.Unowned) && !row.Missing
+	return isOnDisk && len(row.Slots) == 0
 }
 
 // NextCopy returns a number and a generation that no row of a volume has, and no operation.
@@ -79,45 +83,37 @@ func placeOfVolume(v *api.Volume) string {
 	return placeOf(v.Id, v.NodeId)
 }
 
+// changeVolumes deletes and stores rows, each by compare-and-set.
 func (w *writer) changeVolumes(c *api.ChangeVolumes) error {
-	before := map[string]*api.Volume{}
-	for _, v := range c.GetDelete() {
-		old := w.Volume(v.Key())
-		if old == nil || old.Epoch != v.Epoch {
-			return refuse(Stale, "volume %q has changed meanwhile", v.GetId())
+	before := map[string]*api.Volume{} // by key
+	for _, row := range c.GetDelete() {
+		old := w.Volume(row.Key())
+		if old == nil || old.Epoch != row.Epoch {
+			return refuse(Stale, "volume %q has changed meanwhile", row.GetId())
 		}
 		before[old.Key()] = old
 		w.delete(volumeTable, old)
 	}
-	for _, v := range c.GetPut() {
-		switch {
-		case v.GetId() == "" || v.Number == 0 || v.NodeId == "":
-			return refuse(Invalid, "a volume needs an id, a number and a node")
-		case w.Volume(v.Key()).GetEpoch() != v.Epoch:
-			return refuse(Stale, "volume %q has changed meanwhile", v.Id)
+	for _, row := range c.GetPut() {
+		old, err := w.putVolume(row)
+		if err != nil {
+			return err
 		}
-		v = proto.CloneOf(v)
-		v.Epoch = w.index
-		if v.CreatedAt == nil {
-			v.CreatedAt = w.now
-		}
-		before[v.Key()] = w.Volume(v.Key())
-		w.choose(before[v.Key()], v)
-		w.put(volumeTable, v)
+		before[row.Key()] = old
 	}
-	for _, v := range c.GetPut() {
-		if len(find[*api.Volume](w.View, volumesByPlace, placeOf(v.Id, v.NodeId))) > 1 {
-			return refuse(Stale, "node %q has volume %q already", v.NodeName, v.Id)
+
+	// The rest needs all rows in place, because one change may replace a copy with another one.
+	for _, row := range c.GetPut() {
+		if len(find[*api.Volume](w.View, volumesByPlace, placeOf(row.Id, row.NodeId))) > 1 {
+			return refuse(Stale, "node %q has volume %q already", row.NodeName, row.Id)
 		}
 	}
-	for _, v := range slices.Concat(c.GetDelete(), c.GetPut()) {
-		w.followVolume(before[v.Key()], w.Volume(v.Key()))
+	for _, row := range slices.Concat(c.GetDelete(), c.GetPut()) {
+		w.followVolume(before[row.Key()], w.Volume(row.Key()))
 	}
+
 	for _, r := range c.GetReported() {
-		if n := proto.CloneOf(w.Node(r.GetNodeId())); n != nil {
-			n.VolumesUnreported = slices.DeleteFunc(n.VolumesUnreported, func(s string) bool { return s == r.Runtime })
-			w.put(nodeTable, n)
-		}
+		w.noteFirstReport(r)
 	}
 	if cluster := w.Cluster(); c.GetRecorded() && cluster != nil {
 		cluster = proto.CloneOf(cluster)
@@ -125,4 +121,33 @@ func (w *writer) changeVolumes(c *api.ChangeVolumes) error {
 		w.put(clusterTable, cluster)
 	}
 	return nil
+}
+
+// putVolume stores a row by compare-and-set, and returns the one that it replaces, or nil.
+func (w *writer) putVolume(row *api.Volume) (*api.Volume, error) {
+	if row.GetId() == "" || row.Number == 0 || row.NodeId == "" {
+		return nil, refuse(Invalid, "a volume needs an id, a number and a node")
+	}
+	old := w.Volume(row.Key())
+	if old.GetEpoch() != row.Epoch {
+		return nil, refuse(Stale, "volume %q has changed meanwhile", row.Id)
+	}
+	row = proto.CloneOf(row)
+	row.Epoch = w.index
+	if row.CreatedAt == nil {
+		row.CreatedAt = w.now
+	}
+	w.noteChosen(old, row)
+	w.put(volumeTable, row)
+	return old, nil
+}
+
+// noteFirstReport records that a new node has reported the volumes of one of its runtimes.
+func (w *writer) noteFirstReport(r *api.FirstReport) {
+	n := proto.CloneOf(w.Node(r.GetNodeId()))
+	if n == nil {
+		return
+	}
+	n.VolumesUnreported = slices.DeleteFunc(n.VolumesUnreported, func(name string) bool { return name == r.Runtime })
+	w.put(nodeTable, n)
 }

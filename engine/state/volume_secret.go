@@ -9,8 +9,8 @@ import (
 // A generated secret is often the password of a database, and nobody else has it. So its current value lives as long as
 // any volume or backup of its stack does. Entries of older command sets find no such rows, so they keep nothing.
 
-// hasVolumes reports whether a stack has any row of a volume, also in the trash, or of a backup.
-func (v View) hasVolumes(stack string) bool {
+// hasVolumesOrBackups reports whether a stack has any row of a volume, also in the trash, or of a backup.
+func (v View) hasVolumesOrBackups(stack string) bool {
 	ids := api.VolumeID(stack, "")
 	return exists(v.db.Prefix(volumeTable, ids)) || exists(v.db.Prefix(backupTable, ids))
 }
@@ -18,7 +18,7 @@ func (v View) hasVolumes(stack string) bool {
 // markSecretsOfVolumes marks the current values that a release has had generated, before the release is deleted: only
 // its specification tells them from those that an operator has given.
 func (w *writer) markSecretsOfVolumes(r *api.Release) {
-	if !w.hasVolumes(r.Stack) {
+	if !w.hasVolumesOrBackups(r.Stack) {
 		return
 	}
 	for _, declared := range r.Spec.GetSecrets() {
@@ -35,7 +35,7 @@ func isGenerated(s *api.SecretSpec) bool { return s.Generate > 0 && !s.External 
 
 // opensVolumes reports whether a value has to stay although nothing refers to it.
 func (v View) opensVolumes(s *api.SecretValue) bool {
-	return s.OpensVolumes && s.Current && v.hasVolumes(s.Stack)
+	return s.OpensVolumes && s.Current && v.hasVolumesOrBackups(s.Stack)
 }
 
 // deleteSecrets deletes the secrets of a stack that is gone, unless its volumes may need them or an operator has

@@ -9,6 +9,9 @@ import (
 
 // What Apply records about the snapshots of rollouts (package engine/volume/volumesnapshot). Tasks are forgotten, and a
 // loop may miss their states, so the evidence against a restore is noted in the entry that brings it.
+//
+// A snapshot counts as served once a task may have written something for clients that the snapshot lacks. An automatic
+// rollback then no longer restores it, because those writes would be lost.
 
 // VolumeSnapshotOf returns what a row is a snapshot of, or nil if it isn't one.
 func VolumeSnapshotOf(row *api.Volume) *api.ReleaseSnapshot { return row.GetTrash().GetSnapshot() }
@@ -22,7 +25,7 @@ func IsIncomplete(row *api.Volume) bool {
 // VolumeSnapshots returns the snapshots of all stacks, without those that are being purged.
 func (v View) VolumeSnapshots() []*api.Volume { return find[*api.Volume](v, snapshotVolumes, marked) }
 
-// VolumeSnapshotsOf is like Snapshots for one stack.
+// VolumeSnapshotsOf is like VolumeSnapshots for one stack.
 func (v View) VolumeSnapshotsOf(stack string) []*api.Volume {
 	return find[*api.Volume](v, snapshotVolumes, ofStack+stack)
 }
@@ -67,7 +70,7 @@ func (v View) Writes(t *api.Task, row *api.Volume) bool {
 	})
 }
 
-// MayRun reports whether a task runs, or its node is free to start it. nil may not.
+// MayRun reports whether a task runs, or its node is free to start it. It is false for nil.
 func MayRun(t *api.Task) bool { return Live(t) && t.NodeId != "" && !t.Hold }
 
 // Writer returns a task that may be writing to the current copy of a row's volume on the row's node, or nil.
@@ -80,15 +83,18 @@ func (v View) Writer(row *api.Volume) *api.Task {
 	return nil
 }
 
-// isFinal reports whether a run is in the step that decides what a snapshot has.
-func isFinal(run *api.BackupRun) bool {
+// isInFinalStep reports whether a run is in the step that decides what a snapshot has.
+func isInFinalStep(run *api.BackupRun) bool {
 	return run.GetStep() == api.BackupRunning || run.GetStep() == api.BackupLastPass
 }
 
-// noteWriters marks the snapshot of a run that enters its final step as served, if a task may be writing.
-func (w *writer) noteWriters(run *api.BackupRun) {
+// noteFinalStep marks the snapshot of a run that enters its final step as served, if a task may be writing.
+func (w *writer) noteFinalStep(run *api.BackupRun) {
+	if !run.Open() || !isInFinalStep(run) {
+		return
+	}
 	row := w.Volume(run.IntoKey)
-	if !run.Open() || !isFinal(run) || !IsIncomplete(row) || row.Trash.Snapshot.ServedAt != nil {
+	if !IsIncomplete(row) || row.Trash.Snapshot.ServedAt != nil {
 		return
 	}
 	if t := w.Writer(row); t != nil {
@@ -102,15 +108,20 @@ func (w *writer) noteWriter(old, t *api.Task) {
 		return
 	}
 	for _, row := range find[*api.Volume](w.View, snapshotVolumes, unservedOn+t.NodeId) {
+		if !w.Writes(t, row) {
+			continue
+		}
 		switch {
-		case !w.Writes(t, row):
 		case IsIncomplete(row):
-			if isFinal(w.BackupRun(row.Id, row.Trash.Snapshot.Run)) {
+			// The final step still copies what was written before it, but may miss what is written during it.
+			if isInFinalStep(w.BackupRun(row.Id, row.Trash.Snapshot.Run)) {
 				w.markServed(row, t)
 			}
 		case !isOnTrial(t, w.Service(t.ServiceId), w.Version(t.ServiceId, t.Version).GetTask()):
 			w.markServed(row, t)
-		case !MayRun(old): // the new epoch also refuses a restore that was planned without this task
+		case !MayRun(old):
+			// A task of the release may now start to change the data. The row's new epoch also refuses a restore that
+			// was planned without this task.
 			w.updateVolume(row, func(row *api.Volume) { row.Trash.Snapshot.ChangedBy = t.Id })
 		}
 	}
@@ -126,25 +137,39 @@ func (w *writer) markServed(row *api.Volume, t *api.Task) {
 // new version that is known not to have served.
 func isOnTrial(t *api.Task, svc *api.Service, task *api.TaskSpec) bool {
 	status := t.Status
-	switch {
-	case t.Console != nil:
+	if t.Console != nil {
+		return false // an operator is at work
+	}
+	if status.GetState() == api.TaskState_TASK_STATE_LOST {
+		return false // it may still be running
+	}
+	if t.Run > 0 {
+		return isRunOfRelease(svc, t.Run)
+	}
+	hasBeenReady := status.GetReadySince() != nil || status.GetReady()
+	if t.Version == svc.GetStableVersion() || hasBeenReady {
 		return false
-	case status.GetState() == api.TaskState_TASK_STATE_LOST: // it may still be running
-		return false
-	case t.Run > svc.GetRun().GetNumber(): // the control loop starts the run in the same entry
-		return svc.GetSpec().GetJob().GetSchedule() == ""
-	case t.Run > 0:
-		trigger := svc.GetRun().GetTrigger()
-		return svc.GetRun().GetNumber() == t.Run && (trigger == api.TriggerRollout || trigger == api.TriggerRelease)
-	case t.Version == svc.GetStableVersion(), status.GetReadySince() != nil, status.GetReady():
-		return false
-	case !hasStarted(status):
+	}
+	if !hasStarted(status) {
 		return true
 	}
-	// Without a check, a task is at work as soon as it starts. Clients reach a port of the host before it is ready.
 	check := task.GetHealth()
 	if check == nil {
 		check = status.GetImageHealth()
 	}
-	return check != nil && check.Type != api.HealthNone && len(task.GetHostPorts()) == 0
+	if check == nil || check.Type == api.HealthNone {
+		return false // without a check, a task is at work as soon as it starts
+	}
+	return len(task.GetHostPorts()) == 0 // clients reach a port of the host before the task is ready
+}
+
+// isRunOfRelease reports whether the run of a job with a number is its newest one, and a release or rollout started it.
+func isRunOfRelease(job *api.Service, number uint64) bool {
+	newest := job.GetRun()
+	if number > newest.GetNumber() {
+		// The control loop records this run later in the same entry. It starts runs for releases and for schedules.
+		return job.GetSpec().GetJob().GetSchedule() == ""
+	}
+	trigger := newest.GetTrigger()
+	return number == newest.GetNumber() && (trigger == api.TriggerRollout || trigger == api.TriggerRelease)
 }

@@ -2,7 +2,6 @@ package state
 
 import (
 	"slices"
-	"time"
 
 	"orch/engine/api"
 	"orch/engine/spec"
@@ -27,42 +26,59 @@ func (v View) Mismatch(t *api.Task) string {
 	}
 	svc := v.Service(t.ServiceId)
 	for _, d := range data {
-		if id := api.VolumeID(svc.Stack, d.Name); !v.matches(t, id, svc.Spec.GetMode() == api.ModeGlobal) {
+		if id := api.VolumeID(svc.Stack, d.Name); !v.hasCurrentData(t, svc, id) {
 			return id
 		}
 	}
 	return ""
 }
 
-func (v View) matches(t *api.Task, id string, global bool) bool {
-	here, generation := v.CopyOn(id, t.NodeId), t.Generations[id]
-	switch {
-	case here.GetGeneration() != generation:
-		return false
-	case here != nil && (global || slices.Contains(here.Slots, t.SlotId)):
+// hasCurrentData reports whether the node and the generation that a task is bound to have its data of a volume.
+func (v View) hasCurrentData(t *api.Task, svc *api.Service, volume string) bool {
+	local := v.CopyOn(volume, t.NodeId)
+	generation := t.Generations[volume]
+	if local.GetGeneration() != generation {
+		return false // the data on its node has been replaced, or has left
+	}
+	isGlobal := svc.Spec.GetMode() == api.ModeGlobal // its tasks use whichever copy is on their node
+	if local != nil && (isGlobal || slices.Contains(local.Slots, t.SlotId)) {
 		return true
 	}
-	return !slices.ContainsFunc(v.Copies(id), func(c *api.Volume) bool {
-		if c.InTrash() {
-			return here == nil && c.NodeId == t.NodeId && c.Generation == generation
+	// No row on the node names the task's slot. That is fine, unless another row speaks against the task.
+	for _, row := range v.Copies(volume) {
+		if row.InTrash() {
+			if local == nil && row.NodeId == t.NodeId && row.Generation == generation {
+				return false // the task would mount the copy in the trash
+			}
+		} else if !isGlobal && slices.Contains(row.Slots, t.SlotId) {
+			return false // the slot's data is on another node
 		}
-		return !global && slices.Contains(c.Slots, t.SlotId)
-	})
+	}
+	return true
 }
 
 // MovedRow returns a row with the newest operation that a slot takes or took part in, or nil. If that operation has
 // rows on several nodes, it is one on the slot's node.
 func (v View) MovedRow(slot string) (newest *api.Volume) {
 	for _, row := range find[*api.Volume](v, volumesByMovedSlot, slot) {
-		switch op := row.Operation; {
-		case newest == nil, op.OfStack && op.Id == newest.Operation.Id && slices.Contains(row.Slots, slot):
-			newest = row
-		case newest.Busy():
-		case row.Busy(), op.StartedAt.AsTime().After(newest.Operation.StartedAt.AsTime()):
+		if newest == nil || isBetterMovedRow(row, newest, slot) {
 			newest = row
 		}
 	}
 	return newest
+}
+
+// isBetterMovedRow reports whether MovedRow prefers row to the best one so far.
+func isBetterMovedRow(row, best *api.Volume, slot string) bool {
+	op := row.Operation
+	// All rows of a stack's restore have the same operation with all slots, so prefer one with this slot's data.
+	if op.OfStack && op.Id == best.Operation.Id && slices.Contains(row.Slots, slot) {
+		return true
+	}
+	if best.Busy() {
+		return false // an operation in progress is the newest one
+	}
+	return row.Busy() || op.StartedAt.AsTime().After(best.Operation.StartedAt.AsTime())
 }
 
 // movedSlots returns the keys of a row in volumesByMovedSlot.
@@ -73,8 +89,9 @@ func movedSlots(v *api.Volume) []string {
 	return slices.Compact(slices.Sorted(slices.Values(v.Operation.GetSlots())))
 }
 
-// Origin returns the id of the node that an operation has not taken a slot away from, as it isn't committed yet or has
-// ended before that; or "". The slot's tasks may start there although the node is drained.
+// Origin returns the id of the node on which a slot's data still is, if its newest operation hasn't been committed: it
+// is in progress, or has ended before that. Otherwise it returns "". The slot's tasks may start on that node even if it
+// is drained.
 func (v View) Origin(slot string) string {
 	row := v.MovedRow(slot)
 	if op := row.GetOperation(); op != nil && !op.Committed() && op.Source == row.NodeId {
@@ -89,36 +106,6 @@ func IsStandby(t *api.Task) bool { return t.GetOperation() != "" && t.Hold }
 // Runs reports whether a task has started and isn't being stopped. An operation prepares a successor for such a task.
 func Runs(t *api.Task) bool {
 	return Wanted(t) && t.Status.GetState() >= api.TaskState_TASK_STATE_STARTING
-}
-
-// Latest returns the one of a slot's tasks, oldest first, that had its turn last, or nil. That is the newest one,
-// except for tasks that operations have prepared: they may never start, or start after newer ones have ended.
-func Latest(tasks []*api.Task) *api.Task { return latestIn(CommandSet, tasks) }
-
-// ordersSuccessors is the command set since which a task that ended beside a prepared one is the later of the two.
-const ordersSuccessors = 12
-
-// latestIn is Latest as a command set has it. Whatever Apply depends on must use this.
-func latestIn(set uint32, tasks []*api.Task) (latest *api.Task) {
-	for _, t := range tasks {
-		overtakes := latest.GetOperation() != "" && !Live(t) &&
-			(set < ordersSuccessors || !wasCreatedBeside(t, latest)) &&
-			(Live(latest) || latest.Status.GetStateSince().AsTime().After(t.Status.GetStateSince().AsTime()))
-		if !IsStandby(t) && !overtakes {
-			latest = t
-		}
-	}
-	return latest
-}
-
-// wasCreatedBeside reports whether t was created and ended after another task had started, as in a start-first update.
-// If the times are equal, the task of another version is the later one.
-func wasCreatedBeside(t, other *api.Task) bool {
-	start := other.Status.GetStartedAt()
-	isLater := func(at time.Time) bool {
-		return at.After(start.AsTime()) || at.Equal(start.AsTime()) && t.Version != other.Version
-	}
-	return start != nil && isLater(t.CreatedAt.AsTime()) && isLater(t.Status.GetStateSince().AsTime())
 }
 
 // Halting returns a row that a task mounts on its node, and whose operation lets no task run on it now; or nil.
@@ -138,8 +125,11 @@ func (w *writer) mayStart(t *api.Task) bool {
 	if w.set < RecordsVolumes || t.NodeId == "" {
 		return true
 	}
-	if op := w.MovedRow(t.SlotId).GetOperation(); t.Operation != "" && (op.GetId() != t.Operation || !op.Committed()) {
-		return false
+	if t.Operation != "" { // a prepared successor waits for the commit of its operation
+		op := w.MovedRow(t.SlotId).GetOperation()
+		if op.GetId() != t.Operation || !op.Committed() {
+			return false
+		}
 	}
 	if w.set >= KnowsWriters && w.OtherWriter(t, t.NodeId) != nil {
 		return false
@@ -149,9 +139,12 @@ func (w *writer) mayStart(t *api.Task) bool {
 
 // mayPlace reports whether a task without a node may get the one of a change.
 func (w *writer) mayPlace(t *api.Task, c *api.TaskChange) bool {
-	placed := shallow(t)
+	if t.Hold || setsHold(c) {
+		return true // it is checked when its hold is cleared
+	}
+	placed := shallowTask(t)
 	placed.NodeId, placed.Generations = c.NodeId, c.Generations
-	return t.Hold || c.Hold != "" || c.HoldPhrase != nil || w.mayStart(placed)
+	return w.mayStart(placed)
 }
 
 // comesTooLate reports whether a new task was planned for an earlier step of its slot's operation. Creating the

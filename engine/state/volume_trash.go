@@ -24,7 +24,7 @@ func NewTrash(why *api.Phrase, by string, now time.Time) *api.VolumeTrash {
 	}
 }
 
-// IsAbandoned reports whether a row is in the trash because its data was given up. nil isn't.
+// IsAbandoned reports whether a row is in the trash because its data was given up. It is false for nil.
 func IsAbandoned(row *api.Volume) bool {
 	return row.GetTrash().GetReasonPhrase().GetCode() == phrase.TrashAbandoned.Code
 }
@@ -59,16 +59,26 @@ func (w *writer) releaseVolumes(stack string) {
 
 // releaseVolume settles a row whose stack is gone. Rows with data stay, so that the stack finds it if it returns.
 func (w *writer) releaseVolume(row *api.Volume) {
-	n := w.Node(row.NodeId)
-	switch managed := row.Kind == api.VolumeManaged; {
-	case row.InTrash(), row.Busy(), row.Unowned:
-	case !row.Exists, !managed && row.PerNode:
-		w.deleteVolume(row)
-	case isDisposable(row) && n != nil && !KnowsRows(n): // its agent deletes it unasked
+	if row.InTrash() || row.Unowned {
+		return
+	}
+	if row.Busy() {
+		return // finishStackRemoval settles it when its operation ends
+	}
+	isManaged := row.Kind == api.VolumeManaged
+	switch {
+	case !row.Exists:
 		w.deleteVolume(row)
 	case isDisposable(row):
-		w.trashVolume(row, phrase.TrashStackRemoved)
-	case !managed && row.Empty: // the new epoch has its node report whether it still is, and then the row goes
+		if n := w.Node(row.NodeId); n != nil && !KnowsRows(n) {
+			w.deleteVolume(row) // an older agent has no trash, and deletes the volume by itself
+		} else {
+			w.trashVolume(row, phrase.TrashStackRemoved)
+		}
+	case !isManaged && row.PerNode:
+		w.deleteVolume(row) // a global service returns to every node anyway
+	case !isManaged && row.Empty:
+		// Only the epoch changes. That makes its node report whether it is still empty, and then the row is deleted.
 		w.updateVolume(row, func(*api.Volume) {})
 	}
 }
@@ -77,7 +87,10 @@ func (w *writer) releaseVolume(row *api.Volume) {
 // ended, so that the result doesn't depend on which comes first.
 func (w *writer) discardVolumes(stack string) {
 	for _, row := range w.VolumesOf(stack) {
-		if isDisposable(row) && !row.InTrash() && !row.Busy() && !row.Unowned && KnowsRows(w.Node(row.NodeId)) {
+		if row.InTrash() || row.Busy() || row.Unowned {
+			continue
+		}
+		if isDisposable(row) && KnowsRows(w.Node(row.NodeId)) {
 			w.trashVolume(row, phrase.TrashStackRemoved)
 		}
 	}
@@ -99,14 +112,16 @@ func (w *writer) forgetVolumesOn(node string) {
 // abandonVolumes gives up all data on a node that is removed.
 func (w *writer) abandonVolumes(node, name string) error {
 	for _, row := range w.VolumesAt(node) {
+		if row.NodeId != node {
+			continue // the node is only the target of its operation
+		}
 		switch {
-		case row.NodeId != node:
 		case row.Busy():
 			return refuse(InUse, "the %s of volume %q on node %q is in progress: wait for its end, or cancel it "+
 				"with `%s`", volumeop.Of(row.Operation).Noun, row.Id, name, volumeop.CancelCommand(row))
 		case !row.InTrash():
 			w.trashVolume(row, phrase.TrashAbandoned)
-		case row.Trash.Until == nil:
+		case row.Trash.Until == nil: // it was to stay in the trash for good, and now expires too
 			until := timestamppb.New(w.now.AsTime().Add(TrashFor))
 			w.updateVolume(row, func(row *api.Volume) { row.Trash.Until = until })
 		}

@@ -15,48 +15,67 @@ func (v View) VolumeUsers(row *api.Volume) (slots []string) {
 		return nil
 	}
 	for _, id := range row.Slots {
-		slot := v.Slot(id)
-		if slot == nil {
-			continue
-		}
-		mounts := func(version string) bool {
-			return slices.ContainsFunc(v.DataOf(slot.ServiceId, version), func(d spec.Data) bool {
-				return spec.MayName(d.NameInSlot(SlotNode(slot)), row.Name())
-			})
-		}
-		runs := func(t *api.Task) bool { return Live(t) && t.NodeId == row.NodeId && mounts(t.Version) }
-		declared := (!slot.Removed || v.IsSleeping(slot)) && !v.Service(slot.ServiceId).GetRemoved() &&
-			mounts(slot.Version)
-		if declared || slices.ContainsFunc(v.TasksIn(id), runs) {
+		if slot := v.Slot(id); slot != nil && v.usesVolume(slot, row) {
 			slots = append(slots, id)
 		}
 	}
 	return slots
 }
 
+// usesVolume reports whether a slot that a row names still uses it.
+func (v View) usesVolume(slot *api.Slot, row *api.Volume) bool {
+	isRow := func(d spec.Data) bool { return spec.MayName(d.NameInSlot(SlotNode(slot)), row.Name()) }
+	mounts := func(version string) bool { return slices.ContainsFunc(v.DataOf(slot.ServiceId, version), isRow) }
+
+	isWanted := !slot.Removed || v.IsSleeping(slot)
+	if isWanted && !v.Service(slot.ServiceId).GetRemoved() && mounts(slot.Version) {
+		return true
+	}
+	return slices.ContainsFunc(v.TasksIn(slot.Id), func(t *api.Task) bool {
+		return Live(t) && t.NodeId == row.NodeId && mounts(t.Version)
+	})
+}
+
 // Mounters returns the names and tasks of the services that mount a row's volume, or a folder that overlaps its own.
 // It considers PossibleSpecs, and the older versions that still run.
-func (v View) Mounters(row *api.Volume) []*api.ServiceSpec {
-	all, stack := v.PossibleSpecs(row.Stack()), &api.StackSpec{Name: row.Stack()}
-	mounts := func(service string, t *api.TaskSpec) bool {
-		return slices.ContainsFunc(t.GetMounts(), func(m *api.Mount) bool {
-			source := spec.SourceOf(stack, service, m)
-			return spec.MayName(source, row.Name()) || m.Type == api.MountBind && spec.Overlap(source, row.Name())
-		})
+func (v View) Mounters(row *api.Volume) (mounters []*api.ServiceSpec) {
+	stack := &api.StackSpec{Name: row.Stack()}
+	for _, s := range v.PossibleSpecs(stack.Name) {
+		if mountsRow(stack, s.Name, s.Task, row) {
+			mounters = append(mounters, s)
+		}
 	}
 	for _, svc := range v.ServicesOf(stack.Name) {
-		if !v.hasVersion(svc.Id, func(t *api.TaskSpec) bool { return mounts(svc.Name, t) }) {
-			continue
+		mounts := func(task *api.TaskSpec) bool { return mountsRow(stack, svc.Name, task, row) }
+		if !v.hasVersion(svc.Id, mounts) {
+			continue // there is no need to read its tasks
 		}
 		seen := map[string]bool{}
 		for _, t := range v.TasksOf(svc.Id) {
-			if Live(t) && !seen[t.Version] {
-				seen[t.Version] = true
-				all = append(all, &api.ServiceSpec{Name: svc.Name, Task: v.Version(svc.Id, t.Version).GetTask()})
+			if !Live(t) || seen[t.Version] {
+				continue
+			}
+			seen[t.Version] = true
+			if task := v.Version(svc.Id, t.Version).GetTask(); mounts(task) {
+				mounters = append(mounters, &api.ServiceSpec{Name: svc.Name, Task: task})
 			}
 		}
 	}
-	return slices.DeleteFunc(all, func(s *api.ServiceSpec) bool { return !mounts(s.Name, s.Task) })
+	return mounters
+}
+
+// mountsRow reports whether a task of a service may mount a row's volume, or a folder that overlaps its own.
+func mountsRow(stack *api.StackSpec, service string, task *api.TaskSpec, row *api.Volume) bool {
+	for _, m := range task.GetMounts() {
+		source := spec.SourceOf(stack, service, m)
+		if spec.MayName(source, row.Name()) {
+			return true
+		}
+		if m.Type == api.MountBind && spec.Overlap(source, row.Name()) {
+			return true
+		}
+	}
+	return false
 }
 
 // Declaration is what the services of a stack say about a volume.
@@ -72,28 +91,43 @@ const (
 
 // DeclarationOf returns how the services of a row's stack declare its volume. It reads all of them.
 func (v View) DeclarationOf(row *api.Volume) Declaration {
+	isRow := func(d spec.Data) bool { return spec.MayName(d.Name, row.Name()) }
 	found := Undeclared
 	for _, svc := range v.ServicesOf(row.Stack()) {
 		if svc.Removed {
 			continue
 		}
-		if slices.ContainsFunc(v.DataOf(svc.Id, svc.Version), func(d spec.Data) bool {
-			return spec.MayName(d.Name, row.Name())
-		}) {
+		if slices.ContainsFunc(v.DataOf(svc.Id, svc.Version), isRow) {
 			return Pinned
 		}
+		// The service may mount it without being tied to it. A later service may still pin it.
 		for _, m := range svc.Spec.GetTask().GetMounts() {
-			switch ofTask := (api.TaskNames{ID: "*"}).Fill(m.Source) != (api.TaskNames{}).Fill(m.Source); {
-			case m.Type == api.MountTmpfs, m.Type == api.MountBind && !m.Unpinned:
-			case !spec.MayName(path.Clean(m.Source), row.Name()):
-			case ofTask:
+			if !mayBeUnpinnedData(m) || !spec.MayName(path.Clean(m.Source), row.Name()) {
+				continue
+			}
+			if isNamedAfterTask(m.Source) {
 				found = OfOneTask
-			default:
+			} else {
 				found = Unpinned
 			}
 		}
 	}
 	return found
+}
+
+// mayBeUnpinnedData reports whether a mount is a volume, or a folder that is declared to be the same on every node.
+func mayBeUnpinnedData(m *api.Mount) bool {
+	if m.Type == api.MountBind {
+		return m.Unpinned
+	}
+	return m.Type != api.MountTmpfs
+}
+
+// isNamedAfterTask reports whether a name has a placeholder that depends on the id of a task.
+func isNamedAfterTask(name string) bool {
+	withID := api.TaskNames{ID: "*"}.Fill(name)
+	withoutID := api.TaskNames{}.Fill(name)
+	return withID != withoutID
 }
 
 // VolumeSpecOf returns the volume that a stack declares under a name whose placeholders are filled in, or nil.
@@ -110,20 +144,31 @@ func VolumeSpecOf(stack *api.StackSpec, name string) *api.VolumeSpec {
 	return best
 }
 
-// HoldsData reports whether the cluster would lose data, or a slot its place, if a row's node were removed. The trash
-// doesn't count, nor do the folders that global services have on each node. That a copy is empty only counts while its
-// node is up, and if no writer has run since it was reported.
+// HoldsData reports whether the cluster would lose data, or a slot its place, if a row's node were removed.
 func (v View) HoldsData(row *api.Volume) bool {
-	switch {
-	case row.InTrash(), row.PerNode && row.Kind == api.VolumeFolder:
-		return false
-	case row.Busy(), len(v.VolumeUsers(row)) > 0:
+	if row.InTrash() {
+		return false // otherwise no node could be retired within two days of a move
+	}
+	if row.PerNode && row.Kind == api.VolumeFolder {
+		return false // a global service has such a folder on each node
+	}
+	if row.Busy() || len(v.VolumeUsers(row)) > 0 {
 		return true
-	case row.Unowned && !row.Exists: // tasks that would wait for its adoption must not start empty instead
-		return v.DeclarationOf(row) == Pinned
-	case !row.Exists, row.Empty && !row.Written && !row.Missing && v.Node(row.NodeId).GetStatus() == api.NodeUp:
+	}
+	if row.Unowned && !row.Exists {
+		return v.DeclarationOf(row) == Pinned // tasks that would wait for its adoption must not start empty instead
+	}
+	if !row.Exists || v.isConfirmedEmpty(row) {
 		return false
 	}
-	how := v.DeclarationOf(row)
-	return how == Undeclared || how == Pinned
+	declaration := v.DeclarationOf(row)
+	return declaration == Undeclared || declaration == Pinned
+}
+
+// isConfirmedEmpty reports whether a node that is up has reported a copy as empty, and no writer has run on it since.
+func (v View) isConfirmedEmpty(row *api.Volume) bool {
+	if !row.Empty || row.Written || row.Missing {
+		return false
+	}
+	return v.Node(row.NodeId).GetStatus() == api.NodeUp
 }

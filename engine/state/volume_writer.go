@@ -3,7 +3,6 @@ package state
 import (
 	"path"
 	"slices"
-	"strconv"
 
 	"orch/engine/api"
 	"orch/engine/spec"
@@ -28,45 +27,66 @@ func (v View) OtherWriter(t *api.Task, node string) *Writing {
 	if t.Console != nil || !slices.ContainsFunc(task.GetMounts(), spec.IsExclusive) {
 		return nil
 	}
-	t = shallow(t)
+	t = shallowTask(t)
 	t.NodeId = node
 	svc := v.Service(t.ServiceId)
 	for _, m := range task.Mounts {
 		if !spec.IsExclusive(m) {
 			continue
 		}
-		others, source := v.TasksOn(node), NamesOf(v, t).Fill(m.Source)
-		if m.Type == api.MountVolume && !spec.IsLocal(spec.DeclaredVolume(v.StackOf(svc, t.Version), m.Source)) {
-			others = list[*api.Task](v, taskTable, svc.Stack+"/")
-		}
-		for _, o := range others {
-			// Nobody can stop a task on a node that is down, and shared storage doesn't wait for it.
-			if MayRun(o) && v.replaces(t, o) && v.writesTo(o, m.Type, source) &&
-				(o.NodeId == node || v.Node(o.NodeId).GetStatus() == api.NodeUp) {
-				return &Writing{o, source}
+		source := NamesOf(v, t).Fill(m.Source)
+		for _, other := range v.tasksWithAccess(t, svc, m) {
+			conflicts := MayRun(other) && v.replaces(t, other) && v.writesTo(other, m.Type, source)
+			if !conflicts {
+				continue
+			}
+			// Nobody can stop a task on a node that is down, so a task on shared storage doesn't wait for it.
+			if other.NodeId == node || v.Node(other.NodeId).GetStatus() == api.NodeUp {
+				return &Writing{Task: other, Data: source}
 			}
 		}
 	}
 	return nil
 }
 
+// tasksWithAccess returns the tasks that could reach what a placed task mounts: those on its node or, for a volume that
+// every node can mount, those of its stack.
+func (v View) tasksWithAccess(t *api.Task, svc *api.Service, m *api.Mount) []*api.Task {
+	if m.Type == api.MountVolume && !spec.IsLocal(spec.DeclaredVolume(v.StackOf(svc, t.Version), m.Source)) {
+		return list[*api.Task](v, taskTable, svc.Stack+"/")
+	}
+	return v.TasksOn(t.NodeId)
+}
+
 // replaces reports whether t takes the place of another task, unless its stack has asked for the two to overlap.
-func (v View) replaces(t, o *api.Task) bool {
+func (v View) replaces(t, other *api.Task) bool {
 	stack, _ := spec.SplitServiceID(t.ServiceId)
-	if of, _ := spec.SplitServiceID(o.ServiceId); of != stack || o.Id == t.Id || o.Console != nil {
+	otherStack, _ := spec.SplitServiceID(other.ServiceId)
+	if otherStack != stack || other.Id == t.Id || other.Console != nil {
 		return false
 	}
-	slot, isTwin := TwinOf(o.SlotId)
-	switch {
-	case o.ServiceId != t.ServiceId:
-		return v.Service(o.ServiceId).GetRemoved()
-	case o.SlotId == t.SlotId:
-		return !v.startsFirst(t.ServiceId, t.Version) &&
-			(o.Version == t.Version || v.Slot(slot).GetOrder() != api.OrderStartFirst)
-	case isTwin && slot == t.SlotId: // a surge in progress has been declared to share the data
-		return o.Version != t.Version && (v.Slot(o.SlotId).GetGroup() == "" || v.Slot(o.SlotId).Removed)
+	if other.ServiceId != t.ServiceId {
+		return v.Service(other.ServiceId).GetRemoved() // as when a service is renamed
 	}
-	return v.HasFormerMode(o) && !v.startsFirst(t.ServiceId, t.Version)
+
+	regularSlot, isTwin := TwinOf(other.SlotId)
+	if other.SlotId == t.SlotId {
+		if v.startsFirst(t.ServiceId, t.Version) {
+			return false
+		}
+		// A rollout may choose start-first for a slot, whatever the service declares.
+		updateStartsFirst := other.Version != t.Version && v.Slot(regularSlot).GetOrder() == api.OrderStartFirst
+		return !updateStartsFirst
+	}
+	if isTwin && regularSlot == t.SlotId {
+		if other.Version == t.Version {
+			return false // the twin stands in for the slot until t serves
+		}
+		// A surge in progress has been declared to share the data.
+		return !SlotRoleOf(v.Slot(other.SlotId)).InSurge()
+	}
+	// Tasks in other slots are peers, unless the service has changed its mode and so has got new slots.
+	return v.HasFormerMode(other) && !v.startsFirst(t.ServiceId, t.Version)
 }
 
 // startsFirst reports whether the tasks of a service's version are declared to start before their predecessors stop.
@@ -81,24 +101,34 @@ func (v View) startsFirst(service, version string) bool {
 
 // HasFormerMode reports whether a placed task is from before its service's mode was changed.
 func (v View) HasFormerMode(t *api.Task) bool {
-	mode, key := v.Service(t.ServiceId).GetSpec().GetMode(), NamesOf(v, t).Slot
-	if mode == api.ModeJob || t.Run > 0 {
-		return (mode == api.ModeJob) != (t.Run > 0)
+	mode := v.Service(t.ServiceId).GetSpec().GetMode()
+	isJobTask := t.Run > 0
+	if mode == api.ModeJob {
+		return !isJobTask
 	}
+	if isJobTask {
+		return true
+	}
+	// The slots of a global service are named after their nodes, and those of a replicated one are numbered.
+	key := NamesOf(v, t).Slot
 	if mode == api.ModeGlobal {
 		return key != v.Node(t.NodeId).GetName()
 	}
-	_, err := strconv.Atoi(key)
-	return err != nil
+	return !isNumbered(key)
 }
 
 // writesTo reports whether a placed task writes to a volume, or to a folder that overlaps one.
 func (v View) writesTo(t *api.Task, kind, source string) bool {
 	names := NamesOf(v, t)
 	return slices.ContainsFunc(v.Version(t.ServiceId, t.Version).GetTask().GetMounts(), func(m *api.Mount) bool {
-		other := names.Fill(m.Source)
-		return m.Type == kind && !m.ReadOnly &&
-			(other == source || kind == api.MountBind && spec.Overlap(path.Clean(other), path.Clean(source)))
+		if m.Type != kind || m.ReadOnly {
+			return false
+		}
+		mounted := names.Fill(m.Source)
+		if mounted == source {
+			return true
+		}
+		return kind == api.MountBind && spec.Overlap(path.Clean(mounted), path.Clean(source))
 	})
 }
 
@@ -110,24 +140,53 @@ func (v View) HasWriter(row *api.Volume) bool {
 }
 
 // noteUse records what the start or the end of a task shows about its volumes. They exist, which older agents report
-// in no other way. And no earlier report says that they are empty: the new epoch has their node look again.
+// in no other way. And an earlier report that they are empty no longer holds: the row's new epoch makes their node look
+// again. old is nil for a new task.
 func (w *writer) noteUse(old, t *api.Task) {
-	starts := old != nil && hasStarted(t.Status) && !hasStarted(old.Status)
-	isLost := t.Status.GetState() == api.TaskState_TASK_STATE_LOST // it may have started unnoticed
-	ends := MayRun(old) && !Live(t) && (starts || hasStarted(old.Status) || isLost)
-	if w.set < RecordsVolumes || !starts && (!ends || w.set < KnowsWriters) {
+	if w.set < RecordsVolumes || old == nil {
+		return
+	}
+	starts := hasStarted(t.Status) && !hasStarted(old.Status)
+	ends := w.set >= KnowsWriters && endsAfterRunning(old, t)
+	if !starts && !ends {
 		return
 	}
 	for _, d := range w.TaskData(t) {
 		id := api.VolumeID(w.Service(t.ServiceId).Stack, d.Name)
 		row := w.CopyOn(id, t.NodeId)
 		if row == nil || d.Indirect || row.Generation != t.Generations[id] {
-			continue
+			continue // the task doesn't mount this copy
 		}
 		creates := starts && !row.Exists
-		writes := w.set >= KnowsWriters && (creates || d.Writes && (row.Empty || row.Written)) // an image may fill it
-		if creates || writes {
-			w.updateVolume(row, func(row *api.Volume) { row.Exists, row.Written = true, row.Written || writes })
+		outdatesReport := d.Writes && (row.Empty || row.Written)
+		// A new volume counts as written even if the task only reads it, because the image may fill it.
+		isWritten := w.set >= KnowsWriters && (creates || outdatesReport)
+		if !creates && !isWritten {
+			continue
 		}
+		w.updateVolume(row, func(row *api.Volume) {
+			row.Exists = true
+			if isWritten {
+				row.Written = true
+			}
+		})
 	}
+}
+
+// endsAfterRunning reports whether a change ends a task that had started, or may have.
+func endsAfterRunning(old, t *api.Task) bool {
+	if !MayRun(old) || Live(t) {
+		return false
+	}
+	isLost := t.Status.GetState() == api.TaskState_TASK_STATE_LOST // it may have started unnoticed
+	return hasStarted(old.Status) || isLost
+}
+
+// hasStarted reports whether a task runs or has run.
+func hasStarted(s *api.TaskStatus) bool {
+	if s.GetStartedAt() != nil {
+		return true
+	}
+	// A task may reach the later states, such as failed, without ever starting.
+	return s.GetState() >= api.TaskState_TASK_STATE_STARTING && s.GetState() <= api.TaskState_TASK_STATE_COMPLETE
 }

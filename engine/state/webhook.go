@@ -18,11 +18,13 @@ func (v View) Webhooks() []*api.Webhook {
 func (v View) Webhook(name string) *api.Webhook { return get[*api.Webhook](v, webhookTable, name) }
 
 func (w *writer) putWebhook(h *api.Webhook) error {
-	if h.GetName() == "" || len(h.Url) == 0 && h.Job == "" {
+	hasReceiver := len(h.GetUrl()) > 0 || h.GetJob() != ""
+	if h.GetName() == "" || !hasReceiver {
 		return refuse(Invalid, "a webhook needs a name and a URL")
 	}
 	h = proto.CloneOf(h)
-	h.Index, h.Error, h.At = w.index, "", nil // it gets what happens from now on
+	h.Index = w.index // it gets what happens from now on
+	h.Error, h.At = "", nil
 	w.put(webhookTable, h)
 	return nil
 }
@@ -39,25 +41,28 @@ func (w *writer) removeWebhook(m *api.RemoveWebhook) error {
 	return nil
 }
 
+// markWebhook records up to which entry a webhook has been sent its events, and how the last attempt ended.
 func (w *writer) markWebhook(m *api.MarkWebhook) error {
 	h := w.Webhook(m.GetName())
 	if h == nil {
 		return nil // it was removed meanwhile
 	}
 	h = proto.CloneOf(h)
-	h.Index, h.Error, h.At = max(h.Index, m.Index), m.Error, w.now
+	h.Index = max(h.Index, m.Index)
+	h.Error = m.Error
+	h.At = w.now
 	w.put(webhookTable, h)
 	return nil
 }
 
-// declareWebhooks makes the webhooks of a stack's playbook those of s; nil: it has none. They stay if the release is
-// rolled back, as that is when they are needed.
+// declareWebhooks replaces the webhooks of a stack's playbook with those in s, which may be nil. They stay if the
+// release is rolled back, as that is when they are needed.
 func (w *writer) declareWebhooks(stack string, s *api.StackSpec) {
 	declared := map[string]bool{}
 	for _, n := range s.GetNotify() {
 		h := &api.Webhook{
 			Name: stack + "/" + n.Name, Declared: true, Stack: stack, On: n.On, Format: n.Format, Template: n.Template,
-			Index: w.index - 1,
+			Index: w.index - 1, // it also gets the events of this entry
 		}
 		switch {
 		case n.Job:
@@ -67,8 +72,11 @@ func (w *writer) declareWebhooks(stack string, s *api.StackSpec) {
 		default:
 			h.Secret = SecretID(stack, n.Name)
 		}
-		if old := w.Webhook(h.Name); old != nil && slices.Equal(old.On, h.On) { // else it would get past events
-			h.Index, h.Error, h.At = old.Index, old.Error, old.At
+		if old := w.Webhook(h.Name); old != nil && slices.Equal(old.On, h.On) {
+			// It continues where it was. With other kinds of events it starts now, or it would get past ones.
+			h.Index = old.Index
+			h.Error = old.Error
+			h.At = old.At
 		}
 		declared[h.Name] = true
 		w.put(webhookTable, h)

@@ -22,7 +22,7 @@ import (
 
 // inErrors lists the declarations of package state, besides calls that return an error, that may have words. Those
 // only go into errors, which aren't stored.
-var inErrors = []string{"Error", "JoinProblem", "StillUsed", "LeaveFirst", "number", "owner"}
+var inErrors = []string{"Error", "JoinProblem", "StillUsed", "LeaveFirst", "owner"}
 
 // Apply has no sentence that it could store, except the frozen ones, and its results don't depend on a wording.
 func TestPhrasesInApply(t *testing.T) {

@@ -1,0 +1,109 @@
+package state
+
+import (
+	"google.golang.org/protobuf/proto"
+
+	"orch/engine/api"
+	"orch/engine/spec"
+	"orch/engine/state/phrase"
+)
+
+// stability says when the spec of a service that is being created becomes its stable one.
+type stability int
+
+const (
+	// stableOnceProven leaves that to the end of the release.
+	stableOnceProven stability = iota
+	// stableAtOnce is for a stopped stack, and for a rollback that must not be undone. The service gets no rollout.
+	stableAtOnce
+)
+
+// createService creates a service. old is nil, or the row that it replaces: a service is also created again if it is
+// being removed, is stopped, changes its mode, or goes back with its data.
+func (w *writer) createService(r *api.Release, old *api.Service, s *api.ServiceSpec, version string, when stability) {
+	svc := &api.Service{
+		Id: spec.ServiceID(r.Stack, s.Name), Stack: r.Stack, Name: s.Name, Spec: s, Version: version, Release: r.Number,
+		CreatedAt: w.now, UpdatedAt: w.now,
+	}
+	if old != nil {
+		w.inherit(old, svc)
+		w.endRollout(old, api.OutcomeSuperseded, phrase.DeclaredAgain)
+		w.resetSlots(svc)
+	}
+	if when == stableAtOnce {
+		svc.StableSpec = s
+		svc.StableVersion = version
+		svc.StableRelease = r.Number
+	} else if w.needsFirstRollout(r, s) {
+		w.addFirstRollout(r, svc)
+	}
+
+	if old.GetRemoved() {
+		old = nil // its count has gone with it
+	}
+	w.keepCount(old, svc)
+	// A sleeping service in a stopped stack gets no step, but the start of the stack shows whether its version works.
+	if when == stableAtOnce && version != old.GetVersion() {
+		w.wakeFor(w.Stack(r.Stack).GetRelease(), svc)
+	}
+	w.noteComposeNames(svc, s)
+	w.putServiceRow(svc)
+}
+
+// inherit copies to svc what a service keeps when it is created again.
+func (w *writer) inherit(old, svc *api.Service) {
+	svc.CreatedAt = old.CreatedAt
+	svc.Addresses, svc.Roles = old.Addresses, old.Roles
+	if !old.Removed {
+		svc.StableSpec = old.StableSpec
+		svc.StableVersion = old.StableVersion
+		svc.StableRelease = old.StableRelease
+	}
+
+	svc.Run = old.Run
+	svc.DeclaredRun = old.DeclaredRun
+	svc.EndedRuns = old.EndedRuns
+	svc.Tolerated = old.Tolerated && old.Version == svc.Version
+	w.noteSchedule(old, svc)
+	if old.Spec.GetMode() != svc.Spec.Mode && svc.Run != nil {
+		svc.Run = proto.CloneOf(svc.Run)
+		svc.Run.Version = "" // that run belongs to another kind of service
+	}
+}
+
+// resetSlots gives all slots of a service its version, and detaches them from rollouts and runs. The slots of a surge
+// are removed, and all others are wanted again.
+func (w *writer) resetSlots(svc *api.Service) {
+	for _, old := range w.SlotsOf(svc.Id) {
+		slot := proto.CloneOf(old)
+		slot.Version = svc.Version
+		slot.Removed = old.Group != ""
+		slot.Group = ""
+		slot.Order = ""
+		slot.RolloutId = ""
+		slot.Run = 0
+		w.put(slotTable, slot)
+	}
+}
+
+// needsFirstRollout reports whether a new service has jobs to run or volumes to snapshot, which only a rollout does.
+func (w *writer) needsFirstRollout(r *api.Release, s *api.ServiceSpec) bool {
+	if s.Mode == api.ModeJob || skipsStrategy(PaceOf(r, s.Name)) {
+		return false
+	}
+	hasSnapshots := len(s.Update.GetSnapshot()) > 0 && w.HasVolumes(r.Stack)
+	hasJobs := len(s.Update.GetBefore()) > 0 || len(s.Update.GetAfter()) > 0
+	return hasSnapshots || hasJobs
+}
+
+// addFirstRollout creates the rollout that starts a new service.
+func (w *writer) addFirstRollout(r *api.Release, svc *api.Service) {
+	rollout := w.newRollout(r, svc.Spec, svc.Version)
+	svc.RolloutId = rollout.Id
+	w.put(rolloutTable, rollout)
+	for _, slot := range w.SlotsOf(svc.Id) {
+		slot = proto.CloneOf(slot)
+		slot.Version = "" // no task starts before the jobs are done
+		w.put(slotTable, slot)
+	}
+}

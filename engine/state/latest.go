@@ -1,0 +1,59 @@
+package state
+
+import (
+	"time"
+
+	"orch/engine/api"
+)
+
+// A slot's tasks usually run in the order of their creation. The exception is a successor that an operation on volumes
+// has prepared: it is held until the commit, and meanwhile the slot may restart with newer tasks. So it may start after
+// those have ended, or never.
+
+// Latest returns the task of a slot that had its turn last, or nil. tasks are the slot's, oldest first.
+func Latest(tasks []*api.Task) *api.Task { return latestIn(CommandSet, tasks) }
+
+// ordersSuccessors is the command set since which a task that was created and ended while a prepared successor ran is
+// the later of the two.
+const ordersSuccessors = 12
+
+// latestIn is Latest as a command set has it. Whatever Apply depends on must use this.
+func latestIn(set uint32, tasks []*api.Task) (latest *api.Task) {
+	for _, t := range tasks {
+		if IsStandby(t) {
+			continue // it hasn't had its turn
+		}
+		if latest.GetOperation() != "" && ranAfter(set, latest, t) {
+			continue
+		}
+		latest = t
+	}
+	return latest
+}
+
+// ranAfter reports whether a prepared successor had its turn after a task that was created later.
+func ranAfter(set uint32, successor, newer *api.Task) bool {
+	if Live(newer) {
+		return false
+	}
+	if set >= ordersSuccessors && wasCreatedAfterStart(newer, successor) {
+		return false // such as the failed task of a start-first update, next to which the successor runs on
+	}
+	return Live(successor) || stateSince(successor).After(stateSince(newer))
+}
+
+// wasCreatedAfterStart reports whether t was created and ended after another task had started. If the times are equal,
+// t only counts as later if it has another version.
+func wasCreatedAfterStart(t, other *api.Task) bool {
+	if other.Status.GetStartedAt() == nil {
+		return false
+	}
+	start := other.Status.StartedAt.AsTime()
+	isLater := func(at time.Time) bool {
+		if at.Equal(start) {
+			return t.Version != other.Version
+		}
+		return at.After(start)
+	}
+	return isLater(t.CreatedAt.AsTime()) && isLater(stateSince(t))
+}

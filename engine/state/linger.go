@@ -1,0 +1,34 @@
+package state
+
+import (
+	"orch/engine/api"
+	"orch/engine/state/phrase"
+)
+
+// A task that was scaled away may linger: it continues to drain after its DrainEnd, until something needs it gone.
+
+// IsScaledAway reports whether a task is stopping because its slot is no longer wanted.
+func IsScaledAway(t *api.Task) bool {
+	return Live(t) && t.StopReasonPhrase.GetCode() == phrase.SlotUnwanted.Code
+}
+
+// IsLingering reports whether a task that was scaled away is draining beyond its DrainEnd. Nothing may wait for it:
+// others either ignore it or end its drain.
+func IsLingering(t *api.Task) bool {
+	return Live(t) && t.Wait.GetReasonPhrase().GetCode() == phrase.Lingers.Code
+}
+
+// IsTurnedOff reports whether an operator wants all tasks of a service to end, even those that linger.
+func IsTurnedOff(v View, svc *api.Service) bool { return v.Idle(svc) }
+
+// HasLingering reports whether any task lingers, may be about to, or is stopping afterward.
+func (v View) HasLingering() bool { return exists(v.db.Find(lingeringTasks, lingering)) }
+
+const lingering = "lingering"
+
+func lingeringKey(t *api.Task) string {
+	if IsScaledAway(t) {
+		return lingering
+	}
+	return ""
+}

@@ -1,0 +1,126 @@
+package state
+
+import (
+	"encoding/binary"
+	"hash/fnv"
+	"math/bits"
+	"net/netip"
+
+	"orch/engine/api"
+	"orch/engine/spec"
+)
+
+// Addresses in networks across hosts are allocated here, in Apply: so they are
+// allocated once, and every engine knows them. The search for a free subnet starts
+// at a hash of the cluster's id, so that several clusters on one host rarely collide.
+
+var (
+	// pool is the range from which networks without a subnet of their own are allocated; its first
+	// /16 holds the nodes' addresses in the mesh.
+	pool     = netip.MustParsePrefix("10.192.0.0/10")
+	meshPool = spec.MeshRange
+)
+
+const (
+	// subnetBits is the length of a network's prefix, unless it needs more addresses.
+	subnetBits = 20
+	// vniCount is the number of VXLAN network identifiers (VNIs), which have 24 bits.
+	vniCount = 1 << 24
+	// fewestBits and largestBits bound the prefix of a subnet that a playbook sets.
+	fewestBits  = 8
+	largestBits = 29
+)
+
+// freeVNI returns a VNI for a new network that none of the others has. It is never 0.
+func (w *writer) freeVNI(id string, others []*api.Network) uint32 {
+	taken := map[uint32]bool{}
+	for _, other := range others {
+		taken[other.Vni] = true
+	}
+	vni := uint32(w.hashOf(id) % vniCount)
+	for vni == 0 || taken[vni] {
+		vni = (vni + 1) % vniCount
+	}
+	return vni
+}
+
+// declaredSubnet returns the subnet that a playbook sets for a network. It must overlap no network and no route.
+func declaredSubnet(n *api.NetworkSpec, taken []takenSubnet) (string, error) {
+	subnet, err := netip.ParsePrefix(n.Subnet)
+	isIPv4 := err == nil && subnet.Addr().Is4()
+	if !isIPv4 || subnet.Bits() < fewestBits || subnet.Bits() > largestBits {
+		return "", refuse(Invalid, "network %q: subnet must be an IPv4 network from /%d to /%d, not %q",
+			n.Name, fewestBits, largestBits, n.Subnet)
+	}
+	for _, t := range taken {
+		if t.prefix.Overlaps(subnet) {
+			return "", refuse(InUse, "network %q: subnet %s overlaps %s of %s", n.Name, subnet, t.prefix, t.owner())
+		}
+	}
+	return subnet.Masked().String(), nil
+}
+
+// subnetFromPool chooses a subnet with room for a number of addresses.
+func (w *writer) subnetFromPool(n *api.Network, addresses int, taken []takenSubnet) (string, error) {
+	const spare = 4 // covers the addresses that no task can have: the network's own, the gateway and the broadcast
+	length := min(subnetBits, 32-bits.Len(uint(addresses+spare)))
+	if length < pool.Bits() {
+		return "", refuse(Invalid, "network %q: %d addresses are more than a network can have", n.Spec.Name, addresses)
+	}
+	if subnet := freeSubnet(length, w.hashOf(n.Id), taken); subnet.IsValid() {
+		return subnet.String(), nil
+	}
+	if route, found := widestBlockingRoute(length, taken); found {
+		return "", refuse(InUse, "network %q: no subnet of %s is free, as that overlaps %s of %s: give the network a "+
+			"subnet outside the route, or remove the route or a stack",
+			n.Spec.Name, pool, route.prefix, route.owner())
+	}
+	return "", refuse(InUse, "network %q: no subnet of %s is free: remove a stack, or give the network a subnet",
+		n.Spec.Name, pool)
+}
+
+// widestBlockingRoute returns the route of a host that rules out most of the pool for subnets of a prefix length.
+func widestBlockingRoute(length int, taken []takenSubnet) (widest takenSubnet, found bool) {
+	for _, t := range taken {
+		if t.node == "" || !t.prefix.Overlaps(pool) || t.mayContain(length) {
+			continue
+		}
+		if !found || t.prefix.Bits() < widest.prefix.Bits() {
+			widest, found = t, true
+		}
+	}
+	return widest, found
+}
+
+// meshAddress returns a free address for a node in the mesh, or "" if none is left.
+func (w *writer) meshAddress(node string) string {
+	const usable = 1<<16 - 2 // a /16 without its first and last address
+	start := w.hashOf("mesh "+node) % usable
+	for i := range uint64(usable) {
+		address := nthAddress(meshPool, 1+int((start+i)%usable)).String()
+		if w.db.Count(nodesByMeshAddress, address) == 0 {
+			return address
+		}
+	}
+	return ""
+}
+
+// hashOf returns a hash of an id that differs from cluster to cluster.
+func (w *writer) hashOf(id string) uint64 {
+	h := fnv.New64a()
+	h.Write([]byte(w.Cluster().GetId() + " " + id))
+	sum := h.Sum64()
+	return sum ^ sum>>32
+}
+
+// nthSubnet returns the n-th subnet of a prefix length in a pool.
+func nthSubnet(pool netip.Prefix, length, n int) netip.Prefix {
+	return netip.PrefixFrom(nthAddress(pool, n<<(32-length)), length)
+}
+
+// nthAddress returns the n-th address of a network.
+func nthAddress(p netip.Prefix, n int) netip.Addr {
+	b := p.Masked().Addr().As4()
+	binary.BigEndian.PutUint32(b[:], binary.BigEndian.Uint32(b[:])+uint32(n))
+	return netip.AddrFrom4(b)
+}

@@ -1,0 +1,68 @@
+package state
+
+import "orch/engine/api"
+
+// Which versions, releases and bundles are deleted, so that the state doesn't grow with each release.
+
+// keptReleases is how many releases of each stack are kept for rollbacks.
+const keptReleases = 10
+
+// forgetVersions deletes the versions that no slot, task or rollback refers to.
+func (w *writer) forgetVersions(svc *api.Service) {
+	used := map[string]bool{svc.Version: true, svc.StableVersion: true}
+	if r := w.Rollout(svc.RolloutId); r != nil {
+		used[r.FromVersion], used[r.ToVersion] = true, true
+	}
+	for _, s := range w.SlotsOf(svc.Id) {
+		used[s.Version] = true
+	}
+	for _, t := range append(w.TasksOf(svc.Id), w.ConsolesOf(svc.Id)...) {
+		used[t.Version] = true
+	}
+	for _, v := range w.versionsOf(svc.Id) {
+		if !used[v.Hash] {
+			w.delete(versionTable, v)
+		}
+	}
+}
+
+// forgetReleases deletes the oldest releases, except those that a service still runs or could be
+// rolled back to, and then unreferenced bundles.
+func (w *writer) forgetReleases(stack string) {
+	needed := map[uint64]bool{w.Stack(stack).GetStableRelease(): true}
+	for _, s := range w.ServicesOf(stack) {
+		needed[s.Release] = true
+		needed[s.StableRelease] = true
+		needed[w.Rollout(s.RolloutId).GetRelease()] = true
+		needed[w.Rollout(s.RolloutId).GetFromRelease()] = true
+		for _, number := range w.releasesInUse(s) {
+			needed[number] = true
+		}
+	}
+	all := w.Releases(stack)
+	for i, r := range all {
+		if len(all)-i > keptReleases && !needed[r.Number] {
+			w.markSecretsOfVolumes(r)
+			w.delete(releaseTable, r)
+		}
+	}
+	w.forgetBundles()
+}
+
+// forgetBundles deletes the bundles that neither a release nor the newest rollout of a service refers to.
+func (w *writer) forgetBundles() {
+	used := map[string]bool{}
+	for _, st := range w.Stacks() {
+		for _, r := range w.Releases(st.Name) {
+			used[r.BundleHash] = true
+		}
+	}
+	for _, s := range w.Services() {
+		used[w.Rollout(s.RolloutId).GetBundleHash()] = true
+	}
+	for _, b := range w.bundles() {
+		if !used[b.Hash] {
+			w.delete(bundleTable, b)
+		}
+	}
+}

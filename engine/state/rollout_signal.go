@@ -1,0 +1,223 @@
+package state
+
+import (
+	"fmt"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"orch/engine/api"
+	"orch/engine/state/phrase"
+)
+
+// signalRollout applies an operator's signal to a service's newest rollout. The functions for the signals get a copy of
+// the rollout's row.
+func (w *writer) signalRollout(s *api.SignalRollout) error {
+	svc := w.Service(s.GetServiceId())
+	if svc == nil {
+		return refuse(NotFound, "no service %q", s.GetServiceId())
+	}
+	old := w.Rollout(svc.RolloutId)
+	if old == nil {
+		return refuse(NotFound, "service %q has no rollout", svc.Id)
+	}
+	r := shallowRollout(old)
+	if s.Full {
+		return w.promoteFully(svc, r, s)
+	}
+	switch s.Signal {
+	case api.SignalPause:
+		return w.pauseRollout(svc, r, s)
+	case api.SignalResume:
+		return w.resumeRollout(svc, r, s)
+	case api.SignalRetry:
+		return w.retryRollout(svc, r, s)
+	case api.SignalAbort:
+		return w.abortRollout(svc, r, s)
+	default: // a promotion, or a signal that the strategy has named
+		return w.endWaitForSignal(svc, r, s)
+	}
+}
+
+// cannot refuses a signal.
+func cannot(s *api.SignalRollout, why string) error {
+	return refuse(Invalid, "cannot %s the rollout of %q: %s", s.Signal, s.ServiceId, why)
+}
+
+// refuseForOutcome refuses a signal that doesn't apply to a rollout with this outcome.
+func refuseForOutcome(s *api.SignalRollout, outcome string) error {
+	return cannot(s, "it "+phrase.Outcome(outcome))
+}
+
+func (w *writer) pauseRollout(svc *api.Service, r *api.Rollout, s *api.SignalRollout) error {
+	if r.Outcome != "" {
+		return refuseForOutcome(s, r.Outcome)
+	}
+	w.endRollout(svc, api.OutcomePaused, phrase.PausedBy(s.By))
+	return nil
+}
+
+// resumeRollout continues a halted rollout in the direction that it had. One that was paused in the middle of an op
+// continues with that op, and any other starts over.
+func (w *writer) resumeRollout(svc *api.Service, r *api.Rollout, s *api.SignalRollout) error {
+	if !Halted(r) {
+		return refuseForOutcome(s, r.Outcome)
+	}
+	op := openOp(r)
+	if r.Outcome == api.OutcomePaused && op != nil && op.Kind != api.OpFail {
+		dropOpenOp(r)
+	} else {
+		startOver(r)
+	}
+	// A rollout that is rolling back, or has given that up, keeps its reason.
+	if r.Phase != api.PhaseRollback && !r.Kept {
+		r.Reason, r.ReasonPhrase = "", nil
+	}
+	w.continueRollout(svc, r)
+	return nil
+}
+
+// retryRollout starts a rollout over that is halted, has failed or was rolled back, toward its new version.
+func (w *writer) retryRollout(svc *api.Service, r *api.Rollout, s *api.SignalRollout) error {
+	if r.Outcome == "" || r.Outcome == api.OutcomeSucceeded || r.Outcome == api.OutcomeSuperseded {
+		return refuseForOutcome(s, r.Outcome)
+	}
+	release := w.Release(svc.Stack, r.Release)
+	if !w.isNewestRelease(release) || release.Outcome == api.OutcomeRolledBack {
+		return cannot(s, "its release is over; `orch run` deploys a playbook again")
+	}
+	if release.Phase == api.PhaseRollback && release.Outcome == "" {
+		return cannot(s, fmt.Sprintf("release %d is being rolled back", release.Number))
+	}
+	startOver(r)
+	r.Phase = api.PhaseForward
+	r.Reason, r.ReasonPhrase = "", nil
+	w.continueRollout(svc, r)
+	return nil
+}
+
+func (w *writer) abortRollout(svc *api.Service, r *api.Rollout, s *api.SignalRollout) error {
+	switch {
+	case !isUnfinished(r):
+		return refuseForOutcome(s, r.Outcome)
+	case r.Phase == api.PhaseRollback:
+		return cannot(s, "it is already being rolled back")
+	case r.From == nil || r.FromVersion == r.ToVersion:
+		return cannot(s, "there is no other version to roll back to")
+	}
+	w.resumeRelease(svc, r.Release)
+	w.rollBack(r, phrase.AbortedBy(s.By))
+	return nil
+}
+
+// promoteFully lets a rollout skip all of its remaining waits.
+func (w *writer) promoteFully(svc *api.Service, r *api.Rollout, s *api.SignalRollout) error {
+	switch {
+	case s.Signal != api.SignalPromote:
+		return cannot(s, "only a promotion can be full")
+	case Halted(r):
+		return cannot(s, "it "+phrase.Outcome(r.Outcome)+"; run `orch rollout resume "+svc.Id+"` first")
+	case r.Outcome != "":
+		return refuseForOutcome(s, r.Outcome)
+	case r.Phase == api.PhaseRollback:
+		return cannot(s, "it is being rolled back; `orch rollback "+svc.Stack+" --now` speeds that up")
+	}
+	r.Hurried = true
+	w.put(rolloutTable, r)
+	return nil
+}
+
+// endWaitForSignal ends the open op, if that waits for the signal.
+func (w *writer) endWaitForSignal(svc *api.Service, r *api.Rollout, s *api.SignalRollout) error {
+	op := openOp(r)
+	if r.Outcome != "" || op.GetKind() != api.OpWaitSignal {
+		if s.Signal == api.SignalPromote && r.Outcome == "" && IsStandingBy(r) {
+			return refuse(Invalid, "the rollout of %q has already switched: add --full to end its standby", svc.Id)
+		}
+		return refuse(Invalid, "the rollout of %q doesn't wait for %q: it %s", svc.Id, s.Signal,
+			phrase.Outcome(r.Outcome))
+	}
+	if op.Text != s.Signal {
+		return refuse(Invalid, "the rollout of %q doesn't wait for %q, but for %q", svc.Id, s.Signal, op.Text)
+	}
+	op = proto.CloneOf(op)
+	op.Ok = true
+	op.EndedAt = w.now
+	op.By = s.By
+	replaceLastOp(r, op)
+	w.put(rolloutTable, r)
+	return nil
+}
+
+// startOver restarts a rollout from its first op.
+func startOver(r *api.Rollout) {
+	r.Journal, r.FailedTasks = nil, nil
+	if !r.Plain { // a full promotion is forgotten, but a rollback keeps its pace
+		r.Hurried = false
+	}
+	r.Generation++
+}
+
+// continueRollout stores a rollout as being in progress again, with a new deadline, and resumes its release.
+func (w *writer) continueRollout(svc *api.Service, r *api.Rollout) {
+	r.Outcome, r.EndedAt = "", nil
+	w.setDeadline(r)
+	w.put(rolloutTable, r)
+	w.resumeRelease(svc, r.Release)
+}
+
+// isNewestRelease reports whether a release is the newest one of its stack. It is false for nil.
+func (v View) isNewestRelease(r *api.Release) bool {
+	return r != nil && r.Number == v.Stack(r.Stack).GetRelease()
+}
+
+// resumeRelease resumes a release that stopped because of a service.
+func (w *writer) resumeRelease(svc *api.Service, number uint64) {
+	old := w.Release(svc.Stack, number)
+	if !w.isNewestRelease(old) || old.Phase == api.PhaseRollback {
+		return
+	}
+	canResume := old.Outcome == "" || old.Outcome == api.OutcomePaused || old.Outcome == api.OutcomeFailed
+	if !canResume {
+		return
+	}
+	release := shallowRelease(old)
+	release.Outcome, release.EndedAt = "", nil
+	release.Reason, release.ReasonPhrase = "", nil
+	resetFailedSteps(release, svc.Name)
+	w.put(releaseTable, release)
+}
+
+// resetFailedSteps begins the failed step of a service again. The failed steps that wait for it, directly or through
+// each other, become pending.
+func resetFailedSteps(release *api.Release, service string) {
+	reset := map[string]bool{service: true}
+	isReset := func(name string) bool { return reset[name] }
+	for changed := true; changed; { // the steps are sorted by name, so one round may not reach all of them
+		changed = false
+		for i, step := range release.Steps {
+			if step.State != api.StepFailed {
+				continue
+			}
+			switch {
+			case step.Service == service:
+				release.Steps[i] = withoutFailure(step, api.StepBegun)
+			case slices.ContainsFunc(step.After, isReset):
+				release.Steps[i] = withoutFailure(step, stepPending)
+			default:
+				continue
+			}
+			reset[step.Service] = true
+			changed = true
+		}
+	}
+}
+
+// withoutFailure returns a copy of a failed step in another state.
+func withoutFailure(step *api.ReleaseStep, state string) *api.ReleaseStep {
+	step = proto.CloneOf(step)
+	step.State = state
+	step.Reason, step.ReasonPhrase = "", nil
+	step.Tolerated, step.Skipped = false, false
+	return step
+}

@@ -1,0 +1,129 @@
+package state
+
+import (
+	"slices"
+	"time"
+
+	"orch/engine/api"
+	"orch/engine/spec"
+)
+
+// Who uses the values of secrets, and when unused values are deleted.
+
+// forgetsSecrets is the command set since which the values of a stack's secrets are deleted with
+// the last release that refers to them. Before, they stayed until the stack was removed.
+const forgetsSecrets = 5
+
+// retiredSecretRetention is how long a value of a secret of the cluster is kept at least after another one became
+// current: releases that were evaluated before may still refer to it.
+const retiredSecretRetention = time.Hour
+
+// forgetSecrets deletes the values of a stack's secrets that no kept release and no version refers to, except those
+// that an operator has set or its volumes need. Only a new release may call this: one that was evaluated earlier relies
+// on the values that existed then, and is only now sure to be refused as stale.
+func (w *writer) forgetSecrets(stack string) {
+	used := map[secretUse]bool{}
+	w.addUsedSecrets(stack, used)
+	for _, s := range w.secretsOf(stack) {
+		if !used[secretUse{s.Name, s.Digest}] && !w.opensVolumes(s) && !isOwnSecret(s) {
+			w.delete(secretTable, s)
+		}
+	}
+	w.forgetRetiredSecrets()
+}
+
+// forgetRetiredSecrets deletes the earlier values of the cluster's secrets, once no stack refers to them and no
+// rotation may return to them.
+func (w *writer) forgetRetiredSecrets() {
+	var retired []*api.SecretValue
+	for _, s := range w.secretsOf("") {
+		if !s.Current && w.now.AsTime().Sub(s.RetiredAt.AsTime()) > retiredSecretRetention {
+			retired = append(retired, s)
+		}
+	}
+	if retired == nil {
+		return // there is no need to read all stacks
+	}
+	used := map[secretUse]bool{}
+	for _, st := range w.Stacks() {
+		w.addUsedSecrets(st.Name, used)
+	}
+	for _, r := range w.OpenSecretRotations() {
+		used[secretUse{r.Name, r.Replaced}] = true
+	}
+	for _, s := range retired {
+		if !used[secretUse{s.Name, s.Digest}] {
+			w.delete(secretTable, s)
+		}
+	}
+}
+
+// secretUse is a value of a secret, as specifications refer to it.
+type secretUse struct{ name, digest string }
+
+// addUsedSecrets adds the values that a stack's kept releases and the versions of its services refer to.
+func (v View) addUsedSecrets(stack string, used map[secretUse]bool) {
+	for _, r := range v.Releases(stack) {
+		for _, s := range r.Spec.GetSecrets() {
+			used[secretUse{s.Name, s.Digest}] = true
+		}
+	}
+	for _, svc := range v.ServicesOf(stack) {
+		for _, version := range v.versionsOf(svc.Id) {
+			for _, ref := range version.Task.GetSecrets() {
+				used[secretUse{ref.Name, ref.Digest}] = true
+			}
+		}
+	}
+}
+
+// SecretUsers returns the ids of the services whose tasks or routes have each value of a secret, or will have
+// it, by the value's digest.
+func (v View) SecretUsers() map[string][]string {
+	all := map[string][]string{}
+	for _, svc := range v.Services() {
+		for digest, isUsed := range v.secretDigests(svc) {
+			if isUsed {
+				all[digest] = append(all[digest], svc.Id)
+			}
+		}
+	}
+	return all
+}
+
+// HasSecretUser reports whether a service of a stack is among the SecretUsers of any value of a secret. The secret's
+// owner is the stack itself, or "" for the cluster.
+func (v View) HasSecretUser(stack, owner, name string) bool {
+	values := v.SecretValues(owner, name)
+	return len(values) > 0 && slices.ContainsFunc(v.ServicesOf(stack), func(svc *api.Service) bool {
+		used := v.secretDigests(svc)
+		return slices.ContainsFunc(values, func(s *api.SecretValue) bool { return used[s.Digest] })
+	})
+}
+
+// secretDigests returns whether a service is among the SecretUsers of each digest. It only reads the tasks if they may
+// have other values than the service declares.
+func (v View) secretDigests(svc *api.Service) map[string]bool {
+	used := map[string]bool{}
+	for _, ref := range svc.Spec.GetTask().GetSecrets() {
+		used[ref.Digest] = !svc.Removed
+	}
+	for _, r := range svc.Spec.GetRoutes() {
+		for _, digest := range r.Digests {
+			used[digest] = !svc.Removed
+		}
+	}
+	// A task has another value if its version does, or if it reloads the file and hasn't got the new revision yet.
+	mayDiffer := func(ref *api.FileRef) bool { return ref.OnChange != "" || !used[ref.Digest] }
+	if !v.hasVersion(svc.Id, func(t *api.TaskSpec) bool { return slices.ContainsFunc(t.GetSecrets(), mayDiffer) }) {
+		return used
+	}
+	for _, t := range append(v.TasksOf(svc.Id), v.ConsolesOf(svc.Id)...) {
+		if Live(t) {
+			for _, ref := range spec.Revised(v.Version(svc.Id, t.Version).GetTask(), t.Revision).GetSecrets() {
+				used[ref.Digest] = true
+			}
+		}
+	}
+	return used
+}

@@ -1,0 +1,60 @@
+package state
+
+import (
+	"slices"
+
+	"orch/engine/api"
+)
+
+// Traffic is how a rollout splits its service's traffic between the two versions.
+type Traffic struct {
+	Steered bool     // false: it is spread over the tasks of both versions alike
+	New     uint32   // percentage of the connections, or requests, that the new version gets
+	Mirror  uint32   // percentage of the requests of which the new version gets copies
+	Methods []string // of the mirrored requests; empty: those that change nothing
+}
+
+// Equal reports whether two splits are the same.
+func (t Traffic) Equal(o Traffic) bool {
+	isSameMirror := t.Mirror == o.Mirror && slices.Equal(t.Methods, o.Methods)
+	return t.Steered == o.Steered && t.New == o.New && isSameMirror
+}
+
+// TrafficOf returns how a rollout, which may be nil, splits the traffic now.
+func TrafficOf(r *api.Rollout) Traffic {
+	if !isUnfinished(r) {
+		return Traffic{}
+	}
+	op := lastTrafficOp(r)
+	if op == nil {
+		return Traffic{}
+	}
+	allToOldVersion := Traffic{Steered: true}
+	if r.Phase == api.PhaseRollback {
+		return allToOldVersion
+	}
+	// Nothing watches a halted rollout, so its new version loses a share that is still on trial.
+	if Halted(r) && op.Count < 100 && slices.ContainsFunc(r.Journal, isWatch) {
+		return allToOldVersion
+	}
+	return Traffic{Steered: true, New: uint32(op.Count), Mirror: uint32(op.Mirror), Methods: op.Methods}
+}
+
+// lastTrafficOp returns the newest op that has split the traffic, or nil. Its Count is the new version's percentage.
+func lastTrafficOp(r *api.Rollout) *api.Op {
+	for _, op := range slices.Backward(r.Journal) {
+		if op.Kind == api.OpTraffic && op.Ok {
+			return op
+		}
+	}
+	return nil
+}
+
+func isWatch(op *api.Op) bool { return op.Kind == api.OpWatch }
+
+// IsStandingBy reports whether a rollout's new version has all traffic, and is watched while the old tasks still run.
+// It is false for nil.
+func IsStandingBy(r *api.Rollout) bool {
+	n := len(r.GetJournal())
+	return n > 0 && isWatch(r.Journal[n-1]) && TrafficOf(r).New == 100
+}
