@@ -8,6 +8,7 @@ import (
 	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
+	"orch/internal/span"
 )
 
 // A node that is down may only be cut off, and its tasks may still run. For a service or job that must not run twice
@@ -31,24 +32,29 @@ func (s *service) isIrreplaceable(t *api.Task) bool {
 		return false
 	}
 	end, ok := s.stoppedBy(t)
-	if ok && s.now.Before(end) {
+	if !ok {
+		return true // only its agent's report can prove that it has ended
+	}
+	if s.now.Before(end) {
 		s.wakeAt(end)
 		return true
 	}
-	return !ok
+	return false
 }
 
 // stoppedBy returns by when the agent of a node that is down has stopped a task for its timeout. ok is false if the
-// engine can't rely on that, as when the agent has reported that its runtime doesn't answer.
+// engine can't rely on that.
 func (s *service) stoppedBy(t *api.Task) (end time.Time, ok bool) {
 	n := s.node(t.NodeId)
-	if t.Deadline == nil || s.svc.Spec.AtMostOne || n.Status != api.NodeDown || state.AgentSet(n) < deadlineSet ||
-		t.Status.GetUnobservedSince() != nil {
-		return end, false
+	if t.Deadline == nil || s.svc.Spec.AtMostOne || n.Status != api.NodeDown {
+		return time.Time{}, false
 	}
-	if end = t.Deadline.AsTime(); end.Before(n.StatusSince.AsTime()) {
-		end = n.StatusSince.AsTime() // it may only just have begun to stop
+	// An older agent doesn't know deadlines, and one whose runtime doesn't answer can't stop anything.
+	if state.AgentSet(n) < deadlineSet || t.Status.GetUnobservedSince() != nil {
+		return time.Time{}, false
 	}
+	// If the node went down after the deadline, the task may only just have begun to stop.
+	end = span.Later(t.Deadline.AsTime(), n.StatusSince.AsTime())
 	task := s.view.Version(s.svc.Id, t.Version).GetTask()
 	for _, sidecar := range task.GetSidecars() {
 		end = end.Add(sidecar.Task.GetStopGrace().AsDuration())
@@ -70,21 +76,24 @@ func (s *service) awaitsTimeout() bool {
 
 // awaitsEnd returns the wait for the end of an irreplaceable task.
 func (s *service) awaitsEnd(t *api.Task) *api.Wait {
-	if n := s.node(t.NodeId); s.away(t) && s.isUnobserved(t) {
+	if !s.isAway(t) {
+		return s.newWait(phrase.AwaitsEnd(t.Id))
+	}
+	n := s.node(t.NodeId)
+	if s.isUnobserved(t) {
 		why := phrase.UnobservedSingle(n.Name, t.Id, t.Status.Message)
 		return &api.Wait{ReasonPhrase: why, Since: t.Status.UnobservedSince}
-	} else if end, ok := s.stoppedBy(t); ok && s.away(t) {
-		return &api.Wait{ReasonPhrase: phrase.AwaitsTimeout(n.Name, t.Id), Since: n.StatusSince, Deadline: stamp(end)}
-	} else if s.away(t) {
-		return &api.Wait{ReasonPhrase: phrase.AwaitsReturn(n.Name, t.Id), Since: n.StatusSince}
 	}
-	return &api.Wait{ReasonPhrase: phrase.AwaitsEnd(t.Id), Since: stamp(s.now)}
+	if end, ok := s.stoppedBy(t); ok {
+		return &api.Wait{ReasonPhrase: phrase.AwaitsTimeout(n.Name, t.Id), Since: n.StatusSince, Deadline: stamp(end)}
+	}
+	return &api.Wait{ReasonPhrase: phrase.AwaitsReturn(n.Name, t.Id), Since: n.StatusSince}
 }
 
 // awaitReturn sets the wait of an irreplaceable task on a node that is down, unless awaitNode names its volume.
 func (s *service) awaitReturn(t *api.Task) {
-	if s.svc.Spec.Mode == api.ModeJob || !state.Wanted(t) || s.heldBy(s.slot[t.SlotId], t) == nil {
-		s.explainOnce(t, s.awaitsEnd(t))
+	if s.isJob() || !state.Wanted(t) || s.tyingVolume(s.slot[t.SlotId], t) == nil {
+		s.setWaitOnce(t, s.awaitsEnd(t))
 	}
 }
 
@@ -95,28 +104,18 @@ func (s *service) rival(t *api.Task) *api.Task {
 		return s.rivalTwin(t)
 	}
 	if s.rivals == nil {
-		s.rivals = []*api.Task{}
-		for _, o := range s.view.TasksOf(s.svc.Id) { // with those of quiet slots
-			// A run's own attempts are kept apart by watch.
-			if s.isIrreplaceable(o) && (s.svc.Spec.Mode != api.ModeJob || o.Run != t.Run) {
-				s.rivals = append(s.rivals, o)
+		s.rivals = []*api.Task{}                         // not nil, so that the search happens only once
+		for _, other := range s.view.TasksOf(s.svc.Id) { // unlike s.Tasks, this includes the quiet slots
+			isOfSameRun := s.isJob() && other.Run == t.Run // superviseAttempts keeps those apart
+			if s.isIrreplaceable(other) && !isOfSameRun {
+				s.rivals = append(s.rivals, other)
 			}
 		}
 	}
-	for _, o := range s.rivals {
-		if o.Id != t.Id {
-			return o
+	for _, other := range s.rivals {
+		if other.Id != t.Id {
+			return other
 		}
 	}
 	return nil
-}
-
-// withCause adds to the reason why a run ends that a task of the job may still run on a node that is down.
-func (s *service) withCause(why *api.Phrase) *api.Phrase {
-	for _, t := range s.Tasks {
-		if s.isIrreplaceable(t) && s.away(t) {
-			return phrase.Because(why, s.whyUnknown(t))
-		}
-	}
-	return why
 }

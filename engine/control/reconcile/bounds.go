@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"math"
 	"slices"
-	"strings"
 
 	"orch/engine/api"
 	"orch/engine/spec"
@@ -17,58 +16,106 @@ import (
 // serve, and no more than max_surge tasks run beside the slots. This is the only
 // place that enforces both, so no script can break them.
 
-// weigh computes how many serving tasks may be stopped now, and how many more
-// tasks may be started beside the existing ones.
-func (s *service) weigh(slots []*api.Slot) {
-	n := len(slots) + s.quiet.all
-	out, extra, beside := s.quiet.out, 0, 0
-	wanted := map[string]bool{}
-	isRushing := state.IsRushingBack(s.view.Rollout(s.svc.RolloutId))
-	isAway := func(t *api.Task) bool { return state.Live(t) && s.away(t) }
-	for _, slot := range slots {
-		wanted[slot.Id] = true
-		living, serves := s.count(slot.Id)
-		beside += max(living-1, 0)
-		serves = serves && !s.view.MovedRow(slot.Id).GetOperation().Halts() // it is about to stop
-		if s.svc.Spec.GetUpdate().GetMinAvailable() == "" &&
-			(s.view.IsExcess(s.svc, s.tasks[slot.Id]) || isRushing && slices.ContainsFunc(s.tasks[slot.Id], isAway)) {
-			continue // it is no part of the one batch that may be down
-		}
-		if !serves && (living > 0 || slot.Version != "" && !s.completed(slot)) {
-			out++
+// computeBounds sets how many serving tasks may be stopped now, and how many more tasks may be started beside the
+// existing ones. regular has the busy ones of the slots that the service wants.
+func (s *service) computeBounds(regular []*api.Slot) {
+	unavailable := s.quiet.outOfRotation // regular slots that should serve, but don't
+	substitutes := 0                     // other slots that serve, and so make up for those
+	extraTasks := 0                      // tasks beyond one for each regular slot
+
+	isRushingBack := state.IsRushingBack(s.view.Rollout(s.svc.RolloutId))
+	isRegular := map[string]bool{}
+	for _, slot := range regular {
+		isRegular[slot.Id] = true
+		tasks := s.countTasks(slot.Id)
+		extraTasks += max(tasks.live-1, 0)
+		if !s.isExcused(slot, isRushingBack) && s.isUnavailable(slot, tasks) {
+			unavailable++
 		}
 	}
 	for _, id := range s.slotIDs {
-		if wanted[id] {
+		if isRegular[id] {
 			continue
 		}
-		living, serves := s.count(id)
-		beside += living
-		if twin := s.slot[id]; serves && (!s.isAdopted(twin) || s.standsIn(twin)) { // otherwise it is about to stop
-			extra++
+		tasks := s.countTasks(id)
+		extraTasks += tasks.live
+		if tasks.inRotation && !s.isDoneStandingIn(s.slot[id]) {
+			substitutes++
 		}
 	}
-	s.spare = n - s.view.MinAvailable(s.svc, n) - out + extra
-	s.surge = s.maxSurge(n) - beside
+
+	replicas := len(regular) + s.quiet.count
+	available := replicas - unavailable + substitutes
+	s.spare = available - s.view.MinAvailable(s.svc, replicas)
+	s.surgeRoom = s.maxSurge(replicas) - extraTasks
 }
 
-// completed reports whether a slot's newest task has completed, and is not to be restarted.
-func (s *service) completed(slot *api.Slot) bool {
+// hasMinAvailable reports whether the service sets min_available. By default, one batch of slots may be down.
+func (s *service) hasMinAvailable() bool { return s.svc.Spec.GetUpdate().GetMinAvailable() != "" }
+
+// isExcused reports whether a slot may be down in addition to the one batch that the default of min_available allows.
+func (s *service) isExcused(slot *api.Slot, isRushingBack bool) bool {
+	if s.hasMinAvailable() {
+		return false
+	}
+	// Autoscale wants more tasks than the cluster has room for. That must not block the release that fixes the load.
+	if s.view.IsExcess(s.svc, s.tasks[slot.Id]) {
+		return true
+	}
+	// A rollback of all slots at once doesn't wait for a node that is down.
+	isAway := func(t *api.Task) bool { return state.Live(t) && s.isAway(t) }
+	return isRushingBack && slices.ContainsFunc(s.tasks[slot.Id], isAway)
+}
+
+// isUnavailable reports whether a regular slot should serve, but doesn't or is about to stop.
+func (s *service) isUnavailable(slot *api.Slot, tasks taskCount) bool {
+	if tasks.inRotation {
+		return s.view.MovedRow(slot.Id).GetOperation().Halts() // an operation on its volumes is about to stop it
+	}
+	if tasks.live > 0 {
+		return true
+	}
+	// A slot isn't meant to have a task before its rollout gives it a version, or after it has run to its end.
+	return slot.Version != "" && !s.isCompleted(slot)
+}
+
+// isCompleted reports whether a slot's newest task has completed, and is not to be restarted.
+func (s *service) isCompleted(slot *api.Slot) bool {
 	return mayComplete(s.svc) &&
 		state.Latest(s.tasks[slot.Id]).GetStatus().GetState() == api.TaskState_TASK_STATE_COMPLETE
 }
 
-// count returns how many live tasks a slot has on reachable nodes, and whether one of them is in
-// rotation.
-func (s *service) count(slot string) (living int, serves bool) {
-	for _, t := range s.tasks[slot] {
-		if state.Live(t) && !s.standsBy(t) && !s.away(t) && !state.IsLingering(t) {
-			living++
-			serves = serves || s.inRotation(t)
-		}
-	}
-	return living, serves
+// taskCount is what the tasks of one slot mean for the bounds.
+type taskCount struct {
+	live       int  // without those that stand by for an operation on volumes, are away, or linger
+	inRotation bool // one of them gets new connections from every node
 }
+
+func (s *service) countTasks(slot string) taskCount {
+	var count taskCount
+	for _, t := range s.tasks[slot] {
+		if !state.Live(t) {
+			continue
+		}
+		if s.standsBy(t) || s.isAway(t) || state.IsLingering(t) {
+			continue
+		}
+		count.live++
+		count.inRotation = count.inRotation || s.inRotation(t)
+	}
+	return count
+}
+
+// isServing reports whether the plan can rely on a task to serve. That is like state.ServingOnUpNode: no other task may
+// stop from the first moment in which this one's node is down. But the plan itself sets and clears Task.unreachable, so
+// it asks whether the node has reported the task again, instead of reading that mark.
+func (s *service) isServing(t *api.Task) bool {
+	return state.Serving(t) && s.node(t.NodeId).GetStatus() != api.NodeDown && !s.isReturning(t)
+}
+
+// inRotation reports whether a task has taken over: it serves, and every node sends it new
+// connections.
+func (s *service) inRotation(t *api.Task) bool { return s.isServing(t) && s.isAppliedEverywhere(t) }
 
 // maxSurge returns how many tasks may run beside n slots: max_surge, or else n. Only an operator overrides it.
 func (s *service) maxSurge(n int) int {
@@ -79,48 +126,51 @@ func (s *service) maxSurge(n int) int {
 	case text == "":
 		return n
 	}
-	most, err := spec.Amount(text, n)
+	limit, err := spec.Amount(text, n)
 	if err != nil {
 		return 0
 	}
-	return max(most, 0)
+	return max(limit, 0)
 }
 
-// release stops a task if the service can spare it now, or if it must stop in any case. A task that
-// doesn't serve can always be stopped. So can one whose twin serves in its place, unless min_available is set.
-func (s *service) release(t *api.Task, why *api.Phrase, must bool) {
-	switch least := s.svc.Spec.GetUpdate().GetMinAvailable(); {
-	case !state.Wanted(t):
-	case !s.serving(t):
-		s.stop(t, why)
-	case must || s.spare > 0 || least == "" && s.standsIn(s.slot[state.OtherKey(t.SlotId)]):
-		s.spare--
-		s.stop(t, why)
-	default:
-		reason := phrase.StopsLater
-		if least != "" {
-			reason = phrase.MinAvailable(least, reason)
-		}
-		s.explainOnce(t, &api.Wait{ReasonPhrase: reason, Since: stamp(s.now)})
+// stopWithinBounds stops a task if the service can spare it now, and otherwise sets its wait.
+func (s *service) stopWithinBounds(t *api.Task, why *api.Phrase) {
+	if !state.Wanted(t) {
+		return
 	}
+	if s.canSpare(t) {
+		s.stopRegardless(t, why)
+		return
+	}
+	reason := phrase.StopsLater
+	if s.hasMinAvailable() {
+		reason = phrase.MinAvailable(s.svc.Spec.Update.MinAvailable, reason)
+	}
+	s.setWaitOnce(t, s.newWait(reason))
+}
+
+// canSpare reports whether min_available allows a task to stop now.
+func (s *service) canSpare(t *api.Task) bool {
+	if !s.isServing(t) || s.spare > 0 {
+		return true
+	}
+	// Its twin serves in its place, which is enough for the default.
+	return !s.hasMinAvailable() && s.standsIn(s.twinOf(t.SlotId))
+}
+
+// stopRegardless stops a task whatever min_available says. If it serves, one task fewer can be spared afterwards.
+func (s *service) stopRegardless(t *api.Task, why *api.Phrase) {
+	if !state.Wanted(t) {
+		return
+	}
+	if s.isServing(t) {
+		s.spare--
+	}
+	s.stop(t, why)
 }
 
 // awaitSurge sets the wait of a task whose successor would exceed max_surge.
 func (s *service) awaitSurge(t *api.Task) {
-	most := cmp.Or(s.svc.Spec.GetUpdate().GetMaxSurge(), "100%")
-	s.explainOnce(t, &api.Wait{ReasonPhrase: phrase.MaxSurge(most), Since: stamp(s.now)})
-}
-
-// surging reports whether a slot belongs to a surge of a rollout that is under way or waits for an
-// operator.
-func (s *service) surging(slot *api.Slot) bool {
-	r := s.view.Rollout(s.svc.RolloutId)
-	if slot.Group == "" || slot.Removed || r == nil || r.Phase != api.PhaseForward {
-		return false
-	}
-	if of := s.slotOfTwin(slot); of != nil && of.Removed { // the service was scaled down
-		return false
-	}
-	its := slot.RolloutId == r.Id || strings.HasPrefix(slot.RolloutId, r.Id+"/")
-	return its && (r.Outcome == "" || state.Halted(r))
+	limit := cmp.Or(s.svc.Spec.GetUpdate().GetMaxSurge(), "100%")
+	s.setWaitOnce(t, s.newWait(phrase.MaxSurge(limit)))
 }

@@ -9,14 +9,14 @@ import (
 	"orch/engine/state/phrase"
 )
 
-// Nothing in this file changes a task. A question whose answer expires (away, stuck, inRotation) only notes when to
+// Nothing in this file changes a task. A question whose answer expires (isAway, inRotation) only notes when to
 // plan again.
 
 // occupants are the live tasks of a slot, by their role.
 type occupants struct {
-	current *api.Task   // the task that the slot keeps, or nil if it needs a new one
-	others  []*api.Task // tasks that are to be replaced, or are stopping
-	standIn *api.Task   // the one of others that runs until current takes over, or nil
+	current   *api.Task   // the task that the slot keeps, or nil if it needs a new one
+	others    []*api.Task // tasks that are to be replaced, or are stopping
+	incumbent *api.Task   // the one of others that runs until current takes over, or nil
 	// needless are the successors that current had while it didn't serve. For example, its node was down and has
 	// come back before they were ready: stopping them is cheaper than finishing the replacement.
 	needless []*api.Task
@@ -24,29 +24,41 @@ type occupants struct {
 
 // classify sorts the live tasks of a slot by their role. The result is valid until the next call.
 func (s *service) classify(slot *api.Slot) occupants {
-	o := occupants{others: s.others[:0]}
+	o := occupants{others: s.othersBuffer[:0]}
 	successor := s.successor(slot)
 	for _, t := range s.tasks[slot.Id] {
+		if !s.occupiesSlot(t) {
+			continue
+		}
 		switch {
-		case !state.Live(t), s.standsBy(t), s.isAbandoned(t), s.isAside(t):
 		case !s.mayStay(slot, t, successor):
 			o.others = append(o.others, t)
 		case o.current == nil:
 			o.current = t
-		case s.serving(o.current) && !s.serving(t):
+		case s.isServing(o.current) && !s.isServing(t):
 			// Two tasks may stay, for example because a drain was taken back while the successor was starting.
 			// The newer one usually wins, but here that would replace a task that serves with one that may never.
 			o.others = append(o.others, t)
 		default:
-			o.current, o.others = t, append(o.others, o.current)
+			o.others = append(o.others, o.current)
+			o.current = t
 		}
 	}
-	s.others = o.others
-	if o.current != nil && s.serving(o.current) {
+	s.othersBuffer = o.others
+	if o.current != nil && s.isServing(o.current) {
 		o.others, o.needless = s.splitNeedless(o.current, o.others)
 	}
-	o.standIn = s.best(o.others)
+	o.incumbent = s.chooseIncumbent(o.others)
 	return o
+}
+
+// occupiesSlot reports whether a slot has to take a task into account before it starts another one.
+func (s *service) occupiesSlot(t *api.Task) bool {
+	if !state.Live(t) || s.standsBy(t) || s.isAbandoned(t) {
+		return false
+	}
+	// The slot of a lingering task goes on as if that had ended, unless two of its tasks may not run together.
+	return !state.IsLingering(t) || s.isStopFirst(s.slot[t.SlotId], nil)
 }
 
 // isAbandoned reports whether a live task is given up without waiting for a successor: its node was removed, or it is
@@ -58,15 +70,21 @@ func (s *service) isAbandoned(t *api.Task) bool {
 // mayStay reports whether nothing calls for replacing t. A task that was asked to move stays only while it is the
 // slot's newest candidate (see successor), so a move that fails leaves it running.
 func (s *service) mayStay(slot *api.Slot, t, successor *api.Task) bool {
-	return state.Wanted(t) && belongs(t, slot) && s.misplaced(t) == nil && !s.away(t) &&
-		(!state.ShouldMove(t) || t == successor)
+	if !state.Wanted(t) || !matchesSlot(t, slot) {
+		return false
+	}
+	if s.whyMisplaced(t) != nil || s.isAway(t) {
+		return false
+	}
+	return !state.ShouldMove(t) || t == successor
 }
 
 // splitNeedless separates from others the successors of a task that serves again. It reuses others for rest.
-func (s *service) splitNeedless(serves *api.Task, others []*api.Task) (rest, needless []*api.Task) {
+func (s *service) splitNeedless(current *api.Task, others []*api.Task) (rest, needless []*api.Task) {
 	rest = others[:0]
 	for _, t := range others {
-		if state.Wanted(t) && t.Version == serves.Version && t.Attempt > serves.Attempt && !s.serving(t) {
+		isSuccessor := t.Version == current.Version && t.Attempt > current.Attempt
+		if isSuccessor && state.Wanted(t) && !s.isServing(t) {
 			needless = append(needless, t)
 		} else {
 			rest = append(rest, t)
@@ -75,70 +93,106 @@ func (s *service) splitNeedless(serves *api.Task, others []*api.Task) (rest, nee
 	return rest, needless
 }
 
-// best returns the one of a slot's older tasks that stays until a newer one serves: one that
-// serves, else the one that has advanced furthest.
-func (s *service) best(ts []*api.Task) *api.Task {
-	var b *api.Task
-	for _, t := range ts {
-		switch {
-		case !state.Wanted(t), t.NodeId == "": // nobody would place it, or keep its wait up to date
-		case b == nil, s.serving(t) && !s.serving(b),
-			s.serving(t) == s.serving(b) && t.Status.GetState() > b.Status.GetState():
-			b = t
+// chooseIncumbent returns which of a slot's older tasks stays until a newer one serves, or nil.
+func (s *service) chooseIncumbent(tasks []*api.Task) *api.Task {
+	var best *api.Task
+	for _, t := range tasks {
+		// A task without a node can't stay: nobody would place it, or keep its wait up to date.
+		if !state.Wanted(t) || t.NodeId == "" {
+			continue
+		}
+		if best == nil || s.isBetterIncumbent(t, best) {
+			best = t
 		}
 	}
-	return b
+	return best
+}
+
+// isBetterIncumbent prefers the task that serves, and otherwise the one that has advanced further.
+func (s *service) isBetterIncumbent(t, other *api.Task) bool {
+	if s.isServing(t) != s.isServing(other) {
+		return s.isServing(t)
+	}
+	return t.Status.GetState() > other.Status.GetState()
 }
 
 // slotFacts returns what nextForSlot has to know about a slot.
 func (s *service) slotFacts(slot *api.Slot, o occupants) slotFacts {
-	k := slotFacts{hasCurrent: o.current != nil, held: o.current.GetHold(), others: len(o.others)}
-	if s.svc.Spec.Autoscale != nil && len(o.others) == 1 && s.surge > 0 && !s.stopFirst(slot, o.others) {
-		k.mayOverlap = phrase.Same(o.others[0].StopReasonPhrase, phrase.SlotUnwanted)
+	facts := slotFacts{
+		hasCurrent: o.current != nil,
+		held:       o.current.GetHold(),
+		others:     len(o.others),
+		mayOverlap: s.mayOverlap(slot, o.others),
 	}
-	if t := o.standIn; t != nil && o.current == nil {
-		k.hasStandIn, k.upToDate, k.away = true, belongs(t, slot), s.away(t)
-		k.tied = k.away && (s.tied(slot, t) || s.isIrreplaceable(t))
-		k.stopFirst, k.maySurge = s.stopFirst(slot, o.others), s.surge > 0
+	if o.current != nil || o.incumbent == nil {
+		return facts
 	}
-	return k
+	facts.hasIncumbent = true
+	facts.upToDate = matchesSlot(o.incumbent, slot)
+	facts.away = s.isAway(o.incumbent)
+	facts.tied = facts.away && (s.isTied(slot, o.incumbent) || s.isIrreplaceable(o.incumbent))
+	facts.stopFirst = s.isStopFirst(slot, o.others)
+	facts.maySurge = s.surgeRoom > 0
+	return facts
+}
+
+// mayOverlap reports whether a slot's only other task was scaled away by autoscale, and a new one may start beside it.
+func (s *service) mayOverlap(slot *api.Slot, others []*api.Task) bool {
+	if s.svc.Spec.Autoscale == nil || len(others) != 1 {
+		return false
+	}
+	if s.surgeRoom <= 0 || s.isStopFirst(slot, others) {
+		return false
+	}
+	return phrase.Same(others[0].StopReasonPhrase, phrase.SlotUnwanted)
 }
 
 // predecessorFacts returns what nextForPredecessor has to know about t, one of o.others.
 func (s *service) predecessorFacts(slot *api.Slot, o occupants, t *api.Task) predecessorFacts {
-	k := predecessorFacts{replaced: s.inRotation(o.current), lost: s.isLost(t), stopFirst: s.stopFirst(slot, o.others)}
-	k.unplaced = t == o.standIn && o.current.NodeId == ""
-	k.fallback = k.replaced && s.serving(t) && s.onProbation(slot)
-	return k
+	replaced := s.inRotation(o.current)
+	return predecessorFacts{
+		replaced:  replaced,
+		lost:      s.isLost(t),
+		stopFirst: s.isStopFirst(slot, o.others),
+		unplaced:  t == o.incumbent && o.current.NodeId == "",
+		fallback:  replaced && s.isServing(t) && s.isMonitored(slot),
+	}
 }
 
-// onProbation reports whether a rollout is monitoring a slot's new task: the task that it replaces
-// serves until that is over, so that a rollback restarts nothing.
-func (s *service) onProbation(slot *api.Slot) bool {
+// isMonitored reports whether a rollout is monitoring a slot's new task. The task that it replaces serves until that is
+// over, so that a rollback restarts nothing.
+func (s *service) isMonitored(slot *api.Slot) bool {
 	r := s.view.Rollout(s.svc.RolloutId)
-	n := len(r.GetJournal())
-	if n == 0 || r.Outcome != "" {
+	if len(r.GetJournal()) == 0 || r.Outcome != "" || r.Hurried {
 		return false
 	}
-	op := r.Journal[n-1]
-	if op.Kind != api.OpWaitHealthy || op.EndedAt != nil || op.Duration.AsDuration() <= 0 || r.Hurried ||
-		rollout.IsConfirmation(op) {
+	op := r.Journal[len(r.Journal)-1]
+	isMonitoring := op.Kind == api.OpWaitHealthy && op.EndedAt == nil && op.Duration.AsDuration() > 0
+	// A confirmation monitors the tasks that a rollback has started. The bad version must not serve meanwhile.
+	if !isMonitoring || rollout.IsConfirmation(op) {
 		return false
 	}
 	if s.monitored == nil {
 		s.monitored = slices.Sorted(slices.Values(op.Slots))
 	}
-	_, is := slices.BinarySearch(s.monitored, slot.Id)
-	return is
+	_, found := slices.BinarySearch(s.monitored, slot.Id)
+	return found
 }
 
-// stopFirst reports whether others stop before their successor starts: as the rollout that set the
-// slot's version asked, or, where they have that version already and only leave their node, as the
-// service's update policy says. No strategy overrides at_most_one. A twin that stands in leaves no room to overlap.
-func (s *service) stopFirst(slot *api.Slot, others []*api.Task) bool {
-	order := slot.Order
-	if order == "" || !slices.ContainsFunc(others, func(t *api.Task) bool { return t.Version != slot.Version }) {
-		order = s.svc.Spec.Update.GetOrder()
+// isStopFirst reports whether the older tasks of a slot stop before their successor starts.
+func (s *service) isStopFirst(slot *api.Slot, older []*api.Task) bool {
+	if s.svc.Spec.AtMostOne {
+		return true // no strategy overrides that
 	}
-	return order == api.OrderStopFirst || s.svc.Spec.AtMostOne || s.standsIn(s.slot[state.OtherKey(slot.Id)])
+	// A rollout only chooses the order of its own update. Tasks that merely leave their node follow the service's
+	// policy.
+	order := s.svc.Spec.Update.GetOrder()
+	isUpdate := slices.ContainsFunc(older, func(t *api.Task) bool { return t.Version != slot.Version })
+	if isUpdate && slot.Order != "" {
+		order = slot.Order
+	}
+	if order == api.OrderStopFirst {
+		return true
+	}
+	return s.standsIn(s.twinOf(slot.Id)) // the twin takes the room that an overlap would need
 }

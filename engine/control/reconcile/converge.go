@@ -13,7 +13,7 @@ func (s *service) converge(slot *api.Slot) {
 	if slot.Version == "" {
 		return // no task starts before the rollout sets a version
 	}
-	if s.yieldToData(slot) || s.operate(slot) {
+	if s.yieldToData(slot) || s.followOperation(slot) {
 		return
 	}
 	o := s.classify(slot)
@@ -22,57 +22,62 @@ func (s *service) converge(slot *api.Slot) {
 	s.stopSurplus(o)
 	switch action {
 	case rest:
+		return
 	case handOver:
 		s.handOver(slot, o.current, o.others)
 	case takeOver:
 		s.takeOver(slot, o)
 	case create:
-		s.attempt(slot)
+		s.createTask(slot)
 	case createHeld:
-		s.ahead(slot)
+		s.createHeldTask(slot)
 	case createBeside:
-		s.surge--
-		s.attempt(slot)
+		s.surgeRoom--
+		s.createTask(slot)
 	case awaitSurge:
-		s.awaitSurge(o.standIn)
+		s.awaitSurge(o.incumbent)
 	case relocate:
-		if t := o.standIn; !s.isUnobserved(t) || !s.explains[t.Id] { // otherwise it waits for its runtime
-			s.leaving = append(s.leaving, leaving{slot, t, s.misplaced(t)})
+		t := o.incumbent
+		if s.isUnobserved(t) && s.hasNewWait[t.Id] {
+			return // noteNodes has found that it waits for its runtime
 		}
+		s.evictions = append(s.evictions, eviction{slot, t, s.whyMisplaced(t)})
 	}
 }
 
 // noteNodes records what their nodes mean for the live tasks of a slot: that they are lost, or why they wait there.
 func (s *service) noteNodes(slot *api.Slot) {
 	for _, t := range s.tasks[slot.Id] {
-		switch {
-		case !state.Live(t), s.standsBy(t):
-		case s.isAbandoned(t):
-			s.lose(t)
-		default:
-			s.awaitNode(slot, t)
-			s.awaitRuntime(slot, t)
-			s.awaitData(t)
-			s.explainKept(t)
-			s.explainAstray(t)
+		if !state.Live(t) || s.standsBy(t) {
+			continue
 		}
+		if s.isAbandoned(t) {
+			s.giveUpIfLost(t)
+			continue
+		}
+		s.awaitNode(slot, t)
+		s.awaitRuntime(slot, t)
+		s.awaitData(t)
+		s.explainHeldByVolume(t)
+		s.explainApartFromAnchor(t)
 	}
 }
 
-// stopSurplus stops the tasks that are neither current nor the stand-in, so that a slot has two that are wanted at
+// stopSurplus stops the tasks that are neither current nor the incumbent, so that a slot has two that are wanted at
 // most.
 func (s *service) stopSurplus(o occupants) {
 	for _, t := range o.needless {
 		s.stop(t, phrase.ServesAgain(o.current.Id))
 	}
 	for _, t := range o.others {
-		switch {
-		case !state.Wanted(t), t == o.standIn:
-		case t.NodeId == "":
+		if !state.Wanted(t) || t == o.incumbent {
+			continue
+		}
+		if t.NodeId == "" {
 			// A rollback or a release came while the task waited for a node. Only the current task's wait is kept
 			// up to date, so this one's deadline would pass and fail a later release.
 			s.stop(t, phrase.NeverPlaced)
-		default:
+		} else {
 			s.stop(t, phrase.NeverNeeded)
 		}
 	}
@@ -83,62 +88,69 @@ func (s *service) takeOver(slot *api.Slot, o occupants) {
 	for _, t := range o.others {
 		switch nextForPredecessor(s.predecessorFacts(slot, o, t)) {
 		case keep:
+			continue
 		case giveUp:
-			s.lose(t)
+			s.giveUpIfLost(t)
 		case stopNow:
 			s.stop(t, phrase.ReplacedBy(o.current.Id))
 		case stopIfSpare:
-			s.release(t, phrase.ReplacedBy(o.current.Id), false)
+			s.stopWithinBounds(t, phrase.ReplacedBy(o.current.Id))
 		case startOver:
 			s.stop(o.current, phrase.NeverPlaced)
 			return
 		}
 	}
 	if o.current.NodeId == "" {
-		s.pending(slot, o.current)
+		s.placeOrWait(slot, o.current)
 	}
-	s.unstick(slot, o.current)
+	s.leaveIfStuck(slot, o.current)
 }
 
-// unstick lets a task leave a host that can't start it, which has a full disk, say. If the task stayed, a rollout would
-// fail although the version is good and other nodes could run it.
-func (s *service) unstick(slot *api.Slot, t *api.Task) {
-	if why := s.stuck(t); why != nil && !s.tied(slot, t) {
-		s.leaving = append(s.leaving, leaving{slot, t, why})
+// handOver carries out a stop-first replacement. It stops the predecessors of the held task next once that is prepared,
+// and lets it start once they have ended.
+func (s *service) handOver(slot *api.Slot, next *api.Task, predecessors []*api.Task) {
+	s.endHoldIfFree(slot, next, predecessors)
+	if next.NodeId == "" {
+		s.placeOrWait(slot, next)
 	}
-}
-
-// ahead creates the slot's next task on hold: it is prepared while its predecessor serves, and
-// starts once that has stopped.
-func (s *service) ahead(slot *api.Slot) {
-	if t := s.next(slot); t != nil {
-		t.Hold = true
-		s.Changes.Create = append(s.Changes.Create, t)
-		s.pending(slot, t)
+	s.leaveIfStuck(slot, next)
+	if s.isUnobserved(next) {
+		return // even if it was prepared, it couldn't start now
 	}
-}
-
-// handOver stops the predecessors of a task that is prepared, or that can't be placed while they
-// take its room, and then lets it start.
-func (s *service) handOver(slot *api.Slot, next *api.Task, others []*api.Task) {
-	if rival := s.rival(next); rival != nil {
-		if next.NodeId != "" && (s.away(rival) || rival.SlotId != slot.Id) {
-			s.explainOnce(next, s.awaitsEnd(rival))
+	isPrepared := next.Status.GetPreparedAt() != nil
+	// A task that only fits in the place of its predecessor is never prepared while that runs.
+	lacksRoom := s.lacksOnlyRoom(slot, next)
+	for _, t := range predecessors {
+		if isPrepared || (lacksRoom && s.isWorthStoppingForRoom(t)) {
+			s.stopWithinBounds(t, phrase.MakesRoom)
 		}
-	} else if len(others) == 0 && s.mayRelease(slot, next) {
+	}
+}
+
+// endHoldIfFree lets a held task start if nothing is in its way any more.
+func (s *service) endHoldIfFree(slot *api.Slot, next *api.Task, predecessors []*api.Task) {
+	if rival := s.rival(next); rival != nil {
+		// Waiting for a reachable predecessor in the same slot is the normal course, and gets no explanation.
+		if next.NodeId != "" && (s.isAway(rival) || rival.SlotId != slot.Id) {
+			s.setWaitOnce(next, s.awaitsEnd(rival))
+		}
+		return
+	}
+	if len(predecessors) == 0 && s.mayEndHold(slot, next) {
 		s.change(&api.TaskChange{Id: next.Id, ClearHold: true})
 	}
-	if next.NodeId == "" {
-		s.pending(slot, next)
+}
+
+// lacksOnlyRoom reports whether a task has been waiting for a node, and waits for nothing else.
+func (s *service) lacksOnlyRoom(slot *api.Slot, t *api.Task) bool {
+	if t.NodeId != "" || t.Wait == nil {
+		return false
 	}
-	if s.unstick(slot, next); s.isUnobserved(next) {
-		return // it was prepared, perhaps, but couldn't start now
-	}
-	lacksRoom := next.NodeId == "" && next.Wait != nil && s.waitFor(slot, next) == nil && !s.awaitsData(slot)
-	for _, t := range others {
-		isRoom := spec.RuntimeError(s.node(t.NodeId), s.svc.Spec.Task.Runtime) == "" // or nothing could start there
-		if next.Status.GetPreparedAt() != nil || lacksRoom && (isRoom || !s.serving(t)) {
-			s.release(t, phrase.MakesRoom, false)
-		}
-	}
+	return s.waitFor(slot, t) == nil && !s.awaitsData(slot)
+}
+
+// isWorthStoppingForRoom reports whether a successor could use a task's room, or nothing is lost by stopping the task.
+func (s *service) isWorthStoppingForRoom(t *api.Task) bool {
+	canStartThere := spec.RuntimeError(s.node(t.NodeId), s.svc.Spec.Task.Runtime) == ""
+	return canStartThere || !s.isServing(t)
 }

@@ -11,9 +11,9 @@ const (
 	takeOver                       // place the current task, and retire its predecessors
 	create                         // create the next task
 	createHeld                     // create the next task on hold
-	createBeside                   // create the next task beside the stand-in, which counts against max_surge
+	createBeside                   // create the next task beside the incumbent, which counts against max_surge
 	awaitSurge                     // report that max_surge holds the next task back
-	relocate                       // stop the stand-in once another node has room for the next task
+	relocate                       // stop the incumbent once another node has room for the next task
 )
 
 // slotFacts is the input of nextForSlot.
@@ -24,52 +24,52 @@ type slotFacts struct {
 	mayOverlap bool // the only other one is stopping for a count that has risen again, and a new one may run beside it
 
 	// The rest is known only for a slot without a current task.
-	hasStandIn bool // one of the others is placed and not stopping
-	upToDate   bool // the stand-in has the slot's version: it only has to leave its node
-	away       bool // its node has been down for longer than the service waits
-	tied       bool // it is away, and the slot can run on no other node, or not while the task may still run
-	stopFirst  bool // it has to stop before its successor starts
-	maySurge   bool // max_surge allows one more task
+	hasIncumbent bool // one of the others is placed and not stopping
+	upToDate     bool // the incumbent has the slot's version: it only has to leave its node
+	away         bool // its node has been down for longer than the service waits
+	tied         bool // it is away, and the slot can run on no other node, or not while the task may still run
+	stopFirst    bool // it has to stop before its successor starts
+	maySurge     bool // max_surge allows one more task
 }
 
 // nextForSlot returns the action that brings a slot closer to running its version once.
-func nextForSlot(k slotFacts) slotAction {
+func nextForSlot(facts slotFacts) slotAction {
 	switch {
-	case k.held:
+	case facts.held:
 		return handOver
-	case k.hasCurrent:
+	case facts.hasCurrent:
 		return takeOver
-	case k.others == 0:
+	case facts.others == 0:
 		return create
-	case k.mayOverlap:
+	case facts.mayOverlap:
 		// A request wakes a service whose last task still drains. It would wait for that task's end [sleep_and_wake].
 		return createBeside
-	case !k.hasStandIn:
+	case !facts.hasIncumbent:
 		// All that is left is stopping, as after the first half of a stop-first move. A stopping task still has its
 		// volumes and ports, so a new one would be the second writer that stop-first rules out [drain_stop_first].
 		return rest
-	case k.away && k.tied:
+	case facts.away && facts.tied:
 		// The node of a global task or of a local volume is down. A successor could only go to the same node, where
 		// the task probably still runs and serves again once it is back [node_back_before_its_successors_serve].
 		// With at_most_one, a successor on another node would be the second task [at_most_one].
 		return rest
-	case k.away:
+	case facts.away:
 		// The node is down, so nobody can stop the task. Waiting for that, as the cases below would, leaves the slot
 		// empty for as long as the node is away. So this ignores the order and max_surge [node_lost_stop_first].
 		return create
-	case k.stopFirst && k.upToDate:
+	case facts.stopFirst && facts.upToDate:
 		// A task that may not run twice is on a node that is drained or fails a constraint. Stopping it at once
 		// would be an outage if no other node has room, so the scheduler looks first [drain_nowhere_to_go].
 		return relocate
-	case k.stopFirst:
+	case facts.stopFirst:
 		// A stop-first update. The successor is prepared while the old task serves; otherwise the slot would be
 		// down for as long as the image is pulled, or for good if there is no such image [rolling_stop_first].
 		return createHeld
-	case k.others > 1:
+	case facts.others > 1:
 		// A release supersedes another in the middle of a start-first update: the oldest task serves, and its
 		// successor is stopping. Each further release would add a task, so that one ends first [superseded_unproven].
 		return rest
-	case !k.maySurge:
+	case !facts.maySurge:
 		// A strategy or a drain replaces more slots at once than max_surge allows. Neither checks that itself, so
 		// the service could double in size [drain_keeps_max_surge].
 		return awaitSurge
@@ -94,30 +94,30 @@ type predecessorFacts struct {
 	lost      bool // the predecessor's node has been down for longer than the service waits
 	fallback  bool // the predecessor serves, and a rollout is still monitoring the current task
 	stopFirst bool // the two may not run together
-	unplaced  bool // the predecessor stands in for a current task that has no node yet
+	unplaced  bool // the predecessor is the incumbent, and the current task has no node yet
 }
 
 // nextForPredecessor returns the action for a task that the slot's current task replaces.
-func nextForPredecessor(k predecessorFacts) predecessorAction {
+func nextForPredecessor(facts predecessorFacts) predecessorAction {
 	switch {
-	case k.replaced && k.lost:
+	case facts.replaced && facts.lost:
 		// No agent will confirm a stop, so the task would count as live until its node is back [node_lost_and_back].
 		return giveUp
-	case k.replaced && k.fallback:
+	case facts.replaced && facts.fallback:
 		// The new version may yet fail within `monitor`. With the old task stopped, the rollback would have to start
 		// another one while the slot serves nobody [pain_moby_34111_rollback_keeps_healthy_tasks].
 		return keep
-	case k.replaced:
+	case facts.replaced:
 		return stopNow
-	case k.lost:
+	case facts.lost:
 		// The node may be back before the successor serves. The task then serves again at once, which it can't if
 		// stop-first has told it to stop meanwhile [node_lost_stop_first].
 		return keep
-	case k.stopFirst && k.unplaced:
+	case facts.stopFirst && facts.unplaced:
 		// The successor was created under start-first, or while the node was down, so it isn't held: it would start
 		// as soon as it has a node, whether or not this one has stopped [stop_first_after_a_waiting_successor].
 		return startOver
-	case k.stopFirst:
+	case facts.stopFirst:
 		// The node is back, but the successor that was created meanwhile has a newer version and isn't held. The two
 		// may not run together, so this one doesn't wait to be replaced.
 		return stopIfSpare

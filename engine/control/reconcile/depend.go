@@ -1,8 +1,7 @@
 package reconcile
 
 import (
-	"cmp"
-	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -12,88 +11,90 @@ import (
 	"orch/engine/state/phrase"
 )
 
-// lacks returns why a dependency isn't met, or nil if it is. A first attempt waits for all tasks of
-// the other service, a restart for one: one bad replica of a database must not keep its clients
-// down.
-func (s *service) lacks(d *api.Dependency, first bool) *api.Phrase {
-	if s.ready == nil {
-		s.ready = map[string]*api.Phrase{}
-	}
-	key := fmt.Sprint(d.Service, "/", d.Condition, "/", d.Role, first)
-	lack, known := s.ready[key]
-	if !known {
-		lack = s.dependency(d, first)
-		s.ready[key] = lack
-	}
-	return lack
+func dependsOn(svc *api.Service, name string) bool {
+	return slices.ContainsFunc(svc.Spec.DependsOn, func(d *api.Dependency) bool { return d.Service == name })
 }
 
-func (s *service) dependency(d *api.Dependency, first bool) *api.Phrase {
+// dependencyKey identifies a result of whyUnmet.
+type dependencyKey struct {
+	service, condition, role string
+	isFirstAttempt           bool
+}
+
+// whyUnmet returns why a dependency keeps a task from starting, or nil. It checks each dependency once for all slots.
+func (s *service) whyUnmet(d *api.Dependency, isFirstAttempt bool) *api.Phrase {
+	if s.unmet == nil {
+		s.unmet = map[dependencyKey]*api.Phrase{}
+	}
+	key := dependencyKey{d.Service, d.Condition, d.Role, isFirstAttempt}
+	why, known := s.unmet[key]
+	if !known {
+		why = s.checkDependency(d, isFirstAttempt)
+		s.unmet[key] = why
+	}
+	return why
+}
+
+func (s *service) checkDependency(d *api.Dependency, isFirstAttempt bool) *api.Phrase {
 	other := s.view.Service(spec.ServiceID(s.svc.Stack, d.Service))
 	switch {
 	case other == nil || other.Removed:
 		return phrase.DependencyMissing
 	case other.Stack != s.svc.Stack && s.view.Stack(other.Stack).GetStopped():
 		return phrase.DependencyStopped(other.Stack)
-	case other.Spec.Mode == api.ModeJob && s.goesWithout(other):
-		return s.sleepsBehind(other, map[string]bool{})
 	case other.Spec.Mode == api.ModeJob:
-		return cmp.Or(s.jobLacks(other, d), s.sleepsBehind(other, map[string]bool{}))
+		return s.whyJobUnmet(d, other)
 	case state.IsAsleep(other):
 		return phrase.DependencyAsleep
 	}
+
+	own := s.view.Rollout(s.svc.RolloutId)
+	isRollingBack := own.GetPlain() && own.Outcome == ""
+	// A rushed rollback doesn't wait for health: the bad version may be what keeps the other service from being ready.
+	skipsHealth := state.IsRushingBack(own) && other.StableSpec != nil
+	need := taskNeed{
+		// One bad replica of a database must not keep its clients down, so restarts and rollbacks only need one task.
+		all:         isFirstAttempt && !isRollingBack,
+		onlyStarted: d.Condition == api.ConditionStarted || skipsHealth,
+	}
+	if d.Role != "" && !need.onlyStarted {
+		return s.whyRoleUnmet(d, other)
+	}
+	return s.whyTooFewTasks(d, other, need)
+}
+
+// taskNeed is what a dependency requires of the tasks of another service.
+type taskNeed struct {
+	all         bool // each replica has to run; otherwise one is enough
+	onlyStarted bool // they needn't be ready
+}
+
+// whyTooFewTasks returns why the tasks of another service don't meet a need, or nil if they do.
+func (s *service) whyTooFewTasks(d *api.Dependency, other *api.Service, need taskNeed) *api.Phrase {
 	want := int(state.Replicas(other))
 	if other.Spec.Mode == api.ModeGlobal {
 		want = s.view.Declared(other.Id)
+		if nodes, _ := s.view.Size(); want == 0 && need.all && nodes > 0 {
+			return phrase.DependencyHasNoTask // its slots may not have been created yet
+		}
 	}
-	own := s.view.Rollout(s.svc.RolloutId)
-	first = first && !(own.GetPlain() && own.Outcome == "")
-	// The bad version may be what keeps the other service from being ready.
-	needsOnlyStart := d.Condition == api.ConditionStarted || state.IsRushingBack(own) && other.StableSpec != nil
-	if d.Role != "" && !needsOnlyStart {
-		return s.roleLacks(d, other)
-	}
-	if !first || other.Spec.Autoscale != nil { // a count that rises under load must not hold up its clients
+	if !need.all || other.Spec.Autoscale != nil { // a count that rises under load must not hold up its clients
 		want = min(want, 1)
 	}
-	have, why := 0, (*api.Phrase)(nil)
-	for t := range s.view.EachTaskOf(other.Id) {
-		if have >= want {
-			break
-		}
-		if !state.Wanted(t) {
-			continue
-		}
-		runs := s.serving(t) || needsOnlyStart && hasStarted(t) && !s.isUnobserved(t)
-		n := s.node(t.NodeId)
-		if runs && n.GetStatus() != api.NodeDown && s.isReported(t) {
-			have++
-			continue
-		}
-		switch slot := d.Service + strings.TrimPrefix(t.SlotId, other.Id); {
-		case why != nil:
-		case n.GetStatus() == api.NodeDown:
-			why = phrase.SlotOnDownNode(slot, n.Name)
-		case runs:
-			why = phrase.SlotUnreported(slot, n.GetName())
-		default:
-			why = unready(slot, t)
-		}
-	}
-	if have < want {
-		n, slot := completedSlots(s.view, other)
-		if d.Condition == api.ConditionStarted {
-			have += n
-		} else if n > 0 {
-			why = phrase.SlotCompleted(d.Service + strings.TrimPrefix(slot, other.Id))
-		}
-	}
-	switch nodes, _ := s.view.Size(); {
-	case other.Spec.Mode == api.ModeGlobal && want == 0 && first && nodes > 0:
-		return phrase.DependencyHasNoTask
-	case have >= want:
+	have, why := s.countRunning(d, other, need, want)
+	if have >= want {
 		return nil
-	case why == nil:
+	}
+	// A task that has exited for good did start, but will never be ready.
+	if completed := completedSlots(s.view, other); d.Condition == api.ConditionStarted {
+		have += len(completed)
+	} else if len(completed) > 0 {
+		why = phrase.SlotCompleted(slotName(d, other, completed[0]))
+	}
+	if have >= want {
+		return nil
+	}
+	if why == nil {
 		why = phrase.DependencyHasNoTask
 	}
 	if want > 1 {
@@ -102,75 +103,95 @@ func (s *service) dependency(d *api.Dependency, first bool) *api.Phrase {
 	return why
 }
 
-// roleLacks returns why no ready task of another service has the role that a dependency names, or nil if one does.
-func (s *service) roleLacks(d *api.Dependency, other *api.Service) (why *api.Phrase) {
-	isSingle := spec.FindRole(other.Spec.Task, d.Role).GetSingle()
-	for _, t := range s.view.RoleHolders(other.Id, d.Role) {
-		switch slot, n := d.Service+strings.TrimPrefix(t.SlotId, other.Id), s.node(t.NodeId); {
-		case n.GetStatus() == api.NodeDown:
-			why = cmp.Or(why, phrase.SlotOnDownNode(slot, n.Name))
-		case !s.serving(t):
-			why = cmp.Or(why, phrase.RoleUnready(slot, d.Role))
-		case !s.isReported(t):
-			why = cmp.Or(why, phrase.SlotUnreported(slot, n.GetName()))
-		default:
-			return nil
-		}
-		if isSingle { // the others get no traffic
+// countRunning counts the tasks of another service that meet a need, up to limit. It also returns what is wrong with
+// the first one that doesn't, or nil.
+func (s *service) countRunning(d *api.Dependency, other *api.Service, need taskNeed, limit int) (int, *api.Phrase) {
+	count := 0
+	var why *api.Phrase
+	for t := range s.view.EachTaskOf(other.Id) {
+		if count >= limit {
 			break
 		}
+		if !state.Wanted(t) {
+			continue
+		}
+		runs := s.isServing(t)
+		if !runs && need.onlyStarted {
+			runs = hasStarted(t) && !s.isUnobserved(t)
+		}
+		n := s.node(t.NodeId)
+		if runs && n.GetStatus() != api.NodeDown && s.isReported(t) {
+			count++
+			continue
+		}
+		if why != nil {
+			continue
+		}
+		slot := slotName(d, other, t.SlotId)
+		switch {
+		case n.GetStatus() == api.NodeDown:
+			why = phrase.SlotOnDownNode(slot, n.Name)
+		case runs:
+			why = phrase.SlotUnreported(slot, n.GetName())
+		default:
+			why = whyUnready(slot, t)
+		}
 	}
-	return cmp.Or(why, phrase.RoleVacant(d.Role))
+	return count, why
 }
 
-// completedSlots returns how many slots of a service have run their version to its end, and the id of the first.
-func completedSlots(v state.View, svc *api.Service) (n int, first string) {
+// slotName names a slot of another service as the dependency names that service: "db.1" or "shared/db.1".
+func slotName(d *api.Dependency, other *api.Service, slotID string) string {
+	return d.Service + strings.TrimPrefix(slotID, other.Id)
+}
+
+// whyRoleUnmet returns why no ready task of another service has the role that a dependency names, or nil if one does.
+func (s *service) whyRoleUnmet(d *api.Dependency, other *api.Service) *api.Phrase {
+	holders := s.view.RoleHolders(other.Id, d.Role)
+	if len(holders) == 0 {
+		return phrase.RoleVacant(d.Role)
+	}
+	if spec.FindRole(other.Spec.Task, d.Role).GetSingle() {
+		holders = holders[:1] // the others get no traffic
+	}
+	for _, t := range holders {
+		if s.whyHolderUnusable(d, other, t) == nil {
+			return nil
+		}
+	}
+	return s.whyHolderUnusable(d, other, holders[0])
+}
+
+func (s *service) whyHolderUnusable(d *api.Dependency, other *api.Service, t *api.Task) *api.Phrase {
+	slot := slotName(d, other, t.SlotId)
+	n := s.node(t.NodeId)
+	switch {
+	case n.GetStatus() == api.NodeDown:
+		return phrase.SlotOnDownNode(slot, n.Name)
+	case !s.isServing(t):
+		return phrase.RoleUnready(slot, d.Role)
+	case !s.isReported(t):
+		return phrase.SlotUnreported(slot, n.GetName())
+	}
+	return nil
+}
+
+// completedSlots returns the ids of a service's slots that have run their version to its end.
+func completedSlots(v state.View, svc *api.Service) (ids []string) {
 	if !mayComplete(svc) {
-		return 0, ""
+		return nil
 	}
 	for slot, tasks := range v.SlotTasks(svc.Id) {
 		if state.Declared(slot) && hasCompleted(slot, state.Latest(tasks)) {
-			n, first = n+1, cmp.Or(first, slot.Id)
+			ids = append(ids, slot.Id)
 		}
 	}
-	return n, first
+	return ids
 }
 
-// goesWithout reports whether a rollback lets the service start although a job isn't done.
-func (s *service) goesWithout(job *api.Service) bool {
-	r := s.view.Release(s.svc.Stack, s.svc.Release)
-	return state.SkipsTurn(r, s.svc.Name) && s.svc.Spec.Mode != api.ModeJob ||
-		(state.PaceOf(r, s.svc.Name) != "" || job.Tolerated) && state.HasFailedRun(job)
-}
-
-func (s *service) jobLacks(job *api.Service, d *api.Dependency) *api.Phrase {
-	r := state.DeclaredRun(job)
-	switch {
-	case r == nil || r.Version != job.Version:
-		return phrase.JobNotRun
-	case r.Outcome == api.OutcomeSucceeded || d.Condition == api.ConditionStarted:
-		return nil
-	case r.Outcome == api.OutcomeFailed:
-		return phrase.JobFailed
-	case r.Outcome == api.OutcomeCancelled:
-		return phrase.JobCancelled
-	}
-	var why *api.Phrase
-	for t := range s.view.EachTaskOf(job.Id) {
-		switch {
-		case !state.Wanted(t):
-		case hasStarted(t):
-			return phrase.JobRunning
-		case why == nil:
-			why = unready(d.Service+strings.TrimPrefix(t.SlotId, job.Id), t)
-		}
-	}
-	return cmp.Or(why, phrase.JobRunning) // between two of its tasks
-}
-
-// unready returns the state of a slot's task. The reason of its wait is shown at the task
+// whyUnready returns the state of a slot's task. The reason of its wait is shown at the task
 // itself, not at all that depend on it.
-func unready(slot string, t *api.Task) *api.Phrase {
+func whyUnready(slot string, t *api.Task) *api.Phrase {
 	switch {
 	case t.Wait != nil && t.Failures > 0:
 		return phrase.SlotFailed(slot)
@@ -194,7 +215,7 @@ func Dependencies(v state.View, svc *api.Service, now time.Time) []*api.Dependen
 	var all []*api.DependencyStatus
 	for _, d := range svc.Spec.DependsOn {
 		all = append(all, &api.DependencyStatus{
-			Service: d.Service, Condition: d.Condition, Role: d.Role, Missing: phrase.Text(s.lacks(d, true)),
+			Service: d.Service, Condition: d.Condition, Role: d.Role, Missing: phrase.Text(s.whyUnmet(d, true)),
 		})
 	}
 	return all

@@ -8,36 +8,44 @@ import (
 	"orch/internal/span"
 )
 
-// followWithin is how long a node may take to apply an epoch before it is no longer waited for. A
+// applyTimeout is how long a node may take to apply an epoch before it is no longer waited for. A
 // node that is cut off is down far sooner.
-const followWithin = 15 * time.Second
+const applyTimeout = 15 * time.Second
 
-// drain lets stopping tasks stop once no node sends them new connections and nothing is in flight
-// to them, or their drain period is over.
-func (s *service) drain() {
-	startsFirst := s.startsComeFirst()
-	for _, id := range s.slotIDs {
-		for _, t := range s.tasks[id] {
-			if t.Desired != api.TaskDesired_TASK_DESIRED_STOP || t.Drained || !state.Live(t) {
-				continue
-			}
-			end := state.DrainEnd(s.view, t)
-			if !s.now.Before(end) && s.linger(t) {
-				continue
-			}
-			latest := span.Later(t.StopSince.AsTime().Add(followWithin), end)
-			switch over := !s.now.Before(end); {
-			case s.applied(t) && (over || s.followed.InFlight[t.Id] == 0 && !startsFirst),
-				!s.now.Before(latest), s.node(t.NodeId) == nil:
-				s.change(&api.TaskChange{Id: t.Id, Drained: true, Cut: s.followed.InFlight[t.Id]})
-			case over:
-				s.Follows = true
-				s.wakeAt(latest)
-			default:
-				s.Follows = true
-				s.wakeAt(end)
-			}
+// finishDrains marks the stopping tasks that have drained, which lets their agents stop them.
+func (s *service) finishDrains() {
+	usesFullPeriod := s.startsComeFirst()
+	for _, t := range s.Tasks {
+		isDraining := t.Desired == api.TaskDesired_TASK_DESIRED_STOP && !t.Drained && state.Live(t)
+		if isDraining {
+			s.finishDrain(t, usesFullPeriod)
 		}
+	}
+}
+
+// finishDrain marks a task as drained once no node sends it new connections, and either nothing is in flight to it or
+// its drain period is over. Until then, it notes when to look again.
+func (s *service) finishDrain(t *api.Task, usesFullPeriod bool) {
+	periodEnd := state.DrainEnd(s.view, t)
+	isPeriodOver := !s.now.Before(periodEnd)
+	if isPeriodOver && s.linger(t) {
+		return
+	}
+	inFlight := s.followed.InFlight[t.Id]
+	endsEarly := inFlight == 0 && !usesFullPeriod
+	hasDrained := s.isAppliedEverywhere(t) && (isPeriodOver || endsEarly)
+
+	// A node that never applies the change must not keep the task for ever.
+	deadline := span.Later(t.StopSince.AsTime().Add(applyTimeout), periodEnd)
+	if hasDrained || !s.now.Before(deadline) || s.node(t.NodeId) == nil {
+		s.change(&api.TaskChange{Id: t.Id, Drained: true, Cut: inFlight})
+		return
+	}
+	s.Follows = true
+	if isPeriodOver {
+		s.wakeAt(deadline)
+	} else {
+		s.wakeAt(periodEnd)
 	}
 }
 
@@ -50,26 +58,24 @@ func (s *service) startsComeFirst() bool {
 	}
 	isStarting := false
 	for _, t := range s.view.TasksOf(s.svc.Id) {
-		switch {
-		case t.Version != s.svc.Version || !state.Wanted(t):
-		case t.Hold || t.NodeId == "":
-			return false
-		case !state.Ready(t):
+		if t.Version != s.svc.Version || !state.Wanted(t) {
+			continue
+		}
+		if t.Hold || t.NodeId == "" {
+			return false // it may be waiting for an old task to stop
+		}
+		if !state.Ready(t) {
 			isStarting = true
 		}
 	}
 	return isStarting
 }
 
-// applied reports whether every node has applied the task's newest change in the endpoint table.
-func (s *service) applied(t *api.Task) bool {
+// isAppliedEverywhere reports whether every node has applied the task's newest change in the endpoint table.
+func (s *service) isAppliedEverywhere(t *api.Task) bool {
 	if t.Epoch <= s.followed.Applied {
 		return true
 	}
 	s.Follows = true
 	return false
 }
-
-// inRotation reports whether a task has taken over: it serves, and every node sends it new
-// connections.
-func (s *service) inRotation(t *api.Task) bool { return s.serving(t) && s.applied(t) }

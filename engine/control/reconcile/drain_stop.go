@@ -1,7 +1,6 @@
 package reconcile
 
 import (
-	"cmp"
 	"slices"
 
 	"orch/engine/api"
@@ -21,10 +20,10 @@ func (s *service) stopStranded(slots []*api.Slot) {
 				continue
 			}
 			why := phrase.NodeDrained(s.node(t.NodeId).Name)
-			if wait := s.awaitsStop(t, len(slots)); wait != nil {
-				s.explainOnce(t, &api.Wait{ReasonPhrase: phrase.Because(why, wait), Since: stamp(s.now)})
+			if wait := s.claimStop(t, len(slots)); wait != nil {
+				s.setWaitOnce(t, s.newWait(phrase.Because(why, wait)))
 			} else {
-				s.release(t, why, true)
+				s.stopRegardless(t, why)
 			}
 		}
 	}
@@ -32,14 +31,14 @@ func (s *service) stopStranded(slots []*api.Slot) {
 
 // isStranded reports whether a task's data, or the lack of another node that fits, keeps its slot on its node.
 func (s *service) isStranded(t *api.Task) bool {
-	return s.keptBy(t) != "" || slices.ContainsFunc(s.tasks[t.SlotId], fitsNowhere)
+	return s.volumeOnNode(t) != "" || slices.ContainsFunc(s.tasks[t.SlotId], fitsNowhere)
 }
 
 // strandedWith returns the ids of a task's slot, and of the others that last ran on its node and can't leave it.
 func (s *service) strandedWith(t *api.Task) []string {
 	ids := []string{t.SlotId}
 	for id, tasks := range s.tasks {
-		placed := state.Latest(slices.DeleteFunc(slices.Clone(tasks), func(o *api.Task) bool { return o.NodeId == "" }))
+		placed := state.Latest(placedTasks(tasks))
 		if placed.GetNodeId() == t.NodeId && s.isStranded(placed) {
 			ids = append(ids, id)
 		}
@@ -52,46 +51,78 @@ func fitsNowhere(t *api.Task) bool {
 	return state.Wanted(t) && t.NodeId == "" && phrase.IsAboutNodes(t.Wait.GetReasonPhrase())
 }
 
-// stopsInPlace reports whether a task has to stop if it can't leave its node. One whose anchor is leaving can follow.
+// stopsInPlace reports whether a task has to stop if it can't leave its node.
 func (s *service) stopsInPlace(t *api.Task) bool {
 	n := s.node(t.NodeId)
-	if !n.GetDrainStops() || n.Status != api.NodeUp || !state.Wanted(t) || s.view.MovedRow(t.SlotId).Busy() {
+	if !n.GetDrainStops() || n.Status != api.NodeUp || !state.Wanted(t) {
 		return false
 	}
-	anchor := s.Near[t.SlotId].Slot
-	return anchor == "" || s.keptBy(t) != "" ||
-		!slices.ContainsFunc(s.view.TasksIn(spec.ServiceID(s.svc.Stack, anchor)), func(other *api.Task) bool {
-			return state.Wanted(other) && other.NodeId != "" && other.NodeId != n.Id
-		})
+	if s.view.MovedRow(t.SlotId).Busy() {
+		return false // the operation on its volumes decides where it runs
+	}
+	return !s.canFollowAnchor(t)
 }
 
-// awaitsStop returns why a drain can't stop a task yet, or nil. busy is how many slots the plan has.
-//
-// A task that isn't ready only stops if enough others are. It may just lack the quorum that the drain would take for
-// good. Tasks that depend on it go first, as their successors couldn't start without it.
-//
-// Replicas that can't leave the node would wait for each other forever. They stop together once all others are ready,
-// unless the service sets min_available, or they have their own data and may be needed for the quorum of others.
-func (s *service) awaitsStop(t *api.Task, busy int) *api.Phrase {
-	if s.spare < 0 || s.spare == 0 && s.serving(t) {
-		least := s.view.MinAvailable(s.svc, busy+s.quiet.all)
-		serving, out := s.view.Peers(s.svc.Id, s.strandedWith(t))
-		others := len(serving) + len(out)
-		hasOwnData := len(s.view.CopyOn(s.keptBy(t), t.NodeId).GetSlots()) == 1
-		stopsTogether := s.svc.Spec.GetUpdate().GetMinAvailable() == "" && (others == 0 || !hasOwnData)
-		switch {
-		case !stopsTogether && others < least:
-			return phrase.NeverSpared(s.svc.Id, least, s.svc.Stack)
-		case !stopsTogether || len(out) > 0 || len(serving) >= least || cmp.Or(s.stopsOn, t.NodeId) != t.NodeId:
-			return phrase.TooFewReady(s.svc.Id, least, out)
+// canFollowAnchor reports whether a task's anchor is leaving for another node, and no volume keeps the task behind.
+func (s *service) canFollowAnchor(t *api.Task) bool {
+	anchor := s.Near[t.SlotId].Slot
+	if anchor == "" || s.volumeOnNode(t) != "" {
+		return false
+	}
+	return slices.ContainsFunc(s.view.TasksIn(spec.ServiceID(s.svc.Stack, anchor)), func(other *api.Task) bool {
+		return state.Wanted(other) && other.NodeId != "" && other.NodeId != t.NodeId
+	})
+}
+
+// claimStop returns why a drain can't stop a task yet. If it can, claimStop notes the task's node and returns nil.
+// busySlots is how many regular slots the plan has.
+func (s *service) claimStop(t *api.Task, busySlots int) *api.Phrase {
+	// While too few tasks serve, even one that isn't ready stays. It may just lack the quorum that the drain would take
+	// for good.
+	breaksBounds := s.spare < 0 || (s.spare == 0 && s.isServing(t))
+	if breaksBounds {
+		if why := s.whyNotStopTogether(t, busySlots+s.quiet.count); why != nil {
+			return why
 		}
 	}
+	// Tasks that depend on it go first, as their successors couldn't start without it.
 	for _, other := range s.view.TasksOn(t.NodeId) {
 		svc := s.view.Service(other.ServiceId)
 		if state.Live(other) && svc.GetStack() == s.svc.Stack && dependsOn(svc, s.svc.Name) {
 			return phrase.StopsAfterClient(other.SlotId)
 		}
 	}
-	s.stopsOn = cmp.Or(s.stopsOn, t.NodeId) // the view doesn't show this plan's stops
+	if s.stopsOn == "" {
+		s.stopsOn = t.NodeId
+	}
+	return nil
+}
+
+// whyNotStopTogether returns why a task can't use the exception from the bounds, or nil if it can. The replicas that
+// can't leave one node would wait for each other forever, so they stop together once all others serve.
+func (s *service) whyNotStopTogether(t *api.Task, replicas int) *api.Phrase {
+	minAvailable := s.view.MinAvailable(s.svc, replicas)
+	serving, unavailable := s.view.Peers(s.svc.Id, s.strandedWith(t))
+	peers := len(serving) + len(unavailable)
+	tooFewReady := phrase.TooFewReady(s.svc.Id, minAvailable, unavailable)
+
+	// Only the default of min_available gives way, and not for a replica that the others may need for their quorum.
+	hasOwnData := len(s.view.CopyOn(s.volumeOnNode(t), t.NodeId).GetSlots()) == 1
+	mayBeInQuorum := hasOwnData && peers > 0
+	if s.hasMinAvailable() || mayBeInQuorum {
+		if peers < minAvailable {
+			return phrase.NeverSpared(s.svc.Id, minAvailable, s.svc.Stack)
+		}
+		return tooFewReady
+	}
+	if len(unavailable) > 0 {
+		return tooFewReady
+	}
+	if len(serving) >= minAvailable {
+		return tooFewReady // the peers are enough to keep the bounds, so no exception is needed
+	}
+	if s.stopsOn != "" && s.stopsOn != t.NodeId {
+		return tooFewReady // this plan stops peers on another node, which the view still shows as serving
+	}
 	return nil
 }

@@ -10,18 +10,26 @@ import (
 	"orch/engine/state/phrase"
 )
 
-// due returns the run that starts now, or nil. A run with an outcome is one that was missed.
-func (s *service) due() *api.JobRun {
+// dueRun returns the run that starts now, or nil. A run with an outcome is one that was missed.
+func (s *service) dueRun() *api.JobRun {
 	policy := s.svc.Spec.Job
-	if policy.GetOnDemand() || s.awaitsTurn() != nil || s.jobHalted() || s.jobRewinds() {
+	if policy.GetOnDemand() || s.awaitsTurn() != nil {
 		return nil
 	}
-	if policy.GetSchedule() == "" {
+	if s.jobHalted() || s.jobRewinds() {
+		return nil // its data is being moved or restored
+	}
+	if policy.GetSchedule() == "" { // it runs once for each version
 		if run := state.DeclaredRun(s.svc); run != nil && run.Version == s.svc.Version {
 			return nil
 		}
 		return state.NewRun(s.svc, api.TriggerRelease, stamp(s.now))
 	}
+	return s.dueScheduledRun()
+}
+
+// dueScheduledRun is dueRun for a job with a schedule.
+func (s *service) dueScheduledRun() *api.JobRun {
 	next := s.dueAt()
 	if next.IsZero() || s.now.Before(next) {
 		return nil
@@ -35,9 +43,14 @@ func (s *service) due() *api.JobRun {
 	}
 	run := state.NewRun(s.svc, api.TriggerSchedule, stamp(s.now))
 	run.DueAt = stamp(next)
-	if most := policy.GetStartingDeadline(); most != nil && s.now.Sub(next) > most.AsDuration() {
-		run.StartedAt, run.Deadline, run.EndedAt = nil, nil, stamp(s.now.Add(-most.AsDuration()))
-		run.Outcome, run.ReasonPhrase = api.OutcomeMissed, phrase.StartedTooLate(most.AsDuration())
+	maxDelay := s.svc.Spec.Job.GetStartingDeadline()
+	if maxDelay != nil && s.now.Sub(next) > maxDelay.AsDuration() {
+		run.Outcome = api.OutcomeMissed
+		run.ReasonPhrase = phrase.StartedTooLate(maxDelay.AsDuration())
+		run.StartedAt = nil
+		run.Deadline = nil
+		// NextRun continues from this end. So it skips all times that are too late, but none that may still start.
+		run.EndedAt = stamp(s.now.Add(-maxDelay.AsDuration()))
 	}
 	return run
 }
@@ -49,8 +62,11 @@ const recoveryInterval = 5 * time.Second
 // backup. Scheduled runs are late until then, as during the outage: they would act on a stack that is only half there.
 func (s *service) awaitsRecovery() bool {
 	return slices.ContainsFunc(s.view.VolumesOf(s.svc.Stack), func(row *api.Volume) bool {
-		return row.Restored && !row.InTrash() && !row.PerNode && s.view.Node(row.NodeId) == nil &&
-			len(s.view.VolumeUsers(row)) > 0 && len(s.view.BackupsOf(row.Id)) > 0
+		if !row.Restored || row.InTrash() || row.PerNode {
+			return false
+		}
+		isNodeGone := s.view.Node(row.NodeId) == nil
+		return isNodeGone && len(s.view.VolumeUsers(row)) > 0 && len(s.view.BackupsOf(row.Id)) > 0
 	})
 }
 
@@ -69,8 +85,8 @@ func (s *service) dueAt() time.Time {
 	return next
 }
 
-// replaced reports whether the run in progress makes way for the next one, which is due.
-func (s *service) replaced() bool {
+// isReplacedByNextRun reports whether the run in progress makes way for the next one, which is due.
+func (s *service) isReplacedByNextRun() bool {
 	if s.svc.Spec.Job.GetConcurrency() != api.ConcurrencyReplace || s.svc.Spec.Job.GetSchedule() == "" {
 		return false
 	}
@@ -114,7 +130,7 @@ func timesOf(job *api.Service, now time.Time) (next func(time.Time) time.Time, e
 	if err != nil {
 		return nil, err
 	}
-	schedule, err := state.ScheduleOf(job)
+	times, err := state.ScheduleOf(job)
 	if err != nil {
 		return nil, err
 	}
@@ -122,15 +138,15 @@ func timesOf(job *api.Service, now time.Time) (next func(time.Time) time.Time, e
 		if changed := job.ScheduleChangedAt.AsTime(); from.Before(changed) && !state.IsMisdated(changed, now) {
 			from = changed
 		}
-		return schedule.Next(from.In(zone))
+		return times.Next(from.In(zone))
 	}, nil
 }
 
-// mostSkipped is how many skipped runs are counted at most.
-const mostSkipped = 1000
+// maxSkipped is how many skipped runs are counted at most.
+const maxSkipped = 1000
 
-// skipped returns how many scheduled runs were due while a run was in progress.
-func (s *service) skipped(run *api.JobRun) (n uint32) {
+// countSkipped returns how many scheduled runs were due while a run was in progress.
+func (s *service) countSkipped(run *api.JobRun) (n uint32) {
 	if s.svc.Spec.Job.GetSchedule() == "" || s.svc.Spec.Job.GetConcurrency() == api.ConcurrencyReplace {
 		return 0
 	}
@@ -138,7 +154,7 @@ func (s *service) skipped(run *api.JobRun) (n uint32) {
 	if err != nil {
 		return 0 // refused when it was declared
 	}
-	for at := next(run.StartedAt.AsTime()); !at.IsZero() && !at.After(s.now) && n < mostSkipped; at = next(at) {
+	for at := next(run.StartedAt.AsTime()); !at.IsZero() && !at.After(s.now) && n < maxSkipped; at = next(at) {
 		n++
 	}
 	return n

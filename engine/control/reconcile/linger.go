@@ -20,8 +20,11 @@ const (
 // did [scale_down_finishes_requests].
 func (s *service) linger(t *api.Task) bool {
 	end := t.StopSince.AsTime().Add(maxLinger)
-	isBusy := s.followed.InFlight[t.Id] > 0 || !s.applied(t) // a new leader has no reports yet
-	if !isBusy || !s.now.Before(end) || !s.mayLinger(t) || s.isAwaited(t) {
+	isBusy := s.followed.InFlight[t.Id] > 0 || !s.isAppliedEverywhere(t) // a new leader has no reports yet
+	if !isBusy || !s.now.Before(end) {
+		return false
+	}
+	if !s.mayLinger(t) || s.isAwaited(t) {
 		return false
 	}
 	if !state.IsLingering(t) {
@@ -35,21 +38,22 @@ func (s *service) linger(t *api.Task) bool {
 
 // mayLinger reports whether a task stops only because the count has fallen, and its service sets no drain.
 func (s *service) mayLinger(t *api.Task) bool {
-	return s.svc.Spec.Mode == api.ModeReplicated && state.IsScaledAway(t) &&
-		t.Version == s.svc.Version && s.svc.Spec.Task.GetDrain().AsDuration() == spec.DefaultDrain &&
-		!s.svc.Spec.FixedDrain && s.view.Cluster().GetVersion() >= lingeringSet
+	isOnlyScaledAway := s.svc.Spec.Mode == api.ModeReplicated && state.IsScaledAway(t) && t.Version == s.svc.Version
+	// Specs store the default drain, so FixedDrain tells whether somebody has written that same value.
+	hasDefaultDrain := s.svc.Spec.Task.GetDrain().AsDuration() == spec.DefaultDrain && !s.svc.Spec.FixedDrain
+	return isOnlyScaledAway && hasDefaultDrain && s.view.Cluster().GetVersion() >= lingeringSet
 }
 
 // isAwaited reports whether anything needs a stopping task to end. Only the scheduler knows who needs its room.
 func (s *service) isAwaited(t *api.Task) bool {
-	n, slot := s.node(t.NodeId), s.slot[t.SlotId]
-	return state.IsTurnedOff(s.view, s.svc) || !s.view.Settled(s.svc) ||
-		n == nil || n.Availability == api.NodeDrain || s.away(t) ||
-		!slot.Removed && s.stopFirst(slot, nil) ||
-		s.svc.Spec.AtMostOne || s.hasData() // operators scale these down in order to have no writer
-}
-
-// isAside reports whether a task lingers, and its slot goes on as if it had ended.
-func (s *service) isAside(t *api.Task) bool {
-	return state.IsLingering(t) && !s.stopFirst(s.slot[t.SlotId], nil)
+	if state.IsTurnedOff(s.view, s.svc) || !s.view.Settled(s.svc) {
+		return true // an operator or a rollout is waiting
+	}
+	if n := s.node(t.NodeId); n == nil || n.Availability == api.NodeDrain || s.isAway(t) {
+		return true // its node is gone, or has to become empty
+	}
+	if slot := s.slot[t.SlotId]; !state.SlotRoleOf(slot).IsRemoved() && s.isStopFirst(slot, nil) {
+		return true // the count has risen again, and the slot's next task can't start beside it
+	}
+	return s.svc.Spec.AtMostOne || s.hasData() // operators scale these down in order to have no writer
 }

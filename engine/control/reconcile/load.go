@@ -2,13 +2,10 @@ package reconcile
 
 import (
 	"iter"
-	"slices"
 	"strconv"
 
 	"orch/engine/api"
-	"orch/engine/spec"
 	"orch/engine/state"
-	"orch/engine/volume/place"
 )
 
 // Most slots of a service are quiet: they have one task, which stays as it is. A plan only counts them.
@@ -16,57 +13,16 @@ import (
 
 // quietSlots counts the slots that a plan leaves out.
 type quietSlots struct {
-	all      int
-	out      int // whose tasks are not in rotation
-	starting int // of these, whose tasks don't serve
-	top      int // of a service that grows: its slots, also the others, are 1 to top
+	count         int
+	outOfRotation int // how many of them have a task that isn't in rotation
+	starting      int // how many of those tasks aren't even ready
 
-	byNode    bool        // the service is global
-	busyNodes []*api.Node // those of its other slots, and those that lack one
-}
+	// growsFrom is set if a replicated service needs more slots, and those that it has, quiet or busy, are numbered
+	// 1 to growsFrom.
+	growsFrom int
 
-// Focus names the slots that the next plan of a service has to read. Its owner must call Touch for each slot whose row,
-// tasks or tasks' nodes change, or that a global service would have on a node that changes. It must drop the Focus when
-// Regroups says so.
-type Focus struct {
-	slots   []string
-	svc     *api.Service // it is void when this row or the next one changes
-	rollout *api.Rollout
-	epoch   uint64 // the newest one of the tasks in other slots
-	size    int    // of the service, in slots
-}
-
-// Touch adds a slot by its id. A nil Focus stays nil.
-func (f *Focus) Touch(slot string) {
-	if f == nil || f.svc == nil {
-		return
-	}
-	if f.slots = append(f.slots, slot); len(f.slots) > max(16, f.size/4) {
-		*f = Focus{} // reading all in order is faster
-	}
-}
-
-// Regroups reports whether a change of a slot's row changes which slots a service has. Either row may be nil.
-func Regroups(before, after *api.Slot) bool { return numbered(before) != numbered(after) }
-
-// numbered reports whether a slot counts as one of a service's replicas.
-func numbered(slot *api.Slot) bool {
-	if !state.Declared(slot) {
-		return false
-	}
-	_, err := strconv.Atoi(slot.Key)
-	return err == nil && slot.Key[0] > '0'
-}
-
-// read returns the slots like View.SlotTasks.
-func (f *Focus) read(v state.View) iter.Seq2[*api.Slot, []*api.Task] {
-	return func(yield func(*api.Slot, []*api.Task) bool) {
-		for _, id := range slices.Compact(slices.Sorted(slices.Values(f.slots))) {
-			if slot := v.Slot(id); slot != nil && !yield(slot, v.TasksIn(id)) {
-				return
-			}
-		}
-	}
+	byNode    bool        // the service is global, and only planned for on busyNodes
+	busyNodes []*api.Node // the nodes that have a busy slot, or lack a slot
 }
 
 func (s *service) loadAll() {
@@ -76,116 +32,132 @@ func (s *service) loadAll() {
 }
 
 func (s *service) load(slot *api.Slot, tasks []*api.Task) {
-	s.slot[slot.Id], s.tasks[slot.Id] = slot, tasks
-	s.slotIDs, s.Tasks = append(s.slotIDs, slot.Id), append(s.Tasks, tasks...)
+	s.slot[slot.Id] = slot
+	s.tasks[slot.Id] = tasks
+	s.slotIDs = append(s.slotIDs, slot.Id)
+	s.Tasks = append(s.Tasks, tasks...)
 	for _, t := range tasks {
-		s.wished = s.wished || state.ShouldMove(t) && state.Live(t)
+		if state.ShouldMove(t) && state.Live(t) {
+			s.hasWishes = true
+		}
 		if t.Wait != nil && t.NodeId != "" && state.Wanted(t) {
-			s.explained = append(s.explained, t)
+			s.waiting = append(s.waiting, t)
 		}
 	}
 }
 
 // loadBusy loads the slots that aren't quiet. It loads none, and returns false, if the service is a job, is stopping,
 // follows another one, or has to renumber its slots.
-func (s *service) loadBusy(f *Focus) bool {
-	if s.svc.Spec.Mode == api.ModeJob || s.svc.Removed || s.view.Stack(s.svc.Stack).GetStopped() ||
-		s.svc.Spec.GetPlacement().GetNear() != "" {
+func (s *service) loadBusy(focus *Focus) bool {
+	if s.isJob() || s.isShuttingDown() || s.svc.Spec.GetPlacement().GetNear() != "" {
 		return false
 	}
-	next := &Focus{svc: s.svc, rollout: s.view.Rollout(s.svc.RolloutId), size: int(state.Replicas(s.svc))}
-	if f != nil && f.svc == next.svc && f.rollout == next.rollout && f.epoch <= s.followed.Applied {
-		next.epoch = f.epoch
+	r := s.view.Rollout(s.svc.RolloutId)
+	next := &Focus{svc: s.svc, rollout: r, size: int(state.Replicas(s.svc))}
+	if focus.holds(s.svc, r, s.followed) {
+		next.epoch = focus.epoch
 	} else {
-		f = nil
+		focus = nil
 	}
-	if s.svc.Spec.Mode == api.ModeGlobal {
-		s.loadBusyNodes(f, next)
-	} else if !s.loadBusyReplicas(f, next) {
+	if s.isGlobal() {
+		s.loadBusyNodes(focus, next)
+	} else if !s.loadBusyReplicas(focus, next) {
 		s.quiet = quietSlots{}
 		return false
 	}
-	s.Focus, s.Follows = next, len(s.slotIDs) > 0 && s.quiet.out > s.quiet.starting
+	s.Focus = next
+	// Once the nodes have taken a ready task into rotation, the bounds may let a busy slot proceed.
+	awaitsRotation := s.quiet.outOfRotation > s.quiet.starting
+	s.Follows = awaitsRotation && len(s.slotIDs) > 0
 	return true
 }
 
-// loadBusyReplicas is like loadBusyNodes for a replicated service. It loads nothing, and returns false, unless the
-// service has as many slots as it wants, or only the first of them.
-func (s *service) loadBusyReplicas(f, next *Focus) bool {
+// loadBusyReplicas loads the busy slots of a replicated service, and adds them to the next focus. focus is nil if all
+// slots have to be read. It loads nothing, and returns false, if the plan needs all slots to choose their numbers.
+func (s *service) loadBusyReplicas(focus, next *Focus) bool {
 	slots := s.view.SlotTasks(s.svc.Id)
-	if f != nil {
-		slots = f.read(s.view)
+	if focus != nil {
+		slots = focus.read(s.view)
 	}
-	var busy []*api.Slot
-	var theirs [][]*api.Task
-	s.quiet.all = int(state.Replicas(s.svc))
-	quietTask, read, have, top := s.quietTasks(), 0, 0, "0"
-	for slot, tasks := range slots {
-		var t *api.Task
-		if read++; numbered(slot) {
-			if state.CompareSlots(slot.Key, top) > 0 {
-				top = slot.Key
-			}
-			if have, t = have+1, quietTask(slot, tasks); t == nil {
-				s.quiet.all--
-			}
-		}
-		if t != nil {
-			s.countQuiet(t, next)
-		} else if !slot.Removed || len(tasks) > 0 {
-			busy, theirs = append(busy, slot), append(theirs, tasks)
-			next.Touch(slot.Id)
-		}
-	}
-	switch lacking := int(state.Replicas(s.svc)) - have; {
-	case f != nil || lacking == 0:
-	case lacking > 0 && read == have && top == strconv.Itoa(have):
-		s.quiet.all, s.quiet.top = s.quiet.all-lacking, have
-		*next = Focus{} // the next plan adds more
+	scan := s.scanReplicas(slots, next)
+	want := int(state.Replicas(s.svc))
+	switch {
+	case focus != nil || scan.replicas == want:
+		// The service has as many slots as it wants. A focus proves that too, as it is dropped when they change.
+		s.quiet.count = want - scan.busyReplicas
+	case scan.replicas < want && scan.isGapless():
+		// The new slots simply get the next numbers.
+		s.quiet.count = scan.replicas - scan.busyReplicas
+		s.quiet.growsFrom = scan.replicas
+		*next = Focus{} // the next plan may have to add more, so it counts again
 	default:
 		return false
 	}
-	for i, slot := range busy {
-		s.load(slot, theirs[i])
+	for _, busy := range scan.busy {
+		s.load(busy.slot, busy.tasks)
 	}
 	return true
+}
+
+type slotWithTasks struct {
+	slot  *api.Slot
+	tasks []*api.Task
+}
+
+// replicaScan is what a plan has found among the slots of a replicated service that it has read.
+type replicaScan struct {
+	busy         []slotWithTasks
+	slots        int // of any role
+	replicas     int // the regular slots with a number
+	busyReplicas int
+	highestKey   string // among the replicas
+}
+
+// isGapless reports whether the slots are the replicas 1 to n, and no others.
+func (scan replicaScan) isGapless() bool {
+	return scan.slots == scan.replicas && scan.highestKey == strconv.Itoa(scan.replicas)
+}
+
+// scanReplicas separates the busy slots from the quiet ones, and adds those that have to be read again to next.
+func (s *service) scanReplicas(slots iter.Seq2[*api.Slot, []*api.Task], next *Focus) replicaScan {
+	scan := replicaScan{highestKey: "0"}
+	test := s.newQuietTest()
+	for slot, tasks := range slots {
+		scan.slots++
+		if isUnused(slot, tasks) {
+			continue
+		}
+		if isNumbered(slot) {
+			scan.replicas++
+			if state.CompareSlots(slot.Key, scan.highestKey) > 0 {
+				scan.highestKey = slot.Key
+			}
+			if test.isQuiet(slot, tasks) {
+				s.countQuiet(last(tasks), next)
+				continue
+			}
+			scan.busyReplicas++
+		}
+		scan.busy = append(scan.busy, slotWithTasks{slot, tasks})
+		next.Touch(slot.Id)
+	}
+	return scan
+}
+
+// isUnused reports whether only the row of a slot is left.
+func isUnused(slot *api.Slot, tasks []*api.Task) bool {
+	return len(tasks) == 0 && state.SlotRoleOf(slot).IsRemoved()
 }
 
 // countQuiet counts the task of a quiet slot. The slot stays in the next focus until the task is in rotation.
 func (s *service) countQuiet(t *api.Task, next *Focus) {
-	switch {
-	case !state.Ready(t):
-		s.quiet.out, s.quiet.starting = s.quiet.out+1, s.quiet.starting+1
-	case t.Epoch > s.followed.Applied:
-		s.quiet.out++
-	default:
+	if state.Ready(t) && t.Epoch <= s.followed.Applied {
 		next.epoch = max(next.epoch, t.Epoch)
 		return
 	}
-	next.Touch(t.SlotId)
-}
-
-// quietTasks returns a function that returns the live task of a slot if the slot is quiet, or nil.
-func (s *service) quietTasks() func(*api.Slot, []*api.Task) *api.Task {
-	settled, kept, suits := s.view.Settled(s.svc), s.kept(), map[string]bool{}
-	hasVolumes := s.view.HasVolumes(s.svc.Stack)
-	return func(slot *api.Slot, tasks []*api.Task) *api.Task {
-		t := last(tasks)
-		if !state.Wanted(t) || len(tasks) > kept+1 || slices.ContainsFunc(tasks[:len(tasks)-1], state.Live) ||
-			!belongs(t, slot) || settled && slot.Version != s.svc.Version ||
-			state.ShouldMove(t) || t.Hold || t.Wait != nil || t.Unreachable || t.Status.GetHostFaultSince() != nil ||
-			t.Status.GetUnobservedSince() != nil || hasVolumes && place.Blocked(s.view, s.svc, t) != nil {
-			return nil
-		}
-		ok, known := suits[t.NodeId]
-		if !known {
-			n := s.view.Node(t.NodeId)
-			ok = n != nil && n.Status != api.NodeDown && !s.drained(n) && spec.CanRun(s.svc.Spec, n)
-			suits[t.NodeId] = ok
-		}
-		if !ok || hasVolumes && (s.view.MovedRow(slot.Id).Busy() || s.view.Mismatch(t) != "") {
-			return nil
-		}
-		return t
+	s.quiet.outOfRotation++
+	if !state.Ready(t) {
+		s.quiet.starting++
 	}
+	next.Touch(t.SlotId)
 }

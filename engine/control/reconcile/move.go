@@ -1,6 +1,8 @@
 package reconcile
 
 import (
+	"slices"
+
 	"orch/engine/api"
 	"orch/engine/spec"
 	"orch/engine/state"
@@ -32,173 +34,171 @@ type Move struct {
 	Together  bool        // with Stops: it then needs no Plan.Spare, as it stops with others that can't leave
 }
 
-// leaving is a stop-first task that must leave its node.
-type leaving struct {
+// eviction is a task that must leave its node, and stops before its successor starts.
+type eviction struct {
 	slot *api.Slot
 	task *api.Task
 	why  *api.Phrase
 }
 
-// move plans the moves of tasks that must leave their nodes, as many now as the service can spare,
-// or else of those that should, one at a time.
-func (s *service) move(slots []*api.Slot) {
-	if len(s.leaving) == 0 && !s.wished {
+// planMoves plans the moves of tasks that must leave their nodes, as many now as the service can spare. If there are
+// none, it plans the wishes, of which one is carried out at a time.
+func (s *service) planMoves(slots []*api.Slot) {
+	if len(s.evictions) == 0 && !s.hasWishes {
 		return
 	}
-	calm := s.calm(slots)
 	s.Spare = max(s.spare, 0)
-	for _, l := range s.leaving {
-		if s.node(l.task.NodeId).GetStatus() == api.NodeDown {
-			continue // its agent can't stop it; it will be lost soon
-		}
-		m := Move{
-			From: l.task, Task: s.next(l.slot), Why: l.why, StopFirst: true, Free: !s.serving(l.task),
-			Elsewhere: s.stuck(l.task) != nil,
-		}
-		var held *api.Phrase
-		if m.Task == nil {
-			held = phrase.WouldNotStartAgain
-		} else if w := s.waitFor(l.slot, m.Task); w != nil {
-			held = phrase.SuccessorWaits(w.ReasonPhrase)
-		}
-		if held != nil {
-			s.explainOnce(l.task, &api.Wait{ReasonPhrase: phrase.Because(m.Why, held), Since: stamp(s.now)})
-			continue
-		}
-		if m.Stops = s.stopsInPlace(l.task); m.Stops {
-			m.Stays = s.awaitsStop(l.task, len(slots))
-			m.Together = m.Stays == nil && s.spare <= 0
-		}
-		m.Explained = s.explains[l.task.Id]
-		s.explains[l.task.Id] = true // control sets the wait when it has looked for a node
-		s.Moves = append(s.Moves, m)
+	for _, e := range s.evictions {
+		s.planEviction(e, len(slots))
 	}
-	if s.wished && calm && s.view.Settled(s.svc) {
+	if len(s.evictions) == 0 && s.isSteady(slots) && s.view.Settled(s.svc) {
 		s.Spare = 1
-		s.wish(slots)
+		s.planWishes(slots)
 	}
 }
 
-// calm reports whether each slot has one task that serves, or has ended for good.
-func (s *service) calm(slots []*api.Slot) bool {
-	if len(s.Changes.Create) > 0 || len(s.leaving) > 0 || s.quiet.starting > 0 {
+// planEviction adds the Move of a task that must leave its node, unless no successor could start anyway.
+func (s *service) planEviction(e eviction, busySlots int) {
+	t := e.task
+	if s.node(t.NodeId).GetStatus() == api.NodeDown {
+		return // its agent can't stop it; it will be lost soon
+	}
+	move := Move{
+		From: t, Task: s.nextTask(e.slot), Why: e.why, StopFirst: true,
+		Free: !s.isServing(t), Elsewhere: s.whyStuck(t) != nil,
+	}
+	if why := s.whyNoSuccessor(e.slot, move.Task); why != nil {
+		s.setWaitOnce(t, s.newWait(phrase.Because(e.why, why)))
+		return
+	}
+	if s.stopsInPlace(t) {
+		move.Stops = true
+		move.Stays = s.claimStop(t, busySlots)
+		move.Together = move.Stays == nil && s.spare <= 0
+	}
+	move.Explained = s.hasNewWait[t.Id]
+	s.hasNewWait[t.Id] = true // package control sets the wait when it has looked for a node
+	s.Moves = append(s.Moves, move)
+}
+
+// whyNoSuccessor returns why a slot's next task, which may be nil, couldn't be placed now; or nil.
+func (s *service) whyNoSuccessor(slot *api.Slot, next *api.Task) *api.Phrase {
+	if next == nil {
+		return phrase.WouldNotStartAgain
+	}
+	if wait := s.waitFor(slot, next); wait != nil {
+		return phrase.SuccessorWaits(wait.ReasonPhrase)
+	}
+	return nil
+}
+
+// isSteady reports whether each slot has one task that serves, or has ended for good.
+func (s *service) isSteady(slots []*api.Slot) bool {
+	if len(s.Changes.Create) > 0 || s.quiet.starting > 0 {
 		return false
 	}
 	for _, slot := range slots {
-		n, serves := 0, false
+		live := 0
+		serves := false
 		for _, t := range s.tasks[slot.Id] {
 			if state.Live(t) && !state.IsLingering(t) {
-				n++
-				serves = serves || s.serving(t)
+				live++
+				serves = serves || s.isServing(t)
 			}
 		}
-		if n > 1 || n == 1 && !serves {
+		if live > 1 || (live == 1 && !serves) {
 			return false
 		}
 	}
 	return true
 }
 
-// wish plans the moves of tasks that should run on another node, at most one from each node.
-func (s *service) wish(slots []*api.Slot) {
+// planWishes plans the moves of tasks that should run on another node, at most one from each node.
+func (s *service) planWishes(slots []*api.Slot) {
 	if s.svc.Spec.Mode != api.ModeReplicated {
 		return
 	}
-	seen := map[string]bool{}
+	hasMove := map[string]bool{} // by node id
 	for _, slot := range slots {
-		var from *api.Task
-		tried := false
-		for _, t := range s.tasks[slot.Id] {
-			if state.Live(t) {
-				from = t
-			} else if from != nil {
-				tried = tried || byItself(t) && t.Attempt > from.MoveAttempt
-			}
-		}
-		if from == nil || !state.ShouldMove(from) || tried || seen[from.NodeId] {
+		from := taskWithOpenWish(s.tasks[slot.Id])
+		if from == nil || hasMove[from.NodeId] {
 			continue
 		}
-		next := s.next(slot)
-		if next == nil || s.waitFor(slot, next) != nil {
+		next := s.nextTask(slot)
+		if s.whyNoSuccessor(slot, next) != nil {
 			continue
 		}
-		seen[from.NodeId] = true
+		hasMove[from.NodeId] = true
 		s.Moves = append(s.Moves, Move{
 			From: from, Task: next, Why: phrase.Of(from.Move, from.MovePhrase),
-			StopFirst: s.stopFirst(slot, []*api.Task{from}), Wish: true,
+			StopFirst: s.isStopFirst(slot, []*api.Task{from}), Wish: true,
 		})
 	}
+}
+
+// taskWithOpenWish returns the newest live task of a slot if it should move, or nil.
+func taskWithOpenWish(tasks []*api.Task) *api.Task {
+	var live *api.Task
+	for _, t := range tasks {
+		if state.Live(t) {
+			live = t
+			continue
+		}
+		if live != nil && endedByItself(t) && t.Attempt > live.MoveAttempt {
+			return nil // a successor has failed since the wish was made, which ends the wish
+		}
+	}
+	if !state.ShouldMove(live) {
+		return nil
+	}
+	return live
 }
 
 // successor returns the newest task that can take a slot over from one that should move, or nil. One
 // without a node is left from a drain, and might only fit in the place of the task that serves.
 func (s *service) successor(slot *api.Slot) *api.Task {
-	if !s.wished {
+	if !s.hasWishes {
 		return nil
 	}
-	all := s.tasks[slot.Id]
-	for i := len(all) - 1; i >= 0; i-- {
-		if t := all[i]; state.Wanted(t) && belongs(t, slot) && t.NodeId != "" && s.misplaced(t) == nil {
+	for _, t := range slices.Backward(s.tasks[slot.Id]) {
+		isCandidate := state.Wanted(t) && matchesSlot(t, slot) && t.NodeId != ""
+		if isCandidate && s.whyMisplaced(t) == nil {
 			return t
 		}
 	}
 	return nil
 }
 
-// misplaced returns why a task must leave its node, or nil.
-func (s *service) misplaced(t *api.Task) *api.Phrase {
+// whyMisplaced returns why a task must leave its node, or nil.
+func (s *service) whyMisplaced(t *api.Task) *api.Phrase {
 	n := s.node(t.NodeId)
-	switch {
-	case n == nil, s.view.MovedRow(t.SlotId).Busy(): // the operation decides where it runs
+	if n == nil {
 		return nil
-	case s.drained(n) && s.keptBy(t) == "":
+	}
+	if s.view.MovedRow(t.SlotId).Busy() {
+		return nil // the operation on its volumes decides where it runs
+	}
+	// A volume takes precedence over both a drain and an anchor.
+	if s.isDrained(n) && s.volumeOnNode(t) == "" {
 		return phrase.NodeDrained(n.Name)
 	}
-	if why, held := s.astray(t); held == nil && why != nil {
+	if why := s.whyApartFromAnchor(t); why != nil && s.tyingVolume(s.slot[t.SlotId], t) == nil {
 		return why
 	}
-	return s.whyNot(n)
+	return s.whyUnfit(n)
 }
 
-// whyNot returns why a node is none for the service, whatever task it is: a constraint that it fails, or that it has no
-// task of the service that a global one is near. Else it returns nil.
-func (s *service) whyNot(n *api.Node) *api.Phrase {
+// whyUnfit returns why no task of the service may run on a node, or nil. The node either fails a constraint, or has no
+// task of the service that a global one is near.
+func (s *service) whyUnfit(n *api.Node) *api.Phrase {
 	why, known := s.unfit[n.Id]
 	if !known {
 		if text := spec.Fails(s.svc.Spec, n); text != "" {
 			why = phrase.NodeFails(n.Name, text)
-		} else if !s.beside(n, true) {
+		} else if s.isGlobalNear() && !s.hostsAnchor(n) {
 			why = phrase.NodeLacksAnchor(n.Name, s.svc.Spec.Placement.Near)
 		}
 		s.unfit[n.Id] = why
 	}
 	return why
-}
-
-// explainOnce sets the wait of a task that has its node.
-func (s *service) explainOnce(t *api.Task, w *api.Wait) {
-	if s.explains[t.Id] {
-		return // the first reason in a plan wins: two would replace each other for ever
-	}
-	s.explains[t.Id] = true
-	s.explain(t, w)
-}
-
-// unexplain clears waits that no longer hold, of tasks that have their node.
-func (s *service) unexplain() {
-	for _, t := range s.explained {
-		if !s.explains[t.Id] {
-			s.change(&api.TaskChange{Id: t.Id, ClearWait: true})
-		}
-	}
-}
-
-// belongs reports whether a task is of its slot's version and run.
-func belongs(t *api.Task, slot *api.Slot) bool { return t.Version == slot.Version && t.Run == slot.Run }
-
-// serving reports whether a task serves on a node that isn't down. Unlike Task.unreachable, which
-// is set after reschedule_after, that counts from the first moment: no other task may stop while
-// this one may not answer.
-func (s *service) serving(t *api.Task) bool {
-	return state.Serving(t) && s.node(t.NodeId).GetStatus() != api.NodeDown && !s.isReturning(t)
 }

@@ -19,148 +19,171 @@ type Anchor struct {
 // Anchors returns the Plan.Near that a service would have if its only slot had this key.
 func Anchors(v state.View, svc *api.Service, key string) map[string]Anchor {
 	s := newService(v, svc, state.Everywhere, time.Time{})
-	s.anchored([]string{key})
+	s.setAnchors([]string{key})
 	return s.Near
 }
 
-// anchored sets the anchors of the service's slots, by their keys: the wanted ones in order, then those of its surge.
-func (s *service) anchored(mine []string) {
+// setAnchors sets Plan.Near. keys has the keys of the regular slots in order, followed by those of the surge.
+func (s *service) setAnchors(keys []string) {
 	near := s.svc.Spec.GetPlacement().GetNear()
-	if near == "" || s.svc.Spec.Mode == api.ModeGlobal {
-		return
+	if near == "" || s.isGlobal() {
+		return // a global service follows nodes instead of slots, see hostsAnchor
 	}
 	other := spec.ServiceID(s.svc.Stack, near)
-	var theirs []string
-	there := s.view.SlotsOf(other)
-	state.SortSlots(there)
-	for _, slot := range there {
-		if state.Declared(slot) { // a surge may be dropped
-			theirs = append(theirs, slot.Key)
-		}
-	}
-	tasks := map[string][]*api.Task{}
+	tasks := map[string][]*api.Task{} // by slot id
 	for _, t := range s.view.TasksOf(other) {
 		tasks[t.SlotId] = append(tasks[t.SlotId], t)
 	}
-	s.Near = make(map[string]Anchor, len(mine))
-	pair := pairs(mine, theirs)
-	for _, key := range mine {
-		a := Anchor{}
-		if to, ok := pair[state.SlotNode(&api.Slot{Key: key})]; ok { // a twin has the anchor of its slot
-			a = Anchor{Slot: near + "." + to, Node: s.home(tasks[state.SlotID(other, to)])}
+	anchorKeys := pairs(keys, regularKeys(s.view, other)) // a surge is no anchor, as it may be dropped
+	s.Near = make(map[string]Anchor, len(keys))
+	for _, key := range keys {
+		var anchor Anchor
+		regularKey := state.SlotNode(&api.Slot{Key: key}) // the twin "2+" has the anchor of slot "2"
+		if anchorKey, ok := anchorKeys[regularKey]; ok {
+			anchor.Slot = near + "." + anchorKey
+			anchor.Node = s.anchorNode(tasks[state.SlotID(other, anchorKey)])
 		}
-		s.Near[state.SlotID(s.svc.Id, key)] = a
+		s.Near[state.SlotID(s.svc.Id, key)] = anchor
 	}
 }
 
-// unpaired reports whether the service that this one is near has no slot of that key.
-func (s *service) unpaired(key string) bool {
+// regularKeys returns the keys of a service's regular slots, in order.
+func regularKeys(v state.View, service string) (keys []string) {
+	slots := v.SlotsOf(service)
+	state.SortSlots(slots)
+	for _, slot := range slots {
+		if state.Declared(slot) {
+			keys = append(keys, slot.Key)
+		}
+	}
+	return keys
+}
+
+// isUnpaired reports whether the service that this one is near has no slot of that key.
+func (s *service) isUnpaired(key string) bool {
 	near := s.svc.Spec.GetPlacement().GetNear()
 	return near != "" && !state.Declared(s.view.Slot(state.SlotID(spec.ServiceID(s.svc.Stack, near), key)))
 }
 
-// pairs gives each of mine one of theirs: the one of the same name, else one that nobody has yet, else all in turn.
-// So each of theirs has one of mine if there are enough, and none has two more than another.
-func pairs(mine, theirs []string) map[string]string {
-	pair := make(map[string]string, len(mine))
-	if len(theirs) == 0 {
-		return pair
+// pairs maps the key of each follower to the key of an anchor. Each anchor gets a follower if there are enough, and
+// none gets two more than another.
+func pairs(followers, anchors []string) map[string]string {
+	anchorOf := make(map[string]string, len(followers))
+	if len(anchors) == 0 {
+		return anchorOf
 	}
-	free := make(map[string]bool, len(theirs))
-	for _, k := range theirs {
-		free[k] = true
+	// Slots with the same key belong together.
+	isFollower := make(map[string]bool, len(followers))
+	for _, key := range followers {
+		isFollower[key] = true
 	}
-	for _, k := range mine {
-		if free[k] {
-			pair[k], free[k] = k, false
+	var queue []string
+	for _, key := range anchors {
+		if isFollower[key] {
+			anchorOf[key] = key
+		} else {
+			queue = append(queue, key)
 		}
 	}
-	next := make([]string, 0, len(theirs))
-	for _, k := range theirs {
-		if free[k] {
-			next = append(next, k)
-		}
-	}
-	for _, k := range mine {
-		if pair[k] != "" {
+	// The other followers get the anchors that are left, and then all anchors in turn.
+	for _, key := range followers {
+		if anchorOf[key] != "" {
 			continue
 		}
-		if len(next) == 0 {
-			next = theirs
+		if len(queue) == 0 {
+			queue = anchors
 		}
-		pair[k], next = next[0], next[1:]
+		anchorOf[key] = queue[0]
+		queue = queue[1:]
 	}
-	return pair
+	return anchorOf
 }
 
-// home returns the node of a slot with these tasks: where it serves, else where its newest task runs or ran. A task
-// that waits for a node doesn't count, so a slot that restarts keeps its place.
-func (s *service) home(tasks []*api.Task) string {
-	var at *api.Task
+// anchorNode returns the node of a slot with these tasks: where it serves, else where its newest task runs or ran. A
+// task that waits for a node doesn't count, so a slot that restarts keeps its place.
+func (s *service) anchorNode(tasks []*api.Task) string {
 	if t := state.Latest(tasks); t.GetOperation() != "" && s.node(t.NodeId) != nil {
-		return t.NodeId // newer tasks ran before the move
+		return t.NodeId // it has moved with its volume, and any higher attempts ran before that
 	}
+	var best *api.Task
 	for _, t := range tasks {
 		if s.node(t.NodeId) == nil || state.IsStandby(t) {
 			continue
 		}
-		if now, was := s.serving(t), s.serving(at); at == nil || now && !was || now == was && t.Attempt > at.Attempt {
-			at = t
+		if s.isBetterAnchor(t, best) {
+			best = t
 		}
 	}
-	return at.GetNodeId()
+	return best.GetNodeId()
 }
 
-// astray returns why a task isn't with its anchor, or nil, and the volume that keeps it from following, or nil.
-func (s *service) astray(t *api.Task) (why *api.Phrase, held *api.Volume) {
-	a := s.Near[t.SlotId]
-	if a.Node == "" || t.NodeId == "" || a.Node == t.NodeId {
-		return nil, nil
+// isBetterAnchor prefers the task that serves, and otherwise the newer one. other may be nil.
+func (s *service) isBetterAnchor(t, other *api.Task) bool {
+	if s.isServing(t) != s.isServing(other) {
+		return s.isServing(t)
 	}
-	return phrase.AnchorElsewhere(a.Slot, s.node(a.Node).GetName()), s.heldBy(s.slot[t.SlotId], t)
+	return other == nil || t.Attempt > other.Attempt
 }
 
-// explainAstray sets the wait of a task that stays with its volume instead of following its anchor.
-func (s *service) explainAstray(t *api.Task) {
-	if why, held := s.astray(t); held != nil && state.Wanted(t) {
-		why = phrase.StaysWithVolume(held.Name(), why)
-		s.explainOnce(t, &api.Wait{ReasonPhrase: why, Since: stamp(s.now)})
+// whyApartFromAnchor says where a task's anchor is if that is another node, and otherwise returns nil.
+func (s *service) whyApartFromAnchor(t *api.Task) *api.Phrase {
+	anchor := s.Near[t.SlotId]
+	if anchor.Node == "" || t.NodeId == "" || anchor.Node == t.NodeId {
+		return nil
+	}
+	return phrase.AnchorElsewhere(anchor.Slot, s.node(anchor.Node).GetName())
+}
+
+// explainApartFromAnchor sets the wait of a task that stays with its volume instead of following its anchor.
+func (s *service) explainApartFromAnchor(t *api.Task) {
+	why := s.whyApartFromAnchor(t)
+	if why == nil {
+		return
+	}
+	if row := s.tyingVolume(s.slot[t.SlotId], t); row != nil && state.Wanted(t) {
+		s.setWaitOnce(t, s.newWait(phrase.StaysWithVolume(row.Name(), why)))
 	}
 }
 
 // awaitsAnchor returns what a slot's next task waits for before it can follow its anchor, or nil.
 func (s *service) awaitsAnchor(slot *api.Slot) *api.Phrase {
-	switch a, near := s.Near[slot.Id]; {
-	case !near || a.Node != "":
+	anchor, follows := s.Near[slot.Id]
+	if !follows || anchor.Node != "" {
 		return nil
-	case a.Slot == "":
-		name := s.svc.Spec.Placement.Near
-		if other := s.view.Service(spec.ServiceID(s.svc.Stack, name)); other != nil && !other.Removed &&
-			s.view.Idle(other) {
-			return phrase.AwaitsIdleAnchor(name, other.Id)
-		}
-		return phrase.AwaitsAnchorTask(name)
-	default:
-		return phrase.AwaitsAnchorNode(a.Slot)
 	}
+	if anchor.Slot != "" {
+		return phrase.AwaitsAnchorNode(anchor.Slot)
+	}
+	name := s.svc.Spec.Placement.Near
+	other := s.view.Service(spec.ServiceID(s.svc.Stack, name))
+	if other != nil && !other.Removed && s.view.Idle(other) {
+		return phrase.AwaitsIdleAnchor(name, other.Id)
+	}
+	return phrase.AwaitsAnchorTask(name)
 }
 
-// beside reports whether n has tasks of the service that a global one is near. Without such a service, it returns def.
-func (s *service) beside(n *api.Node, def bool) bool {
-	near := s.svc.Spec.GetPlacement().GetNear()
-	if near == "" || s.svc.Spec.Mode != api.ModeGlobal {
-		return def
-	}
+// isGlobalNear reports whether the service is global, but only runs on the nodes that have tasks of another service.
+func (s *service) isGlobalNear() bool {
+	return s.isGlobal() && s.svc.Spec.GetPlacement().GetNear() != ""
+}
+
+// hostsAnchor reports whether a node has tasks of the service that this one is near.
+func (s *service) hostsAnchor(n *api.Node) bool {
 	if s.hosts == nil {
-		s.hosts = Hosts(s.view, spec.ServiceID(s.svc.Stack, near))
+		s.hosts = Hosts(s.view, spec.ServiceID(s.svc.Stack, s.svc.Spec.Placement.Near))
 	}
 	return s.hosts[n.Id]
 }
 
-// drained reports whether the service's tasks have to leave n. Those of a global service that is near another one stay
-// as long as that has tasks there, unless the drain stops those.
-func (s *service) drained(n *api.Node) bool {
-	return n.Availability == api.NodeDrain && (n.DrainStops || !s.beside(n, false))
+// isDrained reports whether a drain makes the service's tasks leave a node.
+func (s *service) isDrained(n *api.Node) bool {
+	if n.Availability != api.NodeDrain {
+		return false
+	}
+	if s.isGlobalNear() && !n.DrainStops {
+		return !s.hostsAnchor(n) // its task stays for as long as the other service has tasks there
+	}
+	return true
 }
 
 // Hosts returns the nodes that have tasks of a service, by id. A task that has ended counts until its slot's next one
@@ -174,9 +197,19 @@ func Hosts(v state.View, service string) map[string]bool {
 				hosts[t.NodeId] = true
 			}
 		}
-		if t := state.Latest(placed); t != nil && !slot.Removed {
+		if t := state.Latest(placed); t != nil && !state.SlotRoleOf(slot).IsRemoved() {
 			hosts[t.NodeId] = true
 		}
 	}
 	return hosts
+}
+
+// IsNearAny reports whether `near` ties a service to another one of its stack, in either direction.
+func IsNearAny(v state.View, svc *api.Service) bool {
+	if svc.Spec.GetPlacement().GetNear() != "" {
+		return true
+	}
+	return slices.ContainsFunc(v.Needing(svc.Id), func(o *api.Service) bool {
+		return spec.ServiceID(o.Stack, o.Spec.GetPlacement().GetNear()) == svc.Id
+	})
 }

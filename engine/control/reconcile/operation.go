@@ -5,39 +5,53 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/api/volumeop"
-	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
 	"orch/engine/volume/operation"
 )
 
-// An operation on volumes (package engine/volume/operation) only changes rows. This file gives the tasks their part: a
-// held successor while the operation prepares, no other task while it halts, and none on data that isn't current.
+// An operation on volumes, such as a move or a restore (package engine/volume/operation), only changes rows. This file
+// makes the tasks follow its steps:
+//
+//  1. While it prepares, a slot gets a held successor on the target node, which is said to stand by.
+//  2. While it halts, the other tasks of the slot stop, so that the data no longer changes.
+//  3. After the commit, the successor starts. Any task that still has the former data is stopped.
 
-// operate carries out what a slot's operation asks for, and reports whether that is all there is to do in the slot now.
-func (s *service) operate(slot *api.Slot) (done bool) {
-	row := s.view.MovedRow(slot.Id)
-	op, prepared := row.GetOperation(), false
+// followOperation carries out what a slot's operation asks for, and reports whether that is all there is to do in the
+// slot now.
+func (s *service) followOperation(slot *api.Slot) (done bool) {
+	row := s.view.MovedRow(slot.Id) // nil if the slot has no operation
 	for _, t := range s.tasks[slot.Id] {
-		prepared = prepared || op != nil && t.Operation == op.Id
 		if state.Live(t) && s.standsBy(t) {
-			s.standBy(slot, row, t)
+			s.tendStandby(slot, row, t)
 		}
 	}
 	if s.stopMismatched(slot.Id) {
 		return true
 	}
-	switch {
-	case s.halts(row):
+	if s.halts(row) {
 		s.halt(slot, row)
 		return true
-	case row.Busy() && op.Step == api.VolumePrepare && !prepared && s.view.NeedsSuccessor(op, slot.Id):
+	}
+	if s.needsStandby(slot, row) {
 		t := s.newTask(slot)
-		t.Hold, t.Operation = true, op.Id
-		s.Changes.Create, s.Place = append(s.Changes.Create, t), append(s.Place, t)
+		t.Hold = true
+		t.Operation = row.Operation.Id
+		s.Changes.Create = append(s.Changes.Create, t)
+		s.Place = append(s.Place, t)
 		return true
 	}
 	return false
+}
+
+// needsStandby reports whether a row's operation is waiting for a slot to create its held successor. row may be nil.
+func (s *service) needsStandby(slot *api.Slot, row *api.Volume) bool {
+	if !row.Busy() || row.Operation.Step != api.VolumePrepare {
+		return false
+	}
+	op := row.Operation
+	wasCreated := slices.ContainsFunc(s.tasks[slot.Id], func(t *api.Task) bool { return t.Operation == op.Id })
+	return !wasCreated && s.view.NeedsSuccessor(op, slot.Id)
 }
 
 // standsBy reports whether a task was prepared for an operation that isn't committed, and may never be.
@@ -49,25 +63,36 @@ func (s *service) standsBy(t *api.Task) bool {
 	return op.GetId() != t.Operation || !op.Committed()
 }
 
-// standBy keeps a held successor until the commit, or stops it if there will be none. row may be nil.
-func (s *service) standBy(slot *api.Slot, row *api.Volume, t *api.Task) {
-	latest := state.Latest(s.tasks[slot.Id])
-	switch {
-	case !row.Busy() || row.Operation.Id != t.Operation:
+// tendStandby keeps a held successor until the commit, or stops it if there will be none. row may be nil.
+func (s *service) tendStandby(slot *api.Slot, row *api.Volume, t *api.Task) {
+	if !row.Busy() || row.Operation.Id != t.Operation { // its operation has ended without a commit
 		s.stop(t, phrase.NotNeeded)
-		s.lose(t)
-	case latest != nil && !state.Live(latest) && s.next(slot) == nil && !volumeop.Of(row.Operation).Restores:
+		s.giveUpIfLost(t)
+		return
+	}
+	// The successor must not get around the restart policy, unless the operation restores the slot's data.
+	if s.hasEndedForGood(slot) && !volumeop.Of(row.Operation).Restores {
 		s.stop(t, phrase.WouldNotStartAgain)
-	case !state.Wanted(t):
-	case t.NodeId == "":
+		return
+	}
+	if !state.Wanted(t) {
+		return
+	}
+	if t.NodeId == "" {
 		s.Place = append(s.Place, t)
-	case t.Status.GetPreparedAt() != nil:
-		s.explainOnce(t, s.awaitCommit(row))
+	} else if t.Status.GetPreparedAt() != nil {
+		s.setWaitOnce(t, s.commitWait(row))
 	}
 }
 
-func (s *service) awaitCommit(row *api.Volume) *api.Wait {
-	return &api.Wait{ReasonPhrase: phrase.AwaitsCommit(volumeop.Of(row.Operation).Noun, row.Id), Since: stamp(s.now)}
+// hasEndedForGood reports whether a slot's latest task has ended, and the restart policy allows no other.
+func (s *service) hasEndedForGood(slot *api.Slot) bool {
+	latest := state.Latest(s.tasks[slot.Id])
+	return latest != nil && !state.Live(latest) && s.nextTask(slot) == nil
+}
+
+func (s *service) commitWait(row *api.Volume) *api.Wait {
+	return s.newWait(phrase.AwaitsCommit(volumeop.Of(row.Operation).Noun, row.Id))
 }
 
 // halts reports whether a row's operation lets no task run now. Once its deadline has passed, the plan ends it. row may
@@ -89,13 +114,15 @@ func (s *service) halts(row *api.Volume) bool {
 // A move has waited for min_available before this step. It is checked again, as a drain may have stopped another task
 // in the same moment; the step then runs into its deadline.
 func (s *service) halt(slot *api.Slot, row *api.Volume) {
-	needed := slices.ContainsFunc(row.Operation.Slots, s.stopsEarlier) ||
+	mustWait := slices.ContainsFunc(row.Operation.Slots, s.stopsEarlier) ||
 		operation.AwaitsPeers(s.view, operation.Rows(s.view, row.Operation.Id)) != nil
 	for _, t := range s.tasks[slot.Id] {
 		if !state.Live(t) || state.IsStandby(t) {
 			continue
 		}
-		if s.lose(t); !needed && !s.isLost(t) {
+		if s.isLost(t) {
+			s.giveUpIfLost(t)
+		} else if !mustWait {
 			s.stop(t, phrase.StopsForCopy(volumeop.Of(row.Operation).Noun, row.Id))
 		}
 	}
@@ -105,9 +132,11 @@ func (s *service) halt(slot *api.Slot, row *api.Volume) {
 // stop: one that depends on it, or that of a job, which is never interrupted.
 func (s *service) stopsEarlier(slot string) bool {
 	return slices.ContainsFunc(s.view.TasksIn(slot), func(t *api.Task) bool {
+		if !state.Live(t) || t.NodeId == "" || state.IsStandby(t) {
+			return false
+		}
 		other := s.view.Service(t.ServiceId)
-		return state.Live(t) && t.NodeId != "" && !state.IsStandby(t) && other != nil &&
-			(other.Spec.Mode == api.ModeJob || dependsOn(other, s.svc.Name))
+		return other != nil && (other.Spec.Mode == api.ModeJob || dependsOn(other, s.svc.Name))
 	})
 }
 
@@ -134,65 +163,34 @@ func (s *service) stopMismatched(slot string) (found bool) {
 	return found
 }
 
-// mayRelease reports whether a held task may start as far as its data and its dependencies are concerned, and
-// otherwise sets its wait. Only the tasks of operations have yet to wait for their dependencies.
-func (s *service) mayRelease(slot *api.Slot, t *api.Task) bool {
-	if row := s.view.Halting(t); row != nil { // its slot is newer than the operation; Apply would refuse
-		s.explainOnce(t, s.awaitCommit(row))
+// mayEndHold reports whether a held task may start as far as its data and its dependencies are concerned, and
+// otherwise sets its wait.
+func (s *service) mayEndHold(slot *api.Slot, t *api.Task) bool {
+	// The slot was created after an operation on its data began, so halt doesn't see it. Apply would refuse the start.
+	if row := s.view.Halting(t); row != nil {
+		s.setWaitOnce(t, s.commitWait(row))
 		return false
 	}
-	if other := s.view.OtherWriter(t, t.NodeId); other != nil && t.NodeId != "" { // likewise
+	// Apply would also refuse a second writer.
+	if other := s.view.OtherWriter(t, t.NodeId); other != nil && t.NodeId != "" {
 		s.AwaitsWriter = true
-		s.explainOnce(t, &api.Wait{ReasonPhrase: phrase.VolumeInUse(other.Task.Id, other.Data), Since: stamp(s.now)})
+		s.setWaitOnce(t, s.newWait(phrase.VolumeInUse(other.Task.Id, other.Data)))
 		return false
 	}
 	if wait := s.awaitsVolumeSnapshot(t); wait != nil {
 		if t.NodeId != "" {
-			s.explainOnce(t, wait)
+			s.setWaitOnce(t, wait)
 		}
 		return false
 	}
+	// Other tasks wait for their dependencies before they are placed. A standby was placed at once, so it waits here.
 	if t.Operation == "" || t.NodeId == "" {
 		return true
 	}
 	wait := s.waitFor(slot, t)
 	if wait != nil {
 		wait.Deadline = nil // the task was created long before it began to wait; its operation has a deadline
-		s.explainOnce(t, wait)
+		s.setWaitOnce(t, wait)
 	}
 	return wait == nil
-}
-
-// keptBy returns the id of a volume that keeps a task on its node although that is drained, or "".
-func (s *service) keptBy(t *api.Task) string {
-	if s.svc.Spec.Mode == api.ModeGlobal || !s.view.Cluster().GetVolumesRecorded() {
-		return ""
-	}
-	for _, d := range s.view.TaskData(t) {
-		if row := s.view.CopyOn(api.VolumeID(s.svc.Stack, d.Name), t.NodeId); row != nil {
-			return row.Id
-		}
-	}
-	if s.view.Origin(t.SlotId) == t.NodeId && IsNearAny(s.view, s.svc) {
-		return s.view.MovedRow(t.SlotId).Id
-	}
-	return ""
-}
-
-// explainKept sets the wait of a task that its volume keeps on a drained node, unless the volume is moving.
-func (s *service) explainKept(t *api.Task) {
-	n := s.node(t.NodeId)
-	if n == nil || !s.drained(n) || n.DrainStops || !state.Wanted(t) || s.view.MovedRow(t.SlotId).Busy() {
-		return
-	}
-	if id := s.keptBy(t); id != "" && state.Ready(t) { // otherwise its agent's message matters more
-		s.explainOnce(t, &api.Wait{ReasonPhrase: phrase.HeldByVolume(n.Name, id), Since: stamp(s.now)})
-	}
-}
-
-// IsNearAny reports whether `near` ties a service to another one of its stack, in either direction.
-func IsNearAny(v state.View, svc *api.Service) bool {
-	return svc.Spec.GetPlacement().GetNear() != "" || slices.ContainsFunc(v.Needing(svc.Id), func(o *api.Service) bool {
-		return spec.ServiceID(o.Stack, o.Spec.GetPlacement().GetNear()) == svc.Id
-	})
 }

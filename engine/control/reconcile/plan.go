@@ -1,13 +1,11 @@
 package reconcile
 
 import (
-	"slices"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/engine/api"
-	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
 	"orch/engine/volume/place"
@@ -33,7 +31,7 @@ type Plan struct {
 	AwaitsWriter bool
 	// Near has the anchors of the slots, by id, if the service is near another one.
 	Near map[string]Anchor
-	// Tasks has those of all slots but the quiet ones, which have one live task that stays.
+	// Tasks has the tasks of all slots but the quiet ones, which have one live task that stays.
 	Tasks []*api.Task
 	// Focus lets the next plan skip slots; it may be nil.
 	Focus *Focus
@@ -60,164 +58,81 @@ func Service(v state.View, svc *api.Service, followed state.Followed, now time.T
 	return s.plan()
 }
 
-func newService(v state.View, svc *api.Service, followed state.Followed, now time.Time) *service {
-	return &service{
-		Plan: &Plan{Changes: &api.Changes{}}, view: v, svc: svc, followed: followed, now: now,
-		slot: map[string]*api.Slot{}, tasks: map[string][]*api.Task{},
-		node: v.NodeFinder(), unfit: map[string]*api.Phrase{}, explains: map[string]bool{},
-	}
-}
-
 func (s *service) plan() *Plan {
-	svc, stack := s.svc, s.view.Stack(s.svc.Stack)
 	switch {
-	case svc.Removed:
-		if gone := s.stopAll(phrase.ServiceRemoved); gone && (s.mayComeBack() || len(s.view.ConsolesOf(svc.Id)) > 0) {
-			s.clear()
-		} else if gone {
-			s.forget()
+	case s.svc.Removed:
+		s.planRemoval()
+	case s.isStackStopped():
+		if allEnded := s.stopAll(phrase.StackStopped); allEnded {
+			s.deleteAllTasks()
 		}
-	case stack.GetStopped():
-		if s.stopAll(phrase.StackStopped) {
-			s.clear()
-		}
-	case svc.Spec.Mode == api.ModeJob:
-		s.reach()
-		s.job()
+	case s.isJob():
+		s.updateReachability()
+		s.planJob()
 	default:
-		s.reach()
-		s.slots()
+		s.updateReachability()
+		s.planSlots()
 		s.reload()
 	}
-	s.drain()
-	s.collect()
+	s.finishDrains()
+	s.pruneHistory()
 	return s.Plan
 }
 
 // service is the working set of one call of Service.
 type service struct {
 	*Plan
-	view      state.View
-	svc       *api.Service
-	followed  state.Followed
-	now       time.Time
+	view     state.View
+	svc      *api.Service
+	followed state.Followed
+	now      time.Time
+	node     func(id string) *api.Node
+
+	// What load.go has read.
 	quiet     quietSlots
-	slotIDs   []string // of all other slots
-	slot      map[string]*api.Slot
-	tasks     map[string][]*api.Task // by slot, oldest attempt first
-	node      func(id string) *api.Node
-	unfit     map[string]*api.Phrase // by node: which constraint it fails
-	hosts     map[string]bool        // see beside
-	ready     map[string]*api.Phrase // what the dependencies lack, see lacks
-	others    []*api.Task            // classify's buffer
-	rivals    []*api.Task            // see rival
-	run       *api.JobRun            // in progress, which this plan may have started
-	leaving   []leaving
-	spare     int         // serving tasks that may be stopped
-	stopsOn   string      // id of the first node on which a drain may stop a task
-	surge     int         // tasks that may be started beside others
-	monitored []string    // see onProbation
-	turn      *api.Phrase // see awaitsTurn
-	turnKnown bool
-	wished    bool            // a task should move
-	explained []*api.Task     // that have their node and a wait
-	explains  map[string]bool // those whose wait this plan decides
-	ledger    *place.Ledger   // see homeOf
-	homes     map[string]*place.Home
-	dataFacts dataFacts // see data
+	slotIDs   []string               // of the busy slots
+	slot      map[string]*api.Slot   // the busy slots, by id
+	tasks     map[string][]*api.Task // by slot id, oldest attempt first
+	waiting   []*api.Task            // the wanted tasks that have both a node and a wait
+	hasWishes bool                   // a live task was asked to move
+
+	// What the plan has decided so far.
+	spare      int         // how many more serving tasks may be stopped; negative if too few serve
+	surgeRoom  int         // how many more tasks may be started beside others
+	run        *api.JobRun // the job's run in progress, which this plan may have started
+	evictions  []eviction
+	stopsOn    string          // id of the first node on which a drain may stop a task
+	hasNewWait map[string]bool // ids of the tasks whose wait this plan decides
+
+	// Caches, each of which belongs to the method that its comment names.
+	unfit        map[string]*api.Phrase        // whyUnfit, by node id
+	hosts        map[string]bool               // hostsAnchor, by node id
+	unmet        map[dependencyKey]*api.Phrase // whyUnmet
+	othersBuffer []*api.Task                   // classify
+	rivals       []*api.Task                   // rival
+	monitored    []string                      // isMonitored
+	turn         *api.Phrase                   // awaitsTurn
+	turnKnown    bool                          // awaitsTurn
+	ledger       *place.Ledger                 // homeOf
+	homes        map[string]*place.Home        // homeOf, by slot id
+	dataFacts    dataFacts                     // data
 }
 
-// stopAll stops every task, after those of services that depend on this one, and reports whether
-// all have ended.
-func (s *service) stopAll(why *api.Phrase) bool {
-	if spec.AtMostOne(s.svc.Spec) {
-		s.reach() // its tasks aren't given up
-	}
-	for _, other := range s.view.Needing(s.svc.Id) {
-		if (other.Removed || s.view.Stack(s.svc.Stack).GetStopped()) && dependsOn(other, s.svc.Name) &&
-			other.Stack == s.svc.Stack && slices.ContainsFunc(s.view.TasksOf(other.Id), state.Live) {
-			return false
-		}
-	}
-	gone := true
-	for _, ts := range s.tasks {
-		for _, t := range ts {
-			if state.Live(t) {
-				gone = false
-				s.stop(t, why)
-				s.lose(t)
-			}
-		}
-	}
-	sortChanges(s.Changes)
-	return gone
-}
-
-func dependsOn(svc *api.Service, name string) bool {
-	return slices.ContainsFunc(svc.Spec.DependsOn, func(d *api.Dependency) bool { return d.Service == name })
-}
-
-// mayComeBack reports whether a removed service is restored if the release that removes it fails.
-func (s *service) mayComeBack() bool {
-	r := s.view.Underway(s.svc.Stack)
-	return state.Step(r, s.svc.Name).GetAction() == api.ActionRemove && !s.view.Stack(s.svc.Stack).GetRemoved()
-}
-
-// forget deletes the rows of a removed service.
-func (s *service) forget() {
-	s.clear()
-	s.Changes.DeleteServices = append(s.Changes.DeleteServices, s.svc.Id)
-}
-
-// clear deletes all tasks, so that their nodes clean up after them.
-func (s *service) clear() {
-	for _, id := range s.slotIDs {
-		for _, t := range s.tasks[id] {
-			s.Changes.DeleteTasks = append(s.Changes.DeleteTasks, t.Id)
-		}
+func newService(v state.View, svc *api.Service, followed state.Followed, now time.Time) *service {
+	return &service{
+		Plan: &Plan{Changes: &api.Changes{}}, view: v, svc: svc, followed: followed, now: now,
+		slot: map[string]*api.Slot{}, tasks: map[string][]*api.Task{},
+		node: v.NodeFinder(), unfit: map[string]*api.Phrase{}, hasNewWait: map[string]bool{},
 	}
 }
 
-// keptTasks is how many ended tasks of each slot are kept for `orch ps --all` and logs, or more if
-// a limit on attempts has to count them.
-const keptTasks = 5
+func (s *service) isJob() bool { return s.svc.Spec.Mode == api.ModeJob }
 
-func (s *service) kept() int {
-	return max(keptTasks, int(s.svc.Spec.Restart.GetMaxAttempts())+1, int(s.svc.Spec.Job.GetRetries())+1)
-}
+func (s *service) isGlobal() bool { return s.svc.Spec.Mode == api.ModeGlobal }
 
-// collect deletes the oldest ended tasks of each slot.
-func (s *service) collect() {
-	if s.svc.Removed || s.view.Stack(s.svc.Stack).GetStopped() {
-		return
-	}
-	kept := s.kept()
-	for _, id := range s.slotIDs {
-		if s.slot[id].Removed {
-			continue // vacate does it
-		}
-		ended := 0
-		for i := len(s.tasks[id]) - 1; i >= 0; i-- {
-			if t := s.tasks[id][i]; !state.Live(t) {
-				if ended++; ended > kept {
-					s.Changes.DeleteTasks = append(s.Changes.DeleteTasks, t.Id)
-				}
-			}
-		}
-	}
-}
+func (s *service) isStackStopped() bool { return s.view.Stack(s.svc.Stack).GetStopped() }
 
-// defaultReschedule is how long a node may be down before its tasks are replaced, unless their
-// service sets reschedule_after.
-const defaultReschedule = 2 * time.Second
-
-// rescheduleAfter returns how long t waits for its node. Tasks that are to stop anyway wait no
-// longer than by default.
-func (s *service) rescheduleAfter(t *api.Task) time.Duration {
-	if d := s.svc.Spec.GetRescheduleAfter(); d != nil && state.Wanted(t) && !s.svc.Removed {
-		return d.AsDuration()
-	}
-	return defaultReschedule
-}
+// isShuttingDown reports whether all tasks of the service have to stop.
+func (s *service) isShuttingDown() bool { return s.svc.Removed || s.isStackStopped() }
 
 func stamp(t time.Time) *timestamppb.Timestamp { return timestamppb.New(t) }

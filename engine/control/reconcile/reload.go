@@ -12,8 +12,8 @@ import (
 	"orch/internal/span"
 )
 
-// reloadWithin is how long a task may take to reload its files and be ready with them.
-const reloadWithin = time.Minute
+// reloadTimeout is how long a task may take to reload its files and be ready with them.
+const reloadTimeout = time.Minute
 
 // Reload is how far the tasks of a service have got with the revision that they should have. A new one reaches them in
 // batches, by the parallelism and the monitor of the service's update policy; a proven one all at once.
@@ -22,50 +22,49 @@ type Reload struct {
 	Failure string    // why the revision is bad, or can't be loaded; may be empty
 	Wake    time.Time // when that may change by itself; zero: never
 
-	to   *api.Revision
-	next []*api.Task // that reload now
+	target   *api.Revision
+	isProven bool          // the target is known to work
+	monitor  time.Duration // how long a task has to stay ready with a target that isn't proven
+	next     []*api.Task   // the tasks to ask now
 }
 
 // Reloading returns the progress of a service's reload. Tasks on nodes that are down are not waited for.
 func Reloading(v state.View, svc *api.Service, now time.Time) Reload {
-	to, proven := v.Revision(svc, svc.Version)
-	r := Reload{to: to}
-	if to == nil {
-		return r
+	target, isProven := v.Revision(svc, svc.Version)
+	if target == nil {
+		return Reload{}
 	}
-	var monitor time.Duration
-	if !proven {
-		monitor = svc.Spec.Update.GetMonitor().AsDuration()
-	}
+	r := Reload{target: target, isProven: isProven, monitor: svc.Spec.Update.GetMonitor().AsDuration()}
 	tasks := slices.SortedStableFunc(slices.Values(v.TasksOf(svc.Id)), func(a, b *api.Task) int {
 		return state.CompareSlots(a.SlotId, b.SlotId)
 	})
-	var behind []*api.Task
+	var queued []*api.Task // they wait for their batch
 	live := 0
 	for _, t := range tasks {
 		if t.Version != svc.Version || t.Desired == api.TaskDesired_TASK_DESIRED_STOP {
 			continue
 		}
 		if !state.Live(t) {
-			if !proven && t.Status.Revision == to.Id && !t.Status.StateSince.AsTime().Before(svc.UpdatedAt.AsTime()) {
-				r.Failure = cmp.Or(r.Failure, api.Failure(t, t.Id+" has ended with its new files"))
-			}
+			r.checkEnded(t, svc)
 			continue
 		}
 		live++
-		switch has := t.Revision.GetId() == to.Id; {
-		case v.Node(t.NodeId).GetStatus() == api.NodeDown:
-		case !has && (proven || !state.Ready(t)): // it has nothing to lose
+		if v.Node(t.NodeId).GetStatus() == api.NodeDown {
+			continue
+		}
+		switch {
+		case t.Revision.GetId() == target.Id:
+			r.checkProgress(t, now)
+		case isProven || !state.Ready(t): // it has nothing to lose
 			r.next = append(r.next, t)
-		case !has:
-			behind = append(behind, t)
-		case t.Revision.Since != nil && t.Status.GetStartedAt() != nil:
-			r.await(t, proven, monitor, now)
+		default:
+			queued = append(queued, t)
 		}
 	}
-	if r.Waits+r.Failure == "" && r.next == nil {
+	isBatchDone := r.Waits == "" && r.Failure == "" && len(r.next) == 0
+	if isBatchDone {
 		size, _ := spec.BatchSize(svc.Spec.Update.GetParallelism(), live) // it was validated
-		r.next = behind[:min(len(behind), max(size, 1))]
+		r.next = queued[:min(len(queued), max(size, 1))]
 	}
 	if r.Waits == "" && len(r.next) > 0 {
 		r.Waits = fmt.Sprintf("waiting until %s has reloaded its files", r.next[0].Id)
@@ -73,39 +72,74 @@ func Reloading(v state.View, svc *api.Service, now time.Time) Reload {
 	return r
 }
 
-// await records what a task that was asked to reload still lacks.
-func (r *Reload) await(t *api.Task, proven bool, monitor time.Duration, now time.Time) {
-	st, deadline := t.Status, t.Revision.Since.AsTime().Add(reloadWithin)
-	wait := func(until time.Time, what string) {
-		r.Waits = cmp.Or(r.Waits, "waiting until "+t.Id+" "+what)
-		r.Wake = span.Earlier(r.Wake, until)
+// checkEnded blames a new revision for a task that has ended with it since the service was last changed.
+func (r *Reload) checkEnded(t *api.Task, svc *api.Service) {
+	if r.isProven || t.Status.Revision != r.target.Id {
+		return
 	}
-	switch loaded, late := st.Revision == r.to.Id, !now.Before(deadline); {
-	case !loaded && late:
-		r.Failure = cmp.Or(r.Failure, fmt.Sprintf("%s cannot reload its files: %s",
-			t.Id, cmp.Or(st.ReloadError, "its node doesn't answer")))
-	case !loaded && st.ReloadError != "":
-		wait(deadline, "has reloaded its files: "+st.ReloadError)
-	case !loaded:
-		wait(deadline, "has reloaded its files")
-	case proven:
-	case !state.Ready(t) && late:
-		r.Failure = cmp.Or(r.Failure, fmt.Sprintf("%s is unhealthy with its new files: %s", t.Id, st.Message))
-	case !state.Ready(t):
-		wait(deadline, "is ready with its new files: "+st.Message)
-	default:
-		since := slices.MaxFunc([]time.Time{st.RevisionSince.AsTime(), st.ReadySince.AsTime()}, time.Time.Compare)
-		if until := since.Add(monitor); now.Before(until) {
-			wait(until, fmt.Sprintf("has been ready for %s with its new files", span.Format(monitor)))
+	if !t.Status.StateSince.AsTime().Before(svc.UpdatedAt.AsTime()) {
+		r.fail(api.Failure(t, t.Id+" has ended with its new files"))
+	}
+}
+
+// checkProgress records what a task that should have the target still lacks. It has to load the files, and unless they
+// are proven, be ready with them and stay so.
+func (r *Reload) checkProgress(t *api.Task, now time.Time) {
+	status := t.Status
+	if t.Revision.Since == nil || status.GetStartedAt() == nil {
+		return // it gets the files when it starts, and needn't reload
+	}
+	deadline := t.Revision.Since.AsTime().Add(reloadTimeout)
+	isOverdue := !now.Before(deadline)
+	if status.Revision != r.target.Id {
+		switch {
+		case isOverdue:
+			why := cmp.Or(status.ReloadError, "its node doesn't answer")
+			r.fail(fmt.Sprintf("%s cannot reload its files: %s", t.Id, why))
+		case status.ReloadError != "":
+			r.wait(t, "has reloaded its files: "+status.ReloadError, deadline)
+		default:
+			r.wait(t, "has reloaded its files", deadline)
 		}
+		return
 	}
+	if r.isProven {
+		return
+	}
+	if !state.Ready(t) {
+		if isOverdue {
+			r.fail(fmt.Sprintf("%s is unhealthy with its new files: %s", t.Id, status.Message))
+		} else {
+			r.wait(t, "is ready with its new files: "+status.Message, deadline)
+		}
+		return
+	}
+	since := span.Later(status.RevisionSince.AsTime(), status.ReadySince.AsTime())
+	if until := since.Add(r.monitor); now.Before(until) {
+		r.wait(t, fmt.Sprintf("has been ready for %s with its new files", span.Format(r.monitor)), until)
+	}
+}
+
+// fail records a failure, if it is the first.
+func (r *Reload) fail(why string) {
+	if r.Failure == "" {
+		r.Failure = why
+	}
+}
+
+// wait records what a task is waited for, if it is the first, and when to look at it again.
+func (r *Reload) wait(t *api.Task, what string, until time.Time) {
+	if r.Waits == "" {
+		r.Waits = "waiting until " + t.Id + " " + what
+	}
+	r.Wake = span.Earlier(r.Wake, until)
 }
 
 // reload asks the next tasks to reload their files.
 func (s *service) reload() {
 	r := Reloading(s.view, s.svc, s.now)
 	for _, t := range r.next {
-		to := &api.Revision{Id: r.to.Id, Digests: r.to.Digests, Since: stamp(s.now)}
+		to := &api.Revision{Id: r.target.Id, Digests: r.target.Digests, Since: stamp(s.now)}
 		s.change(&api.TaskChange{Id: t.Id, Revision: to})
 	}
 	if !r.Wake.IsZero() {

@@ -10,39 +10,54 @@ import (
 	"orch/engine/state"
 )
 
-// numbers returns the numbers of the slots that a replicated service is to have, in order. New
-// slots get the lowest free numbers. When there are too many, those without a serving task are
-// removed first, then those on the nodes (and before that, under the spread values) that have most
-// of the service, then the highest numbers. A service with data always keeps its lowest
-// numbers, as these have the data.
-func (s *service) numbers() []int {
-	var have []int
-	top := 0
-	taken := map[int]bool{}
+// wantedNumbers returns the numbers of the slots that a replicated service is to have, in order and except for the
+// quiet ones. New slots get the lowest free numbers.
+func (s *service) wantedNumbers() []int {
+	have, ofSurge := s.usedNumbers()
+	want := int(state.Replicas(s.svc)) - s.quiet.count
+	if s.quiet.growsFrom > 0 {
+		return s.appendNumbers(have, s.quiet.growsFrom, want)
+	}
+	if len(have) > want {
+		return s.scaleDown(have, want)
+	}
+	isGapless := len(have) == 0 || have[len(have)-1] == len(have)
+	if isGapless && len(ofSurge) == 0 {
+		return s.appendNumbers(have, len(have), want)
+	}
+	return fillGaps(have, ofSurge, want)
+}
+
+// usedNumbers returns the numbers of the busy regular slots in order, and the numbers that surges use.
+func (s *service) usedNumbers() (regular, ofSurge []int) {
 	for _, slot := range s.slot {
 		n, err := strconv.Atoi(slot.Key)
-		switch {
-		case err != nil || slot.Removed:
-		case slot.Group != "":
-			taken[n] = true // by a surge
-		case numbered(slot):
-			have = append(have, n)
-			top = max(top, n)
+		if err != nil {
+			continue // a twin, or a slot from when the service was global
+		}
+		if state.SlotRoleOf(slot).InSurge() {
+			ofSurge = append(ofSurge, n)
+		} else if isNumbered(slot) {
+			regular = append(regular, n)
 		}
 	}
-	want := int(state.Replicas(s.svc)) - s.quiet.all
-	switch {
-	case s.quiet.top > 0, top == len(have) && len(have) <= want && len(taken) == 0: // 1 to top
-		slices.Sort(have)
-		for i := range min(want-len(have), s.slotsAtOnce()+1) { // one more than this plan adds, so that another follows
-			have = append(have, max(top, s.quiet.top)+i+1)
-		}
-		return have
-	case len(have) > want:
-		slices.Sort(have)
-		return s.fewer(have, want)
+	slices.Sort(regular)
+	return regular, ofSurge
+}
+
+// appendNumbers adds the numbers after highest until there are want. It stops at one more than a plan may create, which
+// makes ensureSlots ask for another plan.
+func (s *service) appendNumbers(have []int, highest, want int) []int {
+	for i := range min(want-len(have), s.maxNewSlots()+1) {
+		have = append(have, highest+i+1)
 	}
-	for _, n := range have {
+	return have
+}
+
+// fillGaps adds the lowest free numbers until there are want.
+func fillGaps(have, ofSurge []int, want int) []int {
+	taken := map[int]bool{}
+	for _, n := range slices.Concat(have, ofSurge) {
 		taken[n] = true
 	}
 	for n := 1; len(have) < want; n++ {
@@ -54,59 +69,133 @@ func (s *service) numbers() []int {
 	return have
 }
 
-// site is a node with the numbers of the service's slots there.
-type site struct {
-	slots  []int
-	around []*int // number of the service's tasks under each of the node's spread values, then on the node
-}
-
-// fewer returns the want numbers that stay.
-func (s *service) fewer(have []int, want int) []int {
+// scaleDown returns the want numbers that stay. Expendable slots go first, and then those where the service has the
+// most tasks. Among equals, the highest number goes.
+func (s *service) scaleDown(have []int, want int) []int {
 	if want == 0 || s.hasData() {
-		return have[:want]
+		return have[:want] // data belongs to slots by their numbers, so the lowest ones stay
 	}
-	gone := map[int]bool{}
-	places, idle := s.places(have)
-	for len(have)-len(gone) > want && len(idle) > 0 {
-		gone[idle[len(idle)-1]] = true
-		idle = idle[:len(idle)-1]
-	}
+	surplus := len(have) - want
+	nodes, expendable := s.groupByNode(have)
+	slices.Reverse(expendable)
+	removed := expendable[:min(surplus, len(expendable))]
+	remaining := surplus - len(removed)
 	if len(s.svc.Spec.GetPlacement().GetSpread()) == 0 {
-		for _, n := range topDown(places)[:len(have)-len(gone)-want] {
-			gone[n] = true
-		}
+		removed = append(removed, removalsByNode(nodes, remaining)...)
+	} else {
+		removed = append(removed, removalsBySpread(nodes, remaining)...)
 	}
-	for len(have)-len(gone) > want {
-		p := slices.MaxFunc(places, func(a, b *site) int {
-			for i := range a.around {
-				if *a.around[i] != *b.around[i] {
-					return cmp.Compare(*a.around[i], *b.around[i])
-				}
-			}
-			return cmp.Compare(a.slots[len(a.slots)-1], b.slots[len(b.slots)-1])
-		})
-		gone[p.slots[len(p.slots)-1]] = true
-		p.slots = p.slots[:len(p.slots)-1]
-		for _, n := range p.around {
-			*n--
-		}
-		if len(p.slots) == 0 {
-			places = slices.DeleteFunc(places, func(q *site) bool { return q == p })
-		}
+	isRemoved := map[int]bool{}
+	for _, n := range removed {
+		isRemoved[n] = true
 	}
-	return slices.DeleteFunc(have, func(n int) bool { return gone[n] })
+	return slices.DeleteFunc(have, func(n int) bool { return isRemoved[n] })
 }
 
-// topDown returns the numbers of the slots in the order in which they go when only nodes count. That is faster than
-// looking for the fullest node each time.
-func topDown(places []*site) []int {
+// nodeSlots has the service's slots that serve on one node.
+type nodeSlots struct {
+	numbers []int // in ascending order
+	// domains has the node's domain for each key of `spread`, such as its zone and then its rack. The last one is the
+	// node itself.
+	domains []*domain
+}
+
+// domain counts the service's slots in a zone, a rack or the like. All nodes in it share one value.
+type domain struct{ slots int }
+
+func (n *nodeSlots) highest() int { return n.numbers[len(n.numbers)-1] }
+
+func (n *nodeSlots) add(number int) {
+	n.numbers = append(n.numbers, number)
+	for _, d := range n.domains {
+		d.slots++
+	}
+}
+
+func (n *nodeSlots) removeHighest() {
+	n.numbers = n.numbers[:len(n.numbers)-1]
+	for _, d := range n.domains {
+		d.slots--
+	}
+}
+
+// groupByNode groups slots by the node on which they serve. The expendable ones are returned apart: they don't serve,
+// have to leave their node, or have no anchor of their own number.
+func (s *service) groupByNode(numbers []int) (nodes []*nodeSlots, expendable []int) {
+	byID := map[string]*nodeSlots{}
+	domains := map[string]*domain{}
+	for _, number := range numbers {
+		key := strconv.Itoa(number)
+		node := s.servingNode(key)
+		if node == nil || s.isUnpaired(key) {
+			expendable = append(expendable, number)
+			continue
+		}
+		if byID[node.Id] == nil {
+			byID[node.Id] = &nodeSlots{domains: s.domainsOf(node, domains)}
+			nodes = append(nodes, byID[node.Id])
+		}
+		byID[node.Id].add(number)
+	}
+	return nodes, expendable
+}
+
+// servingNode returns the node of a slot's newest task that serves and may stay there, or nil.
+func (s *service) servingNode(key string) (node *api.Node) {
+	for _, t := range s.tasks[state.SlotID(s.svc.Id, key)] {
+		if s.isServing(t) && s.whyMisplaced(t) == nil {
+			node = s.node(t.NodeId)
+		}
+	}
+	return node
+}
+
+// domainsOf returns the domains of a node, widest first. It adds new ones to byPath, under keys such as "/west/rack2".
+func (s *service) domainsOf(node *api.Node, byPath map[string]*domain) (domains []*domain) {
+	path := ""
+	for _, key := range slices.Concat(s.svc.Spec.GetPlacement().GetSpread(), []string{"node.id"}) {
+		path += "/" + spec.NodeValue(node, key)
+		if byPath[path] == nil {
+			byPath[path] = &domain{}
+		}
+		domains = append(domains, byPath[path])
+	}
+	return domains
+}
+
+// removalsBySpread returns the numbers of count slots, taking each from the node that is then the most crowded.
+func removalsBySpread(nodes []*nodeSlots, count int) (removed []int) {
+	for range count {
+		fullest := slices.MaxFunc(nodes, compareCrowding)
+		removed = append(removed, fullest.highest())
+		fullest.removeHighest()
+		if len(fullest.numbers) == 0 {
+			nodes = slices.DeleteFunc(nodes, func(n *nodeSlots) bool { return n == fullest })
+		}
+	}
+	return removed
+}
+
+// compareCrowding orders nodes by the slots in their domains, widest first, and then by their highest numbers.
+func compareCrowding(a, b *nodeSlots) int {
+	for i := range a.domains {
+		if order := cmp.Compare(a.domains[i].slots, b.domains[i].slots); order != 0 {
+			return order
+		}
+	}
+	return cmp.Compare(a.highest(), b.highest())
+}
+
+// removalsByNode is like removalsBySpread for a service without `spread`. It is faster, as it needn't look for the
+// fullest node each time: every node's third slot goes before any node's second one.
+func removalsByNode(nodes []*nodeSlots, count int) []int {
 	var layers [][]int // the first slot of each node, the second, and so on
-	for _, p := range places {
-		for i, n := range p.slots {
+	for _, node := range nodes {
+		for i, number := range node.numbers {
 			if i == len(layers) {
 				layers = append(layers, nil)
 			}
-			layers[i] = append(layers[i], n)
+			layers[i] = append(layers[i], number)
 		}
 	}
 	for _, layer := range layers {
@@ -114,52 +203,5 @@ func topDown(places []*site) []int {
 	}
 	all := slices.Concat(layers...)
 	slices.Reverse(all)
-	return all
-}
-
-// places groups slots by the node where they serve; idle ones don't serve, have to leave their node, or share it only
-// because the service that theirs is near has no slot of that number.
-func (s *service) places(have []int) (places []*site, idle []int) {
-	at := map[string]*site{}
-	counts := map[string]*int{}
-	for _, number := range have {
-		var node *api.Node
-		for _, t := range s.tasks[state.SlotID(s.svc.Id, strconv.Itoa(number))] {
-			if s.serving(t) && s.misplaced(t) == nil {
-				node = s.node(t.NodeId)
-			}
-		}
-		if node == nil || s.unpaired(strconv.Itoa(number)) {
-			idle = append(idle, number)
-			continue
-		}
-		p := at[node.Id]
-		if p == nil {
-			p = &site{}
-			path := ""
-			for _, key := range append(slices.Clone(s.svc.Spec.GetPlacement().GetSpread()), "node.id") {
-				path += "/" + spec.NodeValue(node, key)
-				if counts[path] == nil {
-					counts[path] = new(int)
-				}
-				p.around = append(p.around, counts[path])
-			}
-			at[node.Id] = p
-			places = append(places, p)
-		}
-		p.slots = append(p.slots, number)
-		for _, n := range p.around {
-			*n++
-		}
-	}
-	return places, idle
-}
-
-// hasData reports whether the service's slots have data of their own: on their nodes, or in volumes that are named
-// after them.
-func (s *service) hasData() bool {
-	return len(s.view.DataOf(s.svc.Id, s.svc.Version)) > 0 ||
-		slices.ContainsFunc(s.svc.Spec.GetTask().GetMounts(), func(m *api.Mount) bool {
-			return m.Type == api.MountVolume && api.PerTask(m.Source)
-		})
+	return all[:count]
 }

@@ -13,7 +13,8 @@ import (
 // services to bring through first, or stopped before; nil if it may start.
 func (s *service) awaitsTurn() *api.Phrase {
 	if !s.turnKnown {
-		s.turn, s.turnKnown = AwaitsTurn(s.view, s.svc), true
+		s.turn = AwaitsTurn(s.view, s.svc)
+		s.turnKnown = true
 	}
 	return s.turn
 }
@@ -24,14 +25,17 @@ func AwaitsTurn(v state.View, svc *api.Service) *api.Phrase {
 		return wait
 	}
 	r := v.Release(svc.Stack, svc.Release)
-	switch step := state.Step(r, svc.Name); {
-	case step == nil || step.Action != api.ActionCreate && step.Action != api.ActionRun:
+	step := state.Step(r, svc.Name)
+	isFirstStart := step.GetAction() == api.ActionCreate || step.GetAction() == api.ActionRun
+	if !isFirstStart {
 		return nil
+	}
+	switch {
 	case step.Skipped:
 		return phrase.TurnSkipped(r.Number, phrase.ReasonOf(step))
-	case step.State != "":
+	case step.State != "": // its turn has come
 		return nil
-	case r.Outcome != "":
+	case r.Outcome != "": // the release ended before its turn
 		return phrase.TurnMissed(r.Number, r.Outcome)
 	case len(step.After) > 0:
 		return phrase.AwaitsTurnAfter(r.Number, strings.Join(step.After, ", "))

@@ -8,9 +8,14 @@ import (
 	"orch/engine/state"
 )
 
-// The slot of a twin (see state.TwinOf) is read from the view, as it may be quiet.
+// A twin, such as "web.2+", runs a new version on the data of the regular slot "web.2". Once its rollout adopts it, it
+// stands in while the task of the regular slot is replaced, and then stops. The methods that take a twin also accept
+// nil and any other slot.
 
-// slotOfTwin returns the slot whose twin a slot is, or nil.
+// twinOf returns the twin of a regular slot, or nil. Twins are never quiet, so it is loaded if it has tasks.
+func (s *service) twinOf(slot string) *api.Slot { return s.slot[state.OtherKey(slot)] }
+
+// slotOfTwin returns the slot whose data a twin uses, or nil. It reads the view, as that slot may be quiet.
 func (s *service) slotOfTwin(twin *api.Slot) *api.Slot {
 	if id, isTwin := state.TwinOf(twin.GetId()); isTwin && s.svc.Spec.Mode == api.ModeReplicated {
 		return s.view.Slot(id)
@@ -18,41 +23,67 @@ func (s *service) slotOfTwin(twin *api.Slot) *api.Slot {
 	return nil
 }
 
-// isAdopted reports whether a slot, which may be nil, is a twin that is to hand over to its slot.
+// isAdopted reports whether a twin was adopted, and the service still wants the slot that it is to hand over to.
 func (s *service) isAdopted(twin *api.Slot) bool {
-	return state.Declared(s.slotOfTwin(twin)) && twin.Order == api.OrderStartFirst
+	return state.SlotRoleOf(twin) == state.SlotStandingIn && state.Declared(s.slotOfTwin(twin))
 }
 
-// standsIn reports whether a slot, which may be nil, is an adopted twin that keeps serving until its slot does. If
-// the slot has got another version since, as in a rollback, any of its tasks will do.
+// standsIn reports whether an adopted twin serves, and has to go on because its slot hasn't taken over yet.
 func (s *service) standsIn(twin *api.Slot) bool {
-	slot := s.slotOfTwin(twin)
-	relieves := func(t *api.Task) bool { return (belongs(t, slot) || slot.Version != twin.Version) && s.inRotation(t) }
-	return s.isAdopted(twin) && !s.isInTheWay(twin) && slices.ContainsFunc(s.view.TasksIn(twin.Id), s.serving) &&
-		!slices.ContainsFunc(s.view.TasksIn(slot.Id), relieves)
-}
-
-// isInTheWay reports whether a slot, which may be nil, is an unwanted twin that must stop using its data: an operation
-// or its slot's version needs that to itself.
-func (s *service) isInTheWay(twin *api.Slot) bool {
-	slot := s.slotOfTwin(twin)
-	if slot == nil || s.surging(twin) {
+	if !s.isAdopted(twin) || s.isInTheWay(twin) {
 		return false
 	}
-	next := s.view.Version(s.svc.Id, slot.Version).GetTask()
-	return s.svc.Spec.AtMostOne || slices.ContainsFunc(s.view.TasksIn(twin.Id), func(t *api.Task) bool {
-		isExclusive := t.Version != slot.Version && spec.Exclusive(next) != ""
-		return state.Live(t) && (isExclusive || s.view.Halting(t) != nil || s.view.Mismatch(t) != "")
+	return slices.ContainsFunc(s.view.TasksIn(twin.Id), s.isServing) && !s.isRelieved(twin)
+}
+
+// isDoneStandingIn reports whether a twin was adopted, and is about to stop.
+func (s *service) isDoneStandingIn(twin *api.Slot) bool {
+	return s.isAdopted(twin) && !s.standsIn(twin)
+}
+
+// isRelieved reports whether the slot of an adopted twin has taken over from it.
+func (s *service) isRelieved(twin *api.Slot) bool {
+	slot := s.slotOfTwin(twin)
+	// If the slot has got another version since the adoption, as in a rollback, any of its tasks will do.
+	anyWillDo := slot.Version != twin.Version
+	return slices.ContainsFunc(s.view.TasksIn(slot.Id), func(t *api.Task) bool {
+		return (anyWillDo || matchesSlot(t, slot)) && s.inRotation(t)
 	})
+}
+
+// isInTheWay reports whether a twin whose surge is over must stop using its slot's data at once.
+func (s *service) isInTheWay(twin *api.Slot) bool {
+	slot := s.slotOfTwin(twin)
+	if slot == nil || s.isInActiveSurge(twin) {
+		return false
+	}
+	if s.svc.Spec.AtMostOne {
+		return true
+	}
+	next := s.view.Version(s.svc.Id, slot.Version).GetTask()
+	for _, t := range s.view.TasksIn(twin.Id) {
+		if !state.Live(t) {
+			continue
+		}
+		if t.Version != slot.Version && spec.Exclusive(next) != "" {
+			return true // the slot has got a version that doesn't share its data
+		}
+		if s.view.Halting(t) != nil || s.view.Mismatch(t) != "" {
+			return true // an operation needs the data to itself, or has replaced it
+		}
+	}
+	return false
 }
 
 // rivalTwin returns a task in the twin of t's slot that has to end before t starts, or nil.
 func (s *service) rivalTwin(t *api.Task) *api.Task {
-	if twin := s.slot[state.OtherKey(t.SlotId)]; s.isInTheWay(twin) {
-		for _, o := range s.tasks[twin.Id] {
-			if state.Live(o) && o.NodeId != "" {
-				return o
-			}
+	twin := s.twinOf(t.SlotId)
+	if !s.isInTheWay(twin) {
+		return nil
+	}
+	for _, other := range s.tasks[twin.Id] {
+		if state.Live(other) && other.NodeId != "" {
+			return other
 		}
 	}
 	return nil

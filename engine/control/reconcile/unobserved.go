@@ -22,26 +22,34 @@ func (s *service) unknownSince(t *api.Task) (since time.Time, ok bool) {
 	}
 	switch {
 	case !s.isUnobserved(t) || !state.Live(t):
-		return since, false
+		return time.Time{}, false
 	case hasStarted(t):
 		return t.Status.UnobservedSince.AsTime(), true
 	case state.Wanted(t):
-		return since, false // see stuck
+		return time.Time{}, false // it is known not to run, and whyStuck decides when it leaves
 	}
-	return t.StopSince.AsTime(), true // its agent reports the end unless it has tried to start the task
+	// The task was told to stop before it started. Its agent reports the end at once, unless it has tried to start it.
+	return t.StopSince.AsTime(), true
 }
 
 // isReported reports whether a task's status is from its node's current agent. Otherwise it may be from before a
 // restart of the host.
 func (s *service) isReported(t *api.Task) bool {
-	is := s.followed.HasReported(t)
-	s.Follows = s.Follows || !is && s.node(t.NodeId).GetStatus() == api.NodeUp
-	return is
+	if s.followed.HasReported(t) {
+		return true
+	}
+	if s.node(t.NodeId).GetStatus() == api.NodeUp {
+		s.Follows = true // plan again when the report arrives
+	}
+	return false
 }
 
 // isReturning reports whether the node of an unreachable task is back, but has yet to say whether the task still runs.
 func (s *service) isReturning(t *api.Task) bool {
-	return t.Unreachable && state.Live(t) && s.node(t.NodeId) != nil && !s.isReported(t)
+	if !t.Unreachable || !state.Live(t) {
+		return false
+	}
+	return s.node(t.NodeId) != nil && !s.isReported(t)
 }
 
 // isUnobserved reports whether a task's node is up and can't observe it.
@@ -62,19 +70,22 @@ func (s *service) awaitRuntime(slot *api.Slot, t *api.Task) {
 	if !s.isUnobserved(t) || !state.Wanted(t) {
 		return
 	}
-	w, tied := &api.Wait{ReasonPhrase: s.whyUnknown(t), Since: t.Status.UnobservedSince}, s.tied(slot, t)
-	if row := s.heldBy(slot, t); row != nil {
-		w.ReasonPhrase = phrase.UnobservedWithData(s.node(t.NodeId).Name, row.Name(), t.Status.Message)
+	wait := &api.Wait{ReasonPhrase: s.whyUnknown(t), Since: t.Status.UnobservedSince}
+	if row := s.tyingVolume(slot, t); row != nil {
+		wait.ReasonPhrase = phrase.UnobservedWithData(s.node(t.NodeId).Name, row.Name(), t.Status.Message)
 	}
-	if tied || s.mayWork(t) {
-		s.explainOnce(t, w)
+	if s.isTied(slot, t) || s.mayHaveStarted(t) {
+		s.setWaitOnce(t, wait)
 	}
 }
 
-// mayWork reports whether an unobserved task has to be treated as started. That includes the irreplaceable task of a
-// job once it is prepared, as the call that hangs may have started it.
-func (s *service) mayWork(t *api.Task) bool {
-	return hasStarted(t) || s.svc.Spec.Mode == api.ModeJob && t.Status.PreparedAt != nil && s.isIrreplaceable(t)
+// mayHaveStarted reports whether an unobserved task has to be treated as started. That includes the irreplaceable task
+// of a planJob once it is prepared, as the call that hangs may have started it.
+func (s *service) mayHaveStarted(t *api.Task) bool {
+	if hasStarted(t) {
+		return true
+	}
+	return s.isJob() && t.Status.PreparedAt != nil && s.isIrreplaceable(t)
 }
 
 // leaveRuntime stops a job's task that hasn't started in time because its node's runtime is unusable. The next attempt
@@ -83,10 +94,17 @@ func (s *service) leaveRuntime(slot *api.Slot, t *api.Task) {
 	if !s.isUnobserved(t) && t.Status.GetHostFaultSince() == nil {
 		return
 	}
+	if s.isUnobserved(t) && s.mayHaveStarted(t) {
+		s.awaitRuntime(slot, t) // another attempt might do the work twice
+		return
+	}
 	runtime := s.view.Version(s.svc.Id, t.Version).GetTask().GetRuntime()
-	if s.isUnobserved(t) && s.mayWork(t) || spec.RuntimeError(s.node(t.NodeId), runtime) == "" || s.tied(slot, t) {
+	isRuntimeUsable := spec.RuntimeError(s.node(t.NodeId), runtime) == ""
+	if isRuntimeUsable || s.isTied(slot, t) {
 		s.awaitRuntime(slot, t)
-	} else if why := s.stuck(t); why != nil {
+		return
+	}
+	if why := s.whyStuck(t); why != nil {
 		s.stop(t, why)
 	}
 }

@@ -9,8 +9,8 @@ import (
 	"orch/engine/volume/volumesnapshot"
 )
 
-// The part of tasks in the snapshots of rollouts: none of the new version starts before them, and none writes while the
-// data goes back.
+// A rollout may take snapshots of volumes, to which a rollback can take the data back ("rewind"). No task of the new
+// version starts before the snapshots exist, and no task writes while the data goes back.
 
 // awaitsVolumeSnapshot returns why a task may not start yet because of a snapshot, or nil.
 func (s *service) awaitsVolumeSnapshot(t *api.Task) *api.Wait {
@@ -21,7 +21,7 @@ func (s *service) awaitsVolumeSnapshot(t *api.Task) *api.Wait {
 	if why == nil {
 		return nil
 	}
-	return &api.Wait{ReasonPhrase: why, Since: stamp(s.now)}
+	return s.newWait(why)
 }
 
 // dataFacts is what a plan has looked up about its stack's data.
@@ -31,14 +31,19 @@ type dataFacts struct {
 	goesBack  bool          // an operator's rollback with data is under way
 }
 
+// data returns the facts, which it looks up once for each plan.
 func (s *service) data() *dataFacts {
-	if d := &s.dataFacts; !d.known && s.view.HasVolumes(s.svc.Stack) {
-		r := s.view.Release(s.svc.Stack, s.svc.Release)
-		d.rewinding = volumesnapshot.Rewinding(s.view, s.svc.Stack)
-		d.goesBack = state.TakesDataBack(r) && r.Outcome == ""
+	facts := &s.dataFacts
+	if facts.known {
+		return facts
 	}
-	s.dataFacts.known = true
-	return &s.dataFacts
+	facts.known = true
+	if s.view.HasVolumes(s.svc.Stack) {
+		r := s.view.Release(s.svc.Stack, s.svc.Release)
+		facts.rewinding = volumesnapshot.Rewinding(s.view, s.svc.Stack)
+		facts.goesBack = state.TakesDataBack(r) && r.Outcome == ""
+	}
+	return facts
 }
 
 func (s *service) takesDataBack() bool { return s.data().goesBack }
@@ -59,9 +64,12 @@ func (s *service) awaitsOutgoing() *api.Phrase {
 func (s *service) rewinds(slot *api.Slot) bool {
 	return slices.ContainsFunc(s.data().rewinding, func(snap *api.Volume) bool {
 		writes := func(t *api.Task) bool { return state.Live(t) && s.view.Writes(t, snap) }
-		return slices.ContainsFunc(s.tasks[slot.Id], writes) ||
-			slices.Contains(s.view.CopyOn(snap.Id, snap.NodeId).Slots, slot.Id) &&
-				s.view.MayWrite(s.svc, slot.Version, snap)
+		if slices.ContainsFunc(s.tasks[slot.Id], writes) {
+			return true
+		}
+		// No task writes now, but the slot's next one might.
+		usesVolume := slices.Contains(s.view.CopyOn(snap.Id, snap.NodeId).Slots, slot.Id)
+		return usesVolume && s.view.MayWrite(s.svc, slot.Version, snap)
 	})
 }
 
@@ -72,7 +80,7 @@ func (s *service) yieldToData(slot *api.Slot) (done bool) {
 		s.stopTasks(slot.Id, phrase.DataGoesBack, state.Live)
 		return true
 	}
-	// Apply has stopped them, unless a plan from before the release has created one since.
+	// A rollback with data stops the outgoing tasks in Apply. But a plan from before it may have created one since.
 	isLate := func(t *api.Task) bool { return state.Wanted(t) && s.view.IsOutgoing(t) }
 	if s.takesDataBack() && slices.ContainsFunc(s.tasks[slot.Id], isLate) {
 		s.stopTasks(slot.Id, phrase.DataGoesBack, isLate)

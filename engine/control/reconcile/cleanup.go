@@ -1,0 +1,96 @@
+package reconcile
+
+import (
+	"cmp"
+	"slices"
+
+	"orch/engine/api"
+	"orch/engine/spec"
+	"orch/engine/state"
+	"orch/engine/state/phrase"
+)
+
+// planRemoval stops the tasks of a removed service, and deletes its rows once they have ended.
+func (s *service) planRemoval() {
+	if allEnded := s.stopAll(phrase.ServiceRemoved); !allEnded {
+		return
+	}
+	s.deleteAllTasks()
+	if !s.mayComeBack() && len(s.view.ConsolesOf(s.svc.Id)) == 0 {
+		s.Changes.DeleteServices = append(s.Changes.DeleteServices, s.svc.Id)
+	}
+}
+
+// mayComeBack reports whether a removed service is restored if the release that removes it fails.
+func (s *service) mayComeBack() bool {
+	r := s.view.Underway(s.svc.Stack)
+	return state.Step(r, s.svc.Name).GetAction() == api.ActionRemove && !s.view.Stack(s.svc.Stack).GetRemoved()
+}
+
+// stopAll stops every task, once the services that depend on this one have stopped theirs.
+func (s *service) stopAll(why *api.Phrase) (allEnded bool) {
+	if spec.AtMostOne(s.svc.Spec) {
+		s.updateReachability() // its tasks aren't given up when their node is down, so they are marked instead
+	}
+	if slices.ContainsFunc(s.view.Needing(s.svc.Id), s.isStoppingDependent) {
+		return false
+	}
+	allEnded = true
+	for _, t := range s.Tasks {
+		if state.Live(t) {
+			allEnded = false
+			s.stop(t, why)
+			s.giveUpIfLost(t)
+		}
+	}
+	slices.SortStableFunc(s.Changes.Change, func(a, b *api.TaskChange) int { return cmp.Compare(a.Id, b.Id) })
+	return allEnded
+}
+
+// isStoppingDependent reports whether another service of the stack depends on this one, is shutting down too, and still
+// has tasks.
+func (s *service) isStoppingDependent(other *api.Service) bool {
+	if other.Stack != s.svc.Stack || !dependsOn(other, s.svc.Name) {
+		return false
+	}
+	isStopping := other.Removed || s.isStackStopped()
+	return isStopping && slices.ContainsFunc(s.view.TasksOf(other.Id), state.Live)
+}
+
+// deleteAllTasks deletes the rows of all tasks, so that their nodes clean up after them.
+func (s *service) deleteAllTasks() {
+	for _, t := range s.Tasks {
+		s.Changes.DeleteTasks = append(s.Changes.DeleteTasks, t.Id)
+	}
+}
+
+// minHistory is how many ended tasks of each slot are kept for `orch ps --all` and logs.
+const minHistory = 5
+
+// historyLimit returns how many ended tasks each slot keeps. A limit on attempts needs enough of them to count.
+func (s *service) historyLimit() int {
+	return max(minHistory, int(s.svc.Spec.Restart.GetMaxAttempts())+1, int(s.svc.Spec.Job.GetRetries())+1)
+}
+
+// pruneHistory deletes the oldest ended tasks of each slot.
+func (s *service) pruneHistory() {
+	if s.isShuttingDown() {
+		return // all tasks are deleted together, once they have ended
+	}
+	limit := s.historyLimit()
+	for _, id := range s.slotIDs {
+		if state.SlotRoleOf(s.slot[id]).IsRemoved() {
+			continue // vacate deletes its tasks
+		}
+		ended := 0
+		for _, t := range slices.Backward(s.tasks[id]) {
+			if state.Live(t) {
+				continue
+			}
+			ended++
+			if ended > limit {
+				s.Changes.DeleteTasks = append(s.Changes.DeleteTasks, t.Id)
+			}
+		}
+	}
+}

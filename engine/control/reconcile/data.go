@@ -1,0 +1,94 @@
+package reconcile
+
+import (
+	"slices"
+
+	"orch/engine/api"
+	"orch/engine/state"
+	"orch/engine/state/phrase"
+	"orch/engine/volume/place"
+)
+
+// isTied reports whether a slot can run nowhere but on the node of its task t.
+func (s *service) isTied(slot *api.Slot, t *api.Task) bool {
+	return s.isGlobal() || s.tyingVolume(slot, t) != nil
+}
+
+// tyingVolume returns the row of the data that ties a slot to the node of its task t, or nil.
+func (s *service) tyingVolume(slot *api.Slot, t *api.Task) *api.Volume {
+	if home := s.homeOf(slot); home.IsFixed() && home.Node == t.NodeId {
+		return home.Row
+	}
+	return nil
+}
+
+// homeOf returns where the data of a slot's version is, or nil.
+func (s *service) homeOf(slot *api.Slot) *place.Home {
+	if s.isGlobal() || len(s.view.Version(s.svc.Id, slot.Version).GetTask().GetMounts()) == 0 {
+		return nil
+	}
+	if s.ledger == nil {
+		s.ledger = place.NewLedger(s.view)
+		s.homes = map[string]*place.Home{}
+	}
+	home, known := s.homes[slot.Id]
+	if !known {
+		home = s.ledger.Home(s.svc, &api.Task{SlotId: slot.Id, Version: slot.Version})
+		s.homes[slot.Id] = home
+	}
+	return home
+}
+
+// awaitsData reports whether the next task of a slot couldn't start even if there were room.
+func (s *service) awaitsData(slot *api.Slot) bool {
+	home := s.homeOf(slot)
+	return home != nil && home.Wait != nil
+}
+
+// awaitData sets the wait of a task whose agent doesn't start it because of a volume.
+func (s *service) awaitData(t *api.Task) {
+	if why := place.Blocked(s.view, s.svc, t); why != nil && state.Wanted(t) {
+		s.setWaitOnce(t, s.newWait(why))
+	}
+}
+
+// hasData reports whether the service's slots have data of their own: on their nodes, or in volumes that are named
+// after them.
+func (s *service) hasData() bool {
+	return len(s.view.DataOf(s.svc.Id, s.svc.Version)) > 0 ||
+		slices.ContainsFunc(s.svc.Spec.GetTask().GetMounts(), func(m *api.Mount) bool {
+			return m.Type == api.MountVolume && api.PerTask(m.Source)
+		})
+}
+
+// volumeOnNode returns the id of a volume that keeps a task on its node although that is drained, or "".
+func (s *service) volumeOnNode(t *api.Task) string {
+	if s.isGlobal() || !s.view.Cluster().GetVolumesRecorded() {
+		return ""
+	}
+	for _, d := range s.view.TaskData(t) {
+		if row := s.view.CopyOn(api.VolumeID(s.svc.Stack, d.Name), t.NodeId); row != nil {
+			return row.Id
+		}
+	}
+	// A task without data takes part in the move of a volume if `near` ties it to a user of that volume. It stays until
+	// the move is committed.
+	if s.view.Origin(t.SlotId) == t.NodeId && IsNearAny(s.view, s.svc) {
+		return s.view.MovedRow(t.SlotId).Id
+	}
+	return ""
+}
+
+// explainHeldByVolume sets the wait of a task that its volume keeps on a drained node, unless the volume is moving.
+func (s *service) explainHeldByVolume(t *api.Task) {
+	n := s.node(t.NodeId)
+	if n == nil || !s.isDrained(n) || n.DrainStops { // stopStranded handles a drain with --stop
+		return
+	}
+	if !state.Wanted(t) || s.view.MovedRow(t.SlotId).Busy() {
+		return
+	}
+	if id := s.volumeOnNode(t); id != "" && state.Ready(t) { // otherwise its agent's message matters more
+		s.setWaitOnce(t, s.newWait(phrase.HeldByVolume(n.Name, id)))
+	}
+}

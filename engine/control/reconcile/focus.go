@@ -1,0 +1,66 @@
+package reconcile
+
+import (
+	"iter"
+	"slices"
+	"strconv"
+
+	"orch/engine/api"
+	"orch/engine/state"
+)
+
+// Focus names the slots that the next plan of a service has to read. Its owner must call Touch for each slot whose row,
+// tasks or tasks' nodes change, or that a global service would have on a node that changes. It must drop the Focus when
+// Regroups says so.
+type Focus struct {
+	slots []string // ids, in any order and with duplicates
+
+	// The Focus only holds for these very rows. One without a service holds for none.
+	svc     *api.Service
+	rollout *api.Rollout
+
+	epoch uint64 // the newest Task.epoch in the slots that it leaves out
+	size  int    // how many slots the service has
+}
+
+// Touch adds a slot by its id. A nil Focus stays nil.
+func (f *Focus) Touch(slot string) {
+	if f == nil || f.svc == nil {
+		return
+	}
+	f.slots = append(f.slots, slot)
+	if len(f.slots) > max(16, f.size/4) {
+		*f = Focus{} // with so many, it is faster to read all slots in order
+	}
+}
+
+// holds reports whether the slots that a Focus leaves out are still quiet and in rotation. f may be nil.
+func (f *Focus) holds(svc *api.Service, r *api.Rollout, followed state.Followed) bool {
+	if f == nil {
+		return false
+	}
+	return f.svc == svc && f.rollout == r && f.epoch <= followed.Applied
+}
+
+// Regroups reports whether a change of a slot's row changes which slots a service has. Either row may be nil.
+func Regroups(before, after *api.Slot) bool { return isNumbered(before) != isNumbered(after) }
+
+// isNumbered reports whether a slot counts as one of a service's replicas.
+func isNumbered(slot *api.Slot) bool {
+	if !state.Declared(slot) {
+		return false
+	}
+	_, err := strconv.Atoi(slot.Key)
+	return err == nil && slot.Key[0] > '0'
+}
+
+// read returns the slots like View.SlotTasks.
+func (f *Focus) read(v state.View) iter.Seq2[*api.Slot, []*api.Task] {
+	return func(yield func(*api.Slot, []*api.Task) bool) {
+		for _, id := range slices.Compact(slices.Sorted(slices.Values(f.slots))) {
+			if slot := v.Slot(id); slot != nil && !yield(slot, v.TasksIn(id)) {
+				return
+			}
+		}
+	}
+}

@@ -1,0 +1,95 @@
+package reconcile
+
+import (
+	"slices"
+
+	"orch/engine/api"
+	"orch/engine/state"
+)
+
+// createTask creates the slot's next task, if it may have one.
+func (s *service) createTask(slot *api.Slot) {
+	if t := s.nextTask(slot); t != nil {
+		s.Changes.Create = append(s.Changes.Create, t)
+		s.placeOrWait(slot, t)
+	}
+}
+
+// createHeldTask creates the slot's next task on hold: it is prepared while its predecessor serves, and
+// starts once that has stopped.
+func (s *service) createHeldTask(slot *api.Slot) {
+	if t := s.nextTask(slot); t != nil {
+		t.Hold = true
+		s.Changes.Create = append(s.Changes.Create, t)
+		s.placeOrWait(slot, t)
+	}
+}
+
+// nextTask returns the task that the slot would get now, or nil if it may have none.
+func (s *service) nextTask(slot *api.Slot) *api.Task {
+	t := s.newTask(slot)
+	prev := state.Latest(s.tasks[slot.Id])
+	// Another version, run or rollout starts afresh, whatever happened to the previous task.
+	isRestart := prev != nil && matchesSlot(prev, slot) && prev.RolloutId == t.RolloutId
+	if !isRestart {
+		return t
+	}
+	if allowed := s.applyRestartPolicy(prev, t); !allowed {
+		return nil
+	}
+	return t
+}
+
+func (s *service) newTask(slot *api.Slot) *api.Task {
+	t := &api.Task{
+		Id: state.TaskID(slot.Id, slot.Attempts+1), ServiceId: s.svc.Id, SlotId: slot.Id, Attempt: slot.Attempts + 1,
+		Version: slot.Version, Desired: api.TaskDesired_TASK_DESIRED_RUN, RolloutId: slot.RolloutId,
+		Status: &api.TaskStatus{State: api.TaskState_TASK_STATE_PENDING, StateSince: stamp(s.now)},
+		Run:    slot.Run,
+	}
+	t.Status.TaskId = t.Id
+	if s.run != nil && s.view.Cluster().GetVersion() >= deadlineSet {
+		t.Deadline = s.run.Deadline
+	}
+	return t
+}
+
+// placeOrWait hands a task without a node to the scheduler, or sets the reason why it waits.
+func (s *service) placeOrWait(slot *api.Slot, t *api.Task) {
+	wait := s.waitFor(slot, t)
+	if rival := s.rival(t); rival != nil && !t.Hold { // a held task can be prepared while its rival runs
+		wait = s.awaitsEnd(rival)
+	}
+	if wait == nil {
+		s.Place = append(s.Place, t)
+		return
+	}
+	s.setWait(t, wait)
+}
+
+func last(ts []*api.Task) *api.Task {
+	if len(ts) == 0 {
+		return nil
+	}
+	return ts[len(ts)-1]
+}
+
+// matchesSlot reports whether a task is of its slot's version and run.
+func matchesSlot(t *api.Task, slot *api.Slot) bool {
+	return t.Version == slot.Version && t.Run == slot.Run
+}
+
+// placedTasks returns the tasks that have or had a node.
+func placedTasks(tasks []*api.Task) []*api.Task {
+	return slices.DeleteFunc(slices.Clone(tasks), func(t *api.Task) bool { return t.NodeId == "" })
+}
+
+// stopTasks stops some of a slot's tasks.
+func (s *service) stopTasks(slot string, why *api.Phrase, which func(*api.Task) bool) {
+	for _, t := range s.tasks[slot] {
+		if which(t) {
+			s.stop(t, why)
+			s.giveUpIfLost(t)
+		}
+	}
+}

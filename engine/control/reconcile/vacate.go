@@ -1,0 +1,90 @@
+package reconcile
+
+import (
+	"google.golang.org/protobuf/proto"
+
+	"orch/engine/api"
+	"orch/engine/state"
+	"orch/engine/state/phrase"
+)
+
+// vacate removes a slot that the service no longer wants, stops its tasks, and deletes them once all have ended. The
+// slot's row stays, so that ids of tasks are never reused while the service exists.
+func (s *service) vacate(slot *api.Slot) {
+	mustStop := s.mustVacateNow(slot)
+	allEnded := true
+	for _, t := range s.tasks[slot.Id] {
+		if !state.Live(t) {
+			continue
+		}
+		allEnded = false
+		switch {
+		case s.isLost(t):
+			s.giveUpIfLost(t)
+		case mustStop || s.holdsUpNewMode(t):
+			s.stopRegardless(t, phrase.SlotUnwanted)
+		default:
+			s.stopWithinBounds(t, phrase.SlotUnwanted)
+		}
+	}
+	if !state.SlotRoleOf(slot).IsRemoved() {
+		removed := proto.CloneOf(slot)
+		removed.Removed = true
+		removed.Group = ""
+		s.Changes.PutSlots = append(s.Changes.PutSlots, removed)
+	}
+	if !allEnded {
+		return
+	}
+	for _, t := range s.tasks[slot.Id] {
+		s.Changes.DeleteTasks = append(s.Changes.DeleteTasks, t.Id)
+	}
+	// The only row that is deleted is a global service's slot on a node that was removed.
+	if s.isGlobal() && s.view.NodeNamed(state.SlotNode(slot)) == nil {
+		s.Changes.DeleteSlots = append(s.Changes.DeleteSlots, slot.Id)
+	}
+}
+
+// mustVacateNow reports whether the tasks of an unwanted slot stop whatever min_available says.
+func (s *service) mustVacateNow(slot *api.Slot) bool {
+	if s.isJob() {
+		return true // its tasks serve nobody
+	}
+	if s.isGlobal() {
+		n := s.view.NodeNamed(state.SlotNode(slot))
+		return n == nil || !s.isEligible(n) // the node may not run the service any more
+	}
+	return s.isInTheWay(slot) || s.isAdopted(slot) // an adopted twin is only vacated once it no longer stands in
+}
+
+// holdsUpNewMode detects a deadlock after a service's mode has changed, such as from global to replicated. A new task
+// waits for the volume of the old task t, and t waits until enough tasks serve for min_available. That never happens if
+// all the tasks that don't serve are waiting for volumes.
+func (s *service) holdsUpNewMode(t *api.Task) bool {
+	if s.quiet.starting > 0 || !s.view.HasFormerMode(t) {
+		return false
+	}
+	isAwaited := false
+	for _, other := range s.Tasks {
+		if !state.Live(other) || s.isServing(other) {
+			continue
+		}
+		writer := s.awaitedWriter(other)
+		if !state.Live(writer) {
+			return false // this task can still make progress
+		}
+		if writer.Id == t.Id {
+			isAwaited = true
+		}
+	}
+	return isAwaited
+}
+
+// awaitedWriter returns the task whose volume t is waiting for, or nil.
+func (s *service) awaitedWriter(t *api.Task) *api.Task {
+	why := t.Wait.GetReasonPhrase()
+	if why.GetCode() != phrase.VolumeInUse("", "").Code {
+		return nil
+	}
+	return s.view.Task(why.Args[0])
+}
