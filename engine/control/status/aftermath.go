@@ -17,7 +17,7 @@ type Aftermath struct {
 	// Serving says what runs now: "release 2 is serving and healthy". It is empty if no release has succeeded, or if
 	// the engine is too old to tell.
 	Serving string
-	Healthy bool   // all services are
+	Healthy bool   // all services are healthy
 	Failure string // "release 3 was rolled back"
 	Reason  string // it may quote a task, so callers must escape it
 	Log     string // id of the task, or else the service, whose log to read; empty: unknown
@@ -33,43 +33,54 @@ func AftermathOf(s *api.StackStatus) *Aftermath {
 		Failure: fmt.Sprintf("release %d %s", s.Release, phrase.Outcome(s.Outcome)),
 		Reason:  rollout.Readable(s.Reason), Log: s.FailedLog,
 	}
-	if strings.Contains(a.Log, "#") { // the reason needn't name the task's log as well
+	if isTask := strings.Contains(a.Log, "#"); isTask { // the reason needn't name the task's log as well
 		a.Reason = strings.Replace(a.Reason, phrase.Text(phrase.MoreInLogs(a.Log, nil)), "", 1)
 	}
 	var unhealthy []string
-	serves := false
 	for _, svc := range s.Services {
 		if !IsHealthy(svc) {
 			unhealthy = append(unhealthy, svc.Name)
-		} else if svc.Mode != api.ModeJob && !slices.Contains(s.Ahead, svc.Name) {
-			serves = true
 		}
 	}
 	a.Healthy = len(unhealthy) == 0
-	if s.StableRelease == 0 {
-		return a
-	}
-	a.Serving = fmt.Sprintf("release %d is the last that succeeded", s.StableRelease)
-	if a.Healthy && serves {
-		a.Serving = fmt.Sprintf("release %d is serving and healthy", s.StableRelease)
-	}
-	var but []string
-	if len(s.Ahead) > 0 {
-		where := " on a newer version"
-		if slices.ContainsFunc(s.Services, func(svc *api.ServiceStatus) bool {
-			return svc.Rollout.GetPlain() && !svc.Rollout.Kept && slices.Contains(s.Ahead, svc.Name)
-		}) {
-			where = " rolled back to an earlier version"
-		}
-		but = append(but, namesAre(s.Ahead)+where)
-	}
-	if !a.Healthy {
-		but = append(but, namesAre(unhealthy)+" not healthy")
-	}
-	if len(but) > 0 {
-		a.Serving += ", but " + strings.Join(but, " and ")
+	if s.StableRelease != 0 {
+		a.Serving = describeStable(s, unhealthy)
 	}
 	return a
+}
+
+// describeStable says how far the last release that succeeded is what runs now.
+func describeStable(s *api.StackStatus, unhealthy []string) string {
+	servesStable := func(svc *api.ServiceStatus) bool {
+		return svc.Mode != api.ModeJob && !slices.Contains(s.Ahead, svc.Name)
+	}
+	text := fmt.Sprintf("release %d is the last that succeeded", s.StableRelease)
+	if len(unhealthy) == 0 && slices.ContainsFunc(s.Services, servesStable) {
+		text = fmt.Sprintf("release %d is serving and healthy", s.StableRelease)
+	}
+	var exceptions []string
+	if len(s.Ahead) > 0 {
+		exceptions = append(exceptions, describeAhead(s))
+	}
+	if len(unhealthy) > 0 {
+		exceptions = append(exceptions, namesAre(unhealthy)+" not healthy")
+	}
+	if len(exceptions) > 0 {
+		text += ", but " + strings.Join(exceptions, " and ")
+	}
+	return text
+}
+
+// describeAhead names the services that have their version from a release after the stable one.
+func describeAhead(s *api.StackStatus) string {
+	for _, svc := range s.Services {
+		// If that release was an operator's rollback, the version is an older one.
+		wentBack := svc.Rollout.GetPlain() && !svc.Rollout.Kept
+		if wentBack && slices.Contains(s.Ahead, svc.Name) {
+			return namesAre(s.Ahead) + " rolled back to an earlier version"
+		}
+	}
+	return namesAre(s.Ahead) + " on a newer version"
 }
 
 // Summary returns what serves and what failed, without the reason.
@@ -77,14 +88,21 @@ func (a *Aftermath) Summary() string { return strings.TrimPrefix(a.Serving+"; "+
 
 // IsHealthy reports whether a service has converged, or is ready again after a rollback.
 func IsHealthy(s *api.ServiceStatus) bool {
-	return s.Converged || s.State == api.OutcomeRolledBack && s.Ready >= s.Want
+	return s.Converged || (s.State == api.OutcomeRolledBack && s.Ready >= s.Want)
 }
 
 // OwnReason returns the reason of a service, or "" if the reason of the stack's release covers it.
 func OwnReason(stack *api.StackStatus, s *api.ServiceStatus) string {
-	if stack.Phase == api.PhaseRollback && s.State == api.OutcomeRolledBack && IsHealthy(s) ||
-		stack.Reason == s.Reason || stack.Reason == phrase.Text(phrase.StepFailed(s.Name, phrase.Quote(s.Reason))) ||
-		stack.Reason == phrase.Text(phrase.CannotGoBack(s.Name, phrase.Quote(s.Reason))) {
+	if stack.Phase == api.PhaseRollback && s.State == api.OutcomeRolledBack && IsHealthy(s) {
+		return "" // it has merely gone back with its release
+	}
+	quoted := phrase.Quote(s.Reason)
+	repetitions := []string{
+		s.Reason,
+		phrase.Text(phrase.StepFailed(s.Name, quoted)),
+		phrase.Text(phrase.CannotGoBack(s.Name, quoted)),
+	}
+	if slices.Contains(repetitions, stack.Reason) {
 		return ""
 	}
 	return rollout.Readable(s.Reason)
@@ -102,8 +120,10 @@ func namesAre(names []string) string {
 }
 
 func hasAftermath(s *api.StackStatus) bool {
-	return !s.Stopped && !s.Removed &&
-		(s.Outcome == api.OutcomeRolledBack || s.Outcome == api.OutcomeFailed || s.Outcome == api.OutcomePaused)
+	if s.Stopped || s.Removed {
+		return false
+	}
+	return s.Outcome == api.OutcomeRolledBack || s.Outcome == api.OutcomeFailed || s.Outcome == api.OutcomePaused
 }
 
 // addAftermath adds what AftermathOf needs to the status of a stack whose release r has failed.
@@ -119,7 +139,8 @@ func addAftermath(v state.View, r *api.Release, out *api.StackStatus) {
 			continue
 		}
 		// The number alone doesn't tell: a release also gives it to the services that it doesn't change.
-		if was := spec.Find(stable.Spec.GetServices(), svc.Name); was == nil || spec.Version(was.Task) != svc.Version {
+		stableSpec := spec.Find(stable.Spec.GetServices(), svc.Name)
+		if stableSpec == nil || spec.Version(stableSpec.Task) != svc.Version {
 			out.Ahead = append(out.Ahead, svc.Name)
 		}
 	}
@@ -132,31 +153,44 @@ func failedLog(v state.View, r *api.Release) string {
 	if svc == nil {
 		return ""
 	}
-	returnedTo := "" // a version whose failures don't explain the release's
-	if ro := v.Rollout(svc.RolloutId); ro.GetRelease() == r.Number {
-		if ro.Outcome == api.OutcomeRolledBack {
-			returnedTo = ro.FromVersion
+	ro := v.Rollout(svc.RolloutId)
+	if ro.GetRelease() != r.Number {
+		return logOfLastFailure(v, svc, r, "")
+	}
+	returnedTo := "" // failures of the version that a rollback has restored don't explain the release's
+	if ro.Outcome == api.OutcomeRolledBack {
+		returnedTo = ro.FromVersion
+	}
+	for _, op := range slices.Backward(ro.Journal) {
+		if len(op.Failed) > 0 {
+			return op.FailedTask
 		}
-		for _, op := range slices.Backward(ro.Journal) {
-			if len(op.Failed) > 0 {
-				return op.FailedTask
-			}
-			if job := v.Service(spec.ServiceID(r.Stack, op.Text)); op.Kind == api.OpRun && !op.Ok && job != nil {
-				svc = job
-				break
+		if op.Kind == api.OpRun && !op.Ok { // a job of the rollout has failed, such as a migration
+			if job := v.Service(spec.ServiceID(r.Stack, op.Text)); job != nil {
+				return logOfLastFailure(v, job, r, returnedTo)
 			}
 		}
 	}
-	log, newest := svc.Id, r.CreatedAt.AsTime()
+	return logOfLastFailure(v, svc, r, returnedTo)
+}
+
+// logOfLastFailure returns the id of a service's newest failed task since a release began. It returns the service's id
+// if there is no such task, and "" if the task never started and so has no log.
+func logOfLastFailure(v state.View, svc *api.Service, r *api.Release, exceptVersion string) string {
+	var newest *api.Task
+	since := r.CreatedAt.AsTime()
 	for _, t := range v.TasksOf(svc.Id) {
-		if t.Status.GetState() != api.TaskState_TASK_STATE_FAILED || t.CreatedAt.AsTime().Before(newest) ||
-			t.Version == returnedTo {
-			continue
-		}
-		log, newest = t.Id, t.CreatedAt.AsTime()
-		if t.Status.StartedAt == nil {
-			log = ""
+		hasFailed := t.Status.GetState() == api.TaskState_TASK_STATE_FAILED
+		if hasFailed && t.Version != exceptVersion && !t.CreatedAt.AsTime().Before(since) {
+			newest = t
+			since = t.CreatedAt.AsTime()
 		}
 	}
-	return log
+	switch {
+	case newest == nil:
+		return svc.Id
+	case newest.Status.StartedAt == nil:
+		return ""
+	}
+	return newest.Id
 }

@@ -11,9 +11,9 @@ import (
 // clientAddressSet is the command set since which agents know PortSpec.keep_client_address.
 const clientAddressSet = 12
 
-// hiddenClients returns a warning if tasks can't see the addresses of their clients although a port should keep them,
-// or "".
-func (s *summary) hiddenClients() string {
+// hiddenClientsWarning returns a warning if tasks can't see the addresses of their clients although a port should keep
+// them, or "".
+func (s *summary) hiddenClientsWarning() string {
 	if !slices.ContainsFunc(s.Ports, (*api.PortSpec).GetKeepClientAddress) {
 		return ""
 	}

@@ -9,7 +9,8 @@ import (
 	"orch/engine/state"
 )
 
-// conflicts returns ServiceStatus.conflicts. Only older engines allowed them.
+// conflicts returns the ports and routes that a service claims together with other running services, by the ids of
+// those. Only older engines allowed such conflicts.
 func conflicts(v state.View, svc *api.Service) (all map[string]string) {
 	isRunning := func(s *api.Service) bool { return !s.Removed && !v.Stack(s.Stack).GetStopped() }
 	for _, other := range v.Claimants(svc) {

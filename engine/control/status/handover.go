@@ -18,7 +18,8 @@ func HandOver(v state.View, svc *api.Service, r *api.RouteSpec, name string) str
 		if !spec.NameClashes(r, name, rival.Route) {
 			continue
 		}
-		other, text := rival.Service, ""
+		other := rival.Service
+		var text string
 		switch {
 		case rival.Serves && v.Idle(svc):
 			text = fmt.Sprintf("served by %s while %s has no tasks", other.Id, svc.Id)

@@ -31,35 +31,48 @@ func Job(v state.View, job *api.Service, now time.Time) *api.JobStatus {
 		return out
 	}
 	if job.Spec.Job.GetSchedule() != "" {
-		next, err := reconcile.NextRun(job, now)
-		if err == nil && out.Active != nil && next.Before(now) {
-			next, err = reconcile.NextRunAfter(job, now)
-		}
-		if err == nil && !next.IsZero() {
-			out.NextAt = timestamppb.New(next)
-		}
+		out.NextAt = nextRunAt(job, now)
 	}
 	if out.Active != nil {
-		out.Reason = cmp.Or(waits(v, job), lateText(out.Active))
-		return out
+		out.Reason = activeReason(v, job, out.Active)
+	} else {
+		out.Reason = idleReason(v, job, out.Last)
 	}
-	out.Reason = phrase.Text(reconcile.AwaitsTurn(v, job))
-	if out.Reason == "" && out.Last.GetOutcome() != api.OutcomeSucceeded {
-		out.Reason = phrase.Reason(out.Last)
-	}
-	out.Reason = cmp.Or(out.Reason, lateText(out.Last))
 	return out
 }
 
-// waits returns why a task of the job's run doesn't run yet, or waits for its node, or "".
-func waits(v state.View, job *api.Service) string {
+// nextRunAt returns when a scheduled job runs next, or nil.
+func nextRunAt(job *api.Service, now time.Time) *timestamppb.Timestamp {
+	next, err := reconcile.NextRun(job, now)
+	if err == nil && state.ActiveRun(job) != nil && next.Before(now) { // times that pass during a run are skipped
+		next, err = reconcile.NextRunAfter(job, now)
+	}
+	if err != nil || next.IsZero() {
+		return nil
+	}
+	return timestamppb.New(next)
+}
+
+// activeReason returns what a task of the run in progress waits for, or else that the run was late, or "".
+func activeReason(v state.View, job *api.Service, run *api.JobRun) string {
 	for _, t := range v.TasksOf(job.Id) {
-		if state.Wanted(t) && t.Status.GetState() < api.TaskState_TASK_STATE_STARTING ||
-			state.Live(t) && t.Unreachable && t.Wait != nil {
-			return Reason(t)
+		awaitsStart := state.Wanted(t) && t.Status.GetState() < api.TaskState_TASK_STATE_STARTING
+		if awaitsStart || (state.Live(t) && awaitsNode(t)) {
+			return cmp.Or(Reason(t), lateText(run))
 		}
 	}
-	return ""
+	return lateText(run)
+}
+
+// idleReason returns what keeps a job from running, or else what went wrong with its last run, or "". last may be nil.
+func idleReason(v state.View, job *api.Service, last *api.JobRun) string {
+	if why := reconcile.AwaitsTurn(v, job); why != nil {
+		return phrase.Text(why)
+	}
+	if why := phrase.Reason(last); why != "" && last.GetOutcome() != api.OutcomeSucceeded {
+		return why
+	}
+	return lateText(last)
 }
 
 func lateText(run *api.JobRun) string {

@@ -7,51 +7,56 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/state"
+	"orch/internal/span"
 )
 
-// portsOpenWithin is how long published ports may take to open once a service is ready, for example
+// portOpenTimeout is how long published ports may take to open once a service is ready, for example
 // until another process that uses one has ended.
-const portsOpenWithin = 5 * time.Second
+const portOpenTimeout = 5 * time.Second
 
-// monitor sets until when a converged service has to stay so before its release counts it as done:
-// the `monitor` of its update policy, from when the newest of its tasks was ready. Rollouts have
-// ops of their own for that. A service whose published ports are closed on all nodes has failed,
-// whatever the state of its tasks.
-func (s *summary) monitor(closed string, everywhere bool) {
+// monitor has the last word on a service whose tasks have converged. If one of its published ports stays closed on all
+// nodes, it has failed all the same. And if a release is waiting for it, monitor sets until when it has to stay
+// converged: for the `monitor` of its update policy, from when the last of its tasks became ready.
+func (s *summary) monitor(closed closedPorts) {
 	if !s.Converged || s.svc.Spec.Mode == api.ModeJob {
 		return
 	}
 	step := state.Step(s.view.Underway(s.svc.Stack), s.svc.Name)
-	judged := step.GetState() == api.StepBegun && step.Action != api.ActionRollout
-	if !judged && !everywhere {
+	isAwaited := step.GetState() == api.StepBegun && step.Action != api.ActionRollout // rollouts monitor themselves
+	if !isAwaited && !closed.everywhere {
 		return
 	}
-	var ready time.Time
-	for _, t := range s.view.TasksOf(s.svc.Id) {
-		if at := state.ReadySince(t, s.now); state.Ready(t) && at.After(ready) {
-			ready = at
-		}
-	}
-	if ready.IsZero() {
+	readySince := s.allReadySince()
+	if readySince.IsZero() {
 		return // it is stopped, or wants no task
 	}
-	opens := ready.Add(portsOpenWithin)
-	if changed := s.svc.UpdatedAt.AsTime(); changed.After(ready) { // a port may be new, without new tasks
-		opens = changed.Add(portsOpenWithin)
-	}
-	if everywhere && !opens.After(s.now) {
-		s.State, s.Converged, s.Failed, s.Reason, s.Warning = "failing", false, true, closed, ""
-		return
-	}
-	if !judged {
-		s.State, s.Converged, s.Reason, s.Warning = api.ServiceWaiting, false, closed, ""
-		return
-	}
-	until := ready.Add(s.svc.Spec.Update.GetMonitor().AsDuration())
-	if everywhere && opens.After(until) {
-		until = opens
+	until := readySince.Add(s.svc.Spec.Update.GetMonitor().AsDuration())
+	if closed.everywhere {
+		// A release can add a port without replacing any task.
+		portDeadline := span.Later(readySince, s.svc.UpdatedAt.AsTime()).Add(portOpenTimeout)
+		if !s.now.Before(portDeadline) {
+			s.setFailed(api.ServiceFailing, closed.text)
+			s.Warning = "" // it would repeat the reason
+			return
+		}
+		if !isAwaited {
+			s.setPending(api.ServiceWaiting, closed.text)
+			s.Warning = ""
+			return
+		}
+		until = span.Later(until, portDeadline)
 	}
 	if until.After(s.now) {
 		s.MonitoredUntil = timestamppb.New(until)
 	}
+}
+
+// allReadySince returns when the last of the service's ready tasks became ready, or zero if it has none.
+func (s *summary) allReadySince() (since time.Time) {
+	for _, t := range s.view.TasksOf(s.svc.Id) {
+		if state.Ready(t) {
+			since = span.Later(since, state.ReadySince(t, s.now))
+		}
+	}
+	return since
 }

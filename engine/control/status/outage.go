@@ -19,7 +19,7 @@ const (
 // that clients can call it with the response of an older engine.
 func Outage(stack *api.StackStatus, s *api.ServiceStatus, now time.Time) string {
 	switch {
-	case stack.Stopped || stack.Removed || s.State == "stopped":
+	case stack.Stopped || stack.Removed || s.State == api.ServiceStopped:
 		return ""
 	case s.Mode == api.ModeJob:
 		if s.Failed {
@@ -29,7 +29,9 @@ func Outage(stack *api.StackStatus, s *api.ServiceStatus, now time.Time) string 
 			return "its run can't proceed: " + s.Reason
 		}
 		return ""
-	case s.Converged || s.State == "stopping" && (s.Ready > 0 || stack.Outcome == ""):
+	case s.Converged:
+		return ""
+	case s.State == api.ServiceStopping && (s.Ready > 0 || stack.Outcome == ""):
 		return "" // the tasks that are stopping aren't wanted any more
 	case s.Autoscale != nil && s.State == api.ServiceScaling:
 		return "" // it wakes or grows, and no task is in trouble
@@ -37,11 +39,16 @@ func Outage(stack *api.StackStatus, s *api.ServiceStatus, now time.Time) string 
 		return "it has no ready task: " + s.Reason
 	case s.Failed:
 		return s.Reason
-	case s.Ready < s.Want && (s.State == api.ServiceDegraded || stack.Outcome != "" || isStalled(s, now)):
-		// A rollout in progress may take tasks down within its bounds, and has deadlines of its own.
+	case s.Ready < s.Want && !isShortageExpected(stack, s, now):
 		return fmt.Sprintf("only %d of its %d tasks are ready: %s", s.Ready, s.Want, s.Reason)
 	}
 	return ""
+}
+
+// isShortageExpected reports whether a release in progress explains why a service lacks some tasks. A rollout may take
+// tasks down within its bounds, and has deadlines of its own.
+func isShortageExpected(stack *api.StackStatus, s *api.ServiceStatus, now time.Time) bool {
+	return stack.Outcome == "" && s.State != api.ServiceDegraded && !isStalled(s, now)
 }
 
 // isStalled reports whether a release has waited long for a task that it adds. No deadline ends that wait.
@@ -52,8 +59,10 @@ func isStalled(s *api.ServiceStatus, now time.Time) bool {
 // HasRecovered reports whether a stack runs all that its failed release r declared, as it does when a missing image
 // arrives later. The release keeps its outcome, but nothing is wrong any more.
 func HasRecovered(stack *api.StackStatus, r *api.Release) bool {
+	if r.GetOutcome() != api.OutcomeFailed || r.Number != stack.Release {
+		return false
+	}
 	isLeftOut := func(s *api.ReleaseStep) bool { return s.State == "" || s.Skipped }
-	isAstray := func(s *api.ServiceStatus) bool { return !s.Converged || s.Failed }
-	return r.GetOutcome() == api.OutcomeFailed && r.Number == stack.Release &&
-		!slices.ContainsFunc(r.Steps, isLeftOut) && !slices.ContainsFunc(stack.Services, isAstray)
+	isUnhealthy := func(s *api.ServiceStatus) bool { return !s.Converged || s.Failed }
+	return !slices.ContainsFunc(r.Steps, isLeftOut) && !slices.ContainsFunc(stack.Services, isUnhealthy)
 }

@@ -17,8 +17,10 @@ func (s *summary) awaitAgents() {
 		need := state.RouteNeed(routes...)
 		s.outdated = s.tooOld("routes", need, isEdge)
 		serves := func(n *api.Node) bool { return isEdge(n) && state.AgentSet(n) >= need.Set }
-		if s.outdated != "" && s.Converged && s.Ready > 0 && !slices.ContainsFunc(s.view.Nodes(), serves) {
-			s.State, s.Converged, s.Reason, s.outdated = "waiting", false, s.outdated, ""
+		looksFine := s.Converged && s.Ready > 0
+		if s.outdated != "" && looksFine && !slices.ContainsFunc(s.view.Nodes(), serves) {
+			s.setPending(api.ServiceWaiting, s.outdated)
+			s.outdated = "" // the warning would repeat the reason
 			return
 		}
 	}
@@ -35,11 +37,11 @@ func isUp(n *api.Node) bool { return n.Status == api.NodeUp }
 // maxOutdated is how many nodes a warning names.
 const maxOutdated = 3
 
-// tooOld returns which of the nodes that count don't meet a need, or "".
-func (s *summary) tooOld(what string, need state.Need, counts func(*api.Node) bool) string {
+// tooOld returns a warning that names the relevant nodes whose agents don't meet a need, or "".
+func (s *summary) tooOld(what string, need state.Need, isRelevant func(*api.Node) bool) string {
 	var names []string
 	for _, n := range s.view.NodesBefore(need.Set) {
-		if counts(n) {
+		if isRelevant(n) {
 			names = append(names, n.Name)
 		}
 	}

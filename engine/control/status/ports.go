@@ -42,43 +42,60 @@ func publishedPorts(v state.View, ports []*api.PortSpec, routes []*api.RouteSpec
 
 // Route returns which ports of a route nodes can't listen on, or "".
 func Route(v state.View, r *api.RouteSpec) string {
-	text, _ := closedText(v, publishedPorts(v, nil, []*api.RouteSpec{r}))
+	return findClosed(v, publishedPorts(v, nil, []*api.RouteSpec{r})).text
+}
+
+// closedPorts describes the ports of a service that nodes can't listen on.
+type closedPorts struct {
+	text       string // which ports, where and why; empty if all are open
+	everywhere bool   // a port that isn't optional is closed on all nodes that could serve it
+}
+
+func findClosed(v state.View, ports []port) closedPorts {
+	if len(ports) == 0 {
+		return closedPorts{}
+	}
+	var texts []string
+	everywhere := false
+	nodes := v.NodesWithClosedPorts()
+	for _, p := range ports {
+		text := p.describeClosed(nodes)
+		if text == "" {
+			continue
+		}
+		texts = append(texts, text)
+		if !everywhere && !p.optional {
+			everywhere = !slices.ContainsFunc(v.Nodes(), p.isOpenOn)
+		}
+	}
+	return closedPorts{text: strings.Join(texts, "; "), everywhere: everywhere}
+}
+
+// describeClosed says on which of the nodes the port is closed, with the reason that the last of them gives; or "".
+func (p port) describeClosed(nodes []*api.Node) string {
+	var names []string
+	var last *api.ClosedPort
+	for _, n := range nodes {
+		if closed := p.closedOn(n); closed != nil && p.isExpectedOn(n) {
+			names = append(names, n.Name)
+			last = closed
+		}
+	}
+	if last == nil {
+		return ""
+	}
+	slices.Sort(names)
+	text := fmt.Sprintf("%s is closed on %s: %s", api.PortText(last), strings.Join(names, ", "), last.Why)
+	if p.optional {
+		text += ", so http:// requests aren't served there"
+	}
 	return text
 }
 
-// closedText returns which of the ports nodes can't listen on, or "". It reports whether one that isn't optional is
-// closed on all nodes that could serve it.
-func closedText(v state.View, ports []port) (text string, everywhere bool) {
-	if len(ports) == 0 {
-		return "", false
-	}
-	var all []string
-	nodes := v.NodesWithClosedPorts()
-	for _, p := range ports {
-		var where []string
-		var last *api.ClosedPort
-		for _, n := range nodes {
-			if c := p.closedOn(n); c != nil && p.isOpenedBy(n) {
-				where, last = append(where, n.Name), c
-			}
-		}
-		if last == nil {
-			continue
-		}
-		slices.Sort(where)
-		text := fmt.Sprintf("%s is closed on %s: %s", api.PortText(last), strings.Join(where, ", "), last.Why)
-		if p.optional {
-			text += ", so http:// requests aren't served there"
-		}
-		all = append(all, text)
-		listens := func(n *api.Node) bool { return p.isOpenedBy(n) && p.closedOn(n) == nil }
-		everywhere = everywhere || !p.optional && !slices.ContainsFunc(v.Nodes(), listens)
-	}
-	return strings.Join(all, "; "), everywhere
-}
+func (p port) isOpenOn(n *api.Node) bool { return p.isExpectedOn(n) && p.closedOn(n) == nil }
 
-// isOpenedBy reports whether a node is expected to listen on the port.
-func (p port) isOpenedBy(n *api.Node) bool {
+// isExpectedOn reports whether a node is expected to listen on the port.
+func (p port) isExpectedOn(n *api.Node) bool {
 	return n.Status != api.NodeDown && (!p.ofRoute || api.ServesRoutes(n.Labels))
 }
 
@@ -92,8 +109,8 @@ func (p port) closedOn(n *api.Node) *api.ClosedPort {
 	return nil
 }
 
-// portsReportedWithin is how long nodes have to report that they can't listen on a new port. They report no success.
-const portsReportedWithin = time.Second
+// portReportTimeout is how long nodes have to report that they can't listen on a new port. They report no success.
+const portReportTimeout = time.Second
 
 // AwaitPorts keeps a stack from counting as converged until nodes have had time to try the ports that its release
 // adds. A release that adds a route replaces no task, and would otherwise be over before any node knows of it.
@@ -110,9 +127,10 @@ func AwaitPorts(v state.View, st *api.StackStatus, now time.Time) {
 	isNew := func(p port) bool { return !slices.Contains(before, p) }
 	for _, s := range st.Services {
 		svc := v.Service(spec.ServiceID(st.Stack, s.Name))
-		until := svc.UpdatedAt.AsTime().Add(portsReportedWithin)
+		until := svc.UpdatedAt.AsTime().Add(portReportTimeout)
 		if now.Before(until) && slices.ContainsFunc(publishedPorts(v, svc.Spec.Ports, svc.Spec.Routes), isNew) {
-			st.Converged, s.MonitoredUntil = false, timestamppb.New(until)
+			st.Converged = false
+			s.MonitoredUntil = timestamppb.New(until)
 		}
 	}
 }

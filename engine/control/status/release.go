@@ -16,24 +16,34 @@ func Release(v state.View, stack string, number uint64, now time.Time) *api.Stac
 	if s == nil || number == 0 {
 		return s
 	}
-	r, newest := v.Release(stack, number), v.Release(stack, s.Release)
-	end := func(outcome, reason string) *api.StackStatus {
-		s.Release, s.Outcome, s.Reason = number, outcome, reason
-		s.StableRelease, s.Ahead, s.FailedLog = 0, nil, "" // they are about the newest release
-		s.Converged, s.Failed = outcome == api.OutcomeSucceeded, outcome != "" && outcome != api.OutcomeSucceeded
-		return s
-	}
+	r := v.Release(stack, number)
 	switch {
 	case s.Removed:
-		return end("removed", "the stack was removed")
+		return withOutcome(s, number, "removed", "the stack was removed")
 	case s.Stopped:
-		return end("stopped", "the stack was stopped")
+		return withOutcome(s, number, "stopped", "the stack was stopped")
 	case number == s.Release:
 		return s
 	case r == nil || r.Outcome == api.OutcomeSuperseded:
+		newest := v.Release(stack, s.Release)
 		by := fmt.Sprintf("release %d (%s, by %s) took its place",
 			newest.GetNumber(), phrase.Cause(newest), newest.GetBy())
-		return end("superseded", by)
+		return withOutcome(s, number, "superseded", by)
 	}
-	return end(r.Outcome, phrase.Reason(r))
+	return withOutcome(s, number, r.Outcome, phrase.Reason(r))
+}
+
+// withOutcome changes the status of a stack so that it reports the outcome of one release, and returns it.
+func withOutcome(s *api.StackStatus, number uint64, outcome, reason string) *api.StackStatus {
+	s.Release = number
+	s.Outcome = outcome
+	s.Reason = reason
+	s.Converged = outcome == api.OutcomeSucceeded
+	s.Failed = outcome != "" && outcome != api.OutcomeSucceeded
+
+	// These describe the aftermath of the newest release.
+	s.StableRelease = 0
+	s.Ahead = nil
+	s.FailedLog = ""
+	return s
 }

@@ -11,12 +11,15 @@ import (
 )
 
 // A slot keeps restarting if RestartNotice of its tasks have failed within restartWindow, each after it had served for
-// minService. Tasks that fail sooner leave the service without them, which is an outage.
+// minUptime. Tasks that fail sooner leave the service without them, which is an outage.
 const (
 	RestartNotice = 3
 	restartWindow = 10 * time.Minute
-	minService    = 5 * time.Second
+	minUptime     = 5 * time.Second
 )
+
+// recentRestart is how long after its last failure such a slot counts as an outage, if it is the only one.
+const recentRestart = 2 * time.Minute
 
 // CodeRestarting is the code of the problem of a service whose tasks serve, but keep failing.
 const CodeRestarting = "task_restarting"
@@ -26,22 +29,31 @@ func (s *summary) noteRestarts(slot *api.Slot, tasks []*api.Task) {
 	if len(tasks) <= RestartNotice || s.restarting != nil || s.svc.Spec.Mode == api.ModeJob {
 		return
 	}
-	n, last := 0, (*api.Task)(nil)
+	failures := 0
+	var last *api.Task
 	for _, t := range tasks {
-		st := t.Status
-		if end := st.GetStateSince().AsTime(); st.GetState() == api.TaskState_TASK_STATE_FAILED &&
-			t.Version == slot.Version && s.now.Sub(end) < restartWindow && st.ReadySince != nil &&
-			end.Sub(st.ReadySince.AsTime()) >= minService {
-			n, last = n+1, t
+		if t.Version == slot.Version && s.hasFailedAfterServing(t) {
+			failures++
+			last = t
 		}
 	}
-	if n >= RestartNotice {
-		// Without another replica, clients fail at each restart.
-		isOutage := s.Want == 1 && s.now.Sub(last.Status.StateSince.AsTime()) < restartWindow/5
-		s.restarting = &api.ServiceProblem{
-			Service: s.svc.Name, Code: CodeRestarting, Note: !isOutage, Advice: "read `orch logs " + slot.Id + "`",
-			Text: fmt.Sprintf("%s has failed at least %d times in %s, most recently with: %s",
-				rollout.Short(slot.Id), n, span.Format(restartWindow), api.Failure(phrase.Worded(last))),
-		}
+	if failures < RestartNotice {
+		return
 	}
+	// Without another replica, clients fail at each restart.
+	isOutage := s.Want == 1 && s.now.Sub(last.Status.StateSince.AsTime()) < recentRestart
+	s.restarting = &api.ServiceProblem{
+		Service: s.svc.Name, Code: CodeRestarting, Note: !isOutage, Advice: "read `orch logs " + slot.Id + "`",
+		Text: fmt.Sprintf("%s has failed at least %d times in %s, most recently with: %s",
+			rollout.Short(slot.Id), failures, span.Format(restartWindow), api.Failure(phrase.Worded(last))),
+	}
+}
+
+// hasFailedAfterServing reports whether a task has failed within restartWindow, after it was ready for minUptime.
+func (s *summary) hasFailedAfterServing(t *api.Task) bool {
+	if t.Status.GetState() != api.TaskState_TASK_STATE_FAILED || t.Status.ReadySince == nil {
+		return false
+	}
+	end := t.Status.StateSince.AsTime()
+	return s.now.Sub(end) < restartWindow && end.Sub(t.Status.ReadySince.AsTime()) >= minUptime
 }

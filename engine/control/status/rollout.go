@@ -20,7 +20,8 @@ func Rollout(v state.View, svc *api.Service, now time.Time) *api.RolloutStatus {
 	if r := v.Rollout(svc.RolloutId); r != nil {
 		out.Rollout = r
 		out.WaitsFor, out.Since, out.Until = rollout.Waits(v, r, now)
-		out.Signals, out.Traffic = signals(r), trafficSplit(v, r)
+		out.Signals = signals(r)
+		out.Traffic = trafficSplit(v, r)
 		out.FromSource = v.VersionSource(svc.Stack, svc.Name, r.FromVersion, r.Release)
 		out.ToSource = spec.ServiceSource(v.Release(svc.Stack, r.Release).GetSource(), svc.Name)
 	}
@@ -31,7 +32,7 @@ func Rollout(v state.View, svc *api.Service, now time.Time) *api.RolloutStatus {
 	slots := v.SlotsOf(svc.Id)
 	state.SortSlots(slots)
 	for _, slot := range slots {
-		if !slot.Removed {
+		if !state.SlotRoleOf(slot).IsRemoved() {
 			out.Slots = append(out.Slots, slotStatus(v, out.Rollout, slot, tasks[slot.Id]))
 		}
 	}
@@ -43,13 +44,10 @@ func slotStatus(v state.View, r *api.Rollout, slot *api.Slot, tasks []*api.Task)
 	s := &api.SlotStatus{Id: slot.Id, Group: slot.Group, Version: slot.Version}
 	var shown *api.Task
 	for _, t := range tasks {
-		better := shown == nil || t.Attempt > shown.Attempt
-		if shown != nil && isReady(t) != isReady(shown) {
-			better = isReady(t)
-		}
-		if better {
+		if shown == nil || isBetterToShow(t, shown) {
 			shown = t
 		}
+		// While the old task serves and is shown, the reason says what its successor waits for.
 		if t.Version == slot.Version && !state.Ready(t) && state.Live(t) {
 			s.Reason = Reason(t)
 		}
@@ -57,7 +55,9 @@ func slotStatus(v state.View, r *api.Rollout, slot *api.Slot, tasks []*api.Task)
 	if shown == nil {
 		return s
 	}
-	s.Task, s.Ready, s.Updated = shown.Id, isReady(shown), r != nil && shown.Version == r.ToVersion
+	s.Task = shown.Id
+	s.Ready = isReady(shown)
+	s.Updated = r != nil && shown.Version == r.ToVersion
 	s.State = strings.ToLower(strings.TrimPrefix(shown.Status.GetState().String(), "TASK_STATE_"))
 	if n := v.Node(shown.NodeId); n != nil {
 		s.Node = n.Name
@@ -66,26 +66,36 @@ func slotStatus(v state.View, r *api.Rollout, slot *api.Slot, tasks []*api.Task)
 	return s
 }
 
+func isBetterToShow(t, other *api.Task) bool {
+	if isReady(t) != isReady(other) {
+		return isReady(t)
+	}
+	return t.Attempt > other.Attempt
+}
+
 // signals returns the signals that an operator can send to a rollout now.
 func signals(r *api.Rollout) []*api.Signal {
 	var all []*api.Signal
-	can := func(name, text string) { all = append(all, &api.Signal{Name: name, Text: text}) }
-	if n := len(r.Journal); r.Outcome == "" && n > 0 && r.Journal[n-1].EndedAt == nil &&
-		r.Journal[n-1].Kind == api.OpWaitSignal {
-		can(r.Journal[n-1].Text, "let the strategy continue")
+	offer := func(name, text string) { all = append(all, &api.Signal{Name: name, Text: text}) }
+	isUnderway := r.Outcome == ""
+	if isUnderway && len(r.Journal) > 0 {
+		if op := r.Journal[len(r.Journal)-1]; op.Kind == api.OpWaitSignal && op.EndedAt == nil {
+			offer(op.Text, "let the strategy continue")
+		}
 	}
 	halted := state.Halted(r)
 	switch {
-	case r.Outcome == "":
-		can(api.SignalPause, "start no new step until it is resumed")
+	case isUnderway:
+		offer(api.SignalPause, "start no new step until it is resumed")
 	case halted:
-		can(api.SignalResume, "continue it")
+		offer(api.SignalResume, "continue it")
 	}
 	if halted || r.Outcome == api.OutcomeFailed {
-		can(api.SignalRetry, "restart it from the first step")
+		offer(api.SignalRetry, "restart it from the first step")
 	}
-	if (r.Outcome == "" || halted) && r.Phase == api.PhaseForward && r.From != nil && r.FromVersion != r.ToVersion {
-		can(api.SignalAbort, fmt.Sprintf("roll it back to version %s", r.FromVersion))
+	canGoBack := r.Phase == api.PhaseForward && r.From != nil && r.FromVersion != r.ToVersion
+	if canGoBack && (isUnderway || halted) {
+		offer(api.SignalAbort, fmt.Sprintf("roll it back to version %s", r.FromVersion))
 	}
 	return all
 }

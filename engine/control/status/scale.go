@@ -15,20 +15,30 @@ const RiseTimeout = 2 * time.Minute
 
 // isRising reports whether the tasks that a service lacks are only those that autoscale has just asked for.
 func (s *summary) isRising() bool {
-	isRecentRise := func(c *api.ScaleChange) bool {
-		return c.To > c.From && s.Ready >= c.From && s.now.Sub(c.At.AsTime()) < RiseTimeout
+	if s.Autoscale == nil || s.Ready >= s.Want || s.faulty {
+		return false
 	}
-	isInTrouble := func(t *api.Task) bool {
-		return state.Wanted(t) && !state.Ready(t) && (t.Failures > 0 || t.Status.GetHostFaultSince() != nil ||
-			phrase.IsNoNodeFits(t.Wait.GetReasonPhrase()))
+	explainsShortage := func(c *api.ScaleChange) bool {
+		isRecentRise := c.To > c.From && s.now.Sub(c.At.AsTime()) < RiseTimeout
+		return isRecentRise && s.Ready >= c.From
 	}
-	return s.Autoscale != nil && s.Ready < s.Want && !s.faulty &&
-		slices.ContainsFunc(s.svc.Scale.GetChanges(), isRecentRise) &&
-		!slices.ContainsFunc(s.view.TasksOf(s.svc.Id), isInTrouble)
+	if !slices.ContainsFunc(s.svc.Scale.GetChanges(), explainsShortage) {
+		return false
+	}
+	return !slices.ContainsFunc(s.view.TasksOf(s.svc.Id), hasTroubleStarting)
 }
 
-// crowded returns a warning if there is no room for all tasks that the policy wants, or "".
-func (s *summary) crowded() string {
+// hasTroubleStarting reports whether a task that isn't ready follows a failure, is held up by its host, or fits no
+// node.
+func hasTroubleStarting(t *api.Task) bool {
+	if !state.Wanted(t) || state.Ready(t) {
+		return false
+	}
+	return t.Failures > 0 || t.Status.GetHostFaultSince() != nil || phrase.IsNoNodeFits(t.Wait.GetReasonPhrase())
+}
+
+// noRoomWarning returns a warning if there is no room for all tasks that the policy wants, or "".
+func (s *summary) noRoomWarning() string {
 	if s.excess == 0 {
 		return ""
 	}

@@ -25,7 +25,9 @@ type staleMount struct {
 // staleMounts returns the reports of the service's current tasks, with the first one for each mount and reason.
 func (s *summary) staleMounts() (all []staleMount) {
 	for _, m := range s.svc.Spec.GetTask().GetMounts() {
-		if !m.FromImage && !s.svc.Spec.Task.KeepImageVolumes && s.svc.Spec.Labels[spec.CorrectedLabel] == "" {
+		// Only a volume that gets its files from an image or from a Compose project can fall behind them.
+		mayBeStale := m.FromImage || s.svc.Spec.Task.KeepImageVolumes || s.svc.Spec.Labels[spec.CorrectedLabel] != ""
+		if !mayBeStale {
 			continue
 		}
 		reported := map[api.HoldReason]bool{}

@@ -13,6 +13,7 @@ import (
 	"orch/engine/state"
 	"orch/internal/bytesize"
 	"orch/internal/prose"
+	"orch/internal/span"
 )
 
 // repeatedKills is how many processes have to be killed before it is taken for granted that their requests fail.
@@ -26,32 +27,21 @@ func (s *summary) problems() (all []*api.ServiceProblem) {
 	if s.svc.Removed || s.view.Stack(s.svc.Stack).GetStopped() {
 		return nil
 	}
-	byKind, through := map[string][]*api.Symptom{}, []string(nil)
-	for _, n := range s.view.NodesWithSymptoms(s.svc.Id) {
-		for _, y := range n.Facts.Symptoms {
-			if y.Service == s.svc.Id && isUp(n) && s.isCurrent(y) {
-				if byKind[y.Kind] = append(byKind[y.Kind], y); y.Kind == api.SymptomRequestsFailing {
-					through = append(through, n.Name)
-				}
-			}
-		}
-	}
+	byKind, failingNodes := s.currentSymptoms()
 	failing := byKind[api.SymptomRequestsFailing]
 	for _, kind := range causes {
-		if byKind[kind] != nil {
-			p := TaskProblem(s.svc, byKind[kind]...)
-			p.Note, all = p.Note && failing == nil, append(all, p)
+		if byKind[kind] == nil {
+			continue
 		}
+		problem := TaskProblem(s.svc, byKind[kind]...)
+		if failing != nil {
+			problem.Note = false // clients are affected, so it is more than a note
+		}
+		all = append(all, problem)
 	}
-	if failing != nil && all == nil { // otherwise the cause is known
-		slices.Sort(through)
-		failed, requests := sum(failing, (*api.Symptom).GetCount), sum(failing, (*api.Symptom).GetRequests)
-		all = append(all, &api.ServiceProblem{
-			Service: s.svc.Name, Code: api.SymptomRequestsFailing,
-			Text: fmt.Sprintf("%d of the last %d requests through %s have failed: %s",
-				failed, requests, prose.FirstFew(slices.Compact(through)), failing[0].LastFailure),
-			Advice: FailureAdvice(s.view, s.svc, s.now),
-		})
+	isCauseKnown := len(all) > 0
+	if failing != nil && !isCauseKnown {
+		all = append(all, s.requestsProblem(failing, failingNodes))
 	}
 	if warnings := byKind[api.SymptomWarning]; warnings != nil {
 		all = append(all, TaskProblem(s.svc, warnings...))
@@ -62,9 +52,39 @@ func (s *summary) problems() (all []*api.ServiceProblem) {
 	return all
 }
 
+// currentSymptoms returns the service's symptoms by kind, and the sorted names of the nodes that see its requests fail.
+func (s *summary) currentSymptoms() (byKind map[string][]*api.Symptom, failingNodes []string) {
+	byKind = map[string][]*api.Symptom{}
+	for _, n := range s.view.NodesWithSymptoms(s.svc.Id) {
+		for _, symptom := range n.Facts.Symptoms {
+			if symptom.Service != s.svc.Id || !isUp(n) || !s.isCurrent(symptom) {
+				continue
+			}
+			byKind[symptom.Kind] = append(byKind[symptom.Kind], symptom)
+			if symptom.Kind == api.SymptomRequestsFailing {
+				failingNodes = append(failingNodes, n.Name)
+			}
+		}
+	}
+	slices.Sort(failingNodes)
+	return byKind, slices.Compact(failingNodes)
+}
+
+// requestsProblem returns the problem that requests through some nodes fail for an unknown reason.
+func (s *summary) requestsProblem(symptoms []*api.Symptom, nodes []string) *api.ServiceProblem {
+	failed := sum(symptoms, (*api.Symptom).GetCount)
+	requests := sum(symptoms, (*api.Symptom).GetRequests)
+	return &api.ServiceProblem{
+		Service: s.svc.Name, Code: api.SymptomRequestsFailing,
+		Text: fmt.Sprintf("%d of the last %d requests through %s have failed: %s",
+			failed, requests, prose.FirstFew(nodes), symptoms[0].LastFailure),
+		Advice: FailureAdvice(s.view, s.svc, s.now),
+	}
+}
+
 func sum(all []*api.Symptom, of func(*api.Symptom) uint64) (n uint64) {
-	for _, y := range all {
-		n += of(y)
+	for _, symptom := range all {
+		n += of(symptom)
 	}
 	return n
 }
@@ -75,42 +95,44 @@ const suspectTime = 24 * time.Hour
 // FailureAdvice returns the next step for a service whose requests fail. The cause may be in another of its stack.
 func FailureAdvice(v state.View, svc *api.Service, now time.Time) string {
 	advice := "read `orch logs " + svc.Stack + " --since 5m`"
-	if r := v.Rollout(svc.RolloutId); r.GetOutcome() == api.OutcomeSucceeded && r.FromVersion != "" &&
-		r.Release == v.Stack(svc.Stack).GetRelease() && state.IsDeploy(v.Release(svc.Stack, r.Release)) &&
-		now.Sub(r.EndedAt.AsTime()) < suspectTime {
+	if r := v.Rollout(svc.RolloutId); isSuspect(v, svc.Stack, r, now) {
 		advice += fmt.Sprintf("; if release %d is the cause, run `orch rollback %s`", r.Release, svc.Stack)
 	}
 	return advice
 }
 
+// isSuspect reports whether a rollout, which may be nil, is a recent update that `orch rollback` would undo.
+func isSuspect(v state.View, stack string, r *api.Rollout, now time.Time) bool {
+	if r.GetOutcome() != api.OutcomeSucceeded || r.FromVersion == "" {
+		return false
+	}
+	isOfNewestDeploy := r.Release == v.Stack(stack).GetRelease() && state.IsDeploy(v.Release(stack, r.Release))
+	return isOfNewestDeploy && now.Sub(r.EndedAt.AsTime()) < suspectTime
+}
+
 // isCurrent reports whether a symptom is about the tasks that the service has now. Requests that have failed say
 // nothing about a version if one of its tasks has become ready since.
-func (s *summary) isCurrent(y *api.Symptom) bool {
-	if y.Task != "" {
-		return state.Wanted(s.view.Task(y.Task))
+func (s *summary) isCurrent(symptom *api.Symptom) bool {
+	if symptom.Task != "" {
+		return state.Wanted(s.view.Task(symptom.Task))
 	}
 	var newest time.Time
 	for _, t := range s.view.TasksOf(s.svc.Id) {
-		if at := t.Status.GetReadySince().AsTime(); t.Version == y.Version && state.Ready(t) && at.After(newest) {
-			newest = at
+		if t.Version == symptom.Version && state.Ready(t) {
+			newest = span.Later(newest, t.Status.ReadySince.AsTime())
 		}
 	}
-	return !newest.IsZero() && y.LastFailureAt.AsTime().After(newest)
+	return !newest.IsZero() && symptom.LastFailureAt.AsTime().After(newest)
 }
 
 // TaskProblem returns what symptoms of one kind mean, which one or more tasks of a service have.
 func TaskProblem(svc *api.Service, all ...*api.Symptom) *api.ServiceProblem {
-	var names []string
+	// The symptoms may differ in their port or text. The problem describes the first one in that order.
 	first := slices.MinFunc(all, func(a, b *api.Symptom) int {
 		return cmp.Or(cmp.Compare(a.Port, b.Port), cmp.Compare(a.Text, b.Text))
 	})
-	for _, y := range all {
-		if slot, _, _ := strings.Cut(rollout.Short(y.Task), "#"); y.Port == first.Port && y.Text == first.Text {
-			names = append(names, slot)
-		}
-	}
-	slices.Sort(names)
-	tasks, count := prose.FirstFew(slices.Compact(names)), sum(all, (*api.Symptom).GetCount)
+	tasks := prose.FirstFew(slotsWithSame(first, all))
+	count := sum(all, (*api.Symptom).GetCount)
 	limits := svc.Spec.GetTask().GetResources()
 	p := &api.ServiceProblem{Service: svc.Name, Code: first.Kind, Note: true}
 	switch first.Kind {
@@ -131,17 +153,31 @@ func TaskProblem(svc *api.Service, all ...*api.Symptom) *api.ServiceProblem {
 			processes(count), tasks)
 		p.Advice = "raise `pids` in its resources(), or run fewer workers"
 	case api.SymptomPaused:
-		p.Text, p.Note = "something other than orch has paused "+tasks, false
+		p.Note = false
+		p.Text = "something other than orch has paused " + tasks
 		p.Advice = "end the pause on its host with `docker unpause` or `kill -CONT`, or run `orch service restart " +
 			svc.Id + "`"
 	case api.SymptomWarning:
 		// A task may not know the names of its stack and service.
 		names := strings.NewReplacer(" STACK/SERVICE ", " "+svc.Id+" ", " STACK/", " "+svc.Stack+"/")
 		advice := names.Replace(first.Advice)
-		p.Text, p.Advice = tasks+": "+first.Text, cmp.Or(advice, "read `orch logs "+svc.Id+"`")
+		p.Text = tasks + ": " + first.Text
+		p.Advice = cmp.Or(advice, "read `orch logs "+svc.Id+"`")
 	case api.SymptomRequestsFailing: // no task has it
 	}
 	return p
+}
+
+// slotsWithSame returns the sorted names of the slots whose symptoms have the same port and text as an example.
+func slotsWithSame(example *api.Symptom, all []*api.Symptom) (names []string) {
+	for _, symptom := range all {
+		if symptom.Port == example.Port && symptom.Text == example.Text {
+			slot, _, _ := strings.Cut(rollout.Short(symptom.Task), "#")
+			names = append(names, slot)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 func processes(n uint64) string {
@@ -152,14 +188,15 @@ func processes(n uint64) string {
 }
 
 // listenAdvice returns the next step for a port that is closed.
-func listenAdvice(svc *api.Service, y *api.Symptom) string {
-	for _, text := range y.Listening {
-		if at, err := netip.ParseAddrPort(text); err == nil && uint32(at.Port()) == y.Port {
+func listenAdvice(svc *api.Service, symptom *api.Symptom) string {
+	for _, text := range symptom.Listening {
+		if at, err := netip.ParseAddrPort(text); err == nil && uint32(at.Port()) == symptom.Port {
 			return fmt.Sprintf("make the program listen on 0.0.0.0 instead of %s", at.Addr())
 		}
 	}
-	if len(y.Listening) > 0 {
-		return fmt.Sprintf("declare the program's port in the playbook, or make it listen on 0.0.0.0:%d", y.Port)
+	if len(symptom.Listening) > 0 {
+		return fmt.Sprintf("declare the program's port in the playbook, or make it listen on 0.0.0.0:%d",
+			symptom.Port)
 	}
 	return "read `orch logs " + svc.Id + "`; if the program is only slow to start, give the service a health check"
 }

@@ -10,23 +10,25 @@ func trafficSplit(v state.View, r *api.Rollout) *api.TrafficSplit {
 	set := state.TrafficOf(r)
 	split := &api.TrafficSplit{Steered: set.Steered}
 	for _, t := range v.TasksOf(r.ServiceId) {
-		switch {
-		case state.RotationOf(t) != state.In:
-		case t.Version == r.ToVersion:
+		if state.RotationOf(t) != state.In {
+			continue
+		}
+		if t.Version == r.ToVersion {
 			split.NewTasks++
-		default:
+		} else {
 			split.OldTasks++
 		}
 	}
 	switch all := split.OldTasks + split.NewTasks; {
 	case all == 0:
 		return split
-	case split.OldTasks == 0 || split.NewTasks == 0:
+	case split.OldTasks == 0 || split.NewTasks == 0: // one version gets everything, whatever the strategy has set
 		split.NewPercent = 100 * split.NewTasks / all
 	case set.Steered:
 		split.NewPercent, split.MirrorPercent = set.New, set.Mirror
-	default: // rounded, but never to 0 for a version that gets requests
-		split.NewPercent = min(max((100*split.NewTasks+all/2)/all, 1), 99)
+	default: // each task gets the same share
+		rounded := (100*split.NewTasks + all/2) / all
+		split.NewPercent = min(max(rounded, 1), 99) // a version that gets requests never shows 0%
 	}
 	split.OldPercent = 100 - split.NewPercent
 	return split

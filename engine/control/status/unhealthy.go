@@ -12,15 +12,23 @@ import (
 // unhealthyAfter is how long after its start period a task may be unready before its check is presumed to be at fault.
 const unhealthyAfter = time.Minute
 
-// explainUnhealthy adds to the reason of a service from a Compose file what a check that doesn't pass means in orch.
+// explainUnhealthy extends the reason of a service from a Compose file whose health check has never passed. Its user
+// may not expect that to matter, so the text explains how orch differs from Compose.
 func (s *summary) explainUnhealthy() {
-	patience := unhealthyAfter + s.svc.Spec.GetTask().GetHealth().GetStartPeriod().AsDuration()
-	neverPassed := func(t *api.Task) bool {
-		return state.IsUnready(t) && t.Status.State == api.TaskState_TASK_STATE_STARTING &&
-			t.Status.StartedAt != nil && s.now.Sub(t.Status.StartedAt.AsTime()) >= patience
+	isPending := !s.Converged && !s.Failed && s.Reason != ""
+	if s.svc.Spec.ComposeProject == "" || !isPending {
+		return
 	}
-	if s.svc.Spec.ComposeProject != "" && !s.Converged && !s.Failed && s.Reason != "" &&
-		slices.ContainsFunc(s.view.TasksOf(s.svc.Id), neverPassed) {
+	if slices.ContainsFunc(s.view.TasksOf(s.svc.Id), s.hasNeverPassedCheck) {
 		s.Reason += rollout.UnlikeCompose
 	}
+}
+
+// hasNeverPassedCheck reports whether a task is still starting, long after its start period.
+func (s *summary) hasNeverPassedCheck(t *api.Task) bool {
+	if !state.IsUnready(t) || t.Status.State != api.TaskState_TASK_STATE_STARTING || t.Status.StartedAt == nil {
+		return false
+	}
+	patience := s.svc.Spec.GetTask().GetHealth().GetStartPeriod().AsDuration() + unhealthyAfter
+	return s.now.Sub(t.Status.StartedAt.AsTime()) >= patience
 }

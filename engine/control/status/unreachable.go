@@ -20,8 +20,11 @@ func Known(t *api.Task, n *api.Node) *api.Task {
 		return t
 	}
 	t = proto.CloneOf(t)
-	t.Unreachable, t.Status.Ready = true, false
-	t.Status.Slow = t.Status.Slow && n.GetStatus() != api.NodeDown
+	t.Unreachable = true
+	t.Status.Ready = false
+	if n.GetStatus() == api.NodeDown { // on a node that is up, a slow task may still get traffic (see state.IsSlow)
+		t.Status.Slow = false
+	}
 	for _, s := range t.Status.Sidecars {
 		s.Ready = false
 	}
@@ -33,6 +36,12 @@ func Known(t *api.Task, n *api.Node) *api.Task {
 
 // isUnknown reports whether the status of a task on node n is only the last one known.
 func isUnknown(t *api.Task, n *api.Node) bool {
-	return state.Live(t) && t.Status != nil && (t.Unreachable || n.GetStatus() == api.NodeDown ||
-		t.Status.UnobservedSince != nil && t.Status.State >= api.TaskState_TASK_STATE_STARTING)
+	if !state.Live(t) || t.Status == nil {
+		return false
+	}
+	if t.Unreachable || n.GetStatus() == api.NodeDown {
+		return true
+	}
+	// Its node's runtime doesn't answer. A task that hasn't started is still known not to run.
+	return t.Status.UnobservedSince != nil && t.Status.State >= api.TaskState_TASK_STATE_STARTING
 }

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,8 +11,21 @@ import (
 	"orch/engine/state"
 )
 
-// raised returns the alerts of the service that are raised, or "".
-func (s *summary) raised() string {
+// firstWarning returns the first of these warnings that applies to the service, or "".
+func (s *summary) firstWarning() string {
+	return cmp.Or(
+		s.alertWarning(),
+		s.noRoomWarning(),
+		s.outdated,
+		s.mixedImagesWarning(),
+		s.missingPlatformWarning(),
+		s.unkeptDataWarning(),
+		s.failedOnSchedule(),
+	)
+}
+
+// alertWarning returns the alerts of the service that are raised, or "".
+func (s *summary) alertWarning() string {
 	var all []string
 	for _, a := range s.svc.Alerts {
 		all = append(all, fmt.Sprintf("alert %s: %s", a.Name, a.Reason))
@@ -31,8 +45,8 @@ func (s *summary) failedOnSchedule() string {
 	return ""
 }
 
-// unkept returns a warning if the service's tasks have data of their own that is deleted with them, or "".
-func (s *summary) unkept() string {
+// unkeptDataWarning returns a warning if the service's tasks have data of their own that is deleted with them, or "".
+func (s *summary) unkeptDataWarning() string {
 	if s.svc.Spec.Mode == api.ModeJob {
 		return ""
 	}
@@ -44,9 +58,9 @@ func (s *summary) unkept() string {
 	return ""
 }
 
-// unbuilt returns a warning if a global service skips a node only because it has no image for its platform, or "". A
-// build that declares its platforms skips the others on purpose.
-func (s *summary) unbuilt() string {
+// missingPlatformWarning returns a warning if a global service skips a node only because it has no image for its
+// platform, or "". A build that declares its platforms skips the others on purpose.
+func (s *summary) missingPlatformWarning() string {
 	task := s.svc.Spec.GetTask()
 	if s.svc.Spec.Mode != api.ModeGlobal || len(spec.StoredImages(task)) == 0 {
 		return ""
@@ -57,8 +71,11 @@ func (s *summary) unbuilt() string {
 		}
 	}
 	for _, n := range s.view.Nodes() {
-		if platform := spec.MissingPlatform(task, n); platform != "" && n.Availability == api.NodeActive &&
-			spec.RuntimeError(n, api.RuntimeDocker) == "" && spec.Fits(s.svc.Spec, n) {
+		platform := spec.MissingPlatform(task, n)
+		if platform == "" || n.Availability != api.NodeActive {
+			continue
+		}
+		if spec.RuntimeError(n, api.RuntimeDocker) == "" && spec.Fits(s.svc.Spec, n) {
 			return fmt.Sprintf("it skips node %s, as no image was built for %s: `orch run` builds one",
 				n.Name, platform)
 		}
@@ -66,31 +83,38 @@ func (s *summary) unbuilt() string {
 	return ""
 }
 
-// mixed returns a warning if the name of the service's image refers to different images on
+// mixedImagesWarning returns a warning if the name of the service's image refers to different images on
 // different nodes, which happens to images that are in no registry.
-func (s *summary) mixed() string {
+func (s *summary) mixedImagesWarning() string {
 	image := s.svc.Spec.GetTask().GetImage()
 	if image != spec.Tag(image) || len(s.svc.Spec.GetTask().GetImages()) > 0 { // the release names exact content
 		return ""
 	}
-	on, arch := map[string][]string{}, map[string]*api.TaskStatus{}
+	nodesByImage := map[string][]string{}
+	lastByArch := map[string]*api.TaskStatus{}
 	differ := false
 	for _, t := range s.view.TasksOf(s.svc.Id) {
-		n, id := s.node(t.NodeId), t.Status.GetImageId()
-		if id == "" || n == nil || t.Version != s.svc.Version || !state.Live(t) {
+		if t.Version != s.svc.Version || !state.Live(t) {
 			continue
 		}
-		on[id] = append(on[id], n.Name)
-		// An image has a different id for each architecture.
-		a := n.GetFacts().GetArch()
-		differ = differ || arch[a] != nil && !isSameImage(arch[a], t.Status)
-		arch[a] = t.Status
+		n := s.node(t.NodeId)
+		id := t.Status.GetImageId()
+		if n == nil || id == "" {
+			continue
+		}
+		nodesByImage[id] = append(nodesByImage[id], n.Name)
+		// An image has a different id for each architecture, so only tasks on the same one are compared.
+		arch := n.GetFacts().GetArch()
+		if other := lastByArch[arch]; other != nil && !isSameImage(other, t.Status) {
+			differ = true
+		}
+		lastByArch[arch] = t.Status
 	}
 	if !differ {
 		return ""
 	}
 	var all []string
-	for id, nodes := range on {
+	for id, nodes := range nodesByImage {
 		slices.Sort(nodes)
 		all = append(all, id+" on "+strings.Join(slices.Compact(nodes), ", "))
 	}
@@ -101,5 +125,5 @@ func (s *summary) mixed() string {
 
 // isSameImage reports whether two tasks run one image, which has a different id in each of Docker's image stores.
 func isSameImage(a, b *api.TaskStatus) bool {
-	return a.ImageId == b.ImageId || a.ImageContent != 0 && a.ImageContent == b.ImageContent
+	return a.ImageId == b.ImageId || (a.ImageContent != 0 && a.ImageContent == b.ImageContent)
 }

@@ -1,0 +1,203 @@
+package status
+
+import (
+	"fmt"
+
+	"orch/engine/api"
+	"orch/engine/control/reconcile"
+	"orch/engine/control/rollout"
+	"orch/engine/state"
+	"orch/engine/state/phrase"
+)
+
+// judge derives the service's state from the tally. Reason already says why the first task that isn't ready is waiting,
+// and stays so unless there is something more important to say.
+func (s *summary) judge() {
+	stack := s.view.Stack(s.svc.Stack)
+	switch {
+	case s.svc.Removed || stack.GetStopped():
+		s.judgeShutdown()
+	case s.svc.Spec.Mode == api.ModeJob:
+		s.judgeJob()
+	case s.rollout != nil && s.rollout.Outcome == "":
+		s.judgeOpenRollout()
+	case s.hasUnsuccessfulRollout(stack):
+		s.judgeUnsuccessfulRollout()
+	case s.gaveUp != "":
+		s.setFailed(api.ServiceFailed, s.gaveUp)
+	default:
+		s.judgeTasks()
+	}
+}
+
+// setConverged sets a state in which the service does what is declared.
+func (s *summary) setConverged(serviceState, reason string) {
+	s.State = serviceState
+	s.Reason = reason
+	s.Converged = true
+}
+
+// setPending sets a state in which clients go on waiting for the service.
+func (s *summary) setPending(serviceState, reason string) {
+	s.State = serviceState
+	s.Reason = reason
+	s.Converged = false
+}
+
+// setFailed sets a state in which clients stop waiting for the service.
+func (s *summary) setFailed(serviceState, reason string) {
+	s.setPending(serviceState, reason)
+	s.Failed = true
+}
+
+func (s *summary) judgeShutdown() {
+	if s.live == 0 {
+		if s.svc.Removed {
+			s.setPending(api.ServiceStopped, "") // its row has yet to be deleted
+		} else {
+			s.setConverged(api.ServiceStopped, "")
+		}
+		return
+	}
+	reason := fmt.Sprintf("waiting for %d tasks to stop", s.live)
+	if s.live == 1 {
+		reason = "waiting for 1 task to stop"
+	}
+	if s.blocked != "" {
+		reason += ": " + s.blocked
+	}
+	s.setPending(api.ServiceStopping, reason)
+}
+
+func (s *summary) judgeOpenRollout() {
+	s.State = api.ServiceUpdating
+	if s.rollout.Phase == api.PhaseRollback {
+		s.State = api.ServiceRollingBack
+	}
+	if s.svc.Version != s.rollout.ToVersion { // the slots were counted against another version than the rollout's
+		s.Updated = 0
+	}
+	s.Reason, s.Since, s.Deadline = rollout.Waits(s.view, s.rollout, s.now)
+}
+
+// hasUnsuccessfulRollout reports whether the service's last rollout, which isn't under way, has stopped short of what
+// is declared. Unlike for View.Settled, that includes a rollback.
+func (s *summary) hasUnsuccessfulRollout(stack *api.Stack) bool {
+	if s.rollout == nil {
+		return false
+	}
+	switch s.rollout.Outcome {
+	case api.OutcomeSucceeded, api.OutcomeSuperseded:
+		return false
+	case api.OutcomeRolledBack, api.OutcomeFailed:
+		return s.rollout.Release == stack.GetRelease() // after a later release, it doesn't matter any more
+	default:
+		return true // it waits for an operator
+	}
+}
+
+func (s *summary) judgeUnsuccessfulRollout() {
+	reason := phrase.Reason(s.rollout)
+	isOldVersionInTrouble := s.rollout.Outcome == api.OutcomeRolledBack && s.Ready < s.Want && s.Reason != ""
+	if isOldVersionInTrouble {
+		reason = s.Reason + "; its last rollout was rolled back: " + reason
+	}
+	s.setFailed(s.rollout.Outcome, reason)
+}
+
+// judgeTasks sets the state of a service for which no rollout matters.
+func (s *summary) judgeTasks() {
+	reload := reconcile.Reloading(s.view, s.svc, s.now)
+	switch {
+	case reload.Failure != "" && s.svc.Version == s.svc.StableVersion: // a new version is blamed before its files
+		s.setFailed(api.ServiceFailing, reload.Failure)
+	case reload.Waits != "":
+		s.setPending(api.ServiceReloading, reload.Waits)
+	case s.awaitsAnchor != "" && s.live == 0:
+		s.setPending(api.ServiceWaiting, s.awaitsAnchor)
+	case s.missingSlots() == 0 && s.live == s.settled: // no task is missing, and none is left over
+		s.judgeConverged()
+	case s.failing != "":
+		s.setFailed(api.ServiceFailing, s.failing)
+		if s.failingSince != nil {
+			s.Since = s.failingSince
+		}
+	case s.missingSlots() == 0:
+		s.setPending(api.ServiceStopping, surplusStops)
+	default:
+		s.setPending(s.progressState(), s.progressReason())
+	}
+}
+
+const surplusStops = "waiting for surplus tasks to stop"
+
+// missingSlots returns how many more slots have to settle or complete. It is negative if there are too many.
+func (s *summary) missingSlots() int { return int(s.Want) - s.excess - s.settled - s.completed }
+
+func (s *summary) judgeConverged() {
+	serviceState := api.ServiceRunning
+	if s.completed > 0 && s.settled == 0 {
+		serviceState = api.ServiceCompleted
+	}
+	if state.IsAsleep(s.svc) {
+		serviceState = api.ServiceAsleep
+		if at := state.LastScaleChange(s.svc).GetAt(); at != nil {
+			s.Since = at
+		}
+	}
+	s.setConverged(serviceState, s.exitedReason())
+}
+
+// progressState returns the state of a service that doesn't have the right number of tasks yet.
+func (s *summary) progressState() string {
+	switch {
+	case s.isRising():
+		return api.ServiceScaling
+	case s.Ready > 0 && s.Ready < s.Want:
+		return s.partlyReadyState()
+	case s.Running == 0 && s.Ready == 0:
+		return api.ServiceWaiting
+	}
+	return api.ServiceStarting
+}
+
+// progressReason returns what such a service is waiting for.
+func (s *summary) progressReason() string {
+	switch {
+	case s.Reason != "":
+		return s.Reason
+	case s.handOver != "":
+		return s.handOver
+	case s.missingSlots() < 0:
+		return surplusStops
+	}
+	return "creating tasks"
+}
+
+// exitedReason returns the reason of a converged service: that tasks have exited for good, or "". That is what a seed
+// script should do, but nothing tells it from a server that has quit.
+func (s *summary) exitedReason() string {
+	switch {
+	case s.completed == 0:
+		return ""
+	case s.completed == int(s.Want):
+		return "exited with code 0 and is not restarted"
+	}
+	return fmt.Sprintf("%d of %d tasks exited with code 0 and won't be restarted", s.completed, s.Want)
+}
+
+// partlyReadyState returns the state of a service with some ready tasks: it is degraded, unless new tasks were just
+// requested.
+func (s *summary) partlyReadyState() string {
+	if s.faulty {
+		return api.ServiceDegraded
+	}
+	switch state.Step(s.view.Underway(s.svc.Stack), s.svc.Name).GetAction() {
+	case api.ActionCreate:
+		return api.ServiceStarting
+	case api.ActionScale:
+		return api.ServiceScaling
+	default:
+		return api.ServiceDegraded
+	}
+}

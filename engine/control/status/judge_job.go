@@ -1,0 +1,84 @@
+package status
+
+import (
+	"time"
+
+	"orch/engine/api"
+	"orch/engine/control/reconcile"
+	"orch/engine/state"
+	"orch/engine/state/phrase"
+)
+
+// judgeJob derives the state of a job from its declared run. A run that an operator has started doesn't count.
+func (s *summary) judgeJob() {
+	run := state.DeclaredRun(s.svc)
+	s.Running = int32(s.live)
+	s.Ready = s.completionsOf(run)
+
+	isOnDemand := s.svc.Spec.Job.GetOnDemand()
+	switch {
+	case run == nil && isOnDemand:
+		s.setConverged(api.ServiceIdle, "runs when a rollout or an operator starts it")
+	case run == nil || run.Outcome == api.OutcomeMissed:
+		s.judgeBeforeRun()
+	case run.Version != s.svc.Version && !isOnDemand: // its new version has yet to run
+		s.judgeBeforeRun()
+	default:
+		s.judgeRun(run)
+	}
+	if isOnDemand { // the rollouts that run it report its outcome, so no client waits for the job itself
+		s.Converged = true
+		s.Failed = false
+	}
+}
+
+// completionsOf returns how many completions a run, which may be nil, has reached.
+func (s *summary) completionsOf(run *api.JobRun) int32 {
+	if run == s.svc.Run {
+		return int32(s.completed)
+	}
+	// The slots belong to an operator's later run, so only the outcome is known.
+	if run.GetOutcome() == api.OutcomeSucceeded {
+		return s.Want
+	}
+	return 0
+}
+
+func (s *summary) isScheduled() bool { return s.svc.Spec.Job.GetSchedule() != "" }
+
+func (s *summary) judgeBeforeRun() {
+	if !s.isScheduled() {
+		s.State = api.ServiceWaiting
+		return
+	}
+	reason := s.Reason
+	if s.view.IsRehearsal() {
+		reason = phrase.Text(phrase.Rehearsal)
+	} else if next, err := reconcile.NextRun(s.svc, s.now); err == nil && !next.IsZero() {
+		reason = "runs next at " + next.UTC().Format(time.RFC3339)
+	}
+	s.setConverged(api.ServiceScheduled, reason)
+}
+
+func (s *summary) judgeRun(run *api.JobRun) {
+	switch run.Outcome {
+	case api.OutcomeSucceeded:
+		s.setConverged(api.ServiceCompleted, "")
+		if phrase.Same(run.ReasonPhrase, phrase.SkippedInRollback) { // it has succeeded without any task
+			s.Ready = s.Want
+			s.Reason = phrase.Reason(run)
+		}
+	case api.OutcomeFailed, api.OutcomeCancelled:
+		if s.isScheduled() || s.svc.Tolerated { // it runs again, or nothing needs it
+			s.setConverged(api.ServiceFailed, phrase.Reason(run))
+		} else {
+			s.setFailed(api.ServiceFailed, phrase.Reason(run))
+		}
+	default:
+		s.State = api.ServiceRunning
+		if s.Running == 0 || s.blocked != "" {
+			s.State = api.ServiceWaiting
+		}
+		s.Converged = s.isScheduled() // no release waits for a scheduled run
+	}
+}

@@ -1,0 +1,145 @@
+package status
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"orch/engine/api"
+	"orch/engine/control/reconcile"
+	"orch/engine/spec"
+	"orch/engine/state"
+	"orch/engine/state/phrase"
+)
+
+// While the slots are counted, these methods note what keeps the service from converging. judge chooses among the
+// notes.
+
+// crashLoopFailures is after how many consecutive failures, without ever having been ready, a service
+// counts as failed for clients that wait for it. Its tasks are restarted all the same.
+const crashLoopFailures = 5
+
+// noteReason sets the service's reason from a live task, if that is the first to have one. Only a task that blocks all
+// others replaces an earlier reason.
+func (s *summary) noteReason(t *api.Task) {
+	node := s.node(t.NodeId)
+	isNodeDown := node.GetStatus() == api.NodeDown
+	isRestarting := t.Failures > 0 && !state.Ready(t)
+	if isNodeDown || isRestarting || t.Status.GetUnobservedSince() != nil {
+		s.faulty = true
+	}
+
+	if s.blocked == "" && awaitsNode(t) && spec.AtMostOne(s.svc.Spec) {
+		s.blocked = Reason(t)
+		s.Reason = s.blocked
+		s.Since = t.Wait.Since
+		s.Deadline = nil
+		return
+	}
+	if s.Reason != "" {
+		return
+	}
+	if isNodeDown {
+		s.Reason = fmt.Sprintf("node %q is down", node.Name)
+		s.Since = node.StatusSince
+		s.Deadline = t.Wait.GetDeadline()
+	} else if state.Wanted(t) && !state.Ready(t) {
+		s.Reason = Reason(t)
+		s.Since = cmp.Or(t.Wait.GetSince(), t.Status.GetStateSince(), s.Since)
+		s.Deadline = t.Wait.GetDeadline()
+	}
+}
+
+// noteFailing records that a slot is in a crash loop, or that its live task t has waited past its deadline.
+func (s *summary) noteFailing(slot *api.Slot, t *api.Task, tasks []*api.Task) {
+	if t.Version != slot.Version { // it is about to be replaced, and says nothing about its successor
+		return
+	}
+	isInCrashLoop := t.Failures >= crashLoopFailures && t.Status.GetReadySince() == nil
+	if isInCrashLoop && s.failing == "" {
+		s.failing = lastFailure(tasks, fmt.Sprintf("%s failed %d times in a row", slot.Id, t.Failures))
+		s.failingSince = t.FailingSince
+	}
+	if state.Wanted(t) && s.isOverdue(t) {
+		s.failing = phrase.Reason(t.Wait)
+	}
+}
+
+// isOverdue reports whether a task has waited past its deadline. The deadline of a backoff is only its normal end.
+func (s *summary) isOverdue(t *api.Task) bool {
+	if t.Wait.GetDeadline() == nil {
+		return false
+	}
+	deadline := t.Wait.Deadline.AsTime()
+	isBackoff := t.NotBefore != nil && !deadline.After(t.NotBefore.AsTime())
+	return !isBackoff && !s.now.Before(deadline)
+}
+
+// noteLastFailure records how the previous task of a slot ended, if the slot is the first that restarts after a
+// failure.
+func (s *summary) noteLastFailure(tasks []*api.Task) {
+	latest := state.Latest(tasks)
+	isRestarting := state.Live(latest) && latest.Failures > 0 && !state.Ready(latest)
+	if s.LastFailure != "" || !isRestarting || latest.Version != s.svc.Version {
+		return
+	}
+	for _, t := range slices.Backward(tasks) {
+		if st := t.Status.GetState(); st == api.TaskState_TASK_STATE_FAILED || st == api.TaskState_TASK_STATE_COMPLETE {
+			s.LastFailure = t.Status.Message
+			return
+		}
+	}
+}
+
+// noteOldTask records that a live task has yet to make way for its successor, if it is the first.
+func (s *summary) noteOldTask(t *api.Task) {
+	if s.handOver != "" {
+		return
+	}
+	if state.Wanted(t) {
+		s.handOver = fmt.Sprintf("%s will stop once all nodes route new traffic to its replacement", t.Id)
+	} else {
+		s.handOver = fmt.Sprintf("waiting for the old task %s to stop", t.Id)
+	}
+}
+
+// noteEnded records that a slot without live tasks has completed or was given up, unless it gets another task.
+func (s *summary) noteEnded(slot *api.Slot, tasks []*api.Task) {
+	last := state.Latest(tasks)
+	if last == nil {
+		return
+	}
+	hasCompleted := last.Status.GetState() == api.TaskState_TASK_STATE_COMPLETE
+	if s.svc.Spec.Mode == api.ModeJob {
+		if hasCompleted && last.Run == s.svc.Run.GetNumber() {
+			s.completed++
+		}
+		return
+	}
+	if last.Version != slot.Version {
+		return // the slot is about to get a task of its new version
+	}
+	policy := s.svc.Spec.Restart
+	neverRestarts := policy.GetCondition() == api.RestartNone
+	if hasCompleted && (neverRestarts || policy.GetCondition() == api.RestartOnFailure) {
+		s.completed++
+		return
+	}
+	hasFailed := last.Status.GetState() == api.TaskState_TASK_STATE_FAILED && !last.Retried
+	if !hasFailed || s.gaveUp != "" {
+		return
+	}
+	if neverRestarts || reconcile.GaveUp(policy, tasks, last.Failures+1) {
+		s.gaveUp = api.Failure(last, slot.Id+" is not restarted any more")
+	}
+}
+
+// lastFailure returns the reason of the newest failed task, with known facts added.
+func lastFailure(tasks []*api.Task, known string) string {
+	for _, t := range slices.Backward(tasks) {
+		if t.Status.GetState() == api.TaskState_TASK_STATE_FAILED {
+			return api.Failure(t, known)
+		}
+	}
+	return known
+}
