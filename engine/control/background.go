@@ -19,49 +19,54 @@ type Asker interface {
 	Ask(context.Context, rollout.ProbeOf) *api.Sample // never nil
 }
 
-// asked runs strategies and probes in the background, so that the loop never waits for them: Next
+// backgroundCalls runs strategies and probes in the background, so that the loop never waits for them: Next
 // and Probe return at once, and the loop is woken when results are there. Results are cached by the
 // question. They are lost when the engine stops leading, and the next leader asks again.
-type asked struct {
-	ctx      context.Context
-	strategy rollout.Strategy
-	asker    Asker
-	run      background
-	ready    []string // services with new results; only the loop uses it
+type backgroundCalls struct {
+	ctx       context.Context
+	strategy  rollout.Strategy
+	asker     Asker
+	run       background
+	semaphore chan struct{} // has a value for each call in progress
+	ready     []string      // services with new results; only the loop uses it
 
 	mu      sync.Mutex
-	ops     map[string]*answer // by rollout
-	samples map[string]*answer // by key
-	room    chan struct{}
+	ops     map[string]*callResult // by rollout
+	samples map[string]*callResult // by key
 }
 
-// background is the part of a loop.Run that asked needs.
+// background is the part of a loop.Run that backgroundCalls needs.
 type background interface {
 	Go(work func())
 	Post(do func())
 }
 
-type answer struct {
-	key    string
-	done   bool
-	at     time.Time
-	op     *api.Op
-	err    error
+// callResult is the result of one call of a strategy or a probe.
+type callResult struct {
+	done     bool
+	lastUsed time.Time
+
+	// Of a strategy:
+	key string // see questionKey
+	op  *api.Op
+	err error
+
+	// Of a probe:
 	sample *api.Sample
 }
 
-// atOnce is how many questions are asked at the same time.
-const atOnce = 8
+// maxConcurrentCalls is how many questions are asked at the same time.
+const maxConcurrentCalls = 8
 
-func newAsked(ctx context.Context, run background, s rollout.Strategy, a Asker) *asked {
-	return &asked{
-		ctx: ctx, run: run, strategy: s, asker: a, ops: map[string]*answer{},
-		samples: map[string]*answer{}, room: make(chan struct{}, atOnce),
+func newBackgroundCalls(ctx context.Context, run background, s rollout.Strategy, a Asker) *backgroundCalls {
+	return &backgroundCalls{
+		ctx: ctx, run: run, strategy: s, asker: a, ops: map[string]*callResult{},
+		samples: map[string]*callResult{}, semaphore: make(chan struct{}, maxConcurrentCalls),
 	}
 }
 
 // world returns the World that rollouts ask.
-func (a *asked) world() rollout.World {
+func (a *backgroundCalls) world() rollout.World {
 	w := rollout.World{Strategy: a}
 	if a.asker != nil {
 		w.Prober = a
@@ -69,126 +74,134 @@ func (a *asked) world() rollout.World {
 	return w
 }
 
-// Next implements rollout.Strategy. A journal only grows, and ops that have ended never change, so
-// its length and its last op identify it. Only the first op is pinned again as long as it is the
-// last.
-func (a *asked) Next(q rollout.Question) (*api.Op, error) {
+// questionKey identifies a question to a strategy. A journal only grows, and ops that have ended never change, so its
+// length and its last op identify it. The length alone wouldn't, as the first op is recorded anew while it is the last.
+func questionKey(q rollout.Question) string {
 	last := q.Journal[len(q.Journal)-1]
 	// Without its times: an op that ends in this pass isn't committed yet and ends again in the next.
-	what := spec.Hash(&api.Op{
+	lastHash := spec.Hash(&api.Op{
 		Kind: last.Kind, Ok: last.Ok, Reason: last.Reason, Failed: last.Failed, Slots: last.Slots,
 		Removed: last.Removed, Replicas: last.Replicas, Nodes: last.Nodes, Places: last.Places,
 	})
-	key := fmt.Sprint(q.Rollout.CreatedAt.AsTime().UnixNano(), q.Rollout.BundleHash,
-		q.Rollout.Generation, len(q.Journal), what)
+	return fmt.Sprint(q.Rollout.CreatedAt.AsTime().UnixNano(), q.Rollout.BundleHash,
+		q.Rollout.Generation, len(q.Journal), lastHash)
+}
+
+// Next implements rollout.Strategy. It returns rollout.ErrPending until the result is there.
+func (a *backgroundCalls) Next(q rollout.Question) (*api.Op, error) {
+	key := questionKey(q)
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if known := a.ops[q.Rollout.Id]; known != nil && known.key == key {
-		known.at = time.Now()
-		if !known.done {
+	if cached := a.ops[q.Rollout.Id]; cached != nil && cached.key == key {
+		cached.lastUsed = time.Now()
+		if !cached.done {
 			return nil, rollout.ErrPending
 		}
-		return known.op, known.err
+		return cached.op, cached.err
 	}
-	got := &answer{key: key, at: time.Now()}
-	forget(a.ops)
-	a.ops[q.Rollout.Id] = got
-	a.start(q.Rollout.ServiceId, got, func() again {
+	result := &callResult{key: key, lastUsed: time.Now()}
+	pruneResults(a.ops)
+	a.ops[q.Rollout.Id] = result
+	a.start(q.Rollout.ServiceId, result, func() retryPolicy {
 		op, err := a.strategy.Next(q)
 		a.mu.Lock()
 		defer a.mu.Unlock()
-		got.op, got.err = op, err
+		result.op, result.err = op, err
 		switch {
 		case errors.Is(err, rollout.ErrUnasked):
-			return always
+			return retryForever
 		case errors.Is(err, rollout.ErrUnavailable):
-			return aFewTimes
+			return retryLimited
 		}
-		return never
+		return noRetry
 	})
 	return nil, rollout.ErrPending
 }
 
-// Probe implements rollout.Prober.
-func (a *asked) Probe(key string, ask rollout.ProbeOf) *api.Sample {
+// Probe implements rollout.Prober. It returns nil until the sample is there.
+func (a *backgroundCalls) Probe(key string, ask rollout.ProbeOf) *api.Sample {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if known := a.samples[key]; known != nil {
-		known.at = time.Now()
-		return known.sample
+	if cached := a.samples[key]; cached != nil {
+		cached.lastUsed = time.Now()
+		return cached.sample
 	}
-	got := &answer{at: time.Now()}
-	forget(a.samples)
-	a.samples[key] = got
-	a.start(ask.Service, got, func() again {
+	result := &callResult{lastUsed: time.Now()}
+	pruneResults(a.samples)
+	a.samples[key] = result
+	a.start(ask.Service, result, func() retryPolicy {
 		sample := a.asker.Ask(a.ctx, ask)
 		a.mu.Lock()
 		defer a.mu.Unlock()
 		if a.ctx.Err() == nil { // else the sample only failed because the loop ends
-			got.sample = sample
+			result.sample = sample
 		}
-		return never
+		return noRetry
 	})
 	return nil
 }
 
-// again is whether a question is asked again.
-type again int
+// retryPolicy is whether a question is asked again.
+type retryPolicy int
 
 const (
-	never     again = iota
-	aFewTimes       // mostTries in all: the question itself may be what kills its process
-	always          // the engine couldn't ask, which is temporary
+	noRetry      retryPolicy = iota
+	retryLimited             // maxTries in all: the question itself may be what kills its process
+	retryForever             // the engine couldn't ask, which is temporary
 )
 
 // The pause between two tries doubles each time.
 const (
-	mostTries  = 7
+	maxTries   = 7
 	firstPause = 100 * time.Millisecond
-	mostPause  = 10 * time.Second
+	maxPause   = 10 * time.Second
 )
 
 // start runs do in the background until it needs no further try, and then reports new results for
 // the service.
-func (a *asked) start(service string, got *answer, do func() again) {
+func (a *backgroundCalls) start(service string, result *callResult, do func() retryPolicy) {
 	a.run.Go(func() {
 		pause := firstPause
 		for try := 1; ; try++ {
 			select {
-			case a.room <- struct{}{}:
+			case a.semaphore <- struct{}{}:
 			case <-a.ctx.Done():
 				return
 			}
-			again := do()
-			<-a.room
-			if again == never || again == aFewTimes && try >= mostTries {
+			retry := do()
+			<-a.semaphore
+			if retry == noRetry || (retry == retryLimited && try >= maxTries) {
 				break
 			}
 			if !wake.Sleep(a.ctx, pause) {
 				return
 			}
-			pause = min(2*pause, mostPause)
+			pause = min(2*pause, maxPause)
 		}
 		a.mu.Lock()
-		got.done = true
+		result.done = true
 		a.mu.Unlock()
 		a.run.Post(func() { a.ready = append(a.ready, service) })
 	})
 }
 
 // take returns the services that have new results.
-func (a *asked) take() []string {
+func (a *backgroundCalls) take() []string {
 	all := a.ready
 	a.ready = nil
 	return all
 }
 
-// forgotten is after how long without use a result is dropped.
-const forgotten = 10 * time.Minute
+// resultLifetime is after how long without use a result is dropped.
+const resultLifetime = 10 * time.Minute
 
-func forget(all map[string]*answer) {
-	if len(all)%256 != 255 {
+// pruneResults drops unused results before another one is added. As it reads all of them, it only does so when their
+// number reaches a multiple of 256.
+func pruneResults(results map[string]*callResult) {
+	if (len(results)+1)%256 != 0 {
 		return
 	}
-	maps.DeleteFunc(all, func(_ string, x *answer) bool { return x.done && time.Since(x.at) > forgotten })
+	maps.DeleteFunc(results, func(_ string, r *callResult) bool {
+		return r.done && time.Since(r.lastUsed) > resultLifetime
+	})
 }

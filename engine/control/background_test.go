@@ -38,12 +38,12 @@ type fakeRun struct {
 func (r *fakeRun) Post(func()) { r.posted.Set() }
 
 func TestAStrategyThatCannotBeAskedIsAskedAgain(t *testing.T) {
-	for fails, want := range map[int]bool{0: true, 1: true, mostTries - 1: true, mostTries: false} {
+	for fails, want := range map[int]bool{0: true, 1: true, maxTries - 1: true, maxTries: false} {
 		synctest.Test(t, func(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
 			f := &flaky{fails: fails}
 			run := &fakeRun{}
-			a := newAsked(ctx, run, f, nil)
+			a := newBackgroundCalls(ctx, run, f, nil)
 			q := rollout.Question{
 				Rollout: &api.Rollout{Id: "s/web~1", ServiceId: "s/web"}, Journal: []*api.Op{{Kind: "begin"}},
 			}
@@ -69,7 +69,7 @@ func TestAnEngineThatCannotAskBlamesNoStrategy(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		f := &flaky{fails: 100, why: fmt.Errorf("%w: too many open files", rollout.ErrUnasked)}
 		run := &fakeRun{}
-		a := newAsked(ctx, run, f, nil)
+		a := newBackgroundCalls(ctx, run, f, nil)
 		q := rollout.Question{Rollout: &api.Rollout{Id: "s/web~1"}, Journal: []*api.Op{{Kind: "begin"}}}
 		_, _ = a.Next(q)
 		<-run.posted.C()
@@ -88,7 +88,7 @@ func TestAnswersGoByTheQuestion(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		f := &flaky{}
 		run := &fakeRun{}
-		a := newAsked(ctx, run, f, nil)
+		a := newBackgroundCalls(ctx, run, f, nil)
 		question := func(created, ended int64) rollout.Question {
 			return rollout.Question{
 				Rollout: &api.Rollout{
@@ -118,7 +118,7 @@ func TestAskingAgainEndsWithTheLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		run := &fakeRun{}
-		a := newAsked(ctx, run, &flaky{fails: 1000}, nil)
+		a := newBackgroundCalls(ctx, run, &flaky{fails: 1000}, nil)
 		q := rollout.Question{Rollout: &api.Rollout{Id: "s/web~1"}, Journal: []*api.Op{{Kind: "begin"}}}
 		_, _ = a.Next(q)
 		synctest.Wait()

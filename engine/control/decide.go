@@ -4,93 +4,157 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/engine/api"
+	"orch/engine/control/reconcile"
 	"orch/engine/schedule"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
 )
 
-// decide sets the node of a task, or the reason why it has none. A task that is created in this plan is the plan's own
-// and can be changed.
+// verdict is what becomes of a task once addresses and data have had their say on the scheduler's decision.
+type verdict struct {
+	node        string            // id; empty if the task has to wait
+	generations map[string]uint64 // of its volumes on that node
+	wait        *api.Phrase       // why it gets no node
+	hold        *api.Phrase       // why its predecessor has to stop before it starts; may be nil
+}
+
+// decide sets the node of a task, or the reason why it has none.
 func (p *planner) decide(pl planned, r schedule.Request, d schedule.Decision) {
-	t, now := r.Task, timestamppb.New(p.now)
-	var hold *api.Phrase // why the task before has to stop first
-	known := p.view.Task(t.Id)
-	if known != nil && r.Networked && len(known.Addresses) == 0 && d.Node != "" {
-		if full := p.crowded(t); full != nil {
-			if d = (schedule.Decision{Reason: full}); r.Before != nil {
-				hold = full
-			}
-		}
+	t := r.Task
+	stored := p.view.Task(t.Id) // nil if this plan creates the task
+	v := p.review(pl, r, d, stored)
+	if v.node == "" {
+		p.markUnplaced(pl.svc)
 	}
-	var generations map[string]uint64
-	if d.Node != "" {
-		if d, generations = p.settle(pl, t, d); d.Node != "" {
-			hold = d.Reason
-		}
-	}
-	change := func(c *api.TaskChange) {
-		c.Id, c.HoldPhrase = t.Id, hold
-		pl.plan.Changes.Change = append(pl.plan.Changes.Change, c)
-	}
-	switch {
-	case d.Node != "" && known == nil:
-		t.NodeId, t.Wait, t.Hold, t.HoldWhyPhrase = d.Node, nil, t.Hold || hold != nil, hold
-		t.Generations = generations
-		t.Status = &api.TaskStatus{TaskId: t.Id, State: api.TaskState_TASK_STATE_ASSIGNED, StateSince: now}
-	case d.Node != "":
-		change(&api.TaskChange{NodeId: d.Node, Generations: generations})
-	default:
-		p.homeless(pl.svc)
-		switch {
-		case known == nil:
-			t.Wait = p.wait(t, d.Reason)
-		case !phrase.Same(phrase.ReasonOf(t.Wait), d.Reason) || hold != nil:
-			change(&api.TaskChange{Wait: p.wait(t, d.Reason)})
-		}
+	if stored == nil {
+		p.applyToNewTask(t, v)
+	} else {
+		p.applyToStoredTask(pl, t, v)
 	}
 }
 
-// crowded returns which network has no address left for a task, or nil.
-func (p *planner) crowded(t *api.Task) *api.Phrase {
+// review checks that a task can have an address and its data on the node that the scheduler has chosen.
+func (p *planner) review(pl planned, r schedule.Request, d schedule.Decision, stored *api.Task) verdict {
+	if d.Node == "" {
+		return verdict{wait: d.Reason}
+	}
+	// Apply gives a task its addresses when it creates it. A stored task without any has found its network full.
+	if stored != nil && r.Networked && len(stored.Addresses) == 0 {
+		if why := p.whyNoAddress(r.Task); why != nil {
+			v := verdict{wait: why}
+			if r.Before != nil {
+				v.hold = why // its predecessor stops first, which frees an address
+			}
+			return v
+		}
+	}
+	// A decision with both a node and a reason means that there is only room once the predecessor has stopped.
+	return p.claimData(pl, r.Task, d.Node, d.Reason)
+}
+
+// applyToNewTask changes the task itself, which still belongs to the plan that creates it.
+func (p *planner) applyToNewTask(t *api.Task, v verdict) {
+	if v.node == "" {
+		t.Wait = p.newWait(t, v.wait)
+		return
+	}
+	t.NodeId = v.node
+	t.Generations = v.generations
+	t.Wait = nil
+	t.Hold = t.Hold || v.hold != nil
+	t.HoldWhyPhrase = v.hold
+	t.Status = &api.TaskStatus{
+		TaskId: t.Id, State: api.TaskState_TASK_STATE_ASSIGNED, StateSince: timestamppb.New(p.now),
+	}
+}
+
+// applyToStoredTask adds a change to the plan, unless the task only goes on waiting for the same reason.
+func (p *planner) applyToStoredTask(pl planned, t *api.Task, v verdict) {
+	if v.node != "" {
+		pl.change(&api.TaskChange{Id: t.Id, NodeId: v.node, Generations: v.generations, HoldPhrase: v.hold})
+	} else if v.hold != nil || !phrase.Same(phrase.ReasonOf(t.Wait), v.wait) {
+		pl.change(&api.TaskChange{Id: t.Id, Wait: p.newWait(t, v.wait), HoldPhrase: v.hold})
+	}
+}
+
+// decideMove lets a task leave its node if another one was found for it and its service can spare it now.
+func (p *planner) decideMove(pl planned, move reconcile.Move, d schedule.Decision) {
+	if d.Node == "" {
+		p.markUnplaced(pl.svc)
+	}
+	if why := admitMove(pl.plan, move, d); why != nil {
+		p.explainStay(pl, move, why)
+		return
+	}
+	if move.StopFirst { // a later pass creates and places the successor, once this task has ended
+		pl.change(&api.TaskChange{
+			Id: move.From.Id, Desired: api.TaskDesired_TASK_DESIRED_STOP, StopReasonPhrase: move.Why, ClearWait: true,
+		})
+		return
+	}
+	p.decide(pl, schedule.Request{Task: move.Task}, d)
+	if move.Task.NodeId == d.Node { // if its data has ruled the node out, the next pass decides again
+		pl.plan.Changes.Create = append(pl.plan.Changes.Create, move.Task)
+	}
+}
+
+// admitMove returns why a task can't leave its node now. If it can, admitMove counts it against Plan.Spare where that
+// applies, and returns nil.
+func admitMove(plan *reconcile.Plan, move reconcile.Move, d schedule.Decision) *api.Phrase {
+	if d.Node == "" {
+		// Only a drain with --stop ends a task that has nowhere to go.
+		switch {
+		case !move.Stops:
+			return d.Reason
+		case move.Stays != nil:
+			return move.Stays
+		case move.Together:
+			return nil
+		}
+	}
+	if move.Free {
+		return nil // it doesn't serve
+	}
+	if plan.Spare == 0 {
+		return phrase.LeavesLater
+	}
+	plan.Spare--
+	return nil
+}
+
+// explainStay sets the wait of a task that can't leave its node yet.
+func (p *planner) explainStay(pl planned, move reconcile.Move, why *api.Phrase) {
+	if move.Wish {
+		return // a wish that has to wait needs no explanation
+	}
+	if move.Explained {
+		return // two reasons would replace each other for ever
+	}
+	reason := phrase.Because(move.Why, why)
+	if !phrase.Same(phrase.ReasonOf(move.From.Wait), reason) {
+		pl.change(&api.TaskChange{Id: move.From.Id, Wait: p.newWait(move.From, reason)})
+	}
+}
+
+// newWait returns a wait of t, which keeps the start of the one that it replaces.
+func (p *planner) newWait(t *api.Task, reason *api.Phrase) *api.Wait {
+	w := &api.Wait{ReasonPhrase: reason, Since: timestamppb.New(p.now)}
+	if t.Wait != nil {
+		w.Since = t.Wait.Since
+	}
+	return w
+}
+
+// whyNoAddress returns which network has no address left for a task, or nil.
+func (p *planner) whyNoAddress(t *api.Task) *api.Phrase {
 	version := state.VersionID(t.ServiceId, t.Version)
-	full, known := p.full[version]
+	full, known := p.noAddress[version]
 	if !known {
-		if p.full == nil {
-			p.full = map[string]*api.Phrase{}
+		if p.noAddress == nil {
+			p.noAddress = map[string]*api.Phrase{}
 		}
 		full = p.view.Crowded(t.ServiceId, t.Version)
-		p.full[version] = full
+		p.noAddress[version] = full
 	}
 	return full
-}
-
-// living is the live tasks of a service.
-type living struct {
-	bySlot  map[string][]*api.Task
-	leaving bool // some of them are stopping, which will free room
-}
-
-// predecessor returns the task that t replaces, or nil if none runs. settled is set if none of the
-// service's tasks is stopping, so that no more room will become free by itself.
-func (p *planner) predecessor(pl planned, t *api.Task) (old *api.Task, settled bool) {
-	l := p.live[t.ServiceId]
-	if l == nil {
-		l = &living{bySlot: map[string][]*api.Task{}}
-		for _, o := range pl.plan.Tasks {
-			if state.Live(o) && !state.IsLingering(o) {
-				l.bySlot[o.SlotId] = append(l.bySlot[o.SlotId], o)
-				l.leaving = l.leaving || o.Desired == api.TaskDesired_TASK_DESIRED_STOP
-			}
-		}
-		if p.live == nil {
-			p.live = map[string]*living{}
-		}
-		p.live[t.ServiceId] = l
-	}
-	for _, o := range l.bySlot[t.SlotId] {
-		if o.Id != t.Id && o.NodeId != "" {
-			old = o
-		}
-	}
-	return old, !l.leaving
 }

@@ -1,26 +1,26 @@
 package control
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 	"time"
 
 	"orch/engine/api"
 	"orch/engine/control/reconcile"
-	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/internal/span"
 )
 
 // Dirty is the set of services to plan for, and when. A simulation uses it as the leader's loop does.
 type Dirty struct {
-	services map[string]bool
-	wake     map[string]time.Time
-	unplaced map[string]bool
-	follows  map[string]bool
-	followed state.Followed // when those were last marked
-	focus    map[string]*reconcile.Focus
+	// All maps are by service id.
+	services map[string]bool             // are due now; to mark a service is to add it here
+	wake     map[string]time.Time        // are due at these times
+	unplaced map[string]bool             // are due when room may have become free
+	follows  map[string]bool             // are due when the nodes have made progress beyond followed
+	focus    map[string]*reconcile.Focus // which slots their next plans have to read
+
+	followed state.Followed
 }
 
 // NewDirty returns a set in which these services are due.
@@ -35,19 +35,19 @@ func NewDirty(due []*api.Service) *Dirty {
 	return d
 }
 
-// idle is how long the loop sleeps at most, and a millisecond more for each task. It then plans for all services, in
-// case a change was missed.
-const idle = 30 * time.Second
+// idleTimeout is how long the loop sleeps at most, and a millisecond more for each task. It then plans for all
+// services, in case a change was missed.
+const idleTimeout = 30 * time.Second
 
-func (d *Dirty) everything(v state.View) {
+func (d *Dirty) markAll(v state.View) {
 	d.focus = map[string]*reconcile.Focus{}
 	for _, s := range v.Services() {
 		d.services[s.Id] = true
 	}
 }
 
-// again marks the services of a pass that wasn't carried out.
-func (d *Dirty) again(services []string) {
+// retry marks the services of a pass that wasn't carried out.
+func (d *Dirty) retry(services []string) {
 	for _, id := range services {
 		d.services[id] = true
 		delete(d.focus, id)
@@ -76,8 +76,10 @@ func (d *Dirty) Take(now time.Time) []string {
 func (d *Dirty) Note(p Pass) {
 	maps.Copy(d.wake, p.Wake)
 	for id, f := range p.Focus {
-		if d.focus[id] = f; f == nil {
+		if f == nil {
 			delete(d.focus, id)
+		} else {
+			d.focus[id] = f
 		}
 	}
 	for _, id := range p.Unplaced {
@@ -100,10 +102,10 @@ func (d *Dirty) follow(f state.Followed) {
 	}
 }
 
-// next returns when the loop has to plan again, even if nothing changes.
-func (d *Dirty) next(v state.View, now time.Time) time.Time {
+// sleepUntil returns when the loop has to plan again, even if nothing changes.
+func (d *Dirty) sleepUntil(v state.View, now time.Time) time.Time {
 	_, tasks := v.Size()
-	return span.Earlier(now.Add(idle+time.Duration(tasks)*time.Millisecond), d.Next())
+	return span.Earlier(now.Add(idleTimeout+time.Duration(tasks)*time.Millisecond), d.Next())
 }
 
 // Next returns when the next service is due even if nothing changes, or the zero time.
@@ -112,141 +114,4 @@ func (d *Dirty) Next() (at time.Time) {
 		at = span.Earlier(at, t)
 	}
 	return at
-}
-
-// Changed marks the services that deltas concern: their own, those that depend on them, and, if
-// nodes or free room changed, those with unplaced tasks.
-func (d *Dirty) Changed(v state.View, changes []state.Change) {
-	touched := map[string]bool{} // services whose neighbours are marked, too
-	var nodes []string           // names of those that have changed
-	room := false
-	for _, c := range changes {
-		for _, delta := range c.Deltas {
-			d.volumeSnapshots(v, delta)
-			switch r := cmp.Or(delta.After, delta.Before).(type) {
-			case *api.Task:
-				d.services[r.ServiceId] = true
-				touched[r.ServiceId] = true
-				d.focus[r.ServiceId].Touch(r.SlotId)
-				d.waitsForOthers(v, r)
-				room = room || delta.After == nil || !state.Live(r) || state.IsScaledAway(r)
-			case *api.Slot:
-				d.services[r.ServiceId] = true
-				touched[r.ServiceId] = true
-				was, _ := delta.Before.(*api.Slot)
-				if d.focus[r.ServiceId].Touch(r.Id); delta.After == nil || reconcile.Regroups(was, r) {
-					delete(d.focus, r.ServiceId)
-				}
-				// Others may want its data.
-				room = room || delta.After == nil || was.GetNodeId() != r.NodeId || was.GetVersion() != r.Version
-			case *api.Volume:
-				d.operation(v, delta.Before, r)
-				room = true // tasks may wait for it
-			case *api.Cluster:
-				if was, _ := delta.Before.(*api.Cluster); was.GetVolumesRecorded() != r.VolumesRecorded {
-					d.everything(v)
-				}
-			case *api.Rollout:
-				d.services[r.ServiceId] = true
-			case *api.Service:
-				d.services[r.Id] = true
-				touched[r.Id] = true
-				was, _ := delta.Before.(*api.Service)
-				room = room || len(was.GetAddresses()) > 0 && delta.After == nil // it frees addresses
-				if was.GetRelease() != r.Release || was.GetVersion() != r.Version || was.GetRemoved() != r.Removed {
-					delete(d.focus, r.Id) // see planner.keepRows
-					room = room || len(r.Spec.GetTask().GetMounts())+len(was.GetSpec().GetTask().GetMounts()) > 0
-				}
-				if was != nil && was.Run != r.Run {
-					d.waiting(v)
-				}
-			case *api.Release:
-				d.release(delta.Before, r)
-			case *api.Stack:
-				for _, s := range v.ServicesOf(r.Name) {
-					d.services[s.Id] = true
-					touched[s.Id] = true
-				}
-			case *api.Node:
-				if nodes, room = append(nodes, r.Name), true; delta.Before != nil {
-					nodes = append(nodes, delta.Before.(*api.Node).Name)
-				}
-				for _, t := range v.TasksOn(r.Id) {
-					d.services[t.ServiceId], touched[t.ServiceId] = true, true
-					d.focus[t.ServiceId].Touch(t.SlotId)
-				}
-			}
-		}
-	}
-	if nodes != nil {
-		d.anyNode(v, slices.Compact(nodes), touched)
-	}
-	d.neighbours(v, touched)
-	if room {
-		for id := range d.unplaced {
-			d.services[id] = true
-		}
-	}
-}
-
-// release marks the services whose steps in a release have changed, or all of its services when it
-// has ended or is rolled back.
-func (d *Dirty) release(before any, r *api.Release) {
-	was, _ := before.(*api.Release)
-	all := was != nil && (was.Phase != r.Phase || was.Outcome != r.Outcome)
-	for i, s := range r.Steps {
-		if !all && i < len(was.GetSteps()) && was.Steps[i] == s {
-			continue // as most
-		}
-		if all || state.Step(was, s.Service).GetState() != s.State {
-			d.services[spec.ServiceID(r.Stack, s.Service)] = true
-		}
-	}
-}
-
-// waiting marks the services with rollouts, which may wait for a job or a node.
-func (d *Dirty) waiting(v state.View) {
-	for _, r := range v.OpenRollouts() {
-		d.services[r.ServiceId] = true
-	}
-}
-
-// neighbours marks the services that depend on the changed ones or run near them, and, as services stop in reverse
-// order, those that the changed ones depend on.
-func (d *Dirty) neighbours(v state.View, changed map[string]bool) {
-	for id := range changed {
-		for _, on := range state.Needs(v.Service(id)) {
-			d.services[on] = true
-		}
-		d.dependents(v, id, map[string]bool{})
-	}
-}
-
-// dependents marks the services that need one, also through jobs, as those may wait until it has woken.
-func (d *Dirty) dependents(v state.View, id string, seen map[string]bool) {
-	for _, svc := range v.Needing(id) {
-		if d.services[svc.Id] = true; svc.Spec.Mode == api.ModeJob && !seen[svc.Id] {
-			seen[svc.Id] = true
-			d.dependents(v, svc.Id, seen)
-		}
-	}
-}
-
-// anyNode marks the services that depend on nodes without their tasks: global ones, and those that are being judged,
-// for which it matters where ports are open and whether another host is left to try.
-func (d *Dirty) anyNode(v state.View, names []string, touched map[string]bool) {
-	for _, svc := range v.GlobalServices() {
-		d.services[svc.Id], touched[svc.Id] = true, true
-		for _, name := range names {
-			d.focus[svc.Id].Touch(state.SlotID(svc.Id, name))
-		}
-	}
-	d.waiting(v)
-	for _, r := range v.OpenReleases() {
-		for _, step := range r.Steps {
-			if step.State == api.StepBegun {
-				d.services[spec.ServiceID(r.Stack, step.Service)] = true
-			}
-		}
-	}
 }

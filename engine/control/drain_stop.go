@@ -12,9 +12,16 @@ func (p *planner) heedDrain(r *schedule.Request) {
 	if p.view.Node(r.Fallback).GetDrainStops() {
 		r.Fallback = ""
 	}
-	if t := r.Task; p.view.Node(r.Pin).GetDrainStops() && !state.IsStandby(t) {
-		prev := p.view.Task(state.TaskID(t.SlotId, t.Attempt-1))
-		r.Tolerant = r.IsTied() && prev.GetNodeId() == r.Pin && !state.Live(prev) &&
-			prev.Desired != api.TaskDesired_TASK_DESIRED_STOP && r.Service.Spec.Mode == api.ModeReplicated
+	if p.view.Node(r.Pin).GetDrainStops() && !state.IsStandby(r.Task) {
+		r.Tolerant = p.isRestartInPlace(r)
 	}
+}
+
+// isRestartInPlace reports whether a replica is tied to the node on which its previous task has ended by itself.
+func (p *planner) isRestartInPlace(r *schedule.Request) bool {
+	if !r.IsTied() || r.Service.Spec.Mode != api.ModeReplicated {
+		return false
+	}
+	prev := p.previousAttempt(r.Task)
+	return prev.GetNodeId() == r.Pin && !state.Live(prev) && prev.Desired != api.TaskDesired_TASK_DESIRED_STOP
 }

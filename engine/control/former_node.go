@@ -10,6 +10,7 @@ import (
 	"orch/engine/schedule"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
+	"orch/internal/span"
 )
 
 // After a power cut, nodes become usable one after the other, and the first one would get all replicas. So a slot waits
@@ -23,9 +24,11 @@ const formerNodeTimeout = 10 * time.Second
 // now. Otherwise, and for tasks that can't pile up, it returns nil.
 func (p *planner) absentFormerNode(r schedule.Request) *api.Node {
 	t := r.Task
-	if r.Service.Spec.Mode != api.ModeReplicated || state.Replicas(r.Service) < 2 || r.Pin != "" || t.Hold ||
-		t.Attempt == 1 {
-		return nil
+	if r.Service.Spec.Mode != api.ModeReplicated || state.Replicas(r.Service) < 2 {
+		return nil // its tasks can't pile up on one node
+	}
+	if r.Pin != "" || t.Hold || t.Attempt == 1 {
+		return nil // it has no choice, belongs to a stop-first update, or has no former node
 	}
 	for _, prev := range slices.Backward(p.view.TasksIn(t.SlotId)) {
 		if prev.NodeId == "" {
@@ -34,7 +37,7 @@ func (p *planner) absentFormerNode(r schedule.Request) *api.Node {
 		if n := p.view.Node(prev.NodeId); n.GetAvailability() == api.NodeActive && schedule.IsOut(n, r) {
 			return n
 		}
-		break
+		return nil
 	}
 	return nil
 }
@@ -54,59 +57,76 @@ func (p *planner) awaitsFormerNode(r schedule.Request) bool {
 		return false
 	}
 	end, waits := formerWaitEnd(r.Task, p.absentFormerNode(r))
-	if waits = waits && p.now.Before(end); waits {
-		p.wake(r.Service.Id, end)
-		p.homeless(r.Service)
-	}
-	return waits
-}
-
-// startsFormerWait starts the wait for the former node, if the task of a request should have one instead of the node
-// that was found for it, and reports whether it did.
-func (p *planner) startsFormerWait(pl planned, r schedule.Request, found string) bool {
-	t, former := r.Task, p.absentFormerNode(r)
-	if _, hasWaited := formerWaitEnd(t, former); former == nil || hasWaited || !p.wasOutToo(t, found) {
+	if !waits || !p.now.Before(end) {
 		return false
 	}
+	p.wake(r.Service.Id, end)
+	p.markUnplaced(r.Service)
+	return true
+}
+
+// shouldAwaitFormerNode reports whether the task of a request should begin to wait for its former node, instead of
+// taking the node that was found for it, if any.
+func (p *planner) shouldAwaitFormerNode(r schedule.Request, found string) bool {
+	if found == "" {
+		return false
+	}
+	former := p.absentFormerNode(r)
+	if former == nil {
+		return false
+	}
+	_, hasWaited := formerWaitEnd(r.Task, former)
+	return !hasWaited && p.wasOutToo(r.Task, found)
+}
+
+// startFormerWait sets the wait of a task for its former node.
+func (p *planner) startFormerWait(pl planned, r schedule.Request) {
+	t := r.Task
+	former := p.absentFormerNode(r)
 	wait := &api.Wait{ReasonPhrase: phrase.AwaitsFormerNode(former.Name), Since: timestamppb.New(p.now)}
-	if p.view.Task(t.Id) == nil {
+	if p.view.Task(t.Id) == nil { // this plan creates it
 		t.Wait = wait
 	} else {
-		pl.plan.Changes.Change = append(pl.plan.Changes.Change, &api.TaskChange{Id: t.Id, Wait: wait})
+		pl.change(&api.TaskChange{Id: t.Id, Wait: wait})
 	}
 	p.wake(pl.svc.Id, p.now.Add(formerNodeTimeout))
-	p.homeless(pl.svc)
-	return true
+	p.markUnplaced(pl.svc)
 }
 
 // wasOutToo reports whether a node that fits t has only just become usable again.
 func (p *planner) wasOutToo(t *api.Task, node string) bool {
 	if phrase.IsNoNodeFits(t.Wait.GetReasonPhrase()) {
-		return !p.view.Node(node).CreatedAt.AsTime().After(t.CreatedAt.AsTime()) // otherwise it replaces the former one
+		// No node has fit until now, so this one was out. But a node that has joined since replaces the former one.
+		hasJoinedSince := p.view.Node(node).CreatedAt.AsTime().After(t.CreatedAt.AsTime())
+		return !hasJoinedSince
 	}
-	is, known := p.restarted[node]
+	restarted, known := p.restarted[node]
 	if !known {
 		if p.restarted == nil {
 			p.restarted = map[string]bool{}
 		}
-		is = hasJustRestarted(p.view.TasksOn(node), p.now)
-		p.restarted[node] = is
+		restarted = hasJustRestarted(p.view.TasksOn(node), p.now)
+		p.restarted[node] = restarted
 	}
-	return is
+	return restarted
 }
 
 // hasJustRestarted reports whether the tasks of a node look as they do after a reboot: one that was fine has just
 // failed, and none from before that is left.
 func hasJustRestarted(tasks []*api.Task, now time.Time) bool {
-	var failed time.Time
+	var firstFailure time.Time
 	for _, t := range tasks {
-		end := t.Status.GetStateSince().AsTime()
-		if t.Status.GetState() == api.TaskState_TASK_STATE_FAILED && t.Status.ReadySince != nil && t.Failures == 0 &&
-			now.Sub(end) < formerNodeTimeout && (failed.IsZero() || end.Before(failed)) {
-			failed = end
+		if t.Status.GetState() != api.TaskState_TASK_STATE_FAILED {
+			continue
+		}
+		wasFine := t.Status.ReadySince != nil && t.Failures == 0
+		if end := t.Status.StateSince.AsTime(); wasFine && now.Sub(end) < formerNodeTimeout {
+			firstFailure = span.Earlier(firstFailure, end)
 		}
 	}
-	return !failed.IsZero() && !slices.ContainsFunc(tasks, func(t *api.Task) bool {
-		return state.Ready(t) && t.Status.ReadySince.AsTime().Before(failed)
-	})
+	if firstFailure.IsZero() {
+		return false
+	}
+	hasSurvived := func(t *api.Task) bool { return state.Ready(t) && t.Status.ReadySince.AsTime().Before(firstFailure) }
+	return !slices.ContainsFunc(tasks, hasSurvived)
 }

@@ -34,11 +34,11 @@ type Loop struct {
 	Planned func(services int, took time.Duration)
 }
 
-// After a pass that had nothing to do, changes are collected for rest times as long as it took, so that a large cluster
-// is handled in a few large passes.
+// After a pass that had nothing to do, changes are collected for restFactor times as long as it took, so that a large
+// cluster is handled in a few large passes.
 const (
-	rest        = 3
-	longestRest = 3 * time.Second
+	restFactor = 3
+	maxRest    = 3 * time.Second
 )
 
 // refusedRest keeps the loop from spinning if a change is refused again and again.
@@ -51,50 +51,63 @@ func (l *Loop) Run(ctx context.Context, r *loop.Run) error {
 	if l.Ready != nil {
 		l.Ready()
 	}
-	asked := newAsked(ctx, r, l.Strategy, l.Asker)
-	d := NewDirty(l.Store.View().Services())
+	calls := newBackgroundCalls(ctx, r, l.Strategy, l.Asker)
+	dirty := NewDirty(l.Store.View().Services())
 	for {
-		now := time.Now()
-		d.follow(l.Follower.Followed())
-		due := d.Take(now)
-		pass := Plan(l.Store.View(), due, World{asked.world(), d.followed, d.focus}, now)
-		if l.Planned != nil {
-			l.Planned(len(due), time.Since(now))
-		}
-		d.Note(pass)
-		refused, err := l.propose(ctx, pass.Changes, now)
+		wait, err := l.runPass(ctx, dirty, calls.world())
 		if err != nil {
 			return err
-		}
-		if refused {
-			d.again(due)
-		}
-		wait := loop.Wait{Until: now} // the loop's own changes are handled at once
-		if refused {
-			wait.Rest = refusedRest
-		}
-		if len(pass.Changes) == 0 {
-			if pause := min(rest*time.Since(now), longestRest); pause > time.Millisecond {
-				wait.Rest = pause
-			}
-			wait.Until = d.next(l.Store.View(), time.Now())
-			if len(d.follows) > 0 {
-				wait.Or = l.Follower.News()
-			}
 		}
 		news, ok := r.Wait(ctx, wait)
 		if !ok {
 			return nil
 		}
 		v := l.Store.View()
-		for _, id := range asked.take() {
-			d.services[id] = true
+		for _, id := range calls.take() {
+			dirty.services[id] = true
 		}
-		if news.Missed || news.Expired && len(d.wake) == 0 {
-			d.everything(v)
+		hasIdled := news.Expired && len(dirty.wake) == 0 // no service was waiting for a time, so it was idleTimeout
+		if news.Missed || hasIdled {
+			dirty.markAll(v)
 		}
-		d.Changed(v, news.Changes)
+		dirty.Changed(v, news.Changes)
 	}
+}
+
+// runPass plans for the services that are due, and proposes the result. It returns how to wait for the next pass.
+func (l *Loop) runPass(ctx context.Context, dirty *Dirty, world rollout.World) (loop.Wait, error) {
+	now := time.Now()
+	dirty.follow(l.Follower.Followed())
+	due := dirty.Take(now)
+	pass := Plan(l.Store.View(), due, World{world, dirty.followed, dirty.focus}, now)
+	if l.Planned != nil {
+		l.Planned(len(due), time.Since(now))
+	}
+	dirty.Note(pass)
+	if len(pass.Changes) == 0 {
+		return l.idleWait(dirty, time.Since(now)), nil
+	}
+	refused, err := l.propose(ctx, pass.Changes, now)
+	if err != nil {
+		return loop.Wait{}, err
+	}
+	if refused {
+		dirty.retry(due)
+		return loop.Wait{Until: now, Rest: refusedRest}, nil
+	}
+	return loop.Wait{Until: now}, nil // the loop's own changes are handled at once
+}
+
+// idleWait returns how to wait after a pass that had nothing to do.
+func (l *Loop) idleWait(dirty *Dirty, took time.Duration) loop.Wait {
+	wait := loop.Wait{Until: dirty.sleepUntil(l.Store.View(), time.Now())}
+	if rest := min(restFactor*took, maxRest); rest > time.Millisecond {
+		wait.Rest = rest
+	}
+	if len(dirty.follows) > 0 {
+		wait.Or = l.Follower.News()
+	}
+	return wait
 }
 
 // propose commits the entries of a pass up to the first one that is refused, as later ones may depend on it.
@@ -104,13 +117,14 @@ func (l *Loop) propose(ctx context.Context, entries []*api.Changes, now time.Tim
 			Time: timestamppb.New(now),
 			Kind: &api.Command_Changes{Changes: changes},
 		})
-		switch refusal, isRefusal := errors.AsType[*state.Refusal](err); {
-		case isRefusal:
-			if refusal.Kind != state.Stale { // a report or an operator has changed a volume meanwhile
+		if refusal, ok := errors.AsType[*state.Refusal](err); ok {
+			// A stale entry is no fault: a report or an operator has changed a volume since the pass began.
+			if refusal.Kind != state.Stale {
 				l.Logger.Error("a change of the control loop was refused", "error", err)
 			}
 			return true, nil
-		case err != nil:
+		}
+		if err != nil {
 			return false, err
 		}
 	}

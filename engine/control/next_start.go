@@ -23,11 +23,12 @@ func NextStart(v state.View, svc *api.Service, now time.Time) *api.NextStart {
 	}
 	t := newTrial(v, svc, now)
 	next := t.start(svc)
-	switch {
-	case next.GetProblem() == "":
-	case svc.Spec.Mode == api.ModeJob:
+	if next.GetProblem() == "" {
+		return next
+	}
+	if svc.Spec.Mode == api.ModeJob {
 		next.Problem = "its next run can't start: " + next.Problem
-	default:
+	} else {
 		next.Problem = "it can't wake: " + next.Problem
 	}
 	return next
@@ -49,11 +50,25 @@ func Stranded(before, after state.View, now time.Time) map[string]string {
 
 // isResting reports whether a service is in use although no node has a task of it.
 func isResting(v state.View, svc *api.Service) bool {
+	if !isAsleepOrWaking(v, svc) && !isBetweenRuns(v, svc) {
+		return false
+	}
+	isOnNode := func(t *api.Task) bool { return state.Live(t) && t.NodeId != "" }
+	return !v.Idle(svc) && !slices.ContainsFunc(v.TasksOf(svc.Id), isOnNode)
+}
+
+// isAsleepOrWaking reports whether a service sleeps, or hasn't had a task placed since it last did.
+func isAsleepOrWaking(v state.View, svc *api.Service) bool {
+	if state.IsAsleep(svc) {
+		return true
+	}
 	sleep, _ := state.LastSleep(svc)
-	rests := state.IsAsleep(svc) || sleep != nil && len(v.PlacedSince(svc.Id, sleep)) == 0 ||
-		svc.Spec.GetJob().GetSchedule() != "" && state.ActiveRun(svc) == nil && !v.IsRehearsal()
-	return rests && !v.Idle(svc) &&
-		!slices.ContainsFunc(v.TasksOf(svc.Id), func(t *api.Task) bool { return state.Live(t) && t.NodeId != "" })
+	return sleep != nil && len(v.PlacedSince(svc.Id, sleep)) == 0
+}
+
+// isBetweenRuns reports whether a job is waiting for its next scheduled run. In a rehearsal, there is none.
+func isBetweenRuns(v state.View, svc *api.Service) bool {
+	return svc.Spec.GetJob().GetSchedule() != "" && state.ActiveRun(svc) == nil && !v.IsRehearsal()
 }
 
 // trial places the first task of a resting service, after the tasks of the services that have to wake with it.
@@ -70,6 +85,7 @@ func newTrial(v state.View, svc *api.Service, now time.Time) *trial {
 	return t
 }
 
+// spare adds a service, which may be nil, and all that it needs to t.spared.
 func (t *trial) spare(svc *api.Service) {
 	if svc != nil && !slices.Contains(t.spared, svc.Id) {
 		t.spared = append(t.spared, svc.Id)
@@ -79,23 +95,26 @@ func (t *trial) spare(svc *api.Service) {
 	}
 }
 
+// start places the first task of a service. It returns the problem if that fails, the node if the task depends on that
+// very node, and otherwise nil.
 func (t *trial) start(svc *api.Service) *api.NextStart {
 	if next := t.startNeeds(svc); next != nil {
 		return next
 	}
 	r := t.firstRequest(svc)
-	if h := t.homes[r.Task.Id]; h != nil && h.Wait != nil {
-		return t.withoutData(h)
+	if home := t.homes[r.Task.Id]; home != nil && home.Wait != nil {
+		return t.withoutData(home)
 	}
 	d := t.try(t.view, r)
 	if d.Node == "" && t.view.HasLingering() { // a pass would reclaim their room
-		d = t.try(vacated{busy{View: t.view}, state.IsLingering}, r)
+		d = t.try(vacatedCluster{busyCluster{View: t.view}, everyTask}, r)
 	}
 	if d.Node == "" {
 		node, advice := t.advise(r)
 		return &api.NextStart{Node: node, Problem: phrase.Text(d.Reason), Advice: advice}
 	}
-	t.placed, t.nodes[svc.Id] = append(t.placed, r), d.Node
+	t.placed = append(t.placed, r)
+	t.nodes[svc.Id] = d.Node
 	if n := t.view.Node(d.Node); r.IsTied() || n.Availability != api.NodeActive {
 		return &api.NextStart{Node: n.Name}
 	}
@@ -103,28 +122,35 @@ func (t *trial) start(svc *api.Service) *api.NextStart {
 }
 
 // startNeeds places the sleeping services that svc needs, also through a job, and returns the first problem or nil.
-func (t *trial) startNeeds(svc *api.Service) (next *api.NextStart) {
-	t.nodes[svc.Id] = ""
+func (t *trial) startNeeds(svc *api.Service) *api.NextStart {
+	t.nodes[svc.Id] = "" // it counts as visited from here on
 	for _, name := range spec.Needs(svc.Spec) {
-		id := spec.ServiceID(svc.Stack, name)
-		other := t.view.Service(id)
-		switch _, seen := t.nodes[id]; {
-		case seen:
-		case other == nil || other.Removed:
-			next = &api.NextStart{Problem: "it doesn't exist", Advice: "deploy " + id + ", or remove the dependency"}
-		case t.view.Stack(other.Stack).GetStopped():
-			next = &api.NextStart{Problem: "its stack is stopped", Advice: "run `orch stack start " + other.Stack + "`"}
-		case t.view.Idle(other) && name == svc.Spec.GetPlacement().GetNear():
-			next = &api.NextStart{Problem: "it has no task", Advice: "run `orch service scale " + id + "=1`"}
-		case other.Spec.Mode == api.ModeJob:
-			next = t.startNeeds(other)
-		case isResting(t.view, other):
-			next = t.start(other)
-		}
-		if next.GetProblem() != "" {
+		if next := t.startNeed(svc, name); next.GetProblem() != "" {
 			next.Problem = fmt.Sprintf("it needs %s: %s", name, next.Problem)
 			return next
 		}
+	}
+	return nil
+}
+
+// startNeed is like start for one service that svc needs. It returns nil if that needn't be started.
+func (t *trial) startNeed(svc *api.Service, name string) *api.NextStart {
+	id := spec.ServiceID(svc.Stack, name)
+	if _, visited := t.nodes[id]; visited {
+		return nil
+	}
+	other := t.view.Service(id)
+	switch {
+	case other == nil || other.Removed:
+		return &api.NextStart{Problem: "it doesn't exist", Advice: "deploy " + id + ", or remove the dependency"}
+	case t.view.Stack(other.Stack).GetStopped():
+		return &api.NextStart{Problem: "its stack is stopped", Advice: "run `orch stack start " + other.Stack + "`"}
+	case t.view.Idle(other) && name == svc.Spec.GetPlacement().GetNear():
+		return &api.NextStart{Problem: "it has no task", Advice: "run `orch service scale " + id + "=1`"}
+	case other.Spec.Mode == api.ModeJob:
+		return t.startNeeds(other) // the job doesn't run again, but what it depends on wakes
+	case isResting(t.view, other):
+		return t.start(other)
 	}
 	return nil
 }
@@ -134,6 +160,7 @@ func (t *trial) firstRequest(svc *api.Service) schedule.Request {
 	key := t.view.WakingKey(svc.Id)
 	slot := state.SlotID(svc.Id, key)
 	near := reconcile.Anchors(t.view, svc, key)
+	// An anchor that sleeps too has no node in the state, but this trial has just found one for it.
 	if name := svc.Spec.GetPlacement().GetNear(); name != "" && near[slot].Node == "" {
 		near[slot] = reconcile.Anchor{Slot: name, Node: t.nodes[spec.ServiceID(svc.Stack, name)]}
 	}
@@ -141,7 +168,10 @@ func (t *trial) firstRequest(svc *api.Service) schedule.Request {
 	r := t.request(planned{svc, &reconcile.Plan{Near: near}}, task)
 	if svc.Spec.Mode == api.ModeJob { // runs take turns, so a lack of room says nothing about the next one
 		r.Spec = proto.CloneOf(r.Spec)
-		r.Spec.Resources, r.Spec.HostPorts, r.Spec.Gpus, r.Spec.Sidecars = nil, nil, "", nil
+		r.Spec.Resources = nil
+		r.Spec.HostPorts = nil
+		r.Spec.Gpus = ""
+		r.Spec.Sidecars = nil
 	}
 	return r
 }

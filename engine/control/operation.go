@@ -1,9 +1,6 @@
 package control
 
 import (
-	"slices"
-	"strings"
-
 	"orch/engine/api"
 	"orch/engine/control/reconcile"
 	"orch/engine/schedule"
@@ -12,9 +9,9 @@ import (
 	"orch/engine/volume/operation"
 )
 
-// expire ends operations on volumes that have kept tasks stopped until their deadline, so that this loop alone can
-// start those again. Each has an entry of its own, as it may lose a race with the commit.
-func (p *planner) expire(operations []string) {
+// expireOperations ends operations on volumes that have kept tasks stopped until their deadline, so that this loop
+// alone can start those again. Each has an entry of its own, as it may lose a race with the commit.
+func (p *planner) expireOperations(operations []string) {
 	for _, id := range operations {
 		if p.expired[id] {
 			continue
@@ -38,59 +35,58 @@ func (p *planner) followOperation(r *schedule.Request) {
 	if row == nil {
 		return
 	}
-	why := phrase.ItsVolume(row.Name())
-	switch op, origin := row.Operation, p.view.Origin(t.SlotId); {
-	case t.Operation == op.Id && row.Busy():
-		r.Pin, r.PinWhy, r.Volumes = op.Target, why, nil // an external volume comes with the move
-		r.Tolerant = op.Target == op.Source
-	case origin == "":
-	case r.Pin == origin:
-		r.Tolerant = true
-	case reconcile.IsNearAny(p.view, r.Service) && len(p.view.DataOf(t.ServiceId, t.Version)) == 0 &&
-		p.view.Node(origin).GetStatus() == api.NodeUp && r.Pin == "":
-		r.Pin, r.PinWhy, r.Tolerant = origin, why, true
+	if op := row.Operation; t.Operation == op.Id && row.Busy() {
+		r.Pin = op.Target
+		r.PinWhy = phrase.ItsVolume(row.Name())
+		r.Volumes = nil                     // an external volume needn't be there yet, as it comes with the move
+		r.Tolerant = op.Target == op.Source // the data stays on its node, even if that is drained
+	} else if origin := p.view.Origin(t.SlotId); origin != "" {
+		p.stayAtOrigin(r, row, origin)
 	}
-	if state.IsStandby(r.Before) { // it takes over this task's room
-		r.Instead, r.InsteadSpec, r.Before, r.BeforeSpec = r.Before, r.BeforeSpec, nil, nil
+	// The other task in the slot is the held successor. The two never run together, so they share their room.
+	if state.IsStandby(r.Before) {
+		r.Instead, r.InsteadSpec = r.Before, r.BeforeSpec
+		r.Before, r.BeforeSpec = nil, nil
 	}
 }
 
-// incoming returns the generations of a held successor.
-func (p *planner) incoming(t *api.Task) (all map[string]uint64) {
+// stayAtOrigin lets a task start on the node that an operation hasn't taken its slot away from.
+func (p *planner) stayAtOrigin(r *schedule.Request, row *api.Volume, origin string) {
+	if r.Pin == origin {
+		r.Tolerant = true
+		return
+	}
+	if r.Pin != "" || p.view.Node(origin).GetStatus() != api.NodeUp {
+		return
+	}
+	// A slot without data takes part because `near` ties it to one that has some. Nothing else keeps it with that one.
+	hasData := len(p.view.DataOf(r.Task.ServiceId, r.Task.Version)) > 0
+	if !hasData && reconcile.IsNearAny(p.view, r.Service) {
+		r.Pin = origin
+		r.PinWhy = phrase.ItsVolume(row.Name())
+		r.Tolerant = true
+	}
+}
+
+// incomingGenerations returns the generations that the volumes of a held successor will have after the commit, by
+// volume id. It returns nil for other tasks.
+func (p *planner) incomingGenerations(t *api.Task) map[string]uint64 {
 	if t.Operation == "" {
 		return nil
 	}
-	all = map[string]uint64{}
-	row := p.view.MovedRow(t.SlotId)
-	for _, d := range p.view.DataOf(t.ServiceId, t.Version) {
-		c := p.view.CopyOn(api.VolumeID(row.Stack(), d.NameFor(state.NamesOf(p.view, t))), row.NodeId)
-		g := c.GetGeneration()
-		if c.GetOperation().GetId() == t.Operation { // another one may have failed, and its generation is gone
-			g = c.Operation.Generation
+	generations := map[string]uint64{}
+	moved := p.view.MovedRow(t.SlotId)
+	for _, data := range p.view.DataOf(t.ServiceId, t.Version) {
+		id := api.VolumeID(moved.Stack(), data.NameFor(state.NamesOf(p.view, t)))
+		row := p.view.CopyOn(id, moved.NodeId)
+		generation := row.GetGeneration()
+		// The row may still name another operation that has failed, and whose generation is gone.
+		if row.GetOperation().GetId() == t.Operation {
+			generation = row.Operation.Generation
 		}
-		if g > 0 {
-			all[c.Id] = g
-		}
-	}
-	return all
-}
-
-// operation marks the slots that a change of a volume's row concerns: those that have their data in it, and those that
-// take part in its operation.
-func (d *Dirty) operation(v state.View, before any, row *api.Volume) {
-	was, _ := before.(*api.Volume)
-	for _, id := range slices.Concat(was.GetSlots(), row.Slots, row.Operation.GetSlots()) {
-		service, _, _ := strings.Cut(id, ".")
-		if v.Service(service) != nil {
-			d.services[service] = true
-			d.focus[service].Touch(id)
+		if generation > 0 {
+			generations[row.Id] = generation
 		}
 	}
-}
-
-// waitsForOthers marks the slots of an operation that stops its tasks, when a task in one of them changes.
-func (d *Dirty) waitsForOthers(v state.View, t *api.Task) {
-	if row := v.MovedRow(t.SlotId); row.GetOperation().Halts() {
-		d.operation(v, nil, row)
-	}
+	return generations
 }

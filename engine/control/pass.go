@@ -1,25 +1,17 @@
 package control
 
 import (
-	"cmp"
 	"slices"
 	"time"
-
-	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/engine/api"
 	"orch/engine/control/reconcile"
 	"orch/engine/control/release"
 	"orch/engine/control/rollout"
-	"orch/engine/schedule"
 	"orch/engine/spec"
 	"orch/engine/state"
-	"orch/engine/state/phrase"
 	"orch/engine/volume/place"
 )
-
-// entrySize bounds the rows that one log entry changes.
-const entrySize = 2000
 
 // Pass is the plan for a set of services.
 type Pass struct {
@@ -41,106 +33,129 @@ type World struct {
 // and empty at the fixpoint.
 func Plan(v state.View, services []string, world World, now time.Time) Pass {
 	p := planner{view: v, now: now, batch: &api.Changes{}}
-	p.Wake, p.Focus = map[string]time.Time{}, map[string]*reconcile.Focus{}
-	p.releases(services)
+	p.Wake = map[string]time.Time{}
+	p.Focus = map[string]*reconcile.Focus{}
+	p.planReleases(services)
 	for _, id := range services {
-		svc := v.Service(id)
-		if p.Focus[id] = nil; svc == nil {
-			continue
+		p.Focus[id] = nil // its old focus is dropped, even if it gets no new one
+		if svc := v.Service(id); svc != nil {
+			p.planService(svc, world)
 		}
-		if world.Focus[id] == nil {
-			p.keepRows(svc)
-		}
-		if r := v.Rollout(svc.RolloutId); r != nil {
-			advance, wake := rollout.Step(v, r, world.World, now)
-			p.wake(id, wake)
-			if advance != nil {
-				p.batch.Rollouts = append(p.batch.Rollouts, advance)
-				p.flush(false)
-				p.Wake[id] = now // its slots change: plan again after that
-				continue
-			}
-		}
-		plan := reconcile.Service(v, svc, world.Followed, now, world.Focus[id])
-		p.Focus[id] = plan.Focus
-		p.expire(plan.Overdue)
-		p.wake(id, plan.Wake)
-		if plan.Follows {
-			p.Follows = append(p.Follows, id)
-		}
-		if plan.AwaitsWriter {
-			p.homeless(svc)
-		}
-		p.add(svc, plan)
 	}
 	p.place(world.Followed)
+	for _, pl := range p.plans {
+		p.merge(pl.plan.Changes)
+	}
 	p.takeOtherRows()
-	p.forgetStacks()
-	p.flush(true)
+	p.deleteEmptyStacks()
+	p.flush()
 	return p.Pass
 }
 
-// releases advances the releases that the services belong to.
-func (p *planner) releases(services []string) {
-	stack, names := "", []string(nil)
-	ask := func() {
-		c, wake := release.Plan(p.view, stack, names, p.now)
-		if c != nil {
-			p.batch.Releases = append(p.batch.Releases, c)
-		}
-		for name, at := range wake {
-			p.wake(spec.ServiceID(stack, name), at)
-		}
-	}
-	for i, id := range services { // sorted, so those of a stack are adjacent
-		of, name := spec.SplitServiceID(id)
-		if i > 0 && of != stack {
-			ask()
-			names = names[:0]
-		}
-		stack, names = of, append(names, name)
-	}
-	if len(services) > 0 {
-		ask()
-	}
-	var empty []string // a stack without services has a release, too
-	for _, r := range p.view.OpenReleases() {
-		if !p.view.HasServices(r.Stack) {
-			empty = append(empty, r.Stack)
-		}
-	}
-	slices.Sort(empty)
-	for _, stack = range slices.Compact(empty) {
-		names = nil
-		ask()
-	}
-}
-
+// planner is the working set of one pass.
 type planner struct {
 	Pass
 	view  state.View
 	now   time.Time
-	batch *api.Changes
-	size  int
 	plans []planned
-	live  map[string]*living     // by service, filled when needed
-	full  map[string]*api.Phrase // see crowded; by version
-	put   map[string]*api.Slot   // see slots
 
-	ledger *place.Ledger          // see volumes
-	homes  map[string]*place.Home // by task
-	rows   map[string][]string    // keys of those that a placement needs, by task
+	batch     *api.Changes // the entry that is being filled
+	batchSize int          // how many rows it changes, without releases, rollouts and stacks
 
-	declaring *api.Release    // see stackOf
-	expired   map[string]bool // see expire; by operation
-	restarted map[string]bool // see wasOutToo; by node
+	// The method volumes creates these when they are first needed.
+	ledger     *place.Ledger
+	homes      map[string]*place.Home // where the data of a task is, by task id
+	neededRows map[string][]string    // keys of the volumes' rows that must be stored with a task, by task id
+
+	// Caches, each of which belongs to the method that its comment names.
+	live      map[string]*liveTasks  // liveTasksOf, by service id
+	noAddress map[string]*api.Phrase // whyNoAddress, by version id
+	written   map[string]*api.Slot   // writtenSlots
+	declaring *api.Release           // stackOf
+	expired   map[string]bool        // expireOperations, by operation id
+	restarted map[string]bool        // wasOutToo, by node id
 }
 
+// planned is a service with its plan, to which the pass adds the scheduler's decisions.
 type planned struct {
 	svc  *api.Service
 	plan *reconcile.Plan
 }
 
+func (pl planned) change(c *api.TaskChange) {
+	pl.plan.Changes.Change = append(pl.plan.Changes.Change, c)
+}
+
+// planService advances a service's rollout if that can proceed, and otherwise reconciles the service.
+func (p *planner) planService(svc *api.Service, world World) {
+	focus := world.Focus[svc.Id]
+	if focus == nil { // Dirty drops the focus when a release changes the service
+		p.refreshRows(svc)
+	}
+	if r := p.view.Rollout(svc.RolloutId); r != nil {
+		advance, wake := rollout.Step(p.view, r, world.World, p.now)
+		p.wake(svc.Id, wake)
+		if advance != nil {
+			p.batch.Rollouts = append(p.batch.Rollouts, advance)
+			p.flushIfFull()
+			p.Wake[svc.Id] = p.now // the step may change its slots, so it is reconciled in a later pass
+			return
+		}
+	}
+	plan := reconcile.Service(p.view, svc, world.Followed, p.now, focus)
+	p.Focus[svc.Id] = plan.Focus
+	p.expireOperations(plan.Overdue)
+	p.wake(svc.Id, plan.Wake)
+	if plan.Follows {
+		p.Follows = append(p.Follows, svc.Id)
+	}
+	if plan.AwaitsWriter { // like a task without room, it waits for the end of a task of any service
+		p.markUnplaced(svc)
+	}
+	p.plans = append(p.plans, planned{svc, plan})
+}
+
+// planReleases advances the releases that the services belong to.
+func (p *planner) planReleases(services []string) {
+	var stacks []string
+	names := map[string][]string{} // of the services, by stack
+	for _, id := range services {
+		stack, name := spec.SplitServiceID(id)
+		if names[stack] == nil {
+			stacks = append(stacks, stack)
+		}
+		names[stack] = append(names[stack], name)
+	}
+	for _, stack := range stacks {
+		p.planRelease(stack, names[stack])
+	}
+	for _, stack := range p.emptyStacksWithReleases() {
+		p.planRelease(stack, nil)
+	}
+}
+
+func (p *planner) planRelease(stack string, services []string) {
+	change, wakes := release.Plan(p.view, stack, services, p.now)
+	if change != nil {
+		p.batch.Releases = append(p.batch.Releases, change)
+	}
+	for name, at := range wakes {
+		p.wake(spec.ServiceID(stack, name), at)
+	}
+}
+
+// emptyStacksWithReleases returns the stacks that have a release in progress, but no service that would lead to it.
+func (p *planner) emptyStacksWithReleases() (stacks []string) {
+	for _, r := range p.view.OpenReleases() {
+		if !p.view.HasServices(r.Stack) {
+			stacks = append(stacks, r.Stack)
+		}
+	}
+	slices.Sort(stacks)
+	return slices.Compact(stacks)
+}
+
+// wake makes sure that a service is planned for again by a time, unless that is zero.
 func (p *planner) wake(service string, at time.Time) {
 	if at.IsZero() {
 		return
@@ -150,190 +165,23 @@ func (p *planner) wake(service string, at time.Time) {
 	}
 }
 
-func (p *planner) add(svc *api.Service, plan *reconcile.Plan) {
-	p.plans = append(p.plans, planned{svc, plan})
-}
-
-// busy is a view that leaves out the tasks of quiet slots, as schedule.Cluster allows.
-type busy struct {
-	state.View
-	tasks map[string][]*api.Task // by service
-}
-
-func (b busy) TasksOf(service string) []*api.Task { return b.tasks[service] }
-
-// place chooses nodes for the tasks of all plans, then for those that should leave theirs, and
-// merges the plans into entries.
-func (p *planner) place(followed state.Followed) {
-	n := 0
-	for _, pl := range p.plans {
-		n += len(pl.plan.Place) + len(pl.plan.Moves)
-	}
-	requests, owner := make([]schedule.Request, 0, n), make([]int, 0, n)
-	cluster := busy{p.view, map[string][]*api.Task{}}
-	for i, pl := range p.plans {
-		cluster.tasks[pl.svc.Id] = pl.plan.Tasks
-		for _, t := range pl.plan.Place {
-			r := p.request(pl, t)
-			if why := p.awaitsData(r); why != nil {
-				p.decide(pl, r, schedule.Decision{Reason: why})
-				p.remember(pl, t)
-				continue
-			}
-			if !p.awaitsFormerNode(r) {
-				requests, owner = append(requests, r), append(owner, i)
-			}
-		}
-	}
-	urgent := len(requests)
-	var moves []reconcile.Move
-	for i, pl := range p.plans {
-		for _, m := range pl.plan.Moves {
-			r := p.request(pl, m.Task)
-			why := p.awaitsData(r)
-			if why == nil && !m.StopFirst {
-				why = p.crowded(m.Task) // without an address, Apply would create the successor without a node
-			}
-			if why != nil {
-				p.move(pl, m, schedule.Decision{Reason: why})
-				continue
-			}
-			r.Before, r.Moves, r.Elsewhere = nil, true, m.Elsewhere
-			if m.Wish {
-				r.Leave = m.From.NodeId
-			}
-			requests, owner, moves = append(requests, r), append(owner, i), append(moves, m)
-		}
-	}
-	if len(requests) > 0 {
-		decisions := schedule.Place(cluster, requests)
-		kept := 0
-		for i, d := range decisions {
-			if i >= urgent || d.Node == "" || !p.startsFormerWait(p.plans[owner[i]], requests[i], d.Node) {
-				requests[kept], owner[kept], kept = requests[i], owner[i], kept+1
-			}
-		}
-		if kept < len(requests) { // those that wait take no room
-			urgent -= len(requests) - kept
-			decisions = schedule.Place(cluster, requests[:kept])
-		}
-		if p.view.HasLingering() {
-			p.reclaim(cluster, requests, decisions, followed)
-		}
-		for i, d := range decisions {
-			if i >= urgent {
-				p.move(p.plans[owner[i]], moves[i-urgent], d)
-				continue
-			}
-			p.decide(p.plans[owner[i]], requests[i], d)
-		}
-	}
-	for _, pl := range p.plans {
-		p.merge(pl.plan.Changes)
-	}
-}
-
-// move lets a task leave its node if another one was found for it and its service can spare it now.
-func (p *planner) move(pl planned, m reconcile.Move, d schedule.Decision) {
-	var reason *api.Phrase
-	if d.Node == "" {
-		p.homeless(pl.svc)
-	}
-	switch {
-	case d.Node == "" && (!m.Stops || m.Stays != nil):
-		reason = cmp.Or(m.Stays, d.Reason)
-	case d.Node == "" && m.Together:
-	case !m.Free && pl.plan.Spare == 0:
-		reason = phrase.LeavesLater
-	case !m.Free:
-		pl.plan.Spare--
-	}
-	c := pl.plan.Changes
-	switch {
-	case reason != nil && m.Wish: // a wish that has to wait needs no explanation
-	case reason != nil && m.Explained: // two reasons would replace each other for ever
-	case reason != nil:
-		if reason = phrase.Because(m.Why, reason); !phrase.Same(phrase.ReasonOf(m.From.Wait), reason) {
-			c.Change = append(c.Change, &api.TaskChange{Id: m.From.Id, Wait: p.wait(m.From, reason)})
-		}
-	case m.StopFirst: // its room is free only then, and the next task is placed after that
-		c.Change = append(c.Change, &api.TaskChange{
-			Id: m.From.Id, Desired: api.TaskDesired_TASK_DESIRED_STOP, StopReasonPhrase: m.Why, ClearWait: true,
-		})
-	default:
-		if p.decide(pl, schedule.Request{Task: m.Task}, d); m.Task.NodeId == d.Node { // or the next pass decides again
-			c.Create = append(c.Create, m.Task)
-		}
-	}
-}
-
-// homeless marks a service whose tasks are to be placed again when there is more room.
-func (p *planner) homeless(svc *api.Service) {
+// markUnplaced marks a service whose tasks are to be placed again when there is more room.
+func (p *planner) markUnplaced(svc *api.Service) {
 	if n := len(p.Unplaced); n == 0 || p.Unplaced[n-1] != svc.Id {
 		p.Unplaced = append(p.Unplaced, svc.Id)
 	}
 }
 
-// wait returns a wait of t, which keeps the start of the one that it replaces.
-func (p *planner) wait(t *api.Task, reason *api.Phrase) *api.Wait {
-	w := &api.Wait{ReasonPhrase: reason, Since: timestamppb.New(p.now)}
-	if t.Wait != nil {
-		w.Since = t.Wait.Since
-	}
-	return w
-}
-
-// merge adds c to the entries. Slots come before their tasks, and the rows of volumes with the first task that needs
-// them; related changes may be spread over several entries, since each is safe without those that follow.
-func (p *planner) merge(c *api.Changes) {
-	for _, s := range c.PutSlots {
-		p.batch.PutSlots = append(p.batch.PutSlots, s)
-		p.grow()
-	}
-	for _, t := range c.Create {
-		p.batch.Create = append(p.batch.Create, t)
-		p.takeRows(t.Id)
-		p.grow()
-	}
-	for _, ch := range c.Change {
-		p.batch.Change = append(p.batch.Change, ch)
-		p.takeRows(ch.Id)
-		p.grow()
-	}
-	for _, id := range c.DeleteTasks {
-		p.batch.DeleteTasks = append(p.batch.DeleteTasks, id)
-		p.grow()
-	}
-	p.batch.DeleteSlots = append(p.batch.DeleteSlots, c.DeleteSlots...)
-	p.batch.DeleteServices = append(p.batch.DeleteServices, c.DeleteServices...)
-	p.batch.Services = append(p.batch.Services, c.Services...)
-	p.size += len(c.DeleteSlots) + len(c.DeleteServices) + len(c.Services)
-	p.flush(false)
-}
-
-func (p *planner) grow() {
-	p.size++
-	p.flush(false)
-}
-
-func (p *planner) flush(all bool) {
-	others := len(p.batch.Rollouts) + len(p.batch.DeleteStacks) + len(p.batch.Releases)
-	if p.size >= entrySize || all && p.size+others > 0 {
-		p.Changes = append(p.Changes, p.batch)
-		p.batch, p.size = &api.Changes{}, 0
-	}
-}
-
-// forgetStacks deletes removed stacks whose last services are deleted in this pass.
-func (p *planner) forgetStacks() {
-	going := map[string]bool{}
+// deleteEmptyStacks deletes removed stacks whose last services are deleted in this pass.
+func (p *planner) deleteEmptyStacks() {
+	isDeleted := map[string]bool{}
 	for _, pl := range p.plans {
 		for _, id := range pl.plan.Changes.DeleteServices {
-			going[id] = true
+			isDeleted[id] = true
 		}
 	}
 	for _, st := range p.view.RemovedStacks() {
-		stays := func(s *api.Service) bool { return !going[s.Id] }
+		stays := func(s *api.Service) bool { return !isDeleted[s.Id] }
 		if !slices.ContainsFunc(p.view.ServicesOf(st.Name), stays) {
 			p.batch.DeleteStacks = append(p.batch.DeleteStacks, st.Name)
 		}

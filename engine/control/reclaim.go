@@ -10,45 +10,35 @@ import (
 	"orch/engine/state"
 )
 
-// reclaim gives the room of tasks that were scaled away to the requests that lack room, and ends the drain of only the
-// lingering tasks that are in their way. A request that would have stopped its predecessor first waits for that room.
+// A task that was scaled away may linger for long to finish its requests. Its room counts as free meanwhile: if a new
+// task needs that room, the lingering task's drain is ended, and the new task is placed in a later pass.
+
+// reclaim finds room among the tasks that were scaled away for the requests that lack it, and ends the drain of only
+// the lingering tasks that are in their way. It takes the node out of the decisions on such requests, so a task that
+// would have stopped its predecessor first waits for that room instead.
 func (p *planner) reclaim(
-	cluster busy, requests []schedule.Request, decisions []schedule.Decision, followed state.Followed,
+	cluster busyCluster, requests []schedule.Request, decisions []schedule.Decision, followed state.Followed,
 ) {
-	var placed []schedule.Request
-	var waiting []int
+	search := roomSearch{requests: requests, decisions: decisions}
 	for i, d := range decisions {
 		if d.Node != "" && d.Reason == nil {
-			placed = append(placed, pinTo(d.Node, requests[i]))
+			search.placed = append(search.placed, pinTo(d.Node, requests[i]))
 		} else if requests[i].Leave == "" { // a better balance isn't worth cutting requests
-			waiting = append(waiting, i)
+			search.waiting = append(search.waiting, i)
 		}
 	}
-	// The first round only uses the room that becomes free by itself.
-	for _, cuts := range []bool{false, true} {
-		if len(waiting) == 0 {
-			return
-		}
-		trial, first := slices.Clip(placed), len(placed)
-		for _, i := range waiting {
-			r := requests[i]
-			if decisions[i].Node != "" {
-				r.Before = nil
-			}
-			trial = append(trial, r)
-		}
-		var rest []int
-		for k, d := range schedule.Place(vacated{cluster, func(*api.Task) bool { return cuts }}, trial)[first:] {
-			if d.Node == "" {
-				rest = append(rest, waiting[k])
-				continue
-			}
-			placed, decisions[waiting[k]].Node = append(placed, pinTo(d.Node, trial[first+k])), ""
-		}
-		waiting = rest
+	if len(search.waiting) == 0 {
+		return
 	}
+	// The room that soon becomes free by itself may be enough.
+	search.retry(vacatedCluster{cluster, noTask})
+	if len(search.waiting) == 0 {
+		return
+	}
+	search.retry(vacatedCluster{cluster, everyTask})
+
 	byNode := map[string][]schedule.Request{}
-	for _, r := range placed {
+	for _, r := range search.placed {
 		byNode[r.Pin] = append(byNode[r.Pin], r)
 	}
 	for _, node := range slices.Sorted(maps.Keys(byNode)) {
@@ -56,45 +46,92 @@ func (p *planner) reclaim(
 	}
 }
 
+// roomSearch is the progress of reclaim.
+type roomSearch struct {
+	requests  []schedule.Request
+	decisions []schedule.Decision // one for each request
+	placed    []schedule.Request  // those that have or will have room, each pinned to its node
+	waiting   []int               // indexes of those that still lack room
+}
+
+// retry places the waiting requests in a cluster with more room, after the ones that are placed already.
+func (s *roomSearch) retry(cluster vacatedCluster) {
+	var retried []schedule.Request
+	for _, i := range s.waiting {
+		r := s.requests[i]
+		if s.decisions[i].Node != "" {
+			r.Before = nil // it is known to fit in its predecessor's place, and the question is whether both fit
+		}
+		retried = append(retried, r)
+	}
+	results := schedule.Place(cluster, slices.Concat(s.placed, retried))[len(s.placed):]
+	var stillWaiting []int
+	for k, i := range s.waiting {
+		if results[k].Node == "" {
+			stillWaiting = append(stillWaiting, i)
+			continue
+		}
+		s.placed = append(s.placed, pinTo(results[k].Node, retried[k]))
+		s.decisions[i].Node = "" // it waits until that room is really free
+	}
+	s.waiting = stillWaiting
+}
+
+// pinTo returns a request that only allows one node, even if that is drained or paused.
 func pinTo(node string, r schedule.Request) schedule.Request {
-	r.Pin, r.Loose, r.Tolerant, r.Leave, r.Fallback = node, false, true, "", ""
+	r.Pin = node
+	r.Loose = false
+	r.Tolerant = true
+	r.Leave = ""
+	r.Fallback = ""
 	return r
 }
 
-// makeRoom ends the drain of the lingering tasks of a node that don't fit beside the requests for it.
+// makeRoom ends the drain of the lingering tasks of a node that don't fit beside the requests for it. It starts from a
+// node without any of them, and puts back one after the other if all requests still fit then.
 func (p *planner) makeRoom(node string, requests []schedule.Request, followed state.Followed) {
 	stays := map[string]bool{}
-	cluster := vacated{busy{View: p.view}, func(t *api.Task) bool { return !stays[t.Id] }}
+	cluster := vacatedCluster{busyCluster{View: p.view}, func(t *api.Task) bool { return !stays[t.Id] }}
 	isRefused := func(d schedule.Decision) bool { return d.Node == "" }
 	for _, t := range p.view.TasksOn(node) {
+		if !state.IsLingering(t) {
+			continue
+		}
 		stays[t.Id] = true
-		if state.IsLingering(t) && slices.ContainsFunc(schedule.Place(cluster, requests), isRefused) {
+		if slices.ContainsFunc(schedule.Place(cluster, requests), isRefused) {
 			stays[t.Id] = false
 			p.merge(&api.Changes{Change: []*api.TaskChange{{Id: t.Id, Drained: true, Cut: followed.InFlight[t.Id]}}})
 		}
 	}
 }
 
-// vacated is a cluster without some of the lingering tasks, and without the other tasks that were scaled away and are
-// about to end or to linger.
-type vacated struct {
-	busy
-	ends func(lingering *api.Task) bool
+// vacatedCluster is a cluster without some of the lingering tasks, and without the other tasks that were scaled away
+// and are about to end or to linger.
+type vacatedCluster struct {
+	busyCluster
+	leavesOut func(lingering *api.Task) bool
 }
 
-func (v vacated) isGone(t *api.Task) bool {
+func noTask(*api.Task) bool { return false }
+
+func everyTask(*api.Task) bool { return true }
+
+func (v vacatedCluster) isGone(t *api.Task) bool {
 	if state.IsLingering(t) {
-		return v.ends(t)
+		return v.leavesOut(t)
 	}
-	return state.IsScaledAway(t) &&
-		(t.Drained || state.DrainEnd(v.View, t).Sub(t.StopSince.AsTime()) <= spec.DefaultDrain)
+	if !state.IsScaledAway(t) {
+		return false
+	}
+	// A service that declares a longer drain than the default keeps its room for that long.
+	return t.Drained || state.DrainEnd(v.View, t).Sub(t.StopSince.AsTime()) <= spec.DefaultDrain
 }
 
-func (v vacated) TasksOn(node string) []*api.Task {
-	return slices.DeleteFunc(v.busy.TasksOn(node), v.isGone)
+func (v vacatedCluster) TasksOn(node string) []*api.Task {
+	return slices.DeleteFunc(v.busyCluster.TasksOn(node), v.isGone)
 }
 
-func (v vacated) LiveOf(service, node string) (n int) {
+func (v vacatedCluster) LiveOf(service, node string) (n int) {
 	for _, t := range v.TasksOn(node) {
 		if t.ServiceId == service && state.IsReplica(t) {
 			n++
@@ -103,8 +140,8 @@ func (v vacated) LiveOf(service, node string) (n int) {
 	return n
 }
 
-func (v vacated) LiveByNode(service string) map[string]int {
-	live := v.busy.LiveByNode(service)
+func (v vacatedCluster) LiveByNode(service string) map[string]int {
+	live := v.busyCluster.LiveByNode(service)
 	for _, t := range v.TasksOf(service) {
 		if v.isGone(t) {
 			live[t.NodeId]--

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"orch/engine/api"
+	"orch/engine/control/reconcile"
 	"orch/engine/schedule"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
@@ -14,11 +15,9 @@ import (
 
 // request returns the scheduler's request for a task. Tasks of global services are pinned to their
 // node, those with data to the node that has it, and others with an anchor to its node.
-func (p *planner) request(pl planned, t *api.Task) (r schedule.Request) {
-	defer p.heedDrain(&r)
-	defer p.followOperation(&r)
+func (p *planner) request(pl planned, t *api.Task) schedule.Request {
 	svc := pl.svc
-	r = schedule.Request{
+	r := schedule.Request{
 		Task: t, Service: svc, Spec: cmp.Or(p.view.Version(svc.Id, t.Version).GetTask(), svc.Spec.GetTask()),
 		Stack:     p.stackOf(svc),
 		Networked: len(p.view.AttachedTo(svc.Id, t.Version)) > 0,
@@ -26,50 +25,116 @@ func (p *planner) request(pl planned, t *api.Task) (r schedule.Request) {
 		Volumes:   p.view.ExternalVolumes(t),
 		Forget:    p.now.Add(-schedule.FailureMemory),
 	}
+	// Each step may override what the earlier ones have set.
 	if svc.Spec.Mode == api.ModeGlobal {
-		r.Pin = p.nodeNamed(state.SlotNode(&api.Slot{Key: strings.TrimPrefix(t.SlotId, svc.Id+".")}))
-		p.tie(&r)
-		return r
+		r.Pin = p.nodeOfGlobalSlot(t)
+		p.tieToData(&r)
+	} else {
+		p.offerPredecessorsRoom(pl, &r)
+		p.heedPreviousAttempt(&r)
+		p.tieToData(&r)
+		followAnchor(&r, pl.plan.Near[t.SlotId])
+		p.keepPlace(&r)
 	}
-	if old, settled := p.predecessor(pl, t); old != nil {
-		switch s := p.view.Version(svc.Id, old.Version).GetTask(); {
-		case t.Hold:
-			r.Instead, r.InsteadSpec = old, s
-		case settled:
-			r.Before, r.BeforeSpec = old, s
-		}
-	}
-	if t.Attempt > 1 {
-		prev := p.view.Task(state.TaskID(t.SlotId, t.Attempt-1))
-		p.weighFailures(&r, prev)
-		switch {
-		case state.ShouldMove(prev):
-			r.Avoid = prev.NodeId
-		case p.isAnchor(svc):
-			r.Keep = prev.GetNodeId() // so that those near it needn't move
-		}
-	}
-	p.tie(&r)
-	if a := pl.plan.Near[t.SlotId]; a.Node != "" && (r.Pin == "" || r.Loose) {
-		r.Pin, r.PinWhy, r.Loose = a.Node, phrase.Quote(a.Slot), false
-	}
-	p.keepPlace(&r)
+	p.followOperation(&r)
+	p.heedDrain(&r)
 	return r
 }
 
-// weighFailures makes a request avoid the nodes where its version has failed, if its slot keeps failing, if the host
-// kept the previous task prev from starting, or in a rollout, where each batch would wait for the same bad node. The
-// failures since the slot's began aren't forgotten, however long the pauses between attempts are.
-func (p *planner) weighFailures(r *schedule.Request, prev *api.Task) {
-	since := prev.GetStatus().GetHostFaultSince()
-	if r.Task.Failures > 1 { // a single one may come from a reboot
-		since = r.Task.FailingSince
+// offerPredecessorsRoom lets a task have the room of the task that it replaces.
+func (p *planner) offerPredecessorsRoom(pl planned, r *schedule.Request) {
+	live := p.liveTasksOf(pl)
+	old := live.predecessorOf(r.Task)
+	if old == nil {
+		return
 	}
-	if since != nil && !since.AsTime().After(r.Forget) {
-		r.Forget = since.AsTime().Add(-time.Nanosecond)
+	oldSpec := p.view.Version(pl.svc.Id, old.Version).GetTask()
+	if r.Task.Hold { // the old task stops first in any case
+		r.Instead, r.InsteadSpec = old, oldSpec
+	} else if !live.someAreStopping { // no room will become free by itself, so stopping first is the last resort
+		r.Before, r.BeforeSpec = old, oldSpec
+	}
+}
+
+// liveTasks has the live tasks of a service's busy slots, except for those that linger.
+type liveTasks struct {
+	bySlot          map[string][]*api.Task
+	someAreStopping bool
+}
+
+func (p *planner) liveTasksOf(pl planned) *liveTasks {
+	if live := p.live[pl.svc.Id]; live != nil {
+		return live
+	}
+	live := &liveTasks{bySlot: map[string][]*api.Task{}}
+	for _, t := range pl.plan.Tasks {
+		if !state.Live(t) || state.IsLingering(t) {
+			continue
+		}
+		live.bySlot[t.SlotId] = append(live.bySlot[t.SlotId], t)
+		if !state.Wanted(t) {
+			live.someAreStopping = true
+		}
+	}
+	if p.live == nil {
+		p.live = map[string]*liveTasks{}
+	}
+	p.live[pl.svc.Id] = live
+	return live
+}
+
+// predecessorOf returns the newest other task in t's slot that has a node, or nil.
+func (live *liveTasks) predecessorOf(t *api.Task) *api.Task {
+	for _, other := range slices.Backward(live.bySlot[t.SlotId]) {
+		if other.Id != t.Id && other.NodeId != "" {
+			return other
+		}
+	}
+	return nil
+}
+
+// heedPreviousAttempt makes a request avoid or prefer nodes because of the slot's previous task.
+func (p *planner) heedPreviousAttempt(r *schedule.Request) {
+	if r.Task.Attempt <= 1 {
+		return
+	}
+	prev := p.previousAttempt(r.Task)
+	p.avoidFailedNodes(r, prev)
+	if state.ShouldMove(prev) {
+		r.Avoid = prev.NodeId
+	} else if p.isAnchor(r.Service) {
+		r.Keep = prev.GetNodeId() // so that the tasks near it needn't move
+	}
+}
+
+// previousAttempt returns the task before t in its slot, or nil if there is none or it was deleted.
+func (p *planner) previousAttempt(t *api.Task) *api.Task {
+	return p.view.Task(state.TaskID(t.SlotId, t.Attempt-1))
+}
+
+// avoidFailedNodes makes the nodes where a version has failed the last choice, for a slot that is in trouble or in a
+// rollout. For other slots, those failures only break ties.
+func (p *planner) avoidFailedNodes(r *schedule.Request, prev *api.Task) {
+	troubleSince := prev.GetStatus().GetHostFaultSince()
+	if r.Task.Failures > 1 { // a single failure may come from a reboot
+		troubleSince = r.Task.FailingSince
+	}
+	// All failures since the trouble began count, however long the pauses between the attempts are.
+	if troubleSince != nil && !troubleSince.AsTime().After(r.Forget) {
+		r.Forget = troubleSince.AsTime().Add(-time.Nanosecond)
 	}
 	ro := p.view.Rollout(r.Service.RolloutId)
-	r.Wary = since != nil || ro != nil && ro.Outcome == ""
+	isInRollout := ro != nil && ro.Outcome == "" // each batch would wait for the same bad node
+	r.Wary = troubleSince != nil || isInRollout
+}
+
+// followAnchor pins a request to the node of its anchor, unless its data ties it to a node.
+func followAnchor(r *schedule.Request, anchor reconcile.Anchor) {
+	if anchor.Node != "" && (r.Pin == "" || r.Loose) {
+		r.Pin = anchor.Node
+		r.PinWhy = phrase.Quote(anchor.Slot)
+		r.Loose = false
+	}
 }
 
 // stackOf returns the stack that declares a service. Consecutive requests mostly have the same one.
@@ -87,7 +152,11 @@ func (p *planner) isAnchor(svc *api.Service) bool {
 	})
 }
 
-// nodeNamed returns the id of the node that a global service's slot is named after, or "none".
-func (p *planner) nodeNamed(name string) string {
-	return cmp.Or(p.view.NodeNamed(name).GetId(), "none")
+// nodeOfGlobalSlot returns the id of the node that the slot of a global service's task is named after.
+func (p *planner) nodeOfGlobalSlot(t *api.Task) string {
+	key := strings.TrimPrefix(t.SlotId, t.ServiceId+".")
+	if n := p.view.NodeNamed(state.SlotNode(&api.Slot{Key: key})); n != nil {
+		return n.Id
+	}
+	return "none" // no node has this id, whereas an empty pin would allow every node
 }

@@ -1,10 +1,6 @@
 package control
 
 import (
-	"cmp"
-	"slices"
-
-	"orch/engine/api"
 	"orch/engine/control/reconcile"
 	"orch/engine/schedule"
 	"orch/engine/state"
@@ -18,13 +14,21 @@ func (p *planner) keepPlace(r *schedule.Request) {
 	if sleep == nil || state.IsStandby(r.Task) || r.Task.SlotId != state.SlotID(id, p.view.WakingKey(id)) {
 		return
 	}
-	node := cmp.Or(r.Pin, sleep.NodeId)
-	hasPlace := func(t *api.Task) bool { return state.Wanted(t) || t.NodeId != node }
-	switch {
-	case slices.ContainsFunc(p.view.PlacedSince(id, sleep), hasPlace), reconcile.SkipsBackoff(p.view, r.Task, p.now):
-	case r.IsTied():
+	node := r.Pin
+	if node == "" {
+		node = sleep.NodeId
+	}
+	for _, t := range p.view.PlacedSince(id, sleep) {
+		if state.Wanted(t) || t.NodeId != node {
+			return // the service is awake already, or has run elsewhere since it slept
+		}
+	}
+	if reconcile.SkipsBackoff(p.view, r.Task, p.now) {
+		return // the task would follow a failure on that node without the pause that the restart policy requires
+	}
+	if r.IsTied() {
 		r.Tolerant = true
-	default:
+	} else {
 		r.Fallback = node
 	}
 }

@@ -1,0 +1,221 @@
+package control
+
+import (
+	"slices"
+	"strings"
+
+	"orch/engine/api"
+	"orch/engine/control/reconcile"
+	"orch/engine/spec"
+	"orch/engine/state"
+)
+
+// Changed marks the services that changes of the state concern: those whose rows have changed, their neighbours, and,
+// if there may be new room, those with unplaced tasks.
+func (d *Dirty) Changed(v state.View, changes []state.Change) {
+	scan := changeScan{Dirty: d, view: v, changed: map[string]bool{}}
+	for _, c := range changes {
+		for _, delta := range c.Deltas {
+			d.markForSnapshots(v, delta)
+			scan.rowChanged(delta)
+		}
+	}
+	if len(scan.nodes) > 0 {
+		scan.markNodeWatchers()
+	}
+	d.markNeighbours(v, scan.changed)
+	if scan.mayHaveRoom {
+		for id := range d.unplaced {
+			d.services[id] = true
+		}
+	}
+}
+
+// changeScan collects the effects that many changes have in common, so that each is handled only once.
+type changeScan struct {
+	*Dirty
+	view        state.View
+	changed     map[string]bool // ids of the services whose neighbours have to be marked too
+	nodes       []string        // names of the nodes that have changed
+	mayHaveRoom bool            // unplaced tasks may now find a node, room, their data or an address
+}
+
+func (s *changeScan) markWithNeighbours(service string) {
+	s.services[service] = true
+	s.changed[service] = true
+}
+
+func (s *changeScan) markSlot(service, slot string) {
+	s.markWithNeighbours(service)
+	s.focus[service].Touch(slot)
+}
+
+// rowChanged marks the services that one row concerns. For a deleted row, it goes by the last state.
+func (s *changeScan) rowChanged(delta state.Delta) {
+	row := delta.After
+	isDeleted := row == nil
+	if isDeleted {
+		row = delta.Before
+	}
+	switch row := row.(type) {
+	case *api.Task:
+		s.taskChanged(row, isDeleted)
+	case *api.Slot:
+		before, _ := delta.Before.(*api.Slot)
+		s.slotChanged(before, row, isDeleted)
+	case *api.Service:
+		before, _ := delta.Before.(*api.Service)
+		s.serviceChanged(before, row, isDeleted)
+	case *api.Node:
+		before, _ := delta.Before.(*api.Node)
+		s.nodeChanged(before, row)
+	case *api.Release:
+		before, _ := delta.Before.(*api.Release)
+		s.releaseChanged(before, row)
+	case *api.Volume:
+		before, _ := delta.Before.(*api.Volume)
+		s.markVolumeUsers(before.GetSlots(), row.Slots, row.Operation.GetSlots())
+		s.mayHaveRoom = true
+	case *api.Cluster:
+		before, _ := delta.Before.(*api.Cluster)
+		if before.GetVolumesRecorded() != row.VolumesRecorded { // it decides how tasks find their data
+			s.markAll(s.view)
+		}
+	case *api.Rollout:
+		s.services[row.ServiceId] = true
+	case *api.Stack:
+		for _, svc := range s.view.ServicesOf(row.Name) {
+			s.markWithNeighbours(svc.Id)
+		}
+	}
+}
+
+func (s *changeScan) taskChanged(t *api.Task, isDeleted bool) {
+	s.markSlot(t.ServiceId, t.SlotId)
+	// While an operation on volumes stops the tasks of its slots, some of them wait for the others.
+	if row := s.view.MovedRow(t.SlotId); row.GetOperation().Halts() {
+		s.markVolumeUsers(row.Slots, row.Operation.Slots)
+	}
+	if isDeleted || !state.Live(t) || state.IsScaledAway(t) {
+		s.mayHaveRoom = true
+	}
+}
+
+func (s *changeScan) slotChanged(before, slot *api.Slot, isDeleted bool) {
+	s.markSlot(slot.ServiceId, slot.Id)
+	if isDeleted || reconcile.Regroups(before, slot) {
+		delete(s.focus, slot.ServiceId)
+	}
+	if isDeleted || before.GetNodeId() != slot.NodeId || before.GetVersion() != slot.Version {
+		s.mayHaveRoom = true // other slots may want its data
+	}
+}
+
+func (s *changeScan) serviceChanged(before, svc *api.Service, isDeleted bool) {
+	s.markWithNeighbours(svc.Id)
+	if isDeleted && len(svc.Addresses) > 0 {
+		s.mayHaveRoom = true // its addresses are free
+	}
+	isRedeclared := before.GetRelease() != svc.Release || before.GetVersion() != svc.Version ||
+		before.GetRemoved() != svc.Removed
+	if isRedeclared {
+		delete(s.focus, svc.Id) // so that the next pass refreshes the rows of its volumes
+		if hasMounts(before) || hasMounts(svc) {
+			s.mayHaveRoom = true // other services may be waiting for its data
+		}
+	}
+	if before != nil && before.Run != svc.Run {
+		s.markOpenRollouts(s.view)
+	}
+}
+
+func hasMounts(svc *api.Service) bool { return len(svc.GetSpec().GetTask().GetMounts()) > 0 }
+
+func (s *changeScan) nodeChanged(before, n *api.Node) {
+	s.mayHaveRoom = true
+	s.nodes = append(s.nodes, n.Name)
+	if before != nil {
+		s.nodes = append(s.nodes, before.Name) // slots are named after nodes, so a former name counts too
+	}
+	for _, t := range s.view.TasksOn(n.Id) {
+		s.markSlot(t.ServiceId, t.SlotId)
+	}
+}
+
+// markVolumeUsers marks the slots that the row of a volume lists, if their services still exist.
+func (s *changeScan) markVolumeUsers(lists ...[]string) {
+	for _, slot := range slices.Concat(lists...) {
+		service, _, _ := strings.Cut(slot, ".")
+		if s.view.Service(service) != nil {
+			s.services[service] = true
+			s.focus[service].Touch(slot)
+		}
+	}
+}
+
+// releaseChanged marks the services whose steps in a release have changed, or all of its services when it
+// has ended or is rolled back.
+func (d *Dirty) releaseChanged(before, r *api.Release) {
+	concernsAll := before != nil && (before.Phase != r.Phase || before.Outcome != r.Outcome)
+	for i, step := range r.Steps {
+		if concernsAll || hasStepChanged(before, i, step) {
+			d.services[spec.ServiceID(r.Stack, step.Service)] = true
+		}
+	}
+}
+
+// hasStepChanged reports whether step i of a release has another state than in the row before, which may be nil.
+func hasStepChanged(before *api.Release, i int, step *api.ReleaseStep) bool {
+	if i < len(before.GetSteps()) && before.Steps[i] == step {
+		return false // the two rows share most steps, which saves the search
+	}
+	return state.Step(before, step.Service).GetState() != step.State
+}
+
+// markOpenRollouts marks the services with rollouts, which may wait for a job or a node.
+func (d *Dirty) markOpenRollouts(v state.View) {
+	for _, r := range v.OpenRollouts() {
+		d.services[r.ServiceId] = true
+	}
+}
+
+// markNeighbours marks the services that depend on the changed ones or run near them, and, as services stop in reverse
+// order, those that the changed ones depend on.
+func (d *Dirty) markNeighbours(v state.View, changed map[string]bool) {
+	for id := range changed {
+		for _, on := range state.Needs(v.Service(id)) {
+			d.services[on] = true
+		}
+		d.markDependents(v, id, map[string]bool{})
+	}
+}
+
+// markDependents marks the services that need one, also through jobs, as those may wait until it has woken.
+func (d *Dirty) markDependents(v state.View, id string, seen map[string]bool) {
+	for _, svc := range v.Needing(id) {
+		d.services[svc.Id] = true
+		if svc.Spec.Mode == api.ModeJob && !seen[svc.Id] {
+			seen[svc.Id] = true
+			d.markDependents(v, svc.Id, seen)
+		}
+	}
+}
+
+// markNodeWatchers marks the services that a node concerns even if it has none of their tasks. These are the global
+// ones, and those in a rollout or release, for which it matters where ports are open and whether another host is left.
+func (s *changeScan) markNodeWatchers() {
+	names := slices.Compact(s.nodes)
+	for _, svc := range s.view.GlobalServices() {
+		for _, name := range names {
+			s.markSlot(svc.Id, state.SlotID(svc.Id, name))
+		}
+	}
+	s.markOpenRollouts(s.view)
+	for _, r := range s.view.OpenReleases() {
+		for _, step := range r.Steps {
+			if step.State == api.StepBegun {
+				s.services[spec.ServiceID(r.Stack, step.Service)] = true
+			}
+		}
+	}
+}

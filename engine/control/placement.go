@@ -1,0 +1,127 @@
+package control
+
+import (
+	"orch/engine/api"
+	"orch/engine/control/reconcile"
+	"orch/engine/schedule"
+	"orch/engine/state"
+)
+
+// busyCluster is a view that leaves out the tasks of quiet slots, as schedule.Cluster allows.
+type busyCluster struct {
+	state.View
+	tasks map[string][]*api.Task // by service
+}
+
+func (b busyCluster) TasksOf(service string) []*api.Task { return b.tasks[service] }
+
+// requestQueue has the requests of a pass for the scheduler, and at the same index what each of them is for.
+type requestQueue struct {
+	requests []schedule.Request
+	sources  []requestSource
+}
+
+type requestSource struct {
+	planned
+	move *reconcile.Move // nil if the request is for a task that needs a node in any case
+}
+
+func (q *requestQueue) add(r schedule.Request, source requestSource) {
+	q.requests = append(q.requests, r)
+	q.sources = append(q.sources, source)
+}
+
+// place chooses nodes for the tasks of all plans, and writes the decisions into the plans.
+func (p *planner) place(followed state.Followed) {
+	queue := p.collectRequests()
+	if len(queue.requests) == 0 {
+		return
+	}
+	cluster := busyCluster{p.view, map[string][]*api.Task{}}
+	for _, pl := range p.plans {
+		cluster.tasks[pl.svc.Id] = pl.plan.Tasks
+	}
+	decisions := schedule.Place(cluster, queue.requests)
+	queue = p.deferToFormerNodes(queue, decisions)
+	if len(queue.requests) < len(decisions) { // the tasks that wait take no room, which may change where the others go
+		decisions = schedule.Place(cluster, queue.requests)
+	}
+	if p.view.HasLingering() {
+		p.reclaim(cluster, queue.requests, decisions, followed)
+	}
+	for i, source := range queue.sources {
+		if source.move != nil {
+			p.decideMove(source.planned, *source.move, decisions[i])
+		} else {
+			p.decide(source.planned, queue.requests[i], decisions[i])
+		}
+	}
+}
+
+// collectRequests returns the requests of all plans. Tasks without a node come before moves, whose tasks still run.
+func (p *planner) collectRequests() requestQueue {
+	n := 0
+	for _, pl := range p.plans {
+		n += len(pl.plan.Place) + len(pl.plan.Moves)
+	}
+	queue := requestQueue{make([]schedule.Request, 0, n), make([]requestSource, 0, n)}
+	for _, pl := range p.plans {
+		for _, t := range pl.plan.Place {
+			p.enqueueTask(&queue, pl, t)
+		}
+	}
+	for _, pl := range p.plans {
+		for i := range pl.plan.Moves {
+			p.enqueueMove(&queue, pl, &pl.plan.Moves[i])
+		}
+	}
+	return queue
+}
+
+// enqueueTask adds the request for a task without a node, unless the task has to wait whatever the scheduler says.
+func (p *planner) enqueueTask(queue *requestQueue, pl planned, t *api.Task) {
+	r := p.request(pl, t)
+	if why := p.awaitsData(r); why != nil {
+		p.decide(pl, r, schedule.Decision{Reason: why})
+		p.rememberDataNode(pl, t)
+		return
+	}
+	if !p.awaitsFormerNode(r) {
+		queue.add(r, requestSource{planned: pl})
+	}
+}
+
+// enqueueMove is like enqueueTask for the successor of a task that should leave its node.
+func (p *planner) enqueueMove(queue *requestQueue, pl planned, move *reconcile.Move) {
+	r := p.request(pl, move.Task)
+	why := p.awaitsData(r)
+	if why == nil && !move.StopFirst {
+		why = p.whyNoAddress(move.Task) // without an address, Apply would create the successor without a node
+	}
+	if why != nil {
+		p.decideMove(pl, *move, schedule.Decision{Reason: why})
+		return
+	}
+	r.Before = nil // the task that leaves doesn't stop to make room for its successor
+	r.Moves = true
+	r.Elsewhere = move.Elsewhere
+	if move.Wish {
+		r.Leave = move.From.NodeId
+	}
+	queue.add(r, requestSource{pl, move})
+}
+
+// deferToFormerNodes lets tasks wait for their former nodes instead of taking the ones that were found, where that is
+// due (see former_node.go). It returns the other requests, in the memory of queue.
+func (p *planner) deferToFormerNodes(queue requestQueue, decisions []schedule.Decision) requestQueue {
+	others := requestQueue{queue.requests[:0], queue.sources[:0]}
+	for i, source := range queue.sources {
+		r := queue.requests[i]
+		if source.move == nil && p.shouldAwaitFormerNode(r, decisions[i].Node) {
+			p.startFormerWait(source.planned, r)
+		} else {
+			others.add(r, source)
+		}
+	}
+	return others
+}
