@@ -74,8 +74,8 @@ func (s *service) awaitsTimeout() bool {
 	})
 }
 
-// awaitsEnd returns the wait for the end of an irreplaceable task.
-func (s *service) awaitsEnd(t *api.Task) *api.Wait {
+// endWait returns the wait for the end of an irreplaceable task.
+func (s *service) endWait(t *api.Task) *api.Wait {
 	if !s.isAway(t) {
 		return s.newWait(phrase.AwaitsEnd(t.Id))
 	}
@@ -90,10 +90,11 @@ func (s *service) awaitsEnd(t *api.Task) *api.Wait {
 	return &api.Wait{ReasonPhrase: phrase.AwaitsReturn(n.Name, t.Id), Since: n.StatusSince}
 }
 
-// awaitReturn sets the wait of an irreplaceable task on a node that is down, unless awaitNode names its volume.
-func (s *service) awaitReturn(t *api.Task) {
+// explainIrreplaceable sets the wait of an irreplaceable task on a node that is down, unless explainDownNode names its
+// volume.
+func (s *service) explainIrreplaceable(t *api.Task) {
 	if s.isJob() || !state.Wanted(t) || s.tyingVolume(s.slot[t.SlotId], t) == nil {
-		s.setWaitOnce(t, s.awaitsEnd(t))
+		s.setWaitOnce(t, s.endWait(t))
 	}
 }
 

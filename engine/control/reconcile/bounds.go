@@ -169,8 +169,8 @@ func (s *service) stopRegardless(t *api.Task, why *api.Phrase) {
 	s.stop(t, why)
 }
 
-// awaitSurge sets the wait of a task whose successor would exceed max_surge.
-func (s *service) awaitSurge(t *api.Task) {
+// explainMaxSurge sets the wait of a task whose successor would exceed max_surge.
+func (s *service) explainMaxSurge(t *api.Task) {
 	limit := cmp.Or(s.svc.Spec.GetUpdate().GetMaxSurge(), "100%")
 	s.setWaitOnce(t, s.newWait(phrase.MaxSurge(limit)))
 }

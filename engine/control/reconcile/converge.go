@@ -35,7 +35,7 @@ func (s *service) converge(slot *api.Slot) {
 		s.surgeRoom--
 		s.createTask(slot)
 	case awaitSurge:
-		s.awaitSurge(o.incumbent)
+		s.explainMaxSurge(o.incumbent)
 	case relocate:
 		t := o.incumbent
 		if s.isUnobserved(t) && s.hasNewWait[t.Id] {
@@ -55,9 +55,9 @@ func (s *service) noteNodes(slot *api.Slot) {
 			s.giveUpIfLost(t)
 			continue
 		}
-		s.awaitNode(slot, t)
-		s.awaitRuntime(slot, t)
-		s.awaitData(t)
+		s.explainDownNode(slot, t)
+		s.explainUnobserved(slot, t)
+		s.explainBlockedByVolume(t)
 		s.explainHeldByVolume(t)
 		s.explainApartFromAnchor(t)
 	}
@@ -132,7 +132,7 @@ func (s *service) endHoldIfFree(slot *api.Slot, next *api.Task, predecessors []*
 	if rival := s.rival(next); rival != nil {
 		// Waiting for a reachable predecessor in the same slot is the normal course, and gets no explanation.
 		if next.NodeId != "" && (s.isAway(rival) || rival.SlotId != slot.Id) {
-			s.setWaitOnce(next, s.awaitsEnd(rival))
+			s.setWaitOnce(next, s.endWait(rival))
 		}
 		return
 	}

@@ -45,8 +45,8 @@ func (s *service) awaitsData(slot *api.Slot) bool {
 	return home != nil && home.Wait != nil
 }
 
-// awaitData sets the wait of a task whose agent doesn't start it because of a volume.
-func (s *service) awaitData(t *api.Task) {
+// explainBlockedByVolume sets the wait of a task whose agent doesn't start it because of a volume.
+func (s *service) explainBlockedByVolume(t *api.Task) {
 	if why := place.Blocked(s.view, s.svc, t); why != nil && state.Wanted(t) {
 		s.setWaitOnce(t, s.newWait(why))
 	}

@@ -6,9 +6,9 @@
 // time and any number of times, and returns an empty plan at the fixpoint. The reason for what
 // can't be done yet is in the Wait of a task.
 //
-// A method named whyX returns a reason, or nil if there is none. Methods that test something change no row, but if
-// their answer can expire, they note when to plan again (Plan.Wake, Plan.Follows). Names in brackets are transcripts in
-// engine/simulate/simtest/testdata.
+// A method named whyX returns a reason, or nil if there is none; one named explainX sets the Wait of a task. Methods
+// that test something change no row, but if their answer can expire, they note when to plan again (Plan.Wake,
+// Plan.Follows). Names in brackets are transcripts in engine/simulate/simtest/testdata.
 //
 // # Terms
 //

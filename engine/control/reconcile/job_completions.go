@@ -138,7 +138,7 @@ func (s *service) superviseAttempts(slot *api.Slot, live []*api.Task) {
 		successor = last(live)
 	}
 	s.leaveRuntime(slot, first)
-	s.awaitData(first)
+	s.explainBlockedByVolume(first)
 	if first.NodeId == "" {
 		s.placeOrWait(slot, first)
 		return

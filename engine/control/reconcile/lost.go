@@ -31,7 +31,7 @@ func (s *service) rescheduleAfter(t *api.Task) time.Duration {
 func (s *service) isAway(t *api.Task) bool {
 	since, unknown := s.unknownSince(t)
 	if !unknown {
-		return s.isReturning(t)
+		return s.isReturning(t) // a task that was away stays so until its node has reported it again
 	}
 	if until := since.Add(s.rescheduleAfter(t)); s.now.Before(until) {
 		s.wakeAt(until)
@@ -54,7 +54,7 @@ func (s *service) updateReachability() {
 			s.change(&api.TaskChange{Id: t.Id, Unreachable: unreachable, Reachable: !unreachable})
 		}
 		if unreachable && s.isIrreplaceable(t) {
-			s.awaitReturn(t)
+			s.explainIrreplaceable(t)
 		}
 	}
 }
@@ -84,9 +84,9 @@ func (s *service) giveUpIfLost(t *api.Task) {
 	s.change(&api.TaskChange{Id: t.Id, Lost: true, Desired: api.TaskDesired_TASK_DESIRED_STOP, StopReasonPhrase: why})
 }
 
-// awaitNode sets the wait of a task on a node that is down: until when the node is waited for, or
+// explainDownNode sets the wait of a task on a node that is down: until when the node is waited for, or
 // what ties the task to it.
-func (s *service) awaitNode(slot *api.Slot, t *api.Task) {
+func (s *service) explainDownNode(slot *api.Slot, t *api.Task) {
 	n := s.node(t.NodeId)
 	away := s.isAway(t)
 	if n.GetStatus() != api.NodeDown || !state.Wanted(t) {

@@ -145,8 +145,8 @@ func (s *service) explainApartFromAnchor(t *api.Task) {
 	}
 }
 
-// awaitsAnchor returns what a slot's next task waits for before it can follow its anchor, or nil.
-func (s *service) awaitsAnchor(slot *api.Slot) *api.Phrase {
+// whyNoAnchor returns what a slot's next task waits for before it can follow its anchor, or nil.
+func (s *service) whyNoAnchor(slot *api.Slot) *api.Phrase {
 	anchor, follows := s.Near[slot.Id]
 	if !follows || anchor.Node != "" {
 		return nil

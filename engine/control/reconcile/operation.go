@@ -177,7 +177,7 @@ func (s *service) mayEndHold(slot *api.Slot, t *api.Task) bool {
 		s.setWaitOnce(t, s.newWait(phrase.VolumeInUse(other.Task.Id, other.Data)))
 		return false
 	}
-	if wait := s.awaitsVolumeSnapshot(t); wait != nil {
+	if wait := s.volumeSnapshotWait(t); wait != nil {
 		if t.NodeId != "" {
 			s.setWaitOnce(t, wait)
 		}

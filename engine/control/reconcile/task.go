@@ -58,7 +58,7 @@ func (s *service) newTask(slot *api.Slot) *api.Task {
 func (s *service) placeOrWait(slot *api.Slot, t *api.Task) {
 	wait := s.waitFor(slot, t)
 	if rival := s.rival(t); rival != nil && !t.Hold { // a held task can be prepared while its rival runs
-		wait = s.awaitsEnd(rival)
+		wait = s.endWait(rival)
 	}
 	if wait == nil {
 		s.Place = append(s.Place, t)

@@ -65,8 +65,8 @@ func (s *service) whyUnknown(t *api.Task) *api.Phrase {
 	return phrase.NodeDown(s.node(t.NodeId).Name)
 }
 
-// awaitRuntime sets the wait of a task that its node can't observe, unless it is about to leave that node.
-func (s *service) awaitRuntime(slot *api.Slot, t *api.Task) {
+// explainUnobserved sets the wait of a task that its node can't observe, unless it is about to leave that node.
+func (s *service) explainUnobserved(slot *api.Slot, t *api.Task) {
 	if !s.isUnobserved(t) || !state.Wanted(t) {
 		return
 	}
@@ -95,13 +95,13 @@ func (s *service) leaveRuntime(slot *api.Slot, t *api.Task) {
 		return
 	}
 	if s.isUnobserved(t) && s.mayHaveStarted(t) {
-		s.awaitRuntime(slot, t) // another attempt might do the work twice
+		s.explainUnobserved(slot, t) // another attempt might do the work twice
 		return
 	}
 	runtime := s.view.Version(s.svc.Id, t.Version).GetTask().GetRuntime()
 	isRuntimeUsable := spec.RuntimeError(s.node(t.NodeId), runtime) == ""
 	if isRuntimeUsable || s.isTied(slot, t) {
-		s.awaitRuntime(slot, t)
+		s.explainUnobserved(slot, t)
 		return
 	}
 	if why := s.whyStuck(t); why != nil {

@@ -12,11 +12,11 @@ import (
 // A rollout may take snapshots of volumes, to which a rollback can take the data back ("rewind"). No task of the new
 // version starts before the snapshots exist, and no task writes while the data goes back.
 
-// awaitsVolumeSnapshot returns why a task may not start yet because of a snapshot, or nil.
-func (s *service) awaitsVolumeSnapshot(t *api.Task) *api.Wait {
+// volumeSnapshotWait returns why a task may not start yet because of a snapshot, or nil.
+func (s *service) volumeSnapshotWait(t *api.Task) *api.Wait {
 	why := volumesnapshot.HoldsTask(s.view, s.svc, t)
 	if why == nil && s.takesDataBack() {
-		why = s.awaitsOutgoing()
+		why = s.whyAwaitOutgoing()
 	}
 	if why == nil {
 		return nil
@@ -48,8 +48,9 @@ func (s *service) data() *dataFacts {
 
 func (s *service) takesDataBack() bool { return s.data().goesBack }
 
-// awaitsOutgoing names a task of the stack that may still run the other version, or on the other data; or returns nil.
-func (s *service) awaitsOutgoing() *api.Phrase {
+// whyAwaitOutgoing names a task of the stack that may still run the other version, or on the other data; or returns
+// nil.
+func (s *service) whyAwaitOutgoing() *api.Phrase {
 	for _, svc := range s.view.ServicesOf(s.svc.Stack) {
 		for t := range s.view.EachTaskOf(svc.Id) {
 			if state.MayRun(t) && s.view.IsOutgoing(t) {

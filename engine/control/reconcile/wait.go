@@ -11,13 +11,13 @@ import (
 
 // waitFor returns why t can't be placed yet, or nil if it can. The first reason wins.
 func (s *service) waitFor(slot *api.Slot, t *api.Task) *api.Wait {
-	if wait := s.awaitsBackoff(slot, t); wait != nil {
+	if wait := s.backoffWait(slot, t); wait != nil {
 		return wait
 	}
 	if row := s.view.MovedRow(slot.Id); s.halts(row) {
 		return s.commitWait(row)
 	}
-	if wait := s.awaitsVolumeSnapshot(t); wait != nil && !t.Hold { // a held task is prepared meanwhile
+	if wait := s.volumeSnapshotWait(t); wait != nil && !t.Hold { // a held task is prepared meanwhile
 		return wait
 	}
 	isFirstAttempt := t.Attempt == 1
@@ -29,14 +29,14 @@ func (s *service) waitFor(slot *api.Slot, t *api.Task) *api.Wait {
 			return s.dependencyWait(t, d, why)
 		}
 	}
-	if why := s.awaitsAnchor(slot); why != nil {
+	if why := s.whyNoAnchor(slot); why != nil {
 		return s.newWait(why)
 	}
 	return nil
 }
 
-// awaitsBackoff returns the wait of a task until its restart is due, or nil.
-func (s *service) awaitsBackoff(slot *api.Slot, t *api.Task) *api.Wait {
+// backoffWait returns the wait of a task until its restart is due, or nil.
+func (s *service) backoffWait(slot *api.Slot, t *api.Task) *api.Wait {
 	if t.NotBefore == nil || !s.now.Before(t.NotBefore.AsTime()) {
 		return nil
 	}
