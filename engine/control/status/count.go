@@ -33,6 +33,8 @@ type tally struct {
 	failingSince *timestamppb.Timestamp
 
 	restarting *api.ServiceProblem // a slot serves, but keeps failing
+
+	servedByTwin map[string]bool // ids of the regular slots in whose place an adopted twin serves
 }
 
 type slotWithTasks struct {
@@ -44,11 +46,9 @@ type slotWithTasks struct {
 func (s *summary) count() {
 	slots := s.slotsInOrder()
 	s.countWanted(slots)
+	s.servedByTwin = s.findServedByTwin(slots)
 	for _, each := range slots {
 		s.countSlot(each.slot, each.tasks)
-	}
-	if s.svc.Spec.Mode != api.ModeJob {
-		s.Ready += int32(s.completed) // they aren't missing
 	}
 }
 
@@ -125,6 +125,19 @@ func (s *summary) countFittingNodes(hosts map[string]bool) int32 {
 	return n
 }
 
+// findServedByTwin returns the ids of the slots whose twins stand in for them. Clients notice nothing while the task of
+// such a slot is replaced, so it counts as ready.
+func (s *summary) findServedByTwin(slots []slotWithTasks) map[string]bool {
+	served := map[string]bool{}
+	for _, each := range slots {
+		if state.SlotRoleOf(each.slot) == state.SlotStandingIn && slices.ContainsFunc(each.tasks, s.isKnownToServe) {
+			regular, _ := state.TwinOf(each.slot.Id)
+			served[regular] = true
+		}
+	}
+	return served
+}
+
 // countSlot adds one slot to the sums.
 func (s *summary) countSlot(slot *api.Slot, tasks []*api.Task) {
 	isRegular := state.SlotRoleOf(slot) == state.SlotRegular
@@ -138,7 +151,7 @@ func (s *summary) countSlot(slot *api.Slot, tasks []*api.Task) {
 	s.live += found.live
 	s.noteLastFailure(tasks)
 	s.noteRestarts(slot, tasks)
-	if isRegular && found.ready {
+	if isRegular && (found.ready || s.servedByTwin[slot.Id]) {
 		s.Ready++
 	}
 	if isRegular && found.updated {

@@ -123,6 +123,9 @@ func (s *summary) noteEnded(slot *api.Slot, tasks []*api.Task) {
 	neverRestarts := policy.GetCondition() == api.RestartNone
 	if hasCompleted && (neverRestarts || policy.GetCondition() == api.RestartOnFailure) {
 		s.completed++
+		if !s.servedByTwin[slot.Id] { // otherwise it has been counted already
+			s.Ready++ // it isn't missing
+		}
 		return
 	}
 	hasFailed := last.Status.GetState() == api.TaskState_TASK_STATE_FAILED && !last.Retried

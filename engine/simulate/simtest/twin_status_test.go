@@ -1,0 +1,34 @@
+package simtest_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"orch/engine/api"
+	"orch/engine/control/status"
+	"orch/engine/simulate"
+	"orch/engine/state"
+)
+
+// A replica counts as ready exactly once, whether its own task serves, its twin, or both.
+func TestStatusCountsATwinThatStandsIn(t *testing.T) {
+	r := newSurgeTrial(t, simulate.New(), "blue_green", "up:shared", 1)
+	r.deploy("v1")
+	r.deploy("v2")
+	servedAlone := false
+	r.Committed = func(v state.View, deltas []state.Delta) error {
+		if state.StandingOf(v.Slot("app/web.1"), v.TasksIn("app/web.1"), v.Node).Serving == state.NotServing {
+			servedAlone = true
+		}
+		st := status.Stack(v, stack, r.Now)
+		require.EqualValues(t, 1, st.Services[0].Ready)
+		require.Empty(t, status.Outage(st, st.Services[0], r.Now))
+		return r.committed(v, deltas)
+	}
+	r.run(time.Second, 0)
+	r.check(r.Signal("app/web", "promote"))
+	r.finish(t, api.OutcomeSucceeded, "v2")
+	require.True(t, servedAlone, "the twin never had to stand in")
+}
