@@ -59,7 +59,7 @@ func (s *service) planCompletions(run *api.JobRun) {
 	}
 	parallelism := int(max(s.svc.Spec.Job.GetParallelism(), 1))
 	for _, slot := range startable {
-		if running == parallelism {
+		if running >= parallelism { // a release may have lowered it during the run
 			return
 		}
 		running++
