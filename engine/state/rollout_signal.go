@@ -67,6 +67,9 @@ func (w *writer) resumeRollout(svc *api.Service, r *api.Rollout, s *api.SignalRo
 	if r.Outcome == api.OutcomePaused && op != nil && op.Kind != api.OpFail {
 		dropOpenOp(r)
 	} else {
+		// A strategy replays its journal, so it would only repeat a failure that is recorded there. An operator's pause
+		// between two ops needs no new start, but has always got one, so only a new command set may change that. It is
+		// rare: no op is open only after a signal, or after an op that ends at once.
 		startOver(r)
 	}
 	// A rollout that is rolling back, or has given that up, keeps its reason.

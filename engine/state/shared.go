@@ -50,7 +50,7 @@ func (v View) JoinProblem(joined *api.NetworkSpec) string {
 func (v View) StillUsed(stack string, next []*api.NetworkSpec) string {
 	var all []string
 	for _, n := range v.NetworksOf(stack) {
-		// Others can only have joined a network that isn't shared by its name under Compose.
+		// If a network isn't shared, others can only have joined it by its name under Compose.
 		keepsComposeName := !n.Spec.Shared && composeName(next, n.Spec.Name) == n.Spec.ComposeName
 		if shares(next, n.Spec.Name) || keepsComposeName {
 			continue

@@ -24,7 +24,7 @@ type SlotRole int
 
 const (
 	// SlotLeaving is a slot that was scaled away, dropped, or replaced by an adopted surge. Its tasks stop, if it has
-	// any left. Its row stays, so that the ids of its tasks are never reused.
+	// any left. Its row stays, so that the ids of its tasks are never reused, unless it is named after a removed node.
 	SlotLeaving SlotRole = iota
 	// SlotRegular is one of the service's replicas.
 	SlotRegular

@@ -23,6 +23,8 @@ func (w *writer) undoStep(r *api.Release, step *api.ReleaseStep) {
 	}
 	switch {
 	case ownsRollout && step.Action == api.ActionRollout:
+		// keepRunning is for a service that works, and is only undone because another one has failed. If its own step
+		// has failed, a task that serves at this moment doesn't show that it works.
 		if step.State != api.StepFailed && old.StableSpec != nil {
 			rollout = shallowRollout(rollout)
 			rollout.From = w.keepRunning(old, rollout.From)
@@ -49,7 +51,7 @@ func (w *writer) returnToStableSpec(r *api.Release, step *api.ReleaseStep, old *
 	svc := shallowService(old)
 	w.assignSpec(svc, old.StableSpec, old.StableRelease)
 	svc.Version = old.StableVersion
-	if step.State != api.StepFailed {
+	if step.State != api.StepFailed { // otherwise the count that it would keep may be the very change that has failed
 		svc.Spec = w.keepRunning(old, svc.Spec)
 	}
 	w.noteSchedule(old, svc)

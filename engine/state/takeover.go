@@ -89,6 +89,8 @@ func takesVolume(old *api.TaskSpec, next *api.StackSpec) bool {
 		if !isExclusiveVolume(held) {
 			continue
 		}
+		// A mount must name a declared volume, so no source should be empty. That an empty one matches any volume is an
+		// accident, and only stays because Apply must not change its result for any entry.
 		conflicts := func(m *api.Mount) bool {
 			return isExclusiveVolume(m) && (held.Source == "" || spec.IsSameVolume(m.Source, held.Source))
 		}
