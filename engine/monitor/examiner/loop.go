@@ -95,7 +95,8 @@ type examination struct {
 	inputs string // see fingerprint
 }
 
-// fingerprint returns a text that changes with anything that an examination reads, except for the time.
+// fingerprint returns a text that changes with the state, the engines and the checks of nodes. Other changes, such as
+// those that time brings, are found after the longer pause.
 func (l *Loop) fingerprint(ctx context.Context, checks nodeChecks) string {
 	info, _ := call(ctx, l.Cluster.Info, &api.InfoRequest{}) // the leader's own returns no error
 	return fmt.Sprint(info.AppliedIndex, info.CommitStall, info.Engines, checks.revision)
