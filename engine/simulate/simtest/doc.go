@@ -190,7 +190,7 @@
 //	    volume_scaled_down_to_a_new_slot volume_goes_to_a_renumbered_slot volume_for_a_slot_and_its_canary
 //	    volume_replaced_after_its_adoption volume_replaced_twice volume_abandoned_during_a_rename
 //	    volume_of_a_removed_node_is_inherited volume_missing_before_a_rollback volume_begun_by_a_second_replica
-//	    volume_joined_after_a_rename volume_of_a_renamed_job
+//	    volume_joined_after_a_rename volume_of_a_renamed_job volume_of_a_rolled_back_global_service
 //	a host that joins again is recognised by its data:
 //	    volume_of_a_global_service_returns
 //	    volume_returns_under_a_new_id volume_returns_with_other_replicas volume_moved_off_a_host_that_returns

@@ -86,7 +86,7 @@ func (o *Oracle) hasWriter(t *api.Task, id string) bool {
 }
 
 // uses reports whether a slot that has had a volume is still declared with it. The copy of a global service belongs to
-// its node for as long as any global service mounts the volume, or has tried to in its last rollout.
+// its node for as long as any global service mounts the volume.
 func (o *Oracle) uses(slot, id string) bool {
 	if isNumberedSlot(slot) {
 		return o.isDeclared(slot) && o.mounts(o.serviceOf(slot), slot, id)
@@ -94,10 +94,6 @@ func (o *Oracle) uses(slot, id string) bool {
 	stack, _, _ := strings.Cut(id, "/")
 	_, node, _ := strings.Cut(slot, ".")
 	return slices.ContainsFunc(o.world.State.View().ServicesOf(stack), func(svc *api.Service) bool {
-		tried := &api.Service{Id: svc.Id, Spec: o.world.State.View().Rollout(svc.RolloutId).GetTo()}
-		if !svc.Removed && o.mounts(tried, state.SlotID(svc.Id, node), id) {
-			return true
-		}
 		return o.mounts(svc, state.SlotID(svc.Id, node), id)
 	})
 }

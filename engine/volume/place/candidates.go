@@ -66,6 +66,8 @@ func (l *Ledger) findFirstCopy(h *Home, n *need, s *survey) {
 	}
 	n.unused = slices.ContainsFunc(n.firm, wouldTakeOver)
 	switch {
+	case n.unused && l.areLeftByRollback(h, n, s):
+		n.anyWillDo = true // had the global service succeeded, the slot would share its copy on any node
 	case n.unused:
 		n.anyWillDo = false // the copies that it doesn't take might stay unused
 	case !n.shared:
@@ -82,6 +84,19 @@ func (l *Ledger) findFirstCopy(h *Home, n *need, s *survey) {
 			n.loose = append(n.loose, row)
 		}
 	}
+}
+
+// areLeftByRollback reports whether all candidates for a volume are the copies of a global service whose version with
+// that mount was rolled back.
+func (l *Ledger) areLeftByRollback(h *Home, n *need, s *survey) bool {
+	for _, row := range n.firm {
+		if !s.ofGlobal[row.Key()] {
+			return false
+		}
+	}
+	return slices.ContainsFunc(h.groups.Global(n.Name), func(svc *api.ServiceSpec) bool {
+		return l.hasLostMountToRollback(h.svc.Stack, svc.Name, n.Name)
+	})
 }
 
 // overlappingFolders returns the rows of folders inside or around a new one that a slot has or inherits, at most one

@@ -140,12 +140,31 @@ func (l *Ledger) keepsMounting(h *Home, svc *api.ServiceSpec, name string) bool 
 	if current == nil || current.Removed || current.Spec.Mode != svc.Mode {
 		return false
 	}
-	g := h.targetGroups
-	target := g.Service(svc.Name)
-	if target.GetMode() != svc.Mode {
+	if l.hasLostMountToRollback(h.svc.Stack, svc.Name, name) {
 		return false
 	}
-	return slices.Contains(g.mounters[name], target) || slices.Contains(g.Global(name), target)
+	return h.targetGroups.Service(svc.Name).GetMode() == svc.Mode && h.targetGroups.isMountedBy(name, svc.Name)
+}
+
+// isMountedBy reports whether a service of the stack mounts a volume, in whichever mode.
+func (g *Groups) isMountedBy(volume, service string) bool {
+	svc := g.Service(service)
+	return slices.Contains(g.mounters[volume], svc) || slices.Contains(g.Global(volume), svc)
+}
+
+// hasLostMountToRollback reports whether a service was rolled back to a version without a volume. Its playbook still
+// has the mount, but nothing uses what the failed version has written.
+func (l *Ledger) hasLostMountToRollback(stack, service, volume string) bool {
+	svc := l.view.Service(spec.ServiceID(stack, service))
+	rollout := l.view.Rollout(svc.GetRolloutId())
+	if rollout.GetPhase() != api.PhaseRollback {
+		return false
+	}
+	if l.view.Underway(stack).GetNumber() > rollout.Release {
+		return false // a newer release is about to try again
+	}
+	running := l.groupsOf(l.view.StackOf(svc, svc.Version))
+	return !running.isMountedBy(volume, service)
 }
 
 // hasWantedTaskOn reports whether a slot has a wanted task that has been placed on a row.
