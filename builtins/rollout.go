@@ -73,7 +73,7 @@ var rolloutFunc = &Func{
 			Doc: "Fraction of tasks that may fail, from 0 to 1."},
 		{Name: "on_failure", Kind: choice("rollback", "pause", "continue"), Default: `"rollback"`,
 			Doc: "What to do when too many tasks fail. With a strategy: what to do when the deadline passes, or a " +
-				"job in before or after fails."},
+				`job in before or after fails; "continue" then rolls back.`},
 		{Name: "min_available", Kind: shareKind, Default: "None",
 			Doc: `Number of tasks that keep serving throughout, or a percentage such as "75%". ` +
 				"None means all but parallelism."},
