@@ -12,11 +12,14 @@ import (
 	"orch/engine/api"
 	"orch/engine/membership/quorum"
 	"orch/engine/security/ca"
+	"orch/engine/state"
+	"orch/engine/store"
 )
 
 // Engines implements clusterapi.Engines. It returns the engines' status as the leader knows it.
 func (m *Member) Engines() []*api.EngineStatus {
-	all := m.listEngines()
+	leader, _ := m.Store.Leader()
+	all := listEngines(m.Store.View(), m.Store.Members(), leader)
 	unfit := m.Unfit()
 	isLeader := m.Serving() // only the leader gets announcements
 	// Each of these overrides the reason from before.
@@ -34,9 +37,7 @@ func (m *Member) Engines() []*api.EngineStatus {
 
 // listEngines returns the nodes that are meant to be engines and the servers that raft has, sorted by name. The two
 // differ while an engine joins or leaves.
-func (m *Member) listEngines() (all []*api.EngineStatus) {
-	v := m.Store.View()
-	leader, _ := m.Store.Leader()
+func listEngines(v state.View, servers []store.Member, leader string) (all []*api.EngineStatus) {
 	byID := map[string]*api.EngineStatus{}
 	for _, n := range v.Nodes() {
 		if n.Role == string(ca.Engine) {
@@ -48,15 +49,18 @@ func (m *Member) listEngines() (all []*api.EngineStatus) {
 			all = append(all, s)
 		}
 	}
-	for _, server := range m.Store.Members() {
+	for _, server := range servers {
 		s := byID[server.ID]
-		if s == nil { // it is leaving
+		isLeaving := s == nil
+		if isLeaving {
 			s = &api.EngineStatus{NodeId: server.ID, Address: server.Address}
 			all = append(all, s)
 		}
 		switch {
 		case server.Voter:
 			s.State, s.Reason = api.EngineVoter, ""
+		case isLeaving:
+			s.Reason = "it is leaving"
 		case len(v.Images()) > 0:
 			s.Reason = "it is catching up with the log and the images"
 		default:
