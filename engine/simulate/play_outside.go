@@ -16,7 +16,8 @@ type agenda struct {
 
 // takeNodesDown disconnects the nodes in Play.Down whose time has come.
 func (r *run) takeNodesDown(events *agenda) error {
-	for name, after := range r.Down {
+	for _, name := range sortedKeys(r.Down) {
+		after := r.Down[name]
 		awaitsReadyTask := after < 0 && !r.newReady
 		if r.down[name] || awaitsReadyTask {
 			continue

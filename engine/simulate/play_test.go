@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"orch/engine/api"
@@ -141,5 +143,33 @@ func TestOlder(t *testing.T) {
 			simulate.VersionOf(old, "web") == simulate.VersionOf(s, "web") {
 			t.Errorf("%q: %q", image, got)
 		}
+	}
+}
+
+// Users' tests compare the reason and the events, so they must not depend on the order of a map.
+func TestPlayRepeats(t *testing.T) {
+	twoNodesDown := newPlay()
+	twoNodesDown.Down = map[string]time.Duration{"a": time.Second, "b": time.Second}
+
+	twoServicesPaused := newPlay()
+	for _, s := range []*api.StackSpec{twoServicesPaused.Before.Spec, twoServicesPaused.After.Spec} {
+		s.Services[0].Update.OnFailure = api.OnFailurePause
+		worker := proto.CloneOf(s.Services[0])
+		worker.Name = "worker"
+		s.Services = append(s.Services, worker)
+	}
+	twoServicesPaused.Fate = func(_ *api.Task, is simulate.Version, _ bool) simulate.Fate {
+		return simulate.Fate{Never: is == simulate.NewVersion}
+	}
+
+	for name, p := range map[string]*simulate.Play{"nodes": twoNodesDown, "services": twoServicesPaused} {
+		t.Run(name, func(t *testing.T) {
+			first := run(t, p)
+			for range 50 {
+				again := run(t, p)
+				require.Equal(t, first.Reason, again.Reason)
+				require.Equal(t, first.Events, again.Events)
+			}
+		})
 	}
 }

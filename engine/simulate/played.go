@@ -171,7 +171,8 @@ func (p *Played) end(number uint64) *Played {
 	if rel.GetEndedAt() != nil {
 		p.Took = rel.EndedAt.AsTime().Sub(p.started)
 	}
-	for name, s := range p.Services {
+	for _, name := range sortedKeys(p.Services) {
+		s := p.Services[name]
 		p.endService(v, rel, number, name)
 		// A release has no outcome of its own while one of its rollouts waits for an operator.
 		isHalted := s.Outcome == "paused" || s.Outcome == "needs_operator"
