@@ -70,12 +70,12 @@ func taskEventText(v state.View, before, after *api.Task) string {
 	switch {
 	case oldState != newState && state.Ended(newState):
 		text := "- " + after.Id + " " + api.StateName(newState)
-		if reason := cmp.Or(after.Status.Message, after.StopReason); reason != "" {
+		if reason := cmp.Or(after.Status.Message, stopReason(after)); reason != "" {
 			text += ": " + reason
 		}
 		return text
 	case before.Desired != after.Desired:
-		return "  " + after.Id + " stops: " + after.StopReason
+		return "  " + after.Id + " stops: " + stopReason(after)
 	case before.Revision.GetId() != after.Revision.GetId():
 		return "  " + after.Id + " reloads"
 	case !before.Drained && after.Drained:
@@ -93,6 +93,8 @@ func taskEventText(v state.View, before, after *api.Task) string {
 	return ""
 }
 
+func stopReason(t *api.Task) string { return phrase.Worded(t).StopReason }
+
 // placementText describes a task that is new, or has just got its node.
 func placementText(v state.View, t *api.Task) string {
 	text := "+ " + t.Id + " " + Image(v, t)
@@ -102,8 +104,8 @@ func placementText(v state.View, t *api.Task) string {
 	if t.Failures > 0 {
 		text += fmt.Sprintf(" (failures %d)", t.Failures)
 	}
-	if t.Note != "" {
-		text += ": " + t.Note
+	if note := phrase.Worded(t).Note; note != "" {
+		text += ": " + note
 	}
 	return text
 }

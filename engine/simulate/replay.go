@@ -130,7 +130,7 @@ func (p *replayer) decide(now time.Time) (err error) {
 
 func (p *replayer) changeCount(c *api.ScaleChange, now time.Time) {
 	c.At = timestamppb.New(now)
-	c.Reason = phrase.Reason(c)
+	c.Reason = phrase.Worded(c).Reason
 	p.out.change(c)
 	p.tasks = p.tasks.resize(c.To, now.Add(p.out.Start))
 }

@@ -220,8 +220,9 @@ func (g Guard) disturbsMove(m *api.Mount, row *api.Volume) bool {
 	case api.VolumeExternal:
 		declaresIt := func(v *api.VolumeSpec) bool { return v.External && v.Name == m.Source }
 		return m.Type == api.MountVolume && m.Source == row.Name() && slices.ContainsFunc(g.Volumes, declaresIt)
+	default:
+		return false // a managed volume is copied to a new generation
 	}
-	return false
 }
 
 // isWithin reports whether a clean path is a folder itself, or below it. Nothing counts as below "/".

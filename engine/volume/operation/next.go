@@ -86,6 +86,7 @@ func (r *runner) finishStep() {
 		}
 	case api.VolumeReceive, api.VolumeRestoring:
 		r.recordPass() // the commit takes the mark of the new generation from it
+	default: // the other steps have no result to evaluate
 	}
 	r.proceed()
 }
@@ -122,6 +123,7 @@ func (r *runner) proceed() {
 		r.enter(next, r.lastPassTimeout())
 	case api.VolumeStart:
 		r.commit()
+	default: // the other steps begin an operation, or follow its commit
 	}
 }
 

@@ -170,6 +170,7 @@ func (l *loop) advance(snap *api.Volume) {
 			deadline := l.now.Add(run.Spec.MaxPause.AsDuration() + reportTimeout)
 			l.enterStep(run, api.BackupLastPass, timestamppb.New(deadline))
 		}
+	default: // no step follows, and package backup ends the run
 	}
 }
 

@@ -109,8 +109,9 @@ func rollsBackOnFailure(v state.View, release *api.Release) bool {
 	switch state.OnFailure(release) {
 	case api.OnFailureContinue, api.OnFailurePause:
 		return false
+	default:
+		return v.Stack(release.Stack).GetStableRelease() > 0
 	}
-	return v.Stack(release.Stack).GetStableRelease() > 0
 }
 
 // rewind makes the snapshots that are due the data of their volumes, once nothing of the failed release can write to
