@@ -27,8 +27,13 @@ func (p *planner) absentFormerNode(r schedule.Request) *api.Node {
 	if r.Service.Spec.Mode != api.ModeReplicated || state.Replicas(r.Service) < 2 {
 		return nil // its tasks can't pile up on one node
 	}
-	if r.Pin != "" || t.Hold || t.Attempt == 1 {
-		return nil // it has no choice, belongs to a stop-first update, or has no former node
+	if r.Pin != "" || t.Attempt == 1 {
+		return nil // it has no choice, or no former node
+	}
+	// Package reconcile would take the wait of a held task for a lack of room (see lacksOnlyRoom), and could stop its
+	// predecessor before it is prepared.
+	if t.Hold {
+		return nil
 	}
 	for _, prev := range slices.Backward(p.view.TasksIn(t.SlotId)) {
 		if prev.NodeId == "" {

@@ -51,6 +51,8 @@ func (s *service) checkDependency(d *api.Dependency, isFirstAttempt bool) *api.P
 	own := s.view.Rollout(s.svc.RolloutId)
 	isRollingBack := own.GetPlain() && own.Outcome == ""
 	// A rushed rollback doesn't wait for health: the bad version may be what keeps the other service from being ready.
+	// That excuses no service without a stable spec, such as one that this rollback has created again. It has yet to
+	// finish its first start.
 	skipsHealth := state.IsRushingBack(own) && other.StableSpec != nil
 	need := taskNeed{
 		// One bad replica of a database must not keep its clients down, so restarts and rollbacks only need one task.

@@ -70,7 +70,8 @@ func (s *service) tendStandby(slot *api.Slot, row *api.Volume, t *api.Task) {
 		s.giveUpIfLost(t)
 		return
 	}
-	// The successor must not get around the restart policy, unless the operation restores the slot's data.
+	// The successor must not get around the restart policy. A restore is exempt: bad or missing data may be why the
+	// slot was given up, and the operator restores it to get the service back (see TestRestoreInAnyCondition).
 	if s.hasEndedForGood(slot) && !volumeop.Of(row.Operation).Restores {
 		s.stop(t, phrase.WouldNotStartAgain)
 		return

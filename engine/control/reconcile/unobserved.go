@@ -80,7 +80,7 @@ func (s *service) explainUnobserved(slot *api.Slot, t *api.Task) {
 }
 
 // mayHaveStarted reports whether an unobserved task has to be treated as started. That includes the irreplaceable task
-// of a planJob once it is prepared, as the call that hangs may have started it.
+// of a job once it is prepared, as the call that hangs may have started it.
 func (s *service) mayHaveStarted(t *api.Task) bool {
 	if hasStarted(t) {
 		return true
