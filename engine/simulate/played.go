@@ -153,13 +153,21 @@ func (s *ServicePlayed) updatePeaks(v state.View, svc *api.Service) {
 		if hasProcess(t.Status.GetState()) {
 			runningTasks++
 		}
-		if declared[t.SlotId] && state.Serving(t) {
-			delete(declared, t.SlotId) // a slot counts once, even if two of its tasks serve
+		if slot := servedSlot(v, t); declared[slot] && state.Serving(t) {
+			delete(declared, slot) // a slot counts once, even if two of its tasks serve
 			servingSlots++
 		}
 	}
 	s.Unavailable = max(s.Unavailable, needed-servingSlots)
 	s.Surge = max(s.Surge, runningTasks-allowed)
+}
+
+// servedSlot returns the id of a task's slot, or, for a twin that stands in, that of its regular slot.
+func servedSlot(v state.View, t *api.Task) string {
+	if regular, isTwin := state.TwinOf(t.SlotId); isTwin && state.SlotRoleOf(v.Slot(t.SlotId)) == state.SlotStandingIn {
+		return regular
+	}
+	return t.SlotId
 }
 
 // end fills in the results once the Play has ended.

@@ -50,8 +50,7 @@ func Situate(v state.View, svc *api.Service, now time.Time) Situation {
 	sit.IsDependency = len(v.Needing(svc.Id)) > 0
 	sit.IsNeeded = sit.IsNeeded || hasLiveDependent(v, svc.Id, map[string]bool{})
 	for slot, tasks := range v.SlotTasks(svc.Id) {
-		standing := state.StandingOf(slot, tasks, v.Node)
-		if standing.Role == state.SlotRegular && standing.Serving >= state.ServingReachable {
+		if isReadyReplica(v, slot, tasks) {
 			sit.Ready++
 		}
 		sit.IsFailing = sit.IsFailing || slices.ContainsFunc(tasks, isFailing)
@@ -60,6 +59,20 @@ func Situate(v state.View, svc *api.Service, now time.Time) Situation {
 		}
 	}
 	return sit
+}
+
+// isReadyReplica reports whether a slot is regular, and either serves or has a twin that serves in its place.
+func isReadyReplica(v state.View, slot *api.Slot, tasks []*api.Task) bool {
+	standing := state.StandingOf(slot, tasks, v.Node)
+	if standing.Role != state.SlotRegular {
+		return false
+	}
+	if standing.Serving >= state.ServingReachable {
+		return true
+	}
+	twinID := state.OtherKey(slot.Id)
+	twin := state.StandingOf(v.Slot(twinID), v.TasksIn(twinID), v.Node)
+	return twin.Role == state.SlotStandingIn && twin.Serving >= state.ServingReachable
 }
 
 // hasLiveDependent reports whether a service that needs another one still has tasks, such as those that drain. Like

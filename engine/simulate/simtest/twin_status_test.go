@@ -5,8 +5,10 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
 
 	"orch/engine/api"
+	"orch/engine/control/scale"
 	"orch/engine/control/status"
 	"orch/engine/simulate"
 	"orch/engine/state"
@@ -31,4 +33,33 @@ func TestStatusCountsATwinThatStandsIn(t *testing.T) {
 	r.check(r.Signal("app/web", "promote"))
 	r.finish(t, api.OutcomeSucceeded, "v2")
 	require.True(t, servedAlone, "the twin never had to stand in")
+}
+
+func TestAutoscaleCountsATwinThatStandsIn(t *testing.T) {
+	r := newSurgeTrial(t, simulate.New(), "blue_green", "up:shared", 1)
+	r.deploy("v1")
+	r.deploy("v2")
+	r.Committed = func(v state.View, deltas []state.Delta) error {
+		require.EqualValues(t, 1, scale.Situate(v, v.Service("app/web"), r.Now).Ready)
+		return r.committed(v, deltas)
+	}
+	r.check(r.Signal("app/web", "promote"))
+	r.finish(t, api.OutcomeSucceeded, "v2")
+}
+
+func TestAPlayCountsATwinThatStandsIn(t *testing.T) {
+	r := newSurgeTrial(t, simulate.New(), "blue_green", "up:shared", 1)
+	withImage := func(image string) simulate.Source {
+		r.web.Task.Image = image
+		return simulate.Source{Spec: proto.CloneOf(r.playbook)}
+	}
+	play := &simulate.Play{
+		Before: withImage("v1"), After: withImage("v2"), Strategy: r.Strategy, Nodes: []*api.Node{{Id: "a"}}, All: true,
+	}
+	steady, err := play.Steady(t.Context())
+	require.NoError(t, err)
+	played, err := play.Run(t.Context(), steady)
+	require.NoError(t, err)
+	require.Equal(t, api.OutcomeSucceeded, played.Outcome, played.Reason)
+	require.Zero(t, played.Services["web"].Unavailable)
 }
