@@ -39,6 +39,7 @@ func Check(v state.View, id ca.Identity, procedure string) error {
 	return checkOperator(v, id, need)
 }
 
+// refuse returns an error for the caller. reason is a value of api.ReasonHeader, or empty.
 func refuse(code connect.Code, reason, format string, args ...any) error {
 	err := connect.NewError(code, fmt.Errorf(format, args...))
 	if reason != "" {
@@ -60,7 +61,7 @@ func checkNode(v state.View, id ca.Identity, need api.MethodPolicy_Caller) error
 			"the cluster doesn't know node %s: `orch cluster leave --force` on its host, then join again", id.ID)
 	case n.KeyDigest != id.Key:
 		return refuse(connect.CodePermissionDenied, "", "node %q has another key", n.Name)
-	case need == api.MethodPolicy_ANY_NODE:
+	case need == api.MethodPolicy_ANY_NODE: // even with an expired certificate
 		return nil
 	case !id.Verified:
 		return refuse(connect.CodeUnauthenticated, api.ReasonRenew,
@@ -79,20 +80,11 @@ func checkOperator(v state.View, id ca.Identity, need api.MethodPolicy_Caller) e
 		return nil
 	}
 	o := v.Operator(id.ID)
-	other := slices.Contains(o.GetOtherKeys(), id.Key)
+	if err := checkOperatorKey(o, id); err != nil {
+		return err
+	}
 	switch {
-	case (o == nil || !id.Verified) && strings.HasPrefix(id.ID, state.CiHolder("")):
-		return refuse(connect.CodeUnauthenticated, "",
-			"this CI login has expired or was revoked: `orch login --ci` logs in with a new token")
-	case other && !id.Verified:
-		return refuse(connect.CodeUnauthenticated, "", "this login of operator %q has expired: log in again", o.Name)
-	case o != nil && o.KeyDigest != id.Key && !other && o.Login != "":
-		return refuse(connect.CodePermissionDenied, "",
-			"operator %q has logged in elsewhere since: `orch login`", o.Name)
-	case o == nil || o.KeyDigest != id.Key && !other:
-		return refuse(connect.CodePermissionDenied, "",
-			"operator %q is not, or no longer, known to the cluster: an admin can `orch operator add` it", id.ID)
-	case need == api.MethodPolicy_ANY_OPERATOR:
+	case need == api.MethodPolicy_ANY_OPERATOR: // even with an expired certificate
 		return nil
 	case !id.Verified && o.Login != "":
 		return refuse(connect.CodeUnauthenticated, "", "the login of operator %q has expired: `orch login`", o.Name)
@@ -108,6 +100,37 @@ func checkOperator(v state.View, id ca.Identity, need api.MethodPolicy_Caller) e
 			o.Name, o.Role, needed)
 	}
 	return nil
+}
+
+// checkOperatorKey returns an error unless the caller has a key that still counts for an operator. o is nil if the
+// cluster has no such operator. Keys that can't be renewed only count until their certificates expire: that of a CI
+// job, and those of an operator's other logins.
+func checkOperatorKey(o *api.Operator, id ca.Identity) error {
+	isCIJob := strings.HasPrefix(id.ID, state.CiHolder(""))
+	if isCIJob && (o == nil || !id.Verified) {
+		return refuse(connect.CodeUnauthenticated, "",
+			"this CI login has expired or was revoked: `orch login --ci` logs in with a new token")
+	}
+	if o == nil {
+		return refuseUnknownOperator(id)
+	}
+	isOtherLogin := slices.Contains(o.OtherKeys, id.Key)
+	if isOtherLogin && !id.Verified {
+		return refuse(connect.CodeUnauthenticated, "", "this login of operator %q has expired: log in again", o.Name)
+	}
+	if isOtherLogin || o.KeyDigest == id.Key {
+		return nil
+	}
+	if o.Login != "" {
+		return refuse(connect.CodePermissionDenied, "",
+			"operator %q has logged in elsewhere since: `orch login`", o.Name)
+	}
+	return refuseUnknownOperator(id)
+}
+
+func refuseUnknownOperator(id ca.Identity) error {
+	return refuse(connect.CodePermissionDenied, "",
+		"operator %q is not, or no longer, known to the cluster: an admin can `orch operator add` it", id.ID)
 }
 
 // level returns the most that an operator's role allows. Each of the three includes those with lower numbers.

@@ -25,16 +25,33 @@ func mayTakeOver(v state.View, id ca.Identity, next *api.StackSpec) error {
 	return nil
 }
 
-// isClaimed reports whether a route of a stack takes over all that r does.
+// isClaimed reports whether one of the current routes of a stack already takes over all requests that r does.
 func isClaimed(v state.View, stack string, r *api.RouteSpec) bool {
-	covers := func(old *api.RouteSpec) bool {
-		return old.TakeOver == r.TakeOver && old.Host == r.Host && old.Path == r.Path && old.Prefix == r.Prefix &&
-			spec.SeesRequests(old) == spec.SeesRequests(r) &&
-			!slices.ContainsFunc(r.RedirectFrom, func(name string) bool {
-				return !slices.Contains(old.RedirectFrom, name)
-			})
+	for _, svc := range v.ServicesOf(stack) {
+		if svc.Removed {
+			continue
+		}
+		for _, current := range svc.Spec.GetRoutes() {
+			if current.TakeOver == r.TakeOver && coversRoute(current, r) {
+				return true
+			}
+		}
 	}
-	return slices.ContainsFunc(v.ServicesOf(stack), func(svc *api.Service) bool {
-		return !svc.Removed && slices.ContainsFunc(svc.Spec.GetRoutes(), covers)
-	})
+	return false
+}
+
+// coversRoute reports whether next matches the same requests as current, and redirects no further host names.
+func coversRoute(current, next *api.RouteSpec) bool {
+	if current.Host != next.Host || current.Path != next.Path || current.Prefix != next.Prefix {
+		return false
+	}
+	if spec.SeesRequests(current) != spec.SeesRequests(next) {
+		return false // a route with TLS passthrough takes all paths
+	}
+	for _, name := range next.RedirectFrom {
+		if !slices.Contains(current.RedirectFrom, name) {
+			return false
+		}
+	}
+	return true
 }

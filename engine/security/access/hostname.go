@@ -23,26 +23,45 @@ type claim struct {
 	route       *api.RouteSpec
 }
 
-// isWhole reports whether the claim leaves no path to other routes.
-func (c claim) isWhole() bool { return c.name != c.route.Host || !spec.SeesRequests(c.route) }
+// takesAllPaths reports whether the claim leaves no path to other routes. That is so for a name that is redirected,
+// and for TLS passthrough, with which nodes don't see the paths.
+func (c claim) takesAllPaths() bool {
+	isRedirect := c.name != c.route.Host
+	return isRedirect || !spec.SeesRequests(c.route)
+}
 
 func (c claim) path() string {
-	if c.isWhole() {
+	if c.takesAllPaths() {
 		return "/"
 	}
 	return c.route.Path
 }
 
-// matches reports whether the claim's path matches all requests that another one's does.
+// matches reports whether the claim's path matches all requests that another one's does. The path /api matches /api and
+// /api/v1. With RouteSpec.Prefix, it also matches /apis.
 func (c claim) matches(other claim) bool {
 	rest, ok := strings.CutPrefix(other.path(), c.path())
-	isBelow := rest == "" && !other.route.Prefix || strings.HasPrefix(rest, "/")
-	return ok && (c.path() == "/" || c.route.Prefix || isBelow)
+	if !ok {
+		return false
+	}
+	if c.path() == "/" || c.route.Prefix {
+		return true
+	}
+	if rest == "" {
+		return !other.route.Prefix // as a prefix, the same path matches more
+	}
+	return strings.HasPrefix(rest, "/")
 }
 
 // repeats reports whether the claim takes no more than an earlier one.
 func (c claim) repeats(old claim) bool {
-	return c.name == old.name && c.path() == old.path() && old.matches(c) && (old.isWhole() || !c.isWhole())
+	if c.name != old.name || c.path() != old.path() {
+		return false
+	}
+	if c.takesAllPaths() && !old.takesAllPaths() {
+		return false // the earlier route for "/" left the longer paths to other routes
+	}
+	return old.matches(c)
 }
 
 func claimsIn(stack string, services ...*api.ServiceSpec) (all []claim) {
@@ -84,7 +103,7 @@ func newClaims(v state.View, next *api.StackSpec) []claim {
 // MayRoute returns an error if a stack's next release takes requests of a stack that the operator may not change, and
 // that doesn't share the host name. The routes that the stack has already need no permission.
 func MayRoute(v state.View, id ca.Identity, next *api.StackSpec) error {
-	if MayChange(v, id, "") == nil {
+	if isUnlimited(v, id) {
 		return nil
 	}
 	if err := mayTakeOver(v, id, next); err != nil {
@@ -94,15 +113,7 @@ func MayRoute(v state.View, id ca.Identity, next *api.StackSpec) error {
 	if len(added) == 0 {
 		return nil
 	}
-	h := hostNames{claims: map[string][]claim{}, mayChange: func(s string) bool { return MayChange(v, id, s) == nil }}
-	for _, st := range v.Stacks() {
-		for _, c := range claimsOf(v, st) {
-			if h.claims[c.name] == nil {
-				h.names = append(h.names, c.name)
-			}
-			h.claims[c.name] = append(h.claims[c.name], c)
-		}
-	}
+	h := hostNamesFor(v, id)
 	var problems []error
 	for _, c := range added {
 		if owners := h.objections(c); len(owners) > 0 {
@@ -120,51 +131,87 @@ func MayRoute(v state.View, id ca.Identity, next *api.StackSpec) error {
 
 // hostNames is the claims of all stacks, as one operator faces them.
 type hostNames struct {
-	names     []string
+	names     []string           // the keys of claims, in a stable order
 	claims    map[string][]claim // by name
 	mayChange func(stack string) bool
+}
+
+func hostNamesFor(v state.View, id ca.Identity) hostNames {
+	h := hostNames{
+		claims:    map[string][]claim{},
+		mayChange: func(stack string) bool { return MayChange(v, id, stack) == nil },
+	}
+	for _, st := range v.Stacks() {
+		for _, c := range claimsOf(v, st) {
+			if h.claims[c.name] == nil {
+				h.names = append(h.names, c.name)
+			}
+			h.claims[c.name] = append(h.claims[c.name], c)
+		}
+	}
+	return h
 }
 
 // objections returns the claims that stand in the way of a new one.
 func (h hostNames) objections(c claim) []claim {
 	_, domain, _ := strings.Cut(c.name, ".")
-	same, wildcard := h.claims[c.name], h.claims["*."+domain]
-	losers := losersTo(c, same)
+	onName := h.claims[c.name]
+	onWildcard := h.claims["*."+domain]
+
+	// Every stack that would lose requests has to consent.
+	losers := losersTo(c, onName)
 	if len(losers) == 0 { // nodes turn to the wildcard if no route for the name matches
-		losers = losersTo(c, wildcard)
+		losers = losersTo(c, onWildcard)
 	}
-	all := slices.DeleteFunc(losers, func(loser claim) bool { return h.admits(loser, c.stack) })
-	join := func(holders []claim) {
-		if !slices.ContainsFunc(holders, func(holder claim) bool { return h.admits(holder, c.stack) }) {
-			all = append(all, holders...)
+	var all []claim
+	for _, loser := range losers {
+		if !h.consents(loser, c.stack) {
+			all = append(all, loser)
 		}
 	}
-	if join(same); len(same) == 0 {
-		join(wildcard)
+
+	// Even for a path that nobody serves, one of the stacks that have the name has to consent.
+	holders := onName
+	if len(holders) == 0 {
+		holders = onWildcard
 	}
-	isHeld := slices.ContainsFunc(same, func(holder claim) bool { return holder.stack == c.stack })
-	if strings.HasPrefix(c.name, "*.") && !isHeld {
+	if !h.anyConsents(holders, c.stack) {
+		all = append(all, holders...)
+	}
+
+	// A stack's first route for a wildcard gets the unmatched requests of each name below it, so these count too.
+	hasName := slices.ContainsFunc(onName, func(holder claim) bool { return holder.stack == c.stack })
+	if strings.HasPrefix(c.name, "*.") && !hasName {
 		for _, name := range h.names {
-			if spec.Covers(c.name, name) {
-				join(h.claims[name])
+			if spec.Covers(c.name, name) && !h.anyConsents(h.claims[name], c.stack) {
+				all = append(all, h.claims[name]...)
 			}
 		}
 	}
 	return all
 }
 
-// admits reports whether the stack of a claim lets the operator give another stack its host name.
-func (h hostNames) admits(holder claim, stack string) bool {
-	return h.mayChange(holder.stack) || slices.ContainsFunc(h.claims[holder.name], func(c claim) bool {
+func (h hostNames) anyConsents(holders []claim, stack string) bool {
+	return slices.ContainsFunc(holders, func(holder claim) bool { return h.consents(holder, stack) })
+}
+
+// consents reports whether the stack of a claim lets another stack use its host name: the operator may change it
+// anyway, or one of its routes for that name has the other stack in share_with.
+func (h hostNames) consents(holder claim, stack string) bool {
+	if h.mayChange(holder.stack) {
+		return true
+	}
+	return slices.ContainsFunc(h.claims[holder.name], func(c claim) bool {
 		return c.stack == holder.stack && spec.SharesWith(c.route, stack)
 	})
 }
 
-// losersTo returns those of the claims on one name that would lose requests to c, in a new slice.
+// losersTo returns those of the claims on one name that would lose requests to c.
 func losersTo(c claim, claims []claim) (losers []claim) {
-	if c.isWhole() {
-		return slices.Clone(claims)
+	if c.takesAllPaths() {
+		return claims
 	}
+	// A request goes to the matching route with the longest path.
 	longest := 0
 	for _, other := range claims {
 		if other.matches(c) {
@@ -172,7 +219,8 @@ func losersTo(c claim, claims []claim) (losers []claim) {
 		}
 	}
 	for _, other := range claims {
-		if other.path() == c.path() || other.matches(c) && len(other.path()) == longest {
+		getsRequestsNow := other.matches(c) && len(other.path()) == longest
+		if getsRequestsNow || other.path() == c.path() {
 			losers = append(losers, other)
 		}
 	}

@@ -1,7 +1,6 @@
 package access
 
 import (
-	"cmp"
 	"regexp"
 	"slices"
 	"strings"
@@ -12,39 +11,57 @@ import (
 	"orch/engine/state/phrase"
 )
 
-// needsRights matches the names that a task may need rights for. Other names only get smaller assignments, and are
-// checked all the same.
+// needsRights matches the names that may stand for a built image: orch's own tags, and ids. For other names, the rights
+// stay empty, which keeps assignments small. The node checks those names all the same.
 var needsRights = regexp.MustCompile(`^localhost/orch/|^(sha256:)?[0-9a-f]+$`)
 
 // ImageRights returns which built images a task of a stack may name, or nil if it may name all. Its node checks that,
 // as only Docker knows what a name stands for.
 func ImageRights(v state.View, stack string, task *api.TaskSpec) *api.ImageRights {
-	releases, holder := v.Releases(stack), ""
-	for _, r := range releases { // a task may outlive the release that started it
-		holder = cmp.Or(r.ConfinedTo, holder)
-	}
+	releases := v.Releases(stack)
+	holder := lastHolder(releases)
 	if holder == "" {
 		return nil
 	}
-	rights, needsIDs := &api.ImageRights{}, false
+	rights := &api.ImageRights{}
+	needsIDs := false
 	for _, name := range imageNames(&api.StackSpec{Services: []*api.ServiceSpec{{Task: task}}}) {
-		switch {
-		case !needsRights.MatchString(name):
-		case isChosenWithoutLimit(v, releases, name):
+		if !needsRights.MatchString(name) {
+			continue
+		}
+		if isChosenWithoutLimit(v, releases, name) {
 			rights.Names = append(rights.Names, name)
-		default:
+		} else {
 			needsIDs = true
 		}
 	}
 	if needsIDs {
-		patterns, exists := v.HolderStacks(holder)
-		for _, image := range v.Images() {
-			if image.Stack == stack || exists && Covers(patterns, image.Stack) {
-				rights.Ids = append(rights.Ids, image.Id)
-			}
-		}
+		rights.Ids = ownImageIDs(v, stack, holder)
 	}
 	return rights
+}
+
+// lastHolder returns the holder of the allowance that the newest confined release was confined to, or "" if there is no
+// such release. Earlier releases count, because a task may outlive the release that started it.
+func lastHolder(releases []*api.Release) string {
+	for _, r := range slices.Backward(releases) {
+		if r.ConfinedTo != "" {
+			return r.ConfinedTo
+		}
+	}
+	return ""
+}
+
+// ownImageIDs returns the ids of the images that were built for a stack, or for another stack of its holder.
+func ownImageIDs(v state.View, stack, holder string) (ids []string) {
+	patterns, holderExists := v.HolderStacks(holder)
+	for _, image := range v.Images() {
+		// A holder that was removed has no patterns, which Covers would take for no limit.
+		if image.Stack == stack || (holderExists && Covers(patterns, image.Stack)) {
+			ids = append(ids, image.Id)
+		}
+	}
+	return ids
 }
 
 func imageNames(s *api.StackSpec) (names []string) {
@@ -57,16 +74,22 @@ func imageNames(s *api.StackSpec) (names []string) {
 // isChosenWithoutLimit reports whether an operator who isn't limited to stacks has put the name of an image into one of
 // a stack's releases: with a playbook, or with an update of a service, which leaves the stack confined.
 func isChosenWithoutLimit(v state.View, releases []*api.Release, name string) bool {
-	isNew := true
+	namedBefore := false
 	for i, r := range releases {
 		if !slices.Contains(imageNames(r.Spec), name) {
 			continue
 		}
-		isUpdate := r.CausePhrase.GetCode() == phrase.Update("", "").Code
-		if r.ConfinedTo == "" || isNew && i > 0 && isUpdate && isByUnlimited(v, r) {
+		if r.ConfinedTo == "" {
 			return true
 		}
-		isNew = false
+		// An update copies the other services from the release before it, so its author has only chosen the names that
+		// are new. For the oldest release that is stored, it isn't known which those are.
+		introducesName := !namedBefore && i > 0
+		isUpdate := r.CausePhrase.GetCode() == phrase.Update("", "").Code
+		if introducesName && isUpdate && isByUnlimited(v, r) {
+			return true
+		}
+		namedBefore = true
 	}
 	return false
 }

@@ -12,18 +12,35 @@ import (
 // the patterns from api.InfoResponse.
 func Allows(role string, patterns []string, procedure string, stacks ...string) bool {
 	need := api.PolicyOf(procedure).GetCaller()
-	if need == api.MethodPolicy_NOBODY || level(role) < need && need != api.MethodPolicy_ANY_OPERATOR {
+	if need == api.MethodPolicy_NOBODY {
+		return false
+	}
+	if need != api.MethodPolicy_ANY_OPERATOR && level(role) < need {
 		return false
 	}
 	if len(stacks) == 0 {
-		return Covers(patterns, "")
+		return Covers(patterns, wholeCluster)
 	}
-	return !slices.ContainsFunc(stacks, func(stack string) bool { return !Covers(patterns, stack) })
+	for _, stack := range stacks {
+		if !Covers(patterns, stack) {
+			return false
+		}
+	}
+	return true
 }
 
-// Covers reports whether an operator's patterns include a stack. Empty is what belongs to the whole cluster.
+// wholeCluster takes the place of a stack's name for what belongs to no stack, such as nodes and operators.
+const wholeCluster = ""
+
+// Covers reports whether an operator's patterns include a stack. The empty name stands for the whole cluster.
 func Covers(patterns []string, stack string) bool {
-	return len(patterns) == 0 || stack != "" && slices.ContainsFunc(patterns, func(pattern string) bool {
+	if len(patterns) == 0 {
+		return true // the operator isn't limited to stacks
+	}
+	if stack == wholeCluster {
+		return false // not even with the pattern *
+	}
+	return slices.ContainsFunc(patterns, func(pattern string) bool {
 		ok, err := path.Match(pattern, stack)
 		return ok && err == nil
 	})

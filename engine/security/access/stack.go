@@ -1,7 +1,6 @@
 package access
 
 import (
-	"cmp"
 	"fmt"
 	"path"
 	"slices"
@@ -15,8 +14,8 @@ import (
 	"orch/engine/state"
 )
 
-// CheckRole returns what is wrong with an operator's role, and with the patterns of the stacks that it is limited to;
-// none: it isn't.
+// CheckRole returns what is wrong with an operator's role, and with the patterns of the stacks that it is limited to.
+// An operator without patterns isn't limited.
 func CheckRole(role string, stacks []string) error {
 	switch {
 	case !slices.Contains([]string{api.RoleAdmin, api.RoleDeploy, api.RoleView}, role):
@@ -32,8 +31,8 @@ func CheckRole(role string, stacks []string) error {
 	return nil
 }
 
-// MayChange returns an error if an operator may only change other stacks than this one. Empty is what belongs to the
-// whole cluster.
+// MayChange returns an error if an operator is limited to other stacks than this one. The empty name stands for the
+// whole cluster. It doesn't look at the role, which is up to Check.
 func MayChange(v state.View, id ca.Identity, stack string) error {
 	if id.Role != ca.Operator || id.Local {
 		return nil
@@ -46,17 +45,20 @@ func MayChange(v state.View, id ca.Identity, stack string) error {
 		return nil
 	}
 	what := "stack " + stack
-	if stack == "" {
+	if stack == wholeCluster {
 		what = "what belongs to the whole cluster"
 	}
 	return refuse(connect.CodePermissionDenied, "", "operator %q may only change the stacks %s, not %s",
 		id.ID, strings.Join(patterns, ", "), what)
 }
 
+// isUnlimited reports whether a caller isn't limited to stacks.
+func isUnlimited(v state.View, id ca.Identity) bool { return MayChange(v, id, wholeCluster) == nil }
+
 // mayChangeAll returns an error unless an operator may change all these stacks. None is the whole cluster.
 func mayChangeAll(v state.View, id ca.Identity, stacks []string) error {
 	if len(stacks) == 0 {
-		return MayChange(v, id, "")
+		return MayChange(v, id, wholeCluster)
 	}
 	for _, stack := range stacks {
 		if err := MayChange(v, id, stack); err != nil {
@@ -69,7 +71,7 @@ func mayChangeAll(v state.View, id ca.Identity, stacks []string) error {
 // MayPropose returns an error if an operator may only change other stacks than a command does. A command that isn't
 // listed here belongs to the whole cluster.
 func MayPropose(v state.View, id ca.Identity, c *api.Command) error {
-	stack := ""
+	stack := wholeCluster
 	switch k := c.Kind.(type) {
 	case *api.Command_Audited: // it is a record of what was allowed
 		return nil
@@ -120,14 +122,17 @@ func mayRelease(v state.View, id ca.Identity, p *api.PutRelease) error {
 			return err
 		}
 	}
-	return cmp.Or(MayRoute(v, id, r.GetSpec()), MayRunImages(v, id, r.GetSpec()))
+	if err := MayRoute(v, id, r.GetSpec()); err != nil {
+		return err
+	}
+	return MayRunImages(v, id, r.GetSpec())
 }
 
 // mayChangeVolumes returns an error unless an operator may change the stacks of all rows in a change.
 func mayChangeVolumes(v state.View, id ca.Identity, c *api.ChangeVolumes) error {
 	rows := slices.Concat(c.GetPut(), c.GetDelete())
-	if len(rows) == 0 || c.Recorded {
-		return MayChange(v, id, "")
+	if len(rows) == 0 || c.Recorded { // Recorded sets a field of the cluster
+		return MayChange(v, id, wholeCluster)
 	}
 	for _, row := range rows {
 		if err := MayChange(v, id, row.Stack()); err != nil {
@@ -147,10 +152,13 @@ func mayChangeBackups(v state.View, id ca.Identity, c *api.ChangeBackups) error 
 	for _, run := range slices.Concat(c.GetPutRuns(), c.GetDeleteRuns()) {
 		stacks = append(stacks, api.StackOfSubject(run.Subject))
 	}
-	if c.GetVolumes() == nil {
-		return mayChangeAll(v, id, stacks)
+	if err := mayChangeAll(v, id, stacks); err != nil {
+		return err
 	}
-	return cmp.Or(mayChangeAll(v, id, stacks), mayChangeVolumes(v, id, c.Volumes))
+	if c.GetVolumes() == nil {
+		return nil
+	}
+	return mayChangeVolumes(v, id, c.Volumes)
 }
 
 // HasViewers reports whether an operator can see a stack but may not deploy it, or whether such an operator can log in.
