@@ -1,6 +1,9 @@
 // Package confine decides what an operator who is limited to stacks may deploy. It lists the parts of a specification
 // that reach a host, another stack or an outside address, each with the grant that allows it, and checks the limits of
 // an Allowance. All functions are pure.
+//
+// Such a part is called a reach (api.Reach). A grant is a permission from an admin, such as "bind:/srv/shop". An
+// allowance has the grants and limits of one holder, which is an operator, a login role or a trust rule for CI jobs.
 package confine
 
 import (
@@ -118,18 +121,31 @@ func Allows(grants []string, needed string) bool {
 		return false
 	}
 	kind, value, _ := strings.Cut(needed, ":")
-	return slices.ContainsFunc(grants, func(grant string) bool {
-		grant, err := ParseGrant(grant)
-		name, granted, _ := strings.Cut(grant, ":")
-		if err != nil || name != kind && (name != "bind" || kind != "bind-ro") {
-			return false
+	for _, text := range grants {
+		grant, err := ParseGrant(text)
+		if err != nil {
+			continue
 		}
-		k, _ := kindOf(name)
-		if name == "bind-ro" && granted != value && isBelowWritable(grants, value) {
-			return false
+		grantedKind, grantedValue, _ := strings.Cut(grant, ":")
+		if !coversKind(grantedKind, kind) {
+			continue
 		}
-		return granted == value || k.covers != nil && k.covers(granted, value)
-	})
+		if grantedValue == value {
+			return true
+		}
+		if grantedKind == "bind-ro" && isBelowWritable(grants, value) {
+			continue // the path may be a link that leads out of the granted folder
+		}
+		if k, _ := kindOf(grantedKind); k.covers != nil && k.covers(grantedValue, value) {
+			return true
+		}
+	}
+	return false
+}
+
+// coversKind reports whether a grant of one kind can allow another: whoever may write to a path may also read it.
+func coversKind(granted, needed string) bool {
+	return granted == needed || (granted == "bind" && needed == "bind-ro")
 }
 
 // isBelowWritable reports whether grants allow writing to a folder above a path. A task could then put a link there,
@@ -137,9 +153,12 @@ func Allows(grants []string, needed string) bool {
 func isBelowWritable(grants []string, p string) bool {
 	return slices.ContainsFunc(grants, func(grant string) bool {
 		granted, isBind := strings.CutPrefix(grant, "bind:")
-		if folder, each := strings.CutSuffix(granted, "/*"); each {
-			return isBind && coversPath(folder, path.Dir(p))
+		if !isBind {
+			return false
 		}
-		return isBind && coversPath(granted, p)
+		if folder, isPattern := strings.CutSuffix(granted, "/*"); isPattern {
+			return coversPath(folder, path.Dir(p)) // the folder itself isn't writable, only its entries are
+		}
+		return coversPath(granted, p)
 	})
 }

@@ -29,42 +29,74 @@ func CheckLimits(a *api.Allowance, u Usage, next *api.StackSpec) error {
 	if a == nil {
 		return nil
 	}
-	var problems []error
-	add := func(origin, format string, args ...any) {
-		origin = cmp.Or(origin, next.Origin)
-		problems = append(problems, spec.Problem{Origin: origin, Text: fmt.Sprintf(format, args...)})
+	c := limitCheck{allowance: a, usage: u, old: spec.Find(u.Stacks, next.Name), next: next}
+	c.checkStackCount()
+	c.checkTTL()
+	c.checkHostNames()
+	if a.Memory > 0 {
+		c.requireMemoryLimits()
+		c.checkTotalMemory()
 	}
-	old := spec.Find(u.Stacks, next.Name)
-	if a.Stacks > 0 && old == nil && len(u.Stacks) >= int(a.Stacks) {
-		add("", "the limit on the number of stacks is %d, and %d exist: remove one with `orch stack rm`, or %s",
-			a.Stacks, len(u.Stacks), raise(a, "--stacks", fmt.Sprint(len(u.Stacks)+1)))
+	return errors.Join(c.problems...)
+}
+
+// limitCheck collects the limits that a stack's next specification exceeds. A limit of zero means that there is none.
+type limitCheck struct {
+	allowance *api.Allowance
+	usage     Usage
+	old, next *api.StackSpec // old is nil for a new stack
+	problems  []error
+}
+
+// add records a problem. Without an origin, it gets the stack's.
+func (c *limitCheck) add(origin, format string, args ...any) {
+	problem := spec.Problem{Origin: cmp.Or(origin, c.next.Origin), Text: fmt.Sprintf(format, args...)}
+	c.problems = append(c.problems, problem)
+}
+
+func (c *limitCheck) checkStackCount() {
+	limit := c.allowance.Stacks
+	count := len(c.usage.Stacks)
+	if limit > 0 && c.old == nil && count >= int(limit) {
+		c.add("", "the limit on the number of stacks is %d, and %d exist: remove one with `orch stack rm`, or %s",
+			limit, count, howToRaise(c.allowance, "--stacks", fmt.Sprint(count+1)))
 	}
-	switch limit := a.Ttl.AsDuration(); {
-	case limit <= 0:
-	case next.Ttl.AsDuration() <= 0:
-		add("", "the stack needs a ttl of at most %s: add ttl = %[1]q to stack(), or %s", limit, raise(a, "--ttl", "0"))
-	case next.Ttl.AsDuration() > limit:
-		add("", "the stack's ttl is %s, and the limit is %s: shorten it, or %s",
-			next.Ttl.AsDuration(), limit, raise(a, "--ttl", next.Ttl.AsDuration().String()))
+}
+
+func (c *limitCheck) checkTTL() {
+	limit := c.allowance.Ttl.AsDuration()
+	if limit <= 0 {
+		return
 	}
-	for _, svc := range next.Services {
+	ttl := c.next.Ttl.AsDuration()
+	switch {
+	case ttl <= 0:
+		c.add("", "the stack needs a ttl of at most %s: add ttl = %[1]q to stack(), or %s",
+			limit, howToRaise(c.allowance, "--ttl", "0"))
+	case ttl > limit:
+		c.add("", "the stack's ttl is %s, and the limit is %s: shorten it, or %s",
+			ttl, limit, howToRaise(c.allowance, "--ttl", ttl.String()))
+	}
+}
+
+func (c *limitCheck) checkHostNames() {
+	allowed := c.allowance.Hosts
+	for _, svc := range c.next.Services {
 		for _, r := range svc.Routes {
 			for _, host := range spec.RouteNames(r) {
-				if !allowsHost(a.Hosts, host) {
-					add(r.Origin, "service %q has a route for %s, and host names are limited to %s: change it, or %s",
-						svc.Name, host, strings.Join(a.Hosts, ", "),
-						raise(a, "--hosts", strings.Join(append(slices.Clone(a.Hosts), host), ",")))
+				if allowsHost(allowed, host) {
+					continue
 				}
+				needed := strings.Join(append(slices.Clone(allowed), host), ",")
+				c.add(r.Origin, "service %q has a route for %s, and host names are limited to %s: change it, or %s",
+					svc.Name, host, strings.Join(allowed, ", "), howToRaise(c.allowance, "--hosts", needed))
 			}
 		}
 	}
-	if a.Memory > 0 {
-		checkMemory(a, u, old, next, add)
-	}
-	return errors.Join(problems...)
 }
 
-func raise(a *api.Allowance, flag, value string) string {
+// howToRaise returns the advice that ends the message about a limit.
+func howToRaise(a *api.Allowance, flag, value string) string {
 	return fmt.Sprintf("ask an admin for `orch operator limit %s %s %s`",
 		shellwords.Quote(a.Holder), flag, shellwords.Quote(value))
 }
@@ -72,49 +104,75 @@ func raise(a *api.Allowance, flag, value string) string {
 // allowsHost reports whether a route's host name matches one of patterns. Only a pattern that starts with * allows a
 // wildcard route.
 func allowsHost(patterns []string, host string) bool {
-	return len(patterns) == 0 || slices.ContainsFunc(patterns, func(pattern string) bool {
+	if len(patterns) == 0 {
+		return true
+	}
+	return slices.ContainsFunc(patterns, func(pattern string) bool {
+		if strings.HasPrefix(host, "*") && !strings.HasPrefix(pattern, "*") {
+			return false
+		}
 		ok, err := path.Match(pattern, host)
-		return ok && err == nil && (!strings.HasPrefix(host, "*") || strings.HasPrefix(pattern, "*"))
+		return ok && err == nil
 	})
 }
 
-const unlimited = "has no memory limit, which every task needs here: add resources(memory_limit = ...)"
+const noMemoryLimit = "has no memory limit, which every task needs here: add resources(memory_limit = ...)"
 
-func checkMemory(a *api.Allowance, u Usage, old, next *api.StackSpec, add func(origin, format string, args ...any)) {
-	for _, svc := range next.Services {
+func (c *limitCheck) requireMemoryLimits() {
+	for _, svc := range c.next.Services {
 		if svc.Task.GetResources().GetMemoryLimit() <= 0 {
-			add(svc.Origin, "service %q %s", svc.Name, unlimited)
+			c.add(svc.Origin, "service %q %s", svc.Name, noMemoryLimit)
 		}
 		for _, side := range svc.Task.GetSidecars() {
 			if side.Task.GetResources().GetMemoryLimit() <= 0 {
-				add(cmp.Or(side.Origin, svc.Origin), "sidecar %q of service %q %s", side.Name, svc.Name, unlimited)
+				origin := cmp.Or(side.Origin, svc.Origin)
+				c.add(origin, "sidecar %q of service %q %s", side.Name, svc.Name, noMemoryLimit)
 			}
 		}
 	}
-	own, others := memory(next.Services, u.Nodes), u.memoryWithout(old)
-	if own+others > float64(a.Memory) && own > memory(old.GetServices(), u.Nodes) {
-		rest := "stacks"
-		if u.Consoles > 0 {
-			rest += " and open consoles"
-		}
-		add("", "the stack's tasks may use %s of memory and the other %s %s, and the limit for all is %s: lower "+
-			"memory_limit or replicas, or %s", size(own), rest, size(others), size(float64(a.Memory)),
-			raise(a, "--memory", fmt.Sprintf("%.0fMi", (own+others)/(1<<20)+0.5)))
+}
+
+func (c *limitCheck) checkTotalMemory() {
+	limit := float64(c.allowance.Memory)
+	own := memory(c.next.Services, c.usage.Nodes)
+	others := c.usage.memoryWithout(c.old)
+	if own+others <= limit {
+		return
 	}
+	if own <= memory(c.old.GetServices(), c.usage.Nodes) {
+		return // the holder is above its limit already, and this change adds nothing
+	}
+	rest := "stacks"
+	if c.usage.Consoles > 0 {
+		rest += " and open consoles"
+	}
+	c.add("", "the stack's tasks may use %s of memory and the other %s %s, and the limit for all is %s: lower "+
+		"memory_limit or replicas, or %s",
+		size(own), rest, size(others), size(limit), howToRaiseMemory(c.allowance, own+others))
 }
 
 // CheckConsole returns an error if one more console would exceed the memory of an allowance. a may be nil.
 func CheckConsole(a *api.Allowance, u Usage, task *api.TaskSpec) error {
-	switch own, others := float64(task.GetResources().GetMemoryLimit()), u.memoryWithout(nil); {
-	case a.GetMemory() <= 0:
-	case own <= 0:
-		return errors.New("the service " + unlimited)
-	case own+others > float64(a.Memory):
+	limit := float64(a.GetMemory())
+	if limit <= 0 {
+		return nil
+	}
+	own := float64(task.GetResources().GetMemoryLimit())
+	if own <= 0 {
+		return errors.New("the service " + noMemoryLimit)
+	}
+	others := u.memoryWithout(nil)
+	if own+others > limit {
 		return fmt.Errorf("it may use %s of memory and the stacks and open consoles %s, and the limit for all is %s: "+
-			"close a console, scale a service down, or %s", size(own), size(others), size(float64(a.Memory)),
-			raise(a, "--memory", fmt.Sprintf("%.0fMi", (own+others)/(1<<20)+0.5)))
+			"close a console, scale a service down, or %s",
+			size(own), size(others), size(limit), howToRaiseMemory(a, own+others))
 	}
 	return nil
+}
+
+// howToRaiseMemory advises a limit in whole MiB that is at least the given number of bytes.
+func howToRaiseMemory(a *api.Allowance, bytes float64) string {
+	return howToRaise(a, "--memory", fmt.Sprintf("%.0fMi", bytes/(1<<20)+0.5))
 }
 
 func size(bytes float64) string { return bytesize.Format(uint64(min(bytes, 1<<63))) }
@@ -135,22 +193,32 @@ func (u Usage) memoryWithout(stack *api.StackSpec) float64 {
 func memory(services []*api.ServiceSpec, nodes int) (sum float64) {
 	largest := map[string]float64{}
 	for _, svc := range services {
-		each := float64(max(0, svc.Task.GetResources().GetMemoryLimit()))
-		for _, side := range svc.Task.GetSidecars() {
-			each += float64(max(0, side.Task.GetResources().GetMemoryLimit()))
+		needed := taskMemory(svc.Task) * float64(maxTasks(svc, nodes))
+		if needed > largest[svc.Name] {
+			sum += needed - largest[svc.Name]
+			largest[svc.Name] = needed
 		}
-		var tasks int
-		switch svc.Mode {
-		case api.ModeGlobal:
-			tasks = nodes
-		case api.ModeJob:
-			tasks = int(max(1, min(svc.Job.GetCompletions(), svc.Job.GetParallelism())))
-		default:
-			tasks = int(spec.MaxReplicas(svc))
-		}
-		more := max(0, each*float64(tasks)-largest[svc.Name])
-		largest[svc.Name] += more
-		sum += more
 	}
 	return sum
+}
+
+// taskMemory returns the sum of the memory limits of a task and its sidecars, in bytes.
+func taskMemory(t *api.TaskSpec) float64 {
+	sum := float64(max(0, t.GetResources().GetMemoryLimit()))
+	for _, side := range t.GetSidecars() {
+		sum += float64(max(0, side.Task.GetResources().GetMemoryLimit()))
+	}
+	return sum
+}
+
+// maxTasks returns how many tasks of a service count towards the limit.
+func maxTasks(svc *api.ServiceSpec, nodes int) int {
+	switch svc.Mode {
+	case api.ModeGlobal:
+		return nodes
+	case api.ModeJob:
+		return int(max(1, min(svc.Job.GetCompletions(), svc.Job.GetParallelism())))
+	default:
+		return int(spec.MaxReplicas(svc))
+	}
 }

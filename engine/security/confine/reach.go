@@ -20,8 +20,8 @@ func Reaches(s *api.StackSpec, reserved ...uint32) []*api.Reach {
 		f.service, f.origin = svc.Name, svc.Origin
 		f.ports(svc, reserved)
 		f.task(svc.Task)
-		f.images("", svc.Task)
-		f.labels("", svc.Labels)
+		f.images(currentOrigin, svc.Task)
+		f.labels(currentOrigin, svc.Labels)
 		f.aliases(svc)
 		f.outbound(svc)
 		for _, r := range references {
@@ -30,7 +30,14 @@ func Reaches(s *api.StackSpec, reserved ...uint32) []*api.Reach {
 			}
 		}
 	}
-	// What no task uses counts as well: routes and notify() read secrets, and a subnet is reserved at once.
+	f.unusedDeclarations()
+	return f.all
+}
+
+// unusedDeclarations examines the networks, volumes and secrets that no task has used, and all configs. They count as
+// well: routes and notify() read secrets, and a subnet is reserved at once.
+func (f *finder) unusedDeclarations() {
+	s := f.stack
 	f.service, f.origin = "", s.GetOrigin()
 	for _, n := range s.GetNetworks() {
 		if !f.used[n] {
@@ -49,10 +56,9 @@ func Reaches(s *api.StackSpec, reserved ...uint32) []*api.Reach {
 	}
 	for _, c := range s.GetConfigs() {
 		if c.External {
-			f.add(c.Origin, "", "uses the external config %q", c.Name)
+			f.add(c.Origin, noGrant, "uses the external config %q", c.Name)
 		}
 	}
-	return f.all
 }
 
 // TaskReaches returns what a program reaches from inside a task of a stack's service.
@@ -82,26 +88,41 @@ func Grants(reaches []*api.Reach) []string {
 	return slices.Compact(all)
 }
 
-// finder collects the reaches of a stack.
+// finder collects the reaches of a stack. Its methods are named for the part of the specification that they examine.
 type finder struct {
 	stack           *api.StackSpec
 	service, origin string       // of the part that is being examined
 	used            map[any]bool // the networks, volumes and secrets of tasks
-	seen            map[[2]string]*api.Reach
+	seen            map[reachKey]*api.Reach
 	all             []*api.Reach
 }
 
-func newFinder(s *api.StackSpec) *finder {
-	return &finder{stack: s, used: map[any]bool{}, seen: map[[2]string]*api.Reach{}}
+// reachKey identifies the reaches that are listed only once.
+type reachKey struct {
+	service string
+	subject string // the grant, or the description if there is no grant
 }
 
-// add notes and returns a reach, once for each service. A value that ends in * has no grant, as that is a pattern.
+func newFinder(s *api.StackSpec) *finder {
+	return &finder{stack: s, used: map[any]bool{}, seen: map[reachKey]*api.Reach{}}
+}
+
+const (
+	// currentOrigin is the origin of a part without a line of its own in the playbook. It gets the finder's origin.
+	currentOrigin = ""
+	// noGrant is the grant of a reach that nothing can allow.
+	noGrant = ""
+)
+
+// add records and returns a reach, once for each service.
 func (f *finder) add(origin, grant, format string, args ...any) *api.Reach {
-	if grant, _ = ParseGrant(grant); strings.HasSuffix(grant, "*") {
-		grant = ""
+	grant, err := ParseGrant(grant)
+	// A grant that ends in * is a pattern, and would allow more than this one value.
+	if err != nil || strings.HasSuffix(grant, "*") {
+		grant = noGrant
 	}
 	what := fmt.Sprintf(format, args...)
-	key := [2]string{f.service, cmp.Or(grant, what)}
+	key := reachKey{f.service, cmp.Or(grant, what)}
 	if f.seen[key] == nil {
 		f.seen[key] = &api.Reach{Grant: grant, Service: f.service, What: what, Origin: cmp.Or(origin, f.origin)}
 		f.all = append(f.all, f.seen[key])
@@ -121,7 +142,8 @@ func (f *finder) fill(text string) string {
 func keys(m map[string]string) []string { return slices.Sorted(maps.Keys(m)) }
 
 func (f *finder) secret(s *api.SecretSpec) {
-	if f.used[s] = true; spec.IsClusterSecret(s) {
+	f.used[s] = true
+	if spec.IsClusterSecret(s) {
 		f.add(s.Origin, "secret:"+s.Name, "reads the cluster's secret %q", s.Name)
 	}
 }

@@ -10,8 +10,13 @@ import (
 )
 
 func (f *finder) network(n *api.NetworkSpec) {
-	switch f.used[n] = true; {
-	case n == nil, n.External && n.Name == "none":
+	f.used[n] = true
+	if n == nil {
+		return
+	}
+	switch {
+	case n.External && n.Name == "none":
+		return // the task has no network at all
 	case n.External && n.Name == "host":
 		f.add(n.Origin, "network:host", "uses the node's network")
 	case n.External:
@@ -43,8 +48,11 @@ func portGrant(port uint32, protocol string) string {
 
 func (f *finder) ports(svc *api.ServiceSpec, reserved []uint32) {
 	for _, p := range svc.Ports {
-		switch grant := portGrant(p.Publish, p.Protocol); {
-		case p.Publish == 0:
+		if p.Publish == 0 {
+			continue
+		}
+		grant := portGrant(p.Publish, p.Protocol)
+		switch {
 		case p.Mode == api.PortHost:
 			f.add(p.Origin, grant, "binds port %d of its node", p.Publish)
 		case p.HostIp != "":
@@ -53,30 +61,43 @@ func (f *finder) ports(svc *api.ServiceSpec, reserved []uint32) {
 			f.add(p.Origin, grant, "publishes port %d, which is reserved for nodes and routes", p.Publish)
 		}
 	}
-	for _, p := range svc.Task.GetHostPorts() {
-		f.add("", portGrant(p.Port, p.Protocol), "binds port %d of its node", p.Port)
+	f.hostPorts(svc.Task)
+}
+
+func (f *finder) hostPorts(t *api.TaskSpec) {
+	for _, p := range t.GetHostPorts() {
+		f.add(currentOrigin, portGrant(p.Port, p.Protocol), "binds port %d of its node", p.Port)
 	}
 }
 
 // aliases examines the names that a service could take from the clients of other stacks.
 func (f *finder) aliases(svc *api.ServiceSpec) {
-	if !slices.ContainsFunc(svc.Task.GetNetworks(), func(name string) bool {
-		n := spec.Find(f.stack.GetNetworks(), name)
-		return n.GetShared() || n.GetExternal() && strings.Contains(name, "/")
-	}) {
+	if !slices.ContainsFunc(svc.Task.GetNetworks(), f.isOpenToOtherStacks) {
 		return
 	}
 	names := svc.Aliases
 	// On a network that it has joined by its name under Compose, its own name resolves for other projects, too. Whoever
 	// joins a network trusts the names of its owner.
-	if slices.ContainsFunc(svc.Task.GetNetworks(), func(name string) bool {
-		return spec.Find(f.stack.GetNetworks(), name).GetExternal() && svc.NetworkNames[name] != ""
-	}) {
+	if f.joinsByComposeName(svc) {
 		names = append([]string{svc.Name}, names...)
 	}
 	for _, name := range names {
-		f.add("", "alias:"+name, "answers to the name %q on a network that other stacks may join", name)
+		f.add(currentOrigin, "alias:"+name, "answers to the name %q on a network that other stacks may join", name)
 	}
+}
+
+// isOpenToOtherStacks reports whether a network is one that this stack shares, or another stack's (STACK/NETWORK).
+func (f *finder) isOpenToOtherStacks(network string) bool {
+	n := spec.Find(f.stack.GetNetworks(), network)
+	isOfOtherStack := n.GetExternal() && strings.Contains(network, "/")
+	return n.GetShared() || isOfOtherStack
+}
+
+// joinsByComposeName reports whether a service joins an external network by the name that it has under Compose.
+func (f *finder) joinsByComposeName(svc *api.ServiceSpec) bool {
+	return slices.ContainsFunc(svc.Task.GetNetworks(), func(name string) bool {
+		return spec.Find(f.stack.GetNetworks(), name).GetExternal() && svc.NetworkNames[name] != ""
+	})
 }
 
 // outbound examines the URLs that engines and nodes request for a service. Those of strategies, of scaling policies, of

@@ -2,7 +2,6 @@ package confine
 
 import (
 	"regexp"
-	"slices"
 	"strings"
 
 	"orch/engine/api"
@@ -10,15 +9,18 @@ import (
 )
 
 func (f *finder) mount(m *api.Mount) {
-	switch source := f.fill(m.Source); {
+	source := f.fill(m.Source)
+	switch {
 	case m.Type == api.MountTmpfs:
+		return // it has no files of the node
 	case m.Type == api.MountVolume:
 		f.volume(spec.Find(f.stack.GetVolumes(), m.Source))
 	case m.Type != api.MountBind:
-		f.add(m.Origin, "", "has a mount of type %q", m.Type)
+		f.add(m.Origin, noGrant, "has a mount of type %q", m.Type)
 	case m.ReadOnly && m.Create:
 		const what = "mounts the node's %q read-only, and creates it if it is missing"
-		f.add(m.Origin, "bind-ro:"+source, what, source).Creates = true
+		reach := f.add(m.Origin, "bind-ro:"+source, what, source)
+		reach.Creates = true
 	case m.ReadOnly:
 		f.add(m.Origin, "bind-ro:"+source, "mounts the node's %q read-only", source)
 	default:
@@ -30,7 +32,8 @@ func (f *finder) mount(m *api.Mount) {
 var tmpfsOptions = regexp.MustCompile(`^((size|uid|gid|mode|nr_inodes)=\w+(,|$)|(noexec|nosuid|nodev|rw)(,|$))*$`)
 
 func (f *finder) volume(v *api.VolumeSpec) {
-	if f.used[v] = true; v == nil {
+	f.used[v] = true
+	if v == nil {
 		return
 	}
 	if v.External {
@@ -38,27 +41,44 @@ func (f *finder) volume(v *api.VolumeSpec) {
 		return
 	}
 	for _, name := range v.Formerly {
-		// Compose and Swarm name the volumes of a project or stack like this. Adopting one needs its grant, too.
-		if !strings.HasPrefix(name, f.stack.GetName()+"_") || api.IsVolumeName(name) {
+		// Compose and Swarm call a stack's volumes STACK_NAME. For a stack named "orch", that would also fit the
+		// volumes that orch manages for other stacks.
+		isOwn := strings.HasPrefix(name, f.stack.GetName()+"_") && !api.IsVolumeName(name)
+		if !isOwn {
 			f.add(v.Origin, "volume:"+name, "takes over the Docker volume %q", name)
 		}
 	}
-	o := v.Options
+	f.volumeDriver(v)
+}
+
+// volumeDriver examines the driver of a volume, and what its options make of it.
+func (f *finder) volumeDriver(v *api.VolumeSpec) {
 	switch {
 	case v.Driver != "" && v.Driver != "local":
 		f.add(v.Origin, "volume-driver:"+v.Driver, "creates volume %q with the driver %q", v.Name, v.Driver)
-	case o["type"] == "tmpfs" && o["device"] == "tmpfs" && tmpfsOptions.MatchString(o["o"]):
-		return
-	case slices.ContainsFunc(strings.Split(o["o"], ","), func(s string) bool { return s == "bind" || s == "rbind" }):
-		grant := "bind:" + o["device"]
-		if api.PerTask(grant) { // options aren't filled in
-			grant = ""
+		f.volumeOptions(v)
+	case isPlainTmpfs(v.Options):
+		return // it has no files of the node
+	case api.IsBindVolume(v.Driver, v.Options):
+		folder := v.Options["device"]
+		grant := "bind:" + folder
+		if api.PerTask(grant) { // placeholders in options aren't filled in, unlike those in the path of a mount
+			grant = noGrant
 		}
-		f.add(v.Origin, grant, "mounts the node's %q as volume %q", o["device"], v.Name)
-		return
+		f.add(v.Origin, grant, "mounts the node's %q as volume %q", folder, v.Name)
+	default:
+		f.volumeOptions(v)
 	}
-	for _, key := range keys(o) {
-		f.add(v.Origin, optionGrant("volume-option", key, o[key]), "sets the option %q of volume %q", key, v.Name)
+}
+
+func isPlainTmpfs(options map[string]string) bool {
+	return options["type"] == "tmpfs" && options["device"] == "tmpfs" && tmpfsOptions.MatchString(options["o"])
+}
+
+func (f *finder) volumeOptions(v *api.VolumeSpec) {
+	for _, key := range keys(v.Options) {
+		grant := optionGrant("volume-option", key, v.Options[key])
+		f.add(v.Origin, grant, "sets the option %q of volume %q", key, v.Name)
 	}
 }
 

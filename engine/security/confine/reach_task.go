@@ -42,7 +42,7 @@ func (f *finder) task(t *api.TaskSpec) {
 		return
 	}
 	if t.Runtime != api.RuntimeDocker && t.Runtime != "" {
-		f.add("", "process", "runs as a process of its node")
+		f.add(currentOrigin, "process", "runs as a process of its node")
 	}
 	f.privileges(t)
 	for _, m := range t.Mounts {
@@ -55,58 +55,61 @@ func (f *finder) task(t *api.TaskSpec) {
 		f.secret(spec.Find(f.stack.GetSecrets(), ref.Name))
 	}
 	for _, server := range t.Dns {
-		f.add("", "dns:"+server, "has its node forward DNS queries to %s", server)
+		f.add(currentOrigin, "dns:"+server, "has its node forward DNS queries to %s", server)
 	}
 	f.log(t.Log)
 	for _, side := range t.Sidecars {
-		outer := f.origin
-		f.origin = cmp.Or(side.Origin, outer)
-		f.task(side.Task)
-		for _, p := range side.Task.GetHostPorts() {
-			f.add("", portGrant(p.Port, p.Protocol), "binds port %d of its node", p.Port)
-		}
-		for _, name := range keys(side.Task.GetEnv()) {
-			for _, u := range api.Urls(side.Task.Env[name]) {
-				if spec.Elsewhere(u.Service) {
-					f.reference("", u.Service)
-				}
+		f.sidecar(side.Origin, side.Task)
+	}
+}
+
+// sidecar examines the task of a sidecar, including its ports and its references to other stacks.
+func (f *finder) sidecar(origin string, t *api.TaskSpec) {
+	outer := f.origin
+	f.origin = cmp.Or(origin, outer)
+	f.task(t)
+	f.hostPorts(t)
+	for _, name := range keys(t.GetEnv()) {
+		for _, u := range api.Urls(t.Env[name]) {
+			if spec.Elsewhere(u.Service) {
+				f.reference(currentOrigin, u.Service)
 			}
 		}
-		f.origin = outer
 	}
+	f.origin = outer
 }
 
 func (f *finder) privileges(t *api.TaskSpec) {
 	if t.Privileged {
-		f.add("", "privileged", "is privileged")
+		f.add(currentOrigin, "privileged", "is privileged")
 	}
 	f.namespace("pid", t.Pid)
 	f.namespace("ipc", t.Ipc)
 	for _, name := range t.CapAdd {
 		if !slices.Contains(safeCapabilities, capability(name)) {
-			f.add("", "cap:"+name, "adds the capability %q", name)
+			f.add(currentOrigin, "cap:"+name, "adds the capability %q", name)
 		}
 	}
 	for _, device := range t.Devices {
 		source, _, _ := strings.Cut(device, ":")
-		f.add("", "device:"+source, "uses the node's device %q", source)
+		f.add(currentOrigin, "device:"+source, "uses the node's device %q", source)
 	}
 	if t.Gpus != "" {
-		f.add("", "gpu", "uses GPUs")
+		f.add(currentOrigin, "gpu", "uses GPUs")
 	}
 	for _, option := range t.SecurityOpt {
 		if !slices.Contains(safeSecurityOptions, option) {
-			f.add("", "security-opt:"+option, "sets the security_opt %.80q", option)
+			f.add(currentOrigin, "security-opt:"+option, "sets the security_opt %.80q", option)
 		}
 	}
 	for _, name := range keys(t.Sysctls) {
 		if !slices.Contains(safeSysctls, name) {
-			f.add("", "sysctl:"+name, "sets the sysctl %q", name)
+			f.add(currentOrigin, "sysctl:"+name, "sets the sysctl %q", name)
 		}
 	}
 	for _, name := range keys(t.Ulimits) {
 		if !slices.Contains(safeUlimits, name) {
-			f.add("", "ulimit:"+name, "sets the ulimit %q", name)
+			f.add(currentOrigin, "ulimit:"+name, "sets the ulimit %q", name)
 		}
 	}
 }
@@ -114,10 +117,11 @@ func (f *finder) privileges(t *api.TaskSpec) {
 func (f *finder) namespace(kind, value string) {
 	switch value {
 	case "":
+		return // the task has a namespace of its own
 	case "host":
-		f.add("", "host-"+kind, "shares the node's %s namespace", strings.ToUpper(kind))
+		f.add(currentOrigin, "host-"+kind, "shares the node's %s namespace", strings.ToUpper(kind))
 	default:
-		f.add("", "", "joins the %s namespace %q", strings.ToUpper(kind), value)
+		f.add(currentOrigin, noGrant, "joins the %s namespace %q", strings.ToUpper(kind), value)
 	}
 }
 

@@ -15,10 +15,16 @@ import (
 	"orch/engine/api"
 )
 
+// This file has the functions that Kinds refers to. A parse function validates the value of a grant and returns its
+// normal form. A covers function reports whether a granted value allows a different one; both are in normal form.
+
 // isOpaque reports whether the placeholders in a path may lead out of the folder that it starts with. A node's label
 // may be empty, so that ".${label}." is "..", and a task's id contains a slash.
 func isOpaque(p string) bool {
-	return len(api.NodeLabels(p)) > 0 || api.PerTask(p) && slices.Contains(strings.Split(p, "/"), "..")
+	if len(api.NodeLabels(p)) > 0 {
+		return true
+	}
+	return api.PerTask(p) && slices.Contains(strings.Split(p, "/"), "..")
 }
 
 func parsePath(p string) (string, error) {
@@ -31,16 +37,27 @@ func parsePath(p string) (string, error) {
 	return path.Clean(p), nil
 }
 
+// coversPath lets a folder stand for all paths below it.
 func coversPath(granted, needed string) bool {
-	return granted == "/" && path.IsAbs(needed) || !isOpaque(needed) && strings.HasPrefix(needed, granted+"/")
+	if granted == "/" && path.IsAbs(needed) {
+		return true // no placeholder can lead out of the root
+	}
+	return !isOpaque(needed) && strings.HasPrefix(needed, granted+"/")
 }
 
-// coversBind never covers both a folder and a path in it: a task could replace that path with a link to anywhere.
+// coversBind lets FOLDER/* stand for the paths directly in that folder. Except for the root, it never covers both a
+// folder and a path in it: a task could replace that path with a link to anywhere.
 func coversBind(granted, needed string) bool {
-	folder, each := strings.CutSuffix(granted, "*")
-	name, isIn := strings.CutPrefix(needed, folder)
-	return granted == "/" && path.IsAbs(needed) || each && isIn && strings.HasSuffix(folder, "/") &&
-		!isOpaque(needed) && !strings.Contains(name, "/") && !strings.Contains(name, "${orch:task:id}")
+	if granted == "/" {
+		return path.IsAbs(needed)
+	}
+	folder, isPattern := strings.CutSuffix(granted, "/*")
+	if !isPattern || isOpaque(needed) {
+		return false
+	}
+	name, isInFolder := strings.CutPrefix(needed, folder+"/")
+	isDeeper := strings.Contains(name, "/") || strings.Contains(name, "${orch:task:id}") // a task's id has a slash
+	return isInFolder && !isDeeper
 }
 
 // coversName lets a name that ends in * stand for all names that start like it.
@@ -60,7 +77,9 @@ var capabilityName = regexp.MustCompile(`^[A-Z][A-Z_]*$`)
 func capability(name string) string { return strings.TrimPrefix(strings.ToUpper(name), "CAP_") }
 
 func parseCapability(name string) (string, error) {
-	if name = capability(name); !capabilityName.MatchString(name) || name != capability(name) {
+	name = capability(name)
+	// With a second CAP_, the result would change when it is parsed again.
+	if !capabilityName.MatchString(name) || name != capability(name) {
 		return "", errors.New("name a capability, such as NET_ADMIN")
 	}
 	return name, nil
@@ -100,12 +119,15 @@ func readPorts(text string) (r portRange, ok bool) {
 	if !isRange {
 		last = first
 	}
-	var err1, err2 error
-	r.first, err1 = strconv.ParseUint(first, 10, 16)
-	r.last, err2 = strconv.ParseUint(last, 10, 16)
+	var firstErr, lastErr error
+	r.first, firstErr = strconv.ParseUint(first, 10, 16)
+	r.last, lastErr = strconv.ParseUint(last, 10, 16)
 	r.udp = protocol == api.ProtocolUDP
-	known := r.udp || protocol == "" || protocol == api.ProtocolTCP
-	return r, err1 == nil && err2 == nil && r.first > 0 && r.first <= r.last && known
+	if firstErr != nil || lastErr != nil {
+		return r, false
+	}
+	isKnownProtocol := r.udp || protocol == "" || protocol == api.ProtocolTCP
+	return r, isKnownProtocol && r.first > 0 && r.first <= r.last
 }
 
 func parsePorts(text string) (string, error) {
@@ -137,7 +159,7 @@ func URLGrant(address string) string {
 		return ""
 	}
 	bare := url.URL{Scheme: u.Scheme, Host: u.Host, Path: u.Path, RawPath: u.RawPath}
-	if isAmbiguous(u.Path) {
+	if isAmbiguous(u.Path) { // it may lead anywhere on the server, so it needs a grant for the whole origin
 		bare.Path, bare.RawPath = "", ""
 	}
 	grant, _ := ParseGrant("url:" + bare.String())
@@ -151,10 +173,13 @@ func isAmbiguous(p string) bool {
 	})
 }
 
+// defaultPorts has the schemes that a grant for a URL may have.
+var defaultPorts = map[string]string{"http": "80", "https": "443"}
+
 func parseURL(text string) (string, error) {
 	u, err := url.Parse(text)
 	switch {
-	case err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "":
+	case err != nil || defaultPorts[u.Scheme] == "" || u.Hostname() == "":
 		return "", errors.New("give a URL, such as https://hooks.example.com/shop")
 	case u.User != nil || strings.ContainsAny(text, "?#"):
 		return "", errors.New("leave out the user, the password and the query: only the origin and the path count")
@@ -164,7 +189,8 @@ func parseURL(text string) (string, error) {
 		return "", errors.New(`the path can't contain "..", a backslash or an encoded percent sign`)
 	}
 	host := strings.ToLower(u.Host)
-	if usual := map[string]string{"http": "80", "https": "443"}[u.Scheme]; u.Port() == "" || u.Port() == usual {
+	if u.Port() == "" || u.Port() == defaultPorts[u.Scheme] {
+		// The normal form has no default port. JoinHostPort restores the brackets of an IPv6 address.
 		host = strings.TrimSuffix(net.JoinHostPort(strings.ToLower(u.Hostname()), ""), ":")
 	}
 	origin := url.URL{Scheme: u.Scheme, Host: host}

@@ -41,7 +41,8 @@ func Change(old *api.Allowance, m *api.ChangeAllowanceRequest) (*api.Allowance, 
 func parseAll(texts []string) (all []string, err error) {
 	for _, text := range texts {
 		grant, bad := confine.ParseGrant(text)
-		all, err = append(all, grant), errors.Join(err, bad)
+		all = append(all, grant)
+		err = errors.Join(err, bad)
 	}
 	return all, err
 }
@@ -83,7 +84,8 @@ func setLimits(a *api.Allowance, m *api.ChangeAllowanceRequest) error {
 		a.Stacks = *m.Stacks
 	}
 	if m.Ttl != nil {
-		if a.Ttl = m.Ttl; m.Ttl.AsDuration() == 0 {
+		a.Ttl = m.Ttl
+		if m.Ttl.AsDuration() == 0 { // no limit
 			a.Ttl = nil
 		}
 	}
@@ -92,10 +94,12 @@ func setLimits(a *api.Allowance, m *api.ChangeAllowanceRequest) error {
 
 // hostPattern returns the normal form of a hostname in which * stands for any text, or what is wrong with it.
 func hostPattern(text string) (pattern, problem string) {
+	// A pattern is valid if a name that it matches is.
+	isPattern := strings.Contains(text, "*")
 	example := strings.ReplaceAll(text, "*", "x")
 	ascii, problem := spec.RouteHost(example)
 	switch {
-	case problem != "" || example == text:
+	case problem != "" || !isPattern:
 		return ascii, problem
 	case ascii != strings.ToLower(example):
 		return "", "write a pattern in ASCII and without a final dot, such as pr-*.example.com"
@@ -138,6 +142,7 @@ func Lost(releases []*api.Release, revoked, remaining []string) (lost []string) 
 	return sorted(lost)
 }
 
+// sorted sorts a list in place, and removes duplicates.
 func sorted(all []string) []string {
 	slices.Sort(all)
 	return slices.Compact(all)

@@ -18,7 +18,9 @@ import (
 	"orch/engine/state"
 )
 
-// Upgrade turns what stacks used before it needed a grant into grants.
+// Upgrade keeps stacks deployable when a cluster is upgraded from a version of orch without grants: each holder
+// inherits the grants for what its stacks use already. They are stored in two steps, because registries began to need
+// grants later than the rest (Cluster.GrantsRecorded and RegistriesRecorded).
 type Upgrade struct {
 	Key seal.Key // opens the URLs of notify()
 }
@@ -50,22 +52,30 @@ func (u Upgrade) Allowance(v state.View, holder string) *api.Allowance {
 		return v.Allowance(holder)
 	}
 	a := proto.CloneOf(cmp.Or(v.Allowance(holder), &api.Allowance{Holder: holder}))
-	patterns, _ := v.HolderStacks(holder)
-	related := slices.Concat(patterns, repositoryStacks(v, holder))
-	var stacks, inherited []string
+	inherited := u.missingGrants(v, holder, a.Grants)
+	a.Grants = sorted(append(a.Grants, inherited...))
+	a.Inherited = sorted(append(a.Inherited, inherited...))
+	return a
+}
+
+// missingGrants returns the grants that a holder needs for what its stacks use, beyond those that it has.
+func (u Upgrade) missingGrants(v state.View, holder string, granted []string) []string {
+	onlyRegistries := v.Cluster().GetGrantsRecorded()
+	ownPatterns, _ := v.HolderStacks(holder)
+	relatedPatterns := slices.Concat(ownPatterns, repositoryStacks(v, holder))
+	var ownStacks, needed []string
 	for _, st := range v.Stacks() {
-		if st.Removed || !Matches(related, st.Name) {
+		if st.Removed || !Matches(relatedPatterns, st.Name) {
 			continue
 		}
-		inherited = append(inherited, usedRegistries(v, st)...)
-		if !c.GetGrantsRecorded() && Matches(patterns, st.Name) {
-			stacks, inherited = append(stacks, st.Name), append(inherited, u.used(v, st, holder)...)
+		needed = append(needed, usedRegistries(v, st)...)
+		if !onlyRegistries && Matches(ownPatterns, st.Name) {
+			ownStacks = append(ownStacks, st.Name)
+			needed = append(needed, u.usedGrants(v, st, holder)...)
 		}
 	}
-	has := append(confine.Among(stacks), a.Grants...)
-	inherited = slices.DeleteFunc(sorted(inherited), func(grant string) bool { return confine.Allows(has, grant) })
-	a.Grants, a.Inherited = sorted(append(a.Grants, inherited...)), sorted(append(a.Inherited, inherited...))
-	return a
+	allowed := append(confine.Among(ownStacks), granted...) // a holder's stacks may use one another anyway
+	return slices.DeleteFunc(sorted(needed), func(grant string) bool { return confine.Allows(allowed, grant) })
 }
 
 // Matches reports whether one of the patterns of a holder matches a stack.
@@ -90,25 +100,29 @@ func Reaches(v state.View, s *api.StackSpec) []*api.Reach {
 	})
 }
 
-// used returns the narrowest grants for what a stack uses.
-func (u Upgrade) used(v state.View, st *api.Stack, holder string) []string {
-	all := probed(v, st.Name)
+// usedGrants returns the narrowest grants for what a stack uses.
+func (u Upgrade) usedGrants(v state.View, st *api.Stack, holder string) []string {
+	all := probeGrants(v, st.Name)
 	for _, r := range inUse(v, st, holder) {
-		all = append(all, confine.Grants(append(Reaches(v, r.Spec), earlierVolumes(v, r)...))...)
+		reaches := append(Reaches(v, r.Spec), earlierVolumes(v, r)...)
+		all = append(all, confine.Grants(reaches)...)
 		if r.ConfinedTo == "" { // nothing checks these URLs before they are stored
-			all = append(all, u.notified(v, r.Spec)...)
+			all = append(all, u.notifyGrants(v, r.Spec)...)
 		}
 	}
-	return without(all, []string{""})
+	return without(all, []string{""}) // URLGrant returns "" for what no grant allows
 }
 
 // earlierVolumes returns what the volumes of a release reach as earlier releases declared them: a Docker volume keeps
 // the options that it was created with.
 func earlierVolumes(v state.View, r *api.Release) (all []*api.Reach) {
 	for _, old := range v.Releases(r.Stack) {
+		if old.Number >= r.Number {
+			continue
+		}
 		for _, vol := range old.Spec.GetVolumes() {
-			now := spec.Find(r.Spec.GetVolumes(), vol.Name)
-			if old.Number < r.Number && now != nil && !now.External && !vol.External {
+			current := spec.Find(r.Spec.GetVolumes(), vol.Name)
+			if current != nil && !current.External && !vol.External {
 				all = append(all, confine.VolumeReaches(old.Spec, vol)...)
 			}
 		}
@@ -119,25 +133,40 @@ func earlierVolumes(v state.View, r *api.Release) (all []*api.Reach) {
 // inUse returns the releases that a stack runs, is about to run, or would automatically roll back to. It ignores those
 // that were confined during the upgrade, unless only they are left.
 func inUse(v state.View, st *api.Stack, holder string) []*api.Release {
-	confinedTo := func(holder string) []*api.Release {
-		return slices.DeleteFunc(v.Releases(st.Name), func(r *api.Release) bool { return r.ConfinedTo != holder })
-	}
-	all := confinedTo("")
+	all := releasesConfinedTo(v, st.Name, "")
 	if len(all) == 0 {
-		all = confinedTo(holder)
+		all = releasesConfinedTo(v, st.Name, holder)
 	}
 	if len(all) == 0 {
 		return nil
 	}
-	current := map[uint64]bool{all[len(all)-1].Number: true, st.StableRelease: true}
+	newest := all[len(all)-1]
+	current := map[uint64]bool{newest.Number: true, st.StableRelease: true}
 	for _, svc := range v.ServicesOf(st.Name) {
 		current[svc.Release] = true
 	}
-	return slices.DeleteFunc(all, func(r *api.Release) bool { return !current[r.Number] && r.Outcome != "" })
+	var used []*api.Release
+	for _, r := range all {
+		isPending := r.Outcome == ""
+		if current[r.Number] || isPending {
+			used = append(used, r)
+		}
+	}
+	return used
 }
 
-// probed returns the grants for the URLs that the strategies of a stack have requested while they weren't confined.
-func probed(v state.View, stack string) (all []string) {
+// releasesConfinedTo returns the releases of a stack that are confined to a holder, or for "" the unconfined ones.
+func releasesConfinedTo(v state.View, stack, holder string) (all []*api.Release) {
+	for _, r := range v.Releases(stack) {
+		if r.ConfinedTo == holder {
+			all = append(all, r)
+		}
+	}
+	return all
+}
+
+// probeGrants returns the grants for the URLs that a stack's strategies have requested while they weren't confined.
+func probeGrants(v state.View, stack string) (all []string) {
 	for _, svc := range v.ServicesOf(stack) {
 		for _, rollout := range v.RolloutsOf(svc.Id) {
 			if r := v.Release(stack, rollout.Release); r == nil || r.ConfinedTo != "" {
@@ -151,8 +180,8 @@ func probed(v state.View, stack string) (all []string) {
 	return all
 }
 
-// notified returns the grants for the notify() of a stack. They have no path, which is often a credential.
-func (u Upgrade) notified(v state.View, s *api.StackSpec) (all []string) {
+// notifyGrants returns the grants for the notify() of a stack. They have no path, which is often a credential.
+func (u Upgrade) notifyGrants(v state.View, s *api.StackSpec) (all []string) {
 	for _, n := range s.GetNotify() {
 		secret := spec.Find(s.Secrets, n.Name)
 		if n.Job || secret == nil {

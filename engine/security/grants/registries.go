@@ -31,7 +31,8 @@ func usedRegistries(v state.View, st *api.Stack) (all []string) {
 		current[svc.Release] = true
 	}
 	for _, r := range v.Releases(st.Name) {
-		if !current[r.Number] && r.Outcome != "" && r.Outcome != api.OutcomeSucceeded {
+		endedWithoutSuccess := r.Outcome != "" && r.Outcome != api.OutcomeSucceeded
+		if endedWithoutSuccess && !current[r.Number] {
 			continue
 		}
 		for _, svc := range spec.Programs(r.Spec).Services {

@@ -1,7 +1,6 @@
 package grants
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 )
@@ -29,10 +28,14 @@ var (
 // path or a device gives access to depends on the node.
 func Root(grant string) string {
 	kind, value, _ := strings.Cut(grant, ":")
-	value = cmp.Or(strings.TrimSuffix(value, "/*"), "/")
+	value = strings.TrimSuffix(value, "/*") // the entries of a folder count like the folder
+	if value == "" {
+		value = "/"
+	}
 	overlaps := func(p string) bool { return isWithin(p, value) || isWithin(value, p) }
 	isDisk := func(prefix string) bool { return strings.HasPrefix(value, prefix) || isWithin(prefix, value) }
-	switch isBind := strings.HasPrefix(kind, "bind"); {
+	isBind := strings.HasPrefix(kind, "bind")
+	switch {
 	case kind == "process":
 		return "a process task can run as root, outside any container"
 	case kind == "privileged":

@@ -20,7 +20,7 @@ import (
 // Probe returns an error if a probe of a service may not request an address, which may have placeholders (api.Url).
 func Probe(v state.View, service, address string) error {
 	stack, _ := spec.SplitServiceID(service)
-	releases := current(v, stack)
+	releases := releasesInEffect(v, stack)
 	if r := v.Release(stack, v.Service(service).GetRelease()); r != nil {
 		releases = append(releases, r) // the current release may not have reached the service yet
 	}
@@ -33,25 +33,33 @@ func probeReach(stack, address string) *api.Reach {
 	if len(urls) == 0 {
 		return &api.Reach{Grant: confine.URLGrant(address), What: "has a probe for a URL outside the cluster"}
 	}
-	// What follows the placeholder must not change the host or the port that it stands for.
-	rest, isFirst := strings.CutPrefix(address, urls[0].Placeholder())
-	other, _, isNamed := strings.Cut(urls[0].Service, "/")
-	switch {
-	case !isFirst || rest != "" && !strings.ContainsRune("/?#", rune(rest[0])) || len(urls) > 1:
-		return &api.Reach{What: "has a probe whose URL is more than a service's url() and a path"}
-	case isNamed && other != stack:
+	if len(urls) > 1 || !staysAtService(address, urls[0]) {
+		return &api.Reach{What: "has a probe whose URL is more than a service's url() and a path"} // no grant allows it
+	}
+	targetStack, _, isQualified := strings.Cut(urls[0].Service, "/")
+	if isQualified && targetStack != stack {
 		return &api.Reach{Grant: "service:" + urls[0].Service, What: "has a probe for a service of another stack"}
 	}
 	return nil
 }
 
+// staysAtService reports whether an address is the placeholder of a service, followed by at most a path, a query or a
+// fragment. Anything else, such as "@example.com", could change the host or the port.
+func staysAtService(address string, service api.Url) bool {
+	rest, isAtStart := strings.CutPrefix(address, service.Placeholder())
+	if !isAtStart {
+		return false
+	}
+	return rest == "" || strings.ContainsRune("/?#", rune(rest[0]))
+}
+
 // Webhook returns an error if a webhook may not post to an address. The error has only its origin, as the rest may be
 // a token. The key opens the URLs that an upgrade turns into grants.
 func Webhook(v state.View, key seal.Key, h *api.Webhook, address *url.URL) error {
-	if !h.Declared { // by an admin
+	if !h.Declared { // an admin has added it, not a playbook
 		return nil
 	}
-	releases := current(v, h.Stack)
+	releases := releasesInEffect(v, h.Stack)
 	if holder := v.CurrentSecret(spec.SplitServiceID(h.Secret)).GetConfinedTo(); holder != "" && len(releases) > 0 {
 		releases = append(releases, &api.Release{ConfinedTo: holder}) // a team can set the URL without a release
 	}
@@ -60,18 +68,19 @@ func Webhook(v state.View, key seal.Key, h *api.Webhook, address *url.URL) error
 
 // Notify is like Webhook for a notify() of the given releases, which need not be committed.
 func Notify(v state.View, key seal.Key, releases []*api.Release, address *url.URL) error {
-	origin := url.URL{Scheme: address.Scheme, Host: address.Host}
 	if check(v, key, releases, &api.Reach{Grant: confine.URLGrant(address.String())}) == nil {
 		return nil
 	}
+	// The error comes from a second check without the path, which may be a token.
+	origin := url.URL{Scheme: address.Scheme, Host: address.Host}
 	return check(v, key, releases, &api.Reach{
 		Grant: confine.URLGrant(origin.String()), What: "has a webhook for a URL outside the cluster",
 	})
 }
 
-// current returns the releases whose playbooks may be in effect: the newest one, and the last that succeeded if the
-// newest has ended otherwise.
-func current(v state.View, stack string) []*api.Release {
+// releasesInEffect returns the releases whose playbooks may be in effect: the newest one and, once that has ended, the
+// last one that succeeded.
+func releasesInEffect(v state.View, stack string) []*api.Release {
 	newest := v.Release(stack, v.Stack(stack).GetRelease())
 	if newest == nil {
 		return nil
@@ -83,7 +92,8 @@ func current(v state.View, stack string) []*api.Release {
 	return []*api.Release{newest}
 }
 
-// check asks the allowance of everybody who gave one of the releases. Grants count as they are now.
+// check returns an error unless each confined release has a holder whose current grants allow a reach. A nil reach
+// needs no grant.
 func check(v state.View, key seal.Key, releases []*api.Release, reach *api.Reach) error {
 	if len(releases) == 0 {
 		return errors.New("its stack has been removed")
