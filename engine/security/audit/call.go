@@ -73,7 +73,9 @@ func describe(ctx context.Context, e *api.AuditEntry, repeats bool) {
 	if c, ok := ctx.Value(callKey{}).(*call); ok {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		c.described, c.repeats, c.stored = e, repeats, false
+		c.described = e
+		c.repeats = repeats
+		c.stored = false
 	}
 }
 

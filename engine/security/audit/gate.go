@@ -49,7 +49,7 @@ func (g *Gate) Propose(ctx context.Context, command *api.Command) (state.Result,
 	case !ok:
 		return state.Result{}, fmt.Errorf("a handler %w without the context of its request", ErrReadOnly)
 	case c.policy.GetReports() && (by.Role == ca.Engine || by.Role == ca.Agent):
-		return g.Store.Propose(ctx, command)
+		return g.Store.Propose(ctx, command) // what nodes report isn't audited
 	case c.policy.GetAudit() == nil:
 		return state.Result{}, fmt.Errorf("method %s %w, as its policy has no audit", c.procedure, ErrReadOnly)
 	}
@@ -61,15 +61,28 @@ func (g *Gate) Propose(ctx context.Context, command *api.Command) (state.Result,
 	}
 	v := g.View()
 	e := c.entry(v, by)
-	switch {
-	case !c.stored && v.Cluster().GetVersion() >= state.KeepsAudit && !(c.repeats && isRecent(v, e, time.Now())):
+	if c.needsEntry(v, e) {
 		command.Audit = e
-	case command.GetAudited() != nil:
-		return state.Result{}, nil
+	} else if command.GetAudited() != nil {
+		return state.Result{}, nil // the command has no other purpose than to carry the entry
 	}
 	r, err := g.Store.Propose(ctx, command)
-	c.stored = c.stored || err == nil // a refused command leaves no entry
+	if err == nil { // a refused command leaves no entry
+		c.stored = true
+	}
 	return r, err
+}
+
+// needsEntry reports whether the call's next command has to carry its entry e. c.mu is held.
+func (c *call) needsEntry(v state.View, e *api.AuditEntry) bool {
+	if c.stored {
+		return false
+	}
+	if v.Cluster().GetVersion() < state.KeepsAudit {
+		return false // not all engines know audit entries yet
+	}
+	isRepetition := c.repeats && isRecent(v, e, time.Now())
+	return !isRepetition
 }
 
 // Record stores the entry of the request in ctx, before an effect that is not a command. The entry stays even if that
@@ -100,7 +113,7 @@ func onlyReads(query *api.Ask) bool {
 		return true
 	case *api.Ask_Images:
 		return len(q.Images.GetRemove()) == 0
-	case *api.Ask_Volumes:
+	case *api.Ask_Volumes: // any field other than these two counts as a change
 		return proto.Equal(q.Volumes, &api.VolumeQuery{Sizes: q.Volumes.GetSizes(), Progress: q.Volumes.GetProgress()})
 	}
 	return false
@@ -115,7 +128,8 @@ const (
 // isRecent reports whether a recent entry says the same as e.
 func isRecent(v state.View, e *api.AuditEntry, now time.Time) bool {
 	return slices.ContainsFunc(v.Audit(0, maxRecent), func(old *api.AuditEntry) bool {
-		return old.By == e.By && old.From == e.From && old.Did == e.Did && old.About == e.About &&
-			old.Detail == e.Detail && now.Sub(old.Time.AsTime()) <= recentFor
+		sameCaller := old.By == e.By && old.From == e.From
+		sameAction := old.Did == e.Did && old.About == e.About && old.Detail == e.Detail
+		return sameCaller && sameAction && now.Sub(old.Time.AsTime()) <= recentFor
 	})
 }

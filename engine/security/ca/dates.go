@@ -24,8 +24,8 @@ func roleOf(c *x509.Certificate) Role {
 	return Role(c.Subject.Organization[0])
 }
 
-// SetLeaderTime has the wallet go by the clock that dates the certificates for the next minute, and not by its own. So
-// a follower with a wrong clock locks nobody out.
+// SetLeaderTime makes the wallet judge certificates by the leader's clock, which dates them, for the next minute. So a
+// follower with a wrong clock locks nobody out.
 func (w *Wallet) SetLeaderTime(now time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -40,8 +40,9 @@ func (w *Wallet) now() time.Time {
 	return time.Now()
 }
 
-// relayTime is now for connections between nodes. If the wallet's own certificate has expired, either its clock is
-// ahead or nobody can renew, and tasks must stay reachable: it is then the time of its last renewal.
+// relayTime returns the time by which certificates are judged on connections between nodes. If the wallet's own
+// certificate has expired, either its clock is ahead or nobody can renew. Tasks must stay reachable in both cases, so
+// it then returns the time of its last renewal. w.mu is held.
 func (w *Wallet) relayTime() time.Time {
 	if now := w.now(); w.leaf == nil || !now.After(w.leaf.NotAfter) {
 		return now
@@ -49,25 +50,31 @@ func (w *Wallet) relayTime() time.Time {
 	return w.leaf.NotBefore.Add(Backdated)
 }
 
-// checkDates returns an error if a peer's certificate doesn't count at a time. A node's counts before its start, which
-// only shows that one of two clocks is wrong. w.mu is held.
+// checkDates returns an error if a peer's certificate isn't valid at a time. A node's certificate is accepted before
+// its start, which only shows that one of two clocks is wrong. w.mu is held.
 func (w *Wallet) checkDates(peer *x509.Certificate, now time.Time) error {
 	const layout = time.DateTime + " MST"
-	switch role := roleOf(peer); {
+	role := roleOf(peer)
+	switch {
 	case role == Operator && now.Before(peer.NotBefore):
 		return fmt.Errorf("its certificate is not valid before %s", peer.NotBefore.Format(layout))
-	case !now.After(peer.NotAfter), role == Engine && w.isStillEngine(peer):
+	case !now.After(peer.NotAfter):
 		return nil
+	case role == Engine && w.isStillEngine(peer):
+		return nil // expired engines have to elect a leader before they can renew
 	}
 	return fmt.Errorf("its certificate expired at %s, and this machine's clock shows %s: correct the clock that is "+
 		"wrong, or start the cluster's other engines", peer.NotAfter.Format(layout), now.UTC().Format(layout))
 }
 
-// isStillEngine reports whether the holder of an engine's certificate is an engine, as far as this wallet can know: it
-// was one when the wallet last heard from the cluster, or its certificate is no older than the wallet's own.
+// isStillEngine reports whether the holder of an engine's certificate is an engine, as far as this wallet can know.
 func (w *Wallet) isStillEngine(peer *x509.Certificate) bool {
-	return slices.Contains(w.creds.Engines, peer.Subject.CommonName) ||
-		w.leaf != nil && roleOf(w.leaf) == Engine && !peer.NotAfter.Before(w.leaf.NotAfter)
+	if slices.Contains(w.creds.Engines, peer.Subject.CommonName) {
+		return true
+	}
+	// An engine whose own certificate is no newer than the peer's may have missed that the peer joined.
+	isEngine := w.leaf != nil && roleOf(w.leaf) == Engine
+	return isEngine && !peer.NotAfter.Before(w.leaf.NotAfter)
 }
 
 // IsDue reports whether a certificate should be renewed: a share of its lifetime (0 to 1) has passed, or a clock that

@@ -32,7 +32,7 @@ func (h handshakes) admit(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 	if err := h.enter(hello.Context()); err != nil {
 		return nil, err
 	}
-	if gone(hello.Conn) {
+	if isClosedByPeer(hello.Conn) {
 		return nil, errGone
 	}
 	return nil, nil // no change of the configuration
@@ -53,8 +53,8 @@ func (h handshakes) enter(ctx context.Context) error {
 	return nil
 }
 
-// gone reports whether the peer of a TCP connection has closed it.
-func gone(c net.Conn) bool {
+// isClosedByPeer reports whether the peer of a TCP connection has closed it.
+func isClosedByPeer(c net.Conn) bool {
 	socket, ok := c.(syscall.Conn)
 	if !ok {
 		return false

@@ -1,7 +1,6 @@
 package ca
 
 import (
-	"cmp"
 	"crypto/ecdsa"
 	"crypto/tls"
 	"crypto/x509"
@@ -71,7 +70,10 @@ func (w *Wallet) Set(c Credentials) error {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.creds, w.pair, w.leaf, w.roots = c, pair, leaf, roots
+	w.creds = c
+	w.pair = pair
+	w.leaf = leaf
+	w.roots = roots
 	return nil
 }
 
@@ -137,7 +139,10 @@ func (w *Wallet) verifyServer(chain []*x509.Certificate) error {
 	if errors.As(err, new(x509.UnknownAuthorityError)) {
 		return errors.New("its certificate is of another cluster")
 	}
-	return cmp.Or(err, w.checkDates(chain[0], w.now()))
+	if err != nil {
+		return err
+	}
+	return w.checkDates(chain[0], w.now())
 }
 
 func intermediates(chain []*x509.Certificate) *x509.CertPool {
@@ -185,6 +190,7 @@ type Identity struct {
 // Identify returns the peer of a connection, or the zero Identity if it has no certificate.
 func (w *Wallet) Identify(s *tls.ConnectionState) Identity { return w.identifyAt(s, w.now) }
 
+// identifyAt is Identify with a given clock, which it calls while w.mu is held.
 func (w *Wallet) identifyAt(s *tls.ConnectionState, now func() time.Time) Identity {
 	if s == nil || len(s.PeerCertificates) == 0 {
 		return Identity{}
@@ -196,7 +202,8 @@ func (w *Wallet) identifyAt(s *tls.ConnectionState, now func() time.Time) Identi
 	}
 	id.Key, _ = KeyDigest(leaf.PublicKey)
 	w.mu.RLock()
-	roots, isCurrent := w.roots, w.checkDates(leaf, now()) == nil
+	roots := w.roots
+	isCurrent := w.checkDates(leaf, now()) == nil
 	w.mu.RUnlock()
 	_, err := undated(leaf).Verify(x509.VerifyOptions{
 		Roots: roots, Intermediates: x509.NewCertPool(), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},

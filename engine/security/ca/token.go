@@ -66,9 +66,18 @@ func ParseToken(text string) (Token, error) {
 	if role == "worker" {
 		role = Agent
 	}
-	if err != nil || len(digest) != sha256.Size || role != Engine && role != Agent || parts[4] == "" ||
-		len(parts[5]) < 26 {
+	hasDigest := err == nil && len(digest) == sha256.Size
+	token := Token{Role: role, CA: hex.EncodeToString(digest), ID: parts[4], Secret: parts[5]}
+	if !hasDigest || !token.isComplete() {
 		return Token{}, fmt.Errorf("the join token is incomplete: copy all of what `orch cluster token` printed")
 	}
-	return Token{Role: role, CA: hex.EncodeToString(digest), ID: parts[4], Secret: parts[5]}, nil
+	return token, nil
+}
+
+// minSecretLength is the length of 130 bits in base32.
+const minSecretLength = 26
+
+func (t Token) isComplete() bool {
+	isForNode := t.Role == Engine || t.Role == Agent
+	return isForNode && t.ID != "" && len(t.Secret) >= minSecretLength
 }

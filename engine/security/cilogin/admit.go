@@ -41,21 +41,26 @@ func Match(rules []*api.CiRule, t Token, chosen string) (*api.CiRule, error) {
 	c := t.Claims
 	var admitting []*api.CiRule
 	var names, refusals []string
-	stranger := fmt.Errorf("no trust rule is for the token's claim iss, %q", c["iss"])
+	// This is the refusal if no rule is for the job's repository. It gets more specific once the issuer is known.
+	noRule := fmt.Errorf("no trust rule is for the token's claim iss, %q", c["iss"])
 	for _, r := range rules {
 		p, err := ProviderOf(r.Provider)
 		if err != nil || r.Issuer != c["iss"] {
 			continue
 		}
-		stranger = p.refuseRepository(c, chosen)
-		if c[p.Repository] != r.Claims[p.Repository] || p.isFork(c) || chosen != "" && r.Name != chosen {
+		noRule = p.refuseRepository(c, chosen)
+		if c[p.Repository] != r.Claims[p.Repository] || p.isFork(c) {
+			continue
+		}
+		if chosen != "" && r.Name != chosen {
 			continue
 		}
 		if wrong := p.mismatches(r, t); len(wrong) > 0 {
 			refusals = append(refusals,
 				fmt.Sprintf("trust rule %q doesn't admit %s", r.Name, strings.Join(wrong, ", ")))
 		} else {
-			admitting, names = append(admitting, r), append(names, r.Name)
+			admitting = append(admitting, r)
+			names = append(names, r.Name)
 		}
 	}
 	switch {
@@ -67,7 +72,7 @@ func Match(rules []*api.CiRule, t Token, chosen string) (*api.CiRule, error) {
 	case len(refusals) > 0:
 		return nil, fmt.Errorf("%s; an admin can compare with `orch cluster trust ls`", strings.Join(refusals, "; "))
 	}
-	return nil, stranger
+	return nil, noRule
 }
 
 // isFork reports whether a job runs in another project than the one that its code comes from. In the pipeline of a
@@ -92,22 +97,40 @@ func (p Provider) refuseRepository(c Claims, chosen string) error {
 	}
 }
 
-// mismatches describes the claims of a token that a rule doesn't admit. A list needs one element that matches.
+// mismatches describes the claims of a token that a rule doesn't admit.
 func (p Provider) mismatches(r *api.CiRule, t Token) (wrong []string) {
 	for _, name := range slices.Sorted(maps.Keys(r.Claims)) {
-		got, want := t.Claims[name], r.Claims[name]
-		switch list, isList := t.Lists[name]; {
-		case slices.ContainsFunc(list, func(element string) bool { return matches(want, element) }):
-		case isList: // a user's groups don't belong in a log that may be public
-			wrong = append(wrong, "any element of the claim "+name)
-		case got == "":
-			wrong = append(wrong, "a token without the claim "+name)
-		case name == p.Event && slices.Contains(strings.Split(want, ","), got):
-		case !matches(want, got):
-			wrong = append(wrong, fmt.Sprintf("the claim %s = %q", name, got))
+		if !p.admitsClaim(t, name, r.Claims[name]) {
+			wrong = append(wrong, t.describeClaim(name))
 		}
 	}
 	return wrong
+}
+
+// admitsClaim reports whether a claim of a token has the value that a rule wants.
+func (p Provider) admitsClaim(t Token, name, want string) bool {
+	if list, isList := t.Lists[name]; isList {
+		return slices.ContainsFunc(list, func(element string) bool { return matches(want, element) })
+	}
+	got := t.Claims[name]
+	if got == "" {
+		return false // not even for the pattern *
+	}
+	if name == p.Event && slices.Contains(strings.Split(want, ","), got) { // a rule may list several events
+		return true
+	}
+	return matches(want, got)
+}
+
+// describeClaim returns how a refusal refers to a claim of the token.
+func (t Token) describeClaim(name string) string {
+	if _, isList := t.Lists[name]; isList {
+		return "any element of the claim " + name // a user's groups don't belong in a log that may be public
+	}
+	if t.Claims[name] == "" {
+		return "a token without the claim " + name
+	}
+	return fmt.Sprintf("the claim %s = %q", name, t.Claims[name])
 }
 
 // matches reports whether a value fits a pattern in which * is any text. Unlike with path.Match, that includes slashes,

@@ -47,7 +47,10 @@ func Complete(given *api.CiRule) (*api.CiRule, error) {
 			return nil, err
 		}
 	}
-	if err := cmp.Or(checkIssuer(r.Issuer), checkRights(r)); err != nil {
+	if err := checkIssuer(r.Issuer); err != nil {
+		return nil, err
+	}
+	if err := checkRights(r); err != nil {
 		return nil, err
 	}
 	if wrong := MisnamedEvents(r); len(wrong) == len(strings.Split(r.Claims[p.Event], ",")) {
@@ -89,14 +92,22 @@ func (p Provider) checkClaim(name string, all map[string]string) error {
 }
 
 func checkIssuer(issuer string) error {
-	u, err := url.Parse(issuer)
-	if err == nil && u.Host != "" && u.User == nil && u.RawQuery == "" && u.Fragment == "" {
-		isLocal := u.Hostname() == "localhost" || u.Hostname() == "127.0.0.1"
-		if u.Scheme == "https" || u.Scheme == "http" && isLocal {
-			return nil
-		}
+	if u, err := url.Parse(issuer); err != nil || !isIssuerURL(u) {
+		return fmt.Errorf("invalid issuer %q: use an HTTPS URL such as https://gitlab.example.com", issuer)
 	}
-	return fmt.Errorf("invalid issuer %q: use an HTTPS URL such as https://gitlab.example.com", issuer)
+	return nil
+}
+
+// isIssuerURL reports whether a URL has only a host and a path, and uses HTTPS unless it leads to this machine.
+func isIssuerURL(u *url.URL) bool {
+	hasOtherParts := u.User != nil || u.RawQuery != "" || u.Fragment != ""
+	if u.Host == "" || hasOtherParts {
+		return false
+	}
+	if u.Scheme == "http" {
+		return u.Hostname() == "localhost" || u.Hostname() == "127.0.0.1"
+	}
+	return u.Scheme == "https"
 }
 
 // checkRights refuses rights with which a job could create access that outlasts its login.

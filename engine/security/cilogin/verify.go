@@ -45,7 +45,8 @@ func Verify(ctx context.Context, rules []*api.CiRule, audience, raw string) (Tok
 		return Token{}, fmt.Errorf("the cluster cannot read the configuration of the issuer %s: %w", issuer, err)
 	}
 	t, err := provider.Verifier(&oidc.Config{SkipClientIDCheck: true}).Verify(ctx, raw)
-	switch expired := new(oidc.TokenExpiredError); {
+	var expired *oidc.TokenExpiredError
+	switch {
 	case errors.As(err, &expired):
 		return Token{}, fmt.Errorf("the CI token expired at %s (claim exp)", expired.Expiry.UTC().Format(time.RFC3339))
 	case err != nil:
@@ -81,6 +82,11 @@ func parse(raw string) (Token, error) {
 	if err := d.Decode(&all); err != nil {
 		return Token{}, malformed
 	}
+	return tokenOf(all), nil
+}
+
+// tokenOf sorts decoded claims into scalars and lists. It drops objects, which no rule can match.
+func tokenOf(all map[string]any) Token {
 	t := Token{Claims: Claims{}, Lists: map[string][]string{}}
 	for name, value := range all {
 		if list, ok := value.([]any); ok {
@@ -94,7 +100,7 @@ func parse(raw string) (Token, error) {
 			t.Claims[name] = fmt.Sprint(value)
 		}
 	}
-	return t, nil
+	return t
 }
 
 func isScalar(value any) bool {

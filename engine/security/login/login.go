@@ -23,9 +23,8 @@ func isLocal(u *url.URL) bool { return u.Hostname() == "localhost" || u.Hostname
 
 // Check returns what is wrong with settings.
 func Check(s *api.LoginSettings) error {
-	issuer, err := url.Parse(s.Issuer)
 	switch {
-	case err != nil || issuer.Host == "" || issuer.Scheme != "https" && !isLocal(issuer):
+	case !isValidIssuer(s.Issuer):
 		return fmt.Errorf("%q is not the URL of a provider, such as https://accounts.example.com", s.Issuer)
 	case s.Valid != nil && s.Valid.AsDuration() <= 0:
 		return errors.New("a login has to be valid for more than 0s")
@@ -34,8 +33,7 @@ func Check(s *api.LoginSettings) error {
 	case len(s.Roles) == 0:
 		return errors.New("nobody has a role: give one to a group, such as devs=deploy")
 	}
-	u, err := url.Parse(s.Redirect)
-	if err != nil || u.Scheme != "http" || u.Port() == "" || u.Path == "" || !isLocal(u) {
+	if !isValidRedirect(s.Redirect) {
 		return fmt.Errorf("%q is not a redirect URI such as http://localhost:8000/callback", s.Redirect)
 	}
 	for _, r := range s.Roles {
@@ -47,4 +45,21 @@ func Check(s *api.LoginSettings) error {
 		}
 	}
 	return nil
+}
+
+func isValidIssuer(issuer string) bool {
+	u, err := url.Parse(issuer)
+	if err != nil || u.Host == "" {
+		return false
+	}
+	return u.Scheme == "https" || isLocal(u)
+}
+
+// isValidRedirect reports whether `orch login` can listen at a URI on the operator's machine.
+func isValidRedirect(redirect string) bool {
+	u, err := url.Parse(redirect)
+	if err != nil || !isLocal(u) {
+		return false
+	}
+	return u.Scheme == "http" && u.Port() != "" && u.Path != ""
 }

@@ -21,12 +21,14 @@ func Admit(s *api.LoginSettings, u *User) (role *api.LoginRole, note string, err
 			role = r
 			break
 		}
-		g := u.noGroups
+		// This role might have matched if the provider had sent the claim that its pattern is for.
+		missing := u.noGroups
 		if strings.Contains(r.Group, "@") {
-			g = u.noEmail
+			missing = u.noEmail
 		}
-		if g.why != "" && !slices.Contains(reasons, g.why) {
-			reasons, unknown = append(reasons, g.why), unknown || g.unknown
+		if missing.why != "" && !slices.Contains(reasons, missing.why) {
+			reasons = append(reasons, missing.why)
+			unknown = unknown || missing.unknown
 		}
 	}
 	switch {
@@ -42,14 +44,18 @@ func Admit(s *api.LoginSettings, u *User) (role *api.LoginRole, note string, err
 	return role, note, nil
 }
 
+// matches reports whether the pattern of a role matches one of a user's groups, or the user's verified address.
 func matches(pattern string, u *User) bool {
 	if slices.ContainsFunc(u.Groups, func(group string) bool { ok, _ := path.Match(pattern, group); return ok }) {
 		return true
 	}
 	// A pattern like dev-* is meant for groups. As an address, anybody could register dev-x@ at a domain of their own.
 	anyDomain := pattern != "*" && strings.HasSuffix(pattern, "*") && !strings.Contains(pattern, "@")
+	if anyDomain || u.Email == "" {
+		return false
+	}
 	ok, _ := path.Match(fold(pattern), fold(u.Email))
-	return ok && u.Email != "" && !anyDomain
+	return ok
 }
 
 // fold returns an address in lower case. It changes only ASCII, as Unicode folds other letters into it: the Kelvin sign

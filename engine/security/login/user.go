@@ -68,12 +68,16 @@ func groupsClaim(s *api.LoginSettings) string { return cmp.Or(s.Claim, DefaultCl
 
 const googleIssuer = "https://accounts.google.com"
 
-// email returns the verified address. Both it and the verdict come from one source, which may have another address.
+// email returns the verified address. The address and its verification must come from the same source, because the ID
+// token and userinfo may have different addresses.
 func (from sources) email(issuer string) (string, gap) {
 	for _, c := range []claims{from.token, from.userinfo} {
 		address := c.text("email")
-		switch verified, given := c.verified(); {
-		case !given || address == "":
+		verified, given := c.verified()
+		if !given || address == "" {
+			continue
+		}
+		switch {
 		case !verified:
 			return "", gap{why: "the provider has not verified the address " + address}
 		case issuer == googleIssuer && from.token.text("hd") == "" && !isGmail(address):
@@ -97,6 +101,7 @@ func (from sources) groups(claim string) ([]string, gap) {
 	for _, c := range []claims{from.token, from.userinfo} {
 		switch value := c[claim].(type) {
 		case nil:
+			continue
 		case string:
 			return []string{value}, gap{}
 		case []any:
@@ -111,8 +116,7 @@ func (from sources) groups(claim string) ([]string, gap) {
 			return nil, gap{why: fmt.Sprintf("the claim %q is not a list of names", claim)}
 		}
 	}
-	elsewhere, _ := from.token["_claim_names"].(map[string]any)
-	if elsewhere[claim] != nil || claim == DefaultClaim && from.token["hasgroups"] == true {
+	if from.token.hasGroupOverage(claim) {
 		return nil, gap{unknown: true, why: fmt.Sprintf("the provider left out the claim %q because the account is in "+
 			"too many groups (Entra ID's group overage): an admin can use app roles with --claim roles instead", claim)}
 	}
@@ -121,6 +125,15 @@ func (from sources) groups(claim string) ([]string, gap) {
 		g.why += " (it sent " + strings.Join(from.names(), ", ") + ")"
 	}
 	return nil, g
+}
+
+// hasGroupOverage reports whether Entra ID has replaced a claim with one of its two markers for too many groups.
+func (c claims) hasGroupOverage(claim string) bool {
+	elsewhere, _ := c["_claim_names"].(map[string]any)
+	if elsewhere[claim] != nil {
+		return true
+	}
+	return claim == DefaultClaim && c["hasgroups"] == true
 }
 
 // missing explains the absence of a claim.

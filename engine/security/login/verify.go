@@ -46,11 +46,14 @@ func Verify(ctx context.Context, s *api.LoginSettings, r *api.LoginRequest, nonc
 	if err := t.Claims(&from.token); err != nil {
 		return nil, fmt.Errorf("the provider's token is invalid: %w", err)
 	}
-	switch _, hasVerdict := from.token.verified(); {
-	case hasVerdict && from.token[groupsClaim(s)] != nil, provider.UserInfoEndpoint() == "":
-	case r.AccessToken == "":
+	_, saysIfVerified := from.token.verified()
+	hasAllClaims := saysIfVerified && from.token[groupsClaim(s)] != nil
+	if hasAllClaims || provider.UserInfoEndpoint() == "" {
+		return from.user(s), nil
+	}
+	if r.AccessToken == "" {
 		from.oldClient = true
-	default:
+	} else {
 		from.userinfo, from.userinfoErr = userinfo(ctx, provider, t, r.AccessToken)
 	}
 	return from.user(s), nil

@@ -44,19 +44,28 @@ func ParseHost(address string) (string, error) {
 	if host == "index."+hub {
 		host = hub
 	}
-	isValid := HostOf(host+"/a/b") == host && host != ""
-	if _, port, err := net.SplitHostPort(host); err == nil {
-		n, err := strconv.ParseUint(port, 10, 16)
-		isValid = isValid && err == nil && n > 0
-	}
-	switch path = strings.TrimSuffix(path, "/"); {
-	case !isValid:
+	path = strings.TrimSuffix(path, "/")
+	switch {
+	case !isValidHost(host):
 		return "", fmt.Errorf("invalid registry %q: use the host that the names of its images start with, "+
 			"such as ghcr.io or 10.0.0.5:5000, or docker.io for Docker Hub", address)
 	case path != "" && path != "v1" && path != "v2":
 		return "", fmt.Errorf("invalid registry %q: a login applies to a whole registry, so use %s", address, host)
 	}
 	return host, nil
+}
+
+// isValidHost reports whether Docker takes host for a registry if the name of an image starts with it.
+func isValidHost(host string) bool {
+	if host == "" || HostOf(host+"/a/b") != host {
+		return false
+	}
+	_, port, err := net.SplitHostPort(host)
+	if err != nil {
+		return true // it has no port
+	}
+	n, err := strconv.ParseUint(port, 10, 16)
+	return err == nil && n > 0
 }
 
 // HostOf returns the registry that Docker pulls an image from, or "" if the name is invalid.
@@ -100,9 +109,15 @@ func Check(c *api.RegistryCredential) error {
 		return errors.New("the password is not text in UTF-8: " + PasswordLimit.Hint)
 	case c.Username == "" && c.Password != "":
 		return errors.New("a password needs a user name")
-	case len(c.Username) > maxName, !utf8.ValidString(c.Username), strings.Contains(c.Username, ":"),
-		strings.ContainsFunc(c.Username, unicode.IsControl): // it may be USER:PASSWORD
+	case !isValidUsername(c.Username): // the error doesn't quote it, as it may be USER:PASSWORD
 		return fmt.Errorf("invalid user name: use at most %d characters, without colons or control characters", maxName)
 	}
 	return nil
+}
+
+func isValidUsername(name string) bool {
+	if len(name) > maxName || !utf8.ValidString(name) {
+		return false
+	}
+	return !strings.Contains(name, ":") && !strings.ContainsFunc(name, unicode.IsControl)
 }

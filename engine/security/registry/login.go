@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"fmt"
 	"path"
-	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
@@ -48,37 +47,50 @@ func Open(key seal.Key, login *api.RegistryLogin) (*api.RegistryCredential, erro
 // sealName binds a credential to its host and its stacks. Names of secrets have no spaces.
 func sealName(login *api.RegistryLogin) string { return "registry " + login.Host + " " + login.Stacks }
 
-// Select returns the login that a stack uses for a host, or nil. Of the patterns that match, the one with the most
-// characters that aren't wildcards wins, then the one with the fewest stars, then the first in alphabetical order.
-// Version 0.1.0 may have stored that pattern for several of Docker Hub's names; then the very host wins.
+// Select returns the login that a stack uses for a host, or nil: the one with the most specific pattern that matches.
 func Select(all []*api.RegistryLogin, host, stack string) *api.RegistryLogin {
-	matching := slices.DeleteFunc(slices.Clone(all), func(l *api.RegistryLogin) bool {
-		matches, _ := path.Match(patternOf(l), stack) // ParsePattern has checked it
-		return !matches || !dockerlogin.IsSameRegistry(l.Host, host)
-	})
-	if len(matching) == 0 {
-		return nil
-	}
-	stars := func(p string) int { return strings.Count(p, "*") }
-	literals := func(p string) int { return len(p) - stars(p) - strings.Count(p, "?") }
-	distance := func(l *api.RegistryLogin) int {
-		if strings.EqualFold(l.Host, host) {
-			return 0
+	var best *api.RegistryLogin
+	for _, login := range all {
+		matches, _ := path.Match(patternOf(login), stack) // ParsePattern has checked it
+		if !matches || !dockerlogin.IsSameRegistry(login.Host, host) {
+			continue
 		}
-		return 1
+		if best == nil || takesPrecedence(login, best, host) {
+			best = login
+		}
 	}
-	return slices.MinFunc(matching, func(first, second *api.RegistryLogin) int {
-		a, b := patternOf(first), patternOf(second)
-		return cmp.Or(literals(b)-literals(a), stars(a)-stars(b), strings.Compare(a, b),
-			distance(first)-distance(second))
-	})
+	return best
+}
+
+// takesPrecedence reports whether a login is preferred to another one that also applies.
+func takesPrecedence(login, other *api.RegistryLogin, host string) bool {
+	a, b := patternOf(login), patternOf(other)
+	switch {
+	case countLiterals(a) != countLiterals(b):
+		return countLiterals(a) > countLiterals(b)
+	case countStars(a) != countStars(b):
+		return countStars(a) < countStars(b)
+	case a != b:
+		return a < b
+	}
+	// Version 0.1.0 may have stored the same pattern for several of Docker Hub's names. Then the exact name wins.
+	return strings.EqualFold(login.Host, host) && !strings.EqualFold(other.Host, host)
+}
+
+func countStars(pattern string) int { return strings.Count(pattern, "*") }
+
+func countLiterals(pattern string) int {
+	return len(pattern) - countStars(pattern) - strings.Count(pattern, "?")
 }
 
 // Aliases returns the logins that have the same registry and pattern, but another name for the host.
-func Aliases(all []*api.RegistryLogin, host, stacks string) []*api.RegistryLogin {
-	return slices.DeleteFunc(slices.Clone(all), func(l *api.RegistryLogin) bool {
-		return l.Stacks != stacks || l.Host == host || !dockerlogin.IsSameRegistry(l.Host, host)
-	})
+func Aliases(all []*api.RegistryLogin, host, stacks string) (aliases []*api.RegistryLogin) {
+	for _, login := range all {
+		if login.Stacks == stacks && login.Host != host && dockerlogin.IsSameRegistry(login.Host, host) {
+			aliases = append(aliases, login)
+		}
+	}
+	return aliases
 }
 
 func patternOf(login *api.RegistryLogin) string { return cmp.Or(login.Stacks, "*") }

@@ -21,8 +21,8 @@ import (
 // document is a file of SOPS.
 type document struct {
 	values   map[string]value // by path: "db.password"
-	dataKeys []string         // files of age
-	split    bool             // among key groups
+	dataKeys []string         // the data key, encrypted with age for each recipient
+	split    bool             // the data key is split among key groups, so no single recipient can read it
 }
 
 type value struct {
@@ -78,7 +78,7 @@ func (v value) decrypt(key []byte) ([]byte, error) {
 	return plain, err
 }
 
-// parse returns a document without values if the file is none.
+// parse reads a file of SOPS in YAML, JSON or dotenv. For any other file, the document's values are nil.
 func parse(file []byte) document {
 	var tree struct {
 		Sops *struct {

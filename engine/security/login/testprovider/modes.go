@@ -54,6 +54,7 @@ var EntraID = Mode{
 		}
 		switch {
 		case !slices.Contains(optional, "groups") || len(a.Groups) == 0:
+			// The token says nothing about groups.
 		case len(a.Groups) > 200:
 			token["_claim_names"] = claims{"groups": "src1"}
 			token["_claim_sources"] = claims{"src1": claims{"endpoint": "https://graph.test/getMemberObjects"}}

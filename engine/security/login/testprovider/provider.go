@@ -171,7 +171,8 @@ func (p *Provider) token(w http.ResponseWriter, r *http.Request) {
 		"iss": p.Issuer, "aud": p.Client.ID, "sub": g.account.ID, "nonce": g.request.Get("nonce"),
 		"iat": now.Unix(), "exp": now.Add(time.Hour).Unix(),
 	})
-	if sum := sha256.Sum256([]byte(access)); p.Mode.atHash {
+	if p.Mode.atHash {
+		sum := sha256.Sum256([]byte(access))
 		token["at_hash"] = base64.RawURLEncoding.EncodeToString(sum[:len(sum)/2])
 	}
 	info["sub"] = g.account.ID
