@@ -10,10 +10,11 @@ const ClusterSubject = "cluster"
 
 // StackOfSubject returns the stack of a backup's subject, or "" for ClusterSubject.
 func StackOfSubject(subject string) string {
-	if stack, _, _ := strings.Cut(subject, "/"); subject != ClusterSubject {
-		return stack
+	if subject == ClusterSubject {
+		return ""
 	}
-	return ""
+	stack, _, _ := strings.Cut(subject, "/")
+	return stack
 }
 
 // IsStackName reports whether the subject or the volume of a request is the name of a stack, for all of its volumes.

@@ -14,7 +14,7 @@ func (c *HealthCheck) SetStatuses(all []int) {
 		c.HttpStatus = uint32(all[0])
 		return
 	}
-	var runs []string
+	var runs []string // of consecutive statuses, such as "200-204"
 	for i := 0; i < len(all); i++ {
 		first := all[i]
 		for i+1 < len(all) && all[i+1] == all[i]+1 {
@@ -36,8 +36,12 @@ func (c *HealthCheck) AcceptsStatus(status int) bool {
 	}
 	for run := range strings.SplitSeq(cmp.Or(c.HttpStatuses, "200-399"), ",") {
 		from, to, _ := strings.Cut(run, "-")
+		if to == "" { // a single status
+			to = from
+		}
 		first, _ := strconv.Atoi(from)
-		if last, err := strconv.Atoi(cmp.Or(to, from)); err == nil && first <= status && status <= last {
+		last, err := strconv.Atoi(to)
+		if err == nil && first <= status && status <= last {
 			return true
 		}
 	}

@@ -30,9 +30,11 @@ func LatencyBucketAt(latency []uint64, part float64) int {
 	for _, n := range latency {
 		all += n
 	}
-	rank, seen := uint64(part*float64(all)), uint64(0)
+	rank := uint64(part * float64(all))
+	seen := uint64(0)
 	for i, n := range latency {
-		if seen += n; n > 0 && seen > rank || seen == all {
+		seen += n
+		if seen > rank || seen == all { // no count exceeds the rank if part is 1, or if all buckets are empty
 			return i
 		}
 	}

@@ -7,7 +7,8 @@ import (
 
 // Summarize returns the summary of a task, given the names of its node and its image.
 func Summarize(t *Task, node, image string) *TaskSummary {
-	status, id := t.Status, t.Status.GetRuntimeId()
+	status := t.Status
+	id := status.GetRuntimeId()
 	s := &TaskSummary{
 		Id: t.Id, State: StateName(status.GetState()), Ready: status.GetReady(), Node: node, Image: image,
 		Since: cmp.Or(t.Wait.GetSince(), status.GetStateSince()), Reason: TaskReason(t), Deadline: t.Wait.GetDeadline(),
@@ -17,7 +18,7 @@ func Summarize(t *Task, node, image string) *TaskSummary {
 	if t.Unreachable {
 		s.State = "unreachable"
 	}
-	if status.GetState() < TaskState_TASK_STATE_COMPLETE {
+	if status.GetState() < TaskState_TASK_STATE_COMPLETE { // the task hasn't ended
 		s.Sidecars = status.GetSidecars()
 	}
 	return s
@@ -25,10 +26,14 @@ func Summarize(t *Task, node, image string) *TaskSummary {
 
 // TaskReason returns what a task waits for, or why it has ended.
 func TaskReason(t *Task) string {
+	isStopping := t.Desired == TaskDesired_TASK_DESIRED_STOP
+	// A task may be ready while it drains, or while its node is unreachable. Without its wait, it would look like any
+	// other.
+	waitsDespiteReady := t.Wait != nil && (isStopping || t.Unreachable)
 	switch {
-	case t.Console != nil && t.Desired != TaskDesired_TASK_DESIRED_STOP:
+	case t.Console != nil && !isStopping:
 		return "console of operator " + t.Console.Operator
-	case t.Status.GetReady() && (t.Wait == nil || !t.Unreachable && t.Desired != TaskDesired_TASK_DESIRED_STOP):
+	case t.Status.GetReady() && !waitsDespiteReady:
 		return t.Note
 	case t.Wait != nil && t.Status.GetState() != TaskState_TASK_STATE_STOPPED:
 		return t.Wait.Reason

@@ -166,7 +166,7 @@ func Failure(t *Task, known ...string) string {
 		parts = append([]string{m}, known...)
 	}
 	if t.GetStatus().GetMoreOutput() {
-		parts = append(parts[:len(parts):len(parts)], "more: orch logs "+t.Id)
+		parts = append(slices.Clip(parts), "more: orch logs "+t.Id) // never into the caller's array
 	}
 	return strings.Join(parts, "; ")
 }

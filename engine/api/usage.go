@@ -5,7 +5,10 @@ import "strings"
 // Selects reports whether a service, given by id, passes the query's filters.
 func (q *UsageQuery) Selects(service string) bool {
 	stack, _, _ := strings.Cut(service, "/")
-	return (q.Stack == "" || q.Stack == stack) && (q.Service == "" || q.Service == service)
+	if q.Stack != "" && q.Stack != stack {
+		return false
+	}
+	return q.Service == "" || q.Service == service
 }
 
 // Served returns how many requests and connections have succeeded. t may be nil.

@@ -8,13 +8,19 @@ import (
 	"strings"
 )
 
-// A volume that is named per task may stand for some renamed ones. In a release, its name then ends with a list of
-// them: data-${orch:task:slot}${orch:task:renamed:data-1=data}. Only the engine writes this, and it is never in a path.
+// A renamed volume keeps its stored name, and releases refer to it by that name. But a name with placeholders, such as
+// data-${orch:task:slot}, stands for several volumes, of which only some may be renamed. In a release, such a name ends
+// with a list of NAME=STORED pairs. Here, slot 1 gets the volume "data", and slot 2 gets "data-2":
+//
+//	data-${orch:task:slot}${orch:task:renamed:data-1=data}
+//
+// Only the engine writes this list, and it is never in a path.
 const renamedPrefix = taskPrefix + "renamed:"
 
 var renamedList = regexp.MustCompile(`^([^/]+?)` + regexp.QuoteMeta(renamedPrefix) + `([\w.,=-]+)\}$`)
 
-// JoinRenamed adds to a name with placeholders the stored names of its renamed volumes, by the names that it yields.
+// JoinRenamed appends the list of renamed volumes to a name with placeholders. stored maps filled-in names to stored
+// names.
 func JoinRenamed(name string, stored map[string]string) string {
 	if len(stored) == 0 {
 		return name

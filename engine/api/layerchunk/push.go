@@ -47,7 +47,7 @@ func Push(stream Stream, diffID string, content io.Reader, progress func(offset,
 		return err
 	}
 	last, err := stream.Receive()
-	if errors.Is(err, io.EOF) || err == nil && !last.Stored {
+	if errors.Is(err, io.EOF) || (err == nil && !last.Stored) {
 		return errors.New("the engine ended the upload without storing the layer")
 	}
 	return err
@@ -58,7 +58,8 @@ func sendFrom(stream Stream, offset int64, content io.Reader, progress func(offs
 	if err := skip(content, offset); err != nil {
 		return &ReadError{err}
 	}
-	data, frame := make([]byte, Size), []byte(nil)
+	data := make([]byte, Size)
+	var frame []byte
 	for {
 		n, err := fill(content, data)
 		if err != nil {
@@ -69,9 +70,11 @@ func sendFrom(stream Stream, offset int64, content io.Reader, progress func(offs
 		}
 		frame = Encode(frame, data[:n])
 		chunk := &api.PushLayerRequest_Chunk{Chunk: &api.LayerChunk{Frame: frame}}
-		if err := stream.Send(&api.PushLayerRequest{Kind: chunk}); errors.Is(err, io.EOF) {
-			return nil
-		} else if err != nil {
+		err = stream.Send(&api.PushLayerRequest{Kind: chunk})
+		if errors.Is(err, io.EOF) {
+			return nil // the engine has ended the stream, and Receive returns its reason
+		}
+		if err != nil {
 			return err
 		}
 		offset += int64(n)

@@ -16,10 +16,11 @@ const overlap = time.Minute
 
 // Cursor is how far logs were read. It is for one goroutine.
 type Cursor struct {
-	since      *timestamppb.Timestamp
-	tail       int32
-	started    time.Time
-	read, skip map[source]time.Time // of the newest line: now, and when the logs were opened
+	since   *timestamppb.Timestamp // as in the original request
+	tail    int32                  // as in the original request
+	started time.Time              // when the original request was last sent
+	read    map[source]time.Time   // the time of the newest line that was read
+	skip    map[source]time.Time   // read as it was at the last Open; lines up to these times are repeats
 }
 
 type source struct{ task, stream string }
@@ -29,15 +30,21 @@ func New(since *timestamppb.Timestamp, tail int32) *Cursor {
 	return &Cursor{since: since, tail: tail, read: map[source]time.Time{}}
 }
 
-// Open returns what to ask for: at first what New has got, and later what may be missing.
+// Open returns the arguments for the next request: at first the original ones, and after an interruption those that
+// cover all lines that may be missing.
 func (c *Cursor) Open(now time.Time) (since *timestamppb.Timestamp, tail int32) {
 	c.skip = maps.Clone(c.read)
-	if c.started.IsZero() || len(c.read) == 0 && c.tail != 0 {
+	onlyNewLines := c.tail == 0
+	// Until a line has arrived, the original request can be repeated. But one for only new lines would miss those that
+	// were written during the interruption.
+	canRepeat := len(c.read) == 0 && !onlyNewLines
+	if c.started.IsZero() || canRepeat {
 		c.started = now
 		return c.since, c.tail
 	}
+	// Request all lines from the latest of these bounds on. Advance drops those that arrive twice.
 	bounds := []time.Time{c.since.AsTime()}
-	if c.tail == 0 {
+	if onlyNewLines {
 		bounds = append(bounds, c.started)
 	}
 	for _, at := range c.read {

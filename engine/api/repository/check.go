@@ -11,7 +11,7 @@ import (
 	"orch/internal/restic"
 )
 
-// maxCorrupt is how many corrupt files a check names. The one after their removal names the next.
+// maxCorrupt is how many corrupt files a check names. Once they are removed, the next check names more.
 const maxCorrupt = 20
 
 // WithCheck does the RepositoryCheck of a run, if it has one, around the function that makes its backup. It adds what
@@ -19,54 +19,82 @@ const maxCorrupt = 20
 func WithCheck(
 	ctx context.Context, repo restic.Repository, run *api.BackupRun, backUp func() (*api.BackupWork, error),
 ) (*api.BackupWork, error) {
-	c := run.RepositoryCheck
-	if c == nil {
+	check := run.RepositoryCheck
+	if check == nil {
 		return backUp()
 	}
-	var d restic.Damage
-	ids, err := repo.IDs(ctx)
-	if err == nil {
-		d, err = repo.Repair(ctx,
-			restic.Check{Part: c.Part, Parts: c.Parts, Whole: c.Whole, Corrupt: run.Backup.GetCorrupt()})
-	}
-	if err != nil && !errors.Is(err, restic.ErrNoRepository) {
+	snapshots, damage, err := listAndRepair(ctx, repo, run)
+	if err != nil && !errors.Is(err, restic.ErrNoRepository) { // a missing repository is left to the backup
 		return nil, err
 	}
-	var unreadable, readable []string
-	for _, id := range c.Whole {
-		if slices.ContainsFunc(d.Corrupt, func(path string) bool { return strings.HasPrefix(path, "snapshots/"+id) }) {
+	readable, unreadable := splitByReadability(check.Whole, damage.Corrupt)
+	corrupt := damage.Corrupt[:min(len(damage.Corrupt), maxCorrupt)]
+
+	work, err := backUp()
+	if err != nil {
+		if len(corrupt) > 0 {
+			err = fmt.Errorf("%w; move these corrupt files out of %s: %s", err, repo.URL, strings.Join(corrupt, ", "))
+		}
+		return work, err
+	}
+	// If the repository has lost a backup that the engine knows, the engine needs to learn which ones are left.
+	if !hasAllBackups(snapshots, slices.Concat(check.Whole, check.Broken)) {
+		work.Remaining = append(snapshots, work.Snapshot)
+	}
+	if damage.Found == "" {
+		return work, nil
+	}
+
+	// Only now look for backups that lack data, because the new one may have saved that data again. While there is
+	// corrupt data, any backup may depend on it, so none is singled out.
+	var broken []string
+	if !api.HasCorruptData(corrupt) {
+		broken, err = repo.Broken(ctx, append(readable, work.Snapshot))
+		if err != nil {
+			return nil, fmt.Errorf("cannot check the backups after a repair of the repository: %w", err)
+		}
+		if slices.Contains(broken, work.Snapshot) {
+			return nil, fmt.Errorf("%w even after a repair (restic: %s): check the target's disk",
+				restic.ErrDamaged, damage.Found)
+		}
+	}
+	work.Damage = &api.RepositoryDamage{Found: damage.Found, Corrupt: corrupt, Broken: append(broken, unreadable...)}
+	return work, nil
+}
+
+// listAndRepair returns the full ids of a repository's snapshots, and then checks and repairs it as a run asks.
+func listAndRepair(ctx context.Context, repo restic.Repository, run *api.BackupRun) ([]string, restic.Damage, error) {
+	snapshots, err := repo.IDs(ctx)
+	if err != nil {
+		return snapshots, restic.Damage{}, err
+	}
+	check := run.RepositoryCheck
+	damage, err := repo.Repair(ctx,
+		restic.Check{Part: check.Part, Parts: check.Parts, Whole: check.Whole, Corrupt: run.Backup.GetCorrupt()})
+	return snapshots, damage, err
+}
+
+// splitByReadability divides backups by whether the file of their snapshot is among the corrupt ones.
+func splitByReadability(shortIDs, corruptFiles []string) (readable, unreadable []string) {
+	for _, id := range shortIDs {
+		if anyHasPrefix(corruptFiles, "snapshots/"+id) {
 			unreadable = append(unreadable, id)
 		} else {
 			readable = append(readable, id)
 		}
 	}
-	d.Corrupt = d.Corrupt[:min(len(d.Corrupt), maxCorrupt)]
-	w, err := backUp()
-	if err != nil && len(d.Corrupt) > 0 {
-		err = fmt.Errorf("%w; move these corrupt files out of %s: %s", err, repo.URL, strings.Join(d.Corrupt, ", "))
-	}
-	if err != nil {
-		return w, err
-	}
-	if slices.ContainsFunc(slices.Concat(c.Whole, c.Broken), func(short string) bool {
-		return !slices.ContainsFunc(ids, func(id string) bool { return strings.HasPrefix(id, short) })
-	}) {
-		w.Remaining = append(ids, w.Snapshot)
-	}
-	if d.Found == "" {
-		return w, nil
-	}
-	damage := &api.RepositoryDamage{Found: d.Found, Corrupt: d.Corrupt}
-	if !api.HasCorruptData(d.Corrupt) { // only now, because the backup may have saved what the earlier ones lack
-		if damage.Broken, err = repo.Broken(ctx, append(readable, w.Snapshot)); err != nil {
-			return nil, fmt.Errorf("cannot check the backups after a repair of the repository: %w", err)
-		}
-		if slices.Contains(damage.Broken, w.Snapshot) {
-			return nil, fmt.Errorf("%w even after a repair (restic: %s): check the target's disk",
-				restic.ErrDamaged, d.Found)
+	return readable, unreadable
+}
+
+func hasAllBackups(snapshots, shortIDs []string) bool {
+	for _, id := range shortIDs {
+		if !anyHasPrefix(snapshots, id) {
+			return false
 		}
 	}
-	damage.Broken = append(damage.Broken, unreadable...)
-	w.Damage = damage
-	return w, nil
+	return true
+}
+
+func anyHasPrefix(all []string, prefix string) bool {
+	return slices.ContainsFunc(all, func(s string) bool { return strings.HasPrefix(s, prefix) })
 }
