@@ -187,6 +187,7 @@ func limitRemaining(run *api.BackupRun, w *api.BackupWork) {
 func failWork(w *api.BackupWork, reason string) {
 	w.Snapshot = ""
 	w.Error = reason
+	w.ErrorCode = api.BackupErrorOther
 }
 
 func isInvalidID(id string) bool { return len(id) != 64 || strings.Trim(id, "0123456789abcdef") != "" }
