@@ -102,7 +102,8 @@ func nodesAndRows(v state.View, name string) ([]*api.Node, []*api.Volume, error)
 	return nil, nil, err
 }
 
-// addNotes marks the volumes that have several copies, of which an operator has to choose. It reads each stack once.
+// addNotes marks the volumes whose stack has to choose between one copy and one for each node. It reads each stack
+// once.
 func addNotes(v state.View, volumes []*api.VolumeStatus) {
 	notes := map[string]map[string]string{} // by stack
 	for _, status := range volumes {
