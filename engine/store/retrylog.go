@@ -43,7 +43,7 @@ func newRetryLog(f files, dir string, log *slog.Logger) *retryLog {
 // retryWriteEvery is the interval between attempts to write.
 const retryWriteEvery = 500 * time.Millisecond
 
-// write calls do until it succeeds or the store closes. It doesn't retry if the first attempt finds the log damaged.
+// write calls do until it succeeds, the log turns out to be damaged, or the store closes.
 func (r *retryLog) write(what string, do func() error) error {
 	err := r.timed(do)
 	if err == nil {
@@ -66,6 +66,9 @@ func (r *retryLog) write(what string, do func() error) error {
 			if err = r.timed(do); err == nil {
 				r.log.Info("writing the raft log works again")
 				return nil
+			}
+			if r.damage.Err() != nil {
+				return r.halt()
 			}
 		}
 	}
