@@ -57,19 +57,14 @@ func (w *writer) pauseRollout(svc *api.Service, r *api.Rollout, s *api.SignalRol
 	return nil
 }
 
-// resumeRollout continues a halted rollout in the direction that it had. One that was paused in the middle of an op
-// continues with that op, and any other starts over.
+// resumeRollout continues a halted rollout in the direction that it had.
 func (w *writer) resumeRollout(svc *api.Service, r *api.Rollout, s *api.SignalRollout) error {
 	if !Halted(r) {
 		return refuseForOutcome(s, r.Outcome)
 	}
-	op := openOp(r)
-	if r.Outcome == api.OutcomePaused && op != nil && op.Kind != api.OpFail {
+	if w.resumesInPlace(r) {
 		dropOpenOp(r)
 	} else {
-		// A strategy replays its journal, so it would only repeat a failure that is recorded there. An operator's pause
-		// between two ops needs no new start, but has always got one, so only a new command set may change that. It is
-		// rare: no op is open only after a signal, or after an op that ends at once.
 		startOver(r)
 	}
 	// A rollout that is rolling back, or has given that up, keeps its reason.
@@ -78,6 +73,20 @@ func (w *writer) resumeRollout(svc *api.Service, r *api.Rollout, s *api.SignalRo
 	}
 	w.continueRollout(svc, r)
 	return nil
+}
+
+// resumesBetweenOps is the command set since which a rollout that was paused between two ops keeps its journal.
+const resumesBetweenOps = 14
+
+// resumesInPlace reports whether a halted rollout continues where it was, as it does after an operator's pause.
+func (w *writer) resumesInPlace(r *api.Rollout) bool {
+	// A strategy replays its journal, so it would only repeat a failure that is recorded there.
+	hasFailed := len(r.Journal) > 0 && r.Journal[len(r.Journal)-1].Kind == api.OpFail
+	if hasFailed || r.Outcome != api.OutcomePaused {
+		return false
+	}
+	// No op is open just after a promotion, or after an op that ends at once.
+	return openOp(r) != nil || w.set >= resumesBetweenOps
 }
 
 // retryRollout starts a rollout over that is halted, has failed or was rolled back, toward its new version.
