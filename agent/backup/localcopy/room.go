@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 
 	"orch/agent/volume/copier"
 	"orch/agent/volume/copyjob"
@@ -23,15 +22,16 @@ func hasPlenty(d diskspace.Space) bool { return d.Free >= min(d.Size/5, 20*maxRe
 // noRoom is the error of a pass that would use up the reserve. Another one may succeed once space was freed.
 type noRoom struct{ dir, why string }
 
-func (e noRoom) Error() string        { return "the disk of " + e.dir + hasNoRoom + e.why }
-func (e noRoom) Is(target error) bool { return target == copyjob.ErrTransient }
-
-const hasNoRoom = " has no room for the snapshot: "
-
-// isNoRoom reports whether a child process has failed with noRoom, and not by being killed.
-func isNoRoom(err error) bool {
-	return errors.Is(err, copyjob.ErrTransient) && strings.Contains(err.Error(), hasNoRoom)
+func (e noRoom) Error() string {
+	return "the disk of " + e.dir + " has no room for the snapshot: " + e.why
 }
+
+func (e noRoom) Is(target error) bool {
+	return target == copyjob.ErrNoRoom || target == copyjob.ErrTransient
+}
+
+// isNoRoom reports whether a child process has failed with noRoom.
+func isNoRoom(err error) bool { return errors.Is(err, copyjob.ErrNoRoom) }
 
 // perFile is the space that an entry takes besides its data: its inode, its name and the rest of its last block.
 const perFile = 4 << 10

@@ -37,7 +37,9 @@ func Main[Job any](do func(j Job, progress func(copier.Stats)) (copier.Stats, er
 	})
 	last := response{Final: true, Stats: stats}
 	if err != nil {
-		last.Failure = &failure{Text: err.Error(), Transient: errors.Is(err, ErrTransient)}
+		last.Failure = &failure{
+			Text: err.Error(), Transient: errors.Is(err, ErrTransient), NoRoom: errors.Is(err, ErrNoRoom),
+		}
 	}
 	return out.Encode(last)
 }

@@ -33,14 +33,21 @@ type Call struct {
 // ErrTransient matches the errors that another attempt may not have.
 var ErrTransient = errors.New("another attempt may succeed")
 
+// ErrNoRoom matches the error of a job that has given up so as not to fill its disk.
+var ErrNoRoom = errors.New("the disk has no room")
+
 // failure is an error of a child process.
 type failure struct {
 	Text      string
 	Transient bool
+	NoRoom    bool
 }
 
-func (f *failure) Error() string        { return f.Text }
-func (f *failure) Is(target error) bool { return f.Transient && target == ErrTransient }
+func (f *failure) Error() string { return f.Text }
+
+func (f *failure) Is(target error) bool {
+	return (f.Transient && target == ErrTransient) || (f.NoRoom && target == ErrNoRoom)
+}
 
 // response is what a child process tells its agent. The first one only says that it has started.
 type response struct {
