@@ -27,6 +27,7 @@ func (s *Server) AddOperator(
 		return nil, connect.NewError(connect.CodeInvalidArgument, err)
 	}
 	if old := s.Store.View().Operator(m.Name); old != nil && old.KeyDigest != o.KeyDigest {
+		// Released versions of `orch bootstrap` look for the words "exists, with another key".
 		return nil, connect.NewError(connect.CodeAlreadyExists,
 			fmt.Errorf("operator %q already exists, with another key: `orch operator rm` it first", m.Name))
 	}

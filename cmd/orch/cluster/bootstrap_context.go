@@ -157,6 +157,7 @@ func addOperator(
 	ctx context.Context, isRestored bool, oldKey []byte, sign bootstrap.Sign,
 ) (*api.OperatorCredentials, []byte, error) {
 	name := operatorName()
+	// Only the text of the refusal arrives here: it is the output of a command on the host, whose orch may be older.
 	isTaken := func(err error) bool { return err != nil && strings.Contains(err.Error(), "exists, with another key") }
 	if csr := requestFor(oldKey); csr != nil {
 		if creds, err := sign(ctx, name, csr); !isTaken(err) {

@@ -114,6 +114,7 @@ func runOnce(cmd *cobra.Command, p *compose.Playbook, path, job string) error {
 	}
 	started := time.Now()
 	if _, err := apply(ctx, client, request); err != nil {
+		// Whatever its wording, a refusal that names the playbook's parameter needs the name of the flag.
 		if strings.Contains(clients.Explain(err), "memory_limit") {
 			fmt.Fprintln(cmd.ErrOrStderr(), "With this command, --limit-memory sets memory_limit.")
 		}
