@@ -54,9 +54,12 @@ func (s *Store) awaitSnapshotDue() bool {
 		} else {
 			calm = 0
 		}
+		if !s.Replayed() {
+			continue // replayed entries count as growth too, but a snapshot now would lack the rest of them
+		}
 		v := s.View()
 		_, tasks := v.Size()
-		if s.Replayed() && snapshotDue(grown, tasks, calm, len(v.OpenReleases()) > 0) {
+		if snapshotDue(grown, tasks, calm, len(v.OpenReleases()) > 0) {
 			return true
 		}
 	}

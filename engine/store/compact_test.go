@@ -2,9 +2,12 @@ package store
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"orch/engine/state"
 )
 
 func TestSnapshotDue(t *testing.T) {
@@ -24,4 +27,14 @@ func TestSnapshotDue(t *testing.T) {
 	} {
 		require.Equal(t, c.due, snapshotDue(c.grown, c.tasks, c.calm, c.releasing), name)
 	}
+}
+
+func TestASnapshotWaitsForTheReplay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &Store{state: state.New(), lastCommandLost: 1}
+		s.growth.bytes.Store(2 * compactAfter)
+		time.AfterFunc(time.Minute, func() { s.replayed.Store(true) })
+		require.True(t, s.awaitSnapshotDue())
+		require.True(t, s.Replayed())
+	})
 }
