@@ -93,6 +93,8 @@ func Gather(ctx context.Context, c Cluster) (*problem.Evidence, error) {
 	if err := calls.Wait(); err != nil {
 		return ev, err
 	}
+	// Only a leader lists volumes, and that call's error would hide the finding that there is no leader. Tasks only
+	// refine other findings, and each call for them would wait for a leader again.
 	if !ev.IsLed() {
 		return ev, nil
 	}
