@@ -134,6 +134,8 @@ func (e *edit) observeTrashed(old *api.Volume, h *api.HostVolume) {
 		e.delete(old) // there is nothing to undelete
 		return
 	}
+	// A folder or an external volume has one location for all of its rows. So the report may be about newer data, such
+	// as the folder that a task has begun after this one was abandoned.
 	if old.Kind != api.VolumeManaged {
 		return
 	}
@@ -202,6 +204,7 @@ func updateUnowned(row *api.Volume, h *api.HostVolume) {
 	case h.Empty:
 		row.Mark = ""
 	case row.PerNode:
+		// With the real mark, the row would follow its host to a node of another name, and lose its slots (see rebind).
 		row.Mark = unknownMark
 	default:
 		row.Mark = h.Mark

@@ -228,3 +228,22 @@ func TestATaskShowsThatItsVolumeExists(t *testing.T) {
 	r.removeStack()
 	r.has("data@0 a ok") // the agent deletes the other one, as it always has
 }
+
+func TestAnUnownedCopyOfAGlobalServiceStaysWithItsNode(t *testing.T) {
+	r := newRig(t, "a")
+	db := service("db", 0, "data")
+	db.Mode = api.ModeGlobal
+	_, err := r.Apply(stack(db), "run")
+	r.must(err)
+	r.put("a", func(row *api.Volume) {
+		row.PerNode, row.Slots = true, []string{"app/db.a"}
+		row.Exists, row.Mark = false, ""
+	})
+	unowned := held(0, "m")
+	unowned.Unowned = true
+	r.report("a", unowned)
+	r.must(r.NodeDown("a"))
+	r.join("b")
+	r.report("b", unowned)
+	require.Len(t, r.view().VolumesAt("a"), 1)
+}

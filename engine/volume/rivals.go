@@ -146,6 +146,8 @@ func (s rivalSearch) isChoiceAwaited() bool {
 }
 
 // isIdle reports whether a copy that isn't outdated lists slots, but no replica uses it now. A global service may.
+// An operator adopts an outdated copy to confirm its data. That is no decision against the copies of other replicas,
+// which would otherwise go to the trash if the service is scaled to zero.
 func (s rivalSearch) isIdle(c *api.Volume) bool {
 	return len(c.Slots) > 0 && !c.Outdated && areAllGlobal(s.view, s.view.VolumeUsers(c))
 }

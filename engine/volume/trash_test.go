@@ -305,3 +305,26 @@ func TestAVolumeThatAnotherStackDeclaresAsExternalIsKept(t *testing.T) {
 		})
 	}
 }
+
+func TestATrashedFolderIgnoresReportsOfItsSuccessor(t *testing.T) {
+	r := newRig(t, "a")
+	r.run(service("db", 1, "/srv/db"))
+	id := r.view().Volumes()[0].Id
+	r.report("a") // the folder is gone
+	r.do(volume.Abandon, id)
+	r.report("a", &api.HostVolume{Id: id, Kind: api.VolumeFolder, Runtime: api.RuntimeDocker, Mark: "new"})
+	abandoned := r.view().TrashedVolumes()[0]
+	require.True(t, abandoned.Missing)
+	require.NotEqual(t, "new", abandoned.Mark)
+}
+
+func TestAdoptingAnOutdatedCopyKeepsThoseOfOtherReplicas(t *testing.T) {
+	r := newRig(t, "a", "b")
+	r.run(service("db", 2, "data"))
+	r.run(service("db", 0, "data"))
+	row := proto.CloneOf(r.view().VolumesAt("a")[0])
+	row.Outdated = true
+	r.commit(volume.Command(&api.ChangeVolumes{Put: []*api.Volume{row}}))
+	r.do(volume.Adopt, data, "a")
+	r.has("data@0 a ok", "data@0 b ok")
+}

@@ -220,7 +220,7 @@
 //	    backup_sets volume_restore_stack
 //	data goes back with a release, by itself only if nothing has served on it:
 //	    snapshot_goes_back snapshot_before_jobs snapshot_of_a_job snapshot_fails snapshot_kept
-//	    TestSnapshotsSurviveAnyFault TestNoVersionRunsOnTheOthersData
+//	    snapshot_beside_a_rollback TestSnapshotsSurviveAnyFault TestNoVersionRunsOnTheOthersData
 //	a stack with a ttl is removed with its own volumes; no other stack ever gets a ttl:
 //	    ttl_expires ttl_never_added
 //	what is kept:

@@ -52,6 +52,8 @@ func rowsToSnapshot(v state.View, r *api.Rollout) (rows []*api.Volume) {
 	}
 	stack, _ := spec.SplitServiceID(r.ServiceId)
 	release := v.Release(stack, r.Release)
+	// The rollback of one service takes over the open rollouts of the others. One that has begun its snapshots has to
+	// finish them, or its new version would start on the data without any.
 	if IsRollback(release) && opOf(r) == nil {
 		return nil
 	}
