@@ -84,7 +84,7 @@ var networkFunc = &Func{
 	},
 	Example: `net = network("metrics", internal = True)`,
 	build: func(c *call) (starlark.Value, error) {
-		if spec.Elsewhere(c.str("name")) {
+		if spec.IsInOtherStack(c.str("name")) {
 			n := c.joined()
 			return c.made("network", n.Name, n, starlark.StringDict{"name": starlark.String(n.Name)}), nil
 		}

@@ -28,7 +28,7 @@ func readAuthService(v starlark.Value) (any, error) {
 		switch name := string(v); {
 		case strings.Contains(name, "://"):
 			return nil, wrongHint(want, v, "for a server outside the cluster, write url = "+v.String())
-		case spec.Elsewhere(name):
+		case spec.IsInOtherStack(name):
 			return serviceIDKind.read(v)
 		case validServiceName(name):
 			return name, nil

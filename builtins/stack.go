@@ -270,7 +270,7 @@ func sameSpec(a, b proto.Message) bool { return a != nil && b != nil && len(spec
 // reachable.
 func (b *stackBuilder) urls(s *Service, origin, where, text string) {
 	for _, u := range api.Urls(text) {
-		if spec.Elsewhere(u.Service) {
+		if spec.IsInOtherStack(u.Service) {
 			continue // only the cluster knows it
 		}
 		target := b.services[u.Service]

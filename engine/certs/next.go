@@ -70,7 +70,7 @@ func Next(v state.View, applied uint64, now time.Time) Plan {
 	if known := v.Cluster().GetVersion(); known > 0 && known < certificatesSince {
 		return Plan{}
 	}
-	p := &planner{view: v, settings: state.Defaults(v.RouteSettings()), applied: applied, now: now}
+	p := &planner{view: v, settings: state.WithRouteDefaults(v.RouteSettings()), applied: applied, now: now}
 	wanted := Names(v)
 	for _, c := range v.Certificates() {
 		if wanted[c.Name] == "" {

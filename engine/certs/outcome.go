@@ -146,7 +146,7 @@ func Retry(v state.View, name string) (all []*api.Certify) {
 		}
 		all = append(all, &api.Certify{Certificate: c})
 	}
-	for _, id := range issuers(state.Defaults(v.RouteSettings()), Names(v)[name]) {
+	for _, id := range issuers(state.WithRouteDefaults(v.RouteSettings()), Names(v)[name]) {
 		if i := proto.CloneOf(v.Issuer(id)); i.GetFailure() != nil {
 			i.Failure.RetryAt = nil
 			all = append(all, &api.Certify{Issuer: i})

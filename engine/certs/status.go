@@ -27,7 +27,7 @@ func Statuses(v state.View, now time.Time) map[string]*api.CertificateStatus {
 
 func status(v state.View, name, source string, now time.Time) *api.CertificateStatus {
 	c := v.Certificate(name)
-	issuerIDs := issuers(state.Defaults(v.RouteSettings()), source)
+	issuerIDs := issuers(state.WithRouteDefaults(v.RouteSettings()), source)
 	s := &api.CertificateStatus{
 		State: api.CertificatePending, ExpiresAt: c.GetExpiresAt(), RenewsAt: c.GetRenewsAt(), Issuer: c.GetIssuer(),
 		RenewsEarly: c.GetRenewsEarly(), Explanation: c.GetExplanation(),

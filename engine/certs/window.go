@@ -42,7 +42,7 @@ func (a Asks) Next(v state.View, now time.Time) (name string, at time.Time) {
 		return "", time.Time{}
 	}
 	all := Names(v)
-	directories := issuers(state.Defaults(v.RouteSettings()), api.TLSAcme)
+	directories := issuers(state.WithRouteDefaults(v.RouteSettings()), api.TLSAcme)
 	maps.DeleteFunc(a, func(name string, _ time.Time) bool { return all[name] == "" })
 	for _, n := range slices.Sorted(maps.Keys(all)) {
 		c := v.Certificate(n)

@@ -94,7 +94,7 @@ func (s *Server) accessLog(
 		if !confirmed && s.isConnected(node) {
 			return nil // its agent has no access logs
 		}
-		if !s.LogSource.Connected(ctx, node) {
+		if !s.LogSource.AwaitConnected(ctx, node) {
 			return ctx.Err()
 		}
 		// The node is back. Continue just after the last line that was passed on.
@@ -111,6 +111,6 @@ const precision = time.Millisecond
 // isConnected reports whether a node is connected now.
 func (s *Server) isConnected(node string) bool {
 	ended, cancel := context.WithCancel(context.Background())
-	cancel() // with a context that has ended, Connected doesn't wait
-	return s.LogSource.Connected(ended, node)
+	cancel() // with a context that has ended, AwaitConnected doesn't wait
+	return s.LogSource.AwaitConnected(ended, node)
 }

@@ -22,7 +22,7 @@ type restarting struct {
 	asked int // requests to a
 }
 
-func (r *restarting) Connected(context.Context, string) bool { return true }
+func (r *restarting) AwaitConnected(context.Context, string) bool { return true }
 
 func (r *restarting) Logs(
 	ctx context.Context, byNode map[string][]string, ask *api.LogRequest, emit func(*api.LogBatch) error,

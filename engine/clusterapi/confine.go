@@ -58,7 +58,8 @@ func confinementOf(ctx context.Context, v state.View) *confinement {
 	}
 	// An Upgrade without a key can't derive the grants for the URLs of notify(), but no specification needs those.
 	allowance := grants.Upgrade{}.Allowance(v, holder)
-	c.grants = slices.Concat(allowance.GetGrants(), confine.Among(names)) // its stacks may always use one another
+	// Its stacks may always use one another.
+	c.grants = slices.Concat(allowance.GetGrants(), confine.MutualGrants(names))
 	return c
 }
 

@@ -47,7 +47,7 @@ func (d *desk) Evaluate(context.Context, *api.Bundle, string) (*api.StackSpec, [
 	return d.stack, nil, nil
 }
 
-func (d *desk) Connected(context.Context, string) bool { return true }
+func (d *desk) AwaitConnected(context.Context, string) bool { return true }
 
 func (d *desk) Ask(_ context.Context, node string, ask *api.Ask) (*api.Answer, error) {
 	d.mu.Lock()

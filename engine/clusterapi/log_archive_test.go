@@ -26,7 +26,7 @@ type archives struct {
 	queries, streams atomic.Int32
 }
 
-func (a *archives) Connected(context.Context, string) bool { return true }
+func (a *archives) AwaitConnected(context.Context, string) bool { return true }
 
 func (a *archives) Ask(_ context.Context, node string, ask *api.Ask) (*api.Answer, error) {
 	if a.queries.Add(1); node == a.silent {

@@ -211,5 +211,5 @@ func (s *Server) awaitReconnect(ctx context.Context, node string, tasks []string
 func (s *Server) connectsSoon(ctx context.Context, node string) bool {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	return s.LogSource.Connected(ctx, node)
+	return s.LogSource.AwaitConnected(ctx, node)
 }

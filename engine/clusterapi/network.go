@@ -29,7 +29,7 @@ func askAll(
 			continue
 		}
 		work.Go(func() {
-			if !ask.Connected(ctx, n.Id) {
+			if !ask.AwaitConnected(ctx, n.Id) {
 				silent[i] = errors.New("it is not connected")
 				return
 			}
@@ -126,6 +126,7 @@ func (s *Server) checkNetworksOn(ctx context.Context, n *api.Node) (*api.Answer,
 	if n.Status != api.NodeUp {
 		return nil, errors.New(phrase.Worded(n).StatusReason)
 	}
-	s.Nodes.Connected(ctx, n.Id) // it may need a moment after an election; if it doesn't connect, Ask returns the error
+	// It may need a moment after an election; if it doesn't connect, Ask returns the error.
+	s.Nodes.AwaitConnected(ctx, n.Id)
 	return s.Nodes.Ask(ctx, n.Id, &api.Ask{What: &api.Ask_Check{Check: &api.CheckQuery{Now: timestamppb.Now()}}})
 }

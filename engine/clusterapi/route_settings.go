@@ -30,7 +30,7 @@ func (s *Server) GetRouteSettings(
 
 // routeSettings returns the settings with their defaults, and without keys.
 func routeSettings(v state.View) *api.RouteSettingsStatus {
-	out := &api.RouteSettingsStatus{Settings: state.Defaults(v.RouteSettings())}
+	out := &api.RouteSettingsStatus{Settings: state.WithRouteDefaults(v.RouteSettings())}
 	for _, d := range out.Settings.Directories {
 		d.MacKey = nil
 	}
@@ -136,7 +136,7 @@ func setRoutePorts(settings *api.RouteSettings, m *api.SetRouteSettingsRequest) 
 	if m.HttpsPort != nil {
 		settings.HttpsPort = *m.HttpsPort
 	}
-	all := state.Defaults(settings)
+	all := state.WithRouteDefaults(settings)
 	if max(all.HttpPort, all.HttpsPort) > 65535 || all.HttpPort == all.HttpsPort {
 		return fmt.Errorf("routes need two different ports up to 65535, not %d and %d", all.HttpPort, all.HttpsPort)
 	}

@@ -40,8 +40,8 @@ type Evaluator = draft.Evaluator
 
 // LogSource reads the logs of tasks, given by node, and the access logs of nodes.
 type LogSource interface {
-	// Connected waits until a node is connected, and reports whether it is before ctx ends.
-	Connected(ctx context.Context, node string) bool
+	// AwaitConnected waits until a node is connected, and reports whether it is before ctx ends.
+	AwaitConnected(ctx context.Context, node string) bool
 	Logs(ctx context.Context, byNode map[string][]string, ask *api.LogRequest, emit func(*api.LogBatch) error) error
 }
 

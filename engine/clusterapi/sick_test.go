@@ -15,7 +15,7 @@ import (
 // lateNodes only connect once somebody waits for them, as after an election.
 type lateNodes struct{ connected sync.Map }
 
-func (l *lateNodes) Connected(_ context.Context, node string) bool {
+func (l *lateNodes) AwaitConnected(_ context.Context, node string) bool {
 	l.connected.Store(node, true)
 	return true
 }

@@ -57,7 +57,7 @@ type reconnecting struct {
 	isConnected atomic.Bool
 }
 
-func (r *reconnecting) Connected(context.Context, string) bool {
+func (r *reconnecting) AwaitConnected(context.Context, string) bool {
 	r.isConnected.Store(true)
 	return true
 }

@@ -153,7 +153,7 @@ func (s *Server) joinTunnel(
 	}
 	connected, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
-	if !s.Nodes.Connected(connected, node) {
+	if !s.Nodes.AwaitConnected(connected, node) {
 		return blocked("node %s, which %s, is not connected: `orch node ls`", v.Node(node).GetName(), which)
 	}
 	if err := s.record(ctx); err != nil {
@@ -163,9 +163,9 @@ func (s *Server) joinTunnel(
 	defer cancel()
 	if _, err := s.Nodes.Ask(joined, node, &api.Ask{What: &api.Ask_Tunnel{Tunnel: request}}); err != nil {
 		code := connect.CodeFailedPrecondition
-		cancel() // with a context that has ended, Connected doesn't wait
+		cancel() // with a context that has ended, AwaitConnected doesn't wait
 		// If the node has left, this engine may no longer lead. This code makes the operator's engine try again.
-		if !s.Nodes.Connected(joined, node) {
+		if !s.Nodes.AwaitConnected(joined, node) {
 			code = connect.CodeUnavailable
 		}
 		return connect.NewError(code, err)

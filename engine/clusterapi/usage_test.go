@@ -15,7 +15,7 @@ import (
 // answering answers queries to nodes. One that isn't there never answers, and a nil answer is an error.
 type answering map[string]*api.Answer
 
-func (a answering) Connected(context.Context, string) bool { return true }
+func (a answering) AwaitConnected(context.Context, string) bool { return true }
 
 func (a answering) Ask(ctx context.Context, node string, _ *api.Ask) (*api.Answer, error) {
 	answer, there := a[node]

@@ -30,7 +30,7 @@ func (p *planner) tieToData(r *schedule.Request) {
 	ledger.Expect(p.writtenSlots())
 	var home *place.Home
 	if r.Service.Spec.Mode == api.ModeGlobal {
-		home = ledger.Everywhere(r.Service, r.Task, p.view.Node(r.Pin))
+		home = ledger.GlobalHome(r.Service, r.Task, p.view.Node(r.Pin))
 	} else {
 		home = ledger.Home(r.Service, r.Task)
 	}
@@ -154,6 +154,6 @@ func (p *planner) bind(pl planned, id, node string, foundData bool) {
 // refreshRows brings the rows of a service up to date.
 func (p *planner) refreshRows(svc *api.Service) {
 	if hasMounts(svc) {
-		p.volumes().Keep(svc)
+		p.volumes().RefreshRows(svc)
 	}
 }

@@ -153,7 +153,7 @@ func (p *planner) whyNoAddress(t *api.Task) *api.Phrase {
 		if p.noAddress == nil {
 			p.noAddress = map[string]*api.Phrase{}
 		}
-		full = p.view.Crowded(t.ServiceId, t.Version)
+		full = p.view.WhyNoAddress(t.ServiceId, t.Version)
 		p.noAddress[version] = full
 	}
 	return full

@@ -93,7 +93,7 @@ func (s *changeScan) rowChanged(delta state.Delta) {
 func (s *changeScan) taskChanged(t *api.Task, isDeleted bool) {
 	s.markSlot(t.ServiceId, t.SlotId)
 	// While an operation on volumes stops the tasks of its slots, some of them wait for the others.
-	if row := s.view.MovedRow(t.SlotId); row.GetOperation().Halts() {
+	if row := s.view.LastOperationRow(t.SlotId); row.GetOperation().Halts() {
 		s.markVolumeUsers(row.Slots, row.Operation.Slots)
 	}
 	if isDeleted || !state.Live(t) || state.IsScaledAway(t) {

@@ -31,7 +31,7 @@ func (p *planner) expireOperations(operations []string) {
 // drained: a drain is the usual reason for a move.
 func (p *planner) followOperation(r *schedule.Request) {
 	t := r.Task
-	row := p.view.MovedRow(t.SlotId)
+	row := p.view.LastOperationRow(t.SlotId)
 	if row == nil {
 		return
 	}
@@ -40,7 +40,7 @@ func (p *planner) followOperation(r *schedule.Request) {
 		r.PinWhy = phrase.ItsVolume(row.Name())
 		r.Volumes = nil                     // an external volume needn't be there yet, as it comes with the move
 		r.Tolerant = op.Target == op.Source // the data stays on its node, even if that is drained
-	} else if origin := p.view.Origin(t.SlotId); origin != "" {
+	} else if origin := p.view.UncommittedSource(t.SlotId); origin != "" {
 		p.stayAtOrigin(r, row, origin)
 	}
 	// The other task in the slot is the held successor. The two never run together, so they share their room.
@@ -75,7 +75,7 @@ func (p *planner) incomingGenerations(t *api.Task) map[string]uint64 {
 		return nil
 	}
 	generations := map[string]uint64{}
-	moved := p.view.MovedRow(t.SlotId)
+	moved := p.view.LastOperationRow(t.SlotId)
 	for _, data := range p.view.DataOf(t.ServiceId, t.Version) {
 		id := api.VolumeID(moved.Stack(), data.NameFor(state.NamesOf(p.view, t)))
 		row := p.view.CopyOn(id, moved.NodeId)

@@ -11,12 +11,12 @@ import (
 	"orch/internal/wake"
 )
 
-// pollInterval is how often Connected checks.
+// pollInterval is how often AwaitConnected checks.
 const pollInterval = 50 * time.Millisecond
 
-// Connected waits until a node has a session, and reports whether it has one before ctx ends. Nodes that are up
+// AwaitConnected waits until a node has a session, and reports whether it has one before ctx ends. Nodes that are up
 // need a moment to connect to a new leader.
-func (d *Dispatcher) Connected(ctx context.Context, node string) bool {
+func (d *Dispatcher) AwaitConnected(ctx context.Context, node string) bool {
 	for {
 		d.mu.Lock()
 		s := d.sessions[node]
@@ -55,7 +55,7 @@ func (d *Dispatcher) Ask(ctx context.Context, node string, ask *api.Ask) (*api.A
 
 // AskWhenConnected is like Ask, but first waits for the node to connect.
 func (d *Dispatcher) AskWhenConnected(ctx context.Context, node string, ask *api.Ask) (*api.Answer, error) {
-	d.Connected(ctx, node) // if not, Ask returns the error
+	d.AwaitConnected(ctx, node) // if not, Ask returns the error
 	return d.Ask(ctx, node, ask)
 }
 

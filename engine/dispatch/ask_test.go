@@ -66,11 +66,11 @@ func TestAsk(t *testing.T) {
 	}
 	ctx, cancel = context.WithTimeout(t.Context(), time.Millisecond)
 	defer cancel()
-	if r.d.Connected(ctx, "n9") || !r.d.Connected(t.Context(), "n1") {
+	if r.d.AwaitConnected(ctx, "n9") || !r.d.AwaitConnected(t.Context(), "n1") {
 		t.Error("only n1 is connected")
 	}
 	connected := make(chan bool)
-	go func() { connected <- r.d.Connected(t.Context(), "n2") }()
+	go func() { connected <- r.d.AwaitConnected(t.Context(), "n2") }()
 	r.hello("n2")
 	if !<-connected {
 		t.Error("n2 isn't connected again")

@@ -46,7 +46,7 @@ func (a assigner) table(rows ...row) *api.Endpoints {
 		case certificateRow:
 			putOrRemove(&m.Certificates, a.certificate(v.Certificate(r.id)), &m.RemovedCertificates, r.id)
 		case routingRow:
-			s := state.Defaults(v.RouteSettings())
+			s := state.WithRouteDefaults(v.RouteSettings())
 			m.Routing = &api.EndpointRouting{
 				HttpPort: s.HttpPort, HttpsPort: s.HttpsPort, TrustedProxies: s.TrustedProxies,
 				TicketKeys: a.ticketKeys(v.TicketKeys()), Tracing: s.Tracing,

@@ -63,7 +63,7 @@ func (d *Dispatcher) ExecInTask(
 	if t == nil {
 		return -1, "", fmt.Errorf("there is no task %q any more", task)
 	}
-	d.Connected(ctx, t.NodeId) // if not, Exec returns the error
+	d.AwaitConnected(ctx, t.NodeId) // if not, Exec returns the error
 	timeout := time.Duration(0)
 	if deadline, ok := ctx.Deadline(); ok {
 		timeout = max(time.Until(deadline)-returnTrip, returnTrip)

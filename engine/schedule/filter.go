@@ -47,7 +47,7 @@ func fixedFilters(r Request) []filter {
 	}
 	for _, name := range r.External {
 		filters = append(filters, func(c *candidate) *api.Phrase {
-			if !spec.HasNetwork(c.Node, name) {
+			if !spec.MayHaveNetwork(c.Node, name) {
 				return phrase.HasNoNetwork(name)
 			}
 			return nil
@@ -55,7 +55,7 @@ func fixedFilters(r Request) []filter {
 	}
 	for _, name := range r.Volumes {
 		filters = append(filters, func(c *candidate) *api.Phrase {
-			if !spec.HasVolume(c.Node, name) {
+			if !spec.MayHaveVolume(c.Node, name) {
 				return phrase.HasNoVolume(name)
 			}
 			return nil

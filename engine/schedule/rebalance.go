@@ -80,7 +80,7 @@ func (r *rebalancer) movable(svc *api.Service) (m *movable, why string) {
 		return nil, "its newest rollout is in progress, paused or has failed"
 	}
 	// A move that starts the new task first needs a free address for it.
-	if full := v.Crowded(svc.Id, svc.Version); full != nil && svc.Spec.Update.GetOrder() != api.OrderStopFirst {
+	if full := v.WhyNoAddress(svc.Id, svc.Version); full != nil && svc.Spec.Update.GetOrder() != api.OrderStopFirst {
 		return nil, phrase.Text(full)
 	}
 	m = &movable{tasksOn: map[*candidate][]*api.Task{}}

@@ -52,7 +52,7 @@ func (l *loaded) refresh(r *run) {
 	}
 	l.latency /= time.Duration(max(len(l.serving), 1))
 	if svc.GetSpec().GetAutoscale() != nil && !v.Idle(svc) {
-		l.situation, l.policy = scale.Situate(v, svc, r.Now), scale.PolicyOf(v, svc)
+		l.situation, l.policy = scale.SituationOf(v, svc, r.Now), scale.PolicyOf(v, svc)
 	}
 }
 

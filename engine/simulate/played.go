@@ -239,7 +239,8 @@ func (s *ServicePlayed) setOutcome(v state.View, rel *api.Release, ro *api.Rollo
 	case step == nil:
 		s.Outcome = "unchanged"
 	case step.Action == api.ActionRollout && ro != nil && len(ro.Journal) == 0:
-		s.Outcome, s.Reason = "unchanged", cmp.Or(phrase.Reason(ro), "its turn didn't come"+rollout.Before(rel, name))
+		s.Outcome = "unchanged"
+		s.Reason = cmp.Or(phrase.Reason(ro), "its turn didn't come"+rollout.DescribePrerequisites(rel, name))
 	case step.Action == api.ActionRollout && ro != nil:
 		s.Outcome, s.Reason = ro.Outcome, phrase.Reason(ro)
 		if s.Outcome == "" {

@@ -54,8 +54,8 @@ func (w *World) showTask(v state.View, t *api.Task) string {
 	return text
 }
 
-// Really returns what actually runs on each node, whatever the engine believes, as text.
-func (w *World) Really() string {
+// ShowRunning returns what actually runs on each node, whatever the engine believes, as text.
+func (w *World) ShowRunning() string {
 	var out strings.Builder
 	for _, id := range sortedKeys(w.agents) {
 		fmt.Fprintf(&out, "%s:", cmp.Or(w.State.View().Node(id).GetName(), id))

@@ -13,7 +13,7 @@ func StandIns(given ...*api.StackSpec) (all []*api.StackSpec) {
 	referred := referredStacks{}
 	for _, s := range given {
 		for _, n := range s.Networks {
-			if spec.Elsewhere(n.Name) {
+			if spec.IsInOtherStack(n.Name) {
 				referred.addNetwork(n.Name)
 			}
 		}

@@ -86,11 +86,12 @@ func TestValidateStoredImages(t *testing.T) {
 }
 
 func TestBuildIsNoTag(t *testing.T) {
-	if spec.Moves(builtTask()) {
+	if spec.HasMutableTag(builtTask()) {
 		t.Error("a build's name would be resolved at a registry")
 	}
 	old := &api.StackSpec{Services: []*api.ServiceSpec{{Name: "web", Task: builtTask()}}}
-	if got := spec.Before(old, &api.ServiceSpec{Name: "web", Task: &api.TaskSpec{Image: "build:api"}}); got != "" {
+	fromBuild := &api.ServiceSpec{Name: "web", Task: &api.TaskSpec{Image: "build:api"}}
+	if got := spec.PreviousImage(old, fromBuild); got != "" {
 		t.Errorf("the image build:api of a registry is kept as %q", got)
 	}
 }

@@ -7,8 +7,8 @@ import (
 	"orch/engine/api"
 )
 
-// HasVolume reports whether a node's Docker has a volume of that name, or doesn't report its volumes.
-func HasVolume(n *api.Node, name string) bool {
+// MayHaveVolume reports whether a node's Docker has a volume of that name, or doesn't report its volumes.
+func MayHaveVolume(n *api.Node, name string) bool {
 	docker := Runtime(n, api.RuntimeDocker)
 	return !docker.GetListsVolumes() || slices.Contains(docker.Volumes, name)
 }
@@ -18,9 +18,9 @@ func ListsVolume(n *api.Node, name string) bool {
 	return slices.Contains(Runtime(n, api.RuntimeDocker).GetVolumes(), name)
 }
 
-// HasNetwork reports whether a node's Docker has a network that orch didn't create, or doesn't
+// MayHaveNetwork reports whether a node's Docker has a network that orch didn't create, or doesn't
 // report its networks.
-func HasNetwork(n *api.Node, name string) bool {
+func MayHaveNetwork(n *api.Node, name string) bool {
 	networks := Runtime(n, api.RuntimeDocker).GetNetworks()
 	return len(networks) == 0 || slices.Contains(networks, name)
 }
@@ -33,7 +33,7 @@ func ListsNetwork(n *api.Node, name string) bool {
 // HasDockerNames reports whether the name of an external network means one on which Docker gives names to containers.
 func HasDockerNames(network string) bool {
 	isPredefined := network == "host" || network == "none" || network == "bridge"
-	return !isPredefined && !Elsewhere(network)
+	return !isPredefined && !IsInOtherStack(network)
 }
 
 var composeProject = regexp.MustCompile(`^[a-z0-9][a-z0-9_-]{0,62}$`)

@@ -26,9 +26,9 @@ func IsFromComposeFile(s interface{ GetOrigin() string }) bool {
 	return strings.HasSuffix(file, ".yml") || strings.HasSuffix(file, ".yaml")
 }
 
-// Unkept returns a hint about the paths where an image keeps data and its service mounts nothing, or "" if they are
-// scratch paths or a Compose file has asked for that. stack may be nil.
-func Unkept(stack *api.StackSpec, svc *api.ServiceSpec, paths []string) string {
+// UnmountedDataHint returns a hint about the paths where an image keeps data and its service mounts nothing, or "" if
+// they are scratch paths or a Compose file has asked for that. stack may be nil.
+func UnmountedDataHint(stack *api.StackSpec, svc *api.ServiceSpec, paths []string) string {
 	paths = slices.DeleteFunc(slices.Clone(paths), api.IsScratchPath)
 	if len(paths) == 0 || svc.Labels[CorrectedLabel] != "" {
 		return ""
@@ -41,18 +41,18 @@ func Unkept(stack *api.StackSpec, svc *api.ServiceSpec, paths []string) string {
 	return fmt.Sprintf("its image's data in %s is deleted with each task%s", strings.Join(paths, " and "), advice)
 }
 
-// Moves reports whether a task's image comes from a registry and is named by a tag alone, which may
+// HasMutableTag reports whether a task's image comes from a registry and is named by a tag alone, which may
 // refer to another image tomorrow.
-func Moves(t *api.TaskSpec) bool {
+func HasMutableTag(t *api.TaskSpec) bool {
 	isFromRegistry := t.GetRuntime() == api.RuntimeDocker && t.Build == nil && t.Pull != api.PullNever
 	return isFromRegistry && t.Image == Tag(t.Image)
 }
 
-// Kept returns the image that a service keeps from the stack's previous release, so that a moved
+// KeptImage returns the image that a service keeps from the stack's previous release, so that a moved
 // tag changes nothing by itself. It returns "" if the tag is new, if the pull policy wants the tag
 // resolved for each release, or if the tag has no digest yet and the service's tasks are replaced
 // anyway.
-func Kept(old *api.StackSpec, svc *api.ServiceSpec) string {
+func KeptImage(old *api.StackSpec, svc *api.ServiceSpec) string {
 	if svc.Task.Pull == api.PullAlways {
 		return ""
 	}
@@ -62,12 +62,12 @@ func Kept(old *api.StackSpec, svc *api.ServiceSpec) string {
 			return ""
 		}
 	}
-	return Before(old, svc)
+	return PreviousImage(old, svc)
 }
 
-// Before returns the image that the previous release has for a service's tag: the service's own,
+// PreviousImage returns the image that the previous release has for a service's tag: the service's own,
 // else another service's, or "" if the tag is new.
-func Before(old *api.StackSpec, svc *api.ServiceSpec) string {
+func PreviousImage(old *api.StackSpec, svc *api.ServiceSpec) string {
 	found := ""
 	for _, running := range old.GetServices() {
 		if running.Task.GetBuild() != nil { // its name, such as "build:api", may look like a tag

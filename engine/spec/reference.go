@@ -12,8 +12,8 @@ import (
 // A name with a slash refers to what another stack declares: STACK/SERVICE or STACK/NETWORK. Names
 // in a stack never have one.
 
-// Elsewhere reports whether a service's or network's name refers to another stack.
-func Elsewhere(name string) bool { return strings.Contains(name, "/") }
+// IsInOtherStack reports whether a service's or network's name refers to another stack.
+func IsInOtherStack(name string) bool { return strings.Contains(name, "/") }
 
 // Reference is a use of another stack's service.
 type Reference struct {
@@ -39,7 +39,7 @@ func References(s *api.StackSpec) []Reference {
 func referencesOf(stack *api.StackSpec, svc *api.ServiceSpec) (all []Reference) {
 	add := func(r Reference) {
 		r.Service = svc.Name
-		if Elsewhere(r.To) && !slices.ContainsFunc(all, r.isSameUse) {
+		if IsInOtherStack(r.To) && !slices.ContainsFunc(all, r.isSameUse) {
 			all = append(all, r)
 		}
 	}
@@ -109,7 +109,7 @@ func (v *validator) checkNetworks() {
 	for _, n := range v.spec.Networks {
 		origin := cmp.Or(n.Origin, v.spec.Origin)
 		switch why := subnetProblem(n.Subnet); {
-		case Elsewhere(n.Name):
+		case IsInOtherStack(n.Name):
 			v.checkOtherStacksNetwork(n, origin)
 		case n.External && n.Shared:
 			v.problem(origin, "network %q is external: only a network that the stack declares can be shared", n.Name)
@@ -124,7 +124,7 @@ func (v *validator) checkOtherStacksNetwork(n *api.NetworkSpec, origin string) {
 	switch {
 	case !n.External:
 		v.problem(origin, "network %q belongs to another stack: add external = True", n.Name)
-	case !validName.MatchString(stack) || name == "" || Elsewhere(name):
+	case !validName.MatchString(stack) || name == "" || IsInOtherStack(name):
 		v.problem(origin, "network %q is not of the form STACK/NETWORK", n.Name)
 	case stack == v.spec.Name:
 		v.problem(origin, "network %q belongs to this stack: use network(%q), without external", n.Name, name)

@@ -235,7 +235,7 @@ func (v *validator) checkRouteAccess(s *api.ServiceSpec, r *api.RouteSpec, origi
 
 // authServiceProblem returns why nodes can't connect to the service of a forward_auth, or "".
 func (v *validator) authServiceProblem(a *api.ForwardAuth) string {
-	if Elsewhere(a.Service) {
+	if IsInOtherStack(a.Service) {
 		return "" // only the cluster knows other stacks
 	}
 	svc := Find(v.spec.Services, a.Service)

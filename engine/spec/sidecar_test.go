@@ -24,7 +24,7 @@ func TestSidecarsArePartOfTheirTask(t *testing.T) {
 		t.Error("a sidecar changes no version")
 	}
 	programs := spec.Programs(&api.StackSpec{Services: []*api.ServiceSpec{s}}).Services
-	if len(programs) != 3 || programs[1].Name != "web/proxy" || !spec.Moves(programs[1].Task) {
+	if len(programs) != 3 || programs[1].Name != "web/proxy" || !spec.HasMutableTag(programs[1].Task) {
 		t.Fatalf("programs: %v", programs)
 	}
 	programs[1].Task.Image += "@sha256:0"

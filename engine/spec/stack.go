@@ -114,7 +114,7 @@ func isKept(o object) bool {
 	case *api.VolumeSpec, *api.SecretSpec:
 		return true
 	case *api.NetworkSpec:
-		return o.External || Elsewhere(o.Name)
+		return o.External || IsInOtherStack(o.Name)
 	case *api.ConfigSpec:
 		return o.External
 	}
@@ -158,7 +158,7 @@ func stackOnly(s *api.StackSpec) *api.StackSpec {
 // ServiceID returns the id of a service, which is unique in the cluster: "tick/influxdb". A service
 // of another stack is referred to by its id, which is returned as it is.
 func ServiceID(stack, service string) string {
-	if Elsewhere(service) {
+	if IsInOtherStack(service) {
 		return service
 	}
 	return stack + "/" + service

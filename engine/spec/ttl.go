@@ -10,7 +10,7 @@ func (v *validator) checkTTL() {
 		v.problem(s.Origin, "stack %q: ttl must be longer than 0s; leave it out for a stack that stays", s.Name)
 	}
 	for _, n := range s.Networks {
-		if n.Shared && !Elsewhere(n.Name) {
+		if n.Shared && !IsInOtherStack(n.Name) {
 			v.problem(n.Origin, "network %q: a stack with a ttl can't share a network, since its users would keep "+
 				"the stack from being removed; declare the network in a stack without a ttl", n.Name)
 		}

@@ -100,7 +100,7 @@ func (v *validator) checkDependencies(s *api.ServiceSpec) {
 	for _, d := range s.DependsOn {
 		origin := cmp.Or(d.Origin, s.Origin)
 		needed := v.services[d.Service]
-		if !Elsewhere(d.Service) { // only the cluster knows the services of other stacks
+		if !IsInOtherStack(d.Service) { // only the cluster knows the services of other stacks
 			switch {
 			case needed == nil:
 				v.problem(origin, "service %q depends on %q, which is not in the stack", s.Name, d.Service)

@@ -56,7 +56,7 @@ func (v View) isAddressTaken(network, address string) bool {
 func addressKey(network, address string) string { return network + " " + address }
 
 // attach allocates a task's addresses in the networks of its version, all or none; a task that has
-// addresses keeps them. It returns the reason if a network is full, see Crowded.
+// addresses keeps them. It returns the reason if a network is full, see WhyNoAddress.
 func (w *writer) attach(t *api.Task) *api.Phrase {
 	if len(t.Addresses) > 0 {
 		return nil
@@ -66,7 +66,7 @@ func (w *writer) attach(t *api.Task) *api.Phrase {
 	if full := w.fullNetworks[version]; full != nil {
 		return full
 	}
-	if full := w.Crowded(t.ServiceId, t.Version); full != nil {
+	if full := w.WhyNoAddress(t.ServiceId, t.Version); full != nil {
 		if w.fullNetworks == nil {
 			w.fullNetworks = map[string]*api.Phrase{}
 		}
@@ -107,8 +107,8 @@ func (v View) ExternalNetworks(service, version string) (names []string) {
 	return names
 }
 
-// Crowded returns which network of a version has no address left for another task, or nil if all have one.
-func (v View) Crowded(service, version string) *api.Phrase {
+// WhyNoAddress returns which network of a version has no address left for another task, or nil if all have one.
+func (v View) WhyNoAddress(service, version string) *api.Phrase {
 	for _, id := range v.AttachedTo(service, version) {
 		if n := v.Network(id); v.freeOffset(n) == 0 {
 			return phrase.NetworkFull(n.Spec.Name, n.Subnet)

@@ -16,8 +16,8 @@ func (v View) RouteSettings() *api.RouteSettings {
 // letsEncrypt is the directory of the CA that is asked unless the settings have others.
 const letsEncrypt = "https://acme-v02.api.letsencrypt.org/directory"
 
-// Defaults returns the settings of routes with the defaults in place of unset ports and CAs.
-func Defaults(s *api.RouteSettings) *api.RouteSettings {
+// WithRouteDefaults returns the settings of routes with the defaults in place of unset ports and CAs.
+func WithRouteDefaults(s *api.RouteSettings) *api.RouteSettings {
 	s = proto.CloneOf(s)
 	if s == nil {
 		s = &api.RouteSettings{}

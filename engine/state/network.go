@@ -35,7 +35,7 @@ func (w *writer) putNetworks(r *api.Release) error {
 	mtu := sync.OnceValue(w.mtu)
 	routes := sync.OnceValue(func() []takenSubnet { return w.hostRoutes(w.set) })
 	for _, n := range r.Spec.Networks {
-		if spec.Elsewhere(n.Name) { // it belongs to another stack
+		if spec.IsInOtherStack(n.Name) { // it belongs to another stack
 			if why := w.JoinProblem(n); why != "" {
 				return refuse(NotFound, "network %q can't be joined: %s", n.Name, why)
 			}

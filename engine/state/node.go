@@ -125,7 +125,7 @@ func (w *writer) recordRemoval(n *api.Node) {
 
 // hasVolumesOnNode reports whether the row of a volume, or a slot with a volume, still refers to a node.
 func (v View) hasVolumesOnNode(id string) bool {
-	return len(v.VolumesAt(id)) > 0 || len(v.VolumesOn(id)) > 0
+	return len(v.VolumesAt(id)) > 0 || len(v.HeldVolumesOn(id)) > 0
 }
 
 // setNode changes the fields of a node that the command sets.

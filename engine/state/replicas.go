@@ -40,7 +40,7 @@ func (v View) Peers(service string, except []string) (serving, out []string) {
 		}
 		serves := StandingOf(slot, tasks, v.Node).Serving == ServingOnUpNode
 		switch {
-		case serves && !v.MovedRow(slot.Id).GetOperation().Halts():
+		case serves && !v.LastOperationRow(slot.Id).GetOperation().Halts():
 			serving = append(serving, slot.Id)
 		case !hasCompleted(Latest(tasks)): // a slot that has done its work isn't missing
 			out = append(out, slot.Id)

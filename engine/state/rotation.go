@@ -112,9 +112,9 @@ func OnNetworks(t *api.Task) bool {
 // Listed reports whether the endpoint table has a task.
 func Listed(t *api.Task) bool { return t.GetEpoch() > 0 && (endpointOf(t).listed || IsSlow(t)) }
 
-// Reached reports whether others connect to tasks of a service by the endpoint table: it has ports
+// HasEndpoints reports whether others connect to tasks of a service by the endpoint table: it has ports
 // or, in that version, networks.
-func Reached(v View, service, version string) bool {
+func HasEndpoints(v View, service, version string) bool {
 	return len(v.Service(service).GetSpec().GetPorts()) > 0 ||
 		len(v.Version(service, version).GetTask().GetNetworks()) > 0
 }
@@ -127,7 +127,7 @@ func DrainEnd(v View, t *api.Task) time.Time {
 // putTask writes a task's row; old is nil for a new task. An entry that changes what the endpoint table says about the
 // task becomes its epoch: the change counts once every node has applied that epoch.
 func (w *writer) putTask(old, t *api.Task) {
-	if w.changesEndpoint(old, t) && Reached(w.View, t.ServiceId, t.Version) {
+	if w.changesEndpoint(old, t) && HasEndpoints(w.View, t.ServiceId, t.Version) {
 		t.Epoch = w.index
 	}
 	w.noteUse(old, t)
@@ -161,7 +161,7 @@ func (v View) changesEndpoint(old, t *api.Task) bool {
 // startDraining starts the draining of a task that is to stop. One that can't have anything in flight has
 // drained at once.
 func (w *writer) startDraining(t *api.Task) {
-	if RotationOf(t) != Draining || !Reached(w.View, t.ServiceId, t.Version) {
+	if RotationOf(t) != Draining || !HasEndpoints(w.View, t.ServiceId, t.Version) {
 		t.Drained = true
 		return
 	}

@@ -121,7 +121,7 @@ func (v View) isDecisionCurrent(svc *api.Service, c *api.ScaleChange) bool {
 		return false
 	}
 	if c.To == 0 {
-		return v.Need(svc) == nil
+		return v.WhyAwake(svc) == nil
 	}
 	return true
 }

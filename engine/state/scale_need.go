@@ -8,9 +8,9 @@ import (
 	"orch/engine/state/phrase"
 )
 
-// Need returns why a service may not sleep, or nil: a dependent is to have tasks, a backup runs its dump in one of its
-// tasks, or an operation on volumes has counted on one.
-func (v View) Need(svc *api.Service) *api.Phrase {
+// WhyAwake returns why a service may not sleep, or nil: a dependent is to have tasks, a backup runs its dump in one of
+// its tasks, or an operation on volumes has counted on one.
+func (v View) WhyAwake(svc *api.Service) *api.Phrase {
 	if id := v.activeDependent(svc.Id, map[string]bool{}); id != "" {
 		return phrase.ScaleNeeded(id)
 	}
@@ -20,7 +20,7 @@ func (v View) Need(svc *api.Service) *api.Phrase {
 			return phrase.ScaleBackup(run.Subject)
 		}
 	}
-	if row := v.MovedRow(SlotID(svc.Id, v.WakingKey(svc.Id))); row.Busy() && !IsAsleep(svc) {
+	if row := v.LastOperationRow(SlotID(svc.Id, v.WakingKey(svc.Id))); row.Busy() && !IsAsleep(svc) {
 		return phrase.ScaleOperation(row.Id)
 	}
 	return nil

@@ -31,7 +31,7 @@ var (
 	// engineValues has what older engines would get wrong.
 	engineValues = []newValue{
 		// They would look for the network on the nodes, and for the service in the stack itself.
-		valueSince(5, "name", func(n *api.NetworkSpec) bool { return spec.Elsewhere(n.GetName()) }),
+		valueSince(5, "name", func(n *api.NetworkSpec) bool { return spec.IsInOtherStack(n.GetName()) }),
 		valueSince(5, "services", func(s *api.StackSpec) bool { return len(spec.References(s)) > 0 }),
 		passthrough,
 		// They would skip the new run. The other value, which playbooks fill in by default, is what they do anyway.
@@ -51,7 +51,7 @@ var (
 	agentValues = []newValue{
 		// They would create a network of the task's own stack.
 		valueSince(5, "networks of other stacks", func(t *api.TaskSpec) bool {
-			return slices.ContainsFunc(t.GetNetworks(), spec.Elsewhere)
+			return slices.ContainsFunc(t.GetNetworks(), spec.IsInOtherStack)
 		}),
 		passthrough,
 		// They would never find the task ready.

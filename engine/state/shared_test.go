@@ -17,7 +17,7 @@ import (
 
 func shared(names ...string) (all []*api.NetworkSpec) {
 	for _, n := range names {
-		all = append(all, &api.NetworkSpec{Name: n, Shared: !spec.Elsewhere(n), External: spec.Elsewhere(n)})
+		all = append(all, &api.NetworkSpec{Name: n, Shared: !spec.IsInOtherStack(n), External: spec.IsInOtherStack(n)})
 	}
 	return all
 }

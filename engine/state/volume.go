@@ -13,9 +13,9 @@ import (
 // HeldVolume is a volume on a node that holds the data of a slot.
 type HeldVolume struct{ Volume, Slot string }
 
-// VolumesOn returns the volumes on a node that hold data of slots, one for each slot: local volumes of
+// HeldVolumesOn returns the volumes on a node that hold data of slots, one for each slot: local volumes of
 // replicated services, and those of global ones. Volumes that are no longer declared don't count.
-func (v View) VolumesOn(node string) []HeldVolume {
+func (v View) HeldVolumesOn(node string) []HeldVolume {
 	return v.heldVolumes(node, func(t *api.TaskSpec) []*api.Mount {
 		if m := spec.FirstVolume(t); m != nil {
 			return []*api.Mount{m}
@@ -77,7 +77,7 @@ func (v View) ExternalVolumes(t *api.Task) (names []string) {
 
 // abandonSlots releases the slots that are bound to volumes on a removed node.
 func (w *writer) abandonSlots(node, name string) {
-	for _, held := range w.VolumesOn(node) {
+	for _, held := range w.HeldVolumesOn(node) {
 		if slot := w.Slot(held.Slot); slot.NodeId == node {
 			slot = proto.CloneOf(slot)
 			slot.NodeId, slot.Abandoned = "", name

@@ -57,9 +57,9 @@ func (v View) hasCurrentData(t *api.Task, svc *api.Service, volume string) bool 
 	return true
 }
 
-// MovedRow returns a row with the newest operation that a slot takes or took part in, or nil. If that operation has
-// rows on several nodes, it is one on the slot's node.
-func (v View) MovedRow(slot string) (newest *api.Volume) {
+// LastOperationRow returns a row with the newest operation that a slot takes or took part in, or nil. If that operation
+// has rows on several nodes, it is one on the slot's node.
+func (v View) LastOperationRow(slot string) (newest *api.Volume) {
 	for _, row := range find[*api.Volume](v, volumesByMovedSlot, slot) {
 		if newest == nil || isBetterMovedRow(row, newest, slot) {
 			newest = row
@@ -68,7 +68,7 @@ func (v View) MovedRow(slot string) (newest *api.Volume) {
 	return newest
 }
 
-// isBetterMovedRow reports whether MovedRow prefers row to the best one so far.
+// isBetterMovedRow reports whether LastOperationRow prefers row to the best one so far.
 func isBetterMovedRow(row, best *api.Volume, slot string) bool {
 	op := row.Operation
 	// All rows of a stack's restore have the same operation with all slots, so prefer one with this slot's data.
@@ -89,11 +89,11 @@ func movedSlots(v *api.Volume) []string {
 	return slices.Compact(slices.Sorted(slices.Values(v.Operation.GetSlots())))
 }
 
-// Origin returns the id of the node on which a slot's data still is, if its newest operation hasn't been committed: it
-// is in progress, or has ended before that. Otherwise it returns "". The slot's tasks may start on that node even if it
-// is drained.
-func (v View) Origin(slot string) string {
-	row := v.MovedRow(slot)
+// UncommittedSource returns the id of the node on which a slot's data still is, if its newest operation hasn't been
+// committed: it is in progress, or has ended before that. Otherwise it returns "". The slot's tasks may start on that
+// node even if it is drained.
+func (v View) UncommittedSource(slot string) string {
+	row := v.LastOperationRow(slot)
 	if op := row.GetOperation(); op != nil && !op.Committed() && op.Source == row.NodeId {
 		return op.Source
 	}
@@ -126,7 +126,7 @@ func (w *writer) mayStart(t *api.Task) bool {
 		return true
 	}
 	if t.Operation != "" { // a prepared successor waits for the commit of its operation
-		op := w.MovedRow(t.SlotId).GetOperation()
+		op := w.LastOperationRow(t.SlotId).GetOperation()
 		if op.GetId() != t.Operation || !op.Committed() {
 			return false
 		}
@@ -154,7 +154,7 @@ func (w *writer) comesTooLate(t *api.Task) bool {
 	if w.set < RecordsVolumes {
 		return false
 	}
-	row := w.MovedRow(t.SlotId)
+	row := w.LastOperationRow(t.SlotId)
 	if t.Operation != "" {
 		return !row.Busy() || row.Operation.Id != t.Operation || row.Operation.Step != api.VolumePrepare
 	}

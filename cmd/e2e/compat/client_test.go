@@ -120,7 +120,7 @@ func (oneEngine) Failed(error) bool            { return false }
 // noAgents implements clusterapi.Nodes.
 type noAgents struct{}
 
-func (noAgents) Connected(context.Context, string) bool { return false }
+func (noAgents) AwaitConnected(context.Context, string) bool { return false }
 func (noAgents) Ask(context.Context, string, *api.Ask) (*api.Answer, error) {
 	return nil, errors.New("no agent runs")
 }

@@ -50,12 +50,12 @@ func (c *cluster) Ask(context.Context, string, *api.Ask) (*api.Answer, error) {
 	return &api.Answer{Image: &api.ImageDigest{Local: true}}, nil
 }
 
-func (c *cluster) Connected(context.Context, string) bool { return true }
-func (c *cluster) View() state.View                       { return c.world.State.View() }
-func (c *cluster) Leader() (string, string)               { return "a", "" }
-func (c *cluster) Wake() <-chan struct{}                  { return nil }
-func (c *cluster) Take() ([]state.Change, bool)           { return nil, false }
-func (c *cluster) Stop()                                  {}
+func (c *cluster) AwaitConnected(context.Context, string) bool { return true }
+func (c *cluster) View() state.View                            { return c.world.State.View() }
+func (c *cluster) Leader() (string, string)                    { return "a", "" }
+func (c *cluster) Wake() <-chan struct{}                       { return nil }
+func (c *cluster) Take() ([]state.Change, bool)                { return nil, false }
+func (c *cluster) Stop()                                       {}
 
 // deploy deploys a checkout, in whose history some files were deleted.
 func (c *cluster) deploy(t *rapid.T, checkout files, deleted map[string]bool) {

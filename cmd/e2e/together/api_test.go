@@ -134,13 +134,13 @@ func (evaluator) Evaluate(ctx context.Context, b *api.Bundle, params string) (*a
 // nodes responds to queries as agents that have every image and no logs.
 type nodes struct{ c *cluster }
 
-func (n nodes) Connected(_ context.Context, node string) bool {
+func (n nodes) AwaitConnected(_ context.Context, node string) bool {
 	isKnown, isDown := n.c.Has(node)
 	return isKnown && !isDown
 }
 
 func (n nodes) Ask(ctx context.Context, node string, query *api.Ask) (*api.Answer, error) {
-	if !n.Connected(ctx, node) {
+	if !n.AwaitConnected(ctx, node) {
 		return nil, errors.New("the node is not connected")
 	}
 	n.c.mu.Lock()

@@ -218,7 +218,7 @@ func (c *cluster) autoscale(d time.Duration, load scale.Reading, wish int32) {
 				continue
 			}
 			var s scale.Scaler
-			at := scale.Situate(v, svc, c.Now)
+			at := scale.SituationOf(v, svc, c.Now)
 			s.Observe(at, load, c.Now.Add(-min(d, 20*time.Minute)))
 			s.Observe(at, load, c.Now)
 			if change := s.Decide(at, scale.Wish{Count: wish}, c.Now).Scale; change != nil {

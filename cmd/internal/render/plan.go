@@ -118,7 +118,7 @@ func printReferences(out io.Writer, s *api.StackSpec) {
 	uses := map[string][]string{}
 	for _, n := range s.GetNetworks() {
 		for _, svc := range s.Services {
-			if spec.Elsewhere(n.Name) && slices.Contains(svc.Task.GetNetworks(), n.Name) {
+			if spec.IsInOtherStack(n.Name) && slices.Contains(svc.Task.GetNetworks(), n.Name) {
 				uses["network "+n.Name] = append(uses["network "+n.Name], svc.Name+" joins it")
 			}
 		}

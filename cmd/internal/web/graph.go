@@ -46,7 +46,7 @@ func graphOf(cs *clusterState, st *api.StackStatus, s *api.StackSpec) graph {
 	isLinked := map[string]bool{}
 	for _, svc := range s.GetServices() {
 		for _, d := range svc.DependsOn {
-			if !spec.Elsewhere(d.Service) {
+			if !spec.IsInOtherStack(d.Service) {
 				needs[svc.Name] = append(needs[svc.Name], d.Service)
 				isLinked[svc.Name], isLinked[d.Service] = true, true
 			}

@@ -135,7 +135,7 @@ func printInherited(w io.Writer, report *doctor.Report) {
 		words := shellwords.Quote(a.Holder)
 		for _, grant := range a.Inherited {
 			words += " " + shellwords.Quote(grant)
-			if why := grants.Root(grant); why != "" {
+			if why := grants.WhyRoot(grant); why != "" {
 				grant += " (root on the nodes: " + why + ")"
 			}
 			fmt.Fprintf(w, "    %s\n", term.Line(grant))

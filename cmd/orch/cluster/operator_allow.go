@@ -64,7 +64,7 @@ Grants:
 			}
 			allowed := normalGrants(request.Allow)
 			for _, grant := range allowed {
-				if why := grants.Root(grant); why != "" {
+				if why := grants.WhyRoot(grant); why != "" {
 					fmt.Fprintf(cmd.ErrOrStderr(), "Warning: %s amounts to root on the nodes: %s.\n", grant, why)
 				}
 			}

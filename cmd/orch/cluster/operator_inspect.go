@@ -70,7 +70,7 @@ func printAllowance(w io.Writer, a *api.Allowance) {
 		if slices.Contains(a.Inherited, grant) {
 			notes = append(notes, "inherited")
 		}
-		if grants.Root(grant) != "" {
+		if grants.WhyRoot(grant) != "" {
 			notes = append(notes, "root on the nodes")
 		}
 		if len(notes) > 0 {

@@ -33,7 +33,7 @@ const (
 // Nodes sends queries to nodes, by their ids. An error that a node has answered with has a method ErrorCode.
 type Nodes interface {
 	Ask(ctx context.Context, node string, ask *api.Ask) (*api.Answer, error)
-	Connected(ctx context.Context, node string) bool
+	AwaitConnected(ctx context.Context, node string) bool
 }
 
 // probe is one test of a target.
@@ -192,7 +192,7 @@ func (p *probe) ask(
 ) (snapshots []restic.Snapshot, err error) {
 	connecting, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
-	p.nodes.Connected(connecting, n.Id) // if it isn't, Ask says so
+	p.nodes.AwaitConnected(connecting, n.Id) // if it isn't, Ask says so
 	ctx, cancel = context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	query := &api.TargetQuery{Repository: r, Step: step, Content: content}

@@ -66,7 +66,7 @@ func (c *cluster) backUp(subject, id string) {
 	c.change(&api.ChangeBackups{Put: []*api.Backup{{Subject: subject, Id: id, Target: "disk"}}})
 }
 
-func (c *cluster) Connected(context.Context, string) bool { return true }
+func (c *cluster) AwaitConnected(context.Context, string) bool { return true }
 
 func (c *cluster) Ask(_ context.Context, node string, ask *api.Ask) (*api.Answer, error) {
 	q, answer := ask.GetTarget(), &api.Answer{}

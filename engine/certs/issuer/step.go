@@ -234,7 +234,7 @@ func (l *Loop) complete(ctx context.Context, step certs.Step) (pause time.Durati
 func (l *Loop) account(v state.View, id string) (Account, error) {
 	i := v.Issuer(id)
 	a := Account{URL: i.GetAccount()}
-	for _, d := range state.Defaults(v.RouteSettings()).Directories {
+	for _, d := range state.WithRouteDefaults(v.RouteSettings()).Directories {
 		if d.Url != id {
 			continue
 		}

@@ -39,7 +39,7 @@ func (l *Loop) askWindow(ctx context.Context, name string) (pause time.Duration)
 	defer cancel()
 	v := l.Store.View()
 	c := v.Certificate(name)
-	all := state.Defaults(v.RouteSettings()).Directories
+	all := state.WithRouteDefaults(v.RouteSettings()).Directories
 	i := slices.IndexFunc(all, func(d *api.AcmeDirectory) bool { return d.Url == c.GetIssuer() })
 	if i < 0 || len(c.Chain) == 0 {
 		return 0 // it was replaced meanwhile

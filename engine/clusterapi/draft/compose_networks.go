@@ -161,7 +161,7 @@ func (c *composeNetworks) resolve(n *api.NetworkSpec) (problem string) {
 	if problem != "" {
 		return problem
 	}
-	if !isKnownToBeMissing(c.view, n.Name, spec.HasNetwork) {
+	if !isKnownToBeMissing(c.view, n.Name, spec.MayHaveNetwork) {
 		c.useDockers(n) // the nodes don't report their networks
 		return ""
 	}

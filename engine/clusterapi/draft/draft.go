@@ -53,8 +53,8 @@ type Builder struct {
 // Nodes sends queries to nodes.
 type Nodes interface {
 	Ask(ctx context.Context, node string, query *api.Ask) (*api.Answer, error)
-	// Connected waits until a node is connected, and reports whether it is before ctx ends.
-	Connected(ctx context.Context, node string) bool
+	// AwaitConnected waits until a node is connected, and reports whether it is before ctx ends.
+	AwaitConnected(ctx context.Context, node string) bool
 }
 
 // Watcher reports changes of the state.

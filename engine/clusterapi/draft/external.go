@@ -14,11 +14,11 @@ import (
 func checkExternalObjects(v state.View, stack *api.StackSpec) error {
 	var problems []error
 	for _, n := range stack.Networks {
-		if !n.External || spec.Elsewhere(n.Name) {
+		if !n.External || spec.IsInOtherStack(n.Name) {
 			continue // it isn't Docker's, but this stack's or another one's
 		}
 		joinsIt := func(t *api.TaskSpec) bool { return slices.Contains(t.GetNetworks(), n.Name) }
-		if hasContainer(stack, joinsIt) && isKnownToBeMissing(v, n.Name, spec.HasNetwork) {
+		if hasContainer(stack, joinsIt) && isKnownToBeMissing(v, n.Name, spec.MayHaveNetwork) {
 			problems = append(problems, missingExternal(n.Origin, "network", n.Name))
 		}
 	}
@@ -27,7 +27,7 @@ func checkExternalObjects(v state.View, stack *api.StackSpec) error {
 			continue // a name with placeholders is only known once its task is
 		}
 		mountsIt := func(t *api.TaskSpec) bool { return spec.Mounts(t, vol.Name) }
-		if hasContainer(stack, mountsIt) && isKnownToBeMissing(v, vol.Name, spec.HasVolume) {
+		if hasContainer(stack, mountsIt) && isKnownToBeMissing(v, vol.Name, spec.MayHaveVolume) {
 			problems = append(problems, missingExternal(vol.Origin, "volume", vol.Name))
 		}
 	}

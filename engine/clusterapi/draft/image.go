@@ -46,7 +46,7 @@ func (b *Builder) resolveTags(ctx context.Context, old *api.StackSpec, d *Draft)
 	errs := make([]error, len(tags))
 	var work sync.WaitGroup
 	for i, t := range tags {
-		work.Go(func() { d.Images[i], errs[i] = b.lookUp(ctx, t, nodes, spec.Before(old, t.services[0])) })
+		work.Go(func() { d.Images[i], errs[i] = b.lookUp(ctx, t, nodes, spec.PreviousImage(old, t.services[0])) })
 	}
 	work.Wait()
 	for i, t := range tags {
@@ -69,10 +69,10 @@ func (d *Draft) reuseDigests(v state.View, old *api.StackSpec) (unresolved []*ta
 	}
 	isRetry := isStuck(v, d.Release.Stack)
 	for _, svc := range programs {
-		if !d.resolvesTags(hostOf(svc)) || !spec.Moves(svc.Task) {
+		if !d.resolvesTags(hostOf(svc)) || !spec.HasMutableTag(svc.Task) {
 			continue
 		}
-		running := spec.Kept(old, svc)
+		running := spec.KeptImage(old, svc)
 		lacksDigest := running == svc.Task.Image
 		needsLookup := refreshed[svc.Task.Image] || (isRetry && lacksDigest)
 		if running != "" && !needsLookup {

@@ -32,7 +32,7 @@ func imageDefaults(services []*api.ServiceSpec, image *api.ImageDigest) []string
 				return path.Clean(m.Target) == path.Clean(p)
 			})
 		})
-		if hint := spec.Unkept(nil, svc, lost); hint != "" {
+		if hint := spec.UnmountedDataHint(nil, svc, lost); hint != "" {
 			all = append(all, svc.Name+": "+hint)
 		}
 	}
@@ -51,7 +51,7 @@ func (d *Draft) noteUnkept(v state.View) {
 			continue
 		}
 		for t := range v.EachTaskOf(spec.ServiceID(stack.Name, svc.Name)) {
-			if hint := spec.Unkept(stack, svc, t.Status.GetImageVolumes()); hint != "" && state.Live(t) {
+			if hint := spec.UnmountedDataHint(stack, svc, t.Status.GetImageVolumes()); hint != "" && state.Live(t) {
 				d.warn("note: " + svc.Name + ": " + hint)
 				break
 			}

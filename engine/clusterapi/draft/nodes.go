@@ -58,5 +58,5 @@ func (b *Builder) awaitNodes(ctx context.Context, timeout time.Duration, matches
 func (b *Builder) awaitSession(ctx context.Context, n *api.Node) {
 	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
-	b.Nodes.Connected(ctx, n.Id)
+	b.Nodes.AwaitConnected(ctx, n.Id)
 }

@@ -129,7 +129,7 @@ func (all declarations) networksOf(id string) (networks []string) {
 	stack, _ := spec.SplitServiceID(id)
 	task := all.services[id].GetTask()
 	for _, n := range all.stacks[stack].GetNetworks() {
-		isOfOtherStack := spec.Elsewhere(n.Name)
+		isOfOtherStack := spec.IsInOtherStack(n.Name)
 		if n.External && !isOfOtherStack {
 			continue // a network of Docker has no names of services
 		}

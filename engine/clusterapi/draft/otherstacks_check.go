@@ -21,7 +21,7 @@ func checkSharedNetworks(v state.View, stack *api.StackSpec) error {
 	}
 	var problems []error
 	for _, n := range stack.Networks {
-		if !spec.Elsewhere(n.Name) {
+		if !spec.IsInOtherStack(n.Name) {
 			continue
 		}
 		if why := v.JoinProblem(n); why != "" {

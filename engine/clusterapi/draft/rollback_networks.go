@@ -95,5 +95,5 @@ func (c *composeNetworks) replace(name string, next *api.NetworkSpec, project st
 
 // mayHaveNetwork reports whether a node has Docker, and that has a network or doesn't report its networks.
 func mayHaveNetwork(node *api.Node, name string) bool {
-	return spec.HasRuntime(node, api.RuntimeDocker) && spec.HasNetwork(node, name)
+	return spec.HasRuntime(node, api.RuntimeDocker) && spec.MayHaveNetwork(node, name)
 }

@@ -103,17 +103,17 @@ func TestCopies(t *testing.T) {
 func TestCopiesOfADeployedStack(t *testing.T) {
 	w := clusterOf(t, withCopies("", "web data"))
 	require.Contains(t, runChecked(t, w, withCopies("", "web x2 data")), "2 replicas")
-	before := w.Really()
+	before := w.ShowRunning()
 	require.Empty(t, runChecked(t, w, withCopies("per_node", "web x2 data")))
-	require.Equal(t, before, w.Really(), "stating the layout has restarted a task")
+	require.Equal(t, before, w.ShowRunning(), "stating the layout has restarted a task")
 	require.Contains(t, runChecked(t, w, withCopies("", "web data")), "unreachable")
 	rows := []*api.Volume{{Id: "app/data", Exists: true, Empty: true}, {Id: "app/data", Exists: true}}
 	require.Len(t, place.GroupsOf(withCopies("", "web data")).Warnings(rows), 1, "the remaining copy is empty")
 
 	w = clusterOf(t, withCopies("", "web data"))
-	before = w.Really()
+	before = w.ShowRunning()
 	runChecked(t, w, withCopies("one", "web data"))
-	require.Equal(t, before, w.Really(), "stating the layout has restarted a task")
+	require.Equal(t, before, w.ShowRunning(), "stating the layout has restarted a task")
 	runChecked(t, w, withCopies("one", "web x2 data"))
 	require.Equal(t, "aa", nodesOfTasks(w))
 	succeed(t, w.Move(simulate.Move{Volume: "app/data", To: "b"}))

@@ -85,7 +85,7 @@ func dataNamed(name string) spec.Data {
 func (c *dataCheck) rowsOfGroup(g *place.Group) (rows []*api.Volume) {
 	for _, m := range g.Members {
 		for _, d := range c.groups.Data(m) {
-			own, others := c.ledger.Known(c.groups, c.stack.Name, m, d)
+			own, others := c.ledger.PredictCopies(c.groups, c.stack.Name, m, d)
 			if len(own) == 0 && len(others) == 1 {
 				own = others
 			}

@@ -133,7 +133,7 @@ func (c *dataCheck) slotOf(svc *api.ServiceSpec, key string) string {
 func (c *dataCheck) rowsOf(m place.Member) (rows []*api.Volume, own bool) {
 	var others []*api.Volume
 	for _, d := range c.groups.Data(m) {
-		mine, theirs := c.ledger.Known(c.groups, c.stack.Name, m, d)
+		mine, theirs := c.ledger.PredictCopies(c.groups, c.stack.Name, m, d)
 		rows = append(rows, mine...)
 		others = append(others, theirs...)
 	}

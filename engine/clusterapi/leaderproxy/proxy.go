@@ -162,7 +162,7 @@ func (f *Forwarder) pass(w http.ResponseWriter, r *http.Request, address string)
 		Rewrite: func(p *httputil.ProxyRequest) {
 			p.Out.URL.Scheme, p.Out.URL.Host = "https", address
 			p.Out.Host = ca.ServerName
-			ca.PassOn(p.Out.Header, caller)
+			ca.ForwardIdentity(p.Out.Header, caller)
 		},
 		Transport: f.Transport, FlushInterval: -1,
 		ErrorLog:     slog.NewLogLogger(f.Logger.Handler(), slog.LevelDebug),

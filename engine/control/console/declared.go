@@ -48,7 +48,7 @@ func checkAvailable(v state.View, stack string, s *api.ServiceSpec) error {
 		}
 	}
 	for _, name := range task.Networks {
-		if !spec.Elsewhere(name) {
+		if !spec.IsInOtherStack(name) {
 			continue
 		}
 		if why := v.JoinProblem(&api.NetworkSpec{Name: name, ComposeName: s.NetworkNames[name]}); why != "" {

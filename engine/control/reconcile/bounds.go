@@ -70,7 +70,8 @@ func (s *service) isExcused(slot *api.Slot, isRushingBack bool) bool {
 // isUnavailable reports whether a regular slot should serve, but doesn't or is about to stop.
 func (s *service) isUnavailable(slot *api.Slot, tasks taskCount) bool {
 	if tasks.inRotation {
-		return s.view.MovedRow(slot.Id).GetOperation().Halts() // an operation on its volumes is about to stop it
+		// An operation on its volumes is about to stop it.
+		return s.view.LastOperationRow(slot.Id).GetOperation().Halts()
 	}
 	if tasks.live > 0 {
 		return true

@@ -73,8 +73,8 @@ func (s *service) volumeOnNode(t *api.Task) string {
 	}
 	// A task without data takes part in the move of a volume if `near` ties it to a user of that volume. It stays until
 	// the move is committed.
-	if s.view.Origin(t.SlotId) == t.NodeId && IsNearAny(s.view, s.svc) {
-		return s.view.MovedRow(t.SlotId).Id
+	if s.view.UncommittedSource(t.SlotId) == t.NodeId && IsNearAny(s.view, s.svc) {
+		return s.view.LastOperationRow(t.SlotId).Id
 	}
 	return ""
 }
@@ -85,7 +85,7 @@ func (s *service) explainHeldByVolume(t *api.Task) {
 	if n == nil || !s.isDrained(n) || n.DrainStops { // stopStranded handles a drain with --stop
 		return
 	}
-	if !state.Wanted(t) || s.view.MovedRow(t.SlotId).Busy() {
+	if !state.Wanted(t) || s.view.LastOperationRow(t.SlotId).Busy() {
 		return
 	}
 	if id := s.volumeOnNode(t); id != "" && state.Ready(t) { // otherwise its agent's message matters more

@@ -57,7 +57,7 @@ func (s *service) stopsInPlace(t *api.Task) bool {
 	if !n.GetDrainStops() || n.Status != api.NodeUp || !state.Wanted(t) {
 		return false
 	}
-	if s.view.MovedRow(t.SlotId).Busy() {
+	if s.view.LastOperationRow(t.SlotId).Busy() {
 		return false // the operation on its volumes decides where it runs
 	}
 	return !s.canFollowAnchor(t)

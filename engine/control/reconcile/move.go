@@ -175,7 +175,7 @@ func (s *service) whyMisplaced(t *api.Task) *api.Phrase {
 	if n == nil {
 		return nil
 	}
-	if s.view.MovedRow(t.SlotId).Busy() {
+	if s.view.LastOperationRow(t.SlotId).Busy() {
 		return nil // the operation on its volumes decides where it runs
 	}
 	// A volume takes precedence over both a drain and an anchor.

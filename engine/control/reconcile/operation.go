@@ -20,7 +20,7 @@ import (
 // followOperation carries out what a slot's operation asks for, and reports whether that is all there is to do in the
 // slot now.
 func (s *service) followOperation(slot *api.Slot) (done bool) {
-	row := s.view.MovedRow(slot.Id) // nil if the slot has no operation
+	row := s.view.LastOperationRow(slot.Id) // nil if the slot has no operation
 	for _, t := range s.tasks[slot.Id] {
 		if state.Live(t) && s.standsBy(t) {
 			s.tendStandby(slot, row, t)
@@ -59,7 +59,7 @@ func (s *service) standsBy(t *api.Task) bool {
 	if !state.IsStandby(t) {
 		return false
 	}
-	op := s.view.MovedRow(t.SlotId).GetOperation()
+	op := s.view.LastOperationRow(t.SlotId).GetOperation()
 	return op.GetId() != t.Operation || !op.Committed()
 }
 

@@ -72,5 +72,8 @@ func (q quietTest) isSuitable(node string) bool {
 
 // isDataAtRest reports whether a task's volumes are usable and current, and no operation is working on them.
 func (q quietTest) isDataAtRest(t *api.Task) bool {
-	return place.Blocked(q.view, q.svc, t) == nil && !q.view.MovedRow(t.SlotId).Busy() && q.view.Mismatch(t) == ""
+	if place.Blocked(q.view, q.svc, t) != nil {
+		return false
+	}
+	return !q.view.LastOperationRow(t.SlotId).Busy() && q.view.Mismatch(t) == ""
 }

@@ -14,7 +14,7 @@ func (s *service) waitFor(slot *api.Slot, t *api.Task) *api.Wait {
 	if wait := s.backoffWait(slot, t); wait != nil {
 		return wait
 	}
-	if row := s.view.MovedRow(slot.Id); s.halts(row) {
+	if row := s.view.LastOperationRow(slot.Id); s.halts(row) {
 		return s.commitWait(row)
 	}
 	if wait := s.volumeSnapshotWait(t); wait != nil && !t.Hold { // a held task is prepared meanwhile

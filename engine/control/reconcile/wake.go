@@ -21,7 +21,7 @@ func (s *service) isWokenBy(r *api.Rollout) bool {
 		return false
 	}
 	// A strategy of its own, a job or a snapshot would come before the replacement.
-	return rollout.IsPlain(r.Policy) && len(r.Policy.GetBefore()) == 0 && len(r.Policy.GetSnapshot()) == 0
+	return rollout.OnlyReplacesSlots(r.Policy) && len(r.Policy.GetBefore()) == 0 && len(r.Policy.GetSnapshot()) == 0
 }
 
 // isHaltedAfterWake reports whether slots without a version get the old one after all, as their rollout, which may be

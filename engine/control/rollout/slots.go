@@ -37,7 +37,7 @@ func (s *step) setTarget(slot *api.Slot, order string) {
 // inOrder returns the slots in the order in which the strategy gets them. The default strategy has to repair broken
 // slots first if it stops tasks first, as no healthy task can be spared until then. Others may rely on the numbers.
 func (s *step) inOrder() []*api.Slot {
-	if !IsPlain(s.rollout.Policy) || s.rollout.Policy.GetOrder() != api.OrderStopFirst {
+	if !OnlyReplacesSlots(s.rollout.Policy) || s.rollout.Policy.GetOrder() != api.OrderStopFirst {
 		return s.slots
 	}
 	var broken, others []*api.Slot

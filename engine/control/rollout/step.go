@@ -221,7 +221,7 @@ func (s *step) next(journal []*api.Op) (*api.Op, error) {
 		return &api.Op{Kind: api.OpBegin, Engine: true}, nil
 	}
 	if len(journal) == 1 {
-		if op := volumesnapshot.Op(s.view, s.rollout, IsPlain(s.rollout.Policy)); op != nil {
+		if op := volumesnapshot.Op(s.view, s.rollout, OnlyReplacesSlots(s.rollout.Policy)); op != nil {
 			return op, nil
 		}
 	}
@@ -256,8 +256,9 @@ func (s *step) nextOfStrategy(journal []*api.Op) (*api.Op, error) {
 	})
 }
 
-// IsPlain reports whether the strategy of a policy is known to do nothing but replace slots in the policy's order.
-func IsPlain(p *api.RolloutPolicy) bool {
+// OnlyReplacesSlots reports whether the strategy of a policy is known to do nothing but replace slots in the policy's
+// order.
+func OnlyReplacesSlots(p *api.RolloutPolicy) bool {
 	return cmp.Or(p.GetStrategy(), Library) == Library && p.GetParamsJson() == ""
 }
 

@@ -69,7 +69,7 @@ func targetsPreviousVersion(r *api.Rollout) bool {
 func turnText(v state.View, r *api.Rollout) string {
 	stack, name := spec.SplitServiceID(r.ServiceId)
 	rel := v.Release(stack, r.Release)
-	text := "waiting for its turn in release " + fmt.Sprint(rel.GetNumber()) + Before(rel, name)
+	text := "waiting for its turn in release " + fmt.Sprint(rel.GetNumber()) + DescribePrerequisites(rel, name)
 	if r.Plain && !r.Hurried {
 		text += "; `orch rollback " + stack + " --now` is faster"
 	}
@@ -143,8 +143,8 @@ func firstReason(why map[string]string) string {
 	return text
 }
 
-// Before returns the services that have to come through first, as the end of a sentence.
-func Before(rel *api.Release, service string) string {
+// DescribePrerequisites returns the services that have to come through first, as the end of a sentence.
+func DescribePrerequisites(rel *api.Release, service string) string {
 	var open []string
 	for _, on := range state.Step(rel, service).GetAfter() {
 		if s := state.Step(rel, on); s != nil && s.State != api.StepDone {

@@ -2,7 +2,7 @@
 // turns wishes into changes, within the rules that no policy can break. The leader, simulations and replays all drive
 // it in the same way, once each api.LoadInterval:
 //
-//	sit := scale.Situate(view, service, now)
+//	sit := scale.SituationOf(view, service, now)
 //	scaler.Observe(sit, reading, now)
 //	if sit.AsksPolicy() {
 //		wish = scale.Ask(scale.PolicyOf(view, service), sit, scaler.Input(sit), strategy, probe)

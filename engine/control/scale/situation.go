@@ -35,16 +35,16 @@ type Situation struct {
 	// NotDown and NotUp say why the count may not fall or rise now; "": it may.
 	NotDown, NotUp string
 
-	// The state doesn't have the rest, so the caller of Situate adds it.
+	// The state doesn't have the rest, so the caller of SituationOf adds it.
 	IsEntered bool   // an operator has a tunnel to one of its tasks, or is opening one
 	ProbedBy  string // id of a service whose policy probes it; see Probers
 }
 
-// Situate returns the situation of a service with autoscale.
-func Situate(v state.View, svc *api.Service, now time.Time) Situation {
+// SituationOf returns the situation of a service with autoscale.
+func SituationOf(v state.View, svc *api.Service, now time.Time) Situation {
 	sit := Situation{
 		Service: svc.Id, Spec: svc.Spec.Autoscale, Count: state.Replicas(svc), IsPinned: state.IsPinned(svc),
-		GetsRequests: spec.GetsRequests(svc.Spec), IsNeeded: v.Need(svc) != nil, NotDown: whyNotDown(v, svc, now),
+		GetsRequests: spec.GetsRequests(svc.Spec), IsNeeded: v.WhyAwake(svc) != nil, NotDown: whyNotDown(v, svc, now),
 		HasAlert: slices.ContainsFunc(svc.Alerts, func(a *api.Alert) bool { return a.Name == api.PolicyAlert }),
 	}
 	sit.IsDependency = len(v.Needing(svc.Id)) > 0
@@ -76,7 +76,7 @@ func isReadyReplica(v state.View, slot *api.Slot, tasks []*api.Task) bool {
 }
 
 // hasLiveDependent reports whether a service that needs another one still has tasks, such as those that drain. Like
-// View.Need, it looks past a job that stands between them.
+// View.WhyAwake, it looks past a job that stands between them.
 func hasLiveDependent(v state.View, service string, seen map[string]bool) bool {
 	seen[service] = true
 	for _, dependent := range v.Needing(service) {

@@ -46,7 +46,7 @@ func newShop(t *testing.T) shop {
 
 func (s shop) situate(id string) scale.Situation {
 	v := s.State.View()
-	return scale.Situate(v, v.Service(id), s.Now)
+	return scale.SituationOf(v, v.Service(id), s.Now)
 }
 
 // set commits a change, and lets nothing follow from it yet.

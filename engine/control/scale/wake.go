@@ -24,7 +24,7 @@ func Wakes(v state.View, _ time.Time) (due []*api.Command, next time.Time) {
 		if !state.IsAsleep(svc) || v.Idle(svc) {
 			continue
 		}
-		if why := v.Need(svc); why != nil {
+		if why := v.WhyAwake(svc); why != nil {
 			due = append(due, Wake(svc.Id, why))
 		} else if old != nil && spec.GetsRequests(svc.Spec) {
 			due = append(due, Wake(svc.Id, phrase.ScaleOldAgent(old.Name)))

@@ -32,7 +32,7 @@ func publishedPorts(v state.View, ports []*api.PortSpec, routes []*api.RouteSpec
 	if len(routes) == 0 {
 		return all
 	}
-	settings := state.Defaults(v.RouteSettings())
+	settings := state.WithRouteDefaults(v.RouteSettings())
 	if slices.ContainsFunc(routes, func(r *api.RouteSpec) bool { return r.Tls != api.TLSOff }) {
 		all = append(all, port{number: settings.HttpsPort, protocol: api.ProtocolHTTPS, ofRoute: true})
 	}

@@ -52,7 +52,7 @@ func (s *summary) unkeptDataWarning() string {
 	}
 	for _, t := range s.view.TasksOf(s.svc.Id) {
 		if lost := t.Status.GetImageVolumes(); len(lost) > 0 && t.Version == s.svc.Version && state.Live(t) {
-			return spec.Unkept(s.view.ReleaseInForce(s.svc.Stack).GetSpec(), s.svc.Spec, lost)
+			return spec.UnmountedDataHint(s.view.ReleaseInForce(s.svc.Stack).GetSpec(), s.svc.Spec, lost)
 		}
 	}
 	return ""

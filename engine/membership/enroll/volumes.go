@@ -14,7 +14,7 @@ func HoldsVolumes(v state.View, node string) error {
 	n := v.Node(node)
 	if !v.Cluster().GetVolumesRecorded() { // an older cluster has no rows of volumes
 		var all []string
-		for _, held := range v.VolumesOn(node) {
+		for _, held := range v.HeldVolumesOn(node) {
 			all = append(all, fmt.Sprintf("%q of %s", held.Volume, held.Slot))
 		}
 		return dataLossError(n, all, "save it first, or give it up with --abandon-volumes")

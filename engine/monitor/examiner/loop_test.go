@@ -72,9 +72,9 @@ func (e *engine) after(d time.Duration, change func()) (all []string) {
 	return all
 }
 
-func (e *engine) View() state.View                       { return e.world.State.View() }
-func (e *engine) Leader() (id, address string)           { return "a", "" }
-func (e *engine) Connected(context.Context, string) bool { return true }
+func (e *engine) View() state.View                            { return e.world.State.View() }
+func (e *engine) Leader() (id, address string)                { return "a", "" }
+func (e *engine) AwaitConnected(context.Context, string) bool { return true }
 
 func (e *engine) Propose(_ context.Context, c *api.Command) (state.Result, error) {
 	e.mu.Lock()

@@ -26,7 +26,7 @@ type Store interface {
 // Nodes sends queries to nodes.
 type Nodes interface {
 	Ask(ctx context.Context, node string, query *api.Ask) (*api.Answer, error)
-	Connected(ctx context.Context, node string) bool
+	AwaitConnected(ctx context.Context, node string) bool
 }
 
 // Gate is the Store and the Nodes of handlers.

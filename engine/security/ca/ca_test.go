@@ -283,7 +283,7 @@ func TestPassedOn(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		ca.PassOn(r.Header, ann)
+		ca.ForwardIdentity(r.Header, ann)
 		out, err := client.Do(r)
 		if err != nil {
 			t.Fatal(err)

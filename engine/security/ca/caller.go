@@ -49,9 +49,9 @@ func From(ctx context.Context) Identity {
 // callerHeader contains the original caller of a forwarded request.
 const callerHeader = "Orch-Caller"
 
-// PassOn sets the original caller in a request that is forwarded to another engine. Such a request must not
+// ForwardIdentity sets the original caller in a request that is forwarded to another engine. Such a request must not
 // be forwarded again, see Forwarded.
-func PassOn(h http.Header, id Identity) {
+func ForwardIdentity(h http.Header, id Identity) {
 	b, err := json.Marshal(id)
 	if err != nil {
 		panic(err) // it only has strings, booleans and a time

@@ -64,8 +64,8 @@ func allowCommand(holder, grant string) string {
 	return fmt.Sprintf("`orch operator allow %s %s`", shellwords.Quote(holder), shellwords.Quote(grant))
 }
 
-// Among returns the grants with which an operator's stacks may use one another.
-func Among(stacks []string) (grants []string) {
+// MutualGrants returns the grants with which an operator's stacks may use one another.
+func MutualGrants(stacks []string) (grants []string) {
 	for _, name := range stacks {
 		grants = append(grants, "network:"+name+"/*", "service:"+name+"/*")
 	}

@@ -71,7 +71,7 @@ func (f *finder) sidecar(origin string, t *api.TaskSpec) {
 	f.hostPorts(t)
 	for _, name := range keys(t.GetEnv()) {
 		for _, u := range api.Urls(t.Env[name]) {
-			if spec.Elsewhere(u.Service) {
+			if spec.IsInOtherStack(u.Service) {
 				f.reference(currentOrigin, u.Service)
 			}
 		}

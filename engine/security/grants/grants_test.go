@@ -73,7 +73,7 @@ func TestRoot(t *testing.T) {
 		for _, grant := range all {
 			normal, err := confine.ParseGrant(grant)
 			require.NoError(t, err)
-			require.Equal(t, isRoot, grants.Root(normal) != "", grant)
+			require.Equal(t, isRoot, grants.WhyRoot(normal) != "", grant)
 		}
 	}
 }

@@ -74,7 +74,7 @@ func (u Upgrade) missingGrants(v state.View, holder string, granted []string) []
 			needed = append(needed, u.usedGrants(v, st, holder)...)
 		}
 	}
-	allowed := append(confine.Among(ownStacks), granted...) // a holder's stacks may use one another anyway
+	allowed := append(confine.MutualGrants(ownStacks), granted...) // a holder's stacks may use one another anyway
 	return slices.DeleteFunc(sorted(needed), func(grant string) bool { return confine.Allows(allowed, grant) })
 }
 

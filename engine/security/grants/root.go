@@ -24,9 +24,9 @@ var (
 	}
 )
 
-// Root returns why a grant in its normal form amounts to root on the nodes, or "". It knows the usual cases: what a
+// WhyRoot returns why a grant in its normal form amounts to root on the nodes, or "". It knows the usual cases: what a
 // path or a device gives access to depends on the node.
-func Root(grant string) string {
+func WhyRoot(grant string) string {
 	kind, value, _ := strings.Cut(grant, ":")
 	value = strings.TrimSuffix(value, "/*") // the entries of a folder count like the folder
 	if value == "" {

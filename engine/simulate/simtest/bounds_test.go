@@ -225,7 +225,7 @@ func bounds(v state.View, svc *api.Service, stopped *api.Task) error {
 	}) {
 		return nil // its successor can't serve before it has stopped writing
 	}
-	if op := v.MovedRow(stopped.SlotId).GetOperation(); op.Halts() && (op.Forced || serve == wanted-1) {
+	if op := v.LastOperationRow(stopped.SlotId).GetOperation(); op.Halts() && (op.Forced || serve == wanted-1) {
 		return nil // an operator has asked for it, or there is no other replica to wait for
 	}
 	if least, err := spec.Amount(policy.MinAvailable, wanted); err == nil && serve < min(least, wanted) {

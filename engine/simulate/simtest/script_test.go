@@ -198,7 +198,7 @@ func (s *session) run(t *testing.T, d *datadriven.TestData) error {
 			fmt.Fprintf(&s.out, "> %s from %s to %s: %s\n", m.TaskId, m.From, m.To, phrase.Reason(m))
 		}
 	case "running":
-		s.out.WriteString(s.Really())
+		s.out.WriteString(s.ShowRunning())
 		return nil
 	case "apply", "update":
 		if err := s.apply(t, d); err != nil {

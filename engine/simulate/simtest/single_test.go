@@ -30,11 +30,11 @@ func TestNeverTwoAtOnce(t *testing.T) {
 				}
 			}
 			runs := map[string]bool{}
-			for _, id := range strings.Fields(w.Really()) {
+			for _, id := range strings.Fields(w.ShowRunning()) {
 				// A task on hold is listed while it is stopping, although it never started.
 				if service, _, isTask := strings.Cut(id, "."); isTask && !held[id] {
 					if runs[service] {
-						return fmt.Errorf("two tasks of %s run at once:\n%s", service, w.Really())
+						return fmt.Errorf("two tasks of %s run at once:\n%s", service, w.ShowRunning())
 					}
 					runs[service] = true
 				}

@@ -40,7 +40,7 @@ func TestAutoscaleCountsATwinThatStandsIn(t *testing.T) {
 	r.deploy("v1")
 	r.deploy("v2")
 	r.Committed = func(v state.View, deltas []state.Delta) error {
-		require.EqualValues(t, 1, scale.Situate(v, v.Service("app/web"), r.Now).Ready)
+		require.EqualValues(t, 1, scale.SituationOf(v, v.Service("app/web"), r.Now).Ready)
 		return r.committed(v, deltas)
 	}
 	r.check(r.Signal("app/web", "promote"))

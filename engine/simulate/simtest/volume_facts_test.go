@@ -59,10 +59,10 @@ func TestVersionsKnowTheirReleases(t *testing.T) {
 	}
 	require.Zero(t, releaseOf("app/db.1#1"))
 
-	before := r.Really()
+	before := r.ShowRunning()
 	r.check(r.Upgrade())
 	r.run(0, 0)
-	require.Equal(t, before, r.Really())
+	require.Equal(t, before, r.ShowRunning())
 	require.Equal(t, []uint64{1, 2}, []uint64{releaseOf("app/db.1#1"), releaseOf("app/db.1#2")})
 
 	for i := range 12 {

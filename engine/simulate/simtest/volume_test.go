@@ -37,10 +37,10 @@ func TestUpgradeKeepsData(t *testing.T) {
 			harmless[pick(c, "event", "update", "reboot", "drain", "down")](c)
 			c.run(time.Hour, 0)
 		}
-		before := c.Really()
+		before := c.ShowRunning()
 		c.tell("upgrade")
 		c.check(c.Upgrade())
-		if c.run(0, 0); c.Really() != before {
+		if c.run(0, 0); c.ShowRunning() != before {
 			c.check(fmt.Errorf("the upgrade has changed the tasks, which were\n%s", before))
 		}
 		c.play(harmless)

@@ -107,7 +107,7 @@ func checkAgent(n *api.Node) error {
 func checkIdle(v state.View, g group) error {
 	rows := slices.Clone(g.rows)
 	for _, slot := range g.slots() {
-		rows = append(rows, v.MovedRow(slot)) // a slot may take part through another of its volumes; may be nil
+		rows = append(rows, v.LastOperationRow(slot)) // a slot may take part through another of its volumes; may be nil
 	}
 	for _, row := range rows {
 		if !row.Busy() {

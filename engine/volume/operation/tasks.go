@@ -65,7 +65,7 @@ func (r *runner) lacksSuccessor() bool {
 			continue
 		}
 		// In the restore of a stack, each row has its own target, so the row on the slot's node counts.
-		op := r.view.MovedRow(slot).GetOperation()
+		op := r.view.LastOperationRow(slot).GetOperation()
 		if op == nil {
 			op = r.op
 		}

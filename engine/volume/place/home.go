@@ -206,9 +206,9 @@ func (l *Ledger) targetStack(svc *api.Service) *api.StackSpec {
 	return l.view.StackOf(svc, svc.Version)
 }
 
-// Everywhere returns the home of a global service's task on a node, or nil if it has no data. There is no node to
+// GlobalHome returns the home of a global service's task on a node, or nil if it has no data. There is no node to
 // choose, but the task may have to wait.
-func (l *Ledger) Everywhere(svc *api.Service, t *api.Task, node *api.Node) *Home {
+func (l *Ledger) GlobalHome(svc *api.Service, t *api.Task, node *api.Node) *Home {
 	needs := needsOf(l.view.DataOf(svc.Id, t.Version), node.GetName())
 	if len(needs) == 0 || node == nil || !l.recorded {
 		return nil

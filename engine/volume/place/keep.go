@@ -8,10 +8,10 @@ import (
 	"orch/engine/state"
 )
 
-// Keep brings the rows of a service up to date with what no placement records: a release may change on_remove, or give
-// data to a task that keeps running, and a task may have been placed while the cluster began to record volumes. It
-// reads all slots of a service that has data.
-func (l *Ledger) Keep(svc *api.Service) {
+// RefreshRows brings the rows of a service up to date with what no placement records: a release may change on_remove,
+// or give data to a task that keeps running, and a task may have been placed while the cluster began to record volumes.
+// It reads all slots of a service that has data.
+func (l *Ledger) RefreshRows(svc *api.Service) {
 	if !l.recorded || svc.Removed {
 		return
 	}

@@ -12,8 +12,8 @@ import (
 	"orch/engine/state"
 )
 
-// Ledger has the rows of a view together with the changes of one pass. Call Keep first, then Home for all tasks, then
-// Record. Until the cluster records volumes, it works on rows that it derives from the slots, and changes none.
+// Ledger has the rows of a view together with the changes of one pass. Call RefreshRows first, then Home for all tasks,
+// then Record. Until the cluster records volumes, it works on rows that it derives from the slots, and changes none.
 type Ledger struct {
 	view         state.View
 	recorded     bool                 // Cluster.volumes_recorded

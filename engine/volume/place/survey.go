@@ -130,10 +130,10 @@ func (s *survey) addUser(row *api.Volume, service string) {
 	s.userCount[service]++
 }
 
-// Known predicts for a plan which copy of a volume a slot gets. It returns the slot's own rows, and those that it
-// would have to choose from if it had none. It leaves out rows that never existed. g may be of a release that isn't
+// PredictCopies predicts for a plan which copy of a volume a slot gets. It returns the slot's own rows, and those that
+// it would have to choose from if it had none. It leaves out rows that never existed. g may be of a release that isn't
 // committed.
-func (l *Ledger) Known(g *Groups, stack string, m Member, d spec.Data) (own, others []*api.Volume) {
+func (l *Ledger) PredictCopies(g *Groups, stack string, m Member, d spec.Data) (own, others []*api.Volume) {
 	s := l.survey(g, stack, d)
 	exists := func(row *api.Volume) bool { return row.Exists || HoldsData(row) }
 	slot := state.SlotID(spec.ServiceID(stack, m.Service.Name), m.Key)

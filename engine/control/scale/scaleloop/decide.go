@@ -86,7 +86,7 @@ func (l *Loop) observeService(ctx context.Context, r *loop.Run, v state.View, po
 
 // situate returns the situation of a service that the loop knows. l.mu is held.
 func (l *Loop) situate(v state.View, svc *api.Service, now time.Time) scale.Situation {
-	sit := scale.Situate(v, svc, now)
+	sit := scale.SituationOf(v, svc, now)
 	sit.ProbedBy = l.probers[svc.Id]
 	sit.IsEntered = now.Sub(l.known(svc).enteredAt) < enteredFor
 	return sit
