@@ -170,6 +170,7 @@ type ServiceProblem struct {
 	Text          string                 `protobuf:"bytes,3,opt,name=text,proto3" json:"text,omitempty"`
 	Advice        string                 `protobuf:"bytes,4,opt,name=advice,proto3" json:"advice,omitempty"`
 	Note          bool                   `protobuf:"varint,5,opt,name=note,proto3" json:"note,omitempty"` // there is no sign that clients fail because of it
+	Slot          string                 `protobuf:"bytes,6,opt,name=slot,proto3" json:"slot,omitempty"`  // id of the one that keeps restarting; empty for other problems
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -237,6 +238,13 @@ func (x *ServiceProblem) GetNote() bool {
 		return x.Note
 	}
 	return false
+}
+
+func (x *ServiceProblem) GetSlot() string {
+	if x != nil {
+		return x.Slot
+	}
+	return ""
 }
 
 // Problem is one that has lasted, so that it is an event. A row that has ended stays until the next ChangeProblems.
@@ -460,13 +468,14 @@ const file_engine_api_problem_proto_rawDesc = "" +
 	"\x0flast_failure_at\x18\n" +
 	" \x01(\v2\x1a.google.protobuf.TimestampB\b\x88\xb5\x18\r\x90\xb5\x18\x01R\rlastFailureAt\x12\x1c\n" +
 	"\x04text\x18\v \x01(\tB\b\x88\xb5\x18\r\x90\xb5\x18\x01R\x04text\x12 \n" +
-	"\x06advice\x18\f \x01(\tB\b\x88\xb5\x18\r\x90\xb5\x18\x01R\x06advice\"~\n" +
+	"\x06advice\x18\f \x01(\tB\b\x88\xb5\x18\r\x90\xb5\x18\x01R\x06advice\"\x92\x01\n" +
 	"\x0eServiceProblem\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x12\n" +
 	"\x04code\x18\x02 \x01(\tR\x04code\x12\x12\n" +
 	"\x04text\x18\x03 \x01(\tR\x04text\x12\x16\n" +
 	"\x06advice\x18\x04 \x01(\tR\x06advice\x12\x12\n" +
-	"\x04note\x18\x05 \x01(\bR\x04note\"\xfe\x03\n" +
+	"\x04note\x18\x05 \x01(\bR\x04note\x12\x12\n" +
+	"\x04slot\x18\x06 \x01(\tR\x04slot\"\xfe\x03\n" +
 	"\aProblem\x12\x14\n" +
 	"\x02id\x18\x01 \x01(\tB\x04\x88\xb5\x18\rR\x02id\x12\x18\n" +
 	"\x04code\x18\x02 \x01(\tB\x04\x88\xb5\x18\rR\x04code\x12\x1a\n" +

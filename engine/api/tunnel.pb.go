@@ -1126,14 +1126,16 @@ func (x *TunnelVolume) GetOperation() string {
 
 // OpenTunnelRequest has the leader ask a task's node to join a tunnel.
 type OpenTunnelRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	Engine        string                 `protobuf:"bytes,2,opt,name=engine,proto3" json:"engine,omitempty"` // node id of the engine that the operator has opened it at
-	Target        string                 `protobuf:"bytes,3,opt,name=target,proto3" json:"target,omitempty"`
-	Purpose       string                 `protobuf:"bytes,4,opt,name=purpose,proto3" json:"purpose,omitempty"`  // for the event, such as the command line
-	Repeats       bool                   `protobuf:"varint,5,opt,name=repeats,proto3" json:"repeats,omitempty"` // one event stands for many such tunnels: connections to a port
-	Archive       *TunnelArchive         `protobuf:"bytes,6,opt,name=archive,proto3" json:"archive,omitempty"`  // set if the target is a volume
-	Console       *TunnelConsole         `protobuf:"bytes,7,opt,name=console,proto3" json:"console,omitempty"`  // set for a new task of the target; without its command
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Id      string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Engine  string                 `protobuf:"bytes,2,opt,name=engine,proto3" json:"engine,omitempty"` // node id of the engine that the operator has opened it at
+	Target  string                 `protobuf:"bytes,3,opt,name=target,proto3" json:"target,omitempty"`
+	Purpose string                 `protobuf:"bytes,4,opt,name=purpose,proto3" json:"purpose,omitempty"`  // for the event, such as the command line
+	Repeats bool                   `protobuf:"varint,5,opt,name=repeats,proto3" json:"repeats,omitempty"` // one event stands for many such tunnels: connections to a port
+	Archive *TunnelArchive         `protobuf:"bytes,6,opt,name=archive,proto3" json:"archive,omitempty"`  // set if the target is a volume
+	Console *TunnelConsole         `protobuf:"bytes,7,opt,name=console,proto3" json:"console,omitempty"`  // set for a new task of the target; without its command
+	// For the audit log: purpose without the arguments of a command. Engines of 0.2.0 and earlier leave it empty.
+	BriefPurpose  string `protobuf:"bytes,8,opt,name=brief_purpose,json=briefPurpose,proto3" json:"brief_purpose,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1215,6 +1217,13 @@ func (x *OpenTunnelRequest) GetConsole() *TunnelConsole {
 		return x.Console
 	}
 	return nil
+}
+
+func (x *OpenTunnelRequest) GetBriefPurpose() string {
+	if x != nil {
+		return x.BriefPurpose
+	}
+	return ""
 }
 
 type OpenTunnelResponse struct {
@@ -1347,7 +1356,7 @@ const file_engine_api_tunnel_proto_rawDesc = "" +
 	"\fTunnelVolume\x12\x16\n" +
 	"\x03key\x18\x01 \x01(\tB\x04\x88\xb5\x18\vR\x03key\x12\x1a\n" +
 	"\x05epoch\x18\x02 \x01(\x04B\x04\x88\xb5\x18\vR\x05epoch\x12\"\n" +
-	"\toperation\x18\x03 \x01(\tB\x04\x88\xb5\x18\vR\toperation\"\xeb\x01\n" +
+	"\toperation\x18\x03 \x01(\tB\x04\x88\xb5\x18\vR\toperation\"\x90\x02\n" +
 	"\x11OpenTunnelRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
 	"\x06engine\x18\x02 \x01(\tR\x06engine\x12\x16\n" +
@@ -1355,7 +1364,8 @@ const file_engine_api_tunnel_proto_rawDesc = "" +
 	"\apurpose\x18\x04 \x01(\tR\apurpose\x12\x18\n" +
 	"\arepeats\x18\x05 \x01(\bR\arepeats\x120\n" +
 	"\aarchive\x18\x06 \x01(\v2\x16.orch.v1.TunnelArchiveR\aarchive\x120\n" +
-	"\aconsole\x18\a \x01(\v2\x16.orch.v1.TunnelConsoleR\aconsole\"=\n" +
+	"\aconsole\x18\a \x01(\v2\x16.orch.v1.TunnelConsoleR\aconsole\x12#\n" +
+	"\rbrief_purpose\x18\b \x01(\tR\fbriefPurpose\"=\n" +
 	"\x12OpenTunnelResponse\x12'\n" +
 	"\x04task\x18\x01 \x01(\v2\x13.orch.v1.TunnelTaskR\x04task2W\n" +
 	"\rTunnelService\x12F\n" +

@@ -53,13 +53,13 @@ func (s *Server) openConsole(
 	if err := mayStartConsole(ctx, v, svc, m.Console.Release, start.Task); err != nil {
 		return nil, err
 	}
-	if err := s.wakeNeeds(ctx, v, svc, m.Purpose, map[string]bool{}); err != nil {
+	if err := s.wakeNeeds(ctx, v, svc, briefPurposeOf(m), map[string]bool{}); err != nil {
 		return nil, err
 	}
 	start.Operator = ca.From(ctx).ID
 	start.Number = consoleNumber(m.Id, v.Index())
 	t := &api.Task{Id: state.ConsoleID(svc.Id, start.Number), ServiceId: svc.Id, NodeId: start.NodeId}
-	audit.Describe(ctx, &api.AuditEntry{About: "task " + t.Id, Detail: withoutArguments(m.Purpose)})
+	audit.Describe(ctx, &api.AuditEntry{About: "task " + t.Id, Detail: briefPurposeOf(m)})
 	if _, err := s.propose(ctx, &api.Command{Kind: &api.Command_StartConsole{StartConsole: start}}); err != nil {
 		return nil, err
 	}
@@ -95,7 +95,7 @@ func (s *Server) wakeNeeds(
 			continue
 		}
 		seen[id] = true
-		note(s.wakeFor(ctx, v, &api.OpenTunnelRequest{Target: id, Purpose: purpose}))
+		note(s.wakeFor(ctx, v, &api.OpenTunnelRequest{Target: id, BriefPurpose: purpose}))
 		note(s.wakeNeeds(ctx, v, other, purpose, seen))
 	}
 	return lastErr

@@ -1,11 +1,9 @@
 package clusterapi
 
 import (
-	"strings"
 	"time"
 
 	"orch/engine/api"
-	"orch/engine/control/rollout"
 	"orch/engine/control/status"
 	"orch/engine/state"
 )
@@ -36,8 +34,7 @@ func (s *symptomNotes) of(t *api.Task, n *api.Node) string {
 		}
 	}
 	for _, p := range s.serviceProblems(t) {
-		isAboutItsSlot := p.Code == status.CodeRestarting && strings.HasPrefix(p.Text, rollout.Short(t.SlotId)+" ")
-		if isAboutItsSlot || p.Code == api.SymptomRequestsFailing {
+		if p.Slot == t.SlotId || p.Code == api.SymptomRequestsFailing {
 			return p.Text
 		}
 	}

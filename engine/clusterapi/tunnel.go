@@ -3,7 +3,6 @@ package clusterapi
 import (
 	"cmp"
 	"context"
-	"strings"
 	"time"
 
 	"connectrpc.com/connect"
@@ -114,7 +113,7 @@ func (s *Server) OpenTunnel(
 	if m.Repeats { // each connection to a forwarded port is a tunnel
 		describe = audit.DescribeRepeated
 	}
-	describe(ctx, &api.AuditEntry{About: "task " + t.Id, Detail: withoutArguments(m.Purpose)})
+	describe(ctx, &api.AuditEntry{About: "task " + t.Id, Detail: briefPurposeOf(m)})
 	return s.enter(ctx, v, m, t, nil)
 }
 
@@ -171,14 +170,4 @@ func (s *Server) joinTunnel(
 		return connect.NewError(code, err)
 	}
 	return nil
-}
-
-// withoutArguments returns the purpose of a tunnel without the arguments of its command. They may contain passwords,
-// and the audit log is kept for a long time.
-func withoutArguments(purpose string) string {
-	name, arguments, _ := strings.Cut(purpose, " ")
-	if arguments == "" || name == "port" || name == "a" { // "port 80" and "a shell" aren't commands
-		return purpose
-	}
-	return name + " ..."
 }

@@ -37,7 +37,7 @@ func (s *Server) wakeFor(ctx context.Context, v state.View, m *api.OpenTunnelReq
 	}
 	s.NoteEntered(svc.Id)
 	if state.IsAsleep(svc) {
-		entry := &api.AuditEntry{Did: "wake", About: "service " + svc.Id, Detail: withoutArguments(m.Purpose)}
+		entry := &api.AuditEntry{Did: "wake", About: "service " + svc.Id, Detail: briefPurposeOf(m)}
 		audit.Describe(ctx, entry)
 		if _, err := s.propose(ctx, scale.Wake(svc.Id, phrase.ScaleEntered(ca.From(ctx).ID))); err != nil {
 			return err

@@ -43,7 +43,8 @@ func (s *summary) noteRestarts(slot *api.Slot, tasks []*api.Task) {
 	// Without another replica, clients fail at each restart.
 	isOutage := s.Want == 1 && s.now.Sub(last.Status.StateSince.AsTime()) < recentRestart
 	s.restarting = &api.ServiceProblem{
-		Service: s.svc.Name, Code: CodeRestarting, Note: !isOutage, Advice: "read `orch logs " + slot.Id + "`",
+		Service: s.svc.Name, Slot: slot.Id, Code: CodeRestarting, Note: !isOutage,
+		Advice: "read `orch logs " + slot.Id + "`",
 		Text: fmt.Sprintf("%s has failed at least %d times in %s, most recently with: %s",
 			rollout.Short(slot.Id), failures, span.Format(restartWindow), api.Failure(phrase.Worded(last))),
 	}

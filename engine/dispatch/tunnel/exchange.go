@@ -121,7 +121,8 @@ func (x *Exchange) tryOpen(
 	}
 	id := x.add(t)
 	request := &api.OpenTunnelRequest{
-		Id: id, Engine: x.Engine, Target: start.Target, Purpose: purpose(start), Repeats: start.GetPort() != nil,
+		Id: id, Engine: x.Engine, Target: start.Target, Repeats: start.GetPort() != nil,
+		Purpose: purpose(start), BriefPurpose: briefPurpose(start),
 		Archive: start.GetArchive(),
 	}
 	if c := start.GetConsole(); c != nil {
@@ -267,4 +268,18 @@ func purpose(s *api.TunnelStart) string {
 		return fmt.Sprintf("port %d", k.Port.Port)
 	}
 	return ""
+}
+
+// briefPurpose is like purpose without the arguments of a command. They may contain passwords, and the audit log is
+// kept for a long time.
+func briefPurpose(s *api.TunnelStart) string {
+	command := cmp.Or(s.GetCommand(), s.GetConsole().GetCommand())
+	if len(command.GetArgv()) == 0 && s.Copy == nil {
+		return purpose(s)
+	}
+	program, arguments, _ := strings.Cut(purpose(s), " ")
+	if arguments == "" {
+		return program
+	}
+	return program + " ..."
 }
