@@ -5,7 +5,10 @@ import (
 	"time"
 
 	"orch/engine/api"
+	"orch/engine/api/apiconnect"
 	"orch/engine/clusterapi/draft"
+	"orch/engine/security/access"
+	"orch/engine/security/ca"
 	"orch/engine/state"
 	"orch/engine/volume"
 )
@@ -59,7 +62,11 @@ func (s *Server) inspectVolumes(
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	nodes := nodesToInspect(v, rows)
-	query := &api.VolumeQuery{Sizes: sizes == withSizes, Candidates: candidatesAmong(rows)}
+	query := &api.VolumeQuery{Sizes: sizes == withSizes}
+	// A playbook can name any path of a host. Viewers may plan, but must not learn that way which paths have files.
+	if access.Check(v, ca.From(ctx), apiconnect.ClusterServiceApplyProcedure) == nil {
+		query.Candidates = candidatesAmong(rows)
+	}
 	answers, failures := askAll(ctx, s.Nodes, nodes, func() *api.Ask {
 		return &api.Ask{What: &api.Ask_Volumes{Volumes: query}}
 	})

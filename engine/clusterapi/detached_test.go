@@ -1,6 +1,8 @@
 package clusterapi_test
 
 import (
+	"context"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -32,4 +34,38 @@ func TestApplyGuardsDataForClientsThatAsk(t *testing.T) {
 	unguarded := apply("b", &api.ApplyRequest{})
 	require.EqualValues(t, 2, unguarded.Release)
 	require.True(t, unguarded.Detached[0].StartsEmpty)
+}
+
+// pathSpy notes whether any node was asked to look at a path that the cluster doesn't know.
+type pathSpy struct {
+	*desk
+	isAsked atomic.Bool
+}
+
+func (s *pathSpy) Ask(ctx context.Context, node string, query *api.Ask) (*api.Answer, error) {
+	if len(query.GetVolumes().GetCandidates()) > 0 {
+		s.isAsked.Store(true)
+	}
+	return s.desk.Ask(ctx, node, query)
+}
+
+func TestAViewersPlanLooksAtNoNewPaths(t *testing.T) {
+	d := newDesk(t)
+	declare := func(folder string) {
+		db := container("db")
+		db.Task.Mounts = []*api.Mount{{Type: api.MountBind, Source: folder, Target: "/d"}}
+		d.stack = stackOf("s", db)
+	}
+	declare("/srv/old")
+	d.apply(&api.ApplyRequest{})
+	require.NoError(t, d.world.Advance(time.Minute))
+
+	declare("/srv/new")
+	for role, want := range map[string]bool{api.RoleView: false, api.RoleDeploy: true} {
+		spy := &pathSpy{desk: d}
+		d.Nodes = spy
+		_, err := d.Plan(d.caller(role, role), planRequest())
+		require.NoError(t, err)
+		require.Equal(t, want, spy.isAsked.Load(), role)
+	}
 }

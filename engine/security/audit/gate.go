@@ -113,8 +113,10 @@ func onlyReads(query *api.Ask) bool {
 		return true
 	case *api.Ask_Images:
 		return len(q.Images.GetRemove()) == 0
-	case *api.Ask_Volumes: // any field other than these two counts as a change
-		return proto.Equal(q.Volumes, &api.VolumeQuery{Sizes: q.Volumes.GetSizes(), Progress: q.Volumes.GetProgress()})
+	case *api.Ask_Volumes: // any field other than these counts as a change
+		return proto.Equal(q.Volumes, &api.VolumeQuery{
+			Sizes: q.Volumes.GetSizes(), Progress: q.Volumes.GetProgress(), Candidates: q.Volumes.GetCandidates(),
+		})
 	}
 	return false
 }
