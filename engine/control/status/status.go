@@ -71,6 +71,7 @@ func Service(v state.View, svc *api.Service, now time.Time) *api.ServiceStatus {
 	if !s.hasClosedPorts { // that warning has precedence
 		s.Warning = s.firstWarning()
 	}
+	s.countSurgeIfAlone()
 	s.Problems = s.problems()
 	s.Maintenance = s.inMaintenance()
 	staleFiles, keptData := s.staleFiles()

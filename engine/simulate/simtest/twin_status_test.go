@@ -63,3 +63,19 @@ func TestAPlayCountsATwinThatStandsIn(t *testing.T) {
 	require.Equal(t, api.OutcomeSucceeded, played.Outcome, played.Reason)
 	require.Zero(t, played.Services["web"].Unavailable)
 }
+
+// If the old version fails before a promotion, the surge gets all requests. That is no outage, but needs a warning.
+func TestStatusCountsASurgeThatServesAlone(t *testing.T) {
+	for _, mount := range []string{"up:shared", "/etc/app:ro"} { // a twin, and a surge slot with a new number
+		r := newSurgeTrial(t, simulate.New(), "blue_green", mount, 1)
+		r.deploy("v1")
+		r.deploy("v2")
+		require.True(t, r.SetReady("app/web.1#1", false))
+		r.run(0, 0)
+
+		st := status.Stack(r.State.View(), stack, r.Now)
+		require.EqualValues(t, 1, st.Services[0].Ready)
+		require.Empty(t, status.Outage(st, st.Services[0], r.Now))
+		require.Contains(t, st.Services[0].Warning, "get all requests")
+	}
+}
