@@ -17,6 +17,10 @@ import (
 	"orch/engine/state/phrase"
 )
 
+// This file drafts an operator's changes to a deployed stack: scale, restart, update, remove and rotate. Each copies
+// what the stack runs, edits the copy, and passes it to complete. Scaling, removal and rotation leave a stopped stack
+// stopped. A restart or an update of a stopped stack is refused.
+
 // draftOfRunning returns a draft of what a stack runs now, to be changed.
 func draftOfRunning(v state.View, st *api.Stack) *Draft {
 	d := &Draft{Release: contentOf(current(v, st)), Base: st.Release}
@@ -26,8 +30,9 @@ func draftOfRunning(v state.View, st *api.Stack) *Draft {
 	return d
 }
 
-// keepConfined confines a release that is made from earlier ones if the newest is. Its services may still run, and the
-// current values of secrets, such as the URL of a webhook, may come from its operator.
+// keepConfined makes a draft confined if the stack's newest release is, which means that it came from an operator who
+// is limited to some stacks. This holds even if the draft copies an older release. The newest release's services may
+// still run, and the current values of secrets, such as the URL of a webhook, may come from its operator.
 func (d *Draft) keepConfined(v state.View, st *api.Stack) {
 	d.Release.ConfinedTo = cmp.Or(d.Release.ConfinedTo, v.Release(st.Name, st.Release).GetConfinedTo())
 }
@@ -51,6 +56,7 @@ func (b *Builder) amend(
 		return nil, &Missing{"service", id}
 	}
 	d := draftOfRunning(v, v.Stack(svc.Stack))
+	// The draft lacks the service if a release in progress is about to remove it. Then there is nothing to change.
 	if s := declared(d.Release, svc.Name); s != nil {
 		var err error
 		if d.Release.CausePhrase, err = change(d, s); err != nil {
@@ -84,7 +90,9 @@ func (b *Builder) Scale(ctx context.Context, id string, replicas int32, also map
 		var changes *api.Phrase
 		for _, svc := range d.Release.Spec.Services {
 			if n, ok := counts[spec.ServiceID(stack, svc.Name)]; ok {
-				if svc.Autoscale != nil { // its rollout may still wait for its turn, so that it can't be pinned yet
+				// The count of an autoscaled service is pinned instead, which needs no release. This service can't be
+				// pinned yet, because the rollout that gives it autoscale still waits for its turn.
+				if svc.Autoscale != nil {
 					return nil, fmt.Errorf("service %q gets autoscale with its next rollout: scale it again once that "+
 						"has started, which pins its count", spec.ServiceID(stack, svc.Name))
 				}
@@ -111,7 +119,8 @@ func (b *Builder) Restart(ctx context.Context, id string) (*Draft, error) {
 		return nil, err
 	}
 	return b.amend(ctx, id, func(d *Draft, svc *api.ServiceSpec) (*api.Phrase, error) {
-		svc.Task.Generation++
+		svc.Task.Generation++ // this changes the version, and so replaces the tasks
+		// Only an image without a digest is resolved. With pull = "always", the digest is dropped for that purpose.
 		d.resolvesTags = func(name string) bool { return name == svc.Name }
 		if svc.Task.Pull == api.PullAlways {
 			unpin(svc.Task)
@@ -176,7 +185,9 @@ func (d *Draft) editService(id string, svc *api.ServiceSpec, fields []*api.Field
 	return nil
 }
 
-// recordChoice marks a field as set by an operator, if orch would otherwise take its value for a default.
+// recordChoice marks a field as set by an operator, if orch would otherwise take its value for a default. A drain of
+// 10s looks like the default, which doesn't limit tasks that are scaled away. And followProjects would overwrite the
+// order of a policy that has OverlapIfUnwritten.
 func recordChoice(svc *api.ServiceSpec, field string) {
 	switch {
 	case field == "task.drain":

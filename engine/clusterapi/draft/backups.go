@@ -14,8 +14,8 @@ import (
 // checkBackups refuses a new backup that could never be taken, and warns about one that ends. A backup that the stack
 // has already, or that a rollback brings back, never keeps a release from starting.
 func (c *dataCheck) checkBackups(hasNewContent bool) {
-	// These differ after a release that has failed or paused: its backups are made, but operators' changes start from
-	// the stable release.
+	// inForce is the spec whose backups are being made, and running is the spec that operators' changes start from.
+	// They differ after a release that has failed or paused. A backup in either of them counts as existing.
 	inForce := c.view.ReleaseInForce(c.stack.Name).GetSpec()
 	running := Running(c.view, c.stack.Name)
 	for _, vol := range c.stack.Volumes {
@@ -47,7 +47,7 @@ func (c *dataCheck) warnOfPartialDump(vol *api.VolumeSpec) {
 	if vol.Backup.Consistency != api.ConsistencyDump {
 		return
 	}
-	for _, m := range spec.Find(c.stack.Services, vol.Backup.Service).Task.Mounts {
+	for _, m := range spec.Find(c.stack.Services, vol.Backup.Service).Task.Mounts { // Validate has found the service
 		if m.Type == api.MountVolume && m.Source != vol.Name && !m.ReadOnly {
 			c.warn("warning: a restore of the dump of volume %q keeps nothing that service "+
 				"%q writes to volume %q meanwhile; if that has a part of the database, keep all of it in one volume",

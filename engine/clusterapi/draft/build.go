@@ -12,6 +12,12 @@ import (
 	"orch/engine/state"
 )
 
+// Engines don't build images. The CLI asks what is missing (build_find.go), builds and pushes it, and then sends the
+// playbook with a table of image ids for each build (Draft.built). This file checks that table against the stack's
+// stored images, and puts the ids into the tasks. A row here is an api.Image.
+//
+// A plan may come before the build. So it may name images that don't exist yet, or that are still in another stack.
+
 // unbuilt is the id that a plan gives an image which doesn't exist yet. No row has it, so no release can name it.
 const unbuilt = "unbuilt"
 
@@ -112,6 +118,7 @@ func (d *Draft) checkImages(v state.View, build *spec.Build, images []*api.Platf
 					"%s has succeeded with it.", out.Name, row.Platform, row.TakenFrom)
 			}
 			row = proto.CloneOf(row)
+			// The plan describes the image without its config, which is the raw JSON that Docker needs.
 			row.Config = nil
 			out.Images = append(out.Images, row)
 		}
@@ -119,7 +126,8 @@ func (d *Draft) checkImages(v state.View, build *spec.Build, images []*api.Platf
 	return out, nil
 }
 
-// imageRow returns the stack's row of an image, or nil. A plan may also name one that the stack would take.
+// imageRow returns the stack's row of an image, or nil. A plan may also name an image that another stack offers (see
+// promote.go). Then the result is the row that the stack would get by taking that image.
 func (d *Draft) imageRow(v state.View, id string) *api.Image {
 	if row := v.Image(d.Release.Stack, id); row != nil || !d.onlyPlan {
 		return row

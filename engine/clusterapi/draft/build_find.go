@@ -11,7 +11,9 @@ import (
 	"orch/engine/spec"
 )
 
-// FindImages returns, for each build of a stack, the platforms that it needs and the images of its source.
+// FindImages tells the CLI, before it builds anything, which platforms each build of a stack needs, and which images
+// exist already. A source is what an image was made from, such as the hash of the build's files, so an image of the
+// same source saves the build.
 func (b *Builder) FindImages(ctx context.Context, req *api.FindImagesRequest) ([]*api.FoundImages, error) {
 	stack := req.GetSpec().GetName()
 	if stack == "" {
@@ -19,7 +21,7 @@ func (b *Builder) FindImages(ctx context.Context, req *api.FindImagesRequest) ([
 	}
 	builds := spec.Builds(req.Spec)
 	if slices.ContainsFunc(builds, func(build *spec.Build) bool { return len(build.Spec.Platforms) == 0 }) {
-		b.awaitFirstReport(ctx)
+		b.awaitFirstReport(ctx) // such a build gets the platforms of the nodes
 	}
 	v := b.View()
 	running := runningImages(v, stack)
@@ -35,6 +37,7 @@ func (b *Builder) FindImages(ctx context.Context, req *api.FindImagesRequest) ([
 			Key: build.Key, Platforms: platforms,
 			Images: bySource(rows, req.Sources[build.Key], running[build.Key], past),
 		}
+		// Other stacks may have an image of the same source. req.From is the stack that --images-from names, if any.
 		found.Offered, found.Withheld = offer(v, ca.From(ctx), req, build)
 		found.Unrelated = req.From != "" && runningImages(v, req.From)[build.Key] == nil
 		all = append(all, found)
@@ -62,9 +65,9 @@ func platformsOf(build *spec.Build, nodes []*api.Node) ([]string, error) {
 	return slices.Sorted(maps.Keys(platforms)), nil
 }
 
-// candidates returns the nodes that a service's containers may run on. Nodes that are down or drained count, so that an
-// outage changes no image. If there are none, the service will wait for a node like those that the cluster has: one
-// whose Docker is repaired, or one that gets a label.
+// candidates returns the nodes whose platforms a service needs images for. Nodes that are down or drained count, so
+// that an outage changes no image. If no node meets the constraints, or none has a working Docker, that condition is
+// dropped: the service will wait until one of the present nodes gets a label or is repaired.
 func candidates(svc *api.ServiceSpec, nodes []*api.Node) []*api.Node {
 	nodes = filter(nodes, func(n *api.Node) bool {
 		return spec.Runtime(n, api.RuntimeDocker) != nil && spec.NodePlatform(n) != ""

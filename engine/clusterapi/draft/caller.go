@@ -13,7 +13,8 @@ import (
 	"orch/engine/state"
 )
 
-// admit refuses a draft for a caller who may not change its stack, unless it is only planned. Such a plan is blind.
+// admit refuses a draft if the caller may not change its stack. Such a caller may still make a plan, but admit marks it
+// as blind: it must reveal no secrets and no files of nodes.
 func (d *Draft) admit(ctx context.Context, v state.View) error {
 	caller := ca.From(ctx)
 	stack := d.Release.Stack
@@ -24,6 +25,7 @@ func (d *Draft) admit(ctx context.Context, v state.View) error {
 		return access.MayRunImages(v, caller, d.Release.Spec)
 	}
 	d.blind = !registry.MayDeploy(v, caller, stack)
+	// A blind plan isn't refused for missing permissions. mayAskAbout limits the registries that it may contact.
 	if d.blind {
 		return nil
 	}
@@ -40,12 +42,13 @@ var errUnknownRegistry = errors.New(
 // mayAskAbout reports whether the caller may have nodes contact a tag's registry. An image's name can be any address,
 // and a plan shows the response. Admit has checked the grants of callers who may deploy the stack.
 func mayAskAbout(ctx context.Context, v state.View, t *tag) bool {
-	host := confine.RegistryOf(t.services[0].Task)
+	host := confine.RegistryOf(t.services[0].Task) // "" if there is no registry, or it needs no grant
 	return host == "" || registry.MayDeploy(v, ca.From(ctx), t.stack) || grants.IsKnownRegistry(v, t.stack, host)
 }
 
-// assume returns the value that a blind plan gives a secret with a source: old, its current one, or else a random one.
-func (b *Builder) assume(d *Draft, sec *api.SecretSpec, old *api.SecretValue) (*api.SecretValue, error) {
+// assumeSecret returns the value that a blind plan gives a secret with a source: old, its current one, or else a random
+// one. If the plan compared the given value with the stored one, its caller could test guesses.
+func (b *Builder) assumeSecret(d *Draft, sec *api.SecretSpec, old *api.SecretValue) (*api.SecretValue, error) {
 	if old != nil {
 		d.warnf("note: this plan assumes that secret %q is unchanged, as only "+
 			"operators who may deploy stack %q can compare its value", sec.Name, d.Release.Stack)

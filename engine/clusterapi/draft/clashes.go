@@ -24,6 +24,7 @@ func CheckClaims(ctx context.Context, v state.View, next *api.StackSpec, keepSto
 	}
 	c := &claimCheck{next: next, reported: map[conflictKey]bool{}}
 	c.mayChange = func(stack string) bool { return access.MayChange(v, ca.From(ctx), stack) == nil }
+	// A stopped stack claims nothing, so all of its conflicts count as new when it starts.
 	if !st.GetStopped() {
 		c.running = specsOf(v, next.Name)
 	}
@@ -151,9 +152,11 @@ func (c *claimCheck) checkRedirects(
 	}
 }
 
-// orphaned returns a host name that nobody would serve once a route is taken over by one of another stack, which has
-// the given services; or "". A route's redirects end with it.
+// orphaned returns a host name that nobody would serve once taker has replaced the route taken, or "". services are
+// those of the taker's stack. For example, taken serves example.com and redirects www.example.com. Its redirects end
+// with it, so www.example.com is orphaned unless one of the services has a route or a redirect for that name.
 func orphaned(taken, taker *api.RouteSpec, services []*api.ServiceSpec) string {
+	// If taker only gets a name that taken redirects, taken stays in place with its other redirects.
 	if !spec.NameClashes(taken, taken.Host, taker) {
 		return ""
 	}

@@ -13,16 +13,19 @@ import (
 	"orch/internal/prose"
 )
 
-// Under Compose, an external network is whichever has that name: one that somebody has created in Docker, or that of
-// another project. Only the cluster knows which, so it decides that here for services with compose_project. The release
-// has the result, so that grants, plans and rollbacks need no second case.
+// Under Compose, an external network is any network of that name: somebody may have created it in Docker, or another
+// project may declare it. Only the cluster knows which, so this file decides it for services with compose_project.
+//
+// For example, the stack shop names the external network "proxy". If the stack edge creates a network under that name,
+// shop's spec is rewritten to join edge's network (see join). If Docker has it, the name stays (see useDockers). The
+// release stores the result, so grants, plans and rollbacks only see ordinary networks.
 
 // composeNetworks resolves the external networks of one stack.
 type composeNetworks struct {
 	view     state.View
-	stack    *api.StackSpec
-	deployed *api.StackSpec
-	mayFind  func(*api.Network) bool
+	stack    *api.StackSpec          // the draft's spec, which is changed in place
+	deployed *api.StackSpec          // what the stack runs, or nil
+	mayFind  func(*api.Network) bool // see Builder.MayFindNetwork
 	warnings []string
 }
 
@@ -34,7 +37,7 @@ func (b *Builder) resolveComposeNetworks(ctx context.Context, d *Draft) error {
 		return isDockerNetwork(n) && len(c.servicesOn(n.Name)) > 0
 	})
 	if len(externals) > 0 {
-		b.awaitFirstReport(ctx)
+		b.awaitFirstReport(ctx) // the report lists the networks of Docker
 	}
 	c.readCluster(ctx, b)
 	c.nameOwnNetworks()
@@ -187,6 +190,7 @@ func (c *composeNetworks) joinProblem(n *api.NetworkSpec, other *api.Network) st
 // join puts services on the network of another stack instead of n.
 func (c *composeNetworks) join(n *api.NetworkSpec, other *api.Network) {
 	for _, svc := range c.servicesOn(n.Name) {
+		// The other network takes the position of n, and is listed once even if the service also names it by its id.
 		networks := slices.Clone(svc.Task.Networks)
 		networks = slices.DeleteFunc(networks, func(name string) bool { return name == other.Id })
 		networks[slices.Index(networks, n.Name)] = other.Id
@@ -229,7 +233,8 @@ func dockerAliases(svc *api.ServiceSpec) []string {
 	all := slices.Clone(names)
 	slot := api.TaskPlaceholder("slot")
 	for _, name := range names {
-		// Of the aliases, only a name that orch had to change is the service's name in the project.
+		// Compose derives names such as shop-my_db-1 from the service's name in the project. If orch had to turn my_db
+		// into my-db, the original is among the aliases. Other aliases get no derived names.
 		if strings.NewReplacer("_", "-", ".", "-").Replace(name) == svc.Name {
 			dashed, underscored := svc.ComposeProject+"-"+name, svc.ComposeProject+"_"+name
 			all = append(all, dashed+"-"+slot, underscored+"_"+slot, underscored)

@@ -16,8 +16,8 @@ import (
 // service would then start on an empty one. This file finds such data, detached_changed.go compares the two versions
 // of a mount, detached_rows.go says where data is, and detached_text.go has the messages.
 
-// Held returns what a row's node says about its copy right now, or nil if that is unknown. It also gets the
-// VolumeQuery.candidates, as rows that don't exist.
+// Held returns what a row's node says about its copy right now, or nil if that is unknown. It is also called with
+// made-up rows, to find out whether a host's folder or an external volume exists already (see isFilled).
 type Held func(row *api.Volume) *api.HostVolume
 
 // mountCheck compares what services have at their mounts with what a release gives them there.
@@ -49,6 +49,9 @@ type detachment struct {
 
 // Detached returns the data that services have at their mounts, and no longer have there once the draft is committed.
 // It goes by specs and rows, not by tasks, so it also covers jobs and services that are stopped or asleep.
+//
+// The handler calls it twice: first with a Held that only collects the rows, and then with the nodes' answers about
+// them.
 func (d *Draft) Detached(v state.View, held Held) (all []*api.DetachedData) {
 	c := &mountCheck{
 		view: v, ledger: place.NewLedger(v), held: held, old: Running(v, d.Release.Stack), next: d.Release.Spec,
@@ -62,6 +65,7 @@ func (d *Draft) Detached(v state.View, held Held) (all []*api.DetachedData) {
 	added := filter(c.next.Services, func(svc *api.ServiceSpec) bool {
 		return spec.Find(c.old.GetServices(), svc.Name) == nil
 	})
+	// A running service may change a mount, get another name, or be removed.
 	for _, svc := range c.old.GetServices() {
 		for _, m := range svc.Task.GetMounts() {
 			if next := c.successor(svc, m, added); next != nil {
@@ -71,20 +75,24 @@ func (d *Draft) Detached(v state.View, held Held) (all []*api.DetachedData) {
 			}
 		}
 	}
+	// A new service may have existed before, and have left data under another name.
 	for _, svc := range added {
 		add(c.lossOnReturn(svc))
 	}
+	// A stack that was removed may come back without the services that had its data.
 	if c.old == nil && len(all) == 0 {
 		for _, loss := range c.leftBehind() {
 			add(loss)
 		}
 	}
+	// A new mount may cover data in a container, and a global service may be kept off the nodes that have its data.
 	for _, svc := range c.next.Services {
 		all = append(all, c.coveredImageVolumes(svc)...)
 		for _, m := range svc.Task.GetMounts() {
 			add(c.leftByGlobal(svc, m))
 		}
 	}
+	// An image's VOLUME that no task has written to has no data to lose (see findUnwritten).
 	losesNothing := func(data *api.DetachedData) bool { return d.unwritten[mountPlace{data.Service, data.Path}] }
 	return slices.DeleteFunc(all, losesNothing)
 }
@@ -136,8 +144,9 @@ func targetScore(old, next *api.Mount) int {
 	return 0
 }
 
-// leftByGlobal returns the data that nothing would use, because a global service may only run on nodes without any. Its
-// tasks never wait for the copies of other nodes, whatever has had them before.
+// leftByGlobal returns the data that nothing would use, because a global service may only run on nodes without a copy.
+// For example, db has its data on node a, and becomes global with a constraint that only node b meets. A replica would
+// wait for its data, but the task of a global service starts on b with an empty volume.
 func (c *mountCheck) leftByGlobal(svc *api.ServiceSpec, m *api.Mount) detachment {
 	loss := detachment{service: svc, target: path.Clean(m.Target), instead: m, isElsewhere: true, startsEmpty: true}
 	old := spec.Find(c.old.GetServices(), svc.Name)
@@ -153,16 +162,19 @@ func (c *mountCheck) leftByGlobal(svc *api.ServiceSpec, m *api.Mount) detachment
 			}
 			continue
 		}
+		// A folder that only global services use, such as /var/log, is meant to differ from node to node.
 		belongsToHost := row.PerNode && row.Kind == api.VolumeFolder
 		if !belongsToHost && c.mayHaveData(row) {
 			loss.rows = append(loss.rows, row)
 		}
 	}
+	// A copy isn't left behind if another service of the release still mounts it.
 	others := filter(c.next.Services, func(other *api.ServiceSpec) bool { return other != svc })
 	loss.rows = c.unmounted(&api.StackSpec{Name: c.next.Name, Volumes: c.next.Volumes, Services: others}, loss.rows)
 	return loss
 }
 
+// hasSlotOf reports whether a copy has the data of one of a service's slots.
 func (c *mountCheck) hasSlotOf(row *api.Volume, svc *api.ServiceSpec) bool {
 	return slices.ContainsFunc(row.Slots, func(slot string) bool {
 		return strings.HasPrefix(slot, spec.ServiceID(c.next.Name, svc.Name)+".")

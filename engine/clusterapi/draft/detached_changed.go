@@ -10,19 +10,28 @@ import (
 	"orch/engine/spec"
 )
 
+// This file finds out whether a service still has its data at a mount after a release. For example, db mounts the
+// volume "data" at /var/lib/db, and the release mounts "data2" there. The result is a detachment with two main parts:
+//   - rows has the copies that db no longer sees there. Without any, nothing is reported.
+//   - startsEmpty says that db gets no other data instead, so an operator has to confirm the release.
+//
+// svc and m are always the running service and its mount. loss.service and loss.instead are their successors.
+
 // lossByChange returns what a mount of a service loses when the service becomes next.
 func (c *mountCheck) lossByChange(svc, next *api.ServiceSpec, m *api.Mount) detachment {
 	loss := detachment{service: next, target: path.Clean(m.Target), source: m.Source}
 	loss.instead = mountAt(next.Task, loss.target)
 	if loss.instead != nil && c.isSameSource(svc, m, next, loss.instead) {
 		// The mount stays the same, so its tasks only lose the data if they start on another node.
-		loss = c.unpinned(loss, svc, m)
+		loss = c.lossByUnpinning(loss, svc, m)
 		if len(loss.rows) == 0 && next.Name != svc.Name {
 			loss = c.outOfReach(loss, svc, m)
 		}
 		return loss
 	}
 
+	// The target gets another source, or none. compareSlots sets startsEmpty, and the rest of this function takes that
+	// back where the program won't miss the data.
 	loss = c.compareSlots(loss, svc, m)
 	for _, other := range next.Task.GetMounts() {
 		if c.isSameSource(svc, m, next, other) {
@@ -43,8 +52,10 @@ func (c *mountCheck) lossByChange(svc, next *api.ServiceSpec, m *api.Mount) deta
 		return loss // the image may still have that VOLUME and write to it, even after a rollback
 	}
 	if c.becomesFolder(m, next) {
+		// The folder may lack files that the volume has, so startsEmpty stays.
 		loss.isNowFolder = true
 	} else if m.ReadOnly || c.isRollback || hasFiles {
+		// The program only read there, or returns to a version without the mount, or gets deployed files instead.
 		loss.startsEmpty = false
 	}
 	return loss
@@ -67,6 +78,7 @@ func (c *mountCheck) compareSlots(loss detachment, svc *api.ServiceSpec, m *api.
 		}
 		// A slot that the release scales away doesn't start at all.
 		isScaledAway := svc.Mode == next.Mode && next.Mode != api.ModeGlobal && !slices.Contains(nextKeys, key)
+		// A host's folder or an external volume may have data before the cluster has a row for it.
 		getsUntrackedData := len(nextRows) == 0 && c.isFilled(next, loss.instead, key)
 		for _, row := range lost {
 			if !slices.Contains(loss.rows, row) {
@@ -107,6 +119,7 @@ func (c *mountCheck) becomesFolder(m *api.Mount, next *api.ServiceSpec) bool {
 // outOfReach completes loss if a service that takes the place of svc may not run on a node where svc has its copy.
 // If the service keeps its name, checkStaysWithData refuses that.
 func (c *mountCheck) outOfReach(loss detachment, svc *api.ServiceSpec, m *api.Mount) detachment {
+	// The slots of a global service follow nodes, not data. leftByGlobal checks a successor that is global.
 	if svc.Mode == api.ModeGlobal || loss.service.Mode == api.ModeGlobal {
 		return loss
 	}

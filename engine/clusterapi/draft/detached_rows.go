@@ -11,6 +11,13 @@ import (
 	"orch/engine/volume/place"
 )
 
+// This file tells the search for detached data (detached.go) which copies a slot has at a mount, and whether they hold
+// data. A row is an api.Volume: one copy of a volume or a host's folder on one node. A key is the end of a slot's name,
+// such as "2" in db.2. It matters for a source such as data-{slot}.
+//
+// Doubt leads to a warning. So a copy that a service loses is tested with mayHaveData, and its replacement with
+// hasData.
+
 // firstSlot is the key of a service's first replica. It stands for all slots where they have the same data.
 const firstSlot = "1"
 
@@ -51,7 +58,7 @@ func (c *mountCheck) rowsAt(stack *api.StackSpec, svc *api.ServiceSpec, m *api.M
 	return c.ledger.Rows(stack.Name, d)
 }
 
-// unmounted returns the rows that no service of a stack mounts. The stack may be nil.
+// unmounted returns the rows that no service of a stack mounts. The stack may be nil. It reuses the memory of rows.
 func (c *mountCheck) unmounted(stack *api.StackSpec, rows []*api.Volume) []*api.Volume {
 	if len(rows) == 0 {
 		return nil
@@ -72,6 +79,7 @@ func (c *mountCheck) unmounted(stack *api.StackSpec, rows []*api.Volume) []*api.
 // isSameSource reports whether a mount before the release and one after it lead every slot to the same data.
 func (c *mountCheck) isSameSource(svc *api.ServiceSpec, m *api.Mount, next *api.ServiceSpec, n *api.Mount) bool {
 	from, to := spec.SourceOf(c.old, svc.Name, m), spec.SourceOf(c.next, next.Name, n)
+	// Different sources may still give each slot the same name, as data-1 and data-{slot} do with one replica.
 	differs := func(key string) bool {
 		slot := place.Member{Key: key}
 		return slot.NameOf(spec.Data{Name: from}) != slot.NameOf(spec.Data{Name: to})
@@ -96,7 +104,7 @@ func (c *mountCheck) isAliasOf(m *api.Mount, row *api.Volume) bool {
 }
 
 // mayHaveData reports whether tasks may have written to a copy. Only its node can rule that out: a row that says
-// "empty" may be older than the first write.
+// "empty" may be older than the first write. A copy that has gone missing counts whatever its node has there now.
 func (c *mountCheck) mayHaveData(row *api.Volume) bool {
 	return row.Exists && (!c.held(row).GetEmpty() || row.Missing)
 }
@@ -107,8 +115,9 @@ func (c *mountCheck) hasData(row *api.Volume) bool {
 	return place.HoldsData(row) || (report != nil && !report.Empty)
 }
 
-// isFilled reports whether a mount without rows, which may be nil, has data on every node that may run a slot. It asks
-// held about all of those, whatever the first one says.
+// isFilled reports whether a mount without rows, which may be nil, has data on every node that may run a slot. It must
+// call held for all of those nodes, without stopping early, because the handler learns from these calls which nodes to
+// ask.
 func (c *mountCheck) isFilled(svc *api.ServiceSpec, m *api.Mount, key string) bool {
 	// Without a row, only a host's folder or an external volume can exist already.
 	mayExist := m.GetType() == api.MountBind || spec.DeclaredVolume(c.next, m.GetSource()).GetExternal()

@@ -13,6 +13,13 @@ import (
 	"orch/internal/prose"
 )
 
+// This file words a detachment (see detached.go), as in `db gets the empty volume "data2" at /var/lib/db; its data is
+// kept in ...`, with advice on how to keep the data. In each switch, the first case that applies wins.
+//
+// Rows and specs have the stored name of a volume, which never changes. Messages show the declared name for what the
+// playbook mounts, and the present name for existing data (see package rename). api.PerTask is true for a name with
+// placeholders, such as data-{slot}.
+
 // describe returns a detachment as clients get it.
 func (c *mountCheck) describe(loss detachment) *api.DetachedData {
 	out := &api.DetachedData{
@@ -164,6 +171,7 @@ func (c *mountCheck) waysToRename(loss detachment) (ways []string) {
 	case loss.instead.FromImage && api.PerTask(from):
 		return []string{c.renameOfSlots(loss, from)}
 	}
+	// A rollback deploys a stored spec, and the volume for an image's VOLUME is declared by orch, not by the playbook.
 	canEditDeclaration := !c.isRollback && !loss.instead.FromImage
 	if canEditDeclaration && api.PerTask(from) {
 		ways = append(ways, "set the volume's renamed_from to its previous name")
@@ -171,6 +179,7 @@ func (c *mountCheck) waysToRename(loss detachment) (ways []string) {
 		ways = append(ways,
 			fmt.Sprintf("add renamed_from = %q to the volume (in Compose, x-orch-renamed-from: %[1]s)", from))
 	}
+	// The command renames a single volume, and only in a deployed stack.
 	if c.old != nil && !api.PerTask(from) {
 		ways = append(ways, fmt.Sprintf("run `orch volume rename %s %s` first",
 			api.VolumeID(c.next.Name, from), api.TaskNames{Slot: "1"}.Fill(to)))

@@ -15,9 +15,10 @@ import (
 // Only data that ties its tasks to a node has rows. This file covers the two losses that comparing rows can't find:
 // a mount that stops being such data, and data in a container that a new mount covers.
 
-// unpinned completes loss if a mount keeps its source but no longer ties its tasks to the data, so that they may start
-// on a node without it.
-func (c *mountCheck) unpinned(loss detachment, svc *api.ServiceSpec, m *api.Mount) detachment {
+// lossByUnpinning completes loss if a mount keeps its source but no longer ties its tasks to the data, so that they may
+// start on a node without it. That happens when a volume gets pin = False although only one node has its files. The
+// tasks of a global service never change nodes, so they lose nothing.
+func (c *mountCheck) lossByUnpinning(loss detachment, svc *api.ServiceSpec, m *api.Mount) detachment {
 	stopsPinning := isPinning(c.old, svc, m) && !isPinning(c.next, loss.service, loss.instead)
 	if !stopsPinning || loss.service.Mode == api.ModeGlobal {
 		return loss
@@ -43,8 +44,9 @@ func isPinning(stack *api.StackSpec, svc *api.ServiceSpec, m *api.Mount) bool {
 	return len(spec.DataOf(stack, spec.FoldersOf(nil), svc.Name, task)) > 0
 }
 
-// coveredImageVolumes returns the VOLUMEs of a service's image that the release gives a writable mount. Every update
-// deletes what they hold, but this is the one by which an operator means to keep it.
+// coveredImageVolumes returns the VOLUMEs of a service's image that the release gives a writable mount for the first
+// time. So far, their data is in the containers, and every update deletes it. This update is reported because an
+// operator who adds a volume expects to keep the data, but the volume starts empty.
 func (c *mountCheck) coveredImageVolumes(svc *api.ServiceSpec) (all []*api.DetachedData) {
 	old := spec.Find(c.old.GetServices(), svc.Name)
 	if old == nil || c.isRollback || svc.Mode == api.ModeJob {

@@ -90,8 +90,9 @@ type Draft struct {
 	// Snapshots are those that a rollback takes the data back to, or could.
 	Snapshots []*api.Volume
 
-	switched *api.ChangeVolumes // makes Snapshots the data of their volumes; nil: the data stays
-	names    *rename.Names
+	// dataSwitch gives volumes other data, in a rollback with --data or a rename with --replace. nil: the data stays.
+	dataSwitch *api.ChangeVolumes
+	names      *rename.Names // maps between the declared and the stored names of volumes
 
 	bundle  *api.Bundle         // the playbook; nil if the draft is an operator's change
 	secrets []*api.SecretValue  // the new values, which are stored with the release
@@ -128,12 +129,14 @@ type Draft struct {
 
 // IsNeeded reports whether committing the draft would do anything: change or start the stack, or retry its release.
 func (d *Draft) IsNeeded(v state.View) bool {
-	if len(d.Changes) > 0 || d.switched != nil {
+	if len(d.Changes) > 0 || d.dataSwitch != nil {
 		return true // it changes the spec or the data
 	}
 	if d.Base == 0 || d.revive {
 		return true // it creates or starts the stack
 	}
+	// An unchanged spec still matters if an unconfined operator deploys it over a confined release, if it is a
+	// rollback that changes the pace of the one in progress, or if it retries a release that has failed.
 	endsConfinement := d.Release.ConfinedTo == "" && v.Release(d.Release.Stack, d.Base).GetConfinedTo() != ""
 	return endsConfinement || d.overtakes(v) || isStuck(v, d.Release.Stack)
 }
@@ -167,7 +170,7 @@ func (d *Draft) put() *api.PutRelease {
 	}
 	return &api.PutRelease{
 		Release: d.Release, Bundle: d.bundle, Versions: versions, Secrets: d.secrets, BaseRelease: d.Base,
-		KeepStopped: d.KeepStopped, Volumes: d.switched, VolumeNames: d.names.Row(),
+		KeepStopped: d.KeepStopped, Volumes: d.dataSwitch, VolumeNames: d.names.Row(),
 	}
 }
 

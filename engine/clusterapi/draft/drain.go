@@ -7,6 +7,10 @@ import (
 	"orch/engine/state"
 )
 
+// A spec has a drain of 10s both if the playbook sets that value and if it sets none. ServiceSpec.fixed_drain tells the
+// two apart, because only a drain that was set also limits tasks that are scaled away. Earlier versions of orch didn't
+// have that field, so the same playbook would give another spec after an upgrade.
+
 // fixesDrains is the command set since which all engines know ServiceSpec.fixed_drain.
 const fixesDrains = 13
 

@@ -11,6 +11,10 @@ import (
 	"orch/engine/state"
 )
 
+// What a stack runs isn't always what a single release declares. Suppose that release 5 has updated web, failed at db,
+// and wasn't rolled back. Then the current release is 4, but web runs the spec of 5, perhaps with a secret that only 5
+// declares. Effective combines the two, so that scaling db neither reverts web nor tries the failed update again.
+
 // current returns the release that a stack runs or is being updated to: the newest, unless that one
 // was rolled back or failed.
 func current(v state.View, st *api.Stack) *api.Release {
@@ -23,8 +27,8 @@ func current(v state.View, st *api.Stack) *api.Release {
 	return newest
 }
 
-// Effective returns the spec that a stack runs or is being updated to: its current release, with
-// the present specs of services that have diverged from it.
+// Effective returns the spec that a stack runs or is being updated to: its current release, with the present specs of
+// services that have diverged from it. The result shares its parts with the state, so clone it before you change it.
 func Effective(v state.View, st *api.Stack) *api.StackSpec {
 	release := current(v, st)
 	if release == nil {
@@ -78,8 +82,9 @@ func effectiveServices(v state.View, stack string, release *api.Release) (servic
 	return services
 }
 
-// dropOrphanedBackups leaves out the backups of volumes whose writers have all gone on to a release without them. They
-// would make the spec invalid, and so prevent scaling and restarts. What has been backed up stays.
+// dropOrphanedBackups removes the backup from each volume that its service no longer mounts, and that nothing writes
+// to. That happens if a failed release has taken the volume away from the service, while the current release still
+// declares the backup. The spec would be invalid, which would prevent scaling and restarts. Existing backups stay.
 func dropOrphanedBackups(s *api.StackSpec) {
 	for _, vol := range s.Volumes {
 		writes := func(m *api.Mount) bool { return m.Source == vol.Name && !m.ReadOnly }
@@ -124,7 +129,8 @@ func withObject[T interface{ GetName() string }](list, others []T, name string) 
 	return list
 }
 
-// keepGenerations keeps a release from undoing `orch service restart`.
+// keepGenerations keeps a release from undoing `orch service restart`. A restart raises the generation, and a playbook
+// or an older release has a lower one, which would replace the tasks again.
 func keepGenerations(v state.View, stack *api.StackSpec) {
 	for _, svc := range stack.Services {
 		if old := v.Service(spec.ServiceID(stack.Name, svc.Name)); old != nil {

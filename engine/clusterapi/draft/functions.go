@@ -12,7 +12,8 @@ import (
 // A service's spec only has the names of the functions of its alerts and its scaling policy. Their code is in the
 // bundle of a release.
 
-// ownFunctions returns what a service's functions in the bundle are for, and where that is declared, or "".
+// ownFunctions reports whether a service uses functions from its playbook. what is "alerts" or "scaling policy", and
+// origin is where that is declared. Both are "" if it uses none.
 func ownFunctions(svc *api.ServiceSpec) (what, origin string) {
 	if i := slices.IndexFunc(svc.Alerts, func(a *api.AlertSpec) bool { return a.When != "" }); i >= 0 {
 		return "alerts", svc.Alerts[i].Origin
@@ -31,6 +32,7 @@ func codeOf(v state.View, r *api.Release, unstored *api.Bundle) string {
 }
 
 // functionChanges returns a change for each service whose functions would come from other sources or parameters.
+// Callers use it if the specs are equal, because an edit to just a function's body would otherwise not be deployed.
 func (d *Draft) functionChanges(v state.View) (all []*api.Change) {
 	codes := map[*api.Release]string{} // a bundle may be large, and many services share it
 	code := func(r *api.Release, unstored *api.Bundle) string {

@@ -63,20 +63,23 @@ func (d *Draft) reuseDigests(v state.View, old *api.StackSpec) (unresolved []*ta
 	programs := spec.Programs(d.Release.Spec).Services
 	refreshed := map[string]bool{} // all services with such a tag get the new image, as they do with a build
 	for _, svc := range programs {
-		if slices.Contains(d.refresh, hostOf(svc)) {
+		if slices.Contains(d.refresh, serviceOf(svc)) {
 			refreshed[svc.Task.Image] = true
 		}
 	}
 	isRetry := isStuck(v, d.Release.Stack)
 	for _, svc := range programs {
-		if !d.resolvesTags(hostOf(svc)) || !spec.HasMutableTag(svc.Task) {
+		if !d.resolvesTags(serviceOf(svc)) || !spec.HasMutableTag(svc.Task) {
 			continue
 		}
+		// A program normally keeps its running image, so that a moved tag changes nothing. running is "" if it has none
+		// to keep. If the tag couldn't be resolved for a release that then got stuck, deploying again retries the
+		// lookup.
 		running := spec.KeptImage(old, svc)
 		lacksDigest := running == svc.Task.Image
 		needsLookup := refreshed[svc.Task.Image] || (isRetry && lacksDigest)
 		if running != "" && !needsLookup {
-			d.keptTags = addService(d.keptTags, d.Release.Stack, svc)
+			d.keptTags = addService(d.keptTags, d.Release.Stack, svc) // while its image is still the plain tag
 			svc.Task.Image = running
 		} else if planned := d.plannedImage(svc.Task.Image); planned != nil {
 			svc.Task.Image = planned.Resolved

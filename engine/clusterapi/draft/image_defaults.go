@@ -39,8 +39,9 @@ func imageDefaults(services []*api.ServiceSpec, image *api.ImageDigest) []string
 	return all
 }
 
-// noteUnkept adds to the plan of a Compose file which services still wait for the volumes of their images' VOLUMEs. The
-// importer notes the other corrections that wait, but only tasks know this one.
+// noteUnkept adds a note to the plan of a Compose file for each service that still keeps the data of its image's
+// VOLUMEs in its containers, because an earlier version of orch deployed it. The CLI's Compose importer notes other
+// such leftovers itself, but only the statuses of running tasks show this one.
 func (d *Draft) noteUnkept(v state.View) {
 	stack := d.Release.Spec
 	if !d.onlyPlan || !spec.IsFromComposeFile(stack) {

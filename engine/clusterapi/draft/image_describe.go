@@ -12,6 +12,10 @@ import (
 	"orch/engine/state"
 )
 
+// This file finds out which VOLUMEs an image declares, so that image_volumes.go can give each of them a volume. For a
+// built image, the cluster has the config. For any other, a few nodes look at their own copy, which is free. Reading it
+// from the registry counts against pull limits, so that is only done if the running task doesn't show the answer.
+
 // declaredPaths returns the VOLUMEs of a task's or a sidecar's image, and whether those are all.
 type declaredPaths func(*api.TaskSpec) (paths []string, isKnown bool)
 
@@ -47,9 +51,11 @@ func (b *Builder) askAboutPulledImages(
 		nodes = b.withDocker(ctx)
 	}
 	isRetry := isStuck(v, d.Release.Stack)
-	// An image is new to a program if the mounts of the running task don't show its VOLUMEs.
+	// An image is new to a program if the mounts of the running task don't show its VOLUMEs. On a retry, all images
+	// count as new: the release may be stuck because an agent has refused a task whose VOLUME was missed.
 	isNew := func(program *api.ServiceSpec) bool {
-		return isRetry || !isDescribedBy(taskOf(old, hostOf(program)), taskOf(d.Release.Spec, hostOf(program)), program)
+		service := serviceOf(program)
+		return isRetry || !isDescribedBy(taskOf(old, service), taskOf(d.Release.Spec, service), program)
 	}
 	answers := make([][]answer, len(tags))
 	var work sync.WaitGroup
@@ -76,8 +82,9 @@ func (b *Builder) askAboutPulledImages(
 // isDescribed reports whether a node knows an image's VOLUMEs. Older agents don't say that, but list them.
 func (a answer) isDescribed() bool { return a.image.GetDescribed() || len(a.image.GetVolumes()) > 0 }
 
-// isDescribedBy reports whether the deployed task old, which may be nil, shows all VOLUMEs that one of the programs of
-// its successor needs: it has the same image, and loses no mount that may have covered one.
+// isDescribedBy reports whether the mounts of the deployed task old, which may be nil, already cover all VOLUMEs of a
+// program of the task next. They do if old has volumes for the same image, and next drops none of its mounts. A dropped
+// mount may have hidden a VOLUME, which now needs a volume of its own.
 func isDescribedBy(old, next *api.TaskSpec, program *api.ServiceSpec) bool {
 	isLost := func(m *api.Mount) bool {
 		return !slices.ContainsFunc(next.Mounts, func(o *api.Mount) bool { return o.Target == m.Target })
@@ -127,7 +134,7 @@ func (b *Builder) askForVolumes(ctx context.Context, t *tag, nodes []*api.Node, 
 func withTasksFirst(v state.View, t *tag, nodes []*api.Node) []*api.Node {
 	hadTask := map[string]bool{}
 	for _, program := range t.services {
-		for task := range v.EachTaskOf(spec.ServiceID(t.stack, hostOf(program))) {
+		for task := range v.EachTaskOf(spec.ServiceID(t.stack, serviceOf(program))) {
 			hadTask[task.NodeId] = true
 		}
 	}
@@ -142,7 +149,7 @@ func (d *Draft) builtPaths(v state.View, t *api.TaskSpec) (paths []string, isKno
 			Config struct{ Volumes map[string]any }
 		}
 		if err := json.Unmarshal(d.imageRow(v, image.Id).GetConfig(), &stored); err != nil {
-			isKnown = false
+			isKnown = false // an unbuilt image has no row, and so no config
 		}
 		paths = append(paths, slices.Sorted(maps.Keys(stored.Config.Volumes))...)
 	}

@@ -13,6 +13,12 @@ import (
 	"orch/engine/spec"
 )
 
+// This file resolves a tag, such as nginx:1, to a digest. Nodes do the lookup, because they have the credentials and
+// mirrors. Of their answers, the first that applies counts:
+//  1. A node has a local image, which is in no registry. It has no digest, so the tag stays as it is.
+//  2. The registry has named a digest.
+//  3. The registry has failed, and chooseWithoutRegistry falls back to a digest that is known already.
+
 const (
 	// How long to wait for a node to resolve a tag: a little longer than the node waits for the registry.
 	resolveTimeout       = 5 * time.Second
@@ -48,6 +54,8 @@ const (
 // lookUp resolves a tag on nodes where its tasks may run. before is its image in the previous release, or "".
 func (b *Builder) lookUp(ctx context.Context, t *tag, nodes []*api.Node, before string) (*api.ResolvedImage, error) {
 	answers := b.askAbout(ctx, t, nodes, mayCostPull)
+	// out is set even with an error. The loop adds notes on the image's health check and VOLUMEs, from the first node
+	// that has that very image.
 	out, err := choose(t, before, answers)
 	for _, a := range answers {
 		if a.image == nil {
@@ -124,7 +132,7 @@ func choose(t *tag, before string, answers []answer) (*api.ResolvedImage, error)
 	if slices.ContainsFunc(answers, answer.isLocal) {
 		if t.isRefreshed {
 			out.Note = fmt.Sprintf("image %s: nodes have a local image with this tag, so --refresh can't update it; "+
-				"replace it there, and run `orch service restart %s/%s`", t.image, t.stack, hostOf(t.services[0]))
+				"replace it there, and run `orch service restart %s/%s`", t.image, t.stack, serviceOf(t.services[0]))
 		}
 		return out, nil // without a digest: only on nodes
 	}
@@ -166,7 +174,8 @@ func chooseWithoutRegistry(t *tag, before string, answers []answer) (*api.Resolv
 		out.Note = failure + ": each node uses the image that it has, or pulls it; " +
 			"`orch service restart` resolves it again"
 	}
-	// Without a node, a service that has no digest runs no image that could be stale: its tasks pull when they start.
+	// pull = "always" must not deploy an image that may be stale. The exception is a service without a digest while no
+	// node is up to ask. It keeps the plain tag, and its tasks pull that when they start.
 	if t.pull == api.PullAlways && (len(answers) > 0 || hadDigest) {
 		return out, fmt.Errorf(`%s. Nothing was changed, because service %s has pull = "always": try again later, `+
 			`or set pull = "missing" to use the image that the cluster has`, failure, t.services[0].Name)

@@ -14,6 +14,13 @@ import (
 	"orch/internal/prose"
 )
 
+// A task with keep_image_volumes gets an ordinary volume for each VOLUME of its images, such as /data in redis. Those
+// paths are its kept paths. A draft gets them in two steps, because its checks run before any node is asked:
+//  1. carryImageVolumes assumes the paths that the service has now.
+//  2. fillImageVolumes corrects them once the images are resolved, and repeats the checks if anything has changed.
+//
+// A scratch path is one whose files programs expect to lose, such as /tmp.
+
 // carryImageVolumes gives a draft's services the volumes that they have had for VOLUMEs, until their images are known.
 func (d *Draft) carryImageVolumes(v state.View) {
 	stack := d.Release.Spec
@@ -49,6 +56,7 @@ func (b *Builder) fillImageVolumes(ctx context.Context, v state.View, old *api.S
 			return err
 		}
 		if len(spec.KeptPaths(svc.Task)) > 0 {
+			// The old and the new task of a slot would write to the same volume, so they must not overlap.
 			svc.Update, svc.Rollback = stopFirst(svc.Update), stopFirst(svc.Rollback)
 			if err := checkMayStop(svc); err != nil {
 				return err
@@ -79,8 +87,8 @@ func (d *Draft) pathsToKeep(
 			}
 		}
 	}
-	// A volume is only dropped for other images that are known to lack its VOLUME. And only a playbook drops one,
-	// because only that asks for confirmation.
+	// A carried volume is only dropped if the service gets other images, and these are known to lack its VOLUME. Only a
+	// playbook drops volumes, because only its deployment asks the operator to confirm a loss of data.
 	hasOtherImages := !slices.Equal(imagesOf(oldTask), imagesOf(svc.Task))
 	if d.isFromPlaybook() && hasOtherImages && knowsAll {
 		return paths
@@ -159,8 +167,8 @@ func withoutRepeats(texts []string) (unique []string) {
 	return unique
 }
 
-// noteImageVolumes tells an operator what the volumes for VOLUMEs cost, whenever a service with them is replaced. One
-// that an earlier version has given to a scratch path is always named.
+// noteImageVolumes tells an operator what the volumes for VOLUMEs cost, whenever a service with them is replaced. If an
+// earlier version of orch has given a scratch path such a volume, every draft has the note.
 func (d *Draft) noteImageVolumes(svc *api.ServiceSpec, oldTask *api.TaskSpec) {
 	kept := spec.KeptPaths(svc.Task)
 	if len(kept) == 0 {
@@ -174,6 +182,7 @@ func (d *Draft) noteImageVolumes(svc *api.ServiceSpec, oldTask *api.TaskSpec) {
 	}
 }
 
+// stopFirst returns a copy of a policy with the order stop-first, or nil for nil.
 func stopFirst(p *api.RolloutPolicy) *api.RolloutPolicy {
 	p = proto.CloneOf(p)
 	if p != nil {

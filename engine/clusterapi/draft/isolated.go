@@ -13,8 +13,8 @@ import (
 	"orch/internal/prose"
 )
 
-// awaitFacts waits until a node has reported its runtimes, if the stack needs connections to containers.
-func (b *Builder) awaitFacts(ctx context.Context, stack *api.StackSpec) {
+// awaitRuntimes waits until a node has reported its runtimes, if the stack needs connections to containers.
+func (b *Builder) awaitRuntimes(ctx context.Context, stack *api.StackSpec) {
 	if slices.ContainsFunc(stack.Services, func(svc *api.ServiceSpec) bool {
 		needs, _ := connectionsTo(svc)
 		return len(needs) > 0

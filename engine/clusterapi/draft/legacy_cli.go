@@ -11,7 +11,9 @@ import (
 )
 
 // keepForOldCLI protects the volumes that the CLI of 0.1.0 doesn't know of, and so leaves out of its translation of a
-// Compose file. A newer one labels each service that has such volumes.
+// Compose file. Without this, a colleague with the old CLI would detach the data of a stack that a newer CLI has
+// deployed. The volumes for an image's VOLUMEs are kept. A volume for a folder of the project needs files that the old
+// CLI doesn't send, so then the draft is refused.
 func (d *Draft) keepForOldCLI(v state.View) error {
 	old := Running(v, d.Release.Stack)
 	for _, svc := range d.Release.Spec.Services {

@@ -24,7 +24,7 @@ const (
 
 // excess is a part of a release that is beyond a limit.
 type excess struct {
-	subject string // the same in every release
+	subject string // names the part, and so identifies it from one release to the next
 	by      int64  // how far beyond the limit
 	slack   int64  // by how much it may grow if the stack has it already
 	problem spec.Problem
@@ -39,7 +39,7 @@ func (b *Builder) checkLimits(v state.View, old *api.StackSpec, d *Draft) error 
 		return err
 	}
 	oldExcess := map[string]int64{}
-	if old != nil {
+	if old != nil { // the stack exists, and old is what it runs
 		before, err := b.excesses(v, old, current(v, v.Stack(old.Name)).GetParamsJson(), d)
 		if err != nil {
 			return err
@@ -105,7 +105,10 @@ func (m *meter) checkRelease(params string) {
 		m.atMost(origin, whose+"its specification", size, maxSpec, fmt.Sprintf(
 			"its largest part is %s, with %s; move data into configs, volumes or images, or split the stack",
 			path, bytesize.Format(part)))
-		m.found[len(m.found)-1].slack = size / 100 // origins and tags differ from release to release
+		// atMost has just added the excess. Origins and tags differ from release to release, so a stack that is too
+		// large already may grow by 1%. That is measured against the running spec, and so adds up over releases. A
+		// stack within the limit gets no slack.
+		m.found[len(m.found)-1].slack = size / 100
 	}
 	m.atMost(s.Origin, whose+"the content of its configs", configs, maxConfigs,
 		"move large files into volumes or images, or split the stack")

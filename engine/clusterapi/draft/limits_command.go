@@ -16,6 +16,7 @@ func (b *Builder) CheckCommand(v state.View, svc *api.Service, task *api.TaskSpe
 	if err != nil {
 		return err
 	}
+	// The task's own environment is checked first, and then that with the operator's variables and arguments.
 	p := program{meter: m, svc: svc.Spec, task: task, isVerbatim: true}
 	envSize := p.checkEnv() // this also adds the variables that are too large to m.found
 	if envSize > p.execLimit() || len(m.found) > 0 {

@@ -27,6 +27,7 @@ func (b *Builder) newMeter(v state.View, stack *api.StackSpec, fresh []*api.Secr
 		freshByName[value.Name] = append(freshByName[value.Name], value)
 	}
 	for _, sec := range stack.Secrets {
+		// The digest picks the value among the draft's new ones, the stack's stored ones and the cluster's ("").
 		all := slices.Concat(freshByName[sec.Name], v.SecretValues(stack.Name, sec.Name), v.SecretValues("", sec.Name))
 		i := slices.IndexFunc(all, func(s *api.SecretValue) bool { return s.Digest == sec.Digest })
 		if i < 0 || blind {
@@ -63,6 +64,7 @@ func (m *meter) filledSize(svc *api.ServiceSpec, text string) int64 {
 		return ""
 	}
 	text = api.ResolveUrls(names.Fill(text), func(u api.Url) string {
+		// A container gets another service's DNS name, and a process gets a loopback address.
 		host := u.Service // NAME.STACK is as long as STACK/NAME
 		if svc.GetTask().GetRuntime() == api.RuntimeProcess {
 			host = "127.0.0.1"

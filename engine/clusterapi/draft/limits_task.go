@@ -143,6 +143,7 @@ func (p program) execLimit() int64 {
 }
 
 func (p program) checkPath(origin, what, path string) {
+	// A short path is within both limits, unless placeholders make it longer.
 	if len(path) <= maxFileName && !api.PerTask(path) {
 		return
 	}

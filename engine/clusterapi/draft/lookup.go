@@ -64,13 +64,14 @@ func programsOf(services ...*api.ServiceSpec) []*api.ServiceSpec {
 	return spec.Programs(&api.StackSpec{Services: services}).Services
 }
 
-// hostOf returns the name of the service that a program belongs to.
-func hostOf(program *api.ServiceSpec) string {
+// serviceOf returns the name of the service that a program belongs to. For the sidecar "web/proxy", that is "web".
+func serviceOf(program *api.ServiceSpec) string {
 	name, _, _ := strings.Cut(program.Name, "/")
 	return name
 }
 
-// mountAt returns what a task has at a clean path, or nil. That may be a part of a folder that it mounts further up.
+// mountAt returns the mount that a task has at a clean path, or nil. A path inside a bind mount gets a made-up mount:
+// if /srv is bound to /app, then /app/data has the source /srv/data. A path inside a volume or a tmpfs gives nil.
 func mountAt(t *api.TaskSpec, target string) *api.Mount {
 	var outer *api.Mount
 	for _, m := range t.GetMounts() {

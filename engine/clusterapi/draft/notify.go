@@ -19,6 +19,7 @@ func (b *Builder) checkNotify(v state.View, old *api.StackSpec, d *Draft) error 
 	var problems []error
 	for _, n := range d.Release.Spec.Notify {
 		secret := spec.Find(d.Release.Spec.Secrets, n.Name)
+		// n.Name names either a job to run, which has no URL, or the secret that holds the URL.
 		if n.Job || secret == nil {
 			continue
 		}

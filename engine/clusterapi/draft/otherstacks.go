@@ -39,7 +39,9 @@ func declaredBy(v state.View, stack string, next *api.StackSpec) declarations {
 	return all
 }
 
-// problemWith returns why a reference of a stack doesn't work and what to do about it, or "" if it works.
+// problemWith returns why a reference of a stack doesn't work and what to do about it, or "" if it works. There are
+// three kinds of reference. With a Condition, a service waits for the other one (depends_on). With Auth, nodes call the
+// other one for a route's forward_auth. Otherwise the service uses its address.
 func (all declarations) problemWith(from string, r spec.Reference) string {
 	stack, name := spec.SplitServiceID(r.To)
 	to := all.services[r.To]
@@ -61,7 +63,7 @@ func (all declarations) problemWith(from string, r spec.Reference) string {
 		return "it is a job that runs only when a rollout runs it"
 	case r.Condition == "" && isJob:
 		return "a job has no address"
-	case isJob:
+	case isJob: // waiting for a job needs no network
 		return ""
 	case r.Auth:
 		return all.authProblem(r)
@@ -93,9 +95,10 @@ func isOpenToEverybody(route *api.RouteSpec) bool {
 	return !needsLogin && len(route.Allow) == 0
 }
 
-// networkProblem returns why a service can't reach one of another stack, or "" if it can. Containers reach each
-// other on a network that both are on, and processes on the networks of their stack. A process reaches
-// the ports that the other declares, if that is a process, too, or on a shared network.
+// networkProblem returns why a service can't reach a service of another stack, or "" if it can. The rules are:
+//   - If either of them is a process, the target has to declare the port.
+//   - A process reaches any other process, and any container on a shared network.
+//   - Otherwise, the two need a network in common (see networksOf).
 func (all declarations) networkProblem(from string, r spec.Reference) string {
 	target := all.services[r.To]
 	fromProcess := all.services[from].GetTask().GetRuntime() != api.RuntimeDocker

@@ -92,6 +92,8 @@ func hopeless(p *api.Plan) (problem, advice string) {
 			continue
 		}
 		for _, t := range p.Tasks {
+			// Reason says why a task has found no node, and HoldWhy why it has to wait for the room of the task that it
+			// replaces.
 			if why := cmp.Or(t.HoldWhy, t.Reason); why != "" && strings.HasPrefix(t.Slot, r.Service+".") {
 				lacks := "has no room"
 				if t.AwaitsData {

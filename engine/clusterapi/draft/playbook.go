@@ -23,6 +23,8 @@ func (b *Builder) ForPlan(ctx context.Context, req *api.PlanRequest) (*Draft, er
 	}, true)
 }
 
+// fromPlaybook evaluates a playbook and completes its draft. All steps that edit the evaluated spec come before
+// complete, which validates the result. The steps after it only add warnings and changes for operators to read.
 func (b *Builder) fromPlaybook(ctx context.Context, req *api.ApplyRequest, onlyPlan bool) (*Draft, error) {
 	d, err := b.evaluate(ctx, req)
 	if err != nil {
@@ -51,7 +53,9 @@ func (b *Builder) fromPlaybook(ctx context.Context, req *api.ApplyRequest, onlyP
 	}
 	d.noteUnkept(b.View())
 	b.warnOfNodes(ctx, d)
-	if len(d.Changes) == 0 { // any release brings the functions along
+	// The code of alerts and scaling policies is in the bundle, not in the spec. If nothing else has changed, an edit
+	// to that code must still cause a release.
+	if len(d.Changes) == 0 {
 		d.Changes = d.functionChanges(b.View())
 	}
 	return d, nil
@@ -124,7 +128,7 @@ func (b *Builder) settleCounts(ctx context.Context, d *Draft, keep bool) error {
 func (b *Builder) warnOfNodes(ctx context.Context, d *Draft) {
 	stack := d.Release.Spec
 	d.warn(missingLabels(b.View(), stack)...)
-	b.awaitFacts(ctx, stack)
+	b.awaitRuntimes(ctx, stack)
 	d.unreachable = unreachable(b.View(), stack)
 	d.warn(d.unreachable...)
 	d.warn(podmanWarnings(b.View(), stack)...)
@@ -133,6 +137,8 @@ func (b *Builder) warnOfNodes(ctx context.Context, d *Draft) {
 // Check returns an error if the draft of a playbook must not be committed: it differs from the plan that req carries
 // out, or it would do harm that req doesn't accept with Replace or Force.
 func (b *Builder) Check(ctx context.Context, d *Draft, req *api.ApplyRequest) error {
+	// A request that carries out a plan has its hashes. SpecHash covers the spec. PlanHash also covers the ops of the
+	// rollouts, so comparing it needs a simulation.
 	if want := req.SpecHash; want != "" && (want != d.Hash() || req.BaseRelease != d.Base) {
 		why := fmt.Sprintf("stack %q or the playbook has changed since it was made, or orch was upgraded",
 			d.Release.Stack)

@@ -6,8 +6,9 @@ import (
 	"orch/engine/state"
 )
 
-// Private returns the configs that are private in any kept release of a stack. A release is only searched for its own
-// secrets, or a team could test guesses of one that an admin had given to an earlier release.
+// Private returns the configs that are private in any kept release of a stack, for example because they contain a
+// secret. Each release is only searched for the secrets that it declares. Otherwise a team could put a guess into a
+// config, and see whether it matches a secret that an admin had given to an earlier release.
 func (b *Builder) Private(v state.View, stack string) *spec.Private {
 	p := spec.NewPrivate()
 	for _, r := range v.Releases(stack) {
@@ -18,7 +19,7 @@ func (b *Builder) Private(v state.View, stack string) *spec.Private {
 	return p
 }
 
-// SecretValues returns the stored values of a stack's secrets.
+// SecretValues returns the stored values of a stack's secrets. It leaves out values that the cluster's key can't open.
 func (b *Builder) SecretValues(v state.View, s *api.StackSpec) (values [][]byte) {
 	for _, sec := range s.Secrets {
 		for _, stored := range v.SecretValues(spec.SecretOwner(s.Name, sec), sec.Name) {
@@ -33,6 +34,7 @@ func (b *Builder) SecretValues(v state.View, s *api.StackSpec) (values [][]byte)
 // conceal finds a draft's private configs, and removes their content from its changes to old.
 func (b *Builder) conceal(v state.View, old *api.StackSpec, d *Draft) {
 	var values [][]byte
+	// A blind plan isn't searched for stored values, because a concealed config would confirm a guess.
 	if !d.blind && len(d.Release.Spec.Configs) > 0 {
 		values = b.SecretValues(v, d.Release.Spec)
 	}

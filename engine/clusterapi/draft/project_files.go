@@ -35,13 +35,13 @@ func (d *Draft) takeProjectFiles(from *api.StackSpec, service string) {
 	}
 }
 
-// firstHash says when a mount that runs without a hash of its files gets one. That replaces its tasks, which an upgrade
-// of orch alone must not do.
+// firstHash says when a running mount that has no Mount.files yet gets that hash. Earlier versions of orch didn't set
+// it. Adding it changes the tasks' version, and an upgrade of orch alone must not replace tasks.
 type firstHash int
 
 const (
-	ifEdited       firstHash = iota
-	evenIfUnedited           // for tasks that are replaced anyway
+	ifEdited       firstHash = iota // only if the files differ from the deployed ones
+	evenIfUnedited                  // for tasks that are replaced anyway
 )
 
 // hashProjectFiles sets Mount.files, the hash by which an edit to a project's folder replaces the tasks that mount it.
@@ -56,6 +56,7 @@ func (d *Draft) hashProjectFiles(v state.View, old *api.StackSpec, svc *api.Serv
 		}
 		hash := hashOfFiles(vol)
 		running := mountAt(taskOf(old, svc.Name), path.Clean(m.Target))
+		// A mount that has a hash keeps it up to date. The rest of the loop decides whether a mount gets its first one.
 		if running.GetFiles() != "" {
 			m.Files = hash
 			continue

@@ -16,9 +16,13 @@ import (
 	"orch/internal/shellwords"
 )
 
-// Checkouts of one project differ: a laptop has the uploads and settings that Git ignores, and CI doesn't. So a release
-// goes on declaring the deployed files that its checkout lacks, unless its request prunes them. That way, a release
-// declares what it serves, and rollbacks and new copies of the volume have those files too.
+// A writable folder of a Compose project, such as ./uploads, becomes a volume whose spec lists the folder's files. Each
+// file's content is a config of the stack. Checkouts of one project differ: a laptop has the uploads and settings that
+// Git ignores, and CI doesn't. A deployment from CI must not delete those.
+//
+// So a release goes on declaring the deployed files that its checkout lacks, unless its request prunes them. That way,
+// rollbacks and new copies of the volume have those files too. The engine never asks Git. The CLI does, and adds the
+// files that Git shows as deleted to those that the operator names with --prune (cmd/orch/deploy/prune.go).
 
 // projectMount is a mount of a Compose service whose volume may follow a folder of the project.
 type projectMount struct {
@@ -32,6 +36,8 @@ type projectMount struct {
 func projectMounts(stack *api.StackSpec) []projectMount {
 	var writable, others []projectMount
 	for _, svc := range stack.GetServices() {
+		// The Compose importer sets this label. A service without it comes from a playbook, or still has the
+		// translation of 0.1.0, in which no volume follows a folder.
 		if svc.Labels[spec.CorrectedLabel] == "" {
 			continue
 		}
@@ -73,7 +79,9 @@ func (d *Draft) keepMissingFiles(v state.View) error {
 	running := Running(v, stack.Name)
 	for _, at := range oneForEachVolume(mounts) {
 		vol := at.volume
-		d.noteIdlePrunes(at, pruned[vol.Name], v.Releases(stack.Name))
+		d.noteUselessPrunes(at, pruned[vol.Name], v.Releases(stack.Name))
+		// from is the spec with the deployed files. It is an older one if the stack has dropped the volume, and now
+		// mounts it again.
 		from := running
 		if spec.DeclaredVolume(running, vol.Name) == nil {
 			from = lastToDeclare(v, stack.Name, vol.Name)
@@ -82,7 +90,9 @@ func (d *Draft) keepMissingFiles(v state.View) error {
 			continue
 		}
 		deployed := spec.DeclaredVolume(from, vol.Name).Files
-		if len(vol.Files) == 0 { // the folder is empty or too large, which the import has noted
+		// The CLI sends no files for a folder that is empty or too large, and has told the operator so. All deployed
+		// files stay. Nothing is pruned here, because prunedPaths accepts no path in such a volume.
+		if len(vol.Files) == 0 {
 			d.carryFiles(vol, from, deployed)
 			continue
 		}
@@ -171,7 +181,9 @@ func (d *Draft) carryFiles(vol *api.VolumeSpec, from *api.StackSpec, files []*ap
 	withFiles := proto.CloneOf(vol)
 	withFiles.Files = files
 	if spec.CheckVolumeFiles(withFiles) != "" {
-		return // it has become a kind of volume that can't have any
+		// The volume has become external or unpinned, or has got a driver or options. Such a volume can't declare
+		// files, so carrying them would make the spec invalid.
+		return
 	}
 	for _, ref := range files {
 		ref = proto.CloneOf(ref)
@@ -182,6 +194,8 @@ func (d *Draft) carryFiles(vol *api.VolumeSpec, from *api.StackSpec, files []*ap
 		}
 		stack.Configs = withObject(stack.Configs, []*api.ConfigSpec{config}, ref.Name)
 		vol.Files = append(vol.Files, ref)
+		// The file isn't part of this commit, so a later deployment must not take its absence for a deletion in Git.
+		// Source isn't nil, because fromPlaybook always sets it.
 		d.Release.Source.Untracked = append(d.Release.Source.Untracked, path.Join(vol.Name, ref.Path))
 	}
 
@@ -197,7 +211,8 @@ func (d *Draft) carryFiles(vol *api.VolumeSpec, from *api.StackSpec, files []*ap
 func (d *Draft) noteMissingFiles(at projectMount, missing []*api.FileRef) {
 	var names []string
 	for _, f := range missing {
-		// A database that came with the first deployment is production's by now. Nobody is invited to delete it.
+		// A database that came with the first deployment holds production data by now, so the note doesn't suggest
+		// pruning it.
 		if !isOfDatabase(d.Release.Spec, at.volume, f.Path) {
 			names = append(names, f.Path)
 		}

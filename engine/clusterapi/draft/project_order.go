@@ -17,8 +17,17 @@ import (
 	"orch/internal/prose"
 )
 
-// followProjects decides how the services with a project's writable folders are replaced, once the rest of their tasks
-// is known. Compose files often leave out :ro, so new tasks start first unless a folder shows signs of data.
+// A service that writes to a volume normally stops before it is replaced, which means downtime. But Compose files often
+// mount a folder of the project, such as ./html, without :ro although the program only reads it. If the file chooses no
+// order, evaluation marks the policy with OverlapIfUnwritten, and this file chooses. New tasks start first if:
+//  1. nothing but such folders keeps two tasks from running side by side (onlyWritesToProjects),
+//  2. no file or setting suggests that a folder is for data (isMeantForData), and
+//  3. the nodes confirm that the running tasks haven't written there (hasOnlyRead).
+//
+// A mount of such a folder has Mount.files, the hash of its files.
+
+// followProjects sets the order of updates and rollbacks for the services of a Compose file. The rest of their tasks
+// must be final, because the order is only chosen anew for a service whose tasks are replaced.
 func (b *Builder) followProjects(ctx context.Context, v state.View, old *api.StackSpec, d *Draft) {
 	for _, svc := range d.Release.Spec.Services {
 		if svc.Labels[spec.CorrectedLabel] == "" {
@@ -50,7 +59,8 @@ func (b *Builder) followProjects(ctx context.Context, v state.View, old *api.Sta
 // hasObservedOrder reports whether the order of a service's updates depends on what its tasks have written.
 func hasObservedOrder(svc *api.ServiceSpec) bool { return svc.Update.GetOverlapIfUnwritten() }
 
-// withOrder returns a policy with an order, unless the Compose file has chosen one.
+// withOrder returns a copy of a policy with an order, or the policy itself if the Compose file has chosen its order.
+// Unless mayOverlap is set, the copy loses OverlapIfUnwritten, because its order doesn't depend on what tasks write.
 func withOrder(policy *api.RolloutPolicy, order string, mayOverlap bool) *api.RolloutPolicy {
 	if !policy.GetOverlapIfUnwritten() {
 		return policy
@@ -76,8 +86,9 @@ func onlyWritesToProjects(task *api.TaskSpec) bool {
 	return spec.Exclusive(rest) == ""
 }
 
-// hasAlwaysStoppedFirst reports whether a deployed service, which may be nil, has a writable folder and stops first
-// whatever is in that. 0.1.0 deployed all of them so, and their owners had no reason to ask for that order.
+// hasAlwaysStoppedFirst reports whether a deployed service, which may be nil, has a writable folder and a fixed order
+// of stop-first. Earlier versions of orch deployed all such services that way. They keep the order, because their
+// owners may rely on it without ever having had a reason to ask for it.
 func hasAlwaysStoppedFirst(old *api.StackSpec, running *api.ServiceSpec) bool {
 	if running.GetUpdate().GetOrder() != api.OrderStopFirst {
 		return false
@@ -165,7 +176,8 @@ func (b *Builder) hasOnlyRead(ctx context.Context, d *Draft, running, svc *api.S
 		if vol == nil || m.ReadOnly {
 			continue
 		}
-		// Without the draft's own files, by which a plan could test guesses about a volume's content.
+		// A file counts as unwritten if some release has delivered that content. The draft's own files are left out,
+		// because a plan could otherwise test guesses about the volume's content.
 		versions := spec.FileVersions(&api.VolumeSpec{Name: vol.Name}, b.View().Releases(stack.Name)...)
 		err := b.checkUnwritten(ctx, spec.ServiceID(stack.Name, svc.Name), path.Clean(m.Target), versions)
 		if err != nil && !errors.Is(err, errWritten) {

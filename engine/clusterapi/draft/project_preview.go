@@ -16,6 +16,11 @@ import (
 	"orch/engine/state"
 )
 
+// A writable folder of a Compose project is a volume, into which nodes deliver the project's edits. They hold back
+// edits that could damage what tasks have written, so only a node can tell what a release will do to its copy. This
+// file asks in two cases: the folder's files have changed, or its mount gets :ro, which replaces the volume with the
+// checkout's files as configs.
+
 const (
 	// previewTimeout is how long nodes may take to say what a release would do to the volumes of a project's folders.
 	previewTimeout = 5 * time.Second

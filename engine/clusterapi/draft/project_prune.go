@@ -11,7 +11,7 @@ import (
 )
 
 // prunedPaths turns the SERVICE:PATH entries of a request into paths within volumes, by the volume's name. Each starts
-// with a slash.
+// with a slash. If web mounts the volume "site" at /app, then web:/app/old.css becomes {"site": ["/old.css"]}.
 func prunedPaths(stack string, mounts []projectMount, entries []string) (map[string][]string, error) {
 	pruned := map[string][]string{}
 	for _, entry := range entries {
@@ -44,9 +44,9 @@ func prunedPaths(stack string, mounts []projectMount, entries []string) (map[str
 	return pruned, nil
 }
 
-// noteIdlePrunes warns of the pruned paths in a checkout's volume that are probably mistakes. They are no errors,
+// noteUselessPrunes warns of the pruned paths in a checkout's volume that are probably mistakes. They are no errors,
 // because a CI job may keep its flag long after the files are gone.
-func (d *Draft) noteIdlePrunes(at projectMount, pruned []string, releases []*api.Release) {
+func (d *Draft) noteUselessPrunes(at projectMount, pruned []string, releases []*api.Release) {
 	for _, inVolume := range pruned {
 		isAffected := func(f *api.FileRef) bool { return isAtOrBelow("/"+f.Path, inVolume) }
 		var why string

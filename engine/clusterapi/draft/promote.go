@@ -13,6 +13,10 @@ import (
 	"orch/engine/state"
 )
 
+// Promotion lets a stack take an image from another stack instead of building it again, so that production runs the
+// very image that staging has tested. Images match by their source, such as the hash of the build's files. A row here
+// is an api.Image. A stack that takes an image gets its own row, whose TakenFrom names the other stack.
+
 // offer returns the images of a build's source that a stack may take from the caller's other stacks, sorted by
 // platform. If there is another one that it only takes on request, withheld says why.
 func offer(
@@ -106,8 +110,9 @@ func reasonToDoubt(row *api.Image, stack string, build *api.BuildSpec) string {
 	return ""
 }
 
-// ownImages returns the rows that a stack may use for a build unasked. One that it could only take on request counts
-// once a release names it: the request may have been for a plan that was discarded.
+// ownImages returns the images of a stack that a build may reuse without --images-from. It leaves out a doubtful image
+// that was taken from another stack, until a release names it. The operator may have taken it for a plan, and then
+// discarded that plan.
 func ownImages(v state.View, stack string, build *api.BuildSpec) []*api.Image {
 	return slices.DeleteFunc(v.ImagesOf(stack), func(row *api.Image) bool {
 		return row.TakenFrom != "" && reasonToDoubt(row, stack, build) != "" && !v.NamedImages(stack)[row.Id]
@@ -117,6 +122,7 @@ func ownImages(v state.View, stack string, build *api.BuildSpec) []*api.Image {
 // isUntested reports whether an image is new to its stack, and has never been part of a successful release of the stack
 // that it was taken from.
 func isUntested(v state.View, row *api.Image) bool {
+	// There is no original if the image was pushed for this stack, or if the other stack no longer has it.
 	if v.Image(row.TakenFrom, row.Id) == nil || v.NamedImages(row.Stack)[row.Id] {
 		return false
 	}

@@ -16,6 +16,13 @@ import (
 	"orch/internal/span"
 )
 
+// Operators change a stack between deployments, and the next deployment of the playbook would silently undo that. For
+// example, release 4 deploys a playbook with 2 replicas of web, and release 5 scales web to 6. If the playbook still
+// says 2, deploying it reverts release 5, so the operator is asked first. If it now says 3, the change is taken as
+// intended. With --keep, a deployment keeps the operators' counts and parameters instead.
+//
+// Throughout this file, last is the newest release that a playbook has made: 4 in the example.
+
 // lastDeployment returns the newest release that a playbook has made, or nil. Later releases are operators' changes.
 func lastDeployment(v state.View, stack string) *api.Release {
 	return lastWithCause(v, stack, phrase.Run, phrase.RunKeep)
@@ -65,7 +72,8 @@ func (d *Draft) Reverts(v state.View, now time.Time) []string {
 			all = append(all, line)
 		}
 	}
-	// A rollback is only undone by deploying the very thing that it has left.
+	// A rollback is only undone by deploying the same content that it has rolled back. A changed playbook isn't
+	// reported.
 	if r := rollbackInEffect(v, last); r != nil && contentHashWith(v, next, d.bundle) == contentHash(v, last) {
 		note(phrase.Cause(r), r)
 	}
@@ -167,7 +175,8 @@ func scaledServices(v state.View, last *api.Release, next *api.StackSpec) []scal
 	return all
 }
 
-// scaledBy returns the release that has given a service a count that it has had since the release last, or nil.
+// scaledBy returns the release that has set a service's present count, or nil. That is the first release from last
+// onward with that count, or an earlier one from which last has inherited it.
 func scaledBy(v state.View, last *api.Release, service string, replicas int32) *api.Release {
 	for _, r := range v.Releases(last.Stack) {
 		if r.Number < last.Number || !hasCount(r, service, replicas) {

@@ -20,6 +20,8 @@ func (b *Builder) Rollback(ctx context.Context, stack string, number uint64) (*D
 	if v.Stack(stack) == nil {
 		return nil, &Missing{"stack", stack}
 	}
+	// A rollback keeps the values of secrets. An operator who rolls back during a rotation needs to hear that, whether
+	// or not there is a release to return to.
 	rotation := rotationNote(v, stack)
 	if number == 0 {
 		var err error
@@ -50,12 +52,14 @@ func (b *Builder) Rollback(ctx context.Context, stack string, number uint64) (*D
 		d.keepRunning(v, number, svc)
 	}
 	if len(v.VolumeSnapshotsOf(stack)) > 0 {
-		d.Snapshots, _ = snapshotsFor(v, r) // only usable ones are worth a mention
+		// The response mentions the snapshots that --data would use. An error only means that there are none to offer.
+		d.Snapshots, _ = snapshotsFor(v, r)
 	}
 	b.replaceDockerNetworks(ctx, d, r.Spec)
 	if _, err := b.complete(ctx, d); err != nil {
 		return nil, err
 	}
+	// The specs may be equal while the code of alerts or scaling policies differs, which is in the bundle.
 	if len(d.Changes) == 0 {
 		d.Changes = d.functionChanges(v)
 	}
@@ -98,6 +102,7 @@ func (b *Builder) RollbackService(ctx context.Context, id string) (*Draft, error
 	}
 	d.takeProjectFiles(from.Spec, name)
 	d.Release.CausePhrase = phrase.RollbackService(name, from.Number)
+	// If the restored spec came from an operator who is limited to some stacks, those limits come back with it.
 	d.Release.ConfinedTo = cmp.Or(d.Release.ConfinedTo, from.ConfinedTo)
 	d.Release.Origins = map[string]uint64{name: from.Number}
 	b.replaceDockerNetworks(ctx, d, from.Spec)

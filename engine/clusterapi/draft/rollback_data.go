@@ -15,6 +15,13 @@ import (
 	"orch/engine/volume/volumesnapshot"
 )
 
+// `orch rollback --data` returns volumes to the snapshots that rollouts have taken before they changed anything.
+// Suppose that the target is release 3, and that releases 4 and 5 have each taken a snapshot and migrated a database.
+// Only the snapshot of release 4 has the data as release 3 left it. If that snapshot is gone, the rollback is refused.
+//
+// snapshotsFor finds the releases since the stack last ran the target (an absence), picks the oldest snapshot of each
+// copy among them, and checks that none is missing or unusable. A snapshot is a row of a volume in the trash.
+
 // RollbackWithData is like Rollback, and also takes volumes back to their snapshots from before the releases that are
 // undone. If only the code has gone back so far, number 0 is the release that the stack runs.
 func (b *Builder) RollbackWithData(
@@ -40,9 +47,9 @@ func (b *Builder) RollbackWithData(
 			stack, target))
 	}
 	d.Release.CausePhrase = phrase.RollbackData(target)
-	d.switched = &api.ChangeVolumes{}
+	d.dataSwitch = &api.ChangeVolumes{}
 	for _, snap := range d.Snapshots {
-		d.switched.Put = append(d.switched.Put, volumesnapshot.Switch(v, snap, by, now)...)
+		d.dataSwitch.Put = append(d.dataSwitch.Put, volumesnapshot.Switch(v, snap, by, now)...)
 	}
 	return d, nil
 }
@@ -54,7 +61,8 @@ func isDefaultDataTarget(v state.View, st *api.Stack, running *api.Release) bool
 	if newestIsUpdate && running.Number != st.Release {
 		return true // that update has failed
 	}
-	// Unusable snapshots count, too. Their error must not make it go further back than the operator expects.
+	// Snapshots for the running release mean that the stack has left it and come back without the data. Unusable
+	// snapshots count too: the operator should get their error, not a rollback to an even older release.
 	snaps, err := snapshotsFor(v, running)
 	return len(snaps) > 0 || err != nil
 }
@@ -82,6 +90,8 @@ func absences(v state.View, releases []*api.Release, target *api.Release) (all [
 	for _, r := range releases {
 		isRolledBack := r.Outcome == api.OutcomeRolledBack
 		bringsTarget := contentHash(v, r) == targetHash && !isRolledBack
+		// An absence ends if this release brings the target back, or if the previous one was rolled back to it. In the
+		// second case, this release may start the next absence right away.
 		if open != nil && (ranTarget || bringsTarget) {
 			open.last = previous
 			open = nil
@@ -94,6 +104,7 @@ func absences(v state.View, releases []*api.Release, target *api.Release) (all [
 			open.releases = append(open.releases, r)
 		}
 
+		// A release that takes data back is never rolled back, so it counts as stable whatever its outcome.
 		if r.Outcome == api.OutcomeSucceeded || state.TakesDataBack(r) {
 			stableIsTarget = bringsTarget
 		}
@@ -103,8 +114,8 @@ func absences(v state.View, releases []*api.Release, target *api.Release) (all [
 	return all
 }
 
-// snapshotsFor returns the snapshots that have the data which a release has last run on, before it was last left. It
-// returns none if no release with snapshots has followed then, and an error unless all of them can be used.
+// snapshotsFor returns the snapshots with the data as it was when the stack last stopped running target. It returns
+// none if no release of that absence was to take snapshots, and an error if any of them is missing or unusable.
 func snapshotsFor(v state.View, target *api.Release) ([]*api.Volume, error) {
 	all := absences(v, v.Releases(target.Stack), target)
 	if len(all) == 0 {
@@ -121,7 +132,7 @@ func snapshotsFor(v state.View, target *api.Release) ([]*api.Volume, error) {
 			return nil, err
 		}
 	}
-	if err := a.checkWhole(v, target, snaps); err != nil {
+	if err := a.checkNoneMissing(v, target, snaps); err != nil {
 		return nil, err
 	}
 	return snaps, nil
@@ -144,7 +155,8 @@ func (a *absence) oldest(v state.View, target *api.Release) (snaps []*api.Volume
 	return snaps
 }
 
-// isSameCopy reports whether two rows have the data of the same tasks, at any time.
+// isSameCopy reports whether two rows have the data of the same tasks, at any time. They are on the same node or, if
+// the volume has moved, have a slot in common.
 func isSameCopy(a, b *api.Volume) bool {
 	return a.Id == b.Id && (a.NodeId == b.NodeId ||
 		slices.ContainsFunc(a.Slots, func(id string) bool { return slices.Contains(b.Slots, id) }))
@@ -169,9 +181,9 @@ func snapshotted(r, target *api.Release) (names []string) {
 	return names
 }
 
-// checkWhole returns an error if a snapshot of an absence is gone. A later one has what its release has changed, so it
-// can't stand in.
-func (a *absence) checkWhole(v state.View, target *api.Release, snaps []*api.Volume) error {
+// checkNoneMissing returns an error if a snapshot of an absence is gone. A later snapshot can't stand in for it,
+// because that already contains what the earlier release has changed.
+func (a *absence) checkNoneMissing(v state.View, target *api.Release, snaps []*api.Volume) error {
 	const advice = "`orch volume ls --trash` lists the snapshots, and `orch backup ls` the backups"
 	for _, r := range a.releases {
 		if r.Outcome != api.OutcomeSucceeded {

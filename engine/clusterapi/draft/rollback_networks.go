@@ -11,8 +11,10 @@ import (
 	"orch/engine/spec"
 )
 
-// replaceDockerNetworks lets a rollback of a Compose project work after a network of Docker has made way for one that
-// a project creates: its services get that one. from is the spec that they come from.
+// replaceDockerNetworks lets a Compose project roll back to a release whose network of Docker is gone. For example,
+// release 3 used Docker's network "proxy". An operator has since removed that, and a project now creates a network of
+// the same name. A rollback to release 3 joins the new network, as it would otherwise be refused. from is the spec that
+// the rollback returns to.
 func (b *Builder) replaceDockerNetworks(ctx context.Context, d *Draft, from *api.StackSpec) {
 	c := &composeNetworks{stack: d.Release.Spec}
 	c.readCluster(ctx, b)
@@ -68,6 +70,8 @@ func (c *composeNetworks) replace(name string, next *api.NetworkSpec, project st
 	for _, svc := range c.stack.Services {
 		task := svc.Task
 		i := slices.Index(task.Networks, name)
+		// The stack's own network may have the same name as Docker's had. Only a service on the stack's network has an
+		// entry for it in NetworkNames, as do the services that a rollback of a single service leaves alone.
 		isOnNextAlready := name == next.Name && svc.NetworkNames[name] == name
 		if i < 0 || isOnNextAlready {
 			continue

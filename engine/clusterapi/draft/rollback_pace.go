@@ -13,9 +13,17 @@ import (
 	"orch/engine/volume/rename"
 )
 
+// A rollback's pace says how it replaces tasks:
+//   - policy, the default, follows each service's rollback policy, without the strategy of its updates;
+//   - now (--now) replaces all tasks at once, also without the strategy;
+//   - strategy (--strategy) runs strategies and jobs, as an update does.
+//
+// Older engines store no pace, and carry out every rollback like an update. So with them, --strategy needs no action.
+
 // SetPace sets how the draft of a rollback replaces tasks, and warns of what that leaves out. "" is the default.
 func (d *Draft) SetPace(v state.View, pace string) error {
-	// At any other pace, new slots start at the version that the rollback returns to.
+	// With a strategy, new slots start at the running version, which may mount the wrong volume after a rename. At any
+	// other pace, they start at the version that the rollback returns to, so the error doesn't apply.
 	if err := rename.CheckCounts(v, d.Release.Spec); err != nil && pace == api.PaceStrategy {
 		return invalid("%v, or leave out --strategy", err)
 	}
@@ -28,7 +36,7 @@ func (d *Draft) SetPace(v state.View, pace string) error {
 	switch {
 	case pace != api.PacePolicy && pace != api.PaceNow && pace != api.PaceStrategy:
 		return invalid("unknown pace %q of a rollback: use policy, now or strategy", pace)
-	case pace == api.PaceStrategy && d.switched != nil:
+	case pace == api.PaceStrategy && d.dataSwitch != nil: // the rollback has --data
 		return invalid("a strategy runs two versions at once, so it can't take the data back: leave out --strategy")
 	case enginesKnowPaces:
 		d.Release.Pace = pace
@@ -63,7 +71,7 @@ func (d *Draft) warnOfPace(v state.View) {
 func (d *Draft) warnOfSkipped(v state.View, id string, s *api.ServiceSpec) {
 	file, name, _ := strings.Cut(s.Update.GetStrategy(), ":")
 	isStandard := file == "" || file == "@orch//rollout.star" || file == "@orch//traffic.star"
-	if !isStandard && d.switched == nil {
+	if !isStandard && d.dataSwitch == nil { // with --data, --strategy is no option
 		// It may do more than replace tasks with care, such as switch a database's primary.
 		d.warnf("Service %s goes back without its strategy %s. To run it, use "+
 			"--strategy.", id, name)
@@ -82,7 +90,8 @@ func (d *Draft) warnOfSkipped(v state.View, id string, s *api.ServiceSpec) {
 	}
 }
 
-// overtakes reports whether the draft is a rollback, and the release in progress has another pace or scope.
+// overtakes reports whether the draft is a rollback, and the release in progress has another pace or scope. Then it is
+// worth a release even with the same spec, as when an operator repeats a slow rollback with --now.
 func (d *Draft) overtakes(v state.View) bool {
 	r := v.Underway(d.Release.Stack)
 	if d.Release.Pace == "" || r == nil {

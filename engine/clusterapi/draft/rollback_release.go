@@ -12,8 +12,13 @@ import (
 	"orch/engine/state/phrase"
 )
 
-// rollbackTarget returns the release that a rollback of a stack deploys if none is named. That is the newest one
-// before the last change that has worked and declares something else.
+// This file chooses the target of a stack's rollback by content (see contentHash), so that a rollback never undoes just
+// a scaling or a restart. Release.Repeats is the target of a rollback of the whole stack, and Release.Origins has the
+// targets of rollbacks of single services. The outcome "rolled back" is something else: the release itself was undone
+// before it succeeded.
+
+// rollbackTarget returns the release that a rollback of a stack deploys if none is named. That is the newest one before
+// the last change that has worked and declares something else.
 //
 // A rollback counts as the release that it repeats, so each further one goes further back, never forward. After the
 // releases v1, v2 and v3, the first rollback deploys v2, and the second v1.
@@ -54,6 +59,7 @@ func rollbackTarget(v state.View, stack string) (uint64, error) {
 		"there is nothing to roll back to", stack, before))
 }
 
+// hasWorked reports whether a release has succeeded, or is the stable one, to which a failed release would return.
 func hasWorked(st *api.Stack, r *api.Release) bool {
 	return r.Outcome == api.OutcomeSucceeded || r.Number == st.StableRelease
 }

@@ -8,9 +8,12 @@ import (
 	"orch/engine/state"
 )
 
-// serviceRollbackTarget returns the newest release that succeeded before the one that brought the
-// service's current spec, and that declares another spec for it, replica counts aside. Each further
-// rollback goes further back.
+// serviceRollbackTarget returns the newest release that succeeded before the one that brought the service's current
+// spec, and that declares another spec for it, replica counts aside. Each further rollback goes further back.
+//
+// For example, releases 1, 2 and 3 give web the specs A, B and C, and release 4 only changes db. The origin of C is
+// release 3, so a rollback of web returns to release 2. After that, the origin of its spec is release 2, so the next
+// rollback returns to release 1.
 func serviceRollbackTarget(v state.View, id string) (*api.Release, error) {
 	svc := v.Service(id)
 	if svc == nil || svc.Removed {
@@ -20,12 +23,13 @@ func serviceRollbackTarget(v state.View, id string) (*api.Release, error) {
 
 	// If its last rollback is in progress or has failed, this one goes to the same target.
 	target := unreachedTarget(v, svc)
-	if target != nil && target.Outcome != api.OutcomeSucceeded { // an operator has named one that has never worked
+	if target != nil && target.Outcome != api.OutcomeSucceeded {
+		// An operator has named a release that has never worked, so the stable one is the better target.
 		if stable := v.Release(svc.Stack, st.StableRelease); stable != nil {
 			target = stable
 		}
 	}
-	if declared(target, svc.Name) != nil {
+	if declared(target, svc.Name) != nil { // false if target is nil
 		return target, nil
 	}
 
@@ -55,9 +59,11 @@ func serviceRollbackTarget(v state.View, id string) (*api.Release, error) {
 // unreachedTarget returns the target of the service's last rollback if that is in progress or has failed, or nil.
 func unreachedTarget(v state.View, svc *api.Service) *api.Release {
 	ro := v.Rollout(svc.RolloutId)
-	// A plain rollout is that of a rollback, and Kept means that it has been given up.
+	// Plain marks a rollout that returns to an earlier version. Kept marks one whose rollback has failed, so that it
+	// has turned around again.
 	isStillRollingBack := ro.GetPlain() && !ro.Kept && ro.Outcome != api.OutcomeSucceeded
 	for _, r := range slices.Backward(v.Releases(svc.Stack)) {
+		// A release has a pace for the services that it rolls back, and a step for those that it changes.
 		rollsItBack := state.PaceOf(r, svc.Name) != "" && state.Step(r, svc.Name) != nil
 		if rollsItBack && r.Outcome != api.OutcomeSucceeded {
 			return v.Release(svc.Stack, restoredRelease(r, svc.Name))

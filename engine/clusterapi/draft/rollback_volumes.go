@@ -8,10 +8,15 @@ import (
 	"orch/engine/state"
 )
 
-// keepInRollback lets a service that returns to a spec without keep_image_volumes keep the volumes that have the data
-// of its image's VOLUMEs. That needs a release with them that has succeeded. Until then, some tasks may still have
-// their data in their containers, and the volumes only have what a failing version has written, so an automatic
-// rollback doesn't keep them either. keep_image_volumes stays off: it would refuse an image with another VOLUME.
+// keepInRollback keeps a rollback from detaching the volumes for an image's VOLUMEs. For example, release 4 has turned
+// on keep_image_volumes for redis, whose /data has been in a volume since. Release 3 has no such mount, so a rollback
+// to it would start redis empty. This adds the mount to svc, the spec from release 3.
+//
+// It only keeps the paths that the service's stable spec has, too. Until release 4 has succeeded, some tasks may still
+// have their data in their containers, and the volumes only have what a failing version has written. An automatic
+// rollback doesn't keep them either.
+//
+// keep_image_volumes itself stays off, because agents would then refuse an older image that has another VOLUME.
 func keepInRollback(v state.View, stack *api.StackSpec, svc *api.ServiceSpec) {
 	row := v.Service(spec.ServiceID(stack.Name, svc.Name))
 	if row == nil || svc.Task.GetRuntime() != api.RuntimeDocker {
@@ -20,6 +25,7 @@ func keepInRollback(v state.View, stack *api.StackSpec, svc *api.ServiceSpec) {
 	stablePaths := spec.KeptPaths(row.StableSpec.GetTask())
 	paths := filter(spec.KeptPaths(row.Spec.GetTask()), func(p string) bool { return slices.Contains(stablePaths, p) })
 	if spec.KeepPaths(stack, svc, append(paths, spec.KeptPaths(svc.Task)...)) {
+		// The old and the new task of a slot would write to the same volume, so they must not overlap.
 		svc.Update, svc.Rollback = stopFirst(svc.Update), stopFirst(svc.Rollback)
 	}
 }

@@ -52,6 +52,8 @@ func (s scripts) keep(old, next *api.StackSpec, refresh []string) (services []st
 		if !s.isStored(deployed, old) || slices.Contains(refresh, svc.Name) {
 			return nil
 		}
+		// task is what the service would run with the old scripts. If its version is the deployed one, nothing but the
+		// scripts has changed. Scripts are files that tasks reload, so a change to them shows in the revision.
 		task := s.withFilesOf(deployed, svc.Task)
 		withOldScripts[svc] = task
 		if !spec.SameRevision(&api.ServiceSpec{Task: task}, svc) {

@@ -25,6 +25,7 @@ func (b *Builder) fillSecrets(v state.View, d *Draft) error {
 	var problems []error
 	for _, svc := range stack.Services {
 		fillDigests(stack, svc, values)
+		// These checks read the values, so their errors would tell a caller who may not deploy the stack about them.
 		if !d.blind {
 			problems = append(problems, b.checkSecretTexts(svc, values), b.checkUsers(v, stack.Name, svc, values))
 		}
@@ -42,7 +43,7 @@ func (b *Builder) chooseSecretValues(v state.View, d *Draft) (map[string]*api.Se
 		rotated[state.SecretID(value.Stack, value.Name)] = value
 	}
 	given := map[string]*api.GivenSecret{}
-	for _, g := range slices.Backward(d.given) { // the first one of a name counts
+	for _, g := range slices.Backward(d.given) { // the first of a name wins, and decrypted values come first
 		given[g.Name] = g
 	}
 	running := runningSecrets(v, stack.Name)
@@ -119,7 +120,7 @@ func (b *Builder) valueFromSource(
 		return old, nil
 	}
 	if d.blind {
-		return b.assume(d, sec, old)
+		return b.assumeSecret(d, sec, old)
 	}
 	if g == nil {
 		return old, nil
@@ -134,6 +135,7 @@ func (b *Builder) valueFromSource(
 	if text := textfile.MarkWarning("secret "+g.Name, g.Value); text != "" {
 		d.warn(text)
 	}
+	// If the release is rolled back, the replaced value becomes current again.
 	value.Replaces = old.GetDigest()
 	d.secrets = append(d.secrets, value)
 	return value, nil
@@ -150,6 +152,7 @@ func sourceAdvice(s *api.SecretSource) string {
 	return fmt.Sprintf("the command %s has to print it", strings.Join(s.Command, " "))
 }
 
+// alphabet has the characters of generated secrets. It leaves out 0, O, 1, I and l, which look alike.
 const alphabet = "ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz23456789"
 
 // Generate returns a random value for a secret of a stack, sealed.

@@ -51,6 +51,7 @@ func (t secretText) place() string {
 // checkSecretTexts returns an error if a variable or a command can't contain the value of its secrets.
 func (b *Builder) checkSecretTexts(svc *api.ServiceSpec, values map[string]*api.SecretValue) error {
 	for _, t := range secretTexts(svc.Task, "") {
+		// This estimates the size of NAME=VALUE, which Linux limits. Each secret's value is added below.
 		size := len(t.variable) + 1 + len(t.text)
 		for _, secret := range api.SecretsIn(t.text) {
 			value := values[secret]

@@ -13,6 +13,13 @@ import (
 	"orch/internal/prose"
 )
 
+// The default mode of secret files has changed from 0o400 to 0o444, and a service that was deployed with the former
+// default keeps it. The difficulty is that releases only store the mode, not whether it was a default. Evaluation marks
+// that with FileRef.DefaultMode, and this file removes the marks before the release is stored.
+//
+// So if a running file has 0o400, the deployed playbook is evaluated again. If it gives the file no mode, the service
+// has the former default. If it says mode = 0o400 and the new playbook drops that, the file gets the new default.
+
 // formerSecretMode is the mode that earlier versions of orch gave to a secret without one.
 const formerSecretMode = 0o400
 
@@ -22,6 +29,7 @@ func (b *Builder) keepSecretModes(ctx context.Context, v state.View, old *api.St
 	if applyPlannedModes(d) {
 		return
 	}
+	// These tasks keep their marks, because withDefaultMode works on copies.
 	declared := map[string]*api.TaskSpec{}
 	for _, svc := range d.Release.Spec.Services {
 		declared[svc.Name] = svc.Task
@@ -59,8 +67,8 @@ func (b *Builder) keepSecretModes(ctx context.Context, v state.View, old *api.St
 	}
 }
 
-// tasksAsDeployed returns the tasks that the playbook of the current release declares, by service. A stored mode
-// doesn't show whether it was a default, but these do. Where they are unknown, the draft's own, declared, stand in.
+// tasksAsDeployed returns the tasks that the playbook of the current release declares, by service, with their marks of
+// default modes. declared has the draft's own tasks, which are used wherever the deployed ones are unknown.
 func (b *Builder) tasksAsDeployed(
 	ctx context.Context, v state.View, d *Draft, declared map[string]*api.TaskSpec,
 ) map[string]*api.TaskSpec {

@@ -11,11 +11,16 @@ import (
 	"orch/engine/state"
 )
 
-// An external secret gets the cluster's value, unless an operator has created one for its stack alone with
-// `orch secret create STACK/NAME`. That is the stack's own value, and SecretSpec.own records that a release uses it.
+// An external secret gets the cluster's value, unless an operator has created one for its stack alone with `orch secret
+// create STACK/NAME`. That is the stack's own value. Three fields are involved:
+//   - SecretSpec.External: the playbook leaves the value to `orch secret create`.
+//   - SecretSpec.Own: the release uses the stack's own value for that external secret. The engine sets this.
+//   - SecretValue.External: this stored value is a stack's own value, not one that a release has generated or brought.
+//     View.HasOwnSecret tests it.
 
 // RunningSecret returns a secret as a stack declares it now, or nil.
 func RunningSecret(v state.View, stack, name string) *api.SecretSpec {
+	// This is only a shortcut, because runningSecrets may have to read all services of the stack.
 	declaresIt := func(r *api.Release) bool { return spec.Find(r.Spec.GetSecrets(), name) != nil }
 	if !slices.ContainsFunc(v.Releases(stack), declaresIt) {
 		return nil
@@ -23,8 +28,8 @@ func RunningSecret(v state.View, stack, name string) *api.SecretSpec {
 	return spec.Find(runningSecrets(v, stack), name)
 }
 
-// runningSecrets returns the secrets of a stack's Effective spec. That reads all of its services, which only have the
-// secrets of other releases if the newest one has ended without success.
+// runningSecrets returns the secrets of a stack's Effective spec. Computing that spec reads all services, so it is
+// avoided where possible: unless the newest release has ended without success, its secrets are the same.
 func runningSecrets(v state.View, stack string) []*api.SecretSpec {
 	st := v.Stack(stack)
 	if st == nil || st.Removed {
@@ -36,7 +41,9 @@ func runningSecrets(v state.View, stack string) []*api.SecretSpec {
 	return Effective(v, st).GetSecrets()
 }
 
-// WithOwnSecrets returns a copy of a spec that says which external secrets would get the stack's own value.
+// WithOwnSecrets returns a copy of a spec that says which external secrets would get the stack's own value. Handlers
+// use it to check grants without making a draft. As in settleOwnSecrets, a stored spec that has Own keeps it. A
+// playbook's spec doesn't have it yet.
 func WithOwnSecrets(v state.View, stack *api.StackSpec) *api.StackSpec {
 	stack = proto.CloneOf(stack)
 	for _, sec := range stack.GetSecrets() {
@@ -61,6 +68,8 @@ func (d *Draft) settleOwnSecrets(v state.View) {
 			continue
 		}
 		old := spec.Find(running, sec.Name)
+		// Suppose that the stack's own value was removed. A scaling or a rollback then keeps Own, and is refused for
+		// lack of a value, rather than silently handing the cluster's value to the tasks.
 		staysOwn := !d.isFromPlaybook() && (sec.Own || old.GetOwn())
 		sec.Own = staysOwn || v.HasOwnSecret(stack.Name, sec.Name)
 		if note := ownerNote(v, stack, old, sec); note != "" {
@@ -72,8 +81,9 @@ func (d *Draft) settleOwnSecrets(v state.View) {
 	}
 }
 
-// checkKeepsOwn refuses a playbook whose source for a secret would replace the stack's own value. That can't be read
-// back, and a rollback to the external secret would get the replacement.
+// checkKeepsOwn refuses a playbook that now reads a secret from a source, such as a file, if that would overwrite the
+// stack's own value. Nobody could read the lost value back, and a rollback to the external secret would get the
+// replacement. value is what the draft would store. A blind plan must not compare values, so it passes.
 func (d *Draft) checkKeepsOwn(v state.View, sec *api.SecretSpec, value *api.SecretValue) error {
 	if !d.isFromPlaybook() || d.blind || sec.Source == nil {
 		return nil

@@ -29,6 +29,8 @@ func (b *Builder) Warnings(ctx context.Context, d *Draft) []string {
 	if mayStrand(b.View(), d.Release.Spec) {
 		ctx, cancel := context.WithTimeout(ctx, simulationTimeout)
 		defer cancel()
+		// The plan has the draft's warnings and the simulation's. If the simulation fails, the release goes on without
+		// the latter.
 		if p, err := b.simulate(ctx, d); err == nil {
 			return p.Warnings
 		}

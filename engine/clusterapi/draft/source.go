@@ -13,6 +13,12 @@ import (
 	"orch/engine/state"
 )
 
+// A release's source says which code it runs: a Git commit, and the operator's message. It is the client's claim, and
+// no hash includes it. Source.Services has the exceptions, such as a service that was rolled back alone.
+//
+// Source.Untracked lists the files in a Compose project's writable folders that didn't come from Git. With it, the CLI
+// can tell such a file from one that a later commit has deleted, and so doesn't prune it.
+
 // recordsSources is the command set since which a release has a source.
 const recordsSources = 12
 
@@ -70,6 +76,7 @@ func (d *Draft) settleUntracked(v state.View) {
 		return
 	}
 	source.Untracked = nil
+	// The list names exceptions to a commit, so it means nothing without one.
 	if source.Commit == "" {
 		return
 	}
@@ -120,6 +127,7 @@ func (d *Draft) setDivergedSources(v state.View, st *api.Stack) {
 	for _, s := range d.Release.Spec.Services {
 		version := spec.Version(s.Task)
 		if inRelease := declared(release, s.Name); inRelease == nil || spec.Version(inRelease.Task) != version {
+			// The bound is exclusive, so this searches all releases up to the newest.
 			d.setSource(s.Name, v.VersionSource(st.Name, s.Name, version, st.Release+1))
 		}
 	}

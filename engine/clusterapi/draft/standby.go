@@ -8,7 +8,9 @@ import (
 	"orch/engine/state"
 )
 
-// standbyWarnings returns a warning for each service that gets a third version while its old tasks stand by.
+// standbyWarnings returns a warning for each service that gets a third version while its old tasks stand by. A rollout
+// stands by while its new version has all traffic, and the old tasks still run in case it fails. A newer release
+// cancels that rollout, unless its policy makes releases queue.
 func standbyWarnings(v state.View, stack *api.StackSpec) (all []string) {
 	for _, s := range stack.Services {
 		id := spec.ServiceID(stack.Name, s.Name)

@@ -25,6 +25,7 @@ func cookieWarnings(v state.View, stack *api.StackSpec) (all []string) {
 			}
 			for id, other := range declared().services {
 				if id != own && slices.ContainsFunc(other.Routes, clashes) {
+					// Of two such services, the one whose id sorts last gives way.
 					all = append(all, fmt.Sprintf("Services %s and %s both set the sticky cookie %q for %s. Where "+
 						"they share a hostname, %s uses its default name instead; choose another name to avoid that.",
 						own, id, cookie, r.Host, max(own, id)))

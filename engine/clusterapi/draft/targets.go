@@ -8,7 +8,7 @@ import (
 )
 
 // RollbackTargets returns the specs that a rollback of a stack, or of one of its services, would deploy if it named no
-// release.
+// release. Package keep protects their images from pruning. An error only means that there is no such rollback.
 func RollbackTargets(v state.View, stack string) []*api.ServiceSpec {
 	var all []*api.ServiceSpec
 	if number, err := rollbackTarget(v, stack); err == nil {

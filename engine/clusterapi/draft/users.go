@@ -46,6 +46,8 @@ func (b *Builder) CheckUsers(stack, name string, content []byte) error {
 			continue
 		}
 		for _, r := range svc.Spec.GetRoutes() {
+			// A stack's secret is found by its name. The cluster's secret is found by the digests of its values,
+			// because a route in any stack may use it.
 			namesSecret := svc.Stack == stack && r.Auth == name
 			usesValue := func(value *api.SecretValue) bool { return hasUsers(r, value) }
 			if namesSecret || slices.ContainsFunc(values, usesValue) {

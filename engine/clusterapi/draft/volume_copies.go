@@ -10,8 +10,12 @@ import (
 	"orch/internal/prose"
 )
 
-// warnOfUndecidedCopies warns of data that needs a choice of copies. Only a playbook repeats what is true of the stack
-// already.
+// A volume's `copies` says whether all of its tasks use one copy ("one"), or each node has its own ("per_node"). This
+// file warns if a stack needs that choice and hasn't made it. It also refuses "one" while several nodes have a copy,
+// and advises which to keep. A group is the slots that share some data, and so have to run on one node.
+
+// warnOfUndecidedCopies warns of data that needs a choice of copies. A playbook gets all of these warnings. An
+// operator's change, such as scaling, only gets those that it causes.
 func (c *dataCheck) warnOfUndecidedCopies(isPlaybook bool) {
 	rows := c.view.VolumesOf(c.stack.Name)
 	known := c.before.Warnings(rows)
@@ -58,6 +62,7 @@ func (c *dataCheck) reportSeveralCopies(g *place.Group, tie string) (found bool)
 			keep := c.bestCopy(g, rows, home)
 			found = true
 			home = keep.NodeId
+			// If the stack has copies = "one" already, this is only a warning, so that it stays deployable.
 			runsLikeThat := !c.choosesOne(g)
 			c.report(runsLikeThat, m.Service.Origin, "%s, but the nodes %s each have a copy of %s: %s",
 				tie, prose.List(nodes), place.Described(d.Name), place.MergeAdvice(keep))
@@ -70,6 +75,8 @@ func (c *dataCheck) reportSeveralCopies(g *place.Group, tie string) (found bool)
 // slots, because those would return to them.
 func (c *dataCheck) competingCopies(g *place.Group, d spec.Data) []*api.Volume {
 	return filter(c.ledger.Rows(c.stack.Name, d), func(row *api.Volume) bool {
+		// Data that the group doesn't share may have copies that belong to other slots. An unowned copy isn't used
+		// until an operator adopts it.
 		isForOthers := !c.groups.IsShared(d.Name) && !c.listsMember(row, g)
 		if row.Unowned || isForOthers {
 			return false

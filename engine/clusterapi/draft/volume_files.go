@@ -11,8 +11,9 @@ import (
 	"orch/internal/shellwords"
 )
 
-// noteChangedFiles warns of the volumes that exist, and so don't get the changes to the files that they have started
-// with. previewProjects speaks of those that follow a Compose project.
+// noteChangedFiles warns if a release changes the files of a volume that exists already, because only new copies start
+// with those files. The exception is a volume that follows a folder of a Compose project: nodes deliver edits to it,
+// and previewProjects reports on those.
 func (d *Draft) noteChangedFiles(v state.View, old *api.StackSpec) {
 	stack := d.Release.Spec
 	noted := map[string]bool{}

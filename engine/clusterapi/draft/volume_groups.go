@@ -12,10 +12,17 @@ import (
 	"orch/internal/prose"
 )
 
+// A volume is on one node, so the slots that share it have to run there. If web and worker both mount "uploads", their
+// slots form a group (place.Group), and "uploads" is in its Shared. Two things can keep a group from running:
+//   - a misfit: no node suits all of its services, as when web needs zone a and worker needs zone b;
+//   - spread data: its data is on several nodes already.
+//
+// A release that causes such a problem is refused. If the stack runs like that already, it only gets a warning, so that
+// it stays deployable. That is the first argument of dataCheck.report.
+
 const perNodeAdvice = `for a copy on each node, set copies = "per_node" (Compose: x-orch-copies)`
 
-// checkGroup refuses a group, which is the slots that share some data, if they can't run on one node. Either their
-// services fit on no common node, or their data is on several nodes. It reports one of these reasons.
+// checkGroup reports a group that can't run on one node, with a single reason.
 func (c *dataCheck) checkGroup(g *place.Group) {
 	tie := describeTie(g)
 	old := c.formerGroup(g)
@@ -33,6 +40,7 @@ func (c *dataCheck) checkGroup(g *place.Group) {
 	if misfit == "" {
 		return
 	}
+	// The misfit is tolerated if the running group has one too, unless this release newly demands copies = "one".
 	runsLikeThat := false
 	if old != nil && !c.choosesOne(g) {
 		_, oldMisfit := c.misfit(old)
@@ -56,7 +64,8 @@ func describeTie(g *place.Group) string {
 	return tie
 }
 
-// formerGroup returns the group of the running stack that shares all of g's data that exists, or nil.
+// formerGroup returns the group that g continues in the running stack, or nil if g is new. A group counts as new if it
+// starts to share data that has copies already. Sharing another volume that doesn't exist yet changes nothing.
 func (c *dataCheck) formerGroup(g *place.Group) *place.Group {
 	for _, m := range g.Members {
 		old := c.before.Of(m.Service.Name, m.Key)
@@ -73,6 +82,7 @@ func (c *dataCheck) formerGroup(g *place.Group) *place.Group {
 	return nil
 }
 
+// dataNamed returns the data with a name, as far as the ledger needs it to find rows. Only folders start with a slash.
 func dataNamed(name string) spec.Data {
 	if strings.HasPrefix(name, "/") {
 		return spec.Data{Kind: api.VolumeFolder, Name: name}

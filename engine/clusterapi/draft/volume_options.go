@@ -20,7 +20,9 @@ func (c *dataCheck) copiesByVolume() map[string][]*api.Volume {
 		if !isManaged || !row.Exists || c.isLost(row) {
 			continue
 		}
-		// A volume that isn't pinned has no generations, so it would be taken out of the trash.
+		// A copy in the trash normally doesn't matter, because the volume starts again as a new generation, with
+		// another name in Docker. But a volume that isn't pinned always has generation 0, so its tasks would get that
+		// very copy.
 		wouldLeaveTrash := !spec.IsLocal(vol) && row.Generation == 0
 		if !row.InTrash() || wouldLeaveTrash {
 			all[vol.Name] = append(all[vol.Name], row)

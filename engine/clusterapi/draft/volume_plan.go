@@ -13,6 +13,9 @@ import (
 	"orch/engine/volume/place"
 )
 
+// This file lists the existing copies that a release's tasks would find, for its plan. A copy is unowned if a node has
+// a volume of the right name that no cluster has created. Tasks wait until an operator adopts it.
+
 // plannedVolumes returns the copies that exist of the release's data, by id and node.
 func (c *dataCheck) plannedVolumes() (all []*api.PlannedVolume) {
 	seen := map[string]bool{}
@@ -57,8 +60,9 @@ func (c *dataCheck) declaredName(svc *api.ServiceSpec, d spec.Data) string {
 	return d.Name
 }
 
-// copiesOf returns the copies of some data. An unowned one counts unless the cluster has one of its own, and the newest
-// one in the trash only if there is no other.
+// copiesOf returns the copies of some data that a plan shows. An unowned copy is left out if it is lost, or if the
+// cluster has a copy with data. If there is no copy outside the trash, the result is the newest one in the trash, which
+// an operator may want to undelete.
 func (c *dataCheck) copiesOf(declared string, d spec.Data) (all []*api.PlannedVolume) {
 	planned := func(row *api.Volume) *api.PlannedVolume {
 		return &api.PlannedVolume{
@@ -96,8 +100,9 @@ func (c *dataCheck) isLost(row *api.Volume) bool {
 	return row.Missing || c.view.Node(row.NodeId) == nil
 }
 
-// withAdoptions returns a view in which the unowned volumes that a release needs are adopted, since `orch run` asks for
-// that. If there is a choice between copies, the plan shows the wait instead.
+// withAdoptions returns a view for a plan's simulation, in which the unowned volumes that a release needs are adopted,
+// because `orch run` offers to adopt them. A volume with several copies is left alone: an operator has to choose, so
+// the plan shows its tasks waiting.
 func withAdoptions(v state.View, volumes []*api.PlannedVolume) state.View {
 	copies := map[string]int{}
 	for _, p := range volumes {

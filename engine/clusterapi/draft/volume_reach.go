@@ -9,7 +9,12 @@ import (
 	"orch/engine/volume/place"
 )
 
-// checkReachable refuses constraints that none of the nodes of a slot's rows meets.
+// This file refuses constraints that would keep a slot away from its data, as when db.1 has its volume on node a, and a
+// release demands node b. Most of it works out advice that the operator can really follow. A row is one copy of a
+// volume, and a place.Member is a slot. checkStaysWithData (volumes.go) decides which slots are checked.
+
+// checkReachable refuses a slot's constraints if they rule out the nodes of all copies that it could use. rows has
+// those copies, and isn't empty.
 func (c *dataCheck) checkReachable(m place.Member, rows []*api.Volume) {
 	svc := m.Service
 	for _, row := range rows {
@@ -108,7 +113,8 @@ func (c *dataCheck) usedAsGlobal(m place.Member) (rows []*api.Volume) {
 }
 
 // refuseOlderCopy refuses a release whose replica would wait for a choice between its own copy and one that its service
-// has used since, as a global one.
+// has used since, as a global one. For example, db ran as a replica on node a, then as a global service on node b, and
+// becomes replicated again. If its constraints rule out node a, the operator has made that choice.
 func (c *dataCheck) refuseOlderCopy(svc *api.ServiceSpec, own, used *api.Volume) {
 	if c.fits(svc, own) {
 		c.refuse(svc.Origin, "service %q uses %s on node %q, but its replica has an older copy on node %q: "+

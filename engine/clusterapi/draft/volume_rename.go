@@ -18,14 +18,16 @@ import (
 )
 
 // resolveVolumes gives the volumes of a draft their stored names, so that all later checks see the data that tasks get.
+// A stored name is a volume's first name. A rename only adds an alias for it (see package rename).
 func (d *Draft) resolveVolumes(v state.View) error {
-	if d.names == nil {
+	if d.names == nil { // RenameVolume, or an earlier call, may have set it
 		d.names = rename.Of(v, d.Release.Stack)
 	}
 	if err := d.names.Resolve(d.Release.Spec); err != nil {
 		return refusal(Invalid, err)
 	}
-	if err := rename.CheckCounts(v, d.Release.Spec); err != nil && !d.isRollback { // for those, SetPace decides
+	// Whether this check applies to a rollback depends on its pace, so SetPace makes it.
+	if err := rename.CheckCounts(v, d.Release.Spec); err != nil && !d.isRollback {
 		return refusal(Invalid, err)
 	}
 	if d.isFromPlaybook() {
@@ -34,8 +36,9 @@ func (d *Draft) resolveVolumes(v state.View) error {
 	return nil
 }
 
-// RenameVolume returns a draft that gives a volume another name. If services mount a volume of that name, they switch
-// to the data as in a rollback with data, which is never rolled back: the other volume is in the trash by then.
+// RenameVolume returns a draft that gives a volume another name. If another volume has that name, the request needs
+// --replace, and that volume is displaced: its copies go to the trash. If services mount it, they restart with the
+// renamed volume's data, and the release is never rolled back, because their old data is in the trash by then.
 func (b *Builder) RenameVolume(
 	ctx context.Context, r *api.RenameVolumeRequest, by string, now time.Time,
 ) (*Draft, error) {
@@ -55,6 +58,7 @@ func (b *Builder) RenameVolume(
 	d.names = rename.Of(v, stack)
 	d.KeepStopped = st.Stopped
 	d.Release.CausePhrase = phrase.RenameVolume(from, r.Name)
+	// This has to come before Rename, after which the new name means the renamed volume.
 	displaced, isMounted := d.names.Displaced(from, r.Name)
 	if err := d.names.Rename(from, r.Name, ""); err != nil {
 		return refuse(err)
@@ -118,9 +122,9 @@ func (d *Draft) displace(v state.View, r *api.RenameVolumeRequest, rows []*api.V
 		}
 		row = proto.CloneOf(row)
 		row.Trash = proto.CloneOf(trash)
-		row.Trash.Until = nil // it may have the only copy of what was written since the name changed
+		row.Trash.Until = nil // no expiry: it may have the only copy of what was written since the name changed
 		change.Put = append(change.Put, row)
-		d.switched = change
+		d.dataSwitch = change // it stays nil if all copies are in the trash already
 		d.warnf("The data that %s has had on %s goes to the trash, and stays "+
 			"there until an admin runs `orch volume purge %[1]s`.", row.Id, row.NodeName)
 	}

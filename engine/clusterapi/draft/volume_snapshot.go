@@ -9,8 +9,9 @@ import (
 	"orch/engine/volume/volumesnapshot"
 )
 
-// missingSnapshots warns about the jobs that a release runs without the snapshot that a service behind them asks for.
-// Only a rollout takes one, and a service that stays the same has none. old may be nil.
+// missingSnapshots warns about jobs that would run without the snapshot that is meant to protect against them. For
+// example, web waits for the job migrate, and its rollout takes a snapshot of the database first. If a release only
+// changes migrate, web has no rollout, so the migration runs without a snapshot. old may be nil.
 func missingSnapshots(old *api.StackSpec, r *api.Release) (warnings []string) {
 	if volumesnapshot.IsRollback(r) {
 		return nil

@@ -17,8 +17,9 @@ type writer struct {
 	names []string // that the volume has in Docker
 }
 
-// checkSecondWriters refuses an external volume that is one which orch manages, if services write to it under both
-// names. Neither would wait for the other to stop.
+// checkSecondWriters refuses a release in which services write to one Docker volume under two names. For example, the
+// volume "data" of stack shop is orch_shop_data in Docker, and another stack mounts that as an external volume. orch
+// takes them for different volumes, so neither writer would wait for the other to stop.
 func (c *dataCheck) checkSecondWriters() {
 	mine := c.writersOf(c.stack)
 	if len(mine) == 0 {
@@ -77,6 +78,7 @@ func (c *dataCheck) writersOf(stack *api.StackSpec) (all []writer) {
 			continue
 		}
 		for _, d := range spec.DataOf(stack, folders, svc.Name, svc.Task) {
+			// Docker's names of all managed volumes start with "orch" (see api.VolumeName).
 			foreign := d.Kind == api.VolumeExternal && !strings.HasPrefix(d.Name, "orch")
 			if !d.Writes || d.Kind == api.VolumeFolder || foreign {
 				continue

@@ -11,6 +11,9 @@ import (
 	"orch/engine/volume/place"
 )
 
+// This file and volume_*.go check a release against the data that exists. A row is one copy of a volume or a host's
+// folder on one node. A place.Member is a slot, and a place.Group is the slots that share data, and so need one node.
+
 // dataCheck compares a release with where its stack's data is.
 type dataCheck struct {
 	view           state.View
@@ -29,6 +32,7 @@ func (d *Draft) checkData(v state.View) error {
 		view: v, ledger: place.NewLedger(v), stack: stack,
 		groups: place.GroupsIn(v, stack), before: place.GroupsIn(v, Running(v, stack.Name)),
 	}
+	// Groups come first, because checkReachable leaves out its advice if they have reported which copy to keep.
 	for _, g := range c.groups.All() {
 		c.checkGroup(g)
 	}
@@ -129,7 +133,8 @@ func (c *dataCheck) slotOf(svc *api.ServiceSpec, key string) string {
 	return state.SlotID(spec.ServiceID(c.stack.Name, svc.Name), key)
 }
 
-// rowsOf returns the rows that list a slot or, if own is false, those that it or its group would use.
+// rowsOf returns the copies that decide where a slot runs. If the slot has copies already, it returns those, and own is
+// true. Otherwise it returns the existing copies of its data that it could get, or else those of its group.
 func (c *dataCheck) rowsOf(m place.Member) (rows []*api.Volume, own bool) {
 	var others []*api.Volume
 	for _, d := range c.groups.Data(m) {

@@ -18,13 +18,15 @@ const writtenTimeout = 20 * time.Second
 
 var errWritten = errors.New("a task has written there")
 
-// checkUnwritten returns nil if all tasks of a service have started, and none of them has a file in a folder that it
-// wasn't given. versions is as in api.WrittenQuery. Otherwise it returns errWritten, or why that is unknown.
+// checkUnwritten asks the nodes whether the tasks of a service have written to a folder. It returns nil only if all
+// tasks are running and none has. Otherwise it returns errWritten, or why the answer is unknown. versions has the files
+// that releases have put there, which don't count as written. It is nil for an image's VOLUME.
 func (b *Builder) checkUnwritten(ctx context.Context, service, folder string, versions []*api.FileRef) error {
 	v := b.View()
 	tasks := filter(slices.Collect(v.EachTaskOf(service)), func(t *api.Task) bool {
 		return state.Live(t) && t.Status.GetStartedAt() != nil && t.Console == nil
 	})
+	// A replica that isn't running can't be asked, but may have written. Consoles aren't replicas.
 	expected := max(v.Service(service).GetSpec().GetReplicas(), 1)
 	if b.Nodes == nil || len(tasks) < int(expected) {
 		return errors.New("some of its tasks aren't running")
@@ -48,19 +50,21 @@ func (b *Builder) checkUnwritten(ctx context.Context, service, folder string, ve
 	return work.Wait()
 }
 
-// sourcesSet is the command set since which agents deliver a project's edits, and accept unmounted scratch paths.
-const sourcesSet = 13
+// deliversEditsSet is the command set since which agents deliver a project's edits, and accept unmounted scratch paths.
+const deliversEditsSet = 13
 
-// hasOldNodes reports whether an engine or an agent is older than sourcesSet.
+// hasOldNodes reports whether an engine or an agent is older than deliversEditsSet.
 func hasOldNodes(v state.View) bool {
-	isOld := func(n *api.Node) bool { return n.Facts != nil && state.AgentSet(n) < sourcesSet }
-	return v.Cluster().GetVersion() < sourcesSet || slices.ContainsFunc(v.Nodes(), isOld)
+	isOld := func(n *api.Node) bool { return n.Facts != nil && state.AgentSet(n) < deliversEditsSet }
+	return v.Cluster().GetVersion() < deliversEditsSet || slices.ContainsFunc(v.Nodes(), isOld)
 }
 
 // mountPlace is a clean path in the tasks of a service.
 type mountPlace struct{ service, target string }
 
 // findUnwritten finds the VOLUMEs that get a volume or lose it while they have nothing but their image's files.
+// Detached doesn't report those, so the operator isn't asked to confirm the loss of nothing. Scratch paths, such as
+// /tmp, always count as unwritten.
 func (b *Builder) findUnwritten(ctx context.Context, old *api.StackSpec, d *Draft) {
 	d.unwritten = map[mountPlace]bool{}
 	for _, svc := range old.GetServices() {
