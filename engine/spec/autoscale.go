@@ -62,8 +62,9 @@ func normalizeAutoscale(s *api.ServiceSpec) {
 	a.WarmUp = cmp.Or(a.WarmUp, durationpb.New(defaultWarmUp))
 }
 
-// autoscaleFields rewrites the changed fields of a service as its playbook has them: autoscale is a value of replicas,
-// and the first count is no setting.
+// autoscaleFields rewrites the changed fields of a service in the terms of its playbook, which says replicas =
+// autoscale(...). The spec has two fields instead. Its Replicas only follows from min, so that change is dropped. A
+// change at the path "autoscale" means that autoscale was added or removed, and is shown as one of replicas.
 func autoscaleFields(old, new *api.ServiceSpec, fields []*api.FieldChange) []*api.FieldChange {
 	if old.Autoscale == nil && new.Autoscale == nil {
 		return fields

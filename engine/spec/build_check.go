@@ -164,6 +164,8 @@ func isCleanRelative(p string) bool {
 // are inside the package's, b.Within.
 func checkPackageBuild(b *api.BuildSpec, folders []string) error {
 	isOutside := func(p string) bool {
+		// The paths are clean, so ".." can only be at their start. It follows the prefix if Within is "..", and p is
+		// "../..".
 		rest, ok := strings.CutPrefix(p+"/", b.Within+"/")
 		return !ok || strings.HasPrefix(rest, "../")
 	}

@@ -50,6 +50,7 @@ func DataOf(stack *api.StackSpec, folders *Folders, service string, t *api.TaskS
 			if !m.ReadOnly {
 				all = append(all, Data{Kind: api.VolumeFolder, Name: name, Writes: true, Shared: m.Shared})
 			}
+			// Even a task that only reads /srv has to run where another service writes to /srv/uploads.
 			all = append(all, folders.writtenNear(service, name)...)
 		}
 	}
@@ -68,7 +69,8 @@ func (d Data) NameFor(names api.TaskNames) string {
 	return names.Fill(d.Name)
 }
 
-// NameInSlot returns the name of the data for the slot with a key. Only placeholders for the node are left in it.
+// NameInSlot returns the name of the data for the slot with a key. Only placeholders for the node are left in it. If
+// that slot's volume was renamed, the result is the name under which its data is stored.
 func (d Data) NameInSlot(key string) string {
 	return api.SettleRenamed(strings.ReplaceAll(d.Name, api.TaskPlaceholder("slot"), key))
 }

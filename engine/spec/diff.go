@@ -11,10 +11,13 @@ import (
 	"orch/engine/api"
 )
 
-// Diff returns the fields in which two messages of one type differ, in the schema's order. A nil
-// message counts as an empty one. Lists of messages are matched by their key (name, target, service
-// or path; else position), maps by key, other lists as a whole. Origins don't count; each change
-// has the nearest origin of the new side, else of the old.
+// Diff returns the fields in which two messages of one type differ, in the schema's order. A nil pointer of that type
+// counts as an empty message, but an untyped nil panics. The elements of a list of messages are matched by their names
+// (see key), and the entries of a map by their keys. Other lists are compared as a whole.
+//
+// An origin is the place in a playbook that declares a message. Origins aren't compared, but each change gets that of
+// the innermost message around it that the new side has. So a removed port points to its service, since its own line is
+// gone. If that message only has an origin on the old side, the old origin is used.
 func Diff(old, new proto.Message) []*api.FieldChange {
 	d := differ{}
 	d.message("", old.ProtoReflect(), new.ProtoReflect(), "")
@@ -110,7 +113,8 @@ func keys(l protoreflect.List) []string {
 	for i := range all {
 		k := key(l.Get(i).Message(), i)
 		times[k]++
-		for times[k] > 1 { // another element may have the numbered name, too
+		// The second "80" becomes "80#2". This is a loop because an earlier element may really be named "80#2".
+		for times[k] > 1 {
 			k += fmt.Sprintf("#%d", times[k])
 			times[k]++
 		}
@@ -119,7 +123,8 @@ func keys(l protoreflect.List) []string {
 	return all
 }
 
-// key returns the name of an element of a list of messages.
+// key returns the name of the element at index i of a list of messages. For most types, that is the first identifying
+// field that is set, or else the index. A UDP port gets a suffix, because TCP may use the same number.
 func key(m protoreflect.Message, i int) string {
 	switch m := m.Interface().(type) {
 	case *api.RouteSpec:

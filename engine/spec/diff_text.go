@@ -36,7 +36,7 @@ func text(f protoreflect.FieldDescriptor, v protoreflect.Value) string {
 	case protoreflect.BytesKind:
 		return quote(string(v.Bytes()))
 	case protoreflect.StringKind:
-		if f.Name() == "params_json" {
+		if f.Name() == "params_json" { // it is JSON already
 			return v.String()
 		}
 		return quote(v.String())

@@ -16,7 +16,9 @@ import (
 // Edit changes fields of a message. It is the inverse of Diff: it takes the paths that this returns, with new values in
 // JSON, or empty ones to remove what is there. Texts and durations need no quotes.
 func Edit(m proto.Message, changes []*api.FieldChange) error {
-	var removals []*api.FieldChange // the last ones first, as they shift the numbers in "80#2"
+	// Removals come last, and in reverse order. Removing ports[80] turns ports[80#2] into ports[80], so a later path
+	// would name the wrong element.
+	var removals []*api.FieldChange
 	for _, c := range changes {
 		if c.New == "" {
 			removals = append(removals, c)

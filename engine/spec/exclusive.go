@@ -40,7 +40,8 @@ func IsExclusive(m *api.Mount) bool {
 }
 
 // KeepsAll reports whether a policy, which may be nil, could never replace a task of a service: its order is
-// stop-first, but min_available lets no task stop.
+// stop-first, but min_available lets no task stop. It is false for a policy that names a strategy, and so has
+// ParamsJson, because only the strategy knows how it replaces tasks.
 func KeepsAll(s *api.ServiceSpec, r *api.RolloutPolicy) bool {
 	if r.GetOrder() != api.OrderStopFirst || r.ParamsJson != "" || r.MinAvailable == "" {
 		return false

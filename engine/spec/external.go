@@ -22,6 +22,7 @@ func ListsVolume(n *api.Node, name string) bool {
 // report its networks.
 func MayHaveNetwork(n *api.Node, name string) bool {
 	networks := Runtime(n, api.RuntimeDocker).GetNetworks()
+	// Unlike volumes, networks have no flag for whether they are reported, so an empty list means unknown.
 	return len(networks) == 0 || slices.Contains(networks, name)
 }
 

@@ -11,7 +11,8 @@ func HandsOver(stackA string, a *api.RouteSpec, stackB string, b *api.RouteSpec)
 	return stackA != stackB && (a.TakeOver == stackB || b.TakeOver == stackA)
 }
 
-// NameClashes reports whether another route takes the requests that a route takes for one of its host names.
+// NameClashes reports whether other competes with r for the requests to name, which is r's host or one of the names
+// that r redirects. Unlike RouteClash, it ignores r's other names.
 func NameClashes(r *api.RouteSpec, name string, other *api.RouteSpec) bool {
 	if name != r.Host { // it is a redirect, which takes all paths of its name
 		return slices.Contains(RouteNames(other), name)

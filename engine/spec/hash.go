@@ -15,8 +15,12 @@ import (
 	"orch/engine/api"
 )
 
-// Version returns the version of a service: 12 hex digits of the Hash of what its tasks run, without their Revision.
-func Version(t *api.TaskSpec) string { return Hash(Revised(t, nil))[:12] }
+// Version returns the version of a service: 12 hex digits of the Hash of what its tasks run. The contents of the files
+// that running tasks reload don't count, because a change to those must not replace the tasks.
+func Version(t *api.TaskSpec) string {
+	withoutReloadedContent := Revised(t, nil)
+	return Hash(withoutReloadedContent)[:12]
+}
 
 // Hash returns a SHA-256 in hex over m's set fields in the order of their numbers, each as number,
 // kind and value; map entries by key. A field with its zero value counts as absent, and so does a

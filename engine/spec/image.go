@@ -17,7 +17,9 @@ func Tag(image string) string {
 // ComposeLabel is the label of a stack that is run from a Compose file. Its value is the project's name.
 const ComposeLabel = "compose.project"
 
-// CorrectedLabel marks Compose services with a newer translation than 0.1.0's. With a dot, it would need a grant.
+// CorrectedLabel is a label that the Compose importer gives to services. Code tests it to see whether a service comes
+// from a Compose file and has the present translation. Services that still have the translation of orch 0.1.0 lack it.
+// Its name has no dot, because such a label would need a grant.
 const CorrectedLabel = "orch-compose"
 
 // IsFromComposeFile reports whether a Compose file has declared a stack or a service, which may be a nil pointer.
@@ -30,6 +32,7 @@ func IsFromComposeFile(s interface{ GetOrigin() string }) bool {
 // they are scratch paths or a Compose file has asked for that. stack may be nil.
 func UnmountedDataHint(stack *api.StackSpec, svc *api.ServiceSpec, paths []string) string {
 	paths = slices.DeleteFunc(slices.Clone(paths), api.IsScratchPath)
+	// A service with this label gets volumes for such paths, unless its Compose file has turned that off.
 	if len(paths) == 0 || svc.Labels[CorrectedLabel] != "" {
 		return ""
 	}

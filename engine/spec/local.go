@@ -9,11 +9,12 @@ import (
 )
 
 // IsLocal reports whether a volume keeps its data on one node. A driver that isn't known to use the network counts as
-// local, since a needless pin loses no data.
+// local, since a needless pin loses no data. So does nil, which stands for a volume that the stack doesn't declare.
 func IsLocal(v *api.VolumeSpec) bool {
 	if v == nil {
 		return true
 	}
+	// A name with the task's id gives each task a new volume, so there is no data to return to.
 	if v.Unpinned || strings.Contains(v.Name, api.TaskPlaceholder("id")) {
 		return false
 	}

@@ -28,7 +28,8 @@ func (v *validator) checkNear(s *api.ServiceSpec) {
 	refuse := func(format string, args ...any) {
 		v.problem(s.Origin, "service %q can't run near %q"+format, append([]any{s.Name, name}, args...)...)
 	}
-	// A folder is no reason to refuse: earlier releases accepted it. Its task stays, and says so.
+	// Only volumes are a reason to refuse, because earlier versions of orch accepted near with a host's folder. If the
+	// anchor moves away from such a folder, the task stays with its data, and its wait says so.
 	volumes := slices.DeleteFunc(v.dataOf(s), func(d Data) bool { return d.Kind == api.VolumeFolder })
 	switch anchor, ok := v.services[name]; {
 	case !ok:

@@ -14,6 +14,15 @@ import (
 	"orch/internal/credential"
 )
 
+// Whether a config is private depends on all kept releases of its stack, because a plan shows old content beside new.
+// The first of these rules that applies decides (see Has):
+//  1. It is private if it contains the value of a secret.
+//  2. It is public if that content was declared with private = False, and no later release has taken that back.
+//  3. It is private if a config with the same name or content has private = True or looks private, or if its folder has
+//     private = True.
+//
+// The config of a file in a folder is named FOLDER/PATH.
+
 // Withheld replaces the content of a private config. Its digest stays that of the real content.
 const Withheld = "(private)"
 
@@ -100,7 +109,8 @@ func (p *Private) addConfigs(configs []*api.ConfigSpec) {
 	maps.Copy(p.folders, folders)
 }
 
-// addUnknownModes adds the files of the Compose services that 0.1.0 has deployed. It didn't record who may read them.
+// addUnknownModes treats all files of the Compose services that orch 0.1.0 has deployed as private, because that
+// version didn't record who may read them. Such services lack CorrectedLabel.
 func (p *Private) addUnknownModes(s *api.StackSpec) {
 	for _, svc := range s.Services {
 		if s.Labels[ComposeLabel] != "" && svc.Labels[CorrectedLabel] == "" {
@@ -134,7 +144,7 @@ func (p *Private) looksPrivate(c *api.ConfigSpec, mounts []*api.FileRef) bool {
 		if f.IsLink || f.IsFolder {
 			return false // neither has content that could be a credential
 		}
-		if f.Mode&0o004 == 0 {
+		if f.Mode&0o004 == 0 { // it isn't world-readable
 			return true
 		}
 		paths = append(paths, f.Path)

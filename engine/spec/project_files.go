@@ -55,7 +55,8 @@ func FilePaths(vol *api.VolumeSpec) (paths []string) {
 }
 
 // FileVersions returns VolumeSpec.file_versions for a volume and some releases of its stack, sorted by path. That is
-// each digest that a file has in the volume or in those releases, and an empty one if any of them lacks the file.
+// each digest that a file has in the volume or in those releases, and an empty one if any of them lacks the file. Nodes
+// use this to tell the files that a release has delivered from those that a task has written.
 func FileVersions(vol *api.VolumeSpec, releases ...*api.Release) (all []*api.FileRef) {
 	lists := [][]*api.FileRef{vol.Files}
 	digests := map[string][]string{}

@@ -111,7 +111,7 @@ func (v *validator) checkRouteTransfer(s *api.ServiceSpec, r *api.RouteSpec, ori
 	report(CookieNameProblem(r.Sticky.Cookie))
 	for _, other := range v.spec.Services {
 		if other == s {
-			return // each pair is reported once
+			return // only the services before s are compared, so that each pair is reported once
 		}
 		for _, o := range other.Routes {
 			if o.Host == r.Host && o.Sticky.GetCookie() == r.Sticky.Cookie {

@@ -29,8 +29,10 @@ func Changes(old, new *api.StackSpec) []*api.Change {
 	all = append(all, compare(old.Volumes, new.Volumes, kind[*api.VolumeSpec]("volume"), nil)...)
 	all = append(all, secretChanges(old.Secrets, new.Secrets)...)
 	configs := compare(old.Configs, new.Configs, kind[*api.ConfigSpec]("config"), nil)
+	// Only an update shows a config's content. The search for private configs reads every file, so it is skipped
+	// otherwise.
 	showsContent := slices.ContainsFunc(configs, func(c *api.Change) bool { return c.Action == api.ChangeUpdate })
-	if showsContent { // the search reads every file
+	if showsContent {
 		NewPrivate().Add(old).Add(new).ConcealChanges(configs, old, new)
 	}
 	return append(all, configs...)
@@ -139,6 +141,7 @@ func serviceEffect(old, new *api.ServiceSpec) string {
 		return "rollout"
 	case !SameRevision(old, new):
 		return api.EffectReload
+	// With autoscale, the present count is unknown here. Tasks only start or stop for sure if the ranges don't overlap.
 	case new.Mode == api.ModeReplicated && minReplicas(new) > MaxReplicas(old):
 		return "start"
 	case new.Mode == api.ModeReplicated && MaxReplicas(new) < minReplicas(old):

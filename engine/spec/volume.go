@@ -25,12 +25,15 @@ func Mounts(s *api.TaskSpec, volume string) bool {
 	})
 }
 
-// MayName reports whether a declared name becomes the given one for some values of its placeholders.
+// MayName reports whether a declared name becomes the given one for some values of its placeholders. For example,
+// data-{slot} may name data-2.
 func MayName(declared, name string) bool {
 	if !api.PerTask(declared) {
 		return declared == name
 	}
-	// After a rename, the declared name lists exceptions: names whose data is stored under another name.
+	// After a rename, the declared name also lists exceptions. If "data" was renamed to data-{slot}, storedAs is
+	// {"data-1": "data"}, because the first slot's data keeps its stored name. Then "data" matches, and "data-1"
+	// doesn't.
 	pattern, storedAs := api.SplitRenamed(declared)
 	for _, stored := range storedAs {
 		if stored == name {

@@ -24,6 +24,7 @@ func CheckVolumeName(name string) error {
 // CheckRenamedFrom returns why a volume can't be renamed as it declares, or nil.
 func CheckRenamedFrom(v *api.VolumeSpec) error {
 	slot := api.TaskPlaceholder("slot")
+	// api.PerTask tests for placeholders. With the slot filled in, it finds any others, such as the node's.
 	switch ofFirstSlot := strings.ReplaceAll(v.RenamedFrom, slot, "1"); {
 	case v.RenamedFrom == "":
 		return nil
@@ -65,7 +66,9 @@ func (v *validator) checkRenames() {
 	}
 }
 
-// IsSameVolume reports whether the names of two volumes in releases are equal, or share data because of a rename.
+// IsSameVolume reports whether the names of two volumes in releases are equal, or share data because of a rename. For
+// example, one release has "data", and the next renames it to data-{slot}. That name then carries a list which says
+// that data-1 is stored as "data", and api.SplitRenamed takes the two apart.
 func IsSameVolume(a, b string) bool {
 	patternA, renamesOfA := api.SplitRenamed(a)
 	patternB, renamesOfB := api.SplitRenamed(b)

@@ -22,6 +22,7 @@ func (s Schedule) Next(from time.Time) time.Time {
 	periodStart := from
 	for periodStart.Before(limit) {
 		oldOffset := offset(periodStart)
+		// A reading is what the wall clock shows, written as a time in UTC. due is the moment at which it shows that.
 		reading := s.nextOnClock(from.UTC().Add(oldOffset))
 		due := reading.Add(-oldOffset).In(from.Location())
 

@@ -81,7 +81,9 @@ func parseFields(words []string, seed string) (s Schedule, err error) {
 	isWild := func(i int) bool { return words[i][0] == '*' }
 	s.fixed = !isWild(minuteField) && !isWild(hourField)
 	s.either = !isWild(dayField) && !isWild(weekdayField)
-	// cron never runs "0 0 31 2 */2", but stored jobs may have such a schedule and run on its days of the week.
+	// cron never runs "0 0 31 2 */2": "*/2" is a wildcard, so both days have to match, and February 31 doesn't exist.
+	// But earlier versions of orch took "*/2" for no wildcard, and ran such a job on those days of the week. Stored
+	// jobs may have such a schedule, so it keeps that meaning instead of becoming an error.
 	if !s.occurs() && IsNumeric(strings.Join(words, " ")) {
 		firstItem, _, _ := strings.Cut(words[weekdayField], ",")
 		weekdays, _ := fields[weekdayField].parseRange(firstItem) // it was parsed above

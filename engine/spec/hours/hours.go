@@ -21,7 +21,7 @@ type span struct {
 	from, to int
 }
 
-// maxSpans is how many parts After adds up at most.
+// maxSpans is how many parts After adds up at most. For a longer duration, After returns the end of the last of them.
 const maxSpans = 1000
 
 // After returns when d has passed since t, counting only time within the hours. The result is within the
