@@ -7,9 +7,16 @@ import (
 	"orch/engine/state/phrase"
 )
 
-// placeIfBetter decides for tasks that may move from a node to a better one: the best that fits, if the old
-// node stays busier than the new one by at least this task. So no move causes another one in the
-// opposite direction.
+// This file decides whether moving a running task improves the balance, both for Rebalance and for requests with Leave.
+// Nodes are compared as if the task had left already. If node a has 3 tasks of web and node b has 1, that is 2 against
+// 1, so the task moves. With 2 and 1 it is a tie, which the nodes' total numbers of tasks decide in the same way. Only
+// a strict gain counts, so no move causes another one in the opposite direction.
+//
+// A domain is a set of nodes with the same values of a service's spread keys, such as a zone. Domains are compared
+// first.
+
+// placeIfBetter decides requests that are alike, and whose tasks may leave the same node. Each gets the best node that
+// improves the balance, or none. The old node's counts stay as they are, because its tasks still run.
 func (p *placer) placeIfBetter(requests []Request, out []Decision) {
 	first := requests[0]
 	from := p.node(first.Leave)
@@ -17,7 +24,7 @@ func (p *placer) placeIfBetter(requests []Request, out []Decision) {
 	room := roomFilters(first)
 	for i, r := range requests {
 		var to *candidate
-		if from != nil && r.Pin == "" {
+		if from != nil && r.Pin == "" { // from is nil if the node was removed
 			to = betterNode(from, fit, room)
 		}
 		if to == nil {
@@ -37,7 +44,7 @@ func (p *placer) fitting(r Request, current *candidate) []*candidate {
 	var fit []*candidate
 	for _, c := range p.all() {
 		p.prepare(c, r)
-		c.domainSlots = nil
+		c.domainSlots = nil // it may be left over from another service
 		if c == current || firstRefusal(filters, c) == nil {
 			c.failed = p.hasFailed(r, c.Id)
 			fit = append(fit, c)

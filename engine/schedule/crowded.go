@@ -8,7 +8,7 @@ import (
 )
 
 // OnlyNode returns the name of the node that runs all of a service's replicas, if there are several and Rebalance would
-// move some. Otherwise it returns "".
+// move some. Otherwise it returns "". A stack's status uses it to point out replicas that would all fail together.
 func OnlyNode(v state.View, svc *api.Service, now time.Time) string {
 	if state.Replicas(svc) < 2 {
 		return ""
@@ -18,7 +18,7 @@ func OnlyNode(v state.View, svc *api.Service, now time.Time) string {
 		return ""
 	}
 	r := newRebalancer(v, now)
-	m, _ := r.movable(svc)
+	m, _ := r.movable(svc) // it doesn't matter why a service can't move
 	if m == nil || !r.balance(m) {
 		return ""
 	}

@@ -14,7 +14,7 @@ func Explain(cluster Cluster, r Request) []*api.NodeFit {
 	p := newPlacer(cluster)
 	filters := filtersFor(r)
 	if r.Loose {
-		r.Pin = ""
+		r.Pin = "" // a node that is only preferred rules out no other
 	}
 	if r.Together != nil && r.Pin == "" {
 		filters = append(filters, r.Together.constraints(r))
@@ -39,7 +39,7 @@ func Explain(cluster Cluster, r Request) []*api.NodeFit {
 
 // pinnedElsewhere returns what ties the task of a request to another node.
 func (p *placer) pinnedElsewhere(r Request) string {
-	if r.PinWhy == nil {
+	if r.PinWhy == nil { // the service is global, so each node has its own slot
 		return "has a task of its own"
 	}
 	if c := p.node(r.Pin); c != nil {

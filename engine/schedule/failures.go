@@ -9,6 +9,10 @@ import (
 	"orch/internal/span"
 )
 
+// Placement prefers nodes on which a version hasn't failed recently, which means after Request.Forget. If a task fails
+// by itself, the node may not be to blame, so that takes failureThreshold failures. If the agent reports that its host
+// keeps a task from starting, once is enough.
+
 // FailureMemory is how long a failure counts against its node.
 const FailureMemory = 5 * time.Minute
 

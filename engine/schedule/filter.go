@@ -29,11 +29,12 @@ func firstRefusal(filters []filter, c *candidate) *api.Phrase {
 
 func filtersFor(r Request) []filter { return append(fixedFilters(r), roomFilters(r)...) }
 
-// fixedFilters returns the filters whose result doesn't depend on other tasks.
+// fixedFilters returns the filters whose result doesn't depend on other tasks. A node is reported with the first filter
+// that it fails, so their order decides what operators read.
 func fixedFilters(r Request) []filter {
 	filters := []filter{available}
 	if r.Tolerant {
-		filters[0] = isUp
+		filters[0] = isUp // a drained or paused node will do
 	}
 	filters = append(filters, runtimeFilter(r.Spec.GetRuntime()), agentFilter(r))
 	if len(spec.StoredImages(r.Spec)) > 0 {
@@ -100,7 +101,7 @@ func roomFilters(r Request) []filter {
 }
 
 // IsOut reports whether a node is unfit for a request in a way that it also is while it boots: it is down, or the
-// runtime or the data plane doesn't work.
+// runtime or the data plane doesn't work. After an outage, the control loop briefly waits for such a node to return.
 func IsOut(n *api.Node, r Request) bool {
 	filters := []filter{isUp, runtimeFilter(r.Spec.GetRuntime())}
 	if r.Networked {
@@ -150,6 +151,7 @@ func agentFilter(r Request) filter {
 		if known < state.CommandSet && need.Set == 0 {
 			need = state.TaskNeed(r.Spec, r.Service.Spec.GetPorts(), r.Stack)
 		}
+		// A command set numbers the features that a binary knows. While need isn't computed, its Set is 0.
 		if known >= need.Set {
 			return nil
 		}
@@ -218,6 +220,7 @@ func resourceFilter(request Request) filter {
 }
 
 // lacksGPUs returns why a node has too few GPUs for a task that needs some, once others are released there, or nil.
+// need is 0 for gpus = "all", which reserves none but needs a node that has some.
 func lacksGPUs(c *candidate, need, released int) *api.Phrase {
 	switch has := int(c.Facts.GetGpus()); {
 	case c.Facts == nil, c.Facts.Gpus == nil: // it isn't known

@@ -11,6 +11,13 @@ import (
 	"orch/engine/state"
 )
 
+// A placer keeps the counts for one call of Place, Explain or Rebalance. To stay fast in a large cluster, it reads each
+// of them on first use: a node when it is considered (nodeSet), a service's tasks in countService, and what a node's
+// tasks reserve in measure. addTask then adds each decision, so that later requests see it.
+//
+// A service has two counts on each node. While web.1 moves from node a to node b, both nodes have a task of it, which
+// matters for max_per_node. But only b has the slot, and the score goes by slots.
+
 // Cluster is the nodes and what runs on them. state.View implements it.
 type Cluster interface {
 	Nodes() []*api.Node       // by id
@@ -59,14 +66,14 @@ type occupant struct{ task, ip string }
 // placer is the load of the cluster, including the tasks that were placed so far. It reads what it needs on demand.
 type placer struct {
 	nodeSet
-	newest map[string]*api.Task // by slot
+	newest map[string]*api.Task // the live task with the highest attempt, by slot id
 	// perService counts live tasks of a service on each node, perSlot only the
 	// newest of each slot: the tasks that it replaces will stop soon and must not
 	// influence placement.
 	perService map[string]map[string]int
 	perSlot    map[string]map[string]int
 	failures   map[versionKey]failures
-	paths      map[string][][]string // see domains; by spread keys, then as nodes
+	paths      map[string][][]string // caches the results of domains, by the joined spread keys
 	groupNode  map[string]string     // the node of each Together, by its id
 }
 
@@ -78,7 +85,8 @@ func newPlacer(cluster Cluster) *placer {
 	}
 }
 
-// countService counts the tasks of a service by node, once. pins, unless empty, are the only nodes that matter.
+// countService counts the tasks of a service by node, once. pins, unless empty, are the only nodes that matter. Later
+// calls change nothing, so pins must cover all of the service's requests (see countServices).
 func (p *placer) countService(id string, pins ...string) {
 	if p.perService[id] != nil {
 		return

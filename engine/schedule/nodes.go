@@ -6,6 +6,11 @@ import (
 	"orch/engine/api"
 )
 
+// The cluster lists its nodes by load, but that order goes stale as the placer adds tasks. So the nodes that were read
+// are in a heap with their present load, and bound says how busy the unread ones are at least. For example, nodes a, b
+// and c have 0, 2 and 5 tasks. At first only a is read, and bound is its load. Once a has got a task, it is busier than
+// bound, so an unread node might be better, and more nodes are read.
+
 // nodeSet reads the nodes of a cluster when they are needed, so a few tasks take no longer in a large one.
 type nodeSet struct {
 	cluster Cluster

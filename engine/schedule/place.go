@@ -10,6 +10,7 @@ import (
 // services and, if they reserve anything, of the nodes that it considers.
 func Place(c Cluster, requests []Request) []Decision {
 	p := newPlacer(c)
+	// vacate corrects the counts that countServices reads, so it comes second.
 	p.countServices(requests)
 	p.vacate(requests)
 	out := make([]Decision, len(requests))
@@ -22,7 +23,8 @@ func Place(c Cluster, requests []Request) []Decision {
 		}
 		if out[i].Node == "" && r.Before != nil {
 			r.Instead, r.InsteadSpec = r.Before, r.BeforeSpec
-			out[i].Node = p.placeOne(r).Node // the reason stays: see Decision
+			// The reason stays. Together with a node, it tells the caller that the old task has to stop first.
+			out[i].Node = p.placeOne(r).Node
 		}
 	}
 	return out
@@ -69,7 +71,8 @@ func (p *placer) placeMatching(requests []Request, out []Decision, matches func(
 	}
 }
 
-// fallBack places a refused request on its fallback, unless it has to run with tasks that were placed elsewhere.
+// fallBack tries a refused request on its Fallback node, even if that is drained or paused. It keeps the refusal if the
+// task's group has been placed on another node, or if the fallback doesn't fit either.
 func (p *placer) fallBack(r Request, refused Decision) Decision {
 	if r.Together != nil {
 		if node := p.groupNode[r.Together.ID]; node != "" && node != r.Fallback {
@@ -90,6 +93,7 @@ func (p *placer) fallBack(r Request, refused Decision) Decision {
 func (p *placer) vacate(requests []Request) {
 	for _, r := range requests {
 		old := p.newest[r.Task.SlotId]
+		// A request with Leave is an optional move, so its slot still counts on the node where it runs.
 		replacesOld := r.Leave == "" && old != nil && old.Id != r.Task.Id
 		if replacesOld && p.node(old.NodeId) != nil {
 			p.perSlot[old.ServiceId][old.NodeId]--

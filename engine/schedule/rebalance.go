@@ -154,8 +154,9 @@ func (r *rebalancer) balance(m *movable) bool {
 	return moved
 }
 
-// nextMove returns the node to take a task from, and a better one for it, or nil, nil. Without
-// spread keys no other node gains if the busiest doesn't.
+// nextMove returns the node to take a task from, and a better node for that task. to is nil if no move helps. The
+// busiest node is tried first. Without spread keys, no other node can gain from a move if that one can't. With them, a
+// node in a less busy zone may still have more tasks than its neighbor, so the others are tried too.
 func nextMove(sources, fit []*candidate, room []filter) (from, to *candidate) {
 	busier := func(a, b *candidate) int {
 		return cmp.Or(compareLoad(nil, b, a), strings.Compare(a.Id, b.Id))

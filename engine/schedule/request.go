@@ -68,7 +68,8 @@ type Decision struct {
 	Reason *api.Phrase
 }
 
-// goesFirst reports whether data or an anchor leaves a task only one node, and it has no other to stay on.
+// goesFirst reports whether a request is placed before the others, because data or an anchor leaves its task only one
+// node. That excludes the tasks of global services, which have no PinWhy, and slots that keep running elsewhere.
 func (r Request) goesFirst() bool { return r.IsTied() && r.PinWhy != nil && !r.Moves }
 
 // areAlike reports whether two requests differ in nothing that a filter or a score depends on.

@@ -84,7 +84,8 @@ type byScore struct {
 	spread bool
 }
 
-// domainWeight is how much more a slot counts in a domain than in the next smaller one.
+// domainWeight is how much more a slot counts in a domain than in the next smaller one. With 2 slots in its zone and 1
+// in its rack, a node scores 20,001. So zones decide before racks, as long as racks differ by fewer slots than this.
 const domainWeight = 10_000
 
 // best moves the best candidate to the front, and returns it.

@@ -18,9 +18,10 @@ type Together struct {
 func (p *placer) placeOne(r Request) Decision {
 	group := r.Together
 	if group == nil {
-		group = &Together{}
+		group = &Together{} // an empty group has no node and no constraints
 	}
 	chosen := p.groupNode[group.ID]
+	// A task that is tied to a node, as by its own data, stays there even if its group is elsewhere.
 	if chosen != "" && !r.IsTied() {
 		r.Pin, r.PinWhy = chosen, phrase.ItsGroup
 		r.Loose = false
@@ -39,6 +40,7 @@ func (p *placer) placeByPreference(r Request, group *Together) Decision {
 		return p.try(r)
 	}
 	suitsGroup := group.constraints(r)
+	// Here the pin is only a preference (Loose), which is given up if that host has kept the version from starting.
 	if r.Pin != "" && !p.hasHostFault(r, r.Pin) {
 		if decision := p.try(r, suitsGroup); decision.Node != "" {
 			return decision
@@ -92,6 +94,7 @@ func (p *placer) roomFor(g *Together) filter {
 			sum.Memory += memory * int64(g.Slots[i])
 		}
 		all.HostPorts = append(all.HostPorts, svc.Task.GetHostPorts()...)
+		// The sum only covers CPUs and memory, so each service's own resource filter checks its GPUs.
 		filters = append(filters, runtimeFilter(svc.Task.GetRuntime()), resourceFilter(Request{Spec: svc.Task}))
 	}
 	sum.CpusMilli += largestJob.CpusMilli
