@@ -61,14 +61,14 @@ type Engine struct {
 
 	cfg        Config
 	id         string
-	key        seal.Key
+	key        seal.Key // the cluster's data key, for secrets; the log has this host's own key (Keys.Disk)
 	listener   net.Listener
 	address    string
 	layer      *store.Layer
 	store      *store.Store
 	server     *http.Server
-	services   http.Handler // all services, behind access control
-	peers      *http.Transport
+	services   http.Handler    // all services, behind access control
+	peers      *http.Transport // to other engines, for forwarded requests
 	bulk       *http.Transport // to other engines, for layers
 	images     *image.Service
 	dispatcher *dispatch.Dispatcher
@@ -90,6 +90,7 @@ func Open(ctx context.Context, cfg Config) (*Engine, error) {
 		return nil, err
 	}
 	if keys.Log && !cfg.Folder.HasLog() {
+		// This engine has had a log. With a new, empty one, it would have forgotten its votes and entries.
 		return nil, store.Missing(cfg.Folder.Dir)
 	}
 	e := &Engine{cfg: cfg, id: cfg.Folder.ID, history: event.NewRing(), ready: make(chan struct{})}
@@ -226,7 +227,7 @@ func (e *Engine) Run(ctx context.Context) error {
 	work.Go(func() { e.images.Run(ctx) })
 	select {
 	case <-ctx.Done():
-		e.Member.HandOver()
+		e.Member.HandOver() // before the server closes, because raft's connections use its port
 	case <-e.store.Damage().Done():
 		cancel(context.Cause(e.store.Damage()))
 	}
@@ -240,13 +241,13 @@ func (e *Engine) followState(ctx context.Context) {
 	w := e.store.Watch()
 	defer w.Stop()
 	e.Member.RecordFormat()
-	clusterChanged := false
+	clusterChanged := false // stays set until the log has been replayed
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-w.Wake():
-			changes, missed := w.Take()
+			changes, missed := w.Take() // missed: changes were dropped, so any row may have changed
 			e.history.Add(changes)
 			if missed || hasChanged[*api.Image](changes) {
 				e.images.Wake()

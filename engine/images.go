@@ -49,6 +49,7 @@ func (e *Engine) openImages() {
 			client := &http.Client{Transport: e.bulk}
 			return apiconnect.NewImageServiceClient(client, "https://"+address, connect.WithGRPC())
 		},
+		// The view can be relied on once this engine knows a leader, has replayed its log, and has its own node.
 		IsCurrent: func() bool {
 			leader, _ := e.store.Leader()
 			return leader != "" && e.store.Replayed() && e.store.View().Node(e.id) != nil
@@ -73,8 +74,8 @@ func (e *Engine) keptImages(
 	return connect.NewResponse(keep.OnNodes(e.store.View())), nil
 }
 
-// mayLeaveWithImages is MayLeave for an engine that leaves of its own accord, and so can wait for its layers to be
-// copied.
+// mayLeaveWithImages returns an error if the cluster can't spare an engine yet, either for its quorum or for its
+// layers. It is for an engine that leaves of its own accord, and so can wait for its layers to be copied.
 func (e *Engine) mayLeaveWithImages(node string) error {
 	if err := e.Member.MayLeave(node); err != nil {
 		return err

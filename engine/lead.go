@@ -69,11 +69,13 @@ func (e *Engine) startLoops(ctx context.Context) (stop func()) {
 	return func() {
 		cancel()
 		running.Wait()
+		// The control loop may have become ready just as it was stopped.
 		e.serving.Store(false)
 	}
 }
 
-// loops returns the leader's loops.
+// loops returns the leader's loops, which run concurrently. Each starts once the state has all that earlier leaders
+// committed, unless it is Early. The empty messages that loop.Steps gets are the kinds of rows whose changes wake it.
 func (e *Engine) loops() []loop.Loop {
 	certificates := &issuer.Loop{
 		Store: e.store, Key: e.key, Logger: e.cfg.Logger, CAs: acme.Client{UserAgent: "orch/" + e.cfg.Version},
@@ -119,18 +121,18 @@ func (e *Engine) loops() []loop.Loop {
 
 // control runs the control loop. The engine serves requests once that is ready.
 func (e *Engine) control(ctx context.Context, r *loop.Run) error {
-	if err := e.Member.CreateCluster(ctx); err != nil {
+	if err := e.Member.CreateCluster(ctx); err != nil { // only does anything in a new or recovered cluster
 		return err
 	}
-	// This engine's address may have changed.
-	if err := e.Member.Enroll.Move(ctx, e.id, e.address); err != nil { // other engines announce their addresses
+	// Record this engine's address, which may have changed. The other engines announce theirs to the leader.
+	if err := e.Member.Enroll.Move(ctx, e.id, e.address); err != nil {
 		return err
 	}
 	l := control.Loop{
 		Store: e.store, Logger: e.cfg.Logger, Strategy: strategist{e.cfg.Strategy, e.Member.Failed},
 		Follower: e.dispatcher, Asker: e.asker(), Planned: e.timings.Planned,
 		Ready: func() {
-			e.serving.Store(ctx.Err() == nil)
+			e.serving.Store(ctx.Err() == nil) // the leadership may have ended meanwhile
 			e.markReady()
 		},
 	}
@@ -158,6 +160,7 @@ func (e *Engine) autoscaler() *scaleloop.Loop {
 func (e *Engine) notifier() *webhook.Loop {
 	return &webhook.Loop{
 		Store: e.store, Since: e.history.Since, Key: e.key, Client: &http.Client{}, Logger: e.cfg.Logger,
+		// Failed deliveries may come in large numbers, so the history is told to drop repetitions.
 		Note: func(failed *api.Event) { e.history.Note(true, failed) },
 	}
 }
@@ -169,7 +172,7 @@ func (e *Engine) scheduleBackups(ctx context.Context, r *loop.Run) error {
 	r.Watch()
 	var p backup.Planner
 	next := func(v state.View, now time.Time) ([]*api.Command, time.Time) {
-		p.Leap = e.Member.Clock.Advance(now).Leap
+		p.Leap = e.Member.Clock.Advance(now).Leap // no backup expires after a jump of the clock
 		return p.Next(v, now)
 	}
 	return r.Steps(ctx, next, func(news loop.News) {
@@ -182,7 +185,8 @@ func (e *Engine) scheduleBackups(ctx context.Context, r *loop.Run) error {
 	})
 }
 
-// strategist reports failures to run a strategy to the engine.
+// strategist tells the membership when a strategy couldn't be run at all. If this host is to blame, that marks the
+// engine as unfit to lead.
 type strategist struct {
 	rollout.Strategy
 	failed func(error) bool

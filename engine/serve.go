@@ -30,6 +30,11 @@ import (
 	"orch/engine/security/registry"
 )
 
+// The way of a request through the engine's port. TLS separates raft's connections (serveRaft) from HTTP, and the
+// wallet identifies the caller. routeRequests then serves the request here or forwards it to the leader, as the policy
+// of its method says (engine/api/policy.proto). The engine that serves it checks the caller's access, and passes it to
+// localServices.
+
 // maxStreams is how many requests one connection may have in progress.
 const maxStreams = 1000
 
@@ -133,7 +138,7 @@ func (e *Engine) routeRequests(local http.Handler, exporter *metrics.Exporter) h
 	// Every engine serves these itself.
 	for procedure := range api.Methods() {
 		switch p := api.PolicyOf(procedure); {
-		case p.GetEveryEngine() && p.GetRevocable():
+		case p.GetEveryEngine() && p.GetRevocable(): // a long request, which ends if its caller loses access
 			mux.Handle(procedure, e.checked(e.Member.WhileAllowed(local)))
 		case p.GetEveryEngine():
 			mux.Handle(procedure, e.checked(local))

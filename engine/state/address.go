@@ -10,7 +10,11 @@ import (
 	"orch/engine/state/phrase"
 )
 
-// allocateAddress allocates the next free address of a network, or returns "" if none is left.
+// Each task has an address in each of its networks, and each service has a virtual one that leads to its tasks. There
+// is no list of free addresses: an address is taken while a stored row has it (addressesOf), so nothing has to free it.
+
+// allocateAddress allocates the next free address of a network, or returns "" if none is left. It also returns "" for
+// an external network, which has no row. The address only counts as taken once the caller has stored it in a row.
 func (w *writer) allocateAddress(id string) string {
 	n := w.Network(id)
 	if n == nil {
@@ -61,7 +65,8 @@ func (w *writer) attach(t *api.Task) *api.Phrase {
 	if len(t.Addresses) > 0 {
 		return nil
 	}
-	// An entry may create thousands of tasks, and a full network is only known after a scan of all addresses.
+	// It takes a scan of all addresses to find that a network is full, and an entry may create thousands of tasks. So
+	// that result is remembered for the rest of the entry.
 	version := VersionID(t.ServiceId, t.Version)
 	if full := w.fullNetworks[version]; full != nil {
 		return full
@@ -117,8 +122,8 @@ func (v View) WhyNoAddress(service, version string) *api.Phrase {
 	return nil
 }
 
-// putServiceRow writes a service's row, and allocates a virtual address in each network of its
-// versions.
+// putServiceRow writes a service's row, and allocates a virtual address in each network of its versions. Earlier
+// versions count because their tasks may still run, or return in a rollback. Jobs get no virtual addresses.
 func (w *writer) putServiceRow(svc *api.Service) {
 	if svc.Spec.GetMode() != api.ModeJob {
 		for _, version := range w.versionsOf(svc.Id) {

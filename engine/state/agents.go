@@ -8,6 +8,9 @@ import (
 	"orch/engine/spec"
 )
 
+// During an upgrade, agents may be older than the engines, and would silently ignore the fields that they don't know.
+// The functions here tell which command set an agent knows, and which set a task or a route requires (since.go).
+
 // oldestAgent is the command set of the oldest agents that were released.
 const oldestAgent = 3
 
@@ -35,6 +38,7 @@ func AgentSet(n *api.Node) uint32 {
 // TaskNeed returns what an agent has to know to run a task as it was declared, with the volumes and networks of its
 // stack.
 func TaskNeed(task *api.TaskSpec, ports []*api.PortSpec, stack *api.StackSpec) Need {
+	// Build the parts of the message that the agent would get, and look for the newest field that is set in it.
 	as := &api.Assignment{Spec: task, Ports: ports}
 	for _, m := range task.GetMounts() {
 		if m.Type != api.MountVolume {

@@ -6,7 +6,8 @@ import (
 	"orch/engine/api"
 )
 
-// setAlert raises an alert of a service, or ends it. Nothing changes if it is so already, as two leaders may agree.
+// setAlert raises an alert of a service, or ends it. Repeating the command changes nothing, because a new leader may
+// propose it again.
 func (w *writer) setAlert(m *api.SetAlert) error {
 	if m.GetAlert() == nil {
 		return refuse(Invalid, "there is no alert")

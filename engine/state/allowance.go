@@ -12,6 +12,13 @@ import (
 
 // An allowance says what an operator who is limited to stacks may use, and how much. It belongs to a holder:
 // the operator itself, or the role of the login or the trust rule for CI through which it has logged in.
+//
+// For example, the operator alice has the holder "alice". Everyone who logs in through the group dev shares the holder
+// "group:dev", which is stored in Operator.Holder.
+//
+// When an older cluster is upgraded, the leader grants each holder what its stacks already use
+// (engine/security/grants). It does that once for grants in general, and once for registries. The cluster's row records
+// both.
 
 // RecordsGrants is the command set since which operators who are limited to stacks have allowances.
 const RecordsGrants = 11
@@ -49,7 +56,7 @@ func ownHolder(name string) string {
 // Holders returns the holders that are limited to stacks, sorted.
 func (v View) Holders() (all []string) {
 	for _, o := range v.Operators() {
-		if o.Holder == "" && v.inferredRoleHolder(o) == "" {
+		if o.Holder == "" && v.inferredRoleHolder(o) == "" { // otherwise its role or rule is the holder
 			all = append(all, ownHolder(o.Name))
 		}
 	}
@@ -108,6 +115,7 @@ func (v View) HolderStacks(holder string) (patterns []string, exists bool) {
 		return v.CiRule(name).GetStacks(), v.CiRule(name) != nil
 	}
 	o := v.Operator(strings.TrimPrefix(holder, operatorHolder))
+	// The last test rejects "operator:alice", so that each operator has only one spelling.
 	if o != nil && o.Holder == "" && ownHolder(o.Name) == holder {
 		return o.Stacks, true
 	}

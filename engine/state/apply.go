@@ -18,7 +18,7 @@ type writer struct {
 	strings interner
 
 	fullNetworks    map[string]*api.Phrase // why tasks can get no addresses, by the id of their version; see attach
-	mayChangeRoutes bool                   // the entry has written rows that say which routes exist
+	mayChangeRoutes bool                   // a route may be gone, so Apply has to call pruneMaintenance
 }
 
 func (w *writer) put(table *rows.Table, row any) {
@@ -108,7 +108,7 @@ func (w *writer) applyCommand(c *api.Command) error {
 		return w.startConsole(k.StartConsole)
 	case *api.Command_CancelRun:
 		return w.cancelRun(k.CancelRun)
-	case *api.Command_Audited:
+	case *api.Command_Audited: // it only carries an audit entry, which Apply stores
 		return nil
 	case *api.Command_PutWebhook:
 		return w.putWebhook(k.PutWebhook)
@@ -147,7 +147,8 @@ func (w *writer) setStack(s *api.SetStack) error {
 	return w.changeStack(proto.CloneOf(old), s.Action)
 }
 
-// changeStack stops, starts or removes a stack. st is a copy of its row.
+// changeStack stops, starts or removes a stack. st is a copy of its row. It only sets flags: the control loop stops the
+// tasks, and deletes a removed stack once they are gone.
 func (w *writer) changeStack(st *api.Stack, action string) error {
 	switch action {
 	case api.StackStop:
@@ -160,7 +161,7 @@ func (w *writer) changeStack(st *api.Stack, action string) error {
 		}
 		st.Stopped = false
 	case api.StackRemove:
-		if used := w.StillUsed(st.Name, nil); used != "" {
+		if used := w.StillUsed(st.Name, nil); used != "" { // other stacks are on its networks
 			return refuse(InUse, "stack %q stays: %s: %s", st.Name, used, LeaveFirst)
 		}
 		st.Removed = true
@@ -171,6 +172,6 @@ func (w *writer) changeStack(st *api.Stack, action string) error {
 		return refuse(Invalid, "a stack can be stopped, started or removed, not %q", action)
 	}
 	w.put(stackTable, st)
-	w.noteHandOvers(st.Name)
+	w.noteHandOvers(st.Name) // a stack that stops gives back the routes that it has taken over
 	return nil
 }

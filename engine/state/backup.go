@@ -11,6 +11,9 @@ import (
 )
 
 // The subject of a backup or a run is what it backs up: a volume, given by its id, or the state of the cluster.
+//
+// A backup is a finished snapshot on a target. A run is one piece of work, such as making, verifying or restoring a
+// backup. Package engine/backup decides on both, and this file stores its decisions.
 
 // BackupTarget returns a target by its name, or nil.
 func (v View) BackupTarget(name string) *api.BackupTarget {
@@ -82,7 +85,9 @@ func (v View) BackupRunsAt(node string) []*api.BackupRun {
 	return find[*api.BackupRun](v, backupRunsByNode, node)
 }
 
-// ReleaseInForce returns the release of a stack whose backups are made, or nil. It isn't one that was rolled back.
+// ReleaseInForce returns the release whose settings for volumes and backups apply to a stack. That is the newest
+// release or, if that was rolled back, the stable one if there is any. It returns nil for a stack that is gone or being
+// removed.
 func (v View) ReleaseInForce(name string) *api.Release {
 	stack := v.Stack(name)
 	if stack == nil || stack.Removed {
@@ -116,6 +121,7 @@ func (w *writer) putBackupTarget(t *api.BackupTarget) error {
 	return nil
 }
 
+// removeBackupTarget deletes a target with the rows of its runs and backups. The data on the target stays.
 func (w *writer) removeBackupTarget(name string) error {
 	t := w.BackupTarget(name)
 	if t == nil {
@@ -128,6 +134,7 @@ func (w *writer) removeBackupTarget(name string) error {
 		if run.Target != name {
 			continue
 		}
+		// An operation on volumes waits for this run, and may have stopped tasks for it. Other runs are just dropped.
 		if run.Open() && run.Operation != "" {
 			return refuse(InUse, "a %s of %q is using target %q; try again when it has ended",
 				run.Kind, run.Subject, name)
@@ -163,13 +170,13 @@ func (w *writer) checkTargetUndeclared(name string) error {
 func (w *writer) deleteBackup(b *api.Backup) {
 	w.delete(backupTable, b)
 	if stack := api.StackOfSubject(b.Subject); w.Stack(stack) == nil && !w.hasVolumesOrBackups(stack) {
-		w.deleteRemains(stack)
+		w.pruneSecretsAndAliases(stack)
 	}
 }
 
 // changeBackups deletes and stores backups and runs, each by compare-and-set.
 func (w *writer) changeBackups(c *api.ChangeBackups) error {
-	if c.GetVolumes() != nil {
+	if c.GetVolumes() != nil { // a run and its operation on volumes change in the same entry
 		if err := w.changeVolumes(c.Volumes); err != nil {
 			return err
 		}
@@ -238,7 +245,7 @@ func (w *writer) putBackupRun(run *api.BackupRun) error {
 		run.Disposable = w.isDisposableRun(run)
 	}
 	w.put(backupRunTable, run)
-	w.noteFinalStep(run)
+	w.noteFinalStep(run) // only matters if the run fills a volume snapshot
 	return nil
 }
 

@@ -12,6 +12,13 @@ import (
 	"orch/engine/spec"
 )
 
+// Which service loads a dump. A dump, such as the output of pg_dump, can't be restored by copying files. Instead, the
+// node starts a scratch task of the database on an empty folder, and feeds the dump to the declared restore command.
+//
+// The origin is the volume that the dump was made of, and the destination is the volume that gets the data. Usually
+// they are the same, and the service that made the dump also loads it. If a backup of prod/data is restored into
+// staging/data, a service of staging should load it, because the data has to fit that service's image and settings.
+
 // Loader is a service with its mount of a volume. Its task loads a dump into a folder that stands in for the volume.
 type Loader struct {
 	Service  *api.Service
@@ -22,12 +29,13 @@ type Loader struct {
 	Command  []string        // reads the dump
 }
 
-// LoaderOf returns the loader for a run that RunsTasks. It belongs to the volume that a restore fills, unless no
-// service there can load the dump; then it belongs to the volume that the backup is from.
+// LoaderOf returns the loader for a run that starts scratch tasks (see RunsTasks). A restore prefers a service of its
+// destination, and falls back to the origin's service. The only error is that neither exists.
 func (v View) LoaderOf(run *api.BackupRun) (*Loader, error) {
 	origin := v.originOfDump(run)
 	destination := destinationOf(run)
 	chosen := origin.loader
+	// Search if the data goes to another volume, or if the origin's service is gone, as after a rename.
 	if run.Kind == api.RunRestore && (destination != run.Subject || origin.loader == nil) {
 		candidates := v.loadersOf(destination, run.Backup, run.NodeName)
 		if best := bestLoader(candidates, origin); best != nil {
@@ -40,7 +48,7 @@ func (v View) LoaderOf(run *api.BackupRun) (*Loader, error) {
 			"playbook with it, then try again", run.Backup.ShortID(), origin.service, volume, stack)
 	}
 	chosen.Names.ID = run.Subject + "#" + run.Id // stands in for the id of a task
-	if chosen.Command == nil {
+	if chosen.Command == nil {                   // its volume declares no dumps of its own
 		chosen.Command = origin.command
 	}
 	return chosen, nil
@@ -121,7 +129,8 @@ func onlyMatch(all []*Loader, matches func(*Loader) bool) *Loader {
 	return all[i]
 }
 
-// program returns the name of the service's image without its registry and version, or else its command.
+// program returns what a service runs, for comparing it with another: "postgres" for the image "docker.io/postgres:17".
+// For an image that orch builds, it is the whole name without a digest, and for a process, it is the command.
 func (l *Loader) program() string {
 	task := l.Service.Spec.Task
 	if task.Image == "" || strings.HasPrefix(task.Image, "build:") {
@@ -176,6 +185,7 @@ func likelySlots(b *api.Backup, s *api.ServiceSpec, node string) (all []string) 
 	if s.Mode == api.ModeGlobal {
 		return []string{node}
 	}
+	// Copy is the id of the slot that was backed up, such as "shop/db.2". It is empty for the first slot.
 	if _, slot, ok := strings.Cut(b.Copy, "."); ok {
 		all = append(all, slot)
 	}

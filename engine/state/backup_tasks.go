@@ -5,7 +5,8 @@ import (
 	"orch/engine/spec"
 )
 
-// RunsTasks reports whether the node of a run starts scratch tasks: to load a dump, or to verify data.
+// RunsTasks reports whether the node of a run starts scratch tasks: to load a dump, or to verify data. Those are
+// temporary tasks that work on the restored data, outside of any slot.
 func RunsTasks(run *api.BackupRun) bool {
 	isDump := run.Backup.GetSpec().GetConsistency() == api.ConsistencyDump
 	switch run.Kind {
@@ -24,9 +25,10 @@ func (v View) ScratchServices(node string) (all []*api.Service) {
 		if !RunsTasks(run) {
 			continue
 		}
-		if l, err := v.LoaderOf(run); err == nil {
+		if l, err := v.LoaderOf(run); err == nil { // without a loader, there is no image to provide
 			all = append(all, l.Service)
 		}
+		// Verify names the job that checks the restored data, if there is one.
 		if job := v.Service(spec.ServiceID(api.StackOfSubject(run.Subject), run.Spec.GetVerify())); job != nil {
 			all = append(all, job)
 		}

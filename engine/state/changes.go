@@ -2,8 +2,13 @@ package state
 
 import "orch/engine/api"
 
-// applyChanges applies a batch of the control loop. Changes of rows that an operator's command has
-// removed meanwhile are skipped: the control loop sees that in its next pass.
+// applyChanges applies a batch of the control loop. The batch was planned on an earlier view, so an operator's command
+// may have removed some of its rows meanwhile. Those changes are skipped, and the loop's next pass sees that. Only a
+// stale change of volumes or backups refuses the whole batch.
+//
+// Each part sees the writes of the parts before it, so their order must not change. In particular, a new task needs the
+// rows of its volumes (see mayStart) and its slot, which a rollout may have just created. A release that ends looks at
+// the outcomes of its rollouts. Deletions come last.
 func (w *writer) applyChanges(c *api.Changes) error {
 	if c == nil {
 		return refuse(Invalid, "there are no changes")
@@ -18,6 +23,7 @@ func (w *writer) applyChanges(c *api.Changes) error {
 			return err
 		}
 	}
+	// This is only a hint for allocations. A new task takes two writes, because its slot counts the attempts.
 	w.txn.Grow(len(c.PutSlots) + 2*len(c.Create) + len(c.Change) + len(c.DeleteTasks) + len(c.DeleteSlots))
 	for _, s := range c.PutSlots {
 		if s.GetId() != "" && w.Service(s.ServiceId) != nil {
@@ -72,7 +78,7 @@ func (w *writer) changeService(c *api.ServiceChange) {
 	}
 	svc := shallowService(old)
 	switch {
-	case w.set < keepsRuns:
+	case w.set < keepsRuns: // only the control loop changes runs, and there is no history
 		svc.Run = c.Run
 	case !canFollow(old.Run, c.Run):
 		return // an operator has started or cancelled a run meanwhile
@@ -107,21 +113,23 @@ func (w *writer) deleteStack(name string) {
 	if st == nil || !st.Removed || len(w.ServicesOf(name)) > 0 {
 		return
 	}
+	// The volumes come first, because the secrets depend on whether any of their rows stay.
 	w.trashPreviewVolumes(st)
-	w.releaseVolumes(name)
+	w.settleVolumes(name)
+	// Only the releases know which secrets were generated, so they mark those before the secrets are pruned.
 	for _, r := range w.Releases(name) {
 		w.markSecretsOfVolumes(r)
 		w.delete(releaseTable, r)
 	}
-	w.deleteRemains(name)
+	w.pruneSecretsAndAliases(name)
 	w.settleSecrets(name)
-	if st.ExpiresAt != nil {
+	if st.ExpiresAt != nil { // the values that an operator has set for a preview expire, unless it returns
 		w.setOwnSecretDeadlines(name, w.ownSecretDeadline())
 	}
 	for _, n := range w.NetworksOf(name) {
 		w.delete(networkTable, n)
 	}
-	w.declareWebhooks(name, nil)
+	w.declareWebhooks(name, nil) // deletes the webhooks of its playbook
 	w.delete(stackTable, st)
-	w.forgetBundles()
+	w.forgetBundles() // after the releases, which refer to them
 }

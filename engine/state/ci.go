@@ -18,7 +18,8 @@ func (v View) CiRule(name string) *api.CiRule { return get[*api.CiRule](v, ciRul
 // CiTokens returns the tokens of CI systems that have been used.
 func (v View) CiTokens() []*api.CiToken { return list[*api.CiToken](v, ciTokenTable, "") }
 
-// putCiRule stores a rule. If it replaces one, the logins of that one end, as they may have rights that it doesn't.
+// putCiRule stores a rule. Replacing a rule ends its logins, because they may have rights that the new rule doesn't
+// give.
 func (w *writer) putCiRule(r *api.CiRule) error {
 	if r.GetName() == "" || r.Issuer == "" || r.Role == "" {
 		return refuse(Invalid, "a trust rule needs a name, an issuer and a role")
@@ -74,6 +75,8 @@ func (w *writer) admitCi(m *api.AdmitCi) error {
 	return nil
 }
 
+// expireCi deletes the temporary operators and the used tokens that have expired. admitCi refuses an expired token
+// anyway, so its row is no longer needed.
 func (w *writer) expireCi() {
 	for _, o := range w.Operators() {
 		if w.hasPassed(o.ExpiresAt) {

@@ -8,8 +8,10 @@ import (
 	"orch/engine/spec"
 )
 
-// A rule between stacks must hold for every spec that a stack may run without another command, because nobody can
-// refuse an automatic rollback or the start of a queued release.
+// What a stack claims, such as published ports and routes, and which other stacks claim the same.
+//
+// A check between stacks must cover every spec that a stack may run without another command, because nobody can refuse
+// an automatic rollback or the start of a queued release. If shop is moving from port 80 to 81, it still claims both.
 
 // PossibleSpecs returns the specs that the services of a stack have, followed by the ones that they can get without
 // another release or a retry. It ignores whether the stack is stopped, and may return equal specs.
@@ -44,6 +46,7 @@ func (v View) PossibleSpecs(stack string) (all []*api.ServiceSpec) {
 		}
 		add(svc.Spec, svc.StableSpec)
 		rollout := v.Rollout(svc.RolloutId)
+		// A rollout that has succeeded is still undone if its release fails elsewhere.
 		if rollout != nil && (isUnfinished(rollout) || rollout.Release == revertible.GetNumber()) {
 			add(rollout.From, rollout.To)
 		}
@@ -66,8 +69,9 @@ func (v View) revertibleRelease(st *api.Stack) *api.Release {
 	return v.Underway(st.Name)
 }
 
-// claimKeys returns the keys that published ports and routes have in servicesByFeature, and the keys of the ones that
-// they may conflict with. Thousands of routes can share a host name, so paths have their own keys.
+// claimKeys returns two lists of keys in servicesByFeature for published ports and routes. A service is indexed under
+// own, and finds the services that it may conflict with under rival. Thousands of routes can share a host name, so
+// paths have their own keys: example.com/a finds other routes for /a and for the whole name, but none for /b.
 func claimKeys(ports []*api.PortSpec, routes ...*api.RouteSpec) (own, rival []string) {
 	for _, p := range ports {
 		if p.Publish > 0 {

@@ -6,7 +6,8 @@ import (
 	"orch/engine/api"
 )
 
-// IsRehearsal reports whether the cluster was restored only as a test, and must leave the real one's world alone.
+// IsRehearsal reports whether the cluster was restored only as a test. It then writes to no backup target, orders no
+// certificates, sends no webhooks and runs no scheduled jobs, because the real cluster still does all that.
 func (v View) IsRehearsal() bool { return v.Cluster().GetLineage().GetRehearsal() }
 
 // putCluster creates the cluster, once; afterwards setCluster changes it.
@@ -21,8 +22,8 @@ func (w *writer) putCluster(c *api.Cluster) error {
 	return nil
 }
 
-// setCluster changes the CA or the lock by compare-and-set, and raises the command set, which never
-// decreases.
+// setCluster changes the settings that the command sets. The CA (Trust) and the key for autolock are changed by
+// compare-and-set. Version is the cluster's command set, which never decreases.
 func (w *writer) setCluster(s *api.SetCluster) error {
 	old := w.Cluster()
 	if err := w.checkSetCluster(old, s); err != nil {
@@ -45,7 +46,7 @@ func (w *writer) setCluster(s *api.SetCluster) error {
 	if s.LogArchiveSize != nil {
 		c.LogArchiveSize = s.LogArchiveSize
 	}
-	if s.Lineage != nil {
+	if s.Lineage != nil { // the cluster has just been restored from a backup
 		c.Lineage = s.Lineage
 		for _, t := range w.BackupTargets() {
 			t = proto.CloneOf(t)

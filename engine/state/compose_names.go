@@ -14,6 +14,7 @@ import (
 // that it is declared with. Of several stacks that have a name on a network, the first one keeps it.
 func (w *writer) noteComposeNames(svc *api.Service, declared *api.ServiceSpec) {
 	var since map[string]int64
+	// The service keeps its time on the networks of all three specs, so that a rollback doesn't cost it its names.
 	for _, s := range []*api.ServiceSpec{declared, svc.Spec, svc.StableSpec} {
 		if s.GetComposeProject() == "" {
 			continue
@@ -31,7 +32,8 @@ func (w *writer) noteComposeNames(svc *api.Service, declared *api.ServiceSpec) {
 	svc.NamedSince = since
 }
 
-// NamedSince returns a service's NamedSince for the networks that its spec is on and has Compose's names for.
+// NamedSince returns since when a service has had its Compose names, in Unix nanoseconds by network, for the endpoint
+// table. Unlike the field of that name, it omits the networks on which the present spec has no such names.
 func NamedSince(svc *api.Service) map[string]int64 {
 	if svc.Spec.GetComposeProject() == "" {
 		return nil

@@ -7,7 +7,8 @@ import (
 	"orch/engine/state/rows"
 )
 
-// Counts of tasks, so that placement needn't read them.
+// Counts of tasks, so that placement needn't read the tasks. Package rows updates them with each write. A console adds
+// to the load of its node, but doesn't count for its service.
 var (
 	liveTasksByNode    = countByNode(Live, nil)
 	liveTasksByService = countByNode(IsReplica, (*api.Task).GetServiceId)
@@ -62,8 +63,8 @@ func (v View) LiveOf(service, node string) int {
 	return v.db.Count(liveTasksByService, service+" "+node)
 }
 
-// FailuresByNode returns the numbers of a version's kept tasks that have failed, and of those that their host has kept
-// from starting, by node id.
+// FailuresByNode returns two counts of a version's stored tasks, by node id: those that have failed, and those that
+// can't start because of a fault of their host.
 func (v View) FailuresByNode(service, version string) (failures, hostFaults map[string]int) {
 	prefix := VersionID(service, version) + " "
 	return v.db.Counts(failuresByVersion, prefix), v.db.Counts(hostFaultsByVersion, prefix)
@@ -82,5 +83,5 @@ func Changing(t *api.Task) bool {
 	return isJob || isReloading
 }
 
-// ChangingByNode returns the numbers of such tasks, by node id.
+// ChangingByNode returns the numbers of tasks that are Changing, by node id.
 func (v View) ChangingByNode() map[string]int { return v.db.Counts(changingByNode, "") }

@@ -10,6 +10,11 @@ import (
 	"orch/engine/spec"
 )
 
+// Which volumes and folders tie a task to its node. The task's own spec doesn't tell: its stack says whether a volume
+// is local, and whether another service writes to a folder that the task only reads. So the functions here first find
+// the stack's spec for the task's version. Since the command set KnowsWriters, a version names its release. Without
+// that, they search the kept releases for a spec that fits the task's mounts.
+
 // DataOf returns the data that ties the tasks of a service's version to their nodes; see spec.DataOf. It reads no
 // release for a version without mounts.
 func (v View) DataOf(service, version string) []spec.Data {
@@ -33,9 +38,11 @@ func (v View) DataOf(service, version string) []spec.Data {
 const keepsReaders = 12
 
 // sharingFolders returns the spec of the stack that says who writes to the folders that a task reads. That is usually
-// the given one. But a release that drops the task's mount may have dropped the writer too, and the task has to stay
-// with the folder until it is replaced. So it then is the newest release that has the mounts. Apply needs this to
-// replay entries of command set 12.
+// the given spec.
+//
+// Suppose that web reads a folder which sync writes to, and a release drops both mounts. In the new spec, nothing ties
+// web's old task to the folder, but it has to stay there until it is replaced. So the result is then the newest spec in
+// which web has the mount. Apply needs this to replay entries of command set 12.
 func (v View) sharingFolders(svc *api.Service, task *api.TaskSpec, stack *api.StackSpec) *api.StackSpec {
 	if declaresReadFolders(stack, svc.Name, task) || v.Cluster().GetVersion() < keepsReaders {
 		return stack
@@ -79,8 +86,8 @@ func foldersOf(stack *api.StackSpec) *spec.Folders {
 	return folders.(*spec.Folders)
 }
 
-// Declaring returns the stack for a task whose release isn't known (see ReleaseOf): the one of its service or, if that
-// has dropped the task's volumes, the newest one that has them.
+// Declaring returns the stack's spec for a task whose release isn't known (see ReleaseOf). It prefers the service's
+// release. If that has dropped the task's volumes, it takes the newest release that has them. It never returns nil.
 func (v View) Declaring(svc *api.Service, task *api.TaskSpec) *api.StackSpec {
 	current := v.Release(svc.GetStack(), svc.GetRelease()).GetSpec()
 	if declaresVolumes(current, task) {

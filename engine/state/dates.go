@@ -15,8 +15,9 @@ const ClockTolerance = 24 * time.Hour
 // it. Nothing may wait for such a time.
 func IsMisdated(happened, now time.Time) bool { return happened.Sub(now) > ClockTolerance }
 
-// ReadySince returns since when a task has been ready. Its node dates that. If that clock was ahead, the task's
-// creation stands in, which the leader has dated; if that is in the future as well, the task counts as long ready.
+// ReadySince returns since when a task has been ready, by its node's clock. If that is more than a minute in the
+// future, it returns the task's creation, by the leader's clock. If both are in the future, it returns a time long ago,
+// so that nobody waits for a wrong date.
 func ReadySince(t *api.Task, now time.Time) time.Time {
 	const skew = time.Minute
 	for _, at := range [...]time.Time{t.Status.GetReadySince().AsTime(), t.CreatedAt.AsTime()} {

@@ -8,6 +8,17 @@ import (
 	"orch/engine/state/phrase"
 )
 
+// How a release changes one service. putService works in three steps:
+//  1. classifyDeclaration compares the declared spec with the service's rows.
+//  2. decideUpdate chooses what to do. The scenario for each choice is in declare_decide.go.
+//  3. putService writes the rows.
+//
+// For example, release 5 gives web a new image. That creates a rollout, but web keeps the spec of release 4 until the
+// rollout begins its first op. If release 6 only changes the number of replicas, web gets that spec at once.
+//
+// Throughout this file, s is the spec that the release r declares, old is the service's stored row, and current is its
+// newest rollout, which may have ended or be nil.
+
 // putService updates a service for a release and returns the action of its step, or "" if nothing
 // has to be done. Changes that need no new tasks are applied at once. Others are a rollout, and the
 // service keeps its spec until that begins. In a stopped stack nothing runs, so nothing has to be
@@ -17,6 +28,7 @@ func (w *writer) putService(r *api.Release, s *api.ServiceSpec, version string, 
 	w.putVersion(r, s, version)
 	old := w.Service(id)
 	if w.switchService(r, old, s, version) {
+		// The release takes the data back, so the service has been created again, without a rollout.
 		return api.ActionCreate
 	}
 	current := w.Rollout(old.GetRolloutId())
@@ -39,10 +51,11 @@ func (w *writer) putService(r *api.Release, s *api.ServiceSpec, version string, 
 	case replaceJob:
 		w.assignSpec(svc, s, r.Number)
 		svc.Version = version
+		// A rollback only tolerates the failure of the version that it has set; see rollBackJob.
 		svc.Tolerated = old.Tolerated && !d.newVersion
 		w.noteSchedule(old, svc)
 		if d.rerun {
-			setRunVersion(svc, "")
+			setRunVersion(svc, "") // no run has its version now, so the control loop starts one
 		}
 	case joinRollout:
 		w.transferRollout(current, r.Number, s)
@@ -50,22 +63,23 @@ func (w *writer) putService(r *api.Release, s *api.ServiceSpec, version string, 
 			w.assignSpec(svc, s, r.Number)
 		}
 	case startRollout:
+		// This comes first, because the end of the current rollout also ends its split of the traffic.
 		w.stopShieldedSurges(old, current)
 		w.endRollout(old, api.OutcomeSuperseded, phrase.NewerRelease)
 		rollout := w.newRollout(r, s, version)
 		rollout.FromVersion, rollout.From = w.rollbackTarget(old, current, d)
-		w.aimAtWhatRan(rollout, old, current, PaceOf(r, s.Name))
+		w.adjustRollbackTarget(rollout, old, current, PaceOf(r, s.Name))
 		svc.RolloutId = rollout.Id
 		w.put(rolloutTable, rollout)
 	case adoptRollout:
-		w.transferRollout(current, r.Number, current.To)
+		w.transferRollout(current, r.Number, current.To) // a release only rolls back the rollouts that it owns
 		svc.Release = r.Number
 	case setSpec:
 		w.assignSpec(svc, s, r.Number)
 	case keepSpec:
 		svc.Release = r.Number
 	}
-	w.keepCount(old, svc)
+	w.keepCount(old, svc) // the count that autoscale has chosen
 	w.noteComposeNames(svc, s)
 	w.putServiceRow(svc)
 	w.retryTasks(r, svc)
@@ -85,7 +99,7 @@ func (w *writer) transferRollout(old *api.Rollout, release uint64, to *api.Servi
 	rollout := shallowRollout(old)
 	rollout.Release = release
 	rollout.To = to
-	rollout.Kept = false
+	rollout.Kept = false // it was the earlier release that gave up its rollback
 	w.put(rolloutTable, rollout)
 }
 
@@ -109,6 +123,7 @@ func (w *writer) classifyDeclaration(
 
 	// Compare it with the service's present spec.
 	d.newVersion = version != old.Version
+	// A job is compared by its spec alone, because jobAction looks at its version separately.
 	d.unchanged = (d.job || !d.newVersion) && isSameSpec(old.Spec, s)
 	oldCount, newCount := Replicas(old), countUnder(old, s)
 	d.recounted = newCount != oldCount || hasOtherBounds(old.Spec, s)
@@ -133,6 +148,7 @@ func (w *writer) classifyDeclaration(
 	d.stalled = Halted(current) || current.Outcome == api.OutcomeFailed
 	d.rolledOut = current.Outcome == api.OutcomeSucceeded
 	if w.set >= retriesFirstRollouts && d.stalled && d.unproven {
+		// The slots of a new service have no version until its first rollout has run its jobs; see addFirstRollout.
 		d.unstarted = !slices.ContainsFunc(w.SlotsOf(old.Id), func(slot *api.Slot) bool { return slot.Version != "" })
 	}
 	isRollback := PaceOf(r, s.Name) != ""
@@ -140,13 +156,15 @@ func (w *writer) classifyDeclaration(
 	case mayGiveUpRollback(current): // nobody knows yet which version the service ends up with
 		d.overtakes = true
 	case isRollback && !w.Settled(old):
-		// A rollout to another version that still waits for its turn has changed nothing that needs to be undone.
+		// An operator's rollback replaces the rollout, even one to the same version, which has another pace. The
+		// exception is a rollout to another version that hasn't begun: it has changed nothing that needs undoing.
 		d.overtakes = d.begun || d.stalled || d.sameTarget
 	}
 	return d
 }
 
-// rollbackTarget returns where a new rollout of old goes back to if it fails; current is the one that it supersedes.
+// rollbackTarget returns the version and the spec that a new rollout of old goes back to if it fails. That is usually
+// the stable spec, but without a count of 0 that would stop a running service (keepRunning).
 func (w *writer) rollbackTarget(
 	old *api.Service, current *api.Rollout, d declaration,
 ) (version string, s *api.ServiceSpec) {
@@ -175,6 +193,7 @@ func (w *writer) newRollout(r *api.Release, s *api.ServiceSpec, version string) 
 		ParamsJson: r.ParamsJson,
 	}
 	if pace := PaceOf(r, s.Name); skipsStrategy(pace) {
+		// This is an operator's rollback, for which the engine chooses the ops. With --now, it also skips the waits.
 		rollout.Policy = RollbackPolicy(s)
 		rollout.Plain = true
 		rollout.Hurried = pace == api.PaceNow

@@ -20,6 +20,9 @@ const (
 
 // createService creates a service. old is nil, or the row that it replaces: a service is also created again if it is
 // being removed, is stopped, changes its mode, or goes back with its data.
+//
+// The old tasks aren't replaced in batches then. All slots get the new version at once, unless a first rollout has to
+// run jobs or take snapshots before.
 func (w *writer) createService(r *api.Release, old *api.Service, s *api.ServiceSpec, version string, when stability) {
 	svc := &api.Service{
 		Id: spec.ServiceID(r.Stack, s.Name), Stack: r.Stack, Name: s.Name, Spec: s, Version: version, Release: r.Number,
@@ -42,7 +45,8 @@ func (w *writer) createService(r *api.Release, old *api.Service, s *api.ServiceS
 		old = nil // its count has gone with it
 	}
 	w.keepCount(old, svc)
-	// A sleeping service in a stopped stack gets no step, but the start of the stack shows whether its version works.
+	// A sleeping service in a stopped stack gets no step that would wake it. So it gets a count of 1 here, and the
+	// start of the stack shows whether its new version works.
 	if when == stableAtOnce && version != old.GetVersion() {
 		w.wakeFor(w.Stack(r.Stack).GetRelease(), svc)
 	}
@@ -54,7 +58,7 @@ func (w *writer) createService(r *api.Release, old *api.Service, s *api.ServiceS
 func (w *writer) inherit(old, svc *api.Service) {
 	svc.CreatedAt = old.CreatedAt
 	svc.Addresses, svc.Roles = old.Addresses, old.Roles
-	if !old.Removed {
+	if !old.Removed { // a service that was being removed has to prove itself again
 		svc.StableSpec = old.StableSpec
 		svc.StableVersion = old.StableVersion
 		svc.StableRelease = old.StableRelease
@@ -63,11 +67,12 @@ func (w *writer) inherit(old, svc *api.Service) {
 	svc.Run = old.Run
 	svc.DeclaredRun = old.DeclaredRun
 	svc.EndedRuns = old.EndedRuns
+	// A rollback only tolerates the failure of the job's version that it has set; see rollBackJob.
 	svc.Tolerated = old.Tolerated && old.Version == svc.Version
 	w.noteSchedule(old, svc)
 	if old.Spec.GetMode() != svc.Spec.Mode && svc.Run != nil {
 		svc.Run = proto.CloneOf(svc.Run)
-		svc.Run.Version = "" // that run belongs to another kind of service
+		svc.Run.Version = "" // the run is from before the change of mode, so it must not count for this version
 	}
 }
 
@@ -77,7 +82,7 @@ func (w *writer) resetSlots(svc *api.Service) {
 	for _, old := range w.SlotsOf(svc.Id) {
 		slot := proto.CloneOf(old)
 		slot.Version = svc.Version
-		slot.Removed = old.Group != ""
+		slot.Removed = old.Group != "" // Group names the slot's surge
 		slot.Group = ""
 		slot.Order = ""
 		slot.RolloutId = ""
@@ -89,8 +94,10 @@ func (w *writer) resetSlots(svc *api.Service) {
 // needsFirstRollout reports whether a new service has jobs to run or volumes to snapshot, which only a rollout does.
 func (w *writer) needsFirstRollout(r *api.Release, s *api.ServiceSpec) bool {
 	if s.Mode == api.ModeJob || skipsStrategy(PaceOf(r, s.Name)) {
+		// Jobs have no rollouts. A service that an operator's rollback brings back skips its update policy.
 		return false
 	}
+	// A new service may find data, for example if its stack was removed and is deployed again.
 	hasSnapshots := len(s.Update.GetSnapshot()) > 0 && w.HasVolumes(r.Stack)
 	hasJobs := len(s.Update.GetBefore()) > 0 || len(s.Update.GetAfter()) > 0
 	return hasSnapshots || hasJobs

@@ -3,6 +3,14 @@ package state
 import "orch/engine/api"
 
 // What a release does to one service. The names in brackets are transcripts in engine/simulate/simtest/testdata.
+//
+// A release has a step for each service that it has to wait for, or to undo if it fails. The step's action says what
+// the release waits for:
+//   - ActionCreate, ActionScale: the service's tasks to be ready.
+//   - ActionRollout: the end of the service's rollout.
+//   - ActionReload: the tasks to reload their files.
+//   - ActionRun: the job's run.
+//   - ActionChange: nothing. The step only exists so that a rollback undoes the change.
 
 // declaration compares a service as a release declares it with the service as it is. It is the input of decideUpdate.
 type declaration struct {
@@ -28,7 +36,7 @@ type declaration struct {
 	rolledOut  bool // that rollout has succeeded
 	overtakes  bool // its rollout is unfinished, and the release is a rollback or can't know where that will end
 
-	judged   bool // the command set is judgesAll or later
+	judged   bool // the command set is judgesAll or later; older entries must keep getting fewer steps
 	unproven bool // no release with this service has succeeded yet
 	ahead    bool // it is unchanged, but differs from what the last successful release declared
 }
@@ -69,7 +77,8 @@ func decideUpdate(d declaration) update {
 	case d.job:
 		return update{kind: replaceJob, action: jobAction(d)}
 	case d.overtakes:
-		// That rollout may lead to the same version, but at a pace of its own [rollback_overtakes].
+		// The unfinished rollout can't be joined, even if it leads to the same version: an operator's rollback has its
+		// own pace [rollback_overtakes], and an automatic one may still turn around (mayGiveUpRollback).
 		return update{kind: startRollout, action: api.ActionRollout}
 	case d.open && d.sameTarget && !retry:
 		// The service is scaled, or another one is changed, in the middle of a rollout. The service has the version
@@ -119,7 +128,7 @@ func decideInPlace(d declaration) update {
 		// too, or the stack ends as a mix that no release declared [superseded_and_rolled_back].
 		return update{kind: adoptRollout, action: api.ActionRollout}
 	case d.judged && d.ahead:
-		// The same, for a change that needed no rollout.
+		// A superseded release has changed this service without a rollout. The step lets a rollback undo that too.
 		return update{kind: keepSpec, action: api.ActionChange}
 	case d.unchanged:
 		return update{kind: keepSpec}

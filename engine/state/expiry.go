@@ -12,6 +12,9 @@ import (
 
 // A stack with a ttl, also called a preview, is removed with its volumes when its deadline passes. So a stack or a
 // volume that was ever meant to last must never get such a deadline.
+//
+// Disposable means that something goes with its stack. A disposable volume is put into the trash when the stack is
+// deleted. A disposable backup starts a countdown then (OrphanedAt), and expires unless the stack is deployed again.
 
 // CheckTTL returns a *Refusal if a spec would give a deadline to a stack, or to volumes, that have none.
 func (v View) CheckTTL(s *api.StackSpec) error {
@@ -25,8 +28,9 @@ func (v View) CheckTTL(s *api.StackSpec) error {
 		return refuse(Invalid, "stack %q has no ttl and can't get one, since it would be removed with its volumes: "+
 			"leave ttl out, or give this stack another name", s.Name)
 	}
+	// The stack is new, but would take over the volumes that an earlier stack of this name has left.
 	for _, row := range v.VolumesOf(s.Name) {
-		if isOwn(row) && !row.InTrash() && !isDisposable(row) {
+		if isCreatedByOrch(row) && !row.InTrash() && !isDisposable(row) {
 			return refuse(Invalid, "stack %q can't have a ttl, since volume %q of an earlier stack would be removed "+
 				"with it: give this stack another name, or run `orch volume rm %[2]s` first", s.Name, row.Id)
 		}
@@ -72,21 +76,23 @@ func (w *writer) expireStack(e *api.ExpireStack) error {
 	return w.changeStack(st, api.StackRemove)
 }
 
-// isOwn reports whether orch has created a volume for its stack.
-func isOwn(row *api.Volume) bool {
+// isCreatedByOrch reports whether orch has created a volume for its stack.
+func isCreatedByOrch(row *api.Volume) bool {
 	existedBefore := row.Unowned || row.Adopted || row.Former != ""
 	return row.Kind == api.VolumeManaged && !existedBefore
 }
 
-// trashPreviewVolumes puts the own volumes of a removed stack into the trash if it has a deadline, whoever removed it.
-// They become disposable, so one that is being moved follows when that ends, and one that is undeleted doesn't keep the
-// stack from returning.
+// trashPreviewVolumes puts the volumes that orch has created for a preview into the trash, whether the preview has
+// expired or an operator has removed it. It does nothing for other stacks.
+//
+// It also marks the volumes as disposable, for two cases. A volume that is being moved goes to the trash when the move
+// ends. And a volume that is undeleted doesn't make CheckTTL refuse the preview's next deployment.
 func (w *writer) trashPreviewVolumes(st *api.Stack) {
 	if st.ExpiresAt == nil {
 		return
 	}
 	for _, old := range w.VolumesOf(st.Name) {
-		if !isOwn(old) || old.InTrash() {
+		if !isCreatedByOrch(old) || old.InTrash() {
 			continue
 		}
 		w.updateVolume(old, func(row *api.Volume) {
@@ -107,11 +113,11 @@ func (w *writer) isDisposableRun(run *api.BackupRun) bool {
 		return false
 	}
 	row := w.Volume(run.VolumeKey)
-	return row != nil && isOwn(row) && w.Stack(row.Stack()).GetExpiresAt() != nil
+	return row != nil && isCreatedByOrch(row) && w.Stack(row.Stack()).GetExpiresAt() != nil
 }
 
-// reclaimBackups stops the countdown of the disposable backups of a stack that gets a release. Without a ttl, they
-// become permanent. The new epochs refuse an expiry that was decided before.
+// reclaimBackups stops the countdown of the disposable backups of a stack that gets a release. If the stack no longer
+// has a ttl, they become permanent. The rows get new epochs, so an expiry that the leader has just planned is refused.
 func (w *writer) reclaimBackups(st *api.Stack) {
 	prefix := api.VolumeID(st.Name, "")
 	hasTTL := st.ExpiresAt != nil

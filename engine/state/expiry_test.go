@@ -14,7 +14,7 @@ func TestOnlyVolumesThatOrchCreatedAreOwn(t *testing.T) {
 		"adopted":  {Kind: api.VolumeManaged, Adopted: true},
 		"former":   {Kind: api.VolumeManaged, Former: "shop_data"},
 	} {
-		if isOwn(row) {
+		if isCreatedByOrch(row) {
 			t.Errorf("%s: the volume would go to the trash with a preview", name)
 		}
 	}

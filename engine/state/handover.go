@@ -13,6 +13,10 @@ import (
 // Two stacks may have routes for the same requests if one of the routes names the other stack in take_over. Nodes get
 // only one of them. Apply records in Stack.taken_over when a route is able to serve, so that the requests don't return
 // to the other stack when tasks restart.
+//
+// For example, the stack blue serves example.com, and green declares the same route with take_over = "blue". blue keeps
+// the requests until green's release has succeeded and one of its tasks is ready (Awaits). From then on green has them,
+// until it is stopped, scaled to 0 or removed, or drops the route.
 
 // Rival is the route of another stack that takes the same requests as a given one.
 type Rival struct {
@@ -31,7 +35,8 @@ func (v View) Rivals(svc *api.Service, r *api.RouteSpec) (all []Rival) {
 	return all
 }
 
-// AllRivals also returns the rivals without a hand-over, such as a stack that has got the route of a stopped one.
+// AllRivals is like Rivals, but includes the rivals without a hand-over. Those exist because a stack may declare the
+// same route as a stopped stack.
 func (v View) AllRivals(svc *api.Service, r *api.RouteSpec) (all []Rival) {
 	for _, other := range v.claimants(svc.Stack, nil, r) {
 		for _, theirs := range other.Spec.GetRoutes() {
@@ -49,6 +54,7 @@ func (v View) prevails(svc *api.Service, route *api.RouteSpec, rival *api.Servic
 		return isRivalIdle // only one of them can serve
 	}
 	if !spec.HandsOver(svc.Stack, route, rival.Stack, rivalRoute) {
+		// Neither route names the other's stack, so neither prevails.
 		return false
 	}
 	rank := v.handOverRank(svc.Stack, route, rival.Stack)
@@ -203,7 +209,8 @@ func (w *writer) noteHandOvers(stack string) {
 	}
 }
 
-// noteServing calls noteHandOvers for a service that has got a task in rotation or a certificate, if it waits for that.
+// noteServing is called when a service gets a task in rotation or a certificate. That may be the last thing that one of
+// its routes needs to take over. svc may be nil.
 func (w *writer) noteServing(svc *api.Service) {
 	isWaiting := func(r *api.RouteSpec) bool { return r.TakeOver != "" && !w.HasTakenOver(svc.Stack, r) }
 	if slices.ContainsFunc(svc.GetSpec().GetRoutes(), isWaiting) {

@@ -9,6 +9,11 @@ import (
 	"orch/engine/spec"
 )
 
+// The images that are pushed to the cluster's own store. Each stack has its own row for an image, and package
+// engine/image has the layers. A source says what an image was made from, such as the hash of a build's files. A pusher
+// is the set of stacks that the operator who pushed it was allowed to change, which says how far those sources can be
+// trusted.
+
 // maxImageSources is how many sources the row of an image remembers; the oldest is dropped first.
 const maxImageSources = 32
 
@@ -108,7 +113,8 @@ func (v View) LacksImage(stack string, t *api.TaskSpec) bool {
 	})
 }
 
-// Pushers returns who has pushed an image. If its row doesn't say, they are only known to have had its stack.
+// Pushers returns who has pushed an image, which may be nil. An older row doesn't record that, so its pusher is only
+// known to have had access to the image's own stack.
 func Pushers(image *api.Image) []*api.ImagePusher {
 	if image != nil && len(image.Pushers) == 0 {
 		return []*api.ImagePusher{{Stacks: []string{image.Stack}}}
@@ -128,17 +134,18 @@ func (w *writer) checkImages(stack string, s *api.ServiceSpec) error {
 	return nil
 }
 
+// putImage stores an image, or merges another push of it into its row.
 func (w *writer) putImage(image *api.Image) error {
 	if image.GetStack() == "" || image.Id == "" {
 		return refuse(Invalid, "an image needs a stack and an id")
 	}
 	image = proto.CloneOf(image)
 	old := w.Image(image.Stack, image.Id)
-	if len(image.Pushers) > 0 {
+	if len(image.Pushers) > 0 { // entries before command set 12 have none
 		// The earlier pushers stay, because a later push doesn't make the sources that they gave more credible.
 		image.Pushers = mergePushers(Pushers(old), image.Pushers)
 	}
-	if old.GetTakenFrom() != "" {
+	if old.GetTakenFrom() != "" { // the stack that it was first promoted from
 		image.TakenFrom = old.TakenFrom
 	}
 	image.Sources = mergeSources(old.GetSources(), image.Sources)
@@ -165,6 +172,7 @@ func mergeSources(earlier, added []string) (all []string) {
 	return all[max(0, len(all)-maxImageSources):]
 }
 
+// removeImage deletes the row of an image, unless it was pushed again or has come into use since the proposer looked.
 func (w *writer) removeImage(m *api.RemoveImage) error {
 	image := w.Image(m.GetStack(), m.GetId())
 	if image == nil {

@@ -10,18 +10,25 @@ import (
 	"orch/engine/state/phrase"
 )
 
+// A job's row has its runs in three fields. Run is the newest run, and EndedRuns is the history. DeclaredRun is only
+// set while Run is an operator's, and then has the last run that no operator started.
+//
+// For example, a release runs a migration as run 1, and an operator later starts run 2 with another command. Releases
+// and dependents still go by run 1, so a failure of run 2 holds up nothing.
+
 // keptRuns is how many ended runs of each job are kept for `orch job history`.
 const keptRuns = 20
 
-// keepsRuns is the command set since which ended runs are kept and operators start runs. A run that the control loop
-// starts is since then refused if an operator was faster.
+// keepsRuns is the command set since which ended runs are kept, and operators can start runs. Since then, Apply ignores
+// a change by the control loop if an operator has started or cancelled a run first; see canFollow.
 const keepsRuns = 7
 
 // followsCron is the command set since which schedules may have all spellings of crontab(5), and a job records when its
 // schedule has changed.
 const followsCron = 11
 
-// noteSchedule records in svc, which replaces old, whether this entry changes its schedule or time zone.
+// noteSchedule records in svc, which replaces old, whether this entry changes its schedule or time zone. No run is due
+// for a time before that change.
 func (w *writer) noteSchedule(old, svc *api.Service) {
 	before, after := old.Spec.GetJob(), svc.Spec.GetJob()
 	svc.ScheduleChangedAt = old.ScheduleChangedAt
@@ -110,7 +117,7 @@ func EndRun(
 	return run
 }
 
-// endRun is EndRun for a run that Apply ends.
+// endRun is EndRun for a run that Apply ends. It stores the reason in the form that the entry's command set requires.
 func (w *writer) endRun(job string, run *api.JobRun, outcome string, reason *api.Phrase) *api.JobRun {
 	run = EndRun(w.View, job, run, outcome, nil, w.now)
 	run.Reason, run.ReasonPhrase = w.textOrPhrase(reason)
@@ -144,6 +151,7 @@ func canFollow(run, next *api.JobRun) bool {
 	if run == nil || run.Outcome != "" {
 		return next.Number == run.GetNumber()+1
 	}
+	// An operator and the control loop may each have started a run with this number, so compare their starts too.
 	return next.Number == run.Number && next.Outcome != "" && proto.Equal(next.StartedAt, run.StartedAt)
 }
 

@@ -11,12 +11,16 @@ import (
 
 // An operator scales a service to 0, and a later release starts it again. If that release is rolled back, restoring the
 // count of 0 would stop a service that works. So a rollback only restores a 0 that a playbook has declared.
+//
+// For example, release 4 is `orch service scale web=0`, and becomes stable. Release 5 deploys the playbook with 3
+// replicas, and fails because of another service. web then returns to the spec of release 4, but keeps its 3 replicas.
 
 // keepsRunning is the command set since which automatic rollbacks don't return to an operator's count of 0.
 const keepsRunning = 11
 
-// KeptReplicas returns how many replicas svc keeps if it is rolled back to s, its spec in a release. That is 0 unless
-// svc runs and s would stop it only because an operator had scaled it to 0. svc may be nil.
+// KeptReplicas returns how many replicas svc keeps if it is rolled back to s, its spec in a release. The result is only
+// positive if svc runs, and s would stop it because an operator had scaled it to 0. A result of 0 means that s applies
+// as it is. svc may be nil.
 func (v View) KeptReplicas(svc *api.Service, release uint64, s *api.ServiceSpec) int32 {
 	if svc == nil || svc.Removed {
 		return 0
@@ -25,7 +29,7 @@ func (v View) KeptReplicas(svc *api.Service, release uint64, s *api.ServiceSpec)
 	if !wouldStop || v.isDeclaredIdle(svc, release) {
 		return 0
 	}
-	if svc.Spec.Mode == api.ModeGlobal {
+	if svc.Spec.Mode == api.ModeGlobal { // it has become global since, and so has slots but no count
 		return int32(v.Declared(svc.Id))
 	}
 	return Replicas(svc)
@@ -33,7 +37,8 @@ func (v View) KeptReplicas(svc *api.Service, release uint64, s *api.ServiceSpec)
 
 // isDeclaredIdle reports whether a playbook is known to have set the count of 0 that a release has for a service.
 func (v View) isDeclaredIdle(svc *api.Service, release uint64) bool {
-	// Go back through the releases that have the 0, to the one that introduced it.
+	// Go back through the releases that have the 0, to the release that introduced it. `orch run --keep` decides
+	// nothing by itself, because its 0 may be an operator's count that it has kept.
 	oldestIsFromPlaybook := false
 	for r := v.Release(svc.Stack, release); r != nil; r = v.baseOf(r) {
 		if s := spec.Find(r.Spec.Services, svc.Name); s == nil || s.Replicas > 0 {
@@ -56,7 +61,7 @@ func (v View) baseOf(r *api.Release) *api.Release {
 		return v.Release(r.Stack, r.Repeats)
 	}
 	before := v.Release(r.Stack, r.Number-1)
-	for before.GetOutcome() == api.OutcomeRolledBack {
+	for before.GetOutcome() == api.OutcomeRolledBack { // the stack didn't keep that release's specs
 		before = v.Release(r.Stack, before.Number-1)
 	}
 	return before

@@ -9,6 +9,9 @@ import (
 // A slot's tasks usually run in the order of their creation. The exception is a successor that an operation on volumes
 // has prepared: it is held until the commit, and meanwhile the slot may restart with newer tasks. So it may start after
 // those have ended, or never.
+//
+// For example, db.1#1 runs on node a, and a move prepares db.1#2 on node b. During the copy, #1 crashes and is
+// restarted as #3. The move then stops #3 and starts #2. So #3 is the latest task until the commit, and #2 afterward.
 
 // Latest returns the task of a slot that had its turn last, or nil. tasks are the slot's, oldest first.
 func Latest(tasks []*api.Task) *api.Task { return latestIn(CommandSet, tasks) }
@@ -17,13 +20,14 @@ func Latest(tasks []*api.Task) *api.Task { return latestIn(CommandSet, tasks) }
 // the later of the two.
 const ordersSuccessors = 12
 
-// latestIn is Latest as a command set has it. Whatever Apply depends on must use this.
+// latestIn is Latest by the rules of a command set. Code that Apply calls must use it instead of Latest, or an old
+// entry could get another result when it is replayed.
 func latestIn(set uint32, tasks []*api.Task) (latest *api.Task) {
 	for _, t := range tasks {
 		if IsStandby(t) {
 			continue // it hasn't had its turn
 		}
-		if latest.GetOperation() != "" && ranAfter(set, latest, t) {
+		if latest.GetOperation() != "" && ranAfter(set, latest, t) { // only a prepared successor has an operation
 			continue
 		}
 		latest = t
@@ -39,7 +43,7 @@ func ranAfter(set uint32, successor, newer *api.Task) bool {
 	if set >= ordersSuccessors && wasCreatedAfterStart(newer, successor) {
 		return false // such as the failed task of a start-first update, next to which the successor runs on
 	}
-	return Live(successor) || stateSince(successor).After(stateSince(newer))
+	return Live(successor) || stateSince(successor).After(stateSince(newer)) // it still runs, or has ended later
 }
 
 // wasCreatedAfterStart reports whether t was created and ended after another task had started. If the times are equal,

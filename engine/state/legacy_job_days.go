@@ -9,6 +9,9 @@ import (
 	"orch/engine/spec/cron"
 )
 
+// The command set followsCron changed how the days of some schedules are read; see cron.Schedule.WithEarlierDays. An
+// upgrade must not move a job to other days, so affected jobs are marked and keep the earlier reading.
+
 // keepsEarlierDays is the command set since which a cluster that comes from before followsCron keeps the days of its
 // schedules. A cluster that has run followsCron already follows cron's days, and keeps those.
 const keepsEarlierDays = 12
@@ -33,7 +36,7 @@ func (w *writer) markEarlierDays(from, to uint32) {
 func ScheduleOf(job *api.Service) (cron.Schedule, error) {
 	text := job.Spec.GetJob().GetSchedule()
 	s, err := cron.Parse(text, job.Id)
-	if at := job.ScheduleChangedAt; err == nil && at != nil && at.Seconds == 0 {
+	if at := job.ScheduleChangedAt; err == nil && at != nil && at.Seconds == 0 { // the mark of markEarlierDays
 		s = s.WithEarlierDays(text)
 	}
 	return s, err

@@ -34,7 +34,8 @@ var sentences = map[string]struct{ text, beforeSet5 string }{
 	},
 }
 
-// textOrPhrase returns the values for a text field and the phrase beside it, of which this entry sets one.
+// textOrPhrase returns the values for a pair of fields, such as Reason and ReasonPhrase. At most one of them is set:
+// the text for a quoted message or an entry before storesPhrases, and otherwise the phrase.
 func (w *writer) textOrPhrase(p *api.Phrase) (string, *api.Phrase) {
 	if text, ok := phrase.Unquote(p); ok {
 		return text, nil

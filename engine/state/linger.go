@@ -21,7 +21,8 @@ func IsLingering(t *api.Task) bool {
 // IsTurnedOff reports whether an operator wants all tasks of a service to end, even those that linger.
 func IsTurnedOff(v View, svc *api.Service) bool { return v.Idle(svc) }
 
-// HasLingering reports whether any task lingers, may be about to, or is stopping afterward.
+// HasLingering reports whether any task lingers, may be about to, or is stopping afterward. Its index has all live
+// tasks that were scaled away, so it is a cheap test before IsLingering.
 func (v View) HasLingering() bool { return exists(v.db.Find(lingeringTasks, lingering)) }
 
 const lingering = "lingering"

@@ -27,8 +27,9 @@ func (v View) Maintenance(host string) *api.Maintenance {
 	return nil
 }
 
-// StacksServing returns the stacks with routes for a host name whose requests nodes see, sorted. During a release, the
-// routes that it adds count, and those that its rollback would restore: a route may be moving between services.
+// StacksServing returns the stacks with routes for a host name, sorted. Routes with TLS passthrough don't count,
+// because nodes can't answer their requests with a maintenance page. During a release, the routes that it adds count,
+// and so do those that its rollback would restore. Otherwise moving a route between services would end its maintenance.
 func (v View) StacksServing(host string) (all []string) {
 	serves := func(s *api.ServiceSpec) bool {
 		return slices.ContainsFunc(s.GetRoutes(), func(r *api.RouteSpec) bool {
@@ -89,8 +90,8 @@ func (w *writer) setMaintenance(c *api.SetMaintenance) error {
 	return nil
 }
 
-// endMaintenance ends the maintenance of the host names that have lost their last route.
-func (w *writer) endMaintenance() {
+// pruneMaintenance ends the maintenance of the host names that have lost their last route.
+func (w *writer) pruneMaintenance() {
 	before := w.RouteSettings().GetMaintenance()
 	left := slices.DeleteFunc(slices.Clone(before), func(m *api.Maintenance) bool {
 		return len(w.StacksServing(m.Host)) == 0

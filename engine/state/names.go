@@ -22,7 +22,7 @@ func SlotNames(v View, s *api.Slot) api.TaskNames {
 		Slot: SlotNode(s), Node: v.Node(s.NodeId).GetName(), Service: svc.GetName(), Stack: svc.GetStack(),
 		Label: func(name string) string { return v.Node(s.NodeId).GetLabels()[name] },
 	}
-	if svc.GetSpec().GetMode() == api.ModeGlobal {
+	if svc.GetSpec().GetMode() == api.ModeGlobal { // its slots are named after their nodes, even before placement
 		names.Node = names.Slot
 	}
 	return names

@@ -26,7 +26,8 @@ func (v View) NetworksOf(stack string) []*api.Network {
 // its id, which is returned as it is.
 func NetworkID(stack, name string) string { return spec.ServiceID(stack, name) }
 
-// putNetworks creates the networks that a release declares and that don't exist yet.
+// putNetworks creates the networks that a release declares and that don't exist yet. It refuses a release that changes
+// an existing network, or takes one away from other stacks.
 func (w *writer) putNetworks(r *api.Release) error {
 	if used := w.StillUsed(r.Stack, r.Spec.Networks); used != "" {
 		return refuse(InUse, "%s: %s", used, LeaveFirst)
@@ -41,7 +42,7 @@ func (w *writer) putNetworks(r *api.Release) error {
 			}
 			continue
 		}
-		if n.External {
+		if n.External { // the user creates it on the nodes, so it has no row
 			continue
 		}
 		if old := w.Network(NetworkID(r.Stack, n.Name)); old != nil {
@@ -128,7 +129,7 @@ func addressesNeeded(r *api.Release, network string) int {
 func (w *writer) forgetNetworks(r *api.Release) {
 	used := map[string]bool{}
 	for _, n := range r.Spec.Networks {
-		used[n.Name] = !n.External
+		used[n.Name] = !n.External // a network that has become external no longer needs its row
 	}
 	for _, other := range w.Releases(r.Stack) {
 		if other.Outcome != "" {

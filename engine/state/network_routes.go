@@ -9,6 +9,9 @@ import (
 
 // The routes in this file are those in the kernels of the hosts. A network's subnet should overlap none of them, or its
 // host could no longer reach what is behind the route.
+//
+// There is one exception. A cloud or a VPN may route all of 10.0.0.0/8 to a gateway, which covers the whole pool. A
+// subnet may lie within such a route if nothing else is free, as long as it contains no node's address.
 
 // sharesRoutes is the command set since which a network may lie within a gateway's route, but has no node's address.
 const sharesRoutes = 13
@@ -29,8 +32,8 @@ func (t takenSubnet) owner() string {
 	return "a route of node " + t.node
 }
 
-// hostRoutes returns the subnets of the hosts' own routes, each once, as a command set sees them. A host's address
-// counts as a route, because it may have none besides a gateway's.
+// hostRoutes returns the IPv4 subnets of the hosts' own routes, each once, by the rules of a command set. A host's
+// address counts as a /32 route, because otherwise only a gateway's route might cover it, and a network could take it.
 func (v View) hostRoutes(set uint32) (all []takenSubnet) {
 	seen := map[takenSubnet]bool{}
 	for _, n := range v.Nodes() {

@@ -26,9 +26,9 @@ const (
 	subnetBits = 20
 	// vniCount is the number of VXLAN network identifiers (VNIs), which have 24 bits.
 	vniCount = 1 << 24
-	// fewestBits and largestBits bound the prefix of a subnet that a playbook sets.
-	fewestBits  = 8
-	largestBits = 29
+	// minPrefixLength and maxPrefixLength bound a subnet that a playbook sets: /8 is the largest, and /29 the smallest.
+	minPrefixLength = 8
+	maxPrefixLength = 29
 )
 
 // freeVNI returns a VNI for a new network that none of the others has. It is never 0.
@@ -45,12 +45,13 @@ func (w *writer) freeVNI(id string, others []*api.Network) uint32 {
 }
 
 // declaredSubnet returns the subnet that a playbook sets for a network. It must overlap no network and no route.
+// Package spec has already refused the mesh's range and other reserved ones (engine/spec/subnet.go).
 func declaredSubnet(n *api.NetworkSpec, taken []takenSubnet) (string, error) {
 	subnet, err := netip.ParsePrefix(n.Subnet)
 	isIPv4 := err == nil && subnet.Addr().Is4()
-	if !isIPv4 || subnet.Bits() < fewestBits || subnet.Bits() > largestBits {
+	if !isIPv4 || subnet.Bits() < minPrefixLength || subnet.Bits() > maxPrefixLength {
 		return "", refuse(Invalid, "network %q: subnet must be an IPv4 network from /%d to /%d, not %q",
-			n.Name, fewestBits, largestBits, n.Subnet)
+			n.Name, minPrefixLength, maxPrefixLength, n.Subnet)
 	}
 	for _, t := range taken {
 		if t.prefix.Overlaps(subnet) {
@@ -62,7 +63,10 @@ func declaredSubnet(n *api.NetworkSpec, taken []takenSubnet) (string, error) {
 
 // subnetFromPool chooses a subnet with room for a number of addresses.
 func (w *writer) subnetFromPool(n *api.Network, addresses int, taken []takenSubnet) (string, error) {
-	const spare = 4 // covers the addresses that no task can have: the network's own, the gateway and the broadcast
+	// No task can have the network's own address, the gateway or the broadcast address. 4 is one more than they need,
+	// but another value would change the subnets that existing entries get.
+	const spare = 4
+	// That is /20 for up to 4,091 addresses, /19 for up to 8,187, and so on.
 	length := min(subnetBits, 32-bits.Len(uint(addresses+spare)))
 	if length < pool.Bits() {
 		return "", refuse(Invalid, "network %q: %d addresses are more than a network can have", n.Spec.Name, addresses)

@@ -13,8 +13,9 @@ import (
 // that it might still hold is valid.
 const rememberRemoved = 10 * 24 * time.Hour
 
-// keptRemoved is how many of the most recently removed nodes are remembered at any age. A host that was off when it was
-// removed may come back much later, and removed engines that have a quorum among them renew their certificates.
+// keptRemoved is how many of the most recently removed nodes are remembered even after rememberRemoved. A host that was
+// off when it was removed may come back much later. And the certificates of removed engines don't expire if those still
+// have a quorum among themselves, because they then renew them.
 const keptRemoved = 256
 
 // keepsRemoved is the command set since which keptRemoved applies.
@@ -45,7 +46,7 @@ func (w *writer) putNode(n *api.Node) error {
 		}
 		n.RoleSince = old.RoleSince
 		if n.Role != old.Role {
-			n.RoleSince = w.now
+			n.RoleSince = w.now // certificates with the former role are invalid from now on
 		}
 		n.VolumesUnreported = old.VolumesUnreported
 	} else if w.set >= KnowsWriters && exists(w.db.Prefix(volumeTable, "")) {
@@ -110,6 +111,7 @@ func (w *writer) recordRemoval(n *api.Node) {
 			continue
 		}
 		isRecent := w.now.AsTime().Sub(gone.At.AsTime()) <= rememberRemoved
+		// The list has the oldest first, and n takes one of the keptRemoved places.
 		isAmongNewest := w.set >= keepsRemoved && len(old.Removed)-i < keptRemoved
 		if isRecent || isAmongNewest || w.hasVolumesOnNode(gone.Id) {
 			c.Removed = append(c.Removed, gone)
@@ -117,6 +119,7 @@ func (w *writer) recordRemoval(n *api.Node) {
 	}
 	gone := &api.RemovedNode{Id: n.Id, At: w.now, Name: n.Name}
 	if w.set >= RecordsVolumes && n.Status == api.NodeDown {
+		// This tells until when its volumes may have been written, and helps to recognize the host if it joins again.
 		gone.DownSince = n.StatusSince
 	}
 	c.Removed = append(c.Removed, gone)

@@ -8,6 +8,9 @@ import (
 	"orch/engine/spec"
 )
 
+// A node's row records how its last outage began, so that every engine reports the outage's end as its beginning was
+// reported. There is one record for the node going down, and one for a runtime, such as Docker, becoming unusable.
+
 // recordsOutages is the command set since which a node's row says how its last outages began.
 const recordsOutages = 14
 
@@ -31,7 +34,8 @@ func (w *writer) recordOutages(old, n *api.Node) {
 		return
 	}
 	if hasUnusableRuntime(old) {
-		// The runtimes share one record, and an alarm about the other one may still be waiting for its end.
+		// A second runtime fails while the first is still unusable. They share one record, and the first may have
+		// raised an alarm. So this outage is neither planned nor repeated, which makes sure that its end is reported.
 		n.LastRuntimeOutage = &api.Outage{BeganAt: w.now}
 		return
 	}
@@ -59,8 +63,9 @@ func (w *writer) isPreparedForOutage(n *api.Node) bool {
 	return isRecent && !slices.ContainsFunc(w.TasksOn(n.Id), w.IsLeftBehind)
 }
 
-// IsLeftBehind reports whether a task's node still has the task, or its slot has found no other node since it ended.
-// A failing host may report that its tasks have ended before it goes down itself.
+// IsLeftBehind reports whether a task's work hasn't moved off its node: the task is live, or it has ended and its
+// slot's next task is still waiting for a node. The second case matters because a failing host may report that its
+// tasks have ended before it goes down itself.
 func (v View) IsLeftBehind(t *api.Task) bool {
 	if Live(t) {
 		return true

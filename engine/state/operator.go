@@ -39,6 +39,8 @@ func withKey(keys []string, key string) []string {
 	return append([]string{key}, keys[:min(len(keys), maxOtherKeys-1)]...)
 }
 
+// addOperatorKey adds the key of a further login. An operator with another main key counts as removed, because the
+// credential that asked for the login has been replaced.
 func (w *writer) addOperatorKey(m *api.AddOperatorKey) error {
 	o := w.Operator(m.GetName())
 	if o == nil || o.KeyDigest != m.KeyDigest {
@@ -70,7 +72,7 @@ func (w *writer) putLogin(s *api.LoginSettings) error {
 	}
 	c := proto.CloneOf(old)
 	c.Login = s
-	if s.GetIssuer() == "" {
+	if s.GetIssuer() == "" { // this turns logins off
 		c.Login = nil
 	}
 	w.put(clusterTable, c)

@@ -48,8 +48,9 @@ func SortSlots(slots []*api.Slot) {
 	slices.SortFunc(slots, func(a, b *api.Slot) int { return CompareSlots(a.Key, b.Key) })
 }
 
-// Probed returns the version of a service whose traffic probes judge: the one that it runs or is being updated to, or
-// the one before its newest rollout. After a rollback, that isn't the rollout's new version, which gets no requests.
+// Probed returns the version of a service whose traffic a probe measures. That is the version which the service runs or
+// is being updated to. With before, it is the version that the newest rollout started from, for a comparison. After a
+// rollback, it is always that old version, because the new one gets no requests.
 func (v View) Probed(svc *api.Service, before bool) string {
 	r := v.Rollout(svc.GetRolloutId())
 	if r != nil && (before || r.Phase == api.PhaseRollback) {

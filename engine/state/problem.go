@@ -25,6 +25,8 @@ func servicesWithSymptoms(n *api.Node) (ids []string) {
 	return slices.Compact(ids)
 }
 
+// changeProblems stores problems. Events are derived from the changes of rows, so a problem that ends is first stored
+// as ended, and only deleted by the next command.
 func (w *writer) changeProblems(c *api.ChangeProblems) error {
 	for _, p := range w.Problems() {
 		if p.Ended {

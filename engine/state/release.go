@@ -11,6 +11,14 @@ import (
 	"orch/engine/state/phrase"
 )
 
+// How a release begins. Package engine/control/release then decides on its progress, and step.go applies that.
+//  1. putRelease checks it, gives it the stack's next number, and stores its networks, bundle and secrets.
+//  2. supersedeReleases ends the stack's open releases, or queues the new release behind one of them.
+//  3. beginRelease records a step for each service that changes, orders the steps, and begins the first ones.
+//
+// For example, a release changes the images of db and of web, which depends on db, and drops cache. The step of db
+// begins in this entry, the step of web once db is done, and cache is removed last.
+
 // judgesAll is the command set since which a release succeeds only once all services that it gives
 // new tasks have proven themselves. Before, one that only scaled succeeded at once.
 const judgesAll = 5
@@ -34,7 +42,7 @@ func (v View) NumberedSince(st *api.Stack) time.Time {
 // putRelease commits a release and starts it, unless the policy of the one under way is to queue
 // newer ones.
 func (w *writer) putRelease(p *api.PutRelease) error {
-	if p.GetVolumes() != nil {
+	if p.GetVolumes() != nil { // a release that takes data back switches the volumes in the same entry
 		if err := w.changeVolumes(p.Volumes); err != nil {
 			return err
 		}
@@ -67,6 +75,7 @@ func (w *writer) putRelease(p *api.PutRelease) error {
 		return err
 	}
 	if isNewStack {
+		// It may reuse the generated secrets that an earlier stack of this name has left with its volumes.
 		if err := w.checkKeptSecrets(r); err != nil {
 			return err
 		}
@@ -147,9 +156,12 @@ func (w *writer) putReleaseSecrets(r *api.Release, values []*api.SecretValue) er
 	return w.checkOwnSecrets(r)
 }
 
-// supersedeReleases ends the open releases of a stack in favor of r, except for one in progress that r has to wait for.
+// supersedeReleases ends the open releases of a stack in favor of r. The exception is a release in progress whose
+// policy is to queue newer ones: r then has to wait for it. A queued release is always superseded, so at most one
+// waits.
 func (w *writer) supersedeReleases(st *api.Stack, r *api.Release) (mustWait bool) {
 	isRollback := TakesDataBack(r) || r.Pace != "" // a rollback overtakes everything
+	// A release makes no progress in a stack that is stopped or being removed, so it isn't worth waiting for.
 	mayWait := !st.Stopped && !st.Removed && !isRollback
 	for _, other := range w.Releases(r.Stack) {
 		if other.Outcome != "" {
@@ -172,10 +184,11 @@ func (w *writer) queuesOthers(r *api.Release) bool {
 	})
 }
 
-// beginRelease starts a release: it records a step for each service that changes, and applies those
-// that don't depend on others. versions maps the names of services to their versions. A stopped
-// stack starts, unless keepStopped is set.
+// beginRelease starts a release: it records a step for each service that changes, and applies those that don't depend
+// on others. versions maps the names of services to their versions. A stopped stack starts, unless keepStopped is set.
+// st and r are copies, which it changes and stores.
 func (w *writer) beginRelease(st *api.Stack, r *api.Release, versions map[string]string, keepStopped bool) {
+	// The services of a stopped stack have no tasks to replace, even if this release starts it.
 	wasStopped := st.Stopped
 	if !keepStopped || st.Removed {
 		st.Stopped = false
@@ -190,7 +203,7 @@ func (w *writer) beginRelease(st *api.Stack, r *api.Release, versions map[string
 	w.declareServices(r, versions, wasStopped)
 	w.addRemovalSteps(r, wasStopped)
 	if TakesDataBack(r) {
-		w.stopOutgoing(r)
+		w.stopOutgoing(r) // after the services have got their new versions, by which it recognizes the tasks to stop
 	}
 	orderSteps(r)
 	w.proveImagesFirst(r)
@@ -210,7 +223,7 @@ func (w *writer) beginRelease(st *api.Stack, r *api.Release, versions map[string
 func (w *writer) declareServices(r *api.Release, versions map[string]string, stopped bool) {
 	for _, s := range r.Spec.Services {
 		action := w.putService(r, s, versions[s.Name], stopped)
-		if s.Mode == api.ModeJob && PaceOf(r, s.Name) != "" {
+		if s.Mode == api.ModeJob && PaceOf(r, s.Name) != "" { // an operator's rollback may skip the job
 			action = w.rollBackJob(r, s.Name, action)
 		}
 		if action != "" {
@@ -250,13 +263,14 @@ func (w *writer) beginFirstSteps(r *api.Release) {
 	for _, step := range Startable(r) {
 		step.State = api.StepBegun
 		w.wakeForStep(r, step)
-		if step.Action == api.ActionRemove {
+		if step.Action == api.ActionRemove { // only if the release has nothing else to wait for
 			step.State = api.StepDone
 			w.removeService(w.Service(spec.ServiceID(r.Stack, step.Service)))
 		}
 	}
 }
 
+// removeService marks a service as removed. The control loop then stops its tasks, and finally deletes its row.
 func (w *writer) removeService(old *api.Service) {
 	w.endRollout(old, api.OutcomeSuperseded, phrase.ServiceRemoved)
 	svc := shallowService(old)

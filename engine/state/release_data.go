@@ -7,13 +7,15 @@ import (
 	"orch/engine/state/phrase"
 )
 
-// A rollback that takes data back has no rollouts, which would run two versions on the same data. Its entry switches
-// the rows and the slots, and stops the tasks that belong to the other data.
+// A rollback may also take the data back, to the snapshots of volumes from before a migration. Such a release has no
+// rollouts, because those would run two versions on the same data. Instead, its one entry switches the rows of the
+// volumes, gives the slots the earlier version, and stops the outgoing tasks: those with the other version or data.
 
 // TakesDataBack reports whether a release is such a rollback, or a rename that replaces a volume in use. It is false
 // for nil.
 func TakesDataBack(r *api.Release) bool {
 	code := r.GetCausePhrase().GetCode()
+	// The arguments are dummies, as only the codes are compared.
 	return code == phrase.RollbackData(0).Code || code == phrase.ReplaceVolume("", "").Code
 }
 
@@ -27,8 +29,8 @@ func (v View) IsOutgoing(t *api.Task) bool {
 }
 
 // switchService gives a service its version at once, if a release that takes data back changes the version or the data
-// of any of its tasks, and reports whether it did. That version is its stable one from now on: the other one must not
-// come back by itself.
+// of any of its tasks. It reports whether it did. That version also becomes stable, because no automatic rollback may
+// bring back a version that doesn't fit the data. New services and jobs have no rollout to avoid, and are left alone.
 func (w *writer) switchService(r *api.Release, old *api.Service, s *api.ServiceSpec, version string) bool {
 	if !TakesDataBack(r) || old == nil || s.Mode == api.ModeJob {
 		return false

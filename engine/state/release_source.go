@@ -16,8 +16,9 @@ func IsDeploy(r *api.Release) bool {
 	return code == phrase.Run.Code || code == phrase.RunKeep.Code
 }
 
-// OwnSource returns the source to show next to a release. Only a deploy has a message of its own. Other releases store
-// an earlier one's with the code that they keep or restore, and it doesn't say why they were made.
+// OwnSource returns the source (commit and message) to show next to a release, or nil if there is nothing to show. A
+// release such as a scale or a rollback copies the source of an earlier deploy. The commit is still right then, but the
+// message was about that deploy, so it is left out.
 func OwnSource(r *api.Release) *api.Source {
 	if r.Source == nil {
 		return nil

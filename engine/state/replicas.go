@@ -9,9 +9,13 @@ import (
 	"orch/engine/spec"
 )
 
-// What the replicas of a service can do for each other.
+// What the replicas of a service can do for each other: keep serving while one of them stops, and refill a volume that
+// was lost. A row is the record of one copy of a volume. It is a replica if its playbook declares that the service
+// copies the data by itself, as the members of a database cluster do.
 
 // MinAvailable returns how many of a service's n slots have to serve: min_available, or else all but one batch.
+//
+// A setting that can't be parsed gets its most cautious value: all slots for min_available, and one slot for a batch.
 func (v View) MinAvailable(svc *api.Service, n int) int {
 	p := svc.Spec.GetUpdate()
 	if p.GetMinAvailable() != "" {
@@ -61,7 +65,8 @@ func (v View) replicaSpec(row *api.Volume) *api.VolumeSpec {
 	return declared
 }
 
-// HasReadyPeer reports whether a service that has used a row has a ready task which doesn't.
+// HasReadyPeer reports whether a service whose slots have their data in a row has another slot that serves. For the
+// volume of db.1, that could be db.2.
 func (v View) HasReadyPeer(row *api.Volume) bool {
 	return slices.ContainsFunc(row.Slots, func(slot string) bool {
 		service, _, _ := strings.Cut(slot, ".")
@@ -70,14 +75,15 @@ func (v View) HasReadyPeer(row *api.Volume) bool {
 	})
 }
 
-// CanRefill reports whether a lost row is better filled from its peers than from a backup: one of them has its data on
-// a node that is up. That one needn't be ready, which it isn't during a failover or while the stack is stopped.
+// CanRefill reports whether a lost row is better filled from its peers than from a backup, because a peer has its data
+// on a node that is up. The peer's task needn't be ready: during a failover, or while the stack is stopped, none is.
 func (v View) CanRefill(row *api.Volume) bool {
 	declared := v.replicaSpec(row)
 	if declared == nil {
 		return false
 	}
 	return slices.ContainsFunc(v.VolumesOf(row.Stack()), func(peer *api.Volume) bool {
+		// Both pointers lead into the spec of the same release, so they are equal for rows of the same declaration.
 		isPeer := peer.Key() != row.Key() && v.replicaSpec(peer) == declared
 		return isPeer && v.canFillPeers(peer)
 	})

@@ -9,12 +9,15 @@ import (
 	"orch/engine/state/phrase"
 )
 
-// A release is judged by new attempts: it starts over where its services were failing, as the cause may be gone.
+// Deploying again gives failing services a fresh start, because the cause may be gone, and the release should be judged
+// by new attempts. For example, web.1 has crashed ten times while its database was down, and is in a long back-off. The
+// next release lets it start at once, with no failures counted, even if web's spec is unchanged.
 
-// retriesFailures is the command set since which a release does so.
+// retriesFailures is the command set since which a release retries failing tasks and failed jobs.
 const retriesFailures = 11
 
-// retriesFirstRollouts is the command set since which it also retries a first rollout if it changes the count.
+// retriesFirstRollouts is the command set since which a release that changes the count also retries the stalled first
+// rollout of a service; see decideUpdate.
 const retriesFirstRollouts = 12
 
 // isFromPlaybook reports whether `orch run` made a release, and not an operator's change to the one before.
@@ -83,6 +86,7 @@ func (w *writer) retryTasks(r *api.Release, svc *api.Service) {
 	for _, tasks := range w.SlotTasks(svc.Id) {
 		latest := latestIn(w.set, tasks)
 		if mayRestart && hasFailed(latest) {
+			// The slot has no next task, perhaps because its restart policy has given up. The control loop creates one.
 			changed = append(changed, markedAsRetried(tasks)...)
 		} else if t := w.withoutBackOff(latest); t != nil {
 			changed = append(changed, t)
@@ -123,14 +127,14 @@ func (w *writer) withoutBackOff(old *api.Task) *api.Task {
 	if !Wanted(old) {
 		return nil
 	}
-	waitsWithTimeout := old.NodeId == "" && old.Wait.GetDeadline() != nil
+	waitsWithTimeout := old.NodeId == "" && old.Wait.GetDeadline() != nil // such as for a dependency
 	if old.Failures == 0 && !waitsWithTimeout {
 		return nil
 	}
 	t := shallowTask(old)
 	t.Failures, t.FailingSince = 0, nil
 	if t.NodeId == "" {
-		t.NotBefore, t.Wait = w.now, nil
+		t.NotBefore, t.Wait = w.now, nil // the control loop starts a new wait if the task still needs one
 	}
 	return t
 }
@@ -143,7 +147,8 @@ func (w *writer) retriesRun(r *api.Release, job *api.Service) bool {
 	return job.GetSpec().GetMode() == api.ModeJob && HasFailedRun(job)
 }
 
-// setRunVersion sets the version that a job's declared run counts for. With none, the job runs again.
+// setRunVersion sets the version that a job's declared run counts for. With "", the job's version has no run, so the
+// control loop starts one. job is a copy of the row, and must have a declared run.
 func setRunVersion(job *api.Service, version string) {
 	run := proto.CloneOf(DeclaredRun(job))
 	run.Version = version

@@ -5,6 +5,9 @@ import (
 	"orch/engine/spec"
 )
 
+// A revision identifies the secrets and configs that running tasks reload (on_change). They aren't part of the version,
+// so a service's spec and its stable spec may have the same version, but different revisions.
+
 // Revision returns the revision that tasks of a service's version should have, or nil if they reload no files. proven
 // reports whether a release has succeeded with it. A new revision counts from when its step of the release starts, and
 // no longer once that has failed.

@@ -34,7 +34,8 @@ func (v View) RoleHolders(service, role string) []*api.Task {
 	return all
 }
 
-// roleSince returns a task's RoleSince after a report. The log orders the claims, because the clocks of nodes differ.
+// roleSince returns, for each role in a task's new status, the index of the entry that first reported it. Indexes tell
+// which task got a role last, which times couldn't, because the clocks of nodes differ.
 func (w *writer) roleSince(old *api.Task, s *api.TaskStatus) (since map[string]uint64) {
 	for _, role := range s.Roles {
 		if since == nil {
@@ -54,12 +55,13 @@ func (v View) changesRoles(old, t *api.Task) bool {
 	if Wanted(old) == Wanted(t) && old.GetUnreachable() == t.Unreachable {
 		return false
 	}
+	// So the change matters for any task in the table whose version declares roles.
 	wasListed := old.GetEpoch() > 0 && endpointOf(old).listed
 	return wasListed && len(v.Version(t.ServiceId, t.Version).GetTask().GetRoles()) > 0
 }
 
 // serviceRoles returns the roles of a service's versions, each with a virtual address in the networks of those
-// versions.
+// versions. A role keeps the addresses that it has.
 func (w *writer) serviceRoles(svc *api.Service) []*api.ServiceRole {
 	allocated := map[string]bool{}
 	for network, address := range svc.Addresses {
@@ -94,7 +96,8 @@ func (w *writer) addRoleAddresses(role *api.ServiceRole, stack string, networks 
 		}
 		address := w.allocateAddress(NetworkID(stack, network))
 		key := addressKey(network, address)
-		// The service's row isn't written yet, so a network that is full offers its last address again.
+		// Addresses only count as taken once the service's row is written. So a network that is nearly full may offer
+		// an address that this service has just got. The role then stays without one.
 		if address != "" && !allocated[key] {
 			role.Addresses[network] = address
 			allocated[key] = true

@@ -8,7 +8,17 @@ import (
 	"orch/engine/state/phrase"
 )
 
-// An operator's rollback is a release with a pace. engine/control/DESIGN.md says how it differs from other releases.
+// Rollbacks are of two kinds, which engine/control/DESIGN.md compares:
+//   - An automatic rollback follows a failure. The failed release and its rollouts turn around: their phase becomes
+//     PhaseRollback, and each rollout returns to its From.
+//   - An operator's rollback is a new release that declares earlier specs. Its rollouts move forward, to their To.
+//
+// An operator's rollback is recognized by its pace. With PacePolicy, the engine replaces the tasks as the service's
+// rollback policy says, and with PaceNow all at once. Such rollouts are Plain. With PaceStrategy, the service's usual
+// strategy runs.
+//
+// If release 5 takes the whole stack back to release 3, its Repeats is 3. If it only takes web back, its Origins are
+// {"web": 3}.
 
 // PacesRollbacks is the command set since which rollbacks have a pace, and automatic ones may keep a service.
 const PacesRollbacks = 12
@@ -41,8 +51,8 @@ func OnFailure(r *api.Release) string {
 	return r.Spec.OnFailure
 }
 
-// IsGoingBack reports whether the engine itself returns a rollout's service to a version that it has had. It is false
-// for nil.
+// IsGoingBack reports whether the engine, and not a strategy, returns a rollout's service to a version that it has had.
+// That covers both kinds of rollback. It is false for nil.
 func IsGoingBack(r *api.Rollout) bool { return r.GetPlain() || r.GetPhase() == api.PhaseRollback }
 
 // IsRushingBack reports whether a rollout is in progress, and starts all tasks of an earlier version at once.
@@ -64,7 +74,7 @@ func targetRelease(r *api.Release, service string) uint64 {
 	return r.Repeats
 }
 
-// SkipsJob reports whether a job stays out of the rollback r.
+// SkipsJob reports whether the operator's rollback r doesn't run a job, because the job is declared to skip rollbacks.
 func (v View) SkipsJob(r *api.Release, job string) bool {
 	target := targetRelease(r, job)
 	if v.isAheadOfData(r.Stack, target) {
@@ -79,7 +89,7 @@ func (v View) isAheadOfData(stack string, release uint64) bool {
 	if stable == nil {
 		return false
 	}
-	if release > stable.Number {
+	if release > stable.Number { // it has never succeeded, so its migrations may not have run
 		return true
 	}
 	// If release 5 has taken the data back to release 2, the work of releases 3 and 4 is undone.
@@ -100,14 +110,14 @@ func (v View) JobsAfterRollback(r *api.Release, s *api.ServiceSpec) (jobs []stri
 	return jobs
 }
 
-// hasSettingSince reports whether a job has a setting in the rollback r, or in any release since its target, which may
-// be older than the setting.
+// hasSettingSince reports whether a job has a setting in the rollback r, or in any release since its target. If release
+// 4 has added that a migration skips rollbacks, that also holds for a rollback to release 3, whose spec doesn't say so.
 func (v View) hasSettingSince(r *api.Release, target uint64, job string, setting func(*api.JobPolicy) bool) bool {
 	hasSetting := func(release *api.Release) bool { return setting(spec.Find(release.Spec.Services, job).GetJob()) }
 	if hasSetting(r) {
 		return true
 	}
-	if target == 0 {
+	if target == 0 { // r names no target for this service
 		return false
 	}
 	return slices.ContainsFunc(v.Releases(r.Stack), func(later *api.Release) bool {
@@ -126,7 +136,7 @@ func (w *writer) rollBackJob(r *api.Release, name, action string) string {
 		if run := ActiveRun(job); run != nil {
 			recordRun(job, w.endRun(job.Id, run, api.OutcomeCancelled, phrase.ReleaseRolledBack(r.Number-1)))
 		}
-		// A run that has already succeeded keeps the control loop from starting one.
+		// Record a run of this version as succeeded without running it, so that the control loop starts none.
 		run := NewRun(job, api.TriggerRelease, w.now)
 		setRun(job, w.endRun(job.Id, run, api.OutcomeSucceeded, phrase.SkippedInRollback))
 		action = api.ActionChange
@@ -135,10 +145,14 @@ func (w *writer) rollBackJob(r *api.Release, name, action string) string {
 	return action
 }
 
-// aimAtWhatRan changes where the new rollout next returns to if it fails. That is usually the stable version, which
-// won't do around a rollback: it may be the rollout's own target, or the bad version that the service is leaving.
+// adjustRollbackTarget changes where the new rollout next returns to if it fails. That is usually the stable version,
+// which won't do around a rollback: it may be the rollout's own target, or the bad version that the service is leaving.
+//
+// For example, v1 is stable, v2 serves but has a bug, and an operator rolls back before v2's release has ended. If v1
+// no longer starts, the service has to return to v2.
+//
 // current is the rollout that next supersedes, or nil. pace is empty unless next is part of an operator's rollback.
-func (w *writer) aimAtWhatRan(next *api.Rollout, old *api.Service, current *api.Rollout, pace string) {
+func (w *writer) adjustRollbackTarget(next *api.Rollout, old *api.Service, current *api.Rollout, pace string) {
 	returnTo := func(s *api.ServiceSpec, version string, release uint64) {
 		next.From = s
 		next.FromVersion = version
@@ -155,7 +169,8 @@ func (w *writer) aimAtWhatRan(next *api.Rollout, old *api.Service, current *api.
 	}
 	switch {
 	case current.Kept || mayGiveUpRollback(current):
-		// The version before current has failed on the service's data, or still may.
+		// current was being rolled back, but its old version has failed on the service's data, or still may. Its new
+		// version is known to work.
 		returnTo(current.To, current.ToVersion, current.Release)
 	case !isRollback && current.Plain && current.Phase == api.PhaseForward:
 		// An ordinary release interrupts an operator's rollback. Its failure must not bring the bad version back.
@@ -166,8 +181,9 @@ func (w *writer) aimAtWhatRan(next *api.Rollout, old *api.Service, current *api.
 	}
 }
 
-// mayGiveUpRollback reports whether a rollout is rolling back from a version that has worked to one that may refuse the
-// service's data.
+// mayGiveUpRollback reports whether an automatic rollback is in progress that may yet be given up. That is so if the
+// new version has worked (HasRun) and writes to exclusive data, which it may have migrated beyond what the old one
+// reads.
 func mayGiveUpRollback(r *api.Rollout) bool {
 	isRollingBack := r.Phase == api.PhaseRollback && r.Outcome == ""
 	return isRollingBack && r.HasRun && spec.Exclusive(r.To.GetTask()) != ""
@@ -184,8 +200,9 @@ func (v View) servesEverywhere(svc *api.Service, version string) bool {
 	return v.Declared(svc.GetId()) > 0
 }
 
-// stopShieldedSurges stops the surges of a rollout that is being superseded, if it has kept traffic away from them.
-// They would get their full share until the next entry.
+// stopShieldedSurges stops the surges of a rollout that is being superseded, if that rollout splits the traffic. The
+// split ends with the rollout, so a canary with 5% would otherwise get a full share until the next entry. The surges
+// are left alone unless the old version serves in every slot. r may be nil.
 func (w *writer) stopShieldedSurges(svc *api.Service, r *api.Rollout) {
 	if w.set < PacesRollbacks || !TrafficOf(r).Steered || !w.servesEverywhere(svc, r.FromVersion) {
 		return
@@ -199,7 +216,8 @@ func (w *writer) stopShieldedSurges(svc *api.Service, r *api.Rollout) {
 	}
 }
 
-// giveUpRollback gives up the rollback of r, which the caller has copied: its service returns to the new version.
+// giveUpRollback gives up the rollback of r, which the caller has copied: its service returns to the new version. The
+// rollout turns forward again without its strategy, and the new generation voids what was planned for the rollback.
 func (w *writer) giveUpRollback(r *api.Rollout) {
 	r.Phase = api.PhaseForward
 	r.Plain = true

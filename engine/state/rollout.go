@@ -11,6 +11,17 @@ import (
 	"orch/engine/state/phrase"
 )
 
+// How Apply records the progress of a rollout. Package engine/control/rollout decides on it, and operators' signals are
+// in rollout_signal.go.
+//
+// A release creates a rollout with an empty journal, and the service keeps its spec. With the first op, the service
+// gets the spec To (beginRollout). Each advance then ends the open op, begins the next one, or sets the outcome. If the
+// rollout fails, it turns around (rollBack): the service gets the spec From, and further ops in the same journal
+// replace the new tasks.
+//
+// An advance names the generation and the length of the journal that it was planned for. So whatever turns a rollout
+// around or shortens its journal raises the generation, which voids the advances that are still on their way.
+
 // keptRollouts is how many rollouts of each service are kept for `orch service inspect`.
 const keptRollouts = 5
 
@@ -22,7 +33,7 @@ func (w *writer) nextRolloutNumber(service string) int {
 		newest = max(newest, RolloutNumber(r.Id))
 	}
 	for _, r := range all {
-		if RolloutNumber(r.Id) <= newest-keptRollouts+1 {
+		if RolloutNumber(r.Id) <= newest-keptRollouts+1 { // the next rollout counts as one of those that are kept
 			w.delete(rolloutTable, r)
 		}
 	}
@@ -94,24 +105,25 @@ func (w *writer) advanceRollout(a *api.RolloutAdvance) {
 	if a.Outcome != "" {
 		r.Outcome, r.EndedAt = a.Outcome, w.now
 	}
-	if a.Keep {
+	if a.Keep { // the old version no longer starts, so the service keeps the new one
 		w.giveUpRollback(r)
 	}
 	if a.Phase == api.PhaseRollback && r.Phase != api.PhaseRollback {
-		w.rollBack(r, reason)
+		w.rollBack(r, reason) // also stores the row
 	} else {
 		w.put(rolloutTable, r)
 	}
 
-	// Whatever becomes of the release, later failures must not return to the version that the service has just left.
+	// Services usually become stable when their release ends. These two cases can't wait for that: whatever becomes of
+	// the release, a later failure must not return to the version that the service has just left.
 	reachedEarlierVersion := r.Plain && a.Outcome == api.OutcomeSucceeded
-	returnedToWhatRan := r.FromRelease > 0 && a.Outcome == api.OutcomeRolledBack // see aimAtWhatRan
+	returnedToWhatRan := r.FromRelease > 0 && a.Outcome == api.OutcomeRolledBack // see adjustRollbackTarget
 	if reachedEarlierVersion || returnedToWhatRan {
 		w.markStable(w.Service(r.ServiceId))
 	}
 
 	w.putRolloutSlots(r, a.Slots)
-	if a.Run != nil {
+	if a.Run != nil { // the op starts a job, such as a migration
 		w.changeService(a.Run)
 	}
 }
@@ -158,7 +170,8 @@ func (w *writer) putRolloutSlots(r *api.Rollout, slots []*api.Slot) {
 	}
 }
 
-// beginRollout gives the service the spec and version that it is rolled out to.
+// beginRollout gives the service the spec and version that it is rolled out to. It also sets the deadline in r, a copy
+// that the caller stores. It does nothing for a rollback that starts over with an empty journal.
 func (w *writer) beginRollout(r *api.Rollout) {
 	svc := w.Service(r.ServiceId)
 	if svc == nil || svc.RolloutId != r.Id || r.Phase == api.PhaseRollback {
@@ -172,7 +185,7 @@ func (w *writer) beginRollout(r *api.Rollout) {
 		svc.Spec = r.To
 	}
 	w.keepCount(w.Service(svc.Id), svc)
-	w.wakeFor(r.Release, svc)
+	w.wakeFor(r.Release, svc) // without a task, any version would succeed
 	if r.Deadline == nil {
 		w.setDeadline(r)
 	}
@@ -191,7 +204,8 @@ func (w *writer) setDeadline(r *api.Rollout) {
 	r.Deadline = timestamppb.New(w.now.AsTime().Add(d))
 }
 
-// rollBack starts the rollback of a rollout; one without ops yet ends at once.
+// rollBack turns a rollout around, and stores it. The rollout may have succeeded, if its release has failed elsewhere.
+// A rollout without ops has changed nothing, so it ends at once.
 func (w *writer) rollBack(old *api.Rollout, reason *api.Phrase) {
 	if old.Phase == api.PhaseRollback || old.Outcome == api.OutcomeRolledBack {
 		return
@@ -204,7 +218,7 @@ func (w *writer) rollBack(old *api.Rollout, reason *api.Phrase) {
 	r.Deadline = nil
 	r.Hurried = false
 	r.Kept = false
-	r.HasRun = w.set >= PacesRollbacks && w.hasNewVersionWorked(old)
+	r.HasRun = w.set >= PacesRollbacks && w.hasNewVersionWorked(old) // see mayGiveUpRollback
 	if len(r.Journal) == 0 {
 		r.Outcome, r.EndedAt = api.OutcomeRolledBack, w.now
 		w.put(rolloutTable, r)
@@ -240,7 +254,8 @@ func (w *writer) markTurningPoint(r *api.Rollout) {
 	replaceLastOp(r, op)
 }
 
-// revertService gives a rollout's service the spec and version that the rollout goes back to.
+// revertService gives a rollout's service the spec and version that the rollout goes back to. The first rollout of a
+// new service has no From, and leaves the service as it is.
 func (w *writer) revertService(r *api.Rollout) {
 	old := w.Service(r.ServiceId)
 	if old == nil || old.RolloutId != r.Id || r.From == nil {
@@ -252,7 +267,7 @@ func (w *writer) revertService(r *api.Rollout) {
 	svc.UpdatedAt = w.now
 	w.noteSchedule(old, svc) // it may have been a job
 	w.keepCount(old, svc)
-	if r.FromRelease > 0 {
+	if r.FromRelease > 0 { // From isn't the stable spec; see adjustRollbackTarget
 		svc.Release = r.FromRelease
 	} else if svc.StableRelease > 0 {
 		svc.Release = svc.StableRelease
@@ -269,14 +284,15 @@ func (w *writer) reopenRollout(svc *api.Service) {
 	}
 	r := shallowRollout(old)
 	dropOpenOp(r)
-	if r.Deadline != nil {
+	if r.Deadline != nil { // a rollout that hasn't begun gets its deadline with its first op
 		w.setDeadline(r)
 	}
 	w.put(rolloutTable, r)
 }
 
-// dropOpenOp removes the open op from the journal if it waits until a deadline, or for results that are out of date by
-// now. A pause, a job or a snapshot stays.
+// dropOpenOp removes the open op from the journal of a rollout that continues after an interruption, so that the op
+// begins again. Otherwise it could fail for a deadline that has passed meanwhile, or judge by outdated results. Three
+// kinds stay: a pause only lets time pass, and a job's run and a snapshot have their progress in other rows.
 func dropOpenOp(r *api.Rollout) {
 	op := openOp(r)
 	if op == nil {

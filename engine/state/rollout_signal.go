@@ -10,6 +10,15 @@ import (
 	"orch/engine/state/phrase"
 )
 
+// What `orch rollout` does to a rollout:
+//   - pause halts a rollout in progress.
+//   - resume continues a halted rollout in its direction, which may be backward.
+//   - retry starts it again from its first op, always toward the new version.
+//   - abort rolls it back.
+//   - promote ends the wait for that signal or, with --full, all remaining waits.
+//
+// A release may have paused or failed because of the rollout, so resume, retry and abort reopen it (resumeRelease).
+
 // signalRollout applies an operator's signal to a service's newest rollout. The functions for the signals get a copy of
 // the rollout's row.
 func (w *writer) signalRollout(s *api.SignalRollout) error {
@@ -85,7 +94,7 @@ func (w *writer) resumesInPlace(r *api.Rollout) bool {
 	if hasFailed || r.Outcome != api.OutcomePaused {
 		return false
 	}
-	// No op is open just after a promotion, or after an op that ends at once.
+	// No op is open just after a promotion, or after an op that ends at once. Older command sets start over then.
 	return openOp(r) != nil || w.set >= resumesBetweenOps
 }
 
@@ -149,7 +158,7 @@ func (w *writer) endWaitForSignal(svc *api.Service, r *api.Rollout, s *api.Signa
 		return refuse(Invalid, "the rollout of %q doesn't wait for %q: it %s", svc.Id, s.Signal,
 			phrase.Outcome(r.Outcome))
 	}
-	if op.Text != s.Signal {
+	if op.Text != s.Signal { // the name of the signal that the op waits for
 		return refuse(Invalid, "the rollout of %q doesn't wait for %q, but for %q", svc.Id, s.Signal, op.Text)
 	}
 	op = proto.CloneOf(op)
@@ -183,7 +192,8 @@ func (v View) isNewestRelease(r *api.Release) bool {
 	return r != nil && r.Number == v.Stack(r.Stack).GetRelease()
 }
 
-// resumeRelease resumes a release that stopped because of a service.
+// resumeRelease reopens a release that has paused or failed, and gives a service's failed step another attempt. It
+// leaves a release alone that is rolling back, or that a newer one has followed.
 func (w *writer) resumeRelease(svc *api.Service, number uint64) {
 	old := w.Release(svc.Stack, number)
 	if !w.isNewestRelease(old) || old.Phase == api.PhaseRollback {

@@ -12,6 +12,10 @@ import (
 
 // The endpoint table tells the nodes which tasks get the traffic of each service. The leader derives it from the rows
 // of tasks; see engine/dispatch/DESIGN.md.
+//
+// A task is Out until it is ready, and then In. When it is told to stop, it is Draining, and Out again once nothing is
+// in flight. Each such change sets the task's epoch to the index of its entry. Nodes report the epoch that they have
+// applied, so the leader can tell when all of them use a new task, or have stopped using an old one.
 
 // Rotation is the state of a task in the endpoint table.
 type Rotation int
@@ -109,7 +113,7 @@ func OnNetworks(t *api.Task) bool {
 	return t.GetNodeId() != "" && len(t.GetAddresses()) > 0 && Live(t)
 }
 
-// Listed reports whether the endpoint table has a task.
+// Listed reports whether the endpoint table has a task. A task without an epoch has never been in it.
 func Listed(t *api.Task) bool { return t.GetEpoch() > 0 && (endpointOf(t).listed || IsSlow(t)) }
 
 // HasEndpoints reports whether others connect to tasks of a service by the endpoint table: it has ports
@@ -130,9 +134,9 @@ func (w *writer) putTask(old, t *api.Task) {
 	if w.changesEndpoint(old, t) && HasEndpoints(w.View, t.ServiceId, t.Version) {
 		t.Epoch = w.index
 	}
-	w.noteUse(old, t)
+	w.noteVolumeUse(old, t)
 	w.put(taskTable, t)
-	w.noteWriter(old, t)
+	w.noteSnapshotWriter(old, t)
 	if RotationOf(t) == In && RotationOf(old) != In {
 		w.noteServing(w.Service(t.ServiceId))
 	}
@@ -145,7 +149,7 @@ func (v View) changesEndpoint(old, t *api.Task) bool {
 		return true
 	}
 	hasNewAddress := old.GetStatus().GetAddress() != t.Status.GetAddress()
-	getsTraffic := entry.rotation != Out || len(t.RoleSince) > 0
+	getsTraffic := entry.rotation != Out || len(t.RoleSince) > 0 // a role's holder needn't be ready
 	if getsTraffic && hasNewAddress {
 		return true
 	}

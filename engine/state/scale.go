@@ -8,6 +8,10 @@ import (
 	"orch/engine/api"
 )
 
+// The count of a service with autoscale is in Service.Scale, and not in its spec, so changing it needs no release. An
+// operator can pin the count (ScalePin) and unpin it (ScaleAuto). The other changes are the leader's. An operator's
+// command that doesn't fit is refused, whereas the leader's is ignored, because its loop decides again anyway.
+
 // maxScaleChanges is how many changes of its count a service keeps.
 const maxScaleChanges = 50
 
@@ -87,7 +91,7 @@ func (w *writer) setScale(m *api.SetScale) error {
 		if !IsPinned(old) {
 			return nil
 		}
-		c.To = max(count, bounds.Min, 1)
+		c.To = max(count, bounds.Min, 1) // a service that was pinned at 0 starts, and doesn't count as asleep
 	case api.ScaleWake:
 		if !IsAsleep(old) {
 			return nil

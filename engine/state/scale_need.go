@@ -8,8 +8,11 @@ import (
 	"orch/engine/state/phrase"
 )
 
-// WhyAwake returns why a service may not sleep, or nil: a dependent is to have tasks, a backup runs its dump in one of
-// its tasks, or an operation on volumes has counted on one.
+// A service with autoscale(min = 0) sleeps while it isn't used: it has no tasks until something wakes it. Connections
+// from inside the cluster don't wake it, so it has to stay awake for whatever depends on it.
+
+// WhyAwake returns why a service may not sleep, or nil. That is so while a service that depends on it should have
+// tasks, a backup needs one of its tasks for a dump, or an operation on its volumes is in progress.
 func (v View) WhyAwake(svc *api.Service) *api.Phrase {
 	if id := v.activeDependent(svc.Id, map[string]bool{}); id != "" {
 		return phrase.ScaleNeeded(id)
@@ -20,6 +23,7 @@ func (v View) WhyAwake(svc *api.Service) *api.Phrase {
 			return phrase.ScaleBackup(run.Subject)
 		}
 	}
+	// An operation that began with a running task expects a task to be ready afterward. It doesn't wake a service.
 	if row := v.LastOperationRow(SlotID(svc.Id, v.WakingKey(svc.Id))); row.Busy() && !IsAsleep(svc) {
 		return phrase.ScaleOperation(row.Id)
 	}
@@ -60,7 +64,7 @@ func (v View) isDone(svc *api.Service) bool {
 		if slot.Removed {
 			continue
 		}
-		latest := latestIn(v.Cluster().GetVersion(), tasks)
+		latest := latestIn(v.Cluster().GetVersion(), tasks) // Apply gets here through setScale
 		if !hasCompleted(latest) || latest.Version != svc.Version {
 			return false
 		}
@@ -89,8 +93,9 @@ func (v View) IsSleeping(slot *api.Slot) bool {
 	return slot.Removed && IsAsleep(v.Service(slot.ServiceId)) && slot.Key == v.WakingKey(slot.ServiceId)
 }
 
-// IsExcess reports whether a slot has never had room, and is only wanted by the policy of its service, whose first
-// count has been placed. That says nothing about a version, so releases don't wait for it. tasks are the slot's.
+// IsExcess reports whether a slot was only added by autoscale, and has never found room. That says nothing about a
+// version, so releases don't wait for the slot: a full cluster under load would otherwise roll back the fix for that
+// load. The slots that the service starts with must have been placed. tasks are the slot's.
 func (v View) IsExcess(svc *api.Service, tasks []*api.Task) bool {
 	if svc.Spec.GetAutoscale() == nil || IsPinned(svc) {
 		return false
@@ -105,7 +110,8 @@ func (v View) IsExcess(svc *api.Service, tasks []*api.Task) bool {
 
 func isPlaced(t *api.Task) bool { return t.NodeId != "" }
 
-// hasPlacedFirstCount reports whether as many slots of a service with autoscale have had a node as it starts with.
+// hasPlacedFirstCount reports whether as many slots of a service with autoscale have had a node as it starts with. With
+// autoscale, Spec.Replicas is that first count; see spec.FirstCount.
 func (v View) hasPlacedFirstCount(svc *api.Service) bool {
 	placed := map[string]bool{}
 	for t := range v.EachTaskOf(svc.Id) {

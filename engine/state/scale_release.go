@@ -6,8 +6,9 @@ import (
 	"orch/engine/state/phrase"
 )
 
-// What releases do to the count of a service with autoscale. They keep it, unless it is outside their bounds, or 0
-// although they have to show that a task works.
+// What releases do to the count of a service with autoscale. A service that was scaled to 7 keeps 7 tasks through a
+// release, with two exceptions. The count is moved into the release's bounds. And a sleeping service is woken, because
+// only a task can show that the release works.
 
 // countUnder returns the count that a service would have with the spec s. old is nil if the service is new.
 func countUnder(old *api.Service, s *api.ServiceSpec) int32 {
@@ -24,6 +25,7 @@ func (w *writer) keepCount(old, svc *api.Service) {
 	bounds := svc.Spec.GetAutoscale()
 	svc.Scale = old.GetScale()
 	if bounds == nil {
+		// The spec has no autoscale, so Replicas ignores Scale. markStable gets here again, and drops it then.
 		if svc.StableSpec.GetAutoscale() == nil { // otherwise a rollback returns to the count and the pin
 			svc.Scale = nil
 		}
@@ -31,6 +33,7 @@ func (w *writer) keepCount(old, svc *api.Service) {
 	}
 	count := countUnder(old, svc.Spec)
 	svc.Scale = &api.Scale{Count: count, Pinned: svc.Scale.GetPinned(), Changes: svc.Scale.GetChanges()}
+	// Record it in the history if the bounds have changed the count. Only a replicated service had one before.
 	if old.GetSpec().GetMode() == api.ModeReplicated && count != Replicas(old) {
 		w.changeScale(svc, &api.ScaleChange{
 			Kind: api.ScaleBounds, From: Replicas(old), To: count,
@@ -46,8 +49,9 @@ func (w *writer) wakeFor(release uint64, svc *api.Service) {
 	}
 }
 
-// wakeForStep wakes the service of a step that starts now, if its tasks are what the release judges. In any later
-// entry, the step could be done already, since a sleeping service is converged. A rollout wakes its service itself.
+// wakeForStep wakes the service of a step that begins now, if the step waits for its tasks. That must happen in this
+// entry: a sleeping service has all the tasks that it should, so the control loop would find the step done. A step with
+// a rollout is left to beginRollout.
 func (w *writer) wakeForStep(r *api.Release, step *api.ReleaseStep) {
 	old := w.Service(spec.ServiceID(r.Stack, step.Service))
 	if IsAsleep(old) && (step.Action == api.ActionCreate || step.Action == api.ActionReload) {

@@ -11,6 +11,13 @@ import (
 
 // A secret has one row for each of its values, identified by their digests. One value is current, and the others are
 // kept for the releases and tasks that still refer to them.
+//
+// A secret belongs to a stack, or to the cluster if its stack is "". A stack may also override a secret of the cluster
+// with its own value, which is marked as External (secret_own.go).
+//
+// A rotation brings a new value with a release. The value records the digest that it Replaces, and that release
+// (ReleasedIn and Release). If release 5 rotates A to B, and release 6 supersedes it with C and is rolled back, these
+// links lead from C through B to A, which becomes current again.
 
 // returnsSecrets is the command set since which a rotated secret returns to its earlier value when the
 // release that brought the new one is rolled back.
@@ -37,7 +44,7 @@ func (w *writer) putSecret(s *api.SecretValue) error {
 
 // makeCurrent writes a value of a secret as the one that new releases get.
 func (w *writer) makeCurrent(s *api.SecretValue) {
-	isExternal := s.External || w.HasOwnSecret(s.Stack, s.Name)
+	isExternal := s.External || w.HasOwnSecret(s.Stack, s.Name) // a later value of an override is an override too
 	for _, other := range w.SecretValues(s.Stack, s.Name) {
 		if other.Current && other.Digest != s.Digest {
 			other = proto.CloneOf(other)
@@ -55,8 +62,8 @@ func (w *writer) makeCurrent(s *api.SecretValue) {
 	w.put(secretTable, s)
 }
 
-// returnSecrets makes the values current again that r had replaced, or a release that r superseded. Values
-// that have come through a release stay.
+// returnSecrets undoes the rotations of a release that is being rolled back, and of the releases that it has
+// superseded. A value stays if a release has succeeded with it.
 func (w *writer) returnSecrets(r *api.Release) {
 	if w.set < returnsSecrets {
 		return
@@ -135,8 +142,10 @@ func (v View) CurrentSecret(stack, name string) *api.SecretValue {
 	return nil
 }
 
+// removeSecret deletes all values of a secret, unless it is in use.
 func (w *writer) removeSecret(r *api.RemoveSecret) error {
-	stack, name := spec.SplitServiceID(r.GetId())
+	stack, name := spec.SplitServiceID(r.GetId()) // the ids of secrets have the same form
+	// The leader has found a preview's value expired, but the preview may have been deployed again since.
 	if r.GetExpired() && !w.hasPassed(w.CurrentSecret(stack, name).GetExpiresAt()) {
 		return refuse(Stale, "secret %q has not expired", r.Id)
 	}

@@ -11,8 +11,12 @@ import (
 	"orch/engine/spec"
 )
 
-// A stack's own value of an external secret is a value of the stack with SecretValue.external. It outlives the stack's
-// releases and the stack, because the cluster's value would take its place. Older command sets have no such rows.
+// A playbook that declares a secret as external usually gets the cluster's value. An operator can give one stack its
+// own value instead, such as a test key for staging. That value is stored under the stack, with SecretValue.External
+// set. So External on a value means "the stack's own", whereas on a spec it means "not provided by the playbook".
+//
+// An own value outlives the stack's releases and the stack itself, or the next deployment would silently get the
+// cluster's value. Only the values of previews expire. Older command sets have no such rows.
 
 // OwnsSecrets is the command set since which a stack can have its own value of an external secret.
 const OwnsSecrets = 12
@@ -30,18 +34,19 @@ func isOwnSecret(s *api.SecretValue) bool { return s.External && s.Current }
 // putOwnSecret stores a value that an operator has set for a stack.
 func (w *writer) putOwnSecret(s *api.SecretValue) {
 	old := w.CurrentSecret(s.Stack, s.Name)
-	isGone := w.Stack(s.Stack) == nil
-	// Without a stack, nothing else would ever delete a value that is meant for a preview.
+	isGone := w.Stack(s.Stack) == nil // or it hasn't been deployed yet
+	// A value for a preview that doesn't exist needs a deadline, because nothing else would ever delete it. A later
+	// value expires if its predecessor did. The first value expires if its operator may only deploy stacks with a ttl.
 	replacesExpiring := old.GetExpiresAt() != nil
 	isFirstValue := !old.GetExternal()
-	isLimitedToPreviews := w.Allowance(s.ConfinedTo).GetTtl() != nil // the operator who sets the value
+	isLimitedToPreviews := w.Allowance(s.ConfinedTo).GetTtl() != nil // ConfinedTo is that operator's holder
 	isForPreview := replacesExpiring || (isFirstValue && isLimitedToPreviews)
 	if isGone && isForPreview {
 		s.ExpiresAt = w.ownSecretDeadline()
 	}
 	w.makeCurrent(s)
 	if isGone {
-		w.deleteSecrets(s.Stack) // no release needs the value that it replaces
+		w.pruneSecrets(s.Stack) // no release needs the value that it replaces
 	}
 }
 
@@ -93,6 +98,7 @@ func (w *writer) removeOwnSecret(r *api.RemoveSecret, stack, name string) error 
 // usesSecret reports whether a stack has, is about to get, or may automatically return to a value of a secret. The
 // secret's owner is the stack itself, or "" for the cluster.
 func (v View) usesSecret(stack, owner, name string) bool {
+	// A playbook's webhook is named after the secret that has its URL.
 	if v.Webhook(stack+"/"+name).GetSecret() == SecretID(owner, name) || v.HasSecretUser(stack, owner, name) {
 		return true
 	}

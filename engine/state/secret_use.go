@@ -19,8 +19,10 @@ const forgetsSecrets = 5
 const retiredSecretRetention = time.Hour
 
 // forgetSecrets deletes the values of a stack's secrets that no kept release and no version refers to, except those
-// that an operator has set or its volumes need. Only a new release may call this: one that was evaluated earlier relies
-// on the values that existed then, and is only now sure to be refused as stale.
+// that an operator has set or its volumes need.
+//
+// It may only be called in the entry of a new release. Another release may have been evaluated with these values, and
+// still be on its way. The new release makes that one stale, so it can't be stored with a value missing.
 func (w *writer) forgetSecrets(stack string) {
 	used := map[secretUse]bool{}
 	w.addUsedSecrets(stack, used)
@@ -101,8 +103,9 @@ func (v View) HasSecretUser(stack, owner, name string) bool {
 	})
 }
 
-// secretDigests returns whether a service is among the SecretUsers of each digest. It only reads the tasks if they may
-// have other values than the service declares.
+// secretDigests returns which values of secrets a service uses, by digest. The map may have false entries, because a
+// removed service only uses what its live tasks still have. It reads the tasks only if they may have other values than
+// the service declares.
 func (v View) secretDigests(svc *api.Service) map[string]bool {
 	used := map[string]bool{}
 	for _, ref := range svc.Spec.GetTask().GetSecrets() {

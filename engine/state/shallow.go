@@ -8,6 +8,8 @@ import (
 
 // These copies share what the fields of a row point to, so they are cheaper than proto.Clone. To change a list, a map
 // or a message in such a copy, replace it.
+//
+// A new field of these messages has to be added here, or Apply would drop it. TestShallowCopies checks that.
 
 // shallowTask copies a task's own fields; what they point to is shared and must be replaced, not
 // changed.

@@ -11,9 +11,11 @@ import (
 	"orch/engine/spec"
 )
 
-// A shared network belongs to the stack that declares it. Services of other stacks join it by its
-// id, STACK/NETWORK; it stays, and stays shared, as long as one of them uses it. The same
-// holds for a network that they have joined by its name under Compose, which needn't be shared.
+// A network belongs to the stack that declares it. Services of other stacks refer to it by its id, STACK/NETWORK, and
+// may join it in two cases: it is declared as shared, or both stacks give it the same Compose name. That is the name
+// that the network would have under Docker Compose, where any project can join it as an external network.
+//
+// As long as another stack uses a network, its owner can neither remove it nor take that access away.
 
 // LeaveFirst is the way out when a network can't go, or can't stop being shared.
 const LeaveFirst = "remove these services, or release their stacks without the network, first"
@@ -114,8 +116,9 @@ func (v View) UsersElsewhere(n *api.Network) (ids []string) {
 	return slices.Compact(ids)
 }
 
-// updateSharing records which of a stack's networks others may join: those that are declared as shared, and
-// those that others use. It does the same for their names under Compose.
+// updateSharing records which of a stack's networks are shared, and their Compose names, as a release declares them. A
+// network that other stacks use keeps both. A new release is refused in that case (StillUsed), but the return to the
+// stable release after a failure can't be refused.
 func (w *writer) updateSharing(stack string, declared []*api.NetworkSpec) {
 	for _, old := range w.NetworksOf(stack) {
 		shared := shares(declared, old.Spec.Name)

@@ -11,6 +11,9 @@ import (
 
 // Fields in engine/api name the command set that introduced them, in the option `since`. This file reads those options
 // into a tree of newParts, once, and walks a message along that tree to find the set that its reader has to know.
+//
+// For example, a command with a task that has a field of set 12 needs engines of set 12, but only if that field is set.
+// A field that older readers may safely ignore is exempt, through the option any_engine or any_agent.
 
 // Need is the command set that the reader of a message has to know.
 type Need struct {

@@ -13,7 +13,8 @@ func isSleep(c *api.ScaleChange) bool {
 	return c.To == 0 && (c.Kind == api.ScaleSleep || c.Kind == api.ScalePolicy)
 }
 
-// noteSleepNode sets the node of a change that puts a service to sleep, since its tasks will be deleted.
+// noteSleepNode records where a service ran in the change that puts it to sleep, since its tasks will be deleted. It
+// may then wake on that node even if the node is paused or drained (engine/control/sleep.go).
 func (w *writer) noteSleepNode(svc *api.Service, c *api.ScaleChange) {
 	if w.set < recordsSleepNode || !isSleep(c) {
 		return

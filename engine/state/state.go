@@ -54,13 +54,13 @@ func (s *State) Apply(index uint64, c *api.Command) Result {
 		return s.refuse(index, fmt.Errorf("entry %d is of command set %d; this engine knows %d: upgrade it",
 			index, c.GetVersion(), CommandSet))
 	}
-	txn := s.db.Begin()
+	txn := s.db.Begin() // needs no lock, because only Apply and Restore replace s.db, and they never overlap
 	w := &writer{View: View{txn.DB, index}, txn: txn, now: c.Time, set: c.Version, strings: interner{}}
 	if err := w.applyCommand(c); err != nil {
 		return s.refuse(index, err)
 	}
 	if w.mayChangeRoutes {
-		w.endMaintenance()
+		w.pruneMaintenance()
 	}
 	w.audit(c.Audit)
 	db, deltas := txn.Commit()
@@ -70,6 +70,7 @@ func (s *State) Apply(index uint64, c *api.Command) Result {
 	return Result{Release: w.release, Deltas: deltas}
 }
 
+// refuse advances the index past an entry that changes no row.
 func (s *State) refuse(index uint64, err error) Result {
 	s.mu.Lock()
 	s.index = index

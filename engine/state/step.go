@@ -12,6 +12,12 @@ import (
 	"orch/engine/state/phrase"
 )
 
+// How Apply records the progress of a release. Package engine/control/release decides on it.
+//
+// A step is pending, then begun, and then done or failed. If the release is rolled back, the step continues to
+// restoring (step_undo.go) and restored. When the release ends, the services that it has proven become stable, which
+// makes their specs the target of later automatic rollbacks.
+
 // Step returns the step of a service in a release, or nil if it has none.
 func Step(r *api.Release, service string) *api.ReleaseStep {
 	if i := StepIndex(r, service); i >= 0 {
@@ -69,7 +75,7 @@ func (w *writer) changeRelease(c *api.ReleaseChange) {
 	}
 	if c.Phase == api.PhaseRollback {
 		r.Phase = c.Phase
-		w.returnSecrets(r)
+		w.returnSecrets(r) // undoes the rotations that came with the release
 	}
 	if reason := phrase.ReasonOf(c); reason != nil {
 		r.Reason, r.ReasonPhrase = w.textOrPhrase(reason)
@@ -80,6 +86,8 @@ func (w *writer) changeRelease(c *api.ReleaseChange) {
 	}
 }
 
+// beginQueuedRelease begins a release whose predecessor has ended. The versions that came with its command weren't
+// stored, so they are computed again.
 func (w *writer) beginQueuedRelease(st *api.Stack, queued *api.Release) {
 	r := shallowRelease(queued)
 	r.Phase = api.PhaseForward
@@ -132,14 +140,14 @@ func (w *writer) changeStep(r *api.Release, change *api.ReleaseStep) {
 	}
 }
 
-// endRelease ends a release with its outcome. The services that have come through become what later
-// releases are rolled back to.
+// endRelease ends a release with its outcome, and marks the services that it has proven as stable.
 func (w *writer) endRelease(r *api.Release, outcome string, reason *api.Phrase) {
 	r = shallowRelease(r)
 	r.Outcome, r.EndedAt = outcome, w.now
 	r.Reason, r.ReasonPhrase = w.textOrPhrase(reason)
 	w.put(releaseTable, r)
 	if outcome == api.OutcomeRolledBack || outcome == api.OutcomeFailed {
+		// The release changed which networks are shared when it was stored. No step undoes that, so it happens here.
 		if stable := w.Release(r.Stack, w.Stack(r.Stack).GetStableRelease()); stable != nil {
 			w.updateSharing(r.Stack, stable.Spec.Networks)
 		}
@@ -157,7 +165,7 @@ func (w *writer) endRelease(r *api.Release, outcome string, reason *api.Phrase) 
 		st.StableRelease = r.Number
 		w.put(stackTable, st)
 	}
-	w.noteHandOvers(r.Stack)
+	w.noteHandOvers(r.Stack) // a route only takes over from another stack once its release is stable
 }
 
 // settleServices follows a release that has succeeded, or has failed without a rollback. It ends the rollouts that
@@ -182,6 +190,7 @@ func isProvenBy(r *api.Release, svc *api.Service, rollout *api.Rollout) bool {
 	}
 	if r.Outcome == api.OutcomeFailed {
 		step := Step(r, svc.Name)
+		// A service gets a spec with new files at once, so it has that spec even if its tasks never reloaded them.
 		isReloadUnfinished := step.GetAction() == api.ActionReload && step.State != api.StepDone
 		if step.GetState() == api.StepFailed || isReloadUnfinished {
 			return false
@@ -194,8 +203,9 @@ func isProvenBy(r *api.Release, svc *api.Service, rollout *api.Rollout) bool {
 	case api.OutcomeSucceeded, api.OutcomeSuperseded:
 		return true
 	case api.OutcomeRolledBack:
+		// The service has the spec from before that rollout, which only a successful release confirms.
 		return r.Outcome == api.OutcomeSucceeded
-	default:
+	default: // it is in progress, is halted or has failed
 		return false
 	}
 }

@@ -7,9 +7,17 @@ import (
 	"orch/engine/spec"
 )
 
-// orderSteps sets the predecessors of each step of a release: a service follows those that it depends
-// on or runs near, also through ones that don't change. New services needn't wait for one another,
-// as their tasks do so more precisely, unless max_parallel is set.
+// The order of a release's steps. Each step lists in After the services whose steps it waits for. orderSteps and then
+// proveImagesFirst fill these lists when the release begins, and Startable reads them as it proceeds.
+//
+// For example, web depends on api, and api on db. A release that changes web and db has no step for api, so web waits
+// directly for db.
+//
+// A step is tolerated if it has failed, but its policy lets the release continue. PaceOf is only non-empty for a
+// service that an operator is rolling back (rollback.go).
+
+// orderSteps sets the predecessors of each step of a release: a service follows those that it depends on or runs near,
+// also through services that don't change.
 func orderSteps(r *api.Release) {
 	graph := stepGraph{release: r, steps: map[string]*api.ReleaseStep{}, needs: map[string][]string{}}
 	for _, step := range r.Steps {
@@ -53,6 +61,7 @@ func (g stepGraph) looksPast(step, dependency *api.ReleaseStep) bool {
 		return true // the release doesn't change that service
 	}
 	if SkipsTurn(g.release, step.Service) && !goesDown(g.release, dependency) {
+		// An urgent rollback, such as one with --now, only waits for a dependency that is about to be unavailable.
 		return true
 	}
 	// A service may depend on its database only through a migration that a rollback skips. It must still not start
@@ -66,6 +75,8 @@ func (g stepGraph) waitsFor(step, dependency *api.ReleaseStep) bool {
 		return false // it replaces no task
 	}
 	if step.Action == api.ActionCreate && dependency.Action == api.ActionCreate {
+		// The tasks of a new service wait for their dependencies themselves. But with max_parallel, waiting steps could
+		// use up the limit, and the dependency would never begin.
 		return g.release.Spec.MaxParallel != 0
 	}
 	return true
@@ -82,6 +93,8 @@ const provesImages = 12
 
 // proveImagesFirst puts the rollouts that stop first after those that get the same new image and start first. If the
 // image is broken, the release then fails before it takes a service down. Dependencies take precedence.
+//
+// For example, web and worker share an image, and only worker stops its old task first. So worker waits for web.
 func (w *writer) proveImagesFirst(r *api.Release) {
 	if w.set < provesImages {
 		return
@@ -126,6 +139,7 @@ func (v View) rolloutsOfNewImages(r *api.Release) (stopFirst []*api.ReleaseStep,
 		}
 		old := v.Service(spec.ServiceID(r.Stack, step.Service))
 		if s.Update.GetOrder() != api.OrderStopFirst {
+			// The stable image needs no proof. Any other does, even if a superseded release has already set it.
 			if image != old.StableSpec.GetTask().GetImage() {
 				startFirst[image] = append(startFirst[image], s.Name)
 			}
@@ -135,7 +149,7 @@ func (v View) rolloutsOfNewImages(r *api.Release) (stopFirst []*api.ReleaseStep,
 		if len(s.Update.Before) > 0 || changesPorts {
 			continue // the others may need its migration, or a port that it gives up
 		}
-		if image != old.Spec.GetTask().GetImage() {
+		if image != old.Spec.GetTask().GetImage() { // if it already has the image, waiting protects nothing
 			stopFirst = append(stopFirst, step)
 		}
 	}
@@ -176,6 +190,7 @@ func Startable(r *api.Release) []*api.ReleaseStep {
 			continue
 		}
 		if step.Action == api.ActionRemove {
+			// A service is only removed once the others work: one that stays on its old version may still need it.
 			if counts.unfinished == 0 && counts.failed == 0 {
 				startable = append(startable, step)
 			}

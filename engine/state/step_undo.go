@@ -9,6 +9,9 @@ import (
 )
 
 // What the automatic rollback of a release does to each of its services.
+//
+// A step with a rollout is undone by turning that rollout around. Any other step is undone by changing the service's
+// row, which the control loop then follows. A job returns to its stable version without running it again.
 
 // undoStep starts to undo a step of a release. step has the state that it had before the rollback reached it.
 func (w *writer) undoStep(r *api.Release, step *api.ReleaseStep) {
@@ -19,12 +22,12 @@ func (w *writer) undoStep(r *api.Release, step *api.ReleaseStep) {
 	rollout := w.Rollout(old.RolloutId)
 	ownsRollout := rollout != nil && rollout.Release == r.Number
 	if ownsRollout && rollout.Plain {
-		return // it is going back already, or that has been tried
+		return // it belongs to an operator's rollback, or its own rollback was tried and given up
 	}
 	switch {
 	case ownsRollout && step.Action == api.ActionRollout:
-		// keepRunning is for a service that works, and is only undone because another one has failed. If its own step
-		// has failed, a task that serves at this moment doesn't show that it works.
+		// If From has an operator's count of 0, a service that works keeps its replicas (keep_running.go). That only
+		// applies if another service has failed: after its own failure, a task that serves right now proves nothing.
 		if step.State != api.StepFailed && old.StableSpec != nil {
 			rollout = shallowRollout(rollout)
 			rollout.From = w.keepRunning(old, rollout.From)
@@ -39,6 +42,7 @@ func (w *writer) undoStep(r *api.Release, step *api.ReleaseStep) {
 			w.removeService(old)
 		}
 	case old.StableSpec.GetMode() != old.Spec.GetMode(): // a change of the mode creates the service again
+		// With stableAtOnce, createService only reads these two fields of the release.
 		stable := &api.Release{Stack: r.Stack, Number: old.StableRelease}
 		w.createService(stable, old, old.StableSpec, old.StableVersion, stableAtOnce)
 	default:
@@ -64,16 +68,20 @@ func (w *writer) returnToStableSpec(r *api.Release, step *api.ReleaseStep, old *
 // service without runs.
 func (w *writer) restoreRuns(r *api.Release, old, job *api.Service) {
 	changesVersion := old.Version != job.Version
+	// A run of the new version enters the history as failed. restoredRun replaces it as the newest run below.
 	if run := ActiveRun(old); run != nil && run.Version != job.Version && w.set >= keepsRuns {
 		recordRun(job, w.endRun(job.Id, run, api.OutcomeFailed, phrase.ReleaseRolledBack(r.Number)))
 	}
 
+	// The release was going to run a failed job again, and has cleared the version of its run for that.
 	declared := DeclaredRun(job)
 	awaitsRetry := declared != nil && declared.Version == "" // see setRunVersion
 	if w.set >= retriesFailures && awaitsRetry && !changesVersion {
 		setRunVersion(job, job.Version) // its retry never started, so it stays failed
 	}
-	// A job that an operator's rollback has left failed is tolerated again, if this release never ran it.
+	// An earlier rollback by an operator has left the stable version failed, but tolerated (rollBackJob). This release
+	// cleared that mark with its new version, which it never ran. Without the mark, the job's dependents couldn't
+	// start.
 	if w.set >= PacesRollbacks && changesVersion && HasFailedRun(job) {
 		job.Tolerated = true
 	}
@@ -82,8 +90,8 @@ func (w *writer) restoreRuns(r *api.Release, old, job *api.Service) {
 	job.DeclaredRun = w.restoredRun(job.DeclaredRun, job.Version, r.Number)
 }
 
-// restoredRun returns the run of a job that is rolled back to a version. That version doesn't run again: its run counts
-// as done.
+// restoredRun returns the run that a job has after a rollback to a version. A run of another version is relabeled as a
+// success of this version, so that the control loop doesn't run the job again.
 func (w *writer) restoredRun(run *api.JobRun, version string, release uint64) *api.JobRun {
 	if run == nil || run.Version == version {
 		return run

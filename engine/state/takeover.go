@@ -7,6 +7,10 @@ import (
 	"orch/engine/spec"
 )
 
+// A release usually removes services last, once the others work. That fails if it renames db to postgres, for example:
+// the new service would wait for a volume that the old one never gives up. This file recognizes such cases. The tests
+// of the command set only keep the results of older entries. For routes with take_over, see handover.go.
+
 // isInTheWay reports whether a service that a release removes holds a port, volume or folder that a service of that
 // release needs exclusively. It then has to be removed first.
 func (w *writer) isInTheWay(old *api.ServiceSpec, next *api.StackSpec) bool {

@@ -7,6 +7,10 @@ import (
 )
 
 // How the control loop creates and changes tasks, and how agents report on them.
+//
+// The control loop plans on a view that may be outdated by the time its entry is applied. So whatever would let a task
+// start is checked again here (mayStart), and is skipped without an error if it no longer fits. The loop's next pass
+// sees the result. A held task needs no such check until its hold is cleared, because its node only prepares it.
 
 // repeatsMoves is the command set since which a task can be asked to move again after a move has failed.
 const repeatsMoves = 11
@@ -28,8 +32,10 @@ func (w *writer) createTask(t *api.Task) {
 	t = shallowTask(t)
 	w.shareStrings(t, slot)
 	t.CreatedAt = w.now
+	// The task starts with the files that its version should have now, whether or not those are proven.
 	t.Revision, _ = w.Revision(w.Service(t.ServiceId), t.Version)
 	if !t.Hold && !w.mayStart(t) {
+		// For example, its volume has moved to another node since the task was planned.
 		t.NodeId, t.Generations = "", nil // the control loop places it again
 		t.Status = w.newStatus(t, api.TaskState_TASK_STATE_PENDING)
 	}
@@ -75,9 +81,10 @@ func (w *writer) changeTask(c *api.TaskChange) {
 	if c.Revision != nil {
 		t.Revision = c.Revision
 	}
-	if c.Move != "" || c.MovePhrase != nil {
+	if c.Move != "" || c.MovePhrase != nil { // the reason why it should run on another node
 		t.Move, t.MovePhrase = c.Move, c.MovePhrase
 		if w.set >= repeatsMoves {
+			// Only the slot's later attempts belong to this move, so an earlier failure doesn't end it.
 			t.MoveAttempt = w.Slot(t.SlotId).GetAttempts()
 		}
 	}
@@ -87,7 +94,7 @@ func (w *writer) changeTask(c *api.TaskChange) {
 	}
 	if c.Drained && t.Desired == api.TaskDesired_TASK_DESIRED_STOP {
 		if !t.Drained && w.set >= countsCut {
-			t.Cut = c.Cut
+			t.Cut = c.Cut // how many connections or requests were still in flight
 		}
 		t.Drained, t.Wait = true, nil
 	}
@@ -181,7 +188,7 @@ func (w *writer) applyReport(r *api.ReportStatus) {
 		if startedEmpty && s.Ready {
 			w.forgetAbandoned(t.SlotId)
 		}
-		if s.State > old.Status.GetState() {
+		if s.State > old.Status.GetState() { // it has made progress, so what it waited for is over
 			t.Wait = nil
 		}
 		w.putTask(old, t)

@@ -33,7 +33,8 @@ func TrafficOf(r *api.Rollout) Traffic {
 	if r.Phase == api.PhaseRollback {
 		return allToOldVersion
 	}
-	// Nothing watches a halted rollout, so its new version loses a share that is still on trial.
+	// A watch is an op that compares the error rates of the two versions. It doesn't run while the rollout is halted,
+	// so a strategy that relies on watches gives the new version no traffic then, unless it has already switched fully.
 	if Halted(r) && op.Count < 100 && slices.ContainsFunc(r.Journal, isWatch) {
 		return allToOldVersion
 	}

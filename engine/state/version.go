@@ -7,8 +7,8 @@ import (
 	"orch/engine/spec"
 )
 
-// A task only knows its version. What that leaves to the stack, such as who shares its volumes, is in the release that
-// declares it.
+// A task only knows its version. Settings of the stack, such as who shares the task's volumes, are in the release that
+// declares this version. A version's row names the newest such release.
 
 // ReleaseOf returns the release that declares a version of a service. It returns nil for the version of a console, for
 // one that only ended tasks have, and before the command set KnowsWriters.
@@ -41,12 +41,14 @@ func (w *writer) putVersion(r *api.Release, s *api.ServiceSpec, hash string) {
 	if w.set >= KnowsWriters {
 		version.Release = r.Number
 	}
+	// Comparing pointers is enough, because Task is the stored row's own unless it was replaced above.
 	if version.Task != old.GetTask() || version.Release != old.GetRelease() {
 		w.put(versionTable, version)
 	}
 }
 
-// recordReleases gives the versions of an older cluster their releases, when its command set is raised.
+// recordReleases gives the versions of an older cluster their releases, when its command set is raised. It goes from
+// the oldest release to the newest, so the newest wins. A queued release has declared nothing yet.
 func (w *writer) recordReleases(from, to uint32) {
 	if from >= KnowsWriters || to < KnowsWriters {
 		return

@@ -120,8 +120,9 @@ func (v View) AlertingServices() []*api.Service {
 	return find[*api.Service](v, servicesByFeature, withAlerts)
 }
 
-// FunctionsOf returns the release whose bundle has the functions of a service's alerts and scaling policy, or nil. svc
-// may be nil. A release that only edits these has no step for the service, so its rollback leaves the row as it is.
+// FunctionsOf returns the release whose bundle has the Starlark functions of a service's alerts and scaling policy, or
+// nil. svc may be nil. A release that only edits these functions has no step for the service, so the row still names
+// that release after its rollback. The stable release counts then.
 func (v View) FunctionsOf(svc *api.Service) *api.Release {
 	r := v.Release(svc.GetStack(), svc.GetRelease())
 	stable := v.Release(svc.GetStack(), svc.GetStableRelease())
@@ -131,7 +132,7 @@ func (v View) FunctionsOf(svc *api.Service) *api.Release {
 	return r
 }
 
-// Needs returns the ids of the services that one depends on or runs near, in any stack.
+// Needs returns the ids of the services that svc depends on or runs near, in any stack.
 func Needs(svc *api.Service) (ids []string) {
 	for _, name := range spec.Needs(svc.GetSpec()) {
 		ids = append(ids, spec.ServiceID(svc.Stack, name))
@@ -139,7 +140,7 @@ func Needs(svc *api.Service) (ids []string) {
 	return ids
 }
 
-// Needing returns the services that have one among their Needs.
+// Needing returns the services that depend on a service or run near it.
 func (v View) Needing(service string) []*api.Service {
 	return find[*api.Service](v, servicesByNeed, service)
 }

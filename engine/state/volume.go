@@ -10,11 +10,14 @@ import (
 	"orch/engine/state/phrase"
 )
 
+// The volumes on a node as its slots tell them. Before the command set RecordsVolumes, a slot's node was the only
+// record of where its data is. The rows of volumes (volume_rows.go) have that now, also for data without a slot.
+
 // HeldVolume is a volume on a node that holds the data of a slot.
 type HeldVolume struct{ Volume, Slot string }
 
-// HeldVolumesOn returns the volumes on a node that hold data of slots, one for each slot: local volumes of
-// replicated services, and those of global ones. Volumes that are no longer declared don't count.
+// HeldVolumesOn returns the slots that a volume holds on a node, each with only its first volume. Volumes that are no
+// longer declared don't count.
 func (v View) HeldVolumesOn(node string) []HeldVolume {
 	return v.heldVolumes(node, func(t *api.TaskSpec) []*api.Mount {
 		if m := spec.FirstVolume(t); m != nil {
@@ -24,7 +27,7 @@ func (v View) HeldVolumesOn(node string) []HeldVolume {
 	})
 }
 
-// MountedOn returns all volumes that slots on a node use, by slot.
+// MountedOn is like HeldVolumesOn, but returns all volumes of each slot.
 func (v View) MountedOn(node string) []HeldVolume {
 	return v.heldVolumes(node, func(t *api.TaskSpec) (all []*api.Mount) {
 		for _, m := range t.GetMounts() {
@@ -75,7 +78,8 @@ func (v View) ExternalVolumes(t *api.Task) (names []string) {
 	return slices.Compact(names)
 }
 
-// abandonSlots releases the slots that are bound to volumes on a removed node.
+// abandonSlots unbinds the slots whose volumes were on a removed node, so that they can start empty elsewhere. node is
+// that node's id, and name its name.
 func (w *writer) abandonSlots(node, name string) {
 	for _, held := range w.HeldVolumesOn(node) {
 		if slot := w.Slot(held.Slot); slot.NodeId == node {

@@ -10,8 +10,10 @@ import (
 	"orch/engine/api"
 )
 
-// What follows from a change of a volume's row, in the same entry: its slots follow it, and the remains of a removed
-// stack go with it.
+// What follows from a change of a volume's row, in the same entry:
+//   - Its slots follow it. If the data of db.1 moves from node a to b, the slot is bound to b. If the data goes to the
+//     trash, the slot is bound to no node. The slots of a global service always stay on their nodes.
+//   - If its stack is gone, the removal is completed: the secrets that were kept for the data go with the last row.
 
 // becomesCurrent reports whether a change of a row makes its copy the volume's data. old is nil for a new row.
 func becomesCurrent(old, row *api.Volume) bool {
@@ -19,6 +21,7 @@ func becomesCurrent(old, row *api.Volume) bool {
 		return false
 	}
 	if old == nil {
+		// Placement creates a row before its data exists. A new row that has data comes from a node's report.
 		isOnlyDiscovered := (row.Exists || row.Unowned) && row.Operation == nil
 		return !isOnlyDiscovered
 	}
@@ -30,12 +33,14 @@ func becomesCurrent(old, row *api.Volume) bool {
 }
 
 // noteChosen sets chosen_at of a row that is about to be stored, if its copy becomes the volume's data. old may be nil.
+// It also clears Restored, which means that the choice is from before a restore of the cluster.
 func (w *writer) noteChosen(old, row *api.Volume) {
 	if !becomesCurrent(old, row) {
 		return
 	}
 	row.ChosenAt, row.Restored = w.now, false
-	// Nodes compare it with the time of the trash, which another leader's clock may have given.
+	// Nodes compare ChosenAt with the time at which the copy went to the trash. So an undelete must be dated later,
+	// even if the clock of an earlier leader was ahead.
 	if at := old.GetTrash().GetAt(); at != nil && !w.now.AsTime().After(at.AsTime()) {
 		row.ChosenAt = timestamppb.New(at.AsTime().Add(time.Nanosecond))
 	}
@@ -54,10 +59,10 @@ func (w *writer) followVolume(old, row *api.Volume) {
 	wasLive := !old.InTrash()
 	isLive := row != nil && !row.InTrash()
 	switch {
-	case !wasLive && isLive:
+	case !wasLive && isLive: // it was undeleted
 		w.bindSlots(row)
-	case wasLive && (!isLive || row.NodeId != old.NodeId):
-		w.releaseSlots(old, IsAbandoned(row))
+	case wasLive && (!isLive || row.NodeId != old.NodeId): // it was trashed, deleted or moved
+		w.rebindSlots(old, IsAbandoned(row))
 	}
 	if w.Stack(old.Stack()) == nil {
 		w.finishStackRemoval(old, row)
@@ -67,7 +72,7 @@ func (w *writer) followVolume(old, row *api.Volume) {
 // finishStackRemoval does what the removal of a stack had to leave undone because of a row, which has now changed.
 func (w *writer) finishStackRemoval(old, row *api.Volume) {
 	if row == nil {
-		w.deleteRemains(old.Stack()) // it may have been the last one
+		w.pruneSecretsAndAliases(old.Stack()) // it may have been the last one
 		return
 	}
 	endsOperation := old.Busy() && !row.Busy()
@@ -79,7 +84,7 @@ func (w *writer) finishStackRemoval(old, row *api.Volume) {
 	if w.set >= keepsUndeleted && wasBroughtBack {
 		return
 	}
-	w.releaseVolume(row) // the removal skips a row with an operation in progress
+	w.settleVolume(row) // the removal skips a row with an operation in progress
 }
 
 // bindSlots ties the slots of a row that has left the trash to its node.
@@ -94,8 +99,9 @@ func (w *writer) bindSlots(row *api.Volume) {
 	}
 }
 
-// releaseSlots ties the slots of a row that has left its node to the copy that has their data now, or to no node.
-func (w *writer) releaseSlots(old *api.Volume, abandoned bool) {
+// rebindSlots ties the slots of a row that has left its node to the copy that has their data now, or to no node. If an
+// operator has abandoned the data, the slots are marked, so that their next tasks say that they started empty.
+func (w *writer) rebindSlots(old *api.Volume, abandoned bool) {
 	newNodes := w.currentNodesOfSlots(old)
 	for _, id := range old.Slots {
 		w.updateSlot(id, func(slot *api.Slot) {
@@ -109,7 +115,8 @@ func (w *writer) releaseSlots(old *api.Volume, abandoned bool) {
 	}
 }
 
-// currentNodesOfSlots returns, by slot, the nodes whose copies now have the data of a row's slots.
+// currentNodesOfSlots returns, by slot, the nodes whose copies now have the data of a row's slots. It returns nil for a
+// row that only global services use (PerNode).
 func (v View) currentNodesOfSlots(old *api.Volume) map[string]string {
 	if old.PerNode || len(old.Slots) == 0 {
 		return nil

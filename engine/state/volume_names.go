@@ -8,6 +8,8 @@ import (
 	"orch/engine/api"
 )
 
+// A renamed volume keeps its first name in its id and on its disk. That is its stored name, and later ones are aliases.
+
 // RenamesVolumes is the command set since which volumes can be renamed.
 const RenamesVolumes = 12
 
@@ -46,9 +48,10 @@ func (w *writer) deleteVolumeNames(stack string) {
 	}
 }
 
-// deleteRemains deletes what a stack that is gone has kept only for its volumes and backups, once they are gone too.
-func (w *writer) deleteRemains(stack string) {
-	w.deleteSecrets(stack)
+// pruneSecretsAndAliases deletes the secrets and the volumes' aliases of a stack that is gone, except for what its
+// remaining volumes and backups need. It is called when the stack is deleted, and again as those rows go.
+func (w *writer) pruneSecretsAndAliases(stack string) {
+	w.pruneSecrets(stack)
 	if !w.hasVolumesOrBackups(stack) {
 		w.deleteVolumeNames(stack)
 	}

@@ -13,9 +13,11 @@ func IsOrphaned(row *api.Volume) bool {
 	return row.GetTrash().GetReasonPhrase().GetCode() == phrase.Orphaned.Code
 }
 
-// NeedsSuccessor reports whether an operation prepares a task for a slot that takes part. It does so for a task that
-// runs. A restore also does for one that fails or waits, perhaps for this very data, provided that the successor will
-// have all of its volumes; otherwise placement decides after the commit.
+// NeedsSuccessor reports whether an operation prepares the next task of a slot in advance, to start it at the commit.
+//
+// Most operations only do that for a slot whose task runs. A restore also does it for a slot whose task fails or waits,
+// perhaps for this very data, provided that the successor will have all of its volumes. Any other slot gets its next
+// task from placement, after the commit. Jobs get no successors, because an operation waits for their tasks to end.
 func (v View) NeedsSuccessor(op *api.VolumeOperation, slotID string) bool {
 	slot, tasks := v.Slot(slotID), v.TasksIn(slotID)
 	svc := v.Service(slot.GetServiceId())
@@ -36,10 +38,11 @@ func (v View) NeedsSuccessor(op *api.VolumeOperation, slotID string) bool {
 
 // hasAllVolumesAfter reports whether each volume of a slot is restored by an operation, or is intact on its target.
 func (v View) hasAllVolumesAfter(op *api.VolumeOperation, svc *api.Service, slot *api.Slot) bool {
+	// This task is never stored. It only fills in the placeholders in the names of the volumes.
 	successor := &api.Task{ServiceId: svc.Id, SlotId: slot.Id, Version: slot.Version, NodeId: op.Target}
 	for _, d := range v.TaskData(successor) {
 		row := v.CopyOn(api.VolumeID(svc.Stack, d.Name), op.Source)
-		if !slices.Contains(row.GetSlots(), slot.Id) {
+		if !slices.Contains(row.GetSlots(), slot.Id) { // the source has no copy of this volume for the slot
 			return false
 		}
 		isRestored := row.Operation.GetId() == op.Id

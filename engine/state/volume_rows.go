@@ -8,6 +8,9 @@ import (
 	"orch/engine/api"
 )
 
+// A row records one copy of a volume on one node. All copies share the volume's id, such as "shop/data", and a row's
+// key adds a number to it. A node has at most one copy of a volume outside the trash.
+
 // RecordsVolumes is the command set since which volumes have rows.
 const RecordsVolumes = 11
 
@@ -55,7 +58,8 @@ func isStray(row *api.Volume) bool {
 	return isOnDisk && len(row.Slots) == 0
 }
 
-// NextCopy returns a number and a generation that no row of a volume has, and no operation.
+// NextCopy returns a number and a generation that no row of a volume has, and no operation. An operation reserves the
+// generation that it is filling. The first copy of a volume gets number 1 and generation 0.
 func (v View) NextCopy(id string) (number, generation uint64) {
 	number = 1
 	for _, c := range v.Copies(id) {
@@ -115,7 +119,7 @@ func (w *writer) changeVolumes(c *api.ChangeVolumes) error {
 	for _, r := range c.GetReported() {
 		w.noteFirstReport(r)
 	}
-	if cluster := w.Cluster(); c.GetRecorded() && cluster != nil {
+	if cluster := w.Cluster(); c.GetRecorded() && cluster != nil { // the upgrade has given all volumes their rows
 		cluster = proto.CloneOf(cluster)
 		cluster.VolumesRecorded = true
 		w.put(clusterTable, cluster)

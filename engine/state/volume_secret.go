@@ -15,8 +15,8 @@ func (v View) hasVolumesOrBackups(stack string) bool {
 	return exists(v.db.Prefix(volumeTable, ids)) || exists(v.db.Prefix(backupTable, ids))
 }
 
-// markSecretsOfVolumes marks the current values that a release has had generated, before the release is deleted: only
-// its specification tells them from those that an operator has given.
+// markSecretsOfVolumes sets OpensVolumes on the current values that orch has generated for a release. It must be called
+// before the release is deleted, because only the release's spec says which secrets are generated.
 func (w *writer) markSecretsOfVolumes(r *api.Release) {
 	if !w.hasVolumesOrBackups(r.Stack) {
 		return
@@ -38,9 +38,9 @@ func (v View) opensVolumes(s *api.SecretValue) bool {
 	return s.OpensVolumes && s.Current && v.hasVolumesOrBackups(s.Stack)
 }
 
-// deleteSecrets deletes the secrets of a stack that is gone, unless its volumes may need them or an operator has
+// pruneSecrets deletes the secrets of a stack that is gone, unless its volumes may need them or an operator has
 // created them.
-func (w *writer) deleteSecrets(stack string) {
+func (w *writer) pruneSecrets(stack string) {
 	if stack == "" { // those are the cluster's
 		return
 	}

@@ -12,6 +12,12 @@ import (
 //
 // A snapshot counts as served once a task may have written something for clients that the snapshot lacks. An automatic
 // rollback then no longer restores it, because those writes would be lost.
+//
+// For example, a rollout stops db, takes a snapshot, and starts the new version, which migrates the data. If that task
+// crashes before it was ever ready, it was only on trial, and the snapshot is restored. Once it has been ready, the
+// snapshot is served.
+//
+// A snapshot is a row in the trash, which a BackupRun fills.
 
 // VolumeSnapshotOf returns what a row is a snapshot of, or nil if it isn't one.
 func VolumeSnapshotOf(row *api.Volume) *api.ReleaseSnapshot { return row.GetTrash().GetSnapshot() }
@@ -64,6 +70,7 @@ func (v View) Writes(t *api.Task, row *api.Volume) bool {
 	stack, _ := spec.SplitServiceID(t.ServiceId)
 	return slices.ContainsFunc(v.TaskData(t), func(d spec.Data) bool {
 		if d.Kind == api.VolumeExternal {
+			// An external volume goes by its name on the node, which includes the generation.
 			return d.Writes && d.Name == api.VolumeName(row.Id, v.CopyOn(row.Id, row.NodeId).GetGeneration())
 		}
 		return d.Writes && api.VolumeID(stack, d.Name) == row.Id
@@ -83,7 +90,8 @@ func (v View) Writer(row *api.Volume) *api.Task {
 	return nil
 }
 
-// isInFinalStep reports whether a run is in the step that decides what a snapshot has.
+// isInFinalStep reports whether a run is in the step that decides what a snapshot has. That is the last pass if the run
+// stops tasks, and otherwise its only step.
 func isInFinalStep(run *api.BackupRun) bool {
 	return run.GetStep() == api.BackupRunning || run.GetStep() == api.BackupLastPass
 }
@@ -93,7 +101,7 @@ func (w *writer) noteFinalStep(run *api.BackupRun) {
 	if !run.Open() || !isInFinalStep(run) {
 		return
 	}
-	row := w.Volume(run.IntoKey)
+	row := w.Volume(run.IntoKey) // nil unless the run fills a snapshot
 	if !IsIncomplete(row) || row.Trash.Snapshot.ServedAt != nil {
 		return
 	}
@@ -102,8 +110,8 @@ func (w *writer) noteFinalStep(run *api.BackupRun) {
 	}
 }
 
-// noteWriter records what a change of a task means for the snapshots on its node. old may be nil.
-func (w *writer) noteWriter(old, t *api.Task) {
+// noteSnapshotWriter records what a change of a task means for the snapshots on its node. old may be nil.
+func (w *writer) noteSnapshotWriter(old, t *api.Task) {
 	if !MayRun(old) && !MayRun(t) {
 		return
 	}
@@ -148,6 +156,7 @@ func isOnTrial(t *api.Task, svc *api.Service, task *api.TaskSpec) bool {
 	}
 	hasBeenReady := status.GetReadySince() != nil || status.GetReady()
 	if t.Version == svc.GetStableVersion() || hasBeenReady {
+		// A task of the stable version isn't part of the release, and a ready task may have had clients.
 		return false
 	}
 	if !hasStarted(status) {

@@ -8,6 +8,13 @@ import (
 )
 
 // How tasks relate to the rows of their volumes, and to the operations on those.
+//
+// A row records one copy of a volume on one node. When a task gets its node, it is bound to the generation that each of
+// its volumes has there. A move or a restore only changes the rows, and this file tells which tasks no longer fit them.
+//
+// For example, db.1#1 runs on generation 0 on node a. A move to node b prepares the successor db.1#2, bound to
+// generation 1, and holds it. During the last pass, no task may run (Halting). The commit changes the row to b and
+// generation 1. From then on #2 may start (mayStart), and a task on a would have a Mismatch.
 
 // HasVolumes reports whether a stack has any row of a volume.
 func (v View) HasVolumes(stack string) bool {
@@ -21,7 +28,7 @@ func (v View) Mismatch(t *api.Task) string {
 		return ""
 	}
 	data := v.TaskData(t)
-	if len(data) == 0 || !v.Cluster().GetVolumesRecorded() {
+	if len(data) == 0 || !v.Cluster().GetVolumesRecorded() { // an upgraded cluster has no rows at first
 		return ""
 	}
 	svc := v.Service(t.ServiceId)
@@ -36,7 +43,7 @@ func (v View) Mismatch(t *api.Task) string {
 // hasCurrentData reports whether the node and the generation that a task is bound to have its data of a volume.
 func (v View) hasCurrentData(t *api.Task, svc *api.Service, volume string) bool {
 	local := v.CopyOn(volume, t.NodeId)
-	generation := t.Generations[volume]
+	generation := t.Generations[volume] // 0 if it isn't listed, which also matches a volume without a row
 	if local.GetGeneration() != generation {
 		return false // the data on its node has been replaced, or has left
 	}
@@ -44,7 +51,8 @@ func (v View) hasCurrentData(t *api.Task, svc *api.Service, volume string) bool 
 	if local != nil && (isGlobal || slices.Contains(local.Slots, t.SlotId)) {
 		return true
 	}
-	// No row on the node names the task's slot. That is fine, unless another row speaks against the task.
+	// No row on the node names the task's slot, as for a new volume. The task may run unless a row shows that its data
+	// is in the trash or elsewhere.
 	for _, row := range v.Copies(volume) {
 		if row.InTrash() {
 			if local == nil && row.NodeId == t.NodeId && row.Generation == generation {
@@ -60,16 +68,16 @@ func (v View) hasCurrentData(t *api.Task, svc *api.Service, volume string) bool 
 // LastOperationRow returns a row with the newest operation that a slot takes or took part in, or nil. If that operation
 // has rows on several nodes, it is one on the slot's node.
 func (v View) LastOperationRow(slot string) (newest *api.Volume) {
-	for _, row := range find[*api.Volume](v, volumesByMovedSlot, slot) {
-		if newest == nil || isBetterMovedRow(row, newest, slot) {
+	for _, row := range find[*api.Volume](v, volumesByOperationSlot, slot) {
+		if newest == nil || isBetterOperationRow(row, newest, slot) {
 			newest = row
 		}
 	}
 	return newest
 }
 
-// isBetterMovedRow reports whether LastOperationRow prefers row to the best one so far.
-func isBetterMovedRow(row, best *api.Volume, slot string) bool {
+// isBetterOperationRow reports whether LastOperationRow prefers row to the best one so far.
+func isBetterOperationRow(row, best *api.Volume, slot string) bool {
 	op := row.Operation
 	// All rows of a stack's restore have the same operation with all slots, so prefer one with this slot's data.
 	if op.OfStack && op.Id == best.Operation.Id && slices.Contains(row.Slots, slot) {
@@ -81,8 +89,8 @@ func isBetterMovedRow(row, best *api.Volume, slot string) bool {
 	return row.Busy() || op.StartedAt.AsTime().After(best.Operation.StartedAt.AsTime())
 }
 
-// movedSlots returns the keys of a row in volumesByMovedSlot.
-func movedSlots(v *api.Volume) []string {
+// operationSlots returns the keys of a row in volumesByOperationSlot.
+func operationSlots(v *api.Volume) []string {
 	if v.InTrash() {
 		return nil
 	}
@@ -119,8 +127,9 @@ func (v View) Halting(t *api.Task) *api.Volume {
 	return nil
 }
 
-// mayStart reports whether a task may have its node without being held. Every start passes it, because a plan may be
-// older than a change of the rows or of other tasks.
+// mayStart reports whether a task may have its node without being held. Apply checks this at every start, because the
+// control loop may have planned before a change of the rows or of other tasks. A task without a node passes, and is
+// checked again by mayPlace.
 func (w *writer) mayStart(t *api.Task) bool {
 	if w.set < RecordsVolumes || t.NodeId == "" {
 		return true
@@ -137,7 +146,7 @@ func (w *writer) mayStart(t *api.Task) bool {
 	return w.Mismatch(t) == "" && w.Halting(t) == nil
 }
 
-// mayPlace reports whether a task without a node may get the one of a change.
+// mayPlace reports whether a task without a node may get the node that a change assigns.
 func (w *writer) mayPlace(t *api.Task, c *api.TaskChange) bool {
 	if t.Hold || setsHold(c) {
 		return true // it is checked when its hold is cleared
@@ -156,6 +165,7 @@ func (w *writer) comesTooLate(t *api.Task) bool {
 	}
 	row := w.LastOperationRow(t.SlotId)
 	if t.Operation != "" {
+		// A successor may only be created while its own operation is in the step that prepares successors.
 		return !row.Busy() || row.Operation.Id != t.Operation || row.Operation.Step != api.VolumePrepare
 	}
 	return row.GetOperation().Halts() && t.Run == 0 // the task of a job waits instead

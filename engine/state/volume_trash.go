@@ -11,7 +11,8 @@ import (
 	"orch/engine/state/phrase"
 )
 
-// What becomes of rows when their stack or their node is removed.
+// What becomes of the rows of volumes when their stack or their node is removed. Deleting a row only makes the cluster
+// forget a copy. Putting a managed volume into the trash makes its node delete the data after TrashFor.
 
 // TrashFor is how long a volume stays in the trash.
 const TrashFor = 48 * time.Hour
@@ -20,6 +21,7 @@ const TrashFor = 48 * time.Hour
 func NewTrash(why *api.Phrase, by string, now time.Time) *api.VolumeTrash {
 	return &api.VolumeTrash{
 		At: timestamppb.New(now), Until: timestamppb.New(now.Add(TrashFor)), By: by, ReasonPhrase: why,
+		// If the node of an abandoned copy reports it again, its time in the trash starts over.
 		Unseen: why.GetCode() == phrase.TrashAbandoned.Code,
 	}
 }
@@ -50,16 +52,17 @@ func (w *writer) trashVolume(old *api.Volume, why *api.Phrase) {
 	w.updateVolume(old, func(row *api.Volume) { row.Trash = NewTrash(why, "", w.now.AsTime()) })
 }
 
-// releaseVolumes settles the rows of a stack that is being deleted.
-func (w *writer) releaseVolumes(stack string) {
+// settleVolumes settles the rows of a stack that is being deleted.
+func (w *writer) settleVolumes(stack string) {
 	for _, row := range w.VolumesOf(stack) {
-		w.releaseVolume(row)
+		w.settleVolume(row)
 	}
 }
 
-// releaseVolume settles a row whose stack is gone. Rows with data stay, so that the stack finds it if it returns.
-func (w *writer) releaseVolume(row *api.Volume) {
+// settleVolume settles a row whose stack is gone. Rows with data stay, so that the stack finds it if it returns.
+func (w *writer) settleVolume(row *api.Volume) {
 	if row.InTrash() || row.Unowned {
+		// The trash has its own expiry, and an unowned copy has never belonged to the stack.
 		return
 	}
 	if row.Busy() {
@@ -67,7 +70,7 @@ func (w *writer) releaseVolume(row *api.Volume) {
 	}
 	isManaged := row.Kind == api.VolumeManaged
 	switch {
-	case !row.Exists:
+	case !row.Exists: // no node has ever created it
 		w.deleteVolume(row)
 	case isDisposable(row):
 		if n := w.Node(row.NodeId); n != nil && !KnowsRows(n) {
@@ -84,7 +87,8 @@ func (w *writer) releaseVolume(row *api.Volume) {
 }
 
 // discardVolumes trashes the volumes with on_remove = "delete" of a stack that is deployed again before its removal has
-// ended, so that the result doesn't depend on which comes first.
+// ended, so that the result doesn't depend on which comes first. Agents without a trash are skipped, as in
+// settleVolume.
 func (w *writer) discardVolumes(stack string) {
 	for _, row := range w.VolumesOf(stack) {
 		if row.InTrash() || row.Busy() || row.Unowned {
@@ -96,6 +100,7 @@ func (w *writer) discardVolumes(stack string) {
 	}
 }
 
+// isDisposable reports whether a volume is declared to be deleted with its stack.
 func isDisposable(row *api.Volume) bool {
 	return row.Kind == api.VolumeManaged && row.OnRemove == api.OnRemoveDelete
 }

@@ -8,6 +8,14 @@ import (
 	"orch/engine/spec"
 )
 
+// Who uses a copy of a volume, which a row records. There are three questions, from the narrowest to the widest:
+//   - VolumeUsers: which slots use this very copy now?
+//   - DeclarationOf: how do the present specs mount the volume, on any node?
+//   - Mounters: which specs may mount it, including those that a rollback or a queued release would bring?
+//
+// A declared name may have placeholders for the slot or the node, which a row's name has filled in. spec.MayName
+// compares the two.
+
 // VolumeUsers returns the slots that use a row: declared or sleeping ones that mount it, and those whose tasks on it
 // haven't ended.
 func (v View) VolumeUsers(row *api.Volume) (slots []string) {
@@ -161,6 +169,8 @@ func (v View) HoldsData(row *api.Volume) bool {
 	if !row.Exists || v.isConfirmedEmpty(row) {
 		return false
 	}
+	// The copy has data that no slot uses. That still counts, unless the stack says that it doesn't depend on this
+	// node.
 	declaration := v.DeclarationOf(row)
 	return declaration == Undeclared || declaration == Pinned
 }

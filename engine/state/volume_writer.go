@@ -9,6 +9,10 @@ import (
 )
 
 // Who writes to a volume: which task has to wait for another, and whether a copy may have been written to.
+//
+// An exclusive mount expects no other writer. So if db.1#2 replaces db.1#1, it is held until #1 has ended. Only tasks
+// that replace each other are kept apart here: whether db.1 and db.2 may use the same data is up to the playbook and to
+// placement. A twin, such as db.1+, is a slot of a rollout's surge that uses the data of db.1.
 
 // KnowsWriters is the command set since which Apply holds back a second writer, and the state has Volume.written,
 // Version.release and Node.volumes_unreported.
@@ -20,15 +24,16 @@ type Writing struct {
 	Data string
 }
 
-// OtherWriter returns what has to end before t may start on a node, or nil: a task that t replaces writes to data that
-// t needs to itself. It reads the node's tasks, or the stack's for a volume that every node can mount.
+// OtherWriter returns the task that has to end before t may start on a node, or nil. That is a task which t replaces,
+// and which writes to one of t's exclusive mounts. A console never waits, as it doesn't write to exclusive data.
+// OtherWriter reads the node's tasks, or the stack's for a volume that every node can mount.
 func (v View) OtherWriter(t *api.Task, node string) *Writing {
 	task := v.Version(t.ServiceId, t.Version).GetTask()
 	if t.Console != nil || !slices.ContainsFunc(task.GetMounts(), spec.IsExclusive) {
 		return nil
 	}
 	t = shallowTask(t)
-	t.NodeId = node
+	t.NodeId = node // the names of its volumes may depend on the node
 	svc := v.Service(t.ServiceId)
 	for _, m := range task.Mounts {
 		if !spec.IsExclusive(m) {
@@ -58,7 +63,8 @@ func (v View) tasksWithAccess(t *api.Task, svc *api.Service, m *api.Mount) []*ap
 	return v.TasksOn(t.NodeId)
 }
 
-// replaces reports whether t takes the place of another task, unless its stack has asked for the two to overlap.
+// replaces reports whether t takes the place of another task, and so has to wait for its end. It is false if the stack
+// has asked for the two to overlap.
 func (v View) replaces(t, other *api.Task) bool {
 	stack, _ := spec.SplitServiceID(t.ServiceId)
 	otherStack, _ := spec.SplitServiceID(other.ServiceId)
@@ -70,7 +76,7 @@ func (v View) replaces(t, other *api.Task) bool {
 	}
 
 	regularSlot, isTwin := TwinOf(other.SlotId)
-	if other.SlotId == t.SlotId {
+	if other.SlotId == t.SlotId { // a restart or an update
 		if v.startsFirst(t.ServiceId, t.Version) {
 			return false
 		}
@@ -78,11 +84,11 @@ func (v View) replaces(t, other *api.Task) bool {
 		updateStartsFirst := other.Version != t.Version && v.Slot(regularSlot).GetOrder() == api.OrderStartFirst
 		return !updateStartsFirst
 	}
-	if isTwin && regularSlot == t.SlotId {
+	if isTwin && regularSlot == t.SlotId { // t is in db.1, and the other task in db.1+
 		if other.Version == t.Version {
 			return false // the twin stands in for the slot until t serves
 		}
-		// A surge in progress has been declared to share the data.
+		// A surge in progress is meant to run beside its slot. A twin that is left over from one has to end first.
 		return !SlotRoleOf(v.Slot(other.SlotId)).InSurge()
 	}
 	// Tasks in other slots are peers, unless the service has changed its mode and so has got new slots.
@@ -139,10 +145,11 @@ func (v View) HasWriter(row *api.Volume) bool {
 	})
 }
 
-// noteUse records what the start or the end of a task shows about its volumes. They exist, which older agents report
-// in no other way. And an earlier report that they are empty no longer holds: the row's new epoch makes their node look
-// again. old is nil for a new task.
-func (w *writer) noteUse(old, t *api.Task) {
+// noteVolumeUse records what the start or the end of a task shows about its volumes. old is nil for a new task.
+//   - A start shows that they exist, which older agents report in no other way.
+//   - A copy that its node has reported as empty may have data once a writer has run. It is marked as Written, and the
+//     row's new epoch makes the node look again. That is repeated when the writer ends.
+func (w *writer) noteVolumeUse(old, t *api.Task) {
 	if w.set < RecordsVolumes || old == nil {
 		return
 	}
@@ -158,6 +165,7 @@ func (w *writer) noteUse(old, t *api.Task) {
 			continue // the task doesn't mount this copy
 		}
 		creates := starts && !row.Exists
+		// A row that is already Written gets a new epoch too, since the node may have looked before this task wrote.
 		outdatesReport := d.Writes && (row.Empty || row.Written)
 		// A new volume counts as written even if the task only reads it, because the image may fill it.
 		isWritten := w.set >= KnowsWriters && (creates || outdatesReport)

@@ -60,6 +60,7 @@ func (w *writer) markWebhook(m *api.MarkWebhook) error {
 func (w *writer) declareWebhooks(stack string, s *api.StackSpec) {
 	declared := map[string]bool{}
 	for _, n := range s.GetNotify() {
+		// n.Name is the job to run for each event, or the secret that has the URL.
 		h := &api.Webhook{
 			Name: stack + "/" + n.Name, Declared: true, Stack: stack, On: n.On, Format: n.Format, Template: n.Template,
 			Index: w.index - 1, // it also gets the events of this entry

@@ -13,6 +13,15 @@ import (
 	bbolterrors "go.etcd.io/bbolt/errors"
 )
 
+// The check of a store's files before raft gets them. It goes from the bottom up, because each step relies on the one
+// before: bbolt's pages (check_pages.go), the key (key.go), the snapshots (check_raft_snapshots.go), and the entries.
+//
+// A damaged snapshot needn't be fatal. If the snapshot at index 200 is damaged, but the snapshot at 100 is intact and
+// the log has all entries from 101 on, nothing is lost, and the damaged one is dispensable.
+//
+// The check is stricter with Config.Replicated. Other engines rely on what this one has acknowledged, and it can get a
+// new copy of the log from them. A lone engine has to continue with what it has.
+
 // termKey is the name under which raft stores its current term.
 var termKey = []byte("CurrentTerm")
 
@@ -121,7 +130,8 @@ func checkEntries(logs raft.LogStore, path string, entries span, snap storedSnap
 	return term, nil
 }
 
-// readEntry reads an entry. Its error is raft.ErrLogNotFound, that of a closed log, or damage.
+// readEntry reads an entry. Its error is raft.ErrLogNotFound, that of a closed log, or damage. An entry with another
+// index or an unknown type counts as damage.
 func readEntry(logs raft.LogStore, path string, index uint64, l *raft.Log) error {
 	switch err := logs.GetLog(index, l); {
 	case errors.Is(err, raft.ErrLogNotFound), errors.Is(err, bbolterrors.ErrDatabaseNotOpen), IsDamage(err):

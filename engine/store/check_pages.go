@@ -7,6 +7,10 @@ import (
 	"os"
 )
 
+// A bbolt file is an array of pages (bolt_layout.go). The first two are meta pages, which transactions write in turn.
+// The newer one names the list of free pages and the root of a B+ tree, whose values are the buckets. Each bucket is
+// another such tree. The check walks all of these, and fails if it reaches a page twice, which also rules out cycles.
+
 // checkPages returns an error if the structure of a bbolt file is damaged. bbolt itself trusts its pages, and not even
 // its own check survives all invalid ones: it faults, recurses or allocates without a limit. So this reads the file
 // without mapping it.

@@ -86,7 +86,7 @@ func (s storedSnapshot) read(snaps raft.SnapshotStore) error {
 	return nil
 }
 
-// setSnapshotsAside moves damaged snapshots away, and returns a sentence about the newest.
+// setSnapshotsAside moves damaged snapshots away, and returns a sentence about the first. all must not be empty.
 func setSnapshotsAside(dir string, all []storedSnapshot) (string, error) {
 	var paths []string
 	for _, s := range all {
@@ -125,6 +125,7 @@ func (s *Store) repair(dir string, listed <-chan struct{}) {
 
 // repairSnapshot writes a new snapshot if the newest one is damaged or missing.
 func (s *Store) repairSnapshot(dir string) error {
+	// Raft only offers this index as text. It is 0 if there has been no snapshot.
 	newest, _ := strconv.ParseUint(s.raft.Stats()["last_snapshot_index"], 10, 64)
 	usable, unreadable, err := checkSnapshots(s.files.snaps, dir)
 	if err != nil {

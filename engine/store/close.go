@@ -23,7 +23,8 @@ func (s *Store) Close() error {
 	return s.end()
 }
 
-// end stops the store without a handover.
+// end stops the store without a handover. The order matters: it refuses new calls, frees the writes that are being
+// retried, lets raft answer the open calls, stops raft and the store's goroutines, and only then closes their files.
 func (s *Store) end() error {
 	s.mu.Lock()
 	s.closing = true

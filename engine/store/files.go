@@ -27,7 +27,7 @@ type files struct {
 	snaps    raft.SnapshotStore
 	guard    *guard      // nil: they are in memory
 	aead     cipher.AEAD // nil: they aren't encrypted
-	entries  span        // that follow the snapshot, when the files were opened
+	entries  span        // the entries after the snapshot when the files were opened; check sets it
 	repaired string      // damage that was repaired when they were opened
 }
 
@@ -41,6 +41,7 @@ func openFiles(c Config) (f files, err error) {
 		return f, fmt.Errorf("cannot create the data folder: %w", err)
 	}
 	path := filepath.Join(c.Dir, logFile)
+	// Two snapshots are kept, so that the older one may stand in if the newer one is damaged; see check.go.
 	if f.snaps, err = raft.NewFileSnapshotStoreWithLogger(c.Dir, 2, raftLogger(c.Logger)); err != nil {
 		return f, fmt.Errorf("cannot open the snapshots in %s: %w", c.Dir, err)
 	}

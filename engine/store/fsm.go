@@ -20,6 +20,7 @@ type fsm struct {
 	tooNew error
 }
 
+// Apply returns a *state.Result, which raft passes to Propose on the engine that has proposed the entry.
 func (f *fsm) Apply(l *raft.Log) any {
 	c := &api.Command{}
 	if err := proto.Unmarshal(l.Data, c); err != nil {
@@ -35,6 +36,7 @@ func (f *fsm) Apply(l *raft.Log) any {
 	return &r
 }
 
+// Snapshot only takes a view. Raft writes it on another goroutine, while further entries are applied.
 func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 	f.s.growth.bytes.Store(0)
 	return snapshot{f.s.View()}, nil

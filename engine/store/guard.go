@@ -15,6 +15,9 @@ import (
 
 // guard is the only way to an open log's file. Once a call finds damage, all calls fail with it, so that the engine
 // acknowledges no further entry or vote.
+//
+// Damage shows as a panic of bbolt, an entry that can't be decoded, or an entry that has vanished. To tell a vanished
+// entry from one that raft has deleted, the guard tracks the range of indexes that must exist.
 type guard struct {
 	path    string
 	file    os.FileInfo
@@ -105,6 +108,7 @@ func (g *guard) StoreLogs(all []*raft.Log) error {
 	return nil
 }
 
+// DeleteRange shrinks the expected range before it deletes, so that a concurrent GetLog doesn't report damage.
 func (g *guard) DeleteRange(first, last uint64) error {
 	g.mu.Lock()
 	g.deletions++

@@ -42,8 +42,9 @@ func (s *Store) transfer(ctx context.Context, isEligible func(id string) bool) e
 	return err
 }
 
-// handOver refuses new calls, waits until the open ones have ended and a successor has the whole log, and makes that
-// one stand for election (Ongaro's thesis, 2014, section 3.10). It must itself be an open call.
+// handOver refuses new calls, waits until the open calls have ended and a candidate has the whole log, and tells that
+// candidate to stand for election (Ongaro's thesis, 2014, section 3.10). It polls until this engine has lost that
+// election. It must run within Store.call, because tellSuccessor counts it as the one open call.
 func (s *Store) handOver(ctx context.Context, candidates []Member) error {
 	if s.handingOver.Swap(true) { // another handover is in progress
 		return ErrNotLeader

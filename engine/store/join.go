@@ -7,12 +7,19 @@ import (
 	"github.com/hashicorp/raft"
 )
 
+// An engine with an empty log receives the cluster's history, including old lists of voters, and raft acts on each list
+// as it arrives. If engine a once was the only voter, it could elect itself halfway through. Two cases are kept from
+// that:
+//   - A joining engine was added with an empty log. It waits until it has what the leader had at their first contact.
+//   - A rejoining engine has replaced a damaged log (rejoin.go). It waits until it has its own removal.
+//
+// Both start with election timeouts that never pass, and awaitLog sets the real ones.
+
 // joinKey is the name under which a log that began empty stores the index that the leader's log had reached by then.
 var joinKey = []byte("orch-joined-at")
 
-// joining keeps an engine whose log began empty from standing for election until it has caught up. It may have been an
-// engine before, so the start of the log may have configurations in which it is a voter, even the only one. It does
-// vote: the leader may already need that to be elected again.
+// joining is the progress of a joining engine. Unlike a rejoining engine, it votes meanwhile, because the leader may
+// already need that vote to be elected again.
 type joining struct {
 	target atomic.Uint64 // 0: no leader has named the end of its log yet
 }
@@ -45,7 +52,8 @@ func (f *files) lastIndex() (uint64, error) {
 	return last, err
 }
 
-// note stores the target before raft gets a leader's first request, which refers to the end of that leader's log.
+// note stores the target before raft gets a leader's first request, which refers to the end of that leader's log. The
+// target is on the disk before any entry, so an engine that restarts halfway keeps waiting.
 func (j *joining) note(request any, stable raft.StableStore) error {
 	var index uint64
 	switch req := request.(type) {
@@ -100,7 +108,8 @@ type filtered struct {
 	rpcs chan raft.RPC
 }
 
-// startFilter returns the transport for an engine that is joining, or rejoining if join is nil.
+// startFilter returns the transport for an engine that is joining, or rejoining if join is nil. For a joining engine,
+// the filter only notes the target. For a rejoining one, it refuses the requests of elections.
 func (s *Store) startFilter(join *joining) raft.Transport {
 	admit := s.abstain
 	if join != nil {

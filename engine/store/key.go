@@ -51,6 +51,7 @@ func isNew(path string) (unused bool, err error) {
 func checkKey(bolt *raftboltdb.BoltStore, path string, aead cipher.AEAD) error {
 	wrong := func(how string) error { return fmt.Errorf("the raft log %s %s: nothing was changed", path, how) }
 	mark, _ := bolt.Get(keyMark) // nil if it is missing
+	// These are 0 if they are missing. They only tell whether the log has been used; checkContent checks them.
 	term, _ := bolt.GetUint64(termKey)
 	last, _ := bolt.LastIndex()
 	switch {

@@ -42,9 +42,10 @@ func (s *Store) voters() (all []Member) {
 	return all
 }
 
-// AddNonvoter adds a server that replicates the log without a vote, or changes the address of an
-// existing one, which keeps its vote. Like the methods below, it returns once the change is committed,
-// returns ErrNotLeader unless this engine leads, and may still take effect after ErrLost.
+// AddNonvoter adds a server that replicates the log without a vote, or changes the address of an existing one, which
+// keeps its vote. Like the methods below, it returns once the change is committed, returns ErrNotLeader unless this
+// engine leads, and may still take effect after ErrLost. The 0 in these calls tells raft to accept the change whatever
+// its present configuration is.
 func (s *Store) AddNonvoter(ctx context.Context, id, address string) error {
 	return s.change(ctx, func(timeout time.Duration) raft.Future {
 		return s.raft.AddNonvoter(raft.ServerID(id), raft.ServerAddress(address), 0, timeout)

@@ -144,7 +144,7 @@ func (s *Store) startRaft(c Config, join *joining) (err error) {
 		return errors.Join(err, s.files.snapshotError())
 	}
 
-	s.disk.running.Store(true)
+	s.disk.running.Store(true) // from now on, damage blocks raft's goroutines; see retryLog.halt
 	if c.Dir != "" {
 		<-snaps.listed.C() // NewRaft has listed them for itself, which calls for no repair
 		s.background.Go(func() { s.repair(c.Dir, snaps.listed.C()) })
@@ -165,13 +165,14 @@ func (s *Store) raftConfig(c Config) *raft.Config {
 	rc.LocalID = s.id
 	rc.HeartbeatTimeout, rc.ElectionTimeout = c.Timing.Heartbeat, c.Timing.Election
 	rc.LeaderLeaseTimeout = c.Timing.Lease
+	// This is how long a leader without new entries waits before it sends followers its commit index.
 	rc.CommitTimeout = c.Timing.Heartbeat * 2 / 5
 	rc.Logger = raftLogger(c.Logger)
 	rc.NotifyCh = s.resign.raftLeads
-	rc.SnapshotThreshold = 8192
+	rc.SnapshotThreshold = 8192 // entries; compact.go also goes by their size
 	rc.TrailingLogs = cmp.Or(c.TrailingLogs, 10240)
-	rc.ShutdownOnRemove = false
-	rc.MaxAppendEntries = 256
+	rc.ShutdownOnRemove = false // a leader that removes itself becomes a follower, and only Close stops raft
+	rc.MaxAppendEntries = 256   // batch.go also limits their size
 	return rc
 }
 

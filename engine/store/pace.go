@@ -64,7 +64,8 @@ func (p *pacer) await(to raft.ServerID, req *raft.AppendEntriesRequest) {
 	p.sent[l] = time.Now()
 }
 
-// hold returns how long the next request of a lane waits, and a channel that ends the wait early.
+// hold returns how long the next request of a lane waits, and a channel that ends the wait early. With the default
+// timeout of 500 ms, an idle leader sends a heartbeat every 200 ms, and its commit index every second.
 func (p *pacer) hold(l lane) (pause time.Duration, urgent <-chan struct{}) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

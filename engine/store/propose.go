@@ -35,7 +35,7 @@ func (s *Store) Propose(ctx context.Context, c *api.Command) (state.Result, erro
 	if clusterSet > 0 {
 		c.Version = min(clusterSet, state.CommandSet)
 	}
-	c = state.ForSet(c, c.Version)
+	c = state.ForSet(c, c.Version) // older sets get sentences in place of phrases
 	if set := state.SetBeyond(c, clusterSet); clusterSet > 0 && set > clusterSet {
 		return state.Result{}, fmt.Errorf("command set %d required, cluster is at %d: upgrade all engines first",
 			set, clusterSet)
@@ -66,13 +66,14 @@ type outcome struct {
 	err    error
 }
 
-// call runs a call to raft and returns its outcome. It stops waiting if ctx ends or the disk takes
-// no writes.
+// call runs a call to raft and returns its outcome. Raft's calls can't be cancelled, so do runs on its own goroutine,
+// and continues if call stops waiting because ctx ends or the disk takes no writes. The timeout that do gets only
+// limits how long raft may take to accept the call.
 func (s *Store) call(ctx context.Context, do func(timeout time.Duration) outcome) (state.Result, error) {
 	if err := ctx.Err(); err != nil {
 		return state.Result{}, err
 	}
-	trouble, err := s.disk.state()
+	trouble, err := s.disk.state() // trouble is closed when writes begin to fail
 	if err != nil {
 		return state.Result{}, err
 	}
@@ -83,11 +84,13 @@ func (s *Store) call(ctx context.Context, do func(timeout time.Duration) outcome
 	if !s.beginCall() {
 		return state.Result{}, errClosing
 	}
-	s.trans.pace.hurry()
+	s.trans.pace.hurry() // an idle leader delays its requests to followers, which this call would wait for
 	done := make(chan outcome, 1)
 	go func() { // ends when raft answers: Close waits for it
 		defer s.calls.Done()
-		s.observeCommits(+1) // first, so that a handover either waits for this call or is seen by it
+		// Count the call as open before looking for a handover. Then either the handover waits for this call, or this
+		// call sees the handover.
+		s.observeCommits(+1)
 		o := outcome{err: ErrNotLeader}
 		if !s.handingOver.Load() {
 			o = do(timeout)

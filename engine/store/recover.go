@@ -61,7 +61,8 @@ func (f *files) checkRecoverable(dir string) error {
 // Amendment returns commands for a state.
 type Amendment func(v state.View, now time.Time) []*api.Command
 
-// amended changes the state before the snapshot that replaces a recovered log.
+// amended is a state machine that applies amendments before it takes a snapshot. raft.RecoverCluster replays the log,
+// takes one snapshot and deletes the log, so that is the only moment at which the recovered state can be changed.
 type amended struct {
 	*fsm
 	amend []Amendment
@@ -73,7 +74,7 @@ func (a amended) Snapshot() (raft.FSMSnapshot, error) {
 		for _, c := range amend(v, now) {
 			c.Time = timestamppb.New(now)
 			c.Version = min(v.Cluster().GetVersion(), state.CommandSet)
-			if err := a.s.state.Apply(v.Index(), c).Err; err != nil { // there is no entry for them
+			if err := a.s.state.Apply(v.Index(), c).Err; err != nil { // they have no entry, so the index stays
 				return nil, err
 			}
 		}
@@ -81,8 +82,8 @@ func (a amended) Snapshot() (raft.FSMSnapshot, error) {
 	return a.fsm.Snapshot()
 }
 
-// Seed creates a log in c.Dir, which must not have one, for the only voter of a cluster with the
-// state v.
+// Seed creates a log in c.Dir, which must not have one, for the only voter of a cluster with the state v. It is for the
+// restore of a backup. The state is written as a snapshot, which raft loads at its next start.
 func Seed(c Config, v state.View) error {
 	return offline(c, func(_ *raft.Config, _ *Store, f files, alone raft.Configuration) error {
 		if known, err := raft.HasExistingState(f.logs, f.stable, f.snaps); err != nil || known {

@@ -14,6 +14,12 @@ import (
 	"orch/internal/atomicfile"
 )
 
+// How an engine replaces a damaged log. It has forgotten its votes and the entries that it has acknowledged, so it must
+// not simply continue as a voter with an empty log. Package engine/membership takes these steps:
+//  1. The leader removes the engine from raft's configuration (Expel).
+//  2. The engine sets its files aside, and creates an empty log that records this removal (Reset).
+//  3. The leader adds it again. It stays out of elections until its log has reached the removal (Rejoining).
+
 // Removal is the place in the log where an engine was removed from the voters.
 type Removal struct {
 	Index, Term uint64
@@ -35,7 +41,7 @@ func (s *Store) Expel(ctx context.Context, id string) (Removal, error) {
 	if err != nil {
 		return Removal{}, err
 	}
-	if s.raft.CurrentTerm() != term {
+	if s.raft.CurrentTerm() != term { // after an election, the term of the removal's entry isn't known
 		return Removal{}, ErrNotLeader
 	}
 	return Removal{Index: removed.Index(), Term: term, StateIndex: s.View().Index()}, nil

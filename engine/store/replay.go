@@ -8,9 +8,9 @@ import (
 	"orch/engine/state"
 )
 
-// lastCommand returns the index of the newest command in a log, or 0 if it has none. It returns a
-// *state.TooNewError if the cluster had a newer command set by then: Apply would refuse entry after entry, and the
-// engine would serve the state from before them.
+// lastCommand returns the index of the newest command in a log, or 0 if it has none. It returns a *state.TooNewError if
+// the cluster had a newer command set by then: Apply would refuse entry after entry, and the engine would serve the
+// state from before them. The newest command is enough for that check, because a cluster's set never decreases.
 func lastCommand(logs raft.LogStore) (uint64, error) {
 	first, err := logs.FirstIndex()
 	if err != nil {
@@ -52,7 +52,8 @@ func (s *Store) Replayed() bool {
 		return true
 	}
 	applied, needed := s.state.View().Index(), s.lastCommandAtOpen
-	// A leader drops the entries that were never committed, so the log may have become shorter since.
+	// A new leader drops the entries that were never committed, so the command that this engine waits for may be gone.
+	// Once a leader has committed anything, look at the log again. After an error, the next call does that.
 	if applied < needed && s.Committed() > 0 {
 		if last, err := lastCommand(s.files.logs); err == nil {
 			needed = last

@@ -61,7 +61,7 @@ func (s *Store) watchLeadership() {
 		if raftLeads && s.hasFailedTooLong(failingSince) {
 			s.resignIfReplaceable()
 		} else {
-			s.resign.silent.Store(false)
+			s.resign.silent.Store(false) // a resignation ends when the disk recovers, or raft has stepped down
 		}
 		if leads := raftLeads && !s.resign.silent.Load(); leads != announced {
 			select {
@@ -91,7 +91,8 @@ func (s *Store) hasFailedTooLong(since time.Time) bool {
 	return time.Since(since) > resignAfter || s.Hang() != nil
 }
 
-// resignIfReplaceable makes this engine stop sending, if the others can elect a new leader.
+// resignIfReplaceable makes this engine stop sending, if the others can elect a new leader. Otherwise it keeps leading,
+// as a resignation would leave the cluster without any leader.
 func (s *Store) resignIfReplaceable() {
 	if s.resign.silent.Load() {
 		return

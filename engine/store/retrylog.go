@@ -14,8 +14,12 @@ import (
 	"orch/internal/wake"
 )
 
-// retryLog retries failed writes until they succeed, as raft panics if it can't save a vote. Mostly, the
-// disk is full. Meanwhile, Propose fails immediately with the write's error.
+// retryLog retries failed writes until they succeed, as raft panics if it can't save a vote. Mostly, the disk is full.
+// Meanwhile, Propose fails immediately with the write's error.
+//
+// It is the outermost layer of the log, which raft calls. Damage can't be cured by retrying, so it blocks the caller
+// until the store closes (halt). Only then does a call end with a failure. StoreLogs returns the error, which raft
+// handles. Raft may panic on an error of GetLog, Set or SetUint64, so these end its goroutine instead (exitIfClosing).
 type retryLog struct {
 	raft.LogStore
 	raft.StableStore
@@ -74,7 +78,8 @@ func (r *retryLog) write(what string, do func() error) error {
 	}
 }
 
-// halt blocks one of raft's goroutines until the store closes, as the log is damaged. Before raft runs, it returns.
+// halt is called once the log is damaged. It blocks the calling goroutine of raft until the store closes. While raft is
+// still starting, it returns the error at once, so that Open fails.
 func (r *retryLog) halt() error {
 	damage := context.Cause(r.damage)
 	if r.running.Load() {

@@ -31,7 +31,7 @@ import (
 // (2015).
 const (
 	sealMagic  = "orchseal"
-	sealPrefix = chacha20poly1305.NonceSizeX - 5
+	sealPrefix = chacha20poly1305.NonceSizeX - 5 // the rest of a nonce is the chunk's number and the mark of the last
 	sealChunk  = 64 << 10
 	sealTag    = 16
 )

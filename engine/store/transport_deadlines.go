@@ -21,6 +21,9 @@ const (
 
 // patientLayer dials connections on which a request may take any time as long as it makes progress. Raft's transport
 // would give a whole request one deadline, and repeat a request that is too large for it forever.
+//
+// For example, a request has sent 1 MiB and waits for its response. It has 3 s, plus up to 12 s of grace while the
+// other engine keeps answering heartbeats. If the link is dead, nothing answers, and the request fails after 3 s.
 type patientLayer struct {
 	raft.StreamLayer
 

@@ -11,8 +11,8 @@ import (
 // position is an index in the log of a term's leader.
 type position struct{ term, index uint64 }
 
-// move is an engine's new address that is not in raft's configuration yet. The leader that would write
-// it there may only be electable once the engine is reachable.
+// move is an engine's new address that isn't in raft's configuration yet. Only a leader can change the configuration,
+// and electing one may need the vote of the engine that has moved. So the transport uses the new address meanwhile.
 type move struct{ from, to raft.ServerAddress }
 
 // noteAddress remembers the address that a request names as its sender's, if raft has another one.
@@ -95,8 +95,9 @@ func (t *transport) answered(id raft.ServerID, d time.Duration) bool {
 	return ok && time.Since(at) <= d
 }
 
-// awaitPeer returns nil once an engine answers, or an error if raft no longer leads in that term or
-// the engine is no longer a member.
+// awaitPeer returns nil once an engine answers, or an error if raft no longer leads in that term or the engine is no
+// longer a member. Raft keeps sending heartbeats on another goroutine, and the first response to one ends the wait
+// (noteResponse).
 func (t *transport) awaitPeer(id raft.ServerID, term uint64) error {
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()

@@ -20,8 +20,8 @@ const (
 	smallWrite = 2 << 10
 )
 
-// ShareLink returns a listener whose connections leave room for raft's heartbeats on a slow link. All that an engine
-// sends in bulk has to: entries, but also assignments, backups and logs.
+// ShareLink returns a listener whose connections leave room for raft's heartbeats on a slow link. It is for the
+// engine's whole port, because assignments, backups and logs can fill the link just as entries do.
 func ShareLink(l net.Listener) net.Listener { return windowListener{l} }
 
 type windowListener struct{ net.Listener }
@@ -75,8 +75,8 @@ func (c *windowConn) awaitRoom() {
 	}
 }
 
-// measure asks the kernel what has been acknowledged, and reports whether a write has to wait. It doesn't if the
-// connection has ended: then the write fails.
+// measure asks the kernel what has been acknowledged, and reports whether a write has to wait. After any error, or if
+// the connection has ended, it returns false, and leaves it to the write to report the failure.
 func (c *windowConn) measure() (full bool) {
 	_ = c.socket.Control(func(fd uintptr) {
 		queued, err := unix.IoctlGetInt(int(fd), unix.SIOCOUTQ) // bytes that are unsent or unacknowledged
@@ -103,7 +103,9 @@ type sample struct {
 	acked int64
 }
 
-// size notes the total of acknowledged bytes, and returns minWindow plus those acknowledged within the last span.
+// size notes the total of acknowledged bytes, and returns minWindow plus those acknowledged within the last span. A
+// link that carries 1 MB/s gets about 130 KB for a span of 100 ms. Adding minWindow lets the window grow while the link
+// has room.
 func (w *window) size(now time.Time, acked int64, span time.Duration) int64 {
 	for len(w.samples) > 0 && now.Sub(w.samples[0].at) > span {
 		w.samples = w.samples[1:]

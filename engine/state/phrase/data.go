@@ -60,7 +60,7 @@ var (
 		"waiting until the move, import, restore or backup of volume %q has ended")
 )
 
-// IsAboutData reports whether a phrase is one of the waits above.
+// IsAboutData reports whether a phrase is one of the waits above. A new wait has to be added to its list.
 func IsAboutData(p *api.Phrase) bool {
 	examples := []*api.Phrase{ // only their codes matter
 		VolumeMissing("", ""), VolumeOnRemovedNode("", ""), VolumeOnDownNode("", ""), VolumeUnowned("", ""),

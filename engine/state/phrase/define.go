@@ -7,6 +7,10 @@ import (
 	"orch/engine/api"
 )
 
+// How codes are declared. For example, with1[string]("node_down", "node %s is down") registers a wording, and returns a
+// function. Calling that with "a" builds a phrase with the code and the argument, which Text renders as "node a is
+// down".
+
 // wording is how the phrases of one code read.
 type wording struct {
 	// formats has a format of package fmt, and optionally a second one for the plural. Their operands are strings: the

@@ -2,6 +2,8 @@ package phrase
 
 import "orch/engine/api"
 
+// The functions in this file build phrases with dummy operands, only to get their codes.
+
 // What a rollback has left out, or could not do.
 var (
 	SkippedInRollback   = with0("skipped_in_rollback", "skipped in a rollback")

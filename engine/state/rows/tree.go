@@ -2,6 +2,10 @@ package rows
 
 import "slices"
 
+// Each transaction is an owner. Its first write to a key copies the nodes on the path from the root, and its later
+// writes change those copies in place. All other nodes stay shared with earlier versions of the tree, which readers may
+// still use. The methods that change a node require that the writer already owns it.
+
 // tree is a copy-on-write B+ tree. The zero value is empty, and an assignment copies it.
 //
 // Nodes are removed when they are empty, and never merged. The height stays logarithmic in the number of insertions:
@@ -153,7 +157,8 @@ func (n *node) set(key string, value any) (old any) {
 	return old
 }
 
-// split splits a child. Each half gets arrays of its own: a shared one would keep what the other half has replaced.
+// split splits the full child i of n. The halves never share an array, because each would then keep the rows in memory
+// that the other has replaced.
 func (n *node) split(i int) {
 	left, right := n.children[i], &node{owner: n.owner}
 	const half, last = maxKeys / 2, maxKeys - 1
