@@ -14,6 +14,10 @@ import (
 	"orch/internal/wake"
 )
 
+// For example, a rollout needs its next op. The first call of Next starts the strategy, and returns ErrPending. When
+// the strategy has answered, the loop gets the service from take and plans for it again. That pass asks the same
+// question, and finds the result in the cache.
+
 // Asker runs one probe, however long that takes.
 type Asker interface {
 	Ask(context.Context, rollout.ProbeOf) *api.Sample // never nil
@@ -28,7 +32,7 @@ type backgroundCalls struct {
 	asker     Asker
 	run       background
 	semaphore chan struct{} // has a value for each call in progress
-	ready     []string      // services with new results; only the loop uses it
+	ready     []string      // services with new results; only the loop's goroutine uses it
 
 	mu      sync.Mutex
 	ops     map[string]*callResult // by rollout
@@ -74,11 +78,12 @@ func (a *backgroundCalls) world() rollout.World {
 	return w
 }
 
-// questionKey identifies a question to a strategy. A journal only grows, and ops that have ended never change, so its
-// length and its last op identify it. The length alone wouldn't, as the first op is recorded anew while it is the last.
+// questionKey identifies a question to a strategy. A journal only grows, and its committed ops never change. But the
+// end of the last op is only committed together with the next op, so until then each pass evaluates it again, and may
+// get another result, such as other slots. So the key has the journal's length and the last op's result.
 func questionKey(q rollout.Question) string {
 	last := q.Journal[len(q.Journal)-1]
-	// Without its times: an op that ends in this pass isn't committed yet and ends again in the next.
+	// The op's times are left out, as its end differs in each pass.
 	lastHash := spec.Hash(&api.Op{
 		Kind: last.Kind, Ok: last.Ok, Reason: last.Reason, Failed: last.Failed, Slots: last.Slots,
 		Removed: last.Removed, Replicas: last.Replicas, Nodes: last.Nodes, Places: last.Places,

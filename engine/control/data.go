@@ -10,6 +10,10 @@ import (
 	"orch/engine/volume/place"
 )
 
+// Data takes part in placement twice. Before the scheduler runs, tieToData finds the task's home, which is the node
+// that its volumes need or prefer. Afterwards, claimData records the chosen node in the rows of those volumes. Both use
+// one ledger for the whole pass, so that two new tasks which share a volume see each other's choice.
+
 // volumes returns the rows of volumes with the changes of this pass.
 func (p *planner) volumes() *place.Ledger {
 	if p.ledger == nil {
@@ -27,6 +31,7 @@ func (p *planner) tieToData(r *schedule.Request) {
 		return
 	}
 	ledger := p.volumes()
+	// No copy of a volume is kept for a slot that this pass removes.
 	ledger.Expect(p.writtenSlots())
 	var home *place.Home
 	if r.Service.Spec.Mode == api.ModeGlobal {
@@ -39,11 +44,14 @@ func (p *planner) tieToData(r *schedule.Request) {
 		return
 	}
 	r.Unfit = func(node string) *api.Phrase { return ledger.Unfit(home, node) }
+	// A copy exists already. If it holds no data yet, its node is only a preference (Loose).
 	if home.Row != nil {
 		r.Pin = home.Node
 		r.PinWhy = tieOf(home)
 		r.Loose = home.Loose
 	}
+	// A group consists of the slots that share volumes, and so have to run on one node. Beside has the global services
+	// that mount those volumes. The scheduler takes all of them into account.
 	if home.Group != nil || len(home.Beside) > 0 {
 		r.Together = &schedule.Together{Beside: home.Beside}
 	}
@@ -92,7 +100,8 @@ func (p *planner) claimData(pl planned, t *api.Task, node string, hold *api.Phra
 	if wait != nil {
 		return verdict{wait: wait}
 	}
-	for _, left := range placed.Left { // their slots have left their copies, so they must not start any more
+	// Recording may have taken other slots off their copies. The tasks that they have there must not start any more.
+	for _, left := range placed.Left {
 		pl.change(&api.TaskChange{
 			Id: left.Task.Id, Desired: api.TaskDesired_TASK_DESIRED_STOP,
 			StopReasonPhrase: phrase.DataReplaced(left.Data),
@@ -105,8 +114,9 @@ func (p *planner) claimData(pl planned, t *api.Task, node string, hold *api.Phra
 	return verdict{node: node, hold: hold, generations: placed.Generations}
 }
 
-// rememberDataNode binds the slot of a task that waits for its data to the data's node. Until volumes are recorded,
-// nothing else would remember the node once the service that had the data is gone.
+// rememberDataNode binds the slot of a task that waits for its data to the data's node. That is only needed after an
+// upgrade, until all volumes have rows (VolumesRecorded). Until then, only slots tell where data is, and nothing else
+// would remember the node once the service that had the data is gone.
 func (p *planner) rememberDataNode(pl planned, t *api.Task) {
 	if p.view.Cluster().GetVolumesRecorded() {
 		return
@@ -131,6 +141,7 @@ func (p *planner) writtenSlots() map[string]*api.Slot {
 
 // bind sets the node of a slot. If the slot has found data there, it no longer counts as having abandoned its volume.
 func (p *planner) bind(pl planned, id, node string, foundData bool) {
+	// A slot that a plan writes anyway is changed in place. A stored slot is shared, so it is cloned and added.
 	slot := p.writtenSlots()[id]
 	if slot == nil {
 		stored := p.view.Slot(id)

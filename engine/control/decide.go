@@ -10,6 +10,10 @@ import (
 	"orch/engine/state/phrase"
 )
 
+// The scheduler only proposes a node. This file checks the proposal against addresses and data, and writes the result
+// into the service's plan. A task is "held" if its node prepares it, but only starts it after its predecessor in the
+// slot has stopped. A move is for a task that still has a node, but should leave it (see reconcile.Move).
+
 // verdict is what becomes of a task once addresses and data have had their say on the scheduler's decision.
 type verdict struct {
 	node        string            // id; empty if the task has to wait
@@ -42,6 +46,7 @@ func (p *planner) review(pl planned, r schedule.Request, d schedule.Decision, st
 	if stored != nil && r.Networked && len(stored.Addresses) == 0 {
 		if why := p.whyNoAddress(r.Task); why != nil {
 			v := verdict{wait: why}
+			// Before is the task that this one replaces, if that may stop first.
 			if r.Before != nil {
 				v.hold = why // its predecessor stops first, which frees an address
 			}
@@ -92,6 +97,8 @@ func (p *planner) decideMove(pl planned, move reconcile.Move, d schedule.Decisio
 		})
 		return
 	}
+	// The successor starts first. It isn't stored yet, so decide sets its node in place, and it is only created if it
+	// gets one.
 	p.decide(pl, schedule.Request{Task: move.Task}, d)
 	if move.Task.NodeId == d.Node { // if its data has ruled the node out, the next pass decides again
 		pl.plan.Changes.Create = append(pl.plan.Changes.Create, move.Task)
@@ -107,7 +114,9 @@ func admitMove(plan *reconcile.Plan, move reconcile.Move, d schedule.Decision) *
 		case !move.Stops:
 			return d.Reason
 		case move.Stays != nil:
+			// The task can't stop yet, as for min_available.
 			return move.Stays
+		// It stops together with the other replicas that can't leave the node, which the bounds don't limit.
 		case move.Together:
 			return nil
 		}

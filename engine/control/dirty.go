@@ -11,7 +11,9 @@ import (
 	"orch/internal/span"
 )
 
-// Dirty is the set of services to plan for, and when. A simulation uses it as the leader's loop does.
+// Dirty is the set of services to plan for, and when. A simulation uses it as the leader's loop does. For each pass,
+// its owner calls Take, plans for those services, gives the result to Note, and then reports the changes of the state
+// to Changed.
 type Dirty struct {
 	// All maps are by service id.
 	services map[string]bool             // are due now; to mark a service is to add it here
@@ -35,8 +37,8 @@ func NewDirty(due []*api.Service) *Dirty {
 	return d
 }
 
-// idleTimeout is how long the loop sleeps at most, and a millisecond more for each task. It then plans for all
-// services, in case a change was missed.
+// idleTimeout is how long the loop sleeps at most. It then plans for all services, in case a change was missed. That
+// costs more in a large cluster, so sleepUntil adds a millisecond for each task.
 const idleTimeout = 30 * time.Second
 
 func (d *Dirty) markAll(v state.View) {
@@ -64,6 +66,7 @@ func (d *Dirty) Take(now time.Time) []string {
 	}
 	ids := slices.Sorted(maps.Keys(d.services))
 	d.services = map[string]bool{} // a cleared map takes as long to range over as when it was full
+	// The coming pass decides anew what these services wait for, and Note records that.
 	for _, id := range ids {
 		delete(d.wake, id)
 		delete(d.unplaced, id)

@@ -10,6 +10,10 @@ import (
 	"orch/engine/state"
 )
 
+// To mark a service is to make it due for the next pass. Marking too much only costs time, but a missing mark leaves a
+// service waiting. So whatever a plan reads needs a case here. A service's focus lists the slots that its next plan
+// reads: Touch adds a slot, and deleting the focus makes the plan read all slots.
+
 // Changed marks the services that changes of the state concern: those whose rows have changed, their neighbours, and,
 // if there may be new room, those with unplaced tasks.
 func (d *Dirty) Changed(v state.View, changes []state.Change) {
@@ -96,6 +100,7 @@ func (s *changeScan) taskChanged(t *api.Task, isDeleted bool) {
 	if row := s.view.LastOperationRow(t.SlotId); row.GetOperation().Halts() {
 		s.markVolumeUsers(row.Slots, row.Operation.Slots)
 	}
+	// The room of a task that was scaled away counts as free even before the task has ended (see reclaim.go).
 	if isDeleted || !state.Live(t) || state.IsScaledAway(t) {
 		s.mayHaveRoom = true
 	}
@@ -103,6 +108,7 @@ func (s *changeScan) taskChanged(t *api.Task, isDeleted bool) {
 
 func (s *changeScan) slotChanged(before, slot *api.Slot, isDeleted bool) {
 	s.markSlot(slot.ServiceId, slot.Id)
+	// A focus relies on the set of replicas staying the same.
 	if isDeleted || reconcile.Regroups(before, slot) {
 		delete(s.focus, slot.ServiceId)
 	}
@@ -124,6 +130,7 @@ func (s *changeScan) serviceChanged(before, svc *api.Service, isDeleted bool) {
 			s.mayHaveRoom = true // other services may be waiting for its data
 		}
 	}
+	// A run of a job may have started or ended, and a rollout may be waiting for it.
 	if before != nil && before.Run != svc.Run {
 		s.markOpenRollouts(s.view)
 	}
@@ -190,7 +197,8 @@ func (d *Dirty) markNeighbours(v state.View, changed map[string]bool) {
 	}
 }
 
-// markDependents marks the services that need one, also through jobs, as those may wait until it has woken.
+// markDependents marks the services that need the service id. It also looks past jobs: if web depends on the job
+// migrate, and that job on db, then web waits for db to wake.
 func (d *Dirty) markDependents(v state.View, id string, seen map[string]bool) {
 	for _, svc := range v.Needing(id) {
 		d.services[svc.Id] = true

@@ -18,6 +18,7 @@ func (d *Dirty) markForSnapshots(v state.View, delta state.Delta) {
 
 // concernsSnapshots reports whether a change matters to the volume snapshots of a stack, and if so, of which one.
 func concernsSnapshots(v state.View, delta state.Delta) (stack string, concerns bool) {
+	// After is nil for a deleted row, which matches no case.
 	switch row := delta.After.(type) {
 	case *api.Volume:
 		before, _ := delta.Before.(*api.Volume)

@@ -6,8 +6,12 @@ import (
 	"orch/engine/state"
 )
 
-// heedDrain keeps tasks off a node that is drained with --stop, whatever else would let them start there. The exception
-// is a pinned task that has ended before the drain could stop it: its service may not be able to spare it.
+// heedDrain keeps tasks off a node that is drained with --stop. It is the last step of a request, and takes back the
+// two ways in which earlier steps allow a drained node: Fallback, and Tolerant for the pinned node.
+//
+// There are two exceptions. The standby of an operation on volumes goes where the operation sends it. And if db.1 has
+// its volume on the node, and crashes before the drain could stop it, it restarts there: the drain may have been
+// waiting because the service can't spare it.
 func (p *planner) heedDrain(r *schedule.Request) {
 	if p.view.Node(r.Fallback).GetDrainStops() {
 		r.Fallback = ""

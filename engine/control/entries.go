@@ -28,6 +28,7 @@ func (p *planner) merge(c *api.Changes) {
 		p.batch.DeleteTasks = append(p.batch.DeleteTasks, id)
 		p.countRow()
 	}
+	// The rest of a service's changes isn't split, so an entry may exceed maxEntryRows.
 	p.batch.DeleteSlots = append(p.batch.DeleteSlots, c.DeleteSlots...)
 	p.batch.DeleteServices = append(p.batch.DeleteServices, c.DeleteServices...)
 	p.batch.Services = append(p.batch.Services, c.Services...)
@@ -49,6 +50,7 @@ func (p *planner) flushIfFull() {
 
 // flush turns the batch into an entry, unless it is empty.
 func (p *planner) flush() {
+	// pass.go adds these to the batch directly, without counting them in batchSize.
 	uncounted := len(p.batch.Rollouts) + len(p.batch.DeleteStacks) + len(p.batch.Releases)
 	if p.batchSize+uncounted == 0 {
 		return
@@ -58,7 +60,8 @@ func (p *planner) flush() {
 	p.batchSize = 0
 }
 
-// takeRows adds the rows that a task's placement needs to the entry that gets the task.
+// takeRows adds the rows of volumes that a task's placement needs to the batch. It has to precede countRow, which may
+// end the entry, so that the task is never stored without them.
 func (p *planner) takeRows(task string) {
 	if keys := p.neededRows[task]; keys != nil {
 		p.batchSize += p.ledger.Take(keys, p.batch)

@@ -16,9 +16,11 @@ func Explain(v state.View, t *api.Task, now time.Time) []*api.NodeFit {
 	if svc == nil {
 		return nil
 	}
+	// The request is built as in a pass, but nothing is proposed.
 	p := planner{view: v, now: now}
 	r := p.request(planned{svc, reconcile.Service(v, svc, state.Everywhere, now, nil)}, t)
 	fits := schedule.Explain(v, r)
+	// A pass wouldn't even ask the scheduler about such a task, so no node may be shown as fitting.
 	if why := p.awaitsData(r); why != nil {
 		for _, fit := range fits {
 			if len(fit.Reasons) == 0 {

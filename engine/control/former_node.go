@@ -16,6 +16,10 @@ import (
 // After a power cut, nodes become usable one after the other, and the first one would get all replicas. So a slot waits
 // briefly for its former node, but only if the node that it would get has been out as well. The tasks of a single lost
 // host don't wait.
+//
+// For example, web.1 ran on a and web.2 on b, and a is back first. The scheduler chooses a for web.2, but
+// shouldAwaitFormerNode objects, and startFormerWait sets the wait. In later passes, awaitsFormerNode keeps the task
+// from the scheduler until b is back or the time is up. The task's wait is the only record of all this.
 
 // formerNodeTimeout is how long a slot waits for its former node, and how long a node counts as just restarted.
 const formerNodeTimeout = 10 * time.Second
@@ -35,6 +39,7 @@ func (p *planner) absentFormerNode(r schedule.Request) *api.Node {
 	if t.Hold {
 		return nil
 	}
+	// Only the last task that had a node counts. A node that is drained, paused or removed won't be back by itself.
 	for _, prev := range slices.Backward(p.view.TasksIn(t.SlotId)) {
 		if prev.NodeId == "" {
 			continue
@@ -47,8 +52,8 @@ func (p *planner) absentFormerNode(r schedule.Request) *api.Node {
 	return nil
 }
 
-// formerWaitEnd returns when the wait of a task for its former node n ends, if it has such a wait. That is no Deadline
-// of the wait, as passing one counts as a failure.
+// formerWaitEnd returns when a task's wait for its former node n ends, if it has such a wait. n may be nil. The end
+// isn't stored in Wait.Deadline, because a service counts as failing once such a deadline has passed.
 func formerWaitEnd(t *api.Task, n *api.Node) (end time.Time, waits bool) {
 	if n == nil || t.Wait == nil || !phrase.Same(phrase.ReasonOf(t.Wait), phrase.AwaitsFormerNode(n.Name)) {
 		return time.Time{}, false
@@ -80,6 +85,7 @@ func (p *planner) shouldAwaitFormerNode(r schedule.Request, found string) bool {
 	if former == nil {
 		return false
 	}
+	// A task that has this wait only gets here once the time is up, and doesn't wait twice.
 	_, hasWaited := formerWaitEnd(r.Task, former)
 	return !hasWaited && p.wasOutToo(r.Task, found)
 }

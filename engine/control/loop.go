@@ -63,6 +63,7 @@ func (l *Loop) Run(ctx context.Context, r *loop.Run) error {
 			return nil
 		}
 		v := l.Store.View()
+		// A strategy or a probe has answered for these services.
 		for _, id := range calls.take() {
 			dirty.services[id] = true
 		}
@@ -104,6 +105,7 @@ func (l *Loop) idleWait(dirty *Dirty, took time.Duration) loop.Wait {
 	if rest := min(restFactor*took, maxRest); rest > time.Millisecond {
 		wait.Rest = rest
 	}
+	// The nodes' progress isn't in the state. It only wakes the loop while a service is waiting for it.
 	if len(dirty.follows) > 0 {
 		wait.Or = l.Follower.News()
 	}

@@ -15,6 +15,13 @@ import (
 	"orch/engine/state/phrase"
 )
 
+// A service that sleeps has no task that could show a problem, such as that its node has filled up. So a trial places
+// an imaginary first task with the real scheduler, and stores nothing. If web sleeps and depends on db, which sleeps
+// too, the trial places db first, and then web in the room that is left.
+//
+// The result is nil if the task would simply start. It has only a Node if the task would start, but depends on that
+// node, and a Problem with Advice if it wouldn't start.
+
 // NextStart returns what would happen if a service that is asleep or has yet to get a node after waking, or a job
 // between its scheduled runs, needed a task now. It returns nil for other services, and if nothing restricts the task.
 func NextStart(v state.View, svc *api.Service, now time.Time) *api.NextStart {
@@ -74,23 +81,23 @@ func isBetweenRuns(v state.View, svc *api.Service) bool {
 // trial places the first task of a resting service, after the tasks of the services that have to wake with it.
 type trial struct {
 	planner
-	placed []schedule.Request
-	nodes  map[string]string // by the id of each service that was visited; empty: it got no task
-	spared []string          // ids of the service and of all that it needs, which must not make room for it
+	placed    []schedule.Request
+	nodes     map[string]string // by the id of each service that was visited; empty: it got no task
+	protected []string          // ids of the service and of all that it needs, which must not make room for it
 }
 
 func newTrial(v state.View, svc *api.Service, now time.Time) *trial {
 	t := &trial{planner: planner{view: v, now: now}, nodes: map[string]string{}}
-	t.spare(svc)
+	t.protect(svc)
 	return t
 }
 
-// spare adds a service, which may be nil, and all that it needs to t.spared.
-func (t *trial) spare(svc *api.Service) {
-	if svc != nil && !slices.Contains(t.spared, svc.Id) {
-		t.spared = append(t.spared, svc.Id)
+// protect adds a service, which may be nil, and all that it needs to t.protected.
+func (t *trial) protect(svc *api.Service) {
+	if svc != nil && !slices.Contains(t.protected, svc.Id) {
+		t.protected = append(t.protected, svc.Id)
 		for _, id := range state.Needs(svc) {
-			t.spare(t.view.Service(id))
+			t.protect(t.view.Service(id))
 		}
 	}
 }
@@ -106,7 +113,8 @@ func (t *trial) start(svc *api.Service) *api.NextStart {
 		return t.withoutData(home)
 	}
 	d := t.try(t.view, r)
-	if d.Node == "" && t.view.HasLingering() { // a pass would reclaim their room
+	// Lingering tasks were scaled away and only finish their requests. A pass would take their room (see reclaim.go).
+	if d.Node == "" && t.view.HasLingering() {
 		d = t.try(vacatedCluster{busyCluster{View: t.view}, everyTask}, r)
 	}
 	if d.Node == "" {
@@ -115,6 +123,7 @@ func (t *trial) start(svc *api.Service) *api.NextStart {
 	}
 	t.placed = append(t.placed, r)
 	t.nodes[svc.Id] = d.Node
+	// The scheduler only chooses a paused or drained node if no other node can take the task (see keepPlace).
 	if n := t.view.Node(d.Node); r.IsTied() || n.Availability != api.NodeActive {
 		return &api.NextStart{Node: n.Name}
 	}
@@ -145,6 +154,7 @@ func (t *trial) startNeed(svc *api.Service, name string) *api.NextStart {
 		return &api.NextStart{Problem: "it doesn't exist", Advice: "deploy " + id + ", or remove the dependency"}
 	case t.view.Stack(other.Stack).GetStopped():
 		return &api.NextStart{Problem: "its stack is stopped", Advice: "run `orch stack start " + other.Stack + "`"}
+	// The other service is scaled to 0. That doesn't hold up a dependent, but `near` needs a task to follow.
 	case t.view.Idle(other) && name == svc.Spec.GetPlacement().GetNear():
 		return &api.NextStart{Problem: "it has no task", Advice: "run `orch service scale " + id + "=1`"}
 	case other.Spec.Mode == api.ModeJob:
@@ -164,6 +174,7 @@ func (t *trial) firstRequest(svc *api.Service) schedule.Request {
 	if name := svc.Spec.GetPlacement().GetNear(); name != "" && near[slot].Node == "" {
 		near[slot] = reconcile.Anchor{Slot: name, Node: t.nodes[spec.ServiceID(svc.Stack, name)]}
 	}
+	// Attempts are numbered from 1, so no real task has this id.
 	task := &api.Task{Id: state.TaskID(slot, 0), ServiceId: svc.Id, SlotId: slot, Version: svc.Version}
 	r := t.request(planned{svc, &reconcile.Plan{Near: near}}, task)
 	if svc.Spec.Mode == api.ModeJob { // runs take turns, so a lack of room says nothing about the next one

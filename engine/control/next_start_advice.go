@@ -18,7 +18,8 @@ import (
 	"orch/internal/shellwords"
 )
 
-// Advice returns what would let the first task of a service start that waits for a node or a dependency, or "".
+// Advice returns what an operator can do for a service whose task waits for a node or a dependency, or "". It only
+// looks at the first such task, which it places in a trial (see next_start.go).
 func Advice(v state.View, svc *api.Service, now time.Time) string {
 	for task := range v.EachTaskOf(svc.Id) {
 		if !state.Wanted(task) || task.NodeId != "" {
@@ -41,6 +42,7 @@ func Advice(v state.View, svc *api.Service, now time.Time) string {
 // withoutData returns the start of a task that would wait for its data.
 func (t *trial) withoutData(home *place.Home) *api.NextStart {
 	next := &api.NextStart{Node: t.view.Node(home.Node).GetName()}
+	// Only data that is missing or unusable is a problem. An operation in progress, such as a move, isn't.
 	if !phrase.IsAboutData(home.Wait) || home.Wait.Code == phrase.AwaitsVolumeOperation("").Code {
 		return next // the wait ends by itself
 	}
@@ -72,6 +74,7 @@ func (t *trial) advise(r schedule.Request) (node, advice string) {
 		steps = append(steps, "make room on "+node+" or lower the resources in its playbook")
 		return node, strings.Join(steps, ", then ")
 	}
+	// No command helps if the only possible node has a broken runtime, such as Docker.
 	if n := t.view.Node(r.Pin); r.IsTied() && spec.RuntimeError(n, r.Spec.Runtime) != "" {
 		advice = "repair node " + n.Name
 		if r.Service.Spec.Mode == api.ModeGlobal {
@@ -88,6 +91,7 @@ func (t *trial) adviseMove(r schedule.Request) (node, advice string) {
 	if !home.IsFixed() {
 		return "", ""
 	}
+	// This only plans the move, which also chooses its target. An error means that a move is no remedy.
 	move, err := operation.Move(t.view, operation.MoveRequest{Volume: home.Row.Id, From: home.Node}, t.now)
 	if err != nil || !t.fitsOn(r, move.Operation.GetTarget()) {
 		return "", ""

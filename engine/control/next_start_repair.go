@@ -13,6 +13,8 @@ import (
 )
 
 // A repair is a list of steps by which an operator can make a node fit a task. It is tried on a copy of the node.
+//
+// The result is only advice, such as "bring node a back, then run `orch node label a disk=ssd`".
 
 // repairScope is what a repair may change.
 type repairScope int
@@ -46,6 +48,7 @@ func (t *trial) repair(n *api.Node, r schedule.Request, scope repairScope) (step
 		cluster.node.Status = api.NodeUp
 		steps = append(steps, "bring node "+n.Name+" back")
 	}
+	// Some requests accept a paused or drained node, as when a service wakes where it fell asleep.
 	toleratesInactive := r.Tolerant || r.Fallback == n.Id
 	if n.Availability != api.NodeActive && !toleratesInactive {
 		steps = append(steps, "run `orch node activate "+n.Name+"`")
@@ -116,7 +119,7 @@ func (t *trial) rivalsOn(n *api.Node) (ids []string) {
 // couldMakeRoom reports whether scaling down the service of a task is an option, and would free anything.
 func (t *trial) couldMakeRoom(task *api.Task) bool {
 	svc := t.view.Service(task.ServiceId)
-	if svc.GetSpec().GetMode() != api.ModeReplicated || slices.Contains(t.spared, svc.Id) {
+	if svc.GetSpec().GetMode() != api.ModeReplicated || slices.Contains(t.protected, svc.Id) {
 		return false
 	}
 	if t.view.IsReleasing(svc) {

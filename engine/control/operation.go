@@ -9,6 +9,10 @@ import (
 	"orch/engine/volume/operation"
 )
 
+// The move of a volume from node a (the source) to node b (the target) first prepares a held successor on b, called the
+// standby. It then stops the slot's task, copies the rest of the data, and commits, which lets the standby start. In a
+// request, Pin is the only allowed node, and Tolerant accepts that node even if it is drained or paused.
+
 // expireOperations ends operations on volumes that have kept tasks stopped until their deadline, so that this loop
 // alone can start those again. Each has an entry of its own, as it may lose a race with the commit.
 func (p *planner) expireOperations(operations []string) {
@@ -43,7 +47,8 @@ func (p *planner) followOperation(r *schedule.Request) {
 	} else if origin := p.view.UncommittedSource(t.SlotId); origin != "" {
 		p.stayAtOrigin(r, row, origin)
 	}
-	// The other task in the slot is the held successor. The two never run together, so they share their room.
+	// The slot restarts while it has a standby, which the request has mistaken for a predecessor that may stop first
+	// (Before). The two never run together, so the standby's room simply counts as free (Instead).
 	if state.IsStandby(r.Before) {
 		r.Instead, r.InsteadSpec = r.Before, r.BeforeSpec
 		r.Before, r.BeforeSpec = nil, nil
@@ -52,6 +57,7 @@ func (p *planner) followOperation(r *schedule.Request) {
 
 // stayAtOrigin lets a task start on the node that an operation hasn't taken its slot away from.
 func (p *planner) stayAtOrigin(r *schedule.Request, row *api.Volume, origin string) {
+	// The task's data or its anchor sends it to that node already.
 	if r.Pin == origin {
 		r.Tolerant = true
 		return
@@ -69,7 +75,8 @@ func (p *planner) stayAtOrigin(r *schedule.Request, row *api.Volume, origin stri
 }
 
 // incomingGenerations returns the generations that the volumes of a held successor will have after the commit, by
-// volume id. It returns nil for other tasks.
+// volume id. It returns nil for other tasks. A generation tells the data that an operation brings from what was there
+// before. Generation 0 is left out, as in Task.generations.
 func (p *planner) incomingGenerations(t *api.Task) map[string]uint64 {
 	if t.Operation == "" {
 		return nil

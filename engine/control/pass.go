@@ -35,6 +35,7 @@ func Plan(v state.View, services []string, world World, now time.Time) Pass {
 	p := planner{view: v, now: now, batch: &api.Changes{}}
 	p.Wake = map[string]time.Time{}
 	p.Focus = map[string]*reconcile.Focus{}
+	// All steps read the same view, so what a release decides here only affects its services in the next pass.
 	p.planReleases(services)
 	for _, id := range services {
 		p.Focus[id] = nil // its old focus is dropped, even if it gets no new one
@@ -42,6 +43,7 @@ func Plan(v state.View, services []string, world World, now time.Time) Pass {
 			p.planService(svc, world)
 		}
 	}
+	// Placement adds to the plans, so they are only packed into log entries afterwards.
 	p.place(world.Followed)
 	for _, pl := range p.plans {
 		p.merge(pl.plan.Changes)
@@ -144,7 +146,8 @@ func (p *planner) planRelease(stack string, services []string) {
 	}
 }
 
-// emptyStacksWithReleases returns the stacks that have a release in progress, but no service that would lead to it.
+// emptyStacksWithReleases returns the stacks that have a release in progress, but no services. A pass finds releases
+// through the services that are due, so it would never end these.
 func (p *planner) emptyStacksWithReleases() (stacks []string) {
 	for _, r := range p.view.OpenReleases() {
 		if !p.view.HasServices(r.Stack) {
@@ -167,6 +170,7 @@ func (p *planner) wake(service string, at time.Time) {
 
 // markUnplaced marks a service whose tasks are to be placed again when there is more room.
 func (p *planner) markUnplaced(svc *api.Service) {
+	// The tasks of a service mostly come in a row, and the remaining duplicates do no harm.
 	if n := len(p.Unplaced); n == 0 || p.Unplaced[n-1] != svc.Id {
 		p.Unplaced = append(p.Unplaced, svc.Id)
 	}

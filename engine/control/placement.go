@@ -7,7 +7,8 @@ import (
 	"orch/engine/state"
 )
 
-// busyCluster is a view that leaves out the tasks of quiet slots, as schedule.Cluster allows.
+// busyCluster is a view whose TasksOf leaves out the quiet slots, which have one task that stays as it is. The
+// scheduler only needs their counts by node, so placing one task doesn't read all tasks of its service.
 type busyCluster struct {
 	state.View
 	tasks map[string][]*api.Task // by service
@@ -46,6 +47,7 @@ func (p *planner) place(followed state.Followed) {
 	if len(queue.requests) < len(decisions) { // the tasks that wait take no room, which may change where the others go
 		decisions = schedule.Place(cluster, queue.requests)
 	}
+	// Tasks that were scaled away give up their room if it is needed. reclaim changes the decisions in place.
 	if p.view.HasLingering() {
 		p.reclaim(cluster, queue.requests, decisions, followed)
 	}
@@ -105,6 +107,7 @@ func (p *planner) enqueueMove(queue *requestQueue, pl planned, move *reconcile.M
 	r.Before = nil // the task that leaves doesn't stop to make room for its successor
 	r.Moves = true
 	r.Elsewhere = move.Elsewhere
+	// A wish is a move for a better balance, so the scheduler only finds a node if that improves the balance.
 	if move.Wish {
 		r.Leave = move.From.NodeId
 	}

@@ -12,6 +12,10 @@ import (
 
 // A task that was scaled away may linger for long to finish its requests. Its room counts as free meanwhile: if a new
 // task needs that room, the lingering task's drain is ended, and the new task is placed in a later pass.
+//
+// For example, web.3 and web.4 linger on node a, and db.1 fits nowhere. reclaim asks the scheduler again, first without
+// the tasks that are about to end anyway, and then also without all lingering tasks. If db.1 now fits on a, makeRoom
+// finds that web.3 can stay, and only ends web.4. These placements are trials, and give no task a node.
 
 // reclaim finds room among the tasks that were scaled away for the requests that lack it, and ends the drain of only
 // the lingering tasks that are in their way. It takes the node out of the decisions on such requests, so a task that
@@ -21,6 +25,8 @@ func (p *planner) reclaim(
 ) {
 	search := roomSearch{requests: requests, decisions: decisions}
 	for i, d := range decisions {
+		// A decision with both a node and a reason lacks room too: the task only fits once its predecessor has stopped.
+		// Leave is set for a move that only improves the balance.
 		if d.Node != "" && d.Reason == nil {
 			search.placed = append(search.placed, pinTo(d.Node, requests[i]))
 		} else if requests[i].Leave == "" { // a better balance isn't worth cutting requests
@@ -112,6 +118,7 @@ type vacatedCluster struct {
 	leavesOut func(lingering *api.Task) bool
 }
 
+// noTask and everyTask are values for vacatedCluster.leavesOut.
 func noTask(*api.Task) bool { return false }
 
 func everyTask(*api.Task) bool { return true }
@@ -127,6 +134,7 @@ func (v vacatedCluster) isGone(t *api.Task) bool {
 	return t.Drained || state.DrainEnd(v.View, t).Sub(t.StopSince.AsTime()) <= spec.DefaultDrain
 }
 
+// TasksOn, LiveOf and LiveByNode hide the tasks that are gone from the scheduler.
 func (v vacatedCluster) TasksOn(node string) []*api.Task {
 	return slices.DeleteFunc(v.busyCluster.TasksOn(node), v.isGone)
 }

@@ -17,6 +17,7 @@ import (
 // node, those with data to the node that has it, and others with an anchor to its node.
 func (p *planner) request(pl planned, t *api.Task) schedule.Request {
 	svc := pl.svc
+	// schedule.Request explains the fields.
 	r := schedule.Request{
 		Task: t, Service: svc, Spec: cmp.Or(p.view.Version(svc.Id, t.Version).GetTask(), svc.Spec.GetTask()),
 		Stack:     p.stackOf(svc),
@@ -25,7 +26,8 @@ func (p *planner) request(pl planned, t *api.Task) schedule.Request {
 		Volumes:   p.view.ExternalVolumes(t),
 		Forget:    p.now.Add(-schedule.FailureMemory),
 	}
-	// Each step may override what the earlier ones have set.
+	// The order matters. Data pins a task first, and an anchor only pins it if its data doesn't. keepPlace has to know
+	// that pin. An operation on volumes may override it, and a drain with --stop has the last word.
 	if svc.Spec.Mode == api.ModeGlobal {
 		r.Pin = p.nodeOfGlobalSlot(t)
 		p.tieToData(&r)
@@ -100,6 +102,7 @@ func (p *planner) heedPreviousAttempt(r *schedule.Request) {
 	}
 	prev := p.previousAttempt(r.Task)
 	p.avoidFailedNodes(r, prev)
+	// The previous task was asked to leave its node, so its successor shouldn't return there.
 	if state.ShouldMove(prev) {
 		r.Avoid = prev.NodeId
 	} else if p.isAnchor(r.Service) {
@@ -119,7 +122,8 @@ func (p *planner) avoidFailedNodes(r *schedule.Request, prev *api.Task) {
 	if r.Task.Failures > 1 { // a single failure may come from a reboot
 		troubleSince = r.Task.FailingSince
 	}
-	// All failures since the trouble began count, however long the pauses between the attempts are.
+	// All failures since the trouble began count, however long the pauses between the attempts are. The scheduler
+	// ignores failures up to and including Forget, so that is set to just before the first failure.
 	if troubleSince != nil && !troubleSince.AsTime().After(r.Forget) {
 		r.Forget = troubleSince.AsTime().Add(-time.Nanosecond)
 	}

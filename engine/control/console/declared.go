@@ -11,8 +11,8 @@ import (
 	"orch/engine/state"
 )
 
-// Declared returns a service as a release declares it. Without a release, that is the last specification that has
-// worked, or else the newest. svc may be nil.
+// Declared returns the specification with which a console of a service starts: that of a release, or for release 0, the
+// last one that has worked, or else the newest. svc may be nil.
 func Declared(v state.View, svc *api.Service, release uint64) (*api.ServiceSpec, error) {
 	if release == 0 {
 		return cmp.Or(svc.GetStableSpec(), svc.GetSpec()), nil
@@ -43,6 +43,7 @@ func checkAvailable(v state.View, stack string, s *api.ServiceSpec) error {
 	}
 	for _, ref := range task.Secrets {
 		isKept := func(owner string) bool { return v.Secret(state.SecretID(owner, ref.Name)+"@"+ref.Digest) != nil }
+		// The owner "" is the cluster.
 		if !isKept(stack) && !isKept("") {
 			return fmt.Errorf("its value of secret %q was removed", ref.Name)
 		}

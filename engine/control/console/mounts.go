@@ -14,6 +14,10 @@ import (
 	"orch/engine/state"
 )
 
+// A console runs beside the service's tasks, and must neither become a second writer of their data nor create an empty
+// volume. So each mount is passed on as declared, made read-only, or left out. For example, the console of a database
+// gets the database's volume read-only, and only on the node that has that volume.
+
 // nowhere is the path that a process gets for a volume that isn't mounted. Without any, "$ORCH_MOUNT_DATA/file" would
 // be in the root folder of the host.
 const nowhere = "/dev/null/not-mounted"
@@ -24,6 +28,7 @@ const onlySharedWritable = "a console only writes to shared ones"
 // addMounts gives a placed console the declared mounts that are safe, and returns a note about each of the others.
 func addMounts(v state.View, c *api.StartConsole, declared *api.TaskSpec) (notes []string) {
 	svc := v.Service(c.ServiceId)
+	// The console has no id yet. "TASK" only shows up in notes, as mounts that are named after a task are left out.
 	plan := mountPlan{
 		view: v, console: c, stackName: svc.Stack, stack: v.Declaring(svc, declared),
 		names:     state.NamesOf(v, &api.Task{Id: "TASK", ServiceId: svc.Id, SlotId: c.SlotId, NodeId: c.NodeId}),
@@ -70,6 +75,7 @@ func (p mountPlan) whyUnsafe(m *api.Mount, data []spec.Data) string {
 	if strings.Contains(m.Source, api.TaskPlaceholder("id")) {
 		return "each task has its own"
 	}
+	// The engine has no rows for a volume that is tied to no node, such as one on a network drive.
 	isUntrackedVolume := m.Type == api.MountVolume && len(data) == 0
 	if isUntrackedVolume && !p.isProvided(spec.DeclaredVolume(p.stack, m.Source)) {
 		return "node " + p.names.Node + " may have no copy of it"
@@ -88,6 +94,7 @@ func (p mountPlan) pointNowhere(m *api.Mount) {
 		return
 	}
 	variable := "ORCH_MOUNT_" + api.EnvName(p.names.Fill(cmp.Or(m.Alias, m.Source)))
+	// Merge creates the map if the task has no environment.
 	proto.Merge(p.console.Task, &api.TaskSpec{Env: map[string]string{variable: nowhere}})
 }
 
@@ -103,10 +110,12 @@ func (p mountPlan) findData(data []spec.Data) (generations map[string]uint64, wh
 		if row.Missing || row.Unowned || row.Outdated {
 			return nil, "its data is unusable: see `orch volume ls`"
 		}
+		// A mount that isn't shared is made read-only later.
 		consoleWrites := d.Writes && d.Shared
 		if row.GetOperation().Halts() || (consoleWrites && mustNotBeWritten(p.view, row)) {
 			return nil, "it is being moved, copied or replaced"
 		}
+		// The generation tells this data from what a restore or a move may replace it with. Tasks leave out 0.
 		if row.Generation > 0 {
 			generations[id] = row.Generation
 		}

@@ -55,6 +55,7 @@ func Next(v state.View, now time.Time) (due []*api.Command, wake time.Time) {
 
 // whyInTheWay returns what a console has to make way for, or nil.
 func whyInTheWay(v state.View, t *api.Task) *api.Phrase {
+	// Neither is nil: a service's row stays while it has consoles, and Next has checked the node.
 	svc, node := v.Service(t.ServiceId), v.Node(t.NodeId)
 	switch {
 	case svc.Removed:
@@ -73,6 +74,7 @@ func whyInTheWay(v state.View, t *api.Task) *api.Phrase {
 			return phrase.ConsoleInWay(id)
 		}
 	}
+	// The mounts were safe when the console opened, but a release may have made one of them exclusive since.
 	for _, m := range v.Version(t.ServiceId, t.Version).GetTask().GetMounts() {
 		if isSecondWriter(v, svc.Stack, m) {
 			return phrase.ConsoleWriter(m.Target)

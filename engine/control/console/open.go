@@ -27,6 +27,7 @@ func Open(v state.View, svc *api.Service, s *api.ServiceSpec) (c *api.StartConso
 	}
 	task, notes := taskOf(s.Task)
 	r := request(v, svc, s, task)
+	// The last home allows any node, so if all of them fail, its reason covers the whole cluster.
 	var d schedule.Decision
 	for _, h := range homes(v, svc, s.Task) {
 		r.Pin = h.node
@@ -74,6 +75,7 @@ func taskOf(declared *api.TaskSpec) (t *api.TaskSpec, notes []string) {
 			notes = append(notes, fmt.Sprintf("device %s is left out: only one task may use it", d))
 		}
 	}
+	// A console keeps the files with which it has started, and reloads none.
 	for _, f := range slices.Concat(t.Secrets, t.Configs) {
 		f.OnChange = ""
 	}
@@ -83,6 +85,7 @@ func taskOf(declared *api.TaskSpec) (t *api.TaskSpec, notes []string) {
 // request returns the scheduler's request for a console. Of the service's placement, only the constraints apply.
 func request(v state.View, svc *api.Service, s *api.ServiceSpec, task *api.TaskSpec) schedule.Request {
 	placement := &api.Placement{Constraints: s.Placement.GetConstraints()}
+	// The made-up service id keeps the scheduler from counting the console among the service's replicas.
 	r := schedule.Request{
 		Task: &api.Task{}, Spec: task, Stack: v.Declaring(svc, s.Task),
 		Service: &api.Service{Id: svc.Id + state.ConsoleSuffix, Spec: &api.ServiceSpec{Placement: placement}},

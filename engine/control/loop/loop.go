@@ -25,7 +25,8 @@ type Store interface {
 // Watcher reports changes of the state.
 type Watcher interface {
 	Wake() <-chan struct{}
-	Take() (changes []state.Change, all bool)
+	// Take returns the changes since its last call. missed is set if they are incomplete.
+	Take() (changes []state.Change, missed bool)
 	Stop()
 }
 
@@ -77,6 +78,8 @@ func (d Driver) once(ctx context.Context, l Loop) error {
 		}
 	}
 	r := &Run{driver: d, name: l.Name}
+	// Deferred calls run in reverse: the context is canceled first, so that the background work which end awaits
+	// returns.
 	defer r.end()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

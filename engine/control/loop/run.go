@@ -108,12 +108,14 @@ func (r *Run) Wait(ctx context.Context, w Wait) (n News, ok bool) {
 			}
 		}
 	}
+	// A select takes only one of the channels that are ready, so the others are collected here.
 	r.callPosted(ctx)
 	r.take(&n)
 	return n, ctx.Err() == nil
 }
 
-// Sleep waits for exactly d, and calls what is posted meanwhile. It returns false if ctx has ended.
+// Sleep waits for exactly d, and calls what is posted meanwhile. It returns false if ctx has ended. The watched changes
+// of that time are dropped.
 func (r *Run) Sleep(ctx context.Context, d time.Duration) bool {
 	_, ok := r.Wait(ctx, Wait{Until: time.Now(), Rest: d})
 	return ok

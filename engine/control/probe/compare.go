@@ -14,6 +14,10 @@ import (
 	"orch/engine/control/rollout"
 )
 
+// For example, the new version fails 2 of 100 requests, and the previous version none of 100. Their confidence
+// intervals overlap, so that may be chance, and the probe is good. Below, "before" is the traffic to the previous
+// version, and "after" the traffic to the new version, both in the same window.
+
 // confidence is the quantile of the normal distribution for intervals that contain the true value with a
 // probability of 99 %.
 const confidence = 2.576
@@ -66,7 +70,8 @@ func (a *Asker) compare(ctx context.Context, request rollout.ProbeOf) (string, e
 	return fmt.Sprintf("not worse than the previous version: %s, %s", strings.Join(same, ", "), basis), nil
 }
 
-// compareMetric returns a metric of both versions as text, and whether the new one is worse.
+// compareMetric returns a metric of both versions as text, and whether the new one is worse. For a latency, the margin
+// is relative: 0.2 allows 20% more. For the error rate, it is absolute: 0.01 allows one more percentage point.
 func compareMetric(
 	metric string, before, after *api.TrafficCount, margin float64,
 ) (text string, worse bool, err error) {
@@ -121,5 +126,6 @@ func minRequests(metric string) uint64 {
 	if !isPercentile {
 		return 1
 	}
+	// This is the lowest number for which q+shift in latencyInterval stays below 1.
 	return uint64(confidence*confidence*q/(1-q)) + 1
 }

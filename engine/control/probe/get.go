@@ -124,6 +124,7 @@ func (a *Asker) query(
 		return nil, fmt.Errorf("%s: %w", response.summary, rootCause(ctx, err))
 	case len(body) > maxBody:
 		return nil, errors.New(response.summary + ", but longer than 1 MiB: ask for less")
+	// Databases explain their errors in JSON too, so the caller checks the status.
 	case json.Unmarshal(body, into) == nil:
 		return response, nil
 	case response.StatusCode == http.StatusOK:

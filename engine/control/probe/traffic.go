@@ -81,7 +81,8 @@ func (a *Asker) countBoth(
 	return before, after, err
 }
 
-// tally returns the sample of a probe of type count. A request that its client gave up on has failed, too.
+// tally returns the sample of a probe of type count, which has only numbers: a rollout's watch judges them itself. A
+// request that its client gave up on counts as failed.
 func (a *Asker) tally(ctx context.Context, request rollout.ProbeOf) *api.Sample {
 	before, after, err := a.countBoth(ctx, request.Service, request.OldWindow, request.Probe.Window.AsDuration())
 	if err != nil {
@@ -94,6 +95,8 @@ func (a *Asker) tally(ctx context.Context, request rollout.ProbeOf) *api.Sample 
 	}
 }
 
+// isTooFew reports whether there are too few requests to measure a rate or a latency. For the number of requests
+// itself, even 0 is a result.
 func isTooFew(p *api.Probe, count *api.TrafficCount) bool {
 	return count.Requests < max(uint64(p.Least), defaultLeast) && p.Query != api.TrafficRequests
 }

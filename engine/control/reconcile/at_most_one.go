@@ -46,6 +46,8 @@ func (s *service) isIrreplaceable(t *api.Task) bool {
 // engine can't rely on that.
 func (s *service) stoppedBy(t *api.Task) (end time.Time, ok bool) {
 	n := s.node(t.NodeId)
+	// The field AtMostOne is the explicit setting, which never relies on a timeout. The function spec.AtMostOne is also
+	// true for a job that has neither retries nor reschedule_after.
 	if t.Deadline == nil || s.svc.Spec.AtMostOne || n.Status != api.NodeDown {
 		return time.Time{}, false
 	}
@@ -55,6 +57,7 @@ func (s *service) stoppedBy(t *api.Task) (end time.Time, ok bool) {
 	}
 	// If the node went down after the deadline, the task may only just have begun to stop.
 	end = span.Later(t.Deadline.AsTime(), n.StatusSince.AsTime())
+	// The task and each of its sidecars may use up their stop_grace.
 	task := s.view.Version(s.svc.Id, t.Version).GetTask()
 	for _, sidecar := range task.GetSidecars() {
 		end = end.Add(sidecar.Task.GetStopGrace().AsDuration())
@@ -90,8 +93,8 @@ func (s *service) endWait(t *api.Task) *api.Wait {
 	return &api.Wait{ReasonPhrase: phrase.AwaitsReturn(n.Name, t.Id), Since: n.StatusSince}
 }
 
-// explainIrreplaceable sets the wait of an irreplaceable task on a node that is down, unless explainDownNode names its
-// volume.
+// explainIrreplaceable sets the wait of an irreplaceable task that is away. A service's wanted task that a volume ties
+// to its node is left to explainDownNode or explainUnobserved, which name that volume.
 func (s *service) explainIrreplaceable(t *api.Task) {
 	if s.isJob() || !state.Wanted(t) || s.tyingVolume(s.slot[t.SlotId], t) == nil {
 		s.setWaitOnce(t, s.endWait(t))
@@ -104,6 +107,7 @@ func (s *service) rival(t *api.Task) *api.Task {
 	if !spec.AtMostOne(s.svc.Spec) {
 		return s.rivalTwin(t)
 	}
+	// The list holds for each t of this plan, since a plan only starts the tasks of one run.
 	if s.rivals == nil {
 		s.rivals = []*api.Task{}                         // not nil, so that the search happens only once
 		for _, other := range s.view.TasksOf(s.svc.Id) { // unlike s.Tasks, this includes the quiet slots

@@ -15,6 +15,10 @@ import (
 // asks for it, a serving task is stopped only while min_available other slots
 // serve, and no more than max_surge tasks run beside the slots. This is the only
 // place that enforces both, so no script can break them.
+//
+// For example, web has 4 replicas, min_available 3 and max_surge 1. While all of them serve, s.spare and s.surgeRoom
+// start at 1. The plan counts them down as it stops and starts tasks. It only loads the busy slots; the quiet slots,
+// which have one task that stays, are counted in s.quiet.
 
 // computeBounds sets how many serving tasks may be stopped now, and how many more tasks may be started beside the
 // existing ones. regular has the busy ones of the slots that the service wants.
@@ -23,6 +27,7 @@ func (s *service) computeBounds(regular []*api.Slot) {
 	substitutes := 0                     // other slots that serve, and so make up for those
 	extraTasks := 0                      // tasks beyond one for each regular slot
 
+	// `orch rollback --now` replaces all slots at once.
 	isRushingBack := state.IsRushingBack(s.view.Rollout(s.svc.RolloutId))
 	isRegular := map[string]bool{}
 	for _, slot := range regular {
@@ -33,6 +38,7 @@ func (s *service) computeBounds(regular []*api.Slot) {
 			unavailable++
 		}
 	}
+	// The other slots belong to a surge, are twins, or are leaving. All of their tasks are extra.
 	for _, id := range s.slotIDs {
 		if isRegular[id] {
 			continue
@@ -107,9 +113,10 @@ func (s *service) countTasks(slot string) taskCount {
 	return count
 }
 
-// isServing reports whether the plan can rely on a task to serve. That is like state.ServingOnUpNode: no other task may
-// stop from the first moment in which this one's node is down. But the plan itself sets and clears Task.unreachable, so
-// it asks whether the node has reported the task again, instead of reading that mark.
+// isServing reports whether the plan can rely on a task to serve. From the first moment in which the task's node is
+// down, it no longer allows another task to stop. That is like state.ServingOnUpNode, except that the mark
+// Task.unreachable doesn't decide, because this very plan sets and clears it. A marked task serves again as soon as its
+// node has reported it.
 func (s *service) isServing(t *api.Task) bool {
 	return state.Serving(t) && s.node(t.NodeId).GetStatus() != api.NodeDown && !s.isReturning(t)
 }
@@ -127,6 +134,7 @@ func (s *service) maxSurge(n int) int {
 	case text == "":
 		return n
 	}
+	// A value that is neither a number nor a percentage allows no extra task.
 	limit, err := spec.Amount(text, n)
 	if err != nil {
 		return 0

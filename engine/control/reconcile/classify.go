@@ -11,6 +11,9 @@ import (
 
 // Nothing in this file changes a task. A question whose answer expires (isAway, inRotation) only notes when to
 // plan again.
+//
+// For example, during a start-first update of web.1, the new task web.1#2 is current. The old task web.1#1 is among the
+// others, and is the incumbent. Before web.1#2 is created, the slot has an incumbent, but no current task.
 
 // occupants are the live tasks of a slot, by their role.
 type occupants struct {
@@ -22,7 +25,8 @@ type occupants struct {
 	needless []*api.Task
 }
 
-// classify sorts the live tasks of a slot by their role. The result is valid until the next call.
+// classify sorts the live tasks of a slot by their role, going from the oldest to the newest. The result is only valid
+// until the next call, as all slots share one buffer to save allocations.
 func (s *service) classify(slot *api.Slot) occupants {
 	o := occupants{others: s.othersBuffer[:0]}
 	successor := s.successor(slot)
@@ -163,6 +167,7 @@ func (s *service) predecessorFacts(slot *api.Slot, o occupants, t *api.Task) pre
 // over, so that a rollback restarts nothing.
 func (s *service) isMonitored(slot *api.Slot) bool {
 	r := s.view.Rollout(s.svc.RolloutId)
+	// A hurried rollout monitors no batches: an operator has told it to skip its waits.
 	if len(r.GetJournal()) == 0 || r.Outcome != "" || r.Hurried {
 		return false
 	}
@@ -179,7 +184,8 @@ func (s *service) isMonitored(slot *api.Slot) bool {
 	return found
 }
 
-// isStopFirst reports whether the older tasks of a slot stop before their successor starts.
+// isStopFirst reports whether the older tasks of a slot stop before their successor starts. If older is nil, no update
+// is involved, so the service's own order applies.
 func (s *service) isStopFirst(slot *api.Slot, older []*api.Task) bool {
 	if s.svc.Spec.AtMostOne {
 		return true // no strategy overrides that

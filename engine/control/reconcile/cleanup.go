@@ -16,6 +16,7 @@ func (s *service) planRemoval() {
 		return
 	}
 	s.deleteAllTasks()
+	// A console needs the row of its service. The consoles' own loop ends the consoles of a removed service.
 	if !s.mayComeBack() && len(s.view.ConsolesOf(s.svc.Id)) == 0 {
 		s.Changes.DeleteServices = append(s.Changes.DeleteServices, s.svc.Id)
 	}
@@ -43,6 +44,7 @@ func (s *service) stopAll(why *api.Phrase) (allEnded bool) {
 			s.giveUpIfLost(t)
 		}
 	}
+	// The changes are ordered by task. The sort is stable, so a task's stop stays ahead of its being given up.
 	slices.SortStableFunc(s.Changes.Change, func(a, b *api.TaskChange) int { return cmp.Compare(a.Id, b.Id) })
 	return allEnded
 }

@@ -13,11 +13,14 @@ func (s *service) converge(slot *api.Slot) {
 	if slot.Version == "" {
 		return // no task starts before the rollout sets a version
 	}
+	// Work on the slot's data has precedence: a rollback to a snapshot, or an operation such as a move. Both calls may
+	// stop tasks, and return true if nothing else may happen in the slot now.
 	if s.yieldToData(slot) || s.followOperation(slot) {
 		return
 	}
 	o := s.classify(slot)
 	action := nextForSlot(s.slotFacts(slot, o))
+	// The first wait that a plan sets for a task wins, so trouble with its node goes ahead of the action's reasons.
 	s.noteNodes(slot)
 	s.stopSurplus(o)
 	switch action {
@@ -41,6 +44,7 @@ func (s *service) converge(slot *api.Slot) {
 		if s.isUnobserved(t) && s.hasNewWait[t.Id] {
 			return // noteNodes has found that it waits for its runtime
 		}
+		// planMoves has the scheduler look for another node before the task is stopped.
 		s.evictions = append(s.evictions, eviction{slot, t, s.whyMisplaced(t)})
 	}
 }
@@ -106,8 +110,8 @@ func (s *service) takeOver(slot *api.Slot, o occupants) {
 	s.leaveIfStuck(slot, o.current)
 }
 
-// handOver carries out a stop-first replacement. It stops the predecessors of the held task next once that is prepared,
-// and lets it start once they have ended.
+// handOver carries out a stop-first replacement, over several plans. The held task next gets a node and is prepared
+// there, then its predecessors stop, and once they have ended, its hold is cleared so that it starts.
 func (s *service) handOver(slot *api.Slot, next *api.Task, predecessors []*api.Task) {
 	s.endHoldIfFree(slot, next, predecessors)
 	if next.NodeId == "" {
@@ -141,7 +145,8 @@ func (s *service) endHoldIfFree(slot *api.Slot, next *api.Task, predecessors []*
 	}
 }
 
-// lacksOnlyRoom reports whether a task has been waiting for a node, and waits for nothing else.
+// lacksOnlyRoom reports whether a task has been waiting for a node, and waits for nothing else. A task without a wait
+// is new, and the scheduler has yet to try it.
 func (s *service) lacksOnlyRoom(slot *api.Slot, t *api.Task) bool {
 	if t.NodeId != "" || t.Wait == nil {
 		return false

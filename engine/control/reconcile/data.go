@@ -9,6 +9,10 @@ import (
 	"orch/engine/volume/place"
 )
 
+// Two questions here look alike. tyingVolume asks where the slot's next task would have to run, and decides whether a
+// task on a node that is down can be replaced. volumeOnNode asks what a given task has mounted, and decides whether a
+// drain can move that task.
+
 // isTied reports whether a slot can run nowhere but on the node of its task t.
 func (s *service) isTied(slot *api.Slot, t *api.Task) bool {
 	return s.isGlobal() || s.tyingVolume(slot, t) != nil
@@ -22,7 +26,8 @@ func (s *service) tyingVolume(slot *api.Slot, t *api.Task) *api.Volume {
 	return nil
 }
 
-// homeOf returns where the data of a slot's version is, or nil.
+// homeOf returns where the data of a slot's version is, or nil. The slots of a global service need no home, as each
+// belongs to its node anyway.
 func (s *service) homeOf(slot *api.Slot) *place.Home {
 	if s.isGlobal() || len(s.view.Version(s.svc.Id, slot.Version).GetTask().GetMounts()) == 0 {
 		return nil
@@ -63,6 +68,8 @@ func (s *service) hasData() bool {
 
 // volumeOnNode returns the id of a volume that keeps a task on its node although that is drained, or "".
 func (s *service) volumeOnNode(t *api.Task) string {
+	// A drain stops the task of a global service whatever it mounts. And until an upgraded cluster has recorded its
+	// volumes, there are no rows to go by.
 	if s.isGlobal() || !s.view.Cluster().GetVolumesRecorded() {
 		return ""
 	}

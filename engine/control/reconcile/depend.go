@@ -11,6 +11,11 @@ import (
 	"orch/engine/state/phrase"
 )
 
+// A task isn't placed until the services in its depends_on are up. For example, web depends on db, which has 3
+// replicas. The first task of web.1 waits until all 3 are ready, but a later task of web.1 needs only one. With the
+// condition "started", they needn't be ready. With a role, one ready task has to hold that role. For jobs, see
+// depend_job.go.
+
 func dependsOn(svc *api.Service, name string) bool {
 	return slices.ContainsFunc(svc.Spec.DependsOn, func(d *api.Dependency) bool { return d.Service == name })
 }
@@ -49,6 +54,7 @@ func (s *service) checkDependency(d *api.Dependency, isFirstAttempt bool) *api.P
 	}
 
 	own := s.view.Rollout(s.svc.RolloutId)
+	// A plain rollout is an operator's rollback, and a rushed one is `orch rollback --now`.
 	isRollingBack := own.GetPlain() && own.Outcome == ""
 	// A rushed rollback doesn't wait for health: the bad version may be what keeps the other service from being ready.
 	// That excuses no service without a stable spec, such as one that this rollback has created again. It has yet to
@@ -122,6 +128,7 @@ func (s *service) countRunning(d *api.Dependency, other *api.Service, need taskN
 			runs = hasStarted(t) && !s.isUnobserved(t)
 		}
 		n := s.node(t.NodeId)
+		// A status only counts if the node's current agent has reported it, as the host may have restarted since.
 		if runs && n.GetStatus() != api.NodeDown && s.isReported(t) {
 			count++
 			continue

@@ -9,6 +9,8 @@ import (
 
 // whyJobUnmet returns why a dependency on a job isn't met, or nil.
 func (s *service) whyJobUnmet(d *api.Dependency, job *api.Service) *api.Phrase {
+	// Two things must hold: the job is done, and the services that it depends on are awake. A rollback may waive the
+	// first, but never the second.
 	asleep := s.whyAsleepBehind(job, map[string]bool{})
 	if s.goesWithout(job) {
 		return asleep
@@ -22,6 +24,7 @@ func (s *service) whyJobUnmet(d *api.Dependency, job *api.Service) *api.Phrase {
 // goesWithout reports whether a rollback lets the service start although a job isn't done.
 func (s *service) goesWithout(job *api.Service) bool {
 	r := s.view.Release(s.svc.Stack, s.svc.Release)
+	// SkipsTurn holds for `orch rollback --now`, and for a rollback of single services. Jobs still wait for each other.
 	if state.SkipsTurn(r, s.svc.Name) && !s.isJob() {
 		return true // this rollback doesn't wait for jobs at all
 	}
@@ -93,6 +96,7 @@ func (s *service) whyNotAwake(d *api.Dependency, other *api.Service) *api.Phrase
 	if other.Spec.Autoscale == nil || other.Spec.Autoscale.Min != 0 {
 		return nil
 	}
+	// The job may be in another stack, so the dependency is named again as this service would name it.
 	own := &api.Dependency{Service: other.Id, Condition: d.Condition, Role: d.Role}
 	if other.Stack == s.svc.Stack {
 		own.Service = other.Name

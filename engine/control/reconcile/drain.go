@@ -8,6 +8,10 @@ import (
 	"orch/internal/span"
 )
 
+// This file is about the drain of a task, not of a node. A task that is told to stop first leaves the endpoint table,
+// by which nodes route connections. That change has a number, Task.epoch. Nodes report which epoch they have applied,
+// and what is still in flight to the task (s.followed). Its agent only stops the task once it is marked as drained.
+
 // applyTimeout is how long a node may take to apply an epoch before it is no longer waited for. A
 // node that is cut off is down far sooner.
 const applyTimeout = 15 * time.Second
@@ -28,6 +32,7 @@ func (s *service) finishDrains() {
 func (s *service) finishDrain(t *api.Task, usesFullPeriod bool) {
 	periodEnd := state.DrainEnd(s.view, t)
 	isPeriodOver := !s.now.Before(periodEnd)
+	// A task that was only scaled away may get more time for its requests. linger then sets its wait.
 	if isPeriodOver && s.linger(t) {
 		return
 	}
@@ -38,6 +43,7 @@ func (s *service) finishDrain(t *api.Task, usesFullPeriod bool) {
 	// A node that never applies the change must not keep the task for ever.
 	deadline := span.Later(t.StopSince.AsTime().Add(applyTimeout), periodEnd)
 	if hasDrained || !s.now.Before(deadline) || s.node(t.NodeId) == nil {
+		// Cut records how many requests didn't finish in time.
 		s.change(&api.TaskChange{Id: t.Id, Drained: true, Cut: inFlight})
 		return
 	}
@@ -71,7 +77,8 @@ func (s *service) startsComeFirst() bool {
 	return isStarting
 }
 
-// isAppliedEverywhere reports whether every node has applied the task's newest change in the endpoint table.
+// isAppliedEverywhere reports whether every node has applied the task's newest change in the endpoint table. If not, it
+// asks for another plan when the nodes have made progress.
 func (s *service) isAppliedEverywhere(t *api.Task) bool {
 	if t.Epoch <= s.followed.Applied {
 		return true

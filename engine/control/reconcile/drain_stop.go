@@ -11,6 +11,10 @@ import (
 
 // `orch node drain --stop` stops the tasks that can't leave their node. Nothing records that: the next task of such a
 // slot simply finds no node until the drain ends. Stop-first tasks without data are stopped as a Move.
+//
+// Such a task is called stranded. It normally stops only if min_available allows. But suppose that web.1 and web.2
+// share a volume on node a, and one of them has to stay available by default. Once web.1 has stopped, it can't come
+// back, so web.2 would wait for ever. whyNotStopTogether makes an exception for that case.
 
 // stopStranded stops the tasks that can't leave a node which is drained with --stop, or sets their waits.
 func (s *service) stopStranded(slots []*api.Slot) {
@@ -74,11 +78,12 @@ func (s *service) canFollowAnchor(t *api.Task) bool {
 	})
 }
 
-// claimStop returns why a drain can't stop a task yet. If it can, claimStop notes the task's node and returns nil.
-// busySlots is how many regular slots the plan has.
+// claimStop returns why a drain can't stop a task yet. If it can, claimStop returns nil, and notes the task's node in
+// s.stopsOn, so that this plan makes no exception on another node. busySlots is how many regular slots the plan has
+// loaded; the quiet slots make up the rest of the replicas.
 func (s *service) claimStop(t *api.Task, busySlots int) *api.Phrase {
-	// While too few tasks serve, even one that isn't ready stays. It may just lack the quorum that the drain would take
-	// for good.
+	// s.spare is how many more serving tasks may stop, and negative if too few serve. In that case, even a task that
+	// isn't ready stays: it may only lack a quorum, which stopping it would put out of reach.
 	breaksBounds := s.spare < 0 || (s.spare == 0 && s.isServing(t))
 	if breaksBounds {
 		if why := s.whyNotStopTogether(t, busySlots+s.quiet.count); why != nil {
@@ -102,14 +107,17 @@ func (s *service) claimStop(t *api.Task, busySlots int) *api.Phrase {
 // can't leave one node would wait for each other forever, so they stop together once all others serve.
 func (s *service) whyNotStopTogether(t *api.Task, replicas int) *api.Phrase {
 	minAvailable := s.view.MinAvailable(s.svc, replicas)
+	// The peers are the replicas that aren't stranded on this node.
 	serving, unavailable := s.view.Peers(s.svc.Id, s.strandedWith(t))
 	peers := len(serving) + len(unavailable)
 	tooFewReady := phrase.TooFewReady(s.svc.Id, minAvailable, unavailable)
 
-	// Only the default of min_available gives way, and not for a replica that the others may need for their quorum.
+	// Only the default of min_available gives way, and not for a replica that the others may need for their quorum. A
+	// replica with a volume to itself is taken for such a member, as in a replicated database.
 	hasOwnData := len(s.view.CopyOn(s.volumeOnNode(t), t.NodeId).GetSlots()) == 1
 	mayBeInQuorum := hasOwnData && peers > 0
 	if s.hasMinAvailable() || mayBeInQuorum {
+		// Even if all peers served, they would be too few, so the reason says that waiting won't help.
 		if peers < minAvailable {
 			return phrase.NeverSpared(s.svc.Id, minAvailable, s.svc.Stack)
 		}

@@ -9,13 +9,18 @@ import (
 	"orch/engine/state"
 )
 
+// A Focus only saves time. If one task of a service with 1,000 slots fails, the next plan reads that slot alone, and
+// takes the others to be as quiet as the last plan has found them. Without a valid Focus, a plan reads all slots, which
+// is always correct. control.Dirty owns the Focus between two plans.
+
 // Focus names the slots that the next plan of a service has to read. Its owner must call Touch for each slot whose row,
 // tasks or tasks' nodes change, or that a global service would have on a node that changes. It must drop the Focus when
 // Regroups says so.
 type Focus struct {
 	slots []string // ids, in any order and with duplicates
 
-	// The Focus only holds for these very rows. One without a service holds for none.
+	// The Focus is only valid while the state has these very rows. Rows are immutable, so comparing the pointers finds
+	// any change. The zero Focus is never valid.
 	svc     *api.Service
 	rollout *api.Rollout
 
@@ -51,6 +56,7 @@ func isNumbered(slot *api.Slot) bool {
 		return false
 	}
 	_, err := strconv.Atoi(slot.Key)
+	// Replicas are numbered from 1. Atoi alone would also accept keys such as "0" and "007".
 	return err == nil && slot.Key[0] > '0'
 }
 

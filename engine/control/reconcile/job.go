@@ -8,10 +8,19 @@ import (
 	"orch/engine/state/phrase"
 )
 
+// A job has at most one run in progress, which is stored in its service's row. A plan continues that run or starts the
+// run that is due (job_due.go), and then plans the run's tasks (job_completions.go).
+//
+// Starting or ending a run only adds a change to the plan: s.svc stays the stored row throughout. Ending a run doesn't
+// stop its tasks either. They stop as soon as planJob finds no run, or a newer run, which is usually in the next plan.
+
 // planJob runs the completions of a job: once for each version, on its schedule, or when a rollout or an operator asks.
 func (s *service) planJob() {
 	run := s.continueRun()
 	if run == nil {
+		// If continueRun has just cancelled a run, dueRun still sees that run as in progress. Concurrency "replace"
+		// relies on this: the next time is computed from the old run's start, and would be skipped if the run had an
+		// end.
 		run = s.startDueRun()
 	}
 	if run == nil {
@@ -20,10 +29,13 @@ func (s *service) planJob() {
 		}
 		return
 	}
-	if run.Outcome != "" { // it was missed, and the next one may be due already
+	// The run that was due has missed its starting_deadline, and was only recorded. The next run may be due already.
+	if run.Outcome != "" {
 		s.wakeAt(s.now)
 		return
 	}
+	// A release has changed the job during the run. This isn't a case of whyCancel, because the job's history shows
+	// such a run as failed, and the next run is left to the next plan [job_new_version_under_way].
 	if run.Version != s.svc.Version {
 		s.endRun(run, api.OutcomeFailed, phrase.NewerVersion)
 		return
@@ -35,6 +47,7 @@ func (s *service) planJob() {
 		}
 		s.wakeAt(run.Deadline.AsTime())
 	}
+	// newTask copies the deadline of s.run into the tasks that planCompletions creates.
 	s.run = run
 	s.planCompletions(run)
 	for _, id := range s.slotIDs {
@@ -57,12 +70,14 @@ func (s *service) continueRun() *api.JobRun {
 	return run
 }
 
+// whyCancel returns why the engine cancels the run in progress, or nil. An operator's cancellation happens in Apply.
 func (s *service) whyCancel(run *api.JobRun) *api.Phrase {
 	switch {
 	case s.isReplacedByNextRun():
 		return phrase.ReplacedByNextRun
 	case s.jobRewinds():
-		return phrase.DataGoesBack // its next attempt would change the data again
+		// A rollback is restoring a snapshot of the job's volume. The run's next attempt would change the data again.
+		return phrase.DataGoesBack
 	case run.Trigger == api.TriggerSchedule && s.view.IsRehearsal():
 		return phrase.Rehearsal // it was in progress during the backup from which this cluster was restored
 	}
@@ -83,11 +98,14 @@ func (s *service) whyTimedOut(run *api.JobRun) *api.Phrase {
 	timeout := s.svc.Spec.Job.Timeout.AsDuration()
 	timedOut := phrase.TimedOut(timeout)
 	for _, t := range s.Tasks {
-		if s.isIrreplaceable(t) && s.isAway(t) { // it may still run, so no other task could start
+		// The job must not run twice, and this task may still be running on a node that is down. It counts even if it
+		// belongs to an earlier run, because it has then kept this run's tasks from starting.
+		if s.isIrreplaceable(t) && s.isAway(t) {
 			return phrase.Because(timedOut, s.whyUnknown(t))
 		}
 	}
 	for _, t := range s.Tasks {
+		// Only this run's own tasks can have spent its time waiting.
 		if t.Run != run.Number || !state.Live(t) {
 			continue
 		}
@@ -116,6 +134,7 @@ func (s *service) whyDelayed(t *api.Task, timeout time.Duration) *api.Phrase {
 	why := phrase.WaitedToStart(t.Id, waited)
 	n := s.node(t.NodeId)
 	since := n.GetStatusSince().AsTime()
+	// If the node came up between the task's creation and its start, the node is the likely cause of the delay.
 	cameUpMeanwhile := n.GetStatus() == api.NodeUp && since.After(created) && !since.After(started)
 	if cameUpMeanwhile {
 		return phrase.Because(why, phrase.NodeWasNotUp(n.Name))
@@ -123,6 +142,7 @@ func (s *service) whyDelayed(t *api.Task, timeout time.Duration) *api.Phrase {
 	return why
 }
 
+// endRun records the outcome of a run, and asks for another plan at once, which stops the run's remaining tasks.
 func (s *service) endRun(run *api.JobRun, outcome string, reason *api.Phrase) {
 	run = state.EndRun(s.view, s.svc.Id, run, outcome, reason, stamp(s.now))
 	run.Skipped = s.countSkipped(run)

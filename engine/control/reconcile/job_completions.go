@@ -35,6 +35,7 @@ func (s *service) planCompletions(run *api.JobRun) {
 	for _, key := range keys {
 		slot := s.ensureSlotOfRun(key, run)
 		s.stopTasks(slot.Id, phrase.NewerRun, isOfOtherRun)
+		// A task also stops if its data has been moved or replaced. That uses up no retry.
 		s.stopMismatched(slot.Id)
 		if slices.ContainsFunc(s.tasks[slot.Id], isOfOtherRun) {
 			continue // runs never overlap, as the tasks of a slot share its volumes
@@ -137,17 +138,20 @@ func (s *service) superviseAttempts(slot *api.Slot, live []*api.Task) {
 	if len(live) > 1 {
 		successor = last(live)
 	}
+	// The task's node may be unable to start it, because of its runtime or a volume.
 	s.leaveRuntime(slot, first)
 	s.explainBlockedByVolume(first)
 	if first.NodeId == "" {
 		s.placeOrWait(slot, first)
 		return
 	}
+	// Neither call above has renewed the task's wait, so it is over. For other services, clearStaleWaits does this.
 	if first.Wait != nil && !s.hasNewWait[first.Id] {
 		s.change(&api.TaskChange{Id: first.Id, ClearWait: true})
 	}
 	switch {
 	case !state.Wanted(first) || s.node(first.NodeId) == nil:
+		// The task is stopping, or its node was removed. The slot only gets its next attempt once the task has ended.
 		s.giveUpIfLost(first)
 	case s.isAway(first):
 		s.replaceAttempt(slot, first, successor)

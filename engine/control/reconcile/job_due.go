@@ -13,6 +13,7 @@ import (
 // dueRun returns the run that starts now, or nil. A run with an outcome is one that was missed.
 func (s *service) dueRun() *api.JobRun {
 	policy := s.svc.Spec.Job
+	// A job on demand is only started by rollouts and operators. Any other job waits for its step of the release.
 	if policy.GetOnDemand() || s.awaitsTurn() != nil {
 		return nil
 	}
@@ -34,6 +35,7 @@ func (s *service) dueScheduledRun() *api.JobRun {
 	if next.IsZero() || s.now.Before(next) {
 		return nil
 	}
+	// A task of an earlier run may still be running on a node that is down. awaitsTimeout notes when to plan again.
 	if s.awaitsTimeout() {
 		return nil
 	}
@@ -55,7 +57,8 @@ func (s *service) dueScheduledRun() *api.JobRun {
 	return run
 }
 
-// recoveryInterval is how often a job that awaits a recovery looks again. Rows only wake the services that use them.
+// recoveryInterval is how often a job that awaits a recovery looks again. It has to poll, because the change of a
+// volume only causes plans for the services that mount it.
 const recoveryInterval = 5 * time.Second
 
 // awaitsRecovery reports whether the cluster was restored, and data of the job's stack has yet to come back from its
@@ -70,7 +73,8 @@ func (s *service) awaitsRecovery() bool {
 	})
 }
 
-// dueAt returns when the job is due next, or zero if it has no schedule, as in a rehearsal.
+// dueAt returns when the job is due next, and asks for a plan at that time. It returns zero in a rehearsal, which is a
+// cluster that was restored only as a test, and runs no schedules.
 func (s *service) dueAt() time.Time {
 	if s.view.IsRehearsal() {
 		return time.Time{}
@@ -108,7 +112,9 @@ func NextRun(job *api.Service, now time.Time) (time.Time, error) {
 	if err != nil {
 		return time.Time{}, err
 	}
-	if state.IsMisdated(from, now) { // like cron, it follows a corrected clock
+	// The last run is dated far in the future, so the clock was wrong then. Like cron, the job follows the corrected
+	// clock, starting with the current minute.
+	if state.IsMisdated(from, now) {
 		from = now.Add(-time.Minute)
 	}
 	return next(from), nil

@@ -16,8 +16,9 @@ const (
 	lingeringSet = 12
 )
 
-// linger extends the drain of a task whose time is over, if it is still busy and in nobody's way. It reports whether it
-// did [scale_down_finishes_requests].
+// linger extends the drain of a task whose drain period is over, if it still has requests and is in nobody's way. For
+// example, web is scaled from 3 to 2 while web.3 serves a long download. linger reports whether it has extended the
+// drain [scale_down_finishes_requests].
 func (s *service) linger(t *api.Task) bool {
 	end := t.StopSince.AsTime().Add(maxLinger)
 	isBusy := s.followed.InFlight[t.Id] > 0 || !s.isAppliedEverywhere(t) // a new leader has no reports yet
@@ -27,6 +28,7 @@ func (s *service) linger(t *api.Task) bool {
 	if !s.mayLinger(t) || s.isAwaited(t) {
 		return false
 	}
+	// This wait is what marks the task as lingering.
 	if !state.IsLingering(t) {
 		wait := &api.Wait{ReasonPhrase: phrase.Lingers, Since: t.StopSince, Deadline: stamp(end)}
 		s.change(&api.TaskChange{Id: t.Id, Wait: wait})

@@ -10,6 +10,10 @@ import (
 
 // Most slots of a service are quiet: they have one task, which stays as it is. A plan only counts them.
 // Those whose task is in rotation needn't even be read again until they change.
+//
+// All other slots are busy, and are loaded into the working set. A Focus lists the slots that have to be read at all:
+// focus comes from the previous plan, and next is built for the following plan. For example, web has 100 slots, and the
+// task of web.7 has failed. The plan reads and loads only web.7, and counts 99 quiet slots.
 
 // quietSlots counts the slots that a plan leaves out.
 type quietSlots struct {
@@ -46,8 +50,8 @@ func (s *service) load(slot *api.Slot, tasks []*api.Task) {
 	}
 }
 
-// loadBusy loads the slots that aren't quiet. It loads none, and returns false, if the service is a job, is stopping,
-// follows another one, or has to renumber its slots.
+// loadBusy loads the slots that aren't quiet. It loads none, and returns false, if the plan needs all slots: the
+// service is a job, is stopping, is `near` another service, or has to choose which numbers to add or remove.
 func (s *service) loadBusy(focus *Focus) bool {
 	if s.isJob() || s.isShuttingDown() || s.svc.Spec.GetPlacement().GetNear() != "" {
 		return false
@@ -55,6 +59,7 @@ func (s *service) loadBusy(focus *Focus) bool {
 	r := s.view.Rollout(s.svc.RolloutId)
 	next := &Focus{svc: s.svc, rollout: r, size: int(state.Replicas(s.svc))}
 	if focus.holds(s.svc, r, s.followed) {
+		// The slots that stay unread are left out of next too, so their epoch carries over.
 		next.epoch = focus.epoch
 	} else {
 		focus = nil
@@ -62,6 +67,7 @@ func (s *service) loadBusy(focus *Focus) bool {
 	if s.isGlobal() {
 		s.loadBusyNodes(focus, next)
 	} else if !s.loadBusyReplicas(focus, next) {
+		// The caller is going to load all slots, so the counts of the scan are dropped.
 		s.quiet = quietSlots{}
 		return false
 	}
@@ -151,6 +157,7 @@ func isUnused(slot *api.Slot, tasks []*api.Task) bool {
 
 // countQuiet counts the task of a quiet slot. The slot stays in the next focus until the task is in rotation.
 func (s *service) countQuiet(t *api.Task, next *Focus) {
+	// The task is in rotation if all nodes have applied the change (the epoch) that added it to the endpoint table.
 	if state.Ready(t) && t.Epoch <= s.followed.Applied {
 		next.epoch = max(next.epoch, t.Epoch)
 		return

@@ -11,6 +11,9 @@ import (
 
 // A global service is planned for node by node: the two slots that are named after a node are loaded together, or not
 // at all. They are left out if one is quiet and the other unused, or if both are unused and the node wants no task.
+//
+// On node n1, those slots are "web.n1" and "web.n1+". One is the regular slot, and the other is free for a surge. A
+// slot is quiet if it has one task that stays as it is, and unused if it is removed and has no tasks.
 
 // loadBusyNodes loads the slots of a global service that may change, and adds them to the next focus. focus is nil if
 // all slots have to be read.
@@ -87,6 +90,7 @@ func (q quietTest) quietTaskOn(node *api.Node, slots []slotWithTasks) *api.Task 
 		return nil
 	}
 	t := last(only.tasks)
+	// Slots are named after nodes, so the task may be on an earlier node that had the same name.
 	if t.NodeId != node.Id {
 		return nil
 	}

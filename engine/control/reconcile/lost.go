@@ -14,6 +14,9 @@ import (
 // the task is given up only once that serves. If the node comes back earlier, the
 // task serves again and the successor is canceled. Tasks that can't run on another
 // node wait for their own, as do those that must not run twice (at_most_one.go).
+//
+// A task is "away" once its node has been down for reschedule_after. The plan stores that as Task.unreachable, which
+// takes the task out of rotation. isLost says that the task may be given up, and only giveUpIfLost really ends it.
 
 // defaultReschedule is how long a node may be down before its tasks are replaced, unless their service sets
 // reschedule_after.
@@ -98,6 +101,7 @@ func (s *service) explainDownNode(slot *api.Slot, t *api.Task) {
 	wait := &api.Wait{ReasonPhrase: phrase.AwaitsNode(n.Name), Since: n.StatusSince}
 	if row := s.tyingVolume(slot, t); row != nil {
 		wait.ReasonPhrase = phrase.AwaitsVolumeNode(n.Name, row.Name())
+		// Once volumes have rows, the reason can also say what the operator can do about the volume.
 		if s.view.Cluster().GetVolumesRecorded() {
 			wait.ReasonPhrase = place.Lost(s.view, row, phrase.VolumeOnDownNode(row.Id, n.Name))
 		}

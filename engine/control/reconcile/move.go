@@ -52,12 +52,14 @@ func (s *service) planMoves(slots []*api.Slot) {
 		s.planEviction(e, len(slots))
 	}
 	if len(s.evictions) == 0 && s.isSteady(slots) && s.view.Settled(s.svc) {
+		// Wishes go one at a time. Settled means that no rollout is unfinished.
 		s.Spare = 1
 		s.planWishes(slots)
 	}
 }
 
-// planEviction adds the Move of a task that must leave its node, unless no successor could start anyway.
+// planEviction adds the Move of a task that must leave its node, unless no successor could start anyway. busySlots is
+// how many regular slots the plan has loaded.
 func (s *service) planEviction(e eviction, busySlots int) {
 	t := e.task
 	if s.node(t.NodeId).GetStatus() == api.NodeDown {
@@ -71,9 +73,12 @@ func (s *service) planEviction(e eviction, busySlots int) {
 		s.setWaitOnce(t, s.newWait(phrase.Because(e.why, why)))
 		return
 	}
+	// The node is drained with --stop. Only the scheduler will know whether the task has anywhere to go, so the Move
+	// also says what happens if it hasn't.
 	if s.stopsInPlace(t) {
 		move.Stops = true
 		move.Stays = s.claimStop(t, busySlots)
+		// If claimStop agrees although no task can be spared, the stop is exempt from the bounds.
 		move.Together = move.Stays == nil && s.spare <= 0
 	}
 	move.Explained = s.hasNewWait[t.Id]
@@ -154,8 +159,9 @@ func taskWithOpenWish(tasks []*api.Task) *api.Task {
 	return live
 }
 
-// successor returns the newest task that can take a slot over from one that should move, or nil. One
-// without a node is left from a drain, and might only fit in the place of the task that serves.
+// successor returns the newest task of a slot that is wanted, up to date and on a suitable node, or nil. If that is the
+// very task which was asked to move, nothing has replaced it yet, and it stays (see mayStay). A task without a node
+// doesn't count: it is left over from a drain, and might only fit in the place of the task that serves.
 func (s *service) successor(slot *api.Slot) *api.Task {
 	if !s.hasWishes {
 		return nil

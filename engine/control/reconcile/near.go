@@ -10,6 +10,10 @@ import (
 	"orch/engine/state/phrase"
 )
 
+// If the service cache is `near` web, each slot of cache (a follower) runs on the node of one slot of web (its anchor).
+// With 3 replicas of cache and 2 of web, cache.1 and cache.3 follow web.1, and cache.2 follows web.2. A global service
+// has no such pairs: it runs on each node that has a task of web.
+
 // Anchor is the slot of another service on whose node a slot's tasks run, as its service is near that one.
 type Anchor struct {
 	Slot string // "web.1"; empty: the other service has no slot
@@ -102,6 +106,7 @@ func pairs(followers, anchors []string) map[string]string {
 // anchorNode returns the node of a slot with these tasks: where it serves, else where its newest task runs or ran. A
 // task that waits for a node doesn't count, so a slot that restarts keeps its place.
 func (s *service) anchorNode(tasks []*api.Task) string {
+	// The move of a volume creates the successor early, so restarts on the old node may have higher attempt numbers.
 	if t := state.Latest(tasks); t.GetOperation() != "" && s.node(t.NodeId) != nil {
 		return t.NodeId // it has moved with its volume, and any higher attempts ran before that
 	}

@@ -16,6 +16,9 @@ import (
 //  1. While it prepares, a slot gets a held successor on the target node, which is said to stand by.
 //  2. While it halts, the other tasks of the slot stop, so that the data no longer changes.
 //  3. After the commit, the successor starts. Any task that still has the former data is stopped.
+//
+// Below, row is the row of a volume, which keeps its last operation even after that has ended. row.Busy says that the
+// operation is still in progress, and Operation.Halts that it is in step 2. Both are false for nil.
 
 // followOperation carries out what a slot's operation asks for, and reports whether that is all there is to do in the
 // slot now.
@@ -33,6 +36,7 @@ func (s *service) followOperation(slot *api.Slot) (done bool) {
 		s.halt(slot, row)
 		return true
 	}
+	// The standby skips the waits of an ordinary task, as it is only prepared for now. mayEndHold checks them later.
 	if s.needsStandby(slot, row) {
 		t := s.newTask(slot)
 		t.Hold = true
@@ -96,8 +100,8 @@ func (s *service) commitWait(row *api.Volume) *api.Wait {
 	return s.newWait(phrase.AwaitsCommit(volumeop.Of(row.Operation).Noun, row.Id))
 }
 
-// halts reports whether a row's operation lets no task run now. Once its deadline has passed, the plan ends it. row may
-// be nil.
+// halts reports whether a row's operation lets no task run now. row may be nil. If the operation's deadline has passed,
+// halts also lists it in Plan.Overdue, so that package control fails it, and a later plan starts the tasks again.
 func (s *service) halts(row *api.Volume) bool {
 	op := row.GetOperation()
 	if !op.Halts() {
@@ -111,9 +115,11 @@ func (s *service) halts(row *api.Volume) bool {
 	return true
 }
 
-// halt stops the tasks of a slot. Those that need them and stop too come first, so that they can finish their requests.
-// A move has waited for min_available before this step. It is checked again, as a drain may have stopped another task
-// in the same moment; the step then runs into its deadline.
+// halt stops the tasks of a slot for an operation. If the operation stops both db and web, which depends on db, then db
+// waits until web has stopped, so that web can finish its requests.
+//
+// A move has waited for min_available before this step. AwaitsPeers checks that again, as a drain may have stopped
+// another replica in the same moment. The tasks then keep running, and the step may run into its deadline.
 func (s *service) halt(slot *api.Slot, row *api.Volume) {
 	mustWait := slices.ContainsFunc(row.Operation.Slots, s.stopsEarlier) ||
 		operation.AwaitsPeers(s.view, operation.Rows(s.view, row.Operation.Id)) != nil
@@ -141,7 +147,8 @@ func (s *service) stopsEarlier(slot string) bool {
 	})
 }
 
-// jobHalted reports whether an operation keeps a job from starting a run.
+// jobHalted reports whether an operation keeps a job from starting a run. Slot 1 stands for the job, as every run uses
+// it.
 func (s *service) jobHalted() bool {
 	return slices.ContainsFunc(s.view.BusyVolumes(), func(row *api.Volume) bool {
 		return row.Stack() == s.svc.Stack && slices.Contains(row.Operation.Slots, state.SlotID(s.svc.Id, "1")) &&

@@ -49,7 +49,8 @@ func (p *Plan) stop(t *api.Task, why *api.Phrase) {
 
 func (p *Plan) change(c *api.TaskChange) { p.Changes.Change = append(p.Changes.Change, c) }
 
-// Service returns the plan for svc in the state v at now. focus may be nil; it only saves time.
+// Service returns the plan for svc in the state v at now. focus may be nil; it only saves time. followed is what the
+// leader knows beyond the state: how far the nodes have applied the endpoint table, and what they have reported.
 func Service(v state.View, svc *api.Service, followed state.Followed, now time.Time, focus *Focus) *Plan {
 	s := newService(v, svc, followed, now)
 	if !s.loadBusy(focus) {
@@ -79,7 +80,8 @@ func (s *service) plan() *Plan {
 	return s.Plan
 }
 
-// service is the working set of one call of Service.
+// service is the working set of one call of Service. Its rows are never changed: each decision is added to Plan, so
+// later steps of the same call still see the tasks as they are stored. doc.go defines the terms.
 type service struct {
 	*Plan
 	view     state.View

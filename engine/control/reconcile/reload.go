@@ -12,6 +12,10 @@ import (
 	"orch/internal/span"
 )
 
+// Secrets and configs with on_change are reloaded by running tasks. A revision is the hash of those files, and is
+// proven once a release has succeeded with it. The engine asks a task to reload by setting Task.revision, and the agent
+// reports in TaskStatus.revision what the task really has. Package status calls Reloading too, to judge the release.
+
 // reloadTimeout is how long a task may take to reload its files and be ready with them.
 const reloadTimeout = time.Minute
 
@@ -55,7 +59,8 @@ func Reloading(v state.View, svc *api.Service, now time.Time) Reload {
 		switch {
 		case t.Revision.GetId() == target.Id:
 			r.checkProgress(t, now)
-		case isProven || !state.Ready(t): // it has nothing to lose
+		// Batches protect serving tasks from bad files. Neither proven files nor a task that isn't ready need that.
+		case isProven || !state.Ready(t):
 			r.next = append(r.next, t)
 		default:
 			queued = append(queued, t)

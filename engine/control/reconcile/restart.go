@@ -9,6 +9,10 @@ import (
 	"orch/engine/state/phrase"
 )
 
+// A task is never restarted itself: its slot gets a new task, which carries the count of consecutive failures. By
+// default, a task that keeps crashing is followed after 1 s, 2 s, 4 s and so on, up to a minute. A task that has been
+// ready for stableAfter resets the count.
+
 // stableAfter is how long a task must have been ready for its end to count as a first failure, after
 // which its replacement starts at once.
 const stableAfter = 10 * time.Second
@@ -55,8 +59,8 @@ func (s *service) applyRestartPolicy(prev, next *api.Task) (allowed bool) {
 	return true
 }
 
-// SkipsBackoff reports whether t has escaped the restart policy: it was created without a backoff, and its predecessor
-// has failed early since.
+// SkipsBackoff reports whether t has escaped the restart policy. That happens if t was created while its predecessor
+// still ran, as for a drain, and the predecessor has then failed before it was stable.
 func SkipsBackoff(v state.View, t *api.Task, now time.Time) bool {
 	prev := v.Task(state.TaskID(t.SlotId, t.Attempt-1))
 	isRestart := prev != nil && prev.Version == t.Version && prev.RolloutId == t.RolloutId

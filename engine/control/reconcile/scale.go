@@ -14,6 +14,8 @@ import (
 // quiet ones. New slots get the lowest free numbers.
 func (s *service) wantedNumbers() []int {
 	have, ofSurge := s.usedNumbers()
+	// Neither have nor want includes the quiet slots, which the plan hasn't loaded. There only are such slots if the
+	// count stays, or if new slots simply follow growsFrom. To scale down or fill gaps, the plan has loaded all slots.
 	want := int(state.Replicas(s.svc)) - s.quiet.count
 	if s.quiet.growsFrom > 0 {
 		return s.appendNumbers(have, s.quiet.growsFrom, want)

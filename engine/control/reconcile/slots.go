@@ -24,6 +24,7 @@ func (s *service) planSlots() {
 		wanted[state.SlotID(s.svc.Id, key)] = true
 	}
 	var surge []*api.Slot
+	// The slots of the rollout's surges are wanted too, although they don't count as replicas.
 	for _, id := range s.slotIDs {
 		if slot := s.slot[id]; !wanted[id] && s.isInActiveSurge(slot) {
 			wanted[id] = true
@@ -42,12 +43,14 @@ func (s *service) planSlots() {
 		s.converge(slot)
 	}
 	for _, id := range s.slotIDs {
+		// An adopted twin is marked as removed, but has to serve until its regular slot has taken over.
 		if !wanted[id] && !s.standsIn(s.slot[id]) {
 			s.vacate(s.slot[id])
 		}
 	}
 	s.stopStranded(regular)
 	s.planMoves(regular)
+	// This comes last, as it clears each wait that no step above has set again.
 	s.clearStaleWaits()
 }
 
@@ -67,6 +70,8 @@ func (s *service) ensureSlots(keys []string) []*api.Slot {
 			continue
 		}
 		created++
+		// A slot that was scaled away still has its row. It keeps its count of attempts, so that no id of a task is
+		// used twice, and the node that has its data.
 		slot := &api.Slot{
 			Id: id, ServiceId: s.svc.Id, Key: key, Version: s.versionOfNewSlot(),
 			Attempts: old.GetAttempts(), NodeId: old.GetNodeId(),
@@ -79,6 +84,7 @@ func (s *service) ensureSlots(keys []string) []*api.Slot {
 
 // versionOfNewSlot returns the version at which a slot starts, or "" if it has to wait for its rollout.
 func (s *service) versionOfNewSlot() string {
+	// A service is settled unless it has a rollout that is under way, waits for an operator or has failed.
 	if s.view.Settled(s.svc) {
 		return s.svc.Version
 	}
@@ -89,7 +95,9 @@ func (s *service) versionOfNewSlot() string {
 	case r.Plain:
 		return r.ToVersion // an operator's rollback is leaving the bad version
 	case s.isWokenBy(r):
-		return "" // see wake.go
+		// The rollout has woken the service, and updates this slot next. The old version would start only to be
+		// stopped.
+		return ""
 	}
 	return r.FromVersion // scaling must not spread an unproven version, so the rollout updates the slot later
 }
@@ -124,6 +132,7 @@ func (s *service) isInActiveSurge(slot *api.Slot) bool {
 	if owner := s.slotOfTwin(slot); owner != nil && state.SlotRoleOf(owner).IsRemoved() {
 		return false // the service was scaled down, and the twin goes with its slot
 	}
+	// A rollout that has restarted appends "/" and its generation to its id.
 	isOfThisRollout := slot.RolloutId == r.Id || strings.HasPrefix(slot.RolloutId, r.Id+"/")
 	return isOfThisRollout && (r.Outcome == "" || state.Halted(r))
 }

@@ -35,7 +35,8 @@ func (s *service) whyStuck(t *api.Task) *api.Phrase {
 // maxDoublings limits hostPatience to 160 s.
 const maxDoublings = 4
 
-// departures returns how many attempts in a row before t have left a node that couldn't start them.
+// departures returns how many attempts in a row before t have left a node that couldn't start them. The count ends at
+// the first task that doesn't exist, at the latest.
 func (s *service) departures(t *api.Task) (n uint64) {
 	for isDeparture(s.view.Task(state.TaskID(t.SlotId, t.Attempt-n-1))) {
 		n++
@@ -45,6 +46,7 @@ func (s *service) departures(t *api.Task) (n uint64) {
 
 // isDeparture reports whether a task, which may be nil, was stopped because its node couldn't start it.
 func isDeparture(t *api.Task) bool {
+	// Only the kind of reason is compared, so its arguments don't matter.
 	return t.GetStopReasonPhrase().GetCode() == phrase.NodeCannotStart("", "").Code
 }
 

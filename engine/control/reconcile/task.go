@@ -48,6 +48,7 @@ func (s *service) newTask(slot *api.Slot) *api.Task {
 		Run:    slot.Run,
 	}
 	t.Status.TaskId = t.Id
+	// The task of a job gets its run's deadline, once all engines know that field.
 	if s.run != nil && s.view.Cluster().GetVersion() >= deadlineSet {
 		t.Deadline = s.run.Deadline
 	}
@@ -57,7 +58,9 @@ func (s *service) newTask(slot *api.Slot) *api.Task {
 // placeOrWait hands a task without a node to the scheduler, or sets the reason why it waits.
 func (s *service) placeOrWait(slot *api.Slot, t *api.Task) {
 	wait := s.waitFor(slot, t)
-	if rival := s.rival(t); rival != nil && !t.Hold { // a held task can be prepared while its rival runs
+	// A rival is a task that has to end before t may start, as with at_most_one. It overrides other reasons to wait. A
+	// held task is placed all the same, as it is only prepared while its rival runs.
+	if rival := s.rival(t); rival != nil && !t.Hold {
 		wait = s.endWait(rival)
 	}
 	if wait == nil {

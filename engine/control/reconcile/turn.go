@@ -21,11 +21,15 @@ func (s *service) awaitsTurn() *api.Phrase {
 
 // AwaitsTurn returns why a service may not start for the first time yet, or nil if it may.
 func AwaitsTurn(v state.View, svc *api.Service) *api.Phrase {
+	// A job may be a migration, so it waits for the snapshots of its release. If a snapshot has failed, which the
+	// second result says, the job goes on waiting, and package release fails its step.
 	if wait, _ := volumesnapshot.HoldsJob(v, svc); wait != nil {
 		return wait
 	}
 	r := v.Release(svc.Stack, svc.Release)
 	step := state.Step(r, svc.Name)
+	// Only a new service and a job's run wait here. An update waits in its rollout, so that old tasks can still
+	// restart.
 	isFirstStart := step.GetAction() == api.ActionCreate || step.GetAction() == api.ActionRun
 	if !isFirstStart {
 		return nil

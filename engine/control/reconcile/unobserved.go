@@ -28,7 +28,8 @@ func (s *service) unknownSince(t *api.Task) (since time.Time, ok bool) {
 	case state.Wanted(t):
 		return time.Time{}, false // it is known not to run, and whyStuck decides when it leaves
 	}
-	// The task was told to stop before it started. Its agent reports the end at once, unless it has tried to start it.
+	// The task was told to stop before it started. Its agent reports the end at once, unless a call that starts the
+	// task is hanging. So for as long as the task stays live after the stop, it may be running.
 	return t.StopSince.AsTime(), true
 }
 
@@ -100,6 +101,7 @@ func (s *service) leaveRuntime(slot *api.Slot, t *api.Task) {
 	}
 	runtime := s.view.Version(s.svc.Id, t.Version).GetTask().GetRuntime()
 	isRuntimeUsable := spec.RuntimeError(s.node(t.NodeId), runtime) == ""
+	// The task stays if the node doesn't report its runtime as broken, or if no other node could run the slot.
 	if isRuntimeUsable || s.isTied(slot, t) {
 		s.explainUnobserved(slot, t)
 		return

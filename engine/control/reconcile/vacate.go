@@ -30,6 +30,7 @@ func (s *service) vacate(slot *api.Slot) {
 	if !state.SlotRoleOf(slot).IsRemoved() {
 		removed := proto.CloneOf(slot)
 		removed.Removed = true
+		// A removed slot no longer belongs to a surge.
 		removed.Group = ""
 		s.Changes.PutSlots = append(s.Changes.PutSlots, removed)
 	}
@@ -61,6 +62,7 @@ func (s *service) mustVacateNow(slot *api.Slot) bool {
 // waits for the volume of the old task t, and t waits until enough tasks serve for min_available. That never happens if
 // all the tasks that don't serve are waiting for volumes.
 func (s *service) holdsUpNewMode(t *api.Task) bool {
+	// A task that is starting in a quiet slot isn't among s.Tasks, but can still make progress.
 	if s.quiet.starting > 0 || !s.view.HasFormerMode(t) {
 		return false
 	}
@@ -82,6 +84,7 @@ func (s *service) holdsUpNewMode(t *api.Task) bool {
 
 // awaitedWriter returns the task whose volume t is waiting for, or nil.
 func (s *service) awaitedWriter(t *api.Task) *api.Task {
+	// Only the task's wait records the writer: its id is the first argument of phrase.VolumeInUse.
 	why := t.Wait.GetReasonPhrase()
 	if why.GetCode() != phrase.VolumeInUse("", "").Code {
 		return nil

@@ -11,6 +11,10 @@ import (
 
 // A rollout may take snapshots of volumes, to which a rollback can take the data back ("rewind"). No task of the new
 // version starts before the snapshots exist, and no task writes while the data goes back.
+//
+// Data goes back in two ways. An automatic rollback rewinds single volumes, and only the tasks that write to them stop
+// (rewinds). An operator's rollback with data is a release of its own (takesDataBack). Its tasks don't start until all
+// outgoing tasks of the stack have ended, which are those with the version or the data that it replaces.
 
 // volumeSnapshotWait returns why a task may not start yet because of a snapshot, or nil.
 func (s *service) volumeSnapshotWait(t *api.Task) *api.Wait {

@@ -14,6 +14,7 @@ func (s *service) waitFor(slot *api.Slot, t *api.Task) *api.Wait {
 	if wait := s.backoffWait(slot, t); wait != nil {
 		return wait
 	}
+	// An operation on the slot's volumes, such as a move, may need the data to itself.
 	if row := s.view.LastOperationRow(slot.Id); s.halts(row) {
 		return s.commitWait(row)
 	}
@@ -21,6 +22,7 @@ func (s *service) waitFor(slot *api.Slot, t *api.Task) *api.Wait {
 		return wait
 	}
 	isFirstAttempt := t.Attempt == 1
+	// Only a slot's first task waits for the service's step of the release.
 	if why := s.awaitsTurn(); why != nil && isFirstAttempt {
 		return s.newWait(why)
 	}
@@ -92,14 +94,17 @@ func (s *service) setWait(t *api.Task, wait *api.Wait) {
 		}
 		wait.Since = old.Since
 	}
-	if t == last(s.Changes.Create) { // this plan has just created it, so it has no row to change yet
+	// A task that this plan creates has no row to change yet. Callers set its wait right after adding it, so it is the
+	// last in the list.
+	if t == last(s.Changes.Create) {
 		t.Wait = wait
 		return
 	}
 	s.change(&api.TaskChange{Id: t.Id, Wait: wait})
 }
 
-// setWaitOnce sets the wait of a task that has its node.
+// setWaitOnce sets the wait of a task that has a node, unless this plan has set one already. Each plan has to set such
+// a wait again, or clearStaleWaits removes it.
 func (s *service) setWaitOnce(t *api.Task, w *api.Wait) {
 	if s.hasNewWait[t.Id] {
 		return // the first reason in a plan wins: two would replace each other for ever

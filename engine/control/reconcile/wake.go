@@ -16,6 +16,7 @@ func (s *service) isWaking() bool {
 
 // isWokenBy reports whether a rollout has just started on a service without slots, and replaces its one slot next.
 func (s *service) isWokenBy(r *api.Rollout) bool {
+	// The journal only has the op "begin", which stays open until the service has its slots.
 	hasJustBegun := r.Outcome == "" && len(r.Journal) == 1 && r.Journal[0].EndedAt == nil
 	if !hasJustBegun || !s.isWaking() {
 		return false
@@ -30,5 +31,6 @@ func (s *service) isHaltedAfterWake(r *api.Rollout) bool {
 	if s.svc.Spec.Autoscale == nil || !state.Halted(r) {
 		return false
 	}
+	// There has to be an old version, and it has to be the last one that has worked.
 	return r.From != nil && r.FromVersion == s.svc.StableVersion
 }

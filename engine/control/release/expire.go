@@ -25,6 +25,7 @@ func Expire(v state.View, now time.Time) (commands []*api.Command, wake time.Tim
 		}
 	}
 	for _, s := range v.Secrets() {
+		// A secret has one row for each of its values, but needs only one command.
 		if s.ExpiresAt != nil && s.Current {
 			remove := &api.RemoveSecret{Id: state.SecretID(s.Stack, s.Name), Expired: true}
 			schedule(s.ExpiresAt.AsTime(), &api.Command{Kind: &api.Command_RemoveSecret{RemoveSecret: remove}})

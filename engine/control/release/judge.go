@@ -10,6 +10,10 @@ import (
 	"orch/engine/volume/volumesnapshot"
 )
 
+// A step that has begun is judged by its rollout if it has one, and otherwise by the status of its service. The reason
+// that comes with the new state is the failure of a failed step, a note on a step that is done, or the trouble of a
+// step that stays begun and may still recover (see isFailing).
+
 // judgeSteps returns the release's steps with their new states. Of the steps in progress, it only judges those that are
 // failing, or whose services may have changed.
 func (p *plan) judgeSteps(changed []string) []*api.ReleaseStep {
@@ -35,6 +39,7 @@ func (p *plan) judgeSteps(changed []string) []*api.ReleaseStep {
 // judge returns the new state of a step in progress, and why it fails.
 func (p *plan) judge(s *api.ReleaseStep) (state string, why *api.Phrase) {
 	svc := p.view.Service(spec.ServiceID(p.release.Stack, s.Service))
+	// The release doesn't wait until the tasks of a removed service have stopped.
 	if s.Action == api.ActionRemove {
 		return api.StepDone, nil
 	}
@@ -45,8 +50,10 @@ func (p *plan) judge(s *api.ReleaseStep) (state string, why *api.Phrase) {
 		return p.judgeRollout(s, ro)
 	}
 	if s.Action == api.ActionRollout {
-		return api.StepDone, nil // changed back before the rollout started
+		// The step has no rollout, because the service was changed back before that could start.
+		return api.StepDone, nil
 	}
+	// A job, such as a migration, waits for a snapshot of the data. If that snapshot has failed, the job can never run.
 	if _, why := volumesnapshot.HoldsJob(p.view, svc); why != nil {
 		return api.StepFailed, why
 	}
@@ -64,7 +71,8 @@ func (p *plan) judgeRollout(s *api.ReleaseStep, ro *api.Rollout) (state string, 
 	case api.OutcomeRolledBack, api.OutcomeFailed:
 		return api.StepFailed, phrase.ReasonOf(ro)
 	default:
-		// In an operator's rollback, a rollout that has paused itself must not hold up the other services.
+		// The rollout is in progress or waits for an operator, and its step normally waits with it. But in an
+		// operator's rollback, a rollout that has paused after a failure must not hold up the other services.
 		hasPausedItself := ro.Outcome != "" && lastOp(ro).GetKind() == api.OpFail
 		if hasPausedItself && p.rollsBack(s.Service) {
 			return api.StepFailed, phrase.ReasonOf(ro)
@@ -75,7 +83,9 @@ func (p *plan) judgeRollout(s *api.ReleaseStep, ro *api.Rollout) (state string, 
 
 // judgeSucceeded is judge for a rollout that has succeeded.
 func (p *plan) judgeSucceeded(ro *api.Rollout) (string, *api.Phrase) {
-	if ro.Kept { // it has only succeeded in returning from a rollback that failed
+	// A kept rollout was rolled back, found that the old version fails, and has returned to the new version. Only that
+	// return has succeeded, so the step fails.
+	if ro.Kept {
 		why := phrase.ReasonOf(ro)
 		if p.isUndoneOnFailure() { // the release then names the kept services itself
 			_, why = phrase.SplitKept(why)
@@ -100,10 +110,12 @@ func (p *plan) judgeByStatus(s *api.ReleaseStep, svc *api.Service) (state string
 	hasJobFailed := svc.Spec.Mode == api.ModeJob && (current.Failed || hasToleratedFailure)
 	switch {
 	case hasJobFailed && p.rollsBack(s.Service):
+		// An operator's rollback goes on without the job, and only notes its failure.
 		return api.StepDone, phrase.ToleratedInRollback(phrase.NamedJobFailed(s.Service, phrase.Quote(current.Reason)))
 	case hasJobFailed && svc.Tolerated: // a playbook has run it again, and now its failure counts
 		return api.StepFailed, phrase.Quote(current.Reason)
 	case current.MonitoredUntil != nil:
+		// The tasks are ready, but have to stay so for the `monitor` of the service's update policy.
 		p.wake[s.Service] = current.MonitoredUntil.AsTime()
 		return api.StepBegun, nil
 	case current.Converged:

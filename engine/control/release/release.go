@@ -44,6 +44,7 @@ func Plan(
 		p.forward(changed)
 	}
 	if p.out.Outcome != "" && p.out.Outcome != api.OutcomeSucceeded {
+		// The operator also learns which volumes have gone back to their snapshots, and which keep their new data.
 		p.out.ReasonPhrase = volumesnapshot.Explain(v, r, p.out.ReasonPhrase)
 	}
 	if len(p.out.Steps) == 0 && p.out.Outcome == "" && p.out.Phase == "" {
@@ -62,11 +63,19 @@ func dequeue(v state.View, stack string) *api.ReleaseChange {
 	return nil
 }
 
+// A release has one step for each service that it changes. On the way forward, a step is pending, then begun, and
+// finally done or failed. For example, if web depends on db, the step of web stays pending until the step of db is
+// done. Steps that remove a service come last. A failed step is "tolerated" if the service's own update policy has
+// on_failure = "continue": the other steps then go on as if it were done, but the release still ends as failed.
+//
 // stepPending is the state of a step that hasn't begun.
 const stepPending = ""
 
-// plan is the working set of one call of Plan. Its methods that take a release named next work on a copy of the release
-// whose steps include the changes in out.
+// plan is the working set of one call of Plan.
+//
+// The field release is the stored row, which never changes: it has the number, the policies, and the steps as they were
+// before this call. A parameter named next is a scratch copy whose steps include this call's decisions, so that a step
+// can begin in the same call in which its predecessor is done. Only out is returned and stored.
 type plan struct {
 	view    state.View
 	now     time.Time
@@ -79,11 +88,16 @@ type plan struct {
 // forward records which steps have ended, starts those that may start now, and ends the release, or
 // rolls it back.
 func (p *plan) forward(changed []string) {
+	// Besides the steps, next has only what state.Startable and stalled.go read: the phase, the spec, and Pace and
+	// Origins, which say whether an operator is rolling back, and which services.
 	next := &api.Release{
 		Phase: api.PhaseForward, Spec: p.release.Spec, Pace: p.release.Pace, Origins: p.release.Origins,
 		Steps: p.judgeSteps(changed),
 	}
-	p.giveUp(next)
+	// This only affects a stack's first release, in which a service that fails gets time to recover (see isFailing).
+	p.failHopelessSteps(next)
+	// With "continue", the release waits for its pending steps, so the steps that can never begin have to fail. Under
+	// the other policies, no step begins after a failure anyway.
 	if state.OnFailure(p.release) == api.OnFailureContinue {
 		p.skipDependents(next)
 	}
@@ -94,7 +108,8 @@ func (p *plan) forward(changed []string) {
 	p.conclude(next)
 }
 
-// progress sums up the steps of a release.
+// progress sums up the steps of a release. If several steps have failed, the release's reason names only one. Steps are
+// sorted by name, so "first" and "last" say nothing about time, and only affect that text.
 type progress struct {
 	hasActive  bool // a step has begun, and isn't blocked
 	hasPending bool
@@ -151,8 +166,11 @@ func (p *plan) concludeAfterFailure(next *api.Release, steps progress) {
 	case steps.hasActive:
 		return // the steps that have begun may finish
 	case policy == api.OnFailureContinue && steps.hasPending && !areOnlyRemovalsPending(next):
-		return // the other steps still get their turn
+		// The steps that don't depend on the failed one still get their turn. Removals don't: state.Startable removes
+		// no service after a failure that isn't tolerated, so the release would wait for them for ever.
+		return
 	case policy == api.OnFailurePause && steps.hasPending:
+		// The pending steps wait for an operator. If none is pending, there is nothing to pause, and the release fails.
 		p.end(api.OutcomePaused, p.failure(steps.failed))
 	default:
 		p.end(api.OutcomeFailed, p.failure(steps.failed))
@@ -164,7 +182,8 @@ func (p *plan) end(outcome string, why *api.Phrase) {
 	p.out.ReasonPhrase = why
 }
 
-// failure returns why a step fails its release.
+// failure returns why a step fails its release. A rollback with data gets the ordinary text, as its services stay on
+// the earlier version even if that fails.
 func (p *plan) failure(s *api.ReleaseStep) *api.Phrase {
 	if p.rollsBack(s.Service) && !p.takesDataBack() {
 		return phrase.CannotGoBack(s.Service, phrase.ReasonOf(s))
@@ -194,6 +213,7 @@ func areOnlyRemovalsPending(r *api.Release) bool {
 func (p *plan) setState(s *api.ReleaseStep, state string, why *api.Phrase) *api.ReleaseStep {
 	s = proto.CloneOf(s)
 	s.State = state
+	// Older engines have stored the reason as text. The phrase replaces that text.
 	s.Reason = ""
 	s.ReasonPhrase = why
 	p.out.Steps = append(p.out.Steps, s)
@@ -210,4 +230,5 @@ func (p *plan) isUndoneOnFailure() bool {
 	return p.stack.StableRelease > 0 && !p.takesDataBack()
 }
 
+// takesDataBack reports whether the release is an operator's rollback that also restores snapshots of volumes.
 func (p *plan) takesDataBack() bool { return state.TakesDataBack(p.release) }

@@ -10,6 +10,10 @@ import (
 	"orch/engine/volume/volumesnapshot"
 )
 
+// This file is the automatic rollback of a failed release. Each step, even a pending one, becomes restoring and then
+// restored. Apply undoes the step when it becomes restoring; this file only chooses the order and waits. For example,
+// if web was updated after db, then web is the successor of db, and has to be restored before db starts to go back.
+
 // stepStuck is a result of judgeRestoring that is never stored: the step's rollback needs an operator.
 const stepStuck = "stuck"
 
@@ -35,6 +39,7 @@ func (p *plan) rollBack() {
 		p.startRestoring(next)
 		return
 	}
+	// All services are back, but volumes may still be returning to their snapshots.
 	if len(volumesnapshot.Rewinding(p.view, p.release.Stack)) > 0 {
 		return
 	}
@@ -52,6 +57,7 @@ func (p *plan) markRestored(s *api.ReleaseStep) *api.ReleaseStep {
 	s = p.setState(s, api.StepRestored, nil)
 	if ro := p.rollout(s); ro.GetKept() {
 		s.Kept = true
+		// The step only gets why the old version has failed. The release already says why the rollback began.
 		s.ReasonPhrase, _ = phrase.SplitKept(phrase.ReasonOf(ro))
 	}
 	return s
@@ -88,6 +94,7 @@ func (p *plan) startRestoring(next *api.Release) {
 // judgeRestoring returns the new state of a step that is being undone, or stepStuck with the reason.
 func (p *plan) judgeRestoring(s *api.ReleaseStep) (state string, why *api.Phrase) {
 	svc := p.view.Service(spec.ServiceID(p.release.Stack, s.Service))
+	// The release had created the service, so the rollback has removed it. That is complete once its tasks are gone.
 	if svc == nil || svc.Removed {
 		if svc != nil && len(p.view.TasksOf(svc.Id)) > 0 {
 			return api.StepRestoring, nil
@@ -98,6 +105,7 @@ func (p *plan) judgeRestoring(s *api.ReleaseStep) (state string, why *api.Phrase
 		return api.StepRestoring, nil
 	}
 	ro := p.view.Rollout(svc.RolloutId)
+	// Without a rollout to turn around, as after a change of the count, there is nothing to wait for.
 	if ro == nil || ro.Release != p.release.Number || s.Action != api.ActionRollout {
 		return api.StepRestored, nil
 	}

@@ -9,13 +9,19 @@ import (
 	"orch/engine/state/phrase"
 )
 
-// isFailing reports whether a service of a stack's first release fails, but may recover: others,
-// which it may need without declaring it, are still starting.
+// In a stack's first release, a service may crash only because another service isn't up yet. For example, web exits
+// until db accepts connections, but doesn't declare that dependency. So its step isn't failed at once:
+//
+//   - A step is failing if it stays begun, but has a reason. judgeByStatus sets that reason, and clears it on recovery.
+//   - A step is blocked if it creates a service that depends on a stalled service, so that its tasks can't start.
+//   - A step is stalled if it is failing, is blocked, has failed, or is pending behind a stalled step.
+
+// isFailing reports whether a step's service fails, but still has time to recover.
 func isFailing(s *api.ReleaseStep) bool { return s.State == api.StepBegun && phrase.ReasonOf(s) != nil }
 
-// giveUp fails the steps that are failing once no other step makes progress. One that waits for its turn makes none:
-// it may wait for a step that is failing.
-func (p *plan) giveUp(next *api.Release) {
+// failHopelessSteps fails the failing steps once no other step can begin or is making progress, so that nothing could
+// help them any more. Pending steps don't count as progress, as they may be waiting for a failing step.
+func (p *plan) failHopelessSteps(next *api.Release) {
 	if !slices.ContainsFunc(next.Steps, isFailing) || len(state.Startable(next)) > 0 {
 		return
 	}
@@ -70,6 +76,7 @@ func isStalled(r *api.Release, service string) bool {
 
 // skipDependents fails the pending steps whose predecessors have failed, directly or through other steps.
 func (p *plan) skipDependents(next *api.Release) {
+	// The steps are sorted by name, not by dependency, so one round may not reach the end of a chain.
 	for again := true; again; {
 		again = false
 		for i, s := range next.Steps {

@@ -12,7 +12,7 @@ import (
 // A rollback and a full promotion replace tasks as soon as their successors are ready. Without a health check, that is
 // at once, so both end with one short wait, the confirmation, which catches a version that exits right after its start.
 
-// confirmationText is the text of that wait.
+// confirmationText is the Op.Text by which a confirmation differs from other waits for health.
 const confirmationText = "confirm"
 
 // The longest durations of that wait. A database may read its data for a while before it refuses it.
@@ -21,7 +21,7 @@ const (
 	maxConfirmTimeWithData = time.Minute
 )
 
-// IsConfirmation reports whether op is that wait. No replaced task keeps serving during it.
+// IsConfirmation reports whether op is a confirmation. Unlike in other waits, no replaced task keeps serving during it.
 func IsConfirmation(op *api.Op) bool {
 	return op.Kind == api.OpWaitHealthy && op.Text == confirmationText
 }
@@ -29,6 +29,7 @@ func IsConfirmation(op *api.Op) bool {
 // confirmTime returns the duration of the confirmation: the target's `monitor`, up to a limit.
 func (s *step) confirmTime() *durationpb.Duration {
 	longest := maxConfirmTime
+	// A kept rollout returns to the version that has already run with this data, so the short time is enough.
 	if s.hasData() && !s.rollout.Kept {
 		longest = maxConfirmTimeWithData
 	}
@@ -45,7 +46,7 @@ func (s *step) confirm(journal []*api.Op) *api.Op {
 	}
 }
 
-// skips reports whether an op ends at once, because its rollout is hurried.
+// skips reports whether an op ends at once, because an operator has told its rollout to skip the waits (Hurried).
 func (s *step) skips(op *api.Op) bool {
 	if !s.rollout.Hurried {
 		return false

@@ -15,6 +15,9 @@ import (
 	"orch/engine/volume/volumesnapshot"
 )
 
+// An op that waits stays open at the end of the journal, and is evaluated in each Step. Ops that end at once, such as
+// "replace", never get here (see begin). Op.Text depends on the kind: it is the name of a signal, or of a job.
+
 // evaluate checks whether the open op has ended, and puts it into out.End then, or into out.Update
 // if it only has new results. Otherwise it returns when to evaluate it again; zero: when something
 // changes.
@@ -32,6 +35,7 @@ func (s *step) evaluate(open *api.Op) (wake time.Time) {
 		s.pin(op)
 		s.endOpenOp(op, true, "")
 	case api.OpSurge:
+		// The op is only open because stopping tasks have occupied the slots that it needs, so it tries again.
 		s.resizeSurge(op)
 		if op.EndedAt != nil {
 			s.out.End = op
@@ -44,6 +48,7 @@ func (s *step) evaluate(open *api.Op) (wake time.Time) {
 	case api.OpWaitHealthy:
 		return s.evaluateWaitHealthy(op)
 	case api.OpWaitSignal:
+		// Apply ends the op when the signal arrives. Only the timeout is handled here.
 		if op.Deadline != nil {
 			if at := op.Deadline.AsTime(); s.now.Before(at) {
 				return at
@@ -62,6 +67,7 @@ func (s *step) evaluate(open *api.Op) (wake time.Time) {
 	case api.OpRun:
 		s.run(op)
 	case api.OpSnapshot:
+		// abortIfSnapshotFailed has dealt with a failure before.
 		if volumesnapshot.Pending(s.view, s.rollout) == nil {
 			s.endOpenOp(op, true, "")
 		}
@@ -92,6 +98,7 @@ func (s *step) probe(op *api.Op, sample int) *api.Sample {
 	if s.world.Prober == nil {
 		return &api.Sample{At: timestamppb.New(s.now), Reason: "this engine can't run probes"}
 	}
+	// A probe that runs a command gets the serving tasks of the target version, those of surges first.
 	request := ProbeOf{Probe: op.Probe, Service: s.svc.Id}
 	for _, slot := range slices.Concat(s.surge, s.slots) {
 		if t := s.wantedTask(slot.Id, s.target()); state.IsServingReachable(t) {
@@ -99,6 +106,7 @@ func (s *step) probe(op *api.Op, sample int) *api.Sample {
 		}
 	}
 	got := s.world.Prober.Probe(fmt.Sprintf("%s/%d", s.opKey(op), sample), request)
+	// The prober caches its sample, so the journal gets a copy, with the time of this Step.
 	if got != nil {
 		got = &api.Sample{At: timestamppb.New(s.now), Ok: got.Ok, Reason: got.Reason}
 	}
@@ -153,6 +161,8 @@ func (s *step) run(op *api.Op) {
 		s.endOpenOp(op, true, phrase.Text(phrase.SkippedInRollback))
 		return
 	}
+	// The key tells this op's run from the job's other runs, even for a new leader. If no case applies, a run is in
+	// progress, and the op stays open.
 	key := s.opKey(op)
 	switch run := state.DeclaredRun(job); {
 	case run.GetKey() == key && run.Outcome == api.OutcomeSucceeded:

@@ -12,7 +12,11 @@ import (
 	"orch/engine/volume/volumesnapshot"
 )
 
-// countFailures records the slots that failed, each once.
+// A rollout turns around at most twice. If the update from v1 to v2 fails, it enters the rollback phase. If v1 then
+// fails as well, and v2 is a fallback (see hasFallback), the rollout returns to v2 and is called kept. After any
+// further failure, it stops. Each of these failures is an op "fail", whose policy is rollback, pause or continue.
+
+// countFailures adds the slots that have failed in an op to Rollout.FailedTasks, which has ids of slots, each once.
 func (s *step) countFailures(op *api.Op) {
 	all := slices.Clone(s.rollout.FailedTasks)
 	for _, slot := range op.Failed {
@@ -63,12 +67,14 @@ func (s *step) fail(op *api.Op) {
 		s.out.ReasonPhrase = phrase.ServiceKept(s.svc.Name, why, s.rollbackCause())
 	case r.Phase == api.PhaseRollback || r.Kept:
 		s.failRollback(op)
+	// The slots stay as they are, and the release tolerates the failure.
 	case op.Policy == api.OnFailureContinue:
 		s.out.Outcome = api.OutcomeFailed
 	case r.From == nil: // a first rollout has nothing to return to
 		s.out.Outcome = api.OutcomeFailed
 	case op.Policy == api.OnFailureRollback && r.FromVersion != r.ToVersion:
 		s.out.Phase = api.PhaseRollback
+	// The policy is "pause", or both versions are the same, so that a rollback would change nothing.
 	default:
 		s.out.Outcome = api.OutcomePaused
 	}

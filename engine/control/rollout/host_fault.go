@@ -36,9 +36,11 @@ func (s *step) examineHostFault(t *api.Task) slotHealth {
 // fitsElsewhere reports whether there is another node for task t whose host hasn't kept its version
 // from starting.
 func (s *step) fitsElsewhere(t *api.Task) bool {
+	// Such a task has only one possible node: the node of its slot, or of its anchor.
 	if s.svc.Spec.Mode == api.ModeGlobal || s.svc.Spec.GetPlacement().GetNear() != "" {
 		return false
 	}
+	// The home is where the task's data needs it to run; it is nil without data.
 	home := place.NewLedger(s.view).Home(s.svc, t)
 	if home.IsFixed() {
 		return false
@@ -48,6 +50,7 @@ func (s *step) fitsElsewhere(t *api.Task) bool {
 		if faults[n.Id] > 0 || !takesTasks(n) || !spec.CanRun(s.svc.Spec, n) {
 			return false
 		}
+		// Slots that share a volume form a group, and the node has to suit all of them.
 		return home == nil || home.Group.Suits(n)
 	})
 }

@@ -7,6 +7,9 @@ import (
 	"orch/engine/spec/hours"
 )
 
+// An op may name weekly hours in Op.During, and its duration then only runs within them. For example, if the hours are
+// 9:00 to 17:00 on weekdays, a pause of 2 hours that begins on Friday at 16:00 ends on Monday at 10:00.
+
 // after returns when d has passed since from, counting only time within op's hours, if it has any.
 func (s *step) after(op *api.Op, from time.Time, d time.Duration) time.Time {
 	if op.During == "" {
@@ -45,6 +48,7 @@ func (s *step) readyDeadline(op *api.Op, t *api.Task, from time.Time) time.Time 
 	if op.Timeout != nil {
 		return from.Add(op.Timeout.AsDuration())
 	}
+	// The default timeout comes on top of the op's duration, unless an operator has told the rollout to skip that.
 	if !s.rollout.Hurried {
 		from = s.after(op, from, op.Duration.AsDuration())
 	}
@@ -57,6 +61,7 @@ const healthyTimeout = 5 * time.Minute
 
 // startPeriod returns the start period of the health check of t, which is nil before the task exists.
 func (s *step) startPeriod(t *api.Task) time.Duration {
+	// The agent only reports the image's own check if the service declares none.
 	check := t.GetStatus().GetImageHealth()
 	if check == nil {
 		check = s.view.Version(s.svc.Id, s.target()).GetTask().GetHealth()

@@ -12,6 +12,9 @@ import (
 
 // The engine adds ops of its own to each strategy, which the strategy doesn't
 // see: jobs before and after, and the remaining work once it has succeeded.
+//
+// These ops have Op.Engine set. Nothing is remembered between two ops, so each function here is called again after
+// every op, and finds out from the journal and the slots what is left to do.
 
 // nextJob returns the op that runs the first of a list of jobs which hasn't run in
 // this execution, or nil if all have. If one has failed, it returns the op that fails the rollout.
@@ -52,6 +55,7 @@ func (s *step) nextOfFirstRollout(journal []*api.Op) *api.Op {
 		}
 		return &api.Op{Kind: api.OpReplace, Slots: ids(s.remaining()), Order: order, Engine: true}
 	}
+	// The caller passes this on to finish, which first waits until the new tasks are healthy.
 	return &api.Op{Kind: api.OpSucceed, Engine: true}
 }
 
@@ -60,6 +64,7 @@ func (s *step) nextOfFirstRollout(journal []*api.Op) *api.Op {
 // must become healthy. Then it returns succeed.
 func (s *step) finish(journal []*api.Op, succeed *api.Op) *api.Op {
 	last := journal[len(journal)-1]
+	// If one of the strategy's own waits has failed, the strategy has seen that, and has chosen to succeed anyway.
 	if last.Engine && last.Kind == api.OpWaitHealthy && !last.Ok {
 		return s.failOp(last.Reason)
 	}

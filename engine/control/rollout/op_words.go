@@ -13,7 +13,9 @@ import (
 	"orch/internal/span"
 )
 
-// opWords has all the ways to describe an op.
+// opWords has all the ways to describe an op; text.go offers them to other packages. For a replacement of web.1, the
+// label is " web.1, start-first", the sentence is "Replace web.1", the note is "Start new, stop old", and the args are
+// `["web.1"], order = "start-first"`.
 type opWords struct {
 	label          string // follows the kind in Label and Text, so it must not change
 	sentence, note string // for Sentence
@@ -28,6 +30,7 @@ func wordsOf(op *api.Op, format func(time.Duration) string, isRollback bool) (w 
 	switch op.Kind {
 	case api.OpBegin:
 		w.label = prefixed(" ", op.Text)
+		// Clients hide the first op of a rollout that goes forward, so only a rollback needs a sentence.
 		w.sentence = "Start the rollback"
 	case api.OpReplace:
 		return replacementWords(op, slots, isRollback)
@@ -109,6 +112,7 @@ func adoptionWords(op *api.Op) (w opWords) {
 	w.args = strconv.Quote(op.Group)
 	w.sentence = "Keep " + groupWords(op)
 	w.note = prefixed("Replacing ", prose.FirstFew(shorts(op.Removed)))
+	// The surge consists of twins, which aren't kept: they only serve while the regular slots are replaced.
 	if isTakeover(op) {
 		w.sentence = "Replace " + prose.FirstFew(shorts(op.Slots))
 		w.note = "The " + op.Group + " tasks serve meanwhile"

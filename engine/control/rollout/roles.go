@@ -11,6 +11,8 @@ import (
 
 // Replacing the only holder of a role makes its program elect another one. If that happens last, it happens once,
 // because all candidates have their new version by then. So the holders are looked up again before each batch.
+//
+// For example, if db.1 is the primary, db.2 and db.3 are replaced first.
 
 // The turns in which slots are replaced.
 const (
@@ -23,11 +25,13 @@ const (
 // turns has the turn of each slot, by id. A slot that is missing has turnOfOthers.
 type turns map[string]int
 
+// turns returns the turns by the roles that tasks hold now. It is nil for a service without roles.
 func (s *step) turns() turns {
 	if len(s.svc.Roles) == 0 {
 		return nil
 	}
-	all, holders := turns{}, map[string][]*api.Task{}
+	all := turns{}
+	holders := map[string][]*api.Task{} // by role
 	for _, t := range s.view.TasksOf(s.svc.Id) {
 		for _, role := range state.Roles(t) {
 			holders[role] = append(holders[role], t)

@@ -8,6 +8,15 @@ import (
 	"orch/engine/state/phrase"
 )
 
+// Three kinds of rollouts use these ops instead of a strategy:
+//
+//   - An automatic rollback is in PhaseRollback, and its target is FromVersion.
+//   - An operator's rollback is Plain and in PhaseForward. Its target is ToVersion, which is the earlier version.
+//   - A Kept rollout has failed to roll back, and returns to ToVersion. It is Plain too.
+//
+// A Hurried rollback (`orch rollback --now`) replaces all slots in one batch. The last op in the journal tells how far
+// a rollback has got.
+
 // beginsRollback is the text of a rollback's first op, by which it is found in journals.
 const beginsRollback = "rollback"
 
@@ -23,7 +32,8 @@ func (s *step) rollback(journal []*api.Op) *api.Op {
 	switch last := done[len(done)-1]; {
 	case last.Kind == api.OpReplace:
 		op := &api.Op{Kind: api.OpWaitHealthy, Slots: last.Slots, Duration: policy.Monitor, Engine: true}
-		if s.rollout.Plain { // an operator's rollback
+		// In an operator's rollback, a few slots may fail, as one crash must not bring the bad version back.
+		if s.rollout.Plain {
 			op.MaxFailed = max(tolerance(done), 0)
 		}
 		return op
@@ -65,6 +75,8 @@ func (s *step) finishRollback(done []*api.Op, policy *api.RolloutPolicy) *api.Op
 	if len(s.surge) > 0 {
 		return &api.Op{Kind: api.OpDrop, Group: s.surge[0].Group, Engine: true}
 	}
+	// Each slot that the rollout has touched must be seen healthy, even if it needed no replacement in this rollback.
+	// An operator's rollback checks all slots, as an earlier rollback may have set their version without finishing.
 	var touched []string
 	for _, slot := range s.slots {
 		if s.hasSetVersionOf(slot) || s.rollout.Plain { // an operator's rollback may have overtaken another rollback
@@ -99,7 +111,8 @@ func (s *step) confirmRollback(done []*api.Op, policy *api.RolloutPolicy) *api.O
 	if policy.Monitor.AsDuration() >= op.Duration.AsDuration() {
 		return nil // each batch has been monitored for at least as long
 	}
-	op.MaxFailed = int32(len(op.Slots) / 2) // see tolerance
+	// As in tolerance, the version only counts as bad if more than half of the slots fail.
+	op.MaxFailed = int32(len(op.Slots) / 2)
 	return op
 }
 

@@ -9,6 +9,11 @@ import (
 	"orch/engine/state"
 )
 
+// Both an automatic rollback (PhaseRollback) and an operator's rollback (PhaseForward, with the earlier version as
+// ToVersion) use this policy. The fallback of a rollback is the version that it is leaving. For example, v2 of a
+// database has converted its files, so v1 can't start any more, and the service returns to v2. The rollout is then
+// Kept.
+
 // rollbackPolicy returns the rollback policy of the target, as it applies now.
 func (s *step) rollbackPolicy() *api.RolloutPolicy {
 	declared := state.RollbackPolicy(s.targetSpec())
@@ -16,7 +21,8 @@ func (s *step) rollbackPolicy() *api.RolloutPolicy {
 		Parallelism: declared.Parallelism, Delay: declared.Delay, Monitor: declared.Monitor,
 		Order: cmp.Or(declared.Order, api.OrderStartFirst), OnFailure: cmp.Or(declared.OnFailure, api.OnFailurePause),
 	}
-	// The declared order assumed that no task has written to its data, which may no longer be true.
+	// With OverlapIfUnwritten, a release chooses start-first as long as no task has written to its Compose folders. The
+	// old spec has that choice from its own release, and it may be outdated, so the newer spec's order applies.
 	if declared.OverlapIfUnwritten && s.rollout.Phase == api.PhaseRollback {
 		p.Order = cmp.Or(s.rollout.To.GetUpdate().GetOrder(), api.OrderStopFirst)
 	}
@@ -24,6 +30,7 @@ func (s *step) rollbackPolicy() *api.RolloutPolicy {
 	if s.hasFallback() && p.OnFailure != api.OnFailureContinue {
 		p.OnFailure = api.OnFailureRollback
 	}
+	// `orch rollback --now` neither pauses between batches nor monitors them.
 	if s.rollout.Hurried {
 		p.Delay, p.Monitor = nil, nil
 		return p

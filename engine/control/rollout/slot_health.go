@@ -11,6 +11,12 @@ import (
 	"orch/internal/span"
 )
 
+// A wait for health judges each of its slots by the slot's task of the target version. The slot has failed if such a
+// task has ended unexpectedly, or wasn't ready in time. It is done once the task has served for the op's duration.
+//
+// An operator's rollback (Rollout.Plain) is more patient, because its failure would bring the bad version back. So it
+// doesn't blame the earlier version for a node that is down, or for a dependency that isn't ready.
+
 // slotVerdict is what a wait for health concludes about one slot.
 type slotVerdict int
 
@@ -46,7 +52,8 @@ func (s *step) examineSlot(op *api.Op, id string, failuresSince, waitsSince time
 	if t == nil && s.hasCompleted(id) {
 		return slotHealth{verdict: slotDone}
 	}
-	// An operator's rollback skips a slot that has nowhere to run, unless it can try the data in no other slot.
+	// An operator's rollback skips a slot that has nowhere to run. But if the service has data and all of its slots are
+	// stranded, it waits: only a start shows whether the earlier version accepts that data.
 	if s.isStranded(id, t) {
 		if s.isDataOutOfReach() {
 			return s.notReady(state.Latest(s.view.TasksIn(id)), time.Time{})
@@ -95,6 +102,7 @@ func (s *step) isTimeoutSuspended(t *api.Task) bool {
 		return true
 	}
 	status := t.GetStatus()
+	// How long a pull takes says nothing about the version.
 	isPullingImage := status.GetState() == api.TaskState_TASK_STATE_PREPARING && status.PreparedAt == nil
 	return isPullingImage
 }
@@ -146,7 +154,7 @@ func (s *step) failure(slot *api.Slot, since time.Time) string {
 // mayComplete reports whether tasks are expected to end with exit code 0.
 func (s *step) mayComplete() bool {
 	c := s.svc.Spec.Restart.GetCondition()
-	return c == "on-failure" || c == "none"
+	return c == api.RestartOnFailure || c == api.RestartNone
 }
 
 // hasCompleted reports whether the slot's newest task has completed, as expected.

@@ -34,8 +34,9 @@ func (s *step) setTarget(slot *api.Slot, order string) {
 	s.out.Slots = append(s.out.Slots, slot)
 }
 
-// inOrder returns the slots in the order in which the strategy gets them. The default strategy has to repair broken
-// slots first if it stops tasks first, as no healthy task can be spared until then. Others may rely on the numbers.
+// inOrder returns the slots in the order in which the strategy gets them. For the default strategy with stop-first,
+// broken slots come first: while web.3 is broken, min_available may not let the healthy web.1 stop. Other strategies
+// get the slots by number, as they may rely on that order.
 func (s *step) inOrder() []*api.Slot {
 	if !OnlyReplacesSlots(s.rollout.Policy) || s.rollout.Policy.GetOrder() != api.OrderStopFirst {
 		return s.slots
@@ -69,7 +70,9 @@ func isStuck(t *api.Task) bool {
 	return state.Wanted(t) && (t.Failures > 0 || t.NodeId == "")
 }
 
-// pin records in the journal what a strategy knows of the slots until it ends.
+// pin records the slots, their nodes and their count in the op "begin". A strategy is replayed for each op and must
+// decide in the same way each time, so it sees this record instead of the state. A slot's node is that of its newest
+// live task, and only the fields that strategies can read are copied.
 func (s *step) pin(op *api.Op) {
 	op.Replicas = int32(len(s.slots))
 	op.Places = map[string]string{}

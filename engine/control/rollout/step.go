@@ -20,6 +20,11 @@ import (
 	"orch/internal/span"
 )
 
+// One Step evaluates the open op, which is the last op of the journal if that hasn't ended (evaluate.go). Once no op is
+// open, it chooses the next op (next) and begins it (begin). For example, the journal of an update of two replicas is:
+// begin, replace web.1, wait_healthy web.1, replace web.2, wait_healthy web.2, succeed. Ops only change slots; package
+// reconcile starts and stops the tasks. doc.go defines plain, hurried and kept rollouts.
+
 // World is what a rollout depends on beside the state.
 type World struct {
 	Strategy Strategy
@@ -33,6 +38,7 @@ func Step(v state.View, r *api.Rollout, w World, now time.Time) (advance *api.Ro
 	if !mayAdvance(v, r, svc) {
 		return nil, time.Time{}
 	}
+	// Apply ignores the change unless the rollout still has this generation, and its journal this length.
 	s := &step{
 		view: v, rollout: r, svc: svc, world: w, now: now,
 		out: &api.RolloutAdvance{Id: r.Id, Generation: r.Generation, Seq: uint64(len(r.Journal))},
@@ -84,8 +90,10 @@ func (s *step) beginNextOp() (advance *api.RolloutAdvance, wake time.Time) {
 		return nil, s.wakeByDeadline(time.Time{})
 	case err != nil:
 		s.stopForOperator(phrase.Quote(firstLine(err.Error())))
+	// A rollback doesn't succeed while its volumes are still returning to their snapshots.
 	case s.awaitsData(op):
 		return nil, s.wakeByDeadline(time.Time{})
+	// The limit stops a strategy that never ends. It must still be possible to roll such a rollout back.
 	case len(s.rollout.Journal) >= MaxOps && !state.IsGoingBack(s.rollout):
 		s.stopForOperator(phrase.TooManyOps(MaxOps))
 	default:
@@ -115,6 +123,7 @@ func firstLine(text string) string {
 
 // awaitsItsTurn reports whether other services of the release have to come first.
 func awaitsItsTurn(v state.View, r *api.Rollout) bool {
+	// A rollout that has begun, or returns from a failed rollback, has had its turn.
 	if len(r.Journal) > 0 || r.Kept {
 		return false
 	}
@@ -206,7 +215,7 @@ func (s *step) generationID() string {
 	return fmt.Sprintf("%s/%d", s.rollout.Id, s.rollout.Generation)
 }
 
-// hasSetVersionOf reports whether this rollout set a slot's version.
+// hasSetVersionOf reports whether this rollout has set a slot's version, in any of its generations.
 func (s *step) hasSetVersionOf(slot *api.Slot) bool {
 	return slot.RolloutId == s.rollout.Id || strings.HasPrefix(slot.RolloutId, s.rollout.Id+"/")
 }
@@ -228,6 +237,7 @@ func (s *step) next(journal []*api.Op) (*api.Op, error) {
 	if op := s.nextJob(journal, s.rollout.Policy.GetBefore()); op != nil {
 		return op, nil
 	}
+	// After the strategy has adopted twins, their regular slots have to become healthy before it goes on.
 	if op := s.awaitTakeover(journal); op != nil {
 		return op, nil
 	}
@@ -243,10 +253,12 @@ func (s *step) next(journal []*api.Op) (*api.Op, error) {
 
 // nextOfStrategy returns the strategy's next op. The engine stands in for the strategy if there is nothing to replace.
 func (s *step) nextOfStrategy(journal []*api.Op) (*api.Op, error) {
+	// The service is new, so there is no version to update from.
 	if s.rollout.From == nil {
 		return s.nextOfFirstRollout(journal), nil
 	}
 	known := strategyOps(journal)
+	// The strategy has yet to return its first op, and the service has no slots, as with 0 replicas.
 	if len(known) == 1 && len(s.slots) == 0 {
 		return &api.Op{Kind: api.OpSucceed}, nil
 	}
@@ -312,6 +324,7 @@ func (s *step) begin(op *api.Op) {
 		if op.Timeout != nil {
 			op.Deadline = timestamppb.New(s.now.Add(op.Timeout.AsDuration()))
 		}
+	// These take effect by being in the journal, from which events and the split of the traffic are derived.
 	case api.OpEvent, api.OpTraffic:
 		s.end(op, true)
 	case api.OpSucceed:
@@ -320,6 +333,7 @@ func (s *step) begin(op *api.Op) {
 		if s.rollout.Phase == api.PhaseRollback {
 			s.out.Outcome = api.OutcomeRolledBack
 		}
+	// Ok only says that the op itself was carried out.
 	case api.OpFail:
 		s.end(op, true)
 		s.fail(op)

@@ -8,6 +8,10 @@ import (
 	"orch/engine/state/phrase"
 )
 
+// Suppose that an operator rolls web back (Rollout.Plain) while node a is down, and web.1 can only run there. The
+// rollback gives web.1 its version, but doesn't wait for it. A slot that has merely lost its room during the rollback
+// isn't stranded, and is waited for.
+
 // isStranded reports whether a slot had nowhere to run when an operator's rollback began, and still hasn't. t is its
 // task of the target version, or nil. Waiting for it would keep the bad version in all other slots.
 func (s *step) isStranded(slot string, t *api.Task) bool {
@@ -44,6 +48,7 @@ func (s *step) isFormerNodeGone(slot string) bool {
 	if start == len(journal) {
 		return false
 	}
+	// The rollback's first op has recorded the node of each slot that had one (see pin).
 	nodeOfSlot := journal[start].Places
 	if len(nodeOfSlot) == 0 {
 		return false // no slot had a node, so waiting keeps the bad version nowhere

@@ -12,6 +12,14 @@ import (
 	"orch/engine/state"
 )
 
+// A surge is a named group of extra slots that run the new version, such as a canary. A strategy creates it, and later
+// adopts or drops it. Its slots are of one of three kinds:
+//
+//   - A replicated service gets free numbers: web.4 beside web.1 to web.3. On adoption, web.4 stays and web.3 goes.
+//   - A global service gets the second slot of a node: web.n1+ beside web.n1. On adoption, web.n1 goes.
+//   - A service whose slots have data gets twins: web.2+ uses the data of web.2. On adoption, web.2 is updated, and the
+//     twin goes afterwards (twins.go).
+
 // groupOf returns the slots of the surge with a name.
 func (s *step) groupOf(name string) []*api.Slot {
 	return filter(s.surge, func(slot *api.Slot) bool { return slot.Group == name })
@@ -35,6 +43,7 @@ func (s *step) resizeSurge(op *api.Op) {
 	}
 	missing := want - len(existing)
 	keys := s.freeKeys(missing)
+	// Numbers never run out, so this only happens with twins or a global service.
 	if len(keys) < missing {
 		hasEnoughNodes := s.svc.Spec.Mode == api.ModeGlobal && want <= len(s.slots)
 		if hasEnoughNodes || s.usesTwins() {
@@ -67,7 +76,7 @@ func (s *step) whySurgeIsRefused(total int) string {
 	if total > limit {
 		return fmt.Sprintf("max_surge allows %s beside the slots, not %d", counted(limit, "task"), total)
 	}
-	if why := s.whyNoSurge(); why != "" {
+	if why := s.whyResourcesForbidSurge(); why != "" {
 		return why
 	}
 	if total > len(s.slots) && s.usesTwins() {
@@ -91,6 +100,7 @@ func (s *step) maxSurge() (int, error) {
 func (s *step) freeKeys(n int) []string {
 	taken := map[string]bool{}
 	for _, slot := range s.view.SlotsOf(s.svc.Id) {
+		// The key of a removed slot is free again once its tasks have ended.
 		isRemoved := state.SlotRoleOf(slot).IsRemoved()
 		taken[slot.Key] = !isRemoved || slices.ContainsFunc(s.view.TasksIn(slot.Id), state.Live)
 	}

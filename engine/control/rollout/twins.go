@@ -13,9 +13,13 @@ import (
 
 // Data belongs to slots by their numbers, so a surge must not renumber a service that has some. Each of its tasks runs
 // in the twin of a slot instead (see state.TwinOf).
+//
+// For example, the canary web.2+ runs beside web.2, on the same volume. Once it is adopted, it serves while the task of
+// web.2 is replaced, and then stops. That is called a takeover.
 
-// isDataOfSlots reports whether a version has data that a slot with a new number might not get. That is all data but a
-// folder that is only read, one with a single copy, or one that each node has for a global service.
+// isDataOfSlots reports whether a version has data that a slot with a new number might not get. Each volume is such
+// data. A folder on the host only is if a replicated service writes to it, and its slots may have different ones: its
+// path is named after the slot, or several nodes have a copy.
 func (s *step) isDataOfSlots(version string) bool {
 	return slices.ContainsFunc(s.view.DataOf(s.svc.Id, version), func(d spec.Data) bool {
 		if d.Kind != api.VolumeFolder {
@@ -48,8 +52,8 @@ func (s *step) supportsTwins() bool {
 		!slices.ContainsFunc(s.view.NodesBefore(state.HasTwins), isUp)
 }
 
-// whyNoSurge returns why the mounts or devices of the new version allow no surge, or "".
-func (s *step) whyNoSurge() string {
+// whyResourcesForbidSurge returns why the mounts or devices of the new version allow no surge, or "".
+func (s *step) whyResourcesForbidSurge() string {
 	const useOtherStrategy = "use a strategy without r.surge, such as the default one"
 	task := s.svc.Spec.Task
 	hasData := s.isDataOfSlots(s.svc.Version)
@@ -98,6 +102,8 @@ func takesTasks(n *api.Node) bool {
 // stop-first, so that needs no more room than the surge had.
 func (s *step) adoptTwins(op *api.Op, twins []*api.Slot) {
 	for _, twin := range twins {
+		// The slot's task is going to stop first, and its successor couldn't start on a paused or drained node. adopt
+		// has checked that each twin has a task.
 		n := s.view.Node(s.wantedTask(twin.Id, s.target()).NodeId)
 		if n.GetAvailability() != api.NodeActive {
 			s.refuse(op, fmt.Sprintf("node %q has the data of %s, but takes no new tasks: run `orch node activate "+
@@ -110,7 +116,9 @@ func (s *step) adoptTwins(op *api.Op, twins []*api.Slot) {
 		if slot := s.view.Slot(state.OtherKey(twin.Id)); state.Declared(slot) {
 			s.setTarget(slot, api.OrderStopFirst)
 			op.Slots = append(op.Slots, slot.Id)
-			twin.Order = api.OrderStartFirst // it stops after the slot's task has started
+			// On a removed twin, this order is the mark of state.SlotStandingIn: it serves until the slot's new task
+			// does. A twin whose slot was scaled away gets no mark, and simply stops.
+			twin.Order = api.OrderStartFirst
 		}
 		op.Removed = append(op.Removed, twin.Id)
 		s.out.Slots = append(s.out.Slots, twin)

@@ -9,8 +9,10 @@ import (
 // abortIfSnapshotFailed fails a rollout whose volume snapshot can't be taken, and reports whether it did. The snapshot
 // may still fail after its op has ended, in its last pass. The strategy isn't asked, as it might go on without one.
 func (s *step) abortIfSnapshotFailed() bool {
+	// The op "snapshot" is the second in the journal. The rollout doesn't fail before that op has begun, so that the
+	// journal shows what has failed.
 	if len(s.rollout.Journal) < 2 {
-		return false // the op comes first, so that the journal shows what has failed
+		return false
 	}
 	why := volumesnapshot.Failure(s.view, s.rollout)
 	if why == nil {

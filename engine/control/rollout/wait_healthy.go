@@ -30,7 +30,8 @@ func (s *step) beginWaitHealthy(op *api.Op) {
 // failed. It ends it early if too many have failed.
 func (s *step) evaluateWaitHealthy(op *api.Op) (wake time.Time) {
 	batch := s.examine(op)
-	if len(batch.waiting) == 0 { // only then, as it reads all slots
+	// Slots of earlier batches may have begun to crash. That check reads all slots, so it is left to the wait's end.
+	if len(batch.waiting) == 0 {
 		s.addCrashLoops(batch.failed)
 	}
 	tooManyFailed := len(batch.failed) > max(int(op.MaxFailed), 0)
@@ -38,6 +39,7 @@ func (s *step) evaluateWaitHealthy(op *api.Op) (wake time.Time) {
 		return batch.wake
 	}
 	s.end(op, !tooManyFailed)
+	// Failures within max_failed are recorded too, so that the strategy can count them.
 	if len(batch.failed) > 0 {
 		op.Failed = slices.AppendSeq(op.Failed, maps.Keys(batch.failed))
 		slices.Sort(op.Failed)
@@ -89,8 +91,9 @@ func (s *step) failuresCountSince(op *api.Op) time.Time {
 	return op.BegunAt.AsTime()
 }
 
-// waitsSince returns when the timeout of a wait starts for tasks that haven't started. In an operator's rollback, it
-// starts again when a slot's node is back, and whenever a task becomes ready, since those without room take turns.
+// waitsSince returns the earliest time from which the timeouts of a wait's slots run. That is the start of the op,
+// except in an operator's rollback, whose failure would bring the bad version back. There the timeouts start again when
+// a slot's node changes its status, and whenever a task becomes ready, since tasks without room take turns.
 func (s *step) waitsSince(op *api.Op) time.Time {
 	since := op.BegunAt.AsTime()
 	if !s.rollout.Plain {

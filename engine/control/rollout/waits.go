@@ -34,6 +34,7 @@ func Waits(v state.View, r *api.Rollout, now time.Time) (what string, since, unt
 	}
 	op := r.Journal[len(r.Journal)-1]
 	since, until = op.BegunAt, op.Deadline
+	// This step only serves to examine the slots as a real Step would. Its result is thrown away.
 	s := &step{view: v, rollout: r, svc: svc, now: now, out: &api.RolloutAdvance{}}
 	s.loadSlots()
 	switch {
@@ -54,7 +55,8 @@ func Waits(v state.View, r *api.Rollout, now time.Time) (what string, since, unt
 	return what, since, until
 }
 
-// targetsPreviousVersion reports whether a rollout is bringing its slots to the older of its two versions.
+// targetsPreviousVersion reports whether a rollout is bringing its slots to the older of its two versions. A kept
+// rollout has given its rollback up, and a plain rollout is an operator's rollback.
 func targetsPreviousVersion(r *api.Rollout) bool {
 	if r.Kept {
 		return false

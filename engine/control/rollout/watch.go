@@ -17,6 +17,10 @@ import (
 
 // A watch counts the requests to both versions again and again, and ends as soon as the new one clearly fails more of
 // them. Each count covers the whole watch, so the op keeps only the latest.
+//
+// For example, a canary with 10% of the requests should have about 10% of the failures. The further its share is above
+// that, the higher the evidence. A watch fails as soon as the evidence is conclusive, and passes at its deadline unless
+// the evidence is suspicious. During a standby, the new version has all requests while the old tasks still run.
 
 const (
 	// maxCountWindow is how far back nodes can count. They do so in slices, and may miss the first halfSlice of a
@@ -50,6 +54,8 @@ func evidence(sample *api.Sample) float64 {
 	allFailures := float64(sample.Failures + sample.OldFailures)
 	sum := 0.0
 	for _, ratio := range riskRatios {
+		// This is ratio^newFailures / (ratio*share + 1 - share)^allFailures, in logarithms so that neither power
+		// overflows.
 		sum += math.Exp(newFailures*math.Log(ratio) - allFailures*math.Log(ratio*share+1-share))
 	}
 	return sum / float64(len(riskRatios))
@@ -79,6 +85,7 @@ func (s *step) watch(op *api.Op) (wake time.Time) {
 		return time.Time{}
 	}
 	op.Samples = []*api.Sample{sample}
+	// So far, Ok only says that the requests could be counted. If they still can't after the overtime, the watch fails.
 	isCounted := sample.Ok
 	switch {
 	case !isCounted && s.isOvertimeOver(op):
@@ -121,7 +128,8 @@ func (s *step) isOvertimeOver(op *api.Op) bool {
 // count returns the requests since a watch began, or nil if they are still being counted. During a standby, it uses the
 // old version's last five minutes as the baseline. If counting fails, the sample is bad and keeps the previous numbers.
 func (s *step) count(op *api.Op, last *api.Sample) *api.Sample {
-	// A watch that is resumed begins again, but what has failed since the op before it still counts.
+	// A watch that is resumed begins again, but what has failed since the op before it still counts. There is always
+	// such an op, as each journal starts with "begin".
 	previousOp := s.rollout.Journal[len(s.rollout.Journal)-2]
 	elapsed := min(s.now.Sub(previousOp.EndedAt.AsTime()), maxCountWindow-halfSlice)
 	window := elapsed + halfSlice
@@ -133,6 +141,7 @@ func (s *step) count(op *api.Op, last *api.Sample) *api.Sample {
 	}
 	got := &api.Sample{Reason: "this engine can't run probes"}
 	if s.world.Prober != nil {
+		// The prober caches its results by key, so the time of the last count makes each count a new probe.
 		got = s.world.Prober.Probe(fmt.Sprintf("%s/%d", s.opKey(op), last.At.AsTime().UnixNano()), request)
 	}
 	if got == nil {

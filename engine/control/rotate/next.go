@@ -12,6 +12,13 @@ import (
 	"orch/engine/state"
 )
 
+// A rotation gives a secret's new value (Digest) to one stack after the other. Each step is one release, and Pending
+// has the stacks that are left. For example, stack a succeeds, but the release of b is rolled back. The rotation then
+// enters its rollback phase: it makes the earlier value (Replaced) current again, and releases a once more.
+//
+// Each command either ends a step or starts the next. Apply refuses it unless the secret's current value is still
+// put.Expected, so a value that somebody sets meanwhile is never overwritten.
+
 // pollInterval is how often the stack of a step in progress is looked at. Its status depends on its tasks and on the
 // time, and watching those would wake the loop in every cluster, whether or not it rotates a secret.
 const pollInterval = 250 * time.Millisecond
@@ -27,6 +34,7 @@ func (p Planner) Next(v state.View, now time.Time) (commands []*api.Command, wak
 				continue
 			}
 		}
+		// The stack "" stands for the cluster.
 		current := v.CurrentSecret("", r.Name)
 		put := &api.PutSecretRotation{Rotation: proto.CloneOf(r), Expected: current.GetDigest()}
 		switch {
@@ -125,6 +133,7 @@ func (p Planner) proceed(v state.View, put *api.PutSecretRotation, value *api.Se
 	step := &api.SecretRotationStep{Stack: r.Pending[0], Phase: r.Phase}
 	r.Steps = append(r.Steps, step)
 	d, err := p.draft(v, step.Stack, value)
+	// The error isn't stored. Refusals builds the release again to explain it.
 	if err != nil {
 		step.Refused = true
 		step.Outcome = api.OutcomeFailed
@@ -137,6 +146,7 @@ func (p Planner) proceed(v state.View, put *api.PutSecretRotation, value *api.Se
 		return
 	}
 	r.Pending = r.Pending[1:]
+	// Base is the number of the stack's newest release, so a new release gets the next number.
 	step.Release = d.Base
 	step.Changes = d.Changes
 	step.Stopped = d.KeepStopped

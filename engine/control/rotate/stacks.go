@@ -31,7 +31,8 @@ func uses(v state.View, stack string, s *api.SecretValue) bool {
 		if declared.Name != s.Name {
 			return false
 		}
-		// A stack's own secret hides the cluster's secret of the same name.
+		// A stack's own secret hides the cluster's secret of the same name. External means that the playbook doesn't
+		// bring the value itself.
 		getsClusterSecret := declared.External && !declared.Own && !v.HasOwnSecret(stack, s.Name)
 		return getsClusterSecret == isClusterSecret
 	})

@@ -51,9 +51,11 @@ func (p Planner) Start(v state.View, value *api.SecretValue, by, from string) (*
 	}
 	value = proto.CloneOf(value)
 	isNewValue := value.Digest != current.Digest
+	// With Replaces, the earlier value becomes current again if the release that brings this value is rolled back.
 	if isNewValue {
 		value.Replaces = current.Digest
 	}
+	// These drafts are only a check, so that a value which one of the stacks can't take changes none of them.
 	for _, stack := range stacks {
 		if _, err := p.draft(v, stack, value); err != nil {
 			return nil, err

@@ -11,7 +11,8 @@ import (
 // alertAfter is how long a policy has to fail before its alert is raised.
 const alertAfter = 10 * time.Second
 
-// alertChange returns how a wish changes the alert of the policy, or nil.
+// alertChange returns how a wish changes the alert of the policy, or nil. It also tracks since when the policy has been
+// failing, so Decide calls it for every wish.
 func (s *Scaler) alertChange(sit Situation, w Wish, now time.Time) *api.SetAlert {
 	if !w.Failed {
 		s.failingSince = time.Time{}

@@ -9,8 +9,14 @@ import (
 	"orch/engine/spec"
 )
 
-// cpuFloor starts the reason with which by_cpu returns 1 without any load. That task is only meant for services that
-// nothing could wake. Releases keep their copy of the library, so the reason is the only mark that all copies have.
+// A policy is asked up to two questions: how many tasks it wants for the measured load, and how many it would want
+// without tasks and load. An answer above 0 to the second is a demand, which keeps a service awake or wakes it. For
+// example, a worker whose policy probes a full queue has a demand although it gets no requests. Only an external wish
+// can be a demand, which is a wish for which the policy has read a probe or the clock.
+
+// cpuFloor is the start of the reason that the library's by_cpu gives when it returns 1 without any load. That task is
+// only meant for services that nothing could wake, so it is no demand. The text has to be compared, because each
+// release keeps its own copy of the library, and older copies mark this case in no other way.
 const cpuFloor = "0 CPUs at "
 
 // Ask returns the wish of a policy. For a service that may sleep, it also asks what the policy would wish for if the
@@ -123,6 +129,7 @@ func (a *asker) runProbe(p *api.Probe) *api.Sample {
 		}
 	}
 	sample := a.probe(p)
+	// A call of the policy ends at the first probe without a value, so the last probe tells whether one has failed.
 	a.lacksValue = sample == nil || sample.Value == nil
 	return sample
 }

@@ -45,6 +45,8 @@ type Wish struct {
 
 // callPolicy runs a policy once. Like an alert's function, it is replayed for each probe whose value it needs.
 func callPolicy(p Policy, in *api.ScaleInput, run rollout.Strategy, probe func(*api.Probe) *api.Sample) Wish {
+	// Policies run in the same way as the strategies of rollouts, so the question has a made-up rollout that only names
+	// the function. The answer is the op "check" if the policy needs a probe's value, and "succeed" with the count.
 	q := rollout.Question{
 		Scale: in, Bundle: p.Bundle, ParamsJson: p.ParamsJSON, Journal: []*api.Op{{Kind: api.OpBegin}},
 		Rollout: &api.Rollout{

@@ -9,6 +9,19 @@ import (
 	"orch/internal/span"
 )
 
+// A count rises at once, but only falls to the highest wish of the last down_after, which is called the floor. For
+// example, with a down_after of 5 minutes, the policy wishes for 8 tasks until 12:00, for 5 until 12:02, and then for
+// 3. The count falls to 5 at 12:05, and to 3 at 12:07. Scaler.peaks has the wishes that this needs.
+//
+// Three things delay a lower count further:
+//
+//   - A hold, such as a pin, a release or a new leader (see whyHeld), restarts down_after. To that end, restartDelays
+//     records the current count as if the policy had wished for it.
+//   - A node that doesn't report its load pauses down_after.
+//   - An operator's tunnel keeps the count for up to maxEnteredHold, while down_after runs on.
+//
+// Sleep has its own timer, and takes the count straight to 0. In each interval, callers call Observe and then Decide.
+
 // settleTime is how long a new leader watches the load before a count may fall.
 const settleTime = 10 * time.Second
 
@@ -22,12 +35,16 @@ type Scaler struct {
 	reading Reading // the newest
 	started time.Time
 	// usedAt is the last time at which the service was in use, or there was another reason for it not to sleep.
-	usedAt       time.Time
-	demandedAt   time.Time // of the last wish that was a demand
-	unheldAt     time.Time // of the last decision in which no tunnel stood in the way of a lower count
+	usedAt     time.Time
+	demandedAt time.Time // of the last wish that was a demand
+	// tunnelHoldStart is the time of the last decision in which no tunnel stood in the way of a lower count. The first
+	// decisions set it: during settleTime, the floor is never below the count, so no tunnel is in the way.
+	tunnelHoldStart time.Time
+	// failingSince is when the policy began to fail; it is zero while the policy works.
 	failingSince time.Time
 	probed       []string // as in the last wish
-	// peaks are the wishes of the last down_after that no later one has reached. So the first is the highest of all.
+	// peaks has the wishes of the last down_after that are higher than all later wishes, oldest first. So their counts
+	// fall, and the first is the floor. They include the counts that restartDelays records during a hold.
 	peaks []peak
 }
 
@@ -51,7 +68,10 @@ func (s *Scaler) Observe(sit Situation, r Reading, now time.Time) {
 	} else if r.Silent != "" {
 		s.pauseDownAfter(now.Sub(s.history.until))
 	}
-	if r.Requests+r.InFlight > 0 || s.history.endsWithoutTasks() {
+	// The history still ends with the previous interval. If the service had no tasks then, it may just have woken, and
+	// sleep_after has to start now: the time in which it slept must not count as time without use.
+	wasWithoutTasks := s.history.endsWithoutTasks()
+	if r.Requests+r.InFlight > 0 || wasWithoutTasks {
 		s.usedAt = now
 	}
 	s.reading = r
@@ -59,15 +79,16 @@ func (s *Scaler) Observe(sit Situation, r Reading, now time.Time) {
 	s.restartDelays(sit, now) // Decide does this too, but isn't called while a slow policy runs
 }
 
-// pauseDownAfter keeps a time from counting for down_after. That is for a silent node, which is too common in a large
-// cluster to restart down_after. It needn't delay sleep either: its counters will show whether there were requests.
+// pauseDownAfter keeps the last d, during which a node was silent, from counting for down_after. Silent nodes are too
+// common in a large cluster to restart down_after. sleep_after isn't paused, because the node's counters will show
+// later whether it had requests.
 func (s *Scaler) pauseDownAfter(d time.Duration) {
 	for i := range s.peaks {
 		s.peaks[i].at = s.peaks[i].at.Add(d)
 	}
 }
 
-// restartDelays restarts down_after and sleep_after if the situation calls for that.
+// restartDelays restarts down_after and sleep_after if the situation calls for that. Calling it twice does no harm.
 func (s *Scaler) restartDelays(sit Situation, now time.Time) {
 	isHeld := s.whyHeld(sit, now) != ""
 	if isHeld { // the load may be wrong, so down_after starts afterwards
@@ -113,25 +134,30 @@ func (s *Scaler) Decide(sit Situation, w Wish, now time.Time) Decision {
 	}
 	s.restartDelays(sit, now)
 	if s.maySleep(sit, w, now) {
+		// The last use counts for sleep_after. The policy's last demand counts for down_after, like any other wish.
 		d.SleepsAt = span.Later(s.usedAt.Add(sit.sleepAfter()), s.demandedAt.Add(sit.Spec.DownAfter.AsDuration()))
 	}
 	want := boundedCount(sit, w)
-	floor, whyNotLower := s.updateFloor(sit, want, now)
+	// This has to follow restartDelays, which raises the floor during a hold. It also runs if the count is going to
+	// stay or rise, because each wish counts for later floors.
+	floor, holdReason := s.updateFloor(sit, want, now)
 	switch {
 	case !d.SleepsAt.IsZero() && !now.Before(d.SleepsAt):
 		d.Scale = sleep(sit)
 	case want == sit.Count:
 		return d
+	// A pin is the only hold that also keeps the count from rising.
 	case sit.IsPinned:
-		d.Held = whyNotLower
+		d.Held = holdReason
 	case want > sit.Count && sit.NotUp != "":
 		d.Held = sit.NotUp
 	case want > sit.Count:
 		d.Scale = s.change(sit, w, want)
+	// From here on, the wish is below the count.
 	case floor < sit.Count:
 		d.Scale = s.change(sit, w, floor)
-	case whyNotLower != "":
-		d.Held = whyNotLower
+	case holdReason != "":
+		d.Held = holdReason
 	default:
 		d.Held = "the count only falls to the highest wish of the last " + span.Format(sit.Spec.DownAfter.AsDuration())
 	}
@@ -160,8 +186,8 @@ func (s *Scaler) updateFloor(sit Situation, want int32, now time.Time) (floor in
 
 	isTunnelInTheWay := sit.IsEntered && floor < sit.Count
 	if !isTunnelInTheWay {
-		s.unheldAt = now
-	} else if now.Sub(s.unheldAt) < maxEnteredHold {
+		s.tunnelHoldStart = now
+	} else if now.Sub(s.tunnelHoldStart) < maxEnteredHold {
 		floor = sit.Count
 		why = "an operator is connected to one of its tasks"
 	}
@@ -200,7 +226,8 @@ func (s *Scaler) whyHeld(sit Situation, now time.Time) string {
 	return ""
 }
 
-// recordWish adds a wish to s.peaks, and drops those that it reaches or that are older than down_after.
+// recordWish adds a wish to s.peaks. It drops the earlier wishes that aren't higher, or are older than down_after.
+// Afterwards, s.peaks is never empty.
 func (s *Scaler) recordWish(count int32, a *api.AutoscaleSpec, now time.Time) {
 	for len(s.peaks) > 0 && s.peaks[len(s.peaks)-1].count <= count {
 		s.peaks = s.peaks[:len(s.peaks)-1]

@@ -48,6 +48,7 @@ func SituationOf(v state.View, svc *api.Service, now time.Time) Situation {
 		HasAlert: slices.ContainsFunc(svc.Alerts, func(a *api.Alert) bool { return a.Name == api.PolicyAlert }),
 	}
 	sit.IsDependency = len(v.Needing(svc.Id)) > 0
+	// WhyAwake covers the dependents that are to have tasks. A dependent whose last task still drains counts too.
 	sit.IsNeeded = sit.IsNeeded || hasLiveDependent(v, svc.Id, map[string]bool{})
 	for slot, tasks := range v.SlotTasks(svc.Id) {
 		if isReadyReplica(v, slot, tasks) {
@@ -128,7 +129,8 @@ func whyNotDown(v state.View, svc *api.Service, now time.Time) string {
 	return ""
 }
 
-// oldAgent returns a node that is up, but neither counts load nor wakes services, or nil.
+// oldAgent returns a node that is up, but neither counts load nor wakes services, or nil. A node without facts has yet
+// to report its version, and doesn't count.
 func oldAgent(v state.View) *api.Node {
 	for _, n := range v.NodesBefore(wakingSet) {
 		if n.Status == api.NodeUp && n.Facts != nil {
@@ -145,8 +147,9 @@ func ReportingNodes(v state.View) []*api.Node {
 	})
 }
 
-// Sleeps reports whether the service goes to sleep when it is unused, and is woken by those who use it. Another one
-// with a min of 0 only has no tasks when its policy says so.
+// Sleeps reports whether the service goes to sleep when it is unused, to be woken by a request or a dependent. It
+// doesn't say whether the service is asleep now; IsAsleep does. A service with a min of 0 that nothing could wake
+// doesn't sleep: its count is 0 only when its policy wishes for that.
 func (sit Situation) Sleeps() bool {
 	return sit.Spec.Min == 0 && (sit.GetsRequests || sit.IsDependency)
 }
@@ -174,6 +177,8 @@ func (sit Situation) keepsATask() bool {
 	return isInUse || isUnhealthy
 }
 
+// sleepAfter returns how long the service stays awake without use. If it gets no requests, the default is 0, so that it
+// sleeps as soon as its dependents do.
 func (sit Situation) sleepAfter() time.Duration {
 	if sit.Spec.SleepAfter == nil && sit.GetsRequests {
 		return defaultSleepAfter

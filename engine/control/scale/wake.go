@@ -17,7 +17,8 @@ func Wake(service string, why *api.Phrase) *api.Command {
 	}}}
 }
 
-// Wakes returns the commands that wake the sleeping services which others need, or which a node couldn't wake.
+// Wakes returns the commands that wake the sleeping services which others need, or which a node couldn't wake. It is a
+// loop.Next, which never waits for a time.
 func Wakes(v state.View, _ time.Time) (due []*api.Command, next time.Time) {
 	old := oldAgent(v)
 	for _, svc := range v.AutoscaledServices() {
@@ -46,8 +47,8 @@ func wakeForPolicy(sit Situation, w Wish) *api.SetScale {
 	return nil
 }
 
-// Probers has the ids of services whose policies probe another service, by the id of that service. It has to stay
-// awake, or a worker without tasks would never see its queue fill.
+// Probers maps the id of a probed service to the id of a service whose policy probes it, such as "shop/queue" to
+// "shop/worker". The probed service has to stay awake, or a worker without tasks would never see its queue fill.
 type Probers map[string]string
 
 // Add adds what the policy of a service has probed for its last decision. A service of another stack only counts if it

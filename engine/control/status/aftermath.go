@@ -12,6 +12,10 @@ import (
 	"orch/engine/state/phrase"
 )
 
+// This file has two halves. On the engine, addAftermath puts the facts into a stack's status. AftermathOf then words
+// them, also in clients. The stable release is the last one that has succeeded. A service is "ahead" if it has a
+// version from a later release, as when release 3 has updated db and then paused at web.
+
 // Aftermath is what an operator needs to know after a failed release.
 type Aftermath struct {
 	// Serving says what runs now: "release 2 is serving and healthy". It is empty if no release has succeeded, or if
@@ -74,7 +78,7 @@ func describeStable(s *api.StackStatus, unhealthy []string) string {
 // describeAhead names the services that have their version from a release after the stable one.
 func describeAhead(s *api.StackStatus) string {
 	for _, svc := range s.Services {
-		// If that release was an operator's rollback, the version is an older one.
+		// If that release was an operator's rollback (Plain) which wasn't given up (Kept), the version is an older one.
 		wentBack := svc.Rollout.GetPlain() && !svc.Rollout.Kept
 		if wentBack && slices.Contains(s.Ahead, svc.Name) {
 			return namesAre(s.Ahead) + " rolled back to an earlier version"
@@ -154,6 +158,7 @@ func failedLog(v state.View, r *api.Release) string {
 		return ""
 	}
 	ro := v.Rollout(svc.RolloutId)
+	// The service has no rollout in this release, as when it was only scaled or is a job.
 	if ro.GetRelease() != r.Number {
 		return logOfLastFailure(v, svc, r, "")
 	}

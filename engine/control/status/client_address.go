@@ -22,6 +22,7 @@ func (s *summary) hiddenClientsWarning() string {
 		if n == nil || !state.Live(t) {
 			continue
 		}
+		// The plane is the node's part of the cluster's network.
 		why := n.Facts.GetPlane().GetError()
 		if why == "" && state.AgentSet(n) < clientAddressSet {
 			why = "orch is too old there: run `orch upgrade`"

@@ -15,6 +15,10 @@ import (
 	"orch/engine/state/phrase"
 )
 
+// A status is made in two steps: this file counts the slots, and judge.go derives the state from the counts. Want,
+// Ready and Updated count regular slots, whereas Running and live count tasks, also those of surges. So while the only
+// replica of web has both an old and a new task that serve, Ready is 1, Running is 2, and no slot is settled.
+
 // tally is what the slots of a service add up to, apart from the numbers in ServiceStatus. Each text is a reason to
 // show, and is empty if it doesn't apply.
 type tally struct {
@@ -90,6 +94,7 @@ func (s *summary) countWanted(slots []slotWithTasks) {
 // declared until the control loop has seen the release, but must not count for that release.
 func (s *summary) isLeftOver(slot *api.Slot) bool {
 	if s.svc.Spec.Mode != api.ModeGlobal {
+		// SlotNode is the key without a twin's "+". If that is no number, the slot is from when the service was global.
 		_, err := strconv.Atoi(state.SlotNode(slot))
 		return err != nil
 	}
@@ -187,7 +192,9 @@ func (s *summary) countTasks(slot *api.Slot, tasks []*api.Task) slotCount {
 		if !state.Live(t) {
 			continue
 		}
-		if state.IsLingering(t) && !state.IsTurnedOff(s.view, s.svc) { // nothing waits for it
+		// A task that was scaled away and only finishes its requests doesn't count, unless an operator has turned the
+		// service off and is waiting for its end.
+		if state.IsLingering(t) && !state.IsTurnedOff(s.view, s.svc) {
 			s.Finishing = append(s.Finishing, t.Id)
 			continue
 		}
@@ -211,6 +218,7 @@ func (s *summary) countTasks(slot *api.Slot, tasks []*api.Task) slotCount {
 	return found
 }
 
+// isKnownToRun reports whether a task has started, and its node can still observe it.
 func (s *summary) isKnownToRun(t *api.Task) bool {
 	st := t.Status.GetState()
 	runs := st >= api.TaskState_TASK_STATE_STARTING && st <= api.TaskState_TASK_STATE_RUNNING

@@ -10,6 +10,10 @@ import (
 	"orch/engine/state"
 )
 
+// A route with take_over moves a host name from one stack to another without a gap. Until its own stack is ready, the
+// other stack's route goes on serving. Each of the two routes is the other's rival, and rival.Serves says that the
+// rival gets the requests now.
+
 // HandOver says which service gets the requests for one of a route's host names, and why. It returns "" unless another
 // stack has a route for them, too.
 func HandOver(v state.View, svc *api.Service, r *api.RouteSpec, name string) string {

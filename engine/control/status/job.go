@@ -47,6 +47,7 @@ func nextRunAt(job *api.Service, now time.Time) *timestamppb.Timestamp {
 	if err == nil && state.ActiveRun(job) != nil && next.Before(now) { // times that pass during a run are skipped
 		next, err = reconcile.NextRunAfter(job, now)
 	}
+	// An invalid schedule is refused when it is declared, so there is no error to report here.
 	if err != nil || next.IsZero() {
 		return nil
 	}
@@ -57,6 +58,7 @@ func nextRunAt(job *api.Service, now time.Time) *timestamppb.Timestamp {
 func activeReason(v state.View, job *api.Service, run *api.JobRun) string {
 	for _, t := range v.TasksOf(job.Id) {
 		awaitsStart := state.Wanted(t) && t.Status.GetState() < api.TaskState_TASK_STATE_STARTING
+		// awaitsNode finds a task on a node that is down, which may hold the run up even while it is being stopped.
 		if awaitsStart || (state.Live(t) && awaitsNode(t)) {
 			return cmp.Or(Reason(t), lateText(run))
 		}

@@ -10,6 +10,10 @@ import (
 	"orch/engine/state/phrase"
 )
 
+// Clients such as `orch run` wait until a service is Converged or Failed; State and Reason are what they show. In each
+// switch below, the first case that applies wins. The counts and notes are those of the tally (count.go), where a slot
+// is settled if its only live task is ready and up to date.
+
 // judge derives the service's state from the tally. Reason already says why the first task that isn't ready is waiting,
 // and stays so unless there is something more important to say.
 func (s *summary) judge() {
@@ -102,6 +106,7 @@ func (s *summary) judgeUnsuccessfulRollout() {
 	if isOldVersionInTrouble {
 		reason = s.Reason + "; its last rollout was rolled back: " + reason
 	}
+	// The outcome, such as "rolled_back", doubles as the service's state.
 	s.setFailed(s.rollout.Outcome, reason)
 }
 
@@ -109,7 +114,8 @@ func (s *summary) judgeUnsuccessfulRollout() {
 func (s *summary) judgeTasks() {
 	reload := reconcile.Reloading(s.view, s.svc, s.now)
 	switch {
-	case reload.Failure != "" && s.svc.Version == s.svc.StableVersion: // a new version is blamed before its files
+	// Reloaded secrets and configs only get the blame if the version is known to work.
+	case reload.Failure != "" && s.svc.Version == s.svc.StableVersion:
 		s.setFailed(api.ServiceFailing, reload.Failure)
 	case reload.Waits != "":
 		s.setPending(api.ServiceReloading, reload.Waits)
@@ -151,6 +157,7 @@ func (s *summary) judgeConverged() {
 // progressState returns the state of a service that doesn't have the right number of tasks yet.
 func (s *summary) progressState() string {
 	switch {
+	// Autoscale has only just asked for the missing tasks.
 	case s.isRising():
 		return api.ServiceScaling
 	case s.Ready > 0 && s.Ready < s.Want:
@@ -189,6 +196,7 @@ func (s *summary) exitedReason() string {
 // partlyReadyState returns the state of a service with some ready tasks: it is degraded, unless new tasks were just
 // requested.
 func (s *summary) partlyReadyState() string {
+	// A failure or a lost node makes the service degraded even during a release.
 	if s.faulty {
 		return api.ServiceDegraded
 	}

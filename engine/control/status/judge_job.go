@@ -12,6 +12,7 @@ import (
 // judgeJob derives the state of a job from its declared run. A run that an operator has started doesn't count.
 func (s *summary) judgeJob() {
 	run := state.DeclaredRun(s.svc)
+	// For a job, Running includes the tasks that have yet to start, and Ready counts the completions.
 	s.Running = int32(s.live)
 	s.Ready = s.completionsOf(run)
 
@@ -34,6 +35,7 @@ func (s *summary) judgeJob() {
 
 // completionsOf returns how many completions a run, which may be nil, has reached.
 func (s *summary) completionsOf(run *api.JobRun) int32 {
+	// The declared run is also the newest run, whose slots count has just added up.
 	if run == s.svc.Run {
 		return int32(s.completed)
 	}
@@ -69,13 +71,15 @@ func (s *summary) judgeRun(run *api.JobRun) {
 			s.Reason = phrase.Reason(run)
 		}
 	case api.OutcomeFailed, api.OutcomeCancelled:
-		if s.isScheduled() || s.svc.Tolerated { // it runs again, or nothing needs it
+		// The failure is shown, but fails no release: the job runs again, or an operator's rollback goes on without it.
+		if s.isScheduled() || s.svc.Tolerated {
 			s.setConverged(api.ServiceFailed, phrase.Reason(run))
 		} else {
 			s.setFailed(api.ServiceFailed, phrase.Reason(run))
 		}
 	default:
 		s.State = api.ServiceRunning
+		// The run is in progress. It is blocked if a task on a lost node may still be running.
 		if s.Running == 0 || s.blocked != "" {
 			s.State = api.ServiceWaiting
 		}

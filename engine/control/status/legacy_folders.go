@@ -16,6 +16,7 @@ import (
 // 0.1.0 has assigned lacks VolumeSpec.file_versions, so its node doesn't report what the volume really has.
 func (s *summary) undeliveredEdits() (notes []*api.ServiceProblem) {
 	svc := s.svc.Spec
+	// Only services from Compose files have this label, once a version newer than 0.1.0 has translated them.
 	if svc.Labels[spec.CorrectedLabel] == "" {
 		return nil
 	}

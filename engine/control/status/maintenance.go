@@ -19,7 +19,8 @@ func (s *summary) inMaintenance() string {
 	if len(all) == 0 {
 		return ""
 	}
-	if old := s.view.IgnoringMaintenance(); len(old) > 0 { // they have joined since
+	// Nodes with an older orch may have joined since the maintenance began.
+	if old := s.view.IgnoringMaintenance(); len(old) > 0 {
 		all = append(all, fmt.Sprintf("orch on %s is too old for that, and still serves it: run `orch upgrade`",
 			strings.Join(old, ", ")))
 	}

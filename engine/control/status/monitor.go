@@ -39,6 +39,7 @@ func (s *summary) monitor(closed closedPorts) {
 			s.Warning = "" // it would repeat the reason
 			return
 		}
+		// The port may still open. A release waits for that through MonitoredUntil; other clients need a pending state.
 		if !isAwaited {
 			s.setPending(api.ServiceWaiting, closed.text)
 			s.Warning = ""

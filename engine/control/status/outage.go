@@ -31,6 +31,7 @@ func Outage(stack *api.StackStatus, s *api.ServiceStatus, now time.Time) string 
 		return ""
 	case s.Converged:
 		return ""
+	// An empty outcome means that a release is in progress.
 	case s.State == api.ServiceStopping && (s.Ready > 0 || stack.Outcome == ""):
 		return "" // the tasks that are stopping aren't wanted any more
 	case s.Autoscale != nil && s.State == api.ServiceScaling:
@@ -62,6 +63,7 @@ func HasRecovered(stack *api.StackStatus, r *api.Release) bool {
 	if r.GetOutcome() != api.OutcomeFailed || r.Number != stack.Release {
 		return false
 	}
+	// A step without a state has never begun.
 	isLeftOut := func(s *api.ReleaseStep) bool { return s.State == "" || s.Skipped }
 	isUnhealthy := func(s *api.ServiceStatus) bool { return !s.Converged || s.Failed }
 	return !slices.ContainsFunc(r.Steps, isLeftOut) && !slices.ContainsFunc(stack.Services, isUnhealthy)

@@ -24,6 +24,7 @@ func (s *summary) awaitAgents() {
 			return
 		}
 	}
+	// Only the first warning is shown, since the same upgrade resolves all of them.
 	if aliases := s.svc.Spec.Aliases; len(aliases) > 0 && s.outdated == "" {
 		s.outdated = s.tooOld("aliases", state.TrafficNeed(&api.EndpointService{Aliases: aliases}), isUp)
 	}

@@ -25,6 +25,7 @@ type port struct {
 // publishedPorts returns the ports that a service with these ports and routes is reached by.
 func publishedPorts(v state.View, ports []*api.PortSpec, routes []*api.RouteSpec) (all []port) {
 	for _, p := range ports {
+		// In host mode, the task binds the port itself, and no proxy is involved.
 		if p.Publish > 0 && p.Mode != api.PortHost {
 			all = append(all, port{hostIP: p.HostIp, number: p.Publish, protocol: p.Protocol})
 		}
@@ -118,6 +119,7 @@ func AwaitPorts(v state.View, st *api.StackStatus, now time.Time) {
 	if !st.GetConverged() || st.Stopped || st.Removed {
 		return
 	}
+	// Unless the previous release has succeeded, all ports count as new.
 	var before []port
 	if r := v.Release(st.Stack, st.Release-1); r.GetOutcome() == api.OutcomeSucceeded {
 		for _, s := range r.Spec.Services {

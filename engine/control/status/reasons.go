@@ -29,6 +29,7 @@ func (s *summary) noteReason(t *api.Task) {
 		s.faulty = true
 	}
 
+	// The service must not run twice, and this task may still be running on a node that is down.
 	if s.blocked == "" && awaitsNode(t) && spec.AtMostOne(s.svc.Spec) {
 		s.blocked = Reason(t)
 		s.Reason = s.blocked
@@ -60,6 +61,7 @@ func (s *summary) noteFailing(slot *api.Slot, t *api.Task, tasks []*api.Task) {
 		s.failing = lastFailure(tasks, fmt.Sprintf("%s failed %d times in a row", slot.Id, t.Failures))
 		s.failingSince = t.FailingSince
 	}
+	// An overdue wait, as for a dependency, replaces the note about a crash loop.
 	if state.Wanted(t) && s.isOverdue(t) {
 		s.failing = phrase.Reason(t.Wait)
 	}
@@ -128,16 +130,18 @@ func (s *summary) noteEnded(slot *api.Slot, tasks []*api.Task) {
 		}
 		return
 	}
+	// A release gives the slot a fresh start by marking its failed task as retried.
 	hasFailed := last.Status.GetState() == api.TaskState_TASK_STATE_FAILED && !last.Retried
 	if !hasFailed || s.gaveUp != "" {
 		return
 	}
+	// Task.failures counts the failures before a task, so its own is added.
 	if neverRestarts || reconcile.GaveUp(policy, tasks, last.Failures+1) {
 		s.gaveUp = api.Failure(last, slot.Id+" is not restarted any more")
 	}
 }
 
-// lastFailure returns the reason of the newest failed task, with known facts added.
+// lastFailure returns a summary, such as "web.1 failed 5 times in a row", with the message of the newest failed task.
 func lastFailure(tasks []*api.Task, known string) string {
 	for _, t := range slices.Backward(tasks) {
 		if t.Status.GetState() == api.TaskState_TASK_STATE_FAILED {

@@ -24,6 +24,7 @@ func Release(v state.View, stack string, number uint64, now time.Time) *api.Stac
 		return withOutcome(s, number, "stopped", "the stack was stopped")
 	case number == s.Release:
 		return s
+	// Only the last few releases are kept, so a release that is gone counts as superseded.
 	case r == nil || r.Outcome == api.OutcomeSuperseded:
 		newest := v.Release(stack, s.Release)
 		by := fmt.Sprintf("release %d (%s, by %s) took its place",

@@ -26,6 +26,7 @@ const CodeRestarting = "task_restarting"
 
 // noteRestarts records a slot that keeps restarting, if it is the first.
 func (s *summary) noteRestarts(slot *api.Slot, tasks []*api.Task) {
+	// Such a slot has at least its failed tasks and their successor.
 	if len(tasks) <= RestartNotice || s.restarting != nil || s.svc.Spec.Mode == api.ModeJob {
 		return
 	}

@@ -25,6 +25,7 @@ func Rollout(v state.View, svc *api.Service, now time.Time) *api.RolloutStatus {
 		out.FromSource = v.VersionSource(svc.Stack, svc.Name, r.FromVersion, r.Release)
 		out.ToSource = spec.ServiceSource(v.Release(svc.Stack, r.Release).GetSource(), svc.Name)
 	}
+	// Known corrects a task's last report: on a node that is down, it is shown as unreachable and not ready.
 	tasks := map[string][]*api.Task{}
 	for _, t := range v.TasksOf(svc.Id) {
 		tasks[t.SlotId] = append(tasks[t.SlotId], Known(t, v.Node(t.NodeId)))
@@ -56,6 +57,8 @@ func slotStatus(v state.View, r *api.Rollout, slot *api.Slot, tasks []*api.Task)
 		return s
 	}
 	s.Task = shown.Id
+	// state.Ready above only says that a task is healthy. isReady also requires that it still serves, which ends when
+	// it has drained or was scaled away.
 	s.Ready = isReady(shown)
 	s.Updated = r != nil && shown.Version == r.ToVersion
 	s.State = strings.ToLower(strings.TrimPrefix(shown.Status.GetState().String(), "TASK_STATE_"))

@@ -18,6 +18,7 @@ func (s *summary) isRising() bool {
 	if s.Autoscale == nil || s.Ready >= s.Want || s.faulty {
 		return false
 	}
+	// After a rise from 3 to 5, the first 3 tasks still have to be ready.
 	explainsShortage := func(c *api.ScaleChange) bool {
 		isRecentRise := c.To > c.From && s.now.Sub(c.At.AsTime()) < RiseTimeout
 		return isRecentRise && s.Ready >= c.From

@@ -12,6 +12,10 @@ import (
 	"orch/internal/shellwords"
 )
 
+// A volume may get its first files from an image, or from a folder of a Compose project. When those files change later,
+// the agent doesn't overwrite what tasks may have written. It "holds back" such changes, and reports the files with the
+// reason in TaskStatus.stale_files. This file turns those reports into warnings and advice.
+
 // CodeDataKept is the code of the note that a volume keeps its data, although its Compose project has other files.
 const CodeDataKept = "data_kept"
 
@@ -26,6 +30,7 @@ type staleMount struct {
 func (s *summary) staleMounts() (all []staleMount) {
 	for _, m := range s.svc.Spec.GetTask().GetMounts() {
 		// Only a volume that gets its files from an image or from a Compose project can fall behind them.
+		// CorrectedLabel marks the services from Compose files, except those that 0.1.0 has translated.
 		mayBeStale := m.FromImage || s.svc.Spec.Task.KeepImageVolumes || s.svc.Spec.Labels[spec.CorrectedLabel] != ""
 		if !mayBeStale {
 			continue
@@ -63,6 +68,7 @@ func (s *summary) staleFiles() (warning string, notes []*api.ServiceProblem) {
 			Service: s.svc.Name, Code: CodeDataKept, Text: text, Advice: advice, Note: true,
 		})
 	}
+	// Tasks that 0.1.0 has assigned report nothing, so the releases are compared instead.
 	if len(warnings)+len(notes) == 0 {
 		notes = s.undeliveredEdits()
 	}
@@ -72,17 +78,20 @@ func (s *summary) staleFiles() (warning string, notes []*api.ServiceProblem) {
 func (s *summary) describeStale(t *api.Task, m *api.Mount, f *api.StaleFiles) string {
 	stack := s.view.StackOf(s.svc, t.Version)
 	switch {
+	// The agent couldn't compare or deliver the files.
 	case f.Problem != "":
 		return fmt.Sprintf("its files in %s may be outdated (%s): `orch service restart %s` tries again",
 			m.Target, f.Problem, s.svc.Id)
+	// The files are from the image, not from a project's folder.
 	case spec.ProjectVolume(stack, s.svc.Spec, m) == nil:
-		without := spec.WithoutImageVolumes(s.svc.Spec)
+		advice := spec.WithoutImageVolumes(s.svc.Spec)
 		if !m.FromImage {
-			without = "remove the mount and " + without
+			advice = "remove the mount and " + advice
 		}
 		return fmt.Sprintf("the volume at %s hides the image's changes to %s: if it has no data that you need, %s; "+
 			"otherwise update those that aren't data with `orch cp` or `orch exec`, and restart the service",
-			m.Target, staleNames(f), without)
+			m.Target, staleNames(f), advice)
+	// The volume was declared before releases delivered edits (see legacy_folders.go).
 	case !spec.DeliversEdits(stack, m.Source):
 		return fmt.Sprintf("%s lacks the project's changes to %s; the next change of that folder or of the service's "+
 			"image or environment delivers them, and names any that it holds back", m.Target, staleNames(f))

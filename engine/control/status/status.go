@@ -28,11 +28,14 @@ func Stack(v state.View, name string, now time.Time) *api.StackStatus {
 	for _, svc := range v.ServicesOf(name) {
 		s := Service(v, svc, now)
 		out.Converged = out.Converged && s.Converged
+		// Clients stop waiting once the stack has failed. They must go on if the release is about to react, as with a
+		// rollback.
 		if s.Failed && !handlesFailure(r, svc.Name, v.Rollout(svc.RolloutId)) {
 			out.Failed = true
 		}
 		out.Services = append(out.Services, s)
 	}
+	// For such a stack, it only matters whether its tasks have stopped, not how its last release has ended.
 	if st.Stopped || st.Removed {
 		return out
 	}
@@ -93,13 +96,14 @@ func Symptom(s *api.ServiceStatus) string {
 // OtherWarning returns a service's warning without the parts that have their own fields.
 func OtherWarning(s *api.ServiceStatus) string {
 	rest := s.Warning
+	// Package clusterapi puts the problem of the next start in front of the warning that Service returns.
 	for _, part := range []string{s.NextStart.GetProblem(), Symptom(s)} {
 		rest = strings.TrimPrefix(strings.TrimPrefix(rest, part), "; ")
 	}
 	return strings.TrimSuffix(strings.TrimSuffix(rest, s.Maintenance), "; ")
 }
 
-// Progress is like Service, but doesn't look for warnings.
+// Progress is like Service, but doesn't look for warnings. That is cheaper, and enough to judge a release.
 func Progress(v state.View, svc *api.Service, now time.Time) *api.ServiceStatus {
 	return summarize(v, svc, now).ServiceStatus
 }

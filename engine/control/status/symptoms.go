@@ -16,6 +16,10 @@ import (
 	"orch/internal/span"
 )
 
+// A symptom is trouble that a node sees although the tasks look healthy, such as a closed port or failing requests.
+// Nodes report symptoms among their facts. A problem sums up the symptoms of one kind, with advice. It is only a note
+// while clients aren't known to be affected; otherwise it also leads the service's warning.
+
 // repeatedKills is how many processes have to be killed before it is taken for granted that their requests fail.
 const repeatedKills = 3
 
@@ -116,6 +120,7 @@ func (s *summary) isCurrent(symptom *api.Symptom) bool {
 	if symptom.Task != "" {
 		return state.Wanted(s.view.Task(symptom.Task))
 	}
+	// Failing requests belong to a version, not to a task.
 	var newest time.Time
 	for _, t := range s.view.TasksOf(s.svc.Id) {
 		if t.Version == symptom.Version && state.Ready(t) {
@@ -158,7 +163,7 @@ func TaskProblem(svc *api.Service, all ...*api.Symptom) *api.ServiceProblem {
 		p.Advice = "end the pause on its host with `docker unpause` or `kill -CONT`, or run `orch service restart " +
 			svc.Id + "`"
 	case api.SymptomWarning:
-		// A task may not know the names of its stack and service.
+		// A task may not know the names of its stack and service, so its advice has these placeholders.
 		names := strings.NewReplacer(" STACK/SERVICE ", " "+svc.Id+" ", " STACK/", " "+svc.Stack+"/")
 		advice := names.Replace(first.Advice)
 		p.Text = tasks + ": " + first.Text

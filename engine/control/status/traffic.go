@@ -7,6 +7,7 @@ import (
 
 // trafficSplit returns how the traffic of a rollout's service is split between its versions now.
 func trafficSplit(v state.View, r *api.Rollout) *api.TrafficSplit {
+	// Traffic is steered if the strategy has set a percentage. Only the tasks that get new requests are counted.
 	set := state.TrafficOf(r)
 	split := &api.TrafficSplit{Steered: set.Steered}
 	for _, t := range v.TasksOf(r.ServiceId) {

@@ -14,6 +14,15 @@ import (
 	"orch/engine/state"
 )
 
+// After each poll of the nodes, a service goes through these steps:
+//
+//  1. observeService gives the load to the service's Scaler.
+//  2. startPolicy runs the policy in the background, unless there is none to ask, or its last wish still applies.
+//  3. decide has the Scaler judge the wish, and proposes the result in the background.
+//
+// While step 2 or 3 runs in the background, the service is busy, and later polls only take step 1. The state may change
+// between the steps, so finishPolicy looks at it again. A service is "entered" while an operator has a tunnel to it.
+
 // retryAfter is the pause after a policy that was slow and has failed. One that hangs would keep a CPU busy otherwise.
 const retryAfter = 10 * time.Second
 
@@ -40,6 +49,7 @@ func (l *Loop) observe(ctx context.Context, r *loop.Run, p poll) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	v := l.Store.View()
+	// A service stays awake while another service's policy probes it, so all probers are collected before any decision.
 	l.probers = scale.Probers{}
 	for id, s := range l.services {
 		l.probers.Add(v, id, &s.scaler)
@@ -134,9 +144,11 @@ func (l *Loop) finishPolicy(ctx context.Context, r *loop.Run, s *service, asked 
 	s.last = run
 	v := l.Store.View()
 	svc := v.Service(asked.Service)
+	// The service may have been stopped or removed meanwhile, or even created again with the same id.
 	if !isScaled(v, svc) || l.known(svc) != s {
 		return
 	}
+	// A wish for another count or other settings is outdated, so the decision is left to the next round.
 	if sit := l.situate(v, svc, time.Now()); sit.Count == asked.Count && proto.Equal(sit.Spec, asked.Spec) {
 		l.decide(ctx, r, s, sit)
 	}
@@ -176,6 +188,7 @@ func (s *service) describe(out *api.GetScalingResponse, history bool) {
 	out.Now = s.load
 	out.Reason = s.last.wish.Reason
 	out.Held = s.decision.Held
+	// Releases are numbered from 1. A final wish is left out, as it is only the 0 of a service that sleeps.
 	wasAsked := s.last.release != 0
 	if wasAsked && !s.last.wish.Failed && !s.last.isFinal {
 		out.Wish = proto.Int32(s.last.wish.Count)

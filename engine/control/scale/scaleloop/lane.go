@@ -11,7 +11,8 @@ import (
 // slowCall is how long a call of a policy may take before the policy is suspect. An ordinary one takes about 1 ms.
 const slowCall = 250 * time.Millisecond
 
-// lanes keep policies that hang or run out of memory from holding up the others more than once.
+// lanes are the two child processes that run policies. A policy that was slow or has failed moves to the suspect lane,
+// so that it holds up the other policies only once. It returns after a run without trouble.
 type lanes struct{ usual, suspect lane }
 
 // lane passes calls to a strategy one at a time, as its worker would. Waiting here instead can be canceled, and doesn't

@@ -54,11 +54,13 @@ type service struct {
 // Run runs the loop until ctx ends.
 func (l *Loop) Run(ctx context.Context, r *loop.Run) error {
 	l.lanes = lanes{usual: newLane(l.Policies), suspect: newLane(l.SuspectPolicies)}
+	// The same Loop runs again when this engine leads again, and must not remember anything by then.
 	defer l.track(nil)
 	r.Watch(&api.Service{}, &api.Stack{})
 	var next time.Time // zero: there is nothing to scale
 	l.isPolling = false
 	for {
+		// While next is zero, each change of a service or stack starts a round, which looks for something to scale.
 		if now := time.Now(); !now.Before(next) {
 			next = l.startRound(ctx, r, now)
 		}
@@ -141,8 +143,8 @@ func (l *Loop) NoteEntered(service string) {
 	}
 }
 
-// Describe returns how the count of a service with autoscale is decided, if asked with the history of its load. Nobody
-// may change the parts of the response.
+// Describe returns how the count of a service with autoscale is decided. If history is set, that includes the load of
+// the last hour. The response shares its parts with the loop and the state, so callers must not change them.
 func (l *Loop) Describe(svc *api.Service, history bool) *api.GetScalingResponse {
 	out := &api.GetScalingResponse{Spec: svc.Spec.Autoscale, Scale: &api.Scale{
 		Count: state.Replicas(svc), Pinned: state.IsPinned(svc), Changes: svc.Scale.GetChanges(),

@@ -59,7 +59,8 @@ func (c counter) rateSince(old counter) float64 {
 	return (c.value - old.value) / c.at.Sub(old.at).Seconds()
 }
 
-// rest notes that the service has no tasks, so that the nodes aren't asked about it.
+// rest takes the place of read while the service has no tasks, as the nodes aren't asked about it then. isAsleep is
+// false if no request can wake the service, as when it is pinned at 0.
 func (m *meter) rest(isAsleep bool, now time.Time) {
 	if isAsleep {
 		m.sleptAt = now
@@ -71,6 +72,7 @@ func (m *meter) rest(isAsleep bool, now time.Time) {
 // read returns the load since the last call. It returns false if the counters are only the baseline for the next one.
 func (m *meter) read(c counters) (r scale.Reading, ok bool) {
 	hasWoken := !m.sleptAt.IsZero()
+	// A sleep is a baseline too, as the service had no requests during it.
 	hasBaseline := m.nodes != nil || hasWoken
 	if m.nodes == nil {
 		m.nodes = map[string]time.Time{}
@@ -96,7 +98,8 @@ func (m *meter) read(c counters) (r scale.Reading, ok bool) {
 	return r, hasBaseline
 }
 
-// skipSleep moves the last readings to the end of the sleep. Any earlier request would have ended it.
+// skipSleep dates the last readings to the end of the sleep, so that the requests since then aren't averaged over the
+// whole sleep. No request can have come earlier, as it would have woken the service.
 func (m *meter) skipSleep() {
 	for node := range m.nodes {
 		m.nodes[node] = m.sleptAt
@@ -106,7 +109,8 @@ func (m *meter) skipSleep() {
 	}
 }
 
-// arrivalRate records the counter of a process, and returns its arrivals per second.
+// arrivalRate records the counter of a process, and returns its arrivals per second. The first answer of a node
+// normally gives 0, because nobody knows over what time its counter has built up.
 func (m *meter) arrivalRate(load nodeLoad, now time.Time) float64 {
 	p := process{load.node, load.Proxy}
 	arrived := counter{float64(load.Arrivals), now}
