@@ -9,6 +9,14 @@ import (
 	"orch/engine/api"
 )
 
+// Docker creates an empty volume whenever a container mounts a missing one, so a database could start empty without
+// anybody noticing. The guard prevents that. It compares three things: the generation that the task is assigned, the
+// rows in the node's orders (see Rows), and what is on the disk.
+//
+// For example, a move takes shop/data from node a to node b, where it becomes generation 1. While the data is being
+// copied, the new task on b may be prepared but not started. After the commit it may start, provided that b still has
+// the copy. A task on a that asks for generation 0 is then blocked, because that copy is in the trash.
+
 // Guard keeps a task from starting without its data. Agents and the simulator only differ in how they look at a disk.
 type Guard struct {
 	Rows
@@ -17,8 +25,8 @@ type Guard struct {
 	Stack       string
 	Spec        *api.TaskSpec
 	Volumes     []*api.VolumeSpec
-	Generations map[string]uint64
-	Starting    bool // it is about to start; false: it is only being prepared
+	Generations map[string]uint64 // by id of a managed volume; 0 if it has no entry
+	Starting    bool              // it is about to start; false: it is only being prepared
 
 	// ReplacedAt returns when a copy on the node was replaced, or the zero time.
 	ReplacedAt func(id string, generation uint64) time.Time
@@ -50,6 +58,7 @@ func (g Guard) Admit() (map[string]Claim, error) {
 			return nil, blocked("volume %s is being copied to %s on this node: its move has to end first",
 				row.Id, row.Name())
 		}
+		// An unpinned folder is declared to have the same content on every node, so there is no data to miss.
 		if m.Type == api.MountBind && !m.Unpinned {
 			if err := g.checkFolders(m.Source); err != nil {
 				return nil, err
@@ -106,6 +115,7 @@ func (g Guard) admitCurrent(row *api.Volume) (Claim, error) {
 		return Claim{}, err
 	}
 	v := g.GenerationIn(found, row.Id, row.Generation)
+	// An operator has chosen this copy with `orch volume adopt`, so the two checks for foreign data are skipped.
 	if row.Adopted {
 		return Claim{Exists: row.Exists, Adopted: true, Former: row.Former}, g.checkData(row, v)
 	}
@@ -123,6 +133,7 @@ func (g Guard) admitCurrent(row *api.Volume) (Claim, error) {
 // admitExternal checks an external volume, given by its name in the runtime.
 func (g Guard) admitExternal(name string) (Claim, error) {
 	id := api.VolumeID(g.Stack, name)
+	// External volumes and folders have no generations, so the 0 is ignored, here and below.
 	if g.Incoming(id, 0).GetKind() == api.VolumeExternal {
 		return g.awaitCommit(id)
 	}
@@ -136,6 +147,7 @@ func (g Guard) admitExternal(name string) (Claim, error) {
 			return Claim{}, err
 		}
 	}
+	// A volume without labels may be borrowed if the stack that it belongs to has adopted it.
 	claim := Claim{Adopted: v != nil && v.Unowned && g.Adopted(v.ID, v.Generation)}
 	row := g.Current(id)
 	if !row.GetExists() {
@@ -153,8 +165,9 @@ func otherKind(row *api.Volume) error {
 		"or give that data up: `orch volume abandon %s`", row.Id, row.Kind, row.Id)
 }
 
-// checkBorrowed returns why a task can't use a managed volume as an external one, or nil. The runtime looks for other
-// writers.
+// checkBorrowed returns why a task can't use a managed volume as an external one, or nil. An example is a stack that
+// declares the Docker volume orch_shop_data as external in order to read the data of stack shop. Whether another task
+// writes to it is checked by the runtime.
 func (g Guard) checkBorrowed(v *Volume) error {
 	row := g.currentGeneration(v.ID, v.Generation)
 	if row == nil && g.Trashed(v.ID, v.Generation) != nil {
@@ -247,7 +260,7 @@ func (g Guard) checkData(row *api.Volume, v *Volume) error {
 		return blocked("another copy has replaced volume %s on this node, which the cluster has forgotten "+
 			"in a restore: choose one with `orch volume adopt %s --node NODE`", row.Id, row.Id)
 	case !row.Exists:
-		return nil
+		return nil // the node has never had the volume, so there is no data to miss
 	}
 	h, err := g.Examine(row, v)
 	switch {

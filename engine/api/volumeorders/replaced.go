@@ -8,6 +8,10 @@ import (
 	"orch/engine/api/volumeop"
 )
 
+// Suppose that shop/data moves from node a to node b, and the cluster is later restored from a backup that was taken
+// before the move. Its rows then call the outdated copy on a current. Only node a can know better, so it keeps a record
+// of each copy that was replaced. It reports the record, and the guard blocks tasks until an operator chooses a copy.
+
 // Replacement is a copy on this node that is no longer its volume's data. The node remembers that, as a cluster that is
 // restored from an older backup doesn't.
 type Replacement struct {
@@ -27,7 +31,8 @@ func (r Replacement) isOf(id string, generation uint64) bool {
 // Replacements is all that a node remembers. Its methods don't modify it.
 type Replacements []Replacement
 
-// After returns the replacements once the node has had some orders.
+// After returns what the node has to remember once it has received new orders. It first drops the records that the
+// orders make obsolete, and then adds one for each copy that they show as replaced.
 func (old Replacements) After(rows Rows) Replacements {
 	var next Replacements
 	for _, r := range old {
@@ -46,7 +51,7 @@ func (old Replacements) After(rows Rows) Replacements {
 	}
 	for _, row := range rows.All {
 		if row.NodeId != rows.Node {
-			continue
+			continue // this node is only the target of its operation
 		}
 		if r, found := replacementIn(row); found {
 			next = slices.DeleteFunc(next, func(earlier Replacement) bool { return earlier.isOf(r.ID, r.Generation) })
@@ -67,7 +72,8 @@ func replacementIn(row *api.Volume) (r Replacement, found bool) {
 		r.Purging = row.Trash.Purge
 		return r, true
 	}
-	// A move is noted before its commit, because the row of a folder then leaves the node without a trace.
+	// A move is already noted in its last step before the commit. After the commit, the row of a folder is no longer in
+	// this node's orders, so there would be no second chance. If the move fails, isUndone drops the record.
 	op := row.Operation
 	isMovingAway := row.Busy() && op.Target != row.NodeId && !volumeop.Of(op).KeepsData
 	if isMovingAway && op.Step == api.VolumeLastPass {

@@ -9,7 +9,12 @@ import (
 	"orch/engine/api/volumeop"
 )
 
-// Rows are the orders of a node.
+// Rows are the orders of a node: the rows of the copies on it, and of those that an operation (a move, an import or a
+// restore) is bringing to it. Each row (api.Volume) is the cluster's record of one copy of a volume.
+//
+// A managed volume gets a new generation whenever its data is replaced or moved. The generation is part of its name on
+// the node, so the old copy can stay in the trash. An operation is committed when the row switches to the new
+// generation. A row is Busy while it has an operation in progress, and Exists once its node has had the copy.
 type Rows struct {
 	Node string // id
 	All  []*api.Volume
@@ -80,7 +85,8 @@ func (r Rows) Former(id string, generation uint64, has func(name string) bool) s
 	if row.Former != "" {
 		return row.Former
 	}
-	// Only a volume that has yet to be created looks for one.
+	// No former volume is recorded, so the names in `formerly` are tried. That only applies to a volume that has yet to
+	// be created: once orch has its own, that has the data.
 	isNew := !row.Exists && !row.Adopted && !row.InTrash()
 	if !isNew || has(api.VolumeName(id, generation)) {
 		return ""
@@ -110,20 +116,24 @@ func (r Rows) MayPurge(runtime, id string, generation uint64, unowned bool) bool
 			continue
 		}
 		if !row.GetTrash().GetPurge() || row.Former != "" {
-			return false
+			return false // a single row that keeps the copy overrules all others
 		}
 		if !unowned || row.Adopted {
 			purge = true
 		}
 	}
+	// An operation may be filling a new copy under the same generation.
 	return purge && r.Incoming(id, generation) == nil
 }
 
 // IsManaged reports whether orch creates the volume of a row, and gives it generations.
 func IsManaged(v *api.Volume) bool { return v.Kind != api.VolumeFolder && v.Kind != api.VolumeExternal }
 
-// IsGone reports whether the data of a row isn't in what the node holds, which is nil if that is absent. An empty
-// folder with another mark is the mount point of a disk that isn't mounted, or was created again.
+// IsGone reports whether a node has lost the data of a row. held is what the node has in its place, or nil.
+//
+// A mark identifies a folder, for example by its inode. Neither sign is enough alone: a task may have deleted its own
+// files, and an operator may have copied the data to a new folder. But an empty folder with another mark is the mount
+// point of a disk that isn't mounted, or was created again.
 func IsGone(row *api.Volume, held *api.HostVolume) bool {
 	if !row.Exists {
 		return false

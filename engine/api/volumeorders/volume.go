@@ -20,8 +20,9 @@ func (r Rows) GenerationIn(found []Volume, id string, generation uint64) *Volume
 	if former, isFormer := r.FormerIn(found, id, generation); isFormer {
 		return former
 	}
-	// There may be two: if an unowned volume had the name, an earlier release of orch created its own under another
-	// one. Tasks have been writing to that, so it counts, unless an operator has adopted the unowned one.
+	// Two volumes may match. If an unowned volume had taken the name, earlier versions of orch created their own volume
+	// under another name. Tasks have been writing to orch's own, so it wins unless an operator has adopted the unowned
+	// one.
 	var match *Volume
 	for i, v := range found {
 		if v.ID != id || v.Generation != generation {
@@ -35,8 +36,9 @@ func (r Rows) GenerationIn(found []Volume, id string, generation uint64) *Volume
 	return match
 }
 
-// FormerIn reports whether a generation is a volume from before the cluster, and returns that as an unowned volume, or
-// nil if it is absent. The list stays as it is, so that nothing purges the volume.
+// FormerIn reports whether a generation is stored in a Docker volume from before the cluster (see Rows.Former). If so,
+// it returns that volume with the generation's id, marked as unowned, or nil if it has disappeared. The result is a
+// copy: the entry in found gets no id, so nothing can purge it.
 func (r Rows) FormerIn(found []Volume, id string, generation uint64) (former *Volume, isFormer bool) {
 	name := r.Former(id, generation, func(name string) bool { return At(found, name) != nil })
 	if name == "" {
