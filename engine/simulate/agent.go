@@ -24,6 +24,8 @@ type agent struct {
 
 // step is one turn of an agent: it looks after its volumes, then its backups, then its tasks. The turn ends with the
 // first of these that commits something.
+// The order matters, because a task may only start once the agent has the newest rows of its volumes. Setting w.roused
+// gives the agent another turn at the same instant.
 func (a *agent) step(w *World) (worked bool, err error) {
 	if a.down {
 		return false, nil
@@ -53,7 +55,7 @@ func (a *agent) advanceTasks(w *World) (changed []*api.TaskStatus) {
 			continue
 		}
 		if w.flawless && !state.Changing(t) {
-			continue // nothing can happen to it
+			continue // it serves and nothing fails in this world, so a plan needn't spend time on it
 		}
 		seen[t.Id] = true
 		if st := a.advanceTask(w, v, t); !proto.Equal(st, t.Status) {
@@ -95,7 +97,8 @@ func (w *World) commitReports(reports ...*api.ReportStatus) error {
 	return w.commit(&api.Command{Kind: &api.Command_Reports{Reports: &api.Reports{Reports: reports}}})
 }
 
-// stopOverdue stops the tasks whose deadline has passed while the node is cut off. Otherwise the engine does so first.
+// stopOverdue stops the tasks of jobs whose timeout has passed while the node is disconnected, as a real agent does. On
+// a connected node, the engine stops them first.
 func (a *agent) stopOverdue(w *World) {
 	if !a.down {
 		return

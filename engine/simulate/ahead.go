@@ -34,6 +34,9 @@ const (
 // jobs succeed, probes are good, and an operator sends each signal that a strategy waits for. It
 // takes time in proportion to a service's tasks and to the ops of its rollout, and returns ctx's
 // error once that has ended.
+//
+// `orch plan` shows the results: the release's rollouts, the newest task of each slot that gets one, and the final
+// state. The simulation runs on a copy of v.
 func Ahead(
 	ctx context.Context, v state.View, p *api.PutRelease, s rollout.Strategy, now time.Time,
 ) (rollouts []*api.PlannedRollout, tasks []*api.PlannedTask, after state.View, err error) {
@@ -48,6 +51,7 @@ func Ahead(
 		}
 		return ctx.Err()
 	})
+	// A plan may name images that haven't been pushed yet.
 	if err := w.PushImages(p.Release.Spec); err != nil {
 		return nil, nil, v, err
 	}
@@ -63,6 +67,7 @@ func Ahead(
 	for _, svc := range after.ServicesOf(stack) {
 		if ro := after.Rollout(svc.RolloutId); ro != nil && ro.Release == r.Release {
 			planned := plannedRollout(after, ro, w.Now)
+			// A service that is scaled to 0 loses its last task on purpose, so that isn't shown as downtime.
 			planned.Down = forecast.down[svc.Id] && after.Declared(svc.Id) > 0
 			rollouts = append(rollouts, planned)
 		}
@@ -83,7 +88,8 @@ func Started(ctx context.Context, v state.View, stack string, s rollout.Strategy
 	return w.State.View(), err
 }
 
-// planOnly has the leader plan only for those services of a stack that have changed, and sets Committed.
+// planOnly has the leader plan only for the changed services of one stack, so that the rest of a large cluster costs no
+// time. committed is called after each entry, and an error from it ends the simulation.
 func (w *World) planOnly(stack string, committed func(state.View, []state.Delta) error) {
 	dirty := control.NewDirty(w.State.View().ServicesOf(stack))
 	w.Choose = func(_ state.View, now time.Time) []string {
@@ -110,8 +116,8 @@ func (w *World) runUntil(ctx context.Context, stack string, isDone func(state.Vi
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		// New ops don't extend the limit of passes here, because the strategy is replayed from its start for each op,
-		// which takes quadratic time.
+		// Unlike Settle, this grants no extra passes to a rollout that keeps beginning ops. A strategy is replayed from
+		// its start for each op, so an endless one would take quadratic time.
 		if err := w.settle(0); errors.Is(err, errRestless) {
 			break // the journals show which strategy never ends
 		} else if err != nil {
@@ -150,6 +156,7 @@ func (w *World) sendAwaitedSignals(stack string) (sent bool) {
 	v := w.State.View()
 	for _, svc := range v.ServicesOf(stack) {
 		if op := waitsForSignal(v.Rollout(svc.RolloutId)); op != nil {
+			// If the signal is refused, the rollout keeps waiting and is shown as unfinished.
 			if err := w.Signal(svc.Id, op.Text); err == nil {
 				sent = true
 			}

@@ -7,6 +7,9 @@ import (
 	"orch/engine/state"
 )
 
+// Giving every agent a turn after every entry would make large simulations slow. So an agent is usually idle until it
+// is roused (World.roused) by a change that concerns its node. Rousing too many agents only costs time.
+
 // rouse gives a turn to the agents whose tasks, backup runs or volumes an entry has changed.
 func (w *World) rouse(deltas []state.Delta) {
 	for _, d := range deltas {
@@ -14,7 +17,7 @@ func (w *World) rouse(deltas []state.Delta) {
 			switch row := row.(type) {
 			case *api.Task:
 				w.roused[row.GetNodeId()] = true
-				w.electing[row.GetServiceId()] = true
+				w.electing[row.GetServiceId()] = true // a role may have lost its holder; see elect
 			case *api.BackupRun:
 				w.roused[row.GetNodeId()] = true
 			case *api.Volume:
@@ -47,8 +50,8 @@ func (w *World) rouseAll() {
 	}
 }
 
-// awake returns the nodes whose agents may have something to do, in order. If tasks have fates, or
-// are held or broken, these are all nodes, as that depends on more than the state.
+// awake returns the sorted ids of the nodes whose agents may have something to do. Once a test has injected faults, it
+// returns all nodes, because a task may then change without any entry in the log.
 func (w *World) awake() []string {
 	hasFaults := len(w.holds) > 0 || len(w.broken) > 0 || len(w.faults) > 0
 	if w.Fate != nil || hasFaults {
@@ -62,5 +65,6 @@ func (w *World) awake() []string {
 			w.roused[run.NodeId] = true
 		}
 	}
+	// The set also has removed nodes, and "" for tasks that have no node yet.
 	return slices.DeleteFunc(sortedKeys(w.roused), func(id string) bool { return w.agents[id] == nil })
 }

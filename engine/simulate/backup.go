@@ -35,6 +35,7 @@ const stallTimeout = 5 * time.Minute
 // backups of the cluster's state.
 func (w *World) AddTarget(name string, every time.Duration) error {
 	w.targets.planner = cmp.Or(w.targets.planner, &backup.Planner{})
+	// The simulator never opens the credentials, so any value will do for Sealed.
 	t := &api.BackupTarget{Name: name, Url: "/" + name, Sealed: []byte{1}, ClusterEvery: Duration(every)}
 	return w.commit(&api.Command{Kind: &api.Command_PutBackupTarget{PutBackupTarget: t}})
 }
@@ -66,7 +67,8 @@ func (w *World) Restore(r *api.RestoreVolumeRequest) (*backup.Restoration, error
 	return plan, w.ChangeBackups(plan.Changes(), nil)
 }
 
-// ChangeBackups commits a decision of package backup, which may be nil, unless it has failed.
+// ChangeBackups takes the two results of a function of package backup. It returns err if that is set, and otherwise
+// commits c. A nil c means that there is nothing to change.
 func (w *World) ChangeBackups(c *api.ChangeBackups, err error) error {
 	if c != nil && err == nil {
 		_, err = w.Propose(backup.Command(c))
@@ -77,6 +79,7 @@ func (w *World) ChangeBackups(c *api.ChangeBackups, err error) error {
 // nextBackups is the leader's loop for backups.
 func (w *World) nextBackups(v state.View, now time.Time) ([]*api.Command, time.Time) {
 	if w.targets.planner == nil {
+		// Nothing is scheduled, but runs that exist anyway, such as a release's volume snapshots, still have to end.
 		return backup.EndRuns(v, now)
 	}
 	return w.targets.planner.Next(v, now)
@@ -109,7 +112,8 @@ func (t *targets) forgetLeader() {
 	}
 }
 
-// JumpClock moves the clock. The backups' loop doubts it until the jumps add up to 0.
+// JumpClock moves the clock as if it had been set wrongly. Until a later call has moved it back by the same amount, the
+// planner of backups distrusts the time, and removes no old backups.
 func (w *World) JumpClock(by time.Duration) {
 	w.Now = w.Now.Add(by)
 	if p := w.targets.planner; p != nil {

@@ -15,6 +15,13 @@ import (
 	"orch/internal/span"
 )
 
+// A run (api.BackupRun) is one backup, check, restore, volume snapshot or removal of old backups. The leader sets its
+// Step, the worker reports the result as its Work, and the leader then sets the next step or ends the run. A backup
+// that stops its tasks has four steps: copy while they run, stop, last pass, and upload once they may run again.
+//
+// Each step is simulated in two halves. chore.begin reads the data and computes the duration, and chore.end applies the
+// effect when the clock gets there.
+
 // worker does the runs of a node, as agent/backup does, or those of the leader.
 type worker struct {
 	chores map[string]*chore // by id of a run
@@ -25,7 +32,7 @@ type chore struct {
 	step        string
 	begun, ends time.Time       // of the step; ends is zero if it hangs
 	work        *api.BackupWork // the result of the step in progress; nil once it was reported
-	content     []Write         // the volume when the newest pass began, which is the least that a real pass would copy
+	content     []Write         // what the volume held when the newest pass began; later writes are missed
 }
 
 // doRuns works on the node's runs, and reports the steps that have ended.
@@ -42,6 +49,7 @@ func (a *agent) doRuns(w *World) (worked bool, err error) {
 // do begins the steps that runs ask for, and returns the commands that store the work of those that are due. a is nil
 // for the leader.
 func (k *worker) do(w *World, a *agent, runs []*api.BackupRun) (commands []*api.Command) {
+	// The map is rebuilt, which drops the chores of runs that have ended.
 	old := k.chores
 	k.chores = nil
 	for _, run := range runs {
@@ -101,6 +109,7 @@ func (c *chore) begin(w *World, a *agent, run *api.BackupRun) {
 		c.work.Index = w.State.View().Index()
 	case run.Step == api.BackupUpload: // it uploads what the last pass has read
 		c.work.TakenAt = run.Work.GetTakenAt()
+		// A restart replaces the worker, so this chore lacks the content that the last pass has read.
 		if previousStep != api.BackupLastPass {
 			c.work.Error = "the agent was restarted after the last pass"
 		}
@@ -143,6 +152,7 @@ func (c *chore) end(w *World, a *agent, run *api.BackupRun) *api.BackupWork {
 	}
 	if work.Error != "" {
 		readsBackup := run.Kind == api.RunVerify || run.Kind == api.RunRestore
+		// Unreadable only says that reading has failed. Refuted, below, says that the backup itself is bad.
 		work.Unreadable = usesTarget(run) && readsBackup
 		return work
 	}
@@ -153,7 +163,7 @@ func (c *chore) end(w *World, a *agent, run *api.BackupRun) *api.BackupWork {
 	v := w.State.View()
 	switch run.Kind {
 	case api.RunBackup:
-		if usesTarget(run) {
+		if usesTarget(run) { // the last pass only copies on the node; the upload stores the result
 			work.Snapshot = w.targets.store(c.content)
 		}
 	case api.RunSnapshot:

@@ -60,6 +60,7 @@ func Coming(
 		return nil, err
 	}
 
+	// Only the ops that the simulation has added are still to come.
 	ops := r.Journal[min(past, len(r.Journal)):]
 	for _, op := range ops[:min(len(ops), maxComing)] {
 		out.Ops = append(out.Ops, withoutResults(op))
@@ -82,6 +83,7 @@ func Coming(
 // continueRollout simulates until a rollout has ended, is deleted or has more than maxOps ops, or until ctx has ended.
 // It returns the rollout as it was last seen.
 func (w *World) continueRollout(ctx context.Context, stack string, r *api.Rollout, maxOps int) (*api.Rollout, error) {
+	// This also keeps r up to date, so that there is a row to return even if the simulation deletes the rollout.
 	refreshAndCheck := func(v state.View) (isDone bool) {
 		current := v.Rollout(r.Id)
 		if current == nil {
@@ -90,6 +92,7 @@ func (w *World) continueRollout(ctx context.Context, stack string, r *api.Rollou
 		r = current
 		return r.Outcome != "" || len(r.Journal) > maxOps
 	}
+	// A rollout may take many ops at one instant, so the limit is checked after each entry and not only by runUntil.
 	w.planOnly(stack, func(v state.View, _ []state.Delta) error {
 		if refreshAndCheck(v) {
 			return errSeenEnough
@@ -129,7 +132,7 @@ func withoutResults(op *api.Op) *api.Op {
 	op = proto.CloneOf(phrase.Worded(op))
 	clearTimesAndPlaces(op)
 	if len(op.Samples) > 0 {
-		op.Reason = "" // it is that of the last sample
+		op.Reason = "" // it repeats the reason of the last sample, which is made up too
 	}
 	op.Samples, op.By = nil, ""
 	return op

@@ -12,6 +12,13 @@ import (
 	"orch/internal/span"
 )
 
+// This file simulates how the target node of a move or an import fills its new copy. The leader advances the operation
+// through its steps (api.VolumeOperation). For a move, the target has work in three of them: a check for free space,
+// passes while the tasks run, and a last pass after they have stopped. For an import, it receives an archive.
+//
+// Each of these is one job. beginJob reads the source and computes the duration, and endJob stores the data when the
+// clock gets there. The result reaches the leader in the agent's next report.
+
 // Data is how large a volume is, and how fast it changes.
 type Data struct {
 	Size   uint64 // bytes; 0: 100 MiB
@@ -28,7 +35,7 @@ const (
 type job struct {
 	work        *api.VolumeWork
 	begun, ends time.Time
-	content     []Write // the source when the pass began, which is the least that a real pass would copy
+	content     []Write // what the source held when the pass began; later writes are missed
 	ended       bool
 }
 
@@ -88,6 +95,7 @@ func (a *agent) beginJob(w *World, row *api.Volume) *job {
 	if into == nil {
 		into = w.createFor(a.host, row, op.Generation)
 	}
+	// This lets later passes overwrite the copy, and lets keeper.go clean up if the operation fails.
 	into.filledBy = op.Id
 
 	var from *Copy // nil for an import
@@ -165,6 +173,7 @@ func (a *agent) endJob(w *World, row *api.Volume, j *job) {
 	w.erasing(into)
 	into.Writes = j.content
 	if op.Step == api.VolumeReceive {
+		// One write stands for the content of the archive.
 		w.write(into, "import")
 	}
 	into.copiedAt, work.Mark = j.begun, into.mark

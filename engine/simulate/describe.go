@@ -13,6 +13,7 @@ import (
 
 // Describe returns what an operator would see of one row's change, or "". The first character of a line says what it is
 // about: + a task is created or placed, - it has ended, ? it waits, ~ a rollout, = a release, * a volume, @ a backup.
+// Transcripts and users' tests compare these lines.
 func (w *World) Describe(d state.Delta) string {
 	v := w.State.View()
 	switch after := d.After.(type) {
@@ -131,6 +132,7 @@ func rolloutText(v state.View, before, after *api.Rollout) string {
 	if before == nil {
 		return fmt.Sprintf("~ %s: %s -> %s", after.Id, imageOf(after.FromVersion), imageOf(after.ToVersion))
 	}
+	// The journal may also get shorter, because resuming a rollout can clear it.
 	if n := len(before.Journal); n > 0 && n <= len(after.Journal) {
 		if progress := opProgressText(before.Journal[n-1], after.Journal[n-1]); progress != "" {
 			text = fmt.Sprintf("~ %s: %s\n", after.Id, progress)
@@ -180,7 +182,8 @@ func jobRunsText(before, after *api.Service) string {
 	return strings.Join(lines, "\n")
 }
 
-// releaseText describes the change of a release of more than one service.
+// releaseText describes the change of a release. It leaves out a release with a single step, for which the lines about
+// that service's rollout and tasks say enough.
 func releaseText(before, after *api.Release) string {
 	if before == nil || len(after.Steps) < 2 {
 		return ""

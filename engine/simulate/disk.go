@@ -101,6 +101,8 @@ func (w *World) create(host string, at location, id string, generation uint64) *
 
 // createFor puts an empty copy of a row's volume on a disk.
 func (w *World) createFor(host string, row *api.Volume, generation uint64) *Copy {
+	// Only a name that orch has chosen encodes an id and a generation. A folder, an external volume and a volume from
+	// before the cluster (row.Former) have other names.
 	if at := locateRow(row, generation); !volumeorders.IsManaged(row) || at.name == row.Former {
 		return w.create(host, at, "", 0)
 	}
@@ -113,9 +115,9 @@ func (w *World) createFor(host string, row *api.Volume, generation uint64) *Copy
 func (w *World) write(c *Copy, by string) {
 	w.writes++
 	if len(c.Writes) == 0 {
-		w.touch(c.Host)
+		w.touch(c.Host) // reports only say whether a copy is empty, so only the first write is news
 	}
-	c.Writes = append(slices.Clip(c.Writes), Write{by, w.writes}) // other copies share the earlier ones
+	c.Writes = append(slices.Clip(c.Writes), Write{by, w.writes}) // Clip, as other copies share the array
 	c.writtenAt = w.Now
 	if w.Witness != nil {
 		w.Witness.Wrote(c)
@@ -189,7 +191,7 @@ func (w *World) Erase(host, name string) {
 		delete(d.copies, at)
 	}
 	if name == "" {
-		d.replaced = nil
+		d.replaced = nil // a wiped disk also loses the agent's record of replaced copies
 	}
 	w.touch(host)
 }

@@ -17,7 +17,8 @@ type broken struct {
 	left    int           // tasks still to fail; negative: all
 }
 
-// Hold keeps tasks whose id begins with prefix from reaching the state before.
+// Hold keeps the tasks whose ids begin with prefix from entering the state `before` or a later one. For example,
+// Hold("app/web.1", RUNNING) leaves them starting. It is unrelated to api.Task.Hold, which the engine sets.
 func (w *World) Hold(prefix string, before api.TaskState) { w.holds[prefix] = before }
 
 // Release ends a Hold.

@@ -26,10 +26,12 @@ func (f *forecast) notePlacement(v state.View, d state.Delta) {
 	if !ok {
 		return
 	}
+	// If a new task fits on no node, the simulated rollout times out and rolls back. The plan should then show why the
+	// new task had no node, and not where the old version was placed again.
 	r := v.Rollout(v.Service(t.ServiceId).GetRolloutId())
 	isRollback := r.GetPhase() == api.PhaseRollback && t.Version != r.ToVersion
 	if isRollback && f.tasks[t.SlotId].GetReason() != "" {
-		return // the node of the old version would hide why the new one has none
+		return
 	}
 	if before, _ := d.Before.(*api.Task); before == nil {
 		f.tasks[t.SlotId] = &api.PlannedTask{Slot: t.SlotId, Replaces: predecessorOf(v, t)}
@@ -41,7 +43,8 @@ func (f *forecast) notePlacement(v state.View, d state.Delta) {
 
 	planned.AwaitsData = t.NodeId == "" && phrase.IsAboutData(t.Wait.GetReasonPhrase())
 	t = phrase.Worded(t)
-	if t.HoldWhy != "" { // the plan still shows it after the hold has ended
+	// HoldWhy says why a start-first service has to stop its old task first. The plan keeps it after the hold ends.
+	if t.HoldWhy != "" {
 		planned.HoldWhy = t.HoldWhy
 	}
 	if n := v.Node(t.NodeId); n != nil {

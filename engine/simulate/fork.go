@@ -30,6 +30,7 @@ func flawless(v state.View, s rollout.Strategy, now time.Time) *World {
 	w.JobsEnd = true
 	w.Quick = true
 	w.flawless = true
+	// Only the nodes with a task that is starting, stopping or reloading, or that belongs to a job, have work to do.
 	for node := range v.ChangingByNode() {
 		w.roused[node] = true
 	}
@@ -47,10 +48,12 @@ func fork(v state.View, now time.Time) *World {
 		w.agents[n.Id] = &agent{
 			node: n.Id, host: n.Name, down: n.Status == api.NodeDown, local: map[string]*api.TaskStatus{},
 		}
+		// The node has just joined, and the leader waits for its first report of volumes. A new session sends one.
 		if len(n.VolumesUnreported) > 0 {
 			w.agents[n.Id].reconnect(w)
 		}
 	}
+	// The simulated agents take over the moves and restores that are in progress.
 	for _, row := range v.BusyVolumes() {
 		w.outdateOrders(row)
 	}
@@ -60,7 +63,8 @@ func fork(v state.View, now time.Time) *World {
 // Good is a Prober whose probes always succeed.
 type Good struct{}
 
-// Probe implements rollout.Prober. A watch gets plenty of requests, so that a plan has all steps and the shortest time.
+// Probe implements rollout.Prober. A probe that counts requests finds a million, so that no strategy waits for more
+// traffic or skips a step for lack of it.
 func (Good) Probe(_ string, request rollout.ProbeOf) *api.Sample {
 	if request.Probe.GetType() == api.ProbeCount {
 		return &api.Sample{Ok: true, Requests: 1e6, OldRequests: 1e6}

@@ -8,8 +8,9 @@ import (
 	"orch/engine/state"
 )
 
-// admit returns the copies that a task starts with, and creates new ones; or why the task must wait. A task that is
-// held gets none.
+// admit does what a real agent and its runtime do with volumes before a task starts. It runs the agents' own guard
+// (volumeorders.Guard), and then creates the copies that are missing. It returns the mounts with their copies, or why
+// the task must wait. If the engine only wants the task prepared (t.Hold), it checks but creates and returns nothing.
 func (a *agent) admit(w *World, v state.View, t *api.Task, task *api.TaskSpec) (mounts []Use, refusal string) {
 	mounts = uses(v, t, task)
 	if len(mounts) == 0 {
@@ -22,7 +23,9 @@ func (a *agent) admit(w *World, v state.View, t *api.Task, task *api.TaskSpec) (
 	if err != nil {
 		return nil, err.Error()
 	}
-	for _, u := range mounts { // Docker's runtime also refuses an unowned volume that has no row yet
+	// An unowned volume has a managed volume's name, but not the cluster's labels. The guard only notices that if the
+	// volume has a row. Docker's runtime checks it in any case, and so does this loop.
+	for _, u := range mounts {
 		c := a.copyFor(w, u, task.Runtime, t.Generations[u.ID])
 		isUnowned := c != nil && c.Unowned && c.ID == u.ID
 		mayBeUnowned := claims[u.name].Adopted || claims[u.name].Incoming
@@ -55,7 +58,7 @@ func (a *agent) copyFor(w *World, u Use, runtime string, generation uint64) *Cop
 func (a *agent) former(w *World, id string, generation uint64) *Copy {
 	copies := w.disk(a.host).copies
 	exists := func(name string) bool { return copies[location{api.RuntimeDocker, name}] != nil }
-	name := a.rows().Former(id, generation, exists)
+	name := a.rows().Former(id, generation, exists) // "" if there is none, which matches no copy
 	return copies[location{api.RuntimeDocker, name}]
 }
 

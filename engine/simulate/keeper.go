@@ -12,16 +12,20 @@ import (
 	"orch/engine/volume"
 )
 
+// The leader sends each node its orders, which are the rows of volumes that concern it. The node deletes and copies
+// what they ask for, and answers with a report of all that is on its disk. The leader turns the report into changes of
+// rows (volume.Observe), which may lead to new orders.
+
 // keeper is the part of a fake agent that looks after volumes, as agent/volume does.
 type keeper struct {
 	orders   *api.VolumeOrders // the newest ones; nil: none since the agent started
 	outdated bool              // the node's rows have changed since
-	changed  bool              // the disk or the work has changed since the last report
+	changed  bool              // a report is due: the orders, the disk or a job has changed
 	jobs     map[string]*job   // by key of the row
 	mounted  map[string][]Use  // by id of a task that runs
 	seeded   bool              // seedDisk has run
 
-	delays    bool                // reports stay in `pending`
+	delays    bool                // see DelayReports: reports stay in `pending`
 	pending   []*api.VolumeReport // oldest first
 	delivered *api.VolumeReport   // the newest one that the leader got
 }
@@ -81,7 +85,7 @@ func (a *agent) takeOrders(w *World) {
 // knowsVolumes reports whether the agent is new enough to get orders.
 func (a *agent) knowsVolumes(v state.View) bool {
 	set := v.Node(a.node).GetFacts().GetCommandSet()
-	return set == 0 || set >= state.RecordsVolumes // tests leave it out
+	return set == 0 || set >= state.RecordsVolumes // 0: a test has left it out, and means the newest
 }
 
 // observe commits what a report changes.
@@ -98,7 +102,7 @@ func (a *agent) purge(w *World) {
 	d := w.disk(a.host)
 	for _, c := range d.sorted() {
 		if c.filledBy != "" && a.isCommitted(c) {
-			c.filledBy = ""
+			c.filledBy = "" // otherwise shouldDelete would take it for the remains of a failed move
 		}
 		if a.shouldDelete(c) {
 			w.erasing(c)
@@ -167,6 +171,7 @@ func (a *agent) report(w *World) *api.VolumeReport {
 		if c := d.copies[locateRow(row, 0)]; c != nil && !volumeorders.IsManaged(row) {
 			r.Held = append(r.Held, c.asReported(row.Id, row.Kind, row.Runtime))
 		} else if c := a.former(w, row.Id, row.Generation); c != nil {
+			// A Docker volume from before the cluster has no labels, and its name has no generation.
 			h := c.asReported(row.Id, row.Kind, row.Runtime)
 			h.Generation, h.Unowned = row.Generation, true
 			r.Held = append(r.Held, h)

@@ -20,7 +20,9 @@ import (
 // ScaleRelease is the kind of a change in a Play that a release has made, such as by lowering max.
 const ScaleRelease = "release"
 
-// loaded is a service with autoscale in a Play.
+// loaded is a service with autoscale in a Play. Its queue simulates the requests, and the real scaler decides. At each
+// tick, decide does what the leader does: it measures the load, asks the policy for its wish, and lets the scaler turn
+// that into a count. See play_scale.go for the clock.
 type loaded struct {
 	id, name string
 	queue    queue
@@ -58,11 +60,12 @@ func (l *loaded) refresh(r *run) {
 
 // decide commits what the leader decides at a tick.
 func (l *loaded) decide(r *run, probers scale.Probers) (err error) {
-	// A node that is down only prevents scaling down for a while, and no entry marks the end of that.
+	// NotDown is the reason why the service may not scale down now. If that is a node that has gone down, it expires
+	// after a while without any entry in the log, so the cached situation has to be read again.
 	if l.situation.NotDown != "" && r.State.View().NodesDown() > 0 {
 		l.refresh(r)
 	}
-	l.situation.ProbedBy = probers[l.id]
+	l.situation.ProbedBy = probers[l.id] // a service stays awake while another one's policy probes it
 	reading := l.queue.read(l.latency)
 	reading.CPUs *= l.warmShare(r.Now) // tasks that are warming up aren't measured
 	l.scaler.Observe(l.situation, reading, r.Now)
@@ -142,6 +145,7 @@ func (l *loaded) sample(r *run, p *api.Probe) *api.Sample {
 }
 
 // valuesOf returns the values of a policy's probe under the longest key that fits it, or nil.
+// For a probe of the URL /queue, the key "worker:/queue" wins over "worker".
 func (p *Play) valuesOf(service string, probe *api.Probe) Curve {
 	probeText := probe.Url + "\n" + probe.Query + "\n" + strings.Join(probe.Command, " ")
 	best := service

@@ -48,6 +48,7 @@ func (w *World) leaderLoops() (loops []leaderLoop) {
 	if managesVolumes {
 		loops = append(loops, volumeLoops...)
 	}
+	// Volume snapshots are backup runs too, so these loops are needed even without a backup target.
 	if managesVolumes || w.targets.planner != nil {
 		loops = append(loops, w.nextBackups, w.nextStateBackups)
 	}
@@ -58,7 +59,8 @@ func (w *World) leaderLoops() (loops []leaderLoop) {
 	return append(loops, w.Loops...)
 }
 
-// managesVolumes reports whether the cluster has volumes, or has yet to record them.
+// managesVolumes reports whether the loops for volumes have anything to do: there are volumes, or the cluster has been
+// upgraded from a version without rows of volumes, and the loops have yet to create them (Cluster.VolumesRecorded).
 func (w *World) managesVolumes() bool {
 	if w.origin != nil && !w.origin.Cluster().GetVolumesRecorded() {
 		return false // the engines of the real cluster may be too old to record them

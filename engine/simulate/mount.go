@@ -63,7 +63,9 @@ func (a *agent) writeAs(w *World, task string) {
 	}
 }
 
-// noteState lets a task write when it gets ready, and a last time when it ends after that.
+// noteState is called when a task changes its state. The task writes when it gets ready, and again while it shuts down,
+// as a database flushes its buffers. So a move that takes its last pass too early loses a write, which tests notice. A
+// task that has ended releases its mounts.
 func (a *agent) noteState(w *World, task string, before, after api.TaskState) {
 	if a.keeper.mounted[task] == nil || before == after {
 		return
@@ -79,6 +81,7 @@ func (a *agent) noteState(w *World, task string, before, after api.TaskState) {
 }
 
 // stopGivenUp stops the tasks with data that the engine has given up, before any other task can start on that data.
+// This happens when a node returns after the engine has replaced its tasks.
 func (a *agent) stopGivenUp(w *World, v state.View) {
 	for _, id := range sortedKeys(a.keeper.mounted) {
 		t, st := v.Task(id), a.local[id]

@@ -46,6 +46,7 @@ func setNodeDefaults(n *api.Node) {
 	n.Availability = cmp.Or(n.Availability, api.NodeActive)
 	n.Role = cmp.Or(n.Role, api.RoleAgent)
 	n.Facts = cmp.Or(n.Facts, &api.NodeFacts{CpusMilli: 8000, Memory: 16 << 30})
+	// A caller that lists the runtimes describes the agent itself, and may leave it old or without restic.
 	if n.Facts.Runtimes == nil {
 		n.Facts.Runtimes = []*api.RuntimeFacts{{Name: api.RuntimeDocker}, {Name: api.RuntimeProcess}}
 		n.Facts.CommandSet, n.Facts.Restic = api.CommandSet, Restic
@@ -59,7 +60,7 @@ func (w *World) startAgent(n *api.Node) {
 	if d := w.disks[n.Name]; d != nil { // the host brings a disk, as when it joins again
 		a.reconnect(w)
 		for _, c := range d.copies {
-			c.filledBy = "" // an agent undoes nothing that it did under another id
+			c.filledBy = "" // the new agent won't clean up after an operation of the removed node
 		}
 	}
 	for _, r := range n.Facts.Runtimes {
@@ -77,7 +78,7 @@ func (w *World) startAgent(n *api.Node) {
 // NodeDown disconnects a node; its tasks run on.
 func (w *World) NodeDown(name string) error {
 	w.Cut(name)
-	w.replayReports()
+	w.replayReports() // this only queues them, so they are evaluated after the change below
 	return w.NodeSet(name, &api.SetNode{Status: api.NodeDown, StatusReasonPhrase: phrase.HeartbeatsEnded})
 }
 

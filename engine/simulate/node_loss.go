@@ -51,6 +51,7 @@ func Loss(
 		successor.Replaces = t.Id
 		tasks = append(tasks, successor)
 	}
+	// A sleeping service has no task, so it is listed under the slot that it would wake in.
 	for id, problem := range control.Stranded(v, after, w.Now) {
 		tasks = append(tasks, &api.PlannedTask{Slot: state.SlotID(id, v.WakingKey(id)), Reason: problem})
 	}

@@ -25,7 +25,8 @@ func (w *World) Move(m Move) error {
 	return w.changeVolumes(started.Change)
 }
 
-// Import starts an import, as `orch volume import` does. Its archive has one write. The node may be empty.
+// Import starts an import, as `orch volume import` does. The imported data is a single Write. The
+// node's name is optional, as it is for that command.
 func (w *World) Import(id, node string) error {
 	started, err := operation.Import(w.State.View(), operation.ImportRequest{
 		ID: w.operationID(), By: operator, Volume: id, Node: w.nodeID(node),

@@ -50,6 +50,7 @@ func isContainer(v state.View, t *api.Task) bool {
 }
 
 // withoutDocker returns the status that the agent reports of a container while its Docker doesn't answer.
+// a.local keeps what has really happened to the task, which the engine learns once Docker is back.
 func (a *agent) withoutDocker(w *World, t *api.Task) *api.TaskStatus {
 	actual := a.local[t.Id]
 	hasStarted := actual.StartedAt != nil

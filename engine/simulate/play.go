@@ -16,6 +16,9 @@ import (
 )
 
 // Play is a release to simulate, on a cluster that has converged to an older one before.
+//
+// `orch test` builds one for each scenario. Steady deploys Before in a new cluster. Run then deploys After on a copy of
+// that cluster, and can be repeated, for example with the leader killed at another op.
 type Play struct {
 	Before, After Source
 	// Others are other stacks that run there, in the order in which they were deployed. StandIns takes
@@ -62,7 +65,7 @@ type Play struct {
 	KillMove func(move int, step string) bool
 
 	meters map[string]*meter // by service, in a Run
-	older  map[string]string // the versions in Before, by service; each look at a task's fate needs one
+	older  map[string]string // caches the version hashes in Before, by service
 }
 
 // Version is one of a Play's two versions of a service.
@@ -107,7 +110,8 @@ func (p *Play) Steady(ctx context.Context) (*World, error) {
 	if err := w.comeUp(ctx, p.Before, "the older release"); err != nil {
 		return nil, err
 	}
-	// At least a minute passes, so that these tasks are older than any of the next release.
+	// The clock advances to Start, less the time that Run gives autoscale before the release (LeadIn). At least a
+	// minute passes, because Fate tells old tasks from fresh ones by the time of their creation.
 	untilLeadIn := p.Start.Add(-p.leadIn()).Sub(w.Now)
 	return w, w.Advance(max(time.Minute, untilLeadIn))
 }
@@ -148,7 +152,7 @@ func (p *Play) equip(w *World, started time.Time) {
 	w.Strategy = p.Strategy
 	w.JobsEnd = true
 	w.Data = p.Data
-	w.Prober = &playProber{play: p, world: w, given: map[string]*api.Sample{}, turns: map[string]int{}}
+	w.Prober = &playProber{play: p, world: w, answers: map[string]*api.Sample{}, used: map[string]int{}}
 	if p.Fate == nil {
 		return
 	}
@@ -211,6 +215,7 @@ func Older(s *api.StackSpec) *api.StackSpec {
 		} else if svc.Task.Image != "" {
 			svc.Task.Image = untagged(svc.Task.Image) + ":older"
 		}
+		// The version is still the same, as for a process without an image. Another generation forces a rollout.
 		if spec.Version(svc.Task) == version {
 			svc.Task.Generation++
 		}
@@ -218,6 +223,7 @@ func Older(s *api.StackSpec) *api.StackSpec {
 	return s
 }
 
+// untagged removes the tag and the digest from the name of an image, but keeps the port of its registry.
 func untagged(image string) string {
 	image, _, _ = strings.Cut(image, "@")
 	if i := strings.LastIndexByte(image, ':'); i > strings.LastIndexByte(image, '/') {

@@ -12,6 +12,9 @@ import (
 	"orch/engine/state/phrase"
 )
 
+// After its release, a Play acts as an operator who makes one request at a time: first each of Play.Moves, and then,
+// for each node in Play.Drain, the drain and a move of each volume on that node.
+
 // Move is a request of `orch volume move`.
 type Move struct {
 	Volume   string // id
@@ -71,11 +74,13 @@ func (r *run) operate() (requested bool, err error) {
 
 // move requests a move. A refusal is one of the Play's results.
 func (r *run) move(m Move) error {
-	m.Volume = r.State.View().StoredVolume(m.Volume)
+	m.Volume = r.State.View().StoredVolume(m.Volume) // a renamed volume keeps its first id
 	m.MaxStop = r.MaxStop
 	r.tried = append(r.tried, m.Volume)
 	r.actedAt = r.Now
 	number := len(r.out.Moves)
+	// If this starts an operation, its entry passes through noteMove, which appends to r.out.Moves. err may then still
+	// be errKilled, which the caller handles.
 	err := r.Move(m)
 	if hasBegun := len(r.out.Moves) > number; hasBegun {
 		// noteMove has recorded it, with all the volumes that move along.
@@ -97,7 +102,8 @@ func (r *run) move(m Move) error {
 	return err
 }
 
-// isOperatorWaiting reports whether the operator waits for a move or a drain until next, when the next event is due.
+// isOperatorWaiting reports whether a move or a drain is unfinished, and the operator's patience lasts until next,
+// which is the time of the next event.
 func (r *run) isOperatorWaiting(next time.Time) bool {
 	if next.IsZero() || r.actedAt.IsZero() {
 		return false // nothing will happen any more, or nothing was requested

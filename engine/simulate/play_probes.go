@@ -6,33 +6,35 @@ import (
 	"orch/engine/spec"
 )
 
-// playProber is the Prober of a Play. Results are kept by key, as a new leader asks again.
+// playProber answers the probes of a Play. It remembers each answer under the request's key, because a new leader
+// repeats the request, and must not use up the next result in Play.Probes.
 type playProber struct {
-	play  *Play
-	world *World
-	turns map[string]int         // by service
-	given map[string]*api.Sample // by key
+	play    *Play
+	world   *World
+	used    map[string]int         // how many results of Play.Probes were returned, by their name there
+	answers map[string]*api.Sample // by key
 }
 
 // Probe implements rollout.Prober.
 func (a *playProber) Probe(key string, request rollout.ProbeOf) *api.Sample {
-	if a.given[key] == nil {
+	if a.answers[key] == nil {
 		_, name := spec.SplitServiceID(request.Service)
-		a.given[key] = a.sample(name, request)
+		a.answers[key] = a.sample(name, request)
 	}
-	return a.given[key]
+	return a.answers[key]
 }
 
-// sample returns the next of the results that the Play has under a name, unless it can measure.
+// sample answers a probe of traffic from the simulated load, if there is one. Otherwise it returns the next result in
+// Play.Probes[name], where name is "SERVICE" or "SERVICE:ALERT". The last result repeats.
 func (a *playProber) sample(name string, request rollout.ProbeOf) *api.Sample {
 	if measured := a.play.measured(a.world, request, a.play.Measure); measured != nil {
 		return measured
 	}
 	ok := true
 	if all := a.play.Probes[name]; len(all) > 0 {
-		ok = all[min(a.turns[name], len(all)-1)]
+		ok = all[min(a.used[name], len(all)-1)]
 	}
-	a.turns[name]++
+	a.used[name]++
 	if ok {
 		return &api.Sample{Ok: true, Reason: "supposed to be good"}
 	}

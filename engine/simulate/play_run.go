@@ -67,6 +67,7 @@ func newRun(p Play, steady *World) *run {
 	r := &run{Play: &p, World: w, started: w.Now.Add(p.leadIn()), down: map[string]bool{}, killed: map[string]bool{}}
 	p.equip(w, r.started)
 	p.startMeters(w, r.started)
+	// Before the release, only the traffic is recorded. startRelease replaces this function.
 	w.Committed = func(v state.View, _ []state.Delta) error {
 		p.noteTraffic(v, w)
 		return nil
@@ -77,7 +78,7 @@ func newRun(p Play, steady *World) *run {
 // startRelease commits the release, and records all entries from then on.
 func (r *run) startRelease(ctx context.Context) error {
 	r.out = newPlayed(r.Play, r.World)
-	r.Committed = r.noteEntry
+	r.Committed = r.noteEntry // without the check of ctx below, so that a timeout isn't reported as a refusal
 	result, err := r.ApplySource(r.After, "run")
 	if err := r.survive(err); err != nil {
 		return fmt.Errorf("the release is refused: %w", err)
@@ -115,11 +116,14 @@ func (r *run) takeTurn(ctx context.Context) (done bool, err error) {
 	if err := r.sendSignals(&events); err != nil {
 		return false, err
 	}
+	// The world is no longer at rest, so the clock must not move yet.
 	if events.happened || r.hasNewLeader {
 		r.hasNewLeader = false
 		return false, nil
 	}
 
+	// The second phase begins once the release gets no further. The third begins once the operator has nothing left to
+	// request or to wait for. Without Play.Watch it takes no time, so passTime then ends the run.
 	isStuck := events.next.IsZero() || events.next.Sub(r.started) > maxLookAhead
 	if !r.isWatching() && (r.isReleaseOver() || isStuck) {
 		requested, err := r.operate()

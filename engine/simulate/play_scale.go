@@ -13,6 +13,9 @@ import (
 	"orch/internal/span"
 )
 
+// Without autoscale, a Play's clock jumps from one event to the next. With it, the time in between passes in ticks of
+// api.LoadInterval: flow lets requests arrive until the next tick, and autoscale then lets each scaler decide.
+
 // LeadIn is how long autoscale works on the older release of a Play, so that its counts fit the load at the start.
 const LeadIn = 30 * time.Minute
 
@@ -102,6 +105,7 @@ func (r *run) autoscale() error {
 	if isTick {
 		r.tick = r.Now.Add(api.LoadInterval)
 	}
+	// A service has to stay awake while another one's policy probes it, so these are collected before any decision.
 	probers := scale.Probers{}
 	for _, l := range r.loaded {
 		if l.isAutoscaled() {
@@ -129,6 +133,7 @@ func (r *run) autoscale() error {
 }
 
 // wakeUp wakes a service, as the first node that is up would.
+// Any node may receive the request; its name only appears in the reason.
 func (r *run) wakeUp(service string) error {
 	v := r.State.View()
 	for _, n := range v.Nodes() {
@@ -139,7 +144,8 @@ func (r *run) wakeUp(service string) error {
 	return nil
 }
 
-// failOver lets the time pass in which there is no leader. The next one knows nothing of the load.
+// failOver lets the time pass in which there is no leader. Requests keep arriving. The scalers are reset,
+// because their measurements were only in the old leader's memory.
 func (r *run) failOver() {
 	for _, l := range r.loaded {
 		l.refresh(r)

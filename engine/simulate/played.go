@@ -72,6 +72,7 @@ func newPlayed(p *Play, w *World) *Played {
 	for _, s := range []*api.StackSpec{p.Before.Spec, p.After.Spec} {
 		for _, svc := range s.Services {
 			n := int(svc.Replicas)
+			// With autoscale, the count is in the service's row and not in its spec.
 			if row := w.State.View().Service(spec.ServiceID(s.Name, svc.Name)); row != nil && svc.Autoscale != nil {
 				n = int(state.Replicas(row))
 			}
@@ -141,6 +142,7 @@ func (s *ServicePlayed) updatePeaks(v state.View, svc *api.Service) {
 		s.allowReplicas(int(state.Replicas(svc)))
 	}
 	needed, allowed := s.minReplicas, s.maxReplicas
+	// A global service declares no count: it has a slot on each node that fits.
 	if svc.Spec.Mode == api.ModeGlobal {
 		needed, allowed = len(declared), len(declared)
 	}
@@ -162,7 +164,8 @@ func (s *ServicePlayed) updatePeaks(v state.View, svc *api.Service) {
 	s.Surge = max(s.Surge, runningTasks-allowed)
 }
 
-// servedSlot returns the id of a task's slot, or, for a twin that stands in, that of its regular slot.
+// servedSlot returns the id of the slot that a task serves for. That is its own, except for an adopted twin such as
+// web.2+, which serves for web.2 until that has been updated.
 func servedSlot(v state.View, t *api.Task) string {
 	if regular, isTwin := state.TwinOf(t.SlotId); isTwin && state.SlotRoleOf(v.Slot(t.SlotId)) == state.SlotStandingIn {
 		return regular
@@ -238,7 +241,7 @@ func (s *ServicePlayed) setOutcome(v state.View, rel *api.Release, ro *api.Rollo
 	switch {
 	case step == nil:
 		s.Outcome = "unchanged"
-	case step.Action == api.ActionRollout && ro != nil && len(ro.Journal) == 0:
+	case step.Action == api.ActionRollout && ro != nil && len(ro.Journal) == 0: // the rollout never began
 		s.Outcome = "unchanged"
 		s.Reason = cmp.Or(phrase.Reason(ro), "its turn didn't come"+rollout.DescribePrerequisites(rel, name))
 	case step.Action == api.ActionRollout && ro != nil:
@@ -296,8 +299,8 @@ func (p *Played) liveTasks(v state.View, svc *api.Service) []PlayedTask {
 	return all
 }
 
-// Ending returns the results without times and places, as text: killing a leader must not change
-// it.
+// Ending returns the results as text, without times and nodes. `orch test` repeats a Play with the leader killed at
+// each op, and requires the same text every time.
 func (p *Played) Ending() string {
 	var out strings.Builder
 	fmt.Fprintf(&out, "release %s %s\n", p.Outcome, p.Reason)

@@ -9,6 +9,10 @@ import (
 	"orch/engine/api"
 )
 
+// A history (api.LoadHistory) is the load that the leader has recorded for a service. Its lists have one element for
+// each interval: Requests is the arrivals per second, Count the tasks that were wanted, and Ready those that were
+// ready. This file estimates from it what a Replay needs to know about the tasks.
+
 // Recorded returns how a service has fared in a history. Its changes only have their counts and times. Queued, Capacity
 // and Start are estimates: a history shows neither why a request waits, nor single tasks.
 func Recorded(h *api.LoadHistory) Scaled {
@@ -58,6 +62,9 @@ func endOf(h *api.LoadHistory, i int) time.Time {
 // backlogs returns how many requests lacked a task at the end of each interval. The queue of a history also has those
 // that a task is working on, which by Little's law are the arrivals of one response time. So there is only a backlog
 // where no task is ready, or where the queue is much longer than that.
+//
+// For example, at 100 requests per second and a usual response time of 0.1 s, 10 requests are being worked on. A queue
+// of 25 is then no backlog, and a queue of 50 is a backlog of 40.
 func backlogs(h *api.LoadHistory) []float64 {
 	const noise = 10 // requests; a few wait briefly long before the tasks are overloaded
 	var responseTimes []float64
@@ -127,7 +134,7 @@ func startIn(h *api.LoadHistory) time.Duration {
 	return time.Duration(quantile(took, 0.5)) * h.Interval.AsDuration()
 }
 
-// quantile sorts a list, and returns the element after that part of it, or 0.
+// quantile returns a quantile of a list, such as the median for 0.5, or 0 if the list is empty. It sorts the list.
 func quantile(list []float64, part float64) float64 {
 	if len(list) == 0 {
 		return 0

@@ -25,12 +25,15 @@ func (w *World) Apply(s *api.StackSpec, cause string) (state.Result, error) {
 }
 
 // ApplySource commits a stack with its bundle as its next release.
+// It does the part of a deployment that needs no registry or node. cause is the text that the history of releases
+// shows, such as "run".
 func (w *World) ApplySource(from Source, cause string) (state.Result, error) {
 	s := proto.CloneOf(from.Spec)
 	spec.Normalize(s)
 	if err := spec.Validate(s); err != nil {
 		return state.Result{Err: err}, err
 	}
+	// A renamed volume is stored under its first name, so Resolve puts that name into s.
 	names := rename.Of(w.State.View(), s.Name)
 	if err := names.Resolve(s); err != nil {
 		return state.Result{Err: err}, err

@@ -71,7 +71,8 @@ func newReplayer(r Replay) *replayer {
 	out.Start = cmp.Or(r.Start, recorded.Start)
 	out.IsLowerBound = r.Capacity == 0 && recorded.IsLowerBound
 
-	// The tasks that were ready in the first interval have always been. The others start with the history.
+	// The tasks that were ready in the first interval get the zero time, so they are ready from the beginning. The
+	// others are assumed to have been created when the history starts.
 	alwaysReady := make(readyTimes, min(count, h.Ready[0]))
 	return &replayer{
 		Replay:           r,
@@ -105,6 +106,7 @@ func (p *replayer) observe(i int) {
 	h, now := p.Load, endOf(p.Load, i)
 	p.situation.Count = p.out.Last
 	p.situation.Ready, _ = p.tasks.ready(now, now)
+	// This is negative if the tried policy keeps up better than the deployed one did.
 	extraBacklog := p.queue.backlog - p.recordedBacklogs[i]
 	p.scaler.Observe(p.situation, scale.Reading{
 		Requests: float64(h.Requests[i]),

@@ -10,8 +10,10 @@ import (
 	"orch/engine/state"
 )
 
-// Simulated programs elect as real ones do: a single role stays with its task for as long as that can be reached and
-// runs, and then goes to the first task that does. Other roles go to each task, as nothing says which ones have them.
+// A role is something that a task's own program decides, such as being a database's primary. Real agents detect it
+// with a check, so the simulator has to make up the election. A single role stays with its task for as long as that
+// runs and can be reached, and then goes to the first such task. Any other role goes to all tasks, because the playbook
+// doesn't say which ones would have it.
 
 // elect reports the roles of the tasks that have gained or lost one, in the services whose tasks have changed.
 func (w *World) elect() (worked bool, err error) {
@@ -31,7 +33,7 @@ func (w *World) elect() (worked bool, err error) {
 			st := proto.CloneOf(t.Status)
 			st.TaskId, st.Roles = t.Id, roles
 			if local := w.agents[t.NodeId].local[t.Id]; local != nil {
-				local.Roles = roles
+				local.Roles = roles // or the agent's next report would undo the change
 			}
 			reports = append(reports, &api.ReportStatus{NodeId: t.NodeId, Statuses: []*api.TaskStatus{st}})
 		}

@@ -21,7 +21,9 @@ var errRestless = fmt.Errorf("not at rest after %d passes", maxPasses)
 // Settle lets the leader and the agents work until neither has anything left to do at this instant.
 func (w *World) Settle() error { return w.settle(2 * rollout.MaxOps) } // a rollout and its rollback
 
-// settle is Settle, where a rollout's ops count as progress up to the number lastOp.
+// settle repeats rounds of the control loop, the leader's other loops and the agents until none of them does anything.
+// It gives up after maxPasses rounds. That count restarts whenever a rollout begins a new op whose number is at most
+// lastOp, so with 0 it never restarts.
 func (w *World) settle(lastOp uint64) error {
 	for _, a := range w.agents {
 		a.stopOverdue(w)
@@ -115,7 +117,7 @@ func (w *World) pass() ([]*api.Changes, error) {
 		w.wake = span.Earlier(w.wake, at)
 	}
 	if w.NextWake != nil {
-		w.wake = w.NextWake()
+		w.wake = w.NextWake() // p.Wake only covers the services that Choose has picked
 	}
 	for _, c := range p.Changes {
 		if err := w.commit(&api.Command{Kind: &api.Command_Changes{Changes: c}}); err != nil {

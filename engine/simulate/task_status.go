@@ -11,7 +11,10 @@ import (
 )
 
 // nextStatus is the state machine of a simulated task. It returns the status that follows st, or nil if the task stays
-// as it is, and so do its helpers.
+// as it is. A nil result means the same for stopTask, afterPreparing, afterStarting and afterRunning.
+//
+// Two things can hold a task back. World.Hold (isHeld) is a delay that a test injects. Task.Hold is the engine's order
+// to prepare a task, but not to start it yet, as while its predecessor still runs.
 func (a *agent) nextStatus(w *World, v state.View, t *api.Task, st *api.TaskStatus) *api.TaskStatus {
 	if state.Ended(st.State) {
 		return nil
@@ -46,10 +49,14 @@ func (a *agent) nextStatus(w *World, v state.View, t *api.Task, st *api.TaskStat
 	return nil
 }
 
-// isDueToStop reports whether a task should stop and needn't wait for its requests to drain. It never has to wait in a
-// world whose nodes apply the endpoint table at once.
+// isDueToStop reports whether a task should stop and needn't wait for its requests to drain.
 func (w *World) isDueToStop(t *api.Task) bool {
-	return t.Desired == api.TaskDesired_TASK_DESIRED_STOP && (t.Drained || w.Followed == nil)
+	if t.Desired != api.TaskDesired_TASK_DESIRED_STOP {
+		return false
+	}
+	// Only tests that set World.Followed simulate nodes that are slow to stop sending requests to a task.
+	drainsAtOnce := w.Followed == nil
+	return t.Drained || drainsAtOnce
 }
 
 // stopTask stops a task at once, unless a Hold keeps it in STOPPING.

@@ -14,6 +14,10 @@ import (
 	"orch/internal/span"
 )
 
+// A strategy may ask how many requests to the new version have failed in the last minute. No single request is
+// simulated to answer that. A meter records how the load was divided among the versions over time, and multiplies those
+// shares by the rate in Play.Load. At 100 requests per second, one new task among four gets 1,500 in a minute.
+
 // Response is how a task answers requests.
 type Response struct {
 	Latency time.Duration // until the first byte; 0: defaultLatency

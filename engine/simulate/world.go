@@ -25,7 +25,7 @@ type World struct {
 	Now      time.Time
 	// Choose returns the services that a pass plans for; nil: all of them.
 	Choose func(state.View, time.Time) []string
-	// NextWake returns, beside Choose, when a pass is due at the latest.
+	// NextWake goes with Choose. It returns when the next pass is due, also for the services that weren't chosen.
 	NextWake func() time.Time
 	// Expires has stacks removed when their ttl has passed. Plans leave it unset: they show only the release.
 	Expires bool
@@ -117,7 +117,7 @@ func (w *World) Propose(c *api.Command) (state.Result, error) {
 		c.Time = timestamppb.New(w.Now)
 	}
 	c.Version = cmp.Or(c.Version, w.CommandSet, state.CommandSet)
-	c = state.ForSet(c, c.Version)
+	c = state.ForSet(c, c.Version) // an older cluster gets sentences instead of phrases
 	if w.Proposed != nil {
 		w.Proposed(c)
 	}
@@ -150,6 +150,7 @@ func (w *World) KillLeader() error {
 		return err
 	}
 	for _, a := range w.agents {
+		// The new leader has no reports of volumes, so each agent that has had orders reports again.
 		if a.keeper.orders != nil {
 			a.reconnect(w)
 		}

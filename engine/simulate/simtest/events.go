@@ -73,7 +73,8 @@ func drawService(t *rapid.T, name string, earlier []*api.ServiceSpec) *api.Servi
 	}
 	s.RescheduleAfter = Seconds.Draw(t, "reschedule after")
 	for _, e := range earlier {
-		// Another field serves as the coin, because one more draw would change the case of every seed.
+		// MaxAttempts has nothing to do with this, and only serves as a random number. One more draw would change
+		// the test case that each seed generates.
 		if s.Restart.MaxAttempts == 1 && mayRunNear(s, e) {
 			s.Placement.Near = e.Name
 		}

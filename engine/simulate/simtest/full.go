@@ -14,6 +14,7 @@ func Full[M proto.Message](m M) M {
 	return m
 }
 
+// setAll fills m. outer has the types of the messages around it. The values 5 and "a" are non-zero for every type.
 func setAll(m protoreflect.Message, outer []protoreflect.FullName) {
 	d := m.Descriptor()
 	if slices.Contains(outer, d.FullName()) {

@@ -21,6 +21,10 @@ const trashTime = 48 * time.Hour
 //   - A task doesn't write while the one that it replaces still does (oracle_writers.go).
 //   - A move or an automatic rollback loses no write (oracle_entries.go).
 //   - Agents only erase what was given up, after its time in the trash (Erasing).
+//
+// A copy is one volume or folder on one disk, and a dataset is the data in it. When db.1 first starts on node a, that
+// begins a dataset. A move to node b takes the same dataset to another copy. If db.1 then starts on any other copy, the
+// oracle records a Mistake.
 type Oracle struct {
 	world      *simulate.World
 	sets       []*dataset
@@ -32,6 +36,7 @@ type Oracle struct {
 	// placedWith has the ids of each task's data when it got its node; see mountsOf.
 	placedWith map[string][]string
 	// isFresh has the ids of the tasks that were placed since a release last began, turned back or removed a service.
+	// Only for those did the engine decide by what the playbook says now.
 	isFresh map[string]bool
 	Mistake error // the first one
 }
@@ -126,7 +131,7 @@ func (d *dataset) dropSlot(slot string) {
 	d.slots = slices.DeleteFunc(d.slots, func(s string) bool { return s == slot })
 }
 
-// isIn reports whether a copy has all of the data.
+// isIn reports whether a copy has all of the data. Writes are unique and only appended, so the last one proves it.
 func (d *dataset) isIn(c *simulate.Copy) bool {
 	n := len(d.writes)
 	return n > 0 && len(c.Writes) >= n && c.Writes[n-1] == d.writes[n-1]
@@ -138,6 +143,7 @@ func (d *dataset) matters() bool { return len(d.writes) > 0 && !d.optional }
 // Wrote implements simulate.Witness.
 func (o *Oracle) Wrote(c *simulate.Copy) {
 	h := o.history(c)
+	// A write to the source of a committed move is lost. That is only acceptable if an operator has given the copy up.
 	if h.moved && !h.givenUp {
 		o.failf("%s writes to %s, but the data has moved on", c.Writes[len(c.Writes)-1].By, where(c))
 	}
@@ -171,7 +177,7 @@ func (o *Oracle) Reported(host string, r *api.VolumeReport) {
 func (o *Oracle) Erasing(c *simulate.Copy) {
 	h := o.history(c)
 	if !h.used || len(c.Writes) == 0 {
-		return
+		return // it is empty, or only holds an earlier pass of an operation
 	}
 	// If a move's result is given up at once, its node may only hear that the move is over, and clean up after it.
 	if h.untouched && h.givenUp {

@@ -13,6 +13,12 @@ import (
 // The rule for a slot's first copy, as a user would state it: once the cluster is at rest, no slot has a copy that it
 // began empty while a copy that had data then is used by nobody, or by a slot that it is declared to share the volume
 // with. The oracle doesn't know which slot should have got which copy.
+//
+// For example, a release renames the service db to pg. If pg.1 starts empty on node b while the data of db.1 lies
+// unused on node a, that is a mistake. It can't be judged at once, because another slot may still take the data. So
+// placed records a beginning, with the data that was passed over, and CheckAtRest judges it later.
+//
+// In this file, id is the id of a volume. A numbered slot is a replica such as db.1, as opposed to a global slot.
 
 // beginning is the first placement of a slot on a host, for one of its volumes.
 type beginning struct {
@@ -36,9 +42,10 @@ func (o *Oracle) placed(t *api.Task) {
 	if t.Operation != "" || t.Console != nil {
 		return // it goes where its operation or its service has the data
 	}
-	slot, _ := state.TwinOf(t.SlotId)
+	slot, _ := state.TwinOf(t.SlotId) // the twin web.2+ counts as web.2
 	for _, id := range o.placedWith[t.Id] {
 		b := &beginning{slot: slot, id: id, host: v.Node(t.NodeId).GetName()}
+		// Both calls may take data from a slot, so they come before dataOf.
 		if isNumberedSlot(slot) {
 			o.succeedRenamedSlots(b, o.playbookOf(t))
 			o.leaveDispensableCopy(b)
@@ -46,6 +53,7 @@ func (o *Oracle) placed(t *api.Task) {
 		if o.dataOf(slot, id) != nil {
 			continue // checkData judges a slot that has had data
 		}
+		// The slot may have been placed before without ever starting. Only its latest host counts.
 		earlier := o.beginningOf(slot, id)
 		if earlier != nil && earlier.host == b.host {
 			continue
@@ -74,7 +82,7 @@ func (o *Oracle) begin(b *beginning, t *api.Task) {
 		if d.copy.Host == b.host {
 			b.opensCopy = false
 			if len(d.writes) > 0 || d.established {
-				b.isExcused = true
+				b.isExcused = true // it joins a copy that is in use on its host
 			}
 			continue
 		}
@@ -101,8 +109,8 @@ func (o *Oracle) hasWaitingReplica(t *api.Task, id string) bool {
 	return false
 }
 
-// succeedRenamedSlots notes that a slot is placed on the copy of a former one with its number, as after a rename. If
-// that one comes back, it counts as a new slot.
+// succeedRenamedSlots handles a renamed service: if pg.1 is placed on the copy of db.1, which no longer uses it, db.1
+// loses its claim to the data. Should a later release bring db.1 back, it counts as a new slot.
 func (o *Oracle) succeedRenamedSlots(b *beginning, playbook *api.StackSpec) {
 	isPredecessor := func(slot string) bool {
 		if slot == b.slot || !haveSameKey(slot, b.slot) {
@@ -141,7 +149,8 @@ func (o *Oracle) leaveDispensableCopy(b *beginning) {
 	}
 }
 
-// servesAnother reports whether a task still runs on some data, of another service than this one that isn't removed.
+// servesAnother reports whether a running task of a different service has mounted a dataset. Removed services don't
+// count.
 func (o *Oracle) servesAnother(d *dataset, service string) bool {
 	for task, uses := range o.world.Mounted() {
 		isThere := slices.ContainsFunc(uses, func(u simulate.Use) bool { return u.Copy == d.copy })

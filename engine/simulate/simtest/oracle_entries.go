@@ -10,6 +10,11 @@ import (
 	"orch/engine/state"
 )
 
+// This file follows the entries of the log. The oracle doesn't believe a row just because the engine has changed it. It
+// verifies a committed move and an automatic return to a snapshot against the disks. It accepts what an operator has
+// asked for, such as a restore. Any other change of a row leaves its expectations as they are, so a wrong one is caught
+// when a task starts.
+
 // rowChange is what an entry does to the row of a copy. One of the two may be nil.
 type rowChange struct{ before, after *api.Volume }
 
@@ -32,6 +37,7 @@ func (o *Oracle) Committed(deltas []state.Delta, isAsked func(*api.Volume) bool)
 			removesService = true
 		}
 		before, after := rowsOf[*api.Volume](d)
+		// A snapshot becomes the current copy although no operator has asked for it: a failed release rolls back.
 		if state.VolumeSnapshotOf(before) != nil && isCurrent(after) && !isAsked(after) {
 			o.checkRollback(before)
 			rollsDataBack = true
@@ -42,7 +48,8 @@ func (o *Oracle) Committed(deltas []state.Delta, isAsked func(*api.Volume) bool)
 			dropped = append(dropped, rowChange{before, after})
 		}
 	}
-	// A copy may take the place of one with the same content, so that one has to be given up first.
+	// One entry may replace a copy by another with the same content. The old copy has to be given up before the new one
+	// is chosen, so the dropped rows come first.
 	for _, c := range slices.Concat(dropped, current) {
 		switch {
 		case c.commitsOperation() && c.after.Operation.Kind == api.OperationMove:
@@ -126,7 +133,7 @@ func (o *Oracle) returnFoldersToHosts() {
 func (o *Oracle) isDisplaced(c rowChange) bool {
 	row := c.after
 	entersTrash := isCurrent(c.before) && row != nil && row.InTrash()
-	if !entersTrash || row.Trash.Until != nil {
+	if !entersTrash || row.Trash.Until != nil { // without Until, it stays in the trash until an operator acts
 		return false
 	}
 	for _, d := range o.setsOf(row.Id) {
@@ -141,8 +148,8 @@ func (o *Oracle) isDisplaced(c rowChange) bool {
 	})
 }
 
-// checkRollback checks that a return to a snapshot which nobody has asked for drops nothing but the writes of
-// migrations. A simulated task only writes once it is ready, so all others have served.
+// checkRollback checks an automatic return to a snapshot. It may only drop the writes of migrations, which tests call
+// "migrate". A simulated task only writes once it is ready, so any other write stands for data of clients.
 func (o *Oracle) checkRollback(snapshot *api.Volume) {
 	for _, d := range o.setsOf(snapshot.Id) {
 		if d.copy.Host != snapshot.NodeName {

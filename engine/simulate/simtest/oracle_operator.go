@@ -62,6 +62,7 @@ func (o *Oracle) GiveUp(host, name string) {
 
 // acceptDecision takes note of what the cluster says that it has done for an operator's command: which copies it has
 // given up, chosen or purged.
+// One change may do several of these: a restore gives up the old generation and chooses the new one.
 func (o *Oracle) acceptDecision(c rowChange) {
 	before, after := c.before, c.after
 	wasInTrash := before.GetTrash() != nil
@@ -76,7 +77,7 @@ func (o *Oracle) acceptDecision(c rowChange) {
 	}
 	if c.choosesCopy() {
 		o.choose(after)
-	} else if isCurrent(after) && after.PerNode && !before.PerNode {
+	} else if isCurrent(after) && after.PerNode && !before.PerNode { // choosesCopy covers a nil before
 		o.leaveToGlobalServices(after)
 	}
 	if after.GetTrash().GetPurge() {
@@ -129,7 +130,8 @@ func (o *Oracle) choose(row *api.Volume) {
 			slots = append(slots, slot)
 		}
 	}
-	// The slots lose what they have had, even if a fault has destroyed the chosen copy.
+	// First, the oracle forgets what it knew of this copy and of the slots' data. Then the copy's present content
+	// becomes their dataset. If a fault has destroyed the copy, the slots are left without one.
 	o.GiveUp(row.NodeName, NameOnDisk(row))
 	for _, d := range o.setsOf(row.Id) {
 		for _, slot := range slots {

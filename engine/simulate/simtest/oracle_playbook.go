@@ -17,7 +17,7 @@ import (
 // in "app/scan.b", and not with a number, as in "app/web.2".
 func isGlobalSlot(slot string) bool {
 	slot = strings.TrimSuffix(slot, "+")
-	return slot[len(slot)-1] > '9'
+	return slot[len(slot)-1] > '9' // the names of nodes in these tests end with a letter
 }
 
 func isNumberedSlot(slot string) bool { return !isGlobalSlot(slot) }

@@ -37,11 +37,13 @@ func (o *Oracle) isHostConfiguration(t *api.Task, u simulate.Use) bool {
 }
 
 // checkData checks that a task starts with the data that it should have.
+// It fails if the copy was given up, if the slot's data is in another copy, if the host has another copy with the data,
+// or if a move has left this copy behind.
 func (o *Oracle) checkData(t *api.Task, u simulate.Use) {
 	c := u.Copy
 	h := o.history(c)
 	isManaged := u.Kind == api.VolumeManaged // a folder has no generations, so its path is used again
-	isForgotten := o.removedHosts[c.Host]
+	isForgotten := o.removedHosts[c.Host]    // the cluster no longer knows what was in this host's trash
 
 	hasDiscardedData := h.givenUp && len(c.Writes) > 0
 	if isManaged && hasDiscardedData && !isForgotten {
@@ -88,6 +90,7 @@ func (o *Oracle) noteStart(t *api.Task, u simulate.Use) {
 	o.assign(t.SlotId, d)
 
 	o.noteUse(u.Copy)
+	// checkData has judged the copy's past. From now on it is an ordinary copy in use.
 	h := o.history(u.Copy)
 	h.givenUp = false
 	h.moved = false

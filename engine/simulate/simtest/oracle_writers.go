@@ -8,6 +8,10 @@ import (
 	"orch/engine/state"
 )
 
+// A task and its replacement must not write at the same time. On one copy, they would corrupt it, unless the mount is
+// declared as shared. On two copies, the data would split. The replacement is usually in the same slot, but may be in
+// another one after its service was renamed or has changed its mode.
+
 // writer is a task that mounts a copy writable.
 type writer struct {
 	task string
@@ -87,6 +91,8 @@ func (o *Oracle) splitsData(t *api.Task, other writer) bool {
 // isSurgeBeside reports whether a slot is in a surge of the rollout of a task's service, or was when the task was
 // placed.
 func (o *Oracle) isSurgeBeside(t *api.Task, slotID string) bool {
+	// A release has begun or turned back since t was placed (see isFresh), so the twin's row may no longer show the
+	// surge that it was in.
 	if _, isTwin := state.TwinOf(slotID); isTwin && !o.isFresh[t.Id] {
 		return true
 	}
@@ -95,6 +101,7 @@ func (o *Oracle) isSurgeBeside(t *api.Task, slotID string) bool {
 	if !state.SlotRoleOf(slot).InSurge() {
 		return false
 	}
+	// The slot has the rollout's id, possibly with a suffix after a slash. "app/web~1" must not match "app/web~10".
 	return strings.HasPrefix(slot.RolloutId+"/", v.Service(t.ServiceId).GetRolloutId()+"/")
 }
 

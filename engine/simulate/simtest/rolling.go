@@ -23,6 +23,9 @@ type Rolling struct{}
 
 // Next implements rollout.Strategy. Like a strategy in Starlark, it starts from the top each time, takes the results of
 // past ops from the journal, and returns the first op that the journal lacks.
+//
+// Each batch has up to four ops, in this order: pause, look up the holders of roles, replace, and wait until healthy.
+// Each call of past.take stands for one of them, and nil means that it is the next op to run.
 func (Rolling) Next(q rollout.Question) (*api.Op, error) {
 	policy := q.Rollout.Policy
 	slots := q.Journal[0].Slots // the first op is "begin"

@@ -55,11 +55,12 @@ func RandomScale(t *rapid.T, w *simulate.World) error {
 
 // withAutoscale gives some replicated services of a stack bounds around their count, unless the cluster is too old.
 func withAutoscale(w *simulate.World, stack *api.StackSpec) *api.StackSpec {
-	if w.CommandSet != 0 {
+	if w.CommandSet != 0 { // 0 is the newest command set
 		return stack
 	}
 	for _, s := range stack.Services {
-		// Another field serves as the coin, because one more draw would change the case of every seed.
+		// MaxAttempts has nothing to do with this, and only serves as a random number. One more draw would change
+		// the test case that each seed generates.
 		isChosen := s.Restart.GetMaxAttempts() >= 2
 		if s.Mode != api.ModeReplicated || !isChosen {
 			continue
