@@ -80,8 +80,9 @@ func Unneeded(c *api.Certificate) []*api.DnsRecord {
 	return slices.DeleteFunc(slices.Clone(c.GetRecords()), func(r *api.DnsRecord) bool { return r.Value == needed })
 }
 
-// planWithdrawal plans the removal of a name's records that aren't needed any more, and reports whether that comes
-// first: a CA may ask for the same record again.
+// planWithdrawal plans the removal of a name's unneeded TXT records, unless they wait for a retry. If it returns true,
+// the caller plans nothing else for the name. The removal has to come before a new order, which may need the very same
+// record.
 func (p *planner) planWithdrawal(c *api.Certificate) bool {
 	for _, r := range Unneeded(c) {
 		if p.hasPassedElseWake(r.Failure.GetRetryAt()) {
@@ -108,8 +109,9 @@ func Published(c *api.Certificate, now time.Time) *api.Certificate {
 	return c
 }
 
-// Awaited returns the row of a name after its record was looked for: visible says that all servers of the zone have it,
-// and silent that none could be asked. It returns nil if the CA has to wait.
+// Awaited returns the row of a name after its record was looked for. visible says that all servers of the zone have the
+// record, and silent that none could be asked. It returns nil if the leader should look again later. After the timeout,
+// it sets Order.Visible regardless, so that the CA is asked to validate.
 func Awaited(c *api.Certificate, visible, silent bool, now time.Time) *api.Certificate {
 	timeout := propagationTimeout
 	if silent {

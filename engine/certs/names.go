@@ -15,12 +15,16 @@ func Names(v state.View) map[string]string {
 	return own
 }
 
-// names returns Names, and for each other host name the wildcard whose certificate it uses. A name does that if a route
-// has the wildcard with the same source, its certificate is issued, and the name has none. So previews don't exhaust
-// the number of certificates that a CA issues for a domain.
+// names splits the host names of routes into those that need their own certificate, as Names returns them, and those
+// that are covered by a wildcard's, each with that wildcard.
+//
+// pr-7.example.com is covered if a route has *.example.com with the same source, the wildcard's certificate is issued,
+// and the name has no row of its own yet. So previews don't exhaust the number of certificates that a CA issues for a
+// domain.
 func names(v state.View) (all, covered map[string]string) {
 	all, covered = map[string]string{}, map[string]string{}
-	takenOver := map[string]bool{} // a hand-over waits for the name's own certificate
+	// A route that takes a name over from another stack waits for that name's own certificate, so it is never covered.
+	takenOver := map[string]bool{}
 	for _, svc := range v.RoutedServices() {
 		for _, r := range svc.Spec.GetRoutes() {
 			needsCertificate := r.Tls == api.TLSAcme || r.Tls == api.TLSInternal
@@ -28,7 +32,8 @@ func names(v state.View) (all, covered map[string]string) {
 				continue
 			}
 			for _, name := range spec.RouteNames(r) {
-				if all[name] != api.TLSAcme { // routes of different paths may differ: a public CA serves all clients
+				// Routes for different paths of a name may disagree. The public CA wins, as all clients trust it.
+				if all[name] != api.TLSAcme {
 					all[name] = r.Tls
 				}
 				takenOver[name] = takenOver[name] || r.TakeOver != ""

@@ -15,6 +15,11 @@ import (
 	"orch/internal/span"
 )
 
+// Next plans one step at a time for each host name. Package issuer takes the step and commits its outcome, and the next
+// call finds the following step from the rows. A first certificate from Let's Encrypt takes Create and Register for the
+// account, and then Order, Accept and Complete. An issuer is a CA: its id is the URL of its ACME directory, or
+// api.TLSInternal for the cluster's own.
+
 // InternalLife is the lifetime of the certificates of the cluster's own CA.
 const InternalLife = 90 * 24 * time.Hour
 
@@ -68,7 +73,7 @@ type Plan struct {
 // Next returns what is to be done. applied is the epoch of the endpoint table that all nodes which are up have applied.
 func Next(v state.View, applied uint64, now time.Time) Plan {
 	if known := v.Cluster().GetVersion(); known > 0 && known < certificatesSince {
-		return Plan{}
+		return Plan{} // some engine is too old to apply the changes
 	}
 	p := &planner{view: v, settings: state.WithRouteDefaults(v.RouteSettings()), applied: applied, now: now}
 	wanted := Names(v)
@@ -113,7 +118,8 @@ func (p *planner) hasPassedElseWake(t *timestamppb.Timestamp) bool {
 	return false
 }
 
-// addStep adds a step to the plan, once. A cluster that is a rehearsal takes no steps that reach outside.
+// addStep adds a step to the plan, unless another name has added it already, as happens with Create and Register. A
+// rehearsal is a cluster that was restored only as a test. It takes no steps that reach outside.
 func (p *planner) addStep(s Step) {
 	isInternal := s.Kind == Create || s.Kind == Sign || s.Kind == Rotate // all others reach a CA or a DNS server
 	if !slices.Contains(p.Steps, s) && (isInternal || !p.view.IsRehearsal()) {
@@ -135,7 +141,7 @@ func (p *planner) planUnused(c *api.Certificate) {
 	case c.UnusedSince == nil:
 		c = proto.CloneOf(c)
 		c.UnusedSince = timestamppb.New(p.now)
-		c.Order = nil
+		c.Order = nil // this also makes its TXT record unneeded, so that the next plan withdraws it
 		p.Changes = append(p.Changes, &api.Certify{Certificate: c})
 	case len(c.Records) > 0:
 		return // the row stays until the next attempt to remove its TXT records
@@ -174,6 +180,8 @@ func (p *planner) planName(name string, issuers []string) {
 		p.continueOrder(c)
 		return
 	}
+	// The first issuer that isn't pausing after a failure gets a new order. If all are, mayAsk has set the time to
+	// wake.
 	for _, id := range issuers {
 		if p.mayAsk(c, id) {
 			p.busy++
@@ -207,6 +215,7 @@ func (p *planner) continueOrder(c *api.Certificate) {
 	needsProof := o.Token != ""
 	usesDNS := o.Challenge == api.ChallengeDNS
 	// The CA may reach any node, so all of them should know the answer to the challenge first.
+	// They do once they have applied the endpoint table up to c.Epoch, the log entry that last changed the row.
 	awaitsNodes := p.applied < c.Epoch && p.now.Before(o.CreatedAt.AsTime().Add(challengeSpreadTimeout))
 	switch {
 	case !needsProof || o.AcceptedAt != nil:

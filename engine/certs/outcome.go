@@ -58,7 +58,7 @@ func Failed(c *api.Certificate, issuer string, p *Problem, now time.Time) *api.C
 	f := nextFailure(failureWith(c, issuer), issuer, p, now)
 	c.Failures = slices.DeleteFunc(c.Failures, func(old *api.CertificateFailure) bool { return old.Issuer == issuer })
 	c.Failures = append(c.Failures, f)
-	if p.Unproven {
+	if p.Unproven { // this reads the order, so it comes before that is dropped
 		c.Challenge = challengeAfter(c)
 	}
 	if p.Over {
@@ -107,6 +107,8 @@ func Issued(c *api.Certificate, issuer string, chain [][]byte, key []byte) (*api
 	if !slices.Contains(leaf.DNSNames, c.Name) {
 		return nil, &Problem{Reason: fmt.Sprintf("the certificate that it issued is for %q", leaf.DNSNames), Over: true}
 	}
+	// The order and the failures end here. The type of challenge stays for the renewal, the TXT records have yet to be
+	// removed, and the epoch guards the commit.
 	return &api.Certificate{
 		Name: c.Name, Chain: chain, Key: key, Issuer: issuer, Challenge: c.Challenge, Epoch: c.Epoch,
 		Records:   c.Records,

@@ -25,6 +25,8 @@ func Statuses(v state.View, now time.Time) map[string]*api.CertificateStatus {
 	return all
 }
 
+// status returns the state of one name's certificate, which is pending unless a case below says otherwise. Obstacles
+// come first, so that a renewal which fails is shown while the old certificate is still valid.
 func status(v state.View, name, source string, now time.Time) *api.CertificateStatus {
 	c := v.Certificate(name)
 	issuerIDs := issuers(state.WithRouteDefaults(v.RouteSettings()), source)
@@ -72,7 +74,7 @@ func orderText(name string, o *api.CertificateOrder) string {
 		return fmt.Sprintf("waiting until all servers of the zone have its TXT record %s", Record(name, o).Name)
 	case o.ValidationError != "":
 		return fmt.Sprintf("%s keeps trying to validate the name: %s", CA(o.Issuer), o.ValidationError)
-	case o.Token == "":
+	case o.Token == "": // the CA wants no proof, as an earlier one still counts
 		return CA(o.Issuer) + " issues it"
 	default:
 		return fmt.Sprintf("%s verifies that this cluster serves the name", CA(o.Issuer))

@@ -26,7 +26,7 @@ const (
 // planTickets plans to create, rotate or remove the keys of session tickets.
 func (p *planner) planTickets() {
 	if known := p.view.Cluster().GetVersion(); known > 0 && known < ticketsSince {
-		return
+		return // some engine is too old to store them
 	}
 	if isRotationDue(p.view, p.now) {
 		p.addStep(Step{Kind: Rotate})
@@ -39,7 +39,7 @@ func (p *planner) planTickets() {
 func isRotationDue(v state.View, now time.Time) bool {
 	k := v.TicketKeys()
 	if !hasHTTPSRoute(v) {
-		return k != nil
+		return k != nil // keys that no route needs are removed
 	}
 	return k == nil || !nextRotation(k).After(now) || state.IsMisdated(k.RotatedAt.AsTime(), now)
 }
@@ -67,7 +67,7 @@ func Rotated(v state.View, fresh [][]byte, now time.Time) *api.TicketKeys {
 	if !hasHTTPSRoute(v) {
 		return rotated
 	}
-	if len(old.GetKeys()) < 2 {
+	if len(old.GetKeys()) < 2 { // these are the first keys
 		rotated.Keys = fresh
 		return rotated
 	}

@@ -39,6 +39,7 @@ func Accepted(c *api.Certificate, now time.Time) *api.Certificate {
 // Polled returns the pause before the status of an unfinished order is requested again, which grows with the time that
 // the CA has taken. It returns a *Problem if the validation has taken too long.
 func Polled(o *api.CertificateOrder, p Progress, now time.Time) (pause time.Duration, err error) {
+	// An order that needs no proof is never accepted. Once the name is validated, only orderLife limits the wait.
 	elapsed := now.Sub(cmp.Or(o.AcceptedAt, o.CreatedAt).AsTime())
 	if !p.Validating || elapsed < validationTimeout {
 		return max(minPollInterval, elapsed/10), nil

@@ -38,7 +38,7 @@ type Asks map[string]time.Time
 // the leader gets its turn within minAskInterval, at a time of the day that is the same for each leader. So many names
 // are spread, and none is left out if the leader changes often.
 func (a Asks) Next(v state.View, now time.Time) (name string, at time.Time) {
-	if v.IsRehearsal() {
+	if v.IsRehearsal() { // a cluster that was restored as a test contacts no CA
 		return "", time.Time{}
 	}
 	all := Names(v)
@@ -94,6 +94,7 @@ func Suggested(c *api.Certificate, w Window) *api.Certificate {
 	}
 	c = proto.CloneOf(c)
 	c.RenewsAt, c.Explanation = timestamppb.New(at), ""
+	// Operators are told if the whole window is before the time that the cluster would have chosen by itself.
 	c.RenewsEarly = w.Until.Before(renewal(c.Name, leaf.NotBefore, leaf.NotAfter))
 	if isWebLink(w.Explanation) {
 		c.Explanation = w.Explanation

@@ -59,7 +59,8 @@ func accept(ctx context.Context, client *acme.Client, url, kind string) error {
 	if refusal, ok := errors.AsType[*acme.Error](err); ok && refusal.StatusCode == http.StatusConflict {
 		return nil
 	}
-	// Any other refusal is harmless if the challenge is no longer pending.
+	// Any other refusal is harmless if the challenge is no longer pending. If that can't be found out, the refusal
+	// counts.
 	if c, failure := pendingChallenge(ctx, client, url, kind); c == nil && failure == nil {
 		return nil
 	}
@@ -95,7 +96,7 @@ func validation(ctx context.Context, client *acme.Client, order *acme.Order) (ce
 			p := describe(c.Error)
 			willRetry := authz.Status == acme.StatusPending && c.Status == acme.StatusProcessing
 			if !willRetry {
-				p.Over, p.Unproven = true, true
+				p.Over, p.Unproven = true, true // so the next attempt is a new order, with another type of challenge
 				return certs.Progress{}, p
 			}
 			progress.Reason = p.Reason

@@ -40,9 +40,10 @@ func (c Client) open(a issuer.Account) (*acme.Client, func(), error) {
 	return &acme.Client{
 		Key: a.Key, DirectoryURL: a.Directory.Url, KID: acme.KeyID(a.URL), UserAgent: c.UserAgent,
 		HTTPClient: client,
-		// Only a refused nonce is retried here. Package certs decides when to repeat other failures.
+		// The library calls this for the statuses 429 and 5xx, and for 400 only if the nonce was refused. Only the
+		// nonce is retried here; a result of 0 means no retry. Package certs decides when to repeat other failures.
 		RetryBackoff: func(n int, _ *http.Request, r *http.Response) time.Duration {
-			if r.StatusCode == http.StatusBadRequest && n <= maxNonceRetries { // only a refused nonce leads here
+			if r.StatusCode == http.StatusBadRequest && n <= maxNonceRetries {
 				return time.Millisecond
 			}
 			return 0
@@ -78,6 +79,7 @@ func (c Client) Register(ctx context.Context, a issuer.Account, email string) (s
 		account.ExternalAccountBinding = &acme.ExternalAccountBinding{KID: a.Directory.KeyId, Key: a.Directory.MacKey}
 	}
 	_, err = client.Register(ctx, account, acme.AcceptTOS)
+	// The contact has changed, or a former leader has registered the key. Register has set KID to the account's URL.
 	if errors.Is(err, acme.ErrAccountAlreadyExists) {
 		account.URI = string(client.KID)
 		_, err = client.UpdateReg(ctx, account)
@@ -99,6 +101,7 @@ func (c Client) Order(
 		return nil, problem(err)
 	}
 	o := &api.CertificateOrder{Url: order.URI}
+	// An order has one name, and so one authorization. If that needs no proof, o.Token stays empty.
 	for _, url := range order.AuthzURLs {
 		authz, err := client.GetAuthorization(ctx, url)
 		if err != nil {
@@ -113,6 +116,7 @@ func (c Client) Order(
 				strings.Join(challenges, " or "))}
 		}
 		o.Token, o.Challenge = chosen.Token, chosen.Type
+		// Despite its name, this returns the key authorization, from which the answers to all types are derived.
 		if o.Authorization, err = client.HTTP01ChallengeResponse(chosen.Token); err != nil {
 			return nil, err
 		}
@@ -137,7 +141,7 @@ func (c Client) Complete(
 	switch order.Status {
 	case acme.StatusPending:
 		return validation(ctx, client, order)
-	case acme.StatusReady:
+	case acme.StatusReady: // the name is validated, and the CA waits for the certificate request
 		ctx, cancel := context.WithTimeout(ctx, issueTimeout)
 		defer cancel()
 		chain, _, err = client.CreateCertFromOrder(ctx, order, request, true)
@@ -148,7 +152,7 @@ func (c Client) Complete(
 		return certs.Progress{}, nil // the CA is issuing the certificate
 	case acme.StatusValid:
 		chain, err = client.FetchCert(ctx, order.CertURL, true)
-	default:
+	default: // the order has failed; a failed challenge explains that better than the order does
 		if _, err := validation(ctx, client, order); err != nil {
 			return certs.Progress{}, err // the CA's reason
 		}

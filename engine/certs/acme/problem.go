@@ -49,6 +49,7 @@ func endsOrder(err error) bool {
 	return isClientError && refusal.StatusCode != http.StatusTooManyRequests
 }
 
+// describe converts an error. In its reasons, "it" is the CA, as they are shown after the CA's name.
 func describe(err error) *certs.Problem {
 	p := &certs.Problem{Reason: err.Error()}
 	if invalid, ok := errors.AsType[*acme.OrderError](err); ok {
@@ -66,6 +67,7 @@ func describe(err error) *certs.Problem {
 		for _, s := range refusal.Subproblems {
 			p.Reason += "; " + s.Detail
 		}
+		// A type looks like "urn:ietf:params:acme:error:rateLimited".
 		kind := refusal.ProblemType[strings.LastIndex(refusal.ProblemType, ":")+1:]
 		p.RetryAfter = retryAfter(refusal.Header.Get("Retry-After"))
 		if strings.EqualFold(kind, "rateLimited") && p.RetryAfter == 0 {

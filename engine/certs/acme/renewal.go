@@ -25,7 +25,8 @@ const (
 )
 
 // Renewal implements issuer.CAs by ACME Renewal Information (RFC 9773), which golang.org/x/crypto/acme lacks. It needs
-// no account. Orders don't name the certificate that they replace: that package creates and signs them.
+// no account. Orders don't name the certificate that they replace: that package builds them, and has no such
+// field. w is nil if the CA makes no suggestions. pause is also valid with an error.
 func (c Client) Renewal(ctx context.Context, d *api.AcmeDirectory, certificate []byte) (
 	w *certs.Window, pause time.Duration, err error,
 ) {
@@ -95,7 +96,7 @@ func renewalID(certificate []byte) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	content := serial[2:] // without type and length, which is below 128
+	content := serial[2:] // DER starts with one byte for the type and, below 128 bytes, one for the length
 	return base64.RawURLEncoding.EncodeToString(c.AuthorityKeyId) + "." +
 		base64.RawURLEncoding.EncodeToString(content), nil
 }

@@ -33,7 +33,8 @@ func run(ctx context.Context, command, action string, r *api.DnsRecord) error {
 	cmd.WaitDelay = time.Second
 	err := cmd.Run()
 	switch {
-	case err == nil || errors.Is(err, exec.ErrWaitDelay): // a child that it left behind has its stderr
+	// ErrWaitDelay means that the command has succeeded, but has left a child behind that keeps stderr open.
+	case err == nil || errors.Is(err, exec.ErrWaitDelay):
 		return nil
 	case errors.Is(ctx.Err(), context.DeadlineExceeded):
 		err = errors.New("it took too long")

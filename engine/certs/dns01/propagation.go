@@ -37,6 +37,7 @@ func (c Client) resolvers() (all []server) {
 }
 
 // followAliases returns the name that an alias leads to, or the name itself. CAs follow aliases, too.
+// If a lookup fails, the name that was reached so far is used.
 func (c Client) followAliases(ctx context.Context, name string) string {
 	for range maxAliases {
 		answer, err := query(ctx, c.resolvers(), name, dns.TypeCNAME, recursive)
@@ -58,6 +59,7 @@ func (c Client) Visible(ctx context.Context, r *api.DnsRecord) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	name := c.followAliases(ctx, r.Name)
+	// Resolvers only serve to find the zone's own servers. For the record itself, they might answer from their caches.
 	zone, err := zoneOf(ctx, c.resolvers(), name, recursive)
 	if err != nil {
 		return false, err

@@ -66,7 +66,8 @@ func (l *Loop) publish(ctx context.Context, step certs.Step) error {
 	})
 }
 
-// await looks whether the servers of the zone have the record of an order.
+// await checks once whether the servers of the zone have the record of an order. If not, it returns the pause before
+// the next check. certs.Awaited decides when to stop waiting.
 func (l *Loop) await(ctx context.Context, step certs.Step) (pause time.Duration, err error) {
 	c := l.Store.View().Certificate(step.Name)
 	r := certs.Record(step.Name, c.GetOrder())
@@ -86,6 +87,7 @@ func (l *Loop) await(ctx context.Context, step certs.Step) (pause time.Duration,
 			"record", r.Name, "error", err)
 	}
 	return 0, l.change(ctx, step.Name, func(c *api.Certificate) (*api.Certificate, error) {
+		// The row may have changed during the lookup, so the decision is made again for the current one.
 		if next := certs.Awaited(c, visible, isZoneSilent, time.Now()); next != nil {
 			return next, nil
 		}

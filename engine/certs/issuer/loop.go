@@ -39,6 +39,9 @@ func subjectOf(step certs.Step) subject {
 const maxIdle = time.Hour
 
 // Run runs the loop until ctx ends, or returns early if a change can't be committed.
+//
+// certs.Next keeps returning a step until its outcome is committed, so the loop remembers which subjects are busy. Each
+// step has its own goroutine. r.Post runs its function on the loop's goroutine, so the maps need no lock.
 func (l *Loop) Run(ctx context.Context, r *loop.Run) error {
 	r.Watch(&api.Service{}, &api.Certificate{}, &api.Issuer{}, &api.RouteSettings{}, &api.Cluster{}, &api.TicketKeys{})
 	r.Go(func() { l.followWindows(ctx) })
@@ -49,6 +52,7 @@ func (l *Loop) Run(ctx context.Context, r *loop.Run) error {
 		maps.DeleteFunc(pausedUntil, func(_ subject, until time.Time) bool { return !now.Before(until) })
 		plan := certs.Next(l.Store.View(), l.Followed().Applied, now)
 		for _, c := range plan.Changes {
+			// A change is stale if its row has just been written, which wakes the loop to plan again.
 			if err := l.propose(ctx, c); err != nil && !isStale(err) {
 				return err
 			}

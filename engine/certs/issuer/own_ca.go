@@ -25,7 +25,8 @@ func newRoot(key *ecdsa.PrivateKey, cluster string, now time.Time) ([]byte, erro
 	}
 	template := &x509.Certificate{
 		SerialNumber: serial, Subject: pkix.Name{CommonName: "orch host names of " + cluster},
-		NotBefore: time.Unix(0, 0), NotAfter: now.Add(rootLife), // the clock may be ahead, and a CA stays
+		// The root is valid since 1970. It is kept for years, so a clock that is ahead now must not postdate it.
+		NotBefore: time.Unix(0, 0), NotAfter: now.Add(rootLife),
 		IsCA: true, BasicConstraintsValid: true, MaxPathLenZero: true, KeyUsage: x509.KeyUsageCertSign,
 	}
 	return x509.CreateCertificate(rand.Reader, template, template, &key.PublicKey, key)

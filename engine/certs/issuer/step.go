@@ -48,6 +48,9 @@ const (
 )
 
 // take takes a step and commits its outcome. It returns a pause before the step may be repeated.
+//
+// A *certs.Problem is a failure at the CA. It is committed, so that its backoff holds for every leader. Any other error
+// is this engine's own, and is only logged. A stale commit needs neither, as the loop plans again.
 func (l *Loop) take(ctx context.Context, step certs.Step) (pause time.Duration) {
 	pause, err := l.attempt(ctx, step)
 	if p, ok := errors.AsType[*certs.Problem](err); ok {
@@ -90,8 +93,8 @@ func (l *Loop) attempt(ctx context.Context, step certs.Step) (pause time.Duratio
 	return pause, err
 }
 
-// create commits the key of the account at a CA before it is registered, so that no account is lost; or the cluster's
-// own CA for host names.
+// create commits a new issuer with its key. For a public CA, that is the key of the cluster's account, which is
+// committed before it is registered so that no account is lost. The cluster's own CA also gets its root certificate.
 func (l *Loop) create(ctx context.Context, id string) error {
 	if l.Store.View().Issuer(id) != nil {
 		return nil
@@ -127,6 +130,7 @@ func (l *Loop) register(ctx context.Context, id string) error {
 	return l.changeIssuer(ctx, id, func(i *api.Issuer) *api.Issuer { return certs.Registered(i, url, email) })
 }
 
+// sign issues a certificate from the cluster's own CA, which needs no order.
 func (l *Loop) sign(ctx context.Context, name string) error {
 	i := l.Store.View().Issuer(api.TLSInternal)
 	signer, err := l.open(state.IssuerKey(i.GetId()), i.GetKey())
@@ -192,6 +196,8 @@ func (l *Loop) accept(ctx context.Context, step certs.Step) error {
 	})
 }
 
+// complete polls an order once, and commits its certificate if that is issued. Otherwise it returns the pause before
+// the next poll.
 func (l *Loop) complete(ctx context.Context, step certs.Step) (pause time.Duration, err error) {
 	v := l.Store.View()
 	o := v.Certificate(step.Name).GetOrder()

@@ -29,7 +29,7 @@ func (l *Loop) rotate(ctx context.Context) error {
 	now := time.Now()
 	next := certs.Rotated(l.Store.View(), fresh, now)
 	if next == nil {
-		return nil
+		return nil // the rotation is no longer due
 	}
 	_, err := l.Store.Propose(ctx, &api.Command{
 		Time: timestamppb.New(now), Kind: &api.Command_PutTicketKeys{PutTicketKeys: next},

@@ -24,7 +24,7 @@ func (l *Loop) followWindows(ctx context.Context) {
 			asks.Asked(name, l.askWindow(ctx, name), time.Now())
 			continue
 		}
-		pause := maxIdle // then there may be other certificates
+		pause := maxIdle // nothing wakes this goroutine, so it has to look for new certificates by itself
 		if name != "" {
 			pause = min(pause, at.Sub(now))
 		}
@@ -55,7 +55,8 @@ func (l *Loop) askWindow(ctx context.Context, name string) (pause time.Duration)
 	return pause
 }
 
-// commitWindow commits what a CA has suggested for a certificate, unless that is known already.
+// commitWindow commits the time of renewal that a CA has suggested, unless the row has it already. about is the row as
+// it was when the CA was asked.
 func (l *Loop) commitWindow(ctx context.Context, about *api.Certificate, w certs.Window) error {
 	for {
 		c := l.Store.View().Certificate(about.Name)

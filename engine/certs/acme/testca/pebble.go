@@ -17,6 +17,7 @@ import (
 
 // pebble returns the handler of the real Pebble, which reads its settings from the environment of this process.
 func (c *CA) pebble(httpPort, httpsPort int) (http.Handler, error) {
+	// Pebble really validates, and without its random delays. The last two values are percentages.
 	for name, value := range map[string]string{
 		"PEBBLE_VA_NOSLEEP": "1", "PEBBLE_VA_ALWAYS_VALID": "0",
 		"PEBBLE_WFE_NONCEREJECT": "10", "PEBBLE_AUTHZREUSE": "0",
