@@ -22,6 +22,7 @@ type Watch struct {
 
 // Judge records a sample and sets when the next one is due. It returns the change that raises or ends the alert, or
 // nil. result is nil if no sample could be taken.
+// An alert is raised once all samples have been bad for a.After, and a single good sample ends it.
 func (w *Watch) Judge(svc *api.Service, a *api.AlertSpec, result *api.Sample, now time.Time) *api.SetAlert {
 	w.Due = now.Add(a.Every.AsDuration())
 	if state.IsAsleep(svc) || (isWaking(svc, now) && !result.GetOk()) {

@@ -41,7 +41,7 @@ func Sample(
 		Alert: true, Rollout: &api.Rollout{ServiceId: svc.Id, Policy: &api.RolloutPolicy{Strategy: a.When}},
 		Journal: []*api.Op{begin}, Bundle: v.Bundle(release.GetBundleHash()), ParamsJson: release.GetParamsJson(),
 	}
-	for range maxProbes + 1 {
+	for range maxProbes + 1 { // one call for each probe, and one for the verdict
 		op, err := run.Next(q)
 		switch {
 		case errors.Is(err, rollout.ErrUnavailable):

@@ -17,6 +17,7 @@ func backupEvent(kind, subject, copy, target, node, message string) *api.Event {
 	if subject != api.ClusterSubject {
 		e.Stack, e.Volume = api.StackOfSubject(subject), subject
 	}
+	// An event has no field for the target, nor for the copy of a volume that has several, so the message names them.
 	if subject == api.ClusterSubject || copy != "" {
 		e.Message = backup.Title(subject, copy, target) + ": " + message
 	}
@@ -35,9 +36,9 @@ func backupRunEvents(before, run *api.BackupRun) []*api.Event {
 	switch {
 	case run.Outcome == api.OutcomeCancelled:
 		return runEvent(run, "cancelled", what+" has ended: "+why)
-	case run.Work.GetRefuted():
+	case run.Work.GetRefuted(): // the backup itself is bad, and not just the attempt to check it
 		return runEvent(run, "refuted", fmt.Sprintf("backup %s failed its check: %s", run.Backup.ShortID(), why))
-	case run.Outcome == api.OutcomeFailed && run.Failures == 0:
+	case run.Outcome == api.OutcomeFailed && run.Failures == 0: // Failures only counts the runs before this one
 		return runEvent(run, "failed", what+" failed: "+why)
 	case run.Outcome == api.OutcomeFailed: // a type of its own, so that retries don't flood the webhooks
 		return runEvent(run, "failed_again", fmt.Sprintf("%s failed %d times in a row: %s", what, run.Failures+1, why))
@@ -50,7 +51,8 @@ func backupRunEvents(before, run *api.BackupRun) []*api.Event {
 
 // repositoryEvents returns what a run that has succeeded has found wrong with its repository.
 func repositoryEvents(run *api.BackupRun) (all []*api.Event) {
-	// A run only lists the remaining snapshots if they aren't the expected ones.
+	// A run only lists the restic snapshots in its repository if something is unexpected. If it was to delete the
+	// repository, they are unknown ones that have prevented that. After a backup, they are those that aren't lost.
 	hasListed := len(run.Work.GetRemaining()) > 0
 	if hasListed && run.DeletesRepository {
 		message := fmt.Sprintf("the folder %s stays on %q, because it has backups that this cluster has no "+

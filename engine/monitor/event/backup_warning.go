@@ -49,6 +49,7 @@ func lateEndedEvent(reported, current *api.BackupStatus) *api.Event {
 	if current == nil {
 		return statusEvent("late_ended", reported, message)
 	}
+	// Without a Spec, the lateness has only ended because backups are no longer declared.
 	if current.Spec != nil && current.Last != nil {
 		message = "the last good backup is from " + current.Last.TakenAt.AsTime().Format(time.RFC3339)
 	}

@@ -9,6 +9,8 @@ import (
 	"orch/engine/certs"
 )
 
+// clusterEvent describes a change of the cluster's row. A rotation of the CA has three events: the new root becomes
+// Trust.Next, it starts to sign while the old one becomes Trust.Previous, and the old one is dropped.
 func clusterEvent(before, after *api.Cluster) []*api.Event {
 	e := &api.Event{Scope: api.ScopeCluster}
 	old, current := before.GetTrust(), after.GetTrust()

@@ -24,6 +24,7 @@ func nodeEvent(before, after *api.Node) []*api.Event {
 		e.Type, e.Message = "node.labels", fmt.Sprint(after.Labels)
 	case before.EngineAddress != after.EngineAddress:
 		e.Type, e.Message = "node.address", after.EngineAddress
+	// An engine's change of address already has an event from the case above.
 	case after.Role != api.RoleEngine && before.Facts != nil && before.Facts.Address != after.Facts.GetAddress():
 		e.Type, e.Message = "node.address", after.Facts.GetAddress()
 	case before.PublicAddress.GetHost() != after.PublicAddress.GetHost():
@@ -50,7 +51,8 @@ func runtimeEvents(before, after *api.Node) (all []*api.Event) {
 		default:
 			continue
 		}
-		if len(all) == 0 || all[0].Type != e.Type { // one disk may fail both runtimes
+		// There are two runtimes, docker and process. If a broken disk fails both at once, one event is enough.
+		if len(all) == 0 || all[0].Type != e.Type {
 			all = append(all, e)
 		}
 	}

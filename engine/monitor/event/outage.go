@@ -9,6 +9,10 @@ import (
 
 // Default webhooks don't get the events of a node's outage that is planned, or that repeats a recent one. If such an
 // outage lasts or keeps coming back, it becomes a problem, which has its own events.
+//
+// A default webhook is one that names no types of events, and it skips those that are marked as Routine. An outage is
+// planned if an operator had drained the node for it. The end of an outage must be sent whenever its start was. So the
+// end goes by what the node's row recorded at the start (api.Outage), even if the drain has ended since.
 
 // markRoutineOutages marks the events that begin or end such an outage of a node. It returns all events.
 func markRoutineOutages(events []*api.Event, n *api.Node) []*api.Event {

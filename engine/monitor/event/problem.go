@@ -21,7 +21,7 @@ func OfProblem(row *api.Problem) *api.Event {
 		e.Volume = row.Subject
 	default: // the message has to name the subject
 		if e.Scope == "webhook" {
-			e.Webhook = row.Subject
+			e.Webhook = row.Subject // so that the failing webhook isn't sent its own problem
 		}
 		e.Scope = api.ScopeCluster
 		e.Message = row.SubjectKind + " " + row.Subject + ": " + e.Message
@@ -36,6 +36,8 @@ func OfProblem(row *api.Problem) *api.Event {
 		e.Fix = row.Fix
 		e.Message += ". To fix it: " + row.Fix
 	}
+	// Problems that begin or end together share one message (see bundle in package problem). Its event lists the
+	// others. Their own events follow it, which means that a webhook skips them if it gets the one with the list.
 	for _, other := range row.Others {
 		e.Message += also + other
 	}

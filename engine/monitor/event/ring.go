@@ -34,8 +34,10 @@ func (r *Ring) Add(changes []state.Change) {
 		for _, d := range c.Deltas {
 			for _, e := range Describe(d) {
 				e.Time, e.Index = timestamppb.New(c.Time), c.Index
+				// If the log is slow to store a problem, the examiner announces it through Note. The entry may still be
+				// committed later. Its event is then marked as routine, so default webhooks don't get it twice.
 				if _, isProblem := d.After.(*api.Problem); isProblem {
-					e.Routine = r.isNoted(e) // then default webhooks have got the note
+					e.Routine = r.isNoted(e)
 				}
 				r.all = append(r.all, e)
 				r.next++
@@ -66,8 +68,8 @@ func hasSameSubject(a, b *api.Event) bool {
 	return a.Node == b.Node && a.Stack == b.Stack && a.Service == b.Service && a.Volume == b.Volume
 }
 
-// Note appends an event that no log entry has caused, and reports whether it has. If such events may come in large
-// numbers, as repeats says, there is only one in 10 minutes.
+// Note appends an event that no log entry has caused, so its Index is 0. With repeats, it drops an event that equals
+// one from the last 10 minutes. It reports whether it has appended the event.
 func (r *Ring) Note(repeats bool, e *api.Event) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

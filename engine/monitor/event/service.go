@@ -13,6 +13,8 @@ import (
 	"orch/internal/span"
 )
 
+// serviceEvent describes a new service, version or count. For any other change, it describes the service's alerts and
+// the runs of a job.
 func serviceEvent(before, after *api.Service) []*api.Event {
 	e := &api.Event{Scope: api.ScopeService, Stack: after.Stack, Service: after.Name}
 	switch {

@@ -25,7 +25,7 @@ func taskEvent(before, after *api.Task) []*api.Event {
 		if current.GetReady() {
 			e.Type = "task.ready"
 		}
-	case before.Cut == 0 && after.Cut > 0:
+	case before.Cut == 0 && after.Cut > 0: // Cut counts what was in flight when the drain timed out
 		e.Type, e.Message = "task.cut", cutText(after.Cut, state.IsLingering(before))
 	case after.Wait != nil && !phrase.Same(phrase.ReasonOf(before.Wait), phrase.ReasonOf(after.Wait)):
 		e.Type, e.Message = "task.waits", phrase.Reason(after.Wait)
@@ -36,6 +36,7 @@ func taskEvent(before, after *api.Task) []*api.Event {
 }
 
 // cutText describes what was in flight to a task when its time to drain ended.
+// A task that is scaled away lingers: it drains beyond the service's timeout, so raising that wouldn't have helped.
 func cutText(n uint32, hasLingered bool) string {
 	what := fmt.Sprintf("%d connections or requests were", n)
 	if n == 1 {

@@ -31,7 +31,8 @@ func volumeEvents(before, after *api.Volume) (all []*api.Event) {
 	if kind, message := rowChange(before, after); kind != "" {
 		all = append(all, volumeEvent(after, kind, message))
 	}
-	// The rows of an operation change together, so the first one speaks for all. For a backup, its run does.
+	// The rows of an operation change together, so only the first one gets its events. A routine operation, which stops
+	// tasks for a backup, has none: they come from the backup's run.
 	if op := after.Operation; len(op.GetRows()) > 0 && op.Rows[0] == after.Key() && !volumeop.Of(op).Routine {
 		if kind, message := operationChange(before, after); kind != "" {
 			all = append(all, volumeEvent(after, op.Kind+"_"+kind, message))
@@ -58,7 +59,7 @@ func rowChange(before, after *api.Volume) (kind, message string) {
 	switch {
 	case after.InTrash():
 		return changeInTrash(before, after)
-	case state.VolumeSnapshotOf(before) != nil:
+	case state.VolumeSnapshotOf(before) != nil: // a snapshot has left the trash, and is the current copy
 		return "snapshot_restored", fmt.Sprintf("its data on %s is as before release %d", after.NodeName,
 			before.Trash.Snapshot.Release)
 	case before.InTrash():
@@ -104,7 +105,8 @@ func changeInUse(before, after *api.Volume) (kind, message string) {
 	if before == nil {
 		return "", ""
 	}
-	// An operation also changes ChosenAt and the node, but it has its own events.
+	// ChosenAt changes when an operator adopts a copy. The node's id changes when a host joins again with its data. An
+	// operation changes both as well, but it has its own events.
 	isChosen := !after.Busy() && !proto.Equal(before.ChosenAt, after.ChosenAt)
 	hasOtherNode := !after.Busy() && before.NodeId != after.NodeId
 	isClaimed := before.Unowned && !after.Unowned && after.Adopted

@@ -10,7 +10,8 @@ import (
 	"orch/engine/state"
 )
 
-// wakeNotice is how long a wake is watched. Later, a new leader would take any outage for a failed wake.
+// wakeNotice is how long a service is watched after it was woken. Only the leader's memory says that a wake has
+// succeeded, so without this limit a new leader would take any later outage for a failed wake.
 const wakeNotice = 15 * time.Minute
 
 // failedWakes reports, once for each wake, the services that have been woken and don't get a ready task.
@@ -24,6 +25,7 @@ func (w *Warnings) failedWakes(v state.View, now time.Time) (all []*api.Event) {
 		}
 		wokenAt := wake.At.AsTime()
 		isSettled := previous[svc.Id].Equal(wokenAt) // it has succeeded, or has been reported
+		// A wake has succeeded once any task since the sleep has been ready, even if that task has failed later.
 		if isSettled || slices.ContainsFunc(v.PlacedSince(svc.Id, sleep), hasBeenReady) {
 			w.wakes[svc.Id] = wokenAt
 			continue

@@ -49,6 +49,7 @@ func (w *Warnings) dueRisks(risks []*api.Event, now time.Time) (due []*api.Event
 	previous := w.reported
 	w.reported = map[string]time.Time{}
 	for _, e := range risks {
+		// The text identifies a risk, so it must not contain anything that changes with time, such as an age.
 		key := e.Volume + e.Message
 		if _, isDuplicate := w.reported[key]; isDuplicate {
 			continue
@@ -85,10 +86,12 @@ func quorumAtRisk(v state.View) []*api.Event {
 	message := fmt.Sprintf(
 		"%d of %d engines are up (down: %s): if one more fails, no task is replaced; see `orch cluster info`",
 		up, len(engines), strings.Join(down, ", "))
+	// If an operator has drained all those engines, as for a reboot, default webhooks are spared the event.
 	return []*api.Event{{Scope: api.ScopeCluster, Type: "quorum.at_risk", Routine: allPlanned, Message: message}}
 }
 
 // unrenewed reports certificates for which half of the time to renew them is over.
+// One that is due for renewal 30 days before it expires is reported in its last 15 days.
 func unrenewed(v state.View, now time.Time) (all []*api.Event) {
 	for _, c := range v.Certificates() {
 		end := c.ExpiresAt.AsTime()

@@ -68,7 +68,9 @@ func Gather(ctx context.Context, c Cluster) (*problem.Evidence, error) {
 	if ev.Info, err = call(ctx, c.Info, &api.InfoRequest{}); err != nil {
 		return nil, err
 	}
-	var calls errgroup.Group // each call waits for a leader before it settles for what its engine knows
+	// Without a leader, each call waits for one before its engine answers from its own state. The calls are concurrent,
+	// so that these waits don't add up. Each sets other fields of ev.
+	var calls errgroup.Group
 	calls.Go(func() error {
 		r, err := call(ctx, c.ListNodes, &api.ListNodesRequest{})
 		ev.Nodes, ev.Unfit = r.Nodes, r.Unfit
@@ -129,8 +131,8 @@ func gatherStacks(ctx context.Context, c Cluster, ev *problem.Evidence) error {
 	return nil
 }
 
-// gatherTasks gets the tasks of the services that have an outage. It ignores errors: without its tasks, a service's
-// finding is neither folded nor transient.
+// gatherTasks gets the tasks of the services that have an outage. It ignores errors, because the outage is reported in
+// any case. The tasks only show whether a failed node is to blame, or whether the service is merely starting.
 func gatherTasks(ctx context.Context, c Cluster, ev *problem.Evidence) {
 	var mu sync.Mutex
 	var calls errgroup.Group
@@ -168,7 +170,7 @@ func wantedTasks(ctx context.Context, c Cluster, service string) (wanted []*api.
 // gatherVolumes gets the volumes, and the tasks of the drained nodes that have some.
 func gatherVolumes(ctx context.Context, c Cluster, ev *problem.Evidence) error {
 	if !ev.Info.Cluster.GetVolumesRecorded() {
-		return nil
+		return nil // the cluster is from an older version, and has no rows of volumes yet
 	}
 	r, err := call(ctx, c.ListVolumes, &api.ListVolumesRequest{RowsOnly: true})
 	if err != nil {
@@ -204,7 +206,7 @@ func Images(ctx context.Context, c Cluster) ([]*api.ListedImage, error) {
 // Networks returns the findings of `orch network check` that aren't ok, from some nodes or, without any, from all.
 func Networks(ctx context.Context, c Cluster, from []string) ([]*api.Finding, error) {
 	if len(from) == 0 {
-		from = []string{""}
+		from = []string{""} // a single request without a node asks all of them
 	}
 	found := make([][]*api.Finding, len(from))
 	var work errgroup.Group

@@ -20,6 +20,13 @@ import (
 	"orch/internal/wake"
 )
 
+// Each round has three steps. The cluster is examined, unless the last examination is recent enough. A problem.Watch
+// decides which findings have lasted long enough to be raised, or have ended. Their rows are then stored, which causes
+// the events that webhooks get. A problem has been told once its event exists.
+//
+// The log may take no entries, for example because the leader's disk is full. The loop then creates the events itself,
+// and keeps the rows in `unstored` until the log works again.
+
 const (
 	// Interval is the pause between two examinations.
 	Interval = 5 * time.Second
@@ -80,7 +87,8 @@ func (l *Loop) Run(ctx context.Context, r *loop.Run) error {
 			last = examination{at, inputs}
 		}
 		if inputs != last.inputs {
-			// A large cluster is still in its pause. Its outdated findings would make a moment look like a minute.
+			// The cluster has changed, but it is so large that the next examination isn't due yet. If the watch got the
+			// outdated findings again, it would take a brief problem for a lasting one.
 			continue
 		}
 		rows := watch.Next(l.Findings(), l.toldProblems(unstored), l.History, time.Now())
@@ -137,12 +145,12 @@ func (l *Loop) toldProblems(unstored map[string]*api.Problem) (rows []*api.Probl
 // store stores rows, which makes them events. If the log doesn't take them, that is all the more reason to tell: it
 // adds their events itself, and keeps the rows in unstored. Only then may the next leader repeat them.
 func (l *Loop) store(ctx context.Context, rows []*api.Problem, unstored map[string]*api.Problem) {
-	// A command without rows still deletes those that have ended.
+	// The row of an ended problem is deleted by the next command, so a command without rows may still be needed.
 	if len(rows) == 0 && !slices.ContainsFunc(l.Store.View().Problems(), (*api.Problem).GetEnded) {
 		return
 	}
 	err := l.propose(ctx, rows)
-	if err == nil || ctx.Err() != nil {
+	if err == nil || ctx.Err() != nil { // an engine that no longer leads tells nothing
 		for _, row := range rows {
 			delete(unstored, row.Id)
 		}
@@ -170,7 +178,7 @@ func (l *Loop) storeLate(ctx context.Context, unstored map[string]*api.Problem) 
 	var rows []*api.Problem
 	ids := slices.Sorted(maps.Keys(unstored))
 	for _, id := range ids[:min(len(ids), retryBatch)] {
-		// Its event follows the one that was already told, so no webhook gets it twice.
+		// Storing the row causes its event a second time. Follows makes the webhooks that got the first one skip it.
 		row := proto.CloneOf(unstored[id])
 		row.FollowsType = event.OfProblem(row).Type
 		row.FollowsStack = row.Stack

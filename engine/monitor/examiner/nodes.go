@@ -38,6 +38,7 @@ func (l *Loop) checkNodes(ctx context.Context, report func(nodeChecks)) {
 		wasClean := checks.isClean(v)
 		checks.updateNetwork(ctx, l.Cluster, v, checks.nodesToAsk(nodes, round))
 		checks.updateImages(ctx, l.Cluster, v, round)
+		// A new revision causes an examination (see fingerprint). Only a clean round after a clean round needs none.
 		if !wasClean || !checks.isClean(v) {
 			checks.revision++
 		}

@@ -63,7 +63,8 @@ func (c *Cluster) collect(out samples, now time.Time) {
 	c.usage(out)
 }
 
-// problems adds the findings with their consequences. Several may have the same labels.
+// problems adds the findings with their consequences. Several may have the same labels, which would fail the scrape, so
+// duplicates are removed.
 func (c *Cluster) problems(out samples) {
 	all := map[[5]string]bool{}
 	for _, cause := range c.Findings {

@@ -16,6 +16,7 @@ var (
 )
 
 func (c *Cluster) volumes(out samples) {
+	// Each state is exported even with a count of 0, so that its series doesn't disappear.
 	counts := map[string]int{
 		api.VolumeOK: 0, api.VolumeNew: 0, api.VolumeMissing: 0, api.VolumeUnowned: 0, api.VolumeOutdated: 0,
 		api.VolumeMismatched: 0,

@@ -7,6 +7,10 @@ import (
 )
 
 // Some problems have an event of their own, such as node.down. This file finds those, so that no webhook hears twice.
+//
+// For example, node.down is sent as soon as node a fails. A minute later, Watch raises the problem node_down. Its row
+// names node.down as its announcement, so a webhook that got that event skips the problem's. In the same way, node.up
+// later stands for the problem's end.
 
 // announcers has the types of the events that report a problem as soon as it begins.
 var announcers = map[Code][]string{
@@ -44,6 +48,7 @@ type eventKey struct{ eventType, subjectID string }
 func indexEvents(history []*api.Event) eventIndex {
 	index := eventIndex{}
 	for _, e := range history {
+		// Default webhooks skip routine events, such as a planned reboot, so those have announced nothing.
 		if !e.Routine && e.Scope != api.ScopeTask {
 			index[eventKey{e.Type, subjectID(e)}] = e
 		}

@@ -6,7 +6,7 @@ import (
 	"orch/engine/api"
 )
 
-// examineBackups adds the backups that are late, failing or refuted.
+// examineBackups adds the backups that are late, failing or refuted, which means that a check has found them bad.
 func (ev *Evidence) examineBackups(add func(Finding)) {
 	for _, st := range ev.Backups {
 		about := "backup of " + st.Subject
@@ -42,7 +42,7 @@ func explainsBackup(down *api.Node, st *api.BackupStatus) bool {
 		hasFailedRun = true
 	}
 	if st.State == api.BackupLate {
-		return st.LateAt.AsTime().After(downSince)
+		return st.LateAt.AsTime().After(downSince) // otherwise it was late before the outage
 	}
 	return st.State == api.BackupFailing && hasFailedRun
 }

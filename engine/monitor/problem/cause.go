@@ -11,6 +11,9 @@ import (
 
 // fold moves each finding that has a cause into the consequences of the finding about that cause. The checks only
 // name a cause that explains the whole finding, so a fault that would outlast it remains a finding of its own.
+//
+// If node a is down, the findings about its services and volumes name it as their cause, and only the node's finding is
+// left in the result. A finding whose cause has no finding stays where it is.
 func fold(all []Finding) []Finding {
 	causes := map[Subject]*Finding{}
 	for i, f := range all {

@@ -10,6 +10,7 @@ import (
 )
 
 // Examine returns all problems, those of the cluster first.
+// Callers show them in this order, and sightingsOf relies on nodes coming before stacks.
 func (ev *Evidence) Examine() (all []Finding) {
 	add := func(f Finding) { all = append(all, f) }
 	if ev.Info.Leader == "" {
@@ -43,6 +44,7 @@ func (ev *Evidence) examineEngines(add func(Finding)) {
 			if ev.Info.Autolock {
 				advice += "; on that host, run `orch cluster unlock` if it has restarted"
 			}
+			// If the node is down too, fold makes this a consequence of that finding.
 			node := subject(KindNode, e.Name)
 			add(node.finding(CodeEngineUnreachable, "it can't be reached", advice).called("engine " + e.Name).
 				causedBy(node))

@@ -22,11 +22,12 @@ type Finding struct {
 	// Consequences has the findings that this one explains, the worst first. They have none of their own.
 	Consequences []Finding
 
-	// Planned is set if an operator is probably at work on it, as in a reboot.
+	// Planned is set if an operator is probably at work on it, as in a reboot. It then becomes an event after
+	// PlannedNotice instead of Notice.
 	Planned bool
 
-	isCause  bool    // it may explain other findings
-	isSilent bool    // the messages about another finding tell the same
+	isCause  bool    // findings that name its subject as their cause are folded into it; see fold
+	isSilent bool    // it is listed, but causes no event, because another finding's event tells the same
 	cause    Subject // the node or service whose outage explains this finding, if any
 	part     string  // tells findings of one subject and code apart if they need different fixes
 }
@@ -146,6 +147,7 @@ func (f Finding) withEngineAdvice(status advised) Finding {
 	case api.AdviceVerifyBackup:
 		return f.withRemedy(RemedyVerifyBackup)
 	case api.AdviceRecoverVolume:
+		// A recovery is only advised if the volume's data is lost or out of reach.
 		return f.withRemedy(RemedyRecoverVolume).criticalIf(true)
 	case api.AdviceInspectTasks:
 		return f.withLink(subject(KindStack, f.Subject.Stack))

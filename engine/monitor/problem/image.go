@@ -23,11 +23,13 @@ func (ev *Evidence) examineImages(add func(Finding)) {
 		about := fmt.Sprintf("image %.12s of stack %s", strings.TrimPrefix(image.Id, "sha256:"), image.Stack)
 		s := Subject{Kind: KindImage, ID: image.Id, Stack: image.Stack}
 		switch {
-		case len(listed.Engines) > 0 || len(listed.Nodes) > 0:
+		case len(listed.Engines) > 0 || len(listed.Nodes) > 0: // a copy is left
 			add(s.finding(CodeImageMissing, "these engines lack a copy: "+strings.Join(lacking, ", "),
 				"they fetch it by themselves; if this lasts, check their free disk space and `journalctl -u orch`").
 				called(about))
-		case ev.isInNewestRelease(listed): // nothing brings back an older release's image, and a rollback says so
+		// No copy is left. For an older release that isn't reported: nothing brings its image back, and an attempt to
+		// roll back says so.
+		case ev.isInNewestRelease(listed):
 			add(s.finding(CodeImageMissing, "no engine or node that answers has it, so new tasks can't start",
 				"start the engines that are down, or build it again with `orch deploy --rebuild`").called(about))
 		}

@@ -17,6 +17,11 @@ const maxOthers = 5
 // Each row becomes an event. One row leads a message: it lists the others, whose events follow its own. There are two
 // levels, because a webhook is either for all stacks or for one. The first row without a stack leads the cluster's
 // message, and the first row of each stack leads the message for the webhooks that don't get the cluster's.
+//
+// A webhook skips an event if it gets the event that this follows, given by FollowsType and FollowsStack. Suppose that
+// node a has a full disk, and shop/db and shop/web fail at the same time. The node's row lists both services. The row
+// of db follows an event without a stack, and lists web. The row of web follows an event of stack shop. So a webhook
+// for all stacks only gets the node's event, and a webhook for shop only gets the event of db.
 func bundle(rows []*api.Problem, eventType string) []*api.Problem {
 	slices.SortStableFunc(rows, compareCausesFirst)
 	b := bundler{eventType: eventType, stackLeads: map[string]*api.Problem{}, others: map[*api.Problem]int{}}
@@ -70,7 +75,8 @@ func (b *bundler) addToClusterMessage(row *api.Problem) {
 // addToStackMessage decides what a webhook for a row's stack hears of it.
 func (b *bundler) addToStackMessage(row *api.Problem) {
 	lead := b.stackLeads[row.Stack]
-	// A row that has a cause can't speak for one that has none, as fewer webhooks get it.
+	// Webhooks for all stacks skip a row that a node's problem has caused. They would miss any independent problem that
+	// such a row lists, so an independent row becomes the new lead.
 	if lead == nil || (lead.Caused && !row.Caused) {
 		b.stackLeads[row.Stack] = row
 		return

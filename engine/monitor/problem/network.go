@@ -40,7 +40,7 @@ func (ev *Evidence) examineNetworks(add func(Finding)) {
 		problem := fmt.Sprintf("a network check failed (%s)", check)
 		found := subject(KindNode, f.Node).finding(CodeNetworkFailing, problem,
 			"run `orch network check --from "+f.Node+"`").withDetail(f.Text)
-		found.part = f.What
+		found.part = f.What // each kind of check is raised and ended on its own
 		add(found)
 	}
 }
@@ -50,12 +50,12 @@ func isNetworkProblem(f *api.Finding, nodes map[string]*api.Node) bool {
 	n := nodes[f.Node]
 	switch {
 	case n.GetStatus() != api.NodeUp, f.Peer != "" && nodes[f.Peer].GetStatus() != api.NodeUp:
-		return false
+		return false // a node that is down has its own finding
 	case f.What == api.CheckClock: // no traffic depends on it
 		return false
 	case f.What == api.CheckPorts: // a port that the node reports as taken has its own finding
 		return len(n.Facts.GetPlane().GetClosed()) == 0
-	case f.What == api.CheckNetworks: // a host may do without them, and then gets no task that needs them
+	case f.What == api.CheckNetworks: // a host that reports that it can't have networks gets no task that needs one
 		return n.Facts.GetPlane().GetError() == ""
 	}
 	return true

@@ -20,8 +20,9 @@ const certificateLeft = 24 * time.Hour
 const restartAdvice = "check its host (with systemd: `systemctl status orch`), " +
 	"or start orch there with `orch bootstrap HOSTS`"
 
-// NodeDown returns the finding about a node that is down, without its consequences. It alone says how to give up
-// the node's volumes.
+// NodeDown returns the finding about a node that is down, without its consequences. No other finding says how to give
+// up the node's volumes, and this one only does once the node has been down for longer than a reboot takes. volumes may
+// include those of other nodes.
 func NodeDown(n *api.Node, now time.Time, volumes ...*api.VolumeStatus) Finding {
 	problem := "it has been down for " + span.Coarse(now.Sub(n.StatusSince.AsTime())) +
 		", because it stopped sending heartbeats"
@@ -87,7 +88,7 @@ func (ev *Evidence) examineRuntimes(n *api.Node, add func(Finding)) {
 				withDetail(r.Error).asCause())
 			break // the runtimes usually share their disk
 		}
-		if r.Name == api.RuntimeDocker && r.Error != "" && ev.NeedsDocker() { // a host may do without
+		if r.Name == api.RuntimeDocker && r.Error != "" && ev.NeedsDocker() { // processes need no Docker
 			add(node.finding(CodeRuntimeUnusable, "Docker can't be used",
 				"on its host, run `systemctl status docker`").withDetail(r.Error).asCause().
 				plannedIf(drain.IsPlannedStop(n, n.LastRuntimeOutage)))
@@ -95,7 +96,8 @@ func (ev *Evidence) examineRuntimes(n *api.Node, add func(Finding)) {
 	}
 }
 
-// examineDisks adds the disks of a node that are nearly full. That of orch's data folder is usually Docker's, too.
+// examineDisks adds the disks of a node that are nearly full. The runtime process keeps its files in orch's data
+// folder, which is usually on the same disk as Docker's. So that disk is only reported if Docker's isn't.
 func (ev *Evidence) examineDisks(n *api.Node, add func(Finding)) {
 	node := subject(KindNode, n.Name)
 	full := map[string][]string{} // folders, by runtime

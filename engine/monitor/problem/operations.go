@@ -15,6 +15,7 @@ import (
 const failureNotice = 24 * time.Hour
 
 // examineOperation adds the newest operation on a volume if it waits, or has failed recently.
+// An operation is committed once the volume has switched to its new copy. Until then, it can be cancelled or repeated.
 func (ev *Evidence) examineOperation(v *api.VolumeStatus, add func(Finding)) {
 	op := v.Row.Operation
 	kind := volumeop.Of(op)

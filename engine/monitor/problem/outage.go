@@ -14,6 +14,7 @@ import (
 func (ev *Evidence) examineOutage(s *api.StackStatus, svc *api.ServiceStatus, releaseFailed bool, add func(Finding)) {
 	id := spec.ServiceID(s.Stack, svc.Name)
 	service := subject(KindService, id)
+	// A sleeping service or a scheduled job lacks no task now, but something would prevent its next start.
 	if next := svc.NextStart; next.GetProblem() != "" {
 		cause := ev.downNode(func(n *api.Node) bool { return n.Name == next.Node })
 		f := service.finding(CodeServiceUnready, next.Problem, next.Advice)
@@ -31,6 +32,8 @@ func (ev *Evidence) examineOutage(s *api.StackStatus, svc *api.ServiceStatus, re
 	hasNoReadyTask := svc.Want > 0 && svc.Ready == 0
 	f := service.finding(CodeServiceUnready, outage, "run `orch explain "+id+"`").withLink(service).
 		criticalIf(isFailing(svc) || hasNoReadyTask)
+	// The tasks are unknown if there is no leader, or if listing them has failed. svc.Failed means that the service
+	// can't converge without an operator.
 	tasks, knowsTasks := ev.Tasks[id]
 	isReleasing := s.Outcome == ""
 	if svc.Failed && svc.Ready > 0 && svc.Mode != api.ModeJob {
@@ -42,12 +45,13 @@ func (ev *Evidence) examineOutage(s *api.StackStatus, svc *api.ServiceStatus, re
 		f.Problem += "; orch keeps sending traffic to the tasks whose checks only time out"
 		f.Advice += "; if it is overloaded, give it more resources, or its health check a longer timeout"
 	}
-	// The reason of a rollout is from when that ended, and may be over by now.
+	// The reason of a halted or failed rollout dates from when it ended. Even if that cause is gone by now, the rollout
+	// needs an operator to go on.
 	if step := nextAttempt(s, svc, releaseFailed); step != "" {
 		f.Advice += "; once the cause is gone, " + step
 		f.See = Subject{} // a link can't replace this advice
 	}
-	f.isSilent = ev.lacksData(id) // the volume has its own messages
+	f.isSilent = ev.lacksData(id) // the volume's finding causes the event, so this one needn't
 	add(f.causedBy(ev.outageCause(svc, tasks)))
 }
 
@@ -65,7 +69,7 @@ func nextAttempt(s *api.StackStatus, svc *api.ServiceStatus, releaseFailed bool)
 		return "" // the release's finding has that advice
 	}
 	if svc.Rollout.GetOutcome() != api.OutcomeFailed || svc.Rollout.Release != s.Release {
-		return ""
+		return "" // the newest release has no failed rollout of this service
 	}
 	if s.Phase == api.PhaseRollback {
 		return "deploy the version that should run"
@@ -100,7 +104,7 @@ func isOnlyStarting(svc *api.ServiceStatus, tasks []*api.Task) bool {
 // and none has a fault of its own. It needs the tasks, as the service's reason only describes the first unready one.
 func (ev *Evidence) outageCause(svc *api.ServiceStatus, tasks []*api.Task) Subject {
 	if svc.Failed && svc.State != api.OutcomeRolledBack {
-		return Subject{} // that failure would outlast the node's
+		return Subject{} // it would stay failed once the node is back, whereas a rolled-back service would serve
 	}
 	explained := map[string]bool{} // the slots that are ready, or whose node has failed
 	var failedNodes []*api.Node
@@ -108,6 +112,7 @@ func (ev *Evidence) outageCause(svc *api.ServiceStatus, tasks []*api.Task) Subje
 		switch {
 		case state.Ready(t):
 			explained[t.SlotId] = true
+		// This comes before hasOwnFault, which would take the agent's message about Docker for the task's own.
 		case ev.hasLostRuntime(t):
 			explained[t.SlotId] = true
 			failedNodes = append(failedNodes, ev.nodeByID(t.NodeId))
@@ -119,7 +124,7 @@ func (ev *Evidence) outageCause(svc *api.ServiceStatus, tasks []*api.Task) Subje
 		}
 	}
 	if len(failedNodes) == 0 || len(explained) < int(svc.Want) {
-		return Subject{}
+		return Subject{} // no node has failed, or some slot is unready for another reason
 	}
 	return subject(KindNode, failedNodes[0].Name)
 }

@@ -10,8 +10,8 @@ import (
 	"orch/engine/security/access"
 )
 
-// Advice is text, which partly comes from engines, so its commands are recognized by their names. One that neither
-// reads nor changes a stack is for admins.
+// The reader is the operator who is shown the findings. Advice is plain text, partly from engines, so the commands in
+// it are recognized by their names. A command that matches neither reading nor changingStack is for admins.
 var (
 	quotedCommand = regexp.MustCompile("`(orch|docker|journalctl|systemctl) [^`]*`")
 	reading       = regexp.MustCompile(`^orch (doc|doctor|events|explain|help|logs|plan|ps|stats|status|top|` +

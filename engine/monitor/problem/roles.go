@@ -9,8 +9,9 @@ import (
 	"orch/engine/spec"
 )
 
-// examineRoles adds what is wrong with a running service that has roles. Such a service may refuse all work while it
-// lacks a role or a replica, so nothing has a grace period, not even during a release.
+// examineRoles adds what is wrong with a running service that has roles, such as a database with a primary. Such a
+// service may refuse all work while it lacks a role or a replica. So each gap is a finding at once, even if
+// status.Outage would still tolerate it. A gap that a release is expected to cause is only transient.
 func (ev *Evidence) examineRoles(s *api.StackStatus, svc *api.ServiceStatus, add func(Finding)) {
 	if len(svc.Roles) == 0 {
 		return

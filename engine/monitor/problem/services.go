@@ -22,6 +22,7 @@ func (ev *Evidence) examineService(s *api.StackStatus, svc *api.ServiceStatus, r
 			other, s.Stack)
 		add(service.finding(CodeServiceConflict, problem, advice).withLink(service).criticalIf(true))
 	}
+	// Clients are still served, so this counts as planned, which delays its event by PlannedNotice.
 	if svc.OnlyNode != "" {
 		problem := fmt.Sprintf("all of its %d tasks run on node %s, although other nodes could take some",
 			svc.Want, svc.OnlyNode)
@@ -55,7 +56,7 @@ func symptomFinding(service Subject, symptom *api.ServiceProblem) Finding {
 	switch {
 	case f.Code == CodeTaskWarning:
 		f.Severity = Warning
-	case symptom.Note:
+	case symptom.Note: // there is no sign that clients fail because of it
 		f.Severity = Note
 		f.Planned = f.Code == CodeNotListening // its program may be slow to start
 	default:

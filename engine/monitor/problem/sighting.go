@@ -8,6 +8,11 @@ import (
 	"orch/engine/api"
 )
 
+// A finding is what one examination reports. A row (api.Problem) records that operators were told of a problem. Several
+// findings may belong to one row: while shop/web crashes, it is unready, then restarting, then unready again, and that
+// should be one alarm. So the findings of each examination are reduced to one sighting for each row. A trackedProblem
+// adds up how long the sightings have lasted, and Watch raises or ends the row.
+
 // sighting is how a problem shows in one examination.
 type sighting struct {
 	Finding
@@ -82,7 +87,7 @@ func (s sighting) isWorseThan(row *api.Problem) bool {
 	if row == nil || s.Severity > severityOf(row) {
 		return true
 	}
-	return row.Caused && !s.isCaused // it has outlasted its cause
+	return row.Caused && !s.isCaused // its node has recovered and it hasn't, so it needs an alarm of its own
 }
 
 // countsTowardNotice reports whether the time for which a problem shows like this brings it closer to being raised.
@@ -90,7 +95,8 @@ func (s sighting) countsTowardNotice() bool {
 	if s.isSilent {
 		return false
 	}
-	// A closed port is planned until a client fails. Then the time for which it has been closed counts.
+	// A planned problem has its own, longer wait in Watch.raise. The exception is a task that doesn't listen on its
+	// port. It counts as planned until a client fails, and should then be raised without another full wait.
 	return !s.Planned || s.Code == CodeNotListening
 }
 
@@ -136,7 +142,8 @@ func (t *trackedProblem) isFlapping(current sighting, gap time.Duration) bool {
 	if t.wasRaised {
 		return true
 	}
-	// A moment of trouble must not delay the end of a later problem.
+	// It was never raised, so it only counts as flapping if it was well on its way. Otherwise a moment of trouble would
+	// delay the end of a later problem.
 	return gap <= maxGap && t.unreported >= Notice/2
 }
 

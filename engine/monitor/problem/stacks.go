@@ -50,11 +50,13 @@ func (ev *Evidence) hasUnresolvedFailure(s *api.StackStatus) bool {
 // releaseFinding returns the finding about a release that has failed or halted.
 func (ev *Evidence) releaseFinding(s *api.StackStatus) Finding {
 	stack := subject(KindStack, s.Stack)
+	// After a rollback, the earlier release runs again, so that is only a warning.
 	f := stack.finding(CodeReleaseFailed, cmp.Or(s.Reason, "its newest release failed"),
 		"run `orch status "+s.Stack+"`").withLink(stack).criticalIf(s.Outcome != api.OutcomeRolledBack)
 	if isHalted(s) {
 		f.Code = CodeReleaseHalted
 	}
+	// The aftermath says what serves now, and which log shows the failure.
 	if aftermath := status.AftermathOf(s); aftermath != nil {
 		f.Summary = aftermath.Summary()
 		f.Problem = cmp.Or(aftermath.Reason, f.Problem)
@@ -63,7 +65,7 @@ func (ev *Evidence) releaseFinding(s *api.StackStatus) Finding {
 			f.Advice = "read `orch logs " + shellwords.Quote(aftermath.Log) + "`, then " + f.Advice
 		}
 	}
-	if ev.HasSucceeded[s.Stack] {
+	if ev.HasSucceeded[s.Stack] { // there is a release to return to
 		f.Remedy = RemedyRollBackStack
 	}
 	return f.causedBy(releaseCause(s.Stack, ev.FailedReleases[s.Stack]))

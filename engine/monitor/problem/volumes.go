@@ -38,6 +38,7 @@ func (ev *Evidence) examineVolumes(add func(Finding)) {
 // unusableVolume returns the finding about a volume whose status has a problem.
 func unusableVolume(v *api.VolumeStatus) Finding {
 	f := subject(KindVolume, v.Id).finding(CodeVolumeUnusable, v.Problem, v.Advice).withEngineAdvice(v)
+	// A node that is down is only the cause if the volume will be usable once that node is back.
 	outlastsOutage := v.Row.Missing || v.Row.Unowned || v.Row.Outdated
 	if v.Condition == api.VolumeUnreachable && !outlastsOutage {
 		f.cause = subject(KindNode, v.Node)
@@ -61,14 +62,14 @@ func (ev *Evidence) examineDrain(n *api.Node, volumes []*api.VolumeStatus, add f
 	activate := "`orch node activate " + n.Name + "` ends the drain"
 	var f Finding
 	switch {
-	case n.DrainStops:
+	case n.DrainStops: // `orch node drain --stop`
 		f = node.finding(CodeDrainBlocked, "it is draining, but tasks can't stop yet",
 			"`orch stack stop` stops a whole stack without waiting, and "+activate).withDetail(ev.stopWait(n))
 	case n.Availability == api.NodeDrain:
 		f = node.finding(CodeDrainBlocked, "it is draining, but tasks stay there for "+volumeList(blocking),
 			"`orch node drain "+n.Name+" --volumes` moves them, and --stop stops them; "+activate)
 	default:
-		return
+		return // the node isn't being drained
 	}
 	add(f.withRemedy(RemedyActivateNode).plannedIf(true))
 }
@@ -117,7 +118,7 @@ func removalSteps(n *api.Node, volumes []*api.VolumeStatus) (steps []string) {
 		switch {
 		case adviceCode(v, subject(KindVolume, v.Id)) == api.AdviceRecoverVolume:
 			hasRecoverable = true
-		case v.Replica:
+		case v.Replica: // its service can fill a new copy from its peers
 			hasReplicas = true
 		default:
 			lost = append(lost, v.Id)

@@ -33,6 +33,10 @@ const (
 
 // Watch decides from one examination after another which problems become events, and which have ended. The stored rows
 // say what has been told, so a new leader only starts the times anew. The zero value is ready.
+//
+// For example, shop/web is unready from 12:00 to 12:05. It is raised at 12:01, after Notice, and ends at 12:06. If
+// shop/db has failed at 12:00:30, it is raised at 12:01 too, so that both are in one message. A row is open from when
+// it is raised until it ends.
 type Watch struct {
 	examinedAt time.Time                  // when Next was last called
 	tracked    map[string]*trackedProblem // by the id of its row
@@ -72,6 +76,7 @@ func (w *Watch) observe(found []Finding, open map[string]*api.Problem, now time.
 	for id := range open {
 		if w.tracked[id] == nil {
 			// An earlier leader has raised it, and this one hasn't seen it. It counts as gone from now on.
+			// lastSeen is just before now, because raise takes lastSeen == now to mean that the problem is present.
 			w.tracked[id] = &trackedProblem{firstSeen: now, lastSeen: now.Add(-time.Nanosecond), endDelay: Notice}
 		}
 		w.tracked[id].wasRaised = true
@@ -91,6 +96,7 @@ func (w *Watch) raise(open map[string]*api.Problem, events eventIndex, now time.
 			continue // it is gone at the moment
 		}
 		c := candidate{id: id, stack: t.Subject.Stack}
+		// A planned problem is raised once if it takes too long. Any other is raised again whenever it gets worse.
 		if t.Planned {
 			c.isDue = open[id] == nil && !t.isSilent && now.Sub(t.firstSeen) >= PlannedNotice
 		} else {
@@ -116,7 +122,9 @@ func (t *trackedProblem) raisedRow(previous *api.Problem, events eventIndex) *ap
 		Fix: t.Advice, BeganAt: cmp.Or(previous.GetBeganAt(), timestamppb.New(t.firstSeen)), Caused: t.isCaused,
 	}
 	if previous != nil {
-		row.Caused = t.isCaused && previous.Caused // one that has had its own alarm needs its own end
+		// Caused keeps a row from the webhooks that hear about its node instead. Once they have had an alarm for the
+		// row itself, it stays unset, so that they also hear of its end.
+		row.Caused = t.isCaused && previous.Caused
 		return row
 	}
 	if e := events.announcement(t.Finding, t.firstSeen); e != nil {

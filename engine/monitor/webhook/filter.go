@@ -35,6 +35,7 @@ func Wants(h *api.Webhook, e *api.Event) bool {
 	if isAboutItself(h, e) || !isInScope(h, e) {
 		return false
 	}
+	// An exporter of traces gets each finished release, whatever types it names.
 	if h.Format == api.FormatOTLP {
 		return matchesAny(releaseEnds, e.Type)
 	}
@@ -44,6 +45,7 @@ func Wants(h *api.Webhook, e *api.Event) bool {
 	if len(h.On) > 0 {
 		return matchesAny(h.On, e.Type)
 	}
+	// A routine event, such as a planned reboot, only goes to webhooks that name its type.
 	return !e.Routine && matchesAny(Important, e.Type)
 }
 
@@ -60,7 +62,8 @@ func isInScope(h *api.Webhook, e *api.Event) bool {
 	if h.Stack == "" || h.Stack == e.Stack {
 		return true
 	}
-	// A playbook may also name events of the cluster, but no problems: their messages list those of any stack.
+	// A webhook that a playbook declares may also ask for events without a stack, such as node.down. It gets no
+	// problems of the cluster, because their messages may list the problems of other stacks.
 	playbookNamesTypes := h.Declared && len(h.On) > 0
 	isProblem := e.Type == api.ProblemRaised || e.Type == api.ProblemEnded
 	return playbookNamesTypes && e.Stack == "" && !isProblem

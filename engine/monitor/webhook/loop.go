@@ -20,6 +20,11 @@ import (
 	"orch/internal/wake"
 )
 
+// Each webhook has a goroutine that reads the engine's recent events. An event has two positions. Its number only
+// counts within this engine's memory, and is what Since takes. Its Index is that of the log entry that caused it, or 0
+// if none did. After a delivery, the index is stored in the webhook's row, so a new leader continues from there. If the
+// leader fails between the two, the event is sent twice.
+
 // Loop sends events to webhooks while it runs. Only the leader may run it.
 type Loop struct {
 	Store loop.Store
@@ -51,7 +56,7 @@ func (l *Loop) Run(ctx context.Context, r *loop.Run) error {
 		for _, h := range l.Store.View().Webhooks() {
 			key := settingsKey(h)
 			declared[key] = true
-			if served[key] == nil && !l.Store.View().IsRehearsal() {
+			if served[key] == nil && !l.Store.View().IsRehearsal() { // a test restore sends nothing
 				serving, stop := context.WithCancel(ctx)
 				served[key] = stop
 				r.Go(func() { l.serve(serving, h) })
@@ -110,7 +115,8 @@ func (l *Loop) serve(ctx context.Context, h *api.Webhook) {
 // isNew reports whether an event has yet to be offered to a webhook.
 func isNew(h *api.Webhook, e *api.Event, isBacklog bool) bool {
 	if e.Index == 0 {
-		// It isn't in the log, so nothing records whether it was sent. Only those that come while serving are.
+		// It isn't in the log, so nothing records whether it was sent. An older one may have been, so it is
+		// skipped.
 		return !isBacklog
 	}
 	return e.Index > h.Index
@@ -136,7 +142,7 @@ func completedIndex(h *api.Webhook, sent *api.Event, later []*api.Event) uint64 
 // reportMissed reports that a delivery was given up. Other webhooks get that as an event.
 func (l *Loop) reportMissed(h *api.Webhook, e *api.Event, err error) {
 	l.Logger.Warn("a webhook missed an event", "webhook", h.Name, "event", e.Type, "error", err)
-	if l.Note != nil && e.Type != failedType {
+	if l.Note != nil && e.Type != failedType { // or two broken webhooks would report each other forever
 		l.Note(&api.Event{
 			Time: timestamppb.Now(), Scope: api.ScopeCluster, Type: failedType, Stack: h.Stack, Webhook: h.Name,
 			Message: strings.ToValidUTF8(fmt.Sprintf("%s: %s was not delivered: %v", h.Name, e.Type, err), "?"),

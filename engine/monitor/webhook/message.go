@@ -65,7 +65,9 @@ func escape(format, text string) string {
 			return `\` + found
 		})
 	}
-	return strings.ReplaceAll(text, "](", "]\u200b(") // also in code spans, which a chat may delimit differently
+	// A zero-width space breaks a link of the form [text](url). This also applies in code spans, because a chat may
+	// disagree about where they end.
+	return strings.ReplaceAll(text, "](", "]\u200b(")
 }
 
 // maxDiscordText is the number of characters that Discord accepts in a message.

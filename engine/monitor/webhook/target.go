@@ -41,7 +41,7 @@ func (l *Loop) clientFor(h *api.Webhook) *http.Client {
 	next := cmp.Or(client.Transport, http.DefaultTransport)
 	client.Transport = roundTripper(func(r *http.Request) (*http.Response, error) {
 		if err := outbound.Webhook(l.Store.View(), l.Key, h, r.URL); err != nil {
-			r.Body.Close()
+			r.Body.Close() // a RoundTripper has to, even if it fails
 			return nil, post.Forbidden{Reason: err}
 		}
 		return next.RoundTrip(r)
@@ -62,7 +62,7 @@ func (l *Loop) runJob(ctx context.Context, h *api.Webhook, e *api.Event) error {
 	case job == nil:
 		return fmt.Errorf("there is no job %q", h.Job)
 	case state.ActiveRun(job) != nil:
-		return fmt.Errorf("job %q still runs", h.Job)
+		return fmt.Errorf("job %q still runs", h.Job) // deliver tries again later
 	}
 	command := append(slices.Clone(job.Spec.Task.Command), Fill(h.Template, v.Cluster().GetName(), e))
 	_, err := l.Store.Propose(ctx, &api.Command{Time: timestamppb.Now(), Kind: &api.Command_StartRun{
