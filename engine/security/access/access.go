@@ -21,6 +21,9 @@ const Metrics = "/metrics"
 
 // Check returns nil if id may call procedure, given the cluster's state v. Its errors are for the
 // caller.
+//
+// The caller has always proved that it holds its key. id.Verified says that its certificate is also current and from a
+// trusted CA. The policies ANY_NODE and ANY_OPERATOR do without that, so that a known key can get a new certificate.
 func Check(v state.View, id ca.Identity, procedure string) error {
 	need := api.PolicyOf(procedure).GetCaller()
 	if procedure == Metrics { // programs that read metrics can't renew their certificate
@@ -77,7 +80,7 @@ func checkOperator(v state.View, id ca.Identity, need api.MethodPolicy_Caller) e
 		return refuse(connect.CodePermissionDenied, "", "this needs an operator's certificate")
 	}
 	if id.Local {
-		return nil
+		return nil // whoever can open the socket of the engine's host is an admin
 	}
 	o := v.Operator(id.ID)
 	if err := checkOperatorKey(o, id); err != nil {
@@ -86,7 +89,7 @@ func checkOperator(v state.View, id ca.Identity, need api.MethodPolicy_Caller) e
 	switch {
 	case need == api.MethodPolicy_ANY_OPERATOR: // even with an expired certificate
 		return nil
-	case !id.Verified && o.Login != "":
+	case !id.Verified && o.Login != "": // it has logged in through a provider, so it can't renew
 		return refuse(connect.CodeUnauthenticated, "", "the login of operator %q has expired: `orch login`", o.Name)
 	case !id.Verified:
 		return refuse(connect.CodeUnauthenticated, api.ReasonRenew,
@@ -152,6 +155,8 @@ func wasRemoved(c *api.Cluster, node string) bool {
 
 // Raft returns an error if a peer may not exchange raft messages with this engine. This engine's state may
 // be stale, so an engine's certificate that is newer than the node's last change of role is accepted.
+// For example, this engine was down while node b was promoted. It still knows b as a worker, or not at all, but may
+// need b in order to catch up.
 func Raft(v state.View, id ca.Identity) error {
 	n := v.Node(id.ID)
 	switch {

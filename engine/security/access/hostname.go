@@ -16,6 +16,10 @@ import (
 
 // No row says which stack had a host name first. So a new route needs the consent of the stacks whose requests it takes
 // and, if its own stack is new to the name, that of one stack that has the name.
+//
+// For example, stack shop has a route for example.com/. An operator who is limited to stack blog adds a route for
+// example.com/blog, which takes requests from shop. That is refused unless shop's route has blog in share_with. A stack
+// that the operator may change always consents, and that includes the stack with the new route.
 
 // claim is the requests that a route of a stack takes for one of its host names.
 type claim struct {
@@ -220,6 +224,7 @@ func losersTo(c claim, claims []claim) (losers []claim) {
 	}
 	for _, other := range claims {
 		getsRequestsNow := other.matches(c) && len(other.path()) == longest
+		// A route with the same path loses requests too, even if c matches more because it is a prefix.
 		if getsRequestsNow || other.path() == c.path() {
 			losers = append(losers, other)
 		}

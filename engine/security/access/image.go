@@ -19,6 +19,8 @@ func MayRunImages(v state.View, id ca.Identity, next *api.StackSpec) error {
 	if isUnlimited(v, id) {
 		return nil
 	}
+	// A name from an earlier release stays allowed, as an admin may have chosen it. spec.Programs includes the
+	// sidecars.
 	alreadyNamed := map[string]bool{}
 	for _, r := range v.Releases(next.GetName()) {
 		for _, svc := range spec.Programs(r.Spec).Services {

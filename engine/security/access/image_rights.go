@@ -11,6 +11,14 @@ import (
 	"orch/engine/state/phrase"
 )
 
+// A node's Docker has the images that were built for all stacks. An operator who is limited to stack blog could name
+// the id of an image of stack shop, and read its code. MayRunImages refuses what the engine can recognize. In addition,
+// each assignment tells the node which built images the task may run: the names that an unlimited operator has chosen,
+// and the ids of the operator's own images.
+//
+// A release is confined if a limited operator has given its playbook. Release.ConfinedTo then names the holder of the
+// allowance: that operator, its login role or its trust rule.
+
 // needsRights matches the names that may stand for a built image: orch's own tags, and ids. For other names, the rights
 // stay empty, which keeps assignments small. The node checks those names all the same.
 var needsRights = regexp.MustCompile(`^localhost/orch/|^(sha256:)?[0-9a-f]+$`)
@@ -99,6 +107,8 @@ func isByUnlimited(v state.View, r *api.Release) bool {
 	if o := v.Operator(r.By); o != nil {
 		return len(o.Stacks) == 0 && o.Role != api.RoleView
 	}
-	node, isLocal := strings.CutPrefix(r.By, "root@") // whoever uses an engine's socket
+	// Whoever uses an engine's socket is recorded as root@NODE. If the release is confined to that very name, it was a
+	// limited operator who was only called so, and has been removed since.
+	node, isLocal := strings.CutPrefix(r.By, "root@")
 	return isLocal && v.NodeNamed(node) != nil && r.By != r.ConfinedTo
 }

@@ -15,6 +15,7 @@ func Allows(role string, patterns []string, procedure string, stacks ...string) 
 	if need == api.MethodPolicy_NOBODY {
 		return false
 	}
+	// Policies are compared by their numbers. ANY_OPERATOR has a higher one than ADMIN, although it needs no role.
 	if need != api.MethodPolicy_ANY_OPERATOR && level(role) < need {
 		return false
 	}

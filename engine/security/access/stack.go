@@ -35,7 +35,7 @@ func CheckRole(role string, stacks []string) error {
 // whole cluster. It doesn't look at the role, which is up to Check.
 func MayChange(v state.View, id ca.Identity, stack string) error {
 	if id.Role != ca.Operator || id.Local {
-		return nil
+		return nil // nodes, and users of an engine's socket, are never limited to stacks
 	}
 	if v.Operator(id.ID) == nil { // it was removed, or has expired, since its request was admitted
 		return refuse(connect.CodePermissionDenied, "", "operator %q is no longer known to the cluster", id.ID)
@@ -73,7 +73,7 @@ func mayChangeAll(v state.View, id ca.Identity, stacks []string) error {
 func MayPropose(v state.View, id ca.Identity, c *api.Command) error {
 	stack := wholeCluster
 	switch k := c.Kind.(type) {
-	case *api.Command_Audited: // it is a record of what was allowed
+	case *api.Command_Audited: // it only stores an audit entry
 		return nil
 	case *api.Command_PutRelease:
 		return mayRelease(v, id, k.PutRelease)
@@ -131,7 +131,7 @@ func mayRelease(v state.View, id ca.Identity, p *api.PutRelease) error {
 // mayChangeVolumes returns an error unless an operator may change the stacks of all rows in a change.
 func mayChangeVolumes(v state.View, id ca.Identity, c *api.ChangeVolumes) error {
 	rows := slices.Concat(c.GetPut(), c.GetDelete())
-	if len(rows) == 0 || c.Recorded { // Recorded sets a field of the cluster
+	if len(rows) == 0 || c.Recorded { // Recorded sets Cluster.VolumesRecorded, which belongs to no stack
 		return MayChange(v, id, wholeCluster)
 	}
 	for _, row := range rows {

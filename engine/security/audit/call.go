@@ -95,7 +95,8 @@ func (c *call) entry(v state.View, by ca.Identity) *api.AuditEntry {
 	return e
 }
 
-// fill replaces $field by that field of the request. Only strings are filled in, as keys and values are bytes.
+// fill replaces $field by that field of the request. It only fills in strings, which keeps keys and the values of
+// secrets out of the audit log, as those are bytes.
 func (c *call) fill(text string) string {
 	return strings.TrimSpace(os.Expand(text, func(name string) string {
 		if c.request == nil {

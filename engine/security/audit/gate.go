@@ -53,6 +53,7 @@ func (g *Gate) Propose(ctx context.Context, command *api.Command) (state.Result,
 	case c.policy.GetAudit() == nil:
 		return state.Result{}, fmt.Errorf("method %s %w, as its policy has no audit", c.procedure, ErrReadOnly)
 	}
+	// The lock is held during the commit, so that only one of a handler's concurrent commands carries the entry.
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.repeats {

@@ -76,10 +76,12 @@ func New() (*Authority, error) {
 	return &Authority{cert: cert, key: key}, nil
 }
 
+// authority returns the template for the certificate of a root or a bridge.
 func authority(name pkix.Name) *x509.Certificate {
 	return &x509.Certificate{
 		SerialNumber: serial(), Subject: name,
-		NotBefore: time.Unix(0, 0), NotAfter: time.Now().Add(caLife), // the clock may be ahead, and a CA stays
+		// A CA is valid since 1970. It is kept for years, so a clock that is ahead now must not postdate it.
+		NotBefore: time.Unix(0, 0), NotAfter: time.Now().Add(caLife),
 		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
 	}
 }

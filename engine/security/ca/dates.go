@@ -10,7 +10,8 @@ import (
 // Certificates expire so that hosts which have left the cluster lose their access. Dates must never keep the cluster's
 // own engines apart: only their leader can renew a certificate.
 
-// undated returns a copy of a certificate that x509 accepts at any time.
+// undated returns a copy of a certificate that x509 accepts at any time. The signature stays valid, because it is
+// checked against the raw bytes. So x509 only verifies the chain, and checkDates judges the dates.
 func undated(c *x509.Certificate) *x509.Certificate {
 	always := *c
 	always.NotBefore, always.NotAfter = time.Time{}, time.Date(9999, time.December, 31, 0, 0, 0, 0, time.UTC)
@@ -72,7 +73,8 @@ func (w *Wallet) isStillEngine(peer *x509.Certificate) bool {
 	if slices.Contains(w.creds.Engines, peer.Subject.CommonName) {
 		return true
 	}
-	// An engine whose own certificate is no newer than the peer's may have missed that the peer joined.
+	// The peer isn't in the stored list. If this engine's own certificate is no newer than the peer's, it may have been
+	// down while the peer joined. If it is newer, this engine was renewed later, so its list is trusted.
 	isEngine := w.leaf != nil && roleOf(w.leaf) == Engine
 	return isEngine && !peer.NotAfter.Before(w.leaf.NotAfter)
 }

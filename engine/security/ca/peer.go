@@ -16,6 +16,7 @@ func (w *Wallet) PeerServer() *tls.Config {
 
 // Peer returns the id of the node at the other end of a connection, or "" if it isn't a node of
 // this cluster.
+// Unlike Identify, it keeps accepting peers while no certificate can be renewed; see relayTime.
 func (w *Wallet) Peer(s *tls.ConnectionState) string {
 	if id := w.identifyAt(s, w.relayTime); id.Verified && id.Role != Operator {
 		return id.ID

@@ -22,7 +22,7 @@ type Credentials struct {
 	Key         *ecdsa.PrivateKey
 	Certificate []byte // nil: none yet
 	Roots       [][]byte
-	Bridges     [][]byte
+	Bridges     [][]byte // newer roots, signed by older ones; see Authority.Bridge
 	Engines     []string // node ids of the known engines, whose certificates are accepted after they have expired
 }
 
@@ -161,6 +161,7 @@ func JoinClient(digest string) *tls.Config {
 		InsecureSkipVerify: true, // VerifyConnection does it, with the pinned root
 		VerifyConnection: func(s tls.ConnectionState) error {
 			roots := x509.NewCertPool()
+			// An engine sends its roots along with its certificate. Only the one that the join token names is trusted.
 			for _, c := range s.PeerCertificates {
 				if c.IsCA && Digest(c.Raw) == digest {
 					roots.AddCert(undated(c))
@@ -200,11 +201,13 @@ func (w *Wallet) identifyAt(s *tls.ConnectionState, now func() time.Time) Identi
 	if len(leaf.Subject.OrganizationalUnit) == 1 {
 		id.Level = leaf.Subject.OrganizationalUnit[0]
 	}
-	id.Key, _ = KeyDigest(leaf.PublicKey)
+	id.Key, _ = KeyDigest(leaf.PublicKey) // empty for an unsupported type of key
 	w.mu.RLock()
 	roots := w.roots
 	isCurrent := w.checkDates(leaf, now()) == nil
 	w.mu.RUnlock()
+	// checkDates has judged the dates, so x509 doesn't. Clients send no bridges: their certificates have to be signed
+	// by one of the roots directly.
 	_, err := undated(leaf).Verify(x509.VerifyOptions{
 		Roots: roots, Intermediates: x509.NewCertPool(), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
 	})

@@ -37,6 +37,7 @@ type Token struct {
 // Match returns the rule that admits a token. If several do, the job has to choose one by name, so that adding a rule
 // never changes its rights in silence. A refusal names a rule only to that rule's repository, and never has the values
 // that a rule expects, because the logs of jobs may be public.
+// chosen is the name from `orch login --ci --rule`, or empty.
 func Match(rules []*api.CiRule, t Token, chosen string) (*api.CiRule, error) {
 	c := t.Claims
 	var admitting []*api.CiRule
@@ -156,6 +157,7 @@ func Admission(r *api.CiRule, t Token, key string, now time.Time) (*api.AdmitCi,
 	if err != nil {
 		return nil, err
 	}
+	// jti is the token's unique id at its issuer. The log records it as used, so that the token works only once.
 	sum := sha256.Sum256([]byte(r.Issuer + " " + t.Claims["jti"]))
 	id := hex.EncodeToString(sum[:])
 	return &api.AdmitCi{

@@ -53,6 +53,7 @@ func Complete(given *api.CiRule) (*api.CiRule, error) {
 	if err := checkRights(r); err != nil {
 		return nil, err
 	}
+	// A misnamed event never matches. The rule is only refused if all of its events are misnamed.
 	if wrong := MisnamedEvents(r); len(wrong) == len(strings.Split(r.Claims[p.Event], ",")) {
 		return nil, errors.New("the rule would admit no job: " + strings.Join(wrong, "; "))
 	}

@@ -28,6 +28,7 @@ func Verify(ctx context.Context, rules []*api.CiRule, audience, raw string) (Tok
 	if err != nil {
 		return Token{}, err
 	}
+	// The claims aren't verified yet. Without this check, anyone could make the leader contact any URL.
 	issuer := token.Claims["iss"]
 	if !slices.ContainsFunc(rules, func(r *api.CiRule) bool { return r.Issuer == issuer }) {
 		return Token{}, fmt.Errorf("no trust rule is for the token's claim iss, %.200q: an admin can add one with "+
@@ -44,6 +45,7 @@ func Verify(ctx context.Context, rules []*api.CiRule, audience, raw string) (Tok
 	if err != nil {
 		return Token{}, fmt.Errorf("the cluster cannot read the configuration of the issuer %s: %w", issuer, err)
 	}
+	// The library would accept a token that has further audiences, so the audience is checked below instead.
 	t, err := provider.Verifier(&oidc.Config{SkipClientIDCheck: true}).Verify(ctx, raw)
 	var expired *oidc.TokenExpiredError
 	switch {
@@ -51,7 +53,7 @@ func Verify(ctx context.Context, rules []*api.CiRule, audience, raw string) (Tok
 		return Token{}, fmt.Errorf("the CI token expired at %s (claim exp)", expired.Expiry.UTC().Format(time.RFC3339))
 	case err != nil:
 		return Token{}, fmt.Errorf("cannot verify the CI token: %w", err)
-	case !slices.Equal(t.Audience, []string{audience}): // any other audience could use the token here
+	case !slices.Equal(t.Audience, []string{audience}): // a second audience could replay the token here
 		return Token{}, fmt.Errorf("the token's claim aud is %q, but it must be only the ci_audience of this "+
 			"cluster's login file", strings.Join(t.Audience, ", "))
 	case token.Claims["jti"] == "":

@@ -45,7 +45,7 @@ func Refuse(holder string, grants []string, reaches []*api.Reach) error {
 // AllowsReach reports whether grants allow a reach. A read-only grant only lets nodes create the very path that an
 // admin has named: below it, even an empty folder such as /etc/nologin can change what a node does.
 func AllowsReach(grants []string, r *api.Reach) bool {
-	if r.Creates {
+	if r.Creates { // a read-only mount whose path the node creates if it is missing
 		return slices.Contains(grants, r.Grant) || Allows(grants, "bind:"+strings.TrimPrefix(r.Grant, "bind-ro:"))
 	}
 	return Allows(grants, r.Grant)

@@ -134,6 +134,8 @@ func (c *limitCheck) requireMemoryLimits() {
 
 func (c *limitCheck) checkTotalMemory() {
 	limit := float64(c.allowance.Memory)
+	// The stack counts with its next specification in place of the old one. The other stacks count with the most that
+	// they may come to run without another check (Usage.Possible).
 	own := memory(c.next.Services, c.usage.Nodes)
 	others := c.usage.memoryWithout(c.old)
 	if own+others <= limit {
@@ -172,7 +174,7 @@ func CheckConsole(a *api.Allowance, u Usage, task *api.TaskSpec) error {
 
 // howToRaiseMemory advises a limit in whole MiB that is at least the given number of bytes.
 func howToRaiseMemory(a *api.Allowance, bytes float64) string {
-	return howToRaise(a, "--memory", fmt.Sprintf("%.0fMi", bytes/(1<<20)+0.5))
+	return howToRaise(a, "--memory", fmt.Sprintf("%.0fMi", bytes/(1<<20)+0.5)) // adding 0.5 rounds up
 }
 
 func size(bytes float64) string { return bytesize.Format(uint64(min(bytes, 1<<63))) }

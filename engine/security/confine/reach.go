@@ -114,10 +114,12 @@ const (
 	noGrant = ""
 )
 
-// add records and returns a reach, once for each service.
+// add records a reach and returns it. origin is its place in the playbook, grant is what would allow it, and the rest
+// describes it. If the service already has a reach with that grant, add returns the earlier one.
 func (f *finder) add(origin, grant, format string, args ...any) *api.Reach {
 	grant, err := ParseGrant(grant)
-	// A grant that ends in * is a pattern, and would allow more than this one value.
+	// The value comes from an untrusted playbook. If it is invalid, nothing allows it. The same goes for one that ends
+	// in *: an admin who pasted that grant would allow a whole pattern instead of this one value.
 	if err != nil || strings.HasSuffix(grant, "*") {
 		grant = noGrant
 	}
@@ -130,7 +132,8 @@ func (f *finder) add(origin, grant, format string, args ...any) *api.Reach {
 	return f.seen[key]
 }
 
-// fill replaces the placeholders whose values the playbook's author chooses, so that a grant can't contain them.
+// fill replaces the placeholders for the names of the stack and the service. The playbook's author chooses those names,
+// so a grant for a path with such a placeholder would let the author choose the folder.
 func (f *finder) fill(text string) string {
 	text = strings.ReplaceAll(text, api.TaskPlaceholder("stack"), f.stack.GetName())
 	if f.service == "" {

@@ -35,7 +35,8 @@ var (
 // RegistryOf returns the host that nodes contact for a task's image, or "" if there is none or it needs no grant.
 func RegistryOf(t *api.TaskSpec) string {
 	named, err := reference.ParseNormalizedNamed(spec.Tag(t.GetImage()))
-	if err != nil || t.Build != nil || t.Pull == api.PullNever { // nodes use the same parser before any request
+	// Nodes parse a name in the same way before they pull, so an invalid name reaches no registry.
+	if err != nil || t.Build != nil || t.Pull == api.PullNever {
 		return ""
 	}
 	host, _, _ := strings.Cut(strings.ToLower(named.Name()), "/") // Domain is empty for a host with an underscore

@@ -9,6 +9,8 @@ import (
 	"orch/engine/spec"
 )
 
+// network examines a network. n is nil if a task names one that the stack doesn't declare. An external network is one
+// that the stack joins, but doesn't own.
 func (f *finder) network(n *api.NetworkSpec) {
 	f.used[n] = true
 	if n == nil {
@@ -46,6 +48,8 @@ func portGrant(port uint32, protocol string) string {
 	return fmt.Sprintf("port:%d", port)
 }
 
+// ports examines the published ports of a service. An ordinary port from 1024 up that orch publishes on all addresses
+// needs no grant. reserved has the ports of this cluster's routes and engines.
 func (f *finder) ports(svc *api.ServiceSpec, reserved []uint32) {
 	for _, p := range svc.Ports {
 		if p.Publish == 0 {
@@ -76,8 +80,9 @@ func (f *finder) aliases(svc *api.ServiceSpec) {
 		return
 	}
 	names := svc.Aliases
-	// On a network that it has joined by its name under Compose, its own name resolves for other projects, too. Whoever
-	// joins a network trusts the names of its owner.
+	// On an external network that it joins by its Compose name, the service's own name also resolves for other
+	// projects, so it counts as an alias. That doesn't apply on the stack's own network: whoever joins a network trusts
+	// the names of its owner's services.
 	if f.joinsByComposeName(svc) {
 		names = append([]string{svc.Name}, names...)
 	}

@@ -20,7 +20,7 @@ func (f *finder) mount(m *api.Mount) {
 	case m.ReadOnly && m.Create:
 		const what = "mounts the node's %q read-only, and creates it if it is missing"
 		reach := f.add(m.Origin, "bind-ro:"+source, what, source)
-		reach.Creates = true
+		reach.Creates = true // AllowsReach then requires a grant for exactly this path, or a writable one
 	case m.ReadOnly:
 		f.add(m.Origin, "bind-ro:"+source, "mounts the node's %q read-only", source)
 	default:
@@ -28,9 +28,10 @@ func (f *finder) mount(m *api.Mount) {
 	}
 }
 
-// tmpfsOptions matches the mount options with which a volume of type tmpfs is nothing else.
+// tmpfsOptions matches the harmless mount options of a tmpfs. Others, such as bind, could make it mount something else.
 var tmpfsOptions = regexp.MustCompile(`^((size|uid|gid|mode|nr_inodes)=\w+(,|$)|(noexec|nosuid|nodev|rw)(,|$))*$`)
 
+// volume examines a volume. v is nil if a task names one that the stack doesn't declare.
 func (f *finder) volume(v *api.VolumeSpec) {
 	f.used[v] = true
 	if v == nil {
@@ -40,6 +41,7 @@ func (f *finder) volume(v *api.VolumeSpec) {
 		f.add(v.Origin, "volume:"+f.fill(v.Name), "uses the external volume %q", v.Name)
 		return
 	}
+	// `formerly` names Docker volumes from before the cluster, whose data this volume may adopt.
 	for _, name := range v.Formerly {
 		// Compose and Swarm call a stack's volumes STACK_NAME. For a stack named "orch", that would also fit the
 		// volumes that orch manages for other stacks.

@@ -36,7 +36,8 @@ var (
 	}
 )
 
-// task examines a task and its sidecars.
+// task examines a task and its sidecars. Most of their fields have no line of their own in the playbook. Those pass
+// currentOrigin, for which add uses the line of the service or the sidecar.
 func (f *finder) task(t *api.TaskSpec) {
 	if t == nil {
 		return
@@ -63,7 +64,8 @@ func (f *finder) task(t *api.TaskSpec) {
 	}
 }
 
-// sidecar examines the task of a sidecar, including its ports and its references to other stacks.
+// sidecar examines the task of a sidecar. Unlike task, it includes host ports and references to other stacks: for the
+// main task, Reaches finds those through its service.
 func (f *finder) sidecar(origin string, t *api.TaskSpec) {
 	outer := f.origin
 	f.origin = cmp.Or(origin, outer)

@@ -30,7 +30,7 @@ func isOpaque(p string) bool {
 func parsePath(p string) (string, error) {
 	switch {
 	case isOpaque(p):
-		return p, nil
+		return p, nil // it can't be cleaned before it is filled in, so it is compared as it is
 	case !path.IsAbs(p):
 		return "", errors.New("the path must be absolute, such as /srv/shop")
 	}
@@ -162,7 +162,7 @@ func URLGrant(address string) string {
 	if isAmbiguous(u.Path) { // it may lead anywhere on the server, so it needs a grant for the whole origin
 		bare.Path, bare.RawPath = "", ""
 	}
-	grant, _ := ParseGrant("url:" + bare.String())
+	grant, _ := ParseGrant("url:" + bare.String()) // "" if the URL is invalid
 	return grant
 }
 

@@ -17,7 +17,8 @@ import (
 	"orch/internal/spelling"
 )
 
-// Change returns an allowance after a request. Allowing an inherited grant confirms it.
+// Change returns an allowance after a request. Its Inherited lists the grants that an upgrade has made and no admin has
+// reviewed, so allowing or revoking a grant removes it from that list.
 func Change(old *api.Allowance, m *api.ChangeAllowanceRequest) (*api.Allowance, error) {
 	a := proto.CloneOf(old)
 	allow, badAllow := parseAll(m.Allow)
@@ -58,6 +59,7 @@ func notGranted(a *api.Allowance, grant string) error {
 	return fmt.Errorf("%s has no grant %s; %s", a.Holder, grant, hint)
 }
 
+// setLimits applies the limits that a request sets. SetHosts distinguishes an empty list of hosts from no change.
 func setLimits(a *api.Allowance, m *api.ChangeAllowanceRequest) error {
 	switch {
 	case m.GetMemory() < 0:
@@ -126,8 +128,8 @@ func Describe(m *api.ChangeAllowanceRequest) string {
 	return strings.Join(parts, ", ")
 }
 
-// Lost returns what a stack may still be running with that the revoked grants allowed and the remaining ones don't. It
-// examines the stack's releases, newest first, up to the one that last succeeded.
+// Lost returns the grants that a stack still needs, but no longer has after a revocation. Revoking stops no task, so
+// the CLI warns of them. releases are newest first, and the stack may run any of them up to the last successful one.
 func Lost(releases []*api.Release, revoked, remaining []string) (lost []string) {
 	for _, r := range releases {
 		for _, reach := range confine.Reaches(r.Spec) {

@@ -21,6 +21,10 @@ import (
 // Upgrade keeps stacks deployable when a cluster is upgraded from a version of orch without grants: each holder
 // inherits the grants for what its stacks use already. They are stored in two steps, because registries began to need
 // grants later than the rest (Cluster.GrantsRecorded and RegistriesRecorded).
+//
+// For example, ann is limited to stack shop, which mounts /srv/shop, so she inherits bind:/srv/shop. A holder is such
+// an operator, a login role or a trust rule. Releases from before the upgrade are unconfined: their ConfinedTo is
+// empty. What a limited operator deploys during the upgrade is confined, and must not earn further grants.
 type Upgrade struct {
 	Key seal.Key // opens the URLs of notify()
 }
@@ -60,8 +64,9 @@ func (u Upgrade) Allowance(v state.View, holder string) *api.Allowance {
 
 // missingGrants returns the grants that a holder needs for what its stacks use, beyond those that it has.
 func (u Upgrade) missingGrants(v state.View, holder string, granted []string) []string {
-	onlyRegistries := v.Cluster().GetGrantsRecorded()
+	onlyRegistries := v.Cluster().GetGrantsRecorded() // the first of the two steps is done
 	ownPatterns, _ := v.HolderStacks(holder)
+	// A trust rule also inherits the registries, but nothing else, of the other rules for its repository.
 	relatedPatterns := slices.Concat(ownPatterns, repositoryStacks(v, holder))
 	var ownStacks, needed []string
 	for _, st := range v.Stacks() {
@@ -106,7 +111,8 @@ func (u Upgrade) usedGrants(v state.View, st *api.Stack, holder string) []string
 	for _, r := range inUse(v, st, holder) {
 		reaches := append(Reaches(v, r.Spec), earlierVolumes(v, r)...)
 		all = append(all, confine.Grants(reaches)...)
-		if r.ConfinedTo == "" { // nothing checks these URLs before they are stored
+		// A confined release may have stored any URL in a secret, so its URLs earn no grant.
+		if r.ConfinedTo == "" {
 			all = append(all, u.notifyGrants(v, r.Spec)...)
 		}
 	}
@@ -130,8 +136,9 @@ func earlierVolumes(v state.View, r *api.Release) (all []*api.Reach) {
 	return all
 }
 
-// inUse returns the releases that a stack runs, is about to run, or would automatically roll back to. It ignores those
-// that were confined during the upgrade, unless only they are left.
+// inUse returns the releases that a stack runs, is about to run, or would automatically roll back to. Only those from
+// before the upgrade, or from an unlimited operator, count. If the stack has none of them left, the holder's own take
+// their place, as they were checked against the inherited grants.
 func inUse(v state.View, st *api.Stack, holder string) []*api.Release {
 	all := releasesConfinedTo(v, st.Name, "")
 	if len(all) == 0 {
@@ -187,7 +194,8 @@ func (u Upgrade) notifyGrants(v state.View, s *api.StackSpec) (all []string) {
 		if n.Job || secret == nil {
 			continue
 		}
-		// The stack's operator may have changed the current value of its own secret during the upgrade.
+		// The release's own value counts, because the operator may have changed the current one during the upgrade. A
+		// limited operator can't change a secret of the cluster, so there the current value is safe.
 		value := v.Secret(state.SecretID(s.Name, n.Name) + "@" + secret.Digest)
 		if spec.IsClusterSecret(secret) {
 			value = v.CurrentSecret("", n.Name)

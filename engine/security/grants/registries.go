@@ -13,6 +13,7 @@ import (
 )
 
 // IsKnownRegistry reports whether a stack has a login for a host, or any stack pulls images from it.
+// A viewer's plan may only contact such registries, so that it can't make nodes connect to arbitrary addresses.
 func IsKnownRegistry(v state.View, stack, host string) bool {
 	return hasLogin(v, stack, host) || slices.ContainsFunc(v.Stacks(), func(st *api.Stack) bool {
 		return !st.Removed && slices.Contains(usedRegistries(v, st), confine.Registry+host)

@@ -30,7 +30,7 @@ func WhyRoot(grant string) string {
 	kind, value, _ := strings.Cut(grant, ":")
 	value = strings.TrimSuffix(value, "/*") // the entries of a folder count like the folder
 	if value == "" {
-		value = "/"
+		value = "/" // the grant was for /*, or is of a kind without a value
 	}
 	overlaps := func(p string) bool { return isWithin(p, value) || isWithin(value, p) }
 	isDisk := func(prefix string) bool { return strings.HasPrefix(value, prefix) || isWithin(prefix, value) }
@@ -48,7 +48,7 @@ func WhyRoot(grant string) string {
 		return "a task can read and write the node's disks or memory"
 	case kind == "security-opt" && strings.HasPrefix(value, "systempaths"):
 		return "a task can change the kernel's settings in /proc"
-	case kind == "volume-option" && (value == "device" || value == "o"):
+	case kind == "volume-option" && (value == "device" || value == "o"): // a key alone allows all values
 		return "a volume's options can mount any path or disk of the node"
 	case isBind && slices.ContainsFunc(rootToRead, overlaps):
 		return "the path has the node's keys, its data or a socket that controls it"

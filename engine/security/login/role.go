@@ -13,6 +13,9 @@ import (
 // Admit returns the first role that matches a group of a user or the user's verified address. If a missing claim kept
 // an earlier role from matching, the note says so. It refuses a user without a role, and one whose role depends on a
 // claim that couldn't be read.
+//
+// For example, the roles are ops=admin and *@example.com=view. If the provider sends no groups, ann@example.com becomes
+// a viewer, with a note. If her groups couldn't be fetched, she is refused, as she may be in ops.
 func Admit(s *api.LoginSettings, u *User) (role *api.LoginRole, note string, err error) {
 	var reasons []string
 	unknown := false

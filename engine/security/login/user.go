@@ -43,6 +43,7 @@ func (c claims) verified() (is, given bool) {
 
 // name returns what to call the user, or "".
 func (c claims) name() string {
+	// This only holds for an explicit false. The name decides no role, so an address without that claim will do.
 	if c["email_verified"] == false {
 		return c.text("preferred_username")
 	}
@@ -121,6 +122,7 @@ func (from sources) groups(claim string) ([]string, gap) {
 			"too many groups (Entra ID's group overage): an admin can use app roles with --claim roles instead", claim)}
 	}
 	g := from.missing(fmt.Sprintf("%q", claim))
+	// All claims were read, so the groups may be under another name. The list helps an admin to find it.
 	if !g.unknown && !from.oldClient {
 		g.why += " (it sent " + strings.Join(from.names(), ", ") + ")"
 	}

@@ -30,6 +30,7 @@ func Discover(ctx context.Context, issuer string) (*oidc.Provider, error) {
 
 // Verify returns the user that the tokens of a request are for. The ID token has to be issued for the cluster and to
 // have the nonce. All claims come from the provider: signed in the ID token, or fetched from its userinfo endpoint.
+// The nonce is the digest of the client's key, so a stolen token can't be used with another key.
 func Verify(ctx context.Context, s *api.LoginSettings, r *api.LoginRequest, nonce string) (*User, error) {
 	provider, err := Discover(ctx, s.Issuer)
 	if err != nil {
@@ -46,6 +47,8 @@ func Verify(ctx context.Context, s *api.LoginSettings, r *api.LoginRequest, nonc
 	if err := t.Claims(&from.token); err != nil {
 		return nil, fmt.Errorf("the provider's token is invalid: %w", err)
 	}
+	// Some providers, such as Okta, only have the groups and email_verified in userinfo. A failure to fetch that is no
+	// error here: Admit refuses the login if the role depends on it.
 	_, saysIfVerified := from.token.verified()
 	hasAllClaims := saysIfVerified && from.token[groupsClaim(s)] != nil
 	if hasAllClaims || provider.UserInfoEndpoint() == "" {

@@ -17,6 +17,10 @@ import (
 	"orch/engine/state"
 )
 
+// A release is confined if an operator who is limited to stacks has given its playbook. Release.ConfinedTo then names
+// the holder whose grants apply, such as "url:https://hooks.example.com". A request may stem from any of the releases
+// that are in effect, so all of them have to allow it. An unconfined release allows everything.
+
 // Probe returns an error if a probe of a service may not request an address, which may have placeholders (api.Url).
 func Probe(v state.View, service, address string) error {
 	stack, _ := spec.SplitServiceID(service)
@@ -24,6 +28,7 @@ func Probe(v state.View, service, address string) error {
 	if r := v.Release(stack, v.Service(service).GetRelease()); r != nil {
 		releases = append(releases, r) // the current release may not have reached the service yet
 	}
+	// The key only serves to read the URLs of webhooks during an upgrade, so a probe does without it.
 	return check(v, seal.Key{}, releases, probeReach(stack, address))
 }
 
@@ -60,8 +65,10 @@ func Webhook(v state.View, key seal.Key, h *api.Webhook, address *url.URL) error
 		return nil
 	}
 	releases := releasesInEffect(v, h.Stack)
+	// A limited operator can set the secret with the URL without a release. A made-up release has check apply that
+	// operator's grants, too. An empty list stays empty, because it means that the stack was removed.
 	if holder := v.CurrentSecret(spec.SplitServiceID(h.Secret)).GetConfinedTo(); holder != "" && len(releases) > 0 {
-		releases = append(releases, &api.Release{ConfinedTo: holder}) // a team can set the URL without a release
+		releases = append(releases, &api.Release{ConfinedTo: holder})
 	}
 	return Notify(v, key, releases, address)
 }
@@ -105,6 +112,7 @@ func check(v state.View, key seal.Key, releases []*api.Release, reach *api.Reach
 		if isOwnService(v, r.ConfinedTo, reach.Grant) {
 			continue
 		}
+		// This is the holder's stored allowance, plus what it inherits while an upgrade is in progress.
 		granted := grants.Upgrade{Key: key}.Allowance(v, r.ConfinedTo).GetGrants()
 		if err := confine.Refuse(r.ConfinedTo, granted, []*api.Reach{reach}); err != nil {
 			return fmt.Errorf("not allowed: %w", err)

@@ -49,7 +49,7 @@ func ParseHost(address string) (string, error) {
 	case !isValidHost(host):
 		return "", fmt.Errorf("invalid registry %q: use the host that the names of its images start with, "+
 			"such as ghcr.io or 10.0.0.5:5000, or docker.io for Docker Hub", address)
-	case path != "" && path != "v1" && path != "v2":
+	case path != "" && path != "v1" && path != "v2": // the versions of the API, as in https://index.docker.io/v1/
 		return "", fmt.Errorf("invalid registry %q: a login applies to a whole registry, so use %s", address, host)
 	}
 	return host, nil
@@ -93,9 +93,10 @@ func ParsePattern(pattern string) (string, error) {
 // Check returns an error unless a credential is a user name with a password, an identity token, or a helper. The error
 // contains neither the password nor the token.
 func Check(c *api.RegistryCredential) error {
-	secret := c.GetPassword() + c.GetIdentityToken()
+	secret := c.GetPassword() + c.GetIdentityToken() // whichever is set; having both is refused below
+	hasUserOrSecret := c.GetUsername() != "" || secret != ""
 	switch {
-	case c.GetHelper() != "" && secret+c.Username != "":
+	case c.GetHelper() != "" && hasUserOrSecret:
 		return errors.New("a login with a credential helper has no user name or password")
 	case c.GetHelper() != "":
 		return dockerlogin.CheckHelper(c.Helper)

@@ -44,7 +44,8 @@ func Open(key seal.Key, login *api.RegistryLogin) (*api.RegistryCredential, erro
 	return c, nil
 }
 
-// sealName binds a credential to its host and its stacks. Names of secrets have no spaces.
+// sealName is authenticated with a credential, which binds that to its host and its stacks. The spaces keep it from
+// ever being the name of a secret.
 func sealName(login *api.RegistryLogin) string { return "registry " + login.Host + " " + login.Stacks }
 
 // Select returns the login that a stack uses for a host, or nil: the one with the most specific pattern that matches.
@@ -63,6 +64,7 @@ func Select(all []*api.RegistryLogin, host, stack string) *api.RegistryLogin {
 }
 
 // takesPrecedence reports whether a login is preferred to another one that also applies.
+// The more specific pattern wins: shop-prod over shop-*, and that over *. Ties are broken alphabetically.
 func takesPrecedence(login, other *api.RegistryLogin, host string) bool {
 	a, b := patternOf(login), patternOf(other)
 	switch {

@@ -27,8 +27,8 @@ func Runs(v state.View, node, stack string) bool {
 	})
 }
 
-// MayDeploy reports whether a caller could put a stack's tasks on any node, and with them its logins. Others can plan
-// the stack too, with constraints that select a node which they control.
+// MayDeploy reports whether a caller may deploy a stack. Such a caller could send its tasks, and so its logins, to any
+// node anyway. Other callers must not get a login sent to a node of their choice, although they may plan the stack.
 func MayDeploy(v state.View, id ca.Identity, stack string) bool {
 	if id.Role == ca.Operator && !id.Local {
 		if role := v.Operator(id.ID).GetRole(); role != api.RoleAdmin && role != api.RoleDeploy {
@@ -44,9 +44,9 @@ type Server struct {
 	Key  seal.Key
 }
 
-// GetRegistryCredential is the method of ImageService. A follower may not know the caller's task yet, and then neither
-// a login that was stored just before it. So without a task it refuses instead of saying that there is no login, and
-// the node asks another engine.
+// GetRegistryCredential implements ImageService. A response without a credential means that there is no login. A
+// follower that lags may know neither the caller's task nor a login that was stored just before it. So without a task
+// it returns an error, which makes the node ask another engine.
 func (s Server) GetRegistryCredential(
 	ctx context.Context, r *connect.Request[api.GetRegistryCredentialRequest],
 ) (*connect.Response[api.GetRegistryCredentialResponse], error) {

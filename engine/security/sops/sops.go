@@ -46,6 +46,7 @@ func (k Key) sops(file []byte, path string) ([]byte, error) {
 	case !ciphertext.MatchString(v.text):
 		return nil, fmt.Errorf("its value %q is empty or not encrypted", path)
 	}
+	// There is one for each recipient. Those that this key can't decrypt are somebody else's.
 	for _, wrapped := range d.dataKeys {
 		if key, err := k.Value([]byte(wrapped), ""); err == nil {
 			plain, err := v.decrypt(key)
@@ -72,7 +73,7 @@ func (v value) decrypt(key []byte) ([]byte, error) {
 		return nil, err
 	}
 	plain, err := gcm.Open(nil, iv, append(data, tag...), []byte(v.path))
-	if m[4] == "bool" { // stored as Python writes it
+	if m[4] == "bool" { // SOPS stores "True" and "False"
 		plain = []byte(strings.ToLower(string(plain)))
 	}
 	return plain, err
