@@ -78,8 +78,10 @@ func hasAccessLog(v state.View, m *api.LogsRequest) bool {
 func (s *Server) accessLog(
 	ctx context.Context, node string, request *api.LogRequest, emit func(*api.LogBatch) error,
 ) error {
+	// last is the time of the newest line that was passed on, or else of the request. A connection that ends without
+	// a line leaves it alone, because the node may have lines that it didn't get to send.
+	last := time.Now()
 	for {
-		last := time.Now()
 		confirmed := false // the agent has understood the request
 		err := s.LogSource.Logs(ctx, map[string][]string{node: nil}, request, func(b *api.LogBatch) error {
 			confirmed = confirmed || b.Access
