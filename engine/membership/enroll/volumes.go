@@ -89,8 +89,12 @@ func (d *nodeData) adviceWhileDown(node string) string {
 			"`orch volume recover %s` first; --abandon-volumes lets the tasks start on empty volumes instead",
 			d.backedUp.Id)
 	}
-	return fmt.Sprintf("bring the node back, so that `orch node drain %s --volumes` can move it; "+
-		rejoinAdvice+"; only if the data is lost, give it up with --abandon-volumes", node)
+	rescue := fmt.Sprintf("`orch node drain %s --volumes` can move it", node)
+	if d.movable == nil && d.perNode != nil { // a drain doesn't move the volumes of global services
+		rescue = fmt.Sprintf("`orch volume export %s --node %s` can save a copy", d.perNode.Id, node)
+	}
+	return fmt.Sprintf("bring the node back, so that %s; "+
+		rejoinAdvice+"; only if the data is lost, give it up with --abandon-volumes", rescue)
 }
 
 // adviceWhileUp lists all the ways to get the data off a node.
