@@ -17,7 +17,8 @@ const (
 	// perHandshake is the time of one core that each new connection of an agent gets: about twice what its handshake
 	// and its first messages take.
 	perHandshake = 3 * time.Millisecond
-	// maxLag is how much time handshakes may make up for. Sleeps as short as theirs often end late.
+	// maxLag is how far the pacer's schedule may fall behind the clock. Sleeps of a few milliseconds often end late, so
+	// the next handshakes may catch up. The limit keeps a quiet hour from allowing a burst.
 	maxLag = 15 * time.Millisecond
 	// admitTimeout is how long a handshake may wait, and leaderTimeout how long a session may then wait for a leader.
 	// Together, they are less than an agent waits for its welcome.
@@ -40,7 +41,7 @@ func Paced(server *tls.Config) *tls.Config {
 			return nil, errCrowded
 		}
 		if server.GetConfigForClient == nil {
-			return nil, nil
+			return nil, nil // crypto/tls then uses the settings as they are
 		}
 		return server.GetConfigForClient(hello)
 	}
@@ -63,7 +64,8 @@ func (p *pacer) awaitTurn() bool {
 	p.next = span.Later(p.next, time.Now().Add(-maxLag))
 	p.next = p.next.Add(perHandshake / time.Duration(runtime.GOMAXPROCS(0)))
 	wake.Sleep(context.Background(), time.Until(p.next))
-	runtime.Gosched() // the busier the engine, the longer this takes
+	// Let other goroutines run while the turn is still held, so that a busy engine admits agents more slowly.
+	runtime.Gosched()
 	<-p.turn
 	return true
 }

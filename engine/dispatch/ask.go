@@ -78,7 +78,10 @@ func (d *Dispatcher) queue(node string, m *api.EngineMessage) *session {
 	if s == nil {
 		return nil
 	}
-	// To answer a query for the address of a service, the node first needs that stack's part of the table.
+	// Two kinds of messages need something else to reach the node first. For all others, the getters return nothing.
+	//
+	// To answer a query for the address of shop/web, the node needs shop's part of the endpoint table, even if it runs
+	// no task of shop. startOver holds the query back until that part is queued.
 	stack, _ := spec.SplitServiceID(m.GetAsk().GetAddress().GetService())
 	if stack != "" && !slices.Contains(s.probed, stack) {
 		s.probed = append(s.probed, stack)

@@ -16,6 +16,11 @@ import (
 	"orch/engine/state/phrase"
 )
 
+// An assignment tells an agent to run one task. The first one for a task, say web.1#3, has all that the agent needs:
+// the spec with its placeholders filled in, files, networks and volumes. Later ones only have the few fields that can
+// change, such as the order to stop. Each session remembers those fields as it has last sent them (sentTasks), and so
+// knows which tasks need another assignment.
+
 // sentTasks holds what a session has sent about each task, by task id.
 type sentTasks map[string]resume.Task
 
@@ -46,6 +51,7 @@ func (known sentTasks) all(v state.View, node string) []string {
 		}
 		ids = append(ids, id)
 	}
+	// Some of the sent tasks are no longer on the node. update needs their ids to tell the agent that they are gone.
 	if stillOnNode < len(known) {
 		ids = slices.AppendSeq(ids, maps.Keys(known))
 	}
@@ -60,7 +66,7 @@ func (known sentTasks) update(a assigner, node string, ids []string) *api.Assign
 	for _, id := range ids {
 		sent, wasSent := known[id]
 		t := a.view.Task(id)
-		if t.GetNodeId() != node {
+		if t.GetNodeId() != node { // its row was deleted, or a task on another node has the id now
 			if wasSent {
 				delete(known, id)
 				m.Removed = append(m.Removed, id)
@@ -107,10 +113,10 @@ func (a assigner) assignment(t *api.Task, agentHasSpec bool) *api.Assignment {
 	}
 	svc := a.view.Service(t.ServiceId)
 	if svc == nil {
-		return as
+		return as // the service was deleted, so there is nothing to build the rest from
 	}
 
-	names := state.NamesOf(a.view, t)
+	names := state.NamesOf(a.view, t) // the values of placeholders such as task.slot
 	as.Stack = svc.Stack
 	as.StackCreatedAt = a.view.Stack(svc.Stack).GetCreatedAt()
 	as.Service = svc.Name
@@ -125,8 +131,11 @@ func (a assigner) assignment(t *api.Task, agentHasSpec bool) *api.Assignment {
 	as.Revision = t.Revision.GetId()
 	as.Generations = t.Generations
 	task := a.view.Version(t.ServiceId, t.Version).GetTask()
+	// The version gives the spec, and the revision gives the current contents of the files that the task reloads.
 	declared := names.FillSpec(spec.Revised(task, t.Revision))
 	as.Spec = declared
+	// A job's run may have been started with another command. svc.Run is the newest run, so its command doesn't apply
+	// to the tasks of earlier ones. Other services have no run, and keep the declared command.
 	if svc.Run.GetNumber() == t.Run {
 		as.Spec = withRunCommand(declared, svc.Run.GetCommand(), names)
 	}
@@ -134,7 +143,7 @@ func (a assigner) assignment(t *api.Task, agentHasSpec bool) *api.Assignment {
 		return as // it never starts again, so it needs no secrets, networks or volumes
 	}
 
-	if t.Deadline != nil {
+	if t.Deadline != nil { // it is sent as a duration, because the node's clock may differ from the leader's
 		as.TimeLeft = durationpb.New(time.Until(t.Deadline.AsTime()))
 	}
 	a.provide(as, svc, names, declared.GetCommand())
@@ -151,7 +160,8 @@ func withRunCommand(declared *api.TaskSpec, command []string, names api.TaskName
 	task := proto.CloneOf(declared)
 	task.Command = slices.Clone(command)
 	for i, word := range command {
-		// A webhook repeats the declared words, with their placeholders. Any other word is taken literally.
+		// A webhook that starts a job passes the declared words again, with their placeholders, which have to be filled
+		// in. Any other word is taken literally, even if it looks like a placeholder.
 		if filled := names.Fill(word); slices.Contains(declared.Command, filled) {
 			task.Command[i] = filled
 		}
@@ -184,6 +194,8 @@ func (a assigner) addVolumes(as *api.Assignment, svc *api.Service, names api.Tas
 		}
 		if vol := spec.DeclaredVolume(stack, mount.Source); vol != nil {
 			vol = withoutBackup(names.FillVolume(vol))
+			// A volume that mirrors a folder of a Compose project also gets later changes to its files, so the node
+			// needs their versions. A playbook's volume only gets its files when a copy is created.
 			if spec.ProjectVolume(stack, svc.Spec, mount) != nil {
 				vol = spec.AssignedFolder(stack, vol, a.view.Releases(svc.Stack))
 			} else {
@@ -192,7 +204,8 @@ func (a assigner) addVolumes(as *api.Assignment, svc *api.Service, names api.Tas
 			as.Volumes = append(as.Volumes, vol)
 			continue
 		}
-		// The declared name has placeholders, which are already filled in in the mount.
+		// No volume is declared under this name, so its declaration has placeholders: the mount says data-1, where the
+		// stack says "data-" followed by task.slot.
 		for _, declared := range stack.GetVolumes() {
 			if vol := names.FillVolume(declared); vol.Name == mount.Source {
 				as.Volumes = append(as.Volumes, spec.WithFileContents(stack, withoutBackup(vol)))

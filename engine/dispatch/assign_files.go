@@ -12,6 +12,8 @@ import (
 
 // provide gives an assignment its secrets, its configs and its rights to images, and returns the values of the secrets
 // by name. declared is the command in the service's spec.
+//
+// A secret or config that can't be found or decrypted is left out, and the assignment is sent without it.
 func (a assigner) provide(
 	as *api.Assignment, svc *api.Service, names api.TaskNames, declared []string,
 ) map[string]string {
@@ -24,7 +26,7 @@ func (a assigner) provide(
 			continue
 		}
 		values[ref.Name] = string(f.Content)
-		if !ref.ValueOnly {
+		if !ref.ValueOnly { // otherwise only placeholders use the value, and it has no file
 			secrets = append(secrets, f)
 		}
 	}
@@ -49,18 +51,21 @@ func fillSecrets(as *api.Assignment, declared []string, values map[string]string
 	// The agent fills in the secrets of health checks and sidecars itself.
 	names := api.CommandSecrets(as.Spec)
 	for _, ref := range as.Spec.GetSecrets() {
-		if ref.ValueOnly { // the agent has to conceal it, and finds the others in their files
+		// The agent conceals secrets in its messages. It knows most values from their files, but this one has no file.
+		if ref.ValueOnly {
 			names = append(names, ref.Name)
 		}
 	}
 	for _, name := range names {
-		if value, ok := values[name]; ok && utf8.ValidString(value) { // other text couldn't be sent
+		if value, ok := values[name]; ok && utf8.ValidString(value) { // protobuf refuses other strings
 			if as.SecretValues == nil {
 				as.SecretValues = map[string]string{}
 			}
 			as.SecretValues[name] = value
 		}
 	}
+	// FillProgram fills in all words of the command. That is undone for the words that the playbook didn't declare, or
+	// a placeholder in an event's text would put a secret into the job's arguments.
 	command := as.Spec.GetCommand()
 	as.Spec, as.SecretEnv = api.FillProgram(as.Spec, values)
 	for i, word := range command {

@@ -19,12 +19,16 @@ import (
 	"orch/internal/wake"
 )
 
+// A backup run is a row that goes through steps. Its node gets the row as an order (backups.go), does the current step,
+// and reports the result, which is called work. This file checks that result and stores it as BackupRun.Work. The
+// leader's loops see it there, and move the run to its next step or end it.
+
 // takeBackupReport takes a session's report on backups, unless a newer session has replaced it.
 func (d *Dispatcher) takeBackupReport(s *session, report *api.BackupReport) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.sessions[s.node] == s {
-		s.hasBackupReport = true
+		s.hasBackupReport = true // the agent may have runs that are over, so it needs orders even if they are empty
 		s.news.Set()
 		d.backupReports.put(s.node, report)
 	}
@@ -63,7 +67,7 @@ func (r *backupReports) run(ctx context.Context, store loop.Store, log *slog.Log
 			case isFinalRefusal(err):
 				log.Error("cannot record the backups of a node", "node", node, "error", err)
 				r.forget(node, report)
-			default:
+			default: // a run has changed meanwhile, or the log can't commit right now
 				needsRetry = true
 			}
 		}
@@ -105,6 +109,7 @@ func storeWork(ctx context.Context, store loop.Store, node string, report *api.B
 func workedRuns(v state.View, node string, report *api.BackupReport, now time.Time) (all []*api.BackupRun) {
 	for _, run := range v.BackupRunsAt(node) {
 		hasResult := run.Worked() || run.Work.GetError() != ""
+		// In the step BackupStop, the leader stops the volume's tasks, and the node has no work to report.
 		if hasResult || run.Step == api.BackupStop {
 			continue
 		}
@@ -132,12 +137,13 @@ const maxWorkDetails = 256 << 10
 // checkedWork returns a node's work as it is stored: limited in size, and without implausible values.
 func checkedWork(run *api.BackupRun, reported *api.BackupWork, now time.Time) *api.BackupWork {
 	w := proto.CloneOf(reported)
-	w.ProtoReflect().SetUnknown(nil)
+	w.ProtoReflect().SetUnknown(nil) // fields that this engine doesn't know would escape the limits below
 	w.ErrorCode = shortened(w.ErrorCode)
 	w.Error = shortened(w.Error)
 	w.Mark = shortened(w.Mark)
 	w.Doing, w.Done = "", 0 // progress isn't stored
 
+	// A backup has either the single step BackupRunning, or several steps that end with BackupUpload.
 	uploads := run.Kind == api.RunBackup && (w.Step == api.BackupRunning || w.Step == api.BackupUpload)
 	switch {
 	case !uploads || w.Error != "":
@@ -166,12 +172,13 @@ func checkedWork(run *api.BackupRun, reported *api.BackupWork, now time.Time) *a
 // limitRemaining checks the list of restic snapshots that a node has found in the repository.
 func limitRemaining(run *api.BackupRun, w *api.BackupWork) {
 	if run.DeletesRepository {
-		// These snapshots have kept the repository from being deleted.
+		// The run was meant to delete the repository, and these snapshots have prevented that. A part of them will do.
 		first := w.Remaining[:min(len(w.Remaining), maxRemaining)]
 		w.Remaining = slices.DeleteFunc(first, isInvalidID)
 		return
 	}
-	// After a backup, all backups that the list lacks are given up. So an incomplete list is worse than none.
+	// A backup only reports the list if the repository has lost a snapshot. All backups that the list lacks are then
+	// given up, so an incomplete list is worse than none. A complete one has at least the snapshot that was just made.
 	isPlausible := slices.Contains(w.Remaining, w.Snapshot) && !slices.ContainsFunc(w.Remaining, isInvalidID)
 	if !isPlausible {
 		w.Remaining = nil
@@ -190,6 +197,7 @@ func failWork(w *api.BackupWork, reason string) {
 	w.ErrorCode = api.BackupErrorOther
 }
 
+// isInvalidID reports whether id is anything but the full id of a restic snapshot: 64 hexadecimal digits.
 func isInvalidID(id string) bool { return len(id) != 64 || strings.Trim(id, "0123456789abcdef") != "" }
 
 // shortened returns text without its middle if it is too long: an error starts with what failed, and ends with why.

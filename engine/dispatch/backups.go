@@ -10,7 +10,8 @@ import (
 	"orch/engine/state"
 )
 
-// sentBackups is the rows that a session has made orders for backups of.
+// sentBackups has the rows from which a session made its last orders for backups. An order tells a node to work on one
+// backup run, and each message lists all of the node's orders.
 type sentBackups struct {
 	hasSent bool
 	runs    []*api.BackupRun
@@ -36,7 +37,7 @@ func (known *sentBackups) update(d *Dispatcher, v state.View, node string, repor
 	for i, run := range runs {
 		o, err := d.backupOrder(v, run, targets[i])
 		if err != nil {
-			o = &api.BackupOrder{Run: run, Error: err.Error()}
+			o = &api.BackupOrder{Run: run, Error: err.Error()} // the node's other runs still go ahead
 		}
 		orders.Orders = append(orders.Orders, o)
 	}
@@ -55,13 +56,14 @@ func (d *Dispatcher) backupOrder(v state.View, run *api.BackupRun, t *api.Backup
 	if t == nil {
 		return nil, fmt.Errorf("there is no backup target %q; `orch backup target ls` lists them", run.Target)
 	}
+	// A target is read-only in a cluster that rehearses a restore, because the real cluster still uses it.
 	if t.ReadOnly && v.Node(run.NodeId).GetFacts().GetCommandSet() < knowsReadOnly {
 		return nil, fmt.Errorf("node %q runs an older orch, which would write to the target during a rehearsal: "+
 			"upgrade it", run.NodeName)
 	}
 	if dump := run.Spec.GetDump(); len(dump) > 0 {
 		o.Run = proto.CloneOf(run)
-		o.Run.Spec.Dump = currentPreset(dump, false)
+		o.Run.Spec.Dump = currentPreset(dump, false) // keepPasswords only concerns loads
 	}
 	var err error
 	if o.Repository, err = d.Repository(t, run.Subject); err != nil {

@@ -20,14 +20,15 @@ import (
 // writes few large entries, and an idle one has no added latency.
 type batch struct {
 	mu      sync.Mutex
-	filled  wake.Signal // wakes run
-	pending []*api.ReportStatus
-	taken   []*api.ReportStatus // being committed
-	facts   map[string]*api.NodeFacts
-	waiters []chan error
-	ended   chan struct{} // closed when run ends
+	filled  wake.Signal               // wakes run
+	pending []*api.ReportStatus       // for the next commit, oldest first
+	taken   []*api.ReportStatus       // being committed
+	facts   map[string]*api.NodeFacts // what agents have last reported about their hosts, by node id
+	waiters []chan error              // each gets the result of the next attempt to commit
+	ended   chan struct{}             // closed when run ends
 }
 
+// enqueue adds a report to the next commit. Unlike add, it doesn't wait.
 func (b *batch) enqueue(r *api.ReportStatus) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -45,6 +46,7 @@ func (b *batch) has(node string) bool {
 	return slices.ContainsFunc(b.pending, from) || slices.ContainsFunc(b.taken, from)
 }
 
+// enqueueFacts adds a node's facts to the next commit, in place of any that are still waiting.
 func (b *batch) enqueueFacts(node string, f *api.NodeFacts) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -101,6 +103,7 @@ func (b *batch) run(ctx context.Context, store loop.Store) {
 func (b *batch) commitPending(ctx context.Context, store loop.Store) {
 	reports, facts, waiters := b.take()
 	err := commit(ctx, store, withoutKnownStatuses(store.View(), reports))
+	// After a failure, the reports stay in taken, so that has finds them even before requeue has put them back.
 	if err == nil {
 		b.mu.Lock()
 		b.taken = nil
@@ -155,7 +158,8 @@ func commit(ctx context.Context, store loop.Store, reports []*api.ReportStatus) 
 }
 
 // withoutKnownStatuses drops the statuses that would change nothing, such as nearly all that older agents send to a new
-// leader. All statuses after a node's first change stay, because they may undo it.
+// leader. Once a node has reported a change, all of its later statuses stay. Say the state has web.1 as ready, and the
+// batch has "not ready" and then "ready": the second status equals the state, but is needed to undo the first.
 func withoutKnownStatuses(v state.View, reports []*api.ReportStatus) (all []*api.ReportStatus) {
 	isChange := func(status *api.TaskStatus) bool {
 		t := v.Task(status.TaskId)
@@ -187,6 +191,7 @@ func (b *batch) requeue(reports []*api.ReportStatus) {
 	b.filled.Set()
 }
 
+// fail drops all reports when this engine stops leading. The agents' next sessions make up for them.
 func (b *batch) fail(err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -11,7 +11,7 @@ import (
 // SmallBuffers wraps the handler of sessions, so that an idle one doesn't keep buffers for large messages.
 func SmallBuffers(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		body := &peekable{bufio.NewReaderSize(r.Body, 16), r.Body}
+		body := &peekable{bufio.NewReaderSize(r.Body, 16), r.Body} // bufio's smallest buffer; only one byte is peeked
 		r = r.WithContext(context.WithValue(r.Context(), bodyKey{}, body))
 		r.Body = body
 		next.ServeHTTP(smallFrames{w}, r)
@@ -42,7 +42,7 @@ type smallFrames struct{ http.ResponseWriter }
 func (w smallFrames) Write(p []byte) (written int, err error) {
 	for frame := range slices.Chunk(p, frameSize) {
 		if written > 0 {
-			w.Flush()
+			w.Flush() // or net/http would merge the pieces into larger frames
 		}
 		n, err := w.ResponseWriter.Write(frame)
 		written += n

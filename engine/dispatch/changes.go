@@ -12,6 +12,16 @@ import (
 	"orch/engine/state"
 )
 
+// This file is the first step of a round of the feed (feed.go): it finds out which rows of the endpoint table a change
+// of the state affects. It builds and sends nothing.
+//   - To touch a row is to mark it, so that refresh reads it from the view at the end of the round. Touching too much
+//     only costs traffic, but a row that isn't touched stays outdated on all nodes.
+//   - A listing has the rows of one service and its tasks. To enter it in a topic is to have all nodes that subscribe
+//     to the topic get these rows. A part holds the listings of one topic.
+//
+// For example, when web.1#3 becomes ready, note touches its row in the listing of shop/web. That listing is in the
+// topic of web's network, so all nodes with a task on that network get the new row.
+
 // note records what a change of the state means for the table and for the needs of nodes.
 func (f *feed) note(d state.Delta) {
 	switch r := rowOf(d).(type) {
@@ -26,18 +36,20 @@ func (f *feed) note(d state.Delta) {
 		f.noteService(r.Id, before, after)
 	case *api.Rollout:
 		before, after := sides[*api.Rollout](d)
+		// The service's row says which share of the requests is sent or mirrored to the new version.
 		if !state.TrafficOf(after).Equal(state.TrafficOf(before)) {
 			f.touchService(r.ServiceId)
 		}
 	case *api.Stack:
 		before, after := sides[*api.Stack](d)
+		// Stopping a stack closes its published ports, and taking over another stack's route changes who serves it.
 		if before.GetStopped() != after.GetStopped() || !maps.Equal(before.GetTakenOver(), after.GetTakenOver()) {
 			for _, svc := range f.view.ServicesOf(r.Name) {
 				f.touchService(svc.Id)
 			}
 		}
 	case *api.Release:
-		if isCreatedOrDeleted(d) { // the stack may refer to other stacks now
+		if isCreatedOrDeleted(d) { // the stack may refer to other stacks now, so stackTopics has to look again
 			delete(f.referred, r.Stack)
 		}
 	case *api.Network:
@@ -49,7 +61,8 @@ func (f *feed) note(d state.Delta) {
 	case *api.RouteSettings, *api.TicketKeys:
 		f.touch(routingListing, row{kind: routingRow})
 	case *api.Node:
-		if s := f.subscribers[r.Id]; s != nil && s.edge != edgeOf(r) { // it needs another variant of the rows
+		// The node needs another variant of the rows if it starts or stops serving routes, is upgraded, or is drained.
+		if s := f.subscribers[r.Id]; s != nil && s.edge != edgeOf(r) {
 			f.scheduleFullUpdate(s)
 		}
 	}
@@ -58,14 +71,15 @@ func (f *feed) note(d state.Delta) {
 // changesEndpoint reports whether the change of a task may affect its row of the table. Either side may be nil.
 func changesEndpoint(before, after *api.Task) bool {
 	wasListed, isListed := state.Listed(before), state.Listed(after)
-	// The epoch doesn't always show this: once its service has lost its ports, a task leaves without a new one.
+	// Apply usually gives a task a new epoch when its row of the table changes. But once its service has lost its
+	// ports, a task leaves the table without one.
 	if wasListed != isListed {
 		return true
 	}
 	if !isListed {
 		return false
 	}
-	// A task gets no new epoch for being slow either.
+	// Nor does a task get a new epoch for being slow, which means that its health checks time out.
 	return before.Epoch != after.Epoch || state.IsSlow(before) || state.IsSlow(after)
 }
 
@@ -73,7 +87,7 @@ func changesEndpoint(before, after *api.Task) bool {
 func (f *feed) noteNeeds(before, after *api.Task) {
 	s := f.subscribers[after.GetNodeId()]
 	if s == nil {
-		return
+		return // the task was deleted or has no node yet, or its node will get a full update when it connects
 	}
 	if before.GetNodeId() == after.NodeId && before.GetRevision() == after.Revision {
 		return
@@ -89,7 +103,7 @@ func (f *feed) noteNeeds(before, after *api.Task) {
 // noteService records the change of a service. Either side may be nil.
 func (f *feed) noteService(id string, before, after *api.Service) {
 	if after == nil {
-		f.deleted = append(f.deleted, id)
+		f.deleted = append(f.deleted, id) // its listing has to stay until the removal of its rows is sent
 	} else if isListed(after) {
 		f.enterService(after)
 	}
@@ -106,7 +120,8 @@ func (f *feed) noteService(id string, before, after *api.Service) {
 	}
 }
 
-// changesServiceRow reports whether anything has changed that assigner.service builds a service's row from.
+// changesServiceRow reports whether anything has changed that assigner.service builds a service's row from. Specs are
+// compared as pointers, because a spec that changes is replaced.
 func changesServiceRow(before, after *api.Service) bool {
 	return before.GetSpec() != after.GetSpec() ||
 		before.GetRemoved() != after.GetRemoved() ||
@@ -145,7 +160,7 @@ func (f *feed) enter(service string, topics []topic) {
 		}
 		l.parts = append(l.parts, p)
 		p.listings[service] = l
-		p.sum += l.sum
+		p.sum += l.sum        // the topic's stamp covers these rows from now on
 		if len(l.cells) > 0 { // the topic's subscribers need the rows that the service already has
 			f.entered = append(f.entered, entry{l, p})
 		}
@@ -161,6 +176,7 @@ func (f *feed) enterService(svc *api.Service) {
 	if f.authServices[svc.Id] {
 		f.enter(svc.Id, edge)
 	}
+	// StableSpec is the spec from the last successful rollout, which a rollback returns to.
 	for _, id := range append(spec.AuthServices(svc.Stack, svc.Spec), spec.AuthServices(svc.Stack, svc.StableSpec)...) {
 		f.authServices[id] = true
 		if f.listings[id] != nil {
@@ -212,7 +228,8 @@ func (f *feed) touch(name string, r row) {
 	}
 }
 
-// restart forgets the table, and lists all rows of the view again.
+// restart forgets the table, and lists all rows of the view again. That is needed when the feed starts, and when it has
+// missed changes.
 func (f *feed) restart() {
 	v := f.view
 	f.epoch = v.Index()
@@ -223,7 +240,7 @@ func (f *feed) restart() {
 	f.touched = map[row]*listing{}
 	f.entered = nil
 	for _, s := range f.subscribers {
-		s.topics = nil
+		s.topics = nil // their parts are gone, so dropTopics must not look for them
 		f.scheduleFullUpdate(s)
 	}
 

@@ -40,16 +40,16 @@ type Dispatcher struct {
 	sessions      map[string]*session  // by node id
 	lastSeen      map[string]time.Time // time of the last message, by node id
 	greeting      map[string]int       // how many hellos are being answered, by node id
-	leading       bool
-	reports       batch
+	leading       bool                 // Run is running
+	reports       batch                // statuses of tasks on their way into the log
 	volumeReports volumeReports
 	backupReports backupReports
 	wakes         wakes
 	logs          subscriptions
 	commands      pending[*api.ExecResult]
 	asks          pending[*api.Answer]
-	progress      progress
-	unreported    unreported
+	progress      progress   // how far nodes have applied the endpoint table
+	unreported    unreported // the tasks whose stored statuses may be outdated
 	// For the next round:
 	resubscribe map[string]bool // nodes whose sessions have started or ended, or have to start over with the table
 	liveness    []nodeLiveness  // of all nodes; nil if it hasn't changed
@@ -71,6 +71,7 @@ func (d *Dispatcher) Run(ctx context.Context, r *loop.Run) error {
 	work.Go(func() { d.backupReports.run(ctx, d.Store, d.Logger) })
 	work.Go(func() { d.wakes.run(ctx, d.Store, d.Logger) })
 	work.Go(func() { d.supervise(ctx) })
+	// A round (round.go) starts when the state changes or d.due is set, but not before wait.Rest has passed.
 	wait := loop.Wait{Or: d.due.C()}
 	for {
 		news, ok := r.Wait(ctx, wait)
@@ -83,7 +84,7 @@ func (d *Dispatcher) Run(ctx context.Context, r *loop.Run) error {
 	}
 }
 
-// start accepts sessions, and returns the feed for them.
+// start accepts sessions, and returns the feed, which makes their updates of the endpoint table.
 func (d *Dispatcher) start() *feed {
 	v := d.Store.View()
 	d.mu.Lock()
@@ -95,7 +96,7 @@ func (d *Dispatcher) start() *feed {
 	d.progress = progress{epoch: v.Index(), behind: map[string]bool{}}
 	// Until a node connects, this leader knows neither how its tasks are nor which table it has.
 	for _, n := range v.Nodes() {
-		d.unreported.set(n.Id, nil)
+		d.unreported.set(n.Id, nil) // nil stands for all of its tasks
 		d.progress.behind[n.Id] = true
 		d.liveness = append(d.liveness, nodeLiveness{Node: n, suspect: n.Status != api.NodeUp})
 	}

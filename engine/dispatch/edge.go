@@ -9,6 +9,11 @@ import (
 	"orch/engine/state"
 )
 
+// Nodes don't all get the same rows of the endpoint table. A node that serves no routes gets neither routes nor their
+// secrets, an older agent must not serve routes that it would misunderstand, and a node that is being drained has to
+// say so on its health path. A node's edge is one number that stands for its variant: the command set (the version of
+// the protocol) of its agent, or noRoutes, with one more bit for a drain.
+
 // noRoutes is the edgeSet of a node whose labels say that it serves no routes.
 const noRoutes = 0
 

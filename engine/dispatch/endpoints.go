@@ -32,7 +32,8 @@ const (
 	routingRow // what all routes have in common
 )
 
-// table returns rows as the view has them, or their removal, for nodes that serve all routes.
+// table builds rows of the table from the view. A row that no longer exists is listed as removed. The result is for an
+// up-to-date node that serves routes; cell.forEdge derives the variants for other nodes.
 func (a assigner) table(rows ...row) *api.Endpoints {
 	v, m := a.view, &api.Endpoints{}
 	for _, r := range rows {
@@ -65,7 +66,8 @@ func putOrRemove[T any](put *[]*T, row *T, removed *[]string, id string) {
 	}
 }
 
-// service returns a service's row of the table, or nil if it has none.
+// service returns a service's row of the table, or nil if it has none. If the row comes to depend on another field,
+// feed.note has to watch that field, or nodes won't learn of its changes.
 func (a assigner) service(svc *api.Service) *api.EndpointService {
 	if !isListed(svc) {
 		return nil
@@ -84,11 +86,14 @@ func (a assigner) service(svc *api.Service) *api.EndpointService {
 		NamedSince:     byNetwork(svc.Stack, state.NamedSince(svc)),
 	}
 	addRoles(s, svc)
+	// A service is asleep if it has scaled to zero, and a request would wake it. It is idle if it is meant to have no
+	// tasks: it was removed, its stack is stopped, or an operator has set its count to zero.
 	if auto := svc.Spec.GetAutoscale(); auto != nil {
 		s.Autoscaled = true
 		s.Asleep = state.IsAsleep(svc) && !s.Idle // no request wakes an idle service, as in a stopped stack
 		s.Ignore = auto.Ignore
 	}
+	// Routes name secrets and configs, such as a list of users, by their digests. Nodes need the contents.
 	for _, route := range s.Routes {
 		for key, digest := range route.Digests {
 			if name, isConfig := strings.CutPrefix(key, spec.ConfigKey); isConfig {
@@ -98,6 +103,7 @@ func (a assigner) service(svc *api.Service) *api.EndpointService {
 			}
 		}
 	}
+	// A rollout steers traffic if it sets the new version's share of the requests itself, as a canary does.
 	rollout := a.view.Rollout(svc.RolloutId)
 	if traffic := state.TrafficOf(rollout); traffic.Steered {
 		s.Steered = true
@@ -115,7 +121,9 @@ func (a assigner) addSecret(s *api.EndpointService, svc *api.Service, ref *api.F
 	s.Secrets[ref.Name] = a.secret(svc, ref).GetContent()
 }
 
-// addRoles adds a service's roles to its row. It moves their published ports to a field that older agents don't see.
+// addRoles adds a service's roles, such as a database's primary, to its row. A port with a role must only reach the
+// tasks that have that role. Older agents know no roles, so the port is published in RolePorts, which they don't see,
+// and left unpublished in Ports.
 func addRoles(s *api.EndpointService, svc *api.Service) {
 	for _, r := range state.ServedRoles(svc) {
 		addresses := byNetwork(svc.Stack, r.Addresses)
@@ -169,11 +177,11 @@ func (a assigner) ticketKeys(k *api.TicketKeys) (all [][]byte) {
 // certificate returns what nodes need of a host name's certificate: to serve the name, and to answer the challenge of
 // its order. It returns nil if that is nothing.
 func (a assigner) certificate(c *api.Certificate) *api.NameCertificate {
-	if c == nil || c.UnusedSince != nil {
+	if c == nil || c.UnusedSince != nil { // no route has the name any more
 		return nil
 	}
 	n := &api.NameCertificate{Name: c.Name}
-	if c.Order.GetChallenge() != api.ChallengeDNS {
+	if c.Order.GetChallenge() != api.ChallengeDNS { // a DNS challenge is answered by a record, not by the nodes
 		n.Token, n.Authorization = c.Order.GetToken(), c.Order.GetAuthorization()
 	}
 	if len(c.Chain) == 0 && n.Token == "" {
@@ -183,7 +191,7 @@ func (a assigner) certificate(c *api.Certificate) *api.NameCertificate {
 		key, err := a.open(state.CertificateKey(c.Name), c.Key)
 		if err != nil {
 			a.log.Error("cannot decrypt the key of a certificate", "host", c.Name, "error", err)
-			return n
+			return n // nodes can still answer a challenge
 		}
 		n.Chain, n.Key = c.Chain, key
 	}
@@ -225,6 +233,7 @@ func endpointOf(v state.View, t *api.Task) *api.Endpoint {
 		Unready:    state.IsUnready(t) && v.Service(t.ServiceId).GetSpec().GetServeUnready(),
 		AsksDocker: len(task.GetDockerAliases()) > 0,
 	}
+	// Nodes only need these to choose among the tasks with a role, or among slow ones, whose health checks time out.
 	if len(task.GetRoles()) > 0 || e.Slow {
 		e.RoleSince = t.RoleSince
 		e.Stopping = !state.Wanted(t)
@@ -245,7 +254,8 @@ func byNetwork[T any](stack string, byName map[string]T) map[string]T {
 	return all
 }
 
-// endpointNode returns what other nodes need to know about a node.
+// endpointNode returns what other nodes need to know about a node. It is suspect if it is down, or late with a
+// heartbeat.
 func endpointNode(n *api.Node, suspect bool) *api.EndpointNode {
 	f := n.Facts
 	e := &api.EndpointNode{
@@ -253,6 +263,7 @@ func endpointNode(n *api.Node, suspect bool) *api.EndpointNode {
 		Behind: f.GetPlane().GetBehind(), Relays: api.RelaysMesh(n.Labels),
 		OwnAddresses: f.GetPlane().GetOwnAddresses(), Disruption: f.GetPlane().GetDisruption(),
 	}
+	// Others can only reach it through the mesh once its agent has reported a key and a port, and it has an address.
 	if p := f.GetPlane(); p.GetMeshKey() != "" && p.MeshPort > 0 && n.MeshAddress != "" {
 		e.MeshKey, e.MeshAddress = p.MeshKey, n.MeshAddress
 		e.MeshEndpoint = net.JoinHostPort(f.GetAddress(), strconv.FormatUint(uint64(p.MeshPort), 10))

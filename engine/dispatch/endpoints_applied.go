@@ -7,6 +7,13 @@ import (
 	"orch/engine/state"
 )
 
+// Before the control loop stops a task, it has to know that no node sends it traffic any more. So each update of the
+// endpoint table has an epoch (the index of a log entry), and agents report the epoch that they have applied.
+//
+// A node only gets the updates that concern it, so its own report isn't enough. Say node a has got and reported epoch
+// 10, and nothing up to epoch 20 has concerned it. Then it counts as being at 20. When it is sent epoch 21,
+// session.expected becomes 21 and session.applied 20, where it stays until it reports 21.
+
 // progress is how far nodes have applied the table. A node that needs none of an epoch's changes gets no message, and
 // counts as having applied it. Dispatcher.mu guards it.
 type progress struct {
@@ -19,7 +26,7 @@ const unknownEpoch = math.MaxUint64
 
 // expect records that a session's agent has to apply an update.
 func (p *progress) expect(s *session, epoch uint64) {
-	s.applied = p.of(s)
+	s.applied = p.of(s) // first, because it depends on the update that was expected so far
 	s.expected = epoch
 	p.behind[s.node] = true
 }
@@ -64,7 +71,7 @@ func (d *Dispatcher) Followed() state.Followed {
 			delete(p.behind, node)
 		case n.Status != api.NodeUp:
 			continue // it isn't waited for while it is down, but counts again when it returns
-		case s == nil:
+		case s == nil: // it may still be routing by a table of any age
 			f.Applied = 0
 		default:
 			f.Applied = min(f.Applied, p.of(s))
@@ -83,7 +90,7 @@ func (d *Dispatcher) News() <-chan struct{} { return d.news.C() }
 func (d *Dispatcher) follow(s *session, f *api.Followed) {
 	d.mu.Lock()
 	s.followed = f
-	d.progress.behind[s.node] = true
+	d.progress.behind[s.node] = true // Followed has to look at it again, as it may have connections in flight
 	d.mu.Unlock()
 	d.news.Set()
 }

@@ -60,6 +60,7 @@ func (d *Dispatcher) Exec(
 	}
 }
 
+// ended turns an agent's answer into the results of Exec.
 func ended(r *api.ExecResult) (int32, string, error) {
 	if r.Error != "" {
 		return -1, r.Output, errors.New(r.Error)

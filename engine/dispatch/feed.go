@@ -10,6 +10,18 @@ import (
 	"orch/engine/state"
 )
 
+// The endpoint table tells nodes where to send traffic. It is too large to send whole, so it is split into topics, such
+// as "the services on network shop/default" (topics.go), and each node subscribes to those that it needs.
+//   - A cell is one encoded row, a listing has the cells of a service and its tasks, and a part has the listings of one
+//     topic (listing.go).
+//   - A frame is a compressed piece of a message. A node's update is a list of frames, which it shares with others.
+//   - An edge is a variant of the rows, such as the one without routes (edge.go). Each needs its own frames.
+//   - A stamp is a digest of a part. A node that reconnects with the current stamp keeps its rows.
+//
+// Say web.1#3 is placed on node a, as its first task on shop/default. advance marks the task's row as touched, and
+// notes that node a lacks the topic. updates then gives the topic's old subscribers one frame with that row, and node a
+// one with all rows of the topic.
+
 // feed turns changes of the state into the updates of the endpoint table that each node needs. It works in rounds:
 // advance, then subscribe and unsubscribe, then updates. Rows are compressed once a round and topic, however many nodes
 // get them. It is not safe for concurrent use.
@@ -60,7 +72,7 @@ type subscriber struct {
 
 	// What the current round has collected for it:
 	full   bool      // it gets all that it needs, and drops the rest
-	agreed agreement // what it has from an earlier session
+	agreed agreement // what it has from an earlier session; only set in a session's first round
 	lacks  []topic   // the topics that it needs from now on
 	frames []packed.Frame
 }
@@ -71,7 +83,7 @@ const spareTopics = 16
 
 func newFeed(a assigner) *feed {
 	f := &feed{assigner: a, subscribers: map[string]*subscriber{}, due: map[*subscriber]bool{}}
-	f.advance(a.view, nil, true)
+	f.advance(a.view, nil, true) // as if it had missed all changes, so that it reads the whole view
 	return f
 }
 
@@ -138,6 +150,8 @@ func (f *feed) release(p *part) {
 
 // updates ends a round. It returns the frames of one message for each node that needs one, by node id.
 func (f *feed) updates() map[string][]packed.Frame {
+	// The order matters. refresh brings the parts up to date, and fills f.changed. The changes go to the present
+	// subscribers before addMissingTopics adds new ones, which get whole parts that already include them.
 	f.changed = map[*part][]*cell{}
 	f.refresh()
 	f.addChangedRows()
@@ -149,6 +163,8 @@ func (f *feed) updates() map[string][]packed.Frame {
 	for s := range f.due {
 		f.addMissingTopics(s)
 		if len(s.frames) > 0 {
+			// The agent decodes all frames as one message. The last one adds the epoch, which the cached frames can't
+			// have.
 			if epochFrames[s.full] == nil {
 				epochFrames[s.full] = frameOf(&api.Endpoints{Full: s.full, Epoch: f.epoch})
 			}
@@ -189,7 +205,8 @@ func (f *feed) addChangedNodes() {
 
 // addMissingTopics subscribes a node to the topics that it lacks, and adds their rows to its update.
 func (f *feed) addMissingTopics(s *subscriber) {
-	// Counting a node's needs reads all of its tasks, so that is only done once the last count is exceeded by far.
+	// A node keeps the topics of tasks that have left it, and only a full update drops them. s.needed may be outdated,
+	// but counting again reads all of the node's tasks. So the old count is tried first, and a fresh one decides.
 	if s.hasTooManyTopics() {
 		s.needed = len(f.needs(s))
 		if s.hasTooManyTopics() {
@@ -198,7 +215,7 @@ func (f *feed) addMissingTopics(s *subscriber) {
 	}
 	if s.full {
 		f.dropTopics(s)
-		s.edge = edgeOf(f.view.Node(s.node))
+		s.edge = edgeOf(f.view.Node(s.node)) // first, because its needs depend on it
 		s.lacks = slices.Collect(maps.Keys(f.needs(s)))
 		s.needed = len(s.lacks)
 		s.frames = []packed.Frame{f.nodes.resume(s.agreed.stamps)} // replaces the changes that were added so far
@@ -208,7 +225,7 @@ func (f *feed) addMissingTopics(s *subscriber) {
 			continue // several new tasks need the same topic
 		}
 		p := f.part(t)
-		if s.agreed.stamps.has(p.stamp(s.edge)) {
+		if s.agreed.stamps.has(p.stamp(s.edge)) { // it still has these rows from its last session
 			f.add(s, &p.resumed, func() packed.Frame { return p.resumedFrame(s.edge) })
 		} else {
 			f.add(s, &p.whole, func() packed.Frame { return p.frame(p.cells(), s.edge) })

@@ -14,6 +14,13 @@ import (
 	"orch/internal/wake"
 )
 
+// With a heartbeat of 1 s, a node that has been silent for 1.5 s is suspect: other nodes use its tasks last, but
+// nothing enters the log. After 3 s, it is marked as down in the state. supervise is the loop that decides both.
+//
+// A node can also seem silent because of the leader, which may have just been elected, be stalled, or be busy with a
+// thousand handshakes. Replacing tasks would then add to its load. So silence only counts from the last moment at which
+// the leader may have been to blame: the end of the grace.
+
 // downAfter is the number of missed heartbeats after which a node is down, even if its session is open.
 const downAfter = 3
 
@@ -30,13 +37,14 @@ const markAtOnce = 64
 // grace is the time before which no silence counts, as the leader may have caused it.
 type grace struct {
 	from    time.Time
-	missing int // the fewest nodes so far that were up without a session
+	missing int // how many nodes were up without a session at that time
 }
 
 // crowd is the number of missing nodes above which they may be waiting for a new leader, rather than lost.
 const crowd = 8
 
-// next extends the grace if the leader wasn't listening, or a crowd of nodes is still arriving.
+// next extends the grace if the leader wasn't listening, or a crowd of nodes is still arriving. A crowd counts as
+// arriving only while it shrinks, so the nodes of a lost rack can't extend the grace forever.
 func (g grace) next(now time.Time, listened bool, missing int) grace {
 	isCrowdArriving := g.missing > crowd && missing < g.missing
 	if !listened || isCrowdArriving {
@@ -45,8 +53,9 @@ func (g grace) next(now time.Time, listened bool, missing int) grace {
 	return g
 }
 
-// forPredecessor returns from when the silence of the previous leader's node counts. It has caused the election, so one
-// heartbeat of it counts already, unless the election or the grace took long.
+// forPredecessor returns from when the silence of the previous leader's node counts. That silence is what caused the
+// election, so the new leader isn't to blame for it, and counts up to one heartbeat from before the grace ended. If the
+// grace ended long after the node was last heard, the node gets the full time, like all others.
 func (g grace) forPredecessor(heard time.Time, heartbeat time.Duration) time.Time {
 	if gap := g.from.Sub(heard); gap > 0 && gap < downAfter*heartbeat {
 		return g.from.Add(-min(gap, heartbeat))
@@ -117,6 +126,7 @@ func (d *Dispatcher) contacts(nodes []*api.Node, now time.Time) (all []contact, 
 
 // supervise marks nodes down that have missed their heartbeats, and connected ones up.
 func (d *Dispatcher) supervise(ctx context.Context) {
+	// With MaxInt, the first check sees a shrinking crowd, and so starts the grace at that moment.
 	clock := silenceClock{grace: grace{missing: math.MaxInt}}
 	if d.Predecessor != nil {
 		clock.predecessor, clock.predecessorHeard = d.Predecessor()
@@ -124,7 +134,7 @@ func (d *Dispatcher) supervise(ctx context.Context) {
 	var published []nodeLiveness
 	var pause time.Duration
 	for {
-		wakeAt := time.Now().Add(pause)
+		wakeAt := time.Now().Add(pause) // waking up much later shows that this process was stalled
 		if !d.awaitCheck(ctx, pause) {
 			return
 		}
@@ -135,6 +145,7 @@ func (d *Dispatcher) supervise(ctx context.Context) {
 		pause = nextCheck(nodes, contacts, d.heartbeat(), now)
 
 		liveness := d.markNodes(ctx, nodes, contacts, clock, now)
+		// The next round passes the list on to all nodes, as a part of the endpoint table.
 		if !slices.Equal(liveness, published) {
 			published = liveness
 			d.mu.Lock()

@@ -9,7 +9,10 @@ import (
 
 // hostnameNetwork chooses the network in which a task's host name resolves, if the task has several: the one on which
 // nodes connect to it. It returns nil to leave the choice to Docker.
+//
+// This matters for a program that listens only on the address of its own host name, and so on one of its networks.
 func hostnameNetwork(svc *api.ServiceSpec, task *api.TaskSpec, all []*api.TaskNetwork) *api.TaskNetwork {
+	// There is nothing to choose, or the first network is Docker's, where the engine doesn't know the task's address.
 	if len(all) < 2 || isExternal(all[0]) {
 		return nil
 	}
@@ -29,7 +32,7 @@ func hostnameNetwork(svc *api.ServiceSpec, task *api.TaskSpec, all []*api.TaskNe
 	if hasHostPorts || slices.ContainsFunc(svc.Ports, (*api.PortSpec).GetKeepClientAddress) {
 		return defaultRouteNetwork(all)
 	}
-	return all[0]
+	return all[0] // other published ports are forwarded to the first network, like routes
 }
 
 // isExternal reports whether a network is one of Docker's, in which the engine assigns no addresses.

@@ -14,6 +14,14 @@ import (
 	"orch/engine/state"
 )
 
+// This file has the leader's copy of the endpoint table (feed.go has the overview). A cell is one encoded row, a
+// listing has the cells of one service, and a part has the listings of one topic. A listing can be in several parts. It
+// relies on two properties:
+//   - The digest of a listing or a part is the sum of its cells' digests. So when one row changes, adding the
+//     difference updates them, without reading the other rows.
+//   - Protobuf decodes concatenated messages as one, and appends their lists. So each cell is a whole api.Endpoints
+//     with one row, and a message is built by joining bytes.
+
 // listing is the rows of a service and of its tasks, as nodes have been told them. Nodes only get rows from listings,
 // never from the view, which may be newer. So all nodes with the same stamp of a topic have the same rows of it.
 type listing struct {
@@ -36,7 +44,7 @@ type cell struct {
 	digest  uint64 // 0 for a removal
 }
 
-// cellOf returns a row as the view has it.
+// cellOf returns a row as the view has it. If the row no longer exists, the cell tells nodes to remove it.
 func (a assigner) cellOf(r row) (c *cell, exists bool) {
 	m := a.table(r)
 	c = &cell{row: r, encoded: encode(m)}
@@ -53,7 +61,7 @@ func encode(m proto.Message) []byte {
 	return b
 }
 
-// forEdge returns the encoded row for nodes with a result of edgeOf.
+// forEdge returns the encoded row in the variant for some nodes. See edge.go for what an edge is.
 func (c *cell) forEdge(edge uint32) []byte {
 	isDraining := edge&drainingEdge != 0
 	set := edge &^ drainingEdge
@@ -76,7 +84,7 @@ func (c *cell) forEdge(edge uint32) []byte {
 
 // refresh takes the rows that have changed from the view, and passes them on to the parts that have them.
 func (f *feed) refresh() {
-	f.touchRivals()
+	f.touchRivals() // first, because it adds to f.touched and f.entered
 	for r, l := range f.touched {
 		c, exists := f.cellOf(r)
 		difference := c.digest // it may wrap around, as the sums do
@@ -94,6 +102,7 @@ func (f *feed) refresh() {
 			f.change(p, c)
 		}
 	}
+	// If a service has joined another topic, all of its rows are new to that topic's subscribers.
 	for _, e := range f.entered {
 		for _, c := range e.listing.cells {
 			f.change(e.part, c)
@@ -104,7 +113,7 @@ func (f *feed) refresh() {
 
 // change records that a row of a part has changed.
 func (f *feed) change(p *part, c *cell) {
-	p.whole, p.resumed = nil, nil
+	p.whole, p.resumed = nil, nil // the cached frames are outdated
 	if len(p.subscribers) > 0 {
 		f.changed[p] = append(f.changed[p], c)
 	}
@@ -127,7 +136,7 @@ func (p *part) stamp(edge uint32) *api.Stamp {
 // tableField is the number of the endpoint table in an api.EngineMessage.
 const tableField = 8
 
-// frame returns rows of a part for nodes with an edgeSet, with its stamp. It is empty if there are none.
+// frame returns rows of a part for nodes with an edge, with its stamp. It is empty if there are none.
 func (p *part) frame(cells []*cell, edge uint32) packed.Frame {
 	if len(cells) == 0 {
 		return packed.Frame{}
@@ -150,7 +159,9 @@ func (p *part) resumedFrame(edge uint32) packed.Frame {
 	for name, l := range p.listings {
 		switch {
 		case len(l.cells) == 0:
-			continue // the stamp doesn't vouch for rows that the node has from another topic
+			// An empty listing adds nothing to the stamp. If it were named, the node would keep any outdated rows
+			// of that service that it has from another topic.
+			continue
 		case name == networksListing:
 			kept.Networks = true
 		case name == routingListing:

@@ -14,6 +14,9 @@ import (
 	"orch/engine/security/ca"
 )
 
+// Log lines don't travel in an agent's session. Logs registers a subscription, and sends its id to each node through
+// the session. Each agent then calls PublishLogs with that id, which hands its lines to the waiting Logs.
+
 // subscriptions holds the open log streams by id.
 type subscriptions struct {
 	mu  sync.Mutex
@@ -59,7 +62,7 @@ func (d *Dispatcher) Logs(
 	defer d.forget(id, byNode)
 	var watches sync.WaitGroup
 	defer watches.Wait()
-	defer cancel()
+	defer cancel() // it runs first, and ends the watches
 
 	relay := &logRelay{
 		request: ask, emit: emit, nodeName: d.name,
@@ -137,7 +140,8 @@ func (r *logRelay) run(ctx context.Context, lines <-chan logPart) error {
 	return nil
 }
 
-// pass emits a node's batch. Older agents ignore the fields of a request that they don't know, which shows here.
+// pass emits a node's batch. Older agents ignore the fields of a request that they don't know, which shows here. A
+// newer agent sets Access and Filtered to confirm that it has understood those parts of the request.
 func (r *logRelay) pass(node string, b *api.LogBatch) error {
 	if b.Access {
 		delete(r.unconfirmed, node)
@@ -194,7 +198,7 @@ func (d *Dispatcher) PublishLogs(
 	who := ca.From(ctx)
 	var sub *subscription
 	defer func() {
-		// This also ends the part of an agent that disconnects.
+		// However this stream ends, even by a broken connection, Logs has to stop waiting for this node.
 		if sub != nil {
 			select {
 			case sub.lines <- logPart{who.ID, &api.LogBatch{End: true}}:

@@ -24,7 +24,7 @@ type nodes struct {
 }
 
 type nodeRow struct {
-	from   nodeLiveness
+	from   nodeLiveness // what it was built from
 	node   *api.EndpointNode
 	digest uint64
 }
@@ -38,7 +38,7 @@ type nodeLiveness struct {
 // set replaces the nodes, and records what that changes.
 func (n *nodes) set(all []nodeLiveness) {
 	next := make(map[string]nodeRow, len(all))
-	remaining := 0
+	remaining := 0 // how many of the old nodes are still there
 	n.sum = 0
 	for _, node := range all {
 		old, isKnown := n.all[node.Id]
@@ -46,7 +46,7 @@ func (n *nodes) set(all []nodeLiveness) {
 			remaining++
 		}
 		current := old
-		if old.from != node {
+		if old.from != node { // comparing pointers is enough, because a row that changes is replaced
 			endpoint := endpointNode(node.Node, node.suspect)
 			current = nodeRow{from: node, node: endpoint, digest: resume.Sum(encode(endpoint))}
 		}
@@ -77,7 +77,7 @@ func (n *nodes) take() packed.Frame {
 	return nil
 }
 
-// whole returns all nodes.
+// whole returns all nodes. NodesChanged tells an agent to replace its list with them.
 func (n *nodes) whole() packed.Frame {
 	if n.frame == nil {
 		m := &api.Endpoints{NodesChanged: true, Stamps: []*api.Stamp{n.stamp()}}
@@ -92,7 +92,8 @@ func (n *nodes) whole() packed.Frame {
 // stamp returns the digest of the nodes. They are part 0 of the table.
 func (n *nodes) stamp() *api.Stamp { return &api.Stamp{Digest: n.sum} }
 
-// resume returns all nodes, or only their stamp if a node has it.
+// resume returns the frame that starts a full update. A node that reconnects offers the digests (stamps) of what it
+// has. If its list of nodes is still current, it only gets the stamp back, and otherwise the whole list.
 func (n *nodes) resume(offered stamps) packed.Frame {
 	if !offered.has(n.stamp()) {
 		return n.whole()

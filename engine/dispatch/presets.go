@@ -22,10 +22,14 @@ const (
 	declaredLoadDigest = "ad9dbb39c2ee0d066a581027c346bacc661f33df66107cf908986d9b05617175"
 )
 
-// currentPreset returns a command with the current script in place of one that postgres_dump() of @orch//database.star
-// declares. Those are stored in releases and backups, so a correction in the library would change the plan of every
-// playbook that uses them, and wouldn't reach a cluster that is restored from an older state. With keepPasswords, a
-// load keeps the passwords that its task has given to roles.
+// currentPreset returns a command in which the scripts of postgres_dump() from @orch//database.star are replaced with
+// their current versions, which are embedded above. It recognizes them by their digests, and leaves other words alone.
+//
+// The scripts can't be corrected in the library, because they are stored in releases and backups. A correction there
+// would change the plan of every playbook that uses them, and wouldn't reach a cluster that is restored from an older
+// state.
+//
+// With keepPasswords, loading a dump doesn't overwrite the passwords that the task has given to the database's roles.
 func currentPreset(command []string, keepPasswords bool) []string {
 	command = slices.Clone(command)
 	for i, word := range command {

@@ -12,6 +12,8 @@ import (
 	"orch/engine/state"
 )
 
+// The leader runs the probes with which a rollout judges a new version. These methods get them what only nodes have.
+
 // Traffic sums up the requests that all nodes that are up have routed to a service's new version or, with before, to
 // the previous one. While a rollout mirrors requests, only the mirrored ones count: the copies for the new version, and
 // the originals for the previous one. It fails if a node doesn't answer, as that node may have had all the traffic.
@@ -64,7 +66,7 @@ func (d *Dispatcher) ExecInTask(
 		return -1, "", fmt.Errorf("there is no task %q any more", task)
 	}
 	d.AwaitConnected(ctx, t.NodeId) // if not, Exec returns the error
-	timeout := time.Duration(0)
+	timeout := time.Duration(0)     // Exec's default
 	if deadline, ok := ctx.Deadline(); ok {
 		timeout = max(time.Until(deadline)-returnTrip, returnTrip)
 	}

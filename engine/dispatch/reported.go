@@ -9,6 +9,13 @@ import (
 	"orch/engine/state"
 )
 
+// After a host has restarted, the state still says that its tasks are ready, until the new agent has looked at them.
+// The control loop must not rely on such statuses, so it is told which tasks are unreported:
+//  1. While a node has no session with this leader, all of its tasks are.
+//  2. After the hello of an agent that has just started, the tasks that had been started are. After the hello of an
+//     agent that has only reconnected, none are.
+//  3. A task stops being unreported once a new status of it is committed.
+
 // unreported has the tasks whose statuses may be from before a restart of their host. Dispatcher.mu guards it.
 type unreported struct {
 	byNode   state.Unreported // the sets in it are replaced, never modified
@@ -63,7 +70,7 @@ func (d *Dispatcher) confirm(ctx context.Context, s *session, r *api.ReportStatu
 		return
 	}
 	go func() { // ends with the stream
-		for d.reports.flush(ctx) != nil {
+		for d.reports.flush(ctx) != nil { // the batch keeps the report after a failure, and pauses before it retries
 			if ctx.Err() != nil {
 				return
 			}

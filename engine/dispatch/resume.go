@@ -12,12 +12,23 @@ import (
 	"orch/engine/state"
 )
 
+// After an election, all agents reconnect, and nearly all that they know is still right. So a session resumes:
+//  1. The agent's hello has a digest for each of its tasks, which covers the status and the assignment, and a digest (a
+//     stamp) for each part of the endpoint table.
+//  2. The engine computes the tasks' digests from the state. It recalls those of the agent that match none: it asks for
+//     the statuses of these tasks.
+//  3. What matches is the agreement. The session's first assignments and its first table leave that out.
+//
+// Say node a runs web.1 and db.1, and web.1 has failed during the election. Then only web.1 is recalled and assigned
+// again.
+
 // agreement is what a node keeps from its earlier sessions. The zero value is that of a session that doesn't resume.
 type agreement struct {
 	matching sentTasks // the tasks that the agent has exactly as the state does
 	stamps   stamps    // of the parts of the table that it has
 
-	// Looking up a node's tasks takes longer than comparing them, so that isn't repeated while the state is the same.
+	// tasks caches all tasks of the node, as they are in view. Looking them up takes longer than comparing them, so
+	// that is only repeated if the state has changed.
 	view  state.View
 	tasks []*api.Task
 }
@@ -70,7 +81,7 @@ func (d *Dispatcher) agree(
 
 // compare returns what the node of a hello keeps, and the digests that match none of its tasks.
 func (d *Dispatcher) compare(h *api.Hello) (a agreement, recalled []uint64) {
-	if h.Resume == nil {
+	if h.Resume == nil { // the agent has just started, or is too old to resume
 		return a, nil
 	}
 	a.matching = make(sentTasks, len(h.Resume.Tasks))
@@ -98,8 +109,9 @@ func (d *Dispatcher) compare(h *api.Hello) (a agreement, recalled []uint64) {
 	return a, slices.Sorted(maps.Keys(unmatched))
 }
 
-// endReports ends the earlier session of a node, and reports whether all of its statuses are committed. One that isn't
-// could still replace a status that the agent has returned to.
+// endReports closes the earlier session of a node, so that it adds no more statuses, and reports whether all of its
+// statuses are committed. If they aren't, digests can mislead: the state and the agent may both have web.1 as ready,
+// while an older "not ready" is still on its way into the log.
 func (d *Dispatcher) endReports(node string) (committed bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

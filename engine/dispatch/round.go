@@ -8,6 +8,12 @@ import (
 	"orch/engine/state"
 )
 
+// A round turns changes of the state into entries in the sessions' outboxes. It never writes to a stream: it wakes the
+// sessions, and each one builds and sends its own messages (send.go). So a slow node holds up no other.
+//
+// A session starts over when it needs the whole endpoint table: it is new, has fallen far behind, or needs another
+// stack for a probe. It is paused from then until a round has queued that table.
+
 // A session that is further behind than this gets everything again instead of the changes.
 const (
 	maxQueuedUpdates = 1024    // of the endpoint table
@@ -17,6 +23,7 @@ const (
 // round hands changes of the state to the sessions that they concern, and returns how many these are. missed reports
 // that changes are missing.
 func (d *Dispatcher) round(f *feed, changes []state.Change, missed bool) int {
+	// Only this goroutine uses the feed, so the updates of the table are encoded without holding d.mu.
 	f.advance(d.Store.View(), changes, missed)
 	started := d.subscribe(f)
 	updates := f.updates()
@@ -38,6 +45,7 @@ func (d *Dispatcher) round(f *feed, changes []state.Change, missed bool) int {
 	}
 	d.queueTasks(changed, woken)
 	d.queueOrders(f.view, changed, woken)
+	// The host of a node that is gone may have joined again under a new id, and have reported the same volumes.
 	if missed || slices.ContainsFunc(changed.left, func(node string) bool { return leavesData(f.view, node) }) {
 		d.volumeReports.review()
 	}
@@ -46,8 +54,8 @@ func (d *Dispatcher) round(f *feed, changes []state.Change, missed bool) int {
 	for s := range woken {
 		s.news.Set()
 	}
-	d.progress.epoch = f.epoch
-	d.news.Set()
+	d.progress.epoch = f.epoch // after queueTable, or nodes would count as having applied this round's updates
+	d.news.Set()               // wakes the control loop
 	return len(woken)
 }
 
@@ -59,7 +67,7 @@ func (d *Dispatcher) queueTasks(changed impact, woken sessionSet) {
 	for node, ids := range changed.tasks {
 		s := d.sessions[node]
 		if s == nil {
-			continue
+			continue // its next session starts by comparing all of its tasks
 		}
 		woken[s] = true
 		s.tasks = append(s.tasks, ids...)
@@ -99,8 +107,8 @@ func (d *Dispatcher) applyNodeChanges(v state.View, changed impact, missed bool,
 		}
 	}
 	for node := range changed.nodes {
-		d.nodesChanged.Set()
-		d.progress.behind[node] = true
+		d.nodesChanged.Set()                          // wakes supervise
+		d.progress.behind[node] = true                // it may be new or up again, so Followed has to look at it
 		isRemoved := d.Store.View().Node(node) == nil // v lacks a node that has joined during this round
 		if isRemoved {
 			delete(d.lastSeen, node)
@@ -196,6 +204,7 @@ func (im *impact) add(d state.Delta) {
 		}
 	case *api.Volume:
 		before, after := sides[*api.Volume](d)
+		// A row concerns its node and, during a move, the target. The id "" for neither matches no session.
 		for _, v := range []*api.Volume{before, after} {
 			im.orders[v.GetNodeId()] = true
 			im.orders[v.GetOperation().GetTarget()] = true

@@ -21,6 +21,7 @@ func (a assigner) addScratchTasks(o *api.BackupOrder) error {
 	if !state.RunsTasks(run) {
 		return nil
 	}
+	// This is the service that mounts the volume. The job needs it even without a dump, for the path of the data.
 	loader, err := a.view.LoaderOf(run)
 	if err != nil {
 		return err
@@ -63,6 +64,7 @@ const knowsLoaderVolume = 12
 
 // addLoader fills in the task and the command that load the dump of an order.
 func (a assigner) addLoader(o *api.BackupOrder, loader *state.Loader) (err error) {
+	// These aren't rows: they only split the ids into stack and name. The two differ in a restore with --as.
 	from, into := &api.Volume{Id: o.Run.Subject}, &api.Volume{Id: loader.Volume}
 	if into.Name() != from.Name() {
 		if a.view.Node(o.Run.NodeId).GetFacts().GetCommandSet() < knowsLoaderVolume {
@@ -71,7 +73,8 @@ func (a assigner) addLoader(o *api.BackupOrder, loader *state.Loader) (err error
 		}
 		o.LoaderVolume = into.Name()
 	}
-	// Another service may run as another user than the one who owned the backup's folder.
+	// Backup.Root has the owner of the folder that was backed up. The service of another volume may run as another
+	// user, so that volume's declared owner applies. If it declares none, Owner fails, and the backup's owner stays.
 	if into.Id != from.Id && o.Run.Backup.Root != nil {
 		if uid, gid, err := api.Owner(loader.Declared.GetOwner()); err == nil {
 			o.Run = proto.CloneOf(o.Run)
@@ -87,7 +90,7 @@ func (a assigner) addLoader(o *api.BackupOrder, loader *state.Loader) (err error
 // scratchTask returns the assignment for an isolated copy of a service's task. It has no networks and no sidecars, and
 // the addresses of all services are replaced with its own loopback address.
 func (a assigner) scratchTask(svc *api.Service, names api.TaskNames) (*api.Assignment, error) {
-	names.Service = svc.Name
+	names.Service = svc.Name // the job gets the loader's values for all other placeholders
 	task := proto.CloneOf(svc.Spec.Task)
 	as := &api.Assignment{Stack: svc.Stack, Service: svc.Name, Version: svc.Version, Mode: svc.Spec.Mode}
 	if len(task.Sidecars) == 0 { // otherwise a sidecar, which is left out, may be what listens on the ports
@@ -125,7 +128,7 @@ func (a assigner) addScratchFiles(as *api.Assignment, svc *api.Service, task *ap
 			return fmt.Errorf("the value of secret %q of service %s is gone: see `orch secret ls`, and deploy "+
 				"the stack again", ref.Name, svc.Id)
 		}
-		if utf8.ValidString(value) { // other text couldn't be sent
+		if utf8.ValidString(value) { // protobuf refuses other strings
 			as.SecretValues[ref.Name] = value
 		}
 	}
@@ -136,7 +139,7 @@ func (a assigner) addScratchFiles(as *api.Assignment, svc *api.Service, task *ap
 			configs++
 		}
 	}
-	if configs < len(task.Configs) {
+	if configs < len(task.Configs) { // provide leaves out those that it can't find
 		return fmt.Errorf("a config of service %s is gone: deploy the stack again", svc.Id)
 	}
 	return nil
@@ -145,7 +148,7 @@ func (a assigner) addScratchFiles(as *api.Assignment, svc *api.Service, task *ap
 // withOwnAddresses returns text with the task's loopback address for those of all services.
 func withOwnAddresses(text string) string {
 	return api.ResolveUrls(text, func(u api.Url) string {
-		if u.Scheme == "host" {
+		if u.Scheme == "host" { // the placeholder stands for a host name alone
 			return "127.0.0.1"
 		}
 		return fmt.Sprintf("%s://127.0.0.1:%d", u.Scheme, u.Port)

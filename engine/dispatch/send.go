@@ -14,6 +14,10 @@ import (
 	"orch/engine/api/packed"
 )
 
+// Each session has one goroutine that writes to its stream. Rounds (round.go) note in the session's outbox what may
+// have changed, and wake it. It then compares the newest state with what it has delivered, and sends the difference. So
+// a task that changes three times while its node is slow costs one assignment.
+
 // outbox is what a session has yet to send.
 type outbox struct {
 	checkMembership bool                 // the membership may have changed
@@ -28,7 +32,7 @@ type outbox struct {
 type delivered struct {
 	membership *api.Membership
 	tasks      sentTasks // nil: none yet
-	agreed     agreement // until there are tasks
+	agreed     agreement // what the agent has from its last session; the first assignments use it up
 	volumes    sentVolumes
 	backups    sentBackups
 }
@@ -36,7 +40,8 @@ type delivered struct {
 // encoders limits how many sessions make messages at once. Thousands would keep each other from sending heartbeats.
 var encoders = make(chan struct{}, runtime.GOMAXPROCS(0))
 
-// send writes to the stream. It returns, and so ends the session, once the agent is silent.
+// send writes to the stream. It returns, and so ends the session, once the agent is silent. received gets the error
+// with which the stream's other direction has ended.
 func (d *Dispatcher) send(
 	ctx context.Context, s *session, known *delivered, stream *connect.BidiStream[api.AgentMessage, api.EngineMessage],
 	received <-chan error, silent <-chan time.Time,
@@ -73,7 +78,7 @@ func (d *Dispatcher) send(
 		}
 		for _, m := range next {
 			var err error
-			if !s.unpacks {
+			if !s.unpacks { // an older agent can't read compressed messages
 				if m, err = packed.Unpack(m); err != nil {
 					return err
 				}
@@ -112,7 +117,8 @@ func (d *Dispatcher) messages(s *session, known *delivered) []*api.EngineMessage
 		kind := &api.EngineMessage_Assignments{Assignments: assignments}
 		tasks = append(tasks, packed.Pack(&api.EngineMessage{Kind: kind}))
 	}
-	// Backups come after the assignments, because they run commands in tasks.
+	// Backups come after the assignments, because they run commands in tasks. known.tasks is nil while a new session is
+	// still paused, and hasn't sent any assignments.
 	if s.takesOrders && known.tasks != nil {
 		if m := known.backups.update(d, v, s.node, out.hasBackupReport); m != nil {
 			tasks = append(tasks, packed.Pack(&api.EngineMessage{Kind: &api.EngineMessage_Backups{Backups: m}}))
@@ -127,7 +133,8 @@ func (d *Dispatcher) messages(s *session, known *delivered) []*api.EngineMessage
 	return slices.Concat(head, tables, tasks, out.queue)
 }
 
-// takeOutbox empties a session's outbox and returns its content. It returns nothing while the session is paused.
+// takeOutbox empties a session's outbox and returns its content. It returns nothing while the session is paused. It is
+// paused until a round has queued the whole endpoint table for it, and that round wakes it again.
 func (d *Dispatcher) takeOutbox(s *session) outbox {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -142,18 +149,18 @@ func (d *Dispatcher) takeOutbox(s *session) outbox {
 // updateTasks returns the assignments for the tasks in an outbox, and records them as sent. Only the first assignments
 // of a session are marked as full.
 func (known *delivered) updateTasks(a assigner, node string, out outbox) *api.Assignments {
-	isFirst := out.allTasks && known.tasks == nil
+	isFirst := out.allTasks && known.tasks == nil // a new session's outbox has allTasks set
 	isResumed := isFirst && known.agreed.matching != nil
 	ids := out.tasks
 	switch {
-	case isResumed:
+	case isResumed: // the tasks that the agent already has count as sent
 		known.tasks = known.agreed.matching
 		ids = known.agreed.differing(a.view, node)
 		known.agreed = agreement{}
 	case isFirst:
 		known.tasks = sentTasks{}
 		ids = known.tasks.all(a.view, node)
-	case out.allTasks:
+	case out.allTasks: // changes were missed, or were too many to list
 		ids = known.tasks.all(a.view, node)
 	}
 	m := known.tasks.update(a, node, ids)

@@ -33,11 +33,11 @@ type session struct {
 	// Dispatcher.mu guards these:
 	outbox
 	paused   bool          // the outbox waits for a round, see startOver
-	agreed   agreement     // until the next round
-	probed   []string      // see subscriber
+	agreed   agreement     // what the agent has from its last session, until a round passes it to the feed
+	probed   []string      // stacks whose rows it needs to answer an engine's probes
 	followed *api.Followed // the agent's last report on the table
-	expected uint64        // epoch of the newest update for it
-	applied  uint64        // epoch that it had applied before that
+	expected uint64        // the epoch of the newest update of the table that was queued for it
+	applied  uint64        // the epoch at which it counts until it reports that one
 }
 
 func newSession(h *api.Hello, agreed agreement, interval time.Duration) *session {
@@ -50,7 +50,10 @@ func newSession(h *api.Hello, agreed agreement, interval time.Duration) *session
 
 func (s *session) close() { s.end.Do(func() { close(s.closed) }) }
 
-// Session implements api.AgentService.
+// Session implements api.AgentService. It serves one agent for as long as that stays connected:
+//  1. The agent sends a hello, and agree finds out what it can keep from its last session (resume.go).
+//  2. begin commits what the agent knows, so that no assignment is based on an older status.
+//  3. The engine sends a welcome. From then on, one goroutine receives, and this one sends (send.go).
 func (d *Dispatcher) Session(
 	ctx context.Context, stream *connect.BidiStream[api.AgentMessage, api.EngineMessage],
 ) error {
@@ -75,6 +78,7 @@ func (d *Dispatcher) Session(
 		return err
 	}
 	defer d.finish(s)
+	// The welcome tells the agent from which address its connection comes, or "" if that isn't a host and a port.
 	observed, _, _ := net.SplitHostPort(stream.Peer().Addr)
 	err = stream.Send(&api.EngineMessage{Kind: &api.EngineMessage_Welcome{Welcome: &api.Welcome{
 		ClusterId: d.Store.View().Cluster().GetId(), Heartbeat: durationpb.New(s.interval), Observed: observed,
@@ -123,7 +127,7 @@ func (d *Dispatcher) begin(ctx context.Context, h *api.Hello, agreed agreement) 
 	d.lastSeen[h.NodeId] = time.Now()
 	d.unreported.set(h.NodeId, unreported)
 	d.news.Set()
-	d.startOver(s)
+	d.startOver(s) // the next round queues its first endpoint table
 	return s, nil
 }
 
@@ -162,9 +166,9 @@ func (d *Dispatcher) finish(s *session) {
 	s.close()
 	if d.sessions[s.node] == s {
 		delete(d.sessions, s.node)
-		d.unreported.set(s.node, nil)
+		d.unreported.set(s.node, nil) // its host may be restarting, so none of its tasks' statuses is certain
 		d.volumeReports.put(s.node, nil)
-		d.startOver(s)
+		d.startOver(s) // the next round finds no session, and unsubscribes the node from the table
 	}
 	d.news.Set()
 }

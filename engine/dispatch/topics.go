@@ -24,14 +24,15 @@ const (
 	stackTopic                    // for nodes that reach a stack without a network, as processes do: its services
 )
 
-// isListed reports whether the table has a row for a service, which may be nil. The row of a job only says which names
-// its tasks resolve.
+// isListed reports whether the table has a row for a service, which may be nil: it has ports or addresses, or comes
+// from a Compose project. A project's job has neither ports nor addresses, but its row tells nodes which names its
+// tasks resolve.
 func isListed(svc *api.Service) bool {
 	return len(svc.GetSpec().GetPorts())+len(svc.GetAddresses()) > 0 || svc.GetSpec().GetComposeProject() != ""
 }
 
-// topicsOf returns the topics of a service. Its stable spec counts, too: connections by a port that an update closes
-// are still in flight.
+// topicsOf returns the topics of a service. The spec from its last successful rollout (StableSpec) counts, too: if an
+// update closes a port, connections through that port are still in flight.
 func topicsOf(svc *api.Service) []topic {
 	all := privateTopics(svc.Id, svc.Addresses)
 	for _, s := range []*api.ServiceSpec{svc.Spec, svc.StableSpec} {
@@ -96,10 +97,10 @@ func (f *feed) needs(s *subscriber) map[topic]bool {
 	if s.edge != noRoutes {
 		all[topic{kind: edgeTopic}] = true
 	}
-	for _, stack := range s.probed {
+	for _, stack := range s.probed { // an engine on this node probes their services
 		all[topic{stackTopic, stack}] = true
 	}
-	for _, t := range s.agreed.tasksOn(f.view, s.node) {
+	for _, t := range s.agreed.tasksOn(f.view, s.node) { // the same as View.TasksOn, but possibly cached
 		if state.Live(t) {
 			for _, needed := range f.neededBy(t) {
 				all[needed] = true

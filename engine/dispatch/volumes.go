@@ -18,8 +18,15 @@ import (
 	"orch/internal/wake"
 )
 
-// ordersVolumes reports whether a cluster records volumes, or will soon. After the upgrade of its last engine, agents
-// connect before that has begun.
+// The state has a row for each copy of a volume. This file keeps rows and disks in step, in both directions. An agent
+// gets all rows that concern its node, which are called its orders. It reports which volumes its disk holds, and
+// volume.Observe turns each report into changes of the rows.
+//
+// A cluster that was created by an older orch only starts to record volumes once all of its engines are upgraded.
+
+// ordersVolumes reports whether a cluster records volumes, or soon will because all of its engines can. The welcome
+// says so, and the agent then deletes no volume on its own. "Soon" counts because agents reconnect right after the
+// upgrade of the last engine, before the recording has begun.
 func ordersVolumes(v state.View) bool {
 	return v.Cluster().GetVolumesRecorded() || !slices.ContainsFunc(v.Engines(), func(n *api.Node) bool {
 		return n.GetFacts().GetCommandSet() < state.RecordsVolumes
@@ -89,7 +96,8 @@ func leavesData(v state.View, node string) bool {
 	})
 }
 
-// review has the reports of all nodes that hold volumes evaluated again.
+// review has the reports of all nodes that hold volumes evaluated again. The same report can have another result once a
+// node is gone: see leavesData.
 func (r *volumeReports) review() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -142,9 +150,10 @@ func (r *volumeReports) commitDue(ctx context.Context, store loop.Store, log *sl
 			maxRows = 1
 			continue
 		case isFinalRefusal(err):
-			// Only the last of the covered nodes can have rows in this entry.
+			// maxRows is 1 by now, so observe has stopped after the first node with changed rows. The same report
+			// would only be refused again, so it isn't retried.
 			log.Error("cannot record the volumes of a node", "node", nodes[covered-1], "error", err)
-		case err != nil:
+		case err != nil: // a row has changed meanwhile, or the log can't commit right now
 			needsRetry = true
 			r.retry(nodes[:covered])
 		}
@@ -179,7 +188,7 @@ func (r *volumeReports) observe(v state.View, nodes []string, maxRows int) (all 
 		report := r.reports[node]
 		r.mu.Unlock()
 		if report == nil || v.Node(node) == nil || !v.Cluster().GetVolumesRecorded() {
-			continue
+			continue // its session has ended, it was removed, or there are no rows to change yet
 		}
 		c := volume.Observe(v, node, report, time.Now())
 		rows := slices.Concat(c.GetPut(), c.GetDelete())

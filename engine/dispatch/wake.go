@@ -20,7 +20,8 @@ import (
 // rest.
 const maxWakeServices = 1000
 
-// wakes wakes the sleeping services for which nodes hold requests. Sessions never wait for it.
+// wakes wakes the sleeping services for which nodes hold requests. Sessions never wait for it. A service sleeps when
+// autoscale has taken it to zero tasks. A node that gets a request for it holds the request, and sends a Wake.
 type wakes struct {
 	filled wake.Signal // wakes run
 

@@ -77,7 +77,7 @@ func (x *Exchange) Operator(ctx context.Context, stream frames) error {
 	}
 	go func() { // ends with the stream, which ends when Operator returns
 		defer t.end()
-		_ = t.pass(first, t.toNode)
+		_ = t.pass(first, t.toNode)     // tells the node what to do; it only fails if the tunnel has ended
 		_ = t.receive(stream, t.toNode) // whatever the reason, the operator is gone
 	}()
 	switch err := t.send(stream, t.toUser); {
@@ -86,7 +86,7 @@ func (x *Exchange) Operator(ctx context.Context, stream frames) error {
 	case err != nil:
 		return err
 	}
-	return t.lost
+	return t.lost // nil if the node has ended its stream normally
 }
 
 // open has the leader ask a task's node for a new tunnel, and asks again if that leader is lost, or for as long
@@ -120,6 +120,7 @@ func (x *Exchange) tryOpen(
 		toNode: make(chan *api.TunnelFrame), toUser: make(chan *api.TunnelFrame), ended: lifetime.Done(), end: end,
 	}
 	id := x.add(t)
+	// Each connection to a forwarded port is a tunnel of its own. With Repeats, they share one event.
 	request := &api.OpenTunnelRequest{
 		Id: id, Engine: x.Engine, Target: start.Target, Repeats: start.GetPort() != nil,
 		Purpose: purpose(start), BriefPurpose: briefPurpose(start),
@@ -162,7 +163,7 @@ func (x *Exchange) Node(_ context.Context, stream frames) error {
 	if t == nil {
 		return connect.NewError(connect.CodeNotFound, errors.New("the operator has given up"))
 	}
-	if err := stream.Send(first); err != nil {
+	if err := stream.Send(first); err != nil { // the echo tells the node that it has joined
 		return err
 	}
 	go func() { // ends with the stream, which ends when Node returns
@@ -248,7 +249,7 @@ func purpose(s *api.TunnelStart) string {
 		if len(k.Command.Argv) > 0 {
 			text = strings.Join(k.Command.Argv, " ")
 		}
-		if c := s.Copy; c != nil { // the agent chooses between the two
+		if c := s.Copy; c != nil { // `orch cp`: the agent either copies the files itself, or runs the command
 			step := strings.ToLower(strings.TrimPrefix(c.Step.String(), "STEP_"))
 			text = fmt.Sprintf("cp (%s %s, or else: %s)", step, c.Path, text)
 		}
