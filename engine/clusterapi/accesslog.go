@@ -39,7 +39,7 @@ func (s *Server) accessLogs(
 		for _, n := range s.Store.View().Nodes() {
 			if matchesFilter(onlyNode, n.Id) && api.ServesRoutes(n.Labels) && !added[n.Id] {
 				added[n.Id] = true
-				logs.add(0, func(ctx context.Context, emit func(*api.LogBatch) error) error {
+				logs.add(notAwaited, func(ctx context.Context, emit func(*api.LogBatch) error) error {
 					return s.accessLog(ctx, n.Id, request, emit)
 				})
 			}
@@ -65,7 +65,8 @@ func (s *Server) accessLogs(
 	return nil
 }
 
-// hasAccessLog reports whether any of the requested routes has an access log.
+// hasAccessLog reports whether any of the requested routes has an access log. RouteSpec.AccessLog is the percentage of
+// the requests that are logged.
 func hasAccessLog(v state.View, m *api.LogsRequest) bool {
 	return slices.ContainsFunc(v.ServicesOf(m.Stack), func(svc *api.Service) bool {
 		return matchesFilter(m.Service, svc.Name) &&
@@ -96,6 +97,7 @@ func (s *Server) accessLog(
 		if !confirmed && s.isConnected(node) {
 			return nil // its agent has no access logs
 		}
+		// The log has ended because the node's session has. Wait for the next one, however long that takes.
 		if !s.LogSource.AwaitConnected(ctx, node) {
 			return ctx.Err()
 		}

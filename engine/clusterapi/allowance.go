@@ -17,6 +17,13 @@ import (
 	"orch/internal/spelling"
 )
 
+// An operator who is limited to stacks has an allowance: grants, which let its services reach outside these stacks, and
+// limits, such as on memory. The allowance is stored for a holder: the operator itself, or the trust rule or login role
+// through which it has logged in.
+//
+// When an older cluster is upgraded, what its stacks already use is turned into grants, once. GrantsRecorded and
+// RegistriesRecorded say that this has happened.
+
 // ChangeAllowance changes the grants and limits of an operator, a trust rule or a role of the login.
 func (s *Server) ChangeAllowance(
 	ctx context.Context, r *connect.Request[api.ChangeAllowanceRequest],
@@ -94,6 +101,7 @@ func (s *Server) ListAllowances(
 ) (*connect.Response[api.ListAllowancesResponse], error) {
 	v, out := s.Store.View(), &api.ListAllowancesResponse{}
 	for _, holder := range v.Holders() {
+		// This is the stored allowance, with the grants that an upgrade has yet to record.
 		a := grants.Upgrade{Key: s.Key}.Allowance(v, holder)
 		out.Allowances = append(out.Allowances, cmp.Or(a, &api.Allowance{Holder: holder}))
 	}

@@ -31,7 +31,7 @@ func (s *Server) RollbackStack(
 	}
 	out, err := s.previewOrCommit(ctx, d, r.Msg.Confirm)
 	if err == nil {
-		out.Msg.Repeats, out.Msg.Snapshots = d.Release.Repeats, d.Snapshots
+		out.Msg.Repeats, out.Msg.Snapshots = d.Release.Repeats, d.Snapshots // Repeats is the release that it returns to
 	}
 	return out, err
 }
@@ -62,7 +62,8 @@ func (s *Server) RollbackService(
 func (s *Server) previewOrCommit(
 	ctx context.Context, d *draft.Draft, dryRun bool,
 ) (*connect.Response[api.ApplyResponse], error) {
-	// Measuring would take too long: the web UI previews rollbacks whenever it shows their buttons.
+	// Tell the operator about data that services would no longer have at their mounts. Measuring its size would take
+	// too long, because the web UI previews rollbacks whenever it shows their buttons.
 	detached := s.detached(ctx, d, withoutSizes)
 	if dryRun {
 		out := unconfirmed(d)

@@ -18,6 +18,10 @@ import (
 	"orch/engine/state/phrase"
 )
 
+// A subject is what gets backed up: a volume, or the cluster's state. A run is one backup, check or restore of a
+// subject, and it is open until it has ended. These handlers only change rows; the leader's loop and the nodes do the
+// work. Progress isn't in the state, so they ask the run's node for it.
+
 // recordTimeout is how long after the end of a volume's backup its watchers wait for one of the cluster's state.
 const recordTimeout = 10 * time.Minute
 
@@ -91,7 +95,7 @@ func (s *Server) DeleteBackups(
 	out := &api.DeleteBackupsResponse{}
 	err := s.changeBackups(ctx, r.Msg.Subject, func(v state.View) (*api.ChangeBackups, error) {
 		c, err := backup.Delete(v, r.Msg.Subject, r.Msg.Ids, time.Now())
-		out.Backups = c.GetPut()
+		out.Backups = c.GetPut() // the rows are only marked here, not deleted
 		if err != nil || r.Msg.DryRun {
 			return nil, err
 		}
@@ -115,7 +119,7 @@ func (s *Server) changeBackups(
 	for races := 0; ; races++ {
 		change, err := decide(s.Store.View())
 		if err != nil || change == nil {
-			return refusedOperation(err)
+			return refusedOperation(err) // nil if there is nothing to change
 		}
 		_, err = s.propose(ctx, backup.Command(change))
 		if connect.CodeOf(err) != connect.CodeAborted || races == maxRaces {
@@ -125,7 +129,8 @@ func (s *Server) changeBackups(
 }
 
 // WatchBackupRun streams a run with its progress, until it has ended. All that it needs is in the state, so a client
-// can continue with another leader.
+// can continue with another leader. After a volume's backup, it goes on until a backup of the cluster's state knows of
+// it: see addRecording.
 func (s *Server) WatchBackupRun(
 	ctx context.Context, r *connect.Request[api.WatchBackupRunRequest], out *connect.ServerStream[api.BackupRunStatus],
 ) error {
@@ -175,7 +180,7 @@ func runStatus(v state.View, run *api.BackupRun, progress *api.BackupWork, now t
 			status.Progress = &api.BackupWork{Subject: run.Subject, Run: run.Id, Doing: "waiting: " + phrase.Text(why)}
 		}
 	case run.Open():
-		if progress.GetStep() == run.Step {
+		if progress.GetStep() == run.Step { // otherwise it is from an earlier step
 			status.Progress = progress
 		}
 	case run.Kind == api.RunVerify:

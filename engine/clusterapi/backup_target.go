@@ -32,6 +32,8 @@ func (s *Server) PutBackupTarget(
 	if err != nil {
 		return nil, connect.NewError(connect.CodeFailedPrecondition, err)
 	}
+	// The test has found repositories empty, and the operator has accepted that with --replace. The rows of their
+	// backups have to go, so that the repositories can be created again.
 	if len(c.Lost) > 0 {
 		if _, err := s.propose(ctx, backup.Command(&api.ChangeBackups{Delete: c.Lost})); err != nil {
 			return nil, err

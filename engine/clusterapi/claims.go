@@ -11,6 +11,10 @@ import (
 	"orch/engine/state"
 )
 
+// A claim is something that a stack takes from all others: a published port, a route, or a share of its team's limits.
+// Two releases that are drafted at the same time could both find port 80 free. So propose checks the claims again, and
+// holds a lock from that check until the commit.
+
 // isClaiming reports whether a command can make a stack use more ports, routes or resources: whether it adds to the
 // View.PossibleSpecs of the running stacks, or to their consoles. No other command and no loop can, so the rules
 // between stacks hold if these are checked and committed one at a time.
@@ -49,9 +53,10 @@ func (s *Server) checkClaims(ctx context.Context, v state.View, c *api.Command) 
 // checkStart returns an error if another stack has taken a port or a route of a stack while that was stopped.
 func checkStart(ctx context.Context, v state.View, stack string) error {
 	if !v.Stack(stack).GetStopped() {
-		return nil
+		return nil // it runs already, so it has its ports and routes
 	}
-	err := draft.CheckClaims(ctx, v, &api.StackSpec{Name: stack, Services: v.PossibleSpecs(stack)}, false)
+	const keepStopped = false
+	err := draft.CheckClaims(ctx, v, &api.StackSpec{Name: stack, Services: v.PossibleSpecs(stack)}, keepStopped)
 	if err == nil {
 		return nil
 	}
@@ -75,5 +80,6 @@ func (s *Server) checkRetry(ctx context.Context, v state.View, c *api.Command) e
 	if _, err := s.admit(ctx, v, r.Spec); err != nil {
 		return err
 	}
-	return s.draftError(draft.CheckClaims(ctx, v, r.Spec, true))
+	const keepStopped = true // a retry doesn't start a stopped stack
+	return s.draftError(draft.CheckClaims(ctx, v, r.Spec, keepStopped))
 }

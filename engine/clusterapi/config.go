@@ -24,6 +24,7 @@ func (s *Server) ListConfigs(
 		if st.Removed || !matchesFilter(r.Msg.Stack, st.Name) {
 			continue
 		}
+		// This is the spec that the stack runs now, without the contents that the caller may not read.
 		stack := s.privateConfigs(ctx, v, st.Name).Conceal(draft.Effective(v, st))
 		for _, c := range stack.GetConfigs() {
 			out.Configs = append(out.Configs, configStatus(v, stack, c))

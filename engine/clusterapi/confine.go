@@ -18,6 +18,13 @@ import (
 	"orch/engine/state"
 )
 
+// An operator who may only deploy certain stacks (a team) could escape that limit through a service, say by mounting
+// the host's /etc. Such an access is a reach, and needs a grant from an admin, here "bind:/etc". Grants and limits are
+// stored for a holder: the operator, or the trust rule or login role through which it has logged in.
+//
+// There are two ways to use a reach, and so two checks: admit for deploying a service, and mayEnter for running a
+// command in a task that someone else may have deployed. Both allow everything to a caller who isn't confined.
+
 // confinement is what applies to a caller who is limited to stacks. Whatever its services can access outside these
 // stacks, such as a host's folder, is a reach, and needs one of its grants.
 type confinement struct {
@@ -30,7 +37,7 @@ type confinement struct {
 
 // holderOf returns whose grants and limits apply to the caller in ctx, or "" if it isn't limited to stacks.
 func holderOf(ctx context.Context, v state.View) string {
-	if id := ca.From(ctx); id.Role == ca.Operator && !id.Local {
+	if id := ca.From(ctx); id.Role == ca.Operator && !id.Local { // a caller on the daemon's socket is an admin
 		return state.Holder(v.Operator(id.ID))
 	}
 	return ""
@@ -82,7 +89,9 @@ func (s *Server) admit(ctx context.Context, v state.View, next *api.StackSpec) (
 	if err == nil {
 		return c.holder, nil
 	}
-	if foreign := access.MayChange(v, ca.From(ctx), next.Name); foreign != nil { // no grant would help
+	// The caller may plan another team's stack, and propose is what keeps it from deploying that. So this check only
+	// chooses the better error: no grant would help.
+	if foreign := access.MayChange(v, ca.From(ctx), next.Name); foreign != nil {
 		return "", foreign
 	}
 	return "", c.refuse(fmt.Sprintf("deploy stack %q like this", next.Name), c.withSecretAdvice(err, next))
@@ -100,7 +109,9 @@ func recheckLimits(ctx context.Context, v state.View, next *api.StackSpec) error
 // checkGrants returns an error if a stack reaches anything that the caller has no grant for.
 func (c *confinement) checkGrants(next *api.StackSpec) error {
 	all := grants.Reaches(c.view, c.withJoinedNetworks(next))
-	// A Docker volume keeps the options that it was created with, whatever later releases declare.
+	// A Docker volume keeps the options that it was created with, whatever later releases declare. So if release 1 has
+	// bound a volume to a host's folder, release 2 needs that grant, too, even without the option. An external volume
+	// isn't created from its declaration.
 	for _, vol := range next.Volumes {
 		all = c.withVolumes(all, next.Name, func(old *api.VolumeSpec) bool {
 			return !vol.External && !old.External && spec.IsSameVolume(old.Name, vol.Name)
@@ -136,7 +147,8 @@ func (c *confinement) refuse(action string, why error) error {
 		fmt.Errorf("operator %q is limited to stacks, and may not %s:\n%w", c.operator, action, why))
 }
 
-// withVolumes adds to all what the selected volumes reach, in any release of a stack that is kept.
+// withVolumes appends the reaches of the selected volumes to all, as any kept release of the stack has declared them.
+// It skips those whose grant is already in the list.
 func (c *confinement) withVolumes(all []*api.Reach, stack string, selects func(*api.VolumeSpec) bool) []*api.Reach {
 	for _, r := range c.view.Releases(stack) {
 		for _, vol := range r.Spec.GetVolumes() {
@@ -188,7 +200,8 @@ func (c *confinement) taskReaches(stack, name string, task *api.TaskSpec) []*api
 	})
 }
 
-// addMissingGrants tells a confined caller what it may not do with a service in one of its own stacks.
+// addMissingGrants tells a confined caller what it may not do with a service in one of its own stacks. ClosedVersions
+// are the versions whose tasks it may not enter.
 func addMissingGrants(ctx context.Context, v state.View, out *api.InspectServiceResponse) {
 	c, svc := confinementOf(ctx, v), out.Service
 	if c == nil || !c.ownsStack(svc.Stack) {
@@ -206,7 +219,8 @@ func addMissingGrants(ctx context.Context, v state.View, out *api.InspectService
 	}
 }
 
-// changedReaches returns what the new and changed services of a draft reach, and any other reach that is new.
+// changedReaches returns what the new and changed services of a draft reach, and any other reach that is new. Plans
+// show this list; it refuses nothing.
 func changedReaches(v state.View, d *draft.Draft) []*api.Reach {
 	var before []*api.Reach
 	if st := v.Stack(d.Release.Stack); st != nil && !st.Removed {

@@ -11,6 +11,9 @@ import (
 	"orch/engine/state"
 )
 
+// A console is a new, temporary task of a service, in which an operator has a shell. A confined caller is limited to
+// stacks, and needs a grant for everything outside them that the task can reach (see confine.go).
+
 // mayStartConsole returns an error if the caller is confined, and lacks a grant that a new console needs beyond those
 // of mayEnter. release is the one that the caller has selected, or 0.
 func mayStartConsole(ctx context.Context, v state.View, svc *api.Service, release uint64, task *api.TaskSpec) error {
@@ -30,7 +33,7 @@ func mayStartConsole(ctx context.Context, v state.View, svc *api.Service, releas
 		return c.refuse(action, err)
 	}
 	if release == 0 {
-		return nil
+		return nil // the console has the version that the service runs anyway
 	}
 	// The volumes and secrets of the selected release may have passed to a privileged service since. So the caller
 	// needs the grants for the whole stack, both as it was then and as it is now.

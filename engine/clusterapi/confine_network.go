@@ -13,6 +13,10 @@ import (
 	"orch/engine/state"
 )
 
+// A team is an operator who is limited to stacks (see confine.go). Networks need two rules of their own, because a team
+// chooses the names of its networks and services, and could attract the traffic of other stacks with them: whose
+// network a name in a Compose file may mean, and on which networks the names of services need grants.
+
 // mayFindNetwork reports whether the name of an external network in the caller's Compose file may resolve to network n
 // of another stack. It is the draft.Builder.MayFindNetwork of all operators.
 func mayFindNetwork(ctx context.Context, v state.View, n *api.Network) bool {
@@ -21,7 +25,7 @@ func mayFindNetwork(ctx context.Context, v state.View, n *api.Network) bool {
 		return true // it belongs to one of the team's own stacks
 	}
 	// Nobody else finds a team's network, because the team could give it any name.
-	isByTeam := func(r *api.Release) bool { return r.ConfinedTo != "" }
+	isByTeam := func(r *api.Release) bool { return r.ConfinedTo != "" } // a team has supplied its playbook
 	if slices.ContainsFunc(v.Releases(n.Stack), isByTeam) {
 		return false
 	}
@@ -37,7 +41,7 @@ func mayFindNetwork(ctx context.Context, v state.View, n *api.Network) bool {
 func (c *confinement) withJoinedNetworks(next *api.StackSpec) *api.StackSpec {
 	next = proto.CloneOf(next)
 	for _, n := range next.Networks {
-		if n.External {
+		if n.External { // another stack's network has its id, STACK/NAME, as its name here
 			// Names on a network that only the team uses need no grants.
 			if c.isPrivateToTeam(c.view.Network(n.Name), next.Name) {
 				leaveNetwork(next, n.Name)

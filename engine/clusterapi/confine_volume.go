@@ -13,6 +13,12 @@ import (
 	"orch/engine/state"
 )
 
+// A confined caller is limited to stacks, and needs grants for what lies outside them (see confine.go). Even a volume
+// of its own stack can lead outside, in three ways:
+//   - A privileged service that an admin has deployed may run the files in it (mayReplace).
+//   - It may really be a host's folder, which an export would read (mayTransfer).
+//   - It may take over a Docker volume that belongs to someone else (mayAdopt).
+
 // mayChangeData returns an error if the caller is confined, and lacks grants for the volumes that a command changes.
 func mayChangeData(ctx context.Context, v state.View, c *api.Command) error {
 	// A command has at most one of these changes.
@@ -35,6 +41,7 @@ func mayChangeRow(ctx context.Context, v state.View, row *api.Volume) error {
 	if stored == nil && row.InTrash() {
 		return nil // this is what a cancelled operation has copied so far
 	}
+	// A row is busy while an operation, such as a move or a restore, is in progress. Package volumeop has their traits.
 	kind := volumeop.Of(row.Operation)
 	if row.Busy() && kind.KeepsData {
 		return nil
@@ -67,6 +74,8 @@ func mayTransfer(ctx context.Context, v state.View, row *api.Volume) error {
 		return nil
 	}
 	name := row.Name()
+	// Find the declarations that the row may come from: data-1 may be declared as "data-" and a placeholder. The test
+	// by prefix is looser than MayName, which can only make more grants necessary.
 	all := c.withVolumes(nil, row.Stack(), func(vol *api.VolumeSpec) bool {
 		if spec.MayName(vol.Name, name) {
 			return true
@@ -89,7 +98,7 @@ func mayAdopt(ctx context.Context, v state.View, rows []*api.Volume) error {
 	}
 	var all []*api.Reach
 	for _, row := range rows {
-		if row.Former != "" {
+		if row.Former != "" { // the name of the existing Docker volume that has the data
 			what := fmt.Sprintf("takes over the Docker volume %q", row.Former)
 			all = append(all, &api.Reach{Grant: "volume:" + row.Former, What: what})
 		}

@@ -23,6 +23,9 @@ import (
 const maxConsoles = 20
 
 // openConsole creates the task of a console, and has its node join a tunnel. If that fails, the node gives the task up.
+//
+// A console is a temporary task of a service, in which an operator has a shell. m.Console.Release selects the release
+// that its spec comes from, and is 0 if the operator has selected none.
 func (s *Server) openConsole(
 	ctx context.Context, v state.View, m *api.OpenTunnelRequest,
 ) (*connect.Response[api.OpenTunnelResponse], error) {
@@ -53,16 +56,20 @@ func (s *Server) openConsole(
 	if err := mayStartConsole(ctx, v, svc, m.Console.Release, start.Task); err != nil {
 		return nil, err
 	}
+	// While a dependency wakes, this fails, and the operator's engine repeats the whole request. So it has to come
+	// before the task is created.
 	if err := s.wakeNeeds(ctx, v, svc, briefPurposeOf(m), map[string]bool{}); err != nil {
 		return nil, err
 	}
 	start.Operator = ca.From(ctx).ID
 	start.Number = consoleNumber(m.Id, v.Index())
+	// Apply creates the real row, which v won't have. This stand-in has the fields that enter needs.
 	t := &api.Task{Id: state.ConsoleID(svc.Id, start.Number), ServiceId: svc.Id, NodeId: start.NodeId}
 	audit.Describe(ctx, &api.AuditEntry{About: "task " + t.Id, Detail: briefPurposeOf(m)})
 	if _, err := s.propose(ctx, &api.Command{Kind: &api.Command_StartConsole{StartConsole: start}}); err != nil {
 		return nil, err
 	}
+	// By default, a console has the last spec that has worked. Say so if a newer one has failed or is being rolled out.
 	newest := v.Stack(svc.Stack).Release
 	other := spec.Find(v.Release(svc.Stack, newest).GetSpec().GetServices(), svc.Name)
 	if m.Console.Release == 0 && other != nil && spec.Version(other.Task) != spec.Version(declared.Task) {

@@ -29,6 +29,10 @@ const (
 
 // detached returns the data that services have at their mounts now, and would no longer have there after a draft. If
 // the rows suggest that there is any, it asks the nodes, because rows have no sizes and are seconds behind the disks.
+//
+// For example, a playbook that changes db's mount from volume "data" to "data2" detaches "data", and db would start
+// empty. Draft.Detached decides that. Its callback returns what a row's node says about the volume, or nil if that is
+// unknown.
 func (s *Server) detached(ctx context.Context, d *draft.Draft, sizes sizing) []*api.DetachedData {
 	v := s.Store.View()
 	// The first pass goes by the rows alone, and collects those that it would like to know more about.

@@ -10,8 +10,9 @@ import (
 	"orch/engine/state"
 )
 
-// NameEngines returns an interceptor that adds api.EngineHeader to the responses for operators. So their contexts
-// follow the engines without a request of their own.
+// NameEngines returns an interceptor that lists the engines in a header of each response to an operator. The CLI
+// updates its stored connection settings (its context) from that, so it learns of new engines without asking. A caller
+// on the daemon's socket needs no addresses, and one without a valid certificate gets none.
 func NameEngines(view func() state.View) connect.UnaryInterceptorFunc {
 	return func(next connect.UnaryFunc) connect.UnaryFunc {
 		return func(ctx context.Context, r connect.AnyRequest) (connect.AnyResponse, error) {

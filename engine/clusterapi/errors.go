@@ -62,7 +62,7 @@ var refusalCodes = map[state.RefusalKind]connect.Code{
 // withErrorCode gives a refusal the code that clients act on. Any other error means that the cluster is unavailable.
 func withErrorCode(err error) error {
 	if connect.CodeOf(err) == connect.CodePermissionDenied {
-		return err
+		return err // it comes from a check of the caller's rights, and has its code already
 	}
 	if refusal, ok := errors.AsType[*state.Refusal](err); ok {
 		return connect.NewError(refusalCodes[refusal.Kind], err)
@@ -70,7 +70,8 @@ func withErrorCode(err error) error {
 	return enroll.Unavailable(err)
 }
 
-// refusedOperation gives a refusal of package operation the code that clients act on.
+// refusedOperation gives the refusal of a decision on volumes or backups the code that clients act on. Unlike
+// withErrorCode, it returns all other errors, and nil, as they are.
 func refusedOperation(err error) error {
 	if refusal, ok := errors.AsType[*state.Refusal](err); ok {
 		return connect.NewError(refusalCodes[refusal.Kind], err)

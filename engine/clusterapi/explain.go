@@ -45,7 +45,7 @@ func (s *Server) Explain(
 // findExplained returns the service that an id belongs to and, if the id names a slot or a task, that slot.
 func findExplained(v state.View, id string) (*api.Service, *api.Slot, error) {
 	slot := v.Slot(id)
-	if strings.Contains(id, "#") {
+	if strings.Contains(id, "#") { // a task, such as shop/web.1#3
 		t := v.Task(id)
 		if t == nil {
 			return nil, nil, notFound(v, "task", id)
@@ -89,6 +89,7 @@ func addProblemSlots(v state.View, out *api.Explanation, notes volumeNotes, now 
 	wasRolledBack := map[string]bool{} // by slot
 	for slot, tasks := range v.SlotTasks(out.Service) {
 		taskOf[slot.Id] = representativeTask(slot, tasks)
+		// Say web.1#4 had the new version and failed, and web.1#3 runs on. Then the older task stands for the slot.
 		wasRolledBack[slot.Id] = out.Status.Failed && taskOf[slot.Id] != state.Latest(tasks)
 	}
 	slots := v.SlotsOf(out.Service)
@@ -97,7 +98,7 @@ func addProblemSlots(v state.View, out *api.Explanation, notes volumeNotes, now 
 	for _, slot := range slots {
 		t := asShown(v, taskOf[slot.Id])
 		if state.SlotRoleOf(slot).IsRemoved() || t.GetStatus().GetState() == api.TaskState_TASK_STATE_COMPLETE {
-			continue
+			continue // it isn't meant to run any more
 		}
 		why := problemOf(v, t, notes)
 		// A slot that was rolled back is fine again, but its attempts show why the rollout has failed.
@@ -129,13 +130,15 @@ func explainSlot(v state.View, slot *api.Slot, notes volumeNotes, now time.Time)
 	}
 	newest := asShown(v, representativeTask(slot, v.TasksIn(slot.Id)))
 	out.Reason = problemOf(v, newest, notes)
-	if state.Wanted(newest) && newest.NodeId == "" {
+	if state.Wanted(newest) && newest.NodeId == "" { // it waits for a node, so say why each one doesn't fit
 		out.Nodes = control.Explain(v, newest, now)
 	}
 	return out
 }
 
-// representativeTask returns the task that stands for a slot, which is usually its latest one, or nil.
+// representativeTask returns the task that stands for a slot, which is usually its latest one, or nil. A task is live
+// until it has ended, and wanted until it is told to stop. A standby is held back until an operation on its volume lets
+// it start.
 func representativeTask(slot *api.Slot, tasks []*api.Task) *api.Task {
 	latest := state.Latest(tasks)
 	if state.Wanted(latest) {
@@ -147,7 +150,7 @@ func representativeTask(slot *api.Slot, tasks []*api.Task) *api.Task {
 		return tasks[i]
 	}
 	if state.Live(latest) {
-		return latest
+		return latest // it is still stopping
 	}
 	// A task that the move of a volume has prepared only stands for the slot once the latest one has ended.
 	if i := slices.IndexFunc(tasks, state.Wanted); i >= 0 && state.IsStandby(tasks[i]) {

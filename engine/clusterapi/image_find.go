@@ -15,16 +15,17 @@ import (
 	"orch/engine/state"
 )
 
-// FindImages says which platforms a stack's builds need, and which images there are for their sources.
+// FindImages says which platforms a stack's builds need, and which images there are for their sources. The CLI calls it
+// before it builds, so that it only builds what the cluster lacks.
 func (s *Server) FindImages(
 	ctx context.Context, r *connect.Request[api.FindImagesRequest],
 ) (*connect.Response[api.FindImagesResponse], error) {
 	v := s.Store.View()
-	stack := draft.WithOwnSecrets(v, r.Msg.GetSpec())
+	stack := draft.WithOwnSecrets(v, r.Msg.GetSpec()) // a stack's own secrets need no grants
 	if err := checkGrantsBeforeBuild(ctx, v, stack); err != nil {
 		return nil, err
 	}
-	if r.Msg.From != "" {
+	if r.Msg.From != "" { // --images-from names a stack whose images to use
 		if err := mayTakeImages(ctx, v, r.Msg.From, stack.GetName()); err != nil {
 			return nil, err
 		}
@@ -33,11 +34,11 @@ func (s *Server) FindImages(
 	if err != nil {
 		return nil, s.draftError(err)
 	}
-	for _, build := range builds {
+	for _, build := range builds { // Images belong to this stack, and Offered to others that the caller may deploy
 		build.Images, build.Offered = s.withoutLost(ctx, build.Images), s.withoutLost(ctx, build.Offered)
 	}
 	out := &api.FindImagesResponse{Builds: builds}
-	if r.Msg.LookUp {
+	if r.Msg.LookUp { // also look for the images that services name instead of building
 		if err := access.MayRunImages(v, ca.From(ctx), stack); err != nil {
 			return nil, err
 		}
@@ -79,6 +80,7 @@ func mayTakeImages(ctx context.Context, v state.View, from, to string) error {
 
 // withoutLost leaves out the images that no engine or node has, which have to be built and pushed again.
 func (s *Server) withoutLost(ctx context.Context, images []*api.Image) []*api.Image {
+	// Usually none is lost, and one question to the engines settles that for all of them.
 	if len(images) == 0 || s.Images.Available(ctx, images) == nil {
 		return images
 	}

@@ -18,7 +18,8 @@ import (
 // nodeImagesTimeout is how long a node may take to list its images.
 const nodeImagesTimeout = 15 * time.Second
 
-// ListImages returns the stored images with their releases and copies, and the images that nodes have pulled.
+// ListImages returns the stored images with their releases and copies, and the images that nodes have pulled. A stored
+// image was pushed to the engines, and has a row. A pulled one comes from a registry, and only its nodes know of it.
 func (s *Server) ListImages(
 	ctx context.Context, r *connect.Request[api.ListImagesRequest],
 ) (*connect.Response[api.ListImagesResponse], error) {
@@ -32,7 +33,7 @@ func (s *Server) ListImages(
 		}
 	}
 	out := &api.ListImagesResponse{Engines: uint32(len(v.Engines()))}
-	holders := s.Images.Holders(ctx, images)
+	holders := s.Images.Holders(ctx, images) // for each image, the engines that have all of its layers
 	var onNodes []*api.NodeImage
 	onNodes, out.Silent = s.nodeImages(ctx, v)
 	nodes := map[string][]string{} // their names, by the key of the image

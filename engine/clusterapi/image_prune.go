@@ -43,11 +43,13 @@ func (s *Server) PruneImages(
 		if row == nil {
 			continue
 		}
+		// The command is made from the plan's image, not from the row, so that it spares an image that was pushed
+		// again.
 		remove := keep.Remove(image)
 		if r.Msg.OldReleases && keep.Reasons(v, time.Now(), row)[0] == api.KeptForHistory {
 			remove.GetRemoveImage().OldReleases = true
 		}
-		if v.Cluster().GetVersion() < state.Set(remove) {
+		if v.Cluster().GetVersion() < state.Set(remove) { // some engine doesn't know the field OldReleases
 			return nil, blocked("the images of old releases can't " +
 				"be removed until all engines are upgraded: `orch cluster info` shows their versions")
 		}

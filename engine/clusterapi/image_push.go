@@ -18,6 +18,9 @@ import (
 	"orch/internal/imagearchive"
 )
 
+// A client pushes an image in three steps: BeginPush says which layers are missing, PushLayer uploads each of them to
+// one engine, and CommitImage has them copied to the other engines and stores the image's row.
+
 // Images is the layers of the stored images, on all engines. See image.Service for the methods.
 type Images interface {
 	Missing(ctx context.Context, layers []*api.Layer) ([]string, error)
@@ -120,6 +123,10 @@ func (s *Server) CommitImage(
 const recordsPushers = 12
 
 // recordOrigin notes who pushes an image. One that is taken from another stack keeps the pushers that it had there.
+// from names that stack, and is "" for an ordinary push.
+//
+// A pusher is recorded as the stacks that it may deploy, where none stands for all. The image is later only offered to
+// stacks that all of its pushers could have deployed anyway.
 func recordOrigin(v state.View, by ca.Identity, image *api.Image, from string) error {
 	if err := access.MayChange(v, by, cmp.Or(from, image.Stack)); err != nil {
 		return err

@@ -30,6 +30,8 @@ func (s *Server) ListJobs(
 	if r.Msg.Stack != "" && v.Stack(r.Msg.Stack) == nil {
 		return nil, notFound(v, "stack", r.Msg.Stack)
 	}
+	// Without a leader, any engine answers from its own state. The list then says why no run will start on time, while
+	// the answer for a single job keeps the job's own reason.
 	leader, _ := s.Store.Leader()
 	out := &api.ListJobsResponse{}
 	for _, svc := range v.Services() {
@@ -48,7 +50,8 @@ func (s *Server) ListJobs(
 // knownRuns returns the runs of a job that are known, newest first.
 func knownRuns(job *api.Service) []*api.JobRun {
 	all := slices.Clone(job.EndedRuns)
-	// Once the newest run has ended, it is among the ended runs, if the row has any.
+	// Once the newest run has ended, it is among the ended runs. The exception is a row from before command set 7,
+	// which has no such list.
 	if run := job.Run; run != nil && (run.Outcome == "" || len(all) == 0) {
 		all = append(all, run)
 	}
@@ -77,6 +80,8 @@ func (s *Server) RunJob(
 	if err != nil {
 		return nil, err
 	}
+	// propose checks this for every command, which is enough for CancelJob. Here it has to come earlier, because the
+	// errors of CheckCommand reveal how long the job's secrets are.
 	if err := s.mayChange(ctx, svc.Stack); err != nil {
 		return nil, err
 	}

@@ -16,6 +16,13 @@ import (
 	"orch/internal/bytesize"
 )
 
+// The state only keeps the last few tasks of each slot, but nodes archive the logs of tasks for longer. A removed task
+// is one whose row is gone, so only its node knows of it. To include such tasks, taskLogs asks the nodes what they have
+// (listLogs), picks the tasks that the request means (removedTasks), and limits their number (limitSearch).
+//
+// In a request, Tail is the number of old lines from each task: 0 for none, and -1 for all. Run selects a run of a job,
+// and 0 stands for the newest.
+
 // SetLogArchive changes how much each node keeps of the logs of ended tasks.
 func (s *Server) SetLogArchive(
 	ctx context.Context, r *connect.Request[api.SetLogArchiveRequest],
@@ -74,7 +81,7 @@ func logsQuery(v state.View, m *api.LogsRequest) *api.LogsQuery {
 	stackName, _, _ := strings.Cut(q.Of, "/")
 	stack := v.Stack(stackName)
 	if stack == nil {
-		return nil
+		return nil // checkLogSubject reports that
 	}
 	if v.Task(q.Of) != nil {
 		return nil // the request is for one task, which the state still has
@@ -147,7 +154,7 @@ func removedTasks(v state.View, m *api.LogsRequest, listed []loggedTask) (remove
 	countInSlot := map[string]int{}
 	for _, t := range listed {
 		slot, _, _ := strings.Cut(t.id, "#")
-		countInSlot[slot]++
+		countInSlot[slot]++ // the tasks in the state count toward the limit, too
 		if keyOf(v.Task(t.id)) == t.taskKey {
 			continue // the state still has it
 		}

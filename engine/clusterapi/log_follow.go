@@ -16,6 +16,13 @@ import (
 	"orch/internal/wake"
 )
 
+// A follower serves one request for logs, with or without --follow. discover finds tasks in the state and queues them,
+// readQueued asks their nodes for their logs, and the embedded nodeLogs (merge.go) sorts the lines by time. Its field
+// open counts the logs that haven't ended yet.
+//
+// The tasks of a stack or a service are all read at once. A request for one slot reads web.1#3 to its end before it
+// starts on web.1#4, so that the attempts aren't mixed.
+
 // follower merges the logs of tasks, including those that are created while it runs.
 type follower struct {
 	*nodeLogs
@@ -44,6 +51,7 @@ func (f *follower) run(out func(*api.LogBatch) error) error {
 	f.readQueued()
 	f.start()
 	for {
+		// Without open logs, a request that follows still waits for new tasks, as between two attempts.
 		if f.open == 0 && (!f.request.Follow || f.isFinished()) {
 			if f.request.Run > 0 {
 				f.readQueued() // a task of the run may have started and ended since the last call
@@ -74,8 +82,9 @@ func (f *follower) run(out func(*api.LogBatch) error) error {
 
 // readRemoved adds the archived logs of removed tasks, which get no new lines.
 func (f *follower) readRemoved(tasks []loggedTask) {
-	f.read(tasks, false, f.request.Tail)
-	f.readsEndedAttempt = namesSlot(f.request)
+	const follow = false
+	f.read(tasks, follow, f.request.Tail)
+	f.readsEndedAttempt = namesSlot(f.request) // they are older than the slot's queued attempts
 }
 
 // isFinished reports whether no more lines can come: the stack is stopped or gone, or the task or the run has ended.
@@ -93,7 +102,8 @@ func (f *follower) isFinished() bool {
 	return st == nil || st.Stopped
 }
 
-// discover queues the tasks of a view that are new, to be read from their last tail lines on.
+// discover queues the tasks of a view that are new, to be read from their last tail lines on. A task without a node has
+// no log yet, and is left for a later call.
 func (f *follower) discover(v state.View, tail int32) {
 	for _, t := range loggingTasks(v, f.request) {
 		if t.NodeId != "" && !f.known[keyOf(t)] && matchesFilter(f.node, t.NodeId) {
@@ -139,15 +149,17 @@ func (f *follower) read(tasks []loggedTask, follow bool, tail int32) {
 		request.TaskIds = append(request.TaskIds, t.id)
 		request.Created = append(request.Created, t.created)
 	}
+	// A log that isn't followed has only old lines and will end, so the others wait for it. A followed one may stay
+	// silent for hours.
 	awaited := archivePatience
 	if follow {
-		awaited = 0
+		awaited = notAwaited
 	}
 	for node, request := range byNode {
 		f.add(awaited, func(ctx context.Context, emit func(*api.LogBatch) error) error {
 			err := f.server.logsOn(ctx, node, request, emit)
 			if errors.Is(err, context.Canceled) {
-				return nil
+				return nil // the request is over, which run notices by itself
 			}
 			return err
 		})
@@ -161,11 +173,12 @@ func (s *Server) logsOn(
 	if s.Store.View().Node(node).GetStatus() == api.NodeUp {
 		s.connectsSoon(ctx, node) // it may be on its way to a new leader; if not, Logs reports that
 	}
-	cursor := logcursor.New(request.Since, request.Tail)
+	cursor := logcursor.New(request.Since, request.Tail) // remembers where to continue, so that no line is sent twice
 	for attempt := 1; ; attempt++ {
 		began := time.Now()
 		next := &api.LogRequest{Follow: request.Follow, Filter: request.Filter, Created: request.Created}
 		next.Since, next.Tail = cursor.Open(began)
+		// Logs reports a lost session in a batch, not in its result.
 		wasInterrupted := false
 		err := s.LogSource.Logs(ctx, map[string][]string{node: request.TaskIds}, next, func(b *api.LogBatch) error {
 			wasInterrupted = wasInterrupted || b.Error != ""

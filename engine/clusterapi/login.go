@@ -55,6 +55,7 @@ func (s *Server) loginByProvider(
 	if err != nil {
 		return nil, connect.NewError(connect.CodePermissionDenied, err)
 	}
+	// Operator.Login is the account at the provider. A user must not replace an operator who only has the same name.
 	old := v.Operator(user.Name)
 	if old != nil && old.Login != user.Subject {
 		return nil, connect.NewError(connect.CodeAlreadyExists, fmt.Errorf(
@@ -65,7 +66,7 @@ func (s *Server) loginByProvider(
 		Stacks: role.Stacks, Login: user.Subject,
 	}
 	if len(role.Stacks) > 0 {
-		o.Holder = state.GroupHolder + role.Group
+		o.Holder = state.GroupHolder + role.Group // all users of the group share its grants and limits
 	}
 	audit.Describe(ctx, &api.AuditEntry{By: o.Name, About: "operator " + o.Name, Detail: describeRights(o)})
 	if _, err := s.propose(ctx, &api.Command{Kind: &api.Command_PutOperator{PutOperator: o}}); err != nil {
@@ -102,7 +103,7 @@ func (s *Server) SetLogin(
 ) (*connect.Response[api.SetLoginResponse], error) {
 	settings := r.Msg.Settings
 	if settings == nil {
-		settings = &api.LoginSettings{}
+		settings = &api.LoginSettings{} // empty settings turn the login off
 	} else if err := login.Check(settings); err != nil {
 		return nil, connect.NewError(connect.CodeInvalidArgument, err)
 	}

@@ -52,7 +52,7 @@ func (l *links) take(key string) *api.Operator {
 	defer l.mu.Unlock()
 	found := l.byKey[key]
 	delete(l.byKey, key)
-	if time.Now().After(found.until) {
+	if time.Now().After(found.until) { // also for an unknown key, whose time is zero
 		return nil
 	}
 	return found.operator
@@ -69,7 +69,7 @@ func (s *Server) CreateLoginLink(
 	case !canCreateLink(v, by, name):
 		return nil, connect.NewError(connect.CodePermissionDenied,
 			fmt.Errorf("only an admin, or %q with its own certificate, may create this link", name))
-	case o == nil && r.Msg.Operator == "":
+	case o == nil && r.Msg.Operator == "": // a caller on the daemon's socket has no operator of its own
 		return nil, invalid("name the operator that the link is for: `orch operator ls` lists them")
 	case o == nil:
 		return nil, notFound(v, "operator", name)

@@ -47,6 +47,8 @@ func (s *Server) Logs(
 func (s *Server) taskLogs(
 	ctx context.Context, v state.View, m *api.LogsRequest, onlyNode string, send func(*api.LogBatch) error,
 ) error {
+	// Nodes archive the logs of tasks whose rows are gone (log_archive.go). unanswered names the nodes that didn't say
+	// which ones they have, or is "".
 	listed, unanswered := s.listLogs(ctx, v, m, onlyNode)
 	if listed != nil {
 		v = s.Store.View() // the nodes may have listed tasks that are newer than the first view
@@ -60,6 +62,7 @@ func (s *Server) taskLogs(
 	}
 	var warnings []string
 	if unanswered != "" {
+		// "There is no such task" could be wrong, because its log may be on one of these nodes.
 		if connect.CodeOf(missing) == connect.CodeNotFound && (m.Task != "" || namesSlot(m)) {
 			return connect.NewError(connect.CodeNotFound,
 				fmt.Errorf("cannot find a log of %q: %s, and may have it", logSubject(m), unanswered))
@@ -93,10 +96,12 @@ func logSubject(m *api.LogsRequest) string {
 	return strings.TrimSuffix(spec.ServiceID(m.Stack, m.Service), "/") // without a service, this leaves the stack
 }
 
+// namesSlot reports whether a request is for a slot. The field Service then has its name, such as web.1.
 func namesSlot(m *api.LogsRequest) bool { return m.Task == "" && strings.Contains(m.Service, ".") }
 
 // checkLogSubject returns an error if the state doesn't have what a request names.
 func checkLogSubject(v state.View, m *api.LogsRequest) error {
+	// This comes first, because "the service is asleep" helps more than "there is no such task".
 	if err := checkLogsOfSleeper(v, m); err != nil {
 		return err
 	}
@@ -135,6 +140,7 @@ func checkLogsOfSleeper(v state.View, m *api.LogsRequest) error {
 	if m.Follow && (v.Service(id) != nil || v.Slot(id) != nil) {
 		return nil // the request waits for the next tasks
 	}
+	// A service that has scaled to zero may still have rows of ended tasks, whose logs can be read.
 	if err := checkAwake(v, id); err != nil && len(v.TasksOf(id))+len(v.TasksIn(id)) == 0 {
 		return err
 	}

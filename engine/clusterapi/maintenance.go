@@ -52,6 +52,7 @@ func (s *Server) SetMaintenance(
 	if err != nil {
 		return nil, err
 	}
+	// Wait even if nothing has changed: this may be the second try that the error below asks for.
 	epoch := s.Store.View().RouteSettings().GetEpoch()
 	if !s.awaitNodes(ctx, epoch) {
 		return nil, blocked("the change is stored, " +

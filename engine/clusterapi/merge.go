@@ -9,7 +9,9 @@ import (
 	"orch/internal/timeline"
 )
 
-// nodeLogs merges the logs of several nodes by time.
+// nodeLogs merges the logs of several nodes by time. Its user adds the first logs, calls start, and then passes
+// whatever arrives on entries to send, until open is 0. Each log is read by a goroutine of its own, but add and send
+// must be called from a single one.
 type nodeLogs struct {
 	access, filtered bool // of the batches that are sent
 	open             int  // how many logs were added whose end hasn't been sent yet
@@ -33,12 +35,15 @@ type entry struct {
 // patience is how long a line waits for older ones of other nodes, if new lines are followed.
 const patience = 100 * time.Millisecond
 
+// notAwaited is for a log that may stay silent, so that other lines wait no longer for it than patience.
+const notAwaited time.Duration = 0
+
 // mergeLogs returns an empty set of logs for a request. They end with close, or with ctx.
 func mergeLogs(ctx context.Context, m *api.LogsRequest) *nodeLogs {
 	n := &nodeLogs{entries: make(chan []entry, 1), access: m.Access, filtered: m.Filter != nil}
 	n.ctx, n.cancel = context.WithCancel(ctx)
 	n.merge.At = func(e entry) time.Time { return e.at }
-	if m.Follow {
+	if m.Follow { // otherwise all logs end, and the merge waits for each of them
 		n.merge.Patience = patience
 	}
 	return n

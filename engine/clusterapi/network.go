@@ -17,7 +17,7 @@ import (
 )
 
 // askAll sends a query to all nodes that are up, at the same time. It returns the answers, and why nodes didn't answer,
-// in the order of the nodes.
+// in the order of the nodes. query has to return a new message each time, because Ask sets its id.
 func askAll(
 	ctx context.Context, ask Nodes, nodes []*api.Node, query func() *api.Ask,
 ) (answers []*api.Answer, silent []error) {

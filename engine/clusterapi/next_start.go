@@ -16,8 +16,9 @@ func serviceStatus(v state.View, svc *api.Service, now time.Time) *api.ServiceSt
 	return s
 }
 
-// addNextStart completes the status of a service that has no task but will need one. Until it does, a problem with
-// that start is also its first warning, which all clients show.
+// addNextStart completes the status of a service that has no task now but will need one, such as a sleeping service.
+// Such a service counts as converged even if no node could start it. So that problem is also put in front of its
+// warnings, which all clients show.
 func addNextStart(v state.View, svc *api.Service, s *api.ServiceStatus, now time.Time) {
 	s.NextStart = control.NextStart(v, svc, now)
 	if s.NextStart.GetProblem() != "" && s.Converged {

@@ -61,7 +61,8 @@ func (s *Server) InspectNode(
 	return connect.NewResponse(out), nil
 }
 
-// UpdateNode changes a node's availability, role, labels or host key.
+// UpdateNode changes a node's availability, role, labels or host key. What the request leaves empty stays as it is. The
+// role that operators call worker is RoleAgent in the code.
 func (s *Server) UpdateNode(
 	ctx context.Context, r *connect.Request[api.UpdateNodeRequest],
 ) (*connect.Response[api.UpdateNodeResponse], error) {
@@ -119,7 +120,7 @@ func (s *Server) mayBecome(ctx context.Context, n *api.Node, role ca.Role) error
 	switch {
 	case role == "" || n.Role == string(role):
 		return nil
-	case role == ca.Agent:
+	case role == ca.Agent: // a demotion; the cases below are promotions
 		if err := s.Engines.MayLeave(n.Id); err != nil {
 			return fmt.Errorf("node %q can't be demoted: %w", n.Name, err)
 		}
@@ -138,13 +139,15 @@ func (s *Server) mayBecome(ctx context.Context, n *api.Node, role ca.Role) error
 	return nil
 }
 
-// DeleteNode removes a node from the cluster. For one that was removed before, it can still abandon
-// the volumes there.
+// DeleteNode removes a node from the cluster. For one that was removed before, it can still abandon the volumes there.
+//
+// --abandon-volumes accepts the loss of the node's data. --force accepts that its tasks stop at once, and that a
+// service loses a replica that it can't spare. Neither flag overrides the check of the quorum.
 func (s *Server) DeleteNode(
 	ctx context.Context, r *connect.Request[api.DeleteNodeRequest],
 ) (*connect.Response[api.DeleteNodeResponse], error) {
 	v := s.Store.View()
-	n, err := findNode(v, r.Msg.Node)
+	n, unknownNode := findNode(v, r.Msg.Node) // not an error yet, as the node may have been removed before
 	id := cmp.Or(n.GetId(), removedNodeID(v, r.Msg.Node))
 	if r.Msg.AbandonVolumes && !r.Msg.Force {
 		if err := volume.CheckReplicasOn(v, id, time.Now()); err != nil {
@@ -155,8 +158,8 @@ func (s *Server) DeleteNode(
 	if wasRemovedBefore && r.Msg.AbandonVolumes {
 		return s.removeNode(ctx, &api.RemoveNode{Id: id, AbandonVolumes: true})
 	}
-	if err != nil {
-		return nil, err
+	if unknownNode != nil {
+		return nil, unknownNode
 	}
 	if err := enroll.HoldsVolumes(v, n.Id); err != nil && !r.Msg.AbandonVolumes {
 		return nil, connect.NewError(connect.CodeFailedPrecondition, err)
@@ -166,6 +169,8 @@ func (s *Server) DeleteNode(
 			return nil, err
 		}
 	}
+	// Unlike a demotion, this doesn't check that other engines have the node's images: it also has to work for a host
+	// that is gone or can't be trusted.
 	if n.Role == string(ca.Engine) {
 		s.Enroll.Departing.Lock()
 		defer s.Enroll.Departing.Unlock()
@@ -210,7 +215,7 @@ func (s *Server) removeNode(ctx context.Context, r *api.RemoveNode) (*connect.Re
 
 // removedNodeID returns the id of a removed node, by name or id, or "".
 func removedNodeID(v state.View, name string) string {
-	for _, gone := range slices.Backward(v.Cluster().GetRemoved()) {
+	for _, gone := range slices.Backward(v.Cluster().GetRemoved()) { // newest first, as a name can be used again
 		if gone.Id == name || gone.Name == name {
 			return gone.Id
 		}
@@ -231,7 +236,7 @@ func (s *Server) Admit(
 	ctx context.Context, r *connect.Request[api.AdmitRequest],
 ) (*connect.Response[api.Membership], error) {
 	m := r.Msg
-	if n := s.Store.View().Node(m.NodeId); n != nil {
+	if n := s.Store.View().Node(m.NodeId); n != nil { // admitting a node again may change its role
 		if err := s.mayBecome(ctx, n, ca.Role(m.Role)); err != nil {
 			return nil, enroll.Refusal(err)
 		}

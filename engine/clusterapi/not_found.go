@@ -46,12 +46,12 @@ func nearest(v state.View, noun, name string) string {
 		for _, s := range v.Secrets() {
 			if s.Stack == "" {
 				known = append(known, s.Name)
-			} else if s.External {
+			} else if s.External { // an operator has set it as STACK/NAME
 				known = append(known, state.SecretID(s.Stack, s.Name))
 			}
 		}
 	case "route":
-		for _, r := range routeStatuses(v, time.Time{}) {
+		for _, r := range routeStatuses(v, time.Time{}) { // the time only matters for their certificates
 			known = append(known, r.Host)
 		}
 	case "webhook":

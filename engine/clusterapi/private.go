@@ -29,7 +29,7 @@ func (s *Server) privateConfigs(ctx context.Context, v state.View, stack string)
 func (s *Server) mayReadSources(ctx context.Context, v state.View, r *api.Release, b *api.Bundle) error {
 	private := s.privateConfigs(ctx, v, r.Stack)
 	if private == nil {
-		return nil
+		return nil // the caller may read everything
 	}
 	refuse := func(file string) error {
 		return connect.NewError(connect.CodePermissionDenied, fmt.Errorf("the sources of stack %q include the private "+

@@ -30,6 +30,7 @@ func (s *Server) Plan(
 	}
 	plan.Reaches = changedReaches(s.Store.View(), d)
 	plan.Detached = s.detached(ctx, d, withSizes)
+	// Some operators can see this stack without being allowed to deploy it, so say which configs they could read.
 	if access.HasViewers(s.Store.View(), plan.Stack) {
 		plan.ReadableConfigs = d.ReadableConfigs()
 	}
@@ -48,6 +49,9 @@ func (s *Server) Apply(
 	if err != nil {
 		return nil, s.draftError(err)
 	}
+	// Two things need the operator's consent: undoing a change that was made without the playbook, such as a scale, and
+	// starting a service without the data that it has now. In these cases, nothing is committed, and the client asks
+	// the operator before it sends the request again.
 	reverts := d.Reverts(s.Store.View(), time.Now())
 	detached := s.detached(ctx, d, withSizes)
 	empty := draft.EmptyStarts(detached)
@@ -104,6 +108,7 @@ func (s *Server) commit(ctx context.Context, d *draft.Draft) (*connect.Response[
 	if err != nil {
 		return nil, err
 	}
+	// Subnets are allocated when the entry is applied, so only the state after it shows what the networks have got.
 	for _, note := range draft.SubnetNotes(before, s.Store.View(), out.Stack) {
 		if !slices.Contains(out.Warnings, note) { // a simulation may have foreseen it
 			out.Warnings = append(out.Warnings, note)
@@ -121,6 +126,7 @@ func needsRelease(v state.View, d *draft.Draft) bool {
 	if d.IsNeeded(v) {
 		return true
 	}
-	// The specification stays the same, but deploying it again has an effect.
+	// The specification stays the same, but deploying it again gives failing services new attempts, extends the stack's
+	// ttl, or records the playbook's new file name.
 	return d.IsRetry(v) || d.IsRenewal() || d.IsFromOtherFile(v)
 }

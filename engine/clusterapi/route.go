@@ -27,6 +27,7 @@ func (s *Server) ListRoutes(
 	all := routeStatuses(v, time.Now())
 	for _, r := range all {
 		stack, _ := spec.SplitServiceID(r.Service)
+		// Add why users of the route's password file can't log in. That is shown for the route, not for its redirects.
 		if problem := drafts.UsersProblem(v, stack, r.Spec); problem != "" && r.Redirect == "" {
 			r.Problem = strings.TrimPrefix(r.Problem+"; "+problem, "; ")
 		}
@@ -62,6 +63,7 @@ func routeStatuses(v state.View, now time.Time) (all []*api.RouteStatus) {
 // hostStatus says where the requests for one of a route's host names go: its own, or one that is redirected to it.
 func hostStatus(v state.View, svc *api.Service, r *api.RouteSpec, name string) *api.RouteStatus {
 	out := &api.RouteStatus{Host: name, Service: svc.Id, Spec: r, HandOver: status.HandOver(v, svc, r, name)}
+	// HandOver is a note for operators on a host name that two services' routes (rivals) both have.
 	if out.HandOver == "" && v.Stack(svc.Stack).GetStopped() {
 		out.HandOver = servedInstead(v, svc, r, name)
 	}
@@ -117,7 +119,7 @@ func (s *Server) RenewRoute(
 	if err != nil {
 		return nil, err
 	}
-	name = certs.NameFor(v, name)
+	name = certs.NameFor(v, name) // a.example.com may use the certificate of *.example.com
 	if c.State != api.CertificateValid {
 		return nil, blocked("the certificate of %s is %s: `orch route ls` says why", name, c.State)
 	}
@@ -127,7 +129,7 @@ func (s *Server) RenewRoute(
 		if due == nil { // its route was removed meanwhile
 			return nil
 		}
-		due.RenewsAt = timestamppb.Now()
+		due.RenewsAt = timestamppb.Now() // the leader's loop does the renewal
 		return []*api.Certify{{Certificate: due}}
 	})
 	return respond(&api.RenewRouteResponse{}, err)
@@ -160,7 +162,7 @@ func (s *Server) certify(ctx context.Context, change func(state.View) []*api.Cer
 				break
 			}
 		}
-		if connect.CodeOf(err) != connect.CodeAborted {
+		if connect.CodeOf(err) != connect.CodeAborted { // Aborted means that a row has changed since it was read
 			return err
 		}
 	}

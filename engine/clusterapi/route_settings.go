@@ -30,7 +30,7 @@ func (s *Server) GetRouteSettings(
 
 // routeSettings returns the settings with their defaults, and without keys.
 func routeSettings(v state.View) *api.RouteSettingsStatus {
-	out := &api.RouteSettingsStatus{Settings: state.WithRouteDefaults(v.RouteSettings())}
+	out := &api.RouteSettingsStatus{Settings: state.WithRouteDefaults(v.RouteSettings())} // a copy
 	for _, d := range out.Settings.Directories {
 		d.MacKey = nil
 	}
@@ -98,7 +98,7 @@ func (s *Server) changedRouteSettings(
 			return nil, fmt.Errorf("%q is not an e-mail address", settings.Email)
 		}
 	}
-	if m.SetTrustedProxies {
+	if m.SetTrustedProxies { // the flag tells an empty list from one that was left out
 		if settings.TrustedProxies, err = parseNetworks(m.TrustedProxies); err != nil {
 			return nil, err
 		}
@@ -128,7 +128,8 @@ func (s *Server) changedRouteSettings(
 	return settings, nil
 }
 
-// setRoutePorts sets the ports that a request has, and checks them together with the others.
+// setRoutePorts sets the ports that a request has, and checks them together with the others. Nodes listen on the first
+// pair. Clients connect to the public pair, which differs if something in front of the nodes forwards the ports.
 func setRoutePorts(settings *api.RouteSettings, m *api.SetRouteSettingsRequest) error {
 	if m.HttpPort != nil {
 		settings.HttpPort = *m.HttpPort
@@ -232,7 +233,7 @@ func (s *Server) changedDNS(known, d *api.DnsSettings) (*api.DnsSettings, error)
 	case len(d.Key) > 0 && out.KeyName != "":
 		out.Key, err = s.Key.Seal(state.DNSKey(out.KeyName), d.Key)
 		return out, err
-	case len(known.GetKey()) == 0 || out.KeyName != known.KeyName:
+	case len(known.GetKey()) == 0 || out.KeyName != known.KeyName: // there is no stored key for this name
 		return nil, errors.New("updates of a DNS server need the name of a TSIG key, and its secret")
 	}
 	out.Key = known.Key

@@ -27,6 +27,7 @@ func (s *Server) ScaleService(
 	maps.Copy(counts, r.Msg.Also)
 	counts[r.Msg.Service] = r.Msg.Replicas
 	name, _ := spec.SplitServiceID(r.Msg.Service)
+	// Move the services with autoscale from counts to pins. A pin fixes the count until an operator ends it.
 	var pins []*api.SetScale
 	for _, id := range slices.Sorted(maps.Keys(counts)) {
 		pin, err := pinOf(v, name, id, counts[id], r.Msg.Auto)
@@ -42,13 +43,15 @@ func (s *Server) ScaleService(
 		return nil, err
 	}
 	stack := v.Stack(name)
-	if current := draft.Effective(v, stack); len(pins) > 0 && current != nil { // a pin starts tasks, as a release would
+	// A pin can start tasks, so a caller who is limited to stacks needs the same grants as for a release.
+	if current := draft.Effective(v, stack); len(pins) > 0 && current != nil {
 		if _, err := s.admit(ctx, v, current); err != nil {
 			return nil, err
 		}
 	}
 	out := connect.NewResponse(&api.ApplyResponse{Stack: name, Release: stack.Release, Stopped: stack.Stopped})
 	if len(counts) > 0 { // the release comes before the pins, because only it may still be refused
+		// Scale takes one service and a map of further ones, which may include it.
 		id := slices.Min(slices.Collect(maps.Keys(counts)))
 		d, err := s.drafts().Scale(ctx, id, counts[id], counts)
 		if err != nil {
@@ -94,7 +97,7 @@ func (s *Server) setPin(ctx context.Context, m *api.SetScale, out *api.ApplyResp
 	old := s.Store.View().Service(m.ServiceId)
 	pins := m.Change.Kind == api.ScalePin
 	if pins && state.IsPinned(old) && state.Replicas(old) == m.Change.To {
-		return nil
+		return nil // it is pinned at this count already
 	}
 	if !pins && !state.IsPinned(old) {
 		return nil
@@ -144,7 +147,8 @@ func noAutoscale(id string) error {
 		"service %q has no autoscale: set `replicas = autoscale(...)` in its playbook; see `orch doc autoscale`", id)
 }
 
-// checkAwake returns an error if target is a sleeping service, or one of its slots or tasks.
+// checkAwake returns an error if target is a sleeping service, or one of its slots or tasks. An idle service, as in a
+// stopped stack, doesn't count, because scaling wouldn't wake it.
 func checkAwake(v state.View, target string) error {
 	id, _, _ := strings.Cut(target, ".")
 	if svc := v.Service(id); !state.IsAsleep(svc) || v.Idle(svc) {

@@ -15,6 +15,9 @@ import (
 	"orch/engine/state"
 )
 
+// A secret's value belongs to the cluster (its stack is "") or to one stack. A stack's value is either its own, which
+// an operator has set as STACK/NAME and whose row is marked as External, or it came with a release. See secret_own.go.
+
 // PutSecret creates a cluster-wide secret or a stack's own value of one, or replaces the value.
 func (s *Server) PutSecret(
 	ctx context.Context, r *connect.Request[api.PutSecretRequest],
@@ -34,9 +37,11 @@ func (s *Server) PutSecret(
 	if err := s.mayPutSecret(ctx, v, stack, name, value.Digest, m); err != nil {
 		return nil, err
 	}
+	// Mark it as the stack's own value. ConfinedTo records who has set it, if that operator is limited to stacks.
 	if stack != "" {
 		value.External, value.ConfinedTo = true, holderOf(ctx, v)
 	}
+	// If a route takes its users and passwords from this secret, the new value has to be a valid list of them.
 	if err := s.drafts().CheckUsers(stack, name, m.Value); err != nil {
 		return nil, s.draftError(err)
 	}
@@ -52,7 +57,8 @@ func (s *Server) mayPutSecret(
 	ctx context.Context, v state.View, stack, name, digest string, r *api.PutSecretRequest,
 ) error {
 	denied := mayChangeOwnSecret(ctx, v, stack, name)
-	// The result of CheckFixed shows whether the value is the current one, which a caller who is denied must not learn.
+	// CheckFixed refuses to change a secret that is declared with rotate = False. It accepts the current value, so a
+	// caller who is denied could use it to test guesses.
 	if denied == nil {
 		if err := draft.CheckFixed(v, stack, name, digest); err != nil {
 			return s.draftError(err)
@@ -121,7 +127,7 @@ func (s *Server) RemoveSecret(
 	remove := &api.RemoveSecret{Id: state.SecretID(stack, name), Force: r.Msg.Force && stack != ""}
 	if isPlaybookSecret(v, stack, name) {
 		remove.Force = true // the stack keeps the value as its playbook's, so no task loses anything
-	} else if err := draft.CheckFixed(v, stack, name, ""); err != nil {
+	} else if err := draft.CheckFixed(v, stack, name, ""); err != nil { // rotate = False also forbids a removal
 		return nil, s.draftError(err)
 	}
 	if _, err := s.propose(ctx, &api.Command{Kind: &api.Command_RemoveSecret{RemoveSecret: remove}}); err != nil {

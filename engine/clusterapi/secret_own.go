@@ -23,7 +23,7 @@ import (
 // value, unless an earlier version of orch has stored a secret of the cluster under that whole name.
 func (s *Server) secretToChange(ctx context.Context, v state.View, text string) (stack, name string, err error) {
 	note := draft.UnappliedSecret(v, text)
-	if note == "" {
+	if note == "" { // the usual case: there is no such old secret
 		stack, name = spec.SplitSecretName(text)
 		return stack, name, s.mayChange(ctx, stack)
 	}
@@ -63,6 +63,8 @@ func whyNotOverwrite(v state.View, stack, name string, replace bool) string {
 // whyKeepReleasedValue is whyNotOverwrite for a value that came with a release. If it was generated, there may be no
 // other copy of it, and data such as a database may need it.
 func whyKeepReleasedValue(v state.View, old *api.SecretValue, replace bool) string {
+	// declared is nil if the playbook no longer has the secret. Generate is above 0 if orch generates its value.
+	// OpensVolumes marks a value that was generated while the stack had volumes, such as a database's password.
 	declared := draft.RunningSecret(v, old.Stack, old.Name)
 	switch {
 	case declared.GetExternal() && (replace || !wasGenerated(v, old)):
@@ -87,6 +89,7 @@ func wasGenerated(v state.View, value *api.SecretValue) bool {
 // mayChangeOwnSecret returns an error if the caller is confined, and the value is for a stack that it lacks grants for.
 func mayChangeOwnSecret(ctx context.Context, v state.View, stack, name string) error {
 	c := confinementOf(ctx, v)
+	// A value that the stack doesn't declare reaches no task, so setting it needs no grants.
 	if c == nil || draft.RunningSecret(v, stack, name) == nil {
 		return nil
 	}
@@ -165,6 +168,7 @@ func removedNote(v state.View, stack, name string) string {
 func (c *confinement) withClusterSecrets(all []*api.Reach, service string, task *api.TaskSpec) []*api.Reach {
 	for _, ref := range task.GetSecrets() {
 		isListed := slices.ContainsFunc(all, func(r *api.Reach) bool { return r.Grant == "secret:"+ref.Name })
+		// A task only names a value by its digest. It is the cluster's if the cluster has a value with that digest.
 		if !isListed && c.view.Secret(state.SecretID("", ref.Name)+"@"+ref.Digest) != nil {
 			all = append(all, &api.Reach{
 				Grant: "secret:" + ref.Name, Service: service,

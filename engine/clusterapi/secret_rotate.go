@@ -18,6 +18,13 @@ import (
 	"orch/engine/state"
 )
 
+// There are two ways to rotate a secret. RotateSecret commits a release for each stack right away, and doesn't wait for
+// their outcomes. StartSecretRotation only stores a row, from which the leader's loop releases the stacks that use a
+// secret of the cluster.
+//
+// A value whose Stack is "" belongs to the cluster. One that is marked as External is a stack's own, set by an
+// operator. Any other came with a release of its stack.
+
 // RotateSecret gives a secret another value, and releases the stacks that use it. If the release that
 // brings the value is rolled back, the earlier one is current again.
 func (s *Server) RotateSecret(
@@ -44,11 +51,11 @@ func (s *Server) RotateSecret(
 	if err := draft.CheckFixed(v, old.Stack, old.Name, value.Digest); err != nil {
 		return nil, s.draftError(err)
 	}
-	if old.External {
+	if old.External { // the new value is the stack's own, too
 		value.External, value.ConfinedTo = true, holderOf(ctx, v)
 	}
 	out := &api.RotateSecretResponse{Digest: value.Digest, Replaced: old.Digest}
-	if r.Msg.Stack != "" {
+	if r.Msg.Stack != "" { // only this one of its stacks gets the value now
 		if !slices.Contains(stacks, r.Msg.Stack) {
 			return nil, invalid("stack %q doesn't use secret %q", r.Msg.Stack, old.Name)
 		}
@@ -76,6 +83,7 @@ func (s *Server) RotateSecret(
 func (s *Server) StartSecretRotation(
 	ctx context.Context, r *connect.Request[api.StartSecretRotationRequest],
 ) (*connect.Response[api.StartSecretRotationResponse], error) {
+	// The cluster's version is the newest command set that all engines know. It is 0 until the cluster is created.
 	if set := s.Store.View().Cluster().GetVersion(); set > 0 && set < state.RotatesSecrets {
 		return nil, connect.NewError(connect.CodeUnimplemented, errors.New(
 			"rotating a secret through several stacks needs a newer orch on all engines: run `orch upgrade`"))
@@ -143,6 +151,7 @@ func (s *Server) WatchSecretRotation(
 		if rotation == nil {
 			return nil
 		}
+		// follow calls this several times a second, so the status is only built again when the row has changed.
 		if rotation.Generation != status.GetRotation().GetGeneration() {
 			status = &api.SecretRotationStatus{
 				Rotation: withoutAddress(rotation), Refusals: rotate.Planner{Key: s.Key}.Refusals(v, rotation),
@@ -226,7 +235,7 @@ func (s *Server) newSecretValue(
 		return nil, s.draftError(err)
 	}
 	if value.Digest != old.Digest {
-		value.Replaces = old.Digest
+		value.Replaces = old.Digest // a rollback of the release makes that value current again
 	}
 	return value, nil
 }
@@ -244,7 +253,9 @@ func (s *Server) rotateIn(
 		out.Stopped = d.KeepStopped
 		return out, nil
 	}
-	if len(d.Changes) == 0 { // also if the newest release failed: that is left to `orch run`
+	// The stack has the value already. Nothing is committed even if its newest release has failed, because trying that
+	// again is left to `orch run`.
+	if len(d.Changes) == 0 {
 		return &api.ApplyResponse{Stack: stack, Release: d.Base, Stopped: d.KeepStopped}, nil
 	}
 	out, err := s.commit(ctx, d)

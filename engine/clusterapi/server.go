@@ -91,8 +91,10 @@ type Server struct {
 	targeting sync.Mutex // held while a backup target is tested and stored
 }
 
-// propose commits a command. It returns refusals with the code that clients act on.
+// propose commits a command. It returns refusals with the code that clients act on. It first checks that the caller may
+// change the command's stack and data, so handlers needn't.
 func (s *Server) propose(ctx context.Context, c *api.Command) (state.Result, error) {
+	// Two stacks must not both pass the check for the same port, so such commands take turns (see claims.go).
 	if isClaiming(c) {
 		s.releasing.Lock()
 		defer s.releasing.Unlock()
@@ -119,8 +121,9 @@ func (s *Server) propose(ctx context.Context, c *api.Command) (state.Result, err
 	return r, nil
 }
 
-// mayChange returns an error if the caller may only change other stacks. Empty is what belongs to the whole cluster.
-// Handlers call it before anything whose outcome depends on the value of a secret.
+// mayChange returns an error if the caller may only change other stacks. The stack "" stands for what belongs to the
+// whole cluster. propose checks the same, but a handler has to call this earlier if its errors could reveal something
+// about the value of a secret.
 func (s *Server) mayChange(ctx context.Context, stack string) error {
 	return access.MayChange(s.Store.View(), ca.From(ctx), stack)
 }
@@ -140,7 +143,7 @@ func (s *Server) Info(
 	v := s.Store.View()
 	leader, _ := s.Store.Leader()
 	c := proto.CloneOf(v.Cluster())
-	if c != nil {
+	if c != nil { // leave out the keys, and what isn't part of the status
 		c.Trust = nil
 		c.UnlockKey = nil
 		c.Removed = nil

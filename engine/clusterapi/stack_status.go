@@ -47,6 +47,8 @@ func (s *Server) stackStatuses(only string) []*api.StackStatus {
 		for _, svc := range stack.Services {
 			row := v.Service(spec.ServiceID(st.Name, svc.Name))
 			addNextStart(v, row, svc, now)
+			// Once nothing moves any more, point out a service whose replicas all run on one node although they
+			// needn't.
 			if svc.Converged {
 				svc.OnlyNode = schedule.OnlyNode(v, row, now)
 			}
@@ -71,7 +73,7 @@ func (s *Server) ListReleases(
 			release = proto.CloneOf(release)
 			release.Reason, release.ReasonPhrase = why, nil
 		}
-		if shown := private.Conceal(release.Spec); shown != release.Spec {
+		if shown := private.Conceal(release.Spec); shown != release.Spec { // it is a copy if anything was concealed
 			release = proto.CloneOf(release)
 			release.Spec = shown
 		}

@@ -31,9 +31,9 @@ func (s *Server) WatchStack(
 	return follow(ctx, s, out, missing, gone, func(v state.View) *api.StackStatus {
 		now := time.Now()
 		out := status.Release(v, r.Msg.Stack, r.Msg.Release, now)
-		status.AwaitPorts(v, out, now)
+		status.AwaitPorts(v, out, now) // it isn't converged until nodes have had time to open its new ports
 		if out != nil && !out.Converged {
-			out.Unowned = awaitedAdoptions(v, r.Msg.Stack)
+			out.Unowned = awaitedAdoptions(v, r.Msg.Stack) // existing volumes that an operator has to adopt
 		}
 		return out
 	})

@@ -9,6 +9,8 @@ import (
 )
 
 // symptomNotes says what is wrong with the ready tasks of a list. It caches what it has read about their services.
+//
+// A symptom is something that a node has noticed although the task is ready, such as a closed port.
 type symptomNotes struct {
 	view     state.View
 	now      time.Time
@@ -34,7 +36,7 @@ func (s *symptomNotes) of(t *api.Task, n *api.Node) string {
 		}
 	}
 	for _, p := range s.serviceProblems(t) {
-		if p.Slot == t.SlotId || p.Code == api.SymptomRequestsFailing {
+		if p.Slot == t.SlotId || p.Code == api.SymptomRequestsFailing { // failing requests concern all slots
 			return p.Text
 		}
 	}

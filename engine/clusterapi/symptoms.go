@@ -19,7 +19,8 @@ import (
 const listenTime = time.Second
 
 // CheckStack returns what is wrong with the ports and the requests of a stack's services. Nodes that are too old for
-// the check add nothing.
+// the check add nothing. It finds what a successful deployment can hide: a ready task that doesn't listen on its port,
+// or a new version that fails far more requests than the old one.
 func (s *Server) CheckStack(
 	ctx context.Context, r *connect.Request[api.CheckStackRequest],
 ) (*connect.Response[api.CheckStackResponse], error) {
@@ -70,6 +71,7 @@ func (s *Server) closedPort(ctx context.Context, v state.View, svc *api.Service)
 	if i < 0 || state.AgentSet(v.Node(tasks[i].NodeId)) < state.KeepsProblems {
 		return nil
 	}
+	// A task that has only just started is checked again until it is listenTime old. An older one is checked once.
 	t := tasks[i]
 	age := max(0, time.Since(t.Status.StartedAt.AsTime())) // the node's clock may be ahead
 	until := time.Now().Add(listenTime - age)

@@ -48,6 +48,7 @@ func listTasks(v state.View, r *api.ListTasksRequest, nodeID string) *api.ListTa
 	for _, t := range selectedTasks(v, r, nodeID) {
 		version := versions.lookUp(v, t)
 		n := nodeOf(t.NodeId)
+		// While its node is down, a task is shown as unreachable.
 		t = status.Known(t, n)
 		note := cmp.Or(notes.of(t), runtimeNote(v, t, n), symptoms.of(t, n)) // only the first is shown
 		t = wordedWithNote(t, note)
@@ -103,7 +104,8 @@ func (c versionCache) lookUp(v state.View, t *api.Task) listedVersion {
 	return version
 }
 
-// selectedTasks returns the tasks that a request asks for; node is the id of its node, if it names one.
+// selectedTasks returns the tasks that a request asks for; node is the id of its node, if it names one. It reads the
+// narrowest index that applies, and leaves the rest of the selection to isFilteredOut.
 func selectedTasks(v state.View, r *api.ListTasksRequest, node string) (all []*api.Task) {
 	switch {
 	case node != "":

@@ -16,6 +16,14 @@ import (
 	"orch/engine/state"
 )
 
+// A tunnel carries `orch exec`, a forwarded port or the like between an operator and a node:
+//  1. The operator calls Tunnel on any engine.
+//  2. That engine calls OpenTunnel on the leader, in the operator's name. The leader chooses the task, checks the
+//     operator's rights, and tells the task's node to join.
+//  3. The node connects to the first engine, which passes the frames on (package dispatch/tunnel).
+//
+// The leader only gets a description of a command, so the command's size is checked in step 1.
+
 // Tunnel connects an operator with a task. Unlike the other methods, it is served by every engine.
 func (s *Server) Tunnel(ctx context.Context, stream *connect.BidiStream[api.TunnelFrame, api.TunnelFrame]) error {
 	return s.Tunnels.Operator(ctx, checkedTunnel{stream, s, ca.From(ctx)})
@@ -37,7 +45,8 @@ func (t checkedTunnel) Receive() (*api.TunnelFrame, error) {
 	return m, t.server.checkExec(t.by, m.GetStart())
 }
 
-// checkExec returns an error if Linux would refuse the command of a tunnel. start may be nil.
+// checkExec returns an error if Linux would refuse the command of a tunnel as too long. start is nil for all frames
+// but the first.
 func (s *Server) checkExec(by ca.Identity, start *api.TunnelStart) error {
 	c := cmp.Or(start.GetCommand(), start.GetConsole().GetCommand())
 	if c == nil {
@@ -61,13 +70,13 @@ func (s *Server) checkExec(by ca.Identity, start *api.TunnelStart) error {
 func execTarget(v state.View, start *api.TunnelStart) (*api.Service, *api.TaskSpec) {
 	if c := start.GetConsole(); c != nil {
 		svc := v.Service(start.Target)
-		declared, _ := console.Declared(v, svc, c.Release)
+		declared, _ := console.Declared(v, svc, c.Release) // the leader reports this error
 		return svc, declared.GetTask()
 	}
 	if t, _ := runningTask(v, start.Target); t != nil {
 		return v.Service(t.ServiceId), v.Version(t.ServiceId, t.Version).GetTask()
 	}
-	svc := wakeableService(v, start.Target)
+	svc := wakeableService(v, start.Target) // no task runs, but the tunnel may wake one
 	return svc, svc.GetSpec().GetTask()
 }
 
@@ -107,7 +116,7 @@ func (s *Server) OpenTunnel(
 		return nil, err
 	}
 	if v.Service(t.ServiceId).GetSpec().GetAutoscale() != nil {
-		s.NoteEntered(t.ServiceId)
+		s.NoteEntered(t.ServiceId) // keeps it from falling asleep
 	}
 	describe := audit.Describe
 	if m.Repeats { // each connection to a forwarded port is a tunnel

@@ -72,13 +72,13 @@ func compareTasks(a, b *api.Task) int {
 	rank := func(t *api.Task) int {
 		switch {
 		case t.Unreachable:
-			return 3
+			return 3 // its node probably can't join a tunnel
 		case state.Serving(t):
 			return 0
 		case state.Wanted(t):
-			return 1
+			return 1 // it isn't ready
 		}
-		return 2
+		return 2 // it is being stopped
 	}
 	return cmp.Or(
 		cmp.Compare(rank(a), rank(b)), state.CompareSlots(a.SlotId, b.SlotId), cmp.Compare(b.Attempt, a.Attempt))

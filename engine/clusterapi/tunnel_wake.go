@@ -20,7 +20,8 @@ import (
 const wakeTimeout = 2 * time.Minute
 
 // wakeFor wakes the service that a tunnel leads to, if it is asleep. It returns tunnel.Waking until a task is ready.
-// The wait depends only on the state, so another leader can continue it.
+// The wait depends only on the state, so another leader can continue it. wakeFor itself never blocks: the operator's
+// engine repeats the request for as long as it gets that error. nil means that there is nothing to wait for.
 func (s *Server) wakeFor(ctx context.Context, v state.View, m *api.OpenTunnelRequest) error {
 	svc := wakeableService(v, m.Target)
 	if svc == nil {

@@ -16,6 +16,10 @@ import (
 	"orch/engine/volume/drain"
 )
 
+// A volume such as shop/data can have copies on several nodes, and the state has a row for each copy. Rows have neither
+// paths nor sizes, so a list also asks the nodes what they hold. A node that doesn't answer is silent, and its rows are
+// listed without those details.
+
 // ListVolumes returns the volumes of a stack, or all, with the nodes that have them.
 func (s *Server) ListVolumes(
 	ctx context.Context, r *connect.Request[api.ListVolumesRequest],
@@ -71,7 +75,7 @@ func (s *Server) volumes(
 	isOtherStack := func(id string) bool { return m.Stack != "" && !strings.HasPrefix(id, api.VolumeID(m.Stack, "")) }
 	out.Volumes = slices.DeleteFunc(out.Volumes, func(status *api.VolumeStatus) bool { return isOtherStack(status.Id) })
 	for _, row := range rows {
-		if row.InTrash() == m.Trash && !isOtherStack(row.Id) {
+		if row.InTrash() == m.Trash && !isOtherStack(row.Id) { // a list has either the trash or the rest
 			out.Volumes = append(out.Volumes, rowStatus(v, row, held[heldCopy{row.NodeId, volume.IdentityOf(row)}]))
 		}
 	}
@@ -153,12 +157,13 @@ func unrecordedVolumes(v state.View, n *api.Node, answer *api.Answer, silent boo
 		}
 	}
 	for _, h := range answer.GetVolumes() {
-		if !h.Unowned {
+		if !h.Unowned { // an unowned one is named like a volume of orch, but no cluster has created it
 			all = append(all, &api.VolumeStatus{
 				Id: h.Id, Node: n.Name, Runtime: h.Runtime, Place: h.Place, Slots: users[h.Id], Size: h.Size,
 			})
 		}
 	}
+	// Some of them may have rows after all, and are listed with those.
 	return slices.DeleteFunc(all, func(status *api.VolumeStatus) bool {
 		return slices.ContainsFunc(v.Copies(status.Id), func(c *api.Volume) bool { return c.NodeId == n.Id })
 	})

@@ -56,8 +56,9 @@ func (s *Server) openArchive(
 		return nil, err
 	}
 	find := rowToExport
+	// did is the verb for the audit log, and which describes the node in errors.
 	did, which := "export", "has volume "
-	isImport := m.Archive.Operation != ""
+	isImport := m.Archive.Operation != "" // the id that ImportVolume has returned
 	if isImport {
 		find = rowToImport
 		did, which = "upload", "is to receive volume "
@@ -124,7 +125,7 @@ func rowToExport(v state.View, id string, a *api.TunnelArchive) (*api.Volume, *a
 
 // isSelectedForExport reports whether a row matches the flags --node and --generation of an export.
 func isSelectedForExport(row *api.Volume, a *api.TunnelArchive) bool {
-	if !volume.IsOn(row, a.Node) || row.Trash.GetPurge() {
+	if !volume.IsOn(row, a.Node) || row.Trash.GetPurge() { // a purged copy is being deleted for good
 		return false
 	}
 	if a.Generation == nil {

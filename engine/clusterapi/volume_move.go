@@ -45,7 +45,7 @@ func (s *Server) MoveVolume(
 	return respond(out, err)
 }
 
-// planMove decides a request for a move. A new operation gets the id.
+// planMove decides a request for a move, and commits nothing. id is the id for a new operation, or "" for a preview.
 func planMove(ctx context.Context, v state.View, m *api.MoveVolumeRequest, id string) (*operation.Started, error) {
 	r := operation.MoveRequest{
 		ID: id, By: ca.From(ctx).ID, Volume: m.Volume, MaxStop: m.MaxStop.AsDuration(), Force: m.Force,
@@ -83,7 +83,7 @@ func volumeNodeID(v state.View, volume, name string) (string, error) {
 	return "", err
 }
 
-// describeMove returns an operation as clients get it.
+// describeMove returns an operation as clients get it. Imports and restores use the same message.
 func describeMove(v state.View, started *operation.Started) *api.VolumeMove {
 	first, op := started.Rows[0], started.Operation
 	out := &api.VolumeMove{Operation: op.GetId(), From: first.NodeName, To: first.NodeName, Slots: op.GetSlots()}

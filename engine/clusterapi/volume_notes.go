@@ -29,7 +29,8 @@ func notesOf(v state.View, rows []*api.Volume) volumeNotes {
 	return notes
 }
 
-// volumeNote describes the problem of a row, or else its operation if that isn't committed yet. It may return "".
+// volumeNote describes the problem of a row, or else its operation if that isn't committed yet. It may return "". A
+// committed operation can no longer be cancelled.
 func volumeNote(v state.View, row *api.Volume) string {
 	if d := volume.Diagnose(v, row); d.Problem != "" && !row.InTrash() {
 		return d.Problem + ": " + d.Advice
@@ -59,7 +60,9 @@ func (notes volumeNotes) of(t *api.Task) string {
 // heldByVolume is the code of the wait of a task that its volume keeps on a drained node.
 var heldByVolume = phrase.HeldByVolume("", "").Code
 
-// awaitedAdoptions returns the unowned volumes of a stack that tasks wait for.
+// awaitedAdoptions returns the unowned volumes of a stack that tasks wait for. An unowned volume exists on a node, but
+// no cluster has created it, so tasks don't use it until an operator adopts it. They are recognized by the reason of
+// their wait.
 func awaitedAdoptions(v state.View, stack string) (all []*api.Volume) {
 	for _, row := range v.VolumesOf(stack) {
 		why := phrase.VolumeUnowned(row.Id, row.NodeName)

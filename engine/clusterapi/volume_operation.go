@@ -19,6 +19,10 @@ import (
 	"orch/engine/volume/operation"
 )
 
+// An operation, such as a move, an import or a restore, has no row of its own. It is stored in the row of each volume
+// that it covers, and stays there after its end, until a newer one replaces it. A row is busy while its operation is in
+// progress. Handlers only start and cancel operations; the leader's loop takes them through their steps.
+
 const (
 	// progressEvery is how often a watcher gets the progress of a copy.
 	progressEvery = 500 * time.Millisecond
@@ -88,7 +92,7 @@ func operationOn(v state.View, r *api.VolumeRequest) (string, error) {
 		return "", err
 	}
 	rows := v.Copies(r.Volume)
-	if api.IsStackName(r.Volume) {
+	if api.IsStackName(r.Volume) { // "shop" instead of "shop/data" means the restore of the whole stack
 		rows = filter(v.VolumesOf(r.Volume), func(row *api.Volume) bool { return row.Operation.GetOfStack() })
 	}
 	rows = filter(rows, func(row *api.Volume) bool {
@@ -121,8 +125,8 @@ func (s *Server) WatchVolumeOperation(
 	tick := time.NewTicker(progressEvery)
 	defer tick.Stop()
 	var last *api.VolumeOperationStatus
-	var progress []*api.VolumeWork
-	var restored []*api.BackupWork
+	var progress []*api.VolumeWork // of copying data to the target node
+	var restored []*api.BackupWork // the progress of reading backups, in a restore
 	for {
 		v := s.Store.View()
 		rows := operation.Rows(v, r.Msg.Operation)

@@ -17,6 +17,10 @@ import (
 	"orch/engine/volume"
 )
 
+// Usually, removing a volume only marks its rows as being in the trash, and the nodes delete the data later. Most of
+// this file is for clusters that are partly upgraded. There, a copy may have no row, or an agent that knows no trash,
+// so the engine has to ask the nodes what they hold, and tell them directly to delete it.
+
 // RemoveVolume puts a volume into the trash, on one node or on all that have it. It refuses volumes in use. Where the
 // agent or the engines know no trash, it deletes the data at once.
 func (s *Server) RemoveVolume(
@@ -91,6 +95,8 @@ type removal struct {
 
 // planRemoval decides how to remove the copies that a request selects. It fails if one of them can't be removed.
 func (s *Server) planRemoval(ctx context.Context, v state.View, r *api.VolumeRequest) (removal, error) {
+	// This is a dry run on the rows. Its refusal isn't final, because "no such volume" is wrong for a copy without a
+	// row.
 	_, refusal := volume.Remove(v, r, "", time.Now())
 	if refusal == nil && len(v.NodesBefore(state.RecordsVolumes)) == 0 {
 		return removal{hasRows: true}, nil // the usual case: all copies have rows, and all nodes have a trash
@@ -129,7 +135,7 @@ func removalOf(v state.View, r *api.VolumeRequest, listed *api.ListVolumesRespon
 		if vol.Id != r.Volume || !isListedOn(v, vol, r.Node) {
 			continue
 		}
-		if len(vol.Slots) > 0 {
+		if len(vol.Slots) > 0 { // these slots use it
 			return removal{}, withErrorCode(volume.InUse(vol.Id, vol.Node, vol.Slots))
 		}
 		if vol.Row != nil {

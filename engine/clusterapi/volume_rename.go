@@ -112,7 +112,7 @@ func resolveRestore(v state.View, m *api.RestoreVolumeRequest) error {
 	if !namesOwnBackup {
 		m.Volume = resolveVolume(v, m.Volume)
 	}
-	m.As = resolveVolume(v, m.As)
+	m.As = resolveVolume(v, m.As) // --as names another volume to restore into, or is ""
 	if m.As == m.Volume && givenAs != givenVolume {
 		return fmt.Errorf("%q and %q are names of the same volume: give --as another one", givenVolume, givenAs)
 	}
@@ -121,6 +121,8 @@ func resolveRestore(v state.View, m *api.RestoreVolumeRequest) error {
 
 // resolveBackupDeletion refuses a request that could delete the backups of another volume than the operator means.
 func resolveBackupDeletion(v state.View, m *api.DeleteBackupsRequest) error {
+	// In the example at ResolveVolumes, m.Subject is shop/data, which is also the id of the replaced volume, and stored
+	// is shop/old, the id of the volume that has that name now.
 	stored := v.StoredVolume(m.Subject)
 	if stored == m.Subject {
 		return nil // no volume was renamed to this name

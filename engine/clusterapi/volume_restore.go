@@ -39,6 +39,8 @@ func (s *Server) PlanVolumeRestore(
 func (s *Server) RestoreVolume(
 	ctx context.Context, r *connect.Request[api.RestoreVolumeRequest],
 ) (*connect.Response[api.VolumeRestore], error) {
+	// The caller needs the rights to the stack of the backup, and to the stack that gets the data. They can differ with
+	// --as, and proposeOperation checks the second one.
 	if err := access.MayChange(s.Store.View(), ca.From(ctx), api.StackOfSubject(r.Msg.Volume)); err != nil {
 		return nil, err
 	}
@@ -61,13 +63,14 @@ func (s *Server) RestoreVolume(
 		if changes := plan.Changes(); changes != nil {
 			return &api.Command{Kind: &api.Command_ChangeBackups{ChangeBackups: changes}}, nil
 		}
-		return nil, nil
+		return nil, nil // this restore is in progress already
 	})
 	return respond(out, err)
 }
 
 // findUnlisted looks on the backup target for the restic snapshot that a request names, if the state has no row for it.
-// Otherwise it returns nil.
+// Otherwise it returns nil. With nil, backup.RestoreUnlisted is an ordinary restore, which only knows the backups that
+// have rows.
 func (s *Server) findUnlisted(ctx context.Context, r *api.RestoreVolumeRequest) (*api.Backup, error) {
 	v := s.Store.View()
 	if !backup.IsUnlisted(v, r) {
@@ -91,7 +94,8 @@ func describeRestore(v state.View, r *backup.Restoration) *api.VolumeRestore {
 	}
 }
 
-// restoreProgress returns how far those targets that answer in time have got with the runs of a restore.
+// restoreProgress returns the progress of the backup runs that fill the volumes of a restore. It leaves out the nodes
+// that don't answer in time.
 func (s *Server) restoreProgress(ctx context.Context, rows []*api.Volume) (all []*api.BackupWork) {
 	for _, row := range rows {
 		if op := row.Operation; op.Step == api.VolumeRestoring {

@@ -59,7 +59,8 @@ func (s *Server) serveVolume(
 	return respond(s.decideVolume(ctx, r, decide))
 }
 
-// decideVolume commits the change that a request asks for, unless it is a dry run.
+// decideVolume commits the change that a request asks for, unless it is a dry run. decide may be called several times,
+// if the rows change meanwhile.
 func (s *Server) decideVolume(
 	ctx context.Context, r *api.VolumeRequest, decide volumeDecision,
 ) (out *api.VolumeResponse, err error) {

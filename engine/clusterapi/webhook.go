@@ -19,7 +19,8 @@ import (
 	"orch/engine/spec"
 )
 
-// PutWebhook creates or replaces a webhook.
+// PutWebhook creates or replaces a webhook. A webhook either sends events to a URL, or starts a job with them. The URL
+// may contain a token, so it is stored encrypted, and only its host is shown.
 func (s *Server) PutWebhook(
 	ctx context.Context, r *connect.Request[api.PutWebhookRequest],
 ) (*connect.Response[api.PutWebhookResponse], error) {
@@ -54,7 +55,7 @@ func (s *Server) PutWebhook(
 	if h.Url, err = webhook.Seal(s.Key, h.Name, m.Url); err != nil {
 		return nil, connect.NewError(connect.CodeInternal, err)
 	}
-	audit.Describe(ctx, &api.AuditEntry{Detail: h.Host + h.Job})
+	audit.Describe(ctx, &api.AuditEntry{Detail: h.Host + h.Job}) // whichever it has
 	_, err = s.propose(ctx, &api.Command{Kind: &api.Command_PutWebhook{PutWebhook: h}})
 	return respond(&api.PutWebhookResponse{}, err)
 }
@@ -107,6 +108,7 @@ func (s *Server) TestWebhook(
 	err := s.Notify(ctx, h, &api.Event{
 		Time: timestamppb.Now(), Scope: api.ScopeCluster, Type: "webhook.test", Message: "by " + ca.From(ctx).ID,
 	})
+	// Store the result, so that a successful test clears the webhook's last error.
 	mark := &api.MarkWebhook{Name: h.Name}
 	if err != nil {
 		mark.Error = err.Error()

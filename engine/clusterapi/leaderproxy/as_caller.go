@@ -9,7 +9,9 @@ import (
 	"orch/engine/security/ca"
 )
 
-// AsCaller is an http.RoundTripper that passes requests to a handler of this process, with a caller's identity.
+// AsCaller is an http.RoundTripper that passes requests to a handler of this process, with a caller's identity. An
+// engine uses it to ask the leader for a tunnel on an operator's behalf: the handler authorizes and forwards the
+// request like one from outside. It holds the whole response in memory, so it can't stream.
 type AsCaller struct {
 	Handler http.Handler
 	Caller  ca.Identity
@@ -17,7 +19,8 @@ type AsCaller struct {
 
 // RoundTrip implements http.RoundTripper.
 func (a AsCaller) RoundTrip(r *http.Request) (*http.Response, error) {
-	// The values of the request's context belong to the request that this one is made for.
+	// r's context has the values of the operator's original request, which must not apply to this one. So only its
+	// cancellation is passed on.
 	ctx, cancel := context.WithCancel(ca.With(context.Background(), a.Caller))
 	defer cancel()
 	defer context.AfterFunc(r.Context(), cancel)()

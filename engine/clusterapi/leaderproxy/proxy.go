@@ -80,7 +80,7 @@ func (f *Forwarder) forward(w http.ResponseWriter, r *http.Request) {
 	}
 	timeout := leaderTimeout
 	if allowsStale(r) {
-		timeout /= 2
+		timeout /= 2 // this engine can answer it without a leader, so it gives up on one sooner
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), timeout)
 	defer cancel()
@@ -158,6 +158,7 @@ func (f *Forwarder) awaitLeader(ctx context.Context) (leads bool, address string
 // pass forwards a request to another engine. An error means that no response was started.
 func (f *Forwarder) pass(w http.ResponseWriter, r *http.Request, address string) (failed error) {
 	caller := ca.From(r.Context())
+	// A FlushInterval of -1 passes on each message of a stream at once.
 	proxy := httputil.ReverseProxy{
 		Rewrite: func(p *httputil.ProxyRequest) {
 			p.Out.URL.Scheme, p.Out.URL.Host = "https", address

@@ -14,6 +14,9 @@ import (
 
 // Repeating returns a handler for the unary methods that a leader may leave to its successor. It repeats a request to
 // next while the response says so, because not all clients do.
+//
+// For example, a leader that is asked to demote itself hands over, and responds with api.ReasonAgain. That response is
+// held back, and the next attempt reaches the new leader.
 func Repeating(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var body []byte
