@@ -18,6 +18,10 @@ import (
 	"orch/internal/wake"
 )
 
+// Once a second, each engine tells the leader that it is alive, where it can be reached and how much of the log it has
+// applied. The leader decides from these announcements which engines get a vote. Its response has the host's membership
+// (its role, the engines and the CAs) and the leader's time.
+
 // announcement returns this engine's announcement.
 func (m *Member) announcement() *api.AnnounceRequest {
 	return &api.AnnounceRequest{
@@ -54,7 +58,7 @@ func (m *Member) announce(ctx context.Context) {
 		case <-timer.C:
 		case <-m.Store.NewLeader(): // announce to it immediately
 			if leader := m.OtherLeader(); leader == lastLeader || leader == "" {
-				continue
+				continue // there is no other engine that has yet to hear from this one
 			}
 		}
 		lastLeader = m.OtherLeader()
@@ -79,12 +83,14 @@ func (m *Member) announce(ctx context.Context) {
 	}
 }
 
-// announceOnce sends one announcement, with the clock's lead over the leader's as measured by the
-// previous one, and measures it again.
+// announceOnce sends one announcement, and returns this host's membership, or nil if that isn't known. ahead is how far
+// this host's clock is ahead of the leader's. It can only be measured from a response, so each call sends the previous
+// call's result, and stores a new one.
 func (m *Member) announceOnce(
 	ctx context.Context, others apiconnect.NodeServiceClient, ahead *time.Duration,
 ) (*api.Membership, error) {
-	if m.Store.Leads() { // Lead notes its announcement, and its own state has the membership
+	// The leader sends nothing. The loop Lead records its announcement, and its own state has the membership.
+	if m.Store.Leads() {
 		m.Wallet.SetLeaderTime(time.Now())
 		if !m.isLoaded() { // an old state may have this host as a worker, which would delete its log
 			return nil, nil
@@ -101,17 +107,18 @@ func (m *Member) announceOnce(
 		return nil, err
 	}
 	if r.Msg.Now != nil { // older engines don't send it
-		m.Wallet.SetLeaderTime(r.Msg.Now.AsTime())
+		m.Wallet.SetLeaderTime(r.Msg.Now.AsTime()) // certificates are judged by the clock that has dated them
 		// Round(0) drops the monotonic readings, as wall clocks are compared.
 		*ahead = fitness.Ahead(sent.Round(0), r.Msg.Now.AsTime(), time.Now().Round(0))
 	}
-	if m.OtherLeader() != "" {
+	if m.OtherLeader() != "" { // raft knows the leader, too, so this engine can forward requests
 		m.Ready()
 	}
 	return r.Msg.Membership, nil
 }
 
-// addresses returns the addresses of other engines, the leader's first.
+// addresses returns the addresses of other engines, the leader's first. The data folder knows engines before the state
+// is loaded, and the state may know newer ones.
 func (m *Member) addresses() []string {
 	var all []string
 	add := func(address string) {

@@ -82,8 +82,9 @@ func (h *announcements) forQuorum() map[string]quorum.Announcement {
 
 // NoteAnnouncement stores an engine's announcement.
 func (m *Member) NoteAnnouncement(a *api.AnnounceRequest) {
+	// An engine with a damaged log is stopped and announces nothing. So if this one had reported damage, it runs again.
 	m.damages.update(a.NodeId, func(r *damage) { r.back = true })
-	if a.Repaired != "" {
+	if a.Repaired != "" { // it describes damage that the engine has recently repaired by itself
 		m.noteEngine("engine.repaired", a.NodeId, true, a.Repaired)
 	}
 	m.announcements.mu.Lock()

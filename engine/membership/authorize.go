@@ -34,6 +34,7 @@ func (m *Member) Authorize(r *http.Request) error {
 	if !m.isLoaded() {
 		ctx, cancel := context.WithTimeout(r.Context(), loadTimeout)
 		defer cancel()
+		// Without a leader, the log won't be applied, so waiting is no use. A timeout shows in isLoaded below.
 		_ = pollUntil(ctx, func() bool { return m.isLoaded() || !m.hasLeader() })
 	}
 	isLoaded := m.isLoaded() // before the View is taken, so that it holds for that View
@@ -47,7 +48,7 @@ func (m *Member) Authorize(r *http.Request) error {
 		return nil // these are the engine's own metrics
 	}
 	if r.URL.Path == apiconnect.NodeServiceRejoinProcedure && caller.Verified && m.isKnownEngine(caller) {
-		return nil // it only records the damage
+		return nil // another engine reports its damaged log, which may be the very reason why there is no leader
 	}
 	return m.notLoadedError(caller)
 }
@@ -77,8 +78,11 @@ func (m *Member) isKnownEngine(peer ca.Identity) bool {
 	return peer.Role == ca.Engine && (m.isServer(peer.ID) || slices.Contains(m.Wallet.Credentials().Engines, peer.ID))
 }
 
-// AuthorizeRaft returns nil if a peer may exchange raft messages with this engine. The state may not show yet that the
-// peer was removed, so the engines that this host knows get the first chance to load it.
+// AuthorizeRaft returns nil if a peer may exchange raft messages with this engine.
+//
+// Right after a start, the state may be an old snapshot, in which a removed engine is still a member. So at first, only
+// the engines that this host knows without the state are let in. That can't last: the only leader may be an engine that
+// joined while this one was down.
 func (m *Member) AuthorizeRaft(peer ca.Identity) error {
 	if !m.isKnownEngine(peer) && !m.isLoaded() && m.mayLoadSoon() {
 		return errors.New("it is not a known engine, and the log isn't read yet")

@@ -13,6 +13,10 @@ import (
 	"orch/engine/state"
 )
 
+// A cluster is created in two steps. Create runs before the engine starts, and writes the CA and the first membership
+// to the data folder. CreateCluster runs whenever an engine starts to lead. The first time, it moves the CA into the
+// log. It deletes the folder's copy last, so after a crash it continues with what is missing.
+
 // Create turns a data directory into that of the first engine of a new cluster, with a CA, a data
 // key and a certificate. It does nothing if the host is in a cluster already.
 func Create(f *datadir.Folder, cluster, node, address string) error {
@@ -75,6 +79,7 @@ func (m *Member) CreateCluster(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+		// The three "Recorded" flags mark migrations as done that only a cluster from an older orch needs.
 		_, err = m.Store.Propose(ctx, &api.Command{Time: now, Kind: &api.Command_PutCluster{PutCluster: &api.Cluster{
 			Id: own.ClusterId, Name: own.ClusterName, Version: state.CommandSet, CreatedAt: now, Trust: trust,
 			VolumesRecorded: true, GrantsRecorded: true, RegistriesRecorded: true,
@@ -99,7 +104,7 @@ func (m *Member) CreateCluster(ctx context.Context) error {
 // removeLostEngines removes the other engines of a cluster that was recovered from this one.
 func (m *Member) removeLostEngines(ctx context.Context) error {
 	settings, err := m.Folder.Settings()
-	if err != nil || !settings.Alone {
+	if err != nil || !settings.Alone { // Alone is only set by a recovery
 		return err
 	}
 	for _, n := range m.Store.View().Nodes() {
@@ -113,7 +118,8 @@ func (m *Member) removeLostEngines(ctx context.Context) error {
 			return err
 		}
 	}
-	// They may come back with a quorum among them, and find this engine before it has loaded more than a snapshot.
+	// After a restart, this engine only knows its last snapshot until it has a leader. That snapshot must show the
+	// removals, or the lost engines could come back with a quorum among them, and be accepted as its leaders.
 	if err := m.Store.Snapshot(); err != nil {
 		return err
 	}

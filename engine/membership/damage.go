@@ -13,14 +13,20 @@ import (
 	"orch/engine/security/ca"
 )
 
+// This file is the healthy engines' side of replacing a damaged log; rejoin.go is the other side. An engine that has
+// lost its log has also lost its votes and entries, so it must not come back as the same voter. If that is engine b:
+//  1. b stops, and keeps calling Rejoin on all other engines, which record the damage.
+//  2. The leader removes b from the voters (damage.removed).
+//  3. b starts with an empty log, and announces itself (damage.back).
+//  4. b catches up and gets its vote like a new engine, and noteRejoined adds an event.
+
 // damages holds what other engines have reported about their damaged logs, in this engine's memory.
 type damages struct {
 	mu  sync.Mutex
 	all map[string]*damage
 }
 
-// damage is the last report of one engine. Usually, the leader then removes that engine from the voters, the engine
-// comes back with an empty log, and finally it votes again.
+// damage is the last report of one engine, and how far its repair has come.
 type damage struct {
 	what    string
 	at      time.Time // of the last report
@@ -56,7 +62,7 @@ func (d *damages) update(id string, change func(*damage)) {
 	}
 }
 
-// of returns the damage that keeps an engine from voting, or "".
+// of returns the damage that keeps an engine from voting, or "". voter says whether raft has it as a voter now.
 func (d *damages) of(id string, voter bool, now time.Time) (what string) {
 	d.update(id, func(r *damage) {
 		awaitsVote := r.removed && !voter // it stops reporting once it is removed, but has yet to copy the log
@@ -133,7 +139,7 @@ func (m *Member) describeDamage(s *api.EngineStatus) {
 		return
 	}
 	s.Reason = s.Damage
-	if voter {
+	if voter { // it still counts toward the quorum, but it is stopped
 		s.State = api.EngineUnreachable
 	}
 }

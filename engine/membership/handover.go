@@ -22,9 +22,10 @@ func (m *Member) watchFitness(ctx context.Context) {
 	for {
 		now := time.Now()
 		m.Fitness.Add(now, errors.Join(fitness.Host(m.Folder.Dir), m.Store.Trouble()))
-		if m.Serving() {
+		if m.Serving() { // only the leader gets the announcements with which clocks are compared
 			m.Fitness.Add(now, m.clockErrors()[m.ID])
 		}
+		// This tests Leads, not Serving: an unfit engine may win an election, and never get far enough to serve.
 		if why := m.Fitness.Why(now); why != "" && m.Store.Leads() {
 			if fit := m.otherFitEngines(); len(fit) > 0 {
 				m.Logger.Warn("this engine can't do its work; handing leadership over", "reason", why)
@@ -40,7 +41,8 @@ func (m *Member) watchFitness(ctx context.Context) {
 	}
 }
 
-// HandOver transfers leadership to another engine, if this one leads and there is another.
+// HandOver transfers leadership to another engine, if this one leads and there is another. It is called before an
+// engine stops or leaves, so even an unfit successor will do.
 func (m *Member) HandOver() {
 	if m.Store.Leads() && len(m.Store.Members()) > 1 {
 		m.transfer(context.Background(), m.otherFitEngines())

@@ -15,7 +15,8 @@ import (
 	"orch/engine/security/ca"
 )
 
-// Relock locks or unlocks this host's keys as the cluster requires.
+// Relock locks or unlocks this host's keys as the cluster requires. The engine calls it when the cluster's row has
+// changed. With autolock, the keys on the disk are encrypted with the cluster's unlock key.
 func (m *Member) Relock() {
 	v := m.Store.View()
 	if v.Cluster() == nil {
@@ -42,7 +43,8 @@ func (m *Member) RecordFormat() {
 	}
 }
 
-// FetchKeys gets the cluster's data key and unlock key from the other engines.
+// FetchKeys gets the cluster's data key and unlock key from the other engines. An engine that has just joined needs
+// them before it can start, so FetchKeys retries until ctx ends.
 func FetchKeys(ctx context.Context, f *datadir.Folder, wallet *ca.Wallet, logger *slog.Logger) error {
 	addresses := func() []string {
 		var all []string

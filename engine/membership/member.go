@@ -35,7 +35,8 @@ type Member struct {
 	Fitness              fitness.Record
 	Logger               *slog.Logger
 
-	// Serving reports whether the engine leads and serves requests.
+	// Serving reports whether the engine leads and serves requests. That starts a little later than Store.Leads, which
+	// only says that it has won the election.
 	Serving func() bool
 	// LacksImages reports whether another engine has yet to copy layers of images.
 	LacksImages func(ctx context.Context, engine string) bool

@@ -22,7 +22,7 @@ func (m *Member) Engines() []*api.EngineStatus {
 	all := listEngines(m.Store.View(), m.Store.Members(), leader)
 	unfit := m.Unfit()
 	isLeader := m.Serving() // only the leader gets announcements
-	// Each of these overrides the reason from before.
+	// Each step may override the reason from the one before, so the order is: unfit, damaged, silent.
 	for _, s := range all {
 		if why := unfit[s.NodeId]; why != "" {
 			s.Reason = why
@@ -36,7 +36,7 @@ func (m *Member) Engines() []*api.EngineStatus {
 }
 
 // listEngines returns the nodes that are meant to be engines and the servers that raft has, sorted by name. The two
-// differ while an engine joins or leaves.
+// differ while an engine joins or leaves. Each node starts out as joining, and raft's entry for it then corrects that.
 func listEngines(v state.View, servers []store.Member, leader string) (all []*api.EngineStatus) {
 	byID := map[string]*api.EngineStatus{}
 	for _, n := range v.Nodes() {

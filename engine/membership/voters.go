@@ -19,6 +19,7 @@ import (
 // without a node. A new leader first waits a moment for their announcements. If the node is the leader itself, it
 // hands over while it is still an engine, as the election may need its vote, and the error says to ask its successor.
 func (m *Member) MayLeave(node string) (err error) {
+	// This ends once the leader is no longer new, so it needs no deadline, and can't fail.
 	_ = pollUntil(context.Background(), func() bool {
 		err = quorum.Removal(node, m.Store.View().Nodes(), m.servers(), m.announcements.forQuorum(), time.Now())
 		return err == nil || !m.announcements.isLeaderNew()
@@ -84,7 +85,7 @@ func (m *Member) Lead(ctx context.Context, r *loop.Run) error {
 		if !r.Sleep(ctx, pause) {
 			return nil
 		}
-		m.NoteAnnouncement(m.announcement())
+		m.NoteAnnouncement(m.announcement()) // the leader sends none, but counts like any other engine
 		if !m.Serving() {
 			continue
 		}
@@ -101,7 +102,7 @@ func (m *Member) Lead(ctx context.Context, r *loop.Run) error {
 
 // changeMembers takes the next step toward the wanted engines, if there is one.
 func (m *Member) changeMembers(ctx context.Context, v state.View) error {
-	announced := m.announcedWithImages(ctx)
+	announced := m.announcedWithImages(ctx) // before the lock, because it waits for other engines
 	m.changing.Lock()
 	defer m.changing.Unlock()
 	s := quorum.Next(v.Engines(), m.servers(), announced, m.Store.Applied(), time.Now())
@@ -118,7 +119,7 @@ func (m *Member) changeMembers(ctx context.Context, v state.View) error {
 	case s.Action == quorum.Remove:
 		err = m.Store.Remove(ctx, s.ID)
 	case s.Action == quorum.Promote, s.Action == quorum.Move && s.Voter:
-		err = m.Store.AddVoter(ctx, s.ID, s.Address)
+		err = m.Store.AddVoter(ctx, s.ID, s.Address) // for a server that it has, raft updates the address
 	default: // a new engine, or one without a vote that has moved
 		err = m.Store.AddNonvoter(ctx, s.ID, s.Address)
 	}
@@ -128,7 +129,8 @@ func (m *Member) changeMembers(ctx context.Context, v state.View) error {
 	return nil
 }
 
-// raiseCommandSet sets the cluster's command set to the newest one that all engines support.
+// raiseCommandSet sets the cluster's command set to the newest one that all engines support. The command set limits
+// which entries may be written to the log, so new features turn on after the last engine's upgrade.
 func (m *Member) raiseCommandSet(ctx context.Context, v state.View) error {
 	set := uint32(state.CommandSet)
 	for _, s := range m.servers() {

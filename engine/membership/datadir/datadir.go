@@ -108,7 +108,8 @@ func (f *Folder) read() (err error) {
 	return f.readMembership()
 }
 
-// format is incremented when the meaning of the log's entries changes.
+// format is incremented when the meaning of the log's entries changes. It must match exactly, unlike Keys.Format, which
+// rises when a cluster is upgraded.
 const format = "2"
 
 // checkFormat refuses a log with another format, and records the format in a directory without a
@@ -121,6 +122,7 @@ func (f *Folder) checkFormat() error {
 	case err != nil && !errors.Is(err, os.ErrNotExist):
 		return fmt.Errorf("cannot read the data folder's format: %w", err)
 	}
+	// The file is missing, which stands for format 1, or names another format. That only matters if there is a log.
 	if _, err := os.Stat(f.path("raft.db")); err == nil {
 		return fmt.Errorf("the log in %s has format %q, this orch reads %q: "+
 			"move the folder away, create the cluster again and deploy its stacks",
@@ -170,7 +172,8 @@ func (f *Folder) Leave() error {
 // Clock is the file in which an engine records when it last ran: a fitness.Timeline.
 const Clock = "clock.json"
 
-// RemoveLog deletes an engine's log with its keys.
+// RemoveLog deletes an engine's log, and all keys except the two that belong to the host itself. Unlike ForgetLog, it
+// keeps the layers. A restore calls it to start over after an interruption.
 func (f *Folder) RemoveLog() error {
 	for _, name := range []string{"raft.db", "snapshots", Clock} {
 		if err := os.RemoveAll(f.path(name)); err != nil {

@@ -24,8 +24,9 @@ type Keys struct {
 	Data []byte            // engines: the cluster's data key, 32 bytes; nil: not received yet
 	// Log means that this host's engine has created a log. If the log is missing then, it was lost.
 	Log bool
-	// Format is the format of the log's cluster, and becomes the number of the file; 0: state.FormatOriginal. The
-	// releases up to command set 10 would skip a log's newer entries without a word, but they do check this number.
+	// Format is the cluster's format, which is stored as the format of keys.json; 0 stands for state.FormatOriginal. It
+	// is here to keep an older orch from starting: releases up to command set 10 would silently skip a log's newer
+	// entries, but they do check this number.
 	Format state.Format
 	// Authority and Certificate are the key and certificate of a new cluster's CA, DER. The first engine
 	// has them until they are in the log.
@@ -241,6 +242,7 @@ func (f *Folder) writeKeys(k Keys) error {
 	return nil
 }
 
+// seal encrypts the keys with the unlock key. The node's id is authenticated with them, so they only open on this node.
 func (f *Folder) seal(k *keysJSON) ([]byte, error) {
 	plain, err := json.Marshal(k)
 	if err != nil {

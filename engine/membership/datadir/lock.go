@@ -30,8 +30,9 @@ func Lock(dir string) (unlock func(), err error) {
 	return func() { f.Close() }, nil
 }
 
-// flock takes the lock. It gives another user of the folder a moment to exit. It waits longer for the shared lock that
-// InUse takes, because a busy machine may suspend the process that holds it.
+// flock takes the exclusive lock. Two kinds of holders can be in its way. Another orch holds it exclusively, and only
+// gets exitTimeout, in case it is just exiting. A call of InUse holds it shared for an instant, but a busy machine may
+// suspend that process, so it gets sharedTimeout. InUse tells the two apart, as it only fails on an exclusive lock.
 func flock(f *os.File) error {
 	const exitTimeout, sharedTimeout = 100 * time.Millisecond, 10 * time.Second
 	again := time.NewTicker(5 * time.Millisecond)
@@ -47,9 +48,10 @@ func flock(f *os.File) error {
 	}
 }
 
+// holder returns the process id in the lock file, or "".
 func holder(f *os.File) string {
 	b := make([]byte, 20)
-	n, _ := f.ReadAt(b, 0)
+	n, _ := f.ReadAt(b, 0) // the file is shorter than b, so this always ends with an error
 	return strings.TrimSpace(string(b[:n]))
 }
 

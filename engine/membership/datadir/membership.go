@@ -43,12 +43,13 @@ func (f *Folder) Credentials() ca.Credentials {
 	return c
 }
 
-// SetMembership stores the membership. If m has no certificate or no engines, the old ones stay.
+// SetMembership stores the membership. If m has no certificate or no engines, the old ones stay. The leader only
+// includes a certificate when it has just signed one.
 func (f *Folder) SetMembership(m *api.Membership) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	m = proto.CloneOf(m)
-	m.Renew = false
+	m.Renew = false // it asks for a new certificate now, and isn't worth keeping
 	if len(m.Certificate) == 0 {
 		m.Certificate = f.membership.GetCertificate()
 	}

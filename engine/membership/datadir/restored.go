@@ -15,7 +15,8 @@ const restoredFile = "restored.json"
 
 // RehearsalFile returns the path of a copy of the membership that a host had in a rehearsal of a restore. A rehearsal
 // uses the real cluster's id, so its volumes would pass for real ones. The file is next to the data folder, and stays
-// as long as those volumes do.
+// as long as those volumes do. (A rehearsal restores a backup on spare hosts, as a test, while the real cluster runs
+// on.)
 func RehearsalFile(dir string) string { return filepath.Clean(dir) + ".rehearsal" }
 
 // RehearsedError returns the refusal of a host that has a RehearsalFile.

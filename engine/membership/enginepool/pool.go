@@ -97,7 +97,7 @@ func (d *dialer) dial(ctx context.Context, _, _ string) (net.Conn, error) {
 		select {
 		case <-ctx.Done():
 			return nil, &SilenceError{all, ctx.Err()}
-		case <-tick.C:
+		case <-tick.C: // the attempts so far go on, and the next address joins them
 		case result := <-results:
 			if result.err == nil {
 				d.mu.Lock()

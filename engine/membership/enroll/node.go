@@ -32,7 +32,7 @@ func (s *Server) Token(ctx context.Context, r *api.CreateTokenRequest, by string
 			return nil, connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("a token can't be valid for %s", life))
 		}
 	}
-	if r.Rotate {
+	if r.Rotate { // all earlier tokens for this role become invalid
 		if err := s.propose(ctx, removeTokens(&api.RemoveTokens{Role: r.Role})); err != nil {
 			return nil, err
 		}
@@ -108,7 +108,7 @@ func (s *Server) Renew(
 func (s *Server) Announce(
 	ctx context.Context, r *connect.Request[api.AnnounceRequest],
 ) (*connect.Response[api.AnnounceResponse], error) {
-	r.Msg.NodeId = ca.From(ctx).ID
+	r.Msg.NodeId = ca.From(ctx).ID // the certificate says who it is, whatever the message claims
 	if err := s.Move(ctx, r.Msg.NodeId, r.Msg.Address); err != nil {
 		return nil, err
 	}
@@ -134,7 +134,7 @@ func setNode(set *api.SetNode) *api.Command {
 // unlockName is the name under which the unlock key is sealed.
 const unlockName = "unlock"
 
-// Keys implements api.NodeService.
+// Keys implements api.NodeService. An engine that has just joined gets the cluster's keys this way.
 func (s *Server) Keys(context.Context, *connect.Request[api.KeysRequest]) (*connect.Response[api.KeysResponse], error) {
 	out := &api.KeysResponse{DataKey: s.Key[:]}
 	var err error
@@ -173,6 +173,7 @@ func (s *Server) Leave(
 	if err := HoldsVolumes(s.Store.View(), id); err != nil && !r.Msg.AbandonVolumes {
 		return nil, connect.NewError(connect.CodeFailedPrecondition, err)
 	}
+	// --abandon-volumes doesn't override the next two checks.
 	if err := checkOtherReplicas(s.Store.View(), id); err != nil {
 		return nil, connect.NewError(connect.CodeFailedPrecondition, err)
 	}

@@ -49,6 +49,7 @@ func (s *Server) Rotate(ctx context.Context) error {
 	return s.setTrust(ctx, c, t)
 }
 
+// setTrust stores t. It is refused if the cluster's row has changed since c was read.
 func (s *Server) setTrust(ctx context.Context, c *api.Cluster, t *api.Trust) error {
 	return s.propose(ctx, &api.Command{
 		Kind: &api.Command_SetCluster{SetCluster: &api.SetCluster{Generation: c.GetGeneration(), Trust: t}},
@@ -59,8 +60,8 @@ func (s *Server) setTrust(ctx context.Context, c *api.Cluster, t *api.Trust) err
 // the engines.
 const maxBridges = 8
 
-// Step advances a rotation of the CA if all nodes that are up are ready. Nodes that are down verify the new CA
-// by its bridges later. Without a rotation, Step does nothing.
+// Step advances a rotation of the CA if all nodes that are up are ready. Nodes that are down verify the new CA by its
+// bridges later. Without a rotation, Step does nothing. The leader calls it periodically.
 func (s *Server) Step(ctx context.Context) error {
 	v := s.Store.View()
 	c := v.Cluster()

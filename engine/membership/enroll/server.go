@@ -93,6 +93,8 @@ func Membership(v state.View, node string) *api.Membership {
 		return nil
 	}
 	current := ca.Digest(c.Trust.Current.GetCertificate())
+	// The node has to renew its certificate if that is from another CA than the current one, as during a rotation. The
+	// issuer is "" until its agent has reported it.
 	issuer := n.Facts.GetIssuer()
 	return &api.Membership{
 		ClusterId: c.Id, ClusterName: c.Name, NodeId: n.Id, Name: n.Name, Role: n.Role,
@@ -120,7 +122,7 @@ func (s *Server) Sign(node string, csr []byte) (*api.Membership, error) {
 		return nil, err
 	}
 	m.Certificate, err = signer.Sign(ca.Subject{Role: ca.Role(m.Role), ID: node}, public)
-	m.Renew = false
+	m.Renew = false // this is the renewed certificate
 	return m, err
 }
 
@@ -208,6 +210,7 @@ func Refusal(err error) error {
 	return connect.NewError(connect.CodeFailedPrecondition, err)
 }
 
+// isAgain reports whether an error says that nothing was changed, and that the request may succeed on the next leader.
 func isAgain(err error) bool {
 	var a interface{ Again() bool }
 	return errors.As(err, &a) && a.Again()

@@ -12,7 +12,7 @@ import (
 // HoldsVolumes returns an error that lists the data on a node and the slots that use it, or nil if there is none.
 func HoldsVolumes(v state.View, node string) error {
 	n := v.Node(node)
-	if !v.Cluster().GetVolumesRecorded() { // an older cluster has no rows of volumes
+	if !v.Cluster().GetVolumesRecorded() { // an older cluster has no rows of volumes, so go by the slots' mounts
 		var all []string
 		for _, held := range v.HeldVolumesOn(node) {
 			all = append(all, fmt.Sprintf("%q of %s", held.Volume, held.Slot))
@@ -41,12 +41,14 @@ type nodeData struct {
 func dataOn(v state.View, node string) nodeData {
 	var data nodeData
 	isDown := v.Node(node).GetStatus() != api.NodeUp
+	// VolumesAt includes the rows that a move is only bringing to the node. Their data is still elsewhere.
 	for _, row := range v.VolumesAt(node) {
 		if row.NodeId != node || !v.HoldsData(row) {
 			continue
 		}
 		if isDown && row.PerNode && hasOwnBackup(v, row) {
-			continue // its row stays, and only a new node of this name can recover it
+			// Only a new node of the same name can recover this copy, so it must not block the removal. Its row stays.
+			continue
 		}
 		data.add(v, row)
 	}
@@ -116,7 +118,8 @@ func (d *nodeData) adviceWhileUp(node string) string {
 	return strings.Join(ways, "; ")
 }
 
-// checkOtherReplicas returns an error if a node has a replica whose service has too few other ready ones.
+// checkOtherReplicas returns an error if a node has a replica whose service has too few other ready ones. A replica is
+// a volume that its service can refill from its other tasks, as a replicated database does.
 func checkOtherReplicas(v state.View, node string) error {
 	for _, row := range v.VolumesAt(node) {
 		if row.NodeId != node || !row.Exists || !v.IsReplica(row) {

@@ -10,9 +10,9 @@ import (
 // maxClockSkew is the greatest difference between clocks that is harmless for deadlines in the log.
 const maxClockSkew = time.Second
 
-// Ahead returns a lower bound of how far a clock is ahead of another one. By that clock, the request for
-// the other one's time was sent at sent and answered at received. The result is 0 if the duration of the
-// request explains the difference.
+// Ahead returns by how much this host's clock is at least ahead of another host's, or a negative value if it is behind.
+// sent and received are this clock's times for a request and its response, and other is the time in that response. If
+// other lies between the two, the clocks may agree, and the result is 0.
 func Ahead(sent, other, received time.Time) time.Duration {
 	switch {
 	case other.Before(sent):

@@ -63,7 +63,7 @@ func checkDisk(dir string) error {
 	}
 	free := d.Free
 	if os.Geteuid() == 0 {
-		free = d.Size - d.Used // the reserve is root's
+		free = d.Size - d.Used // root may also use the file system's reserved blocks
 	}
 	switch err := unix.Access(dir, unix.W_OK); {
 	case err != nil:

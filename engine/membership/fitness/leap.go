@@ -19,12 +19,16 @@ import (
 	"orch/internal/wake"
 )
 
+// If a host's clock jumped a year ahead, the leader would delete the trash and most backups as expired. So each engine
+// compares its clock with the time that should have passed (timeline.go). A large difference is a leap. The engine then
+// doubts its clock until it has run with it for a day, or until the clock is set right.
+
 // saveClockEvery is the interval at which an engine stores its timeline.
 const saveClockEvery = 10 * time.Minute
 
 // Clock knows whether this engine believes its host's clock. While it doesn't, nothing expires.
 type Clock struct {
-	Corrected wake.Signal // the leader's loops wait for times that no longer hold
+	Corrected wake.Signal // set when the leader's loops have to start over, see isCorrection
 
 	file   string
 	logger *slog.Logger
@@ -124,7 +128,9 @@ func (c *Clock) Watch(ctx context.Context, leads func() bool, report func(doubt 
 	}
 }
 
-// isCorrection reports whether a change of Timeline.Leap invalidates the times for which the leader's loops wait.
+// isCorrection reports whether a change of Timeline.Leap invalidates the times for which the leader's loops wait. Once
+// the clock is believed again, loops that did nothing have work. After it was set back, their deadlines are too far
+// away.
 func isCorrection(before, after time.Duration) bool {
 	isBelievedAgain := before != 0 && after == 0
 	wasSetBack := after < before-state.ClockTolerance

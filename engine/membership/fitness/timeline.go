@@ -11,6 +11,9 @@ const furtherLeap = 30 * 24 * time.Hour
 
 // Timeline follows an engine's clock, to notice when that leaps. To an engine, a clock that jumps ahead looks the same
 // as a long pause, so both count as a leap.
+//
+// Say an engine is started after a month. Expected is still the moment when it stopped, so Leap is a month. It stays so
+// until Doubted reaches DoubtFor, and then the timeline starts over at the clock's time.
 type Timeline struct {
 	// Expected is what the clock would show without the leap.
 	Expected time.Time `json:"expected"`

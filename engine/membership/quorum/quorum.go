@@ -54,8 +54,11 @@ type Step struct {
 	Voter       bool // Move: it votes
 }
 
-// Next returns the next step, or nil if nothing has to change. An engine that doesn't announce
-// itself isn't added: a voter that can't be reached costs the others their quorum.
+// Next returns the next step, or nil if nothing has to change. An engine that doesn't announce itself isn't added: a
+// voter that can't be reached costs the others their quorum.
+//
+// nodes say which hosts are meant to be engines, servers are those that raft has, and applied is the leader's index. A
+// new engine takes two steps: Add, so that it gets the log, and Promote, once it has caught up.
 func Next(nodes []*api.Node, servers []Server, announced map[string]Announcement, applied uint64, now time.Time) *Step {
 	wanted := map[string]bool{}
 	for _, n := range nodes {
@@ -100,9 +103,10 @@ func lastAnnouncement(announced map[string]Announcement, id string, now time.Tim
 // or after this one, so the quorum must hold both with and without them.
 func Removal(id string, nodes []*api.Node, servers []Server, announced map[string]Announcement, now time.Time) error {
 	if !slices.ContainsFunc(servers, func(s Server) bool { return s.ID == id }) {
-		return nil
+		return nil // raft doesn't count on it
 	}
-	var others, staying []Server // voters
+	var others []Server  // all other voters
+	var staying []Server // those of them that haven't been demoted or removed
 	for _, s := range servers {
 		if s.ID == id || !s.Voter {
 			continue
