@@ -16,7 +16,7 @@ import (
 // chunkTimeout is how long an engine waits for the next chunk from another one.
 const chunkTimeout = time.Minute
 
-// SyncLayers implements apiconnect.ImageServiceHandler.
+// SyncLayers implements apiconnect.ImageServiceHandler. During a push, the leader calls it on the other engines.
 func (s *Service) SyncLayers(
 	ctx context.Context, r *connect.Request[api.SyncLayersRequest],
 	stream *connect.ServerStream[api.SyncLayersResponse],
@@ -40,6 +40,7 @@ func (s *Service) sync(ctx context.Context, layers []*api.Layer, progress func(f
 			progress(fetched)
 		}
 	}
+	// No row names these layers yet. Touching them keeps the keeper from deleting them before one does.
 	return s.Files.Touch(diffIDs(layers)...)
 }
 
@@ -57,13 +58,15 @@ func (s *Service) lacking(layers []*api.Layer) (lacking []*api.Layer) {
 // fetch copies a layer from one of its holders. If that fails, the next one continues at the same place.
 func (s *Service) fetch(ctx context.Context, l *api.Layer, holders reports) error {
 	err := fmt.Errorf("no engine that answers has layer %s", shortID(l.DiffId))
-	for _, i := range rand.Perm(len(holders)) {
+	for _, i := range rand.Perm(len(holders)) { // in a random order, to spread the load
 		err = s.fetchFrom(ctx, l, holders[i].Engine)
-		if errors.Is(err, layerfile.ErrConflict) { // what an earlier upload had left was wrong, and is gone
+		// The partial file from an earlier upload had wrong content, and is gone now. This holder isn't to blame, so it
+		// gets another try, from the start.
+		if errors.Is(err, layerfile.ErrConflict) {
 			err = s.fetchFrom(ctx, l, holders[i].Engine)
 		}
 		if err == nil || errors.Is(err, layerfile.ErrFull) || ctx.Err() != nil {
-			break
+			break // it is done, or no other holder would help
 		}
 	}
 	return err
@@ -77,7 +80,7 @@ func (s *Service) fetchFrom(ctx context.Context, l *api.Layer, from Engine) erro
 	}
 	defer w.Close()
 	if w.IsStored() {
-		return nil
+		return nil // another upload has completed it meanwhile
 	}
 	// Don't fill the disk in each attempt, only to find that the layer doesn't fit.
 	room, err := s.Files.Room()

@@ -12,6 +12,13 @@ import (
 	"orch/internal/wake"
 )
 
+// The keeper runs on every engine, and makes its files of layers match the rows of images. Each pass deletes the layers
+// that no row names (sweep), reads one layer to find damage (scrub), and fetches the missing ones.
+//
+// A push stores its layers before its row, so for a while no row names them. A file's modification time protects it
+// meanwhile: the push touches the file, and sweep spares it for keepPushedFor. Once the row is there, sweep releases
+// the file by resetting that time, so that removing the image frees its space at once.
+
 const (
 	// keepEvery is the interval between the keeper's passes while nothing wakes it.
 	keepEvery = time.Minute
@@ -59,7 +66,7 @@ func (s *Service) Run(ctx context.Context) {
 type keeper struct {
 	*Service
 	scrubbed map[string]time.Time // when a layer was last read, or first seen
-	asked    map[string]request   // by the id of an image
+	asked    map[string]request   // the last attempt to get a lost image from a node, by the image's id
 }
 
 func (s *Service) keeper() *keeper {
@@ -70,7 +77,7 @@ var errOutdated = errors.New("this engine's state may be outdated")
 
 // pass deletes what no row names, and fetches what this engine lacks. An error means that work is left.
 func (k *keeper) pass(ctx context.Context, now time.Time) error {
-	current := k.IsCurrent() // before the view is taken
+	current := k.IsCurrent() // before the view is taken, so that the answer holds for that view
 	images := k.View().Images()
 	layers := layersOf(images...)
 	// An outdated view may lack rows, so nothing is deleted by it. Fetching is safe with any view.
@@ -97,7 +104,9 @@ func (k *keeper) sweep(images []*api.Image, now time.Time) error {
 	}
 	var failed error
 	for id, at := range lastPush {
-		// A later touch is from another push, whose row may be stored just after this one is removed.
+		// Only release a file that was last touched by the push of this row. A later touch is from another push, which
+		// still needs the layer if this row is removed before its own is stored. A missing file is left to
+		// fetchLacking.
 		if err := k.Files.Release(id, at.Add(clockSlack)); !errors.Is(err, layerfile.ErrMissing) {
 			failed = errors.Join(failed, err)
 		}
@@ -107,7 +116,9 @@ func (k *keeper) sweep(images []*api.Image, now time.Time) error {
 	return errors.Join(failed, k.Files.Sweep(isNamed, now.Add(-keepPushedFor)))
 }
 
-// scrub reads one layer that is due, which sets it aside if it is damaged.
+// scrub reads one layer that is due, which sets it aside if it is damaged. The layer then counts as lacking, and the
+// same pass fetches it again. A layer is first due a day after it was first seen, so a restart doesn't cause all of
+// them to be read.
 func (k *keeper) scrub(ctx context.Context, layers []*api.Layer, now time.Time) {
 	for _, l := range layers {
 		if last, seen := k.scrubbed[l.DiffId]; !seen {

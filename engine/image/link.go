@@ -14,7 +14,7 @@ import (
 func (s *Service) Link(ctx context.Context, images []*api.Image, to *layerfile.Store) (lost []string, err error) {
 	var lacking []*api.Layer
 	for _, l := range layersOf(images...) {
-		_, err := s.Files.Stat(l.DiffId)
+		_, err := s.Files.Stat(l.DiffId) // unlike Link, it notices a truncated file
 		if err == nil {
 			err = s.Files.Link(l.DiffId, to)
 		}

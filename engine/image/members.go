@@ -22,7 +22,7 @@ func (s *Service) IsBehind(ctx context.Context, engine string) bool {
 	all := s.survey(ctx, layers, func(all reports) bool {
 		return len(all.of(engine).answered()) > 0 && all.hasMajority()
 	})
-	lacking := all.of(engine).missing(layers)
+	lacking := all.of(engine).missing(layers) // all of them, if it hasn't answered
 	if len(lacking) == 0 {
 		return false
 	}
@@ -45,7 +45,8 @@ func (s *Service) MayLeave(ctx context.Context, engine string) error {
 	// An engine that was just demoted still votes for a moment, but is about to delete its layers.
 	v := s.View()
 	others := all.voters().where(func(r report) bool { return r.ID != engine && isEngine(v, r.ID) })
-	// With this many copies, every majority of the others includes one.
+	// With this many copies, every majority of the others includes one. That is 1 copy for 2 others, and 2 copies for 3
+	// or 4.
 	needed := len(others) - majority(len(others)) + 1
 	for _, image := range images {
 		for _, l := range image.Layers {

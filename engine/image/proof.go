@@ -15,9 +15,13 @@ import (
 	"orch/engine/security/ca"
 )
 
-// Every operator can list the diff ids of all images. So one who is limited to stacks gets a layer of another stack
-// only after sending its content. The engine that has checked it stores a receipt: a tiny layer that only engines can
-// name. The leader looks for that as for any layer, and the keeper deletes it after a day, as no row names it.
+// Layers are shared between stacks, and every operator can list their diff ids (the hashes of their contents). An
+// operator who is limited to the stack blog could push an image that only names a layer of shop, run it, and read
+// shop's files. So the operator has to prove that it has such a foreign layer, by sending its content.
+//
+// The upload may go to any engine, but it is the leader that accepts the image. So the engine that has checked the
+// content stores a receipt: a tiny layer whose id only engines can compute. The leader looks for it as for any other
+// layer, and the keeper deletes it after a day, because no row names it.
 
 // foreignLayers returns the layers that are only in images of stacks which the caller may not change, by diff id.
 func (s *Service) foreignLayers(ctx context.Context) map[string]*api.Layer {
@@ -97,7 +101,7 @@ func (s *Service) layerToProve(ctx context.Context, id string) *api.Layer {
 
 // prove reads the whole content of a layer from an upload that has named it, and stores the receipt.
 func (s *Service) prove(ctx context.Context, stream *Upload, l *api.Layer) error {
-	if err := stream.Send(&api.PushLayerResponse{}); err != nil {
+	if err := stream.Send(&api.PushLayerResponse{}); err != nil { // asks for all of it, from offset 0
 		return err
 	}
 	size, err := checkContent(ctx, stream, l)

@@ -18,6 +18,10 @@ import (
 	"orch/internal/imagearchive"
 )
 
+// A push has three steps. The leader says which layers no engine has (Missing). The client uploads each of them to the
+// engine that it is connected to (Receive). Then the leader has all engines copy them (Replicate). The image's row is
+// only proposed once a majority of the voters has its layers, so an image survives whatever the log survives.
+
 // Engines have syncTimeout to copy an image, and a second for each slowestLink bytes. That ends the wait for a disk
 // that hangs; a broken connection is noticed much sooner.
 const syncTimeout, slowestLink = 2 * time.Minute, 64 << 10
@@ -69,10 +73,12 @@ func (s *Service) checkRoom(all reports, layers []*api.Layer) error {
 
 // Receive stores the layer of an operator's upload on this engine.
 func (s *Service) Receive(ctx context.Context, stream *Upload) error {
-	return s.withCode(s.receive(ctx, stream, func(string) (uint64, error) { return math.MaxUint64, nil }))
+	admitAnySize := func(string) (uint64, error) { return math.MaxUint64, nil } // no row says yet how large it is
+	return s.withCode(s.receive(ctx, stream, admitAnySize))
 }
 
-// receive stores an upload if admit returns the size that its layer may have.
+// receive stores an upload, whose first message names the layer. admit refuses that layer, or returns the largest
+// uncompressed size that it may have.
 func (s *Service) receive(ctx context.Context, stream *Upload, admit func(id string) (uint64, error)) error {
 	first, err := stream.Receive()
 	if err != nil {
@@ -83,7 +89,7 @@ func (s *Service) receive(ctx context.Context, stream *Upload, admit func(id str
 	if err != nil {
 		return err
 	}
-	if l := s.layerToProve(ctx, id); l != nil {
+	if l := s.layerToProve(ctx, id); l != nil { // only other teams' stacks have it: see proof.go
 		return s.prove(ctx, stream, l)
 	}
 	w, err := s.Files.Begin(id)
@@ -91,6 +97,7 @@ func (s *Service) receive(ctx context.Context, stream *Upload, admit func(id str
 		return err
 	}
 	defer w.Close()
+	// Tell the sender where to continue an interrupted upload, or that there is nothing to send.
 	stored := w.IsStored()
 	if err := stream.Send(&api.PushLayerResponse{Offset: w.Offset(), Stored: stored}); err != nil || stored {
 		return err
@@ -132,8 +139,9 @@ func (s *Service) Replicate(
 	distinct := distinctLayers(layers)
 	all := s.locate(ctx, distinct)
 	if missing := s.toPush(ctx, distinct, all.missing(distinct)); len(missing) > 0 {
-		return nil, missing, ctx.Err()
+		return nil, missing, ctx.Err() // if ctx has ended, layers only seem missing because no engine could answer
 	}
+	// Each layer has a holder now, whose report has its real sizes. An image may have the same layer twice.
 	for i, id := range ids {
 		layers[i] = all.holders(id)[0].held[id]
 	}
@@ -183,7 +191,7 @@ func (s *Service) syncMajority(ctx context.Context, layers []*api.Layer, progres
 		if tally.synced >= needed {
 			return nil
 		}
-		if tally.voters-len(tally.problems) < needed {
+		if tally.voters-len(tally.problems) < needed { // even if all the rest succeed, they are no majority
 			return connect.NewError(code, fmt.Errorf("too few engines can store the image: %s",
 				strings.Join(tally.problems, "; ")))
 		}
@@ -229,7 +237,7 @@ func (s *Service) syncAt(ctx context.Context, e Engine, layers []*api.Layer) err
 		}
 		err = stream.Err()
 	}
-	if err != nil && !connect.IsWireError(err) {
+	if err != nil && !connect.IsWireError(err) { // an error that the engine itself has sent already names it
 		return fmt.Errorf("engine %s doesn't answer: %s", s.nodeName(e.ID), messageOf(err))
 	}
 	return err

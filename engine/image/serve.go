@@ -31,6 +31,7 @@ func (s *Service) DescribeImage(
 	node := ca.From(ctx).ID
 	ref := r.Msg.GetImage()
 	image := v.Image(ref.GetStack(), ref.GetId())
+	// The permission comes first, so a worker gets the same answer whether or not an image that it doesn't need exists.
 	switch {
 	case !isEngine(v, node) && !slices.Contains(imagesFor(v, node), image):
 		return nil, s.refuse(connect.CodePermissionDenied,
@@ -41,7 +42,8 @@ func (s *Service) DescribeImage(
 	return connect.NewResponse(&api.DescribeImageResponse{Image: image}), nil
 }
 
-// FetchLayer implements apiconnect.ImageServiceHandler.
+// FetchLayer implements apiconnect.ImageServiceHandler. Engines may fetch any layer, and never wait for a turn. Workers
+// only get those that they need.
 func (s *Service) FetchLayer(
 	ctx context.Context, r *connect.Request[api.FetchLayerRequest], stream *connect.ServerStream[api.LayerChunk],
 ) error {
@@ -61,7 +63,7 @@ func (s *Service) FetchLayer(
 	})
 	if errors.Is(err, layerfile.ErrMissing) || errors.Is(err, layerfile.ErrDamaged) {
 		s.noteUnreadable(err)
-		s.Wake()
+		s.Wake() // the keeper fetches it from another engine
 	}
 	return s.withCode(err)
 }

@@ -29,7 +29,7 @@ type Engine struct {
 }
 
 // Service is an engine's part of the image store. It implements api.ImageService; package access has checked the
-// caller's role. All fields must be set.
+// caller's role. All fields must be set, except KeptImages and RegistryCredential.
 type Service struct {
 	ID      string // of this engine
 	Files   *layerfile.Store
@@ -82,7 +82,8 @@ func (s *Service) GetRegistryCredential(
 // fullDiskAdvice is the way out of a full disk.
 const fullDiskAdvice = "free up disk space there, or have an admin run `orch image prune --recent --old-releases`"
 
-// withCode gives an error of this engine's files the code that clients act on.
+// withCode gives an error of this engine's files the code that clients act on. It adds the engine's name, unless the
+// problem is with what was sent.
 func (s *Service) withCode(err error) error {
 	if _, has := errors.AsType[*connect.Error](err); has || err == nil {
 		return err

@@ -14,6 +14,12 @@ import (
 	"orch/engine/state"
 )
 
+// After a cluster was restored or recovered, the row of an image may name layers that no engine has. These are lost,
+// but a node that has run the image still has it in Docker, and can supply them:
+//  1. The leader's keeper asks nodes whether they have the image (supplier, with a query that names no layers).
+//  2. It tells one of them which layers to send (requestSupply). The node agrees at once.
+//  3. The node exports the image, and uploads each layer with SupplyLayer. The other engines copy it from there.
+
 // CommandSet is the command set from which on engines store images, and agents load them.
 const CommandSet = 11
 
@@ -30,7 +36,8 @@ const (
 	searchAgainAfter = 5 * time.Second
 )
 
-// SupplyLayer implements apiconnect.ImageServiceHandler.
+// SupplyLayer implements apiconnect.ImageServiceHandler. It only accepts a layer that a row names, and no more than
+// that row's size, so a node can't fill the disk with other data.
 func (s *Service) SupplyLayer(ctx context.Context, stream *Upload) error {
 	err := s.receive(ctx, stream, func(id string) (uint64, error) {
 		l := findLayer(s.View().Images(), id)
@@ -145,6 +152,7 @@ func (k *keeper) requestSupplies(ctx context.Context, images []*api.Image, lost 
 	for _, l := range lost {
 		plan.wanted[l.DiffId] = true
 	}
+	// First count what earlier passes have asked for and is still on its way, so that it isn't requested twice.
 	for _, r := range k.asked {
 		isUnderway := now.Sub(r.at) < supplyTimeout || slices.ContainsFunc(r.layers, k.Files.IsReceiving)
 		if isUnderway && len(plan.wantedAmong(r.layers)) > 0 {
@@ -170,7 +178,8 @@ func (k *keeper) requestSupplies(ctx context.Context, images []*api.Image, lost 
 	}
 }
 
-// compareUrgency puts the images first that haven't been asked for the longest, and among them the newest.
+// compareUrgency orders images by when they were last asked for, so that one that keeps failing can't block the others.
+// Among equals, the newest comes first.
 func (k *keeper) compareUrgency(a, b *api.Image) int {
 	if order := k.asked[a.Id].at.Compare(k.asked[b.Id].at); order != 0 {
 		return order

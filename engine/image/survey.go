@@ -14,6 +14,9 @@ import (
 	"orch/engine/image/layerfile"
 )
 
+// The state doesn't record which engine has which layer. Whoever needs to know runs a survey: it asks all engines, and
+// gets one report for each. An engine that hasn't answered has a report, too, in which it holds nothing.
+
 const (
 	// surveyTimeout is how long an engine may take to say which layers it has.
 	surveyTimeout = 5 * time.Second
@@ -106,7 +109,7 @@ func (s *Service) survey(ctx context.Context, layers []*api.Layer, isEnough func
 		all[i].Engine = e
 		work.Go(func() { answers <- s.check(ctx, e, ids) })
 	}
-	var grace <-chan time.Time
+	var grace <-chan time.Time // nil, and so never ready, until the answers are enough
 	for range engines {
 		select {
 		case r := <-answers:

@@ -19,7 +19,7 @@ const pushedFor = 24 * time.Hour
 // Unused returns the stored images that nothing names and that weren't pushed recently. It also returns when the next
 // one will join them if nothing changes, or the zero time.
 func Unused(v state.View, now time.Time) (unused []*api.Image, next time.Time) {
-	named := map[string]map[string]bool{}
+	named := map[string]map[string]bool{} // by stack, the ids of the images in its kept releases and versions
 	for _, image := range v.Images() {
 		if named[image.Stack] == nil {
 			named[image.Stack] = v.NamedImages(image.Stack)
@@ -36,7 +36,7 @@ func Unused(v state.View, now time.Time) (unused []*api.Image, next time.Time) {
 	return unused, next
 }
 
-// Reasons returns why the engines keep each of the images, as in ListedImage.KeptFor.
+// Reasons returns why the engines keep each of the images, as in ListedImage.KeptFor. It is "" for an unused image.
 func Reasons(v state.View, now time.Time, images ...*api.Image) (reasons []string) {
 	byStack := map[string]map[string]string{}
 	for _, image := range images {

@@ -28,7 +28,7 @@ func OnNodes(v state.View) *api.ListKeptImagesResponse {
 	for _, st := range v.Stacks() {
 		for _, svc := range v.ServicesOf(st.Name) {
 			add(svc.GetSpec().GetTask())
-			add(svc.GetStableSpec().GetTask())
+			add(svc.GetStableSpec().GetTask())       // what a failed rollout returns to
 			for _, slot := range v.SlotsOf(svc.Id) { // after a rollout that was superseded, they may have any version
 				add(v.Version(svc.Id, slot.Version).GetTask())
 			}
@@ -49,6 +49,7 @@ func currentAndPrevious(v state.View, st *api.Stack) []*api.ServiceSpec {
 	all := draft.RollbackTargets(v, st.Name)
 	for _, r := range v.Releases(st.Name) {
 		isRecent := r.Number+1 >= st.Release // the current release, the one before it, or a later one
+		// The stable release is the last one that has succeeded. One without an outcome is queued or in progress.
 		if isRecent || r.Number == st.StableRelease || r.Outcome == "" {
 			all = append(all, r.GetSpec().GetServices()...)
 		}

@@ -34,6 +34,7 @@ type mark struct {
 	crc   uint32
 }
 
+// checksum includes the chunk's number, so that an intact chunk in the wrong place is noticed, too.
 func checksum(number uint64, frame []byte) uint32 {
 	return crc32.Update(crc32.Checksum(binary.LittleEndian.AppendUint64(nil, number), castagnoli), castagnoli, frame)
 }
@@ -46,7 +47,7 @@ func trailer(size uint64) mark { return mark{endMagic, size, checksum(size, nil)
 
 func (m mark) bytes() []byte {
 	b := binary.LittleEndian.AppendUint32(make([]byte, 0, markSize), m.magic)
-	b = binary.LittleEndian.AppendUint32(b, markSize-8)
+	b = binary.LittleEndian.AppendUint32(b, markSize-8) // the length of what follows the magic and this field
 	return binary.LittleEndian.AppendUint32(binary.LittleEndian.AppendUint64(b, m.value), m.crc)
 }
 

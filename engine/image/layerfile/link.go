@@ -27,7 +27,7 @@ func (s *Store) Link(id string, to *Store) error {
 }
 
 // Take moves all layers of another store, on the same file system, into this one, and syncs them. Nothing else may use
-// either store meanwhile.
+// either store meanwhile. The restore of a cluster uses it for the layers from the backup.
 func (s *Store) Take(from *Store) error {
 	entries, err := os.ReadDir(from.Dir)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -47,7 +47,7 @@ func (s *Store) interrupted() map[string]fs.FileInfo {
 func (s *Store) Spare() (uint64, error) {
 	room, err := s.Room()
 	for _, info := range s.interrupted() {
-		room += min(uint64(info.Size()), math.MaxUint64-room)
+		room += min(uint64(info.Size()), math.MaxUint64-room) // without overflowing
 	}
 	return room, err
 }

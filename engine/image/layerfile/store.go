@@ -18,6 +18,10 @@ import (
 	"orch/internal/imagearchive"
 )
 
+// A file's modification time says whether a push still needs it. A push stores its layers before the row that names
+// them, so it calls Touch, and Sweep spares recent files. Once the row is stored, Release resets the time to 1970, and
+// from then on only the row keeps the file.
+
 // Errors that callers tell apart.
 var (
 	ErrInvalid  = errors.New("invalid request")
@@ -123,9 +127,9 @@ func (s *Store) setAside(id string, f *os.File, damage error) error {
 		return errors.Join(damage, err)
 	}
 	if now, err := os.Stat(f.Name()); err != nil || !os.SameFile(opened, now) {
-		return damage // another reader was first
+		return damage // another reader has set it aside, and the name may already belong to the repaired file
 	}
-	if s.uploads[id] != nil { // the partial file is taken
+	if s.uploads[id] != nil { // an upload is writing to the partial file, which must not be replaced
 		return errors.Join(damage, os.Remove(f.Name()))
 	}
 	return errors.Join(damage, os.Rename(f.Name(), strings.TrimSuffix(f.Name(), complete)+partial))

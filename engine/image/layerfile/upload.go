@@ -15,6 +15,15 @@ import (
 	"orch/internal/atomicfile"
 )
 
+// A layer arrives as chunks, each of which is one zstd frame. All but the last have layerchunk.Size bytes once they are
+// decompressed, and offsets count those bytes. A sender calls Begin, appends the chunks from Offset on, and calls
+// Commit, which checks the hash and renames ID.part to ID.zst.
+//
+// Say a client and another engine send the same layer at once. Each has a Writer with its own offset, and they share
+// one upload. If the file has 5 chunks and a writer brings the third, Append only advances that writer's offset.
+//
+// upload.mu is locked before Store.mu.
+
 // syncEvery is how many bytes an upload writes between two syncs. On a journaling file system, the log's fsync may have
 // to wait for all that was written before it, so that must stay small.
 const syncEvery = 4 << 20
@@ -83,6 +92,7 @@ func (w *Writer) join() error {
 	defer u.mu.Unlock()
 	isFirstWriter := u.end.file == nil && !u.stored && u.failed == nil
 	if isFirstWriter {
+		// If the layer is complete already, Touch keeps Sweep from deleting it. After any error, it is uploaded again.
 		if info, err := s.Stat(u.id); err == nil && s.Touch(u.id) == nil {
 			u.size, u.stored = info.Size, true
 			w.detach()
@@ -103,7 +113,7 @@ func (u *upload) resume() error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
-	if err := atomicfile.Sync(filepath.Dir(dir)); err != nil {
+	if err := atomicfile.Sync(filepath.Dir(dir)); err != nil { // the folder may be new, and has to survive a crash
 		return err
 	}
 	file, err := os.OpenFile(u.path+partial, os.O_RDWR|os.O_CREATE, 0o600)
@@ -119,7 +129,7 @@ func (u *upload) resume() error {
 func (u *upload) skipIntactChunks() {
 	var frame []byte
 	for {
-		ahead := u.end
+		ahead := u.end // a copy, so that u.end stays in front of a chunk that is bad
 		var err error
 		if frame, err = ahead.next(frame); err != nil {
 			return
@@ -207,10 +217,11 @@ func (w *Writer) Commit() error {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if u.stored || u.failed != nil {
-		return u.failed
+		return u.failed // nil if another writer has committed it
 	}
 	if got := idPrefix + hex.EncodeToString(u.hash.Sum(nil)); got != u.id {
-		if w.offset < u.size { // leave the file to the writer that is ahead
+		// Another writer has appended more than this one has sent, and may still complete the layer. So the file stays.
+		if w.offset < u.size {
 			return ErrConflict
 		}
 		return w.refuse("the content that was sent as layer %s has the hash %s", u.id, got)
@@ -236,7 +247,8 @@ func (u *upload) finish() error {
 	return atomicfile.Sync(filepath.Dir(u.path))
 }
 
-// refuse discards an upload with wrong content. The writer is only to blame if it has sent all of that.
+// refuse discards an upload with wrong content. If all of the file came from this writer, it gets ErrInvalid, which is
+// final. Otherwise another sender may be to blame, so it gets ErrConflict, which asks it to send the layer again.
 func (w *Writer) refuse(format string, args ...any) error {
 	err := w.discard(ErrConflict)
 	if w.own == w.upload.size {
@@ -257,7 +269,8 @@ func (w *Writer) discard(why error) error {
 	return why
 }
 
-// detach makes later writers start afresh.
+// detach removes an upload that has ended from the store, so that the next Begin looks at the disk again. The writers
+// that it has keep it, and learn its outcome from it.
 func (w *Writer) detach() {
 	w.store.mu.Lock()
 	defer w.store.mu.Unlock()

@@ -53,6 +53,7 @@ func unsent(loads []Load, sent map[Load]bool) (map[string]*api.PrefetchQuery, ma
 	return queries, all
 }
 
+// send doesn't retry, because a node loads an image anyway when a task needs it.
 func (l *Loop) send(ctx context.Context, node string, query *api.PrefetchQuery) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()

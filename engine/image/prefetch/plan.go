@@ -23,7 +23,7 @@ func Plan(v state.View) (loads []Load) {
 	seen := map[Load]bool{}
 	for _, r := range v.OpenReleases() {
 		if r.Phase != api.PhaseForward {
-			continue
+			continue // it is queued, or being rolled back
 		}
 		for _, svc := range r.Spec.GetServices() {
 			for _, load := range loadsFor(v, r, svc) {
@@ -72,5 +72,6 @@ func mayGetTasks(n *api.Node, svc *api.ServiceSpec) bool {
 	if n.GetStatus() != api.NodeUp || n.Availability == api.NodeDrain {
 		return false
 	}
+	// The second test is whether its agent is new enough for the features that the task uses.
 	return spec.CanRun(svc, n) && state.AgentSet(n) >= state.TaskNeed(svc.Task, nil, nil).Set
 }
