@@ -12,6 +12,9 @@ import (
 	"orch/internal/span"
 )
 
+// A check (api.RunVerify) restores a backup to a scratch volume, and may run a job of the playbook on it. The check of
+// a repository is something else, and is in damage.go. t.usable[0] is a track's newest backup.
+
 // scheduleCheck starts a check of a track's newest backup if one is due.
 func (p *pass) scheduleCheck(t *track) {
 	every := t.spec.GetVerifyEvery().AsDuration()
@@ -43,7 +46,8 @@ func (t *track) checkDue() time.Time {
 	return last.Check.At.AsTime().Add(every)
 }
 
-// newCheck returns a queued run that checks a backup on a node or, for nil, on the best one.
+// newCheck returns a queued run that checks a backup, or why no check can run. node is the one that an operator has
+// named. If it is nil, nodeForCheck chooses.
 func (t *track) newCheck(v state.View, b *api.Backup, node *api.Node, now time.Time) (*api.BackupRun, *obstacle) {
 	// An operator may also check a backup whose copy is gone, or whose volume is no longer declared.
 	declaration := cmp.Or(t.spec, declaredBackup(t.release, t.id), b.Spec)
@@ -75,8 +79,15 @@ func (t *track) servicesOfCheck(b *api.Backup, declaration *api.BackupSpec) []*a
 	})
 }
 
-// nodeForCheck chooses the node for a check. It prefers another one than the volume's, as only that shows that the
-// backup is of use without it. If no node fits, it returns the volume's, which is nil if it was removed.
+// nodeForCheck chooses the node for a check. It avoids the volume's own node, because only a check elsewhere shows that
+// the backup is of use once that node is lost. Among the nodes that fit, the order of preference is:
+//
+//  1. another node without runs
+//  2. another node that has runs
+//  3. the volume's own node
+//  4. the node on which the last check failed without refuting its backup, so that the node may be at fault
+//
+// If none fits, it returns the volume's own node, which is nil if it was removed. lastCheck may be nil.
 func (t *track) nodeForCheck(
 	v state.View, b *api.Backup, services []*api.ServiceSpec, lastCheck *api.BackupRun,
 ) *api.Node {

@@ -11,6 +11,16 @@ import (
 	"orch/engine/volume/operation"
 )
 
+// A request for a restore names a volume, but a volume may have several copies, each with its own backups. This file
+// answers three questions, in this order:
+//
+//  1. Which copy is the source, whose data is wanted back? --from (r.From) names it by its node or slot.
+//  2. Which of its backups? --backup names one, and --at sets the latest time. Otherwise it is the newest good one.
+//  3. Which row is the destination? It is the source's own row, unless --node or --as (another volume) says otherwise.
+//
+// For example, shop/data has a copy for db.1 on node a, and one for db.2 on node b. `--node b` restores b's copy from
+// its own backup. `--from a --node b` fills b's copy from a's backup. Without a flag, the request is refused.
+
 // choice is what a request for a restore means.
 type choice struct {
 	backup *api.Backup
@@ -18,7 +28,8 @@ type choice struct {
 	node   *api.Node   // that the operator has named; may be nil
 }
 
-// choose resolves a request. It never guesses between the copies of a volume.
+// choose resolves a request. It never guesses between the copies of a volume. unlisted is the named backup if the
+// cluster has no record of it (unlisted.go), and otherwise nil.
 func choose(v state.View, r *api.RestoreVolumeRequest, unlisted *api.Backup) (c choice, err error) {
 	if err := checkRestoreRequest(v, r, unlisted); err != nil {
 		return c, err
@@ -42,6 +53,7 @@ func choose(v state.View, r *api.RestoreVolumeRequest, unlisted *api.Backup) (c 
 	if c.backup == nil {
 		c.backup = newestAllowed(withoutDiscarded(from.backups, from.row, r), r)
 	}
+	// This comes before the test for nil: if the backup of a confirmed plan has expired since, the plan has changed.
 	if !isExpected(c.backup, r) {
 		return c, planChanged(r.Volume)
 	}
@@ -75,6 +87,7 @@ type source struct {
 	backups []*api.Backup // newest first
 }
 
+// noBackupError says why no backup was found: the copy has none, or all of them are newer than --at.
 func (s source) noBackupError(r *api.RestoreVolumeRequest) error {
 	if len(s.backups) == 0 {
 		return refuse(state.NotFound, "the copy of volume %q on node %q has no backup; `orch backup ls %[1]s` "+
@@ -138,6 +151,7 @@ func candidateRows(v state.View, r *api.RestoreVolumeRequest, named choice, all 
 	if !r.Recover {
 		return all
 	}
+	// A recovery means the copy that is lost. A repeated command means the copy that is already being recovered.
 	lost := filter(all, func(row *api.Volume) bool {
 		isRecovering := row.Busy() && row.Operation.Kind == api.OperationRecover
 		return operation.IsLost(v, row) || isRecovering
@@ -215,7 +229,8 @@ func rowsInUse(v state.View, id string) []*api.Volume {
 	return rows
 }
 
-// isOfRow reports whether a backup has the data of a row. Slots may have joined the row since.
+// isOfRow reports whether a backup has the data of a row. A copy is named after its lowest slot (CopyOf), which changes
+// if a lower slot joins the row. So a backup that is named after any of the row's slots counts too.
 func isOfRow(v state.View, b *api.Backup, row *api.Volume) bool {
 	return b.Copy == CopyOf(v, row) || slices.Contains(row.Slots, b.Copy)
 }

@@ -13,6 +13,13 @@ import (
 	"orch/internal/span"
 )
 
+// When the cluster's own state is backed up. A cluster that is restored from nothing only knows what is in that state,
+// including the backups of volumes. So the state is saved soon after each important change, as well as by its schedule.
+//
+// The code compares positions in the replicated log. A row's Epoch is the index of the entry that last changed it, and
+// the Index of a saved state is the last entry that it includes. So a state with Index 100 knows of a row with Epoch
+// 90.
+
 const (
 	// stateGap is the shortest time between two backups of the cluster's state that changes cause.
 	stateGap = time.Minute
@@ -32,7 +39,8 @@ func clusterSpec(t *api.BackupTarget) *api.BackupSpec {
 	}
 }
 
-// stateDue returns when the cluster's state is due on a target, given when its schedule asks for it.
+// stateDue returns when the cluster's state is due on a target, given when its schedule asks for it. The zero time
+// means at once.
 func (p *pass) stateDue(t *track, scheduled time.Time) time.Time {
 	last := t.lastRun(api.RunBackup)
 	if last == nil {
@@ -40,7 +48,8 @@ func (p *pass) stateDue(t *track, scheduled time.Time) time.Time {
 	}
 	savedIndex := t.newest().GetIndex()
 
-	// An operator's command waits until its backup is in a saved state. That gets one attempt at once.
+	// `orch backup run` waits until a saved state includes its new backup, so the state is due at once. That only holds
+	// for one attempt: after a failure, the usual pauses apply.
 	urgentIndex := p.urgent[t.target]
 	hasFailedSince := last.Outcome != api.OutcomeSucceeded && last.Epoch >= urgentIndex
 	if savedIndex < urgentIndex && !hasFailedSince {
@@ -99,8 +108,8 @@ func OtherWriter(v state.View, target string) string {
 	return ""
 }
 
-// Recorded reports whether the wait is over for a backup of the cluster's state that knows what a run has made. If it
-// is over because that has failed, it also returns why.
+// Recorded tells `orch backup run` when to stop waiting after its run has ended. The wait is over once a saved state on
+// the same target includes the new backup, or once an attempt to save one has failed. failure is that attempt's reason.
 func Recorded(v state.View, run *api.BackupRun) (over bool, failure *api.Phrase) {
 	if newestState(v, run.Target).GetIndex() >= run.Epoch { // it includes the entry that has ended the run
 		return true, nil
@@ -112,13 +121,15 @@ func Recorded(v state.View, run *api.BackupRun) (over bool, failure *api.Phrase)
 	return failed != nil, phrase.ReasonOf(failed)
 }
 
-// Restored returns the commands for a state that may be older than its targets, as after a restore. Its runs have
-// long ended, and whoever restores a cluster may need any backup, so it leaves a run of the kind restore for heldUntil.
+// Restored returns the commands for a state that may be older than its targets, as after a restore. The runs that are
+// open in it are long over, so it ends them. Whoever restores a cluster may need any backup, so it also adds an ended
+// run of the kind restore for each target. heldUntil finds that mark, and keeps all backups for a day.
 func Restored(v state.View, now time.Time) []*api.Command {
 	c := &api.ChangeBackups{}
 	for _, run := range v.OpenBackupRuns() {
 		end := ended(run, api.OutcomeFailed, phrase.ClusterRestored, now)
-		if run.Subject == api.ClusterSubject { // a backup of the state always includes the run that made it
+		if run.Subject == api.ClusterSubject {
+			// A saved state always includes the open run that made it. That run hasn't failed, so it is only deleted.
 			c.DeleteRuns = append(c.DeleteRuns, run)
 		} else {
 			c.PutRuns = append(c.PutRuns, end)

@@ -10,6 +10,15 @@ import (
 	"orch/engine/api"
 )
 
+// restic trusts its index, so a backup can succeed in a repository that has lost data. A run therefore checks and
+// repairs its repository before it backs up. This file decides how thoroughly, and records what was found:
+//
+//   - A broken backup lacks some of its data. It is refuted.
+//   - A corrupt file in the repository has wrong content. Any backup may depend on it, so each new backup's row names
+//     it until an operator has removed it.
+//
+// In a run that makes a backup, run.Backup is the previous backup, and run.Failures counts the failures just before it.
+
 // readAllDays is the number of days in which checks read all data of a repository.
 const readAllDays = 30
 
@@ -33,7 +42,8 @@ func errorCode(r result) string {
 // foundDamage reports whether a result blames the repository, and not the node, the network or a job.
 func foundDamage(r result) bool { return errorCode(r) == api.BackupErrorDamaged }
 
-// isKeyless reports whether the last attempt to add to a backup's repository has found that without its keys.
+// isKeyless reports whether the repository of a backup has lost its keys, according to the last run that tried to write
+// to it.
 func (s *subject) isKeyless(b *api.Backup) bool {
 	last := first(s.ended, func(r *api.BackupRun) bool {
 		return r.Kind == api.RunBackup && r.Target == b.Target && r.Outcome != api.OutcomeCancelled
@@ -72,6 +82,7 @@ func (t *track) repositoryCheck(run *api.BackupRun) *api.RepositoryCheck {
 	switch t.depthOfCheck(run) {
 	case noCheck:
 		return nil
+	case checkStructure: // Parts stays 0, so no data is read
 	case readPartOfData:
 		check.Part, check.Parts = partToRead(run)
 	case readAllData:
@@ -133,6 +144,7 @@ func (t *track) foundDamageSince(since time.Time, target string) bool {
 		}
 	}
 	for _, b := range t.usable {
+		// The run that has checked a repository has also repaired it as far as possible, so its findings don't count.
 		if b.Target != target || b.Check.GetOfRepository() {
 			continue
 		}
@@ -186,7 +198,8 @@ func corruptAfter(run *api.BackupRun) []string {
 }
 
 // refuteBroken returns the backups that a run has found to lack data, with a failed check. They aren't given up,
-// because restic can restore the rest of their files, and what they lack may be put back.
+// because restic can restore the rest of their files, and what they lack may be put back. It skips the backups in lost,
+// whose rows the same entry deletes.
 func (p *pass) refuteBroken(s *subject, run *api.BackupRun, lost []*api.Backup) (refuted []*api.Backup) {
 	for _, b := range s.backupsLike(run) {
 		isBroken := slices.Contains(run.Work.Damage.GetBroken(), b.ShortID())

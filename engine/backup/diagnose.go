@@ -11,8 +11,8 @@ import (
 	"orch/internal/span"
 )
 
-// diagnose returns the BackupStatus.state of a declared track, and the worst of its problems. It reads the other fields
-// of the track's status.
+// diagnose returns the BackupStatus.state of a declared track, and the worst of its problems: the cases are ordered by
+// severity. track.status calls it last, after it has filled in st.Target, st.Last, st.LateAt and st.WaitsFor.
 func (t *track) diagnose(v state.View, st *api.BackupStatus, now time.Time) (string, problem) {
 	if st.LateAt != nil && !now.Before(st.LateAt.AsTime()) {
 		return api.BackupLate, t.lateProblem(v, st, now)
@@ -109,6 +109,7 @@ func (t *track) maintenanceProblem(v state.View, now time.Time) problem {
 	if why := t.whyUnproven(); why != "" {
 		return problem{"no dump has been loaded yet: " + why, verifyAgain}
 	}
+	// The target has failed a read, without proof that the backup is bad. diagnose reports refuted backups itself.
 	if read := t.lastRead().GetWork(); read.GetUnreadable() && !read.Refuted {
 		return problem{"the last attempt to read a backup failed: " + read.Error, verifyAgain}
 	}

@@ -23,13 +23,16 @@ func isDiscarded(b *api.Backup, row *api.Volume, backups []*api.Backup) bool {
 	if b.Generation > row.Generation {
 		return true // only a return from the trash lowers the generation
 	}
-	// If the row's data was also backed up before b, it has been away in between.
+	// b has a lower generation, which usually means that it is just older. But take backups of the generations 2 and
+	// then 1, and a row that has 2 again: a second undelete has reverted the first, and so discarded generation 1.
 	return slices.ContainsFunc(backups, func(own *api.Backup) bool {
 		return own.Generation == row.Generation && isSinceCreation(own) && takenAt(own).Before(takenAt(b))
 	})
 }
 
-// isUndoneByRestore reports whether a row's last operation has taken it back to one of its backups from before b.
+// isUndoneByRestore reports whether a row's last operation has taken it back to one of its backups from before b. For
+// example, an operator restores Monday's backup because Tuesday's data is bad. If the node is then lost, a recovery
+// must not bring Tuesday's back. op.RunSubject and op.TakenAt are the volume and the time of the restored backup.
 func isUndoneByRestore(b *api.Backup, row *api.Volume) bool {
 	op := row.Operation
 	if op.GetKind() != api.OperationRestore || op.RunSubject != row.Id || !op.Committed() {
@@ -65,7 +68,8 @@ func (t *track) returnedAt(b *api.Backup) time.Time {
 	if row.CreatedAt.AsTime().After(takenAt(b)) {
 		return time.Time{} // it is a new volume under an old name
 	}
-	// An operation, such as a move or a restore, changes the generation as well. It has set ChosenAt before its end.
+	// ChosenAt is when the row last became the volume's data. An undelete sets it, but so does the commit of a move or
+	// a restore. Only a time after the end of the row's last operation can be from an undelete.
 	chosenAt := row.ChosenAt.AsTime()
 	isChosenByOperation := row.Operation != nil && !row.Operation.EndedAt.AsTime().Before(chosenAt)
 	if row.Busy() || isChosenByOperation {

@@ -11,6 +11,9 @@ import (
 	"orch/internal/span"
 )
 
+// A dump is the output of a command such as pg_dump. It is only of use if the declared command can load it again, so
+// orch tries that without being asked. A "load" is an ordinary check (check.go) of a dump.
+
 // quickLoads is how often the load of a first dump is tried at the usual pace. It is expensive, so it is then tried
 // once a day, and after each release.
 const quickLoads = 4

@@ -15,6 +15,13 @@ import (
 	"orch/internal/span"
 )
 
+// How runs end. A node only reports the result of a step, which is stored in run.Work; run.Worked says that the result
+// of the current step is there. The code here gives the run its outcome, and changes the rows of backups in the same
+// entry.
+//
+// Most runs have the single step BackupRunning. A backup that stops its tasks has the steps copy, stop, last_pass and
+// upload. Package operation stops and starts those tasks, and run.Operation is the id of that operation.
+
 // nodeDownTimeout is how long a node may be down without failing its runs, so that they survive an agent's restart.
 const nodeDownTimeout = time.Minute
 
@@ -69,6 +76,7 @@ func (p *pass) failure(run *api.BackupRun) *api.Phrase {
 	}
 	isOnNode := run.NodeId != "" // otherwise it is queued, or the leader does the work
 	readsVolume := run.Kind == api.RunBackup || run.Kind == api.RunSnapshot
+	// This comes before isDone: even a finished copy doesn't count if its volume was replaced or lost meanwhile.
 	if isOnNode && readsVolume && !isSameData(p.v.Volume(run.VolumeKey), run) {
 		return phrase.RowChanged(run.Subject)
 	}
@@ -129,11 +137,15 @@ func (p *pass) succeed(s *subject, run *api.BackupRun) {
 	switch run.Kind {
 	case api.RunBackup:
 		paused, known := operation.Pause(p.v, run)
-		if run.Operation != "" && !known { // the tasks are still starting, for which their operation has a deadline
+		if run.Operation != "" && !known {
+			// The backup's row records the downtime, but the tasks are still starting. The run stays open until a later
+			// pass. That wait is bounded by the operation's deadline.
 			return
 		}
+		// Work.Snapshot is restic's id of the backup. Apply would refuse a second new row with the same id.
 		if p.v.Backup(s.id, run.Work.Snapshot) == nil {
 			b := p.backupOf(s, run)
+			// A row only has its newest operation. If another one has begun during the upload, paused isn't this run's.
 			if run.Operation != "" && p.v.Volume(run.VolumeKey).Operation.GetId() == run.Operation {
 				b.Paused = durationpb.New(paused)
 			}
@@ -146,7 +158,7 @@ func (p *pass) succeed(s *subject, run *api.BackupRun) {
 		if run.DeletesRepository {
 			c.DeleteRuns = s.disposableRuns(run.Target)
 		}
-	default: // the operation or the rollout that waits for it reads its work
+	default: // a restore or a volume snapshot: the loop that waits for the run reads its result
 	}
 	p.propose(c)
 }
@@ -172,7 +184,7 @@ func (s *subject) lostBackups(run *api.BackupRun) []*api.Backup {
 	if len(remaining) == 0 {
 		return nil // a node only lists the repository if it misses a backup
 	}
-	// The backups of other copies may be newer than the list.
+	// Only this copy's backups are judged. Another copy may have added one to the repository since it was listed.
 	return filter(s.backupsLike(run), func(b *api.Backup) bool {
 		return b.ExpiredAt == nil && !slices.Contains(remaining, b.Id)
 	})
@@ -211,7 +223,7 @@ func (p *pass) backupOf(s *subject, run *api.BackupRun) *api.Backup {
 	}
 }
 
-// checked returns the backup that a run has checked, with the result, unless it is gone.
+// checked returns the rows to store after a check: the run's backup with the result, or none if that backup is gone.
 func (p *pass) checked(run *api.BackupRun) []*api.Backup {
 	b := proto.CloneOf(p.v.Backup(run.Subject, run.Backup.GetId()))
 	if b == nil {

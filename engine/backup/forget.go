@@ -8,6 +8,12 @@ import (
 	"orch/engine/state"
 )
 
+// A backup is deleted in two stages. First, retention or an admin marks its row as expired. Later, a forget run (after
+// `restic forget`) removes it from the target, and then its row goes. This file starts those runs.
+//
+// In between, the cluster's state has to be backed up. Otherwise a cluster that is restored from the target would still
+// list the backup, and fail to restore it. p.awaitsState has the pass repeated after the next such backup.
+
 const (
 	// Pruning is expensive, so a repository has a forget run once in forgetEvery, or for each forgetBatch backups.
 	forgetEvery = 24 * time.Hour
@@ -20,11 +26,12 @@ const (
 // repositories that are no longer needed.
 func (p *pass) scheduleForget(s *subject) {
 	expired := filter(s.backups, func(b *api.Backup) bool { return b.ExpiredAt != nil })
+	// If the stack is gone, there may be a repository to delete even without expired backups; see orphan.go.
 	if len(expired) == 0 && !s.isOrphaned(p.v) {
 		return
 	}
 	if !p.reachedOrWake(heldUntil(p.v)) {
-		return
+		return // the cluster was restored less than a day ago, and its operator may need any backup
 	}
 	if p.leap != 0 { // the clock may be wrong
 		p.awaitsState = true // no other event revisits a stack that is gone
@@ -66,8 +73,8 @@ func (p *pass) scheduleForgetOn(s *subject, target string, expired []*api.Backup
 	}
 }
 
-// removable returns the ids of those expired backups on one target that a cluster which is restored from there
-// wouldn't ask for.
+// removable returns the ids of the expired backups that may be removed now: the newest saved state knows of their
+// expiry, or they have waited for that for forgetUnseen. expired isn't empty, and is all on one target.
 func (p *pass) removable(expired []*api.Backup) (ids []string) {
 	savedIndex := newestState(p.v, expired[0].Target).GetIndex()
 	for _, b := range expired {
@@ -79,8 +86,9 @@ func (p *pass) removable(expired []*api.Backup) (ids []string) {
 	return ids
 }
 
-// nodeForForget returns the name of the node that removes a backup, or "" for the leader. A node that has the volume
-// is preferred, as it knows the repository's password anyway. b may be nil.
+// nodeForForget returns the name of the node that removes a backup, or "" for the leader. A node that has the volume is
+// preferred, as it knows the repository's password anyway. b may be nil. last is the previous forget run, or nil. If it
+// has failed, its node is only used if no other candidate can run restic.
 func (s *subject) nodeForForget(v state.View, b *api.Backup, last *api.BackupRun) string {
 	if s.isCluster() {
 		return ""

@@ -10,6 +10,9 @@ import (
 	"orch/internal/span"
 )
 
+// A backup is due when its interval has passed, and late, which raises an alert, once a grace period has passed as
+// well. For example, an hourly backup from 12:00 that took 5 minutes is due again at 13:00, and late at 13:35.
+
 // The time that a backup may be overdue before it is late is half of its interval, within these bounds.
 const shortestGrace, longestGrace = 5 * time.Minute, 6 * time.Hour
 
@@ -51,8 +54,9 @@ func overdueAt(b *api.Backup, spec *api.BackupSpec) time.Time {
 	return nextStart.Add(took + grace(every))
 }
 
-// dumpLateAt is lateAt for a dump, given when it is overdue by its age. Nothing is written while no task runs, so a
-// dump that was in time when they stopped stays so, until they have been back for long enough to make the next one.
+// dumpLateAt is lateAt for a dump. overdue is when it would be late by its age alone. A dump needs a running task, and
+// nothing is written without one. So if an operator stops the tasks before overdue, the dump doesn't become late. If
+// they start again after overdue, they get shortestGrace to make the next dump.
 func (t *track) dumpLateAt(v state.View, overdue time.Time) time.Time {
 	var runningSince time.Time
 	for _, task := range t.tasks(v) {

@@ -11,14 +11,25 @@ import (
 	"orch/engine/volume/operation"
 )
 
-// This file chooses backups that fit together, so that no restored database names a file that is missing. It starts
-// from the files, and gives each database the backup that they follow. set.go has the terms and an example.
+// This file chooses backups that fit together, so that no restored database names a file that is missing. A backup of
+// files "follows" a backup of a database if it began after that one was complete. It then has all files that the
+// database's rows name. set.go records that relation.
+//
+// For example, a shop has the database backups d1, d2 and d3, and the backups of uploads u1 and u2, which follow d1 and
+// d2. The run for u3 has failed. Matching starts with the uploads, which get u2. The database then gets d2, because d3
+// may name files that u2 lacks.
+//
+// "Database" and "files" are roles within a pair: the part with the lower rank (rank.go) is the database. In a stack
+// with three ranks, the middle part has both roles.
+//
+// A restore replaces data that is still there. A recovery (r.Recover) replaces data that is lost, so it is less willing
+// to give up new rows for the sake of a match; see isTooOldToRecover.
 
 // part is a track of a stack in which something is restored or recovered.
 type part struct {
 	*track
 	allowed []*api.Backup // those that it may get, newest first; empty: there is nothing to choose
-	chosen  *api.Backup   // nil after matching: it keeps its data
+	chosen  *api.Backup   // matching only sets it if it is nil; if it stays nil, the part keeps its data
 }
 
 // parts are the declared tracks of a stack, databases first.
@@ -41,12 +52,17 @@ func partsAround(v state.View, r *api.RestoreVolumeRequest, c choice) (all parts
 		if r.Recover && t.needsRecovery(v) {
 			p.allowed = t.allowedBackups(v, r)
 		}
-		if t.row.Key() == c.row.Key() {
-			// Matching may only change the backup of a lost row, and only if the operator hasn't named one.
-			if r.Backup != "" || len(p.allowed) == 0 {
+		isRequestedRow := t.row.Key() == c.row.Key()
+		if isRequestedRow {
+			// The row keeps the backup that choose has found if the operator has named it, or if there are no
+			// candidates. A plain restore never has any, so its parts only serve for the warnings.
+			hasCandidates := len(p.allowed) > 0
+			if r.Backup != "" || !hasCandidates {
 				p.chosen = c.backup
 			}
 		} else if r.Recover {
+			// An earlier command may have recovered this volume from the same loss, which fixes its backup. The
+			// requested row was intact when c.backup was taken, so a recovery from before then was about another loss.
 			p.chosen = t.recoveredFrom(takenAt(c.backup))
 		}
 		all = append(all, p)
@@ -69,6 +85,7 @@ func (t *track) recoveredFrom(since time.Time) *api.Backup {
 	if !t.row.Busy() && !op.Committed() {
 		return nil // it has ended without changing the data
 	}
+	// An operation doesn't store the id of its backup, only that backup's time.
 	return first(t.usable, func(b *api.Backup) bool { return proto.Equal(b.TakenAt, op.TakenAt) })
 }
 
@@ -89,35 +106,62 @@ func (p *part) matchingBackup(r *api.RestoreVolumeRequest, earlier, later parts)
 		}
 	}
 	newest := preferGood(p.allowed)
-	// A backup outside of any set comes from an older release or from a request for one volume. A recovery takes it.
+	// A backup outside of any set comes from an older version of orch, or from a request for one volume. It was never
+	// meant to have a match, so a recovery doesn't skip it for lacking one.
 	if r.Recover && newest.Set == nil {
 		return newest
 	}
-	// A recovery can't be reversed. So it doesn't give up days of rows because the backups of the files have stalled:
-	// it ignores a set whose successor was already overdue when the newest backup was taken.
-	isStale := func(b *api.Backup) bool { return r.Recover && takenAt(newest).After(overdueAt(b, p.spec)) }
+	// Both roles are tried for each part. The last part has no later ones, so only the second rule can apply to it.
+	if b := p.matchAsDatabase(r, later); b != nil {
+		return b
+	}
+	if b := p.matchAsFiles(r, earlier); b != nil {
+		return b
+	}
+	return newest // nothing matches, and match_warnings.go tells the operator if that matters
+}
 
-	// A database gets the oldest backup that any later part follows, as all of those have the files for it.
+// matchAsDatabase returns the oldest of a part's backups that the data of any later part follows, or nil. It takes the
+// oldest because files that follow a newer backup are also new enough for that one.
+func (p *part) matchAsDatabase(r *api.RestoreVolumeRequest, later parts) *api.Backup {
 	for _, b := range slices.Backward(p.allowed) {
-		if slices.ContainsFunc(later, func(files *part) bool { return files.callsFor(p, b, isStale) }) {
+		if slices.ContainsFunc(later, func(files *part) bool { return p.isMatchFor(r, b, files) }) {
 			return b
 		}
 	}
-	// Files get their newest backup for which all databases have one.
-	complete := first(p.allowed, func(b *api.Backup) bool { return isGood(b) && p.completesSet(b, earlier) })
-	if complete != nil && !isStale(complete) {
-		return complete
-	}
-	return newest
+	return nil
 }
 
-// callsFor reports whether the data that a part will have follows backup b of the earlier part db.
-func (p *part) callsFor(db *part, b *api.Backup, isStale func(*api.Backup) bool) bool {
-	if p.chosen != nil {
-		return isGood(b) && follows(p.chosen.Set, b) && !isStale(p.chosen)
+// isMatchFor reports whether backup b of a database is the one that fits the data which some files will have.
+func (p *part) isMatchFor(r *api.RestoreVolumeRequest, b *api.Backup, files *part) bool {
+	if files.chosen != nil {
+		// The files' backup lists what it follows, so it doesn't matter whether the two still have the same schedule.
+		// It has completed the set, so its time is the age of the set.
+		return isGood(b) && follows(files.chosen.Set, b) && !p.isTooOldToRecover(r, files.chosen)
 	}
-	// Files that keep their data count as well: an earlier recovery may have taken them back past db's newest backup.
-	return p.comesAfter(db) && p.backupToFollow(db.track) == b && !isStale(b)
+	// The files keep their data. They count all the same, because an earlier recovery may have taken them back past the
+	// database's newest backup. As they get no backup, the present schedules say whether the two belong together, and
+	// only b can date the set.
+	return files.comesAfter(p) && files.backupToFollow(p.track) == b && !p.isTooOldToRecover(r, b)
+}
+
+// matchAsFiles returns a part's newest good backup for which all earlier parts have a match, or nil.
+func (p *part) matchAsFiles(r *api.RestoreVolumeRequest, earlier parts) *api.Backup {
+	complete := first(p.allowed, func(b *api.Backup) bool { return isGood(b) && p.completesSet(b, earlier) })
+	if complete == nil || p.isTooOldToRecover(r, complete) {
+		return nil
+	}
+	return complete
+}
+
+// isTooOldToRecover reports whether a recovery would lose too much of a part's data by going back to a set. ofSet is
+// the backup that dates the set, and may belong to another part. The set is too old if the next one, by this part's
+// schedule, was already overdue when the part's newest backup was taken.
+//
+// For example, the backups of the uploads have failed for three days, while the database's went on. A recovery can't be
+// reversed, so it must not give up three days of rows. It takes the newest backup instead.
+func (p *part) isTooOldToRecover(r *api.RestoreVolumeRequest, ofSet *api.Backup) bool {
+	return r.Recover && takenAt(preferGood(p.allowed)).After(overdueAt(ofSet, p.spec))
 }
 
 // completesSet reports whether a part's backup follows a good backup of each earlier part of its set that is restored.

@@ -9,7 +9,11 @@ import (
 	"orch/internal/span"
 )
 
-// warnings returns how the backups that some rows get fail to match the rest of their stack.
+// Warnings about the result of match.go, which defines parts and what it means that a backup follows another one. A
+// part whose chosen backup is nil keeps its present data.
+
+// warnings returns how the chosen backups fail to match the rest of their stack. rows are the rows that this command
+// restores. A pair of parts is only compared if the command restores at least one of them.
 func (all parts) warnings(rows []*api.Volume, r *api.RestoreVolumeRequest) (texts []string) {
 	isRestored := func(p *part) bool { return slices.ContainsFunc(rows, p.hasRow) }
 	for i, p := range all {
@@ -21,11 +25,11 @@ func (all parts) warnings(rows []*api.Volume, r *api.RestoreVolumeRequest) (text
 				continue
 			}
 			if earlier.chosen == nil && api.IsStackName(r.Volume) {
-				continue // leftOutWarnings names it
+				continue // in the restore of a stack, leftOutWarnings names the volumes that keep their data
 			}
 			if text := mismatchWarning(earlier, p); text != "" {
 				texts = append(texts, text)
-				break
+				break // one mismatch for each part is enough
 			}
 		}
 	}
@@ -60,11 +64,13 @@ func mismatchWarning(db, files *part) string {
 		if !db.hasData() {
 			return ""
 		}
-		// The next backups will preserve this mismatch, so the command needs the time.
+		// The next backups will preserve this mismatch, so the advised command needs --at. The format drops fractions
+		// of a second, so a second is added to include the files' backup.
 		return fmt.Sprintf("%s keeps its data, which is newer than the backup of %s, %s; "+
 			"`orch volume restore %s --at %s` takes both back to matching backups", db.id, files.id, harm,
 			api.StackOfSubject(db.id), filesAt.Add(time.Second).UTC().Format(time.RFC3339))
 	}
+	// Even outside a set, the two match if the files were backed up after the database had been read.
 	if follows(files.chosen.Set, db.chosen) || !filesAt.Before(readUntil(db.chosen)) {
 		return ""
 	}
@@ -73,7 +79,8 @@ func mismatchWarning(db, files *part) string {
 		"its older backups", files.id, span.Format(gap), db.id, harm)
 }
 
-// readUntil returns the time after which nothing that was written is in a backup.
+// readUntil returns the time after which nothing that was written is in a backup. A dump or a live backup is read while
+// its tasks keep writing. The other kinds are copies of one moment.
 func readUntil(b *api.Backup) time.Time {
 	if c := b.Spec.GetConsistency(); c == api.ConsistencyDump || c == api.ConsistencyLive {
 		return b.TakenAt.AsTime().Add(b.Took.AsDuration())

@@ -15,15 +15,15 @@ import (
 type obstacle struct {
 	why          *api.Phrase
 	advice       advice // how to remove it, if that is known
-	temporary    bool   // it ends by itself
-	wakesService bool   // it ends once a run is queued, which wakes the service of its dump
+	temporary    bool   // it ends by itself, so an operator's request is queued instead of refused
+	wakesService bool   // the dump's service is asleep, and a queued run wakes it; see startScheduled
 }
 
 // obstacleOf returns why a queued run can't start, apart from other runs, or nil.
 func (s *subject) obstacleOf(v state.View, run *api.BackupRun) *obstacle {
 	switch {
 	case s.isCluster():
-		return nil
+		return nil // the leader does the work, and needs no volume
 	case run.Kind == api.RunBackup:
 		return s.track(run.Copy, run.Target).obstacle(v)
 	case run.Kind == api.RunVerify && !s.hasUsable(run.Backup.GetId()):
@@ -123,6 +123,7 @@ func (t *track) taskObstacle(v state.View) *obstacle {
 func (t *track) dumpObstacle(v state.View, stack string, tasks []*api.Task) *obstacle {
 	name := t.spec.Service
 	svc := v.Service(spec.ServiceID(stack, name))
+	// An autoscaled service may sleep with no tasks. It can't be woken if it is Idle, as when its stack is stopped.
 	mayWake := svc.GetSpec().GetAutoscale() != nil && !v.Idle(svc)
 	if mayWake && state.IsAsleep(svc) {
 		return &obstacle{

@@ -13,7 +13,12 @@ import (
 	"orch/engine/state/phrase"
 )
 
-// What becomes of backups and repositories once their stack is gone.
+// What becomes of backups and repositories once their stack is gone. Ordinary backups stay until an admin deletes them.
+// Those of a stack with a ttl, such as a preview, are marked as disposable, and go in three steps:
+//
+//  1. Once the stack is gone, they get an OrphanedAt.
+//  2. They expire keepOrphaned later, or once the volume has left the trash if that takes longer.
+//  3. A forget run (forget.go) removes them. If none is left, it deletes the repository too.
 
 // keepOrphaned is how long disposable backups outlive their stack, even if its volumes are purged sooner.
 const keepOrphaned = state.TrashFor
@@ -36,6 +41,7 @@ func (p *pass) postponeDeletion(target string) bool {
 		p.awaitsState = true
 		return true
 	}
+	// A rehearsal never changes the real cluster's targets, and a restored cluster deletes nothing for a day.
 	return p.v.IsRehearsal() || !p.reachedOrWake(heldUntil(p.v))
 }
 

@@ -12,9 +12,9 @@ import (
 type pass struct {
 	v       state.View
 	now     time.Time
-	leap    time.Duration // as in Planner, like the next two
-	changed uint64
-	urgent  map[string]uint64
+	leap    time.Duration         // not 0 while the clock may be wrong; see Planner.Leap
+	changed uint64                // index of the newest entry that is worth a backup of the cluster's state
+	urgent  map[string]uint64     // by target: index of the newest entry with an operator's backup
 	started map[nodeAndTarget]int // counts the runs that this and other passes over the same view start
 
 	commands []*api.Command
@@ -36,6 +36,7 @@ func (p *pass) plan(s *subject) {
 	if len(p.commands) > before {
 		return
 	}
+	// A run that starts is added to s.open, and may block the later ones. So queued runs go first, and removals last.
 	p.startQueued(s)
 	for _, t := range s.tracks {
 		p.scheduleBackup(t)

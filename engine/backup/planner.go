@@ -21,7 +21,7 @@ type Planner struct {
 	// due has the stacks that have anything to do with backups, and when to look at each again; zero: when it changes.
 	due     map[string]time.Time
 	dirty   map[string]bool   // the stacks that Next has to look at
-	waiting map[string]bool   // the stacks whose pass has set awaitsState
+	waiting map[string]bool   // the stacks to look at again after the next backup of the cluster's state
 	changed uint64            // index of the newest entry that is worth a backup of the cluster's state
 	urgent  map[string]uint64 // by target: index of the newest entry with an operator's backup
 }
@@ -103,6 +103,8 @@ func (p *Planner) Note(c state.Change) {
 // noteDelta marks the stacks for one row. A row that may give a stack its first subject marks it in any case. Rows that
 // can only remove or add an obstacle cost nothing in a stack without backups.
 func (p *Planner) noteDelta(index uint64, d state.Delta) {
+	// For a new row, old is nil. For a deleted one, row and old are the same, so the comparisons below find no change.
+	// StackOfSubject also works for the id of a service, which starts with its stack just like a volume's.
 	switch row := cmp.Or(d.After, d.Before).(type) {
 	case *api.Backup:
 		p.dirty[api.StackOfSubject(row.Subject)] = true
@@ -135,6 +137,7 @@ func (p *Planner) noteDelta(index uint64, d state.Delta) {
 			p.markIfBackedUp(row.Stack)
 		}
 	case *api.Task:
+		// A deletion needs no mark, because a service's tasks have ended before they are deleted.
 		old, _ := d.Before.(*api.Task)
 		if state.Serving(old) != state.Serving(row) || state.Live(old) != state.Live(row) {
 			p.markIfBackedUp(api.StackOfSubject(row.ServiceId))

@@ -48,6 +48,7 @@ func rankOf(stack *api.StackSpec, name string, b *api.BackupSpec) rank {
 		}
 	}
 	switch {
+	// No name is known. A live backup reads while the tasks write, which only suits plain files.
 	case b.Consistency == api.ConsistencyLive:
 		return rankFiles
 	case len(spec.Needs(svc)) > 0:

@@ -12,6 +12,9 @@ import (
 	"orch/internal/span"
 )
 
+// For example, the leader's clock is a year ahead for an hour, and a backup is made meanwhile. Once the clock has been
+// corrected, that backup's row and its run are dated next year.
+
 // redate moves the rows that a clock has dated while it was ahead back to the present, in the same order, and reports
 // whether there were any. Such a backup would otherwise stay the newest: none would be due or late until its date, and
 // a restore would choose it over later ones.
@@ -25,7 +28,7 @@ func (p *pass) redate(s *subject) bool {
 	}
 	latest := times[len(times)-1].AsTime()
 	if !state.IsMisdated(latest, p.now) {
-		return false
+		return false // clocks may differ by up to state.ClockTolerance
 	}
 	// All times move back by the same amount, so that the latest becomes the present. But none moves before the newest
 	// backup that is dated correctly, or before the time that precedes it.
@@ -36,6 +39,7 @@ func (p *pass) redate(s *subject) bool {
 		t.Seconds, t.Nanos = corrected.Unix(), int32(corrected.Nanosecond())
 		previous = corrected
 	}
+	// A deadline is rightly in the future, so it isn't among the times above. It moves back by the same amount.
 	for _, run := range change.PutRuns {
 		if p.isFuture(run.Deadline) {
 			run.Deadline.Seconds -= int64(ahead.Seconds())

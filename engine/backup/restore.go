@@ -14,9 +14,19 @@ import (
 	"orch/engine/volume/operation"
 )
 
+// The entry point of `orch volume restore` and `orch volume recover`. A request for one volume takes four steps:
+//
+//  1. choose (choose.go) finds the row that gets the data, and the best backup for that volume alone.
+//  2. partsAround (match.go) compares that with the rest of the stack. In a recovery, it may choose an older backup.
+//  3. Package operation starts the operation, unless the same one is in progress already.
+//  4. describe builds the plan that the operator sees.
+//
+// Nothing is stored here. The caller shows the result as a plan, or proposes its Changes. Once the operator has
+// confirmed a plan, the request comes again with that plan's backups in Expected.
+
 // Restoration is the answer to a request for a restore or a recovery.
 type Restoration struct {
-	*operation.Started // without a change if that very operation is in progress
+	*operation.Started // its Change is nil if the requested operation is in progress already
 
 	Volumes  []*api.RestoredVolume // in the order of the rows
 	Warnings []string
@@ -32,12 +42,15 @@ func (r *Restoration) Changes() *api.ChangeBackups {
 	return &api.ChangeBackups{Volumes: r.Change, PutRuns: r.Runs}
 }
 
-// Restore decides a request for a restore or a recovery. A new operation gets the id. Errors are refusals.
+// Restore decides a request for a restore or a recovery. id is the id for a new operation, and by is the operator's
+// name. Errors are of the type *state.Refusal.
 func Restore(v state.View, r *api.RestoreVolumeRequest, id, by string, now time.Time) (*Restoration, error) {
 	return RestoreUnlisted(v, r, nil, id, by, now)
 }
 
-// RestoreUnlisted is like Restore, with what a target has for a request that IsUnlisted, or else with nil.
+// RestoreUnlisted is like Restore, but can also restore a backup of which the cluster has no record. If IsUnlisted
+// holds for the request, the caller looks the backup up with target.Unlisted, and passes it as unlisted. Otherwise
+// unlisted is nil.
 func RestoreUnlisted(
 	v state.View, r *api.RestoreVolumeRequest, unlisted *api.Backup, id, by string, now time.Time,
 ) (*Restoration, error) {
@@ -48,7 +61,8 @@ func RestoreUnlisted(
 	if err != nil {
 		return nil, err
 	}
-	// A volume that gets its own data back should match the rest of its stack, which may take an older backup.
+	// A volume that gets its own data back should match the rest of its stack. So matching has the last word, and the
+	// backup from choose only stays if matching finds no other. A new row, or another volume (--as), isn't matched.
 	var matched parts
 	if c.row != nil && r.As == "" {
 		matched = partsAround(v, r, c)
@@ -100,6 +114,7 @@ func describe(
 		out.warnAboutBackup(v, row, run.Backup)
 		out.warnIfRefutedIsSkipped(v, r, run.Backup)
 	}
+	// The confirmed plan must not have had more or fewer volumes either.
 	if len(r.Expected) > 0 && len(r.Expected) != len(out.Volumes) {
 		return nil, planChanged(r.Volume)
 	}
@@ -115,12 +130,18 @@ func (r *Restoration) addVolume(v state.View, row *api.Volume, run *api.BackupRu
 		Id: row.Id, Backup: run.Backup, WrittenUntil: writtenUntil(v, row, now), Node: run.NodeName,
 	}
 	r.Volumes = append(r.Volumes, restored)
+	if !isDump(run.Backup) {
+		return
+	}
 	loader, err := v.LoaderOf(run)
-	if err != nil || !isDump(run.Backup) {
+	if err != nil {
+		// Package operation refuses to start a restore without a loader (checkLoader). This function only describes
+		// one that was accepted, so it leaves the loader out instead of failing.
 		return
 	}
 	restored.Loader = loader.Service.Id
 	restored.LoaderImage = spec.ShortImage(loader.Service.Spec.Task.Image)
+	// With --as, no service of the new volume may be able to load the dump. The original volume's service then does.
 	if loader.Volume != row.Id {
 		r.warn(fmt.Sprintf("no service of %s is known to load this dump, so the "+
 			"data gets the format and the passwords of %s; to use another service, first deploy it with this "+
@@ -136,6 +157,7 @@ func inProgress(v state.View, r *api.RestoreVolumeRequest, c choice) *operation.
 		return nil
 	}
 	isRecovery := op.Kind == api.OperationRecover
+	// RunSubject is the volume whose backup the operation reads.
 	if isRecovery != r.Recover || op.RunSubject != r.Volume {
 		return nil
 	}
@@ -162,7 +184,9 @@ func resumed(v state.View, op *api.VolumeOperation) *operation.Started {
 	return s
 }
 
-// writtenUntil returns until when a row is known to have been written to, or nil if it has no data.
+// writtenUntil returns the end of the period whose writes a restore drops, or nil if the row never had data. The plan
+// shows that period, which begins at the backup. It ends when the row's node went down or was removed. In all other
+// cases, as for data that has gone missing at an unknown time, the plan assumes the worst: writes until now.
 func writtenUntil(v state.View, row *api.Volume, now time.Time) *timestamppb.Timestamp {
 	if !row.Exists {
 		return nil

@@ -54,6 +54,7 @@ func (p *pass) expire(t *track, made *api.Backup) (expired []*api.Backup) {
 	if p.leap != 0 || p.now.Before(heldUntil(p.v)) { // the clock may be wrong, or the cluster was just restored
 		return nil
 	}
+	// The list is newest first. A track makes one backup at a time, so made was taken after all the others.
 	all := slices.Concat([]*api.Backup{made}, t.usable)
 	kept := retained(all, t.spec.Keep, p.now)
 	for i, b := range all {
@@ -61,8 +62,9 @@ func (p *pass) expire(t *track, made *api.Backup) (expired []*api.Backup) {
 			continue
 		}
 		if t.isCluster() && i < keptStates {
-			continue
+			continue // the newest few backups of the cluster's state stay, whatever their periods
 		}
+		// A database's backup also stays while a backup of its files needs it as a match (isFollowed).
 		if !kept[b] && !t.isBeingRead(b) && !t.isFollowed(b) {
 			expired = append(expired, expiredAt(b, p.now))
 		}

@@ -38,6 +38,7 @@ func (t *track) backupDue(v state.View) time.Time {
 // backupNeededAt is backupDue without the pause after a failure. last is the track's last attempt, or nil.
 func (t *track) backupNeededAt(last *api.BackupRun) time.Time {
 	newest := t.newest()
+	// It is needed now if it is the first, a retry, or has to follow a new backup of the stack's database (set.go).
 	if newest == nil || hasFailed(last) || t.isDueForSet() {
 		return time.Time{}
 	}
@@ -56,7 +57,8 @@ func (t *track) backupNeededAt(last *api.BackupRun) time.Time {
 }
 
 // filledAt returns when a track's copy got data that its backups can't have, by an import or from another volume's
-// backup, or else the zero time. A copy that started empty doesn't count: see DESIGN.md.
+// backup, or else the zero time. A copy that started empty doesn't count: an immediate backup of it would become the
+// newest, just when the operator wants to restore the one before.
 func (t *track) filledAt() time.Time {
 	op := t.row.GetOperation()
 	isFromOtherVolume := op.GetKind() == api.OperationRestore && op.RunSubject != t.id
@@ -73,6 +75,7 @@ func (s *subject) retryAt(v state.View, last *api.BackupRun, every time.Duration
 		return time.Time{}
 	}
 	end := last.EndedAt.AsTime()
+	// A release that a wrong clock has dated far in the future would otherwise cancel every pause until that date.
 	isAfterEnd := func(at time.Time) bool { return at.After(end) && !state.IsMisdated(at, end) }
 	releasedAt := s.release.GetCreatedAt().AsTime()
 	if isAfterEnd(releasedAt) || isAfterEnd(v.BackupTarget(last.Target).GetUpdatedAt().AsTime()) {

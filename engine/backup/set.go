@@ -17,6 +17,15 @@ import (
 // For example, a shop has a database whose rows name uploaded files. The database is the earlier track, and the files
 // are the later one. A new backup of the database makes the files due, and their backup then follows it. Restored
 // together, the two have a file for each row.
+//
+// The database's backup "begins" a set, and the files' backup "completes" it. A set has no row of its own, only the
+// field Set of backups and runs:
+//
+//   - nil: the backup was made alone, and makes no other track due.
+//   - otherwise: it is part of a set. Follows lists the earlier backups, and is empty for the first rank.
+//   - On a run that is still queued, an empty Set only says that an operator has named the whole stack.
+//
+// schedule.go calls isDueForSet, start.go calls predecessor and placeInSet, and retention.go calls isFollowed.
 
 // assignSets gives the declared tracks of a stack their sets.
 func assignSets(subjects []*subject) {
@@ -69,7 +78,7 @@ func (t *track) before(all []*track) []*track {
 	return nil
 }
 
-// follows reports whether b was complete before the backup with that place in its set began. place may be nil.
+// follows reports whether a later backup or run, given by its field Set, began after b was complete. place may be nil.
 func follows(place *api.BackupSet, b *api.Backup) bool {
 	return slices.Contains(place.GetFollows(), b.ShortID())
 }
@@ -80,11 +89,14 @@ func (t *track) backupToFollow(earlier *track) *api.Backup {
 	if newest == nil || len(t.usable) == 0 {
 		return newest
 	}
+	// ChosenAt is when this track's row last got other data, as by a restore, a move or an undelete.
 	isReplacedSince := takenAt(newest).Before(t.row.GetChosenAt().AsTime())
 	if !isReplacedSince {
 		return newest
 	}
-	// Files that were restored lack what the database's newer backups name, so they only follow what their origin did.
+	// Files that were restored lack what the database's newer backups name. For example, if they went back to Monday's
+	// backup, their origin, they still only follow the database's backup of Monday. Without an origin, they follow
+	// none.
 	origin := first(t.usable, t.isOriginOfData)
 	return first(earlier.usable, func(b *api.Backup) bool { return follows(origin.GetSet(), b) })
 }
@@ -148,7 +160,8 @@ func (t *track) isDueForSet() bool {
 	if head.rank < t.rank {
 		return slices.ContainsFunc(t.earlier(), t.isBehind)
 	}
-	// Tracks of the first rank have nothing to follow. They keep pace with the regular runs of the set's first track.
+	// This track has the first rank too, such as a second database, so it has nothing to follow. It is due whenever the
+	// head starts a scheduled run, which keeps the two in step. The head's retries and requested runs don't count.
 	run := head.openOrLastRun(api.RunBackup)
 	if run.GetSet() == nil || isRequested(run) || run.Failures > 0 {
 		return false
@@ -169,8 +182,11 @@ func (t *track) predecessor(queued *api.BackupRun, now time.Time) (awaited *trac
 	}
 	for _, earlier := range t.earlier() {
 		running := earlier.openRun(api.RunBackup)
-		if running == nil || t.isBehind(earlier) { // in the second case, it has an older set to complete
+		if running == nil {
 			continue
+		}
+		if t.isBehind(earlier) {
+			continue // this run completes the set of the earlier track's previous backup, so it needn't wait
 		}
 		if deadline := t.waitDeadline(running); now.Before(deadline) {
 			return earlier, deadline
@@ -205,6 +221,7 @@ func (t *track) dependsOn(b *api.Backup) bool {
 	if follows(t.openRun(api.RunBackup).GetSet(), b) {
 		return true
 	}
+	// The newest complete set always stays whole, so that a restore finds a match.
 	newestInSet := first(t.usable, func(own *api.Backup) bool { return isGood(own) && len(own.Set.GetFollows()) > 0 })
 	if follows(newestInSet.GetSet(), b) {
 		return true

@@ -51,8 +51,8 @@ func requestStack(
 		run.By = by
 		run.Set = &api.BackupSet{} // on a queued run, this marks a request for the stack
 
-		// A command that is repeated follows the runs of the first one. But once an earlier track has got a new run, a
-		// run that has already started would be older than that.
+		// A repeated command reuses the runs of the first one. But if the database has just got a new run, a run of the
+		// files that has already started would be older than the database's backup. The files then need a new run too.
 		open := first(t.open, func(other *api.BackupRun) bool {
 			isTooEarly := len(queued) > 0 && !IsQueued(other)
 			return isSameRequest(other, run) && other.Set != nil && !isTooEarly

@@ -17,6 +17,12 @@ import (
 	"orch/engine/volume/operation"
 )
 
+// How runs start. There are two ways, which both end in pass.start:
+//
+//   - An operator's request is stored as a queued run. startQueued starts it once nothing is in its way, or fails it.
+//   - A scheduled run is normally only stored if it can start at once. Otherwise startScheduled drops it, and a later
+//     pass makes a new one, as the work is still due.
+
 const (
 	// defaultTimeout is for runs that have no declaration.
 	defaultTimeout = 12 * time.Hour
@@ -38,7 +44,7 @@ func newRun(v state.View, s *subject, kind, target, copy string, spec *api.Backu
 		Deadline: timestamppb.New(now.Add(cmp.Or(spec.GetTimeout().AsDuration(), defaultTimeout))),
 	}
 	if spec != nil {
-		run.Spec.Origin = ""
+		run.Spec.Origin = "" // rows don't record the position in the playbook
 	}
 	if last := s.lastLike(run); hasFailed(last) {
 		run.Failures = last.Failures + 1
@@ -121,7 +127,7 @@ func (p *pass) start(s *subject, queued *api.BackupRun) *obstacle {
 	if run.Kind == api.RunBackup {
 		s.track(run.Copy, run.Target).prepareBackup(run)
 	} else if !s.isCluster() {
-		run.NodeId = p.v.NodeNamed(run.NodeName).Id
+		run.NodeId = p.v.NodeNamed(run.NodeName).Id // obstacleOf has checked that the node exists
 	}
 	change := &api.ChangeBackups{PutRuns: []*api.BackupRun{run}}
 	if stopsTasks(run) {
@@ -134,7 +140,7 @@ func (p *pass) start(s *subject, queued *api.BackupRun) *obstacle {
 		change.Volumes = stop
 	}
 	p.started[nodeAndTarget{run.NodeId, run.Target}]++
-	s.open = append(s.open, run)
+	s.open = append(s.open, run) // the rest of this pass has to see it, as it may block other runs
 	p.propose(change)
 	return nil
 }
@@ -159,6 +165,7 @@ func (p *pass) startScheduled(s *subject, run *api.BackupRun) {
 	if s.blockingRun(run) != nil || p.v.IsRehearsal() || p.awaitsPredecessor(s, run) {
 		return
 	}
+	// A sleeping service only wakes for a dump that is queued. So that obstacle goes on to the end of this function.
 	if o := s.obstacleOf(p.v, run); o != nil && !o.wakesService {
 		return
 	}

@@ -17,7 +17,7 @@ import (
 // Statuses returns how well the volumes of a stack are protected. For "", it returns that of the cluster's state and of
 // all stacks.
 func Statuses(v state.View, now time.Time, stack string) (all []*api.BackupStatus) {
-	stacks := []string{stack}
+	stacks := []string{stack} // to subjectsOf, "" means the cluster's state
 	if stack == "" {
 		stacks = append(stacks, stacksOf(v)...)
 	}

@@ -10,6 +10,10 @@ import (
 	"orch/engine/state"
 )
 
+// Reads the state into subjects and tracks. For example, the subject shop/data of a service with two replicas has two
+// tracks. The copy of db.1 has the name "", and the other one is named "shop/db.2". A global service's copies (PerNode)
+// are named after their nodes.
+
 // subject is a volume or the cluster's state, with all its rows.
 type subject struct {
 	id      string
@@ -140,6 +144,7 @@ func load(v state.View, id string) *subject {
 			s.ended = append(s.ended, run)
 		}
 	}
+	// Epoch is the index of the entry that last changed a run, so this order doesn't depend on clocks.
 	slices.SortStableFunc(s.ended, func(a, b *api.BackupRun) int { return cmp.Compare(b.Epoch, a.Epoch) })
 	if id == api.ClusterSubject {
 		for _, target := range v.BackupTargets() {
@@ -174,7 +179,7 @@ func (s *subject) loadCopies(v state.View) {
 	s.rank = rankOf(s.release.Spec, volume, spec)
 	rows := filter(v.Copies(s.id), isCurrent)
 	if used := filter(rows, func(row *api.Volume) bool { return len(row.Slots) > 0 }); len(used) > 0 {
-		rows = used // the others are strays, which must not pass for the volume's data
+		rows = used // the others were only found on a node, and must not be backed up as the volume's data
 	}
 	for _, row := range rows {
 		name := CopyOf(v, row)
@@ -201,7 +206,8 @@ func (s *subject) hasUsableOn(target string) bool {
 
 func (s *subject) isCluster() bool { return s.id == api.ClusterSubject }
 
-// isBeingRead reports whether an open run reads a backup.
+// isBeingRead reports whether an open run reads a backup. A run that makes a backup doesn't count: its field Backup
+// only names the previous one.
 func (s *subject) isBeingRead(b *api.Backup) bool {
 	return slices.ContainsFunc(s.open, func(r *api.BackupRun) bool {
 		return r.Kind != api.RunBackup && r.Backup.GetId() == b.Id

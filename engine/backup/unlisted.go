@@ -24,7 +24,8 @@ func IsUnlisted(v state.View, r *api.RestoreVolumeRequest) bool {
 	return !slices.ContainsFunc(listed, func(b *api.Backup) bool { return strings.HasPrefix(b.Id, r.Backup) })
 }
 
-// completed returns an unlisted backup with what only rows record, which it takes from the volume and its backups.
+// completed fills in what restic doesn't store about an unlisted backup: the owner and mode of the volume's folder
+// (Root), its runtime, and how to load a dump. It takes these from the volume's other backups, rows and declaration.
 func completed(v state.View, unlisted *api.Backup) (*api.Backup, error) {
 	b := proto.CloneOf(unlisted)
 	s := load(v, unlisted.Subject)

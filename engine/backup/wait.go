@@ -11,6 +11,10 @@ import (
 	"orch/engine/state/phrase"
 )
 
+// What a backup waits for. A release holds up a backup while it replaces the tasks that the backup would pause, stop or
+// run a dump in. But a rollout may rest for hours, as when a canary waits for approval, and backups must go on
+// meanwhile. The second half of the file explains all kinds of waits to operators.
+
 // shortestRest is how long an op of a rollout must wait for backups to start meanwhile.
 const shortestRest = time.Minute
 
@@ -43,8 +47,9 @@ func (t *track) awaitsStep(v state.View, step *api.ReleaseStep, serviceID string
 	case usesVolume && stops:
 		// The backup can't share its tasks with a rollout, even one that rests or has yet to begin.
 		return isPending || isInProgress
-	case usesVolume, stops:
-		// Either its own tasks may be replaced, or stopping them would disturb the update of a client.
+	case usesVolume || stops:
+		// If the step's service uses the volume, it replaces the tasks that the backup needs. If it doesn't, it may be
+		// a client: a backup that stops db would disturb the update of web.
 		return isInProgress && !isResting(v, v.Service(serviceID))
 	}
 	return false
@@ -54,6 +59,7 @@ func (t *track) awaitsStep(v state.View, step *api.ReleaseStep, serviceID string
 func isResting(v state.View, svc *api.Service) bool {
 	rollout := v.Rollout(svc.GetRolloutId())
 	if rollout.GetOutcome() != "" || len(rollout.GetJournal()) == 0 {
+		// No op is under way. That is only a rest if the rollout is paused or needs an operator.
 		return state.Halted(rollout)
 	}
 	op := rollout.Journal[len(rollout.Journal)-1]
@@ -67,6 +73,7 @@ func isResting(v state.View, svc *api.Service) bool {
 	if op.Kind == api.OpWaitSignal || op.During != "" {
 		return true // it waits for a person, or for certain hours
 	}
+	// An op that observes has either a duration, or takes Count samples at an Interval.
 	samplingTime := op.Interval.AsDuration() * time.Duration(op.Count)
 	return max(op.Duration.AsDuration(), samplingTime) >= shortestRest
 }

@@ -7,6 +7,10 @@ import (
 	"time"
 )
 
+// Which saved state a cluster is restored from. A fork is a state whose history no other state includes. Normally there
+// is one, the newest. There are several if, for example, a cluster was once restored from an older state; see
+// lineage.go.
+
 // Wanted says which of the states on a target to restore. The zero value is the newest one.
 type Wanted struct {
 	ClusterID, Cluster string    // as in the key file; without the id, any cluster will do

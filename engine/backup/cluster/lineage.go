@@ -90,7 +90,8 @@ func (s *stored) mayBeOf(id, name string) bool {
 	return name == "" || name == s.Host
 }
 
-// continues reports whether a state has all the history of another one.
+// continues reports whether a state has all the history of another one. Between lineages, the tags decide. Within a
+// lineage, a higher index is normally enough, and the rest of the function looks for signs of a second writer.
 func (s *stored) continues(old *stored) bool {
 	if !old.mayBeOf(s.cluster, s.Host) || !s.isAheadOf(old) {
 		return false
@@ -99,7 +100,9 @@ func (s *stored) continues(old *stored) bool {
 		inheritedIndex := s.number("from-" + old.lineage) // 0 unless that lineage is an ancestor
 		return old.index <= inheritedIndex
 	}
-	// A lineage has two writers if an earlier release has restored it, or if disks were cloned. Parents show that.
+	// A lineage has two writers if an older version of orch has restored it, or if disks were cloned. Each state names
+	// its writer's previous one as its parent, so two writers leave two chains. For example, with the indexes 10 <- 20
+	// <- 30 (old) and 10 <- 40 (s), the chain of s skips both 30 and 20.
 	for ancestor := s.parent; ancestor != nil; ancestor = ancestor.parent {
 		if ancestor == old {
 			return true

@@ -24,9 +24,10 @@ type Loop struct {
 	Key     seal.Key
 	Version string           // of orch
 	Layers  *layerfile.Store // this engine's
-	// Link is image.Service.Link.
+	// Link hard-links the layers of images into a store, and returns those that no engine has; see image.Service.Link.
 	Link     func(ctx context.Context, images []*api.Image, to *layerfile.Store) (lost []string, err error)
 	CacheDir string
+	// Restored returns the record of this host's restore of the cluster, or nil if there was none.
 	Restored func() (*datadir.Restored, error)
 	Logger   *slog.Logger
 }
@@ -81,6 +82,7 @@ func (w *workers) stopEnded(v state.View) {
 // startOpen starts the work on the runs that need it. If a backup is held, it returns until when.
 func (w *workers) startOpen(ctx context.Context, v state.View) (retryAt time.Time) {
 	for _, run := range v.BackupRunsOf(api.ClusterSubject) {
+		// A run that has Worked has its result, and only waits for package backup to end it.
 		if _, busy := w.jobs[run.Target]; busy || !run.Open() || run.Worked() {
 			continue
 		}
@@ -114,8 +116,9 @@ func (w *workers) start(ctx context.Context, run *api.BackupRun) {
 // holdFor is how long after a restore the state isn't backed up while hosts are still to join.
 const holdFor = time.Hour
 
-// heldUntil returns until when backups wait, or the zero time. The labels of the old nodes only return to the state
-// with their successors, so a backup from before that must not become the newest.
+// heldUntil returns until when backups of the state wait after a restore, or the zero time. A restore onto new hosts
+// removes the old nodes, whose labels only return to the state as those hosts join. A backup from before then would
+// lack the labels, and must not become the newest.
 func heldUntil(v state.View, r *datadir.Restored) time.Time {
 	if r == nil {
 		return time.Time{}

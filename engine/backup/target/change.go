@@ -24,7 +24,8 @@ const (
 	maxSecrets          = 256 << 10 // bytes; they are sent to a node with each run
 )
 
-// Change is a request that is valid, and whose target is yet to be tested.
+// Change is a valid request to add or change a target. The caller gets it from NewChange, and runs Test. As that can
+// take minutes, it then calls CheckSince before it stores Target.
 type Change struct {
 	Target    *api.BackupTarget // to store
 	Old       *api.BackupTarget // nil: it is new
@@ -33,7 +34,7 @@ type Change struct {
 
 	secrets    *api.BackupSecrets
 	replace    bool
-	keyCluster string // as in the request
+	keyCluster string // id of the cluster whose key file the recovery key is from; may be empty
 }
 
 // NewChange checks a request against the state.

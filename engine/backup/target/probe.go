@@ -62,6 +62,7 @@ func (c *Change) Test(
 		return nil, err
 	}
 	access := repository.Access(c.secrets.Access)
+	// restic creates a missing S3 bucket when it writes, so this has to be asked first.
 	isNewBucket := restic.BucketOf(ctx, c.Target.Url, access).IsMissing
 	written, err := p.ask(ctx, p.writer, p.probeRepository(), api.TargetWrite, rand.Text())
 	if err == nil && len(written) != 1 {

@@ -19,11 +19,11 @@ func (p *probe) checkBackups(ctx context.Context) error {
 	known := backupsOn(p.view, p.Target.Name)
 	expectsStates := slices.ContainsFunc(known, func(b *api.Backup) bool { return b.Subject == api.ClusterSubject })
 	switch {
-	case p.isMove():
+	case p.isMove(): // an existing target gets another URL or key
 		return p.checkAllCopied(ctx, known)
-	case expectsStates && len(states) == 0:
+	case expectsStates && len(states) == 0: // the place is the same, but its backups are gone
 		return p.giveUpLost(ctx, known)
-	case p.Old == nil && len(states) > 0:
+	case p.Old == nil && len(states) > 0: // the target is new, but its place has been used
 		return p.checkTakeover(states)
 	}
 	return nil

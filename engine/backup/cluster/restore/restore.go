@@ -31,12 +31,19 @@ import (
 	"orch/internal/restic"
 )
 
+// A restore writes to the data folder in this order, so that it can be repeated after a crash:
+//
+//  1. the record of the restore, which shows that a log in the folder is only that of an attempt (beginRestore)
+//  2. the layers of images, if the backup has them, and the backup's data key
+//  3. a new log that starts with the backup's state, in which this host has replaced the old engines
+//  4. the membership, with the host's certificate. From then on, the folder belongs to a cluster.
+
 // Host describes the host that a cluster is restored on.
 type Host struct {
 	Node, Address string
-	Source        string   // as in datadir.Restored
-	Hosts         []string // likewise
-	Rehearsal     bool     // as in api.Lineage
+	Source        string   // identifies the request, so that a repeated command recognizes its own work
+	Hosts         []string // the names of the hosts that replace all old nodes; empty: the workers stay
+	Rehearsal     bool     // the restore is a test, and the new cluster never writes to its backup targets
 }
 
 // FromFile turns a data directory into that of the only engine of a backup's cluster. The cluster's other engines are
