@@ -7,6 +7,10 @@ import (
 	"orch/engine/state"
 )
 
+// `orch volume undelete` and `orch volume adopt` both make one copy the data that tasks use. This file finds the copy
+// that a request means. edit.chooseAll (choose.go) does the rest, and puts the copies that it replaces, its rivals,
+// into the trash.
+
 // Undelete takes the copies that a request names out of the trash, with all that the same operation has replaced. The
 // copies that have their slots or their nodes go to the trash in turn, so a second Undelete reverts the first.
 func Undelete(v state.View, r *api.VolumeRequest, by string, now time.Time) (*api.ChangeVolumes, error) {
@@ -44,6 +48,7 @@ func findUndeletable(v state.View, r *api.VolumeRequest) ([]*api.Volume, error) 
 func Adopt(v state.View, r *api.VolumeRequest, by string, now time.Time) (*api.ChangeVolumes, error) {
 	e := newEdit(v, now)
 	e.replacesAll = r.Only
+	// --only merges the copies that have rows, so it never means a node without one.
 	if row, node := findMovedByHand(v, r); row != nil && !r.Only {
 		return e.adoptOn(row, node)
 	}
@@ -55,7 +60,7 @@ func Adopt(v state.View, r *api.VolumeRequest, by string, now time.Time) (*api.C
 		return nil, err
 	}
 	wasUsable := isLive(row) && isSound(row)
-	hadRivals := len(e.keys) > 1
+	hadRivals := len(e.keys) > 1 // e.keys has the chosen row, and each other row that chooseAll has changed
 	if wasUsable && !hadRivals {
 		return nil, refuse(state.InUse, "there is nothing to adopt: the copy of volume %q on node %q is the cluster's "+
 			"own, and no other one is in its way", row.Id, row.NodeName)
@@ -66,7 +71,8 @@ func Adopt(v state.View, r *api.VolumeRequest, by string, now time.Time) (*api.C
 	return e.change(), nil
 }
 
-// adoptOn gives a row to the node that has its data now, according to an operator.
+// adoptOn points a row to another node, because an operator says that its data is there now. If it isn't, that node's
+// next report marks the row as missing.
 func (e *edit) adoptOn(old *api.Volume, node *api.Node) (*api.ChangeVolumes, error) {
 	if err := checkIdle(old); err != nil {
 		return nil, err

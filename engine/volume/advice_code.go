@@ -13,10 +13,11 @@ func (d Diagnosis) SetAdvice(v state.View, status *api.VolumeStatus, mayBeLost b
 	}
 	status.Advice = d.Advice
 	status.AdviceCode = api.AdviceManual
+	// coversLoss says that the text includes what to do if the data is lost. Only then may clients offer a recovery.
 	coversLoss := d.Condition == api.VolumeStranded || d.Condition == api.VolumeMissing
 	if mayBeLost && d.LastResort != "" {
 		status.Advice += d.LastResort
-		status.SafeAdvice = d.Advice
+		status.SafeAdvice = d.Advice // the part that discards no data
 		coversLoss = true
 	}
 	// A replica is filled again by its peers, even if it has a backup.

@@ -10,13 +10,19 @@ import (
 	"orch/engine/state/phrase"
 )
 
-// How Adopt and Undelete make a copy the data of its volume. rivals.go decides which copies it replaces.
+// How Adopt and Undelete "choose" a copy, which makes it the data that tasks use. Its rivals are the live copies that
+// it replaces, and rivals.go finds them. A row lists the slots whose data it has, so choosing moves slots between rows.
+//
+// For example, the volume of db.1 was moved from node a to node b, and an operator undeletes the copy on a. That row
+// leaves the trash and gets db.1, and the rival on b goes to the trash. Only rows change here. The control loop then
+// replaces the task, which no longer matches them.
 
 // chooseAll chooses rows. If an operation has put them into the trash, the other rows that it has replaced return too.
 func (e *edit) chooseAll(rows []*api.Volume, by string) error {
 	first := rows[0]
 	if operation := first.Trash.GetOperation(); operation != "" && isRetained(first) {
 		replacedWithIt := filter(e.view.TrashedVolumes(), func(c *api.Volume) bool {
+			// This leaves out first itself, and its other generations on that node, where only one copy can be live.
 			hasSamePlace := c.Id == first.Id && c.NodeId == first.NodeId
 			return c.Trash.Operation == operation && !hasSamePlace
 		})
@@ -80,7 +86,8 @@ func (e *edit) markChosen(row *api.Volume) {
 
 // takeOwnership turns an unowned row into an adopted one, which is assumed to have data until its node reports.
 func takeOwnership(row *api.Volume) {
-	// If the unowned volume has appeared in place of the cluster's own, the row still has the mark of that one.
+	// If the unowned volume has appeared in place of the cluster's own, the row still has the mark of the lost
+	// directory. unknownMark drops that, but still keeps an empty directory from being accepted as the data.
 	if hadFiles(row) && row.Mark != "" {
 		row.Mark = unknownMark
 	}
@@ -95,13 +102,15 @@ func (e *edit) replace(rival, chosen *api.Volume, by string) {
 	row := e.modify(chosen)
 	staying := e.stayingSlots(rival, chosen)
 	if moving := without(rival.Slots, staying); len(moving) > 0 {
+		// PerNode means that only global services use a row. That must hold for its old slots and for the new ones.
 		hadReplicas := len(row.Slots) > 0 && !row.PerNode
 		row.PerNode = rival.PerNode && !hadReplicas
 		row.Slots = append(row.Slots, moving...)
 		row.OnRemove = rival.OnRemove
 	}
 
-	// The rival's node may be down: a global service waits for it, and keeps its copy there.
+	// The rival stays live if a slot still needs it. That holds even if its node is down, because a global service
+	// waits for its node, and keeps its copy there.
 	isDeclared := func(id string) bool { return state.Declared(e.view.Slot(id)) }
 	if isSound(rival) && slices.ContainsFunc(staying, isDeclared) {
 		remaining := e.modify(rival)
@@ -114,6 +123,7 @@ func (e *edit) replace(rival, chosen *api.Volume, by string) {
 	operation := chosen.Trash.GetOperation()
 	replaced := e.trash(rival, phrase.TrashReplaced(row.Generation, row.NodeName), by)
 	replaced.Trash.Operation = operation
+	// If the rival is out of reach, its time in the trash starts again once its node reports it.
 	replaced.Trash.Unseen = !isNodeUp(e.view, rival.NodeId)
 	if operation != "" && rival.NodeId != row.NodeId {
 		e.returnFolders(operation, rival.NodeId, row.NodeId)
@@ -145,6 +155,7 @@ func (e *edit) stayingSlots(rival, chosen *api.Volume) (staying []string) {
 // For example, if web.1 and web.2 share the rival and the chosen copy is an older one of web.1, web.2 stays.
 func (e *edit) servicesThatKeep(rival, chosen *api.Volume) []string {
 	groups := groupsOf(e.view, chosen)
+	// No replica stays after --only, if the volume is meant to have one copy, or if tasks can't use the rival.
 	if e.replacesAll || servesAllSlots(groups, chosen) || isInDoubt(e.view, rival) {
 		return nil
 	}

@@ -10,7 +10,8 @@ import (
 	"orch/engine/volume/place"
 )
 
-// The reasons to refuse an operator's choice of a copy.
+// The reasons to refuse `orch volume adopt` or `undelete`. The chosen copy is the one that tasks are to use, and its
+// rivals are the live copies that it replaces (choose.go).
 
 // checkCanReplace returns an error if a chosen copy can't take the place of its rivals now.
 func checkCanReplace(v state.View, chosen *api.Volume, rivals []*api.Volume) error {
@@ -57,7 +58,8 @@ func checkPresent(v state.View, row *api.Volume) error {
 	return nil
 }
 
-// checkFormer returns an error if a row's former volume can't become the data of its tasks.
+// checkFormer returns an error if a row stands for a Docker volume from before orch (`formerly`) that can't be adopted:
+// its agent is too old, or another volume already uses that Docker volume.
 func checkFormer(v state.View, row *api.Volume) error {
 	if row.Former == "" {
 		return nil
@@ -81,7 +83,9 @@ func checkFormer(v state.View, row *api.Volume) error {
 	return nil
 }
 
-// checkNodes returns an error if the edit takes a sound copy from a service that can't run on the chosen one.
+// checkNodes returns an error if the edit takes a sound copy from a service that can't run on the chosen one. For
+// example, db has a constraint for node a, and would wait forever if its data were on b. It runs after chooseAll:
+// e.view has the rows before the edit, e.rows has them after it, and chosen already lists its new slots.
 func (e *edit) checkNodes(chosen *api.Volume) error {
 	for _, key := range e.keys {
 		old := e.view.Volume(key)
@@ -111,7 +115,7 @@ func (e *edit) misfit(svc *api.Service, from, to *api.Volume) string {
 	v := e.view
 	n := v.Node(to.NodeId)
 	if n == nil || svc.Spec.Mode == api.ModeGlobal {
-		return ""
+		return "" // there is no node to compare with, or the service's slots don't change their nodes
 	}
 	stillMounts := slices.ContainsFunc(v.Mounters(from), func(s *api.ServiceSpec) bool { return s.Name == svc.Name })
 	if !stillMounts || !spec.Fits(svc.Spec, v.Node(from.NodeId)) {
@@ -125,6 +129,7 @@ func (e *edit) misfit(svc *api.Service, from, to *api.Volume) string {
 	if e.replacesAll && (n.Status != api.NodeUp || n.Availability != api.NodeActive) {
 		return "that node is down, drained or paused"
 	}
+	// All slots of the chosen copy will run on its node, so they must fit there together.
 	slots := 0
 	for _, id := range to.Slots {
 		slot := v.Slot(id)

@@ -12,6 +12,18 @@ import (
 	"orch/engine/state/phrase"
 )
 
+// What happens when a node reports a copy (an api.HostVolume) for which it has no row. Observe calls this. The cases
+// are:
+//
+//   - An operation is still filling the copy. It is ignored until the commit.
+//   - The host has joined again under a new id. The copy gets its earlier row back (recognize.go).
+//   - The cluster has newer data, as when generation 0 turns up while tasks use generation 1. The copy gets a row in
+//     the trash, which doesn't expire if it has files.
+//   - Otherwise it gets a live row without slots, called a stray. Placement may give that to a slot.
+//
+// After a restore of the cluster, the found copy may be newer than the row in use. That row is then marked as outdated,
+// and its tasks wait for an operator.
+
 // maxStrays limits how many rows without slots a node's reports create, so that no host can fill the engines' state.
 const maxStrays = 1000
 
@@ -74,7 +86,8 @@ func isWellFormed(h *api.HostVolume) bool {
 	return longest <= maxName && h.Generation < 1<<32 && !strings.ContainsFunc(h.Id, unicode.IsControl)
 }
 
-// isFormer reports whether a report's entry is a former volume, which only matters while a row asks for it.
+// isFormer reports whether a report's entry is a Docker volume that a playbook names with `formerly`. Its Place, the
+// name in Docker, isn't one that orch gives out. Such a volume only matters while a row asks for it.
 func isFormer(h *api.HostVolume) bool {
 	return h.Unowned && h.Place != "" && !api.IsVolumeName(h.Place)
 }
@@ -113,13 +126,15 @@ func (e *edit) addFound(n *api.Node, h *api.HostVolume) {
 		row.Trash.Until = nil // nobody has said that this data may be deleted
 	}
 
+	// With several live copies, nothing says which of them the found one has replaced.
 	if len(live) == 1 && e.provesOutdated(n, h, live[0]) && !e.isDeleted(live[0].Key()) {
 		e.modify(live[0]).Outdated = true
 	}
 	e.add(row, n)
 }
 
-// isObsolete reports whether a found copy isn't the current data of its volume, which has these live rows.
+// isObsolete reports whether a found copy isn't the current data of its volume, which has these live rows. ReplacedAt
+// is set if the node itself remembers that the copy was replaced.
 func (e *edit) isObsolete(n *api.Node, h *api.HostVolume, live []*api.Volume) bool {
 	return h.ReplacedAt != nil || e.isSuperseded(n, h, live) || e.isLeftOver(h, live)
 }
@@ -148,6 +163,7 @@ func (e *edit) isSuperseded(n *api.Node, h *api.HostVolume, live []*api.Volume) 
 // isLeftOver reports whether a found copy has a generation that the cluster has given out and forgotten, such as that
 // of a move whose target was removed halfway.
 func (e *edit) isLeftOver(h *api.HostVolume, live []*api.Volume) bool {
+	// No operation fills generation 0. And without a live row, the found copy may be all that is left.
 	if h.Generation == 0 || len(live) == 0 {
 		return false
 	}

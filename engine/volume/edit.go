@@ -59,8 +59,10 @@ func (e *edit) modify(old *api.Volume) *api.Volume {
 
 func (e *edit) delete(old *api.Volume) { e.set(old.Key(), nil) }
 
-// forget deletes a row and leaves its data alone. If a move has brought a folder or an external volume to its node, the
-// row stays as purged until that node has seen it: an agent that misses the commit would undo the move.
+// forget deletes a row and leaves its data alone. The exception is a folder or an external volume that a move has
+// brought to its node. To an agent that has missed the commit, a row that is gone looks like a failed move, and it
+// would empty the folder. So that row is marked as purged, which deletes no files of such a volume, and goes once the
+// node has seen it.
 func (e *edit) forget(old *api.Volume) {
 	n := e.view.Node(old.NodeId)
 	isMovedFolder := old.Kind != api.VolumeManaged && old.Operation != nil

@@ -9,10 +9,14 @@ import (
 	"orch/internal/span"
 )
 
+// How rows leave the trash. Once a row's time is up, this file sets Trash.Purge. Its agent then deletes the data, and
+// Observe deletes the row when the node no longer reports the copy.
+
 // reportTimeout is how long a node that has come back has to report an abandoned copy before that may be purged.
 const reportTimeout = time.Hour
 
-// expire returns the changes of the trash that are due, and when the next one is.
+// expire returns the changes of the trash that are due, and when the next one is. mayExpire is false while the clock
+// may be wrong.
 func expire(v state.View, now time.Time, mayExpire bool) (commands []*api.Command, wake time.Time) {
 	e := newEdit(v, now)
 	for _, row := range v.TrashedVolumes() {
@@ -55,7 +59,7 @@ func (e *edit) purgeExpired(row *api.Volume, n *api.Node) {
 		return // its node can't delete it now, so it may as well remain available to Undelete
 	}
 	if isLastResort(e.view, row) || len(borrowers(e.view, row)) > 0 {
-		return
+		return // it may be the only good copy, or a stack mounts it as an external volume
 	}
 	e.modify(row).Trash.Purge = true
 }
@@ -74,8 +78,9 @@ func expiry(row *api.Volume, n *api.Node) time.Time {
 	return until
 }
 
-// isUsedAgain reports whether a copy in the trash is that of a volume which is declared again and isn't pinned. Such a
-// volume has no generations, so its tasks get the same copy, and its driver might delete the data for all nodes.
+// isUsedAgain reports whether a copy has to leave the trash because tasks use it again. That happens when a stack is
+// deployed again with a volume that isn't pinned, such as one on NFS. Such a volume has no generations, so the new
+// tasks get the very same copy. A purge might delete their data on all nodes.
 func (e *edit) isUsedAgain(row *api.Volume) bool {
 	if row.Kind != api.VolumeManaged || row.Generation != 0 {
 		return false

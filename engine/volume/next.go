@@ -22,6 +22,8 @@ func next(v state.View, now time.Time, mayExpire bool) (commands []*api.Command,
 	if !v.Cluster().GetVolumesRecorded() {
 		return Migrate(v), time.Time{}
 	}
+	// Hosts that have returned get their rows back first. Both steps may change the same rows, so expiry waits for the
+	// next call.
 	if commands := recognize(v, now); len(commands) > 0 {
 		return commands, time.Time{}
 	}

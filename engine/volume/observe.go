@@ -12,6 +12,18 @@ import (
 	"orch/engine/state"
 )
 
+// A node's report lists all copies that it holds. Observe compares each of the node's rows with its entry in the
+// report, called h, and hands the entries without a row to discover.go. Reports set these fields of a row:
+//
+//   - Exists: the node has had the copy. This stays set if the copy disappears.
+//   - Missing: the copy existed, and is gone or was replaced by an empty directory.
+//   - Mark: identifies the directory, as by its inode. A directory that is created again has another mark.
+//   - Empty: it had no files when the node looked. Written: a task may have added some since.
+//   - Unowned: a volume has the right name, but no cluster's labels, so an operator has to adopt it.
+//
+// For example, someone deletes a database's Docker volume, and creates it again. The node reports an empty copy with a
+// new mark. The row becomes Missing and keeps the old mark, so the database waits instead of starting empty.
+
 // Observe returns the changes that a node's report makes to the rows, or nil if it says nothing new.
 func Observe(v state.View, node string, report *api.VolumeReport, now time.Time) *api.ChangeVolumes {
 	n := v.Node(node)
@@ -47,7 +59,7 @@ func Observe(v state.View, node string, report *api.VolumeReport, now time.Time)
 		}
 	}
 	e.discover(n, unknown, maxStrays-strays)
-	e.followName(n)
+	e.followName(n) // a host that has joined again also gets the rows that no report lists, such as folders
 
 	// A new node gets no new copies until it has reported what it brings.
 	for _, runtime := range n.VolumesUnreported {
@@ -84,7 +96,9 @@ func identity(id, kind, runtime string, generation uint64) Identity {
 
 // observe applies what a report says about a row. h is its entry in the report, or nil.
 func (e *edit) observe(old *api.Volume, h *api.HostVolume, report *api.VolumeReport) {
-	// The node must have had the row as it is now. An index beyond the log's is from before a restore of the cluster.
+	// A report only proves that a copy is gone if the node had the current row when it looked. The report's Index is
+	// the log position of the rows that the node had, and Epoch is that of the row's last change. An index beyond the
+	// end of the log is from before a restore of the cluster.
 	knewRow := old.Epoch <= report.GetIndex() && report.GetIndex() <= e.view.Index()
 	if !knewRow {
 		// Such a report can still show that a new volume has been created.
@@ -119,7 +133,7 @@ func (e *edit) observeLive(old *api.Volume, h *api.HostVolume) {
 // observeTrashed updates a row in the trash. h is nil if the node doesn't have the copy.
 func (e *edit) observeTrashed(old *api.Volume, h *api.HostVolume) {
 	if old.Busy() {
-		return
+		return // its operation has to end first
 	}
 	if old.Trash.Purge {
 		if !isLeftToPurge(old, h) {
@@ -236,7 +250,7 @@ func (e *edit) isNeedless(row *api.Volume, h *api.HostVolume) bool {
 		return false
 	}
 	switch e.view.DeclarationOf(row) {
-	case state.Undeclared:
+	case state.Undeclared: // no service mounts it now
 		if row.Missing && len(e.view.Mounters(row)) > 0 {
 			return false // a rollback must not start without the data
 		}
@@ -244,11 +258,13 @@ func (e *edit) isNeedless(row *api.Volume, h *api.HostVolume) bool {
 			return true // a global service returns to every node anyway
 		}
 		return !row.Exists || (row.Empty && !row.Written)
-	case state.Pinned:
+	case state.Pinned: // a service mounts it, and its tasks follow the rows
+		// The row has data, is reserved for a slot, or keeps tasks from starting empty after a failed restore.
 		if row.Exists || len(row.Slots) > 0 || state.IsUnfilled(row) {
 			return false
 		}
-		// While its node still lists a former volume that is gone, placement would offer that again and again.
+		// The row may have offered a former volume (`formerly`) that is gone. It stays while the node's facts still
+		// list that volume, or placement would create the row again and again.
 		isListed := func(name string) bool { return spec.ListsVolume(e.view.Node(row.NodeId), name) }
 		return !slices.ContainsFunc(row.Formerly, isListed)
 	default: // the volume isn't pinned, or was that of a single task, so no task would follow the row

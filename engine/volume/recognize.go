@@ -8,7 +8,15 @@ import (
 	"orch/engine/state"
 )
 
-// A host that joins again has a new id. Its rows are recognized by the data that it reports.
+// A host that joins again has a new node id, while its rows still name the old one. This file moves them to the new id.
+// For example, node a is removed, and its host joins as b. It reports shop/data with the same mark (the identity of the
+// directory) as the row on a. So the row moves to b, and the tasks that waited for it start there.
+//
+// A wrong match would give tasks the wrong data, so nothing is moved in case of doubt. There are three ways in:
+//
+//   - discover calls findEarlierRow and rebind for each reported copy that has no row.
+//   - Observe calls followName for the rows that agents can't find by themselves, such as folders.
+//   - The leader's loop calls recognize, for copies that were reported while the old node still counted as up.
 
 // unknownMark differs from the mark of every folder, so an empty one isn't taken for the data of a row that has it.
 const unknownMark = "unknown"
@@ -139,7 +147,8 @@ func (e *edit) mayFollowHost(old *api.Volume, n *api.Node) bool {
 	return true
 }
 
-// relocate says that a node has the data of a row, without a report that shows it.
+// relocate says that a node has the data of a row, without a report that shows it. A row with data needs some mark, or
+// an empty directory on that node would be accepted in its place.
 func (e *edit) relocate(row *api.Volume, n *api.Node) {
 	e.place(row, n)
 	if row.Exists && row.Mark == "" {
@@ -167,6 +176,7 @@ func recognize(v state.View, now time.Time) (commands []*api.Command) {
 			Id: stray.Id, Runtime: stray.Runtime, Generation: stray.Generation, Mark: stray.Mark, Empty: stray.Empty,
 			Unowned: stray.Unowned || stray.Adopted,
 		}
+		// Both changes must be in one entry. If that is full, the next call handles the remaining strays.
 		if old := e.findEarlierRow(n, h, away[stray.Id]); old != nil && len(e.keys) < maxBatch {
 			e.delete(stray)
 			e.rebind(old, n, h)

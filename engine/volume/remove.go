@@ -10,8 +10,9 @@ import (
 	"orch/engine/state/phrase"
 )
 
-// Remove puts all copies that a request names into the trash, unless one is in use. It only deletes the rows of folders
-// and external volumes, and those on nodes whose agents know no trash: the caller has to delete such a copy first.
+// Remove puts all copies that a request names into the trash, unless one is in use. Some copies have no trash, and only
+// lose their rows: folders and external volumes, whose files stay, and volumes that were never created. The same goes
+// for a copy whose agent is too old for a trash, but the caller has to delete its data first.
 func Remove(v state.View, r *api.VolumeRequest, by string, now time.Time) (*api.ChangeVolumes, error) {
 	found, err := Find(v, r)
 	if err != nil {
@@ -29,7 +30,7 @@ func Remove(v state.View, r *api.VolumeRequest, by string, now time.Time) (*api.
 			return nil, err
 		}
 		switch {
-		case row.Unowned:
+		case row.Unowned: // the row has to stay, or the node's next report would offer the copy again
 			e.trash(row, phrase.TrashSetAside, by)
 		case row.Kind != api.VolumeManaged, !row.Exists, HasNoTrash(v, row):
 			e.forget(row)
@@ -87,7 +88,8 @@ func InUse(id, node string, slots []string) error {
 		"the stack, first", id, node, strings.Join(slots, ", "))
 }
 
-// Users returns the slots that use a row, also if it doesn't tie them to its node. It reads the tasks of that node.
+// Users returns the slots that use a row. View.VolumeUsers only considers the slots that the row lists. This also reads
+// the tasks on the row's node, to find the users of a volume that isn't pinned.
 func Users(v state.View, row *api.Volume) []string {
 	users := v.VolumeUsers(row)
 	for _, t := range v.TasksOn(row.NodeId) {

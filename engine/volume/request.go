@@ -117,6 +117,7 @@ func findTrashed(v state.View, r *api.VolumeRequest) ([]*api.Volume, error) {
 		return nil, refuse(state.NotFound, "volume %q on node %q is not in the trash; `orch volume rm %[1]s` puts it "+
 			"there, and `orch volume ls --trash` lists what is", r.Volume, found[0].NodeName)
 	}
+	// Copies that are being purged, and then the snapshots of rollouts, are only meant if nothing else matches.
 	trashed = prefer(trashed, isRetained)
 	trashed = prefer(trashed, func(c *api.Volume) bool { return state.VolumeSnapshotOf(c) == nil })
 	if !wereTrashedTogether(trashed) {
@@ -141,7 +142,8 @@ func wereTrashedTogether(rows []*api.Volume) bool {
 	return true
 }
 
-// lastReplaced returns one of the rows that the last operation of the stack in a request has put into the trash.
+// lastReplaced handles `orch volume undelete STACK`, where r.Volume is the stack's name. It returns the row that an
+// operation has most recently put into the trash. One is enough, as chooseAll adds the others of that operation.
 func lastReplaced(v state.View, r *api.VolumeRequest) ([]*api.Volume, error) {
 	rows := filter(v.VolumesOf(r.Volume), func(c *api.Volume) bool { return c.Trash.GetOperation() != "" })
 	switch {

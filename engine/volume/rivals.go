@@ -9,6 +9,18 @@ import (
 
 // Which copies make way when an operator chooses one. A volume may rightly have several, one for each replica or for
 // each node of a global service, so the choice must only replace those that stand for the same data.
+//
+// Those are its rivals, and choose.go gives their slots to the chosen copy. The typical cases are:
+//
+//   - Undoing a move. The copy in the trash on node a and the live one on b both list db.1, so b's is the rival. The
+//     copy of db.2 on node c is left alone.
+//   - Adopting data that was put on a node by hand. It lists no slot, so replacedAmong works out whose copy it
+//     replaces.
+//   - Ending a wait. A new service finds unused copies on a and b, and the operator adopts a's. This is a "choice among
+//     the cluster's own" copies, and b's is rejected, so that only one candidate is left.
+//
+// A row is claimed if it lists a slot of a service that exists, even a slot that was scaled away. Its users
+// (VolumeUsers) are only the listed slots that mount it now. PerNode is set if it only lists slots of global services.
 
 // rivalSearch has what the steps of rivalsOf need.
 type rivalSearch struct {
@@ -31,7 +43,7 @@ func rivalsOf(v state.View, chosen *api.Volume) ([]*api.Volume, error) {
 		}
 	}
 	if s.belongsToItsNode(chosen) {
-		return rivals, nil
+		return rivals, nil // a choice for a global service's copy says nothing about other nodes
 	}
 
 	// A copy that returns from the trash to its own slots or its own node takes no other slots.
@@ -72,7 +84,8 @@ func (s rivalSearch) belongsToItsNode(c *api.Volume) bool {
 }
 
 // isLeftForReplicas reports whether a copy has no users, in a choice among the cluster's own copies of a volume that
-// only replicated services and jobs mount.
+// only replicated services and jobs mount. For example, a global service has become replicated, and its replica waits
+// for a choice between the copies on its former nodes.
 func (s rivalSearch) isLeftForReplicas(c *api.Volume) bool {
 	if !s.isChoiceAmongOwn() || len(s.groups.Global(s.chosen.Name())) > 0 {
 		return false
@@ -133,6 +146,8 @@ func (s rivalSearch) isRejected(c *api.Volume) bool {
 	if !s.isClaimed(c) || c.PerNode { // here, PerNode means that a global service has left it behind
 		return true
 	}
+	// Both copies list slots. If no replica runs on either, they are competing candidates. Otherwise c stays with its
+	// slot.
 	return s.isIdle(s.chosen) && s.isIdle(c)
 }
 

@@ -23,7 +23,8 @@ func IsUnused(v state.View, row *api.Volume) bool {
 	})
 }
 
-// mayReturnTo reports whether a slot that a service can have would get a row: it has had that one, or has no other.
+// mayReturnTo reports whether a future task of a service could get a row. That needs a slot which mounts the volume,
+// and which either is listed in this row or has no other copy.
 func mayReturnTo(v state.View, svc *api.Service, row *api.Volume) bool {
 	data := v.DataOf(svc.Id, svc.Version)
 	if len(data) == 0 {

@@ -12,6 +12,10 @@ import (
 	"orch/engine/state/phrase"
 )
 
+// Ending an operation before its commit. Until then, the rows still name the old data, and the target has only written
+// to a new generation, the incoming one. So nothing has to be undone, except to delete that generation. A backup
+// (KeepsData) has none.
+
 // Cancel ends an operation, by its id, that isn't committed yet. It returns nil if it was cancelled before. Errors are
 // refusals.
 func Cancel(v state.View, id, by string, now time.Time) (*api.ChangeVolumes, error) {
@@ -64,8 +68,10 @@ func (r *runner) abort(outcome string, why *api.Phrase) {
 		return // a backup has made no new generation
 	}
 	for _, row := range r.rows {
-		// Once the last pass begins, the source notes its copies as replaced, in case it misses the commit
-		// (volumeorders.Replacement). A later ChosenAt revokes that, even if the source never sees this outcome.
+		// When the last pass begins, the source notes its copies as replaced at StepAt, in case it misses the commit
+		// (volumeorders.Replacement). Its reports would then mark the row as outdated. They only do so if the row
+		// wasn't chosen after that time, so ChosenAt moves just past it. That works even if the source never sees this
+		// outcome.
 		if inLastPass {
 			row.ChosenAt = timestamppb.New(r.op.StepAt.AsTime().Add(time.Nanosecond))
 		}
@@ -83,7 +89,8 @@ func (r *runner) purgeIncoming(row *api.Volume) {
 		return // a folder has no generations; the agent removes what it wrote by itself
 	}
 	// After a restore of the cluster, the target may have real data under this generation, from after the backup. That
-	// is only ruled out once the target has claimed the generation in the first step.
+	// is only ruled out once the target has claimed the generation in the first step. A reported mark, or any later
+	// step, shows that it has.
 	hasClaimed := row.Operation.Work.GetMark() != "" || slices.Index(r.kind.Steps, r.op.Step) != 0
 	if row.Restored && !hasClaimed {
 		return

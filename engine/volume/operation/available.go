@@ -13,6 +13,9 @@ import (
 
 // A move only waits for the services that ask for it, by min_available or by a volume that is a replica. It never
 // waits for more replicas than stay where they are, so the volume of a single replica can always move.
+//
+// For example, db has three replicas and a min_available of 2. A move of db.1 waits while db.3 isn't ready. The peers
+// are the slots that don't move, here db.2 and db.3.
 
 // shortage is a service that would have too few ready replicas while a move stops some.
 type shortage struct {

@@ -44,6 +44,8 @@ func Pause(v state.View, run *api.BackupRun) (d time.Duration, known bool) {
 	row := v.Volume(run.VolumeKey)
 	op := row.GetOperation()
 	isPending := row.Busy() && op.Id == run.Operation && op.Stopped == nil
+	// Stopped is the measured downtime. If the row has a newer operation by now, d isn't this run's; the caller checks
+	// that.
 	return op.GetStopped().AsDuration(), !isPending
 }
 

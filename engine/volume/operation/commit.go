@@ -9,18 +9,24 @@ import (
 	"orch/engine/state/phrase"
 )
 
+// The commit is the one log entry after which tasks use the new data. In a move from node a to b, the row gets node b
+// and the new generation, a new row keeps a's copy in the trash, and the successors, the tasks that were prepared on b,
+// may start. Of the kinds, only a move Transfers, and only a backup KeepsData.
+
 // commit gives the rows their new generations, if any, and lets the successors start, in one entry.
 func (r *runner) commit() {
 	if r.kind.Transfers {
-		r.recordPass() // the last one
+		r.recordPass() // finishStep has already recorded the only pass of an import or a restore
 	}
+	// enter clears the work of the step, so the pass is recorded first. It also clones r.rows, so they may be changed
+	// below.
 	r.enter(api.VolumeStart, startTimeout)
 	if r.isSourceLost() {
 		r.giveUpTasks()
 	}
 	if !r.kind.KeepsData {
 		for _, row := range r.rows {
-			r.trashOldData(row)
+			r.trashOldData(row) // first, while the row still describes the old copy
 			r.switchToNewData(row)
 		}
 	}
@@ -44,8 +50,8 @@ func (r *runner) trashOldData(row *api.Volume) {
 		trash.ReasonPhrase = phrase.MovedTo(r.targetName())
 	case r.isSourceLost():
 		trash.ReasonPhrase = phrase.Orphaned
-		trash.Until = nil // it may be the only copy of what was written after the backup
-		trash.Unseen = true
+		trash.Until = nil   // it may be the only copy of what was written after the backup
+		trash.Unseen = true // until its node is back, and reports it
 	case r.kind.Restores:
 		trash.ReasonPhrase = phrase.ReplacedByRestore
 	default:

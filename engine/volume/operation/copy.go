@@ -9,6 +9,14 @@ import (
 	"orch/internal/bytesize"
 )
 
+// How a move copies while its tasks run. Each pass transfers what has changed since the previous one, so the passes get
+// shorter: say 10 min, 20 s, 3 s and 2.9 s. Once they stop shrinking, the latest one predicts the last pass, for which
+// the tasks are stopped. If that downtime would exceed the operator's MaxStop, the move waits, and measures again after
+// a pause.
+//
+// op.Work is the target's result for the current pass, op.Seq numbers the passes and steps, and op.Passes is the
+// history.
+
 const (
 	// The target needs room for the volumes, for a tenth more and for minMargin, as they grow while they are copied.
 	minMargin = 64 << 20
@@ -96,7 +104,7 @@ func (r *runner) afterPass() {
 	// While the tasks can't be stopped, a pass now and then keeps the target up to date.
 	if why := firstReason(r.reasonNotToStop(), r.stopTooLong(latest)); why != nil {
 		pause := max(minPause, latest)
-		if r.hasPassed(r.op.StepAt.AsTime().Add(pause)) {
+		if r.reachedOrWake(r.op.StepAt.AsTime().Add(pause)) {
 			r.startPass()
 		} else {
 			r.await(why)
@@ -139,6 +147,7 @@ func (r *runner) stopTooLong(pass time.Duration) *api.Phrase {
 	}
 	var restart time.Duration
 	for _, t := range running {
+		// A task enters RUNNING when it first becomes ready, so this is the time that it took to start.
 		if status := t.Status; status.State == api.TaskState_TASK_STATE_RUNNING && status.StartedAt != nil {
 			restart = max(restart, status.StateSince.AsTime().Sub(status.StartedAt.AsTime()))
 		}

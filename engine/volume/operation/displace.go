@@ -13,6 +13,9 @@ import (
 	"orch/engine/volume/place"
 )
 
+// A node has only one live copy of a volume, so a move normally refuses a target that has one. But a drain must not be
+// stuck because every other node has an unused copy, as after a service was scaled down. Move then displaces one.
+
 // holdsUpDrain reports whether a group has data in use on a node that is being drained.
 func holdsUpDrain(v state.View, g group) bool {
 	return v.Node(g.rows[0].NodeId).GetAvailability() == api.NodeDrain &&

@@ -7,8 +7,10 @@ import (
 	"orch/engine/state/phrase"
 )
 
-// A recovery doesn't wait for its source. Until the commit it changes nothing there, and after it the source's tasks
-// are lost and its data is in the trash.
+// A recovery restores lost data from a backup. Its source is the node that had the data, which usually is down and
+// can't stop its tasks. So the commit fences that node off: it marks the old tasks as lost, and puts the old copy into
+// the trash. Before the commit nothing changes there, so if the data turns up in time, the recovery fails and the tasks
+// go on. Only recoveries have kind.Fences.
 
 // isSourceLost reports whether the operation is a recovery from a node that is down or removed.
 func (r *runner) isSourceLost() bool { return volumeop.IsFenced(r.op, r.view.Node(r.op.Source)) }
@@ -57,6 +59,7 @@ func (r *runner) giveUpTasks() {
 	}
 }
 
+// isReplacedByRecovery reports whether the commit has to give up a task, to make way for its slot's successor.
 func (r *runner) isReplacedByRecovery(t *api.Task) bool {
 	isSuccessor := t.Operation == r.op.Id
 	if isSuccessor || !state.Live(t) {

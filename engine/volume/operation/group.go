@@ -11,7 +11,14 @@ import (
 	"orch/engine/volume/place"
 )
 
-// Which rows and slots take part in an operation.
+// Which rows and slots take part in an operation. There are two kinds of group:
+//
+//   - groupOfRow is for data that stays on its node, as in a backup. It has one row, and the slots that mount it.
+//   - groupTiedTo is for data that changes its node. For example, db.1 mounts data and wal, and web.1 is `near` db. A
+//     move of data then takes along wal, both slots, and the volumes of web.1.
+//
+// Both start from usersOn. It goes by what slots would mount, and not by running tasks, because a stopped service or a
+// job between its runs needs its volumes on one node too.
 
 // user is a slot that is bound to a node, or will be: a job has no slots before its first run.
 type user struct {
@@ -43,6 +50,7 @@ func usersOn(v state.View, stack, node string) map[string]*user {
 			if users[slot] == nil && !state.Declared(v.Slot(slot)) {
 				users[slot] = &user{}
 			}
+			// Declared slots have got their volumes from their mounts, above.
 			if u := users[slot]; u != nil && !u.isDeclared() {
 				u.volumes = append(u.volumes, row.Id)
 			}
@@ -67,7 +75,8 @@ func userOf(v state.View, svc *api.Service, t *api.Task) *user {
 	return u
 }
 
-// wakesNearAnchor reports whether a service is asleep, and will wake wherever the one that it is near is by then.
+// wakesNearAnchor reports whether a service is asleep, is `near` another one, and has no data of its own. It will wake
+// wherever its anchor is by then. So it counts as running on any node, and joins a group if its anchor does.
 func wakesNearAnchor(v state.View, svc *api.Service) bool {
 	return state.IsAsleep(svc) && svc.Spec.GetPlacement().GetNear() != "" && len(v.DataOf(svc.Id, svc.Version)) == 0
 }

@@ -15,6 +15,10 @@ import (
 	"orch/engine/state"
 )
 
+// `orch volume import` fills a new generation of a volume from an archive. The volume may have data, which is replaced
+// on its own node. It may have lost its data, and can then come back on any node. Or it may have no row yet, even
+// before its stack is deployed. This file only starts the operation, and next.go takes it from there.
+
 // volumeName matches the names that playbooks may give a volume.
 var volumeName = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9._-]{0,62}$`)
 
@@ -200,7 +204,7 @@ func checkImport(v state.View, g group, target *api.Node) error {
 		return checkSettled(v, g)
 	}
 	if target.Id == row.NodeId {
-		return nil
+		return nil // no task changes its node
 	}
 	// The row and its tasks go to another node, and must leave no data behind.
 	for _, other := range groupTiedTo(v, row).rows {

@@ -115,7 +115,8 @@ func rowToMove(v state.View, r MoveRequest) (*api.Volume, error) {
 		r.Volume, NodeNames(rows), cmp.Or(v.Node(r.From).GetName(), r.From))
 }
 
-// updateMove applies a request's MaxStop and Force to a move in progress, unless that has begun to stop its tasks.
+// updateMove applies a request's MaxStop and Force to a move in progress, unless that has begun to stop its tasks. So
+// an operator can repeat the command with other flags to end a wait.
 func updateMove(v state.View, op *api.VolumeOperation, r MoveRequest) *Started {
 	s := &Started{Rows: Rows(v, op.Id)}
 	maxStop := cmp.Or(r.MaxStop, op.MaxStop.AsDuration())

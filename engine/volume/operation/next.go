@@ -14,6 +14,16 @@ import (
 	"orch/internal/span"
 )
 
+// The leader's loop for operations. Each call takes an operation at most one step further. The steps are:
+//
+//   - move (kind.Transfers): check, prepare, copy, stop, last_pass, start, monitor
+//   - import: receive, prepare, stop, start, monitor
+//   - restore and recovery: restore, prepare, stop, start, monitor
+//   - backup (kind.KeepsData): copy, prepare, stop, last_pass, start
+//
+// Entering start is the commit. The loop does no work itself: the target's agent copies the data, and package reconcile
+// prepares and stops the tasks. Both act on the step in the rows, and the loop waits for their results.
+
 // How long steps may take. Nodes that go down and errors of the work end an operation sooner.
 const (
 	checkTimeout   = 30 * time.Minute // the source walks all files
@@ -37,9 +47,10 @@ func Next(v state.View, now time.Time) (commands []*api.Command, wake time.Time)
 		r := newRunner(v, byID[id], now)
 		r.stopping = stopping
 		r.advance()
-		if r.op.Halts() {
+		if r.op.Halts() { // it is in the step stop or last_pass
 			stopping = append(stopping, r.op.Slots...)
 		}
+		// A change of the rows causes another call, so only an operation without one needs a timer.
 		if r.changes != nil {
 			commands = append(commands, &api.Command{Kind: &api.Command_Changes{Changes: r.changes}})
 		} else {
@@ -62,6 +73,7 @@ func (r *runner) advance() {
 	if r.op.Step == api.VolumeRestoring {
 		r.collectRuns()
 	}
+	// No node is nil here, because a removed node is an obstacle.
 	isDown := func(n *api.Node) bool { return n.Status != api.NodeUp }
 	if slices.ContainsFunc(r.neededNodes(), isDown) {
 		return // it may still come back within nodeDownTimeout

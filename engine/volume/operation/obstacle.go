@@ -10,14 +10,17 @@ import (
 	"orch/engine/state/phrase"
 )
 
-// What ends an operation before its commit.
+// What ends an operation before its commit. runner.advance asks this before each step. The source is the node that had
+// the data at the start, and the target is the one that gets it. The operation has recorded its stack's Release and
+// StackStopped at the start, because a change of either may change which tasks take part.
 
 // nodeDownTimeout is how long a node may be down while the tasks still run. Agents resume their work, except for an
 // import, so a copy of hours survives a restart.
 const nodeDownTimeout = time.Minute
 
 // obstacle returns the outcome and the reason of an operation that can't reach its commit; or "" and nil. If there are
-// several reasons, the first one counts.
+// several reasons, the first one counts. Causes come before their symptoms: a node that is down also makes work fail
+// and deadlines pass.
 func (r *runner) obstacle() (outcome string, why *api.Phrase) {
 	if why := r.changedStack(); why != nil {
 		if r.kind.Routine {
@@ -85,13 +88,13 @@ func (r *runner) mayWaitFor(n *api.Node) bool {
 	if r.op.Halts() {
 		return false // the tasks are stopped, so waiting would be downtime
 	}
-	return !r.hasPassed(n.StatusSince.AsTime().Add(nodeDownTimeout))
+	return !r.reachedOrWake(n.StatusSince.AsTime().Add(nodeDownTimeout))
 }
 
 // neededNodes returns the nodes that the operation needs, with nil for one that was removed.
 func (r *runner) neededNodes() []*api.Node {
 	all := []*api.Node{r.view.Node(r.op.Target)}
-	if r.kind.NeedsSource {
+	if r.kind.NeedsSource { // imports and recoveries may replace data whose node is gone
 		for _, id := range r.sources() {
 			all = append(all, r.view.Node(id))
 		}
@@ -136,10 +139,10 @@ func (r *runner) failedWork() *api.Phrase {
 
 // overdue returns which deadline has passed, or nil.
 func (r *runner) overdue() *api.Phrase {
-	if w := r.op.Wait; w != nil && r.hasPassed(w.Deadline.AsTime()) {
+	if w := r.op.Wait; w != nil && r.reachedOrWake(w.Deadline.AsTime()) {
 		return phrase.WaitedTooLong(waitTimeout, phrase.ReasonOf(w))
 	}
-	if !r.hasPassed(r.op.Deadline.AsTime()) {
+	if !r.reachedOrWake(r.op.Deadline.AsTime()) {
 		return nil
 	}
 	if r.op.Halts() {

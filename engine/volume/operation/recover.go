@@ -11,6 +11,10 @@ import (
 	"orch/engine/state"
 )
 
+// A recovery restores data that is lost: its node is down or removed, or reports it as missing. For example, db.1 had
+// the volumes data and wal on node a, which has died. A recovery of either one restores both on one other node, as the
+// task needs them together. If a is up and only data is missing, wal is intact, so data has to come back on a.
+
 // RecoverRequest asks to bring a lost copy back from its backup, with all the lost ones that are tied to it.
 type RecoverRequest struct {
 	ID   string // of the new operation; unique
@@ -32,6 +36,7 @@ func Recover(v state.View, r RecoverRequest, now time.Time) (*Started, error) {
 			"replaces its data with a backup", row.Id, row.NodeName)
 	}
 	g, intact := lostWith(v, row)
+	// CanRefill holds for a replica of a database whose other members still have their data.
 	if i := slices.IndexFunc(g.rows, v.CanRefill); i >= 0 {
 		return nil, cannot("recover", row.Id, newerReplicas(g.rows[i]))
 	}

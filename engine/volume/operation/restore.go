@@ -17,6 +17,15 @@ import (
 	"orch/engine/volume/place"
 )
 
+// Starts restores, once package backup has chosen the backup and the row. A restore fills a new generation while the
+// tasks keep running, and only stops them for the switch. groupToRestore tells three cases apart:
+//
+//   - In place: the row stays on its node. This is the usual case.
+//   - On another node (--node): the row and its tasks go there, so they must leave no other data behind.
+//   - Into a new row, as with --as or after the volume was removed. No task uses that row yet.
+//
+// A group is the rows and the slots that take part (group.go). If the row's node is gone, recover.go applies instead.
+
 // RestoreRequest asks to replace the data of a volume with a backup, which may be that of another volume.
 type RestoreRequest struct {
 	ID     string // of the new operation; unique
@@ -110,12 +119,14 @@ func groupToRelocate(v state.View, r RestoreRequest, source *api.Node) (group, *
 		return g, nil, fmt.Errorf("a global service uses it, so it stays on node %q: restore it there, or fill "+
 			"another volume with --as", source.Name)
 	}
-	// Only the task's own node can see whether it has data there. For a dump, the task that loads it shows that.
+	// The task may keep its real data in an anonymous volume, which no backup of files has, and which is deleted with
+	// the task. Only the task's own node can check that. A dump is exempt, as the task that loads it shows where the
+	// data goes.
 	if path := imageVolumeInside(v, row); path != "" && r.Backup.Spec.GetConsistency() != api.ConsistencyDump {
 		return g, nil, fmt.Errorf("the image's VOLUME %s hides a part of it, and any data there is deleted with the "+
 			"task: restore it without --node, which checks that first", path)
 	}
-	g.rows = []*api.Volume{row}
+	g.rows = []*api.Volume{row} // the other rows have no data, as was checked above
 	target, err := firstFit(v, r.Node, "", func(n *api.Node) error {
 		return firstError(checkTarget(v, g, n), checkRestic(n))
 	})
@@ -177,8 +188,9 @@ func groupToCreate(v state.View, r RestoreRequest) (group, *api.Node, error) {
 func newRowForBackup(v state.View, r RestoreRequest, n *api.Node) *api.Volume {
 	b := r.Backup
 	row := &api.Volume{Id: r.Volume, Kind: api.VolumeManaged, Runtime: b.Runtime, NodeId: n.Id, NodeName: n.Name}
-	applyDeclaration(v, row)
-	// If the backup names its copy by the id of a slot, that replica gets its own data back.
+	applyDeclaration(v, row) // if no service mounts it, the values above stay
+	// Backup.Copy is empty, a node's name, or the id of a slot such as shop/db.2. In the last case, the row is reserved
+	// for that slot, so that the replica gets its own data back.
 	if b.Subject == row.Id && strings.Contains(b.Copy, "/") {
 		row.Slots = []string{b.Copy}
 	}

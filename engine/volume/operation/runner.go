@@ -26,7 +26,7 @@ type runner struct {
 	stopping []string
 
 	changes *api.Changes // nil: nothing is due
-	wake    time.Time    // when to decide again if nothing is due; see hasPassed
+	wake    time.Time    // when to decide again if nothing is due; see reachedOrWake
 }
 
 func newRunner(v state.View, rows []*api.Volume, now time.Time) *runner {
@@ -55,8 +55,8 @@ func (r *runner) sources() (ids []string) {
 	return ids
 }
 
-// hasPassed reports whether a time has come. If not, it makes sure that Next is called again by then.
-func (r *runner) hasPassed(at time.Time) bool {
+// reachedOrWake reports whether a time has come. If not, it makes sure that Next is called again by then.
+func (r *runner) reachedOrWake(at time.Time) bool {
 	if r.now.Before(at) {
 		r.wake = span.Earlier(r.wake, at)
 		return false

@@ -25,8 +25,10 @@ func (r *runner) endedRun() (outcome string, why *api.Phrase) {
 		if op.Run == "" {
 			continue // moves and imports have no runs
 		}
+		// A restore no longer needs its run once collectRuns has stored the result in op.Work. The next step clears
+		// op.Work again, but only begins when all results are in.
 		if r.kind.Restores && (op.Step != api.VolumeRestoring || op.Work != nil) {
-			continue // collectRuns has stored the result, so the run is no longer needed
+			continue
 		}
 		run := r.runOf(row)
 		switch {
@@ -47,7 +49,7 @@ func (r *runner) endedRun() (outcome string, why *api.Phrase) {
 func (r *runner) collectRuns() {
 	for i, row := range r.rows {
 		if run := r.runOf(row); row.Operation.Work == nil && run.GetOutcome() == api.OutcomeSucceeded {
-			r.beginChanges()
+			r.beginChanges() // r.rows[i] is now a clone that may be changed, while row may still be the view's
 			w := run.Work
 			r.rows[i].Operation.Work = &api.VolumeWork{
 				Key: row.Key(), Operation: r.op.Id, Seq: r.op.Seq,
@@ -69,10 +71,11 @@ func endOrphanedRuns(v state.View, now time.Time) (commands []*api.Command) {
 		}
 		op := operationOf(v, run)
 		if op != nil && op.Outcome == "" {
-			continue
+			continue // the operation is in progress
 		}
 		run = proto.CloneOf(run)
 		run.EndedAt = timestamppb.New(now)
+		// runner.end stores an operation's reason as a phrase, never as text. op is nil if the row has lost it.
 		run.ReasonPhrase = firstReason(op.GetReasonPhrase(), phrase.OperationGone)
 		run.Outcome = api.OutcomeCancelled
 		// Operators don't see the operation of a backup, so its run has to show the failure.

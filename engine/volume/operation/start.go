@@ -25,7 +25,8 @@ type Started struct {
 	Runs      []*api.BackupRun     // of a restore, one for each row; they go into the same entry as Change
 }
 
-// begin returns the change that gives an operation to the rows of a group.
+// begin returns the change that starts an operation on the rows of a group. It completes op, and gives each row its own
+// clone of it, with the generation that the row will have after the commit.
 func begin(v state.View, g group, op *api.VolumeOperation, now time.Time) *Started {
 	stack := v.Stack(g.rows[0].Stack())
 	op.Slots = g.slots()

@@ -11,7 +11,16 @@ import (
 	"orch/engine/volume/place"
 )
 
-// Package reconcile prepares, stops and starts the tasks of an operation. This file mostly just looks at them.
+// What an operation needs to know about its tasks. Package reconcile prepares, stops and starts them, by the step:
+//
+//  1. In prepare, each running task gets a successor on the target. That is held: its node pulls the image, but doesn't
+//     start it. Task.Operation marks it.
+//  2. In stop, the old tasks stop. The operation only enters this step once reasonNotToStop returns nil.
+//  3. The commit lets the successors start.
+//
+// Jobs get no successors, and are waited for instead. A lost task is one that the engine has given up without word from
+// its agent, so it may still be writing. state.Live means that a task hasn't ended, and state.Wanted that it also isn't
+// being stopped.
 
 const (
 	defaultStopGrace = 10 * time.Second // of both runtimes
@@ -100,7 +109,7 @@ func (r *runner) cannotBePrepared(successor *api.Task) bool {
 		return true // the scheduler can't place it on the target
 	}
 	faultSince := successor.Status.GetHostFaultSince()
-	return faultSince != nil && r.hasPassed(faultSince.AsTime().Add(hostFaultTimeout))
+	return faultSince != nil && r.reachedOrWake(faultSince.AsTime().Add(hostFaultTimeout))
 }
 
 // whyNotRunning returns what is known about why a task doesn't run.
@@ -132,7 +141,7 @@ func (r *runner) reasonNotToStop() *api.Phrase {
 	// An agent that is back stops the tasks that were given up, but can't report that any more. So it gets time for it.
 	for _, t := range r.lostTasks() {
 		backSince := r.view.Node(r.op.Source).StatusSince.AsTime()
-		if !r.hasPassed(backSince.Add(r.stopTime(t) + stopMargin)) {
+		if !r.reachedOrWake(backSince.Add(r.stopTime(t) + stopMargin)) {
 			return phrase.AwaitsLostTask(t.Id)
 		}
 	}
@@ -167,7 +176,8 @@ func (r *runner) awaitsRuntime() *api.Phrase {
 	return nil
 }
 
-// stopBlockedJobs stops the tasks of jobs that wait on their node for the missing data, and so would never end.
+// stopBlockedJobs stops the tasks of jobs that wait on their node for the missing data, and so would never end. The
+// operation that brings the data back would otherwise wait for them in turn.
 func (r *runner) stopBlockedJobs() {
 	for _, t := range r.tasks(func(t *api.Task) bool { return state.Wanted(t) && r.isJob(t) }) {
 		if place.Blocked(r.view, r.view.Service(t.ServiceId), t) != nil {
@@ -193,6 +203,7 @@ func (r *runner) stopTime(t *api.Task) time.Duration {
 // enterStop enters the step in which tasks stop, with the deadline at which they start again whatever happens.
 // lastPass is how long the last pass is expected to take.
 func (r *runner) enterStop(lastPass time.Duration) {
+	// The last pass shares this deadline, and gets twice the time that is expected or allowed.
 	timeout := stopMargin + 2*max(lastPass, r.op.MaxStop.AsDuration())
 	// The tasks of a service stop together, but services may stop one after the other.
 	running := r.runningTasks()

@@ -8,7 +8,8 @@ import (
 	"orch/engine/state/phrase"
 )
 
-// The steps after the commit, in which the successors start and are monitored.
+// The steps after the commit. In start, the operation waits until its successors, the tasks that it has prepared, are
+// ready. In monitor, they have to stay up for a while. A failure here rolls nothing back.
 
 // minMonitor is how long new tasks have to stay up, unless their services are monitored for longer after updates.
 const minMonitor = 2 * time.Second
@@ -26,7 +27,7 @@ func (r *runner) watchSuccessors() {
 		}
 	}
 	if starting != nil {
-		if r.hasPassed(r.op.Deadline.AsTime()) {
+		if r.reachedOrWake(r.op.Deadline.AsTime()) {
 			r.failAfterCommit(phrase.NotReady(starting.Id, startTimeout))
 		}
 		return
@@ -34,13 +35,14 @@ func (r *runner) watchSuccessors() {
 
 	// All tasks are ready.
 	switch {
-	case !r.kind.Has(api.VolumeMonitor):
+	case !r.kind.Has(api.VolumeMonitor): // a backup, whose tasks are back on the same data
 		r.measureStop()
 		r.end(api.OutcomeSucceeded, nil)
 	case r.op.Step == api.VolumeStart:
 		r.measureStop()
+		// The next case ends this step. Its deadline only applies to a task that becomes unready again.
 		r.enter(api.VolumeMonitor, r.monitorPeriod()+startTimeout)
-	case r.hasPassed(r.op.StepAt.AsTime().Add(r.monitorPeriod())):
+	case r.reachedOrWake(r.op.StepAt.AsTime().Add(r.monitorPeriod())):
 		r.end(api.OutcomeSucceeded, nil)
 	}
 }
@@ -62,8 +64,9 @@ func (r *runner) isStillStarting(t *api.Task) bool {
 	if !state.Wanted(t) {
 		return false // an operator has stopped or replaced it meanwhile
 	}
-	// A recovery doesn't fail just because a task depends on a service whose own recovery takes longer.
-	if t.Hold && r.kind.Fences && r.hasPassed(r.op.Deadline.AsTime()) {
+	// A successor that is still held after the commit waits for a dependency. A recovery (Fences) doesn't fail for
+	// that, because the dependency's own recovery may take longer.
+	if t.Hold && r.kind.Fences && r.reachedOrWake(r.op.Deadline.AsTime()) {
 		return false
 	}
 	return !state.Ready(t)

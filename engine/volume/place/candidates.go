@@ -8,6 +8,18 @@ import (
 	"orch/engine/state"
 )
 
+// Step 2 of the search for a task's node: which copies of one volume the task could get. h is the task, n is the
+// volume, and s says who uses each copy. The result is in n, and chooseNode (choose.go) picks a node from it:
+//
+//   - n.firm has the rows that hold data, or are about to. If there are any, the task must run on one of them.
+//   - n.loose has rows without data, which the task only prefers.
+//   - n.anyWillDo lets orch pick among several firm rows. Otherwise an operator may have to.
+//   - n.unused says that the task would take a copy over, instead of joining slots that use it.
+//
+// For example, db.1 and db.2 have copies on the nodes a and b. A new db.3 has no candidates, as both copies are spoken
+// for (due.go), so it starts empty. If the service is renamed to pg, nobody uses them, so they are "due": a new slot
+// must not ignore them. pg.2 is the "heir" of db.2, as it has the same number, and gets the copy on b.
+
 // findCandidates fills in the rows that a slot could get for one of its volumes. It stops at the first of these that
 // has a firm row: the slot's own rows, for a surge the rows that other slots use, and the rows that are due to it.
 func (l *Ledger) findCandidates(h *Home, n *need) {
@@ -16,7 +28,7 @@ func (l *Ledger) findCandidates(h *Home, n *need) {
 
 	l.addCandidates(h, n, s.bySlot[h.slot])
 	if len(n.firm) > 0 {
-		l.addGlobalCopies(h, n, s)
+		l.addGlobalCopies(h, n, s) // only if the service has been global until this release
 		return
 	}
 	// A surge may take the place of the regular slots, so it runs on the data that is in use: preferably by its own
@@ -66,6 +78,7 @@ func (l *Ledger) findFirstCopy(h *Home, n *need, s *survey) {
 	}
 	n.unused = slices.ContainsFunc(n.firm, wouldTakeOver)
 	switch {
+	// May orch pick among several firm rows? If no case applies, the default from findCandidates stays.
 	case n.unused && l.areLeftByRollback(h, n, s):
 		n.anyWillDo = true // had the global service succeeded, the slot would share its copy on any node
 	case n.unused:
@@ -75,7 +88,7 @@ func (l *Ledger) findFirstCopy(h *Home, n *need, s *survey) {
 	case len(s.usedBy[h.svc.Name]) > 1:
 		n.anyWillDo = true // an older release has spread the service, whose slots keep a copy on each node
 	}
-	l.preferGlobalCopies(h, n, s)
+	l.preferGlobalCopies(h, n, s) // overrides the above if the service has been global until this release
 
 	// Without data, any empty copy is a good place to start. With data, the empty copies only matter if other slots
 	// are on them, as those may have to come along; see leaveLooseRows.
@@ -128,7 +141,8 @@ func (l *Ledger) isLoose(h *Home, row *api.Volume, shared bool) bool {
 	}
 	hasPartner := l.hasPartnerOn(h, row, shared)
 	if row.Exists {
-		// The copy was empty when its node last looked. Only a host that fails to start the task confirms that.
+		// The copy exists, and was empty when its node last looked. The task still stays with it, unless that host has
+		// kept tasks of this version from starting.
 		_, hostFaults := l.view.FailuresByNode(h.svc.Id, h.version)
 		return hostFaults[row.NodeId] > 0 && !hasPartner
 	}
@@ -156,7 +170,8 @@ func (l *Ledger) hasPartnerOn(h *Home, row *api.Volume, shared bool) bool {
 }
 
 // isStuckOn reports whether a node's host has kept the newest placed task of a slot from starting. Earlier faults don't
-// count: the tasks that a slot leaves behind would take the row back at once, and so on without end.
+// count. Otherwise two slots that share a row, and have each failed on another node, would pull it back and forth
+// forever.
 func (l *Ledger) isStuckOn(slot, node string) bool {
 	var newest *api.Task
 	for _, t := range l.view.TasksIn(slot) {

@@ -8,6 +8,13 @@ import (
 	"orch/engine/state/phrase"
 )
 
+// Step 3 of the search for a task's node. candidates.go has given each volume of the task (a need) its firm rows: the
+// copies with data, one of which the task must use. This file picks a node that has one for every volume.
+//
+// orch doesn't guess between different data. If a single new replica finds unused copies on the nodes a and b, it waits
+// until a constraint or `orch volume adopt` decides. It needn't wait if two new replicas will take one copy each, or if
+// the need says that anyWillDo, as when all copies stay in use anyway.
+
 // chooseNode sets the node that has a firm row of each of a task's volumes, or a wait if there is no such node, or if
 // an operator has to choose between several. It sets nothing if no volume has a firm row.
 func (l *Ledger) chooseNode(h *Home) {
@@ -29,6 +36,7 @@ func (l *Ledger) chooseNode(h *Home) {
 		h.Wait = l.awaitChoice(rows, first.unused)
 		return
 	}
+	// Any of the remaining rows is allowed. prefer keeps all rows if none matches, so the list never becomes empty.
 	rows = prefer(rows, hasConfirmedData)
 	if first.anyWillDo {
 		rows = prefer(rows, l.isUsableNow)

@@ -10,6 +10,10 @@ import (
 
 // Whether data has one copy or one on each node. A stack may choose that with `copies`. Note that a mount's
 // `shared = True` (spec.Data.Shared) only allows several writers, whereas Groups.IsShared means one copy for all slots.
+//
+// Without a choice, data that two services mount has one copy, so they run on one node. The exception is data with
+// `shared = True` whose services can't do that, as when web is constrained to node a and worker to node b. Such data is
+// "separated": it gets a copy on each node, and the plan warns of that (warn.go).
 
 // GroupsOf returns the groups of a stack, which may be nil, as far as they don't depend on a cluster.
 func GroupsOf(stack *api.StackSpec) *Groups {
@@ -52,8 +56,8 @@ func (g *Groups) belongsToNodes(name string) bool {
 	return g.IsPerNode(name) && len(g.mounters[name]) > 1
 }
 
-// MayStaySpread reports whether data that several services share can do with several copies: it allows several writers,
-// and the stack hasn't chosen its copies. If several are in use already, another service joins any of them.
+// MayStaySpread reports whether data that should have one copy may also have several. That holds if it allows several
+// writers, and the stack hasn't chosen its copies. If several are in use already, another service joins any of them.
 func (g *Groups) MayStaySpread(name string) bool {
 	return g.copies[name] == "" && g.IsShared(name) && g.allowsSeveralWriters(name)
 }

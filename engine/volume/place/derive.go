@@ -9,6 +9,12 @@ import (
 	"orch/engine/state"
 )
 
+// Older versions of orch had no rows for volumes. They only bound a slot to a node (Slot.NodeId). This file works out
+// the rows from that: if db.1 is bound to node a and mounts data, then a has a copy of data that lists db.1.
+//
+// Placement uses these rows until all engines are upgraded, and volume.Migrate then stores them. In case of doubt a row
+// is marked as existing, so that its task waits for the data instead of starting empty.
+
 // Unrecorded returns the rows that a stack's slots and tasks imply and that the view lacks: what a cluster knew about
 // its data before it recorded volumes. Rows that exist already, also in the trash, are left out.
 func Unrecorded(v state.View, stack string) []*api.Volume {
@@ -21,6 +27,7 @@ func Unrecorded(v state.View, stack string) []*api.Volume {
 			d.addDataOfSlot(svc, slot, tasks)
 		}
 	}
+	// Readers come last, because the service that writes to their folder may come after them in the loop above.
 	for _, r := range d.readers {
 		if row := d.rowAt[r.location]; row != nil {
 			addSlot(row, r.slot)
@@ -121,6 +128,7 @@ func mayHaveStartedOn(node string, slot *api.Slot, tasks, users []*api.Task) boo
 	if !slices.ContainsFunc(tasks, isPlaced) {
 		return true
 	}
+	// Attempts counts all tasks that the slot has ever had, so a higher number shows that some were deleted.
 	return len(users) > 0 && slot.Attempts > uint64(len(tasks))
 }
 

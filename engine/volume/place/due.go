@@ -9,8 +9,17 @@ import (
 	"orch/engine/state/phrase"
 )
 
-// The rule of the package: a slot only gets a copy without data if no other copy is due to it. A copy that may have
-// data is due unless it is spoken for, so a case that nobody has thought of goes to the data or waits.
+// The rule that keeps a slot without a copy from starting empty by mistake. Each existing copy that may have data is
+// either "spoken for", which means that it is someone else's, or "due" to the slot. If any is due, the task goes there
+// or waits. To start elsewhere would be to "pass over" the copy. Due is the default, so a case that nobody has thought
+// of is safe.
+//
+// For example, db.1 has a copy on node a. For a new db.2, that copy is spoken for by a replica, so db.2 starts empty.
+// If db is renamed to pg, nobody has the copy any more, and it is due to pg.1, the "heir" of db.1.
+//
+// candidates.go calls unclaimedCopies to find where a task should go. checkNoneIsPassedOver checks the result, and
+// again after scheduling, when other tasks of the same pass have got their copies. h is the task, and n is one of its
+// volumes.
 
 // claims is what is known about a copy, as seen from a slot that has no copy yet.
 type claims struct {
@@ -26,7 +35,7 @@ type claims struct {
 // isSpokenFor has all reasons for which a slot may start empty although a copy has data.
 func (c claims) isSpokenFor() bool {
 	if c.ofGlobal {
-		return true
+		return true // such a service has a copy on every node, and none of them is this slot's data
 	}
 	if c.oneCopy {
 		return false // whoever else has the copy, the slot has to join them
@@ -38,7 +47,7 @@ func (c claims) isSpokenFor() bool {
 // checkNoneIsPassedOver returns a wait if a task could start empty on a node although a copy is due to it, or nil.
 func (l *Ledger) checkNoneIsPassedOver(h *Home, node string) *api.Phrase {
 	if !h.wasSearched() {
-		return nil
+		return nil // the slot stays with its own data, or is global and has no choice of nodes
 	}
 	for _, n := range h.needs {
 		if wait := l.checkNeed(h, n, node); wait != nil {
@@ -109,7 +118,7 @@ func (l *Ledger) isAboutToBeFilled(h *Home, s *survey, row *api.Volume) bool {
 	if !s.isUsed(row) && !slices.ContainsFunc(row.Slots, hasTask) {
 		return false
 	}
-	return !l.isLoose(h, row, true)
+	return !l.isLoose(h, row, true) // true: the task of any slot that the row lists counts
 }
 
 // claimsOn collects what is known about a row, as seen from a task's slot.
@@ -183,6 +192,7 @@ func (l *Ledger) isReservedForReplica(h *Home, n *need, s *survey, row *api.Volu
 	for _, slot := range row.Slots {
 		service, key := splitSlot(slot)
 		replica := state.SlotID(h.svc.Id, key) // the one with the same number as the listed slot
+		// Only another replica that the service has, or is going to get, can have a claim.
 		if !isNumbered(key) || key == h.key || !l.isSlotWanted(h.svc.Spec, replica, key) {
 			continue
 		}

@@ -5,7 +5,11 @@ import (
 	"orch/engine/state/phrase"
 )
 
-// How the tasks of a group come to one node.
+// How the tasks of a group come to one node. For example, web shares uploads with worker, and worker shares a queue
+// with mailer. If only the queue exists yet, on node a, web has to start on a too, although none of its own volumes is
+// there.
+//
+// A firm row has data, or is about to, and ties the task to its node. A loose row has none, and is only a preference.
 
 // followGroup sends a task that has no data yet to the node of its group's data, if there is any. groups is where
 // h.Group is from.
@@ -44,6 +48,7 @@ func (l *Ledger) rowsOfGroup(h *Home, groups *Groups) (rows []*api.Volume) {
 // data. It returns a wait if an earlier task of this pass has chosen another node, as each would create a copy.
 func (l *Ledger) reserveNewShared(h *Home) *api.Phrase {
 	for _, n := range h.needs {
+		// Skip the volumes that may have several copies, that exist already, or whose names depend on the node.
 		if !n.shared || len(n.firm) > 0 || api.PerTask(n.Name) {
 			continue
 		}

@@ -9,6 +9,11 @@ import (
 
 // A former volume is a Docker volume that may have a volume's data from before orch managed it. A playbook names them
 // with `formerly`.
+//
+// For example, Compose has left shop_data on node a. orch "offers" it by adding an unowned row for it. `orch volume
+// adopt` accepts the offer. `orch volume abandon` declines it, which puts the row into the trash, and the tasks then
+// get an empty volume. The "first name" of a volume is its Docker name in generation 0, the only one that older agents
+// know.
 
 // offerFormerVolumes gives a volume that has no rows an unowned one on each node that lists one of its former volumes.
 // Its tasks then wait until an operator adopts or declines them. The nodes' lists may be seconds old, so the agent

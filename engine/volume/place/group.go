@@ -10,6 +10,10 @@ import (
 	"orch/engine/spec"
 )
 
+// For example, web has two replicas and mounts uploads. On its own, each replica has a copy on its node, and there is
+// no group. Once worker mounts uploads too, the data is shared, and web.1, web.2 and worker.1 form a group on one node.
+// If worker is `near` web instead, worker.1 uses the copy of its anchor web.1, and the replicas stay spread.
+
 // Groups knows which services of a stack use which data, and which slots have to share a node because of that.
 //
 // Data that two services use is shared: all slots that use it run on one node. Data that only one service uses has a
@@ -96,6 +100,7 @@ func (g *Groups) regroup() {
 // The anchor is the slot with the same number in the service that it is `near`.
 func (g *Groups) joinAnchors(svc *api.ServiceSpec) {
 	anchorService := g.anchorOf(svc)
+	// Groups only decide about tasks that have data, so an anchor without any isn't made a member.
 	if anchorService == nil || svc.Mode == api.ModeGlobal || len(g.data[anchorService.Name]) == 0 {
 		return
 	}
@@ -171,7 +176,8 @@ func (g *Groups) IsShared(name string) bool {
 	return shared
 }
 
-// HasOneCopy reports whether all tasks that mount a volume are to use the same copy.
+// HasOneCopy reports whether all tasks that mount a volume are to use the same copy. Unlike IsShared, it also holds for
+// a volume with a single slot, and never if a global service mounts the volume.
 func (g *Groups) HasOneCopy(name string) bool {
 	return len(g.global[name]) == 0 && (g.IsShared(name) || len(g.users[name]) == 1)
 }
@@ -233,7 +239,7 @@ func (g *Groups) Of(service, key string) *Group {
 	}
 	group := g.collectGroup(first)
 	if len(group.Shared) == 0 {
-		g.groups[first] = nil
+		g.groups[first] = nil // the slot is alone, so this replaces the entry that collectGroup has made
 		return nil
 	}
 	return group

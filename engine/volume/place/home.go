@@ -8,6 +8,15 @@ import (
 	"orch/engine/state"
 )
 
+// The control loop asks for a task's Home before it calls the scheduler. There are four kinds of answer:
+//
+//   - Node is set: the task must run there, as when db.1 restarts and its data is on node a.
+//   - Node and Loose are set: the task prefers that node, where it has a row but no data yet.
+//   - Wait is set: the task can't be placed, as when a is down. This takes precedence over Node.
+//   - Nothing is set: no data exists for the task, so the scheduler is free.
+//
+// Once the task has a node, the loop passes the same Home to Ledger.Record.
+
 // Home is where a task has to run because of its data.
 type Home struct {
 	Node  string      // id; empty: any node
@@ -18,7 +27,7 @@ type Home struct {
 
 	// These two are only set after a search, and not for a slot that stays with its data.
 	Group  *Group             // nil if the slot is in none
-	Beside []*api.ServiceSpec // the global services that mount one of the task's volumes
+	Beside []*api.ServiceSpec // the global services that mount one of its volumes; their nodes are preferred
 
 	svc      *api.Service
 	version  string
@@ -81,7 +90,7 @@ func (h *Home) isListedAtHome(slot string) bool {
 	return true
 }
 
-// choiceOf returns the key under which Ledger.chosen keeps a row from the task's fellow replicas.
+// choiceOf returns the key in Ledger.chosen that reserves a row, so that other replicas in this pass don't take it too.
 func (h *Home) choiceOf(row *api.Volume) choice {
 	return choice{rowKey: row.Key(), service: h.svc.Id, surge: h.surge}
 }
@@ -113,7 +122,11 @@ func (l *Ledger) Home(svc *api.Service, t *api.Task) *Home {
 		needs:    needsOf(data, key),
 	}
 	// If the service has been global since the slot last ran, it may have newer data on other nodes.
-	if h.wasGlobal() || !l.tryToStay(h, slot.GetNodeId()) {
+	stays := false
+	if !h.wasGlobal() {
+		stays = l.tryToStay(h, slot.GetNodeId())
+	}
+	if !stays {
 		l.search(h)
 	}
 	if h.Wait == nil {
@@ -133,7 +146,7 @@ func (l *Ledger) tryToStay(h *Home, node string) bool {
 			return false
 		}
 		if !HoldsData(row) && !row.Written {
-			return false // the row may be loose
+			return false // the row has no data, so the search decides whether the task may leave it
 		}
 		rows = append(rows, row)
 	}
@@ -150,8 +163,8 @@ func (l *Ledger) search(h *Home) {
 	h.groups = l.groupsOf(l.view.StackOf(h.svc, h.version))
 	h.targetGroups = l.groupsOf(l.targetStack(h.svc))
 
-	// A task of an earlier version already shares what its stack is about to share. Otherwise it could create its data
-	// on another node than the services that it is going to share it with.
+	// The newer release's group comes first. Say that a release makes worker share a volume with web, and a task of
+	// web's old version is placed meanwhile. It must not create the volume on a node where worker can't join it.
 	grouping := h.targetGroups
 	if grouping.Of(h.svc.Name, h.key) == nil {
 		grouping = h.groups
@@ -159,7 +172,7 @@ func (l *Ledger) search(h *Home) {
 	h.Group = grouping.Of(h.svc.Name, h.key)
 	for _, n := range h.needs {
 		n.shared = h.groups.IsShared(n.Name) || h.targetGroups.IsShared(n.Name)
-		if n.Kind != api.VolumeFolder {
+		if n.Kind != api.VolumeFolder { // a folder belongs to its host, and not to a global service there
 			h.Beside = append(h.Beside, h.groups.Global(n.Name)...)
 		}
 	}

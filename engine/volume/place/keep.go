@@ -8,8 +8,13 @@ import (
 	"orch/engine/state"
 )
 
-// RefreshRows brings the rows of a service up to date with what no placement records: a release may change on_remove,
-// or give data to a task that keeps running, and a task may have been placed while the cluster began to record volumes.
+// RefreshRows updates the rows of a service whose tasks already have their nodes. Record only writes rows when a task
+// is placed, which misses these cases:
+//
+//   - A release changes on_remove, or makes a mount count as data, without replacing the task.
+//   - A task was placed just while the cluster began to record volumes.
+//   - A twin, such as web.2+, has ended and has to leave its rows.
+//
 // It reads all slots of a service that has data.
 func (l *Ledger) RefreshRows(svc *api.Service) {
 	if !l.recorded || svc.Removed {
@@ -29,7 +34,7 @@ func (l *Ledger) RefreshRows(svc *api.Service) {
 			}
 		}
 		for _, d := range data {
-			d.Name = d.NameInSlot(state.SlotNode(slot))
+			d.Name = d.NameInSlot(state.SlotNode(slot)) // the slot's key without a twin's "+"
 			if seen[d.Name] {
 				continue
 			}
@@ -67,11 +72,12 @@ func (l *Ledger) listPlacedTask(svc *api.Service, t *api.Task, d spec.Data) {
 			return // the task's copy was given up
 		}
 		// The data of a folder is where its writer runs, so a task that only reads it is no sign of another copy.
+		// Indirect means that it mounts a path inside or around the writer's folder.
 		onlyReadsFolder := d.Kind == api.VolumeFolder && !d.Writes
 		if onlyReadsFolder && (len(live) > 0 || d.Indirect) {
 			return
 		}
-		row = l.createRow(id, d, svc, t.NodeId, 0)
+		row = l.createRow(id, d, svc, t.NodeId, 0) // without a row, the check above only lets generation 0 pass
 		row.Exists = hasStarted(t)
 	}
 	addSlot(l.edit(row), t.SlotId)

@@ -12,8 +12,12 @@ import (
 	"orch/engine/state"
 )
 
-// Ledger has the rows of a view together with the changes of one pass. Call RefreshRows first, then Home for all tasks,
-// then Record. Until the cluster records volumes, it works on rows that it derives from the slots, and changes none.
+// Ledger has the rows of a view together with the changes of one pass of the control loop. A pass places many tasks
+// before anything is stored, and each has to see which copies the earlier ones have got.
+//
+// Call RefreshRows first, then Home for all tasks, then Record, and finally Take to put the changed rows into log
+// entries. Until the cluster records volumes, the ledger works on rows that it derives from the slots, and changes
+// none.
 type Ledger struct {
 	view         state.View
 	recorded     bool                 // Cluster.volumes_recorded
@@ -31,7 +35,7 @@ type Ledger struct {
 	taken   map[string]bool        // the changed rows that Take has added to an entry
 
 	// What earlier tasks of this pass have decided. The view doesn't show it yet, but later tasks have to respect it.
-	chosen       map[choice]bool        // by Home
+	chosen       map[choice]bool        // the rows that Home has reserved for a replica
 	createNextTo map[string]*api.Volume // by the id of a new shared volume, the row whose node gets it
 	chooser      map[string]string      // by slot, the one that chooses the node for its data: itself or its twin
 	givenRows    map[string]bool        // keys of the rows that Record has given to tasks after a search
@@ -130,12 +134,14 @@ func (l *Ledger) volumeIDs(stack string) (ids []string) {
 	return slices.Compact(ids)
 }
 
-// Rows returns the rows outside the trash of a stack's data, whose name may have placeholders for the node.
+// Rows returns the rows outside the trash of a stack's data, whose name may have placeholders for the node. The first
+// call for a new volume with `formerly` may add rows; see offerFormerVolumes.
 func (l *Ledger) Rows(stack string, d spec.Data) (rows []*api.Volume) {
 	if !api.PerTask(d.Name) {
 		l.offerFormerVolumes(stack, d)
 		return l.liveCopies(api.VolumeID(stack, d.Name))
 	}
+	// A name such as data-{node} has another id on each node. A row counts if it has the id for its own node.
 	for _, id := range l.volumeIDs(stack) {
 		for _, row := range l.liveCopies(id) {
 			if l.idOn(stack, d, row.NodeId, row.NodeName) == id {

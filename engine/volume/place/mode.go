@@ -10,6 +10,10 @@ import (
 
 // Which copy a slot gets during the release that makes a global service replicated. The service has had a copy on each
 // of its nodes until now. This file calls those its global copies.
+//
+// For example, cache ran on the nodes a, b and c, and now gets one replica. cache.1 continues on any of the three
+// copies, without asking an operator. Both functions adjust the result of candidates.go: n.firm has the rows of which
+// the task must use one, n.anyWillDo lets orch pick among them, and n.unused says that the slot would take a copy over.
 
 // wasGlobal reports whether the last stable version of a task's service is global.
 func (h *Home) wasGlobal() bool { return h.svc.StableSpec.GetMode() == api.ModeGlobal }
@@ -29,7 +33,8 @@ func (l *Ledger) addGlobalCopies(h *Home, n *need, s *survey) {
 	}
 	newer := l.usableGlobalCopies(h, s.unused)
 	if !l.suits(h, n.firm[0]) {
-		// The constraints rule out its own copy, so nobody will be asked. They must not choose one that may be empty.
+		// The constraints rule out the slot's own copy, so it would get a global one without an operator being asked.
+		// It must not give up its data that way for a copy that may be empty.
 		newer = filter(newer, hasConfirmedData)
 	}
 	n.firm = append(n.firm, newer...)

@@ -8,6 +8,15 @@ import (
 	"orch/engine/state"
 )
 
+// The last step of placement: the scheduler has chosen a node, and the rows have to say so. A row lists the slots whose
+// data it has. So for each volume of the task, Record adds the slot to the row on that node, and takes it off the rows
+// that it has left.
+//
+// For example, db.1 was first placed on node a, but never started there. Its row on a is "loose", as it has no data. If
+// the next task goes to b, Record creates a row on b, and deletes the one on a.
+//
+// h.slot is the slot that owns the data, such as web.2. h.taskSlot is the same, or its twin web.2+ in a surge.
+
 // Placed is what follows from a task's node.
 type Placed struct {
 	Generations map[string]uint64 // as in api.Task
@@ -23,7 +32,7 @@ func (l *Ledger) Record(h *Home, node string) (Placed, *api.Phrase) {
 		return Placed{}, wait
 	}
 	if !l.recorded {
-		return Placed{}, nil
+		return Placed{}, nil // no rows are stored until all engines are upgraded
 	}
 	l.placedSlots[h.slot] = true
 	l.placedSlots[h.taskSlot] = true
@@ -31,13 +40,13 @@ func (l *Ledger) Record(h *Home, node string) (Placed, *api.Phrase) {
 	var placed Placed
 	for _, n := range h.needs {
 		row := l.giveRow(h, n, node)
-		if n.unused {
+		if n.unused { // the slot takes over a copy that no slot was using
 			placed.Found = true
 			l.leaveOlderCopies(h, n, node, &placed)
 		}
 		l.leaveLooseRows(h, n, row, &placed)
 		placed.Keys = append(placed.Keys, row.Key())
-		if row.Generation > 0 {
+		if row.Generation > 0 { // a missing entry means 0
 			if placed.Generations == nil {
 				placed.Generations = map[string]uint64{}
 			}
@@ -105,10 +114,11 @@ func (l *Ledger) freeGeneration(id string, d spec.Data, svc *api.Service, nodeID
 
 	// A generation 0 that was replaced long ago may still be on a host. Global services keep the documented name, and
 	// older agents know no other.
-	wasReplaced := c.nextGeneration > 1
+	wasReplaced := c.nextGeneration > 1 // some row or operation has a generation above 0
 	if wasReplaced && !isGlobal && state.KnowsRows(node) {
 		return c.nextGeneration
 	}
+	// Otherwise generation 0 is free, unless another copy is on this node, or could turn up as this one's double.
 	mayBeMistaken := func(row *api.Volume) bool {
 		if row.NodeId == nodeID {
 			return true
@@ -167,6 +177,8 @@ func (l *Ledger) leaveOlderCopies(h *Home, n *need, node string, placed *Placed)
 // leaveLooseRows takes a slot off the loose rows of a volume, if it has got a row on another node.
 func (l *Ledger) leaveLooseRows(h *Home, n *need, got *api.Volume, placed *Placed) {
 	for _, loose := range n.loose {
+		// An earlier task of this pass may have changed the row, so its key is needed in any case. Take skips unchanged
+		// rows.
 		placed.Keys = append(placed.Keys, loose.Key())
 		if loose.NodeId == got.NodeId || l.deleted[loose.Key()] {
 			continue
@@ -182,6 +194,7 @@ func (l *Ledger) leaveLooseRows(h *Home, n *need, got *api.Volume, placed *Place
 // moveSlots moves a slot from a row without data to one on another node, together with the slots that have to share
 // its copy. It returns the tasks that they leave behind, which must not start any more.
 func (l *Ledger) moveSlots(h *Home, n *need, from, to *api.Volume) (leftBehind []state.Writing) {
+	// A shared volume has one copy. It was never created on the old node, so all of its slots come along.
 	if n.shared && !from.Exists {
 		for _, slot := range from.Slots {
 			service, _ := splitSlot(slot)

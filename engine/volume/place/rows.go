@@ -11,6 +11,15 @@ import (
 )
 
 // Facts about single rows and slots, and helpers for lists of rows.
+//
+// Three tests ask whether a copy has data, because a node's last report may be old. Row.Empty is from that report, and
+// Row.Written says that a writer has run since. From the strictest to the most cautious:
+//
+//   - hasConfirmedData chooses the best of several copies.
+//   - HoldsData ties a task to its copy.
+//   - mayHaveData decides whether a new slot may ignore a copy.
+//
+// A faulty row passes all three, so that its tasks wait for an operator instead of starting empty elsewhere.
 
 // HoldsData reports whether the cluster knows of data in a row, or has to assume some.
 func HoldsData(row *api.Volume) bool {
@@ -76,7 +85,7 @@ func splitSlot(id string) (service, key string) {
 
 // isNumbered reports whether a key belongs to a numbered slot or its twin, rather than to a slot of a global service.
 func isNumbered(key string) bool {
-	_, err := strconv.Atoi(state.SlotNode(&api.Slot{Key: key}))
+	_, err := strconv.Atoi(state.SlotNode(&api.Slot{Key: key})) // SlotNode strips a twin's "+"
 	return err == nil
 }
 

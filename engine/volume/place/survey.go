@@ -8,6 +8,13 @@ import (
 	"orch/engine/state"
 )
 
+// Step 1 of the search for a task's node: who uses each copy of a volume. A row keeps listing a slot after that slot is
+// gone, so the list alone doesn't tell. For example, db now has one replica, and its volume has three rows:
+//
+//   - The row on node a lists db.1. It is used.
+//   - The row on b lists db.2, which was scaled away. It is unused, but bySlot finds it if db.2 returns.
+//   - The row on c lists old.3, whose service is gone. It is unused, and inherited by any slot with the key "3".
+
 // survey sorts the live rows of one volume by who uses them, according to one release of its stack. A row's users are
 // the numbered slots that it lists, provided that they are wanted and still mount the volume. The slots of global
 // services aren't users.
@@ -107,8 +114,9 @@ func (l *Ledger) isSlotWanted(svc *api.ServiceSpec, id, key string) bool {
 	if l.plannedSlots == nil || svc.Autoscale != nil {
 		return true
 	}
-	// A service that isn't in this pass gets the slots that it lacks in a later one. If it lacks none, because a
-	// canary has given them other numbers, this one won't come.
+	// The slot is within the count, but isn't declared. If it has no row and its service still lacks replicas, a later
+	// pass will create it. But a service with two replicas may have web.1 and web.3 after a canary, and then web.2
+	// won't come.
 	serviceID, _, _ := strings.Cut(id, ".")
 	return slot == nil && l.view.Declared(serviceID) < Slots(svc)
 }

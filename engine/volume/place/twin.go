@@ -9,7 +9,8 @@ import (
 	"orch/engine/state/phrase"
 )
 
-// A twin (see state.TwinOf) has the home of its slot. The rows list both, but the twin only until its tasks have ended.
+// A twin, such as web.2+, runs the new version beside web.2 during a surge, on the same data. The rows list both, but
+// the twin only until its tasks have ended. For a twin's task, h.slot is web.2, and h.taskSlot is web.2+.
 
 // takeTurnWithTwin lets only one of a slot and its twin choose a node for their data in a pass, as they could choose
 // different ones. It notes the first of the two that asks, and returns a wait to the second.

@@ -8,7 +8,8 @@ import (
 	"orch/engine/state/phrase"
 )
 
-// Unfit returns why a node, given by its id, can't take a task because of the task's volumes, or nil.
+// Unfit returns why a node, given by its id, can't take a task because of the task's volumes, or nil. The scheduler
+// calls it for each node that it considers.
 func (l *Ledger) Unfit(h *Home, nodeID string) *api.Phrase {
 	node := l.view.Node(nodeID)
 	for _, n := range h.needs {
@@ -27,7 +28,7 @@ func (l *Ledger) Unfit(h *Home, nodeID string) *api.Phrase {
 		if l.hadNamesake(id, node) {
 			return phrase.HasUnusableCopy(id)
 		}
-		if state.KnowsRows(node) {
+		if state.KnowsRows(node) { // its agent is new enough to report its volumes
 			// A host that has just joined may be about to report a copy.
 			if slices.Contains(node.GetVolumesUnreported(), h.svc.Spec.Task.GetRuntime()) {
 				return phrase.HasNotReported
@@ -40,8 +41,9 @@ func (l *Ledger) Unfit(h *Home, nodeID string) *api.Phrase {
 	return nil
 }
 
-// hadNamesake reports whether a removed node with the name of this one had data of a volume. A new row would hide that
-// from the global tasks that wait for it.
+// hadNamesake reports whether a removed node with the same name as this one had data of a volume. The slots of global
+// services go by the node's name, so their tasks on the new node wait for that data. If another task created an empty
+// copy there, they would start on it.
 func (l *Ledger) hadNamesake(id string, node *api.Node) bool {
 	return slices.ContainsFunc(l.view.Cluster().GetRemoved(), func(gone *api.RemovedNode) bool {
 		return gone.Name == node.GetName() && l.copyOn(id, gone.Id).GetExists()

@@ -11,6 +11,11 @@ import (
 	"orch/engine/state/phrase"
 )
 
+// The last step of the search for a task's node: whether the task can start where its data is, and what to tell the
+// operator if not. A row has a nodeProblem if its node is down or removed, and a Fault if the copy itself can't be
+// used, as when it is missing. problem checks both. n.firm has the rows with data among which the task's node was
+// chosen.
+
 // obstacle returns why a task can't be placed at its home now, or nil.
 func (l *Ledger) obstacle(h *Home) *api.Phrase {
 	if h.Node == "" || h.Loose {
@@ -30,8 +35,8 @@ func (l *Ledger) obstacle(h *Home) *api.Phrase {
 		}
 		rows = append(rows, row)
 	}
-	// An operation would leave a slot behind that joins its rows before the commit. And while it has its tasks
-	// stopped, Apply refuses to place any.
+	// An operation fixes its slots when it starts, so a move would leave behind a slot that joins its rows before the
+	// commit. And while an operation has its tasks stopped (Halts), Apply refuses to place any task on its rows.
 	joins := !h.isListedAtHome(h.taskSlot)
 	for _, row := range rows {
 		if (joins && isBeforeCommit(row)) || row.Operation.Halts() {

@@ -11,6 +11,12 @@ import (
 	"orch/engine/spec"
 )
 
+// A volume stays stored under its first name, and its other names are aliases. Releases only have stored names, because
+// Resolve replaces the aliases. This file translates back, so that a plan shows the names in the playbook.
+//
+// A per-slot name may carry a list of exceptions, which api.SplitRenamed takes off. After a rename from data to
+// data-{slot}, that list says that data-1 is stored as data.
+
 // Declared returns the name that a volume had in its stack before Resolve.
 func (n *Names) Declared(stored string) string {
 	name, _ := api.SplitRenamed(cmp.Or(n.declared[stored], stored))

@@ -9,7 +9,17 @@ import (
 	"orch/engine/state"
 )
 
-// IsPossible reports whether a volume of a resolved stack would get the data of another one through renamed_from.
+// Carries out `renamed_from` in a playbook. Names.Resolve calls this for each new release. A rename moves no data: the
+// volume stays stored under its first name, and the new name becomes an alias for it. After renames from a to b to c:
+//
+//   - a is the stored name, which rows and disks have. n.row.Stored returns it for any of the three names.
+//   - c is the present name, which n.row.Present("a") returns. a and b are previous names.
+//
+// A declared name is what the playbook says. It may be per-slot (api.PerTask), such as data-{slot}, and then stands for
+// one volume in each slot. So old-{slot} to new-{slot} renames old-1 to new-1, old-2 to new-2, and so on.
+
+// IsPossible reports whether adding `renamed_from = from` to the volume named to would give it the data of from. A plan
+// asks this before it suggests that line. The stack must have been through Resolve. Nothing is changed.
 func IsPossible(v state.View, stack *api.StackSpec, from, to string) bool {
 	vol := &api.VolumeSpec{Name: to, RenamedFrom: from}
 	if from == "" || spec.CheckRenamedFrom(vol) != nil {
@@ -34,8 +44,11 @@ func (n *Names) applyRenamedFrom(stack *api.StackSpec, vol *api.VolumeSpec) erro
 			if err := n.renameIfDue(svc, vol, from, to); err != nil {
 				return err
 			}
-			// Once the volume of any slot is renamed, the per-slot name follows, for the slots that are added later.
-			if api.PerTask(vol.RenamedFrom) && n.isSameVolume(from, to) {
+			// Both names now lead to the same data if this release or an earlier one has renamed the slot's volume.
+			// They don't if renameIfDue has found nothing to rename.
+			isRenamed := n.isSameVolume(from, to)
+			if isRenamed && api.PerTask(vol.RenamedFrom) {
+				// new-{slot} itself becomes an alias of old-{slot}, for the slots that are added later.
 				n.renameSlots(vol.RenamedFrom, vol.Name)
 			}
 		}
@@ -52,7 +65,8 @@ func (n *Names) slotsToRename(stack *api.StackSpec, svc *api.ServiceSpec, previo
 	for _, name := range n.allNames() {
 		// A volume that the stack still mounts keeps its name, even if that matches.
 		if match := perSlot.FindStringSubmatch(name); match != nil && !isDeclared(stack, name) {
-			slots = append(slots, match[1])
+			slotKey := match[1] // "2" for old-2
+			slots = append(slots, slotKey)
 		}
 	}
 	return slots
@@ -63,10 +77,12 @@ func (n *Names) slotsToRename(stack *api.StackSpec, svc *api.ServiceSpec, previo
 func (n *Names) renameIfDue(svc *api.ServiceSpec, vol *api.VolumeSpec, from, to string) error {
 	stored := n.row.Stored(from)
 	if n.isSameVolume(from, to) {
+		// The two are already names of one volume, say after a rename from a to b. If the line still says a to b, it
+		// has done its work. If it says b to a, it starts from the present name, and asks to rename the volume back.
 		if n.row.Present(stored) != from {
-			return nil // an earlier release has renamed it
+			return nil
 		}
-		return n.Rename(from, to, vol.Origin) // it gets one of its previous names back
+		return n.Rename(from, to, vol.Origin)
 	}
 	if !n.isKnown(stored) {
 		return nil // there is nothing to rename, as in a new cluster
@@ -80,6 +96,8 @@ func (n *Names) renameIfDue(svc *api.ServiceSpec, vol *api.VolumeSpec, from, to 
 		return fmt.Errorf("volume %q has a copy on each node, and a rename can't divide those among slots: "+
 			"use `orch volume export` and `orch volume import` instead of renamed_from", from)
 	}
+	// Another volume may have the new name already: it has rows, or a deployed service mounts it. Only `orch volume
+	// rename --replace` may take the name from such a volume.
 	if displaced, isMounted := n.Displaced(from, to); len(displaced) > 0 || isMounted {
 		return n.refuseTakenName(from, to)
 	}
@@ -92,6 +110,7 @@ func (n *Names) refuseTakenName(from, to string) error {
 		return err // the command that is advised below would fail too
 	}
 	replace := fmt.Sprintf("run `orch volume rename %s %s --replace` first", n.id(from), to)
+	// The command makes a release, so it needs a stack that is deployed.
 	if stack := n.view.Stack(n.row.Stack); stack == nil || stack.Removed {
 		replace = fmt.Sprintf("deploy the stack with the name %q and %s", from, replace)
 	}

@@ -9,7 +9,9 @@ import (
 	"orch/engine/spec"
 )
 
-// Which names of volumes a declared name with placeholders stands for.
+// Which volumes a name with placeholders stands for: data-{slot} in a playbook expands to data-1, data-2 and so on.
+// api.PerTask reports whether a name has placeholders. spec.MayName is a looser test than expandsTo, as it doesn't know
+// the service.
 
 // pattern matches the names that a declared name has for the tasks of a service. Its first group is the slot's key.
 // For data-{slot} of a replicated service, it is `^data-([1-9]\d*)$`.
@@ -41,7 +43,7 @@ func expandsTo(stack string, svc *api.ServiceSpec, declared, name string) bool {
 		}
 	}
 	if exceptions[name] != "" || api.PerTask(name) {
-		return false
+		return false // name is an alias or has placeholders itself, so no volume is stored under it
 	}
 	return pattern(stack, svc, template).MatchString(name)
 }

@@ -11,6 +11,10 @@ import (
 	"orch/engine/state"
 )
 
+// A volume stays stored under its first name, and its other names are aliases. After renames from a to b to c, the row
+// has the Aliases {b: a, c: a} and the Newest names {a: c}. So row.Stored("b") is "a", and row.Present("a") is "c".
+// Both return any other name unchanged.
+
 // Names are the names of a stack's volumes, as its next release leaves them. They are not safe for concurrent use.
 type Names struct {
 	Renames  []*api.Change // for the plan
@@ -112,8 +116,9 @@ func (n *Names) allNames() []string {
 	return slices.Compact(names)
 }
 
-// Displaced returns the copies that a rename would take the name from, and whether a service mounts that volume. Those
-// in the trash count until they are purged, because an undelete and a rollback would no longer bring their data back.
+// Displaced describes the other volume that is already stored under the name to, which a rename would hide. It returns
+// that volume's rows, and whether a service mounts it. Rows in the trash count until they are purged, because an
+// undelete and a rollback would no longer bring their data back.
 func (n *Names) Displaced(from, to string) (rows []*api.Volume, isMounted bool) {
 	if n.isSameVolume(from, to) {
 		return nil, false
@@ -168,6 +173,7 @@ func (n *Names) checkRename(from, to string) error {
 	case !n.isKnown(stored):
 		return fmt.Errorf("there is no volume %q; `orch volume ls` lists them", n.id(from))
 	case stored != from && len(n.liveCopies(from)) > 0:
+		// A rename with --replace has taken this name from another volume, which is outside the trash again.
 		return fmt.Errorf("%q is both a name of volume %q and the volume that it has replaced: export the latter "+
 			"if you need it, and run `orch volume rm %[1]s`", n.id(from), n.id(stored))
 	case other != stored && n.wasRenamed(other):

@@ -10,6 +10,13 @@ import (
 	"orch/engine/spec"
 )
 
+// A volume stays stored under its first name, and its other names are aliases. For example, a playbook declares
+// volume("pg", renamed_from = "db"). Resolve records pg as an alias of db, and rewrites the stack to declare and mount
+// db. The rest of the engine then sees the same volume as before.
+//
+// The order matters. All aliases are added first, from renamed_from (declared.go) and for single slots (slots.go).
+// checkDistinct needs those, but also the names as the playbook has them, so the names are replaced last.
+
 // Resolve carries out the renamed_from of a valid stack, and replaces the aliases in it with stored names. A stack that
 // it has resolved stays as it is. It refuses a stack in which two volumes would get the same data.
 func (n *Names) Resolve(stack *api.StackSpec) error {
@@ -60,7 +67,7 @@ func (n *Names) resolveVolumes(stack *api.StackSpec) map[string]string {
 			n.declared[vol.Name] = declared
 		}
 	}
-	stack.Volumes = slices.Collect(maps.Values(volumes))
+	stack.Volumes = slices.Collect(maps.Values(volumes)) // Resolve sorts them with spec.Normalize
 	return stored
 }
 
@@ -83,6 +90,8 @@ func (n *Names) storedName(stack *api.StackSpec, vol *api.VolumeSpec) string {
 		usesAlias := func(svc *api.ServiceSpec) bool {
 			return spec.Mounts(svc.Task, vol.Name) && expandsTo(stack.Name, svc, template, alias)
 		}
+		// An alias is listed if some slot would mount it, or if it was listed before, so that a second Resolve changes
+		// nothing.
 		if oldExceptions[alias] != "" || slices.ContainsFunc(stack.Services, usesAlias) {
 			exceptions[alias] = stored
 		}

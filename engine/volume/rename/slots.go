@@ -14,6 +14,11 @@ import (
 
 // A rename from old-{slot} to new-{slot} also makes new-{slot} itself an alias, with its placeholder. Releases keep
 // old-{slot}, so a slot that is added at any time has the same volume in the releases before and after the rename.
+//
+// For example, a third replica is added after that rename. Its volume is stored as old-3, so a rollback finds it, and
+// linkSlots adds the alias new-3, under which operators see it.
+//
+// n.row.Stored maps any name of a volume to its first one, and n.row.Present maps that to its newest one.
 
 // renameSlots records such a rename, once the volumes of existing slots have been renamed.
 func (n *Names) renameSlots(from, to string) {
@@ -100,15 +105,15 @@ func (n *Names) slotsOf(svc *api.ServiceSpec, names []string) (slots []string) {
 		perSlot := pattern(n.row.Stack, svc, declared)
 		for _, name := range n.allNames() {
 			if m := perSlot.FindStringSubmatch(name); m != nil {
-				slots = append(slots, m[1])
+				slots = append(slots, m[1]) // the slot's key; duplicates do no harm
 			}
 		}
 	}
 	return slots
 }
 
-// linkedAhead is how many slots get their aliases before they have a volume, so that a mistaken count costs nothing.
-// The others are listed under their stored names until the next release.
+// linkedAhead is how many slots get their aliases before they have a volume. The limit keeps a mistyped number of
+// replicas from filling the state. Further slots are listed under their stored names until the next release.
 const linkedAhead = 100
 
 // CheckCounts refuses a resolved stack that adds replicas while a rename changes the volumes of their slots. New slots
@@ -124,6 +129,7 @@ func CheckCounts(v state.View, stack *api.StackSpec) error {
 			if m.Type != api.MountVolume {
 				continue
 			}
+			// The stable version mounts the same data under another name, such as data where this one has data-{slot}.
 			hadOtherName := spec.MountsSame(stable, m.Source) && !spec.Mounts(stable, m.Source)
 			if hadOtherName {
 				return spec.Problem{Origin: svc.Origin, Text: fmt.Sprintf("service %q can't get more replicas while "+

@@ -10,7 +10,8 @@ import (
 )
 
 // Explain extends the reason why a release has ended, or why its rollback is stuck. It adds which volumes have gone
-// back with the code, and which have kept their new data. release may be nil.
+// back with the code, and which have kept their new data. release may be nil. A release may take its reason from a
+// rollout that has explained it already, and then nothing is added.
 func Explain(v state.View, release *api.Release, reason *api.Phrase) *api.Phrase {
 	if release == nil || isExplained(reason) {
 		return reason
@@ -29,6 +30,7 @@ func Explain(v state.View, release *api.Release, reason *api.Phrase) *api.Phrase
 func rewoundVolumes(v state.View, release *api.Release) (ids []string) {
 	for _, row := range v.VolumesOf(release.Stack) {
 		trash := row.Trash
+		// Only the code of the phrase is compared, so its argument doesn't matter.
 		if trash.GetReasonPhrase().GetCode() != phrase.TrashRewound(0).Code {
 			continue
 		}
@@ -49,7 +51,10 @@ func volumesWithNewData(v state.View, release *api.Release) (ids []string) {
 		if !codeWentBack || undecidedRelease(v, snap) != release {
 			continue
 		}
+		// Since the snapshot, a writer may have served clients (ServedAt), or a task of the release could write
+		// (ChangedBy).
 		mayHaveChanged := info.ServedAt != nil || info.ChangedBy != ""
+		// OfKey is the row that was copied. If another row is live now, the data has been replaced since.
 		isStillLive := v.CopyOn(snap.Id, snap.NodeId).Key() == info.OfKey
 		if mayHaveChanged && isStillLive {
 			ids = append(ids, snap.Id)

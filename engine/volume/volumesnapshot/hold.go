@@ -8,7 +8,12 @@ import (
 	"orch/engine/state/phrase"
 )
 
-// The tasks and jobs that must not touch a volume before its snapshot is complete. They keep waiting if it has failed.
+// New code may migrate a volume's data, so it must not start before the snapshot is complete. The control loop asks
+// here before it starts a task or a job. They keep waiting if the snapshot has failed.
+//
+// A rollout takes its snapshots in one op near the start of its journal (op.go). If the op has the order stop-first, it
+// ends after a first copy. The rollout then stops the old task, and a last pass completes the snapshot before the new
+// task starts.
 
 // HoldsTask returns why a task of a service may not start before a snapshot is complete, or nil.
 func HoldsTask(v state.View, svc *api.Service, t *api.Task) *api.Phrase {
@@ -16,6 +21,7 @@ func HoldsTask(v state.View, svc *api.Service, t *api.Task) *api.Phrase {
 		return nil
 	}
 	r := v.Rollout(svc.RolloutId)
+	// Nothing waits in a rollback, after the rollout is over (Settled), or once its snapshots are known to be complete.
 	if r.GetPhase() != api.PhaseForward || v.Settled(svc) || !mayLackSnapshots(r) {
 		return nil
 	}
@@ -53,7 +59,8 @@ func bringsNewCode(r *api.Rollout, t *api.Task) bool {
 	case r.ToVersion:
 		return true
 	}
-	// It has the version of a superseded rollout. Its held successor waits too, but a task that only restarts doesn't.
+	// The task has a third version, from a rollout that this one has superseded. If it is held, that rollout has only
+	// prepared it, so its code may never have run. Otherwise it restarts a version that has already run on the data.
 	return t.Hold
 }
 
@@ -66,6 +73,8 @@ func HoldsJob(v state.View, job *api.Service) (wait, failure *api.Phrase) {
 	isJob := func(other *api.Service) bool { return other.Id == job.Id }
 	for _, svc := range v.ServicesOf(job.Stack) {
 		r := v.Rollout(svc.RolloutId)
+		// Only rollouts of the job's own release count. One that has failed still does, as the job must not run without
+		// the snapshot.
 		if r.GetRelease() != job.Release || r.Outcome == api.OutcomeSucceeded || r.Outcome == api.OutcomeSuperseded {
 			continue
 		}
@@ -77,6 +86,7 @@ func HoldsJob(v state.View, job *api.Service) (wait, failure *api.Phrase) {
 			if r.Phase == api.PhaseRollback { // nothing will take the snapshot any more
 				return wait, phrase.SnapshotFailed(row.Id, phrase.ReasonOf(r))
 			}
+			// The job runs before the rollout's op, so any failure since the rollout's creation counts.
 			n := need{rollout: r, since: r.CreatedAt}
 			return wait, n.failure(v, row)
 		}

@@ -11,6 +11,16 @@ import (
 	"orch/engine/state/phrase"
 )
 
+// Which snapshots a rollout needs right now. Nothing stores that: Next derives it to start and discard snapshots, and
+// the rollout derives it to wait (Pending) or to fail (Failure). A rollout needs them in three situations:
+//
+//  1. Before its snapshot op, if a job that the service depends on, such as a migration, is ready to run.
+//  2. While that op is open.
+//  3. After an op with the order stop-first, which ends after a first copy. The rollout then stops the old task, and a
+//     last pass completes the snapshot before the new task starts.
+//
+// row is the live copy of a volume. snap is its snapshot, a row in the trash whose OfKey names row.
+
 // need is a rollout's request for its snapshots.
 type need struct {
 	rollout    *api.Rollout
@@ -48,7 +58,8 @@ func needOf(v state.View, r *api.Rollout) need {
 	return need{}
 }
 
-// isJobWaiting reports whether a job that has to run before a rollout has its turn in the release.
+// isJobWaiting reports whether the release has reached a job that must run before a rollout. HoldsJob holds that job
+// back until the snapshots are complete.
 func isJobWaiting(v state.View, r *api.Rollout) bool {
 	for _, job := range dueJobs(v, r) {
 		step := state.Step(v.Release(job.Stack, r.Release), job.Name)
@@ -63,6 +74,7 @@ func isJobWaiting(v state.View, r *api.Rollout) bool {
 func hasStartedOn(v state.View, r *api.Rollout, row *api.Volume) bool {
 	for _, slot := range row.Slots {
 		for _, t := range v.TasksIn(slot) {
+			// The id may have the rollout's generation appended, as in "ID/2".
 			isOfRollout := t.RolloutId == r.Id || strings.HasPrefix(t.RolloutId, r.Id+"/")
 			wasFreeToStart := t.NodeId != "" && !t.Hold
 			if isOfRollout && t.Version == r.ToVersion && wasFreeToStart {
@@ -164,7 +176,7 @@ func Pending(v state.View, r *api.Rollout) *api.Phrase {
 func lacksOnlyLastPass(v state.View, r *api.Rollout, snap *api.Volume) bool {
 	info := state.VolumeSnapshotOf(snap)
 	if info.GetRollout() != r.Id {
-		return false
+		return false // only the rollout that has started a snapshot stops its tasks for it
 	}
 	step := v.BackupRun(snap.Id, info.Run).GetStep()
 	return step == api.BackupStop || step == api.BackupLastPass

@@ -16,6 +16,16 @@ import (
 	"orch/engine/state/phrase"
 )
 
+// The life of a snapshot. row is the live copy of a volume, and snap is its snapshot: another generation on the same
+// node, whose row is in the trash from the start.
+//
+//  1. When a rollout needs a snapshot (need.go), start adds its row, and a BackupRun that has the node fill it.
+//  2. Usually the run has one step, BackupRunning. If the rollout stops the only writer first, advance takes the run
+//     through BackupCopy while the old task runs, BackupStop until it has ended, and BackupLastPass.
+//  3. Once the run has succeeded, the snapshot gets its TakenAt, and is complete. If the run fails, or the rollout no
+//     longer needs it, the snapshot is purged.
+//  4. A complete snapshot becomes the live copy in a rollback (rewind.go), or expires (retain.go).
+
 // The limits of a volume that has no BackupSpec.
 const (
 	defaultMaxPause = 30 * time.Second
@@ -40,7 +50,7 @@ func Next(v state.View, now time.Time) (commands []*api.Command, wake time.Time)
 		}
 	}
 	for _, stack := range slices.Compact(stacks) {
-		// Both change the rows of snapshots, so only one of them can be committed.
+		// rewind and retain change the same rows by compare-and-set, so the second command would be refused.
 		if hasRewound := l.rewind(stack); !hasRewound {
 			l.retain(stack)
 		}
@@ -166,6 +176,8 @@ func (l *loop) advance(snap *api.Volume) {
 		}
 	case api.BackupStop:
 		row := v.Volume(info.OfKey)
+		// The last pass needs data at rest: no task writes now, and no old one can start again. HoldsTask holds the new
+		// ones.
 		if !mayRestartOldTask(v, rollout, row) && v.Writer(row) == nil {
 			deadline := l.now.Add(run.Spec.MaxPause.AsDuration() + reportTimeout)
 			l.enterStep(run, api.BackupLastPass, timestamppb.New(deadline))
@@ -187,6 +199,7 @@ func isUseless(v state.View, snap *api.Volume, run *api.BackupRun) bool {
 		return true
 	}
 	info := snap.Trash.Snapshot
+	// OfKey is the row that is being copied. It exists, or the snapshot wouldn't be needed.
 	if v.Volume(info.OfKey).Generation != run.Generation {
 		return true // the volume has got other data meanwhile
 	}
@@ -229,6 +242,7 @@ func completed(snap *api.Volume, work *api.BackupWork, now time.Time) *api.Volum
 	snap.Empty = work.GetFiles() == 0 && work.GetSize() == 0
 	info := snap.Trash.Snapshot
 	info.TakenAt = cmp.Or(work.GetTakenAt(), timestamppb.New(now))
+	// Apply sets ServedAt once a writer may have served clients, which rules out an automatic rewind.
 	if info.ServedAt != nil {
 		info.ServedAt = later(info.ServedAt, info.TakenAt) // earlier writes are in the snapshot
 	}

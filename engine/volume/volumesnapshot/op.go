@@ -9,7 +9,12 @@ import (
 	"orch/engine/state"
 )
 
-// Which volumes a rollout takes snapshots of, and in which of the two ways.
+// Which volumes a rollout takes snapshots of, and in which of two ways:
+//
+//   - Normally, the snapshot is completed while the old task is still in service. It lacks what clients write
+//     afterward, so only an operator may go back to it.
+//   - With stop-first, its last pass runs between the stop of the old task and the start of the new one. It lacks
+//     nothing, so if the new task fails before it has served, the rollback can take the data back by itself.
 
 // Op returns the op with which a rollout that has just begun takes its snapshots, or nil if it needs none. If the op
 // has the order stop-first, it ends before their last pass, which follows the stop of the old task. That is only
@@ -52,8 +57,9 @@ func rowsToSnapshot(v state.View, r *api.Rollout) (rows []*api.Volume) {
 	}
 	stack, _ := spec.SplitServiceID(r.ServiceId)
 	release := v.Release(stack, r.Release)
-	// The rollback of one service takes over the open rollouts of the others. One that has begun its snapshots has to
-	// finish them, or its new version would start on the data without any.
+	// An operator's rollback takes no new snapshots. But the rollback of one service takes over the open rollouts of
+	// the others. If such a rollout has its snapshot op already, it has to finish, or its new version would start
+	// without a snapshot.
 	if IsRollback(release) && opOf(r) == nil {
 		return nil
 	}
@@ -74,8 +80,8 @@ func rowsToSnapshot(v state.View, r *api.Rollout) (rows []*api.Volume) {
 	return rows
 }
 
-// IsRollback reports whether an operator has asked for a release as a rollback, of the stack or of single services.
-// Its rollouts take no snapshots.
+// IsRollback reports whether an operator has asked for a release as a rollback, of the stack (Repeats) or of single
+// services (Origins). Its rollouts take no snapshots.
 func IsRollback(r *api.Release) bool { return r.GetRepeats() > 0 || len(r.GetOrigins()) > 0 }
 
 // canFinishAfterStop reports whether the snapshots of some rows can have their last pass between the stop of a
@@ -86,7 +92,7 @@ func canFinishAfterStop(v state.View, r *api.Rollout, rows []*api.Volume) bool {
 		return false // there is no such moment
 	}
 	if len(r.Policy.Before) > 0 || len(dueJobs(v, r)) > 0 {
-		return false // these run before the stop, and may migrate the data
+		return false // `before` hooks and these jobs run before the stop, and may migrate the data
 	}
 	for _, row := range rows {
 		if !isOnlyWriter(v, r, row) {

@@ -10,6 +10,10 @@ import (
 	"orch/engine/state"
 )
 
+// A snapshot is a row in the trash. It has no expiry while its release may still be rolled back. After that it stays
+// for state.TrashFor, or until its copy has maxSnapshots newer ones. This file only sets Trash.Until, and package
+// volume purges.
+
 // maxSnapshots is how many snapshots of each copy of a volume are kept, besides those of a release that hasn't ended.
 const maxSnapshots = 3
 
@@ -31,7 +35,9 @@ func belongsTo(v state.View, snap *api.Volume, stack *api.Stack) bool {
 }
 
 // undecidedRelease returns the release whose rollback could still need a snapshot, or nil. That is the snapshot's own
-// release or, if that was superseded, the one that has taken its place.
+// release or, if that was superseded, the one that has taken its place. For example, release 5 takes a snapshot, and
+// release 6 supersedes it. If 6 fails, the stack returns to the stable release 4, which needs the snapshot from before
+// 5.
 func undecidedRelease(v state.View, snap *api.Volume) *api.Release {
 	stack := v.Stack(snap.Stack())
 	if !belongsTo(v, snap, stack) {
@@ -52,7 +58,7 @@ func undecidedRelease(v state.View, snap *api.Volume) *api.Release {
 		if release.Outcome == "" || isPaused {
 			return release
 		}
-		return nil
+		return nil // the release has ended for good
 	}
 	return nil
 }

@@ -12,6 +12,17 @@ import (
 	"orch/engine/state/phrase"
 )
 
+// A rewind takes a volume's data back to its snapshot in an automatic rollback. For example, the new version of db
+// migrates its files, and crashes before it is ever ready. The old version needs the old files, and no client's write
+// is lost by going back. Apply records the evidence in the snapshot:
+//
+//   - ChangedBy is a task of the release that could write to the volume. Without one, there is nothing to undo.
+//   - ServedAt is set once a writer may have served clients. From then on, only an operator may take the data back.
+//
+// A rewind has two stages. While Rewinding returns a snapshot, the control loop stops the volume's writers and starts
+// no new ones. Once they have ended, loop.rewind swaps the snapshot with the live row, which OfKey names. A writer's
+// last report may still set ServedAt, and so call the rewind off.
+
 // Rewinding returns the snapshots that an automatic rollback is taking a stack's data back to. Until they have become
 // the data, no task may write to their volumes, and the rollback doesn't end.
 func Rewinding(v state.View, stack string) (due []*api.Volume) {
@@ -72,8 +83,9 @@ func isRollingBack(v state.View, snap *api.Volume) bool {
 	if release.Phase == api.PhaseRollback {
 		return true
 	}
-	// A rollout is rolled back before its release is, and would start the old version on the new data. So the data
-	// already goes back with a rollout that asked for the snapshot, unless another service needs the new data.
+	// The release is still going forward, but one of its rollouts may already be rolling back, and would start the old
+	// version on the new data. So the data goes back now if such a rollout has asked for the snapshot, and no other
+	// service that the release has reached needs the new data.
 	goesBack := false
 	for _, step := range release.Steps {
 		svc := v.Service(spec.ServiceID(release.Stack, step.Service))
@@ -87,6 +99,7 @@ func isRollingBack(v state.View, snap *api.Volume) bool {
 			goesBack = goesBack || askedForSnapshot
 			continue
 		}
+		// This service isn't going back yet. That only matters if the release has given it new code.
 		if !startsNewCode(step) {
 			continue
 		}
@@ -120,7 +133,7 @@ func (l *loop) rewind(stack string) bool {
 	var rows []*api.Volume
 	for _, snap := range Rewinding(l.view, stack) {
 		if !isAtRest(l.view, snap) {
-			return false
+			return false // all volumes go back in one entry, so the others wait too
 		}
 		rows = append(rows, Switch(l.view, snap, "", l.now)...)
 	}
