@@ -130,7 +130,7 @@ func newestGoodOfEach(groups [][]*api.Backup, count uint32) (kept []*api.Backup)
 // isStillPromised is the rule of a backup's own policy: it stays for the promised time, unless one of the newer
 // backups of its period replaces it. So a deployer can't delete it by changing the policy or by causing backups.
 func (u period) isStillPromised(b *api.Backup, newer []*api.Backup, now time.Time) bool {
-	periodsAgo := u.number(now) - u.of(b)
+	periodsAgo := u.number(now.UTC()) - u.of(b)
 	if periodsAgo >= u.promised(b) {
 		return false
 	}

@@ -127,3 +127,14 @@ func TestAFormerPolicyEnds(t *testing.T) {
 		require.Len(t, h.kept, int(keep.Daily))
 	}
 }
+
+// Months and years are in UTC, also on a leader whose own calendar is already in the next one.
+func TestPromiseIgnoresTheLeadersTimeZone(t *testing.T) {
+	now := time.Date(2030, 12, 31, 20, 0, 0, 0, time.UTC).In(time.FixedZone("Tokyo", 9*3600))
+	current := &api.BackupSpec{Keep: &api.BackupKeep{Hourly: 1}}
+	newest := &api.Backup{Spec: current, TakenAt: timestamppb.New(now)}
+	for _, keep := range []*api.BackupKeep{{Monthly: 1}, {Yearly: 1}} {
+		old := &api.Backup{Spec: &api.BackupSpec{Keep: keep}, TakenAt: timestamppb.New(sunday)}
+		require.True(t, retained([]*api.Backup{newest, old}, current.Keep, now)[old], "%v", keep)
+	}
+}
