@@ -23,15 +23,12 @@ const (
 	stopMargin = 20 * time.Second
 )
 
-// mayRun reports whether a task runs, or may start without another word from the engine.
-func mayRun(t *api.Task) bool { return state.Live(t) && t.NodeId != "" && !t.Hold }
-
 // isIrreplaceable reports whether a task has to end before another one may start in its place.
 func (s *service) isIrreplaceable(t *api.Task) bool {
-	if !spec.AtMostOne(s.svc.Spec) || !mayRun(t) || s.node(t.NodeId) == nil {
+	if !spec.AtMostOne(s.svc.Spec) || !state.MayRun(t) || s.node(t.NodeId) == nil {
 		return false
 	}
-	end, ok := s.stoppedBy(t)
+	end, ok := s.enforcedEnd(t)
 	if !ok {
 		return true // only its agent's report can prove that it has ended
 	}
@@ -42,9 +39,9 @@ func (s *service) isIrreplaceable(t *api.Task) bool {
 	return false
 }
 
-// stoppedBy returns by when the agent of a node that is down has stopped a task for its timeout. ok is false if the
-// engine can't rely on that.
-func (s *service) stoppedBy(t *api.Task) (end time.Time, ok bool) {
+// enforcedEnd returns by when the agent of a node that is down has stopped a task for its timeout. ok is false if the
+// engine can't rely on that. The task's node must exist, as it does for an irreplaceable task.
+func (s *service) enforcedEnd(t *api.Task) (end time.Time, ok bool) {
 	n := s.node(t.NodeId)
 	// The field AtMostOne is the explicit setting, which never relies on a timeout. The function spec.AtMostOne is also
 	// true for a job that has neither retries nor reschedule_after.
@@ -72,7 +69,7 @@ func (s *service) awaitsTimeout() bool {
 		if !s.isIrreplaceable(t) {
 			return false
 		}
-		_, ok := s.stoppedBy(t)
+		_, ok := s.enforcedEnd(t)
 		return ok
 	})
 }
@@ -87,7 +84,7 @@ func (s *service) endWait(t *api.Task) *api.Wait {
 		why := phrase.UnobservedSingle(n.Name, t.Id, t.Status.Message)
 		return &api.Wait{ReasonPhrase: why, Since: t.Status.UnobservedSince}
 	}
-	if end, ok := s.stoppedBy(t); ok {
+	if end, ok := s.enforcedEnd(t); ok {
 		return &api.Wait{ReasonPhrase: phrase.AwaitsTimeout(n.Name, t.Id), Since: n.StatusSince, Deadline: stamp(end)}
 	}
 	return &api.Wait{ReasonPhrase: phrase.AwaitsReturn(n.Name, t.Id), Since: n.StatusSince}
@@ -105,7 +102,7 @@ func (s *service) explainIrreplaceable(t *api.Task) {
 // a change of the count. Only the completions of one run of a job may run side by side.
 func (s *service) rival(t *api.Task) *api.Task {
 	if !spec.AtMostOne(s.svc.Spec) {
-		return s.rivalTwin(t)
+		return s.rivalTwin(t) // with at_most_one, the search below finds the tasks of twins too
 	}
 	// The list holds for each t of this plan, since a plan only starts the tasks of one run.
 	if s.rivals == nil {

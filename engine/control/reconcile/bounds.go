@@ -27,7 +27,7 @@ func (s *service) computeBounds(regular []*api.Slot) {
 	substitutes := 0                     // other slots that serve, and so make up for those
 	extraTasks := 0                      // tasks beyond one for each regular slot
 
-	// `orch rollback --now` replaces all slots at once.
+	// This is `orch rollback --now`. It is looked up once for all calls of isExcused.
 	isRushingBack := state.IsRushingBack(s.view.Rollout(s.svc.RolloutId))
 	isRegular := map[string]bool{}
 	for _, slot := range regular {
@@ -45,6 +45,7 @@ func (s *service) computeBounds(regular []*api.Slot) {
 		}
 		tasks := s.countTasks(id)
 		extraTasks += tasks.live
+		// An adopted twin that is done stops in this plan whatever the bounds say, so it makes up for nothing.
 		if tasks.inRotation && !s.isDoneStandingIn(s.slot[id]) {
 			substitutes++
 		}
@@ -56,7 +57,8 @@ func (s *service) computeBounds(regular []*api.Slot) {
 	s.surgeRoom = s.maxSurge(replicas) - extraTasks
 }
 
-// hasMinAvailable reports whether the service sets min_available. By default, one batch of slots may be down.
+// hasMinAvailable reports whether the service sets min_available. By default, one batch of slots may be down, which is
+// as many as the update policy's parallelism.
 func (s *service) hasMinAvailable() bool { return s.svc.Spec.GetUpdate().GetMinAvailable() != "" }
 
 // isExcused reports whether a slot may be down in addition to the one batch that the default of min_available allows.
@@ -167,7 +169,8 @@ func (s *service) canSpare(t *api.Task) bool {
 	return !s.hasMinAvailable() && s.standsIn(s.twinOf(t.SlotId))
 }
 
-// stopRegardless stops a task whatever min_available says. If it serves, one task fewer can be spared afterwards.
+// stopRegardless stops a task whatever min_available says. If it serves, one task fewer can be spared afterwards. That
+// errs on the safe side for a task that isn't in rotation yet, which computeBounds didn't count as available.
 func (s *service) stopRegardless(t *api.Task, why *api.Phrase) {
 	if !state.Wanted(t) {
 		return

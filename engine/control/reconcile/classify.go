@@ -29,13 +29,13 @@ type occupants struct {
 // until the next call, as all slots share one buffer to save allocations.
 func (s *service) classify(slot *api.Slot) occupants {
 	o := occupants{others: s.othersBuffer[:0]}
-	successor := s.successor(slot)
+	newest := s.newestCandidate(slot)
 	for _, t := range s.tasks[slot.Id] {
 		if !s.occupiesSlot(t) {
 			continue
 		}
 		switch {
-		case !s.mayStay(slot, t, successor):
+		case !s.mayStay(slot, t, newest):
 			o.others = append(o.others, t)
 		case o.current == nil:
 			o.current = t
@@ -71,16 +71,16 @@ func (s *service) isAbandoned(t *api.Task) bool {
 	return (!state.Wanted(t) || s.node(t.NodeId) == nil) && s.isLost(t)
 }
 
-// mayStay reports whether nothing calls for replacing t. A task that was asked to move stays only while it is the
-// slot's newest candidate (see successor), so a move that fails leaves it running.
-func (s *service) mayStay(slot *api.Slot, t, successor *api.Task) bool {
+// mayStay reports whether nothing calls for replacing t. A task that was asked to move for a better balance stays until
+// a newer one has a node. If that one fails, t is the newest candidate again, and keeps running.
+func (s *service) mayStay(slot *api.Slot, t, newestCandidate *api.Task) bool {
 	if !state.Wanted(t) || !matchesSlot(t, slot) {
 		return false
 	}
 	if s.whyMisplaced(t) != nil || s.isAway(t) {
 		return false
 	}
-	return !state.ShouldMove(t) || t == successor
+	return !state.ShouldMove(t) || t == newestCandidate
 }
 
 // splitNeedless separates from others the successors of a task that serves again. It reuses others for rest.
@@ -128,6 +128,7 @@ func (s *service) slotFacts(slot *api.Slot, o occupants) slotFacts {
 		others:     len(o.others),
 		mayOverlap: s.mayOverlap(slot, o.others),
 	}
+	// The other facts only decide how to create the successor of an incumbent.
 	if o.current != nil || o.incumbent == nil {
 		return facts
 	}
@@ -148,10 +149,11 @@ func (s *service) mayOverlap(slot *api.Slot, others []*api.Task) bool {
 	if s.surgeRoom <= 0 || s.isStopFirst(slot, others) {
 		return false
 	}
+	// vacate gives this reason to the tasks of a slot that is scaled away.
 	return phrase.Same(others[0].StopReasonPhrase, phrase.SlotUnwanted)
 }
 
-// predecessorFacts returns what nextForPredecessor has to know about t, one of o.others.
+// predecessorFacts returns what nextForPredecessor has to know about t, one of o.others. o.current must not be nil.
 func (s *service) predecessorFacts(slot *api.Slot, o occupants, t *api.Task) predecessorFacts {
 	replaced := s.inRotation(o.current)
 	return predecessorFacts{

@@ -33,6 +33,7 @@ func (s *service) stopAll(why *api.Phrase) (allEnded bool) {
 	if spec.AtMostOne(s.svc.Spec) {
 		s.updateReachability() // its tasks aren't given up when their node is down, so they are marked instead
 	}
+	// The end of a dependent's task causes another plan for this service (see control.Dirty).
 	if slices.ContainsFunc(s.view.Needing(s.svc.Id), s.isStoppingDependent) {
 		return false
 	}
@@ -41,7 +42,7 @@ func (s *service) stopAll(why *api.Phrase) (allEnded bool) {
 		if state.Live(t) {
 			allEnded = false
 			s.stop(t, why)
-			s.giveUpIfLost(t)
+			s.giveUpIfLost(t) // no agent would confirm the stop
 		}
 	}
 	// The changes are ordered by task. The sort is stable, so a task's stop stays ahead of its being given up.

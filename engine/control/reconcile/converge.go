@@ -42,7 +42,7 @@ func (s *service) converge(slot *api.Slot) {
 	case relocate:
 		t := o.incumbent
 		if s.isUnobserved(t) && s.hasNewWait[t.Id] {
-			return // noteNodes has found that it waits for its runtime
+			return // it has got a wait in this plan (see explainUnobserved), and stays until its runtime is back
 		}
 		// planMoves has the scheduler look for another node before the task is stopped.
 		s.evictions = append(s.evictions, eviction{slot, t, s.whyMisplaced(t)})
@@ -100,7 +100,7 @@ func (s *service) takeOver(slot *api.Slot, o occupants) {
 		case stopIfSpare:
 			s.stopWithinBounds(t, phrase.ReplacedBy(o.current.Id))
 		case startOver:
-			s.stop(o.current, phrase.NeverPlaced)
+			s.stop(o.current, phrase.NeverPlaced) // a later plan finds no current task, and replaces t stop-first
 			return
 		}
 	}
@@ -113,6 +113,7 @@ func (s *service) takeOver(slot *api.Slot, o occupants) {
 // handOver carries out a stop-first replacement, over several plans. The held task next gets a node and is prepared
 // there, then its predecessors stop, and once they have ended, its hold is cleared so that it starts.
 func (s *service) handOver(slot *api.Slot, next *api.Task, predecessors []*api.Task) {
+	// Each step checks for itself whether it is due. A task may lose its hold before it has a node.
 	s.endHoldIfFree(slot, next, predecessors)
 	if next.NodeId == "" {
 		s.placeOrWait(slot, next)

@@ -20,6 +20,7 @@ func (s *service) isTied(slot *api.Slot, t *api.Task) bool {
 
 // tyingVolume returns the row of the data that ties a slot to the node of its task t, or nil.
 func (s *service) tyingVolume(slot *api.Slot, t *api.Task) *api.Volume {
+	// A home isn't fixed if it is nil, or if its copy holds no data yet, so that another node will do.
 	if home := s.homeOf(slot); home.IsFixed() && home.Node == t.NodeId {
 		return home.Row
 	}
@@ -79,7 +80,7 @@ func (s *service) volumeOnNode(t *api.Task) string {
 		}
 	}
 	// A task without data takes part in the move of a volume if `near` ties it to a user of that volume. It stays until
-	// the move is committed.
+	// the move is committed. Until then, UncommittedSource is the node that the volume is to leave.
 	if s.view.UncommittedSource(t.SlotId) == t.NodeId && IsNearAny(s.view, s.svc) {
 		return s.view.LastOperationRow(t.SlotId).Id
 	}

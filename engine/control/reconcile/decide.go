@@ -19,7 +19,7 @@ const (
 // slotFacts is the input of nextForSlot.
 type slotFacts struct {
 	hasCurrent bool // the slot has a task that it keeps
-	held       bool // that task may be prepared, but not started yet
+	held       bool // it has such a task, which may be prepared, but not started yet
 	others     int  // how many other live tasks it has
 	mayOverlap bool // the only other one is stopping for a count that has risen again, and a new one may run beside it
 

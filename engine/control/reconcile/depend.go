@@ -46,7 +46,7 @@ func (s *service) checkDependency(d *api.Dependency, isFirstAttempt bool) *api.P
 	case other == nil || other.Removed:
 		return phrase.DependencyMissing
 	case other.Stack != s.svc.Stack && s.view.Stack(other.Stack).GetStopped():
-		return phrase.DependencyStopped(other.Stack)
+		return phrase.DependencyStopped(other.Stack) // if its own stack is stopped, the service starts nothing anyway
 	case other.Spec.Mode == api.ModeJob:
 		return s.whyJobUnmet(d, other)
 	case state.IsAsleep(other):
@@ -81,7 +81,7 @@ type taskNeed struct {
 func (s *service) whyTooFewTasks(d *api.Dependency, other *api.Service, need taskNeed) *api.Phrase {
 	want := int(state.Replicas(other))
 	if other.Spec.Mode == api.ModeGlobal {
-		want = s.view.Declared(other.Id)
+		want = s.view.Declared(other.Id) // the number of its regular slots
 		if nodes, _ := s.view.Size(); want == 0 && need.all && nodes > 0 {
 			return phrase.DependencyHasNoTask // its slots may not have been created yet
 		}
@@ -94,7 +94,8 @@ func (s *service) whyTooFewTasks(d *api.Dependency, other *api.Service, need tas
 		return nil
 	}
 	// A task that has exited for good did start, but will never be ready.
-	if completed := completedSlots(s.view, other); d.Condition == api.ConditionStarted {
+	completed := completedSlots(s.view, other)
+	if d.Condition == api.ConditionStarted {
 		have += len(completed)
 	} else if len(completed) > 0 {
 		why = phrase.SlotCompleted(slotName(d, other, completed[0]))
@@ -161,7 +162,7 @@ func (s *service) whyRoleUnmet(d *api.Dependency, other *api.Service) *api.Phras
 		return phrase.RoleVacant(d.Role)
 	}
 	if spec.FindRole(other.Spec.Task, d.Role).GetSingle() {
-		holders = holders[:1] // the others get no traffic
+		holders = holders[:1] // only the task that got the role last gets its traffic
 	}
 	for _, t := range holders {
 		if s.whyHolderUnusable(d, other, t) == nil {

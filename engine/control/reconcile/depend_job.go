@@ -30,7 +30,7 @@ func (s *service) goesWithout(job *api.Service) bool {
 	}
 	// Any rollback goes on after a job has failed. The job is then marked as tolerated, so that its dependents can
 	// still restart when that release is forgotten.
-	isRollback := state.PaceOf(r, s.svc.Name) != ""
+	isRollback := state.PaceOf(r, s.svc.Name) != "" // only an operator's rollback has a pace
 	return (isRollback || job.Tolerated) && state.HasFailedRun(job)
 }
 
@@ -40,8 +40,10 @@ func (s *service) whyNotDone(d *api.Dependency, job *api.Service) *api.Phrase {
 	switch {
 	case run == nil || run.Version != job.Version:
 		return phrase.JobNotRun
-	case run.Outcome == api.OutcomeSucceeded || d.Condition == api.ConditionStarted:
+	case run.Outcome == api.OutcomeSucceeded:
 		return nil
+	case d.Condition == api.ConditionStarted:
+		return nil // any run of this version will do, even one that has failed
 	case run.Outcome == api.OutcomeFailed:
 		return phrase.JobFailed
 	case run.Outcome == api.OutcomeCancelled:
@@ -101,7 +103,8 @@ func (s *service) whyNotAwake(d *api.Dependency, other *api.Service) *api.Phrase
 	if other.Stack == s.svc.Stack {
 		own.Service = other.Name
 	}
-	if why := s.whyUnmet(own, false); why != nil {
+	const isFirstAttempt = false // so one task of the other service is enough
+	if why := s.whyUnmet(own, isFirstAttempt); why != nil {
 		return phrase.DependencyWakes(own.Service, why)
 	}
 	return nil

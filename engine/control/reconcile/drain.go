@@ -18,7 +18,7 @@ const applyTimeout = 15 * time.Second
 
 // finishDrains marks the stopping tasks that have drained, which lets their agents stop them.
 func (s *service) finishDrains() {
-	usesFullPeriod := s.startsComeFirst()
+	usesFullPeriod := s.usesFullDrainPeriod()
 	for _, t := range s.Tasks {
 		isDraining := t.Desired == api.TaskDesired_TASK_DESIRED_STOP && !t.Drained && state.Live(t)
 		if isDraining {
@@ -42,12 +42,13 @@ func (s *service) finishDrain(t *api.Task, usesFullPeriod bool) {
 
 	// A node that never applies the change must not keep the task for ever.
 	deadline := span.Later(t.StopSince.AsTime().Add(applyTimeout), periodEnd)
-	if hasDrained || !s.now.Before(deadline) || s.node(t.NodeId) == nil {
+	hasNoNode := s.node(t.NodeId) == nil // it was never placed, or its node was removed
+	if hasDrained || !s.now.Before(deadline) || hasNoNode {
 		// Cut records how many requests didn't finish in time.
 		s.change(&api.TaskChange{Id: t.Id, Drained: true, Cut: inFlight})
 		return
 	}
-	s.Follows = true
+	s.Follows = true // plan again when the nodes report progress
 	if isPeriodOver {
 		s.wakeAt(deadline)
 	} else {
@@ -55,10 +56,10 @@ func (s *service) finishDrain(t *api.Task, usesFullPeriod bool) {
 	}
 }
 
-// startsComeFirst reports whether replaced tasks, which get no more traffic, use up their drain period: a rollback of
-// all slots at once is still starting tasks, and none of these waits for room. Stopping containers slows down starts,
-// and so prolongs the time in which the bad version serves.
-func (s *service) startsComeFirst() bool {
+// usesFullDrainPeriod reports whether replaced tasks, which get no more traffic, use up their drain period: a rollback
+// of all slots at once is still starting tasks, and none of these waits for room. Stopping containers slows down
+// starts, and so prolongs the time in which the bad version serves.
+func (s *service) usesFullDrainPeriod() bool {
 	if !state.IsRushingBack(s.view.Rollout(s.svc.RolloutId)) {
 		return false
 	}

@@ -33,12 +33,14 @@ func (s *service) stopStranded(slots []*api.Slot) {
 	}
 }
 
-// isStranded reports whether a task's data, or the lack of another node that fits, keeps its slot on its node.
+// isStranded reports whether a task's data, or the lack of another node that fits, keeps its slot on its node. The
+// latter shows in its successor, which an earlier plan has created, and for which the scheduler has found no node.
 func (s *service) isStranded(t *api.Task) bool {
 	return s.volumeOnNode(t) != "" || slices.ContainsFunc(s.tasks[t.SlotId], fitsNowhere)
 }
 
-// strandedWith returns the ids of a task's slot, and of the others that last ran on its node and can't leave it.
+// strandedWith returns the ids of a task's slot, and of the others that last ran on its node and can't leave it. They
+// are in any order, and may repeat.
 func (s *service) strandedWith(t *api.Task) []string {
 	ids := []string{t.SlotId}
 	for id, tasks := range s.tasks {
@@ -90,7 +92,8 @@ func (s *service) claimStop(t *api.Task, busySlots int) *api.Phrase {
 			return why
 		}
 	}
-	// Tasks that depend on it go first, as their successors couldn't start without it.
+	// The drain also affects the node's tasks that depend on this one. They go first, as their successors couldn't
+	// start without it.
 	for _, other := range s.view.TasksOn(t.NodeId) {
 		svc := s.view.Service(other.ServiceId)
 		if state.Live(other) && svc.GetStack() == s.svc.Stack && dependsOn(svc, s.svc.Name) {
@@ -114,7 +117,8 @@ func (s *service) whyNotStopTogether(t *api.Task, replicas int) *api.Phrase {
 
 	// Only the default of min_available gives way, and not for a replica that the others may need for their quorum. A
 	// replica with a volume to itself is taken for such a member, as in a replicated database.
-	hasOwnData := len(s.view.CopyOn(s.volumeOnNode(t), t.NodeId).GetSlots()) == 1
+	volume := s.view.CopyOn(s.volumeOnNode(t), t.NodeId) // nil if the task has none
+	hasOwnData := len(volume.GetSlots()) == 1
 	mayBeInQuorum := hasOwnData && peers > 0
 	if s.hasMinAvailable() || mayBeInQuorum {
 		// Even if all peers served, they would be too few, so the reason says that waiting won't help.
@@ -126,8 +130,10 @@ func (s *service) whyNotStopTogether(t *api.Task, replicas int) *api.Phrase {
 	if len(unavailable) > 0 {
 		return tooFewReady
 	}
+	// The peers are enough to keep the bounds, so no exception is needed. The shortage will pass, as when a peer serves
+	// but isn't in rotation yet.
 	if len(serving) >= minAvailable {
-		return tooFewReady // the peers are enough to keep the bounds, so no exception is needed
+		return tooFewReady
 	}
 	if s.stopsOn != "" && s.stopsOn != t.NodeId {
 		return tooFewReady // this plan stops peers on another node, which the view still shows as serving

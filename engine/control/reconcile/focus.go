@@ -24,6 +24,8 @@ type Focus struct {
 	svc     *api.Service
 	rollout *api.Rollout
 
+	// Epochs number the changes of the endpoint table. A ready task is in rotation once all nodes have applied its
+	// epoch.
 	epoch uint64 // the newest Task.epoch in the slots that it leaves out
 	size  int    // how many slots the service has
 }
@@ -35,9 +37,12 @@ func (f *Focus) Touch(slot string) {
 	}
 	f.slots = append(f.slots, slot)
 	if len(f.slots) > max(16, f.size/4) {
-		*f = Focus{} // with so many, it is faster to read all slots in order
+		f.invalidate() // with so many, it is faster to read all slots in order
 	}
 }
+
+// invalidate makes the next plan read all slots.
+func (f *Focus) invalidate() { *f = Focus{} }
 
 // holds reports whether the slots that a Focus leaves out are still quiet and in rotation. f may be nil.
 func (f *Focus) holds(svc *api.Service, r *api.Rollout, followed state.Followed) bool {
@@ -47,7 +52,8 @@ func (f *Focus) holds(svc *api.Service, r *api.Rollout, followed state.Followed)
 	return f.svc == svc && f.rollout == r && f.epoch <= followed.Applied
 }
 
-// Regroups reports whether a change of a slot's row changes which slots a service has. Either row may be nil.
+// Regroups reports whether a change of a slot's row changes which numbered replicas a service has. Either row may be
+// nil. A global service needs no such check, as each plan gets the number of its slots from the view.
 func Regroups(before, after *api.Slot) bool { return isNumbered(before) != isNumbered(after) }
 
 // isNumbered reports whether a slot counts as one of a service's replicas.

@@ -18,9 +18,8 @@ import (
 func (s *service) planJob() {
 	run := s.continueRun()
 	if run == nil {
-		// If continueRun has just cancelled a run, dueRun still sees that run as in progress. Concurrency "replace"
-		// relies on this: the next time is computed from the old run's start, and would be skipped if the run had an
-		// end.
+		// With concurrency "replace", the next run has to start in the plan that cancels the old one. Once the old
+		// run's end is stored, NextRun continues from there, and would skip the time that is due now.
 		run = s.startDueRun()
 	}
 	if run == nil {

@@ -35,7 +35,8 @@ func (s *service) planCompletions(run *api.JobRun) {
 	for _, key := range keys {
 		slot := s.ensureSlotOfRun(key, run)
 		s.stopTasks(slot.Id, phrase.NewerRun, isOfOtherRun)
-		// A task also stops if its data has been moved or replaced. That uses up no retry.
+		// A task also stops if its data has been moved or replaced. That uses up no retry. It stays live until its
+		// agent reports its end, so it counts as running below.
 		s.stopMismatched(slot.Id)
 		if slices.ContainsFunc(s.tasks[slot.Id], isOfOtherRun) {
 			continue // runs never overlap, as the tasks of a slot share its volumes
@@ -145,13 +146,14 @@ func (s *service) superviseAttempts(slot *api.Slot, live []*api.Task) {
 		s.placeOrWait(slot, first)
 		return
 	}
-	// Neither call above has renewed the task's wait, so it is over. For other services, clearStaleWaits does this.
+	// No step of this plan has set the task's wait again, so it is over. For other services, clearStaleWaits does this.
 	if first.Wait != nil && !s.hasNewWait[first.Id] {
 		s.change(&api.TaskChange{Id: first.Id, ClearWait: true})
 	}
 	switch {
 	case !state.Wanted(first) || s.node(first.NodeId) == nil:
 		// The task is stopping, or its node was removed. The slot only gets its next attempt once the task has ended.
+		// Normally its agent reports that.
 		s.giveUpIfLost(first)
 	case s.isAway(first):
 		s.replaceAttempt(slot, first, successor)

@@ -14,7 +14,7 @@ import (
 func (s *service) dueRun() *api.JobRun {
 	policy := s.svc.Spec.Job
 	// A job on demand is only started by rollouts and operators. Any other job waits for its step of the release.
-	if policy.GetOnDemand() || s.awaitsTurn() != nil {
+	if policy.GetOnDemand() || s.whyNotItsTurn() != nil {
 		return nil
 	}
 	if s.jobHalted() || s.jobRewinds() {
@@ -65,6 +65,8 @@ const recoveryInterval = 5 * time.Second
 // backup. Scheduled runs are late until then, as during the outage: they would act on a stack that is only half there.
 func (s *service) awaitsRecovery() bool {
 	return slices.ContainsFunc(s.view.VolumesOf(s.svc.Stack), func(row *api.Volume) bool {
+		// Restored marks a copy from before the restore. A PerNode volume is only used by global services, and never
+		// moves.
 		if !row.Restored || row.InTrash() || row.PerNode {
 			return false
 		}
@@ -103,7 +105,7 @@ func (s *service) isReplacedByNextRun() bool {
 func NextRun(job *api.Service, now time.Time) (time.Time, error) {
 	from := job.CreatedAt.AsTime()
 	if job.Run != nil {
-		from = job.Run.StartedAt.AsTime()
+		from = job.Run.StartedAt.AsTime() // 1970 for a missed run, which only has an end
 		if e := job.Run.EndedAt; e != nil && e.AsTime().After(from) {
 			from = e.AsTime()
 		}
@@ -151,7 +153,8 @@ func timesOf(job *api.Service, now time.Time) (next func(time.Time) time.Time, e
 // maxSkipped is how many skipped runs are counted at most.
 const maxSkipped = 1000
 
-// countSkipped returns how many scheduled runs were due while a run was in progress.
+// countSkipped returns how many scheduled runs were due while a run was in progress. With concurrency "replace", a run
+// that is due cancels the other one instead of being skipped.
 func (s *service) countSkipped(run *api.JobRun) (n uint32) {
 	if s.svc.Spec.Job.GetSchedule() == "" || s.svc.Spec.Job.GetConcurrency() == api.ConcurrencyReplace {
 		return 0

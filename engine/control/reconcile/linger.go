@@ -33,7 +33,7 @@ func (s *service) linger(t *api.Task) bool {
 		wait := &api.Wait{ReasonPhrase: phrase.Lingers, Since: t.StopSince, Deadline: stamp(end)}
 		s.change(&api.TaskChange{Id: t.Id, Wait: wait})
 	}
-	s.Follows = true
+	s.Follows = true // plan again when the nodes report what is still in flight
 	s.wakeAt(end)
 	return true
 }
@@ -49,7 +49,7 @@ func (s *service) mayLinger(t *api.Task) bool {
 // isAwaited reports whether anything needs a stopping task to end. Only the scheduler knows who needs its room.
 func (s *service) isAwaited(t *api.Task) bool {
 	if state.IsTurnedOff(s.view, s.svc) || !s.view.Settled(s.svc) {
-		return true // an operator or a rollout is waiting
+		return true // an operator has turned the service off, or a rollout is unfinished
 	}
 	if n := s.node(t.NodeId); n == nil || n.Availability == api.NodeDrain || s.isAway(t) {
 		return true // its node is gone, or has to become empty

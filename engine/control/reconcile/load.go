@@ -8,8 +8,8 @@ import (
 	"orch/engine/state"
 )
 
-// Most slots of a service are quiet: they have one task, which stays as it is. A plan only counts them.
-// Those whose task is in rotation needn't even be read again until they change.
+// Most slots of a service are quiet: their newest task is the only live one, and stays as it is. It needn't be ready.
+// A plan only counts them. Those whose task is in rotation needn't even be read again until they change.
 //
 // All other slots are busy, and are loaded into the working set. A Focus lists the slots that have to be read at all:
 // focus comes from the previous plan, and next is built for the following plan. For example, web has 100 slots, and the
@@ -42,10 +42,10 @@ func (s *service) load(slot *api.Slot, tasks []*api.Task) {
 	s.Tasks = append(s.Tasks, tasks...)
 	for _, t := range tasks {
 		if state.ShouldMove(t) && state.Live(t) {
-			s.hasWishes = true
+			s.hasTaskToRebalance = true
 		}
 		if t.Wait != nil && t.NodeId != "" && state.Wanted(t) {
-			s.waiting = append(s.waiting, t)
+			s.waiting = append(s.waiting, t) // for clearStaleWaits
 		}
 	}
 }
@@ -72,7 +72,8 @@ func (s *service) loadBusy(focus *Focus) bool {
 		return false
 	}
 	s.Focus = next
-	// Once the nodes have taken a ready task into rotation, the bounds may let a busy slot proceed.
+	// Once the nodes have taken a ready task into rotation, the bounds may let a busy slot proceed. That changes no
+	// row, so Follows asks for another plan when the nodes report progress.
 	awaitsRotation := s.quiet.outOfRotation > s.quiet.starting
 	s.Follows = awaitsRotation && len(s.slotIDs) > 0
 	return true
@@ -88,14 +89,17 @@ func (s *service) loadBusyReplicas(focus, next *Focus) bool {
 	scan := s.scanReplicas(slots, next)
 	want := int(state.Replicas(s.svc))
 	switch {
-	case focus != nil || scan.replicas == want:
-		// The service has as many slots as it wants. A focus proves that too, as it is dropped when they change.
+	case focus != nil:
+		// The scan has only seen some slots. But a valid focus comes from a plan that found exactly want replicas. A
+		// new count would have invalidated it, and control.Dirty drops it when a replica is added or removed.
+		s.quiet.count = want - scan.busyReplicas
+	case scan.replicas == want:
 		s.quiet.count = want - scan.busyReplicas
 	case scan.replicas < want && scan.isGapless():
 		// The new slots simply get the next numbers.
 		s.quiet.count = scan.replicas - scan.busyReplicas
 		s.quiet.growsFrom = scan.replicas
-		*next = Focus{} // the next plan may have to add more, so it counts again
+		next.invalidate() // the next plan may have to add more, so it counts again
 	default:
 		return false
 	}
@@ -119,7 +123,8 @@ type replicaScan struct {
 	highestKey   string // among the replicas
 }
 
-// isGapless reports whether the slots are the replicas 1 to n, and no others.
+// isGapless reports whether the slots are the replicas 1 to n, and no others. Even an unused slot counts: a new replica
+// with its number has to inherit its attempts and its node, so its row has to be loaded (see ensureSlots).
 func (scan replicaScan) isGapless() bool {
 	return scan.slots == scan.replicas && scan.highestKey == strconv.Itoa(scan.replicas)
 }

@@ -15,10 +15,10 @@ import (
 // On node n1, those slots are "web.n1" and "web.n1+". One is the regular slot, and the other is free for a surge. A
 // slot is quiet if it has one task that stays as it is, and unused if it is removed and has no tasks.
 
-// loadBusyNodes loads the slots of a global service that may change, and adds them to the next focus. focus is nil if
-// all slots have to be read.
+// loadBusyNodes loads the slots of a global service that may change, and adds them to next, so that the next plan reads
+// them again. focus has the slots that this plan has to read, or is nil for all.
 func (s *service) loadBusyNodes(focus, next *Focus) {
-	regular := s.view.Declared(s.svc.Id)
+	regular := s.view.Declared(s.svc.Id)               // the number of regular slots
 	s.quiet = quietSlots{count: regular, byNode: true} // the busy ones are subtracted below
 	next.size = regular
 	test := s.newQuietTest()
@@ -33,7 +33,7 @@ func (s *service) loadBusyNodes(focus, next *Focus) {
 			s.countQuiet(t, next)
 			continue
 		}
-		next.Touch(state.SlotID(s.svc.Id, name))
+		next.Touch(state.SlotID(s.svc.Id, name)) // either slot of a node makes the next plan read both
 		busy = append(busy, slots...)
 		if node != nil {
 			s.quiet.busyNodes = append(s.quiet.busyNodes, node)

@@ -54,6 +54,7 @@ func (s *service) updateReachability() {
 		isAwaited := state.Wanted(t) || s.isIrreplaceable(t)
 		unreachable := isAwaited && s.isAway(t)
 		if unreachable != t.Unreachable {
+			// In a change, false leaves the mark as it is, so each direction has its own field.
 			s.change(&api.TaskChange{Id: t.Id, Unreachable: unreachable, Reachable: !unreachable})
 		}
 		if unreachable && s.isIrreplaceable(t) {
@@ -91,7 +92,7 @@ func (s *service) giveUpIfLost(t *api.Task) {
 // what ties the task to it.
 func (s *service) explainDownNode(slot *api.Slot, t *api.Task) {
 	n := s.node(t.NodeId)
-	away := s.isAway(t)
+	away := s.isAway(t) // this also asks for a plan at the time when it will be away
 	if n.GetStatus() != api.NodeDown || !state.Wanted(t) {
 		return
 	}

@@ -42,18 +42,21 @@ type eviction struct {
 }
 
 // planMoves plans the moves of tasks that must leave their nodes, as many now as the service can spare. If there are
-// none, it plans the wishes, of which one is carried out at a time.
+// none, it plans the wishes, of which one is carried out at a time. It has to follow converge, which collects
+// s.evictions, and all steps that stop tasks.
 func (s *service) planMoves(slots []*api.Slot) {
-	if len(s.evictions) == 0 && !s.hasWishes {
+	if len(s.evictions) == 0 && !s.hasTaskToRebalance {
 		return
 	}
-	s.Spare = max(s.spare, 0)
+	// s.spare is how many more serving tasks min_available lets stop. Package control spends Plan.Spare on the moves
+	// for which it finds a node.
+	s.Plan.Spare = max(s.spare, 0)
 	for _, e := range s.evictions {
 		s.planEviction(e, len(slots))
 	}
 	if len(s.evictions) == 0 && s.isSteady(slots) && s.view.Settled(s.svc) {
-		// Wishes go one at a time. Settled means that no rollout is unfinished.
-		s.Spare = 1
+		// All slots serve and no rollout is unfinished, so one wish may go ahead. s.spare doesn't limit it.
+		s.Plan.Spare = 1
 		s.planWishes(slots)
 	}
 }
@@ -81,8 +84,10 @@ func (s *service) planEviction(e eviction, busySlots int) {
 		// If claimStop agrees although no task can be spared, the stop is exempt from the bounds.
 		move.Together = move.Stays == nil && s.spare <= 0
 	}
+	// Unless this plan has set the task's wait, package control does once it has looked for a node. Marking the task
+	// keeps clearStaleWaits from removing that wait.
 	move.Explained = s.hasNewWait[t.Id]
-	s.hasNewWait[t.Id] = true // package control sets the wait when it has looked for a node
+	s.hasNewWait[t.Id] = true
 	s.Moves = append(s.Moves, move)
 }
 
@@ -149,6 +154,7 @@ func taskWithOpenWish(tasks []*api.Task) *api.Task {
 			live = t
 			continue
 		}
+		// MoveAttempt was the slot's newest attempt when the wish was made.
 		if live != nil && endedByItself(t) && t.Attempt > live.MoveAttempt {
 			return nil // a successor has failed since the wish was made, which ends the wish
 		}
@@ -159,12 +165,12 @@ func taskWithOpenWish(tasks []*api.Task) *api.Task {
 	return live
 }
 
-// successor returns the newest task of a slot that is wanted, up to date and on a suitable node, or nil. If that is the
-// very task which was asked to move, nothing has replaced it yet, and it stays (see mayStay). A task without a node
-// doesn't count: it is left over from a drain, and might only fit in the place of the task that serves.
-func (s *service) successor(slot *api.Slot) *api.Task {
-	if !s.hasWishes {
-		return nil
+// newestCandidate returns the newest task of a slot that is wanted, up to date and on a suitable node, or nil. If that
+// is the very task which was asked to move, nothing has replaced it yet, and it stays (see mayStay). A task without a
+// node doesn't count: it is left over from a drain, and might only fit in the place of the task that serves.
+func (s *service) newestCandidate(slot *api.Slot) *api.Task {
+	if !s.hasTaskToRebalance {
+		return nil // mayStay won't need it, which saves the search
 	}
 	for _, t := range slices.Backward(s.tasks[slot.Id]) {
 		isCandidate := state.Wanted(t) && matchesSlot(t, slot) && t.NodeId != ""

@@ -107,6 +107,7 @@ func pairs(followers, anchors []string) map[string]string {
 // task that waits for a node doesn't count, so a slot that restarts keeps its place.
 func (s *service) anchorNode(tasks []*api.Task) string {
 	// The move of a volume creates the successor early, so restarts on the old node may have higher attempt numbers.
+	// Latest goes by which task had its turn last.
 	if t := state.Latest(tasks); t.GetOperation() != "" && s.node(t.NodeId) != nil {
 		return t.NodeId // it has moved with its volume, and any higher attempts ran before that
 	}
@@ -162,7 +163,7 @@ func (s *service) whyNoAnchor(slot *api.Slot) *api.Phrase {
 	name := s.svc.Spec.Placement.Near
 	other := s.view.Service(spec.ServiceID(s.svc.Stack, name))
 	if other != nil && !other.Removed && s.view.Idle(other) {
-		return phrase.AwaitsIdleAnchor(name, other.Id)
+		return phrase.AwaitsIdleAnchor(name, other.Id) // it is scaled to 0, or its stack is stopped
 	}
 	return phrase.AwaitsAnchorTask(name)
 }
@@ -196,7 +197,7 @@ func (s *service) isDrained(n *api.Node) bool {
 func Hosts(v state.View, service string) map[string]bool {
 	hosts := map[string]bool{}
 	for slot, tasks := range v.SlotTasks(service) {
-		placed := slices.DeleteFunc(tasks, func(t *api.Task) bool { return t.NodeId == "" })
+		placed := slices.DeleteFunc(tasks, func(t *api.Task) bool { return t.NodeId == "" }) // tasks is a copy
 		for _, t := range placed {
 			if state.Live(t) {
 				hosts[t.NodeId] = true

@@ -24,6 +24,7 @@ import (
 // slot now.
 func (s *service) followOperation(slot *api.Slot) (done bool) {
 	row := s.view.LastOperationRow(slot.Id) // nil if the slot has no operation
+	// The standby comes first, as it also has to be looked after while the steps below return early.
 	for _, t := range s.tasks[slot.Id] {
 		if state.Live(t) && s.standsBy(t) {
 			s.tendStandby(slot, row, t)
@@ -181,12 +182,12 @@ func (s *service) mayEndHold(slot *api.Slot, t *api.Task) bool {
 	}
 	// Apply would also refuse a second writer.
 	if other := s.view.OtherWriter(t, t.NodeId); other != nil && t.NodeId != "" {
-		s.AwaitsWriter = true
+		s.AwaitsWriter = true // the writer may belong to another service, so plan again when any task has ended
 		s.setWaitOnce(t, s.newWait(phrase.VolumeInUse(other.Task.Id, other.Data)))
 		return false
 	}
 	if wait := s.volumeSnapshotWait(t); wait != nil {
-		if t.NodeId != "" {
+		if t.NodeId != "" { // otherwise placeOrWait or the scheduler decides its wait
 			s.setWaitOnce(t, wait)
 		}
 		return false

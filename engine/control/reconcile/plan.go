@@ -39,6 +39,7 @@ type Plan struct {
 	Overdue []string
 }
 
+// wakeAt asks for another plan by t at the latest. It ignores the zero time.
 func (p *Plan) wakeAt(t time.Time) { p.Wake = span.Earlier(p.Wake, t) }
 
 func (p *Plan) stop(t *api.Task, why *api.Phrase) {
@@ -59,6 +60,8 @@ func Service(v state.View, svc *api.Service, followed state.Followed, now time.T
 	return s.plan()
 }
 
+// plan runs the steps for the service's situation. updateReachability comes before the slots, because the first wait
+// that is set for a task wins. finishDrains and pruneHistory only go by the stored tasks.
 func (s *service) plan() *Plan {
 	switch {
 	case s.svc.Removed:
@@ -91,12 +94,12 @@ type service struct {
 	node     func(id string) *api.Node
 
 	// What load.go has read.
-	quiet     quietSlots
-	slotIDs   []string               // of the busy slots
-	slot      map[string]*api.Slot   // the busy slots, by id
-	tasks     map[string][]*api.Task // by slot id, oldest attempt first
-	waiting   []*api.Task            // the wanted tasks that have both a node and a wait
-	hasWishes bool                   // a live task was asked to move
+	quiet              quietSlots
+	slotIDs            []string               // of the busy slots
+	slot               map[string]*api.Slot   // the busy slots, by id
+	tasks              map[string][]*api.Task // by slot id, oldest attempt first
+	waiting            []*api.Task            // the wanted tasks that have both a node and a wait
+	hasTaskToRebalance bool                   // a live task has a wish to move
 
 	// What the plan has decided so far.
 	spare      int         // how many more serving tasks may be stopped; negative if too few serve
@@ -113,8 +116,8 @@ type service struct {
 	othersBuffer []*api.Task                   // classify
 	rivals       []*api.Task                   // rival
 	monitored    []string                      // isMonitored
-	turn         *api.Phrase                   // awaitsTurn
-	turnKnown    bool                          // awaitsTurn
+	turn         *api.Phrase                   // whyNotItsTurn
+	turnKnown    bool                          // whyNotItsTurn
 	ledger       *place.Ledger                 // homeOf
 	homes        map[string]*place.Home        // homeOf, by slot id
 	dataFacts    dataFacts                     // data

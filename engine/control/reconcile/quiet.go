@@ -15,7 +15,7 @@ type quietTest struct {
 	*service
 
 	// These are looked up once for all slots.
-	isSettled  bool
+	isSettled  bool // no rollout is unfinished, so all slots should have the service's version
 	hasVolumes bool
 	maxEnded   int
 	suitable   map[string]bool // by node id
@@ -31,9 +31,10 @@ func (s *service) newQuietTest() quietTest {
 	}
 }
 
-// isQuiet reports whether the newest task of a regular slot is its only live one, and stays as it is.
+// isQuiet reports whether the newest task of a regular slot is its only live one, and stays as it is. It needn't be
+// ready, as the plan has nothing to do while its agent starts it.
 func (q quietTest) isQuiet(slot *api.Slot, tasks []*api.Task) bool {
-	t := last(tasks)
+	t := last(tasks) // nil for an empty slot, which isn't wanted
 	if !state.Wanted(t) || !matchesSlot(t, slot) {
 		return false // the slot may need a new task
 	}

@@ -66,6 +66,7 @@ func Reloading(v state.View, svc *api.Service, now time.Time) Reload {
 			queued = append(queued, t)
 		}
 	}
+	// checkProgress has set r.Waits or r.Failure if a task that was asked earlier isn't done.
 	isBatchDone := r.Waits == "" && r.Failure == "" && len(r.next) == 0
 	if isBatchDone {
 		size, _ := spec.BatchSize(svc.Spec.Update.GetParallelism(), live) // it was validated
@@ -147,7 +148,5 @@ func (s *service) reload() {
 		to := &api.Revision{Id: r.target.Id, Digests: r.target.Digests, Since: stamp(s.now)}
 		s.change(&api.TaskChange{Id: t.Id, Revision: to})
 	}
-	if !r.Wake.IsZero() {
-		s.wakeAt(r.Wake)
-	}
+	s.wakeAt(r.Wake)
 }

@@ -40,7 +40,7 @@ func (s *service) applyRestartPolicy(prev, next *api.Task) (allowed bool) {
 		return false
 	}
 	if stable {
-		return true // the first failure after a time of health needs no backoff
+		return true // the first failure after a time of health needs no backoff, and never gives the slot up
 	}
 
 	next.Failures++
@@ -64,7 +64,7 @@ func (s *service) applyRestartPolicy(prev, next *api.Task) (allowed bool) {
 func SkipsBackoff(v state.View, t *api.Task, now time.Time) bool {
 	prev := v.Task(state.TaskID(t.SlotId, t.Attempt-1))
 	isRestart := prev != nil && prev.Version == t.Version && prev.RolloutId == t.RolloutId
-	if !isRestart || t.NotBefore != nil {
+	if !isRestart || t.NotBefore != nil { // with NotBefore, it has got its backoff
 		return false
 	}
 	return countsAsFailure(prev) && !wasStable(prev, now)

@@ -17,7 +17,7 @@ func (s *service) wantedNumbers() []int {
 	// Neither have nor want includes the quiet slots, which the plan hasn't loaded. There only are such slots if the
 	// count stays, or if new slots simply follow growsFrom. To scale down or fill gaps, the plan has loaded all slots.
 	want := int(state.Replicas(s.svc)) - s.quiet.count
-	if s.quiet.growsFrom > 0 {
+	if s.quiet.growsFrom > 0 { // the service needs more slots, and has exactly those from 1 to growsFrom
 		return s.appendNumbers(have, s.quiet.growsFrom, want)
 	}
 	if len(have) > want {
@@ -56,7 +56,7 @@ func (s *service) appendNumbers(have []int, highest, want int) []int {
 	return have
 }
 
-// fillGaps adds the lowest free numbers until there are want.
+// fillGaps adds the lowest free numbers until there are want. ensureSlots limits how many of them one plan creates.
 func fillGaps(have, ofSurge []int, want int) []int {
 	taken := map[int]bool{}
 	for _, n := range slices.Concat(have, ofSurge) {

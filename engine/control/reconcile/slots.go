@@ -61,7 +61,7 @@ func (s *service) ensureSlots(keys []string) []*api.Slot {
 	for _, key := range keys {
 		id := state.SlotID(s.svc.Id, key)
 		old := s.slot[id]
-		if !state.SlotRoleOf(old).IsRemoved() {
+		if !state.SlotRoleOf(old).IsRemoved() { // a slot that doesn't exist counts as removed
 			slots = append(slots, s.correctVersion(old))
 			continue
 		}
@@ -108,6 +108,8 @@ func (s *service) correctVersion(slot *api.Slot) *api.Slot {
 		return s.setVersion(slot, s.svc.Version) // a plan from before the release was applied after it
 	}
 	if r := s.view.Rollout(s.svc.RolloutId); slot.Version == "" && s.isHaltedAfterWake(r) {
+		// The rollout has woken the service, and now waits for an operator. Without a version, the slot would stay
+		// empty.
 		return s.setVersion(slot, r.FromVersion)
 	}
 	return slot
@@ -132,7 +134,7 @@ func (s *service) isInActiveSurge(slot *api.Slot) bool {
 	if owner := s.slotOfTwin(slot); owner != nil && state.SlotRoleOf(owner).IsRemoved() {
 		return false // the service was scaled down, and the twin goes with its slot
 	}
-	// A rollout that has restarted appends "/" and its generation to its id.
+	// If the rollout has been restarted, its slots have its id followed by "/" and its generation.
 	isOfThisRollout := slot.RolloutId == r.Id || strings.HasPrefix(slot.RolloutId, r.Id+"/")
 	return isOfThisRollout && (r.Outcome == "" || state.Halted(r))
 }

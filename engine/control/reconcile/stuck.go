@@ -54,6 +54,6 @@ func isDeparture(t *api.Task) bool {
 // would fail although the version is good and other nodes could run it.
 func (s *service) leaveIfStuck(slot *api.Slot, t *api.Task) {
 	if why := s.whyStuck(t); why != nil && !s.isTied(slot, t) {
-		s.evictions = append(s.evictions, eviction{slot, t, why})
+		s.evictions = append(s.evictions, eviction{slot, t, why}) // planMoves has the scheduler look for a node
 	}
 }

@@ -40,6 +40,8 @@ func (s *service) nextTask(slot *api.Slot) *api.Task {
 	return t
 }
 
+// newTask returns the slot's next attempt, without adding it to the plan. Apply counts Slot.attempts up, so a plan can
+// create only one task in each slot.
 func (s *service) newTask(slot *api.Slot) *api.Task {
 	t := &api.Task{
 		Id: state.TaskID(slot.Id, slot.Attempts+1), ServiceId: s.svc.Id, SlotId: slot.Id, Attempt: slot.Attempts + 1,
@@ -92,7 +94,7 @@ func (s *service) stopTasks(slot string, why *api.Phrase, which func(*api.Task) 
 	for _, t := range s.tasks[slot] {
 		if which(t) {
 			s.stop(t, why)
-			s.giveUpIfLost(t)
+			s.giveUpIfLost(t) // no agent would confirm the stop
 		}
 	}
 }

@@ -9,9 +9,9 @@ import (
 	"orch/engine/volume/volumesnapshot"
 )
 
-// awaitsTurn returns why a service may not start for the first time yet: its release has other
-// services to bring through first, or stopped before; nil if it may start.
-func (s *service) awaitsTurn() *api.Phrase {
+// whyNotItsTurn returns why a service may not start for the first time yet: its release has other services to bring
+// through first, or stopped before; nil if it may start.
+func (s *service) whyNotItsTurn() *api.Phrase {
 	if !s.turnKnown {
 		s.turn = AwaitsTurn(s.view, s.svc)
 		s.turnKnown = true

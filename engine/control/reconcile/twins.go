@@ -58,7 +58,7 @@ func (s *service) isInTheWay(twin *api.Slot) bool {
 		return false
 	}
 	if s.svc.Spec.AtMostOne {
-		return true
+		return true // no task may run beside the slot's own
 	}
 	next := s.view.Version(s.svc.Id, slot.Version).GetTask()
 	for _, t := range s.view.TasksIn(twin.Id) {
@@ -78,7 +78,7 @@ func (s *service) isInTheWay(twin *api.Slot) bool {
 // rivalTwin returns a task in the twin of t's slot that has to end before t starts, or nil.
 func (s *service) rivalTwin(t *api.Task) *api.Task {
 	twin := s.twinOf(t.SlotId)
-	if !s.isInTheWay(twin) {
+	if !s.isInTheWay(twin) { // also if there is no twin
 		return nil
 	}
 	for _, other := range s.tasks[twin.Id] {

@@ -75,6 +75,7 @@ func (s *service) explainUnobserved(slot *api.Slot, t *api.Task) {
 	if row := s.tyingVolume(slot, t); row != nil {
 		wait.ReasonPhrase = phrase.UnobservedWithData(s.node(t.NodeId).Name, row.Name(), t.Status.Message)
 	}
+	// Any other task leaves through leaveIfStuck, or leaveRuntime for a job.
 	if s.isTied(slot, t) || s.mayHaveStarted(t) {
 		s.setWaitOnce(t, wait)
 	}
@@ -101,7 +102,8 @@ func (s *service) leaveRuntime(slot *api.Slot, t *api.Task) {
 	}
 	runtime := s.view.Version(s.svc.Id, t.Version).GetTask().GetRuntime()
 	isRuntimeUsable := spec.RuntimeError(s.node(t.NodeId), runtime) == ""
-	// The task stays if the node doesn't report its runtime as broken, or if no other node could run the slot.
+	// The task stays if the node doesn't report its runtime as broken, or if no other node could run the slot. It only
+	// gets a wait if it is unobserved; other faults are in its agent's message.
 	if isRuntimeUsable || s.isTied(slot, t) {
 		s.explainUnobserved(slot, t)
 		return

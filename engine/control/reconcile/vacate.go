@@ -55,7 +55,9 @@ func (s *service) mustVacateNow(slot *api.Slot) bool {
 		n := s.view.NodeNamed(state.SlotNode(slot))
 		return n == nil || !s.isEligible(n) // the node may not run the service any more
 	}
-	return s.isInTheWay(slot) || s.isAdopted(slot) // an adopted twin is only vacated once it no longer stands in
+	// Both only hold for twins: one that blocks its slot's data, or one that was adopted. planSlots only vacates the
+	// latter once it no longer stands in.
+	return s.isInTheWay(slot) || s.isAdopted(slot)
 }
 
 // holdsUpNewMode detects a deadlock after a service's mode has changed, such as from global to replicated. A new task

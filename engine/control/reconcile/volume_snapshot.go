@@ -72,7 +72,7 @@ func (s *service) rewinds(slot *api.Slot) bool {
 		if slices.ContainsFunc(s.tasks[slot.Id], writes) {
 			return true
 		}
-		// No task writes now, but the slot's next one might.
+		// No task writes now, but the slot's next one might. Rewinding only returns snapshots whose copy exists.
 		usesVolume := slices.Contains(s.view.CopyOn(snap.Id, snap.NodeId).Slots, slot.Id)
 		return usesVolume && s.view.MayWrite(s.svc, slot.Version, snap)
 	})

@@ -23,7 +23,7 @@ func (s *service) waitFor(slot *api.Slot, t *api.Task) *api.Wait {
 	}
 	isFirstAttempt := t.Attempt == 1
 	// Only a slot's first task waits for the service's step of the release.
-	if why := s.awaitsTurn(); why != nil && isFirstAttempt {
+	if why := s.whyNotItsTurn(); why != nil && isFirstAttempt {
 		return s.newWait(why)
 	}
 	for _, d := range s.svc.Spec.DependsOn {
@@ -71,7 +71,7 @@ func (s *service) dependencyWait(t *api.Task, d *api.Dependency, why *api.Phrase
 // waitsFrom returns when a task began to wait for its dependencies.
 func (s *service) waitsFrom(t *api.Task) time.Time {
 	from := s.now
-	if t.CreatedAt != nil {
+	if t.CreatedAt != nil { // nil if this plan creates the task
 		from = t.CreatedAt.AsTime()
 	}
 	if notBefore := t.NotBefore; notBefore != nil && notBefore.AsTime().After(from) {
@@ -113,7 +113,8 @@ func (s *service) setWaitOnce(t *api.Task, w *api.Wait) {
 	s.setWait(t, w)
 }
 
-// clearStaleWaits clears waits that no longer hold, of tasks that have their node.
+// clearStaleWaits clears waits that no longer hold, of tasks that have their node. s.waiting has the wanted ones that
+// had a wait when they were loaded.
 func (s *service) clearStaleWaits() {
 	for _, t := range s.waiting {
 		if !s.hasNewWait[t.Id] {

@@ -7,7 +7,8 @@ import (
 )
 
 // A rollout wakes a sleeping service. If it is going to replace the slot at once, the slot has no version until then,
-// so that the old one isn't started only to be stopped. Anything else may take long, or need a task that serves.
+// so that the old one isn't started only to be stopped. Otherwise the slot starts with the old version, because
+// what comes first, such as a job, may take long or need a task that serves.
 
 // isWaking reports whether autoscale wants one task of a service that has no slots.
 func (s *service) isWaking() bool {
