@@ -153,7 +153,8 @@ func addAftermath(v state.View, r *api.Release, out *api.StackStatus) {
 // failedLog returns the id of the task that made a release fail, or else of its service. It returns "" if the
 // service is gone, or if the new tasks never ran.
 func failedLog(v state.View, r *api.Release) string {
-	svc := v.Service(spec.ServiceID(r.Stack, phrase.FailedService(phrase.ReasonOf(r))))
+	blamed := phrase.FailedService(phrase.ReasonOf(r)) // empty if the reason names no service
+	svc := v.Service(spec.ServiceID(r.Stack, blamed))
 	if svc == nil {
 		return ""
 	}
@@ -168,7 +169,7 @@ func failedLog(v state.View, r *api.Release) string {
 	}
 	for _, op := range slices.Backward(ro.Journal) {
 		if len(op.Failed) > 0 {
-			return op.FailedTask
+			return op.FailedTask // empty if no task of the slot has started
 		}
 		if op.Kind == api.OpRun && !op.Ok { // a job of the rollout has failed, such as a migration
 			if job := v.Service(spec.ServiceID(r.Stack, op.Text)); job != nil {
@@ -188,7 +189,7 @@ func logOfLastFailure(v state.View, svc *api.Service, r *api.Release, exceptVers
 		hasFailed := t.Status.GetState() == api.TaskState_TASK_STATE_FAILED
 		if hasFailed && t.Version != exceptVersion && !t.CreatedAt.AsTime().Before(since) {
 			newest = t
-			since = t.CreatedAt.AsTime()
+			since = t.CreatedAt.AsTime() // only a task that is at least as new can replace it
 		}
 	}
 	switch {

@@ -14,7 +14,7 @@ const clientAddressSet = 12
 // hiddenClientsWarning returns a warning if tasks can't see the addresses of their clients although a port should keep
 // them, or "".
 func (s *summary) hiddenClientsWarning() string {
-	if !slices.ContainsFunc(s.Ports, (*api.PortSpec).GetKeepClientAddress) {
+	if !slices.ContainsFunc(s.Ports, (*api.PortSpec).GetKeepClientAddress) { // s.Ports has the published ones
 		return ""
 	}
 	for _, t := range s.view.TasksOf(s.svc.Id) {

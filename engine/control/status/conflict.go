@@ -13,7 +13,7 @@ import (
 // those. Only older engines allowed such conflicts.
 func conflicts(v state.View, svc *api.Service) (all map[string]string) {
 	isRunning := func(s *api.Service) bool { return !s.Removed && !v.Stack(s.Stack).GetStopped() }
-	for _, other := range v.Claimants(svc) {
+	for _, other := range v.Claimants(svc) { // services of other stacks with its port numbers or routes
 		var shared []string
 		for _, c := range spec.Conflicts(svc.Stack, svc.Spec, other.Stack, other.Spec) {
 			shared = append(shared, c.What)

@@ -49,6 +49,8 @@ type slotWithTasks struct {
 // count sums up the slots of the service.
 func (s *summary) count() {
 	slots := s.slotsInOrder()
+	// countSlot needs both Want and servedByTwin. For most notes the first slot wins, which is why the slots are in
+	// order.
 	s.countWanted(slots)
 	s.servedByTwin = s.findServedByTwin(slots)
 	for _, each := range slots {
@@ -147,6 +149,8 @@ func (s *summary) findServedByTwin(slots []slotWithTasks) map[string]bool {
 func (s *summary) countSlot(slot *api.Slot, tasks []*api.Task) {
 	isRegular := state.SlotRoleOf(slot) == state.SlotRegular
 	latest := state.Latest(tasks)
+	// Only autoscale wants this slot, and it has never had room. It gets a warning, but must not keep the service from
+	// converging, so its task isn't counted.
 	if isRegular && s.view.IsExcess(s.svc, tasks) {
 		s.excess++
 		s.noRoom = phrase.Reason(latest.Wait)
@@ -164,9 +168,9 @@ func (s *summary) countSlot(slot *api.Slot, tasks []*api.Task) {
 	}
 	switch {
 	case found.live == 0:
-		s.noteEnded(slot, tasks)
+		s.noteEnded(slot, tasks) // this counts a slot that has completed as ready
 	case found.live == 1 && found.updated:
-		s.settled++
+		s.settled++ // also if it isn't regular: judge then finds that there are too many
 	case isRegular && state.IsScaledAway(latest): // the count has risen again while the task drains
 		s.noteOldTask(latest)
 	case found.updated: // the new task is ready, and an older one is still there
@@ -199,6 +203,7 @@ func (s *summary) countTasks(slot *api.Slot, tasks []*api.Task) slotCount {
 			continue
 		}
 		// The move of a volume prepares a successor early. The slot isn't disturbed until its own task has to stop.
+		// Latest returns that task, as it skips standbys.
 		if state.IsStandby(t) && state.Wanted(state.Latest(tasks)) {
 			continue
 		}
@@ -212,6 +217,7 @@ func (s *summary) countTasks(slot *api.Slot, tasks []*api.Task) slotCount {
 				found.updated = true
 			}
 		}
+		s.noteFault(t)
 		s.noteReason(t)
 		s.noteFailing(slot, t, tasks)
 	}

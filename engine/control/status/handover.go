@@ -25,7 +25,7 @@ func HandOver(v state.View, svc *api.Service, r *api.RouteSpec, name string) str
 		other := rival.Service
 		var text string
 		switch {
-		case rival.Serves && v.Idle(svc):
+		case rival.Serves && v.Idle(svc): // it is stopped, removed or scaled to 0
 			text = fmt.Sprintf("served by %s while %s has no tasks", other.Id, svc.Id)
 		case rival.Serves && isPending(v, svc, r, other):
 			text = fmt.Sprintf("served by %s until %s", other.Id, awaited(v, svc, r))

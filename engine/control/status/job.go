@@ -26,6 +26,7 @@ func Job(v state.View, job *api.Service, now time.Time) *api.JobStatus {
 		out.Reason = "its stack is stopped"
 		return out
 	}
+	// A rehearsal is a cluster that was restored only as a test. It runs no schedules.
 	if job.Spec.Job.GetSchedule() != "" && v.IsRehearsal() && out.Active == nil {
 		out.Reason = phrase.Text(phrase.Rehearsal)
 		return out

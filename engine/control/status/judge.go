@@ -27,7 +27,7 @@ func (s *summary) judge() {
 		s.judgeOpenRollout()
 	case s.hasUnsuccessfulRollout(stack):
 		s.judgeUnsuccessfulRollout()
-	case s.gaveUp != "":
+	case s.gaveUp != "": // the restart policy allows a slot no further task
 		s.setFailed(api.ServiceFailed, s.gaveUp)
 	default:
 		s.judgeTasks()
@@ -67,7 +67,7 @@ func (s *summary) judgeShutdown() {
 	if s.live == 1 {
 		reason = "waiting for 1 task to stop"
 	}
-	if s.blocked != "" {
+	if s.blocked != "" { // a task that must not run twice may still run on a lost node
 		reason += ": " + s.blocked
 	}
 	s.setPending(api.ServiceStopping, reason)
@@ -78,7 +78,9 @@ func (s *summary) judgeOpenRollout() {
 	if s.rollout.Phase == api.PhaseRollback {
 		s.State = api.ServiceRollingBack
 	}
-	if s.svc.Version != s.rollout.ToVersion { // the slots were counted against another version than the rollout's
+	// Updated has counted the slots with the service's version. If that is the old one, as during an automatic
+	// rollback, they aren't the rollout's progress.
+	if s.svc.Version != s.rollout.ToVersion {
 		s.Updated = 0
 	}
 	s.Reason, s.Since, s.Deadline = rollout.Waits(s.view, s.rollout, s.now)
@@ -119,11 +121,11 @@ func (s *summary) judgeTasks() {
 		s.setFailed(api.ServiceFailing, reload.Failure)
 	case reload.Waits != "":
 		s.setPending(api.ServiceReloading, reload.Waits)
-	case s.awaitsAnchor != "" && s.live == 0:
+	case s.awaitsAnchor != "" && s.live == 0: // it is global, and near a service that has no task yet
 		s.setPending(api.ServiceWaiting, s.awaitsAnchor)
 	case s.missingSlots() == 0 && s.live == s.settled: // no task is missing, and none is left over
 		s.judgeConverged()
-	case s.failing != "":
+	case s.failing != "": // a slot is in a crash loop, or has waited past its deadline
 		s.setFailed(api.ServiceFailing, s.failing)
 		if s.failingSince != nil {
 			s.Since = s.failingSince
@@ -137,7 +139,8 @@ func (s *summary) judgeTasks() {
 
 const surplusStops = "waiting for surplus tasks to stop"
 
-// missingSlots returns how many more slots have to settle or complete. It is negative if there are too many.
+// missingSlots returns how many more slots have to settle or complete. It is negative if there are too many. Excess
+// slots, which only autoscale wants and which have no room, aren't waited for.
 func (s *summary) missingSlots() int { return int(s.Want) - s.excess - s.settled - s.completed }
 
 func (s *summary) judgeConverged() {
@@ -173,7 +176,7 @@ func (s *summary) progressReason() string {
 	switch {
 	case s.Reason != "":
 		return s.Reason
-	case s.handOver != "":
+	case s.handOver != "": // an old task has yet to stop
 		return s.handOver
 	case s.missingSlots() < 0:
 		return surplusStops

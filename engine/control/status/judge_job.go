@@ -35,7 +35,7 @@ func (s *summary) judgeJob() {
 
 // completionsOf returns how many completions a run, which may be nil, has reached.
 func (s *summary) completionsOf(run *api.JobRun) int32 {
-	// The declared run is also the newest run, whose slots count has just added up.
+	// s.completed counts the slots that have completed in the job's newest run.
 	if run == s.svc.Run {
 		return int32(s.completed)
 	}
@@ -72,7 +72,7 @@ func (s *summary) judgeRun(run *api.JobRun) {
 		}
 	case api.OutcomeFailed, api.OutcomeCancelled:
 		// The failure is shown, but fails no release: the job runs again, or an operator's rollback goes on without it.
-		if s.isScheduled() || s.svc.Tolerated {
+		if s.isScheduled() || s.svc.Tolerated { // Tolerated: such a rollback has set the job's version
 			s.setConverged(api.ServiceFailed, phrase.Reason(run))
 		} else {
 			s.setFailed(api.ServiceFailed, phrase.Reason(run))

@@ -20,7 +20,7 @@ func (s *summary) undeliveredEdits() (notes []*api.ServiceProblem) {
 	if svc.Labels[spec.CorrectedLabel] == "" {
 		return nil
 	}
-	stack := s.view.ReleaseInForce(s.svc.Stack).GetSpec()
+	stack := s.view.ReleaseInForce(s.svc.Stack).GetSpec() // the newest release, unless that was rolled back
 	for _, m := range svc.Task.GetMounts() {
 		vol := spec.ProjectVolume(stack, svc, m)
 		if vol == nil || spec.DeliversEdits(stack, vol.Name) {

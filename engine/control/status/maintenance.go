@@ -8,9 +8,12 @@ import (
 
 // inMaintenance returns which host names of the service's routes are in maintenance, or "".
 func (s *summary) inMaintenance() string {
+	if s.svc.Removed {
+		return ""
+	}
 	var hosts, all []string
 	for _, r := range s.svc.Spec.GetRoutes() {
-		if s.svc.Removed || s.view.Maintenance(r.Host) == nil || slices.Contains(hosts, r.Host) {
+		if s.view.Maintenance(r.Host) == nil || slices.Contains(hosts, r.Host) {
 			continue
 		}
 		hosts = append(hosts, r.Host)

@@ -36,7 +36,7 @@ func (s *summary) monitor(closed closedPorts) {
 		portDeadline := span.Later(readySince, s.svc.UpdatedAt.AsTime()).Add(portOpenTimeout)
 		if !s.now.Before(portDeadline) {
 			s.setFailed(api.ServiceFailing, closed.text)
-			s.Warning = "" // it would repeat the reason
+			s.Warning = "" // summarize has set it to closed.text, which is now the reason
 			return
 		}
 		// The port may still open. A release waits for that through MonitoredUntil; other clients need a pending state.

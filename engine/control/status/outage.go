@@ -31,7 +31,8 @@ func Outage(stack *api.StackStatus, s *api.ServiceStatus, now time.Time) string 
 		return ""
 	case s.Converged:
 		return ""
-	// An empty outcome means that a release is in progress.
+	// The service either has ready tasks beside its surplus ones, or a release in progress (no outcome) is stopping
+	// them.
 	case s.State == api.ServiceStopping && (s.Ready > 0 || stack.Outcome == ""):
 		return "" // the tasks that are stopping aren't wanted any more
 	case s.Autoscale != nil && s.State == api.ServiceScaling:

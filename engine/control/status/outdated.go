@@ -10,7 +10,8 @@ import (
 )
 
 // awaitAgents notes the nodes that are too old for the service's routes, aliases or roles, which all nodes serve
-// wherever its tasks run. The service waits while no node can serve its routes.
+// wherever its tasks run. The service waits while no node can serve its routes. It has to follow judge, whose result it
+// may overrule. firstWarning shows the note, s.outdated.
 func (s *summary) awaitAgents() {
 	if routes := s.svc.Spec.Routes; len(routes) > 0 {
 		isEdge := func(n *api.Node) bool { return isUp(n) && api.ServesRoutes(n.Labels) }

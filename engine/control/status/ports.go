@@ -132,7 +132,7 @@ func AwaitPorts(v state.View, st *api.StackStatus, now time.Time) {
 		until := svc.UpdatedAt.AsTime().Add(portReportTimeout)
 		if now.Before(until) && slices.ContainsFunc(publishedPorts(v, svc.Spec.Ports, svc.Spec.Routes), isNew) {
 			st.Converged = false
-			s.MonitoredUntil = timestamppb.New(until)
+			s.MonitoredUntil = timestamppb.New(until) // it has converged, but has to stay so until then
 		}
 	}
 }

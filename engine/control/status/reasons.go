@@ -19,28 +19,30 @@ import (
 // counts as failed for clients that wait for it. Its tasks are restarted all the same.
 const crashLoopFailures = 5
 
-// noteReason sets the service's reason from a live task, if that is the first to have one. Only a task that blocks all
-// others replaces an earlier reason.
-func (s *summary) noteReason(t *api.Task) {
-	node := s.node(t.NodeId)
-	isNodeDown := node.GetStatus() == api.NodeDown
+// noteFault records that a live task is out because of a failure, and not merely because it is new.
+func (s *summary) noteFault(t *api.Task) {
+	isNodeDown := s.node(t.NodeId).GetStatus() == api.NodeDown
 	isRestarting := t.Failures > 0 && !state.Ready(t)
 	if isNodeDown || isRestarting || t.Status.GetUnobservedSince() != nil {
 		s.faulty = true
 	}
+}
 
+// noteReason sets the service's reason from a live task, if that is the first to have one. Only a task that blocks all
+// others replaces an earlier reason.
+func (s *summary) noteReason(t *api.Task) {
 	// The service must not run twice, and this task may still be running on a node that is down.
 	if s.blocked == "" && awaitsNode(t) && spec.AtMostOne(s.svc.Spec) {
 		s.blocked = Reason(t)
 		s.Reason = s.blocked
 		s.Since = t.Wait.Since
-		s.Deadline = nil
+		s.Deadline = nil // it may be left from an earlier task's reason
 		return
 	}
 	if s.Reason != "" {
 		return
 	}
-	if isNodeDown {
+	if node := s.node(t.NodeId); node.GetStatus() == api.NodeDown {
 		s.Reason = fmt.Sprintf("node %q is down", node.Name)
 		s.Since = node.StatusSince
 		s.Deadline = t.Wait.GetDeadline()
@@ -125,7 +127,7 @@ func (s *summary) noteEnded(slot *api.Slot, tasks []*api.Task) {
 	neverRestarts := policy.GetCondition() == api.RestartNone
 	if hasCompleted && (neverRestarts || policy.GetCondition() == api.RestartOnFailure) {
 		s.completed++
-		if !s.servedByTwin[slot.Id] { // otherwise it has been counted already
+		if !s.servedByTwin[slot.Id] { // otherwise countSlot has counted it, as its twin serves
 			s.Ready++ // it isn't missing
 		}
 		return
@@ -142,11 +144,11 @@ func (s *summary) noteEnded(slot *api.Slot, tasks []*api.Task) {
 }
 
 // lastFailure returns a summary, such as "web.1 failed 5 times in a row", with the message of the newest failed task.
-func lastFailure(tasks []*api.Task, known string) string {
+func lastFailure(tasks []*api.Task, text string) string {
 	for _, t := range slices.Backward(tasks) {
 		if t.Status.GetState() == api.TaskState_TASK_STATE_FAILED {
-			return api.Failure(t, known)
+			return api.Failure(t, text)
 		}
 	}
-	return known
+	return text
 }

@@ -41,7 +41,8 @@ func (s *summary) noteRestarts(slot *api.Slot, tasks []*api.Task) {
 	if failures < RestartNotice {
 		return
 	}
-	// Without another replica, clients fail at each restart.
+	// Without another replica, clients fail at each restart. Otherwise the problem is only a note, which doesn't appear
+	// in the service's warning.
 	isOutage := s.Want == 1 && s.now.Sub(last.Status.StateSince.AsTime()) < recentRestart
 	s.restarting = &api.ServiceProblem{
 		Service: s.svc.Name, Slot: slot.Id, Code: CodeRestarting, Note: !isOutage,

@@ -25,7 +25,7 @@ func (s *summary) roles() (all []*api.RoleStatus) {
 }
 
 // withHeldRoles returns a task whose status has only the roles that it holds, instead of the last ones that its node
-// has reported.
+// has reported. A task holds none if it is stopping, has ended, or is unreachable.
 func withHeldRoles(t *api.Task, n *api.Node) *api.Task {
 	if len(t.GetStatus().GetRoles()) > 0 && (len(state.Roles(t)) == 0 || isUnknown(t, n)) {
 		t = proto.CloneOf(t)

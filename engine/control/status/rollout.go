@@ -96,6 +96,7 @@ func signals(r *api.Rollout) []*api.Signal {
 	if halted || r.Outcome == api.OutcomeFailed {
 		offer(api.SignalRetry, "restart it from the first step")
 	}
+	// From is nil in a service's first rollout.
 	canGoBack := r.Phase == api.PhaseForward && r.From != nil && r.FromVersion != r.ToVersion
 	if canGoBack && (isUnderway || halted) {
 		offer(api.SignalAbort, fmt.Sprintf("roll it back to version %s", r.FromVersion))

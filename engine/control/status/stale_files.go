@@ -50,7 +50,7 @@ func (s *summary) staleMounts() (all []staleMount) {
 
 // hasCurrentFiles reports whether a task has the service's version, and either runs or belongs to a job's newest run.
 func (s *summary) hasCurrentFiles(t *api.Task) bool {
-	isOfNewestRun := t.Run > 0 && t.Run == s.svc.Run.GetNumber()
+	isOfNewestRun := t.Run > 0 && t.Run == s.svc.Run.GetNumber() // only a job's tasks have a run
 	return t.Version == s.svc.Version && (state.Live(t) || isOfNewestRun)
 }
 

@@ -3,6 +3,7 @@
 package status
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -60,6 +61,8 @@ func handlesFailure(r *api.Release, service string, ro *api.Rollout) bool {
 		return false
 	}
 	if ro != nil && ro.Release == r.GetNumber() {
+		// The release responds to these two outcomes. A rollout that waits for an operator normally holds it up, so
+		// clients stop waiting. While a rollout is in progress, its service never counts as failed.
 		return ro.Outcome == api.OutcomeRolledBack || ro.Outcome == api.OutcomeFailed
 	}
 	return state.Step(r, service).GetState() == api.StepBegun
@@ -68,21 +71,31 @@ func handlesFailure(r *api.Release, service string, ro *api.Rollout) bool {
 // Service returns the status of a service.
 func Service(v state.View, svc *api.Service, now time.Time) *api.ServiceStatus {
 	s := summarize(v, svc, now)
+
+	// These details don't depend on each other.
 	s.explainUnhealthy()
 	s.Conflicts = conflicts(v, svc)
 	s.Roles = s.roles()
-	if !s.hasClosedPorts { // that warning has precedence
-		s.Warning = s.firstWarning()
-	}
-	s.countSurgeIfAlone()
-	s.Problems = s.problems()
 	s.Maintenance = s.inMaintenance()
-	staleFiles, keptData := s.staleFiles()
-	s.Problems = append(s.Problems, keptData...)
-	// OtherWarning relies on the symptom being first, and the maintenance last.
-	parts := []string{Symptom(s.ServiceStatus), s.Warning, staleFiles, s.hiddenClientsWarning(), s.Maintenance}
-	s.Warning = strings.Join(slices.DeleteFunc(parts, func(text string) bool { return text == "" }), "; ")
+	surgeWarning := s.countSurgeIfAlone()
+	staleWarning, staleNotes := s.staleFiles()
+	s.Problems = append(s.problems(), staleNotes...)
+
+	// The warning repeats the symptom and the maintenance, which have their own fields. OtherWarning removes them
+	// again, so they have to be first and last.
+	s.Warning = joinWarnings(
+		Symptom(s.ServiceStatus),
+		cmp.Or(s.firstWarning(), surgeWarning),
+		staleWarning,
+		s.hiddenClientsWarning(),
+		s.Maintenance,
+	)
 	return s.ServiceStatus
+}
+
+// joinWarnings joins the warnings that aren't empty.
+func joinWarnings(all ...string) string {
+	return strings.Join(slices.DeleteFunc(all, func(text string) bool { return text == "" }), "; ")
 }
 
 // Symptom returns the part of a service's warning that says why its clients fail, or "".
@@ -96,14 +109,15 @@ func Symptom(s *api.ServiceStatus) string {
 // OtherWarning returns a service's warning without the parts that have their own fields.
 func OtherWarning(s *api.ServiceStatus) string {
 	rest := s.Warning
-	// Package clusterapi puts the problem of the next start in front of the warning that Service returns.
+	// A full warning is "NEXT START; SYMPTOM; OTHERS; MAINTENANCE", and any part may be missing. Package clusterapi
+	// adds the first part to what Service returns.
 	for _, part := range []string{s.NextStart.GetProblem(), Symptom(s)} {
 		rest = strings.TrimPrefix(strings.TrimPrefix(rest, part), "; ")
 	}
 	return strings.TrimSuffix(strings.TrimSuffix(rest, s.Maintenance), "; ")
 }
 
-// Progress is like Service, but doesn't look for warnings. That is cheaper, and enough to judge a release.
+// Progress is like Service, but its only warning is about closed ports. That is cheaper, and enough to judge a release.
 func Progress(v state.View, svc *api.Service, now time.Time) *api.ServiceStatus {
 	return summarize(v, svc, now).ServiceStatus
 }
@@ -122,9 +136,10 @@ func summarize(v state.View, svc *api.Service, now time.Time) *summary {
 	s.Rollout = s.rollout
 	s.listEndpoints()
 	s.count()
-	s.judge()
+	s.judge() // from the counts
 
-	// Even if its tasks are fine, clients may be unable to reach them.
+	// Even if its tasks are fine, clients may be unable to reach them. So awaitAgents and then monitor may overrule
+	// judge. Each only does so while the service still counts as converged.
 	closed := findClosed(v, publishedPorts(v, svc.Spec.Ports, svc.Spec.Routes))
 	s.Warning = closed.text
 	s.hasClosedPorts = closed.text != ""

@@ -1,7 +1,6 @@
 package status
 
 import (
-	"cmp"
 	"slices"
 
 	"orch/engine/state"
@@ -10,10 +9,11 @@ import (
 // countSurgeIfAlone counts the slots of a surge as ready if no regular one is, as when the old version fails while a
 // canary awaits its promotion. A version without a ready task gets no requests, so clients are served by the surge.
 //
-// Only views count like this. Releases go by Progress, where a surge must not make up for a replica.
-func (s *summary) countSurgeIfAlone() {
+// It then returns a warning. Only what operators see counts like this. Releases go by Progress, where a surge must not
+// make up for a replica.
+func (s *summary) countSurgeIfAlone() (warning string) {
 	if s.Ready > 0 {
-		return
+		return ""
 	}
 	var serving int32
 	for slot, tasks := range s.view.SlotTasks(s.svc.Id) {
@@ -23,6 +23,7 @@ func (s *summary) countSurgeIfAlone() {
 	}
 	s.Ready = min(serving, s.Want)
 	if s.Ready > 0 {
-		s.Warning = cmp.Or(s.Warning, "none of its regular tasks is ready, so its rollout's new ones get all requests")
+		return "none of its regular tasks is ready, so its rollout's new ones get all requests"
 	}
+	return ""
 }

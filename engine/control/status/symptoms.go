@@ -50,7 +50,7 @@ func (s *summary) problems() (all []*api.ServiceProblem) {
 	if warnings := byKind[api.SymptomWarning]; warnings != nil {
 		all = append(all, TaskProblem(s.svc, warnings...))
 	}
-	if s.restarting != nil {
+	if s.restarting != nil { // noteRestarts has found a slot that serves, but keeps failing
 		all = append(all, s.restarting)
 	}
 	return all
@@ -195,6 +195,7 @@ func processes(n uint64) string {
 // listenAdvice returns the next step for a port that is closed.
 func listenAdvice(svc *api.Service, symptom *api.Symptom) string {
 	for _, text := range symptom.Listening {
+		// The program has the right port, but on an address that others can't reach, such as 127.0.0.1.
 		if at, err := netip.ParseAddrPort(text); err == nil && uint32(at.Port()) == symptom.Port {
 			return fmt.Sprintf("make the program listen on 0.0.0.0 instead of %s", at.Addr())
 		}

@@ -24,7 +24,8 @@ func (s *summary) explainUnhealthy() {
 	}
 }
 
-// hasNeverPassedCheck reports whether a task is still starting, long after its start period.
+// hasNeverPassedCheck reports whether a task is still starting, long after its start period. It has to be wanted and
+// known to run, which IsUnready includes.
 func (s *summary) hasNeverPassedCheck(t *api.Task) bool {
 	if !state.IsUnready(t) || t.Status.State != api.TaskState_TASK_STATE_STARTING || t.Status.StartedAt == nil {
 		return false

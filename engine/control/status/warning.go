@@ -13,10 +13,13 @@ import (
 
 // firstWarning returns the first of these warnings that applies to the service, or "".
 func (s *summary) firstWarning() string {
+	if s.hasClosedPorts {
+		return s.Warning // summarize has put them there, or left it empty if they are the service's reason
+	}
 	return cmp.Or(
 		s.alertWarning(),
 		s.noRoomWarning(),
-		s.outdated,
+		s.outdated, // nodes are too old for the service, see awaitAgents
 		s.mixedImagesWarning(),
 		s.missingPlatformWarning(),
 		s.unkeptDataWarning(),
@@ -62,6 +65,7 @@ func (s *summary) unkeptDataWarning() string {
 // platform, or "". A build that declares its platforms skips the others on purpose.
 func (s *summary) missingPlatformWarning() string {
 	task := s.svc.Spec.GetTask()
+	// Stored images are those that the cluster keeps itself, one for each platform.
 	if s.svc.Spec.Mode != api.ModeGlobal || len(spec.StoredImages(task)) == 0 {
 		return ""
 	}
