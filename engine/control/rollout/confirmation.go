@@ -29,7 +29,8 @@ func IsConfirmation(op *api.Op) bool {
 // confirmTime returns the duration of the confirmation: the target's `monitor`, up to a limit.
 func (s *step) confirmTime() *durationpb.Duration {
 	longest := maxConfirmTime
-	// A kept rollout returns to the version that has already run with this data, so the short time is enough.
+	// A kept rollout has given its rollback up. It returns to the version that has already run with this data, so the
+	// short time is enough.
 	if s.hasData() && !s.rollout.Kept {
 		longest = maxConfirmTimeWithData
 	}

@@ -122,7 +122,7 @@ func (s *step) analyze(op *api.Op) time.Time {
 	}
 	sample := s.probe(op, n)
 	if sample == nil {
-		return time.Time{}
+		return time.Time{} // the probe is running, and its result causes another Step
 	}
 	op.Samples = append(op.Samples, sample)
 	bad := 0
@@ -157,6 +157,7 @@ func (s *step) run(op *api.Op) {
 		s.endOpenOp(op, false, fmt.Sprintf("no job %q in the stack", op.Text))
 		return
 	}
+	// An operator's rollback may skip jobs. The op then counts as successful.
 	if rel := s.rollbackRelease(); rel != nil && s.view.SkipsJob(rel, op.Text) {
 		s.endOpenOp(op, true, phrase.Text(phrase.SkippedInRollback))
 		return

@@ -63,7 +63,7 @@ func (s *step) fail(op *api.Op) {
 	case r.Phase == api.PhaseRollback && s.hasFallback():
 		// The old version doesn't start, but the new one has worked, so the rollout turns forward again.
 		why := phrase.OldVersionFailed(phrase.ReasonOf(op))
-		s.out.Keep = true
+		s.out.Keep = true // Apply then marks the rollout as kept
 		s.out.ReasonPhrase = phrase.ServiceKept(s.svc.Name, why, s.rollbackCause())
 	case r.Phase == api.PhaseRollback || r.Kept:
 		s.failRollback(op)

@@ -37,7 +37,7 @@ func (s *step) endOfDuration(op *api.Op, from time.Time) time.Time {
 	}
 	at := s.after(op, from, op.Duration.AsDuration())
 	if op.During != "" && at.Before(s.now) {
-		return s.after(op, s.now, 0)
+		return s.after(op, s.now, 0) // now, or the next start of the hours
 	}
 	return at
 }

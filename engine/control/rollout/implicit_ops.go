@@ -69,7 +69,7 @@ func (s *step) finish(journal []*api.Op, succeed *api.Op) *api.Op {
 		return s.failOp(last.Reason)
 	}
 	if rest := s.remaining(); len(rest) > 0 {
-		rest, turn := s.turns().first(rest)
+		batch, turn := s.turns().first(rest) // all at once, except that the holders of roles go last
 		// The holder of a role is only replaced once the candidates for that role are healthy.
 		if turn != turnOfOthers {
 			if op := s.awaitUpdated(journal); op != nil {
@@ -77,17 +77,19 @@ func (s *step) finish(journal []*api.Op, succeed *api.Op) *api.Op {
 			}
 		}
 		order := cmp.Or(s.rollout.Policy.GetOrder(), api.OrderStartFirst)
-		return &api.Op{Kind: api.OpReplace, Slots: ids(rest), Order: order, Engine: true}
+		return &api.Op{Kind: api.OpReplace, Slots: ids(batch), Order: order, Engine: true}
 	}
-	if len(s.surge) > 0 {
+	if len(s.surge) > 0 { // each call drops one surge
 		return &api.Op{Kind: api.OpDrop, Group: s.surge[0].Group, Engine: true}
 	}
 	if op := s.awaitUpdated(journal); op != nil {
 		return op
 	}
 	// A full promotion has skipped the monitoring of its batches, so it ends with one short wait for all tasks.
-	if op := s.confirm(journal); op != nil && s.rollout.Hurried {
-		return op
+	if s.rollout.Hurried {
+		if op := s.confirm(journal); op != nil {
+			return op
+		}
 	}
 	if op := s.nextJob(journal, s.rollout.Policy.GetAfter()); op != nil {
 		return op
@@ -113,7 +115,7 @@ func notAwaited(slots []string, journal []*api.Op) []string {
 		for _, s := range op.Slots {
 			switch op.Kind {
 			case api.OpWaitHealthy:
-				waited[s] = true
+				waited[s] = true // even if the wait has failed, which was dealt with when it ended
 			case api.OpReplace:
 				delete(waited, s)
 			default: // starts and awaits no task of a slot

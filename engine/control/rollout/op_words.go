@@ -148,7 +148,7 @@ func watchWords(op *api.Op, format func(time.Duration) string) (w opWords) {
 	w.label = " " + format(duration)
 	w.sentence = "Watch the error rate for " + span.Format(duration)
 	w.args = fmt.Sprintf("%q, error_rate = %v", span.Format(duration), op.Probe.GetMargins()[api.TrafficErrorRate])
-	if op.Count > 0 {
+	if op.Count > 0 { // the number of requests after which it may end early
 		w.label += " or " + counted(int(op.Count), "request")
 		w.sentence += ", or for " + counted(int(op.Count), "request")
 		w.args += optionalArg("enough", op.Count)

@@ -27,7 +27,7 @@ type turns map[string]int
 
 // turns returns the turns by the roles that tasks hold now. It is nil for a service without roles.
 func (s *step) turns() turns {
-	if len(s.svc.Roles) == 0 {
+	if len(s.svc.Roles) == 0 { // the roles of all its versions
 		return nil
 	}
 	all := turns{}

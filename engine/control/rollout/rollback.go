@@ -32,7 +32,8 @@ func (s *step) rollback(journal []*api.Op) *api.Op {
 	switch last := done[len(done)-1]; {
 	case last.Kind == api.OpReplace:
 		op := &api.Op{Kind: api.OpWaitHealthy, Slots: last.Slots, Duration: policy.Monitor, Engine: true}
-		// In an operator's rollback, a few slots may fail, as one crash must not bring the bad version back.
+		// In an operator's rollback, up to half of the replaced slots may fail, as one crash must not bring the bad
+		// version back.
 		if s.rollout.Plain {
 			op.MaxFailed = max(tolerance(done), 0)
 		}
@@ -79,7 +80,7 @@ func (s *step) finishRollback(done []*api.Op, policy *api.RolloutPolicy) *api.Op
 	// An operator's rollback checks all slots, as an earlier rollback may have set their version without finishing.
 	var touched []string
 	for _, slot := range s.slots {
-		if s.hasSetVersionOf(slot) || s.rollout.Plain { // an operator's rollback may have overtaken another rollback
+		if s.hasSetVersionOf(slot) || s.rollout.Plain {
 			touched = append(touched, slot.Id)
 		}
 	}
@@ -105,6 +106,8 @@ func (s *step) confirmRollback(done []*api.Op, policy *api.RolloutPolicy) *api.O
 	if op == nil {
 		return nil
 	}
+	// A fallback is a version to which a failed rollback can return. A kept rollout is on its way there, and is
+	// confirmed although it has no further one.
 	if !s.rollout.Kept && !s.hasFallback() {
 		return nil // this is an automatic rollback with no other version to turn to
 	}

@@ -51,11 +51,11 @@ func (s *step) hasFallback() bool {
 		return !r.Kept // an operator's rollback does, but a rollout falls back at most once
 	}
 	// An automatic rollback does only if the new version has worked, and may have converted the service's data
-	// [rollback_keeps_a_database].
+	// [rollback_keeps_a_database]. HasRun says that it served in all slots before the rollback.
 	if !r.HasRun || !s.hasData() || r.FromVersion == r.ToVersion {
 		return false
 	}
-	// While a task is cut off, no version is to blame for the failure.
+	// While a task's node is unreachable, no version is to blame for the failure.
 	return !slices.ContainsFunc(s.view.TasksOf(s.svc.Id), isCutOff)
 }
 

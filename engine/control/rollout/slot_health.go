@@ -129,7 +129,7 @@ func (s *step) failure(slot *api.Slot, since time.Time) string {
 	for _, t := range s.view.TasksIn(slot.Id) {
 		// An operator's rollback also answers for the slots that it has taken over from an earlier rollback.
 		isInherited := s.rollout.Plain && !s.hasSetVersionOf(slot)
-		isOurs := t.RolloutId == s.generationID() || isInherited
+		isOurs := t.RolloutId == s.generationID() || isInherited // that id changes when the rollout is restarted
 		if t.Version != s.target() || !isOurs || t.CreatedAt.AsTime().Before(since) {
 			continue
 		}

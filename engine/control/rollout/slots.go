@@ -30,7 +30,7 @@ func (s *step) setTarget(slot *api.Slot, order string) {
 	slot = proto.CloneOf(slot)
 	slot.Version = s.target()
 	slot.Order = order
-	slot.RolloutId = s.generationID()
+	slot.RolloutId = s.generationID() // its new tasks inherit this, so their failures count for this rollout
 	s.out.Slots = append(s.out.Slots, slot)
 }
 

@@ -43,7 +43,8 @@ func Step(v state.View, r *api.Rollout, w World, now time.Time) (advance *api.Ro
 		view: v, rollout: r, svc: svc, world: w, now: now,
 		out: &api.RolloutAdvance{Id: r.Id, Generation: r.Generation, Seq: uint64(len(r.Journal))},
 	}
-	// Most events come while a batch is awaited. Evaluating such an op doesn't need the service's other slots.
+	// Most events come while a batch is awaited. Evaluating such an op doesn't need the service's other slots. In that
+	// case s.slots and s.surge are empty, and code that needs them after all has to call loadSlots.
 	kind := s.openOp().GetKind()
 	isOnlyWaiting := kind == api.OpWaitHealthy || kind == api.OpPause || kind == api.OpWaitSignal
 	if !isOnlyWaiting {
@@ -57,16 +58,22 @@ func Step(v state.View, r *api.Rollout, w World, now time.Time) (advance *api.Ro
 		return s.out, time.Time{}
 	}
 	if open := s.openOp(); open != nil {
-		wake := s.evaluate(open)
-		if s.out.Update != nil || s.out.Run != nil || len(s.out.Slots) > 0 {
+		wake = s.evaluate(open)
+		if s.hasChangesToCommit() {
 			return s.out, time.Time{} // the next op depends on these changes, so they are committed first
 		}
-		if s.out.End == nil {
+		if s.out.End == nil { // the op stays open
 			return nil, s.wakeByDeadline(wake)
 		}
 		s.countFailures(s.out.End)
 	}
 	return s.beginNextOp()
+}
+
+// hasChangesToCommit reports whether evaluating the open op has done more than end it: it has taken a sample (Update),
+// started a job (Run), or resized a surge (Slots).
+func (s *step) hasChangesToCommit() bool {
+	return s.out.Update != nil || s.out.Run != nil || len(s.out.Slots) > 0
 }
 
 // mayAdvance reports whether r is the rollout in progress of its service, and nothing holds it. svc may be nil.
@@ -86,7 +93,7 @@ func (s *step) beginNextOp() (advance *api.RolloutAdvance, wake time.Time) {
 	s.loadSlots()
 	op, err := s.next(s.journal())
 	switch {
-	case errors.Is(err, ErrPending):
+	case errors.Is(err, ErrPending): // the strategy runs in the background, and its answer causes another Step
 		return nil, s.wakeByDeadline(time.Time{})
 	case err != nil:
 		s.stopForOperator(phrase.Quote(firstLine(err.Error())))
@@ -229,7 +236,7 @@ func (s *step) next(journal []*api.Op) (*api.Op, error) {
 	case len(journal) == 0:
 		return &api.Op{Kind: api.OpBegin, Engine: true}, nil
 	}
-	if len(journal) == 1 {
+	if len(journal) == 1 { // a snapshot directly follows "begin", so that no job or task has changed the data
 		if op := volumesnapshot.Op(s.view, s.rollout, OnlyReplacesSlots(s.rollout.Policy)); op != nil {
 			return op, nil
 		}
@@ -260,6 +267,7 @@ func (s *step) nextOfStrategy(journal []*api.Op) (*api.Op, error) {
 	known := strategyOps(journal)
 	// The strategy has yet to return its first op, and the service has no slots, as with 0 replicas.
 	if len(known) == 1 && len(s.slots) == 0 {
+		// This takes the place of the strategy's own last op, so it isn't marked as the engine's.
 		return &api.Op{Kind: api.OpSucceed}, nil
 	}
 	return s.world.Strategy.Next(Question{

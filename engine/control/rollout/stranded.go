@@ -53,7 +53,7 @@ func (s *step) isFormerNodeGone(slot string) bool {
 	if len(nodeOfSlot) == 0 {
 		return false // no slot had a node, so waiting keeps the bad version nowhere
 	}
-	return s.view.Node(nodeOfSlot[slot]).GetStatus() != api.NodeUp
+	return s.view.Node(nodeOfSlot[slot]).GetStatus() != api.NodeUp // also if it had no node, or that was removed
 }
 
 // isDataOutOfReach reports whether a service has data, and all of its slots are stranded. Its rollback then waits,

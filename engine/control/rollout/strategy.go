@@ -29,9 +29,9 @@ type Question struct {
 	Scale *api.ScaleInput
 }
 
-// Strategy returns the op that comes after those in the journal, with its kind and the other fields
-// that api.Op leaves to strategies. Any error but ErrPending and ErrUnavailable freezes the rollout
-// until an operator resumes it.
+// Strategy returns the op that comes after those in the journal, with its kind and the other fields that api.Op leaves
+// to strategies. Any error but ErrPending freezes the rollout until an operator resumes it. Package control asks again
+// after ErrUnavailable, and only passes it on once several tries have failed.
 type Strategy interface {
 	Next(Question) (*api.Op, error)
 }

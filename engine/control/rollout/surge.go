@@ -20,7 +20,8 @@ import (
 //   - A service whose slots have data gets twins: web.2+ uses the data of web.2. On adoption, web.2 is updated, and the
 //     twin goes afterwards (twins.go).
 
-// groupOf returns the slots of the surge with a name.
+// groupOf returns the slots of the surge with a name. s.surge has the slots of all of the rollout's surges, and s.slots
+// the regular ones.
 func (s *step) groupOf(name string) []*api.Slot {
 	return filter(s.surge, func(slot *api.Slot) bool { return slot.Group == name })
 }
@@ -155,7 +156,7 @@ func (s *step) adopt(op *api.Op) {
 	}
 	for _, slot := range group {
 		slot = proto.CloneOf(slot)
-		slot.Group = ""
+		slot.Group = "" // a slot without a group is regular
 		op.Slots = append(op.Slots, slot.Id)
 		s.out.Slots = append(s.out.Slots, slot)
 	}

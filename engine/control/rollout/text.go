@@ -56,7 +56,7 @@ func Readable(result string) string { return resultDuration.ReplaceAllStringFunc
 // Short returns a slot's id without its stack: "web.1".
 func Short(id string) string {
 	stack, name := spec.SplitServiceID(id)
-	return cmp.Or(name, stack)
+	return cmp.Or(name, stack) // an id without "/" is returned as it is
 }
 
 func shorts(ids []string) []string {

@@ -62,6 +62,7 @@ func (s *step) whyResourcesForbidSurge() string {
 	acceptsOverlap := !hasData && s.rollout.Policy.GetOrder() == api.OrderStartFirst
 	if exclusive := spec.Exclusive(task); exclusive != "" && !acceptsOverlap {
 		advice := useOtherStrategy
+		// Asking about the mounts alone tells whether sharing them could help.
 		if hasExclusiveMount := spec.Exclusive(&api.TaskSpec{Mounts: task.Mounts}) != ""; hasExclusiveMount {
 			advice = "set shared = True on the volume or bind if several tasks may write to it at once, mount it " +
 				"with read_only = True, or " + useOtherStrategy
@@ -84,7 +85,7 @@ func (s *step) byFitness() []*api.Slot {
 		if slot.Version == s.target() {
 			n += 2 * turnCount
 		}
-		if !takesTasks(s.view.Node(slot.NodeId)) {
+		if !takesTasks(s.view.Node(slot.NodeId)) { // the node with the slot's data, where its twin has to run
 			n += turnCount
 		}
 		return n + turns[slot.Id]

@@ -18,7 +18,6 @@ func (s *step) abortIfSnapshotFailed() bool {
 	if why == nil {
 		return false
 	}
-	s.loadSlots()
 	s.abort(phrase.Text(why))
 	return true
 }

@@ -23,6 +23,7 @@ func (s *step) beginWaitHealthy(op *api.Op) {
 			return
 		}
 	}
+	// This deadline doesn't end the wait: each slot has its own, which may be later (see examineUnready).
 	op.Deadline = timestamppb.New(s.readyDeadline(op, nil, s.now))
 }
 
@@ -77,7 +78,8 @@ func (s *step) examine(op *api.Op) batchHealth {
 	return batch
 }
 
-// failuresCountSince returns since when failures of an op's slots count: when they were last replaced.
+// failuresCountSince returns since when failures of an op's slots count: since the last op that has replaced or added
+// any slots, which usually are the same ones.
 func (s *step) failuresCountSince(op *api.Op) time.Time {
 	if IsConfirmation(op) { // it covers the tasks that haven't run for its duration yet
 		return op.BegunAt.AsTime().Add(-op.Duration.AsDuration())

@@ -40,7 +40,7 @@ func Waits(v state.View, r *api.Rollout, now time.Time) (what string, since, unt
 	switch {
 	case r.Phase == api.PhaseRollback && len(volumesnapshot.Rewinding(v, svc.Stack)) > 0:
 		what = "stopping the tasks that write, and restoring the snapshot of their data"
-	case op.EndedAt != nil:
+	case op.EndedAt != nil: // no op is open, as while the strategy is asked for the next one
 		since, until = op.EndedAt, nil
 		what = "starting the next step"
 		if targetsPreviousVersion(r) {

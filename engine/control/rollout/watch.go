@@ -75,7 +75,7 @@ func doubt(op *api.Op, sample *api.Sample) float64 {
 func (s *step) watch(op *api.Op) (wake time.Time) {
 	last := &api.Sample{At: op.BegunAt}
 	if len(op.Samples) > 0 {
-		last = op.Samples[0]
+		last = op.Samples[0] // the only one
 	}
 	if due := nextCountAt(op.BegunAt.AsTime(), last.At.AsTime()); s.now.Before(due) {
 		return due
@@ -117,7 +117,7 @@ func (s *step) isGoodEnough(op *api.Op, sample *api.Sample) bool {
 	if !s.now.Before(op.Deadline.AsTime()) {
 		return doubt(op, sample) < suspicious
 	}
-	hasEnoughRequests := op.Count > 0 && sample.Requests >= uint64(op.Count)
+	hasEnoughRequests := op.Count > 0 && sample.Requests >= uint64(op.Count) // Count is the strategy's `enough`
 	return hasEnoughRequests && doubt(op, sample) <= neutral
 }
 
