@@ -20,6 +20,7 @@ func Expire(v state.View, now time.Time) (commands []*api.Command, wake time.Tim
 	}
 	for _, st := range v.Stacks() {
 		if st.ExpiresAt != nil && !st.Removed {
+			// Apply refuses the command if the stack has got another release meanwhile.
 			expire := &api.ExpireStack{Name: st.Name, Release: st.Release}
 			schedule(st.ExpiresAt.AsTime(), &api.Command{Kind: &api.Command_ExpireStack{ExpireStack: expire}})
 		}

@@ -29,7 +29,7 @@ func (p *plan) judgeSteps(changed []string) []*api.ReleaseStep {
 		}
 		newState, why := p.judge(s)
 		if newState != s.State || !phrase.Same(why, phrase.ReasonOf(s)) {
-			steps[i] = p.setState(s, newState, why)
+			steps[i] = p.setState(s, newState, why) // the change shares this copy, so it gets Tolerated too
 			steps[i].Tolerated = newState == api.StepFailed && p.isTolerated(s)
 		}
 	}
@@ -105,7 +105,8 @@ func (p *plan) judgeSucceeded(ro *api.Rollout) (string, *api.Phrase) {
 // judgeByStatus is judge for a step without a rollout, such as one that scales a service or runs a job.
 func (p *plan) judgeByStatus(s *api.ReleaseStep, svc *api.Service) (state string, why *api.Phrase) {
 	current := status.Progress(p.view, svc, p.now)
-	// A job is marked as tolerated if an operator's rollback has set its version.
+	// A job is marked as tolerated if an operator's rollback has set its version. Its status then isn't Failed. This
+	// mark is unrelated to that of a step (see isTolerated).
 	hasToleratedFailure := svc.Tolerated && current.State == api.ServiceFailed
 	hasJobFailed := svc.Spec.Mode == api.ModeJob && (current.Failed || hasToleratedFailure)
 	switch {

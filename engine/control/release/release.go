@@ -85,8 +85,8 @@ type plan struct {
 	wake    map[string]time.Time // by service
 }
 
-// forward records which steps have ended, starts those that may start now, and ends the release, or
-// rolls it back.
+// forward records which steps have ended, starts those that may start now, and ends the release, or rolls it back. Each
+// stage updates next.Steps, and the following stages go by that.
 func (p *plan) forward(changed []string) {
 	// Besides the steps, next has only what state.Startable and stalled.go read: the phase, the spec, and Pace and
 	// Origins, which say whether an operator is rolling back, and which services.
@@ -111,7 +111,7 @@ func (p *plan) forward(changed []string) {
 // progress sums up the steps of a release. If several steps have failed, the release's reason names only one. Steps are
 // sorted by name, so "first" and "last" say nothing about time, and only affect that text.
 type progress struct {
-	hasActive  bool // a step has begun, and isn't blocked
+	hasActive  bool // a step has begun, and isn't blocked by a dependency that fails
 	hasPending bool
 	failed     *api.ReleaseStep // the first step whose failure isn't tolerated
 	tolerated  *api.ReleaseStep // the last step whose failure is
@@ -209,7 +209,8 @@ func areOnlyRemovalsPending(r *api.Release) bool {
 	})
 }
 
-// setState adds a copy of a step with a new state to the change, and returns that copy.
+// setState adds a copy of a step with a new state to the change, and returns that copy. What the caller then sets in it
+// is stored too.
 func (p *plan) setState(s *api.ReleaseStep, state string, why *api.Phrase) *api.ReleaseStep {
 	s = proto.CloneOf(s)
 	s.State = state

@@ -54,7 +54,7 @@ func (p *plan) rollBack() {
 
 // markRestored ends a step's rollback, and notes whether its service was kept.
 func (p *plan) markRestored(s *api.ReleaseStep) *api.ReleaseStep {
-	s = p.setState(s, api.StepRestored, nil)
+	s = p.setState(s, api.StepRestored, nil) // the change shares this copy, so it gets the fields below too
 	if ro := p.rollout(s); ro.GetKept() {
 		s.Kept = true
 		// The step only gets why the old version has failed. The release already says why the rollback began.
@@ -87,7 +87,7 @@ func (p *plan) startRestoring(next *api.Release) {
 			continue
 		}
 		next.Steps[i] = p.setState(s, api.StepRestoring, nil)
-		holdPredecessors(s)
+		holdPredecessors(s) // the loop above has left it out if it was pending
 	}
 }
 

@@ -55,7 +55,8 @@ func isBlocked(r *api.Release, s *api.ReleaseStep) bool {
 	})
 }
 
-// isStalled reports whether the step of a service fails, or waits for one that does.
+// isStalled reports whether the step of a service fails, or waits for one that does. The recursion ends because
+// validation refuses cycles of dependencies.
 func isStalled(r *api.Release, service string) bool {
 	switch s := state.Step(r, service); {
 	case s == nil:
@@ -85,7 +86,7 @@ func (p *plan) skipDependents(next *api.Release) {
 			}
 			if failed := p.failedPredecessor(next, s); failed != "" {
 				next.Steps[i] = p.setState(s, api.StepFailed, phrase.DependencyFailed(failed))
-				next.Steps[i].Skipped = true
+				next.Steps[i].Skipped = true // the change shares this copy
 				again = true
 			}
 		}
