@@ -82,12 +82,13 @@ func (a *backgroundCalls) world() rollout.World {
 // end of the last op is only committed together with the next op, so until then each pass evaluates it again, and may
 // get another result, such as other slots. So the key has the journal's length and the last op's result.
 func questionKey(q rollout.Question) string {
-	last := q.Journal[len(q.Journal)-1]
+	last := q.Journal[len(q.Journal)-1] // there is always the op "begin"
 	// The op's times are left out, as its end differs in each pass.
 	lastHash := spec.Hash(&api.Op{
 		Kind: last.Kind, Ok: last.Ok, Reason: last.Reason, Failed: last.Failed, Slots: last.Slots,
 		Removed: last.Removed, Replicas: last.Replicas, Nodes: last.Nodes, Places: last.Places,
 	})
+	// The time tells rollouts with the same id apart, as after a service was removed and declared again.
 	return fmt.Sprint(q.Rollout.CreatedAt.AsTime().UnixNano(), q.Rollout.BundleHash,
 		q.Rollout.Generation, len(q.Journal), lastHash)
 }
@@ -129,7 +130,7 @@ func (a *backgroundCalls) Probe(key string, ask rollout.ProbeOf) *api.Sample {
 	defer a.mu.Unlock()
 	if cached := a.samples[key]; cached != nil {
 		cached.lastUsed = time.Now()
-		return cached.sample
+		return cached.sample // nil until the probe has returned
 	}
 	result := &callResult{lastUsed: time.Now()}
 	pruneResults(a.samples)

@@ -39,7 +39,7 @@ func (p *planner) tieToData(r *schedule.Request) {
 	} else {
 		home = ledger.Home(r.Service, r.Task)
 	}
-	p.homes[r.Task.Id] = home
+	p.homes[r.Task.Id] = home // for awaitsData and claimData
 	if home == nil {
 		return
 	}
@@ -64,7 +64,7 @@ func (p *planner) tieToData(r *schedule.Request) {
 // tieOf returns what ties a task to its home.
 func tieOf(home *place.Home) *api.Phrase {
 	switch {
-	case !home.Own:
+	case !home.Own: // it follows a volume of another slot in its group
 		return phrase.DataOfItsGroup(home.Row.Name())
 	case home.Row.Kind == api.VolumeFolder:
 		return phrase.ItsFolder(home.Row.Name())
@@ -81,13 +81,15 @@ func (p *planner) awaitsData(r schedule.Request) *api.Phrase {
 }
 
 // claimData lets a task have a node as far as its data allows, and records that node in the rows of its volumes and in
-// its slot. hold is why the task has to be held in any case, or nil.
+// its slot. hold is why the task has to be held in any case, or nil. A held task is prepared on its node, but only
+// starts after its predecessor has stopped, so it is no second writer.
 func (p *planner) claimData(pl planned, t *api.Task, node string, hold *api.Phrase) verdict {
 	isHeld := t.Hold || hold != nil
 	if writer := p.view.OtherWriter(t, node); writer != nil && !isHeld {
 		inUse := phrase.VolumeInUse(writer.Task.Id, writer.Data)
 		// Holding a task makes its predecessor stop. That only works within one slot, and not for jobs.
-		if writer.Task.SlotId != t.SlotId || t.Run > 0 {
+		isOfJob := t.Run > 0
+		if writer.Task.SlotId != t.SlotId || isOfJob {
 			return verdict{wait: inUse}
 		}
 		hold = inUse
@@ -107,8 +109,8 @@ func (p *planner) claimData(pl planned, t *api.Task, node string, hold *api.Phra
 			StopReasonPhrase: phrase.DataReplaced(left.Data),
 		})
 	}
-	p.neededRows[t.Id] = placed.Keys
-	if pl.svc.Spec.Mode != api.ModeGlobal {
+	p.neededRows[t.Id] = placed.Keys        // merge stores these rows no later than the task
+	if pl.svc.Spec.Mode != api.ModeGlobal { // a global slot has its node in its key
 		p.bind(pl, t.SlotId, node, placed.Found)
 	}
 	return verdict{node: node, hold: hold, generations: placed.Generations}
@@ -162,7 +164,7 @@ func (p *planner) bind(pl planned, id, node string, foundData bool) {
 	}
 }
 
-// refreshRows brings the rows of a service up to date.
+// refreshRows updates the rows of a service's volumes for changes that place no task, such as a new on_remove.
 func (p *planner) refreshRows(svc *api.Service) {
 	if hasMounts(svc) {
 		p.volumes().RefreshRows(svc)

@@ -28,7 +28,7 @@ func (p *planner) decide(pl planned, r schedule.Request, d schedule.Decision) {
 	stored := p.view.Task(t.Id) // nil if this plan creates the task
 	v := p.review(pl, r, d, stored)
 	if v.node == "" {
-		p.markUnplaced(pl.svc)
+		p.markUnplaced(pl.svc) // plan for it again when there may be more room
 	}
 	if stored == nil {
 		p.applyToNewTask(t, v)
@@ -98,7 +98,7 @@ func (p *planner) decideMove(pl planned, move reconcile.Move, d schedule.Decisio
 		return
 	}
 	// The successor starts first. It isn't stored yet, so decide sets its node in place, and it is only created if it
-	// gets one.
+	// gets one. For a new task, decide reads nothing else of the request.
 	p.decide(pl, schedule.Request{Task: move.Task}, d)
 	if move.Task.NodeId == d.Node { // if its data has ruled the node out, the next pass decides again
 		pl.plan.Changes.Create = append(pl.plan.Changes.Create, move.Task)
@@ -124,7 +124,7 @@ func admitMove(plan *reconcile.Plan, move reconcile.Move, d schedule.Decision) *
 	if move.Free {
 		return nil // it doesn't serve
 	}
-	if plan.Spare == 0 {
+	if plan.Spare == 0 { // no more serving tasks may leave in this pass
 		return phrase.LeavesLater
 	}
 	plan.Spare--

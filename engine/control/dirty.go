@@ -48,7 +48,8 @@ func (d *Dirty) markAll(v state.View) {
 	}
 }
 
-// retry marks the services of a pass that wasn't carried out.
+// retry marks the services of a pass that wasn't carried out. Their next plans read all slots, instead of relying on
+// the focus from that pass.
 func (d *Dirty) retry(services []string) {
 	for _, id := range services {
 		d.services[id] = true
@@ -93,7 +94,8 @@ func (d *Dirty) Note(p Pass) {
 	}
 }
 
-// follow marks the services that wait for nodes to apply the endpoint table, if the nodes have made progress.
+// follow marks the services that wait for the nodes, if those have made progress: they have applied more of the
+// endpoint table, reported their tasks after a restart, or have other numbers of requests in flight.
 func (d *Dirty) follow(f state.Followed) {
 	if f.Applied == d.followed.Applied && f.Reports == d.followed.Reports &&
 		maps.Equal(f.InFlight, d.followed.InFlight) {

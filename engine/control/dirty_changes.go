@@ -130,7 +130,8 @@ func (s *changeScan) serviceChanged(before, svc *api.Service, isDeleted bool) {
 			s.mayHaveRoom = true // other services may be waiting for its data
 		}
 	}
-	// A run of a job may have started or ended, and a rollout may be waiting for it.
+	// A run of a job may have started or ended, and a rollout may be waiting for it. Rows are immutable, so a run that
+	// has changed has another pointer.
 	if before != nil && before.Run != svc.Run {
 		s.markOpenRollouts(s.view)
 	}
@@ -212,7 +213,7 @@ func (d *Dirty) markDependents(v state.View, id string, seen map[string]bool) {
 // markNodeWatchers marks the services that a node concerns even if it has none of their tasks. These are the global
 // ones, and those in a rollout or release, for which it matters where ports are open and whether another host is left.
 func (s *changeScan) markNodeWatchers() {
-	names := slices.Compact(s.nodes)
+	names := slices.Compact(s.nodes) // a name mostly comes twice in a row, and other duplicates do no harm
 	for _, svc := range s.view.GlobalServices() {
 		for _, name := range names {
 			s.markSlot(svc.Id, state.SlotID(svc.Id, name))

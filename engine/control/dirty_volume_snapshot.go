@@ -16,7 +16,8 @@ func (d *Dirty) markForSnapshots(v state.View, delta state.Delta) {
 	}
 }
 
-// concernsSnapshots reports whether a change matters to the volume snapshots of a stack, and if so, of which one.
+// concernsSnapshots reports whether a change matters to the volume snapshots of a stack, and if so, of which one. The
+// stack is empty for a backup of the cluster's own state.
 func concernsSnapshots(v state.View, delta state.Delta) (stack string, concerns bool) {
 	// After is nil for a deleted row, which matches no case.
 	switch row := delta.After.(type) {

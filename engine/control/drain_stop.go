@@ -17,7 +17,7 @@ func (p *planner) heedDrain(r *schedule.Request) {
 		r.Fallback = ""
 	}
 	if p.view.Node(r.Pin).GetDrainStops() && !state.IsStandby(r.Task) {
-		r.Tolerant = p.isRestartInPlace(r)
+		r.Tolerant = p.isRestartInPlace(r) // it replaces whatever the earlier steps have set
 	}
 }
 

@@ -74,7 +74,7 @@ func (p *planner) takeOtherRows() {
 		return
 	}
 	for _, key := range p.ledger.Changed() {
-		p.batchSize += p.ledger.Take([]string{key}, p.batch)
+		p.batchSize += p.ledger.Take([]string{key}, p.batch) // this skips the rows that takeRows has added
 		p.flushIfFull()
 	}
 }

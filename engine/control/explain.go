@@ -16,7 +16,8 @@ func Explain(v state.View, t *api.Task, now time.Time) []*api.NodeFit {
 	if svc == nil {
 		return nil
 	}
-	// The request is built as in a pass, but nothing is proposed.
+	// The request is built as in a pass, but nothing is proposed. state.Everywhere assumes that all nodes have applied
+	// the endpoint table.
 	p := planner{view: v, now: now}
 	r := p.request(planned{svc, reconcile.Service(v, svc, state.Everywhere, now, nil)}, t)
 	fits := schedule.Explain(v, r)

@@ -94,6 +94,7 @@ func (p *planner) shouldAwaitFormerNode(r schedule.Request, found string) bool {
 func (p *planner) startFormerWait(pl planned, r schedule.Request) {
 	t := r.Task
 	former := p.absentFormerNode(r)
+	// Unlike with newWait, the start of an earlier wait isn't kept, because formerWaitEnd counts from Since.
 	wait := &api.Wait{ReasonPhrase: phrase.AwaitsFormerNode(former.Name), Since: timestamppb.New(p.now)}
 	if p.view.Task(t.Id) == nil { // this plan creates it
 		t.Wait = wait

@@ -47,7 +47,7 @@ const refusedRest = 20 * time.Millisecond
 // Run leads until ctx ends. It returns early only if this engine can't write to the log any more,
 // and has to give up leadership.
 func (l *Loop) Run(ctx context.Context, r *loop.Run) error {
-	r.Watch()
+	r.Watch() // all kinds of rows
 	if l.Ready != nil {
 		l.Ready()
 	}
@@ -68,7 +68,7 @@ func (l *Loop) Run(ctx context.Context, r *loop.Run) error {
 			dirty.services[id] = true
 		}
 		hasIdled := news.Expired && len(dirty.wake) == 0 // no service was waiting for a time, so it was idleTimeout
-		if news.Missed || hasIdled {
+		if news.Missed || hasIdled {                     // with Missed, news.Changes is incomplete
 			dirty.markAll(v)
 		}
 		dirty.Changed(v, news.Changes)
@@ -99,7 +99,8 @@ func (l *Loop) runPass(ctx context.Context, dirty *Dirty, world rollout.World) (
 	return loop.Wait{Until: now}, nil // the loop's own changes are handled at once
 }
 
-// idleWait returns how to wait after a pass that had nothing to do.
+// idleWait returns how to wait after a pass that had nothing to do. The wait lasts at least for Rest, and ends with a
+// change, at Until, or with a value on Or.
 func (l *Loop) idleWait(dirty *Dirty, took time.Duration) loop.Wait {
 	wait := loop.Wait{Until: dirty.sleepUntil(l.Store.View(), time.Now())}
 	if rest := min(restFactor*took, maxRest); rest > time.Millisecond {

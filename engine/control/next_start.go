@@ -55,7 +55,8 @@ func Stranded(before, after state.View, now time.Time) map[string]string {
 	return all
 }
 
-// isResting reports whether a service is in use although no node has a task of it.
+// isResting reports whether a service is in use although no node has a task of it. One that is removed, stopped or
+// scaled to 0 is idle instead.
 func isResting(v state.View, svc *api.Service) bool {
 	if !isAsleepOrWaking(v, svc) && !isBetweenRuns(v, svc) {
 		return false
@@ -108,7 +109,7 @@ func (t *trial) start(svc *api.Service) *api.NextStart {
 	if next := t.startNeeds(svc); next != nil {
 		return next
 	}
-	r := t.firstRequest(svc)
+	r := t.firstRequest(svc) // this also notes in t.homes where its data is
 	if home := t.homes[r.Task.Id]; home != nil && home.Wait != nil {
 		return t.withoutData(home)
 	}
@@ -167,7 +168,7 @@ func (t *trial) startNeed(svc *api.Service, name string) *api.NextStart {
 
 // firstRequest returns the request that a pass would make for the first task of a service.
 func (t *trial) firstRequest(svc *api.Service) schedule.Request {
-	key := t.view.WakingKey(svc.Id)
+	key := t.view.WakingKey(svc.Id) // its first slot with data, or "1"
 	slot := state.SlotID(svc.Id, key)
 	near := reconcile.Anchors(t.view, svc, key)
 	// An anchor that sleeps too has no node in the state, but this trial has just found one for it.

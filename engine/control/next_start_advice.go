@@ -26,6 +26,7 @@ func Advice(v state.View, svc *api.Service, now time.Time) string {
 			continue
 		}
 		t := newTrial(v, svc, now)
+		// If a service that it needs can't start, that has to be solved first.
 		if next := t.startNeeds(svc); next != nil {
 			return next.Advice
 		}
@@ -87,7 +88,7 @@ func (t *trial) advise(r schedule.Request) (node, advice string) {
 
 // adviseMove is like advise, if moving the volume that ties a request to its node would help. Otherwise it returns "".
 func (t *trial) adviseMove(r schedule.Request) (node, advice string) {
-	home := t.homes[r.Task.Id]
+	home := t.homes[r.Task.Id] // where its data is, as noted when the request was built; may be nil
 	if !home.IsFixed() {
 		return "", ""
 	}

@@ -48,19 +48,20 @@ func (t *trial) repair(n *api.Node, r schedule.Request, scope repairScope) (step
 		cluster.node.Status = api.NodeUp
 		steps = append(steps, "bring node "+n.Name+" back")
 	}
-	// Some requests accept a paused or drained node, as when a service wakes where it fell asleep.
+	// Some requests accept a paused or drained node, as when a service wakes where it fell asleep. The copy needn't be
+	// activated, as pinTo below accepts it anyway.
 	toleratesInactive := r.Tolerant || r.Fallback == n.Id
 	if n.Availability != api.NodeActive && !toleratesInactive {
 		steps = append(steps, "run `orch node activate "+n.Name+"`")
 	}
 	steps = append(steps, relabel(cluster.node, r.Service.Spec.GetPlacement().GetConstraints())...)
 	if scope == alsoOtherServices {
-		cluster.without = t.rivalsOn(n)
+		cluster.without = t.scalableOn(n)
 	}
 	if len(steps) == 0 && len(cluster.without) == 0 {
 		return nil // there is nothing to change
 	}
-	r = pinTo(n.Id, r) // this also treats the node as active
+	r = pinTo(n.Id, r)
 	if t.try(cluster, r).Node == "" {
 		return nil
 	}
@@ -104,8 +105,8 @@ func (t *trial) mustMakeRoom(cluster *repairedCluster, r schedule.Request) (ids 
 	return ids
 }
 
-// rivalsOn returns the ids of the services that could be scaled down to make room on a node, oldest task first.
-func (t *trial) rivalsOn(n *api.Node) (ids []string) {
+// scalableOn returns the ids of the services that could be scaled down to make room on a node, oldest task first.
+func (t *trial) scalableOn(n *api.Node) (ids []string) {
 	tasks := t.view.TasksOn(n.Id)
 	slices.SortStableFunc(tasks, func(a, b *api.Task) int { return a.CreatedAt.AsTime().Compare(b.CreatedAt.AsTime()) })
 	for _, task := range tasks {

@@ -14,7 +14,8 @@ import (
 // request, Pin is the only allowed node, and Tolerant accepts that node even if it is drained or paused.
 
 // expireOperations ends operations on volumes that have kept tasks stopped until their deadline, so that this loop
-// alone can start those again. Each has an entry of its own, as it may lose a race with the commit.
+// alone can start those again. Each has an entry of its own, as it may lose a race with the commit. These entries
+// precede all others of the pass.
 func (p *planner) expireOperations(operations []string) {
 	for _, id := range operations {
 		if p.expired[id] {
@@ -39,7 +40,9 @@ func (p *planner) followOperation(r *schedule.Request) {
 	if row == nil {
 		return
 	}
-	if op := row.Operation; t.Operation == op.Id && row.Busy() {
+	op := row.Operation
+	isItsStandby := t.Operation == op.Id && row.Busy() // Busy: the operation is in progress
+	if isItsStandby {
 		r.Pin = op.Target
 		r.PinWhy = phrase.ItsVolume(row.Name())
 		r.Volumes = nil                     // an external volume needn't be there yet, as it comes with the move

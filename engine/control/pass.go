@@ -48,7 +48,7 @@ func Plan(v state.View, services []string, world World, now time.Time) Pass {
 	for _, pl := range p.plans {
 		p.merge(pl.plan.Changes)
 	}
-	p.takeOtherRows()
+	p.takeOtherRows() // after merge, which takes the rows of volumes that tasks need
 	p.deleteEmptyStacks()
 	p.flush()
 	return p.Pass
@@ -99,7 +99,6 @@ func (p *planner) planService(svc *api.Service, world World) {
 		p.wake(svc.Id, wake)
 		if advance != nil {
 			p.batch.Rollouts = append(p.batch.Rollouts, advance)
-			p.flushIfFull()
 			p.Wake[svc.Id] = p.now // the step may change its slots, so it is reconciled in a later pass
 			return
 		}

@@ -104,8 +104,8 @@ func (p *planner) enqueueMove(queue *requestQueue, pl planned, move *reconcile.M
 		p.decideMove(pl, *move, schedule.Decision{Reason: why})
 		return
 	}
-	r.Before = nil // the task that leaves doesn't stop to make room for its successor
-	r.Moves = true
+	r.Before = nil // the scheduler must not offer the room of the task that leaves
+	r.Moves = true // the slot still runs, so the request gets no precedence even if it is tied to a node
 	r.Elsewhere = move.Elsewhere
 	// A wish is a move for a better balance, so the scheduler only finds a node if that improves the balance.
 	if move.Wish {

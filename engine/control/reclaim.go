@@ -78,7 +78,7 @@ func (s *roomSearch) retry(cluster vacatedCluster) {
 			continue
 		}
 		s.placed = append(s.placed, pinTo(results[k].Node, retried[k]))
-		s.decisions[i].Node = "" // it waits until that room is really free
+		s.decisions[i].Node = "" // it waits, with the scheduler's first reason, until that room is really free
 	}
 	s.waiting = stillWaiting
 }
@@ -106,6 +106,7 @@ func (p *planner) makeRoom(node string, requests []schedule.Request, followed st
 		stays[t.Id] = true
 		if slices.ContainsFunc(schedule.Place(cluster, requests), isRefused) {
 			stays[t.Id] = false
+			// The task's service may have no plan in this pass, so the change goes straight into an entry.
 			p.merge(&api.Changes{Change: []*api.TaskChange{{Id: t.Id, Drained: true, Cut: followed.InFlight[t.Id]}}})
 		}
 	}

@@ -43,7 +43,8 @@ func (p *planner) request(pl planned, t *api.Task) schedule.Request {
 	return r
 }
 
-// offerPredecessorsRoom lets a task have the room of the task that it replaces.
+// offerPredecessorsRoom lets a task have the room of the task that it replaces. The scheduler counts the room of
+// Instead as free, and uses that of Before only if no node has room for both tasks.
 func (p *planner) offerPredecessorsRoom(pl planned, r *schedule.Request) {
 	live := p.liveTasksOf(pl)
 	old := live.predecessorOf(r.Task)
@@ -129,7 +130,7 @@ func (p *planner) avoidFailedNodes(r *schedule.Request, prev *api.Task) {
 	}
 	ro := p.view.Rollout(r.Service.RolloutId)
 	isInRollout := ro != nil && ro.Outcome == "" // each batch would wait for the same bad node
-	r.Wary = troubleSince != nil || isInRollout
+	r.Wary = troubleSince != nil || isInRollout  // avoid those nodes even at the cost of balance
 }
 
 // followAnchor pins a request to the node of its anchor, unless its data ties it to a node.

@@ -11,7 +11,7 @@ import (
 // although a takes no new tasks.
 func (p *planner) keepPlace(r *schedule.Request) {
 	id := r.Service.Id
-	sleep, _ := state.LastSleep(r.Service)
+	sleep, _ := state.LastSleep(r.Service) // the change with which it last fell asleep, or nil
 	// This only applies to the one slot with which a service wakes. An operation on volumes places its standby itself.
 	if sleep == nil || state.IsStandby(r.Task) || r.Task.SlotId != state.SlotID(id, p.view.WakingKey(id)) {
 		return
@@ -29,7 +29,7 @@ func (p *planner) keepPlace(r *schedule.Request) {
 		return // the task would follow a failure on that node without the pause that the restart policy requires
 	}
 	// A task that is tied to the node accepts it in any case. Any other task only does if no active node fits.
-	if r.IsTied() {
+	if r.IsTied() { // its data or its anchor allows no other node
 		r.Tolerant = true
 	} else {
 		r.Fallback = node
