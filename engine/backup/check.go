@@ -27,7 +27,8 @@ func (p *pass) scheduleCheck(t *track) {
 	}
 }
 
-// startCheck starts a scheduled check of a track's newest backup, unless no node can run it.
+// startCheck starts a scheduled check of a track's newest backup, unless no node can run it. The check then stays due,
+// and overdueCheckProblem reports the obstacle.
 func (p *pass) startCheck(t *track) {
 	if run, obstacle := t.newCheck(p.v, t.usable[0], nil, p.now); obstacle == nil {
 		p.startScheduled(t.subject, run)
@@ -41,7 +42,7 @@ func (t *track) checkDue() time.Time {
 		return time.Time{}
 	}
 	if isRefuted(last) && last != t.usable[0] { // the alarm shouldn't last for a week if a newer backup is good
-		every = min(every, lastRetry)
+		every = min(every, maxRetryPause)
 	}
 	return last.Check.At.AsTime().Add(every)
 }
@@ -100,6 +101,7 @@ func (t *track) nodeForCheck(
 		if n == own || !fits(n) || n.Availability != api.NodeActive {
 			continue
 		}
+		// A check that has refuted its backup has failed because of the data, so its node isn't suspected.
 		if hasFailed(lastCheck) && !lastCheck.Work.GetRefuted() && lastCheck.NodeId == id {
 			failed = n
 			continue

@@ -46,6 +46,7 @@ func choose(v state.View, r *api.RestoreVolumeRequest, unlisted *api.Backup) (c 
 	if err != nil {
 		return c, err
 	}
+	// So far, c only has what the operator has named.
 	from, err := chooseSource(v, r, c)
 	if err != nil {
 		return c, err
@@ -65,8 +66,10 @@ func choose(v state.View, r *api.RestoreVolumeRequest, unlisted *api.Backup) (c 
 }
 
 func checkRestoreRequest(v state.View, r *api.RestoreVolumeRequest, unlisted *api.Backup) error {
+	recoversAsOther := r.Recover && r.As != ""
+	namesBackupTwice := r.Backup != "" && r.At != nil
 	switch {
-	case r.Recover && r.As != "", r.Backup != "" && r.At != nil:
+	case recoversAsOther || namesBackupTwice:
 		return refuse(state.Invalid, "a recovery takes no --as, and --at can't be combined with --backup")
 	case r.Volume == api.ClusterSubject:
 		return refuse(state.Invalid, "the cluster's state isn't a volume: `orch cluster restore` restores it")
@@ -105,8 +108,8 @@ func chooseSource(v state.View, r *api.RestoreVolumeRequest, named choice) (sour
 	if len(rows) == 1 {
 		return source{rows[0], backupsOfRow(v, rows[0])}, nil
 	}
-	var copies []string
 	if len(rows) > 1 {
+		var copies []string
 		for _, row := range rows {
 			copies = append(copies, row.NodeName)
 		}
@@ -120,6 +123,7 @@ func chooseSource(v state.View, r *api.RestoreVolumeRequest, named choice) (sour
 			r.Volume, r.From)
 	}
 	if slices.ContainsFunc(backups, func(b *api.Backup) bool { return b.Copy != backups[0].Copy }) {
+		var copies []string
 		for _, b := range backups {
 			copies = append(copies, cmp.Or(b.Copy, b.NodeName))
 		}
@@ -194,7 +198,8 @@ func severalCopies(volume string, copies []string) error {
 		volume, strings.Join(slices.Compact(copies), ", "))
 }
 
-// destination returns the row that gets the data, or nil for a new one. node and sourceRow may be nil.
+// destination returns the row that gets the data, or nil for a new one. node and sourceRow may be nil. If the named
+// node has no copy, the row is on another one, and the operation takes it there.
 func destination(
 	v state.View, r *api.RestoreVolumeRequest, node *api.Node, sourceRow *api.Volume,
 ) (*api.Volume, error) {
@@ -215,7 +220,8 @@ func destination(
 	if sourceRow != nil {
 		return sourceRow, nil
 	}
-	// The copy is gone, but another command may already be creating it again.
+	// The copy is gone, but another command may already be creating it again. Its row then has an operation, but no
+	// data yet.
 	return first(rows, func(row *api.Volume) bool { return row.Busy() && !row.Exists }), nil
 }
 

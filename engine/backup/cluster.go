@@ -40,7 +40,8 @@ func clusterSpec(t *api.BackupTarget) *api.BackupSpec {
 }
 
 // stateDue returns when the cluster's state is due on a target, given when its schedule asks for it. The zero time
-// means at once.
+// means at once. Planner.Note provides p.changed, the index of the last important change, and p.urgent, the index of
+// the last backup that an operator has asked for.
 func (p *pass) stateDue(t *track, scheduled time.Time) time.Time {
 	last := t.lastRun(api.RunBackup)
 	if last == nil {
@@ -57,6 +58,7 @@ func (p *pass) stateDue(t *track, scheduled time.Time) time.Time {
 	}
 	if savedIndex < p.changed { // an important change isn't saved yet
 		every := t.spec.Every.AsDuration()
+		// The gap is no longer than the schedule's interval, so the scheduled time needn't be considered.
 		afterGap := last.CreatedAt.AsTime().Add(min(stateGap, every))
 		return span.Later(afterGap, t.retryAt(p.v, last, every))
 	}
@@ -127,19 +129,18 @@ func Recorded(v state.View, run *api.BackupRun) (over bool, failure *api.Phrase)
 func Restored(v state.View, now time.Time) []*api.Command {
 	c := &api.ChangeBackups{}
 	for _, run := range v.OpenBackupRuns() {
-		end := ended(run, api.OutcomeFailed, phrase.ClusterRestored, now)
 		if run.Subject == api.ClusterSubject {
 			// A saved state always includes the open run that made it. That run hasn't failed, so it is only deleted.
 			c.DeleteRuns = append(c.DeleteRuns, run)
 		} else {
-			c.PutRuns = append(c.PutRuns, end)
+			c.PutRuns = append(c.PutRuns, ended(run, api.OutcomeFailed, phrase.ClusterRestored, now))
 		}
 	}
 	for _, target := range v.BackupTargets() {
 		run := newRun(v, &subject{id: api.ClusterSubject}, api.RunRestore, target.Name, "", nil, now)
 		c.PutRuns = append(c.PutRuns, ended(run, api.OutcomeSucceeded, nil, now))
 	}
-	if len(c.PutRuns) == 0 {
+	if len(c.PutRuns) == 0 { // there is no target, and so no run of the state to delete either
 		return nil
 	}
 	return []*api.Command{Command(c)}

@@ -63,6 +63,7 @@ func isConclusiveRead(run *api.BackupRun) bool {
 	if !reads || run.Work == nil {
 		return false
 	}
+	// The read has worked, has shown that the backup is bad, or has itself failed.
 	return run.Work.Error == "" || run.Work.Refuted || run.Work.Unreadable
 }
 
@@ -88,6 +89,7 @@ func (t *track) repositoryCheck(run *api.BackupRun) *api.RepositoryCheck {
 	case readAllData:
 		check.Part, check.Parts = 1, 1
 	}
+	// The node is told which backups are known to lack data, so that it only reports new damage.
 	for _, b := range t.usable {
 		if b.Target != run.Target {
 			continue
@@ -101,6 +103,8 @@ func (t *track) repositoryCheck(run *api.BackupRun) *api.RepositoryCheck {
 	return check
 }
 
+// depthOfCheck applies the first rule that fits. The rules for retries come first, so that backups go on even if the
+// deeper checks keep failing.
 func (t *track) depthOfCheck(run *api.BackupRun) checkDepth {
 	scheduled := !isRequested(run)
 	attempt := run.Failures + 1
@@ -168,7 +172,8 @@ func isSamePeriod(a, b time.Time, length time.Duration) bool {
 	return a.Truncate(length).Equal(b.Truncate(length))
 }
 
-// startOf returns when the run was created that has made a backup, or else when that was taken. b may be nil.
+// startOf returns when a backup's run was created or, if that run is gone, when the backup was taken. For nil, it
+// returns the Unix epoch.
 func (s *subject) startOf(b *api.Backup) time.Time {
 	run := first(s.ended, func(r *api.BackupRun) bool { return b != nil && r.Work.GetSnapshot() == b.Id })
 	if run != nil {

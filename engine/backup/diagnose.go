@@ -3,6 +3,7 @@ package backup
 import (
 	"cmp"
 	"fmt"
+	"strings"
 	"time"
 
 	"orch/engine/api"
@@ -83,7 +84,7 @@ func (t *track) whyNoNewBackup(v state.View) problem {
 	}
 	if t.lastBackupFailed(v) {
 		last := t.lastRun(api.RunBackup)
-		if phrase.ReasonOf(last).GetCode() == phrase.ClusterRestored.Code {
+		if phrase.ReasonOf(last).GetCode() == phrase.ClusterRestored.Code { // there is no cause to fix
 			return problem{"the last run was cut off: " + phrase.Reason(last), adviseBackup(t.id)}
 		}
 		return problem{"the last run failed: " + phrase.Reason(last), adviseBackup(t.id).afterFix()}
@@ -121,6 +122,7 @@ func (t *track) maintenanceProblem(v state.View, now time.Time) problem {
 	return problem{}
 }
 
+// overdueCheckProblem reports a check that is overdue by more than its grace period. The track must have a backup.
 func (t *track) overdueCheckProblem(v state.View, now time.Time) problem {
 	every := t.spec.VerifyEvery.AsDuration()
 	if every <= 0 {
@@ -137,10 +139,20 @@ func (t *track) overdueCheckProblem(v state.View, now time.Time) problem {
 		return problem{}
 	}
 	text := "a check has been overdue for " + age(now.Sub(due))
+	// newCheck stores nothing, and is only asked for its obstacle.
 	if _, o := t.newCheck(v, t.usable[0], nil, now); o != nil {
 		text += ": " + phrase.Text(o.why)
 	} else if last := t.lastRun(api.RunVerify); hasFailed(last) {
 		text += ": " + phrase.Reason(last)
 	}
 	return problem{text, adviseVerification(t.id)}
+}
+
+// age returns a duration in whole minutes, or in days if it is long.
+func age(d time.Duration) string {
+	if d >= 3*day {
+		return fmt.Sprintf("%d days", d/day)
+	}
+	text := strings.TrimSuffix(max(d, time.Minute).Truncate(time.Minute).String(), "0s")
+	return strings.Replace(text, "h0m", "h", 1)
 }

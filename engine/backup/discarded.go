@@ -38,6 +38,7 @@ func isUndoneByRestore(b *api.Backup, row *api.Volume) bool {
 	if op.GetKind() != api.OperationRestore || op.RunSubject != row.Id || !op.Committed() {
 		return false
 	}
+	// A backup of the present generation was made after the restore, so it stays valid.
 	return b.Generation != row.Generation && takenAt(b).After(op.TakenAt.AsTime())
 }
 
@@ -54,7 +55,7 @@ func withoutDiscarded(backups []*api.Backup, row *api.Volume, r *api.RestoreVolu
 		return !isDiscarded(b, row, backups)
 	})
 	if !slices.ContainsFunc(kept, isGood) {
-		return backups
+		return backups // discarded data is better than none
 	}
 	return kept
 }

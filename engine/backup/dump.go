@@ -45,9 +45,11 @@ func (p *pass) scheduleLoad(t *track) {
 // loadDue returns when an unproven track's next attempt to load a dump is due; zero: at once.
 func (t *track) loadDue(v state.View) time.Time {
 	last := t.lastRun(api.RunVerify)
+	// A load has no interval of its own that could limit the pause, so a day stands in for it.
 	due := t.retryAt(v, last, day)
 	if !due.IsZero() { // the last attempt didn't succeed
 		attempts := last.Failures + 1
+		// A load that an operator has cancelled isn't repeated soon either.
 		if attempts >= quickLoads || last.Outcome == api.OutcomeCancelled {
 			due = last.EndedAt.AsTime().Add(day)
 		}
@@ -56,7 +58,7 @@ func (t *track) loadDue(v state.View) time.Time {
 	// changed by its end.
 	releasedAt := cmp.Or(t.release.GetEndedAt(), t.release.GetCreatedAt()).AsTime()
 	if releasedAt.After(last.GetCreatedAt().AsTime()) {
-		return span.Earlier(due, releasedAt)
+		return span.Earlier(due, releasedAt) // releasedAt if due is zero
 	}
 	return due
 }

@@ -69,7 +69,8 @@ func isDone(run *api.BackupRun) bool {
 	return run.Step == api.BackupRunning || run.Step == api.BackupUpload
 }
 
-// failure returns why an open run has failed, or nil. Package operation ends those whose operation has ended.
+// failure returns why an open run has failed. Otherwise it returns nil, and has the pass repeated when the run would
+// time out. Package operation ends the runs whose operation has ended.
 func (p *pass) failure(run *api.BackupRun) *api.Phrase {
 	if run.Work.GetError() != "" {
 		return phrase.Quote(run.Work.Error)
@@ -137,7 +138,8 @@ func (p *pass) succeed(s *subject, run *api.BackupRun) {
 	switch run.Kind {
 	case api.RunBackup:
 		paused, known := operation.Pause(p.v, run)
-		if run.Operation != "" && !known {
+		hasStoppedTasks := run.Operation != ""
+		if hasStoppedTasks && !known {
 			// The backup's row records the downtime, but the tasks are still starting. The run stays open until a later
 			// pass. That wait is bounded by the operation's deadline.
 			return
@@ -146,7 +148,7 @@ func (p *pass) succeed(s *subject, run *api.BackupRun) {
 		if p.v.Backup(s.id, run.Work.Snapshot) == nil {
 			b := p.backupOf(s, run)
 			// A row only has its newest operation. If another one has begun during the upload, paused isn't this run's.
-			if run.Operation != "" && p.v.Volume(run.VolumeKey).Operation.GetId() == run.Operation {
+			if hasStoppedTasks && p.v.Volume(run.VolumeKey).Operation.GetId() == run.Operation {
 				b.Paused = durationpb.New(paused)
 			}
 			p.addBackup(c, s, run, b)
@@ -156,7 +158,7 @@ func (p *pass) succeed(s *subject, run *api.BackupRun) {
 	case api.RunForget:
 		c.Delete = filter(s.backups, func(b *api.Backup) bool { return slices.Contains(run.Forget, b.Id) })
 		if run.DeletesRepository {
-			c.DeleteRuns = s.disposableRuns(run.Target)
+			c.DeleteRuns = s.disposableRuns(run.Target) // they were only kept to remember the repository
 		}
 	default: // a restore or a volume snapshot: the loop that waits for the run reads its result
 	}
@@ -168,11 +170,12 @@ func (p *pass) addBackup(c *api.ChangeBackups, s *subject, run *api.BackupRun, m
 	lost := s.lostBackups(run)
 	broken := p.refuteBroken(s, run, lost)
 	c.Delete = lost
-	c.Put = broken
 	// In a damaged repository, retention would count backups that are of no use.
 	isIntact := len(lost) == 0 && len(broken) == 0 && len(made.Corrupt) == 0
 	if isIntact {
 		c.Put = p.expire(s.track(run.Copy, run.Target), made)
+	} else {
+		c.Put = broken
 	}
 	c.Put = append(c.Put, made)
 }
@@ -204,7 +207,8 @@ func (p *pass) dateBackup(s *subject, run *api.BackupRun) time.Time {
 	}
 	// Backups are ordered by their times, even if two are taken at once or the clock was set back.
 	newest := takenAt(s.backups[0])
-	if newest.Sub(taken).Abs() < time.Microsecond || newest.After(p.now) {
+	isTie := newest.Sub(taken).Abs() < time.Microsecond // earlier ties may have added some nanoseconds to newest
+	if isTie || newest.After(p.now) {
 		return newest.Add(time.Nanosecond)
 	}
 	return taken

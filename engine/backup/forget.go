@@ -39,6 +39,7 @@ func (p *pass) scheduleForget(s *subject) {
 	}
 	for _, target := range p.v.BackupTargets() {
 		onTarget := filter(expired, func(b *api.Backup) bool { return b.Target == target.Name })
+		// A preview's backup that was cut off may have left a repository, of which only its run tells.
 		if len(onTarget) > 0 || len(s.disposableRuns(target.Name)) > 0 {
 			p.scheduleForgetOn(s, target.Name, onTarget)
 		}
@@ -66,7 +67,7 @@ func (p *pass) scheduleForgetOn(s *subject, target string, expired []*api.Backup
 			p.awaitsState = true
 		}
 	}
-	run.DeletesRepository = p.deletesRepository(s, run)
+	run.DeletesRepository = p.deletesRepository(s, run) // reads run.Forget
 	if run.DeletesRepository || len(run.Forget) > 0 {
 		run.NodeName = s.nodeForForget(p.v, firstOrNil(expired), last)
 		p.startScheduled(s, run)
@@ -117,5 +118,5 @@ func (s *subject) nodeForForget(v state.View, b *api.Backup, last *api.BackupRun
 
 // keepsFailing reports whether a run, which may be nil, is at least the third in a row to fail.
 func keepsFailing(run *api.BackupRun) bool {
-	return run.GetOutcome() == api.OutcomeFailed && run.Failures >= 2
+	return hasFailed(run) && run.Failures >= 2 // Failures only counts the runs before it
 }

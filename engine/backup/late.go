@@ -41,7 +41,7 @@ func (t *track) firstBackupLateAt(v state.View) time.Time {
 		return v.BackupTarget(t.target).CreatedAt.AsTime().Add(margin)
 	}
 	if !t.row.Exists && !t.row.Unowned {
-		return time.Time{} // the volume has no data yet
+		return time.Time{} // the volume has no data yet, not even a copy that awaits its adoption
 	}
 	declaredAt := t.declaredSince(v, func(b *api.BackupSpec) bool { return b != nil })
 	return span.Later(declaredAt, t.row.CreatedAt.AsTime()).Add(margin)
@@ -50,7 +50,7 @@ func (t *track) firstBackupLateAt(v state.View) time.Time {
 // overdueAt returns by when the backup after b should be complete. That one is assumed to take as long as b did.
 func overdueAt(b *api.Backup, spec *api.BackupSpec) time.Time {
 	every, took := spec.Every.AsDuration(), b.Took.AsDuration()
-	nextStart := takenAt(b).Add(max(every, took))
+	nextStart := takenAt(b).Add(max(every, took)) // a track makes one backup at a time
 	return nextStart.Add(took + grace(every))
 }
 
@@ -58,7 +58,7 @@ func overdueAt(b *api.Backup, spec *api.BackupSpec) time.Time {
 // nothing is written without one. So if an operator stops the tasks before overdue, the dump doesn't become late. If
 // they start again after overdue, they get shortestGrace to make the next dump.
 func (t *track) dumpLateAt(v state.View, overdue time.Time) time.Time {
-	var runningSince time.Time
+	var runningSince time.Time // of the oldest live task; span.Earlier ignores the zero time
 	for _, task := range t.tasks(v) {
 		if state.Live(task) {
 			runningSince = span.Earlier(runningSince, task.CreatedAt.AsTime())

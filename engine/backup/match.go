@@ -98,12 +98,13 @@ func (all parts) match(r *api.RestoreVolumeRequest) {
 	}
 }
 
-// matchingBackup returns the backup for a part. The later parts have theirs already, and the earlier ones come next.
+// matchingBackup returns the backup for a part. The later parts are decided already, and the earlier ones come next.
 func (p *part) matchingBackup(r *api.RestoreVolumeRequest, earlier, later parts) *api.Backup {
 	if len(r.Expected) > 0 { // the operator has confirmed a plan
 		if planned := newestAllowed(p.allowed, r); planned != nil {
 			return planned
 		}
+		// The plan has no backup that this part may get. If the part is restored, describe refuses the request.
 	}
 	newest := preferGood(p.allowed)
 	// A backup outside of any set comes from an older version of orch, or from a request for one volume. It was never

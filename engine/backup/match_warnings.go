@@ -52,8 +52,11 @@ func (p *part) skippedWarning(r *api.RestoreVolumeRequest) string {
 
 // mismatchWarning returns a warning if a database will be newer than some files, or else "".
 func mismatchWarning(db, files *part) string {
-	if files.chosen == nil || db.rank == files.rank {
-		return ""
+	if files.chosen == nil {
+		return "" // the files keep their present data
+	}
+	if db.rank == files.rank {
+		return "" // neither comes before the other, as with two databases
 	}
 	if db.rank != rankDatabase && files.rank != rankFiles {
 		return "" // neither is recognized as a database or as files

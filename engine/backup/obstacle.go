@@ -55,7 +55,7 @@ func nodeObstacle(n *api.Node, name string) *obstacle {
 	return nil
 }
 
-// obstacle returns why a track can't be backed up now, or nil. t may be nil.
+// obstacle returns why a track can't be backed up now, or nil. t is nil if a queued run's copy is gone.
 func (t *track) obstacle(v state.View) *obstacle {
 	switch {
 	case t == nil || t.spec == nil:
@@ -87,11 +87,11 @@ func (t *track) dataObstacle() *obstacle {
 		return &obstacle{why: phrase.DataUnsettled(t.row.NodeName, how), advice: adviseVolumeList()}
 	}
 	switch row := t.row; {
-	case row.Missing:
+	case row.Missing: // its node reports that it is gone
 		return unsettled("missing")
-	case row.Outdated:
+	case row.Outdated: // another copy has replaced it
 		return unsettled("outdated")
-	case row.Unowned:
+	case row.Unowned: // an operator has yet to adopt it
 		return unsettled("unowned")
 	case row.Busy():
 		return &obstacle{why: phrase.AwaitsOperation(volumeop.Of(row.Operation).Noun), temporary: true}

@@ -38,7 +38,7 @@ func (s *subject) isDisposed(v state.View) bool {
 func (p *pass) postponeDeletion(target string) bool {
 	// The clock may be wrong, or the stack may still run in another cluster that uses the target.
 	if p.leap != 0 || OtherWriter(p.v, target) != "" {
-		p.awaitsState = true
+		p.awaitsState = true // look again after the next backup of the cluster's state
 		return true
 	}
 	// A rehearsal never changes the real cluster's targets, and a restored cluster deletes nothing for a day.
@@ -96,7 +96,8 @@ func (p *pass) deletesRepository(s *subject, run *api.BackupRun) bool {
 	return last != nil && p.reachedOrWake(last.EndedAt.AsTime().Add(keepOrphaned)) && s.isDisposed(p.v)
 }
 
-// orphanProblem says what will become of the backups of a track whose stack is gone.
+// orphanProblem says what will become of the backups of a track whose stack is gone. Such a track only exists while it
+// has a usable backup.
 func (t *track) orphanProblem(v state.View) problem {
 	if slices.ContainsFunc(t.usable, func(b *api.Backup) bool { return !b.Disposable }) {
 		text := "the backups stay until an admin runs `orch backup rm " + t.id + " --all`"

@@ -27,7 +27,7 @@ var (
 		timescaledb patroni mysql mysqld mariadb mariadbd percona mssql mongo mongod mongodb couchdb redis valkey
 		clickhouse cassandra cockroach influxdb etcd neo4j`)
 	fileWords = strings.Fields("upload uploads media files attachments images assets minio")
-	words     = regexp.MustCompile(`neo4j|[a-z]+`)
+	words     = regexp.MustCompile(`neo4j|[a-z]+`) // digits end a word, as in "pg16", except in that one name
 )
 
 // rankOf returns the rank of a volume, by its name, that a stack declares with a backup.

@@ -19,7 +19,8 @@ func refuse(kind state.RefusalKind, format string, args ...any) error {
 	return &state.Refusal{Kind: kind, Text: fmt.Sprintf(format, args...)}
 }
 
-// find returns a subject that has or should have backups.
+// find returns a subject that has or should have backups. That includes one that only has a run left, or a repository
+// that orch keeps failing to delete (stuckDeletions).
 func find(v state.View, id string) (*subject, error) {
 	s := loadInStack(v, id)
 	switch {
@@ -63,6 +64,7 @@ func Request(
 		if s.isCluster() { // it needs no queue, as the leader does the runs on a target one after the other
 			run.Step = api.BackupRunning
 			if run.Kind == api.RunBackup {
+				// The run was made from this track, so it exists.
 				run.RepositoryCheck = s.track("", run.Target).repositoryCheck(run)
 			}
 		}
@@ -156,6 +158,7 @@ func (s *subject) requestChecks(
 		if chosen != nil && s.track(chosen.Copy, chosen.Target) != t {
 			continue
 		}
+		// --target is meant for the cluster's state, where all backups of a track are on one target.
 		if target != "" && t.usable[0].Target != target {
 			continue
 		}
@@ -272,7 +275,8 @@ func (s *subject) allDeletable(v state.View) ([]*api.Backup, error) {
 	if !s.isCluster() && declaredBackup(s.release, s.id) == nil {
 		return all, nil
 	}
-	// A repository that has lost its keys is only created again once the rows of its backups are gone.
+	// A repository that has lost its keys is only created again once the rows of its backups are gone. So these may go
+	// although the subject is still backed up. Its other backups stay, and the response lists what goes.
 	if keyless := filter(all, s.isKeyless); len(keyless) > 0 {
 		return keyless, nil
 	}

@@ -106,7 +106,7 @@ func describe(
 ) (*Restoration, error) {
 	out := &Restoration{Started: started}
 	for i, row := range started.Rows {
-		run := started.Runs[i]
+		run := started.Runs[i] // each row has one
 		if !isExpected(run.Backup, r) {
 			return nil, planChanged(r.Volume)
 		}
@@ -164,6 +164,7 @@ func inProgress(v state.View, r *api.RestoreVolumeRequest, c choice) *operation.
 	if c.node != nil && c.node.Id != op.Target {
 		return nil
 	}
+	// A request that names no backup follows the operation, whichever backup that restores.
 	namesBackup := r.Backup != "" || r.At != nil
 	if namesBackup && !op.TakenAt.AsTime().Equal(takenAt(c.backup)) {
 		return nil

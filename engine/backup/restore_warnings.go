@@ -30,7 +30,7 @@ func (r *Restoration) warnAboutBackup(v state.View, row *api.Volume, b *api.Back
 	if isRefuted(b) {
 		r.warnAboutRefuted(v, b)
 	}
-	if row.Id == b.Subject && row.Exists {
+	if row.Id == b.Subject && row.Exists { // it replaces data of the backup's own volume
 		if !isOfRow(v, b, row) {
 			r.warn(fmt.Sprintf("backup %s is of another copy of %s, which was on node %s",
 				b.ShortID(), b.Subject, cmp.Or(b.NodeName, "unknown")))
@@ -80,8 +80,9 @@ func otherVolumeWarnings(v state.View, s *operation.Started) (all []string) {
 	op := s.Operation
 	for _, row := range v.VolumesOf(s.Rows[0].Stack()) {
 		takesPart := func(slot string) bool { return slices.Contains(op.Slots, slot) }
-		if !slices.ContainsFunc(v.VolumeUsers(row), takesPart) || row.Kind != api.VolumeManaged ||
-			slices.Contains(op.Rows, row.Key()) {
+		hasSameTasks := slices.ContainsFunc(v.VolumeUsers(row), takesPart)
+		isRestored := slices.Contains(op.Rows, row.Key())
+		if !hasSameTasks || isRestored || row.Kind != api.VolumeManaged {
 			continue
 		}
 		if row.Missing {

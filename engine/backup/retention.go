@@ -58,7 +58,8 @@ func (p *pass) expire(t *track, made *api.Backup) (expired []*api.Backup) {
 	all := slices.Concat([]*api.Backup{made}, t.usable)
 	kept := retained(all, t.spec.Keep, p.now)
 	for i, b := range all {
-		if made.Disposable && !b.Disposable { // a backup that will expire replaces none that is permanent
+		// A preview's backup expires with its stack (orphan.go), so it replaces none that is permanent.
+		if made.Disposable && !b.Disposable {
 			continue
 		}
 		if t.isCluster() && i < keptStates {

@@ -12,7 +12,7 @@ import (
 const (
 	firstRetry     = time.Minute
 	firstStopRetry = 10 * time.Minute // instead of firstRetry, if each attempt stops tasks
-	lastRetry      = time.Hour        // the longest pause
+	maxRetryPause  = time.Hour
 )
 
 // scheduleBackup starts a backup of a track if one is due.
@@ -63,10 +63,13 @@ func (t *track) filledAt() time.Time {
 	op := t.row.GetOperation()
 	isFromOtherVolume := op.GetKind() == api.OperationRestore && op.RunSubject != t.id
 	isForeign := isFromOtherVolume || op.GetKind() == api.OperationImport
-	if !isForeign || op.Outcome != api.OutcomeSucceeded || op.Generation != t.row.Generation {
+	if !isForeign || op.Outcome != api.OutcomeSucceeded {
 		return time.Time{}
 	}
-	return t.row.ChosenAt.AsTime()
+	if op.Generation != t.row.Generation {
+		return time.Time{} // the row has other data by now
+	}
+	return t.row.ChosenAt.AsTime() // set by the operation's commit
 }
 
 // retryAt returns the end of the pause after a run that didn't succeed, or else the zero time. last may be nil.
@@ -87,12 +90,12 @@ func (s *subject) retryAt(v state.View, last *api.BackupRun, every time.Duration
 
 func retryPause(last *api.BackupRun) time.Duration {
 	if last.Outcome == api.OutcomeCancelled {
-		return lastRetry
+		return maxRetryPause
 	}
 	pause := firstRetry
 	if stopsTasks(last) {
 		pause = firstStopRetry
 	}
 	doublings := min(last.Failures, 10) // the limit keeps the shift from overflowing
-	return min(pause<<doublings, lastRetry)
+	return min(pause<<doublings, maxRetryPause)
 }

@@ -25,6 +25,8 @@ import (
 //   - otherwise: it is part of a set. Follows lists the earlier backups, and is empty for the first rank.
 //   - On a run that is still queued, an empty Set only says that an operator has named the whole stack.
 //
+// t.set has the tracks of a track's set, and t.stack those of its whole stack. Both include t, and are sorted by rank.
+//
 // schedule.go calls isDueForSet, start.go calls predecessor and placeInSet, and retention.go calls isFollowed.
 
 // assignSets gives the declared tracks of a stack their sets.
@@ -87,7 +89,7 @@ func follows(place *api.BackupSet, b *api.Backup) bool {
 func (t *track) backupToFollow(earlier *track) *api.Backup {
 	newest := first(earlier.usable, func(b *api.Backup) bool { return b.Target == earlier.spec.Target && isGood(b) })
 	if newest == nil || len(t.usable) == 0 {
-		return newest
+		return newest // there is nothing to follow, or no own backup that this track could have gone back to
 	}
 	// ChosenAt is when this track's row last got other data, as by a restore, a move or an undelete.
 	isReplacedSince := takenAt(newest).Before(t.row.GetChosenAt().AsTime())
@@ -101,7 +103,8 @@ func (t *track) backupToFollow(earlier *track) *api.Backup {
 	return first(earlier.usable, func(b *api.Backup) bool { return follows(origin.GetSet(), b) })
 }
 
-// isOriginOfData reports whether the track's present data continues the data in one of its backups.
+// isOriginOfData reports whether the track's present data continues the data in one of its backups. The track must have
+// a row, which it does if its data was ever replaced.
 func (t *track) isOriginOfData(b *api.Backup) bool {
 	if b.Generation == t.row.Generation {
 		return true
@@ -146,7 +149,7 @@ func (t *track) placeInSet(queued *api.BackupRun) *api.BackupSet {
 func (t *track) isBehind(earlier *track) bool {
 	begun := t.backupToFollow(earlier)
 	if begun.GetSet() == nil {
-		return false
+		return false // there is no such backup, or it was made alone
 	}
 	return !slices.ContainsFunc(t.usable, func(own *api.Backup) bool { return follows(own.Set, begun) })
 }
@@ -154,7 +157,7 @@ func (t *track) isBehind(earlier *track) bool {
 // isDueForSet reports whether its set needs a backup of a track now, whatever its own schedule says.
 func (t *track) isDueForSet() bool {
 	if len(t.set) == 0 || t == t.set[0] {
-		return false
+		return false // the head of a set only goes by its own schedule
 	}
 	head := t.set[0]
 	if head.rank < t.rank {
@@ -177,7 +180,7 @@ func (t *track) predecessor(queued *api.BackupRun, now time.Time) (awaited *trac
 	if t == nil || queued.Kind != api.RunBackup || isRequestedAlone(queued) {
 		return nil, time.Time{}
 	}
-	if isRequested(queued) { // for the whole stack
+	if isRequested(queued) { // for the whole stack, so it waits until the earlier runs have ended
 		return first(t.before(t.stack), (*track).hasRequestedBackup), time.Time{}
 	}
 	for _, earlier := range t.earlier() {

@@ -39,7 +39,9 @@ func requestStack(
 	if r.Node != "" || r.Target != "" {
 		return nil, nil, refuse(state.Invalid, "a stack is backed up as a whole: leave out --node and --target")
 	}
-	if slices.ContainsFunc(tracks, (*track).hasData) { // a volume that no task has used yet doesn't hold up the others
+	// A volume that no task has used yet doesn't hold up the others. If none has data, all stay in the list, so that
+	// the operator learns of their obstacle.
+	if slices.ContainsFunc(tracks, (*track).hasData) {
 		tracks = filter(tracks, (*track).hasData)
 	}
 	var runs, queued []*api.BackupRun
@@ -111,7 +113,7 @@ func (all parts) startOrResume(
 		}
 	}
 	switch {
-	case running != nil:
+	case running != nil: // a repeated command only follows that operation, and adds no volumes to it
 		return running, nil
 	case len(requests) > 0:
 		return operation.RestoreStack(v, requests, now)

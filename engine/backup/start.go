@@ -140,7 +140,8 @@ func (p *pass) start(s *subject, queued *api.BackupRun) *obstacle {
 		change.Volumes = stop
 	}
 	p.started[nodeAndTarget{run.NodeId, run.Target}]++
-	s.open = append(s.open, run) // the rest of this pass has to see it, as it may block other runs
+	// The rest of this pass has to see the run, as it may block others. Its queued version, if any, stays in the list.
+	s.open = append(s.open, run)
 	p.propose(change)
 	return nil
 }
@@ -156,7 +157,7 @@ func (t *track) prepareBackup(run *api.BackupRun) {
 		run.NodeId, run.NodeName = t.row.NodeId, t.row.NodeName
 		run.VolumeKey, run.Generation = t.row.Key(), t.row.Generation
 	}
-	run.RepositoryCheck = t.repositoryCheck(run)
+	run.RepositoryCheck = t.repositoryCheck(run) // reads run.Backup
 	run.Set = t.placeInSet(run)
 }
 
@@ -165,7 +166,8 @@ func (p *pass) startScheduled(s *subject, run *api.BackupRun) {
 	if s.blockingRun(run) != nil || p.v.IsRehearsal() || p.awaitsPredecessor(s, run) {
 		return
 	}
-	// A sleeping service only wakes for a dump that is queued. So that obstacle goes on to the end of this function.
+	// A sleeping service only wakes for a dump that is queued. So that run isn't dropped: start meets the same
+	// obstacle, and the run is queued below.
 	if o := s.obstacleOf(p.v, run); o != nil && !o.wakesService {
 		return
 	}

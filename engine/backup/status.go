@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -17,9 +16,9 @@ import (
 // Statuses returns how well the volumes of a stack are protected. For "", it returns that of the cluster's state and of
 // all stacks.
 func Statuses(v state.View, now time.Time, stack string) (all []*api.BackupStatus) {
-	stacks := []string{stack} // to subjectsOf, "" means the cluster's state
+	stacks := []string{stack}
 	if stack == "" {
-		stacks = append(stacks, stacksOf(v)...)
+		stacks = append([]string{stateStack}, stacksOf(v)...)
 	}
 	for _, stack := range stacks {
 		for _, s := range subjectsOf(v, stack) {
@@ -82,7 +81,8 @@ func (t *track) status(v state.View, now time.Time) *api.BackupStatus {
 	return st
 }
 
-// describeUndeclared completes the status of a track that only has old backups.
+// describeUndeclared completes the status of a track that only has old backups. load only creates such a track for a
+// usable backup, so there is at least one.
 func (t *track) describeUndeclared(v state.View, st *api.BackupStatus) {
 	st.Target = t.usable[0].Target
 	if t.isOrphaned(v) && !v.IsRehearsal() {
@@ -93,19 +93,11 @@ func (t *track) describeUndeclared(v state.View, st *api.BackupStatus) {
 	}
 }
 
-// age returns a duration in whole minutes, or in days if it is long.
-func age(d time.Duration) string {
-	if d >= 3*day {
-		return fmt.Sprintf("%d days", d/day)
-	}
-	text := strings.TrimSuffix(max(d, time.Minute).Truncate(time.Minute).String(), "0s")
-	return strings.Replace(text, "h0m", "h", 1)
-}
-
-// renameNote says what a rename has made of the volume that backups are stored under, or returns "".
+// renameNote says what a rename has made of the volume that backups are stored under, or returns "". A renamed volume
+// stays stored under its first name, and its later names are aliases.
 func renameNote(v state.View, id string) string {
 	stack, name, _ := strings.Cut(id, "/")
-	if v.StoredVolume(id) != id {
+	if v.StoredVolume(id) != id { // this name has become an alias of another volume
 		return "these backups belong to the volume that a rename has replaced"
 	}
 	if present := v.VolumeNames(stack).Present(name); present != name {

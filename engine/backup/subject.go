@@ -101,7 +101,8 @@ func subjectsOf(v state.View, stack string) (all []*subject) {
 		}
 		return []*subject{load(v, api.ClusterSubject)}
 	}
-	ids := append(v.BackupSubjects(api.VolumeID(stack, "")), declaredVolumes(v, stack)...)
+	idPrefix := api.VolumeID(stack, "")
+	ids := append(v.BackupSubjects(idPrefix), declaredVolumes(v, stack)...)
 	slices.Sort(ids)
 	for _, id := range slices.Compact(ids) {
 		all = append(all, load(v, id))
@@ -185,7 +186,8 @@ func (s *subject) loadCopies(v state.View) {
 		name := CopyOf(v, row)
 		if t := s.track(name, ""); t == nil {
 			s.tracks = append(s.tracks, &track{subject: s, copy: name, spec: spec, row: row})
-		} else if v.Node(t.row.NodeId) == nil { // a new host has the name of a removed one
+		} else if v.Node(t.row.NodeId) == nil {
+			// A global service's copies are named after their nodes, and a new host has the name of a removed one.
 			t.row = row
 		}
 	}

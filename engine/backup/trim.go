@@ -41,6 +41,7 @@ func (s *subject) hasOnlyRunsLeft(v state.View) bool {
 	if len(s.tracks) > 0 || len(s.backups) > 0 || len(v.Copies(s.id)) > 0 {
 		return false
 	}
+	// A preview's runs are the only record that its repository has yet to be deleted (orphan.go).
 	return !slices.ContainsFunc(s.ended, (*api.BackupRun).GetDisposable)
 }
 

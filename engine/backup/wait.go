@@ -41,7 +41,7 @@ func (t *track) awaitsStep(v state.View, step *api.ReleaseStep, serviceID string
 	usesVolume := slices.ContainsFunc(t.row.Slots, isServiceSlot)
 	stops := t.spec.Consistency == api.ConsistencyStop
 	isPending := step.State == ""
-	isInProgress := step.State == api.StepBegun || step.State == api.StepRestoring
+	isInProgress := step.State == api.StepBegun || step.State == api.StepRestoring // forward or back
 
 	switch {
 	case usesVolume && stops:
@@ -83,6 +83,7 @@ func Awaited(v state.View, run *api.BackupRun, now time.Time) *api.Phrase {
 	return loadInStack(v, run.Subject).awaited(v, run, now)
 }
 
+// awaited names the conditions that startQueued and startScheduled (start.go) wait for, and has to change with them.
 func (s *subject) awaited(v state.View, run *api.BackupRun, now time.Time) *api.Phrase {
 	if r := s.blockingRun(run); r != nil {
 		return phrase.AwaitsRun(r.Kind)

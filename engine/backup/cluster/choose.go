@@ -32,7 +32,7 @@ func choiceOf(why string, all []*stored) ChoiceError {
 
 // choose returns the wanted one of some states, newest first. It never guesses between forks.
 func (w Wanted) choose(all []*stored) (*stored, error) {
-	named := filter(all, func(s *stored) bool { return strings.HasPrefix(s.ID, w.Backup) })
+	named := filter(all, func(s *stored) bool { return strings.HasPrefix(s.ID, w.Backup) }) // all, if none is named
 	own := w.own(named)
 	switch {
 	case len(named) == 0:
@@ -48,7 +48,7 @@ func (w Wanted) choose(all []*stored) (*stored, error) {
 		return nil, fmt.Errorf("there is no backup of the cluster from %s or before: the oldest is from %s",
 			w.At.UTC().Format(time.RFC3339), own[len(own)-1].Time.UTC().Format(time.RFC3339))
 	}
-	last := forks(own[i:])
+	last := forks(own[i:]) // at least one, as nothing continues the state with the highest index
 	if len(last) > 1 {
 		return nil, choiceOf(fmt.Sprintf("The target has %d forks, each with changes that the others lack. "+
 			"Their newest backups are:", len(last)), last)

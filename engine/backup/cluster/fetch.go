@@ -21,7 +21,7 @@ func Fetch(ctx context.Context, repo restic.Repository, w Wanted, dir string) (F
 	case errors.Is(err, restic.ErrNoRepository), err == nil && len(all) == 0:
 		return folder, fmt.Errorf("there is no backup of a cluster at %s: check the URL", repo.URL)
 	case err != nil && !isPartial:
-		return folder, restic.WithoutCluster(err)
+		return folder, restic.WithoutCluster(err) // with advice for someone who has no cluster yet
 	}
 	states := statesOf(all)
 	chosen, err := w.choose(states)
@@ -35,7 +35,7 @@ func Fetch(ctx context.Context, repo restic.Repository, w Wanted, dir string) (F
 	if err := folder.empty(); err != nil {
 		return folder, err
 	}
-	repo.RepairsIndex = true
+	repo.RepairsIndex = true // Restore may rebuild a damaged index
 	err = repo.Restore(ctx, chosen.ID, dir, nil)
 	// All backups share the index, so an older one only helps if the damage is elsewhere.
 	if errors.Is(err, restic.ErrDamaged) && !errors.Is(err, restic.ErrIndex) {

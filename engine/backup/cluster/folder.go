@@ -85,7 +85,8 @@ func (f Folder) writeLost(ids []string) error {
 	return os.WriteFile(filepath.Join(f.Dir, lostFile), []byte(strings.Join(ids, "\n")+"\n"), 0o600)
 }
 
-// checkLayers reads all layers that a state names, except for those that were lost before the backup.
+// checkLayers reads all layers that a state names, except for those that were lost before the backup. It gives up as
+// soon as stop returns an error.
 func (f Folder) checkLayers(v state.View, stop func() error) error {
 	text, err := os.ReadFile(filepath.Join(f.Dir, lostFile))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

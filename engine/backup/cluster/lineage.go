@@ -87,7 +87,7 @@ func (s *stored) mayBeOf(id, name string) bool {
 	if id != "" && s.cluster != "" {
 		return id == s.cluster
 	}
-	return name == "" || name == s.Host
+	return name == "" || name == s.Host // backUp gives restic the cluster's name as its host
 }
 
 // continues reports whether a state has all the history of another one. Between lineages, the tags decide. Within a

@@ -74,7 +74,7 @@ type workers struct {
 func (w *workers) stopEnded(v state.View) {
 	for _, j := range w.jobs {
 		if !v.BackupRun(api.ClusterSubject, j.run).Open() {
-			j.stop()
+			j.stop() // the job stays in the map until its goroutine has returned
 		}
 	}
 }

@@ -42,7 +42,7 @@ func (l *Loop) do(ctx context.Context, run *api.BackupRun, work *api.BackupWork)
 	if err != nil {
 		return err
 	}
-	opened.HasBackups = l.Store.View().HasBackups(run.Subject, t.Name)
+	opened.HasBackups = l.Store.View().HasBackups(run.Subject, t.Name) // then the repository must not be created again
 	repo := repository.Open(opened, l.CacheDir)
 	if run.Kind == api.RunForget {
 		return repo.Forget(ctx, run.Forget)
@@ -54,6 +54,7 @@ func (l *Loop) do(ctx context.Context, run *api.BackupRun, work *api.BackupWork)
 	defer os.RemoveAll(folder.Dir) // the next run reports what can't be removed
 	switch run.Kind {
 	case api.RunBackup:
+		// WithCheck adds its findings to work itself, so its result isn't needed.
 		_, err := repository.WithCheck(ctx, repo, run, func() (*api.BackupWork, error) {
 			return work, l.backUp(ctx, repo, folder, run, work)
 		})
@@ -75,7 +76,7 @@ func (l *Loop) backUp(
 	}
 	summary, err := repo.Backup(ctx, folder.Dir, restic.BackupOptions{
 		Host: v.Cluster().GetName(), Tags: tagsOf(v), Time: now, Parent: parent(v, run.Backup),
-		Linked: true,
+		Linked: true, // the layers are new hard links, but count as unchanged
 	})
 	if err != nil {
 		return err

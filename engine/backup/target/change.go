@@ -65,7 +65,7 @@ func NewChange(v state.View, key seal.Key, r *api.PutBackupTargetRequest, by str
 		Name: r.Name, Url: location.URL, KeyDigest: restic.KeyDigest(c.secrets.RecoveryKey), CreatedBy: by,
 		ClusterEvery: cmp.Or(r.ClusterEvery, c.Old.GetClusterEvery(), durationpb.New(defaultClusterEvery)),
 	}
-	c.Unchanged = c.Old.GetUrl() == location.URL && proto.Equal(old, c.secrets) &&
+	c.Unchanged = c.Old != nil && c.Old.Url == location.URL && proto.Equal(old, c.secrets) &&
 		proto.Equal(c.Old.ClusterEvery, c.Target.ClusterEvery)
 	if err := location.Check(repository.Access(c.secrets.Access)); err != nil {
 		return nil, err

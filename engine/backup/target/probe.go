@@ -109,10 +109,11 @@ func (p *probe) readEverywhere(ctx context.Context, snapshot string) error {
 	var readers errgroup.Group
 	readers.SetLimit(maxReaders)
 	for i, n := range nodes {
+		isWriter := n.Id == p.writer.Id // it has just answered, whatever its row says
 		switch {
-		case n.Id != p.writer.Id && n.Status != api.NodeUp:
+		case !isWriter && n.Status != api.NodeUp:
 			errs[i] = errDown
-		case n.Id != p.writer.Id && n.Facts.GetCommandSet() < state.RecordsVolumes:
+		case !isWriter && n.Facts.GetCommandSet() < state.RecordsVolumes:
 			errs[i] = errOld
 		default: // whatever its facts say about restic: it may have got it a moment ago
 			readers.Go(func() error {
@@ -187,7 +188,8 @@ func (p *probe) reportReads(nodes []*api.Node, errs []error) error {
 	return nil
 }
 
-// ask has a node do one step, and returns the snapshots in its answer. agent/backup/probe is the other side.
+// ask has a node do one step, and returns the snapshots in its answer. agent/backup/probe is the other side. content is
+// the text to write, or the id of the snapshot to read or delete. A read of "" lists the repository.
 func (p *probe) ask(
 	ctx context.Context, n *api.Node, r *api.BackupRepository, step, content string,
 ) (snapshots []restic.Snapshot, err error) {

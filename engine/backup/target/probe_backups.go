@@ -76,7 +76,7 @@ func (p *probe) giveUpLost(ctx context.Context, known []*api.Backup) error {
 			return err
 		}
 		if len(snapshots) == 0 {
-			p.Lost = append(p.Lost, b)
+			p.Lost = append(p.Lost, b) // the caller of Test deletes their rows
 		}
 	}
 	p.warn("the earlier backups are gone from %s; `orch backup run` takes new ones", p.Target.Url)

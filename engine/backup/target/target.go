@@ -55,6 +55,6 @@ func Repository(key seal.Key, t *api.BackupTarget, subject string) (*api.BackupR
 }
 
 func repositoryAt(url string, secrets *api.BackupSecrets, path string) *api.BackupRepository {
-	r := restic.At(url, secrets.RecoveryKey, path, restic.Access{})
+	r := restic.At(url, secrets.RecoveryKey, path, restic.Access{}) // only for the URL and the password
 	return &api.BackupRepository{Url: r.URL, Password: r.Password, Access: secrets.Access}
 }

@@ -29,7 +29,7 @@ func Recover(f *datadir.Folder, log *slog.Logger) error {
 		return err
 	}
 	// Only now: if the log can't be recovered, the other engines must stay.
-	settings.Alone = true
+	settings.Alone = true // has the other engines removed once this one leads
 	return f.SetSettings(settings)
 }
 

@@ -159,12 +159,14 @@ func recordOf(header backup.Header, v state.View, host Host) *datadir.Restored {
 // beginRestore stores the record of a restore. Only the log of one that was interrupted may be replaced.
 func beginRestore(f *datadir.Folder, record *datadir.Restored) error {
 	earlier, err := f.Restored()
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
-	case f.Membership() != nil, earlier == nil && f.HasLog():
+	}
+	isRepeated := earlier != nil
+	if f.Membership() != nil || (!isRepeated && f.HasLog()) {
 		return fmt.Errorf("%s has the log of a cluster already: `orch cluster leave --force` deletes it", f.Dir)
-	case earlier != nil:
+	}
+	if isRepeated {
 		if err := f.RemoveLog(); err != nil {
 			return err
 		}
@@ -178,6 +180,7 @@ func restore(f *datadir.Folder, header backup.Header, v state.View, host Host, a
 	if err != nil {
 		return err
 	}
+	// Keys.Log records that this host has a log, so that a missing one counts as lost.
 	if err := f.UpdateKeys(func(k *datadir.Keys) { k.Data, k.Log = key[:], true }); err != nil {
 		return err
 	}
@@ -185,7 +188,10 @@ func restore(f *datadir.Folder, header backup.Header, v state.View, host Host, a
 	if err != nil {
 		return err
 	}
+	// v stays as the backup has it, and s collects the changes. Stacks get their whole ttl again, as a release that the
+	// backup lacks may have renewed it.
 	s := v.WithRenewedTTLs(time.Now())
+	// This precedes the takeover, because it derives rows from the slots and nodes that the backup has.
 	if err := restoreVolumes(s); err != nil {
 		return fmt.Errorf("cannot record the backup's volumes: %w", err)
 	}
@@ -250,7 +256,7 @@ func restoreVolumes(s *state.State) error {
 	if err := apply(s, raise); err != nil { // no older engine is left that would prevent it
 		return err
 	}
-	for !s.View().Cluster().GetVolumesRecorded() {
+	for !s.View().Cluster().GetVolumesRecorded() { // Migrate sets this with its last batch
 		if err := apply(s, volume.Migrate(s.View())...); err != nil {
 			return err
 		}
