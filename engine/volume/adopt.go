@@ -18,7 +18,8 @@ func Undelete(v state.View, r *api.VolumeRequest, by string, now time.Time) (*ap
 	if err != nil {
 		return nil, err
 	}
-	// A snapshot may not fit the code that runs now, so the operator has to name its generation.
+	// A snapshot may not fit the code that runs now, so the operator has to name its generation. If the first row is
+	// one, all are, as findTrashed prefers other copies.
 	if s := state.VolumeSnapshotOf(rows[0]); s.GetTakenAt() != nil && r.Generation == nil {
 		return nil, refuse(state.NotFound, "volume %q has only a snapshot from before release %d in the trash: "+
 			"`orch stack rollback %s --data` takes code and data back, and `--generation %d` only the data",
@@ -59,13 +60,14 @@ func Adopt(v state.View, r *api.VolumeRequest, by string, now time.Time) (*api.C
 	if err := e.chooseAll([]*api.Volume{row}, by); err != nil {
 		return nil, err
 	}
-	wasUsable := isLive(row) && isSound(row)
-	hadRivals := len(e.keys) > 1 // e.keys has the chosen row, and each other row that chooseAll has changed
+	wasUsable := isLive(row) && isSound(row) // row is still the view's, from before the edit
+	hadRivals := len(e.keys) > 1             // e.keys has the chosen row, and each other row that chooseAll has changed
 	if wasUsable && !hadRivals {
 		return nil, refuse(state.InUse, "there is nothing to adopt: the copy of volume %q on node %q is the cluster's "+
 			"own, and no other one is in its way", row.Id, row.NodeName)
 	}
-	if err := e.checkNodes(e.modify(row)); err != nil {
+	adopted := e.modify(row) // the clone that chooseAll has changed
+	if err := e.checkNodes(adopted); err != nil {
 		return nil, err
 	}
 	return e.change(), nil
@@ -98,6 +100,8 @@ func findMovedByHand(v state.View, r *api.VolumeRequest) (*api.Volume, *api.Node
 		return nil, nil
 	}
 	live := filter(v.Copies(r.Volume), isLive)
+	// Agents find managed volumes by themselves, an unowned copy isn't the cluster's data, and a global service's never
+	// moves.
 	rows := filter(live, func(c *api.Volume) bool { return !isDiscoverable(c) && !c.Unowned && !c.PerNode })
 	// Of several replicas, the operator must mean the one whose copy can't be used.
 	rows = prefer(rows, func(c *api.Volume) bool { return isInDoubt(v, c) })

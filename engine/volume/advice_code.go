@@ -13,7 +13,8 @@ func (d Diagnosis) SetAdvice(v state.View, status *api.VolumeStatus, mayBeLost b
 	}
 	status.Advice = d.Advice
 	status.AdviceCode = api.AdviceManual
-	// coversLoss says that the text includes what to do if the data is lost. Only then may clients offer a recovery.
+	// coversLoss says that the text includes what to do if the data is lost. Only then may clients offer a recovery. A
+	// stranded copy is on a removed node.
 	coversLoss := d.Condition == api.VolumeStranded || d.Condition == api.VolumeMissing
 	if mayBeLost && d.LastResort != "" {
 		status.Advice += d.LastResort

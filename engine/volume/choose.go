@@ -20,7 +20,7 @@ import (
 // chooseAll chooses rows. If an operation has put them into the trash, the other rows that it has replaced return too.
 func (e *edit) chooseAll(rows []*api.Volume, by string) error {
 	first := rows[0]
-	if operation := first.Trash.GetOperation(); operation != "" && isRetained(first) {
+	if operation := first.Trash.GetOperation(); operation != "" && isRetained(first) { // not being purged
 		replacedWithIt := filter(e.view.TrashedVolumes(), func(c *api.Volume) bool {
 			// This leaves out first itself, and its other generations on that node, where only one copy can be live.
 			hasSamePlace := c.Id == first.Id && c.NodeId == first.NodeId
@@ -64,14 +64,14 @@ func (e *edit) choose(chosen *api.Volume, by string) error {
 			e.replace(rival, chosen, by)
 		}
 	}
-	slices.Sort(row.Slots)
+	slices.Sort(row.Slots) // replace has appended the rivals' slots
 	row.Slots = slices.Compact(row.Slots)
 	return nil
 }
 
 // rivals returns the live copies whose place a chosen one takes.
 func (e *edit) rivals(chosen *api.Volume) ([]*api.Volume, error) {
-	if e.replacesAll {
+	if e.replacesAll { // `orch volume adopt --only`
 		return otherLiveCopies(e.view, chosen), nil
 	}
 	return rivalsOf(e.view, chosen)
@@ -97,7 +97,9 @@ func takeOwnership(row *api.Volume) {
 	row.Empty = false
 }
 
-// replace gives the slots of a rival to the chosen copy. The rival goes to the trash, unless slots stay with it.
+// replace gives the slots of a rival to the chosen copy. The rival goes to the trash, unless slots stay with it. Both
+// arguments are the view's rows, so chosen still has its old slots and its Trash. e.modify returns the clone that
+// collects a row's changes.
 func (e *edit) replace(rival, chosen *api.Volume, by string) {
 	row := e.modify(chosen)
 	staying := e.stayingSlots(rival, chosen)
@@ -152,7 +154,8 @@ func (e *edit) stayingSlots(rival, chosen *api.Volume) (staying []string) {
 }
 
 // servicesThatKeep returns the ids of the services whose replicas stay on a rival, unless the chosen copy lists them.
-// For example, if web.1 and web.2 share the rival and the chosen copy is an older one of web.1, web.2 stays.
+// For example, if web.1 and web.2 share the rival and the chosen copy is an older one of web.1, web.2 stays. A rival is
+// in doubt if its node isn't up, or it is missing, outdated or unowned.
 func (e *edit) servicesThatKeep(rival, chosen *api.Volume) []string {
 	groups := groupsOf(e.view, chosen)
 	// No replica stays after --only, if the volume is meant to have one copy, or if tasks can't use the rival.
@@ -160,7 +163,10 @@ func (e *edit) servicesThatKeep(rival, chosen *api.Volume) []string {
 		return nil
 	}
 	services := servicesOf(e.view, chosen.Slots)
-	if len(services) > 0 && groups.IsPerNode(chosen.Name()) {
+	if len(services) == 0 {
+		return nil // the chosen copy is no service's own, so it gets all of the rival's replicas
+	}
+	if groups.IsPerNode(chosen.Name()) {
 		return servicesOf(e.view, rival.Slots) // other services have their own copies, too
 	}
 	return services
@@ -179,6 +185,6 @@ func (e *edit) returnFolders(operation, from, to string) {
 		row.Missing = false
 		row.Outdated = false
 		row.ChosenAt = timestamppb.New(e.now)
-		e.relocate(row, e.view.Node(to))
+		e.relocate(row, e.view.Node(to)) // checkCanReplace has checked that this node exists
 	}
 }

@@ -64,7 +64,7 @@ func checkFormer(v state.View, row *api.Volume) error {
 	if row.Former == "" {
 		return nil
 	}
-	if HasNoTrash(v, row) {
+	if HasNoTrash(v, row) { // which means that its agent is too old to know rows
 		return refuse(state.InUse, "cannot use the Docker volume %q: the agent of node %q is too old for that; "+
 			"upgrade it, or declare volume(%[1]q, external = True)", row.Former, row.NodeName)
 	}
@@ -96,6 +96,7 @@ func (e *edit) checkNodes(chosen *api.Volume) error {
 			continue // its slots couldn't run on it anyway
 		}
 		moving := old.Slots
+		// If the chosen row itself has changed its node (adoptOn), all of its slots move.
 		if row := e.rows[key]; row != chosen && isLive(row) {
 			moving = without(old.Slots, row.Slots) // the row stays, with some of its slots
 		}
@@ -151,10 +152,11 @@ func (e *edit) misfit(svc *api.Service, from, to *api.Volume) string {
 // hasSamePort reports whether two services keep the same port of their node for as long as they run.
 func hasSamePort(a, b *api.ServiceSpec) bool {
 	if a.Mode == api.ModeJob || b.GetMode() == api.ModeJob || place.Slots(a) == 0 {
-		return false
+		return false // a job frees its port when it ends, and a service without replicas needs none
 	}
 	for _, p := range a.Task.GetHostPorts() {
 		for _, q := range b.GetTask().GetHostPorts() {
+			// All protocols but UDP use TCP.
 			sameProtocol := (p.Protocol == api.ProtocolUDP) == (q.Protocol == api.ProtocolUDP)
 			sameAddress := p.HostIp == "" || q.HostIp == "" || p.HostIp == q.HostIp // "" stands for all addresses
 			if p.Port == q.Port && sameProtocol && sameAddress {

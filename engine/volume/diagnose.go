@@ -54,6 +54,7 @@ func Diagnose(v state.View, row *api.Volume) Diagnosis {
 // diagnoseTrashed only finds a problem if a copy is back after its volume was recovered from a backup.
 func diagnoseTrashed(v state.View, row *api.Volume) Diagnosis {
 	d := Diagnosis{Condition: api.VolumeInTrash}
+	// Unseen means that its node hasn't reported the copy since it was given up.
 	isPresent := !row.Trash.Unseen && !row.Missing && v.Node(row.NodeId) != nil
 	if state.IsOrphaned(row) && isPresent && isRetained(row) {
 		d.Problem = fmt.Sprintf("node %q is back with an orphaned copy of volume %q, which may have data that its "+
@@ -158,7 +159,7 @@ func adviceIfLost(v state.View, row *api.Volume) string {
 func splitAdvice(v state.View, row *api.Volume) string {
 	const keep = `to keep separate copies, set copies = "per_node" in its playbook (Compose: x-orch-copies)`
 	request := &api.VolumeRequest{Volume: row.Id, Node: row.NodeId, Generation: &row.Generation, Only: true}
-	if _, err := Adopt(v, request, "", time.Time{}); err != nil {
+	if _, err := Adopt(v, request, "", time.Time{}); err != nil { // a dry run: the change is dropped
 		return keep
 	}
 	return keep + "; otherwise, " + place.MergeAdvice(row)
@@ -230,7 +231,7 @@ func newerHint(v state.View, row *api.Volume) string {
 	copies := v.Copies(row.Id)
 	var newest *api.Volume
 	for _, c := range copies {
-		isFree := c.InTrash() || len(c.Slots) == 0
+		isFree := c.InTrash() || len(c.Slots) == 0 // otherwise it is another slot's data
 		if c == row || !isFree || !isAdoptable(v, c) {
 			continue
 		}

@@ -51,6 +51,7 @@ func (e *edit) discover(n *api.Node, held []*api.HostVolume, maxNew int) {
 			unknown = append(unknown, h)
 		}
 	}
+	// New rows come last, so that none takes the place of a live row that returns.
 	for i, h := range unknown {
 		if i >= maxNew {
 			break
@@ -111,8 +112,8 @@ func (e *edit) isIncoming(h *api.HostVolume, n *api.Node) bool {
 func (e *edit) addFound(n *api.Node, h *api.HostVolume) {
 	row := &api.Volume{Id: h.Id, Kind: api.VolumeManaged, Runtime: h.Runtime, Generation: h.Generation}
 	updateFromReport(row, h)
-	row.Outdated = false // if it was replaced, it goes to the trash instead
-	if h.OnRemove == api.OnRemoveDelete {
+	row.Outdated = false                  // if it was replaced, it goes to the trash instead
+	if h.OnRemove == api.OnRemoveDelete { // no other value is taken from a report
 		row.OnRemove = h.OnRemove
 	}
 
@@ -169,7 +170,7 @@ func (e *edit) isLeftOver(h *api.HostVolume, live []*api.Volume) bool {
 	}
 	for _, c := range live {
 		if c.Generation == h.Generation || e.isFromAfterBackup(h, c) {
-			return false
+			return false // the generation is still in use, or this state has never given it out
 		}
 	}
 	return true

@@ -19,7 +19,7 @@ type edit struct {
 	rows    map[string]*api.Volume // by key, as they are to be; nil: deleted
 	placed  map[copyOn]*api.Volume // rows that the edit brings to a node
 	numbers map[string]uint64      // the last one given to a new row, by id
-	reports []*api.FirstReport
+	reports []*api.FirstReport     // the runtimes of which a new node has sent its first report
 
 	replacesAll bool // a chosen copy replaces all others, as with `orch volume adopt --only`
 }
@@ -65,7 +65,7 @@ func (e *edit) delete(old *api.Volume) { e.set(old.Key(), nil) }
 // node has seen it.
 func (e *edit) forget(old *api.Volume) {
 	n := e.view.Node(old.NodeId)
-	isMovedFolder := old.Kind != api.VolumeManaged && old.Operation != nil
+	isMovedFolder := old.Kind != api.VolumeManaged && old.Operation != nil // such data can only be moved
 	if !isMovedFolder || n == nil || !state.KnowsRows(n) {
 		e.delete(old)
 		return
@@ -136,7 +136,8 @@ func (e *edit) change() *api.ChangeVolumes {
 // maxBatch is how many rows that don't have to change together go into one entry.
 const maxBatch = 256
 
-// batches returns commands for a change of rows that are independent of each other. c may be nil.
+// batches returns commands for a change of rows that are independent of each other. c may be nil. Only its Put and
+// Delete count.
 func batches(c *api.ChangeVolumes) (all []*api.Command) {
 	for rows := range slices.Chunk(c.GetDelete(), maxBatch) {
 		all = append(all, Command(&api.ChangeVolumes{Delete: rows}))

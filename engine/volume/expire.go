@@ -33,7 +33,7 @@ func expire(v state.View, now time.Time, mayExpire bool) (commands []*api.Comman
 		if n != nil && e.isUsedAgain(row) {
 			undeleted := e.modify(row)
 			undeleted.Trash = nil
-			e.place(undeleted, n)
+			e.place(undeleted, n) // so that hasCopyOn sees it, and no second copy on this node is undeleted
 			continue
 		}
 		until := expiry(row, n)
@@ -70,7 +70,8 @@ func expiry(row *api.Volume, n *api.Node) time.Time {
 		return time.Time{}
 	}
 	until := row.Trash.Until.AsTime()
-	// A node that has just come back gets time to report an abandoned copy, which restarts its time in the trash.
+	// A node that has just come back gets time to report an abandoned copy, which restarts its time in the trash. The
+	// row is Unseen until then.
 	reportDeadline := n.GetStatusSince().AsTime().Add(reportTimeout)
 	if row.Trash.Unseen && reportDeadline.After(until) {
 		return reportDeadline

@@ -58,6 +58,7 @@ func Observe(v state.View, node string, report *api.VolumeReport, now time.Time)
 			unknown = append(unknown, h)
 		}
 	}
+	// The order matters: each step must see which live copies the earlier ones have given the node.
 	e.discover(n, unknown, maxStrays-strays)
 	e.followName(n) // a host that has joined again also gets the rows that no report lists, such as folders
 
@@ -122,6 +123,7 @@ func (e *edit) observeLive(old *api.Volume, h *api.HostVolume) {
 	row := e.modify(old)
 	updateFromReport(row, h)
 	// The node has just looked at the copy. If it was empty, only a task that still runs can have changed that.
+	// Clusters with older engines don't maintain Written.
 	if h != nil && !row.Missing && e.view.Cluster().GetVersion() >= state.KnowsWriters {
 		row.Written = row.Empty && e.view.HasWriter(row)
 	}
@@ -155,7 +157,7 @@ func (e *edit) observeTrashed(old *api.Volume, h *api.HostVolume) {
 	}
 	row := e.modify(old)
 	updateFromReport(row, h)
-	if row.Trash.Unseen && h != nil && !row.Missing {
+	if row.Trash.Unseen && h != nil && !row.Missing { // it was given up while out of reach, and is back
 		e.restartExpiry(row)
 	}
 }
@@ -207,7 +209,7 @@ func isEmptyReplacement(row *api.Volume, h *api.HostVolume) bool {
 // updateUnowned notes that a row's node has a volume that an operator would have to adopt.
 func updateUnowned(row *api.Volume, h *api.HostVolume) {
 	row.Unowned = true
-	if slices.Contains(row.Formerly, h.Place) {
+	if slices.Contains(row.Formerly, h.Place) { // Place is its name in Docker
 		row.Former = h.Place
 	}
 	if hadFiles(row) {
@@ -251,6 +253,7 @@ func (e *edit) isNeedless(row *api.Volume, h *api.HostVolume) bool {
 	}
 	switch e.view.DeclarationOf(row) {
 	case state.Undeclared: // no service mounts it now
+		// Mounters also has the versions that still run, or that a rollback may bring back.
 		if row.Missing && len(e.view.Mounters(row)) > 0 {
 			return false // a rollback must not start without the data
 		}
@@ -276,7 +279,7 @@ func (e *edit) isNeedless(row *api.Volume, h *api.HostVolume) bool {
 func recordWork(row *api.Volume, work []*api.VolumeWork) {
 	op := row.Operation
 	if op.Work != nil {
-		return
+		return // reports are repeated, and this result is stored already
 	}
 	for _, w := range work {
 		if w.Key == row.Key() && w.Operation == op.Id && w.Seq == op.Seq {

@@ -29,6 +29,7 @@ func (e *edit) awayCopies(id string) []*api.Volume {
 // findEarlierRow returns the row that a reported copy had under an earlier id of its host, or nil if there is any
 // doubt. away is the result of awayCopies.
 func (e *edit) findEarlierRow(n *api.Node, h *api.HostVolume, away []*api.Volume) *api.Volume {
+	// A row that this edit has touched may already belong to another reported copy.
 	candidates := filter(away, func(c *api.Volume) bool {
 		return c.NodeId != n.Id && IdentityOf(c) == IdentityOfHeld(h) && !e.isTouched(c.Key())
 	})
@@ -109,7 +110,7 @@ func (e *edit) rebind(old *api.Volume, n *api.Node, h *api.HostVolume) {
 	if row.InTrash() {
 		e.restartExpiry(row)
 	}
-	e.followHost(old.NodeId, n)
+	e.followHost(old.NodeId, n) // the match has identified the host, so its other rows come along
 }
 
 // followName treats the removed nodes with the name of a node as earlier ids of its host, newest first.
@@ -174,7 +175,7 @@ func recognize(v state.View, now time.Time) (commands []*api.Command) {
 		}
 		h := &api.HostVolume{ // as its node has reported it
 			Id: stray.Id, Runtime: stray.Runtime, Generation: stray.Generation, Mark: stray.Mark, Empty: stray.Empty,
-			Unowned: stray.Unowned || stray.Adopted,
+			Unowned: stray.Unowned || stray.Adopted, // an adopted copy still has no labels
 		}
 		// Both changes must be in one entry. If that is full, the next call handles the remaining strays.
 		if old := e.findEarlierRow(n, h, away[stray.Id]); old != nil && len(e.keys) < maxBatch {

@@ -52,6 +52,7 @@ func checkUnused(v state.View, row *api.Volume) error {
 	if users := Users(v, row); len(users) > 0 {
 		return InUse(row.Id, row.NodeName, users)
 	}
+	// An unowned copy is only set aside and never deleted, so it may stay in use as an external volume.
 	if slots := borrowers(v, row); len(slots) > 0 && !row.Unowned {
 		return refuseBorrowed(row, slots)
 	}
@@ -106,7 +107,8 @@ func Users(v state.View, row *api.Volume) []string {
 	return slices.Compact(users)
 }
 
-// Purge has the copies in the trash that a request names deleted now. It returns nil if that is under way already.
+// Purge has the copies in the trash that a request names deleted now. It returns nil if that is under way already. It
+// has the signature of the other commands, but doesn't record the operator.
 func Purge(v state.View, r *api.VolumeRequest, _ string, now time.Time) (*api.ChangeVolumes, error) {
 	rows, err := findTrashed(v, r)
 	if err != nil {
@@ -114,17 +116,18 @@ func Purge(v state.View, r *api.VolumeRequest, _ string, now time.Time) (*api.Ch
 	}
 	e := newEdit(v, now)
 	for _, row := range rows {
+		isFirstRequest := isRetained(row) // a purge that is under way just goes on
 		switch {
 		case row.Busy():
 			return nil, checkIdle(row)
 		case v.Node(row.NodeId) == nil: // no agent could delete the data
 			e.forget(row)
-		case !isDiscoverable(row) && isRetained(row): // orch never deletes folders, external or former volumes
+		case !isDiscoverable(row) && isFirstRequest: // orch never deletes folders, external or former volumes
 			e.forget(row)
 		case row.Unowned:
 			return nil, refuse(state.InUse, "volume %q on node %q isn't this cluster's, so orch doesn't delete "+
 				"it: run `docker volume rm %s` there", row.Id, row.NodeName, api.VolumeName(row.Id, row.Generation))
-		case isRetained(row) && len(borrowers(v, row)) > 0:
+		case isFirstRequest && len(borrowers(v, row)) > 0:
 			return nil, refuseBorrowed(row, borrowers(v, row))
 		case HasNoTrash(v, row):
 			return nil, refuse(state.InUse,

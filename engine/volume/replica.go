@@ -39,6 +39,7 @@ func checkReplaceable(v state.View, row *api.Volume, now time.Time) error {
 		return refuse(state.InUse, "cannot abandon volume %q: its service has no ready replica to fill it from; %s; "+
 			"--force starts it empty anyway", row.Id, wayToAPeer(v, row))
 	}
+	// If the node is up and only the data is missing, lostAt is zero, so there is no wait.
 	if down := now.Sub(lostAt(v, row.NodeId)); down < minReplicaDowntime {
 		return refuse(state.InUse, "cannot abandon volume %q yet: node %q has only been down for %s, so its replica "+
 			"may still be running; try again in %s, or pass --force if its host is switched off",
@@ -48,7 +49,8 @@ func checkReplaceable(v state.View, row *api.Volume, now time.Time) error {
 	return nil
 }
 
-// wayToAPeer returns what to do about a lost replica whose service has no ready one.
+// wayToAPeer returns what to do about a lost replica whose service has no ready one. CanRefill says that a peer still
+// has its data.
 func wayToAPeer(v state.View, row *api.Volume) string {
 	stack := row.Stack()
 	switch {

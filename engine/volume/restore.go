@@ -21,7 +21,7 @@ func Restored(v state.View, now time.Time) []*api.Command {
 		if row.InTrash() {
 			row.Trash.Until, row.Trash.Purge = nil, false
 		}
-		if state.IsIncomplete(old) { // it becomes ordinary trash, which no rollback uses or purges
+		if state.IsIncomplete(old) { // an unfinished snapshot becomes ordinary trash, which no rollback uses or purges
 			row.Trash.Snapshot, row.Trash.ReasonPhrase = nil, phrase.TrashInterrupted(api.RunSnapshot)
 		}
 		if old.Busy() {

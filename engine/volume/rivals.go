@@ -29,7 +29,8 @@ type rivalSearch struct {
 	groups *place.Groups
 }
 
-// rivalsOf returns the live copies whose place a chosen one takes. A copy may be in the list twice.
+// rivalsOf returns the live copies whose place a chosen one takes. A copy may be in the list twice. The rules add up:
+// each of the later ones may take further rivals from the copies that the first has left undecided.
 func rivalsOf(v state.View, chosen *api.Volume) ([]*api.Volume, error) {
 	s := rivalSearch{view: v, chosen: chosen, groups: groupsOf(v, chosen)}
 
@@ -90,6 +91,7 @@ func (s rivalSearch) isLeftForReplicas(c *api.Volume) bool {
 	if !s.isChoiceAmongOwn() || len(s.groups.Global(s.chosen.Name())) > 0 {
 		return false
 	}
+	// Pinned means that a service mounts the volume, and its tasks follow the rows.
 	return len(s.view.VolumeUsers(c)) == 0 && s.view.DeclarationOf(s.chosen) == state.Pinned
 }
 
@@ -157,12 +159,17 @@ func (s rivalSearch) isChoiceAwaited() bool {
 	if s.isLeftForReplicas(s.chosen) {
 		return true
 	}
-	return s.groups.IsShared(s.chosen.Name()) && areAllGlobal(s.view, s.view.VolumeUsers(s.chosen))
+	return s.groups.IsShared(s.chosen.Name()) && !s.isUsedByReplica(s.chosen)
 }
 
 // isIdle reports whether a copy that isn't outdated lists slots, but no replica uses it now. A global service may.
 // An operator adopts an outdated copy to confirm its data. That is no decision against the copies of other replicas,
 // which would otherwise go to the trash if the service is scaled to zero.
 func (s rivalSearch) isIdle(c *api.Volume) bool {
-	return len(c.Slots) > 0 && !c.Outdated && areAllGlobal(s.view, s.view.VolumeUsers(c))
+	return len(c.Slots) > 0 && !c.Outdated && !s.isUsedByReplica(c)
+}
+
+// isUsedByReplica reports whether a slot of a replicated service or a job mounts a copy now.
+func (s rivalSearch) isUsedByReplica(c *api.Volume) bool {
+	return !areAllGlobal(s.view, s.view.VolumeUsers(c))
 }

@@ -16,7 +16,7 @@ func IsUnused(v state.View, row *api.Volume) bool {
 		return false
 	}
 	if v.DeclarationOf(row) == state.Unpinned {
-		return false // tasks use such a volume whatever its rows say
+		return false // tasks use such a volume whatever its rows say; checkUnused only covers managed ones
 	}
 	return !slices.ContainsFunc(v.ServicesOf(row.Stack()), func(svc *api.Service) bool {
 		return !svc.Removed && mayReturnTo(v, svc, row)

@@ -43,7 +43,7 @@ func IsHeldUpBy(v *api.VolumeStatus, tasks []*api.Task) bool {
 // IsPlannedStop reports whether an operator had prepared a node for one of its outages, and still keeps it drained.
 func IsPlannedStop(n *api.Node, outage *api.Outage) bool {
 	if outage == nil { // outages aren't recorded until all engines are upgraded
-		return n.DrainStops
+		return n.DrainStops // it is drained with --stop
 	}
 	return outage.Planned && n.Availability == api.NodeDrain
 }
@@ -68,6 +68,7 @@ func StopNote(n *api.Node) string {
 func Sleepers(stacks []*api.StackStatus, node string) (ids []string) {
 	for _, s := range stacks {
 		for _, svc := range s.Services {
+			// Only sleeping services and scheduled jobs have a NextStart.
 			if svc.Autoscale != nil && svc.NextStart.GetNode() == node {
 				ids = append(ids, s.Stack+"/"+svc.Name)
 			}

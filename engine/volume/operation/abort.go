@@ -63,7 +63,7 @@ func (r *runner) abort(outcome string, why *api.Phrase) {
 		why = phrase.LastPassTooLong(r.op.MaxStop.AsDuration()) // that deadline was the backup's max_pause
 	}
 	r.measureStop()
-	r.end(outcome, why)
+	r.end(outcome, why) // r.rows are clones from here on, and may be changed
 	if r.kind.KeepsData {
 		return // a backup has made no new generation
 	}
@@ -83,7 +83,7 @@ func (r *runner) abort(outcome string, why *api.Phrase) {
 func (r *runner) purgeIncoming(row *api.Volume) {
 	target := r.view.Node(row.Operation.Target)
 	if target == nil {
-		return
+		return // it was removed
 	}
 	if row.Kind != api.VolumeManaged {
 		return // a folder has no generations; the agent removes what it wrote by itself
@@ -92,7 +92,7 @@ func (r *runner) purgeIncoming(row *api.Volume) {
 	// is only ruled out once the target has claimed the generation in the first step. A reported mark, or any later
 	// step, shows that it has.
 	hasClaimed := row.Operation.Work.GetMark() != "" || slices.Index(r.kind.Steps, r.op.Step) != 0
-	if row.Restored && !hasClaimed {
+	if row.Restored && !hasClaimed { // Restored: the row is from before the cluster's restore
 		return
 	}
 	incoming := &api.Volume{

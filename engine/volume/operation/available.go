@@ -43,7 +43,8 @@ func shortages(v state.View, rows []*api.Volume, stopping []string) (all []short
 			}
 		}
 		available := peers - len(notServing)
-		required := min(v.MinAvailable(svc, v.Declared(id)), peers)
+		replicas := v.Declared(id)
+		required := min(v.MinAvailable(svc, replicas), peers)
 		if available < required {
 			all = append(all, shortage{
 				service:    id,
@@ -75,7 +76,7 @@ func interruptedServices(v state.View, op *api.VolumeOperation, movesReplica boo
 
 // AwaitsPeers returns why the operation of some rows may not stop its tasks now, or nil.
 func AwaitsPeers(v state.View, rows []*api.Volume) *api.Phrase {
-	return newRunner(v, rows, time.Time{}).awaitsPeers()
+	return newRunner(v, rows, time.Time{}).awaitsPeers() // which doesn't read the time
 }
 
 func (r *runner) awaitsPeers() *api.Phrase {

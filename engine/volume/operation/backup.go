@@ -25,16 +25,15 @@ func StopForBackup(v state.View, run *api.BackupRun, now time.Time) (*api.Change
 	if err := firstError(checkAgent(v.Node(row.NodeId)), checkIdle(v, g), checkHalted(v, g)); err != nil {
 		return nil, cannot("back up", row.Id, err)
 	}
-	if run.Operation == "" {
-		run.Operation = run.Id
-	}
+	run.Operation = run.Id
 	run.Step = api.BackupCopy
 	s := begin(v, g, &api.VolumeOperation{
 		Id: run.Operation, Kind: api.OperationBackup, By: run.By, Source: row.NodeId, Target: row.NodeId,
 		MaxStop: run.Spec.GetMaxPause(), RunSubject: run.Subject, Run: run.Id,
 		Deadline: cmp.Or(run.Deadline, timestamppb.New(now.Add(receiveTimeout))),
 	}, now)
-	s.Operation.Generation = row.Generation // begin has chosen a new one, but a backup keeps the data
+	// begin has chosen a new generation, but a backup keeps the data. s.Operation points into the row in s.Change.
+	s.Operation.Generation = row.Generation
 	return s.Change, nil
 }
 

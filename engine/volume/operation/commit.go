@@ -21,7 +21,7 @@ func (r *runner) commit() {
 	// enter clears the work of the step, so the pass is recorded first. It also clones r.rows, so they may be changed
 	// below.
 	r.enter(api.VolumeStart, startTimeout)
-	if r.isSourceLost() {
+	if r.isSourceLost() { // a recovery, whose old tasks can't be stopped
 		r.giveUpTasks()
 	}
 	if !r.kind.KeepsData {
@@ -66,7 +66,7 @@ func (r *runner) switchToNewData(row *api.Volume) {
 	row.NodeId = op.Target
 	row.NodeName = r.nodeName(op.Target)
 	row.Generation = op.Generation
-	row.Mark = op.Passes[len(op.Passes)-1].Mark
+	row.Mark = op.Passes[len(op.Passes)-1].Mark // the last pass is recorded by now; see commit
 	row.Exists = true
 
 	row.Empty = false

@@ -93,7 +93,7 @@ func (r *runner) passDuration(pass int) (sum time.Duration) {
 // afterPass decides whether a move copies again, waits, or stops its tasks. It is called when a pass has ended, and
 // again and again during the pause that may follow.
 func (r *runner) afterPass() {
-	hasJustEnded := !r.isPassRecorded()
+	hasJustEnded := !r.isPassRecorded() // only on the first call for this pass
 	r.recordPass()
 	latest := r.passDuration(len(r.op.Passes) - 1)
 

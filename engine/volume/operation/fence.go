@@ -52,7 +52,7 @@ func (r *runner) giveUpTasks() {
 	for _, t := range r.tasks(r.isReplacedByRecovery) {
 		r.changes.Change = append(r.changes.Change, &api.TaskChange{
 			Id:               t.Id,
-			Lost:             t.NodeId != "",
+			Lost:             t.NodeId != "", // a task without a node has never run
 			Desired:          api.TaskDesired_TASK_DESIRED_STOP,
 			StopReasonPhrase: phrase.RecoveredOn(r.rows[0].Id, r.targetName()),
 		})

@@ -120,14 +120,15 @@ func lastKnownName(v state.View, node string) string {
 		return n.Name
 	}
 	for _, row := range v.VolumesAt(node) {
-		if row.NodeId == node {
+		if row.NodeId == node { // the list also has the rows that are on their way to the node
 			return row.NodeName
 		}
 	}
 	return ""
 }
 
-// belongsTo reports whether a slot that mounts a volume has its data in this row, or will get it from there.
+// belongsTo reports whether a slot that mounts a volume has its data in this row, or will get it from there. If the
+// volume has only one copy, that is assumed for all slots that mount it.
 func belongsTo(v state.View, row *api.Volume, slot string) bool {
 	return slices.Contains(row.Slots, slot) || len(liveCopies(v, row.Id)) == 1
 }

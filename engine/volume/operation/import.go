@@ -48,7 +48,7 @@ func Import(v state.View, r ImportRequest, now time.Time) (*Started, error) {
 		return nil, err
 	}
 	g := groupOfRow(v, row)
-	target := v.Node(cmp.Or(r.Node, row.NodeId))
+	target := v.Node(cmp.Or(r.Node, row.NodeId)) // rowToFill has checked that it exists
 	if err := checkImport(v, g, target); err != nil {
 		return nil, cannot("import", r.Volume, err)
 	}
@@ -94,7 +94,8 @@ func rowToFill(v state.View, r ImportRequest) (*api.Volume, error) {
 	if len(rows) == 0 {
 		return newRow(v, r.Volume, node)
 	}
-	// The volume is on other nodes. A row may only come to this one if it has no data to lose.
+	// The volume is on other nodes. A row may only come to this one if it has no data to lose. The copy of a global
+	// service (PerNode) never changes its node.
 	lost := filter(rows, func(row *api.Volume) bool { return !hasData(v, row) && !row.PerNode })
 	if len(lost) == 0 {
 		return nil, refuse(state.InUse, "volume %q is on %s, not on node %q: import it there, or move it first with "+
@@ -193,7 +194,7 @@ func checkImport(v state.View, g group, target *api.Node) error {
 	switch {
 	case row.Unowned:
 		return fmt.Errorf("it belongs to no cluster; run `orch volume adopt %s` first", row.Id)
-	case row.Outdated, v.DeclarationOf(row) == state.Unpinned:
+	case row.Outdated, v.DeclarationOf(row) == state.Unpinned: // these rule out a move for the same reasons
 		return fmt.Errorf("it %s", whyImmovable(v, row))
 	case row.Kind != api.VolumeManaged:
 		return errors.New("orch doesn't replace a folder or an external volume: stop the stack, and unpack the " +

@@ -64,7 +64,7 @@ func Move(v state.View, r MoveRequest, now time.Time) (*Started, error) {
 		Id: r.ID, Kind: api.OperationMove, By: r.By, Source: row.NodeId, Target: target.Id, Forced: r.Force,
 		MaxStop: durationpb.New(cmp.Or(r.MaxStop, defaultMaxStop)), Deadline: timestamppb.New(now.Add(checkTimeout)),
 	}, now)
-	started.displace(v, now)
+	started.displace(v, now) // without mayDisplace, the target has no copy, and this does nothing
 	return started, nil
 }
 
@@ -154,7 +154,7 @@ func checkSource(v state.View, g group, asked *api.Volume) error {
 		}
 		return fmt.Errorf("it is tied to %q, which %s", row.Id, why)
 	}
-	if u := g.globalUser(); u != nil {
+	if u := g.globalUser(); u != nil { // only a volume can tie such a slot to a group, so it has one
 		return fmt.Errorf("the global service %s uses %q on node %q, and stays there",
 			u.svc.Id, u.volumes[0], source.Name)
 	}
@@ -189,7 +189,7 @@ func whyImmovable(v state.View, row *api.Volume) string {
 // sharedWith returns a row of another stack on a node that is the same folder or external volume as row, or nil.
 func sharedWith(v state.View, row *api.Volume, node string) *api.Volume {
 	if row.Kind == api.VolumeManaged {
-		return nil
+		return nil // its name on the node includes its stack
 	}
 	for _, other := range v.VolumesAt(node) {
 		if other.Stack() == row.Stack() || other.InTrash() || v.Stack(other.Stack()) == nil {

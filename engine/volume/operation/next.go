@@ -71,7 +71,7 @@ func (r *runner) advance() {
 		return
 	}
 	if r.op.Step == api.VolumeRestoring {
-		r.collectRuns()
+		r.collectRuns() // isStepDone reads the results from the rows
 	}
 	// No node is nil here, because a removed node is an obstacle.
 	isDown := func(n *api.Node) bool { return n.Status != api.NodeUp }
@@ -119,12 +119,12 @@ func (r *runner) isStepDone() bool {
 
 // proceed enters the next step in the table of package volumeop, up to the commit.
 func (r *runner) proceed() {
-	steps := volumeop.StepsOf(r.op, r.view.Node(r.op.Source))
+	steps := volumeop.StepsOf(r.op, r.view.Node(r.op.Source)) // without the stop, if a recovery's source is lost
 	i := slices.Index(steps, r.op.Step)
 	if i < 0 {
 		return // the step of a newer engine ends at its deadline
 	}
-	switch next := steps[i+1]; next {
+	switch next := steps[i+1]; next { // a step before the commit is never the last
 	case api.VolumePrepare:
 		r.enter(next, prepareTimeout)
 	case api.VolumeCopy:

@@ -91,7 +91,8 @@ func (r *runner) mayWaitFor(n *api.Node) bool {
 	return !r.reachedOrWake(n.StatusSince.AsTime().Add(nodeDownTimeout))
 }
 
-// neededNodes returns the nodes that the operation needs, with nil for one that was removed.
+// neededNodes returns the nodes that the operation needs, with nil for one that was removed. In the restore of a stack,
+// the other rows' targets are their sources.
 func (r *runner) neededNodes() []*api.Node {
 	all := []*api.Node{r.view.Node(r.op.Target)}
 	if r.kind.NeedsSource { // imports and recoveries may replace data whose node is gone
@@ -119,7 +120,7 @@ func (r *runner) hasChanged(row *api.Volume) bool {
 	if row.InTrash() || row.Outdated || row.NodeId != row.Operation.Source {
 		return true
 	}
-	if row.Missing && r.readsOldData() {
+	if row.Missing && r.readsOldData() { // an import or a restore replaces the data anyway
 		return true
 	}
 	// If the target has got another copy meanwhile, the commit would give it two.

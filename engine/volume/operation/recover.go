@@ -111,7 +111,7 @@ func backupsOf(v state.View, g group, backupOf func(*api.Volume) *api.Backup) ([
 // recoveryTarget returns the node on which a group comes back, preferably one with the name of its old node. intact is
 // a tied row that isn't lost, or nil.
 func recoveryTarget(v state.View, g group, r RecoverRequest, intact *api.Volume) (*api.Node, error) {
-	namesake := v.NodeNamed(r.Row.NodeName)
+	namesake := v.NodeNamed(r.Row.NodeName) // the old node itself, a new host with its name, or nil
 	required, err := r.requiredNode(intact, namesake)
 	if err != nil {
 		return nil, err

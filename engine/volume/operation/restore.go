@@ -91,7 +91,7 @@ func groupToRestore(v state.View, r RestoreRequest) (group, *api.Node, error) {
 		return groupToCreate(v, r)
 	}
 	source := v.Node(row.NodeId)
-	if source.GetStatus() != api.NodeUp && v.CanRefill(row) {
+	if source.GetStatus() != api.NodeUp && v.CanRefill(row) { // a replica whose peers have its data
 		return group{}, nil, fmt.Errorf("its node %q is down or was removed, and %w", row.NodeName, newerReplicas(row))
 	}
 	if source.GetStatus() != api.NodeUp {
@@ -149,7 +149,7 @@ func imageVolumeInside(v state.View, row *api.Volume) string {
 // imageVolumeOfTask is imageVolumeInside for one task.
 func imageVolumeOfTask(v state.View, t *api.Task, row *api.Volume) string {
 	for _, m := range v.Service(t.ServiceId).GetSpec().GetTask().GetMounts() {
-		mayBeRow := m.Source == row.Name() || api.PerTask(m.Source)
+		mayBeRow := m.Source == row.Name() || api.PerTask(m.Source) // a name with placeholders is assumed to match
 		if m.Type != api.MountVolume || !mayBeRow {
 			continue
 		}
@@ -264,6 +264,7 @@ func checkFillable(v state.View, row *api.Volume, b *api.Backup) error {
 
 // checkLoader returns an error unless a service can load a dump into a row.
 func checkLoader(v state.View, row *api.Volume, b *api.Backup) error {
+	// The run doesn't exist yet, so this asks about one like it.
 	loader, err := v.LoaderOf(&api.BackupRun{
 		Kind: api.RunRestore, Subject: b.Subject, Backup: b, VolumeKey: row.Key(), NodeName: row.NodeName,
 	})
@@ -282,7 +283,7 @@ func checkLoader(v state.View, row *api.Volume, b *api.Backup) error {
 func beginRestore(v state.View, g group, common *api.VolumeOperation, backups []*api.Backup, now time.Time) *Started {
 	common.Deadline = timestamppb.New(now.Add(receiveTimeout))
 	started := begin(v, g, common, now)
-	for i, row := range started.Rows {
+	for i, row := range started.Rows { // these are the clones in started.Change
 		b := backups[i]
 		op := row.Operation
 		op.Source = row.NodeId

@@ -74,6 +74,7 @@ func (r *runner) beginChanges() {
 		r.rows[i] = proto.CloneOf(row)
 	}
 	r.op = r.rows[0].Operation
+	// Put gets its own slice, because rows for the trash are appended to it.
 	r.changes = &api.Changes{Volumes: &api.ChangeVolumes{Put: slices.Clone(r.rows)}}
 }
 
@@ -102,7 +103,7 @@ func (r *runner) enter(step string, timeout time.Duration) {
 			op.Deadline = timestamppb.New(r.now.Add(timeout))
 		}
 	})
-	// The run of a backup takes its step in the same entry.
+	// The run of a backup takes its step in the same entry. It exists, or endedRun would have ended the operation.
 	if runStep := runSteps[step]; r.kind.KeepsData && runStep != "" {
 		run := proto.CloneOf(r.runOf(r.rows[0]))
 		run.Step = runStep

@@ -114,7 +114,7 @@ func checkIdle(v state.View, g group) error {
 		if !row.Busy() {
 			continue
 		}
-		kind := volumeop.Of(row.Operation)
+		kind := volumeop.Of(row.Operation) // only a backup is Routine
 		switch {
 		case kind.Routine && row.Operation.Committed():
 			return fmt.Errorf("the tasks of %q are starting again after a backup; try again when they are ready",
@@ -139,7 +139,8 @@ func checkSettled(v state.View, g group) error {
 	if v.Stack(stack).GetRemoved() {
 		return fmt.Errorf("stack %q is being removed; try again when it is gone", stack)
 	}
-	// A release only counts if the group has placed tasks. Otherwise it may be waiting for this very operation.
+	// A release only counts if the group has placed tasks. Otherwise it may be waiting for this very operation. Nor
+	// does it count in a stopped stack, where it replaces no tasks.
 	placed := slices.ContainsFunc(g.slots(), func(slot string) bool {
 		return slices.ContainsFunc(v.TasksIn(slot), isLiveOnNode)
 	})

@@ -109,7 +109,7 @@ func checkPlace(v state.View, row *api.Volume, n *api.Node, mayDisplace bool) er
 	if other := sharedWith(v, row, n.Id); other != nil {
 		return fmt.Errorf("stack %q uses %s on node %q", other.Stack(), other.Name(), n.Name)
 	}
-	if row.Kind != api.VolumeFolder && !spec.HasRuntime(n, row.Runtime) {
+	if row.Kind != api.VolumeFolder && !spec.HasRuntime(n, row.Runtime) { // a folder belongs to the host
 		return fmt.Errorf("node %q can't use the runtime %s, which %q needs", n.Name, row.Runtime, row.Id)
 	}
 	return nil
@@ -120,7 +120,7 @@ func checkTasks(v state.View, g group, n *api.Node) error {
 	var requests []schedule.Request
 	for _, slot := range g.slots() {
 		u := g.users[slot]
-		t := proto.CloneOf(u.task)
+		t := proto.CloneOf(u.task) // a sample on the group's present node; see sampleTasks
 		t.NodeId = n.Id
 		// The names can't be compared if the old node was removed, as they may depend on its name and labels.
 		if v.Node(u.task.NodeId) != nil && !slices.EqualFunc(v.TaskData(t), v.TaskData(u.task), sameName) {

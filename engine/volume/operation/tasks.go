@@ -125,7 +125,7 @@ func whyNotRunning(t *api.Task) *api.Phrase {
 // end. A standby task is a successor that was never allowed to start.
 func (r *runner) lostTasks() []*api.Task {
 	if !r.readsOldData() {
-		return nil
+		return nil // they can only write to the generation that is being replaced
 	}
 	return r.tasks(func(t *api.Task) bool {
 		return t.Status.GetState() == api.TaskState_TASK_STATE_LOST && t.NodeId == r.op.Source && !state.IsStandby(t)
@@ -140,7 +140,7 @@ func (r *runner) reasonNotToStop() *api.Phrase {
 	}
 	// An agent that is back stops the tasks that were given up, but can't report that any more. So it gets time for it.
 	for _, t := range r.lostTasks() {
-		backSince := r.view.Node(r.op.Source).StatusSince.AsTime()
+		backSince := r.view.Node(r.op.Source).StatusSince.AsTime() // advance has checked that the source is up
 		if !r.reachedOrWake(backSince.Add(r.stopTime(t) + stopMargin)) {
 			return phrase.AwaitsLostTask(t.Id)
 		}
@@ -245,6 +245,7 @@ func (r *runner) stillUsesData(t *api.Task) bool {
 	if !isActive(t) {
 		return false
 	}
+	// Halting returns a row that the task mounts, and whose operation has its tasks stopped.
 	if mounted := r.view.Halting(t); mounted.GetOperation().GetId() != r.op.Id {
 		return false // it mounts none of the operation's rows
 	}

@@ -96,6 +96,7 @@ func (r *runner) failAfterCommit(why *api.Phrase) {
 func (r *runner) wayBack() *api.Phrase {
 	for _, row := range r.rows {
 		for _, old := range r.view.Copies(row.Id) {
+			// An Unseen copy is on a lost node, so it can't be used.
 			if old.Trash.GetOperation() == r.op.Id && !old.Missing && !old.Trash.Unseen {
 				return phrase.UndeleteHint(row.Id, old.NodeName)
 			}

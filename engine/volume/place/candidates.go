@@ -16,6 +16,8 @@ import (
 //   - n.anyWillDo lets orch pick among several firm rows. Otherwise an operator may have to.
 //   - n.unused says that the task would take a copy over, instead of joining slots that use it.
 //
+// n.shared is an input: all slots that mount the volume have one copy. If nothing is due, n.firm stays empty.
+//
 // For example, db.1 and db.2 have copies on the nodes a and b. A new db.3 has no candidates, as both copies are spoken
 // for (due.go), so it starts empty. If the service is renamed to pg, nobody uses them, so they are "due": a new slot
 // must not ignore them. pg.2 is the "heir" of db.2, as it has the same number, and gets the copy on b.
@@ -24,7 +26,7 @@ import (
 // has a firm row: the slot's own rows, for a surge the rows that other slots use, and the rows that are due to it.
 func (l *Ledger) findCandidates(h *Home, n *need) {
 	s := l.surveyFor(h, n.Data)
-	n.anyWillDo = h.groups.MayStaySpread(n.Name)
+	n.anyWillDo = h.groups.MayStaySpread(n.Name) // the default; findFirstCopy and addGlobalCopies may change it
 
 	l.addCandidates(h, n, s.bySlot[h.slot])
 	if len(n.firm) > 0 {
@@ -77,17 +79,7 @@ func (l *Ledger) findFirstCopy(h *Home, n *need, s *survey) {
 		return !s.isUsed(row) || (!n.shared && s.isInheritedBy(row, h.key))
 	}
 	n.unused = slices.ContainsFunc(n.firm, wouldTakeOver)
-	switch {
-	// May orch pick among several firm rows? If no case applies, the default from findCandidates stays.
-	case n.unused && l.areLeftByRollback(h, n, s):
-		n.anyWillDo = true // had the global service succeeded, the slot would share its copy on any node
-	case n.unused:
-		n.anyWillDo = false // the copies that it doesn't take might stay unused
-	case !n.shared:
-		n.anyWillDo = true // all copies stay in use, whichever it joins
-	case len(s.usedBy[h.svc.Name]) > 1:
-		n.anyWillDo = true // an older release has spread the service, whose slots keep a copy on each node
-	}
+	n.anyWillDo = l.mayPickAnyCopy(h, n, s)
 	l.preferGlobalCopies(h, n, s) // overrides the above if the service has been global until this release
 
 	// Without data, any empty copy is a good place to start. With data, the empty copies only matter if other slots
@@ -97,6 +89,23 @@ func (l *Ledger) findFirstCopy(h *Home, n *need, s *survey) {
 			n.loose = append(n.loose, row)
 		}
 	}
+}
+
+// mayPickAnyCopy reports whether orch may pick among the firm rows for a slot's first copy, without asking an operator.
+// n.firm and n.unused must be set.
+func (l *Ledger) mayPickAnyCopy(h *Home, n *need, s *survey) bool {
+	if n.unused {
+		// The copies that the slot doesn't take might stay unused, so an operator has to choose. The exception is what
+		// a global service has left: had that succeeded, the slot would share its copy on any node.
+		return l.areLeftByRollback(h, n, s)
+	}
+	if !n.shared {
+		return true // all copies stay in use, whichever it joins
+	}
+	if len(s.usedBy[h.svc.Name]) > 1 {
+		return true // an older release has spread the service, whose slots keep a copy on each node
+	}
+	return h.groups.MayStaySpread(n.Name)
 }
 
 // areLeftByRollback reports whether all candidates for a volume are the copies of a global service whose version with
@@ -136,13 +145,13 @@ func (l *Ledger) overlappingFolders(h *Home, n *need) (rows []*api.Volume) {
 // isLoose reports whether a task may leave a row behind: no task has started on it, and none that shares it is about
 // to. shared says that the task shares the row with all slots that it lists, and not only with its twin.
 func (l *Ledger) isLoose(h *Home, row *api.Volume, shared bool) bool {
-	if HoldsData(row) || row.Written {
+	if HoldsData(row) || row.Written { // Written: a writer has run since the node last looked
 		return false
 	}
 	hasPartner := l.hasPartnerOn(h, row, shared)
 	if row.Exists {
 		// The copy exists, and was empty when its node last looked. The task still stays with it, unless that host has
-		// kept tasks of this version from starting.
+		// kept tasks of this version from starting. Even then it stays with a partner, as the two need the same copy.
 		_, hostFaults := l.view.FailuresByNode(h.svc.Id, h.version)
 		return hostFaults[row.NodeId] > 0 && !hasPartner
 	}

@@ -16,7 +16,8 @@ import (
 // the need says that anyWillDo, as when all copies stay in use anyway.
 
 // chooseNode sets the node that has a firm row of each of a task's volumes, or a wait if there is no such node, or if
-// an operator has to choose between several. It sets nothing if no volume has a firm row.
+// an operator has to choose between several. It sets nothing if no volume has a firm row. need.unused says that the
+// task would take over a copy that no slot uses.
 func (l *Ledger) chooseNode(h *Home) {
 	i := slices.IndexFunc(h.needs, func(n *need) bool { return len(n.firm) > 0 })
 	if i < 0 {
@@ -38,6 +39,7 @@ func (l *Ledger) chooseNode(h *Home) {
 	}
 	// Any of the remaining rows is allowed. prefer keeps all rows if none matches, so the list never becomes empty.
 	rows = prefer(rows, hasConfirmedData)
+	// If each copy is going to get a slot anyway, it is no use to avoid one whose node is down.
 	if first.anyWillDo {
 		rows = prefer(rows, l.isUsableNow)
 	}
@@ -98,7 +100,7 @@ func (l *Ledger) isUsableNow(row *api.Volume) bool {
 // new replicas find three copies. Then none is passed over, whichever slot gets which.
 func (l *Ledger) hasSlotForEach(h *Home, n *need, copies int) bool {
 	if !n.unused || n.shared {
-		return false
+		return false // the copies have users already, or all slots need the same one
 	}
 	s := l.surveyFor(h, n.Data)
 	chosenInThisPass := filter(s.unused, func(row *api.Volume) bool { return l.chosen[h.choiceOf(row)] })

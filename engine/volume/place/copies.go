@@ -53,7 +53,7 @@ func (g *Groups) IsPerNode(name string) bool {
 
 // belongsToNodes reports whether the copies of some data belong to their nodes, and not to the slots of one service.
 func (g *Groups) belongsToNodes(name string) bool {
-	return g.IsPerNode(name) && len(g.mounters[name]) > 1
+	return g.IsPerNode(name) && len(g.mounters[name]) > 1 // several services that aren't global
 }
 
 // MayStaySpread reports whether data that should have one copy may also have several. That holds if it allows several
@@ -62,7 +62,8 @@ func (g *Groups) MayStaySpread(name string) bool {
 	return g.copies[name] == "" && g.IsShared(name) && g.allowsSeveralWriters(name)
 }
 
-// separate gives the data that may stay spread a copy on each node, if its slots can't run on one node.
+// separate gives the data that may stay spread a copy on each node, if its slots can't run on one node. Each separation
+// splits groups, so they are computed again before the next name is judged.
 func (g *Groups) separate(cannotShareNode func(*Group) bool) {
 	var names []string
 	for name := range g.mounters {
@@ -81,7 +82,7 @@ func (g *Groups) separate(cannotShareNode func(*Group) bool) {
 	}
 	// Then, separate the data whose users are still tied to slots that they conflict with.
 	for _, name := range names {
-		user := g.users[name][0]
+		user := g.users[name][0] // while the data is shared, all of its users are in the same group
 		if !g.separated[name] && cannotShareNode(g.Of(user.Service.Name, user.Key)) {
 			g.separated[name] = true
 			g.regroup()

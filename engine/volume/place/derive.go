@@ -31,7 +31,7 @@ func Unrecorded(v state.View, stack string) []*api.Volume {
 	for _, r := range d.readers {
 		if row := d.rowAt[r.location]; row != nil {
 			addSlot(row, r.slot)
-			row.PerNode = false
+			row.PerNode = false // RefreshRows corrects this if all of its slots are global
 		}
 	}
 	return d.rows
@@ -135,7 +135,7 @@ func mayHaveStartedOn(node string, slot *api.Slot, tasks, users []*api.Task) boo
 // add lists a slot in the row of some data on a node, which it creates if necessary.
 func (d *deriver) add(svc *api.Service, slot *api.Slot, data spec.Data, node string, exists bool) {
 	names := state.SlotNames(d.view, &api.Slot{ServiceId: svc.Id, Key: slot.Key, NodeId: node})
-	names.Node = d.nodeName(node)
+	names.Node = d.nodeName(node) // which also knows removed nodes
 	id := api.VolumeID(d.stack, data.NameFor(names))
 	at := location{volume: id, node: node}
 	if data.Kind == api.VolumeFolder && !data.Writes {
@@ -148,7 +148,7 @@ func (d *deriver) add(svc *api.Service, slot *api.Slot, data spec.Data, node str
 			return // it is recorded already
 		}
 		next, _ := d.view.NextCopy(id)
-		d.lastNumber[id] = max(next, d.lastNumber[id]+1)
+		d.lastNumber[id] = max(next, d.lastNumber[id]+1) // the view doesn't have the rows derived so far
 		row = &api.Volume{
 			Id:       id,
 			Number:   d.lastNumber[id],

@@ -19,7 +19,8 @@ import (
 //
 // candidates.go calls unclaimedCopies to find where a task should go. checkNoneIsPassedOver checks the result, and
 // again after scheduling, when other tasks of the same pass have got their copies. h is the task, and n is one of its
-// volumes.
+// volumes. n.firm has the rows with data that the search has found for the task, n.shared says that all slots have one
+// copy, and the survey s (survey.go) says who uses each copy.
 
 // claims is what is known about a copy, as seen from a slot that has no copy yet.
 type claims struct {
@@ -70,7 +71,7 @@ func (l *Ledger) checkNeed(h *Home, n *need, node string) *api.Phrase {
 		return nil
 	}
 	if listsSlot(chosen, h.slot) || hasConfirmedData(chosen) {
-		return nil
+		return nil // the task gets its own copy, or certainly doesn't start empty
 	}
 	// The chosen copy may be empty. If one on another node has data, or had a writer that has ended, an operator has
 	// to choose.
@@ -82,7 +83,8 @@ func (l *Ledger) checkNeed(h *Home, n *need, node string) *api.Phrase {
 		return HoldsData(row) || (row.Written && !l.view.HasWriter(row))
 	})
 	if len(others) > 0 {
-		return l.awaitChoice(append(others, chosen), true)
+		const someAreUnused = true
+		return l.awaitChoice(append(others, chosen), someAreUnused)
 	}
 	return nil
 }
@@ -112,7 +114,7 @@ func (l *Ledger) unclaimedCopies(h *Home, n *need) (due, empty []*api.Volume) {
 // isAboutToBeFilled reports whether another task is going to start on a row that has no data yet.
 func (l *Ledger) isAboutToBeFilled(h *Home, s *survey, row *api.Volume) bool {
 	if l.givenRows[row.Key()] {
-		return true
+		return true // Record has given it to an earlier task of this pass
 	}
 	hasTask := func(slot string) bool { return l.hasWantedTaskOn(row, slot) }
 	if !s.isUsed(row) && !slices.ContainsFunc(row.Slots, hasTask) {
@@ -152,6 +154,7 @@ func (l *Ledger) keepsMounting(h *Home, svc *api.ServiceSpec, name string) bool 
 	if l.hasLostMountToRollback(h.svc.Stack, svc.Name, name) {
 		return false
 	}
+	// A release in progress may not have reached the service yet. targetGroups describes where the stack is going.
 	return h.targetGroups.Service(svc.Name).GetMode() == svc.Mode && h.targetGroups.isMountedBy(name, svc.Name)
 }
 
@@ -189,6 +192,7 @@ func (l *Ledger) isReservedForReplica(h *Home, n *need, s *survey, row *api.Volu
 	if l.chosen[h.choiceOf(row)] {
 		return true // a replica has chosen it earlier in this pass
 	}
+	// The slots of other services count too: after db is renamed to pg, the row that lists db.2 is for pg.2.
 	for _, slot := range row.Slots {
 		service, key := splitSlot(slot)
 		replica := state.SlotID(h.svc.Id, key) // the one with the same number as the listed slot

@@ -19,8 +19,9 @@ func (l *Ledger) followGroup(h *Home, groups *Groups) {
 		return
 	}
 	// Data matters more than constraints: the task rather waits for a firm row than starts beside a loose one.
-	isFirm := func(row *api.Volume) bool { return !l.isLoose(h, row, true) }
+	isFirm := func(row *api.Volume) bool { return !l.isLoose(h, row, true) } // true: all its slots share it
 	rows = prefer(rows, isFirm)
+	// suits accepts a removed node, but the task could never start there.
 	rows = prefer(rows, func(row *api.Volume) bool { return l.view.Node(row.NodeId) != nil && l.suits(h, row) })
 	h.Row = rows[0]
 	h.Node = h.Row.NodeId

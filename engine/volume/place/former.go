@@ -19,7 +19,7 @@ import (
 // Its tasks then wait until an operator adopts or declines them. The nodes' lists may be seconds old, so the agent
 // looks again before it creates the volume; see isNew.
 func (l *Ledger) offerFormerVolumes(stack string, d spec.Data) {
-	if len(d.Formerly) == 0 || !l.recorded {
+	if len(d.Formerly) == 0 || !l.recorded { // no rows can be stored until all engines are upgraded
 		return
 	}
 	id := api.VolumeID(stack, d.Name)

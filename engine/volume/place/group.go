@@ -106,6 +106,8 @@ func (g *Groups) joinAnchors(svc *api.ServiceSpec) {
 	}
 	anchors := MembersOf(anchorService)
 	for i, member := range MembersOf(svc) {
+		// A slot whose number the other service lacks isn't tied. Nor is one without shared data, so `near` alone makes
+		// no group.
 		if i < len(anchors) && len(g.sharedData(member)) > 0 {
 			anchor := anchors[i]
 			g.near[member] = append(g.near[member], anchor)

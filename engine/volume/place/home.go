@@ -122,13 +122,10 @@ func (l *Ledger) Home(svc *api.Service, t *api.Task) *Home {
 		needs:    needsOf(data, key),
 	}
 	// If the service has been global since the slot last ran, it may have newer data on other nodes.
-	stays := false
-	if !h.wasGlobal() {
-		stays = l.tryToStay(h, slot.GetNodeId())
-	}
-	if !stays {
+	if h.wasGlobal() || !l.tryToStay(h, slot.GetNodeId()) {
 		l.search(h)
 	}
+	// A task for which the search has found no home must not take its twin's turn to choose one.
 	if h.Wait == nil {
 		h.addWait(l.obstacle(h))
 		h.addWait(l.takeTurnWithTwin(h))
@@ -177,6 +174,7 @@ func (l *Ledger) search(h *Home) {
 		}
 	}
 
+	// This needs a second loop, because the search for one volume reads whether the others are shared.
 	for _, n := range h.needs {
 		l.findCandidates(h, n)
 	}
@@ -211,7 +209,8 @@ func (l *Ledger) preferLooseRow(h *Home) {
 	}
 }
 
-// targetStack returns the stack that a service runs, or is being updated to.
+// targetStack returns the stack that a service runs, or is being updated to. A release that is rolling back doesn't
+// count.
 func (l *Ledger) targetStack(svc *api.Service) *api.StackSpec {
 	if release := l.view.Underway(svc.Stack); release.GetPhase() == api.PhaseForward {
 		return release.Spec
@@ -220,7 +219,7 @@ func (l *Ledger) targetStack(svc *api.Service) *api.StackSpec {
 }
 
 // GlobalHome returns the home of a global service's task on a node, or nil if it has no data. There is no node to
-// choose, but the task may have to wait.
+// choose, but the task may have to wait. It also returns nil for a nil node, and until the cluster records volumes.
 func (l *Ledger) GlobalHome(svc *api.Service, t *api.Task, node *api.Node) *Home {
 	needs := needsOf(l.view.DataOf(svc.Id, t.Version), node.GetName())
 	if len(needs) == 0 || node == nil || !l.recorded {

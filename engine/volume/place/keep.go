@@ -27,14 +27,16 @@ func (l *Ledger) RefreshRows(svc *api.Service) {
 	seen := map[string]bool{}
 	for slot, tasks := range l.view.SlotTasks(svc.Id) {
 		for _, t := range tasks {
+			// A held task doesn't show where data is: the successor of a move is on the target before its rows are.
 			if state.Wanted(t) && !t.Hold && l.view.Node(t.NodeId) != nil {
 				for _, d := range l.view.TaskData(t) {
 					l.listPlacedTask(svc, t, d)
 				}
 			}
 		}
+		key := state.SlotNode(slot) // a number or a node's name, without a twin's "+"
 		for _, d := range data {
-			d.Name = d.NameInSlot(state.SlotNode(slot)) // the slot's key without a twin's "+"
+			d.Name = d.NameInSlot(key)
 			if seen[d.Name] {
 				continue
 			}
@@ -64,6 +66,7 @@ func (l *Ledger) listPlacedTask(svc *api.Service, t *api.Task, d spec.Data) {
 	}
 	live := l.liveCopies(id)
 	isOwn := func(other *api.Volume) bool { return listsSlot(other, t.SlotId) }
+	// A global service's task can't follow its data to another node, so it needs a row on its own in any case.
 	if svc.Spec.Mode != api.ModeGlobal && slices.ContainsFunc(live, isOwn) {
 		return // the slot's data is on another node
 	}
@@ -85,9 +88,10 @@ func (l *Ledger) listPlacedTask(svc *api.Service, t *api.Task, d spec.Data) {
 
 // updateDeclaration updates the fields of a row that follow from the playbook: PerNode and OnRemove.
 func (l *Ledger) updateDeclaration(row *api.Volume, d spec.Data, svc *api.Service) {
+	// A row is per node if all of its slots belong to global services. A row without slots keeps its value.
 	perNode := row.PerNode
 	if len(row.Slots) > 0 {
-		perNode = !listsNumberedSlot(row) // only global services use it
+		perNode = !listsNumberedSlot(row)
 	}
 	// The services that share the row may be of different releases. The stack's newest one counts.
 	onRemove := row.OnRemove

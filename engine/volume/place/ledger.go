@@ -88,7 +88,7 @@ func (l *Ledger) copiesOf(id string) *copies {
 	stack, _, _ := strings.Cut(id, "/")
 	for _, row := range slices.Concat(l.view.Copies(id), l.unrecorded(stack)) {
 		if row.Id != id {
-			continue
+			continue // the derived rows are those of the whole stack
 		}
 		if row.InTrash() {
 			c.trash = append(c.trash, row)
@@ -113,7 +113,7 @@ func (l *Ledger) unrecorded(stack string) []*api.Volume {
 // copyOn returns the live row of a volume on a node, or nil. It reads no other rows.
 func (l *Ledger) copyOn(id, node string) *api.Volume {
 	if l.copies[id] == nil && l.recorded {
-		return l.view.CopyOn(id, node)
+		return l.view.CopyOn(id, node) // each change fills l.copies, so this volume has none
 	}
 	return l.copiesOf(id).live[node]
 }
@@ -157,8 +157,8 @@ func (l *Ledger) Trash(id string) []*api.Volume {
 	return filter(l.copiesOf(id).trash, func(row *api.Volume) bool { return !row.Trash.Purge })
 }
 
-// idOn returns the id that data has on a node, whose name and labels fill in its placeholders. If the node was
-// removed, formerName is used as its name.
+// idOn returns the id that data has on a node, whose name and labels fill in its placeholders. If the node was removed,
+// formerName is used as its name. Callers that are only interested in present nodes pass "".
 func (l *Ledger) idOn(stack string, d spec.Data, node, formerName string) string {
 	if !api.PerTask(d.Name) {
 		return api.VolumeID(stack, d.Name)

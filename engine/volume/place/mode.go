@@ -20,7 +20,8 @@ func (h *Home) wasGlobal() bool { return h.svc.StableSpec.GetMode() == api.ModeG
 
 // addGlobalCopies handles a service that was replicated, then global, and now becomes replicated again. Its slot still
 // has its own copy from the first period, but the global tasks may have written newer data to other ones. Those become
-// candidates too, so that a constraint or an operator has to choose. n.firm has the slot's own rows.
+// candidates too, so that a constraint or an operator has to choose. n.firm has the slot's own rows. If the volume is
+// to have several copies, each slot just returns to its own.
 func (l *Ledger) addGlobalCopies(h *Home, n *need, s *survey) {
 	if !h.wasGlobal() || !h.groups.HasOneCopy(n.Name) {
 		return

@@ -16,6 +16,8 @@ import (
 // the next task goes to b, Record creates a row on b, and deletes the one on a.
 //
 // h.slot is the slot that owns the data, such as web.2. h.taskSlot is the same, or its twin web.2+ in a surge.
+// h.wasSearched is false if the slot just stays with its data, or is global. Otherwise, the search has filled in n.firm
+// and n.loose for each volume n: the rows with and without data that the task could get (candidates.go).
 
 // Placed is what follows from a task's node.
 type Placed struct {
@@ -34,6 +36,7 @@ func (l *Ledger) Record(h *Home, node string) (Placed, *api.Phrase) {
 	if !l.recorded {
 		return Placed{}, nil // no rows are stored until all engines are upgraded
 	}
+	// The view doesn't have this task's node yet, but dropFormerSlots must not take its slot off a row.
 	l.placedSlots[h.slot] = true
 	l.placedSlots[h.taskSlot] = true
 
@@ -79,7 +82,7 @@ func (l *Ledger) giveRow(h *Home, n *need, node string) *api.Volume {
 	if h.wasSearched() {
 		l.dropFormerSlots(h, n, row)
 	}
-	l.updateDeclaration(row, n.Data, h.svc)
+	l.updateDeclaration(row, n.Data, h.svc) // last, as it derives PerNode from the slots
 	return row
 }
 
@@ -123,8 +126,11 @@ func (l *Ledger) freeGeneration(id string, d spec.Data, svc *api.Service, nodeID
 		if row.NodeId == nodeID {
 			return true
 		}
-		if l.view.Node(row.NodeId) != nil || !state.KnowsRows(node) {
-			return false
+		if l.view.Node(row.NodeId) != nil {
+			return false // the copy is known to be on another node
+		}
+		if !state.KnowsRows(node) {
+			return false // an older agent can only use generation 0
 		}
 		// The row's node was removed, and its host may come back with the copy. A global service has a copy on each
 		// node anyway, so only one with the same name matters.
@@ -136,7 +142,7 @@ func (l *Ledger) freeGeneration(id string, d spec.Data, svc *api.Service, nodeID
 		}
 	}
 	for _, row := range c.live {
-		isArriving := row.Busy() && row.Operation.Target == nodeID
+		isArriving := row.Busy() && row.Operation.Target == nodeID // as by a move
 		if isArriving || (row.Exists && mayBeMistaken(row)) {
 			return c.nextGeneration
 		}
@@ -206,6 +212,8 @@ func (l *Ledger) moveSlots(h *Home, n *need, from, to *api.Volume) (leftBehind [
 	if twin := state.OtherKey(h.slot); listsSlot(from, twin) {
 		addSlot(to, twin)
 	}
+	// At this point, the slots that move are those that both rows list: giveRow has added the task's own, and they only
+	// leave the old row below.
 	for _, t := range l.view.TasksOn(from.NodeId) {
 		hasMoved := listsSlot(from, t.SlotId) && listsSlot(to, t.SlotId)
 		if hasMoved && state.Wanted(t) && l.mounts(t, from) {

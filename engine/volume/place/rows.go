@@ -29,7 +29,8 @@ func HoldsData(row *api.Volume) bool {
 	return row.Exists && !row.Empty
 }
 
-// hasConfirmedData is stricter than HoldsData: the row's node has confirmed its data, or an operator has to.
+// hasConfirmedData is stricter than HoldsData: the row's node has confirmed its data, or an operator has to. Written is
+// only set on a copy that was empty when its node last looked.
 func hasConfirmedData(row *api.Volume) bool {
 	return isFaulty(row) || (HoldsData(row) && !row.Written)
 }
@@ -47,7 +48,8 @@ func (l *Ledger) mayHaveData(row *api.Volume) bool {
 	return row.Written || !tracksWriters || l.view.Node(row.NodeId).GetStatus() != api.NodeUp
 }
 
-// isFaulty reports whether no task may start on a row, whatever the state of its node.
+// isFaulty reports whether no task may start on a row, whatever the state of its node. An unfilled row was created for
+// a restore that hasn't delivered its data.
 func isFaulty(row *api.Volume) bool {
 	return row.Missing || row.Unowned || row.Outdated || state.IsUnfilled(row)
 }

@@ -100,12 +100,12 @@ func (l *Ledger) classify(s *survey, g *Groups, name string, row *api.Volume) {
 // isSlotWanted reports whether a service has a slot once the pass is carried out, or may get it later. A copy is only
 // kept for such a slot.
 func (l *Ledger) isSlotWanted(svc *api.ServiceSpec, id, key string) bool {
-	slot := l.plannedSlots[id]
+	slot := l.plannedSlots[id] // as this pass writes it
 	if slot == nil {
 		slot = l.view.Slot(id)
 	}
 	if state.Declared(slot) {
-		return true
+		return true // it is one of the service's regular replicas
 	}
 	if !isWithinCount(svc, key) {
 		return false
@@ -118,11 +118,12 @@ func (l *Ledger) isSlotWanted(svc *api.ServiceSpec, id, key string) bool {
 	// pass will create it. But a service with two replicas may have web.1 and web.3 after a canary, and then web.2
 	// won't come.
 	serviceID, _, _ := strings.Cut(id, ".")
-	return slot == nil && l.view.Declared(serviceID) < Slots(svc)
+	return slot == nil && l.view.Declared(serviceID) < Slots(svc) // Declared counts the regular slots
 }
 
 // addUser notes that one more slot of a service uses a row, which may be new.
 func (s *survey) addUser(row *api.Volume, service string) {
+	// classify gives each row an entry in ofGlobal before it adds users. So a row without one was created since.
 	if _, isKnown := s.ofGlobal[row.Key()]; !isKnown {
 		s.rows = append(s.rows, row)
 	}

@@ -20,7 +20,7 @@ func (l *Ledger) takeTurnWithTwin(h *Home) *api.Phrase {
 	}
 	if first := l.chooser[h.slot]; first != "" && first != h.taskSlot {
 		_, name := spec.SplitServiceID(first)
-		return phrase.AwaitsAnchorNode(name)
+		return phrase.AwaitsAnchorNode(name) // it only says that the other slot has to get a node first
 	}
 	l.chooser[h.slot] = h.taskSlot
 	return nil

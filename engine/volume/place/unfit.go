@@ -17,6 +17,7 @@ func (l *Ledger) Unfit(h *Home, nodeID string) *api.Phrase {
 
 		// A node has only one live copy of a volume, so the task would have to use that.
 		if row := l.copyOn(id, nodeID); row != nil {
+			// An operation has chosen its slots at its start, and would leave a new one behind.
 			joinsOperation := isBeforeCommit(row) && !listsSlot(row, h.slot)
 			if isFaulty(row) || joinsOperation {
 				return phrase.HasUnusableCopy(id)

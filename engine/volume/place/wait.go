@@ -73,7 +73,7 @@ func (l *Ledger) globalObstacle(id string, node *api.Node) *api.Phrase {
 	// A removed node with the same name had the same slot, so the task waits for that node's data.
 	for _, row := range l.copiesOf(id).live {
 		isOfNamesake := row.NodeName == node.Name && l.view.Node(row.NodeId) == nil
-		if isOfNamesake && (row.Exists || HoldsData(row)) {
+		if isOfNamesake && (row.Exists || HoldsData(row)) { // even a copy that was empty may have data by now
 			return l.problem(row)
 		}
 	}
@@ -153,7 +153,7 @@ func Lost(v state.View, row *api.Volume, why *api.Phrase) *api.Phrase {
 	if v.CanRefill(row) {
 		switch {
 		case row.Missing:
-			return why
+			return why // the texts below are about a lost node
 		case isNodeDown:
 			return phrase.ReplicaOnDownNode(row.Id, row.NodeName)
 		default:

@@ -74,7 +74,7 @@ func (g *Groups) describeSpread(name string, holders []string) string {
 	svc := services[0] // the only one, or the data would be shared
 	switch {
 	case Slots(svc) == 0:
-		return ""
+		return "" // it is scaled to zero, so no task misses any files
 	case len(holders) > Slots(svc):
 		return fmt.Sprintf("the nodes %s each have a copy of %s, but %s, so some copies are unreachable",
 			prose.List(slices.Sorted(slices.Values(holders))), Described(name), describeCount(svc))

@@ -63,7 +63,7 @@ func withNamesOf(old, next *api.StackSpec) *api.StackSpec {
 			}
 		}
 	}
-	spec.Normalize(old)
+	spec.Normalize(old) // the new names may sort differently
 	return old
 }
 

@@ -84,7 +84,7 @@ func (n *Names) renameIfDue(svc *api.ServiceSpec, vol *api.VolumeSpec, from, to 
 		}
 		return n.Rename(from, to, vol.Origin)
 	}
-	if !n.isKnown(stored) {
+	if !n.isKnown(stored) { // it has no rows or backups, and no service mounts it
 		return nil // there is nothing to rename, as in a new cluster
 	}
 	copies := len(n.liveCopies(stored))

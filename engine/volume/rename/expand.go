@@ -18,7 +18,8 @@ import (
 func pattern(stack string, svc *api.ServiceSpec, declared string) *regexp.Regexp {
 	// The placeholders first become markers that no name contains, so that the rest of the name can be quoted.
 	const slotMarker, nodeMarker = "\x00", "\x01"
-	const matchesNothing = "/" // a volume that is named after a task is never used by another one
+	// A volume that is named after a task is never used by another one, and no volume's name contains a slash.
+	const matchesNothing = "/"
 	markers := api.TaskNames{Slot: slotMarker, Node: nodeMarker, ID: matchesNothing, Service: svc.Name, Stack: stack}
 	quoted := regexp.QuoteMeta(markers.Fill(declared))
 

@@ -123,6 +123,7 @@ func (n *Names) Displaced(from, to string) (rows []*api.Volume, isMounted bool) 
 	if n.isSameVolume(from, to) {
 		return nil, false
 	}
+	// An unowned copy in the trash is one that an operator has declined to adopt.
 	isGivenUp := func(row *api.Volume) bool { return row.Trash.GetPurge() || (row.InTrash() && row.Unowned) }
 	return slices.DeleteFunc(n.view.Copies(n.id(to)), isGivenUp), n.isMounted(to)
 }

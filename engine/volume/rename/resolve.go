@@ -28,7 +28,7 @@ func (n *Names) Resolve(stack *api.StackSpec) error {
 			text := fmt.Sprintf("cannot rename volume %q: %v", vol.RenamedFrom, err)
 			return spec.Problem{Origin: vol.Origin, Text: text}
 		}
-		vol.RenamedFrom = ""
+		vol.RenamedFrom = "" // the aliases record the rename from now on
 	}
 	if len(n.row.Aliases) == 0 {
 		return nil

@@ -66,6 +66,7 @@ func (n *Names) linkSlot(perSlotNames []string, slot api.TaskNames) error {
 			n.row.Aliases[name] = stored
 		}
 	}
+	// A slot's volume that has been renamed already keeps its present name.
 	if !n.wasRenamed(stored) {
 		n.row.Newest[stored] = slot.Fill(n.row.Present(perSlotNames[0]))
 	}
@@ -121,7 +122,11 @@ const linkedAhead = 100
 func CheckCounts(v state.View, stack *api.StackSpec) error {
 	for _, svc := range stack.Services {
 		old := v.Service(spec.ServiceID(stack.Name, svc.Name))
-		if old == nil || old.Removed || spec.MaxReplicas(svc) <= max(spec.MaxReplicas(old.Spec), 1) {
+		if old == nil || old.Removed {
+			continue
+		}
+		// Only slots beyond the first count as added, because the first one keeps its data.
+		if spec.MaxReplicas(svc) <= max(spec.MaxReplicas(old.Spec), 1) {
 			continue
 		}
 		stable := v.Version(old.Id, cmp.Or(old.StableVersion, old.Version)).GetTask()

@@ -48,6 +48,8 @@ func volumesWithNewData(v state.View, release *api.Release) (ids []string) {
 	for _, snap := range Complete(v, release.Stack) {
 		info := snap.Trash.Snapshot
 		codeWentBack := release.Phase == api.PhaseRollback || v.Rollout(info.Rollout).GetPhase() == api.PhaseRollback
+		// undecidedRelease finds the release whose rollback the snapshot belongs to, also if an earlier one has taken
+		// it.
 		if !codeWentBack || undecidedRelease(v, snap) != release {
 			continue
 		}

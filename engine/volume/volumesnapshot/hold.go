@@ -48,7 +48,8 @@ func mayLackSnapshots(r *api.Rollout) bool {
 	if op == nil {
 		return false // it needed none
 	}
-	return !op.Ok || op.Order == api.OrderStopFirst // with stop-first, the last pass follows the op
+	// The op is still open or has failed. Or it has succeeded, but with stop-first the last pass follows it.
+	return !op.Ok || op.Order == api.OrderStopFirst
 }
 
 // bringsNewCode reports whether a task's version may not have run on the data yet.
@@ -79,8 +80,11 @@ func HoldsJob(v state.View, job *api.Service) (wait, failure *api.Phrase) {
 			continue
 		}
 		for _, row := range rowsToSnapshot(v, r) {
-			if isComplete(snapshotOf(v, r, row)) || !slices.ContainsFunc(neededJobs(v, r), isJob) {
+			if isComplete(snapshotOf(v, r, row)) {
 				continue
+			}
+			if !slices.ContainsFunc(neededJobs(v, r), isJob) {
+				continue // this service doesn't depend on the job
 			}
 			wait = phrase.AwaitsSnapshot(row.Id)
 			if r.Phase == api.PhaseRollback { // nothing will take the snapshot any more

@@ -43,7 +43,7 @@ func needOf(v state.View, r *api.Rollout) need {
 	}
 	op := opOf(r)
 	if op == nil {
-		return need{}
+		return need{} // the rollout hasn't reached its snapshot op, or has none
 	}
 	isOpen := op.EndedAt == nil
 	// With stop-first, the op succeeds before the last pass. So the need lasts until a new task may have changed a row.

@@ -49,7 +49,7 @@ func Next(v state.View, now time.Time) (commands []*api.Command, wake time.Time)
 			l.advance(snap)
 		}
 	}
-	for _, stack := range slices.Compact(stacks) {
+	for _, stack := range slices.Compact(stacks) { // the snapshots of a stack are adjacent
 		// rewind and retain change the same rows by compare-and-set, so the second command would be refused.
 		if hasRewound := l.rewind(stack); !hasRewound {
 			l.retain(stack)
@@ -83,12 +83,16 @@ func (l *loop) store(run *api.BackupRun, rows ...*api.Volume) {
 func (l *loop) startNeeded(r *api.Rollout) {
 	n := needOf(l.view, r)
 	for _, row := range n.rows {
-		if snapshotOf(l.view, r, row) != nil || l.started[row.Id] {
+		if snapshotOf(l.view, r, row) != nil {
 			continue
+		}
+		if l.started[row.Id] {
+			continue // it would get the same number and generation, so it waits for the next call
 		}
 		if row.Busy() {
 			continue // the operation ends soon, as its stack has changed
 		}
+		// A failure isn't retried here. The rollout learns of it from Failure.
 		if n.failure(l.view, row) == nil && !l.view.Stack(row.Stack()).GetStopped() {
 			l.start(n, row)
 		}

@@ -28,6 +28,7 @@ func Op(v state.View, r *api.Rollout, isPlain bool) *api.Op {
 	for _, row := range rows {
 		names = append(names, row.Name())
 	}
+	// Engine marks an op that the engine adds, and not the strategy.
 	op := &api.Op{Kind: api.OpSnapshot, Text: strings.Join(slices.Compact(names), ", "), Engine: true}
 	if isPlain && canFinishAfterStop(v, r, rows) {
 		op.Order = api.OrderStopFirst
@@ -70,7 +71,8 @@ func rowsToSnapshot(v state.View, r *api.Rollout) (rows []*api.Volume) {
 		if !row.Exists || len(row.Slots) == 0 {
 			continue // it has no data, or no task would change it
 		}
-		// What the first release has created itself has no earlier state to go back to.
+		// What the first release has created itself has no earlier state to go back to. An adopted copy has older data
+		// than its row.
 		hasOlderData := row.Adopted || row.CreatedAt.AsTime().Before(release.GetCreatedAt().AsTime())
 		if r.Release == 1 && !hasOlderData {
 			continue

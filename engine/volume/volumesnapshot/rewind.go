@@ -123,7 +123,7 @@ func rollsBackOnFailure(v state.View, release *api.Release) bool {
 	case api.OnFailureContinue, api.OnFailurePause:
 		return false
 	default:
-		return v.Stack(release.Stack).GetStableRelease() > 0
+		return v.Stack(release.Stack).GetStableRelease() > 0 // otherwise there is nothing to go back to
 	}
 }
 
@@ -144,9 +144,9 @@ func (l *loop) rewind(stack string) bool {
 }
 
 // isAtRest reports whether the tasks that write to a snapshot's volume have ended, and the next ones will have the
-// version from before the release.
+// version from before the release. snap is from Rewinding, so its release and its live copy exist.
 func isAtRest(v state.View, snap *api.Volume) bool {
-	if v.Writer(snap) != nil {
+	if v.Writer(snap) != nil { // of the live copy on the snapshot's node
 		return false
 	}
 	release := undecidedRelease(v, snap)
@@ -169,7 +169,7 @@ func mayStartNewWriter(v state.View, slot *api.Slot, release *api.Release, snap 
 		return false
 	}
 	if svc.Spec.Mode == api.ModeJob {
-		return state.ActiveRun(svc) != nil
+		return state.ActiveRun(svc) != nil // a job only starts tasks during a run
 	}
 	if step := state.Step(release, svc.Name); step != nil && release.Phase == api.PhaseRollback {
 		if step.State != api.StepRestoring && step.State != api.StepRestored {
