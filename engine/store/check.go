@@ -43,12 +43,12 @@ func (f *files) check(c Config) (dispensable []storedSnapshot, err error) {
 		defer bolt.Close()
 	}
 	// Damage explains more than the error of opening a damaged file, so it comes first.
-	switch torn, err := checkPages(path); {
+	switch hasBadMetaPage, err := checkPages(path); {
 	case err != nil:
 		return nil, err
 	case openErr != nil:
 		return nil, fmt.Errorf("cannot open the raft log %s: %w", path, openErr)
-	case torn && c.Replicated:
+	case hasBadMetaPage && c.Replicated:
 		return nil, corrupt(path, "a meta page is invalid, so the last entry or vote may be lost")
 	}
 	err = catchPanic(path, func() error {
@@ -65,7 +65,7 @@ func (f *files) check(c Config) (dispensable []storedSnapshot, err error) {
 }
 
 // checkContent checks that the newest snapshot that can be read and the entries after it leave no gap. It records
-// those entries in f.entries.
+// those entries in f.entries, so that the guard notices if one of them vanishes later.
 func (f *files) checkContent(c Config, bolt *raftboltdb.BoltStore) (dispensable []storedSnapshot, err error) {
 	path, logs := filepath.Join(c.Dir, logFile), f.decrypted(bolt, c.Dir)
 	usable, dispensable, err := checkSnapshots(f.snaps, c.Dir)
@@ -81,7 +81,7 @@ func (f *files) checkContent(c Config, bolt *raftboltdb.BoltStore) (dispensable 
 	continuesUsable := first <= usable.index+1
 	for _, s := range dispensable {
 		if s.index <= usable.index {
-			continue
+			continue // it is only newer by its term or time, and covers no further entries
 		}
 		if !continuesUsable || !hasEntry(logs, s.index, s.term) {
 			return nil, s.damage

@@ -168,7 +168,7 @@ func (p *pages) checkElements(id uint64, page boltPage, minKey []byte, tree tree
 
 		switch {
 		case page.kind() == branchPage:
-			lastKey, err = p.checkTree(e.child, key, tree)
+			lastKey, err = p.checkTree(e.child, key, tree) // the next key must be greater than all keys of this child
 		case tree == treeOfBuckets:
 			err = p.checkBucket(id, e, value)
 		case e.flags != 0: // a plain value has none

@@ -35,7 +35,7 @@ func checkSnapshots(snaps raft.SnapshotStore, dir string) (usable storedSnapshot
 		switch err := s.read(snaps); {
 		case err == nil:
 			return s, newer, nil
-		case isHostError(err):
+		case isHostError(err): // it says nothing about the snapshot, which may be intact
 			return storedSnapshot{}, nil, fmt.Errorf("cannot read the snapshot %s: %w", s.path, err)
 		case IsDamage(err):
 			s.damage = err

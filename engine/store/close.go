@@ -29,7 +29,7 @@ func (s *Store) end() error {
 	s.mu.Lock()
 	s.closing = true
 	s.mu.Unlock()
-	close(s.disk.closing)
+	close(s.disk.closing) // ends the retries of writes
 	s.drain()
 	ended := s.raft.Shutdown()
 	s.trans.Close() // raft waits for its open requests to others

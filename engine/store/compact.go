@@ -42,7 +42,7 @@ func (s *Store) awaitSnapshotDue() bool {
 	var calm time.Duration // for how long the log has been calm
 	for {
 		before := s.growth.bytes.Load()
-		if before <= compactAfter {
+		if before <= compactAfter { // each snapshot resets the count
 			return false
 		}
 		if !s.sleep(calmFor) {

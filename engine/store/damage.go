@@ -60,6 +60,7 @@ func catchPanic(path string, do func() error) (err error) {
 	defer debug.SetPanicOnFault(previous)
 	defer func() {
 		p := recover()
+		// How the runtime reports an invalid access to memory.
 		if _, isFault := p.(interface{ Addr() uintptr }); isFault {
 			p = "a part of it is missing or can't be read"
 		}

@@ -56,7 +56,7 @@ func openFiles(c Config) (f files, err error) {
 	if err != nil {
 		return f, err
 	}
-	if dispensable != nil {
+	if dispensable != nil { // damaged snapshots whose content the log still has
 		if f.repaired, err = setSnapshotsAside(c.Dir, dispensable); err != nil {
 			return f, err
 		}
@@ -81,7 +81,7 @@ func (f *files) openLog(dir string) error {
 	if f.guard.file, err = os.Stat(path); err != nil {
 		return fmt.Errorf("cannot open the raft log: %w", err)
 	}
-	if err := markKey(f.stable, f.aead); err != nil {
+	if err := markKey(f.stable, f.aead); err != nil { // lets the next start tell a wrong key from damage
 		return fmt.Errorf("cannot write the raft log %s: %w", path, err)
 	}
 	// New entries are soon read again, to be sent to followers.

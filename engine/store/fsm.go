@@ -31,7 +31,7 @@ func (f *fsm) Apply(l *raft.Log) any {
 		f.s.notify(state.Change{Index: l.Index, Time: c.Time.AsTime(), Deltas: r.Deltas})
 	}
 	if f.s.growth.bytes.Add(int64(len(l.Data))) > compactAfter {
-		f.s.growth.due.Set()
+		f.s.growth.due.Set() // wakes Store.compact, which writes a snapshot
 	}
 	return &r
 }
@@ -53,7 +53,7 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 		}
 		return err
 	}
-	f.s.notifyAll()
+	f.s.notifyAll() // there are no deltas, so watchers have to look at everything
 	return nil
 }
 

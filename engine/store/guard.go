@@ -22,9 +22,9 @@ type guard struct {
 	path    string
 	file    os.FileInfo
 	bolt    *raftboltdb.BoltStore
-	logs    raft.LogStore   // bolt, decrypted
-	damage  context.Context // ends with the first damage as its cause
-	damaged context.CancelCauseFunc
+	logs    raft.LogStore           // bolt, decrypted
+	damage  context.Context         // ends with the first damage as its cause
+	damaged context.CancelCauseFunc // ends damage
 
 	mu        sync.Mutex
 	entries   span // which must all exist
@@ -58,7 +58,7 @@ func guarded[T any](g *guard, do func() (T, error)) (T, error) {
 		}
 		return result, err
 	case <-g.damage.Done():
-		return none, context.Cause(g.damage)
+		return none, context.Cause(g.damage) // not result, which the goroutine may still write
 	}
 }
 
@@ -171,7 +171,7 @@ func (g *guard) unlinked() error {
 func (s *Store) Damage() context.Context { return s.disk.damage }
 
 func (f *files) damage() context.Context {
-	if f.guard == nil {
+	if f.guard == nil { // the store is in memory only
 		return context.Background()
 	}
 	return f.guard.damage

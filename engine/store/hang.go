@@ -73,14 +73,14 @@ func (r *retryLog) beginWrite() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.writes.begin()
-	r.writing.Set()
+	r.writing.Set() // wakes awaitWriteCheck
 }
 
 func (r *retryLog) endWrite() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.writes.end()
-	if r.isGivenUp { // the disk responds again
+	if r.isGivenUp { // giveUp has declared a write failed, but the disk responds again
 		r.setErrorLocked(nil)
 	}
 	r.writing.Set()
@@ -116,7 +116,7 @@ func (r *retryLog) giveUp() {
 		return // writes count as failed already
 	}
 	r.setErrorLocked(fmt.Errorf("cannot write the raft log in %s: its disk hangs", r.dir))
-	r.isGivenUp = true
+	r.isGivenUp = true // after setErrorLocked, which clears it
 }
 
 // watchWrites gives up a leader's write that hangs while the disks of the other engines work. It runs until the store

@@ -45,7 +45,7 @@ func (f *files) lastIndex() (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
-	all, err := f.snaps.List()
+	all, err := f.snaps.List() // newest first
 	if len(all) > 0 {
 		last = max(last, all[0].Index)
 	}
@@ -64,8 +64,11 @@ func (j *joining) note(request any, stable raft.StableStore) error {
 	case *raft.InstallSnapshotRequest:
 		index = req.LastLogIndex
 	}
-	if index == 0 || j.target.Load() != 0 {
-		return nil
+	if index == 0 {
+		return nil // heartbeats and votes set no target
+	}
+	if j.target.Load() != 0 {
+		return nil // only the first one counts
 	}
 	if err := stable.SetUint64(joinKey, index); err != nil {
 		return err

@@ -24,6 +24,7 @@ func markKey(stable raft.StableStore, aead cipher.AEAD) error {
 	if aead == nil || isMarked {
 		return nil
 	}
+	// The mark is sealed like an empty entry with index 0, for which sealedLog needs no store.
 	return stable.Set(keyMark, (&sealedLog{aead: aead}).seal(&raft.Log{}, sealedData, nil))
 }
 

@@ -54,9 +54,11 @@ func openWith(c Config, f files) (*Store, error) {
 	s.background.Go(s.watchLeadership)
 	s.background.Go(s.watchWrites)
 	s.background.Go(s.compact)
-	if f.repaired != "" {
+	if f.repaired != "" { // openFiles has set a damaged snapshot aside
 		s.noteRepair(f.repaired)
 	}
+	// An engine with an incomplete log must not stand for election. It is rejoining if its log replaces a damaged one
+	// (rejoin.go), and joining if it is new (join.go). awaitLog lifts that ban once the log is long enough.
 	switch {
 	case found.isRejoining:
 		s.background.Go(func() { s.awaitLog(found.removal.isReached) })
@@ -132,20 +134,20 @@ func (s *Store) startRaft(c Config, join *joining) (err error) {
 	var trans raft.Transport = s.trans
 	if s.Rejoining() || join != nil { // it must not stand for election before awaitLog allows that
 		config.HeartbeatTimeout, config.ElectionTimeout = never, never
-		trans = s.startFilter(join)
+		trans = s.startFilter(join) // notes how far a new log must get, or refuses votes while rejoining
 	}
 	machine := &fsm{s: s}
 	snaps := &watchedSnapshots{SnapshotStore: s.files.snaps}
 	s.raft, err = raft.NewRaft(config, machine, s.disk, s.disk, snaps, trans)
 	if err != nil {
-		if machine.tooNew != nil {
+		if machine.tooNew != nil { // a snapshot needs a newer orch, which raft's own error doesn't say
 			return machine.tooNew
 		}
 		return errors.Join(err, s.files.snapshotError())
 	}
 
 	s.disk.running.Store(true) // from now on, damage blocks raft's goroutines; see retryLog.halt
-	if c.Dir != "" {
+	if c.Dir != "" {           // snapshots in memory can't be damaged
 		<-snaps.listed.C() // NewRaft has listed them for itself, which calls for no repair
 		s.background.Go(func() { s.repair(c.Dir, snaps.listed.C()) })
 	}

@@ -76,7 +76,7 @@ func (p *pacer) hold(l lane) (pause time.Duration, urgent <-chan struct{}) {
 	if l.heartbeats {
 		interval = p.timeout * 2 / 5
 	}
-	untilTick := wake.Aligned(interval)
+	untilTick := wake.Aligned(interval) // until the wall clock's next multiple of interval
 	untilOverdue := interval - time.Since(p.sent[l])
 	pause = min(untilTick, untilOverdue)
 	if pause <= 0 {

@@ -28,7 +28,7 @@ const enqueueTimeout = 10 * time.Second
 // Propose commits c, in the cluster's current command set, and returns the result of applying it on
 // this engine. It refuses a command that not every engine supports yet, as engines would apply it
 // differently. After an error, nothing was or will be changed, except after ErrLost, which is also
-// returned if ctx ends: then the command may still be committed.
+// returned if ctx ends: then the command may still be committed. It sets c.Version.
 func (s *Store) Propose(ctx context.Context, c *api.Command) (state.Result, error) {
 	clusterSet := s.View().Cluster().GetVersion() // 0 until the cluster is created
 	c.Version = state.CommandSet
@@ -73,7 +73,7 @@ func (s *Store) call(ctx context.Context, do func(timeout time.Duration) outcome
 	if err := ctx.Err(); err != nil {
 		return state.Result{}, err
 	}
-	trouble, err := s.disk.state() // trouble is closed when writes begin to fail
+	writesFail, err := s.disk.state() // writesFail is closed when writes begin to fail
 	if err != nil {
 		return state.Result{}, err
 	}
@@ -98,28 +98,28 @@ func (s *Store) call(ctx context.Context, do func(timeout time.Duration) outcome
 		s.observeCommits(-1)
 		done <- o
 	}()
-	return s.awaitOutcome(ctx, done, trouble)
+	return s.awaitOutcome(ctx, done, writesFail)
 }
 
 // awaitOutcome waits for a call that raft may have accepted. So if it stops waiting, the error is ErrLost.
-func (s *Store) awaitOutcome(ctx context.Context, done <-chan outcome, trouble <-chan struct{}) (state.Result, error) {
+func (s *Store) awaitOutcome(ctx context.Context, done <-chan outcome, writesFail <-chan struct{}) (state.Result, error) {
 	for {
 		select {
 		case o := <-done:
 			return o.result, o.err
 		case <-ctx.Done():
 			return state.Result{}, fmt.Errorf("%w: %w", ErrLost, ctx.Err())
-		case <-trouble:
+		case <-writesFail:
 			again, err := s.disk.state()
 			if err != nil {
 				return state.Result{}, fmt.Errorf("%w: %w", ErrLost, err)
 			}
-			trouble = again // writes work again already
+			writesFail = again // writes work again already
 		}
 	}
 }
 
-// beginCall reports whether raft may still be called, and if so, counts the call.
+// beginCall reports whether raft may still be called, and if so, makes Close wait for the call.
 func (s *Store) beginCall() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -31,6 +31,7 @@ func Recover(c Config, amend ...Amendment) error {
 		machine := &fsm{s: s}
 		err := raft.RecoverCluster(rc, amended{machine, amend}, f.logs, f.stable, f.snaps, noTransport(), alone)
 		if err != nil {
+			// If a snapshot needs a newer orch, raft's own error doesn't say so.
 			return fmt.Errorf("cannot recover: %w", cmp.Or(machine.tooNew, err))
 		}
 		return f.stable.SetUint64(joinKey, 0) // it stops joining, as no leader will send the rest of the log
@@ -52,7 +53,7 @@ func (f *files) checkRecoverable(dir string) error {
 		return errors.Join(fmt.Errorf("the log in %s replaces a damaged one and is still incomplete: "+
 			"recover on another engine, or restore a backup", dir), err)
 	}
-	if _, err := lastCommand(f.logs); err != nil {
+	if _, err := lastCommand(f.logs); err != nil { // it fails for entries of a newer command set
 		return fmt.Errorf("cannot read the raft log in %s: %w", dir, err)
 	}
 	return nil

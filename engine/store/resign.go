@@ -21,10 +21,11 @@ type resignation struct {
 
 	mu       sync.Mutex
 	followed Member    // the other engine that last sent entries or heartbeats; a resignation clears it
-	heard    time.Time // when that has last sent anything
+	heard    time.Time // when that has last sent anything; it means nothing while followed is empty
 }
 
-// Trouble returns why the disk takes no writes or won't keep them, or nil.
+// Trouble returns why the disk takes no writes or won't keep them, or nil. The latter means that the log's file was
+// deleted or replaced. Raft still works then, so that is no reason to resign.
 func (s *Store) Trouble() error {
 	_, err := s.disk.state()
 	if err == nil && s.files.guard != nil {
@@ -45,7 +46,7 @@ func (s *Store) watchLeadership() {
 		failingSince time.Time // zero while the disk takes writes
 	)
 	for {
-		trouble, err := s.disk.state()
+		writesFail, err := s.disk.state()
 		var recheck <-chan time.Time
 		if err == nil {
 			failingSince = time.Time{}
@@ -54,7 +55,7 @@ func (s *Store) watchLeadership() {
 				failingSince = time.Now()
 			}
 			// The channel stays closed while writes fail, and nothing signals their recovery, so poll instead.
-			trouble = nil
+			writesFail = nil
 			recheck = time.After(recheckDiskEvery)
 		}
 
@@ -74,7 +75,7 @@ func (s *Store) watchLeadership() {
 
 		select {
 		case raftLeads = <-s.resign.raftLeads:
-		case <-trouble:
+		case <-writesFail:
 		case <-recheck:
 		case <-s.stopped:
 			return

@@ -30,17 +30,17 @@ type retryLog struct {
 	running atomic.Bool     // raft's goroutines have started
 	closing chan struct{}   // closed when the store begins to close
 
-	mu        sync.Mutex
-	err       error         // of the write that is being retried
-	trouble   chan struct{} // closed while err is set
-	isGivenUp bool          // err is about a write that hangs; see giveUp
-	writes    writeTracker
+	mu         sync.Mutex
+	err        error         // of the write that is being retried
+	writesFail chan struct{} // closed while err is set
+	isGivenUp  bool          // err is about a write that hangs; see giveUp
+	writes     writeTracker
 }
 
 func newRetryLog(f files, dir string, log *slog.Logger) *retryLog {
 	return &retryLog{
 		LogStore: f.logs, StableStore: f.stable, dir: dir, log: log, damage: f.damage(),
-		trouble: make(chan struct{}), closing: make(chan struct{}),
+		writesFail: make(chan struct{}), closing: make(chan struct{}),
 	}
 }
 
@@ -106,12 +106,12 @@ func (r *retryLog) setError(err error) {
 }
 
 func (r *retryLog) setErrorLocked(err error) {
-	r.isGivenUp = false
+	r.isGivenUp = false // it described the error that is being replaced
 	if err != nil && r.err == nil {
-		close(r.trouble)
+		close(r.writesFail)
 	}
 	if err == nil && r.err != nil {
-		r.trouble = make(chan struct{})
+		r.writesFail = make(chan struct{})
 	}
 	r.err = err
 }
@@ -120,7 +120,7 @@ func (r *retryLog) setErrorLocked(err error) {
 func (r *retryLog) state() (<-chan struct{}, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.trouble, r.err
+	return r.writesFail, r.err
 }
 
 func (r *retryLog) StoreLog(l *raft.Log) error {

@@ -61,7 +61,7 @@ func (s *sealedSnapshots) Create(
 	}
 	out := &sealedSink{
 		SnapshotSink: sink, chunks: newChunks(s.aead, index, term), buf: make([]byte, 0, sealChunk),
-		file: filepath.Join(s.path, sink.ID()+".tmp", "state.bin"),
+		file: filepath.Join(s.path, sink.ID()+".tmp", "state.bin"), // raft's sink doesn't expose its file
 	}
 	rand.Read(out.chunks.nonce[:sealPrefix]) // never fails
 	if _, err := sink.Write(append([]byte(sealMagic), out.chunks.nonce[:sealPrefix]...)); err != nil {
@@ -128,7 +128,7 @@ type sealedSink struct {
 	raft.SnapshotSink
 	chunks
 	buf  []byte // plain text of the current chunk
-	out  []byte
+	out  []byte // reused for each sealed chunk
 	file string // that raft writes to
 }
 
@@ -206,7 +206,7 @@ func (r *sealedReader) fill() error {
 	if r.chunk == nil {
 		r.chunk = make([]byte, sealChunk+sealTag)
 	}
-	n, err := io.ReadFull(r.from, r.chunk)
+	n, err := io.ReadFull(r.from, r.chunk) // the last chunk may be short
 	if err != nil && !errors.Is(err, io.ErrUnexpectedEOF) && !errors.Is(err, io.EOF) {
 		return err
 	}

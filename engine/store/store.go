@@ -62,13 +62,13 @@ type Store struct {
 
 	trans    *transport
 	files    files
-	disk     *retryLog
+	disk     *retryLog // the log in files, as raft uses it
 	resign   *resignation
-	growth   growth
-	commits  commitWatch
+	growth   growth        // of the log, which triggers snapshots
+	commits  commitWatch   // see Stalled
 	caughtUp atomic.Uint64 // term in which all entries of earlier terms are applied here
 
-	handingOver atomic.Bool // a handover is in progress
+	handingOver atomic.Bool // a handover is in progress, so call refuses new calls
 	rejoining   atomic.Bool // see Rejoining
 	replayed    atomic.Bool // see Replayed
 	repaired    atomic.Pointer[repairNote]
@@ -91,7 +91,7 @@ func (s *Store) Leading() <-chan bool { return s.leading }
 
 // Leader returns the leader's node id and address, or "" if none is known.
 func (s *Store) Leader() (id, address string) {
-	if s.resign.silent.Load() {
+	if s.resign.silent.Load() { // this engine has resigned, but raft still believes that it leads
 		return s.resign.leader()
 	}
 	a, n := s.raft.LeaderWithID()

@@ -119,7 +119,7 @@ func (t *transport) SetHeartbeatHandler(func(raft.RPC)) {
 		t.resign.noteLeader(rpc)
 		req := rpc.Command.(*raft.AppendEntriesRequest)
 		if r := t.raft.Load(); r == nil || req.Term != r.CurrentTerm() {
-			t.deliver(rpc)
+			t.deliver(rpc) // only the main loop may adopt a newer term, or reject an older one
 			return
 		}
 		rpc.Respond(&raft.AppendEntriesResponse{Term: req.Term, Success: true}, nil)
@@ -135,7 +135,7 @@ func (t *transport) LocalAddr() raft.ServerAddress { return t.address }
 
 func (t *transport) Close() error {
 	t.once.Do(func() { close(t.end) })
-	t.pace.hurry()
+	t.pace.hurry() // releases the requests that the pacer holds
 	err := t.NetworkTransport.Close()
 	t.receiving.Wait()
 	return err
@@ -148,7 +148,7 @@ func (t *transport) AppendEntries(
 	id raft.ServerID, to raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
 ) error {
 	t.pace.await(id, req)
-	if t.resign.silent.Load() {
+	if t.resign.silent.Load() { // it may have resigned during that wait
 		return errSilent
 	}
 	if !isHeartbeat(req) {
@@ -178,6 +178,7 @@ var (
 	errSilent = errors.New("this engine has resigned: its disk takes no writes")
 )
 
+// AppendEntriesPipeline always fails, because newStore turns pipelines off. So all entries pass AppendEntries.
 func (t *transport) AppendEntriesPipeline(id raft.ServerID, to raft.ServerAddress) (raft.AppendPipeline, error) {
 	return t.NetworkTransport.AppendEntriesPipeline(id, t.currentAddress(id, to))
 }

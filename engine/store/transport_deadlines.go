@@ -132,7 +132,7 @@ func (c *patientConn) end(err error) error {
 // has timed out.
 func (c *patientConn) check() {
 	c.mu.Lock()
-	if !c.since.IsZero() {
+	if !c.since.IsZero() { // otherwise the read or write has ended just as the timer fired
 		if left := c.layer.timeLeft(c.to, c.sent, c.since); left > 0 {
 			c.watch.Reset(left)
 		} else {

@@ -34,7 +34,7 @@ func (l *Layer) Serve(c net.Conn) {
 	case l.conns <- held:
 	case <-l.ctx.Done():
 	}
-	<-held.ctx.Done()
+	<-held.ctx.Done() // also ends when the layer is closed
 }
 
 // heldConn is a connection that is closed with its layer. Raft leaves idle connections open when it

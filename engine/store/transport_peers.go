@@ -41,6 +41,7 @@ func (t *transport) noteAddress(rpc raft.RPC) {
 func (t *transport) currentAddress(id raft.ServerID, known raft.ServerAddress) raft.ServerAddress {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	// The move is obsolete once raft's configuration has another address.
 	if m, ok := t.moved[id]; ok && m.from == known {
 		return m.to
 	}
@@ -103,7 +104,7 @@ func (t *transport) awaitPeer(id raft.ServerID, term uint64) error {
 	defer tick.Stop()
 	for {
 		t.mu.Lock()
-		away := t.away[id] == term
+		away := t.away[id] == term // a failure in an earlier term says nothing about this one
 		t.mu.Unlock()
 		if !away {
 			return nil

@@ -50,7 +50,7 @@ func (s *Store) read(ctx context.Context, do func(time.Duration) error) error {
 	})
 	switch {
 	case ctx.Err() != nil && errors.Is(err, ctx.Err()):
-		return ctx.Err()
+		return ctx.Err() // without the ErrLost that call has added
 	case errors.Is(err, ErrLost):
 		return ErrNotLeader // nothing can have changed
 	}

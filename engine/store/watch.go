@@ -62,7 +62,7 @@ func (w *Watcher) Take() (changes []state.Change, all bool) {
 
 func (ws *watchers) notify(c state.Change) {
 	ws.each(func(w *Watcher) {
-		if w.all {
+		if w.all { // it has to look at everything anyway
 			return
 		}
 		w.pending = append(w.pending, c)

@@ -31,7 +31,7 @@ func (l windowListener) Accept() (net.Conn, error) { return withWindow(l.Listene
 // withWindow wraps the result of a dial or an accept, if that is a TCP connection.
 func withWindow(c net.Conn, err error) (net.Conn, error) {
 	tcp, ok := c.(*net.TCPConn)
-	if !ok {
+	if !ok { // also after an error, when c is nil
 		return c, err
 	}
 	socket, err := tcp.SyscallConn()
