@@ -1,6 +1,8 @@
 package store
 
 import (
+	"errors"
+
 	"github.com/hashicorp/raft"
 	"google.golang.org/protobuf/proto"
 
@@ -22,7 +24,11 @@ func lastCommand(logs raft.LogStore) (uint64, error) {
 	}
 	for i := last; i >= first && i > 0; i-- {
 		var l raft.Log
-		if err := logs.GetLog(i, &l); err != nil {
+		err := logs.GetLog(i, &l)
+		if errors.Is(err, raft.ErrLogNotFound) {
+			continue // a snapshot that was installed by a leader leaves a gap before it
+		}
+		if err != nil {
 			return 0, err
 		}
 		if l.Type == raft.LogCommand {
