@@ -24,6 +24,8 @@ func (w *writer) allocateAddress(id string) string {
 	if offset == 0 {
 		return ""
 	}
+	// Only Last changes. The row is copied by field, so that each address doesn't cost a copy of the spec. A new field
+	// of Network has to be added here.
 	w.put(networkTable, &api.Network{
 		Id: n.Id, Stack: n.Stack, Spec: n.Spec, Vni: n.Vni,
 		Subnet: n.Subnet, Last: offset, CreatedAt: n.CreatedAt, Mtu: n.Mtu,
@@ -83,6 +85,7 @@ func (w *writer) attach(t *api.Task) *api.Phrase {
 			t.Addresses = map[string]string{}
 		}
 		stack, _ := spec.SplitServiceID(t.ServiceId)
+		// The key is the network's name, or its id if it belongs to another stack.
 		t.Addresses[localName(stack, w.Network(id))] = w.allocateAddress(id)
 	}
 	return nil
@@ -131,7 +134,7 @@ func (w *writer) putServiceRow(svc *api.Service) {
 				w.addVirtualAddress(svc, network)
 			}
 		}
-		svc.Roles = w.serviceRoles(svc)
+		svc.Roles = w.serviceRoles(svc) // it avoids the addresses above, although they aren't stored yet
 	}
 	w.put(serviceTable, svc)
 }
@@ -156,7 +159,7 @@ func (w *writer) addVirtualAddress(svc *api.Service, network string) {
 	}
 	address := w.allocateAddress(NetworkID(svc.Stack, network))
 	if address == "" {
-		return // the network is external, or full
+		return // the network is external, or full; the next release of the stack tries again
 	}
 	addresses := map[string]string{} // the stored row shares the present map
 	maps.Copy(addresses, svc.Addresses)

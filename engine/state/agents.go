@@ -70,7 +70,7 @@ func RouteNeed(routes ...*api.RouteSpec) Need {
 
 // NodesBefore returns the nodes whose agents don't know a command set, the oldest agents first.
 func (v View) NodesBefore(set uint32) (all []*api.Node) {
-	for older := range set {
+	for older := range set { // the index has one key for each set
 		all = append(all, find[*api.Node](v, nodesByAgentSet, itoa(uint64(older)))...)
 	}
 	return all

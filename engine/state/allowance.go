@@ -124,10 +124,13 @@ func (v View) HolderStacks(holder string) (patterns []string, exists bool) {
 
 // putAllowances stores or removes allowances by compare-and-set.
 func (w *writer) putAllowances(m *api.PutAllowances) error {
-	switch {
-	case w.Cluster() == nil:
+	if w.Cluster() == nil {
 		return refuse(NotFound, "there is no cluster yet")
-	case m.GetRecorded() && w.Cluster().GrantsRecorded, m.GetRegistriesRecorded() && w.Cluster().RegistriesRecorded:
+	}
+	// Recorded and RegistriesRecorded mark the two commands of an upgrade, each of which applies only once.
+	repeatsGrants := m.GetRecorded() && w.Cluster().GrantsRecorded
+	repeatsRegistries := m.GetRegistriesRecorded() && w.Cluster().RegistriesRecorded
+	if repeatsGrants || repeatsRegistries {
 		return refuse(Stale, "the grants of the upgrade have been recorded already")
 	}
 	for _, a := range m.GetAllowances() {
@@ -167,7 +170,7 @@ func (w *writer) recordGrants() {
 		}
 	}
 	c := proto.CloneOf(w.Cluster())
-	c.GrantsRecorded = true
+	c.GrantsRecorded = true // after the loop, because inferredRoleHolder then finds nothing
 	w.put(clusterTable, c)
 }
 

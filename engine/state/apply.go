@@ -37,6 +37,7 @@ func (w *writer) noteWrite(table *rows.Table) {
 	}
 }
 
+// applyCommand applies a command. If it returns an error, Apply discards all that it has written.
 func (w *writer) applyCommand(c *api.Command) error {
 	switch k := c.Kind.(type) {
 	case *api.Command_PutCluster:
@@ -156,7 +157,7 @@ func (w *writer) changeStack(st *api.Stack, action string) error {
 	case api.StackStart:
 		if st.Stopped && !st.Removed {
 			for _, svc := range w.ServicesOf(st.Name) {
-				w.reopenRollout(svc)
+				w.reopenRollout(svc) // its deadlines may have passed meanwhile
 			}
 		}
 		st.Stopped = false

@@ -66,13 +66,13 @@ func (v View) BackupSubjects(prefix string) (all []string) {
 	for _, table := range []*rows.Table{backupTable, backupRunTable} {
 		for row := range v.db.Prefix(table, prefix) {
 			subject := row.(interface{ GetSubject() string }).GetSubject()
-			if len(all) == 0 || all[len(all)-1] != subject {
+			if len(all) == 0 || all[len(all)-1] != subject { // a subject's rows are adjacent in each table
 				all = append(all, subject)
 			}
 		}
 	}
 	slices.Sort(all)
-	return slices.Compact(all)
+	return slices.Compact(all) // both tables may have a subject
 }
 
 // OpenBackupRuns returns the runs in progress.
@@ -113,7 +113,7 @@ func (w *writer) putBackupTarget(t *api.BackupTarget) error {
 	}
 	t = proto.CloneOf(t)
 	t.CreatedAt, t.UpdatedAt = w.now, w.now
-	t.ReadOnly = w.IsRehearsal() // the real cluster may be using the target
+	t.ReadOnly = w.IsRehearsal() // this cluster is a test of a restore, and the real one may be using the target
 	if old := w.BackupTarget(t.Name); old != nil {
 		t.CreatedAt, t.CreatedBy = old.CreatedAt, old.CreatedBy
 	}
@@ -242,7 +242,7 @@ func (w *writer) putBackupRun(run *api.BackupRun) error {
 		run.CreatedAt = w.now
 	}
 	if old.GetVolumeKey() == "" { // this is decided once, when the run gets its volume
-		run.Disposable = w.isDisposableRun(run)
+		run.Disposable = w.isDisposableRun(run) // a preview's backups expire once it is gone
 	}
 	w.put(backupRunTable, run)
 	w.noteFinalStep(run) // only matters if the run fills a volume snapshot

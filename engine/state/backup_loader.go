@@ -95,7 +95,7 @@ func destinationOf(run *api.BackupRun) string {
 func bestLoader(candidates []*Loader, origin dumpOrigin) *Loader {
 	var writers []*Loader
 	for _, l := range candidates {
-		if l.Command != nil && l.Declared.Backup.Service == l.Service.Name {
+		if l.Command != nil && l.Declared.Backup.Service == l.Service.Name { // only a declared backup gives a command
 			return l // the volume declares its own dumps, with this service
 		}
 		if !l.Mount.ReadOnly && l.Service.Spec.Mode != api.ModeJob {

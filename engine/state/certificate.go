@@ -79,7 +79,7 @@ func (w *writer) certify(c *api.Certify) error {
 	if issuer != nil {
 		return w.putIssuer(issuer)
 	}
-	if w.Certificate(cert.Name).GetEpoch() != cert.Epoch {
+	if w.Certificate(cert.Name).GetEpoch() != cert.Epoch { // a new certificate comes with epoch 0
 		return refuse(Stale, "the certificate of %s has changed meanwhile", cert.Name)
 	}
 	if !c.Remove {

@@ -54,7 +54,7 @@ func (w *writer) applyDeletions(c *api.Changes) {
 	for _, id := range c.DeleteTasks {
 		if t := w.Task(id); t != nil {
 			w.delete(taskTable, t)
-			w.forgetConsole(t)
+			w.forgetConsole(t) // a console has a version of its own, which goes with it
 		}
 	}
 	for _, id := range c.DeleteSlots {

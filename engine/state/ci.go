@@ -28,7 +28,7 @@ func (w *writer) putCiRule(r *api.CiRule) error {
 	r.CreatedAt = w.now
 	w.endCiLogins(r.Name)
 	w.put(ciRuleTable, r)
-	w.pruneAllowance(CiHolder(r.Name))
+	w.pruneAllowance(CiHolder(r.Name)) // the new rule may not be limited to stacks
 	return nil
 }
 

@@ -44,7 +44,7 @@ func (v View) PossibleSpecs(stack string) (all []*api.ServiceSpec) {
 		if svc.Removed && Step(revertible, svc.Name) == nil {
 			continue // no rollback brings it back
 		}
-		add(svc.Spec, svc.StableSpec)
+		add(svc.Spec, svc.StableSpec) // the loop above has left out the Spec of a removed service
 		rollout := v.Rollout(svc.RolloutId)
 		// A rollout that has succeeded is still undone if its release fails elsewhere.
 		if rollout != nil && (isUnfinished(rollout) || rollout.Release == revertible.GetNumber()) {

@@ -134,9 +134,9 @@ func (v View) DeclaredNetwork(svc *api.Service, name string) *api.NetworkSpec {
 // TaskData returns the data of a task with the placeholders in its names filled in, so that api.VolumeID of each is the
 // id of a row. The task must have a node.
 func (v View) TaskData(t *api.Task) []spec.Data {
-	all := v.DataOf(t.ServiceId, t.Version)
+	all := v.DataOf(t.ServiceId, t.Version) // a new slice
 	for i, d := range all {
-		if api.PerTask(d.Name) {
+		if api.PerTask(d.Name) { // it has placeholders
 			all[i].Name = d.NameFor(NamesOf(v, t))
 		}
 	}

@@ -27,8 +27,8 @@ func (w *writer) putService(r *api.Release, s *api.ServiceSpec, version string, 
 	id := spec.ServiceID(r.Stack, s.Name)
 	w.putVersion(r, s, version)
 	old := w.Service(id)
-	if w.switchService(r, old, s, version) {
-		// The release takes the data back, so the service has been created again, without a rollout.
+	if w.goesBackWithData(r, old, s, version) { // a rollout would run two versions on the same data
+		w.switchService(r, old, s, version)
 		return api.ActionCreate
 	}
 	current := w.Rollout(old.GetRolloutId())
@@ -68,7 +68,7 @@ func (w *writer) putService(r *api.Release, s *api.ServiceSpec, version string, 
 		w.endRollout(old, api.OutcomeSuperseded, phrase.NewerRelease)
 		rollout := w.newRollout(r, s, version)
 		rollout.FromVersion, rollout.From = w.rollbackTarget(old, current, d)
-		w.adjustRollbackTarget(rollout, old, current, PaceOf(r, s.Name))
+		w.adjustRollbackTarget(rollout, old, current, PaceOf(r, s.Name)) // around a rollback, it replaces that target
 		svc.RolloutId = rollout.Id
 		w.put(rolloutTable, rollout)
 	case adoptRollout:
@@ -82,8 +82,10 @@ func (w *writer) putService(r *api.Release, s *api.ServiceSpec, version string, 
 	w.keepCount(old, svc) // the count that autoscale has chosen
 	w.noteComposeNames(svc, s)
 	w.putServiceRow(svc)
-	w.retryTasks(r, svc)
-	w.forgetVersions(svc)
+
+	// The service's row is complete. The rest changes other rows.
+	w.retryTasks(r, svc)  // failing tasks get a fresh start with every release
+	w.forgetVersions(svc) // keeps the versions of the rollout, which must be stored by now
 	return u.action
 }
 
@@ -155,7 +157,7 @@ func (w *writer) classifyDeclaration(
 	switch {
 	case mayGiveUpRollback(current): // nobody knows yet which version the service ends up with
 		d.overtakes = true
-	case isRollback && !w.Settled(old):
+	case isRollback && !w.Settled(old): // its rollout is in progress, is halted or has failed
 		// An operator's rollback replaces the rollout, even one to the same version, which has another pace. The
 		// exception is a rollout to another version that hasn't begun: it has changed nothing that needs undoing.
 		d.overtakes = d.begun || d.stalled || d.sameTarget
@@ -187,8 +189,11 @@ func (w *writer) newRollout(r *api.Release, s *api.ServiceSpec, version string) 
 	if len(s.Update.GetSnapshot()) > 0 {
 		apiVersion = 2 // see rollout.APIVersion
 	}
+	earlier := w.RolloutsOf(id)
+	number := nextRolloutNumber(earlier)
+	w.pruneRollouts(earlier, number)
 	rollout := &api.Rollout{
-		Id: RolloutID(id, w.nextRolloutNumber(id)), ServiceId: id, Release: r.Number, ToVersion: version, To: s,
+		Id: RolloutID(id, number), ServiceId: id, Release: r.Number, ToVersion: version, To: s,
 		Policy: s.Update, CreatedAt: w.now, Phase: api.PhaseForward, BundleHash: r.BundleHash, ApiVersion: apiVersion,
 		ParamsJson: r.ParamsJson,
 	}

@@ -38,17 +38,18 @@ func (w *writer) createService(r *api.Release, old *api.Service, s *api.ServiceS
 		svc.StableVersion = version
 		svc.StableRelease = r.Number
 	} else if w.needsFirstRollout(r, s) {
-		w.addFirstRollout(r, svc)
+		w.addFirstRollout(r, svc) // after resetSlots, whose versions it clears again
 	}
 
+	predecessor := old
 	if old.GetRemoved() {
-		old = nil // its count has gone with it
+		predecessor = nil // the count that autoscale had chosen has gone with it
 	}
-	w.keepCount(old, svc)
+	w.keepCount(predecessor, svc)
 	// A sleeping service in a stopped stack gets no step that would wake it. So it gets a count of 1 here, and the
 	// start of the stack shows whether its new version works.
-	if when == stableAtOnce && version != old.GetVersion() {
-		w.wakeFor(w.Stack(r.Stack).GetRelease(), svc)
+	if when == stableAtOnce && version != predecessor.GetVersion() {
+		w.wakeFor(w.Stack(r.Stack).GetRelease(), svc) // not r.Number: undoStep passes the stable release as r
 	}
 	w.noteComposeNames(svc, s)
 	w.putServiceRow(svc)

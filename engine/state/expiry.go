@@ -23,7 +23,7 @@ func (v View) CheckTTL(s *api.StackSpec) error {
 	}
 	if st := v.Stack(s.Name); st != nil {
 		if st.ExpiresAt != nil {
-			return nil
+			return nil // it is a preview already
 		}
 		return refuse(Invalid, "stack %q has no ttl and can't get one, since it would be removed with its volumes: "+
 			"leave ttl out, or give this stack another name", s.Name)
@@ -78,6 +78,7 @@ func (w *writer) expireStack(e *api.ExpireStack) error {
 
 // isCreatedByOrch reports whether orch has created a volume for its stack.
 func isCreatedByOrch(row *api.Volume) bool {
+	// The host had it without a cluster's labels, whether or not an operator has adopted it, or under a former name.
 	existedBefore := row.Unowned || row.Adopted || row.Former != ""
 	return row.Kind == api.VolumeManaged && !existedBefore
 }

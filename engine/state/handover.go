@@ -38,7 +38,7 @@ func (v View) Rivals(svc *api.Service, r *api.RouteSpec) (all []Rival) {
 // AllRivals is like Rivals, but includes the rivals without a hand-over. Those exist because a stack may declare the
 // same route as a stopped stack.
 func (v View) AllRivals(svc *api.Service, r *api.RouteSpec) (all []Rival) {
-	for _, other := range v.claimants(svc.Stack, nil, r) {
+	for _, other := range v.claimants(svc.Stack, nil, r) { // the services of other stacks that may have this route
 		for _, theirs := range other.Spec.GetRoutes() {
 			if spec.RouteClash(r, theirs) != "" {
 				all = append(all, Rival{Service: other, Route: theirs, Serves: v.prevails(other, theirs, svc, r)})

@@ -126,7 +126,8 @@ func (w *writer) endRun(job string, run *api.JobRun, outcome string, reason *api
 
 // setRun makes run the newest one of a job, and records it once it has ended.
 func setRun(job *api.Service, run *api.JobRun) {
-	// The field DeclaredRun only holds the declared run while an operator's run takes its place.
+	// The field DeclaredRun only holds the declared run while an operator's run takes its place. It stays as it is if
+	// one run of an operator follows another.
 	switch {
 	case run.Trigger != api.TriggerOperator:
 		job.DeclaredRun = nil

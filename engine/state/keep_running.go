@@ -37,8 +37,8 @@ func (v View) KeptReplicas(svc *api.Service, release uint64, s *api.ServiceSpec)
 
 // isDeclaredIdle reports whether a playbook is known to have set the count of 0 that a release has for a service.
 func (v View) isDeclaredIdle(svc *api.Service, release uint64) bool {
-	// Go back through the releases that have the 0, to the release that introduced it. `orch run --keep` decides
-	// nothing by itself, because its 0 may be an operator's count that it has kept.
+	// Go back through the releases that have the 0, to the release that introduced it. `orch run --keep` only
+	// counts if it is that release, because otherwise its 0 may be an operator's count that it has kept.
 	oldestIsFromPlaybook := false
 	for r := v.Release(svc.Stack, release); r != nil; r = v.baseOf(r) {
 		if s := spec.Find(r.Spec.Services, svc.Name); s == nil || s.Replicas > 0 {

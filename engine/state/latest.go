@@ -25,7 +25,7 @@ const ordersSuccessors = 12
 func latestIn(set uint32, tasks []*api.Task) (latest *api.Task) {
 	for _, t := range tasks {
 		if IsStandby(t) {
-			continue // it hasn't had its turn
+			continue // a prepared successor that is still held hasn't had its turn
 		}
 		if latest.GetOperation() != "" && ranAfter(set, latest, t) { // only a prepared successor has an operation
 			continue
@@ -38,7 +38,7 @@ func latestIn(set uint32, tasks []*api.Task) (latest *api.Task) {
 // ranAfter reports whether a prepared successor had its turn after a task that was created later.
 func ranAfter(set uint32, successor, newer *api.Task) bool {
 	if Live(newer) {
-		return false
+		return false // the newer task's turn isn't over
 	}
 	if set >= ordersSuccessors && wasCreatedAfterStart(newer, successor) {
 		return false // such as the failed task of a start-first update, next to which the successor runs on

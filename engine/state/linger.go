@@ -18,7 +18,8 @@ func IsLingering(t *api.Task) bool {
 	return Live(t) && t.Wait.GetReasonPhrase().GetCode() == phrase.Lingers.Code
 }
 
-// IsTurnedOff reports whether an operator wants all tasks of a service to end, even those that linger.
+// IsTurnedOff reports whether an operator wants all tasks of a service to end, even those that linger: the
+// service is scaled to 0 or removed, or its stack is stopped.
 func IsTurnedOff(v View, svc *api.Service) bool { return v.Idle(svc) }
 
 // HasLingering reports whether any task lingers, may be about to, or is stopping afterward. Its index has all live

@@ -82,7 +82,7 @@ func (w *writer) setMaintenance(c *api.SetMaintenance) error {
 	})
 	if c.On {
 		m = proto.CloneOf(m)
-		m.StartedAt = cmp.Or(w.Maintenance(m.Host).GetStartedAt(), w.now)
+		m.StartedAt = cmp.Or(w.Maintenance(m.Host).GetStartedAt(), w.now) // one in progress keeps its start
 		all = append(all, m)
 		slices.SortFunc(all, func(a, b *api.Maintenance) int { return strings.Compare(a.Host, b.Host) })
 	}

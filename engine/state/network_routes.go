@@ -48,7 +48,7 @@ func (v View) hostRoutes(set uint32) (all []takenSubnet) {
 				continue
 			}
 			isGateway := set >= sharesRoutes && slices.Contains(plane.GetGatewayRoutes(), text)
-			key := takenSubnet{prefix: p, isGateway: isGateway}
+			key := takenSubnet{prefix: p, isGateway: isGateway} // without the node, as many have the same route
 			if !seen[key] {
 				seen[key] = true
 				all = append(all, takenSubnet{prefix: p, isGateway: isGateway, node: n.Name})
@@ -94,7 +94,7 @@ func freeSubnet(length int, seed uint64, taken []takenSubnet) netip.Prefix {
 	var fallback, fallbackRoute netip.Prefix
 	for i := range count {
 		subnet := nthSubnet(pool, length, (first+i)%count)
-		if subnet.Overlaps(meshPool) {
+		if subnet.Overlaps(meshPool) { // that part of the pool has the nodes' own addresses
 			continue
 		}
 		overlap, found := worstOverlap(subnet, taken)

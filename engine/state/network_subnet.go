@@ -86,7 +86,8 @@ func (w *writer) subnetFromPool(n *api.Network, addresses int, taken []takenSubn
 // widestBlockingRoute returns the route of a host that rules out most of the pool for subnets of a prefix length.
 func widestBlockingRoute(length int, taken []takenSubnet) (widest takenSubnet, found bool) {
 	for _, t := range taken {
-		if t.node == "" || !t.prefix.Overlaps(pool) || t.mayContain(length) {
+		isRoute := t.node != "" // and not another network
+		if !isRoute || !t.prefix.Overlaps(pool) || t.mayContain(length) {
 			continue
 		}
 		if !found || t.prefix.Bits() < widest.prefix.Bits() {

@@ -87,7 +87,7 @@ func (w *writer) removeNode(r *api.RemoveNode) error {
 		}
 		return refuse(NotFound, "no node %q", r.GetId())
 	}
-	w.forgetVolumesOn(n.Id)
+	w.forgetVolumesOn(n.Id) // deletes the rows without data first, so that only the others are abandoned
 	if r.AbandonVolumes {
 		if err := w.abandonVolumes(n.Id, n.Name); err != nil {
 			return err
@@ -173,7 +173,7 @@ func (w *writer) setNode(s *api.SetNode) error {
 	if s.PublicAddress != nil {
 		n.PublicAddress = s.PublicAddress
 	}
-	w.recordOutages(old, n)
+	w.recordOutages(old, n)   // compares the status and the facts, so it follows their changes
 	if !proto.Equal(n, old) { // an unchanged row must not notify watchers
 		w.put(nodeTable, n)
 	}

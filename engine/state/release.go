@@ -41,6 +41,9 @@ func (v View) NumberedSince(st *api.Stack) time.Time {
 
 // putRelease commits a release and starts it, unless the policy of the one under way is to queue
 // newer ones.
+//
+// A refusal discards everything that the entry has written, so checks may follow writes. The secrets are checked once
+// the release's own values are stored.
 func (w *writer) putRelease(p *api.PutRelease) error {
 	if p.GetVolumes() != nil { // a release that takes data back switches the volumes in the same entry
 		if err := w.changeVolumes(p.Volumes); err != nil {
@@ -60,11 +63,11 @@ func (w *writer) putRelease(p *api.PutRelease) error {
 		w.discardVolumes(r.Stack)
 	}
 	st = w.stackWithRelease(st, p)
-	w.reclaimBackups(st)
+	w.reclaimBackups(st) // a preview's backups stop expiring; this needs the new ttl in st
 	w.putVolumeNames(r.Stack, p.VolumeNames)
 
 	r = w.newRelease(r, st.Release)
-	w.release = r.Number
+	w.release = r.Number // for the result of Apply
 	if err := w.putNetworks(r); err != nil {
 		return err
 	}
@@ -89,7 +92,7 @@ func (w *writer) putRelease(p *api.PutRelease) error {
 	}
 	w.beginRelease(st, r, p.Versions, p.KeepStopped)
 	if w.set >= forgetsSecrets {
-		w.forgetSecrets(r.Stack)
+		w.forgetSecrets(r.Stack) // after beginRelease has deleted old releases and versions
 	}
 	return nil
 }
@@ -167,7 +170,7 @@ func (w *writer) supersedeReleases(st *api.Stack, r *api.Release) (mustWait bool
 		if other.Outcome != "" {
 			continue
 		}
-		if mayWait && other.Phase != api.PhaseQueued && w.queuesOthers(other) {
+		if mayWait && other.Phase != api.PhaseQueued && w.hasQueueingRollout(r.Stack) {
 			mustWait = true
 		} else {
 			w.endRelease(other, api.OutcomeSuperseded, phrase.NewerRelease)
@@ -176,9 +179,9 @@ func (w *writer) supersedeReleases(st *api.Stack, r *api.Release) (mustWait bool
 	return mustWait
 }
 
-// queuesOthers reports whether newer releases are queued until r has ended.
-func (w *writer) queuesOthers(r *api.Release) bool {
-	return slices.ContainsFunc(w.ServicesOf(r.Stack), func(s *api.Service) bool {
+// hasQueueingRollout reports whether a stack has a rollout in progress whose policy is to queue newer releases.
+func (w *writer) hasQueueingRollout(stack string) bool {
+	return slices.ContainsFunc(w.ServicesOf(stack), func(s *api.Service) bool {
 		rollout := w.Rollout(s.RolloutId)
 		return rollout != nil && rollout.Outcome == "" && rollout.Policy.GetSupersede() == api.SupersedeQueue
 	})
@@ -205,6 +208,8 @@ func (w *writer) beginRelease(st *api.Stack, r *api.Release, versions map[string
 	if TakesDataBack(r) {
 		w.stopOutgoing(r) // after the services have got their new versions, by which it recognizes the tasks to stop
 	}
+
+	// The steps are complete. The first two calls say which of them wait for which, and the third goes by that.
 	orderSteps(r)
 	w.proveImagesFirst(r)
 	w.beginFirstSteps(r)
@@ -214,6 +219,7 @@ func (w *writer) beginRelease(st *api.Stack, r *api.Release, versions map[string
 		w.endRelease(r, api.OutcomeSucceeded, nil)
 	}
 
+	// The rest reads the rows as they are now: which routes take over from other stacks, and what is no longer needed.
 	w.noteHandOvers(r.Stack)
 	w.forgetNetworks(r)
 	w.forgetReleases(r.Stack)
@@ -260,7 +266,7 @@ func (w *writer) beginFirstSteps(r *api.Release) {
 			step.State = api.StepDone
 		}
 	}
-	for _, step := range Startable(r) {
+	for _, step := range Startable(r) { // these are r's own steps, which no stored row shares yet
 		step.State = api.StepBegun
 		w.wakeForStep(r, step)
 		if step.Action == api.ActionRemove { // only if the release has nothing else to wait for

@@ -28,19 +28,26 @@ func (v View) IsOutgoing(t *api.Task) bool {
 	return svc.Removed || t.Version != svc.Version || v.Mismatch(t) != ""
 }
 
-// switchService gives a service its version at once, if a release that takes data back changes the version or the data
-// of any of its tasks. It reports whether it did. That version also becomes stable, because no automatic rollback may
-// bring back a version that doesn't fit the data. New services and jobs have no rollout to avoid, and are left alone.
-func (w *writer) switchService(r *api.Release, old *api.Service, s *api.ServiceSpec, version string) bool {
-	if !TakesDataBack(r) || old == nil || s.Mode == api.ModeJob {
+// goesBackWithData reports whether r takes data back, and so changes the version or the data of any task of the service
+// old. s and version are what r declares for it.
+func (v View) goesBackWithData(r *api.Release, old *api.Service, s *api.ServiceSpec, version string) bool {
+	if !TakesDataBack(r) {
 		return false
 	}
-	if old.Version == version && w.Settled(old) && !slices.ContainsFunc(w.TasksOf(old.Id), w.IsOutgoing) {
-		return false // neither its version nor its data changes
+	if old == nil || s.Mode == api.ModeJob {
+		return false // new services and jobs have no rollout to avoid
 	}
-	w.endRollout(old, api.OutcomeSuperseded, phrase.NewerRelease)
+	if old.Version != version || !v.Settled(old) { // an unsettled rollout has, or may bring, another version
+		return true
+	}
+	return slices.ContainsFunc(v.TasksOf(old.Id), v.IsOutgoing)
+}
+
+// switchService gives a service its version at once, without a rollout. That version also becomes stable, because no
+// automatic rollback may bring back a version that doesn't fit the data.
+func (w *writer) switchService(r *api.Release, old *api.Service, s *api.ServiceSpec, version string) {
+	w.endRollout(old, api.OutcomeSuperseded, phrase.NewerRelease) // createService would give another reason
 	w.createService(r, old, s, version, stableAtOnce)
-	return true
 }
 
 // stopOutgoing stops the outgoing tasks of a release that takes data back, whatever min_available says.

@@ -25,7 +25,7 @@ func (v View) MinAvailable(svc *api.Service, n int) int {
 		return n
 	}
 	parallelism := p.GetParallelism()
-	if r := v.Rollout(svc.RolloutId); IsGoingBack(r) && r.Outcome == "" {
+	if r := v.Rollout(svc.RolloutId); IsGoingBack(r) && r.Outcome == "" { // a rollback has its own batches
 		parallelism = cmp.Or(svc.Spec.GetRollback().GetParallelism(), parallelism)
 	}
 	size, err := spec.BatchSize(parallelism, n)

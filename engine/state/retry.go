@@ -58,6 +58,7 @@ func isFailing(t *api.Task) bool {
 
 // isOverdue reports whether a task has waited for a dependency for longer than its timeout.
 func isOverdue(t *api.Task) bool {
+	// The arguments are dummies, as only the codes are compared.
 	return Wanted(t) && t.Wait.GetReasonPhrase().GetCode() == phrase.Overdue(0, nil).Code
 }
 
@@ -84,7 +85,7 @@ func (w *writer) retryTasks(r *api.Release, svc *api.Service) {
 	mayRestart := restartsFailedSlots(r, svc)
 	var changed []*api.Task // the transaction must not write while SlotTasks iterates
 	for _, tasks := range w.SlotTasks(svc.Id) {
-		latest := latestIn(w.set, tasks)
+		latest := latestIn(w.set, tasks) // Latest, by the rules of this entry's command set
 		if mayRestart && hasFailed(latest) {
 			// The slot has no next task, perhaps because its restart policy has given up. The control loop creates one.
 			changed = append(changed, markedAsRetried(tasks)...)
@@ -152,7 +153,7 @@ func (w *writer) retriesRun(r *api.Release, job *api.Service) bool {
 func setRunVersion(job *api.Service, version string) {
 	run := proto.CloneOf(DeclaredRun(job))
 	run.Version = version
-	if job.Run.Trigger == api.TriggerOperator {
+	if job.Run.Trigger == api.TriggerOperator { // an operator's run has displaced the declared one; see job.go
 		job.DeclaredRun = run
 	} else {
 		job.Run = run

@@ -56,7 +56,7 @@ func (v View) changesRoles(old, t *api.Task) bool {
 		return false
 	}
 	// So the change matters for any task in the table whose version declares roles.
-	wasListed := old.GetEpoch() > 0 && endpointOf(old).listed
+	wasListed := old.GetEpoch() > 0 && endpointOf(old).listed // a task without an epoch has never been in the table
 	return wasListed && len(v.Version(t.ServiceId, t.Version).GetTask().GetRoles()) > 0
 }
 

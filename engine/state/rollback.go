@@ -132,8 +132,10 @@ func (w *writer) rollBackJob(r *api.Release, name, action string) string {
 		return action
 	}
 	job.Tolerated = true // an old migration may refuse the newer schema, which must not hold up the rollback
-	if w.SkipsJob(r, name) && DeclaredRun(job).GetVersion() != job.Version {
+	isDue := DeclaredRun(job).GetVersion() != job.Version
+	if w.SkipsJob(r, name) && isDue {
 		if run := ActiveRun(job); run != nil {
+			// r is the rollback itself, so the reason names the release before it.
 			recordRun(job, w.endRun(job.Id, run, api.OutcomeCancelled, phrase.ReleaseRolledBack(r.Number-1)))
 		}
 		// Record a run of this version as succeeded without running it, so that the control loop starts none.
@@ -208,7 +210,7 @@ func (w *writer) stopShieldedSurges(svc *api.Service, r *api.Rollout) {
 		return
 	}
 	for _, t := range w.TasksOf(svc.Id) {
-		if Wanted(t) && w.Slot(t.SlotId).GetGroup() != "" {
+		if Wanted(t) && w.Slot(t.SlotId).GetGroup() != "" { // only the slots of a surge have a group
 			w.changeTask(&api.TaskChange{
 				Id: t.Id, Desired: api.TaskDesired_TASK_DESIRED_STOP, StopReasonPhrase: phrase.NewerRelease,
 			})

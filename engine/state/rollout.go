@@ -21,23 +21,33 @@ import (
 //
 // An advance names the generation and the length of the journal that it was planned for. So whatever turns a rollout
 // around or shortens its journal raises the generation, which voids the advances that are still on their way.
+//
+// These fields of a rollout are set in rollback.go, declare.go and rollout_signal.go, too:
+//   - Plain: it moves forward to a version that the service has had, and the engine chooses its ops.
+//   - Hurried: an operator has told it to skip its waits.
+//   - HasRun: the new version had worked before the rollout turned around.
+//   - Kept: its rollback was given up, so it goes to the new version after all.
+//   - FromRelease: the release that declares From, or 0 for the service's stable release.
 
 // keptRollouts is how many rollouts of each service are kept for `orch service inspect`.
 const keptRollouts = 5
 
-// nextRolloutNumber returns the number of a service's next rollout, and deletes its oldest ones.
-func (w *writer) nextRolloutNumber(service string) int {
+// nextRolloutNumber returns the number of the rollout that follows those of a service.
+func nextRolloutNumber(earlier []*api.Rollout) int {
 	newest := 0
-	all := w.RolloutsOf(service)
-	for _, r := range all {
+	for _, r := range earlier {
 		newest = max(newest, RolloutNumber(r.Id))
 	}
-	for _, r := range all {
-		if RolloutNumber(r.Id) <= newest-keptRollouts+1 { // the next rollout counts as one of those that are kept
+	return newest + 1
+}
+
+// pruneRollouts deletes the oldest rollouts of a service, so that it has at most keptRollouts including the next one.
+func (w *writer) pruneRollouts(earlier []*api.Rollout, next int) {
+	for _, r := range earlier {
+		if RolloutNumber(r.Id) <= next-keptRollouts {
 			w.delete(rolloutTable, r)
 		}
 	}
-	return newest + 1
 }
 
 // RolloutNumber returns the number in a rollout's id, such as 2 for "shop/web~2", or 0 if it has none.
@@ -72,7 +82,8 @@ func openOp(r *api.Rollout) *api.Op {
 // replaceLastOp replaces the last op in r, which is a copy of a rollout's row.
 func replaceLastOp(r *api.Rollout, op *api.Op) { r.Journal[len(r.Journal)-1] = op }
 
-// endRollout ends the service's rollout if one is in progress. A halted one can only be superseded.
+// endRollout ends the service's rollout if one is in progress. A halted one keeps waiting for its operator, unless
+// the outcome is that it is superseded.
 func (w *writer) endRollout(svc *api.Service, outcome string, reason *api.Phrase) {
 	r := w.Rollout(svc.RolloutId)
 	if !isUnfinished(r) {
@@ -88,6 +99,9 @@ func (w *writer) endRollout(svc *api.Service, outcome string, reason *api.Phrase
 }
 
 // advanceRollout ends and begins ops of a rollout, unless the rollout has changed since the proposer read it.
+//
+// The journal and the failed tasks change first, because rollBack reads them. Both advanceJournal and a change of
+// direction may give the service another spec, so the service is only marked as stable after them.
 func (w *writer) advanceRollout(a *api.RolloutAdvance) {
 	old := w.Rollout(a.GetId())
 	if isStaleAdvance(old, a) {
@@ -184,8 +198,8 @@ func (w *writer) beginRollout(r *api.Rollout) {
 	if r.To != nil {
 		svc.Spec = r.To
 	}
-	w.keepCount(w.Service(svc.Id), svc)
-	w.wakeFor(r.Release, svc) // without a task, any version would succeed
+	w.keepCount(w.Service(svc.Id), svc) // the count that autoscale has chosen, within the new bounds
+	w.wakeFor(r.Release, svc)           // without a task, any version would succeed
 	if r.Deadline == nil {
 		w.setDeadline(r)
 	}

@@ -76,7 +76,7 @@ func (w *writer) resumeRollout(svc *api.Service, r *api.Rollout, s *api.SignalRo
 	} else {
 		startOver(r)
 	}
-	// A rollout that is rolling back, or has given that up, keeps its reason.
+	// A rollout that is rolling back, or has given that up (Kept), keeps its reason.
 	if r.Phase != api.PhaseRollback && !r.Kept {
 		r.Reason, r.ReasonPhrase = "", nil
 	}
@@ -152,6 +152,7 @@ func (w *writer) promoteFully(svc *api.Service, r *api.Rollout, s *api.SignalRol
 func (w *writer) endWaitForSignal(svc *api.Service, r *api.Rollout, s *api.SignalRollout) error {
 	op := openOp(r)
 	if r.Outcome != "" || op.GetKind() != api.OpWaitSignal {
+		// During a standby, the new version has all traffic and the old tasks still run.
 		if s.Signal == api.SignalPromote && r.Outcome == "" && IsStandingBy(r) {
 			return refuse(Invalid, "the rollout of %q has already switched: add --full to end its standby", svc.Id)
 		}
@@ -173,7 +174,8 @@ func (w *writer) endWaitForSignal(svc *api.Service, r *api.Rollout, s *api.Signa
 // startOver restarts a rollout from its first op.
 func startOver(r *api.Rollout) {
 	r.Journal, r.FailedTasks = nil, nil
-	if !r.Plain { // a full promotion is forgotten, but a rollback keeps its pace
+	// Hurried skips all waits. That is forgotten if it came from a full promotion, but a rollback (Plain) keeps it.
+	if !r.Plain {
 		r.Hurried = false
 	}
 	r.Generation++

@@ -57,7 +57,7 @@ var Everywhere = Followed{Applied: math.MaxUint64}
 // RotationOf returns the rotation of a task; nil is Out.
 func RotationOf(t *api.Task) Rotation {
 	switch {
-	case !IsReplica(t) || t.Unreachable:
+	case !IsReplica(t) || t.Unreachable: // consoles and tasks that have ended aren't replicas
 		return Out
 	case t.Status.GetReadySince() == nil: // it has never been ready, so it has nothing to drain either
 		return Out
@@ -104,7 +104,7 @@ type endpoint struct {
 
 func endpointOf(t *api.Task) endpoint {
 	rotation := RotationOf(t)
-	hasRole := Live(t) && len(t.RoleSince) > 0
+	hasRole := Live(t) && len(t.RoleSince) > 0 // its agent reports a role for it, such as "primary"
 	return endpoint{rotation: rotation, listed: rotation != Out || OnNetworks(t) || hasRole}
 }
 
@@ -134,10 +134,11 @@ func (w *writer) putTask(old, t *api.Task) {
 	if w.changesEndpoint(old, t) && HasEndpoints(w.View, t.ServiceId, t.Version) {
 		t.Epoch = w.index
 	}
-	w.noteVolumeUse(old, t)
+	w.noteVolumeUse(old, t) // its start or end shows that its volumes exist, or may have data
 	w.put(taskTable, t)
-	w.noteSnapshotWriter(old, t)
+	w.noteSnapshotWriter(old, t) // it may write what a snapshot of a volume lacks
 	if RotationOf(t) == In && RotationOf(old) != In {
+		// A route may now take over from another stack. That goes by the stored tasks, so it has to follow the put.
 		w.noteServing(w.Service(t.ServiceId))
 	}
 }

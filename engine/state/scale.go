@@ -125,7 +125,7 @@ func (v View) isDecisionCurrent(svc *api.Service, c *api.ScaleChange) bool {
 		return false
 	}
 	if c.To == 0 {
-		return v.WhyAwake(svc) == nil
+		return v.WhyAwake(svc) == nil // a dependent service or a backup may need it by now
 	}
 	return true
 }

@@ -38,7 +38,7 @@ func (v View) activeDependent(service string, seen map[string]bool) string {
 		if slices.ContainsFunc(v.ConsolesOf(other.Id), Wanted) {
 			return other.Id // a console may be open while its service has no tasks
 		}
-		if seen[other.Id] || v.Idle(other) || IsAsleep(other) {
+		if seen[other.Id] || v.Idle(other) || IsAsleep(other) { // an idle service is stopped, removed or scaled to 0
 			continue
 		}
 		if !v.isDone(other) {

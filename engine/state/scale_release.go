@@ -25,8 +25,9 @@ func (w *writer) keepCount(old, svc *api.Service) {
 	bounds := svc.Spec.GetAutoscale()
 	svc.Scale = old.GetScale()
 	if bounds == nil {
-		// The spec has no autoscale, so Replicas ignores Scale. markStable gets here again, and drops it then.
-		if svc.StableSpec.GetAutoscale() == nil { // otherwise a rollback returns to the count and the pin
+		// The spec has no autoscale, so Replicas ignores Scale. But while the stable spec has one, a rollback needs the
+		// count and the pin. markStable calls this function again, which then drops them.
+		if svc.StableSpec.GetAutoscale() == nil {
 			svc.Scale = nil
 		}
 		return

@@ -69,7 +69,7 @@ func (w *writer) returnSecrets(r *api.Release) {
 		return
 	}
 	stable := w.Stack(r.Stack).GetStableRelease()
-	for _, s := range w.Secrets() {
+	for _, s := range w.Secrets() { // a release may also have rotated a secret of the cluster
 		if !s.Current {
 			continue
 		}
@@ -87,7 +87,7 @@ func (v View) lastProvenValue(value *api.SecretValue, r *api.Release, stable uin
 	}
 	for value.Replaces != "" && isUndone(value) {
 		replaced := v.secretValue(value.Stack, value.Name, value.Replaces)
-		if replaced == nil {
+		if replaced == nil { // the earlier value is no longer kept
 			return value
 		}
 		if replaced.Release >= value.Release {
@@ -167,6 +167,7 @@ func (w *writer) removeSecret(r *api.RemoveSecret) error {
 	for _, s := range values {
 		w.delete(secretTable, s)
 	}
+	// Only the cluster's secrets have such a row.
 	if rotation := w.SecretRotation(name); rotation != nil && stack == "" {
 		w.delete(secretRotationTable, rotation)
 	}

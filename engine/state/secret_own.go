@@ -38,7 +38,7 @@ func (w *writer) putOwnSecret(s *api.SecretValue) {
 	// A value for a preview that doesn't exist needs a deadline, because nothing else would ever delete it. A later
 	// value expires if its predecessor did. The first value expires if its operator may only deploy stacks with a ttl.
 	replacesExpiring := old.GetExpiresAt() != nil
-	isFirstValue := !old.GetExternal()
+	isFirstValue := !old.GetExternal()                               // the stack has had no own value
 	isLimitedToPreviews := w.Allowance(s.ConfinedTo).GetTtl() != nil // ConfinedTo is that operator's holder
 	isForPreview := replacesExpiring || (isFirstValue && isLimitedToPreviews)
 	if isGone && isForPreview {
@@ -78,7 +78,7 @@ func (w *writer) checkOwnSecrets(r *api.Release) error {
 // removeOwnSecret removes a stack's own value. If it is still needed, it stays as an ordinary value of the stack, and
 // is deleted with the last release or volume that needs it.
 func (w *writer) removeOwnSecret(r *api.RemoveSecret, stack, name string) error {
-	isUsed := w.usesSecret(stack, stack, name)
+	isUsed := w.usesSecret(stack, stack, name) // the stack is both the user and the owner
 	if isUsed && !r.Force {
 		return refuse(InUse, "secret %q is in use by stack %q: to switch to the cluster's value, run "+
 			"`orch secret rm %[1]s --force`, and then deploy the stack", r.Id, stack)

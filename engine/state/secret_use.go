@@ -9,9 +9,11 @@ import (
 )
 
 // Who uses the values of secrets, and when unused values are deleted.
+//
+// A digest is a keyed hash of the secret's id and the value, so equal values of two secrets have different digests.
 
 // forgetsSecrets is the command set since which the values of a stack's secrets are deleted with
-// the last release that refers to them. Before, they stayed until the stack was removed.
+// the last release that refers to them. Before, they stayed until the stack was removed. putRelease checks it.
 const forgetsSecrets = 5
 
 // retiredSecretRetention is how long a value of a secret of the cluster is kept at least after another one became
@@ -27,12 +29,17 @@ func (w *writer) forgetSecrets(stack string) {
 	used := map[secretUse]bool{}
 	w.addUsedSecrets(stack, used)
 	for _, s := range w.secretsOf(stack) {
-		if !used[secretUse{s.Name, s.Digest}] && !w.opensVolumes(s) && !isOwnSecret(s) {
+		if !used[secretUse{s.Name, s.Digest}] && !w.outlivesReleases(s) {
 			w.delete(secretTable, s)
 		}
 	}
 	w.forgetRetiredSecrets()
 }
+
+// outlivesReleases reports whether a value of a stack's secret stays although no release refers to it. A generated one
+// may be the only password to the data in the stack's volumes, and one that an operator has set is needed by the next
+// deployment.
+func (v View) outlivesReleases(s *api.SecretValue) bool { return v.opensVolumes(s) || isOwnSecret(s) }
 
 // forgetRetiredSecrets deletes the earlier values of the cluster's secrets, once no stack refers to them and no
 // rotation may return to them.
@@ -63,7 +70,8 @@ func (w *writer) forgetRetiredSecrets() {
 // secretUse is a value of a secret, as specifications refer to it.
 type secretUse struct{ name, digest string }
 
-// addUsedSecrets adds the values that a stack's kept releases and the versions of its services refer to.
+// addUsedSecrets adds the values that a stack's kept releases and the versions of its services refer to. Tasks
+// aren't read: their versions are kept as long as they are, and the files that they reload come from releases.
 func (v View) addUsedSecrets(stack string, used map[secretUse]bool) {
 	for _, r := range v.Releases(stack) {
 		for _, s := range r.Spec.GetSecrets() {
@@ -84,10 +92,8 @@ func (v View) addUsedSecrets(stack string, used map[secretUse]bool) {
 func (v View) SecretUsers() map[string][]string {
 	all := map[string][]string{}
 	for _, svc := range v.Services() {
-		for digest, isUsed := range v.secretDigests(svc) {
-			if isUsed {
-				all[digest] = append(all[digest], svc.Id)
-			}
+		for digest := range v.secretDigests(svc) {
+			all[digest] = append(all[digest], svc.Id)
 		}
 	}
 	return all
@@ -103,19 +109,27 @@ func (v View) HasSecretUser(stack, owner, name string) bool {
 	})
 }
 
-// secretDigests returns which values of secrets a service uses, by digest. The map may have false entries, because a
-// removed service only uses what its live tasks still have. It reads the tasks only if they may have other values than
-// the service declares.
-func (v View) secretDigests(svc *api.Service) map[string]bool {
-	used := map[string]bool{}
+// declaredDigests returns the digests of the values that a service's spec gives to its tasks and routes.
+func declaredDigests(svc *api.Service) map[string]bool {
+	digests := map[string]bool{}
+	if svc.Removed {
+		return digests // it only uses what its live tasks still have
+	}
 	for _, ref := range svc.Spec.GetTask().GetSecrets() {
-		used[ref.Digest] = !svc.Removed
+		digests[ref.Digest] = true
 	}
 	for _, r := range svc.Spec.GetRoutes() {
 		for _, digest := range r.Digests {
-			used[digest] = !svc.Removed
+			digests[digest] = true
 		}
 	}
+	return digests
+}
+
+// secretDigests returns the digests of the values that a service uses. It reads the tasks only if they may have other
+// values than the service declares.
+func (v View) secretDigests(svc *api.Service) map[string]bool {
+	used := declaredDigests(svc)
 	// A task has another value if its version does, or if it reloads the file and hasn't got the new revision yet.
 	mayDiffer := func(ref *api.FileRef) bool { return ref.OnChange != "" || !used[ref.Digest] }
 	if !v.hasVersion(svc.Id, func(t *api.TaskSpec) bool { return slices.ContainsFunc(t.GetSecrets(), mayDiffer) }) {
@@ -123,6 +137,8 @@ func (v View) secretDigests(svc *api.Service) map[string]bool {
 	}
 	for _, t := range append(v.TasksOf(svc.Id), v.ConsolesOf(svc.Id)...) {
 		if Live(t) {
+			// Revision has the files that the task was told to have. A release changes it in batches, so it may still
+			// have the earlier value.
 			for _, ref := range spec.Revised(v.Version(svc.Id, t.Version).GetTask(), t.Revision).GetSecrets() {
 				used[ref.Digest] = true
 			}

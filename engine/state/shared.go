@@ -80,7 +80,7 @@ func composeName(networks []*api.NetworkSpec, name string) string {
 // may be rolled back to it, sorted.
 func (v View) UsersElsewhere(n *api.Network) (ids []string) {
 	if !n.Spec.GetShared() && n.Spec.GetComposeName() == "" {
-		return nil
+		return nil // no other stack can have joined it
 	}
 	// Only other stacks refer to the network by its id. Its own stack uses the name.
 	joins := func(s *api.ServiceSpec) bool { return slices.Contains(s.GetTask().GetNetworks(), n.Id) }

@@ -34,7 +34,7 @@ func LastSleep(svc *api.Service) (sleep, wake *api.ScaleChange) {
 			return c, wake
 		}
 		if c.To > 0 {
-			wake = c
+			wake = c // the loop goes backward, so the earliest one remains
 		}
 	}
 	return nil, nil

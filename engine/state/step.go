@@ -200,6 +200,7 @@ func isProvenBy(r *api.Release, svc *api.Service, rollout *api.Rollout) bool {
 		return true
 	}
 	switch rollout.Outcome {
+	// If the newest rollout is superseded, a release has dropped it without needing another one.
 	case api.OutcomeSucceeded, api.OutcomeSuperseded:
 		return true
 	case api.OutcomeRolledBack:
@@ -223,6 +224,6 @@ func (w *writer) markStable(old *api.Service) {
 	svc.StableSpec = svc.Spec
 	svc.StableVersion = svc.Version
 	svc.StableRelease = svc.Release
-	w.keepCount(old, svc)
+	w.keepCount(old, svc) // drops a count of autoscale that was only kept for a rollback
 	w.put(serviceTable, svc)
 }

@@ -65,7 +65,7 @@ func (g stepGraph) looksPast(step, dependency *api.ReleaseStep) bool {
 		return true
 	}
 	// A service may depend on its database only through a migration that a rollback skips. It must still not start
-	// while the database is going back.
+	// while the database is going back. rollBackJob gives a skipped job the action ActionChange.
 	return PaceOf(g.release, dependency.Service) != "" && dependency.Action == api.ActionChange
 }
 
@@ -117,7 +117,7 @@ func (w *writer) proveImagesFirst(r *api.Release) {
 				continue // the two would wait for each other
 			}
 			step.After = append(step.After, name)
-			followers[name] = append(followers[name], step.Service)
+			followers[name] = append(followers[name], step.Service) // later steps must not close a cycle either
 		}
 		slices.Sort(step.After)
 		step.After = slices.Compact(step.After)

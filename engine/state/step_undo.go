@@ -58,8 +58,8 @@ func (w *writer) returnToStableSpec(r *api.Release, step *api.ReleaseStep, old *
 	if step.State != api.StepFailed { // otherwise the count that it would keep may be the very change that has failed
 		svc.Spec = w.keepRunning(old, svc.Spec)
 	}
-	w.noteSchedule(old, svc)
-	w.keepCount(old, svc)
+	w.noteSchedule(old, svc) // a job's restored schedule counts from now
+	w.keepCount(old, svc)    // the count that autoscale has chosen
 	w.restoreRuns(r, old, svc)
 	w.put(serviceTable, svc)
 }
@@ -74,7 +74,7 @@ func (w *writer) restoreRuns(r *api.Release, old, job *api.Service) {
 	}
 
 	// The release was going to run a failed job again, and has cleared the version of its run for that.
-	declared := DeclaredRun(job)
+	declared := DeclaredRun(job)                             // the newest run that no operator has started
 	awaitsRetry := declared != nil && declared.Version == "" // see setRunVersion
 	if w.set >= retriesFailures && awaitsRetry && !changesVersion {
 		setRunVersion(job, job.Version) // its retry never started, so it stays failed
@@ -86,6 +86,7 @@ func (w *writer) restoreRuns(r *api.Release, old, job *api.Service) {
 		job.Tolerated = true
 	}
 
+	// This comes last, because the cases above go by the versions that the runs really had.
 	job.Run = w.restoredRun(job.Run, job.Version, r.Number)
 	job.DeclaredRun = w.restoredRun(job.DeclaredRun, job.Version, r.Number)
 }

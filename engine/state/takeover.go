@@ -29,7 +29,7 @@ func (w *writer) takesPort(old *api.ServiceSpec, next *api.StackSpec) bool {
 	for _, p := range old.Ports {
 		// A port that both publish alike routes to the tasks of both, so that renaming a service loses no connection.
 		canShare := w.set >= judgesAll && isPublishedAlike(p, next)
-		exclusive[p.Publish] = p.Publish > 0 && !canShare
+		exclusive[p.Publish] = p.Publish > 0 && !canShare // 0 means that it isn't published
 	}
 	for _, p := range old.Task.GetHostPorts() {
 		exclusive[p.Port] = true

@@ -11,6 +11,9 @@ import (
 // The control loop plans on a view that may be outdated by the time its entry is applied. So whatever would let a task
 // start is checked again here (mayStart), and is skipped without an error if it no longer fits. The loop's next pass
 // sees the result. A held task needs no such check until its hold is cleared, because its node only prepares it.
+//
+// A task gets its Generations with its node. They say which copy of each of its volumes it mounts there. If an operator
+// has given up its slot's data, it also gets a note that it starts empty (noteAbandoned).
 
 // repeatsMoves is the command set since which a task can be asked to move again after a move has failed.
 const repeatsMoves = 11
@@ -21,12 +24,15 @@ const countsCut = 11
 // createTask stores a task as the next attempt of its slot, unless it was planned for an earlier state.
 func (w *writer) createTask(t *api.Task) {
 	slot := w.Slot(t.GetSlotId())
-	if slot == nil || t.Id != TaskID(slot.Id, slot.Attempts+1) || w.comesTooLate(t) {
+	if slot == nil || t.Id != TaskID(slot.Id, slot.Attempts+1) {
+		return
+	}
+	if w.comesTooLate(t) { // an operation on its volumes, such as a move, has gone on to another step
 		return
 	}
 	slot = proto.CloneOf(slot)
 	slot.Attempts++
-	w.strings.row(slot)
+	w.strings.row(slot) // only saves memory, like shareStrings
 	w.put(slotTable, slot)
 
 	t = shallowTask(t)
@@ -65,6 +71,10 @@ func (w *writer) newStatus(t *api.Task, state api.TaskState) *api.TaskStatus {
 }
 
 // changeTask applies the parts of a change that are set, and skips those that no longer fit the task.
+//
+// One change may have several parts. The node comes first, because both a stop and the release of a hold depend on it.
+// Draining starts after Unreachable and Drained are set, because such a task has nothing to drain. A loss comes last,
+// and replaces any status and wait.
 func (w *writer) changeTask(c *api.TaskChange) {
 	old := w.Task(c.GetId())
 	if old == nil {

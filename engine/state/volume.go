@@ -82,7 +82,7 @@ func (v View) ExternalVolumes(t *api.Task) (names []string) {
 // that node's id, and name its name.
 func (w *writer) abandonSlots(node, name string) {
 	for _, held := range w.HeldVolumesOn(node) {
-		if slot := w.Slot(held.Slot); slot.NodeId == node {
+		if slot := w.Slot(held.Slot); slot.NodeId == node { // a global service's slot is listed by its name instead
 			slot = proto.CloneOf(slot)
 			slot.NodeId, slot.Abandoned = "", name
 			w.put(slotTable, slot)

@@ -21,14 +21,16 @@ func becomesCurrent(old, row *api.Volume) bool {
 		return false
 	}
 	if old == nil {
-		// Placement creates a row before its data exists. A new row that has data comes from a node's report.
+		// Placement creates a row before its data exists. A new row that has data comes from a node's report, of a
+		// copy that a cluster has created (Exists) or that somebody else has (Unowned), unless an operation brings it.
 		isOnlyDiscovered := (row.Exists || row.Unowned) && row.Operation == nil
 		return !isOnlyDiscovered
 	}
 	if old.InTrash() || old.Generation != row.Generation {
 		return true // it was undeleted, or has got other data
 	}
-	// Without an operation, another node only means that the copy was recognized on a host that has joined again.
+	// Without an operation in progress (Busy), another node only means that the copy was recognized on a host that has
+	// joined again.
 	return old.NodeId != row.NodeId && old.Busy()
 }
 
@@ -79,12 +81,13 @@ func (w *writer) finishStackRemoval(old, row *api.Volume) {
 	if !endsOperation {
 		return
 	}
-	beganWithoutStack := old.Operation.Release == 0
+	beganWithoutStack := old.Operation.Release == 0 // an operation records the release of its stack, if there is one
 	wasBroughtBack := beganWithoutStack && row.Exists && isDisposable(row)
 	if w.set >= keepsUndeleted && wasBroughtBack {
-		return
+		return // it has on_remove = "delete", and would go straight to the trash
 	}
-	w.settleVolume(row) // the removal skips a row with an operation in progress
+	// The removal has skipped the row because of its operation. So keep, trash or delete it now.
+	w.settleVolume(row)
 }
 
 // bindSlots ties the slots of a row that has left the trash to its node.

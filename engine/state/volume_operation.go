@@ -28,7 +28,7 @@ func (v View) NeedsSuccessor(op *api.VolumeOperation, slotID string) bool {
 		return slices.ContainsFunc(tasks, Runs)
 	}
 	if !Declared(slot) || slot.Version == "" || op.StackStopped {
-		return false // the slot isn't meant to have a task now
+		return false // the slot isn't meant to have a task now; one without a version waits for its first rollout
 	}
 	if hasCompleted(Latest(tasks)) && !restartsAfterSuccess(svc) {
 		return false // it has done its work
@@ -41,8 +41,8 @@ func (v View) hasAllVolumesAfter(op *api.VolumeOperation, svc *api.Service, slot
 	// This task is never stored. It only fills in the placeholders in the names of the volumes.
 	successor := &api.Task{ServiceId: svc.Id, SlotId: slot.Id, Version: slot.Version, NodeId: op.Target}
 	for _, d := range v.TaskData(successor) {
-		row := v.CopyOn(api.VolumeID(svc.Stack, d.Name), op.Source)
-		if !slices.Contains(row.GetSlots(), slot.Id) { // the source has no copy of this volume for the slot
+		row := v.CopyOn(api.VolumeID(svc.Stack, d.Name), op.Source) // Source has the data now, and Target gets it
+		if !slices.Contains(row.GetSlots(), slot.Id) {              // the source has no copy of this volume for the slot
 			return false
 		}
 		isRestored := row.Operation.GetId() == op.Id

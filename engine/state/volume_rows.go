@@ -54,6 +54,7 @@ func isStray(row *api.Volume) bool {
 	if row.Kind != api.VolumeManaged || row.InTrash() {
 		return false
 	}
+	// Exists stays set if the node loses the copy, which is then Missing. An Unowned copy has no cluster's labels.
 	isOnDisk := (row.Exists || row.Unowned) && !row.Missing
 	return isOnDisk && len(row.Slots) == 0
 }
@@ -113,7 +114,7 @@ func (w *writer) changeVolumes(c *api.ChangeVolumes) error {
 		}
 	}
 	for _, row := range slices.Concat(c.GetDelete(), c.GetPut()) {
-		w.followVolume(before[row.Key()], w.Volume(row.Key()))
+		w.followVolume(before[row.Key()], w.Volume(row.Key())) // binds its slots to where the data is now
 	}
 
 	for _, r := range c.GetReported() {
@@ -133,7 +134,7 @@ func (w *writer) putVolume(row *api.Volume) (*api.Volume, error) {
 		return nil, refuse(Invalid, "a volume needs an id, a number and a node")
 	}
 	old := w.Volume(row.Key())
-	if old.GetEpoch() != row.Epoch {
+	if old.GetEpoch() != row.Epoch { // a new row comes with epoch 0
 		return nil, refuse(Stale, "volume %q has changed meanwhile", row.Id)
 	}
 	row = proto.CloneOf(row)

@@ -33,7 +33,7 @@ func (w *writer) markSecretsOfVolumes(r *api.Release) {
 
 func isGenerated(s *api.SecretSpec) bool { return s.Generate > 0 && !s.External && s.Source == nil }
 
-// opensVolumes reports whether a value has to stay although nothing refers to it.
+// opensVolumes reports whether a value is a generated one that its stack's volumes or backups may still need.
 func (v View) opensVolumes(s *api.SecretValue) bool {
 	return s.OpensVolumes && s.Current && v.hasVolumesOrBackups(s.Stack)
 }
@@ -45,7 +45,7 @@ func (w *writer) pruneSecrets(stack string) {
 		return
 	}
 	for _, s := range w.secretsOf(stack) {
-		if !w.opensVolumes(s) && !isOwnSecret(s) {
+		if !w.outlivesReleases(s) {
 			w.delete(secretTable, s)
 		}
 	}

@@ -36,7 +36,7 @@ func (v View) VolumeSnapshotsOf(stack string) []*api.Volume {
 	return find[*api.Volume](v, snapshotVolumes, ofStack+stack)
 }
 
-// The keys of snapshotVolumes, besides marked. The name of a stack or the id of a node follows.
+// The keys of snapshotVolumes, besides marked, which lists all of them. A stack's name or a node's id follows.
 const ofStack, unservedOn = "stack:", "unserved-on:"
 
 func keysOfVolumeSnapshot(row *api.Volume) []string {
@@ -113,7 +113,7 @@ func (w *writer) noteFinalStep(run *api.BackupRun) {
 // noteSnapshotWriter records what a change of a task means for the snapshots on its node. old may be nil.
 func (w *writer) noteSnapshotWriter(old, t *api.Task) {
 	if !MayRun(old) && !MayRun(t) {
-		return
+		return // it can write neither before nor after the change
 	}
 	for _, row := range find[*api.Volume](w.View, snapshotVolumes, unservedOn+t.NodeId) {
 		if !w.Writes(t, row) {

@@ -15,6 +15,9 @@ import (
 // For example, db.1#1 runs on generation 0 on node a. A move to node b prepares the successor db.1#2, bound to
 // generation 1, and holds it. During the last pass, no task may run (Halting). The commit changes the row to b and
 // generation 1. From then on #2 may start (mayStart), and a task on a would have a Mismatch.
+//
+// A row keeps its newest operation after that has ended, and is Busy while it is in progress. TaskData returns the
+// volumes and folders that tie a task to its node.
 
 // HasVolumes reports whether a stack has any row of a volume.
 func (v View) HasVolumes(stack string) bool {

@@ -13,6 +13,10 @@ import (
 
 // What becomes of the rows of volumes when their stack or their node is removed. Deleting a row only makes the cluster
 // forget a copy. Putting a managed volume into the trash makes its node delete the data after TrashFor.
+//
+// A managed volume is one that orch names and creates. The other kinds are external volumes and folders of the host. An
+// Unowned copy has a managed volume's name, but no cluster has created it. A row is Busy during an operation such as a
+// move, and PerNode if only global services use it.
 
 // TrashFor is how long a volume stays in the trash.
 const TrashFor = 48 * time.Hour
@@ -59,7 +63,8 @@ func (w *writer) settleVolumes(stack string) {
 	}
 }
 
-// settleVolume settles a row whose stack is gone. Rows with data stay, so that the stack finds it if it returns.
+// settleVolume deletes, trashes or keeps a row whose stack is gone. A row to which none of the cases applies stays,
+// so that the stack finds its data if it returns.
 func (w *writer) settleVolume(row *api.Volume) {
 	if row.InTrash() || row.Unowned {
 		// The trash has its own expiry, and an unowned copy has never belonged to the stack.
@@ -87,8 +92,8 @@ func (w *writer) settleVolume(row *api.Volume) {
 }
 
 // discardVolumes trashes the volumes with on_remove = "delete" of a stack that is deployed again before its removal has
-// ended, so that the result doesn't depend on which comes first. Agents without a trash are skipped, as in
-// settleVolume.
+// ended, so that the result doesn't depend on which comes first. A volume stays if its node's agent is too old to have
+// a trash.
 func (w *writer) discardVolumes(stack string) {
 	for _, row := range w.VolumesOf(stack) {
 		if row.InTrash() || row.Busy() || row.Unowned {
@@ -131,6 +136,6 @@ func (w *writer) abandonVolumes(node, name string) error {
 			w.updateVolume(row, func(row *api.Volume) { row.Trash.Until = until })
 		}
 	}
-	w.abandonSlots(node, name)
+	w.abandonSlots(node, name) // they may start empty on other nodes
 	return nil
 }

@@ -32,7 +32,8 @@ func (v View) VolumeUsers(row *api.Volume) (slots []string) {
 
 // usesVolume reports whether a slot that a row names still uses it.
 func (v View) usesVolume(slot *api.Slot, row *api.Volume) bool {
-	isRow := func(d spec.Data) bool { return spec.MayName(d.NameInSlot(SlotNode(slot)), row.Name()) }
+	key := SlotNode(slot) // its number or, for a global service, its node's name
+	isRow := func(d spec.Data) bool { return spec.MayName(d.NameInSlot(key), row.Name()) }
 	mounts := func(version string) bool { return slices.ContainsFunc(v.DataOf(slot.ServiceId, version), isRow) }
 
 	isWanted := !slot.Removed || v.IsSleeping(slot)
@@ -47,7 +48,7 @@ func (v View) usesVolume(slot *api.Slot, row *api.Volume) bool {
 // Mounters returns the names and tasks of the services that mount a row's volume, or a folder that overlaps its own.
 // It considers PossibleSpecs, and the older versions that still run.
 func (v View) Mounters(row *api.Volume) (mounters []*api.ServiceSpec) {
-	stack := &api.StackSpec{Name: row.Stack()}
+	stack := &api.StackSpec{Name: row.Stack()} // mountsRow only needs the name, for placeholders
 	for _, s := range v.PossibleSpecs(stack.Name) {
 		if mountsRow(stack, s.Name, s.Task, row) {
 			mounters = append(mounters, s)
@@ -105,7 +106,7 @@ func (v View) DeclarationOf(row *api.Volume) Declaration {
 		if svc.Removed {
 			continue
 		}
-		if slices.ContainsFunc(v.DataOf(svc.Id, svc.Version), isRow) {
+		if slices.ContainsFunc(v.DataOf(svc.Id, svc.Version), isRow) { // DataOf only has what ties tasks to a node
 			return Pinned
 		}
 		// The service may mount it without being tied to it. A later service may still pin it.
@@ -161,13 +162,14 @@ func (v View) HoldsData(row *api.Volume) bool {
 		return false // a global service has such a folder on each node
 	}
 	if row.Busy() || len(v.VolumeUsers(row)) > 0 {
-		return true
+		return true // an operation or a slot is using it
 	}
 	if row.Unowned && !row.Exists {
+		// The node has a volume of this name that no cluster has created, and that an operator may adopt.
 		return v.DeclarationOf(row) == Pinned // tasks that would wait for its adoption must not start empty instead
 	}
 	if !row.Exists || v.isConfirmedEmpty(row) {
-		return false
+		return false // its node has never created it, or it has nothing to lose
 	}
 	// The copy has data that no slot uses. That still counts, unless the stack says that it doesn't depend on this
 	// node.
@@ -177,7 +179,7 @@ func (v View) HoldsData(row *api.Volume) bool {
 
 // isConfirmedEmpty reports whether a node that is up has reported a copy as empty, and no writer has run on it since.
 func (v View) isConfirmedEmpty(row *api.Volume) bool {
-	if !row.Empty || row.Written || row.Missing {
+	if !row.Empty || row.Written || row.Missing { // Missing: the node had the copy, and no longer finds it
 		return false
 	}
 	return v.Node(row.NodeId).GetStatus() == api.NodeUp

@@ -75,8 +75,8 @@ func (v View) replaces(t, other *api.Task) bool {
 		return v.Service(other.ServiceId).GetRemoved() // as when a service is renamed
 	}
 
-	regularSlot, isTwin := TwinOf(other.SlotId)
-	if other.SlotId == t.SlotId { // a restart or an update
+	regularSlot, isTwin := TwinOf(other.SlotId) // db.1 for both db.1 and db.1+
+	if other.SlotId == t.SlotId {               // a restart or an update
 		if v.startsFirst(t.ServiceId, t.Version) {
 			return false
 		}
@@ -99,7 +99,7 @@ func (v View) replaces(t, other *api.Task) bool {
 func (v View) startsFirst(service, version string) bool {
 	svc := v.Service(service)
 	declared := svc.GetSpec()
-	if version != svc.GetVersion() {
+	if version != svc.GetVersion() { // look it up in the release that has declared that version
 		declared = spec.Find(v.StackOf(svc, version).GetServices(), svc.GetName())
 	}
 	return declared.GetMode() != api.ModeJob && declared.GetUpdate().GetOrder() != api.OrderStopFirst
@@ -161,24 +161,32 @@ func (w *writer) noteVolumeUse(old, t *api.Task) {
 	for _, d := range w.TaskData(t) {
 		id := api.VolumeID(w.Service(t.ServiceId).Stack, d.Name)
 		row := w.CopyOn(id, t.NodeId)
-		if row == nil || d.Indirect || row.Generation != t.Generations[id] {
-			continue // the task doesn't mount this copy
+		if row == nil || row.Generation != t.Generations[id] {
+			continue // the task doesn't mount the node's current copy
 		}
-		creates := starts && !row.Exists
+		if d.Indirect {
+			continue // it is another service's folder, and the task only mounts a path inside it or around it
+		}
 		// A row that is already Written gets a new epoch too, since the node may have looked before this task wrote.
 		outdatesReport := d.Writes && (row.Empty || row.Written)
-		// A new volume counts as written even if the task only reads it, because the image may fill it.
-		isWritten := w.set >= KnowsWriters && (creates || outdatesReport)
-		if !creates && !isWritten {
-			continue
+		if starts && !row.Exists {
+			// A new volume counts as written even if the task only reads it, because the image may fill it.
+			w.markUsed(row)
+		} else if outdatesReport && w.set >= KnowsWriters {
+			w.markUsed(row)
 		}
-		w.updateVolume(row, func(row *api.Volume) {
-			row.Exists = true
-			if isWritten {
-				row.Written = true
-			}
-		})
 	}
+}
+
+// markUsed records that a copy exists on its node, and may have data whatever the node has last reported (Empty).
+// Package engine/volume clears Written when a later report allows that.
+func (w *writer) markUsed(old *api.Volume) {
+	w.updateVolume(old, func(row *api.Volume) {
+		row.Exists = true
+		if w.set >= KnowsWriters {
+			row.Written = true
+		}
+	})
 }
 
 // endsAfterRunning reports whether a change ends a task that had started, or may have.

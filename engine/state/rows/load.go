@@ -34,7 +34,7 @@ func (s *Schema) Load(from Source) (*DB, error) {
 // loader fills a new DB. It inserts rows at once, and collects the entries of indexes and counts for later.
 type loader struct {
 	db     *DB
-	owner  *owner
+	owner  *owner                         // lets the trees change their nodes in place; it is only read
 	ids    map[*Index]map[string][]string // by key
 	counts map[*Count]map[string]int
 }
@@ -70,7 +70,8 @@ const maxCounts = 1 << 14
 func (l *loader) flush(c *Count) {
 	t, counts := &l.db.trees[c.tree], l.counts[c]
 	for _, key := range slices.Sorted(maps.Keys(counts)) {
-		if before, ok := t.set(l.owner, key, counts[key]).(int); ok { // an earlier flush had the key too
+		replaced := t.set(l.owner, key, counts[key])
+		if before, ok := replaced.(int); ok { // an earlier flush had the key too, so store the sum instead
 			t.set(l.owner, key, before+counts[key])
 		}
 	}
@@ -85,7 +86,7 @@ func inner[K comparable, V any](outer map[K]map[string]V, key K) map[string]V {
 	return outer[key]
 }
 
-// index fills the indexes and counts, concurrently, and then the rankings.
+// index fills the indexes and counts, concurrently, and then the rankings. Each goroutine has its own tree.
 func (l *loader) index(rankings []*Ranking) {
 	var trees sync.WaitGroup
 	for x, ids := range l.ids {
