@@ -42,6 +42,7 @@ func (w *writer) startConsole(c *api.StartConsole) error {
 	}
 	// The version comes first, because mayStart and attach read it.
 	w.put(versionTable, &api.Version{Id: versionOf(t), ServiceId: svc.Id, Hash: t.Version, Task: c.Task})
+	// Its number may have been taken, its node removed, or its volumes moved since the command was made.
 	if w.Task(id) != nil || w.Node(t.NodeId) == nil || !w.mayStart(t) {
 		return refuse(Stale, "the cluster has changed while the console was being opened: try again")
 	}

@@ -32,7 +32,8 @@ func RolloutID(service string, number int) string { return fmt.Sprintf("%s~%d", 
 // surge, or after the surge was adopted. It also marks a twin; see TwinOf.
 const secondSlotSuffix = "+"
 
-// SlotNode returns the name of the node that a slot of a global service belongs to.
+// SlotNode returns the name of the node that a slot of a global service belongs to. For a numbered slot, it returns
+// the number.
 func SlotNode(s *api.Slot) string { return strings.TrimSuffix(s.Key, secondSlotSuffix) }
 
 // OtherKey returns the key of the other slot of a global service on the same node.

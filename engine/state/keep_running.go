@@ -44,7 +44,7 @@ func (v View) isDeclaredIdle(svc *api.Service, release uint64) bool {
 		if s := spec.Find(r.Spec.Services, svc.Name); s == nil || s.Replicas > 0 {
 			return oldestIsFromPlaybook // r doesn't have the 0, so the release after it has set it
 		}
-		oldestIsFromPlaybook = isFromPlaybook(r)
+		oldestIsFromPlaybook = IsDeploy(r)
 		if oldestIsFromPlaybook && !keepsCounts(r) {
 			return true // without --keep, all counts are the playbook's own
 		}

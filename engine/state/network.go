@@ -131,7 +131,7 @@ func (w *writer) forgetNetworks(r *api.Release) {
 	for _, n := range r.Spec.Networks {
 		used[n.Name] = !n.External // a network that has become external no longer needs its row
 	}
-	for _, other := range w.Releases(r.Stack) {
+	for _, other := range w.Releases(r.Stack) { // includes r, unless that has ended at once
 		if other.Outcome != "" {
 			continue
 		}

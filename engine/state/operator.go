@@ -23,7 +23,7 @@ func (w *writer) putOperator(o *api.Operator) error {
 		}
 	}
 	w.put(operatorTable, o)
-	w.pruneAllowance(ownHolder(o.Name))
+	w.pruneAllowance(ownHolder(o.Name)) // it may no longer be limited to stacks
 	return nil
 }
 

@@ -153,7 +153,7 @@ func newDecoder() func([]byte, func(*rows.Table, any)) error {
 	shared := interner{}
 	return func(chunk []byte, add func(*rows.Table, any)) error {
 		for len(chunk) > emptyRecordSize {
-			content, n := protowire.ConsumeBytes(chunk)
+			content, n := protowire.ConsumeBytes(chunk) // it can't fail: a chunk only has whole records
 			table, row, err := readRecord(content)
 			if err != nil {
 				return err

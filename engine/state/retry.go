@@ -20,11 +20,6 @@ const retriesFailures = 11
 // rollout of a service; see decideUpdate.
 const retriesFirstRollouts = 12
 
-// isFromPlaybook reports whether `orch run` made a release, and not an operator's change to the one before.
-func isFromPlaybook(r *api.Release) bool {
-	return phrase.CauseOf(r).GetCode() == phrase.Run.Code || keepsCounts(r)
-}
-
 // keepsCounts reports whether a playbook's release has the replica counts that operators had set.
 func keepsCounts(r *api.Release) bool { return phrase.CauseOf(r).GetCode() == phrase.RunKeep.Code }
 
@@ -107,7 +102,7 @@ func restartsFailedSlots(r *api.Release, svc *api.Service) bool {
 	// one's work.
 	policy := svc.Spec.Restart
 	neverGivesUp := policy.GetCondition() != api.RestartNone && policy.GetMaxAttempts() == 0
-	return neverGivesUp || isFromPlaybook(r)
+	return neverGivesUp || IsDeploy(r)
 }
 
 // markedAsRetried returns copies of the tasks that have ended, which no longer count for the restart policy.
@@ -142,7 +137,7 @@ func (w *writer) withoutBackOff(old *api.Task) *api.Task {
 
 // retriesRun reports whether r runs a job again that has failed.
 func (w *writer) retriesRun(r *api.Release, job *api.Service) bool {
-	if w.set < retriesFailures || !isFromPlaybook(r) {
+	if w.set < retriesFailures || !IsDeploy(r) {
 		return false
 	}
 	return job.GetSpec().GetMode() == api.ModeJob && HasFailedRun(job)

@@ -68,7 +68,7 @@ var (
 	tasksByAddress         = rows.NewIndex(schema, taskTable, addressesOf)
 
 	rolloutsByOutcome = rows.NewIndex(schema, rolloutTable, func(r *api.Rollout) []string {
-		return []string{r.Outcome}
+		return []string{r.Outcome} // unlike singleKey, this indexes the empty outcome of open rollouts
 	})
 
 	removedStacks        = subset(stackTable, (*api.Stack).GetRemoved)

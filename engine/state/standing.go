@@ -42,7 +42,7 @@ func SlotRoleOf(slot *api.Slot) SlotRole {
 	if slot == nil {
 		return SlotLeaving
 	}
-	if !slot.Removed && slot.Group == "" {
+	if !slot.Removed && slot.Group == "" { // Group names the slot's surge
 		return SlotRegular
 	}
 	_, isTwin := TwinOf(slot.Id)

@@ -25,7 +25,7 @@ func (w *writer) putTicketKeys(k *api.TicketKeys) error {
 		k = proto.CloneOf(k)
 		k.Epoch = w.index
 		w.put(ticketTable, k)
-	case old != nil:
+	case old != nil: // a command without keys removes the row
 		w.delete(ticketTable, old)
 	}
 	return nil

@@ -30,7 +30,7 @@ func (v View) StoredVolume(id string) string {
 // putVolumeNames stores the names that come with a release. Only releases change them, so the check of the release's
 // base guards them too.
 func (w *writer) putVolumeNames(stack string, names *api.VolumeNames) {
-	if names == nil || w.set < RenamesVolumes {
+	if names == nil || w.set < RenamesVolumes { // nil leaves the names as they are
 		return
 	}
 	if len(names.Aliases) == 0 {

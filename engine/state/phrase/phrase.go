@@ -81,7 +81,7 @@ func text(p *api.Phrase, plural bool) string {
 	if text, ok := Unquote(p); ok {
 		return text
 	}
-	if p.Code == noNodeFits && len(p.Args) == len(p.Parts) {
+	if p.Code == noNodeFits && len(p.Args) == len(p.Parts) { // it has any number of operands, so no format fits
 		return noNodeFitsText(p)
 	}
 	w, known := wordings[p.Code]

@@ -78,7 +78,7 @@ func wordedMessage(m reflect.Value) (out reflect.Value, changed bool) {
 	for _, pair := range l.pairs {
 		if f := fields.Field(pair.phrase); !f.IsNil() {
 			set(pair.phrase, reflect.Zero(phraseType))
-			if fields.Field(pair.text).Len() == 0 {
+			if fields.Field(pair.text).Len() == 0 { // a text that is set takes precedence, as in Of
 				out.Elem().Field(pair.text).SetString(Text(f.Interface().(*api.Phrase)))
 			}
 		}

@@ -61,7 +61,7 @@ func (x *Txn) updateRanks() {
 	for row, old := range x.ranked {
 		r := row.table.ranking
 		if now := r.entry(x.DB, row.id); now != old {
-			x.trees[r.tree].delete(x.owner, old)
+			x.trees[r.tree].delete(x.owner, old) // old is "" for a new row, which deletes nothing
 			if now != "" {
 				x.trees[r.tree].set(x.owner, now, true)
 			}

@@ -190,7 +190,7 @@ func (t *tree) delete(o *owner, key string) (old any) {
 	}
 	t.root = o.own(t.root).without(key)
 	t.len--
-	for t.root != nil && len(t.root.children) == 1 {
+	for t.root != nil && len(t.root.children) == 1 { // a root with one child is a needless level
 		t.root = t.root.children[0]
 	}
 	return old

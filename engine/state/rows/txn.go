@@ -62,7 +62,7 @@ func (x *Txn) track(t *Table, id string, row any) {
 
 // write sets the row with an id, or deletes it for nil, and returns the one before.
 func (x *Txn) write(t *Table, id string, row any) (old any) {
-	x.noteRank(t.ranking, id)
+	x.noteRank(t.ranking, id) // before the write, as Commit needs the row's old entry in the ranking
 	if row == nil {
 		old = x.trees[t.tree].delete(x.owner, id)
 	} else {
