@@ -55,6 +55,8 @@ func wasCreatedAfterStart(t, other *api.Task) bool {
 	start := other.Status.StartedAt.AsTime()
 	isLater := func(at time.Time) bool {
 		if at.Equal(start) {
+			// An update may begin at the very moment at which the successor starts. Its failures have to count, or it
+			// would restart without a pause.
 			return t.Version != other.Version
 		}
 		return at.After(start)

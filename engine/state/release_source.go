@@ -11,6 +11,7 @@ import (
 )
 
 // IsDeploy reports whether a release, which may be nil, was deployed from a playbook, and not made of an earlier one.
+// Apply depends on it, so its result for an existing command set must never change.
 func IsDeploy(r *api.Release) bool {
 	code := phrase.CauseOf(r).GetCode()
 	return code == phrase.Run.Code || code == phrase.RunKeep.Code

@@ -37,12 +37,13 @@ func (v View) NeedsSuccessor(op *api.VolumeOperation, slotID string) bool {
 }
 
 // hasAllVolumesAfter reports whether each volume of a slot is restored by an operation, or is intact on its target.
+// The source is the node that has the data now, and the target is the node that gets it.
 func (v View) hasAllVolumesAfter(op *api.VolumeOperation, svc *api.Service, slot *api.Slot) bool {
 	// This task is never stored. It only fills in the placeholders in the names of the volumes.
 	successor := &api.Task{ServiceId: svc.Id, SlotId: slot.Id, Version: slot.Version, NodeId: op.Target}
 	for _, d := range v.TaskData(successor) {
-		row := v.CopyOn(api.VolumeID(svc.Stack, d.Name), op.Source) // Source has the data now, and Target gets it
-		if !slices.Contains(row.GetSlots(), slot.Id) {              // the source has no copy of this volume for the slot
+		row := v.CopyOn(api.VolumeID(svc.Stack, d.Name), op.Source)
+		if !slices.Contains(row.GetSlots(), slot.Id) { // the source has no copy of this volume for the slot
 			return false
 		}
 		isRestored := row.Operation.GetId() == op.Id

@@ -102,7 +102,9 @@ func (s *Store) call(ctx context.Context, do func(timeout time.Duration) outcome
 }
 
 // awaitOutcome waits for a call that raft may have accepted. So if it stops waiting, the error is ErrLost.
-func (s *Store) awaitOutcome(ctx context.Context, done <-chan outcome, writesFail <-chan struct{}) (state.Result, error) {
+func (s *Store) awaitOutcome(
+	ctx context.Context, done <-chan outcome, writesFail <-chan struct{},
+) (state.Result, error) {
 	for {
 		select {
 		case o := <-done:
