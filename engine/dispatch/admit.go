@@ -51,7 +51,7 @@ func Paced(server *tls.Config) *tls.Config {
 // pacer spaces out the handshakes of agents.
 type pacer struct {
 	turn chan struct{} // a lock that can be waited for with a timeout
-	next time.Time     // when the next handshake may start
+	next time.Time     // the start of the newest turn; only the holder of turn uses it
 }
 
 // awaitTurn waits until a handshake may start. It returns false if others are still ahead after admitTimeout.
@@ -74,7 +74,7 @@ func (p *pacer) awaitTurn() bool {
 // another handshake. In small clusters it returns at once: their agents have too little time to spend it on an engine
 // that is cut off. Any engine may call it.
 func (d *Dispatcher) AwaitLeader(ctx context.Context, known func() bool) {
-	// Small clusters have a heartbeat of one second, which leaves no time to wait.
+	// Only the part of the heartbeat above one second is spent on waiting. Small clusters have exactly one second.
 	deadline := time.Now().Add(min(d.heartbeat()-time.Second, leaderTimeout))
 	for !known() && time.Now().Before(deadline) {
 		if !wake.Sleep(ctx, pollInterval) {

@@ -81,7 +81,8 @@ func (d *Dispatcher) queue(node string, m *api.EngineMessage) *session {
 	// Two kinds of messages need something else to reach the node first. For all others, the getters return nothing.
 	//
 	// To answer a query for the address of shop/web, the node needs shop's part of the endpoint table, even if it runs
-	// no task of shop. startOver holds the query back until that part is queued.
+	// no task of shop. startOver holds the query back until that part is queued. The node then keeps getting it
+	// for the rest of its session.
 	stack, _ := spec.SplitServiceID(m.GetAsk().GetAddress().GetService())
 	if stack != "" && !slices.Contains(s.probed, stack) {
 		s.probed = append(s.probed, stack)

@@ -25,7 +25,7 @@ import (
 type sentTasks map[string]resume.Task
 
 // sentOf returns the part of a task's assignment that can change, and the time that tells it from an earlier task with
-// the same id.
+// the same id. Hold has the agent prepare the task without starting it, and Drained lets it carry out a stop.
 func sentOf(t *api.Task) resume.Task {
 	return resume.Task{
 		Created: t.CreatedAt.AsTime().UnixNano(), Desired: t.Desired, Hold: t.Hold, Drained: t.Drained,
@@ -74,7 +74,7 @@ func (known sentTasks) update(a assigner, node string, ids []string) *api.Assign
 			continue
 		}
 		current := sentOf(t)
-		if current == sent {
+		if current == sent { // never for an unsent task, whose sent is zero
 			continue
 		}
 		known[t.Id] = current
@@ -105,7 +105,7 @@ func (a assigner) assignment(t *api.Task, agentHasSpec bool) *api.Assignment {
 		CreatedAt: t.CreatedAt, Status: phrase.Worded(t.Status), Hold: t.Hold, Drained: t.Drained,
 		Console: t.Console != nil,
 	}
-	if as.Console {
+	if as.Console { // the agent tells the operator why the console is closed
 		as.StopReason = phrase.Worded(t).StopReason
 	}
 	if agentHasSpec {
@@ -129,7 +129,7 @@ func (a assigner) assignment(t *api.Task, agentHasSpec bool) *api.Assignment {
 	}
 	as.Run = t.Run
 	as.Revision = t.Revision.GetId()
-	as.Generations = t.Generations
+	as.Generations = t.Generations // which copy of each volume it mounts
 	task := a.view.Version(t.ServiceId, t.Version).GetTask()
 	// The version gives the spec, and the revision gives the current contents of the files that the task reloads.
 	declared := names.FillSpec(spec.Revised(task, t.Revision))
@@ -146,7 +146,8 @@ func (a assigner) assignment(t *api.Task, agentHasSpec bool) *api.Assignment {
 	if t.Deadline != nil { // it is sent as a duration, because the node's clock may differ from the leader's
 		as.TimeLeft = durationpb.New(time.Until(t.Deadline.AsTime()))
 	}
-	a.provide(as, svc, names, declared.GetCommand())
+	// All three read as.Spec, which is complete by now except for the values of secrets. The first fills those in.
+	a.addFilesAndRights(as, svc, names, declared.GetCommand())
 	a.addNetworks(as, svc, t)
 	a.addVolumes(as, svc, names)
 	return as
@@ -192,26 +193,32 @@ func (a assigner) addVolumes(as *api.Assignment, svc *api.Service, names api.Tas
 		if mount.Type != api.MountVolume {
 			continue
 		}
-		if vol := spec.DeclaredVolume(stack, mount.Source); vol != nil {
-			vol = withoutBackup(names.FillVolume(vol))
-			// A volume that mirrors a folder of a Compose project also gets later changes to its files, so the node
-			// needs their versions. A playbook's volume only gets its files when a copy is created.
-			if spec.ProjectVolume(stack, svc.Spec, mount) != nil {
-				vol = spec.AssignedFolder(stack, vol, a.view.Releases(svc.Stack))
-			} else {
-				vol = spec.WithFileContents(stack, vol)
-			}
-			as.Volumes = append(as.Volumes, vol)
+		declared := spec.DeclaredVolume(stack, mount.Source)
+		if declared == nil {
+			as.Volumes = append(as.Volumes, volumesByFilledName(stack, names, mount.Source)...)
 			continue
 		}
-		// No volume is declared under this name, so its declaration has placeholders: the mount says data-1, where the
-		// stack says "data-" followed by task.slot.
-		for _, declared := range stack.GetVolumes() {
-			if vol := names.FillVolume(declared); vol.Name == mount.Source {
-				as.Volumes = append(as.Volumes, spec.WithFileContents(stack, withoutBackup(vol)))
-			}
+		vol := withoutBackup(names.FillVolume(declared))
+		// A volume that mirrors a folder of a Compose project also gets later changes to its files, so the node needs
+		// their versions. A playbook's volume only gets its files when a copy is created.
+		if spec.ProjectVolume(stack, svc.Spec, mount) != nil {
+			vol = spec.AssignedFolder(stack, vol, a.view.Releases(svc.Stack))
+		} else {
+			vol = spec.WithFileContents(stack, vol)
+		}
+		as.Volumes = append(as.Volumes, vol)
+	}
+}
+
+// volumesByFilledName returns the volumes that have a name once their placeholders are filled in: a mount says data-1,
+// where the stack says "data-" followed by task.slot.
+func volumesByFilledName(stack *api.StackSpec, names api.TaskNames, name string) (all []*api.VolumeSpec) {
+	for _, declared := range stack.GetVolumes() {
+		if vol := names.FillVolume(declared); vol.Name == name {
+			all = append(all, spec.WithFileContents(stack, withoutBackup(vol)))
 		}
 	}
+	return all
 }
 
 // withoutBackup returns a volume as tasks have it. Its backups don't concern them, and come with orders of their own.

@@ -10,14 +10,15 @@ import (
 	"orch/engine/state"
 )
 
-// provide gives an assignment its secrets, its configs and its rights to images, and returns the values of the secrets
-// by name. declared is the command in the service's spec.
+// addFilesAndRights gives an assignment its secrets, its configs and its rights to images, and returns the values of
+// the secrets by name. declared is the command in the service's spec.
 //
 // A secret or config that can't be found or decrypted is left out, and the assignment is sent without it.
-func (a assigner) provide(
+func (a assigner) addFilesAndRights(
 	as *api.Assignment, svc *api.Service, names api.TaskNames, declared []string,
 ) map[string]string {
 	as.ImageRights = access.ImageRights(a.view, svc.Stack, as.Spec)
+	// Secrets are read first, because the spec and the configs have placeholders for their values.
 	values := map[string]string{}
 	var secrets []*api.TaskFile
 	for _, ref := range as.Spec.GetSecrets() {

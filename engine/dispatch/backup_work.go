@@ -140,8 +140,8 @@ func checkedWork(run *api.BackupRun, reported *api.BackupWork, now time.Time) *a
 	w.ProtoReflect().SetUnknown(nil) // fields that this engine doesn't know would escape the limits below
 	w.ErrorCode = shortened(w.ErrorCode)
 	w.Error = shortened(w.Error)
-	w.Mark = shortened(w.Mark)
-	w.Doing, w.Done = "", 0 // progress isn't stored
+	w.Mark = shortened(w.Mark) // identifies the folder that a restore or a volume snapshot has filled
+	w.Doing, w.Done = "", 0    // progress isn't stored
 
 	// A backup has either the single step BackupRunning, or several steps that end with BackupUpload.
 	uploads := run.Kind == api.RunBackup && (w.Step == api.BackupRunning || w.Step == api.BackupUpload)
@@ -150,14 +150,14 @@ func checkedWork(run *api.BackupRun, reported *api.BackupWork, now time.Time) *a
 		w.Snapshot = "" // only a successful upload makes one
 	case isInvalidID(w.Snapshot):
 		failWork(w, "the node reported no valid id of a snapshot")
-	case w.TakenAt == nil:
+	case w.TakenAt == nil: // a valid snapshot, but without its time
 		w.TakenAt = run.CreatedAt
 	}
 	if proto.Size(w.Root)+proto.Size(w.Damage) > maxWorkDetails {
 		w.Root, w.Damage = nil, nil
 		failWork(w, "the node's report is too large")
 	}
-	limitRemaining(run, w)
+	limitRemaining(run, w) // after the checks above, because it relies on w.Snapshot
 
 	// Schedules, retention and alerts rely on this time, and the node's clock may be wrong.
 	if w.TakenAt != nil && w.TakenAt.AsTime().After(now) {

@@ -70,5 +70,6 @@ func (d *Dispatcher) backupOrder(v state.View, run *api.BackupRun, t *api.Backup
 		return nil, err
 	}
 	o.Repository.HasBackups = v.HasBackups(run.Subject, t.Name)
-	return o, assigner{v, d.Open, d.Logger}.addScratchTasks(o)
+	err = assigner{v, d.Open, d.Logger}.addScratchTasks(o)
+	return o, err
 }

@@ -25,10 +25,10 @@ type batch struct {
 	taken   []*api.ReportStatus       // being committed
 	facts   map[string]*api.NodeFacts // what agents have last reported about their hosts, by node id
 	waiters []chan error              // each gets the result of the next attempt to commit
-	ended   chan struct{}             // closed when run ends
+	ended   chan struct{}             // closed when run ends; each term as leader has a new one
 }
 
-// enqueue adds a report to the next commit. Unlike add, it doesn't wait.
+// enqueue adds a report to the next commit, and doesn't wait for that.
 func (b *batch) enqueue(r *api.ReportStatus) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -57,8 +57,8 @@ func (b *batch) enqueueFacts(node string, f *api.NodeFacts) {
 	b.filled.Set()
 }
 
-// add enqueues a report and returns once it is committed.
-func (b *batch) add(ctx context.Context, r *api.ReportStatus) error {
+// enqueueAndWait adds a report to the next commit, and returns the result of that attempt.
+func (b *batch) enqueueAndWait(ctx context.Context, r *api.ReportStatus) error {
 	if len(r.Statuses) == 0 {
 		return nil
 	}
@@ -72,7 +72,7 @@ func (b *batch) add(ctx context.Context, r *api.ReportStatus) error {
 	select {
 	case <-ctx.Done():
 		return ctx.Err()
-	case <-ended:
+	case <-ended: // run may have ended before this call, and then nothing writes to done
 		return errors.New("this engine does not lead any more")
 	case err := <-done:
 		return err
@@ -109,20 +109,27 @@ func (b *batch) commitPending(ctx context.Context, store loop.Store) {
 		b.taken = nil
 		b.mu.Unlock()
 	}
-	for node, f := range facts {
-		f = completeFacts(store.View().Node(node), f)
-		_, _ = store.Propose(ctx, &api.Command{ // if it fails, the next Hello repeats the facts
-			Time: timestamppb.Now(),
-			Kind: &api.Command_SetNode{SetNode: &api.SetNode{Id: node, Facts: f}},
-		})
-	}
+	commitFacts(ctx, store, facts)
 	for _, w := range waiters {
 		w <- err
 	}
 	if err != nil && ctx.Err() == nil {
 		// Keep the reports: the engine may be losing leadership, or its disk may be full.
+		// Some of them may be committed already. Repeating them in the same order leads to the same last status.
 		b.requeue(reports)
 		wake.Sleep(ctx, retryPause)
+	}
+}
+
+// commitFacts proposes the facts of nodes, which don't depend on their statuses. It doesn't retry, because a node's
+// next Hello repeats them.
+func commitFacts(ctx context.Context, store loop.Store, facts map[string]*api.NodeFacts) {
+	for node, f := range facts {
+		f = completeFacts(store.View().Node(node), f)
+		_, _ = store.Propose(ctx, &api.Command{
+			Time: timestamppb.Now(),
+			Kind: &api.Command_SetNode{SetNode: &api.SetNode{Id: node, Facts: f}},
+		})
 	}
 }
 
@@ -203,6 +210,7 @@ func (b *batch) fail(err error) {
 }
 
 // flush waits for the next attempt to commit all reports that were enqueued, and returns its error.
+// It doesn't watch b.ended: ctx is that of a session, and all sessions are closed when the engine stops leading.
 func (b *batch) flush(ctx context.Context) error {
 	done := make(chan error, 1)
 	b.mu.Lock()

@@ -33,7 +33,7 @@ func awaitMessage(ctx context.Context) {
 	}
 }
 
-// frameSize makes a frame of HTTP/2 fit 4 KiB, with its header and the prefix of a message.
+// frameSize makes a frame of HTTP/2 fit 4 KiB, with its header (9 bytes) and the prefix of a message (5).
 const frameSize = 4096 - 9 - 5
 
 // smallFrames limits the size of frames, as a connection keeps a buffer for its largest one.

@@ -50,7 +50,7 @@ func (f *feed) note(d state.Delta) {
 		}
 	case *api.Release:
 		if isCreatedOrDeleted(d) { // the stack may refer to other stacks now, so stackTopics has to look again
-			delete(f.referred, r.Stack)
+			delete(f.referred, r.Stack) // its cache
 		}
 	case *api.Network:
 		if isCreatedOrDeleted(d) { // otherwise, only another address was assigned
@@ -79,7 +79,8 @@ func changesEndpoint(before, after *api.Task) bool {
 	if !isListed {
 		return false
 	}
-	// Nor does a task get a new epoch for being slow, which means that its health checks time out.
+	// Nor does a task get a new epoch for being slow, which means that its health checks time out. A slow task's row
+	// also has more fields (see endpointOf), so any change counts while it is slow.
 	return before.Epoch != after.Epoch || state.IsSlow(before) || state.IsSlow(after)
 }
 
@@ -90,7 +91,7 @@ func (f *feed) noteNeeds(before, after *api.Task) {
 		return // the task was deleted or has no node yet, or its node will get a full update when it connects
 	}
 	if before.GetNodeId() == after.NodeId && before.GetRevision() == after.Revision {
-		return
+		return // neither has happened; a revision that changes is replaced, so comparing pointers is enough
 	}
 	for _, t := range f.neededBy(after) {
 		if !s.topics[t] {
@@ -107,6 +108,8 @@ func (f *feed) noteService(id string, before, after *api.Service) {
 	} else if isListed(after) {
 		f.enterService(after)
 	}
+	// After enterService, because only a row with a listing can be touched. A service that is no longer listed keeps
+	// its listing, and touching its row sends the removal.
 	if changesServiceRow(before, after) {
 		f.touchService(id)
 	}
@@ -122,6 +125,7 @@ func (f *feed) noteService(id string, before, after *api.Service) {
 
 // changesServiceRow reports whether anything has changed that assigner.service builds a service's row from. Specs are
 // compared as pointers, because a spec that changes is replaced.
+// Addresses are only ever added, so their number shows a change.
 func changesServiceRow(before, after *api.Service) bool {
 	return before.GetSpec() != after.GetSpec() ||
 		before.GetRemoved() != after.GetRemoved() ||
@@ -205,7 +209,7 @@ func (f *feed) forgetDeleted() {
 		}
 		for _, p := range l.parts {
 			delete(p.listings, id)
-			f.release(p)
+			f.dropIfUnused(p)
 		}
 		delete(f.listings, id)
 	}
@@ -233,6 +237,7 @@ func (f *feed) touch(name string, r row) {
 func (f *feed) restart() {
 	v := f.view
 	f.epoch = v.Index()
+	// f.deleted can stay, because forgetDeleted drops the ids that have no listing.
 	f.parts = map[topic]*part{}
 	f.listings = map[string]*listing{}
 	f.referred = map[string][]topic{}

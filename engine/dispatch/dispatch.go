@@ -55,8 +55,8 @@ type Dispatcher struct {
 	liveness    []nodeLiveness  // of all nodes; nil if it hasn't changed
 	due         wake.Signal     // starts a round without a change of the state
 
-	news         wake.Signal // the result of Followed may have changed
-	nodesChanged wake.Signal // rows of nodes have changed
+	followedChanged wake.Signal // wakes the control loop: the result of Followed may have changed
+	nodesChanged    wake.Signal // wakes supervise: rows of nodes have changed
 }
 
 // Run serves sessions until ctx ends. Only the leader may run it.

@@ -14,7 +14,7 @@ import (
 // say so on its health path. A node's edge is one number that stands for its variant: the command set (the version of
 // the protocol) of its agent, or noRoutes, with one more bit for a drain.
 
-// noRoutes is the edgeSet of a node whose labels say that it serves no routes.
+// noRoutes is the edgeSet of a node whose labels say that it serves no routes. No agent has the command set 0.
 const noRoutes = 0
 
 // edgeSet returns the newest command set whose features of routes a node's agent understands, or noRoutes.

@@ -118,7 +118,7 @@ func (a assigner) addSecret(s *api.EndpointService, svc *api.Service, ref *api.F
 	if s.Secrets == nil {
 		s.Secrets = map[string][]byte{}
 	}
-	s.Secrets[ref.Name] = a.secret(svc, ref).GetContent()
+	s.Secrets[ref.Name] = a.secret(svc, ref).GetContent() // empty if it can't be found or decrypted
 }
 
 // addRoles adds a service's roles, such as a database's primary, to its row. A port with a role must only reach the

@@ -26,7 +26,7 @@ const unknownEpoch = math.MaxUint64
 
 // expect records that a session's agent has to apply an update.
 func (p *progress) expect(s *session, epoch uint64) {
-	s.applied = p.of(s) // first, because it depends on the update that was expected so far
+	s.applied = p.epochOf(s) // first, because it depends on the update that was expected so far
 	s.expected = epoch
 	p.behind[s.node] = true
 }
@@ -40,8 +40,8 @@ func (s *session) isSettled() bool {
 	return s.followed.GetEpoch() >= s.expected && len(s.followed.GetInFlight()) == 0
 }
 
-// of returns the newest epoch of which a session's agent has applied all that it needs.
-func (p *progress) of(s *session) uint64 {
+// epochOf returns the newest epoch of which a session's agent has applied all that it needs.
+func (p *progress) epochOf(s *session) uint64 {
 	if s.followed.GetEpoch() >= s.expected {
 		return p.epoch
 	}
@@ -50,6 +50,7 @@ func (p *progress) of(s *session) uint64 {
 
 // Followed returns which epoch of the table is in effect on all nodes that are up, and what is in
 // flight to draining tasks. A node that is up but not connected counts as epoch 0.
+// It drops the nodes that have caught up from progress.behind, so that the next call reads fewer.
 func (d *Dispatcher) Followed() state.Followed {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -58,7 +59,7 @@ func (d *Dispatcher) Followed() state.Followed {
 	}
 	v, p := d.Store.View(), &d.progress
 	f := state.Followed{Applied: p.epoch, InFlight: map[string]uint32{}}
-	f.Unreported, f.Reports = d.unreported.get()
+	f.Unreported, f.Reports = d.unreported.get() // Reports is a counter that changes with Unreported
 	for node := range p.behind {
 		s := d.sessions[node]
 		if s != nil && s.isSettled() {
@@ -74,7 +75,7 @@ func (d *Dispatcher) Followed() state.Followed {
 		case s == nil: // it may still be routing by a table of any age
 			f.Applied = 0
 		default:
-			f.Applied = min(f.Applied, p.of(s))
+			f.Applied = min(f.Applied, p.epochOf(s))
 			for task, connections := range s.followed.GetInFlight() {
 				f.InFlight[task] += connections
 			}
@@ -84,7 +85,7 @@ func (d *Dispatcher) Followed() state.Followed {
 }
 
 // News returns a channel that has a value when the result of Followed may have changed.
-func (d *Dispatcher) News() <-chan struct{} { return d.news.C() }
+func (d *Dispatcher) News() <-chan struct{} { return d.followedChanged.C() }
 
 // follow stores a node's report on its data plane.
 func (d *Dispatcher) follow(s *session, f *api.Followed) {
@@ -92,5 +93,5 @@ func (d *Dispatcher) follow(s *session, f *api.Followed) {
 	s.followed = f
 	d.progress.behind[s.node] = true // Followed has to look at it again, as it may have connections in flight
 	d.mu.Unlock()
-	d.news.Set()
+	d.followedChanged.Set()
 }

@@ -44,11 +44,11 @@ func (d *Dispatcher) Exec(
 	defer late.Stop()
 	select {
 	case r := <-result:
-		return ended(r)
+		return execResults(r)
 	case <-s.closed:
 		select {
 		case r := <-result: // it arrived just before the session closed
-			return ended(r)
+			return execResults(r)
 		default:
 		}
 		return -1, "", fmt.Errorf("node %s is not connected any more: the command's result is unknown", d.name(node))
@@ -60,8 +60,8 @@ func (d *Dispatcher) Exec(
 	}
 }
 
-// ended turns an agent's answer into the results of Exec.
-func ended(r *api.ExecResult) (int32, string, error) {
+// execResults turns an agent's answer into the results of Exec.
+func execResults(r *api.ExecResult) (int32, string, error) {
 	if r.Error != "" {
 		return -1, r.Output, errors.New(r.Error)
 	}

@@ -16,9 +16,11 @@ import (
 // deploy right after a restart would be refused. A runtime's error isn't kept, because the restart may have followed a
 // repair: without runtimes, a deploy waits for the report.
 func completeFacts(n *api.Node, reported *api.NodeFacts) *api.NodeFacts {
+	if reported == nil || len(reported.Runtimes) > 0 {
+		return reported // there is nothing to complete
+	}
 	known := n.GetFacts().GetRuntimes()
-	hasError := slices.ContainsFunc(known, func(r *api.RuntimeFacts) bool { return r.Error != "" })
-	if reported == nil || len(reported.Runtimes) > 0 || hasError {
+	if slices.ContainsFunc(known, func(r *api.RuntimeFacts) bool { return r.Error != "" }) {
 		return reported
 	}
 	f := proto.CloneOf(reported)

@@ -97,7 +97,7 @@ func (f *feed) advance(v state.View, changes []state.Change, missed bool) {
 		f.epoch = max(f.epoch, c.Index)
 	}
 	if missed {
-		f.restart()
+		f.restart() // this supersedes whatever was noted above
 	}
 }
 
@@ -125,7 +125,7 @@ func (f *feed) unsubscribe(node string) {
 func (f *feed) dropTopics(s *subscriber) {
 	for t := range s.topics {
 		delete(f.parts[t].subscribers, s)
-		f.release(f.parts[t])
+		f.dropIfUnused(f.parts[t])
 	}
 	s.topics = map[topic]bool{}
 }
@@ -141,8 +141,8 @@ func (f *feed) part(t topic) *part {
 	return f.parts[t]
 }
 
-// release forgets a part that is no longer used.
-func (f *feed) release(p *part) {
+// dropIfUnused forgets a part that has neither listings nor subscribers.
+func (f *feed) dropIfUnused(p *part) {
 	if len(p.listings)+len(p.subscribers) == 0 {
 		delete(f.parts, p.topic)
 	}
@@ -156,11 +156,15 @@ func (f *feed) updates() map[string][]packed.Frame {
 	f.refresh()
 	f.addChangedRows()
 	f.addChangedNodes()
-	f.forgetDeleted()
+	f.forgetDeleted() // refresh has removed their rows
 
 	all := make(map[string][]packed.Frame, len(f.due))
-	epochFrames := map[bool]packed.Frame{} // one for all full updates, and one for all others
+	epochFrames := map[bool]packed.Frame{} // by subscriber.full
 	for s := range f.due {
+		f.checkUnusedTopics(s) // may set s.full
+		if s.full {
+			f.beginFullUpdate(s) // sets s.lacks
+		}
 		f.addMissingTopics(s)
 		if len(s.frames) > 0 {
 			// The agent decodes all frames as one message. The last one adds the epoch, which the cached frames can't
@@ -203,23 +207,30 @@ func (f *feed) addChangedNodes() {
 	}
 }
 
+// checkUnusedTopics gives a node a full update if it has far more topics than it needs. A node keeps the topics of
+// tasks that have left it, and only a full update drops them.
+func (f *feed) checkUnusedTopics(s *subscriber) {
+	// s.needed may be outdated, but counting again reads all of the node's tasks. So the old count is tried first.
+	if !s.hasTooManyTopics() {
+		return
+	}
+	s.needed = len(f.needs(s))
+	if s.hasTooManyTopics() {
+		s.full = true
+	}
+}
+
+// beginFullUpdate resets a node to lacking all topics that it needs, and starts its update with the list of nodes.
+func (f *feed) beginFullUpdate(s *subscriber) {
+	f.dropTopics(s)
+	s.edge = edgeOf(f.view.Node(s.node)) // first, because its needs depend on it
+	s.lacks = slices.Collect(maps.Keys(f.needs(s)))
+	s.needed = len(s.lacks)
+	s.frames = []packed.Frame{f.nodes.resume(s.agreed.stamps)} // replaces the changes that were added so far
+}
+
 // addMissingTopics subscribes a node to the topics that it lacks, and adds their rows to its update.
 func (f *feed) addMissingTopics(s *subscriber) {
-	// A node keeps the topics of tasks that have left it, and only a full update drops them. s.needed may be outdated,
-	// but counting again reads all of the node's tasks. So the old count is tried first, and a fresh one decides.
-	if s.hasTooManyTopics() {
-		s.needed = len(f.needs(s))
-		if s.hasTooManyTopics() {
-			s.full = true
-		}
-	}
-	if s.full {
-		f.dropTopics(s)
-		s.edge = edgeOf(f.view.Node(s.node)) // first, because its needs depend on it
-		s.lacks = slices.Collect(maps.Keys(f.needs(s)))
-		s.needed = len(s.lacks)
-		s.frames = []packed.Frame{f.nodes.resume(s.agreed.stamps)} // replaces the changes that were added so far
-	}
 	for _, t := range s.lacks {
 		if s.topics[t] {
 			continue // several new tasks need the same topic

@@ -34,10 +34,10 @@ func (d *Dispatcher) heartbeat() time.Duration {
 // markAtOnce is how many changes of nodes are proposed at the same time, so that the log writes them together.
 const markAtOnce = 64
 
-// grace is the time before which no silence counts, as the leader may have caused it.
+// grace is the period in which no silence counts, as the leader may have caused it.
 type grace struct {
-	from    time.Time
-	missing int // how many nodes were up without a session at that time
+	from    time.Time // its end, from which silence counts
+	missing int       // how many nodes were up without a session at that time
 }
 
 // crowd is the number of missing nodes above which they may be waiting for a new leader, rather than lost.
@@ -57,10 +57,12 @@ func (g grace) next(now time.Time, listened bool, missing int) grace {
 // election, so the new leader isn't to blame for it, and counts up to one heartbeat from before the grace ended. If the
 // grace ended long after the node was last heard, the node gets the full time, like all others.
 func (g grace) forPredecessor(heard time.Time, heartbeat time.Duration) time.Time {
-	if gap := g.from.Sub(heard); gap > 0 && gap < downAfter*heartbeat {
-		return g.from.Add(-min(gap, heartbeat))
+	silenceInGrace := g.from.Sub(heard)
+	if silenceInGrace <= 0 || silenceInGrace >= downAfter*heartbeat {
+		return g.from
 	}
-	return g.from
+	counted := min(silenceInGrace, heartbeat)
+	return g.from.Add(-counted)
 }
 
 // contact is when a node was last heard.
@@ -74,13 +76,13 @@ type contact struct {
 func (c contact) suspectAfter() time.Duration { return c.interval + c.interval/2 }
 
 // nextCheck returns the time until the liveness of a node can next change, unless its row does. The result is between
-// a tenth of a heartbeat and a whole one.
+// a tenth of a heartbeat and a whole one. It ignores the grace, which at worst causes a check too early.
 func nextCheck(nodes []*api.Node, contacts []contact, heartbeat time.Duration, now time.Time) time.Duration {
 	shortest := heartbeat / 10
 	pause := heartbeat
 	for i, c := range contacts {
 		isUp := nodes[i].Status == api.NodeUp
-		if isUp != c.connected {
+		if isUp != c.connected { // up without a session, or down with one
 			return shortest // it may have to be marked up or down soon
 		}
 		if isUp {
@@ -195,7 +197,9 @@ func (d *Dispatcher) markNodes(
 		switch {
 		case isUp && silence >= limit:
 			marks.Go(func() error { return d.mark(ctx, n, api.NodeDown, phrase.NoHeartbeat(limit)) })
-		case !isUp && c.connected && now.Sub(c.last) < limit: // it connected while it was being marked down
+		case !isUp && c.connected && now.Sub(c.last) < limit:
+			// A hello marks a node up, but this one connected while it was being marked down. The grace doesn't apply
+			// here: only a node that was really heard comes back.
 			marks.Go(func() error { return d.mark(ctx, n, api.NodeUp, nil) })
 		}
 	}

@@ -83,6 +83,7 @@ func (c *cell) forEdge(edge uint32) []byte {
 }
 
 // refresh takes the rows that have changed from the view, and passes them on to the parts that have them.
+// It uses up f.touched and f.entered, which changes.go has filled, and fills f.changed with the rows to send.
 func (f *feed) refresh() {
 	f.touchRivals() // first, because it adds to f.touched and f.entered
 	for r, l := range f.touched {
@@ -130,7 +131,8 @@ func (p *part) cells() (all []*cell) {
 // stamp returns the digest of a part's rows, as nodes with an edge get them. The edge and the engine's version are
 // mixed in, because forEdge makes other bytes of the same cells if either differs.
 func (p *part) stamp(edge uint32) *api.Stamp {
-	return &api.Stamp{Part: p.key, Digest: p.sum + uint64(edge)<<16 + state.CommandSet}
+	variant := uint64(edge)<<16 + state.CommandSet // in separate bits, so that their changes can't cancel out
+	return &api.Stamp{Part: p.key, Digest: p.sum + variant}
 }
 
 // tableField is the number of the endpoint table in an api.EngineMessage.

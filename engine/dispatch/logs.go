@@ -37,7 +37,7 @@ func (s *subscriptions) add(sub *subscription) (id string) {
 
 type subscription struct {
 	lines chan logPart
-	done  <-chan struct{}
+	done  <-chan struct{} // closed when Logs returns
 }
 
 // logPart is a batch of log lines from one node.
@@ -52,7 +52,10 @@ const confirmTimeout = 5 * time.Second
 
 // Logs requests the logs of tasks, given by node, or the nodes' access logs, and passes them to emit until all nodes
 // have sent their last line, ctx ends, or emit fails. For a node that isn't connected or doesn't answer, it emits a
-// batch with an error. ask.Created may only be set for a single node.
+// batch with an error.
+//
+// ask.AccessOf, if set, is the stack or service whose access log is read. ask.Created has the creation time of each
+// task, in the order of the ids, so it may only be set for a single node.
 func (d *Dispatcher) Logs(
 	ctx context.Context, byNode map[string][]string, ask *api.LogRequest, emit func(*api.LogBatch) error,
 ) error {
@@ -150,6 +153,7 @@ func (r *logRelay) pass(node string, b *api.LogBatch) error {
 		return r.giveUp(node, "runs a version of orch that can't filter logs: upgrade it")
 	}
 	if b.End {
+		// It has ended without confirming. If it is no longer waited for, giveUp has reported it already.
 		if r.unconfirmed[node] && r.waiting[node] {
 			b.Error = r.describe(node, "runs a version of orch that has no access logs: upgrade it")
 		}
@@ -208,7 +212,7 @@ func (d *Dispatcher) PublishLogs(
 	}()
 	for stream.Receive() {
 		b := stream.Msg()
-		if sub == nil {
+		if sub == nil { // the first batch says which request the stream is for
 			d.logs.mu.Lock()
 			sub = d.logs.all[b.Subscription]
 			d.logs.mu.Unlock()
@@ -217,7 +221,7 @@ func (d *Dispatcher) PublishLogs(
 			return nil, connect.NewError(connect.CodeNotFound, errors.New("these logs are no longer requested"))
 		}
 		if b.End {
-			break // the deferred function sends the end
+			break // an agent's last batch is empty, and the deferred function sends the end
 		}
 		select {
 		case sub.lines <- logPart{who.ID, &api.LogBatch{

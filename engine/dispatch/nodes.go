@@ -41,7 +41,7 @@ func (n *nodes) set(all []nodeLiveness) {
 	remaining := 0 // how many of the old nodes are still there
 	n.sum = 0
 	for _, node := range all {
-		old, isKnown := n.all[node.Id]
+		old, isKnown := n.all[node.Id] // for a new node, old is zero, and so differs in both tests below
 		if isKnown {
 			remaining++
 		}

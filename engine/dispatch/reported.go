@@ -64,7 +64,7 @@ func unreportedAfter(v state.View, h *api.Hello) map[string]bool {
 // confirm counts the tasks in a report that was just enqueued as reported, once it is committed. It doesn't block.
 func (d *Dispatcher) confirm(ctx context.Context, s *session, r *api.ReportStatus) {
 	d.mu.Lock()
-	awaited := d.unreported.byNode[s.node]
+	awaited := d.unreported.byNode[s.node] // with a session, nil means none: begin has replaced "all" with a set
 	d.mu.Unlock()
 	if !slices.ContainsFunc(r.Statuses, func(st *api.TaskStatus) bool { return awaited[st.TaskId] }) {
 		return
@@ -91,5 +91,5 @@ func (d *Dispatcher) markReported(s *session, statuses []*api.TaskStatus) {
 		delete(rest, st.TaskId)
 	}
 	d.unreported.set(s.node, rest)
-	d.news.Set()
+	d.followedChanged.Set()
 }

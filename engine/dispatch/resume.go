@@ -28,7 +28,7 @@ type agreement struct {
 	stamps   stamps    // of the parts of the table that it has
 
 	// tasks caches all tasks of the node, as they are in view. Looking them up takes longer than comparing them, so
-	// that is only repeated if the state has changed.
+	// that is only repeated if the state has changed. If nothing was compared, view is zero, and equals no real view.
 	view  state.View
 	tasks []*api.Task
 }
@@ -89,7 +89,8 @@ func (d *Dispatcher) compare(h *api.Hello) (a agreement, recalled []uint64) {
 	for _, s := range h.Resume.Stamps {
 		a.stamps[s.Part] = s.Digest
 	}
-	if !d.endReports(h.NodeId) {
+	allCommitted := d.endReports(h.NodeId)
+	if !allCommitted {
 		return a, h.Resume.Tasks // the state is about to change, so no match with it can be trusted
 	}
 	unmatched := make(map[uint64]bool, len(h.Resume.Tasks))
@@ -101,6 +102,7 @@ func (d *Dispatcher) compare(h *api.Hello) (a agreement, recalled []uint64) {
 	var hasher resume.Hasher
 	for _, t := range a.tasks {
 		sent := sentOf(t)
+		// A status that can't be encoded has no digest, and so counts as different.
 		if digest, ok := hasher.Digest(t.Id, sent, t.Status); ok && unmatched[digest] {
 			a.matching[t.Id] = sent
 			delete(unmatched, digest)

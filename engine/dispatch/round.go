@@ -32,7 +32,7 @@ func (d *Dispatcher) round(f *feed, changes []state.Change, missed bool) int {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	woken := sessionSet{}
-	for _, s := range started {
+	for _, s := range started { // first, because the next loop skips paused sessions
 		s.tables = nil                   // this round's full update replaces them
 		s.paused = d.resubscribe[s.node] // it may have started over once more while the lock was released
 		woken[s] = true
@@ -43,19 +43,22 @@ func (d *Dispatcher) round(f *feed, changes []state.Change, missed bool) int {
 			woken[s] = true
 		}
 	}
+	// The order of the remaining steps doesn't matter to sessions, which can't take their outboxes while d.mu is held.
 	d.queueTasks(changed, woken)
 	d.queueOrders(f.view, changed, woken)
 	// The host of a node that is gone may have joined again under a new id, and have reported the same volumes.
 	if missed || slices.ContainsFunc(changed.left, func(node string) bool { return leavesData(f.view, node) }) {
 		d.volumeReports.review()
 	}
-	d.applyNodeChanges(f.view, changed, missed, woken)
+	d.applyNodeChanges(d.nodesToCheck(f.view, changed, missed), missed, woken)
 
 	for s := range woken {
 		s.news.Set()
 	}
-	d.progress.epoch = f.epoch // after queueTable, or nodes would count as having applied this round's updates
-	d.news.Set()               // wakes the control loop
+	// A node without an outstanding update counts as having applied this epoch (endpoints_applied.go). So it only
+	// advances after queueTable has recorded who has one.
+	d.progress.epoch = f.epoch
+	d.followedChanged.Set() // wakes the control loop
 	return len(woken)
 }
 
@@ -93,23 +96,30 @@ func (d *Dispatcher) queueOrders(v state.View, changed impact, woken sessionSet)
 	}
 }
 
-// applyNodeChanges closes the sessions of removed nodes, and has those of changed nodes check their membership. If
-// changes were missed, every node and task counts as changed. d.mu is held.
-func (d *Dispatcher) applyNodeChanges(v state.View, changed impact, missed bool, woken sessionSet) {
+// nodesToCheck extends changed.nodes to all nodes that a round concerns, and returns it. d.mu is held.
+func (d *Dispatcher) nodesToCheck(v state.View, changed impact, missed bool) map[string]bool {
+	nodes := changed.nodes
 	if missed {
 		for _, n := range v.Nodes() {
-			changed.nodes[n.Id] = true
+			nodes[n.Id] = true
 		}
 	}
+	// All sessions get the membership. After missed changes, this also finds the sessions of removed nodes.
 	if missed || changed.membership {
 		for node := range d.sessions {
-			changed.nodes[node] = true
+			nodes[node] = true
 		}
 	}
-	for node := range changed.nodes {
+	return nodes
+}
+
+// applyNodeChanges closes the sessions of removed nodes, and has the others check their membership and, if changes were
+// missed, all of their tasks. d.mu is held.
+func (d *Dispatcher) applyNodeChanges(nodes map[string]bool, missed bool, woken sessionSet) {
+	for node := range nodes {
 		d.nodesChanged.Set()                          // wakes supervise
 		d.progress.behind[node] = true                // it may be new or up again, so Followed has to look at it
-		isRemoved := d.Store.View().Node(node) == nil // v lacks a node that has joined during this round
+		isRemoved := d.Store.View().Node(node) == nil // the round's view lacks a node that has just joined
 		if isRemoved {
 			delete(d.lastSeen, node)
 		}
@@ -189,7 +199,7 @@ func impactOf(changes []state.Change) impact {
 func (im *impact) add(d state.Delta) {
 	switch row := rowOf(d).(type) {
 	case *api.Task:
-		if isReassigned(sides[*api.Task](d)) {
+		if isReassigned(sides[*api.Task](d)) { // a task never moves, so only one node is concerned
 			im.tasks[row.NodeId] = append(im.tasks[row.NodeId], row.Id)
 		}
 	case *api.Node:

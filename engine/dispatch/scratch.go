@@ -120,7 +120,7 @@ func (a assigner) scratchTask(svc *api.Service, names api.TaskNames) (*api.Assig
 
 // addScratchFiles gives a scratch task its secrets and configs, and fails if one of them is gone.
 func (a assigner) addScratchFiles(as *api.Assignment, svc *api.Service, task *api.TaskSpec, names api.TaskNames) error {
-	values := a.provide(as, svc, names, as.Spec.Command)
+	values := a.addFilesAndRights(as, svc, names, as.Spec.Command)
 	as.SecretValues = map[string]string{} // it gets all values, because older agents only conceal those in this map
 	for _, ref := range task.Secrets {
 		value, ok := values[ref.Name]
@@ -139,7 +139,7 @@ func (a assigner) addScratchFiles(as *api.Assignment, svc *api.Service, task *ap
 			configs++
 		}
 	}
-	if configs < len(task.Configs) { // provide leaves out those that it can't find
+	if configs < len(task.Configs) { // addFilesAndRights leaves out those that it can't find
 		return fmt.Errorf("a config of service %s is gone: deploy the stack again", svc.Id)
 	}
 	return nil

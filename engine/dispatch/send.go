@@ -107,6 +107,7 @@ func (d *Dispatcher) messages(s *session, known *delivered) []*api.EngineMessage
 
 	// Volumes and assignments come from the same view, so an agent never has a task that is newer than its volumes.
 	v := d.Store.View()
+	// Orders don't depend on the endpoint table, so they are also sent while the session is paused.
 	if s.takesOrders {
 		if m := known.volumes.update(v, s.node); m != nil {
 			head = append(head, packed.Pack(&api.EngineMessage{Kind: &api.EngineMessage_Volumes{Volumes: m}}))
@@ -163,7 +164,7 @@ func (known *delivered) updateTasks(a assigner, node string, out outbox) *api.As
 	case out.allTasks: // changes were missed, or were too many to list
 		ids = known.tasks.all(a.view, node)
 	}
-	m := known.tasks.update(a, node, ids)
+	m := known.tasks.update(a, node, ids) // known.tasks is only nil while paused, and then there are no ids
 	m.Full, m.Resumed = isFirst, isResumed
 	return m
 }

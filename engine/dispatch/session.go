@@ -109,7 +109,7 @@ func (d *Dispatcher) begin(ctx context.Context, h *api.Hello, agreed agreement) 
 	if err := d.markUp(ctx, h); err != nil {
 		return nil, connect.NewError(connect.CodeUnavailable, err)
 	}
-	if err := d.reports.add(ctx, &api.ReportStatus{NodeId: h.NodeId, Statuses: h.Running}); err != nil {
+	if err := d.reports.enqueueAndWait(ctx, &api.ReportStatus{NodeId: h.NodeId, Statuses: h.Running}); err != nil {
 		return nil, connect.NewError(connect.CodeUnavailable, err)
 	}
 	s := newSession(h, agreed, d.heartbeat())
@@ -120,13 +120,13 @@ func (d *Dispatcher) begin(ctx context.Context, h *api.Hello, agreed agreement) 
 	if !d.leading { // it may have stepped down during the commits
 		return nil, connect.NewError(connect.CodeUnavailable, errors.New("this engine does not lead"))
 	}
-	if old := d.sessions[h.NodeId]; old != nil {
+	if old := d.sessions[h.NodeId]; old != nil { // agree only closes it if the new session resumes
 		old.close()
 	}
 	d.sessions[h.NodeId] = s
 	d.lastSeen[h.NodeId] = time.Now()
 	d.unreported.set(h.NodeId, unreported)
-	d.news.Set()
+	d.followedChanged.Set()
 	d.startOver(s) // the next round queues its first endpoint table
 	return s, nil
 }
@@ -154,7 +154,7 @@ func (d *Dispatcher) markUp(ctx context.Context, h *api.Hello) error {
 	}
 	_, err := d.Store.Propose(ctx, &api.Command{
 		Time: timestamppb.Now(),
-		Kind: &api.Command_SetNode{SetNode: &api.SetNode{Id: h.NodeId, Status: "up", Facts: facts}},
+		Kind: &api.Command_SetNode{SetNode: &api.SetNode{Id: h.NodeId, Status: api.NodeUp, Facts: facts}},
 	})
 	return err
 }
@@ -170,7 +170,7 @@ func (d *Dispatcher) finish(s *session) {
 		d.volumeReports.put(s.node, nil)
 		d.startOver(s) // the next round finds no session, and unsubscribes the node from the table
 	}
-	d.news.Set()
+	d.followedChanged.Set()
 }
 
 // receive handles the agent's messages until the stream fails. Each of them resets the timer silence.
@@ -193,7 +193,7 @@ func (d *Dispatcher) receive(
 			s.beat.Set()
 		case *api.AgentMessage_Report:
 			d.report(s, k.Report)
-			d.confirm(ctx, s, k.Report)
+			d.confirm(ctx, s, k.Report) // second, because it waits for the commit of what report has enqueued
 		case *api.AgentMessage_Facts:
 			d.reports.enqueueFacts(s.node, k.Facts)
 		case *api.AgentMessage_Exec:

@@ -67,7 +67,7 @@ func networkTopics(service string, addresses map[string]string) (all []topic) {
 func (f *feed) neededBy(t *api.Task) []topic {
 	all := networkTopics(t.ServiceId, t.Addresses)
 	// A process, or a container without addresses, reaches services without a network.
-	if all == nil || f.view.Version(t.ServiceId, t.Version).GetTask().GetRuntime() == api.RuntimeProcess {
+	if len(all) == 0 || f.view.Version(t.ServiceId, t.Version).GetTask().GetRuntime() == api.RuntimeProcess {
 		stack, _ := spec.SplitServiceID(t.ServiceId)
 		all = append(all, f.stackTopics(stack)...)
 	}

@@ -164,7 +164,7 @@ func (r *volumeReports) commitDue(ctx context.Context, store loop.Store, log *sl
 	}
 }
 
-// proposeVolumes commits a change, unless it is empty.
+// proposeVolumes commits a change, unless it is empty. Reported marks nodes' first reports, and needs no rows.
 func proposeVolumes(ctx context.Context, store loop.Store, change *api.ChangeVolumes) error {
 	if len(change.Put)+len(change.Delete)+len(change.Reported) == 0 {
 		return nil
@@ -176,7 +176,7 @@ func proposeVolumes(ctx context.Context, store loop.Store, change *api.ChangeVol
 }
 
 // observe merges the changes that follow from the reports of nodes, in their order, until it has maxRows rows. It also
-// returns how many of the nodes it has covered.
+// returns how many of the nodes it has covered, which is at least one.
 func (r *volumeReports) observe(v state.View, nodes []string, maxRows int) (all *api.ChangeVolumes, covered int) {
 	all = &api.ChangeVolumes{}
 	changed := map[string]bool{} // by the key of the row

@@ -80,10 +80,11 @@ func (x *Exchange) Operator(ctx context.Context, stream frames) error {
 		_ = t.pass(first, t.toNode)     // tells the node what to do; it only fails if the tunnel has ended
 		_ = t.receive(stream, t.toNode) // whatever the reason, the operator is gone
 	}()
-	switch err := t.send(stream, t.toUser); {
-	case err == errGone && ctx.Err() != nil:
-		return context.Cause(ctx) // perhaps the operator may not do this any more
-	case err != nil:
+	err = t.send(stream, t.toUser)
+	if err == errGone && ctx.Err() != nil {
+		return context.Cause(ctx) // such as that the operator's access was revoked
+	}
+	if err != nil {
 		return err
 	}
 	return t.lost // nil if the node has ended its stream normally
@@ -175,7 +176,7 @@ func (x *Exchange) Node(_ context.Context, stream frames) error {
 	if err := t.send(stream, t.toNode); err != errGone {
 		return err
 	}
-	return nil
+	return nil // toNode is never closed, so the operator's leaving is the normal end
 }
 
 // errGone means that the operator's end has ended.
@@ -268,7 +269,7 @@ func purpose(s *api.TunnelStart) string {
 	case *api.TunnelStart_Port:
 		return fmt.Sprintf("port %d", k.Port.Port)
 	}
-	return ""
+	return "" // the archive of a volume, which the leader describes itself
 }
 
 // briefPurpose is like purpose without the arguments of a command. They may contain passwords, and the audit log is
