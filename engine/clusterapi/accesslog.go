@@ -21,6 +21,7 @@ func (s *Server) accessLogs(
 		return err
 	}
 	if !hasAccessLog(s.Store.View(), m) {
+		// A batch's Error is only a warning, and the stream goes on.
 		text := fmt.Sprintf("no route of %s logs its requests: add access_log = True to route()", logSubject(m))
 		if err := send(&api.LogBatch{Error: text}); err != nil {
 			return err
@@ -39,6 +40,7 @@ func (s *Server) accessLogs(
 		for _, n := range s.Store.View().Nodes() {
 			if matchesFilter(onlyNode, n.Id) && api.ServesRoutes(n.Labels) && !added[n.Id] {
 				added[n.Id] = true
+				// A node may get no requests for hours, so the lines of the others don't wait for it.
 				logs.add(notAwaited, func(ctx context.Context, emit func(*api.LogBatch) error) error {
 					return s.accessLog(ctx, n.Id, request, emit)
 				})
@@ -47,7 +49,7 @@ func (s *Server) accessLogs(
 	}
 	addNewNodes()
 	logs.start()
-	for m.Follow || logs.open > 0 {
+	for m.Follow || logs.open > 0 { // open counts the nodes' logs that haven't ended
 		select {
 		case <-ctx.Done():
 			return ctx.Err()

@@ -73,7 +73,7 @@ func findHolder(v state.View, name string) (string, error) {
 		return holder, nil
 	case !exists && state.Holder(o) != "": // it has logged in, so its trust rule or login role is the holder
 		return "", invalid("operator %q has the grants and limits of %s: use that name", name, state.Holder(o))
-	case exists || o != nil:
+	case exists || o != nil: // the name is known, but has no patterns of stacks
 		return "", blocked("%s isn't limited to stacks, so "+
 			"grants and limits don't apply to it; only the role deploy with stacks is confined", holder)
 	}

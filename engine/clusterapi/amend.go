@@ -130,7 +130,8 @@ func (s *Server) SetStack(
 	if v.Stack(r.Msg.Name) == nil {
 		return nil, notFound(v, "stack", r.Msg.Name)
 	}
-	// If other stacks still use its networks, Apply refuses the removal with a message of its own.
+	// CheckRemoval refuses to break other stacks' references to its services, and suggests --force. If they still use
+	// its networks, that wouldn't help, so Apply is left to refuse the removal with a message of its own.
 	if r.Msg.Action == api.StackRemove && !r.Msg.Force && v.StillUsed(r.Msg.Name, nil) == "" {
 		if err := draft.CheckRemoval(v, r.Msg.Name); err != nil {
 			return nil, s.draftError(err)

@@ -122,7 +122,7 @@ func (s *Server) changeBackups(
 			return refusedOperation(err) // nil if there is nothing to change
 		}
 		_, err = s.propose(ctx, backup.Command(change))
-		if connect.CodeOf(err) != connect.CodeAborted || races == maxRaces {
+		if connect.CodeOf(err) != connect.CodeAborted || races == maxRaces { // Aborted: a row has changed meanwhile
 			return err
 		}
 	}

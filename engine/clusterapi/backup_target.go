@@ -17,7 +17,7 @@ import (
 func (s *Server) PutBackupTarget(
 	ctx context.Context, r *connect.Request[api.PutBackupTargetRequest],
 ) (*connect.Response[api.PutBackupTargetResponse], error) {
-	s.targeting.Lock()
+	s.targeting.Lock() // no other target is stored between this test and its commit
 	defer s.targeting.Unlock()
 	v := s.Store.View()
 	c, err := target.NewChange(v, s.Key, r.Msg, ca.From(ctx).ID)

@@ -43,7 +43,7 @@ func (s *Server) checkClaims(ctx context.Context, v state.View, c *api.Command) 
 	case c.GetSignalRollout() != nil:
 		return s.checkRetry(ctx, v, c)
 	}
-	put := c.GetPutRelease()
+	put := c.GetPutRelease() // the only other command that isClaiming accepts
 	if err := recheckLimits(ctx, v, put.Release.Spec); err != nil {
 		return err
 	}

@@ -108,6 +108,7 @@ func recheckLimits(ctx context.Context, v state.View, next *api.StackSpec) error
 
 // checkGrants returns an error if a stack reaches anything that the caller has no grant for.
 func (c *confinement) checkGrants(next *api.StackSpec) error {
+	// The names of services need grants on networks that outsiders can see. withJoinedNetworks marks which those are.
 	all := grants.Reaches(c.view, c.withJoinedNetworks(next))
 	// A Docker volume keeps the options that it was created with, whatever later releases declare. So if release 1 has
 	// bound a volume to a host's folder, release 2 needs that grant, too, even without the option. An external volume
@@ -128,7 +129,7 @@ func (c *confinement) checkLimits(next *api.StackSpec) error {
 func (c *confinement) usage() confine.Usage {
 	usage := confine.Usage{Stacks: c.stacks, Nodes: len(c.view.Nodes()), Possible: map[string][]*api.ServiceSpec{}}
 	for _, s := range c.stacks {
-		usage.Possible[s.Name] = c.view.PossibleSpecs(s.Name)
+		usage.Possible[s.Name] = c.view.PossibleSpecs(s.Name) // also what a rollback or a queued release would run
 	}
 	for _, t := range c.view.Consoles() {
 		if stack, _ := spec.SplitServiceID(t.ServiceId); state.Live(t) && c.ownsStack(stack) {
@@ -186,7 +187,8 @@ func mayEnter(ctx context.Context, v state.View, serviceID string, task *api.Tas
 
 // taskReaches returns what a program reaches from inside a task of the service with a name.
 func (c *confinement) taskReaches(stack, name string, task *api.TaskSpec) []*api.Reach {
-	// A task only names its volumes, networks and secrets. Its release declares them, and may not be the newest.
+	// A task only names its volumes, networks and secrets, and releases declare them. It may be older than the stack's
+	// present spec, so all kept releases with its version count, too.
 	all := confine.TaskReaches(spec.Find(c.stacks, stack), name, task)
 	version := spec.Version(task)
 	for _, r := range c.view.Releases(stack) {
@@ -194,7 +196,9 @@ func (c *confinement) taskReaches(stack, name string, task *api.TaskSpec) []*api
 			all = append(all, confine.TaskReaches(r.Spec, name, task)...)
 		}
 	}
+	// It may still hold a secret of the cluster that the stack has since replaced with its own value.
 	all = c.withClusterSecrets(all, name, task)
+	// Its volumes keep the options of whichever release has created them: see checkGrants.
 	return c.withVolumes(all, stack, func(vol *api.VolumeSpec) bool {
 		return !vol.External && spec.MountsSame(task, vol.Name)
 	})
@@ -207,6 +211,7 @@ func addMissingGrants(ctx context.Context, v state.View, out *api.InspectService
 	if c == nil || !c.ownsStack(svc.Stack) {
 		return
 	}
+	// The next release would use the stack's own values of secrets where there are any, and those need no grants.
 	if err := c.checkGrants(draft.WithOwnSecrets(v, spec.Find(c.stacks, svc.Stack))); err != nil {
 		out.DeployRefusal = err.Error()
 	}

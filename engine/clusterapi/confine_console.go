@@ -37,6 +37,7 @@ func mayStartConsole(ctx context.Context, v state.View, svc *api.Service, releas
 	}
 	// The volumes and secrets of the selected release may have passed to a privileged service since. So the caller
 	// needs the grants for the whole stack, both as it was then and as it is now.
+	// console.Declared has checked that the release exists, and gives the console the stack's own values of secrets.
 	if err := c.checkGrants(draft.WithOwnSecrets(v, v.Release(svc.Stack, release).Spec)); err != nil {
 		return c.refuse(action, err)
 	}

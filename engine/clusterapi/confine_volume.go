@@ -43,10 +43,10 @@ func mayChangeRow(ctx context.Context, v state.View, row *api.Volume) error {
 	}
 	// A row is busy while an operation, such as a move or a restore, is in progress. Package volumeop has their traits.
 	kind := volumeop.Of(row.Operation)
-	if row.Busy() && kind.KeepsData {
+	if row.Busy() && kind.KeepsData { // a backup that stops the tasks
 		return nil
 	}
-	if row.Busy() && kind.Transfers {
+	if row.Busy() && kind.Transfers { // a move: the same data goes to another node
 		return mayTransfer(ctx, v, row)
 	}
 	return mayReplace(ctx, v, row)

@@ -33,6 +33,37 @@ func (s *Server) openConsole(
 	if svc == nil {
 		return nil, notFound(v, "service", m.Target)
 	}
+	planned, err := s.planConsole(ctx, v, svc, m.Console.Release)
+	if err != nil {
+		return nil, err
+	}
+	// While a dependency wakes, this fails, and the operator's engine repeats the whole request. So it has to come
+	// before the task is created.
+	if err := s.wakeNeeds(ctx, v, svc, briefPurposeOf(m), map[string]bool{}); err != nil {
+		return nil, err
+	}
+	start := planned.start
+	start.Operator = ca.From(ctx).ID
+	start.Number = consoleNumber(m.Id, v.Index())
+	// Apply creates the real row, which v won't have. This stand-in has the fields that enter needs.
+	t := &api.Task{Id: state.ConsoleID(svc.Id, start.Number), ServiceId: svc.Id, NodeId: start.NodeId}
+	audit.Describe(ctx, &api.AuditEntry{About: "task " + t.Id, Detail: briefPurposeOf(m)})
+	if _, err := s.propose(ctx, &api.Command{Kind: &api.Command_StartConsole{StartConsole: start}}); err != nil {
+		return nil, err
+	}
+	return s.enter(ctx, v, m, t, planned.notes)
+}
+
+// plannedConsole is a console that the caller may start.
+type plannedConsole struct {
+	start *api.StartConsole // without its operator and number
+	notes []string          // for the operator
+}
+
+// planConsole chooses the spec and the node of a console, and checks the caller's rights. It changes nothing.
+func (s *Server) planConsole(
+	ctx context.Context, v state.View, svc *api.Service, release uint64,
+) (*plannedConsole, error) {
 	refuse := func(why error) error {
 		return blocked("cannot open a console of %s: %w", svc.Id, why)
 	}
@@ -42,41 +73,33 @@ func (s *Server) openConsole(
 	if err := draft.CheckStarted(v, svc.Id); err != nil {
 		return nil, refuse(err)
 	}
-	declared, err := console.Declared(v, svc, m.Console.Release)
+
+	// The caller needs the same grants as for entering an ordinary task with the selected spec.
+	declared, err := console.Declared(v, svc, release)
 	if err != nil {
 		return nil, refuse(err)
 	}
 	if err := mayEnter(ctx, v, svc.Id, declared.Task); err != nil {
 		return nil, err
 	}
+
+	// Open derives the console's task from that spec. As a new task, it may need further grants.
 	start, notes, err := console.Open(v, svc, declared)
 	if err != nil {
 		return nil, refuse(err)
 	}
-	if err := mayStartConsole(ctx, v, svc, m.Console.Release, start.Task); err != nil {
+	if err := mayStartConsole(ctx, v, svc, release, start.Task); err != nil {
 		return nil, err
 	}
-	// While a dependency wakes, this fails, and the operator's engine repeats the whole request. So it has to come
-	// before the task is created.
-	if err := s.wakeNeeds(ctx, v, svc, briefPurposeOf(m), map[string]bool{}); err != nil {
-		return nil, err
-	}
-	start.Operator = ca.From(ctx).ID
-	start.Number = consoleNumber(m.Id, v.Index())
-	// Apply creates the real row, which v won't have. This stand-in has the fields that enter needs.
-	t := &api.Task{Id: state.ConsoleID(svc.Id, start.Number), ServiceId: svc.Id, NodeId: start.NodeId}
-	audit.Describe(ctx, &api.AuditEntry{About: "task " + t.Id, Detail: briefPurposeOf(m)})
-	if _, err := s.propose(ctx, &api.Command{Kind: &api.Command_StartConsole{StartConsole: start}}); err != nil {
-		return nil, err
-	}
+
 	// By default, a console has the last spec that has worked. Say so if a newer one has failed or is being rolled out.
 	newest := v.Stack(svc.Stack).Release
 	other := spec.Find(v.Release(svc.Stack, newest).GetSpec().GetServices(), svc.Name)
-	if m.Console.Release == 0 && other != nil && spec.Version(other.Task) != spec.Version(declared.Task) {
+	if release == 0 && other != nil && spec.Version(other.Task) != spec.Version(declared.Task) {
 		notes = append(notes, fmt.Sprintf("this is not the newest version of %s: --release %d selects that one",
 			svc.Id, newest))
 	}
-	return s.enter(ctx, v, m, t, notes)
+	return &plannedConsole{start: start, notes: notes}, nil
 }
 
 // consoleNumber returns a number of six digits that is unlikely to be in use.
@@ -87,7 +110,7 @@ func consoleNumber(tunnelID string, index uint64) uint64 {
 
 // wakeNeeds wakes all direct and indirect dependencies of a service, and returns the last error, which is
 // tunnel.Waking while one of them isn't ready. It skips those that the caller may not enter: they wake once the console
-// exists.
+// exists. seen collects the ids of the services that it has visited, and starts empty.
 func (s *Server) wakeNeeds(
 	ctx context.Context, v state.View, svc *api.Service, purpose string, seen map[string]bool,
 ) (lastErr error) {
@@ -109,6 +132,7 @@ func (s *Server) wakeNeeds(
 }
 
 // checkConsole returns an error if one more console would exceed the limits of its service or of the caller.
+// propose calls it under a lock, so that two consoles can't both take the last place (claims.go).
 func checkConsole(ctx context.Context, v state.View, start *api.StartConsole) error {
 	if len(v.ConsolesOf(start.ServiceId)) >= maxConsoles {
 		return blocked("service %s has %d consoles, which is the limit: close one; `orch ps` shows who has opened them",

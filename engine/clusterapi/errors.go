@@ -46,6 +46,7 @@ func (s *Server) draftError(err error) error {
 // succeed, the error says to retry.
 func (s *Server) engineFailure(err error) error {
 	name := s.Store.View().Node(s.NodeID).GetName()
+	// err continues the sentence: engine "n1" cannot evaluate playbooks.
 	out := connect.NewError(connect.CodeInternal, fmt.Errorf("engine %q %w", name, err))
 	if s.Engines.Failed(err) {
 		out.Meta().Set(api.ReasonHeader, api.ReasonAgain)

@@ -33,7 +33,7 @@ func (s *Server) Explain(
 		Service: svc.Id, Status: serviceStatus(v, svc, now), Dependencies: reconcile.Dependencies(v, svc, now),
 	}
 	out.Advice = adviceFor(v, svc, out, now)
-	notes := notesOf(v, v.VolumesOf(svc.Stack))
+	notes := volumeNotesOf(v, v.VolumesOf(svc.Stack))
 	if slot != nil {
 		out.Slots = append(out.Slots, explainSlot(v, slot, notes, now))
 	} else {
@@ -83,7 +83,7 @@ func adviceFor(v state.View, svc *api.Service, e *api.Explanation, now time.Time
 }
 
 // addProblemSlots explains the slots of a service that have a problem. Usually all of them wait for the same thing, so
-// it only explains the first slot with each reason, and counts the others that aren't ready.
+// it only explains the first slot with each reason, and counts the others that aren't ready in out.More.
 func addProblemSlots(v state.View, out *api.Explanation, notes volumeNotes, now time.Time) {
 	taskOf := map[string]*api.Task{}   // by slot
 	wasRolledBack := map[string]bool{} // by slot
@@ -102,7 +102,8 @@ func addProblemSlots(v state.View, out *api.Explanation, notes volumeNotes, now 
 		}
 		why := problemOf(v, t, notes)
 		// A slot that was rolled back is fine again, but its attempts show why the rollout has failed.
-		if state.Ready(t) && why == "" && !wasRolledBack[slot.Id] {
+		isFine := state.Ready(t) && why == ""
+		if isFine && !wasRolledBack[slot.Id] {
 			continue
 		}
 		if len(out.Slots) < maxExplainedSlots && !isExplained[why] {
@@ -119,6 +120,7 @@ func problemOf(v state.View, t *api.Task, notes volumeNotes) string {
 	return cmp.Or(whyNotReady(t), notes.of(t), runtimeNote(v, t, v.Node(t.GetNodeId())))
 }
 
+// explainSlot returns a slot's attempts, newest first, and the problem of the task that stands for it.
 func explainSlot(v state.View, slot *api.Slot, notes volumeNotes, now time.Time) *api.SlotExplanation {
 	out := &api.SlotExplanation{Id: slot.Id, Tasks: attempts(v, slot), NodeNames: map[string]string{}}
 	slices.Reverse(out.Tasks)
@@ -128,10 +130,10 @@ func explainSlot(v state.View, slot *api.Slot, notes volumeNotes, now time.Time)
 			out.NodeNames[n.Id] = n.Name
 		}
 	}
-	newest := asShown(v, representativeTask(slot, v.TasksIn(slot.Id)))
-	out.Reason = problemOf(v, newest, notes)
-	if state.Wanted(newest) && newest.NodeId == "" { // it waits for a node, so say why each one doesn't fit
-		out.Nodes = control.Explain(v, newest, now)
+	shown := asShown(v, representativeTask(slot, v.TasksIn(slot.Id)))
+	out.Reason = problemOf(v, shown, notes)
+	if state.Wanted(shown) && shown.NodeId == "" { // it waits for a node, so say why each one doesn't fit
+		out.Nodes = control.Explain(v, shown, now)
 	}
 	return out
 }
@@ -159,12 +161,12 @@ func representativeTask(slot *api.Slot, tasks []*api.Task) *api.Task {
 	return latest
 }
 
-// whyNotReady returns why the newest task of a slot isn't ready, or "". The slot may have none yet: nil.
-func whyNotReady(newest *api.Task) string {
-	if newest == nil {
+// whyNotReady returns why the task that stands for a slot isn't ready, or "". t is nil if the slot has none yet.
+func whyNotReady(t *api.Task) string {
+	if t == nil {
 		return "it has no task yet"
 	}
-	return status.Reason(newest)
+	return status.Reason(t)
 }
 
 // attempts returns the tasks of a slot, oldest first.

@@ -84,7 +84,7 @@ func (s *Server) nodeImages(ctx context.Context, v state.View) (all []*api.NodeI
 	return all, silent
 }
 
-// imageRefs returns the images that a stack's kept releases name.
+// imageRefs returns the images that a stack's kept releases name. spec.Programs lists sidecars as services, too.
 func imageRefs(v state.View, stack string) map[string]bool {
 	refs := map[string]bool{}
 	for _, r := range v.Releases(stack) {

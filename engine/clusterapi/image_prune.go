@@ -46,9 +46,11 @@ func (s *Server) PruneImages(
 		// The command is made from the plan's image, not from the row, so that it spares an image that was pushed
 		// again.
 		remove := keep.Remove(image)
+		// KeptForHistory means that only older or failed releases name the image.
 		if r.Msg.OldReleases && keep.Reasons(v, time.Now(), row)[0] == api.KeptForHistory {
 			remove.GetRemoveImage().OldReleases = true
 		}
+		// The cluster's version is the newest command set that all engines know, and Set is what a command needs.
 		if v.Cluster().GetVersion() < state.Set(remove) { // some engine doesn't know the field OldReleases
 			return nil, blocked("the images of old releases can't " +
 				"be removed until all engines are upgraded: `orch cluster info` shows their versions")

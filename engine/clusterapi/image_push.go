@@ -53,6 +53,7 @@ func (s *Server) mayPush(ctx context.Context, stack string) error {
 	if !spec.IsName(stack) {
 		return invalid("invalid stack name %.80q", stack)
 	}
+	// The cluster's version is the newest command set that all engines know, and Set is what a command needs.
 	if v.Cluster().GetVersion() < state.Set(putImage(&api.Image{Stack: stack})) {
 		return blocked(
 			"the cluster can't store images until all engines are upgraded: `orch cluster info` shows their versions")
@@ -128,6 +129,7 @@ const recordsPushers = 12
 // A pusher is recorded as the stacks that it may deploy, where none stands for all. The image is later only offered to
 // stacks that all of its pushers could have deployed anyway.
 func recordOrigin(v state.View, by ca.Identity, image *api.Image, from string) error {
+	// Taking an image also needs the right to deploy the stack that it comes from.
 	if err := access.MayChange(v, by, cmp.Or(from, image.Stack)); err != nil {
 		return err
 	}
@@ -137,7 +139,7 @@ func recordOrigin(v state.View, by ca.Identity, image *api.Image, from string) e
 	}
 	if v.Cluster().GetVersion() >= recordsPushers {
 		pusher := &api.ImagePusher{}
-		if !by.Local {
+		if !by.Local { // a caller on the daemon's socket may deploy all stacks
 			pusher.Stacks = v.Operator(by.ID).GetStacks()
 		}
 		image.Pushers = append(slices.Clone(state.Pushers(original)), pusher)

@@ -64,8 +64,11 @@ const (
 	archivePatience = 10 * time.Second
 )
 
+// wantsNewestLines reports whether a request is for the last few lines, rather than for all or those since some time.
+func wantsNewestLines(m *api.LogsRequest) bool { return m.Tail >= 0 && m.Since == nil }
+
 // isTailOnly reports whether a request is for the newest lines, and doesn't search.
-func isTailOnly(m *api.LogsRequest) bool { return m.Tail >= 0 && m.Since == nil && m.Filter == nil }
+func isTailOnly(m *api.LogsRequest) bool { return wantsNewestLines(m) && m.Filter == nil }
 
 // jobOf returns the job that a request names, or nil.
 func jobOf(v state.View, m *api.LogsRequest) *api.Service {
@@ -86,14 +89,15 @@ func logsQuery(v state.View, m *api.LogsRequest) *api.LogsQuery {
 	if v.Task(q.Of) != nil {
 		return nil // the request is for one task, which the state still has
 	}
+	// Without old lines, the archives are only needed to tell a removed task from one that never existed.
 	if m.Tail == 0 && checkLogSubject(v, m) == nil {
-		return nil // it wants no old lines, and the state knows what it names
+		return nil
 	}
 	q.StackCreatedAt = stack.CreatedAt // this excludes an earlier stack with the same name
 	if job := jobOf(v, m); job != nil {
 		newest := newestRun(job, v.TasksOf(job.Id))
 		wantsNewest := m.Run == 0 || m.Run == newest
-		if newest > 0 && wantsNewest {
+		if newest > 0 && wantsNewest { // newest is 0 if the state has no run in progress and no tasks
 			return nil // the state has the tasks of that run
 		}
 		q.Run = m.Run
@@ -132,7 +136,7 @@ func (s *Server) listLogs(
 		return all, ""
 	}
 	if isTailOnly(m) && len(loggingTasks(v, m)) > 0 {
-		return all, "" // the current tasks have the newest lines
+		return all, "" // the current tasks have the newest lines, so a missing archive needs no warning
 	}
 	who := "node " + slices.Min(silent)
 	if len(silent) > 1 {
@@ -142,6 +146,7 @@ func (s *Server) listLogs(
 }
 
 // removedTasks returns the listed tasks that a request selects and that the state no longer has, newest first.
+// It sorts listed in place.
 func removedTasks(v state.View, m *api.LogsRequest, listed []loggedTask) (removed []loggedTask) {
 	if len(listed) == 0 {
 		return nil
@@ -162,7 +167,7 @@ func removedTasks(v state.View, m *api.LogsRequest, listed []loggedTask) (remove
 			continue
 		}
 		if job != nil && t.run != listed[0].run {
-			continue // a job stands for its newest run
+			continue // only the newest listed run counts; if the request selects one, the nodes list no other
 		}
 		if job != nil && t.created < job.CreatedAt.AsTime().UnixNano() {
 			continue // it belongs to an earlier job with the same name
@@ -175,8 +180,7 @@ func removedTasks(v state.View, m *api.LogsRequest, listed []loggedTask) (remove
 // limitSearch applies maxSearchedTasks to removed tasks, which are sorted newest first. It warns if it drops any.
 func limitSearch(m *api.LogsRequest, removed []loggedTask) (searched []loggedTask, warning string) {
 	isFollowedSearch := m.Follow && m.Filter != nil
-	wantsNewestMatches := m.Tail >= 0 && m.Since == nil
-	if !isFollowedSearch || !wantsNewestMatches || len(removed) <= maxSearchedTasks {
+	if !isFollowedSearch || !wantsNewestLines(m) || len(removed) <= maxSearchedTasks {
 		return removed, ""
 	}
 	return removed[:maxSearchedTasks], fmt.Sprintf("only the newest %d of %d removed tasks were searched: "+

@@ -33,6 +33,7 @@ type follower struct {
 	queue   []queuedTask     // those of them that aren't being read yet
 
 	// The attempts of a single slot are sent one after another. The queue waits while an ended one is being read.
+	// The flag only counts while a log is open, so nothing has to clear it when that attempt ends.
 	readsEndedAttempt bool
 }
 
@@ -51,12 +52,11 @@ func (f *follower) run(out func(*api.LogBatch) error) error {
 	f.readQueued()
 	f.start()
 	for {
-		// Without open logs, a request that follows still waits for new tasks, as between two attempts.
-		if f.open == 0 && (!f.request.Follow || f.isFinished()) {
+		if f.open == 0 && !f.awaitsTasks() {
 			if f.request.Run > 0 {
 				f.readQueued() // a task of the run may have started and ended since the last call
 			}
-			if f.open == 0 {
+			if f.open == 0 { // there was no such task
 				return nil
 			}
 		}
@@ -68,7 +68,8 @@ func (f *follower) run(out func(*api.LogBatch) error) error {
 			if err := f.send(entries, out); err != nil {
 				return fmt.Errorf("cannot read the logs: %w", err)
 			}
-			if f.open < openBefore && namesSlot(f.request) {
+			hasLogEnded := f.open < openBefore
+			if hasLogEnded && namesSlot(f.request) {
 				f.readQueued() // it may be the next attempt's turn
 			}
 		case <-w.Wake():
@@ -79,6 +80,9 @@ func (f *follower) run(out func(*api.LogBatch) error) error {
 		}
 	}
 }
+
+// awaitsTasks reports whether the request goes on while no log is open, as between two attempts.
+func (f *follower) awaitsTasks() bool { return f.request.Follow && !f.isFinished() }
 
 // readRemoved adds the archived logs of removed tasks, which get no new lines.
 func (f *follower) readRemoved(tasks []loggedTask) {
@@ -115,26 +119,36 @@ func (f *follower) discover(v state.View, tail int32) {
 
 // readQueued adds the logs whose turn it is. Tasks that are newer than the request are read from their first line.
 func (f *follower) readQueued() {
-	if f.request.Follow || f.request.Run > 0 {
+	if f.request.Follow || f.request.Run > 0 { // Run selects one run of a job, with its later tasks
 		f.discover(f.server.Store.View(), allLines)
 	}
 	if f.readsEndedAttempt && f.open > 0 {
 		return
 	}
-	f.readsEndedAttempt = false
+	var due []queuedTask
+	due, f.readsEndedAttempt = f.nextInQueue()
+	f.queue = f.queue[len(due):]
+
 	byTail := map[int32][]loggedTask{} // a request to a node has one tail for all of its tasks
-	for len(f.queue) > 0 {
-		t := f.queue[0]
-		f.queue = f.queue[1:]
+	for _, t := range due {
 		byTail[t.tail] = append(byTail[t.tail], loggedTask{taskKey: keyOf(t.Task), node: t.NodeId})
-		if namesSlot(f.request) && state.Ended(t.Status.GetState()) {
-			f.readsEndedAttempt = true
-			break
-		}
 	}
 	for tail, tasks := range byTail {
 		f.read(tasks, f.request.Follow, tail)
 	}
+}
+
+// nextInQueue returns the queued tasks that can be read together: all of them or, for a slot, those up to its first
+// ended attempt. A running attempt holds up no other, because its log may never end.
+func (f *follower) nextInQueue() (due []queuedTask, hasEndedAttempt bool) {
+	if namesSlot(f.request) {
+		for i, t := range f.queue {
+			if state.Ended(t.Status.GetState()) {
+				return f.queue[:i+1], true
+			}
+		}
+	}
+	return f.queue, false
 }
 
 // read adds the logs of tasks, with one request to each of their nodes.
@@ -178,7 +192,8 @@ func (s *Server) logsOn(
 		began := time.Now()
 		next := &api.LogRequest{Follow: request.Follow, Filter: request.Filter, Created: request.Created}
 		next.Since, next.Tail = cursor.Open(began)
-		// Logs reports a lost session in a batch, not in its result.
+		// Logs reports a lost session as a batch's Error, not in its result. Other problems look the same, and are told
+		// apart below by failing again at once.
 		wasInterrupted := false
 		err := s.LogSource.Logs(ctx, map[string][]string{node: request.TaskIds}, next, func(b *api.LogBatch) error {
 			wasInterrupted = wasInterrupted || b.Error != ""

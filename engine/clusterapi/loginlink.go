@@ -105,6 +105,7 @@ func (s *Server) loginByLink(
 		return nil, connect.NewError(connect.CodeUnauthenticated, errors.New("this link was used or has expired"))
 	}
 	audit.Describe(ctx, &api.AuditEntry{By: o.Name, About: "operator " + o.Name, Detail: "with a link"})
+	// KeyDigest is the expected main key, so the link is refused if the operator was replaced meanwhile.
 	add := &api.AddOperatorKey{Name: o.Name, KeyDigest: o.KeyDigest, OtherKey: key}
 	if _, err := s.propose(ctx, &api.Command{Kind: &api.Command_AddOperatorKey{AddOperatorKey: add}}); err != nil {
 		return nil, err

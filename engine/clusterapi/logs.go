@@ -60,20 +60,15 @@ func (s *Server) taskLogs(
 	if len(removed) == 0 {
 		missing = checkLogSubject(v, m)
 	}
-	var warnings []string
-	if unanswered != "" {
-		// "There is no such task" could be wrong, because its log may be on one of these nodes.
-		if connect.CodeOf(missing) == connect.CodeNotFound && (m.Task != "" || namesSlot(m)) {
-			return connect.NewError(connect.CodeNotFound,
-				fmt.Errorf("cannot find a log of %q: %s, and may have it", logSubject(m), unanswered))
-		}
-		warnings = append(warnings, unanswered+": the logs of removed tasks may be incomplete")
+	// "There is no such task" could be wrong, because its log may be on a node that didn't answer.
+	isUnknownTask := connect.CodeOf(missing) == connect.CodeNotFound && (m.Task != "" || namesSlot(m))
+	if isUnknownTask && unanswered != "" {
+		return connect.NewError(connect.CodeNotFound,
+			fmt.Errorf("cannot find a log of %q: %s, and may have it", logSubject(m), unanswered))
 	}
-	if searchWarning != "" {
-		warnings = append(warnings, searchWarning)
-	}
-	if len(warnings) > 0 {
-		if err := send(&api.LogBatch{Error: strings.Join(warnings, "; ")}); err != nil {
+	// The warning also precedes the error for a missing service, whose logs may be on such a node, too.
+	if warning := archiveWarning(unanswered, searchWarning); warning != "" {
+		if err := send(&api.LogBatch{Error: warning}); err != nil {
 			return err
 		}
 	}
@@ -84,8 +79,20 @@ func (s *Server) taskLogs(
 	f := follower{server: s, request: m, node: onlyNode, known: map[taskKey]bool{}, nodeLogs: mergeLogs(ctx, m)}
 	defer f.close()
 	f.readRemoved(removed)
-	f.discover(v, m.Tail)
+	f.discover(v, m.Tail) // the tasks that exist now; run reads later ones from their first line
 	return f.run(send)
+}
+
+// archiveWarning says why logs of removed tasks may be left out, or returns "". Either argument may be empty.
+func archiveWarning(unanswered, searchWarning string) string {
+	var warnings []string
+	if unanswered != "" {
+		warnings = append(warnings, unanswered+": the logs of removed tasks may be incomplete")
+	}
+	if searchWarning != "" {
+		warnings = append(warnings, searchWarning)
+	}
+	return strings.Join(warnings, "; ")
 }
 
 // logSubject returns the id of the stack, service, slot or task that a request names.
@@ -141,6 +148,7 @@ func checkLogsOfSleeper(v state.View, m *api.LogsRequest) error {
 		return nil // the request waits for the next tasks
 	}
 	// A service that has scaled to zero may still have rows of ended tasks, whose logs can be read.
+	// TasksOf finds them if id is a service, and TasksIn if it is a slot.
 	if err := checkAwake(v, id); err != nil && len(v.TasksOf(id))+len(v.TasksIn(id)) == 0 {
 		return err
 	}
@@ -181,6 +189,7 @@ func loggingTasks(v state.View, m *api.LogsRequest) []*api.Task {
 			all = append(all, v.TasksOf(svc.Id)...)
 		}
 	}
+	// A job stands for one of its runs: the requested one, or else the newest.
 	job := v.Service(spec.ServiceID(m.Stack, m.Service))
 	if m.Service != "" && job.GetSpec().GetMode() == api.ModeJob {
 		run := cmp.Or(m.Run, newestRun(job, all))

@@ -43,7 +43,8 @@ func (s *Server) SetMaintenance(
 	}}
 	old := v.Maintenance(m.Host)
 	wasOn := old != nil
-	changed := r.Msg.On != wasOn || old.GetMessage() != m.Message || !slices.Equal(old.GetAllow(), m.Allow)
+	hasOtherDetails := old.GetMessage() != m.Message || !slices.Equal(old.GetAllow(), m.Allow)
+	changed := r.Msg.On != wasOn || hasOtherDetails
 	if changed {
 		_, err = s.propose(ctx, command)
 	} else { // a caller without the permission is refused even if there is nothing to do

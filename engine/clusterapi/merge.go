@@ -59,7 +59,7 @@ func (n *nodeLogs) start() {
 			}
 			select {
 			case n.entries <- all:
-			case <-n.ctx.Done():
+			case <-n.ctx.Done(): // the loop ends when Next fails
 			}
 		}
 	})

@@ -38,7 +38,7 @@ func withJoiningStatus(n *api.Node) *api.Node {
 	if !isJoining(n) {
 		return n
 	}
-	n = proto.CloneOf(phrase.Worded(n))
+	n = proto.CloneOf(phrase.Worded(n)) // or its stored phrase would later replace the reason below
 	n.Status, n.StatusReason = api.NodeJoining, "it has not connected yet"
 	return n
 }
@@ -84,7 +84,8 @@ func (s *Server) UpdateNode(
 		return nil, invalid("%w", err)
 	}
 	role := api.ParseRole(m.Role)
-	if role == api.RoleAgent { // engines leave one at a time, so that each check of the quorum sees the others
+	// This may be a demotion. Engines leave one at a time, so that each check of the quorum sees the others.
+	if role == api.RoleAgent {
 		s.Enroll.Departing.Lock()
 		defer s.Enroll.Departing.Unlock()
 	}
@@ -147,19 +148,20 @@ func (s *Server) DeleteNode(
 	ctx context.Context, r *connect.Request[api.DeleteNodeRequest],
 ) (*connect.Response[api.DeleteNodeResponse], error) {
 	v := s.Store.View()
-	n, unknownNode := findNode(v, r.Msg.Node) // not an error yet, as the node may have been removed before
-	id := cmp.Or(n.GetId(), removedNodeID(v, r.Msg.Node))
-	if r.Msg.AbandonVolumes && !r.Msg.Force {
-		if err := volume.CheckReplicasOn(v, id, time.Now()); err != nil {
-			return nil, connect.NewError(connect.CodeFailedPrecondition, err)
+	n, err := findNode(v, r.Msg.Node)
+	if err != nil {
+		id := removedNodeID(v, r.Msg.Node)
+		if id == "" || !r.Msg.AbandonVolumes {
+			return nil, err
 		}
-	}
-	wasRemovedBefore := n == nil && id != ""
-	if wasRemovedBefore && r.Msg.AbandonVolumes {
+		// The node was removed before, and only its volumes are left.
+		if err := mayAbandonReplicas(v, id, r.Msg); err != nil {
+			return nil, err
+		}
 		return s.removeNode(ctx, &api.RemoveNode{Id: id, AbandonVolumes: true})
 	}
-	if unknownNode != nil {
-		return nil, unknownNode
+	if err := mayAbandonReplicas(v, n.Id, r.Msg); err != nil {
+		return nil, err
 	}
 	if err := enroll.HoldsVolumes(v, n.Id); err != nil && !r.Msg.AbandonVolumes {
 		return nil, connect.NewError(connect.CodeFailedPrecondition, err)
@@ -180,6 +182,18 @@ func (s *Server) DeleteNode(
 	}
 	audit.Describe(ctx, &api.AuditEntry{About: "node " + n.Name})
 	return s.removeNode(ctx, &api.RemoveNode{Id: n.Id, AbandonVolumes: r.Msg.AbandonVolumes})
+}
+
+// mayAbandonReplicas returns an error if a request abandons a replica on a node that shouldn't start empty now. A
+// replica is a volume that its service can fill again from its peers.
+func mayAbandonReplicas(v state.View, nodeID string, r *api.DeleteNodeRequest) error {
+	if !r.AbandonVolumes || r.Force {
+		return nil
+	}
+	if err := volume.CheckReplicasOn(v, nodeID, time.Now()); err != nil {
+		return connect.NewError(connect.CodeFailedPrecondition, err)
+	}
+	return nil
 }
 
 // mayRetire returns an error unless a node that is up can be removed without stopping a task or losing a vote.

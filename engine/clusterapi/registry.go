@@ -17,7 +17,7 @@ import (
 func (s *Server) PutRegistryLogin(
 	ctx context.Context, r *connect.Request[api.PutRegistryLoginRequest],
 ) (*connect.Response[api.PutRegistryLoginResponse], error) {
-	host, stacks, err := describeLogin(ctx, r.Msg.Host, r.Msg.Stacks)
+	host, stacks, err := parseAndAuditLogin(ctx, r.Msg.Host, r.Msg.Stacks)
 	if err != nil {
 		return nil, err
 	}
@@ -59,7 +59,7 @@ func (s *Server) ListRegistryLogins(
 func (s *Server) DeleteRegistryLogin(
 	ctx context.Context, r *connect.Request[api.DeleteRegistryLoginRequest],
 ) (*connect.Response[api.DeleteRegistryLoginResponse], error) {
-	host, stacks, err := describeLogin(ctx, r.Msg.Host, r.Msg.Stacks)
+	host, stacks, err := parseAndAuditLogin(ctx, r.Msg.Host, r.Msg.Stacks)
 	if err != nil {
 		return nil, err
 	}
@@ -83,8 +83,8 @@ func (s *Server) removeLogins(ctx context.Context, logins []*api.RegistryLogin) 
 	return nil
 }
 
-// describeLogin parses the host and the pattern of a request, and puts them into its audit entry.
-func describeLogin(ctx context.Context, address, pattern string) (host, stacks string, err error) {
+// parseAndAuditLogin parses the host and the pattern of a request, and puts them into its audit entry.
+func parseAndAuditLogin(ctx context.Context, address, pattern string) (host, stacks string, err error) {
 	host, badHost := registry.ParseHost(address)
 	stacks, badPattern := registry.ParsePattern(pattern)
 	if err := errors.Join(badHost, badPattern); err != nil {

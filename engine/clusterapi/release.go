@@ -44,7 +44,7 @@ func (s *Server) Apply(
 	drafts := s.drafts()
 	d, err := drafts.FromPlaybook(ctx, r.Msg)
 	if err == nil {
-		err = drafts.Check(ctx, d, r.Msg)
+		err = drafts.Check(ctx, d, r.Msg) // refuses a stale plan, and harm that the request doesn't accept
 	}
 	if err != nil {
 		return nil, s.draftError(err)
@@ -61,8 +61,8 @@ func (s *Server) Apply(
 	if asksAboutReverts || asksAboutData {
 		out := unconfirmed(d)
 		out.Reverts, out.Detached = reverts, detached
-		out.SpecHash = d.Hash()
-		if !r.Msg.GuardData { // an older client only shows this list
+		out.SpecHash = d.Hash() // lets the next request insist on the spec that the operator was asked about
+		if !r.Msg.GuardData {   // an older client only shows this list
 			for _, x := range empty {
 				out.Reverts = append(out.Reverts, x.Text)
 			}
@@ -92,6 +92,7 @@ func unconfirmed(d *draft.Draft) *api.ApplyResponse {
 }
 
 // commit proposes a draft, unless it changes nothing.
+// Then the response names the stack's present release, d.Base. d.Broken warns of what other stacks would lose.
 func (s *Server) commit(ctx context.Context, d *draft.Draft) (*connect.Response[api.ApplyResponse], error) {
 	out := &api.ApplyResponse{
 		Stack: d.Release.Stack, Release: d.Base, Changes: d.Changes, Images: d.Images,

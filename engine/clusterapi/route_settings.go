@@ -199,7 +199,7 @@ func (s *Server) changedDirectory(known []*api.AcmeDirectory, d *api.AcmeDirecto
 	}
 	out := &api.AcmeDirectory{Url: d.Url}
 	if i := slices.IndexFunc(known, func(o *api.AcmeDirectory) bool { return o.Url == d.Url }); i >= 0 {
-		out = known[i]
+		out = known[i] // it may be changed, because changedRouteSettings works on a copy
 	}
 	out.Roots = cmp.Or(d.Roots, out.Roots)
 	if d.KeyId != "" {
@@ -230,7 +230,7 @@ func (s *Server) changedDNS(known, d *api.DnsSettings) (*api.DnsSettings, error)
 	}
 	out := &api.DnsSettings{Server: server, KeyName: cmp.Or(d.KeyName, known.GetKeyName())}
 	switch {
-	case len(d.Key) > 0 && out.KeyName != "":
+	case len(d.Key) > 0 && out.KeyName != "": // the request brings a new key
 		out.Key, err = s.Key.Seal(state.DNSKey(out.KeyName), d.Key)
 		return out, err
 	case len(known.GetKey()) == 0 || out.KeyName != known.KeyName: // there is no stored key for this name

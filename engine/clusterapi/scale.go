@@ -23,33 +23,23 @@ import (
 func (s *Server) ScaleService(
 	ctx context.Context, r *connect.Request[api.ScaleServiceRequest],
 ) (*connect.Response[api.ApplyResponse], error) {
-	v, counts := s.Store.View(), map[string]int32{}
-	maps.Copy(counts, r.Msg.Also)
-	counts[r.Msg.Service] = r.Msg.Replicas
-	name, _ := spec.SplitServiceID(r.Msg.Service)
-	// Move the services with autoscale from counts to pins. A pin fixes the count until an operator ends it.
-	var pins []*api.SetScale
-	for _, id := range slices.Sorted(maps.Keys(counts)) {
-		pin, err := pinOf(v, name, id, counts[id], r.Msg.Auto)
-		if err != nil {
-			return nil, err
-		}
-		if pin != nil {
-			pins = append(pins, pin)
-			delete(counts, id)
-		}
-	}
-	if err := s.mayChange(ctx, name); err != nil {
+	v := s.Store.View()
+	stackName, _ := spec.SplitServiceID(r.Msg.Service)
+	pins, counts, err := splitScaling(v, stackName, r.Msg)
+	if err != nil {
 		return nil, err
 	}
-	stack := v.Stack(name)
+	if err := s.mayChange(ctx, stackName); err != nil {
+		return nil, err
+	}
+	stack := v.Stack(stackName) // it exists, because splitScaling has found a service of it
 	// A pin can start tasks, so a caller who is limited to stacks needs the same grants as for a release.
 	if current := draft.Effective(v, stack); len(pins) > 0 && current != nil {
 		if _, err := s.admit(ctx, v, current); err != nil {
 			return nil, err
 		}
 	}
-	out := connect.NewResponse(&api.ApplyResponse{Stack: name, Release: stack.Release, Stopped: stack.Stopped})
+	out := connect.NewResponse(&api.ApplyResponse{Stack: stackName, Release: stack.Release, Stopped: stack.Stopped})
 	if len(counts) > 0 { // the release comes before the pins, because only it may still be refused
 		// Scale takes one service and a map of further ones, which may include it.
 		id := slices.Min(slices.Collect(maps.Keys(counts)))
@@ -67,6 +57,30 @@ func (s *Server) ScaleService(
 		}
 	}
 	return out, nil
+}
+
+// splitScaling divides the services of a request into pins, for those with autoscale, and new counts by id, for all
+// others. A pin fixes the count until an operator ends it.
+func splitScaling(
+	v state.View, stack string, r *api.ScaleServiceRequest,
+) (pins []*api.SetScale, counts map[string]int32, _ error) {
+	requested := map[string]int32{}
+	maps.Copy(requested, r.Also) // the services after the first
+	requested[r.Service] = r.Replicas
+
+	counts = map[string]int32{}
+	for _, id := range slices.Sorted(maps.Keys(requested)) {
+		pin, err := pinOf(v, stack, id, requested[id], r.Auto)
+		if err != nil {
+			return nil, nil, err
+		}
+		if pin != nil {
+			pins = append(pins, pin)
+		} else {
+			counts[id] = requested[id]
+		}
+	}
+	return pins, counts, nil
 }
 
 // pinOf returns the command that pins or unpins a service of a stack, or nil if the service has no autoscale.
@@ -95,15 +109,15 @@ func pinOf(v state.View, stack, id string, count int32, auto bool) (*api.SetScal
 // setPin commits a pin or its end, unless that changes nothing, and adds the change to a response.
 func (s *Server) setPin(ctx context.Context, m *api.SetScale, out *api.ApplyResponse) error {
 	old := s.Store.View().Service(m.ServiceId)
-	pins := m.Change.Kind == api.ScalePin
-	if pins && state.IsPinned(old) && state.Replicas(old) == m.Change.To {
+	isPin := m.Change.Kind == api.ScalePin
+	if isPin && state.IsPinned(old) && state.Replicas(old) == m.Change.To {
 		return nil // it is pinned at this count already
 	}
-	if !pins && !state.IsPinned(old) {
+	if !isPin && !state.IsPinned(old) {
 		return nil
 	}
 	did := "unpin " + old.GetName()
-	if pins {
+	if isPin {
 		did = fmt.Sprintf("pin %s at %d", old.GetName(), m.Change.To)
 	}
 	audit.Describe(ctx, &api.AuditEntry{Did: did, About: "stack " + out.Stack})
@@ -111,6 +125,13 @@ func (s *Server) setPin(ctx context.Context, m *api.SetScale, out *api.ApplyResp
 	if _, err := s.propose(ctx, &api.Command{Kind: &api.Command_SetScale{SetScale: m}}); err != nil {
 		return err
 	}
+	out.Changed = true
+	out.Changes = append(out.Changes, describePin(old, s.Store.View().Service(m.ServiceId), isPin))
+	return nil
+}
+
+// describePin returns what a pin or its end has changed about a service.
+func describePin(old, current *api.Service, isPin bool) *api.Change {
 	change := &api.Change{
 		Action: api.ChangeUpdate, Kind: api.KindService, Name: old.GetName(), Effect: api.EffectInPlace,
 	}
@@ -120,11 +141,9 @@ func (s *Server) setPin(ctx context.Context, m *api.SetScale, out *api.ApplyResp
 			change.Fields = append(change.Fields, field)
 		}
 	}
-	add("replicas", state.Replicas(old), state.Replicas(s.Store.View().Service(m.ServiceId)))
-	add("pinned", state.IsPinned(old), pins)
-	out.Changed = true
-	out.Changes = append(out.Changes, change)
-	return nil
+	add("replicas", state.Replicas(old), state.Replicas(current))
+	add("pinned", state.IsPinned(old), isPin)
+	return change
 }
 
 // GetScaling returns how the count of a service with autoscale is decided, and its recent load.

@@ -23,7 +23,7 @@ func (s *Server) PutSecret(
 	ctx context.Context, r *connect.Request[api.PutSecretRequest],
 ) (*connect.Response[api.PutSecretResponse], error) {
 	m, v := r.Msg, s.Store.View()
-	stack, name, err := s.secretToChange(ctx, v, m.Name)
+	stack, name, err := s.secretToChange(ctx, v, m.Name) // also checks the caller's right to the stack
 	if err != nil {
 		return nil, err
 	}
@@ -56,18 +56,19 @@ func (s *Server) PutSecret(
 func (s *Server) mayPutSecret(
 	ctx context.Context, v state.View, stack, name, digest string, r *api.PutSecretRequest,
 ) error {
-	denied := mayChangeOwnSecret(ctx, v, stack, name)
-	// CheckFixed refuses to change a secret that is declared with rotate = False. It accepts the current value, so a
-	// caller who is denied could use it to test guesses.
-	if denied == nil {
-		if err := draft.CheckFixed(v, stack, name, digest); err != nil {
-			return s.draftError(err)
+	if denied := mayChangeOwnSecret(ctx, v, stack, name); denied != nil {
+		// If the value can't be overwritten anyway, that is the better error, because no grant would help.
+		if err := checkOverwrite(v, stack, name, r); err != nil {
+			return err
 		}
+		return denied
 	}
-	if err := checkOverwrite(v, stack, name, r); err != nil {
-		return err
+	// CheckFixed refuses to change a secret that is declared with rotate = False. It accepts the current value, so a
+	// caller who is denied must not get here: it could test guesses.
+	if err := draft.CheckFixed(v, stack, name, digest); err != nil {
+		return s.draftError(err)
 	}
-	return denied
+	return checkOverwrite(v, stack, name, r)
 }
 
 // ListSecrets returns the values of all secrets that are kept, without the values themselves: the current
@@ -127,7 +128,7 @@ func (s *Server) RemoveSecret(
 	remove := &api.RemoveSecret{Id: state.SecretID(stack, name), Force: r.Msg.Force && stack != ""}
 	if isPlaybookSecret(v, stack, name) {
 		remove.Force = true // the stack keeps the value as its playbook's, so no task loses anything
-	} else if err := draft.CheckFixed(v, stack, name, ""); err != nil { // rotate = False also forbids a removal
+	} else if err := draft.CheckFixed(v, stack, name, ""); err != nil { // rotate = False forbids a removal (""), too
 		return nil, s.draftError(err)
 	}
 	if _, err := s.propose(ctx, &api.Command{Kind: &api.Command_RemoveSecret{RemoveSecret: remove}}); err != nil {

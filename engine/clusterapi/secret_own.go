@@ -18,6 +18,9 @@ import (
 // A secret that a playbook declares as external gets the stack's own value, which an operator has set as STACK/NAME,
 // or else the cluster's value, whose stack is "". The row of an own value is marked as External. All other values of a
 // stack came with one of its releases, which may have generated them.
+//
+// An earlier version of orch stored "shop/key" as a secret of the cluster with a slash in its name, which applies to no
+// stack. draft.UnappliedSecret returns advice if there is such a secret, and otherwise "".
 
 // secretToChange returns the secret that a request creates or removes, if the caller may. STACK/NAME is a stack's own
 // value, unless an earlier version of orch has stored a secret of the cluster under that whole name.
@@ -66,14 +69,19 @@ func whyKeepReleasedValue(v state.View, old *api.SecretValue, replace bool) stri
 	// declared is nil if the playbook no longer has the secret. Generate is above 0 if orch generates its value.
 	// OpensVolumes marks a value that was generated while the stack had volumes, such as a database's password.
 	declared := draft.RunningSecret(v, old.Stack, old.Name)
-	switch {
-	case declared.GetExternal() && (replace || !wasGenerated(v, old)):
+	if declared.GetExternal() && (replace || !wasGenerated(v, old)) {
 		return "" // the playbook now expects an operator's value, and the old one is left from an earlier release
-	case declared.GetGenerate() > 0:
+	}
+
+	// Not even --replace overwrites a generated value that the playbook or the stack's data still relies on.
+	if declared.GetGenerate() > 0 {
 		return "it was generated, and only `orch secret rotate` gives it a new value"
-	case old.OpensVolumes && !declared.GetExternal():
+	}
+	if old.OpensVolumes && !declared.GetExternal() {
 		return "it was generated, and the stack's volumes may need it; choose another name"
-	case replace:
+	}
+
+	if replace {
 		return ""
 	}
 	return "the stack has it from a release, and its data may need it; --replace overwrites it"
@@ -95,7 +103,7 @@ func mayChangeOwnSecret(ctx context.Context, v state.View, stack, name string) e
 	}
 	// Grants for the cluster's secrets aren't required. Otherwise a team whose stack uses two of them without a grant
 	// could never replace the first one with its own value.
-	c.grants = append(c.grants, "secret:*")
+	c.grants = append(c.grants, "secret:*") // c is only used for this check
 	return c.refuse(fmt.Sprintf("change a secret of stack %q", stack), c.checkGrants(spec.Find(c.stacks, stack)))
 }
 
@@ -135,6 +143,7 @@ func secretNote(v state.View, s *api.SecretValue) string {
 	if !s.External {
 		return ""
 	}
+	// The stack's release still selects the cluster's value (whose owner is ""), or a service still has that value.
 	if spec.IsClusterSecret(draft.RunningSecret(v, s.Stack, s.Name)) || v.HasSecretUser(s.Stack, "", s.Name) {
 		return fmt.Sprintf("stack %q still uses the cluster's value of secret %q. It gets its own with its next "+
 			"release: deploy it, or run `orch secret rotate %[1]s/%[2]s --from FILE`", s.Stack, s.Name)

@@ -38,8 +38,9 @@ func (s *Server) RotateSecret(
 	if err := s.mayChange(ctx, old.Stack); err != nil { // also for a dry run, which tells whether a value is current
 		return nil, err
 	}
-	stacks := rotate.Stacks(v, old)
-	if old.Stack != "" && !old.External && len(stacks) == 0 {
+	stacks := rotate.Stacks(v, old) // those that use it
+	cameWithRelease := old.Stack != "" && !old.External
+	if cameWithRelease && len(stacks) == 0 {
 		return nil, invalid("stack %q has no secret %q any more: its value is only kept for rollbacks and volumes",
 			old.Stack, old.Name)
 	}
@@ -52,6 +53,7 @@ func (s *Server) RotateSecret(
 		return nil, s.draftError(err)
 	}
 	if old.External { // the new value is the stack's own, too
+		// ConfinedTo records who has set it, if that operator is limited to stacks.
 		value.External, value.ConfinedTo = true, holderOf(ctx, v)
 	}
 	out := &api.RotateSecretResponse{Digest: value.Digest, Replaced: old.Digest}
@@ -64,11 +66,12 @@ func (s *Server) RotateSecret(
 	dryRun := r.Msg.Confirm // despite its name
 	// If no stack uses the secret, there is no release that could bring the value or be rolled back.
 	if len(stacks) == 0 && value.Digest != old.Digest && !dryRun {
-		value.Replaces = ""
+		value.Replaces = "" // the value that a rollback would return to
 		if _, err := s.propose(ctx, &api.Command{Kind: &api.Command_PutSecret{PutSecret: value}}); err != nil {
 			return nil, err
 		}
 	}
+	// After an error, the stacks so far keep their releases. A new request with the same value skips them.
 	for _, stack := range stacks {
 		release, err := s.rotateIn(ctx, stack, value, dryRun)
 		if err != nil {
@@ -128,7 +131,7 @@ func (s *Server) startRotation(ctx context.Context, value *api.SecretValue) (*ap
 	if err != nil {
 		return nil, s.draftError(err)
 	}
-	if c.Audit != nil {
+	if c.Audit != nil { // the command also releases the first stack
 		audit.Describe(ctx, c.Audit)
 	}
 	_, err = s.propose(ctx, c)

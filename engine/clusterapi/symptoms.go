@@ -69,7 +69,7 @@ func (s *Server) closedPort(ctx context.Context, v state.View, svc *api.Service)
 	tasks := v.TasksOf(svc.Id)
 	i := slices.IndexFunc(tasks, func(t *api.Task) bool { return state.Ready(t) && state.Wanted(t) })
 	if i < 0 || state.AgentSet(v.Node(tasks[i].NodeId)) < state.KeepsProblems {
-		return nil
+		return nil // no task is ready, or its agent is too old for the query
 	}
 	// A task that has only just started is checked again until it is listenTime old. An older one is checked once.
 	t := tasks[i]

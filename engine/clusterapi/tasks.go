@@ -43,12 +43,12 @@ func listTasks(v state.View, r *api.ListTasksRequest, nodeID string) *api.ListTa
 	out := &api.ListTasksResponse{NodeNames: map[string]string{}, Images: map[string]string{}}
 	nodeOf := v.NodeFinder()
 	versions := versionCache{}
-	notes := notesOf(v, selectedVolumes(v, r, nodeID))
+	notes := volumeNotesOf(v, selectedVolumes(v, r, nodeID))
 	symptoms := newSymptomNotes(v, time.Now())
 	for _, t := range selectedTasks(v, r, nodeID) {
 		version := versions.lookUp(v, t)
 		n := nodeOf(t.NodeId)
-		// While its node is down, a task is shown as unreachable.
+		// This is asShown without a second lookup of the node.
 		t = status.Known(t, n)
 		note := cmp.Or(notes.of(t), runtimeNote(v, t, n), symptoms.of(t, n)) // only the first is shown
 		t = wordedWithNote(t, note)
@@ -159,7 +159,7 @@ func runtimeNote(v state.View, t *api.Task, n *api.Node) string {
 	if why == "" || !state.Ready(t) || v.Version(t.ServiceId, t.Version).GetTask().GetRuntime() != api.RuntimeDocker {
 		return ""
 	}
-	if spec.IsUnwritable(n) {
+	if spec.IsUnwritable(n) { // Docker still responds, but a disk takes no writes
 		return "it runs, but " + why
 	}
 	return "it runs, but can't be stopped or checked with a command: " + why

@@ -98,6 +98,7 @@ func (s *Server) OpenTunnel(
 	if m.Console != nil {
 		return s.openConsole(ctx, v, m)
 	}
+	// While a sleeping service wakes, this fails, and the operator's engine repeats the request.
 	if err := s.wakeFor(ctx, v, m); err != nil {
 		return nil, err
 	}
@@ -144,7 +145,7 @@ func (s *Server) enter(
 		s.Logger.Info("an operator has entered a task", "operator", by, "task", t.Id, "node", n.GetName(),
 			"for", m.Purpose)
 	}
-	task := v.Version(t.ServiceId, t.Version).GetTask()
+	task := v.Version(t.ServiceId, t.Version).GetTask() // nil for a new console, which v doesn't have yet
 	return connect.NewResponse(&api.OpenTunnelResponse{
 		Task: &api.TunnelTask{Id: t.Id, Node: n.GetName(), Stdin: task.GetStdin(), Tty: task.GetTty(), Notes: notes},
 	}), nil

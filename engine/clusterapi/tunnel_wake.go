@@ -36,7 +36,7 @@ func (s *Server) wakeFor(ctx context.Context, v state.View, m *api.OpenTunnelReq
 	if err := mayEnter(ctx, v, svc.Id, svc.Spec.Task); err != nil {
 		return err
 	}
-	s.NoteEntered(svc.Id)
+	s.NoteEntered(svc.Id) // keeps it from falling asleep again
 	if state.IsAsleep(svc) {
 		entry := &api.AuditEntry{Did: "wake", About: "service " + svc.Id, Detail: briefPurposeOf(m)}
 		audit.Describe(ctx, entry)
@@ -63,6 +63,7 @@ func wakeableService(v state.View, target string) *api.Service {
 
 // isWaking reports whether a service has just woken, and its first task is on its way to being ready.
 func isWaking(v state.View, svc *api.Service, now time.Time) bool {
+	// A wake is a change of the count from 0.
 	isRecentWake := func(c *api.ScaleChange) bool { return c.From == 0 && now.Sub(c.At.AsTime()) < wakeTimeout }
 	if !slices.ContainsFunc(svc.Scale.GetChanges(), isRecentWake) {
 		return false

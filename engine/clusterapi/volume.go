@@ -51,7 +51,7 @@ func (s *Server) volumes(
 		return nil, err
 	}
 	if m.RowsOnly {
-		nodes = nil
+		nodes = nil // ask none
 	}
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
@@ -59,29 +59,31 @@ func (s *Server) volumes(
 		return &api.Ask{What: &api.Ask_Volumes{Volumes: &api.VolumeQuery{Sizes: m.Sizes}}}
 	})
 	out := &api.ListVolumesResponse{Silent: map[string]string{}}
-	held := map[heldCopy]*api.HostVolume{}
+	isOtherStack := func(id string) bool { return m.Stack != "" && !strings.HasPrefix(id, api.VolumeID(m.Stack, "")) }
+
+	// First, the volumes without rows. They are never in the trash.
 	for i, n := range nodes {
 		if silent[i] != nil {
 			out.Silent[n.Name] = silent[i].Error()
 		}
-		for _, h := range answers[i].GetVolumes() {
-			held[heldCopy{n.Id, volume.IdentityOfHeld(h)}] = h
-		}
-		allHaveRows := v.Cluster().GetVolumesRecorded() && state.KnowsRows(n)
+		allHaveRows := v.Cluster().GetVolumesRecorded() && state.KnowsRows(n) // engines and agent are new enough
 		if !allHaveRows && !m.Trash {
 			out.Volumes = append(out.Volumes, unrecordedVolumes(v, n, answers[i], silent[i] != nil)...)
 		}
 	}
-	isOtherStack := func(id string) bool { return m.Stack != "" && !strings.HasPrefix(id, api.VolumeID(m.Stack, "")) }
 	out.Volumes = slices.DeleteFunc(out.Volumes, func(status *api.VolumeStatus) bool { return isOtherStack(status.Id) })
+
+	// Then the rows, with the places and sizes that their nodes have reported.
+	held := heldCopies(nodes, answers)
 	for _, row := range rows {
 		if row.InTrash() == m.Trash && !isOtherStack(row.Id) { // a list has either the trash or the rest
 			out.Volumes = append(out.Volumes, rowStatus(v, row, held[heldCopy{row.NodeId, volume.IdentityOf(row)}]))
 		}
 	}
+
 	addNotes(v, out.Volumes)
 	for _, status := range out.Volumes {
-		status.RenamedTo = presentID(v, status.Id)
+		status.RenamedTo = presentID(v, status.Id) // a rename doesn't change the id
 	}
 	slices.SortStableFunc(out.Volumes, func(a, b *api.VolumeStatus) int {
 		return cmp.Or(strings.Compare(a.Id, b.Id), strings.Compare(a.Node, b.Node))
@@ -128,14 +130,28 @@ type heldCopy struct {
 	copy volume.Identity
 }
 
+// heldCopies indexes the volumes in the answers of nodes, which are in the same order.
+func heldCopies(nodes []*api.Node, answers []*api.Answer) map[heldCopy]*api.HostVolume {
+	held := map[heldCopy]*api.HostVolume{}
+	for i, n := range nodes {
+		for _, h := range answers[i].GetVolumes() {
+			held[heldCopy{n.Id, volume.IdentityOfHeld(h)}] = h
+		}
+	}
+	return held
+}
+
 // rowStatus returns the status of a row. h is what its node says about it, or nil.
 func rowStatus(v state.View, row *api.Volume, h *api.HostVolume) *api.VolumeStatus {
 	d := volume.Diagnose(v, row)
 	status := &api.VolumeStatus{
 		Id: row.Id, Node: row.NodeName, Runtime: row.Runtime, Slots: volume.Users(v, row), Row: row,
 		Condition: d.Condition, Problem: d.Problem,
-		Unpinned: v.DeclarationOf(row) == state.Unpinned, Unused: volume.IsUnused(v, row), Replica: v.IsReplica(row),
+		Unpinned: v.DeclarationOf(row) == state.Unpinned, // it is the same on every node, and ties no task to one
+		Unused:   volume.IsUnused(v, row),
+		Replica:  v.IsReplica(row), // its service can fill it again from its peers
 	}
+	// Giving up the data is only suggested once its node has been down for longer than a reboot takes.
 	d.SetAdvice(v, status, drain.MayBeLost(v.Node(row.NodeId), time.Now()))
 	status.Asleep = slices.ContainsFunc(status.Slots, func(id string) bool {
 		svc := v.Service(v.Slot(id).GetServiceId())

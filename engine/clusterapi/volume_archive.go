@@ -35,6 +35,7 @@ func (s *Server) ImportVolume(
 		if err != nil {
 			return nil, refusedOperation(err)
 		}
+		// propose checks the grants of the services that mount the volume. This checks those of the volume itself.
 		for _, row := range started.Change.GetPut() {
 			if err := mayTransfer(ctx, v, row); err != nil {
 				return nil, err

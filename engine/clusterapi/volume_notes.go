@@ -16,8 +16,8 @@ type volumeNotes map[slotOnNode]string
 
 type slotOnNode struct{ slot, node string } // ids
 
-// notesOf returns the notes that some rows cause.
-func notesOf(v state.View, rows []*api.Volume) volumeNotes {
+// volumeNotesOf returns the notes that some rows cause.
+func volumeNotesOf(v state.View, rows []*api.Volume) volumeNotes {
 	notes := volumeNotes{}
 	for _, row := range rows {
 		if note := volumeNote(v, row); note != "" {

@@ -13,7 +13,6 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/api/volumeop"
-	"orch/engine/security/access"
 	"orch/engine/security/ca"
 	"orch/engine/state"
 	"orch/engine/volume/operation"
@@ -52,7 +51,7 @@ func (s *Server) proposeOperation(
 	ctx context.Context, volume string, decide func(state.View) (*api.Command, error),
 ) error {
 	stack, _, _ := strings.Cut(volume, "/")
-	if err := access.MayChange(s.Store.View(), ca.From(ctx), stack); err != nil {
+	if err := s.mayChange(ctx, stack); err != nil {
 		return err
 	}
 	for races := 0; ; races++ {
@@ -61,7 +60,7 @@ func (s *Server) proposeOperation(
 			return err
 		}
 		_, err = s.propose(ctx, command)
-		if connect.CodeOf(err) != connect.CodeAborted || races == maxRaces {
+		if connect.CodeOf(err) != connect.CodeAborted || races == maxRaces { // Aborted: a row has changed meanwhile
 			return err
 		}
 	}
@@ -134,7 +133,7 @@ func (s *Server) WatchVolumeOperation(
 			return connect.NewError(connect.CodeNotFound, fmt.Errorf("there is no operation %q, or a newer one has "+
 				"replaced it; `orch volume ls` shows the volumes", r.Msg.Operation))
 		}
-		op := rows[0].Operation
+		op := rows[0].Operation // its rows take each step together
 		hasEnded := op.Outcome != ""
 		status := &api.VolumeOperationStatus{Volumes: rows}
 		status.Source, status.Target = endsOf(v, rows)

@@ -41,6 +41,7 @@ func (s *Server) RemoveVolume(
 			return nil, err
 		}
 	}
+	// This entry is only stored if deleteAtOnce runs. removeRows describes its own.
 	audit.Describe(ctx, &api.AuditEntry{Detail: "on " + strings.Join(plan.deleteOn, ", ")})
 	for _, name := range plan.deleteOn {
 		if err := s.deleteAtOnce(ctx, request.Volume, v.NodeNamed(name).GetId()); err != nil {
@@ -87,7 +88,7 @@ func (s *Server) removeRows(ctx context.Context, r *api.VolumeRequest, out *api.
 	return nil
 }
 
-// removal is how the copies of a volume are removed.
+// removal is how the copies of a volume are removed. A copy that has a row, but an old agent, counts for both fields.
 type removal struct {
 	deleteOn []string // the names of the nodes that have no trash, and delete their copies at once
 	hasRows  bool     // some copies have rows, which volume.Remove changes
@@ -108,21 +109,31 @@ func (s *Server) planRemoval(ctx context.Context, v state.View, r *api.VolumeReq
 		}
 	}
 
-	// There may be copies without rows, which only their nodes know.
+	return s.planRemovalByListing(ctx, v, r, refusal)
+}
+
+// planRemovalByListing asks the nodes what they hold, because only they know the copies without rows. refusal is why
+// volume.Remove refuses the request, or nil. It doesn't count if all selected copies are without rows.
+func (s *Server) planRemovalByListing(
+	ctx context.Context, v state.View, r *api.VolumeRequest, refusal error,
+) (removal, error) {
 	listed, err := s.volumes(ctx, v, &api.ListVolumesRequest{})
 	if err != nil {
 		return removal{}, err
 	}
 	plan, err := removalOf(v, r, listed)
-	switch {
-	case err != nil:
+	if err != nil {
 		return removal{}, err
-	case plan.hasRows && refusal != nil:
+	}
+	if plan.hasRows && refusal != nil {
 		return removal{}, withErrorCode(refusal)
-	case plan.hasRows || len(plan.deleteOn) > 0:
+	}
+	if plan.hasRows || len(plan.deleteOn) > 0 {
 		return plan, nil
-	case v.Cluster().GetVolumesRecorded() && len(v.Copies(r.Volume)) > 0:
-		// Its rows are on other nodes or in the trash, which the refusal explains.
+	}
+
+	// The request selects no copy. If the volume has rows on other nodes or in the trash, the refusal explains that.
+	if v.Cluster().GetVolumesRecorded() && len(v.Copies(r.Volume)) > 0 {
 		return removal{}, withErrorCode(refusal)
 	}
 	return removal{}, connect.NewError(connect.CodeNotFound, noVolume(r, listed.Volumes))

@@ -10,7 +10,6 @@ import (
 	"connectrpc.com/connect"
 
 	"orch/engine/api"
-	"orch/engine/security/access"
 	"orch/engine/security/ca"
 	"orch/engine/state"
 )
@@ -20,7 +19,7 @@ func (s *Server) RenameVolume(
 	ctx context.Context, r *connect.Request[api.RenameVolumeRequest],
 ) (*connect.Response[api.ApplyResponse], error) {
 	stack, _, _ := strings.Cut(r.Msg.Volume, "/")
-	if err := access.MayChange(s.Store.View(), ca.From(ctx), stack); err != nil {
+	if err := s.mayChange(ctx, stack); err != nil {
 		return nil, err
 	}
 	d, err := s.drafts().RenameVolume(ctx, r.Msg, ca.From(ctx).ID, time.Now())
@@ -90,6 +89,7 @@ func resolveVolumes(v state.View, r connect.AnyRequest) error {
 }
 
 // resolveVolume returns the id that STACK/NAME stands for: itself, if a copy outside the trash is stored under it.
+// Otherwise it is the id of the volume that was renamed to it, if there is one, which StoredVolume looks up.
 func resolveVolume(v state.View, name string) string {
 	if slices.ContainsFunc(v.Copies(name), func(row *api.Volume) bool { return !row.InTrash() }) {
 		return name
@@ -139,6 +139,7 @@ func resolveBackupDeletion(v state.View, m *api.DeleteBackupsRequest) error {
 		m.Subject = resolveVolume(v, m.Subject)
 		return nil
 	}
+	// The first id shows which volume is meant. The handler checks the others.
 	if !hasBackup(v, m.Subject, m.Ids[0]) { // the operator may still mean the replaced volume
 		return fmt.Errorf("%s is not one of the backups that are stored as %q, which belong to a volume that a "+
 			"rename has replaced: --all deletes those. The volume that has the name now is stored as %q",

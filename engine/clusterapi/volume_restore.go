@@ -12,7 +12,6 @@ import (
 	"orch/engine/api"
 	"orch/engine/backup"
 	"orch/engine/backup/target"
-	"orch/engine/security/access"
 	"orch/engine/security/audit"
 	"orch/engine/security/ca"
 	"orch/engine/state"
@@ -41,7 +40,7 @@ func (s *Server) RestoreVolume(
 ) (*connect.Response[api.VolumeRestore], error) {
 	// The caller needs the rights to the stack of the backup, and to the stack that gets the data. They can differ with
 	// --as, and proposeOperation checks the second one.
-	if err := access.MayChange(s.Store.View(), ca.From(ctx), api.StackOfSubject(r.Msg.Volume)); err != nil {
+	if err := s.mayChange(ctx, api.StackOfSubject(r.Msg.Volume)); err != nil {
 		return nil, err
 	}
 	unlisted, err := s.findUnlisted(ctx, r.Msg)
@@ -82,7 +81,7 @@ func (s *Server) findUnlisted(ctx context.Context, r *api.RestoreVolumeRequest) 
 	}
 	b, err := target.Unlisted(ctx, v, s.Key, r.Volume, r.Backup)
 	if err != nil {
-		return nil, connect.NewError(connect.CodeNotFound, err)
+		return nil, connect.NewError(connect.CodeNotFound, err) // it also names the targets that couldn't be read
 	}
 	return b, nil
 }
@@ -95,7 +94,7 @@ func describeRestore(v state.View, r *backup.Restoration) *api.VolumeRestore {
 }
 
 // restoreProgress returns the progress of the backup runs that fill the volumes of a restore. It leaves out the nodes
-// that don't answer in time.
+// that don't answer in time. The rows are those of one operation, so each of them has it.
 func (s *Server) restoreProgress(ctx context.Context, rows []*api.Volume) (all []*api.BackupWork) {
 	for _, row := range rows {
 		if op := row.Operation; op.Step == api.VolumeRestoring {

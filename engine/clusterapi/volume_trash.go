@@ -92,6 +92,7 @@ func (s *Server) decideVolume(
 }
 
 // describeVolumeChange sorts the rows of a change into those that remain and those that the cluster forgets.
+// The latter are returned as they were before the change.
 func describeVolumeChange(v state.View, c *api.ChangeVolumes) *api.VolumeResponse {
 	out := &api.VolumeResponse{}
 	for _, row := range c.GetPut() {

@@ -101,6 +101,7 @@ func (f *Forwarder) forward(w http.ResponseWriter, r *http.Request) {
 		}
 		// Another leader may take over soon. The request can be repeated if it never arrived, or if it only reads.
 		isRepeatable := isDialError(err) || allowsStale(r)
+		// Sleep returns false once the time to wait for a leader is over.
 		if !isRepeatable || !wake.Sleep(ctx, pause/2+rand.N(pause)) {
 			f.fail(w, r, "the leader, at "+address+", does not answer: "+err.Error())
 			return

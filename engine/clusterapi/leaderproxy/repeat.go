@@ -34,7 +34,8 @@ func Repeating(next http.Handler) http.Handler {
 			held := &heldResponse{header: http.Header{}, status: http.StatusOK}
 			next.ServeHTTP(held, withBody(r, body))
 			// A forwarded request is repeated by the engine that has forwarded it.
-			if !held.asksAgain() || ca.Forwarded(r) || !wake.Sleep(ctx, 5*pollEvery) {
+			repeats := held.asksAgain() && !ca.Forwarded(r)
+			if !repeats || !wake.Sleep(ctx, 5*pollEvery) { // after the timeout, the client gets the last response
 				held.send(w)
 				return
 			}
