@@ -156,6 +156,8 @@ func (e *Engine) open(ctx context.Context, keys datadir.Keys) (err error) {
 func (e *Engine) openStore(keys datadir.Keys) (err error) {
 	createsCluster := keys.Authority != nil // the first engine has the CA's key until that is in the log
 	e.layer = store.NewLayer(advertised(e.address), e.cfg.Wallet.Client(ca.ProtoRaft))
+	// With Replicated, other engines have a copy of the log, so even minor damage is reported. With Joins, a leader
+	// fills an empty log.
 	e.store, err = store.Open(store.Config{
 		Dir: e.cfg.Folder.Dir, NodeID: e.id, Address: e.address, Layer: e.layer, Key: keys.Disk, Logger: e.cfg.Logger,
 		Proposed: e.timings.Proposed, Replicated: len(e.cfg.Folder.OtherEngines()) > 0, Joins: !createsCluster,
@@ -217,6 +219,7 @@ func (e *Engine) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	work.Go(func() {
+		// ShareLink leaves room for raft's heartbeats on a slow link.
 		if err := e.server.ServeTLS(store.ShareLink(e.listener), "", ""); !errors.Is(err, http.ErrServerClosed) {
 			cancel(fmt.Errorf("cannot serve: %w", err))
 		}
@@ -240,7 +243,7 @@ func (e *Engine) Run(ctx context.Context) error {
 func (e *Engine) followState(ctx context.Context) {
 	w := e.store.Watch()
 	defer w.Stop()
-	e.Member.RecordFormat()
+	e.Member.RecordFormat() // keeps an older orch off this data folder; the loop repeats it when the cluster changes
 	clusterChanged := false // stays set until the log has been replayed
 	for {
 		select {

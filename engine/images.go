@@ -32,6 +32,7 @@ func (e *Engine) openImages() {
 		HTTP2: &http.HTTP2Config{SendPingTimeout: bulkTimeout, PingTimeout: bulkTimeout},
 	}
 	dir := filepath.Join(e.cfg.Folder.Dir, datadir.Layers)
+	// A backup of the cluster's state makes hard links to layers. After a crash, they would keep deleted ones on disk.
 	if err := cluster.Clean(dir); err != nil {
 		e.cfg.Logger.Warn("cannot remove the files of an interrupted backup", "error", err)
 	}

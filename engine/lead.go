@@ -59,7 +59,7 @@ func (e *Engine) lead(ctx context.Context) {
 // startLoops starts the leader's loops and returns a function that stops them.
 func (e *Engine) startLoops(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
-	e.Member.Elected()
+	e.Member.Elected() // forgets what other engines have announced in earlier terms
 	driver := loop.Driver{
 		Store: e.store, Barrier: e.store.Barrier, Watch: func() loop.Watcher { return e.store.Watch() },
 		Logger: e.cfg.Logger,
@@ -189,7 +189,7 @@ func (e *Engine) scheduleBackups(ctx context.Context, r *loop.Run) error {
 // engine as unfit to lead.
 type strategist struct {
 	rollout.Strategy
-	failed func(error) bool
+	failed func(error) bool // Member.Failed; its result only matters to handlers, whose clients can retry
 }
 
 func (s strategist) Next(q rollout.Question) (*api.Op, error) {

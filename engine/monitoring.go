@@ -53,8 +53,7 @@ func (e *Engine) examinerOf(server *clusterapi.Server) *examiner.Loop {
 		all, _, _ := e.history.Since(0)
 		return all
 	}
-	note := func(event *api.Event) { e.history.Note(false, event) }
-	return &examiner.Loop{Cluster: server, Store: e.store, History: history, Note: note, Logger: e.cfg.Logger}
+	return &examiner.Loop{Cluster: server, Store: e.store, History: history, Note: e.noteEvent, Logger: e.cfg.Logger}
 }
 
 // warnEvery is the time between two searches for risks.
@@ -65,8 +64,14 @@ func (e *Engine) warn(ctx context.Context, r *loop.Run) error {
 	warnings := event.Warnings{Open: e.key.Open}
 	for r.Sleep(ctx, warnEvery) {
 		for _, w := range warnings.Next(e.store.View(), time.Now()) {
-			e.history.Note(false, w)
+			e.noteEvent(w)
 		}
 	}
 	return nil
+}
+
+// noteEvent adds an event to the history, even if an equal one is recent.
+func (e *Engine) noteEvent(added *api.Event) {
+	const dropRepeats = false
+	e.history.Note(dropRepeats, added)
 }

@@ -68,7 +68,7 @@ func (e *Engine) localServices(exporter *metrics.Exporter) http.Handler {
 	e.images.RegistryCredential = registry.Server{View: e.store.View, Key: e.key}.GetRegistryCredential
 	nodes := membership.NodeService{Server: operators.Enroll, Member: e.Member}
 
-	audited := connect.WithInterceptors(audit.Interceptor{})
+	audited := connect.WithInterceptors(audit.Interceptor{}) // needed by every service that uses the gate
 	limited := leaderproxy.LimitMessages()
 	mux := http.NewServeMux()
 	mux.Handle(apiconnect.NewNodeServiceHandler(nodes, apiconnect.Uncompressed(), audited, limited))
