@@ -31,13 +31,16 @@ func (s *Server) AddOperator(
 		return nil, connect.NewError(connect.CodeAlreadyExists,
 			fmt.Errorf("operator %q already exists, with another key: `orch operator rm` it first", m.Name))
 	}
-	audit.Describe(ctx, &api.AuditEntry{Detail: describeRights(o)})
-	if _, err := s.propose(ctx, &api.Command{Kind: &api.Command_PutOperator{PutOperator: o}}); err != nil {
-		return nil, err
-	}
 	life := ca.OperatorLife
 	if m.Valid != nil {
 		life = m.Valid.AsDuration()
+	}
+	if err := checkLife(life); err != nil { // before the operator is stored
+		return nil, err
+	}
+	audit.Describe(ctx, &api.AuditEntry{Detail: describeRights(o)})
+	if _, err := s.propose(ctx, &api.Command{Kind: &api.Command_PutOperator{PutOperator: o}}); err != nil {
+		return nil, err
 	}
 	return s.credentials(o, m.Csr, life)
 }
@@ -50,10 +53,17 @@ func describeRights(o *api.Operator) string {
 func (s *Server) credentials(
 	o *api.Operator, csr []byte, life time.Duration,
 ) (*connect.Response[api.OperatorCredentials], error) {
-	if life <= 0 {
-		return nil, invalid("a certificate can't be valid for %s", life)
+	if err := checkLife(life); err != nil {
+		return nil, err
 	}
 	return respond(s.Enroll.Operator(o, csr, ca.Subject{Life: life}))
+}
+
+func checkLife(life time.Duration) error {
+	if life <= 0 {
+		return invalid("a certificate can't be valid for %s", life)
+	}
+	return nil
 }
 
 func operatorRow(m *api.AddOperatorRequest, by string) (*api.Operator, error) {
