@@ -10,6 +10,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/membership/datadir"
+	"orch/engine/security/audit"
 	"orch/engine/security/ca"
 	"orch/engine/store/backup"
 )
@@ -41,6 +42,11 @@ func (s *Server) Autolock(
 	}
 	if string(key) != string(old) {
 		if err := s.Enroll.SetUnlockKey(ctx, key); err != nil {
+			return nil, err
+		}
+	} else if len(key) > 0 { // nothing changes, but the response reveals the key
+		audit.Describe(ctx, &api.AuditEntry{Did: "read", About: "the unlock key"})
+		if err := s.record(ctx); err != nil {
 			return nil, err
 		}
 	}
