@@ -118,9 +118,7 @@ func (a *agent) nextTaskChange(w *World) (at time.Time) {
 	v := w.State.View()
 	for id, st := range a.local {
 		t := v.Task(id) // nil if the engine has deleted it
-		if due := w.fate(t).due(st); due.After(w.Now) {
-			at = span.Earlier(at, due)
-		}
+		at = span.Earlier(at, w.fate(t).due(st, w.Now))
 		image := v.Version(t.GetServiceId(), t.GetVersion()).GetTask().GetImage()
 		if b := w.broken[image]; b.failsLater() && st.ReadySince != nil {
 			at = span.Earlier(at, st.ReadySince.AsTime().Add(b.after))

@@ -56,17 +56,22 @@ func (f Fate) override(w *World, st *api.TaskStatus) (next *api.TaskStatus, deci
 	return nil, false
 }
 
-// due returns when a task's fate changes its status next, or zero.
-func (f Fate) due(st *api.TaskStatus) (at time.Time) {
+// due returns when a task's fate changes its status next after now, or zero.
+func (f Fate) due(st *api.TaskStatus, now time.Time) (at time.Time) {
+	consider := func(change time.Time) {
+		if change.After(now) { // a task that has turned sick may still have its crash ahead
+			at = span.Earlier(at, change)
+		}
+	}
 	switch {
 	case st.State == api.TaskState_TASK_STATE_STARTING && st.StartedAt != nil:
 		if f.Start > 0 && !f.Never {
-			at = st.StartedAt.AsTime().Add(f.Start)
+			consider(st.StartedAt.AsTime().Add(f.Start))
 		}
 	case st.State == api.TaskState_TASK_STATE_RUNNING && st.ReadySince != nil:
 		for _, d := range []*time.Duration{f.Crash, f.Sick} {
 			if d != nil {
-				at = span.Earlier(at, st.ReadySince.AsTime().Add(*d))
+				consider(st.ReadySince.AsTime().Add(*d))
 			}
 		}
 	}

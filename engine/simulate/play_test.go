@@ -63,6 +63,10 @@ func TestFates(t *testing.T) {
 			simulate.Fate{Crash: d(8 * time.Second)}, "rolled_back", 18 * time.Second, "exited with code 1",
 		},
 		"crash too late": {simulate.Fate{Crash: d(time.Hour)}, "succeeded", 20 * time.Second, ""},
+		"sick, then crash": {
+			simulate.Fate{Sick: d(8 * time.Second), Crash: d(30 * time.Second)},
+			"rolled_back", 40 * time.Second, "exited with code 1",
+		},
 		"sick": {
 			simulate.Fate{Sick: d(8 * time.Second)}, "rolled_back", 320 * time.Second, "its health check fails",
 		},
