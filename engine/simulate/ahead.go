@@ -91,6 +91,7 @@ func Started(ctx context.Context, v state.View, stack string, s rollout.Strategy
 // planOnly has the leader plan only for the changed services of one stack, so that the rest of a large cluster costs no
 // time. committed is called after each entry, and an error from it ends the simulation.
 func (w *World) planOnly(stack string, committed func(state.View, []state.Delta) error) {
+	// As on a real leader, dirty learns from each entry and each pass which services need a pass, and when.
 	dirty := control.NewDirty(w.State.View().ServicesOf(stack))
 	w.Choose = func(_ state.View, now time.Time) []string {
 		var ids []string
@@ -109,7 +110,7 @@ func (w *World) planOnly(stack string, committed func(state.View, []state.Delta)
 }
 
 // runUntil lets time pass and sends the signals that a stack's rollouts wait for, until isDone, until nothing is due
-// any more, or until it reaches maxLookAhead or maxTurns.
+// any more, or until it reaches maxLookAhead or maxTurns. Reaching a limit is no error: the state shows how far it got.
 func (w *World) runUntil(ctx context.Context, stack string, isDone func(state.View) bool) error {
 	started := w.Now
 	for range maxTurns {

@@ -14,7 +14,7 @@ import (
 	"orch/internal/span"
 )
 
-// checkAlerts checks the alerts that are due, if the Play watches them. It returns next, or the time of the next check
+// checkAlerts checks the alerts that are due, if Play.Watch is set. It returns next, or the time of the next check
 // if that is earlier.
 func (r *run) checkAlerts(next time.Time) (time.Time, error) {
 	if r.Watch == 0 {
@@ -46,6 +46,7 @@ func (r *run) checkAlert(v state.View, svc *api.Service, a *api.AlertSpec) (due 
 	if r.Now.Before(watch.Due) {
 		return watch.Due, nil
 	}
+	// Play.equip has set the prober. Its method Probe would repeat an answer, but each check needs the next one.
 	probe := func(p rollout.ProbeOf) *api.Sample { return r.Prober.(*playProber).sample(name, p) }
 	sample := alert.Sample(v, svc, a, r.Play.Strategy, probe)
 	if change := watch.Judge(svc, a, sample, r.Now); change != nil {

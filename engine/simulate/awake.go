@@ -27,7 +27,7 @@ func (w *World) rouse(deltas []state.Delta) {
 		// Agents get no orders until the cluster has recorded its volumes, which this entry may have done.
 		if before, ok := d.Before.(*api.Cluster); ok && before != nil && !before.VolumesRecorded {
 			for host := range w.disks {
-				w.touch(host)
+				w.markDiskChanged(host)
 			}
 		}
 	}
@@ -35,10 +35,10 @@ func (w *World) rouse(deltas []state.Delta) {
 
 // outdateOrders makes the node of a row, and the target of its operation, fetch their orders again.
 func (w *World) outdateOrders(row *api.Volume) {
-	w.hasVolumes = true
+	w.hasVolumes = true // from now on, the leader's loops for volumes run
 	for _, id := range []string{row.GetNodeId(), row.GetOperation().GetTarget()} {
 		if a := w.agents[id]; a != nil {
-			a.keeper.outdated = true
+			a.keeper.needsOrders = true
 			w.roused[id] = true
 		}
 	}
@@ -57,8 +57,9 @@ func (w *World) awake() []string {
 	if w.Fate != nil || hasFaults {
 		return sortedKeys(w.agents)
 	}
+	// Copying ends with time and not with an entry, so the nodes that do it are roused in every round.
 	if w.hasVolumes {
-		for _, row := range w.State.View().BusyVolumes() { // their jobs end with time
+		for _, row := range w.State.View().BusyVolumes() {
 			w.roused[row.Operation.Target] = true
 		}
 		for _, run := range w.State.View().OpenBackupRuns() {

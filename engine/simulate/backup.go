@@ -93,7 +93,7 @@ func (w *World) nextStateBackups(v state.View, _ time.Time) ([]*api.Command, tim
 			runs = append(runs, run)
 		}
 	}
-	commands := w.targets.leader.do(w, nil, runs)
+	commands := w.targets.leader.do(w, nil, runs) // the leader has no agent
 	return commands, w.targets.leader.next()
 }
 
@@ -117,6 +117,6 @@ func (t *targets) forgetLeader() {
 func (w *World) JumpClock(by time.Duration) {
 	w.Now = w.Now.Add(by)
 	if p := w.targets.planner; p != nil {
-		*p = backup.Planner{Leap: p.Leap + by}
+		*p = backup.Planner{Leap: p.Leap + by} // it forgets what it has planned by the old clock
 	}
 }

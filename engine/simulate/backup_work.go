@@ -19,6 +19,8 @@ import (
 // Step, the worker reports the result as its Work, and the leader then sets the next step or ends the run. A backup
 // that stops its tasks has four steps: copy while they run, stop, last pass, and upload once they may run again.
 //
+// A volume snapshot has the same steps without the upload. All other runs have the single step "run".
+//
 // Each step is simulated in two halves. chore.begin reads the data and computes the duration, and chore.end applies the
 // effect when the clock gets there.
 
@@ -34,6 +36,10 @@ type chore struct {
 	work        *api.BackupWork // the result of the step in progress; nil once it was reported
 	content     []Write         // what the volume held when the newest pass began; later writes are missed
 }
+
+func (c *chore) isWorkingOn(step string) bool { return c.step == step && c.work != nil }
+
+func (c *chore) isDue(now time.Time) bool { return !c.ends.IsZero() && !now.Before(c.ends) }
 
 // doRuns works on the node's runs, and reports the steps that have ended.
 func (a *agent) doRuns(w *World) (worked bool, err error) {
@@ -55,13 +61,16 @@ func (k *worker) do(w *World, a *agent, runs []*api.BackupRun) (commands []*api.
 	for _, run := range runs {
 		c := cmp.Or(old[run.Id], &chore{})
 		set(&k.chores, run.Id, c)
-		if run.Worked() || run.Step == api.BackupStop {
-			continue // it is the leader's turn: to take the next step, or to stop the tasks
+		if run.Worked() {
+			continue // the row has the result of its step, and the leader has yet to set the next one
 		}
-		if c.step != run.Step || c.work == nil {
+		if run.Step == api.BackupStop {
+			continue // the leader stops the tasks
+		}
+		if !c.isWorkingOn(run.Step) {
 			c.begin(w, a, run)
 		}
-		if !c.ends.IsZero() && !w.Now.Before(c.ends) {
+		if c.isDue(w.Now) {
 			run = proto.CloneOf(run)
 			run.Work = c.end(w, a, run)
 			commands = append(commands, backup.Command(&api.ChangeBackups{PutRuns: []*api.BackupRun{run}}))
@@ -99,6 +108,7 @@ func (c *chore) begin(w *World, a *agent, run *api.BackupRun) {
 		c.ends = c.ends.Add(w.transferTime(size))
 	}
 
+	// Only two faults of a target change the duration. Any other one is a message, with which end fails the step.
 	switch fault := w.targets.faultFor(run); {
 	case fault == Hangs:
 		c.ends = time.Time{}
@@ -128,7 +138,7 @@ func (t *targets) faultFor(run *api.BackupRun) string {
 
 // readVolume takes the current content of a run's volume, or fails the step.
 func (c *chore) readVolume(w *World, a *agent, run *api.BackupRun) {
-	a.seedDisk(w)
+	a.seedDisk(w) // in the copy of a cluster, the disk may not have been made up yet
 	row := w.State.View().Volume(run.VolumeKey)
 	var from *Copy
 	if row != nil {
@@ -222,9 +232,9 @@ func (a *agent) fill(w *World, row *api.Volume, generation uint64, by string, co
 	if into == nil {
 		into = w.createFor(a.host, row, generation)
 	}
-	w.erasing(into)
+	w.announceErasing(into)
 	into.filledBy = by
 	into.Writes = content
-	work.Mark = into.mark
-	w.touch(a.host)
+	work.Mark = into.mark // the row recognizes the copy by it
+	w.markDiskChanged(a.host)
 }

@@ -60,7 +60,8 @@ func Coming(
 		return nil, err
 	}
 
-	// Only the ops that the simulation has added are still to come.
+	// Only the ops that the simulation has added are still to come. A rollout that has begun anew may have fewer than
+	// before.
 	ops := r.Journal[min(past, len(r.Journal)):]
 	for _, op := range ops[:min(len(ops), maxComing)] {
 		out.Ops = append(out.Ops, withoutResults(op))
@@ -100,7 +101,7 @@ func (w *World) continueRollout(ctx context.Context, stack string, r *api.Rollou
 		return ctx.Err()
 	})
 	err := w.runUntil(ctx, stack, refreshAndCheck)
-	if errors.Is(err, errSeenEnough) || errors.Is(err, ctx.Err()) {
+	if err == nil || errors.Is(err, errSeenEnough) || errors.Is(err, ctx.Err()) {
 		return r, nil
 	}
 	return r, err

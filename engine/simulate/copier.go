@@ -74,7 +74,8 @@ func (a *agent) hasJobFor(row *api.Volume) bool {
 	return volumeop.Steps[op.Step].HasWork
 }
 
-// isFor reports whether a job, which may be nil, belongs to the current step or pass of an operation.
+// isFor reports whether a job, which may be nil, belongs to the current step or pass of an operation. The leader raises
+// Seq for each of them.
 func (j *job) isFor(op *api.VolumeOperation) bool {
 	return j != nil && j.work.Operation == op.Id && j.work.Seq == op.Seq
 }
@@ -98,8 +99,8 @@ func (a *agent) beginJob(w *World, row *api.Volume) *job {
 	// This lets later passes overwrite the copy, and lets keeper.go clean up if the operation fails.
 	into.filledBy = op.Id
 
-	var from *Copy // nil for an import
-	if volumeop.Of(op).Transfers {
+	var from *Copy                 // nil for an import
+	if volumeop.Of(op).Transfers { // a move
 		from, work.Error = w.source(row)
 		if from == nil {
 			return j
@@ -136,9 +137,9 @@ func (w *World) source(row *api.Volume) (from *Copy, failure string) {
 	if a == nil || a.down {
 		return nil, fmt.Sprintf("cannot reach node %q", row.NodeName)
 	}
-	a.seedDisk(w)
+	a.seedDisk(w) // in the copy of a cluster, the disk may not have been made up yet
 	from = w.disk(a.host).copies[locateRow(row, row.Generation)]
-	isForeign := from != nil && from.Unowned && !row.Adopted
+	isForeign := from != nil && from.Unowned && !row.Adopted // it has the right name, but isn't the cluster's
 	if from == nil || isGone(row, from) || isForeign {
 		return nil, fmt.Sprintf("node %q doesn't have the volume", row.NodeName)
 	}
@@ -150,14 +151,14 @@ func (a *agent) endJob(w *World, row *api.Volume, j *job) {
 	op, work := row.Operation, j.work
 	d := w.disk(a.host)
 	j.ended = true
-	a.keeper.changed = true
+	a.keeper.isReportDue = true
 	work.Took = durationpb.New(j.ends.Sub(j.begun))
 	if work.Error != "" || op.Step == api.VolumeCheck {
 		return
 	}
 	if volumeop.Of(op).Transfers {
-		_, work.Error = w.source(row) // the source must have lasted until now
-		if work.Error != "" {
+		if _, failure := w.source(row); failure != "" { // the source must have lasted until now
+			work.Error = failure
 			return
 		}
 	}
@@ -170,13 +171,14 @@ func (a *agent) endJob(w *World, row *api.Volume, j *job) {
 		work.Error = "no space left on device"
 		return
 	}
-	w.erasing(into)
+	w.announceErasing(into)
 	into.Writes = j.content
 	if op.Step == api.VolumeReceive {
 		// One write stands for the content of the archive.
 		w.write(into, "import")
 	}
-	into.copiedAt, work.Mark = j.begun, into.mark
+	into.copiedAt = j.begun // the next pass sends what was written since
+	work.Mark = into.mark   // the row recognizes the copy by it
 }
 
 // nextJob returns when a job of the agent ends next, or zero.

@@ -77,10 +77,10 @@ func taskEventText(v state.View, before, after *api.Task) string {
 		return text
 	case before.Desired != after.Desired:
 		return "  " + after.Id + " stops: " + stopReason(after)
-	case before.Revision.GetId() != after.Revision.GetId():
+	case before.Revision.GetId() != after.Revision.GetId(): // its secrets or configs have changed
 		return "  " + after.Id + " reloads"
 	case !before.Drained && after.Drained:
-		if after.Cut > 0 {
+		if after.Cut > 0 { // its time to drain has run out
 			return fmt.Sprintf("  %s has drained with %d in flight", after.Id, after.Cut)
 		}
 		return "  " + after.Id + " has drained"
@@ -141,7 +141,7 @@ func rolloutText(v state.View, before, after *api.Rollout) string {
 	if len(after.Journal) > len(before.Journal) {
 		op := after.Journal[len(after.Journal)-1]
 		text += fmt.Sprintf("~ %s: %s", after.Id, rollout.Text(op))
-		if op.EndedAt != nil && !op.Ok {
+		if op.EndedAt != nil && !op.Ok { // it has failed in the entry that began it
 			text += ": refused: " + phrase.Reason(op)
 		}
 		text += "\n"
@@ -200,6 +200,7 @@ func releaseText(before, after *api.Release) string {
 		add("goes back: %s", phrase.Reason(after))
 	}
 	for _, s := range after.Steps {
+		// A step with ActionChange has no work. It only exists so that a rollback undoes the change.
 		if state.Step(before, s.Service).GetState() != s.State && s.Action != api.ActionChange {
 			add("%s %s: %s", s.Service, s.State, phrase.Reason(s))
 		}

@@ -29,7 +29,7 @@ func (w *World) runText(before, after *api.BackupRun) string {
 	return ""
 }
 
-// SubjectLabel names what is backed up, with its copy if it has one.
+// SubjectLabel names what is backed up, and which copy of the volume if there are several.
 func SubjectLabel(subject, copy string) string {
 	if copy == "" {
 		return subject

@@ -44,7 +44,7 @@ func volumeLabel(row *api.Volume) string {
 	return fmt.Sprintf("%s@%d on %s", row.Id, row.Generation, row.NodeName)
 }
 
-// condition returns what keeps tasks from using a row, or "".
+// condition returns what keeps tasks from using a row, or "". The row may be nil.
 func condition(row *api.Volume) string {
 	switch {
 	case row.GetTrash().GetPurge():

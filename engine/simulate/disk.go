@@ -49,8 +49,8 @@ func (c *Copy) hasForeignData(operation string) bool {
 // disk is what a host stores.
 type disk struct {
 	copies   map[location]*Copy
-	free     uint64 // bytes
-	replaced volumeorders.Replacements
+	free     uint64                    // bytes
+	replaced volumeorders.Replacements // the agent's record of the copies that are no longer their volume's data
 }
 
 // location identifies a copy on its disk. Folders have no runtime.
@@ -80,7 +80,7 @@ func locateRow(row *api.Volume, generation uint64) location {
 
 const defaultFree = 1 << 40
 
-// disk returns the disk of a host, given by its node's name.
+// disk returns the disk of a host, given by its node's name. A new host gets an empty one.
 func (w *World) disk(host string) *disk {
 	if w.disks[host] == nil {
 		w.disks[host] = &disk{copies: map[location]*Copy{}, free: defaultFree}
@@ -95,7 +95,7 @@ func (w *World) create(host string, at location, id string, generation uint64) *
 		Host: host, Name: at.name, ID: id, Generation: generation, runtime: at.runtime, mark: fmt.Sprint("m", w.marks),
 	}
 	w.disk(host).copies[at] = c
-	w.touch(host)
+	w.markDiskChanged(host)
 	return c
 }
 
@@ -115,7 +115,7 @@ func (w *World) createFor(host string, row *api.Volume, generation uint64) *Copy
 func (w *World) write(c *Copy, by string) {
 	w.writes++
 	if len(c.Writes) == 0 {
-		w.touch(c.Host) // reports only say whether a copy is empty, so only the first write is news
+		w.markDiskChanged(c.Host) // reports only say whether a copy is empty, so only the first write is news
 	}
 	c.Writes = append(slices.Clip(c.Writes), Write{by, w.writes}) // Clip, as other copies share the array
 	c.writtenAt = w.Now
@@ -124,10 +124,10 @@ func (w *World) write(c *Copy, by string) {
 	}
 }
 
-// touch lets the agent of a host look at its disk again.
-func (w *World) touch(host string) {
+// markDiskChanged has the agent of a host report its disk again.
+func (w *World) markDiskChanged(host string) {
 	if a := w.agents[w.nodeID(host)]; a != nil {
-		a.keeper.changed = true
+		a.keeper.isReportDue = true
 		w.roused[a.node] = true
 	}
 }
@@ -193,7 +193,7 @@ func (w *World) Erase(host, name string) {
 	if name == "" {
 		d.replaced = nil // a wiped disk also loses the agent's record of replaced copies
 	}
-	w.touch(host)
+	w.markDiskChanged(host)
 }
 
 // failUsers ends the tasks that have mounted a copy.
@@ -202,7 +202,7 @@ func (a *agent) failUsers(w *World, c *Copy) {
 		if !slices.ContainsFunc(uses, func(u Use) bool { return u.Copy == c }) {
 			continue
 		}
-		delete(a.keeper.mounted, id)
+		delete(a.keeper.mounted, id) // it crashes, so it makes no last write
 		if st := a.local[id]; st != nil && !state.Ended(st.State) {
 			a.local[id] = w.withState(st, api.TaskState_TASK_STATE_FAILED, crashed)
 		}

@@ -27,7 +27,8 @@ func (w *World) Release(prefix string) {
 	w.rouseAll()
 }
 
-// isHeld reports whether a Hold keeps a task from entering a state.
+// isHeld reports whether a Hold keeps a task from entering a state. States are numbered in the order of a task's life,
+// and those after STOPPING are its ends.
 func (w *World) isHeld(id string, next api.TaskState) bool {
 	for prefix, before := range w.holds {
 		if before < api.TaskState_TASK_STATE_STOPPING && next > api.TaskState_TASK_STATE_STOPPING {
@@ -61,7 +62,7 @@ func (b broken) failsLater() bool { return b.left != 0 && b.after >= 0 }
 // failBroken returns the status of a task that fails because its image is broken, and counts the failure.
 func (w *World) failBroken(t *api.Task, st *api.TaskStatus, image string) *api.TaskStatus {
 	b := w.broken[image]
-	b.left--
+	b.left-- // a negative count never reaches 0
 	w.broken[image] = b
 	return w.withState(st, api.TaskState_TASK_STATE_FAILED, w.fate(t).Output+b.message)
 }
@@ -110,7 +111,7 @@ func (w *World) change(task string, f func(*api.TaskStatus) *api.TaskStatus) boo
 	for _, a := range w.agents {
 		if st := a.local[task]; st != nil && !state.Ended(st.State) {
 			a.local[task] = f(st)
-			a.noteState(w, task, st.State, a.local[task].State)
+			a.writeOnTransition(w, task, st.State, a.local[task].State)
 			w.roused[a.node] = true
 			return true
 		}

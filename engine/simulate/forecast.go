@@ -41,6 +41,7 @@ func (f *forecast) notePlacement(v state.View, d state.Delta) {
 		return // t is older than the simulation, or has a successor
 	}
 
+	// This goes by the code of the reason. The fields below need its text.
 	planned.AwaitsData = t.NodeId == "" && phrase.IsAboutData(t.Wait.GetReasonPhrase())
 	t = phrase.Worded(t)
 	// HoldWhy says why a start-first service has to stop its old task first. The plan keeps it after the hold ends.
@@ -65,7 +66,8 @@ func predecessorOf(v state.View, t *api.Task) (id string) {
 	return id
 }
 
-// noteAdvice records what an operator could do for a new task that no node fits.
+// noteAdvice records what an operator could do for a new task that no node fits. notePlacement must have seen the delta
+// first.
 func (f *forecast) noteAdvice(v state.View, d state.Delta, now time.Time) {
 	t, ok := d.After.(*api.Task)
 	if !ok || f.tasks[t.GetSlotId()] == nil {

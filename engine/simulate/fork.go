@@ -80,7 +80,7 @@ func (a *agent) seedDisk(w *World) {
 	}
 	a.keeper.seeded = true
 	a.seedCopies(w)
-	a.seedMounts(w)
+	a.seedMounts(w) // this needs the copies
 }
 
 func (a *agent) seedCopies(w *World) {
@@ -89,7 +89,7 @@ func (a *agent) seedCopies(w *World) {
 		if row.NodeId != a.node {
 			continue // this node is only the target of its operation
 		}
-		isOnDisk := !row.Missing && (row.Exists || row.Unowned)
+		isOnDisk := !row.Missing && (row.Exists || row.Unowned) // an unowned one was found there, not created
 		if !isOnDisk || d.copies[locateRow(row, row.Generation)] != nil {
 			continue
 		}

@@ -16,7 +16,7 @@ func (a *agent) admit(w *World, v state.View, t *api.Task, task *api.TaskSpec) (
 	if len(mounts) == 0 {
 		return nil, ""
 	}
-	if a.keeper.orders == nil {
+	if a.keeper.orders == nil { // the node has had no row yet, but the guard needs its orders and its disk
 		a.takeOrders(w)
 	}
 	claims, err := a.guard(w, v, t, task, mounts).Admit()
@@ -27,8 +27,9 @@ func (a *agent) admit(w *World, v state.View, t *api.Task, task *api.TaskSpec) (
 	// volume has a row. Docker's runtime checks it in any case, and so does this loop.
 	for _, u := range mounts {
 		c := a.copyFor(w, u, task.Runtime, t.Generations[u.ID])
+		// A volume that is mounted under another id, as an external or former one, is not checked here.
 		isUnowned := c != nil && c.Unowned && c.ID == u.ID
-		mayBeUnowned := claims[u.name].Adopted || claims[u.name].Incoming
+		mayBeUnowned := claims[u.name].Adopted || claims[u.name].Incoming // or an operation is about to fill it
 		if isUnowned && !mayBeUnowned {
 			return nil, volumeorders.Unowned(u.ID, c.Name).Error()
 		}

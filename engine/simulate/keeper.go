@@ -18,12 +18,12 @@ import (
 
 // keeper is the part of a fake agent that looks after volumes, as agent/volume does.
 type keeper struct {
-	orders   *api.VolumeOrders // the newest ones; nil: none since the agent started
-	outdated bool              // the node's rows have changed since
-	changed  bool              // a report is due: the orders, the disk or a job has changed
-	jobs     map[string]*job   // by key of the row
-	mounted  map[string][]Use  // by id of a task that runs
-	seeded   bool              // seedDisk has run
+	orders      *api.VolumeOrders // the newest ones; nil: none since the agent started
+	needsOrders bool              // the node's rows have changed since
+	isReportDue bool              // the orders, the disk, the mounts or a job have changed since the last report
+	jobs        map[string]*job   // by key of the row
+	mounted     map[string][]Use  // by id of a task that runs
+	seeded      bool              // seedDisk has run
 
 	delays    bool                // see DelayReports: reports stay in `pending`
 	pending   []*api.VolumeReport // oldest first
@@ -31,21 +31,24 @@ type keeper struct {
 }
 
 // syncVolumes takes new orders, carries them out and reports. It must run before the agent looks at its tasks.
+//
+// New orders and the end of a job each make a report due, so every step tests the flag again. The report comes last, in
+// order to show what the other steps have done.
 func (a *agent) syncVolumes(w *World) (worked bool, err error) {
 	k := &a.keeper
-	needsFirstOrders := k.changed && k.orders == nil // a report names the orders that it answers
-	if k.outdated || needsFirstOrders {
+	needsFirstOrders := k.isReportDue && k.orders == nil // a report names the orders that it answers
+	if k.needsOrders || needsFirstOrders {
 		a.takeOrders(w)
 	}
-	if k.changed {
+	if k.isReportDue {
 		a.purge(w)
 	}
-	if k.changed || len(k.jobs) > 0 {
-		a.doJobs(w) // sets k.changed when a job ends
+	if k.isReportDue || len(k.jobs) > 0 {
+		a.doJobs(w)
 	}
-	if k.changed {
+	if k.isReportDue {
 		k.pending = append(k.pending, a.report(w))
-		k.changed = false
+		k.isReportDue = false
 	}
 	return a.deliverReports(w)
 }
@@ -67,19 +70,20 @@ func (a *agent) deliverReports(w *World) (worked bool, err error) {
 	return worked, nil
 }
 
-// takeOrders gets the node's rows, if the leader sends any.
+// takeOrders gets the node's rows, and makes a report due. The leader sends none to an old agent, or until a cluster
+// that was upgraded has created its rows of volumes (VolumesRecorded).
 func (a *agent) takeOrders(w *World) {
 	k, v := &a.keeper, w.State.View()
-	k.outdated = false
+	k.needsOrders = false
 	if !v.Cluster().GetVolumesRecorded() || !a.knowsVolumes(v) {
-		k.changed = false // an agent that gets no orders reports nothing
+		k.isReportDue = false // an agent that gets no orders reports nothing
 		return
 	}
 	k.orders = &api.VolumeOrders{Index: v.Index(), Volumes: v.VolumesAt(a.node)}
-	k.changed = true
-	a.seedDisk(w)
+	k.isReportDue = true
+	a.seedDisk(w) // in the copy of a cluster, the disk may not have been made up yet
 	d := w.disk(a.host)
-	d.replaced = d.replaced.After(a.rows())
+	d.replaced = d.replaced.After(a.rows()) // the node remembers which of its copies the orders show as replaced
 }
 
 // knowsVolumes reports whether the agent is new enough to get orders.
@@ -97,7 +101,8 @@ func (w *World) observe(node string, r *api.VolumeReport) (changed bool, err err
 	return true, w.changeVolumes(c)
 }
 
-// purge deletes what the orders ask for, and what failed moves have written to folders and external volumes.
+// purge deletes what the orders ask for, and what failed moves have written to folders and external volumes. A copy
+// names the operation that has written it in filledBy, until that is committed.
 func (a *agent) purge(w *World) {
 	d := w.disk(a.host)
 	for _, c := range d.sorted() {
@@ -105,9 +110,8 @@ func (a *agent) purge(w *World) {
 			c.filledBy = "" // otherwise shouldDelete would take it for the remains of a failed move
 		}
 		if a.shouldDelete(c) {
-			w.erasing(c)
+			w.announceErasing(c)
 			delete(d.copies, c.location())
-			a.keeper.changed = true
 		}
 	}
 }
@@ -150,8 +154,8 @@ func (a *agent) inUse(c *Copy) bool {
 	return false
 }
 
-// erasing tells the Witness that a copy is about to lose its content.
-func (w *World) erasing(c *Copy) {
+// announceErasing tells the Witness that a copy is about to lose its content.
+func (w *World) announceErasing(c *Copy) {
 	if w.Witness != nil {
 		w.Witness.Erasing(c)
 	}
@@ -168,6 +172,7 @@ func (a *agent) report(w *World) *api.VolumeReport {
 		}
 	}
 	for _, row := range k.orders.Volumes {
+		// Folders and external volumes have no generations, hence the 0.
 		if c := d.copies[locateRow(row, 0)]; c != nil && !volumeorders.IsManaged(row) {
 			r.Held = append(r.Held, c.asReported(row.Id, row.Kind, row.Runtime))
 		} else if c := a.former(w, row.Id, row.Generation); c != nil {
@@ -177,6 +182,7 @@ func (a *agent) report(w *World) *api.VolumeReport {
 			r.Held = append(r.Held, h)
 		}
 	}
+	// A cluster that was restored from an old backup learns from this that a copy is outdated.
 	for _, h := range r.Held {
 		if at := d.replaced.At(a.rows(), h.Id, h.Generation); !at.IsZero() {
 			h.ReplacedAt = timestamppb.New(at)

@@ -71,7 +71,7 @@ func (l *loaded) decide(r *run, probers scale.Probers) (err error) {
 	l.scaler.Observe(l.situation, reading, r.Now)
 
 	var wish scale.Wish
-	if l.situation.AsksPolicy() {
+	if l.situation.AsksPolicy() { // not without a policy, or if only a request can wake the service
 		if wish, err = l.runPolicy(r); err != nil {
 			return err
 		}
@@ -162,7 +162,8 @@ func (p *Play) valuesOf(service string, probe *api.Probe) Curve {
 	return p.Values[best]
 }
 
-// note records a change of the count that an entry has made, and returns it as an event, or "".
+// note records a change of the count that an entry has made, and returns it as an event, or "". l.out.Last is the count
+// before.
 func (l *loaded) note(v state.View, now time.Time) string {
 	svc := v.Service(l.id)
 	c := &api.ScaleChange{

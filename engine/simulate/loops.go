@@ -28,7 +28,7 @@ func (w *World) runLoops() (worked bool, err error) {
 		w.loopsWake = span.Earlier(w.loopsWake, wake)
 		for _, c := range commands {
 			worked = true
-			// After a stale command, the loop decides again in the next round.
+			// A command is stale if its rows have changed since the loop read them. It decides again in the next round.
 			if err := w.commit(c); err != nil && !isStale(err) {
 				return true, err
 			}

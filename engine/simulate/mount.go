@@ -34,7 +34,7 @@ func uses(v state.View, t *api.Task, task *api.TaskSpec) (all []Use) {
 			name, kind = path.Clean(name), api.VolumeFolder
 		case m.Type != api.MountVolume:
 			continue
-		case spec.DeclaredVolume(stack, m.Source).GetExternal():
+		case spec.DeclaredVolume(stack, m.Source).GetExternal(): // it is declared with its placeholders
 			kind = api.VolumeExternal
 		}
 		id := api.VolumeID(svc.GetStack(), name)
@@ -63,20 +63,22 @@ func (a *agent) writeAs(w *World, task string) {
 	}
 }
 
-// noteState is called when a task changes its state. The task writes when it gets ready, and again while it shuts down,
-// as a database flushes its buffers. So a move that takes its last pass too early loses a write, which tests notice. A
-// task that has ended releases its mounts.
-func (a *agent) noteState(w *World, task string, before, after api.TaskState) {
+// writeOnTransition is called when a task changes its state. The task writes when it gets ready, and again while it
+// shuts down, as a database flushes its buffers. So a move that takes its last pass too early loses a write, which
+// tests notice. A task that has ended releases its mounts.
+func (a *agent) writeOnTransition(w *World, task string, before, after api.TaskState) {
 	if a.keeper.mounted[task] == nil || before == after {
 		return
 	}
 	const running = api.TaskState_TASK_STATE_RUNNING
-	if after == running || before == running || before == api.TaskState_TASK_STATE_STOPPING {
+	getsReady := after == running
+	shutsDown := before == running || before == api.TaskState_TASK_STATE_STOPPING
+	if getsReady || shutsDown {
 		a.writeAs(w, task)
 	}
 	if state.Ended(after) {
 		delete(a.keeper.mounted, task)
-		a.keeper.changed = true // a purge may have waited for it
+		a.keeper.isReportDue = true // a purge may have waited for it
 	}
 }
 
@@ -88,7 +90,7 @@ func (a *agent) stopGivenUp(w *World, v state.View) {
 		isAssigned := t.GetNodeId() == a.node && state.Live(t)
 		// A service that was created again uses the same ids, so what runs here may be older than the task with its id.
 		if !isAssigned || st.GetStartedAt().AsTime().Before(t.CreatedAt.AsTime()) {
-			a.noteState(w, id, st.GetState(), api.TaskState_TASK_STATE_STOPPED)
+			a.writeOnTransition(w, id, st.GetState(), api.TaskState_TASK_STATE_STOPPED)
 			delete(a.local, id)
 		}
 	}

@@ -57,8 +57,8 @@ func setNodeDefaults(n *api.Node) {
 func (w *World) startAgent(n *api.Node) {
 	a := &agent{node: n.Id, host: n.Name, local: map[string]*api.TaskStatus{}}
 	w.agents[n.Id] = a
-	if d := w.disks[n.Name]; d != nil { // the host brings a disk, as when it joins again
-		a.reconnect(w)
+	d, bringsDisk := w.disks[n.Name] // as when the host joins again
+	if bringsDisk {
 		for _, c := range d.copies {
 			c.filledBy = "" // the new agent won't clean up after an operation of the removed node
 		}
@@ -70,7 +70,7 @@ func (w *World) startAgent(n *api.Node) {
 			}
 		}
 	}
-	if w.hasVolumes { // the leader waits for its first report
+	if bringsDisk || w.hasVolumes { // it has something to report, or the leader waits for its first report
 		a.reconnect(w)
 	}
 }

@@ -27,7 +27,7 @@ func Loss(
 		for _, d := range deltas {
 			forecast.notePlacement(v, d)
 			if t, ok := d.After.(*api.Task); ok && t.Status.GetReady() && forecast.tasks[t.SlotId] != nil {
-				takes = w.Now.Sub(now)
+				takes = w.Now.Sub(now) // the last new task to get ready decides
 			}
 		}
 		return ctx.Err()

@@ -37,6 +37,7 @@ func (w *World) Import(id, node string) error {
 	return w.changeVolumes(started.Change)
 }
 
+// operationID returns an unused id. Starting an operation takes an entry, so the index differs for the next one.
 func (w *World) operationID() string { return fmt.Sprint("op", w.index) }
 
 // Cancel cancels the operation that is in progress on a volume.
@@ -71,6 +72,7 @@ func (w *World) TiedTo(name string) (rows []*api.Volume) {
 	id := w.nodeID(name)
 	for _, row := range w.State.View().VolumesAt(id) {
 		hasDataHere := row.NodeId == id && row.Exists && !row.Missing
+		// A global service's copy never moves, and the other two kinds aren't the data of any task.
 		staysBehind := row.PerNode || row.Unowned || row.InTrash()
 		if hasDataHere && !staysBehind {
 			rows = append(rows, row)

@@ -63,7 +63,7 @@ func (a *agent) withoutDocker(w *World, t *api.Task) *api.TaskStatus {
 	// The agent sees the process of a running container, but can't stop it.
 	if hasStarted && !state.Ended(actual.State) {
 		if w.isDueToStop(t) {
-			if next := turnNotReady(actual, "cannot stop it: "+noDocker); next != nil {
+			if next := turnNotReady(actual, "cannot stop it: "+noDocker); next != nil { // nil: it says so already
 				a.local[t.Id] = next
 			}
 		}

@@ -28,8 +28,8 @@ type Play struct {
 	Strategy rollout.Strategy
 	// Start is when the release starts; zero, or too early: a minute after the older one succeeded.
 	Start time.Time
-	// Fate returns the fate of a task of a service and slot ("web.1"); fresh ones were created
-	// since the release began. nil: all tasks work.
+	// Fate returns the fate of a task of the played stack. A fresh one was created since the release began. nil: all
+	// tasks work.
 	Fate func(t *api.Task, is Version, fresh bool) Fate
 	// Probes are the results of a service's probes in turn, the last one repeated; probes of other
 	// services succeed.
@@ -143,7 +143,7 @@ func (w *World) comeUp(ctx context.Context, s Source, what string) error {
 }
 
 // equip gives a world the Play's strategies, probes and fates. started is when the release starts, or zero while the
-// older one comes up.
+// older one comes up. It also fills p.older, which the fates need.
 func (p *Play) equip(w *World, started time.Time) {
 	p.older = map[string]string{}
 	for _, svc := range p.Before.Spec.Services {

@@ -56,7 +56,7 @@ func (r *run) operate() (requested bool, err error) {
 		return true, r.move(r.Moves[r.moved-1])
 	}
 	if r.drained > 0 { // each volume gets one attempt to leave its node before the next node is drained
-		node := r.Drain[r.drained-1]
+		node := r.Drain[r.drained-1] // the one that was drained last
 		for _, row := range r.TiedTo(node) {
 			if !slices.Contains(r.tried, row.Id) {
 				return true, r.move(Move{Volume: row.Id, From: node})
@@ -75,7 +75,7 @@ func (r *run) operate() (requested bool, err error) {
 // move requests a move. A refusal is one of the Play's results.
 func (r *run) move(m Move) error {
 	m.Volume = r.State.View().StoredVolume(m.Volume) // a renamed volume keeps its first id
-	m.MaxStop = r.MaxStop
+	m.MaxStop = r.MaxStop                            // a Play has one limit for all moves
 	r.tried = append(r.tried, m.Volume)
 	r.actedAt = r.Now
 	number := len(r.out.Moves)

@@ -17,7 +17,7 @@ type agenda struct {
 // takeNodesDown disconnects the nodes in Play.Down whose time has come.
 func (r *run) takeNodesDown(events *agenda) error {
 	for _, name := range sortedKeys(r.Down) {
-		// A negative time means: as soon as the first task of the release is ready.
+		// A negative time means: as soon as the first task of the release is ready. From then on, it is overdue below.
 		after := r.Down[name]
 		awaitsReadyTask := after < 0 && !r.newReady
 		if r.down[name] || awaitsReadyTask {

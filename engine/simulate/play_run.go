@@ -17,6 +17,9 @@ var errKilled = errors.New("the leader was killed")
 
 // run is a Play in progress. It has three phases: the release, the operator's moves and drains, and the time of
 // Play.Watch.
+//
+// The Play is the scenario, and the World is the cluster. Any commit may return errKilled, so its error has to pass
+// through survive.
 type run struct {
 	*Play
 	*World
@@ -45,7 +48,8 @@ func (p *Play) Run(ctx context.Context, steady *World) (*Played, error) {
 	if err := r.startRelease(ctx); err != nil {
 		return nil, err
 	}
-	// Autoscale may need any number of turns, but watchUntil ends them.
+	// A release that uses up maxTurns is reported as under way. Autoscale may need any number of turns, but watchUntil
+	// ends them.
 	for turn := 0; turn < maxTurns || r.isWatchingAutoscale(); turn++ {
 		done, err := r.takeTurn(ctx)
 		if err != nil {
@@ -83,7 +87,7 @@ func (r *run) startRelease(ctx context.Context) error {
 	if err := r.survive(err); err != nil {
 		return fmt.Errorf("the release is refused: %w", err)
 	}
-	r.number = result.Release
+	r.number = result.Release // a kill comes after the entry, so the result is valid then, too
 
 	// The release may have renamed volumes, and the world knows them by the ids under which they are stored.
 	r.World.Data = map[string]Data{}
@@ -145,7 +149,8 @@ func (r *run) takeTurn(ctx context.Context) (done bool, err error) {
 	return r.passTime(ctx, next)
 }
 
-// passTime moves the clock toward the next event, or reports that the run is done. next is zero if there is no event.
+// passTime moves the clock toward the next event, or reports that the run is done. next is zero if there is no event,
+// in which case takeTurn has begun the last phase.
 func (r *run) passTime(ctx context.Context, next time.Time) (done bool, err error) {
 	if r.isWatching() && (next.IsZero() || next.After(r.watchUntil)) {
 		// Nothing is due before the end, so only autoscale can still change something.
@@ -199,14 +204,15 @@ func (r *run) survive(err error) error {
 	if err := r.KillLeader(); err != nil {
 		return err
 	}
-	r.failOver()
+	r.failOver() // time passes without a leader
 	r.hasNewLeader = true
 	return nil
 }
 
-// noteEntry records a committed entry. It returns errKilled if the Play kills the leader after it.
+// noteEntry records a committed entry. It returns errKilled if the Play kills the leader after it. The entry is in the
+// log even then, so all of it is recorded.
 func (r *run) noteEntry(v state.View, deltas []state.Delta) error {
-	var err error
+	killsLeader := false
 	for _, d := range deltas {
 		switch after := d.After.(type) {
 		case *api.Task:
@@ -217,12 +223,12 @@ func (r *run) noteEntry(v state.View, deltas []state.Delta) error {
 		case *api.Volume:
 			move, entered := r.out.noteMove(v, after)
 			if entered != "" && r.KillMove != nil && r.KillMove(move, entered) {
-				err = errKilled
+				killsLeader = true
 			}
 		case *api.Rollout:
 			before, _ := d.Before.(*api.Rollout)
 			if r.decideKill(before, after) {
-				err = errKilled
+				killsLeader = true
 			}
 		}
 	}
@@ -233,7 +239,10 @@ func (r *run) noteEntry(v state.View, deltas []state.Delta) error {
 	}
 	r.out.note(v, r.World, deltas)
 	r.noteTraffic(v, r.World)
-	return err
+	if killsLeader {
+		return errKilled
+	}
+	return nil
 }
 
 // decideKill reports whether the leader is killed at an op that a rollout has just begun. Each op kills at most once.

@@ -19,7 +19,8 @@ import (
 // LeadIn is how long autoscale works on the older release of a Play, so that its counts fit the load at the start.
 const LeadIn = 30 * time.Minute
 
-// autoscaled returns the names of the services that have autoscale in one of the releases, if the Play runs it.
+// autoscaled returns the names of the services that have autoscale in one of the releases. A Play without Watch runs no
+// autoscale, so it has none.
 func (p *Play) autoscaled() (names []string) {
 	for _, svc := range slices.Concat(p.Before.Spec.Services, p.After.Spec.Services) {
 		if p.Watch > 0 && svc.Autoscale != nil && !slices.Contains(names, svc.Name) {
@@ -60,7 +61,8 @@ func (r *run) scaleOlder(ctx context.Context) error {
 }
 
 // advance moves the clock of a settled world to a time. It stops earlier if autoscale has committed something, which
-// the caller then settles. The many intervals without a change thus need no pass of the leader.
+// the caller then settles. The many intervals without a change thus need no pass of the leader. A tick at exactly until
+// is left to the next call.
 func (r *run) advance(ctx context.Context, until time.Time) error {
 	if len(r.loaded) == 0 {
 		r.Now = until
@@ -94,7 +96,8 @@ func (r *run) flow(until time.Time) {
 	}
 	for _, l := range r.loaded {
 		rate, _ := r.Load[l.name].at(from)
-		l.out.spend(to-from, l.queue.pass(to-from, rate, int32(len(l.serving))))
+		queued := l.queue.pass(to-from, rate, int32(len(l.serving)))
+		l.out.spend(to-from, queued)
 	}
 	r.Now = r.started.Add(to)
 }
@@ -123,7 +126,7 @@ func (r *run) autoscale() error {
 		}
 		rate, _ := r.Load[l.name].at(r.Now.Sub(r.started))
 		hasRequests := rate+l.queue.backlog > 0
-		if l.situation.Count == 0 && hasRequests {
+		if l.situation.Count == 0 && hasRequests { // the count is from before decide, so wakeUp checks it again
 			if err := r.wakeUp(l.id); err != nil {
 				return err
 			}

@@ -198,7 +198,7 @@ func (p *Played) end(number uint64) *Played {
 	return p
 }
 
-// endService fills in the results of one service.
+// endService fills in the results of one service. number is that of rel, which is nil if it is no longer stored.
 func (p *Played) endService(v state.View, rel *api.Release, number uint64, name string) {
 	s := p.Services[name]
 	svc := v.Service(spec.ServiceID(rel.GetStack(), name)) // nil if it was removed
@@ -208,6 +208,7 @@ func (p *Played) endService(v state.View, rel *api.Release, number uint64, name 
 	}
 	s.setOutcome(v, rel, ro, name, p.world.Now)
 	for _, op := range ro.GetJournal() {
+		// The first op is "begin", which records where the slots were.
 		s.Ops = append(s.Ops, p.playedOp(v, ro.Journal[0].Places, op))
 	}
 	if svc != nil {

@@ -97,6 +97,7 @@ func capacityIn(h *api.LoadHistory, waiting []float64) (capacity float64, isLowe
 		}
 		backlogGrowth := (waiting[i] - waiting[before]) / h.Interval.AsDuration().Seconds()
 		handled := float64(rate) - backlogGrowth
+		// Only the tasks that were ready at both ends of the interval count.
 		perTask := handled / float64(min(h.Ready[i], h.Ready[before]))
 		capacity = max(capacity, perTask)
 		// With a backlog at both ends of an interval, the tasks have worked at their limit.
@@ -134,7 +135,8 @@ func startIn(h *api.LoadHistory) time.Duration {
 	return time.Duration(quantile(took, 0.5)) * h.Interval.AsDuration()
 }
 
-// quantile returns a quantile of a list, such as the median for 0.5, or 0 if the list is empty. It sorts the list.
+// quantile returns a quantile of a list, such as the median for 0.5, or 0 if the list is empty. It sorts the list. part
+// must be below 1.
 func quantile(list []float64, part float64) float64 {
 	if len(list) == 0 {
 		return 0

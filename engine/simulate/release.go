@@ -54,7 +54,7 @@ func (w *World) ApplySource(from Source, cause string) (state.Result, error) {
 
 // Signal sends a signal, as `orch rollout signal` does.
 func (w *World) Signal(service, signal string) error {
-	s := &api.SignalRollout{ServiceId: service, Signal: signal, By: "ann"}
+	s := &api.SignalRollout{ServiceId: service, Signal: signal, By: operator}
 	return w.commit(&api.Command{Kind: &api.Command_SignalRollout{SignalRollout: s}})
 }
 

@@ -39,6 +39,7 @@ func (r Replay) Run() (Scaled, error) {
 			r.Policy.Service)
 	}
 	p := newReplayer(r)
+	// Serving an interval leaves the backlog that the scaler observes at its end, and then decides on.
 	for i := range r.Load.Requests {
 		p.serve(i)
 		p.observe(i)
@@ -106,7 +107,8 @@ func (p *replayer) observe(i int) {
 	h, now := p.Load, endOf(p.Load, i)
 	p.situation.Count = p.out.Last
 	p.situation.Ready, _ = p.tasks.ready(now, now)
-	// This is negative if the tried policy keeps up better than the deployed one did.
+	// This is negative if the tried policy keeps up better than the deployed one did. The readings still include at
+	// least the requests that wait in the simulation.
 	extraBacklog := p.queue.backlog - p.recordedBacklogs[i]
 	p.scaler.Observe(p.situation, scale.Reading{
 		Requests: float64(h.Requests[i]),
@@ -146,7 +148,7 @@ func (p *replayer) runPolicy(now time.Time) (scale.Wish, error) {
 		h, err := p.historyOf(scale.ProbeKey(probe))
 		if err != nil {
 			notRecorded = err
-			return nil
+			return nil // the probe has no answer
 		}
 		sample := sampleAt(h, now)
 		isTooEarly = sample == nil

@@ -63,7 +63,7 @@ func (w *World) candidates(v state.View, service string) (tasks []*api.Task) {
 func (w *World) rolesOf(v state.View, t *api.Task, running []*api.Task) (roles []string) {
 	for _, r := range v.Version(t.ServiceId, t.Version).GetTask().GetRoles() {
 		has := !r.Single || elected(v, r.Name, running) == t
-		if slots, isSet := w.roles[roleKey{t.ServiceId, r.Name}]; isSet {
+		if slots, isSet := w.roles[roleKey{t.ServiceId, r.Name}]; isSet { // a test has called SetRole
 			has = slices.Contains(slots, t.SlotId)
 		}
 		if has {
@@ -78,6 +78,7 @@ func (w *World) rolesOf(v state.View, t *api.Task, running []*api.Task) (roles [
 func elected(v state.View, role string, running []*api.Task) (found *api.Task) {
 	for _, t := range running {
 		declared := spec.FindRole(v.Version(t.ServiceId, t.Version).GetTask(), role)
+		// RoleSince is the index of the entry that first reported the role, or 0 for a task without it.
 		if declared != nil && (found == nil || t.RoleSince[role] > found.RoleSince[role]) {
 			found = t
 		}

@@ -21,7 +21,7 @@ func (w *World) Reboot(name string) {
 			a.local[id] = w.withState(st, api.TaskState_TASK_STATE_FAILED, "its host was restarted")
 		}
 	}
-	a.keeper.mounted = nil
+	a.keeper.mounted = nil // the tasks make no last write
 	w.RestartAgent(name)
 }
 
@@ -32,14 +32,15 @@ func (w *World) Cut(name string) { w.agents[w.nodeID(name)].down = true }
 func (a *agent) reconnect(w *World) {
 	a.keeper.pending = nil
 	a.keeper.delivered = nil
-	a.keeper.outdated = true
+	a.keeper.needsOrders = true
 	w.roused[a.node] = true
 }
 
-// replayReports has the leader evaluate the nodes' last reports again, as it does when a node is down or removed.
+// replayReports has the leader evaluate the nodes' last reports again, as it does when a node is down or removed. Its
+// host may have joined again under a new id, and reported the same volumes.
 func (w *World) replayReports() {
 	for _, a := range w.agents {
-		if a.keeper.delivered != nil && len(a.keeper.pending) == 0 {
+		if a.keeper.delivered != nil && len(a.keeper.pending) == 0 { // otherwise a newer report is on its way
 			a.keeper.pending = append(a.keeper.pending, a.keeper.delivered)
 			w.roused[a.node] = true
 		}

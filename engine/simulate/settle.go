@@ -55,7 +55,7 @@ func (w *World) settle(lastOp uint64) error {
 // stepAgents gives a turn to each agent that may have something to do, and then lets the tasks elect their roles.
 func (w *World) stepAgents() (worked bool, err error) {
 	for _, id := range w.awake() {
-		delete(w.roused, id)
+		delete(w.roused, id) // before the turn, which may rouse it again
 		stepped, err := w.agents[id].step(w)
 		if err != nil {
 			return false, err
@@ -141,7 +141,8 @@ func (w *World) Advance(d time.Duration) error {
 	}
 }
 
-// nextWake returns when the leader or an agent is due next, or zero.
+// nextWake returns when the leader or an agent is due next, or zero. The world must be settled, so that times up to now
+// have been dealt with.
 func (w *World) nextWake() (next time.Time) {
 	consider := func(at time.Time) {
 		if at.After(w.Now) {
@@ -151,7 +152,7 @@ func (w *World) nextWake() (next time.Time) {
 	consider(w.wake)
 	consider(w.loopsWake)
 	for _, a := range w.agents {
-		if !a.down {
+		if !a.down { // a disconnected agent takes no turns
 			consider(a.nextTaskChange(w))
 			consider(a.nextJob())
 			consider(a.worker.next())

@@ -82,7 +82,7 @@ func (a *agent) afterPreparing(
 		st.HostFaultSince, st.Message = timestamppb.New(w.Now), fault
 		return st
 	}
-	if st.HostFaultSince != nil { // the host has been repaired
+	if st.HostFaultSince != nil { // the host has been repaired; that is reported with the next change below
 		st = proto.CloneOf(st)
 		st.HostFaultSince, st.Message = nil, ""
 	}
@@ -93,7 +93,7 @@ func (a *agent) afterPreparing(
 			return nil
 		}
 		st = proto.CloneOf(st)
-		st.Message, st.PreparedAt = refusal, nil
+		st.Message, st.PreparedAt = refusal, nil // the engine must no longer count on it to start
 		return st
 	}
 	if w.isHeld(t.Id, api.TaskState_TASK_STATE_STARTING) {
@@ -127,7 +127,7 @@ func (w *World) afterStarting(t *api.Task, st *api.TaskStatus, image string) *ap
 
 // afterRunning ends a task that belongs to a job, or whose broken image is due to fail.
 func (w *World) afterRunning(t *api.Task, st *api.TaskStatus, image string) *api.TaskStatus {
-	if w.JobsEnd && t.Run > 0 {
+	if w.JobsEnd && t.Run > 0 { // only the tasks of jobs belong to a run
 		return w.withState(st, api.TaskState_TASK_STATE_COMPLETE, "exited with code 0")
 	}
 	if b := w.broken[image]; b.failsLater() && w.hasElapsed(b.after, st.ReadySince) {

@@ -65,7 +65,7 @@ func flows(v state.View, svc *api.Service, fate func(*api.Task) Fate) (all []flo
 	}
 	steeredShare := float64(split.New) / 100
 	othersShare := 1 - steeredShare
-	if len(steered) == 0 || len(others) == 0 { // one version alone gets all
+	if len(steered) == 0 || len(others) == 0 { // one group alone gets all, as when nothing is steered
 		steeredShare, othersShare = 1, 1
 	}
 	for _, t := range others {
@@ -170,6 +170,7 @@ func (p *Play) measured(w *World, request rollout.ProbeOf, measure Measure) *api
 	}
 	v, now := w.State.View(), w.Now
 	return measure(request, func(before bool, window time.Duration) *api.TrafficCount {
-		return m.count(v.Probed(v.Service(request.Service), before), now.Add(-window), now)
+		version := v.Probed(v.Service(request.Service), before)
+		return m.count(version, now.Add(-window), now)
 	})
 }

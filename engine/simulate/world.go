@@ -111,7 +111,8 @@ func empty(now time.Time) *World {
 	}
 }
 
-// Propose commits a command at once.
+// Propose commits a command at once. An error from w.Committed comes after the command has been applied, and with its
+// result.
 func (w *World) Propose(c *api.Command) (state.Result, error) {
 	if c.Time == nil {
 		c.Time = timestamppb.New(w.Now)

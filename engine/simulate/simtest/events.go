@@ -123,7 +123,7 @@ func drawUpdate(t *rapid.T, w *simulate.World) *api.StackSpec {
 	}
 	svc.Replicas = rapid.Int32Range(0, 4).Draw(t, "replicas")
 	svc.Autoscale = nil
-	if svc.Replicas%2 == 0 { // otherwise it has a fixed count from now on
+	if svc.Replicas%2 == 0 { // this serves as a coin toss between autoscale and a fixed count
 		return withAutoscale(w, next)
 	}
 	return next
@@ -134,7 +134,7 @@ func drawUpdate(t *rapid.T, w *simulate.World) *api.StackSpec {
 func RandomEvent(t *rapid.T, w *simulate.World) error {
 	id := rapid.SampledFrom([]string{"a", "b", "c"}).Draw(t, "node")
 	v := w.State.View()
-	if w.Nodes() == 0 && rapid.IntRange(0, 4).Draw(t, "no nodes") > 0 {
+	if w.Nodes() == 0 && rapid.IntRange(0, 4).Draw(t, "no nodes") > 0 { // few worlds should stay empty
 		if err := w.NodeUp(&api.Node{Id: id}); err != nil {
 			return err
 		}

@@ -29,8 +29,8 @@ type Oracle struct {
 	world      *simulate.World
 	sets       []*dataset
 	copies     map[*simulate.Copy]*history
-	destroyed  []*simulate.Copy // by faults
-	beginnings []*beginning
+	destroyed  []*simulate.Copy // the copies that Destroy has taken off their disks
+	beginnings []*beginning     // where slots without data were first placed; CheckAtRest judges them
 	// removedHosts have left the cluster at some time. It forgets their trash, and may use what they bring back.
 	removedHosts map[string]bool
 	// placedWith has the ids of each task's data when it got its node; see mountsOf.
@@ -58,13 +58,17 @@ type dataset struct {
 
 // history is what the oracle remembers of a copy.
 type history struct {
-	used       bool      // it has had data of tasks or of an operator, not just what an operation was copying
-	lastUse    time.Time // it may have been in use until then
-	givenUp    bool      // an operator has replaced, removed or abandoned it
-	purged     bool      // an operator has asked for that
-	moved      bool      // tasks have gone on with another copy
-	untouched  bool      // a move has made it, and no task has started on it
-	onlyGlobal bool      // an operator has chosen another copy for all but global services
+	used    bool      // it has had data of tasks or of an operator, not just what an operation was copying
+	lastUse time.Time // trashTime counts from then
+
+	// The operator's decisions set these (oracle_operator.go). A task's start on the copy clears givenUp.
+	givenUp    bool // it was replaced, removed or abandoned, so its writes may be lost
+	purged     bool // it may be erased before trashTime is over
+	onlyGlobal bool // replicas have got another copy, and only a global service's task on its node keeps this one
+
+	// A committed move sets these (checkMove), and a task's start on the copy clears them.
+	moved     bool // it was the source
+	untouched bool // it is the result
 }
 
 // NewOracle returns an oracle that is the witness of a world. Pass it each entry with Committed.
@@ -151,15 +155,17 @@ func (o *Oracle) Wrote(c *simulate.Copy) {
 		if d.copy != c {
 			continue
 		}
-		d.writes = c.Writes
+		d.writes = c.Writes // the world never changes such a slice in place
 		h.used = true
+		// Writes to optional data may be lost, so they don't postpone the time at which it may be erased. The start of
+		// a task does (noteUse), whatever the data.
 		if !d.optional {
 			h.lastUse = o.world.Now
 		}
 	}
 }
 
-// Reported implements simulate.Witness.
+// Reported implements simulate.Witness. Once the leader has heard of data, it must notice its loss.
 func (o *Oracle) Reported(host string, r *api.VolumeReport) {
 	for _, held := range r.Held {
 		if held.Unowned || held.Empty {
@@ -173,13 +179,14 @@ func (o *Oracle) Reported(host string, r *api.VolumeReport) {
 	}
 }
 
-// Erasing implements simulate.Witness.
+// Erasing implements simulate.Witness. It fails unless an agent may erase the copy now.
 func (o *Oracle) Erasing(c *simulate.Copy) {
 	h := o.history(c)
 	if !h.used || len(c.Writes) == 0 {
 		return // it is empty, or only holds an earlier pass of an operation
 	}
-	// If a move's result is given up at once, its node may only hear that the move is over, and clean up after it.
+	// A folder moves to node b, and an operator reverses that before any task has used it there. If b gets no orders in
+	// between, it never sees the commit, and empties the folder as it does after a failed move.
 	if h.untouched && h.givenUp {
 		return
 	}

@@ -19,6 +19,9 @@ import (
 // placed records a beginning, with the data that was passed over, and CheckAtRest judges it later.
 //
 // In this file, id is the id of a volume. A numbered slot is a replica such as db.1, as opposed to a global slot.
+//
+// A dataset is the data in one copy, with the slots that have had it. It matters if it has writes that must not be
+// lost.
 
 // beginning is the first placement of a slot on a host, for one of its volumes.
 type beginning struct {
@@ -37,6 +40,7 @@ func (b *beginning) isOn(id, host string) bool { return b.id == id && b.host == 
 // placed notes that a task has got its node.
 func (o *Oracle) placed(t *api.Task) {
 	v := o.world.State.View()
+	// These two are for the checks at its start, by when the playbook may have changed.
 	o.isFresh[t.Id] = true
 	o.placedWith[t.Id] = o.mountsOf(t, v.Version(t.ServiceId, t.Version).GetTask())
 	if t.Operation != "" || t.Console != nil {
@@ -81,11 +85,12 @@ func (o *Oracle) begin(b *beginning, t *api.Task) {
 	for _, d := range o.setsOf(b.id) {
 		if d.copy.Host == b.host {
 			b.opensCopy = false
-			if len(d.writes) > 0 || d.established {
+			if len(d.writes) > 0 || d.established { // established: a writer has started on it, or an operator chose it
 				b.isExcused = true // it joins a copy that is in use on its host
 			}
 			continue
 		}
+		// With a copy for each node, the one that another service is using elsewhere isn't meant for this slot.
 		belongsToItsNode := o.isPerNode(t, b.id) && o.servesAnother(d, t.ServiceId)
 		if d.matters() && !belongsToItsNode {
 			b.passedOver = append(b.passedOver, d)
@@ -173,7 +178,7 @@ func (o *Oracle) excuse(prefix string) {
 // CheckAtRest checks the first copies of slots. Call it whenever the cluster has nothing to do.
 func (o *Oracle) CheckAtRest() {
 	for _, b := range o.beginnings {
-		if b.isExcused || IsTemporary(b.id) {
+		if b.isExcused || IsTemporary(b.id) { // a temporary volume may always start empty
 			continue
 		}
 		own := o.dataOf(b.slot, b.id) // nil until a task has started
@@ -204,6 +209,7 @@ func (o *Oracle) checkOtherData(b *beginning, d *dataset) {
 			continue
 		}
 		isUsed = true
+		// Only the slot that has opened the second copy is to blame, and not those that have joined it.
 		if b.opensCopy && o.mustShare(b.slot, user, d.id) {
 			o.failf("%s began empty on %s, but it shares %s with %s", b.slot, b.host, where(d.copy), user)
 		}
@@ -239,5 +245,6 @@ func (o *Oracle) isOutOfReach(slot string, d *dataset) bool {
 		return false
 	}
 	svc := o.serviceOf(slot)
-	return o.isPerNode(&api.Task{ServiceId: svc.Id, Version: svc.Version}, d.id) || o.lacksCommonNode(svc.Stack)
+	nextTask := &api.Task{ServiceId: svc.Id, Version: svc.Version}
+	return o.isPerNode(nextTask, d.id) || o.lacksCommonNode(svc.Stack)
 }

@@ -14,6 +14,8 @@ import (
 // verifies a committed move and an automatic return to a snapshot against the disks. It accepts what an operator has
 // asked for, such as a restore. Any other change of a row leaves its expectations as they are, so a wrong one is caught
 // when a task starts.
+//
+// A dataset is the data in one copy. Marking it as optional allows tasks to start without it.
 
 // rowChange is what an entry does to the row of a copy. One of the two may be nil.
 type rowChange struct{ before, after *api.Volume }
@@ -54,12 +56,18 @@ func (o *Oracle) Committed(deltas []state.Delta, isAsked func(*api.Volume) bool)
 		switch {
 		case c.commitsOperation() && c.after.Operation.Kind == api.OperationMove:
 			o.checkMove(c.before, c.after)
-		case c.commitsOperation(), rollsDataBack, isAsked(cmp.Or(c.after, c.before)), o.isDisplaced(c):
+		case c.commitsOperation(): // an import, a restore or a recovery is meant to replace the data
+			o.acceptDecision(c)
+		case rollsDataBack: // checkRollback has judged the whole entry
+			o.acceptDecision(c)
+		case isAsked(cmp.Or(c.after, c.before)), o.isDisplaced(c): // an operator's command, or a side effect of a drain
 			o.acceptDecision(c)
 		}
 	}
+	// The tasks placed so far, including those of this entry, were planned while the service was still declared. So the
+	// rule about writers must not take them for its successors.
 	if removesService {
-		clear(o.isFresh) // also the tasks that this entry places
+		clear(o.isFresh)
 	}
 }
 
@@ -76,6 +84,8 @@ func (o *Oracle) noteDelta(d state.Delta) {
 		o.noteRemovedHost(before.Name)
 	}
 	if stack := changedStack(d); stack != "" {
+		// The playbook has changed, so earlier placements can no longer be judged by it: neither a slot's choice of its
+		// first copy, nor whom a task replaces.
 		o.excuse(api.VolumeID(stack, ""))
 		clear(o.isFresh)
 	}
@@ -155,6 +165,7 @@ func (o *Oracle) checkRollback(snapshot *api.Volume) {
 		if d.copy.Host != snapshot.NodeName {
 			continue
 		}
+		// A snapshot has a generation of its own, so its name identifies one copy.
 		inSnapshot := o.Named(snapshot.NodeName, NameOnDisk(snapshot))[0].Writes
 		for _, write := range d.writes {
 			if !slices.Contains(inSnapshot, write) && !strings.Contains(write.By, "/migrate.") {
@@ -186,8 +197,10 @@ func (o *Oracle) checkMove(from, to *api.Volume) {
 		if !hasArrived && d.matters() {
 			o.failf("the move of %s to %s has lost some of its %d writes", where(source), to.NodeName, len(d.writes))
 		}
+		// Nobody may write to the source any more, and its time in the trash begins.
 		o.history(source).moved = true
 		o.history(source).lastUse = o.world.Now
+		// The result is now protected from being erased, although no task has started on it yet.
 		o.history(d.copy).used = len(d.copy.Writes) > 0
 		o.history(d.copy).untouched = hasArrived
 	}

@@ -11,6 +11,9 @@ import (
 )
 
 // This file tells the oracle what an operator does to copies, either on a host's disk or through the cluster.
+//
+// A dataset is the data in one copy, with the slots that must start on it unless it is optional. A copy's history says
+// when an agent may erase it: at any time unless it is `used`, and otherwise after trashTime or once it is `purged`.
 
 // Found notes that a host has data for a volume from before the cluster.
 func (o *Oracle) Found(id string, c *simulate.Copy) {
@@ -67,8 +70,9 @@ func (o *Oracle) acceptDecision(c rowChange) {
 	before, after := c.before, c.after
 	wasInTrash := before.GetTrash() != nil
 	if !wasInTrash || isCurrent(after) { // a change within the trash doesn't affect who uses what
-		o.excuse(cmp.Or(before, after).Id)
+		o.excuse(cmp.Or(before, after).Id) // a copy that is unused from now on is no fault of a placement
 	}
+	// This comes before choose, because both may be about the same folder.
 	if c.givesUpCopy() {
 		o.GiveUp(before.NodeName, NameOnDisk(before))
 	}
@@ -78,7 +82,7 @@ func (o *Oracle) acceptDecision(c rowChange) {
 	if c.choosesCopy() {
 		o.choose(after)
 	} else if isCurrent(after) && after.PerNode && !before.PerNode { // choosesCopy covers a nil before
-		o.leaveToGlobalServices(after)
+		o.leaveToGlobalServices(after) // PerNode means that only global services use it
 	}
 	if after.GetTrash().GetPurge() {
 		for onDisk, h := range o.copies {
@@ -103,7 +107,7 @@ func (c rowChange) choosesCopy() bool {
 		return false
 	}
 	if c.before.GetEpoch() == 0 {
-		return true // the row is new
+		return true // the row is new, since every stored row has an epoch
 	}
 	wasUnusable := c.before.InTrash() || c.before.Unowned || c.before.Outdated
 	isAdopted := !c.after.ChosenAt.AsTime().Equal(c.before.ChosenAt.AsTime())
@@ -143,6 +147,7 @@ func (o *Oracle) choose(row *api.Volume) {
 			*o.history(c) = history{used: len(c.Writes) > 0, lastUse: o.world.Now}
 			o.sets = append(o.sets, &dataset{
 				id: row.Id, copy: c, writes: c.Writes, slots: slots,
+				// The cluster knows the copy, and it counts as chosen even if it is empty.
 				reported: true, established: true, optional: IsTemporary(row.Id),
 			})
 		}

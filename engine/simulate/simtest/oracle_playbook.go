@@ -44,7 +44,8 @@ func (o *Oracle) isDeclared(slot string) bool {
 	return state.Declared(v.Slot(slot)) && !v.Service(v.Slot(slot).ServiceId).GetRemoved()
 }
 
-// playbookOf returns the newest playbook with a task's version, or nil.
+// playbookOf returns the newest playbook with a task's version, or nil. Releases that haven't reached its service yet
+// don't count.
 func (o *Oracle) playbookOf(t *api.Task) (playbook *api.StackSpec) {
 	v := o.world.State.View()
 	svc := v.Service(t.ServiceId)
@@ -94,7 +95,7 @@ func (o *Oracle) uses(slot, id string) bool {
 	stack, _, _ := strings.Cut(id, "/")
 	_, node, _ := strings.Cut(slot, ".")
 	return slices.ContainsFunc(o.world.State.View().ServicesOf(stack), func(svc *api.Service) bool {
-		return o.mounts(svc, state.SlotID(svc.Id, node), id)
+		return o.mounts(svc, state.SlotID(svc.Id, node), id) // false unless svc is global
 	})
 }
 

@@ -22,7 +22,7 @@ func (o *Oracle) Started(t *api.Task, uses []simulate.Use) {
 		}
 		o.checkOtherWriters(t, u)
 		o.checkData(t, u)
-		o.noteStart(t, u)
+		o.noteStart(t, u) // last, because it overwrites what the checks expect
 	}
 }
 
@@ -49,6 +49,7 @@ func (o *Oracle) checkData(t *api.Task, u simulate.Use) {
 	if isManaged && hasDiscardedData && !isForgotten {
 		o.failf("%s starts on %s, which an operator has given up", t.Id, where(c))
 	}
+	// Data matters if it has writes that must not be lost.
 	if own := o.dataOf(t.SlotId, u.ID); own != nil && own.copy != c && own.matters() {
 		o.failf("%s starts on %s with %d writes, but its data is %s with %d",
 			t.Id, where(c), len(c.Writes), where(own.copy), len(own.writes))
@@ -78,7 +79,7 @@ func (o *Oracle) noteStart(t *api.Task, u simulate.Use) {
 	if d == nil {
 		d = &dataset{id: u.ID, copy: u.Copy, writes: u.Copy.Writes, optional: IsTemporary(u.ID)}
 		o.sets = append(o.sets, d)
-		for _, b := range o.beginnings {
+		for _, b := range o.beginnings { // the first placements of slots, which CheckAtRest has yet to judge
 			if b.isOn(u.ID, u.Copy.Host) && len(u.Copy.Writes) > 0 {
 				b.isExcused = true // an operator has put data there, so none of these slots starts empty
 			}

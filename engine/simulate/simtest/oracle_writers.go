@@ -36,7 +36,7 @@ func (o *Oracle) checkOtherWriters(t *api.Task, u simulate.Use) {
 		return
 	}
 	for _, other := range o.writersOf(u.ID) {
-		if other.task == t.Id || o.history(other.Copy).givenUp {
+		if other.task == t.Id || o.history(other.Copy).givenUp { // an operator has accepted the loss of its writes
 			continue
 		}
 		var conflicts bool
@@ -109,7 +109,7 @@ func (o *Oracle) isSurgeBeside(t *api.Task, slotID string) bool {
 // mode. Replicas, and services that are declared together, may write to the same copy.
 func (o *Oracle) succeeds(t, other *api.Task) bool {
 	if other == nil || !o.isFresh[t.Id] {
-		return false
+		return false // the other's row is gone, or t was placed before the playbook last changed
 	}
 	if other.ServiceId != t.ServiceId {
 		return o.world.State.View().Service(other.ServiceId).GetRemoved()

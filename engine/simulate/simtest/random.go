@@ -26,7 +26,7 @@ func fill(t *rapid.T, m protoreflect.Message, depth int) {
 	}
 	for i := range fields.Len() {
 		f := fields.Get(i)
-		isTooDeep := f.Kind() == protoreflect.MessageKind && depth == 0 && !f.IsMap()
+		isTooDeep := f.Kind() == protoreflect.MessageKind && depth == 0 && !f.IsMap() // maps only get scalars
 		if isTooDeep || rapid.IntRange(0, 2).Draw(t, "set") == 0 {
 			continue
 		}
@@ -75,7 +75,7 @@ func scalarOf(f protoreflect.FieldDescriptor, n int, word string) protoreflect.V
 	case protoreflect.DoubleKind:
 		return protoreflect.ValueOfFloat64(float64(n) / 4)
 	case protoreflect.Int32Kind:
-		return protoreflect.ValueOfInt32(int32(n) - 2)
+		return protoreflect.ValueOfInt32(int32(n) - 2) // some are negative
 	case protoreflect.Int64Kind:
 		return protoreflect.ValueOfInt64(int64(n) - 2)
 	case protoreflect.Uint32Kind:

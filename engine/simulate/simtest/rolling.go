@@ -74,7 +74,7 @@ func (Rolling) Next(q rollout.Question) (*api.Op, error) {
 		}
 		lastFailure = health.Reason
 	}
-	if lastFailure != "" {
+	if lastFailure != "" { // as in the library, a failed wait is recognized by its reason
 		return &api.Op{Kind: api.OpFail, Policy: api.OnFailureContinue, Reason: lastFailure}, nil
 	}
 	return &api.Op{Kind: api.OpSucceed}, nil
@@ -94,7 +94,7 @@ func (j *journal) take() *api.Op {
 }
 
 // takeBatch returns the next batch and the remaining ones. The slots that hold a role, such as a database's primary,
-// stay until the end, and then come one by one, in their order.
+// stay until the end, and then come one by one, in the order of holders.
 func takeBatch(batches [][]string, holders []string) (batch []string, rest [][]string) {
 	if len(holders) == 0 {
 		return batches[0], batches[1:]

@@ -46,7 +46,7 @@ func RandomScale(t *rapid.T, w *simulate.World) error {
 	svc := rapid.SampledFrom(all).Draw(t, "service")
 	kinds := []string{api.ScaleSleep, api.ScalePolicy, api.ScaleWake, api.ScaleAuto, api.ScalePin}
 	kind := rapid.SampledFrom(kinds).Draw(t, "change")
-	var to int32
+	var to int32 // the other kinds choose no count: sleeping means 0, for example, and Apply sets 1 for a wake
 	if kind == api.ScalePolicy || kind == api.ScalePin {
 		to = rapid.Int32Range(0, svc.Spec.Autoscale.Max).Draw(t, "count")
 	}
