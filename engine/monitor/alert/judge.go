@@ -22,7 +22,8 @@ type Watch struct {
 
 // Judge records a sample and sets when the next one is due. It returns the change that raises or ends the alert, or
 // nil. result is nil if no sample could be taken.
-// An alert is raised once all samples have been bad for a.After, and a single good sample ends it.
+// An alert is raised once all samples have been bad for a.After, and a single good sample ends it. svc is nil if it was
+// removed while the sample was being taken.
 func (w *Watch) Judge(svc *api.Service, a *api.AlertSpec, result *api.Sample, now time.Time) *api.SetAlert {
 	w.Due = now.Add(a.Every.AsDuration())
 	if state.IsAsleep(svc) || (isWaking(svc, now) && !result.GetOk()) {
@@ -30,7 +31,7 @@ func (w *Watch) Judge(svc *api.Service, a *api.AlertSpec, result *api.Sample, no
 		return nil
 	}
 	if result == nil {
-		return nil
+		return nil // this neither begins nor interrupts a series of bad samples
 	}
 	isRaised := slices.ContainsFunc(svc.GetAlerts(), func(raised *api.Alert) bool { return raised.Name == a.Name })
 	alert := &api.Alert{Name: a.Name, Reason: result.Reason}

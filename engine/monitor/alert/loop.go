@@ -45,7 +45,7 @@ func (l *Loop) Run(ctx context.Context, r *loop.Run) error {
 	var watches map[alertKey]*watch
 	for {
 		v := l.Store.View()
-		services := v.AlertingServices()
+		services := v.AlertingServices() // with alerts that are declared, or still raised
 		watches = declaredWatches(v, services, watches)
 		l.endUnwatched(ctx, v, services, watches)
 		for _, w := range watches {
@@ -110,6 +110,7 @@ func (l *Loop) endUnwatched(ctx context.Context, v state.View, services []*api.S
 	}
 }
 
+// sample runs on a goroutine of its own, so it only reads those fields of w that never change.
 func (l *Loop) sample(ctx context.Context, w *watch) *api.Sample {
 	v := l.Store.View()
 	svc := v.Service(w.service)
@@ -126,6 +127,7 @@ func (l *Loop) recordSample(ctx context.Context, w *watch, result *api.Sample) {
 	}
 }
 
+// propose stores a change. If that fails, the state stays as it is, so the next sample or round proposes it again.
 func (l *Loop) propose(ctx context.Context, m *api.SetAlert) {
 	c := &api.Command{Time: timestamppb.Now(), Kind: &api.Command_SetAlert{SetAlert: m}}
 	if _, err := l.Store.Propose(ctx, c); err != nil && ctx.Err() == nil {

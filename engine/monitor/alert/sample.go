@@ -17,7 +17,7 @@ const (
 
 // Sample checks an alert of a service once: by its probe, or by its function, which is replayed for each probe as a
 // strategy is. A function that fails is bad, so that somebody learns of it. The result has no time; it is nil if this
-// engine can't run functions now, or if the service is asleep.
+// engine can't run functions now, or if the service is asleep. ask must not return nil.
 func Sample(
 	v state.View, svc *api.Service, a *api.AlertSpec, run rollout.Strategy, ask func(rollout.ProbeOf) *api.Sample,
 ) *api.Sample {
@@ -34,7 +34,7 @@ func Sample(
 		return ask(rollout.ProbeOf{Probe: a.Check, Service: svc.Id, Tasks: serving})
 	}
 	// The function is run like the strategy of a rollout. Each call replays the results in the journal, and then
-	// returns the next probe that it needs, or its verdict.
+	// returns the next probe that it needs, or its verdict. It gets the serving tasks where a strategy gets its slots.
 	begin := &api.Op{Kind: api.OpBegin, Slots: serving, Replicas: int32(v.Declared(svc.Id))}
 	release := v.FunctionsOf(svc)
 	q := rollout.Question{

@@ -24,7 +24,7 @@ func backupEvent(kind, subject, copy, target, node, message string) *api.Event {
 	return e
 }
 
-// backupRunEvents returns the events of a run that has just ended.
+// backupRunEvents returns the events of a run that has just ended. A nil before counts as not open.
 func backupRunEvents(before, run *api.BackupRun) []*api.Event {
 	if !before.Open() || run.Open() {
 		return nil
@@ -71,7 +71,7 @@ func repositoryEvents(run *api.BackupRun) (all []*api.Event) {
 }
 
 // hasFoundNewDamage reports whether a run has found damage. Corrupt files stay until an operator removes them, so they
-// don't count if the previous backup has named the same ones.
+// don't count if the previous backup (run.Backup) has named the same ones.
 func hasFoundNewDamage(run *api.BackupRun) bool {
 	damage := run.Work.GetDamage()
 	if damage == nil {
@@ -82,7 +82,8 @@ func hasFoundNewDamage(run *api.BackupRun) bool {
 
 func successEvent(run *api.BackupRun) []*api.Event {
 	took := run.Work.GetTook().AsDuration().Round(100 * time.Millisecond)
-	// The cluster's state is backed up after every important change, which isn't worth an event each time.
+	// The cluster's state is backed up after every important change, which isn't worth an event each time. It gets one
+	// if an operator has asked for it, or if it ends a series of failures.
 	isRoutine := run.Subject == api.ClusterSubject && run.By == "" && run.Failures == 0
 	switch {
 	case run.Kind == api.RunVerify:

@@ -20,7 +20,7 @@ type lateBackup struct {
 // no longer are. It goes by the time of the last good backup, so it needs neither runs nor the loop that starts them.
 func (w *Warnings) lateBackups(v state.View, now time.Time) (all []*api.Event) {
 	previous := w.late
-	w.late = map[string]lateBackup{}
+	w.late = map[string]lateBackup{} // rebuilt, which forgets those that are no longer late
 	current := map[string]*api.BackupStatus{}
 	for _, st := range backup.Statuses(v, now, "") {
 		key := backup.Title(st.Subject, st.Copy, st.Target)

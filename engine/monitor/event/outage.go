@@ -32,6 +32,7 @@ func markRoutineOutages(events []*api.Event, n *api.Node) []*api.Event {
 }
 
 // beginsQuietly reports whether default webhooks are spared the start of an outage, whose record may be nil.
+// IsPlannedStop is outage.Planned for as long as the node stays drained. Without a record, it goes by the drain alone.
 func beginsQuietly(n *api.Node, outage *api.Outage) bool {
 	return drain.IsPlannedStop(n, outage) || outage.GetRepeated()
 }

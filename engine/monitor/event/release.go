@@ -29,7 +29,7 @@ func releaseEvent(before, after *api.Release) []*api.Event {
 		e.Type = "release.resumed"
 	case before.Phase != after.Phase && after.Phase == api.PhaseRollback:
 		e.Type = "release.rollback"
-	case before.Phase != after.Phase:
+	case before.Phase != after.Phase: // it has left the queue
 		e.Type = "release.started"
 	default:
 		return nil

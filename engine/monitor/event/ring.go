@@ -68,12 +68,12 @@ func hasSameSubject(a, b *api.Event) bool {
 	return a.Node == b.Node && a.Stack == b.Stack && a.Service == b.Service && a.Volume == b.Volume
 }
 
-// Note appends an event that no log entry has caused, so its Index is 0. With repeats, it drops an event that equals
-// one from the last 10 minutes. It reports whether it has appended the event.
-func (r *Ring) Note(repeats bool, e *api.Event) bool {
+// Note appends an event that no log entry has caused, so its Index is 0. With dropRepeats, it drops an event that
+// equals one from the last 10 minutes. It reports whether it has appended the event.
+func (r *Ring) Note(dropRepeats bool, e *api.Event) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if repeats && r.hasRecent(e) {
+	if dropRepeats && r.hasRecent(e) {
 		return false
 	}
 	r.all = append(r.all, e)
@@ -106,7 +106,7 @@ func (r *Ring) trimAndNotify() {
 }
 
 // Since returns the events from number from on that the ring still holds, the number of the next
-// event, and a channel that is closed when there are more.
+// event, and a channel that is closed when there are more. from is 0, or a number that it has returned.
 func (r *Ring) Since(from uint64) (events []*api.Event, next uint64, more <-chan struct{}) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -22,7 +22,8 @@ func serviceEvent(before, after *api.Service) []*api.Event {
 		e.Type = "service.created"
 	case before.Version != after.Version:
 		e.Type, e.Message = "service.version", before.Version+" -> "+after.Version
-	case state.Replicas(before) != state.Replicas(after) && after.Spec.GetAutoscale() == nil: // see scaleEvents
+	// With autoscale, scaleEvents describes the change with its reason.
+	case state.Replicas(before) != state.Replicas(after) && after.Spec.GetAutoscale() == nil:
 		e.Type, e.Message = "service.scaled", fmt.Sprintf("%d -> %d", state.Replicas(before), state.Replicas(after))
 	default:
 		all := alertEvents(e, before.Alerts, after.Alerts)

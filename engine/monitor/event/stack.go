@@ -49,7 +49,7 @@ type takeover struct{ fromStack, route string }
 // takeoversOnlyIn returns the routes that one version of a stack has taken over, and the other hasn't.
 func takeoversOnlyIn(stack, other *api.Stack) (all []takeover) {
 	for _, key := range slices.Sorted(maps.Keys(stack.GetTakenOver())) {
-		if other.GetTakenOver()[key] == 0 {
+		if other.GetTakenOver()[key] == 0 { // the value is the index of a log entry, so 0 means that it is absent
 			from, route, _ := strings.Cut(key, " ") // the key is "STACK HOST/PATH"
 			all = append(all, takeover{from, strings.TrimSuffix(route, "/")})
 		}

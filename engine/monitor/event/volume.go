@@ -72,7 +72,7 @@ func rowChange(before, after *api.Volume) (kind, message string) {
 func changeInTrash(before, after *api.Volume) (kind, message string) {
 	node := after.NodeName
 	if snapshot := state.VolumeSnapshotOf(after); snapshot != nil {
-		if state.IsIncomplete(before) && snapshot.TakenAt != nil {
+		if state.IsIncomplete(before) && snapshot.TakenAt != nil { // its row comes first, and is filled later
 			return "snapshot_taken", fmt.Sprintf("on %s, before release %d", node, snapshot.Release)
 		}
 		return "", ""
@@ -166,7 +166,8 @@ func endMessage(row *api.Volume) string {
 func withOtherVolumes(v *api.Volume) string {
 	var others []string
 	for _, key := range v.Operation.Rows {
-		id, _, _ := strings.Cut(key, api.VolumeKeys("")) // a row's key starts with the id of its volume
+		// A row's key is the id of its volume, a separator and a number. VolumeKeys("") is just the separator.
+		id, _, _ := strings.Cut(key, api.VolumeKeys(""))
 		if id != v.Id && !slices.Contains(others, id) {
 			others = append(others, id)
 		}

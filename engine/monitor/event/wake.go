@@ -17,9 +17,10 @@ const wakeNotice = 15 * time.Minute
 // failedWakes reports, once for each wake, the services that have been woken and don't get a ready task.
 func (w *Warnings) failedWakes(v state.View, now time.Time) (all []*api.Event) {
 	previous := w.wakes
-	w.wakes = map[string]time.Time{}
+	w.wakes = map[string]time.Time{} // the time of each service's last wake, once that needs no more watching
 	for _, svc := range v.AutoscaledServices() {
 		sleep, wake := state.LastSleep(svc)
+		// An idle service has been stopped, removed or scaled to 0 since, so it should have no task.
 		if wake == nil || v.Idle(svc) || now.Sub(wake.At.AsTime()) > wakeNotice {
 			continue
 		}

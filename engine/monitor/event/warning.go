@@ -94,8 +94,13 @@ func quorumAtRisk(v state.View) []*api.Event {
 // One that is due for renewal 30 days before it expires is reported in its last 15 days.
 func unrenewed(v state.View, now time.Time) (all []*api.Event) {
 	for _, c := range v.Certificates() {
+		if c.RenewsAt == nil || c.UnusedSince != nil {
+			continue // no renewal is planned, or no route needs it
+		}
 		end := c.ExpiresAt.AsTime()
-		if c.RenewsAt != nil && c.UnusedSince == nil && end.Sub(now) < now.Sub(c.RenewsAt.AsTime()) {
+		validFor := end.Sub(now)
+		overdueFor := now.Sub(c.RenewsAt.AsTime())
+		if validFor < overdueFor {
 			all = append(all, expiring(c.Name, end, "`orch route inspect "+c.Name+"` shows why it isn't renewed"))
 		}
 	}

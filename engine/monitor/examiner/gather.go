@@ -122,7 +122,7 @@ func gatherStacks(ctx context.Context, c Cluster, ev *problem.Evidence) error {
 			return err
 		}
 		if len(r.Releases) > 0 {
-			ev.FailedReleases[s.Stack] = r.Releases[0]
+			ev.FailedReleases[s.Stack] = r.Releases[0] // the newest comes first
 			ev.HasSucceeded[s.Stack] = slices.ContainsFunc(r.Releases, func(r *api.Release) bool {
 				return r.Outcome == api.OutcomeSucceeded
 			})
@@ -176,6 +176,7 @@ func gatherVolumes(ctx context.Context, c Cluster, ev *problem.Evidence) error {
 	if err != nil {
 		return err
 	}
+	// Package problem relies on each volume having its row.
 	ev.Volumes = slices.DeleteFunc(r.Volumes, func(v *api.VolumeStatus) bool { return v.Row == nil })
 	trash, err := call(ctx, c.ListVolumes, &api.ListVolumesRequest{Trash: true, RowsOnly: true})
 	if err != nil {

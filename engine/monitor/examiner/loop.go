@@ -67,9 +67,9 @@ func (l *Loop) Run(ctx context.Context, r *loop.Run) error {
 	var (
 		watch    problem.Watch
 		checks   nodeChecks
-		last     = examination{at: time.Now()}
-		unstored = map[string]*api.Problem{} // the rows that were told although the log didn't take them, by id
-		retried  time.Time                   // when storeLate was last called
+		last     = examination{at: time.Now()} // the first one waits for its pause, too
+		unstored = map[string]*api.Problem{}   // the rows that were told although the log didn't take them, by id
+		retried  time.Time                     // when storeLate was last called
 	)
 	// Post runs its function on this goroutine, so checks needs no lock.
 	r.Go(func() { l.checkNodes(ctx, func(c nodeChecks) { r.Post(func() { checks = c }) }) })
@@ -91,6 +91,7 @@ func (l *Loop) Run(ctx context.Context, r *loop.Run) error {
 			// outdated findings again, it would take a brief problem for a lasting one.
 			continue
 		}
+		// Without a new examination, the findings still hold, and the watch counts the time that they have lasted.
 		rows := watch.Next(l.Findings(), l.toldProblems(unstored), l.History, time.Now())
 		l.store(ctx, rows, unstored)
 	}

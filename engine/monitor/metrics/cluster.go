@@ -91,7 +91,7 @@ func (c *Cluster) service(out samples, svc *api.Service, now time.Time) {
 	for _, t := range c.View.TasksOf(svc.Id) {
 		counts[max(t.Status.GetState(), api.TaskState_TASK_STATE_PENDING)]++ // one without a status is pending
 	}
-	for st := api.TaskState_TASK_STATE_PENDING; !state.Ended(st); st++ {
+	for st := api.TaskState_TASK_STATE_PENDING; !state.Ended(st); st++ { // the ended states come last
 		name := strings.ToLower(strings.TrimPrefix(st.String(), "TASK_STATE_"))
 		out.add(tasks, float64(counts[st]), svc.Stack, svc.Name, name)
 	}

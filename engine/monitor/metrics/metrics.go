@@ -79,14 +79,14 @@ func (e *Exporter) Text(ctx context.Context) ([]byte, error) {
 }
 
 func (e *Exporter) gatherer(ctx context.Context) prometheus.Gatherer {
-	now := prometheus.NewRegistry()
-	now.MustRegister(collector(func(out samples) {
+	scrape := prometheus.NewRegistry()
+	scrape.MustRegister(collector(func(out samples) {
 		e.engine().collect(out)
 		if c := e.cluster(ctx); c != nil {
 			c.collect(out, time.Now())
 		}
 	}))
-	return prometheus.Gatherers{e.process, now}
+	return prometheus.Gatherers{e.process, scrape}
 }
 
 // samples gets the metrics of one scrape.

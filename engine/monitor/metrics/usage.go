@@ -42,7 +42,8 @@ var (
 
 func taskCounter(name, help string) family { return counter("task_"+name, help, ofTask...) }
 
-// usage adds what the nodes use that have answered.
+// usage adds what the nodes use that have answered. clusterapi.Usage has left out the tasks and services that no longer
+// exist.
 func (c *Cluster) usage(out samples) {
 	for node, u := range c.Usage.GetNodes() {
 		out.add(nodeCPU, u.CpuSeconds, node)

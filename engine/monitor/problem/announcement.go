@@ -40,7 +40,7 @@ var ends = map[string]string{
 	"backup.late": "backup.late_ended",
 }
 
-// eventIndex has the newest events that default webhooks may have got.
+// eventIndex has the newest events that default webhooks may have got. A default webhook names no types of events.
 type eventIndex map[eventKey]*api.Event
 
 type eventKey struct{ eventType, subjectID string }
@@ -48,7 +48,8 @@ type eventKey struct{ eventType, subjectID string }
 func indexEvents(history []*api.Event) eventIndex {
 	index := eventIndex{}
 	for _, e := range history {
-		// Default webhooks skip routine events, such as a planned reboot, so those have announced nothing.
+		// Default webhooks skip routine events, such as a planned reboot, so those have announced nothing. Nor has any
+		// of the many events of tasks.
 		if !e.Routine && e.Scope != api.ScopeTask {
 			index[eventKey{e.Type, subjectID(e)}] = e
 		}
@@ -91,7 +92,7 @@ func (index eventIndex) announcement(f Finding, firstSeen time.Time) *api.Event 
 			continue
 		}
 		end := index.newest(ends[eventType], f.Subject.Kind, f.Subject.ID)
-		stillHolds := end.GetTime().AsTime().Before(e.Time.AsTime()) // also if there is no end
+		stillHolds := end.GetTime().AsTime().Before(e.Time.AsTime()) // also if there is no end, or the type has none
 		if stillHolds {
 			return e
 		}

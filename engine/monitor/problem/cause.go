@@ -18,7 +18,7 @@ func fold(all []Finding) []Finding {
 	causes := map[Subject]*Finding{}
 	for i, f := range all {
 		if f.mayExplainOthers() {
-			causes[f.Subject] = &all[i]
+			causes[f.Subject] = &all[i] // of several findings about one subject, the last one wins
 		}
 	}
 	for _, f := range all {
@@ -34,6 +34,7 @@ func fold(all []Finding) []Finding {
 				slices.Index(order, a.Subject.Kind)-slices.Index(order, b.Subject.Kind))
 		})
 	}
+	// This moves the elements that causes points to, so it has to come last.
 	return slices.DeleteFunc(all, func(f Finding) bool { return causes[f.cause] != nil })
 }
 

@@ -62,13 +62,14 @@ type bundler struct {
 // FollowsStack, only such webhooks skip its event.
 func (b *bundler) addToClusterMessage(row *api.Problem) {
 	switch {
-	case row.Caused: // the message about its node is enough
+	case row.Caused: // a node's problem explains it, and the message about that is enough
 		row.FollowsType = b.eventType
 	case b.clusterLead != nil:
 		row.FollowsType = b.eventType
 		b.list(b.clusterLead, row)
 	case row.Stack == "":
 		b.clusterLead = row
+	default: // the cluster has no message, so such webhooks get the message of the row's stack
 	}
 }
 
@@ -82,6 +83,8 @@ func (b *bundler) addToStackMessage(row *api.Problem) {
 		return
 	}
 	b.list(lead, row)
+	// This may replace a link to the cluster's message. Webhooks for all stacks match the new link too, so they still
+	// skip the row.
 	row.FollowsType, row.FollowsStack = b.eventType, row.Stack
 }
 

@@ -36,6 +36,8 @@ func NodeDown(n *api.Node, now time.Time, volumes ...*api.VolumeStatus) Finding 
 	} else if slices.ContainsFunc(volumes, func(v *api.VolumeStatus) bool { return v.Row.NodeId == n.Id }) {
 		advice += "; once it has been down for 5 minutes, `orch doctor` also says how to do without it and its volumes"
 	}
+	// As a cause, it takes in the findings about the node's services and volumes. If it is planned, its event comes
+	// later.
 	return subject(KindNode, n.Name).finding(CodeNodeDown, problem, advice).groupedByCode().criticalIf(true).asCause().
 		plannedIf(drain.IsPlannedStop(n, n.LastOutage))
 }

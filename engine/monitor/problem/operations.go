@@ -65,7 +65,7 @@ func retryAdvice(v *api.VolumeStatus) (string, Remedy) {
 	switch {
 	case kind.Restores && op.RunSubject != v.Id: // from another volume's backup
 		return fmt.Sprintf("`orch volume restore %s --as %s` restores the newest backup", op.RunSubject, v.Id), ""
-	case kind.Fences: // a recovery
+	case kind.Fences: // a recovery, which replaces lost data
 		return kind.Retry.Fill(v.Id, v.Node, ""), RemedyRecoverVolume
 	}
 	return kind.Retry.Fill(volumeop.Argument(v.Row), v.Node, ""), ""

@@ -29,6 +29,16 @@ func (ev *Evidence) examineOutage(s *api.StackStatus, svc *api.ServiceStatus, re
 		return // all its tasks are ready, and the release's finding says that its rollout has failed
 	}
 
+	add(ev.outageFinding(s, svc, outage, releaseFailed))
+}
+
+// outageFinding returns the finding about a service's outage, which is given as text. It is critical if the service is
+// failing or has no ready task, unless a release is merely starting it. Otherwise it is a warning.
+func (ev *Evidence) outageFinding(
+	s *api.StackStatus, svc *api.ServiceStatus, outage string, releaseFailed bool,
+) Finding {
+	id := spec.ServiceID(s.Stack, svc.Name)
+	service := subject(KindService, id)
 	hasNoReadyTask := svc.Want > 0 && svc.Ready == 0
 	f := service.finding(CodeServiceUnready, outage, "run `orch explain "+id+"`").withLink(service).
 		criticalIf(isFailing(svc) || hasNoReadyTask)
@@ -37,11 +47,11 @@ func (ev *Evidence) examineOutage(s *api.StackStatus, svc *api.ServiceStatus, re
 	tasks, knowsTasks := ev.Tasks[id]
 	isReleasing := s.Outcome == ""
 	if svc.Failed && svc.Ready > 0 && svc.Mode != api.ModeJob {
-		f.Code = CodeServiceFailing
+		f.Code = CodeServiceFailing // it has failed, but some tasks still serve
 	} else if knowsTasks && isReleasing && isOnlyStarting(svc, tasks) {
 		f.Severity = Transient
 	}
-	if svc.Ready == 0 && slices.ContainsFunc(tasks, state.IsSlow) {
+	if svc.Ready == 0 && slices.ContainsFunc(tasks, state.IsSlow) { // they were ready, and now their checks time out
 		f.Problem += "; orch keeps sending traffic to the tasks whose checks only time out"
 		f.Advice += "; if it is overloaded, give it more resources, or its health check a longer timeout"
 	}
@@ -52,7 +62,7 @@ func (ev *Evidence) examineOutage(s *api.StackStatus, svc *api.ServiceStatus, re
 		f.See = Subject{} // a link can't replace this advice
 	}
 	f.isSilent = ev.lacksData(id) // the volume's finding causes the event, so this one needn't
-	add(f.causedBy(ev.outageCause(svc, tasks)))
+	return f.causedBy(ev.outageCause(svc, tasks))
 }
 
 // nextAttempt says how to continue a service's rollout that won't do so by itself, or returns "".
@@ -103,6 +113,7 @@ func isOnlyStarting(svc *api.ServiceStatus, tasks []*api.Task) bool {
 // outageCause returns a node that is down or has lost its Docker, if all tasks that a service lacks are on such nodes
 // and none has a fault of its own. It needs the tasks, as the service's reason only describes the first unready one.
 func (ev *Evidence) outageCause(svc *api.ServiceStatus, tasks []*api.Task) Subject {
+	// After a rollout that has failed, the service's state is that rollout's outcome.
 	if svc.Failed && svc.State != api.OutcomeRolledBack {
 		return Subject{} // it would stay failed once the node is back, whereas a rolled-back service would serve
 	}
@@ -126,7 +137,7 @@ func (ev *Evidence) outageCause(svc *api.ServiceStatus, tasks []*api.Task) Subje
 	if len(failedNodes) == 0 || len(explained) < int(svc.Want) {
 		return Subject{} // no node has failed, or some slot is unready for another reason
 	}
-	return subject(KindNode, failedNodes[0].Name)
+	return subject(KindNode, failedNodes[0].Name) // a finding has only one cause
 }
 
 // hasLostRuntime reports whether a task's node is up, but can't see the task, as when Docker doesn't respond.
@@ -134,7 +145,8 @@ func (ev *Evidence) hasLostRuntime(t *api.Task) bool {
 	return t.Status.GetUnobservedSince() != nil && ev.nodeByID(t.NodeId).GetStatus() == api.NodeUp
 }
 
-// hasOwnFault reports whether a task that isn't ready was already in trouble before its node failed, if that did.
+// hasOwnFault reports whether a task that isn't ready was already in trouble before its node failed, if that did. A
+// node that is down reports nothing, so a message such as a failed health check is from before.
 func hasOwnFault(t *api.Task) bool {
 	keepsFailing := t.Failures > 0 && t.Status.GetReadySince() == nil
 	return keepsFailing || t.Status.GetMessage() != ""

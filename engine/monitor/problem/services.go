@@ -54,7 +54,7 @@ func isFailing(svc *api.ServiceStatus) bool {
 func symptomFinding(service Subject, symptom *api.ServiceProblem) Finding {
 	f := service.finding(Code(symptom.Code), symptom.Text, symptom.Advice)
 	switch {
-	case f.Code == CodeTaskWarning:
+	case f.Code == CodeTaskWarning: // a task's own warning, which engines mark as a note too
 		f.Severity = Warning
 	case symptom.Note: // there is no sign that clients fail because of it
 		f.Severity = Note

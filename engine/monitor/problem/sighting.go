@@ -12,6 +12,9 @@ import (
 // findings may belong to one row: while shop/web crashes, it is unready, then restarting, then unready again, and that
 // should be one alarm. So the findings of each examination are reduced to one sighting for each row. A trackedProblem
 // adds up how long the sightings have lasted, and Watch raises or ends the row.
+//
+// A problem is raised once it has lasted for Notice. A planned one, at which an operator is probably at work, gets
+// PlannedNotice. A silent one is never raised, because another finding tells the same.
 
 // sighting is how a problem shows in one examination.
 type sighting struct {
@@ -27,7 +30,7 @@ var outageCodes = append([]Code{
 // unreadyReasons are the codes that say why tasks aren't ready.
 var unreadyReasons = []Code{CodeOutOfMemory, CodeOutOfPids, CodeTaskPaused, CodeTaskRestarting}
 
-// id returns the id of a finding's row.
+// id returns the id of a finding's row. part is empty, except for the kind of a failed network check.
 func (f Finding) id() string {
 	code := f.Code
 	if slices.Contains(outageCodes, code) {
@@ -61,6 +64,7 @@ func sightingsOf(found []Finding) sightings {
 	return all
 }
 
+// add keeps the worse of two sightings for the same row, or merges an outage with its reason.
 func (all sightings) add(s sighting) {
 	if s.Code == CodeInMaintenance {
 		return // an operator has asked for it, so it never becomes an event
@@ -70,6 +74,8 @@ func (all sightings) add(s sighting) {
 	}
 	id := s.id()
 	old, exists := all[id]
+	// Examine lists a service's outage before its symptoms, so the reason always comes second. An outage that a node
+	// explains already has its reason.
 	if slices.Contains(unreadyReasons, s.Code) && old.Code == CodeServiceUnready && !old.isCaused {
 		// The message starts with why the tasks aren't ready, such as a lack of memory, and has the advice for that.
 		s.Severity = max(s.Severity, old.Severity)
@@ -115,6 +121,7 @@ type trackedProblem struct {
 func (t *trackedProblem) update(current sighting, row *api.Problem, previous, now time.Time) {
 	if t.lastSeen.Before(previous) { // it was gone, and has come back
 		gap := now.Sub(t.lastSeen)
+		// This reads t.unreported and the previous sighting, so it comes before both are changed.
 		if t.isFlapping(current, gap) {
 			t.endDelay = min(max(t.endDelay, 2*gap), maxEndDelay) // so that the next such gap doesn't end it
 		}
@@ -133,10 +140,11 @@ func (t *trackedProblem) update(current sighting, row *api.Problem, previous, no
 
 // isFlapping reports whether the return of a problem after a gap is a sign that it comes and goes.
 func (t *trackedProblem) isFlapping(current sighting, gap time.Duration) bool {
-	if t.Code != current.Code {
+	previous := t.sighting
+	if previous.Code != current.Code {
 		return false // it is another problem with the same row
 	}
-	if t.Planned || current.Planned {
+	if previous.Planned || current.Planned {
 		return false // one of the two is expected, as while a service starts
 	}
 	if t.wasRaised {

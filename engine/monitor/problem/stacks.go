@@ -74,6 +74,7 @@ func (ev *Evidence) releaseFinding(s *api.StackStatus) Finding {
 // releaseCause returns the service that has made a release fail, or the zero value. r may be nil.
 func releaseCause(stack string, r *api.Release) Subject {
 	for _, step := range r.GetSteps() {
+		// A skipped step has only failed because a dependency did, and a tolerated one lets the release continue.
 		if step.State == api.StepFailed && !step.Skipped && !step.Tolerated {
 			return subject(KindService, stack+"/"+step.Service)
 		}

@@ -44,7 +44,7 @@ func unusableVolume(v *api.VolumeStatus) Finding {
 		f.cause = subject(KindNode, v.Node)
 		f.Advice = safeAdvice(v) // the node's finding has the other steps, once for all volumes
 	}
-	return f.criticalIf(v.Condition != api.VolumeUnowned)
+	return f.criticalIf(v.Condition != api.VolumeUnowned) // its data is there, and only has to be adopted
 }
 
 // examineDrain adds a finding if the volumes on a node keep its drain from ending.
@@ -99,7 +99,7 @@ func (ev *Evidence) lacksData(service string) bool {
 
 // stopWait returns what the first task that a drain has yet to stop on a node waits for.
 func (ev *Evidence) stopWait(n *api.Node) string {
-	for _, t := range ev.Undrained {
+	for _, t := range ev.Undrained { // the tasks of all drained nodes with volumes
 		if t.NodeId == n.Id && state.Wanted(t) && t.Wait != nil {
 			return t.SlotId + ": " + phrase.Reason(t.Wait)
 		}

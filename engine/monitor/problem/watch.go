@@ -58,7 +58,10 @@ func (w *Watch) Next(
 		return nil
 	}
 	events := indexEvents(history())
-	return slices.Concat(w.end(open, events, now), w.raise(open, events, now))
+	// end resets or forgets the problems that it ends, so that raise doesn't raise them again in the same call.
+	ended := w.end(open, events, now)
+	raised := w.raise(open, events, now)
+	return slices.Concat(ended, raised)
 }
 
 // observe updates the tracked problems. open has the rows of those that are raised, by id.
@@ -88,7 +91,8 @@ func (w *Watch) observe(found []Finding, open map[string]*api.Problem, now time.
 	w.examinedAt = now
 }
 
-// raise returns the rows of the problems that have lasted.
+// raise returns the rows of the problems that have lasted. They are bundled, so that a webhook gets one message for
+// all.
 func (w *Watch) raise(open map[string]*api.Problem, events eventIndex, now time.Time) (rows []*api.Problem) {
 	var candidates []candidate
 	for id, t := range w.tracked {
@@ -97,6 +101,7 @@ func (w *Watch) raise(open map[string]*api.Problem, events eventIndex, now time.
 		}
 		c := candidate{id: id, stack: t.Subject.Stack}
 		// A planned problem is raised once if it takes too long. Any other is raised again whenever it gets worse.
+		// t.unreported is for how long it has been there without a row, or worse than its row says.
 		if t.Planned {
 			c.isDue = open[id] == nil && !t.isSilent && now.Sub(t.firstSeen) >= PlannedNotice
 		} else {
@@ -127,6 +132,7 @@ func (t *trackedProblem) raisedRow(previous *api.Problem, events eventIndex) *ap
 		row.Caused = t.isCaused && previous.Caused
 		return row
 	}
+	// If an event such as node.down has told the news, the webhooks that got it skip the event of this row.
 	if e := events.announcement(t.Finding, t.firstSeen); e != nil {
 		row.AnnouncedBy = e.Type
 		row.FollowsType, row.FollowsStack = e.Type, e.Stack
@@ -139,7 +145,7 @@ func (w *Watch) end(open map[string]*api.Problem, events eventIndex, now time.Ti
 	var candidates []candidate
 	for id, row := range open {
 		t := w.tracked[id]
-		goneFor := now.Sub(t.lastSeen)
+		goneFor := now.Sub(t.lastSeen) // t.endDelay is Notice, or longer for a problem that flaps
 		candidates = append(candidates, candidate{
 			id: id, stack: row.Stack,
 			isDue:   goneFor >= t.endDelay || events.endOf(row) != nil,
@@ -152,7 +158,7 @@ func (w *Watch) end(open map[string]*api.Problem, events eventIndex, now time.Ti
 		if endEvent != nil {
 			delete(w.tracked, id) // it is known to be over, so a return would be a new problem and no flapping
 		} else {
-			w.tracked[id].restart(now)
+			w.tracked[id].restart(now) // if it returns, it has to last anew, but is known to flap
 		}
 	}
 	return bundle(rows, api.ProblemEnded)
@@ -201,5 +207,5 @@ func batch(candidates []candidate) (ids []string) {
 		}
 	}
 	slices.Sort(ids)
-	return ids[:min(len(ids), maxChanges)]
+	return ids[:min(len(ids), maxChanges)] // the rest are candidates again in the next call
 }

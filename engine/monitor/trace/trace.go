@@ -67,7 +67,8 @@ func (b *builder) addRollout(svc *api.Service, ro *api.Rollout) {
 	}
 }
 
-// add adds a span below another one, both given by names that are unique in the trace.
+// add adds a span below another one, both given by names that are unique in the trace. Without an end, it takes no
+// time.
 func (b *builder) add(parent, name, title string, start, end *timestamppb.Timestamp) *trace.Span {
 	id := func(of string, size int) []byte {
 		sum := sha256.Sum256([]byte(b.seed + " " + of))

@@ -27,7 +27,7 @@ var releaseEnds = []string{
 	"release." + api.OutcomeRolledBack,
 }
 
-// failedType is the type of the event that a webhook has missed another one.
+// failedType is the type of the event which reports that a delivery was given up.
 const failedType = "webhook.failed"
 
 // Wants reports whether a webhook gets an event.
@@ -39,6 +39,7 @@ func Wants(h *api.Webhook, e *api.Event) bool {
 	if h.Format == api.FormatOTLP {
 		return matchesAny(releaseEnds, e.Type)
 	}
+	// Follows has the type and stack of an earlier event, such as node.down for the problem of that node.
 	if e.Follows != nil && Wants(h, e.Follows) {
 		return false // it gets another event that tells the same news
 	}
@@ -54,7 +55,7 @@ func isAboutItself(h *api.Webhook, e *api.Event) bool {
 	if e.Webhook != "" && e.Webhook == h.Name {
 		return true
 	}
-	return h.Job == e.Stack+"/"+e.Service
+	return h.Job == e.Stack+"/"+e.Service // never true for a webhook without a job
 }
 
 // isInScope reports whether a webhook may hear of an event, given their stacks.

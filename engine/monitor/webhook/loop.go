@@ -100,6 +100,7 @@ func (l *Loop) serve(ctx context.Context, h *api.Webhook) {
 			if err != nil {
 				l.reportMissed(h, e, err)
 			}
+			// An event that was given up counts as done, so that it doesn't hold up the later ones.
 			l.storeProgress(ctx, h.Name, completedIndex(h, e, events[i+1:]), err)
 		}
 		from = next
@@ -119,6 +120,7 @@ func isNew(h *api.Webhook, e *api.Event, isBacklog bool) bool {
 		// skipped.
 		return !isBacklog
 	}
+	// h is the row from when serve began. That is enough, because serve reads each event only once.
 	return e.Index > h.Index
 }
 

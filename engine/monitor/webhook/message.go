@@ -124,7 +124,7 @@ func fill(format, template, cluster string, e *api.Event) string {
 	return strings.NewReplacer(pairs...).Replace(cmp.Or(template, "{text}"))
 }
 
-// Text returns an event as a sentence for people, such as "prod: shop/web: rollout wait_signal: promote".
+// Text returns an event as a sentence for people, such as "prod: shop/web: rollout wait signal: promote".
 func Text(cluster string, e *api.Event) string {
 	about := e.Stack
 	switch {

@@ -48,7 +48,7 @@ func withAffectedServices(v state.View, h *api.Webhook, e *api.Event) *api.Event
 
 func isOutageAlarm(e *api.Event) bool {
 	if e.Type == api.ProblemRaised {
-		return e.Code == "node_down" || e.Code == "runtime_unusable"
+		return e.Code == "node_down" || e.Code == "runtime_unusable" // see problem.Code
 	}
 	return e.Type == "node.down" || e.Type == "node.runtime_down"
 }

@@ -21,7 +21,7 @@ import (
 // address returns a webhook's own URL, or the current value of its secret. Errors don't contain it.
 func (l *Loop) address(h *api.Webhook) (*url.URL, error) {
 	name, sealed := sealName(h.Name), h.Url
-	if stack, secret, ok := strings.Cut(h.Secret, "/"); ok {
+	if stack, secret, ok := strings.Cut(h.Secret, "/"); ok { // "STACK/NAME", or empty if it has its own URL
 		name, sealed = h.Secret, l.Store.View().CurrentSecret(stack, secret).GetSealed()
 	}
 	text, err := l.Key.Open(name, sealed)
