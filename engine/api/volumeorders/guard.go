@@ -16,6 +16,9 @@ import (
 // For example, a move takes shop/data from node a to node b, where it becomes generation 1. While the data is being
 // copied, the new task on b may be prepared but not started. After the commit it may start, provided that b still has
 // the copy. A task on a that asks for generation 0 is then blocked, because that copy is in the trash.
+//
+// A managed volume is one that orch creates. An external volume and a folder of the host are only used. A row Exists
+// once its node has had the copy, which may then hold data.
 
 // Guard keeps a task from starting without its data. Agents and the simulator only differ in how they look at a disk.
 type Guard struct {
@@ -54,6 +57,7 @@ func (g Guard) Admit() (map[string]Claim, error) {
 		claims[v.Name] = claim
 	}
 	for _, m := range g.Spec.GetMounts() {
+		// Folders and external volumes belong to the host, so another stack may be moving data into this one.
 		if row := g.First(func(row *api.Volume) bool { return g.disturbsMove(m, row) }); row != nil {
 			return nil, blocked("volume %s is being copied to %s on this node: its move has to end first",
 				row.Id, row.Name())
@@ -68,6 +72,7 @@ func (g Guard) Admit() (map[string]Claim, error) {
 	return claims, nil
 }
 
+// admitVolume checks one volume. Here and below, a claim only counts if the error is nil.
 func (g Guard) admitVolume(v *api.VolumeSpec) (Claim, error) {
 	if v.External {
 		return g.admitExternal(v.Name)
@@ -86,6 +91,8 @@ func (g Guard) admitManaged(name string) (Claim, error) {
 		}
 		row = nil // it has no data to protect
 	}
+	// The task's generation is either still arriving, current, in the trash, or unknown. During an import or a restore,
+	// the current row still has the old generation, and that must not block the new task's preparation.
 	if g.Incoming(id, generation) != nil {
 		return g.awaitCommit(id)
 	}
@@ -119,7 +126,8 @@ func (g Guard) admitCurrent(row *api.Volume) (Claim, error) {
 	if row.Adopted {
 		return Claim{Exists: row.Exists, Adopted: true, Former: row.Former}, g.checkData(row, v)
 	}
-	// Data that the cluster hasn't created is neither used nor passed over without an operator's decision.
+	// Data that the cluster hasn't created is neither used nor passed over without an operator's decision. It may be in
+	// a Docker volume that the playbook names with `formerly`, or in one that has the right name but no labels.
 	if former, _ := g.FormerIn(found, row.Id, row.Generation); former != nil {
 		return Claim{}, blocked("the Docker volume %s may hold the data of volume %s: use it with `orch volume adopt "+
 			"%[2]s`, or start with an empty one: `orch volume abandon %[2]s`", former.Place, row.Id)
@@ -134,7 +142,7 @@ func (g Guard) admitCurrent(row *api.Volume) (Claim, error) {
 func (g Guard) admitExternal(name string) (Claim, error) {
 	id := api.VolumeID(g.Stack, name)
 	// External volumes and folders have no generations, so the 0 is ignored, here and below.
-	if g.Incoming(id, 0).GetKind() == api.VolumeExternal {
+	if incoming := g.Incoming(id, 0); incoming != nil && incoming.Kind == api.VolumeExternal {
 		return g.awaitCommit(id)
 	}
 	found, err := g.List()
@@ -256,6 +264,8 @@ func (g Guard) checkData(row *api.Volume, v *Volume) error {
 	switch {
 	case g.Damage != nil:
 		return Blocked(g.Damage.Error())
+	// The node's own record (ReplacedAt) knows this first. The row only says Outdated once the leader has a report of
+	// it.
 	case row.Outdated || !g.ReplacedAt(row.Id, row.Generation).IsZero():
 		return blocked("another copy has replaced volume %s on this node, which the cluster has forgotten "+
 			"in a restore: choose one with `orch volume adopt %s --node NODE`", row.Id, row.Id)
@@ -271,6 +281,7 @@ func (g Guard) checkData(row *api.Volume, v *Volume) error {
 	case h == nil:
 		return Gone(row.Id)
 	}
+	// Something is there, but it is empty and not the folder that had the data; see IsGone.
 	return blocked("volume %s had data, but %s is now another, empty folder: mount its disk, put the data back, "+
 		"or start with an empty one: `orch volume abandon %s`", row.Id, v.Folder, row.Id)
 }

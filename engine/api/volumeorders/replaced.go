@@ -63,6 +63,7 @@ func (old Replacements) After(rows Rows) Replacements {
 
 // replacementIn returns what a node has to remember if a row says that its copy was replaced, or is about to be.
 func replacementIn(row *api.Volume) (r Replacement, found bool) {
+	// An unowned volume is on the disk even though the cluster has never created it.
 	if row.InTrash() && !row.Exists && !row.Unowned {
 		return Replacement{}, false // there is no copy, and a new row may get its generation
 	}
@@ -75,7 +76,7 @@ func replacementIn(row *api.Volume) (r Replacement, found bool) {
 	// A move is already noted in its last step before the commit. After the commit, the row of a folder is no longer in
 	// this node's orders, so there would be no second chance. If the move fails, isUndone drops the record.
 	op := row.Operation
-	isMovingAway := row.Busy() && op.Target != row.NodeId && !volumeop.Of(op).KeepsData
+	isMovingAway := row.Busy() && op.Target != row.NodeId && !volumeop.Of(op).KeepsData // as a backup does
 	if isMovingAway && op.Step == api.VolumeLastPass {
 		r.At = op.StepAt.AsTime()
 		r.Move = op.Id
@@ -103,6 +104,7 @@ func (old Replacements) At(rows Rows, id string, generation uint64) time.Time {
 		if !r.isOf(id, generation) {
 			continue
 		}
+		// Had the move ended, After would have dropped the record or cleared r.Move.
 		isStillMoving := r.Move != "" && rows.Current(id).GetOperation().GetId() == r.Move
 		if !isStillMoving {
 			return r.At

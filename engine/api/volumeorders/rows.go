@@ -66,7 +66,8 @@ func (r Rows) Incoming(id string, generation uint64) *api.Volume {
 		if IsManaged(v) {
 			return op.Generation == generation
 		}
-		return v.NodeId != r.Node // folders and external volumes have no generations
+		// Folders and external volumes have no generations, so they only count as incoming from another node.
+		return v.NodeId != r.Node
 	})
 }
 
@@ -83,7 +84,7 @@ func (r Rows) Former(id string, generation uint64, has func(name string) bool) s
 		return ""
 	}
 	if row.Former != "" {
-		return row.Former
+		return row.Former // the cluster has recorded which of the candidates in row.Formerly it is
 	}
 	// No former volume is recorded, so the names in `formerly` are tried. That only applies to a volume that has yet to
 	// be created: once orch has its own, that has the data.
@@ -92,7 +93,7 @@ func (r Rows) Former(id string, generation uint64, has func(name string) bool) s
 		return ""
 	}
 	for _, name := range row.Formerly {
-		if has(name) && r.Adopter(name) == nil {
+		if has(name) && r.Adopter(name) == nil { // two volumes can't adopt the same one
 			return name
 		}
 	}
