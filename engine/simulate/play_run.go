@@ -18,8 +18,8 @@ var errKilled = errors.New("the leader was killed")
 // run is a Play in progress. It has three phases: the release, the operator's moves and drains, and the time of
 // Play.Watch.
 //
-// The Play is the scenario, and the World is the cluster. Any commit may return errKilled, so its error has to pass
-// through survive.
+// The Play is the scenario, and the World is the cluster. A commit that may advance a rollout or a move can return
+// errKilled, so its error has to pass through survive.
 type run struct {
 	*Play
 	*World
