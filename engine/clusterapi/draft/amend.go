@@ -131,6 +131,7 @@ func (b *Builder) Restart(ctx context.Context, id string) (*Draft, error) {
 
 // unpin removes the digests from the images that a task and its sidecars pull from registries.
 func unpin(t *api.TaskSpec) {
+	// A build's name also has an @, but that is followed by its id, which no registry could resolve.
 	if t.Build == nil {
 		t.Image = spec.Tag(t.Image)
 	}
@@ -163,6 +164,7 @@ func (b *Builder) Update(ctx context.Context, id string, fields []*api.FieldChan
 // editService changes fields of the draft's service svc, whose id is given, unless only a playbook may change them.
 func (d *Draft) editService(id string, svc *api.ServiceSpec, fields []*api.FieldChange) error {
 	before := proto.CloneOf(svc)
+	// The operator's values are checked against limits and grants, as a playbook's are.
 	d.newContent = true
 	if err := spec.Edit(svc, fields); err != nil {
 		return err
@@ -237,6 +239,7 @@ func (b *Builder) Rotate(ctx context.Context, stack string, value *api.SecretVal
 	d.KeepStopped = st.Stopped
 	d.Release.CausePhrase = phrase.RotateSecret(value.Name)
 	d.newContent = true
+	// complete gives the tasks the value in d.secrets, or else the current one.
 	if v.CurrentSecret(value.Stack, value.Name).GetDigest() != value.Digest {
 		d.secrets = []*api.SecretValue{proto.CloneOf(value)}
 	}

@@ -12,7 +12,8 @@ import (
 )
 
 // checkBackups refuses a new backup that could never be taken, and warns about one that ends. A backup that the stack
-// has already, or that a rollback brings back, never keeps a release from starting.
+// has already, or that a rollback brings back, never keeps a release from starting. hasNewContent is false for a draft
+// that only rolls back, scales or restarts.
 func (c *dataCheck) checkBackups(hasNewContent bool) {
 	// inForce is the spec whose backups are being made, and running is the spec that operators' changes start from.
 	// They differ after a release that has failed or paused. A backup in either of them counts as existing.
@@ -66,6 +67,7 @@ func noTarget(v state.View, name string) string {
 
 // withoutRestic returns the names of the nodes without restic that have a volume, or that may get it.
 func (c *dataCheck) withoutRestic(vol *api.VolumeSpec) (names []string) {
+	// Validation has made sure that the service exists.
 	svc := spec.Find(c.stack.Services, vol.Backup.Service)
 	id := api.VolumeID(c.stack.Name, vol.Name)
 	// A single replica stays with the copy that it has, so no other node gets one.

@@ -43,8 +43,10 @@ func (d *Draft) fillBuilds(v state.View) error {
 		}
 		d.builds = append(d.builds, planned)
 		for _, svc := range build.Services {
+			// build.Services share their tasks with the draft's spec, so this changes the release.
 			svc.Task.Images = images
 			svc.Task.Image = builtName(build.Spec, images)
+			// Caches differ between machines, and must not change the task's version.
 			svc.Task.Build = spec.WithoutCaches(svc.Task.Build)
 		}
 	}
@@ -237,6 +239,8 @@ func (d *Draft) NeededImages(v state.View) (rows []*api.Image) {
 	return rows
 }
 
+// startsTasksOf reports whether the draft gives a service new tasks. If it revives a stopped or removed stack, all
+// services start, even without a change.
 func (d *Draft) startsTasksOf(service string) bool {
 	return d.revive || slices.ContainsFunc(d.Changes, func(c *api.Change) bool {
 		return c.Name == service && (c.Effect == api.EffectStart || c.Effect == api.EffectRollout)

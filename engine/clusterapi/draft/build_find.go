@@ -39,6 +39,7 @@ func (b *Builder) FindImages(ctx context.Context, req *api.FindImagesRequest) ([
 		}
 		// Other stacks may have an image of the same source. req.From is the stack that --images-from names, if any.
 		found.Offered, found.Withheld = offer(v, ca.From(ctx), req, build)
+		// Unrelated tells the CLI that the named stack doesn't run this build at all.
 		found.Unrelated = req.From != "" && runningImages(v, req.From)[build.Key] == nil
 		all = append(all, found)
 	}
@@ -77,7 +78,8 @@ func candidates(svc *api.ServiceSpec, nodes []*api.Node) []*api.Node {
 }
 
 // bySource returns an image of a source for each platform that has one, sorted by platform. It prefers the running
-// ones, so that an unchanged source replaces no task. Then come those that weren't rejected, the latest push first.
+// ones, so that an unchanged source replaces no task. Then come those that weren't rejected, the latest push first. An
+// image is rejected if its release has failed or was rolled back (see verdictsOf).
 func bySource(rows []*api.Image, source string, running []*api.PlatformImage, past verdicts) (found []*api.Image) {
 	rank := func(row *api.Image) int {
 		switch {

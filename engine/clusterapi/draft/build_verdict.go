@@ -39,7 +39,7 @@ func verdictsOf(v state.View, stack string) verdicts {
 				all[id] = worked
 			}
 			stable = images
-		default:
+		default: // it has failed or was rolled back
 			for id := range images {
 				if !stable[id] {
 					all[id] = rejected

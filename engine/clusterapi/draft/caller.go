@@ -18,6 +18,8 @@ import (
 func (d *Draft) admit(ctx context.Context, v state.View) error {
 	caller := ca.From(ctx)
 	stack := d.Release.Stack
+	// A release's routes are checked when its command is proposed (see mayRelease in package access). A plan is never
+	// proposed, so its routes are checked below.
 	if !d.onlyPlan {
 		if err := access.MayChange(v, caller, stack); err != nil {
 			return err
@@ -42,6 +44,7 @@ var errUnknownRegistry = errors.New(
 // mayAskAbout reports whether the caller may have nodes contact a tag's registry. An image's name can be any address,
 // and a plan shows the response. Admit has checked the grants of callers who may deploy the stack.
 func mayAskAbout(ctx context.Context, v state.View, t *tag) bool {
+	// All services of a tag name the same image.
 	host := confine.RegistryOf(t.services[0].Task) // "" if there is no registry, or it needs no grant
 	return host == "" || registry.MayDeploy(v, ca.From(ctx), t.stack) || grants.IsKnownRegistry(v, t.stack, host)
 }

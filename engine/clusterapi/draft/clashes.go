@@ -81,6 +81,7 @@ func (c *claimCheck) add(origin, format string, args ...any) {
 // checkConflicts reports the new conflicts of a service with a present or possible service of another stack.
 func (c *claimCheck) checkConflicts(svc *api.ServiceSpec, stack string, other *api.ServiceSpec, isPresent bool) {
 	for _, conflict := range spec.Conflicts(c.next.Name, svc, stack, other) {
+		// Several specs of the other stack may have the same claim. Its present ones come first, so their wording wins.
 		key := conflictKey{svc.Name, stack, conflict.What}
 		if c.reported[key] || c.existsAlready(conflict, stack, other) {
 			continue
@@ -127,7 +128,8 @@ func (c *claimCheck) advice(conflict spec.Conflict, stack string, isPresent bool
 }
 
 // checkRedirects reports the redirects that would be lost in a hand-over between a service and one of another stack,
-// which has the services all.
+// which has the services all. In a hand-over, a route names another stack with take_over, and so may have the same host
+// name as that stack's route.
 func (c *claimCheck) checkRedirects(
 	svc *api.ServiceSpec, stack string, other *api.ServiceSpec, all []*api.ServiceSpec,
 ) {

@@ -72,6 +72,8 @@ func (b *Builder) authorize(ctx context.Context, v state.View, d *Draft) error {
 	if b.Admit == nil {
 		return nil
 	}
+	// d.admit has checked that the caller may change the stack. b.Admit checks the grants for what the spec uses, and
+	// names a holder only if the caller is limited to some stacks.
 	holder, err := b.Admit(ctx, v, d.Release.Spec)
 	if err != nil {
 		return err
@@ -127,6 +129,7 @@ func (b *Builder) fillContent(v state.View, old *api.StackSpec, d *Draft) error 
 
 	st := v.Stack(stack.Name)
 	d.Base = st.GetRelease()
+	// A release that starts a removed or stopped stack is needed even if it has no changes.
 	d.revive = st.GetRemoved() || (st.GetStopped() && !d.KeepStopped)
 	if st != nil && !st.Removed {
 		keepGenerations(v, stack)
@@ -181,6 +184,8 @@ func (b *Builder) settleTasks(ctx context.Context, v state.View, old *api.StackS
 // settleRollouts needs to know which services get new tasks. It decides how those replace the old ones, and warns of
 // what that means for their files, data and traffic. It leaves the final spec.
 func (b *Builder) settleRollouts(ctx context.Context, v state.View, old *api.StackSpec, d *Draft) {
+	// followProjects may give mounts the hash of their files, by which noteChangedFiles and previewProjects tell
+	// whether nodes deliver an edit.
 	b.followProjects(ctx, v, old, d)
 	b.findUnwritten(ctx, old, d)
 	d.noteChangedFiles(v, old)

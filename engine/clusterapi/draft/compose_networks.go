@@ -40,6 +40,7 @@ func (b *Builder) resolveComposeNetworks(ctx context.Context, d *Draft) error {
 		b.awaitFirstReport(ctx) // the report lists the networks of Docker
 	}
 	c.readCluster(ctx, b)
+	// This comes before resolve, whose companion networks must get no name under Compose.
 	c.nameOwnNetworks()
 	var problems []error
 	for _, n := range externals {
@@ -85,6 +86,8 @@ func (c *composeNetworks) nameOwnNetworks() {
 		if n.External || len(services) == 0 {
 			continue
 		}
+		// Without `name:` in the file, Compose calls the network PROJECT_NAME. With one, Compose would reuse any
+		// network of that name, but orch creates a separate one.
 		if n.ComposeName == "" {
 			n.ComposeName = services[0].ComposeProject + "_" + n.Name
 		} else if others := c.named(n.ComposeName); len(others) > 0 {
@@ -140,6 +143,7 @@ func (c *composeNetworks) nodesWith(name string) (names []string) {
 func (c *composeNetworks) resolve(n *api.NetworkSpec) (problem string) {
 	others := c.named(n.Name)
 	for _, other := range others {
+		// An earlier release has joined this network under the same name.
 		if spec.Find(c.deployed.GetNetworks(), other.Id).GetComposeName() == n.Name {
 			c.join(n, other)
 			return ""
@@ -201,8 +205,12 @@ func (c *composeNetworks) join(n *api.NetworkSpec, other *api.Network) {
 	isUsed := slices.ContainsFunc(c.stack.Services, func(svc *api.ServiceSpec) bool {
 		return slices.Contains(svc.Task.GetNetworks(), n.Name)
 	})
-	isReplaced := func(o *api.NetworkSpec) bool { return (o == n && !isUsed) || o.Name == other.Id }
-	c.stack.Networks = append(slices.DeleteFunc(c.stack.Networks, isReplaced),
+	if !isUsed {
+		c.stack.Networks = slices.DeleteFunc(c.stack.Networks, func(o *api.NetworkSpec) bool { return o == n })
+	}
+	// The file may also declare the other network by its id. This declaration replaces that one.
+	c.stack.Networks = slices.DeleteFunc(c.stack.Networks, func(o *api.NetworkSpec) bool { return o.Name == other.Id })
+	c.stack.Networks = append(c.stack.Networks,
 		&api.NetworkSpec{Name: other.Id, External: true, ComposeName: n.Name, Origin: n.Origin})
 }
 

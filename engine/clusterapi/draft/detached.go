@@ -26,7 +26,8 @@ type mountCheck struct {
 	ledger     *place.Ledger
 	names      *rename.Names
 	held       Held
-	old, next  *api.StackSpec
+	old        *api.StackSpec // what the stack runs; nil if it is new or was removed
+	next       *api.StackSpec // the draft's spec
 	isRollback bool
 	isBlind    bool // the caller must not learn which paths the nodes have
 }
@@ -79,7 +80,8 @@ func (d *Draft) Detached(v state.View, held Held) (all []*api.DetachedData) {
 	for _, svc := range added {
 		add(c.lossOnReturn(svc))
 	}
-	// A stack that was removed may come back without the services that had its data.
+	// A stack that was removed may come back without the services that had its data. This is only a fallback, because
+	// it could list the copies again that lossOnReturn has found.
 	if c.old == nil && len(all) == 0 {
 		for _, loss := range c.leftBehind() {
 			add(loss)
@@ -148,13 +150,14 @@ func targetScore(old, next *api.Mount) int {
 // For example, db has its data on node a, and becomes global with a constraint that only node b meets. A replica would
 // wait for its data, but the task of a global service starts on b with an empty volume.
 func (c *mountCheck) leftByGlobal(svc *api.ServiceSpec, m *api.Mount) detachment {
-	loss := detachment{service: svc, target: path.Clean(m.Target), instead: m, isElsewhere: true, startsEmpty: true}
 	old := spec.Find(c.old.GetServices(), svc.Name)
 	isUnchanged := old.GetMode() == api.ModeGlobal &&
 		slices.Equal(old.Placement.GetConstraints(), svc.Placement.GetConstraints())
 	if svc.Mode != api.ModeGlobal || m.ReadOnly || isUnchanged {
-		return loss
+		return detachment{}
 	}
+	loss := detachment{service: svc, target: path.Clean(m.Target), instead: m, isElsewhere: true, startsEmpty: true}
+	// The key only matters for a source such as data-{slot}, where it finds what a first replica has left.
 	for _, row := range c.rowsAt(c.next, svc, m, firstSlot) {
 		if n := c.view.Node(row.NodeId); n != nil && spec.Fits(svc, n) {
 			if c.hasData(row) {
@@ -205,11 +208,13 @@ func (c *mountCheck) lossOnReturn(svc *api.ServiceSpec) detachment {
 			loss.rows = append(loss.rows, row)
 		}
 	}
+	// A copy that some service mounts, now or after the release, wasn't left behind.
 	loss.rows = c.unmounted(c.old, c.unmounted(c.next, loss.rows))
 	if len(loss.rows) == 0 {
 		return detachment{}
 	}
-	// This goes backward so that the message names the first mount that starts empty.
+	// isFilled has to see every mount and slot, so that the handler learns which nodes to ask. Going backward leaves the
+	// first mount that starts empty for the message.
 	for _, m := range slices.Backward(newMounts) {
 		for _, key := range c.keysToCompare(svc, m, nil) {
 			if !c.isFilled(svc, m, key) {
@@ -224,7 +229,7 @@ func (c *mountCheck) lossOnReturn(svc *api.ServiceSpec) detachment {
 
 // writableMountsWithoutRows returns the mounts at which a service of the release writes to data that has no copy yet.
 func (c *mountCheck) writableMountsWithoutRows(svc *api.ServiceSpec) []*api.Mount {
-	data := spec.DataOf(c.next, spec.FoldersOf(nil), svc.Name, svc.Task)
+	data := ownData(c.next, svc.Name, svc.Task)
 	return filter(svc.Task.GetMounts(), func(m *api.Mount) bool {
 		isWritten := func(d spec.Data) bool { return d.Writes && d.Name == spec.SourceOf(c.next, svc.Name, m) }
 		hasRows := func(key string) bool { return len(c.rowsAt(c.next, svc, m, key)) > 0 }
@@ -244,6 +249,7 @@ func (c *mountCheck) leftBehind() (all []detachment) {
 		if !outlivesService(row) || len(row.Slots) == 0 || !c.mayHaveData(row) {
 			continue
 		}
+		// A shared copy is reported once, for the service of its first slot: db for shop/db.1.
 		_, slot := spec.SplitServiceID(row.Slots[0])
 		name, _, _ := strings.Cut(slot, ".")
 		if i := slices.IndexFunc(all, func(loss detachment) bool { return loss.service.Name == name }); i >= 0 {

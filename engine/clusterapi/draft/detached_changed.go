@@ -24,6 +24,7 @@ func (c *mountCheck) lossByChange(svc, next *api.ServiceSpec, m *api.Mount) deta
 	if loss.instead != nil && c.isSameSource(svc, m, next, loss.instead) {
 		// The mount stays the same, so its tasks only lose the data if they start on another node.
 		loss = c.lossByUnpinning(loss, svc, m)
+		// New constraints are refused for a service that keeps its name, but a renamed one is checked here.
 		if len(loss.rows) == 0 && next.Name != svc.Name {
 			loss = c.outOfReach(loss, svc, m)
 		}
@@ -43,12 +44,14 @@ func (c *mountCheck) lossByChange(svc, next *api.ServiceSpec, m *api.Mount) deta
 		return loss
 	}
 	if loss.instead != nil {
-		return loss
+		return loss // compareSlots has judged the new source
 	}
 
 	// Nothing is mounted at the target anymore. What matters is whether the program still expects data there.
 	hasFiles := hasFileAt(next.Task, loss.target)
-	if m.FromImage && !next.Task.GetKeepImageVolumes() && !hasFiles {
+	// orch has added the mount for a VOLUME of the image, and the release turns keep_image_volumes off.
+	stopsKeepingVolume := m.FromImage && !next.Task.GetKeepImageVolumes()
+	if stopsKeepingVolume && !hasFiles {
 		return loss // the image may still have that VOLUME and write to it, even after a rollback
 	}
 	if c.becomesFolder(m, next) {
@@ -62,7 +65,8 @@ func (c *mountCheck) lossByChange(svc, next *api.ServiceSpec, m *api.Mount) deta
 }
 
 // compareSlots completes loss with the copies that the slots of svc no longer have at a mount, and with the slots that
-// get no other data instead.
+// get no other data instead. A key names a slot, such as "2" in db.2. In doubt, a lost copy counts as having data
+// (mayHaveData), and its substitute as empty (hasData).
 func (c *mountCheck) compareSlots(loss detachment, svc *api.ServiceSpec, m *api.Mount) detachment {
 	next := loss.service
 	nextKeys := c.keysOf(next)
@@ -145,5 +149,6 @@ func (c *mountCheck) outOfReach(loss detachment, svc *api.ServiceSpec, m *api.Mo
 func mentions(t *api.TaskSpec, target string) bool {
 	text := strings.Join(slices.Concat(t.Entrypoint, t.Command, slices.Collect(maps.Values(t.Env))), " ")
 	words := strings.FieldsFunc(text, func(r rune) bool { return strings.ContainsRune(" \t\n\"'=:;,", r) })
+	// With the added slash, the target itself counts as inside.
 	return slices.ContainsFunc(words, func(w string) bool { return spec.Inside(path.Clean(w)+"/", target) })
 }

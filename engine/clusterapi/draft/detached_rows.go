@@ -17,6 +17,10 @@ import (
 //
 // Doubt leads to a warning. So a copy that a service loses is tested with mayHaveData, and its replacement with
 // hasData.
+//
+// c.held returns a node's report on a copy, or nil. The search runs twice (see Draft.Detached): in the first pass, held
+// always returns nil and notes the row, so that the handler can ask its node for the second. A row for which the first
+// pass skips held may therefore have no report in the second.
 
 // firstSlot is the key of a service's first replica. It stands for all slots where they have the same data.
 const firstSlot = "1"
@@ -51,10 +55,11 @@ func (c *mountCheck) rowsAt(stack *api.StackSpec, svc *api.ServiceSpec, m *api.M
 		if vol.GetOptions()["type"] == "tmpfs" {
 			return nil
 		}
-		d.Kind = api.VolumeManaged
+		d.Kind = api.VolumeManaged // also for an external volume: to find rows, the ledger only tells folders apart
+		// With these older names, the ledger also finds Docker volumes that await adoption.
 		d.Formerly = vol.GetFormerly()
 	}
-	d.Name = place.Member{Service: svc, Key: key}.NameOf(d)
+	d.Name = d.NameInSlot(key)
 	return c.ledger.Rows(stack.Name, d)
 }
 
@@ -81,8 +86,7 @@ func (c *mountCheck) isSameSource(svc *api.ServiceSpec, m *api.Mount, next *api.
 	from, to := spec.SourceOf(c.old, svc.Name, m), spec.SourceOf(c.next, next.Name, n)
 	// Different sources may still give each slot the same name, as data-1 and data-{slot} do with one replica.
 	differs := func(key string) bool {
-		slot := place.Member{Key: key}
-		return slot.NameOf(spec.Data{Name: from}) != slot.NameOf(spec.Data{Name: to})
+		return spec.Data{Name: from}.NameInSlot(key) != spec.Data{Name: to}.NameInSlot(key)
 	}
 	if from == to || !slices.ContainsFunc(c.keysToCompare(svc, m, n), differs) {
 		return m.Type == n.Type
@@ -93,11 +97,13 @@ func (c *mountCheck) isSameSource(svc *api.ServiceSpec, m *api.Mount, next *api.
 	if oldOptions["device"] != "" && maps.Equal(oldOptions, nextOptions) {
 		return true
 	}
-	// One side may mount the folder directly that is the device of the other side's volume.
+	// One side may mount the folder directly that is the device of the other side's volume. Without a device, Clean
+	// returns ".", which is neither a volume's name nor an absolute path.
 	return path.Clean(oldOptions["device"]) == to || path.Clean(nextOptions["device"]) == from
 }
 
 // isAliasOf reports whether a mount of the release, which may be nil, names a row's Docker volume as an external one.
+// Docker knows an adopted copy by row.Former, if that is set, and any other by api.VolumeName.
 func (c *mountCheck) isAliasOf(m *api.Mount, row *api.Volume) bool {
 	return spec.DeclaredVolume(c.next, m.GetSource()).GetExternal() &&
 		(m.Source == row.Former || m.Source == api.VolumeName(row.Id, row.Generation))
@@ -109,7 +115,9 @@ func (c *mountCheck) mayHaveData(row *api.Volume) bool {
 	return row.Exists && (!c.held(row).GetEmpty() || row.Missing)
 }
 
-// hasData reports whether a copy is known to have data, or makes its tasks wait instead of starting empty.
+// hasData reports whether a copy is known to have data, or makes its tasks wait instead of starting empty. Tasks wait
+// for a copy that is missing, outdated or not adopted yet, and for one that is being moved or restored (see
+// place.HoldsData).
 func (c *mountCheck) hasData(row *api.Volume) bool {
 	report := c.held(row)
 	return place.HoldsData(row) || (report != nil && !report.Empty)
@@ -144,20 +152,35 @@ func (c *mountCheck) isFilled(svc *api.ServiceSpec, m *api.Mount, key string) bo
 
 // nodesOf returns the nodes on which a slot of the release may get a mount, given its constraints and its other data.
 func (c *mountCheck) nodesOf(svc *api.ServiceSpec, m *api.Mount, key string) []*api.Node {
-	tied := map[string]bool{} // the ids of the nodes that the slot is tied to, if any
-	switch {
-	case svc.Mode != api.ModeGlobal:
-		for _, d := range spec.DataOf(c.next, spec.FoldersOf(nil), svc.Name, svc.Task) {
-			for _, row := range c.ledger.Rows(c.next.Name, d) {
-				if place.HoldsData(row) {
-					tied[row.NodeId] = true
-				}
-			}
-		}
-	case strings.Contains(m.Source, api.TaskPlaceholder("slot")):
-		tied[c.view.NodeNamed(key).GetId()] = true // the key of a global service's slot is its node's name
+	var tied map[string]bool // the ids of the nodes that the slot is tied to, if any
+	if svc.Mode != api.ModeGlobal {
+		tied = c.nodesWithDataOf(svc)
+	} else if strings.Contains(m.Source, api.TaskPlaceholder("slot")) {
+		// The key is a node's name. With any other source, it stands for the slots on all nodes (see keysToCompare).
+		tied = map[string]bool{c.view.NodeNamed(key).GetId(): true}
 	}
 	return filter(c.view.Nodes(), func(n *api.Node) bool {
 		return spec.Fits(svc, n) && (len(tied) == 0 || tied[n.Id])
 	})
+}
+
+// nodesWithDataOf returns the ids of the nodes with data that all slots of a service mount. It doesn't find a single
+// slot's data, such as data-{slot}. Such a slot counts as free to run on any node, which errs toward a warning.
+func (c *mountCheck) nodesWithDataOf(svc *api.ServiceSpec) map[string]bool {
+	nodes := map[string]bool{}
+	for _, d := range ownData(c.next, svc.Name, svc.Task) {
+		for _, row := range c.ledger.Rows(c.next.Name, d) {
+			if place.HoldsData(row) {
+				nodes[row.NodeId] = true
+			}
+		}
+	}
+	return nodes
+}
+
+// ownData returns the volumes that tie a task to a node, and the host's folders that it writes to. It leaves out the
+// folders that only tie the task because another service writes to them.
+func ownData(stack *api.StackSpec, service string, task *api.TaskSpec) []spec.Data {
+	noOtherWriters := spec.FoldersOf(nil)
+	return spec.DataOf(stack, noOtherWriters, service, task)
 }

@@ -19,6 +19,9 @@ import (
 // Rows and specs have the stored name of a volume, which never changes. Messages show the declared name for what the
 // playbook mounts, and the present name for existing data (see package rename). api.PerTask is true for a name with
 // placeholders, such as data-{slot}.
+//
+// In a loss, rows has the copies that the service no longer sees, at least one. instead is its new mount at that path,
+// or nil. startsEmpty says that it would miss the data, and emptyKeys names the affected slots unless all are.
 
 // describe returns a detachment as clients get it.
 func (c *mountCheck) describe(loss detachment) *api.DetachedData {
@@ -120,12 +123,17 @@ func (c *mountCheck) advice(loss detachment) string {
 	}
 	if ways := c.waysToRename(loss); len(ways) > 0 {
 		advice := "To keep the data, " + strings.Join(ways, ", or ") + "."
-		if !api.PerTask(loss.source) && len(c.keysToCompare(loss.service, loss.instead, nil)) > 1 {
+		if !api.PerTask(loss.source) && c.getsSeveralVolumes(loss) {
 			advice += " Only the first replica gets it."
 		}
 		return advice
 	}
 	return c.importAdvice(loss, export)
+}
+
+// getsSeveralVolumes reports whether the service has several slots, each with its own volume at the new mount.
+func (c *mountCheck) getsSeveralVolumes(loss detachment) bool {
+	return len(c.keysToCompare(loss.service, loss.instead, nil)) > 1
 }
 
 // exampleKey returns the key of the slot that a command in the advice is written for.
@@ -144,7 +152,7 @@ func (c *mountCheck) importAdvice(loss detachment, export string) string {
 	key := c.exampleKey(loss)
 	target := spec.Shown(spec.Data{Name: c.names.Declared(loss.instead.Source)}.NameInSlot(key))
 	load := "`orch volume import " + api.VolumeID(c.next.Name, target) + " FILE`"
-	if len(loss.emptyKeys) != 1 && len(c.keysToCompare(loss.service, loss.instead, nil)) > 1 {
+	if len(loss.emptyKeys) != 1 && c.getsSeveralVolumes(loss) {
 		load += " and so on"
 	}
 	save := "it with " + export
@@ -163,6 +171,7 @@ func (c *mountCheck) waysToRename(loss detachment) (ways []string) {
 	if hasSeveralNames || staysPerTask {
 		from, _ = api.SplitRenamed(loss.source) // the name with its placeholders, which covers all slots
 	}
+	// orch itself declares the volume for an image's VOLUME (FromImage), so only the command can rename data to it.
 	switch {
 	case !rename.IsPossible(c.view, c.next, from, to):
 		return nil
@@ -182,7 +191,7 @@ func (c *mountCheck) waysToRename(loss detachment) (ways []string) {
 	// The command renames a single volume, and only in a deployed stack.
 	if c.old != nil && !api.PerTask(from) {
 		ways = append(ways, fmt.Sprintf("run `orch volume rename %s %s` first",
-			api.VolumeID(c.next.Name, from), api.TaskNames{Slot: "1"}.Fill(to)))
+			api.VolumeID(c.next.Name, from), api.TaskNames{Slot: firstSlot}.Fill(to)))
 	}
 	return ways
 }
@@ -193,6 +202,7 @@ func (c *mountCheck) renameOfSlots(loss detachment, from string) string {
 	way := fmt.Sprintf("run `orch volume rename %s %s` first",
 		api.VolumeID(c.next.Name, c.view.VolumeNames(c.next.Name).Present(slot.Fill(from))),
 		slot.Fill(loss.instead.Source))
+	// If just one slot starts empty, the example is the only command that is needed.
 	if len(loss.rows) > 1 && len(loss.emptyKeys) != 1 {
 		way += ", and likewise for each other replica"
 	}

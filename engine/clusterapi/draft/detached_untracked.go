@@ -28,6 +28,7 @@ func (c *mountCheck) lossByUnpinning(loss detachment, svc *api.ServiceSpec, m *a
 		lacksData := func(n *api.Node) bool {
 			return !slices.ContainsFunc(rows, func(row *api.Volume) bool { return row.NodeId == n.Id })
 		}
+		// Some node that may run the slot has no copy, and the nodes don't all report files at that source either.
 		if slices.ContainsFunc(c.nodesOf(loss.service, loss.instead, key), lacksData) &&
 			!c.isFilled(loss.service, loss.instead, key) {
 			loss.rows = append(loss.rows, rows...)
@@ -40,8 +41,9 @@ func (c *mountCheck) lossByUnpinning(loss detachment, svc *api.ServiceSpec, m *a
 
 // isPinning reports whether a mount would tie a task that writes to it to a node.
 func isPinning(stack *api.StackSpec, svc *api.ServiceSpec, m *api.Mount) bool {
+	// The made-up task has only this mount, and without ReadOnly.
 	task := &api.TaskSpec{Mounts: []*api.Mount{{Type: m.Type, Source: m.Source, Unpinned: m.Unpinned}}}
-	return len(spec.DataOf(stack, spec.FoldersOf(nil), svc.Name, task)) > 0
+	return len(ownData(stack, svc.Name, task)) > 0
 }
 
 // coveredImageVolumes returns the VOLUMEs of a service's image that the release gives a writable mount for the first
@@ -57,6 +59,7 @@ func (c *mountCheck) coveredImageVolumes(svc *api.ServiceSpec) (all []*api.Detac
 		if m.ReadOnly || m.Type == api.MountTmpfs || slices.ContainsFunc(old.Task.GetMounts(), hadTarget) {
 			continue
 		}
+		// A task's status lists the VOLUMEs of its image that have no mount. One such task is enough for the report.
 		for t := range c.view.EachTaskOf(spec.ServiceID(c.next.Name, svc.Name)) {
 			if target := path.Clean(m.Target); state.Live(t) && slices.Contains(t.Status.GetImageVolumes(), target) {
 				all = append(all, c.describeCovered(svc, m, t))

@@ -113,7 +113,7 @@ type Draft struct {
 	// resolvesTags reports whether to resolve the tag of a service's image to a digest; nil: none.
 	resolvesTags func(service string) bool
 	refresh      []string             // the services that get the newest image and scripts
-	prune        []string             // as in api.ApplyRequest
+	prune        []string             // the files that --prune deletes from volumes, as SERVICE:PATH
 	keptTags     []*tag               // not resolved, as their services keep their images
 	planned      []*api.ResolvedImage // the tags that were resolved in the plan that is carried out
 	plannedHash  string               // of the spec, in that plan; empty: there is none
@@ -174,8 +174,8 @@ func (d *Draft) put() *api.PutRelease {
 	}
 }
 
-// Hash returns a hash of a draft's spec. It leaves out the digests of newly generated secrets,
-// which differ from one evaluation to the next.
+// Hash returns a hash of a draft's spec, by which a deployment is compared with its plan. It leaves out the digests of
+// all new values of secrets, because a generated one differs from one draft to the next.
 func (d *Draft) Hash() string {
 	s := d.Release.Spec
 	if len(d.secrets) == 0 {

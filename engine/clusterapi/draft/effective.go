@@ -44,6 +44,7 @@ func Effective(v state.View, st *api.Stack) *api.StackSpec {
 		if svc.Removed {
 			continue
 		}
+		// This is the stack as the release that brought the service's version declares it.
 		from := v.StackOf(svc, svc.Version)
 		switch {
 		case svc.Release > release.Number:
@@ -52,6 +53,7 @@ func Effective(v state.View, st *api.Stack) *api.StackSpec {
 		case hasEndedWithoutSuccess(release):
 			// No release has succeeded, and the newest may have dropped what the service uses.
 			addObjects(s, svc.Spec, from)
+			// Where both declare an object, this puts the newest release's version back.
 			addObjects(s, svc.Spec, base)
 		}
 	}
@@ -71,6 +73,7 @@ func effectiveServices(v state.View, stack string, release *api.Release) (servic
 		if svc.Removed || awaitsRemoval {
 			continue
 		}
+		// A service only gets its new spec when its rollout starts. While that waits for its turn, only r.To has it.
 		r := v.Rollout(svc.RolloutId)
 		isRollingForward := r.GetOutcome() == "" && r.GetPhase() == api.PhaseForward
 		if isRollingForward && r.To != nil {

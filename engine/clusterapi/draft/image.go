@@ -36,6 +36,7 @@ func addService(tags []*tag, stack string, svc *api.ServiceSpec) []*tag {
 // same image, whenever and wherever they start. old is what the stack runs. It fails if a tag with the pull policy
 // "always" can't be resolved.
 func (b *Builder) resolveTags(ctx context.Context, old *api.StackSpec, d *Draft) error {
+	// From here on, each sidecar counts as a service. Programs share their tasks with the spec.
 	old = spec.Programs(old)
 	tags := d.reuseDigests(b.View(), old)
 	if len(tags) == 0 {
@@ -51,6 +52,7 @@ func (b *Builder) resolveTags(ctx context.Context, old *api.StackSpec, d *Draft)
 	work.Wait()
 	for i, t := range tags {
 		for _, svc := range t.services {
+			// lookUp returns an image even with an error.
 			svc.Task.Image = d.Images[i].Resolved
 		}
 	}
@@ -58,7 +60,8 @@ func (b *Builder) resolveTags(ctx context.Context, old *api.StackSpec, d *Draft)
 }
 
 // reuseDigests gives programs the images that they keep from the running ones in old, or that a saved plan has
-// resolved. It returns the remaining tags, which nodes have to look up.
+// resolved. It returns the remaining tags, which nodes have to look up. It reads d.refresh, the services that --refresh
+// names, and fills d.keptTags, from which a plan reports the tags that have moved.
 func (d *Draft) reuseDigests(v state.View, old *api.StackSpec) (unresolved []*tag) {
 	programs := spec.Programs(d.Release.Spec).Services
 	refreshed := map[string]bool{} // all services with such a tag get the new image, as they do with a build

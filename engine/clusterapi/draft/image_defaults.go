@@ -25,10 +25,10 @@ func imageDefaults(services []*api.ServiceSpec, image *api.ImageDigest) []string
 			continue // a sidecar has the mounts of its task
 		}
 		if svc.Task.KeepImageVolumes {
-			continue
+			continue // orch gives each VOLUME a volume
 		}
-		lost := slices.DeleteFunc(slices.Clone(image.GetVolumes()), func(p string) bool {
-			return slices.ContainsFunc(svc.Task.Mounts, func(m *api.Mount) bool {
+		lost := filter(image.GetVolumes(), func(p string) bool {
+			return !slices.ContainsFunc(svc.Task.Mounts, func(m *api.Mount) bool {
 				return path.Clean(m.Target) == path.Clean(p)
 			})
 		})

@@ -47,6 +47,7 @@ func (b *Builder) askAboutPulledImages(
 		}
 	}
 	var nodes []*api.Node
+	// withDocker may wait for seconds, which a stack without such images shouldn't.
 	if len(tags) > 0 {
 		nodes = b.withDocker(ctx)
 	}
@@ -55,7 +56,7 @@ func (b *Builder) askAboutPulledImages(
 	// count as new: the release may be stuck because an agent has refused a task whose VOLUME was missed.
 	isNew := func(program *api.ServiceSpec) bool {
 		service := serviceOf(program)
-		return isRetry || !isDescribedBy(taskOf(old, service), taskOf(d.Release.Spec, service), program)
+		return isRetry || !coversVolumes(taskOf(old, service), taskOf(d.Release.Spec, service), program)
 	}
 	answers := make([][]answer, len(tags))
 	var work sync.WaitGroup
@@ -65,6 +66,7 @@ func (b *Builder) askAboutPulledImages(
 	work.Wait()
 	byImage := map[string][]answer{}
 	for i, t := range tags {
+		// An image has one tag entry for each of its pull policies.
 		byImage[t.image] = append(byImage[t.image], answers[i]...)
 		if !t.hasDigest() {
 			continue // a tag that couldn't be resolved has a note already
@@ -82,10 +84,10 @@ func (b *Builder) askAboutPulledImages(
 // isDescribed reports whether a node knows an image's VOLUMEs. Older agents don't say that, but list them.
 func (a answer) isDescribed() bool { return a.image.GetDescribed() || len(a.image.GetVolumes()) > 0 }
 
-// isDescribedBy reports whether the mounts of the deployed task old, which may be nil, already cover all VOLUMEs of a
+// coversVolumes reports whether the mounts of the deployed task old, which may be nil, already cover all VOLUMEs of a
 // program of the task next. They do if old has volumes for the same image, and next drops none of its mounts. A dropped
 // mount may have hidden a VOLUME, which now needs a volume of its own.
-func isDescribedBy(old, next *api.TaskSpec, program *api.ServiceSpec) bool {
+func coversVolumes(old, next *api.TaskSpec, program *api.ServiceSpec) bool {
 	isLost := func(m *api.Mount) bool {
 		return !slices.ContainsFunc(next.Mounts, func(o *api.Mount) bool { return o.Target == m.Target })
 	}
@@ -97,6 +99,7 @@ func isDescribedBy(old, next *api.TaskSpec, program *api.ServiceSpec) bool {
 // they read it from the registry, which counts as a pull.
 func (b *Builder) askForVolumes(ctx context.Context, t *tag, nodes []*api.Node, isNew bool) []answer {
 	v := b.View()
+	// A caller who may only plan must not make nodes contact a registry of their choice.
 	if !mayAskAbout(ctx, v, t) {
 		return nil
 	}
@@ -110,6 +113,7 @@ func (b *Builder) askForVolumes(ctx context.Context, t *tag, nodes []*api.Node, 
 		})
 	}
 	work.Wait()
+	// A tag that has no digest by now is a local image, or its registry has just failed to resolve it.
 	if !isNew || !t.hasDigest() || t.pull == api.PullNever {
 		return answers
 	}

@@ -29,6 +29,8 @@ func (b *Builder) LookUpImages(ctx context.Context, stack *api.StackSpec) []*api
 }
 
 // lookupOf combines the nodes' answers. An image only counts as absent if the registry has said so to all of them.
+// Unknown is set if no node could look, and Problem if they have looked and found nothing. With neither, there is
+// nothing to report.
 func lookupOf(t *tag, answers []answer) *api.ImageLookup {
 	out := &api.ImageLookup{Image: t.image}
 	hasIt := func(a answer) bool { return a.isLocal() || a.image.GetDigest() != "" }

@@ -43,5 +43,6 @@ func (l tagLogin) credentialFor(n *api.Node) (*api.RegistryCredential, error) {
 		return nil, fmt.Errorf("the cluster's login for %s was not used, because you may not deploy stack %s and "+
 			"the node doesn't run it", l.row.Host, l.stack)
 	}
+	// Without a login, this returns nil and no error.
 	return registry.Open(l.key, l.row)
 }

@@ -92,7 +92,8 @@ func (b *Builder) askAbout(ctx context.Context, t *tag, nodes []*api.Node, cost 
 		})
 	}
 	for i := range eligible {
-		start(i, i > 0)
+		localOnly := i > 0 // the others only say whether they have a local image with that tag
+		start(i, localOnly)
 	}
 	work.Wait()
 	if !slices.ContainsFunc(answers, func(a answer) bool { return a.isLocal() || a.isFromRegistry() }) {
@@ -104,7 +105,8 @@ func (b *Builder) askAbout(ctx context.Context, t *tag, nodes []*api.Node, cost 
 	return answers
 }
 
-// resolvers returns the first few nodes on which a tag's tasks may run.
+// resolvers returns the first few nodes on which the first service of a tag may run. The constraints of its other
+// services aren't looked at: the tag is resolved once, and all of them get the result.
 func resolvers(t *tag, nodes []*api.Node) []*api.Node {
 	eligible := filter(nodes, func(n *api.Node) bool { return spec.Fits(t.services[0], n) })
 	return eligible[:min(len(eligible), maxResolvers)]
@@ -160,6 +162,7 @@ func chooseWithoutRegistry(t *tag, before string, answers []answer) (*api.Resolv
 	cached := slices.IndexFunc(answers, func(a answer) bool { return a.image.GetDigest() != "" })
 	switch {
 	case wasNotAsked(answers):
+		// Only the plan of a caller who may not deploy gets here. It shows the plain tag, and is never committed.
 		out.Note = failure
 		return out, nil
 	case t.isRefreshed:
@@ -183,7 +186,8 @@ func chooseWithoutRegistry(t *tag, before string, answers []answer) (*api.Resolv
 	return out, nil
 }
 
-// describeProblems returns why nodes could not resolve a tag, each reason once.
+// describeProblems returns why nodes could not resolve a tag. It lists every query that has failed, and each problem
+// that nodes have reported only once.
 func describeProblems(answers []answer) string {
 	if len(answers) == 0 {
 		return "no node with Docker that it may run on is up"

@@ -32,6 +32,7 @@ func (d *Draft) carryImageVolumes(v state.View) {
 		if svc.Task.GetKeepImageVolumes() {
 			spec.KeepPaths(stack, svc, spec.KeptPaths(taskOf(old, svc.Name)))
 		} else if d.isRollback {
+			// The release may be from before the service had such volumes, and must not detach their data.
 			keepInRollback(v, stack, svc)
 		}
 	}
@@ -44,10 +45,12 @@ func (b *Builder) fillImageVolumes(ctx context.Context, v state.View, old *api.S
 	services := filter(stack.Services, func(svc *api.ServiceSpec) bool {
 		return svc.Task.KeepImageVolumes && d.resolvesTags(svc.Name)
 	})
+	// This asks the nodes once. volumesOf then looks up the VOLUMEs of a program's image in their answers.
 	volumesOf := b.describeImages(ctx, v, old, d, services)
 	changed := false
 	for _, svc := range services {
 		oldTask := taskOf(old, svc.Name)
+		// KeepPaths adds and removes the mounts and their volumes. The steps below look at its result.
 		if spec.KeepPaths(stack, svc, d.pathsToKeep(v, svc, oldTask, volumesOf)) {
 			changed = true
 		}
@@ -117,18 +120,21 @@ func checkNotShared(svc *api.ServiceSpec, volumesOf declaredPaths) error {
 	return nil
 }
 
-// checkMayStop refuses a service with such volumes whose rollouts could never stop a task.
+// checkMayStop refuses a service with kept paths if min_available keeps its updates or rollbacks from stopping any
+// task.
 func checkMayStop(svc *api.ServiceSpec) error {
-	name, policy := "update", svc.Update
-	if !spec.KeepsAll(svc, policy) {
-		name, policy = "rollback", svc.Rollback
+	refuse := func(name string, policy *api.RolloutPolicy) error {
+		return invalidService(svc, "%s keeps its image's data in %s, so its tasks stop before they are replaced, but "+
+			"min_available = %s in its %s lets no task stop: allow one less, or mount a tmpfs there if that data may "+
+			"be lost", svc.Name, prose.List(spec.KeptPaths(svc.Task)), policy.MinAvailable, name)
 	}
-	if !spec.KeepsAll(svc, policy) {
-		return nil
+	if spec.KeepsAll(svc, svc.Update) {
+		return refuse("update", svc.Update)
 	}
-	return invalidService(svc, "%s keeps its image's data in %s, so its tasks stop before they are replaced, but "+
-		"min_available = %s in its %s lets no task stop: allow one less, or mount a tmpfs there if that data may be "+
-		"lost", svc.Name, prose.List(spec.KeptPaths(svc.Task)), policy.MinAvailable, name)
+	if spec.KeepsAll(svc, svc.Rollback) {
+		return refuse("rollback", svc.Rollback)
+	}
+	return nil
 }
 
 // invalidService is like invalid, with the place of a service.

@@ -64,7 +64,8 @@ func connectionsTo(svc *api.ServiceSpec) (needs, instead []string) {
 	return needs, append(instead, `port(..., mode = "host")`)
 }
 
-// onlyIsolated returns a node that may run a service's containers if none of these can connect to them, or else nil.
+// onlyIsolated returns the first node that may run a service if all such nodes are isolated, or else nil. A node is
+// isolated if its agent can't connect to its containers, as with rootless Docker.
 func onlyIsolated(v state.View, svc *api.ServiceSpec) (isolated *api.Node) {
 	for _, n := range v.Nodes() {
 		switch {
@@ -80,6 +81,7 @@ func onlyIsolated(v state.View, svc *api.ServiceSpec) (isolated *api.Node) {
 }
 
 // refuseUnreachable returns an error if a draft would start or change a stack that has unreachable services.
+// warnOfNodes has listed those in d.unreachable.
 func refuseUnreachable(d *Draft) error {
 	changesNothing := len(d.Changes) == 0 && !d.revive
 	if len(d.unreachable) == 0 || changesNothing {

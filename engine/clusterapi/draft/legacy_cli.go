@@ -18,6 +18,7 @@ func (d *Draft) keepForOldCLI(v state.View) error {
 	old := Running(v, d.Release.Stack)
 	for _, svc := range d.Release.Spec.Services {
 		running := spec.Find(old.GetServices(), svc.Name)
+		// The CLI of 0.1.0 sets neither of these.
 		isFromNewerCLI := svc.Labels[spec.CorrectedLabel] != "" || svc.ComposeProject != ""
 		if running == nil || !spec.IsFromComposeFile(svc) || isFromNewerCLI {
 			continue

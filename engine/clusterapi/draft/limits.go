@@ -66,7 +66,9 @@ func (b *Builder) checkLimits(v state.View, old *api.StackSpec, d *Draft) error 
 	return refusal(Invalid, errors.Join(problems...))
 }
 
-// excesses returns all parts of a release that are beyond a limit. The release is that of d, or the one before it.
+// excesses returns all parts of a release that are beyond a limit. The release is that of d, or the one before it. Both
+// are measured with d's view of secrets, so that their sizes are comparable: a blind plan measures the values in
+// neither.
 func (b *Builder) excesses(v state.View, stack *api.StackSpec, params string, d *Draft) ([]excess, error) {
 	m, err := b.newMeter(v, stack, d.secrets, d.blind)
 	if err != nil {

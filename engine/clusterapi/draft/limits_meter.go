@@ -59,6 +59,7 @@ func (m *meter) filledSize(svc *api.ServiceSpec, text string) int64 {
 		names.Slot = names.Node
 	}
 	names.ID = names.Stack + "/" + names.Service + "." + names.Slot + "#1"
+	// Fill calls this for each placeholder of a label.
 	names.Label = func(name string) string {
 		size += int64(len(m.shortest(name)))
 		return ""

@@ -61,6 +61,8 @@ type program struct {
 	isVerbatim bool // its arguments have no placeholders
 }
 
+// check adds the program's excesses to the meter. The commands of alerts are measured with the main program's
+// environment, so a sidecar passes none.
 func (p program) check(alerts []*api.AlertSpec) {
 	t := p.task
 	env := p.checkEnv()
@@ -131,6 +133,7 @@ func (p program) checkArguments(origin, what string, args []string, env int64) {
 
 // execLimit returns the maximum size of all arguments and variables, which depends on the size of the stack.
 func (p program) execLimit() int64 {
+	// This is the process's call stack, as in `ulimit -s`. The value is SOFT or SOFT:HARD, in bytes.
 	soft, _, _ := strings.Cut(p.task.Ulimits["stack"], ":")
 	if soft == "" {
 		return maxExec

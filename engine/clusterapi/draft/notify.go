@@ -14,7 +14,8 @@ import (
 )
 
 // checkNotify refuses a new notify() of a confined release if no grant allows its URL. It only warns about one that the
-// stack already has, so that an unchanged playbook can still be deployed. old is what the stack runs.
+// stack already has, so that an unchanged playbook can still be deployed. old is what the stack runs. A release is
+// confined if it comes from an operator who is limited to some stacks.
 func (b *Builder) checkNotify(v state.View, old *api.StackSpec, d *Draft) error {
 	var problems []error
 	for _, n := range d.Release.Spec.Notify {
@@ -32,6 +33,7 @@ func (b *Builder) checkNotify(v state.View, old *api.StackSpec, d *Draft) error 
 		if err != nil || address.Host == "" { // nothing is sent, and `orch doctor` reports why
 			continue
 		}
+		// outbound.Notify sends nothing. It only checks the address against the grants.
 		if err = outbound.Notify(v, b.Key, []*api.Release{d.Release}, address); err == nil {
 			continue
 		}

@@ -104,6 +104,7 @@ func (all declarations) networkProblem(from string, r spec.Reference) string {
 	fromProcess := all.services[from].GetTask().GetRuntime() != api.RuntimeDocker
 	toProcess := target.Task.GetRuntime() != api.RuntimeDocker
 	isThePort := func(p *api.PortSpec) bool { return p.Target == r.Port }
+	// A reference has the port 0 if it names none, as a dependency does.
 	isPortDeclared := r.Port == 0 || slices.ContainsFunc(target.Ports, isThePort)
 	if (fromProcess || toProcess) && !isPortDeclared {
 		return fmt.Sprintf("processes can only connect to and from declared ports: give %q ports = [%d]",

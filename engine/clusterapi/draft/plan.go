@@ -23,6 +23,7 @@ func (b *Builder) Plan(ctx context.Context, d *Draft) (*api.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
+	// The plan has its hashes already, so nothing below affects them.
 	p.Spec = d.private.Conceal(p.Spec)
 	p.BaseSource = runningSource(b.View(), p.Stack)
 	p.Images = slices.Concat(p.Images, moved)
@@ -43,6 +44,7 @@ func (b *Builder) simulate(ctx context.Context, d *Draft) (*api.Plan, error) {
 		Images: d.Images, Broken: d.Broken, Volumes: d.Volumes, Builds: d.builds, Refresh: d.refresh,
 	}
 	if len(d.Changes) > 0 {
+		// The simulation assumes that the operator agrees to adopt the existing Docker volumes that the release needs.
 		v := withAdoptions(b.View(), d.Volumes)
 		rollouts, tasks, after, err := simulate.Ahead(ctx, v, proto.CloneOf(d.put()), b.Strategy, time.Now())
 		if err != nil {

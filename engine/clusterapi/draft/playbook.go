@@ -115,6 +115,7 @@ func (b *Builder) settleCounts(ctx context.Context, d *Draft, keep bool) error {
 	} else if err != nil {
 		return fmt.Errorf("%w: %w", ErrEvaluator, err)
 	}
+	// After a Mistake, counted is the last deployment without --keep, or nil. Draft.Reverts compares with it.
 	d.counted = counted
 	if keep && counted != nil {
 		for _, change := range scaledServices(b.View(), counted, d.Release.Spec) {
@@ -142,6 +143,8 @@ func (b *Builder) Check(ctx context.Context, d *Draft, req *api.ApplyRequest) er
 	if want := req.SpecHash; want != "" && (want != d.Hash() || req.BaseRelease != d.Base) {
 		why := fmt.Sprintf("stack %q or the playbook has changed since it was made, or orch was upgraded",
 			d.Release.Stack)
+		// The order of a Compose service's update is part of the spec, and may change without any release (see
+		// project_order.go).
 		if req.BaseRelease == d.Base && slices.ContainsFunc(d.Release.Spec.Services, hasObservedOrder) {
 			why += ", or tasks have changed a writable folder, which decides whether they stop first"
 		}

@@ -28,6 +28,7 @@ func (d *Draft) takeProjectFiles(from *api.StackSpec, service string) {
 		if spec.CheckVolumeFiles(vol) != "" {
 			vol.Files = nil // it has become a kind of volume that can't have any
 		}
+		// The content of each file is a config of the stack, which has to go back as well.
 		for _, f := range vol.Files {
 			config := proto.CloneOf(spec.Find(from.Configs, f.Name))
 			stack.Configs = withObject(stack.Configs, []*api.ConfigSpec{config}, f.Name)
@@ -56,18 +57,20 @@ func (d *Draft) hashProjectFiles(v state.View, old *api.StackSpec, svc *api.Serv
 		}
 		hash := hashOfFiles(vol)
 		running := mountAt(taskOf(old, svc.Name), path.Clean(m.Target))
-		// A mount that has a hash keeps it up to date. The rest of the loop decides whether a mount gets its first one.
-		if running.GetFiles() != "" {
-			m.Files = hash
-			continue
-		}
-		if hasOldNodes(v) {
-			continue // they don't deliver edits
-		}
-		if when == evenIfUnedited || hash != hashOfFiles(spec.DeclaredVolume(old, m.Source)) {
+		hasHashAlready := running.GetFiles() != ""
+		if hasHashAlready || getsFirstHash(v, spec.DeclaredVolume(old, m.Source), hash, when) {
 			m.Files = hash
 		}
 	}
+}
+
+// getsFirstHash reports whether a mount that runs without a hash, or is new, gets one. deployed is its volume as the
+// stack runs it, or nil.
+func getsFirstHash(v state.View, deployed *api.VolumeSpec, hash string, when firstHash) bool {
+	if hasOldNodes(v) {
+		return false // their agents don't deliver edits, so replacing the tasks would achieve nothing
+	}
+	return when == evenIfUnedited || hash != hashOfFiles(deployed)
 }
 
 // hashOfFiles returns a short hash of the files of a volume, which may be nil.

@@ -32,7 +32,8 @@ type projectMount struct {
 }
 
 // projectMounts returns such mounts of a stack, which may be nil. Those through which an operator can change the volume
-// come first. A volume has no files if it is an ordinary one, or if its folder is empty or too large for now.
+// come first. A volume has no files if it is an ordinary one, or if its folder is empty or too large for now. The order
+// matters because messages advise commands for the first mount of a volume.
 func projectMounts(stack *api.StackSpec) []projectMount {
 	var writable, others []projectMount
 	for _, svc := range stack.GetServices() {
@@ -86,6 +87,7 @@ func (d *Draft) keepMissingFiles(v state.View) error {
 		if spec.DeclaredVolume(running, vol.Name) == nil {
 			from = lastToDeclare(v, stack.Name, vol.Name)
 		}
+		// A new volume has no deployed files to keep, and a playbook's volume never got any from a checkout.
 		if !followsProject(from, vol.Name) {
 			continue
 		}

@@ -35,12 +35,15 @@ func (b *Builder) followProjects(ctx context.Context, v state.View, old *api.Sta
 		}
 		running := spec.Find(old.GetServices(), svc.Name)
 		isReplaced := running == nil || spec.Version(running.Task) != spec.Version(svc.Task)
+		// Mounts that an earlier version of orch deployed have no hash. Adding one replaces the tasks, so an unedited
+		// folder only gets it if they are replaced anyway. onlyWritesToProjects goes by that hash.
 		if isReplaced {
 			d.hashProjectFiles(v, old, svc, evenIfUnedited)
 		} else {
 			d.hashProjectFiles(v, old, svc, ifEdited)
 		}
 
+		// mayOverlap is condition 1 above, and isSafeToOverlap checks 2 and 3.
 		mayOverlap := onlyWritesToProjects(svc.Task) && !hasAlwaysStoppedFirst(old, running)
 		order := api.OrderStopFirst
 		if mayOverlap && svc.Update.GetOverlapIfUnwritten() {
@@ -77,6 +80,7 @@ var dataPath = regexp.MustCompile(`(?i)^/var/lib/|(data|db|database|state|storag
 // onlyWritesToProjects reports whether two tasks could run side by side if it weren't for a project's folders, and none
 // of those is at a usual place of data.
 func onlyWritesToProjects(task *api.TaskSpec) bool {
+	// rest is the task without those folders. Exclusive names a mount or a device of it that two tasks can't share.
 	rest := &api.TaskSpec{Devices: task.Devices}
 	for _, m := range task.Mounts {
 		if m.Files == "" || dataPath.MatchString(m.Target) {
@@ -132,6 +136,7 @@ func isMeantForData(stack *api.StackSpec, task *api.TaskSpec, m *api.Mount, vol 
 	for _, ref := range task.Configs {
 		settings = append(settings, string(spec.Find(stack.Configs, ref.Name).GetContent()))
 	}
+	// The folder may hold the program's configuration, so its files are searched for settings too.
 	for _, ref := range vol.Files {
 		content := spec.Find(stack.Configs, ref.Name).GetContent()
 		if bytes.HasPrefix(content, []byte(sqliteHeader)) {
@@ -180,11 +185,12 @@ func (b *Builder) hasOnlyRead(ctx context.Context, d *Draft, running, svc *api.S
 		// because a plan could otherwise test guesses about the volume's content.
 		versions := spec.FileVersions(&api.VolumeSpec{Name: vol.Name}, b.View().Releases(stack.Name)...)
 		err := b.checkUnwritten(ctx, spec.ServiceID(stack.Name, svc.Name), path.Clean(m.Target), versions)
-		if err != nil && !errors.Is(err, errWritten) {
-			d.warnf("note: %s stops before it is replaced, because it is "+
-				"unknown whether it writes to %s: %v", svc.Name, m.Target, err)
+		if errors.Is(err, errWritten) {
+			return false
 		}
 		if err != nil {
+			d.warnf("note: %s stops before it is replaced, because it is "+
+				"unknown whether it writes to %s: %v", svc.Name, m.Target, err)
 			return false
 		}
 	}

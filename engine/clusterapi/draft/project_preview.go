@@ -46,6 +46,7 @@ func (b *Builder) previewProjects(ctx context.Context, v state.View, old *api.St
 	stack := d.Release.Spec
 	edited := questionsAbout(v, stack, editedFolders(old, stack))
 	madeReadOnly := foldersMadeReadOnly(old, stack)
+	// Only old still has these mounts. If old is nil, there are none.
 	readOnly := questionsAbout(v, old, madeReadOnly)
 	for _, at := range madeReadOnly {
 		d.noteFilesLeftBehind(at)
@@ -78,6 +79,7 @@ func getsEdits(old, next *api.StackSpec, volume string) bool {
 func editedFolders(old, next *api.StackSpec) (edited []projectMount) {
 	for _, at := range projectMounts(next) {
 		oldMount := mountAt(taskOf(old, at.service.Name), path.Clean(at.mount.Target))
+		// A volume's Files lists its files, and a mount's Files is their hash.
 		if len(at.volume.Files) > 0 && at.mount.Files != oldMount.GetFiles() {
 			edited = append(edited, at)
 		}
@@ -176,6 +178,7 @@ func (q *folderQuestion) describeDelivery() (notes []string) {
 	}
 	for _, held := range q.answer.GetHeld() {
 		text, advice := status.DescribeHeld(q.service, q.slot(), q.mount, held)
+		// The text has just mentioned the tasks, and Causes has their writes that hold the new files back.
 		if held.Hold == api.HoldReason_HOLD_REASON_NEW_FILE {
 			text += " (they have added, changed or deleted " + quotedNames(q.answer.Causes) + ")"
 		}

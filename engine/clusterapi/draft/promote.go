@@ -28,6 +28,7 @@ func offer(
 	for _, row := range imagesOfOtherStacks(v, caller, req, req.Sources[build.Key]) {
 		why := reasonToDoubt(row, stack, build.Spec)
 		if why == "" || isRequested {
+			// The rows are sorted best first.
 			if best[row.Platform] == nil {
 				best[row.Platform] = row
 			}
@@ -102,6 +103,7 @@ func reasonToDoubt(row *api.Image, stack string, build *api.BuildSpec) string {
 	switch {
 	case len(row.Pushers) == 0:
 		return "it was pushed before the upgrade, so its pusher is unknown"
+	// A pusher's Stacks are the patterns of the stacks that it was limited to.
 	case slices.ContainsFunc(row.Pushers, func(p *api.ImagePusher) bool { return !access.Covers(p.Stacks, stack) }):
 		return "its pusher may not be allowed to deploy " + stack
 	case len(build.Secrets) > 0:

@@ -82,6 +82,7 @@ func (d *Draft) Reverts(v state.View, now time.Time) []string {
 			note(phrase.Cause(r), r)
 		}
 	}
+	// d.counted is the result of declaredCounts: last, with the counts that its playbook declares.
 	if d.counted != nil {
 		for _, s := range scaledServices(v, d.counted, next.Spec) {
 			note(fmt.Sprintf("%s=%d", s.service.Name, s.replicas), s.by)
@@ -105,6 +106,7 @@ func droppedParams(v state.View, last, next *api.Release) (flags []string, setBy
 		setBy = rollback // it may have dropped some, or changed their values
 	}
 	given, inEffect := params(next), params(setBy)
+	// The names come from last, so a parameter that only a rollback has brought back isn't reported.
 	for _, name := range slices.Sorted(maps.Keys(params(last))) {
 		if given[name] == nil && inEffect[name] != nil {
 			flags = append(flags, fmt.Sprintf("--set %s=%s", name, strings.Trim(string(inEffect[name]), `"`)))

@@ -55,6 +55,7 @@ func (b *Builder) Rollback(ctx context.Context, stack string, number uint64) (*D
 		// The response mentions the snapshots that --data would use. An error only means that there are none to offer.
 		d.Snapshots, _ = snapshotsFor(v, r)
 	}
+	// complete would refuse an external network that Docker no longer has.
 	b.replaceDockerNetworks(ctx, d, r.Spec)
 	if _, err := b.complete(ctx, d); err != nil {
 		return nil, err
@@ -100,6 +101,7 @@ func (b *Builder) RollbackService(ctx context.Context, id string) (*Draft, error
 		d.Release.Spec.Services[i] = restored
 		d.setSource(name, spec.ServiceSource(from.Source, name))
 	}
+	// The files of a Compose project's folder are declared in its volume, not in the service's spec.
 	d.takeProjectFiles(from.Spec, name)
 	d.Release.CausePhrase = phrase.RollbackService(name, from.Number)
 	// If the restored spec came from an operator who is limited to some stacks, those limits come back with it.

@@ -38,6 +38,7 @@ func (b *Builder) RollbackWithData(
 		return nil, err
 	}
 	target := d.Release.Repeats
+	// Rollback has looked for the snapshots too, but has ignored why they can't be used.
 	if d.Snapshots, err = snapshotsFor(v, v.Release(stack, target)); err != nil {
 		return nil, refusal(Blocked, fmt.Errorf("cannot take the data of stack %q back: %w", stack, err))
 	}
@@ -47,6 +48,7 @@ func (b *Builder) RollbackWithData(
 			stack, target))
 	}
 	d.Release.CausePhrase = phrase.RollbackData(target)
+	// These rows are committed together with the release, and make each snapshot the data of its volume.
 	d.dataSwitch = &api.ChangeVolumes{}
 	for _, snap := range d.Snapshots {
 		d.dataSwitch.Put = append(d.dataSwitch.Put, volumesnapshot.Switch(v, snap, by, now)...)
@@ -97,6 +99,7 @@ func absences(v state.View, releases []*api.Release, target *api.Release) (all [
 			open = nil
 		}
 		if ranTarget && !bringsTarget {
+			// The absence may start before r, with releases that are no longer kept but whose snapshots are.
 			open = &absence{first: previous + 1, last: stillAbsent}
 			all = append(all, open)
 		}
@@ -141,12 +144,14 @@ func snapshotsFor(v state.View, target *api.Release) ([]*api.Volume, error) {
 // oldest returns the first snapshot during an absence of each copy of the volumes that target declares.
 func (a *absence) oldest(v state.View, target *api.Release) (snaps []*api.Volume) {
 	declared := spec.Names(target.Spec.Volumes)
+	// Complete lists the snapshots of each volume oldest first.
 	for _, snap := range volumesnapshot.Complete(v, target.Stack) {
 		release := snap.Trash.Snapshot.Release
 		if release < a.first || release > a.last || !state.IsNamed(snap, declared) {
 			continue
 		}
 		hasOlder := slices.ContainsFunc(snaps, func(older *api.Volume) bool { return isSameCopy(older, snap) })
+		// If the copy itself was removed, there is no data to take back.
 		isLiveCopy := func(row *api.Volume) bool { return !row.InTrash() && isSameCopy(row, snap) }
 		if !hasOlder && slices.ContainsFunc(v.Copies(snap.Id), isLiveCopy) {
 			snaps = append(snaps, snap)
@@ -200,6 +205,7 @@ func (a *absence) checkNoneMissing(v state.View, target *api.Release, snaps []*a
 			}
 		}
 	}
+	// snapshotsFor only gets here without snapshots if some release was meant to take one.
 	if len(snaps) == 0 {
 		return fmt.Errorf("there is no snapshot from before release %d: it has expired, was used or purged, or was "+
 			"never completed; %s", a.releases[0].Number, advice)

@@ -26,7 +26,12 @@ func (b *Builder) replaceDockerNetworks(ctx context.Context, d *Draft, from *api
 		if !isDockerNetwork(n) || len(c.nodesWith(n.Name)) > 0 {
 			continue
 		}
-		if next := c.successor(n); next != nil && c.replace(n.Name, next, project) {
+		next := c.successor(n)
+		if next == nil {
+			continue // complete refuses the rollback if the network is known to be missing
+		}
+		changed := c.replace(n.Name, next, project)
+		if changed {
 			d.warn("Docker no longer has the network " + n.Name + ", so the services use the " +
 				"one that a project creates under that name.")
 		}
@@ -45,6 +50,7 @@ func (c *composeNetworks) projectOf(from *api.StackSpec) string {
 
 // successor returns the network that has the name of Docker's network n now, as the stack would declare it, or nil.
 func (c *composeNetworks) successor(n *api.NetworkSpec) *api.NetworkSpec {
+	// The running stack may have made the switch already, to a network of its own or of another stack.
 	for _, own := range c.deployed.GetNetworks() {
 		if own.ComposeName == n.Name {
 			return proto.CloneOf(own)
@@ -54,7 +60,7 @@ func (c *composeNetworks) successor(n *api.NetworkSpec) *api.NetworkSpec {
 		return nil // Docker's network may still exist on a node that doesn't report its networks
 	}
 	for _, other := range c.named(n.Name) {
-		if c.mayFind(other) && c.view.Stack(other.Stack).GetExpiresAt() == nil {
+		if c.joinProblem(n, other) == "" {
 			return &api.NetworkSpec{Name: other.Id, External: true, ComposeName: n.Name, Origin: n.Origin}
 		}
 	}
@@ -65,7 +71,8 @@ func (c *composeNetworks) successor(n *api.NetworkSpec) *api.NetworkSpec {
 // there were any.
 func (c *composeNetworks) replace(name string, next *api.NetworkSpec, project string) (changed bool) {
 	companion := companionPrefix + name
-	isOld := func(n string) bool { return n == name || n == companion || n == next.Name }
+	// An existing entry for next is replaced too, so that next is only listed once.
+	isReplaced := func(n string) bool { return n == name || n == companion || n == next.Name }
 	isCompanion := func(n string) bool { return strings.HasPrefix(n, companionPrefix) }
 	for _, svc := range c.stack.Services {
 		task := svc.Task
@@ -76,9 +83,9 @@ func (c *composeNetworks) replace(name string, next *api.NetworkSpec, project st
 		if i < 0 || isOnNextAlready {
 			continue
 		}
-		// The new network takes the position of Docker's, and is only listed once.
-		before := slices.DeleteFunc(slices.Clone(task.Networks[:i]), isOld)
-		after := slices.DeleteFunc(task.Networks[i:], isOld)
+		// The new network takes the position of Docker's.
+		before := slices.DeleteFunc(slices.Clone(task.Networks[:i]), isReplaced)
+		after := slices.DeleteFunc(task.Networks[i:], isReplaced)
 		task.Networks = slices.Concat(before, []string{next.Name}, after)
 		if !slices.ContainsFunc(task.Networks, isCompanion) {
 			task.DockerAliases = nil // it has left the last network of Docker that needed them
@@ -91,7 +98,7 @@ func (c *composeNetworks) replace(name string, next *api.NetworkSpec, project st
 		changed = true
 	}
 	if changed {
-		others := slices.DeleteFunc(c.stack.Networks, func(n *api.NetworkSpec) bool { return isOld(n.Name) })
+		others := slices.DeleteFunc(c.stack.Networks, func(n *api.NetworkSpec) bool { return isReplaced(n.Name) })
 		c.stack.Networks = append(others, next)
 	}
 	return changed

@@ -76,9 +76,10 @@ func (d *Draft) warnOfSkipped(v state.View, id string, s *api.ServiceSpec) {
 		d.warnf("Service %s goes back without its strategy %s. To run it, use "+
 			"--strategy.", id, name)
 	}
-	running := v.JobsAfterRollback(d.Release, s)
+	runAnyway := v.JobsAfterRollback(d.Release, s)
 	for _, job := range slices.Concat(s.Update.GetBefore(), s.Update.GetAfter()) {
-		if slices.Contains(running, job) || v.SkipsJob(d.Release, job) {
+		// The playbook has decided for these jobs that they run in every rollback, or in none.
+		if slices.Contains(runAnyway, job) || v.SkipsJob(d.Release, job) {
 			continue
 		}
 		text := fmt.Sprintf("Service %s goes back without job %s. If you need it, run `orch job run %s`", id, job,
@@ -97,5 +98,6 @@ func (d *Draft) overtakes(v state.View) bool {
 	if d.Release.Pace == "" || r == nil {
 		return false
 	}
+	// Origins names the services that are rolled back, and is empty if the whole stack is.
 	return r.Pace != d.Release.Pace || !maps.Equal(r.Origins, d.Release.Origins)
 }

@@ -40,6 +40,7 @@ func rollbackTarget(v state.View, stack string) (uint64, error) {
 	}
 
 	undoneHash := contentHash(v, last)
+	// The target has to be older than this release, which is the one that first brought the content to undo.
 	before := originalNumber(v, last)
 	for _, r := range slices.Backward(v.Releases(stack)) {
 		if r.Number >= before || !hasWorked(st, r) || contentHash(v, r) == undoneHash {
@@ -81,6 +82,8 @@ func lastChange(v state.View, stack string) (last *api.Release) {
 			continue
 		}
 		hash := contentHash(v, r)
+		// Maintenance can change the hash too: by rolling one service back, or by recording what a failed release has
+		// left.
 		changesContent := hash != previousHash && !isMaintenance(r)
 		rollsStackBack := r.Repeats > 0
 		if last == nil || changesContent || rollsStackBack {

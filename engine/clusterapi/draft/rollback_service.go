@@ -33,7 +33,8 @@ func serviceRollbackTarget(v state.View, id string) (*api.Release, error) {
 		return target, nil
 	}
 
-	// If an update has changed the service and then failed, the service returns to the current release.
+	// If an update has changed the service and then failed, the service returns to the current release. That is the
+	// stable release then, and not the newest one. runningHash is "" if it lacks the service.
 	running := current(v, st)
 	runningHash := serviceHash(declared(running, svc.Name))
 	newest := v.Release(svc.Stack, st.Release)
@@ -42,6 +43,7 @@ func serviceRollbackTarget(v state.View, id string) (*api.Release, error) {
 		return running, nil
 	}
 
+	// This is the usual case, as in the example above.
 	until := serviceOrigin(v, running, svc.Name)
 	for _, r := range slices.Backward(v.Releases(svc.Stack)) {
 		if r.Number >= until || r.Outcome != api.OutcomeSucceeded {
@@ -56,7 +58,9 @@ func serviceRollbackTarget(v state.View, id string) (*api.Release, error) {
 			"roll back to", until, id))
 }
 
-// unreachedTarget returns the target of the service's last rollback if that is in progress or has failed, or nil.
+// unreachedTarget returns the target of the service's last rollback if that is in progress or has failed, or nil. For
+// example, release 5 rolls web back to release 2, and is superseded by release 6, which scales db. While web's rollout
+// hasn't succeeded, the result is still release 2.
 func unreachedTarget(v state.View, svc *api.Service) *api.Release {
 	ro := v.Rollout(svc.RolloutId)
 	// Plain marks a rollout that returns to an earlier version. Kept marks one whose rollback has failed, so that it
@@ -76,7 +80,8 @@ func unreachedTarget(v state.View, svc *api.Service) *api.Release {
 	return nil
 }
 
-// restoredRelease returns the number of the release that r rolls a service back to, or 0 if it doesn't.
+// restoredRelease returns the number of the release that r rolls a service back to, or 0 if it doesn't. A rollback of
+// single services has its targets in Origins, and one of the whole stack in Repeats.
 func restoredRelease(r *api.Release, service string) uint64 {
 	if number := r.Origins[service]; number > 0 {
 		return number

@@ -70,6 +70,7 @@ func (s scripts) keep(old, next *api.StackSpec, refresh []string) (services []st
 	if !scriptsDiffer || services == nil {
 		return nil
 	}
+	// The services share the configs, so either all of them keep the old scripts or none does.
 	for svc, task := range withOldScripts {
 		svc.Task = task
 	}
@@ -98,6 +99,7 @@ func (s scripts) isStored(t *api.TaskSpec, stack *api.StackSpec) bool {
 // withFilesOf returns a copy of t with the scripts of the deployed task.
 func (s scripts) withFilesOf(deployed, t *api.TaskSpec) *api.TaskSpec {
 	deployed, t = proto.CloneOf(deployed), proto.CloneOf(t)
+	// The library's check belongs to its scripts. A check that the playbook sets or removes is a real change.
 	if s.isLivenessOf(deployed) && s.isLivenessOf(t) {
 		t.Liveness = deployed.Liveness
 	}
@@ -107,6 +109,7 @@ func (s scripts) withFilesOf(deployed, t *api.TaskSpec) *api.TaskSpec {
 		t.Image = deployed.Image
 	}
 	t.Configs = append(slices.DeleteFunc(t.Configs, s.isFile), filter(deployed.Configs, s.isFile)...)
+	// Normalize sorts the task's configs, so that its version can be compared.
 	spec.Normalize(&api.StackSpec{Services: []*api.ServiceSpec{{Task: t}}})
 	return t
 }

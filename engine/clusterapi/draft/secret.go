@@ -38,6 +38,7 @@ func (b *Builder) fillSecrets(v state.View, d *Draft) error {
 // one, or a generated one.
 func (b *Builder) chooseSecretValues(v state.View, d *Draft) (map[string]*api.SecretValue, error) {
 	stack := d.Release.Spec
+	// So far, d.secrets only has the value from Builder.Rotate, if any. The loop below adds the other new ones.
 	rotated := map[string]*api.SecretValue{}
 	for _, value := range d.secrets {
 		rotated[state.SecretID(value.Stack, value.Name)] = value
@@ -50,6 +51,7 @@ func (b *Builder) chooseSecretValues(v state.View, d *Draft) (map[string]*api.Se
 
 	values := map[string]*api.SecretValue{}
 	for _, sec := range stack.Secrets {
+		// The owner is the stack, or "" if the secret gets the cluster's value.
 		owner := spec.SecretOwner(stack.Name, sec)
 		known := rotated[state.SecretID(owner, sec.Name)]
 		if known == nil {
@@ -68,6 +70,7 @@ func (b *Builder) chooseSecretValues(v state.View, d *Draft) (map[string]*api.Se
 			}
 		}
 		sec.Digest = value.Digest
+		// This compares the digest that was just set, and refuses another one for a secret with rotate = False.
 		if err := d.keepFixed(v, spec.Find(running, sec.Name), sec); err != nil {
 			return nil, err
 		}
@@ -112,7 +115,8 @@ func fillDigests(stack *api.StackSpec, svc *api.ServiceSpec, values map[string]*
 }
 
 // valueFromSource returns the value g that the request brings for a secret with a source. It returns old if the request
-// brings none, or the same. Both may be nil.
+// brings none, or the same. Both may be nil. A source is where the playbook reads the value from, such as a variable or
+// a file. A new value is added to d.secrets.
 func (b *Builder) valueFromSource(
 	d *Draft, sec *api.SecretSpec, g *api.GivenSecret, old *api.SecretValue,
 ) (*api.SecretValue, error) {

@@ -20,6 +20,7 @@ func CheckFixed(v state.View, owner, name, digest string) error {
 		if !sec.GetFixed() || sec.Digest == digest {
 			continue
 		}
+		// A value for the stack itself always applies. The cluster's only does if the stack has no value of its own.
 		getsThisValue := owner != "" || spec.IsClusterSecret(sec)
 		if getsThisValue {
 			return fixedRefusal(st.Name, sec)

@@ -26,6 +26,7 @@ const formerSecretMode = 0o400
 // keepSecretModes gives the secrets without a mode the default that their service was deployed with, as its program may
 // refuse a key that others can read. old is what the stack runs, or nil.
 func (b *Builder) keepSecretModes(ctx context.Context, v state.View, old *api.StackSpec, d *Draft) {
+	// A plan that was saved before the upgrade has the former default everywhere, and would otherwise be stale.
 	if applyPlannedModes(d) {
 		return
 	}
@@ -45,6 +46,7 @@ func (b *Builder) keepSecretModes(ctx context.Context, v state.View, old *api.St
 			return f.Mode == formerSecretMode &&
 				wasDeclaredWithoutMode(f, declaredBefore()[svc.Name], declared[svc.Name])
 		}
+		// This only removes the marks. The copy has the same files as the declared task, in the same order.
 		svc.Task = withDefaultMode(svc.Task, modeAsEvaluated)
 		running := taskOf(old, svc.Name)
 		if !slices.ContainsFunc(running.GetSecrets(), hasFormerDefault) {
@@ -52,7 +54,8 @@ func (b *Builder) keepSecretModes(ctx context.Context, v state.View, old *api.St
 		}
 		// The service keeps the former default for all of its files, except those that run with the new one already.
 		for i, f := range declared[svc.Name].Secrets {
-			if f.DefaultMode && sameFile(running, f).GetMode() != f.Mode {
+			runsWithNewDefault := sameFile(running, f).GetMode() == f.Mode // evaluation has filled in the new default
+			if f.DefaultMode && !runsWithNewDefault {
 				svc.Task.Secrets[i].Mode = formerSecretMode
 				affected = append(affected, svc.Name)
 			}
@@ -106,6 +109,7 @@ func applyPlannedModes(d *Draft) bool {
 	for _, svc := range former.Services {
 		svc.Task = withDefaultMode(svc.Task, formerSecretMode)
 	}
+	// A plan only has the hash of its spec, so this tries whether the former default gives that hash.
 	planned := &Draft{Release: &api.Release{Spec: former}, secrets: d.secrets}
 	if planned.Hash() != d.plannedHash {
 		return false

@@ -126,7 +126,7 @@ func mayExpectOwnValue(v state.View, stack *api.StackSpec, secret string) bool {
 }
 
 // UnappliedSecret says how to make STACK/NAME apply if an earlier version of orch has stored it as a secret of the
-// cluster, or else returns "".
+// cluster, or else returns "". Such versions took the slash for a part of the name.
 func UnappliedSecret(v state.View, name string) string {
 	stack, _ := spec.SplitSecretName(name)
 	if stack == "" || v.CurrentSecret("", name) == nil {

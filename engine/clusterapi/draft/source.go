@@ -71,6 +71,7 @@ func (d *Draft) settleSource(v state.View) {
 // settleUntracked limits Source.untracked to the files that the draft declares.
 func (d *Draft) settleUntracked(v state.View) {
 	source := d.Release.Source
+	// The entries have the form VOLUME/PATH.
 	given := source.GetUntracked()
 	if len(given) == 0 {
 		return

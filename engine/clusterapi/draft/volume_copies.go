@@ -18,6 +18,7 @@ import (
 // operator's change, such as scaling, only gets those that it causes.
 func (c *dataCheck) warnOfUndecidedCopies(isPlaybook bool) {
 	rows := c.view.VolumesOf(c.stack.Name)
+	// c.before has the groups of the running stack, and c.groups those of the draft.
 	known := c.before.Warnings(rows)
 	for _, w := range c.groups.Warnings(rows) {
 		if isPlaybook || !slices.Contains(known, w) {
@@ -46,6 +47,7 @@ func (c *dataCheck) reportSeveralCopies(g *place.Group, tie string) (found bool)
 	home := "" // the node that the previous advice has chosen, so that all of the data ends up together
 	for _, m := range g.Members {
 		for _, d := range c.groups.Data(m) {
+			// A name such as data-{node} means another volume on each node, so its rows aren't copies of one another.
 			if seen[d.Name] || api.PerTask(d.Name) {
 				continue
 			}
@@ -101,7 +103,7 @@ func (c *dataCheck) listsMember(row *api.Volume, g *place.Group) bool {
 // bestCopy returns the copy that a group should keep. home is the node of its other data, or "".
 func (c *dataCheck) bestCopy(g *place.Group, rows []*api.Volume, home string) *api.Volume {
 	node := func(row *api.Volume) *api.Node { return c.view.Node(row.NodeId) }
-	// The most important criterion comes first.
+	// Each criterion narrows the choice, unless no row meets it. The most important one comes first.
 	rows = preferred(rows, func(row *api.Volume) bool {
 		return node(row).GetStatus() == api.NodeUp && row.Exists && !row.Missing
 	})

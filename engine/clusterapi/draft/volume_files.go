@@ -56,6 +56,7 @@ func (d *Draft) noteUndelivered(svc *api.ServiceSpec, m *api.Mount, vol *api.Vol
 
 // changedFiles returns the paths at which a volume's files differ from an earlier spec, which may be nil.
 func changedFiles(vol *api.VolumeSpec, old *api.StackSpec) (changed, deleted []string) {
+	// FileVersions lists each content that a path has in vol or in the given releases, which is just old here.
 	for _, version := range spec.FileVersions(vol, &api.Release{Spec: old}) {
 		now := fileAt(vol.Files, version.Path)
 		if now == nil {

@@ -27,6 +27,7 @@ func (c *dataCheck) checkGroup(g *place.Group) {
 	tie := describeTie(g)
 	old := c.formerGroup(g)
 	origin, misfit := c.misfit(g)
+	// With copies = "one", spread data has its own message, which says how to merge the copies.
 	if misfit == "" && c.reportSeveralCopies(g, tie) {
 		return
 	}
@@ -95,12 +96,14 @@ func dataNamed(name string) spec.Data {
 func (c *dataCheck) rowsOfGroup(g *place.Group) (rows []*api.Volume) {
 	for _, m := range g.Members {
 		for _, d := range c.groups.Data(m) {
+			// own has the copies that the slot uses already, and others the existing ones that it could get.
 			own, others := c.ledger.PredictCopies(c.groups, c.stack.Name, m, d)
 			if len(own) == 0 && len(others) == 1 {
 				own = others
 			}
 			for _, row := range own {
 				isNodeListed := slices.ContainsFunc(rows, func(r *api.Volume) bool { return r.NodeId == row.NodeId })
+				// A copy doesn't tie the group if its node was removed, or if it still awaits adoption (Unowned).
 				if c.view.Node(row.NodeId) != nil && !row.Unowned && !isNodeListed {
 					rows = append(rows, row)
 				}
@@ -122,6 +125,7 @@ func (c *dataCheck) reportSpreadData(g *place.Group, tie string, rows []*api.Vol
 		if len(nodes) < 2 {
 			continue
 		}
+		// If several services use the copies, they live with them already, and the release doesn't cause the split.
 		isSharedAlready := existedBefore || services > 1
 		// With shared = True, a new service joins one of the copies, unless the group has data on yet another node.
 		canJoinCopy := !needsOneCopy && len(rows) <= len(nodes)
@@ -163,7 +167,7 @@ func (c *dataCheck) copiesInUse(name string) (nodes []string, services int) {
 
 // misfit returns why the services of a group can't share any node, with a way out, or "".
 func (c *dataCheck) misfit(g *place.Group) (origin, why string) {
-	services, slots := g.Services()
+	services, slots := g.Services() // slots[i] is how many slots of services[i] are in the group
 	var constraints []string
 	for i, svc := range services {
 		if why := replicasMisfit(svc, slots[i]); why != "" {
@@ -204,8 +208,11 @@ func (c *dataCheck) checkSharedWithGlobal(svc *api.ServiceSpec) {
 	for _, d := range c.groups.Data(place.Member{Service: svc, Key: firstSlot}) {
 		for _, global := range c.groups.Global(d.Name) {
 			// A folder belongs to its host, so placement doesn't bring the two together for it (see place.Home.Beside).
-			if d.Kind == api.VolumeFolder || global.Placement.GetNear() != "" {
+			if d.Kind == api.VolumeFolder {
 				continue
+			}
+			if global.Placement.GetNear() != "" {
+				continue // it only runs beside another service, as the warning below advises
 			}
 			ownNodes, globalNodes := c.nodesFor(svc), c.nodesFor(global)
 			switch {

@@ -64,7 +64,8 @@ func (c *dataCheck) checkOptionsOf(old, vol *api.VolumeSpec, rows []*api.Volume,
 			stale = row
 		}
 	}
-	// Until the cluster records volumes, there may be copies without a row.
+	// Until the cluster records volumes, there may be copies without a row. That is the case after an upgrade from a
+	// version without rows. Such copies would have the assumed options.
 	mayHaveUnrecordedStale := !c.view.Cluster().GetVolumesRecorded() && assumed != declared
 	if stale == nil && !mayHaveUnrecordedStale {
 		return

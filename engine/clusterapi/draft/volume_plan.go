@@ -73,7 +73,7 @@ func (c *dataCheck) copiesOf(declared string, d spec.Data) (all []*api.PlannedVo
 	hasOwnData := false
 	for _, row := range c.ledger.Rows(c.stack.Name, d) {
 		if !row.Exists && !row.Unowned {
-			continue
+			continue // its node hasn't created it yet
 		}
 		all = append(all, planned(row))
 		if place.HoldsData(row) && !row.Unowned && !c.isLost(row) {
@@ -121,6 +121,7 @@ func withAdoptions(v state.View, volumes []*api.PlannedVolume) state.View {
 		return v
 	}
 	fork := v.Fork()
+	// If this is refused, the fork stays unchanged, and the plan shows the tasks waiting.
 	fork.Apply(v.Index()+1, &api.Command{
 		Version: state.CommandSet, Kind: &api.Command_ChangeVolumes{ChangeVolumes: adopt},
 	})

@@ -29,6 +29,7 @@ func (c *dataCheck) checkReachable(m place.Member, rows []*api.Volume) {
 	row := rows[0]
 	n := c.view.Node(row.NodeId)
 	hasTooManyCopies := c.groups.Copies(row.Name()) == api.CopiesOne && len(c.allCopies(row)) > 1
+	// checkData checks the groups first. Whatever the earlier problem is, the release is refused already.
 	if hasTooManyCopies && len(c.problems) > 0 {
 		return // reportSeveralCopies has said which one to keep
 	}
@@ -44,6 +45,7 @@ func (c *dataCheck) checkReachable(m place.Member, rows []*api.Volume) {
 // move with it, so their constraints have to allow that, both now and in the release.
 func (c *dataCheck) wayToMove(svc *api.ServiceSpec, row *api.Volume) string {
 	eligible := c.nodesFor(svc)
+	// c.groups has the services as the release declares them, and c.before as they run now.
 	if staying := usersOutside(c.groups, row, eligible); len(staying) > 0 {
 		return namesOf(staying[:1]) + " needs it there, so keep the constraints"
 	}
@@ -103,6 +105,7 @@ func (c *dataCheck) usedAsGlobal(m place.Member) (rows []*api.Volume) {
 			continue
 		}
 		for _, row := range c.ledger.Rows(c.stack.Name, d) {
+			// PerNode marks a copy that only global services use.
 			wasUsed := row.PerNode && place.HoldsData(row) && c.fits(old, row)
 			if wasUsed && c.fits(m.Service, row) {
 				rows = append(rows, row)

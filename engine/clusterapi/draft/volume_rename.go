@@ -69,6 +69,8 @@ func (b *Builder) RenameVolume(
 	if isMounted {
 		d.Release.CausePhrase = phrase.ReplaceVolume(from, r.Name)
 	}
+	// A mounted volume may have no copy yet. Taking its name still changes the data of its services, so it needs
+	// --replace too.
 	if len(displaced) > 0 || isMounted {
 		if err := d.displace(v, r, displaced, state.NewTrash(phrase.TrashRenamedOver(r.Volume), by, now)); err != nil {
 			return refuse(err)
@@ -96,7 +98,8 @@ func checkAtRest(v state.View, stack string) error {
 	return nil
 }
 
-// displace puts the copies of the volume that loses its name into the trash, unless they are there already.
+// displace puts the copies of the volume that loses its name into the trash, unless they are there already. The changed
+// rows go into d.dataSwitch, which is committed with the release.
 func (d *Draft) displace(v state.View, r *api.RenameVolumeRequest, rows []*api.Volume, trash *api.VolumeTrash) error {
 	id := v.StoredVolume(r.Volume)
 	if !slices.ContainsFunc(v.Copies(id), func(row *api.Volume) bool { return row.Exists && !row.InTrash() }) {

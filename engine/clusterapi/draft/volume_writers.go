@@ -62,6 +62,7 @@ func (c *dataCheck) checkWriterPair(managed, external writer, before []writer) {
 		})
 	}
 	runsLikeThat := writesAlready(managed) && writesAlready(external)
+	// It is only a warning if the release adds neither writer, or if the other stack is stopped and so writes nothing.
 	c.report(runsLikeThat || c.view.Stack(other.stack).GetStopped(), ours.svc.Origin,
 		"the external volume %q of %s is volume %q, which %s writes to, and a second writer can corrupt it: "+
 			"mount it with read_only = True, stop stack %q first, or declare both with shared = True",

@@ -94,6 +94,7 @@ func (c *dataCheck) checkStaysWithData(svc *api.ServiceSpec) {
 		if len(rows) == 0 {
 			continue
 		}
+		// This is empty unless the service runs as a global one, so old isn't nil in the first case.
 		usedSince := c.usedAsGlobal(m)
 		switch {
 		case own && len(usedSince) > 0 && !c.fits(old, rows[0]):
@@ -113,6 +114,7 @@ func (c *dataCheck) checkStaysWithData(svc *api.ServiceSpec) {
 
 // checkNear refuses to run a slot, whose data is in row, near an anchor that has its data on another node.
 func (c *dataCheck) checkNear(m place.Member, row *api.Volume, anchor *api.ServiceSpec) {
+	// A slot is compared with the anchor's slot of the same number. If own is set, that has at least one copy.
 	anchorRows, own := c.rowsOf(place.Member{Service: anchor, Key: m.Key})
 	if !own || anchorRows[0].NodeId == row.NodeId {
 		return
