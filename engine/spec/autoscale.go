@@ -90,6 +90,7 @@ func replicasText(s *api.ServiceSpec) string {
 		return fmt.Sprint(s.Replicas)
 	}
 	text := fmt.Sprintf("autoscale(min = %d, max = %d", a.Min, a.Max)
+	// autoscale(requests = 50) is stored as the policy ByRequests with the parameters {"target":50}.
 	target, hasTarget := strings.CutPrefix(a.ParamsJson, `{"target":`)
 	switch {
 	case a.Policy == ByRequests && hasTarget:

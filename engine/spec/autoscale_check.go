@@ -101,7 +101,8 @@ func (v *validator) checkAutoscale(s *api.ServiceSpec) {
 		refuse("its process listens on the published port %d itself, so the ingress can't count or hold its requests: "+
 			"publish another port than the target, or use a route", bypassedPort(s))
 	case a.Max > 1:
-		// Data only lets the service scale if the stack has chosen how many copies it has.
+		// Data only lets the service scale if the stack has chosen how many copies it has. This leaves the volumes and
+		// folders without such a choice.
 		if data := slices.DeleteFunc(v.dataOf(s), v.hasCopies); len(data) > 0 {
 			kind := "volume"
 			if data[0].Kind == api.VolumeFolder {

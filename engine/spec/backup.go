@@ -20,8 +20,9 @@ const shortestBackupInterval = time.Minute
 // DefaultVerifyEvery returns how often backups with a job are verified, unless the playbook says otherwise.
 func DefaultVerifyEvery() *durationpb.Duration { return durationpb.New(7 * 24 * time.Hour) }
 
-// BackupService returns the service for the backup of a volume that doesn't name one: the first that writes to it, with
-// services before jobs. It returns "" if the backup has commands, and several services could run them.
+// BackupService returns the service for the backup of a volume that doesn't name one: writers come before readers,
+// then services before jobs, and then the name decides. It returns "" if nothing mounts the volume, or if the backup
+// has commands and only the name would decide who runs them.
 func BackupService(stack *api.StackSpec, v *api.VolumeSpec) string {
 	var writingServices, writingJobs, readingServices, readingJobs []string
 	for _, s := range stack.Services {
@@ -62,8 +63,8 @@ func backupWords(b *api.BackupSpec) []string {
 	return slices.Concat(b.Dump, b.Restore, b.Before, b.After)
 }
 
-// whyNoCopies returns why orch can't copy a volume's data, or "".
-func whyNoCopies(v *api.VolumeSpec) string {
+// whyNotCopyable returns why orch can't copy a volume's data, or "".
+func whyNotCopyable(v *api.VolumeSpec) string {
 	switch {
 	case v.External:
 		return "it is external, and orch never replaces the data of such a volume; take it over with formerly"
@@ -84,7 +85,7 @@ func (v *validator) checkBackups() {
 		problem := func(format string, args ...any) {
 			v.problem(vol.Backup.Origin, "backup of volume %q: %s", vol.Name, fmt.Sprintf(format, args...))
 		}
-		if why := whyNoCopies(vol); why != "" {
+		if why := whyNotCopyable(vol); why != "" {
 			problem("orch can't back it up: %s", why)
 			continue
 		}
@@ -97,7 +98,7 @@ func (v *validator) checkBackups() {
 			if vol := DeclaredVolume(v.spec, name); vol == nil {
 				v.problem(s.Update.Origin, "service %q: snapshot names volume %q, which no service of the stack mounts",
 					s.Name, name)
-			} else if why := whyNoCopies(vol); why != "" {
+			} else if why := whyNotCopyable(vol); why != "" {
 				v.problem(s.Update.Origin, "service %q can't take a snapshot of volume %q: %s", s.Name, name, why)
 			}
 		}
@@ -135,6 +136,7 @@ func checkBackup(b *api.BackupSpec, problem func(string, ...any)) {
 	default:
 		problem("consistency is %q, not one of pause, stop, live, dump", b.Consistency)
 	}
+	// Placeholders start with "${orch:".
 	if slices.ContainsFunc(backupWords(b), func(word string) bool { return strings.Contains(word, "${orch:") }) {
 		problem(`its commands can't contain secrets, addresses or values of task: they get the task's environment ` +
 			`and files, so use ["sh", "-c", "... $NAME"]`)
@@ -145,11 +147,12 @@ func checkBackup(b *api.BackupSpec, problem func(string, ...any)) {
 func (v *validator) checkBackupService(vol *api.VolumeSpec, problem func(string, ...any)) {
 	b := vol.Backup
 	switch s := v.services[b.Service]; {
-	case b.Service == "":
+	case b.Service == "": // BackupService couldn't choose one
 		problem("several services write to it: say which one runs the commands, with service = \"NAME\"")
 	case s == nil || !Mounts(s.Task, vol.Name):
 		problem("the stack has no service %q that mounts it", b.Service)
 	case vol.Replica && (s.Mode != api.ModeReplicated || !strings.Contains(vol.Name, api.TaskPlaceholder("slot"))):
+		// Replica marks a volume that its service can fill again from its peers, so one slot's backup is enough.
 		problem(`only the first slot's replica is backed up, so its service needs mode "replicated", and its name ` +
 			"needs task.slot")
 	case s.Mode == api.ModeJob && len(backupWords(b)) > 0:

@@ -46,6 +46,7 @@ func Builds(s *api.StackSpec) []*Build {
 			byKey[key] = &Build{Key: key, Spec: svc.Task.Build}
 			all = append(all, byKey[key])
 		}
+		// Declarations that differ only in their caches are one build, which uses all of those.
 		byKey[key].addCaches(svc.Task.Build)
 		byKey[key].Services = append(byKey[key].Services, svc)
 	}
@@ -54,6 +55,7 @@ func Builds(s *api.StackSpec) []*Build {
 
 // StoredImages returns the images of the cluster that a task and its sidecars run, for all platforms.
 func StoredImages(t *api.TaskSpec) []*api.PlatformImage {
+	// Clip keeps append from writing into the task's own slice.
 	all := slices.Clip(t.GetImages())
 	for _, side := range t.GetSidecars() {
 		all = append(all, side.GetTask().GetImages()...)

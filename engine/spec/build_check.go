@@ -128,7 +128,8 @@ func checkBuildSecrets(secrets []*api.BuildSecret) error {
 }
 
 // checkBuildPaths checks the form of a build's paths, and that a package's build stays in its folder. Only the machine
-// that builds can see links.
+// that builds can see links. If a package of playbooks declares the build, b.Within is that package's folder. The
+// library is the playbooks that come with orch.
 func checkBuildPaths(b *api.BuildSpec) error {
 	folders := []string{strings.TrimPrefix(b.Context, LibraryPrefix)}
 	usesOneFolder := fs.ValidPath(folders[0]) && b.Dockerfile == "" && len(b.Contexts) == 0
@@ -182,13 +183,13 @@ func checkPackageBuild(b *api.BuildSpec, folders []string) error {
 
 // checkTaskBuild checks the build and the stored images of a task or a sidecar. A sidecar is named as in Programs.
 func (v *validator) checkTaskBuild(origin, name string, t *api.TaskSpec) {
-	switch {
-	case t.GetBuild() == nil:
+	if t.GetBuild() == nil {
 		if len(t.GetImages()) > 0 {
 			v.problem(origin, "service %q: has stored images, but no build", name)
 		}
 		return
-	case t.Runtime != api.RuntimeDocker:
+	}
+	if t.Runtime != api.RuntimeDocker {
 		v.problem(origin, "service %q: a build needs runtime \"docker\"", name)
 	}
 	if err := CheckBuild(t.Build); err != nil {

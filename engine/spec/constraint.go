@@ -51,6 +51,7 @@ func parseTerm(s string) (term, error) {
 		if t.values, err = parseValues(t.op, value); err != nil {
 			return t, err
 		}
+		// With one word for each role, Contradict sees that "manager" and "engine" are the same.
 		for i, v := range t.values {
 			if role := api.ParseRole(v); t.key == "node.role" && role != "" {
 				t.values[i] = role
@@ -102,15 +103,15 @@ func isNodeKey(k string) bool {
 	return ok && label != ""
 }
 
-// roles maps the words for a node's role, Docker's among them, to the values of api.Node.
-var roles = map[string]string{"engine": "engine", "manager": "engine", "worker": "agent", "agent": "agent"}
+// roleNamed returns the value of api.Node.Role for a word such as "worker" or Docker's "Manager", or "".
+func roleNamed(word string) string { return api.ParseRole(strings.ToLower(word)) }
 
 // NeverHolds returns why no node can ever satisfy a term of the constraint, or "" if one may.
 func (c Constraint) NeverHolds() string {
 	for _, t := range c.terms {
 		for _, v := range t.values {
 			switch {
-			case t.key == "node.role" && roles[strings.ToLower(v)] == "":
+			case t.key == "node.role" && roleNamed(v) == "":
 				return fmt.Sprintf("constraint %q: a node's role is engine or worker, never %s", c.Text, v)
 			case strings.ContainsAny(v, `"'`):
 				return fmt.Sprintf(
@@ -148,7 +149,7 @@ func (t term) holds(n *api.Node) bool {
 		if strings.EqualFold(value, want) {
 			return true
 		}
-		return t.key == "node.role" && roles[strings.ToLower(want)] == value
+		return t.key == "node.role" && roleNamed(want) == value
 	}
 	switch t.op {
 	case "!=":
@@ -192,7 +193,8 @@ func NodeValue(n *api.Node, key string) string {
 	return n.Labels[strings.TrimPrefix(key, "node.labels.")]
 }
 
-// UsesNodeName reports whether a placement has the key node.name.
+// UsesNodeName reports whether a placement has the key node.name. Engines before command set 12 only know it as
+// node.hostname.
 func UsesNodeName(p *api.Placement) bool {
 	return slices.Contains(p.GetSpread(), "node.name") || slices.ContainsFunc(p.GetConstraints(), func(s string) bool {
 		c, _ := ParseConstraint(s) // validation reports an invalid one

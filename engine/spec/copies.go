@@ -7,7 +7,8 @@ import (
 )
 
 // CopiesOf returns how many copies a stack has chosen for the source of a service's mount, or "". The choice is no part
-// of the task, so stating it replaces none.
+// of the task, so stating it replaces none. With "one", all tasks run on the node of a single copy. With "per_node",
+// each node has its own.
 func CopiesOf(stack *api.StackSpec, svc *api.ServiceSpec, m *api.Mount) string {
 	if m.Type == api.MountVolume {
 		return DeclaredVolume(stack, m.Source).GetCopies()

@@ -15,7 +15,7 @@ type Data struct {
 	// Name is the volume's name in the stack, or the folder's clean path. It may have placeholders for the task's slot
 	// and node.
 	Name     string
-	OnRemove string
+	OnRemove string   // api.OnRemoveKeep or api.OnRemoveDelete, as its volume declares; "" for a folder
 	Formerly []string // Docker volumes that may have the data from before
 	Writes   bool     // the task may write to it
 	Shared   bool     // other tasks may write to it at the same time
@@ -33,6 +33,7 @@ func DataOf(stack *api.StackSpec, folders *Folders, service string, t *api.TaskS
 		name := SourceOf(stack, service, m)
 		switch {
 		case m.Type == api.MountVolume:
+			// The stack declares the volume with all of its placeholders, some of which name has filled in.
 			vol := DeclaredVolume(stack, m.Source)
 			if !IsLocal(vol) {
 				continue
@@ -88,7 +89,9 @@ func (d Data) strengthOfUse() int {
 	return 3
 }
 
-// SourceOf returns the source of a mount, with the placeholders filled in that all tasks of a service share.
+// SourceOf returns the source of a mount, with the placeholders filled in that all tasks of a service share. A volume's
+// name with placeholders may carry a list of renames, such as data-1=data. Once no placeholder is left,
+// api.SettleRenamed applies that list and removes it.
 func SourceOf(stack *api.StackSpec, service string, m *api.Mount) string {
 	name := m.Source
 	if api.PerTask(name) {
@@ -106,7 +109,7 @@ func DeclaredVolume(stack *api.StackSpec, name string) *api.VolumeSpec {
 	return Find(stack.GetVolumes(), name)
 }
 
-// Inside reports whether a clean path is below another one.
+// Inside reports whether a clean path is below another one. It is always false if outer is "/".
 func Inside(path, outer string) bool { return strings.HasPrefix(path, outer+"/") }
 
 // Overlap reports whether two clean paths are the same, or one is below the other.

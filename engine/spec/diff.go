@@ -30,6 +30,8 @@ func (d *differ) add(path, old, new, origin string) {
 	d.changes = append(d.changes, &api.FieldChange{Path: path, Old: old, New: new, Origin: origin})
 }
 
+// message compares the fields of two messages at a path. As in Hash, a field that holds an empty message counts as
+// absent (see isPresent).
 func (d *differ) message(path string, old, new protoreflect.Message, origin string) {
 	origin = cmp.Or(originOf(new), originOf(old), origin)
 	for _, f := range byNumber(new.Descriptor().Fields()) {

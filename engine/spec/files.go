@@ -21,6 +21,7 @@ func CheckVolumeFiles(v *api.VolumeSpec) string {
 	return ""
 }
 
+// plainOptions is the hash of a volume with the default driver and no options.
 var plainOptions = api.OptionsHash("", nil)
 
 // checkFiles checks the files of volumes and of whole folders, and the flags of tmpfs mounts.
@@ -40,6 +41,8 @@ func (v *validator) checkFiles() {
 		}
 	}
 	for _, s := range v.spec.Services {
+		// If a task gets a whole folder, each entry is a config, and its Folder is where the task gets that folder.
+		// IsFolder marks an entry that is a subfolder.
 		for _, f := range s.Task.GetConfigs() {
 			switch {
 			case f.Folder == "" && (f.IsLink || f.IsFolder):

@@ -54,7 +54,7 @@ func HasMutableTag(t *api.TaskSpec) bool {
 // KeptImage returns the image that a service keeps from the stack's previous release, so that a moved
 // tag changes nothing by itself. It returns "" if the tag is new, if the pull policy wants the tag
 // resolved for each release, or if the tag has no digest yet and the service's tasks are replaced
-// anyway.
+// anyway. svc still has the plain tag, as its playbook gives it.
 func KeptImage(old *api.StackSpec, svc *api.ServiceSpec) string {
 	if svc.Task.Pull == api.PullAlways {
 		return ""

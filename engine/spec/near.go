@@ -43,6 +43,7 @@ func (v *validator) checkNear(s *api.ServiceSpec) {
 	case len(s.Placement.Spread) > 0:
 		refuse(" and spread over nodes by itself: leave out spread or near")
 	case s.Mode != api.ModeGlobal && len(volumes) > 0 && v.mayMove(anchor):
+		// A global service is exempt, because it has its own copy on whichever node it runs.
 		refuse(": its volume %q stays on one node, while tasks of %q may move: mount a volume in %q, too, "+
 			"or leave out near", volumes[0].Name, name, name)
 	}
@@ -50,5 +51,7 @@ func (v *validator) checkNear(s *api.ServiceSpec) {
 
 // mayMove reports whether a service has neither a volume nor a folder that could keep its tasks on their nodes.
 func (v *validator) mayMove(s *api.ServiceSpec) bool {
+	// Any volume counts, even one that dataOf leaves out because it isn't local. Up to command set 10, every volume
+	// bound its slot to a node.
 	return FirstVolume(s.Task) == nil && len(v.dataOf(s)) == 0
 }

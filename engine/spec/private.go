@@ -60,6 +60,7 @@ func (p *Private) Add(s *api.StackSpec, secrets ...[]byte) *Private {
 		return p
 	}
 	p.addUnknownModes(s)
+	// The public configs are recorded first, so that addConfigs takes that back if the same release has a private copy.
 	for _, c := range s.Configs {
 		if isDeclaredPublic(c) {
 			p.public[c.Digest] = c.Name
@@ -75,6 +76,7 @@ func (p *Private) Add(s *api.StackSpec, secrets ...[]byte) *Private {
 		case isDeclaredPublic(c):
 			continue // the declaration overrides earlier releases and every guess
 		case c.GetPrivate(), p.names[c.Name], p.looksPrivate(c, mounts[c.Name]):
+			// It is declared private, was private in an earlier release, or is guessed to be.
 			private = append(private, c)
 		}
 	}
@@ -82,6 +84,7 @@ func (p *Private) Add(s *api.StackSpec, secrets ...[]byte) *Private {
 	return p
 }
 
+// isDeclaredPublic reports whether a config has private = False. If the playbook doesn't say, Private is nil.
 func isDeclaredPublic(c *api.ConfigSpec) bool { return c.Private != nil && !*c.Private }
 
 // addConfigs adds the private configs of one release. They take back private = False for their earlier versions, their
@@ -188,7 +191,9 @@ func (p *Private) Has(c *api.ConfigSpec) bool {
 	return p.names[c.Name] || p.digests[c.Digest] || p.folders[folder]
 }
 
-// HasSource reports whether a file of a release's bundle is private, given the values of that release's secrets.
+// HasSource reports whether a file of a release's bundle is private, given the values of that release's secrets. The
+// bundle has the files that configs were read from, so it would reveal their content too. A config's digest is the
+// SHA-256 of that content.
 func (p *Private) HasSource(f *api.BundleFile, secrets [][]byte) bool {
 	if containsSecret(f.Content, secrets) {
 		return true

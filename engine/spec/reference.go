@@ -124,7 +124,7 @@ func (v *validator) checkOtherStacksNetwork(n *api.NetworkSpec, origin string) {
 	switch {
 	case !n.External:
 		v.problem(origin, "network %q belongs to another stack: add external = True", n.Name)
-	case !validName.MatchString(stack) || name == "" || IsInOtherStack(name):
+	case !validName.MatchString(stack) || name == "" || strings.Contains(name, "/"):
 		v.problem(origin, "network %q is not of the form STACK/NETWORK", n.Name)
 	case stack == v.spec.Name:
 		v.problem(origin, "network %q belongs to this stack: use network(%q), without external", n.Name, name)

@@ -83,7 +83,8 @@ func RoutePath(r *api.RouteSpec) string {
 // SeesRequests reports whether nodes see the requests of a route, not only its encrypted connections.
 func SeesRequests(r *api.RouteSpec) bool { return r.Tls != api.TLSPassthrough }
 
-// RouteClash returns the host name and path that two routes both take, or "".
+// RouteClash returns the host name and path that two routes both take, or "". Nested paths such as /api and /api/v1
+// don't clash, because the longer one gets its requests.
 func RouteClash(a, b *api.RouteSpec) string {
 	for _, name := range RouteNames(a) {
 		if !slices.Contains(RouteNames(b), name) {

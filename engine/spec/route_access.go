@@ -208,6 +208,7 @@ func AuthServices(stack string, s *api.ServiceSpec) (all []string) {
 
 // checkRouteAccess reports a route's forward_auth, cors and rate_limit if they can't work.
 func (v *validator) checkRouteAccess(s *api.ServiceSpec, r *api.RouteSpec, origin string) {
+	// report is called for each option that is set. With passthrough, even a valid one is a problem.
 	report := func(option, problem string) {
 		if !SeesRequests(r) {
 			problem = `it can't apply: with tls = "passthrough", only the tasks see the requests`

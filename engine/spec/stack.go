@@ -18,6 +18,7 @@ import (
 func Changes(old, new *api.StackSpec) []*api.Change {
 	old = cmp.Or(old, &api.StackSpec{})
 	var all []*api.Change
+	// A new stack, for which old has no name, only shows the creation of its objects.
 	if fields := Diff(stackOnly(old), stackOnly(new)); len(fields) > 0 && old.Name != "" {
 		all = append(all, &api.Change{
 			Action: api.ChangeUpdate, Kind: api.KindStack, Name: new.Name,
@@ -82,7 +83,7 @@ func compare[T object](old, new []T, kind func(T) string, effect func(old, new T
 			Action: api.ChangeCreate, Kind: kind(next), Name: next.GetName(),
 			Origin: next.GetOrigin(), Effect: api.EffectNone,
 		}
-		o, ok := oldByName[next.GetName()]
+		o, ok := oldByName[next.GetName()] // nil for a new object
 		if ok {
 			c.Action = api.ChangeUpdate
 			c.Fields = Diff(o, next)
@@ -128,26 +129,26 @@ func kind[T any](name string) func(T) string { return func(T) string { return na
 
 func kindOf(s *api.ServiceSpec) string {
 	if s.Mode == api.ModeJob {
-		return "job"
+		return api.KindJob
 	}
-	return "service"
+	return api.KindService
 }
 
 func serviceEffect(old, new *api.ServiceSpec) string {
 	switch {
 	case old == nil:
-		return "start"
+		return api.EffectStart
 	case Version(old.Task) != Version(new.Task) || old.Mode != new.Mode:
-		return "rollout"
+		return api.EffectRollout
 	case !SameRevision(old, new):
 		return api.EffectReload
 	// With autoscale, the present count is unknown here. Tasks only start or stop for sure if the ranges don't overlap.
 	case new.Mode == api.ModeReplicated && minReplicas(new) > MaxReplicas(old):
-		return "start"
+		return api.EffectStart
 	case new.Mode == api.ModeReplicated && MaxReplicas(new) < minReplicas(old):
-		return "stop"
+		return api.EffectStop
 	}
-	return "in-place"
+	return api.EffectInPlace
 }
 
 // stackOnly returns the settings of a stack itself, without its objects.

@@ -80,6 +80,7 @@ func (v *validator) checkName(kind, name, origin string) {
 	}
 }
 
+// oneOf reports a field whose value isn't allowed. An allowed "" makes the field optional, and isn't listed.
 func (v *validator) oneOf(origin, kind, name, field, value string, allowed ...string) {
 	if !slices.Contains(allowed, value) {
 		some := slices.DeleteFunc(slices.Clone(allowed), func(s string) bool { return s == "" })

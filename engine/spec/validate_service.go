@@ -113,6 +113,7 @@ func (v *validator) checkDependencies(s *api.ServiceSpec) {
 		if d.Role != "" && d.Condition != api.ConditionReady {
 			v.problem(origin, "service %q can only wait for a role with ready()", s.Name)
 		}
+		// OnDemand marks a job that only runs when a rollout asks for it. needed is nil if the stack lacks the service.
 		if needed.GetJob().GetOnDemand() {
 			v.problem(origin, "service %q waits for job %q, which runs only when a rollout "+
 				"runs it: a rollout's own jobs need no depends_on", s.Name, d.Service)

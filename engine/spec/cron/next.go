@@ -18,7 +18,8 @@ const maxYears = 41
 func (s Schedule) Next(from time.Time) time.Time {
 	limit := from.AddDate(maxYears, 0, 0)
 	// Each round assumes that the zone keeps the offset that it has at periodStart. If it doesn't, the search continues
-	// from the change, with the new offset.
+	// from the change, with the new offset. from is the exclusive start of the search, and may be just before
+	// periodStart. s.fixed marks a job at fixed times of day.
 	periodStart := from
 	for periodStart.Before(limit) {
 		oldOffset := offset(periodStart)
@@ -47,7 +48,8 @@ func (s Schedule) Next(from time.Time) time.Time {
 	return time.Time{}
 }
 
-// nextOnClock returns the first reading of a clock after t that matches. Readings are written as times in UTC.
+// nextOnClock returns the first reading of a clock after t that matches. Readings are written as times in UTC. The loop
+// ends because Parse refuses a schedule that is never due.
 func (s Schedule) nextOnClock(t time.Time) time.Time {
 	t = t.Truncate(time.Minute).Add(time.Minute)
 	for {
@@ -68,6 +70,7 @@ func (s Schedule) nextOnClock(t time.Time) time.Time {
 
 func (s Schedule) hasDay(t time.Time) bool {
 	day, weekday := s.days.has(t.Day()), s.weekdays.has(int(t.Weekday()))
+	// As in cron, one match is enough if neither field is a wildcard.
 	if s.either {
 		return day || weekday
 	}
@@ -102,6 +105,7 @@ func isRepeated(t time.Time) bool {
 	if start.IsZero() {
 		return false
 	}
+	// back is how far the clocks were put back at the last change. It is negative if they were put forward.
 	back := offset(start.Add(-time.Second)) - offset(t)
 	return back <= maxShift && t.Sub(start) < back
 }

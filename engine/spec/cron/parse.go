@@ -96,6 +96,7 @@ func parseFields(words []string, seed string) (s Schedule, err error) {
 func (s Schedule) occurs() bool {
 	const leapYear = 2024
 	for month := time.January; month <= time.December; month++ {
+		// Day 0 of the next month is the last day of this one.
 		length := time.Date(leapYear, month+1, 0, 0, 0, 0, 0, time.UTC).Day()
 		if s.months.has(int(month)) && (s.either || s.days.hasAnyUpTo(length)) {
 			return true
@@ -172,7 +173,7 @@ func (f field) parseRange(item string) (r valueRange, ok bool) {
 	}
 	switch {
 	case strings.Contains(item, "~"):
-		from, to, _ := strings.Cut(item, "~") // either may be left out
+		from, to, _ := strings.Cut(item, "~") // either may be left out; a step stays in to, and makes it invalid
 		r.from, r.to = f.valueOr(from, f.min), f.valueOr(to, f.last)
 		r.isRandom = true
 	case strings.Contains(bounds, "-"):
@@ -191,6 +192,7 @@ func (f field) parseRange(item string) (r valueRange, ok bool) {
 		r.from = f.value(bounds)
 		r.to = r.from
 	}
+	// An invalid value is -1, and so fails here.
 	return r, f.min <= r.from && r.from <= r.to && r.to <= f.max
 }
 
@@ -246,7 +248,7 @@ func (s Schedule) WithEarlierDays(text string) Schedule {
 		earlier.either = !isWild(words[dayField]) && !isWild(words[weekdayField])
 	}
 	if !earlier.occurs() {
-		return s
+		return s // Next would search forever
 	}
 	return earlier
 }
