@@ -96,8 +96,8 @@ func isDeclaredAt(t *api.TaskSpec, target string) bool {
 
 var notInName = regexp.MustCompile(`[^a-zA-Z0-9]+`)
 
-// keptName returns the name of the volume for a path, such as "db-data-1a2b3c-{slot}". It must never change, or services
-// would start on empty volumes. A global service needs no slot in it, because it has a copy on each node anyway.
+// keptName returns the name of the volume for a path, such as "db-data-1a2b3c-{slot}". It must never change, or
+// services would start on empty volumes. A global service needs no slot in it, as it has a copy on each node anyway.
 func keptName(svc *api.ServiceSpec, target string) string {
 	readable := notInName.ReplaceAllString(svc.Name+"-"+path.Base(target), "-")
 	sum := sha256.Sum256([]byte(svc.Name + ":" + target))

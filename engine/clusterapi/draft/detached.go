@@ -213,8 +213,8 @@ func (c *mountCheck) lossOnReturn(svc *api.ServiceSpec) detachment {
 	if len(loss.rows) == 0 {
 		return detachment{}
 	}
-	// isFilled has to see every mount and slot, so that the handler learns which nodes to ask. Going backward leaves the
-	// first mount that starts empty for the message.
+	// isFilled has to see every mount and slot, so that the handler learns which nodes to ask. Going backward leaves
+	// the first mount that starts empty for the message.
 	for _, m := range slices.Backward(newMounts) {
 		for _, key := range c.keysToCompare(svc, m, nil) {
 			if !c.isFilled(svc, m, key) {

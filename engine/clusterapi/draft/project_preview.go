@@ -178,7 +178,7 @@ func (q *folderQuestion) describeDelivery() (notes []string) {
 	}
 	for _, held := range q.answer.GetHeld() {
 		text, advice := status.DescribeHeld(q.service, q.slot(), q.mount, held)
-		// The text has just mentioned the tasks, and Causes has their writes that hold the new files back.
+		// "They" are the tasks, and Causes has the paths at which their writes hold the new files back.
 		if held.Hold == api.HoldReason_HOLD_REASON_NEW_FILE {
 			text += " (they have added, changed or deleted " + quotedNames(q.answer.Causes) + ")"
 		}
