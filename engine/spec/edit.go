@@ -2,6 +2,7 @@ package spec
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -59,10 +60,15 @@ func edit(m protoreflect.Message, path, value string) error {
 		return nil
 	}
 	parsed, err := parse(m, f, value)
-	if err == nil {
-		m.Set(f, parsed.Get(f))
+	if err != nil {
+		return err
 	}
-	return err
+	if parsed.Has(f) {
+		m.Set(f, parsed.Get(f))
+	} else {
+		m.Clear(f) // Set would panic for an empty value, such as [] or null
+	}
+	return nil
 }
 
 func editMapEntry(m protoreflect.Message, f protoreflect.FieldDescriptor, key, value string) error {
@@ -101,6 +107,8 @@ func editElement(m protoreflect.Message, f protoreflect.FieldDescriptor, key, re
 	switch {
 	case err != nil:
 		return err
+	case !parsed.Has(f): // the value is only white space
+		return errors.New("the element is empty")
 	case at < 0:
 		list.Append(parsed.Get(f).List().Get(0))
 	default:
