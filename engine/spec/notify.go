@@ -9,8 +9,10 @@ import (
 )
 
 // eventSubjects are the first words of the types of events.
-var eventSubjects = strings.Fields(
-	"alert certificate cluster job node operator quorum release rollout service stack task webhook")
+var eventSubjects = []string{
+	"alert", "backup", "certificate", "cluster", "engine", "job", "maintenance", "node", "operator", "problem",
+	"quorum", "release", "rollout", "route", "service", "stack", "task", "volume", "webhook",
+}
 
 // CheckEventType returns an error unless a pattern can match types of events.
 func CheckEventType(pattern string) error {

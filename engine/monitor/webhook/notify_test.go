@@ -196,6 +196,11 @@ func TestWants(t *testing.T) {
 			t.Errorf("%v %s: %t", c.h, c.kind, got)
 		}
 	}
+	for _, kind := range webhook.Important {
+		if err := spec.CheckEventType(kind); err != nil {
+			t.Error(err)
+		}
+	}
 	for _, bad := range []string{"[", "node", ""} {
 		if spec.CheckEventType(bad) == nil {
 			t.Errorf("%q is accepted", bad)
