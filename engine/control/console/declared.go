@@ -23,6 +23,7 @@ func Declared(v state.View, svc *api.Service, release uint64) (*api.ServiceSpec,
 		return nil, fmt.Errorf("there is no release %d with service %s: `orch stack releases %s` lists the kept ones",
 			release, svc.GetId(), svc.GetStack())
 	}
+	// svc isn't nil here, or no service would have been found.
 	running := v.Release(svc.Stack, svc.Release).GetSpec().GetSecrets()
 	// The old release may have used a secret of the cluster, for which the stack has its own by now. Like a rollback,
 	// a console then gets the stack's value.

@@ -38,6 +38,7 @@ func addMounts(v state.View, c *api.StartConsole, declared *api.TaskSpec) (notes
 	c.Generations = map[string]uint64{}
 	for _, m := range declared.Mounts {
 		what := fmt.Sprintf("%s %q at %s", m.Type, plan.names.Fill(m.Source), m.Target)
+		// DataOf takes a whole task, so it gets one that only has this mount.
 		data := spec.DataOf(plan.stack, folders, svc.Name, &api.TaskSpec{Mounts: []*api.Mount{m}})
 		generations, why := plan.findData(data)
 		if why == "" {
@@ -107,11 +108,13 @@ func (p mountPlan) findData(data []spec.Data) (generations map[string]uint64, wh
 		if !row.GetExists() || p.slotHasOtherCopy(id, row) {
 			return nil, "node " + p.names.Node + " doesn't have its data"
 		}
+		// Tasks don't get such a copy either: it is gone from its node, has no cluster's labels, or was replaced.
 		if row.Missing || row.Unowned || row.Outdated {
 			return nil, "its data is unusable: see `orch volume ls`"
 		}
 		// A mount that isn't shared is made read-only later.
 		consoleWrites := d.Writes && d.Shared
+		// An operation halts during its steps in which no task may run on the volume.
 		if row.GetOperation().Halts() || (consoleWrites && mustNotBeWritten(p.view, row)) {
 			return nil, "it is being moved, copied or replaced"
 		}
@@ -131,6 +134,7 @@ func (p mountPlan) slotHasOtherCopy(id string, local *api.Volume) bool {
 
 // isProvided reports whether a console can mount a volume that is tied to no node without creating an empty one.
 func (p mountPlan) isProvided(vol *api.VolumeSpec) bool {
+	// With a driver or options, as for NFS, the data is elsewhere. An external volume is never created.
 	hasOtherDriver := vol.Driver != "" && vol.Driver != "local"
 	if vol.External || hasOtherDriver || len(vol.Options) > 0 {
 		return true

@@ -84,6 +84,7 @@ func whyInTheWay(v state.View, t *api.Task) *api.Phrase {
 }
 
 // mustRelease reports whether a console has to let go of data that it has mounted. row is the copy on its node, or nil.
+// An operation halts during its steps in which no task may run on the volume.
 func mustRelease(v state.View, row *api.Volume, d spec.Data) bool {
 	if row == nil {
 		return true

@@ -36,7 +36,7 @@ func Open(v state.View, svc *api.Service, s *api.ServiceSpec) (c *api.StartConso
 			continue
 		}
 		c = &api.StartConsole{ServiceId: svc.Id, SlotId: h.slot, NodeId: d.Node, Task: task}
-		if svc.Spec.Mode == api.ModeGlobal {
+		if svc.Spec.Mode == api.ModeGlobal { // its slots are named after their nodes
 			c.SlotId = state.SlotID(svc.Id, v.Node(d.Node).Name)
 		}
 		return c, append(notes, addMounts(v, c, s.Task)...), nil
@@ -97,7 +97,7 @@ func request(v state.View, svc *api.Service, s *api.ServiceSpec, task *api.TaskS
 		},
 	}
 	for _, name := range task.Networks {
-		if v.Network(state.NetworkID(svc.Stack, name)) != nil {
+		if v.Network(state.NetworkID(svc.Stack, name)) != nil { // only orch's own networks have rows
 			r.Networked = true
 		} else {
 			r.External = append(r.External, name)
@@ -121,7 +121,7 @@ func homes(v state.View, svc *api.Service, task *api.TaskSpec) (all []home) {
 		}
 	}
 	slots := v.SlotsOf(svc.Id)
-	defaultSlot := state.SlotID(svc.Id, v.WakingKey(svc.Id))
+	defaultSlot := state.SlotID(svc.Id, v.WakingKey(svc.Id)) // the first slot with data, or slot 1
 	state.SortSlots(slots)
 	// The nodes that slots are bound to, those of regular slots first.
 	for _, s := range slots {

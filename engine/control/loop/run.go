@@ -65,7 +65,7 @@ type Wait struct {
 type News struct {
 	Changes []state.Change // the watched ones, oldest first
 	Missed  bool           // Changes is incomplete: the loop must look at everything
-	Expired bool           // nothing happened before Wait.Until
+	Expired bool           // nothing happened before Wait.Until; never set if that had passed before the wait
 }
 
 // Wait returns when the loop may have something to do. It returns false if ctx has ended.
@@ -114,8 +114,8 @@ func (r *Run) Wait(ctx context.Context, w Wait) (n News, ok bool) {
 	return n, ctx.Err() == nil
 }
 
-// Sleep waits for exactly d, and calls what is posted meanwhile. It returns false if ctx has ended. The watched changes
-// of that time are dropped.
+// Sleep waits for d, whatever happens meanwhile, and calls what is posted. It returns false if ctx has ended. The
+// watched changes of that time are dropped.
 func (r *Run) Sleep(ctx context.Context, d time.Duration) bool {
 	_, ok := r.Wait(ctx, Wait{Until: time.Now(), Rest: d})
 	return ok

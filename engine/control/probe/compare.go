@@ -37,7 +37,7 @@ func (a *Asker) compare(ctx context.Context, request rollout.ProbeOf) (string, e
 	if window <= 0 {
 		window = DefaultWindow
 	}
-	before, after, err := a.countBoth(ctx, request.Service, window, window)
+	before, after, err := a.countBoth(ctx, request.Service, window, window) // the same for both versions
 	if err != nil {
 		return "", err
 	}

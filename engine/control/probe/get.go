@@ -53,6 +53,7 @@ func (a *Asker) get(ctx context.Context, u *url.URL) (*httpResponse, error) {
 	if a.Client != nil {
 		client = *a.Client
 	}
+	// Redirects aren't followed: Asker.Allow has only seen the probe's own URL.
 	client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	summary := "GET " + redacted(u)
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, u.String(), nil)

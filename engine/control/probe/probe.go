@@ -62,7 +62,7 @@ func (a *Asker) Ask(ctx context.Context, request rollout.ProbeOf) *api.Sample {
 
 // ask returns the reason for a good result, or an error with the reason for a bad or missing one.
 func (a *Asker) ask(ctx context.Context, request rollout.ProbeOf) (good string, bad error) {
-	p, err := a.allowed(ctx, request)
+	p, err := a.checkAndResolve(ctx, request)
 	if err != nil {
 		return "", err
 	}
@@ -90,8 +90,8 @@ func (a *Asker) ask(ctx context.Context, request rollout.ProbeOf) (good string, 
 	}
 }
 
-// allowed returns the probe as this engine has to run it, or an error if the service may not request its URL.
-func (a *Asker) allowed(ctx context.Context, request rollout.ProbeOf) (*api.Probe, error) {
+// checkAndResolve returns the probe as this engine has to run it, or an error if the service may not request its URL.
+func (a *Asker) checkAndResolve(ctx context.Context, request rollout.ProbeOf) (*api.Probe, error) {
 	if url := request.Probe.GetUrl(); url != "" && a.Allow != nil {
 		if err := a.Allow(request.Service, url); err != nil {
 			return nil, err

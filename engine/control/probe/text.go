@@ -17,7 +17,7 @@ const (
 func oneLine(text string, limit int) string {
 	const cut = "..."
 	if len(text) > 4*limit {
-		text = text[:4*limit] // the rest would be cut anyway
+		text = text[:4*limit] // bounds the work, with room for whitespace that is collapsed below
 	}
 	text = strings.Map(func(r rune) rune {
 		if !unicode.IsPrint(r) {

@@ -48,7 +48,7 @@ func (a *Asker) traffic(ctx context.Context, request rollout.ProbeOf) (string, e
 	return measured + ", " + boundsText(p), nil
 }
 
-// count returns the traffic within the probe's window, and that window.
+// count returns the traffic within the probe's window, and that window. Probe.Stable selects the previous version.
 func (a *Asker) count(ctx context.Context, request rollout.ProbeOf) (*api.TrafficCount, time.Duration, error) {
 	if a.Traffic == nil {
 		return nil, 0, errors.New("traffic is not counted here")
@@ -68,13 +68,14 @@ func (a *Asker) countBoth(
 	if a.Traffic == nil {
 		return nil, nil, errors.New("traffic is not counted here")
 	}
+	const previousVersion, newVersion = true, false
 	both, ctx := errgroup.WithContext(ctx)
 	both.Go(func() (err error) {
-		before, err = a.Traffic(ctx, service, true, oldWindow)
+		before, err = a.Traffic(ctx, service, previousVersion, oldWindow)
 		return err
 	})
 	both.Go(func() (err error) {
-		after, err = a.Traffic(ctx, service, false, window)
+		after, err = a.Traffic(ctx, service, newVersion, window)
 		return err
 	})
 	err = both.Wait()
@@ -101,7 +102,7 @@ func isTooFew(p *api.Probe, count *api.TrafficCount) bool {
 	return count.Requests < max(uint64(p.Least), defaultLeast) && p.Query != api.TrafficRequests
 }
 
-// measure returns the probe's metric of some traffic.
+// measure returns the probe's metric of some traffic. Callers have ruled out isTooFew, so a rate has requests.
 func measure(p *api.Probe, count *api.TrafficCount) (float64, error) {
 	switch q, ok := percentiles[p.Query]; {
 	case ok:

@@ -31,7 +31,7 @@ func (a *Asker) Value(ctx context.Context, request rollout.ProbeOf) *api.Sample 
 }
 
 func (a *Asker) value(ctx context.Context, request rollout.ProbeOf) (float64, error) {
-	p, err := a.allowed(ctx, request)
+	p, err := a.checkAndResolve(ctx, request)
 	if err != nil {
 		return 0, err
 	}
@@ -53,8 +53,11 @@ func (a *Asker) value(ctx context.Context, request rollout.ProbeOf) (float64, er
 		return parseNumber(line, summary+", but its last line")
 	case api.ProbeTraffic:
 		count, _, err := a.count(ctx, request)
-		if err != nil || isTooFew(p, count) { // an idle service has neither errors nor latency, and may scale down
+		if err != nil {
 			return 0, err
+		}
+		if isTooFew(p, count) {
+			return 0, nil // an idle service has neither errors nor latency, and may scale down
 		}
 		return measure(p, count)
 	default:

@@ -37,6 +37,7 @@ func (p Planner) Next(v state.View, now time.Time) (commands []*api.Command, wak
 		// The stack "" stands for the cluster.
 		current := v.CurrentSecret("", r.Name)
 		put := &api.PutSecretRotation{Rotation: proto.CloneOf(r), Expected: current.GetDigest()}
+		// A step's end comes first. Its rollback may have changed the current value, which isn't somebody else's doing.
 		switch {
 		case outcome != "":
 			endStep(v, put, outcome)
@@ -104,7 +105,7 @@ func endStep(v state.View, put *api.PutSecretRotation, outcome string) {
 	case r.Digest == r.Replaced:
 		// The value was current before, and the rotation only brings it to more stacks: there is none to return to.
 		r.Outcome = api.OutcomeFailed
-		r.Pending = slices.Insert(r.Pending, 0, step.Stack)
+		r.Pending = slices.Insert(r.Pending, 0, step.Stack) // it is still without the value
 	case !isValueOfRotation(r, put.Expected):
 		r.Outcome = api.OutcomeSuperseded // returning would overwrite the value that somebody has set meanwhile
 	default:
@@ -113,7 +114,9 @@ func endStep(v state.View, put *api.PutSecretRotation, outcome string) {
 		r.Phase = api.PhaseRollback
 		r.Pending = slices.Clone(r.Stacks)
 		slices.Reverse(r.Pending)
-		if put.Expected != r.Replaced { // from now on, no other release must get the value that has failed
+		// From now on, no other release must get the value that has failed, so the command makes the earlier one
+		// current. If it was the first release that failed, its rollback has done that (see Replaces in Start).
+		if put.Expected != r.Replaced {
 			put.Current = storedValue(v, r.Name, r.Replaced)
 		}
 	}

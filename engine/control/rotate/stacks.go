@@ -34,6 +34,7 @@ func uses(v state.View, stack string, s *api.SecretValue) bool {
 		// A stack's own secret hides the cluster's secret of the same name. External means that the playbook doesn't
 		// bring the value itself.
 		getsClusterSecret := declared.External && !declared.Own && !v.HasOwnSecret(stack, s.Name)
+		// The stack gets either the cluster's secret or its own, and s has to be that one.
 		return getsClusterSecret == isClusterSecret
 	})
 }

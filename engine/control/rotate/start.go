@@ -38,6 +38,7 @@ func (p Planner) Start(v state.View, value *api.SecretValue, by, from string) (*
 	current := v.CurrentSecret("", value.Name)
 	last := v.SecretRotation(value.Name)
 	stacks := Stacks(v, current)
+	// Number counts rotations. Generation counts the changes of their common row, and Apply raises it.
 	r := &api.SecretRotation{
 		Name: value.Name, Number: last.GetNumber() + 1, Generation: last.GetGeneration(), Digest: value.Digest,
 		Replaced: current.Digest, By: by, From: from, Stacks: stacks, Pending: stacks, Phase: api.PhaseForward,

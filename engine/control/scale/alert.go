@@ -22,6 +22,7 @@ func (s *Scaler) alertChange(sit Situation, w Wish, now time.Time) *api.SetAlert
 	switch {
 	case sit.HasAlert && !w.Failed:
 		why := "it is not failing"
+		// A policy that wasn't asked has the zero Wish, which hasn't failed either.
 		if !sit.AsksPolicy() {
 			why = "the service has no tasks or no policy"
 		}

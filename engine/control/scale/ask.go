@@ -108,6 +108,7 @@ func (a *asker) call(in *api.ScaleInput, load loadKind) Wish {
 		}
 		return a.runProbe(p)
 	})
+	// callPolicy only knows whether the policy has read the clock.
 	w.IsExternal = w.IsExternal || hasExternalProbe
 	return w
 }

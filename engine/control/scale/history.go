@@ -14,7 +14,9 @@ const Kept = time.Hour
 
 // Reading is the load on all tasks of a service in the interval that has just ended, as in api.LoadHistory.
 type Reading struct {
-	Requests, InFlight, Queue, CPUs float64
+	Requests        float64 // per second
+	InFlight, Queue float64 // requests at the end of the interval
+	CPUs            float64 // CPU seconds per second
 	// Silent is the name of a node that didn't report, so that the load may be higher.
 	Silent string
 }

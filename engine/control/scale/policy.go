@@ -53,12 +53,13 @@ func callPolicy(p Policy, in *api.ScaleInput, run rollout.Strategy, probe func(*
 			ServiceId: p.Service, Policy: &api.RolloutPolicy{Strategy: p.Spec.Policy, ParamsJson: p.Spec.ParamsJson},
 		},
 	}
-	for range maxProbes + 1 {
+	for range maxProbes + 1 { // the last call returns the count
 		op, err := run.Next(q)
 		switch {
 		case err != nil:
 			return failure("%v", err)
 		case op.Kind == api.OpSucceed:
+			// All ops after the journal's OpBegin are probes.
 			return Wish{
 				Count: op.Count, Reason: firstLine(op.Reason), Values: probeValues(q.Journal[1:]),
 				IsExternal: op.During != "", // it is set if the policy has looked at the clock

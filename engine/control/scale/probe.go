@@ -68,6 +68,7 @@ func targets(service string, p *api.Probe) (ids []string) {
 		return []string{service}
 	}
 	stack, _ := spec.SplitServiceID(service)
+	// These are the placeholders in the URL, each of which stands for a service's address.
 	for _, u := range api.Urls(p.Url) {
 		ids = append(ids, spec.ServiceID(stack, u.Service))
 	}

@@ -32,8 +32,8 @@ const maxEnteredHold = time.Hour
 // value. It belongs to one goroutine.
 type Scaler struct {
 	history history
-	reading Reading // the newest
-	started time.Time
+	reading Reading   // the newest
+	started time.Time // of the first Observe
 	// usedAt is the last time at which the service was in use, or there was another reason for it not to sleep.
 	usedAt     time.Time
 	demandedAt time.Time // of the last wish that was a demand
@@ -66,7 +66,7 @@ func (s *Scaler) Observe(sit Situation, r Reading, now time.Time) {
 	if s.started.IsZero() {
 		s.started = now
 	} else if r.Silent != "" {
-		s.pauseDownAfter(now.Sub(s.history.until))
+		s.pauseDownAfter(now.Sub(s.history.until)) // until is still the time of the previous Observe
 	}
 	// The history still ends with the previous interval. If the service had no tasks then, it may just have woken, and
 	// sleep_after has to start now: the time in which it slept must not count as time without use.
@@ -110,7 +110,7 @@ func (s *Scaler) Input(sit Situation) *api.ScaleInput {
 // History returns the load that is kept. It never changes, so other goroutines may read it.
 func (s *Scaler) History() *api.LoadHistory { return s.history.last(Kept) }
 
-// Load summarizes the inputs of a wish for operators.
+// Load summarizes the inputs of a wish for operators. No decision depends on its windows.
 func (s *Scaler) Load(sit Situation, w Wish) *api.Load {
 	return &api.Load{
 		Requests: api.MeanLoad(s.history.requests, 6*time.Second), Cpus: api.MeanLoad(s.history.cpus, time.Minute),
@@ -127,6 +127,7 @@ func (s *Scaler) Decide(sit Situation, w Wish, now time.Time) Decision {
 	}
 	// A service that sleeps or is pinned at 0 doesn't follow wishes. At most, it is woken.
 	if sit.Count == 0 && (sit.Sleeps() || sit.IsPinned) {
+		// Both delays start over when it gets tasks again.
 		s.usedAt = now
 		s.peaks = nil
 		d.Scale = wakeForPolicy(sit, w)
@@ -149,7 +150,7 @@ func (s *Scaler) Decide(sit Situation, w Wish, now time.Time) Decision {
 	// A pin is the only hold that also keeps the count from rising.
 	case sit.IsPinned:
 		d.Held = holdReason
-	case want > sit.Count && sit.NotUp != "":
+	case want > sit.Count && sit.NotUp != "": // more tasks would only wait for room, too
 		d.Held = sit.NotUp
 	case want > sit.Count:
 		d.Scale = s.change(sit, w, want)

@@ -84,6 +84,7 @@ func hasLiveDependent(v state.View, service string, seen map[string]bool) bool {
 		if len(v.LiveByNode(dependent.Id)) > 0 {
 			return true
 		}
+		// An idle dependent is removed, stopped or scaled to 0, so the chain of needs ends there.
 		if !seen[dependent.Id] && !v.Idle(dependent) && hasLiveDependent(v, dependent.Id, seen) {
 			return true
 		}
@@ -116,7 +117,7 @@ func whyNotDown(v state.View, svc *api.Service, now time.Time) string {
 	if v.IsReleasing(svc) {
 		return "a release or a rollout hasn't finished"
 	}
-	if v.NodesDown() > 0 {
+	if v.NodesDown() > 0 { // saves reading all nodes
 		for _, n := range v.Nodes() {
 			if n.Status == api.NodeDown && now.Sub(n.StatusSince.AsTime()) < downNodeTimeout {
 				return fmt.Sprintf("node %s is down, and may still get requests", n.Name)

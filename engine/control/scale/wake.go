@@ -22,12 +22,13 @@ func Wake(service string, why *api.Phrase) *api.Command {
 func Wakes(v state.View, _ time.Time) (due []*api.Command, next time.Time) {
 	old := oldAgent(v)
 	for _, svc := range v.AutoscaledServices() {
-		if !state.IsAsleep(svc) || v.Idle(svc) {
+		if !state.IsAsleep(svc) || v.Idle(svc) { // idle: it is removed, or its stack is stopped
 			continue
 		}
 		if why := v.WhyAwake(svc); why != nil {
 			due = append(due, Wake(svc.Id, why))
 		} else if old != nil && spec.GetsRequests(svc.Spec) {
+			// A request that arrives at that node wouldn't wake the service.
 			due = append(due, Wake(svc.Id, phrase.ScaleOldAgent(old.Name)))
 		}
 	}

@@ -70,13 +70,14 @@ func (l *Loop) observeService(ctx context.Context, r *loop.Run, v state.View, po
 	if s == nil || !isScaled(v, svc) {
 		return
 	}
+	// It got tasks during the poll, so the nodes weren't asked about it. The meter only notes that it had none then.
 	if state.Replicas(polled) == 0 && state.Replicas(svc) > 0 {
-		s.meter.rest(state.IsAsleep(polled), p.at)
-		return // it got tasks during the poll, which has left it out
-	}
-	reading, ok := s.measure(v, polled, p)
-	if !ok {
+		s.meter.noteNoTasks(state.IsAsleep(polled), p.at)
 		return
+	}
+	reading, hasBaseline := s.measure(v, polled, p)
+	if !hasBaseline {
+		return // a rate needs two polls
 	}
 	sit := l.situate(v, svc, p.at)
 	s.scaler.Observe(sit, reading, p.at)
@@ -105,7 +106,7 @@ func (l *Loop) situate(v state.View, svc *api.Service, now time.Time) scale.Situ
 // measure returns the load of a service in a poll, and false if the poll has only set the baseline.
 func (s *service) measure(v state.View, svc *api.Service, p poll) (scale.Reading, bool) {
 	if state.Replicas(svc) == 0 {
-		s.meter.rest(state.IsAsleep(svc), p.at)
+		s.meter.noteNoTasks(state.IsAsleep(svc), p.at)
 		return scale.Reading{}, true
 	}
 	reading, ok := s.meter.read(p.counters(v, svc))
@@ -141,7 +142,7 @@ func (l *Loop) finishPolicy(ctx context.Context, r *loop.Run, s *service, asked 
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s.isBusy = false
-	s.last = run
+	s.last = run // if a release has replaced the policy meanwhile, the next observeService drops this
 	v := l.Store.View()
 	svc := v.Service(asked.Service)
 	// The service may have been stopped or removed meanwhile, or even created again with the same id.
@@ -158,7 +159,7 @@ func (l *Loop) finishPolicy(ctx context.Context, r *loop.Run, s *service, asked 
 func (l *Loop) decide(ctx context.Context, r *loop.Run, s *service, sit scale.Situation) {
 	d := s.scaler.Decide(sit, s.last.wish, time.Now())
 	s.decision = d
-	s.load = s.scaler.Load(sit, s.last.wish)
+	s.load = s.scaler.Load(sit, s.last.wish) // a new wish has new values of probes
 	if d.Scale == nil && d.Alert == nil {
 		return
 	}

@@ -30,7 +30,8 @@ type policyCalls struct {
 	lanes      lanes
 	wasSuspect bool // after its previous run
 
-	wasSlow, hasFailed bool // in this run
+	wasSlow   bool // any call of this run
+	hasFailed bool // only its last call, as scale.Ask may try again with another input
 }
 
 // Next implements rollout.Strategy.

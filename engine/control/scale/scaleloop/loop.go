@@ -38,8 +38,8 @@ type Loop struct {
 
 // service is what the loop knows about a service with autoscale whose stack is started.
 type service struct {
-	created time.Time // tells it from an earlier service with the same id
-	values  probeValues
+	created time.Time   // tells it from an earlier service with the same id
+	values  probeValues // has its own mutex, as policies use it in the background
 
 	// The mutex of the Loop guards the rest.
 	meter     meter
@@ -57,8 +57,8 @@ func (l *Loop) Run(ctx context.Context, r *loop.Run) error {
 	// The same Loop runs again when this engine leads again, and must not remember anything by then.
 	defer l.track(nil)
 	r.Watch(&api.Service{}, &api.Stack{})
-	var next time.Time // zero: there is nothing to scale
-	l.isPolling = false
+	var next time.Time  // zero: there is nothing to scale
+	l.isPolling = false // the previous run may have ended during a poll, whose Post was then dropped
 	for {
 		// While next is zero, each change of a service or stack starts a round, which looks for something to scale.
 		if now := time.Now(); !now.Before(next) {
@@ -92,8 +92,8 @@ func (l *Loop) startRound(ctx context.Context, r *loop.Run, now time.Time) (next
 	return nextRound(now)
 }
 
-// nextRound returns the time of the round after one that starts now. It keeps a distance even from a late one, as a
-// rate over a short time is mostly noise.
+// nextRound returns the time of the next round. now must be the present, as wake.Aligned reads the clock. It keeps a
+// distance even from a late round, as a rate over a short time is mostly noise.
 func nextRound(now time.Time) time.Time {
 	pause := wake.Aligned(api.LoadInterval)
 	if pause < api.LoadInterval/2 {

@@ -59,9 +59,9 @@ func (c counter) rateSince(old counter) float64 {
 	return (c.value - old.value) / c.at.Sub(old.at).Seconds()
 }
 
-// rest takes the place of read while the service has no tasks, as the nodes aren't asked about it then. isAsleep is
-// false if no request can wake the service, as when it is pinned at 0.
-func (m *meter) rest(isAsleep bool, now time.Time) {
+// noteNoTasks takes the place of read while the service has no tasks, as the nodes aren't asked about it then. isAsleep
+// is false if no request can wake the service, as when it is pinned at 0.
+func (m *meter) noteNoTasks(isAsleep bool, now time.Time) {
 	if isAsleep {
 		m.sleptAt = now
 	} else { // its requests are refused but may still be counted, so the next reading needs a new baseline
@@ -90,6 +90,7 @@ func (m *meter) read(c counters) (r scale.Reading, ok bool) {
 	for _, t := range c.tasks {
 		r.CPUs += m.cpuRate(t, c.at)
 	}
+	// m.nodes and m.sleptAt change last, because arrivalRate needs their earlier values.
 	for node := range c.answered {
 		m.nodes[node] = c.at
 	}

@@ -39,7 +39,7 @@ func TestArrivalRates(t *testing.T) {
 		}
 	}
 	rest := func(at int, isAsleep bool) step {
-		return func(m *meter) float64 { m.rest(isAsleep, second(at)); return 0 }
+		return func(m *meter) float64 { m.noteNoTasks(isAsleep, second(at)); return 0 }
 	}
 	for name, c := range map[string]struct {
 		steps []step

@@ -85,7 +85,7 @@ func (v *probeValues) find(p *api.Probe) *series {
 	return nil
 }
 
-// history returns a copy of the values of the hour that ends now.
+// history forgets the probes that had no value in the hour that ends now, and returns a copy of the others' values.
 func (v *probeValues) history(now time.Time) (all []*api.ValueHistory) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
