@@ -24,7 +24,8 @@ func (p *placer) placeIfBetter(requests []Request, out []Decision) {
 	room := roomFilters(first)
 	for i, r := range requests {
 		var to *candidate
-		if from != nil && r.Pin == "" { // from is nil if the node was removed
+		// from is nil if the node was removed. A pinned task has no choice of nodes.
+		if from != nil && r.Pin == "" {
 			to = betterNode(from, fit, room)
 		}
 		if to == nil {
@@ -38,7 +39,7 @@ func (p *placer) placeIfBetter(requests []Request, out []Decision) {
 }
 
 // fitting returns the nodes that fit a request if they have room, prepared for comparisons. It includes the node
-// current, unless that is nil, even if it doesn't fit.
+// current, unless that is nil, even if it doesn't fit, because the others are compared with its counts.
 func (p *placer) fitting(r Request, current *candidate) []*candidate {
 	filters := fixedFilters(r)
 	var fit []*candidate
@@ -56,7 +57,8 @@ func (p *placer) fitting(r Request, current *candidate) []*candidate {
 	return fit
 }
 
-// adjustCounts adds n tasks of the current service to the counts of c.
+// adjustCounts adds n tasks to the copies of the service's counts that fitting has left on c. addTask and removeTask
+// don't update those, so a move needs both calls.
 func (p *placer) adjustCounts(c *candidate, n int) {
 	c.serviceTasks += n
 	c.serviceSlots += n
@@ -69,6 +71,7 @@ func (p *placer) adjustCounts(c *candidate, n int) {
 func betterNode(from *candidate, fit []*candidate, room []filter) *candidate {
 	var best *candidate
 	for _, c := range fit {
+		// Is c less busy than from would be without the task?
 		improvesBalance := c != from && compareLoad(from, c, from) < 0
 		if !improvesBalance {
 			continue
@@ -122,6 +125,7 @@ func (c *candidate) leaving(from *candidate) int {
 // stayingInDomain returns how many slots of the service stay in one of c's domains if a task leaves the node from.
 func (c *candidate) stayingInDomain(level int, from *candidate) int {
 	slots := *c.domainSlots[level]
+	// The nodes of a domain share one counter, so this compares pointers.
 	isSameDomain := from != nil && c.domainSlots[level] == from.domainSlots[level]
 	if isSameDomain {
 		return slots - 1

@@ -18,8 +18,8 @@ func OnlyNode(v state.View, svc *api.Service, now time.Time) string {
 		return ""
 	}
 	r := newRebalancer(v, now)
-	m, _ := r.movable(svc) // it doesn't matter why a service can't move
-	if m == nil || !r.balance(m) {
+	m, _ := r.movable(svc)         // it doesn't matter why a service can't move
+	if m == nil || !r.balance(m) { // it only changes the rebalancer's own counts
 		return ""
 	}
 	for node, tasks := range tasksByNode { // there is only one

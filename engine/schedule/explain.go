@@ -16,6 +16,7 @@ func Explain(cluster Cluster, r Request) []*api.NodeFit {
 	if r.Loose {
 		r.Pin = "" // a node that is only preferred rules out no other
 	}
+	// As in Place, a task that is tied to a node ignores the constraints of its group.
 	if r.Together != nil && r.Pin == "" {
 		filters = append(filters, r.Together.constraints(r))
 	}

@@ -64,7 +64,7 @@ func failureTimesOf(key versionKey, tasks []*api.Task) failureTimes {
 		}
 		at := t.Status.GetStateSince().AsTime()
 		if t.Status.GetHostFaultSince() != nil {
-			times.isStuck = times.isStuck || state.Live(t)
+			times.isStuck = times.isStuck || state.Live(t) // its agent is still trying
 			times.host = span.Later(times.host, at)
 		} else if t.Status.GetState() == api.TaskState_TASK_STATE_FAILED {
 			ownFailures = append(ownFailures, at)

@@ -40,12 +40,13 @@ func fixedFilters(r Request) []filter {
 	if len(spec.StoredImages(r.Spec)) > 0 {
 		filters = append(filters, platformFilter(r.Spec))
 	}
-	if spec.HasNetworkCheck(r.Spec) {
+	if spec.HasNetworkCheck(r.Spec) { // the agent has to connect to the container for it
 		filters = append(filters, isolationFilter)
 	}
 	if r.Networked {
 		filters = append(filters, planeFilter)
 	}
+	// A node that doesn't report its networks or volumes passes the next two kinds of filters.
 	for _, name := range r.External {
 		filters = append(filters, func(c *candidate) *api.Phrase {
 			if !spec.MayHaveNetwork(c.Node, name) {
@@ -206,6 +207,7 @@ func resourceFilter(request Request) filter {
 			freeMemory += oldMemory
 			releasedGPUs = oldGPUs
 		}
+		// A task that reserves nothing also fits a node whose free room is negative.
 		if cpus > 0 && cpus > freeCPUs {
 			return phrase.LacksCPUs(float64(cpus) / 1000)
 		}
@@ -240,7 +242,7 @@ func portFilter(r Request) filter {
 				if r.Instead != nil && o.task == r.Instead.Id {
 					continue
 				}
-				if p.HostIp == "" || o.ip == "" || p.HostIp == o.ip {
+				if p.HostIp == "" || o.ip == "" || p.HostIp == o.ip { // "" is all addresses
 					return phrase.HasPortTaken(portKey(p), o.task)
 				}
 			}

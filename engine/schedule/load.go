@@ -25,7 +25,7 @@ type Cluster interface {
 	Size() (nodes, tasks int)
 	LiveOn(node string) int
 	NodesByLoad() iter.Seq[string] // ids, by LiveOn and then by id
-	// TasksOf may leave out slots that have one live task and no request.
+	// TasksOf may leave out slots that have one live task and no request, as it only serves to find replaced tasks.
 	TasksOf(service string) []*api.Task
 	TasksOn(node string) []*api.Task
 	LiveByNode(service string) map[string]int
@@ -67,20 +67,19 @@ type occupant struct{ task, ip string }
 type placer struct {
 	nodeSet
 	newest map[string]*api.Task // the live task with the highest attempt, by slot id
-	// perService counts live tasks of a service on each node, perSlot only the
-	// newest of each slot: the tasks that it replaces will stop soon and must not
-	// influence placement.
-	perService map[string]map[string]int
-	perSlot    map[string]map[string]int
-	failures   map[versionKey]failures
-	paths      map[string][][]string // caches the results of domains, by the joined spread keys
-	groupNode  map[string]string     // the node of each Together, by its id
+	// Both are by service id and node id. tasksByNode counts live tasks, slotsByNode only the newest of each slot: the
+	// tasks that it replaces will stop soon and must not influence placement.
+	tasksByNode map[string]map[string]int
+	slotsByNode map[string]map[string]int
+	failures    map[versionKey]failures
+	paths       map[string][][]string // caches the results of domains, by the joined spread keys
+	groupNode   map[string]string     // the node of each Together, by its id
 }
 
 func newPlacer(cluster Cluster) *placer {
 	return &placer{
 		nodeSet: newNodeSet(cluster), newest: map[string]*api.Task{},
-		perService: map[string]map[string]int{}, perSlot: map[string]map[string]int{},
+		tasksByNode: map[string]map[string]int{}, slotsByNode: map[string]map[string]int{},
 		failures: map[versionKey]failures{}, groupNode: map[string]string{},
 	}
 }
@@ -88,28 +87,29 @@ func newPlacer(cluster Cluster) *placer {
 // countService counts the tasks of a service by node, once. pins, unless empty, are the only nodes that matter. Later
 // calls change nothing, so pins must cover all of the service's requests (see countServices).
 func (p *placer) countService(id string, pins ...string) {
-	if p.perService[id] != nil {
+	if p.tasksByNode[id] != nil {
 		return
 	}
 	if len(pins) == 0 {
-		p.perService[id] = p.cluster.LiveByNode(id)
+		p.tasksByNode[id] = p.cluster.LiveByNode(id)
 	} else {
-		p.perService[id] = map[string]int{}
+		p.tasksByNode[id] = map[string]int{}
 		for _, node := range pins {
-			p.perService[id][node] = p.cluster.LiveOf(id, node)
+			p.tasksByNode[id][node] = p.cluster.LiveOf(id, node)
 		}
 	}
 	// The count of slots is that of tasks, less those that have a newer one in their slot.
-	p.perSlot[id] = maps.Clone(p.perService[id])
+	p.slotsByNode[id] = maps.Clone(p.tasksByNode[id])
 	tasks := p.cluster.TasksOf(id)
 	for _, t := range tasks {
 		if n := p.newest[t.SlotId]; state.Live(t) && (n == nil || t.Attempt > n.Attempt) {
 			p.newest[t.SlotId] = t
 		}
 	}
+	// With pins, this leaves wrong counts for the other nodes, which no request reads.
 	for _, t := range tasks {
 		if state.Live(t) && t.NodeId != "" && p.newest[t.SlotId] != t {
-			p.perSlot[id][t.NodeId]--
+			p.slotsByNode[id][t.NodeId]--
 		}
 	}
 }
@@ -124,8 +124,8 @@ func increment(m map[string]map[string]int, key, node string) {
 // prepare gives a node the counts that the filters and the score of a request need.
 func (p *placer) prepare(c *candidate, r Request) {
 	p.countService(r.Service.Id)
-	c.serviceTasks = p.perService[r.Service.Id][c.Id]
-	c.serviceSlots = p.perSlot[r.Service.Id][c.Id]
+	c.serviceTasks = p.tasksByNode[r.Service.Id][c.Id]
+	c.serviceSlots = p.slotsByNode[r.Service.Id][c.Id]
 	if TakesRoom(r.Spec) {
 		p.measure(c)
 	}
@@ -155,17 +155,17 @@ func (p *placer) measure(c *candidate) {
 func (p *placer) addTask(c *candidate, service, task string, s *api.TaskSpec) {
 	c.tasks++
 	heap.Fix(&p.byLoad, c.heapIndex)
-	increment(p.perService, service, c.Id)
-	increment(p.perSlot, service, c.Id)
+	increment(p.tasksByNode, service, c.Id)
+	increment(p.slotsByNode, service, c.Id)
 	c.reserve(task, s)
 }
 
-// removeTask undoes addTask.
+// removeTask takes a task off a node. If the task reserves anything, the node must have been measured.
 func (p *placer) removeTask(c *candidate, t *api.Task, s *api.TaskSpec) {
 	c.tasks--
 	heap.Fix(&p.byLoad, c.heapIndex)
-	p.perService[t.ServiceId][c.Id]--
-	p.perSlot[t.ServiceId][c.Id]--
+	p.tasksByNode[t.ServiceId][c.Id]--
+	p.slotsByNode[t.ServiceId][c.Id]--
 	cpus, memory := spec.Reserved(s)
 	c.cpus -= cpus
 	c.memory -= memory
@@ -180,9 +180,9 @@ func (p *placer) removeTask(c *candidate, t *api.Task, s *api.TaskSpec) {
 func (c *candidate) reserve(task string, s *api.TaskSpec) {
 	cpus, memory := spec.Reserved(s)
 	gpus, _ := spec.GPUs(s)
-	c.cpus = c.cpus + cpus
-	c.memory = c.memory + memory
-	c.gpus = c.gpus + gpus
+	c.cpus += cpus
+	c.memory += memory
+	c.gpus += gpus
 	for _, port := range s.GetHostPorts() {
 		if c.ports == nil {
 			c.ports = map[string][]occupant{}

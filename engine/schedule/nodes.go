@@ -90,7 +90,7 @@ func (s *nodeSet) readRanked() {
 		s.node(id)
 		read++
 		if read == s.ranked {
-			s.bound = load{s.cluster.LiveOn(id), id}
+			s.bound = load{s.cluster.LiveOn(id), id} // the ranking doesn't know the tasks that the placer has added
 			break
 		}
 	}

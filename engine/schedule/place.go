@@ -22,6 +22,7 @@ func Place(c Cluster, requests []Request) []Decision {
 			out[i] = p.fallBack(r, out[i])
 		}
 		if out[i].Node == "" && r.Before != nil {
+			// Try again as if the old task (Before) had stopped: the room of Instead counts as free.
 			r.Instead, r.InsteadSpec = r.Before, r.BeforeSpec
 			// The reason stays. Together with a node, it tells the caller that the old task has to stop first.
 			out[i].Node = p.placeOne(r).Node
@@ -42,7 +43,7 @@ func (p *placer) countServices(requests []Request) {
 		}
 	}
 	for service, nodes := range pins {
-		p.countService(service, nodes...)
+		p.countService(service, nodes...) // does nothing if the service was counted on all nodes above
 	}
 }
 
@@ -55,6 +56,7 @@ func (p *placer) placeMatching(requests []Request, out []Decision, matches func(
 			start++
 			continue
 		}
+		// Requests that are alike agree in goesFirst, so they match too.
 		end := start + 1
 		for end < len(requests) && areAlike(r, requests[end]) {
 			end++
@@ -80,8 +82,8 @@ func (p *placer) fallBack(r Request, refused Decision) Decision {
 		}
 	}
 	r.Pin = r.Fallback
-	r.Loose = false
-	r.Tolerant = true
+	r.Loose = false   // no other node will do
+	r.Tolerant = true // of a drain or pause
 	if d := p.placeOne(r); d.Node != "" {
 		return d
 	}
@@ -96,8 +98,8 @@ func (p *placer) vacate(requests []Request) {
 		// A request with Leave is an optional move, so its slot still counts on the node where it runs.
 		replacesOld := r.Leave == "" && old != nil && old.Id != r.Task.Id
 		if replacesOld && p.node(old.NodeId) != nil {
-			p.perSlot[old.ServiceId][old.NodeId]--
-			delete(p.newest, r.Task.SlotId)
+			p.slotsByNode[old.ServiceId][old.NodeId]--
+			delete(p.newest, r.Task.SlotId) // so that a second request for the slot doesn't subtract it again
 		}
 	}
 }
@@ -116,6 +118,7 @@ func (p *placer) placeAlike(requests []Request, out []Decision, extra ...filter)
 		}
 		out[i].Node = c.Id
 		p.addTask(c, r.Service.Id, r.Task.Id, r.Spec)
+		// The filters and the queue read the candidate's copies of the counts, which addTask doesn't update.
 		c.serviceTasks++
 		c.serviceSlots++
 		queue.taken()

@@ -37,7 +37,7 @@ func Rebalance(v state.View, stack string, now time.Time) (moves []*api.Move, sk
 			}
 		}
 	}
-	// A service's moves change the load that others see: repeat until none moves.
+	// A service's moves change the load that others see, so repeat until none moves. Only strict gains count.
 	for again := true; again; {
 		again = false
 		for _, m := range services {
@@ -130,7 +130,7 @@ func (r *rebalancer) isEverMovable(svc *api.Service) bool {
 func (r *rebalancer) balance(m *movable) bool {
 	fit := r.fitting(m.request, nil)
 	room := roomFilters(m.request)
-	var sources []*candidate // the nodes that have a task to give away
+	var sources []*candidate // the fitting nodes that have a task to give away; other nodes keep theirs
 	for _, c := range fit {
 		if len(m.tasksOn[c]) > 0 {
 			sources = append(sources, c)
@@ -147,7 +147,7 @@ func (r *rebalancer) balance(m *movable) bool {
 		if len(m.tasksOn[from]) == 0 {
 			sources = slices.DeleteFunc(sources, func(c *candidate) bool { return c == from })
 		}
-		if len(m.tasksOn[to]) == 1 {
+		if len(m.tasksOn[to]) == 1 { // it had none, so it isn't a source yet
 			sources = append(sources, to)
 		}
 	}
@@ -158,16 +158,16 @@ func (r *rebalancer) balance(m *movable) bool {
 // busiest node is tried first. Without spread keys, no other node can gain from a move if that one can't. With them, a
 // node in a less busy zone may still have more tasks than its neighbor, so the others are tried too.
 func nextMove(sources, fit []*candidate, room []filter) (from, to *candidate) {
-	busier := func(a, b *candidate) int {
+	busiestFirst := func(a, b *candidate) int {
 		return cmp.Or(compareLoad(nil, b, a), strings.Compare(a.Id, b.Id))
 	}
-	from = slices.MinFunc(sources, busier)
+	from = slices.MinFunc(sources, busiestFirst)
 	to = betterNode(from, fit, room)
 	if to != nil || len(from.domainSlots) == 0 {
 		return from, to
 	}
-	slices.SortFunc(sources, busier)
-	for _, from = range sources[1:] {
+	slices.SortFunc(sources, busiestFirst)
+	for _, from = range sources[1:] { // the first was tried above
 		to = betterNode(from, fit, room)
 		if to != nil {
 			return from, to

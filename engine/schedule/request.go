@@ -80,6 +80,7 @@ func areAlike(a, b Request) bool {
 	if a.Instead != nil || b.Instead != nil {
 		return false // each gets the room of another task
 	}
+	// The spec and the networks follow from the version. Place tries Fallback and Before for each request separately.
 	return a.goesFirst() == b.goesFirst() &&
 		a.Service.Id == b.Service.Id &&
 		a.Task.Version == b.Task.Version &&

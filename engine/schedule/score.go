@@ -16,6 +16,7 @@ func (p *placer) setPreferences(c *candidate, r Request) {
 		return
 	}
 	c.failed = p.hasFailed(r, c.Id)
+	// Failures normally only break ties. A Wary request avoids such nodes even at the cost of balance.
 	c.avoided = c.Id == r.Avoid || (c.failed && r.Wary)
 }
 
@@ -41,7 +42,7 @@ func (p *placer) countDomains(fit []*candidate, service string, spread []string)
 		return counts[name]
 	}
 	paths := p.domains(spread)
-	for node, n := range p.perSlot[service] {
+	for node, n := range p.slotsByNode[service] {
 		if c := p.node(node); c != nil && n > 0 {
 			for _, name := range paths[c.index] {
 				*count(name) += n
@@ -56,7 +57,8 @@ func (p *placer) countDomains(fit []*candidate, service string, spread []string)
 	}
 }
 
-// domains returns the names of the domains of each node, such as "/eu" and "/eu/rack1", by candidate.index.
+// domains returns the names of the domains of each node, such as "/eu" and "/eu/rack1", by candidate.index. Values
+// aren't escaped, so a zone "eu/rack1" would share the count of that rack.
 func (p *placer) domains(spread []string) [][]string {
 	key := strings.Join(spread, "\x00")
 	if all, known := p.paths[key]; known {
@@ -65,8 +67,8 @@ func (p *placer) domains(spread []string) [][]string {
 	all := make([][]string, p.size)
 	for i, c := range p.all() {
 		path := ""
-		for _, key := range spread {
-			path += "/" + spec.NodeValue(c.Node, key)
+		for _, label := range spread {
+			path += "/" + spec.NodeValue(c.Node, label)
 			all[i] = append(all[i], path)
 		}
 	}
@@ -86,6 +88,7 @@ type byScore struct {
 
 // domainWeight is how much more a slot counts in a domain than in the next smaller one. With 2 slots in its zone and 1
 // in its rack, a node scores 20,001. So zones decide before racks, as long as racks differ by fewer slots than this.
+// The score has room for four keys; it can overflow with more.
 const domainWeight = 10_000
 
 // best moves the best candidate to the front, and returns it.

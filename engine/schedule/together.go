@@ -106,7 +106,7 @@ func (p *placer) roomFor(g *Together) filter {
 				return why
 			}
 		}
-		p.measure(c)
+		p.measure(c) // prepare only does that if the request's own task reserves something
 		return firstRefusal(filters, c)
 	}
 }
