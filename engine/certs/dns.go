@@ -51,6 +51,7 @@ func Challenges(s *api.RouteSettings, name string, c *api.Certificate) []string 
 // challengeAfter returns what a name's next order uses after the CA couldn't verify the last one: perhaps only one port
 // is reachable from outside, or the name is in a zone that the cluster can't change.
 func challengeAfter(c *api.Certificate) string {
+	// The type that has failed is the order's. If that has none, it is the name's preferred one, or else HTTP.
 	switch cmp.Or(c.GetOrder().GetChallenge(), c.Challenge, api.ChallengeHTTP) {
 	case api.ChallengeDNS:
 		return api.ChallengeHTTP
@@ -96,7 +97,7 @@ func (p *planner) planWithdrawal(c *api.Certificate) bool {
 // Published returns the row of a name after the record of its order was created.
 func Published(c *api.Certificate, now time.Time) *api.Certificate {
 	c = proto.CloneOf(c)
-	if c.Order != nil {
+	if c.Order != nil { // the name may have become unused during the step, which drops its order
 		c.Order.PublishedAt = timestamppb.New(now)
 	}
 	for _, r := range c.Records {
@@ -145,7 +146,7 @@ func Withdrawn(c *api.Certificate, r *api.DnsRecord, failure error, now time.Tim
 		}
 	}
 	c.Records = slices.Delete(c.Records, i, i+1)
-	return c, failure != nil
+	return c, failure != nil // a failure here was the last attempt
 }
 
 // recordIndex returns the position of a record among those of a name, or -1.

@@ -46,6 +46,7 @@ func names(v state.View) (all, covered map[string]string) {
 		}
 		_, parent, _ := strings.Cut(name, ".")
 		wildcard := "*." + parent
+		// A wildcard never covers itself: it only gets here without a row, so it isn't issued.
 		if all[wildcard] == source && isIssued(v.Certificate(wildcard)) {
 			covered[name] = wildcard
 			delete(all, name)

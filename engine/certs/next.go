@@ -72,6 +72,7 @@ type Plan struct {
 
 // Next returns what is to be done. applied is the epoch of the endpoint table that all nodes which are up have applied.
 func Next(v state.View, applied uint64, now time.Time) Plan {
+	// The version is the command set that all engines know. It is 0 until the cluster is created.
 	if known := v.Cluster().GetVersion(); known > 0 && known < certificatesSince {
 		return Plan{} // some engine is too old to apply the changes
 	}
@@ -95,7 +96,8 @@ func Next(v state.View, applied uint64, now time.Time) Plan {
 	return p.Plan
 }
 
-// planner is the working set of one call of Next.
+// planner is the working set of one call of Next. Its methods that test a time, such as needsNewCertificate and mayAsk,
+// also make the plan wake at that time if it is still ahead.
 type planner struct {
 	Plan
 	view     state.View
@@ -127,7 +129,8 @@ func (p *planner) addStep(s Step) {
 	}
 }
 
-// planUnused marks a certificate that no route has any more, and deletes it later.
+// planUnused marks a certificate that no route has any more, and deletes it later. A row outlives its TXT records,
+// because nothing else says that they have to be removed.
 func (p *planner) planUnused(c *api.Certificate) {
 	if p.planWithdrawal(c) {
 		return
@@ -157,7 +160,7 @@ func (p *planner) planName(name string, issuers []string) {
 		c = proto.CloneOf(c)
 		c.UnusedSince = nil
 		p.Changes = append(p.Changes, &api.Certify{Certificate: c})
-		return
+		return // the change wakes the loop, which then plans with the new row
 	}
 	if p.planWithdrawal(c) {
 		return
@@ -247,6 +250,7 @@ func (p *planner) mayRetry(f *api.CertificateFailure) bool {
 // isPostdated reports whether the cluster has signed a certificate while its clock was ahead, so that clients take it
 // for not yet valid.
 func (p *planner) isPostdated(c *api.Certificate) bool {
+	// The hour is ca.Backdated: a certificate is valid from that long before it was signed.
 	return c.Issuer == api.TLSInternal && c.ExpiresAt.AsTime().Sub(p.now) > InternalLife+time.Hour
 }
 

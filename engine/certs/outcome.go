@@ -144,7 +144,7 @@ func jitter(name string, of time.Duration) time.Duration {
 func Retry(v state.View, name string) (all []*api.Certify) {
 	if c := proto.CloneOf(v.Certificate(name)); len(c.GetFailures()) > 0 {
 		for _, f := range c.Failures {
-			f.RetryAt = nil
+			f.RetryAt = nil // the count stays, so the backoff goes on if the attempt fails again
 		}
 		all = append(all, &api.Certify{Certificate: c})
 	}

@@ -58,7 +58,7 @@ func status(v state.View, name, source string, now time.Time) *api.CertificateSt
 	case source == api.TLSAcme && v.IsRehearsal():
 		s.Reason = "this cluster is a rehearsal, which orders no certificates"
 	case o == nil:
-		s.Reason = "to be issued by " + CA(issuerIDs[0])
+		s.Reason = "to be issued by " + CA(issuerIDs[0]) // the defaults have a CA
 	default:
 		s.Reason = orderText(name, o)
 	}

@@ -25,6 +25,7 @@ const (
 
 // planTickets plans to create, rotate or remove the keys of session tickets.
 func (p *planner) planTickets() {
+	// The version is the command set that all engines know. It is 0 until the cluster is created.
 	if known := p.view.Cluster().GetVersion(); known > 0 && known < ticketsSince {
 		return // some engine is too old to store them
 	}
@@ -63,6 +64,7 @@ func Rotated(v state.View, fresh [][]byte, now time.Time) *api.TicketKeys {
 		return nil
 	}
 	old := v.TicketKeys()
+	// With the old epoch, Apply refuses the row if the keys have changed meanwhile.
 	rotated := &api.TicketKeys{RotatedAt: timestamppb.New(now), Epoch: old.GetEpoch()}
 	if !hasHTTPSRoute(v) {
 		return rotated

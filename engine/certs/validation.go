@@ -30,7 +30,7 @@ type Progress struct {
 // because Let's Encrypt doesn't show it: a challenge stays pending until its validation has ended.
 func Accepted(c *api.Certificate, now time.Time) *api.Certificate {
 	c = proto.CloneOf(c)
-	if c.Order != nil {
+	if c.Order != nil { // the name may have become unused during the step, which drops its order
 		c.Order.AcceptedAt = timestamppb.New(now)
 	}
 	return c

@@ -37,6 +37,7 @@ type Asks map[string]time.Time
 // Next returns the host name whose CA is asked next, and when. It returns "" if there is none. A name that is new to
 // the leader gets its turn within minAskInterval, at a time of the day that is the same for each leader. So many names
 // are spread, and none is left out if the leader changes often.
+// Next stores those first turns in a, and forgets the names that no route has any more.
 func (a Asks) Next(v state.View, now time.Time) (name string, at time.Time) {
 	if v.IsRehearsal() { // a cluster that was restored as a test contacts no CA
 		return "", time.Time{}

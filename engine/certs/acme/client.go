@@ -137,6 +137,7 @@ func (c Client) Complete(
 	if err != nil {
 		return certs.Progress{}, orderProblem(err)
 	}
+	// The argument true of the calls below asks for the whole chain, and not only the name's certificate.
 	var chain [][]byte
 	switch order.Status {
 	case acme.StatusPending:

@@ -55,7 +55,7 @@ func describe(err error) *certs.Problem {
 	if invalid, ok := errors.AsType[*acme.OrderError](err); ok {
 		p.Reason = "the order is " + invalid.Status
 		if invalid.Problem != nil {
-			err = invalid.Problem
+			err = invalid.Problem // the CA's own words, which the switch below prefers
 		}
 	}
 	var refusal *acme.Error

@@ -32,7 +32,7 @@ func (c Client) Renewal(ctx context.Context, d *api.AcmeDirectory, certificate [
 ) {
 	id, err := renewalID(certificate)
 	if err != nil {
-		return nil, notOffered, err
+		return nil, notOffered, err // asking sooner wouldn't help with this certificate
 	}
 	client, done, err := connect(d)
 	if err != nil {

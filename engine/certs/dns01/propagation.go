@@ -104,6 +104,7 @@ func (c Client) lookUp(ctx context.Context, host, name, value string) presence {
 		return noResponse
 	}
 	for _, rr := range answer.Answer {
+		// A TXT record may be split into several strings.
 		if txt, ok := rr.(*dns.TXT); ok && strings.Join(txt.Txt, "") == value {
 			return present
 		}

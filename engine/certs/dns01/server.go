@@ -35,6 +35,7 @@ func (s server) ask(ctx context.Context, m *dns.Msg) (answer *dns.Msg, err error
 			request.SetTsig(key, dns.HmacSHA256, fudge, time.Now().Unix())
 		}
 		answer, _, err = client.ExchangeContext(ctx, request, s.address)
+		// A response that refuses the signature may come with an error, which says less.
 		if refused := s.refusal(answer); refused != nil {
 			return nil, refused
 		}
@@ -103,11 +104,13 @@ func zoneOf(ctx context.Context, servers []server, name string, mode queryMode) 
 		if err != nil {
 			return "", err
 		}
+		// For a name inside a zone, the SOA record is in the authority section (Ns).
 		for _, rr := range append(answer.Answer, answer.Ns...) {
 			if soa, ok := rr.(*dns.SOA); ok && dns.IsSubDomain(soa.Hdr.Name, name) {
 				return soa.Hdr.Name, nil
 			}
 		}
 	}
+	// There is a server, or query would have failed.
 	return "", fmt.Errorf("%s knows no zone with the name %s", servers[0].address, name)
 }

@@ -43,8 +43,8 @@ func (l *Loop) commitFailure(ctx context.Context, step certs.Step, p *certs.Prob
 	})
 }
 
-// change commits the row that `to` computes from the current row of a name. The log refuses it as stale if the row has
-// changed in the meantime, for example through `orch route retry`. Then `to` is called again.
+// change commits the row that `to` computes from the current row of a name. The row's Epoch makes the log refuse it as
+// stale if it has changed in the meantime, for example through `orch route retry`. Then `to` is called again.
 func (l *Loop) change(
 	ctx context.Context, name string, to func(*api.Certificate) (*api.Certificate, error),
 ) error {

@@ -45,11 +45,11 @@ func (l *Loop) dns() (*api.DnsSettings, error) {
 func (l *Loop) publish(ctx context.Context, step certs.Step) error {
 	r := certs.Record(step.Name, l.Store.View().Certificate(step.Name).GetOrder())
 	if r == nil {
-		return nil // it was replaced meanwhile
+		return nil // the order was replaced meanwhile
 	}
 	s, err := l.dns()
 	if err != nil && !errors.Is(err, errNoDNS) {
-		return err
+		return err // the key can't be opened, which is this engine's fault and not the order's
 	}
 	if err == nil {
 		err = l.DNS.Create(ctx, s, r)
@@ -72,7 +72,7 @@ func (l *Loop) await(ctx context.Context, step certs.Step) (pause time.Duration,
 	c := l.Store.View().Certificate(step.Name)
 	r := certs.Record(step.Name, c.GetOrder())
 	if r == nil {
-		return 0, nil // it was replaced meanwhile
+		return 0, nil // the order was replaced meanwhile
 	}
 	visible, err := l.DNS.Visible(ctx, r)
 	isZoneSilent := err != nil

@@ -25,7 +25,7 @@ type Loop struct {
 	Logger   *slog.Logger
 }
 
-// subject is a host name, or else an issuer. There is one step at a time for each.
+// subject is a host name, or else an issuer; the zero value is the ticket keys. There is one step at a time for each.
 type subject struct{ name, issuer string }
 
 func subjectOf(step certs.Step) subject {

@@ -89,6 +89,8 @@ func (l *Loop) attempt(ctx context.Context, step certs.Step) (pause time.Duratio
 		err = l.withdraw(ctx, step.Name)
 	case certs.Rotate:
 		err = l.rotate(ctx)
+	default:
+		err = fmt.Errorf("unknown kind of step %d", step.Kind)
 	}
 	return pause, err
 }
@@ -181,7 +183,7 @@ func (l *Loop) order(ctx context.Context, step certs.Step) error {
 func (l *Loop) accept(ctx context.Context, step certs.Step) error {
 	v := l.Store.View()
 	o := v.Certificate(step.Name).GetOrder()
-	if o.GetIssuer() != step.Issuer || o.AcceptedAt != nil {
+	if o == nil || o.Issuer != step.Issuer || o.AcceptedAt != nil {
 		return nil // the step was planned before the order changed
 	}
 	a, err := l.account(v, step.Issuer)
@@ -201,8 +203,8 @@ func (l *Loop) accept(ctx context.Context, step certs.Step) error {
 func (l *Loop) complete(ctx context.Context, step certs.Step) (pause time.Duration, err error) {
 	v := l.Store.View()
 	o := v.Certificate(step.Name).GetOrder()
-	if o.GetIssuer() != step.Issuer {
-		return 0, nil // it was replaced meanwhile
+	if o == nil || o.Issuer != step.Issuer {
+		return 0, nil // the order was dropped or replaced meanwhile
 	}
 	a, err := l.account(v, step.Issuer)
 	if err != nil {
@@ -228,6 +230,7 @@ func (l *Loop) complete(ctx context.Context, step certs.Step) (pause time.Durati
 	if err != nil {
 		return pause, err
 	}
+	// A CA that retries a failed validation says why it has failed. That is stored for the status.
 	if progress.Reason == o.ValidationError {
 		return pause, nil // there is nothing new to commit
 	}
@@ -240,6 +243,7 @@ func (l *Loop) complete(ctx context.Context, step certs.Step) (pause time.Durati
 func (l *Loop) account(v state.View, id string) (Account, error) {
 	i := v.Issuer(id)
 	a := Account{URL: i.GetAccount()}
+	// An issuer's id is the URL of its directory. Should the settings have it twice, the last entry counts.
 	for _, d := range state.WithRouteDefaults(v.RouteSettings()).Directories {
 		if d.Url != id {
 			continue

@@ -16,7 +16,7 @@ import (
 
 // followWindows asks the CAs, one after the other, when they want their certificates to be renewed, until ctx ends.
 func (l *Loop) followWindows(ctx context.Context) {
-	asks := certs.Asks{}
+	asks := certs.Asks{} // when to ask about each name next
 	for ctx.Err() == nil {
 		now := time.Now()
 		name, at := asks.Next(l.Store.View(), now)
@@ -41,8 +41,8 @@ func (l *Loop) askWindow(ctx context.Context, name string) (pause time.Duration)
 	c := v.Certificate(name)
 	all := state.WithRouteDefaults(v.RouteSettings()).Directories
 	i := slices.IndexFunc(all, func(d *api.AcmeDirectory) bool { return d.Url == c.GetIssuer() })
-	if i < 0 || len(c.Chain) == 0 {
-		return 0 // it was replaced meanwhile
+	if i < 0 || len(c.GetChain()) == 0 {
+		return 0 // meanwhile, the certificate was removed, or its CA has left the settings
 	}
 	w, pause, err := l.CAs.Renewal(ctx, all[i], c.Chain[0])
 	if err == nil && w != nil {

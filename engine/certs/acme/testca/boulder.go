@@ -23,7 +23,7 @@ import (
 // out.
 type boulder struct {
 	validator   validator
-	exclusive   bool // the feature SetAuthzProcessing
+	exclusive   bool // see BoulderExclusive
 	root        *x509.Certificate
 	key         *ecdsa.PrivateKey
 	validations sync.WaitGroup

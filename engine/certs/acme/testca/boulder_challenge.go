@@ -85,7 +85,8 @@ func (b *boulder) challenge(w http.ResponseWriter, r request) *problem {
 
 // validate validates a challenge. The first validation to finish decides (sa/sa.go, FinalizeAuthorization2).
 func (b *boulder) validate(z *authorization, kind string) {
-	err := b.validator.validate(kind, strings.TrimPrefix(z.name, "*."), z.token, z.token+"."+z.account)
+	keyAuthorization := z.token + "." + z.account // an account's id is the thumbprint of its key
+	err := b.validator.validate(kind, strings.TrimPrefix(z.name, "*."), z.token, keyAuthorization)
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if z.status != "pending" {

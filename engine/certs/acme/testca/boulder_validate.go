@@ -51,7 +51,7 @@ func (v validator) dial(ctx context.Context, _, address string) (net.Conn, error
 	if actual == 0 {
 		return nil, fmt.Errorf("invalid port %s in redirect target", port)
 	}
-	ip := v.names.resolve(name, dns.TypeA)[0].(*dns.A).A
+	ip := v.names.resolve(name, dns.TypeA)[0].(*dns.A).A // every name has an address
 	return new(net.Dialer).DialContext(ctx, "tcp", net.JoinHostPort(ip.String(), strconv.Itoa(actual)))
 }
 

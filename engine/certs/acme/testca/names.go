@@ -120,7 +120,7 @@ func (n *Names) ServeDNS(w dns.ResponseWriter, q *dns.Msg) {
 	case q.Opcode == dns.OpcodeUpdate && q.Question[0].Name != zone:
 		r.Rcode = dns.RcodeNotAuth
 	case q.Opcode == dns.OpcodeUpdate:
-		n.update(q.Ns)
+		n.update(q.Ns) // an update has its records in the authority section
 	default:
 		n.answer(r, q.Question[0])
 	}

@@ -31,8 +31,10 @@ func (c *CA) pebble(httpPort, httpsPort int) (http.Handler, error) {
 		return nil, err
 	}
 	issuer := ca.New(quiet, store, "", "ecdsa", 0, 1, map[string]ca.Profile{"default": {}})
-	validator := va.New(quiet, httpPort, httpsPort, false, c.Names.Address, store)
-	front := wfe.New(quiet, store, validator, issuer, []string{"pebble.test"}, false, true, 1, 1)
+	const strict, requireEAB, retryAfterSeconds = false, true, 1
+	validator := va.New(quiet, httpPort, httpsPort, strict, c.Names.Address, store)
+	front := wfe.New(quiet, store, validator, issuer, []string{"pebble.test"}, strict, requireEAB,
+		retryAfterSeconds, retryAfterSeconds)
 	c.Root, c.store = issuer.GetRootCert(0).Cert.Raw, store
 	return front.Handler(), nil
 }
