@@ -87,6 +87,7 @@ func (s *Service) fetchFrom(ctx context.Context, l *api.Layer, from Engine) erro
 	if err != nil {
 		return err
 	}
+	// Stored is compressed and the offset isn't, so this may underestimate. Append checks the room again.
 	if remaining := l.Stored - min(l.Stored, w.Offset()); room < remaining {
 		return layerfile.ErrFull
 	}
@@ -107,7 +108,8 @@ func (s *Service) fetchFrom(ctx context.Context, l *api.Layer, from Engine) erro
 		}
 		err = stream.Err()
 	}
-	// An offset beyond the layer's end means that the partial file is wrong, which Commit finds out.
+	// InvalidArgument means that the offset is beyond the layer's end. The partial file is wrong then, so Commit has to
+	// run: it finds the wrong hash, and discards the file.
 	if err != nil && connect.CodeOf(err) != connect.CodeInvalidArgument {
 		return fmt.Errorf("cannot fetch layer %s from %s: %s", shortID(l.DiffId), s.nodeName(from.ID), messageOf(err))
 	}

@@ -85,7 +85,7 @@ func (k *keeper) pass(ctx context.Context, now time.Time) error {
 	if current {
 		sweepErr = k.sweep(images, now)
 	}
-	k.scrub(ctx, layers, now)
+	k.scrub(ctx, layers, now) // before lacking, which then includes a layer that was found damaged
 	if err := k.fetchLacking(ctx, images, k.lacking(layers), now); err != nil {
 		return err
 	}
@@ -125,6 +125,7 @@ func (k *keeper) scrub(ctx context.Context, layers []*api.Layer, now time.Time) 
 			k.scrubbed[l.DiffId] = now
 		} else if now.Sub(last) >= scrubEvery {
 			k.scrubbed[l.DiffId] = now
+			// Read checks each chunk by itself.
 			err := k.Files.Read(l.DiffId, 0, func([]byte) error { return ctx.Err() })
 			if err != nil && ctx.Err() == nil {
 				k.noteUnreadable(err)

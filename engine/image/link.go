@@ -35,7 +35,7 @@ func (s *Service) Link(ctx context.Context, images []*api.Image, to *layerfile.S
 			lost = append(lost, l.DiffId)
 			continue
 		}
-		err := s.fetch(ctx, l, holders)
+		err := s.fetch(ctx, l, holders) // fails without holders, as a silent engine may still have the layer
 		if err == nil {
 			err = s.Files.Link(l.DiffId, to)
 		}

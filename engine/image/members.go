@@ -19,9 +19,8 @@ func (s *Service) IsBehind(ctx context.Context, engine string) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, behindTimeout)
 	defer cancel()
-	all := s.survey(ctx, layers, func(all reports) bool {
-		return len(all.of(engine).answered()) > 0 && all.hasMajority()
-	})
+	isEnough := func(all reports) bool { return len(all.of(engine).answered()) > 0 && all.hasMajority() }
+	all := s.survey(ctx, layers, isEnough)
 	lacking := all.of(engine).missing(layers) // all of them, if it hasn't answered
 	if len(lacking) == 0 {
 		return false
@@ -41,7 +40,7 @@ func (s *Service) MayLeave(ctx context.Context, engine string) error {
 	if len(images) == 0 || !slices.ContainsFunc(s.Engines(), func(e Engine) bool { return e.ID == engine }) {
 		return nil
 	}
-	all := s.survey(ctx, layersOf(images...), nil)
+	all := s.survey(ctx, layersOf(images...), nil) // waits for all engines
 	// An engine that was just demoted still votes for a moment, but is about to delete its layers.
 	v := s.View()
 	others := all.voters().where(func(r report) bool { return r.ID != engine && isEngine(v, r.ID) })

@@ -27,7 +27,7 @@ import (
 func (s *Service) foreignLayers(ctx context.Context) map[string]*api.Layer {
 	v, by := s.View(), ca.From(ctx)
 	if access.MayChange(v, by, "") == nil {
-		return nil // the caller may change all stacks
+		return nil // the caller may change all stacks, or is a node that supplies a layer
 	}
 	foreign := map[string]*api.Layer{}
 	own := map[string]bool{}

@@ -38,7 +38,8 @@ func (s *Service) Missing(ctx context.Context, layers []*api.Layer) ([]string, e
 		}
 	}
 	layers = distinctLayers(layers)
-	all := s.survey(ctx, layers, func(all reports) bool { return s.checkRoom(all, layers) == nil })
+	isEnough := func(all reports) bool { return s.checkRoom(all, layers) == nil }
+	all := s.survey(ctx, layers, isEnough)
 	if err := s.checkRoom(all, layers); err != nil {
 		return nil, err
 	}
@@ -159,7 +160,7 @@ func (s *Service) Replicate(
 // when they see the image's row.
 func (s *Service) syncMajority(ctx context.Context, layers []*api.Layer, progress func(synced, needed int)) error {
 	var work sync.WaitGroup
-	defer work.Wait()
+	defer work.Wait() // runs after cancel, which stops the slow ones
 	timeout := syncTimeout
 	for _, l := range layers {
 		timeout += time.Duration(l.Stored/slowestLink) * time.Second
@@ -196,6 +197,7 @@ func (s *Service) syncMajority(ctx context.Context, layers []*api.Layer, progres
 				strings.Join(tally.problems, "; ")))
 		}
 	}
+	// All engines that were asked have finished, so the majority depends on a voter that has joined since.
 	return connect.NewError(code, errors.New("the engines changed while they copied the image: try again"))
 }
 

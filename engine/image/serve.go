@@ -107,7 +107,7 @@ func imagesFor(v state.View, node string) (images []*api.Image) {
 			}
 		}
 	}
-	for _, svc := range v.ScratchServices(node) {
+	for _, svc := range v.ScratchServices(node) { // those whose backups it restores or verifies
 		add(svc.Stack, svc.Spec.GetTask())
 	}
 	for _, t := range v.TasksOn(node) {

@@ -47,7 +47,7 @@ func (s *Service) SupplyLayer(ctx context.Context, stream *Upload) error {
 		return l.Size, nil
 	})
 	if err == nil {
-		s.Wake()
+		s.Wake() // the keeper may ask for the next image now
 	}
 	return s.withCode(err)
 }

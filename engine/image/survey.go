@@ -98,7 +98,7 @@ func majority(voters int) int { return voters/2 + 1 }
 // nil, accepts the answers so far.
 func (s *Service) survey(ctx context.Context, layers []*api.Layer, isEnough func(reports) bool) reports {
 	var work sync.WaitGroup
-	defer work.Wait()
+	defer work.Wait() // runs after cancel, which ends the slow requests
 	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
 	defer cancel()
 	engines := s.Engines()

@@ -55,7 +55,7 @@ func Reasons(v state.View, now time.Time, images ...*api.Image) (reasons []strin
 // namedFor returns the strongest reason for each image that a stack names, by id.
 func namedFor(v state.View, stack string) map[string]string {
 	reasons := map[string]string{}
-	used := v.UsedImages(stack)
+	used := v.UsedImages(stack) // what it runs, or may start without a new release
 	previous := state.ImageSet{}
 	if st := v.Stack(stack); st != nil && !st.Removed {
 		used.Add(draft.Effective(v, st).GetServices()...) // what scaling and restarts deploy

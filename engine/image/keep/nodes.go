@@ -18,7 +18,7 @@ func OnNodes(v state.View) *api.ListKeptImagesResponse {
 		for _, image := range t.GetImages() {
 			ids[image.Id] = true
 		}
-		if t.GetImage() != "" && len(t.Images) == 0 {
+		if t.GetImage() != "" && len(t.Images) == 0 { // a task with stored images pulls nothing
 			refs[t.Image] = true
 		}
 		for _, side := range t.GetSidecars() {

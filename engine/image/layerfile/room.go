@@ -52,7 +52,7 @@ func (s *Store) Spare() (uint64, error) {
 	return room, err
 }
 
-// makeRoom reports whether some bytes fit, after removing the interrupted uploads if they don't.
+// makeRoom reports whether some bytes fit. If they don't, it first removes all uploads that have no writer.
 func (s *Store) makeRoom(need uint64) (bool, error) {
 	room, err := s.Room()
 	if err != nil {

@@ -81,7 +81,7 @@ func (s *Store) open(id string) (*os.File, Info, error) {
 	}
 	info, err := readTrailer(f)
 	if err != nil {
-		defer f.Close()
+		defer f.Close() // setAside still needs it open
 		return nil, info, s.setAside(id, f, err)
 	}
 	return f, info, nil
@@ -185,6 +185,7 @@ func (s *Store) Sweep(isNeeded func(id string) bool, since time.Time) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
+	// After another error, the entries that could be read are still swept.
 	for _, e := range entries {
 		ext := filepath.Ext(e.Name())
 		id := idPrefix + strings.TrimSuffix(e.Name(), ext)

@@ -30,6 +30,7 @@ const syncEvery = 4 << 20
 
 // upload is the partial file of a layer. All writers of the layer share it: whoever has the next chunk first appends
 // it. So none waits for another one, and the disk holds the layer once.
+// It is new until a writer opens its file, and ends as either stored or failed.
 type upload struct {
 	id, path string
 	writers  int // guarded by Store.mu
@@ -102,6 +103,7 @@ func (w *Writer) join() error {
 	}
 	w.offset = u.size
 	if !u.stored {
+		// Another writer may have appended the short last chunk, and not have committed yet.
 		w.offset -= u.size % layerchunk.Size // a sender can only start at a chunk
 	}
 	return u.failed
@@ -167,6 +169,7 @@ func (w *Writer) Append(frame []byte) (err error) {
 		return nil
 	case u.stored:
 		return nil
+	// What the file has is wrong, so it is discarded. The errors below only concern this frame, and leave the file.
 	case u.size%layerchunk.Size != 0:
 		return w.refuse("only the last chunk of layer %s may be shorter than %d bytes", u.id, layerchunk.Size)
 	case len(frame) > frameLimit:
@@ -291,6 +294,7 @@ func (w *Writer) Close() {
 	if s.uploads[u.id] == u {
 		delete(s.uploads, u.id)
 	}
+	// No other writer is left, so u.mu isn't needed.
 	if u.end.file != nil {
 		u.end.file.Close() // what counts was synced
 	}

@@ -14,7 +14,7 @@ import (
 // Load is an image that a node will probably need for a release.
 type Load struct {
 	Node, Stack, Image string // ids
-	Release            uint64
+	Release            uint64 // so that a later release with the same image asks again
 }
 
 // Plan returns the loads for the releases in progress, without duplicates. A node gets the images of the changed
