@@ -91,8 +91,8 @@ func (m *Member) announceOnce(
 ) (*api.Membership, error) {
 	// The leader sends nothing. The loop Lead records its announcement, and its own state has the membership.
 	if m.Store.Leads() {
-		m.Wallet.SetLeaderTime(time.Now())
-		if !m.isLoaded() { // an old state may have this host as a worker, which would delete its log
+		m.Wallet.SetLeaderTime(time.Now()) // it no longer goes by a former leader's clock
+		if !m.isLoaded() {                 // an old state may have this host as a worker, which would delete its log
 			return nil, nil
 		}
 		return enroll.Membership(m.Store.View(), m.ID), nil

@@ -85,7 +85,8 @@ func (m *Member) NoteAnnouncement(a *api.AnnounceRequest) {
 	// An engine with a damaged log is stopped and announces nothing. So if this one had reported damage, it runs again.
 	m.damages.update(a.NodeId, func(r *damage) { r.back = true })
 	if a.Repaired != "" { // it describes damage that the engine has recently repaired by itself
-		m.noteEngine("engine.repaired", a.NodeId, true, a.Repaired)
+		const repeats = true // several announcements report the same repair
+		m.noteEngine("engine.repaired", a.NodeId, repeats, a.Repaired)
 	}
 	m.announcements.mu.Lock()
 	defer m.announcements.mu.Unlock()

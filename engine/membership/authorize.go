@@ -45,7 +45,7 @@ func (m *Member) Authorize(r *http.Request) error {
 	}
 	// Two requests don't need the state.
 	if r.URL.Path == access.Metrics && err == nil {
-		return nil // these are the engine's own metrics
+		return nil // the engine's own metrics, for a user of its socket or an operator that the old snapshot knows
 	}
 	if r.URL.Path == apiconnect.NodeServiceRejoinProcedure && caller.Verified && m.isKnownEngine(caller) {
 		return nil // another engine reports its damaged log, which may be the very reason why there is no leader
@@ -56,7 +56,7 @@ func (m *Member) Authorize(r *http.Request) error {
 // notLoadedError tells a caller why this engine hasn't loaded its state.
 func (m *Member) notLoadedError(caller ca.Identity) error {
 	switch {
-	case m.IsStalled():
+	case m.IsStalled(): // there is a new leader, but it can't commit
 		return connect.NewError(connect.CodeUnavailable, errors.New(m.WhyNoLeader()))
 	case m.hasLeader():
 		loading := connect.NewError(connect.CodeUnavailable, errors.New("the engine is still reading its log"))

@@ -53,7 +53,7 @@ func (d *damages) report(id, what string, now time.Time) bool {
 	return !isRepeated
 }
 
-// update changes the record of an engine, if there is one.
+// update calls change with the record of an engine under the lock, if there is one. Readers use it too.
 func (d *damages) update(id string, change func(*damage)) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -103,7 +103,7 @@ func (s NodeService) Rejoin(
 	if !m.Serving() {
 		return nil, connect.NewError(connect.CodeUnavailable, errors.New("it does not lead"))
 	}
-	if err := m.MayLeave(id); err != nil {
+	if err := m.MayLeave(id); err != nil { // the others must have a quorum without it
 		return nil, connect.NewError(connect.CodeFailedPrecondition, err)
 	}
 	m.changing.Lock()

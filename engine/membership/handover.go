@@ -87,7 +87,7 @@ func (m *Member) clockErrors() map[string]error {
 			ahead[s.ID] = a.ClockAhead.AsDuration()
 		}
 	}
-	return fitness.Clocks(m.ID, ahead)
+	return fitness.Clocks(ahead)
 }
 
 // Unfit implements clusterapi.Engines. It returns why engines can't do their work, by node id. Only
@@ -98,6 +98,7 @@ func (m *Member) Unfit() map[string]string {
 		for id, err := range m.clockErrors() {
 			unfit[id] = err.Error()
 		}
+		// An engine's own reason replaces that of its clock, and stays until it announces something else.
 		for _, s := range m.servers() {
 			if a := m.announcements.get(s.ID); a != nil && a.Unfit != "" {
 				unfit[s.ID] = a.Unfit

@@ -78,7 +78,7 @@ func storeKeys(f *datadir.Folder, keys *api.KeysResponse) error {
 	if err := f.UpdateKeys(func(k *datadir.Keys) { k.Data = keys.DataKey }); err != nil {
 		return err
 	}
-	if len(keys.UnlockKey) == 0 { // autolock is off
+	if len(keys.UnlockKey) == 0 { // autolock is off, which only nil stands for
 		return f.SetUnlockKey(nil)
 	}
 	return f.SetUnlockKey(keys.UnlockKey)

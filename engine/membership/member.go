@@ -40,7 +40,7 @@ type Member struct {
 	Serving func() bool
 	// LacksImages reports whether another engine has yet to copy layers of images.
 	LacksImages func(ctx context.Context, engine string) bool
-	// Note adds an event. repeats is set for one that may be noted again and again.
+	// Note adds an event, and reports whether it has. With repeats, it drops one that equals a recent event.
 	Note func(repeats bool, event *api.Event) bool
 	// Ready is called whenever another engine has responded as the leader.
 	Ready func()

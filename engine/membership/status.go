@@ -128,7 +128,8 @@ func (m *Member) missingEngines() string {
 	var names []string
 	for _, p := range m.Folder.OtherEngines() {
 		name := p.Name + " at " + p.Address
-		if m.damages.of(p.NodeId, true, time.Now()) != "" {
+		const voter = true // so only a current report counts
+		if m.damages.of(p.NodeId, voter, time.Now()) != "" {
 			name += ", whose log is damaged"
 		}
 		names = append(names, name)

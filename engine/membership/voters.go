@@ -37,6 +37,8 @@ type errHandingOver struct{}
 func (errHandingOver) Error() string {
 	return "another engine has to become the leader first: try again"
 }
+
+// Again tells enroll.Refusal that nothing was changed, so that the client retries.
 func (errHandingOver) Again() bool { return true }
 
 // goneTimeout is the time limit for removing an engine from raft's servers.
@@ -103,6 +105,8 @@ func (m *Member) Lead(ctx context.Context, r *loop.Run) error {
 // changeMembers takes the next step toward the wanted engines, if there is one.
 func (m *Member) changeMembers(ctx context.Context, v state.View) error {
 	announced := m.announcedWithImages(ctx) // before the lock, because it waits for other engines
+	// If Rejoin expels an engine just before the lock is taken, its outdated announcement can only add it without a
+	// vote.
 	m.changing.Lock()
 	defer m.changing.Unlock()
 	s := quorum.Next(v.Engines(), m.servers(), announced, m.Store.Applied(), time.Now())
@@ -144,7 +148,7 @@ func (m *Member) raiseCommandSet(ctx context.Context, v state.View) error {
 		return nil
 	}
 	_, err := m.Store.Propose(ctx, &api.Command{
-		Time: timestamppb.Now(), Version: 1, Kind: &api.Command_SetCluster{SetCluster: &api.SetCluster{Version: set}},
+		Time: timestamppb.Now(), Kind: &api.Command_SetCluster{SetCluster: &api.SetCluster{Version: set}},
 	})
 	return err
 }

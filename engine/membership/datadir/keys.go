@@ -199,7 +199,7 @@ func (f *Folder) makeKeys() error {
 	if _, err := rand.Read(disk); err != nil {
 		return err
 	}
-	f.unlockKey = nil
+	f.unlockKey = nil // after Leave, the former cluster's key must not lock the new ones
 	return f.writeKeys(Keys{Node: node, Disk: disk})
 }
 

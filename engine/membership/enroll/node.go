@@ -37,6 +37,7 @@ func (s *Server) Token(ctx context.Context, r *api.CreateTokenRequest, by string
 			return nil, err
 		}
 	}
+	// This only tidies up: Join refuses an expired token anyway.
 	if err := s.propose(ctx, removeTokens(&api.RemoveTokens{Expired: true})); err != nil {
 		return nil, err
 	}
@@ -76,7 +77,7 @@ func (s *Server) Join(
 			"the join token expired at %s: `orch cluster token` makes a new one",
 			row.ExpiresAt.AsTime().Format(time.RFC3339)))
 	}
-	// An existing node keeps its role: tokens don't promote it.
+	// An existing node keeps its role: tokens don't promote it. Admit refuses another key for its id.
 	role := row.Role
 	if n := s.Store.View().Node(m.NodeId); n != nil {
 		role = n.Role

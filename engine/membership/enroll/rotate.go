@@ -105,7 +105,7 @@ func (s *Server) switchToNextCA(ctx context.Context, c *api.Cluster) error {
 	if err != nil {
 		return err
 	}
-	t.Bridges = append([][]byte{bridge}, t.Bridges...)
+	t.Bridges = append([][]byte{bridge}, t.Bridges...) // newest first, so the oldest are dropped
 	if len(t.Bridges) > maxBridges {
 		t.Bridges = t.Bridges[:maxBridges]
 	}

@@ -156,6 +156,7 @@ func (s *Server) put(ctx context.Context, r *api.AdmitRequest, digest string) er
 			Id: r.NodeId, Labels: r.Labels, Role: r.Role, EngineAddress: r.EngineAddress, HostKey: r.HostKey,
 		}}})
 	}
+	// Apply refuses this if the id has another key or was removed, or if another node has the name.
 	return s.propose(ctx, &api.Command{Kind: &api.Command_PutNode{PutNode: newNode(r, digest)}})
 }
 

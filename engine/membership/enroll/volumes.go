@@ -126,7 +126,7 @@ func checkOtherReplicas(v state.View, node string) error {
 			continue
 		}
 		for _, slot := range v.VolumeUsers(row) {
-			service, _, _ := strings.Cut(slot, ".")
+			service, _, _ := strings.Cut(slot, ".") // as in shop/db.1
 			if !hasEnoughOtherReplicas(v, service, row) {
 				return fmt.Errorf("cannot abandon volume %q: %s has too few other ready replicas; try again once "+
 					"`orch ps %[2]s` shows them, or give it up anyway with `orch node rm %s --abandon-volumes --force`",

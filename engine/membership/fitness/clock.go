@@ -25,7 +25,7 @@ func Ahead(sent, other, received time.Time) time.Duration {
 
 // Clocks returns the errors of engines' clocks, by engine id. ahead is how far each clock is ahead of the
 // leader's, which is included with 0. The time of the majority is right; of two, the leader's.
-func Clocks(leader string, ahead map[string]time.Duration) map[string]error {
+func Clocks(ahead map[string]time.Duration) map[string]error {
 	right := majorityOffset(ahead)
 	wrong := map[string]error{}
 	for id, d := range ahead {

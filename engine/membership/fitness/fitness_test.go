@@ -54,12 +54,12 @@ func TestClocks(t *testing.T) {
 		{"half of four, behind", offsets{"a": 0, "b": 0, "c": -3 * time.Second, "d": -3 * time.Second}, "c d"},
 		{"two of five", offsets{"a": 0, "b": 0, "c": time.Hour, "d": -time.Hour, "e": 0}, "c d"},
 	} {
-		wrong := Clocks("a", c.ahead)
+		wrong := Clocks(c.ahead)
 		if got := strings.Join(slices.Sorted(maps.Keys(wrong)), " "); got != c.wrong {
 			t.Errorf("%s: %q are wrong, want %q", c.name, got, c.wrong)
 		}
 	}
-	late := Clocks("a", offsets{"a": 0, "b": -90 * time.Second})["b"]
+	late := Clocks(offsets{"a": 0, "b": -90 * time.Second})["b"]
 	if !strings.Contains(late.Error(), "1m30s behind") {
 		t.Error(late)
 	}

@@ -57,7 +57,7 @@ func (c *Clock) IfBelieved(next, instead loop.Next) loop.Next {
 		case instead != nil:
 			return instead(v, now)
 		}
-		return nil, time.Time{}
+		return nil, time.Time{} // Corrected restarts the loops once the clock is believed
 	}
 }
 
@@ -90,7 +90,7 @@ func OpenClock(file string, leaf *x509.Certificate, logger *slog.Logger) *Clock 
 	if !errors.Is(err, os.ErrNotExist) {
 		c.logger.Warn("cannot read when this engine last ran; going by its certificate", "error", err)
 	}
-	c.timeline = Timeline{Expected: c.at.Round(0)}
+	c.timeline = Timeline{Expected: c.at.Round(0)} // without the monotonic reading, which would hide leaps
 	// A running engine renews its certificate in time. If that isn't valid now, count the leap from when it was issued.
 	if c.at.After(leaf.NotAfter) || c.at.Before(leaf.NotBefore) {
 		c.timeline.Expected = leaf.NotBefore
@@ -113,6 +113,7 @@ func (c *Clock) Watch(ctx context.Context, leads func() bool, report func(doubt 
 			c.Corrected.Set()
 			isReported = false
 		}
+		// One period of doubt is reported once, even if the clock leaps further ahead during it.
 		if t.Leap != 0 && !isReported && leads() {
 			c.logger.Warn("this engine doubts its clock", "reason", c.Doubt())
 			report(c.Doubt())

@@ -74,9 +74,9 @@ func Next(nodes []*api.Node, servers []Server, announced map[string]Announcement
 		case !wanted[s.ID]:
 			return &Step{Action: Remove, ID: s.ID}
 		case fresh && a.Address != s.Address:
-			return &Step{Move, s.ID, a.Address, s.Voter}
+			return &Step{Action: Move, ID: s.ID, Address: a.Address, Voter: s.Voter}
 		case fresh && !s.Voter && a.hasCaughtUp(applied):
-			return &Step{Promote, s.ID, s.Address, true}
+			return &Step{Action: Promote, ID: s.ID, Address: s.Address, Voter: true}
 		}
 	}
 	for _, n := range nodes {
