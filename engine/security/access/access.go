@@ -30,7 +30,7 @@ func Check(v state.View, id ca.Identity, procedure string) error {
 		need = api.MethodPolicy_ANY_OPERATOR
 	}
 	switch {
-	case need == api.MethodPolicy_NOBODY:
+	case need == api.MethodPolicy_NOBODY: // it has no policy
 		return connect.NewError(connect.CodeUnimplemented, fmt.Errorf("there is no method %s", procedure))
 	case need == api.MethodPolicy_ANYONE:
 		return nil

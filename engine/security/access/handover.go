@@ -27,7 +27,8 @@ func mayTakeOver(v state.View, id ca.Identity, next *api.StackSpec) error {
 	return nil
 }
 
-// isClaimed reports whether one of the current routes of a stack already takes over all requests that r does.
+// isClaimed reports whether one of the current routes of a stack already takes over the same host name and path as r.
+// Any other path, even a narrower one, needs the permission again.
 func isClaimed(v state.View, stack string, r *api.RouteSpec) bool {
 	for _, svc := range v.ServicesOf(stack) {
 		if svc.Removed {

@@ -174,7 +174,8 @@ func (h hostNames) objections(c claim) []claim {
 		}
 	}
 
-	// Even for a path that nobody serves, one of the stacks that have the name has to consent.
+	// Even for a path that nobody serves, one of the stacks that have the name has to consent. If none has it, this
+	// adds no objection.
 	holders := onName
 	if len(holders) == 0 {
 		holders = onWildcard

@@ -30,7 +30,8 @@ func MayRunImages(v state.View, id ca.Identity, next *api.StackSpec) error {
 	stored := v.Images()
 	for _, svc := range spec.Programs(next).Services {
 		name := svc.Task.GetImage()
-		if alreadyNamed[name] || svc.Task.GetBuild() != nil {
+		isBuiltHere := svc.Task.GetBuild() != nil
+		if alreadyNamed[name] || isBuiltHere {
 			continue
 		}
 		for _, image := range stored {

@@ -72,6 +72,7 @@ func ownImageIDs(v state.View, stack, holder string) (ids []string) {
 	return ids
 }
 
+// imageNames returns the names of the images of a stack's services and their sidecars.
 func imageNames(s *api.StackSpec) (names []string) {
 	for _, svc := range spec.Programs(s).Services {
 		names = append(names, svc.Task.GetImage())

@@ -90,7 +90,7 @@ func MayPropose(v state.View, id ca.Identity, c *api.Command) error {
 	case *api.Command_PutSecret:
 		stack = k.PutSecret.Stack
 	case *api.Command_RemoveSecret:
-		stack, _ = spec.SplitServiceID(k.RemoveSecret.GetId())
+		stack, _ = spec.SplitServiceID(k.RemoveSecret.GetId()) // a secret's id has the same form
 	case *api.Command_SignalRollout:
 		stack, _ = spec.SplitServiceID(k.SignalRollout.ServiceId)
 	case *api.Command_SetScale:

@@ -89,7 +89,7 @@ func (c *call) entry(v state.View, by ca.Identity) *api.AuditEntry {
 		e.By = "node " + cmp.Or(v.Node(by.ID).GetName(), by.ID)
 	}
 	if by.Role == ca.Operator && !by.Local {
-		e.Ci = proto.CloneOf(v.Operator(by.ID).GetCi())
+		e.Ci = proto.CloneOf(v.Operator(by.ID).GetCi()) // the CI job, if the operator is one
 	}
 	proto.Merge(e, c.described)
 	return e

@@ -59,8 +59,8 @@ func ForwardIdentity(h http.Header, id Identity) {
 	h.Set(callerHeader, base64.StdEncoding.EncodeToString(b))
 }
 
-// Middleware identifies the caller, which next gets by From. Only engines may forward requests for other
-// callers.
+// Middleware identifies the caller, which next gets by From. Only a peer with a valid certificate of an engine may
+// forward requests for other callers. The state isn't consulted for that peer.
 func (w *Wallet) Middleware(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
 		id := w.identify(r)

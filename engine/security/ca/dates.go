@@ -33,7 +33,8 @@ func (w *Wallet) SetLeaderTime(now time.Time) {
 	w.leaderTime, w.heard = now, time.Now()
 }
 
-// now returns the time by which certificates are judged. w.mu is held.
+// now returns the time by which certificates are judged: the leader's for a minute after SetLeaderTime, and otherwise
+// this host's. w.mu is held.
 func (w *Wallet) now() time.Time {
 	if since := time.Since(w.heard); since < time.Minute {
 		return w.leaderTime.Add(since)

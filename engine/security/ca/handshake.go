@@ -61,7 +61,7 @@ func isClosedByPeer(c net.Conn) bool {
 	}
 	raw, err := socket.SyscallConn()
 	if err != nil {
-		return true
+		return true // the connection is unusable anyway
 	}
 	closed := false
 	err = raw.Control(func(fd uintptr) {

@@ -97,7 +97,7 @@ func (w *Wallet) Server() *tls.Config {
 	return &tls.Config{
 		MinVersion: tls.VersionTLS13, ClientAuth: tls.RequestClientCert, SessionTicketsDisabled: true,
 		NextProtos:         []string{ProtoHTTP, ProtoRaft},
-		GetConfigForClient: make(handshakes, maxHandshakes).admit,
+		GetConfigForClient: make(handshakes, maxHandshakes).admit, // limits the concurrent handshakes of this port
 		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 			w.mu.RLock()
 			defer w.mu.RUnlock()

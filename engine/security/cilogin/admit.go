@@ -138,9 +138,12 @@ func (t Token) describeClaim(name string) string {
 // which branches may have, and brackets are literal, as in the actor "dependabot[bot]".
 func matches(pattern, value string) bool {
 	parts := strings.Split(pattern, "*")
-	rest, ok := strings.CutPrefix(value, parts[0])
-	if !ok || len(parts) == 1 {
+	if len(parts) == 1 {
 		return pattern == value
+	}
+	rest, ok := strings.CutPrefix(value, parts[0])
+	if !ok {
+		return false
 	}
 	for _, part := range parts[1 : len(parts)-1] {
 		if _, rest, ok = strings.Cut(rest, part); !ok {

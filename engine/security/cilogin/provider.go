@@ -20,7 +20,7 @@ type Provider struct {
 	// misnamed maps events that it doesn't have, mostly the other provider's, to its own. Other unknown events are
 	// accepted, because providers add new ones.
 	misnamed map[string]string
-	run      func(Claims) *api.CiRun
+	run      func(Claims) *api.CiRun // describes a job for the audit log
 }
 
 // ProviderOf returns the provider with a name. The claims are documented in

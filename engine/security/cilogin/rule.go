@@ -72,6 +72,7 @@ func MisnamedEvents(r *api.CiRule) (wrong []string) {
 }
 
 func (p Provider) checkClaim(name string, all map[string]string) error {
+	hasShortRefClaim := p.Ref != "ref" // GitLab's ref is "main", and only its ref_path is "refs/heads/main"
 	switch value := all[name]; {
 	case name == "" || value == "":
 		return fmt.Errorf("invalid claim %q: it needs a name and a value", name+"="+value)
@@ -86,7 +87,7 @@ func (p Provider) checkClaim(name string, all map[string]string) error {
 		return fmt.Errorf("invalid event %q: name each event, such as push; patterns are not allowed", value)
 	case name == p.Ref && !strings.HasPrefix(value, "refs/"):
 		return fmt.Errorf("invalid ref %q: write refs/heads/%[1]s for a branch, or refs/tags/%[1]s for a tag", value)
-	case name == "ref" && p.Ref != "ref" && all["ref_type"] == "":
+	case name == "ref" && hasShortRefClaim && all["ref_type"] == "":
 		return errors.New("GitLab's claim ref is the same for a branch and a tag: use --ref, or also match ref_type")
 	}
 	return nil
@@ -99,7 +100,8 @@ func checkIssuer(issuer string) error {
 	return nil
 }
 
-// isIssuerURL reports whether a URL has only a host and a path, and uses HTTPS unless it leads to this machine.
+// isIssuerURL reports whether a URL has only a host and a path, and uses HTTPS. Exactly two hosts may use HTTP:
+// localhost and 127.0.0.1.
 func isIssuerURL(u *url.URL) bool {
 	hasOtherParts := u.User != nil || u.RawQuery != "" || u.Fragment != ""
 	if u.Host == "" || hasOtherParts {

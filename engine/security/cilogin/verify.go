@@ -92,9 +92,9 @@ func tokenOf(all map[string]any) Token {
 	t := Token{Claims: Claims{}, Lists: map[string][]string{}}
 	for name, value := range all {
 		if list, ok := value.([]any); ok {
-			t.Lists[name] = nil
+			t.Lists[name] = nil // an empty list is still a list
 			for _, element := range list {
-				if isScalar(element) && element != "" {
+				if isScalar(element) && element != "" { // an empty value must not match the pattern *
 					t.Lists[name] = append(t.Lists[name], fmt.Sprint(element))
 				}
 			}

@@ -114,7 +114,7 @@ func unknownKind(name string) error {
 // invalid neither allows nor is allowed.
 func Allows(grants []string, needed string) bool {
 	if address, ok := strings.CutPrefix(needed, "url:"); ok {
-		needed = URLGrant(address)
+		needed = URLGrant(address) // a request's URL may have a query or a user, which no grant has
 	}
 	needed, err := ParseGrant(needed)
 	if err != nil {

@@ -197,7 +197,7 @@ func memory(services []*api.ServiceSpec, nodes int) (sum float64) {
 	for _, svc := range services {
 		needed := taskMemory(svc.Task) * float64(maxTasks(svc, nodes))
 		if needed > largest[svc.Name] {
-			sum += needed - largest[svc.Name]
+			sum += needed - largest[svc.Name] // this spec replaces the smaller one in the sum
 			largest[svc.Name] = needed
 		}
 	}

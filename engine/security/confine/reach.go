@@ -144,6 +144,7 @@ func (f *finder) fill(text string) string {
 
 func keys(m map[string]string) []string { return slices.Sorted(maps.Keys(m)) }
 
+// secret examines a secret. s is nil if a task names one that the stack doesn't declare.
 func (f *finder) secret(s *api.SecretSpec) {
 	f.used[s] = true
 	if spec.IsClusterSecret(s) {

@@ -65,6 +65,7 @@ func (f *finder) ports(svc *api.ServiceSpec, reserved []uint32) {
 			f.add(p.Origin, grant, "publishes port %d, which is reserved for nodes and routes", p.Publish)
 		}
 	}
+	// A port that was found above has the same grant, so it is listed only once.
 	f.hostPorts(svc.Task)
 }
 

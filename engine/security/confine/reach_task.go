@@ -127,7 +127,7 @@ func (f *finder) namespace(kind, value string) {
 	}
 }
 
-// log examines a logging driver, which runs in Docker's daemon and connects from the node.
+// log examines a logging driver, which runs in Docker's daemon and connects from the node. A nil policy is safe.
 func (f *finder) log(l *api.LogPolicy) {
 	if !slices.Contains(safeLogDrivers, l.GetDriver()) {
 		f.add(l.Origin, "log-driver:"+l.Driver, "sends its output to the logging driver %q", l.Driver)

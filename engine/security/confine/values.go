@@ -17,6 +17,7 @@ import (
 
 // This file has the functions that Kinds refers to. A parse function validates the value of a grant and returns its
 // normal form. A covers function reports whether a granted value allows a different one; both are in normal form.
+// Allows has accepted equal values before it calls one.
 
 // isOpaque reports whether the placeholders in a path may lead out of the folder that it starts with. A node's label
 // may be empty, so that ".${label}." is "..", and a task's id contains a slash.
@@ -30,7 +31,9 @@ func isOpaque(p string) bool {
 func parsePath(p string) (string, error) {
 	switch {
 	case isOpaque(p):
-		return p, nil // it can't be cleaned before it is filled in, so it is compared as it is
+		// It can't be cleaned before it is filled in, so it is compared as it is. It needn't start with a slash,
+		// as a label may supply that.
+		return p, nil
 	case !path.IsAbs(p):
 		return "", errors.New("the path must be absolute, such as /srv/shop")
 	}
@@ -56,7 +59,8 @@ func coversBind(granted, needed string) bool {
 		return false
 	}
 	name, isInFolder := strings.CutPrefix(needed, folder+"/")
-	isDeeper := strings.Contains(name, "/") || strings.Contains(name, "${orch:task:id}") // a task's id has a slash
+	hasTaskID := strings.Contains(name, api.TaskPlaceholder("id")) // a task's id has a slash
+	isDeeper := strings.Contains(name, "/") || hasTaskID
 	return isInFolder && !isDeeper
 }
 
@@ -169,7 +173,7 @@ func URLGrant(address string) string {
 // isAmbiguous reports whether a server may resolve a decoded path to one outside the segments that it starts with.
 func isAmbiguous(p string) bool {
 	return strings.ContainsAny(p, `\%`) || slices.ContainsFunc(strings.Split(p, "/"), func(segment string) bool {
-		return strings.HasPrefix(segment, "..")
+		return strings.HasPrefix(segment, "..") // some servers take "..;x" for ".."
 	})
 }
 

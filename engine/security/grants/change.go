@@ -103,7 +103,7 @@ func hostPattern(text string) (pattern, problem string) {
 	switch {
 	case problem != "" || !isPattern:
 		return ascii, problem
-	case ascii != strings.ToLower(example):
+	case ascii != strings.ToLower(example): // the conversion of the example can't be applied to the pattern
 		return "", "write a pattern in ASCII and without a final dot, such as pr-*.example.com"
 	}
 	return strings.ToLower(text), ""

@@ -33,6 +33,7 @@ type Upgrade struct {
 // the leader.
 func (u Upgrade) Next(v state.View, _ time.Time) (commands []*api.Command, wake time.Time) {
 	c := v.Cluster()
+	// Each flag says that this command completes one of the two steps.
 	put := &api.PutAllowances{
 		Recorded:           !c.GetGrantsRecorded() && c.GetVersion() >= state.RecordsGrants,
 		RegistriesRecorded: !c.GetRegistriesRecorded() && c.GetVersion() >= state.RecordsRegistries,
@@ -83,7 +84,8 @@ func (u Upgrade) missingGrants(v state.View, holder string, granted []string) []
 	return slices.DeleteFunc(sorted(needed), func(grant string) bool { return confine.Allows(allowed, grant) })
 }
 
-// Matches reports whether one of the patterns of a holder matches a stack.
+// Matches reports whether one of the patterns of a holder matches a stack. Unlike with access.Covers, an empty list
+// matches none.
 func Matches(patterns []string, stack string) bool {
 	return slices.ContainsFunc(patterns, func(pattern string) bool { ok, _ := path.Match(pattern, stack); return ok })
 }
@@ -192,7 +194,7 @@ func (u Upgrade) notifyGrants(v state.View, s *api.StackSpec) (all []string) {
 	for _, n := range s.GetNotify() {
 		secret := spec.Find(s.Secrets, n.Name)
 		if n.Job || secret == nil {
-			continue
+			continue // it runs a job instead of posting to a URL, or has no secret with one
 		}
 		// The release's own value counts, because the operator may have changed the current one during the upgrade. A
 		// limited operator can't change a secret of the cluster, so there the current value is safe.

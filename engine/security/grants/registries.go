@@ -51,7 +51,7 @@ func repositoryStacks(v state.View, holder string) (patterns []string) {
 	name, isRule := strings.CutPrefix(holder, state.TrustHolder)
 	own := v.CiRule(name)
 	p, err := cilogin.ProviderOf(own.GetProvider())
-	if !isRule || err != nil {
+	if !isRule || err != nil { // a rule that doesn't exist has no provider either
 		return nil
 	}
 	for _, r := range v.CiRules() {

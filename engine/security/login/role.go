@@ -18,7 +18,7 @@ import (
 // a viewer, with a note. If her groups couldn't be fetched, she is refused, as she may be in ops.
 func Admit(s *api.LoginSettings, u *User) (role *api.LoginRole, note string, err error) {
 	var reasons []string
-	unknown := false
+	isUndecidable := false // an earlier role depends on a claim that couldn't be read
 	for _, r := range s.Roles {
 		if matches(r.Group, u) {
 			role = r
@@ -31,11 +31,11 @@ func Admit(s *api.LoginSettings, u *User) (role *api.LoginRole, note string, err
 		}
 		if missing.why != "" && !slices.Contains(reasons, missing.why) {
 			reasons = append(reasons, missing.why)
-			unknown = unknown || missing.unknown
+			isUndecidable = isUndecidable || missing.unknown
 		}
 	}
 	switch {
-	case unknown:
+	case isUndecidable:
 		return nil, "", fmt.Errorf("cannot determine the role of %s: %s", u.Name, strings.Join(reasons, "; "))
 	case role == nil:
 		known := "known groups: " + cmp.Or(strings.Join(u.Groups, ", "), "none")

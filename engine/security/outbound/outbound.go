@@ -78,7 +78,8 @@ func Notify(v state.View, key seal.Key, releases []*api.Release, address *url.UR
 	if check(v, key, releases, &api.Reach{Grant: confine.URLGrant(address.String())}) == nil {
 		return nil
 	}
-	// The error comes from a second check without the path, which may be a token.
+	// The error comes from a second check without the path, which may be a token. That one fails too, because a grant
+	// for the origin would have covered the path.
 	origin := url.URL{Scheme: address.Scheme, Host: address.Host}
 	return check(v, key, releases, &api.Reach{
 		Grant: confine.URLGrant(origin.String()), What: "has a webhook for a URL outside the cluster",

@@ -64,7 +64,7 @@ func (k Key) Open(name string, sealed []byte) ([]byte, error) {
 	return value, nil
 }
 
-// Digest returns a keyed SHA-256 of a value, in hex, which identifies the value without revealing
+// Digest returns the first 128 bits of a keyed SHA-256 of a value, in hex. It identifies the value without revealing
 // it.
 func (k Key) Digest(name string, value []byte) string {
 	m := hmac.New(sha256.New, k[:])

@@ -59,6 +59,7 @@ func (k Key) sops(file []byte, path string) ([]byte, error) {
 	return nil, k.notAmongRecipients()
 }
 
+// decrypt returns the plain value. v.text must match ciphertext.
 func (v value) decrypt(key []byte) ([]byte, error) {
 	m := ciphertext.FindStringSubmatch(v.text)
 	data, err1 := base64.StdEncoding.DecodeString(m[1])

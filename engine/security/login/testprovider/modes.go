@@ -75,6 +75,7 @@ var GitLab = Mode{
 	claims: func(a Account, _, _ []string) (token, userinfo claims) {
 		token = claims{"preferred_username": a.Username, "email": a.Email, "email_verified": !a.Unverified}
 		userinfo = maps.Clone(token)
+		// Without groups, these are empty lists in JSON, and not null.
 		token["groups_direct"] = append([]string{}, a.Groups...)
 		userinfo["groups"] = append(append([]string{}, a.Groups...), a.Inherited...)
 		return token, userinfo

@@ -172,7 +172,7 @@ func (p *Provider) token(w http.ResponseWriter, r *http.Request) {
 		"iat": now.Unix(), "exp": now.Add(time.Hour).Unix(),
 	})
 	if p.Mode.atHash {
-		sum := sha256.Sum256([]byte(access))
+		sum := sha256.Sum256([]byte(access)) // at_hash is its left half (OpenID Connect Core 1.0, 3.1.3.6)
 		token["at_hash"] = base64.RawURLEncoding.EncodeToString(sum[:len(sum)/2])
 	}
 	info["sub"] = g.account.ID
