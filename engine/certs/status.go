@@ -85,15 +85,17 @@ func orderText(name string, o *api.CertificateOrder) string {
 func lastFailure(v state.View, c *api.Certificate, issuerIDs []string) (
 	last *api.CertificateFailure, next *timestamppb.Timestamp,
 ) {
-	untried := false
+	isDueNow := false
 	for _, id := range issuerIDs {
 		i := v.Issuer(id)
 		f := failureWith(c, id)
 		if i.GetAccount() == "" && i.GetFailure() != nil {
 			f = i.Failure // the registration has failed
 		}
+		if f.GetRetryAt() == nil { // the issuer hasn't failed, or an operator has asked for a retry
+			isDueNow = true
+		}
 		if f == nil {
-			untried = true
 			continue
 		}
 		if last == nil || f.At.AsTime().After(last.At.AsTime()) {
@@ -103,7 +105,7 @@ func lastFailure(v state.View, c *api.Certificate, issuerIDs []string) (
 			next = f.RetryAt
 		}
 	}
-	if untried { // an issuer that hasn't failed is tried at once
+	if isDueNow {
 		next = nil
 	}
 	return last, next
