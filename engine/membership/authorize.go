@@ -105,14 +105,15 @@ func (m *Member) WhileAllowed(next http.Handler) http.Handler {
 		defer cancel(nil)
 		watch.Go(func() {
 			for {
+				// The first check covers a change between the request's admission and the start of the watch.
+				if err := access.Check(m.Store.View(), ca.From(ctx), r.URL.Path); err != nil {
+					cancel(err)
+				}
 				select {
 				case <-ctx.Done():
 					return
 				case <-changes.Wake():
 					changes.Take()
-					if err := access.Check(m.Store.View(), ca.From(ctx), r.URL.Path); err != nil {
-						cancel(err)
-					}
 				}
 			}
 		})
