@@ -86,7 +86,7 @@ func (w *writer) finishStackRemoval(old, row *api.Volume) {
 	if w.set >= keepsUndeleted && wasBroughtBack {
 		return // it has on_remove = "delete", and would go straight to the trash
 	}
-	// The removal has skipped the row because of its operation. So keep, trash or delete it now.
+	// The removal has skipped the row because of its operation, or came before that. So keep, trash or delete it now.
 	w.settleVolume(row)
 }
 

@@ -18,7 +18,8 @@ import (
 //   - An operation is still filling the copy. It is ignored until the commit.
 //   - The host has joined again under a new id. The copy gets its earlier row back (recognize.go).
 //   - The cluster has newer data, as when generation 0 turns up while tasks use generation 1. The copy gets a row in
-//     the trash, which doesn't expire if it has files.
+//     the trash, which doesn't expire if it has files. So does a copy whose node has a live one already, or one with
+//     on_remove = "delete" whose stack is gone.
 //   - Otherwise it gets a live row without slots, called a stray. Placement may give that to a slot.
 //
 // After a restore of the cluster, the found copy may be newer than the row in use. That row is then marked as outdated,

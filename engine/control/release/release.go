@@ -109,7 +109,7 @@ func (p *plan) forward(changed []string) {
 }
 
 // progress sums up the steps of a release. If several steps have failed, the release's reason names only one. Steps are
-// sorted by name, so "first" and "last" say nothing about time, and only affect that text.
+// sorted by name, with removals last, so "first" and "last" say nothing about time, and only affect that text.
 type progress struct {
 	hasActive  bool // a step has begun, and isn't blocked by a dependency that fails
 	hasPending bool
