@@ -89,7 +89,8 @@ func (t *track) repositoryCheck(run *api.BackupRun) *api.RepositoryCheck {
 	case readAllData:
 		check.Part, check.Parts = 1, 1
 	}
-	// The node is told which backups are known to lack data, so that it only reports new damage.
+	// The node is told which backups are known to lack data, so that it only reports new damage. Despite its name,
+	// t.usable includes refuted backups.
 	for _, b := range t.usable {
 		if b.Target != run.Target {
 			continue
@@ -118,7 +119,8 @@ func (t *track) depthOfCheck(run *api.BackupRun) checkDepth {
 	if previous == nil {
 		return checkStructure // there is no earlier backup whose data could be read
 	}
-	// A read that can never finish must not prevent all backups, so every second attempt reads no data.
+	// A read that can never finish must not prevent all backups, so every second attempt reads no data, even if damage
+	// is known. If it succeeds, foundDamageSince no longer sees that damage, and the daily parts have to find it.
 	if scheduled && attempt%2 == 0 {
 		return checkStructure
 	}
@@ -139,8 +141,9 @@ func (t *track) depthOfCheck(run *api.BackupRun) checkDepth {
 	return checkStructure
 }
 
-// foundDamageSince reports whether a restore of the subject, or a verification of one of the track's backups on a
-// target, has met a damaged repository at or after a time.
+// foundDamageSince reports whether a read has met a damaged repository at or after a time. It counts the verifications
+// of the track's backups on target, and the subject's restores from any target. A restore from another one only causes
+// a needless read.
 func (t *track) foundDamageSince(since time.Time, target string) bool {
 	for _, run := range t.ended {
 		if run.Kind == api.RunRestore && foundDamage(run.Work) && !run.EndedAt.AsTime().Before(since) {
@@ -206,7 +209,7 @@ func corruptAfter(run *api.BackupRun) []string {
 // because restic can restore the rest of their files, and what they lack may be put back. It skips the backups in lost,
 // whose rows the same entry deletes.
 func (p *pass) refuteBroken(s *subject, run *api.BackupRun, lost []*api.Backup) (refuted []*api.Backup) {
-	for _, b := range s.backupsLike(run) {
+	for _, b := range s.backupsLike(run) { // same target and copy
 		isBroken := slices.Contains(run.Work.Damage.GetBroken(), b.ShortID())
 		if !isBroken || slices.Contains(lost, b) {
 			continue

@@ -46,7 +46,7 @@ func (u period) promised(b *api.Backup) int64 {
 }
 
 // expire returns the backups of a track that are given up now that it has a new one. t may be nil. Retention runs at
-// no other time, so nothing expires while backups fail.
+// no other time, so nothing expires while backups fail. The caller also skips it if the repository is damaged.
 func (p *pass) expire(t *track, made *api.Backup) (expired []*api.Backup) {
 	if t == nil || t.spec == nil {
 		return nil

@@ -46,7 +46,7 @@ func (s *Server) PruneImages(
 		// The command is made from the plan's image, not from the row, so that it spares an image that was pushed
 		// again.
 		remove := keep.Remove(image)
-		// KeptForHistory means that only older or failed releases name the image.
+		// Reasons returns one for each image. KeptForHistory means that only older or failed releases name it.
 		if r.Msg.OldReleases && keep.Reasons(v, time.Now(), row)[0] == api.KeptForHistory {
 			remove.GetRemoveImage().OldReleases = true
 		}

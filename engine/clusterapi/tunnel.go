@@ -98,7 +98,8 @@ func (s *Server) OpenTunnel(
 	if m.Console != nil {
 		return s.openConsole(ctx, v, m)
 	}
-	// While a sleeping service wakes, this fails, and the operator's engine repeats the request.
+	// While a sleeping service wakes, this fails, and the operator's engine repeats the request. wakeFor checks the
+	// operator's rights itself.
 	if err := s.wakeFor(ctx, v, m); err != nil {
 		return nil, err
 	}
@@ -110,6 +111,7 @@ func (s *Server) OpenTunnel(
 	if err := access.MayChange(v, ca.From(ctx), stack); err != nil {
 		return nil, err
 	}
+	// An operator who is limited to stacks may enter neither another's console nor a task that exceeds their grants.
 	if err := mayEnterConsole(ctx, v, t); err != nil {
 		return nil, err
 	}

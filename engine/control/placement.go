@@ -32,7 +32,8 @@ func (q *requestQueue) add(r schedule.Request, source requestSource) {
 	q.sources = append(q.sources, source)
 }
 
-// place chooses nodes for the tasks of all plans, and writes the decisions into the plans.
+// place chooses nodes for the tasks of all plans, and writes the decisions into the plans. followed only tells reclaim
+// how many connections it cuts by ending a task's drain.
 func (p *planner) place(followed state.Followed) {
 	queue := p.collectRequests()
 	if len(queue.requests) == 0 {
@@ -43,6 +44,8 @@ func (p *planner) place(followed state.Followed) {
 		cluster.tasks[pl.svc.Id] = pl.plan.Tasks
 	}
 	decisions := schedule.Place(cluster, queue.requests)
+	// Whether a task starts to wait for its former node depends on the node that it would get instead. So the first
+	// placement is a trial. A second one is final, and isn't checked again.
 	queue = p.deferToFormerNodes(queue, decisions)
 	if len(queue.requests) < len(decisions) { // the tasks that wait take no room, which may change where the others go
 		decisions = schedule.Place(cluster, queue.requests)
@@ -85,9 +88,10 @@ func (p *planner) enqueueTask(queue *requestQueue, pl planned, t *api.Task) {
 	r := p.request(pl, t)
 	if why := p.awaitsData(r); why != nil {
 		p.decide(pl, r, schedule.Decision{Reason: why})
-		p.rememberDataNode(pl, t)
+		p.rememberDataNode(pl, t) // only has an effect during an upgrade, until volumes have rows
 		return
 	}
+	// This continues a wait that deferToFormerNodes has started in an earlier pass.
 	if !p.awaitsFormerNode(r) {
 		queue.add(r, requestSource{planned: pl})
 	}
@@ -97,15 +101,18 @@ func (p *planner) enqueueTask(queue *requestQueue, pl planned, t *api.Task) {
 func (p *planner) enqueueMove(queue *requestQueue, pl planned, move *reconcile.Move) {
 	r := p.request(pl, move.Task)
 	why := p.awaitsData(r)
+	// Without a free address, Apply would create the successor without a node. A stop-first move needs none yet: its
+	// request only tests for room, and a later pass creates the successor.
 	if why == nil && !move.StopFirst {
-		why = p.whyNoAddress(move.Task) // without an address, Apply would create the successor without a node
+		why = p.whyNoAddress(move.Task)
 	}
 	if why != nil {
 		p.decideMove(pl, *move, schedule.Decision{Reason: why})
 		return
 	}
-	r.Before = nil // the scheduler must not offer the room of the task that leaves
+	r.Before = nil // the scheduler must not fall back to stopping the task that leaves and reusing its room
 	r.Moves = true // the slot still runs, so the request gets no precedence even if it is tied to a node
+	// If the task leaves because its host can't start it, all hosts that have failed this version are ruled out.
 	r.Elsewhere = move.Elsewhere
 	// A wish is a move for a better balance, so the scheduler only finds a node if that improves the balance.
 	if move.Wish {

@@ -18,7 +18,11 @@ import (
 	"orch/internal/wake"
 )
 
-// session is one agent's stream.
+// session is one agent's stream. A round (round.go) turns changes of the state into entries in its outbox, and takes
+// the updates of the endpoint table from the feed (feed.go).
+//
+// The control loop needs to know which epoch of that table each node routes by. A node only gets the updates that
+// concern it, so it counts as up to date once it has reported the expected epoch (endpoints_applied.go).
 type session struct {
 	node         string
 	interval     time.Duration // of heartbeats
@@ -37,7 +41,7 @@ type session struct {
 	probed   []string      // stacks whose rows it needs to answer an engine's probes
 	followed *api.Followed // the agent's last report on the table
 	expected uint64        // the epoch of the newest update of the table that was queued for it
-	applied  uint64        // the epoch at which it counts until it reports that one
+	applied  uint64        // the epoch that it had reached when that update was queued
 }
 
 func newSession(h *api.Hello, agreed agreement, interval time.Duration) *session {
@@ -126,8 +130,8 @@ func (d *Dispatcher) begin(ctx context.Context, h *api.Hello, agreed agreement) 
 	d.sessions[h.NodeId] = s
 	d.lastSeen[h.NodeId] = time.Now()
 	d.unreported.set(h.NodeId, unreported)
-	d.followedChanged.Set()
-	d.startOver(s) // the next round queues its first endpoint table
+	d.followedChanged.Set() // wakes the control loop
+	d.startOver(s)          // the next round queues its first endpoint table
 	return s, nil
 }
 
@@ -166,7 +170,7 @@ func (d *Dispatcher) finish(s *session) {
 	s.close()
 	if d.sessions[s.node] == s {
 		delete(d.sessions, s.node)
-		d.unreported.set(s.node, nil) // its host may be restarting, so none of its tasks' statuses is certain
+		d.unreported.set(s.node, nil) // nil means all tasks: its host may be restarting, so no status is certain
 		d.volumeReports.put(s.node, nil)
 		d.startOver(s) // the next round finds no session, and unsubscribes the node from the table
 	}
@@ -179,7 +183,7 @@ func (d *Dispatcher) receive(
 	silence *time.Timer,
 ) error {
 	for {
-		awaitMessage(ctx)
+		awaitMessage(ctx) // only saves memory: Receive would hold a large buffer while it waits
 		m, err := stream.Receive()
 		if err != nil {
 			return err

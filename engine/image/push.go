@@ -29,8 +29,8 @@ const syncTimeout, slowestLink = 2 * time.Minute, 64 << 10
 // Upload is the engine's end of PushLayer and SupplyLayer.
 type Upload = connect.BidiStream[api.PushLayerRequest, api.PushLayerResponse]
 
-// Missing returns the diff ids of the layers that have to be pushed. It fails unless a majority of the voters has room
-// for what they lack.
+// Missing returns the diff ids of the layers that have to be pushed: those that no engine has, and those that the
+// caller must prove to have (proof.go). It fails unless a majority of the voters has room for what they lack.
 func (s *Service) Missing(ctx context.Context, layers []*api.Layer) ([]string, error) {
 	for _, l := range layers {
 		if err := imagearchive.CheckID(l.GetDiffId()); err != nil {

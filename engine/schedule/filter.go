@@ -63,7 +63,7 @@ func fixedFilters(r Request) []filter {
 			return nil
 		})
 	}
-	if r.Unfit != nil {
+	if r.Unfit != nil { // the task's volumes may rule nodes out
 		filters = append(filters, func(c *candidate) *api.Phrase { return r.Unfit(c.Id) })
 	}
 	for _, text := range r.Service.Spec.GetPlacement().GetConstraints() {

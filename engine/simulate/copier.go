@@ -171,7 +171,7 @@ func (a *agent) endJob(w *World, row *api.Volume, j *job) {
 		work.Error = "no space left on device"
 		return
 	}
-	w.announceErasing(into)
+	w.announceErasing(into) // to World.Witness
 	into.Writes = j.content
 	if op.Step == api.VolumeReceive {
 		// One write stands for the content of the archive.

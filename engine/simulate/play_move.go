@@ -80,7 +80,7 @@ func (r *run) move(m Move) error {
 	r.actedAt = r.Now
 	number := len(r.out.Moves)
 	// If this starts an operation, its entry passes through noteMove, which appends to r.out.Moves. err may then still
-	// be errKilled, which the caller handles.
+	// be errKilled, a simulated crash of the leader, which the caller handles.
 	err := r.Move(m)
 	if hasBegun := len(r.out.Moves) > number; hasBegun {
 		// noteMove has recorded it, with all the volumes that move along.

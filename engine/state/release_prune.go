@@ -42,7 +42,7 @@ func (w *writer) forgetReleases(stack string) {
 	all := w.Releases(stack)
 	for i, r := range all {
 		if len(all)-i > keptReleases && !needed[r.Number] {
-			w.markSecretsOfVolumes(r)
+			w.markSecretsOfVolumes(r) // only the release says which secrets are generated, and so stay with the data
 			w.delete(releaseTable, r)
 		}
 	}

@@ -16,7 +16,8 @@ import (
 // set. So External on a value means "the stack's own", whereas on a spec it means "not provided by the playbook".
 //
 // An own value outlives the stack's releases and the stack itself, or the next deployment would silently get the
-// cluster's value. Only the values of previews expire. Older command sets have no such rows.
+// cluster's value. Only the values of previews expire: the removal of a preview sets their deadline, and its next
+// release clears it. Older command sets have no such rows.
 
 // OwnsSecrets is the command set since which a stack can have its own value of an external secret.
 const OwnsSecrets = 12
@@ -76,7 +77,8 @@ func (w *writer) checkOwnSecrets(r *api.Release) error {
 }
 
 // removeOwnSecret removes a stack's own value. If it is still needed, it stays as an ordinary value of the stack, and
-// is deleted with the last release or volume that needs it.
+// is deleted with the last release or volume that needs it. It may stay Current, but without External it no longer
+// overrides the cluster's value when a playbook is deployed.
 func (w *writer) removeOwnSecret(r *api.RemoveSecret, stack, name string) error {
 	isUsed := w.usesSecret(stack, stack, name) // the stack is both the user and the owner
 	if isUsed && !r.Force {
@@ -84,6 +86,7 @@ func (w *writer) removeOwnSecret(r *api.RemoveSecret, stack, name string) error 
 			"`orch secret rm %[1]s --force`, and then deploy the stack", r.Id, stack)
 	}
 	for _, s := range w.SecretValues(stack, name) {
+		// opensVolumes holds for a generated value, such as a password, that volumes or backups may still need.
 		if !isUsed && !w.opensVolumes(s) {
 			w.delete(secretTable, s)
 			continue
@@ -98,10 +101,11 @@ func (w *writer) removeOwnSecret(r *api.RemoveSecret, stack, name string) error 
 // usesSecret reports whether a stack has, is about to get, or may automatically return to a value of a secret. The
 // secret's owner is the stack itself, or "" for the cluster.
 func (v View) usesSecret(stack, owner, name string) bool {
-	// A playbook's webhook is named after the secret that has its URL.
+	// A playbook's webhook is named after the secret that has its URL. HasSecretUser covers services and live tasks.
 	if v.Webhook(stack+"/"+name).GetSecret() == SecretID(owner, name) || v.HasSecretUser(stack, owner, name) {
 		return true
 	}
+	// An open release may not have reached its services yet, and an automatic rollback returns to the stable one.
 	return slices.ContainsFunc(v.SecretValues(owner, name), func(s *api.SecretValue) bool {
 		declares := func(r *api.Release) bool {
 			isInEffect := r.Outcome == "" || r.Number == v.Stack(stack).GetStableRelease()

@@ -142,7 +142,7 @@ func (w *writer) putVolume(row *api.Volume) (*api.Volume, error) {
 	if row.CreatedAt == nil {
 		row.CreatedAt = w.now
 	}
-	w.noteChosen(old, row)
+	w.noteChosen(old, row) // sets ChosenAt if this copy becomes the volume's data
 	w.put(volumeTable, row)
 	return old, nil
 }

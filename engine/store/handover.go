@@ -45,6 +45,7 @@ func (s *Store) transfer(ctx context.Context, isEligible func(id string) bool) e
 // handOver refuses new calls, waits until the open calls have ended and a candidate has the whole log, and tells that
 // candidate to stand for election (Ongaro's thesis, 2014, section 3.10). It polls until this engine has lost that
 // election. It must run within Store.call, because tellSuccessor counts it as the one open call.
+// Raft's own transfer isn't used, because it can block forever (hashicorp/raft#696).
 func (s *Store) handOver(ctx context.Context, candidates []Member) error {
 	if s.handingOver.Swap(true) { // another handover is in progress
 		return ErrNotLeader

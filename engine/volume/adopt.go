@@ -10,9 +10,13 @@ import (
 // `orch volume undelete` and `orch volume adopt` both make one copy the data that tasks use. This file finds the copy
 // that a request means. edit.chooseAll (choose.go) does the rest, and puts the copies that it replaces, its rivals,
 // into the trash.
+//
+// A row is live if it is outside the trash, and retained unless it is being purged. It is sound unless it is missing,
+// outdated or unowned. It is in doubt if it isn't sound, or its node isn't up.
 
 // Undelete takes the copies that a request names out of the trash, with all that the same operation has replaced. The
 // copies that have their slots or their nodes go to the trash in turn, so a second Undelete reverts the first.
+// Unlike Adopt, it doesn't check that the services can run on the copy's node. If they can't, their tasks wait.
 func Undelete(v state.View, r *api.VolumeRequest, by string, now time.Time) (*api.ChangeVolumes, error) {
 	rows, err := findUndeletable(v, r)
 	if err != nil {
@@ -25,6 +29,8 @@ func Undelete(v state.View, r *api.VolumeRequest, by string, now time.Time) (*ap
 			"`orch stack rollback %s --data` takes code and data back, and `--generation %d` only the data",
 			r.Volume, s.Release, rows[0].Stack(), rows[0].Generation)
 	}
+	// Several rows are the copies of replicas that went to the trash at the same moment. Only the first is checked, and
+	// chooseAll would take ownership of an unowned one among the rest.
 	if rows[0].Unowned {
 		return nil, refuse(state.InUse, "volume %q on node %q isn't this cluster's: `orch volume adopt %[1]s "+
 			"%[3]s` takes it over", r.Volume, rows[0].NodeName, flagsOf(rows[0], v.Copies(r.Volume)))
@@ -48,7 +54,7 @@ func findUndeletable(v state.View, r *api.VolumeRequest) ([]*api.Volume, error) 
 // folder or an external volume, it also accepts a node that has no row yet, and the agent there checks it.
 func Adopt(v state.View, r *api.VolumeRequest, by string, now time.Time) (*api.ChangeVolumes, error) {
 	e := newEdit(v, now)
-	e.replacesAll = r.Only
+	e.replacesAll = r.Only // the chosen copy replaces all others of the volume
 	// --only merges the copies that have rows, so it never means a node without one.
 	if row, node := findMovedByHand(v, r); row != nil && !r.Only {
 		return e.adoptOn(row, node)
@@ -67,6 +73,7 @@ func Adopt(v state.View, r *api.VolumeRequest, by string, now time.Time) (*api.C
 			"own, and no other one is in its way", row.Id, row.NodeName)
 	}
 	adopted := e.modify(row) // the clone that chooseAll has changed
+	// A service must not lose a usable copy for one on a node where it can't run.
 	if err := e.checkNodes(adopted); err != nil {
 		return nil, err
 	}

@@ -31,7 +31,7 @@ func (c *dataCheck) checkBackups(hasNewContent bool) {
 		c.warnOfPartialDump(vol)
 		hasTargetAlready := oldBackup.GetTarget() == vol.Backup.Target ||
 			spec.DeclaredVolume(running, vol.Name).GetBackup().GetTarget() == vol.Backup.Target
-		tolerated := hasTargetAlready || !hasNewContent
+		tolerated := hasTargetAlready || !hasNewContent // report then warns instead of refusing
 		if c.view.BackupTarget(vol.Backup.Target) == nil {
 			c.report(tolerated, vol.Backup.Origin, "volume %q can't be backed up: %s", vol.Name,
 				noTarget(c.view, vol.Backup.Target))

@@ -74,6 +74,8 @@ func (b *Builder) askAbout(ctx context.Context, t *tag, nodes []*api.Node, cost 
 	if !mayAskAbout(ctx, b.View(), t) {
 		return []answer{{err: errUnknownRegistry}}
 	}
+	// If the caller may not deploy the stack, the registry's login is withheld from nodes that don't run it. prefer
+	// puts those nodes last.
 	login := b.loginFor(ctx, t)
 	eligible := resolvers(t, login.prefer(nodes))
 	answers := make([]answer, len(eligible))

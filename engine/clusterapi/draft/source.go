@@ -81,7 +81,7 @@ func (d *Draft) settleUntracked(v state.View) {
 	if source.Commit == "" {
 		return
 	}
-	// Older engines can't store the list. Without it, the files must not pass for a part of the commit.
+	// Engines before keepsDataSet can't store the list. Without it, the files must not pass for a part of the commit.
 	if v.Cluster().GetVersion() < keepsDataSet {
 		source.Dirty = true
 		return

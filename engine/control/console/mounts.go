@@ -76,7 +76,8 @@ func (p mountPlan) whyUnsafe(m *api.Mount, data []spec.Data) string {
 	if strings.Contains(m.Source, api.TaskPlaceholder("id")) {
 		return "each task has its own"
 	}
-	// The engine has no rows for a volume that is tied to no node, such as one on a network drive.
+	// A volume that is tied to no node, because it is unpinned or on a network drive, has no entry in data. The stack
+	// always declares such a volume, since an undeclared one counts as tied.
 	isUntrackedVolume := m.Type == api.MountVolume && len(data) == 0
 	if isUntrackedVolume && !p.isProvided(spec.DeclaredVolume(p.stack, m.Source)) {
 		return "node " + p.names.Node + " may have no copy of it"
@@ -112,7 +113,7 @@ func (p mountPlan) findData(data []spec.Data) (generations map[string]uint64, wh
 		if row.Missing || row.Unowned || row.Outdated {
 			return nil, "its data is unusable: see `orch volume ls`"
 		}
-		// A mount that isn't shared is made read-only later.
+		// The console only writes to shared mounts: addMounts makes an exclusive one read-only, or leaves it out.
 		consoleWrites := d.Writes && d.Shared
 		// An operation halts during its steps in which no task may run on the volume.
 		if row.GetOperation().Halts() || (consoleWrites && mustNotBeWritten(p.view, row)) {
@@ -127,6 +128,7 @@ func (p mountPlan) findData(data []spec.Data) (generations map[string]uint64, wh
 }
 
 // slotHasOtherCopy reports whether the console's slot uses another copy of a volume than the one on the console's node.
+// For example, the node of db.1 is down, and its console lands on a node with a leftover copy, which isn't db.1's data.
 func (p mountPlan) slotHasOtherCopy(id string, local *api.Volume) bool {
 	isOfSlot := func(row *api.Volume) bool { return !row.InTrash() && slices.Contains(row.Slots, p.console.SlotId) }
 	return !isOfSlot(local) && slices.ContainsFunc(p.view.Copies(id), isOfSlot)
@@ -139,7 +141,7 @@ func (p mountPlan) isProvided(vol *api.VolumeSpec) bool {
 	if vol.External || hasOtherDriver || len(vol.Options) > 0 {
 		return true
 	}
-	// An ordinary local volume only exists where a task of the slot has started.
+	// This volume is local, but unpinned. It is only known to exist where a task of the slot has started.
 	return slices.ContainsFunc(p.view.TasksOf(p.console.ServiceId), func(t *api.Task) bool {
 		return t.NodeId == p.console.NodeId && t.SlotId == p.console.SlotId && t.Status.GetStartedAt() != nil
 	})
@@ -163,8 +165,8 @@ func isSecondWriter(v state.View, stack string, m *api.Mount) bool {
 	})
 }
 
-// mustNotBeWritten reports whether a release may be waiting until nothing writes to a row: to take a snapshot of it, or
-// to put one back.
+// mustNotBeWritten reports whether a release may be waiting until nothing writes to a row: to complete a snapshot, or
+// to put one back. It errs on the safe side, and counts the snapshots of all copies of the volume.
 func mustNotBeWritten(v state.View, row *api.Volume) bool {
 	r := v.Underway(row.Stack())
 	return r != nil && slices.ContainsFunc(v.VolumeSnapshotsOf(row.Stack()), func(snap *api.Volume) bool {

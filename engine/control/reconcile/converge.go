@@ -7,6 +7,13 @@ import (
 	"orch/engine/state/phrase"
 )
 
+// The live tasks of a slot have these roles (see occupants):
+//
+//   - The current task is the one that the slot keeps. It may not have started yet.
+//   - The others, its predecessors, are to be replaced or are stopping.
+//   - The incumbent is the one of the others that runs until the current task takes over.
+//   - Needless tasks were meant to replace the current one, which now serves again.
+
 // converge makes one slot run its version once. It classifies the slot's tasks (classify.go), decides (decide.go), and
 // adds the result to the plan.
 func (s *service) converge(slot *api.Slot) {
@@ -41,8 +48,10 @@ func (s *service) converge(slot *api.Slot) {
 		s.explainMaxSurge(o.incumbent)
 	case relocate:
 		t := o.incumbent
+		// A task is unobserved if its node is up, but its runtime doesn't answer. noteNodes has given it a wait if it
+		// is tied to that node or may have started there. It then stays, as nothing could confirm its stop.
 		if s.isUnobserved(t) && s.hasNewWait[t.Id] {
-			return // it has got a wait in this plan (see explainUnobserved), and stays until its runtime is back
+			return
 		}
 		// planMoves has the scheduler look for another node before the task is stopped.
 		s.evictions = append(s.evictions, eviction{slot, t, s.whyMisplaced(t)})
@@ -52,10 +61,10 @@ func (s *service) converge(slot *api.Slot) {
 // noteNodes records what their nodes mean for the live tasks of a slot: that they are lost, or why they wait there.
 func (s *service) noteNodes(slot *api.Slot) {
 	for _, t := range s.tasks[slot.Id] {
-		if !state.Live(t) || s.standsBy(t) {
+		if !state.Live(t) || s.standsBy(t) { // followOperation looks after a standby
 			continue
 		}
-		if s.isAbandoned(t) {
+		if s.isAbandoned(t) { // its node was removed, or it is stopping on a node that is down
 			s.giveUpIfLost(t)
 			continue
 		}
@@ -118,6 +127,7 @@ func (s *service) handOver(slot *api.Slot, next *api.Task, predecessors []*api.T
 	if next.NodeId == "" {
 		s.placeOrWait(slot, next)
 	}
+	// If its host keeps failing to start it, this asks for another node. It doesn't stop next here.
 	s.leaveIfStuck(slot, next)
 	if s.isUnobserved(next) {
 		return // even if it was prepared, it couldn't start now
@@ -134,6 +144,8 @@ func (s *service) handOver(slot *api.Slot, next *api.Task, predecessors []*api.T
 
 // endHoldIfFree lets a held task start if nothing is in its way any more.
 func (s *service) endHoldIfFree(slot *api.Slot, next *api.Task, predecessors []*api.Task) {
+	// A rival must end before next starts, and may be in another slot. It is a task of the slot's twin or, with
+	// at_most_one, any task of the service that may still run.
 	if rival := s.rival(next); rival != nil {
 		// Waiting for a reachable predecessor in the same slot is the normal course, and gets no explanation.
 		if next.NodeId != "" && (s.isAway(rival) || rival.SlotId != slot.Id) {

@@ -59,7 +59,9 @@ func (s *service) needsStandby(slot *api.Slot, row *api.Volume) bool {
 	return !wasCreated && s.view.NeedsSuccessor(op, slot.Id)
 }
 
-// standsBy reports whether a task was prepared for an operation that isn't committed, and may never be.
+// standsBy reports whether a task was prepared for an operation that isn't committed, and may never be. That includes a
+// task left over from an earlier operation. After the commit, it is an ordinary held task, which handOver starts.
+// state.IsStandby, in contrast, stays true until its hold is cleared.
 func (s *service) standsBy(t *api.Task) bool {
 	if !state.IsStandby(t) {
 		return false
@@ -128,7 +130,7 @@ func (s *service) halt(slot *api.Slot, row *api.Volume) {
 		if !state.Live(t) || state.IsStandby(t) {
 			continue
 		}
-		if s.isLost(t) {
+		if s.isLost(t) { // its node is down or removed, so no agent would report its stop
 			s.giveUpIfLost(t)
 		} else if !mustWait {
 			s.stop(t, phrase.StopsForCopy(volumeop.Of(row.Operation).Noun, row.Id))
@@ -136,8 +138,8 @@ func (s *service) halt(slot *api.Slot, row *api.Volume) {
 	}
 }
 
-// stopsEarlier reports whether another slot of an operation has a task that has to end before this service's tasks
-// stop: one that depends on it, or that of a job, which is never interrupted.
+// stopsEarlier reports whether a slot of an operation has a task that has to end before this service's tasks stop: one
+// that depends on this service, or a job's, which is never interrupted. The service's own slots have neither.
 func (s *service) stopsEarlier(slot string) bool {
 	return slices.ContainsFunc(s.view.TasksIn(slot), func(t *api.Task) bool {
 		if !state.Live(t) || t.NodeId == "" || state.IsStandby(t) {
@@ -164,6 +166,7 @@ func (s *service) stopMismatched(slot string) (found bool) {
 		if !state.Wanted(t) || s.standsBy(t) {
 			continue
 		}
+		// A wanted task is only abandoned if its node was removed. Nobody can stop it, so noteNodes marks it as lost.
 		if id := s.view.Mismatch(t); id != "" && !s.isAbandoned(t) {
 			s.stop(t, phrase.DataReplaced(id))
 			found = true

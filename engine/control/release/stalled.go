@@ -15,6 +15,8 @@ import (
 //   - A step is failing if it stays begun, but has a reason. judgeByStatus sets that reason, and clears it on recovery.
 //   - A step is blocked if it creates a service that depends on a stalled service, so that its tasks can't start.
 //   - A step is stalled if it is failing, is blocked, has failed, or is pending behind a stalled step.
+//
+// In any release, a failed step is tolerated if its rollout's policy is to continue. The steps after it then begin.
 
 // isFailing reports whether a step's service fails, but still has time to recover.
 func isFailing(s *api.ReleaseStep) bool { return s.State == api.StepBegun && phrase.ReasonOf(s) != nil }
@@ -44,8 +46,8 @@ func (p *plan) failHopelessSteps(next *api.Release) {
 	}
 }
 
-// isBlocked reports whether a service that is being created can't become ready, as one that it
-// depends on fails.
+// isBlocked reports whether a service that is being created can't become ready, as one that it depends on fails. A
+// tolerated failure counts too: it lets the step begin, but the tasks still wait for their dependencies.
 func isBlocked(r *api.Release, s *api.ReleaseStep) bool {
 	if s.Action != api.ActionCreate {
 		return false
@@ -66,7 +68,8 @@ func isStalled(r *api.Release, service string) bool {
 			return !state.Step(r, on).GetTolerated() && isStalled(r, on)
 		})
 	case state.PaceOf(r, service) != "" && s.Action == api.ActionRollout:
-		// If an operator's rollback fails, the version that ran before serves again.
+		// A pace marks an operator's rollback, as in plan.rollsBack. If its rollout fails, the version that ran before
+		// serves again. A step without a rollout, such as one that creates the service, is judged as usual.
 		return false
 	case s.State == api.StepBegun:
 		return isFailing(s) || isBlocked(r, s)
@@ -93,8 +96,8 @@ func (p *plan) skipDependents(next *api.Release) {
 	}
 }
 
-// failedPredecessor returns the name of a service whose failure keeps a step from starting, or "". A service that an
-// operator couldn't roll back doesn't count, as the version that ran before serves again.
+// failedPredecessor returns the name of a service whose failure keeps a step from starting, or "". An operator's
+// rollback goes on past a service that it couldn't roll back, whatever the action of that step.
 func (p *plan) failedPredecessor(next *api.Release, s *api.ReleaseStep) string {
 	for _, service := range s.After {
 		before := state.Step(next, service)

@@ -136,6 +136,7 @@ func setNode(set *api.SetNode) *api.Command {
 const unlockName = "unlock"
 
 // Keys implements api.NodeService. An engine that has just joined gets the cluster's keys this way.
+// Package access only lets engines call it.
 func (s *Server) Keys(context.Context, *connect.Request[api.KeysRequest]) (*connect.Response[api.KeysResponse], error) {
 	out := &api.KeysResponse{DataKey: s.Key[:]}
 	var err error
@@ -193,7 +194,7 @@ func (s *Server) Leave(
 
 // remove removes a node that leaves, unless the other engines need it.
 func (s *Server) remove(ctx context.Context, r *api.RemoveNode) error {
-	s.Departing.Lock()
+	s.Departing.Lock() // held until the commit, so that the check of the next engine counts this departure
 	defer s.Departing.Unlock()
 	if err := s.MayLeave(r.Id); err != nil {
 		return Refusal(fmt.Errorf("this node can't leave: %w", err))

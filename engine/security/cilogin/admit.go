@@ -160,7 +160,8 @@ func Admission(r *api.CiRule, t Token, key string, now time.Time) (*api.AdmitCi,
 	if err != nil {
 		return nil, err
 	}
-	// jti is the token's unique id at its issuer. The log records it as used, so that the token works only once.
+	// jti is the token's unique id at its issuer, and every verified token has one. The log records it as used, so that
+	// the token works only once.
 	sum := sha256.Sum256([]byte(r.Issuer + " " + t.Claims["jti"]))
 	id := hex.EncodeToString(sum[:])
 	return &api.AdmitCi{

@@ -21,7 +21,8 @@ func (o *Oracle) Found(id string, c *simulate.Copy) {
 	o.sets = append(o.sets, &dataset{id: id, copy: c, writes: c.Writes})
 }
 
-// Put is like simulate.World.PutCopy, and notes that no agent may erase what it writes.
+// Put creates a copy on a host by hand, and notes that no agent may erase its content. by names the writer; without
+// one, the copy is empty. Unlike Found, it adds no dataset, so no slot has to start on the copy.
 func (o *Oracle) Put(host, name, by string) {
 	c := o.world.PutCopy(host, name, by)
 	o.history(c).used = by != ""
@@ -57,7 +58,7 @@ func (o *Oracle) Named(host, name string) (named []*simulate.Copy) {
 // GiveUp notes that an operator has given up the copy of that name on a host, which may have been destroyed.
 func (o *Oracle) GiveUp(host, name string) {
 	for _, c := range o.Named(host, name) {
-		o.noteUse(c)
+		o.noteUse(c) // trashTime counts from now
 		o.history(c).givenUp = true
 		o.sets = slices.DeleteFunc(o.sets, func(d *dataset) bool { return d.copy == c })
 	}
@@ -70,7 +71,8 @@ func (o *Oracle) acceptDecision(c rowChange) {
 	before, after := c.before, c.after
 	wasInTrash := before.GetTrash() != nil
 	if !wasInTrash || isCurrent(after) { // a change within the trash doesn't affect who uses what
-		o.excuse(cmp.Or(before, after).Id) // a copy that is unused from now on is no fault of a placement
+		// The operator may leave a copy unused, so CheckAtRest no longer judges the volume's placements up to now.
+		o.excuse(cmp.Or(before, after).Id)
 	}
 	// This comes before choose, because both may be about the same folder.
 	if c.givesUpCopy() {
@@ -107,7 +109,7 @@ func (c rowChange) choosesCopy() bool {
 		return false
 	}
 	if c.before.GetEpoch() == 0 {
-		return true // the row is new, since every stored row has an epoch
+		return true // before is nil, since every stored row has an epoch
 	}
 	wasUnusable := c.before.InTrash() || c.before.Unowned || c.before.Outdated
 	isAdopted := !c.after.ChosenAt.AsTime().Equal(c.before.ChosenAt.AsTime())
@@ -147,7 +149,8 @@ func (o *Oracle) choose(row *api.Volume) {
 			*o.history(c) = history{used: len(c.Writes) > 0, lastUse: o.world.Now}
 			o.sets = append(o.sets, &dataset{
 				id: row.Id, copy: c, writes: c.Writes, slots: slots,
-				// The cluster knows the copy, and it counts as chosen even if it is empty.
+				// The cluster knows the copy, and it counts as chosen even if it is empty. A temporary volume, one with
+				// on_remove = "delete", may always start empty.
 				reported: true, established: true, optional: IsTemporary(row.Id),
 			})
 		}

@@ -31,7 +31,9 @@ func Unrecorded(v state.View, stack string) []*api.Volume {
 	for _, r := range d.readers {
 		if row := d.rowAt[r.location]; row != nil {
 			addSlot(row, r.slot)
-			row.PerNode = false // RefreshRows corrects this if all of its slots are global
+			// Unlike add, this also clears PerNode for a global slot. Once the rows are stored, RefreshRows sets it
+			// again if all of the row's slots are global.
+			row.PerNode = false
 		}
 	}
 	return d.rows
@@ -123,12 +125,13 @@ func mayHaveStartedOn(node string, slot *api.Slot, tasks, users []*api.Task) boo
 	if slices.ContainsFunc(users, func(t *api.Task) bool { return t.NodeId == node && hasStarted(t) }) {
 		return true
 	}
-	// The task that did may have been deleted. All are when their stack is stopped or their slot is removed, and the
-	// older ones when newer ones keep failing.
+	// The task that wrote may have been deleted, as all are when their stack is stopped or their slot is removed. A
+	// slot that has never had a node doesn't get here, because locate finds none for it.
 	if !slices.ContainsFunc(tasks, isPlaced) {
 		return true
 	}
-	// Attempts counts all tasks that the slot has ever had, so a higher number shows that some were deleted.
+	// Older tasks are also deleted when newer ones keep failing, which shows in Attempts, the count of all tasks that
+	// the slot has ever had. If none of the placed tasks mounts the data, the mount counts as new, and so as unwritten.
 	return len(users) > 0 && slot.Attempts > uint64(len(tasks))
 }
 

@@ -14,7 +14,8 @@ import (
 // for state.TrashFor, or until its copy has maxSnapshots newer ones. This file only sets Trash.Until, and package
 // volume purges.
 
-// maxSnapshots is how many snapshots of each copy of a volume are kept, besides those of a release that hasn't ended.
+// maxSnapshots is how many snapshots of each copy of a volume are kept. Those that a rollback may still need count
+// toward it, but stay even if they exceed it.
 const maxSnapshots = 3
 
 // Complete returns the snapshots that a stack's releases have taken, oldest first for each volume.
@@ -67,6 +68,7 @@ func undecidedRelease(v state.View, snap *api.Volume) *api.Release {
 func (l *loop) retain(stack string) {
 	type copyOn struct{ id, node string }
 	newer := map[copyOn]int{} // how many snapshots of each copy the loop has seen, starting with the newest
+	// The rows are sorted by key, and a volume's later rows have higher numbers.
 	for _, snap := range slices.Backward(l.view.VolumeSnapshotsOf(stack)) {
 		if !isComplete(snap) {
 			continue
@@ -80,7 +82,7 @@ func (l *loop) retain(stack string) {
 		if !proto.Equal(until, snap.Trash.Until) {
 			snap = proto.CloneOf(snap)
 			snap.Trash.Until = until
-			l.store(nil, snap)
+			l.store(nil, snap) // no run changes with it
 		}
 	}
 }
