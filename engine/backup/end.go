@@ -77,7 +77,7 @@ func (p *pass) failure(run *api.BackupRun) *api.Phrase {
 	}
 	isOnNode := run.NodeId != "" // otherwise it is queued, or the leader does the work
 	readsVolume := run.Kind == api.RunBackup || run.Kind == api.RunSnapshot
-	// This comes before isDone: even a finished copy doesn't count if its volume was replaced or lost meanwhile.
+	// This comes before isDone: even a finished copy doesn't count if its volume was moved, replaced or lost.
 	if isOnNode && readsVolume && !isSameData(p.v.Volume(run.VolumeKey), run) {
 		return phrase.RowChanged(run.Subject)
 	}
@@ -137,11 +137,12 @@ func (p *pass) succeed(s *subject, run *api.BackupRun) {
 	c := &api.ChangeBackups{PutRuns: []*api.BackupRun{ended(run, api.OutcomeSucceeded, nil, p.now)}}
 	switch run.Kind {
 	case api.RunBackup:
+		// known is only false while this run's own operation is in progress and has yet to measure the downtime.
 		paused, known := operation.Pause(p.v, run)
 		hasStoppedTasks := run.Operation != ""
 		if hasStoppedTasks && !known {
-			// The backup's row records the downtime, but the tasks are still starting. The run stays open until a later
-			// pass. That wait is bounded by the operation's deadline.
+			// The backup's row records the downtime, but the tasks are still starting. The run stays open until they
+			// are ready or the operation ends, at the latest by its deadline.
 			return
 		}
 		// Work.Snapshot is restic's id of the backup. Apply would refuse a second new row with the same id.
@@ -205,7 +206,8 @@ func (p *pass) dateBackup(s *subject, run *api.BackupRun) time.Time {
 	if len(s.backups) == 0 {
 		return taken
 	}
-	// Backups are ordered by their times, even if two are taken at once or the clock was set back.
+	// Backups are ordered by their times, so this one is dated after the subject's newest if they tie, or if the
+	// leader's clock was set back. Otherwise it may be the older one, as when another copy's run has overtaken it.
 	newest := takenAt(s.backups[0])
 	isTie := newest.Sub(taken).Abs() < time.Microsecond // earlier ties may have added some nanoseconds to newest
 	if isTie || newest.After(p.now) {

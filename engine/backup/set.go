@@ -26,6 +26,7 @@ import (
 //   - On a run that is still queued, an empty Set only says that an operator has named the whole stack.
 //
 // t.set has the tracks of a track's set, and t.stack those of its whole stack. Both include t, and are sorted by rank.
+// t.usable has the track's backups that haven't expired, newest first. A good backup is one that isn't refuted.
 //
 // schedule.go calls isDueForSet, start.go calls predecessor and placeInSet, and retention.go calls isFollowed.
 
@@ -88,8 +89,9 @@ func follows(place *api.BackupSet, b *api.Backup) bool {
 // backupToFollow returns the backup of an earlier track that this one's next backup follows, or nil.
 func (t *track) backupToFollow(earlier *track) *api.Backup {
 	newest := first(earlier.usable, func(b *api.Backup) bool { return b.Target == earlier.spec.Target && isGood(b) })
+	// A track's first backup follows the newest one, wherever its data has come from.
 	if newest == nil || len(t.usable) == 0 {
-		return newest // there is nothing to follow, or no own backup that this track could have gone back to
+		return newest
 	}
 	// ChosenAt is when this track's row last got other data, as by a restore, a move or an undelete.
 	isReplacedSince := takenAt(newest).Before(t.row.GetChosenAt().AsTime())
@@ -113,8 +115,10 @@ func (t *track) isOriginOfData(b *api.Backup) bool {
 	if op.GetGeneration() != t.row.Generation {
 		return false // the data doesn't come from the row's last operation
 	}
+	// A move changes the generation, but not the data, so any backup matches and the caller gets the newest. The row
+	// only has its last operation, so a restore before the move goes unnoticed.
 	if op.GetKind() == api.OperationMove {
-		return true // a move changes the generation, but not the data
+		return true
 	}
 	return proto.Equal(b.TakenAt, op.GetTakenAt()) // the operation has restored this backup
 }
@@ -169,7 +173,8 @@ func (t *track) isDueForSet() bool {
 	if run.GetSet() == nil || isRequested(run) || run.Failures > 0 {
 		return false
 	}
-	// The margin keeps a track that has started just before the first one from running twice.
+	// The margin keeps a track that has started just before the head from running twice. A track without a backup is
+	// due, as takenAt(nil) is the Unix epoch.
 	margin := t.spec.Every.AsDuration() / 10
 	return run.CreatedAt.AsTime().Sub(takenAt(t.newest())) > margin
 }
@@ -180,7 +185,7 @@ func (t *track) predecessor(queued *api.BackupRun, now time.Time) (awaited *trac
 	if t == nil || queued.Kind != api.RunBackup || isRequestedAlone(queued) {
 		return nil, time.Time{}
 	}
-	if isRequested(queued) { // for the whole stack, so it waits until the earlier runs have ended
+	if isRequested(queued) { // for the whole stack, so it waits until the earlier runs end or time out
 		return first(t.before(t.stack), (*track).hasRequestedBackup), time.Time{}
 	}
 	for _, earlier := range t.earlier() {

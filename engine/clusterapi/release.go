@@ -55,7 +55,7 @@ func (s *Server) Apply(
 	reverts := d.Reverts(s.Store.View(), time.Now())
 	detached := s.detached(ctx, d, withSizes)
 	empty := draft.EmptyStarts(detached)
-	// Despite its name, Confirm means that the client wants to be asked first. It implies GuardData.
+	// Despite its name, Confirm means that the client wants to be asked about both. GuardData only covers the data.
 	asksAboutReverts := len(reverts) > 0 && r.Msg.Confirm
 	asksAboutData := len(empty) > 0 && (r.Msg.Confirm || r.Msg.GuardData)
 	if asksAboutReverts || asksAboutData {

@@ -52,6 +52,7 @@ func (s *Server) wakeFor(ctx context.Context, v state.View, m *api.OpenTunnelReq
 func wakeableService(v state.View, target string) *api.Service {
 	id, slot, hasSlot := strings.Cut(target, ".")
 	svc := v.Service(id)
+	// An idle service is removed, stopped, or has a count of 0 without being asleep.
 	if svc.GetSpec().GetAutoscale() == nil || state.IsPinned(svc) || v.Idle(svc) {
 		return nil
 	}

@@ -42,6 +42,7 @@ type run struct {
 // Run plays the release on a copy of a steady world, until it has ended or waits for an operator.
 func (p *Play) Run(ctx context.Context, steady *World) (*Played, error) {
 	r := newRun(*p, steady)
+	// If a service has autoscale, the previous release first runs under load until r.started (see leadIn).
 	if err := r.scaleOlder(ctx); err != nil {
 		return nil, err
 	}
@@ -114,6 +115,7 @@ func (r *run) takeTurn(ctx context.Context) (done bool, err error) {
 		return false, err
 	}
 	events := agenda{next: r.nextWake()}
+	// Both calls pass their commits through survive. They set events.happened, or bring events.next forward.
 	if err := r.takeNodesDown(&events); err != nil {
 		return false, err
 	}
@@ -149,8 +151,8 @@ func (r *run) takeTurn(ctx context.Context) (done bool, err error) {
 	return r.passTime(ctx, next)
 }
 
-// passTime moves the clock toward the next event, or reports that the run is done. next is zero if there is no event,
-// in which case takeTurn has begun the last phase.
+// passTime moves the clock toward the next event, or reports that the run is done. next is zero if there is no event.
+// The last phase has begun in that case, because the release counts as stuck and the operator doesn't wait.
 func (r *run) passTime(ctx context.Context, next time.Time) (done bool, err error) {
 	if r.isWatching() && (next.IsZero() || next.After(r.watchUntil)) {
 		// Nothing is due before the end, so only autoscale can still change something.
@@ -245,7 +247,8 @@ func (r *run) noteEntry(v state.View, deltas []state.Delta) error {
 	return nil
 }
 
-// decideKill reports whether the leader is killed at an op that a rollout has just begun. Each op kills at most once.
+// decideKill reports whether the leader is killed at an op that a rollout has just begun. Each op kills at most once,
+// even if an interrupted rollout drops it from its journal and begins it again.
 func (r *run) decideKill(before, after *api.Rollout) (kill bool) {
 	if r.Kill == nil {
 		return false

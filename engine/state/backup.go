@@ -166,7 +166,8 @@ func (w *writer) checkTargetUndeclared(name string) error {
 	return nil
 }
 
-// deleteBackup deletes a row and, if it is the last one of a stack that is gone, the secrets that were kept for it.
+// deleteBackup deletes a row and, if it is the last one of a stack that is gone, the secrets that were kept for it. A
+// backup of the cluster's state has the stack "", whose secrets are never pruned here.
 func (w *writer) deleteBackup(b *api.Backup) {
 	w.delete(backupTable, b)
 	if stack := api.StackOfSubject(b.Subject); w.Stack(stack) == nil && !w.hasVolumesOrBackups(stack) {
@@ -241,7 +242,7 @@ func (w *writer) putBackupRun(run *api.BackupRun) error {
 	if run.CreatedAt == nil {
 		run.CreatedAt = w.now
 	}
-	if old.GetVolumeKey() == "" { // this is decided once, when the run gets its volume
+	if old.GetVolumeKey() == "" { // decided once, when the run gets its volume; false for a run without one
 		run.Disposable = w.isDisposableRun(run) // a preview's backups expire once it is gone
 	}
 	w.put(backupRunTable, run)

@@ -72,13 +72,15 @@ func HasFailedRun(job *api.Service) bool {
 }
 
 // retryTasks makes a service's next attempts count from r: it ends back-offs, and resets counts of failures and the
-// timeouts of dependencies.
+// timeouts of dependencies. It runs when any release, including an operator's change, declares an existing service
+// again. A job gains no retries by it, because its run counts failed tasks instead of reading Failures.
 func (w *writer) retryTasks(r *api.Release, svc *api.Service) {
 	if w.set < retriesFailures {
 		return
 	}
 	mayRestart := restartsFailedSlots(r, svc)
 	var changed []*api.Task // the transaction must not write while SlotTasks iterates
+	// Unlike in serviceNeedsRetry, removed slots are included. That starts nothing, as they get no new tasks.
 	for _, tasks := range w.SlotTasks(svc.Id) {
 		latest := latestIn(w.set, tasks) // Latest, by the rules of this entry's command set
 		if mayRestart && hasFailed(latest) {
@@ -130,6 +132,7 @@ func (w *writer) withoutBackOff(old *api.Task) *api.Task {
 	t := shallowTask(old)
 	t.Failures, t.FailingSince = 0, nil
 	if t.NodeId == "" {
+		// The timeouts of dependencies count from NotBefore. With nil, they would count from the task's creation.
 		t.NotBefore, t.Wait = w.now, nil // the control loop starts a new wait if the task still needs one
 	}
 	return t

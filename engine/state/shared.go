@@ -52,7 +52,8 @@ func (v View) JoinProblem(joined *api.NetworkSpec) string {
 func (v View) StillUsed(stack string, next []*api.NetworkSpec) string {
 	var all []string
 	for _, n := range v.NetworksOf(stack) {
-		// If a network isn't shared, others can only have joined it by its name under Compose.
+		// If a network isn't shared, others can only have joined it by its Compose name, so keeping that is enough. A
+		// shared one has to stay shared, because its users needn't know that name.
 		keepsComposeName := !n.Spec.Shared && composeName(next, n.Spec.Name) == n.Spec.ComposeName
 		if shares(next, n.Spec.Name) || keepsComposeName {
 			continue
@@ -76,8 +77,8 @@ func composeName(networks []*api.NetworkSpec, name string) string {
 	return ""
 }
 
-// UsersElsewhere returns the ids of the services and consoles of other stacks that are on a network, or will be, or
-// may be rolled back to it, sorted.
+// UsersElsewhere returns the ids of the services of other stacks that are on a network, or will be, or may be rolled
+// back to it, sorted. It also lists the consoles on the network, including those of the network's own stack.
 func (v View) UsersElsewhere(n *api.Network) (ids []string) {
 	if !n.Spec.GetShared() && n.Spec.GetComposeName() == "" {
 		return nil // no other stack can have joined it
@@ -117,8 +118,8 @@ func (v View) UsersElsewhere(n *api.Network) (ids []string) {
 }
 
 // updateSharing records which of a stack's networks are shared, and their Compose names, as a release declares them. A
-// network that other stacks use keeps both. A new release is refused in that case (StillUsed), but the return to the
-// stable release after a failure can't be refused.
+// network that other stacks use stays shared, and its Compose name may change but isn't cleared. StillUsed refuses a
+// new release that would lock them out, but the return to the stable release after a failure can't be refused.
 func (w *writer) updateSharing(stack string, declared []*api.NetworkSpec) {
 	for _, old := range w.NetworksOf(stack) {
 		shared := shares(declared, old.Spec.Name)

@@ -13,8 +13,8 @@ import (
 // its volumes has there. A move or a restore only changes the rows, and this file tells which tasks no longer fit them.
 //
 // For example, db.1#1 runs on generation 0 on node a. A move to node b prepares the successor db.1#2, bound to
-// generation 1, and holds it. During the last pass, no task may run (Halting). The commit changes the row to b and
-// generation 1. From then on #2 may start (mayStart), and a task on a would have a Mismatch.
+// generation 1, and holds it. In the steps stop and last_pass, no task may run (Halting). The commit changes the row to
+// b and generation 1. From then on #2 may start (mayStart), and a task on a would have a Mismatch.
 //
 // A row keeps its newest operation after that has ended, and is Busy while it is in progress. TaskData returns the
 // volumes and folders that tie a task to its node.
@@ -51,6 +51,7 @@ func (v View) hasCurrentData(t *api.Task, svc *api.Service, volume string) bool 
 		return false // the data on its node has been replaced, or has left
 	}
 	isGlobal := svc.Spec.GetMode() == api.ModeGlobal // its tasks use whichever copy is on their node
+	// Rows list a twin under its own id, so it needs no special case.
 	if local != nil && (isGlobal || slices.Contains(local.Slots, t.SlotId)) {
 		return true
 	}
@@ -105,6 +106,7 @@ func operationSlots(v *api.Volume) []string {
 // node even if it is drained.
 func (v View) UncommittedSource(slot string) string {
 	row := v.LastOperationRow(slot)
+	// The row may have changed its node since the operation ended, as by `orch volume adopt`.
 	if op := row.GetOperation(); op != nil && !op.Committed() && op.Source == row.NodeId {
 		return op.Source
 	}
@@ -161,7 +163,7 @@ func (w *writer) mayPlace(t *api.Task, c *api.TaskChange) bool {
 
 // comesTooLate reports whether a new task was planned for an earlier step of its slot's operation. Creating the
 // container of a late successor could write to a volume that is being copied, and a late restart would run beside the
-// successor.
+// successor. Apply drops such a task without refusing the entry.
 func (w *writer) comesTooLate(t *api.Task) bool {
 	if w.set < RecordsVolumes {
 		return false
@@ -171,5 +173,6 @@ func (w *writer) comesTooLate(t *api.Task) bool {
 		// A successor may only be created while its own operation is in the step that prepares successors.
 		return !row.Busy() || row.Operation.Id != t.Operation || row.Operation.Step != api.VolumePrepare
 	}
-	return row.GetOperation().Halts() && t.Run == 0 // the task of a job waits instead
+	// Only a job's tasks have a Run. They may be created, and then wait for a node until the operation lets tasks run.
+	return row.GetOperation().Halts() && t.Run == 0
 }

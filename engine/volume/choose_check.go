@@ -11,7 +11,11 @@ import (
 )
 
 // The reasons to refuse `orch volume adopt` or `undelete`. The chosen copy is the one that tasks are to use, and its
-// rivals are the live copies that it replaces (choose.go).
+// rivals are the live copies that it replaces (choose.go). Both commands call checkCanReplace, but only adopt calls
+// checkNodes.
+//
+// A copy is live if it is outside the trash. It is in doubt if it is missing, outdated or unowned, or if its node isn't
+// up.
 
 // checkCanReplace returns an error if a chosen copy can't take the place of its rivals now.
 func checkCanReplace(v state.View, chosen *api.Volume, rivals []*api.Volume) error {
@@ -24,8 +28,10 @@ func checkCanReplace(v state.View, chosen *api.Volume, rivals []*api.Volume) err
 	if err := checkFormer(v, chosen); err != nil {
 		return err
 	}
+	// No copy may go to the trash for one whose data is absent. Without rivals, nothing is given up, so an undelete may
+	// bring back even a row whose node was removed. Adopt has called checkPresent in any case.
 	if len(rivals) == 0 {
-		return nil // it replaces nothing, so its data may be out of reach
+		return nil
 	}
 	return checkPresent(v, chosen)
 }
@@ -83,9 +89,10 @@ func checkFormer(v state.View, row *api.Volume) error {
 	return nil
 }
 
-// checkNodes returns an error if the edit takes a sound copy from a service that can't run on the chosen one. For
-// example, db has a constraint for node a, and would wait forever if its data were on b. It runs after chooseAll:
-// e.view has the rows before the edit, e.rows has them after it, and chosen already lists its new slots.
+// checkNodes returns an error if the edit takes a usable copy from a service that can't run on the chosen one. For
+// example, db has a constraint for node a, and would wait forever if its data were on b. It runs when the edit is
+// complete. e.keys names the changed rows, e.view has them as they were, and e.rows has their changed clones. chosen is
+// one of those clones, and already lists its new slots.
 func (e *edit) checkNodes(chosen *api.Volume) error {
 	for _, key := range e.keys {
 		old := e.view.Volume(key)
@@ -96,9 +103,10 @@ func (e *edit) checkNodes(chosen *api.Volume) error {
 			continue // its slots couldn't run on it anyway
 		}
 		moving := old.Slots
-		// If the chosen row itself has changed its node (adoptOn), all of its slots move.
+		// A rival that stays live only loses some slots. All of them move if it has gone to the trash, or if this is
+		// the chosen row itself, which adoptOn has pointed to another node.
 		if row := e.rows[key]; row != chosen && isLive(row) {
-			moving = without(old.Slots, row.Slots) // the row stays, with some of its slots
+			moving = without(old.Slots, row.Slots)
 		}
 		for _, id := range servicesOf(e.view, moving) {
 			if why := e.misfit(e.view.Service(id), old, chosen); why != "" {
@@ -111,7 +119,8 @@ func (e *edit) checkNodes(chosen *api.Volume) error {
 	return nil
 }
 
-// misfit returns why a service that can run on one copy can't run on another one, or "".
+// misfit returns why a service that can run on one copy can't run on another one, or "". The node of from must exist,
+// which it does if that copy isn't in doubt.
 func (e *edit) misfit(svc *api.Service, from, to *api.Volume) string {
 	v := e.view
 	n := v.Node(to.NodeId)
@@ -149,7 +158,8 @@ func (e *edit) misfit(svc *api.Service, from, to *api.Volume) string {
 	return ""
 }
 
-// hasSamePort reports whether two services keep the same port of their node for as long as they run.
+// hasSamePort reports whether two services keep the same port of their node for as long as they run. Only a's count is
+// checked, because the caller has found b through one of its regular slots.
 func hasSamePort(a, b *api.ServiceSpec) bool {
 	if a.Mode == api.ModeJob || b.GetMode() == api.ModeJob || place.Slots(a) == 0 {
 		return false // a job frees its port when it ends, and a service without replicas needs none

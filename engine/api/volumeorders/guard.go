@@ -155,7 +155,7 @@ func (g Guard) admitExternal(name string) (Claim, error) {
 			return Claim{}, err
 		}
 	}
-	// A volume without labels may be borrowed if the stack that it belongs to has adopted it.
+	// An unowned volume has no labels, so its ID comes from its name. It may be borrowed once its stack has adopted it.
 	claim := Claim{Adopted: v != nil && v.Unowned && g.Adopted(v.ID, v.Generation)}
 	row := g.Current(id)
 	if !row.GetExists() {

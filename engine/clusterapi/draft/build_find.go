@@ -50,7 +50,7 @@ func (b *Builder) FindImages(ctx context.Context, req *api.FindImagesRequest) ([
 // its services may run on.
 func platformsOf(build *spec.Build, nodes []*api.Node) ([]string, error) {
 	if len(build.Spec.Platforms) > 0 {
-		return build.Spec.Platforms, nil
+		return build.Spec.Platforms, nil // a valid spec has them sorted
 	}
 	platforms := map[string]bool{}
 	for _, svc := range build.Services {

@@ -21,7 +21,9 @@ import (
 // says 2, deploying it reverts release 5, so the operator is asked first. If it now says 3, the change is taken as
 // intended. With --keep, a deployment keeps the operators' counts and parameters instead.
 //
-// Throughout this file, last is the newest release that a playbook has made: 4 in the example.
+// Throughout this file, last is the newest release that a playbook has made: 4 in the example. It may have failed or
+// been rolled back. current returns the release that the stack runs: its newest or, if that has ended without success,
+// the stable one if there is any. It is never nil for a stack that has a release.
 
 // lastDeployment returns the newest release that a playbook has made, or nil. Later releases are operators' changes.
 func lastDeployment(v state.View, stack string) *api.Release {
@@ -82,7 +84,8 @@ func (d *Draft) Reverts(v state.View, now time.Time) []string {
 			note(phrase.Cause(r), r)
 		}
 	}
-	// d.counted is the result of declaredCounts: last, with the counts that its playbook declares.
+	// d.counted is the result of declaredCounts: last, with the counts that its playbook declares. If that playbook
+	// can't be evaluated any more, it is the last deployment without --keep, or nil.
 	if d.counted != nil {
 		for _, s := range scaledServices(v, d.counted, next.Spec) {
 			note(fmt.Sprintf("%s=%d", s.service.Name, s.replicas), s.by)
@@ -178,7 +181,8 @@ func scaledServices(v state.View, last *api.Release, next *api.StackSpec) []scal
 }
 
 // scaledBy returns the release that has set a service's present count, or nil. That is the first release from last
-// onward with that count, or an earlier one from which last has inherited it.
+// onward with that count, or an earlier one from which last has inherited it. So after scaling to 6, 3 and 6, the
+// message names the first of the three.
 func scaledBy(v state.View, last *api.Release, service string, replicas int32) *api.Release {
 	for _, r := range v.Releases(last.Stack) {
 		if r.Number < last.Number || !hasCount(r, service, replicas) {

@@ -19,8 +19,9 @@ import (
 // consoleSet is the command set since which agents know consoles. An older one would start the service's own command.
 const consoleSet = 12
 
-// Open returns the command that starts a console with a specification of a service, without its number and operator.
-// The notes say what the console lacks.
+// Open returns the command that starts a console, without its number and operator. s is the service's specification in
+// the release that the operator has chosen, or else its stable one (see Declared). The notes say what the console
+// lacks.
 func Open(v state.View, svc *api.Service, s *api.ServiceSpec) (c *api.StartConsole, notes []string, err error) {
 	if err := checkAvailable(v, svc.Stack, s); err != nil {
 		return nil, nil, err

@@ -60,7 +60,8 @@ func (s *service) applyRestartPolicy(prev, next *api.Task) (allowed bool) {
 }
 
 // SkipsBackoff reports whether t has escaped the restart policy. That happens if t was created while its predecessor
-// still ran, as for a drain, and the predecessor has then failed before it was stable.
+// still ran, as for a drain, and the predecessor has then failed before it was stable. Placement then doesn't let t use
+// the node that its service has kept from its sleep (control/sleep.go), where it would restart without a pause.
 func SkipsBackoff(v state.View, t *api.Task, now time.Time) bool {
 	prev := v.Task(state.TaskID(t.SlotId, t.Attempt-1))
 	isRestart := prev != nil && prev.Version == t.Version && prev.RolloutId == t.RolloutId
@@ -124,7 +125,8 @@ func Backoff(p *api.RestartPolicy, failures uint32) time.Duration {
 
 // GaveUp reports whether a restart policy allows a slot with these tasks no further attempt. Without a window, that is
 // when failures, the number of consecutive ones, exceeds max_attempts. With a window, it is when more than max_attempts
-// tasks have failed within that time before the end of the newest one.
+// tasks have failed within that time before the end of the newest one. Those needn't be consecutive, and tasks that
+// were stable count too. historyLimit keeps enough ended tasks for this count.
 func GaveUp(p *api.RestartPolicy, tasks []*api.Task, failures uint32) bool {
 	limit := int(p.GetMaxAttempts())
 	if limit == 0 {
@@ -145,7 +147,8 @@ func GaveUp(p *api.RestartPolicy, tasks []*api.Task, failures uint32) bool {
 	return within > limit
 }
 
-// endedByItself reports whether a task ended without being stopped, and not because of its host.
+// endedByItself reports whether a task ended without being stopped, and not because of its host. A task that orch has
+// stopped ends as STOPPED.
 func endedByItself(t *api.Task) bool {
 	st := t.Status.GetState()
 	ended := st == api.TaskState_TASK_STATE_FAILED || st == api.TaskState_TASK_STATE_COMPLETE

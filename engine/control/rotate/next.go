@@ -100,22 +100,26 @@ func endStep(v state.View, put *api.PutSecretRotation, outcome string) {
 	case r.Phase == api.PhaseRollback:
 		return // a stack that can't return is no reason to leave the others with the new value
 	case outcome == api.OutcomeFailed || hasAnyValue(v, step.Stack, r.Digest):
-		// The stack keeps the value: its policy is to stop for an operator, or what was rolled back is a later release.
+		// The stack keeps the value, so the others do too. Either its release has failed without a rollback, or the
+		// step has waited for somebody else's release, which was rolled back to one that already had the value.
 		r.Outcome = api.OutcomeFailed
+	// In the remaining cases, the stack was rolled back and doesn't have the value.
 	case r.Digest == r.Replaced:
 		// The value was current before, and the rotation only brings it to more stacks: there is none to return to.
 		r.Outcome = api.OutcomeFailed
 		r.Pending = slices.Insert(r.Pending, 0, step.Stack) // it is still without the value
 	case !isValueOfRotation(r, put.Expected):
-		r.Outcome = api.OutcomeSuperseded // returning would overwrite the value that somebody has set meanwhile
+		// Somebody has set the secret to an unrelated value meanwhile, which reverting would overwrite.
+		r.Outcome = api.OutcomeSuperseded
 	default:
-		// The stack has rolled the value back, so the rotation reverts too.
-		// All stacks are candidates: one that the rotation hasn't reached may have got the value with another release.
+		// The rotation reverts too. All stacks are candidates: one that it hasn't reached may have got the value with
+		// another release.
 		r.Phase = api.PhaseRollback
 		r.Pending = slices.Clone(r.Stacks)
 		slices.Reverse(r.Pending)
 		// From now on, no other release must get the value that has failed, so the command makes the earlier one
-		// current. If it was the first release that failed, its rollback has done that (see Replaces in Start).
+		// current. It may be current already: the rotation's first release is the one that stores the new value, and
+		// only its rollback also undoes that (see Replaces in Start).
 		if put.Expected != r.Replaced {
 			put.Current = storedValue(v, r.Name, r.Replaced)
 		}
@@ -140,7 +144,8 @@ func (p Planner) proceed(v state.View, put *api.PutSecretRotation, value *api.Se
 	if err != nil {
 		step.Refused = true
 		step.Outcome = api.OutcomeFailed
-		// A refusal ends a rotation on its way forward. One that reverts goes on with the other stacks.
+		// A refusal ends a rotation on its way forward. The stack stays in Pending, which the CLI lists as not updated.
+		// A rotation that reverts goes on with the other stacks.
 		if r.Phase == api.PhaseForward {
 			r.Outcome = api.OutcomeFailed
 		} else {
@@ -171,7 +176,8 @@ func needsStep(v state.View, r *api.SecretRotation, stack string, value *api.Sec
 	if r.Phase == api.PhaseForward {
 		return true
 	}
-	// A rotation that reverts only visits the stacks that have its value, and one whose step was just superseded.
+	// A rotation that reverts only visits the stacks that have its value or the value of a rotation that it has
+	// superseded, and a stack whose step was just superseded.
 	last := lastStep(r)
 	hasAnotherTurn := last.GetStack() == stack && last.Outcome == api.OutcomeSuperseded
 	return hasAnotherTurn || hasAnyValue(v, stack, digestsToRevert(r)...)

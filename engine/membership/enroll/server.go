@@ -217,7 +217,8 @@ func isAgain(err error) bool {
 	return errors.As(err, &a) && a.Again()
 }
 
-// Operator returns an operator's credentials with a certificate for the key of a request.
+// Operator returns an operator's credentials with a certificate for the key of a request. subject supplies what o
+// doesn't, such as the certificate's lifetime.
 func (s *Server) Operator(o *api.Operator, csr []byte, subject ca.Subject) (*api.OperatorCredentials, error) {
 	v := s.Store.View()
 	public, _, err := ca.ParseRequest(csr)

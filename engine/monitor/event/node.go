@@ -9,6 +9,7 @@ import (
 	"orch/engine/state/phrase"
 )
 
+// nodeEvent returns at most one event: if several fields have changed, the first case wins. before may be nil.
 func nodeEvent(before, after *api.Node) []*api.Event {
 	e := &api.Event{Scope: api.ScopeNode, Node: after.Name, Message: phrase.Worded(after).StatusReason}
 	switch {

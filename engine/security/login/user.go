@@ -23,7 +23,7 @@ type User struct {
 // gap explains why a user's address or groups are missing. It is zero if they aren't.
 type gap struct {
 	why     string
-	unknown bool // the provider may have them, but they couldn't be read
+	unknown bool // the provider may have them, but they couldn't be read; fails the login if they matter
 }
 
 type claims map[string]any
@@ -43,7 +43,7 @@ func (c claims) verified() (is, given bool) {
 
 // name returns what to call the user, or "".
 func (c claims) name() string {
-	// This only holds for an explicit false. The name decides no role, so an address without that claim will do.
+	// The name decides no role, so the address is only passed over if the provider explicitly calls it unverified.
 	if c["email_verified"] == false {
 		return c.text("preferred_username")
 	}

@@ -10,6 +10,10 @@ import (
 	"orch/engine/state"
 )
 
+// A copy is a volume or a folder on a simulated disk, and its history records what operators and moves did to it. A
+// dataset is the data that slots expect: their acknowledged writes, and the copy that has them now. It matters if it
+// has writes and isn't optional, as a temporary volume is. oracle.go declares both.
+
 // Started implements simulate.Witness.
 func (o *Oracle) Started(t *api.Task, uses []simulate.Use) {
 	if slot, isTwin := state.TwinOf(t.SlotId); isTwin { // it must have the data of its slot
@@ -27,7 +31,8 @@ func (o *Oracle) Started(t *api.Task, uses []simulate.Use) {
 }
 
 // isHostConfiguration reports whether a task reads a folder that belongs to its host, such as /etc/ssl. It only counts
-// as data if another service writes to it, and already did when the task was placed.
+// as data if another service writes to it, and already did when the task was placed. Placement can't account for a
+// writer that a later release adds.
 func (o *Oracle) isHostConfiguration(t *api.Task, u simulate.Use) bool {
 	if u.Kind != api.VolumeFolder || !u.ReadOnly {
 		return false
@@ -49,7 +54,6 @@ func (o *Oracle) checkData(t *api.Task, u simulate.Use) {
 	if isManaged && hasDiscardedData && !isForgotten {
 		o.failf("%s starts on %s, which an operator has given up", t.Id, where(c))
 	}
-	// Data matters if it has writes that must not be lost.
 	if own := o.dataOf(t.SlotId, u.ID); own != nil && own.copy != c && own.matters() {
 		o.failf("%s starts on %s with %d writes, but its data is %s with %d",
 			t.Id, where(c), len(c.Writes), where(own.copy), len(own.writes))
@@ -77,16 +81,17 @@ func (o *Oracle) checkData(t *api.Task, u simulate.Use) {
 func (o *Oracle) noteStart(t *api.Task, u simulate.Use) {
 	d := o.dataIn(u)
 	if d == nil {
+		// The copy begins a new dataset. Any writes in it belong to no other, as when an operator has put data there.
 		d = &dataset{id: u.ID, copy: u.Copy, writes: u.Copy.Writes, optional: IsTemporary(u.ID)}
 		o.sets = append(o.sets, d)
 		for _, b := range o.beginnings { // the first placements of slots, which CheckAtRest has yet to judge
 			if b.isOn(u.ID, u.Copy.Host) && len(u.Copy.Writes) > 0 {
-				b.isExcused = true // an operator has put data there, so none of these slots starts empty
+				b.isExcused = true // this slot doesn't start empty
 			}
 		}
 	}
 	if !u.ReadOnly {
-		d.established = true
+		d.established = true // a writer has started on it
 	}
 	o.assign(t.SlotId, d)
 
@@ -95,7 +100,7 @@ func (o *Oracle) noteStart(t *api.Task, u simulate.Use) {
 	h := o.history(u.Copy)
 	h.givenUp = false
 	h.moved = false
-	h.untouched = false
+	h.untouched = false // it was the result of a move on which no task had started
 }
 
 // dataIn returns the newest dataset that is in a mounted copy, or nil.

@@ -13,6 +13,9 @@ import (
 // What ends an operation before its commit. runner.advance asks this before each step. The source is the node that had
 // the data at the start, and the target is the one that gets it. The operation has recorded its stack's Release and
 // StackStopped at the start, because a change of either may change which tasks take part.
+//
+// Each row has its own copy of the operation, and r.op is the first row's. They have the same step, but their own work
+// and, in the restore of a stack, their own source and target.
 
 // nodeDownTimeout is how long a node may be down while the tasks still run. Agents resume their work, except for an
 // import, so a copy of hours survives a restart.
@@ -28,9 +31,11 @@ func (r *runner) obstacle() (outcome string, why *api.Phrase) {
 		}
 		return api.OutcomeFailed, why
 	}
+	// returnedData only applies to a recovery, whose lost data may turn up again.
 	if why := firstReason(r.unavailableNode(), r.returnedData(), r.changedRow()); why != nil {
 		return api.OutcomeFailed, why
 	}
+	// A backup or a restore fails or is cancelled together with the BackupRun that does its work.
 	if outcome, why := r.endedRun(); outcome != "" {
 		return outcome, why
 	}
@@ -55,8 +60,10 @@ func (r *runner) changedStack() *api.Phrase {
 	case stack.GetStopped() && !r.op.StackStopped:
 		return phrase.StackStopped
 	case !stack.GetStopped() && r.op.StackStopped:
+		// A row is unfilled if a restore has created it and has yet to give it data. No task starts on such a row, so
+		// the stack may be started meanwhile. Only the first row is checked, even if there are several.
 		if state.IsUnfilled(r.rows[0]) {
-			return nil // the tasks wait until the restore has filled their new volume
+			return nil
 		}
 		return phrase.StackStarted
 	}
@@ -138,7 +145,8 @@ func (r *runner) failedWork() *api.Phrase {
 	return nil
 }
 
-// overdue returns which deadline has passed, or nil.
+// overdue returns which deadline has passed, or nil. A wait, such as for min_available, extends the step's deadline to
+// its own, so it is checked first to give the more precise reason.
 func (r *runner) overdue() *api.Phrase {
 	if w := r.op.Wait; w != nil && r.reachedOrWake(w.Deadline.AsTime()) {
 		return phrase.WaitedTooLong(waitTimeout, phrase.ReasonOf(w))

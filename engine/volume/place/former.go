@@ -27,7 +27,7 @@ func (l *Ledger) offerFormerVolumes(stack string, d spec.Data) {
 	if c.offered || len(c.live) > 0 || len(c.trash) > 0 {
 		return
 	}
-	c.offered = true
+	c.offered = true // this ledger searches the nodes only once, even if it finds nothing
 	for _, node := range l.view.Nodes() {
 		former, found := l.formerVolumeOn(node, d.Formerly)
 		if !found {
@@ -62,21 +62,23 @@ func (l *Ledger) formerVolumeOn(node *api.Node, names []string) (name string, fo
 	return "", false
 }
 
-// generationOfOffer returns the generation for the row of a former volume on a node.
+// generationOfOffer returns the generation for the row of a former volume on a node. The data stays under its former
+// name, but the row occupies that generation, even in the trash after it was declined.
 func generationOfOffer(id string, node *api.Node) uint64 {
 	var generation uint64
 	if !state.KnowsRows(node) {
 		generation = 1 // an older agent needs generation 0 for the empty volume, if the offer is declined
 	}
-	// The row would hide a Docker volume that has the name of its generation.
+	// The agent resolves the row's generation to the former volume. A Docker volume that has the regular name of that
+	// generation would then never be found, so such generations are skipped.
 	for spec.ListsVolume(node, api.VolumeName(id, generation)) {
 		generation++
 	}
 	return generation
 }
 
-// isNew reports whether a volume has never existed and nothing was declined, so that a new row's agent has to look
-// for its former volumes.
+// isNew reports whether a volume has never existed and nothing was declined. Only then does a new row get Formerly,
+// which makes its agent look for the former volumes before it creates an empty one.
 func (c *copies) isNew() bool {
 	for _, row := range c.live {
 		if row.Exists {

@@ -22,7 +22,7 @@ type Names struct {
 
 	view     state.View
 	row      *api.VolumeNames
-	declared map[string]string // the names that Resolve has replaced, by their replacements
+	declared map[string]string // the names that Resolve has replaced, by their replacements; see changes.go
 }
 
 // Of returns the names that a stack has now. It frees the names of volumes of which nothing is left.
@@ -118,7 +118,8 @@ func (n *Names) allNames() []string {
 
 // Displaced describes the other volume that is already stored under the name to, which a rename would hide. It returns
 // that volume's rows, and whether a service mounts it. Rows in the trash count until they are purged, because an
-// undelete and a rollback would no longer bring their data back.
+// undelete and a rollback would no longer bring their data back. to isn't resolved as an alias, because checkRename
+// refuses another volume's alias.
 func (n *Names) Displaced(from, to string) (rows []*api.Volume, isMounted bool) {
 	if n.isSameVolume(from, to) {
 		return nil, false
@@ -174,7 +175,8 @@ func (n *Names) checkRename(from, to string) error {
 	case !n.isKnown(stored):
 		return fmt.Errorf("there is no volume %q; `orch volume ls` lists them", n.id(from))
 	case stored != from && len(n.liveCopies(from)) > 0:
-		// A rename with --replace has taken this name from another volume, which is outside the trash again.
+		// from is ambiguous. For example, a was renamed to b with --replace, which put the old b into the trash. If
+		// that copy is live again, b is both an alias of a and the stored name of the old volume.
 		return fmt.Errorf("%q is both a name of volume %q and the volume that it has replaced: export the latter "+
 			"if you need it, and run `orch volume rm %[1]s`", n.id(from), n.id(stored))
 	case other != stored && n.wasRenamed(other):
