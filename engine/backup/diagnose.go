@@ -132,7 +132,7 @@ func (t *track) overdueCheckProblem(v state.View, now time.Time) problem {
 	if due.IsZero() {
 		// The first check has been due since there has been both a backup and a playbook that asks for checks.
 		asksForChecks := func(b *api.BackupSpec) bool { return b.GetVerifyEvery().AsDuration() > 0 }
-		oldest := t.usable[len(t.usable)-1]
+		oldest := t.usable[len(t.usable)-1] // they are sorted newest first
 		due = span.Later(t.declaredSince(v, asksForChecks), oldest.TakenAt.AsTime())
 	}
 	if now.Sub(due) < grace(every) {

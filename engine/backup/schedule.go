@@ -48,7 +48,8 @@ func (t *track) backupNeededAt(last *api.BackupRun) time.Time {
 	}
 	due := start.Add(t.spec.Every.AsDuration())
 
-	// Data that has replaced what the newest backup has is unprotected, so it doesn't wait for the schedule.
+	// Data that has replaced what the newest backup has is unprotected, so it doesn't wait for the schedule. returnedAt
+	// covers data that has come back from the trash.
 	replacedAt := span.Later(t.filledAt(), t.returnedAt(newest))
 	if takenAt(newest).Before(replacedAt) {
 		return span.Earlier(due, replacedAt)
@@ -96,6 +97,7 @@ func retryPause(last *api.BackupRun) time.Duration {
 	if stopsTasks(last) {
 		pause = firstStopRetry
 	}
-	doublings := min(last.Failures, 10) // the limit keeps the shift from overflowing
+	// Failures only counts the runs before last. The limit keeps the shift from overflowing.
+	doublings := min(last.Failures, 10)
 	return min(pause<<doublings, maxRetryPause)
 }

@@ -38,7 +38,7 @@ func (s *Server) ChangeAllowance(
 			"grants and limits can't be changed until all engines are upgraded: `orch upgrade` upgrades them")
 	}
 	isRegistry := func(grant string) bool { return strings.HasPrefix(grant, confine.Registry) }
-	// The upgrade would bring such a grant back.
+	// The upgrade has yet to turn the registries in use into grants, which would bring a revoked one back.
 	if !v.Cluster().GetRegistriesRecorded() && slices.ContainsFunc(r.Msg.Revoke, isRegistry) {
 		return nil, blocked(
 			"grants for registries can't be revoked until all engines are upgraded: `orch upgrade` upgrades them")

@@ -65,7 +65,7 @@ func putImage(image *api.Image) *api.Command {
 	return &api.Command{Kind: &api.Command_PutImage{PutImage: image}}
 }
 
-// PushLayer stores a layer on this engine.
+// PushLayer stores a layer on this engine. A layer belongs to no stack, so the method's policy admits any deployer.
 func (s *Server) PushLayer(
 	ctx context.Context, stream *connect.BidiStream[api.PushLayerRequest, api.PushLayerResponse],
 ) error {

@@ -64,7 +64,7 @@ func (s *Server) DeleteRegistryLogin(
 		return nil, err
 	}
 	v := s.Store.View()
-	all := registry.Aliases(v.RegistryLogins(), host, stacks)
+	all := registry.Aliases(v.RegistryLogins(), host, stacks) // without the login for host itself
 	// If there is no login under any name of the registry, the removal is still proposed, so that the state refuses it.
 	if len(all) == 0 || v.RegistryLogin(host, stacks) != nil {
 		all = append(all, &api.RegistryLogin{Host: host, Stacks: stacks})

@@ -84,7 +84,7 @@ func compareTasks(a, b *api.Task) int {
 		cmp.Compare(rank(a), rank(b)), state.CompareSlots(a.SlotId, b.SlotId), cmp.Compare(b.Attempt, a.Attempt))
 }
 
-// notRunning returns the error for a target without a running task. It has the state of the newest one.
+// notRunning returns the error for a target without a running task. It describes the task with the highest attempt.
 func notRunning(target string, all []*api.Task) error {
 	var newest *api.Task
 	for _, t := range all {

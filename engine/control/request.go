@@ -26,8 +26,13 @@ func (p *planner) request(pl planned, t *api.Task) schedule.Request {
 		Volumes:   p.view.ExternalVolumes(t),
 		Forget:    p.now.Add(-schedule.FailureMemory),
 	}
-	// The order matters. Data pins a task first, and an anchor only pins it if its data doesn't. keepPlace has to know
-	// that pin. An operation on volumes may override it, and a drain with --stop has the last word.
+	// The order matters, because later steps read or override what earlier ones have set:
+	//   - offerPredecessorsRoom sets Instead or Before, and heedPreviousAttempt sets Avoid, Keep, Forget and Wary.
+	//   - tieToData sets Unfit and Together, and pins the task to its copy. The pin may be Loose if that has no data.
+	//   - followAnchor replaces an empty or loose pin.
+	//   - keepPlace lets a waking service use a drained node: it sets Tolerant for a firm pin, and otherwise Fallback.
+	//   - followOperation may override the pin, Tolerant and Volumes, and turn Before into Instead, as during a move.
+	//   - heedDrain takes back Tolerant and Fallback for a node that is drained with --stop.
 	if svc.Spec.Mode == api.ModeGlobal {
 		r.Pin = p.nodeOfGlobalSlot(t)
 		p.tieToData(&r)
@@ -54,12 +59,15 @@ func (p *planner) offerPredecessorsRoom(pl planned, r *schedule.Request) {
 	oldSpec := p.view.Version(pl.svc.Id, old.Version).GetTask()
 	if r.Task.Hold { // the old task stops first in any case
 		r.Instead, r.InsteadSpec = old, oldSpec
-	} else if !live.someAreStopping { // no room will become free by itself, so stopping first is the last resort
+	} else if !live.someAreStopping {
+		// Stopping first leaves the slot without a running task, so it is the last resort. While the old task of web.1
+		// is stopping, the new task of web.2 waits instead, as it may fit into the room that becomes free.
 		r.Before, r.BeforeSpec = old, oldSpec
 	}
 }
 
-// liveTasks has the live tasks of a service's busy slots, except for those that linger.
+// liveTasks has the live tasks in a service's plan, except for those that linger after they were scaled away. The plan
+// only leaves out slots whose single task stays as it is.
 type liveTasks struct {
 	bySlot          map[string][]*api.Task
 	someAreStopping bool
@@ -119,6 +127,8 @@ func (p *planner) previousAttempt(t *api.Task) *api.Task {
 // avoidFailedNodes makes the nodes where a version has failed the last choice, for a slot that is in trouble or in a
 // rollout. For other slots, those failures only break ties.
 func (p *planner) avoidFailedNodes(r *schedule.Request, prev *api.Task) {
+	// A slot is in trouble if its host has kept prev from starting, or if several tasks have failed in a row. If both
+	// apply, FailingSince is the earlier time, because that series began before prev.
 	troubleSince := prev.GetStatus().GetHostFaultSince()
 	if r.Task.Failures > 1 { // a single failure may come from a reboot
 		troubleSince = r.Task.FailingSince

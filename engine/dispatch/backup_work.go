@@ -108,7 +108,7 @@ func storeWork(ctx context.Context, store loop.Store, node string, report *api.B
 // workedRuns returns copies of the runs whose current step a node's report completes, with the step's result as Work.
 func workedRuns(v state.View, node string, report *api.BackupReport, now time.Time) (all []*api.BackupRun) {
 	for _, run := range v.BackupRunsAt(node) {
-		hasResult := run.Worked() || run.Work.GetError() != ""
+		hasResult := run.Worked() || run.Work.GetError() != "" // for this step, or a failure of any step
 		// In the step BackupStop, the leader stops the volume's tasks, and the node has no work to report.
 		if hasResult || run.Step == api.BackupStop {
 			continue

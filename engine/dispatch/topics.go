@@ -74,7 +74,8 @@ func (f *feed) neededBy(t *api.Task) []topic {
 	return all
 }
 
-// stackTopics returns the topics of a stack, and of those that its kept releases refer to. It caches them.
+// stackTopics returns the topics of a stack, and of those that its kept releases refer to. They are cached until
+// one of the stack's releases is created or deleted.
 func (f *feed) stackTopics(stack string) []topic {
 	if all := f.referred[stack]; all != nil {
 		return all

@@ -54,8 +54,9 @@ type candidate struct {
 	failed       bool // its version has recently failed here
 	avoided      bool // the node is the last choice
 	keep         bool // the node is Request.Keep
-	// domainSlots counts the service's slots in each of the node's domains, the largest first. All nodes of a domain
-	// share one counter, so equal pointers mean the same domain.
+	// domainSlots counts the service's slots in each of the node's domains, in the order of the spread keys: for
+	// example in its zone, and then in its rack. All nodes of a domain share one counter, so equal pointers mean the
+	// same domain.
 	domainSlots []*int
 	spreadScore int // domainSlots as one number; lower is better
 }
@@ -151,7 +152,11 @@ func (p *placer) measure(c *candidate) {
 	}
 }
 
-// addTask adds a task to a node.
+// addTask counts a task and its slot on a node. It subtracts nothing from the slot's former node, which is left to
+// vacate or removeTask. The caller also has to update the candidate's counts for the current request.
+//
+// countService must have run for the service, as it has after prepare. It would otherwise mistake these counts for its
+// own, and never read the cluster's.
 func (p *placer) addTask(c *candidate, service, task string, s *api.TaskSpec) {
 	c.tasks++
 	heap.Fix(&p.byLoad, c.heapIndex)
@@ -160,7 +165,8 @@ func (p *placer) addTask(c *candidate, service, task string, s *api.TaskSpec) {
 	c.reserve(task, s)
 }
 
-// removeTask takes a task off a node. If the task reserves anything, the node must have been measured.
+// removeTask takes a task and its slot off a node, for Rebalance, which only moves the single task of a slot. If the
+// task reserves anything, the node must have been measured.
 func (p *placer) removeTask(c *candidate, t *api.Task, s *api.TaskSpec) {
 	c.tasks--
 	heap.Fix(&p.byLoad, c.heapIndex)

@@ -29,7 +29,7 @@ func (r *run) takeNodesDown(events *agenda) error {
 		}
 		r.down[name] = true
 		events.happened = true
-		if err := r.survive(r.NodeDown(name)); err != nil {
+		if err := r.survive(r.NodeDown(name)); err != nil { // survive fails over if the leader was killed
 			return err
 		}
 	}

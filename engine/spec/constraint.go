@@ -149,7 +149,7 @@ func (t term) holds(n *api.Node) bool {
 		if strings.EqualFold(value, want) {
 			return true
 		}
-		return t.key == "node.role" && roleNamed(want) == value
+		return t.key == "node.role" && roleNamed(want) == value // parseTerm leaves a word such as "Manager" as it is
 	}
 	switch t.op {
 	case "!=":

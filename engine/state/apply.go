@@ -162,7 +162,7 @@ func (w *writer) changeStack(st *api.Stack, action string) error {
 		}
 		st.Stopped = false
 	case api.StackRemove:
-		if used := w.StillUsed(st.Name, nil); used != "" { // other stacks are on its networks
+		if used := w.StillUsed(st.Name, nil); used != "" { // other stacks are on its networks; nil: it would keep none
 			return refuse(InUse, "stack %q stays: %s: %s", st.Name, used, LeaveFirst)
 		}
 		st.Removed = true

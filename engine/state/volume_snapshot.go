@@ -17,7 +17,11 @@ import (
 // crashes before it was ever ready, it was only on trial, and the snapshot is restored. Once it has been ready, the
 // snapshot is served.
 //
-// A snapshot is a row in the trash, which a BackupRun fills.
+// A snapshot is a row in the trash, which a BackupRun fills. Apply calls noteFinalStep when it stores a run, and
+// noteSnapshotWriter when it stores a task.
+//
+// Three functions ask about writing, each more narrowly: MayWrite about the mounts of a version on any node, Writes
+// about the mounts of one task in any state, and Writer for such a task that is also free to run.
 
 // VolumeSnapshotOf returns what a row is a snapshot of, or nil if it isn't one.
 func VolumeSnapshotOf(row *api.Volume) *api.ReleaseSnapshot { return row.GetTrash().GetSnapshot() }
@@ -128,8 +132,8 @@ func (w *writer) noteSnapshotWriter(old, t *api.Task) {
 		case !isOnTrial(t, w.Service(t.ServiceId), w.Version(t.ServiceId, t.Version).GetTask()):
 			w.markServed(row, t)
 		case !MayRun(old):
-			// A task of the release may now start to change the data. The row's new epoch also refuses a restore that
-			// was planned without this task.
+			// A task of the release may now start to change the data. volumesnapshot.Rewinding only restores snapshots
+			// with ChangedBy. The row's new epoch also refuses a restore that was planned without this task.
 			w.updateVolume(row, func(row *api.Volume) { row.Trash.Snapshot.ChangedBy = t.Id })
 		}
 	}
@@ -154,9 +158,11 @@ func isOnTrial(t *api.Task, svc *api.Service, task *api.TaskSpec) bool {
 	if t.Run > 0 {
 		return isRunOfRelease(svc, t.Run)
 	}
+	// The agent keeps ReadySince when a task turns unready or ends.
 	hasBeenReady := status.GetReadySince() != nil || status.GetReady()
 	if t.Version == svc.GetStableVersion() || hasBeenReady {
-		// A task of the stable version isn't part of the release, and a ready task may have had clients.
+		// A ready task may have had clients. A task of the stable version isn't part of the release, and counts even
+		// before it has started: it is free to run, so it may write before its next report arrives.
 		return false
 	}
 	if !hasStarted(status) {
@@ -176,7 +182,9 @@ func isOnTrial(t *api.Task, svc *api.Service, task *api.TaskSpec) bool {
 func isRunOfRelease(job *api.Service, number uint64) bool {
 	newest := job.GetRun()
 	if number > newest.GetNumber() {
-		// The control loop records this run later in the same entry. It starts runs for releases and for schedules.
+		// The run begins in this entry, and applyChanges creates tasks before it stores the job's row. Only package
+		// reconcile begins a run together with its tasks, and it uses TriggerRelease exactly if the job has no
+		// schedule. The run of a rollout or an operator is stored before it gets tasks.
 		return job.GetSpec().GetJob().GetSchedule() == ""
 	}
 	trigger := newest.GetTrigger()

@@ -124,6 +124,7 @@ func (r *retryLog) giveUp() {
 func (s *Store) watchWrites() {
 	passedInARow := 0
 	for s.awaitWriteCheck() {
+		// replaceable probes the other voters, and holds if those that pass are a majority without this engine.
 		if s.Hang() != nil && s.Leads() && s.replaceable(s.canWrite) {
 			passedInARow++
 		} else {

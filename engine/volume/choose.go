@@ -18,6 +18,8 @@ import (
 // replaces the task, which no longer matches them.
 
 // chooseAll chooses rows. If an operation has put them into the trash, the other rows that it has replaced return too.
+// There are only several rows if they are copies of one volume that went to the trash together, so the first stands for
+// all.
 func (e *edit) chooseAll(rows []*api.Volume, by string) error {
 	first := rows[0]
 	if operation := first.Trash.GetOperation(); operation != "" && isRetained(first) { // not being purged
@@ -42,7 +44,7 @@ func (e *edit) choose(chosen *api.Volume, by string) error {
 		return refuse(state.InUse, "volume %q on node %q is being purged, which can't be undone",
 			chosen.Id, chosen.NodeName)
 	}
-	if err := checkComplete(chosen); err != nil {
+	if err := checkComplete(chosen); err != nil { // it refuses a snapshot that isn't filled
 		return err
 	}
 	rivals, err := e.rivals(chosen)
@@ -111,8 +113,8 @@ func (e *edit) replace(rival, chosen *api.Volume, by string) {
 		row.OnRemove = rival.OnRemove
 	}
 
-	// The rival stays live if a slot still needs it. That holds even if its node is down, because a global service
-	// waits for its node, and keeps its copy there.
+	// The rival stays live if a slot still needs it, unless it is missing, outdated or unowned (isSound). Its node may
+	// be down. Then only global slots are staying, which wait for their node and keep their copy there.
 	isDeclared := func(id string) bool { return state.Declared(e.view.Slot(id)) }
 	if isSound(rival) && slices.ContainsFunc(staying, isDeclared) {
 		remaining := e.modify(rival)
@@ -175,7 +177,7 @@ func (e *edit) servicesThatKeep(rival, chosen *api.Volume) []string {
 // returnFolders sends the folders and external volumes that a move has brought to a node back with the managed
 // volumes. They have no rows in the trash, but the move has left their files on the old node.
 func (e *edit) returnFolders(operation, from, to string) {
-	for _, old := range e.view.VolumesAt(from) {
+	for _, old := range e.view.VolumesAt(from) { // this includes rows that are still on their way to that node
 		wasMoved := old.Kind != api.VolumeManaged && old.Operation.GetId() == operation && old.NodeId == from
 		if !wasMoved || old.InTrash() || e.hasCopyOn(old.Id, to) {
 			continue

@@ -27,6 +27,7 @@ func WithCheck(
 	if err != nil && !errors.Is(err, restic.ErrNoRepository) { // a missing repository is left to the backup
 		return nil, err
 	}
+	// check.Whole has the backups that the engine believes to be intact, and check.Broken those known to lack data.
 	readable, unreadable := splitByReadability(check.Whole, damage.Corrupt)
 	corrupt := damage.Corrupt[:min(len(damage.Corrupt), maxCorrupt)]
 
@@ -48,7 +49,7 @@ func WithCheck(
 	// Only now look for backups that lack data, because the new one may have saved that data again. While there is
 	// corrupt data, any backup may depend on it, so none is singled out.
 	var broken []string
-	if !api.HasCorruptData(corrupt) {
+	if !api.HasCorruptData(corrupt) { // a corrupt snapshot file only affects its own backup
 		broken, err = repo.Broken(ctx, append(readable, work.Snapshot))
 		if err != nil {
 			return nil, fmt.Errorf("cannot check the backups after a repair of the repository: %w", err)

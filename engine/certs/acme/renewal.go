@@ -26,7 +26,8 @@ const (
 
 // Renewal implements issuer.CAs by ACME Renewal Information (RFC 9773), which golang.org/x/crypto/acme lacks. It needs
 // no account. Orders don't name the certificate that they replace: that package builds them, and has no such
-// field. w is nil if the CA makes no suggestions. pause is also valid with an error.
+// field. w is nil if the CA makes no suggestions. pause is how long to wait before asking again, or 0 if the CA doesn't
+// say. It is also valid with an error.
 func (c Client) Renewal(ctx context.Context, d *api.AcmeDirectory, certificate []byte) (
 	w *certs.Window, pause time.Duration, err error,
 ) {

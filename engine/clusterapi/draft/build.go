@@ -46,7 +46,7 @@ func (d *Draft) fillBuilds(v state.View) error {
 			// build.Services share their tasks with the draft's spec, so this changes the release.
 			svc.Task.Images = images
 			svc.Task.Image = builtName(build.Spec, images)
-			// Caches differ between machines, and must not change the task's version.
+			// Caches differ between machines, and must not change the task's version. build.Key ignores them too.
 			svc.Task.Build = spec.WithoutCaches(svc.Task.Build)
 		}
 	}

@@ -73,9 +73,9 @@ func imagesOfOtherStacks(v state.View, caller ca.Identity, req *api.FindImagesRe
 const (
 	rankStable          = iota // the stack's stable release has it
 	rankStableInPreview        // likewise, but the stack has a ttl
-	rankWorked
-	rankUntried
-	rankRejected
+	rankWorked                 // an earlier release has succeeded with it
+	rankUntried                // no kept release has shown whether it works
+	rankRejected               // its release has failed, or was rolled back
 )
 
 func testedRank(v state.View, row *api.Image) int {

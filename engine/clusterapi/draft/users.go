@@ -11,7 +11,7 @@ import (
 )
 
 // checkUsers returns an error if a route gets a list of users that nodes can't check. A list that the service already
-// has doesn't hold up its releases; UsersProblem reports it.
+// has doesn't hold up its releases; UsersProblem reports it. values has the draft's secrets by name.
 func (b *Builder) checkUsers(
 	v state.View, stack string, svc *api.ServiceSpec, values map[string]*api.SecretValue,
 ) error {

@@ -91,7 +91,7 @@ func mustRelease(v state.View, row *api.Volume, d spec.Data) bool {
 	}
 	op := row.GetOperation()
 	if d.Writes {
-		return op.Halts() || mustNotBeWritten(v, row)
+		return op.Halts() || mustNotBeWritten(v, row) // a release may be waiting to take or restore a snapshot
 	}
 	// A reader may stay during an operation that leaves the data as it is, such as a backup.
 	return op.Halts() && !volumeop.Of(op).KeepsData

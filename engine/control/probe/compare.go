@@ -14,6 +14,8 @@ import (
 	"orch/engine/control/rollout"
 )
 
+// This probe compares two versions, and returns an error if the new one is worse than chance explains.
+//
 // For example, the new version fails 2 of 100 requests, and the previous version none of 100. Their confidence
 // intervals overlap, so that may be chance, and the probe is good. Below, "before" is the traffic to the previous
 // version, and "after" the traffic to the new version, both in the same window.

@@ -59,7 +59,7 @@ func (s *service) explainBlockedByVolume(t *api.Task) {
 }
 
 // hasData reports whether the service's slots have data of their own: on their nodes, or in volumes that are named
-// after them.
+// after them. Such slots aren't interchangeable when the service scales down or wakes.
 func (s *service) hasData() bool {
 	return len(s.view.DataOf(s.svc.Id, s.svc.Version)) > 0 ||
 		slices.ContainsFunc(s.svc.Spec.GetTask().GetMounts(), func(m *api.Mount) bool {

@@ -93,7 +93,7 @@ func (r *Reload) checkEnded(t *api.Task, svc *api.Service) {
 func (r *Reload) checkProgress(t *api.Task, now time.Time) {
 	status := t.Status
 	if t.Revision.Since == nil || status.GetStartedAt() == nil {
-		return // it gets the files when it starts, and needn't reload
+		return // it was created with these files (no Since), or gets them when it starts
 	}
 	deadline := t.Revision.Since.AsTime().Add(reloadTimeout)
 	isOverdue := !now.Before(deadline)

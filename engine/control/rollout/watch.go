@@ -16,11 +16,13 @@ import (
 )
 
 // A watch counts the requests to both versions again and again, and ends as soon as the new one clearly fails more of
-// them. Each count covers the whole watch, so the op keeps only the latest.
+// them. Each count covers the whole watch, or its last maxCountWindow, and replaces the previous count in the op.
 //
 // For example, a canary with 10% of the requests should have about 10% of the failures. The further its share is above
 // that, the higher the evidence. A watch fails as soon as the evidence is conclusive, and passes at its deadline unless
-// the evidence is suspicious. During a standby, the new version has all requests while the old tasks still run.
+// the evidence is suspicious. In that case it goes on, and passes at the end of the overtime at the latest.
+//
+// During a standby, the new version has all requests while the old tasks still run.
 
 const (
 	// maxCountWindow is how far back nodes can count. They do so in slices, and may miss the first halfSlice of a
@@ -71,7 +73,8 @@ func doubt(op *api.Op, sample *api.Sample) float64 {
 	return evidence(sample)
 }
 
-// watch takes the next count of a watch once that is due, and judges it.
+// watch takes the next count of a watch once that is due, and judges it. op is a clone, which endOpenOp or s.out.Update
+// stores. Only the pause between counts needs a timer: a stored op and the prober's result each cause another call.
 func (s *step) watch(op *api.Op) (wake time.Time) {
 	last := &api.Sample{At: op.BegunAt}
 	if len(op.Samples) > 0 {
@@ -132,7 +135,7 @@ func (s *step) count(op *api.Op, last *api.Sample) *api.Sample {
 	// such an op, as each journal starts with "begin".
 	previousOp := s.rollout.Journal[len(s.rollout.Journal)-2]
 	elapsed := min(s.now.Sub(previousOp.EndedAt.AsTime()), maxCountWindow-halfSlice)
-	window := elapsed + halfSlice
+	window := elapsed + halfSlice // so that the part which nodes may miss lies before the watch
 	request := ProbeOf{
 		Probe: &api.Probe{Type: api.ProbeCount, Window: durationpb.New(window)}, Service: s.svc.Id, OldWindow: window,
 	}
@@ -194,7 +197,7 @@ func (s *step) watchText(op *api.Op) string {
 	return "watching the requests to the new version"
 }
 
-// LastWatch returns what the last watch of a rollout that has succeeded has seen, or "". r may be nil.
+// LastWatch returns what the last watch of a successful rollout has seen, or "" for any other rollout. r may be nil.
 func LastWatch(r *api.Rollout) string {
 	for _, op := range slices.Backward(r.GetJournal()) {
 		if op.Kind == api.OpWatch && len(op.Samples) > 0 && r.Outcome == api.OutcomeSucceeded {

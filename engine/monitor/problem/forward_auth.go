@@ -7,7 +7,8 @@ import (
 	"orch/engine/spec"
 )
 
-// examineForwardAuth adds the routes whose authentication service an operator has stopped, which has no finding itself.
+// examineForwardAuth adds the routes whose authentication service an operator has stopped. A service that was stopped
+// on purpose gets no finding of its own.
 func (ev *Evidence) examineForwardAuth(add func(Finding)) {
 	startCommands := ev.startCommands()
 	isStopped := func(service string) bool { return startCommands[service] != "" }

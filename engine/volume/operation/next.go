@@ -47,7 +47,7 @@ func Next(v state.View, now time.Time) (commands []*api.Command, wake time.Time)
 		r := newRunner(v, byID[id], now)
 		r.stopping = stopping
 		r.advance()
-		if r.op.Halts() { // it is in the step stop or last_pass
+		if r.op.Halts() { // it is in the step stop or last_pass, even if advance has only just entered that
 			stopping = append(stopping, r.op.Slots...)
 		}
 		// A change of the rows causes another call, so only an operation without one needs a timer.
@@ -76,7 +76,7 @@ func (r *runner) advance() {
 	// No node is nil here, because a removed node is an obstacle.
 	isDown := func(n *api.Node) bool { return n.Status != api.NodeUp }
 	if slices.ContainsFunc(r.neededNodes(), isDown) {
-		return // it may still come back within nodeDownTimeout
+		return // it may still come back within nodeDownTimeout, for which obstacle has set r.wake
 	}
 	if r.isStepDone() {
 		r.finishStep()
@@ -146,17 +146,18 @@ func (r *runner) lastPassTimeout() time.Duration {
 		return keepDeadline
 	}
 	remaining := r.op.Deadline.AsTime().Sub(r.now)
-	return min(r.op.MaxStop.AsDuration(), remaining)
+	return min(r.op.MaxStop.AsDuration(), remaining) // a backup's MaxStop is its max_pause
 }
 
-// stopOrWait stops the tasks, unless they have to wait for something.
+// stopOrWait stops the tasks, unless they have to wait for something, such as the end of a job. A move doesn't come
+// here: afterPass decides when its tasks stop.
 func (r *runner) stopOrWait() {
 	if why := r.reasonNotToStop(); why != nil {
 		r.await(why)
-		r.stopBlockedJobs()
+		r.stopBlockedJobs() // a job that waits for the data which this operation brings would never end
 		return
 	}
-	r.enterStop(0) // no pass has been measured
+	r.enterStop(0) // only a move has an estimate of its last pass to allow for in the deadline
 }
 
 // await records why the tasks can't be stopped yet. The first reason sets the deadline.

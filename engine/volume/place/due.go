@@ -21,6 +21,12 @@ import (
 // again after scheduling, when other tasks of the same pass have got their copies. h is the task, and n is one of its
 // volumes. n.firm has the rows with data that the search has found for the task, n.shared says that all slots have one
 // copy, and the survey s (survey.go) says who uses each copy.
+//
+// A node's report may be out of date, so rows.go has three tests for data, from the strictest to the most cautious:
+//
+//   - hasConfirmedData: the node has seen files, or the row is faulty, so that no task can start on it.
+//   - HoldsData: also if data is only assumed, as after a task has started on a copy that was never reported.
+//   - mayHaveData: also if the copy was empty, but a writer has run since (Written), or its node isn't up.
 
 // claims is what is known about a copy, as seen from a slot that has no copy yet.
 type claims struct {
@@ -62,8 +68,8 @@ func (l *Ledger) checkNoneIsPassedOver(h *Home, node string) *api.Phrase {
 func (l *Ledger) checkNeed(h *Home, n *need, node string) *api.Phrase {
 	chosen := rowOn(n.firm, node)
 	if chosen == nil {
-		// The search found no data. But this pass may have given a copy on another node to a task since then. The next
-		// pass will see that, and send this task there.
+		// The search found no data on this node. By the time of the second check, this pass may have given a copy on
+		// another node to a task. The next pass will see that, and send this task there.
 		due, _ := l.unclaimedCopies(h, n)
 		if len(due) > 0 && rowOn(due, node) == nil {
 			return phrase.AwaitsCopy(n.Name)
@@ -80,10 +86,12 @@ func (l *Ledger) checkNeed(h *Home, n *need, node string) *api.Phrase {
 		if row.NodeId == node {
 			return false
 		}
+		// While a writer runs, Written stays set however often the node finds the copy empty, so it is no sign of data.
+		// Once the writer has ended, the node's next report settles the matter.
 		return HoldsData(row) || (row.Written && !l.view.HasWriter(row))
 	})
 	if len(others) > 0 {
-		const someAreUnused = true
+		const someAreUnused = true // it only selects the wording of the wait
 		return l.awaitChoice(append(others, chosen), someAreUnused)
 	}
 	return nil
@@ -116,11 +124,15 @@ func (l *Ledger) isAboutToBeFilled(h *Home, s *survey, row *api.Volume) bool {
 	if l.givenRows[row.Key()] {
 		return true // Record has given it to an earlier task of this pass
 	}
+	// A user in the survey needn't have a task yet. Conversely, a task may be on the row although the survey doesn't
+	// count its slot, such as that of a global service.
 	hasTask := func(slot string) bool { return l.hasWantedTaskOn(row, slot) }
 	if !s.isUsed(row) && !slices.ContainsFunc(row.Slots, hasTask) {
 		return false
 	}
-	return !l.isLoose(h, row, true) // true: the task of any slot that the row lists counts
+	// A row is loose if the task may leave it behind, mainly if its copy doesn't exist yet and no task is about to
+	// create it. With true, the task of any slot that the row lists counts.
+	return !l.isLoose(h, row, true)
 }
 
 // claimsOn collects what is known about a row, as seen from a task's slot.
@@ -138,6 +150,7 @@ func (l *Ledger) claimsOn(h *Home, n *need, s *survey, row *api.Volume) claims {
 		return c // other slots can't keep a copy from its heir, which joins whoever shared it before
 	}
 	c.ofReplica = s.isUsedBy(row, h.svc.Name) || l.isReservedForReplica(h, n, s, row)
+	// The mounters include the task's own service. That has no effect, because ofReplica is then set too.
 	c.ofOtherService = slices.ContainsFunc(g.mounters[n.Name], func(svc *api.ServiceSpec) bool {
 		return s.isUsedBy(row, svc.Name) && keepsVolume(svc)
 	})

@@ -19,7 +19,8 @@ import (
 // one volume in each slot. So old-{slot} to new-{slot} renames old-1 to new-1, old-2 to new-2, and so on.
 
 // IsPossible reports whether adding `renamed_from = from` to the volume named to would give it the data of from. A plan
-// asks this before it suggests that line. The stack must have been through Resolve. Nothing is changed.
+// asks this before it suggests that line. The stack must have been through Resolve, as a draft's has. Nothing is
+// changed, because the rename is only tried on a copy of the stack's names.
 func IsPossible(v state.View, stack *api.StackSpec, from, to string) bool {
 	vol := &api.VolumeSpec{Name: to, RenamedFrom: from}
 	if from == "" || spec.CheckRenamedFrom(vol) != nil {
@@ -29,6 +30,7 @@ func IsPossible(v state.View, stack *api.StackSpec, from, to string) bool {
 	if err := trial.applyRenamedFrom(stack, vol); err != nil {
 		return false
 	}
+	// The line is of no use if it renames nothing, or if the stack would then mount one volume under two names.
 	return len(trial.Renames) > 0 && trial.checkDistinct(stack) == nil
 }
 
@@ -48,7 +50,8 @@ func (n *Names) applyRenamedFrom(stack *api.StackSpec, vol *api.VolumeSpec) erro
 			// They don't if renameIfDue has found nothing to rename.
 			isRenamed := n.isSameVolume(from, to)
 			if isRenamed && api.PerTask(vol.RenamedFrom) {
-				// new-{slot} itself becomes an alias of old-{slot}, for the slots that are added later.
+				// new-{slot} itself becomes an alias of old-{slot}, for the slots that are added later. Repeating this
+				// for each slot changes nothing.
 				n.renameSlots(vol.RenamedFrom, vol.Name)
 			}
 		}
@@ -62,7 +65,7 @@ func (n *Names) slotsToRename(stack *api.StackSpec, svc *api.ServiceSpec, previo
 		return []string{"1"} // there is one volume; if its new name is per-slot, the first slot gets it
 	}
 	perSlot := pattern(stack.Name, svc, previous)
-	for _, name := range n.allNames() {
+	for _, name := range n.allNames() { // the aliases, and the volumes with rows or backups, each once
 		// A volume that the stack still mounts keeps its name, even if that matches.
 		if match := perSlot.FindStringSubmatch(name); match != nil && !isDeclared(stack, name) {
 			slotKey := match[1] // "2" for old-2
@@ -114,7 +117,7 @@ func (n *Names) refuseTakenName(from, to string) error {
 	if stack := n.view.Stack(n.row.Stack); stack == nil || stack.Removed {
 		replace = fmt.Sprintf("deploy the stack with the name %q and %s", from, replace)
 	}
-	if advice := n.TrashAdvice(from, to, replace); advice != "" {
+	if advice := n.TrashAdvice(from, to, replace); advice != "" { // only copies in the trash have the name
 		return errors.New(advice)
 	}
 	return fmt.Errorf("volumes %q and %q both exist. To continue with the data of %[1]q, %[3]s, "+

@@ -29,7 +29,7 @@ func Rewinding(v state.View, stack string) (due []*api.Volume) {
 	if len(v.VolumeSnapshotsOf(stack)) == 0 {
 		return nil
 	}
-	all := Complete(v, stack)
+	all := Complete(v, stack) // oldest first for each volume
 	for _, snap := range all {
 		info := snap.Trash.Snapshot
 		if info.ChangedBy == "" {
@@ -46,7 +46,8 @@ func Rewinding(v state.View, stack string) (due []*api.Volume) {
 	return due
 }
 
-// areSafe reports whether all snapshots that one rollout has taken are safe. They go back together, or not at all.
+// areSafe reports whether all snapshots that one rollout has taken are safe. If one volume has to keep its new data,
+// the others keep theirs too.
 func areSafe(v state.View, snaps []*api.Volume, rollout string) bool {
 	for _, snap := range snaps {
 		if snap.Trash.Snapshot.Rollout == rollout && !isSafe(v, snap) {
@@ -68,7 +69,8 @@ func isSafe(v state.View, snap *api.Volume) bool {
 	if snap.Missing || v.Node(snap.NodeId).GetStatus() != api.NodeUp {
 		return false
 	}
-	// The live copy must be the one that was copied. An import or a restore gives it a higher generation.
+	// The live copy must be the one that was copied. An undelete makes another row the live one. An import or a restore
+	// keeps the row, but gives it a generation above all earlier ones, including the snapshot's.
 	row := v.CopyOn(snap.Id, snap.NodeId)
 	isSameData := row != nil && row.Key() == info.OfKey && row.Generation < snap.Generation
 	return isSameData && !row.Busy()
@@ -76,6 +78,7 @@ func isSafe(v state.View, snap *api.Volume) bool {
 
 // isRollingBack reports whether all code that may depend on what has changed since a snapshot is going back.
 func isRollingBack(v state.View, snap *api.Volume) bool {
+	// This is the snapshot's release, or the one that has superseded it. It is nil once that has ended for good.
 	release := undecidedRelease(v, snap)
 	if release == nil {
 		return false
@@ -106,6 +109,8 @@ func isRollingBack(v state.View, snap *api.Volume) bool {
 		if !rollsBackOnFailure(v, release) {
 			return false // this service will keep its new version
 		}
+		// A job, such as the migration itself, only uses the data during a run. The control loop ends that run for the
+		// rewind, and begins no other meanwhile.
 		if svc.Spec.Mode != api.ModeJob && (askedForSnapshot || v.MayWrite(svc, svc.Version, snap)) {
 			return false // its new version uses the data until the whole release is rolled back
 		}
@@ -138,7 +143,7 @@ func (l *loop) rewind(stack string) bool {
 		rows = append(rows, Switch(l.view, snap, "", l.now)...)
 	}
 	if len(rows) > 0 {
-		l.store(nil, rows...)
+		l.store(nil, rows...) // without a BackupRun, as nothing is copied
 	}
 	return len(rows) > 0
 }
