@@ -49,7 +49,7 @@ func (p *pass) scheduleForget(s *subject) {
 // scheduleForgetOn is scheduleForget for one target, with the expired backups there.
 func (p *pass) scheduleForgetOn(s *subject, target string, expired []*api.Backup) {
 	last := s.lastForget(target)
-	due := s.retryAt(p.v, last, forgetEvery)
+	due := s.retryAt(p.v, last, forgetEvery) // the pause after a failure, which is at most forgetEvery
 	if last.GetOutcome() == api.OutcomeSucceeded && len(expired) < forgetBatch {
 		due = last.EndedAt.AsTime().Add(forgetEvery)
 	}

@@ -46,7 +46,7 @@ func requestStack(
 	}
 	var runs, queued []*api.BackupRun
 	for _, t := range tracks {
-		if o := t.obstacle(v); o != nil && !o.temporary {
+		if o := t.obstacle(v); o != nil && !o.temporary { // a queued run waits out a temporary one, such as a move
 			return nil, nil, o.refusal("cannot back up " + t.title())
 		}
 		run := t.newBackup(v, now)

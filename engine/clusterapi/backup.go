@@ -53,6 +53,7 @@ func (s *Server) addRetries(ctx context.Context, statuses []*api.BackupStatus) {
 	var asking sync.WaitGroup
 	defer asking.Wait()
 	for _, st := range statuses {
+		// Runs lists the open runs before those that have ended. Only the first one is asked about.
 		if len(st.Runs) > 0 && st.Runs[0].Open() {
 			asking.Go(func() {
 				if w := s.progressOfRun(ctx, st.Runs[0]); w.GetRetrying() {
@@ -186,7 +187,7 @@ func runStatus(v state.View, run *api.BackupRun, progress *api.BackupWork, now t
 	case run.Kind == api.RunVerify:
 		status.Backup = v.Backup(run.Subject, run.Backup.GetId())
 	case run.Kind == api.RunBackup && run.Outcome == api.OutcomeSucceeded:
-		status.Backup = v.Backup(run.Subject, run.Work.Snapshot)
+		status.Backup = v.Backup(run.Subject, run.Work.Snapshot) // a backup only succeeds once Work names a snapshot
 		if run.Subject != api.ClusterSubject {
 			addRecording(v, status, now)
 		}

@@ -103,6 +103,7 @@ func (s *Server) RetryRoute(
 		return nil, blocked("there is nothing to retry: the certificate of %s is %s", name, c.State)
 	}
 	audit.Describe(ctx, &api.AuditEntry{About: "certificate " + name})
+	// Unlike in RenewRoute, a name that uses a wildcard's certificate isn't resolved, so that row keeps its backoff.
 	err = s.certify(ctx, func(v state.View) []*api.Certify { return certs.Retry(v, name) })
 	return respond(&api.RetryRouteResponse{}, err)
 }

@@ -155,7 +155,7 @@ func rowStatus(v state.View, row *api.Volume, h *api.HostVolume) *api.VolumeStat
 	d.SetAdvice(v, status, drain.MayBeLost(v.Node(row.NodeId), time.Now()))
 	status.Asleep = slices.ContainsFunc(status.Slots, func(id string) bool {
 		svc := v.Service(v.Slot(id).GetServiceId())
-		return state.IsAsleep(svc) && !v.Idle(svc)
+		return state.IsAsleep(svc) && !v.Idle(svc) // no request wakes an idle service, as in a stopped stack
 	})
 	if h != nil {
 		status.Place, status.Size = h.Place, h.Size

@@ -87,7 +87,9 @@ func (p *planner) claimData(pl planned, t *api.Task, node string, hold *api.Phra
 	isHeld := t.Hold || hold != nil
 	if writer := p.view.OtherWriter(t, node); writer != nil && !isHeld {
 		inUse := phrase.VolumeInUse(writer.Task.Id, writer.Data)
-		// Holding a task makes its predecessor stop. That only works within one slot, and not for jobs.
+		// Holding a task only stops its predecessor in the same slot. So the task waits without a node if the writer is
+		// in another slot, as after a service was renamed. A job's task always waits, because the code that ends holds
+		// (converge in package reconcile) doesn't run for jobs.
 		isOfJob := t.Run > 0
 		if writer.Task.SlotId != t.SlotId || isOfJob {
 			return verdict{wait: inUse}
@@ -102,7 +104,8 @@ func (p *planner) claimData(pl planned, t *api.Task, node string, hold *api.Phra
 	if wait != nil {
 		return verdict{wait: wait}
 	}
-	// Recording may have taken other slots off their copies. The tasks that they have there must not start any more.
+	// If the task didn't get the node of a loose row, its slot has left that row, along with the slots that must share
+	// its copy. Their tasks on the old node must not start any more, or they would write to a second copy.
 	for _, left := range placed.Left {
 		pl.change(&api.TaskChange{
 			Id: left.Task.Id, Desired: api.TaskDesired_TASK_DESIRED_STOP,
@@ -128,7 +131,8 @@ func (p *planner) rememberDataNode(pl planned, t *api.Task) {
 	}
 }
 
-// writtenSlots returns the slots that the plans write, by id.
+// writtenSlots returns the slots that the plans write, by id. The result is cached: all plans exist before placement
+// begins, and bind adds the slots that it writes later.
 func (p *planner) writtenSlots() map[string]*api.Slot {
 	if p.written == nil {
 		p.written = map[string]*api.Slot{}

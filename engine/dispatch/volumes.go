@@ -149,7 +149,7 @@ func (r *volumeReports) commitDue(ctx context.Context, store loop.Store, log *sl
 			// Try again at once, with an entry for each node, so that none of them holds up the others.
 			maxRows = 1
 			continue
-		case isFinalRefusal(err):
+		case isFinalRefusal(err): // any refusal but a lost race
 			// maxRows is 1 by now, so observe has stopped after the first node with changed rows. The same report
 			// would only be refused again, so it isn't retried.
 			log.Error("cannot record the volumes of a node", "node", nodes[covered-1], "error", err)

@@ -53,7 +53,7 @@ func (s *Service) SupplyLayer(ctx context.Context, stream *Upload) error {
 }
 
 // Available returns an error unless every layer of the images is on some engine, or a node that has the image can
-// supply it. Only the leader may call it.
+// supply it. A node that doesn't answer in time counts as not having it. Only the leader may call Available.
 func (s *Service) Available(ctx context.Context, images []*api.Image) error {
 	if len(images) == 0 {
 		return nil

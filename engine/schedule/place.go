@@ -24,7 +24,8 @@ func Place(c Cluster, requests []Request) []Decision {
 		if out[i].Node == "" && r.Before != nil {
 			// Try again as if the old task (Before) had stopped: the room of Instead counts as free.
 			r.Instead, r.InsteadSpec = r.Before, r.BeforeSpec
-			// The reason stays. Together with a node, it tells the caller that the old task has to stop first.
+			// The first refusal stays as the reason, whether or not this finds a node. Together with a node, it tells
+			// the caller that the old task has to stop first.
 			out[i].Node = p.placeOne(r).Node
 		}
 	}
@@ -62,9 +63,9 @@ func (p *placer) placeMatching(requests []Request, out []Decision, matches func(
 			end++
 		}
 		switch {
-		case r.Leave != "":
+		case r.Leave != "": // an optional move off that node, which is only made if it improves the balance
 			p.placeIfBetter(requests[start:end], out[start:end])
-		case r.isSingle():
+		case r.isSingle(): // it has a loose pin or a group; no request is alike to it, so end is start+1
 			out[start] = p.placeOne(r)
 		default:
 			p.placeAlike(requests[start:end], out[start:end])
@@ -129,12 +130,14 @@ func (p *placer) placeAlike(requests []Request, out []Decision, extra ...filter)
 // it has ruled out to refused.
 func (p *placer) shortlist(r Request, tasks int, filters []filter, refused refusals) []*candidate {
 	var fit []*candidate
-	// An ideal node has no slot of the service, and nothing speaks against it. It takes at least one task and is better
-	// than any busier node, so the search ends once there is one for each task.
+	// An ideal node has no slot of the service and no recent failure of the version, and the request doesn't avoid it.
+	// It takes at least one task and is better than any busier node. So without spread, candidates starts with the
+	// least busy nodes, and stops once there is an ideal one for each task.
 	ideal := 0
 	for c := range p.candidates(r, func() bool { return ideal >= tasks }) {
 		p.prepare(c, r)
 		why := firstRefusal(filters, c)
+		// Elsewhere rules out the nodes whose host has kept this version from starting.
 		if why == nil && r.Elsewhere && p.hasHostFault(r, c.Id) {
 			why = phrase.CannotStart
 		}

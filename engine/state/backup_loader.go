@@ -30,7 +30,8 @@ type Loader struct {
 }
 
 // LoaderOf returns the loader for a run that starts scratch tasks (see RunsTasks). A restore prefers a service of its
-// destination, and falls back to the origin's service. The only error is that neither exists.
+// destination. If none of those clearly fits (see bestLoader), it falls back to the origin's service. If that is gone
+// too, the error asks for a service with the origin's name, even if others mount the destination.
 func (v View) LoaderOf(run *api.BackupRun) (*Loader, error) {
 	origin := v.originOfDump(run)
 	destination := destinationOf(run)
@@ -66,6 +67,8 @@ type dumpOrigin struct {
 func (v View) originOfDump(run *api.BackupRun) dumpOrigin {
 	recorded := run.Backup.GetSpec()
 	origin := dumpOrigin{service: cmp.Or(run.Spec.GetService(), recorded.GetService()), command: recorded.GetRestore()}
+	// The service and the command belong to the volume's declaration, so all loaders that mount it by the same name
+	// agree on them. The first loader thus settles origin.service before any name is compared with it.
 	for _, l := range v.loadersOf(run.Subject, run.Backup, run.Backup.NodeName) {
 		if declared := l.Declared.GetBackup().GetService(); declared != "" {
 			origin.service = declared
@@ -134,7 +137,7 @@ func onlyMatch(all []*Loader, matches func(*Loader) bool) *Loader {
 func (l *Loader) program() string {
 	task := l.Service.Spec.Task
 	if task.Image == "" || strings.HasPrefix(task.Image, "build:") {
-		return cmp.Or(spec.Tag(task.Image), strings.Join(task.Command, " "))
+		return cmp.Or(spec.Tag(task.Image), strings.Join(task.Command, " ")) // Tag only cuts off the digest
 	}
 	name, _, _ := strings.Cut(path.Base(spec.Tag(task.Image)), ":")
 	return name
@@ -145,6 +148,8 @@ func (l *Loader) program() string {
 func (v View) loadersOf(id string, b *api.Backup, node string) (all []*Loader) {
 	stack, volume, _ := strings.Cut(id, "/")
 	labels := v.NodeNamed(node).GetLabels()
+	// Unlike ReleaseInForce, this is the newest release even if it was rolled back. So a restore command from such a
+	// release applies, while the services and their mounts are the present ones.
 	newest := v.Release(stack, v.Stack(stack).GetRelease()).GetSpec()
 	names := api.TaskNames{Node: node, Stack: stack, Label: func(name string) string { return labels[name] }}
 	for _, svc := range v.ServicesOf(stack) {

@@ -49,7 +49,7 @@ func (v View) isDeclaredIdle(svc *api.Service, release uint64) bool {
 			return true // without --keep, all counts are the playbook's own
 		}
 	}
-	return false // the releases that would tell are no longer kept
+	return false // no release from before the 0 is left, or there never was one; in doubt, the service keeps running
 }
 
 // baseOf returns the release from which r has taken what it doesn't set itself, or nil if that isn't kept.
@@ -67,8 +67,9 @@ func (v View) baseOf(r *api.Release) *api.Release {
 	return before
 }
 
-// keepRunning returns the spec that svc gets if it is rolled back to s, its stable one. A service that serves keeps its
-// count as KeptReplicas says.
+// keepRunning returns the spec that svc gets if it is automatically rolled back to s, its stable one. It keeps its
+// count as KeptReplicas says, but only if one of its tasks serves: otherwise the 0 stops nothing that works. An
+// operator's rollback calls KeptReplicas from its draft, without this condition.
 func (w *writer) keepRunning(svc *api.Service, s *api.ServiceSpec) *api.ServiceSpec {
 	if w.set < keepsRunning {
 		return s

@@ -62,7 +62,8 @@ var (
 	})
 )
 
-// partsOf returns the new parts of root's type, without the fields that have the option exempt.
+// partsOf returns the new parts of root's type. The option exempt only waives a field's own set: the fields of a
+// message in it still count.
 func partsOf(root proto.Message, exempt protoreflect.ExtensionType, values []newValue) *newParts {
 	c := partsCollector{exempt: exempt, values: values, byType: map[protoreflect.FullName]*newParts{}}
 	parts := c.collect(root.ProtoReflect().Descriptor())

@@ -110,7 +110,8 @@ func isDisposable(row *api.Volume) bool {
 	return row.Kind == api.VolumeManaged && row.OnRemove == api.OnRemoveDelete
 }
 
-// forgetVolumesOn deletes the rows without data of a node that is about to be removed.
+// forgetVolumesOn deletes the rows without data of a node that is about to be removed. HoldsData also keeps the rows
+// that a slot or an operation uses, except for the folders of global services.
 func (w *writer) forgetVolumesOn(node string) {
 	for _, row := range w.VolumesAt(node) {
 		if row.NodeId == node && !row.InTrash() && !w.HoldsData(row) {

@@ -51,7 +51,8 @@ func Diagnose(v state.View, row *api.Volume) Diagnosis {
 	return diagnoseUse(v, row)
 }
 
-// diagnoseTrashed only finds a problem if a copy is back after its volume was recovered from a backup.
+// diagnoseTrashed only finds a problem if an orphaned copy is back, and isn't being purged (isRetained). A copy is
+// orphaned if it went to the trash because its volume was recovered from a backup.
 func diagnoseTrashed(v state.View, row *api.Volume) Diagnosis {
 	d := Diagnosis{Condition: api.VolumeInTrash}
 	// Unseen means that its node hasn't reported the copy since it was given up.
@@ -158,6 +159,7 @@ func adviceIfLost(v state.View, row *api.Volume) string {
 // splitAdvice returns what to do about a row whose services use several copies. It only names an adoption that works.
 func splitAdvice(v state.View, row *api.Volume) string {
 	const keep = `to keep separate copies, set copies = "per_node" in its playbook (Compose: x-orch-copies)`
+	// Only makes this copy replace those of the other replicas too.
 	request := &api.VolumeRequest{Volume: row.Id, Node: row.NodeId, Generation: &row.Generation, Only: true}
 	if _, err := Adopt(v, request, "", time.Time{}); err != nil { // a dry run: the change is dropped
 		return keep
@@ -166,7 +168,7 @@ func splitAdvice(v state.View, row *api.Volume) string {
 }
 
 // mismatch returns how a service declares a row's volume so that its tasks would get another one, or "". The agent
-// doesn't start them.
+// doesn't start them. It goes by the service's version, so the problem shows before a rollout has reached the slot.
 func mismatch(v state.View, row *api.Volume) string {
 	if !row.Exists || row.Kind == api.VolumeFolder {
 		return ""
@@ -211,7 +213,8 @@ func isAdoptable(v state.View, row *api.Volume) bool {
 	return isRetained(row) && checkPresent(v, row) == nil
 }
 
-// trashHint names the newest copy in the trash that could replace a row, or returns "".
+// trashHint names the newest copy in the trash that could replace a row, or returns "". That copy has to share the
+// row's node or one of its slots (excludeEachOther), as any other is another replica's data.
 func trashHint(v state.View, row *api.Volume) string {
 	copies := v.Copies(row.Id)
 	for _, c := range slices.Backward(copies) {
@@ -245,7 +248,8 @@ func newerHint(v state.View, row *api.Volume) string {
 	return fmt.Sprintf("`orch volume adopt %s %s` uses the newest other copy", row.Id, flagsOf(newest, copies))
 }
 
-// apartFrom returns a row on another node that a slot needs together with this one, or nil.
+// apartFrom returns a row on another node that a slot needs together with this one, or nil. It goes by the slot's
+// version, which determines what the slot's next task mounts.
 func apartFrom(v state.View, row *api.Volume) *api.Volume {
 	if row.PerNode {
 		return nil

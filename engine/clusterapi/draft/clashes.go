@@ -18,7 +18,7 @@ import (
 func CheckClaims(ctx context.Context, v state.View, next *api.StackSpec, keepStopped bool) error {
 	claiming := filter(next.Services, claimsRouteOrPort)
 	st := v.Stack(next.Name)
-	staysStopped := keepStopped && st.GetStopped() && !st.Removed
+	staysStopped := keepStopped && st.GetStopped() && !st.Removed // a release always starts a stack that it revives
 	if len(claiming) == 0 || staysStopped {
 		return nil
 	}

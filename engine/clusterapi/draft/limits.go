@@ -67,8 +67,8 @@ func (b *Builder) checkLimits(v state.View, old *api.StackSpec, d *Draft) error 
 }
 
 // excesses returns all parts of a release that are beyond a limit. The release is that of d, or the one before it. Both
-// are measured with d's view of secrets, so that their sizes are comparable: a blind plan measures the values in
-// neither.
+// are measured with d's view of secrets, so that their sizes are comparable. A blind plan, whose caller may not deploy
+// the stack, measures placeholders instead of the values.
 func (b *Builder) excesses(v state.View, stack *api.StackSpec, params string, d *Draft) ([]excess, error) {
 	m, err := b.newMeter(v, stack, d.secrets, d.blind)
 	if err != nil {

@@ -39,7 +39,7 @@ func (b *Builder) Rollback(ctx context.Context, stack string, number uint64) (*D
 			"stack %q has no release %d; `orch stack releases %s` lists those that are kept", stack, number, stack))
 	}
 	d := &Draft{Release: contentOf(r), isRollback: true}
-	d.keepConfined(v, v.Stack(stack))
+	d.keepConfined(v, v.Stack(stack)) // the limits of the newest release's operator still apply
 	d.Release.CausePhrase = phrase.Rollback(number)
 	d.Release.Repeats = number
 	if rotation != "" {
@@ -78,7 +78,7 @@ func (b *Builder) RollbackService(ctx context.Context, id string) (*Draft, error
 	stack, name := spec.SplitServiceID(id)
 	st := v.Stack(stack)
 	d := draftOfRunning(v, st)
-	d.KeepStopped = st.Stopped
+	d.KeepStopped = st.Stopped // unlike Rollback, this changes only a part of the stack, and so doesn't start it
 	d.isRollback = true
 	if note := rotationNote(v, stack); note != "" {
 		d.warn(note)

@@ -20,6 +20,7 @@ func (d *Draft) noteChangedFiles(v state.View, old *api.StackSpec) {
 	for _, svc := range stack.Services {
 		for _, m := range svc.Task.GetMounts() {
 			vol := spec.DeclaredVolume(stack, m.Source)
+			// The warning advises changing the files through a task, which needs a writable mount.
 			if m.ReadOnly || len(vol.GetFiles()) == 0 || noted[vol.Name] {
 				continue
 			}

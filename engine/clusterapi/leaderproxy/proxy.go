@@ -72,7 +72,7 @@ func (f *Forwarder) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // forward waits for a leader, which may turn out to be this engine, and has it serve a request.
 func (f *Forwarder) forward(w http.ResponseWriter, r *http.Request) {
-	// None of these methods streams requests, so the body can be sent again.
+	// No method that is forwarded streams its requests, so the body can be sent again.
 	body, err := io.ReadAll(r.Body)
 	if err != nil {
 		_ = errorWriter.Write(w, r, err) // the body is too large, or the client is gone

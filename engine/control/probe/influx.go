@@ -45,6 +45,8 @@ func (a *Asker) influx(ctx context.Context, p *api.Probe) ([]series, error) {
 		for _, s := range r.Series {
 			one := lastValue(s.Values)
 			one.name = labelled(s.Name, s.Tags)
+			// InfluxDB has truncated its response. If it marks the whole result, none of that result's series is
+			// trusted.
 			if r.Partial || s.Partial {
 				one.problem = "has more rows than one answer holds, so the last is unknown"
 			}

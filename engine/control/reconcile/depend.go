@@ -77,13 +77,16 @@ type taskNeed struct {
 	onlyStarted bool // they needn't be ready
 }
 
-// whyTooFewTasks returns why the tasks of another service don't meet a need, or nil if they do.
+// whyTooFewTasks returns why the tasks of another service don't meet a need, or nil if they do. A service that is
+// scaled to 0 meets any need, unless it is asleep, which checkDependency has ruled out.
 func (s *service) whyTooFewTasks(d *api.Dependency, other *api.Service, need taskNeed) *api.Phrase {
 	want := int(state.Replicas(other))
 	if other.Spec.Mode == api.ModeGlobal {
 		want = s.view.Declared(other.Id) // the number of its regular slots
+		// A new global service has no slots until it is first planned, and must not pass for one that is scaled to 0.
+		// Restarts and rollbacks don't wait for those slots, and a cluster without nodes can't have any.
 		if nodes, _ := s.view.Size(); want == 0 && need.all && nodes > 0 {
-			return phrase.DependencyHasNoTask // its slots may not have been created yet
+			return phrase.DependencyHasNoTask
 		}
 	}
 	if !need.all || other.Spec.Autoscale != nil { // a count that rises under load must not hold up its clients
@@ -93,7 +96,8 @@ func (s *service) whyTooFewTasks(d *api.Dependency, other *api.Service, need tas
 	if have >= want {
 		return nil
 	}
-	// A task that has exited for good did start, but will never be ready.
+	// A task that has exited for good did start, but will never be ready. It only counts if the playbook declares the
+	// condition "started", not if a rushed rollback has set need.onlyStarted.
 	completed := completedSlots(s.view, other)
 	if d.Condition == api.ConditionStarted {
 		have += len(completed)

@@ -10,8 +10,8 @@ import (
 	"orch/engine/state"
 )
 
-// wantedNumbers returns the numbers of the slots that a replicated service is to have, in order and except for the
-// quiet ones. New slots get the lowest free numbers.
+// wantedNumbers returns the numbers of the slots that a replicated service is to have, in order. It leaves out the
+// quiet slots, which need no change; the others are called busy (see load.go). New slots get the lowest free numbers.
 func (s *service) wantedNumbers() []int {
 	have, ofSurge := s.usedNumbers()
 	// Neither have nor want includes the quiet slots, which the plan hasn't loaded. There only are such slots if the

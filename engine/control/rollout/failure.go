@@ -63,11 +63,12 @@ func (s *step) fail(op *api.Op) {
 	case r.Phase == api.PhaseRollback && s.hasFallback():
 		// The old version doesn't start, but the new one has worked, so the rollout turns forward again.
 		why := phrase.OldVersionFailed(phrase.ReasonOf(op))
-		s.out.Keep = true // Apply then marks the rollout as kept
+		s.out.Keep = true // Apply sets Kept and the forward phase, so another failure takes the next case
 		s.out.ReasonPhrase = phrase.ServiceKept(s.svc.Name, why, s.rollbackCause())
 	case r.Phase == api.PhaseRollback || r.Kept:
 		s.failRollback(op)
-	// The slots stay as they are, and the release tolerates the failure.
+	// The slots stay as they are. The outcome is the same as for other failures, but the release tolerates this one:
+	// isTolerated in package release reads the policy of the last op.
 	case op.Policy == api.OnFailureContinue:
 		s.out.Outcome = api.OutcomeFailed
 	case r.From == nil: // a first rollout has nothing to return to
@@ -80,7 +81,8 @@ func (s *step) fail(op *api.Op) {
 	}
 }
 
-// failRollback ends a rollout that has already turned around, and has no other version to return to.
+// failRollback ends a rollout that has already turned around, and has no other version to return to. The op's policy is
+// never "continue": with that, a rollback goes on after a failed wait, and failOp replaces it for other failures.
 func (s *step) failRollback(op *api.Op) {
 	s.out.Outcome = api.OutcomePaused
 	if op.Policy == api.OnFailureRollback { // it can't be rolled back any further

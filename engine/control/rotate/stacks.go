@@ -32,7 +32,7 @@ func uses(v state.View, stack string, s *api.SecretValue) bool {
 			return false
 		}
 		// A stack's own secret hides the cluster's secret of the same name. External means that the playbook doesn't
-		// bring the value itself.
+		// bring the value itself, and Own that the running release already has the stack's own value.
 		getsClusterSecret := declared.External && !declared.Own && !v.HasOwnSecret(stack, s.Name)
 		// The stack gets either the cluster's secret or its own, and s has to be that one.
 		return getsClusterSecret == isClusterSecret

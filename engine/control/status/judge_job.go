@@ -20,7 +20,7 @@ func (s *summary) judgeJob() {
 	switch {
 	case run == nil && isOnDemand:
 		s.setConverged(api.ServiceIdle, "runs when a rollout or an operator starts it")
-	case run == nil || run.Outcome == api.OutcomeMissed:
+	case run == nil || run.Outcome == api.OutcomeMissed: // a missed run has never started
 		s.judgeBeforeRun()
 	case run.Version != s.svc.Version && !isOnDemand: // its new version has yet to run
 		s.judgeBeforeRun()

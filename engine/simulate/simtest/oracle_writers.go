@@ -30,7 +30,9 @@ func (w writer) isIn(slot string) bool {
 	return regular == slot
 }
 
-// checkOtherWriters checks that a task doesn't start to write while one that it replaces still does.
+// checkOtherWriters checks that a task doesn't start to write while one that it replaces still does. If t runs in a
+// twin, Started has already set t.SlotId to the regular slot. Volumes with on_remove = "delete" (IsTemporary) are
+// exempt.
 func (o *Oracle) checkOtherWriters(t *api.Task, u simulate.Use) {
 	if u.ReadOnly || IsTemporary(u.ID) {
 		return
@@ -80,10 +82,14 @@ func (o *Oracle) splitsData(t *api.Task, other writer) bool {
 	if !other.isIn(t.SlotId) {
 		return false
 	}
+	// An operator has adopted another copy for the replicas, and so has left the old one to the global service on its
+	// node (leaveToGlobalServices). A replica's last writes to the old copy no longer count.
 	if o.history(other.Copy).onlyGlobal && isNumberedSlot(t.SlotId) {
-		return false // an operator has adopted the new copy for the slot
+		return false
 	}
-	// See leaveDispensableCopy: only the operator's constraints take a copy with data from its slot.
+	// dataOf is nil if the oracle no longer ties the slot to a copy. leaveDispensableCopy unties it from one with
+	// writes only if the operator's constraints send the slot to a copy that its service used while it was global. That
+	// split is the operator's choice.
 	isChosenByConstraint := len(other.Copy.Writes) > 0 && o.dataOf(t.SlotId, other.ID) == nil
 	return !isChosenByConstraint
 }

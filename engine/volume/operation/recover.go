@@ -40,7 +40,7 @@ func Recover(v state.View, r RecoverRequest, now time.Time) (*Started, error) {
 	if i := slices.IndexFunc(g.rows, v.CanRefill); i >= 0 {
 		return nil, cannot("recover", row.Id, newerReplicas(g.rows[i]))
 	}
-	if err := checkIdle(v, g); err != nil {
+	if err := checkIdle(v, g); err != nil { // no row or slot may be part of another operation
 		return nil, cannot("recover", row.Id, err)
 	}
 	backups, err := backupsOf(v, g, r.BackupOf)
@@ -51,7 +51,9 @@ func Recover(v state.View, r RecoverRequest, now time.Time) (*Started, error) {
 	if err != nil {
 		return nil, cannot("recover", row.Id, err)
 	}
-	if target.Name != row.NodeName { // only a node with the same name inherits the slots of global services
+	// The slot of a global service is named after its node. So it only takes part if the target is the old node, or a
+	// new one with the same name.
+	if target.Name != row.NodeName {
 		g = g.withoutGlobalUsers()
 	}
 	op := &api.VolumeOperation{Id: r.ID, Kind: api.OperationRecover, By: r.By, Target: target.Id}
@@ -73,7 +75,7 @@ func lostWith(v state.View, row *api.Volume) (lost group, intact *api.Volume) {
 	for _, other := range tied.rows {
 		isGlobalFolder := other.PerNode && other.Kind != api.VolumeManaged
 		if isGlobalFolder && other.Id != row.Id {
-			continue // every node has its own
+			continue // every node has its own folder or external volume for a global service
 		}
 		if IsLost(v, other) {
 			lost.rows = append(lost.rows, other)
@@ -101,6 +103,7 @@ func backupsOf(v state.View, g group, backupOf func(*api.Volume) *api.Backup) ([
 			"run %s first", strings.Join(lacking, ", "), strings.Join(commands, " and "))
 	}
 	for i, row := range g.rows {
+		// For example, orch only fills managed volumes, and a dump needs a service that loads it.
 		if err := checkFillable(v, row, backups[i]); err != nil {
 			return nil, err
 		}
@@ -120,6 +123,8 @@ func recoveryTarget(v state.View, g group, r RecoverRequest, intact *api.Volume)
 		if n.Id == r.Row.NodeId { // no task changes its node
 			return firstError(checkAgent(n), checkRestic(n))
 		}
+		// checkTarget tries to place the group's tasks on n. Those of global services are left out even for a namesake,
+		// where Recover keeps them in the operation: they don't follow the data, but belong to their node.
 		return firstError(checkTarget(v, g.withoutGlobalUsers(), n), checkRestic(n))
 	})
 }

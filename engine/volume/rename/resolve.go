@@ -35,6 +35,7 @@ func (n *Names) Resolve(stack *api.StackSpec) error {
 	}
 	for _, svc := range stack.Services {
 		for _, m := range svc.Task.GetMounts() {
+			// After a rename from old-{slot} to new-{slot}, this makes new-1 an alias of old-1, and so on.
 			if err := n.linkSlots(svc, m.Source); err != nil {
 				return spec.Problem{Origin: m.Origin, Text: err.Error()}
 			}
@@ -64,7 +65,7 @@ func (n *Names) resolveVolumes(stack *api.StackSpec) map[string]string {
 		mountsIt := func(svc *api.ServiceSpec) bool { return spec.Mounts(svc.Task, declared) }
 		if volumes[vol.Name] == nil || slices.ContainsFunc(stack.Services, mountsIt) {
 			volumes[vol.Name] = vol
-			n.declared[vol.Name] = declared
+			n.declared[vol.Name] = declared // for Names.Declared
 		}
 	}
 	stack.Volumes = slices.Collect(maps.Values(volumes)) // Resolve sorts them with spec.Normalize
@@ -101,6 +102,8 @@ func (n *Names) storedName(stack *api.StackSpec, vol *api.VolumeSpec) string {
 
 // checkDistinct refuses a stack that mounts a volume under two of its names, and warns about a previous name.
 func (n *Names) checkDistinct(stack *api.StackSpec) error {
+	// Newest maps the stored name of each renamed volume to its present name. Aliases maps all of its other names to
+	// the stored one.
 	storedNames := slices.Sorted(maps.Keys(n.row.Newest))
 	aliases := slices.Sorted(maps.Keys(n.row.Aliases))
 	mountedAs := map[string]string{} // by stored name
@@ -128,8 +131,10 @@ func (n *Names) checkDistinct(stack *api.StackSpec) error {
 func (n *Names) mountedVolume(stack *api.StackSpec, name string) *api.VolumeSpec {
 	isAlias := n.row.Stored(name) != name
 	for _, vol := range stack.Volumes {
+		// An external volume keeps its name. Named like an alias, it stays apart from the renamed volume. With the
+		// stored name, it would collide with that volume once the aliases are replaced, so it counts.
 		if vol.External && isAlias {
-			continue // an external volume keeps its name, so it doesn't become the renamed one
+			continue
 		}
 		if mountsAs(stack, vol.Name, name) {
 			return vol
