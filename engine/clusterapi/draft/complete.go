@@ -112,8 +112,8 @@ func (d *Draft) checkAgainstCluster(ctx context.Context, v state.View) error {
 }
 
 // fillContent needs the owners of the secrets and the files of the volumes. It leaves the digests of both in the spec,
-// and the new values of secrets in the draft. It also ties the draft to the release that it follows, whose restarts
-// the tasks keep.
+// and the new values of secrets in the draft. It also ties a playbook's draft to the release that it follows, and
+// lets the tasks keep their restarts.
 func (b *Builder) fillContent(v state.View, old *api.StackSpec, d *Draft) error {
 	stack := d.Release.Spec
 	if d.isFromPlaybook() && !d.blind {
@@ -128,7 +128,11 @@ func (b *Builder) fillContent(v state.View, old *api.StackSpec, d *Draft) error 
 	}
 
 	st := v.Stack(stack.Name)
-	d.Base = st.GetRelease()
+	// An operator's change has its base already: the release that it was derived from. If v has a newer one, the draft
+	// would undo that, so it has to be refused when it is proposed.
+	if d.Base == 0 {
+		d.Base = st.GetRelease()
+	}
 	// A release that starts a removed or stopped stack is needed even if it has no changes.
 	d.revive = st.GetRemoved() || (st.GetStopped() && !d.KeepStopped)
 	if st != nil && !st.Removed {

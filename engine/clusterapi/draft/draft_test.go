@@ -46,3 +46,28 @@ func TestRotateWithoutARequest(t *testing.T) {
 	_, err = b.Rotate(t.Context(), "gone", value)
 	require.Equal(t, &Missing{"stack", "gone"}, err)
 }
+
+// A draft that was derived from one release must not undo another that is committed while the draft is built.
+func TestConcurrentReleaseIsNotLost(t *testing.T) {
+	for name, build := range map[string]func(*Builder) (*Draft, error){
+		"remove":           func(b *Builder) (*Draft, error) { return b.RemoveService(t.Context(), "app/db", false) },
+		"service rollback": func(b *Builder) (*Draft, error) { return b.RollbackService(t.Context(), "app/web") },
+		"stack rollback":   func(b *Builder) (*Draft, error) { return b.Rollback(t.Context(), "app", 0) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := newHistory(t)
+			h.run(1, "v1")
+			h.run(1, "v2")
+			next := h.State.View()
+			h.run(2, "v3")
+			d, err := build(&Builder{View: func() state.View { // only the first view lacks release 3
+				v := next
+				next = h.State.View()
+				return v
+			}})
+			require.NoError(t, err)
+			_, err = h.Propose(d.Command("ann"))
+			require.ErrorContains(t, err, "is at release 3 now, not 2")
+		})
+	}
+}

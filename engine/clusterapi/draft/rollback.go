@@ -38,7 +38,7 @@ func (b *Builder) Rollback(ctx context.Context, stack string, number uint64) (*D
 		return nil, refusal(NotFound, fmt.Errorf(
 			"stack %q has no release %d; `orch stack releases %s` lists those that are kept", stack, number, stack))
 	}
-	d := &Draft{Release: contentOf(r), isRollback: true}
+	d := &Draft{Release: contentOf(r), Base: v.Stack(stack).Release, isRollback: true}
 	d.keepConfined(v, v.Stack(stack)) // the limits of the newest release's operator still apply
 	d.Release.CausePhrase = phrase.Rollback(number)
 	d.Release.Repeats = number

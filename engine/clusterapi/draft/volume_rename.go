@@ -76,11 +76,7 @@ func (b *Builder) RenameVolume(
 			return refuse(err)
 		}
 	}
-	if _, err := b.complete(ctx, d); err != nil {
-		return nil, err
-	}
-	d.Base = st.Release // complete may have seen a newer release, but the names were checked against this one
-	return d, nil
+	return b.complete(ctx, d)
 }
 
 // checkAtRest returns an error if a release would interrupt something in a stack.
