@@ -251,6 +251,10 @@ func (s *Server) Admit(
 ) (*connect.Response[api.Membership], error) {
 	m := r.Msg
 	if n := s.Store.View().Node(m.NodeId); n != nil { // admitting a node again may change its role
+		if m.Role == api.RoleAgent { // as in UpdateNode, engines are demoted one at a time
+			s.Enroll.Departing.Lock()
+			defer s.Enroll.Departing.Unlock()
+		}
 		if err := s.mayBecome(ctx, n, ca.Role(m.Role)); err != nil {
 			return nil, enroll.Refusal(err)
 		}
