@@ -57,6 +57,8 @@ func (b *batch) enqueueFacts(node string, f *api.NodeFacts) {
 	b.filled.Set()
 }
 
+var errTermEnded = errors.New("this engine does not lead any more")
+
 // enqueueAndWait adds a report to the next commit, and returns the result of that attempt.
 func (b *batch) enqueueAndWait(ctx context.Context, r *api.ReportStatus) error {
 	if len(r.Statuses) == 0 {
@@ -73,7 +75,7 @@ func (b *batch) enqueueAndWait(ctx context.Context, r *api.ReportStatus) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	case <-ended: // run may have ended before this call, and then nothing writes to done
-		return errors.New("this engine does not lead any more")
+		return errTermEnded
 	case err := <-done:
 		return err
 	}
@@ -198,7 +200,7 @@ func (b *batch) requeue(reports []*api.ReportStatus) {
 	b.filled.Set()
 }
 
-// fail drops all reports when this engine stops leading. The agents' next sessions make up for them.
+// fail drops all reports and facts when this engine stops leading. The agents' next sessions make up for them.
 func (b *batch) fail(err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -206,6 +208,7 @@ func (b *batch) fail(err error) {
 		w <- err
 	}
 	b.pending, b.taken = nil, nil
+	b.facts = nil
 	b.waiters = nil
 }
 
