@@ -128,9 +128,13 @@ func (c requestCount) failsFarMore(old requestCount) bool {
 	if c.failed < minFailed || share < minShare {
 		return false
 	}
+	if share >= worseFactor*old.failedShare() {
+		return true
+	}
 	// A share that was large already can't grow by worseFactor. Then it is enough to get halfway to all requests.
+	// It still has to grow by minShare: if the old version failed nearly all requests too, the new one isn't to blame.
 	halfwayToAll := (1 + old.failedShare()) / 2
-	return share >= worseFactor*old.failedShare() || share >= halfwayToAll
+	return share >= halfwayToAll && share >= old.failedShare()+minShare
 }
 
 // regression returns the problem of a service whose version fails far more requests than an older one, or nil.

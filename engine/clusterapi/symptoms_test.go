@@ -19,6 +19,8 @@ func TestRegression(t *testing.T) {
 		"the old one had none":   {requests{}, requests{5, 5}, true},
 		"both are as bad":        {requests{300, 1000}, requests{35, 100}, false},
 		"from some to all":       {requests{300, 1000}, requests{100, 100}, true},
+		"both fail all":          {requests{1000, 1000}, requests{100, 100}, false},
+		"both fail nearly all":   {requests{990, 1000}, requests{100, 100}, false},
 		"too few to tell":        {requests{0, 1000}, requests{4, 4}, false},
 		"a few of many":          {requests{0, 1000}, requests{20, 1000}, false},
 		"the old one was broken": {requests{1000, 1000}, requests{0, 100}, false},
