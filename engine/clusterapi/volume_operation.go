@@ -98,20 +98,28 @@ func operationOn(v state.View, r *api.VolumeRequest) (string, error) {
 		op := row.Operation
 		return op != nil && (matchesFilter(nodeID, op.Source) || matchesFilter(nodeID, op.Target))
 	})
-	// One row of each operation is enough.
+	return operationAmong(rows, r.Volume)
+}
+
+// operationAmong is operationOn for the rows that a request means, each of which has an operation.
+func operationAmong(rows []*api.Volume, volume string) (string, error) {
+	// One row of each operation is enough. Its rows needn't be adjacent: the restore of a stack leaves out those
+	// without a backup, which may still have an earlier operation.
+	rows = slices.Clone(rows)
+	slices.SortFunc(rows, func(a, b *api.Volume) int { return strings.Compare(a.Operation.Id, b.Operation.Id) })
 	rows = slices.CompactFunc(rows, func(a, b *api.Volume) bool { return a.Operation.Id == b.Operation.Id })
 	busy := filter(rows, (*api.Volume).Busy)
 	switch {
 	case len(busy) == 1:
 		return busy[0].Operation.Id, nil
 	case len(busy) > 1:
-		return "", invalid("volume %q has operations on several nodes: choose one with --node", r.Volume)
+		return "", invalid("volume %q has operations on several nodes: choose one with --node", volume)
 	case len(rows) == 1 && rows[0].Operation.Outcome == api.OutcomeCancelled: // cancelling twice is no error
 		return rows[0].Operation.Id, nil
 	}
 	return "", connect.NewError(connect.CodeNotFound,
 		fmt.Errorf("no move, import or restore of volume %q is in progress; `orch volume ls` shows the volumes",
-			r.Volume))
+			volume))
 }
 
 // WatchVolumeOperation streams an operation with its progress, until it has ended.
