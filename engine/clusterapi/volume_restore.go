@@ -81,7 +81,9 @@ func (s *Server) findUnlisted(ctx context.Context, r *api.RestoreVolumeRequest) 
 	}
 	b, err := target.Unlisted(ctx, v, s.Key, r.Volume, r.Backup)
 	if err != nil {
-		return nil, connect.NewError(connect.CodeNotFound, err) // it also names the targets that couldn't be read
+		// No target had the snapshot to offer, and the message names each one that couldn't be read, with its error.
+		// With Unavailable, clients would retry as if the cluster had no leader, even for a mistyped id.
+		return nil, connect.NewError(connect.CodeNotFound, err)
 	}
 	return b, nil
 }

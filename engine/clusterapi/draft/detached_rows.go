@@ -85,6 +85,8 @@ func (c *mountCheck) unmounted(stack *api.StackSpec, rows []*api.Volume) []*api.
 func (c *mountCheck) isSameSource(svc *api.ServiceSpec, m *api.Mount, next *api.ServiceSpec, n *api.Mount) bool {
 	from, to := spec.SourceOf(c.old, svc.Name, m), spec.SourceOf(c.next, next.Name, n)
 	// Different sources may still give each slot the same name, as data-1 and data-{slot} do with one replica.
+	// There is always a key to compare: a service without replicas counts as having one, and a global service has a key
+	// for each node of the cluster, including the engines and the nodes that it doesn't fit.
 	differs := func(key string) bool {
 		return spec.Data{Name: from}.NameInSlot(key) != spec.Data{Name: to}.NameInSlot(key)
 	}
