@@ -58,7 +58,6 @@ type candidate struct {
 	// example in its zone, and then in its rack. All nodes of a domain share one counter, so equal pointers mean the
 	// same domain.
 	domainSlots []*int
-	spreadScore int // domainSlots as one number; lower is better
 }
 
 // occupant is a task that uses a port, on one address or (empty) on all.

@@ -2,6 +2,7 @@ package schedule
 
 import (
 	"container/heap"
+	"strconv"
 	"strings"
 
 	"orch/engine/spec"
@@ -9,7 +10,6 @@ import (
 
 // setPreferences notes what speaks for or against a node that fits a request.
 func (p *placer) setPreferences(c *candidate, r Request) {
-	c.spreadScore = 0
 	c.keep = c.Id == r.Keep
 	if r.Pin != "" { // there is no other node to prefer
 		c.failed, c.avoided = false, false
@@ -57,8 +57,8 @@ func (p *placer) countDomains(fit []*candidate, service string, spread []string)
 	}
 }
 
-// domains returns the names of the domains of each node, such as "/eu" and "/eu/rack1", by candidate.index. Values
-// aren't escaped, so a zone "eu/rack1" would share the count of that rack.
+// domains returns the names of the domains of each node, such as `"eu"` and `"eu""rack1"`, by candidate.index. Values
+// are quoted, so that no two domains have the same name, whatever their labels contain.
 func (p *placer) domains(spread []string) [][]string {
 	key := strings.Join(spread, "\x00")
 	if all, known := p.paths[key]; known {
@@ -68,7 +68,7 @@ func (p *placer) domains(spread []string) [][]string {
 	for i, c := range p.all() {
 		path := ""
 		for _, label := range spread {
-			path += "/" + spec.NodeValue(c.Node, label)
+			path += strconv.Quote(spec.NodeValue(c.Node, label))
 			all[i] = append(all[i], path)
 		}
 	}
@@ -86,22 +86,13 @@ type byScore struct {
 	spread bool
 }
 
-// domainWeight is how much more a slot counts in a domain than in the next smaller one. With 2 slots in its zone and 1
-// in its rack, a node scores 20,001. So zones decide before racks, as long as racks differ by fewer slots than this.
-// The score has room for four keys; it can overflow with more.
-const domainWeight = 10_000
-
 // best moves the best candidate to the front, and returns it.
 func (q *byScore) best() *candidate {
 	if !q.spread {
 		return q.nodes[0]
 	}
 	best := 0
-	for i, c := range q.nodes {
-		c.spreadScore = 0
-		for _, slots := range c.domainSlots {
-			c.spreadScore = c.spreadScore*domainWeight + *slots
-		}
+	for i := range q.nodes {
 		if q.Less(i, best) {
 			best = i
 		}
@@ -145,11 +136,17 @@ func (q *byScore) Pop() any {
 // Less reports whether node i is a better choice than node j. The first criterion in which they differ decides.
 func (q *byScore) Less(i, j int) bool {
 	a, b := q.nodes[i], q.nodes[j]
-	switch {
-	case a.avoided != b.avoided:
+	if a.avoided != b.avoided {
 		return b.avoided
-	case a.spreadScore != b.spreadScore:
-		return a.spreadScore < b.spreadScore
+	}
+	if q.spread { // otherwise domainSlots may be left over from another service
+		for level, slots := range a.domainSlots { // zones decide before their racks
+			if other := b.domainSlots[level]; *slots != *other {
+				return *slots < *other
+			}
+		}
+	}
+	switch {
 	case a.serviceSlots != b.serviceSlots:
 		return a.serviceSlots < b.serviceSlots
 	case a.failed != b.failed:
