@@ -17,7 +17,7 @@ import (
 // nodes. A task moves only if the difference is more than one task, to a node that Place might have
 // chosen. Tasks of jobs and global services never move, nor do those with a local volume, of a
 // service that runs near another one (they follow it), whose rollout isn't through, or whose slots
-// don't have exactly one serving task each.
+// don't have exactly one serving task each. Neither do tasks that stop first, if min_available can spare none.
 // Once the moves are carried out, it returns none.
 //
 // Moves are sorted by task id; From and To are names. The final node is chosen when a task is
@@ -104,6 +104,10 @@ func (r *rebalancer) movable(svc *api.Service) (m *movable, why string) {
 	}
 	if example == nil {
 		return nil, ""
+	}
+	stopsFirst := svc.Spec.AtMostOne || svc.Spec.Update.GetOrder() == api.OrderStopFirst
+	if serving := len(hasTask); stopsFirst && v.MinAvailable(svc, serving) >= serving {
+		return nil, "its tasks have to stop before they move, which min_available doesn't allow"
 	}
 	m.request = Request{
 		Service: svc, Task: example, Spec: task, Stack: v.Release(svc.Stack, svc.Release).GetSpec(),

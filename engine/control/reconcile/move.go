@@ -55,7 +55,8 @@ func (s *service) planMoves(slots []*api.Slot) {
 		s.planEviction(e, len(slots))
 	}
 	if len(s.evictions) == 0 && s.isSteady(slots) && s.view.Settled(s.svc) {
-		// All slots serve and no rollout is unfinished, so one wish may go ahead. s.spare doesn't limit it.
+		// All slots serve and no rollout is unfinished, so one wish may go ahead. One that starts its successor first
+		// needs no spare task, and planWishes checks min_available for the others.
 		s.Plan.Spare = 1
 		s.planWishes(slots)
 	}
@@ -138,10 +139,14 @@ func (s *service) planWishes(slots []*api.Slot) {
 		if s.whyNoSuccessor(slot, next) != nil {
 			continue
 		}
+		stopFirst := s.isStopFirst(slot, []*api.Task{from})
+		if stopFirst && !s.canSpare(from) {
+			continue // the wish stays open until min_available lets the task stop
+		}
 		hasMove[from.NodeId] = true
 		s.Moves = append(s.Moves, Move{
 			From: from, Task: next, Why: phrase.Of(from.Move, from.MovePhrase),
-			StopFirst: s.isStopFirst(slot, []*api.Task{from}), Wish: true,
+			StopFirst: stopFirst, Wish: true,
 		})
 	}
 }
