@@ -61,9 +61,14 @@ type batchHealth struct {
 // examine judges each slot of a wait.
 func (s *step) examine(op *api.Op) batchHealth {
 	batch := batchHealth{failed: map[string]string{}, waiting: map[string]string{}}
-	failuresSince := s.failuresCountSince(op)
+	startedAt := s.unawaitedStarts(op)
+	othersSince := s.failuresCountSince(op)
 	waitsSince := s.waitsSince(op)
 	for _, id := range op.Slots {
+		failuresSince, isFirstWait := startedAt[id]
+		if !isFirstWait {
+			failuresSince = othersSince
+		}
 		health := s.examineSlot(op, id, failuresSince, waitsSince)
 		switch health.verdict {
 		case slotDone:
@@ -78,8 +83,47 @@ func (s *step) examine(op *api.Op) batchHealth {
 	return batch
 }
 
-// failuresCountSince returns since when failures of an op's slots count: since the last op that has replaced or added
-// any slots, which usually are the same ones.
+// unawaitedStarts returns when the slots of a wait were replaced or added, by id, unless another wait has covered them
+// since. Their failures count from then on: after "replace A, pause, replace B", a wait for both must see that A has
+// failed during the pause.
+func (s *step) unawaitedStarts(op *api.Op) map[string]time.Time {
+	if IsConfirmation(op) { // it has its own period
+		return nil
+	}
+	startedAt := map[string]time.Time{}
+	searching := map[string]bool{}
+	for _, id := range op.Slots {
+		searching[id] = true
+	}
+	for _, earlier := range slices.Backward(s.rollout.Journal) {
+		if earlier.Seq >= op.Seq {
+			continue
+		}
+		// The ops before the beginning of a rollback were about another version.
+		if len(searching) == 0 || earlier.Kind == api.OpBegin {
+			break
+		}
+		for _, id := range earlier.Slots {
+			if !searching[id] {
+				continue
+			}
+			switch earlier.Kind {
+			case api.OpReplace:
+				startedAt[id] = earlier.BegunAt.AsTime()
+				delete(searching, id)
+			case api.OpSurge: // a surge that grows also lists its older slots, so the search goes on
+				startedAt[id] = earlier.BegunAt.AsTime()
+			case api.OpWaitHealthy, api.OpDrop: // what happened before was judged, or belongs to a dropped slot
+				delete(searching, id)
+			default: // starts and awaits no task of a slot
+			}
+		}
+	}
+	return startedAt
+}
+
+// failuresCountSince returns since when failures count for the slots that unawaitedStarts omits: since the last op that
+// has replaced or added any slots. So a failure that an earlier batch has tolerated doesn't count again.
 func (s *step) failuresCountSince(op *api.Op) time.Time {
 	if IsConfirmation(op) { // it covers the tasks that haven't run for its duration yet
 		return op.BegunAt.AsTime().Add(-op.Duration.AsDuration())
