@@ -7,6 +7,19 @@ import (
 // maxEntryRows bounds the rows that one log entry changes.
 const maxEntryRows = 2000
 
+// mergeAdvancesAndReleases adds the advances of rollouts to the entries, and the changes of releases to the last of
+// those entries, because a release that ends looks at the outcomes of its rollouts.
+func (p *planner) mergeAdvancesAndReleases() {
+	for _, advance := range p.advances {
+		p.flushIfFull()
+		// An op and the slots that it changes are stored together, so an entry may exceed maxEntryRows by one advance.
+		p.batch.Rollouts = append(p.batch.Rollouts, advance)
+		p.batchSize += 1 + len(advance.Slots)
+	}
+	p.batch.Releases = p.releases
+	p.flushIfFull()
+}
+
 // merge adds c to the entries. Slots come before their tasks, and the rows of volumes with the first task that needs
 // them; related changes may be spread over several entries, since each is safe without those that follow.
 func (p *planner) merge(c *api.Changes) {
@@ -50,8 +63,8 @@ func (p *planner) flushIfFull() {
 
 // flush turns the batch into an entry, unless it is empty.
 func (p *planner) flush() {
-	// pass.go adds these to the batch directly, without counting them in batchSize.
-	uncounted := len(p.batch.Rollouts) + len(p.batch.DeleteStacks) + len(p.batch.Releases)
+	// These aren't counted in batchSize, as each stack has at most one of each.
+	uncounted := len(p.batch.DeleteStacks) + len(p.batch.Releases)
 	if p.batchSize+uncounted == 0 {
 		return
 	}

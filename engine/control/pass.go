@@ -45,6 +45,7 @@ func Plan(v state.View, services []string, world World, now time.Time) Pass {
 	}
 	// Placement adds to the plans, so they are only packed into log entries afterwards.
 	p.place(world.Followed)
+	p.mergeAdvancesAndReleases()
 	for _, pl := range p.plans {
 		p.merge(pl.plan.Changes)
 	}
@@ -57,12 +58,16 @@ func Plan(v state.View, services []string, world World, now time.Time) Pass {
 // planner is the working set of one pass.
 type planner struct {
 	Pass
-	view  state.View
-	now   time.Time
-	plans []planned
+	view state.View
+	now  time.Time
+
+	// What the pass has decided, before it is packed into entries.
+	releases []*api.ReleaseChange
+	advances []*api.RolloutAdvance
+	plans    []planned
 
 	batch     *api.Changes // the entry that is being filled
-	batchSize int          // how many rows it changes, without releases, rollouts and stacks
+	batchSize int          // how many rows it changes, without releases and stacks
 
 	// The method volumes creates these when they are first needed.
 	ledger     *place.Ledger
@@ -98,7 +103,7 @@ func (p *planner) planService(svc *api.Service, world World) {
 		advance, wake := rollout.Step(p.view, r, world.World, p.now)
 		p.wake(svc.Id, wake)
 		if advance != nil {
-			p.batch.Rollouts = append(p.batch.Rollouts, advance)
+			p.advances = append(p.advances, advance)
 			p.Wake[svc.Id] = p.now // the step may change its slots, so it is reconciled in a later pass
 			return
 		}
@@ -138,7 +143,7 @@ func (p *planner) planReleases(services []string) {
 func (p *planner) planRelease(stack string, services []string) {
 	change, wakes := release.Plan(p.view, stack, services, p.now)
 	if change != nil {
-		p.batch.Releases = append(p.batch.Releases, change)
+		p.releases = append(p.releases, change)
 	}
 	for name, at := range wakes {
 		p.wake(spec.ServiceID(stack, name), at)
