@@ -152,11 +152,11 @@ func (s *service) servingNode(key string) (node *api.Node) {
 	return node
 }
 
-// domainsOf returns the domains of a node, widest first. It adds new ones to byPath, under keys such as "/west/rack2".
+// domainsOf returns the domains of a node, widest first. It adds new ones to byPath, under keys like `"eu""rack2"`.
 func (s *service) domainsOf(node *api.Node, byPath map[string]*domain) (domains []*domain) {
 	path := ""
 	for _, key := range slices.Concat(s.svc.Spec.GetPlacement().GetSpread(), []string{"node.id"}) {
-		path += "/" + spec.NodeValue(node, key)
+		path += strconv.Quote(spec.NodeValue(node, key)) // a value may contain any separator
 		if byPath[path] == nil {
 			byPath[path] = &domain{}
 		}
