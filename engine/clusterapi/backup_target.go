@@ -27,7 +27,7 @@ func (s *Server) PutBackupTarget(
 	audit.Describe(ctx, &api.AuditEntry{Detail: c.Target.Url})
 	out, err := c.Test(ctx, v, s.Nodes, s.NodeID)
 	if err == nil {
-		err = c.CheckSince(v, s.Store.View()) // the state may have changed during the test
+		err = c.CheckSince(v, s.Store.View()) // for example, a backup may have gone to the old URL during the test
 	}
 	if err != nil {
 		return nil, connect.NewError(connect.CodeFailedPrecondition, err)

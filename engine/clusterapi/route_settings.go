@@ -72,6 +72,7 @@ func (s *Server) SetRouteSettings(
 	if err != nil {
 		return nil, connect.NewError(connect.CodeInvalidArgument, err)
 	}
+	// The settings still have the epoch that was read, so Apply refuses them after a concurrent change.
 	_, err = s.propose(ctx, &api.Command{Kind: &api.Command_PutRouteSettings{PutRouteSettings: settings}})
 	if err != nil {
 		return nil, err

@@ -71,7 +71,8 @@ func (s *Server) openArchive(
 	if err := mayTransfer(ctx, v, row); err != nil {
 		return nil, err
 	}
-	// This was checked when the import started, but another operator may have started it.
+	// Whoever supplies the files can run code in the services that mount them, and so needs their grants. That was
+	// checked when the import started, but another operator may have started it.
 	if isImport {
 		if err := mayReplace(ctx, v, row); err != nil {
 			return nil, err

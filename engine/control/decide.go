@@ -42,7 +42,8 @@ func (p *planner) review(pl planned, r schedule.Request, d schedule.Decision, st
 	if d.Node == "" {
 		return verdict{wait: d.Reason}
 	}
-	// Apply gives a task its addresses when it creates it. A stored task without any has found its network full.
+	// Apply gives a task its addresses when it creates it. If a network is full, it stores the task without addresses
+	// and without a node. So only such a stored task is checked here, and a new one needn't be.
 	if stored != nil && r.Networked && len(stored.Addresses) == 0 {
 		if why := p.whyNoAddress(r.Task); why != nil {
 			v := verdict{wait: why}
@@ -73,7 +74,8 @@ func (p *planner) applyToNewTask(t *api.Task, v verdict) {
 	}
 }
 
-// applyToStoredTask adds a change to the plan, unless the task only goes on waiting for the same reason.
+// applyToStoredTask adds a change to the plan, unless the task only goes on waiting for the same reason. A hold is
+// always a change, because a task that is held already has no Request.Before, and so gets no further hold.
 func (p *planner) applyToStoredTask(pl planned, t *api.Task, v verdict) {
 	if v.node != "" {
 		pl.change(&api.TaskChange{Id: t.Id, NodeId: v.node, Generations: v.generations, HoldPhrase: v.hold})
@@ -134,10 +136,10 @@ func admitMove(plan *reconcile.Plan, move reconcile.Move, d schedule.Decision) *
 // explainStay sets the wait of a task that can't leave its node yet.
 func (p *planner) explainStay(pl planned, move reconcile.Move, why *api.Phrase) {
 	if move.Wish {
-		return // a wish that has to wait needs no explanation
+		return // the move is optional, as for rebalancing, so staying needs no explanation
 	}
 	if move.Explained {
-		return // two reasons would replace each other for ever
+		return // reconcile has given the task another wait, and the two would replace each other in every pass
 	}
 	reason := phrase.Because(move.Why, why)
 	if !phrase.Same(phrase.ReasonOf(move.From.Wait), reason) {

@@ -132,7 +132,7 @@ func (r *rebalancer) isEverMovable(svc *api.Service) bool {
 
 // balance moves tasks of a service while that helps, and reports whether it moved any.
 func (r *rebalancer) balance(m *movable) bool {
-	fit := r.fitting(m.request, nil)
+	fit := r.fitting(m.request, nil) // also prepares the nodes' counts for this service
 	room := roomFilters(m.request)
 	var sources []*candidate // the fitting nodes that have a task to give away; other nodes keep theirs
 	for _, c := range fit {
@@ -167,7 +167,7 @@ func nextMove(sources, fit []*candidate, room []filter) (from, to *candidate) {
 	}
 	from = slices.MinFunc(sources, busiestFirst)
 	to = betterNode(from, fit, room)
-	if to != nil || len(from.domainSlots) == 0 {
+	if to != nil || len(from.domainSlots) == 0 { // domainSlots has one count for each spread key
 		return from, to
 	}
 	slices.SortFunc(sources, busiestFirst)

@@ -89,7 +89,7 @@ func (v View) isAheadOfData(stack string, release uint64) bool {
 	if stable == nil {
 		return false
 	}
-	if release > stable.Number { // it has never succeeded, so its migrations may not have run
+	if release > stable.Number { // it is newer than the last success, so its migrations may not have run
 		return true
 	}
 	// If release 5 has taken the data back to release 2, the work of releases 3 and 4 is undone.
@@ -153,7 +153,8 @@ func (w *writer) rollBackJob(r *api.Release, name, action string) string {
 // For example, v1 is stable, v2 serves but has a bug, and an operator rolls back before v2's release has ended. If v1
 // no longer starts, the service has to return to v2.
 //
-// current is the rollout that next supersedes, or nil. pace is empty unless next is part of an operator's rollback.
+// old is the service before this release, and current its rollout before next superseded it, or nil. pace is empty
+// unless next is part of an operator's rollback.
 func (w *writer) adjustRollbackTarget(next *api.Rollout, old *api.Service, current *api.Rollout, pace string) {
 	returnTo := func(s *api.ServiceSpec, version string, release uint64) {
 		next.From = s
@@ -167,18 +168,18 @@ func (w *writer) adjustRollbackTarget(next *api.Rollout, old *api.Service, curre
 		return
 	}
 	if !isUnfinished(current) {
-		return
+		return // next interrupts no rollout that is in progress or halted, so the usual target stays
 	}
 	switch {
 	case current.Kept || mayGiveUpRollback(current):
 		// current was being rolled back, but its old version has failed on the service's data, or still may. Its new
-		// version is known to work.
+		// version had served in all slots before that (HasRun).
 		returnTo(current.To, current.ToVersion, current.Release)
 	case !isRollback && current.Plain && current.Phase == api.PhaseForward:
 		// An ordinary release interrupts an operator's rollback. Its failure must not bring the bad version back.
 		returnTo(current.To, current.ToVersion, current.Release)
 	case current.FromRelease > 0:
-		// One of these cases applied to current, so next inherits its target.
+		// Only this function sets FromRelease. So it has adjusted the target of current, and next inherits that.
 		returnTo(current.From, current.FromVersion, current.FromRelease)
 	}
 }

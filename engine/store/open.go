@@ -24,7 +24,7 @@ func Open(c Config) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	if c.disk != nil {
+	if c.disk != nil { // tests make writes fail
 		f.logs, f.stable = c.disk(f.logs, f.stable)
 	}
 	s, err := openWith(c, f)
@@ -71,6 +71,9 @@ func openWith(c Config, f files) (*Store, error) {
 }
 
 // logStatus is what a log says about its engine when it is opened.
+//
+// An engine whose log is damaged is removed from the voters, and added again with an empty log. That log records the
+// index of the removal. Once it reaches that index, it has all committed entries that the engine has forgotten.
 type logStatus struct {
 	lastCommand uint64   // index; 0: it has none
 	removal     Removal  // zero unless the log replaces a damaged one
@@ -83,7 +86,7 @@ func (f *files) inspect(c Config) (logStatus, error) {
 	if err != nil {
 		return logStatus{}, err
 	}
-	removal, reached, err := f.removal()
+	removal, reached, err := f.removal() // reached is also true if there is no removal
 	if err != nil {
 		return logStatus{}, err
 	}
@@ -148,7 +151,8 @@ func (s *Store) startRaft(c Config, join *joining) (err error) {
 
 	s.disk.running.Store(true) // from now on, damage blocks raft's goroutines; see retryLog.halt
 	if c.Dir != "" {           // snapshots in memory can't be damaged
-		<-snaps.listed.C() // NewRaft has listed them for itself, which calls for no repair
+		// Raft lists the snapshots before it sends one to another engine, which prompts repair to check them.
+		<-snaps.listed.C() // discards the signal from NewRaft, which always lists them, so this doesn't block
 		s.background.Go(func() { s.repair(c.Dir, snaps.listed.C()) })
 	}
 	s.trans.raft.Store(s.raft)

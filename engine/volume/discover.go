@@ -41,8 +41,8 @@ func (e *edit) discover(n *api.Node, held []*api.HostVolume, maxNew int) {
 	}
 	slices.SortStableFunc(found, compareFound)
 
-	// If the host has been in the cluster before, its copies have rows under its earlier id. A live one can't return
-	// if the node has got another live copy meanwhile.
+	// If the host has been in the cluster before, its copies have rows under its earlier id, which is that of a node
+	// that is down or removed (away). A live row can't return if the node has got another live copy meanwhile.
 	var unknown []*api.HostVolume
 	for _, h := range found {
 		old := e.findEarlierRow(n, h, e.awayCopies(h.Id))
@@ -113,7 +113,9 @@ func (e *edit) isIncoming(h *api.HostVolume, n *api.Node) bool {
 func (e *edit) addFound(n *api.Node, h *api.HostVolume) {
 	row := &api.Volume{Id: h.Id, Kind: api.VolumeManaged, Runtime: h.Runtime, Generation: h.Generation}
 	updateFromReport(row, h)
-	row.Outdated = false                  // if it was replaced, it goes to the trash instead
+	// updateFromReport marks the row as outdated if its node remembers a replacement. That would make tasks wait for an
+	// operator, so a found copy goes to the trash instead (see isObsolete).
+	row.Outdated = false
 	if h.OnRemove == api.OnRemoveDelete { // no other value is taken from a report
 		row.OnRemove = h.OnRemove
 	}
@@ -128,7 +130,8 @@ func (e *edit) addFound(n *api.Node, h *api.HostVolume) {
 		row.Trash.Until = nil // nobody has said that this data may be deleted
 	}
 
-	// With several live copies, nothing says which of them the found one has replaced.
+	// With several live copies, nothing says which of them the found one has replaced. live comes from the view, so it
+	// may have a row that Observe has just deleted for the same report.
 	if len(live) == 1 && e.provesOutdated(n, h, live[0]) && !e.isDeleted(live[0].Key()) {
 		e.modify(live[0]).Outdated = true
 	}
@@ -149,7 +152,8 @@ func (e *edit) isSuperseded(n *api.Node, h *api.HostVolume, live []*api.Volume) 
 	isGlobal := func(slot string) bool { return isGlobalSlot(e.view, slot) }
 	hasNewer := false
 	for _, c := range live {
-		// A global service has a copy on each node, even if it shares one. That says nothing about other nodes.
+		// A global service has a copy on each node, even if it shares one. That says nothing about other nodes. Its
+		// slots go by the node's name, which a host can keep when it joins again under a new id.
 		isOfGlobal := c.PerNode || slices.ContainsFunc(c.Slots, isGlobal)
 		if isOfGlobal && c.NodeName != n.Name {
 			continue
@@ -163,7 +167,8 @@ func (e *edit) isSuperseded(n *api.Node, h *api.HostVolume, live []*api.Volume) 
 }
 
 // isLeftOver reports whether a found copy has a generation that the cluster has given out and forgotten, such as that
-// of a move whose target was removed halfway.
+// of a move whose target was removed halfway. That is assumed if no live row has the generation. A wrong guess loses no
+// data, because a found copy with files never expires from the trash.
 func (e *edit) isLeftOver(h *api.HostVolume, live []*api.Volume) bool {
 	// No operation fills generation 0. And without a live row, the found copy may be all that is left.
 	if h.Generation == 0 || len(live) == 0 {

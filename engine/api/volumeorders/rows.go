@@ -132,9 +132,9 @@ func IsManaged(v *api.Volume) bool { return v.Kind != api.VolumeFolder && v.Kind
 
 // IsGone reports whether a node has lost the data of a row. held is what the node has in its place, or nil.
 //
-// A mark identifies a folder, for example by its inode. Neither sign is enough alone: a task may have deleted its own
-// files, and an operator may have copied the data to a new folder. But an empty folder with another mark is the mount
-// point of a disk that isn't mounted, or was created again.
+// A folder that still exists counts as lost if it has become empty and has another mark, such as another inode. It is
+// then the mount point of a disk that isn't mounted, or was created again. Neither sign is enough alone: a task may
+// have deleted its own files, and an operator may have copied the data to a new folder.
 func IsGone(row *api.Volume, held *api.HostVolume) bool {
 	if !row.Exists {
 		return false

@@ -8,10 +8,11 @@ import (
 	"orch/engine/state"
 )
 
-// complete validates a draft's spec and fills in what only the cluster knows. Every kind of draft goes through it.
+// complete validates a draft's spec and fills in what only the cluster knows. Every kind of draft goes through it: a
+// playbook, or an operator's change to what the stack runs, such as scaling, a rollback or a new value of a secret.
 //
-// The phases change the draft in place, and each says what it needs from the earlier ones. Within a phase, the order
-// also decides which refusal an operator sees first, and the order of the warnings.
+// The phases change the draft in place. Each says what it needs from the earlier ones, and what it leaves for the later
+// ones. Within a phase, the order also decides which refusal an operator sees first, and the order of the warnings.
 func (b *Builder) complete(ctx context.Context, d *Draft) (*Draft, error) {
 	v := b.View()
 	if err := d.validate(v); err != nil {
@@ -53,6 +54,9 @@ func (d *Draft) validate(v state.View) error {
 // authorize needs a valid spec. It leaves a draft that its caller may make, and that says whether it is blind or
 // confined. Its volumes have their stored names and all of their files, and its external secrets have their owners.
 // No secret is opened and no node is asked before this phase has passed.
+//
+// A blind draft is a plan for a caller who may not deploy the stack, so nothing in it may depend on a secret's value.
+// A confined one has content from a caller who is limited to some stacks, whose grants then limit probes and webhooks.
 func (b *Builder) authorize(ctx context.Context, v state.View, d *Draft) error {
 	if err := d.admit(ctx, v); err != nil {
 		return err
@@ -78,7 +82,9 @@ func (b *Builder) authorize(ctx context.Context, v state.View, d *Draft) error {
 	if err != nil {
 		return err
 	}
-	if d.newContent && holder != "" { // a field or a secret's value can name a URL, just as a playbook can
+	// New content is a playbook, a changed field or a secret's value, each of which can name a URL. Scaling and
+	// rollbacks bring none.
+	if d.newContent && holder != "" {
 		d.Release.ConfinedTo = holder
 		d.hasConfinedContent = true
 	}
@@ -113,7 +119,7 @@ func (d *Draft) checkAgainstCluster(ctx context.Context, v state.View) error {
 
 // fillContent needs the owners of the secrets and the files of the volumes. It leaves the digests of both in the spec,
 // and the new values of secrets in the draft. It also ties a playbook's draft to the release that it follows, and
-// lets the tasks keep their restarts.
+// keeps the counter of `orch service restart` (Task.Generation), as a lower one would replace the tasks again.
 func (b *Builder) fillContent(v state.View, old *api.StackSpec, d *Draft) error {
 	stack := d.Release.Spec
 	if d.isFromPlaybook() && !d.blind {
@@ -121,7 +127,7 @@ func (b *Builder) fillContent(v state.View, old *api.StackSpec, d *Draft) error 
 		if err != nil {
 			return err
 		}
-		d.given = append(decrypted, d.given...)
+		d.given = append(decrypted, d.given...) // the first value of a name wins
 	}
 	if err := b.fillSecrets(v, d); err != nil {
 		return err
@@ -139,6 +145,8 @@ func (b *Builder) fillContent(v state.View, old *api.StackSpec, d *Draft) error 
 		keepGenerations(v, stack)
 	}
 	for _, svc := range stack.Services {
+		// The hash makes an edit to a mounted project folder replace the tasks. A mount that runs without a hash only
+		// gets one here if its files were edited, so that an upgrade of orch alone replaces nothing.
 		d.hashProjectFiles(v, old, svc, ifEdited)
 	}
 	return nil
@@ -170,7 +178,7 @@ func (b *Builder) checkContent(v state.View, old *api.StackSpec, d *Draft) error
 // anyway. It leaves the images, their VOLUMEs, the modes of secret files and the library's scripts. That decides which
 // services get new tasks. It is the first phase that asks nodes.
 func (b *Builder) settleTasks(ctx context.Context, v state.View, old *api.StackSpec, d *Draft) error {
-	if d.resolvesTags != nil {
+	if d.resolvesTags != nil { // nil for an operator's change that keeps all images, such as scaling
 		if err := b.resolveTags(ctx, old, d); err != nil {
 			return err
 		}

@@ -75,7 +75,7 @@ func (s *service) whyAsleepBehind(job *api.Service, seen map[string]bool) *api.P
 	for _, d := range job.Spec.DependsOn {
 		other := s.view.Service(spec.ServiceID(job.Stack, d.Service))
 		if other == nil || s.view.Idle(other) {
-			continue // it isn't going to wake
+			continue // it is removed, stopped or scaled to zero, so it isn't going to wake
 		}
 		if seen[other.Id] || other.Id == s.svc.Id {
 			continue

@@ -15,7 +15,8 @@ import (
 // out. A large service may double at once: each plan looks at all of its tasks.
 func (s *service) maxNewSlots() int { return max(2000, len(s.slotIDs)+s.quiet.count) }
 
-// planSlots brings the set of slots to the declared one, then converges each slot.
+// planSlots brings the set of slots to the declared one, then converges each slot. It doesn't see the quiet slots,
+// which need no change: they are missing from s.slot and s.slotIDs, and only counted in s.quiet (load.go).
 func (s *service) planSlots() {
 	keys := s.wantedKeys()
 	regular := s.ensureSlots(keys)
@@ -32,9 +33,9 @@ func (s *service) planSlots() {
 			keys = append(keys, slot.Key)
 		}
 	}
-	s.setAnchors(keys)
+	s.setAnchors(keys) // for `near`; it needs the regular keys before those of the surge
 
-	// The steps below use up the bounds, so the earlier ones have precedence.
+	// The steps below use up the bounds (min_available and max_surge), so the earlier ones have precedence.
 	s.computeBounds(regular)
 	for _, slot := range surge {
 		s.convergeSurge(slot)
@@ -48,7 +49,7 @@ func (s *service) planSlots() {
 			s.vacate(s.slot[id])
 		}
 	}
-	s.stopStranded(regular)
+	s.stopStranded(regular) // the tasks that can't leave a node that is drained with --stop
 	s.planMoves(regular)
 	// This comes last, as it clears each wait that no step above has set again.
 	s.clearStaleWaits()
@@ -91,7 +92,8 @@ func (s *service) versionOfNewSlot() string {
 	r := s.view.Rollout(s.svc.RolloutId)
 	switch {
 	case r.Phase != api.PhaseForward || r.Outcome == api.OutcomeFailed:
-		return s.svc.Version // the rollout won't move any more slots forward
+		// The rollout won't move any more slots forward. A rollback has reset the service's version to the old one.
+		return s.svc.Version
 	case r.Plain:
 		return r.ToVersion // an operator's rollback is leaving the bad version
 	case s.isWokenBy(r):
@@ -161,7 +163,8 @@ func (s *service) wantedKeys() []string {
 		}
 		return keys
 	}
-	if s.isWaking() && s.hasData() { // it has to get the slot that has its data
+	// A sleeping service that wakes with one task has to get the slot that has its data, which needn't be slot 1.
+	if s.isWaking() && s.hasData() {
 		return []string{s.view.WakingKey(s.svc.Id)}
 	}
 	for _, n := range s.wantedNumbers() {
@@ -170,8 +173,8 @@ func (s *service) wantedKeys() []string {
 	return keys
 }
 
-// isEligible reports whether a global service wants a task on n. A paused or down node keeps the one
-// that it has.
+// isEligible reports whether a global service wants a slot on n. A paused node keeps its slot, but gets no new one. A
+// node doesn't lose its slot by going down.
 func (s *service) isEligible(n *api.Node) bool {
 	if s.isDrained(n) || s.whyUnfit(n) != nil || spec.MissingPlatform(s.svc.Spec.Task, n) != "" {
 		return false
@@ -181,8 +184,8 @@ func (s *service) isEligible(n *api.Node) bool {
 	return hasSlot || n.Availability == api.NodeActive
 }
 
-// keyOn returns the key of a global service's slot on n: one of two, as an adopted surge has the
-// second one.
+// keyOn returns the key of a global service's regular slot on n. That is "n1" or "n1+": a surge runs under the other
+// key, and keeps it when it is adopted.
 func (s *service) keyOn(n *api.Node) string {
 	other := state.OtherKey(n.Name)
 	if slot := s.slot[state.SlotID(s.svc.Id, other)]; state.Declared(slot) {

@@ -16,8 +16,8 @@ import (
 // These ops have Op.Engine set. Nothing is remembered between two ops, so each function here is called again after
 // every op, and finds out from the journal and the slots what is left to do.
 
-// nextJob returns the op that runs the first of a list of jobs which hasn't run in
-// this execution, or nil if all have. If one has failed, it returns the op that fails the rollout.
+// nextJob returns the op that runs the first of a list of jobs that has no op in the journal, or nil if all have one.
+// If one has failed, it returns the op that fails the rollout.
 func (s *step) nextJob(journal []*api.Op, names []string) *api.Op {
 	for _, name := range names {
 		i := slices.IndexFunc(journal, func(op *api.Op) bool {
@@ -47,7 +47,7 @@ func (s *step) nextOfFirstRollout(journal []*api.Op) *api.Op {
 	switch {
 	case last.Kind == api.OpWaitHealthy && !last.Ok:
 		return s.failOp(last.Reason)
-	case len(s.remaining()) > 0:
+	case len(s.remaining()) > 0: // some slots don't have the target version yet
 		order := api.OrderStartFirst
 		// A service that was removed and declared again may still have old tasks, so its order matters.
 		if slices.ContainsFunc(s.view.TasksOf(s.svc.Id), state.Live) {

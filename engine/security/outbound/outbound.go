@@ -20,6 +20,9 @@ import (
 // A release is confined if an operator who is limited to stacks has given its playbook. Release.ConfinedTo then names
 // the holder whose grants apply, such as "url:https://hooks.example.com". A request may stem from any of the releases
 // that are in effect, so all of them have to allow it. An unconfined release allows everything.
+//
+// When a cluster is upgraded from an orch without grants, each holder inherits the grants for what its stacks use
+// already. Until those are stored, grants.Upgrade computes them, and needs the cluster's key to read webhooks' URLs.
 
 // Probe returns an error if a probe of a service may not request an address, which may have placeholders (api.Url).
 func Probe(v state.View, service, address string) error {
@@ -28,7 +31,7 @@ func Probe(v state.View, service, address string) error {
 	if r := v.Release(stack, v.Service(service).GetRelease()); r != nil {
 		releases = append(releases, r) // the current release may not have reached the service yet
 	}
-	// The key only serves to read the URLs of webhooks during an upgrade, so a probe does without it.
+	// Without the key, a probe can't use the grants that an upgrade in progress derives from webhooks.
 	return check(v, seal.Key{}, releases, probeReach(stack, address))
 }
 
@@ -86,8 +89,10 @@ func Notify(v state.View, key seal.Key, releases []*api.Release, address *url.UR
 	})
 }
 
-// releasesInEffect returns the releases whose playbooks may be in effect: the newest one and, once that has ended, the
-// last one that succeeded.
+// releasesInEffect returns the releases whose playbooks may be in effect. The newest one always is, because its
+// webhooks replace the earlier ones when it starts, and stay even if it is rolled back. Once it has ended, the stable
+// release counts too, as a failure may have returned the stack to it. While it is in progress, older releases only
+// matter for the probes of services that still run them, and Probe adds those.
 func releasesInEffect(v state.View, stack string) []*api.Release {
 	newest := v.Release(stack, v.Stack(stack).GetRelease())
 	if newest == nil {
@@ -113,7 +118,6 @@ func check(v state.View, key seal.Key, releases []*api.Release, reach *api.Reach
 		if isOwnService(v, r.ConfinedTo, reach.Grant) {
 			continue
 		}
-		// This is the holder's stored allowance, plus what it inherits while an upgrade is in progress.
 		granted := grants.Upgrade{Key: key}.Allowance(v, r.ConfinedTo).GetGrants()
 		if err := confine.Refuse(r.ConfinedTo, granted, []*api.Reach{reach}); err != nil {
 			return fmt.Errorf("not allowed: %w", err)

@@ -110,6 +110,7 @@ func groupToRelocate(v state.View, r RestoreRequest, source *api.Node) (group, *
 	row := r.Row
 	g := groupTiedTo(v, row)
 	for _, other := range g.rows {
+		// A live task may have created the other volume although its node hasn't reported that yet.
 		if other.Id != row.Id && (other.Exists || isAboutToExist(v, other)) {
 			return g, nil, fmt.Errorf("it is tied to %q, which is on node %q: restore it there, and then take both "+
 				"to another node with `orch volume move %s NODE`", other.Id, other.NodeName, row.Id)
@@ -146,7 +147,8 @@ func imageVolumeInside(v state.View, row *api.Volume) string {
 	return ""
 }
 
-// imageVolumeOfTask is imageVolumeInside for one task.
+// imageVolumeOfTask is imageVolumeInside for one task. It compares the VOLUMEs that the task has reported with the
+// mounts in its service's current spec, even if the task runs an older version.
 func imageVolumeOfTask(v state.View, t *api.Task, row *api.Volume) string {
 	for _, m := range v.Service(t.ServiceId).GetSpec().GetTask().GetMounts() {
 		mayBeRow := m.Source == row.Name() || api.PerTask(m.Source) // a name with placeholders is assumed to match
@@ -255,6 +257,8 @@ func checkFillable(v state.View, row *api.Volume, b *api.Backup) error {
 	case row.Unowned:
 		return fmt.Errorf("%q belongs to no cluster; run `orch volume adopt %[1]s` first", row.Id)
 	case row.Outdated, v.DeclarationOf(row) == state.Unpinned:
+		// These also prevent a move. With an outdated row, an operator first has to choose between the volume's copies.
+		// The tasks of an unpinned volume ignore its rows, so they wouldn't switch to the restored generation.
 		return fmt.Errorf("%q %s", row.Id, whyImmovable(v, row))
 	case b.Spec.GetConsistency() == api.ConsistencyDump:
 		return checkLoader(v, row, b)
@@ -281,9 +285,11 @@ func checkLoader(v state.View, row *api.Volume, b *api.Backup) error {
 // beginRestore starts an operation that fills each row of a group from the backup with the same index, with a run on
 // the target.
 func beginRestore(v state.View, g group, common *api.VolumeOperation, backups []*api.Backup, now time.Time) *Started {
-	common.Deadline = timestamppb.New(now.Add(receiveTimeout))
+	common.Deadline = timestamppb.New(now.Add(receiveTimeout)) // for reading the backups
 	started := begin(v, g, common, now)
-	for i, row := range started.Rows { // these are the clones in started.Change
+	// begin has cloned the rows into started.Change, each with its own copy of the operation and its next generation.
+	// This loop completes those copies in place.
+	for i, row := range started.Rows {
 		b := backups[i]
 		op := row.Operation
 		op.Source = row.NodeId

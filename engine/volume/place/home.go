@@ -121,11 +121,13 @@ func (l *Ledger) Home(svc *api.Service, t *api.Task) *Home {
 		surge:    slot.GetGroup(),
 		needs:    needsOf(data, key),
 	}
-	// If the service has been global since the slot last ran, it may have newer data on other nodes.
+	// A service whose stable version is global is changing its mode. If it was replicated before that, the slot still
+	// names its old node, but the global tasks may have written newer data on other nodes.
 	if h.wasGlobal() || !l.tryToStay(h, slot.GetNodeId()) {
 		l.search(h)
 	}
-	// A task for which the search has found no home must not take its twin's turn to choose one.
+	// A task for which the search has found no home must not take its twin's turn to choose one. A task that has a
+	// home takes the turn even if an obstacle, such as a node that is down, makes it wait. Its twin then waits too.
 	if h.Wait == nil {
 		h.addWait(l.obstacle(h))
 		h.addWait(l.takeTurnWithTwin(h))
@@ -138,10 +140,11 @@ func (l *Ledger) Home(svc *api.Service, t *api.Task) *Home {
 func (l *Ledger) tryToStay(h *Home, node string) bool {
 	var rows []*api.Volume
 	for _, n := range h.needs {
-		row := l.copyOn(l.idOn(h.svc.Stack, n.Data, node, ""), node)
+		row := l.copyOn(l.idOn(h.svc.Stack, n.Data, node, ""), node) // "": no name for a removed node
 		if !listsSlot(row, h.slot) {
 			return false
 		}
+		// HoldsData goes by the node's last report. Written means that a task may have filled the copy since.
 		if !HoldsData(row) && !row.Written {
 			return false // the row has no data, so the search decides whether the task may leave it
 		}
@@ -168,6 +171,8 @@ func (l *Ledger) search(h *Home) {
 	}
 	h.Group = grouping.Of(h.svc.Name, h.key)
 	for _, n := range h.needs {
+		// A volume has a single copy if either release shares it. Beside is only a preference, and goes by the task's
+		// own release.
 		n.shared = h.groups.IsShared(n.Name) || h.targetGroups.IsShared(n.Name)
 		if n.Kind != api.VolumeFolder { // a folder belongs to its host, and not to a global service there
 			h.Beside = append(h.Beside, h.groups.Global(n.Name)...)
@@ -183,6 +188,9 @@ func (l *Ledger) search(h *Home) {
 		return
 	}
 	if h.Node != "" {
+		// Some of the task's volumes have decided on the node, and those that it lacks there would start empty. That
+		// must neither pass over a copy on another node, nor create a shared volume on two nodes in this pass. The
+		// reservation is made even if the check makes the task wait. It ends with the pass.
 		h.addWait(l.checkNoneIsPassedOver(h, h.Node))
 		h.addWait(l.reserveNewShared(h))
 		return

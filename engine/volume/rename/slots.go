@@ -23,8 +23,10 @@ import (
 // renameSlots records such a rename, once the volumes of existing slots have been renamed.
 func (n *Names) renameSlots(from, to string) {
 	stored := n.row.Stored(from)
+	// A playbook may keep its renamed_from line. After the renames a to b and b to c, repeating a to b must not undo
+	// the second one. But c to a starts from the present name, so it is a new rename back.
 	if n.isSameVolume(from, to) && n.row.Present(stored) != from {
-		return // it is recorded already, and a later rename must not be undone
+		return
 	}
 	n.setPresent(stored, to)
 }
@@ -32,7 +34,7 @@ func (n *Names) renameSlots(from, to string) {
 // linkSlots adds the aliases of single slots, such as new-3 for old-3, if the source of a service's mount is a per-slot
 // name that was renamed. All names of the volume then lead each slot to the same data.
 func (n *Names) linkSlots(svc *api.ServiceSpec, source string) error {
-	declared, _ := api.SplitRenamed(source)
+	declared, _ := api.SplitRenamed(source) // drops the list of slots that have other stored names
 	stored := n.row.Stored(declared)
 	if !api.PerTask(stored) || !n.wasRenamed(stored) {
 		return nil
@@ -79,8 +81,9 @@ func (n *Names) chooseStoredName(names []string) (string, error) {
 	existing := ""
 	for _, name := range names {
 		stored := n.row.Stored(name)
+		// A name is taken if it has a copy outside the trash. A renamed volume keeps its names even without one.
 		if !n.wasRenamed(stored) && len(n.liveCopies(stored)) == 0 {
-			continue // no volume has this name
+			continue
 		}
 		if existing != "" && existing != stored {
 			return "", fmt.Errorf("volumes %q and %q both exist, but a rename gives them to the same slot: remove one "+
