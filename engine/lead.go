@@ -35,7 +35,8 @@ import (
 	"orch/engine/volume/volumesnapshot"
 )
 
-// lead runs the leader's loops whenever this engine leads. They start over when its clock is corrected.
+// lead runs the leader's loops whenever this engine leads. They start over when its clock is set back or is believed
+// again, because the times for which they wait are then wrong.
 func (e *Engine) lead(ctx context.Context) {
 	stop := func() {}
 	defer func() { stop() }()

@@ -61,7 +61,8 @@ func (t *track) newCheck(v state.View, b *api.Backup, node *api.Node, now time.T
 	if node == nil {
 		node = t.nodeForCheck(v, b, services, t.lastLike(run))
 	}
-	// If there is no node, the obstacle names the one that had the volume.
+	// A queued run only has its node's name; start adds the id. If there is no node, the obstacle names the one that
+	// had the volume.
 	run.NodeName = cmp.Or(node.GetName(), t.row.GetNodeName(), b.NodeName)
 	if o := nodeObstacle(node, run.NodeName); o != nil {
 		return nil, o

@@ -39,6 +39,8 @@ type parts []*part
 func (t *track) allowedBackups(v state.View, r *api.RestoreVolumeRequest) []*api.Backup {
 	backups := t.usable
 	if t.row != nil {
+		// A copy is named after its lowest slot, which may have changed, so the row can have backups that t.usable
+		// lacks. withoutDiscarded skips those of data that an operator has discarded.
 		backups = withoutDiscarded(backupsOfRow(v, t.row), t.row, r)
 	}
 	return filter(backups, func(b *api.Backup) bool { return isInTime(b, r) })
@@ -100,11 +102,13 @@ func (all parts) match(r *api.RestoreVolumeRequest) {
 
 // matchingBackup returns the backup for a part. The later parts are decided already, and the earlier ones come next.
 func (p *part) matchingBackup(r *api.RestoreVolumeRequest, earlier, later parts) *api.Backup {
-	if len(r.Expected) > 0 { // the operator has confirmed a plan
+	// Expected has the ids of the backups in a plan that the operator has confirmed, and newestAllowed only returns one
+	// of these. So a backup that was made since then doesn't change the choice.
+	if len(r.Expected) > 0 {
 		if planned := newestAllowed(p.allowed, r); planned != nil {
 			return planned
 		}
-		// The plan has no backup that this part may get. If the part is restored, describe refuses the request.
+		// The plan has no backup for this part. If the part is restored, describe (restore.go) refuses the request.
 	}
 	newest := preferGood(p.allowed)
 	// A backup outside of any set comes from an older version of orch, or from a request for one volume. It was never
@@ -140,9 +144,9 @@ func (p *part) isMatchFor(r *api.RestoreVolumeRequest, b *api.Backup, files *par
 		// It has completed the set, so its time is the age of the set.
 		return isGood(b) && follows(files.chosen.Set, b) && !p.isTooOldToRecover(r, files.chosen)
 	}
-	// The files keep their data. They count all the same, because an earlier recovery may have taken them back past the
-	// database's newest backup. As they get no backup, the present schedules say whether the two belong together, and
-	// only b can date the set.
+	// The files keep their data, and backupToFollow returns the backup of the database that fits it. That is the newest
+	// good one, unless the files were replaced since, as by an earlier recovery. As they get no backup, the present
+	// schedules say whether the two belong together, and only b can date the set.
 	return files.comesAfter(p) && files.backupToFollow(p.track) == b && !p.isTooOldToRecover(r, b)
 }
 
@@ -179,7 +183,8 @@ func (p *part) completesSet(b *api.Backup, earlier parts) bool {
 // comesAfter reports whether another part is in the same set, and is backed up before this one.
 func (p *part) comesAfter(other *part) bool { return slices.Contains(p.earlier(), other.track) }
 
-// hasRow reports whether a row, which may be new, has the data of a part.
+// hasRow reports whether a row has the data of a part. A part whose copy doesn't exist has no row of its own, and
+// matches any row of its volume.
 func (p *part) hasRow(row *api.Volume) bool {
 	return p.id == row.Id && (p.row == nil || p.row.Key() == row.Key())
 }

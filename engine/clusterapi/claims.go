@@ -77,7 +77,7 @@ func (s *Server) checkRetry(ctx context.Context, v state.View, c *api.Command) e
 	if r == nil || r.Number != v.Stack(r.Stack).GetRelease() {
 		return nil // Apply refuses it
 	}
-	if _, err := s.admit(ctx, v, r.Spec); err != nil {
+	if _, err := s.admit(ctx, v, r.Spec); err != nil { // a retry has no draft, so this also checks the grants
 		return err
 	}
 	const keepStopped = true // a retry doesn't start a stopped stack

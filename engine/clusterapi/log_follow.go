@@ -50,11 +50,12 @@ func (f *follower) run(out func(*api.LogBatch) error) error {
 	w := f.server.Watch()
 	defer w.Stop()
 	f.readQueued()
-	f.start()
+	f.start() // merging starts after the first logs are added, so that none overtakes the older lines of another
 	for {
 		if f.open == 0 && !f.awaitsTasks() {
+			// A job's run ends with its last task, which may have started and ended since readQueued last looked.
 			if f.request.Run > 0 {
-				f.readQueued() // a task of the run may have started and ended since the last call
+				f.readQueued()
 			}
 			if f.open == 0 { // there was no such task
 				return nil
@@ -84,7 +85,8 @@ func (f *follower) run(out func(*api.LogBatch) error) error {
 // awaitsTasks reports whether the request goes on while no log is open, as between two attempts.
 func (f *follower) awaitsTasks() bool { return f.request.Follow && !f.isFinished() }
 
-// readRemoved adds the archived logs of removed tasks, which get no new lines.
+// readRemoved adds the archived logs of removed tasks, which get no new lines. It is called once, before run. Without
+// tasks it opens no log, so the queue doesn't wait.
 func (f *follower) readRemoved(tasks []loggedTask) {
 	const follow = false
 	f.read(tasks, follow, f.request.Tail)
@@ -163,8 +165,8 @@ func (f *follower) read(tasks []loggedTask, follow bool, tail int32) {
 		request.TaskIds = append(request.TaskIds, t.id)
 		request.Created = append(request.Created, t.created)
 	}
-	// A log that isn't followed has only old lines and will end, so the others wait for it. A followed one may stay
-	// silent for hours.
+	// awaited is how long the merge holds back other logs for the lines of these. A log that isn't followed has only
+	// old lines and will end, so it is worth the wait. A followed one may stay silent for hours.
 	awaited := archivePatience
 	if follow {
 		awaited = notAwaited

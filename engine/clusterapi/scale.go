@@ -33,14 +33,17 @@ func (s *Server) ScaleService(
 		return nil, err
 	}
 	stack := v.Stack(stackName) // it exists, because splitScaling has found a service of it
-	// A pin can start tasks, so a caller who is limited to stacks needs the same grants as for a release.
+	// A pin can start tasks, so a caller who is limited to stacks needs the same grants as for a release. Effective is
+	// the spec that the stack runs, and is only nil if the state lacks its release.
 	if current := draft.Effective(v, stack); len(pins) > 0 && current != nil {
 		if _, err := s.admit(ctx, v, current); err != nil {
 			return nil, err
 		}
 	}
 	out := connect.NewResponse(&api.ApplyResponse{Stack: stackName, Release: stack.Release, Stopped: stack.Stopped})
-	if len(counts) > 0 { // the release comes before the pins, because only it may still be refused
+	// The release and each pin are separate entries, and an error doesn't undo the earlier ones. The release comes
+	// first, because it has yet to be validated, whereas the pins were checked above.
+	if len(counts) > 0 {
 		// Scale takes one service and a map of further ones, which may include it.
 		id := slices.Min(slices.Collect(maps.Keys(counts)))
 		d, err := s.drafts().Scale(ctx, id, counts[id], counts)

@@ -47,7 +47,7 @@ func DataOf(stack *api.StackSpec, folders *Folders, service string, t *api.TaskS
 				d.Formerly = vol.GetFormerly()
 			}
 			all = append(all, d)
-		case mayHoldData(m):
+		case mayHoldData(m): // a bind mount, unless it is unpinned, a system path, or named after the task's id
 			if !m.ReadOnly {
 				all = append(all, Data{Kind: api.VolumeFolder, Name: name, Writes: true, Shared: m.Shared})
 			}

@@ -122,7 +122,7 @@ func (w *writer) deleteStack(name string) {
 		w.delete(releaseTable, r)
 	}
 	w.pruneSecretsAndAliases(name)
-	w.settleSecrets(name)
+	w.settleSecrets(name)    // the values that stay no longer refer to the deleted releases
 	if st.ExpiresAt != nil { // the values that an operator has set for a preview expire, unless it returns
 		w.setOwnSecretDeadlines(name, w.ownSecretDeadline())
 	}

@@ -57,7 +57,7 @@ func (w *writer) putNetworks(r *api.Release) error {
 			return err
 		}
 	}
-	w.updateSharing(r.Stack, r.Spec.Networks)
+	w.updateSharing(r.Stack, r.Spec.Networks) // Shared and ComposeName may change in an existing network
 	return nil
 }
 
@@ -111,7 +111,8 @@ func meetsSpec(existing, declared *api.NetworkSpec) bool {
 	return existing.Encrypted == declared.Encrypted && existing.Internal == declared.Internal
 }
 
-// addressesNeeded returns how many addresses a network needs for the services of a release.
+// addressesNeeded returns how many addresses a network needs for the services of a release. It goes by replicas alone,
+// so it doesn't count a task on each node for a global service.
 func addressesNeeded(r *api.Release, network string) int {
 	total := 0
 	for _, s := range r.Spec.Services {
@@ -124,12 +125,15 @@ func addressesNeeded(r *api.Release, network string) int {
 	return total
 }
 
-// forgetNetworks deletes the networks that neither the release, nor a queued one, nor a version
-// that may run, nor another stack refers to.
+// forgetNetworks deletes the networks that neither the release, nor a queued one, nor a version that may run, nor
+// another stack refers to. It only runs when a release begins, so a network that the outgoing tasks still use stays
+// until a later release.
 func (w *writer) forgetNetworks(r *api.Release) {
 	used := map[string]bool{}
 	for _, n := range r.Spec.Networks {
-		used[n.Name] = !n.External // a network that has become external no longer needs its row
+		// A network that has become external no longer needs its row. But the loops below go by the name alone, so the
+		// row only goes if r has ended at once and no version lists that name.
+		used[n.Name] = !n.External
 	}
 	for _, other := range w.Releases(r.Stack) { // includes r, unless that has ended at once
 		if other.Outcome != "" {

@@ -110,7 +110,7 @@ func (w *writer) advanceRollout(a *api.RolloutAdvance) {
 	r := shallowRollout(old)
 	w.advanceJournal(r, a)
 	if len(a.FailedTasks) > 0 {
-		r.FailedTasks = a.FailedTasks
+		r.FailedTasks = a.FailedTasks // the whole list so far; despite its name, it has ids of slots
 	}
 	reason := phrase.ReasonOf(a)
 	if reason != nil {
@@ -195,11 +195,12 @@ func (w *writer) beginRollout(r *api.Rollout) {
 	svc.Version = r.ToVersion
 	svc.Release = r.Release
 	svc.UpdatedAt = w.now
-	if r.To != nil {
+	if r.To != nil { // newRollout always sets it
 		svc.Spec = r.To
 	}
 	w.keepCount(w.Service(svc.Id), svc) // the count that autoscale has chosen, within the new bounds
 	w.wakeFor(r.Release, svc)           // without a task, any version would succeed
+	// A rollout that an operator has retried or resumed has its deadline already.
 	if r.Deadline == nil {
 		w.setDeadline(r)
 	}
@@ -229,7 +230,7 @@ func (w *writer) rollBack(old *api.Rollout, reason *api.Phrase) {
 	r.Outcome, r.EndedAt = "", nil
 	r.Reason, r.ReasonPhrase = w.textOrPhrase(reason)
 	r.Generation++
-	r.Deadline = nil
+	r.Deadline = nil // it may have passed, which would fail the rollback at once
 	r.Hurried = false
 	r.Kept = false
 	r.HasRun = w.set >= PacesRollbacks && w.hasNewVersionWorked(old) // see mayGiveUpRollback
@@ -279,7 +280,7 @@ func (w *writer) revertService(r *api.Rollout) {
 	svc.Spec = r.From
 	svc.Version = r.FromVersion
 	svc.UpdatedAt = w.now
-	w.noteSchedule(old, svc) // it may have been a job
+	w.noteSchedule(old, svc) // From may be the spec of a job, whose schedule then counts from now
 	w.keepCount(old, svc)
 	if r.FromRelease > 0 { // From isn't the stable spec; see adjustRollbackTarget
 		svc.Release = r.FromRelease

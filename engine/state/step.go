@@ -95,7 +95,7 @@ func (w *writer) beginQueuedRelease(st *api.Stack, queued *api.Release) {
 	for _, s := range r.Spec.Services {
 		versions[s.Name] = spec.Version(s.Task)
 	}
-	const keepStopped = false
+	const keepStopped = false // the control loop dequeues no release while the stack is stopped
 	w.beginRelease(proto.CloneOf(st), r, versions, keepStopped)
 }
 
@@ -107,7 +107,8 @@ var stepRank = map[string]int{
 	stepPending: 0, api.StepBegun: 1, api.StepDone: 2, api.StepFailed: 3, api.StepRestoring: 4, api.StepRestored: 5,
 }
 
-// changeStep advances a step in r, a copy of a release's row, and changes the step's service accordingly.
+// changeStep advances a step in r, a copy of a release's row, and changes the step's service accordingly. A step that
+// begins gives the service no spec: putService has done that when the release began, or beginRollout will.
 func (w *writer) changeStep(r *api.Release, change *api.ReleaseStep) {
 	i := StepIndex(r, change.Service)
 	if i < 0 {
@@ -121,9 +122,9 @@ func (w *writer) changeStep(r *api.Release, change *api.ReleaseStep) {
 	}
 	step := proto.CloneOf(old)
 	step.State = change.State
-	step.Tolerated = change.Tolerated
-	step.Skipped = change.Skipped
-	step.Kept = change.Kept
+	step.Tolerated = change.Tolerated // it has failed, but its rollout's policy lets the release continue
+	step.Skipped = change.Skipped     // it has failed without starting, because a dependency has failed
+	step.Kept = change.Kept           // the release is rolled back, but this service stays as the release declares it
 	step.Reason, step.ReasonPhrase = w.textOrPhrase(phrase.ReasonOf(change))
 	r.Steps[i] = step
 
@@ -134,8 +135,10 @@ func (w *writer) changeStep(r *api.Release, change *api.ReleaseStep) {
 			w.removeService(svc)
 		}
 	case begins:
-		w.wakeForStep(r, step)
+		w.wakeForStep(r, step) // a sleeping service lacks no task, so its step would be done at once
 	case step.State == api.StepRestoring:
+		// This runs once, because the control loop gives this state no reason that it could update. undoStep needs the
+		// previous state, which says whether this very step has failed.
 		w.undoStep(r, old)
 	}
 }

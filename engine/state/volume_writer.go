@@ -41,6 +41,7 @@ func (v View) OtherWriter(t *api.Task, node string) *Writing {
 		}
 		source := NamesOf(v, t).Fill(m.Source)
 		for _, other := range v.tasksWithAccess(t, svc, m) {
+			// MayRun is false for a task that is held or has no node, so t doesn't wait for its own held successor.
 			conflicts := MayRun(other) && v.replaces(t, other) && v.writesTo(other, m.Type, source)
 			if !conflicts {
 				continue
@@ -80,7 +81,8 @@ func (v View) replaces(t, other *api.Task) bool {
 		if v.startsFirst(t.ServiceId, t.Version) {
 			return false
 		}
-		// A rollout may choose start-first for a slot, whatever the service declares.
+		// A rollout may choose start-first for a slot, whatever the service declares. Within a twin, the order of its
+		// regular slot counts.
 		updateStartsFirst := other.Version != t.Version && v.Slot(regularSlot).GetOrder() == api.OrderStartFirst
 		return !updateStartsFirst
 	}
@@ -91,7 +93,8 @@ func (v View) replaces(t, other *api.Task) bool {
 		// A surge in progress is meant to run beside its slot. A twin that is left over from one has to end first.
 		return !SlotRoleOf(v.Slot(other.SlotId)).InSurge()
 	}
-	// Tasks in other slots are peers, unless the service has changed its mode and so has got new slots.
+	// Tasks in other slots are peers, unless the service has changed its mode and so has got new slots. So a twin's
+	// task doesn't wait for its regular slot either. The rollout checks that overlap, in whyResourcesForbidSurge.
 	return v.HasFormerMode(other) && !v.startsFirst(t.ServiceId, t.Version)
 }
 
@@ -123,7 +126,8 @@ func (v View) HasFormerMode(t *api.Task) bool {
 	return !isNumbered(key)
 }
 
-// writesTo reports whether a placed task writes to a volume, or to a folder that overlaps one.
+// writesTo reports whether a placed task writes to source, which is a volume or a folder as the mount type kind says.
+// For a folder, a path inside it or around it counts too.
 func (v View) writesTo(t *api.Task, kind, source string) bool {
 	names := NamesOf(v, t)
 	return slices.ContainsFunc(v.Version(t.ServiceId, t.Version).GetTask().GetMounts(), func(m *api.Mount) bool {

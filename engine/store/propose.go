@@ -36,6 +36,7 @@ func (s *Store) Propose(ctx context.Context, c *api.Command) (state.Result, erro
 		c.Version = min(clusterSet, state.CommandSet)
 	}
 	c = state.ForSet(c, c.Version) // older sets get sentences in place of phrases
+	// SetBeyond returns the set that c requires, or clusterSet if that suffices.
 	if set := state.SetBeyond(c, clusterSet); clusterSet > 0 && set > clusterSet {
 		return state.Result{}, fmt.Errorf("command set %d required, cluster is at %d: upgrade all engines first",
 			set, clusterSet)
@@ -79,7 +80,7 @@ func (s *Store) call(ctx context.Context, do func(timeout time.Duration) outcome
 	}
 	timeout := enqueueTimeout
 	if d, ok := ctx.Deadline(); ok {
-		timeout = min(timeout, time.Until(d))
+		timeout = min(timeout, time.Until(d)) // if d has just passed, raft sets no limit, but ctx ends the wait
 	}
 	if !s.beginCall() {
 		return state.Result{}, errClosing
@@ -88,8 +89,8 @@ func (s *Store) call(ctx context.Context, do func(timeout time.Duration) outcome
 	done := make(chan outcome, 1)
 	go func() { // ends when raft answers: Close waits for it
 		defer s.calls.Done()
-		// Count the call as open before looking for a handover. Then either the handover waits for this call, or this
-		// call sees the handover.
+		// observeCommits keeps the number of open calls. Count this one before looking for a handover. Then either the
+		// handover waits for this call, or this call sees the handover.
 		s.observeCommits(+1)
 		o := outcome{err: ErrNotLeader}
 		if !s.handingOver.Load() {

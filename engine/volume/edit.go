@@ -57,6 +57,7 @@ func (e *edit) modify(old *api.Volume) *api.Volume {
 	return e.rows[old.Key()]
 }
 
+// delete deletes a row of the view. It must not be one that this edit has added.
 func (e *edit) delete(old *api.Volume) { e.set(old.Key(), nil) }
 
 // forget deletes a row and leaves its data alone. The exception is a folder or an external volume that a move has
@@ -66,6 +67,7 @@ func (e *edit) delete(old *api.Volume) { e.set(old.Key(), nil) }
 func (e *edit) forget(old *api.Volume) {
 	n := e.view.Node(old.NodeId)
 	isMovedFolder := old.Kind != api.VolumeManaged && old.Operation != nil // such data can only be moved
+	// A removed node or an older agent would never see the row.
 	if !isMovedFolder || n == nil || !state.KnowsRows(n) {
 		e.delete(old)
 		return

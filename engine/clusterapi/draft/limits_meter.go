@@ -19,7 +19,8 @@ type meter struct {
 }
 
 // newMeter returns a meter for a stack whose secrets have digests. fresh has the values that are not stored yet. A
-// blind meter takes each secret to be as long as its placeholder.
+// blind meter takes each secret to be as long as its placeholder. It is for a caller who may plan the stack but not
+// deploy it, and must learn nothing about the values.
 func (b *Builder) newMeter(v state.View, stack *api.StackSpec, fresh []*api.SecretValue, blind bool) (*meter, error) {
 	m := &meter{stack: stack, nodes: v.Nodes(), growth: map[string]int64{}, least: map[string]string{}}
 	freshByName := map[string][]*api.SecretValue{}

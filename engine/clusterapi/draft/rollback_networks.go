@@ -38,7 +38,8 @@ func (b *Builder) replaceDockerNetworks(ctx context.Context, d *Draft, from *api
 	}
 }
 
-// projectOf returns the name of the Compose project that an earlier spec of the stack belongs to, or "".
+// projectOf returns the name of the Compose project that an earlier spec of the stack belongs to, or "". Services that
+// an older CLI has deployed lack ComposeProject, so the running services and the stack's label count too.
 func (c *composeNetworks) projectOf(from *api.StackSpec) string {
 	for _, svc := range slices.Concat(from.Services, c.deployed.GetServices()) {
 		if svc.ComposeProject != "" {
@@ -77,8 +78,9 @@ func (c *composeNetworks) replace(name string, next *api.NetworkSpec, project st
 	for _, svc := range c.stack.Services {
 		task := svc.Task
 		i := slices.Index(task.Networks, name)
-		// The stack's own network may have the same name as Docker's had. Only a service on the stack's network has an
-		// entry for it in NetworkNames, as do the services that a rollback of a single service leaves alone.
+		// The stack's own network may have the same name as Docker's had, so Task.Networks doesn't show which one a
+		// service is on. NetworkNames does: it lists the stack's network, but for Docker's only the companion. This
+		// matters in the rollback of a single service, where the others are on the stack's network already.
 		isOnNextAlready := name == next.Name && svc.NetworkNames[name] == name
 		if i < 0 || isOnNextAlready {
 			continue
@@ -98,6 +100,7 @@ func (c *composeNetworks) replace(name string, next *api.NetworkSpec, project st
 		changed = true
 	}
 	if changed {
+		// The loop has moved all services of the draft, so none needs the replaced declarations.
 		others := slices.DeleteFunc(c.stack.Networks, func(n *api.NetworkSpec) bool { return isReplaced(n.Name) })
 		c.stack.Networks = append(others, next)
 	}

@@ -34,7 +34,7 @@ func (s *service) nextTask(slot *api.Slot) *api.Task {
 	if !isRestart {
 		return t
 	}
-	if allowed := s.applyRestartPolicy(prev, t); !allowed {
+	if allowed := s.applyRestartPolicy(prev, t); !allowed { // also sets t's count of failures and its backoff
 		return nil
 	}
 	return t

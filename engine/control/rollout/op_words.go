@@ -17,7 +17,7 @@ import (
 // label is " web.1, start-first", the sentence is "Replace web.1", the note is "Start new, stop old", and the args are
 // `["web.1"], order = "start-first"`.
 type opWords struct {
-	label          string // follows the kind in Label and Text, so it must not change
+	label          string // follows the kind in Label and Text; users' tests compare it, so it must not change
 	sentence, note string // for Sentence
 	args           string // for Call, without timeout and during
 }

@@ -32,8 +32,9 @@ func (ev *Evidence) examineOutage(s *api.StackStatus, svc *api.ServiceStatus, re
 	add(ev.outageFinding(s, svc, outage, releaseFailed))
 }
 
-// outageFinding returns the finding about a service's outage, which is given as text. It is critical if the service is
-// failing or has no ready task, unless a release is merely starting it. Otherwise it is a warning.
+// outageFinding returns the finding about a service's outage, which is given as text. It is critical if the service's
+// state is failing or failed, or if it has no ready task, unless a release is merely starting it. Otherwise it is a
+// warning. The code is chosen independently of the severity.
 func (ev *Evidence) outageFinding(
 	s *api.StackStatus, svc *api.ServiceStatus, outage string, releaseFailed bool,
 ) Finding {
@@ -42,10 +43,12 @@ func (ev *Evidence) outageFinding(
 	hasNoReadyTask := svc.Want > 0 && svc.Ready == 0
 	f := service.finding(CodeServiceUnready, outage, "run `orch explain "+id+"`").withLink(service).
 		criticalIf(isFailing(svc) || hasNoReadyTask)
-	// The tasks are unknown if there is no leader, or if listing them has failed. svc.Failed means that the service
-	// can't converge without an operator.
+	// These are only the wanted tasks, without earlier attempts. They are unknown if there is no leader, or if listing
+	// them has failed.
 	tasks, knowsTasks := ev.Tasks[id]
 	isReleasing := s.Outcome == ""
+	// svc.Failed means that the service can't converge without an operator. Unlike isFailing, that includes a service
+	// that was rolled back.
 	if svc.Failed && svc.Ready > 0 && svc.Mode != api.ModeJob {
 		f.Code = CodeServiceFailing // it has failed, but some tasks still serve
 	} else if knowsTasks && isReleasing && isOnlyStarting(svc, tasks) {
@@ -81,6 +84,7 @@ func nextAttempt(s *api.StackStatus, svc *api.ServiceStatus, releaseFailed bool)
 	if svc.Rollout.GetOutcome() != api.OutcomeFailed || svc.Rollout.Release != s.Release {
 		return "" // the newest release has no failed rollout of this service
 	}
+	// Apply refuses a retry while the release is being rolled back, and once it has been.
 	if s.Phase == api.PhaseRollback {
 		return "deploy the version that should run"
 	}
@@ -106,6 +110,7 @@ func isOnlyStarting(svc *api.ServiceStatus, tasks []*api.Task) bool {
 	if svc.Failed || svc.State == api.ServiceRollingBack {
 		return false
 	}
+	// Failures counts the consecutive failed attempts before a task, so it shows a crash loop.
 	isInTrouble := func(t *api.Task) bool { return t.Unreachable || t.Failures > 0 || t.NodeId == "" }
 	return !slices.ContainsFunc(tasks, isInTrouble)
 }

@@ -21,7 +21,7 @@ import (
 const (
 	// maxPassword is the size of the longest password or token in bytes. Those of cloud providers have a few KiB.
 	maxPassword = 16 << 10
-	// maxName is the length of the longest host, user name or pattern.
+	// maxName is the length of the longest host, user name or pattern, in bytes.
 	maxName = 255
 )
 
@@ -55,7 +55,8 @@ func ParseHost(address string) (string, error) {
 	return host, nil
 }
 
-// isValidHost reports whether Docker takes host for a registry if the name of an image starts with it.
+// isValidHost reports whether Docker takes host for a registry if the name of an image starts with it. It tries that
+// with an arbitrary path: "ghcr.io/a/b" is on ghcr.io, but "ghcr/a/b" is on Docker Hub.
 func isValidHost(host string) bool {
 	if host == "" || HostOf(host+"/a/b") != host {
 		return false

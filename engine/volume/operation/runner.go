@@ -97,13 +97,14 @@ func (r *runner) enter(step string, timeout time.Duration) {
 		}
 		op.Step = step
 		op.StepAt = r.timestamp()
-		op.Seq++
+		op.Seq++ // the target does the work of each Seq once
 		op.Work = nil
 		if timeout > 0 {
 			op.Deadline = timestamppb.New(r.now.Add(timeout))
 		}
 	})
-	// The run of a backup takes its step in the same entry. It exists, or endedRun would have ended the operation.
+	// Only a backup has KeepsData. Its run takes the step in the same entry. That run exists, or endedRun would have
+	// ended the operation.
 	if runStep := runSteps[step]; r.kind.KeepsData && runStep != "" {
 		run := proto.CloneOf(r.runOf(r.rows[0]))
 		run.Step = runStep

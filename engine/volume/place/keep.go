@@ -17,15 +17,16 @@ import (
 //
 // It reads all slots of a service that has data.
 func (l *Ledger) RefreshRows(svc *api.Service) {
-	if !l.recorded || svc.Removed {
+	if !l.recorded || svc.Removed { // no rows are stored until all engines are upgraded
 		return
 	}
 	data := l.view.DataOf(svc.Id, svc.Version)
 	if len(data) == 0 {
 		return
 	}
-	seen := map[string]bool{}
+	seen := map[string]bool{} // names of data; slots that share a name have the same rows
 	for slot, tasks := range l.view.SlotTasks(svc.Id) {
+		// Each task is listed for the data of its own version, which may differ from the service's during a rollout.
 		for _, t := range tasks {
 			// A held task doesn't show where data is: the successor of a move is on the target before its rows are.
 			if state.Wanted(t) && !t.Hold && l.view.Node(t.NodeId) != nil {
@@ -34,6 +35,7 @@ func (l *Ledger) RefreshRows(svc *api.Service) {
 				}
 			}
 		}
+		// The declaration comes from the service's version, and also applies to rows that no task uses now.
 		key := state.SlotNode(slot) // a number or a node's name, without a twin's "+"
 		for _, d := range data {
 			d.Name = d.NameInSlot(key)
@@ -58,7 +60,7 @@ func (l *Ledger) listPlacedTask(svc *api.Service, t *api.Task, d spec.Data) {
 	if listsSlot(row, t.SlotId) {
 		return // the usual case
 	}
-	if row.GetGeneration() != t.Generations[id] {
+	if row.GetGeneration() != t.Generations[id] { // a missing row and a missing entry both count as generation 0
 		return // the task's data has been replaced
 	}
 	if row.Busy() {
@@ -74,8 +76,9 @@ func (l *Ledger) listPlacedTask(svc *api.Service, t *api.Task, d spec.Data) {
 		if rowOn(l.copiesOf(id).trash, t.NodeId) != nil {
 			return // the task's copy was given up
 		}
-		// The data of a folder is where its writer runs, so a task that only reads it is no sign of another copy.
-		// Indirect means that it mounts a path inside or around the writer's folder.
+		// The data of a folder is where its writer runs, so a task that only reads it is no sign of another copy. It
+		// only creates the folder's first row, and not even that if it merely mounts a path inside or around the
+		// writer's folder (Indirect).
 		onlyReadsFolder := d.Kind == api.VolumeFolder && !d.Writes
 		if onlyReadsFolder && (len(live) > 0 || d.Indirect) {
 			return

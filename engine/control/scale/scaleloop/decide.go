@@ -34,7 +34,7 @@ const enteredFor = 2 * api.LoadInterval
 type policyRun struct {
 	release   uint64 // that the policy is from
 	wish      scale.Wish
-	isSuspect bool      // a call was slow or has failed
+	isSuspect bool      // a call was slow or has failed, so the next run uses the process for suspect policies
 	validTill time.Time // the wish stands in for further runs until then
 	isFinal   bool      // it does so for as long as the service sleeps, as nothing that it depends on can change
 }
@@ -75,7 +75,7 @@ func (l *Loop) observeService(ctx context.Context, r *loop.Run, v state.View, po
 		s.meter.noteNoTasks(state.IsAsleep(polled), p.at)
 		return
 	}
-	reading, hasBaseline := s.measure(v, polled, p)
+	reading, hasBaseline := s.measure(v, polled, p) // the poll measured polled, but the decision is about svc
 	if !hasBaseline {
 		return // a rate needs two polls
 	}
@@ -129,6 +129,8 @@ func (l *Loop) startPolicy(
 	r.Go(func() {
 		wish := scale.Ask(scale.PolicyOf(v, svc), asked, input, calls, cachedProbe)
 		run := policyRun{release: svc.Release, wish: wish, isSuspect: calls.wasSlow || calls.hasFailed}
+		// An external wish depends on the clock or a probe, so it may change without any load. For a sleeping service,
+		// Ask turns every other wish into 0.
 		run.isFinal = asked.IsAsleep() && !wish.IsExternal && !wish.Failed
 		if calls.wasSlow && calls.hasFailed {
 			run.validTill = time.Now().Add(retryAfter)
@@ -142,7 +144,9 @@ func (l *Loop) finishPolicy(ctx context.Context, r *loop.Run, s *service, asked 
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s.isBusy = false
-	s.last = run // if a release has replaced the policy meanwhile, the next observeService drops this
+	// If a release has come meanwhile, the next observeService drops this wish. It is still used once below, provided
+	// that the count and the settings of autoscale are the same.
+	s.last = run
 	v := l.Store.View()
 	svc := v.Service(asked.Service)
 	// The service may have been stopped or removed meanwhile, or even created again with the same id.
