@@ -29,7 +29,7 @@ func (a *agent) admit(w *World, v state.View, t *api.Task, task *api.TaskSpec) (
 		c := a.copyFor(w, u, task.Runtime, t.Generations[u.ID])
 		// A volume that is mounted under another id, as an external or former one, is not checked here.
 		isUnowned := c != nil && c.Unowned && c.ID == u.ID
-		mayBeUnowned := claims[u.name].Adopted || claims[u.name].Incoming // or an operation is about to fill it
+		mayBeUnowned := claims[u.name].Adopted || claims[u.name].Incoming // Incoming: an operation will fill it
 		if isUnowned && !mayBeUnowned {
 			return nil, volumeorders.Unowned(u.ID, c.Name).Error()
 		}

@@ -46,7 +46,8 @@ func (v View) PossibleSpecs(stack string) (all []*api.ServiceSpec) {
 		}
 		add(svc.Spec, svc.StableSpec) // the loop above has left out the Spec of a removed service
 		rollout := v.Rollout(svc.RolloutId)
-		// A rollout that has succeeded is still undone if its release fails elsewhere.
+		// A rollout that has succeeded is still undone if its release fails elsewhere. Releases start at 1, so none
+		// matches if revertible is nil.
 		if rollout != nil && (isUnfinished(rollout) || rollout.Release == revertible.GetNumber()) {
 			add(rollout.From, rollout.To)
 		}
@@ -75,6 +76,7 @@ func (v View) revertibleRelease(st *api.Stack) *api.Release {
 func claimKeys(ports []*api.PortSpec, routes ...*api.RouteSpec) (own, rival []string) {
 	for _, p := range ports {
 		if p.Publish > 0 {
+			// TCP and UDP share a key, as the index only finds candidates for a conflict.
 			key := "port:" + itoa(uint64(p.Publish))
 			own = append(own, key)
 			rival = append(rival, key)

@@ -83,7 +83,8 @@ func (w *writer) subnetFromPool(n *api.Network, addresses int, taken []takenSubn
 		n.Spec.Name, pool)
 }
 
-// widestBlockingRoute returns the route of a host that rules out most of the pool for subnets of a prefix length.
+// widestBlockingRoute returns the route of a host that rules out most of the pool for subnets of a prefix length. A
+// route to a gateway doesn't block subnets that are narrower than it (mayContain).
 func widestBlockingRoute(length int, taken []takenSubnet) (widest takenSubnet, found bool) {
 	for _, t := range taken {
 		isRoute := t.node != "" // and not another network

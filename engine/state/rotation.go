@@ -83,8 +83,11 @@ func IsUnready(t *api.Task) bool {
 	return RotationOf(t) == Out
 }
 
-// IsSlow reports whether a task has been ready, and isn't now only because its health checks time out. Such tasks get
-// traffic while their service has no ready one. Apply must not depend on it: older engines don't know the field.
+// IsSlow reports whether a task has been ready, and isn't now only because its health checks time out, which its agent
+// reports as Status.Slow. Such a task is Out, but gets traffic while its service has no ready one.
+//
+// Apply must not depend on it, because older engines don't know the field. So being slow gives a task no new epoch, and
+// package dispatch watches for that change itself.
 func IsSlow(t *api.Task) bool {
 	if !t.GetStatus().GetSlow() || t.Status.ReadySince == nil {
 		return false
@@ -157,7 +160,7 @@ func (v View) changesEndpoint(old, t *api.Task) bool {
 	if v.changesRoles(old, t) {
 		return true
 	}
-	// Tasks that aren't ready only matter to a service with serve_unready.
+	// The table only marks unready tasks for a service with serve_unready. Slow tasks must not count here; see IsSlow.
 	isUnready := IsUnready(t)
 	changesUnready := isUnready != IsUnready(old) || (isUnready && hasNewAddress)
 	return changesUnready && v.Service(t.ServiceId).GetSpec().GetServeUnready()

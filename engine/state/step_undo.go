@@ -10,8 +10,9 @@ import (
 
 // What the automatic rollback of a release does to each of its services.
 //
-// A step with a rollout is undone by turning that rollout around. Any other step is undone by changing the service's
-// row, which the control loop then follows. A job returns to its stable version without running it again.
+// A step with ActionRollout is undone by turning its rollout around. Any other step is undone by changing the service's
+// row, which the control loop then follows. That includes ActionCreate, even if it has a first rollout, as that has no
+// version to return to. A job returns to its stable version without running it again.
 
 // undoStep starts to undo a step of a release. step has the state that it had before the rollback reached it.
 func (w *writer) undoStep(r *api.Release, step *api.ReleaseStep) {
@@ -26,13 +27,14 @@ func (w *writer) undoStep(r *api.Release, step *api.ReleaseStep) {
 	}
 	switch {
 	case ownsRollout && step.Action == api.ActionRollout:
-		// If From has an operator's count of 0, a service that works keeps its replicas (keep_running.go). That only
-		// applies if another service has failed: after its own failure, a task that serves right now proves nothing.
+		// From is the spec to return to. If an operator had scaled it to 0, a service that works keeps its replicas.
+		// keepRunning needs the stable release to tell that from a playbook's 0. This only applies if another service
+		// has failed: after its own failure, a task that serves right now proves nothing.
 		if step.State != api.StepFailed && old.StableSpec != nil {
 			rollout = shallowRollout(rollout)
 			rollout.From = w.keepRunning(old, rollout.From)
 		}
-		w.rollBack(rollout, phrase.ReasonOf(r))
+		w.rollBack(rollout, phrase.ReasonOf(r)) // it stores the rollout, and gives the service From
 	case step.Action == api.ActionRemove:
 		svc := shallowService(old)
 		svc.Removed, svc.UpdatedAt = false, w.now
@@ -79,9 +81,9 @@ func (w *writer) restoreRuns(r *api.Release, old, job *api.Service) {
 	if w.set >= retriesFailures && awaitsRetry && !changesVersion {
 		setRunVersion(job, job.Version) // its retry never started, so it stays failed
 	}
-	// An earlier rollback by an operator has left the stable version failed, but tolerated (rollBackJob). This release
-	// cleared that mark with its new version, which it never ran. Without the mark, the job's dependents couldn't
-	// start.
+	// HasFailedRun goes by job.Version, which is the stable version again. So that version has failed, and the new one
+	// never ran. This happens after an operator's rollback has tolerated the failure (rollBackJob). The new version
+	// cleared that mark, and without it, the job's dependents couldn't start.
 	if w.set >= PacesRollbacks && changesVersion && HasFailedRun(job) {
 		job.Tolerated = true
 	}

@@ -36,7 +36,7 @@ func Observe(v state.View, node string, report *api.VolumeReport, now time.Time)
 	}
 	e := newEdit(v, now)
 	known := map[Identity]bool{}
-	strays := 0
+	strays := 0 // rows without slots; they are limited, so that no host can fill the state with its reports
 	for _, row := range v.VolumesAt(node) {
 		if row.Busy() && row.Operation.Target == node {
 			recordWork(e.modify(row), report.GetWork())
@@ -102,7 +102,8 @@ func (e *edit) observe(old *api.Volume, h *api.HostVolume, report *api.VolumeRep
 	// end of the log is from before a restore of the cluster.
 	knewRow := old.Epoch <= report.GetIndex() && report.GetIndex() <= e.view.Index()
 	if !knewRow {
-		// Such a report can still show that a new volume has been created.
+		// Such a report can still show that a new volume has been created. The row knows of no data yet, so the report
+		// can't make it Missing.
 		if h != nil && !h.Unowned && !old.Exists {
 			updateFromReport(e.modify(old), h)
 		}
@@ -220,7 +221,9 @@ func updateUnowned(row *api.Volume, h *api.HostVolume) {
 	case h.Empty:
 		row.Mark = ""
 	case row.PerNode:
-		// With the real mark, the row would follow its host to a node of another name, and lose its slots (see rebind).
+		// unknownMark matches no directory, so it guards against an empty replacement just as well. With the real mark,
+		// the row would follow its host to a node of another name. There it would lose its slots, because a global
+		// service's slots are named after their node (see rebind).
 		row.Mark = unknownMark
 	default:
 		row.Mark = h.Mark
@@ -236,7 +239,8 @@ func updateOwned(row *api.Volume, h *api.HostVolume) {
 	if h.Mark != "" {  // otherwise the agent can't read the directory
 		row.Mark = h.Mark
 	}
-	// The node remembers a replacement that the cluster has forgotten, as it was restored from an older backup.
+	// The node remembers a replacement that the cluster has forgotten, as it was restored from an older backup. A
+	// replacement doesn't count if the copy has become the volume's data again since (ChosenAt), as by an undelete.
 	replacedSinceChosen := h.ReplacedAt != nil && !h.ReplacedAt.AsTime().Before(row.ChosenAt.AsTime())
 	if replacedSinceChosen && isLive(row) {
 		row.Outdated = true
@@ -260,6 +264,7 @@ func (e *edit) isNeedless(row *api.Volume, h *api.HostVolume) bool {
 		if row.PerNode && row.Kind != api.VolumeManaged {
 			return true // a global service returns to every node anyway
 		}
+		// Exists and Empty don't change when a copy goes missing, so the row of lost files stays.
 		return !row.Exists || (row.Empty && !row.Written)
 	case state.Pinned: // a service mounts it, and its tasks follow the rows
 		// The row has data, is reserved for a slot, or keeps tasks from starting empty after a failed restore.

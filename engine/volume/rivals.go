@@ -29,8 +29,9 @@ type rivalSearch struct {
 	groups *place.Groups
 }
 
-// rivalsOf returns the live copies whose place a chosen one takes. A copy may be in the list twice. The rules add up:
-// each of the later ones may take further rivals from the copies that the first has left undecided.
+// rivalsOf returns the live copies whose place a chosen one takes. A copy may be in the list twice, but is only
+// replaced once. The rules add up: each of the later ones may take further rivals from the copies that the first has
+// left undecided.
 func rivalsOf(v state.View, chosen *api.Volume) ([]*api.Volume, error) {
 	s := rivalSearch{view: v, chosen: chosen, groups: groupsOf(v, chosen)}
 
@@ -108,7 +109,8 @@ func (s rivalSearch) replacedAmong(claimed []*api.Volume) ([]*api.Volume, error)
 	if len(claimed) <= 1 && !s.hasReplicaWithoutCopy() {
 		return claimed, nil
 	}
-	// Otherwise it only replaces a copy that tasks can't use, preferably the one from a node with the same name.
+	// Otherwise it only replaces a copy that tasks can't use: it is missing, outdated or unowned, or its node isn't up.
+	// The one from a node with the same name is preferred.
 	unusable := filter(claimed, func(c *api.Volume) bool { return isInDoubt(s.view, c) })
 	namesakes := filter(unusable, func(c *api.Volume) bool { return c.NodeName == s.chosen.NodeName })
 	if len(namesakes) == 1 {
@@ -122,7 +124,9 @@ func (s rivalSearch) replacedAmong(claimed []*api.Volume) ([]*api.Volume, error)
 }
 
 // servesAllSlots reports whether a chosen copy is meant for all slots that aren't global: either they share one copy,
-// or it is from a global service and the volume now has a single user.
+// or it is from a global service and the volume now has a single user. IsShared means that several services, or copies
+// = "one", tie the slots to one node. HasOneCopy also holds for a single slot, but never while a global service mounts
+// the volume.
 func servesAllSlots(groups *place.Groups, chosen *api.Volume) bool {
 	return groups.IsShared(chosen.Name()) || (chosen.PerNode && groups.HasOneCopy(chosen.Name()))
 }
@@ -142,8 +146,10 @@ func (s rivalSearch) hasReplicaWithoutCopy() bool {
 // isRejected reports whether a choice among the cluster's own copies is a decision against another copy, which no
 // replica uses. If that stayed live, tasks would keep waiting for a choice.
 func (s rivalSearch) isRejected(c *api.Volume) bool {
+	// Placement assumes that an unowned copy has data, so it competes with the chosen one while replicas search for a
+	// copy. A slot that has its copy stays with it, and ignores the unowned one.
 	if c.Unowned && !s.isChoiceAwaited() {
-		return false // it is in nobody's way
+		return false
 	}
 	if !s.isClaimed(c) || c.PerNode { // here, PerNode means that a global service has left it behind
 		return true

@@ -22,7 +22,8 @@ func (c *mountCheck) lossByChange(svc, next *api.ServiceSpec, m *api.Mount) deta
 	loss := detachment{service: next, target: path.Clean(m.Target), source: m.Source}
 	loss.instead = mountAt(next.Task, loss.target)
 	if loss.instead != nil && c.isSameSource(svc, m, next, loss.instead) {
-		// The mount stays the same, so its tasks only lose the data if they start on another node.
+		// The mount stays the same, so its tasks only lose the data if they start on another node, as they may once the
+		// volume has pin = False.
 		loss = c.lossByUnpinning(loss, svc, m)
 		// New constraints are refused for a service that keeps its name, but a renamed one is checked here.
 		if len(loss.rows) == 0 && next.Name != svc.Name {
@@ -70,17 +71,20 @@ func (c *mountCheck) lossByChange(svc, next *api.ServiceSpec, m *api.Mount) deta
 func (c *mountCheck) compareSlots(loss detachment, svc *api.ServiceSpec, m *api.Mount) detachment {
 	next := loss.service
 	nextKeys := c.keysOf(next)
+	// Unless a source has the slot in its name, the first key stands for all slots, and rowsAt returns all copies.
 	keys := c.keysToCompare(svc, m, loss.instead)
 	for _, key := range keys {
 		nextRows := c.rowsAt(c.next, next, loss.instead, key)
 		lost := filter(c.rowsAt(c.old, svc, m, key), func(row *api.Volume) bool {
+			// isAliasOf: the release mounts the same Docker volume as an external one.
 			staysMounted := slices.Contains(nextRows, row) || c.isAliasOf(loss.instead, row)
 			return !staysMounted && c.mayHaveData(row)
 		})
 		if len(lost) == 0 {
 			continue
 		}
-		// A slot that the release scales away doesn't start at all.
+		// A slot that the release scales away doesn't start at all. Keys are only compared within one mode, and a
+		// global service has no count to lower.
 		isScaledAway := svc.Mode == next.Mode && next.Mode != api.ModeGlobal && !slices.Contains(nextKeys, key)
 		// A host's folder or an external volume may have data before the cluster has a row for it.
 		getsUntrackedData := len(nextRows) == 0 && c.isFilled(next, loss.instead, key)
@@ -135,7 +139,7 @@ func (c *mountCheck) outOfReach(loss detachment, svc *api.ServiceSpec, m *api.Mo
 				continue // its node was removed
 			case spec.Fits(loss.service, n):
 				reachesSomeData = reachesSomeData || c.hasData(row)
-			case c.hasSlotOf(row, svc) && c.mayHaveData(row):
+			case c.hasSlotOf(row, svc) && c.mayHaveData(row): // svc can't lose a copy that it doesn't have
 				loss.rows = append(loss.rows, row)
 				loss.isElsewhere = true
 			}

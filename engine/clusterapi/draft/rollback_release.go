@@ -47,10 +47,12 @@ func rollbackTarget(v state.View, stack string) (uint64, error) {
 			continue
 		}
 		if hasWorked(st, newest) && contentHash(v, r) == contentHash(v, newest) {
-			// The stack runs this one already, because its services have been rolled back one by one.
+			// The stack runs this one already, because its services have been rolled back one by one. If r is a
+			// rollback itself, the search also skips the releases that r has undone.
 			before = originalNumber(v, r)
 			continue
 		}
+		// If r is a rollback, it counts as the release that it repeats. Otherwise, original is r itself.
 		if original := v.Release(stack, originalNumber(v, r)); original != nil {
 			return original.Number, nil
 		}
@@ -60,7 +62,8 @@ func rollbackTarget(v state.View, stack string) (uint64, error) {
 		"there is nothing to roll back to", stack, before))
 }
 
-// hasWorked reports whether a release has succeeded, or is the stable one, to which a failed release would return.
+// hasWorked reports whether a release has succeeded, or is the stable one, to which a failed release would return. The
+// two only differ for a rollback with data: it is stable from its start, as no other release fits the data.
 func hasWorked(st *api.Stack, r *api.Release) bool {
 	return r.Outcome == api.OutcomeSucceeded || r.Number == st.StableRelease
 }
@@ -82,8 +85,8 @@ func lastChange(v state.View, stack string) (last *api.Release) {
 			continue
 		}
 		hash := contentHash(v, r)
-		// Maintenance can change the hash too: by rolling one service back, or by recording what a failed release has
-		// left.
+		// Maintenance can change the hash too. It may roll one service back, and it starts from what the services run
+		// (Effective), which after a failed release may be a mix of two releases.
 		changesContent := hash != previousHash && !isMaintenance(r)
 		rollsStackBack := r.Repeats > 0
 		if last == nil || changesContent || rollsStackBack {

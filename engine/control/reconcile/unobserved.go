@@ -12,6 +12,12 @@ import (
 // A node that is up may be unable to observe a task, because its runtime is down or hangs. Its agent only reports that
 // if nothing shows that the task runs. A task that has started is then treated like one on a node that is down. One
 // that hasn't started stays until another node has room, as it can start as soon as the runtime is back.
+//
+// An agent reports such trouble in three ways:
+//   - Status.UnobservedSince: the task's runtime doesn't answer, and its state is only the last one known.
+//   - Status.HostFaultSince: the host keeps the task from starting, for example because its disk is full. An unobserved
+//     task that hasn't started has this too.
+//   - spec.RuntimeError: the node can't use the runtime for any task.
 
 func hasStarted(t *api.Task) bool { return t.Status.GetState() >= api.TaskState_TASK_STATE_STARTING }
 
@@ -26,7 +32,7 @@ func (s *service) unknownSince(t *api.Task) (since time.Time, ok bool) {
 	case hasStarted(t):
 		return t.Status.UnobservedSince.AsTime(), true
 	case state.Wanted(t):
-		return time.Time{}, false // it is known not to run, and whyStuck decides when it leaves
+		return time.Time{}, false // it counts as not running; whyStuck and mayHaveStarted decide if it leaves
 	}
 	// The task was told to stop before it started. Its agent reports the end at once, unless a call that starts the
 	// task is hanging. So for as long as the task stays live after the stop, it may be running.
@@ -46,6 +52,7 @@ func (s *service) isReported(t *api.Task) bool {
 }
 
 // isReturning reports whether the node of an unreachable task is back, but has yet to say whether the task still runs.
+// Callers have ruled out that the node is down.
 func (s *service) isReturning(t *api.Task) bool {
 	if !t.Unreachable || !state.Live(t) {
 		return false
@@ -113,7 +120,8 @@ func (s *service) leaveRuntime(slot *api.Slot, t *api.Task) {
 	}
 }
 
-// hasLeftTooLate reports whether a task that leaveRuntime has stopped had started before its node heard of that.
+// hasLeftTooLate reports whether a task that leaveRuntime has stopped had started before its node heard of that. It may
+// have done part of its work, so it uses up an attempt of a job that must not run twice.
 func hasLeftTooLate(t *api.Task) bool {
 	return t.Status.GetStartedAt() != nil && isDeparture(t)
 }

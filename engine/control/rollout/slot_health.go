@@ -33,8 +33,11 @@ type slotHealth struct {
 	until   time.Time // for slotWaiting: when the verdict changes without an event; zero: never
 }
 
-// examineSlot judges one slot of a wait. Only tasks that were created since failuresSince count as failed, and no
-// timeout starts before waitsSince.
+// examineSlot judges one slot of a wait.
+//
+// Only tasks that were created since failuresSince count as failed. That is usually the start of the op that replaced
+// the slots, as a task can fail before the wait begins. No timeout starts before waitsSince, which is the start of the
+// wait. An operator's rollback advances it when a task becomes ready or a slot's node changes its status.
 func (s *step) examineSlot(op *api.Op, id string, failuresSince, waitsSince time.Time) slotHealth {
 	slot := s.view.Slot(id)
 	if state.SlotRoleOf(slot).IsRemoved() {
@@ -52,8 +55,9 @@ func (s *step) examineSlot(op *api.Op, id string, failuresSince, waitsSince time
 	if t == nil && s.hasCompleted(id) {
 		return slotHealth{verdict: slotDone}
 	}
-	// An operator's rollback skips a slot that has nowhere to run. But if the service has data and all of its slots are
-	// stranded, it waits: only a start shows whether the earlier version accepts that data.
+	// Only an operator's rollback has stranded slots, which have nowhere to run, and it skips them. But if the service
+	// has data and all of its slots are stranded, it waits: only a start shows whether the earlier version accepts that
+	// data.
 	if s.isStranded(id, t) {
 		if s.isDataOutOfReach() {
 			return s.notReady(state.Latest(s.view.TasksIn(id)), time.Time{})
@@ -114,7 +118,10 @@ func (s *step) timeoutStart(t *api.Task, waitsSince time.Time) time.Time {
 	isAssigned := status.GetState() == api.TaskState_TASK_STATE_ASSIGNED
 	switch {
 	case s.rollout.Plain && isAssigned && status.StateSince.AsTime().After(waitsSince):
-		return status.StateSince.AsTime() // it may have waited for a dependency until then
+		// The task may have waited for a dependency until then, which only suspends the timeout in an operator's
+		// rollback. Later states don't need this: the timeout is suspended again until the task is prepared, and then
+		// one of the next cases applies.
+		return status.StateSince.AsTime()
 	case status.GetStartedAt() != nil:
 		return span.Later(waitsSince, status.StartedAt.AsTime())
 	case status.GetPreparedAt() != nil:
@@ -123,11 +130,12 @@ func (s *step) timeoutStart(t *api.Task, waitsSince time.Time) time.Time {
 	return waitsSince
 }
 
-// failure returns how a task that this rollout created in the slot has failed since then, or "". A
-// lost node isn't the version's failure.
+// failure returns how one of this rollout's tasks in the slot has failed, or "". It ignores tasks that were created
+// before since. A lost node isn't the version's failure.
 func (s *step) failure(slot *api.Slot, since time.Time) string {
 	for _, t := range s.view.TasksIn(slot.Id) {
-		// An operator's rollback also answers for the slots that it has taken over from an earlier rollback.
+		// An operator's rollback also waits for slots that had the target version already, as from an earlier rollback
+		// that didn't finish. It hasn't set their version, so their tasks don't have its id, but their failures count.
 		isInherited := s.rollout.Plain && !s.hasSetVersionOf(slot)
 		isOurs := t.RolloutId == s.generationID() || isInherited // that id changes when the rollout is restarted
 		if t.Version != s.target() || !isOurs || t.CreatedAt.AsTime().Before(since) {

@@ -12,7 +12,7 @@ import (
 // mayTakeOver returns an error unless an operator may change the stacks that a release takes routes from. That isn't
 // required for requests that the stack's routes claim already, so a limited operator can go on deploying it.
 // For example, an admin deploys stack shop2 with a route that has take_over = "shop". An operator who is limited to
-// shop2 may deploy that route again, but may not widen it.
+// shop2 may deploy that route again, but may not change which requests it takes.
 func mayTakeOver(v state.View, id ca.Identity, next *api.StackSpec) error {
 	for _, svc := range next.GetServices() {
 		for _, r := range svc.Routes {

@@ -46,7 +46,8 @@ func (k Key) sops(file []byte, path string) ([]byte, error) {
 	case !ciphertext.MatchString(v.text):
 		return nil, fmt.Errorf("its value %q is empty or not encrypted", path)
 	}
-	// There is one for each recipient. Those that this key can't decrypt are somebody else's.
+	// Each recipient has the data key as a file of age, which Value decrypts if it gets no path. Those that this key
+	// can't decrypt are somebody else's.
 	for _, wrapped := range d.dataKeys {
 		if key, err := k.Value([]byte(wrapped), ""); err == nil {
 			plain, err := v.decrypt(key)

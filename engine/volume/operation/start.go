@@ -26,7 +26,8 @@ type Started struct {
 }
 
 // begin returns the change that starts an operation on the rows of a group. It completes op, and gives each row its own
-// clone of it, with the generation that the row will have after the commit.
+// clone of it, with the generation that the row will have after the commit. It notes the stack's release and whether it
+// is stopped, as the operation fails if either changes before the commit.
 func begin(v state.View, g group, op *api.VolumeOperation, now time.Time) *Started {
 	stack := v.Stack(g.rows[0].Stack())
 	op.Slots = g.slots()

@@ -66,7 +66,8 @@ func (l *Ledger) giveRow(h *Home, n *need, node string) *api.Volume {
 	if row == nil {
 		row = l.createRow(id, n.Data, h.svc, node, l.freeGeneration(id, n.Data, h.svc, node))
 	}
-	// The later tasks of this pass have to see that the row is in use, whichever release they are of.
+	// The later tasks of this pass have to see that the row is in use. givenRows tells them that it is about to get
+	// data. A survey caches who uses each copy according to one release, so all surveys of the volume need the update.
 	if h.wasSearched() {
 		l.givenRows[row.Key()] = true
 		for _, s := range l.surveys[api.VolumeID(h.svc.Stack, n.Name)] {
@@ -98,6 +99,7 @@ func (l *Ledger) createRow(id string, d spec.Data, svc *api.Service, node string
 		OnRemove:   d.OnRemove,
 		PerNode:    svc.Spec.Mode == api.ModeGlobal,
 	}
+	// If the volume has never existed, the agent looks for it under its former names before it creates an empty one.
 	if l.copiesOf(id).isNew() {
 		row.Formerly = d.Formerly
 	}
@@ -137,6 +139,7 @@ func (l *Ledger) freeGeneration(id string, d spec.Data, svc *api.Service, nodeID
 		return !isGlobal || row.NodeName == node.GetName()
 	}
 	for _, row := range c.trash {
+		// blocksFirstName only excludes a former volume (`formerly`) that was offered with a generation above 0.
 		if blocksFirstName(row) && mayBeMistaken(row) {
 			return c.nextGeneration
 		}
@@ -150,13 +153,14 @@ func (l *Ledger) freeGeneration(id string, d spec.Data, svc *api.Service, nodeID
 	return 0
 }
 
-// dropFormerSlots takes the slots off a row whose place a task's slot has taken, as after a service was renamed.
+// dropFormerSlots takes the slots off a row whose place a task's slot has taken, as after a service was renamed. If db
+// becomes pg, pg.2 is the heir of db.2, because both have the key "2".
 func (l *Ledger) dropFormerSlots(h *Home, n *need, row *api.Volume) {
 	isEmpty := !l.mayHaveData(row)
 	row.Slots = slices.DeleteFunc(row.Slots, func(slot string) bool {
 		service, key := splitSlot(slot)
 		if h.groups.uses(service, key, n.Name) {
-			return false
+			return false // its service still mounts the volume
 		}
 		// A slot with another key stays, so that its own heir finds the data. If there is no data, it goes too, as its
 		// heir would pass over other copies for this empty one.
@@ -183,8 +187,8 @@ func (l *Ledger) leaveOlderCopies(h *Home, n *need, node string, placed *Placed)
 // leaveLooseRows takes a slot off the loose rows of a volume, if it has got a row on another node.
 func (l *Ledger) leaveLooseRows(h *Home, n *need, got *api.Volume, placed *Placed) {
 	for _, loose := range n.loose {
-		// An earlier task of this pass may have changed the row, so its key is needed in any case. Take skips unchanged
-		// rows.
+		// Even if this task leaves the row alone, its placement may rely on what an earlier task of this pass has
+		// changed there. The key ensures that this change isn't stored later than the task. Take skips unchanged rows.
 		placed.Keys = append(placed.Keys, loose.Key())
 		if loose.NodeId == got.NodeId || l.deleted[loose.Key()] {
 			continue
@@ -200,7 +204,8 @@ func (l *Ledger) leaveLooseRows(h *Home, n *need, got *api.Volume, placed *Place
 // moveSlots moves a slot from a row without data to one on another node, together with the slots that have to share
 // its copy. It returns the tasks that they leave behind, which must not start any more.
 func (l *Ledger) moveSlots(h *Home, n *need, from, to *api.Volume) (leftBehind []state.Writing) {
-	// A shared volume has one copy. It was never created on the old node, so all of its slots come along.
+	// A shared volume has one copy. If it was never created on the old node, all of its slots come along. A copy that
+	// exists is only loose if it is empty and its host fails to start tasks (isLoose). It keeps its other slots.
 	if n.shared && !from.Exists {
 		for _, slot := range from.Slots {
 			service, _ := splitSlot(slot)
