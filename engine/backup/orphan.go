@@ -36,9 +36,11 @@ func (s *subject) isDisposed(v state.View) bool {
 // postponeDeletion reports whether nothing of an orphaned subject may leave a target now. If that will change, it also
 // arranges for the pass to be repeated.
 func (p *pass) postponeDeletion(target string) bool {
-	// The clock may be wrong, or the stack may still run in another cluster that uses the target.
+	// The clock may be wrong (leap), or the stack may still run in another cluster that uses the target. Each backup of
+	// the cluster's state looks for such a cluster, so awaitsState repeats the pass after the next one. That serves for
+	// the clock too, because nothing else revisits a stack that is gone.
 	if p.leap != 0 || OtherWriter(p.v, target) != "" {
-		p.awaitsState = true // look again after the next backup of the cluster's state
+		p.awaitsState = true
 		return true
 	}
 	// A rehearsal never changes the real cluster's targets, and a restored cluster deletes nothing for a day.
@@ -60,6 +62,7 @@ func (p *pass) expireOrphans(s *subject) {
 			b = proto.CloneOf(b)
 			b.OrphanedAt = timestamppb.New(p.now)
 			c.Put = append(c.Put, b)
+		// If the time hasn't come, reachedOrWake has the pass repeated then.
 		case p.reachedOrWake(b.OrphanedAt.AsTime().Add(keepOrphaned)) && s.isDisposed(p.v):
 			c.Put = append(c.Put, expiredAt(b, p.now))
 		}
@@ -70,12 +73,13 @@ func (p *pass) expireOrphans(s *subject) {
 }
 
 // disposableRuns returns the ended runs that may have left disposable data on a target, even if they have failed. The
-// last few stay until the repository is deleted.
+// last to end comes first. The last few stay until the repository is deleted.
 func (s *subject) disposableRuns(target string) []*api.BackupRun {
 	return filter(s.ended, func(r *api.BackupRun) bool { return r.Disposable && r.Target == target })
 }
 
-// deletesRepository reports whether a forget run leaves its repository without any use.
+// deletesRepository reports whether a forget run leaves its repository without any use. run.Forget must already list
+// the expired backups that it removes. The node still keeps a repository that has a snapshot which isn't disposable.
 func (p *pass) deletesRepository(s *subject, run *api.BackupRun) bool {
 	if !s.isOrphaned(p.v) {
 		return false
@@ -88,8 +92,10 @@ func (p *pass) deletesRepository(s *subject, run *api.BackupRun) bool {
 	if p.postponeDeletion(run.Target) {
 		return false
 	}
+	// The run removes the last backups. They have expired or an admin has removed them, so nothing is left to wait for,
+	// whether they were disposable or not.
 	if len(run.Forget) > 0 {
-		return true // it removes the last backups
+		return true
 	}
 	// A first backup that was cut off leaves a repository without rows. That stays for as long as a backup would.
 	last := firstOrNil(s.disposableRuns(run.Target))

@@ -63,7 +63,8 @@ func confinementOf(ctx context.Context, v state.View) *confinement {
 			names = append(names, st.Name)
 		}
 	}
-	// An Upgrade without a key can't derive the grants for the URLs of notify(), but no specification needs those.
+	// Unlike View.Allowance, this adds the grants that the holder inherits in an upgrade, until they are stored.
+	// Without a key, it omits those for the URLs of notify(), but no specification needs them.
 	allowance := grants.Upgrade{}.Allowance(v, holder)
 	// Its stacks may always use one another.
 	c.grants = slices.Concat(allowance.GetGrants(), confine.MutualGrants(names))

@@ -96,8 +96,8 @@ type removal struct {
 
 // planRemoval decides how to remove the copies that a request selects. It fails if one of them can't be removed.
 func (s *Server) planRemoval(ctx context.Context, v state.View, r *api.VolumeRequest) (removal, error) {
-	// This is a dry run on the rows. Its refusal isn't final, because "no such volume" is wrong for a copy without a
-	// row.
+	// This is a dry run on the rows, which always fails until the cluster records its volumes. Its refusal isn't final,
+	// because "no such volume" is wrong for a copy without a row.
 	_, refusal := volume.Remove(v, r, "", time.Now())
 	if refusal == nil && len(v.NodesBefore(state.RecordsVolumes)) == 0 {
 		return removal{hasRows: true}, nil // the usual case: all copies have rows, and all nodes have a trash

@@ -10,11 +10,12 @@ import (
 	"orch/engine/api"
 )
 
-// Changes returns what a change from old (nil: nothing runs) to new would do. The objects are in
-// the order: stack, services and jobs, networks, volumes, secrets, configs; within a kind by name.
-// The effect is "rollout" if tasks are replaced, "start" and "stop" if tasks are added or removed,
-// "reload" if they reload files, "in-place" if they don't notice, and "keeps-value" if a secret won't get
-// the length that it now has. The content of private configs is withheld, unless only a secret makes them private.
+// Changes returns what a change from old (nil: nothing runs) to new would do. The objects are in the order: stack,
+// services and jobs, networks, volumes, secrets, configs; within a kind by name, with deletions last. The effect is
+// "rollout" if tasks are replaced, "start" and "stop" if tasks are added or removed, "reload" if they reload files,
+// "in-place" if they don't notice, and "keeps-value" if a secret won't get the length that it now has. The content of
+// private configs is withheld. Changes doesn't know the values of secrets, so it misses configs that are only private
+// because they contain one.
 func Changes(old, new *api.StackSpec) []*api.Change {
 	old = cmp.Or(old, &api.StackSpec{})
 	var all []*api.Change

@@ -59,12 +59,15 @@ func (s *Store) Replayed() bool {
 	}
 	applied, needed := s.state.View().Index(), s.lastCommandAtOpen
 	// A new leader drops the entries that were never committed, so the command that this engine waits for may be gone.
-	// Once a leader has committed anything, look at the log again. After an error, the next call does that.
+	// Once a leader has committed anything, the log's present last command is enough too. If that is a later one, the
+	// wait still ends at lastCommandAtOpen, because each call starts from there. After an error, the next call retries.
 	if applied < needed && s.Committed() > 0 {
 		if last, err := lastCommand(s.files.logs); err == nil {
 			needed = last
 		}
 	}
+	// lastCommandLost is 0 unless this log replaces a damaged one. Then it is the last command that was applied when
+	// the leader removed this engine from the voters. That command is committed, so no leader drops it.
 	if applied >= max(needed, s.lastCommandLost) {
 		s.replayed.Store(true)
 	}

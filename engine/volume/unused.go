@@ -12,11 +12,14 @@ import (
 // IsUnused reports whether a copy exists that no service or job uses, or would use at its next start. One that is
 // asleep, stopped or scaled to 0 still uses its copies.
 func IsUnused(v state.View, row *api.Volume) bool {
+	// checkUnused covers the present: it fails if a slot or an operation uses the row.
 	if !row.Exists || row.InTrash() || checkUnused(v, row) != nil {
 		return false
 	}
+	// An unpinned volume is the same on every node, so tasks use it whatever its rows say. checkUnused only tests that
+	// for managed volumes.
 	if v.DeclarationOf(row) == state.Unpinned {
-		return false // tasks use such a volume whatever its rows say; checkUnused only covers managed ones
+		return false
 	}
 	return !slices.ContainsFunc(v.ServicesOf(row.Stack()), func(svc *api.Service) bool {
 		return !svc.Removed && mayReturnTo(v, svc, row)
@@ -38,8 +41,11 @@ func mayReturnTo(v state.View, svc *api.Service, row *api.Volume) bool {
 	if svc.Spec.Mode == api.ModeGlobal {
 		return mounts(row.NodeName) // its slots are named after their nodes
 	}
+	// A release is making a global service replicated, and the row is a copy of a global service (PerNode). A slot may
+	// get it even if it has its own copy from earlier (see place/mode.go), which the last loop would miss. Slot 1
+	// stands for all, as it exists with any number of replicas.
 	if svc.StableSpec.GetMode() == api.ModeGlobal && row.PerNode && mounts("1") {
-		return true // it is no longer global, and may be waiting for a choice between the copies that it had
+		return true
 	}
 	// Nobody knows with how many replicas a service will return that is scaled to 0, so all of its slots count.
 	if place.Slots(svc.Spec) == 0 {
@@ -50,7 +56,7 @@ func mayReturnTo(v state.View, svc *api.Service, row *api.Volume) bool {
 		}
 	}
 	others := otherLiveCopies(v, row)
-	for _, member := range place.MembersOf(svc.Spec) {
+	for _, member := range place.MembersOf(svc.Spec) { // the slots up to the highest possible count, at least one
 		if !mounts(member.Key) {
 			continue
 		}

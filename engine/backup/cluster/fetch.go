@@ -32,7 +32,7 @@ func Fetch(ctx context.Context, repo restic.Repository, w Wanted, dir string) (F
 		return folder, choiceOf("The target has a damaged backup of the cluster, which may be the newest. "+
 			"The best one that can be read is:", []*stored{chosen})
 	}
-	if err := folder.empty(); err != nil {
+	if err := folder.empty(); err != nil { // deletes what an earlier use has left
 		return folder, err
 	}
 	repo.RepairsIndex = true // Restore may rebuild a damaged index

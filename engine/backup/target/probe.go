@@ -46,8 +46,8 @@ type probe struct {
 	listed map[string][]restic.Snapshot // the repositories that have been listed, by subject
 }
 
-// Test has the node with the id `writer` write an object to the target, all nodes read it, and the first delete it. It
-// also looks at the backups that are there. The response has the nodes and the warnings.
+// Test has the node with the id `writer` write an object to the target, all nodes read it, and the writer delete it. It
+// also looks at the backups that are there. The response has the nodes and the warnings; ignore it after an error.
 func (c *Change) Test(
 	ctx context.Context, v state.View, nodes Nodes, writer string,
 ) (*api.PutBackupTargetResponse, error) {

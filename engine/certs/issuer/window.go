@@ -33,7 +33,7 @@ func (l *Loop) followWindows(ctx context.Context) {
 }
 
 // askWindow asks a CA when it wants the certificate of a host name to be renewed, and commits the answer. It returns
-// the pause that the CA asks for. After a failure, the time of the renewal stays.
+// the pause that the CA asks for, or 0; Asks.Asked enforces a minimum. After a failure, the time of the renewal stays.
 func (l *Loop) askWindow(ctx context.Context, name string) (pause time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()

@@ -20,8 +20,12 @@ import (
 // playbook mounts, and the present name for existing data (see package rename). api.PerTask is true for a name with
 // placeholders, such as data-{slot}.
 //
-// In a loss, rows has the copies that the service no longer sees, at least one. instead is its new mount at that path,
-// or nil. startsEmpty says that it would miss the data, and emptyKeys names the affected slots unless all are.
+// c.old is what the stack runs, or nil if it is new or was removed, and c.next is the draft. A loss has these fields:
+//
+//   - source and target are the old mount's volume and path, and rows are the copies with its data, at least one.
+//   - instead is the new mount at that path, or nil. movedTo is another path at which the data is now mounted.
+//   - With isUnpinned or isElsewhere, the volume stays the same, but tasks may or must run on other nodes.
+//   - startsEmpty says that the service would miss the data, and emptyKeys names the affected slots unless all are.
 
 // describe returns a detachment as clients get it.
 func (c *mountCheck) describe(loss detachment) *api.DetachedData {
@@ -133,6 +137,7 @@ func (c *mountCheck) advice(loss detachment) string {
 
 // getsSeveralVolumes reports whether the service has several slots, each with its own volume at the new mount.
 func (c *mountCheck) getsSeveralVolumes(loss detachment) bool {
+	// keysToCompare returns a single key unless the mount's source has the slot's placeholder.
 	return len(c.keysToCompare(loss.service, loss.instead, nil)) > 1
 }
 
@@ -152,6 +157,7 @@ func (c *mountCheck) importAdvice(loss detachment, export string) string {
 	key := c.exampleKey(loss)
 	target := spec.Shown(spec.Data{Name: c.names.Declared(loss.instead.Source)}.NameInSlot(key))
 	load := "`orch volume import " + api.VolumeID(c.next.Name, target) + " FILE`"
+	// An import is needed for each new volume that starts empty, and an export for each old copy.
 	if len(loss.emptyKeys) != 1 && c.getsSeveralVolumes(loss) {
 		load += " and so on"
 	}
@@ -188,7 +194,8 @@ func (c *mountCheck) waysToRename(loss detachment) (ways []string) {
 		ways = append(ways,
 			fmt.Sprintf("add renamed_from = %q to the volume (in Compose, x-orch-renamed-from: %[1]s)", from))
 	}
-	// The command renames a single volume, and only in a deployed stack.
+	// The command renames a single volume, and only in a deployed stack. If the new name is per slot, the first slot
+	// gets the data, as it would with renamed_from.
 	if c.old != nil && !api.PerTask(from) {
 		ways = append(ways, fmt.Sprintf("run `orch volume rename %s %s` first",
 			api.VolumeID(c.next.Name, from), api.TaskNames{Slot: firstSlot}.Fill(to)))
@@ -202,7 +209,7 @@ func (c *mountCheck) renameOfSlots(loss detachment, from string) string {
 	way := fmt.Sprintf("run `orch volume rename %s %s` first",
 		api.VolumeID(c.next.Name, c.view.VolumeNames(c.next.Name).Present(slot.Fill(from))),
 		slot.Fill(loss.instead.Source))
-	// If just one slot starts empty, the example is the only command that is needed.
+	// A rename is needed for each old copy, unless just one slot starts empty.
 	if len(loss.rows) > 1 && len(loss.emptyKeys) != 1 {
 		way += ", and likewise for each other replica"
 	}
@@ -218,6 +225,7 @@ func (c *mountCheck) dumpAdvice(loss detachment) string {
 	if spec.DeclaredVolume(c.old, row.Name()).GetBackup().GetConsistency() != api.ConsistencyDump {
 		return ""
 	}
+	// The new volume may also be mounted above or below the old path, as in an upgrade to PostgreSQL 18.
 	for _, m := range loss.service.Task.GetMounts() {
 		if c.isManaged(m) && !api.PerTask(m.Source) && spec.Overlap(m.Target, loss.target) {
 			return fmt.Sprintf(" To load a dump instead, as for a new major version, back it up, stop the stack, "+

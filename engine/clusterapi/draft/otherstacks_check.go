@@ -100,6 +100,7 @@ func (d *Draft) checkReferences(v state.View) error {
 	for _, err := range lacking {
 		d.warn(err.Error())
 	}
+	// These are only recorded here, so that plans can show them. Callers refuse them with refuseBroken.
 	d.Broken = brokenReferences(v, d.Release.Stack, d.Release.Spec)
 	return nil
 }

@@ -33,12 +33,14 @@ func serviceRollbackTarget(v state.View, id string) (*api.Release, error) {
 		return target, nil
 	}
 
-	// If an update has changed the service and then failed, the service returns to the current release. That is the
-	// stable release then, and not the newest one. runningHash is "" if it lacks the service.
+	// running is the newest release, or the stable one if the newest has ended without success. runningHash is empty if
+	// that release lacks the service.
 	running := current(v, st)
 	runningHash := serviceHash(declared(running, svc.Name))
 	newest := v.Release(svc.Stack, st.Release)
-	hasUpdateFailed := running != newest && newest.GetPace() == "" // only rollbacks have a pace
+	// If a failed update has left the service with its new spec, it returns to the stable release, which the search
+	// below would skip. A release with a pace is a rollback, and a failed rollback of this service is handled above.
+	hasUpdateFailed := running != newest && newest.GetPace() == ""
 	if hasUpdateFailed && runningHash != "" && serviceHash(svc.Spec) != runningHash {
 		return running, nil
 	}
@@ -63,8 +65,8 @@ func serviceRollbackTarget(v state.View, id string) (*api.Release, error) {
 // hasn't succeeded, the result is still release 2.
 func unreachedTarget(v state.View, svc *api.Service) *api.Release {
 	ro := v.Rollout(svc.RolloutId)
-	// Plain marks a rollout that returns to an earlier version. Kept marks one whose rollback has failed, so that it
-	// has turned around again.
+	// Plain marks a rollout that returns to an earlier version for an operator. It is also set, together with Kept,
+	// when an automatic rollback is given up. That rollout leads to the new version again, so it doesn't count.
 	isStillRollingBack := ro.GetPlain() && !ro.Kept && ro.Outcome != api.OutcomeSucceeded
 	for _, r := range slices.Backward(v.Releases(svc.Stack)) {
 		// A release has a pace for the services that it rolls back, and a step for those that it changes.

@@ -60,7 +60,7 @@ func (b *Builder) RenameVolume(
 	d.Release.CausePhrase = phrase.RenameVolume(from, r.Name)
 	// This has to come before Rename, after which the new name means the renamed volume.
 	displaced, isMounted := d.names.Displaced(from, r.Name)
-	if err := d.names.Rename(from, r.Name, ""); err != nil {
+	if err := d.names.Rename(from, r.Name, ""); err != nil { // a command has no origin in a playbook
 		return refuse(err)
 	}
 	if err := checkAtRest(v, stack); err != nil {

@@ -27,7 +27,7 @@ func (s *service) planCompletions(run *api.JobRun) {
 	for i := range keys {
 		keys[i] = strconv.Itoa(i + 1)
 	}
-	s.setAnchors(keys)
+	s.setAnchors(keys) // with `near`, this tells placement which node each slot follows
 
 	isOfOtherRun := func(t *api.Task) bool { return state.Live(t) && t.Run != run.Number }
 	var completed, running int
@@ -38,8 +38,10 @@ func (s *service) planCompletions(run *api.JobRun) {
 		// A task also stops if its data has been moved or replaced. That uses up no retry. It stays live until its
 		// agent reports its end, so it counts as running below.
 		s.stopMismatched(slot.Id)
+		// The slot waits for the earlier run's task to end, as its tasks share its volumes. That task doesn't count
+		// against parallelism, so other slots may start meanwhile.
 		if slices.ContainsFunc(s.tasks[slot.Id], isOfOtherRun) {
-			continue // runs never overlap, as the tasks of a slot share its volumes
+			continue
 		}
 		attempts := s.attemptsIn(slot.Id, run.Number)
 		switch {
@@ -112,7 +114,8 @@ func (s *service) usesUpAttempt(t *api.Task) bool {
 	if t.Status.GetState() == api.TaskState_TASK_STATE_FAILED {
 		return true
 	}
-	// An interrupted task may have done any part of its work, which matters to a job that must not run twice.
+	// An interrupted task may have done any part of its work, which matters to a job that must not run twice. A task
+	// has left too late if leaveRuntime stopped it, but it started before its node heard of that.
 	wasInterrupted := t.Status.GetState() == api.TaskState_TASK_STATE_LOST || hasLeftTooLate(t)
 	return wasInterrupted && spec.AtMostOne(s.svc.Spec)
 }
@@ -139,7 +142,9 @@ func (s *service) superviseAttempts(slot *api.Slot, live []*api.Task) {
 	if len(live) > 1 {
 		successor = last(live)
 	}
-	// The task's node may be unable to start it, because of its runtime or a volume.
+	// The node may be unable to start the task. If its runtime is broken, leaveRuntime may stop the task, so that the
+	// next attempt goes elsewhere. If a volume blocks it, it only gets a wait. Both calls may set a wait, so they come
+	// before the test of hasNewWait.
 	s.leaveRuntime(slot, first)
 	s.explainBlockedByVolume(first)
 	if first.NodeId == "" {
@@ -155,7 +160,7 @@ func (s *service) superviseAttempts(slot *api.Slot, live []*api.Task) {
 		// The task is stopping, or its node was removed. The slot only gets its next attempt once the task has ended.
 		// Normally its agent reports that.
 		s.giveUpIfLost(first)
-	case s.isAway(first):
+	case s.isAway(first): // its node has been down, or unable to observe it, for reschedule_after
 		s.replaceAttempt(slot, first, successor)
 	case successor != nil: // the node has come back in time
 		s.stop(successor, phrase.RunsOn(first.Id))
@@ -165,13 +170,13 @@ func (s *service) superviseAttempts(slot *api.Slot, live []*api.Task) {
 // replaceAttempt creates and places the successor of a task that is away, and gives the task up once that has started.
 func (s *service) replaceAttempt(slot *api.Slot, away, successor *api.Task) {
 	if s.isTied(slot, away) || s.isIrreplaceable(away) {
-		return // it waits for its node
+		return // it can't run elsewhere, or must not run twice, so it waits for its node
 	}
 	switch {
 	case successor == nil:
 		s.createTask(slot)
 	case hasStarted(successor):
-		s.giveUpIfLost(away)
+		s.giveUpIfLost(away) // a task that is away and replaceable always counts as lost
 	case successor.NodeId == "":
 		s.placeOrWait(slot, successor)
 	}

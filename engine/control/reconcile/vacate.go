@@ -19,7 +19,7 @@ func (s *service) vacate(slot *api.Slot) {
 		}
 		allEnded = false
 		switch {
-		case s.isLost(t):
+		case s.isLost(t): // its node was removed or is away, so no agent would report its end
 			s.giveUpIfLost(t)
 		case mustStop || s.holdsUpNewMode(t):
 			s.stopRegardless(t, phrase.SlotUnwanted)
@@ -55,8 +55,9 @@ func (s *service) mustVacateNow(slot *api.Slot) bool {
 		n := s.view.NodeNamed(state.SlotNode(slot))
 		return n == nil || !s.isEligible(n) // the node may not run the service any more
 	}
-	// Both only hold for twins: one that blocks its slot's data, or one that was adopted. planSlots only vacates the
-	// latter once it no longer stands in.
+	// Both tests only hold for twins (web.2+), which only replicated services have. A twin is in the way if it may no
+	// longer use its slot's data, as when a move or the slot's new version needs that to itself. An adopted twin
+	// otherwise only gets here once it has stopped serving, or its slot has taken over (see standsIn).
 	return s.isInTheWay(slot) || s.isAdopted(slot)
 }
 

@@ -182,7 +182,7 @@ func gatherVolumes(ctx context.Context, c Cluster, ev *problem.Evidence) error {
 	if err != nil {
 		return err
 	}
-	// In the trash, only an orphaned copy has a problem.
+	// In the trash, only an orphaned copy has a problem: its node came back after the volume was recovered.
 	ev.Orphans = slices.DeleteFunc(trash.Volumes, func(v *api.VolumeStatus) bool { return v.Problem == "" })
 	for _, n := range ev.Nodes {
 		isTied := func(v *api.VolumeStatus) bool { return drain.IsTiedTo(v.Row, n) }

@@ -71,7 +71,7 @@ func (ev *Evidence) examineDrain(n *api.Node, volumes []*api.VolumeStatus, add f
 	default:
 		return // the node isn't being drained
 	}
-	add(f.withRemedy(RemedyActivateNode).plannedIf(true))
+	add(f.withRemedy(RemedyActivateNode).plannedIf(true)) // an operator is at work, so the event can wait longer
 }
 
 // examineAgentAge adds a finding if a node has volumes, but its agent is too old to watch them.
@@ -92,7 +92,7 @@ func (ev *Evidence) lacksData(service string) bool {
 	isOwn := func(slot string) bool { return strings.HasPrefix(slot, service+".") }
 	return slices.ContainsFunc(ev.Volumes, func(v *api.VolumeStatus) bool {
 		isGone := v.Condition == api.VolumeMissing || v.Condition == api.VolumeUnowned ||
-			v.Condition == api.VolumeStranded
+			v.Condition == api.VolumeStranded // its node was removed
 		return isGone && slices.ContainsFunc(v.Slots, isOwn)
 	})
 }

@@ -110,7 +110,7 @@ func MayRoute(v state.View, id ca.Identity, next *api.StackSpec) error {
 	if isUnlimited(v, id) {
 		return nil
 	}
-	if err := mayTakeOver(v, id, next); err != nil {
+	if err := mayTakeOver(v, id, next); err != nil { // checks the routes with take_over
 		return err
 	}
 	added := newClaims(v, next)

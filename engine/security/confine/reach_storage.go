@@ -8,6 +8,8 @@ import (
 	"orch/engine/spec"
 )
 
+// mount examines a mount. Each call of add records a reach with the grant that it needs; nothing allows one with
+// noGrant. fill only replaces the placeholders for the stack and the service.
 func (f *finder) mount(m *api.Mount) {
 	source := f.fill(m.Source)
 	switch {

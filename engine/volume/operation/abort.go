@@ -62,8 +62,10 @@ func (r *runner) abort(outcome string, why *api.Phrase) {
 	if r.kind.KeepsData && inLastPass && phrase.Same(why, phrase.StopTimedOut) {
 		why = phrase.LastPassTooLong(r.op.MaxStop.AsDuration()) // that deadline was the backup's max_pause
 	}
-	r.measureStop()
-	r.end(outcome, why) // r.rows are clones from here on, and may be changed
+	r.measureStop() // records the downtime, if the tasks were stopped
+	// end leaves Step and StepAt as they are. It replaces r.rows with clones that are part of r.changes, so the changes
+	// to them below are committed too.
+	r.end(outcome, why)
 	if r.kind.KeepsData {
 		return // a backup has made no new generation
 	}
@@ -79,7 +81,8 @@ func (r *runner) abort(outcome string, why *api.Phrase) {
 	}
 }
 
-// purgeIncoming has the target delete the unfinished generation of a row, by adding a row for it to the trash.
+// purgeIncoming has the target delete the unfinished generation of a row, by adding a row for it to the trash. All rows
+// are at the step of r.op, but each has its own target, generation and work in row.Operation.
 func (r *runner) purgeIncoming(row *api.Volume) {
 	target := r.view.Node(row.Operation.Target)
 	if target == nil {
@@ -90,7 +93,8 @@ func (r *runner) purgeIncoming(row *api.Volume) {
 	}
 	// After a restore of the cluster, the target may have real data under this generation, from after the backup. That
 	// is only ruled out once the target has claimed the generation in the first step. A reported mark, or any later
-	// step, shows that it has.
+	// step, shows that it has. Otherwise nothing is purged, and volume.Observe treats whatever the target reports there
+	// like any other copy without a row.
 	hasClaimed := row.Operation.Work.GetMark() != "" || slices.Index(r.kind.Steps, r.op.Step) != 0
 	if row.Restored && !hasClaimed { // Restored: the row is from before the cluster's restore
 		return

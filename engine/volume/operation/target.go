@@ -20,7 +20,8 @@ import (
 // maxListed is for how many nodes a refusal gives the reason.
 const maxListed = 5
 
-// chooseTarget returns the node with that id if it can take a group or, for "", the least busy one that can.
+// chooseTarget returns the node with that id if it can take a group or, for "", the least busy one that can. id is
+// never the source, because the caller treats such a move as done.
 func chooseTarget(v state.View, g group, id string) (*api.Node, error) {
 	return firstFit(v, id, "", func(n *api.Node) error {
 		if id == "" && n.Id == g.rows[0].NodeId {
@@ -90,7 +91,9 @@ func checkTarget(v state.View, g group, n *api.Node) error {
 	return checkTasks(v, g, n)
 }
 
-// checkPlace returns why a row can't come to a node, or nil.
+// checkPlace returns why a row can't come to a node, or nil. A node can only have one copy of a volume that is live,
+// which means outside the trash. With mayDisplace, an unused copy there is no obstacle, because the move puts it into
+// the trash. That is only set for a move off a drained node that has no other target.
 func checkPlace(v state.View, row *api.Volume, n *api.Node, mayDisplace bool) error {
 	for _, other := range liveCopies(v, row.Id) {
 		if other.NodeId == n.Id && mayDisplace && isDisplaceable(v, other) {
@@ -106,6 +109,7 @@ func checkPlace(v state.View, row *api.Volume, n *api.Node, mayDisplace bool) er
 			return fmt.Errorf("node %q is getting another copy of %q", n.Name, row.Id)
 		}
 	}
+	// A folder or an external volume has no stack in its name, so another stack may have its data there.
 	if other := sharedWith(v, row, n.Id); other != nil {
 		return fmt.Errorf("stack %q uses %s on node %q", other.Stack(), other.Name(), n.Name)
 	}
@@ -115,7 +119,8 @@ func checkPlace(v state.View, row *api.Volume, n *api.Node, mayDisplace bool) er
 	return nil
 }
 
-// checkTasks returns why the scheduler would not place the tasks of a group on a node, or nil.
+// checkTasks returns why the scheduler would not place the tasks of a group on a node, or nil. It is a trial that
+// stores nothing. All tasks are placed in one call, so that they have to fit together.
 func checkTasks(v state.View, g group, n *api.Node) error {
 	var requests []schedule.Request
 	for _, slot := range g.slots() {

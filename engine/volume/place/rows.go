@@ -21,7 +21,8 @@ import (
 //
 // A faulty row passes all three, so that its tasks wait for an operator instead of starting empty elsewhere.
 
-// HoldsData reports whether the cluster knows of data in a row, or has to assume some.
+// HoldsData reports whether the cluster knows of data in a row, or has to assume some. A busy row is in an operation,
+// such as an import, which may be about to fill it.
 func HoldsData(row *api.Volume) bool {
 	if isFaulty(row) || row.Busy() {
 		return true
@@ -29,8 +30,9 @@ func HoldsData(row *api.Volume) bool {
 	return row.Exists && !row.Empty
 }
 
-// hasConfirmedData is stricter than HoldsData: the row's node has confirmed its data, or an operator has to. Written is
-// only set on a copy that was empty when its node last looked.
+// hasConfirmedData is stricter than HoldsData: the row's node has confirmed its data, or an operator has to. They
+// differ for a new volume. The start of its first task sets Exists and Written, while Empty is false only because the
+// node hasn't reported yet. A report that finds files clears Written.
 func hasConfirmedData(row *api.Volume) bool {
 	return isFaulty(row) || (HoldsData(row) && !row.Written)
 }

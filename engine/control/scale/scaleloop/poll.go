@@ -18,7 +18,7 @@ type poll struct {
 	at       time.Time
 	services []*api.Service        // as they were then; the nodes were asked about those with tasks
 	answered map[string]bool       // by node id
-	silent   string                // name of a node that didn't answer; any one of them holds all counts
+	silent   string                // name of a node that didn't answer; while there is one, nothing scales down
 	loads    map[string][]nodeLoad // by service id
 	cpu      map[string]float64    // seconds, by task id
 	entered  map[string]bool       // by service id: an operator has a tunnel to it
