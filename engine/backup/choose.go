@@ -39,7 +39,7 @@ func choose(v state.View, r *api.RestoreVolumeRequest, unlisted *api.Backup) (c 
 		return c, refuse(state.NotFound, "there is no node %q; `orch node ls` lists them", r.Node)
 	}
 	if unlisted != nil {
-		c.backup, err = completed(v, unlisted)
+		c.backup, err = completed(v, unlisted) // adds what restic doesn't store, such as how to load a dump
 	} else if r.Backup != "" {
 		c.backup, err = Find(v, r.Volume, r.Backup)
 	}

@@ -20,7 +20,7 @@ func (all parts) warnings(rows []*api.Volume, r *api.RestoreVolumeRequest) (text
 		if text := p.skippedWarning(r); text != "" && isRestored(p) {
 			texts = append(texts, text)
 		}
-		for _, earlier := range all[:i] {
+		for _, earlier := range all[:i] { // databases come first
 			if !isRestored(p) && !isRestored(earlier) {
 				continue
 			}
@@ -39,7 +39,7 @@ func (all parts) warnings(rows []*api.Volume, r *api.RestoreVolumeRequest) (text
 // skippedWarning returns a warning if matching has passed over a part's newest good backup, or else "".
 func (p *part) skippedWarning(r *api.RestoreVolumeRequest) string {
 	newest := first(p.allowed, isGood)
-	if r.Backup != "" || newest == nil || !takenAt(newest).After(takenAt(p.chosen)) {
+	if r.Backup != "" || newest == nil || !takenAt(newest).After(takenAt(p.chosen)) { // p.chosen may be nil
 		return ""
 	}
 	command := fmt.Sprintf("`orch volume restore %s --backup %s`", p.id, newest.ShortID())

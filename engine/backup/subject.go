@@ -10,9 +10,10 @@ import (
 	"orch/engine/state"
 )
 
-// Reads the state into subjects and tracks. For example, the subject shop/data of a service with two replicas has two
-// tracks. The copy of db.1 has the name "", and the other one is named "shop/db.2". A global service's copies (PerNode)
-// are named after their nodes.
+// Reads the state into subjects and tracks. A track has its own schedule and retention: there is one for each copy of a
+// volume, whatever its target, and one for the cluster's state on each target. For example, the subject shop/data of a
+// service with two replicas has two tracks. The copy of db.1 has the name "", and the other one is named "shop/db.2". A
+// global service's copies (PerNode) are named after their nodes.
 
 // subject is a volume or the cluster's state, with all its rows.
 type subject struct {

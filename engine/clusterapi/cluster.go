@@ -53,7 +53,7 @@ func (s *Server) Autolock(
 	return connect.NewResponse(&api.AutolockResponse{Key: key.String()}), nil
 }
 
-// UnlockKey returns the unlock key, or "" if autolock is off.
+// UnlockKey returns the unlock key, or "" if autolock is off. It reveals nothing until its audit entry is stored.
 func (s *Server) UnlockKey(
 	ctx context.Context, _ *connect.Request[api.UnlockKeyRequest],
 ) (*connect.Response[api.UnlockKeyResponse], error) {

@@ -71,8 +71,8 @@ func (s *Server) mayPutSecret(
 	return checkOverwrite(v, stack, name, r)
 }
 
-// ListSecrets returns the values of all secrets that are kept, without the values themselves: the current
-// one of each secret first, then the others, the newest first.
+// ListSecrets returns a row for each stored value of a secret, without its content. The current value of each secret
+// comes first, and then the others from newest to oldest.
 func (s *Server) ListSecrets(
 	ctx context.Context, _ *connect.Request[api.ListSecretsRequest],
 ) (*connect.Response[api.ListSecretsResponse], error) {
@@ -126,6 +126,8 @@ func (s *Server) RemoveSecret(
 	}
 	// Only the removal of a stack's own value can be forced.
 	remove := &api.RemoveSecret{Id: state.SecretID(stack, name), Force: r.Msg.Force && stack != ""}
+	// old.External only says that an operator has set the value. The running playbook may still declare the secret
+	// without `external`.
 	if isPlaybookSecret(v, stack, name) {
 		remove.Force = true // the stack keeps the value as its playbook's, so no task loses anything
 	} else if err := draft.CheckFixed(v, stack, name, ""); err != nil { // rotate = False forbids a removal (""), too

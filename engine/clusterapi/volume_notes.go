@@ -61,8 +61,8 @@ func (notes volumeNotes) of(t *api.Task) string {
 var heldByVolume = phrase.HeldByVolume("", "").Code
 
 // awaitedAdoptions returns the unowned volumes of a stack that tasks wait for. An unowned volume exists on a node, but
-// no cluster has created it, so tasks don't use it until an operator adopts it. They are recognized by the reason of
-// their wait.
+// no cluster has created it, so tasks don't use it until an operator adopts it. Such tasks are recognized by the
+// reason of their wait.
 func awaitedAdoptions(v state.View, stack string) (all []*api.Volume) {
 	for _, row := range v.VolumesOf(stack) {
 		why := phrase.VolumeUnowned(row.Id, row.NodeName)

@@ -12,7 +12,7 @@ import (
 
 // To mark a service is to make it due for the next pass. Marking too much only costs time, but a missing mark leaves a
 // service waiting. So whatever a plan reads needs a case here. A service's focus lists the slots that its next plan
-// reads: Touch adds a slot, and deleting the focus makes the plan read all slots.
+// reads, and Touch adds one. Without a focus, the plan reads all slots, and Touch does nothing.
 
 // Changed marks the services that changes of the state concern: those whose rows have changed, their neighbours, and,
 // if there may be new room, those with unplaced tasks.

@@ -14,9 +14,13 @@ import (
 	"orch/engine/state"
 )
 
-// This file has the leader's copy of the endpoint table (feed.go has the overview). A cell is one encoded row, a
-// listing has the cells of one service, and a part has the listings of one topic. A listing can be in several parts. It
-// relies on two properties:
+// This file has the leader's copy of the endpoint table (feed.go has the overview). Nodes subscribe to topics, such as
+// the services on one network. A cell is one encoded row, a listing has the cells of one service, and a part has the
+// listings of one topic. A listing can be in several parts. A stamp is the digest of a part, with which a node that
+// reconnects shows what it has. An edge is a node's variant of the rows: its agent's command set, or 0 if it serves no
+// routes, with one more bit for a drain.
+//
+// The code relies on two properties:
 //   - The digest of a listing or a part is the sum of its cells' digests. So when one row changes, adding the
 //     difference updates them, without reading the other rows.
 //   - Protobuf decodes concatenated messages as one, and appends their lists. So each cell is a whole api.Endpoints
@@ -28,7 +32,7 @@ type listing struct {
 	cells  map[string]*cell // by the id of the row
 	sum    uint64           // of their digests
 	parts  []*part          // that it is in
-	rivals []string         // see touchRivals
+	rivals []string         // ids of the services whose routes match the same requests; their rows travel together
 }
 
 // The rows that belong to no service are listed under these names. The id of a service has a slash.
@@ -37,7 +41,7 @@ const (
 	routingListing  = "routing" // with the certificates
 )
 
-// cell is a row, or its removal, as an encoded api.Endpoints for nodes that serve all routes.
+// cell is a row, or its removal, as an encoded api.Endpoints with all routes. forEdge derives the other variants.
 type cell struct {
 	row
 	encoded []byte
@@ -61,7 +65,7 @@ func encode(m proto.Message) []byte {
 	return b
 }
 
-// forEdge returns the encoded row in the variant for some nodes. See edge.go for what an edge is.
+// forEdge returns the encoded row as the nodes with an edge get it.
 func (c *cell) forEdge(edge uint32) []byte {
 	isDraining := edge&drainingEdge != 0
 	set := edge &^ drainingEdge

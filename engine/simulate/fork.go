@@ -18,17 +18,18 @@ func From(v state.View, now time.Time) *World {
 			a.local[t.Id] = proto.CloneOf(t.Status)
 		}
 	}
-	w.rouseAll()
+	w.rouseAll() // each agent has yet to look at its tasks
 	return w
 }
 
-// flawless is like From for a world in which nothing fails. So its agents needn't look at tasks that serve.
+// flawless is like From for the world of a plan, in which nothing fails. So its agents needn't look at tasks that
+// serve. They start without local statuses, and take a task's status from its row when they need it.
 func flawless(v state.View, s rollout.Strategy, now time.Time) *World {
 	w := fork(v, now)
 	w.Strategy = s
 	w.Prober = Good{}
-	w.JobsEnd = true
-	w.Quick = true
+	w.JobsEnd = true // the tasks of jobs succeed as soon as they run
+	w.Quick = true   // agents only report the last state that a task reaches at one instant
 	w.flawless = true
 	// Only the nodes with a task that is starting, stopping or reloading, or that belongs to a job, have work to do.
 	for node := range v.ChangingByNode() {
@@ -55,7 +56,7 @@ func fork(v state.View, now time.Time) *World {
 	}
 	// The simulated agents take over the moves and restores that are in progress.
 	for _, row := range v.BusyVolumes() {
-		w.outdateOrders(row)
+		w.outdateOrders(row) // its node and its target fetch their orders
 	}
 	return w
 }
@@ -102,6 +103,8 @@ func (a *agent) seedCopies(w *World) {
 	}
 }
 
+// seedMounts mounts the copies for the origin's running tasks that have a local status. In a flawless world, that
+// leaves out the tasks that merely serve.
 func (a *agent) seedMounts(w *World) {
 	for id, st := range a.local {
 		t := w.origin.Task(id)

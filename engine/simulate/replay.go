@@ -31,7 +31,7 @@ type Replay struct {
 
 // Run replays the load, from the count that it starts with. It returns an error if the policy fails.
 func (r Replay) Run() (Scaled, error) {
-	if !isWhole(r.Load) {
+	if !isWhole(r.Load) { // it is empty, or its lists differ in length
 		return Scaled{}, errors.New("no load has been recorded yet; try again in a minute")
 	}
 	if r.Policy.Spec.GetPolicy() == "" && !spec.GetsRequests(r.Spec) {

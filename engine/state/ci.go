@@ -52,7 +52,8 @@ func (w *writer) endCiLogins(rule string) {
 	}
 }
 
-// admitCi logs a CI job in as a temporary operator, and records its token as used.
+// admitCi logs a CI job in as a temporary operator, and records its token as used. The operator is named after the
+// token's id, so an operator with that name also shows that the token was used.
 func (w *writer) admitCi(m *api.AdmitCi) error {
 	rule := w.CiRule(m.GetRule().GetName())
 	token, o := m.GetToken(), m.GetOperator()

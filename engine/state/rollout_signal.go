@@ -12,7 +12,8 @@ import (
 
 // What `orch rollout` does to a rollout:
 //   - pause halts a rollout in progress.
-//   - resume continues a halted rollout in its direction, which may be backward.
+//   - resume continues a halted rollout in its direction, which may be backward. After an operator's pause it goes on
+//     where it was, and after a failure it starts over.
 //   - retry starts it again from its first op, always toward the new version.
 //   - abort rolls it back.
 //   - promote ends the wait for that signal or, with --full, all remaining waits.
@@ -72,6 +73,7 @@ func (w *writer) resumeRollout(svc *api.Service, r *api.Rollout, s *api.SignalRo
 		return refuseForOutcome(s, r.Outcome)
 	}
 	if w.resumesInPlace(r) {
+		// The interrupted op begins again, as its deadline may have passed. A pause, a job or a snapshot continues.
 		dropOpenOp(r)
 	} else {
 		startOver(r)
@@ -111,7 +113,7 @@ func (w *writer) retryRollout(svc *api.Service, r *api.Rollout, s *api.SignalRol
 		return cannot(s, fmt.Sprintf("release %d is being rolled back", release.Number))
 	}
 	startOver(r)
-	r.Phase = api.PhaseForward
+	r.Phase = api.PhaseForward // Plain and Kept stay, so such a rollout still runs without a strategy
 	r.Reason, r.ReasonPhrase = "", nil
 	w.continueRollout(svc, r)
 	return nil
@@ -126,6 +128,7 @@ func (w *writer) abortRollout(svc *api.Service, r *api.Rollout, s *api.SignalRol
 	case r.From == nil || r.FromVersion == r.ToVersion:
 		return cannot(s, "there is no other version to roll back to")
 	}
+	// The release has to be open to see the rollback end, which then fails its step.
 	w.resumeRelease(svc, r.Release)
 	w.rollBack(r, phrase.AbortedBy(s.By))
 	return nil
@@ -178,7 +181,7 @@ func startOver(r *api.Rollout) {
 	if !r.Plain {
 		r.Hurried = false
 	}
-	r.Generation++
+	r.Generation++ // a step that the leader has planned from the old journal no longer applies
 }
 
 // continueRollout stores a rollout as being in progress again, with a new deadline, and resumes its release.

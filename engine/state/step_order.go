@@ -13,8 +13,9 @@ import (
 // For example, web depends on api, and api on db. A release that changes web and db has no step for api, so web waits
 // directly for db.
 //
-// A step is tolerated if it has failed, but its policy lets the release continue. PaceOf is only non-empty for a
-// service that an operator is rolling back (rollback.go).
+// A step is tolerated if it has failed, but its policy lets the release continue. A step with ActionChange replaces no
+// task, and only exists so that a rollback undoes its change. PaceOf is only non-empty for a service that an
+// operator is rolling back (rollback.go).
 
 // orderSteps sets the predecessors of each step of a release: a service follows those that it depends on or runs near,
 // also through services that don't change.
@@ -105,6 +106,7 @@ func (w *writer) proveImagesFirst(r *api.Release) {
 	}
 	followers := map[string][]string{} // by the service that they wait for
 	for _, s := range r.Spec.Services {
+		// A rollout only ends once its `before` and `after` jobs have run, so it also waits for what those depend on.
 		for _, awaited := range slices.Concat(spec.Needs(s), s.Update.GetBefore(), s.Update.GetAfter()) {
 			followers[awaited] = append(followers[awaited], s.Name)
 		}
@@ -139,7 +141,8 @@ func (v View) rolloutsOfNewImages(r *api.Release) (stopFirst []*api.ReleaseStep,
 		}
 		old := v.Service(spec.ServiceID(r.Stack, step.Service))
 		if s.Update.GetOrder() != api.OrderStopFirst {
-			// The stable image needs no proof. Any other does, even if a superseded release has already set it.
+			// old.StableSpec is known to work, whereas old.Spec may come from a superseded release that never finished.
+			// So any image but the stable one still needs this rollout as its proof.
 			if image != old.StableSpec.GetTask().GetImage() {
 				startFirst[image] = append(startFirst[image], s.Name)
 			}
@@ -209,7 +212,7 @@ func Startable(r *api.Release) []*api.ReleaseStep {
 
 // stepCounts is the progress of a release.
 type stepCounts struct {
-	running    int // without tolerated steps
+	running    int // begun; the leader only marks failed steps as tolerated
 	failed     int // without tolerated steps
 	unfinished int // neither done nor failed, without removals
 }

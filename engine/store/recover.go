@@ -49,6 +49,8 @@ func (f *files) checkRecoverable(dir string) error {
 	if err != nil || isEmpty {
 		return errors.Join(fmt.Errorf("there is nothing in %s to recover", dir), err)
 	}
+	// A log that replaces a damaged one is refilled by the leader, and is incomplete until it reaches the engine's
+	// removal from raft (rejoin.go). For any other log, reached is true.
 	if _, reached, err := f.removal(); err != nil || !reached {
 		return errors.Join(fmt.Errorf("the log in %s replaces a damaged one and is still incomplete: "+
 			"recover on another engine, or restore a backup", dir), err)

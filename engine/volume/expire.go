@@ -52,7 +52,7 @@ func expire(v state.View, now time.Time, mayExpire bool) (commands []*api.Comman
 // purgeExpired purges a row whose time in the trash is up, unless it has to stay for now. n is nil for a removed node.
 func (e *edit) purgeExpired(row *api.Volume, n *api.Node) {
 	if n == nil || row.Kind != api.VolumeManaged {
-		e.forget(row) // orch can't delete this data
+		e.forget(row) // orch can't delete this data, so only the row goes
 		return
 	}
 	if n.Status != api.NodeUp || !state.KnowsRows(n) {
@@ -89,7 +89,8 @@ func (e *edit) isUsedAgain(row *api.Volume) bool {
 	return !e.hasCopyOn(row.Id, row.NodeId) && e.view.DeclarationOf(row) == state.Unpinned
 }
 
-// isLastResort reports whether the copy that has taken the place of one in the trash is lost or in doubt.
+// isLastResort reports whether the copy that has taken the place of one in the trash is in doubt: tasks can't use it
+// until its node or its data is back, or an operator decides.
 func isLastResort(v state.View, row *api.Volume) bool {
 	return slices.ContainsFunc(v.Copies(row.Id), func(c *api.Volume) bool {
 		sameOperation := row.Trash.Operation != "" && row.Trash.Operation == c.Operation.GetId()

@@ -55,7 +55,8 @@ func (l *Loop) publish(ctx context.Context, step certs.Step) error {
 		err = l.DNS.Create(ctx, s, r)
 	}
 	if err != nil {
-		// This also covers errNoDNS. It ends the order, so that the next one tries another challenge.
+		// This also covers errNoDNS. The order ends (Over) as if the CA had failed to verify the name (Unproven), so
+		// that the next one tries another challenge.
 		return &certs.Problem{
 			Reason: fmt.Sprintf("it asks for a TXT record %s, which can't be created: %v", r.Name, err),
 			Over:   true, Unproven: true,

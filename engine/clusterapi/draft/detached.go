@@ -15,6 +15,12 @@ import (
 // A release can separate a service from its data without deleting anything, as when a volume gets another name. The
 // service would then start on an empty one. This file finds such data, detached_changed.go compares the two versions
 // of a mount, detached_rows.go says where data is, and detached_text.go has the messages.
+//
+// A key is the last part of a slot's name: "2" for db.2, or a node's name for a global service. Slots only differ here
+// if a source has the placeholder for the slot, as in data-{slot}. Otherwise keysToCompare returns one key for all.
+//
+// Doubt counts as a loss. A copy that is left behind is reported unless its node says that it is empty (mayHaveData),
+// while a copy that a service gets only counts if it is known to have data, or makes its tasks wait (hasData).
 
 // Held returns what a row's node says about its copy right now, or nil if that is unknown. It is also called with
 // made-up rows, to find out whether a host's folder or an external volume exists already (see isFilled).
@@ -204,6 +210,8 @@ func (c *mountCheck) lossOnReturn(svc *api.ServiceSpec) detachment {
 	loss := detachment{service: svc, instead: newMounts[0]}
 	for _, row := range c.view.VolumesOf(c.next.Name) {
 		wasItsData := outlivesService(row) && c.hasSlotOf(row, svc)
+		// A mount may get the same data back by naming its Docker volume as an external one (isAliasOf). Only the first
+		// new mount is checked for that.
 		if wasItsData && !c.isAliasOf(loss.instead, row) && c.mayHaveData(row) {
 			loss.rows = append(loss.rows, row)
 		}
@@ -245,6 +253,7 @@ func outlivesService(row *api.Volume) bool {
 // leftBehind returns the data of a removed stack that the release doesn't mount, by the service that had it. Whether a
 // new service has taken its place is unknown, so this needs no confirmation.
 func (c *mountCheck) leftBehind() (all []detachment) {
+	// The list is cloned because unmounted filters it in place.
 	for _, row := range c.unmounted(c.next, slices.Clone(c.view.VolumesOf(c.next.Name))) {
 		if !outlivesService(row) || len(row.Slots) == 0 || !c.mayHaveData(row) {
 			continue

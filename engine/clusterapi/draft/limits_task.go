@@ -58,7 +58,7 @@ type program struct {
 	origin string
 	whose  string // starts messages, as in `service "web": `
 
-	isVerbatim bool // its arguments have no placeholders
+	isVerbatim bool // its arguments are measured without filling in placeholders; see limits_command.go
 }
 
 // check adds the program's excesses to the meter. The commands of alerts are measured with the main program's
@@ -159,6 +159,7 @@ func (p program) checkPath(origin, what, path string) {
 	p.atMost(origin, p.whose+"a name in "+what, longest, maxFileName, "shorten it")
 }
 
+// checkResources reports the resources that are below Docker's minimums. The shortfall is the size of the excess.
 func (p program) checkResources() {
 	r := p.task.Resources
 	origin := cmp.Or(r.GetOrigin(), p.origin)
@@ -178,7 +179,7 @@ func (p program) checkResources() {
 }
 
 // cpuWarnings returns a warning for each container whose cpus_limit is more than any node has, as Docker refuses it. It
-// is no error, since a larger node may join.
+// is no error, since a larger node may join. programs comes from spec.Programs, which lists sidecars as services.
 func cpuWarnings(nodes []*api.Node, programs *api.StackSpec) (warnings []string) {
 	var most int64
 	for _, n := range nodes {

@@ -22,8 +22,9 @@ import (
 
 // SetPace sets how the draft of a rollback replaces tasks, and warns of what that leaves out. "" is the default.
 func (d *Draft) SetPace(v state.View, pace string) error {
-	// With a strategy, new slots start at the running version, which may mount the wrong volume after a rename. At any
-	// other pace, they start at the version that the rollback returns to, so the error doesn't apply.
+	// CheckCounts refuses to add replicas while their volume is renamed. With a strategy, new slots start at the
+	// running version, which would mount the wrong volume. At any other pace, they start at the version that the
+	// rollback returns to, so the error doesn't apply.
 	if err := rename.CheckCounts(v, d.Release.Spec); err != nil && pace == api.PaceStrategy {
 		return invalid("%v, or leave out --strategy", err)
 	}

@@ -95,7 +95,7 @@ func (c *dataCheck) copiesOf(declared string, d spec.Data) (all []*api.PlannedVo
 	return []*api.PlannedVolume{planned(newest)}
 }
 
-// isLost reports whether a copy is gone from its node, or its node was removed.
+// isLost reports whether a copy is gone from its node, or its node was removed. A node that is down doesn't count here.
 func (c *dataCheck) isLost(row *api.Volume) bool {
 	return row.Missing || c.view.Node(row.NodeId) == nil
 }

@@ -97,7 +97,7 @@ func (a *Asker) checkAndResolve(ctx context.Context, request rollout.ProbeOf) (*
 			return nil, err
 		}
 	}
-	return a.reachable(ctx, request)
+	return a.reachable(ctx, request) // replaces the url() of a service with its address
 }
 
 func withTimeout(ctx context.Context, p *api.Probe) (context.Context, context.CancelFunc) {

@@ -9,14 +9,17 @@ import (
 	"orch/engine/state/phrase"
 )
 
-// `orch node drain --stop` stops the tasks that can't leave their node. Nothing records that: the next task of such a
-// slot simply finds no node until the drain ends. Stop-first tasks without data are stopped as a Move.
+// `orch node drain --stop` stops the stranded tasks, which are those that can't leave their node. Nothing records that:
+// the next task of such a slot simply finds no node until the drain ends. For a stop-first task without data, only the
+// scheduler will know whether it can leave. So the plan hands it over as a Move (move.go), which also uses stopsInPlace
+// and claimStop.
 //
-// Such a task is called stranded. It normally stops only if min_available allows. But suppose that web.1 and web.2
-// share a volume on node a, and one of them has to stay available by default. Once web.1 has stopped, it can't come
-// back, so web.2 would wait for ever. whyNotStopTogether makes an exception for that case.
+// A stranded task normally stops only if min_available allows. But suppose that web.1 and web.2 share a volume on node
+// a, and one of them has to stay available by default. Once web.1 has stopped, it can't come back, so web.2 would wait
+// forever. whyNotStopTogether makes an exception for that case.
 
-// stopStranded stops the tasks that can't leave a node which is drained with --stop, or sets their waits.
+// stopStranded stops the tasks that can't leave a node which is drained with --stop, or sets their waits. slots are the
+// regular slots that the plan has loaded.
 func (s *service) stopStranded(slots []*api.Slot) {
 	for _, slot := range slots {
 		for _, t := range s.tasks[slot.Id] {
@@ -27,7 +30,7 @@ func (s *service) stopStranded(slots []*api.Slot) {
 			if wait := s.claimStop(t, len(slots)); wait != nil {
 				s.setWaitOnce(t, s.newWait(phrase.Because(why, wait)))
 			} else {
-				s.stopRegardless(t, why)
+				s.stopRegardless(t, why) // if t serves, this lowers s.spare for the next claimStop
 			}
 		}
 	}

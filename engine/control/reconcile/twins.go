@@ -10,13 +10,14 @@ import (
 
 // A twin, such as "web.2+", runs a new version on the data of the regular slot "web.2". Once its rollout adopts it, it
 // stands in while the task of the regular slot is replaced, and then stops. The methods that take a twin also accept
-// nil and any other slot.
+// nil and any other slot, except for isRelieved.
 
 // twinOf returns the twin of a regular slot, or nil. Twins are never quiet, so it is loaded if it has tasks.
 func (s *service) twinOf(slot string) *api.Slot { return s.slot[state.OtherKey(slot)] }
 
 // slotOfTwin returns the slot whose data a twin uses, or nil. It reads the view, as that slot may be quiet.
 func (s *service) slotOfTwin(twin *api.Slot) *api.Slot {
+	// Only a replicated service has twins. The second slot of a global service, such as "web.n1+", isn't one.
 	if id, isTwin := state.TwinOf(twin.GetId()); isTwin && s.svc.Spec.Mode == api.ModeReplicated {
 		return s.view.Slot(id)
 	}
@@ -44,7 +45,9 @@ func (s *service) isDoneStandingIn(twin *api.Slot) bool {
 // isRelieved reports whether the slot of an adopted twin has taken over from it.
 func (s *service) isRelieved(twin *api.Slot) bool {
 	slot := s.slotOfTwin(twin)
-	// If the slot has got another version since the adoption, as in a rollback, any of its tasks will do.
+	// Normally the slot has the twin's version, and its old task doesn't count, as it is about to be replaced. If the
+	// slot has got another version since the adoption, as in a rollback, the twin is outdated itself, so any task will
+	// do.
 	anyWillDo := slot.Version != twin.Version
 	return slices.ContainsFunc(s.view.TasksIn(slot.Id), func(t *api.Task) bool {
 		return (anyWillDo || matchesSlot(t, slot)) && s.inRotation(t)
@@ -57,6 +60,7 @@ func (s *service) isInTheWay(twin *api.Slot) bool {
 	if slot == nil || s.isInActiveSurge(twin) {
 		return false
 	}
+	// at_most_one forbids surges, so the service only got this setting after the twin was created.
 	if s.svc.Spec.AtMostOne {
 		return true // no task may run beside the slot's own
 	}

@@ -32,8 +32,8 @@ func (s *step) rollback(journal []*api.Op) *api.Op {
 	switch last := done[len(done)-1]; {
 	case last.Kind == api.OpReplace:
 		op := &api.Op{Kind: api.OpWaitHealthy, Slots: last.Slots, Duration: policy.Monitor, Engine: true}
-		// In an operator's rollback, up to half of the replaced slots may fail, as one crash must not bring the bad
-		// version back.
+		// In an operator's rollback or a kept rollout, up to half of the replaced slots may fail, as one crash must not
+		// bring the bad version back. tolerance subtracts the failures so far, so it can be negative.
 		if s.rollout.Plain {
 			op.MaxFailed = max(tolerance(done), 0)
 		}
@@ -90,7 +90,7 @@ func (s *step) finishRollback(done []*api.Op, policy *api.RolloutPolicy) *api.Op
 	if op := s.confirmRollback(done, policy); op != nil {
 		return op
 	}
-	// An operator's rollback ends with jobs, unless it had to turn around.
+	// An operator's rollback ends with the `after` jobs that have on_rollback = "always", unless it had to turn around.
 	hasTurnedAround := s.rollout.Phase != api.PhaseForward || s.rollout.Kept
 	if rel := s.rollbackRelease(); rel != nil && !hasTurnedAround {
 		if op := s.nextJob(done, s.view.JobsAfterRollback(rel, s.rollout.To)); op != nil {
@@ -100,14 +100,16 @@ func (s *step) finishRollback(done []*api.Op, policy *api.RolloutPolicy) *api.Op
 	return &api.Op{Kind: api.OpSucceed, ReasonPhrase: s.rollbackCause(), Engine: true}
 }
 
-// confirmRollback returns the confirmation if a rollback still needs it, or nil.
+// confirmRollback returns the confirmation if a rollback still needs it, or nil. That is one last, short wait for the
+// health of all slots, which catches a version that exits right after its start.
 func (s *step) confirmRollback(done []*api.Op, policy *api.RolloutPolicy) *api.Op {
 	op := s.confirm(done)
 	if op == nil {
-		return nil
+		return nil // it is in the journal already, or there are no slots or no `monitor` time
 	}
-	// A fallback is a version to which a failed rollback can return. A kept rollout is on its way there, and is
-	// confirmed although it has no further one.
+	// A rollback with a fallback returns to the version that it has left if it fails. An operator's rollback has one,
+	// and an automatic one only if the new version has worked and has data. A kept rollout is on its way to its
+	// fallback, and is confirmed although it has no further one.
 	if !s.rollout.Kept && !s.hasFallback() {
 		return nil // this is an automatic rollback with no other version to turn to
 	}

@@ -42,7 +42,8 @@ func (f Finding) id() string {
 // sightings has the worst finding for each row, by its id.
 type sightings map[string]sighting
 
-// sightingsOf returns the sightings for the result of an examination, including the consequences.
+// sightingsOf returns the sightings for the result of an examination. A finding's consequences are the findings that it
+// explains, such as the outage of a service on a node that is down. They get sightings too.
 func sightingsOf(found []Finding) sightings {
 	all := sightings{}
 	hitStacks := map[string]bool{} // those with a service that a node's problem affects
@@ -77,7 +78,8 @@ func (all sightings) add(s sighting) {
 	// Examine lists a service's outage before its symptoms, so the reason always comes second. An outage that a node
 	// explains already has its reason.
 	if slices.Contains(unreadyReasons, s.Code) && old.Code == CodeServiceUnready && !old.isCaused {
-		// The message starts with why the tasks aren't ready, such as a lack of memory, and has the advice for that.
+		// The message starts with why the tasks aren't ready, such as a lack of memory. Apart from the severity and the
+		// text, all fields are the reason's, including the advice and Planned.
 		s.Severity = max(s.Severity, old.Severity)
 		s.Problem += "; " + old.Problem
 		all[id] = s
@@ -101,8 +103,9 @@ func (s sighting) countsTowardNotice() bool {
 	if s.isSilent {
 		return false
 	}
-	// A planned problem has its own, longer wait in Watch.raise. The exception is a task that doesn't listen on its
-	// port. It counts as planned until a client fails, and should then be raised without another full wait.
+	// A planned problem has its own, longer wait, which Watch.raise measures from firstSeen. The exception is a task
+	// that doesn't listen on its port. Its program may only be slow to start, so its finding is planned until a client
+	// fails. It should then be raised without another full wait.
 	return !s.Planned || s.Code == CodeNotListening
 }
 
@@ -125,7 +128,7 @@ func (t *trackedProblem) update(current sighting, row *api.Problem, previous, no
 		if t.isFlapping(current, gap) {
 			t.endDelay = min(max(t.endDelay, 2*gap), maxEndDelay) // so that the next such gap doesn't end it
 		}
-		if gap > maxGap {
+		if gap > maxGap { // across a shorter gap, the times add up
 			t.restart(now)
 		}
 	}

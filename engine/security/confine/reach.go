@@ -12,7 +12,8 @@ import (
 )
 
 // Reaches returns the parts of a stack that reach a host, another stack or an outside address, by service. A Reach
-// without a grant can't be allowed. reserved are the ports of routes and engines, if they aren't the usual ones.
+// without a grant can't be allowed. reserved are the ports of this cluster's routes and engines, which need a grant in
+// addition to nodePorts and those below 1024.
 func Reaches(s *api.StackSpec, reserved ...uint32) []*api.Reach {
 	f := newFinder(s)
 	references := spec.References(s)

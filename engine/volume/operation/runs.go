@@ -36,7 +36,7 @@ func (r *runner) endedRun() (outcome string, why *api.Phrase) {
 			return api.OutcomeFailed, phrase.RunGone
 		case run.Outcome == api.OutcomeCancelled:
 			return run.Outcome, phrase.ReasonOf(run)
-		case run.Work.GetError() != "":
+		case run.Work.GetError() != "": // package backup may not have ended the run yet
 			return api.OutcomeFailed, phrase.WorkFailed(row.Id, r.nodeName(op.Target), phrase.Quote(run.Work.Error))
 		case run.Outcome == api.OutcomeFailed:
 			return run.Outcome, phrase.WorkFailed(row.Id, r.nodeName(op.Target), phrase.ReasonOf(run))

@@ -15,9 +15,9 @@ import (
 // Ledger has the rows of a view together with the changes of one pass of the control loop. A pass places many tasks
 // before anything is stored, and each has to see which copies the earlier ones have got.
 //
-// Call RefreshRows first, then Home for all tasks, then Record, and finally Take to put the changed rows into log
-// entries. Until the cluster records volumes, the ledger works on rows that it derives from the slots, and changes
-// none.
+// Call RefreshRows first, then Home for all tasks to learn where their data is, and then Record for each task that gets
+// a node. Finally, Take puts the changed rows into log entries; it adds each row only once. Until the cluster records
+// volumes, the ledger works on rows that it derives from the slots, and Take adds nothing.
 type Ledger struct {
 	view         state.View
 	recorded     bool                 // Cluster.volumes_recorded
@@ -27,7 +27,7 @@ type Ledger struct {
 	derived map[string][]*api.Volume // by stack, see Unrecorded
 	copies  map[string]*copies       // by the id of a volume; they include the changes below
 	groups  map[*api.StackSpec]*Groups
-	surveys map[string]map[*Groups]*survey // by the id of a volume, which may have placeholders
+	surveys map[string]map[*Groups]*survey // who uses which row, by volume id (with placeholders) and release
 
 	// The changes of rows, by their keys.
 	changed map[string]*api.Volume // new rows and clones, which belong to the ledger
@@ -38,8 +38,10 @@ type Ledger struct {
 	chosen       map[choice]bool        // the rows that Home has reserved for a replica
 	createNextTo map[string]*api.Volume // by the id of a new shared volume, the row whose node gets it
 	chooser      map[string]string      // by slot, the one that chooses the node for its data: itself or its twin
-	givenRows    map[string]bool        // keys of the rows that Record has given to tasks after a search
-	placedSlots  map[string]bool        // ids of the slots whose tasks Record has placed
+	// givenRows has the keys of the rows that Record has given to tasks, which are about to fill them. It leaves out
+	// global services, and slots that stay with their data.
+	givenRows   map[string]bool
+	placedSlots map[string]bool // ids of the slots whose tasks Record has placed
 }
 
 // choice says that a slot of a service has chosen a row that doesn't list it yet. It only keeps the row from slots of
@@ -125,7 +127,7 @@ func (l *Ledger) liveCopies(id string) []*api.Volume {
 	})
 }
 
-// volumeIDs returns the ids of a stack's rows, sorted.
+// volumeIDs returns the ids of a stack's rows, sorted. It omits volumes whose first row this pass has created.
 func (l *Ledger) volumeIDs(stack string) (ids []string) {
 	for _, row := range slices.Concat(l.view.VolumesOf(stack), l.unrecorded(stack)) {
 		ids = append(ids, row.Id)

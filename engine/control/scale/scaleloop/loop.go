@@ -33,7 +33,7 @@ type Loop struct {
 
 	mu       sync.Mutex
 	services map[string]*service // by id
-	probers  scale.Probers       // as of the last round
+	probers  scale.Probers       // the services that stay awake because policies probe them, as of the last round
 }
 
 // service is what the loop knows about a service with autoscale whose stack is started.
