@@ -93,6 +93,8 @@ func startRestore(
 		if row.Id == r.Volume {
 			return c.backup
 		}
+		// Unless matching has chosen a backup, the row gets one as in choose: the newest that --at and a confirmed plan
+		// allow, if possible neither refuted nor of data that an operator has discarded.
 		newest := newestAllowed(withoutDiscarded(backupsOfRow(v, row), row, r), r)
 		return matched.backupOf(row, newest)
 	}
@@ -157,7 +159,8 @@ func inProgress(v state.View, r *api.RestoreVolumeRequest, c choice) *operation.
 		return nil
 	}
 	isRecovery := op.Kind == api.OperationRecover
-	// RunSubject is the volume whose backup the operation reads.
+	// RunSubject is the volume whose backup the operation reads. The recovery of a volume without a row runs as a
+	// restore (startRestore), so repeating that request doesn't follow it.
 	if isRecovery != r.Recover || op.RunSubject != r.Volume {
 		return nil
 	}
@@ -189,7 +192,7 @@ func resumed(v state.View, op *api.VolumeOperation) *operation.Started {
 // shows that period, which begins at the backup. It ends when the row's node went down or was removed. In all other
 // cases, as for data that has gone missing at an unknown time, the plan assumes the worst: writes until now.
 func writtenUntil(v state.View, row *api.Volume, now time.Time) *timestamppb.Timestamp {
-	if !row.Exists {
+	if !row.Exists { // it stays set when data goes missing
 		return nil
 	}
 	if n := v.Node(row.NodeId); n.GetStatus() == api.NodeDown {

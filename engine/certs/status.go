@@ -15,6 +15,7 @@ import (
 // Statuses returns the states of the certificates of all host names.
 func Statuses(v state.View, now time.Time) map[string]*api.CertificateStatus {
 	all := map[string]*api.CertificateStatus{}
+	// A name has its own certificate, whose source is TLSAcme or TLSInternal, or is covered by a wildcard's.
 	own, covered := names(v)
 	for name, source := range own {
 		all[name] = status(v, name, source, now)

@@ -78,7 +78,8 @@ func mayTakeImages(ctx context.Context, v state.View, from, to string) error {
 	return nil
 }
 
-// withoutLost leaves out the images that no engine or node has, which have to be built and pushed again.
+// withoutLost leaves out the images that no engine or node has, which have to be built and pushed again. A host that
+// doesn't answer in time counts as not having them, which at worst costs a needless build.
 func (s *Server) withoutLost(ctx context.Context, images []*api.Image) []*api.Image {
 	// Usually none is lost, and one question to the engines settles that for all of them.
 	if len(images) == 0 || s.Images.Available(ctx, images) == nil {

@@ -120,6 +120,7 @@ func (t *trial) scalableOn(n *api.Node) (ids []string) {
 // couldMakeRoom reports whether scaling down the service of a task is an option, and would free anything.
 func (t *trial) couldMakeRoom(task *api.Task) bool {
 	svc := t.view.Service(task.ServiceId)
+	// The service that is to start is protected, and so are all that it needs.
 	if svc.GetSpec().GetMode() != api.ModeReplicated || slices.Contains(t.protected, svc.Id) {
 		return false
 	}

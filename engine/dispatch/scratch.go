@@ -51,7 +51,7 @@ func (a assigner) addVerifyJob(o *api.BackupOrder, loader *state.Loader) (err er
 	}
 	// The job finds the data at the same path as the service does, in place of any mount of its own there.
 	data := &api.Mount{Type: api.MountVolume, Source: volume, Target: loader.Mount.Target}
-	data.Alias = loader.Names.Fill(loader.Mount.Alias)
+	data.Alias = loader.Names.Fill(loader.Mount.Alias) // names a process's variable for a renamed volume
 	isCovered := func(m *api.Mount) bool { return m.Target == data.Target }
 	o.Job.Spec.Mounts = append(slices.DeleteFunc(o.Job.Spec.Mounts, isCovered), data)
 	o.Job.Volumes = append(o.Job.Volumes, &api.VolumeSpec{Name: volume})

@@ -89,7 +89,8 @@ func (k *worker) next() (at time.Time) {
 	return at
 }
 
-// usesTarget reports whether a run's step needs its target.
+// usesTarget reports whether a run's step needs its target. The copy step of a backup stores nothing there, but the
+// real agent contacts the target in that step, so a broken one fails the run before any task stops.
 func usesTarget(run *api.BackupRun) bool {
 	return run.Kind != api.RunSnapshot && run.Step != api.BackupStop && run.Step != api.BackupLastPass
 }
@@ -108,7 +109,8 @@ func (c *chore) begin(w *World, a *agent, run *api.BackupRun) {
 		c.ends = c.ends.Add(w.transferTime(size))
 	}
 
-	// Only two faults of a target change the duration. Any other one is a message, with which end fails the step.
+	// A target that hangs or stalls changes the duration, and nothing is read. Any other fault is a message, with which
+	// end fails the step. The remaining cases take the step's input. Checks, restores and removals have none until end.
 	switch fault := w.targets.faultFor(run); {
 	case fault == Hangs:
 		c.ends = time.Time{}
@@ -157,6 +159,8 @@ func (c *chore) end(w *World, a *agent, run *api.BackupRun) *api.BackupWork {
 	work := c.work
 	c.work = nil
 	work.Took = durationpb.New(c.ends.Sub(c.begun))
+	// The fault that the target has now becomes the error's text. That includes Hangs and Stalls if they were set after
+	// the step began.
 	if work.Error == "" {
 		work.Error = w.targets.faultFor(run)
 	}
@@ -232,7 +236,7 @@ func (a *agent) fill(w *World, row *api.Volume, generation uint64, by string, co
 	if into == nil {
 		into = w.createFor(a.host, row, generation)
 	}
-	w.announceErasing(into)
+	w.announceErasing(into) // to World.Witness, the tests' oracle, which checks that this content may be lost
 	into.filledBy = by
 	into.Writes = content
 	work.Mark = into.mark // the row recognizes the copy by it

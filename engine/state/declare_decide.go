@@ -28,13 +28,14 @@ type declaration struct {
 	revised    bool // it has its stable version, but files that its tasks reload differ
 	rerun      bool // a job that has failed, and that its playbook declares again
 
-	open       bool // its rollout is under way or halted, and isn't rolling back
-	begun      bool // that rollout has started its first op
-	sameTarget bool // that rollout leads to the declared version
-	stalled    bool // that rollout is halted or has failed
-	unstarted  bool // it is unproven, and no rollout has given any of its slots a version
-	rolledOut  bool // that rollout has succeeded
-	overtakes  bool // its rollout is unfinished, and the release is a rollback or can't know where that will end
+	// These describe the service's newest rollout, which may have ended. All are false if it has none.
+	open       bool // it is under way or halted, and isn't rolling back
+	begun      bool // it has started its first op, which gives the service its version
+	sameTarget bool // it leads to the declared version
+	stalled    bool // it is halted or has failed
+	unstarted  bool // it has stalled before any slot got a version, and the service is unproven
+	rolledOut  bool // it has succeeded
+	overtakes  bool // an operator's rollback interrupts it, or it is rolling back and may yet turn forward again
 
 	judged   bool // the command set is judgesAll or later; older entries must keep getting fewer steps
 	unproven bool // no release with this service has succeeded yet
@@ -73,6 +74,7 @@ func decideUpdate(d declaration) update {
 		// There are no tasks to replace, and a job on demand starts none to wait for [stop_and_start].
 		return update{kind: createRow}
 	case d.fresh:
+		// A scheduled job gets this step too, but counts as converged without a run.
 		return update{kind: createRow, action: api.ActionCreate}
 	case d.job:
 		return update{kind: replaceJob, action: jobAction(d)}
@@ -90,7 +92,8 @@ func decideUpdate(d declaration) update {
 	u := decideInPlace(d)
 	// The version was changed and changed back while its rollout waited for its turn. The service still has the old
 	// version, so nothing seems to differ, but that rollout would stay open, for a version that is no longer declared
-	// [superseded_before_its_turn].
+	// [superseded_before_its_turn]. An open rollout that has begun has given the service its version, so the cases
+	// above have joined or replaced it.
 	u.dropRollout = d.open && !d.begun
 	return u
 }

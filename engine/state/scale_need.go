@@ -64,7 +64,8 @@ func (v View) isDone(svc *api.Service) bool {
 		if slot.Removed {
 			continue
 		}
-		latest := latestIn(v.Cluster().GetVersion(), tasks) // Apply gets here through setScale
+		// Apply gets here through setScale, so this must follow the rules of the cluster's command set, unlike Latest.
+		latest := latestIn(v.Cluster().GetVersion(), tasks)
 		if !hasCompleted(latest) || latest.Version != svc.Version {
 			return false
 		}

@@ -16,8 +16,8 @@ import (
 // HeldVolume is a volume on a node that holds the data of a slot.
 type HeldVolume struct{ Volume, Slot string }
 
-// HeldVolumesOn returns the slots that a volume holds on a node, each with only its first volume. Volumes that are no
-// longer declared don't count.
+// HeldVolumesOn returns the first volume of each slot that is bound to a node. Volumes that are no longer declared
+// don't count.
 func (v View) HeldVolumesOn(node string) []HeldVolume {
 	return v.heldVolumes(node, func(t *api.TaskSpec) []*api.Mount {
 		if m := spec.FirstVolume(t); m != nil {

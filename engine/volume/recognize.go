@@ -44,7 +44,7 @@ func (e *edit) findEarlierRow(n *api.Node, h *api.HostVolume, away []*api.Volume
 	case h.Empty && hadFiles(row):
 		return nil // it may be the same host, but it isn't the data
 	case isForeign(row, h) && !row.Unowned:
-		return nil // the row's copy had the cluster's labels
+		return nil // the row's copy had the cluster's labels, and the reported one has none
 	}
 	return row
 }
@@ -70,6 +70,7 @@ func (e *edit) bestMatches(n *api.Node, h *api.HostVolume, candidates []*api.Vol
 	if only.InTrash() || only.PerNode { // any host may have a copy of a global service's volume
 		return nil
 	}
+	// joinedAfter is false for a node that is down but not removed, so only the mark can match the rows of that node.
 	if !e.joinedAfter(n, only.NodeId) || e.isOtherHost(n, only.NodeId) {
 		return nil
 	}
@@ -108,7 +109,7 @@ func (e *edit) rebind(old *api.Volume, n *api.Node, h *api.HostVolume) {
 	e.place(row, n)
 	updateFromReport(row, h)
 	if row.InTrash() {
-		e.restartExpiry(row)
+		e.restartExpiry(row) // the copy was out of reach, so it gets its whole time in the trash again
 	}
 	e.followHost(old.NodeId, n) // the match has identified the host, so its other rows come along
 }
@@ -141,7 +142,7 @@ func (e *edit) mayFollowHost(old *api.Volume, n *api.Node) bool {
 	case e.hasCopyOn(old.Id, n.Id):
 		return false // a node has only one live copy
 	case isDiscoverable(old) && (old.Exists || old.Unowned):
-		return false // the node reports it if it has it
+		return false // it was seen on disk under a name of orch's, so the node reports it if it has it
 	case old.PerNode && old.NodeName != n.Name:
 		return false // the slots of global services go by the node's name
 	}
@@ -157,8 +158,9 @@ func (e *edit) relocate(row *api.Volume, n *api.Node) {
 	}
 }
 
-// recognize handles hosts that joined again before their earlier nodes went down or were removed. Their copies became
-// strays then. It replaces each such stray with the copy's earlier row.
+// recognize handles hosts that joined again before their earlier nodes went down or were removed. Their copies got new
+// rows then, which are strays: rows of managed volumes that are on disk, but that no slot has taken. It replaces each
+// such stray with the copy's earlier row.
 func recognize(v state.View, now time.Time) (commands []*api.Command) {
 	if len(v.Cluster().GetRemoved()) == 0 && v.NodesDown() == 0 {
 		return nil
@@ -177,7 +179,8 @@ func recognize(v state.View, now time.Time) (commands []*api.Command) {
 			Id: stray.Id, Runtime: stray.Runtime, Generation: stray.Generation, Mark: stray.Mark, Empty: stray.Empty,
 			Unowned: stray.Unowned || stray.Adopted, // an adopted copy still has no labels
 		}
-		// Both changes must be in one entry. If that is full, the next call handles the remaining strays.
+		// Both changes must be in one entry, whose rows e.keys lists. If that is full, the next call handles the
+		// remaining strays.
 		if old := e.findEarlierRow(n, h, away[stray.Id]); old != nil && len(e.keys) < maxBatch {
 			e.delete(stray)
 			e.rebind(old, n, h)

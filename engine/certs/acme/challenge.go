@@ -102,5 +102,5 @@ func validation(ctx context.Context, client *acme.Client, order *acme.Order) (ce
 			progress.Reason = p.Reason
 		}
 	}
-	return progress, nil
+	return progress, nil // if the order has failed without such an error, Complete sees that in its status
 }

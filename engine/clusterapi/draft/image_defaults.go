@@ -20,7 +20,7 @@ func imageDefaults(services []*api.ServiceSpec, image *api.ImageDigest) []string
 			all = append(all, fmt.Sprintf("%s is ready once the image's health check succeeds: %s",
 				svc.Name, api.CheckCommand(image.Health)))
 		}
-		isSidecar := strings.Contains(svc.Name, "/")
+		isSidecar := strings.Contains(svc.Name, "/") // spec.Programs lists it as a service, such as "web/proxy"
 		if isSidecar || svc.Mode == api.ModeJob {
 			continue // a sidecar has the mounts of its task
 		}

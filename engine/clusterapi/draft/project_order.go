@@ -34,6 +34,7 @@ func (b *Builder) followProjects(ctx context.Context, v state.View, old *api.Sta
 			continue // it isn't from a Compose file, or has the translation of 0.1.0
 		}
 		running := spec.Find(old.GetServices(), svc.Name)
+		// Edited folders have their new hash already (complete.go), so an edit counts as a new version here.
 		isReplaced := running == nil || spec.Version(running.Task) != spec.Version(svc.Task)
 		// Mounts that an earlier version of orch deployed have no hash. Adding one replaces the tasks, so an unedited
 		// folder only gets it if they are replaced anyway. onlyWritesToProjects goes by that hash.
@@ -43,7 +44,8 @@ func (b *Builder) followProjects(ctx context.Context, v state.View, old *api.Sta
 			d.hashProjectFiles(v, old, svc, ifEdited)
 		}
 
-		// mayOverlap is condition 1 above, and isSafeToOverlap checks 2 and 3.
+		// mayOverlap is condition 1 above, and isSafeToOverlap checks 2 and 3. Those are only checked for the update.
+		// If its order is fixed, a rollback policy with OverlapIfUnwritten stops first.
 		mayOverlap := onlyWritesToProjects(svc.Task) && !hasAlwaysStoppedFirst(old, running)
 		order := api.OrderStopFirst
 		if mayOverlap && svc.Update.GetOverlapIfUnwritten() {
@@ -173,7 +175,8 @@ func (d *Draft) noteOverlap(svc *api.ServiceSpec) {
 		"program saves there when it stops", svc.Name, prose.List(targets))
 }
 
-// hasOnlyRead reports whether the running tasks have written to none of the volumes that svc may write to.
+// hasOnlyRead reports whether the running tasks have written to none of the project's folders. It goes by their own
+// mounts, as that is where they could write, and skips volumes that aren't such folders in the draft.
 func (b *Builder) hasOnlyRead(ctx context.Context, d *Draft, running, svc *api.ServiceSpec) bool {
 	stack := d.Release.Spec
 	for _, m := range running.Task.Mounts {

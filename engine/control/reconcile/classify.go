@@ -58,10 +58,12 @@ func (s *service) classify(slot *api.Slot) occupants {
 
 // occupiesSlot reports whether a slot has to take a task into account before it starts another one.
 func (s *service) occupiesSlot(t *api.Task) bool {
+	// A task stands by if it was prepared for an operation on volumes, such as a move, that isn't committed.
 	if !state.Live(t) || s.standsBy(t) || s.isAbandoned(t) {
 		return false
 	}
-	// The slot of a lingering task goes on as if that had ended, unless two of its tasks may not run together.
+	// A task lingers if it was scaled away and is still draining after its drain time. Its slot goes on as if it had
+	// ended, unless two of the slot's tasks may not run together.
 	return !state.IsLingering(t) || s.isStopFirst(s.slot[t.SlotId], nil)
 }
 
@@ -71,8 +73,9 @@ func (s *service) isAbandoned(t *api.Task) bool {
 	return (!state.Wanted(t) || s.node(t.NodeId) == nil) && s.isLost(t)
 }
 
-// mayStay reports whether nothing calls for replacing t. A task that was asked to move for a better balance stays until
-// a newer one has a node. If that one fails, t is the newest candidate again, and keeps running.
+// mayStay reports whether nothing calls for replacing t. A candidate is a task that is wanted, up to date and on a
+// suitable node. A task that was asked to move for a better balance stays until there is a newer candidate. If that one
+// fails, t is the newest candidate again, and keeps running.
 func (s *service) mayStay(slot *api.Slot, t, newestCandidate *api.Task) bool {
 	if !state.Wanted(t) || !matchesSlot(t, slot) {
 		return false
@@ -135,13 +138,16 @@ func (s *service) slotFacts(slot *api.Slot, o occupants) slotFacts {
 	facts.hasIncumbent = true
 	facts.upToDate = matchesSlot(o.incumbent, slot)
 	facts.away = s.isAway(o.incumbent)
+	// The slot waits for its node if it can run nowhere else (isTied), or must never run twice (isIrreplaceable).
 	facts.tied = facts.away && (s.isTied(slot, o.incumbent) || s.isIrreplaceable(o.incumbent))
 	facts.stopFirst = s.isStopFirst(slot, o.others)
 	facts.maySurge = s.surgeRoom > 0
 	return facts
 }
 
-// mayOverlap reports whether a slot's only other task was scaled away by autoscale, and a new one may start beside it.
+// mayOverlap reports whether a slot's only other task was scaled away by autoscale, and a new one may start beside it,
+// as when a request wakes a service whose last task is still draining. This covers the time before that task lingers.
+// From then on, occupiesSlot ignores it.
 func (s *service) mayOverlap(slot *api.Slot, others []*api.Task) bool {
 	if s.svc.Spec.Autoscale == nil || len(others) != 1 {
 		return false

@@ -13,7 +13,7 @@ import (
 // off or restarts, and its tasks still run. So a successor is started first, and
 // the task is given up only once that serves. If the node comes back earlier, the
 // task serves again and the successor is canceled. Tasks that can't run on another
-// node wait for their own, as do those that must not run twice (at_most_one.go).
+// node wait for their own, as do "irreplaceable" ones, which must not run twice (at_most_one.go).
 //
 // A task is "away" once its node has been down for reschedule_after. The plan stores that as Task.unreachable, which
 // takes the task out of rotation. isLost says that the task may be given up, and only giveUpIfLost really ends it.

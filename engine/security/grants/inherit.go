@@ -74,13 +74,16 @@ func (u Upgrade) missingGrants(v state.View, holder string, granted []string) []
 		if st.Removed || !Matches(relatedPatterns, st.Name) {
 			continue
 		}
+		// Both steps include the registries. Unlike usedGrants, this also covers the earlier successful releases, to
+		// which an operator may roll back.
 		needed = append(needed, usedRegistries(v, st)...)
 		if !onlyRegistries && Matches(ownPatterns, st.Name) {
 			ownStacks = append(ownStacks, st.Name)
 			needed = append(needed, u.usedGrants(v, st, holder)...)
 		}
 	}
-	allowed := append(confine.MutualGrants(ownStacks), granted...) // a holder's stacks may use one another anyway
+	// A holder's stacks may use one another anyway. That allows no registry, so the second step needs no ownStacks.
+	allowed := append(confine.MutualGrants(ownStacks), granted...)
 	return slices.DeleteFunc(sorted(needed), func(grant string) bool { return confine.Allows(allowed, grant) })
 }
 
@@ -149,6 +152,8 @@ func inUse(v state.View, st *api.Stack, holder string) []*api.Release {
 	if len(all) == 0 {
 		return nil
 	}
+	// The newest of these counts even if it no longer runs. So a confined release that replaces it during the upgrade
+	// doesn't take the holder's inherited grants away.
 	newest := all[len(all)-1]
 	current := map[uint64]bool{newest.Number: true, st.StableRelease: true}
 	for _, svc := range v.ServicesOf(st.Name) {

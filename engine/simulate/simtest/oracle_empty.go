@@ -18,10 +18,11 @@ import (
 // unused on node a, that is a mistake. It can't be judged at once, because another slot may still take the data. So
 // placed records a beginning, with the data that was passed over, and CheckAtRest judges it later.
 //
-// In this file, id is the id of a volume. A numbered slot is a replica such as db.1, as opposed to a global slot.
+// In this file, id is the id of a volume. A numbered slot is a replica such as db.1, as opposed to a global slot
+// such as db.a, which is named after its host.
 //
 // A dataset is the data in one copy, with the slots that have had it. It matters if it has writes that must not be
-// lost.
+// lost. Such a slot only "uses" it while it is still declared with the volume, whether or not it has a task.
 
 // beginning is the first placement of a slot on a host, for one of its volumes.
 type beginning struct {
@@ -40,7 +41,8 @@ func (b *beginning) isOn(id, host string) bool { return b.id == id && b.host == 
 // placed notes that a task has got its node.
 func (o *Oracle) placed(t *api.Task) {
 	v := o.world.State.View()
-	// These two are for the checks at its start, by when the playbook may have changed.
+	// These two are for the checks at its start, by when the playbook may have changed. The task is fresh until a
+	// release begins, turns back or removes a service.
 	o.isFresh[t.Id] = true
 	o.placedWith[t.Id] = o.mountsOf(t, v.Version(t.ServiceId, t.Version).GetTask())
 	if t.Operation != "" || t.Console != nil {
@@ -209,7 +211,8 @@ func (o *Oracle) checkOtherData(b *beginning, d *dataset) {
 			continue
 		}
 		isUsed = true
-		// Only the slot that has opened the second copy is to blame, and not those that have joined it.
+		// By default, different services must share a copy, and replicas needn't. Only the slot that has opened the
+		// second copy is to blame, and not those that have joined it.
 		if b.opensCopy && o.mustShare(b.slot, user, d.id) {
 			o.failf("%s began empty on %s, but it shares %s with %s", b.slot, b.host, where(d.copy), user)
 		}
@@ -246,5 +249,6 @@ func (o *Oracle) isOutOfReach(slot string, d *dataset) bool {
 	}
 	svc := o.serviceOf(slot)
 	nextTask := &api.Task{ServiceId: svc.Id, Version: svc.Version}
+	// Each node has its own copy if the playbook says so, or if no node fits all the services that aren't global.
 	return o.isPerNode(nextTask, d.id) || o.lacksCommonNode(svc.Stack)
 }

@@ -23,7 +23,8 @@ func (l *Ledger) chooseNode(h *Home) {
 	if i < 0 {
 		return
 	}
-	// From here on, the rows of the first volume stand for their nodes.
+	// From here on, the rows of the first volume with data stand for their nodes. The other volumes only narrow them:
+	// the first one alone decides whether an operator has to choose among the rest.
 	first := h.needs[i]
 	rows, wait := l.onCommonNodes(first.firm, h.needs[i+1:])
 	if wait != nil {
@@ -37,7 +38,8 @@ func (l *Ledger) chooseNode(h *Home) {
 		h.Wait = l.awaitChoice(rows, first.unused)
 		return
 	}
-	// Any of the remaining rows is allowed. prefer keeps all rows if none matches, so the list never becomes empty.
+	// Any of the remaining rows is allowed. Data that a node has seen comes before data that is only assumed because a
+	// task has started there. prefer keeps all rows if none matches, so the list never becomes empty.
 	rows = prefer(rows, hasConfirmedData)
 	// If each copy is going to get a slot anyway, it is no use to avoid one whose node is down.
 	if first.anyWillDo {
@@ -45,7 +47,8 @@ func (l *Ledger) chooseNode(h *Home) {
 	}
 	h.goToOwn(rows[0])
 
-	// The other replicas in this pass must not take the same copies, and leave the remaining ones unused.
+	// The other replicas in this pass must not take the same copies, and leave the remaining ones unused. The
+	// reservation doesn't apply to other services, nor between a surge and the regular slots.
 	for _, n := range h.needs {
 		if row := rowOn(n.firm, h.Node); row != nil && (n.unused || n.anyWillDo) {
 			l.chosen[h.choiceOf(row)] = true
@@ -105,6 +108,8 @@ func (l *Ledger) hasSlotForEach(h *Home, n *need, copies int) bool {
 	s := l.surveyFor(h, n.Data)
 	chosenInThisPass := filter(s.unused, func(row *api.Volume) bool { return l.chosen[h.choiceOf(row)] })
 	slotsWithCopy := s.userCount[h.svc.Name] + len(chosenInThisPass)
+	// Users has the slots of all services that mount the volume and aren't global. As it isn't shared, that is usually
+	// this service alone. The slots of any other, as with `near` or "per_node", all count as having no copy.
 	slotsWithoutCopy := len(h.groups.Users(n.Name)) - slotsWithCopy
 	return copies <= slotsWithoutCopy
 }

@@ -88,6 +88,7 @@ func FromTarget(
 	if err != nil {
 		return err
 	}
+	// Unlike a file, this can't be the backup of a rehearsal, which never writes to its targets.
 	t, err := targetAt(header, s.View(), from)
 	if err != nil {
 		return err
@@ -142,7 +143,7 @@ func recordOf(header backup.Header, v state.View, host Host) *datadir.Restored {
 		TakenAt: header.CreatedAt, At: time.Now().UTC(),
 	}
 	if l := v.Cluster().GetLineage(); l != nil {
-		record.Earlier = l.StartedAt.AsTime()
+		record.Earlier = l.StartedAt.AsTime() // when the backup's cluster was itself restored
 	}
 	for _, n := range v.Nodes() {
 		former := datadir.FormerNode{
