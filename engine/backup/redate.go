@@ -34,7 +34,7 @@ func (p *pass) redate(s *subject) bool {
 	// backup that is dated correctly, or before the time that precedes it.
 	ahead := latest.Sub(p.now)
 	previous := takenAt(first(s.backups, func(b *api.Backup) bool { return !p.isFuture(b.TakenAt) }))
-	// If there is no such backup, previous is the Unix epoch.
+	// s.backups has the newest first. If none is dated correctly, previous is the Unix epoch.
 	for _, t := range times { // these point into the rows of change
 		corrected := span.Later(previous.Add(time.Nanosecond), t.AsTime().Add(-ahead))
 		t.Seconds, t.Nanos = corrected.Unix(), int32(corrected.Nanosecond())

@@ -163,7 +163,7 @@ func (p *planner) planName(name string, issuers []string) {
 		return // the change wakes the loop, which then plans with the new row
 	}
 	if p.planWithdrawal(c) {
-		return
+		return // old TXT records are removed first, unless that has failed and waits for a retry
 	}
 	if !p.needsNewCertificate(c, issuers) {
 		return

@@ -70,8 +70,8 @@ func (n *nodeLogs) close() {
 	n.running.Wait()
 }
 
-// add adds the log of a node, which read passes to emit. For the time awaited, the other logs wait for its lines
-// regardless of patience.
+// add adds the log of a node, which read passes to emit. Until awaited has elapsed from now, the other logs wait for
+// its lines regardless of patience.
 func (n *nodeLogs) add(awaited time.Duration, read func(ctx context.Context, emit func(*api.LogBatch) error) error) {
 	n.open++
 	s := n.merge.AwaitedStream(awaited)

@@ -45,7 +45,7 @@ func (a agreement) tasksOn(v state.View, node string) []*api.Task {
 // comparison, that may be any of them.
 func (a agreement) differing(v state.View, node string) (ids []string) {
 	if v != a.view {
-		return a.matching.all(v, node)
+		return a.matching.all(v, node) // the node's present tasks, and matching ones that have gone since
 	}
 	for _, t := range a.tasks {
 		if _, matches := a.matching[t.Id]; !matches {

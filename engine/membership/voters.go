@@ -88,14 +88,14 @@ func (m *Member) Lead(ctx context.Context, r *loop.Run) error {
 			return nil
 		}
 		m.NoteAnnouncement(m.announcement()) // the leader sends none, but counts like any other engine
-		if !m.Serving() {
+		if !m.Serving() {                    // a leader only serves requests a little after its election
 			continue
 		}
 		v := m.Store.View()
 		if err := m.changeMembers(ctx, v); err != nil {
 			return err
 		}
-		m.noteRejoined()
+		m.noteRejoined() // adds an event for each engine that votes again after its log was damaged
 		if err := errors.Join(m.Enroll.Step(ctx), m.raiseCommandSet(ctx, v)); err != nil {
 			return err
 		}

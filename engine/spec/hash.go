@@ -114,7 +114,7 @@ func isPresent(m protoreflect.Message, f protoreflect.FieldDescriptor) bool {
 	if !m.Has(f) {
 		return false
 	}
-	if !hasFields(f) {
+	if !hasFields(f) { // a scalar, a list, a map, a duration or a time
 		return true
 	}
 	// A message only counts if something in it does.

@@ -29,7 +29,7 @@ func (w *writer) putService(r *api.Release, s *api.ServiceSpec, version string, 
 	old := w.Service(id)
 	if w.goesBackWithData(r, old, s, version) { // a rollout would run two versions on the same data
 		w.switchService(r, old, s, version)
-		return api.ActionCreate
+		return api.ActionCreate // as for a new service, the release just waits for the tasks to be ready
 	}
 	current := w.Rollout(old.GetRolloutId())
 	d := w.classifyDeclaration(r, old, s, version, stopped)
@@ -57,21 +57,23 @@ func (w *writer) putService(r *api.Release, s *api.ServiceSpec, version string, 
 		if d.rerun {
 			setRunVersion(svc, "") // no run has its version now, so the control loop starts one
 		}
-	case joinRollout:
+	case joinRollout: // an unfinished rollout already leads to this version
 		w.transferRollout(current, r.Number, s)
 		if d.begun { // otherwise the service gets the spec when the rollout begins
 			w.assignSpec(svc, s, r.Number)
 		}
 	case startRollout:
-		// This comes first, because the end of the current rollout also ends its split of the traffic.
+		// A canary that gets 5% of the traffic would get a full share once its rollout ends, so it is stopped first.
 		w.stopShieldedSurges(old, current)
 		w.endRollout(old, api.OutcomeSuperseded, phrase.NewerRelease)
 		rollout := w.newRollout(r, s, version)
 		rollout.FromVersion, rollout.From = w.rollbackTarget(old, current, d)
-		w.adjustRollbackTarget(rollout, old, current, PaceOf(r, s.Name)) // around a rollback, it replaces that target
+		// If this release is a rollback or interrupts one, that target may be the very version that is being left, or
+		// the rollout's own. Then it is replaced.
+		w.adjustRollbackTarget(rollout, old, current, PaceOf(r, s.Name))
 		svc.RolloutId = rollout.Id
 		w.put(rolloutTable, rollout)
-	case adoptRollout:
+	case adoptRollout: // a superseded release has completed the rollout, which this one has to undo if it fails
 		w.transferRollout(current, r.Number, current.To) // a release only rolls back the rollouts that it owns
 		svc.Release = r.Number
 	case setSpec:
@@ -132,7 +134,7 @@ func (w *writer) classifyDeclaration(
 	d.grows = newCount > oldCount
 	d.rerun = !d.newVersion && isStartedByReleases(s.Job) && w.retriesRun(r, old)
 
-	// Compare it with the stable spec.
+	// Compare it with the stable spec. A revision covers the files that tasks reload, which the version leaves out.
 	d.revised = version == old.StableVersion && !spec.SameRevision(old.StableSpec, s)
 	d.unproven = old.StableSpec == nil
 	if d.unchanged && !d.unproven {
@@ -173,9 +175,9 @@ func (w *writer) rollbackTarget(
 	switch {
 	case !d.unproven:
 		return old.StableVersion, w.keepRunning(old, old.StableSpec)
-	case d.judged && d.open && current.From != nil:
+	case d.judged && d.open && current.From != nil: // judged only keeps older log entries applying as they did
 		// Three releases come within seconds, and none has succeeded. The service's own version is the second one,
-		// which is only half rolled out, so go back to where that started [superseded_unproven].
+		// which is only half rolled out, so go back to where that started. See the transcript superseded_unproven.
 		return current.FromVersion, current.From
 	}
 	return old.Version, old.Spec // it isn't proven, but it is what runs

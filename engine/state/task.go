@@ -38,7 +38,8 @@ func (w *writer) createTask(t *api.Task) {
 	t = shallowTask(t)
 	w.shareStrings(t, slot)
 	t.CreatedAt = w.now
-	// The task starts with the files that its version should have now, whether or not those are proven.
+	// The task starts with the reloadable files that its version should have now. It doesn't matter whether a release
+	// has succeeded with them, which is the second result.
 	t.Revision, _ = w.Revision(w.Service(t.ServiceId), t.Version)
 	if !t.Hold && !w.mayStart(t) {
 		// For example, its volume has moved to another node since the task was planned.
@@ -46,7 +47,8 @@ func (w *writer) createTask(t *api.Task) {
 		t.Status = w.newStatus(t, api.TaskState_TASK_STATE_PENDING)
 	}
 	if networkFull := w.attach(t); networkFull != nil {
-		// The task waits for an address. If it failed instead, each failure would cause the next attempt.
+		// The task waits for an address. If it failed instead, each failure would cause the next attempt. Its
+		// Generations can stay, because assignNode replaces them.
 		t.NodeId = ""
 		t.Wait = &api.Wait{Since: w.now}
 		t.Wait.Reason, t.Wait.ReasonPhrase = w.textOrPhrase(networkFull)
@@ -124,11 +126,11 @@ func (w *writer) changeTask(c *api.TaskChange) {
 
 // assignNode gives a task the node of a change, and its addresses. If that isn't possible, the task stays pending.
 func (w *writer) assignNode(t *api.Task, c *api.TaskChange) {
-	if !w.mayPlace(t, c) {
+	if !w.mayPlace(t, c) { // mayStart on the new node, unless the task is or becomes held
 		return
 	}
 	if networkFull := w.attach(t); networkFull != nil {
-		return
+		return // the control loop also checks for full networks (WhyNoAddress), and sets the wait
 	}
 	t.NodeId, t.Generations = c.NodeId, c.Generations
 	t.Wait = nil

@@ -17,9 +17,10 @@ import (
 // retryLog retries failed writes until they succeed, as raft panics if it can't save a vote. Mostly, the disk is full.
 // Meanwhile, Propose fails immediately with the write's error.
 //
-// It is the outermost layer of the log, which raft calls. Damage can't be cured by retrying, so it blocks the caller
-// until the store closes (halt). Only then does a call end with a failure. StoreLogs returns the error, which raft
-// handles. Raft may panic on an error of GetLog, Set or SetUint64, so these end its goroutine instead (exitIfClosing).
+// It is the outermost layer of the log, which raft calls. Damage can't be cured by retrying, so it blocks a running
+// raft until the store closes (halt). Only then does a write end with a failure. StoreLogs returns the error, which
+// raft handles. Raft may panic on an error of GetLog, Set or SetUint64, so these end its goroutine instead
+// (exitIfClosing). Other methods, such as DeleteRange, pass through without retries.
 type retryLog struct {
 	raft.LogStore
 	raft.StableStore

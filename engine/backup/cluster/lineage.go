@@ -52,7 +52,7 @@ type stored struct {
 	cluster string // id; empty: unknown
 	lineage string
 	index   uint64
-	parent  *stored // the newest one that its writer knew, which has a lower index; nil: it is gone
+	parent  *stored // the previous backup that its writer knew; nil: none, gone, or without a lower index
 }
 
 // statesOf returns the states in the snapshots of a repository, newest first. Their times have only whole seconds.
@@ -66,6 +66,8 @@ func statesOf(snapshots []restic.Snapshot) (all []*stored) {
 		byID[s.ID] = s
 	}
 	for _, s := range all {
+		// Indexes fall along each chain of parents, which the walk in continues relies on. A parent with a higher index
+		// is compared like any other state, so its child never continues it.
 		if p := byID[s.Parent]; p != nil && p.index < s.index {
 			s.parent = p
 		}
@@ -97,7 +99,8 @@ func (s *stored) continues(old *stored) bool {
 		return false
 	}
 	if s.lineage != old.lineage {
-		inheritedIndex := s.number("from-" + old.lineage) // 0 unless that lineage is an ancestor
+		// Unless that lineage is an ancestor, this is 0, which is below the index of any state that orch has stored.
+		inheritedIndex := s.number("from-" + old.lineage)
 		return old.index <= inheritedIndex
 	}
 	// A lineage has two writers if an older version of orch has restored it, or if disks were cloned. Each state names
@@ -108,7 +111,9 @@ func (s *stored) continues(old *stored) bool {
 			return true
 		}
 		if ancestor == old.parent {
-			break // a common parent proves no fork: a single writer also skips a state whose run was interrupted
+			// A single writer also leaves two states with one parent, if the run of old was interrupted before it got
+			// its row. Two writers look the same at first, so the parents only reveal them after further backups.
+			break
 		}
 		if old.parent != nil && ancestor.index < old.parent.index {
 			return false // the chain has bypassed both old and its parent, so those are another writer's
@@ -119,7 +124,8 @@ func (s *stored) continues(old *stored) bool {
 }
 
 // isAheadOf reports whether a state has more of the log than another. The ids break a tie, so that two states never
-// continue each other.
+// continue each other. Ids say nothing about age: if the later of two states with one index has the lower id, neither
+// continues the other. Unless a third state continues them, an operator then has to choose.
 func (s *stored) isAheadOf(other *stored) bool {
 	if s.index != other.index {
 		return s.index > other.index

@@ -45,7 +45,7 @@ func unlistedOn(
 	if err != nil {
 		return nil, nil, err
 	}
-	repo := repository.Open(opened, "")
+	repo := repository.Open(opened, "") // without a cache
 	all, err := repo.Snapshots(ctx)
 	if errors.Is(err, restic.ErrNoRepository) {
 		return nil, nil, nil

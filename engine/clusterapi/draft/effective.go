@@ -35,6 +35,7 @@ func Effective(v state.View, st *api.Stack) *api.StackSpec {
 		return nil
 	}
 	base := release.Spec
+	// The ttl comes from the newest release, which sets it even if it is rolled back.
 	s := &api.StackSpec{
 		Name: base.Name, Labels: base.Labels, Notify: base.Notify, Services: effectiveServices(v, st.Name, release),
 		Networks: base.Networks, Volumes: base.Volumes, Secrets: base.Secrets, Configs: base.Configs,
@@ -44,16 +45,17 @@ func Effective(v state.View, st *api.Stack) *api.StackSpec {
 		if svc.Removed {
 			continue
 		}
-		// This is the stack as the release that brought the service's version declares it.
+		// from is the stack as declared by the release that brought the service's version. The cases below add the
+		// networks, volumes, secrets and configs that the service uses from it.
 		from := v.StackOf(svc, svc.Version)
 		switch {
 		case svc.Release > release.Number:
-			// A later release has updated the service before it failed, and may have declared new objects for it.
+			// A later release has updated the service before it failed, so its objects replace those of base.
 			addObjects(s, svc.Spec, from)
 		case hasEndedWithoutSuccess(release):
-			// No release has succeeded, and the newest may have dropped what the service uses.
+			// No release has succeeded, so base is the newest. It may have dropped what the service still uses.
 			addObjects(s, svc.Spec, from)
-			// Where both declare an object, this puts the newest release's version back.
+			// Here, base is the later declaration, so it wins where both have an object.
 			addObjects(s, svc.Spec, base)
 		}
 	}
@@ -74,6 +76,7 @@ func effectiveServices(v state.View, stack string, release *api.Release) (servic
 			continue
 		}
 		// A service only gets its new spec when its rollout starts. While that waits for its turn, only r.To has it.
+		// Apply sets To in every rollout that it creates.
 		r := v.Rollout(svc.RolloutId)
 		isRollingForward := r.GetOutcome() == "" && r.GetPhase() == api.PhaseForward
 		if isRollingForward && r.To != nil {
@@ -95,6 +98,7 @@ func dropOrphanedBackups(s *api.StackSpec) {
 			isItsService := svc.Name == vol.Backup.Service && spec.Mounts(svc.Task, vol.Name)
 			return isItsService || slices.ContainsFunc(svc.Task.GetMounts(), writes)
 		}
+		// Programs lists sidecars as services, so that their mounts count too.
 		if vol.Backup != nil && !slices.ContainsFunc(spec.Programs(s).Services, needsBackup) {
 			plain := proto.CloneOf(vol)
 			plain.Backup = nil

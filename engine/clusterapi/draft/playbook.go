@@ -42,7 +42,7 @@ func (b *Builder) fromPlaybook(ctx context.Context, req *api.ApplyRequest, onlyP
 			return nil, err
 		}
 	}
-	if err := d.keepForOldCLI(b.View()); err != nil {
+	if err := d.keepForOldCLI(b.View()); err != nil { // the volumes that the CLI of 0.1.0 leaves out of Compose files
 		return nil, err
 	}
 	if err := b.resolveComposeNetworks(ctx, d); err != nil {

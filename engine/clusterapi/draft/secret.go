@@ -61,6 +61,7 @@ func (b *Builder) chooseSecretValues(v state.View, d *Draft) (map[string]*api.Se
 		if err != nil {
 			return nil, err
 		}
+		// A source must not overwrite a value that an operator has stored for this stack's external secret.
 		if err := d.checkKeepsOwn(v, sec, value); err != nil {
 			return nil, err
 		}
@@ -124,7 +125,7 @@ func (b *Builder) valueFromSource(
 		return old, nil
 	}
 	if d.blind {
-		return b.assumeSecret(d, sec, old)
+		return b.assumeSecret(d, sec, old) // it ignores g, or the caller could use plans to test guesses
 	}
 	if g == nil {
 		return old, nil

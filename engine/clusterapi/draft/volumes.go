@@ -46,7 +46,7 @@ func (d *Draft) checkData(v state.View) error {
 	c.warnOfMemoryVolumes()
 	c.checkVolumeOptions(d.isRollback)
 	c.checkSecondWriters()
-	c.checkBackups(d.newContent)
+	c.checkBackups(d.newContent) // a draft that only rolls back, scales or restarts gets warnings instead
 	if len(c.problems) > 0 {
 		var all []error
 		for _, p := range c.problems {
@@ -83,7 +83,9 @@ func (c *dataCheck) report(tolerated bool, origin, format string, args ...any) {
 	}
 }
 
-// checkStaysWithData refuses new constraints, and services to run near, that would separate a slot from its data.
+// checkStaysWithData refuses new constraints, and services to run near, that would separate a slot from its data. A
+// slot mounts all of its own copies on one node, so the first one stands for them. These checks only report trouble
+// early: if they miss a case, placement still keeps the task from starting without its data.
 func (c *dataCheck) checkStaysWithData(svc *api.ServiceSpec) {
 	old := c.before.Service(svc.Name)
 	hasNewConstraints := old == nil || !slices.Equal(old.Placement.GetConstraints(), svc.Placement.GetConstraints())
@@ -98,7 +100,8 @@ func (c *dataCheck) checkStaysWithData(svc *api.ServiceSpec) {
 		usedSince := c.usedAsGlobal(m)
 		switch {
 		case own && len(usedSince) > 0 && !c.fits(old, rows[0]):
-			// The service was replicated, then global on other nodes, and now becomes replicated again.
+			// The service was replicated, then global, and now becomes replicated again. As a global one, it couldn't
+			// run on the node of the slot's own copy, so that copy lacks what it has written elsewhere since.
 			c.refuseOlderCopy(svc, rows[0], usedSince[0])
 		case hasNewConstraints:
 			c.checkReachable(m, rows)
@@ -106,7 +109,7 @@ func (c *dataCheck) checkStaysWithData(svc *api.ServiceSpec) {
 			// The constraints are the same, but the slot gets data that exists already, perhaps on another node.
 			c.checkReachable(m, rows)
 		}
-		if own && hasNewAnchor {
+		if own && hasNewAnchor { // without own copies, rows only has candidates, which may be on several nodes
 			c.checkNear(m, rows[0], anchor)
 		}
 	}

@@ -23,7 +23,8 @@ const (
 	stopMargin = 20 * time.Second
 )
 
-// isIrreplaceable reports whether a task has to end before another one may start in its place.
+// isIrreplaceable reports whether a task has to end before another one may start in its place. A task that is held or
+// has no node can't be running (MayRun), so it never has to.
 func (s *service) isIrreplaceable(t *api.Task) bool {
 	if !spec.AtMostOne(s.svc.Spec) || !state.MayRun(t) || s.node(t.NodeId) == nil {
 		return false
@@ -76,7 +77,7 @@ func (s *service) awaitsTimeout() bool {
 
 // endWait returns the wait for the end of an irreplaceable task.
 func (s *service) endWait(t *api.Task) *api.Wait {
-	if !s.isAway(t) {
+	if !s.isAway(t) { // away: its node has been down, or unable to observe it, for longer than the service waits
 		return s.newWait(phrase.AwaitsEnd(t.Id))
 	}
 	n := s.node(t.NodeId)
@@ -102,13 +103,17 @@ func (s *service) explainIrreplaceable(t *api.Task) {
 // a change of the count. Only the completions of one run of a job may run side by side.
 func (s *service) rival(t *api.Task) *api.Task {
 	if !spec.AtMostOne(s.svc.Spec) {
-		return s.rivalTwin(t) // with at_most_one, the search below finds the tasks of twins too
+		// Any service may have to wait for a twin that is left from a surge and can't share the slot's data any more
+		// (isInTheWay). With at_most_one, the search below finds the tasks of twins too.
+		return s.rivalTwin(t)
 	}
 	// The list holds for each t of this plan, since a plan only starts the tasks of one run.
 	if s.rivals == nil {
 		s.rivals = []*api.Task{}                         // not nil, so that the search happens only once
 		for _, other := range s.view.TasksOf(s.svc.Id) { // unlike s.Tasks, this includes the quiet slots
-			isOfSameRun := s.isJob() && other.Run == t.Run // superviseAttempts keeps those apart
+			// Within a run, only two attempts of one slot would be rivals, and replaceAttempt creates no second one
+			// while the first is irreplaceable.
+			isOfSameRun := s.isJob() && other.Run == t.Run
 			if s.isIrreplaceable(other) && !isOfSameRun {
 				s.rivals = append(s.rivals, other)
 			}

@@ -58,6 +58,9 @@ func (s *service) loadBusy(focus *Focus) bool {
 	}
 	r := s.view.Rollout(s.svc.RolloutId)
 	next := &Focus{svc: s.svc, rollout: r, size: int(state.Replicas(s.svc))}
+	// A focus is valid while the rows of the service and its rollout are unchanged, and the slots that it leaves out
+	// are still in rotation. For the latter, it keeps the newest epoch of their tasks, which must not exceed the one
+	// that all nodes that are up have applied (s.followed.Applied).
 	if focus.holds(s.svc, r, s.followed) {
 		// The slots that stay unread are left out of next too, so their epoch carries over.
 		next.epoch = focus.epoch
@@ -129,7 +132,9 @@ func (scan replicaScan) isGapless() bool {
 	return scan.slots == scan.replicas && scan.highestKey == strconv.Itoa(scan.replicas)
 }
 
-// scanReplicas separates the busy slots from the quiet ones, and adds those that have to be read again to next.
+// scanReplicas separates the busy slots from the quiet ones, and adds those that have to be read again to next. Only a
+// regular slot with a number can be quiet. Any other, such as a twin or a slot that is leaving, is busy until it is
+// unused.
 func (s *service) scanReplicas(slots iter.Seq2[*api.Slot, []*api.Task], next *Focus) replicaScan {
 	scan := replicaScan{highestKey: "0"}
 	test := s.newQuietTest()

@@ -18,7 +18,8 @@ func (s *service) waitFor(slot *api.Slot, t *api.Task) *api.Wait {
 	if row := s.view.LastOperationRow(slot.Id); s.halts(row) {
 		return s.commitWait(row)
 	}
-	if wait := s.volumeSnapshotWait(t); wait != nil && !t.Hold { // a held task is prepared meanwhile
+	// A held task is placed and prepared during a snapshot, and waits for it in mayEndHold.
+	if wait := s.volumeSnapshotWait(t); wait != nil && !t.Hold {
 		return wait
 	}
 	isFirstAttempt := t.Attempt == 1

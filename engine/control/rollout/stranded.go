@@ -12,14 +12,15 @@ import (
 // rollback gives web.1 its version, but doesn't wait for it. A slot that has merely lost its room during the rollback
 // isn't stranded, and is waited for.
 
-// isStranded reports whether a slot had nowhere to run when an operator's rollback began, and still hasn't. t is its
-// task of the target version, or nil. Waiting for it would keep the bad version in all other slots.
+// isStranded reports whether an operator's rollback skips a slot: its node is cut off, or it had nowhere to run when
+// the rollback began and still hasn't. Waiting for it would keep the bad version in all other slots. t is its task of
+// the target version, or nil.
 func (s *step) isStranded(slot string, t *api.Task) bool {
 	if !s.rollout.Plain {
 		return false
 	}
 	if t == nil {
-		t = state.Latest(s.view.TasksIn(slot))
+		t = state.Latest(s.view.TasksIn(slot)) // a task of another version also shows whether the node is cut off
 	}
 	if t.GetNodeId() != "" {
 		if t.Unreachable {
@@ -31,8 +32,8 @@ func (s *step) isStranded(slot string, t *api.Task) bool {
 	return s.lacksOnlyANode(t) && s.isFormerNodeGone(slot)
 }
 
-// lacksOnlyANode reports whether an unplaced task of the target version waits for a node, and neither for a dependency
-// nor for its restart after a failure. t may be nil.
+// lacksOnlyANode reports whether an unplaced task of the target version just waits for a node. Any wait counts as that,
+// unless it is for a dependency, or the task follows a failed attempt and so may be backing off. t may be nil.
 func (s *step) lacksOnlyANode(t *api.Task) bool {
 	if t.GetWait() == nil || t.Version != s.target() {
 		return false
@@ -44,9 +45,10 @@ func (s *step) lacksOnlyANode(t *api.Task) bool {
 // isn't up now.
 func (s *step) isFormerNodeGone(slot string) bool {
 	journal := s.rollout.Journal
+	// A plain rollout moves forward, but with the ops of an automatic rollback, so rollbackStart applies to it too.
 	start := rollbackStart(journal)
 	if start == len(journal) {
-		return false
+		return false // its first op isn't in the journal yet
 	}
 	// The rollback's first op has recorded the node of each slot that had one (see pin).
 	nodeOfSlot := journal[start].Places

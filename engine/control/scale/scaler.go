@@ -36,13 +36,13 @@ type Scaler struct {
 	started time.Time // of the first Observe
 	// usedAt is the last time at which the service was in use, or there was another reason for it not to sleep.
 	usedAt     time.Time
-	demandedAt time.Time // of the last wish that was a demand
+	demandedAt time.Time // of the last demand: a wish for tasks even without any load
 	// tunnelHoldStart is the time of the last decision in which no tunnel stood in the way of a lower count. The first
 	// decisions set it: during settleTime, the floor is never below the count, so no tunnel is in the way.
 	tunnelHoldStart time.Time
 	// failingSince is when the policy began to fail; it is zero while the policy works.
 	failingSince time.Time
-	probed       []string // as in the last wish
+	probed       []string // ids of the other services that the probes of the last wish connect to
 	// peaks has the wishes of the last down_after that are higher than all later wishes, oldest first. So their counts
 	// fall, and the first is the floor. They include the counts that restartDelays records during a hold.
 	peaks []peak
@@ -94,7 +94,7 @@ func (s *Scaler) restartDelays(sit Situation, now time.Time) {
 	if isHeld { // the load may be wrong, so down_after starts afterwards
 		s.recordWish(sit.Count, sit.Spec, now)
 	}
-	if isHeld || sit.keepsATask() {
+	if isHeld || sit.keepsATask() { // it keeps one while it is unhealthy, needed, probed or has a tunnel
 		s.usedAt = now
 	}
 }

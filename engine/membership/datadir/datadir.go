@@ -12,6 +12,7 @@
 //	layers/          an engine's layers of images
 //	restored.json    see Restored
 //	cluster-backup/  restic's cache for the backups of the cluster's state
+//	log-archive/     an agent's logs of ended tasks
 //	format           the version of the log's entries
 package datadir
 

@@ -125,7 +125,8 @@ func isNew(h *api.Webhook, e *api.Event, isBacklog bool) bool {
 }
 
 // completedIndex returns the index of the log entry that a webhook is done with once it has got an event. It returns 0
-// if that entry has caused further events for the webhook, which a new leader would otherwise skip.
+// if that entry has caused further events for the webhook, which a new leader would otherwise skip. The events of an
+// entry are added at once, so they are adjacent in one result of Since.
 func completedIndex(h *api.Webhook, sent *api.Event, later []*api.Event) uint64 {
 	if sent.Index == 0 {
 		return 0

@@ -8,7 +8,7 @@ type Change struct{ Before, After any }
 // Txn is a transaction, for one goroutine. Its DB has its writes. To abort it, drop it.
 type Txn struct {
 	*DB
-	owner   *owner
+	owner   *owner // marks the tree nodes that it may change in place; it copies all others
 	changes []Change
 	newest  map[rowID]int    // the position of each row's change in changes
 	ranked  map[rowID]string // see noteRank

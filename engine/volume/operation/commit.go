@@ -70,7 +70,7 @@ func (r *runner) switchToNewData(row *api.Volume) {
 	row.Exists = true
 
 	row.Empty = false
-	row.Written = false
+	row.Written = false // it marks a copy that was reported empty, and has had a writer since
 	row.Missing = false
 	row.Unowned = false
 	row.Adopted = false

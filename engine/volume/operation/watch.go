@@ -85,7 +85,7 @@ func (r *runner) monitorPeriod() time.Duration {
 // failAfterCommit ends a committed operation as failed. The new data stays, because a task may have written to it.
 func (r *runner) failAfterCommit(why *api.Phrase) {
 	if r.kind.KeepsData {
-		r.measureStop()
+		r.measureStop() // the backup is still good, and records for how long it has stopped the tasks
 		r.end(api.OutcomeFailed, why)
 		return
 	}

@@ -13,8 +13,9 @@ import (
 
 // The last step of the search for a task's node: whether the task can start where its data is, and what to tell the
 // operator if not. A row has a nodeProblem if its node is down or removed, and a Fault if the copy itself can't be
-// used, as when it is missing. problem checks both. n.firm has the rows with data among which the task's node was
-// chosen.
+// used, as when it is missing. problem checks both. A need is one volume of the task, and its firm rows are those with
+// data among which the node was chosen. h.Row is the row that decided it, and may belong to another slot of the task's
+// group.
 
 // obstacle returns why a task can't be placed at its home now, or nil.
 func (l *Ledger) obstacle(h *Home) *api.Phrase {
@@ -51,7 +52,8 @@ func (l *Ledger) rowToCheck(h *Home, n *need) *api.Volume {
 	if row := rowOn(n.firm, h.Node); row != nil {
 		return row
 	}
-	// Without a firm row, the task gets whichever copy the node has. That only matters if the copy is faulty.
+	// Without a firm row, the task gets whichever copy the node has. That only matters if the copy is faulty, as the
+	// agent would refuse it. idOn fills in the node's placeholders; "" is the name to use if the node was removed.
 	row := l.copyOn(l.idOn(h.svc.Stack, n.Data, h.Node, ""), h.Node)
 	if row != nil && isFaulty(row) {
 		return row
@@ -59,7 +61,9 @@ func (l *Ledger) rowToCheck(h *Home, n *need) *api.Volume {
 	return nil
 }
 
-// globalObstacle returns why the task of a global service can't use a volume on its node now, or nil.
+// globalObstacle returns why the task of a global service can't use a volume on its node now, or nil. Unlike obstacle,
+// it lets a slot join a row during an operation, as long as that hasn't stopped the tasks. The copies that only
+// global services use never move, so no move can leave their slots behind.
 func (l *Ledger) globalObstacle(id string, node *api.Node) *api.Phrase {
 	if row := l.copyOn(id, node.Id); row != nil {
 		if why := Fault(l.view, row); why != nil {
@@ -73,7 +77,8 @@ func (l *Ledger) globalObstacle(id string, node *api.Node) *api.Phrase {
 	// A removed node with the same name had the same slot, so the task waits for that node's data.
 	for _, row := range l.copiesOf(id).live {
 		isOfNamesake := row.NodeName == node.Name && l.view.Node(row.NodeId) == nil
-		if isOfNamesake && (row.Exists || HoldsData(row)) { // even a copy that was empty may have data by now
+		// HoldsData includes faulty and busy rows. Exists adds a copy that was empty, but may have data by now.
+		if isOfNamesake && (row.Exists || HoldsData(row)) {
 			return l.problem(row)
 		}
 	}
@@ -164,9 +169,9 @@ func Lost(v state.View, row *api.Volume, why *api.Phrase) *api.Phrase {
 		return why
 	}
 	if isNodeDown {
-		return phrase.BackedUp(row.Id, why)
+		return phrase.BackedUp(row.Id, why) // the node may return, so this only mentions the backup
 	}
-	return phrase.Recoverable(row.Id, why)
+	return phrase.Recoverable(row.Id, why) // this advises `orch volume recover`
 }
 
 // Fault returns why the agent of a row's node starts no task on it, or nil.

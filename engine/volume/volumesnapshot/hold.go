@@ -32,7 +32,7 @@ func HoldsTask(v state.View, svc *api.Service, t *api.Task) *api.Phrase {
 		if !slices.Contains(row.Slots, t.SlotId) || isComplete(snapshotOf(v, r, row)) {
 			continue
 		}
-		if !hasStartedOn(v, r, row) { // otherwise it is too late for a snapshot
+		if !hasStartedOn(v, r, row) { // once a new task was free to start on the row, it is too late for a snapshot
 			return phrase.AwaitsSnapshot(row.Id)
 		}
 	}
@@ -66,7 +66,8 @@ func bringsNewCode(r *api.Rollout, t *api.Task) bool {
 }
 
 // HoldsJob returns why a job may not run for its release yet, or nil: a service that depends on it has a snapshot to
-// take, and the job may be its migration. failure is set if that snapshot has failed.
+// take, and the job may be its migration. Both results are about the first incomplete snapshot, and failure is set if
+// that has failed.
 func HoldsJob(v state.View, job *api.Service) (wait, failure *api.Phrase) {
 	if !runsOnce(job.Spec) || hasRun(job) || !v.HasVolumes(job.Stack) {
 		return nil, nil
