@@ -112,7 +112,7 @@ func (s *subject) requestBackups(
 ) (runs []*api.BackupRun, err error) {
 	for _, t := range s.tracks {
 		if t.spec == nil {
-			continue
+			continue // no backups are declared for it
 		}
 		if node != nil && t.row.GetNodeId() != node.Id {
 			continue
@@ -120,6 +120,7 @@ func (s *subject) requestBackups(
 		if target != "" && t.spec.Target != target {
 			continue
 		}
+		// With a temporary obstacle, the run waits in the queue.
 		if o := t.obstacle(v); o != nil && !o.temporary {
 			return nil, o.refusal("cannot back up " + t.title())
 		}

@@ -59,7 +59,7 @@ func Failed(c *api.Certificate, issuer string, p *Problem, now time.Time) *api.C
 	c.Failures = slices.DeleteFunc(c.Failures, func(old *api.CertificateFailure) bool { return old.Issuer == issuer })
 	c.Failures = append(c.Failures, f)
 	if p.Unproven { // this reads the order, so it comes before that is dropped
-		c.Challenge = challengeAfter(c)
+		c.Challenge = challengeAfter(c) // the next order tries another type of challenge
 	}
 	if p.Over {
 		c.Order = nil

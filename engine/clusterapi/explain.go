@@ -96,7 +96,7 @@ func addProblemSlots(v state.View, out *api.Explanation, notes volumeNotes, now 
 	state.SortSlots(slots)
 	isExplained := map[string]bool{} // by reason
 	for _, slot := range slots {
-		t := asShown(v, taskOf[slot.Id])
+		t := asShown(v, taskOf[slot.Id]) // unreachable while its node is down
 		if state.SlotRoleOf(slot).IsRemoved() || t.GetStatus().GetState() == api.TaskState_TASK_STATE_COMPLETE {
 			continue // it isn't meant to run any more
 		}

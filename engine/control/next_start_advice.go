@@ -30,9 +30,11 @@ func Advice(v state.View, svc *api.Service, now time.Time) string {
 		if next := t.startNeeds(svc); next != nil {
 			return next.Advice
 		}
+		// The request depends on the service's plan, for example for the node of its anchor. That plan reads all slots,
+		// assumes that all nodes have applied the endpoint table, and is never proposed.
 		r := t.request(planned{svc, reconcile.Service(v, svc, state.Everywhere, now, nil)}, task)
 		if t.awaitsData(r) != nil || t.try(v, r).Node != "" {
-			return "" // it isn't a node that the task lacks
+			return "" // the task waits for its data, or a node would take it
 		}
 		_, advice := t.advise(r)
 		return advice
@@ -58,11 +60,12 @@ func (t *trial) withoutData(home *place.Home) *api.NextStart {
 }
 
 // advise returns what to do about a request that no node fits, and the name of the node that this is about. It tries
-// each remedy on the scheduler, and returns the first that works.
+// each remedy on the scheduler, and returns the first that works. The task must not be waiting for its data.
 func (t *trial) advise(r schedule.Request) (node, advice string) {
 	if node, advice := t.adviseMove(r); advice != "" {
 		return node, advice
 	}
+	// Bringing a node back, activating it or labeling it is better than also scaling other services down.
 	for _, scope := range []repairScope{onlyTheNode, alsoOtherServices} {
 		if node, steps := t.shortestRepair(r, scope); steps != nil {
 			return node, strings.Join(steps, ", then ")
@@ -75,7 +78,7 @@ func (t *trial) advise(r schedule.Request) (node, advice string) {
 		steps = append(steps, "make room on "+node+" or lower the resources in its playbook")
 		return node, strings.Join(steps, ", then ")
 	}
-	// No command helps if the only possible node has a broken runtime, such as Docker.
+	// No command helps if the task is tied to the node r.Pin, and its runtime there, such as Docker, is broken.
 	if n := t.view.Node(r.Pin); r.IsTied() && spec.RuntimeError(n, r.Spec.Runtime) != "" {
 		advice = "repair node " + n.Name
 		if r.Service.Spec.Mode == api.ModeGlobal {
@@ -90,7 +93,7 @@ func (t *trial) advise(r schedule.Request) (node, advice string) {
 func (t *trial) adviseMove(r schedule.Request) (node, advice string) {
 	home := t.homes[r.Task.Id] // where its data is, as noted when the request was built; may be nil
 	if !home.IsFixed() {
-		return "", ""
+		return "", "" // no data ties the task to a node
 	}
 	// This only plans the move, which also chooses its target. An error means that a move is no remedy.
 	move, err := operation.Move(t.view, operation.MoveRequest{Volume: home.Row.Id, From: home.Node}, t.now)
@@ -110,7 +113,7 @@ func (t *trial) adviseMove(r schedule.Request) (node, advice string) {
 // that use the volume, not for those that have to run near them.
 func (t *trial) fitsOn(r schedule.Request, node string) bool {
 	r.Pin = node
-	r.Loose = false
-	r.Fallback = ""
+	r.Loose = false // a loose pin is only a preference
+	r.Fallback = "" // the drained or paused node that it could otherwise use as a last resort
 	return t.try(t.view, r).Node != ""
 }

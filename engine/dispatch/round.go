@@ -12,7 +12,8 @@ import (
 // sessions, and each one builds and sends its own messages (send.go). So a slow node holds up no other.
 //
 // A session starts over when it needs the whole endpoint table: it is new, has fallen far behind, or needs another
-// stack for a probe. It is paused from then until a round has queued that table.
+// stack for a probe. It is paused from then until a round has queued that table. An agent that runs without a network
+// gets no table (appliesTable is false), so its session isn't paused.
 
 // A session that is further behind than this gets everything again instead of the changes.
 const (
@@ -46,7 +47,8 @@ func (d *Dispatcher) round(f *feed, changes []state.Change, missed bool) int {
 	// The order of the remaining steps doesn't matter to sessions, which can't take their outboxes while d.mu is held.
 	d.queueTasks(changed, woken)
 	d.queueOrders(f.view, changed, woken)
-	// The host of a node that is gone may have joined again under a new id, and have reported the same volumes.
+	// If a node with volumes is down or removed, its host may have joined again under a new id, and have reported the
+	// same volumes. They can only be recognized now, so the stored reports are evaluated again.
 	if missed || slices.ContainsFunc(changed.left, func(node string) bool { return leavesData(f.view, node) }) {
 		d.volumeReports.review()
 	}
@@ -137,17 +139,20 @@ func (d *Dispatcher) applyNodeChanges(nodes map[string]bool, missed bool, woken 
 	}
 }
 
-// subscribe passes the nodes and their sessions to the feed, and returns the sessions that start over.
+// subscribe tells the feed what has happened outside the state since the last round: which nodes are down or late with
+// a heartbeat, and which sessions have ended or start over. It returns those that start over.
 func (d *Dispatcher) subscribe(f *feed) (started []*session) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.liveness != nil {
+	if d.liveness != nil { // nil means unchanged
 		f.nodes.set(d.liveness)
 	}
 	for node := range d.resubscribe {
 		if s := d.sessions[node]; s != nil && s.appliesTable {
 			f.subscribe(&subscriber{node: node, unpacks: s.unpacks, probed: slices.Clone(s.probed), agreed: s.agreed})
-			s.agreed = agreement{} // it is outdated after the first update
+			// agreed is what the agent has kept from its previous session, and needn't get again (resume.go). It is
+			// outdated after the first update.
+			s.agreed = agreement{}
 			started = append(started, s)
 		} else {
 			f.unsubscribe(node)
@@ -161,6 +166,7 @@ func (d *Dispatcher) subscribe(f *feed) (started []*session) {
 // startOver has the next round send a session all of the table that it needs, or forget one that has ended. d.mu is
 // held.
 func (d *Dispatcher) startOver(s *session) {
+	// No agent can have applied this epoch, so the node counts as behind. queueTable sets the real one.
 	d.progress.expect(s, unknownEpoch)
 	s.paused = s.appliesTable // its tasks and queries must not overtake the rows that they need
 	d.resubscribe[s.node] = true

@@ -78,7 +78,9 @@ func (w *World) startAgent(n *api.Node) {
 // NodeDown disconnects a node; its tasks run on.
 func (w *World) NodeDown(name string) error {
 	w.Cut(name)
-	w.replayReports() // this only queues them, so they are evaluated after the change below
+	// Its host may have reported the same volumes under a new id. This only queues the reports, so they are evaluated
+	// after the change below.
+	w.replayReports()
 	return w.NodeSet(name, &api.SetNode{Status: api.NodeDown, StatusReasonPhrase: phrase.HeartbeatsEnded})
 }
 

@@ -46,11 +46,14 @@ func (w *writer) createService(r *api.Release, old *api.Service, s *api.ServiceS
 		predecessor = nil // the count that autoscale had chosen has gone with it
 	}
 	w.keepCount(predecessor, svc)
-	// A sleeping service in a stopped stack gets no step that would wake it. So it gets a count of 1 here, and the
-	// start of the stack shows whether its new version works.
+	// A sleeping service wakes for a new version, to show whether that works. With stableAtOnce, no rollout does that,
+	// so it gets a count of 1 here. In a stopped stack, the task then starts with the stack.
 	if when == stableAtOnce && version != predecessor.GetVersion() {
-		w.wakeFor(w.Stack(r.Stack).GetRelease(), svc) // not r.Number: undoStep passes the stable release as r
+		// The number only appears in the reason. It isn't r.Number, because undoStep passes the stable release as r.
+		w.wakeFor(w.Stack(r.Stack).GetRelease(), svc)
 	}
+	// If stacks share a Compose name on a network, the one that had it first keeps it. inherit doesn't copy that time,
+	// so the service's claim dates from now.
 	w.noteComposeNames(svc, s)
 	w.putServiceRow(svc)
 }
@@ -65,6 +68,7 @@ func (w *writer) inherit(old, svc *api.Service) {
 		svc.StableRelease = old.StableRelease
 	}
 
+	// A job keeps its runs, so that their numbers continue and a version that has run doesn't run again.
 	svc.Run = old.Run
 	svc.DeclaredRun = old.DeclaredRun
 	svc.EndedRuns = old.EndedRuns
@@ -77,8 +81,9 @@ func (w *writer) inherit(old, svc *api.Service) {
 	}
 }
 
-// resetSlots gives all slots of a service its version, and detaches them from rollouts and runs. The slots of a surge
-// are removed, and all others are wanted again.
+// resetSlots gives all slots of a service its version, and detaches them from rollouts and runs. It sets Removed on the
+// slots of a surge, and clears it on all others, even if they were scaled away. The control loop then removes those
+// that the count or the mode doesn't call for, without starting tasks in them.
 func (w *writer) resetSlots(svc *api.Service) {
 	for _, old := range w.SlotsOf(svc.Id) {
 		slot := proto.CloneOf(old)

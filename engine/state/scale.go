@@ -42,7 +42,8 @@ func (v View) AutoscaledServices() []*api.Service {
 	return find[*api.Service](v, servicesByFeature, withAutoscale)
 }
 
-// IsReleasing reports whether the stack of a service has a release in progress, or the service isn't Settled.
+// IsReleasing reports whether the stack of a service has a release in progress, or the service has a rollout that is
+// under way, waits for an operator or has failed.
 func (v View) IsReleasing(svc *api.Service) bool {
 	r := v.Release(svc.Stack, v.Stack(svc.Stack).GetRelease())
 	isOpen := r != nil && r.Outcome == ""
@@ -135,7 +136,7 @@ func (w *writer) changeScale(svc *api.Service, c *api.ScaleChange) {
 	c.At = w.now
 	w.noteSleepNode(svc, c)
 	pinned := c.Kind == api.ScalePin
-	if c.Kind == api.ScaleBounds { // new bounds may change a pinned count, but it stays pinned
+	if c.Kind == api.ScaleBounds { // from keepCount: new bounds may change a pinned count, but it stays pinned
 		pinned = svc.Scale.GetPinned()
 	}
 	earlier := svc.Scale.GetChanges()

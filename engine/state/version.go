@@ -10,18 +10,21 @@ import (
 // A task only knows its version. Settings of the stack, such as who shares the task's volumes, are in the release that
 // declares this version. A version's row names the newest such release.
 
-// ReleaseOf returns the release that declares a version of a service. It returns nil for the version of a console, for
-// one that only ended tasks have, and before the command set KnowsWriters.
+// ReleaseOf returns the release that declares a version of a service. It returns nil if the version's row names none,
+// as for a console and before the command set KnowsWriters. It also does if that release has been deleted, which can
+// happen once only ended tasks have the version (see releasesInUse).
 func (v View) ReleaseOf(svc *api.Service, version string) *api.Release {
 	number := v.Version(svc.GetId(), version).GetRelease()
 	if version == svc.GetVersion() {
-		// The version's row names the newest release that declared it, but that one may have been rolled back.
+		// The row may name release 5 while the service is back at release 4, which has the same version, because 5 was
+		// rolled back. Then the settings of 4 apply. min also keeps the 0 of a row that names no release.
 		number = min(number, svc.GetRelease())
 	}
 	return v.Release(svc.GetStack(), number)
 }
 
-// StackOf returns the stack that declares a version of a service.
+// StackOf returns the stack that declares a version of a service, and never nil. If the release isn't known, it falls
+// back on one that declares the task's volumes, preferably the service's current one.
 func (v View) StackOf(svc *api.Service, version string) *api.StackSpec {
 	if r := v.ReleaseOf(svc, version); r != nil {
 		return r.Spec
@@ -67,7 +70,8 @@ func (w *writer) recordReleases(from, to uint32) {
 	}
 }
 
-// releasesInUse returns the releases that declare what a service runs.
+// releasesInUse returns the releases that declare what a service runs, which forgetReleases must keep. The list may
+// have duplicates, and has 0 for a release that isn't known.
 func (v View) releasesInUse(svc *api.Service) (numbers []uint64) {
 	versions := []string{svc.Version}
 	for t := range v.EachTaskOf(svc.Id) {

@@ -72,6 +72,7 @@ func (d *Draft) reuseDigests(v state.View, old *api.StackSpec) (unresolved []*ta
 	}
 	isRetry := isStuck(v, d.Release.Stack)
 	for _, svc := range programs {
+		// A playbook resolves the tags of all services, and an operator's command only those of the one it changes.
 		if !d.resolvesTags(serviceOf(svc)) || !spec.HasMutableTag(svc.Task) {
 			continue
 		}

@@ -100,7 +100,7 @@ func (d *Draft) keepMissingFiles(v state.View) error {
 		}
 		missing := missingFiles(deployed, vol.Files, pruned[vol.Name])
 		d.carryFiles(vol, from, missing)
-		d.noteMissingFiles(at, missing)
+		d.noteMissingFiles(at, missing) // this reads the files that carryFiles has added
 	}
 	return nil
 }

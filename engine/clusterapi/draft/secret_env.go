@@ -56,7 +56,7 @@ func (b *Builder) checkSecretTexts(svc *api.ServiceSpec, values map[string]*api.
 		for _, secret := range api.SecretsIn(t.text) {
 			value := values[secret]
 			if value == nil {
-				continue
+				continue // the stack doesn't declare this secret
 			}
 			content, err := b.Key.Open(state.SecretID(value.Stack, value.Name), value.Sealed)
 			if err != nil {

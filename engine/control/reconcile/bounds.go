@@ -100,6 +100,8 @@ type taskCount struct {
 	inRotation bool // one of them gets new connections from every node
 }
 
+// countTasks counts the tasks of a slot. A task is away once its node has been down, or unable to observe it, for
+// longer than the service waits. It lingers if it was scaled away and only finishes its requests.
 func (s *service) countTasks(slot string) taskCount {
 	var count taskCount
 	for _, t := range s.tasks[slot] {
@@ -127,7 +129,7 @@ func (s *service) isServing(t *api.Task) bool {
 // connections.
 func (s *service) inRotation(t *api.Task) bool { return s.isServing(t) && s.isAppliedEverywhere(t) }
 
-// maxSurge returns how many tasks may run beside n slots: max_surge, or else n. Only an operator overrides it.
+// maxSurge returns how many tasks may run beside n slots: max_surge, or else n. `orch rollback --now` lifts the limit.
 func (s *service) maxSurge(n int) int {
 	text := s.svc.Spec.GetUpdate().GetMaxSurge()
 	switch {

@@ -15,7 +15,8 @@ import (
 // step that stays begun and may still recover (see isFailing).
 
 // judgeSteps returns the release's steps with their new states. Of the steps in progress, it only judges those that are
-// failing, or whose services may have changed.
+// failing, or whose services may have changed. A failing step needs a fresh verdict, because failHopelessSteps may give
+// it up in this plan.
 func (p *plan) judgeSteps(changed []string) []*api.ReleaseStep {
 	hasChanged := make(map[string]bool, len(changed))
 	for _, name := range changed {
@@ -57,8 +58,10 @@ func (p *plan) judge(s *api.ReleaseStep) (state string, why *api.Phrase) {
 	if _, why := volumesnapshot.HoldsJob(p.view, svc); why != nil {
 		return api.StepFailed, why
 	}
+	// A rollback with data has no rollouts. It stops the outgoing tasks, which have the replaced version or data. They
+	// count as ready until they have stopped, so the status can't be trusted before then.
 	if p.takesDataBack() && slices.ContainsFunc(p.view.TasksOf(svc.Id), p.view.IsOutgoing) {
-		return api.StepBegun, nil // the outgoing tasks count as ready until they have stopped
+		return api.StepBegun, nil
 	}
 	return p.judgeByStatus(s, svc)
 }
@@ -87,7 +90,9 @@ func (p *plan) judgeSucceeded(ro *api.Rollout) (string, *api.Phrase) {
 	// return has succeeded, so the step fails.
 	if ro.Kept {
 		why := phrase.ReasonOf(ro)
-		if p.isUndoneOnFailure() { // the release then names the kept services itself
+		// The reason has two parts: why the service is kept, and the original failure. If the whole release is going to
+		// be rolled back, that reports the first part (rollback.go), so the step only gets the second.
+		if p.isUndoneOnFailure() {
 			_, why = phrase.SplitKept(why)
 		}
 		return api.StepFailed, why
@@ -105,15 +110,18 @@ func (p *plan) judgeSucceeded(ro *api.Rollout) (string, *api.Phrase) {
 // judgeByStatus is judge for a step without a rollout, such as one that scales a service or runs a job.
 func (p *plan) judgeByStatus(s *api.ReleaseStep, svc *api.Service) (state string, why *api.Phrase) {
 	current := status.Progress(p.view, svc, p.now)
-	// A job is marked as tolerated if an operator's rollback has set its version. Its status then isn't Failed. This
-	// mark is unrelated to that of a step (see isTolerated).
+	// current.State is what operators see, whereas current.Failed says that the failure counts against a release. It
+	// doesn't for a job whose version a rollback has set, which svc.Tolerated marks. That mark is unrelated to the one
+	// on a step (see isTolerated).
 	hasToleratedFailure := svc.Tolerated && current.State == api.ServiceFailed
 	hasJobFailed := svc.Spec.Mode == api.ModeJob && (current.Failed || hasToleratedFailure)
 	switch {
 	case hasJobFailed && p.rollsBack(s.Service):
 		// An operator's rollback goes on without the job, and only notes its failure.
 		return api.StepDone, phrase.ToleratedInRollback(phrase.NamedJobFailed(s.Service, phrase.Quote(current.Reason)))
-	case hasJobFailed && svc.Tolerated: // a playbook has run it again, and now its failure counts
+	case hasJobFailed && svc.Tolerated:
+		// The mark stays until the job's version changes. If a later release runs that version, its failure counts.
+		// This comes before Converged, which is set for such a job.
 		return api.StepFailed, phrase.Quote(current.Reason)
 	case current.MonitoredUntil != nil:
 		// The tasks are ready, but have to stay so for the `monitor` of the service's update policy.

@@ -177,7 +177,7 @@ func (s *step) displacedBy(adopted []*api.Slot) []*api.Slot {
 		}
 		return filter(s.slots, func(slot *api.Slot) bool { return nodes[state.SlotNode(slot)] })
 	}
-	old := s.remaining()
+	old := s.remaining() // the slots that don't have the new version yet
 	slices.SortStableFunc(old, s.compareForRemoval)
 	slices.SortStableFunc(old, s.turns().compare) // the holders of roles go last in any case
 	surplus := max(len(s.slots)+len(adopted)-int(state.Replicas(s.svc)), 0)

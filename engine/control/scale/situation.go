@@ -76,8 +76,8 @@ func isReadyReplica(v state.View, slot *api.Slot, tasks []*api.Task) bool {
 	return twin.Role == state.SlotStandingIn && twin.Serving >= state.ServingReachable
 }
 
-// hasLiveDependent reports whether a service that needs another one still has tasks, such as those that drain. Like
-// View.WhyAwake, it looks past a job that stands between them.
+// hasLiveDependent reports whether a service that needs another one still has tasks, such as those that drain. It looks
+// past dependents without tasks, as a server may depend on its database only through the job that migrates it.
 func hasLiveDependent(v state.View, service string, seen map[string]bool) bool {
 	seen[service] = true
 	for _, dependent := range v.Needing(service) {

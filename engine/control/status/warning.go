@@ -48,7 +48,8 @@ func (s *summary) failedOnSchedule() string {
 	return ""
 }
 
-// unkeptDataWarning returns a warning if the service's tasks have data of their own that is deleted with them, or "".
+// unkeptDataWarning returns a warning if the image keeps data at paths where the service mounts nothing, or "". That
+// data is deleted with each task.
 func (s *summary) unkeptDataWarning() string {
 	if s.svc.Spec.Mode == api.ModeJob {
 		return ""

@@ -169,8 +169,8 @@ func (w *Writer) Append(frame []byte) (err error) {
 		return nil
 	case u.stored:
 		return nil
-	// What the file has is wrong, so it is discarded. The errors below only concern this frame, and leave the file.
 	case u.size%layerchunk.Size != 0:
+		// The file's own content is wrong, so it is discarded. An invalid frame, as below, leaves the file in place.
 		return w.refuse("only the last chunk of layer %s may be shorter than %d bytes", u.id, layerchunk.Size)
 	case len(frame) > frameLimit:
 		return fmt.Errorf("%w: a chunk of layer %s has %d bytes", ErrInvalid, u.id, len(frame))

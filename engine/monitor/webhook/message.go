@@ -109,7 +109,7 @@ func slackText(text string) string {
 	return mention.ReplaceAllString(text, "${0}\u200b")
 }
 
-// Fill returns a template with the fields of an event (spec.TemplateFields), or its Text if that is empty.
+// Fill returns a template with the fields of an event (spec.TemplateFields). An empty template gives the event's Text.
 func Fill(template, cluster string, e *api.Event) string { return fill("", template, cluster, e) }
 
 // fill is like Fill, and escapes the fields for a format. The template keeps its own markup.

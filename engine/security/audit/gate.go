@@ -29,7 +29,7 @@ type Nodes interface {
 	AwaitConnected(ctx context.Context, node string) bool
 }
 
-// Gate is the Store and the Nodes of handlers.
+// Gate is the Store and the Nodes that handlers use. It stores a request's audit entry with its first change.
 type Gate struct {
 	Store
 	Nodes
@@ -56,7 +56,7 @@ func (g *Gate) Propose(ctx context.Context, command *api.Command) (state.Result,
 	// The lock is held during the commit, so that only one of a handler's concurrent commands carries the entry.
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.repeats {
+	if c.repeats { // the handler has called DescribeRepeated, as for each connection to a port
 		g.repeating.Lock()
 		defer g.repeating.Unlock()
 	}

@@ -68,7 +68,7 @@ func (r *runner) isPassRecorded() bool {
 	return len(passes) > 0 && passes[len(passes)-1].Seq == r.op.Seq
 }
 
-// recordPass adds the work that has ended to the passes, once.
+// recordPass adds the work that has ended to the passes, once. r.op and r.rows show the change immediately.
 func (r *runner) recordPass() {
 	if r.isPassRecorded() {
 		return
@@ -124,7 +124,7 @@ func (r *runner) startPass() { r.enter(api.VolumeCopy, r.passTimeout()) }
 // isWorthAnotherPass reports whether copying again right away is likely to shorten the downtime.
 func (r *runner) isWorthAnotherPass() bool {
 	if r.op.Wait != nil {
-		return false // a move that waits pauses between its passes
+		return false // the wait lasts across passes, and a move that waits pauses between them
 	}
 	if len(r.runningTasks()) == 0 {
 		return false // there is no downtime

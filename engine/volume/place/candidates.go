@@ -21,12 +21,17 @@ import (
 // For example, db.1 and db.2 have copies on the nodes a and b. A new db.3 has no candidates, as both copies are spoken
 // for (due.go), so it starts empty. If the service is renamed to pg, nobody uses them, so they are "due": a new slot
 // must not ignore them. pg.2 is the "heir" of db.2, as it has the same number, and gets the copy on b.
+//
+// A copy that is in use can be due as well: if the volume is shared, or to an heir whose predecessor ran on one node
+// with other replicas. For a twin, h.slot is the slot whose data it uses (db.2), and h.taskSlot is its own (db.2+).
 
 // findCandidates fills in the rows that a slot could get for one of its volumes. It stops at the first of these that
 // has a firm row: the slot's own rows, for a surge the rows that other slots use, and the rows that are due to it.
 func (l *Ledger) findCandidates(h *Home, n *need) {
 	s := l.surveyFor(h, n.Data)
-	n.anyWillDo = h.groups.MayStaySpread(n.Name) // the default; findFirstCopy and addGlobalCopies may change it
+	// Shared data may stay spread over several copies if it allows several writers, and the stack doesn't set `copies`.
+	// This is only the default, which findFirstCopy and addGlobalCopies may change.
+	n.anyWillDo = h.groups.MayStaySpread(n.Name)
 
 	l.addCandidates(h, n, s.bySlot[h.slot])
 	if len(n.firm) > 0 {
@@ -66,7 +71,7 @@ func (l *Ledger) findFirstCopy(h *Home, n *need, s *survey) {
 		// There is no data under this name. A folder may have some under its previous path.
 		n.firm = l.overlappingFolders(h, n)
 	case n.shared:
-		// The slot joins a copy that is in use, preferably by its own service.
+		// The slot joins a copy that is in use, preferably by its own service. If no row matches, prefer keeps all.
 		n.firm = prefer(due, s.isUsed)
 		n.firm = prefer(n.firm, func(row *api.Volume) bool { return s.isUsedBy(row, h.svc.Name) })
 	default:
@@ -95,8 +100,9 @@ func (l *Ledger) findFirstCopy(h *Home, n *need, s *survey) {
 // n.firm and n.unused must be set.
 func (l *Ledger) mayPickAnyCopy(h *Home, n *need, s *survey) bool {
 	if n.unused {
-		// The copies that the slot doesn't take might stay unused, so an operator has to choose. The exception is what
-		// a global service has left: had that succeeded, the slot would share its copy on any node.
+		// The copies that the slot doesn't take might stay unused, so an operator has to choose. The exception is the
+		// copies that a global service has left in a failed rollout. Had the rollout succeeded, the slot would have
+		// used the copy on whichever node it got.
 		return l.areLeftByRollback(h, n, s)
 	}
 	if !n.shared {
@@ -142,8 +148,8 @@ func (l *Ledger) overlappingFolders(h *Home, n *need) (rows []*api.Volume) {
 	return rows
 }
 
-// isLoose reports whether a task may leave a row behind: no task has started on it, and none that shares it is about
-// to. shared says that the task shares the row with all slots that it lists, and not only with its twin.
+// isLoose reports whether a task may leave a row behind. That requires a row without data, whose copy usually hasn't
+// been created yet. shared says that the task shares the row with all slots that it lists, and not only with its twin.
 func (l *Ledger) isLoose(h *Home, row *api.Volume, shared bool) bool {
 	if HoldsData(row) || row.Written { // Written: a writer has run since the node last looked
 		return false

@@ -12,6 +12,14 @@ import (
 	"orch/internal/prose"
 )
 
+// These warnings are about data that gets several copies by default. Say web has 2 replicas that write to the volume
+// "uploads", and its playbook doesn't set `copies`. On two nodes, each replica only sees its own uploads.
+//
+// The users of some data are the slots that mount it, and its mounters are their services. Neither includes global
+// services. A mounter is independent unless it is `near` another one, whose copies it then uses. Data with several
+// independent mounters is shared, so that all users run on one node. If it allows several writers and they can't share
+// a node, it is separated instead, and has a copy on each of their nodes (copies.go).
+
 // Warning says that the tasks which use some data don't all see the same files, although the stack hasn't chosen that.
 type Warning struct {
 	Name   string // of the data
@@ -23,7 +31,8 @@ type Warning struct {
 func (w Warning) String() string { return "warning: " + w.Text }
 
 // Warnings returns a warning for each volume or folder that needs a choice of copies, sorted by name. rows are the
-// stack's, or nil without a cluster. Evaluation doesn't give these, because users' tests compare a playbook's warnings.
+// stack's, or nil without a cluster. These aren't among the warnings from evaluating a playbook, because a new one
+// there would break the users' tests that compare them.
 func (g *Groups) Warnings(rows []*api.Volume) (all []Warning) {
 	holders := map[string][]string{} // names of nodes, by the name of the data
 	for _, row := range rows {
@@ -47,7 +56,7 @@ func (g *Groups) Warnings(rows []*api.Volume) (all []Warning) {
 // nothing in the stack asks for that.
 func (g *Groups) isSpreadByDefault(name string) bool {
 	if g.copies[name] != "" || g.IsShared(name) {
-		return false
+		return false // the stack has chosen, or the data ties its users to one node
 	}
 	if api.PerTask(name) || len(g.global[name]) > 0 {
 		return false // with a placeholder in the name, or a global service, separate copies are no surprise

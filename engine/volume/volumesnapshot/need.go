@@ -37,7 +37,8 @@ func needOf(v state.View, r *api.Rollout) need {
 	if r.Outcome != "" && !state.Halted(r) { // a halted rollout may still be resumed
 		return need{}
 	}
-	// A job that the service depends on runs before the rollout's turn, and may be its migration.
+	// Situation 1. The snapshot op can only be the second in the journal, and isBeforeOp holds until that place is
+	// taken. A rollout that has another op there needs no snapshot.
 	if isBeforeOp(r) && isJobWaiting(v, r) {
 		return need{rollout: r, rows: rowsToSnapshot(v, r), since: r.CreatedAt}
 	}
@@ -63,7 +64,8 @@ func needOf(v state.View, r *api.Rollout) need {
 func isJobWaiting(v state.View, r *api.Rollout) bool {
 	for _, job := range dueJobs(v, r) {
 		step := state.Step(v.Release(job.Stack, r.Release), job.Name)
-		if step == nil || step.State == api.StepBegun { // without a step, it has no turn to wait for
+		// A job has no step if the release had nothing to change in it. Its run is still due, and waits for no turn.
+		if step == nil || step.State == api.StepBegun {
 			return true
 		}
 	}
@@ -76,7 +78,7 @@ func hasStartedOn(v state.View, r *api.Rollout, row *api.Volume) bool {
 		for _, t := range v.TasksIn(slot) {
 			// The id may have the rollout's generation appended, as in "ID/2".
 			isOfRollout := t.RolloutId == r.Id || strings.HasPrefix(t.RolloutId, r.Id+"/")
-			wasFreeToStart := t.NodeId != "" && !t.Hold
+			wasFreeToStart := t.NodeId != "" && !t.Hold // a held task is prepared, but not started
 			if isOfRollout && t.Version == r.ToVersion && wasFreeToStart {
 				return true
 			}
@@ -95,7 +97,9 @@ func snapshotOf(v state.View, r *api.Rollout, row *api.Volume) *api.Volume {
 		if snap.CreatedAt.AsTime().Before(r.CreatedAt.AsTime()) {
 			continue // the numbers of releases and rollouts are used again after a stack's removal
 		}
-		if info.Rollout == r.Id || info.Release == r.Release { // the rollouts of a release share their snapshots
+		// The rollouts of a release share their snapshots. A rollout also keeps its own when a newer release takes it
+		// over, which changes r.Release.
+		if info.Rollout == r.Id || info.Release == r.Release {
 			return snap
 		}
 	}
@@ -178,6 +182,7 @@ func lacksOnlyLastPass(v state.View, r *api.Rollout, snap *api.Volume) bool {
 	if info.GetRollout() != r.Id {
 		return false // only the rollout that has started a snapshot stops its tasks for it
 	}
+	// After the first copy, the run waits in BackupStop until the old task has ended, and then enters BackupLastPass.
 	step := v.BackupRun(snap.Id, info.Run).GetStep()
 	return step == api.BackupStop || step == api.BackupLastPass
 }
