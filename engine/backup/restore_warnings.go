@@ -61,7 +61,7 @@ func (r *Restoration) warnAboutRefuted(v state.View, b *api.Backup) {
 // warnIfRefutedIsSkipped warns about the newest of the refuted backups that were passed over for the chosen one.
 func (r *Restoration) warnIfRefutedIsSkipped(v state.View, request *api.RestoreVolumeRequest, chosen *api.Backup) {
 	if request.Backup != "" && chosen.Subject == request.Volume {
-		return // the operator has chosen it
+		return // the operator has chosen it, but not the backups of other volumes that are restored with it
 	}
 	skipped := first(Usable(v, chosen.Subject), func(b *api.Backup) bool {
 		isNewer := b.Copy == chosen.Copy && b.TakenAt.AsTime().After(chosen.TakenAt.AsTime())

@@ -85,7 +85,7 @@ func nearestService(v state.View, id string) string {
 	return ""
 }
 
-// nearestTask returns the id of the newest task of the same slot, or else of the service, or "".
+// nearestTask returns the id of the task with the highest attempt in the same slot, or else in the service, or "".
 func nearestTask(v state.View, id string) string {
 	slot, _, _ := strings.Cut(id, "#")
 	service, _, _ := strings.Cut(slot, ".") // a node's name may have further dots

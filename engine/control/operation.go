@@ -19,7 +19,7 @@ import (
 func (p *planner) expireOperations(operations []string) {
 	for _, id := range operations {
 		if p.expired[id] {
-			continue
+			continue // each service that takes part reports the operation
 		}
 		if p.expired == nil {
 			p.expired = map[string]bool{}
@@ -33,7 +33,7 @@ func (p *planner) expireOperations(operations []string) {
 
 // followOperation adjusts a request for a slot that takes or took part in an operation on volumes. The held successor
 // goes to the target. Until the commit, and after a failure, other tasks start where they were, even if that node is
-// drained: a drain is the usual reason for a move.
+// drained: a drain is the usual reason for a move. A row keeps its last operation, so that exception has no time limit.
 func (p *planner) followOperation(r *schedule.Request) {
 	t := r.Task
 	row := p.view.LastOperationRow(t.SlotId)
@@ -65,6 +65,7 @@ func (p *planner) stayAtOrigin(r *schedule.Request, row *api.Volume, origin stri
 		r.Tolerant = true
 		return
 	}
+	// A pin to another node takes precedence. A task without a pin isn't made to wait for an origin that is down.
 	if r.Pin != "" || p.view.Node(origin).GetStatus() != api.NodeUp {
 		return
 	}
@@ -85,6 +86,7 @@ func (p *planner) incomingGenerations(t *api.Task) map[string]uint64 {
 		return nil
 	}
 	generations := map[string]uint64{}
+	// A standby is placed while its operation is in progress (see tendStandby), so this is a row of that operation.
 	moved := p.view.LastOperationRow(t.SlotId)
 	for _, data := range p.view.DataOf(t.ServiceId, t.Version) {
 		id := api.VolumeID(moved.Stack(), data.NameFor(state.NamesOf(p.view, t)))

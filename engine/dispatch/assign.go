@@ -146,7 +146,8 @@ func (a assigner) assignment(t *api.Task, agentHasSpec bool) *api.Assignment {
 	if t.Deadline != nil { // it is sent as a duration, because the node's clock may differ from the leader's
 		as.TimeLeft = durationpb.New(time.Until(t.Deadline.AsTime()))
 	}
-	// All three read as.Spec, which is complete by now except for the values of secrets. The first fills those in.
+	// All three read as.Spec, which is complete by now except for the values of secrets. The first fills those in,
+	// but only in declared words of the command, because a run's command may have text from anywhere.
 	a.addFilesAndRights(as, svc, names, declared.GetCommand())
 	a.addNetworks(as, svc, t)
 	a.addVolumes(as, svc, names)

@@ -108,7 +108,7 @@ func (d *Dispatcher) messages(s *session, known *delivered) []*api.EngineMessage
 	// Volumes and assignments come from the same view, so an agent never has a task that is newer than its volumes.
 	v := d.Store.View()
 	// Orders don't depend on the endpoint table, so they are also sent while the session is paused.
-	if s.takesOrders {
+	if s.takesOrders { // older agents know no orders
 		if m := known.volumes.update(v, s.node); m != nil {
 			head = append(head, packed.Pack(&api.EngineMessage{Kind: &api.EngineMessage_Volumes{Volumes: m}}))
 		}

@@ -16,7 +16,8 @@ import (
 // first.
 
 // placeIfBetter decides requests that are alike, and whose tasks may leave the same node. Each gets the best node that
-// improves the balance, or none. The old node's counts stay as they are, because its tasks still run.
+// improves the balance, or none. The old node's counts stay as they are, because its tasks still run. That
+// doesn't move too many, as the control loop asks to move at most one task of a service from each node (planWishes).
 func (p *placer) placeIfBetter(requests []Request, out []Decision) {
 	first := requests[0]
 	from := p.node(first.Leave)

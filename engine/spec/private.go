@@ -76,7 +76,8 @@ func (p *Private) Add(s *api.StackSpec, secrets ...[]byte) *Private {
 		case isDeclaredPublic(c):
 			continue // the declaration overrides earlier releases and every guess
 		case c.GetPrivate(), p.names[c.Name], p.looksPrivate(c, mounts[c.Name]):
-			// It is declared private, was private in an earlier release, or is guessed to be.
+			// It is declared private, was private in an earlier release, or is guessed to be. A known name is added
+			// again, because its content may have a new digest.
 			private = append(private, c)
 		}
 	}

@@ -98,7 +98,7 @@ func (w *writer) trashPreviewVolumes(st *api.Stack) {
 		}
 		w.updateVolume(old, func(row *api.Volume) {
 			row.OnRemove = api.OnRemoveDelete
-			if row.Exists && !row.Busy() {
+			if row.Exists && !row.Busy() { // a volume that was never created has no data for the trash
 				row.Trash = NewTrash(phrase.TrashStackHadTTL, "", w.now.AsTime())
 			}
 		})

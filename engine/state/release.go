@@ -19,8 +19,8 @@ import (
 // For example, a release changes the images of db and of web, which depends on db, and drops cache. The step of db
 // begins in this entry, the step of web once db is done, and cache is removed last.
 
-// judgesAll is the command set since which a release succeeds only once all services that it gives
-// new tasks have proven themselves. Before, one that only scaled succeeded at once.
+// judgesAll is the command set since which a release succeeds only once all services that it gives new tasks have
+// proven themselves. Before, one that only scaled succeeded at once. It affects putService and isInTheWay.
 const judgesAll = 5
 
 // renewsStacks is the command set since which a stack that is deployed during its removal gets a new time of creation,
@@ -78,13 +78,16 @@ func (w *writer) putRelease(p *api.PutRelease) error {
 		return err
 	}
 	if isNewStack {
-		// It may reuse the generated secrets that an earlier stack of this name has left with its volumes.
+		// It may reuse the generated secrets that an earlier stack of this name has left. They are deleted with its
+		// last volume or backup, perhaps since the plan. A stack that is still being removed can't lose them that way.
 		if err := w.checkKeptSecrets(r); err != nil {
 			return err
 		}
 	}
 
 	if mustWait := w.supersedeReleases(st, r); mustWait {
+		// p.Versions and p.KeepStopped aren't stored. beginQueuedRelease computes the versions again, and only runs
+		// while the stack isn't stopped.
 		r.Phase = api.PhaseQueued
 		w.put(stackTable, st)
 		w.put(releaseTable, r)
@@ -209,7 +212,8 @@ func (w *writer) beginRelease(st *api.Stack, r *api.Release, versions map[string
 		w.stopOutgoing(r) // after the services have got their new versions, by which it recognizes the tasks to stop
 	}
 
-	// The steps are complete. The first two calls say which of them wait for which, and the third goes by that.
+	// The steps are complete. Each waits for those of its dependencies. A stop-first rollout also waits for start-first
+	// ones with the same new image, so that a broken image takes no service down.
 	orderSteps(r)
 	w.proveImagesFirst(r)
 	w.beginFirstSteps(r)

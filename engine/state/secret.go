@@ -35,7 +35,7 @@ func (w *writer) putSecret(s *api.SecretValue) error {
 	s.Id = SecretID(s.Stack, s.Name) + "@" + s.Digest
 	s.CreatedAt = w.now
 	if s.External {
-		w.putOwnSecret(s)
+		w.putOwnSecret(s) // also makes it current, with a deadline if it is for a preview that doesn't exist
 	} else {
 		w.makeCurrent(s)
 	}
@@ -91,7 +91,9 @@ func (v View) lastProvenValue(value *api.SecretValue, r *api.Release, stable uin
 			return value
 		}
 		if replaced.Release >= value.Release {
-			// The secret went from A to B and back to A, so the chain is a loop. A was proven before B came.
+			// The secret went from A to B and back to A. That has overwritten A's earlier link, so the chain is a loop,
+			// and A is the oldest value that can be found, even if it was never proven. If the number is that of
+			// another stack's release, the walk would end at this value anyway.
 			return replaced
 		}
 		value = replaced
@@ -175,7 +177,8 @@ func (w *writer) removeSecret(r *api.RemoveSecret) error {
 }
 
 // checkNoServiceUses returns a refusal if the tasks or routes of a service name a secret. The secret's owner is a
-// stack, or "" for the cluster.
+// stack, or "" for the cluster. It compares names and not digests, so a stack's ordinary secret with the same name also
+// keeps the cluster's from being removed.
 func (w *writer) checkNoServiceUses(owner, name string) error {
 	// A stack that has switched to its own value names the secret too, but doesn't need the cluster's value.
 	onlyUsesOwn := map[string]bool{}

@@ -21,8 +21,9 @@ func becomesCurrent(old, row *api.Volume) bool {
 		return false
 	}
 	if old == nil {
-		// Placement creates a row before its data exists. A new row that has data comes from a node's report, of a
-		// copy that a cluster has created (Exists) or that somebody else has (Unowned), unless an operation brings it.
+		// Placement creates a row before its data exists. A new row that has data comes from a node's report, of a copy
+		// that a cluster has created (Exists) or that somebody else has (Unowned), unless an operation brings it. A
+		// reported copy gets no ChosenAt, since that would overrule any record on its node that it has been replaced.
 		isOnlyDiscovered := (row.Exists || row.Unowned) && row.Operation == nil
 		return !isOnlyDiscovered
 	}
@@ -56,7 +57,7 @@ const keepsUndeleted = 12
 // one.
 func (w *writer) followVolume(old, row *api.Volume) {
 	if old == nil {
-		return
+		return // placement binds a slot to the node of a new row when it places the slot's task
 	}
 	wasLive := !old.InTrash()
 	isLive := row != nil && !row.InTrash()
@@ -103,7 +104,8 @@ func (w *writer) bindSlots(row *api.Volume) {
 }
 
 // rebindSlots ties the slots of a row that has left its node to the copy that has their data now, or to no node. If an
-// operator has abandoned the data, the slots are marked, so that their next tasks say that they started empty.
+// operator has abandoned the data, the slots are marked, so that their next tasks say that they started empty. Only
+// copies of this volume count. Placement goes by rows, so a slot's other volumes still keep its tasks on their node.
 func (w *writer) rebindSlots(old *api.Volume, abandoned bool) {
 	newNodes := w.currentNodesOfSlots(old)
 	for _, id := range old.Slots {

@@ -98,7 +98,7 @@ func (t *transport) answered(id raft.ServerID, d time.Duration) bool {
 
 // awaitPeer returns nil once an engine answers, or an error if raft no longer leads in that term or the engine is no
 // longer a member. Raft keeps sending heartbeats on another goroutine, and the first response to one ends the wait
-// (noteResponse).
+// (noteResponse). AppendEntries waits here instead of failing, which would make raft back off for up to 10 s.
 func (t *transport) awaitPeer(id raft.ServerID, term uint64) error {
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()

@@ -69,6 +69,7 @@ func borrowers(v state.View, row *api.Volume) (slots []string) {
 		return nil
 	}
 	name := api.VolumeName(row.Id, row.Generation)
+	// VolumesAt includes rows that an operation is still bringing to the node, so NodeId is compared again.
 	for _, other := range v.VolumesAt(row.NodeId) {
 		if other.Kind == api.VolumeExternal && other.NodeId == row.NodeId && other.Name() == name {
 			slots = append(slots, v.VolumeUsers(other)...)
@@ -122,7 +123,10 @@ func Purge(v state.View, r *api.VolumeRequest, _ string, now time.Time) (*api.Ch
 			return nil, checkIdle(row)
 		case v.Node(row.NodeId) == nil: // no agent could delete the data
 			e.forget(row)
-		case !isDiscoverable(row) && isFirstRequest: // orch never deletes folders, external or former volumes
+		// orch never deletes folders, external or former volumes, only their rows. forget keeps the row of a moved
+		// folder until its node has seen it, and marks it with Purge, which deletes no files there. A repeated request
+		// leaves that row as it is.
+		case !isDiscoverable(row) && isFirstRequest:
 			e.forget(row)
 		case row.Unowned:
 			return nil, refuse(state.InUse, "volume %q on node %q isn't this cluster's, so orch doesn't delete "+
@@ -141,7 +145,8 @@ func Purge(v state.View, r *api.VolumeRequest, _ string, now time.Time) (*api.Ch
 }
 
 // Abandon gives up a copy that is missing, out of reach, mismatched or not the cluster's own, so that its slots start
-// on an empty one. If the copy comes back, it is in the trash.
+// on an empty one. If the copy comes back, it is in the trash. A copy is mismatched if its service now declares another
+// kind of volume or another runtime.
 func Abandon(v state.View, r *api.VolumeRequest, by string, now time.Time) (*api.ChangeVolumes, error) {
 	found, err := Find(v, r)
 	if err != nil {
@@ -167,11 +172,13 @@ func Abandon(v state.View, r *api.VolumeRequest, by string, now time.Time) (*api
 		return nil, err
 	}
 	if !r.Force {
+		// A replica needs a ready peer to fill it again, and its node must not have gone down just now.
 		if err := checkReplaceable(v, row, now); err != nil {
 			return nil, err
 		}
 	}
 	why := phrase.TrashAbandoned
+	// If an unowned row has Exists, the unowned volume has taken the place of the cluster's data, which is lost.
 	if row.Unowned && !row.Exists {
 		why = phrase.TrashSetAside // the cluster never had data in it, so nothing is lost
 	}

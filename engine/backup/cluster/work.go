@@ -22,7 +22,8 @@ import (
 // storesOtherWriter is the command set that has BackupWork.other_writer.
 const storesOtherWriter = 12
 
-// work does the work of a run, and returns its result.
+// work does the work of a run, and returns its result. The caller discards that if ctx has ended, so an interrupted
+// check refutes no backup.
 func (l *Loop) work(ctx context.Context, run *api.BackupRun) *api.BackupWork {
 	started := time.Now()
 	work := &api.BackupWork{Subject: run.Subject, Run: run.Id, Step: run.Step}

@@ -21,7 +21,8 @@ import (
 // what the stack runs, edits the copy, and passes it to complete. Scaling, removal and rotation leave a stopped stack
 // stopped. A restart or an update of a stopped stack is refused.
 
-// draftOfRunning returns a draft of what a stack runs now, to be changed.
+// draftOfRunning returns a draft of what a stack runs now, to be changed. Its spec is the Effective one, because a
+// failed release may have left services that differ from the current release.
 func draftOfRunning(v state.View, st *api.Stack) *Draft {
 	d := &Draft{Release: contentOf(current(v, st)), Base: st.Release}
 	d.Release.Spec = proto.CloneOf(Effective(v, st))
@@ -238,7 +239,7 @@ func (b *Builder) Rotate(ctx context.Context, stack string, value *api.SecretVal
 	d := draftOfRunning(v, st)
 	d.KeepStopped = st.Stopped
 	d.Release.CausePhrase = phrase.RotateSecret(value.Name)
-	d.newContent = true
+	d.newContent = true // limits and grants apply, as in editService
 	// complete gives the tasks the value in d.secrets, or else the current one.
 	if v.CurrentSecret(value.Stack, value.Name).GetDigest() != value.Digest {
 		d.secrets = []*api.SecretValue{proto.CloneOf(value)}

@@ -91,6 +91,7 @@ func coversVolumes(old, next *api.TaskSpec, program *api.ServiceSpec) bool {
 	isLost := func(m *api.Mount) bool {
 		return !slices.ContainsFunc(next.Mounts, func(o *api.Mount) bool { return o.Target == m.Target })
 	}
+	// KeepImageVolumes means that the task's release has a mount for each VOLUME of its images.
 	return old.GetKeepImageVolumes() && slices.Contains(imagesOf(old), program.Task.Image) &&
 		!slices.ContainsFunc(old.Mounts, isLost)
 }

@@ -25,8 +25,9 @@ func Declared(v state.View, svc *api.Service, release uint64) (*api.ServiceSpec,
 	}
 	// svc isn't nil here, or no service would have been found.
 	running := v.Release(svc.Stack, svc.Release).GetSpec().GetSecrets()
-	// The old release may have used a secret of the cluster, for which the stack has its own by now. Like a rollback,
-	// a console then gets the stack's value.
+	// The old release may have used a secret of the cluster, for which the stack has its own by now. Like a rollback, a
+	// console then gets the stack's value. If that value was removed while the running release uses it, the digest
+	// becomes empty, and checkAvailable refuses the console.
 	for _, ref := range s.Task.Secrets {
 		isOwn := v.HasOwnSecret(svc.Stack, ref.Name) || spec.Find(running, ref.Name).GetOwn()
 		if isOwn && spec.IsClusterSecret(spec.Find(stack.Secrets, ref.Name)) {

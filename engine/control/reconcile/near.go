@@ -27,7 +27,8 @@ func Anchors(v state.View, svc *api.Service, key string) map[string]Anchor {
 	return s.Near
 }
 
-// setAnchors sets Plan.Near. keys has the keys of the regular slots in order, followed by those of the surge.
+// setAnchors sets Plan.Near. keys has the keys of the regular slots in order, followed by those of the surge, so that
+// the regular slots come first when pairs hands out the anchors that no key matches.
 func (s *service) setAnchors(keys []string) {
 	near := s.svc.Spec.GetPlacement().GetNear()
 	if near == "" || s.isGlobal() {
@@ -63,7 +64,8 @@ func regularKeys(v state.View, service string) (keys []string) {
 	return keys
 }
 
-// isUnpaired reports whether the service that this one is near has no slot of that key.
+// isUnpaired reports whether the service that this one is near has no slot of that key. Scaling down prefers to remove
+// such slots (groupByNode).
 func (s *service) isUnpaired(key string) bool {
 	near := s.svc.Spec.GetPlacement().GetNear()
 	return near != "" && !state.Declared(s.view.Slot(state.SlotID(spec.ServiceID(s.svc.Stack, near), key)))
@@ -107,7 +109,8 @@ func pairs(followers, anchors []string) map[string]string {
 // task that waits for a node doesn't count, so a slot that restarts keeps its place.
 func (s *service) anchorNode(tasks []*api.Task) string {
 	// The move of a volume creates the successor early, so restarts on the old node may have higher attempt numbers.
-	// Latest goes by which task had its turn last.
+	// Latest goes by which task had its turn last. It skips a successor that is still held (a standby), as does the
+	// loop below, so the anchor stays on its old node until the move is committed.
 	if t := state.Latest(tasks); t.GetOperation() != "" && s.node(t.NodeId) != nil {
 		return t.NodeId // it has moved with its volume, and any higher attempts ran before that
 	}

@@ -20,6 +20,7 @@ const stepStuck = "stuck"
 // rollBack undoes the steps of a release in reverse order, and ends the release once they and its data are restored.
 // A service that can't go back is "kept": its step counts as restored, but it stays as the release declares it.
 func (p *plan) rollBack() {
+	// next has the steps with the changes of this pass, so that a step can start as soon as its successor is restored.
 	next := &api.Release{Steps: slices.Clone(p.release.Steps)}
 	for i, s := range next.Steps {
 		if s.State != api.StepRestoring {
@@ -87,7 +88,9 @@ func (p *plan) startRestoring(next *api.Release) {
 			continue
 		}
 		next.Steps[i] = p.setState(s, api.StepRestoring, nil)
-		holdPredecessors(s) // the loop above has left it out if it was pending
+		// If the step was pending, the loop above has left it out. From now on, it holds its predecessors like any
+		// restoring step. Those earlier in the list may have started already, which is allowed, as it never began.
+		holdPredecessors(s)
 	}
 }
 
@@ -105,7 +108,8 @@ func (p *plan) judgeRestoring(s *api.ReleaseStep) (state string, why *api.Phrase
 		return api.StepRestoring, nil
 	}
 	ro := p.view.Rollout(svc.RolloutId)
-	// Without a rollout to turn around, as after a change of the count, there is nothing to wait for.
+	// Without a rollout to turn around, as after a change of the count, there is nothing to wait for. RolloutId may
+	// then still name the rollout of an earlier release. Apply's undoStep makes the same test.
 	if ro == nil || ro.Release != p.release.Number || s.Action != api.ActionRollout {
 		return api.StepRestored, nil
 	}

@@ -37,10 +37,12 @@ func (s *step) isDataOfSlots(version string) bool {
 func (s *step) usesTwins() bool {
 	switch {
 	case s.svc.Spec.Mode == api.ModeGlobal:
-		return false
+		return false // its surge takes the second place on each node (web.n1+), so nothing is renumbered
 	case len(s.surge) > 0: // all surges of a rollout are of the same kind
 		return state.SlotRoleOf(s.surge[0]) == state.SlotTwin
 	}
+	// Without support for twins, whyResourcesForbidSurge refuses the surge if the new version has data. If only the old
+	// one has, the surge gets numbered slots.
 	return (s.isDataOfSlots(s.rollout.ToVersion) || s.isDataOfSlots(s.rollout.FromVersion)) && s.supportsTwins()
 }
 
@@ -69,6 +71,7 @@ func (s *step) whyResourcesForbidSurge() string {
 		}
 		return fmt.Sprintf("no task may run beside another, since %s: %s", spec.Shown(exclusive), advice)
 	}
+	// This includes a global service, whose second slot on a node uses the data of the first, as a twin does.
 	if hasData && !s.supportsTwins() {
 		return "extra tasks can't use the service's data until all nodes are upgraded: run `orch upgrade`, or " +
 			useOtherStrategy
@@ -79,7 +82,7 @@ func (s *step) whyResourcesForbidSurge() string {
 // byFitness returns the slots in the order in which they get twins: first those that have yet to be updated, and among
 // them those whose nodes take new tasks, and then those whose roles let them go first.
 func (s *step) byFitness() []*api.Slot {
-	turns := s.turns()
+	turns := s.turns() // by slot id, below turnCount; the only holder of a role, such as a primary, has a later turn
 	// The lowest rank comes first. Each criterion weighs more than all the following ones together.
 	rank := func(slot *api.Slot) (n int) {
 		if slot.Version == s.target() {

@@ -125,6 +125,7 @@ func (s *summary) countFittingNodes(hosts map[string]bool) int32 {
 	n := int32(0)
 	for _, node := range s.view.Nodes() {
 		isCandidate := hosts == nil || hosts[node.Id]
+		// CanRun checks the constraints, like Fits, and also that the service has an image for the node's platform.
 		if isCandidate && node.Availability == api.NodeActive && spec.CanRun(s.svc.Spec, node) {
 			n++
 		}

@@ -34,11 +34,11 @@ type Wallet struct {
 	pair  *tls.Certificate // immutable, only replaced; empty if there is no certificate
 	leaf  *x509.Certificate
 	roots *x509.CertPool
-	// The leader's clock showed leaderTime at heard, which has a monotonic reading.
+	// leaderTime is a reading of the leader's clock, and heard is when it arrived, by this host's monotonic clock.
 	leaderTime, heard time.Time
 }
 
-// NewWallet returns a wallet with credentials.
+// NewWallet returns a wallet with credentials. After an error, the wallet is empty.
 func NewWallet(c Credentials) (*Wallet, error) {
 	w := &Wallet{}
 	return w, w.Set(c)
@@ -197,6 +197,7 @@ func (w *Wallet) identifyAt(s *tls.ConnectionState, now func() time.Time) Identi
 		return Identity{}
 	}
 	leaf := s.PeerCertificates[0]
+	// A certificate is valid from before its issue, for clocks that are behind. Adding Backdated undoes that.
 	id := Identity{Role: roleOf(leaf), ID: leaf.Subject.CommonName, Issued: leaf.NotBefore.Add(Backdated)}
 	if len(leaf.Subject.OrganizationalUnit) == 1 {
 		id.Level = leaf.Subject.OrganizationalUnit[0]

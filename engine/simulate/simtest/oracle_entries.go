@@ -64,8 +64,8 @@ func (o *Oracle) Committed(deltas []state.Delta, isAsked func(*api.Volume) bool)
 			o.acceptDecision(c)
 		}
 	}
-	// The tasks placed so far, including those of this entry, were planned while the service was still declared. So the
-	// rule about writers must not take them for its successors.
+	// A task must not write beside one of a removed service, but Oracle.succeeds only applies that to tasks in isFresh.
+	// Those placed so far, including in this entry, were planned while the service was still declared.
 	if removesService {
 		clear(o.isFresh)
 	}
@@ -118,7 +118,8 @@ func mayDropMounts(before, after *api.Service) bool {
 	return after.GetRemoved() || isUpdating || changesVersion
 }
 
-// noteRemovedHost notes that a host has left the cluster. What it has that was never adopted leaves with it.
+// noteRemovedHost notes that a host has left the cluster. Tasks may start without its unowned copies, unless the leader
+// has heard that they have data (reported).
 func (o *Oracle) noteRemovedHost(host string) {
 	o.removedHosts[host] = true
 	o.returnFoldersToHosts()
@@ -187,7 +188,8 @@ func (o *Oracle) checkMove(from, to *api.Volume) {
 		if !isCopyOf(source, from) {
 			continue
 		}
-		d.slots = slices.DeleteFunc(d.slots, isGlobalSlot) // an operator has taken away what a global service had left
+		// The slots of a global service stay on their nodes, so they no longer count as users of data that has moved.
+		d.slots = slices.DeleteFunc(d.slots, isGlobalSlot)
 		for _, c := range o.Named(to.NodeName, NameOnDisk(to)) {
 			if d.isIn(c) || len(d.writes) == 0 {
 				d.copy = c
@@ -200,7 +202,8 @@ func (o *Oracle) checkMove(from, to *api.Volume) {
 		// Nobody may write to the source any more, and its time in the trash begins.
 		o.history(source).moved = true
 		o.history(source).lastUse = o.world.Now
-		// The result is now protected from being erased, although no task has started on it yet.
+		// The result is now protected from being erased, although no task has started on it yet. As long as it is
+		// untouched, its node may still empty it if an operator gives it up.
 		o.history(d.copy).used = len(d.copy.Writes) > 0
 		o.history(d.copy).untouched = hasArrived
 	}

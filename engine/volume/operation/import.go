@@ -47,6 +47,7 @@ func Import(v state.View, r ImportRequest, now time.Time) (*Started, error) {
 	if err != nil {
 		return nil, err
 	}
+	// The group has only this row and the slots that use it, without their other volumes.
 	g := groupOfRow(v, row)
 	target := v.Node(cmp.Or(r.Node, row.NodeId)) // rowToFill has checked that it exists
 	if err := checkImport(v, g, target); err != nil {

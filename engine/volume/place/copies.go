@@ -66,7 +66,7 @@ func (g *Groups) MayStaySpread(name string) bool {
 // splits groups, so they are computed again before the next name is judged.
 func (g *Groups) separate(cannotShareNode func(*Group) bool) {
 	var names []string
-	for name := range g.mounters {
+	for name := range g.mounters { // each of these names has at least one slot in g.users
 		if g.MayStaySpread(name) {
 			names = append(names, name)
 		}

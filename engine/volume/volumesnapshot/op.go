@@ -72,7 +72,7 @@ func rowsToSnapshot(v state.View, r *api.Rollout) (rows []*api.Volume) {
 			continue // it has no data, or no task would change it
 		}
 		// What the first release has created itself has no earlier state to go back to. An adopted copy has older data
-		// than its row.
+		// than its row. Later releases make no such exception, even for a volume that they have added.
 		hasOlderData := row.Adopted || row.CreatedAt.AsTime().Before(release.GetCreatedAt().AsTime())
 		if r.Release == 1 && !hasOlderData {
 			continue
@@ -104,7 +104,9 @@ func canFinishAfterStop(v state.View, r *api.Rollout, rows []*api.Volume) bool {
 	return true
 }
 
-// isOnlyWriter reports whether a rollout's service writes to a row, and nothing does once its old tasks have stopped.
+// isOnlyWriter reports whether a rollout's service writes to a row, and nothing does once its old tasks have stopped. A
+// service may ask for the snapshot of a volume that it doesn't mount, but HoldsTask wouldn't make its new task wait for
+// a last pass. A service that only reads the volume is treated the same way.
 func isOnlyWriter(v state.View, r *api.Rollout, row *api.Volume) bool {
 	svc := v.Service(r.ServiceId)
 	if !v.MayWrite(svc, r.ToVersion, row) {
@@ -150,7 +152,8 @@ func runsOnce(s *api.ServiceSpec) bool {
 	return s.GetMode() == api.ModeJob && !s.Job.GetOnDemand() && s.Job.GetSchedule() == ""
 }
 
-// neededJobs returns those of the JobsBefore a rollout's service that belong to its release.
+// neededJobs returns those of the JobsBefore a rollout's service that have their spec from the rollout's release. That
+// includes jobs which the release leaves unchanged.
 func neededJobs(v state.View, r *api.Rollout) (jobs []*api.Service) {
 	stack, _ := spec.SplitServiceID(r.ServiceId)
 	for _, name := range JobsBefore(v.Release(stack, r.Release).GetSpec(), r.To) {
