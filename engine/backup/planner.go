@@ -41,7 +41,7 @@ func (p *Planner) Next(v state.View, now time.Time) (commands []*api.Command, wa
 			p.dirty[stack] = true
 		}
 	}
-	started := map[nodeAndTarget]int{}
+	started := map[nodeAndTarget]int{} // the new runs of all passes, which count toward maxRunsPerNode
 	stacks := slices.Sorted(maps.Keys(p.dirty))
 	clear(p.dirty)
 	for _, stack := range stacks {

@@ -99,7 +99,8 @@ func maintenanceOf(r *api.SetMaintenanceRequest) (*api.Maintenance, error) {
 	return &api.Maintenance{Host: host, Allow: allow, Message: r.Message}, err
 }
 
-// checkMaintenance returns why the maintenance of a host name can't be turned on or off, or nil.
+// checkMaintenance returns why the maintenance of a host name can't be turned on or off, or nil. Without a route there
+// is nothing to turn off, because Apply ends the maintenance of a name that loses its last one.
 func checkMaintenance(v state.View, host string, on bool) error {
 	if len(v.StacksServing(host)) == 0 {
 		return noRouteError(v, host)

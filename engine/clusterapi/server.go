@@ -80,7 +80,7 @@ type Server struct {
 	Condition func(*api.InfoResponse)
 	// Followed, if set, returns how far the nodes have applied the endpoint table.
 	Followed func() state.Followed
-	// Scaling returns how the count of a service with autoscale is decided, if asked with the history of its load.
+	// Scaling returns how the count of a service with autoscale is decided. history adds the record of its load.
 	Scaling func(svc *api.Service, history bool) *api.GetScalingResponse
 	// NoteEntered keeps a service with autoscale, given by id, awake while an operator opens a tunnel to it.
 	NoteEntered func(service string)

@@ -42,8 +42,10 @@ func presentID(v state.View, id string) string {
 // only see ids. A rename doesn't change the id under which a volume is stored.
 //
 // A name can be ambiguous. If shop/old is renamed to shop/data and replaces a volume of that name, the replaced volume
-// keeps the id shop/data. A request then means the replaced volume wherever that still has something to act on, such
-// as a copy in the trash or a backup, and otherwise the volume that is stored as shop/old.
+// keeps the id shop/data. Most requests then mean the renamed volume, even those that list backups. The exceptions are:
+//   - Undelete, purge and remove mean the replaced volume while it has a copy in the trash.
+//   - A restore means the replaced volume if it names one of that volume's backups.
+//   - A deletion of backups means the replaced volume while that has any.
 func ResolveVolumes(view func() state.View) connect.UnaryInterceptorFunc {
 	return func(next connect.UnaryFunc) connect.UnaryFunc {
 		return func(ctx context.Context, r connect.AnyRequest) (connect.AnyResponse, error) {
@@ -135,12 +137,14 @@ func resolveBackupDeletion(v state.View, m *api.DeleteBackupsRequest) error {
 		}
 		return nil
 	}
+	// Without backups of a replaced volume, the ids are looked up where ListBackups has shown them.
 	if !replacedHasBackups {
 		m.Subject = resolveVolume(v, m.Subject)
 		return nil
 	}
-	// The first id shows which volume is meant. The handler checks the others.
-	if !hasBackup(v, m.Subject, m.Ids[0]) { // the operator may still mean the replaced volume
+	// Unlike a restore, a deletion doesn't fall back to the renamed volume. ListBackups shows that volume's ids under
+	// this name, so the operator may have mistaken them for the replaced volume's. The handler checks the other ids.
+	if !hasBackup(v, m.Subject, m.Ids[0]) {
 		return fmt.Errorf("%s is not one of the backups that are stored as %q, which belong to a volume that a "+
 			"rename has replaced: --all deletes those. The volume that has the name now is stored as %q",
 			m.Ids[0], m.Subject, stored)

@@ -36,13 +36,14 @@ func (p *planner) reclaim(
 	if len(search.waiting) == 0 {
 		return
 	}
-	// The room that soon becomes free by itself may be enough.
+	// The first trial keeps all lingering tasks. If it places every request, no drain has to end in this pass.
 	search.retry(vacatedCluster{cluster, noTask})
 	if len(search.waiting) == 0 {
 		return
 	}
 	search.retry(vacatedCluster{cluster, everyTask})
 
+	// The requests that fitted from the start are included, because they take room on the same nodes.
 	byNode := map[string][]schedule.Request{}
 	for _, r := range search.placed {
 		byNode[r.Pin] = append(byNode[r.Pin], r)
@@ -83,7 +84,8 @@ func (s *roomSearch) retry(cluster vacatedCluster) {
 	s.waiting = stillWaiting
 }
 
-// pinTo returns a request that only allows one node, even if that is drained or paused.
+// pinTo returns a request that repeats a decision of the scheduler. It allows only that node, even if it is drained or
+// paused (Tolerant), and clears the fields that could choose another node or reject this one for the balance.
 func pinTo(node string, r schedule.Request) schedule.Request {
 	r.Pin = node
 	r.Loose = false
@@ -97,6 +99,7 @@ func pinTo(node string, r schedule.Request) schedule.Request {
 // node without any of them, and puts back one after the other if all requests still fit then.
 func (p *planner) makeRoom(node string, requests []schedule.Request, followed state.Followed) {
 	stays := map[string]bool{}
+	// This busyCluster's TasksOf is empty. The scheduler uses that for the balance, but these requests are pinned.
 	cluster := vacatedCluster{busyCluster{View: p.view}, func(t *api.Task) bool { return !stays[t.Id] }}
 	isRefused := func(d schedule.Decision) bool { return d.Node == "" }
 	for _, t := range p.view.TasksOn(node) {
@@ -107,6 +110,7 @@ func (p *planner) makeRoom(node string, requests []schedule.Request, followed st
 		if slices.ContainsFunc(schedule.Place(cluster, requests), isRefused) {
 			stays[t.Id] = false
 			// The task's service may have no plan in this pass, so the change goes straight into an entry.
+			// Cut records how many requests the task loses.
 			p.merge(&api.Changes{Change: []*api.TaskChange{{Id: t.Id, Drained: true, Cut: followed.InFlight[t.Id]}}})
 		}
 	}
@@ -131,7 +135,8 @@ func (v vacatedCluster) isGone(t *api.Task) bool {
 	if !state.IsScaledAway(t) {
 		return false
 	}
-	// A service that declares a longer drain than the default keeps its room for that long.
+	// A task in its default drain soon either ends or lingers. If it lingers, a later pass can end its drain. A task
+	// with a longer drain keeps its room until it has drained.
 	return t.Drained || state.DrainEnd(v.View, t).Sub(t.StopSince.AsTime()) <= spec.DefaultDrain
 }
 
@@ -152,7 +157,7 @@ func (v vacatedCluster) LiveOf(service, node string) (n int) {
 func (v vacatedCluster) LiveByNode(service string) map[string]int {
 	live := v.busyCluster.LiveByNode(service)
 	for _, t := range v.TasksOf(service) {
-		if v.isGone(t) {
+		if v.isGone(t) { // only live replicas are scaled away, so it was counted
 			live[t.NodeId]--
 		}
 	}

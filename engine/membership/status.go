@@ -123,7 +123,7 @@ func (m *Member) NoQuorum() string {
 	return m.whyNoQuorum() + m.missingEngines()
 }
 
-// missingEngines returns the advice that is appended to whyNoQuorum if this engine has had no leader since it started.
+// missingEngines returns the advice to start the other engines, to be appended to whyNoQuorum, or "" if there are none.
 func (m *Member) missingEngines() string {
 	var names []string
 	for _, p := range m.Folder.OtherEngines() {

@@ -12,14 +12,20 @@ import (
 
 // Which volumes and folders tie a task to its node. The task's own spec doesn't tell: its stack says whether a volume
 // is local, and whether another service writes to a folder that the task only reads. So the functions here first find
-// the stack's spec for the task's version. Since the command set KnowsWriters, a version names its release. Without
-// that, they search the kept releases for a spec that fits the task's mounts.
+// the stack's spec for the task's version. The method depends on the cluster's command set:
+//   - Since 13 (KnowsWriters), a version names its release, whose spec answers both questions.
+//   - In 12 (keepsReaders), Declaring searches the kept releases for the volumes, and sharingFolders for the folders.
+//   - Before 12, the spec from Declaring answers both.
+//
+// Current clusters still use both searches for versions without a release. Apply calls DataOf, so a change to the
+// result of any of these paths needs a new command set.
 
 // DataOf returns the data that ties the tasks of a service's version to their nodes; see spec.DataOf. It reads no
 // release for a version without mounts.
 func (v View) DataOf(service, version string) []spec.Data {
 	svc := v.Service(service)
 	task := v.Version(service, version).GetTask()
+	// This is only a safeguard: putVersion stores a row for each declared version, and the current one's is kept.
 	if task == nil && svc.GetVersion() == version {
 		task = svc.GetSpec().GetTask()
 	}
@@ -29,7 +35,7 @@ func (v View) DataOf(service, version string) []spec.Data {
 	if r := v.ReleaseOf(svc, version); r != nil {
 		return spec.DataOf(r.Spec, foldersOf(r.Spec), svc.Name, task)
 	}
-	// The version has no release if it is a console's, or the cluster is older than KnowsWriters.
+	// The version is a console's, its release was deleted after its tasks had ended, or the command set is below 13.
 	stack := v.Declaring(svc, task)
 	return spec.DataOf(stack, foldersOf(v.sharingFolders(svc, task, stack)), svc.Name, task)
 }
@@ -42,7 +48,7 @@ const keepsReaders = 12
 //
 // Suppose that web reads a folder which sync writes to, and a release drops both mounts. In the new spec, nothing ties
 // web's old task to the folder, but it has to stay there until it is replaced. So the result is then the newest spec in
-// which web has the mount. Apply needs this to replay entries of command set 12.
+// which web has the mount.
 func (v View) sharingFolders(svc *api.Service, task *api.TaskSpec, stack *api.StackSpec) *api.StackSpec {
 	if declaresReadFolders(stack, svc.Name, task) || v.Cluster().GetVersion() < keepsReaders {
 		return stack

@@ -8,8 +8,11 @@ import (
 )
 
 // A release usually removes services last, once the others work. That fails if it renames db to postgres, for example:
-// the new service would wait for a volume that the old one never gives up. This file recognizes such cases. The tests
-// of the command set only keep the results of older entries. For routes with take_over, see handover.go.
+// the new service would wait for a volume that the old one never gives up. This file recognizes such cases. For routes
+// with take_over, see handover.go.
+//
+// All of this runs in Apply, so a change to any result needs a new command set. judgesAll and RecordsVolumes only stand
+// for the sets that introduced a rule.
 
 // isInTheWay reports whether a service that a release removes holds a port, volume or folder that a service of that
 // release needs exclusively. It then has to be removed first.
@@ -24,6 +27,9 @@ func (w *writer) isInTheWay(old *api.ServiceSpec, next *api.StackSpec) bool {
 }
 
 // takesPort reports whether a service of a stack needs a port of the host that old can't share with it.
+//
+// It goes by numbers, so 53/tcp conflicts with 53/udp, even if old and its replacement each publish both. Since
+// judgesAll, it misses a port that old publishes outside host mode, and that the stack only has among its HostPorts.
 func (w *writer) takesPort(old *api.ServiceSpec, next *api.StackSpec) bool {
 	exclusive := map[uint32]bool{}
 	for _, p := range old.Ports {
@@ -50,7 +56,8 @@ func (w *writer) takesPort(old *api.ServiceSpec, next *api.StackSpec) bool {
 }
 
 // takesFolder reports whether a service of a stack writes to a folder of the host that old writes to as well. Since
-// command set 11 both run on the folder's node.
+// RecordsVolumes, the new service is sent to the folder's node, so both would write to the same data. The new stack's
+// spec also serves for old, because a task's own mounts say which folders it writes to.
 func takesFolder(old *api.ServiceSpec, next *api.StackSpec) bool {
 	folders := spec.FoldersOf(next)
 	exclusiveFolders := func(s *api.ServiceSpec) (names []string) {

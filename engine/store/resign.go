@@ -24,7 +24,7 @@ type resignation struct {
 	heard    time.Time // when that has last sent anything; it means nothing while followed is empty
 }
 
-// Trouble returns why the disk takes no writes or won't keep them, or nil. The latter means that the log's file was
+// Trouble returns why the disk takes no writes or won't keep them, or nil. It won't keep them if the log's file was
 // deleted or replaced. Raft still works then, so that is no reason to resign.
 func (s *Store) Trouble() error {
 	_, err := s.disk.state()
@@ -66,7 +66,7 @@ func (s *Store) watchLeadership() {
 		}
 		if leads := raftLeads && !s.resign.silent.Load(); leads != announced {
 			select {
-			case s.leading <- leads:
+			case s.leading <- leads: // this channel and raftLeads are buffered, and the receiver must keep up
 				announced = leads
 			case <-s.stopped:
 				return

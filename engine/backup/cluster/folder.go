@@ -46,6 +46,7 @@ func (f Folder) empty() error {
 	return os.MkdirAll(f.Dir, 0o700)
 }
 
+// writeState writes the state's file. The package comment explains why it is encrypted before restic reads it.
 func (f Folder) writeState(v state.View, key seal.Key, version string) error {
 	to, err := age.NewScryptRecipient(f.Password)
 	if err != nil {

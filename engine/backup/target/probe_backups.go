@@ -36,7 +36,7 @@ func (p *probe) list(ctx context.Context, subject string) ([]restic.Snapshot, er
 	}
 	url := p.Target.Url
 	repo := repositoryAt(url, p.secrets, api.RepositoryPath(subject))
-	snapshots, err := p.ask(ctx, p.writer, repo, api.TargetRead, "")
+	snapshots, err := p.ask(ctx, p.writer, repo, api.TargetRead, "") // a read without an id lists the repository
 	if errorCode(err) == api.BackupErrorWrongPassword {
 		return nil, fmt.Errorf("%s has backups under another recovery key: pass that one with --key FILE if they "+
 			"are this cluster's, or choose another path", url)

@@ -70,7 +70,7 @@ type Mistake interface {
 	Mistake()
 }
 
-// Evaluator turns a bundle into a spec, in another process. An error that is not a Mistake is this
+// Evaluator turns a bundle into a spec and its warnings, in another process. An error that is not a Mistake is this
 // engine's: another engine may succeed.
 type Evaluator interface {
 	Evaluate(ctx context.Context, b *api.Bundle, paramsJSON string) (*api.StackSpec, []string, error)

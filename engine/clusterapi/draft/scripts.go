@@ -67,6 +67,7 @@ func (s scripts) keep(old, next *api.StackSpec, refresh []string) (services []st
 		}
 		services = append(services, svc.Name)
 	}
+	// A liveness check isn't part of the revision, so a change to the check alone is deployed.
 	if !scriptsDiffer || services == nil {
 		return nil
 	}

@@ -71,7 +71,8 @@ func Step(v state.View, r *api.Rollout, w World, now time.Time) (advance *api.Ro
 }
 
 // hasChangesToCommit reports whether evaluating the open op has done more than end it: it has taken a sample (Update),
-// started a job (Run), or resized a surge (Slots).
+// started a job (Run), or resized a surge (Slots). Only a surge may also have ended. Step needn't count its failures,
+// because only wait_healthy has failed slots.
 func (s *step) hasChangesToCommit() bool {
 	return s.out.Update != nil || s.out.Run != nil || len(s.out.Slots) > 0
 }
@@ -136,10 +137,12 @@ func awaitsItsTurn(v state.View, r *api.Rollout) bool {
 	}
 	stack, name := spec.SplitServiceID(r.ServiceId)
 	step := state.Step(v.Release(stack, r.Release), name)
+	// Turns only apply on the way forward. Apply ends a rollout at once if it is turned around before its first op.
 	if step == nil || r.Phase != api.PhaseForward {
 		return false
 	}
-	// A plain rollout goes on while its release is being undone, as it is going back already.
+	// When a release is undone, Apply turns its rollouts around, except for plain ones (see undoStep in package state).
+	// The release waits for those to end, so one that hasn't begun must begin now.
 	isRestoring := r.Plain && step.State == api.StepRestoring
 	return step.State != api.StepBegun && !isRestoring
 }
@@ -237,6 +240,7 @@ func (s *step) next(journal []*api.Op) (*api.Op, error) {
 		return &api.Op{Kind: api.OpBegin, Engine: true}, nil
 	}
 	if len(journal) == 1 { // a snapshot directly follows "begin", so that no job or task has changed the data
+		// The snapshot's last pass may only wait for the old task to stop if the strategy does nothing else first.
 		if op := volumesnapshot.Op(s.view, s.rollout, OnlyReplacesSlots(s.rollout.Policy)); op != nil {
 			return op, nil
 		}
@@ -307,7 +311,8 @@ func (s *step) begin(op *api.Op) {
 	case api.OpRun, api.OpCheck, api.OpSnapshot:
 		// These change nothing when they begin: evaluate carries them out.
 	case api.OpBegin:
-		// When a failed rollback is resumed, its own failure is dropped from the reason, and only its cause remains.
+		// A rollback starts with its own "begin". When a failed rollback is resumed, its own failure is dropped from
+		// the reason, and only its cause remains. Any other reason is left as it is.
 		if cause := s.rollbackCause(); !phrase.Same(cause, phrase.ReasonOf(s.rollout)) {
 			s.out.ReasonPhrase = cause
 		}

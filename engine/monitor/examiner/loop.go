@@ -143,8 +143,8 @@ func (l *Loop) toldProblems(unstored map[string]*api.Problem) (rows []*api.Probl
 	return slices.AppendSeq(rows, maps.Values(unstored))
 }
 
-// store stores rows, which makes them events. If the log doesn't take them, that is all the more reason to tell: it
-// adds their events itself, and keeps the rows in unstored. Only then may the next leader repeat them.
+// store stores rows, which makes them events. If the log doesn't take them, it adds their events itself, and keeps the
+// rows in unstored. The next leader doesn't know of such rows, and may report their problems again.
 func (l *Loop) store(ctx context.Context, rows []*api.Problem, unstored map[string]*api.Problem) {
 	// The row of an ended problem is deleted by the next command, so a command without rows may still be needed.
 	if len(rows) == 0 && !slices.ContainsFunc(l.Store.View().Problems(), (*api.Problem).GetEnded) {

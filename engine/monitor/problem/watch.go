@@ -102,6 +102,7 @@ func (w *Watch) raise(open map[string]*api.Problem, events eventIndex, now time.
 		c := candidate{id: id, stack: t.Subject.Stack}
 		// A planned problem is raised once if it takes too long. Any other is raised again whenever it gets worse.
 		// t.unreported is for how long it has been there without a row, or worse than its row says.
+		// A silent problem isn't raised, because another one's event tells the same.
 		if t.Planned {
 			c.isDue = open[id] == nil && !t.isSilent && now.Sub(t.firstSeen) >= PlannedNotice
 		} else {

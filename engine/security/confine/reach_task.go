@@ -122,7 +122,7 @@ func (f *finder) namespace(kind, value string) {
 		return // the task has a namespace of its own
 	case "host":
 		f.add(currentOrigin, "host-"+kind, "shares the node's %s namespace", strings.ToUpper(kind))
-	default:
+	default: // no grant can allow this
 		f.add(currentOrigin, noGrant, "joins the %s namespace %q", strings.ToUpper(kind), value)
 	}
 }

@@ -75,7 +75,7 @@ func (r *runner) lacksSuccessor() bool {
 		}
 		// In the restore of a stack, each row has its own target, so the row on the slot's node counts.
 		op := r.view.LastOperationRow(slot).GetOperation()
-		if op == nil {
+		if op == nil { // no row outside the trash has an operation with this slot
 			op = r.op
 		}
 		if r.view.NeedsSuccessor(op, slot) {
@@ -92,7 +92,8 @@ func (r *runner) failedTask() *api.Phrase {
 			return phrase.NotPrepared(t.SlotId, r.nodeNameOf(t), whyNotRunning(t))
 		}
 	}
-	// A task that was lost before the operation began only delays it; see reasonNotToStop.
+	// A task that was lost during the operation counts as ended, but could write after the last pass. One that was lost
+	// earlier only delays the operation; see reasonNotToStop.
 	for _, t := range r.lostTasks() {
 		if !t.Status.StateSince.AsTime().Before(r.op.StartedAt.AsTime()) {
 			return phrase.MayStillRun(t.Id)
@@ -123,6 +124,8 @@ func whyNotRunning(t *api.Task) *api.Phrase {
 
 // lostTasks returns the tasks that may still write to the data that is being copied, as no agent has confirmed their
 // end. A standby task is a successor that was never allowed to start.
+//
+// Only moves and backups read the old data, and they have a single source.
 func (r *runner) lostTasks() []*api.Task {
 	if !r.readsOldData() {
 		return nil // they can only write to the generation that is being replaced
@@ -215,6 +218,7 @@ func (r *runner) enterStop(lastPass time.Duration) {
 		}
 	}
 	r.enter(api.VolumeStop, timeout)
+	// StoppedAt marks the start of the downtime, so it stays unset if no task has to stop.
 	if len(running) > 0 {
 		r.update(func(op *api.VolumeOperation) { op.StoppedAt = r.timestamp() })
 	}
@@ -229,7 +233,7 @@ func (r *runner) haveTasksStopped() bool {
 		}
 	}
 	// Slots that are no longer wanted don't take part, but their tasks may still be stopping.
-	for _, node := range r.sources() {
+	for _, node := range r.sources() { // the restore of a stack has several
 		if slices.ContainsFunc(r.view.TasksOn(node), r.stillUsesData) {
 			return false
 		}
@@ -250,7 +254,7 @@ func (r *runner) stillUsesData(t *api.Task) bool {
 		return false // it mounts none of the operation's rows
 	}
 	if r.kind.KeepsData {
-		return writes(r.view, t, r.rows[0]) // readers keep running during a backup
+		return writes(r.view, t, r.rows[0]) // a backup has one row, whose readers keep running
 	}
 	return true
 }

@@ -21,7 +21,7 @@ import (
 type survey struct {
 	rows   []*api.Volume
 	used   []*api.Volume // the rows that have users
-	unused []*api.Volume // the rows that had no users when the survey was made, and weren't ofGlobal
+	unused []*api.Volume // the rows that had no users and weren't ofGlobal; they stay here if the pass adds a user
 
 	bySlot    map[string][]*api.Volume // by the id of each slot that they list, user or not
 	usedBy    map[string][]*api.Volume // by the name of each service with a user
@@ -110,7 +110,8 @@ func (l *Ledger) isSlotWanted(svc *api.ServiceSpec, id, key string) bool {
 	if !isWithinCount(svc, key) {
 		return false
 	}
-	// Outside a pass, and with autoscaling, each slot within the count may come.
+	// Any slot within the count may come outside a pass, as in the plan of a release that has yet to create its slots.
+	// The same holds with autoscaling, where the count is the maximum, which the service may reach at any time.
 	if l.plannedSlots == nil || svc.Autoscale != nil {
 		return true
 	}
@@ -144,13 +145,17 @@ func (s *survey) addUser(row *api.Volume, service string) {
 // committed.
 func (l *Ledger) PredictCopies(g *Groups, stack string, m Member, d spec.Data) (own, others []*api.Volume) {
 	s := l.survey(g, stack, d)
+	// A copy that a slot has or shares counts even if it is empty. HoldsData adds rows whose data has to be assumed, as
+	// during an import. A copy that the slot would take over only counts if it may have data.
 	exists := func(row *api.Volume) bool { return row.Exists || HoldsData(row) }
 	slot := state.SlotID(spec.ServiceID(stack, m.Service.Name), m.Key)
 	own = filter(s.bySlot[slot], exists)
 
+	// Several services that aren't global use the volume, and it has one copy on each node.
 	if g.belongsToNodes(d.Name) {
 		return own, nil // it gets the copy of whichever node it runs on
 	}
+	// All slots of the volume must use the same copy. IsShared doesn't mean the flag `shared` of a mount.
 	if g.IsShared(d.Name) {
 		if used := filter(s.used, exists); len(used) > 0 {
 			return own, used

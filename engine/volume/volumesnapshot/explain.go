@@ -12,6 +12,9 @@ import (
 // Explain extends the reason why a release has ended, or why its rollback is stuck. It adds which volumes have gone
 // back with the code, and which have kept their new data. release may be nil. A release may take its reason from a
 // rollout that has explained it already, and then nothing is added.
+//
+// release must be the row in v, not a copy, because it is compared by pointer. Call Explain before the release's
+// outcome is committed: afterward, it may no longer find the volumes that have kept their data.
 func Explain(v state.View, release *api.Release, reason *api.Phrase) *api.Phrase {
 	if release == nil || isExplained(reason) {
 		return reason
@@ -47,16 +50,17 @@ func rewoundVolumes(v state.View, release *api.Release) (ids []string) {
 func volumesWithNewData(v state.View, release *api.Release) (ids []string) {
 	for _, snap := range Complete(v, release.Stack) {
 		info := snap.Trash.Snapshot
+		// A rollout may go back by itself while its release is still in the forward phase.
 		codeWentBack := release.Phase == api.PhaseRollback || v.Rollout(info.Rollout).GetPhase() == api.PhaseRollback
-		// undecidedRelease finds the release whose rollback the snapshot belongs to, also if an earlier one has taken
-		// it.
+		// undecidedRelease returns the open or paused release whose rollback could need the snapshot. That is the one
+		// that took the snapshot, or one that has superseded it.
 		if !codeWentBack || undecidedRelease(v, snap) != release {
 			continue
 		}
 		// Since the snapshot, a writer may have served clients (ServedAt), or a task of the release could write
 		// (ChangedBy).
 		mayHaveChanged := info.ServedAt != nil || info.ChangedBy != ""
-		// OfKey is the row that was copied. If another row is live now, the data has been replaced since.
+		// OfKey is the row that was copied. If the node has another row now, or none, the data was replaced or is gone.
 		isStillLive := v.CopyOn(snap.Id, snap.NodeId).Key() == info.OfKey
 		if mayHaveChanged && isStillLive {
 			ids = append(ids, snap.Id)
