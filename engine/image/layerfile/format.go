@@ -21,7 +21,7 @@ import (
 const (
 	chunkMagic, endMagic = 0x184D2A50, 0x184D2A51
 	markSize             = 20
-	// frameLimit is above the size of a chunk that zstd can't compress, so no valid frame exceeds it.
+	// frameLimit is above the size of a chunk that zstd can't compress, so it is not a user's limit.
 	frameLimit = layerchunk.Size + 64<<10
 )
 
