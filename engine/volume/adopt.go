@@ -16,7 +16,9 @@ import (
 
 // Undelete takes the copies that a request names out of the trash, with all that the same operation has replaced. The
 // copies that have their slots or their nodes go to the trash in turn, so a second Undelete reverts the first.
-// Unlike Adopt, it doesn't check that the services can run on the copy's node. If they can't, their tasks wait.
+//
+// It never takes an unowned copy over. And unlike Adopt, it allows a node that the services' constraints rule out: to
+// undo a move, an operator may return to the old data first, and change the constraints afterward.
 func Undelete(v state.View, r *api.VolumeRequest, by string, now time.Time) (*api.ChangeVolumes, error) {
 	rows, err := findUndeletable(v, r)
 	if err != nil {
@@ -29,14 +31,14 @@ func Undelete(v state.View, r *api.VolumeRequest, by string, now time.Time) (*ap
 			"`orch stack rollback %s --data` takes code and data back, and `--generation %d` only the data",
 			r.Volume, s.Release, rows[0].Stack(), rows[0].Generation)
 	}
-	// Several rows are the copies of replicas that went to the trash at the same moment. Only the first is checked, and
-	// chooseAll would take ownership of an unowned one among the rest.
+	// Remove may have put the cluster's copies into the trash together with an unowned one, which stays there.
+	rows = prefer(rows, func(row *api.Volume) bool { return !row.Unowned })
 	if rows[0].Unowned {
 		return nil, refuse(state.InUse, "volume %q on node %q isn't this cluster's: `orch volume adopt %[1]s "+
 			"%[3]s` takes it over", r.Volume, rows[0].NodeName, flagsOf(rows[0], v.Copies(r.Volume)))
 	}
 	e := newEdit(v, now)
-	if err := e.chooseAll(rows, by); err != nil {
+	if err := e.chooseAll(withSameOperation(v, rows), by); err != nil {
 		return nil, err
 	}
 	return e.change(), nil
@@ -63,8 +65,14 @@ func Adopt(v state.View, r *api.VolumeRequest, by string, now time.Time) (*api.C
 	if err != nil {
 		return nil, err
 	}
-	if err := e.chooseAll([]*api.Volume{row}, by); err != nil {
+	chosen := withSameOperation(v, []*api.Volume{row})
+	if err := e.chooseAll(chosen, by); err != nil {
 		return nil, err
+	}
+	for _, old := range chosen {
+		if old.Unowned {
+			takeOwnership(e.modify(old))
+		}
 	}
 	wasUsable := isLive(row) && isSound(row) // row is still the view's, from before the edit
 	hadRivals := len(e.keys) > 1             // e.keys has the chosen row, and each other row that chooseAll has changed

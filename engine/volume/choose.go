@@ -17,19 +17,23 @@ import (
 // leaves the trash and gets db.1, and the rival on b goes to the trash. Only rows change here. The control loop then
 // replaces the task, which no longer matches them.
 
-// chooseAll chooses rows. If an operation has put them into the trash, the other rows that it has replaced return too.
-// There are only several rows if they are copies of one volume that went to the trash together, so the first stands for
-// all.
-func (e *edit) chooseAll(rows []*api.Volume, by string) error {
+// withSameOperation takes copies of one volume that went to the trash together. If an operation has put them there, it
+// adds the other rows that the operation has replaced, so that a database's data doesn't return without its log.
+func withSameOperation(v state.View, rows []*api.Volume) []*api.Volume {
 	first := rows[0]
-	if operation := first.Trash.GetOperation(); operation != "" && isRetained(first) { // not being purged
-		replacedWithIt := filter(e.view.TrashedVolumes(), func(c *api.Volume) bool {
-			// This leaves out first itself, and its other generations on that node, where only one copy can be live.
-			hasSamePlace := c.Id == first.Id && c.NodeId == first.NodeId
-			return c.Trash.Operation == operation && !hasSamePlace
-		})
-		rows = slices.Concat(rows, replacedWithIt)
+	operation := first.Trash.GetOperation()
+	if operation == "" {
+		return rows
 	}
+	others := filter(v.TrashedVolumes(), func(other *api.Volume) bool {
+		// This leaves out first itself, and its other generations on that node, where only one copy can be live.
+		hasSamePlace := other.Id == first.Id && other.NodeId == first.NodeId
+		return other.Trash.Operation == operation && !hasSamePlace
+	})
+	return slices.Concat(rows, others)
+}
+
+func (e *edit) chooseAll(rows []*api.Volume, by string) error {
 	for _, row := range rows {
 		if err := e.choose(row, by); err != nil {
 			return err
@@ -58,9 +62,6 @@ func (e *edit) choose(chosen *api.Volume, by string) error {
 	row := e.modify(chosen)
 	row.Trash = nil
 	e.markChosen(row)
-	if row.Unowned {
-		takeOwnership(row)
-	}
 	for _, rival := range rivals {
 		if !e.isTouched(rival.Key()) { // otherwise this edit has already chosen or replaced it
 			e.replace(rival, chosen, by)

@@ -143,7 +143,7 @@ func wereTrashedTogether(rows []*api.Volume) bool {
 }
 
 // lastReplaced handles `orch volume undelete STACK`, where r.Volume is the stack's name. It returns the row that an
-// operation has most recently put into the trash. One is enough, as chooseAll adds the others of that operation.
+// operation has most recently put into the trash. One is enough, as withSameOperation adds the others.
 func lastReplaced(v state.View, r *api.VolumeRequest) ([]*api.Volume, error) {
 	rows := filter(v.VolumesOf(r.Volume), func(c *api.Volume) bool { return c.Trash.GetOperation() != "" })
 	switch {
