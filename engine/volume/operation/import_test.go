@@ -85,3 +85,44 @@ func TestImportIsRefused(t *testing.T) {
 	_, err := c.askImport("shop/data", "")
 	expectError(t, err, `the import of "shop/wal" to node "n1" is in progress`)
 }
+
+func TestImportOnlyAdvisesAnAbortThatWorks(t *testing.T) {
+	c := newCluster(t)
+	c.Hold("shop/db", running)
+	c.stack.Services[0].Task.Image = "v2"
+	c.release()
+	c.must(c.Advance(time.Second))
+	_, err := c.askImport("shop/data", "")
+	expectError(t, err, "`orch rollout abort`")
+
+	c.must(c.Signal("shop/db", api.SignalAbort))
+	c.must(c.Advance(time.Second))
+	c.importAfterStop("shop")
+}
+
+func TestImportDuringAStuckFirstRelease(t *testing.T) {
+	c := newCluster(t)
+	c.Hold("blog/db", running)
+	c.stack.Name = "blog"
+	c.release()
+	c.must(c.Advance(time.Second))
+	c.importAfterStop("blog")
+}
+
+// importAfterStop follows the advice for a stack whose service db is stuck in a release that can't be aborted.
+func (c *cluster) importAfterStop(stack string) {
+	c.t.Helper()
+	expectError(c.t, c.Signal(stack+"/db", api.SignalAbort), "rollout")
+	_, err := c.askImport(stack+"/data", "")
+	expectError(c.t, err, "`orch stack stop "+stack+"`")
+	c.must(c.SetStack(stack, api.StackStop))
+	c.Release(stack + "/db")
+	c.must(c.Advance(time.Hour))
+	c.must(c.Import(stack+"/data", ""))
+	c.must(c.Advance(time.Hour))
+	c.must(c.SetStack(stack, api.StackStart))
+	c.must(c.Advance(time.Hour))
+	if c.Serving(stack+"/db") != 1 || len(c.view().TrashedVolumes()) != 1 {
+		c.t.Errorf("db doesn't serve on the imported data:\n%s%s", c.Show(), c.ShowVolumes())
+	}
+}

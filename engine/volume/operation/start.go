@@ -147,11 +147,24 @@ func checkSettled(v state.View, g group) error {
 	})
 	for _, r := range v.Releases(stack) {
 		if placed && r.Outcome == "" && !v.Stack(stack).GetStopped() {
-			return fmt.Errorf("release %d of stack %q is in progress; try again when it has ended "+
-				"(`orch rollout abort` ends a rollout that is stuck)", r.Number, stack)
+			return fmt.Errorf("release %d of stack %q is in progress; try again when it has ended (%s)",
+				r.Number, stack, adviceIfStuck(v, stack))
 		}
 	}
 	return checkHalted(v, g)
+}
+
+// adviceIfStuck says how to get past a release that doesn't end. An abort only works for a rollout that can go back to
+// another version, so it is no use in a first deployment or during a rollback.
+func adviceIfStuck(v state.View, stack string) string {
+	for _, svc := range v.ServicesOf(stack) {
+		r := v.Rollout(svc.RolloutId)
+		canGoBack := r.GetPhase() == api.PhaseForward && r.From != nil && r.FromVersion != r.ToVersion
+		if canGoBack && (r.Outcome == "" || state.Halted(r)) {
+			return "`orch rollout abort` ends a rollout that is stuck"
+		}
+	}
+	return fmt.Sprintf("if it is stuck, run `orch stack stop %s` first, and `orch stack start %[1]s` afterward", stack)
 }
 
 // checkHalted returns which rollout of a group's services waits for an operator, or nil.
