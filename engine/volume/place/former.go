@@ -12,22 +12,21 @@ import (
 //
 // For example, Compose has left shop_data on node a. orch "offers" it by adding an unowned row for it. `orch volume
 // adopt` accepts the offer. `orch volume abandon` declines it, which puts the row into the trash, and the tasks then
-// get an empty volume. The "first name" of a volume is its Docker name in generation 0, the only one that older agents
-// know.
+// get an empty volume.
 
 // offerFormerVolumes gives a volume that has no rows an unowned one on each node that lists one of its former volumes.
 // Its tasks then wait until an operator adopts or declines them. The nodes' lists may be seconds old, so the agent
 // looks again before it creates the volume; see isNew.
 func (l *Ledger) offerFormerVolumes(stack string, d spec.Data) {
-	if len(d.Formerly) == 0 || !l.recorded { // no rows can be stored until all engines are upgraded
+	if len(d.Formerly) == 0 || !l.storesRows {
 		return
 	}
 	id := api.VolumeID(stack, d.Name)
 	c := l.copiesOf(id)
-	if c.offered || len(c.live) > 0 || len(c.trash) > 0 {
+	if c.searchedFormer || len(c.live) > 0 || len(c.trash) > 0 {
 		return
 	}
-	c.offered = true // this ledger searches the nodes only once, even if it finds nothing
+	c.searchedFormer = true // this ledger searches the nodes only once, even if it finds nothing
 	for _, node := range l.view.Nodes() {
 		former, found := l.formerVolumeOn(node, d.Formerly)
 		if !found {
@@ -87,7 +86,3 @@ func (c *copies) isNew() bool {
 	}
 	return len(c.trash) == 0
 }
-
-// blocksFirstName reports whether a row in the trash keeps a new one on its node from having generation 0. All
-// do, except for a former volume that was offered with a higher generation, to leave that name free.
-func blocksFirstName(row *api.Volume) bool { return row.Former == "" || row.Generation == 0 }

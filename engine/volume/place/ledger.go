@@ -20,7 +20,7 @@ import (
 // volumes, the ledger works on rows that it derives from the slots, and Take adds nothing.
 type Ledger struct {
 	view         state.View
-	recorded     bool                 // Cluster.volumes_recorded
+	storesRows   bool                 // false until all engines are upgraded; see legacy_slots.go
 	plannedSlots map[string]*api.Slot // see Expect; nil outside a pass
 
 	// Caches, which are filled on demand.
@@ -35,18 +35,14 @@ type Ledger struct {
 	taken   map[string]bool        // the changed rows that Take has added to an entry
 
 	// What earlier tasks of this pass have decided. The view doesn't show it yet, but later tasks have to respect it.
-	chosen       map[choice]bool        // the rows that Home has reserved for a replica
+	reserved     map[reservation]bool   // the rows that Home has reserved for a replica
 	createNextTo map[string]*api.Volume // by the id of a new shared volume, the row whose node gets it
-	chooser      map[string]string      // by slot, the one that chooses the node for its data: itself or its twin
+	firstOfTwins map[string]string      // by slot, the one that chooses the node for its data: itself or its twin
 	// givenRows has the keys of the rows that Record has given to tasks, which are about to fill them. It leaves out
 	// global services, and slots that stay with their data.
 	givenRows   map[string]bool
 	placedSlots map[string]bool // ids of the slots whose tasks Record has placed
 }
-
-// choice says that a slot of a service has chosen a row that doesn't list it yet. It only keeps the row from slots of
-// the same surge, or from other regular slots if surge is empty, because a rollout may end with either of the two.
-type choice struct{ rowKey, service, surge string }
 
 // copies has the rows of one volume.
 type copies struct {
@@ -54,14 +50,14 @@ type copies struct {
 	trash          []*api.Volume
 	nextNumber     uint64
 	nextGeneration uint64
-	offered        bool // offerFormerVolumes has already searched the nodes
+	searchedFormer bool // offerFormerVolumes has already searched the nodes
 }
 
 // NewLedger returns a ledger without changes. It reads nothing yet.
 func NewLedger(v state.View) *Ledger {
 	return &Ledger{
 		view:         v,
-		recorded:     v.Cluster().GetVolumesRecorded(),
+		storesRows:   v.Cluster().GetVolumesRecorded(),
 		derived:      map[string][]*api.Volume{},
 		copies:       map[string]*copies{},
 		groups:       map[*api.StackSpec]*Groups{},
@@ -69,9 +65,9 @@ func NewLedger(v state.View) *Ledger {
 		changed:      map[string]*api.Volume{},
 		deleted:      map[string]bool{},
 		taken:        map[string]bool{},
-		chosen:       map[choice]bool{},
+		reserved:     map[reservation]bool{},
 		createNextTo: map[string]*api.Volume{},
-		chooser:      map[string]string{},
+		firstOfTwins: map[string]string{},
 		givenRows:    map[string]bool{},
 		placedSlots:  map[string]bool{},
 	}
@@ -90,7 +86,7 @@ func (l *Ledger) copiesOf(id string) *copies {
 	stack, _, _ := strings.Cut(id, "/")
 	for _, row := range slices.Concat(l.view.Copies(id), l.unrecorded(stack)) {
 		if row.Id != id {
-			continue // the derived rows are those of the whole stack
+			continue // the derived rows cover the whole stack
 		}
 		if row.InTrash() {
 			c.trash = append(c.trash, row)
@@ -102,19 +98,9 @@ func (l *Ledger) copiesOf(id string) *copies {
 	return c
 }
 
-// unrecorded returns the rows that are derived from a stack's slots, or nil once the cluster records volumes.
-func (l *Ledger) unrecorded(stack string) []*api.Volume {
-	rows, known := l.derived[stack]
-	if !known && !l.recorded {
-		rows = Unrecorded(l.view, stack)
-		l.derived[stack] = rows
-	}
-	return rows
-}
-
 // copyOn returns the live row of a volume on a node, or nil. It reads no other rows.
 func (l *Ledger) copyOn(id, node string) *api.Volume {
-	if l.copies[id] == nil && l.recorded {
+	if l.copies[id] == nil && l.storesRows {
 		return l.view.CopyOn(id, node) // each change fills l.copies, so this volume has none
 	}
 	return l.copiesOf(id).live[node]
@@ -143,10 +129,9 @@ func (l *Ledger) Rows(stack string, d spec.Data) (rows []*api.Volume) {
 		l.offerFormerVolumes(stack, d)
 		return l.liveCopies(api.VolumeID(stack, d.Name))
 	}
-	// A name such as data-{node} has another id on each node. A row counts if it has the id for its own node.
 	for _, id := range l.volumeIDs(stack) {
 		for _, row := range l.liveCopies(id) {
-			if l.idOn(stack, d, row.NodeId, row.NodeName) == id {
+			if l.isExpansionOf(d, row) {
 				rows = append(rows, row)
 			}
 		}
@@ -159,17 +144,24 @@ func (l *Ledger) Trash(id string) []*api.Volume {
 	return filter(l.copiesOf(id).trash, func(row *api.Volume) bool { return !row.Trash.Purge })
 }
 
-// idOn returns the id that data has on a node, whose name and labels fill in its placeholders. If the node was removed,
-// formerName is used as its name. Callers that are only interested in present nodes pass "".
-func (l *Ledger) idOn(stack string, d spec.Data, node, formerName string) string {
+// idOn returns the id that data has on a node, whose name and labels fill in its placeholders.
+func (l *Ledger) idOn(stack string, d spec.Data, nodeID string) string {
 	if !api.PerTask(d.Name) {
 		return api.VolumeID(stack, d.Name)
 	}
-	names := api.TaskNames{Node: formerName}
-	if n := l.view.Node(node); n != nil {
-		names = api.TaskNames{Node: n.Name, Label: func(name string) string { return n.Labels[name] }}
+	var names api.TaskNames
+	if node := l.view.Node(nodeID); node != nil {
+		names = api.TaskNames{Node: node.Name, Label: func(name string) string { return node.Labels[name] }}
 	}
 	return api.VolumeID(stack, d.NameFor(names))
+}
+
+// isExpansionOf reports whether a row has the id that a name such as data-{node} has on the row's node.
+func (l *Ledger) isExpansionOf(d spec.Data, row *api.Volume) bool {
+	if l.view.Node(row.NodeId) == nil { // only the name of a removed node is known, and not its labels
+		return row.Id == api.VolumeID(row.Stack(), d.NameFor(api.TaskNames{Node: row.NodeName}))
+	}
+	return row.Id == l.idOn(row.Stack(), d, row.NodeId)
 }
 
 // edit returns the ledger's own clone of a live row, which may be changed.
@@ -194,7 +186,7 @@ func (l *Ledger) add(row *api.Volume) {
 
 // Take adds the changes of the rows with these keys to an entry, unless an earlier entry has them.
 func (l *Ledger) Take(keys []string, entry *api.Changes) (added int) {
-	if !l.recorded {
+	if !l.storesRows {
 		return 0
 	}
 	for _, key := range keys {

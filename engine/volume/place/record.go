@@ -8,16 +8,11 @@ import (
 	"orch/engine/state"
 )
 
-// The last step of placement: the scheduler has chosen a node, and the rows have to say so. A row lists the slots whose
-// data it has. So for each volume of the task, Record adds the slot to the row on that node, and takes it off the rows
-// that it has left.
+// The last step of placement: the scheduler has chosen a node, and the rows have to say so. For each volume of the
+// task, Record adds the slot to the row on that node, and takes it off the rows that it has left.
 //
-// For example, db.1 was first placed on node a, but never started there. Its row on a is "loose", as it has no data. If
-// the next task goes to b, Record creates a row on b, and deletes the one on a.
-//
-// h.slot is the slot that owns the data, such as web.2. h.taskSlot is the same, or its twin web.2+ in a surge.
-// h.wasSearched is false if the slot just stays with its data, or is global. Otherwise, the search has filled in n.firm
-// and n.loose for each volume n: the rows with and without data that the task could get (candidates.go).
+// For example, db.1 was first placed on node a, but never started there, so its row on a has no data. If the next task
+// goes to b, Record creates a row on b, and deletes the one on a.
 
 // Placed is what follows from a task's node.
 type Placed struct {
@@ -27,208 +22,176 @@ type Placed struct {
 	Left        []state.Writing   // tasks that must not start any more, as their slots have left their rows
 }
 
-// Record notes that a task gets a node: its slot is listed in the rows there, which are created if necessary. If the
-// slot would pass over a copy that is due to it, Record changes nothing and returns a wait.
-func (l *Ledger) Record(h *Home, node string) (Placed, *api.Phrase) {
-	if wait := l.checkNoneIsPassedOver(h, node); wait != nil {
-		return Placed{}, wait
+// addRow notes that the task runs on a row.
+func (p *Placed) addRow(row *api.Volume) {
+	p.Keys = append(p.Keys, row.Key())
+	if row.Generation > 0 { // a missing entry means 0
+		if p.Generations == nil {
+			p.Generations = map[string]uint64{}
+		}
+		p.Generations[row.Id] = row.Generation
 	}
-	if !l.recorded {
-		return Placed{}, nil // no rows are stored until all engines are upgraded
-	}
-	// The view doesn't have this task's node yet, but dropFormerSlots must not take its slot off a row.
-	l.placedSlots[h.slot] = true
-	l.placedSlots[h.taskSlot] = true
+}
 
+// Record notes that a task gets a node: its slot is listed in the rows there, which are created if necessary. If the
+// slot would start empty although there is data for it, Record changes nothing and returns a wait.
+func (l *Ledger) Record(h *Home, node string) (Placed, *api.Phrase) {
+	if h.search != nil {
+		if wait := h.search.checkNoDataIsIgnored(node); wait != nil {
+			return Placed{}, wait
+		}
+	}
+	if !l.storesRows {
+		return Placed{}, nil
+	}
+	l.placedSlots[h.task.dataSlot] = true
+	l.placedSlots[h.task.slot] = true
+	if h.search != nil {
+		return h.search.record(node), nil
+	}
+
+	// The task stays with its data or is global, so it neither leaves a row nor takes another slot's place.
 	var placed Placed
-	for _, n := range h.needs {
-		row := l.giveRow(h, n, node)
-		if n.unused { // the slot takes over a copy that no slot was using
-			placed.Found = true
-			l.leaveOlderCopies(h, n, node, &placed)
+	for _, d := range h.task.volumes {
+		row := l.ensureRow(h.task.svc, d, node)
+		if !h.task.isListedIn(row) {
+			row = l.listTask(h.task, row)
+			l.updateDeclaration(row, d, h.task.svc)
 		}
-		l.leaveLooseRows(h, n, row, &placed)
-		placed.Keys = append(placed.Keys, row.Key())
-		if row.Generation > 0 { // a missing entry means 0
-			if placed.Generations == nil {
-				placed.Generations = map[string]uint64{}
-			}
-			placed.Generations[row.Id] = row.Generation
-		}
+		placed.addRow(row)
 	}
 	return placed, nil
 }
 
-// giveRow lists a task's slot in the row of one of its volumes on a node, and returns that row, which may be new.
-func (l *Ledger) giveRow(h *Home, n *need, node string) *api.Volume {
-	id := l.idOn(h.svc.Stack, n.Data, node, "")
-	row := l.copyOn(id, node)
-	if row == nil {
-		row = l.createRow(id, n.Data, h.svc, node, l.freeGeneration(id, n.Data, h.svc, node))
-	}
-	// The later tasks of this pass have to see that the row is in use. givenRows tells them that it is about to get
-	// data. A survey caches who uses each copy according to one release, so all surveys of the volume need the update.
-	if h.wasSearched() {
-		l.givenRows[row.Key()] = true
-		for _, s := range l.surveys[api.VolumeID(h.svc.Stack, n.Name)] {
-			s.addUser(row, h.svc.Name)
+// record is Record for a task that had a choice of nodes.
+func (s *search) record(node string) (placed Placed) {
+	for _, c := range s.candidates {
+		vol := c.volume
+		row := s.ensureRow(s.task.svc, vol.Data, node)
+		s.showToLaterTasks(vol, row)
+		if !s.task.isListedIn(row) {
+			row = s.listTask(s.task, row)
+			s.dropPredecessors(vol, row)
+			s.updateDeclaration(row, vol.Data, s.task.svc) // last, as it derives PerNode from the slots
 		}
+		if c.takesOver {
+			placed.Found = true
+			s.leaveOlderCopies(c, node, &placed)
+		}
+		s.leaveEmptyRows(c, row, &placed)
+		placed.addRow(row)
 	}
-	if listsSlot(row, h.slot) && listsSlot(row, h.taskSlot) {
+	return placed
+}
+
+// ensureRow returns the live row of a service's volume on a node, which it creates if necessary.
+func (l *Ledger) ensureRow(svc *api.Service, d spec.Data, node string) *api.Volume {
+	id := l.idOn(svc.Stack, d, node)
+	if row := l.copyOn(id, node); row != nil {
 		return row
 	}
+	return l.createRow(id, d, svc, node, l.freeGeneration(id, d, svc, node))
+}
+
+func (t *task) isListedIn(row *api.Volume) bool {
+	return listsSlot(row, t.dataSlot) && listsSlot(row, t.slot)
+}
+
+// listTask adds the slots of a task to a row, and returns the ledger's clone of that row.
+func (l *Ledger) listTask(t *task, row *api.Volume) *api.Volume {
 	row = l.edit(row)
-	addSlot(row, h.slot)
-	addSlot(row, h.taskSlot)
-	if h.wasSearched() {
-		l.dropFormerSlots(h, n, row)
-	}
-	l.updateDeclaration(row, n.Data, h.svc) // last, as it derives PerNode from the slots
+	addSlot(row, t.dataSlot)
+	addSlot(row, t.slot)
 	return row
 }
 
-// createRow adds a row without slots for a copy that doesn't exist yet.
-func (l *Ledger) createRow(id string, d spec.Data, svc *api.Service, node string, generation uint64) *api.Volume {
-	row := &api.Volume{
-		Id:         id,
-		Kind:       d.Kind,
-		Runtime:    svc.Spec.Task.GetRuntime(),
-		NodeId:     node,
-		NodeName:   l.view.Node(node).GetName(),
-		Generation: generation,
-		OnRemove:   d.OnRemove,
-		PerNode:    svc.Spec.Mode == api.ModeGlobal,
+// showToLaterTasks lets the later tasks of this pass, of whichever release, see that the task uses a row.
+func (s *search) showToLaterTasks(vol *taskVolume, row *api.Volume) {
+	s.givenRows[row.Key()] = true
+	for _, survey := range s.surveys[api.VolumeID(s.task.svc.Stack, vol.Name)] {
+		survey.addUser(row, s.task.svc.Name)
 	}
-	// If the volume has never existed, the agent looks for it under its former names before it creates an empty one.
-	if l.copiesOf(id).isNew() {
-		row.Formerly = d.Formerly
-	}
-	l.add(row)
-	return row
 }
 
-// freeGeneration returns the generation of a new row on a node. It is 0, which has the documented name, unless other
-// data with that name could be mistaken for the new copy.
-func (l *Ledger) freeGeneration(id string, d spec.Data, svc *api.Service, nodeID string) uint64 {
-	if d.Kind != api.VolumeManaged {
-		return 0 // folders and external volumes have no generations
-	}
-	c := l.copiesOf(id)
-	node := l.view.Node(nodeID)
-	isGlobal := svc.Spec.Mode == api.ModeGlobal
-
-	// A generation 0 that was replaced long ago may still be on a host. Global services keep the documented name, and
-	// older agents know no other.
-	wasReplaced := c.nextGeneration > 1 // some row or operation has a generation above 0
-	if wasReplaced && !isGlobal && state.KnowsRows(node) {
-		return c.nextGeneration
-	}
-	// Otherwise generation 0 is free, unless another copy is on this node, or could turn up as this one's double.
-	mayBeMistaken := func(row *api.Volume) bool {
-		if row.NodeId == nodeID {
-			return true
-		}
-		if l.view.Node(row.NodeId) != nil {
-			return false // the copy is known to be on another node
-		}
-		if !state.KnowsRows(node) {
-			return false // an older agent can only use generation 0
-		}
-		// The row's node was removed, and its host may come back with the copy. A global service has a copy on each
-		// node anyway, so only one with the same name matters.
-		return !isGlobal || row.NodeName == node.GetName()
-	}
-	for _, row := range c.trash {
-		// blocksFirstName only excludes a former volume (`formerly`) that was offered with a generation above 0.
-		if blocksFirstName(row) && mayBeMistaken(row) {
-			return c.nextGeneration
-		}
-	}
-	for _, row := range c.live {
-		isArriving := row.Busy() && row.Operation.Target == nodeID // as by a move
-		if isArriving || (row.Exists && mayBeMistaken(row)) {
-			return c.nextGeneration
-		}
-	}
-	return 0
-}
-
-// dropFormerSlots takes the slots off a row whose place a task's slot has taken, as after a service was renamed. If db
-// becomes pg, pg.2 is the heir of db.2, because both have the key "2".
-func (l *Ledger) dropFormerSlots(h *Home, n *need, row *api.Volume) {
-	isEmpty := !l.mayHaveData(row)
+// dropPredecessors takes the slots off a row whose place the task's slot has taken, such as db.2 for pg.2 after the
+// service was renamed.
+func (s *search) dropPredecessors(vol *taskVolume, row *api.Volume) {
+	isEmpty := s.dataIn(row) == noData
 	row.Slots = slices.DeleteFunc(row.Slots, func(slot string) bool {
 		service, key := splitSlot(slot)
-		if h.groups.uses(service, key, n.Name) {
+		if s.taskGroups.uses(service, key, vol.Name) {
 			return false // its service still mounts the volume
 		}
 		// A slot with another key stays, so that its own heir finds the data. If there is no data, it goes too, as its
-		// heir would pass over other copies for this empty one.
-		if key != h.key && !isEmpty {
+		// heir would ignore other copies for this empty one.
+		if key != s.task.key && !isEmpty {
 			return false
 		}
-		hasTask := l.placedSlots[slot] || slices.ContainsFunc(l.view.TasksIn(slot), state.Live)
+		hasTask := s.placedSlots[slot] || slices.ContainsFunc(s.view.TasksIn(slot), state.Live)
 		return !hasTask
 	})
 }
 
-// leaveOlderCopies takes a slot off its own rows on other nodes. It has such a row if constraints have chosen the copy
-// of a global task instead; see addGlobalCopies.
-func (l *Ledger) leaveOlderCopies(h *Home, n *need, node string, placed *Placed) {
-	for _, older := range n.firm {
-		if older.NodeId != node && listsSlot(older, h.slot) {
-			older = l.edit(older)
-			older.Slots = slices.DeleteFunc(older.Slots, func(slot string) bool { return slot == h.slot })
+// leaveOlderCopies takes the slot off its own rows on other nodes. It has such a row if constraints have chosen the
+// copy of a global task instead; see withNewerGlobalCopies.
+func (s *search) leaveOlderCopies(c candidates, node string, placed *Placed) {
+	for _, older := range c.binding {
+		if older.NodeId != node && listsSlot(older, s.task.dataSlot) {
+			older = s.edit(older)
+			older.Slots = slices.DeleteFunc(older.Slots, func(slot string) bool { return slot == s.task.dataSlot })
 			placed.Keys = append(placed.Keys, older.Key())
 		}
 	}
 }
 
-// leaveLooseRows takes a slot off the loose rows of a volume, if it has got a row on another node.
-func (l *Ledger) leaveLooseRows(h *Home, n *need, got *api.Volume, placed *Placed) {
-	for _, loose := range n.loose {
+// leaveEmptyRows takes the slot off the rows that it only preferred, if it has got a row on another node.
+func (s *search) leaveEmptyRows(c candidates, got *api.Volume, placed *Placed) {
+	for _, empty := range c.preferred {
 		// Even if this task leaves the row alone, its placement may rely on what an earlier task of this pass has
 		// changed there. The key ensures that this change isn't stored later than the task. Take skips unchanged rows.
-		placed.Keys = append(placed.Keys, loose.Key())
-		if loose.NodeId == got.NodeId || l.deleted[loose.Key()] {
+		placed.Keys = append(placed.Keys, empty.Key())
+		if empty.NodeId == got.NodeId || s.deleted[empty.Key()] {
 			continue
 		}
-		if n.shared || listsSlot(loose, h.slot) {
-			to := l.edit(got)
-			from := l.edit(loose)
-			placed.Left = append(placed.Left, l.moveSlots(h, n, from, to)...)
+		if c.volume.oneCopy || listsSlot(empty, s.task.dataSlot) {
+			from, to := s.edit(empty), s.edit(got)
+			for _, slot := range s.slotsThatComeAlong(c.volume, from) {
+				addSlot(to, slot)
+			}
+			placed.Left = append(placed.Left, s.removeSlots(from, to.Slots)...)
 		}
 	}
 }
 
-// moveSlots moves a slot from a row without data to one on another node, together with the slots that have to share
-// its copy. It returns the tasks that they leave behind, which must not start any more.
-func (l *Ledger) moveSlots(h *Home, n *need, from, to *api.Volume) (leftBehind []state.Writing) {
-	// A shared volume has one copy. If it was never created on the old node, all of its slots come along. A copy that
-	// exists is only loose if it is empty and its host fails to start tasks (isLoose). It keeps its other slots.
-	if n.shared && !from.Exists {
-		for _, slot := range from.Slots {
-			service, _ := splitSlot(slot)
-			if h.groups.Service(service).GetMode() != api.ModeGlobal { // a global service's slot can't leave its node
-				addSlot(to, slot)
-			}
+// slotsThatComeAlong returns the slots that have to leave an empty row together with the task, to share its copy.
+func (s *search) slotsThatComeAlong(vol *taskVolume, from *api.Volume) (slots []string) {
+	// A task only leaves a copy that exists because its host fails to start it (isBinding). The other slots stay then.
+	allLeave := vol.oneCopy && !from.Exists
+	twin := state.OtherKey(s.task.dataSlot)
+	for _, slot := range from.Slots {
+		service, _ := splitSlot(slot)
+		canChangeNode := s.taskGroups.Service(service).GetMode() != api.ModeGlobal
+		if slot == twin || (allLeave && canChangeNode) {
+			slots = append(slots, slot)
 		}
 	}
-	if twin := state.OtherKey(h.slot); listsSlot(from, twin) {
-		addSlot(to, twin)
-	}
-	// At this point, the slots that move are those that both rows list: giveRow has added the task's own, and they only
-	// leave the old row below.
-	for _, t := range l.view.TasksOn(from.NodeId) {
-		hasMoved := listsSlot(from, t.SlotId) && listsSlot(to, t.SlotId)
-		if hasMoved && state.Wanted(t) && l.mounts(t, from) {
-			leftBehind = append(leftBehind, state.Writing{Task: t, Data: from.Id})
+	return slots
+}
+
+// removeSlots takes slots off a row, and deletes the row if nothing is left of it. It returns their tasks on that row,
+// which must not start any more.
+func (l *Ledger) removeSlots(row *api.Volume, slots []string) (leftBehind []state.Writing) {
+	row = l.edit(row)
+	for _, t := range l.view.TasksOn(row.NodeId) {
+		isLeaving := listsSlot(row, t.SlotId) && slices.Contains(slots, t.SlotId)
+		if isLeaving && state.Wanted(t) && l.mounts(t, row) {
+			leftBehind = append(leftBehind, state.Writing{Task: t, Data: row.Id})
 		}
 	}
-	from.Slots = slices.DeleteFunc(from.Slots, func(slot string) bool { return listsSlot(to, slot) })
-	if len(from.Slots) == 0 && !from.Exists {
-		l.deleted[from.Key()] = true
-		delete(l.copiesOf(from.Id).live, from.NodeId)
+	row.Slots = slices.DeleteFunc(row.Slots, func(slot string) bool { return slices.Contains(slots, slot) })
+	if len(row.Slots) == 0 && !row.Exists {
+		l.deleted[row.Key()] = true
+		delete(l.copiesOf(row.Id).live, row.NodeId)
 	}
 	return leftBehind
 }

@@ -11,50 +11,6 @@ import (
 )
 
 // Facts about single rows and slots, and helpers for lists of rows.
-//
-// Three tests ask whether a copy has data, because a node's last report may be old. Row.Empty is from that report, and
-// Row.Written says that a writer has run since. From the strictest to the most cautious:
-//
-//   - hasConfirmedData chooses the best of several copies.
-//   - HoldsData ties a task to its copy.
-//   - mayHaveData decides whether a new slot may ignore a copy.
-//
-// A faulty row passes all three, so that its tasks wait for an operator instead of starting empty elsewhere.
-
-// HoldsData reports whether the cluster knows of data in a row, or has to assume some. A busy row is in an operation,
-// such as an import, which may be about to fill it.
-func HoldsData(row *api.Volume) bool {
-	if isFaulty(row) || row.Busy() {
-		return true
-	}
-	return row.Exists && !row.Empty
-}
-
-// hasConfirmedData is stricter than HoldsData: the row's node has confirmed its data, or an operator has to. They
-// differ for a new volume. The start of its first task sets Exists and Written, while Empty is false only because the
-// node hasn't reported yet. A report that finds files clears Written.
-func hasConfirmedData(row *api.Volume) bool {
-	return isFaulty(row) || (HoldsData(row) && !row.Written)
-}
-
-// mayHaveData is more cautious than HoldsData: it also holds for a copy that was empty when its node last looked, if
-// that may have changed since.
-func (l *Ledger) mayHaveData(row *api.Volume) bool {
-	if HoldsData(row) {
-		return true
-	}
-	if !row.Exists {
-		return false
-	}
-	tracksWriters := l.view.Cluster().GetVersion() >= state.KnowsWriters // older clusters never set Written
-	return row.Written || !tracksWriters || l.view.Node(row.NodeId).GetStatus() != api.NodeUp
-}
-
-// isFaulty reports whether no task may start on a row, whatever the state of its node. An unfilled row was created for
-// a restore that hasn't delivered its data.
-func isFaulty(row *api.Volume) bool {
-	return row.Missing || row.Unowned || row.Outdated || state.IsUnfilled(row)
-}
 
 // isBeforeCommit reports whether a row is in an operation that has yet to commit. The operation has already chosen its
 // slots and rows, and would leave new ones behind.
@@ -151,4 +107,17 @@ func appendOnce[T comparable](list []T, item T) []T {
 		return list
 	}
 	return append(list, item)
+}
+
+// hasWantedTaskOn reports whether a slot has a wanted task that has been placed on a row.
+func (l *Ledger) hasWantedTaskOn(row *api.Volume, slot string) bool {
+	return slices.ContainsFunc(l.view.TasksIn(slot), func(t *api.Task) bool {
+		return state.Wanted(t) && t.NodeId == row.NodeId && l.mounts(t, row)
+	})
+}
+
+// isFaulty reports whether no task may start on a row, whatever the state of its node. An unfilled row was created for
+// a restore that hasn't delivered its data.
+func isFaulty(row *api.Volume) bool {
+	return row.Missing || row.Unowned || row.Outdated || state.IsUnfilled(row)
 }

@@ -21,7 +21,7 @@ import (
 type survey struct {
 	rows   []*api.Volume
 	used   []*api.Volume // the rows that have users
-	unused []*api.Volume // the rows that had no users and weren't ofGlobal; they stay here if the pass adds a user
+	unused []*api.Volume // the rows that were usedByNobody; they stay here if the pass adds a user
 
 	bySlot    map[string][]*api.Volume // by the id of each slot that they list, user or not
 	usedBy    map[string][]*api.Volume // by the name of each service with a user
@@ -29,9 +29,20 @@ type survey struct {
 
 	servicesOn map[string]map[string]bool // by the id of a node, the services that have users there
 	userCount  map[string]int             // by the name of a service
-	// ofGlobal has an entry for the key of each row: whether it only holds what a global service keeps on its node.
-	ofGlobal map[string]bool
+	useOf      map[string]rowUse          // by the key of a row
 }
+
+// rowUse says what a row is used for.
+type rowUse int
+
+const (
+	notSurveyed rowUse = iota // this pass has created it since
+	usedByNobody
+	usedByReplicas // it has users
+	keptForGlobal  // it only holds what a global service keeps on its node
+)
+
+func (s *survey) isKeptForGlobal(row *api.Volume) bool { return s.useOf[row.Key()] == keptForGlobal }
 
 func (s *survey) isUsed(row *api.Volume) bool { return len(s.servicesOn[row.NodeId]) > 0 }
 
@@ -43,9 +54,6 @@ func (s *survey) isUsedBy(row *api.Volume, service string) bool {
 func (s *survey) isInheritedBy(row *api.Volume, key string) bool {
 	return rowOn(s.inherited[key], row.NodeId) != nil
 }
-
-// surveyFor returns the survey of a volume according to the release that declares a task's version.
-func (l *Ledger) surveyFor(h *Home, d spec.Data) *survey { return l.survey(h.groups, h.svc.Stack, d) }
 
 // survey returns the survey of a volume according to the release that g describes. It is made once for each pass, and
 // Record adds the slots that the pass places.
@@ -61,7 +69,7 @@ func (l *Ledger) survey(g *Groups, stack string, d spec.Data) *survey {
 		inherited:  map[string][]*api.Volume{},
 		servicesOn: map[string]map[string]bool{},
 		userCount:  map[string]int{},
-		ofGlobal:   map[string]bool{},
+		useOf:      map[string]rowUse{},
 	}
 	for _, row := range s.rows {
 		l.classify(s, g, d.Name, row)
@@ -77,7 +85,10 @@ func (l *Ledger) survey(g *Groups, stack string, d spec.Data) *survey {
 func (l *Ledger) classify(s *survey, g *Groups, name string, row *api.Volume) {
 	// Data that an operator has put on a node may be meant for any service, not only for the global one there.
 	isFromOperator := row.Unowned || (row.Adopted && len(row.Slots) == 0)
-	s.ofGlobal[row.Key()] = len(g.Global(name)) > 0 && !isFromOperator && !listsNumberedSlot(row)
+	s.useOf[row.Key()] = usedByNobody
+	if len(g.Global(name)) > 0 && !isFromOperator && !listsNumberedSlot(row) {
+		s.useOf[row.Key()] = keptForGlobal
+	}
 
 	for _, slot := range row.Slots {
 		s.bySlot[slot] = append(s.bySlot[slot], row)
@@ -92,7 +103,7 @@ func (l *Ledger) classify(s *survey, g *Groups, name string, row *api.Volume) {
 			s.addUser(row, service)
 		}
 	}
-	if !s.isUsed(row) && !s.ofGlobal[row.Key()] {
+	if !s.isUsed(row) && !s.isKeptForGlobal(row) {
 		s.unused = append(s.unused, row)
 	}
 }
@@ -124,8 +135,7 @@ func (l *Ledger) isSlotWanted(svc *api.ServiceSpec, id, key string) bool {
 
 // addUser notes that one more slot of a service uses a row, which may be new.
 func (s *survey) addUser(row *api.Volume, service string) {
-	// classify gives each row an entry in ofGlobal before it adds users. So a row without one was created since.
-	if _, isKnown := s.ofGlobal[row.Key()]; !isKnown {
+	if s.useOf[row.Key()] == notSurveyed {
 		s.rows = append(s.rows, row)
 	}
 	if !s.isUsed(row) {
@@ -136,37 +146,6 @@ func (s *survey) addUser(row *api.Volume, service string) {
 		s.servicesOn[row.NodeId][service] = true
 		s.usedBy[service] = append(s.usedBy[service], row)
 	}
-	s.ofGlobal[row.Key()] = false
+	s.useOf[row.Key()] = usedByReplicas
 	s.userCount[service]++
-}
-
-// PredictCopies predicts for a plan which copy of a volume a slot gets. It returns the slot's own rows, and those that
-// it would have to choose from if it had none. It leaves out rows that never existed. g may be of a release that isn't
-// committed.
-func (l *Ledger) PredictCopies(g *Groups, stack string, m Member, d spec.Data) (own, others []*api.Volume) {
-	s := l.survey(g, stack, d)
-	// A copy that a slot has or shares counts even if it is empty. HoldsData adds rows whose data has to be assumed, as
-	// during an import. A copy that the slot would take over only counts if it may have data.
-	exists := func(row *api.Volume) bool { return row.Exists || HoldsData(row) }
-	slot := state.SlotID(spec.ServiceID(stack, m.Service.Name), m.Key)
-	own = filter(s.bySlot[slot], exists)
-
-	// Several services that aren't global use the volume, and it has one copy on each node.
-	if g.belongsToNodes(d.Name) {
-		return own, nil // it gets the copy of whichever node it runs on
-	}
-	// All slots of the volume must use the same copy. IsShared doesn't mean the flag `shared` of a mount.
-	if g.IsShared(d.Name) {
-		if used := filter(s.used, exists); len(used) > 0 {
-			return own, used
-		}
-		return own, filter(s.unused, l.mayHaveData)
-	}
-	if inherited := filter(s.inherited[m.Key], l.mayHaveData); len(inherited) > 0 {
-		return own, inherited
-	}
-	if len(g.Users(d.Name)) == 1 {
-		return own, filter(s.unused, l.mayHaveData) // no other slot could take them
-	}
-	return own, nil // as one of several replicas, it may get a new copy
 }

@@ -10,19 +10,19 @@ import (
 )
 
 // A twin, such as web.2+, runs the new version beside web.2 during a surge, on the same data. The rows list both, but
-// the twin only until its tasks have ended. For a twin's task, h.slot is web.2, and h.taskSlot is web.2+.
+// the twin only until its tasks have ended.
 
 // takeTurnWithTwin lets only one of a slot and its twin choose a node for their data in a pass, as they could choose
 // different ones. It notes the first of the two that asks, and returns a wait to the second.
 func (l *Ledger) takeTurnWithTwin(h *Home) *api.Phrase {
-	if h.isListedAtHome(h.slot) {
+	if h.isListedInAllRows(h.task.dataSlot) {
 		return nil // the data has its node already
 	}
-	if first := l.chooser[h.slot]; first != "" && first != h.taskSlot {
+	if first := l.firstOfTwins[h.task.dataSlot]; first != "" && first != h.task.slot {
 		_, name := spec.SplitServiceID(first)
 		return phrase.AwaitsAnchorNode(name) // it only says that the other slot has to get a node first
 	}
-	l.chooser[h.slot] = h.taskSlot
+	l.firstOfTwins[h.task.dataSlot] = h.task.slot
 	return nil
 }
 

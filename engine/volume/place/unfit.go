@@ -12,13 +12,13 @@ import (
 // calls it for each node that it considers.
 func (l *Ledger) Unfit(h *Home, nodeID string) *api.Phrase {
 	node := l.view.Node(nodeID)
-	for _, n := range h.needs {
-		id := l.idOn(h.svc.Stack, n.Data, nodeID, "")
+	for _, d := range h.task.volumes {
+		id := l.idOn(h.task.svc.Stack, d, nodeID)
 
 		// A node has only one live copy of a volume, so the task would have to use that.
 		if row := l.copyOn(id, nodeID); row != nil {
 			// An operation has chosen its slots at its start, and would leave a new one behind.
-			joinsOperation := isBeforeCommit(row) && !listsSlot(row, h.slot)
+			joinsOperation := isBeforeCommit(row) && !listsSlot(row, h.task.dataSlot)
 			if isFaulty(row) || joinsOperation {
 				return phrase.HasUnusableCopy(id)
 			}
@@ -31,10 +31,10 @@ func (l *Ledger) Unfit(h *Home, nodeID string) *api.Phrase {
 		}
 		if state.KnowsRows(node) { // its agent is new enough to report its volumes
 			// A host that has just joined may be about to report a copy.
-			if slices.Contains(node.GetVolumesUnreported(), h.svc.Spec.Task.GetRuntime()) {
+			if slices.Contains(node.GetVolumesUnreported(), h.task.svc.Spec.Task.GetRuntime()) {
 				return phrase.HasNotReported
 			}
-		} else if n.Kind == api.VolumeManaged && l.isFirstNameInTrash(id, nodeID) {
+		} else if d.Kind == api.VolumeManaged && l.copiesOf(id).hasGenerationZeroInTrash(nodeID) {
 			// An older agent knows no generations, and would give the task the copy in the trash.
 			return phrase.HasOlderOrch("generations of volumes")
 		}
@@ -48,12 +48,5 @@ func (l *Ledger) Unfit(h *Home, nodeID string) *api.Phrase {
 func (l *Ledger) hadNamesake(id string, node *api.Node) bool {
 	return slices.ContainsFunc(l.view.Cluster().GetRemoved(), func(gone *api.RemovedNode) bool {
 		return gone.Name == node.GetName() && l.copyOn(id, gone.Id).GetExists()
-	})
-}
-
-// isFirstNameInTrash reports whether a node's trash keeps a new copy of a volume from having generation 0.
-func (l *Ledger) isFirstNameInTrash(id, node string) bool {
-	return slices.ContainsFunc(l.copiesOf(id).trash, func(row *api.Volume) bool {
-		return row.NodeId == node && blocksFirstName(row)
 	})
 }

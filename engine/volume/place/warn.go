@@ -14,11 +14,6 @@ import (
 
 // These warnings are about data that gets several copies by default. Say web has 2 replicas that write to the volume
 // "uploads", and its playbook doesn't set `copies`. On two nodes, each replica only sees its own uploads.
-//
-// The users of some data are the slots that mount it, and its mounters are their services. Neither includes global
-// services. A mounter is independent unless it is `near` another one, whose copies it then uses. Data with several
-// independent mounters is shared, so that all users run on one node. If it allows several writers and they can't share
-// a node, it is separated instead, and has a copy on each of their nodes (copies.go).
 
 // Warning says that the tasks which use some data don't all see the same files, although the stack hasn't chosen that.
 type Warning struct {
@@ -40,13 +35,13 @@ func (g *Groups) Warnings(rows []*api.Volume) (all []Warning) {
 			holders[row.Name()] = append(holders[row.Name()], row.NodeName)
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(g.mounters)) {
+	for _, name := range slices.Sorted(maps.Keys(g.servicesUsing)) {
 		if !g.isSpreadByDefault(name) {
 			continue
 		}
 		if problem := g.describeSpread(name, holders[name]); problem != "" {
 			text := problem + ": " + g.adviseChoice(name)
-			all = append(all, Warning{Name: name, Origin: g.mounters[name][0].Origin, Text: text})
+			all = append(all, Warning{Name: name, Origin: g.servicesUsing[name][0].Origin, Text: text})
 		}
 	}
 	return all
@@ -58,7 +53,7 @@ func (g *Groups) isSpreadByDefault(name string) bool {
 	if g.copies[name] != "" || g.IsShared(name) {
 		return false // the stack has chosen, or the data ties its users to one node
 	}
-	if api.PerTask(name) || len(g.global[name]) > 0 {
+	if api.PerTask(name) || len(g.globalsUsing[name]) > 0 {
 		return false // with a placeholder in the name, or a global service, separate copies are no surprise
 	}
 	return slices.ContainsFunc(g.mountsOf(name), func(d spec.Data) bool { return d.Writes })
@@ -69,8 +64,8 @@ func (g *Groups) isSpreadByDefault(name string) bool {
 func (g *Groups) describeSpread(name string, holders []string) string {
 	consequence := "so each node has its own copy of " + Described(name) +
 		", and a task only sees the files on its node"
-	services := g.independentMounters(name)
-	if g.separated[name] {
+	services := g.servicesChoosingNodes(name)
+	if g.forcedPerNode[name] {
 		var quoted []string
 		for _, svc := range services {
 			quoted = append(quoted, strconv.Quote(svc.Name))
@@ -96,7 +91,7 @@ func (g *Groups) describeSpread(name string, holders []string) string {
 // maxNodes returns on how many nodes the users of some data can run at once.
 func (g *Groups) maxNodes(name string) int {
 	representatives := map[Member]bool{}
-	for _, user := range g.users[name] {
+	for _, user := range g.slotsUsing[name] {
 		representatives[g.representative(user)] = true
 	}
 	return len(representatives)
@@ -146,8 +141,8 @@ func (g *Groups) adviseChoice(name string) string {
 		builtin = "bind()"
 	}
 	condition := ""
-	users := &Group{Members: g.users[name]}
-	if g.separated[name] || users.neverFits() {
+	users := &Group{Members: g.slotsUsing[name]}
+	if g.forcedPerNode[name] || users.neverFits() {
 		condition = " once their constraints, max_per_node and ports allow that"
 	}
 	return fmt.Sprintf(`in %s, set copies = "one" to run all tasks on one node with the same files%s, or `+

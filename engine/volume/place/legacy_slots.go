@@ -1,3 +1,5 @@
+// Legacy: clusters from before 0.1.0 (5521930), which have no rows for volumes and don't track their writers.
+
 package place
 
 import (
@@ -31,9 +33,7 @@ func Unrecorded(v state.View, stack string) []*api.Volume {
 	for _, r := range d.readers {
 		if row := d.rowAt[r.location]; row != nil {
 			addSlot(row, r.slot)
-			// Unlike add, this also clears PerNode for a global slot. Once the rows are stored, RefreshRows sets it
-			// again if all of the row's slots are global.
-			row.PerNode = false
+			row.PerNode = false // RefreshRows sets it again if all of the row's slots are global
 		}
 	}
 	return d.rows
@@ -106,7 +106,7 @@ func (d *deriver) locate(svc *api.Service, slot *api.Slot, users []*api.Task, da
 	if slot.NodeId != "" && data.Kind != api.VolumeFolder {
 		return slot.NodeId
 	}
-	// Slots were never bound to folders, nor were those of jobs between their runs. So their tasks tell the node.
+	// Slots were never bound to folders, and job slots were not bound between runs. So their tasks tell the node.
 	node := slot.NodeId
 	if i := slices.IndexFunc(users, hasStarted); i >= 0 {
 		node = users[i].NodeId
@@ -186,3 +186,16 @@ func (d *deriver) nodeName(id string) string {
 	}
 	return ""
 }
+
+// unrecorded returns the rows that are derived from a stack's slots, or nil once the cluster records volumes.
+func (l *Ledger) unrecorded(stack string) []*api.Volume {
+	rows, known := l.derived[stack]
+	if !known && !l.storesRows {
+		rows = Unrecorded(l.view, stack)
+		l.derived[stack] = rows
+	}
+	return rows
+}
+
+// tracksWriters reports whether the cluster sets Volume.Written.
+func (l *Ledger) tracksWriters() bool { return l.view.Cluster().GetVersion() >= state.KnowsWriters }

@@ -24,8 +24,8 @@ func TestReasonsToStartEmpty(t *testing.T) {
 				reason = text
 			}
 		}
-		if c.isSpokenFor() != (reason != "") {
-			t.Errorf("%+v: spoken for is %t, but the reason is %q", c, c.isSpokenFor(), reason)
+		if c.isClaimed() != (reason != "") {
+			t.Errorf("%+v: claimed is %t, but the reason is %q", c, c.isClaimed(), reason)
 		}
 	}
 }

@@ -17,7 +17,7 @@ import (
 //
 // It reads all slots of a service that has data.
 func (l *Ledger) RefreshRows(svc *api.Service) {
-	if !l.recorded || svc.Removed { // no rows are stored until all engines are upgraded
+	if !l.storesRows || svc.Removed {
 		return
 	}
 	data := l.view.DataOf(svc.Id, svc.Version)
@@ -83,7 +83,7 @@ func (l *Ledger) listPlacedTask(svc *api.Service, t *api.Task, d spec.Data) {
 		if onlyReadsFolder && (len(live) > 0 || d.Indirect) {
 			return
 		}
-		row = l.createRow(id, d, svc, t.NodeId, 0) // without a row, the check above only lets generation 0 pass
+		row = l.createRow(id, d, svc, t.NodeId, t.Generations[id])
 		row.Exists = hasStarted(t)
 	}
 	addSlot(l.edit(row), t.SlotId)

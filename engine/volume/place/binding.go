@@ -1,0 +1,71 @@
+package place
+
+import (
+	"slices"
+
+	"orch/engine/api"
+	"orch/engine/state"
+)
+
+// partners says which of the other slots that a row lists need the same copy as the task.
+type partners int
+
+const (
+	onlyTwin partners = iota // web.2+ for web.2, and the reverse
+	allListedSlots
+)
+
+func (vol *taskVolume) partners() partners {
+	if vol.oneCopy {
+		return allListedSlots
+	}
+	return onlyTwin
+}
+
+// isBinding reports whether a row ties the task to its node, because it has data or is about to get some. The typical
+// row that doesn't is left from a task that was placed, but never started. The next task may go elsewhere.
+func (s *search) isBinding(row *api.Volume, who partners) bool {
+	if !isUntouched(row) {
+		return true
+	}
+	hasPartner := s.hasPartnerOn(row, who)
+	if row.Exists {
+		// The task stays even with an empty copy, unless that host has kept tasks of this version from starting.
+		_, hostFaults := s.view.FailuresByNode(s.task.svc.Id, s.task.version)
+		return hasPartner || hostFaults[row.NodeId] == 0
+	}
+	return hasPartner && s.canJoinPartnerOn(row.NodeId) // the partner is about to create the copy
+}
+
+// hasPartnerOn reports whether one of the task's partners has a wanted task on a row's node.
+func (s *search) hasPartnerOn(row *api.Volume, who partners) bool {
+	isWantedThere := func(t *api.Task) bool { return t.NodeId == row.NodeId && state.Wanted(t) }
+	for _, slot := range row.Slots {
+		if slot == s.task.slot {
+			continue
+		}
+		isPartner := who == allListedSlots || slot == state.OtherKey(s.task.slot)
+		if isPartner && slices.ContainsFunc(s.view.TasksIn(slot), isWantedThere) {
+			return true
+		}
+	}
+	return false
+}
+
+func (s *search) canJoinPartnerOn(nodeID string) bool {
+	node := s.view.Node(nodeID)
+	return node.GetStatus() == api.NodeUp && node.Availability != api.NodeDrain && !s.isStuckOn(s.task.slot, nodeID)
+}
+
+// isStuckOn reports whether a node's host has kept the newest placed task of a slot from starting. Earlier faults don't
+// count. Otherwise two slots that share a row, and have each failed on another node, would pull it back and forth
+// forever.
+func (l *Ledger) isStuckOn(slot, node string) bool {
+	var newest *api.Task
+	for _, t := range l.view.TasksIn(slot) {
+		if isPlaced(t) && t.Attempt > newest.GetAttempt() {
+			newest = t
+		}
+	}
+	return newest.GetNodeId() == node && newest.Status.GetHostFaultSince() != nil
+}
