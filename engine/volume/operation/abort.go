@@ -14,7 +14,7 @@ import (
 
 // Ending an operation before its commit. Until then, the rows still name the old data, and the target has only written
 // to a new generation, the incoming one. So nothing has to be undone, except to delete that generation. A backup
-// (KeepsData) has none.
+// has none.
 
 // Cancel ends an operation, by its id, that isn't committed yet. It returns nil if it was cancelled before. Errors are
 // refusals.
@@ -59,17 +59,15 @@ func Fail(v state.View, id string, why *api.Phrase, now time.Time) *api.ChangeVo
 // their tasks start again.
 func (r *runner) abort(outcome string, why *api.Phrase) {
 	inLastPass := r.op.Step == api.VolumeLastPass
-	if r.kind.KeepsData && inLastPass && phrase.Same(why, phrase.StopTimedOut) {
+	if r.isBackup() && inLastPass && phrase.Same(why, phrase.StopTimedOut) {
 		why = phrase.LastPassTooLong(r.op.MaxStop.AsDuration()) // that deadline was the backup's max_pause
 	}
-	r.measureStop() // records the downtime, if the tasks were stopped
-	// end leaves Step and StepAt as they are. It replaces r.rows with clones that are part of r.changes, so the changes
-	// to them below are committed too.
+	r.recordDowntime()
 	r.end(outcome, why)
-	if r.kind.KeepsData {
+	if r.isBackup() {
 		return // a backup has made no new generation
 	}
-	for _, row := range r.rows {
+	for _, row := range r.editRows() {
 		// When the last pass begins, the source notes its copies as replaced at StepAt, in case it misses the commit
 		// (volumeorders.Replacement). Its reports would then mark the row as outdated. They only do so if the row
 		// wasn't chosen after that time, so ChosenAt moves just past it. That works even if the source never sees this

@@ -22,7 +22,7 @@ func StopForBackup(v state.View, run *api.BackupRun, now time.Time) (*api.Change
 	}
 	// Tasks that only read the volume keep running.
 	g := groupOfRow(v, row).withUsers(func(u *user) bool { return u.isDeclared() && writes(v, u.task, row) })
-	if err := firstError(checkAgent(v.Node(row.NodeId)), checkIdle(v, g), checkHalted(v, g)); err != nil {
+	if err := firstError(checkAgent(v.Node(row.NodeId)), checkIdle(v, g), checkNoHaltedRollout(v, g)); err != nil {
 		return nil, cannot("back up", row.Id, err)
 	}
 	run.Operation = run.Id

@@ -11,21 +11,19 @@ import (
 
 // The commit is the one log entry after which tasks use the new data. In a move from node a to b, the row gets node b
 // and the new generation, a new row keeps a's copy in the trash, and the successors, the tasks that were prepared on b,
-// may start. Of the kinds, only a move Transfers, and only a backup KeepsData.
+// may start.
 
 // commit gives the rows their new generations, if any, and lets the successors start, in one entry.
 func (r *runner) commit() {
-	if r.kind.Transfers {
-		r.recordPass() // finishStep has already recorded the only pass of an import or a restore
+	if r.isMove() {
+		r.recordPass() // before enter clears its result; finishStep has done that for an import or a restore
 	}
-	// enter clears the work of the step, so the pass is recorded first. It also clones r.rows, so they may be changed
-	// below.
 	r.enter(api.VolumeStart, startTimeout)
 	if r.isSourceLost() { // a recovery, whose old tasks can't be stopped
 		r.giveUpTasks()
 	}
-	if !r.kind.KeepsData {
-		for _, row := range r.rows {
+	if !r.isBackup() {
+		for _, row := range r.editRows() {
 			r.trashOldData(row) // first, while the row still describes the old copy
 			r.switchToNewData(row)
 		}
@@ -46,7 +44,7 @@ func (r *runner) trashOldData(row *api.Volume) {
 		Operation: r.op.Id,
 	}
 	switch {
-	case r.kind.Transfers:
+	case r.isMove():
 		trash.ReasonPhrase = phrase.MovedTo(r.targetName())
 	case r.isSourceLost():
 		trash.ReasonPhrase = phrase.Orphaned
@@ -84,19 +82,20 @@ func (r *runner) startSuccessors() {
 	for _, t := range successors {
 		// Package reconcile releases the tasks that have to wait for their dependencies.
 		if len(r.view.Service(t.ServiceId).GetSpec().GetDependsOn()) == 0 {
-			r.changes.Change = append(r.changes.Change, &api.TaskChange{Id: t.Id, ClearHold: true, ClearWait: true})
+			r.changeTask(&api.TaskChange{Id: t.Id, ClearHold: true, ClearWait: true})
 		}
 	}
 	if len(successors) == 0 {
-		r.measureStop()
+		r.recordDowntime()
 		r.end(api.OutcomeSucceeded, nil)
 	}
 }
 
 // addToTrash stores a row as a new one in the trash. It changes the row.
 func (r *runner) addToTrash(row *api.Volume, trash *api.VolumeTrash) {
+	volumes := r.entry().Volumes
 	row.Number, _ = r.view.NextCopy(row.Id)
-	for _, other := range r.changes.Volumes.Put { // the restore of a stack may add several rows to one volume
+	for _, other := range volumes.Put { // the restore of a stack may add several rows to one volume
 		if other.Id == row.Id {
 			row.Number = max(row.Number, other.Number+1)
 		}
@@ -104,11 +103,11 @@ func (r *runner) addToTrash(row *api.Volume, trash *api.VolumeTrash) {
 	row.Epoch = 0 // it hasn't been stored yet
 	row.Operation = nil
 	row.Trash = trash
-	r.changes.Volumes.Put = append(r.changes.Volumes.Put, row)
+	volumes.Put = append(volumes.Put, row)
 }
 
-// measureStop records for how long the tasks have been stopped, if they were and that isn't recorded yet.
-func (r *runner) measureStop() {
+// recordDowntime records for how long the tasks have been stopped, if they were and that isn't recorded yet.
+func (r *runner) recordDowntime() {
 	if r.op.StoppedAt == nil || r.op.Stopped != nil {
 		return
 	}

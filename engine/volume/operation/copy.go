@@ -93,11 +93,11 @@ func (r *runner) passDuration(pass int) (sum time.Duration) {
 // afterPass decides whether a move copies again, waits, or stops its tasks. It is called when a pass has ended, and
 // again and again during the pause that may follow.
 func (r *runner) afterPass() {
-	hasJustEnded := !r.isPassRecorded() // only on the first call for this pass
+	hasPaused := r.isPassRecorded()
 	r.recordPass()
 	latest := r.passDuration(len(r.op.Passes) - 1)
 
-	if hasJustEnded && r.isWorthAnotherPass() {
+	if !hasPaused && r.isWorthAnotherPass() {
 		r.startPass()
 		return
 	}
@@ -112,7 +112,7 @@ func (r *runner) afterPass() {
 		return
 	}
 	// Changes have piled up during a pause, so the last pass would take longer than the one that was measured.
-	if !hasJustEnded {
+	if hasPaused {
 		r.startPass()
 		return
 	}

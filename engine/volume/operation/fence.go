@@ -10,14 +10,14 @@ import (
 // A recovery restores lost data from a backup. Its source is the node that had the data, which usually is down and
 // can't stop its tasks. So the commit fences that node off: it marks the old tasks as lost, and puts the old copy into
 // the trash. Before the commit nothing changes there, so if the data turns up in time, the recovery fails and the tasks
-// go on. Only recoveries have kind.Fences.
+// go on.
 
 // isSourceLost reports whether the operation is a recovery from a node that is down or removed.
 func (r *runner) isSourceLost() bool { return volumeop.IsFenced(r.op, r.view.Node(r.op.Source)) }
 
 // returnedData returns where the data that a recovery is about to replace has turned up again, or nil.
 func (r *runner) returnedData() *api.Phrase {
-	if !r.kind.Fences {
+	if !r.isRecovery() {
 		return nil
 	}
 	for _, row := range r.rows {
@@ -50,7 +50,7 @@ func IsLost(v state.View, row *api.Volume) bool {
 // not run twice: by asking for a recovery, the operator has declared their host gone.
 func (r *runner) giveUpTasks() {
 	for _, t := range r.tasks(r.isReplacedByRecovery) {
-		r.changes.Change = append(r.changes.Change, &api.TaskChange{
+		r.changeTask(&api.TaskChange{
 			Id:               t.Id,
 			Lost:             t.NodeId != "", // a task without a node has never run
 			Desired:          api.TaskDesired_TASK_DESIRED_STOP,

@@ -34,7 +34,7 @@ type ImportRequest struct {
 	By     string // name of the operator
 	Volume string
 	// Node is the id of the node that gets the data; empty: the only one that has the volume. It may be another one
-	// than that of the volume if there is no data to lose.
+	// than the volume's if there is no data to lose.
 	Node string
 }
 
@@ -203,7 +203,7 @@ func checkImport(v state.View, g group, target *api.Node) error {
 	}
 	// Releases only have to end first if the row has data. Otherwise they may be waiting for this very import.
 	if hasData(v, row) {
-		return checkSettled(v, g)
+		return checkNoRelease(v, g)
 	}
 	if target.Id == row.NodeId {
 		return nil // no task changes its node

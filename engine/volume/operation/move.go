@@ -24,7 +24,7 @@ type MoveRequest struct {
 	Volume  string
 	From    string        // id of its node; empty: the only one that has it
 	To      string        // id of a node; empty: the least busy one that fits
-	MaxStop time.Duration // 0: 20 s, or that of the move in progress
+	MaxStop time.Duration // 0: 20 s, or the limit of the move in progress
 	Force   bool          // don't wait for min_available
 }
 
@@ -48,7 +48,7 @@ func Move(v state.View, r MoveRequest, now time.Time) (*Started, error) {
 		return &Started{Rows: []*api.Volume{row}}, nil
 	}
 	g := groupTiedTo(v, row)
-	if err := firstError(checkSource(v, g, row), checkIdle(v, g), checkSettled(v, g)); err != nil {
+	if err := firstError(checkSource(v, g, row), checkIdle(v, g), checkNoRelease(v, g)); err != nil {
 		return nil, cannot("move", r.Volume, err)
 	}
 	target, err := chooseTarget(v, g, r.To)
@@ -64,7 +64,9 @@ func Move(v state.View, r MoveRequest, now time.Time) (*Started, error) {
 		Id: r.ID, Kind: api.OperationMove, By: r.By, Source: row.NodeId, Target: target.Id, Forced: r.Force,
 		MaxStop: durationpb.New(cmp.Or(r.MaxStop, defaultMaxStop)), Deadline: timestamppb.New(now.Add(checkTimeout)),
 	}, now)
-	started.displace(v, now) // without mayDisplace, the target has no copy, and this does nothing
+	if g.mayDisplace {
+		started.displace(v, now)
+	}
 	return started, nil
 }
 
@@ -179,15 +181,15 @@ func whyImmovable(v state.View, row *api.Volume) string {
 	case !row.Exists:
 		return fmt.Sprintf("doesn't exist on node %q yet; try again when its task has started", row.NodeName)
 	}
-	if other := sharedWith(v, row, row.NodeId); other != nil {
+	if other := usedByOtherStack(v, row, row.NodeId); other != nil {
 		return fmt.Sprintf("is also used by stack %q, as %q; a move would leave that stack with the old copy",
 			other.Stack(), other.Id)
 	}
 	return ""
 }
 
-// sharedWith returns a row of another stack on a node that is the same folder or external volume as row, or nil.
-func sharedWith(v state.View, row *api.Volume, node string) *api.Volume {
+// usedByOtherStack returns a row of another stack on a node that is the same folder or external volume as row, or nil.
+func usedByOtherStack(v state.View, row *api.Volume, node string) *api.Volume {
 	if row.Kind == api.VolumeManaged {
 		return nil // its name on the node includes its stack
 	}

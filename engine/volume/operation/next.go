@@ -16,10 +16,10 @@ import (
 
 // The leader's loop for operations. Each call takes an operation at most one step further. The steps are:
 //
-//   - move (kind.Transfers): check, prepare, copy, stop, last_pass, start, monitor
+//   - move: check, prepare, copy, stop, last_pass, start, monitor
 //   - import: receive, prepare, stop, start, monitor
 //   - restore and recovery: restore, prepare, stop, start, monitor
-//   - backup (kind.KeepsData): copy, prepare, stop, last_pass, start
+//   - backup: copy, prepare, stop, last_pass, start
 //
 // Entering start is the commit. The loop does no work itself: the target's agent copies the data, and package reconcile
 // prepares and stops the tasks. Both act on the step in the rows, and the loop waits for their results.
@@ -66,8 +66,8 @@ func (r *runner) advance() {
 		r.watchSuccessors()
 		return
 	}
-	if outcome, why := r.obstacle(); outcome != "" {
-		r.abort(outcome, why)
+	if end := r.obstacle(); end != nil {
+		r.abort(end.outcome, end.why)
 		return
 	}
 	if r.op.Step == api.VolumeRestoring {
@@ -92,7 +92,7 @@ func (r *runner) finishStep() {
 			return
 		}
 	case api.VolumeCopy:
-		if r.kind.Transfers {
+		if r.isMove() {
 			r.afterPass() // a move may need further passes
 			return
 		}
@@ -142,7 +142,7 @@ func (r *runner) proceed() {
 // lastPassTimeout returns how long the last pass may take. The deadline of the stop is never extended, and a backup
 // may shorten it with its max_pause.
 func (r *runner) lastPassTimeout() time.Duration {
-	if !r.kind.KeepsData {
+	if !r.isBackup() {
 		return keepDeadline
 	}
 	remaining := r.op.Deadline.AsTime().Sub(r.now)

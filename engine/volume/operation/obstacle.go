@@ -10,45 +10,48 @@ import (
 	"orch/engine/state/phrase"
 )
 
-// What ends an operation before its commit. runner.advance asks this before each step. The source is the node that had
-// the data at the start, and the target is the one that gets it. The operation has recorded its stack's Release and
-// StackStopped at the start, because a change of either may change which tasks take part.
-//
-// Each row has its own copy of the operation, and r.op is the first row's. They have the same step, but their own work
-// and, in the restore of a stack, their own source and target.
+// ending is how and why an operation ends before its commit.
+type ending struct {
+	outcome string
+	why     *api.Phrase
+}
+
+func failure(why *api.Phrase) *ending      { return &ending{api.OutcomeFailed, why} }
+func cancellation(why *api.Phrase) *ending { return &ending{api.OutcomeCancelled, why} }
 
 // nodeDownTimeout is how long a node may be down while the tasks still run. Agents resume their work, except for an
 // import, so a copy of hours survives a restart.
 const nodeDownTimeout = time.Minute
 
-// obstacle returns the outcome and the reason of an operation that can't reach its commit; or "" and nil. If there are
+// obstacle returns the outcome and the reason of an operation that can't reach its commit, or nil. If there are
 // several reasons, the first one counts. Causes come before their symptoms: a node that is down also makes work fail
 // and deadlines pass.
-func (r *runner) obstacle() (outcome string, why *api.Phrase) {
+func (r *runner) obstacle() *ending {
 	if why := r.changedStack(); why != nil {
 		if r.kind.Routine {
-			return api.OutcomeCancelled, why // a backup that gives way to a release hasn't failed
+			return cancellation(why) // a backup that gives way to a release hasn't failed
 		}
-		return api.OutcomeFailed, why
+		return failure(why)
 	}
 	// returnedData only applies to a recovery, whose lost data may turn up again.
 	if why := firstReason(r.unavailableNode(), r.returnedData(), r.changedRow()); why != nil {
-		return api.OutcomeFailed, why
+		return failure(why)
 	}
 	// A backup or a restore fails or is cancelled together with the BackupRun that does its work.
-	if outcome, why := r.endedRun(); outcome != "" {
-		return outcome, why
+	if end := r.endedRun(); end != nil {
+		return end
 	}
-	if why := firstReason(r.failedWork(), r.failedTask(), r.overdue()); why != nil {
-		return api.OutcomeFailed, why
+	if why := firstReason(r.failedWork(), r.failedSuccessor(), r.newlyLostTask(), r.overdue()); why != nil {
+		return failure(why)
 	}
-	return "", nil
+	return nil
 }
 
 // firstReason returns the first reason that isn't nil, or nil.
 func firstReason(reasons ...*api.Phrase) *api.Phrase { return cmp.Or(reasons...) }
 
-// changedStack returns how the stack has changed since the operation began, or nil.
+// changedStack returns how the stack has changed since the operation began, or nil. Any such change may affect which
+// tasks take part.
 func (r *runner) changedStack() *api.Phrase {
 	stack := r.view.Stack(r.rows[0].Stack())
 	hadStack := r.op.Release > 0 // an import or a restore may fill a volume before its stack is deployed

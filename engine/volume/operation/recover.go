@@ -119,11 +119,11 @@ func recoveryTarget(v state.View, g group, r RecoverRequest, intact *api.Volume)
 	if err != nil {
 		return nil, err
 	}
-	return firstFit(v, required, namesake.GetId(), func(n *api.Node) error {
+	return firstFit(v, nodeRequest{required: required, preferred: namesake.GetId()}, func(n *api.Node) error {
 		if n.Id == r.Row.NodeId { // no task changes its node
 			return firstError(checkAgent(n), checkRestic(n))
 		}
-		// checkTarget tries to place the group's tasks on n. Those of global services are left out even for a namesake,
+		// checkTarget tries to place the group's tasks on n. Global tasks are left out even for a namesake,
 		// where Recover keeps them in the operation: they don't follow the data, but belong to their node.
 		return firstError(checkTarget(v, g.withoutGlobalUsers(), n), checkRestic(n))
 	})

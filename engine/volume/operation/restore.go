@@ -2,7 +2,6 @@ package operation
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -12,9 +11,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/engine/api"
-	"orch/engine/spec"
 	"orch/engine/state"
-	"orch/engine/volume/place"
 )
 
 // Starts restores, once package backup has chosen the backup and the row. A restore fills a new generation while the
@@ -26,13 +23,13 @@ import (
 //
 // A group is the rows and the slots that take part (group.go). If the row's node is gone, recover.go applies instead.
 
-// RestoreRequest asks to replace the data of a volume with a backup, which may be that of another volume.
+// RestoreRequest asks to replace the data of a volume with a backup, which may be from another volume.
 type RestoreRequest struct {
 	ID     string // of the new operation; unique
 	By     string // name of the operator
 	Volume string
 	Row    *api.Volume // the copy that gets the data; nil: a new one
-	Node   string      // id of the node that gets the data; empty: that of Row, or one that fits
+	Node   string      // id of the node that gets the data; empty: Row's node, or one that fits
 	Backup *api.Backup
 }
 
@@ -128,7 +125,7 @@ func groupToRelocate(v state.View, r RestoreRequest, source *api.Node) (group, *
 			"task: restore it without --node, which checks that first", path)
 	}
 	g.rows = []*api.Volume{row} // the other rows have no data, as was checked above
-	target, err := firstFit(v, r.Node, "", func(n *api.Node) error {
+	target, err := firstFit(v, nodeRequest{required: r.Node}, func(n *api.Node) error {
 		return firstError(checkTarget(v, g, n), checkRestic(n))
 	})
 	return g, target, err
@@ -163,123 +160,6 @@ func imageVolumeOfTask(v state.View, t *api.Task, row *api.Volume) string {
 		}
 	}
 	return ""
-}
-
-// groupToCreate returns the group of a new row, and its node: preferably the one where the backup was made.
-func groupToCreate(v state.View, r RestoreRequest) (group, *api.Node, error) {
-	if !isManagedID(r.Volume) {
-		return group{}, nil, errors.New("that is not the id of a managed volume, such as shop/data")
-	}
-	preferred := v.NodeNamed(r.Backup.NodeName).GetId()
-	target, err := firstFit(v, r.Node, preferred, func(n *api.Node) error {
-		row := newRowForBackup(v, r, n)
-		if row.PerNode && r.Node == "" && n.Name != r.Backup.NodeName {
-			return fmt.Errorf("each node has its own copy, and the backup is not that of %q: choose a node with --node",
-				n.Name)
-		}
-		g := group{rows: []*api.Volume{row}}
-		return firstError(checkTarget(v, g, n), checkRestic(n), checkMounters(v, row, n))
-	})
-	if err != nil {
-		return group{}, nil, err
-	}
-	return group{rows: []*api.Volume{newRowForBackup(v, r, target)}}, target, nil
-}
-
-// newRowForBackup returns the row that a restore would create on a node. No service has to declare the volume.
-func newRowForBackup(v state.View, r RestoreRequest, n *api.Node) *api.Volume {
-	b := r.Backup
-	row := &api.Volume{Id: r.Volume, Kind: api.VolumeManaged, Runtime: b.Runtime, NodeId: n.Id, NodeName: n.Name}
-	applyDeclaration(v, row) // if no service mounts it, the values above stay
-	// Backup.Copy is empty, a node's name, or the id of a slot such as shop/db.2. In the last case, the row is reserved
-	// for that slot, so that the replica gets its own data back.
-	if b.Subject == row.Id && strings.Contains(b.Copy, "/") {
-		row.Slots = []string{b.Copy}
-	}
-	row.Number, row.Generation = v.NextCopy(row.Id)
-	return row
-}
-
-// checkMounters returns why the tasks that will use a new row couldn't run on its node, or nil.
-func checkMounters(v state.View, row *api.Volume, n *api.Node) error {
-	g := group{users: map[string]*user{}}
-	ledger := place.NewLedger(v)
-	for _, svc := range v.ServicesOf(row.Stack()) {
-		if svc.Spec.Mode == api.ModeGlobal {
-			continue // its tasks don't follow the row
-		}
-		t := firstWithoutCopy(v, svc, row)
-		if t == nil {
-			continue
-		}
-		home := ledger.Home(svc, t)
-		isTiedByOtherData := home.IsFixed() && home.Row != nil && home.Row.Id != row.Id
-		if isTiedByOtherData && home.Node != n.Id {
-			return fmt.Errorf("it is tied to %q, which is on node %q, not on %q",
-				home.Row.Id, home.Row.NodeName, n.Name)
-		}
-		g.users[t.SlotId] = &user{svc: svc, task: t}
-	}
-	return checkTasks(v, g, n)
-}
-
-// firstWithoutCopy returns a sample task for the slot of a service that would get a new row, or nil. That is the first
-// one that mounts the volume and has no copy of it.
-func firstWithoutCopy(v state.View, svc *api.Service, row *api.Volume) *api.Task {
-	copies := liveCopies(v, row.Id)
-	for _, t := range sampleTasks(v, svc, row.NodeId) {
-		mounts := slices.ContainsFunc(v.TaskData(t), func(d spec.Data) bool { return d.Name == row.Name() })
-		hasCopy := slices.ContainsFunc(copies, func(c *api.Volume) bool { return slices.Contains(c.Slots, t.SlotId) })
-		if mounts && !hasCopy {
-			return t
-		}
-	}
-	return nil
-}
-
-// checkRestic returns an error unless a node can read backups.
-func checkRestic(n *api.Node) error {
-	if n.Facts.GetRestic() == "" {
-		return fmt.Errorf("node %q has no restic: install it there, or run `orch bootstrap --install-restic`",
-			n.Name)
-	}
-	return nil
-}
-
-// checkFillable returns why a row can't get the data of a backup on any node, or nil.
-func checkFillable(v state.View, row *api.Volume, b *api.Backup) error {
-	switch {
-	case v.Stack(row.Stack()).GetRemoved():
-		return fmt.Errorf("stack %q is being removed; try again when it is gone", row.Stack())
-	case row.Kind != api.VolumeManaged:
-		return fmt.Errorf("%q is a folder or an external volume, which orch doesn't replace: fill a managed volume "+
-			"with --as, and copy the files from there", row.Id)
-	case row.Unowned:
-		return fmt.Errorf("%q belongs to no cluster; run `orch volume adopt %[1]s` first", row.Id)
-	case row.Outdated, v.DeclarationOf(row) == state.Unpinned:
-		// These also prevent a move. With an outdated row, an operator first has to choose between the volume's copies.
-		// The tasks of an unpinned volume ignore its rows, so they wouldn't switch to the restored generation.
-		return fmt.Errorf("%q %s", row.Id, whyImmovable(v, row))
-	case b.Spec.GetConsistency() == api.ConsistencyDump:
-		return checkLoader(v, row, b)
-	}
-	return nil
-}
-
-// checkLoader returns an error unless a service can load a dump into a row.
-func checkLoader(v state.View, row *api.Volume, b *api.Backup) error {
-	// The run doesn't exist yet, so this asks about one like it.
-	loader, err := v.LoaderOf(&api.BackupRun{
-		Kind: api.RunRestore, Subject: b.Subject, Backup: b, VolumeKey: row.Key(), NodeName: row.NodeName,
-	})
-	if err != nil {
-		return err
-	}
-	if runtime := loader.Service.Spec.Task.GetRuntime(); runtime != row.Runtime {
-		return fmt.Errorf("backup %s is a dump, which service %s loads in runtime %s, but %q is in runtime %s",
-			b.ShortID(), loader.Service.Id, runtime, row.Id, row.Runtime)
-	}
-	return nil
 }
 
 // beginRestore starts an operation that fills each row of a group from the backup with the same index, with a run on

@@ -15,11 +15,12 @@ import (
 )
 
 // runner decides the next step of one operation in progress, and collects the changes for it. It lives for one
-// decision. Each row has its own copy of the operation; they have the same step, but their own work and generation.
+// decision. Each row has its own copy of the operation; they have the same step, but their own work and generation
+// and, in the restore of a stack, their own source and target.
 type runner struct {
 	view state.View
 	now  time.Time
-	rows []*api.Volume        // the view's until beginChanges, then clones
+	rows []*api.Volume        // read-only; see editRows
 	op   *api.VolumeOperation // of the first row
 	kind volumeop.Kind
 	// stopping has the slots that other operations begin to stop in the same call of Next.
@@ -33,6 +34,10 @@ func newRunner(v state.View, rows []*api.Volume, now time.Time) *runner {
 	op := rows[0].Operation
 	return &runner{view: v, now: now, rows: rows, op: op, kind: volumeop.Of(op)}
 }
+
+func (r *runner) isMove() bool     { return r.kind.Transfers }
+func (r *runner) isBackup() bool   { return r.kind.KeepsData }
+func (r *runner) isRecovery() bool { return r.kind.Fences }
 
 func (r *runner) timestamp() *timestamppb.Timestamp { return timestamppb.New(r.now) }
 
@@ -64,24 +69,30 @@ func (r *runner) reachedOrWake(at time.Time) bool {
 	return true
 }
 
-// beginChanges creates r.changes with clones of all rows, unless it exists. Only after that may r.rows be changed.
-// Storing the rows makes the whole entry compare-and-set.
-func (r *runner) beginChanges() {
-	if r.changes != nil {
-		return
+// entry returns the changes for this decision's log entry. It always stores all rows, which makes it compare-and-set.
+func (r *runner) entry() *api.Changes {
+	if r.changes == nil {
+		for i, row := range r.rows {
+			r.rows[i] = proto.CloneOf(row)
+		}
+		r.op = r.rows[0].Operation
+		// Put gets its own slice, because rows for the trash are appended to it.
+		r.changes = &api.Changes{Volumes: &api.ChangeVolumes{Put: slices.Clone(r.rows)}}
 	}
-	for i, row := range r.rows {
-		r.rows[i] = proto.CloneOf(row)
-	}
-	r.op = r.rows[0].Operation
-	// Put gets its own slice, because rows for the trash are appended to it.
-	r.changes = &api.Changes{Volumes: &api.ChangeVolumes{Put: slices.Clone(r.rows)}}
+	return r.changes
+}
+
+// editRows returns the rows as the entry stores them, which may be changed. r.rows and r.op show those changes.
+func (r *runner) editRows() []*api.Volume { return r.entry().Volumes.Put[:len(r.rows)] }
+
+func (r *runner) changeTask(change *api.TaskChange) {
+	entry := r.entry()
+	entry.Change = append(entry.Change, change)
 }
 
 // update changes the operation in all rows.
 func (r *runner) update(change func(*api.VolumeOperation)) {
-	r.beginChanges()
-	for _, row := range r.rows {
+	for _, row := range r.editRows() {
 		change(row.Operation)
 	}
 }
@@ -103,12 +114,11 @@ func (r *runner) enter(step string, timeout time.Duration) {
 			op.Deadline = timestamppb.New(r.now.Add(timeout))
 		}
 	})
-	// Only a backup has KeepsData. Its run takes the step in the same entry. That run exists, or endedRun would have
-	// ended the operation.
-	if runStep := runSteps[step]; r.kind.KeepsData && runStep != "" {
+	// A backup's run takes the step in the same entry. That run exists, or endedRun would have ended the operation.
+	if runStep := runSteps[step]; r.isBackup() && runStep != "" {
 		run := proto.CloneOf(r.runOf(r.rows[0]))
 		run.Step = runStep
-		r.changes.Backups = &api.ChangeBackups{PutRuns: []*api.BackupRun{run}}
+		r.entry().Backups = &api.ChangeBackups{PutRuns: []*api.BackupRun{run}}
 	}
 }
 
@@ -125,7 +135,7 @@ func (r *runner) end(outcome string, why *api.Phrase) {
 
 // isWorkDone reports whether the target has done the work of this step for all rows.
 func (r *runner) isWorkDone() bool {
-	if r.kind.KeepsData { // a backup has one row, and its node reports to the run
+	if r.isBackup() { // a backup has one row, and its node reports to the run
 		return r.runOf(r.rows[0]).Worked()
 	}
 	for _, row := range r.rows {

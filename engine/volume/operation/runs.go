@@ -18,8 +18,8 @@ func (r *runner) runOf(row *api.Volume) *api.BackupRun {
 	return r.view.BackupRun(row.Operation.RunSubject, row.Operation.Run)
 }
 
-// endedRun returns the outcome and the reason that follow from a run that won't do its work; or "" and nil.
-func (r *runner) endedRun() (outcome string, why *api.Phrase) {
+// endedRun returns the outcome and the reason that follow from a run that won't do its work, or nil.
+func (r *runner) endedRun() *ending {
 	for _, row := range r.rows {
 		op := row.Operation
 		if op.Run == "" {
@@ -33,25 +33,24 @@ func (r *runner) endedRun() (outcome string, why *api.Phrase) {
 		run := r.runOf(row)
 		switch {
 		case run == nil:
-			return api.OutcomeFailed, phrase.RunGone
+			return failure(phrase.RunGone)
 		case run.Outcome == api.OutcomeCancelled:
-			return run.Outcome, phrase.ReasonOf(run)
+			return cancellation(phrase.ReasonOf(run))
 		case run.Work.GetError() != "": // package backup may not have ended the run yet
-			return api.OutcomeFailed, phrase.WorkFailed(row.Id, r.nodeName(op.Target), phrase.Quote(run.Work.Error))
+			return failure(phrase.WorkFailed(row.Id, r.nodeName(op.Target), phrase.Quote(run.Work.Error)))
 		case run.Outcome == api.OutcomeFailed:
-			return run.Outcome, phrase.WorkFailed(row.Id, r.nodeName(op.Target), phrase.ReasonOf(run))
+			return failure(phrase.WorkFailed(row.Id, r.nodeName(op.Target), phrase.ReasonOf(run)))
 		}
 	}
-	return "", nil
+	return nil
 }
 
 // collectRuns stores the result of each run of a restore that has succeeded as the work of its row.
 func (r *runner) collectRuns() {
 	for i, row := range r.rows {
 		if run := r.runOf(row); row.Operation.Work == nil && run.GetOutcome() == api.OutcomeSucceeded {
-			r.beginChanges() // r.rows[i] is now a clone that may be changed, while row may still be the view's
 			w := run.Work
-			r.rows[i].Operation.Work = &api.VolumeWork{
+			r.editRows()[i].Operation.Work = &api.VolumeWork{
 				Key: row.Key(), Operation: r.op.Id, Seq: r.op.Seq,
 				Size: w.GetSize(), Files: w.GetFiles(), Took: w.GetTook(), Mark: w.GetMark(),
 			}

@@ -67,15 +67,6 @@ func cannot(verb, id string, why error) error {
 	return refuse(state.InUse, "cannot %s volume %q: %v", verb, id, why)
 }
 
-// checkRecorded refuses operations in a cluster whose volumes have no rows yet.
-func checkRecorded(v state.View, verb, id string) error {
-	if v.Cluster().GetVolumesRecorded() {
-		return nil
-	}
-	return refuse(state.InUse, "cannot %s volume %q until all engines run this version of orch: upgrade them; "+
-		"`orch node ls` shows their versions", verb, id)
-}
-
 // refuseUnknown returns the refusal for a volume that has no row outside the trash.
 func refuseUnknown(v state.View, id string) error {
 	if len(v.Copies(id)) > 0 {
@@ -92,90 +83,6 @@ func NodeNames(rows []*api.Volume) string {
 	}
 	slices.Sort(names)
 	return strings.Join(slices.Compact(names), ", ")
-}
-
-// checkAgent returns why a node can't take part in an operation, or nil.
-func checkAgent(n *api.Node) error {
-	switch {
-	case n.Status != api.NodeUp:
-		return fmt.Errorf("node %q is down", n.Name)
-	case !state.KnowsRows(n):
-		return fmt.Errorf("node %q runs an older orch, which can't copy volumes: upgrade it", n.Name)
-	}
-	return nil
-}
-
-// checkIdle returns which other operation a group takes part in, or nil.
-func checkIdle(v state.View, g group) error {
-	rows := slices.Clone(g.rows)
-	for _, slot := range g.slots() {
-		rows = append(rows, v.LastOperationRow(slot)) // a slot may take part through another of its volumes; may be nil
-	}
-	for _, row := range rows {
-		if !row.Busy() {
-			continue
-		}
-		kind := volumeop.Of(row.Operation) // only a backup is Routine
-		switch {
-		case kind.Routine && row.Operation.Committed():
-			return fmt.Errorf("the tasks of %q are starting again after a backup; try again when they are ready",
-				row.Id)
-		case kind.Routine:
-			return fmt.Errorf("a backup of %q is in progress; wait for it, or run `%s`",
-				row.Id, volumeop.CancelCommand(row))
-		case row.Operation.Committed():
-			return fmt.Errorf("the %s of %q is still monitoring its tasks; try again when it has ended",
-				kind.Noun, row.Id)
-		default:
-			return fmt.Errorf("the %s of %q to node %q is in progress; wait for it, or run `%s`",
-				kind.Noun, row.Id, v.Node(row.Operation.Target).GetName(), volumeop.CancelCommand(row))
-		}
-	}
-	return nil
-}
-
-// checkSettled returns why it is unclear which tasks a group should have after an operation, or nil.
-func checkSettled(v state.View, g group) error {
-	stack := g.rows[0].Stack()
-	if v.Stack(stack).GetRemoved() {
-		return fmt.Errorf("stack %q is being removed; try again when it is gone", stack)
-	}
-	// A release only counts if the group has placed tasks. Otherwise it may be waiting for this very operation. Nor
-	// does it count in a stopped stack, where it replaces no tasks.
-	placed := slices.ContainsFunc(g.slots(), func(slot string) bool {
-		return slices.ContainsFunc(v.TasksIn(slot), isLiveOnNode)
-	})
-	for _, r := range v.Releases(stack) {
-		if placed && r.Outcome == "" && !v.Stack(stack).GetStopped() {
-			return fmt.Errorf("release %d of stack %q is in progress; try again when it has ended (%s)",
-				r.Number, stack, adviceIfStuck(v, stack))
-		}
-	}
-	return checkHalted(v, g)
-}
-
-// adviceIfStuck says how to get past a release that doesn't end. An abort only works for a rollout that can go back to
-// another version, so it is no use in a first deployment or during a rollback.
-func adviceIfStuck(v state.View, stack string) string {
-	for _, svc := range v.ServicesOf(stack) {
-		r := v.Rollout(svc.RolloutId)
-		canGoBack := r.GetPhase() == api.PhaseForward && r.From != nil && r.FromVersion != r.ToVersion
-		if canGoBack && (r.Outcome == "" || state.Halted(r)) {
-			return "`orch rollout abort` ends a rollout that is stuck"
-		}
-	}
-	return fmt.Sprintf("if it is stuck, run `orch stack stop %s` first, and `orch stack start %[1]s` afterward", stack)
-}
-
-// checkHalted returns which rollout of a group's services waits for an operator, or nil.
-func checkHalted(v state.View, g group) error {
-	for _, slot := range g.slots() {
-		if svc := g.users[slot].svc; state.Halted(v.Rollout(svc.RolloutId)) {
-			return fmt.Errorf("the rollout of %s waits for an operator; `orch rollout inspect %s` shows why",
-				svc.Id, svc.Id)
-		}
-	}
-	return nil
 }
 
 // Rows returns the rows that take or took part in an operation, by its id.

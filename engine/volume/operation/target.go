@@ -23,7 +23,7 @@ const maxListed = 5
 // chooseTarget returns the node with that id if it can take a group or, for "", the least busy one that can. id is
 // never the source, because the caller treats such a move as done.
 func chooseTarget(v state.View, g group, id string) (*api.Node, error) {
-	return firstFit(v, id, "", func(n *api.Node) error {
+	return firstFit(v, nodeRequest{required: id}, func(n *api.Node) error {
 		if id == "" && n.Id == g.rows[0].NodeId {
 			return errSource
 		}
@@ -34,17 +34,22 @@ func chooseTarget(v state.View, g group, id string) (*api.Node, error) {
 // errSource rules out a node without a reason that is worth listing.
 var errSource = errors.New("it is the source")
 
-// firstFit returns a node that check accepts. If one is required, it tries no other. Otherwise it tries the preferred
-// one, and then all nodes, from the least busy. required and preferred are ids, and may be empty.
-func firstFit(v state.View, required, preferred string, check func(*api.Node) error) (*api.Node, error) {
-	if required != "" {
-		n := v.Node(required)
+// nodeRequest has the ids of the nodes that a request or its data ask for. Both are optional.
+type nodeRequest struct {
+	required  string // no other node is tried
+	preferred string // it is tried first
+}
+
+// firstFit returns a node that check accepts: a requested one, or else the least busy one.
+func firstFit(v state.View, want nodeRequest, check func(*api.Node) error) (*api.Node, error) {
+	if want.required != "" {
+		n := v.Node(want.required)
 		if n == nil {
-			return nil, fmt.Errorf("there is no node %q; `orch node ls` lists them", required)
+			return nil, fmt.Errorf("there is no node %q; `orch node ls` lists them", want.required)
 		}
 		return n, check(n)
 	}
-	if n := v.Node(preferred); n != nil && check(n) == nil {
+	if n := v.Node(want.preferred); n != nil && check(n) == nil {
 		return n, nil
 	}
 	var reasons []string
@@ -84,17 +89,16 @@ func checkTarget(v state.View, g group, n *api.Node) error {
 		return fmt.Errorf("node %q is %s; `orch node activate %s` lets it take tasks again", n.Name, condition, n.Name)
 	}
 	for _, row := range g.rows {
-		if err := checkPlace(v, row, n, g.mayDisplace); err != nil {
+		if err := checkRowFits(v, row, n, g.mayDisplace); err != nil {
 			return err
 		}
 	}
-	return checkTasks(v, g, n)
+	return checkTasksFit(v, g, n)
 }
 
-// checkPlace returns why a row can't come to a node, or nil. A node can only have one copy of a volume that is live,
-// which means outside the trash. With mayDisplace, an unused copy there is no obstacle, because the move puts it into
-// the trash. That is only set for a move off a drained node that has no other target.
-func checkPlace(v state.View, row *api.Volume, n *api.Node, mayDisplace bool) error {
+// checkRowFits returns why a row can't come to a node, or nil. A node can only have one live copy of a volume. With
+// mayDisplace, an unused copy there is no obstacle, because the move puts it into the trash (displace.go).
+func checkRowFits(v state.View, row *api.Volume, n *api.Node, mayDisplace bool) error {
 	for _, other := range liveCopies(v, row.Id) {
 		if other.NodeId == n.Id && mayDisplace && isDisplaceable(v, other) {
 			continue
@@ -110,7 +114,7 @@ func checkPlace(v state.View, row *api.Volume, n *api.Node, mayDisplace bool) er
 		}
 	}
 	// A folder or an external volume has no stack in its name, so another stack may have its data there.
-	if other := sharedWith(v, row, n.Id); other != nil {
+	if other := usedByOtherStack(v, row, n.Id); other != nil {
 		return fmt.Errorf("stack %q uses %s on node %q", other.Stack(), other.Name(), n.Name)
 	}
 	if row.Kind != api.VolumeFolder && !spec.HasRuntime(n, row.Runtime) { // a folder belongs to the host
@@ -119,9 +123,9 @@ func checkPlace(v state.View, row *api.Volume, n *api.Node, mayDisplace bool) er
 	return nil
 }
 
-// checkTasks returns why the scheduler would not place the tasks of a group on a node, or nil. It is a trial that
+// checkTasksFit returns why the scheduler would not place the tasks of a group on a node, or nil. It is a trial that
 // stores nothing. All tasks are placed in one call, so that they have to fit together.
-func checkTasks(v state.View, g group, n *api.Node) error {
+func checkTasksFit(v state.View, g group, n *api.Node) error {
 	var requests []schedule.Request
 	for _, slot := range g.slots() {
 		u := g.users[slot]

@@ -18,16 +18,12 @@ import (
 //  2. In stop, the old tasks stop. The operation only enters this step once reasonNotToStop returns nil.
 //  3. The commit lets the successors start.
 //
-// Jobs get no successors, and are waited for instead. A lost task is one that the engine has given up without word from
-// its agent, so it may still be writing. state.Live means that a task hasn't ended, and state.Wanted that it also isn't
-// being stopped.
+// Jobs get no successors, and are waited for instead.
 
 const (
 	defaultStopGrace = 10 * time.Second // of both runtimes
 	// stopMargin is added to the time that tasks may take to stop: nodes have to hear of it, and to report.
 	stopMargin = 30 * time.Second
-	// hostFaultTimeout is how long the target's host may keep a task from being prepared.
-	hostFaultTimeout = 30 * time.Second
 )
 
 // tasks returns the tasks of the operation's slots that match.
@@ -42,11 +38,6 @@ func (r *runner) tasks(matches func(*api.Task) bool) (all []*api.Task) {
 	return all
 }
 
-// successors returns the tasks that were prepared for the operation.
-func (r *runner) successors() []*api.Task {
-	return r.tasks(func(t *api.Task) bool { return t.Operation == r.op.Id })
-}
-
 // runningTasks returns the tasks that the operation interrupts.
 func (r *runner) runningTasks() []*api.Task {
 	return r.tasks(func(t *api.Task) bool { return state.Runs(t) && !r.isJob(t) })
@@ -56,70 +47,15 @@ func (r *runner) isJob(t *api.Task) bool {
 	return r.view.Service(t.ServiceId).GetSpec().GetMode() == api.ModeJob
 }
 
-// unpreparedSuccessor returns a successor that its node hasn't prepared yet, or nil.
-func (r *runner) unpreparedSuccessor() *api.Task {
-	for _, t := range r.successors() {
-		if t.Status.GetPreparedAt() == nil {
-			return t
-		}
-	}
-	return nil
-}
-
-// lacksSuccessor reports whether package reconcile has yet to create the successor of a slot.
-func (r *runner) lacksSuccessor() bool {
-	successors := r.successors()
-	for _, slot := range r.op.Slots {
-		if slices.ContainsFunc(successors, func(t *api.Task) bool { return t.SlotId == slot }) {
-			continue
-		}
-		// In the restore of a stack, each row has its own target, so the row on the slot's node counts.
-		op := r.view.LastOperationRow(slot).GetOperation()
-		if op == nil { // no row outside the trash has an operation with this slot
-			op = r.op
-		}
-		if r.view.NeedsSuccessor(op, slot) {
-			return true
-		}
-	}
-	return false
-}
-
-// failedTask returns why a successor won't start, or why a task can't be known to have stopped; or nil.
-func (r *runner) failedTask() *api.Phrase {
-	for _, t := range r.successors() {
-		if r.cannotBePrepared(t) {
-			return phrase.NotPrepared(t.SlotId, r.nodeNameOf(t), whyNotRunning(t))
-		}
-	}
-	// A task that was lost during the operation counts as ended, but could write after the last pass. One that was lost
-	// earlier only delays the operation; see reasonNotToStop.
+// newlyLostTask returns which task was lost during the operation, or nil. It counts as ended, but could write after the
+// last pass. One that was lost earlier only delays the operation; see reasonNotToStop.
+func (r *runner) newlyLostTask() *api.Phrase {
 	for _, t := range r.lostTasks() {
 		if !t.Status.StateSince.AsTime().Before(r.op.StartedAt.AsTime()) {
 			return phrase.MayStillRun(t.Id)
 		}
 	}
 	return nil
-}
-
-func (r *runner) cannotBePrepared(successor *api.Task) bool {
-	if !state.Wanted(successor) {
-		return true // it has failed, as for a missing image, or was stopped
-	}
-	if successor.NodeId == "" && successor.Wait != nil {
-		return true // the scheduler can't place it on the target
-	}
-	faultSince := successor.Status.GetHostFaultSince()
-	return faultSince != nil && r.reachedOrWake(faultSince.AsTime().Add(hostFaultTimeout))
-}
-
-// whyNotRunning returns what is known about why a task doesn't run.
-func whyNotRunning(t *api.Task) *api.Phrase {
-	return firstReason(
-		phrase.ReasonOf(t.Wait),
-		phrase.Of(t.Status.GetMessage(), t.Status.GetMessagePhrase()),
-		phrase.Of(t.StopReason, t.StopReasonPhrase),
-	)
 }
 
 // lostTasks returns the tasks that may still write to the data that is being copied, as no agent has confirmed their
@@ -184,8 +120,7 @@ func (r *runner) awaitsRuntime() *api.Phrase {
 func (r *runner) stopBlockedJobs() {
 	for _, t := range r.tasks(func(t *api.Task) bool { return state.Wanted(t) && r.isJob(t) }) {
 		if place.Blocked(r.view, r.view.Service(t.ServiceId), t) != nil {
-			r.beginChanges()
-			r.changes.Change = append(r.changes.Change, &api.TaskChange{
+			r.changeTask(&api.TaskChange{
 				Id: t.Id, Desired: api.TaskDesired_TASK_DESIRED_STOP,
 				StopReasonPhrase: phrase.StopsForCopy(r.kind.Noun, r.rows[0].Id),
 			})
@@ -253,7 +188,7 @@ func (r *runner) stillUsesData(t *api.Task) bool {
 	if mounted := r.view.Halting(t); mounted.GetOperation().GetId() != r.op.Id {
 		return false // it mounts none of the operation's rows
 	}
-	if r.kind.KeepsData {
+	if r.isBackup() {
 		return writes(r.view, t, r.rows[0]) // a backup has one row, whose readers keep running
 	}
 	return true

@@ -36,10 +36,10 @@ func (r *runner) watchSuccessors() {
 	// All tasks are ready.
 	switch {
 	case !r.kind.Has(api.VolumeMonitor): // a backup, whose tasks are back on the same data
-		r.measureStop()
+		r.recordDowntime()
 		r.end(api.OutcomeSucceeded, nil)
 	case r.op.Step == api.VolumeStart:
-		r.measureStop()
+		r.recordDowntime()
 		// The next case ends this step. Its deadline only applies to a task that becomes unready again.
 		r.enter(api.VolumeMonitor, r.monitorPeriod()+startTimeout)
 	case r.reachedOrWake(r.op.StepAt.AsTime().Add(r.monitorPeriod())):
@@ -64,9 +64,9 @@ func (r *runner) isStillStarting(t *api.Task) bool {
 	if !state.Wanted(t) {
 		return false // an operator has stopped or replaced it meanwhile
 	}
-	// A successor that is still held after the commit waits for a dependency. A recovery (Fences) doesn't fail for
+	// A successor that is still held after the commit waits for a dependency. A recovery doesn't fail for
 	// that, because the dependency's own recovery may take longer.
-	if t.Hold && r.kind.Fences && r.reachedOrWake(r.op.Deadline.AsTime()) {
+	if t.Hold && r.isRecovery() && r.reachedOrWake(r.op.Deadline.AsTime()) {
 		return false
 	}
 	return !state.Ready(t)
@@ -84,8 +84,8 @@ func (r *runner) monitorPeriod() time.Duration {
 
 // failAfterCommit ends a committed operation as failed. The new data stays, because a task may have written to it.
 func (r *runner) failAfterCommit(why *api.Phrase) {
-	if r.kind.KeepsData {
-		r.measureStop() // the backup is still good, and records for how long it has stopped the tasks
+	if r.isBackup() {
+		r.recordDowntime() // the backup is still good, and records for how long it has stopped the tasks
 		r.end(api.OutcomeFailed, why)
 		return
 	}
@@ -103,7 +103,7 @@ func (r *runner) wayBack() *api.Phrase {
 		}
 	}
 	// Folders and external volumes have no trash, but a move leaves their files on the source.
-	if source := r.view.Node(r.op.Source); source != nil && r.kind.Transfers {
+	if source := r.view.Node(r.op.Source); source != nil && r.isMove() {
 		return phrase.OldCopyHint(r.rows[0].Id, source.Name)
 	}
 	return phrase.NoOldCopy

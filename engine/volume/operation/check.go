@@ -1,0 +1,151 @@
+package operation
+
+import (
+	"fmt"
+	"slices"
+
+	"orch/engine/api"
+	"orch/engine/api/volumeop"
+	"orch/engine/state"
+)
+
+// The reasons to refuse an operation that several kinds have in common.
+
+// checkRecorded refuses operations in a cluster whose volumes have no rows yet.
+func checkRecorded(v state.View, verb, id string) error {
+	if v.Cluster().GetVolumesRecorded() {
+		return nil
+	}
+	return refuse(state.InUse, "cannot %s volume %q until all engines run this version of orch: upgrade them; "+
+		"`orch node ls` shows their versions", verb, id)
+}
+
+// checkAgent returns why a node can't take part in an operation, or nil.
+func checkAgent(n *api.Node) error {
+	switch {
+	case n.Status != api.NodeUp:
+		return fmt.Errorf("node %q is down", n.Name)
+	case !state.KnowsRows(n):
+		return fmt.Errorf("node %q runs an older orch, which can't copy volumes: upgrade it", n.Name)
+	}
+	return nil
+}
+
+// checkIdle returns which other operation a group takes part in, or nil.
+func checkIdle(v state.View, g group) error {
+	rows := slices.Clone(g.rows)
+	for _, slot := range g.slots() {
+		rows = append(rows, v.LastOperationRow(slot)) // a slot may take part through another of its volumes; may be nil
+	}
+	for _, row := range rows {
+		if !row.Busy() {
+			continue
+		}
+		kind := volumeop.Of(row.Operation)
+		isBackup := kind.Routine
+		switch {
+		case isBackup && row.Operation.Committed():
+			return fmt.Errorf("the tasks of %q are starting again after a backup; try again when they are ready",
+				row.Id)
+		case isBackup:
+			return fmt.Errorf("a backup of %q is in progress; wait for it, or run `%s`",
+				row.Id, volumeop.CancelCommand(row))
+		case row.Operation.Committed():
+			return fmt.Errorf("the %s of %q is still monitoring its tasks; try again when it has ended",
+				kind.Noun, row.Id)
+		default:
+			return fmt.Errorf("the %s of %q to node %q is in progress; wait for it, or run `%s`",
+				kind.Noun, row.Id, v.Node(row.Operation.Target).GetName(), volumeop.CancelCommand(row))
+		}
+	}
+	return nil
+}
+
+// checkNoRelease returns why it is unclear which tasks a group should have after an operation, or nil.
+func checkNoRelease(v state.View, g group) error {
+	stack := g.rows[0].Stack()
+	if v.Stack(stack).GetRemoved() {
+		return fmt.Errorf("stack %q is being removed; try again when it is gone", stack)
+	}
+	// A release only counts if the group has placed tasks. Otherwise it may be waiting for this very operation. Nor
+	// does it count in a stopped stack, where it replaces no tasks.
+	placed := slices.ContainsFunc(g.slots(), func(slot string) bool {
+		return slices.ContainsFunc(v.TasksIn(slot), isLiveOnNode)
+	})
+	for _, r := range v.Releases(stack) {
+		if placed && r.Outcome == "" && !v.Stack(stack).GetStopped() {
+			return fmt.Errorf("release %d of stack %q is in progress; try again when it has ended (%s)",
+				r.Number, stack, adviceIfStuck(v, stack))
+		}
+	}
+	return checkNoHaltedRollout(v, g)
+}
+
+// adviceIfStuck says how to get past a release that doesn't end. An abort only works for a rollout that can go back to
+// another version, so it is no use in a first deployment or during a rollback.
+func adviceIfStuck(v state.View, stack string) string {
+	for _, svc := range v.ServicesOf(stack) {
+		r := v.Rollout(svc.RolloutId)
+		canGoBack := r.GetPhase() == api.PhaseForward && r.From != nil && r.FromVersion != r.ToVersion
+		if canGoBack && (r.Outcome == "" || state.Halted(r)) {
+			return "`orch rollout abort` ends a rollout that is stuck"
+		}
+	}
+	return fmt.Sprintf("if it is stuck, run `orch stack stop %s` first, and `orch stack start %[1]s` afterward", stack)
+}
+
+// checkNoHaltedRollout returns which rollout of a group's services waits for an operator, or nil.
+func checkNoHaltedRollout(v state.View, g group) error {
+	for _, slot := range g.slots() {
+		if svc := g.users[slot].svc; state.Halted(v.Rollout(svc.RolloutId)) {
+			return fmt.Errorf("the rollout of %s waits for an operator; `orch rollout inspect %s` shows why",
+				svc.Id, svc.Id)
+		}
+	}
+	return nil
+}
+
+// checkRestic returns an error unless a node can read backups.
+func checkRestic(n *api.Node) error {
+	if n.Facts.GetRestic() == "" {
+		return fmt.Errorf("node %q has no restic: install it there, or run `orch bootstrap --install-restic`",
+			n.Name)
+	}
+	return nil
+}
+
+// checkFillable returns why a row can't get the data of a backup on any node, or nil.
+func checkFillable(v state.View, row *api.Volume, b *api.Backup) error {
+	switch {
+	case v.Stack(row.Stack()).GetRemoved():
+		return fmt.Errorf("stack %q is being removed; try again when it is gone", row.Stack())
+	case row.Kind != api.VolumeManaged:
+		return fmt.Errorf("%q is a folder or an external volume, which orch doesn't replace: fill a managed volume "+
+			"with --as, and copy the files from there", row.Id)
+	case row.Unowned:
+		return fmt.Errorf("%q belongs to no cluster; run `orch volume adopt %[1]s` first", row.Id)
+	case row.Outdated, v.DeclarationOf(row) == state.Unpinned:
+		// These also prevent a move. With an outdated row, an operator first has to choose between the volume's copies.
+		// The tasks of an unpinned volume ignore its rows, so they wouldn't switch to the restored generation.
+		return fmt.Errorf("%q %s", row.Id, whyImmovable(v, row))
+	case b.Spec.GetConsistency() == api.ConsistencyDump:
+		return checkLoader(v, row, b)
+	}
+	return nil
+}
+
+// checkLoader returns an error unless a service can load a dump into a row.
+func checkLoader(v state.View, row *api.Volume, b *api.Backup) error {
+	// The run doesn't exist yet, so this asks about one like it.
+	loader, err := v.LoaderOf(&api.BackupRun{
+		Kind: api.RunRestore, Subject: b.Subject, Backup: b, VolumeKey: row.Key(), NodeName: row.NodeName,
+	})
+	if err != nil {
+		return err
+	}
+	if runtime := loader.Service.Spec.Task.GetRuntime(); runtime != row.Runtime {
+		return fmt.Errorf("backup %s is a dump, which service %s loads in runtime %s, but %q is in runtime %s",
+			b.ShortID(), loader.Service.Id, runtime, row.Id, row.Runtime)
+	}
+	return nil
+}
