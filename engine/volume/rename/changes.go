@@ -11,11 +11,7 @@ import (
 	"orch/engine/spec"
 )
 
-// A volume stays stored under its first name, and its other names are aliases. Releases only have stored names, because
-// Resolve replaces the aliases. This file translates back, so that a plan shows the names in the playbook.
-//
-// A per-slot name may carry a list of exceptions, which api.SplitRenamed takes off. After a rename from data to
-// data-{slot}, that list says that data-1 is stored as data.
+// Releases only have stored names. This file translates them back, so that a plan shows the names in the playbook.
 
 // Declared returns the name that a volume had in its stack before Resolve.
 func (n *Names) Declared(stored string) string {
@@ -25,7 +21,7 @@ func (n *Names) Declared(stored string) string {
 
 // Changes is like spec.Changes for a stack that was resolved. It adds the renames, and uses the declared names.
 func (n *Names) Changes(old, stack *api.StackSpec) []*api.Change {
-	if len(n.row.Aliases) == 0 {
+	if len(n.table.Aliases) == 0 {
 		return spec.Changes(old, stack)
 	}
 	changes := spec.Changes(withNamesOf(old, stack), stack)

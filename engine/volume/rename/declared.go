@@ -9,14 +9,8 @@ import (
 	"orch/engine/state"
 )
 
-// Carries out `renamed_from` in a playbook. Names.Resolve calls this for each new release. A rename moves no data: the
-// volume stays stored under its first name, and the new name becomes an alias for it. After renames from a to b to c:
-//
-//   - a is the stored name, which rows and disks have. n.row.Stored returns it for any of the three names.
-//   - c is the present name, which n.row.Present("a") returns. a and b are previous names.
-//
-// A declared name is what the playbook says. It may be per-slot (api.PerTask), such as data-{slot}, and then stands for
-// one volume in each slot. So old-{slot} to new-{slot} renames old-1 to new-1, old-2 to new-2, and so on.
+// Carries out `renamed_from` in a playbook, by making the new name an alias of the stored one. If the names are
+// per-slot, old-{slot} to new-{slot} renames old-1 to new-1, old-2 to new-2, and so on.
 
 // IsPossible reports whether adding `renamed_from = from` to the volume named to would give it the data of from. A plan
 // asks this before it suggests that line. The stack must have been through Resolve, as a draft's has. Nothing is
@@ -31,7 +25,7 @@ func IsPossible(v state.View, stack *api.StackSpec, from, to string) bool {
 		return false
 	}
 	// The line is of no use if it renames nothing, or if the stack would then mount one volume under two names.
-	return len(trial.Renames) > 0 && trial.checkDistinct(stack) == nil
+	return len(trial.Renames) > 0 && trial.checkDistinct(trial.mountedNames(stack)) == nil
 }
 
 // applyRenamedFrom carries out a volume's renamed_from, for each service that mounts it.
@@ -43,16 +37,14 @@ func (n *Names) applyRenamedFrom(stack *api.StackSpec, vol *api.VolumeSpec) erro
 		for _, slot := range n.slotsToRename(stack, svc, vol.RenamedFrom) {
 			names := api.TaskNames{Slot: slot}
 			from, to := names.Fill(vol.RenamedFrom), names.Fill(vol.Name)
-			if err := n.renameIfDue(svc, vol, from, to); err != nil {
+			if err := n.renameIfApplicable(svc, vol, from, to); err != nil {
 				return err
 			}
-			// Both names now lead to the same data if this release or an earlier one has renamed the slot's volume.
-			// They don't if renameIfDue has found nothing to rename.
-			isRenamed := n.isSameVolume(from, to)
-			if isRenamed && api.PerTask(vol.RenamedFrom) {
-				// new-{slot} itself becomes an alias of old-{slot}, for the slots that are added later. Repeating this
-				// for each slot changes nothing.
-				n.renameSlots(vol.RenamedFrom, vol.Name)
+			// Once the volume of any slot has both names, new-{slot} itself becomes an alias of old-{slot}, for the
+			// slots that are added later (slots.go).
+			hasRenamedSlot := api.PerTask(vol.RenamedFrom) && n.isSameVolume(from, to)
+			if hasRenamedSlot && !n.isCarriedOut(vol.RenamedFrom, vol.Name) {
+				n.setPresent(n.table.Stored(vol.RenamedFrom), vol.Name)
 			}
 		}
 	}
@@ -75,23 +67,21 @@ func (n *Names) slotsToRename(stack *api.StackSpec, svc *api.ServiceSpec, previo
 	return slots
 }
 
-// renameIfDue carries out renamed_from for one volume, whose names have their placeholders filled in. The line may stay
-// in a playbook for good, so it does nothing if it no longer applies, and it never discards data.
-func (n *Names) renameIfDue(svc *api.ServiceSpec, vol *api.VolumeSpec, from, to string) error {
-	stored := n.row.Stored(from)
-	if n.isSameVolume(from, to) {
-		// The two are already names of one volume, say after a rename from a to b. If the line still says a to b, it
-		// has done its work. If it says b to a, it starts from the present name, and asks to rename the volume back.
-		if n.row.Present(stored) != from {
-			return nil
-		}
+// renameIfApplicable carries out renamed_from for one volume, whose names have their placeholders filled in. The line
+// may stay in a playbook for good, so it does nothing if it no longer applies, and it never discards data.
+func (n *Names) renameIfApplicable(svc *api.ServiceSpec, vol *api.VolumeSpec, from, to string) error {
+	if n.isCarriedOut(from, to) {
+		return nil
+	}
+	if n.isSameVolume(from, to) { // back to a previous name
 		return n.Rename(from, to, vol.Origin)
 	}
-	if !n.isKnown(stored) { // it has no rows or backups, and no service mounts it
+	stored := n.table.Stored(from)
+	if !n.isAnythingLeftOf(stored) {
 		return nil // there is nothing to rename, as in a new cluster
 	}
 	copies := len(n.liveCopies(stored))
-	if copies == 0 && n.isKnown(n.row.Stored(to)) {
+	if copies == 0 && n.isAnythingLeftOf(n.table.Stored(to)) {
 		return nil // the old volume has no live data, and the stack has gone on with the new one
 	}
 	becomesPerSlot := api.PerTask(vol.Name) && !api.PerTask(vol.RenamedFrom)
@@ -107,6 +97,12 @@ func (n *Names) renameIfDue(svc *api.ServiceSpec, vol *api.VolumeSpec, from, to 
 	return n.Rename(from, to, vol.Origin)
 }
 
+// isCarriedOut reports whether a renamed_from has done its work. After the renames a to b and b to c, a line that still
+// says a to b must not undo the second one. But c to a starts from the present name, so it is a new rename back.
+func (n *Names) isCarriedOut(from, to string) bool {
+	return n.isSameVolume(from, to) && n.table.Present(n.table.Stored(from)) != from
+}
+
 // refuseTakenName returns the error for a renamed_from whose new name belongs to another volume.
 func (n *Names) refuseTakenName(from, to string) error {
 	if err := n.checkRename(from, to); err != nil {
@@ -114,7 +110,7 @@ func (n *Names) refuseTakenName(from, to string) error {
 	}
 	replace := fmt.Sprintf("run `orch volume rename %s %s --replace` first", n.id(from), to)
 	// The command makes a release, so it needs a stack that is deployed.
-	if stack := n.view.Stack(n.row.Stack); stack == nil || stack.Removed {
+	if stack := n.view.Stack(n.table.Stack); stack == nil || stack.Removed {
 		replace = fmt.Sprintf("deploy the stack with the name %q and %s", from, replace)
 	}
 	if advice := n.TrashAdvice(from, to, replace); advice != "" { // only copies in the trash have the name

@@ -11,17 +11,13 @@ import (
 	"orch/engine/state"
 )
 
-// A volume stays stored under its first name, and its other names are aliases. After renames from a to b to c, the row
-// has the Aliases {b: a, c: a} and the Newest names {a: c}. So row.Stored("b") is "a", and row.Present("a") is "c".
-// Both return any other name unchanged.
-
 // Names are the names of a stack's volumes, as its next release leaves them. They are not safe for concurrent use.
 type Names struct {
 	Renames  []*api.Change // for the plan
 	Warnings []string
 
 	view     state.View
-	row      *api.VolumeNames
+	table    *api.VolumeNames  // a copy; the package comment has an example
 	declared map[string]string // the names that Resolve has replaced, by their replacements; see changes.go
 }
 
@@ -30,13 +26,13 @@ func Of(v state.View, stack string) *Names {
 	old := v.VolumeNames(stack)
 	n := &Names{
 		view: v, declared: map[string]string{},
-		row: &api.VolumeNames{Stack: stack, Aliases: map[string]string{}, Newest: map[string]string{}},
+		table: &api.VolumeNames{Stack: stack, Aliases: map[string]string{}, Newest: map[string]string{}},
 	}
 	var remaining []string
 	for alias, stored := range old.GetAliases() {
-		if n.isKnown(stored) {
-			n.row.Aliases[alias] = stored
-			n.row.Newest[stored] = old.Present(stored)
+		if n.isAnythingLeftOf(stored) {
+			n.table.Aliases[alias] = stored
+			n.table.Newest[stored] = old.Present(stored)
 			remaining = append(remaining, alias)
 		}
 	}
@@ -44,8 +40,8 @@ func Of(v state.View, stack string) *Names {
 	for alias, stored := range old.GetAliases() {
 		isOfSlot := func(name string) bool { return spec.MayName(alias, name) }
 		if api.PerTask(alias) && slices.ContainsFunc(remaining, isOfSlot) {
-			n.row.Aliases[alias] = stored
-			n.row.Newest[stored] = old.Present(stored)
+			n.table.Aliases[alias] = stored
+			n.table.Newest[stored] = old.Present(stored)
 		}
 	}
 	return n
@@ -56,25 +52,25 @@ func (n *Names) Row() *api.VolumeNames {
 	if n == nil {
 		return nil
 	}
-	if len(n.row.Aliases) == 0 && n.view.VolumeNames(n.row.Stack) == nil {
+	if len(n.table.Aliases) == 0 && n.view.VolumeNames(n.table.Stack) == nil {
 		return nil // there are no aliases to store, and none to clear
 	}
-	return n.row
+	return n.table
 }
 
-func (n *Names) id(name string) string { return api.VolumeID(n.row.Stack, name) }
+func (n *Names) id(name string) string { return api.VolumeID(n.table.Stack, name) }
 
 // isSameVolume reports whether two names lead to the same data.
-func (n *Names) isSameVolume(a, b string) bool { return n.row.Stored(a) == n.row.Stored(b) }
+func (n *Names) isSameVolume(a, b string) bool { return n.table.Stored(a) == n.table.Stored(b) }
 
 // wasRenamed reports whether the volume that is stored under a name has or had another one.
-func (n *Names) wasRenamed(stored string) bool { return n.row.Newest[stored] != "" }
+func (n *Names) wasRenamed(stored string) bool { return n.table.Newest[stored] != "" }
 
 // setPresent gives the volume that is stored under a name a new one, which may be the stored name again.
 func (n *Names) setPresent(stored, name string) {
-	n.row.Newest[stored] = name
+	n.table.Newest[stored] = name
 	if name != stored {
-		n.row.Aliases[name] = stored
+		n.table.Aliases[name] = stored
 	}
 }
 
@@ -88,7 +84,7 @@ func (n *Names) liveCopies(stored string) []*api.Volume {
 func (n *Names) isMounted(stored string) bool {
 	for _, svc := range n.view.Mounters(&api.Volume{Id: n.id(stored)}) {
 		for _, m := range svc.Task.Mounts {
-			if m.Type == api.MountVolume && expandsTo(n.row.Stack, svc, m.Source, stored) {
+			if m.Type == api.MountVolume && expandsTo(n.table.Stack, svc, m.Source, stored) {
 				return true
 			}
 		}
@@ -96,16 +92,16 @@ func (n *Names) isMounted(stored string) bool {
 	return false
 }
 
-// isKnown reports whether anything is left of the volume that is stored under a name.
-func (n *Names) isKnown(stored string) bool {
+// isAnythingLeftOf reports whether anything is left of the volume that is stored under a name.
+func (n *Names) isAnythingLeftOf(stored string) bool {
 	id := n.id(stored)
 	return len(n.view.Copies(id)) > 0 || len(n.view.BackupsOf(id)) > 0 || n.isMounted(stored)
 }
 
 // allNames returns the aliases without placeholders, and the names of all volumes that have rows or backups.
 func (n *Names) allNames() []string {
-	names := slices.DeleteFunc(slices.Collect(maps.Keys(n.row.Aliases)), api.PerTask)
-	for _, row := range n.view.VolumesOf(n.row.Stack) {
+	names := slices.DeleteFunc(slices.Collect(maps.Keys(n.table.Aliases)), api.PerTask)
+	for _, row := range n.view.VolumesOf(n.table.Stack) {
 		names = append(names, row.Name())
 	}
 	prefix := n.id("")
@@ -145,8 +141,8 @@ func (n *Names) Rename(from, to, origin string) error {
 	if err := n.checkRename(from, to); err != nil {
 		return err
 	}
-	stored := n.row.Stored(from)
-	previous := n.row.Present(stored)
+	stored := n.table.Stored(from)
+	previous := n.table.Present(stored)
 	if previous == to {
 		return nil
 	}
@@ -160,19 +156,19 @@ func (n *Names) Rename(from, to, origin string) error {
 
 // checkRename returns why a volume can't get a name, even if that may displace another volume, or nil.
 func (n *Names) checkRename(from, to string) error {
-	stored := n.row.Stored(from)
-	other := n.row.Stored(to) // the volume that the new name means now
-	isForeign := func(row *api.Volume) bool { return row.Kind != api.VolumeManaged }
-	inForce := n.view.ReleaseInForce(n.row.Stack).GetSpec()
+	stored := n.table.Stored(from)
+	other := n.table.Stored(to) // the volume that the new name means now
+	isUnmanaged := func(row *api.Volume) bool { return row.Kind != api.VolumeManaged }
+	inForce := n.view.ReleaseInForce(n.table.Stack).GetSpec()
 	for _, name := range []string{stored, other} {
-		if slices.ContainsFunc(n.liveCopies(name), isForeign) || spec.DeclaredVolume(inForce, name).GetExternal() {
+		if slices.ContainsFunc(n.liveCopies(name), isUnmanaged) || spec.DeclaredVolume(inForce, name).GetExternal() {
 			return fmt.Errorf("%q is a folder or an external volume, and orch never changes their names", n.id(name))
 		}
 	}
 	switch {
 	case !n.view.Cluster().GetVolumesRecorded():
 		return fmt.Errorf("the cluster doesn't record its volumes yet: `orch upgrade` upgrades its engines")
-	case !n.isKnown(stored):
+	case !n.isAnythingLeftOf(stored):
 		return fmt.Errorf("there is no volume %q; `orch volume ls` lists them", n.id(from))
 	case stored != from && len(n.liveCopies(from)) > 0:
 		// from is ambiguous. For example, a was renamed to b with --replace, which put the old b into the trash. If
@@ -181,7 +177,7 @@ func (n *Names) checkRename(from, to string) error {
 			"if you need it, and run `orch volume rm %[1]s`", n.id(from), n.id(stored))
 	case other != stored && n.wasRenamed(other):
 		return fmt.Errorf("the name %q belongs to the renamed volume %q for as long as that has data or backups: "+
-			"choose another one", to, n.id(n.row.Present(other)))
+			"choose another one", to, n.id(n.table.Present(other)))
 	}
 	return spec.CheckVolumeName(to)
 }

@@ -15,7 +15,7 @@ import (
 // db. The rest of the engine then sees the same volume as before.
 //
 // The order matters. All aliases are added first, from renamed_from (declared.go) and for single slots (slots.go).
-// checkDistinct needs those, but also the names as the playbook has them, so the names are replaced last.
+// mountedNames needs those, but also the names as the playbook has them, so the names are replaced last.
 
 // Resolve carries out the renamed_from of a valid stack, and replaces the aliases in it with stored names. A stack that
 // it has resolved stays as it is. It refuses a stack in which two volumes would get the same data.
@@ -30,20 +30,22 @@ func (n *Names) Resolve(stack *api.StackSpec) error {
 		}
 		vol.RenamedFrom = "" // the aliases record the rename from now on
 	}
-	if len(n.row.Aliases) == 0 {
+	if len(n.table.Aliases) == 0 {
 		return nil
 	}
 	for _, svc := range stack.Services {
 		for _, m := range svc.Task.GetMounts() {
 			// After a rename from old-{slot} to new-{slot}, this makes new-1 an alias of old-1, and so on.
-			if err := n.linkSlots(svc, m.Source); err != nil {
+			if err := n.addSlotAliases(svc, m.Source); err != nil {
 				return spec.Problem{Origin: m.Origin, Text: err.Error()}
 			}
 		}
 	}
-	if err := n.checkDistinct(stack); err != nil {
+	mounted := n.mountedNames(stack)
+	if err := n.checkDistinct(mounted); err != nil {
 		return err
 	}
+	n.warnOfPreviousNames(mounted)
 	stored := n.resolveVolumes(stack)
 	for _, svc := range stack.Services {
 		replaceNames(svc, stored)
@@ -72,19 +74,19 @@ func (n *Names) resolveVolumes(stack *api.StackSpec) map[string]string {
 	return stored
 }
 
-// storedName returns the name that a volume has in a release. A per-slot name gets a list of exceptions: those of its
+// storedName returns the name that a volume has in a release. A per-slot name gets a list of exceptions: its
 // expansions that are aliases. After a rename from data to data-{slot}, that is data-1=data.
 func (n *Names) storedName(stack *api.StackSpec, vol *api.VolumeSpec) string {
 	if vol.External {
 		return vol.Name
 	}
 	if !api.PerTask(vol.Name) {
-		return n.row.Stored(vol.Name)
+		return n.table.Stored(vol.Name)
 	}
 	declared, oldExceptions := api.SplitRenamed(vol.Name) // it has some if the stack was resolved before
-	template := n.row.Stored(declared)
+	template := n.table.Stored(declared)
 	exceptions := map[string]string{}
-	for alias, stored := range n.row.Aliases {
+	for alias, stored := range n.table.Aliases {
 		if !spec.MayName(template, alias) {
 			continue
 		}
@@ -100,36 +102,51 @@ func (n *Names) storedName(stack *api.StackSpec, vol *api.VolumeSpec) string {
 	return api.JoinRenamed(template, exceptions)
 }
 
-// checkDistinct refuses a stack that mounts a volume under two of its names, and warns about a previous name.
-func (n *Names) checkDistinct(stack *api.StackSpec) error {
-	// Newest maps the stored name of each renamed volume to its present name. Aliases maps all of its other names to
-	// the stored one.
-	storedNames := slices.Sorted(maps.Keys(n.row.Newest))
-	aliases := slices.Sorted(maps.Keys(n.row.Aliases))
-	mountedAs := map[string]string{} // by stored name
+// mountedName is a name of a renamed volume, with the declaration by which a stack mounts it.
+type mountedName struct {
+	name   string
+	volume *api.VolumeSpec
+}
+
+// mountedNames returns the names of renamed volumes that a stack mounts: stored names first, then aliases.
+func (n *Names) mountedNames(stack *api.StackSpec) (mounted []mountedName) {
+	storedNames := slices.Sorted(maps.Keys(n.table.Newest))
+	aliases := slices.Sorted(maps.Keys(n.table.Aliases))
 	for _, name := range slices.Concat(storedNames, aliases) {
-		vol := n.mountedVolume(stack, name)
-		if vol == nil {
-			continue
+		if vol := n.mountedVolume(stack, name); vol != nil {
+			mounted = append(mounted, mountedName{name, vol})
 		}
-		stored := n.row.Stored(name)
+	}
+	return mounted
+}
+
+// checkDistinct refuses a stack that mounts a volume under two of its names.
+func (n *Names) checkDistinct(mounted []mountedName) error {
+	mountedAs := map[string]string{} // by stored name
+	for _, m := range mounted {
+		stored := n.table.Stored(m.name)
 		if other := mountedAs[stored]; other != "" {
-			return spec.Problem{Origin: vol.Origin, Text: fmt.Sprintf("the stack mounts both %q and %q, "+
+			return spec.Problem{Origin: m.volume.Origin, Text: fmt.Sprintf("the stack mounts both %q and %q, "+
 				"which a rename makes the same volume: deploy a playbook that has only one of these names. A renamed "+
-				"volume keeps its previous names, so that rollbacks find its data", other, name)}
+				"volume keeps its previous names, so that rollbacks find its data", other, m.name)}
 		}
-		mountedAs[stored] = name
-		if present := n.row.Present(stored); name != present && !vol.External {
-			warning := fmt.Sprintf("Volume %q was renamed to %q. Both names mean the same data.", name, present)
-			n.Warnings = append(n.Warnings, warning)
-		}
+		mountedAs[stored] = m.name
 	}
 	return nil
 }
 
+func (n *Names) warnOfPreviousNames(mounted []mountedName) {
+	for _, m := range mounted {
+		if present := n.table.Present(n.table.Stored(m.name)); m.name != present && !m.volume.External {
+			warning := fmt.Sprintf("Volume %q was renamed to %q. Both names mean the same data.", m.name, present)
+			n.Warnings = append(n.Warnings, warning)
+		}
+	}
+}
+
 // mountedVolume returns the declaration by which a stack mounts a stored name or an alias, or nil.
 func (n *Names) mountedVolume(stack *api.StackSpec, name string) *api.VolumeSpec {
-	isAlias := n.row.Stored(name) != name
+	isAlias := n.table.Stored(name) != name
 	for _, vol := range stack.Volumes {
 		// An external volume keeps its name. Named like an alias, it stays apart from the renamed volume. With the
 		// stored name, it would collide with that volume once the aliases are replaced, so it counts.

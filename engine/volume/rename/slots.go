@@ -16,45 +16,32 @@ import (
 // old-{slot}, so a slot that is added at any time has the same volume in the releases before and after the rename.
 //
 // For example, a third replica is added after that rename. Its volume is stored as old-3, so a rollback finds it, and
-// linkSlots adds the alias new-3, under which operators see it.
-//
-// n.row.Stored maps any name of a volume to its first one, and n.row.Present maps that to its newest one.
+// addSlotAliases adds the alias new-3, under which operators see it.
 
-// renameSlots records such a rename, once the volumes of existing slots have been renamed.
-func (n *Names) renameSlots(from, to string) {
-	stored := n.row.Stored(from)
-	// A playbook may keep its renamed_from line. After the renames a to b and b to c, repeating a to b must not undo
-	// the second one. But c to a starts from the present name, so it is a new rename back.
-	if n.isSameVolume(from, to) && n.row.Present(stored) != from {
-		return
-	}
-	n.setPresent(stored, to)
-}
-
-// linkSlots adds the aliases of single slots, such as new-3 for old-3, if the source of a service's mount is a per-slot
-// name that was renamed. All names of the volume then lead each slot to the same data.
-func (n *Names) linkSlots(svc *api.ServiceSpec, source string) error {
+// addSlotAliases adds the aliases of single slots, such as new-3 for old-3, if the source of a service's mount is a
+// per-slot name that was renamed. All names of the volume then lead each slot to the same data.
+func (n *Names) addSlotAliases(svc *api.ServiceSpec, source string) error {
 	declared, _ := api.SplitRenamed(source) // drops the list of slots that have other stored names
-	stored := n.row.Stored(declared)
+	stored := n.table.Stored(declared)
 	if !api.PerTask(stored) || !n.wasRenamed(stored) {
 		return nil
 	}
 	perSlotNames := []string{stored}
-	for _, alias := range slices.Sorted(maps.Keys(n.row.Aliases)) {
-		if n.row.Aliases[alias] == stored {
+	for _, alias := range slices.Sorted(maps.Keys(n.table.Aliases)) {
+		if n.table.Aliases[alias] == stored {
 			perSlotNames = append(perSlotNames, alias)
 		}
 	}
 	for _, slot := range n.slotsOf(svc, perSlotNames) {
-		if err := n.linkSlot(perSlotNames, api.TaskNames{Slot: slot}); err != nil {
+		if err := n.addAliasesOfSlot(perSlotNames, api.TaskNames{Slot: slot}); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// linkSlot is linkSlots for one slot. perSlotNames has the stored name first, and then its aliases.
-func (n *Names) linkSlot(perSlotNames []string, slot api.TaskNames) error {
+// addAliasesOfSlot is addSlotAliases for one slot. perSlotNames has the stored name first, and then its aliases.
+func (n *Names) addAliasesOfSlot(perSlotNames []string, slot api.TaskNames) error {
 	var names []string
 	for _, name := range perSlotNames {
 		names = append(names, slot.Fill(name))
@@ -65,22 +52,22 @@ func (n *Names) linkSlot(perSlotNames []string, slot api.TaskNames) error {
 	}
 	for _, name := range names {
 		if name != stored {
-			n.row.Aliases[name] = stored
+			n.table.Aliases[name] = stored
 		}
 	}
 	// A slot's volume that has been renamed already keeps its present name.
 	if !n.wasRenamed(stored) {
-		n.row.Newest[stored] = slot.Fill(n.row.Present(perSlotNames[0]))
+		n.table.Newest[stored] = slot.Fill(n.table.Present(perSlotNames[0]))
 	}
 	return nil
 }
 
-// chooseStoredName returns under which name a slot's volume is stored: that of the volume which one of its names
-// already leads to, or else the first name.
+// chooseStoredName returns the stored name for a slot's volume. That is the one to which any of its names
+// already leads, or else the first name.
 func (n *Names) chooseStoredName(names []string) (string, error) {
 	existing := ""
 	for _, name := range names {
-		stored := n.row.Stored(name)
+		stored := n.table.Stored(name)
 		// A name is taken if it has a copy outside the trash. A renamed volume keeps its names even without one.
 		if !n.wasRenamed(stored) && len(n.liveCopies(stored)) == 0 {
 			continue
@@ -102,11 +89,11 @@ func (n *Names) slotsOf(svc *api.ServiceSpec, names []string) (slots []string) {
 	if svc.Mode == api.ModeGlobal {
 		return spec.Names(n.view.Nodes())
 	}
-	for i := range min(int(spec.MaxReplicas(svc)), linkedAhead) {
+	for i := range min(int(spec.MaxReplicas(svc)), maxSlotsAhead) {
 		slots = append(slots, strconv.Itoa(i+1))
 	}
 	for _, declared := range names {
-		perSlot := pattern(n.row.Stack, svc, declared)
+		perSlot := pattern(n.table.Stack, svc, declared)
 		for _, name := range n.allNames() {
 			if m := perSlot.FindStringSubmatch(name); m != nil {
 				slots = append(slots, m[1]) // the slot's key; duplicates do no harm
@@ -116,9 +103,9 @@ func (n *Names) slotsOf(svc *api.ServiceSpec, names []string) (slots []string) {
 	return slots
 }
 
-// linkedAhead is how many slots get their aliases before they have a volume. The limit keeps a mistyped number of
+// maxSlotsAhead is how many slots get their aliases before they have a volume. The limit keeps a mistyped number of
 // replicas from filling the state. Further slots are listed under their stored names until the next release.
-const linkedAhead = 100
+const maxSlotsAhead = 100
 
 // CheckCounts refuses a resolved stack that adds replicas while a rename changes the volumes of their slots. New slots
 // start at the previous version, so they would write to the first slot's volume, or to one that they are about to lose.
