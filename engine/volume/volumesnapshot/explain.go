@@ -52,9 +52,7 @@ func volumesWithNewData(v state.View, release *api.Release) (ids []string) {
 		info := snap.Trash.Snapshot
 		// A rollout may go back by itself while its release is still in the forward phase.
 		codeWentBack := release.Phase == api.PhaseRollback || v.Rollout(info.Rollout).GetPhase() == api.PhaseRollback
-		// undecidedRelease returns the open or paused release whose rollback could need the snapshot. That is the one
-		// that took the snapshot, or one that has superseded it.
-		if !codeWentBack || undecidedRelease(v, snap) != release {
+		if !codeWentBack || releaseThatMayNeed(v, snap) != release {
 			continue
 		}
 		// Since the snapshot, a writer may have served clients (ServedAt), or a task of the release could write

@@ -41,10 +41,10 @@ func HoldsTask(v state.View, svc *api.Service, t *api.Task) *api.Phrase {
 
 // mayLackSnapshots reports whether a rollout's journal leaves open that its snapshots are incomplete.
 func mayLackSnapshots(r *api.Rollout) bool {
-	if isBeforeOp(r) {
+	if isBeforeSnapshotOp(r) {
 		return true
 	}
-	op := opOf(r)
+	op := snapshotOpOf(r)
 	if op == nil {
 		return false // it needed none
 	}
@@ -80,19 +80,18 @@ func HoldsJob(v state.View, job *api.Service) (wait, failure *api.Phrase) {
 		if r.GetRelease() != job.Release || r.Outcome == api.OutcomeSucceeded || r.Outcome == api.OutcomeSuperseded {
 			continue
 		}
-		for _, row := range rowsToSnapshot(v, r) {
+		n := needForJob(v, r)
+		for _, row := range n.rows {
 			if isComplete(snapshotOf(v, r, row)) {
 				continue
 			}
-			if !slices.ContainsFunc(neededJobs(v, r), isJob) {
+			if !slices.ContainsFunc(prerequisiteJobs(v, r), isJob) {
 				continue // this service doesn't depend on the job
 			}
 			wait = phrase.AwaitsSnapshot(row.Id)
 			if r.Phase == api.PhaseRollback { // nothing will take the snapshot any more
 				return wait, phrase.SnapshotFailed(row.Id, phrase.ReasonOf(r))
 			}
-			// The job runs before the rollout's op, so any failure since the rollout's creation counts.
-			n := need{rollout: r, since: r.CreatedAt}
 			return wait, n.failure(v, row)
 		}
 	}

@@ -18,8 +18,6 @@ import (
 //  2. While that op is open.
 //  3. After an op with the order stop-first, which ends after a first copy. The rollout then stops the old task, and a
 //     last pass completes the snapshot before the new task starts.
-//
-// row is the live copy of a volume. snap is its snapshot, a row in the trash whose OfKey names row.
 
 // need is a rollout's request for its snapshots.
 type need struct {
@@ -37,12 +35,10 @@ func needOf(v state.View, r *api.Rollout) need {
 	if r.Outcome != "" && !state.Halted(r) { // a halted rollout may still be resumed
 		return need{}
 	}
-	// Situation 1. The snapshot op can only be the second in the journal, and isBeforeOp holds until that place is
-	// taken. A rollout that has another op there needs no snapshot.
-	if isBeforeOp(r) && isJobWaiting(v, r) {
-		return need{rollout: r, rows: rowsToSnapshot(v, r), since: r.CreatedAt}
+	if isBeforeSnapshotOp(r) && isJobWaiting(v, r) {
+		return needForJob(v, r)
 	}
-	op := opOf(r)
+	op := snapshotOpOf(r)
 	if op == nil {
 		return need{} // the rollout hasn't reached its snapshot op, or has none
 	}
@@ -59,10 +55,16 @@ func needOf(v state.View, r *api.Rollout) need {
 	return need{}
 }
 
+// needForJob returns what a rollout needs before a job may run. The job runs before the rollout's op, so any failure
+// since the rollout's creation counts.
+func needForJob(v state.View, r *api.Rollout) need {
+	return need{rollout: r, rows: rowsToSnapshot(v, r), since: r.CreatedAt}
+}
+
 // isJobWaiting reports whether the release has reached a job that must run before a rollout. HoldsJob holds that job
 // back until the snapshots are complete.
 func isJobWaiting(v state.View, r *api.Rollout) bool {
-	for _, job := range dueJobs(v, r) {
+	for _, job := range jobsYetToRun(v, r) {
 		step := state.Step(v.Release(job.Stack, r.Release), job.Name)
 		// A job has no step if the release had nothing to change in it. Its run is still due, and waits for no turn.
 		if step == nil || step.State == api.StepBegun {

@@ -2,16 +2,13 @@ package volumesnapshot
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/engine/api"
-	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
 )
@@ -25,12 +22,6 @@ import (
 //  3. Once the run has succeeded, the snapshot gets its TakenAt, and is complete. If the run fails, or the rollout no
 //     longer needs it, the snapshot is purged.
 //  4. A complete snapshot becomes the live copy in a rollback (rewind.go), or expires (retain.go).
-
-// The limits of a volume that has no BackupSpec.
-const (
-	defaultMaxPause = 30 * time.Second
-	defaultTimeout  = 12 * time.Hour
-)
 
 // reportTimeout is how long after max_pause a node may report a last pass. It gives up by itself, and says why.
 const reportTimeout = 15 * time.Second
@@ -50,8 +41,10 @@ func Next(v state.View, now time.Time) (commands []*api.Command, wake time.Time)
 		}
 	}
 	for _, stack := range slices.Compact(stacks) { // the snapshots of a stack are adjacent
-		// rewind and retain change the same rows by compare-and-set, so the second command would be refused.
-		if hasRewound := l.rewind(stack); !hasRewound {
+		// Both change the same rows by compare-and-set, so the second command would be refused.
+		if rows := rewoundRows(v, stack, now); len(rows) > 0 {
+			l.storeRows(rows...)
+		} else {
 			l.retain(stack)
 		}
 	}
@@ -67,89 +60,21 @@ type loop struct {
 	commands []*api.Command
 }
 
-// store adds a command that stores a run, which may be nil, and rows.
-func (l *loop) store(run *api.BackupRun, rows ...*api.Volume) {
-	c := &api.ChangeBackups{}
-	if run != nil {
-		c.PutRuns = []*api.BackupRun{run}
-	}
+// storeRun adds a command that stores a run, together with any rows.
+func (l *loop) storeRun(run *api.BackupRun, rows ...*api.Volume) {
+	c := &api.ChangeBackups{PutRuns: []*api.BackupRun{run}}
 	if len(rows) > 0 {
 		c.Volumes = &api.ChangeVolumes{Put: rows}
 	}
+	l.add(c)
+}
+
+func (l *loop) storeRows(rows ...*api.Volume) {
+	l.add(&api.ChangeBackups{Volumes: &api.ChangeVolumes{Put: rows}})
+}
+
+func (l *loop) add(c *api.ChangeBackups) {
 	l.commands = append(l.commands, &api.Command{Kind: &api.Command_ChangeBackups{ChangeBackups: c}})
-}
-
-// startNeeded starts the snapshots that a rollout needs now, and doesn't have yet.
-func (l *loop) startNeeded(r *api.Rollout) {
-	n := needOf(l.view, r)
-	for _, row := range n.rows {
-		if snapshotOf(l.view, r, row) != nil {
-			continue
-		}
-		if l.started[row.Id] {
-			continue // it would get the same number and generation, so it waits for the next call
-		}
-		if row.Busy() {
-			continue // the operation ends soon, as its stack has changed
-		}
-		// A failure isn't retried here. The rollout learns of it from Failure.
-		if n.failure(l.view, row) == nil && !l.view.Stack(row.Stack()).GetStopped() {
-			l.start(n, row)
-		}
-	}
-}
-
-// start creates the snapshot of a row, with the run that fills it.
-func (l *loop) start(n need, row *api.Volume) {
-	l.started[row.Id] = true
-	r := n.rollout
-	run := l.newRun(n, row)
-	// snapshotOf ignores a snapshot that is older than its rollout, which another leader's clock may have dated.
-	created := later(timestamppb.New(l.now), r.CreatedAt)
-	snap := &api.Volume{
-		Id:        row.Id,
-		Kind:      row.Kind,
-		Runtime:   row.Runtime,
-		NodeId:    row.NodeId,
-		NodeName:  row.NodeName,
-		Slots:     row.Slots,
-		PerNode:   row.PerNode,
-		OnRemove:  row.OnRemove,
-		CreatedAt: created,
-		Trash: &api.VolumeTrash{
-			At:           created,
-			ReasonPhrase: phrase.TrashSnapshot(r.Release),
-			Snapshot:     &api.ReleaseSnapshot{Release: r.Release, Rollout: r.Id, Run: run.Id, OfKey: row.Key()},
-		},
-	}
-	snap.Number, snap.Generation = l.view.NextCopy(row.Id)
-	run.IntoKey = snap.Key()
-	// The unchanged row is stored too, so that an operation that starts now can't take the same generation.
-	l.store(run, row, snap)
-}
-
-// newRun returns a run that copies a row, with the limits that the volume has for its backups.
-func (l *loop) newRun(n need, row *api.Volume) *api.BackupRun {
-	stack := l.view.Release(row.Stack(), n.rollout.Release).GetSpec()
-	limits := spec.DeclaredVolume(stack, row.Name()).GetBackup()
-	maxPause := cmp.Or(limits.GetMaxPause(), durationpb.New(defaultMaxPause))
-	timeout := cmp.Or(limits.GetTimeout().AsDuration(), defaultTimeout)
-	step := api.BackupRunning
-	if n.stopsFirst {
-		step = api.BackupCopy
-	}
-	return &api.BackupRun{
-		Subject:    row.Id,
-		Id:         fmt.Sprintf("snapshot-%x-%x-%d", l.now.Unix(), l.view.Index(), len(l.commands)),
-		Kind:       api.RunSnapshot,
-		NodeId:     row.NodeId,
-		NodeName:   row.NodeName,
-		VolumeKey:  row.Key(),
-		Generation: row.Generation,
-		Step:       step,
-		Spec:       &api.BackupSpec{MaxPause: maxPause},
-		Deadline:   timestamppb.New(l.now.Add(timeout)),
-	}
 }
 
 // advance takes an incomplete snapshot to its next step, or discards it.
@@ -160,11 +85,15 @@ func (l *loop) advance(snap *api.Volume) {
 	if isUseless(v, snap, run) {
 		snap = proto.CloneOf(snap)
 		snap.Trash.Purge = true
-		l.store(l.ended(run, api.OutcomeCancelled, phrase.SnapshotNeedless), snap)
+		if run.Open() {
+			l.storeRun(l.ended(run, api.OutcomeCancelled, phrase.SnapshotNeedless), snap)
+		} else {
+			l.storeRows(snap)
+		}
 		return
 	}
 	if run.Outcome == api.OutcomeSucceeded {
-		l.store(nil, completed(snap, run.Work, l.now))
+		l.storeRows(completed(snap, run.Work, l.now))
 		return
 	}
 	if run.Work.GetError() != "" {
@@ -194,7 +123,7 @@ func (l *loop) enterStep(run *api.BackupRun, step string, deadline *timestamppb.
 	run = proto.CloneOf(run)
 	run.Step = step
 	run.Deadline = deadline
-	l.store(run)
+	l.storeRun(run)
 }
 
 // isUseless reports whether an incomplete snapshot has to be discarded. Its run may be nil.
@@ -262,16 +191,13 @@ func (l *loop) failRunsOfPurged() {
 		snap := l.view.Volume(run.IntoKey)
 		isGone := state.VolumeSnapshotOf(snap).GetRun() != run.Id
 		if isGone || snap.Trash.Purge {
-			l.store(l.ended(run, api.OutcomeFailed, phrase.SnapshotPurged))
+			l.storeRun(l.ended(run, api.OutcomeFailed, phrase.SnapshotPurged))
 		}
 	}
 }
 
-// ended returns a run with an outcome, or nil unless it is in progress.
+// ended returns a clone of an open run with an outcome.
 func (l *loop) ended(run *api.BackupRun, outcome string, why *api.Phrase) *api.BackupRun {
-	if !run.Open() {
-		return nil
-	}
 	run = proto.CloneOf(run)
 	run.Outcome = outcome
 	run.ReasonPhrase = why

@@ -18,8 +18,8 @@ import (
 
 // Op returns the op with which a rollout that has just begun takes its snapshots, or nil if it needs none. If the op
 // has the order stop-first, it ends before their last pass, which follows the stop of the old task. That is only
-// possible if isPlain is set: the strategy is known to do nothing but replace slots in the policy's order.
-func Op(v state.View, r *api.Rollout, isPlain bool) *api.Op {
+// possible if onlyReplacesSlots is set: the strategy is known to do nothing but replace slots in the policy's order.
+func Op(v state.View, r *api.Rollout, onlyReplacesSlots bool) *api.Op {
 	rows := rowsToSnapshot(v, r)
 	if len(rows) == 0 {
 		return nil
@@ -30,7 +30,7 @@ func Op(v state.View, r *api.Rollout, isPlain bool) *api.Op {
 	}
 	// Engine marks an op that the engine adds, and not the strategy.
 	op := &api.Op{Kind: api.OpSnapshot, Text: strings.Join(slices.Compact(names), ", "), Engine: true}
-	if isPlain && canFinishAfterStop(v, r, rows) {
+	if onlyReplacesSlots && canFinishAfterStop(v, r, rows) {
 		op.Order = api.OrderStopFirst
 	}
 	return op
@@ -39,12 +39,12 @@ func Op(v state.View, r *api.Rollout, isPlain bool) *api.Op {
 // opIndex is the place of a rollout's snapshot op in its journal, right after the op with which the rollout begins.
 const opIndex = 1
 
-// isBeforeOp reports whether a rollout has yet to reach the place of its snapshot op.
-func isBeforeOp(r *api.Rollout) bool { return len(r.GetJournal()) <= opIndex }
+// isBeforeSnapshotOp reports whether a rollout has yet to reach the place of its snapshot op.
+func isBeforeSnapshotOp(r *api.Rollout) bool { return len(r.GetJournal()) <= opIndex }
 
-// opOf returns the op with which a rollout takes its snapshots, or nil.
-func opOf(r *api.Rollout) *api.Op {
-	if isBeforeOp(r) || r.Journal[opIndex].Kind != api.OpSnapshot {
+// snapshotOpOf returns the op with which a rollout takes its snapshots, or nil.
+func snapshotOpOf(r *api.Rollout) *api.Op {
+	if isBeforeSnapshotOp(r) || r.Journal[opIndex].Kind != api.OpSnapshot {
 		return nil
 	}
 	return r.Journal[opIndex]
@@ -61,7 +61,7 @@ func rowsToSnapshot(v state.View, r *api.Rollout) (rows []*api.Volume) {
 	// An operator's rollback takes no new snapshots. But the rollback of one service takes over the open rollouts of
 	// the others. If such a rollout has its snapshot op already, it has to finish, or its new version would start
 	// without a snapshot.
-	if IsRollback(release) && opOf(r) == nil {
+	if IsRollback(release) && snapshotOpOf(r) == nil {
 		return nil
 	}
 	for _, row := range v.VolumesOf(stack) {
@@ -93,7 +93,7 @@ func canFinishAfterStop(v state.View, r *api.Rollout, rows []*api.Volume) bool {
 	if !replacesTasks || r.Policy.Order != api.OrderStopFirst {
 		return false // there is no such moment
 	}
-	if len(r.Policy.Before) > 0 || len(dueJobs(v, r)) > 0 {
+	if len(r.Policy.Before) > 0 || len(jobsYetToRun(v, r)) > 0 {
 		return false // `before` hooks and these jobs run before the stop, and may migrate the data
 	}
 	for _, row := range rows {
@@ -152,9 +152,9 @@ func runsOnce(s *api.ServiceSpec) bool {
 	return s.GetMode() == api.ModeJob && !s.Job.GetOnDemand() && s.Job.GetSchedule() == ""
 }
 
-// neededJobs returns those of the JobsBefore a rollout's service that have their spec from the rollout's release. That
+// prerequisiteJobs returns the JobsBefore a rollout's service that have their spec from the rollout's release. That
 // includes jobs which the release leaves unchanged.
-func neededJobs(v state.View, r *api.Rollout) (jobs []*api.Service) {
+func prerequisiteJobs(v state.View, r *api.Rollout) (jobs []*api.Service) {
 	stack, _ := spec.SplitServiceID(r.ServiceId)
 	for _, name := range JobsBefore(v.Release(stack, r.Release).GetSpec(), r.To) {
 		if job := v.Service(spec.ServiceID(stack, name)); job.GetRelease() == r.Release {
@@ -164,9 +164,9 @@ func neededJobs(v state.View, r *api.Rollout) (jobs []*api.Service) {
 	return jobs
 }
 
-// dueJobs returns the neededJobs that have yet to run.
-func dueJobs(v state.View, r *api.Rollout) []*api.Service {
-	return slices.DeleteFunc(neededJobs(v, r), hasRun)
+// jobsYetToRun returns the prerequisiteJobs that have yet to run.
+func jobsYetToRun(v state.View, r *api.Rollout) []*api.Service {
+	return slices.DeleteFunc(prerequisiteJobs(v, r), hasRun)
 }
 
 // hasRun reports whether the run for a job's present version has begun.

@@ -35,11 +35,11 @@ func belongsTo(v state.View, snap *api.Volume, stack *api.Stack) bool {
 	return stack != nil && !snap.CreatedAt.AsTime().Before(v.NumberedSince(stack))
 }
 
-// undecidedRelease returns the release whose rollback could still need a snapshot, or nil. That is the snapshot's own
+// releaseThatMayNeed returns the release whose rollback could still need a snapshot, or nil. That is the snapshot's own
 // release or, if that was superseded, the one that has taken its place. For example, release 5 takes a snapshot, and
 // release 6 supersedes it. If 6 fails, the stack returns to the stable release 4, which needs the snapshot from before
 // 5.
-func undecidedRelease(v state.View, snap *api.Volume) *api.Release {
+func releaseThatMayNeed(v state.View, snap *api.Volume) *api.Release {
 	stack := v.Stack(snap.Stack())
 	if !belongsTo(v, snap, stack) {
 		return nil
@@ -82,14 +82,14 @@ func (l *loop) retain(stack string) {
 		if !proto.Equal(until, snap.Trash.Until) {
 			snap = proto.CloneOf(snap)
 			snap.Trash.Until = until
-			l.store(nil, snap) // no run changes with it
+			l.storeRows(snap)
 		}
 	}
 }
 
 // expiryOf returns when a snapshot expires, or nil for not yet. newer is how many later ones its copy has.
 func (l *loop) expiryOf(snap *api.Volume, newer int) *timestamppb.Timestamp {
-	if undecidedRelease(l.view, snap) != nil {
+	if releaseThatMayNeed(l.view, snap) != nil {
 		return nil
 	}
 	until := snap.Trash.Until

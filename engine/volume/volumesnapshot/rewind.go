@@ -20,12 +20,12 @@ import (
 //   - ServedAt is set once a writer may have served clients. From then on, only an operator may take the data back.
 //
 // A rewind has two stages. While Rewinding returns a snapshot, the control loop stops the volume's writers and starts
-// no new ones. Once they have ended, loop.rewind swaps the snapshot with the live row, which OfKey names. A writer's
+// no new ones. Once they have ended, Next swaps the snapshot with the live row, which OfKey names. A writer's
 // last report may still set ServedAt, and so call the rewind off.
 
 // Rewinding returns the snapshots that an automatic rollback is taking a stack's data back to. Until they have become
 // the data, no task may write to their volumes, and the rollback doesn't end.
-func Rewinding(v state.View, stack string) (due []*api.Volume) {
+func Rewinding(v state.View, stack string) (rewinding []*api.Volume) {
 	if len(v.VolumeSnapshotsOf(stack)) == 0 {
 		return nil
 	}
@@ -36,29 +36,29 @@ func Rewinding(v state.View, stack string) (due []*api.Volume) {
 			continue // no task of the release could write to the volume, so there is nothing to undo
 		}
 		isOfSameCopy := func(other *api.Volume) bool { return other.Trash.Snapshot.OfKey == info.OfKey }
-		if slices.ContainsFunc(due, isOfSameCopy) {
+		if slices.ContainsFunc(rewinding, isOfSameCopy) {
 			continue // the copy goes back to an older snapshot
 		}
-		if areSafe(v, all, info.Rollout) && isRollingBack(v, snap) {
-			due = append(due, snap)
+		if canRewindToAll(v, all, info.Rollout) && isRollingBack(v, snap) {
+			rewinding = append(rewinding, snap)
 		}
 	}
-	return due
+	return rewinding
 }
 
-// areSafe reports whether all snapshots that one rollout has taken are safe. If one volume has to keep its new data,
-// the others keep theirs too.
-func areSafe(v state.View, snaps []*api.Volume, rollout string) bool {
+// canRewindToAll reports whether all snapshots that one rollout has taken can be rewound to. If one volume has to keep
+// its new data, the others keep theirs too.
+func canRewindToAll(v state.View, snaps []*api.Volume, rollout string) bool {
 	for _, snap := range snaps {
-		if snap.Trash.Snapshot.Rollout == rollout && !isSafe(v, snap) {
+		if snap.Trash.Snapshot.Rollout == rollout && !canRewindTo(v, snap) {
 			return false
 		}
 	}
 	return true
 }
 
-// isSafe reports whether a snapshot can be used, and is known to lack only what its release has written.
-func isSafe(v state.View, snap *api.Volume) bool {
+// canRewindTo reports whether a snapshot can be used, and is known to lack only what its release has written.
+func canRewindTo(v state.View, snap *api.Volume) bool {
 	info := snap.Trash.Snapshot
 	if info.ServedAt != nil {
 		return false // clients may have written since
@@ -78,8 +78,7 @@ func isSafe(v state.View, snap *api.Volume) bool {
 
 // isRollingBack reports whether all code that may depend on what has changed since a snapshot is going back.
 func isRollingBack(v state.View, snap *api.Volume) bool {
-	// This is the snapshot's release, or the one that has superseded it. It is nil once that has ended for good.
-	release := undecidedRelease(v, snap)
+	release := releaseThatMayNeed(v, snap)
 	if release == nil {
 		return false
 	}
@@ -89,33 +88,52 @@ func isRollingBack(v state.View, snap *api.Volume) bool {
 	// The release is still going forward, but one of its rollouts may already be rolling back, and would start the old
 	// version on the new data. So the data goes back now if such a rollout has asked for the snapshot, and no other
 	// service that the release has reached needs the new data.
-	goesBack := false
+	isOldDataNeeded := false
 	for _, step := range release.Steps {
-		svc := v.Service(spec.ServiceID(release.Stack, step.Service))
-		if svc == nil || step.State == "" {
-			continue // the service is gone, or the release hasn't reached it
-		}
-		rollout := v.Rollout(svc.RolloutId)
-		isOfRelease := rollout.GetRelease() == release.Number
-		askedForSnapshot := isOfRelease && state.IsNamed(snap, rollout.Policy.GetSnapshot())
-		if isOfRelease && rollout.Phase == api.PhaseRollback {
-			goesBack = goesBack || askedForSnapshot
-			continue
-		}
-		// This service isn't going back yet. That only matters if the release has given it new code.
-		if !startsNewCode(step) {
-			continue
-		}
-		if !rollsBackOnFailure(v, release) {
-			return false // this service will keep its new version
-		}
-		// A job, such as the migration itself, only uses the data during a run. The control loop ends that run for the
-		// rewind, and begins no other meanwhile.
-		if svc.Spec.Mode != api.ModeJob && (askedForSnapshot || v.MayWrite(svc, svc.Version, snap)) {
-			return false // its new version uses the data until the whole release is rolled back
+		switch dataNeededBy(v, release, step, snap) {
+		case newData:
+			return false
+		case oldData:
+			isOldDataNeeded = true
 		}
 	}
-	return goesBack
+	return isOldDataNeeded
+}
+
+// neededData says whether a service needs a volume as it is now, or as it was at its snapshot.
+type neededData int
+
+const (
+	eitherData neededData = iota
+	oldData
+	newData
+)
+
+// dataNeededBy returns what the service of a step needs, in a release that is still going forward.
+func dataNeededBy(v state.View, release *api.Release, step *api.ReleaseStep, snap *api.Volume) neededData {
+	svc := v.Service(spec.ServiceID(release.Stack, step.Service))
+	if svc == nil || step.State == "" {
+		return eitherData // the service is gone, or the release hasn't reached it
+	}
+	rollout := v.Rollout(svc.RolloutId)
+	isOfRelease := rollout.GetRelease() == release.Number
+	isGoingBack := isOfRelease && rollout.Phase == api.PhaseRollback
+	askedForSnapshot := isOfRelease && state.IsNamed(snap, rollout.Policy.GetSnapshot())
+	switch {
+	case isGoingBack && askedForSnapshot:
+		return oldData
+	case isGoingBack, !startsNewCode(step):
+		return eitherData
+	case !rollsBackOnFailure(v, release):
+		return newData // this service will keep its new version
+	case svc.Spec.Mode == api.ModeJob:
+		// A job, such as the migration itself, only uses the data during a run. The control loop ends that run for the
+		// rewind, and begins no other meanwhile.
+		return eitherData
+	case askedForSnapshot, v.MayWrite(svc, svc.Version, snap):
+		return newData // its new version uses the data until the whole release is rolled back
+	}
+	return eitherData
 }
 
 func startsNewCode(step *api.ReleaseStep) bool {
@@ -132,20 +150,17 @@ func rollsBackOnFailure(v state.View, release *api.Release) bool {
 	}
 }
 
-// rewind makes the snapshots that are due the data of their volumes, once nothing of the failed release can write to
-// that. It reports whether it did.
-func (l *loop) rewind(stack string) bool {
-	var rows []*api.Volume
-	for _, snap := range Rewinding(l.view, stack) {
-		if !isAtRest(l.view, snap) {
-			return false // all volumes go back in one entry, so the others wait too
+// rewoundRows returns the rows that make the snapshots of Rewinding the data of their volumes. It returns none while
+// the failed release can still write to one of them, because all volumes go back in one entry.
+func rewoundRows(v state.View, stack string, now time.Time) (rows []*api.Volume) {
+	const byEngine = ""
+	for _, snap := range Rewinding(v, stack) {
+		if !isAtRest(v, snap) {
+			return nil
 		}
-		rows = append(rows, Switch(l.view, snap, "", l.now)...)
+		rows = append(rows, Switch(v, snap, byEngine, now)...)
 	}
-	if len(rows) > 0 {
-		l.store(nil, rows...) // without a BackupRun, as nothing is copied
-	}
-	return len(rows) > 0
+	return rows
 }
 
 // isAtRest reports whether the tasks that write to a snapshot's volume have ended, and the next ones will have the
@@ -154,7 +169,7 @@ func isAtRest(v state.View, snap *api.Volume) bool {
 	if v.Writer(snap) != nil { // of the live copy on the snapshot's node
 		return false
 	}
-	release := undecidedRelease(v, snap)
+	release := releaseThatMayNeed(v, snap)
 	for _, slot := range v.CopyOn(snap.Id, snap.NodeId).Slots {
 		if mayStartNewWriter(v, v.Slot(slot), release, snap) {
 			return false
