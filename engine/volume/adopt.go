@@ -1,129 +1,101 @@
 package volume
 
 import (
+	"cmp"
 	"time"
 
 	"orch/engine/api"
 	"orch/engine/state"
 )
 
-// `orch volume undelete` and `orch volume adopt` both make one copy the data that tasks use. This file finds the copy
-// that a request means. edit.chooseAll (choose.go) does the rest, and puts the copies that it replaces, its rivals,
-// into the trash.
-//
-// A row is live if it is outside the trash, and retained unless it is being purged. It is sound unless it is missing,
-// outdated or unowned. It is in doubt if it isn't sound, or its node isn't up.
-
-// Undelete takes the copies that a request names out of the trash, with all that the same operation has replaced. The
-// copies that have their slots or their nodes go to the trash in turn, so a second Undelete reverts the first.
-//
-// It never takes an unowned copy over. And unlike Adopt, it allows a node that the services' constraints rule out: to
-// undo a move, an operator may return to the old data first, and change the constraints afterward.
-func Undelete(v state.View, r *api.VolumeRequest, by string, now time.Time) (*api.ChangeVolumes, error) {
-	rows, err := findUndeletable(v, r)
-	if err != nil {
-		return nil, err
-	}
-	// A snapshot may not fit the code that runs now, so the operator has to name its generation. If the first row is
-	// one, all are, as findTrashed prefers other copies.
-	if s := state.VolumeSnapshotOf(rows[0]); s.GetTakenAt() != nil && r.Generation == nil {
-		return nil, refuse(state.NotFound, "volume %q has only a snapshot from before release %d in the trash: "+
-			"`orch stack rollback %s --data` takes code and data back, and `--generation %d` only the data",
-			r.Volume, s.Release, rows[0].Stack(), rows[0].Generation)
-	}
-	// Remove may have put the cluster's copies into the trash together with an unowned one, which stays there.
-	rows = prefer(rows, func(row *api.Volume) bool { return !row.Unowned })
-	if rows[0].Unowned {
-		return nil, refuse(state.InUse, "volume %q on node %q isn't this cluster's: `orch volume adopt %[1]s "+
-			"%[3]s` takes it over", r.Volume, rows[0].NodeName, flagsOf(rows[0], v.Copies(r.Volume)))
-	}
-	e := newEdit(v, now)
-	if err := e.chooseAll(withSameOperation(v, rows), by); err != nil {
-		return nil, err
-	}
-	return e.change(), nil
-}
-
-// findUndeletable returns the rows that a request to undelete means. It names either a volume or a whole stack.
-func findUndeletable(v state.View, r *api.VolumeRequest) ([]*api.Volume, error) {
-	if api.IsStackName(r.Volume) {
-		return lastReplaced(v, r)
-	}
-	return findTrashed(v, r)
-}
-
-// Adopt makes a copy the data of its volume: one that is unowned, in doubt after a restore, or one of several. For a
+// Adopt makes a copy the data of its volume: one that is unowned, outdated after a restore, or one of several. For a
 // folder or an external volume, it also accepts a node that has no row yet, and the agent there checks it.
 func Adopt(v state.View, r *api.VolumeRequest, by string, now time.Time) (*api.ChangeVolumes, error) {
-	e := newEdit(v, now)
-	e.replacesAll = r.Only // the chosen copy replaces all others of the volume
+	c := choice{edit: newEdit(v, now), by: by, replacesAll: r.Only}
+	node := cmp.Or(v.NodeNamed(r.Node), v.Node(r.Node))
 	// --only merges the copies that have rows, so it never means a node without one.
-	if row, node := findMovedByHand(v, r); row != nil && !r.Only {
-		return e.adoptOn(row, node)
+	if node != nil && !r.Only {
+		if moved := findMovedByHand(v, r.Volume, node); moved != nil {
+			return c.adoptMovedByHand(moved, node)
+		}
 	}
 	row, err := findAdoptable(v, r)
 	if err != nil {
 		return nil, err
 	}
-	chosen := withSameOperation(v, []*api.Volume{row})
-	if err := e.chooseAll(chosen, by); err != nil {
-		return nil, err
-	}
-	for _, old := range chosen {
-		if old.Unowned {
-			takeOwnership(e.modify(old))
-		}
-	}
-	wasUsable := isLive(row) && isSound(row) // row is still the view's, from before the edit
-	hadRivals := len(e.keys) > 1             // e.keys has the chosen row, and each other row that chooseAll has changed
-	if wasUsable && !hadRivals {
-		return nil, refuse(state.InUse, "there is nothing to adopt: the copy of volume %q on node %q is the cluster's "+
-			"own, and no other one is in its way", row.Id, row.NodeName)
-	}
-	adopted := e.modify(row) // the clone that chooseAll has changed
-	// A service must not lose a usable copy for one on a node where it can't run.
-	if err := e.checkNodes(adopted); err != nil {
-		return nil, err
-	}
-	return e.change(), nil
+	return c.adopt(row)
 }
 
-// adoptOn points a row to another node, because an operator says that its data is there now. If it isn't, that node's
-// next report marks the row as missing.
-func (e *edit) adoptOn(old *api.Volume, node *api.Node) (*api.ChangeVolumes, error) {
+func (c choice) adopt(named *api.Volume) (*api.ChangeVolumes, error) {
+	var handovers []handover
+	for _, chosen := range withSameOperation(c.view, []*api.Volume{named}) {
+		fromRivals, err := c.choose(chosen)
+		if err != nil {
+			return nil, err
+		}
+		if chosen.Unowned {
+			takeOwnership(c.modify(chosen))
+		}
+		if chosen.Id == named.Id {
+			handovers = append(handovers, fromRivals...)
+		}
+	}
+	if isLive(named) && !needsOperator(named) && len(handovers) == 0 {
+		return nil, refuse(state.InUse, "there is nothing to adopt: the copy of volume %q on node %q is the cluster's "+
+			"own, and no other one is in its way", named.Id, named.NodeName)
+	}
+	for _, h := range handovers {
+		if err := c.checkSlotsCanFollow(h, c.modify(named)); err != nil {
+			return nil, err
+		}
+	}
+	return c.change(), nil
+}
+
+// takeOwnership turns an unowned row into an adopted one, which is assumed to have data until its node reports.
+func takeOwnership(row *api.Volume) {
+	// If the unowned volume has appeared in place of the cluster's own, the row still has the mark of the lost
+	// directory. unknownMark drops that, but still keeps an empty directory from being accepted as the data.
+	if hadFiles(row) && row.Mark != "" {
+		row.Mark = unknownMark
+	}
+	row.Unowned = false
+	row.Adopted = true
+	row.Exists = true
+	row.Empty = false
+}
+
+// adoptMovedByHand points a row to another node, because an operator says that its data is there now. If it isn't, that
+// node's next report marks the row as missing.
+func (c choice) adoptMovedByHand(old *api.Volume, node *api.Node) (*api.ChangeVolumes, error) {
 	if err := checkIdle(old); err != nil {
 		return nil, err
 	}
-	row := e.modify(old)
-	e.relocate(row, node)
+	row := c.modify(old)
+	c.relocate(row, node)
 	row.Missing = false
-	e.markChosen(row)
-	if err := e.checkNodes(row); err != nil {
+	c.markChosen(row)
+	if err := c.checkSlotsCanFollow(handover{from: old, slots: old.Slots}, row); err != nil {
 		return nil, err
 	}
-	return e.change(), nil
+	return c.change(), nil
 }
 
-// findMovedByHand handles a request that names a node without a row, because an operator has put a folder or an
-// external volume there, which no agent finds by itself. It returns the row of that data and the node, or nil.
-func findMovedByHand(v state.View, r *api.VolumeRequest) (*api.Volume, *api.Node) {
-	node := v.NodeNamed(r.Node)
-	if node == nil {
-		node = v.Node(r.Node)
+// findMovedByHand returns the row whose data an operator must have put on a node that has no row of the volume, or nil.
+func findMovedByHand(v state.View, id string, node *api.Node) *api.Volume {
+	if !state.KnowsRows(node) || v.CopyOn(id, node.Id) != nil {
+		return nil
 	}
-	if node == nil || !state.KnowsRows(node) || v.CopyOn(r.Volume, node.Id) != nil {
-		return nil, nil
-	}
-	live := filter(v.Copies(r.Volume), isLive)
-	// Agents find managed volumes by themselves, an unowned copy isn't the cluster's data, and a global service's never
-	// moves.
-	rows := filter(live, func(c *api.Volume) bool { return !isDiscoverable(c) && !c.Unowned && !c.PerNode })
+	live := filter(v.Copies(id), isLive)
+	// Agents find the volumes that orch has named by themselves, an unowned copy isn't the cluster's data, and a global
+	// service's copy never moves.
+	rows := filter(live, func(row *api.Volume) bool { return !isNamedByOrch(row) && !row.Unowned && !row.PerNode })
 	// Of several replicas, the operator must mean the one whose copy can't be used.
-	rows = prefer(rows, func(c *api.Volume) bool { return isInDoubt(v, c) })
+	rows = prefer(rows, func(row *api.Volume) bool { return isUnusable(v, row) })
 	if len(rows) != 1 {
-		return nil, nil
+		return nil
 	}
-	return rows[0], node
+	return rows[0]
 }
 
 // findAdoptable returns the one row that a request to adopt means.
@@ -133,7 +105,9 @@ func findAdoptable(v state.View, r *api.VolumeRequest) (*api.Volume, error) {
 		return nil, err
 	}
 	// Prefer copies whose data is still there. Then leave out the ordinary trash, which is what Undelete is for.
-	found = prefer(found, func(c *api.Volume) bool { return isRetained(c) && !c.Missing && v.Node(c.NodeId) != nil })
+	found = prefer(found, func(c *api.Volume) bool {
+		return !isBeingPurged(c) && !c.Missing && v.Node(c.NodeId) != nil
+	})
 	found = prefer(found, func(c *api.Volume) bool { return isLive(c) || c.Unowned || c.Outdated })
 	if len(found) > 1 {
 		return nil, refuseAmbiguous(found)

@@ -10,12 +10,24 @@ import (
 	"orch/engine/state/phrase"
 )
 
-// How Adopt and Undelete "choose" a copy, which makes it the data that tasks use. Its rivals are the live copies that
-// it replaces, and rivals.go finds them. A row lists the slots whose data it has, so choosing moves slots between rows.
+// choice is an edit that makes copies the data that tasks use, for Adopt and Undelete.
 //
 // For example, the volume of db.1 was moved from node a to node b, and an operator undeletes the copy on a. That row
-// leaves the trash and gets db.1, and the rival on b goes to the trash. Only rows change here. The control loop then
+// leaves the trash and gets db.1, and its rival on b goes to the trash. Only rows change here. The control loop then
 // replaces the task, which no longer matches them.
+//
+// Its methods take the view's rows, as they were before the command.
+type choice struct {
+	*edit
+	by          string // the operator
+	replacesAll bool   // all other copies are rivals, as with `orch volume adopt --only`
+}
+
+// handover says which slots a copy has lost to a chosen one.
+type handover struct {
+	from  *api.Volume
+	slots []string
+}
 
 // withSameOperation takes copies of one volume that went to the trash together. If an operation has put them there, it
 // adds the other rows that the operation has replaced, so that a database's data doesn't return without its log.
@@ -33,51 +45,43 @@ func withSameOperation(v state.View, rows []*api.Volume) []*api.Volume {
 	return slices.Concat(rows, others)
 }
 
-func (e *edit) chooseAll(rows []*api.Volume, by string) error {
-	for _, row := range rows {
-		if err := e.choose(row, by); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// choose makes a copy the data of its own slots and of its rivals' slots. chosen is the view's row, and isn't changed.
-func (e *edit) choose(chosen *api.Volume, by string) error {
-	if !isRetained(chosen) {
-		return refuse(state.InUse, "volume %q on node %q is being purged, which can't be undone",
+// choose makes a copy the data of its own slots and of its rivals' slots. It returns a handover for each rival.
+func (c choice) choose(chosen *api.Volume) ([]handover, error) {
+	if isBeingPurged(chosen) {
+		return nil, refuse(state.InUse, "volume %q on node %q is being purged, which can't be undone",
 			chosen.Id, chosen.NodeName)
 	}
-	if err := checkComplete(chosen); err != nil { // it refuses a snapshot that isn't filled
-		return err
+	if err := checkNotPartialSnapshot(chosen); err != nil {
+		return nil, err
 	}
-	rivals, err := e.rivals(chosen)
+	rivals, err := c.rivals(chosen)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	if err := checkCanReplace(e.view, chosen, rivals); err != nil {
-		return err
+	if err := checkCanReplace(c.view, chosen, rivals); err != nil {
+		return nil, err
 	}
 
-	row := e.modify(chosen)
+	row := c.modify(chosen)
 	row.Trash = nil
-	e.markChosen(row)
+	c.markChosen(row)
+	var handovers []handover
 	for _, rival := range rivals {
-		if !e.isTouched(rival.Key()) { // otherwise this edit has already chosen or replaced it
-			e.replace(rival, chosen, by)
+		if !c.isTouched(rival.Key()) { // otherwise this command has already replaced it
+			handovers = append(handovers, c.replace(rival, chosen))
 		}
 	}
 	slices.Sort(row.Slots) // replace has appended the rivals' slots
 	row.Slots = slices.Compact(row.Slots)
-	return nil
+	return handovers, nil
 }
 
 // rivals returns the live copies whose place a chosen one takes.
-func (e *edit) rivals(chosen *api.Volume) ([]*api.Volume, error) {
-	if e.replacesAll { // `orch volume adopt --only`
-		return otherLiveCopies(e.view, chosen), nil
+func (c choice) rivals(chosen *api.Volume) ([]*api.Volume, error) {
+	if c.replacesAll {
+		return otherLiveCopies(c.view, chosen), nil
 	}
-	return rivalsOf(e.view, chosen)
+	return rivalsOf(c.view, chosen)
 }
 
 // markChosen records an operator's decision for a row, which settles any doubt after a restore of the cluster.
@@ -87,26 +91,12 @@ func (e *edit) markChosen(row *api.Volume) {
 	row.Restored = false
 }
 
-// takeOwnership turns an unowned row into an adopted one, which is assumed to have data until its node reports.
-func takeOwnership(row *api.Volume) {
-	// If the unowned volume has appeared in place of the cluster's own, the row still has the mark of the lost
-	// directory. unknownMark drops that, but still keeps an empty directory from being accepted as the data.
-	if hadFiles(row) && row.Mark != "" {
-		row.Mark = unknownMark
-	}
-	row.Unowned = false
-	row.Adopted = true
-	row.Exists = true
-	row.Empty = false
-}
-
-// replace gives the slots of a rival to the chosen copy. The rival goes to the trash, unless slots stay with it. Both
-// arguments are the view's rows, so chosen still has its old slots and its Trash. e.modify returns the clone that
-// collects a row's changes.
-func (e *edit) replace(rival, chosen *api.Volume, by string) {
-	row := e.modify(chosen)
-	staying := e.stayingSlots(rival, chosen)
-	if moving := without(rival.Slots, staying); len(moving) > 0 {
+// replace gives the slots of a rival to the chosen copy. The rival goes to the trash, unless slots stay with it.
+func (c choice) replace(rival, chosen *api.Volume) handover {
+	staying := c.stayingSlots(rival, chosen)
+	moving := without(rival.Slots, staying)
+	if len(moving) > 0 {
+		row := c.modify(chosen)
 		// PerNode means that only global services use a row. That must hold for its old slots and for the new ones.
 		hadReplicas := len(row.Slots) > 0 && !row.PerNode
 		row.PerNode = rival.PerNode && !hadReplicas
@@ -114,63 +104,61 @@ func (e *edit) replace(rival, chosen *api.Volume, by string) {
 		row.OnRemove = rival.OnRemove
 	}
 
-	// The rival stays live if a slot still needs it, unless it is missing, outdated or unowned (isSound). Its node may
-	// be down. Then only global slots are staying, which wait for their node and keep their copy there.
-	isDeclared := func(id string) bool { return state.Declared(e.view.Slot(id)) }
-	if isSound(rival) && slices.ContainsFunc(staying, isDeclared) {
-		remaining := e.modify(rival)
+	// A rival may even stay on a node that is down, for the global slots that wait for their node.
+	isDeclared := func(id string) bool { return state.Declared(c.view.Slot(id)) }
+	if !needsOperator(rival) && slices.ContainsFunc(staying, isDeclared) {
+		remaining := c.modify(rival)
 		remaining.Slots = staying
-		remaining.PerNode = areAllGlobal(e.view, staying)
-		return
+		remaining.PerNode = areAllGlobal(c.view, staying)
+		return handover{from: rival, slots: moving}
 	}
 
-	// If this undoes an operation, the rivals get its id, so that a second Undelete brings them back together.
-	operation := chosen.Trash.GetOperation()
-	replaced := e.trash(rival, phrase.TrashReplaced(row.Generation, row.NodeName), by)
-	replaced.Trash.Operation = operation
+	trashed := c.trash(rival, phrase.TrashReplaced(chosen.Generation, chosen.NodeName), c.by)
 	// If the rival is out of reach, its time in the trash starts again once its node reports it.
-	replaced.Trash.Unseen = !isNodeUp(e.view, rival.NodeId)
-	if operation != "" && rival.NodeId != row.NodeId {
-		e.returnFolders(operation, rival.NodeId, row.NodeId)
+	trashed.Trash.Unseen = !isNodeUp(c.view, rival.NodeId)
+	if undone := chosen.Trash.GetOperation(); undone != "" {
+		trashed.Trash.Operation = undone // so that a second Undelete brings the rivals back together
+		if rival.NodeId != chosen.NodeId {
+			c.returnFolders(undone, rival.NodeId, chosen.NodeId)
+		}
 	}
+	return handover{from: rival, slots: rival.Slots}
 }
 
-// stayingSlots returns the slots of a rival that don't go to the chosen copy: those of global services, which can't
-// leave their node, and replicas that keep their own copy.
-func (e *edit) stayingSlots(rival, chosen *api.Volume) (staying []string) {
+// stayingSlots returns the slots of a rival that don't go to the chosen copy: global slots, which can't leave their
+// node, and replicas that keep their own copy.
+func (c choice) stayingSlots(rival, chosen *api.Volume) (staying []string) {
 	if rival.NodeId == chosen.NodeId {
 		return nil // a node has only one live copy
 	}
-	services := e.servicesThatKeep(rival, chosen)
+	services := c.servicesStayingOn(rival, chosen)
 	for _, id := range rival.Slots {
 		owner, _ := state.TwinOf(id) // a twin goes where its slot does
 		if slices.Contains(chosen.Slots, owner) {
 			continue // the chosen copy has this slot's data
 		}
-		slot := e.view.Slot(owner)
+		slot := c.view.Slot(owner)
 		keepsOwnCopy := state.Declared(slot) && slices.Contains(services, slot.ServiceId)
-		if keepsOwnCopy || isGlobalSlot(e.view, id) {
+		if keepsOwnCopy || isGlobalSlot(c.view, id) {
 			staying = append(staying, id)
 		}
 	}
 	return staying
 }
 
-// servicesThatKeep returns the ids of the services whose replicas stay on a rival, unless the chosen copy lists them.
-// For example, if web.1 and web.2 share the rival and the chosen copy is an older one of web.1, web.2 stays. A rival is
-// in doubt if its node isn't up, or it is missing, outdated or unowned.
-func (e *edit) servicesThatKeep(rival, chosen *api.Volume) []string {
-	groups := groupsOf(e.view, chosen)
-	// No replica stays after --only, if the volume is meant to have one copy, or if tasks can't use the rival.
-	if e.replacesAll || servesAllSlots(groups, chosen) || isInDoubt(e.view, rival) {
+// servicesStayingOn returns the ids of the services whose replicas stay on a rival, unless the chosen copy lists them.
+// For example, if web.1 and web.2 share the rival and the chosen copy is an older one of web.1, web.2 stays.
+func (c choice) servicesStayingOn(rival, chosen *api.Volume) []string {
+	groups := groupsOf(c.view, chosen)
+	if c.replacesAll || isForAllReplicas(groups, chosen) || isUnusable(c.view, rival) {
 		return nil
 	}
-	services := servicesOf(e.view, chosen.Slots)
+	services := servicesOf(c.view, chosen.Slots)
 	if len(services) == 0 {
 		return nil // the chosen copy is no service's own, so it gets all of the rival's replicas
 	}
 	if groups.IsPerNode(chosen.Name()) {
-		return servicesOf(e.view, rival.Slots) // other services have their own copies, too
+		return servicesOf(c.view, rival.Slots) // other services have their own copies, too
 	}
 	return services
 }

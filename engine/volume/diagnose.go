@@ -51,13 +51,13 @@ func Diagnose(v state.View, row *api.Volume) Diagnosis {
 	return diagnoseUse(v, row)
 }
 
-// diagnoseTrashed only finds a problem if an orphaned copy is back, and isn't being purged (isRetained). A copy is
+// diagnoseTrashed only finds a problem if an orphaned copy is back, and isn't being purged. A copy is
 // orphaned if it went to the trash because its volume was recovered from a backup.
 func diagnoseTrashed(v state.View, row *api.Volume) Diagnosis {
 	d := Diagnosis{Condition: api.VolumeInTrash}
 	// Unseen means that its node hasn't reported the copy since it was given up.
 	isPresent := !row.Trash.Unseen && !row.Missing && v.Node(row.NodeId) != nil
-	if state.IsOrphaned(row) && isPresent && isRetained(row) {
+	if state.IsOrphaned(row) && isPresent && !isBeingPurged(row) {
 		d.Problem = fmt.Sprintf("node %q is back with an orphaned copy of volume %q, which may have data that its "+
 			"backup lacked", row.NodeName, row.Id)
 		d.Advice = fmt.Sprintf("`orch volume undelete %[1]s %[2]s` returns to that copy; "+
@@ -111,7 +111,7 @@ func diagnoseUnowned(row *api.Volume) Diagnosis {
 	}
 }
 
-// diagnoseUse checks that a sound copy fits the way in which its services use it.
+// diagnoseUse checks that a usable copy fits the way in which its services use it.
 func diagnoseUse(v state.View, row *api.Volume) Diagnosis {
 	if how := mismatch(v, row); how != "" {
 		return Diagnosis{
@@ -159,7 +159,7 @@ func adviceIfLost(v state.View, row *api.Volume) string {
 // splitAdvice returns what to do about a row whose services use several copies. It only names an adoption that works.
 func splitAdvice(v state.View, row *api.Volume) string {
 	const keep = `to keep separate copies, set copies = "per_node" in its playbook (Compose: x-orch-copies)`
-	// Only makes this copy replace those of the other replicas too.
+	// Only makes this copy replace the other replicas' copies too.
 	request := &api.VolumeRequest{Volume: row.Id, Node: row.NodeId, Generation: &row.Generation, Only: true}
 	if _, err := Adopt(v, request, "", time.Time{}); err != nil { // a dry run: the change is dropped
 		return keep
@@ -210,15 +210,15 @@ func secondCopyInUse(v state.View, row *api.Volume) *api.Volume {
 
 // isAdoptable reports whether a copy still has data that could replace another one.
 func isAdoptable(v state.View, row *api.Volume) bool {
-	return isRetained(row) && checkPresent(v, row) == nil
+	return !isBeingPurged(row) && checkPresent(v, row) == nil
 }
 
 // trashHint names the newest copy in the trash that could replace a row, or returns "". That copy has to share the
-// row's node or one of its slots (excludeEachOther), as any other is another replica's data.
+// row's node or one of its slots, as any other is another replica's data.
 func trashHint(v state.View, row *api.Volume) string {
 	copies := v.Copies(row.Id)
 	for _, c := range slices.Backward(copies) {
-		if c.InTrash() && isAdoptable(v, c) && excludeEachOther(c, row) {
+		if c.InTrash() && isAdoptable(v, c) && sharesNodeOrSlot(c, row) {
 			return fmt.Sprintf(", or take the copy in the trash with `orch volume adopt %s %s`",
 				c.Id, flagsOf(c, copies))
 		}

@@ -32,32 +32,32 @@ const maxStrays = 1000
 const maxName = 512
 
 // discover handles the copies on a node that have no row there. It creates at most maxNew rows.
-func (e *edit) discover(n *api.Node, held []*api.HostVolume, maxNew int) {
-	var found []*api.HostVolume
-	for _, h := range held {
-		if isWellFormed(h) && !e.isIncoming(h, n) && !isFormer(h) {
-			found = append(found, h)
+func (e *edit) discover(node *api.Node, held []*api.HostVolume, maxNew int) {
+	var valid []*api.HostVolume
+	for _, found := range held {
+		if isWellFormed(found) && !e.isIncoming(found, node) && !isFormer(found) {
+			valid = append(valid, found)
 		}
 	}
-	slices.SortStableFunc(found, compareFound)
+	slices.SortStableFunc(valid, compareFound)
 
-	// If the host has been in the cluster before, its copies have rows under its earlier id, which is that of a node
-	// that is down or removed (away). A live row can't return if the node has got another live copy meanwhile.
+	// If the host has been in the cluster before, its copies have rows under its earlier id.
+	// A live row can't return if the node has got another live copy meanwhile.
 	var unknown []*api.HostVolume
-	for _, h := range found {
-		old := e.findEarlierRow(n, h, e.awayCopies(h.Id))
-		if old != nil && (old.InTrash() || !e.hasCopyOn(h.Id, n.Id)) {
-			e.rebind(old, n, h)
+	for _, found := range valid {
+		old := e.findEarlierRow(node, found, e.unreachableCopies(found.Id))
+		if old != nil && (old.InTrash() || !e.hasCopyOn(found.Id, node.Id)) {
+			e.rebind(old, node, found)
 		} else {
-			unknown = append(unknown, h)
+			unknown = append(unknown, found)
 		}
 	}
 	// New rows come last, so that none takes the place of a live row that returns.
-	for i, h := range unknown {
+	for i, found := range unknown {
 		if i >= maxNew {
 			break
 		}
-		e.addFound(n, h)
+		e.addFound(node, found)
 	}
 }
 
@@ -76,33 +76,33 @@ func compareFound(a, b *api.HostVolume) int {
 }
 
 // isWellFormed reports whether a report's entry is a managed volume that can have a row.
-func isWellFormed(h *api.HostVolume) bool {
-	if h.Kind != "" && h.Kind != api.VolumeManaged {
+func isWellFormed(found *api.HostVolume) bool {
+	if found.Kind != "" && found.Kind != api.VolumeManaged {
 		return false
 	}
-	stack, name, _ := strings.Cut(h.Id, "/")
+	stack, name, _ := strings.Cut(found.Id, "/")
 	if stack == "" || name == "" || strings.Contains(name, "/") {
 		return false
 	}
-	longest := max(len(h.Id), len(h.Mark), len(h.Runtime), len(h.OnRemove), len(h.OptionsHash))
-	return longest <= maxName && h.Generation < 1<<32 && !strings.ContainsFunc(h.Id, unicode.IsControl)
+	longest := max(len(found.Id), len(found.Mark), len(found.Runtime), len(found.OnRemove), len(found.OptionsHash))
+	return longest <= maxName && found.Generation < 1<<32 && !strings.ContainsFunc(found.Id, unicode.IsControl)
 }
 
 // isFormer reports whether a report's entry is a Docker volume that a playbook names with `formerly`. Its Place, the
 // name in Docker, isn't one that orch gives out. Such a volume only matters while a row asks for it.
-func isFormer(h *api.HostVolume) bool {
-	return h.Unowned && h.Place != "" && !api.IsVolumeName(h.Place)
+func isFormer(found *api.HostVolume) bool {
+	return found.Unowned && found.Place != "" && !api.IsVolumeName(found.Place)
 }
 
 // isIncoming reports whether a copy on a node is the new generation that an operation in progress is filling.
-func (e *edit) isIncoming(h *api.HostVolume, n *api.Node) bool {
-	for _, c := range e.view.Copies(h.Id) {
+func (e *edit) isIncoming(found *api.HostVolume, node *api.Node) bool {
+	for _, c := range e.view.Copies(found.Id) {
 		op := c.Operation
-		if !c.Busy() || volumeop.Of(op).KeepsData || op.Generation != h.Generation {
+		if !c.Busy() || volumeop.Of(op).KeepsData || op.Generation != found.Generation {
 			continue
 		}
 		// If the target isn't up, this node may be its host under a new id.
-		if op.Target == n.Id || !isNodeUp(e.view, op.Target) {
+		if op.Target == node.Id || !isNodeUp(e.view, op.Target) {
 			return true
 		}
 	}
@@ -110,20 +110,20 @@ func (e *edit) isIncoming(h *api.HostVolume, n *api.Node) bool {
 }
 
 // addFound creates the row of a copy that the cluster didn't know.
-func (e *edit) addFound(n *api.Node, h *api.HostVolume) {
-	row := &api.Volume{Id: h.Id, Kind: api.VolumeManaged, Runtime: h.Runtime, Generation: h.Generation}
-	updateFromReport(row, h)
+func (e *edit) addFound(node *api.Node, found *api.HostVolume) {
+	row := &api.Volume{Id: found.Id, Kind: api.VolumeManaged, Runtime: found.Runtime, Generation: found.Generation}
+	updateFromReport(row, found)
 	// updateFromReport marks the row as outdated if its node remembers a replacement. That would make tasks wait for an
 	// operator, so a found copy goes to the trash instead (see isObsolete).
 	row.Outdated = false
-	if h.OnRemove == api.OnRemoveDelete { // no other value is taken from a report
-		row.OnRemove = h.OnRemove
+	if found.OnRemove == api.OnRemoveDelete { // no other value is taken from a report
+		row.OnRemove = found.OnRemove
 	}
 
-	live := filter(e.view.Copies(h.Id), isLive)
+	live := filter(e.view.Copies(found.Id), isLive)
 	if row.OnRemove == api.OnRemoveDelete && e.view.Stack(row.Stack()) == nil {
 		row.Trash = state.NewTrash(phrase.TrashStackRemoved, "", e.now)
-	} else if e.isObsolete(n, h, live) || e.hasCopyOn(h.Id, n.Id) {
+	} else if e.isObsolete(node, found, live) || e.hasCopyOn(found.Id, node.Id) {
 		row.Trash = state.NewTrash(phrase.TrashFound, "", e.now)
 	}
 	if row.InTrash() && !row.Empty {
@@ -132,21 +132,21 @@ func (e *edit) addFound(n *api.Node, h *api.HostVolume) {
 
 	// With several live copies, nothing says which of them the found one has replaced. live comes from the view, so it
 	// may have a row that Observe has just deleted for the same report.
-	if len(live) == 1 && e.provesOutdated(n, h, live[0]) && !e.isDeleted(live[0].Key()) {
+	if len(live) == 1 && e.provesOutdated(node, found, live[0]) && !e.isDeleted(live[0].Key()) {
 		e.modify(live[0]).Outdated = true
 	}
-	e.add(row, n)
+	e.add(row, node)
 }
 
 // isObsolete reports whether a found copy isn't the current data of its volume, which has these live rows. ReplacedAt
 // is set if the node itself remembers that the copy was replaced.
-func (e *edit) isObsolete(n *api.Node, h *api.HostVolume, live []*api.Volume) bool {
-	return h.ReplacedAt != nil || e.isSuperseded(n, h, live) || e.isLeftOver(h, live)
+func (e *edit) isObsolete(node *api.Node, found *api.HostVolume, live []*api.Volume) bool {
+	return found.ReplacedAt != nil || e.isSuperseded(node, found, live) || e.hasForgottenGeneration(found, live)
 }
 
 // isSuperseded reports whether a found copy is older than all live copies that could have replaced it.
-func (e *edit) isSuperseded(n *api.Node, h *api.HostVolume, live []*api.Volume) bool {
-	if h.Unowned {
+func (e *edit) isSuperseded(node *api.Node, found *api.HostVolume, live []*api.Volume) bool {
+	if found.Unowned {
 		return false // it isn't one of the cluster's generations
 	}
 	isGlobal := func(slot string) bool { return isGlobalSlot(e.view, slot) }
@@ -155,10 +155,10 @@ func (e *edit) isSuperseded(n *api.Node, h *api.HostVolume, live []*api.Volume) 
 		// A global service has a copy on each node, even if it shares one. That says nothing about other nodes. Its
 		// slots go by the node's name, which a host can keep when it joins again under a new id.
 		isOfGlobal := c.PerNode || slices.ContainsFunc(c.Slots, isGlobal)
-		if isOfGlobal && c.NodeName != n.Name {
+		if isOfGlobal && c.NodeName != node.Name {
 			continue
 		}
-		if c.Generation <= h.Generation {
+		if c.Generation <= found.Generation {
 			return false
 		}
 		hasNewer = true
@@ -166,16 +166,16 @@ func (e *edit) isSuperseded(n *api.Node, h *api.HostVolume, live []*api.Volume) 
 	return hasNewer
 }
 
-// isLeftOver reports whether a found copy has a generation that the cluster has given out and forgotten, such as that
-// of a move whose target was removed halfway. That is assumed if no live row has the generation. A wrong guess loses no
+// hasForgottenGeneration reports whether a found copy has a generation that the cluster has given out and forgotten, as
+// in a move whose target was removed halfway. That is assumed if no live row has the generation. A wrong guess loses no
 // data, because a found copy with files never expires from the trash.
-func (e *edit) isLeftOver(h *api.HostVolume, live []*api.Volume) bool {
+func (e *edit) hasForgottenGeneration(found *api.HostVolume, live []*api.Volume) bool {
 	// No operation fills generation 0. And without a live row, the found copy may be all that is left.
-	if h.Generation == 0 || len(live) == 0 {
+	if found.Generation == 0 || len(live) == 0 {
 		return false
 	}
 	for _, c := range live {
-		if c.Generation == h.Generation || e.isFromAfterBackup(h, c) {
+		if c.Generation == found.Generation || e.isFromAfterBackup(found, c) {
 			return false // the generation is still in use, or this state has never given it out
 		}
 	}
@@ -184,24 +184,24 @@ func (e *edit) isLeftOver(h *api.HostVolume, live []*api.Volume) bool {
 
 // isFromAfterBackup reports whether a row was restored from a backup of the cluster, and a found copy is newer than
 // that backup: it has a generation that the restored state has never given out.
-func (e *edit) isFromAfterBackup(h *api.HostVolume, row *api.Volume) bool {
+func (e *edit) isFromAfterBackup(found *api.HostVolume, row *api.Volume) bool {
 	if !row.Restored {
 		return false
 	}
-	_, nextGeneration := e.view.NextCopy(h.Id)
-	return h.Generation >= nextGeneration
+	_, nextGeneration := e.view.NextCopy(found.Id)
+	return found.Generation >= nextGeneration
 }
 
 // provesOutdated reports whether a found copy shows that the only live row of its volume was replaced after the backup
 // that the cluster was restored from.
-func (e *edit) provesOutdated(n *api.Node, h *api.HostVolume, live *api.Volume) bool {
-	if h.Unowned || h.Empty || live.PerNode {
+func (e *edit) provesOutdated(node *api.Node, found *api.HostVolume, live *api.Volume) bool {
+	if found.Unowned || found.Empty || live.PerNode {
 		return false
 	}
 	// A copy that was in the trash on the live copy's node may be a rollout's snapshot, and proves nothing. That node
 	// reports by itself whether the live copy was replaced.
-	if h.ReplacedAt != nil && live.NodeId == n.Id {
+	if found.ReplacedAt != nil && live.NodeId == node.Id {
 		return false
 	}
-	return e.isFromAfterBackup(h, live)
+	return e.isFromAfterBackup(found, live)
 }

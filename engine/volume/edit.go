@@ -15,13 +15,11 @@ import (
 type edit struct {
 	view    state.View
 	now     time.Time
-	keys    []string               // of the rows that were touched, in that order
+	touched []string               // the keys of rows, in the order of their first change
 	rows    map[string]*api.Volume // by key, as they are to be; nil: deleted
 	placed  map[copyOn]*api.Volume // rows that the edit brings to a node
 	numbers map[string]uint64      // the last one given to a new row, by id
 	reports []*api.FirstReport     // the runtimes of which a new node has sent its first report
-
-	replacesAll bool // a chosen copy replaces all others, as with `orch volume adopt --only`
 }
 
 type copyOn struct{ id, node string }
@@ -35,7 +33,7 @@ func newEdit(v state.View, now time.Time) *edit {
 
 func (e *edit) set(key string, row *api.Volume) {
 	if !e.isTouched(key) {
-		e.keys = append(e.keys, key)
+		e.touched = append(e.touched, key)
 	}
 	e.rows[key] = row
 }
@@ -120,7 +118,7 @@ func (e *edit) trash(old *api.Volume, why *api.Phrase, by string) *api.Volume {
 // change returns all that differs from the view, or nil.
 func (e *edit) change() *api.ChangeVolumes {
 	c := &api.ChangeVolumes{Reported: e.reports}
-	for _, key := range e.keys {
+	for _, key := range e.touched {
 		old, row := e.view.Volume(key), e.rows[key]
 		switch {
 		case row == nil:

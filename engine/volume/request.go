@@ -118,7 +118,7 @@ func findTrashed(v state.View, r *api.VolumeRequest) ([]*api.Volume, error) {
 			"there, and `orch volume ls --trash` lists what is", r.Volume, found[0].NodeName)
 	}
 	// Copies that are being purged, and then the snapshots of rollouts, are only meant if nothing else matches.
-	trashed = prefer(trashed, isRetained)
+	trashed = prefer(trashed, func(c *api.Volume) bool { return !isBeingPurged(c) })
 	trashed = prefer(trashed, func(c *api.Volume) bool { return state.VolumeSnapshotOf(c) == nil })
 	if !wereTrashedTogether(trashed) {
 		return nil, refuse(state.Invalid, "%v; `orch volume ls --trash` shows why each is there",
@@ -140,23 +140,6 @@ func wereTrashedTogether(rows []*api.Volume) bool {
 		nodes[row.NodeId] = true
 	}
 	return true
-}
-
-// lastReplaced handles `orch volume undelete STACK`, where r.Volume is the stack's name. It returns the row that an
-// operation has most recently put into the trash. One is enough, as withSameOperation adds the others.
-func lastReplaced(v state.View, r *api.VolumeRequest) ([]*api.Volume, error) {
-	rows := filter(v.VolumesOf(r.Volume), func(c *api.Volume) bool { return c.Trash.GetOperation() != "" })
-	switch {
-	case r.Node != "" || r.Generation != nil:
-		return nil, refuse(state.Invalid, "--node and --generation need a volume: write STACK/VOLUME")
-	case len(rows) == 0:
-		return nil, refuse(state.NotFound, "the trash has no data that a restore or a move of stack %q has "+
-			"replaced; `orch volume ls --trash` lists what it has", r.Volume)
-	}
-	newest := slices.MaxFunc(rows, func(a, b *api.Volume) int {
-		return a.Trash.At.AsTime().Compare(b.Trash.At.AsTime())
-	})
-	return []*api.Volume{newest}, nil
 }
 
 // checkIdle returns an error if an operation on one of the rows is in progress.

@@ -14,21 +14,22 @@ import (
 // isLive reports whether a row is outside the trash.
 func isLive(row *api.Volume) bool { return !row.InTrash() }
 
-// isRetained reports whether a row, in the trash or not, isn't being purged.
-func isRetained(row *api.Volume) bool { return !row.Trash.GetPurge() }
+func isBeingPurged(row *api.Volume) bool { return row.Trash.GetPurge() }
 
-// isDiscoverable reports whether an agent finds a copy even without its row, because orch has named it. That excludes
+// isNamedByOrch reports whether an agent finds a copy even without its row, because orch has named it. That excludes
 // folders, external volumes and former volumes.
-func isDiscoverable(row *api.Volume) bool { return row.Kind == api.VolumeManaged && row.Former == "" }
+func isNamedByOrch(row *api.Volume) bool { return row.Kind == api.VolumeManaged && row.Former == "" }
 
 // hadFiles reports whether a copy had files when its node last saw it.
 func hadFiles(row *api.Volume) bool { return row.Exists && !row.Empty }
 
-// isSound reports whether tasks can use a copy, provided that its node is up.
-func isSound(row *api.Volume) bool { return !row.Missing && !row.Outdated && !row.Unowned }
+// needsOperator reports whether tasks can't use a copy even if its node is up.
+func needsOperator(row *api.Volume) bool { return row.Missing || row.Outdated || row.Unowned }
 
-// isInDoubt reports whether tasks can't use a row until its node or its data is back, or an operator decides.
-func isInDoubt(v state.View, row *api.Volume) bool { return !isSound(row) || !isNodeUp(v, row.NodeId) }
+// isUnusable reports whether tasks can't use a row until its node or its data is back, or an operator decides.
+func isUnusable(v state.View, row *api.Volume) bool {
+	return needsOperator(row) || !isNodeUp(v, row.NodeId)
+}
 
 // isNodeUp reports whether a node, given by its id, is neither down nor removed.
 func isNodeUp(v state.View, id string) bool { return v.Node(id).GetStatus() == api.NodeUp }
@@ -37,15 +38,15 @@ func sharesSlot(a, b *api.Volume) bool {
 	return slices.ContainsFunc(a.Slots, func(id string) bool { return slices.Contains(b.Slots, id) })
 }
 
-// excludeEachOther reports whether only one of two copies of a volume can be live: a node or a slot has only one.
-func excludeEachOther(a, b *api.Volume) bool { return a.NodeId == b.NodeId || sharesSlot(a, b) }
+// sharesNodeOrSlot reports whether only one of two copies of a volume can be live: a node or a slot has only one.
+func sharesNodeOrSlot(a, b *api.Volume) bool { return a.NodeId == b.NodeId || sharesSlot(a, b) }
 
 // isGlobalSlot reports whether a slot exists, and belongs to a global service.
 func isGlobalSlot(v state.View, slot string) bool {
 	return v.Service(v.Slot(slot).GetServiceId()).GetSpec().GetMode() == api.ModeGlobal
 }
 
-// areAllGlobal reports whether a list of slots, which may be empty, only has those of global services.
+// areAllGlobal reports whether a list of slots, which may be empty, only has global ones.
 func areAllGlobal(v state.View, slots []string) bool {
 	for _, slot := range slots {
 		if !isGlobalSlot(v, slot) {

@@ -1,0 +1,89 @@
+package volume
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"orch/engine/api"
+	"orch/engine/spec"
+	"orch/engine/state"
+	"orch/engine/volume/place"
+)
+
+// checkSlotsCanFollow returns an error if an adoption takes a usable copy from a service that can't run on the adopted
+// one. For example, db has a constraint for node a, and would wait forever if its data were on b. adopted is the row as
+// it is going to be stored, with all of its new slots.
+func (c choice) checkSlotsCanFollow(h handover, adopted *api.Volume) error {
+	if h.from.NodeId == adopted.NodeId {
+		return nil
+	}
+	for _, id := range servicesOf(c.view, h.slots) {
+		svc := c.view.Service(id)
+		if svc.Spec.Mode == api.ModeGlobal || !canRunOn(c.view, svc, h.from) {
+			continue // its slots don't change their nodes, or have nothing to lose
+		}
+		if err := c.checkFit(svc, adopted); err != nil {
+			return refuse(state.InUse, "cannot adopt volume %q on node %q, because that would leave service %q "+
+				`without a node: %v; change that first, or set copies = "per_node" in its playbook to keep a copy `+
+				"on each node", adopted.Id, adopted.NodeName, id, err)
+		}
+	}
+	return nil
+}
+
+// canRunOn reports whether a service still mounts a copy, and could start a task on it now.
+func canRunOn(v state.View, svc *api.Service, row *api.Volume) bool {
+	if isUnusable(v, row) || !spec.Fits(svc.Spec, v.Node(row.NodeId)) {
+		return false
+	}
+	return slices.ContainsFunc(v.Mounters(row), func(s *api.ServiceSpec) bool { return s.Name == svc.Name })
+}
+
+// checkFit returns why a service can't run on the node of an adopted copy, or nil.
+func (c choice) checkFit(svc *api.Service, adopted *api.Volume) error {
+	node := c.view.Node(adopted.NodeId)
+	if constraint := spec.Fails(svc.Spec, node); constraint != "" {
+		return fmt.Errorf("it needs %q", constraint)
+	}
+	// Only a merge with --only needs an active node. Other adoptions may come before their node is activated, such as
+	// the way back from a failed drain.
+	if c.replacesAll && (node.Status != api.NodeUp || node.Availability != api.NodeActive) {
+		return errors.New("that node is down, drained or paused")
+	}
+	// All slots of the adopted copy will run on its node, so they must fit there together.
+	replicas := 0
+	for _, id := range adopted.Slots {
+		slot := c.view.Slot(id)
+		if !state.Declared(slot) {
+			continue
+		}
+		if slot.ServiceId == svc.Id {
+			replicas++
+		} else if place.Slots(svc.Spec) > 0 && hasSamePort(svc.Spec, c.view.Service(slot.ServiceId).GetSpec()) {
+			return fmt.Errorf("it needs the same port of its node as %q", slot.ServiceId)
+		}
+	}
+	if !place.FitsOneNode(svc.Spec, replicas) {
+		return fmt.Errorf("its max_per_node or its ports don't allow %d replicas on one node", replicas)
+	}
+	return nil
+}
+
+// hasSamePort reports whether two services keep the same port of their node for as long as they run.
+func hasSamePort(a, b *api.ServiceSpec) bool {
+	if a.Mode == api.ModeJob || b.GetMode() == api.ModeJob {
+		return false // a job frees its port when it ends
+	}
+	for _, p := range a.Task.GetHostPorts() {
+		for _, q := range b.GetTask().GetHostPorts() {
+			// All protocols but UDP use TCP.
+			sameProtocol := (p.Protocol == api.ProtocolUDP) == (q.Protocol == api.ProtocolUDP)
+			sameAddress := p.HostIp == "" || q.HostIp == "" || p.HostIp == q.HostIp // "" stands for all addresses
+			if p.Port == q.Port && sameProtocol && sameAddress {
+				return true
+			}
+		}
+	}
+	return false
+}
