@@ -119,17 +119,14 @@ func (t *track) depthOfCheck(run *api.BackupRun) checkDepth {
 	if previous == nil {
 		return checkStructure // there is no earlier backup whose data could be read
 	}
-	// A read that can never finish must not prevent all backups, so every second attempt reads no data, even if damage
-	// is known. If it succeeds, foundDamageSince no longer sees that damage, and the daily parts have to find it.
-	if scheduled && attempt%2 == 0 {
+	if skipsData(run) {
 		return checkStructure
 	}
-	previousStart := t.startOf(previous)
-	if t.foundDamageSince(previousStart, run.Target) {
+	if t.foundDamageSince(t.repairedUntil(run), run.Target) {
 		return readAllData // this run is the repair
 	}
 	// Frequent backups would spend most of their time on checks, so one in an hour is enough.
-	if scheduled && attempt == 1 && isSamePeriod(previousStart, run.CreatedAt.AsTime(), time.Hour) {
+	if scheduled && attempt == 1 && isSamePeriod(t.startOf(previous), run.CreatedAt.AsTime(), time.Hour) {
 		return noCheck
 	}
 	if len(previous.Corrupt) > 0 {
@@ -139,6 +136,26 @@ func (t *track) depthOfCheck(run *api.BackupRun) checkDepth {
 		return readPartOfData
 	}
 	return checkStructure
+}
+
+// skipsData reports whether a run reads no data, even if damage is known. That is every second attempt of the schedule,
+// because a read that can never finish must not prevent all backups.
+func skipsData(run *api.BackupRun) bool {
+	attempt := run.Failures + 1
+	return !isRequested(run) && attempt%2 == 0
+}
+
+// repairedUntil returns the time before which all damage that was found has been repaired, as seen by a new run.
+func (t *track) repairedUntil(next *api.BackupRun) time.Time {
+	for _, run := range t.ended {
+		isOwnBackup := run.Kind == api.RunBackup && t.owns(run) && run.Target == next.Target
+		if isOwnBackup && run.Outcome == api.OutcomeSucceeded && !skipsData(run) {
+			return run.CreatedAt.AsTime()
+		}
+	}
+	// Only failures and their retries are left. Older damage is left to the daily parts, or a repair that can never
+	// finish would delay every backup for good.
+	return t.startOf(next.Backup).Add(-next.Spec.GetEvery().AsDuration() - day)
 }
 
 // foundDamageSince reports whether a read has met a damaged repository at or after a time. It counts the verifications

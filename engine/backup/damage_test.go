@@ -166,3 +166,31 @@ func TestTheCodeOfAnErrorCountsAndNotItsWording(t *testing.T) {
 	require.EqualValues(t, 1, run.RepositoryCheck.Parts)
 	w.must(w.ChangeBackups(backup.Delete(w.view(), data, nil, w.Now)))
 }
+
+func TestARetryThatReadsNoDataLeavesTheRepairDue(t *testing.T) {
+	afterRetry := func(failures int) world {
+		w := newWorld(t)
+		s, b := hourly()
+		b.Keep.Hourly = 48
+		w.run(s)
+		w.report(api.RunVerify, &api.BackupWork{Refuted: true, Error: "bad", ErrorCode: api.BackupErrorDamaged})
+		for range failures {
+			w.report(api.RunBackup, &api.BackupWork{Error: "the target is down"})
+		}
+		require.Zero(t, w.report(api.RunBackup, &api.BackupWork{}).RepositoryCheck.GetParts())
+		return w
+	}
+	for _, failures := range []int{1, 3} {
+		w := afterRetry(failures)
+		require.EqualValues(t, 1, w.report(api.RunBackup, &api.BackupWork{}).RepositoryCheck.GetParts())
+		require.Zero(t, w.report(api.RunBackup, &api.BackupWork{}).RepositoryCheck.GetParts(), "it is repaired")
+	}
+
+	w := afterRetry(1)
+	for range 26 {
+		w.report(api.RunBackup, &api.BackupWork{Error: "it took too long"})
+		w.report(api.RunBackup, &api.BackupWork{})
+	}
+	parts := w.report(api.RunBackup, &api.BackupWork{}).RepositoryCheck.GetParts()
+	require.NotEqualValues(t, 1, parts, "a read that never finishes is given up")
+}
