@@ -41,6 +41,7 @@ func TestChoose(t *testing.T) {
 		{"thinned out", "a 10, c<b 30, e<d 50", prod, "^e$"},
 		{"interrupted runs", "a 10, b<a 20, c<a 30, d<a 40, e<d 50", prod, "^e$"},
 		{"a clock was ahead", "a 10, c<b 30, b<a 20", prod, "^c$"},
+		{"one index, saved twice", "a 10, c<a 20, b<a 20", prod, "^b$"},
 		{"restored", restored, prod, "^x$"},
 		{"restored twice", restored + ", z 70 lineage=M from-original=10 from-L=50", prod, "^z$"},
 		{"twice from one state", restored + ", z 70 lineage=M from-original=10", prod, "2 forks.* z x$"},

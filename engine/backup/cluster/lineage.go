@@ -123,14 +123,10 @@ func (s *stored) continues(old *stored) bool {
 	return !old.Time.After(s.Time)
 }
 
-// isAheadOf reports whether a state has more of the log than another. The ids break a tie, so that two states never
-// continue each other. Ids say nothing about age: if the later of two states with one index has the lower id, neither
-// continues the other. Unless a third state continues them, an operator then has to choose.
+// isAheadOf reports whether a state has more of the log than another, or is a later copy of as much. The ids break a
+// tie, so that two states never continue each other.
 func (s *stored) isAheadOf(other *stored) bool {
-	if s.index != other.index {
-		return s.index > other.index
-	}
-	return s.ID > other.ID
+	return cmp.Or(cmp.Compare(s.index, other.index), s.Time.Compare(other.Time), cmp.Compare(s.ID, other.ID)) > 0
 }
 
 // forks returns the states that no other one continues.
