@@ -159,9 +159,9 @@ func inProgress(v state.View, r *api.RestoreVolumeRequest, c choice) *operation.
 		return nil
 	}
 	isRecovery := op.Kind == api.OperationRecover
-	// RunSubject is the volume whose backup the operation reads. The recovery of a volume without a row runs as a
-	// restore (startRestore), so repeating that request doesn't follow it.
-	if isRecovery != r.Recover || op.RunSubject != r.Volume {
+	createsRow := !isRecovery && !c.row.Exists // then both commands start the same restore; see startRestore
+	isSameCommand := isRecovery == r.Recover || createsRow
+	if !isSameCommand || op.RunSubject != r.Volume {
 		return nil
 	}
 	if c.node != nil && c.node.Id != op.Target {
