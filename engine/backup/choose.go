@@ -52,7 +52,7 @@ func choose(v state.View, r *api.RestoreVolumeRequest, unlisted *api.Backup) (c 
 		return c, err
 	}
 	if c.backup == nil {
-		c.backup = newestAllowed(withoutDiscarded(from.backups, from.row, r), r)
+		c.backup = newestAllowed(withoutDiscarded(v, from.backups, from.row, r), r)
 	}
 	// This comes before the test for nil: if the backup of a confirmed plan has expired since, the plan has changed.
 	if !isExpected(c.backup, r) {

@@ -4,7 +4,11 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"orch/engine/api"
+	"orch/engine/state"
+	"orch/engine/state/phrase"
 )
 
 // A volume's newest backup may have data that an operator has since replaced, by a restore or from the trash.
@@ -30,10 +34,13 @@ func isDiscarded(b *api.Backup, row *api.Volume, backups []*api.Backup) bool {
 	})
 }
 
-// isUndoneByRestore reports whether a row's last operation has taken it back to one of its backups from before b. For
+// isUndoneByRestore reports whether a restore has taken a row back to one of its backups from before b. For
 // example, an operator restores Monday's backup because Tuesday's data is bad. If the node is then lost, a recovery
 // must not bring Tuesday's back. op.RunSubject and op.TakenAt are the volume and the time of the restored backup.
-func isUndoneByRestore(b *api.Backup, row *api.Volume) bool {
+func isUndoneByRestore(v state.View, b *api.Backup, row *api.Volume) bool {
+	if restore := restoreBeforeMove(v, row); restore != nil {
+		return b.Generation < restore.Generation && takenAt(b).After(takenAt(restore.Backup))
+	}
 	op := row.Operation
 	if op.GetKind() != api.OperationRestore || op.RunSubject != row.Id || !op.Committed() {
 		return false
@@ -42,14 +49,35 @@ func isUndoneByRestore(b *api.Backup, row *api.Volume) bool {
 	return b.Generation != row.Generation && takenAt(b).After(op.TakenAt.AsTime())
 }
 
+// restoreBeforeMove returns the run that restored the data which a row's last operation has moved, or nil. A row only
+// records its last operation, but a move leaves the generation that it has copied in the trash.
+func restoreBeforeMove(v state.View, row *api.Volume) *api.BackupRun {
+	if op := row.GetOperation(); op.GetKind() != api.OperationMove || op.Generation != row.Generation {
+		return nil
+	}
+	restore := first(v.BackupRunsOf(row.Id), func(run *api.BackupRun) bool {
+		return run.Kind == api.RunRestore && run.VolumeKey == row.Key() && run.Outcome == api.OutcomeSucceeded
+	})
+	if restore == nil || restore.EndedAt.AsTime().Before(row.CreatedAt.AsTime()) { // of a removed volume with that key
+		return nil
+	}
+	for _, old := range v.Copies(row.Id) {
+		wasMoved := old.GetTrash().GetReasonPhrase().GetCode() == phrase.MovedTo("").Code
+		if wasMoved && old.Generation == restore.Generation {
+			return restore
+		}
+	}
+	return nil
+}
+
 // withoutDiscarded removes a row's backups of discarded data, unless the request names a time or a backup, or no good
 // one would be left. For a recovery, it also removes the backups that a restore has gone back past. row may be nil.
-func withoutDiscarded(backups []*api.Backup, row *api.Volume, r *api.RestoreVolumeRequest) []*api.Backup {
+func withoutDiscarded(v state.View, backups []*api.Backup, row *api.Volume, r *api.RestoreVolumeRequest) []*api.Backup {
 	if row == nil || r.At != nil || r.Backup != "" {
 		return backups
 	}
 	kept := filter(backups, func(b *api.Backup) bool {
-		if r.Recover && isUndoneByRestore(b, row) {
+		if r.Recover && isUndoneByRestore(v, b, row) {
 			return false
 		}
 		return !isDiscarded(b, row, backups)
@@ -77,4 +105,26 @@ func (t *track) returnedAt(b *api.Backup) time.Time {
 		return time.Time{}
 	}
 	return chosenAt
+}
+
+// originOfData returns the newest of a row's backups whose data the row continues, or nil. row may be nil.
+func originOfData(v state.View, row *api.Volume, backups []*api.Backup) *api.Backup {
+	if row == nil {
+		return nil
+	}
+	op := row.Operation
+	restore := restoreBeforeMove(v, row)
+	return first(backups, func(b *api.Backup) bool {
+		switch {
+		case b.Generation == row.Generation:
+			return true
+		case op.GetGeneration() != row.Generation:
+			return false // the data doesn't come from the row's last operation
+		case restore != nil:
+			return b.Generation >= restore.Generation || b.Id == restore.Backup.GetId()
+		case op.GetKind() == api.OperationMove:
+			return true // it has changed the generation, but not the data
+		}
+		return proto.Equal(b.TakenAt, op.GetTakenAt()) // the operation has restored this backup
+	})
 }

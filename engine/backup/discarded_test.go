@@ -10,6 +10,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/backup"
+	"orch/engine/simulate"
 	"orch/engine/volume"
 )
 
@@ -90,4 +91,26 @@ func TestTheWayBackToMatchingBackups(t *testing.T) {
 	chosen, _ := w.plan(&api.RestoreVolumeRequest{Volume: "app", At: timestamppb.New(at)})
 	require.Equal(t, plan.Volumes[0].Backup.Id, chosen[uploads].Id)
 	require.Contains(t, chosen[uploads].Set.Follows, chosen[data].ShortID())
+}
+
+func TestAMoveDoesNotHideARestore(t *testing.T) {
+	moved := func(t *testing.T) (world, map[string]*api.Backup) {
+		w, first, _ := withOldData(t)
+		for _, status := range backup.Statuses(w.view(), w.Now, "app") {
+			to := map[string]string{"a": "b", "b": "a"}[status.Node]
+			w.must(w.Move(simulate.Move{Volume: status.Subject, To: to}))
+			w.pass(5 * time.Minute)
+		}
+		return w, first
+	}
+	t.Run("from the next backup", func(t *testing.T) {
+		w, first := moved(t)
+		w.must(w.RunBackup(&api.RunBackupRequest{Subject: uploads, Kind: api.RunBackup}))
+		w.pass(time.Minute)
+		require.Equal(t, []string{first[data].ShortID()}, backup.Usable(w.view(), uploads)[0].Set.Follows)
+	})
+	t.Run("from a recovery", func(t *testing.T) {
+		w, first := moved(t)
+		require.Equal(t, map[string]string{data: first[data].Id, uploads: first[uploads].Id}, w.recovered())
+	})
 }

@@ -41,7 +41,7 @@ func (t *track) allowedBackups(v state.View, r *api.RestoreVolumeRequest) []*api
 	if t.row != nil {
 		// A copy is named after its lowest slot, which may have changed, so the row can have backups that t.usable
 		// lacks. withoutDiscarded skips those of data that an operator has discarded.
-		backups = withoutDiscarded(backupsOfRow(v, t.row), t.row, r)
+		backups = withoutDiscarded(v, backupsOfRow(v, t.row), t.row, r)
 	}
 	return filter(backups, func(b *api.Backup) bool { return isInTime(b, r) })
 }

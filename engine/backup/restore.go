@@ -95,7 +95,7 @@ func startRestore(
 		}
 		// Unless matching has chosen a backup, the row gets one as in choose: the newest that --at and a confirmed plan
 		// allow, if possible neither refuted nor of data that an operator has discarded.
-		newest := newestAllowed(withoutDiscarded(backupsOfRow(v, row), row, r), r)
+		newest := newestAllowed(withoutDiscarded(v, backupsOfRow(v, row), row, r), r)
 		return matched.backupOf(row, newest)
 	}
 	request := operation.RecoverRequest{ID: id, By: by, Row: c.row, Node: c.node.GetId(), BackupOf: backupOf}

@@ -101,26 +101,7 @@ func (t *track) backupToFollow(earlier *track) *api.Backup {
 	// Files that were restored lack what the database's newer backups name. For example, if they went back to Monday's
 	// backup, their origin, they still only follow the database's backup of Monday. Without an origin, they follow
 	// none.
-	origin := first(t.usable, t.isOriginOfData)
-	return first(earlier.usable, func(b *api.Backup) bool { return follows(origin.GetSet(), b) })
-}
-
-// isOriginOfData reports whether the track's present data continues the data in one of its backups. The track must have
-// a row, which it does if its data was ever replaced.
-func (t *track) isOriginOfData(b *api.Backup) bool {
-	if b.Generation == t.row.Generation {
-		return true
-	}
-	op := t.row.Operation
-	if op.GetGeneration() != t.row.Generation {
-		return false // the data doesn't come from the row's last operation
-	}
-	// A move changes the generation, but not the data, so any backup matches and the caller gets the newest. The row
-	// only has its last operation, so a restore before the move goes unnoticed.
-	if op.GetKind() == api.OperationMove {
-		return true
-	}
-	return proto.Equal(b.TakenAt, op.GetTakenAt()) // the operation has restored this backup
+	return first(earlier.usable, func(b *api.Backup) bool { return follows(t.origin.GetSet(), b) })
 }
 
 // isRequestedAlone reports whether an operator has asked for a queued run by naming its volume, and not its stack.

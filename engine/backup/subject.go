@@ -166,6 +166,9 @@ func load(v state.View, id string) *subject {
 		}
 		t.usable = append(t.usable, b)
 	}
+	for _, t := range s.tracks {
+		t.origin = originOfData(v, t.row, t.usable)
+	}
 	slices.SortStableFunc(s.tracks, func(a, b *track) int { return state.CompareSlots(a.copy, b.copy) })
 	return s
 }

@@ -13,6 +13,7 @@ type track struct {
 	spec   *api.BackupSpec // nil: no stack asks for backups
 	row    *api.Volume     // nil: the cluster's state, or the copy doesn't exist
 	usable []*api.Backup   // newest first
+	origin *api.Backup     // the newest backup whose data the row continues; may be nil
 
 	// These are sorted by rank, and include the track itself. They are empty unless it comes from subjectsOf.
 	set   []*track // the tracks of its stack with the same target and period
