@@ -74,12 +74,14 @@ func FetchKeys(ctx context.Context, f *datadir.Folder, wallet *ca.Wallet, logger
 	}
 }
 
+// storeKeys locks the file first, so that with autolock the data key is never on the disk in plain text.
 func storeKeys(f *datadir.Folder, keys *api.KeysResponse) error {
-	if err := f.UpdateKeys(func(k *datadir.Keys) { k.Data = keys.DataKey }); err != nil {
+	var unlockKey datadir.UnlockKey
+	if len(keys.UnlockKey) > 0 {
+		unlockKey = keys.UnlockKey
+	}
+	if err := f.SetUnlockKey(unlockKey); err != nil {
 		return err
 	}
-	if len(keys.UnlockKey) == 0 { // autolock is off, which only nil stands for
-		return f.SetUnlockKey(nil)
-	}
-	return f.SetUnlockKey(keys.UnlockKey)
+	return f.UpdateKeys(func(k *datadir.Keys) { k.Data = keys.DataKey })
 }
