@@ -19,7 +19,9 @@ import (
 // changed. With autolock, the keys on the disk are encrypted with the cluster's unlock key.
 func (m *Member) Relock() {
 	v := m.Store.View()
-	if v.Cluster() == nil {
+	// A new engine receives the cluster's history, in which autolock was off at first. Until that history includes the
+	// engine itself, the unlock key from FetchKeys is the newer one.
+	if v.Cluster() == nil || v.Node(m.ID).GetRole() != api.RoleEngine {
 		return
 	}
 	key, err := m.Enroll.UnlockKey(v)
