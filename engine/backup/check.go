@@ -13,12 +13,12 @@ import (
 )
 
 // A check (api.RunVerify) restores a backup to a scratch volume, and may run a job of the playbook on it. The check of
-// a repository is something else, and is in damage.go. t.usable[0] is a track's newest backup.
+// a repository is something else, and is in repository_check.go.
 
 // scheduleCheck starts a check of a track's newest backup if one is due.
 func (p *pass) scheduleCheck(t *track) {
 	every := t.spec.GetVerifyEvery().AsDuration()
-	if every == 0 || len(t.usable) == 0 || t.openRun(api.RunVerify) != nil {
+	if every == 0 || len(t.unexpired) == 0 || t.openRun(api.RunVerify) != nil {
 		return
 	}
 	retry := t.retryAt(p.v, t.lastRun(api.RunVerify), every)
@@ -30,18 +30,18 @@ func (p *pass) scheduleCheck(t *track) {
 // startCheck starts a scheduled check of a track's newest backup, unless no node can run it. The check then stays due,
 // and overdueCheckProblem reports the obstacle.
 func (p *pass) startCheck(t *track) {
-	if run, obstacle := t.newCheck(p.v, t.usable[0], nil, p.now); obstacle == nil {
+	if run, obstacle := t.newCheck(p.v, t.newest(), nil, p.now); obstacle == nil {
 		p.startScheduled(t.subject, run)
 	}
 }
 
 // checkDue returns when the next check of a track with backups is due; zero: at once.
 func (t *track) checkDue() time.Time {
-	last, every := lastChecked(t.usable), t.spec.GetVerifyEvery().AsDuration()
+	last, every := lastChecked(t.unexpired), t.spec.GetVerifyEvery().AsDuration()
 	if last == nil {
 		return time.Time{}
 	}
-	if isRefuted(last) && last != t.usable[0] { // the alarm shouldn't last for a week if a newer backup is good
+	if isRefuted(last) && last != t.newest() { // the alarm shouldn't last for a week if a newer backup is good
 		every = min(every, maxRetryPause)
 	}
 	return last.Check.At.AsTime().Add(every)
@@ -59,7 +59,7 @@ func (t *track) newCheck(v state.View, b *api.Backup, node *api.Node, now time.T
 	}
 	services := t.servicesOfCheck(b, declaration)
 	if node == nil {
-		node = t.nodeForCheck(v, b, services, t.lastLike(run))
+		node = t.nodeForCheck(v, b, services, t.previousRun(run))
 	}
 	// A queued run only has its node's name; start adds the id. If there is no node, the obstacle names the one that
 	// had the volume.

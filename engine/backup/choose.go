@@ -39,7 +39,7 @@ func choose(v state.View, r *api.RestoreVolumeRequest, unlisted *api.Backup) (c 
 		return c, refuse(state.NotFound, "there is no node %q; `orch node ls` lists them", r.Node)
 	}
 	if unlisted != nil {
-		c.backup, err = completed(v, unlisted) // adds what restic doesn't store, such as how to load a dump
+		c.backup, err = completeUnlisted(v, unlisted) // adds what restic doesn't store, such as how to load a dump
 	} else if r.Backup != "" {
 		c.backup, err = Find(v, r.Volume, r.Backup)
 	}
@@ -233,17 +233,6 @@ func rowsInUse(v state.View, id string) []*api.Volume {
 		return used
 	}
 	return rows
-}
-
-// isOfRow reports whether a backup has the data of a row. A copy is named after its lowest slot (CopyOf), which changes
-// if a lower slot joins the row. So a backup that is named after any of the row's slots counts too.
-func isOfRow(v state.View, b *api.Backup, row *api.Volume) bool {
-	return b.Copy == CopyOf(v, row) || slices.Contains(row.Slots, b.Copy)
-}
-
-// backupsOfRow returns the backups that have the data of a row, newest first.
-func backupsOfRow(v state.View, row *api.Volume) []*api.Backup {
-	return filter(Usable(v, row.Id), func(b *api.Backup) bool { return isOfRow(v, b, row) })
 }
 
 // newestAllowed returns the first of some backups that a request allows, or nil. It is only a refuted one if all are.

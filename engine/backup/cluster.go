@@ -21,15 +21,19 @@ import (
 // 90.
 
 const (
-	// stateGap is the shortest time between two backups of the cluster's state that changes cause.
-	stateGap = time.Minute
+	// minStateInterval is the shortest time between two backups of the cluster's state that changes cause.
+	minStateInterval = time.Minute
 	// stateTimeout is how long one may take, with its images. One that hangs holds up all others on its target.
 	stateTimeout = 3 * time.Hour
 	// keptStates is how many of the newest ones are kept, whatever their periods.
 	keptStates = 5
-	// holdAfterRestore is how long a restored cluster neither expires nor removes any backup.
-	holdAfterRestore = 24 * time.Hour
 )
+
+// stateChanges has the indexes of the log that a backup of the cluster's state should include.
+type stateChanges struct {
+	lastImportant       uint64            // see isImportant
+	lastRequestedBackup map[string]uint64 // of a volume, by target
+}
 
 // clusterSpec returns how the cluster's state is backed up to a target.
 func clusterSpec(t *api.BackupTarget) *api.BackupSpec {
@@ -40,26 +44,25 @@ func clusterSpec(t *api.BackupTarget) *api.BackupSpec {
 }
 
 // stateDue returns when the cluster's state is due on a target, given when its schedule asks for it. The zero time
-// means at once. Planner.Note provides p.changed, the index of the last important change, and p.urgent, the index of
-// the last backup that an operator has asked for.
+// means at once.
 func (p *pass) stateDue(t *track, scheduled time.Time) time.Time {
 	last := t.lastRun(api.RunBackup)
 	if last == nil {
 		return time.Time{}
 	}
-	savedIndex := t.newest().GetIndex()
+	savedIndex := t.newestOnTarget().GetIndex()
 
 	// `orch backup run` waits until a saved state includes its new backup, so the state is due at once. That only holds
 	// for one attempt: after a failure, the usual pauses apply.
-	urgentIndex := p.urgent[t.target]
-	hasFailedSince := last.Outcome != api.OutcomeSucceeded && last.Epoch >= urgentIndex
-	if savedIndex < urgentIndex && !hasFailedSince {
+	requestedIndex := p.toSave.lastRequestedBackup[t.target]
+	hasFailedSince := last.Outcome != api.OutcomeSucceeded && last.Epoch >= requestedIndex
+	if savedIndex < requestedIndex && !hasFailedSince {
 		return time.Time{}
 	}
-	if savedIndex < p.changed { // an important change isn't saved yet
+	if savedIndex < p.toSave.lastImportant {
 		every := t.spec.Every.AsDuration()
 		// The gap is no longer than the schedule's interval, so the scheduled time needn't be considered.
-		afterGap := last.CreatedAt.AsTime().Add(min(stateGap, every))
+		afterGap := last.CreatedAt.AsTime().Add(min(minStateInterval, every))
 		return span.Later(afterGap, t.retryAt(p.v, last, every))
 	}
 	return scheduled
@@ -121,36 +124,4 @@ func Recorded(v state.View, run *api.BackupRun) (over bool, failure *api.Phrase)
 		return isLaterAttempt && !r.Open() && r.Outcome != api.OutcomeSucceeded
 	})
 	return failed != nil, phrase.ReasonOf(failed)
-}
-
-// Restored returns the commands for a state that may be older than its targets, as after a restore. The runs that are
-// open in it are long over, so it ends them. Whoever restores a cluster may need any backup, so it also adds an ended
-// run of the kind restore for each target. heldUntil finds that mark, and keeps all backups for a day.
-func Restored(v state.View, now time.Time) []*api.Command {
-	c := &api.ChangeBackups{}
-	for _, run := range v.OpenBackupRuns() {
-		if run.Subject == api.ClusterSubject {
-			// A saved state always includes the open run that made it. That run hasn't failed, so it is only deleted.
-			c.DeleteRuns = append(c.DeleteRuns, run)
-		} else {
-			c.PutRuns = append(c.PutRuns, ended(run, api.OutcomeFailed, phrase.ClusterRestored, now))
-		}
-	}
-	for _, target := range v.BackupTargets() {
-		run := newRun(v, &subject{id: api.ClusterSubject}, api.RunRestore, target.Name, "", nil, now)
-		c.PutRuns = append(c.PutRuns, ended(run, api.OutcomeSucceeded, nil, now))
-	}
-	if len(c.PutRuns) == 0 { // there is no target, and so no run of the state to delete either
-		return nil
-	}
-	return []*api.Command{Command(c)}
-}
-
-// heldUntil returns until when no backup may go because the cluster was restored, or the zero time.
-func heldUntil(v state.View) time.Time {
-	run := first(v.BackupRunsOf(api.ClusterSubject), func(r *api.BackupRun) bool { return r.Kind == api.RunRestore })
-	if run == nil {
-		return time.Time{}
-	}
-	return run.CreatedAt.AsTime().Add(holdAfterRestore)
 }

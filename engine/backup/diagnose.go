@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -13,16 +12,16 @@ import (
 )
 
 // diagnose returns the BackupStatus.state of a declared track, and the worst of its problems: the cases are ordered by
-// severity. track.status calls it last, after it has filled in st.Target, st.Last, st.LateAt and st.WaitsFor.
-func (t *track) diagnose(v state.View, st *api.BackupStatus, now time.Time) (string, problem) {
-	if st.LateAt != nil && !now.Before(st.LateAt.AsTime()) {
-		return api.BackupLate, t.lateProblem(v, st, now)
+// severity.
+func (t *track) diagnose(v state.View, lateAt, now time.Time) (string, problem) {
+	if !lateAt.IsZero() && !now.Before(lateAt) {
+		return api.BackupLate, t.lateProblem(v, now)
 	}
-	if corrupt := t.newest().GetCorrupt(); len(corrupt) > 0 {
-		text, steps := phrase.CorruptFiles(t.id, st.Target, corrupt)
+	if corrupt := t.newestOnTarget().GetCorrupt(); len(corrupt) > 0 {
+		text, steps := phrase.CorruptFiles(t.id, t.spec.Target, corrupt)
 		return api.BackupRefuted, problem{text, advice{api.AdviceRunBackup, steps}}
 	}
-	if checked := lastChecked(t.usable); isRefuted(checked) {
+	if checked := lastChecked(t.unexpired); isRefuted(checked) {
 		return api.BackupRefuted, t.refutedProblem(checked)
 	}
 	if t.lastBackupFailed(v) {
@@ -33,27 +32,29 @@ func (t *track) diagnose(v state.View, st *api.BackupStatus, now time.Time) (str
 			return api.BackupFailing, problem{text, manualAdvice(OtherWriterAdvice)}
 		}
 	}
-	if st.Last == nil {
+	if t.newestGood() == nil {
 		return api.BackupPending, t.whyNoNewBackup(v)
 	}
 	if p := t.maintenanceProblem(v, now); p.exists() {
 		return api.BackupFailing, p
 	}
 	// The last backup is recent enough, but the next one won't start unless something changes.
-	if o := t.obstacle(v); o != nil && !o.temporary {
+	if o := t.obstacle(v); o.isLasting() {
 		return api.BackupOK, o.problem()
 	}
 	return api.BackupOK, problem{}
 }
 
-func (t *track) lateProblem(v state.View, st *api.BackupStatus, now time.Time) problem {
+func (t *track) lateProblem(v state.View, now time.Time) problem {
 	late := problem{"there is no good backup", adviseBackup(t.id)}
-	if st.Last != nil {
-		late.text = "the last good backup is " + age(now.Sub(st.Last.TakenAt.AsTime())) + " old"
+	if last := t.newestGood(); last != nil {
+		late.text = "the last good backup is " + age(now.Sub(takenAt(last))) + " old"
 	}
 	cause := t.whyNoNewBackup(v)
-	if why := cmp.Or(cause.text, st.WaitsFor); why != "" {
-		late.text += ": " + why
+	if cause.exists() {
+		late.text += ": " + cause.text
+	} else if awaited := t.waitsFor(v, now); awaited != nil {
+		late.text += ": " + phrase.Text(awaited)
 	}
 	if cause.advice.text != "" {
 		late.advice = cause.advice
@@ -73,13 +74,13 @@ func (t *track) refutedProblem(b *api.Backup) problem {
 // lastBackupFailed reports whether the last attempt at a backup has failed. That doesn't count for a dump whose tasks
 // an operator has stopped, because it can't be retried.
 func (t *track) lastBackupFailed(v state.View) bool {
-	return t.lastRun(api.RunBackup).GetOutcome() == api.OutcomeFailed && !t.isAtRest(v)
+	return t.lastRun(api.RunBackup).GetOutcome() == api.OutcomeFailed && !t.isDumpSuspended(v)
 }
 
 // whyNoNewBackup returns what keeps a track from getting a backup, if anything. What needs an operator comes first.
 func (t *track) whyNoNewBackup(v state.View) problem {
 	o := t.obstacle(v)
-	if o != nil && !o.temporary {
+	if o.isLasting() {
 		return o.problem()
 	}
 	if t.lastBackupFailed(v) {
@@ -132,15 +133,14 @@ func (t *track) overdueCheckProblem(v state.View, now time.Time) problem {
 	if due.IsZero() {
 		// The first check has been due since there has been both a backup and a playbook that asks for checks.
 		asksForChecks := func(b *api.BackupSpec) bool { return b.GetVerifyEvery().AsDuration() > 0 }
-		oldest := t.usable[len(t.usable)-1] // they are sorted newest first
+		oldest := t.unexpired[len(t.unexpired)-1] // they are sorted newest first
 		due = span.Later(t.declaredSince(v, asksForChecks), oldest.TakenAt.AsTime())
 	}
 	if now.Sub(due) < grace(every) {
 		return problem{}
 	}
 	text := "a check has been overdue for " + age(now.Sub(due))
-	// newCheck stores nothing, and is only asked for its obstacle.
-	if _, o := t.newCheck(v, t.usable[0], nil, now); o != nil {
+	if _, o := t.newCheck(v, t.newest(), nil, now); o != nil {
 		text += ": " + phrase.Text(o.why)
 	} else if last := t.lastRun(api.RunVerify); hasFailed(last) {
 		text += ": " + phrase.Reason(last)

@@ -88,8 +88,8 @@ func withoutDiscarded(v state.View, backups []*api.Backup, row *api.Volume, r *a
 	return kept
 }
 
-// returnedAt returns when a track's copy came out of the trash in place of the data in b, or else the zero time.
-func (t *track) returnedAt(b *api.Backup) time.Time {
+// undeletedAt returns when a track's copy came out of the trash in place of the data in b, or else the zero time.
+func (t *track) undeletedAt(b *api.Backup) time.Time {
 	row := t.row
 	if row == nil || b.Generation == row.Generation {
 		return time.Time{}

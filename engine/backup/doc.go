@@ -12,7 +12,7 @@
 //   - A run is one piece of work. It is open until it has ended, and queued until it has started. It is requested if
 //     an operator has asked for it, and scheduled otherwise. A forget run removes expired backups from their target.
 //   - A check, or verification, restores a backup to prove it. A backup is verified if it has passed its check,
-//     refuted if it has failed it, and good unless it is refuted. It is usable until it expires.
+//     refuted if it has failed it, and good unless it is refuted.
 //   - A set is the tracks of a stack that are backed up together, in the order of their ranks: databases before files.
 //     A backup follows another one if that was complete before it began.
 package backup

@@ -23,10 +23,10 @@ func isDump(b *api.Backup) bool { return b.Spec.GetConsistency() == api.Consiste
 // isUnproven reports whether a track makes dumps, none of which has passed a check. Retention keeps the newest one that
 // has, so nothing else has to remember it.
 func (t *track) isUnproven() bool {
-	if t.spec == nil || len(t.usable) == 0 || !isDump(t.usable[0]) {
+	if !t.isDeclared() || len(t.unexpired) == 0 || !isDump(t.newest()) {
 		return false
 	}
-	return !slices.ContainsFunc(t.usable, func(b *api.Backup) bool { return isDump(b) && isVerified(b) })
+	return !slices.ContainsFunc(t.unexpired, func(b *api.Backup) bool { return isDump(b) && isVerified(b) })
 }
 
 // scheduleLoad checks the newest dump of a track until one has passed, even if the playbook asks for no checks.
@@ -34,7 +34,7 @@ func (p *pass) scheduleLoad(t *track) {
 	if !t.isUnproven() || t.openRun(api.RunVerify) != nil {
 		return
 	}
-	if isRefuted(t.usable[0]) {
+	if isRefuted(t.newest()) {
 		return // this dump is known to be bad, so the next one is tried
 	}
 	if p.reachedOrWake(t.loadDue(p.v)) {
@@ -48,9 +48,8 @@ func (t *track) loadDue(v state.View) time.Time {
 	// A load has no interval of its own that could limit the pause, so a day stands in for it.
 	due := t.retryAt(v, last, day)
 	if !due.IsZero() { // the last attempt didn't succeed
-		attempts := last.Failures + 1
 		// A load that an operator has cancelled isn't repeated soon either.
-		if attempts >= quickLoads || last.Outcome == api.OutcomeCancelled {
+		if attemptOf(last) >= quickLoads || last.Outcome == api.OutcomeCancelled {
 			due = last.EndedAt.AsTime().Add(day)
 		}
 	}

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -12,14 +13,15 @@ import (
 // `restic forget`) removes it from the target, and then its row goes. This file starts those runs.
 //
 // In between, the cluster's state has to be backed up. Otherwise a cluster that is restored from the target would still
-// list the backup, and fail to restore it. p.awaitsState has the pass repeated after the next such backup.
+// list the backup, and fail to restore it.
 
 const (
 	// Pruning is expensive, so a repository has a forget run once in forgetEvery, or for each forgetBatch backups.
 	forgetEvery = 24 * time.Hour
 	forgetBatch = 100
-	// forgetUnseen is when an expired backup is removed although no backup of the cluster's state knows that.
-	forgetUnseen = 24 * time.Hour
+	// stateBackupTimeout is the time after which an expired backup is removed although no backup of the cluster's state
+	// knows that.
+	stateBackupTimeout = 24 * time.Hour
 )
 
 // scheduleForget starts the runs that remove the expired backups of a subject from their targets, and the
@@ -30,11 +32,11 @@ func (p *pass) scheduleForget(s *subject) {
 	if len(expired) == 0 && !s.isOrphaned(p.v) {
 		return
 	}
-	if !p.reachedOrWake(heldUntil(p.v)) {
+	if !p.reachedOrWake(keepAllUntil(p.v)) {
 		return // the cluster was restored less than a day ago, and its operator may need any backup
 	}
-	if p.leap != 0 { // the clock may be wrong
-		p.awaitsState = true // no other event revisits a stack that is gone
+	if p.doubtsClock() {
+		p.wakeAfterStateBackup() // no other event revisits a stack that is gone
 		return
 	}
 	for _, target := range p.v.BackupTargets() {
@@ -48,75 +50,76 @@ func (p *pass) scheduleForget(s *subject) {
 
 // scheduleForgetOn is scheduleForget for one target, with the expired backups there.
 func (p *pass) scheduleForgetOn(s *subject, target string, expired []*api.Backup) {
-	last := s.lastForget(target)
-	due := s.retryAt(p.v, last, forgetEvery) // the pause after a failure, which is at most forgetEvery
-	if last.GetOutcome() == api.OutcomeSucceeded && len(expired) < forgetBatch {
-		due = last.EndedAt.AsTime().Add(forgetEvery)
-	}
-	if !p.reachedOrWake(due) {
+	if !p.reachedOrWake(s.forgetDue(p.v, target, len(expired))) {
 		return
 	}
 	run := newRun(p.v, s, api.RunForget, target, "", nil, p.now)
 	// A removal locks the repository, so it also lets queued runs go first.
-	if s.blockingRun(run) != nil || slices.ContainsFunc(s.open, IsQueued) {
+	if s.blockingRun(run) != nil || slices.ContainsFunc(s.openRuns, IsQueued) {
 		return
 	}
-	if len(expired) > 0 {
-		run.Forget = p.removable(expired)
-		if len(run.Forget) == 0 {
-			p.awaitsState = true
+	run.Forget = p.removableOrWake(target, expired)
+	run.DeletesRepository = p.mayDeleteRepository(s, target, run.Forget)
+	if len(run.Forget) == 0 && !run.DeletesRepository {
+		return
+	}
+	if !s.isCluster() { // the leader removes the backups of the state itself
+		node := avoidLastFailure(s.nodesForForget(p.v, expired), s.lastForget(target))
+		if node == nil {
+			return // the pass is repeated when a node comes up or gets restic
 		}
+		run.NodeName = node.Name
 	}
-	run.DeletesRepository = p.deletesRepository(s, run) // reads run.Forget
-	if run.DeletesRepository || len(run.Forget) > 0 {
-		run.NodeName = s.nodeForForget(p.v, firstOrNil(expired), last)
-		p.startScheduled(s, run)
-	}
+	p.startScheduled(s, run)
 }
 
-// removable returns the ids of the expired backups that may be removed now: the newest saved state knows of their
-// expiry, or they have waited for that for forgetUnseen. expired isn't empty, and is all on one target.
-func (p *pass) removable(expired []*api.Backup) (ids []string) {
-	savedIndex := newestState(p.v, expired[0].Target).GetIndex()
+// forgetDue returns when a repository with so many expired backups may have its next forget run; zero: at once.
+func (s *subject) forgetDue(v state.View, target string, expired int) time.Time {
+	last := s.lastForget(target)
+	if last.GetOutcome() == api.OutcomeSucceeded && expired < forgetBatch {
+		return last.EndedAt.AsTime().Add(forgetEvery)
+	}
+	return s.retryAt(v, last, forgetEvery)
+}
+
+// removableOrWake returns the ids of the expired backups that may be removed now. If all of them have to wait for a
+// backup of the cluster's state, it has the pass repeated then.
+func (p *pass) removableOrWake(target string, expired []*api.Backup) (ids []string) {
+	if len(expired) == 0 {
+		return nil
+	}
+	savedIndex := newestState(p.v, target).GetIndex()
 	for _, b := range expired {
 		isExpirySaved := b.Epoch <= savedIndex // the epoch is the index of the row's last change
-		if isExpirySaved || p.reachedOrWake(b.ExpiredAt.AsTime().Add(forgetUnseen)) {
+		if isExpirySaved || p.reachedOrWake(b.ExpiredAt.AsTime().Add(stateBackupTimeout)) {
 			ids = append(ids, b.Id)
 		}
+	}
+	if len(ids) == 0 {
+		p.wakeAfterStateBackup()
 	}
 	return ids
 }
 
-// nodeForForget returns the name of the node that removes a backup, or "" for the leader. A node that has the volume is
-// preferred, as it knows the repository's password anyway. b may be nil. last is the previous forget run, or nil. If it
-// has failed, its node is only used if no other candidate can run restic.
-func (s *subject) nodeForForget(v state.View, b *api.Backup, last *api.BackupRun) string {
-	if s.isCluster() {
-		return ""
+// nodesForForget returns the nodes that can remove a volume's backups, the best first. It prefers the nodes that know
+// the repository's password anyway.
+func (s *subject) nodesForForget(v state.View, expired []*api.Backup) []*api.Node {
+	var knowPassword []*api.Node
+	for _, row := range filter(v.Copies(s.id), isManagedAndLive) {
+		knowPassword = append(knowPassword, v.Node(row.NodeId))
 	}
-	var candidates []*api.Node
-	for _, row := range filter(v.Copies(s.id), isCurrent) {
-		candidates = append(candidates, v.Node(row.NodeId))
+	if len(expired) > 0 {
+		knowPassword = append(knowPassword, v.NodeNamed(expired[0].NodeName))
 	}
-	candidates = append(candidates, v.NodeNamed(b.GetNodeName()))
-	candidates = append(candidates, v.Engines()...)
-	able := filter(candidates, canRunRestic)
-	if len(able) == 0 {
-		able = filter(v.Nodes(), canRunRestic)
+	knowPassword = append(knowPassword, v.Engines()...)
+	if able := filter(knowPassword, canRunRestic); len(able) > 0 {
+		return able
 	}
-	for _, n := range able {
-		failedThere := hasFailed(last) && last.NodeId == n.Id
-		if !failedThere {
-			return n.Name
-		}
-	}
-	if len(able) > 0 {
-		return able[0].Name
-	}
-	return b.GetNodeName() // no node can run restic, so the run won't start
+	return filter(v.Nodes(), canRunRestic)
 }
 
-// keepsFailing reports whether a run, which may be nil, is at least the third in a row to fail.
-func keepsFailing(run *api.BackupRun) bool {
-	return hasFailed(run) && run.Failures >= 2 // Failures only counts the runs before it
+// avoidLastFailure returns the first node, or nil. If the last run has failed there, it prefers the next one.
+func avoidLastFailure(nodes []*api.Node, last *api.BackupRun) *api.Node {
+	other := first(nodes, func(n *api.Node) bool { return !hasFailed(last) || n.Id != last.NodeId })
+	return cmp.Or(other, firstOrNil(nodes))
 }

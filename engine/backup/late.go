@@ -18,12 +18,13 @@ const shortestGrace, longestGrace = 5 * time.Minute, 6 * time.Hour
 
 func grace(every time.Duration) time.Duration { return min(max(every/2, shortestGrace), longestGrace) }
 
-// lateAt returns when a declared track is late, given its last good backup or nil. It returns the zero time if the
+// lateAt returns when a declared track is late. It returns the zero time if the
 // track can't become late as things are. The time doesn't depend on runs, so it also comes if none starts.
-func (t *track) lateAt(v state.View, last *api.Backup) time.Time {
+func (t *track) lateAt(v state.View) time.Time {
 	if !t.isCluster() && t.row == nil {
 		return time.Time{} // there is nothing to lose
 	}
+	last := t.newestGood()
 	if last == nil {
 		return t.firstBackupLateAt(v)
 	}
@@ -66,7 +67,7 @@ func (t *track) dumpLateAt(v state.View, overdue time.Time) time.Time {
 			return overdue // the dump was already late when this task stopped
 		}
 	}
-	if t.isAtRest(v) {
+	if t.isDumpSuspended(v) {
 		// The tasks of a stopped stack are deleted, but an attempt at a dump shows that they were still there.
 		run := t.openOrLastRun(api.RunBackup)
 		attemptedAt := cmp.Or(run.GetEndedAt(), run.GetCreatedAt()).AsTime()
@@ -81,8 +82,9 @@ func (t *track) dumpLateAt(v state.View, overdue time.Time) time.Time {
 	return overdue
 }
 
-// isAtRest reports whether a track needs a task for its dump, and an operator has stopped all that use the volume.
-func (t *track) isAtRest(v state.View) bool {
+// isDumpSuspended reports whether a track needs a task for its dump, and an operator has stopped all that use the
+// volume.
+func (t *track) isDumpSuspended(v state.View) bool {
 	if t.spec.Consistency != api.ConsistencyDump || t.row == nil {
 		return false
 	}

@@ -37,9 +37,9 @@ type parts []*part
 
 // allowedBackups returns the backups that a request may give to a track, newest first.
 func (t *track) allowedBackups(v state.View, r *api.RestoreVolumeRequest) []*api.Backup {
-	backups := t.usable
+	backups := t.unexpired
 	if t.row != nil {
-		// A copy is named after its lowest slot, which may have changed, so the row can have backups that t.usable
+		// A copy is named after its lowest slot, which may have changed, so the row can have backups that t.unexpired
 		// lacks. withoutDiscarded skips those of data that an operator has discarded.
 		backups = withoutDiscarded(v, backupsOfRow(v, t.row), t.row, r)
 	}
@@ -49,7 +49,7 @@ func (t *track) allowedBackups(v state.View, r *api.RestoreVolumeRequest) []*api
 // partsAround returns the matched parts for a request about one row. In a recovery, the volumes that were lost with it
 // take part even if another command recovers them, earlier or later, so that all commands arrive at the same set.
 func partsAround(v state.View, r *api.RestoreVolumeRequest, c choice) (all parts) {
-	for _, t := range ranked(subjectsOf(v, c.row.Stack())) {
+	for _, t := range declaredByRank(subjectsOf(v, c.row.Stack())) {
 		p := &part{track: t}
 		if r.Recover && t.needsRecovery(v) {
 			p.allowed = t.allowedBackups(v, r)
@@ -88,7 +88,7 @@ func (t *track) recoveredFrom(since time.Time) *api.Backup {
 		return nil // it has ended without changing the data
 	}
 	// An operation doesn't store the id of its backup, only that backup's time.
-	return first(t.usable, func(b *api.Backup) bool { return proto.Equal(b.TakenAt, op.TakenAt) })
+	return first(t.unexpired, func(b *api.Backup) bool { return proto.Equal(b.TakenAt, op.TakenAt) })
 }
 
 // match chooses the backups that aren't chosen yet, from the files to the databases.
@@ -142,7 +142,7 @@ func (p *part) isMatchFor(r *api.RestoreVolumeRequest, b *api.Backup, files *par
 	if files.chosen != nil {
 		// The files' backup lists what it follows, so it doesn't matter whether the two still have the same schedule.
 		// It has completed the set, so its time is the age of the set.
-		return isGood(b) && follows(files.chosen.Set, b) && !p.isTooOldToRecover(r, files.chosen)
+		return isGood(b) && follows(files.chosen, b) && !p.isTooOldToRecover(r, files.chosen)
 	}
 	// The files keep their data, and backupToFollow returns the backup of the database that fits it. That is the newest
 	// good one, unless the files were replaced since, as by an earlier recovery. As they get no backup, the present
@@ -171,7 +171,7 @@ func (p *part) isTooOldToRecover(r *api.RestoreVolumeRequest, ofSet *api.Backup)
 
 // completesSet reports whether a part's backup follows a good backup of each earlier part of its set that is restored.
 func (p *part) completesSet(b *api.Backup, earlier parts) bool {
-	isFollowed := func(other *api.Backup) bool { return isGood(other) && follows(b.Set, other) }
+	isFollowed := func(other *api.Backup) bool { return isGood(other) && follows(b, other) }
 	for _, db := range earlier {
 		if len(db.allowed) > 0 && p.comesAfter(db) && !slices.ContainsFunc(db.allowed, isFollowed) {
 			return false
@@ -181,7 +181,7 @@ func (p *part) completesSet(b *api.Backup, earlier parts) bool {
 }
 
 // comesAfter reports whether another part is in the same set, and is backed up before this one.
-func (p *part) comesAfter(other *part) bool { return slices.Contains(p.earlier(), other.track) }
+func (p *part) comesAfter(other *part) bool { return slices.Contains(p.earlierInSet(), other.track) }
 
 // hasRow reports whether a row has the data of a part. A part whose copy doesn't exist has no row of its own, and
 // matches any row of its volume.

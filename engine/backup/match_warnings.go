@@ -74,7 +74,7 @@ func mismatchWarning(db, files *part) string {
 			api.StackOfSubject(db.id), filesAt.Add(time.Second).UTC().Format(time.RFC3339))
 	}
 	// Even outside a set, the two match if the files were backed up after the database had been read.
-	if follows(files.chosen.Set, db.chosen) || !filesAt.Before(readUntil(db.chosen)) {
+	if follows(files.chosen, db.chosen) || !filesAt.Before(readUntil(db.chosen)) {
 		return ""
 	}
 	gap := max(takenAt(db.chosen).Sub(filesAt), time.Second).Round(time.Second)

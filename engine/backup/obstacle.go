@@ -19,20 +19,26 @@ type obstacle struct {
 	wakesService bool   // the dump's service is asleep, and a queued run wakes it; see startScheduled
 }
 
+// isLasting reports whether there is an obstacle that won't end by itself. o may be nil.
+func (o *obstacle) isLasting() bool { return o != nil && !o.temporary }
+
 // obstacleOf returns why a queued run can't start, apart from other runs, or nil.
 func (s *subject) obstacleOf(v state.View, run *api.BackupRun) *obstacle {
 	switch {
 	case s.isCluster():
 		return nil // the leader does the work, and needs no volume
 	case run.Kind == api.RunBackup:
-		return s.track(run.Copy, run.Target).obstacle(v)
-	case run.Kind == api.RunVerify && !s.hasUsable(run.Backup.GetId()):
+		if t := s.trackOf(run); t != nil {
+			return t.obstacle(v)
+		}
+		return &obstacle{why: phrase.BackupUndeclared}
+	case run.Kind == api.RunVerify && !s.hasUnexpired(run.Backup.GetId()):
 		return &obstacle{why: phrase.BackupDeleted(run.Backup.ShortID())}
 	}
 	return nodeObstacle(v.NodeNamed(run.NodeName), run.NodeName)
 }
 
-func (s *subject) hasUsable(id string) bool {
+func (s *subject) hasUnexpired(id string) bool {
 	return slices.ContainsFunc(s.backups, func(b *api.Backup) bool { return b.Id == id && b.ExpiredAt == nil })
 }
 
@@ -55,10 +61,10 @@ func nodeObstacle(n *api.Node, name string) *obstacle {
 	return nil
 }
 
-// obstacle returns why a track can't be backed up now, or nil. t is nil if a queued run's copy is gone.
+// obstacle returns why a track can't be backed up now, or nil.
 func (t *track) obstacle(v state.View) *obstacle {
 	switch {
-	case t == nil || t.spec == nil:
+	case !t.isDeclared():
 		return &obstacle{why: phrase.BackupUndeclared}
 	case v.IsRehearsal():
 		return &obstacle{why: phrase.Rehearsal}
@@ -147,7 +153,7 @@ func (t *track) isInitialized(stack *api.Stack, tasks []*api.Task) bool {
 	}
 	// Old tasks are deleted, so two other signs count as well: a backup of the same data, or a stack that has worked
 	// and runs no task on the volume now.
-	if len(t.usable) > 0 && t.usable[0].Generation == t.row.Generation {
+	if len(t.unexpired) > 0 && t.newest().Generation == t.row.Generation {
 		return true
 	}
 	return stack.StableRelease > 0 && !slices.ContainsFunc(tasks, state.Live)

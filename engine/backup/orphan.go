@@ -14,7 +14,7 @@ import (
 )
 
 // What becomes of backups and repositories once their stack is gone. Ordinary backups stay until an admin deletes them.
-// Those of a stack with a ttl, such as a preview, are marked as disposable, and go in three steps:
+// The backups of a stack with a ttl, such as a preview, are marked as disposable, and go in three steps:
 //
 //  1. Once the stack is gone, they get an OrphanedAt.
 //  2. They expire keepOrphaned later, or once the volume has left the trash if that takes longer.
@@ -28,23 +28,21 @@ func (s *subject) isOrphaned(v state.View) bool {
 	return !s.isCluster() && v.Stack(api.StackOfSubject(s.id)) == nil
 }
 
-// isDisposed reports whether a subject has no stack, no data on any node, and no run in progress.
-func (s *subject) isDisposed(v state.View) bool {
-	return s.isOrphaned(v) && len(v.Copies(s.id)) == 0 && len(s.open) == 0
+// hasOnlyBackupsLeft reports whether a subject has no stack, no data on any node, and no run in progress.
+func (s *subject) hasOnlyBackupsLeft(v state.View) bool {
+	return s.isOrphaned(v) && len(v.Copies(s.id)) == 0 && len(s.openRuns) == 0
 }
 
-// postponeDeletion reports whether nothing of an orphaned subject may leave a target now. If that will change, it also
-// arranges for the pass to be repeated.
-func (p *pass) postponeDeletion(target string) bool {
-	// The clock may be wrong (leap), or the stack may still run in another cluster that uses the target. Each backup of
-	// the cluster's state looks for such a cluster, so awaitsState repeats the pass after the next one. That serves for
-	// the clock too, because nothing else revisits a stack that is gone.
-	if p.leap != 0 || OtherWriter(p.v, target) != "" {
-		p.awaitsState = true
-		return true
+// mayDeleteOrWake reports whether the data of a stack that is gone may leave a target now. If that only has to wait, it
+// has the pass repeated.
+func (p *pass) mayDeleteOrWake(target string) bool {
+	// The stack may still run in another cluster that uses the target, which each backup of the state looks for. That
+	// backup is also the only event that revisits a stack that is gone.
+	if p.doubtsClock() || OtherWriter(p.v, target) != "" {
+		p.wakeAfterStateBackup()
+		return false
 	}
-	// A rehearsal never changes the real cluster's targets, and a restored cluster deletes nothing for a day.
-	return p.v.IsRehearsal() || !p.reachedOrWake(heldUntil(p.v))
+	return !p.v.IsRehearsal() && p.reachedOrWake(keepAllUntil(p.v))
 }
 
 // expireOrphans dates the disposable backups of a stack that is gone, and gives them up when their time has passed.
@@ -54,7 +52,7 @@ func (p *pass) expireOrphans(s *subject) {
 	}
 	c := &api.ChangeBackups{}
 	for _, b := range s.backups {
-		if !b.Disposable || b.ExpiredAt != nil || p.postponeDeletion(b.Target) {
+		if !b.Disposable || b.ExpiredAt != nil || !p.mayDeleteOrWake(b.Target) {
 			continue
 		}
 		switch {
@@ -62,9 +60,8 @@ func (p *pass) expireOrphans(s *subject) {
 			b = proto.CloneOf(b)
 			b.OrphanedAt = timestamppb.New(p.now)
 			c.Put = append(c.Put, b)
-		// If the time hasn't come, reachedOrWake has the pass repeated then.
-		case p.reachedOrWake(b.OrphanedAt.AsTime().Add(keepOrphaned)) && s.isDisposed(p.v):
-			c.Put = append(c.Put, expiredAt(b, p.now))
+		case p.reachedOrWake(b.OrphanedAt.AsTime().Add(keepOrphaned)) && s.hasOnlyBackupsLeft(p.v):
+			c.Put = append(c.Put, asExpired(b, p.now))
 		}
 	}
 	if len(c.Put) > 0 {
@@ -75,37 +72,37 @@ func (p *pass) expireOrphans(s *subject) {
 // disposableRuns returns the ended runs that may have left disposable data on a target, even if they have failed. The
 // last to end comes first. The last few stay until the repository is deleted.
 func (s *subject) disposableRuns(target string) []*api.BackupRun {
-	return filter(s.ended, func(r *api.BackupRun) bool { return r.Disposable && r.Target == target })
+	return filter(s.endedRuns, func(r *api.BackupRun) bool { return r.Disposable && r.Target == target })
 }
 
-// deletesRepository reports whether a forget run leaves its repository without any use. run.Forget must already list
-// the expired backups that it removes. The node still keeps a repository that has a snapshot which isn't disposable.
-func (p *pass) deletesRepository(s *subject, run *api.BackupRun) bool {
+// mayDeleteRepository reports whether a repository is of no use once the backups with these ids are removed. The node
+// still keeps a repository that has a snapshot which isn't disposable.
+func (p *pass) mayDeleteRepository(s *subject, target string, removed []string) bool {
 	if !s.isOrphaned(p.v) {
 		return false
 	}
 	for _, b := range s.backups {
-		if b.Target == run.Target && !slices.Contains(run.Forget, b.Id) {
+		if b.Target == target && !slices.Contains(removed, b.Id) {
 			return false
 		}
 	}
-	if p.postponeDeletion(run.Target) {
+	if !p.mayDeleteOrWake(target) {
 		return false
 	}
 	// The run removes the last backups. They have expired or an admin has removed them, so nothing is left to wait for,
 	// whether they were disposable or not.
-	if len(run.Forget) > 0 {
+	if len(removed) > 0 {
 		return true
 	}
 	// A first backup that was cut off leaves a repository without rows. That stays for as long as a backup would.
-	last := firstOrNil(s.disposableRuns(run.Target))
-	return last != nil && p.reachedOrWake(last.EndedAt.AsTime().Add(keepOrphaned)) && s.isDisposed(p.v)
+	last := firstOrNil(s.disposableRuns(target))
+	return last != nil && p.reachedOrWake(last.EndedAt.AsTime().Add(keepOrphaned)) && s.hasOnlyBackupsLeft(p.v)
 }
 
 // orphanProblem says what will become of the backups of a track whose stack is gone. Such a track only exists while it
-// has a usable backup.
+// has an unexpired backup.
 func (t *track) orphanProblem(v state.View) problem {
-	if slices.ContainsFunc(t.usable, func(b *api.Backup) bool { return !b.Disposable }) {
+	if slices.ContainsFunc(t.unexpired, func(b *api.Backup) bool { return !b.Disposable }) {
 		text := "the backups stay until an admin runs `orch backup rm " + t.id + " --all`"
 		return problem{"its stack is gone", manualAdvice(text)}
 	}
@@ -113,7 +110,7 @@ func (t *track) orphanProblem(v state.View) problem {
 	if slices.ContainsFunc(v.Copies(t.id), func(row *api.Volume) bool { return !row.InTrash() }) {
 		text = "the backups expire once the volume is removed with `orch volume rm " + t.id + "` and purged"
 	}
-	if since := t.usable[0].OrphanedAt; since != nil {
+	if since := t.newest().OrphanedAt; since != nil {
 		text += ", but not before " + since.AsTime().Add(keepOrphaned).Format(time.RFC3339)
 	}
 	return problem{"its stack had a ttl and is gone", manualAdvice(text)}
@@ -126,7 +123,7 @@ func (s *subject) stuckDeletions(v state.View) (all []*api.BackupStatus) {
 	}
 	for _, t := range v.BackupTargets() {
 		last := s.lastForget(t.Name)
-		if last.GetDeletesRepository() && keepsFailing(last) && !s.hasUsableOn(t.Name) {
+		if last.GetDeletesRepository() && keepsFailing(last) && !s.hasUnexpiredOn(t.Name) {
 			all = append(all, &api.BackupStatus{
 				Subject: s.id, Target: t.Name, State: api.BackupFailing, Runs: []*api.BackupRun{last},
 				Problem: "its stack is gone, but its backups cannot be removed: " + phrase.Reason(last),

@@ -12,15 +12,13 @@ import (
 type pass struct {
 	v       state.View
 	now     time.Time
-	leap    time.Duration         // not 0 while the clock may be wrong; see Planner.Leap
-	changed uint64                // index of the newest entry that is worth a backup of the cluster's state
-	urgent  map[string]uint64     // by target: index of the newest entry with an operator's backup
+	leap    time.Duration // see Planner.Leap
+	toSave  stateChanges
 	started map[nodeAndTarget]int // counts the runs that this and other passes over the same view start
 
-	commands []*api.Command
-	wake     time.Time // when to repeat the pass; zero: only after a change
-	// awaitsState is set if the pass is to be repeated after the next backup of the cluster's state.
-	awaitsState bool
+	commands          []*api.Command
+	wake              time.Time // when to repeat the pass; zero: only after a change
+	awaitsStateBackup bool      // see wakeAfterStateBackup
 }
 
 type nodeAndTarget struct{ nodeID, target string }
@@ -36,7 +34,8 @@ func (p *pass) plan(s *subject) {
 	if len(p.commands) > before {
 		return
 	}
-	// A run that starts is added to s.open, and may block the later ones. So queued runs go first, and removals last.
+	// A run that starts is added to s.openRuns, and may block the later ones. So queued runs go first, and removals
+	// last.
 	p.startQueued(s)
 	for _, t := range s.tracks {
 		p.scheduleBackup(t)
@@ -56,6 +55,11 @@ func (p *pass) putRun(run *api.BackupRun) {
 
 // wakeAt has the pass repeated at a time, at the latest. The zero time has no effect.
 func (p *pass) wakeAt(at time.Time) { p.wake = span.Earlier(p.wake, at) }
+
+// wakeAfterStateBackup has the pass repeated after the next backup of the cluster's state.
+func (p *pass) wakeAfterStateBackup() { p.awaitsStateBackup = true }
+
+func (p *pass) doubtsClock() bool { return p.leap != 0 }
 
 // reachedOrWake reports whether a time has come. If not, it has the pass repeated then.
 func (p *pass) reachedOrWake(at time.Time) bool {

@@ -18,12 +18,10 @@ type Planner struct {
 	// or is removed unless it is 0.
 	Leap time.Duration
 
-	// due has the stacks that have anything to do with backups, and when to look at each again; zero: when it changes.
-	due     map[string]time.Time
-	dirty   map[string]bool   // the stacks that Next has to look at
-	waiting map[string]bool   // the stacks to look at again after the next backup of the cluster's state
-	changed uint64            // index of the newest entry that is worth a backup of the cluster's state
-	urgent  map[string]uint64 // by target: index of the newest entry with an operator's backup
+	wakeOf              map[string]time.Time // pass.wake of each stack that has anything to do with backups
+	dirty               map[string]bool      // the stacks that Next has to look at
+	awaitingStateBackup map[string]bool      // the stacks that become dirty with the next backup of the cluster's state
+	toSave              stateChanges
 }
 
 // stateStack stands for the cluster's state among the names of stacks, as in api.StackOfSubject.
@@ -32,11 +30,11 @@ const stateStack = ""
 // Next returns the commands that are due, and when the next ones are. It only reads the stacks that are due or that
 // Note has marked.
 func (p *Planner) Next(v state.View, now time.Time) (commands []*api.Command, wake time.Time) {
-	if p.due == nil {
+	if p.wakeOf == nil {
 		p.lookAtAll(v)
-		p.changed = v.Index()
+		p.toSave.lastImportant = v.Index()
 	}
-	for stack, at := range p.due {
+	for stack, at := range p.wakeOf {
 		if !at.IsZero() && !at.After(now) {
 			p.dirty[stack] = true
 		}
@@ -45,11 +43,11 @@ func (p *Planner) Next(v state.View, now time.Time) (commands []*api.Command, wa
 	stacks := slices.Sorted(maps.Keys(p.dirty))
 	clear(p.dirty)
 	for _, stack := range stacks {
-		pass := &pass{v: v, now: now, leap: p.Leap, changed: p.changed, urgent: p.urgent, started: started}
+		pass := &pass{v: v, now: now, leap: p.Leap, toSave: p.toSave, started: started}
 		p.planStack(pass, stack)
 		commands = append(commands, pass.commands...)
 	}
-	for _, at := range p.due {
+	for _, at := range p.wakeOf {
 		wake = span.Earlier(wake, at)
 	}
 	return commands, wake
@@ -59,7 +57,7 @@ func (p *Planner) Next(v state.View, now time.Time) (commands []*api.Command, wa
 func (p *Planner) planStack(pass *pass, stack string) {
 	subjects := subjectsOf(pass.v, stack)
 	if len(subjects) == 0 {
-		delete(p.due, stack)
+		delete(p.wakeOf, stack)
 		return
 	}
 	// Databases come first, so that their files see the runs that they have to wait for.
@@ -67,9 +65,9 @@ func (p *Planner) planStack(pass *pass, stack string) {
 	for _, s := range subjects {
 		pass.plan(s)
 	}
-	p.due[stack] = pass.wake
-	if pass.awaitsState {
-		p.waiting[stack] = true
+	p.wakeOf[stack] = pass.wake
+	if pass.awaitsStateBackup {
+		p.awaitingStateBackup[stack] = true
 	}
 	if len(pass.commands) > 0 { // they may be refused, and then no change would mark the stack
 		p.dirty[stack] = true
@@ -77,10 +75,10 @@ func (p *Planner) planStack(pass *pass, stack string) {
 }
 
 func (p *Planner) lookAtAll(v state.View) {
-	p.due = map[string]time.Time{}
+	p.wakeOf = map[string]time.Time{}
 	p.dirty = map[string]bool{stateStack: true}
-	p.waiting = map[string]bool{}
-	p.urgent = map[string]uint64{}
+	p.awaitingStateBackup = map[string]bool{}
+	p.toSave.lastRequestedBackup = map[string]uint64{}
 	for _, stack := range stacksOf(v) {
 		p.dirty[stack] = true
 	}
@@ -88,12 +86,12 @@ func (p *Planner) lookAtAll(v state.View) {
 
 // Note marks the stacks that a change of the state may concern.
 func (p *Planner) Note(c state.Change) {
-	if p.due == nil {
+	if p.wakeOf == nil {
 		return // the first call of Next looks at everything
 	}
 	for _, d := range c.Deltas {
 		if isImportant(d) {
-			p.changed = c.Index
+			p.toSave.lastImportant = c.Index
 			p.markIfBackedUp(stateStack)
 		}
 		p.noteDelta(c.Index, d)
@@ -155,22 +153,22 @@ func (p *Planner) noteDelta(index uint64, d state.Delta) {
 
 func (p *Planner) noteNewBackup(index uint64, b *api.Backup) {
 	if b.Subject == api.ClusterSubject {
-		maps.Copy(p.dirty, p.waiting)
-		clear(p.waiting)
+		maps.Copy(p.dirty, p.awaitingStateBackup)
+		clear(p.awaitingStateBackup)
 	} else if b.By != "" { // the operator's command waits until a backup of the state knows of this one
-		p.urgent[b.Target] = index
+		p.toSave.lastRequestedBackup[b.Target] = index
 	}
 }
 
 // markIfBackedUp marks a stack if it has anything to do with backups.
 func (p *Planner) markIfBackedUp(stack string) {
-	if _, ok := p.due[stack]; ok {
+	if _, ok := p.wakeOf[stack]; ok {
 		p.dirty[stack] = true
 	}
 }
 
 func (p *Planner) markAllBackedUp() {
-	for stack := range p.due {
+	for stack := range p.wakeOf {
 		p.dirty[stack] = true
 	}
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // rank is how early in its set a volume is backed up. The rows of a database name files, so the backup of the
-// files must not be older than that of the database.
+// files must not be older than the database's.
 type rank int
 
 const (

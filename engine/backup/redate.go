@@ -33,8 +33,8 @@ func (p *pass) redate(s *subject) bool {
 	// All times move back by the same amount, so that the latest becomes the present. But none moves before the newest
 	// backup that is dated correctly, or before the time that precedes it.
 	ahead := latest.Sub(p.now)
-	previous := takenAt(first(s.backups, func(b *api.Backup) bool { return !p.isFuture(b.TakenAt) }))
-	// s.backups has the newest first. If none is dated correctly, previous is the Unix epoch.
+	newestCorrect := first(s.backups, func(b *api.Backup) bool { return !p.isFuture(b.TakenAt) })
+	previous := takenAt(newestCorrect)
 	for _, t := range times { // these point into the rows of change
 		corrected := span.Later(previous.Add(time.Nanosecond), t.AsTime().Add(-ahead))
 		t.Seconds, t.Nanos = corrected.Unix(), int32(corrected.Nanosecond())
@@ -62,7 +62,7 @@ func (p *pass) cloneFutureRows(s *subject) (*api.ChangeBackups, []*timestamppb.T
 			times = append(times, timesOf(b)...)
 		}
 	}
-	for _, run := range slices.Concat(s.open, s.ended) {
+	for _, run := range slices.Concat(s.openRuns, s.endedRuns) {
 		if p.isFuture(run.CreatedAt) || p.isFuture(run.EndedAt) {
 			run = proto.CloneOf(run)
 			change.PutRuns = append(change.PutRuns, run)

@@ -3,7 +3,6 @@ package backup
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -19,12 +18,12 @@ func refuse(kind state.RefusalKind, format string, args ...any) error {
 	return &state.Refusal{Kind: kind, Text: fmt.Sprintf(format, args...)}
 }
 
-// find returns a subject that has or should have backups. That includes one that only has a run left, or a repository
-// that orch keeps failing to delete (stuckDeletions).
-func find(v state.View, id string) (*subject, error) {
+// findSubject returns a subject that has or should have backups. That includes one that only has a run left, or a
+// repository that orch keeps failing to delete (stuckDeletions).
+func findSubject(v state.View, id string) (*subject, error) {
 	s := loadInStack(v, id)
 	switch {
-	case len(s.tracks) > 0, len(s.open) > 0, len(s.stuckDeletions(v)) > 0:
+	case len(s.tracks) > 0, len(s.openRuns) > 0, len(s.stuckDeletions(v)) > 0:
 		return s, nil
 	case s.isCluster():
 		return nil, refuse(state.NotFound, "the cluster has no backup target; add one with `orch backup target add`")
@@ -46,7 +45,7 @@ func Request(
 	if api.IsStackName(r.Subject) && r.Kind == api.RunBackup {
 		return requestStack(v, r, by, now)
 	}
-	s, err := find(v, r.Subject)
+	s, err := findSubject(v, r.Subject)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -56,7 +55,7 @@ func Request(
 	}
 	var queued []*api.BackupRun
 	for i, run := range runs {
-		if open := first(s.open, func(o *api.BackupRun) bool { return isSameRequest(o, run) }); open != nil {
+		if open := first(s.openRuns, func(o *api.BackupRun) bool { return isSameRequest(o, run) }); open != nil {
 			runs[i] = open // a command that is repeated follows the run of the first one
 			continue
 		}
@@ -64,8 +63,7 @@ func Request(
 		if s.isCluster() { // it needs no queue, as the leader does the runs on a target one after the other
 			run.Step = api.BackupRunning
 			if run.Kind == api.RunBackup {
-				// The run was made from this track, so it exists.
-				run.RepositoryCheck = s.track("", run.Target).repositoryCheck(run)
+				run.RepositoryCheck = s.trackOf(run).repositoryCheck(run)
 			}
 		}
 		queued = append(queued, run)
@@ -111,8 +109,8 @@ func (s *subject) requestBackups(
 	v state.View, node *api.Node, target string, now time.Time,
 ) (runs []*api.BackupRun, err error) {
 	for _, t := range s.tracks {
-		if t.spec == nil {
-			continue // no backups are declared for it
+		if !t.isDeclared() {
+			continue
 		}
 		if node != nil && t.row.GetNodeId() != node.Id {
 			continue
@@ -121,7 +119,7 @@ func (s *subject) requestBackups(
 			continue
 		}
 		// With a temporary obstacle, the run waits in the queue.
-		if o := t.obstacle(v); o != nil && !o.temporary {
+		if o := t.obstacle(v); o.isLasting() {
 			return nil, o.refusal("cannot back up " + t.title())
 		}
 		runs = append(runs, t.newBackup(v, now))
@@ -153,17 +151,17 @@ func (s *subject) requestChecks(
 		}
 	}
 	for _, t := range s.tracks {
-		if len(t.usable) == 0 {
+		if len(t.unexpired) == 0 {
 			continue
 		}
 		if chosen != nil && s.track(chosen.Copy, chosen.Target) != t {
 			continue
 		}
 		// --target is meant for the cluster's state, where all backups of a track are on one target.
-		if target != "" && t.usable[0].Target != target {
+		if target != "" && t.newest().Target != target {
 			continue
 		}
-		run, o := t.newCheck(v, cmp.Or(chosen, t.usable[0]), node, now)
+		run, o := t.newCheck(v, cmp.Or(chosen, t.newest()), node, now)
 		if o != nil {
 			return nil, o.refusal("cannot verify " + t.title())
 		}
@@ -195,7 +193,7 @@ func Title(subject, copy, target string) string {
 	return fmt.Sprintf("volume %q", subject)
 }
 
-// Find returns the usable backup of a subject whose id starts with a text.
+// Find returns the unexpired backup of a subject whose id starts with a text.
 func Find(v state.View, subject, id string) (*api.Backup, error) {
 	found := filter(Usable(v, subject), func(b *api.Backup) bool { return id != "" && strings.HasPrefix(b.Id, id) })
 	switch len(found) {
@@ -209,78 +207,18 @@ func Find(v state.View, subject, id string) (*api.Backup, error) {
 
 // Cancel returns the change that ends the backups and checks of a subject that are in progress.
 func Cancel(v state.View, subject, by string, now time.Time) (*api.ChangeBackups, error) {
-	s, err := find(v, subject)
+	s, err := findSubject(v, subject)
 	if err != nil {
 		return nil, err
 	}
 	c := &api.ChangeBackups{}
-	for _, run := range s.open {
+	for _, run := range s.openRuns {
 		if run.Kind == api.RunBackup || run.Kind == api.RunVerify {
-			c.PutRuns = append(c.PutRuns, ended(run, api.OutcomeCancelled, phrase.CancelledBy(by), now))
+			c.PutRuns = append(c.PutRuns, withOutcome(run, api.OutcomeCancelled, phrase.CancelledBy(by), now))
 		}
 	}
 	if len(c.PutRuns) == 0 {
 		return nil, refuse(state.NotFound, "no backup or check of %q is in progress", subject)
 	}
 	return c, nil
-}
-
-// Delete returns the change that gives up backups of a subject, by the starts of their ids, or all of them.
-func Delete(v state.View, subject string, ids []string, now time.Time) (*api.ChangeBackups, error) {
-	s, err := find(v, subject)
-	if err != nil && len(v.Copies(subject)) > 0 { // without the advice to declare some
-		return nil, refuse(state.NotFound, "volume %q has no backups", subject)
-	}
-	if err != nil {
-		return nil, err
-	}
-	if v.IsRehearsal() {
-		return nil, (&obstacle{why: phrase.Rehearsal}).refusal("cannot delete backups")
-	}
-	chosen, err := s.backupsToDelete(v, ids)
-	if err != nil {
-		return nil, err
-	}
-	// Without its earlier forget runs, the subject's next one is due at once: an admin may need the room.
-	c := &api.ChangeBackups{DeleteRuns: filter(s.ended, func(r *api.BackupRun) bool { return r.Kind == api.RunForget })}
-	for _, b := range chosen {
-		if s.isBeingRead(b) {
-			return nil, refuse(state.InUse, "backup %s of %q is being restored or verified; try again when that has "+
-				"ended", b.ShortID(), subject)
-		}
-		c.Put = append(c.Put, expiredAt(b, now))
-	}
-	return c, nil
-}
-
-// backupsToDelete returns the backups that a request for a deletion means, each once.
-func (s *subject) backupsToDelete(v state.View, ids []string) (chosen []*api.Backup, err error) {
-	if len(ids) == 0 {
-		return s.allDeletable(v)
-	}
-	for _, id := range ids {
-		b, err := Find(v, s.id, id)
-		if err != nil {
-			return nil, err
-		}
-		if !slices.Contains(chosen, b) {
-			chosen = append(chosen, b)
-		}
-	}
-	return chosen, nil
-}
-
-// allDeletable returns the backups that `orch backup rm --all` gives up.
-func (s *subject) allDeletable(v state.View) ([]*api.Backup, error) {
-	all := Usable(v, s.id)
-	if !s.isCluster() && declaredBackup(s.release, s.id) == nil {
-		return all, nil
-	}
-	// A repository that has lost its keys is only created again once the rows of its backups are gone. So these may go
-	// although the subject is still backed up. Its other backups stay, and the response lists what goes.
-	if keyless := filter(all, s.isKeyless); len(keyless) > 0 {
-		return keyless, nil
-	}
-	return nil, refuse(state.InUse, "%q is still being backed up, so its backups can only be deleted by "+
-		"their ids; `orch backup ls %[1]s` lists them", s.id)
 }

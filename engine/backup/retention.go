@@ -36,26 +36,26 @@ var periods = []period{
 }
 
 // of returns the number of the period in which a backup was taken.
-func (u period) of(b *api.Backup) int64 { return u.number(b.TakenAt.AsTime()) }
+func (unit period) of(b *api.Backup) int64 { return unit.number(b.TakenAt.AsTime()) }
 
-// promised returns for how many periods a backup's own policy would have kept it, had the schedule run as declared.
-// For example, a policy that keeps 3 hourly backups and takes one every 6 hours keeps each for 18 hours.
-func (u period) promised(b *api.Backup) int64 {
-	periodsPerBackup := max(1, float64(b.Spec.GetEvery().AsDuration())/float64(u.length))
-	return int64(math.Ceil(periodsPerBackup * float64(u.count(b.Spec.GetKeep()))))
+// promisedPeriods returns for how many periods a backup's own policy would have kept it, had the schedule run as
+// declared. For example, a policy that keeps 3 hourly backups and takes one every 6 hours keeps each for 18 hours.
+func (unit period) promisedPeriods(b *api.Backup) int64 {
+	periodsPerBackup := max(1, float64(b.Spec.GetEvery().AsDuration())/float64(unit.length))
+	return int64(math.Ceil(periodsPerBackup * float64(unit.count(b.Spec.GetKeep()))))
 }
 
 // expire returns the backups of a track that are given up now that it has a new one. t may be nil. Retention runs at
 // no other time, so nothing expires while backups fail. The caller also skips it if the repository is damaged.
 func (p *pass) expire(t *track, made *api.Backup) (expired []*api.Backup) {
-	if t == nil || t.spec == nil {
+	if t == nil || !t.isDeclared() {
 		return nil
 	}
-	if p.leap != 0 || p.now.Before(heldUntil(p.v)) { // the clock may be wrong, or the cluster was just restored
+	if p.doubtsClock() || p.now.Before(keepAllUntil(p.v)) {
 		return nil
 	}
 	// The list is newest first. A track makes one backup at a time, so made was taken after all the others.
-	all := slices.Concat([]*api.Backup{made}, t.usable)
+	all := slices.Concat([]*api.Backup{made}, t.unexpired)
 	kept := retained(all, t.spec.Keep, p.now)
 	for i, b := range all {
 		// A preview's backup expires with its stack (orphan.go), so it replaces none that is permanent.
@@ -65,15 +65,14 @@ func (p *pass) expire(t *track, made *api.Backup) (expired []*api.Backup) {
 		if t.isCluster() && i < keptStates {
 			continue // the newest few backups of the cluster's state stay, whatever their periods
 		}
-		// A database's backup also stays while a backup of its files needs it as a match (isFollowed).
-		if !kept[b] && !t.isBeingRead(b) && !t.isFollowed(b) {
-			expired = append(expired, expiredAt(b, p.now))
+		if !kept[b] && !t.isBeingRead(b) && !t.isNeededBySet(b) {
+			expired = append(expired, asExpired(b, p.now))
 		}
 	}
 	return expired
 }
 
-func expiredAt(b *api.Backup, now time.Time) *api.Backup {
+func asExpired(b *api.Backup, now time.Time) *api.Backup {
 	b = proto.CloneOf(b)
 	b.ExpiredAt = timestamppb.New(now)
 	return b
@@ -88,14 +87,14 @@ func retained(all []*api.Backup, keep *api.BackupKeep, now time.Time) map[*api.B
 			kept[b] = true
 		}
 	}
-	for _, u := range periods {
-		groups := u.group(all)
-		for _, b := range newestGoodOfEach(groups, u.count(keep)) {
+	for _, unit := range periods {
+		groups := unit.group(all)
+		for _, b := range newestGoodOfEach(groups, unit.count(keep)) {
 			kept[b] = true
 		}
 		for _, group := range groups {
 			for i, b := range group {
-				if u.isStillPromised(b, group[:i], now) {
+				if unit.isStillPromised(b, group[:i], now) {
 					kept[b] = true
 				}
 			}
@@ -105,10 +104,10 @@ func retained(all []*api.Backup, keep *api.BackupKeep, now time.Time) map[*api.B
 }
 
 // group splits a list of backups, newest first, into one list for each period that has any.
-func (u period) group(all []*api.Backup) (groups [][]*api.Backup) {
+func (unit period) group(all []*api.Backup) (groups [][]*api.Backup) {
 	for len(all) > 0 {
 		n := 1
-		for n < len(all) && u.of(all[n]) == u.of(all[0]) {
+		for n < len(all) && unit.of(all[n]) == unit.of(all[0]) {
 			n++
 		}
 		groups = append(groups, all[:n])
@@ -130,18 +129,18 @@ func newestGoodOfEach(groups [][]*api.Backup, count uint32) (kept []*api.Backup)
 
 // isStillPromised is the rule of a backup's own policy: it stays for the promised time, unless one of the newer
 // backups of its period replaces it. So a deployer can't delete it by changing the policy or by causing backups.
-func (u period) isStillPromised(b *api.Backup, newer []*api.Backup, now time.Time) bool {
-	periodsAgo := u.number(now.UTC()) - u.of(b)
-	if periodsAgo >= u.promised(b) {
+func (unit period) isStillPromised(b *api.Backup, newer []*api.Backup, now time.Time) bool {
+	periodsAgo := unit.number(now.UTC()) - unit.of(b)
+	if periodsAgo >= unit.promisedPeriods(b) {
 		return false
 	}
-	return !slices.ContainsFunc(newer, func(other *api.Backup) bool { return u.replaces(other, b) })
+	return !slices.ContainsFunc(newer, func(other *api.Backup) bool { return unit.replaces(other, b) })
 }
 
 // replaces reports whether a newer backup of the same period takes over the promise of an older one.
-func (u period) replaces(newer, older *api.Backup) bool {
+func (unit period) replaces(newer, older *api.Backup) bool {
 	switch {
-	case u.promised(newer) < u.promised(older):
+	case unit.promisedPeriods(newer) < unit.promisedPeriods(older):
 		return false // it will go sooner
 	case isRefuted(newer) && isGood(older):
 		return false
@@ -151,4 +150,27 @@ func (u period) replaces(newer, older *api.Backup) bool {
 		return false // an operator's backup doesn't replace one of the schedule
 	}
 	return true
+}
+
+// isNeededBySet reports whether a database's backup has to stay as the match for a backup of its files.
+func (t *track) isNeededBySet(b *api.Backup) bool {
+	return slices.ContainsFunc(t.set, func(other *track) bool { return other.rank > t.rank && other.needsAsMatch(b) })
+}
+
+// needsAsMatch reports whether a track needs a backup of an earlier track to complete one of its own sets.
+func (t *track) needsAsMatch(b *api.Backup) bool {
+	if follows(t.openRun(api.RunBackup), b) {
+		return true
+	}
+	// The newest complete set always stays whole, so that a restore finds a match.
+	newestInSet := first(t.unexpired, func(own *api.Backup) bool {
+		return isGood(own) && len(own.Set.GetFollows()) > 0
+	})
+	if follows(newestInSet, b) {
+		return true
+	}
+	// Older sets only stay whole if both have the same policy. Otherwise this track's would override the other's.
+	return slices.ContainsFunc(t.unexpired, func(own *api.Backup) bool {
+		return follows(own, b) && proto.Equal(own.Spec.GetKeep(), b.Spec.GetKeep())
+	})
 }

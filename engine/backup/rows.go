@@ -8,13 +8,16 @@ import (
 	"orch/engine/state"
 )
 
-// What the rows of backups and runs say, and how to pick from lists of them.
+// What the rows of backups say, and how to pick from lists of them.
 
 func isVerified(b *api.Backup) bool { return b.GetCheck().GetOk() }
 
 func isRefuted(b *api.Backup) bool { return b.GetCheck() != nil && !b.Check.Ok }
 
 func isGood(b *api.Backup) bool { return !isRefuted(b) }
+
+// lacksData reports whether a check of its repository has refuted a backup. Such a check is only recorded if it fails.
+func lacksData(b *api.Backup) bool { return b.Check.GetOfRepository() }
 
 // takenAt returns when a backup was taken. For nil, it returns the Unix epoch, which is before any backup.
 func takenAt(b *api.Backup) time.Time { return b.GetTakenAt().AsTime() }
@@ -39,12 +42,6 @@ func preferGood(backups []*api.Backup) *api.Backup {
 	}
 	return firstOrNil(backups)
 }
-
-// isRequested reports whether an operator has asked for a run, as opposed to the schedule.
-func isRequested(run *api.BackupRun) bool { return run.By != "" }
-
-// hasFailed reports whether a run, which may be nil, has ended with a failure.
-func hasFailed(run *api.BackupRun) bool { return run.GetOutcome() == api.OutcomeFailed }
 
 // findNode returns the node that an operator means by a name or an id, or nil.
 func findNode(v state.View, nameOrID string) *api.Node {

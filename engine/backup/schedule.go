@@ -17,7 +17,7 @@ const (
 
 // scheduleBackup starts a backup of a track if one is due.
 func (p *pass) scheduleBackup(t *track) {
-	if t.spec == nil || t.openRun(api.RunBackup) != nil {
+	if !t.isDeclared() || t.openRun(api.RunBackup) != nil {
 		return
 	}
 	due := t.backupDue(p.v)
@@ -37,8 +37,8 @@ func (t *track) backupDue(v state.View) time.Time {
 
 // backupNeededAt is backupDue without the pause after a failure. last is the track's last attempt, or nil.
 func (t *track) backupNeededAt(last *api.BackupRun) time.Time {
-	newest := t.newest()
-	// It is needed now if it is the first, a retry, or has to follow a new backup of the stack's database (set.go).
+	newest := t.newestOnTarget()
+	// It is needed now if it is the first, a retry, or has to follow a new backup of the stack's database.
 	if newest == nil || hasFailed(last) || t.isDueForSet() {
 		return time.Time{}
 	}
@@ -48,19 +48,18 @@ func (t *track) backupNeededAt(last *api.BackupRun) time.Time {
 	}
 	due := start.Add(t.spec.Every.AsDuration())
 
-	// Data that has replaced what the newest backup has is unprotected, so it doesn't wait for the schedule. returnedAt
-	// covers data that has come back from the trash.
-	replacedAt := span.Later(t.filledAt(), t.returnedAt(newest))
+	// Data that has replaced what the newest backup has is unprotected, so it doesn't wait for the schedule.
+	replacedAt := span.Later(t.importedAt(), t.undeletedAt(newest))
 	if takenAt(newest).Before(replacedAt) {
 		return span.Earlier(due, replacedAt)
 	}
 	return due
 }
 
-// filledAt returns when a track's copy got data that its backups can't have, by an import or from another volume's
+// importedAt returns when a track's copy got data that its backups can't have, by an import or from another volume's
 // backup, or else the zero time. A copy that started empty doesn't count: an immediate backup of it would become the
 // newest, just when the operator wants to restore the one before.
-func (t *track) filledAt() time.Time {
+func (t *track) importedAt() time.Time {
 	op := t.row.GetOperation()
 	isFromOtherVolume := op.GetKind() == api.OperationRestore && op.RunSubject != t.id
 	isForeign := isFromOtherVolume || op.GetKind() == api.OperationImport
@@ -97,7 +96,6 @@ func retryPause(last *api.BackupRun) time.Duration {
 	if stopsTasks(last) {
 		pause = firstStopRetry
 	}
-	// Failures only counts the runs before last. The limit keeps the shift from overflowing.
-	doublings := min(last.Failures, 10)
+	doublings := min(attemptOf(last)-1, 10) // the limit keeps the shift from overflowing
 	return min(pause<<doublings, maxRetryPause)
 }

@@ -16,7 +16,7 @@ import (
 // removed isn't part of the stack any more.
 func findStack(v state.View, name string) ([]*track, error) {
 	isOfRemovedNode := func(t *track) bool { return t.row.GetPerNode() && v.Node(t.row.NodeId) == nil }
-	tracks := slices.DeleteFunc(ranked(subjectsOf(v, name)), isOfRemovedNode)
+	tracks := slices.DeleteFunc(declaredByRank(subjectsOf(v, name)), isOfRemovedNode)
 	if len(tracks) > 0 {
 		return tracks, nil
 	}
@@ -46,16 +46,16 @@ func requestStack(
 	}
 	var runs, queued []*api.BackupRun
 	for _, t := range tracks {
-		if o := t.obstacle(v); o != nil && !o.temporary { // a queued run waits out a temporary one, such as a move
+		if o := t.obstacle(v); o.isLasting() { // a queued run waits out a temporary one, such as a move
 			return nil, nil, o.refusal("cannot back up " + t.title())
 		}
 		run := t.newBackup(v, now)
 		run.By = by
-		run.Set = &api.BackupSet{} // on a queued run, this marks a request for the stack
+		markAsStackRequest(run)
 
 		// A repeated command reuses the runs of the first one. But if the database has just got a new run, a run of the
 		// files that has already started would be older than the database's backup. The files then need a new run too.
-		open := first(t.open, func(other *api.BackupRun) bool {
+		open := first(t.openRuns, func(other *api.BackupRun) bool {
 			isTooEarly := len(queued) > 0 && !IsQueued(other)
 			return isSameRequest(other, run) && other.Set != nil && !isTooEarly
 		})

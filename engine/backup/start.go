@@ -1,15 +1,11 @@
 package backup
 
 import (
-	"cmp"
-	"crypto/sha256"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/engine/api"
 	"orch/engine/state"
@@ -24,8 +20,6 @@ import (
 //     pass makes a new one, as the work is still due.
 
 const (
-	// defaultTimeout is for runs that have no declaration.
-	defaultTimeout = 12 * time.Hour
 	// queueTimeout is how long a queued run waits for a release or an operation.
 	queueTimeout = 10 * time.Minute
 	// maxRunsPerNode is how many runs on one target a node may have before the schedule waits. Operators don't.
@@ -34,77 +28,10 @@ const (
 	recheckAfter = 5 * time.Second
 )
 
-// newRun returns a run without a node and a step, which is queued until start gives it those.
-func newRun(v state.View, s *subject, kind, target, copy string, spec *api.BackupSpec, now time.Time) *api.BackupRun {
-	// The time keeps a cluster that was restored, and so has returned to an old index, from using an id again.
-	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %q %q %d %d", s.id, kind, target, copy, now.UnixNano(), v.Index()))
-	run := &api.BackupRun{
-		Subject: s.id, Id: fmt.Sprintf("%s-%x", now.UTC().Format("20060102-150405"), sum[:6]), Kind: kind,
-		Target: target, Copy: copy, Spec: proto.CloneOf(spec), CreatedAt: timestamppb.New(now),
-		Deadline: timestamppb.New(now.Add(cmp.Or(spec.GetTimeout().AsDuration(), defaultTimeout))),
-	}
-	if spec != nil {
-		run.Spec.Origin = "" // rows don't record the position in the playbook
-	}
-	if last := s.lastLike(run); hasFailed(last) {
-		run.Failures = last.Failures + 1
-	}
-	return run
-}
-
-// lastForget returns the last forget run that has ended on a target, or nil.
-func (s *subject) lastForget(target string) *api.BackupRun {
-	return s.lastLike(&api.BackupRun{Target: target, Kind: api.RunForget})
-}
-
-// lastLike returns the last run that has ended with the same kind, target and copy, or nil.
-func (s *subject) lastLike(run *api.BackupRun) *api.BackupRun {
-	return first(s.ended, func(r *api.BackupRun) bool {
-		return r.Kind == run.Kind && r.Target == run.Target && r.Copy == run.Copy
-	})
-}
-
-// newBackup returns a queued run that backs up a track.
-func (t *track) newBackup(v state.View, now time.Time) *api.BackupRun {
-	run := newRun(v, t.subject, api.RunBackup, t.spec.Target, t.copy, t.spec, now)
-	run.NodeName, run.Backup = t.row.GetNodeName(), t.newest()
-	return run
-}
-
-// IsQueued reports whether a run waits for the leader's loop to start it.
-func IsQueued(run *api.BackupRun) bool { return run.Open() && run.Step == "" }
-
-// blockingRun returns the started run that another one has to wait for, or nil.
-func (s *subject) blockingRun(run *api.BackupRun) *api.BackupRun {
-	return first(s.open, func(other *api.BackupRun) bool { return !IsQueued(other) && s.areExclusive(run, other) })
-}
-
-// areExclusive reports whether two runs of the subject must not be in progress at the same time.
-func (s *subject) areExclusive(a, b *api.BackupRun) bool {
-	// A copy of a volume has one run of each kind at a time, even if its target has changed.
-	if !s.isCluster() && a.Kind == b.Kind && a.Copy == b.Copy {
-		return true
-	}
-	if a.Target != b.Target {
-		return false
-	}
-	if a.Kind == api.RunForget || b.Kind == api.RunForget {
-		return true // restic locks the repository exclusively for a removal
-	}
-	if a.Kind != b.Kind {
-		return false
-	}
-	if s.isCluster() {
-		return true // both belong to the same track
-	}
-	// The first backup creates the repository, and two copies that do so at once would damage it.
-	return !s.hasUsableOn(a.Target)
-}
-
 // startQueued starts the queued runs, oldest first, or fails those that can't start.
 func (p *pass) startQueued(s *subject) {
-	for _, run := range slices.Backward(filter(s.open, IsQueued)) {
-		if s.blockingRun(run) != nil || p.awaitsPredecessor(s, run) {
+	for _, run := range slices.Backward(filter(s.openRuns, IsQueued)) {
+		if s.blockingRun(run) != nil || p.awaitsEarlierInSet(s, run) {
 			continue
 		}
 		o := p.start(s, run)
@@ -112,7 +39,7 @@ func (p *pass) startQueued(s *subject) {
 			continue
 		}
 		if !o.temporary || p.reachedOrWake(run.CreatedAt.AsTime().Add(queueTimeout)) {
-			p.putRun(ended(run, api.OutcomeFailed, o.why, p.now))
+			p.putRun(withOutcome(run, api.OutcomeFailed, o.why, p.now))
 		}
 	}
 }
@@ -125,7 +52,7 @@ func (p *pass) start(s *subject, queued *api.BackupRun) *obstacle {
 	run := proto.CloneOf(queued)
 	run.Step = api.BackupRunning
 	if run.Kind == api.RunBackup {
-		s.track(run.Copy, run.Target).prepareBackup(run)
+		s.trackOf(run).prepareBackup(run)
 	} else if !s.isCluster() {
 		run.NodeId = p.v.NodeNamed(run.NodeName).Id // obstacleOf has checked that the node exists
 	}
@@ -141,29 +68,25 @@ func (p *pass) start(s *subject, queued *api.BackupRun) *obstacle {
 	}
 	p.started[nodeAndTarget{run.NodeId, run.Target}]++
 	// The rest of this pass has to see the run, as it may block others. Its queued version, if any, stays in the list.
-	s.open = append(s.open, run)
+	s.openRuns = append(s.openRuns, run)
 	p.propose(change)
 	return nil
 }
 
-func stopsTasks(run *api.BackupRun) bool {
-	return run.Kind == api.RunBackup && run.Spec.GetConsistency() == api.ConsistencyStop
-}
-
 // prepareBackup fills in the fields of a backup's run that may have changed while it was queued.
 func (t *track) prepareBackup(run *api.BackupRun) {
-	run.Backup = t.newest()
+	run.Backup = t.newestOnTarget()
 	if t.row != nil {
 		run.NodeId, run.NodeName = t.row.NodeId, t.row.NodeName
 		run.VolumeKey, run.Generation = t.row.Key(), t.row.Generation
 	}
-	run.RepositoryCheck = t.repositoryCheck(run) // reads run.Backup
-	run.Set = t.placeInSet(run)
+	run.RepositoryCheck = t.repositoryCheck(run)
+	run.Set = t.placeInSet(triggerOf(run))
 }
 
 // startScheduled starts a run of the schedule if nothing is in its way.
 func (p *pass) startScheduled(s *subject, run *api.BackupRun) {
-	if s.blockingRun(run) != nil || p.v.IsRehearsal() || p.awaitsPredecessor(s, run) {
+	if s.blockingRun(run) != nil || p.v.IsRehearsal() || p.awaitsEarlierInSet(s, run) {
 		return
 	}
 	// A sleeping service only wakes for a dump that is queued. So that run isn't dropped: start meets the same
@@ -195,10 +118,46 @@ func runsAt(v state.View, n *api.Node, target string) int {
 	return len(filter(v.BackupRunsAt(n.Id), func(r *api.BackupRun) bool { return r.Target == target }))
 }
 
-// awaitsPredecessor reports whether a run waits for an earlier backup of its set. If that wait has a deadline,
+// awaitsEarlierInSet reports whether a run waits for an earlier backup of its set. If that wait has a deadline,
 // the pass is repeated then.
-func (p *pass) awaitsPredecessor(s *subject, run *api.BackupRun) bool {
-	t, until := s.track(run.Copy, run.Target).predecessor(run, p.now)
-	p.wakeAt(until)
-	return t != nil
+func (p *pass) awaitsEarlierInSet(s *subject, run *api.BackupRun) bool {
+	wait := s.waitInSet(run, p.now)
+	if wait != nil {
+		p.wakeAt(wait.deadline)
+	}
+	return wait != nil
+}
+
+// Awaited returns what a queued run waits for, or nil.
+func Awaited(v state.View, run *api.BackupRun, now time.Time) *api.Phrase {
+	return loadInStack(v, run.Subject).awaited(v, run, now)
+}
+
+// awaited names the conditions that startQueued and startScheduled wait for, and has to change with them.
+func (s *subject) awaited(v state.View, run *api.BackupRun, now time.Time) *api.Phrase {
+	if r := s.blockingRun(run); r != nil {
+		return phrase.AwaitsRun(r.Kind)
+	}
+	if o := s.obstacleOf(v, run); o != nil {
+		return o.why
+	}
+	if wait := s.waitInSet(run, now); wait != nil {
+		return phrase.AwaitsBackupOf(wait.volume)
+	}
+	if n := v.NodeNamed(run.NodeName); n != nil && !isRequested(run) && runsAt(v, n, run.Target) >= maxRunsPerNode {
+		return phrase.AwaitsOtherRuns(n.Name)
+	}
+	return nil
+}
+
+// waitsFor returns what keeps a declared track's queued run, or else the backup that is due, from starting; or nil.
+func (t *track) waitsFor(v state.View, now time.Time) *api.Phrase {
+	if queued := first(t.openRuns, func(r *api.BackupRun) bool { return t.owns(r) && IsQueued(r) }); queued != nil {
+		return t.awaited(v, queued, now)
+	}
+	if t.openRun(api.RunBackup) != nil || t.backupDue(v).After(now) {
+		return nil
+	}
+	// A scheduled backup has no run while it waits, so this asks about the one that it would get.
+	return t.awaited(v, t.newBackup(v, now), now)
 }

@@ -13,7 +13,7 @@ import (
 	"orch/internal/span"
 )
 
-// Statuses returns how well the volumes of a stack are protected. For "", it returns that of the cluster's state and of
+// Statuses returns how well the volumes of a stack are protected. For "", it covers the cluster's state and
 // all stacks.
 func Statuses(v state.View, now time.Time, stack string) (all []*api.BackupStatus) {
 	stacks := []string{stack}
@@ -30,7 +30,7 @@ func Statuses(v state.View, now time.Time, stack string) (all []*api.BackupStatu
 
 // StatusesOf returns the statuses of one subject. An error is a *state.Refusal.
 func StatusesOf(v state.View, now time.Time, subject string) ([]*api.BackupStatus, error) {
-	s, err := find(v, subject)
+	s, err := findSubject(v, subject)
 	if err != nil {
 		return nil, err
 	}
@@ -47,15 +47,15 @@ func (s *subject) statuses(v state.View, now time.Time) (all []*api.BackupStatus
 func (t *track) status(v state.View, now time.Time) *api.BackupStatus {
 	st := &api.BackupStatus{
 		Subject: t.id, Copy: t.copy, Node: t.row.GetNodeName(), Spec: t.spec, State: api.BackupOff,
-		Last: first(t.usable, isGood), Verified: first(t.usable, isVerified), Count: uint32(len(t.usable)),
-		Runs: filter(t.open, t.owns),
+		Last: t.newestGood(), Verified: first(t.unexpired, isVerified), Count: uint32(len(t.unexpired)),
+		Runs: filter(t.openRuns, t.owns),
 	}
 	for _, kind := range []string{api.RunBackup, api.RunVerify, api.RunRestore, api.RunForget} {
 		if run := t.lastRun(kind); run != nil {
 			st.Runs = append(st.Runs, run)
 		}
 	}
-	if t.spec == nil {
+	if !t.isDeclared() {
 		t.describeUndeclared(v, st)
 		return st
 	}
@@ -67,24 +67,24 @@ func (t *track) status(v state.View, now time.Time) *api.BackupStatus {
 	if why := t.waitsFor(v, now); why != nil {
 		st.WaitsFor = phrase.Text(why)
 	}
-	for _, earlier := range t.earlier() {
+	for _, earlier := range t.earlierInSet() {
 		st.After = append(st.After, earlier.id)
 	}
 	st.After = slices.Compact(st.After) // the copies of a volume have the same id
-	lateAt := t.lateAt(v, st.Last)
+	lateAt := t.lateAt(v)
 	if !lateAt.IsZero() {
 		st.LateAt = timestamppb.New(lateAt)
 	}
 	var worst problem
-	st.State, worst = t.diagnose(v, st, now)
+	st.State, worst = t.diagnose(v, lateAt, now)
 	worst.writeTo(st)
 	return st
 }
 
-// describeUndeclared completes the status of a track that only has old backups. load only creates such a track for a
-// usable backup, so there is at least one.
+// describeUndeclared completes the status of a track that only has old backups. loadSubject only creates such a track
+// for an unexpired backup, so there is at least one.
 func (t *track) describeUndeclared(v state.View, st *api.BackupStatus) {
-	st.Target = t.usable[0].Target
+	st.Target = t.newest().Target
 	if t.isOrphaned(v) && !v.IsRehearsal() {
 		t.orphanProblem(v).writeTo(st)
 	}

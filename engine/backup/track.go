@@ -8,12 +8,12 @@ import (
 // track is what has a schedule and a retention of its own: a copy of a volume, or the cluster's state on one target.
 type track struct {
 	*subject
-	copy   string
-	target string          // only for the cluster's state: a volume's track continues when its target changes
-	spec   *api.BackupSpec // nil: no stack asks for backups
-	row    *api.Volume     // nil: the cluster's state, or the copy doesn't exist
-	usable []*api.Backup   // newest first
-	origin *api.Backup     // the newest backup whose data the row continues; may be nil
+	copy      string
+	target    string          // only for the cluster's state: a volume's track continues when its target changes
+	spec      *api.BackupSpec // nil: no stack asks for backups
+	row       *api.Volume     // nil: the cluster's state, or the copy doesn't exist
+	unexpired []*api.Backup   // newest first
+	origin    *api.Backup     // the newest backup whose data the row continues; may be nil
 
 	// These are sorted by rank, and include the track itself. They are empty unless it comes from subjectsOf.
 	set   []*track // the tracks of its stack with the same target and period
@@ -29,12 +29,12 @@ func (t *track) owns(run *api.BackupRun) bool { return t.matches(run.Copy, run.T
 
 // openRun returns the track's run of a kind that is queued or in progress, or nil.
 func (t *track) openRun(kind string) *api.BackupRun {
-	return first(t.open, func(run *api.BackupRun) bool { return run.Kind == kind && t.owns(run) })
+	return first(t.openRuns, func(run *api.BackupRun) bool { return run.Kind == kind && t.owns(run) })
 }
 
 // lastRun returns the track's run of a kind that has ended last, or nil.
 func (t *track) lastRun(kind string) *api.BackupRun {
-	return first(t.ended, func(run *api.BackupRun) bool { return run.Kind == kind && t.owns(run) })
+	return first(t.endedRuns, func(run *api.BackupRun) bool { return run.Kind == kind && t.owns(run) })
 }
 
 // openOrLastRun returns the track's open run of a kind, or else the one that has ended last, or nil.
@@ -48,9 +48,18 @@ func (t *track) openOrLastRun(kind string) *api.BackupRun {
 // hasData reports whether a track's copy exists, or has existed.
 func (t *track) hasData() bool { return t.row.GetExists() }
 
-// newest returns the newest backup on the declared target, or nil.
-func (t *track) newest() *api.Backup {
-	return first(t.usable, func(b *api.Backup) bool { return b.Target == t.spec.GetTarget() })
+// isDeclared reports whether the track should get new backups.
+func (t *track) isDeclared() bool { return t.spec != nil }
+
+// newest returns the newest backup on any target, or nil.
+func (t *track) newest() *api.Backup { return firstOrNil(t.unexpired) }
+
+// newestGood returns the newest backup that isn't refuted, or nil.
+func (t *track) newestGood() *api.Backup { return first(t.unexpired, isGood) }
+
+// newestOnTarget returns the newest backup on the declared target, or nil.
+func (t *track) newestOnTarget() *api.Backup {
+	return first(t.unexpired, func(b *api.Backup) bool { return b.Target == t.spec.GetTarget() })
 }
 
 // tasks returns the tasks that use the row, or have used it.

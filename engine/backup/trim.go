@@ -21,7 +21,7 @@ func (p *pass) trim(s *subject) {
 	counts := map[series]int{}
 	isGone := s.hasOnlyRunsLeft(p.v)
 	var obsolete []*api.BackupRun
-	for _, run := range s.ended { // the newest first
+	for _, run := range s.endedRuns { // the newest first
 		key := series{run.Kind, run.Target, run.Copy}
 		counts[key]++
 		if s.needsRun(p.v, run) {
@@ -42,7 +42,7 @@ func (s *subject) hasOnlyRunsLeft(v state.View) bool {
 		return false
 	}
 	// A preview's runs are the only record that its repository has yet to be deleted (orphan.go).
-	return !slices.ContainsFunc(s.ended, (*api.BackupRun).GetDisposable)
+	return !slices.ContainsFunc(s.endedRuns, (*api.BackupRun).GetDisposable)
 }
 
 // needsRun reports whether an ended run stays, however old it is.
@@ -54,6 +54,6 @@ func (s *subject) needsRun(v state.View, run *api.BackupRun) bool {
 		return true // a volume snapshot refers to it
 	}
 	// A failed read is a problem until one succeeds, and only the runs record that.
-	t := s.track(run.Copy, run.Target)
+	t := s.trackOf(run)
 	return t != nil && t.lastRead() == run
 }

@@ -24,11 +24,12 @@ func IsUnlisted(v state.View, r *api.RestoreVolumeRequest) bool {
 	return !slices.ContainsFunc(listed, func(b *api.Backup) bool { return strings.HasPrefix(b.Id, r.Backup) })
 }
 
-// completed fills in what restic doesn't store about an unlisted backup: the owner and mode of the volume's folder
-// (Root), its runtime, and how to load a dump. It takes these from the volume's other backups, rows and declaration.
-func completed(v state.View, unlisted *api.Backup) (*api.Backup, error) {
+// completeUnlisted fills in what restic doesn't store about an unlisted backup: the owner and mode of the volume's
+// folder (Root), its runtime, and how to load a dump. It takes these from the volume's other backups, rows and
+// declaration.
+func completeUnlisted(v state.View, unlisted *api.Backup) (*api.Backup, error) {
 	b := proto.CloneOf(unlisted)
-	s := load(v, unlisted.Subject)
+	s := loadSubject(v, unlisted.Subject)
 	similar := first(s.backups, func(other *api.Backup) bool { return other.Copy == b.Copy })
 	if similar == nil {
 		similar = firstOrNil(s.backups)

@@ -8,12 +8,11 @@ import (
 	"orch/engine/api"
 	"orch/engine/spec"
 	"orch/engine/state"
-	"orch/engine/state/phrase"
 )
 
-// What a backup waits for. A release holds up a backup while it replaces the tasks that the backup would pause, stop or
+// A release holds up a backup while it replaces the tasks that the backup would pause, stop or
 // run a dump in. But a rollout may rest for hours, as when a canary waits for approval, and backups must go on
-// meanwhile. The second half of the file explains all kinds of waits to operators.
+// meanwhile.
 
 // shortestRest is how long an op of a rollout must wait for backups to start meanwhile.
 const shortestRest = time.Minute
@@ -76,38 +75,4 @@ func isResting(v state.View, svc *api.Service) bool {
 	// An op that observes has either a duration, or takes Count samples at an Interval.
 	samplingTime := op.Interval.AsDuration() * time.Duration(op.Count)
 	return max(op.Duration.AsDuration(), samplingTime) >= shortestRest
-}
-
-// Awaited returns what a queued run waits for, or nil.
-func Awaited(v state.View, run *api.BackupRun, now time.Time) *api.Phrase {
-	return loadInStack(v, run.Subject).awaited(v, run, now)
-}
-
-// awaited names the conditions that startQueued and startScheduled (start.go) wait for, and has to change with them.
-func (s *subject) awaited(v state.View, run *api.BackupRun, now time.Time) *api.Phrase {
-	if r := s.blockingRun(run); r != nil {
-		return phrase.AwaitsRun(r.Kind)
-	}
-	if o := s.obstacleOf(v, run); o != nil {
-		return o.why
-	}
-	if t, _ := s.track(run.Copy, run.Target).predecessor(run, now); t != nil {
-		return phrase.AwaitsBackupOf(t.id)
-	}
-	if n := v.NodeNamed(run.NodeName); n != nil && !isRequested(run) && runsAt(v, n, run.Target) >= maxRunsPerNode {
-		return phrase.AwaitsOtherRuns(n.Name)
-	}
-	return nil
-}
-
-// waitsFor returns what keeps a declared track's queued run, or else the backup that is due, from starting; or nil.
-func (t *track) waitsFor(v state.View, now time.Time) *api.Phrase {
-	if queued := first(t.open, func(r *api.BackupRun) bool { return t.owns(r) && IsQueued(r) }); queued != nil {
-		return t.awaited(v, queued, now)
-	}
-	if t.openRun(api.RunBackup) != nil || t.backupDue(v).After(now) {
-		return nil
-	}
-	// A scheduled backup has no run while it waits, so this asks about the one that it would get.
-	return t.awaited(v, t.newBackup(v, now), now)
 }
