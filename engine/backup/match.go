@@ -21,16 +21,16 @@ import (
 //
 // "Database" and "files" are roles within a pair: the part with the lower rank (rank.go) is the database. In a stack
 // with three ranks, the middle part has both roles.
-//
-// A restore replaces data that is still there. A recovery (r.Recover) replaces data that is lost, so it is less willing
-// to give up new rows for the sake of a match; see isTooOldToRecover.
 
 // part is a track of a stack in which something is restored or recovered.
 type part struct {
 	*track
-	allowed []*api.Backup // those that it may get, newest first; empty: there is nothing to choose
-	chosen  *api.Backup   // matching only sets it if it is nil; if it stays nil, the part keeps its data
+	candidates []*api.Backup // among which matching chooses, newest first
+	chosen     *api.Backup   // nil: it keeps its data, unless it has candidates and is yet to be matched
 }
+
+// keepsData reports whether a part that has been matched gets no backup.
+func (p *part) keepsData() bool { return p.chosen == nil }
 
 // parts are the declared tracks of a stack, databases first.
 type parts []*part
@@ -39,38 +39,41 @@ type parts []*part
 func (t *track) allowedBackups(v state.View, r *api.RestoreVolumeRequest) []*api.Backup {
 	backups := t.unexpired
 	if t.row != nil {
-		// A copy is named after its lowest slot, which may have changed, so the row can have backups that t.unexpired
-		// lacks. withoutDiscarded skips those of data that an operator has discarded.
 		backups = withoutDiscarded(v, backupsOfRow(v, t.row), t.row, r)
 	}
-	return filter(backups, func(b *api.Backup) bool { return isInTime(b, r) })
+	return filter(backups, func(b *api.Backup) bool { return fitsRequestedTime(b, r) })
 }
 
-// partsAround returns the matched parts for a request about one row. In a recovery, the volumes that were lost with it
-// take part even if another command recovers them, earlier or later, so that all commands arrive at the same set.
+// partsAround returns the matched parts for a request about one row.
 func partsAround(v state.View, r *api.RestoreVolumeRequest, c choice) (all parts) {
 	for _, t := range declaredByRank(subjectsOf(v, c.row.Stack())) {
-		p := &part{track: t}
-		if r.Recover && t.needsRecovery(v) {
-			p.allowed = t.allowedBackups(v, r)
+		switch {
+		case r.Recover:
+			all = append(all, t.partInRecovery(v, r, c))
+		case t.row.Key() == c.row.Key():
+			all = append(all, &part{track: t, chosen: c.backup})
+		default: // a restore leaves the other volumes alone, and only warns if they don't match
+			all = append(all, &part{track: t})
 		}
-		isRequestedRow := t.row.Key() == c.row.Key()
-		if isRequestedRow {
-			// The row keeps the backup that choose has found if the operator has named it, or if there are no
-			// candidates. A plain restore never has any, so its parts only serve for the warnings.
-			hasCandidates := len(p.allowed) > 0
-			if r.Backup != "" || !hasCandidates {
-				p.chosen = c.backup
-			}
-		} else if r.Recover {
-			// An earlier command may have recovered this volume from the same loss, which fixes its backup. The
-			// requested row was intact when c.backup was taken, so a recovery from before then was about another loss.
-			p.chosen = t.recoveredFrom(takenAt(c.backup))
-		}
-		all = append(all, p)
 	}
 	all.match(r)
 	return all
+}
+
+// partInRecovery returns a track's part in the recovery of c.row. The volumes that were lost with that row are matched
+// even if another command recovers them, earlier or later, so that all commands arrive at the same set.
+func (t *track) partInRecovery(v state.View, r *api.RestoreVolumeRequest, c choice) *part {
+	p := &part{track: t}
+	if t.needsRecovery(v) {
+		p.candidates = t.allowedBackups(v, r)
+	}
+	if t.row.Key() != c.row.Key() {
+		// c.row was intact when c.backup was taken, so a recovery from before then was about another loss.
+		p.chosen = t.backupOfRecoverySince(takenAt(c.backup))
+	} else if r.Backup != "" || len(p.candidates) == 0 {
+		p.chosen = c.backup
+	}
+	return p
 }
 
 // needsRecovery reports whether a track's data is lost, and other replicas can't fill it again.
@@ -78,8 +81,9 @@ func (t *track) needsRecovery(v state.View) bool {
 	return t.row != nil && operation.IsLost(v, t.row) && !v.CanRefill(t.row)
 }
 
-// recoveredFrom returns the backup that a track gets or has got from a recovery that started after a time, or nil.
-func (t *track) recoveredFrom(since time.Time) *api.Backup {
+// backupOfRecoverySince returns the backup that a track gets or has got from a recovery that started after a time, or
+// nil.
+func (t *track) backupOfRecoverySince(since time.Time) *api.Backup {
 	op := t.row.GetOperation()
 	if op.GetKind() != api.OperationRecover || !op.StartedAt.AsTime().After(since) {
 		return nil
@@ -94,7 +98,7 @@ func (t *track) recoveredFrom(since time.Time) *api.Backup {
 // match chooses the backups that aren't chosen yet, from the files to the databases.
 func (all parts) match(r *api.RestoreVolumeRequest) {
 	for i, p := range slices.Backward(all) {
-		if p.chosen == nil && len(p.allowed) > 0 {
+		if p.chosen == nil && len(p.candidates) > 0 {
 			p.chosen = p.matchingBackup(r, all[:i], all[i+1:])
 		}
 	}
@@ -102,18 +106,16 @@ func (all parts) match(r *api.RestoreVolumeRequest) {
 
 // matchingBackup returns the backup for a part. The later parts are decided already, and the earlier ones come next.
 func (p *part) matchingBackup(r *api.RestoreVolumeRequest, earlier, later parts) *api.Backup {
-	// Expected has the ids of the backups in a plan that the operator has confirmed, and newestAllowed only returns one
-	// of these. So a backup that was made since then doesn't change the choice.
-	if len(r.Expected) > 0 {
-		if planned := newestAllowed(p.allowed, r); planned != nil {
+	if hasConfirmedPlan(r) { // a backup that was made since then must not change the choice
+		if planned := newestAllowed(p.candidates, r); planned != nil {
 			return planned
 		}
-		// The plan has no backup for this part. If the part is restored, describe (restore.go) refuses the request.
+		// The plan has no backup for this part. If the part is restored, describePlan refuses the request.
 	}
-	newest := preferGood(p.allowed)
+	newest := preferGood(p.candidates)
 	// A backup outside of any set comes from an older version of orch, or from a request for one volume. It was never
 	// meant to have a match, so a recovery doesn't skip it for lacking one.
-	if r.Recover && newest.Set == nil {
+	if r.Recover && !isInSet(newest) {
 		return newest
 	}
 	// Both roles are tried for each part. The last part has no later ones, so only the second rule can apply to it.
@@ -129,7 +131,7 @@ func (p *part) matchingBackup(r *api.RestoreVolumeRequest, earlier, later parts)
 // matchAsDatabase returns the oldest of a part's backups that the data of any later part follows, or nil. It takes the
 // oldest because files that follow a newer backup are also new enough for that one.
 func (p *part) matchAsDatabase(r *api.RestoreVolumeRequest, later parts) *api.Backup {
-	for _, b := range slices.Backward(p.allowed) {
+	for _, b := range slices.Backward(p.candidates) {
 		if slices.ContainsFunc(later, func(files *part) bool { return p.isMatchFor(r, b, files) }) {
 			return b
 		}
@@ -139,7 +141,7 @@ func (p *part) matchAsDatabase(r *api.RestoreVolumeRequest, later parts) *api.Ba
 
 // isMatchFor reports whether backup b of a database is the one that fits the data which some files will have.
 func (p *part) isMatchFor(r *api.RestoreVolumeRequest, b *api.Backup, files *part) bool {
-	if files.chosen != nil {
+	if !files.keepsData() {
 		// The files' backup lists what it follows, so it doesn't matter whether the two still have the same schedule.
 		// It has completed the set, so its time is the age of the set.
 		return isGood(b) && follows(files.chosen, b) && !p.isTooOldToRecover(r, files.chosen)
@@ -152,7 +154,7 @@ func (p *part) isMatchFor(r *api.RestoreVolumeRequest, b *api.Backup, files *par
 
 // matchAsFiles returns a part's newest good backup for which all earlier parts have a match, or nil.
 func (p *part) matchAsFiles(r *api.RestoreVolumeRequest, earlier parts) *api.Backup {
-	complete := first(p.allowed, func(b *api.Backup) bool { return isGood(b) && p.completesSet(b, earlier) })
+	complete := first(p.candidates, func(b *api.Backup) bool { return isGood(b) && p.completesSet(b, earlier) })
 	if complete == nil || p.isTooOldToRecover(r, complete) {
 		return nil
 	}
@@ -166,14 +168,14 @@ func (p *part) matchAsFiles(r *api.RestoreVolumeRequest, earlier parts) *api.Bac
 // For example, the backups of the uploads have failed for three days, while the database's went on. A recovery can't be
 // reversed, so it must not give up three days of rows. It takes the newest backup instead.
 func (p *part) isTooOldToRecover(r *api.RestoreVolumeRequest, ofSet *api.Backup) bool {
-	return r.Recover && takenAt(preferGood(p.allowed)).After(overdueAt(ofSet, p.spec))
+	return r.Recover && takenAt(preferGood(p.candidates)).After(overdueAt(ofSet, p.spec))
 }
 
 // completesSet reports whether a part's backup follows a good backup of each earlier part of its set that is restored.
 func (p *part) completesSet(b *api.Backup, earlier parts) bool {
 	isFollowed := func(other *api.Backup) bool { return isGood(other) && follows(b, other) }
 	for _, db := range earlier {
-		if len(db.allowed) > 0 && p.comesAfter(db) && !slices.ContainsFunc(db.allowed, isFollowed) {
+		if len(db.candidates) > 0 && p.comesAfter(db) && !slices.ContainsFunc(db.candidates, isFollowed) {
 			return false
 		}
 	}
@@ -189,11 +191,10 @@ func (p *part) hasRow(row *api.Volume) bool {
 	return p.id == row.Id && (p.row == nil || p.row.Key() == row.Key())
 }
 
-// backupOf returns the backup that was chosen for a row, or else the fallback.
-func (all parts) backupOf(row *api.Volume, fallback *api.Backup) *api.Backup {
-	p := first(all, func(p *part) bool { return p.hasRow(row) })
-	if p == nil || p.chosen == nil {
-		return fallback
+// chosenFor returns the backup that was chosen for a row, or nil.
+func (all parts) chosenFor(row *api.Volume) *api.Backup {
+	if p := first(all, func(p *part) bool { return p.hasRow(row) }); p != nil {
+		return p.chosen
 	}
-	return p.chosen
+	return nil
 }

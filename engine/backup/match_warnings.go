@@ -9,9 +9,6 @@ import (
 	"orch/internal/span"
 )
 
-// Warnings about the result of match.go, which defines parts and what it means that a backup follows another one. A
-// part whose chosen backup is nil keeps its present data.
-
 // warnings returns how the chosen backups fail to match the rest of their stack. rows are the rows that this command
 // restores. A pair of parts is only compared if the command restores at least one of them.
 func (all parts) warnings(rows []*api.Volume, r *api.RestoreVolumeRequest) (texts []string) {
@@ -24,7 +21,7 @@ func (all parts) warnings(rows []*api.Volume, r *api.RestoreVolumeRequest) (text
 			if !isRestored(p) && !isRestored(earlier) {
 				continue
 			}
-			if earlier.chosen == nil && api.IsStackName(r.Volume) {
+			if earlier.keepsData() && api.IsStackName(r.Volume) {
 				continue // in the restore of a stack, leftOutWarnings names the volumes that keep their data
 			}
 			if text := mismatchWarning(earlier, p); text != "" {
@@ -38,7 +35,7 @@ func (all parts) warnings(rows []*api.Volume, r *api.RestoreVolumeRequest) (text
 
 // skippedWarning returns a warning if matching has passed over a part's newest good backup, or else "".
 func (p *part) skippedWarning(r *api.RestoreVolumeRequest) string {
-	newest := first(p.allowed, isGood)
+	newest := first(p.candidates, isGood)
 	if r.Backup != "" || newest == nil || !takenAt(newest).After(takenAt(p.chosen)) { // p.chosen may be nil
 		return ""
 	}
@@ -52,8 +49,8 @@ func (p *part) skippedWarning(r *api.RestoreVolumeRequest) string {
 
 // mismatchWarning returns a warning if a database will be newer than some files, or else "".
 func mismatchWarning(db, files *part) string {
-	if files.chosen == nil {
-		return "" // the files keep their present data
+	if files.keepsData() {
+		return ""
 	}
 	if db.rank == files.rank {
 		return "" // neither comes before the other, as with two databases
@@ -63,7 +60,7 @@ func mismatchWarning(db, files *part) string {
 	}
 	const harm = "so it may refer to files that are missing"
 	filesAt := takenAt(files.chosen)
-	if db.chosen == nil {
+	if db.keepsData() {
 		if !db.hasData() {
 			return ""
 		}

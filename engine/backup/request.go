@@ -37,6 +37,15 @@ func findSubject(v state.View, id string) (*subject, error) {
 	return nil, refuse(state.NotFound, "there is no volume %q with backups; `orch backup ls` lists them", id)
 }
 
+// findNode returns the node that --node means, or nil without that flag.
+func findNode(v state.View, nameOrID string) (*api.Node, error) {
+	node := cmp.Or(v.NodeNamed(nameOrID), v.Node(nameOrID))
+	if node == nil && nameOrID != "" {
+		return nil, refuse(state.NotFound, "there is no node %q; `orch node ls` lists them", nameOrID)
+	}
+	return node, nil
+}
+
 // Request returns the runs that answer an operator's request, and the change that queues those that are new, or nil.
 // A run of the schedule is never among them: it may have begun before what the operator wants saved was written.
 func Request(
@@ -87,9 +96,9 @@ func isSameRequest(open, run *api.BackupRun) bool {
 
 // requestedRuns returns a new run for each track that a request means.
 func (s *subject) requestedRuns(v state.View, r *api.RunBackupRequest, now time.Time) ([]*api.BackupRun, error) {
-	node := findNode(v, r.Node)
-	if r.Node != "" && node == nil {
-		return nil, refuse(state.NotFound, "there is no node %q; `orch node ls` lists them", r.Node)
+	node, err := findNode(v, r.Node)
+	if err != nil {
+		return nil, err
 	}
 	if r.Target != "" && v.BackupTarget(r.Target) == nil {
 		return nil, refuse(state.NotFound, "there is no backup target %q; `orch backup target ls` lists them", r.Target)

@@ -65,7 +65,7 @@ func (r *Restoration) warnIfRefutedIsSkipped(v state.View, request *api.RestoreV
 	}
 	skipped := first(Usable(v, chosen.Subject), func(b *api.Backup) bool {
 		isNewer := b.Copy == chosen.Copy && b.TakenAt.AsTime().After(chosen.TakenAt.AsTime())
-		return isNewer && isRefuted(b) && isInTime(b, request)
+		return isNewer && isRefuted(b) && fitsRequestedTime(b, request)
 	})
 	if skipped == nil {
 		return

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"orch/engine/api"
-	"orch/engine/state"
 )
 
 // What the rows of backups say, and how to pick from lists of them.
@@ -41,14 +40,6 @@ func preferGood(backups []*api.Backup) *api.Backup {
 		return good
 	}
 	return firstOrNil(backups)
-}
-
-// findNode returns the node that an operator means by a name or an id, or nil.
-func findNode(v state.View, nameOrID string) *api.Node {
-	if n := v.NodeNamed(nameOrID); n != nil {
-		return n
-	}
-	return v.Node(nameOrID)
 }
 
 func filter[T any](all []T, keep func(T) bool) (kept []T) {

@@ -86,7 +86,7 @@ func restoreStack(v state.View, r *api.RestoreVolumeRequest, id, by string, now 
 	}
 	var all parts
 	for _, t := range tracks {
-		all = append(all, &part{track: t, allowed: t.allowedBackups(v, r)})
+		all = append(all, &part{track: t, candidates: t.allowedBackups(v, r)})
 	}
 	all.match(r)
 	started, err := all.startOrResume(v, r, id, by, now)
@@ -94,7 +94,7 @@ func restoreStack(v state.View, r *api.RestoreVolumeRequest, id, by string, now 
 		return nil, err
 	}
 	warnings := append(all.warnings(started.Rows, r), leftOutWarnings(v, r.Volume, started.Operation)...)
-	return describe(v, r, started, warnings, now)
+	return describePlan(v, r, started, warnings, now)
 }
 
 // startOrResume returns the operation that restores the chosen backups of a stack, which may be in progress already.
@@ -106,7 +106,7 @@ func (all parts) startOrResume(
 	for _, p := range all {
 		if p.isBeingRestoredWithStack(r) {
 			running = resumed(v, p.row.Operation)
-		} else if p.chosen != nil {
+		} else if !p.keepsData() {
 			requests = append(requests, operation.RestoreRequest{
 				ID: id, By: by, Volume: p.id, Row: p.row, Backup: p.chosen,
 			})
