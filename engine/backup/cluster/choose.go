@@ -23,7 +23,7 @@ type ChoiceError string
 
 func (e ChoiceError) Error() string { return string(e) }
 
-func choiceOf(why string, all []*stored) ChoiceError {
+func choiceError(why string, all []*savedState) ChoiceError {
 	for _, s := range all {
 		why += "\n  " + s.String()
 	}
@@ -31,37 +31,37 @@ func choiceOf(why string, all []*stored) ChoiceError {
 }
 
 // choose returns the wanted one of some states, newest first. It never guesses between forks.
-func (w Wanted) choose(all []*stored) (*stored, error) {
-	named := filter(all, func(s *stored) bool { return strings.HasPrefix(s.ID, w.Backup) }) // all, if none is named
-	own := w.own(named)
+func (w Wanted) choose(all []*savedState) (*savedState, error) {
+	named := filter(all, func(s *savedState) bool { return strings.HasPrefix(s.ID, w.Backup) }) // all, if none is named
+	own := w.statesOfCluster(named)
 	switch {
 	case len(named) == 0:
-		return nil, choiceOf(fmt.Sprintf("The target has no backup %q of a cluster. Its newest ones are:", w.Backup),
+		return nil, choiceError(fmt.Sprintf("The target has no backup %q of a cluster. Its newest ones are:", w.Backup),
 			forks(all))
 	case len(own) == 0:
-		return nil, w.foreign(named[0])
+		return nil, w.otherClusterError(named[0])
 	case w.Backup != "" && len(own) > 1:
-		return nil, choiceOf(fmt.Sprintf("Several backups start with %q:", w.Backup), own)
+		return nil, choiceError(fmt.Sprintf("Several backups start with %q:", w.Backup), own)
 	}
-	i := slices.IndexFunc(own, func(s *stored) bool { return w.At.IsZero() || !s.Time.After(w.At) })
+	i := slices.IndexFunc(own, func(s *savedState) bool { return w.At.IsZero() || !s.Time.After(w.At) })
 	if i < 0 {
 		return nil, fmt.Errorf("there is no backup of the cluster from %s or before: the oldest is from %s",
 			w.At.UTC().Format(time.RFC3339), own[len(own)-1].Time.UTC().Format(time.RFC3339))
 	}
 	last := forks(own[i:]) // at least one, as nothing continues the state with the highest index
 	if len(last) > 1 {
-		return nil, choiceOf(fmt.Sprintf("The target has %d forks, each with changes that the others lack. "+
+		return nil, choiceError(fmt.Sprintf("The target has %d forks, each with changes that the others lack. "+
 			"Their newest backups are:", len(last)), last)
 	}
 	return last[0], nil
 }
 
-// own returns the states that may be the wanted cluster's.
-func (w Wanted) own(all []*stored) []*stored {
-	return filter(all, func(s *stored) bool { return w.ClusterID == "" || s.mayBeOf(w.ClusterID, w.Cluster) })
+// statesOfCluster returns the states that may be the wanted cluster's.
+func (w Wanted) statesOfCluster(all []*savedState) []*savedState {
+	return filter(all, func(s *savedState) bool { return w.ClusterID == "" || s.mayBeOf(w.ClusterID, w.Cluster) })
 }
 
-func filter(all []*stored, keep func(*stored) bool) (kept []*stored) {
+func filter(all []*savedState, keep func(*savedState) bool) (kept []*savedState) {
 	for _, s := range all {
 		if keep(s) {
 			kept = append(kept, s)
@@ -70,8 +70,8 @@ func filter(all []*stored, keep func(*stored) bool) (kept []*stored) {
 	return kept
 }
 
-// foreign returns the error for a state of another cluster than the wanted one.
-func (w Wanted) foreign(s *stored) error {
+// otherClusterError returns the error for a state of another cluster than the wanted one.
+func (w Wanted) otherClusterError(s *savedState) error {
 	return fmt.Errorf("the key file is for cluster %q (%s), but backup %.8s is of another cluster, named %q: check "+
 		`the URL and the key file; to restore that cluster, use a copy of the file without the line "cluster-id"`,
 		w.Cluster, w.ClusterID, s.ID, s.Host)

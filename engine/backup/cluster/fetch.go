@@ -29,10 +29,10 @@ func Fetch(ctx context.Context, repo restic.Repository, w Wanted, dir string) (F
 		return folder, err
 	}
 	if isPartial && w.Backup == "" {
-		return folder, choiceOf("The target has a damaged backup of the cluster, which may be the newest. "+
-			"The best one that can be read is:", []*stored{chosen})
+		return folder, choiceError("The target has a damaged backup of the cluster, which may be the newest. "+
+			"The best one that can be read is:", []*savedState{chosen})
 	}
-	if err := folder.empty(); err != nil { // deletes what an earlier use has left
+	if err := folder.createEmpty(); err != nil {
 		return folder, err
 	}
 	repo.RepairsIndex = true // Restore may rebuild a damaged index
@@ -55,7 +55,7 @@ func isPartialList(listed []restic.Snapshot, err error) bool {
 
 // checkCluster returns an error unless a state that was fetched is the wanted cluster's. Without a tag, only its
 // content shows that.
-func (w Wanted) checkCluster(folder Folder, chosen *stored, all []*stored) error {
+func (w Wanted) checkCluster(folder Folder, chosen *savedState, all []*savedState) error {
 	if w.ClusterID == "" || chosen.cluster != "" {
 		return nil
 	}
@@ -63,9 +63,9 @@ func (w Wanted) checkCluster(folder Folder, chosen *stored, all []*stored) error
 	if err != nil || header.ClusterID == w.ClusterID {
 		return err
 	}
-	others := slices.DeleteFunc(w.own(all), func(s *stored) bool { return s == chosen })
+	others := slices.DeleteFunc(w.statesOfCluster(all), func(s *savedState) bool { return s == chosen })
 	if len(others) == 0 {
-		return w.foreign(chosen)
+		return w.otherClusterError(chosen)
 	}
-	return choiceOf(fmt.Sprintf("Not restored: %v.\nThe other backups are:", w.foreign(chosen)), others)
+	return choiceError(fmt.Sprintf("Not restored: %v.\nThe other backups are:", w.otherClusterError(chosen)), others)
 }

@@ -38,8 +38,8 @@ func (f Folder) Layers() *layerfile.Store {
 	return &layerfile.Store{Dir: filepath.Join(f.Dir, layerFolder)}
 }
 
-// empty creates the folder, without what an earlier use has left.
-func (f Folder) empty() error {
+// createEmpty creates the folder, without what an earlier use has left.
+func (f Folder) createEmpty() error {
 	if err := os.RemoveAll(f.Dir); err != nil {
 		return err
 	}

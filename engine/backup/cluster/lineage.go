@@ -46,63 +46,67 @@ func tagsOf(v state.View) []string {
 	return tags
 }
 
-// stored is a state on a target.
-type stored struct {
+// savedState is a state on a target.
+type savedState struct {
 	restic.Snapshot
 	cluster string // id; empty: unknown
 	lineage string
 	index   uint64
-	parent  *stored // the previous backup that its writer knew; nil: none, gone, or without a lower index
+	parent  *savedState // the previous backup that its writer knew; nil: none, gone, or without a lower index
 }
 
 // statesOf returns the states in the snapshots of a repository, newest first. Their times have only whole seconds.
-func statesOf(snapshots []restic.Snapshot) (all []*stored) {
-	byID := map[string]*stored{}
+func statesOf(snapshots []restic.Snapshot) (all []*savedState) {
+	byID := map[string]*savedState{}
 	for _, snap := range snapshots {
-		s := &stored{Snapshot: snap, cluster: snap.Tag(target.ClusterTag)}
+		s := &savedState{Snapshot: snap, cluster: snap.Tag(target.ClusterTag)}
 		s.lineage = cmp.Or(s.Tag("lineage"), original)
-		s.index = s.number("index")
+		s.index = s.numericTag("index")
 		all = append(all, s)
 		byID[s.ID] = s
 	}
 	for _, s := range all {
-		// Indexes fall along each chain of parents, which the walk in continues relies on. A parent with a higher index
+		// Indexes fall along each chain of parents, which hasSameWriter relies on. A parent with a higher index
 		// is compared like any other state, so its child never continues it.
 		if p := byID[s.Parent]; p != nil && p.index < s.index {
 			s.parent = p
 		}
 	}
-	slices.SortFunc(all, func(a, b *stored) int {
+	slices.SortFunc(all, func(a, b *savedState) int {
 		return cmp.Or(b.Time.Compare(a.Time), cmp.Compare(b.index, a.index))
 	})
 	return all
 }
 
-// number returns the value of a tag, or 0.
-func (s *stored) number(tag string) uint64 {
+// numericTag returns the value of a tag, or 0.
+func (s *savedState) numericTag(tag string) uint64 {
 	n, _ := strconv.ParseUint(s.Tag(tag), 10, 64)
 	return n
 }
 
 // mayBeOf reports whether nothing says that another cluster has written the state. Either argument may be empty.
-func (s *stored) mayBeOf(id, name string) bool {
+func (s *savedState) mayBeOf(id, name string) bool {
 	if id != "" && s.cluster != "" {
 		return id == s.cluster
 	}
 	return name == "" || name == s.Host // backUp gives restic the cluster's name as its host
 }
 
-// continues reports whether a state has all the history of another one. Between lineages, the tags decide. Within a
-// lineage, a higher index is normally enough, and the rest of the function looks for signs of a second writer.
-func (s *stored) continues(old *stored) bool {
+// continues reports whether a state has all the history of another one.
+func (s *savedState) continues(old *savedState) bool {
 	if !old.mayBeOf(s.cluster, s.Host) || !s.isAheadOf(old) {
 		return false
 	}
 	if s.lineage != old.lineage {
 		// Unless that lineage is an ancestor, this is 0, which is below the index of any state that orch has stored.
-		inheritedIndex := s.number("from-" + old.lineage)
+		inheritedIndex := s.numericTag("from-" + old.lineage)
 		return old.index <= inheritedIndex
 	}
+	return s.hasSameWriter(old)
+}
+
+// hasSameWriter reports whether nothing shows that a state of the same lineage, which is behind s, is another writer's.
+func (s *savedState) hasSameWriter(old *savedState) bool {
 	// A lineage has two writers if an older version of orch has restored it, or if disks were cloned. Each state names
 	// its writer's previous one as its parent, so two writers leave two chains. For example, with the indexes 10 <- 20
 	// <- 30 (old) and 10 <- 40 (s), the chain of s skips both 30 and 20.
@@ -125,18 +129,18 @@ func (s *stored) continues(old *stored) bool {
 
 // isAheadOf reports whether a state has more of the log than another, or is a later copy of as much. The ids break a
 // tie, so that two states never continue each other.
-func (s *stored) isAheadOf(other *stored) bool {
+func (s *savedState) isAheadOf(other *savedState) bool {
 	return cmp.Or(cmp.Compare(s.index, other.index), s.Time.Compare(other.Time), cmp.Compare(s.ID, other.ID)) > 0
 }
 
 // forks returns the states that no other one continues.
-func forks(all []*stored) []*stored {
-	return filter(all, func(old *stored) bool {
-		return !slices.ContainsFunc(all, func(s *stored) bool { return s.continues(old) })
+func forks(all []*savedState) []*savedState {
+	return filter(all, func(old *savedState) bool {
+		return !slices.ContainsFunc(all, func(s *savedState) bool { return s.continues(old) })
 	})
 }
 
-func (s *stored) String() string {
+func (s *savedState) String() string {
 	text := fmt.Sprintf("%.8s of %s, by cluster %q", s.ID, s.Time.UTC().Format(time.RFC3339), s.Host)
 	if engine := s.Tag("engine"); engine != "" {
 		text += " at " + engine
@@ -151,7 +155,7 @@ func (s *stored) String() string {
 // returns "". made is the id of this one's newest. A cluster that has missed two backups counts as gone.
 func otherWriter(v state.View, t *api.BackupTarget, snapshots []restic.Snapshot, made string) string {
 	all := statesOf(snapshots)
-	i := slices.IndexFunc(all, func(s *stored) bool { return s.ID == made })
+	i := slices.IndexFunc(all, func(s *savedState) bool { return s.ID == made })
 	if i < 0 {
 		return ""
 	}

@@ -19,37 +19,43 @@ import (
 	"orch/internal/restic"
 )
 
-// storesOtherWriter is the command set that has BackupWork.other_writer.
-const storesOtherWriter = 12
-
 // work does the work of a run, and returns its result. The caller discards that if ctx has ended, so an interrupted
 // check refutes no backup.
 func (l *Loop) work(ctx context.Context, run *api.BackupRun) *api.BackupWork {
 	started := time.Now()
 	work := &api.BackupWork{Subject: run.Subject, Run: run.Id, Step: run.Step}
-	if err := l.do(ctx, run, work); err != nil {
+	if err := l.perform(ctx, run, work); err != nil {
 		work.Error, work.ErrorCode = err.Error(), repository.ErrorCode(err)
 	}
 	work.Took = durationpb.New(time.Since(started))
 	return work
 }
 
-func (l *Loop) do(ctx context.Context, run *api.BackupRun, work *api.BackupWork) error {
-	t := l.Store.View().BackupTarget(run.Target)
+func (l *Loop) openRepository(targetName string) (restic.Repository, error) {
+	v := l.Store.View()
+	t := v.BackupTarget(targetName)
 	if t == nil {
-		return fmt.Errorf("there is no backup target %q any more", run.Target)
+		return restic.Repository{}, fmt.Errorf("there is no backup target %q any more", targetName)
 	}
 	opened, err := target.Repository(l.Key, t, api.ClusterSubject)
 	if err != nil {
+		return restic.Repository{}, err
+	}
+	opened.HasBackups = v.HasBackups(api.ClusterSubject, t.Name) // then the repository must not be created again
+	return repository.Open(opened, l.CacheDir), nil
+}
+
+// perform does the work of a run. It records its findings in work, also if it fails.
+func (l *Loop) perform(ctx context.Context, run *api.BackupRun, work *api.BackupWork) error {
+	repo, err := l.openRepository(run.Target)
+	if err != nil {
 		return err
 	}
-	opened.HasBackups = l.Store.View().HasBackups(run.Subject, t.Name) // then the repository must not be created again
-	repo := repository.Open(opened, l.CacheDir)
 	if run.Kind == api.RunForget {
 		return repo.Forget(ctx, run.Forget)
 	}
-	folder := Folder{Dir: filepath.Join(WorkDir(l.Layers.Dir), t.Name), Password: repo.Password}
-	if err := folder.empty(); err != nil {
+	folder := Folder{Dir: filepath.Join(WorkDir(l.Layers.Dir), run.Target), Password: repo.Password}
+	if err := folder.createEmpty(); err != nil {
 		return fmt.Errorf("cannot create a folder for the backup: %w", err)
 	}
 	defer os.RemoveAll(folder.Dir) // the next run reports what can't be removed
@@ -76,7 +82,7 @@ func (l *Loop) backUp(
 		return err
 	}
 	summary, err := repo.Backup(ctx, folder.Dir, restic.BackupOptions{
-		Host: v.Cluster().GetName(), Tags: tagsOf(v), Time: now, Parent: parent(v, run.Backup),
+		Host: v.Cluster().GetName(), Tags: tagsOf(v), Time: now, Parent: parentSnapshot(v, run.Backup),
 		Linked: true, // the layers are new hard links, but count as unchanged
 	})
 	if err != nil {
@@ -87,19 +93,19 @@ func (l *Loop) backUp(
 	if err != nil && !isPartialList(all, err) {
 		return fmt.Errorf("the state is saved, but the repository can't list its backups: %w", err)
 	}
-	work.OtherWriter = otherWriter(v, v.BackupTarget(run.Target), all, summary.ID)
-	if work.OtherWriter != "" && v.Cluster().GetVersion() < storesOtherWriter { // the log would refuse the field
-		l.Logger.Warn("another cluster writes to a backup target", "target", run.Target, "found", work.OtherWriter)
-		work.OtherWriter = ""
-	}
+	other := otherWriter(v, v.BackupTarget(run.Target), all, summary.ID)
+	work.OtherWriter = l.storableOtherWriter(v, run.Target, other)
 	if summary.ParentMissing { // the cluster must not go on offering what is lost
 		if work.Remaining, err = repo.IDs(ctx); err != nil {
 			return fmt.Errorf("the repository has lost the previous backup, and can't list the others: %w", err)
 		}
 	}
 	work.Snapshot = summary.ID
-	work.Size, work.Files, work.Added = summary.Size, summary.Files, summary.Added
-	work.TakenAt, work.Index = timestamppb.New(now), v.Index()
+	work.Size = summary.Size
+	work.Files = summary.Files
+	work.Added = summary.Added
+	work.TakenAt = timestamppb.New(now)
+	work.Index = v.Index()
 	return nil
 }
 
@@ -119,9 +125,9 @@ func (l *Loop) fill(ctx context.Context, folder Folder, v state.View) error {
 	return nil
 }
 
-// parent returns the snapshot whose unchanged files needn't be read again. A layer that was repaired looks unchanged,
-// so a backup that has failed its check passes nothing on.
-func parent(v state.View, previous *api.Backup) string {
+// parentSnapshot returns the snapshot whose unchanged files needn't be read again. A layer that was repaired looks
+// unchanged, so a backup that has failed its check passes nothing on.
+func parentSnapshot(v state.View, previous *api.Backup) string {
 	if check := v.Backup(api.ClusterSubject, previous.GetId()).GetCheck(); check != nil && !check.Ok {
 		return ""
 	}

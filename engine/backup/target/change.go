@@ -50,23 +50,22 @@ func NewChange(v state.View, key seal.Key, r *api.PutBackupTargetRequest, by str
 		return nil, err
 	}
 	c := &Change{Old: v.BackupTarget(r.Name), replace: r.Replace, keyCluster: r.KeyCluster}
-	var old *api.BackupSecrets
+	var oldSecrets *api.BackupSecrets
 	if c.Old != nil {
-		if old, err = Secrets(key, c.Old); err != nil {
+		if oldSecrets, err = Secrets(key, c.Old); err != nil {
 			return nil, err
 		}
 	}
 	// A request that leaves out the recovery key or the interval keeps the old one.
 	c.secrets = &api.BackupSecrets{
-		RecoveryKey: cmp.Or(r.Secrets.GetRecoveryKey(), old.GetRecoveryKey()),
+		RecoveryKey: cmp.Or(r.Secrets.GetRecoveryKey(), oldSecrets.GetRecoveryKey()),
 		Access:      cmp.Or(r.Secrets.GetAccess(), &api.BackupAccess{}),
 	}
 	c.Target = &api.BackupTarget{
 		Name: r.Name, Url: location.URL, KeyDigest: restic.KeyDigest(c.secrets.RecoveryKey), CreatedBy: by,
 		ClusterEvery: cmp.Or(r.ClusterEvery, c.Old.GetClusterEvery(), durationpb.New(defaultClusterEvery)),
 	}
-	c.Unchanged = c.Old != nil && c.Old.Url == location.URL && proto.Equal(old, c.secrets) &&
-		proto.Equal(c.Old.ClusterEvery, c.Target.ClusterEvery)
+	c.Unchanged = c.Old != nil && hasSameSettings(c.Old, c.Target) && proto.Equal(oldSecrets, c.secrets)
 	if err := location.Check(repository.Access(c.secrets.Access)); err != nil {
 		return nil, err
 	}
@@ -75,6 +74,10 @@ func NewChange(v state.View, key seal.Key, r *api.PutBackupTargetRequest, by str
 	}
 	c.Target.Sealed, err = Seal(key, r.Name, c.secrets)
 	return c, err
+}
+
+func hasSameSettings(a, b *api.BackupTarget) bool {
+	return a.Url == b.Url && proto.Equal(a.ClusterEvery, b.ClusterEvery)
 }
 
 func (c *Change) check(v state.View) error {
@@ -101,8 +104,8 @@ func (c *Change) check(v state.View) error {
 	return restic.CheckKey(c.secrets.RecoveryKey)
 }
 
-// isMove reports whether the target gets another URL or key, so that what is written to the old one is lost.
-func (c *Change) isMove() bool {
+// changesURLOrKey reports whether the target gets another URL or key, so that what is written to the old one is lost.
+func (c *Change) changesURLOrKey() bool {
 	return c.Old != nil && (c.Old.Url != c.Target.Url || c.Old.KeyDigest != c.Target.KeyDigest)
 }
 
@@ -112,7 +115,7 @@ func (c *Change) CheckSince(tested, now state.View) error {
 	if !proto.Equal(c.Old, now.BackupTarget(name)) {
 		return fmt.Errorf("backup target %q has changed during the test; try again", name)
 	}
-	if !c.isMove() {
+	if !c.changesURLOrKey() {
 		return nil
 	}
 	// The test has seen all backups at the new place. Any that is written to the old one since would be left behind.

@@ -1,15 +1,11 @@
 package target
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
-
-	"golang.org/x/sync/errgroup"
 
 	"orch/engine/api"
 	"orch/engine/api/repository"
@@ -100,92 +96,6 @@ func (p *probe) probeRepository() *api.BackupRepository {
 	r := repositoryAt(p.Target.Url, p.secrets, restic.ProbePath)
 	r.Password = probePassword
 	return r
-}
-
-func (p *probe) readEverywhere(ctx context.Context, snapshot string) error {
-	nodes := slices.Clone(p.view.Nodes())
-	slices.SortFunc(nodes, func(a, b *api.Node) int { return cmp.Compare(a.Name, b.Name) })
-	errs := make([]error, len(nodes))
-	var readers errgroup.Group
-	readers.SetLimit(maxReaders)
-	for i, n := range nodes {
-		isWriter := n.Id == p.writer.Id // it has just answered, whatever its row says
-		switch {
-		case !isWriter && n.Status != api.NodeUp:
-			errs[i] = errDown
-		case !isWriter && n.Facts.GetCommandSet() < state.RecordsVolumes:
-			errs[i] = errOld
-		default: // whatever its facts say about restic: it may have got it a moment ago
-			readers.Go(func() error {
-				_, errs[i] = p.ask(ctx, n, p.probeRepository(), api.TargetRead, snapshot)
-				return nil
-			})
-		}
-	}
-	readers.Wait()
-	return p.reportReads(nodes, errs)
-}
-
-var (
-	errDown = errors.New("the node is down")
-	errOld  = errors.New("the node's orch is too old")
-)
-
-// reportReads turns the outcome of each node's read into an error or warnings.
-func (p *probe) reportReads(nodes []*api.Node, errs []error) error {
-	// The names of the nodes that couldn't read the object, by the reason.
-	var (
-		down, old        []string // they weren't asked
-		engines, workers []string // they lack restic
-		elsewhere        []string // they see another folder under the same URL
-		failed           []string // any other error
-		first            error    // of those that have failed
-	)
-	for i, n := range nodes {
-		err := errs[i]
-		switch code := errorCode(err); {
-		case err == nil:
-			p.result.Tested = append(p.result.Tested, n.Name)
-		case err == errDown:
-			down = append(down, n.Name)
-		case err == errOld:
-			old = append(old, n.Name)
-		case code == api.BackupErrorNoRestic && n.Role == api.RoleEngine:
-			engines = append(engines, n.Name)
-		case code == api.BackupErrorNoRestic:
-			workers = append(workers, n.Name)
-		case code == api.BackupErrorNoFolder, code == api.BackupErrorNoRepository, code == api.BackupErrorNoSnapshot:
-			elsewhere = append(elsewhere, n.Name)
-		default:
-			failed = append(failed, n.Name)
-			if first == nil {
-				first = err
-			}
-		}
-	}
-	url := p.Target.Url
-	switch {
-	case len(engines) > 0:
-		return fmt.Errorf("engines back up the cluster's state, but restic is missing on %s: %s",
-			names(engines), restic.InstallHint)
-	case len(elsewhere) > 0:
-		return fmt.Errorf("%s is not the same on all nodes: what %s has written there is missing on %s; "+
-			"mount one shared file system on all nodes, or use an sftp: or s3: target that all of them reach",
-			url, p.writer.Name, names(elsewhere))
-	case len(failed) > 0:
-		return fmt.Errorf("cannot read from %s on %s: %w", url, names(failed), first)
-	}
-	if len(workers) > 0 {
-		p.warn("restic is missing on %s, so volumes there can't be backed up: %s", names(workers), restic.InstallHint)
-	}
-	if len(old) > 0 {
-		p.warn("orch is too old for backups on %s; `orch upgrade` upgrades it", names(old))
-	}
-	if len(down) > 0 {
-		p.warn("the target was not tested on nodes that are down: %s; run this command again when they are up",
-			names(down))
-	}
-	return nil
 }
 
 // ask has a node do one step, and returns the snapshots in its answer. agent/backup/probe is the other side. content is

@@ -19,7 +19,7 @@ func (p *probe) checkBackups(ctx context.Context) error {
 	known := backupsOn(p.view, p.Target.Name)
 	expectsStates := slices.ContainsFunc(known, func(b *api.Backup) bool { return b.Subject == api.ClusterSubject })
 	switch {
-	case p.isMove(): // an existing target gets another URL or key
+	case p.changesURLOrKey():
 		return p.checkAllCopied(ctx, known)
 	case expectsStates && len(states) == 0: // the place is the same, but its backups are gone
 		return p.giveUpLost(ctx, known)

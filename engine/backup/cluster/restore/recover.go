@@ -25,7 +25,7 @@ func Recover(f *datadir.Folder, log *slog.Logger) error {
 	}
 	if err := store.Recover(store.Config{
 		Dir: f.Dir, NodeID: f.ID, Address: settings.Advertise, Key: keys.Disk, Logger: log,
-	}, restored); err != nil {
+	}, commandsAfterRestore); err != nil {
 		return err
 	}
 	// Only now: if the log can't be recovered, the other engines must stay.
@@ -33,7 +33,8 @@ func Recover(f *datadir.Folder, log *slog.Logger) error {
 	return f.SetSettings(settings)
 }
 
-// restored returns the commands for a state that may be older than what the nodes and the backup targets hold.
-func restored(v state.View, now time.Time) []*api.Command {
+// commandsAfterRestore returns the commands for a state that may be older than what the nodes and the backup targets
+// hold.
+func commandsAfterRestore(v state.View, now time.Time) []*api.Command {
 	return append(volume.Restored(v, now), backup.Restored(v, now)...)
 }

@@ -33,7 +33,7 @@ import (
 
 // A restore writes to the data folder in this order, so that it can be repeated after a crash:
 //
-//  1. the record of the restore, which shows that a log in the folder is only that of an attempt (beginRestore)
+//  1. the record of the restore, which shows that a log in the folder is only from an attempt (beginRestore)
 //  2. the layers of images, if the backup has them, and the backup's data key
 //  3. a new log that starts with the backup's state, in which this host has replaced the old engines
 //  4. the membership, with the host's certificate. From then on, the folder belongs to a cluster.
@@ -46,7 +46,7 @@ type Host struct {
 	Rehearsal     bool     // the restore is a test, and the new cluster never writes to its backup targets
 }
 
-// FromFile turns a data directory into that of the only engine of a backup's cluster. The cluster's other engines are
+// FromFile sets a data directory up for the only engine of a backup's cluster. The cluster's other engines are
 // removed. Its workers stay, unless host.Hosts replace them. After an error, it may be called again.
 func FromFile(f *datadir.Folder, from io.Reader, host Host) error {
 	header, s, err := backup.Read(from)
@@ -59,7 +59,7 @@ func FromFile(f *datadir.Folder, from io.Reader, host Host) error {
 	if err := beginRestore(f, recordOf(header, s.View(), host)); err != nil {
 		return err
 	}
-	return restore(f, header, s.View(), host, nil)
+	return restore(f, header, s.View(), host)
 }
 
 // FromTarget is like FromFile for a backup of the key file's cluster on a target; at and id are as in
@@ -175,8 +175,8 @@ func beginRestore(f *datadir.Folder, record *datadir.Restored) error {
 	return f.SetRestored(record)
 }
 
-// restore writes the log and then the membership, which completes the restore. also is a further change, or nil.
-func restore(f *datadir.Folder, header backup.Header, v state.View, host Host, also *api.Command) error {
+// restore writes the log and then the membership, which completes the restore. It applies changes to the state.
+func restore(f *datadir.Folder, header backup.Header, v state.View, host Host, changes ...*api.Command) error {
 	key, err := seal.KeyOf(header.DataKey)
 	if err != nil {
 		return err
@@ -203,7 +203,7 @@ func restore(f *datadir.Folder, header backup.Header, v state.View, host Host, a
 	if former := v.NodeNamed(host.Node); former != nil {
 		self.Labels, self.Availability = former.Labels, former.Availability
 	}
-	if err := apply(s, takeoverCommands(v, host, self, also)...); err != nil {
+	if err := apply(s, takeoverCommands(v, host, self, changes)...); err != nil {
 		return fmt.Errorf("cannot make this host the cluster's engine: %w", err)
 	}
 	config := store.Config{Dir: f.Dir, NodeID: f.ID, Address: host.Address, Key: keys.Disk}
@@ -223,13 +223,11 @@ func restore(f *datadir.Folder, header backup.Header, v state.View, host Host, a
 }
 
 // takeoverCommands returns the commands that start a new lineage, and replace the backup's engines with the node self.
-func takeoverCommands(v state.View, host Host, self *api.Node, also *api.Command) []*api.Command {
+func takeoverCommands(v state.View, host Host, self *api.Node, changes []*api.Command) []*api.Command {
 	lineage := cluster.NewLineage(v, rand.Text(), time.Now())
 	lineage.Rehearsal = host.Rehearsal
 	commands := []*api.Command{{Kind: &api.Command_SetCluster{SetCluster: &api.SetCluster{Lineage: lineage}}}}
-	if also != nil {
-		commands = append(commands, also)
-	}
+	commands = append(commands, changes...)
 	for _, n := range v.Nodes() {
 		if host.isReplaced(n) {
 			remove := &api.Command_RemoveNode{RemoveNode: &api.RemoveNode{Id: n.Id}}
@@ -262,7 +260,7 @@ func restoreVolumes(s *state.State) error {
 			return err
 		}
 	}
-	return apply(s, restored(s.View(), time.Now())...)
+	return apply(s, commandsAfterRestore(s.View(), time.Now())...)
 }
 
 // frozen is a state that can't be changed.
