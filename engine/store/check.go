@@ -25,19 +25,25 @@ import (
 // termKey is the name under which raft stores its current term.
 var termKey = []byte("CurrentTerm")
 
+// checkResult describes files that can be used.
+type checkResult struct {
+	entries     indexRange       // after the newest snapshot that can be read
+	dispensable []storedSnapshot // damaged, but the log has their content
+}
+
 // check reads the log and the newest snapshots of a store that isn't running, and changes nothing. It returns an error
-// if they can't be used, and otherwise the damaged snapshots that the store can do without.
-func (f *files) check(c Config) (dispensable []storedSnapshot, err error) {
+// if they can't be used.
+func (f *files) check(c Config) (found checkResult, err error) {
 	path := filepath.Join(c.Dir, logFile)
 	if _, err := os.Stat(path); errors.Is(err, os.ErrNotExist) {
-		return nil, nil
+		return found, nil
 	}
 	// This takes the file's lock, and reads only its meta pages.
 	bolt, openErr := raftboltdb.New(raftboltdb.Options{
 		Path: path, BoltOptions: &bbolt.Options{ReadOnly: true, Timeout: time.Second},
 	})
 	if errors.Is(openErr, bbolterrors.ErrTimeout) {
-		return nil, fmt.Errorf("the raft log %s is in use by another orch", path)
+		return found, fmt.Errorf("the raft log %s is in use by another orch", path)
 	}
 	if openErr == nil {
 		defer bolt.Close()
@@ -45,11 +51,11 @@ func (f *files) check(c Config) (dispensable []storedSnapshot, err error) {
 	// Damage explains more than the error of opening a damaged file, so it comes first.
 	switch hasBadMetaPage, err := checkPages(path); {
 	case err != nil:
-		return nil, err
+		return found, err
 	case openErr != nil:
-		return nil, fmt.Errorf("cannot open the raft log %s: %w", path, openErr)
+		return found, fmt.Errorf("cannot open the raft log %s: %w", path, openErr)
 	case hasBadMetaPage && c.Replicated:
-		return nil, corrupt(path, "a meta page is invalid, so the last entry or vote may be lost")
+		return found, corrupt(path, "a meta page is invalid, so the last entry or vote may be lost")
 	}
 	err = catchPanic(path, func() error {
 		if empty, err := isNew(path); empty || err != nil {
@@ -58,24 +64,23 @@ func (f *files) check(c Config) (dispensable []storedSnapshot, err error) {
 		if err := checkKey(bolt, path, f.aead); err != nil {
 			return err
 		}
-		dispensable, err = f.checkContent(c, bolt)
+		found, err = f.checkContent(c, bolt)
 		return err
 	})
-	return dispensable, err
+	return found, err
 }
 
-// checkContent checks that the newest snapshot that can be read and the entries after it leave no gap. It records
-// those entries in f.entries, so that the guard notices if one of them vanishes later.
-func (f *files) checkContent(c Config, bolt *raftboltdb.BoltStore) (dispensable []storedSnapshot, err error) {
+// checkContent checks that the newest snapshot that can be read and the entries after it leave no gap.
+func (f *files) checkContent(c Config, bolt *raftboltdb.BoltStore) (found checkResult, err error) {
 	path, logs := filepath.Join(c.Dir, logFile), f.decrypted(bolt, c.Dir)
 	usable, dispensable, err := checkSnapshots(f.snaps, c.Dir)
 	if err != nil {
-		return nil, err
+		return found, err
 	}
 	first, firstErr := logs.FirstIndex()
 	last, lastErr := logs.LastIndex()
 	if err := errors.Join(firstErr, lastErr); err != nil {
-		return nil, fmt.Errorf("cannot read the raft log %s: %w", path, err)
+		return found, fmt.Errorf("cannot read the raft log %s: %w", path, err)
 	}
 	// A damaged snapshot is only dispensable if the log leads from the usable one up to it.
 	continuesUsable := first <= usable.index+1
@@ -84,25 +89,24 @@ func (f *files) checkContent(c Config, bolt *raftboltdb.BoltStore) (dispensable 
 			continue // it is only newer by its term or time, and covers no further entries
 		}
 		if !continuesUsable || !hasEntry(logs, s.index, s.term) {
-			return nil, s.damage
+			return found, s.damage
 		}
 	}
 
-	needed := span{usable.index + 1, last}
+	needed := indexRange{usable.index + 1, last}
 	if c.Replicated && first > 0 { // other engines may need the entries that the snapshot contains, too
 		needed.first = min(needed.first, first)
 	}
 	term, err := checkEntries(logs, path, needed, usable)
 	if err != nil {
-		return nil, err
+		return found, err
 	}
 	// An engine that has lost its term could vote twice in one.
 	storedTerm, _ := bolt.GetUint64(termKey) // 0 if it is missing
 	if c.Replicated && storedTerm < term {
-		return nil, corrupt(path, fmt.Sprintf("its term is %d, but it has entries of term %d", storedTerm, term))
+		return found, corrupt(path, fmt.Sprintf("its term is %d, but it has entries of term %d", storedTerm, term))
 	}
-	f.entries = span{max(first, usable.index+1), last}
-	return dispensable, nil
+	return checkResult{entries: indexRange{max(first, usable.index+1), last}, dispensable: dispensable}, nil
 }
 
 func hasEntry(logs raft.LogStore, index, term uint64) bool {
@@ -111,7 +115,7 @@ func hasEntry(logs raft.LogStore, index, term uint64) bool {
 }
 
 // checkEntries reads a range of entries, and returns the highest term among them and the snapshot.
-func checkEntries(logs raft.LogStore, path string, entries span, snap storedSnapshot) (term uint64, err error) {
+func checkEntries(logs raft.LogStore, path string, entries indexRange, snap storedSnapshot) (term uint64, err error) {
 	term = snap.term
 	for i := entries.first; i <= entries.last; i++ {
 		var l raft.Log
@@ -130,8 +134,8 @@ func checkEntries(logs raft.LogStore, path string, entries span, snap storedSnap
 	return term, nil
 }
 
-// readEntry reads an entry. Its error is raft.ErrLogNotFound, that of a closed log, or damage. An entry with another
-// index or an unknown type counts as damage.
+// readEntry reads an entry. Its error is raft.ErrLogNotFound, bbolt's error for a closed file, or damage. An entry with
+// another index or an unknown type counts as damage.
 func readEntry(logs raft.LogStore, path string, index uint64, l *raft.Log) error {
 	switch err := logs.GetLog(index, l); {
 	case errors.Is(err, raft.ErrLogNotFound), errors.Is(err, bbolterrors.ErrDatabaseNotOpen), IsDamage(err):

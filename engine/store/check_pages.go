@@ -15,8 +15,8 @@ import (
 // its own check survives all invalid ones: it faults, recurses or allocates without a limit. So this reads the file
 // without mapping it.
 //
-// torn reports that only one of the two meta pages is valid. bbolt then uses that one, and may lose a transaction.
-func checkPages(path string) (torn bool, err error) {
+// With one bad meta page, bbolt uses the other one, and may lose a transaction.
+func checkPages(path string) (hasBadMetaPage bool, err error) {
 	file, err := os.Open(path)
 	if err != nil {
 		return false, fmt.Errorf("cannot read the raft log: %w", err)
@@ -26,7 +26,7 @@ func checkPages(path string) (torn bool, err error) {
 	if err != nil {
 		return false, fmt.Errorf("cannot read the raft log: %w", err)
 	}
-	meta, torn, err := newestMeta(file)
+	meta, hasBadMetaPage, err := newestMeta(file)
 	if err != nil {
 		return false, pageError(path, err)
 	}
@@ -45,7 +45,7 @@ func checkPages(path string) (torn bool, err error) {
 	if err := p.checkFreelist(meta.freelist()); err != nil {
 		return false, pageError(path, err)
 	}
-	return torn, nil
+	return hasBadMetaPage, nil
 }
 
 // pageError turns an error of reading or checking a page into damage, unless the host is to blame.
@@ -57,7 +57,7 @@ func pageError(path string, err error) error {
 }
 
 // newestMeta returns the meta that bbolt uses, and whether the other one is invalid.
-func newestMeta(file *os.File) (newest boltMeta, torn bool, err error) {
+func newestMeta(file *os.File) (newest boltMeta, hasBadMetaPage bool, err error) {
 	valid := 0
 	// The first is at the start, and the second after one page. As only a valid meta has the size of pages, this tries
 	// each power of two.

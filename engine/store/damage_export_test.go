@@ -116,7 +116,8 @@ func Entries(c Config) (all []*raft.Log, err error) {
 	if f.aead, err = chacha20poly1305.NewX(c.Key); err != nil {
 		return nil, err
 	}
-	if _, err := f.check(c); err != nil {
+	found, err := f.check(c)
+	if err != nil {
 		return nil, err
 	}
 	bolt, err := raftboltdb.New(raftboltdb.Options{
@@ -126,7 +127,7 @@ func Entries(c Config) (all []*raft.Log, err error) {
 		return nil, err
 	}
 	defer bolt.Close()
-	for i := f.entries.first; i <= f.entries.last; i++ {
+	for i := found.entries.first; i <= found.entries.last; i++ {
 		l := &raft.Log{}
 		if err := f.decrypted(bolt, c.Dir).GetLog(i, l); err != nil {
 			return nil, err
@@ -139,7 +140,7 @@ func Entries(c Config) (all []*raft.Log, err error) {
 
 // Append adds entries to a closed log.
 func Append(c Config, entries []*raft.Log) error {
-	return offline(c, func(_ *raft.Config, _ *Store, f files, _ raft.Configuration) error {
+	return offline(c, func(f files) error {
 		return f.logs.StoreLogs(entries)
 	})
 }

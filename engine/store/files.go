@@ -3,7 +3,9 @@ package store
 import (
 	"context"
 	"crypto/cipher"
+	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"time"
@@ -27,7 +29,6 @@ type files struct {
 	snaps    raft.SnapshotStore
 	guard    *guard      // nil: they are in memory
 	aead     cipher.AEAD // nil: they aren't encrypted
-	entries  span        // the entries after the snapshot when the files were opened; check sets it
 	repaired string      // damage that was repaired when they were opened
 }
 
@@ -42,7 +43,7 @@ func openFiles(c Config) (f files, err error) {
 	}
 	path := filepath.Join(c.Dir, logFile)
 	// Two snapshots are kept, so that the older one may stand in if the newer one is damaged; see check.go.
-	if f.snaps, err = raft.NewFileSnapshotStoreWithLogger(c.Dir, 2, raftLogger(c.Logger)); err != nil {
+	if f.snaps, err = raft.NewFileSnapshotStoreWithLogger(c.Dir, 2, raftLogger(c.logger())); err != nil {
 		return f, fmt.Errorf("cannot open the snapshots in %s: %w", c.Dir, err)
 	}
 	if c.Key != nil {
@@ -52,16 +53,16 @@ func openFiles(c Config) (f files, err error) {
 		}
 		f.snaps = &sealedSnapshots{f.snaps, f.aead, filepath.Join(c.Dir, snapshotFolder)}
 	}
-	dispensable, err := f.check(c)
+	found, err := f.check(c)
 	if err != nil {
 		return f, err
 	}
-	if dispensable != nil { // damaged snapshots whose content the log still has
-		if f.repaired, err = setSnapshotsAside(c.Dir, dispensable); err != nil {
+	if len(found.dispensable) > 0 {
+		if f.repaired, err = setSnapshotsAside(c.Dir, found.dispensable); err != nil {
 			return f, err
 		}
 	}
-	if err := f.openLog(c.Dir); err != nil {
+	if err := f.openLog(c.Dir, found.entries); err != nil {
 		f.close()
 		return f, err
 	}
@@ -69,14 +70,14 @@ func openFiles(c Config) (f files, err error) {
 }
 
 // openLog opens the log for writing. An entry passes through a cache, the guard and the encryption on its way to bbolt.
-func (f *files) openLog(dir string) error {
+func (f *files) openLog(dir string, mustExist indexRange) error {
 	path := filepath.Join(dir, logFile)
 	bolt, err := raftboltdb.New(raftboltdb.Options{Path: path, BoltOptions: &bbolt.Options{Timeout: time.Second}})
 	if err != nil {
 		return fmt.Errorf("cannot open the raft log %s: %w", path, err)
 	}
-	f.guard = &guard{path: path, bolt: bolt, logs: f.decrypted(bolt, dir), entries: f.entries}
-	f.guard.damage, f.guard.damaged = context.WithCancelCause(context.Background())
+	f.guard = &guard{path: path, bolt: bolt, logs: f.decrypted(bolt, dir), mustExist: mustExist}
+	f.guard.damage, f.guard.reportDamage = context.WithCancelCause(context.Background())
 	f.stable = f.guard
 	if f.guard.file, err = os.Stat(path); err != nil {
 		return fmt.Errorf("cannot open the raft log: %w", err)
@@ -102,4 +103,32 @@ func (f *files) close() error {
 		return nil
 	}
 	return f.guard.Close()
+}
+
+// lastIndex returns the index of the last entry in the log or in a snapshot.
+func (f *files) lastIndex() (uint64, error) {
+	last, err := f.logs.LastIndex()
+	if err != nil {
+		return 0, err
+	}
+	all, err := f.snaps.List() // newest first
+	if len(all) > 0 {
+		last = max(last, all[0].Index)
+	}
+	return last, err
+}
+
+// snapshotError returns the error of reading the newest snapshot, or nil. Raft itself only reports
+// that it could use none.
+func (f *files) snapshotError() error {
+	all, err := f.snaps.List()
+	if err != nil || len(all) == 0 {
+		return err
+	}
+	_, r, err := f.snaps.Open(all[0].ID)
+	if err != nil {
+		return err
+	}
+	_, err = io.Copy(io.Discard, r)
+	return errors.Join(err, r.Close())
 }

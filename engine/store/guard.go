@@ -19,20 +19,20 @@ import (
 // Damage shows as a panic of bbolt, an entry that can't be decoded, or an entry that has vanished. To tell a vanished
 // entry from one that raft has deleted, the guard tracks the range of indexes that must exist.
 type guard struct {
-	path    string
-	file    os.FileInfo
-	bolt    *raftboltdb.BoltStore
-	logs    raft.LogStore           // bolt, decrypted
-	damage  context.Context         // ends with the first damage as its cause
-	damaged context.CancelCauseFunc // ends damage
+	path         string
+	file         os.FileInfo
+	bolt         *raftboltdb.BoltStore
+	logs         raft.LogStore           // bolt, decrypted
+	damage       context.Context         // ends with the first damage as its cause
+	reportDamage context.CancelCauseFunc // ends damage
 
 	mu        sync.Mutex
-	entries   span // which must all exist
-	deletions int  // how many have begun
+	mustExist indexRange
+	deletions int // how many have begun
 }
 
-// span is a range of indexes. It is empty if last is less than first.
-type span struct{ first, last uint64 }
+// indexRange is a range of indexes. It is empty if last is less than first.
+type indexRange struct{ first, last uint64 }
 
 // guarded calls bbolt on another goroutine: after a panic, bbolt may hold locks for good, and the calls that wait for
 // them never return.
@@ -54,7 +54,7 @@ func guarded[T any](g *guard, do func() (T, error)) (T, error) {
 			err = corrupt(g.path, err)
 		}
 		if IsDamage(err) {
-			g.damaged(err)
+			g.reportDamage(err)
 		}
 		return result, err
 	case <-g.damage.Done():
@@ -89,7 +89,7 @@ func (g *guard) GetLog(index uint64, to *raft.Log) error {
 func (g *guard) expects(index uint64) (mustExist bool, deletions int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.entries.first <= index && index <= g.entries.last, g.deletions
+	return g.mustExist.first <= index && index <= g.mustExist.last, g.deletions
 }
 
 func (g *guard) StoreLog(l *raft.Log) error { return g.StoreLogs([]*raft.Log{l}) }
@@ -101,10 +101,10 @@ func (g *guard) StoreLogs(all []*raft.Log) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	// The range starts over in an empty log, or after the gap that a leader's snapshot leaves.
-	if all[0].Index != g.entries.last+1 || g.entries.last == 0 {
-		g.entries.first = all[0].Index
+	if all[0].Index != g.mustExist.last+1 || g.mustExist.last == 0 {
+		g.mustExist.first = all[0].Index
 	}
-	g.entries.last = all[len(all)-1].Index
+	g.mustExist.last = all[len(all)-1].Index
 	return nil
 }
 
@@ -112,10 +112,10 @@ func (g *guard) StoreLogs(all []*raft.Log) error {
 func (g *guard) DeleteRange(first, last uint64) error {
 	g.mu.Lock()
 	g.deletions++
-	if first <= g.entries.first { // the start of the log, after a snapshot
-		g.entries.first = max(g.entries.first, last+1)
+	if first <= g.mustExist.first { // the start of the log, after a snapshot
+		g.mustExist.first = max(g.mustExist.first, last+1)
 	} else { // its end, which conflicts with a new leader's log
-		g.entries.last = min(g.entries.last, first-1)
+		g.mustExist.last = min(g.mustExist.last, first-1)
 	}
 	g.mu.Unlock()
 	return g.write(func() error { return g.logs.DeleteRange(first, last) })

@@ -2,9 +2,7 @@ package store
 
 import (
 	"crypto/cipher"
-	"errors"
 	"fmt"
-	"io"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -48,7 +46,7 @@ func isNew(path string) (unused bool, err error) {
 	return unused, err
 }
 
-// checkKey returns an error if a log was created with another key than that of aead (nil: none).
+// checkKey returns an error if a log was created with another key than aead's (nil: none).
 func checkKey(bolt *raftboltdb.BoltStore, path string, aead cipher.AEAD) error {
 	wrong := func(how string) error { return fmt.Errorf("the raft log %s %s: nothing was changed", path, how) }
 	mark, _ := bolt.Get(keyMark) // nil if it is missing
@@ -76,19 +74,4 @@ func checkKey(bolt *raftboltdb.BoltStore, path string, aead cipher.AEAD) error {
 		return wrong("is not encrypted, and a key was given")
 	}
 	return wrong("can't be decrypted: it was encrypted with a different key")
-}
-
-// snapshotError returns the error of reading the newest snapshot, or nil. Raft itself only reports
-// that it could use none.
-func (f *files) snapshotError() error {
-	all, err := f.snaps.List()
-	if err != nil || len(all) == 0 {
-		return err
-	}
-	_, r, err := f.snaps.Open(all[0].ID)
-	if err != nil {
-		return err
-	}
-	_, err = io.Copy(io.Discard, r)
-	return errors.Join(err, r.Close())
 }

@@ -43,8 +43,8 @@ func TestFolderOfANewerBinary(t *testing.T) {
 			defer layer.Close()
 			c := Config{Dir: t.TempDir(), NodeID: "a", Address: "127.0.0.1:1", Layer: layer}
 			require.NoError(t, Seed(c, state.New().View()))
-			require.NoError(t, offline(c, func(_ *raft.Config, _ *Store, f files, voters raft.Configuration) error {
-				write(t, f, voters)
+			require.NoError(t, offline(c, func(f files) error {
+				write(t, f, soleVoter(c))
 				return nil
 			}))
 			var newer *state.TooNewError

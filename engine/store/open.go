@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 
 	"github.com/hashicorp/raft"
 
@@ -16,9 +15,7 @@ import (
 // waits for Bootstrap or for a leader that adds it. A lone voter becomes leader immediately. If its files are
 // damaged, Open returns a DamageError and changes nothing.
 func Open(c Config) (*Store, error) {
-	if c.Logger == nil {
-		c.Logger = slog.New(slog.DiscardHandler)
-	}
+	c.Logger = c.logger()
 	c.Timing = cmp.Or(c.Timing, defaultTiming)
 	f, err := openFiles(c)
 	if err != nil {
@@ -46,7 +43,7 @@ func openWith(c Config, f files) (*Store, error) {
 		return nil, fmt.Errorf("cannot read the raft log in %s: %w", c.Dir, err)
 	}
 	s := newStore(c, f, found)
-	if err := s.startRaft(c, found.join); err != nil {
+	if err := s.startRaft(c, found.catchUp); err != nil {
 		close(s.disk.closing)
 		s.trans.Close()
 		return nil, fmt.Errorf("cannot start raft: %w", err)
@@ -57,42 +54,36 @@ func openWith(c Config, f files) (*Store, error) {
 	if f.repaired != "" { // openFiles has set a damaged snapshot aside
 		s.noteRepair(f.repaired)
 	}
-	// An engine with an incomplete log must not stand for election. It is rejoining if its log replaces a damaged one
-	// (rejoin.go), and joining if it is new (join.go). awaitLog lifts that ban once the log is long enough.
-	switch {
-	case found.isRejoining:
-		s.background.Go(func() { s.awaitLog(found.removal.isReached) })
-	case found.join != nil:
-		s.background.Go(func() { s.awaitLog(found.join.isReached) })
-	default:
+	if found.catchUp != nil {
+		s.background.Go(func() { s.enableElectionsAfter(found.catchUp) })
+	} else {
 		s.standIfAlone()
 	}
 	return s, nil
 }
 
 // logStatus is what a log says about its engine when it is opened.
-//
-// An engine whose log is damaged is removed from the voters, and added again with an empty log. That log records the
-// index of the removal. Once it reaches that index, it has all committed entries that the engine has forgotten.
 type logStatus struct {
-	lastCommand uint64   // index; 0: it has none
-	removal     Removal  // zero unless the log replaces a damaged one
-	isRejoining bool     // the log doesn't reach the removal yet
-	join        *joining // nil unless the log began empty and hasn't caught up; always nil with isRejoining
+	lastCommand uint64  // index; 0: it has none
+	removal     Removal // zero unless the log replaces a damaged one
+	catchUp     catchUp // nil: the engine may stand for election at once
 }
 
-func (f *files) inspect(c Config) (logStatus, error) {
-	last, err := lastCommand(f.logs)
-	if err != nil {
-		return logStatus{}, err
+func (f *files) inspect(c Config) (found logStatus, err error) {
+	if found.lastCommand, err = lastCommand(f.logs); err != nil {
+		return found, err
 	}
-	removal, reached, err := f.removal() // reached is also true if there is no removal
-	if err != nil {
-		return logStatus{}, err
+	if found.removal, err = f.removal(); err != nil {
+		return found, err
 	}
-	found := logStatus{lastCommand: last, removal: removal, isRejoining: !reached}
-	if c.Joins && !found.isRejoining {
-		found.join, err = f.joining()
+	isRejoining, err := f.endsBefore(found.removal)
+	switch {
+	case err != nil:
+		return found, err
+	case isRejoining:
+		found.catchUp = rejoining{found.removal}
+	case c.Joins:
+		found.catchUp, err = f.unfinishedJoin()
 	}
 	return found, err
 }
@@ -109,7 +100,8 @@ func newStore(c Config, f files, found logStatus) *Store {
 		lastCommandLost:   found.removal.StateIndex,
 		files:             f,
 		disk:              newRetryLog(f, c.Dir, c.Logger),
-		resign:            &resignation{raftLeads: make(chan bool, 16)},
+		resign:            &resignation{},
+		raftLeads:         make(chan bool, 16),
 		stopped:           make(chan struct{}),
 	}
 	network := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
@@ -118,12 +110,13 @@ func newStore(c Config, f files, found logStatus) *Store {
 		MaxRPCsInFlight: 1,
 	})
 	s.trans = newTransport(network, c.Address, s.resign, newPacer(c.Timing.Heartbeat), s.disk)
-	s.rejoining.Store(found.isRejoining)
+	_, isRejoining := found.catchUp.(rejoining)
+	s.rejoining.Store(isRejoining)
 	return s
 }
 
-// startRaft starts raft. join is nil unless the engine is joining.
-func (s *Store) startRaft(c Config, join *joining) (err error) {
+// startRaft starts raft. pending is as in logStatus.catchUp.
+func (s *Store) startRaft(c Config, pending catchUp) (err error) {
 	defer func() {
 		// raft.NewRaft panics if it can't read an entry of the log. It has started nothing by then.
 		if p := recover(); p != nil {
@@ -135,9 +128,9 @@ func (s *Store) startRaft(c Config, join *joining) (err error) {
 	}()
 	config := s.raftConfig(c)
 	var trans raft.Transport = s.trans
-	if s.Rejoining() || join != nil { // it must not stand for election before awaitLog allows that
+	if pending != nil {
 		config.HeartbeatTimeout, config.ElectionTimeout = never, never
-		trans = s.startFilter(join) // notes how far a new log must get, or refuses votes while rejoining
+		trans = s.startFilter(pending)
 	}
 	machine := &fsm{s: s}
 	snaps := &watchedSnapshots{SnapshotStore: s.files.snaps}
@@ -151,11 +144,15 @@ func (s *Store) startRaft(c Config, join *joining) (err error) {
 
 	s.disk.running.Store(true) // from now on, damage blocks raft's goroutines; see retryLog.halt
 	if c.Dir != "" {           // snapshots in memory can't be damaged
-		// Raft lists the snapshots before it sends one to another engine, which prompts repair to check them.
-		<-snaps.listed.C() // discards the signal from NewRaft, which always lists them, so this doesn't block
-		s.background.Go(func() { s.repair(c.Dir, snaps.listed.C()) })
+		s.startSnapshotRepair(c.Dir, snaps)
 	}
 	s.trans.raft.Store(s.raft)
+	s.observeLeader()
+	return nil
+}
+
+// observeLeader feeds the channel of NewLeader.
+func (s *Store) observeLeader() {
 	s.raft.RegisterObserver(raft.NewObserver(nil, false, func(o *raft.Observation) bool {
 		if _, ok := o.Data.(raft.LeaderObservation); ok {
 			s.leaderChanged.Set()
@@ -163,7 +160,6 @@ func (s *Store) startRaft(c Config, join *joining) (err error) {
 		return false // this filter does the work, so the observer needs no channel
 	}))
 	s.leaderChanged.Set() // raft may have found a leader before the observer was there
-	return nil
 }
 
 func (s *Store) raftConfig(c Config) *raft.Config {
@@ -174,7 +170,7 @@ func (s *Store) raftConfig(c Config) *raft.Config {
 	// This is how long a leader without new entries waits before it sends followers its commit index.
 	rc.CommitTimeout = c.Timing.Heartbeat * 2 / 5
 	rc.Logger = raftLogger(c.Logger)
-	rc.NotifyCh = s.resign.raftLeads
+	rc.NotifyCh = s.raftLeads
 	rc.SnapshotThreshold = 8192 // entries; compact.go also goes by their size
 	rc.TrailingLogs = cmp.Or(c.TrailingLogs, 10240)
 	rc.ShutdownOnRemove = false // a leader that removes itself becomes a follower, and only Close stops raft

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"time"
@@ -24,12 +23,14 @@ func Recover(c Config, amend ...Amendment) error {
 	if _, err := os.Stat(filepath.Join(c.Dir, logFile)); errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("there is nothing in %s to recover: %w", c.Dir, Missing(c.Dir))
 	}
-	return offline(c, func(rc *raft.Config, s *Store, f files, alone raft.Configuration) error {
+	return offline(c, func(f files) error {
 		if err := f.checkRecoverable(c.Dir); err != nil {
 			return err
 		}
-		machine := &fsm{s: s}
-		err := raft.RecoverCluster(rc, amended{machine, amend}, f.logs, f.stable, f.snaps, noTransport(), alone)
+		rc := raft.DefaultConfig()
+		rc.LocalID, rc.Logger = raft.ServerID(c.NodeID), raftLogger(c.logger())
+		machine := &fsm{s: &Store{state: state.New()}}
+		err := raft.RecoverCluster(rc, amended{machine, amend}, f.logs, f.stable, f.snaps, noTransport(), soleVoter(c))
 		if err != nil {
 			// If a snapshot needs a newer orch, raft's own error doesn't say so.
 			return fmt.Errorf("cannot recover: %w", cmp.Or(machine.tooNew, err))
@@ -49,9 +50,12 @@ func (f *files) checkRecoverable(dir string) error {
 	if err != nil || isEmpty {
 		return errors.Join(fmt.Errorf("there is nothing in %s to recover", dir), err)
 	}
-	// A log that replaces a damaged one is refilled by the leader, and is incomplete until it reaches the engine's
-	// removal from raft (rejoin.go). For any other log, reached is true.
-	if _, reached, err := f.removal(); err != nil || !reached {
+	isIncomplete := false
+	removal, err := f.removal()
+	if err == nil {
+		isIncomplete, err = f.endsBefore(removal)
+	}
+	if err != nil || isIncomplete {
 		return errors.Join(fmt.Errorf("the log in %s replaces a damaged one and is still incomplete: "+
 			"recover on another engine, or restore a backup", dir), err)
 	}
@@ -88,12 +92,13 @@ func (a amended) Snapshot() (raft.FSMSnapshot, error) {
 // Seed creates a log in c.Dir, which must not have one, for the only voter of a cluster with the state v. It is for the
 // restore of a backup. The state is written as a snapshot, which raft loads at its next start.
 func Seed(c Config, v state.View) error {
-	return offline(c, func(_ *raft.Config, _ *Store, f files, alone raft.Configuration) error {
+	return offline(c, func(f files) error {
 		if known, err := raft.HasExistingState(f.logs, f.stable, f.snaps); err != nil || known {
 			return errors.Join(fmt.Errorf("there is a log in %s already", c.Dir), err)
 		}
 		const term, configIndex = 1, 1
-		sink, err := f.snaps.Create(raft.SnapshotVersionMax, max(v.Index(), 1), term, alone, configIndex, noTransport())
+		index := max(v.Index(), 1)
+		sink, err := f.snaps.Create(raft.SnapshotVersionMax, index, term, soleVoter(c), configIndex, noTransport())
 		if err != nil {
 			return fmt.Errorf("cannot write the snapshot: %w", err)
 		}
@@ -104,22 +109,18 @@ func Seed(c Config, v state.View) error {
 	})
 }
 
-// offline runs do with the files of a store that isn't running. do also gets raft's settings, a Store that has only an
-// empty state, and a configuration in which this engine is the only voter.
-func offline(c Config, do func(*raft.Config, *Store, files, raft.Configuration) error) error {
-	if c.Logger == nil {
-		c.Logger = slog.New(slog.DiscardHandler)
-	}
+// offline runs do with the files of a store that isn't running.
+func offline(c Config, do func(files) error) error {
 	f, err := openFiles(c)
 	if err != nil {
 		return err
 	}
-	rc := raft.DefaultConfig()
-	rc.LocalID, rc.Logger = raft.ServerID(c.NodeID), raftLogger(c.Logger)
-	err = do(rc, &Store{state: state.New(), log: c.Logger}, f, raft.Configuration{
-		Servers: []raft.Server{{ID: rc.LocalID, Address: raft.ServerAddress(c.Address)}},
-	})
-	return errors.Join(err, f.close())
+	return errors.Join(do(f), f.close())
+}
+
+func soleVoter(c Config) raft.Configuration {
+	self := raft.Server{ID: raft.ServerID(c.NodeID), Address: raft.ServerAddress(c.Address)}
+	return raft.Configuration{Servers: []raft.Server{self}}
 }
 
 // noTransport returns a transport that only encodes addresses.

@@ -59,7 +59,7 @@ func Reset(c Config, at Removal) (aside string, err error) {
 		return "", fmt.Errorf("cannot create a new raft log: %w", err)
 	}
 	defer os.RemoveAll(fresh.Dir)
-	err = offline(fresh, func(_ *raft.Config, _ *Store, f files, _ raft.Configuration) error {
+	err = offline(fresh, func(f files) error {
 		record, err := json.Marshal(at)
 		if err != nil {
 			return err
@@ -79,17 +79,22 @@ func Reset(c Config, at Removal) (aside string, err error) {
 	return aside, atomicfile.Sync(c.Dir)
 }
 
-// removal returns the removal that the log was created for, or the zero value, and whether the log reaches it.
-func (f *files) removal() (at Removal, reached bool, err error) {
+// removal returns the removal that the log was created for, or the zero value.
+func (f *files) removal() (at Removal, err error) {
 	record, _ := f.stable.Get(removalKey) // nil if it is missing
-	if record == nil {
-		return at, true, nil
+	if record != nil && json.Unmarshal(record, &at) != nil {
+		return at, corrupt(f.guard.path, "the record of its last removal is invalid")
 	}
-	if err := json.Unmarshal(record, &at); err != nil {
-		return at, false, corrupt(f.guard.path, "the record of its last removal is invalid")
+	return at, nil
+}
+
+// endsBefore reports whether the log has yet to reach a removal, which may be the zero value.
+func (f *files) endsBefore(removal Removal) (bool, error) {
+	if removal == (Removal{}) {
+		return false, nil
 	}
 	last, err := f.lastIndex()
-	return at, at.isReached(last), err
+	return !removal.isReached(last), err
 }
 
 // Rejoining reports whether the log replaces a damaged one and doesn't reach the engine's removal yet. Until then, its
@@ -99,8 +104,11 @@ func (s *Store) Rejoining() bool { return s.rejoining.Load() }
 
 var errRejoining = errors.New("this engine has lost its log and doesn't vote yet")
 
-// abstain refuses the requests of elections while the engine is rejoining.
-func (s *Store) abstain(request any) error {
+// rejoining is the catchUp of an engine whose log replaces a damaged one.
+type rejoining struct{ Removal }
+
+// admit refuses the requests of elections while the engine is rejoining.
+func (rejoining) admit(s *Store, request any) error {
 	switch request.(type) {
 	case *raft.RequestVoteRequest, *raft.RequestPreVoteRequest, *raft.TimeoutNowRequest:
 		if s.Rejoining() {

@@ -16,8 +16,7 @@ const resignAfter = time.Second
 // electing a new leader. So this engine stops sending to them and counts as a follower of the leader
 // that they elect.
 type resignation struct {
-	raftLeads chan bool   // raft sends whether it leads
-	silent    atomic.Bool // this engine has resigned, and sends no entries or heartbeats
+	silent atomic.Bool // this engine has resigned, and sends no entries or heartbeats
 
 	mu       sync.Mutex
 	followed Member    // the other engine that last sent entries or heartbeats; a resignation clears it
@@ -74,7 +73,7 @@ func (s *Store) watchLeadership() {
 		}
 
 		select {
-		case raftLeads = <-s.resign.raftLeads:
+		case raftLeads = <-s.raftLeads:
 		case <-writesFail:
 		case <-recheck:
 		case <-s.stopped:

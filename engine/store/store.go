@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"log/slog"
@@ -38,6 +39,8 @@ type Config struct {
 	disk func(raft.LogStore, raft.StableStore) (raft.LogStore, raft.StableStore)
 }
 
+func (c Config) logger() *slog.Logger { return cmp.Or(c.Logger, slog.New(slog.DiscardHandler)) }
+
 // Timing of elections. A leader that can't reach a quorum for Lease steps down. A follower without a
 // heartbeat for Heartbeat starts an election, and repeats it after Election; both times are randomly
 // extended to up to twice as long.
@@ -54,6 +57,7 @@ type Store struct {
 	timing   Timing
 	proposed func(time.Duration) // see Config.Proposed
 
+	raftLeads     chan bool   // raft sends whether it leads, without knowing of a resignation
 	leading       chan bool   // see Leading
 	leaderChanged wake.Signal // see NewLeader
 
@@ -91,7 +95,7 @@ func (s *Store) Leading() <-chan bool { return s.leading }
 
 // Leader returns the leader's node id and address, or "" if none is known.
 func (s *Store) Leader() (id, address string) {
-	if s.resign.silent.Load() { // this engine has resigned, but raft still believes that it leads
+	if s.resign.silent.Load() { // raft still believes that it leads
 		return s.resign.leader()
 	}
 	a, n := s.raft.LeaderWithID()
