@@ -15,17 +15,17 @@ func (s *Store) Close() error {
 	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()
 	if s.Damage().Err() != nil { // raft may no longer answer
-		return s.end()
+		return s.shutDown()
 	}
 	if err := s.Transfer(ctx); err != nil && !errors.Is(err, ErrNotLeader) && !errors.Is(err, ErrNobody) {
 		s.log.Warn("cannot hand leadership over", "error", err)
 	}
-	return s.end()
+	return s.shutDown()
 }
 
-// end stops the store without a handover. The order matters: it refuses new calls, frees the writes that are being
+// shutDown stops the store without a handover. The order matters: it refuses new calls, frees the writes that are being
 // retried, lets raft answer the open calls, stops raft and the store's goroutines, and only then closes their files.
-func (s *Store) end() error {
+func (s *Store) shutDown() error {
 	s.mu.Lock()
 	s.closing = true
 	s.mu.Unlock()

@@ -31,7 +31,7 @@ func TestSnapshotDue(t *testing.T) {
 
 func TestASnapshotWaitsForTheReplay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &Store{state: state.New(), lastCommandLost: 1}
+		s := &Store{state: state.New(), lastCommandBeforeRemoval: 1}
 		s.growth.bytes.Store(2 * compactAfter)
 		time.AfterFunc(time.Minute, func() { s.replayed.Store(true) })
 		require.True(t, s.awaitSnapshotDue())

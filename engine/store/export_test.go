@@ -16,7 +16,7 @@ const MaxPending = maxPending
 // Kill stops s like a crash: without handing leadership over.
 func (s *Store) Kill() error {
 	s.trans.Close()
-	return s.end()
+	return s.shutDown()
 }
 
 // HoldLease keeps a leader's lease from expiring until resume is called, as if its clock stood still. Raft has neither
@@ -79,4 +79,4 @@ func (f failingStable) SetUint64(k []byte, v uint64) error {
 }
 
 // CanOthersWrite reports whether a majority of the other engines pass a probe of their disks.
-func (s *Store) CanOthersWrite() bool { return s.replaceable(s.canWrite) }
+func (s *Store) CanOthersWrite() bool { return s.canOthersElect(s.passesDiskProbe) }

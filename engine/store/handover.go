@@ -31,7 +31,7 @@ func (s *Store) transfer(ctx context.Context, isEligible func(id string) bool) e
 	var candidates []Member
 	for _, m := range s.voters() {
 		id := raft.ServerID(m.ID)
-		if id != s.id && isEligible(m.ID) && s.trans.answered(id, s.timing.Heartbeat) {
+		if id != s.id && isEligible(m.ID) && s.trans.hasAnsweredWithin(id, s.timing.Heartbeat) {
 			candidates = append(candidates, m)
 		}
 	}

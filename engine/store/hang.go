@@ -1,7 +1,6 @@
 package store
 
 import (
-	"fmt"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -10,7 +9,7 @@ import (
 // A disk can block a write instead of failing it. This file notices that, and has a leader resign if another engine
 // would do better:
 //
-//  1. retryLog.timed tracks every write to the log.
+//  1. retryLog.trackWrite tracks every write to the log.
 //  2. While a leader's write hangs, Store.watchWrites probes the other engines' disks.
 //  3. Each of them tries a write of its own, in retryLog.answerProbe.
 //  4. If enough of them are quick, the leader gives up its write. That counts as a failed write, so it resigns
@@ -30,108 +29,18 @@ const (
 	probesToResign = 2
 )
 
-// writeTracker follows the writes that wait for the disk. retryLog.mu guards it.
-type writeTracker struct {
-	pending      int
-	lastProgress time.Time // when a write last returned, or began on an idle disk
-	lastHang     time.Time
-}
-
-func (t *writeTracker) begin() {
-	t.noteHang()
-	if t.pending == 0 { // a write that queues behind another one is no progress
-		t.lastProgress = time.Now()
-	}
-	t.pending++
-}
-
-func (t *writeTracker) end() {
-	t.noteHang()
-	t.lastProgress = time.Now()
-	t.pending--
-}
-
-func (t *writeTracker) noteHang() {
-	if t.isHanging() {
-		t.lastHang = time.Now()
-	}
-}
-
-// isHanging reports whether writes have been waiting for hangAfter without one of them returning.
-func (t *writeTracker) isHanging() bool {
-	return t.pending > 0 && time.Since(t.lastProgress) >= hangAfter
-}
-
-// timed runs a write, and tracks how long it waits for the disk.
-func (r *retryLog) timed(write func() error) error {
-	r.beginWrite()
-	defer r.endWrite()
-	return write()
-}
-
-func (r *retryLog) beginWrite() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.writes.begin()
-	r.writing.Set() // wakes awaitWriteCheck
-}
-
-func (r *retryLog) endWrite() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.writes.end()
-	if r.isGivenUp { // giveUp has declared a write failed, but the disk responds again
-		r.setErrorLocked(nil)
-	}
-	r.writing.Set()
-}
-
-func (r *retryLog) isWriting() bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.writes.pending > 0
-}
-
-// Hang returns an error while a write to the log has been waiting for several seconds. That write may still succeed.
-func (s *Store) Hang() error { return s.disk.hangError() }
-
-func (r *retryLog) hangError() error {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if !r.writes.isHanging() {
-		return nil
-	}
-	waited := time.Since(r.writes.lastProgress).Round(time.Second)
-	return fmt.Errorf("its disk hangs: a write to the raft log in %s has been waiting for %s", r.dir, waited)
-}
-
-// giveUp makes a write that hangs count as failed until a write returns.
-func (r *retryLog) giveUp() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if !r.writes.isHanging() {
-		return // it has returned during the probes
-	}
-	if r.err != nil {
-		return // writes count as failed already
-	}
-	r.setErrorLocked(fmt.Errorf("cannot write the raft log in %s: its disk hangs", r.dir))
-	r.isGivenUp = true // after setErrorLocked, which clears it
-}
-
 // watchWrites gives up a leader's write that hangs while the disks of the other engines work. It runs until the store
 // is closed.
 func (s *Store) watchWrites() {
 	passedInARow := 0
 	for s.awaitWriteCheck() {
-		// replaceable probes the other voters, and holds if those that pass are a majority without this engine.
-		if s.Hang() != nil && s.Leads() && s.replaceable(s.canWrite) {
+		if s.Hang() != nil && s.Leads() && s.canOthersElect(s.passesDiskProbe) {
 			passedInARow++
 		} else {
 			passedInARow = 0
 		}
 		if passedInARow >= probesToResign {
-			s.disk.giveUp()
+			s.disk.failHangingWrite()
 		}
 	}
 }
@@ -145,8 +54,8 @@ func (s *Store) awaitWriteCheck() bool {
 	return s.await(s.disk.writing.C())
 }
 
-// canWrite probes another engine's disk.
-func (s *Store) canWrite(m Member) bool {
+// passesDiskProbe probes another engine's disk.
+func (s *Store) passesDiskProbe(m Member) bool {
 	probe := raft.RequestPreVoteRequest{RPCHeader: s.trans.header(s.id), Term: 0} // see isProbe
 	var response raft.RequestPreVoteResponse
 	err := s.trans.RequestPreVote(raft.ServerID(m.ID), raft.ServerAddress(m.Address), &probe, &response)
@@ -176,7 +85,7 @@ func (r *retryLog) runProbe() bool {
 		return false // stalls that come and go on all engines must not pass leadership around
 	}
 	start := time.Now()
-	err := r.timed(func() error { return testWrite(r.StableStore) })
+	err := r.trackWrite(func() error { return testWrite(r.StableStore) })
 	return err == nil && time.Since(start) < probeTimeout
 }
 

@@ -42,13 +42,15 @@ func (s *Store) voters() (all []Member) {
 	return all
 }
 
+// anyConfiguration has raft accept a change of its servers whatever its present configuration is.
+const anyConfiguration = 0
+
 // AddNonvoter adds a server that replicates the log without a vote, or changes the address of an existing one, which
 // keeps its vote. Like the methods below, it returns once the change is committed, returns ErrNotLeader unless this
-// engine leads, and may still take effect after ErrLost. The 0 in these calls tells raft to accept the change whatever
-// its present configuration is.
+// engine leads, and may still take effect after ErrLost.
 func (s *Store) AddNonvoter(ctx context.Context, id, address string) error {
 	return s.change(ctx, func(timeout time.Duration) raft.Future {
-		return s.raft.AddNonvoter(raft.ServerID(id), raft.ServerAddress(address), 0, timeout)
+		return s.raft.AddNonvoter(raft.ServerID(id), raft.ServerAddress(address), anyConfiguration, timeout)
 	})
 }
 
@@ -56,7 +58,7 @@ func (s *Store) AddNonvoter(ctx context.Context, id, address string) error {
 // so let it catch up as a nonvoter first.
 func (s *Store) AddVoter(ctx context.Context, id, address string) error {
 	return s.change(ctx, func(timeout time.Duration) raft.Future {
-		return s.raft.AddVoter(raft.ServerID(id), raft.ServerAddress(address), 0, timeout)
+		return s.raft.AddVoter(raft.ServerID(id), raft.ServerAddress(address), anyConfiguration, timeout)
 	})
 }
 
@@ -64,12 +66,12 @@ func (s *Store) AddVoter(ctx context.Context, id, address string) error {
 // steps down.
 func (s *Store) Remove(ctx context.Context, id string) error {
 	return s.change(ctx, func(timeout time.Duration) raft.Future {
-		return s.raft.RemoveServer(raft.ServerID(id), 0, timeout)
+		return s.raft.RemoveServer(raft.ServerID(id), anyConfiguration, timeout)
 	})
 }
 
 // Leads reports whether this engine leads, as far as it knows.
-func (s *Store) Leads() bool { return s.raft.State() == raft.Leader && !s.resign.silent.Load() }
+func (s *Store) Leads() bool { return s.raft.State() == raft.Leader && !s.resignation.isActive.Load() }
 
 // LeaderContact returns when this engine last heard from a leader: now if it leads, zero if never.
 func (s *Store) LeaderContact() time.Time {
@@ -88,12 +90,7 @@ func (s *Store) Applied() uint64 { return s.raft.AppliedIndex() }
 
 // change begins a change of raft's configuration, and waits until it is committed.
 func (s *Store) change(ctx context.Context, begin func(timeout time.Duration) raft.Future) error {
-	_, err := s.call(ctx, func(timeout time.Duration) outcome {
-		if err := begin(timeout).Error(); err != nil {
-			return outcome{err: explain("cannot change the engines", err)}
-		}
-		return outcome{}
-	})
+	err := s.awaitFuture(ctx, "cannot change the engines", begin)
 	if err != nil && ctx.Err() != nil && !errors.Is(err, ErrLost) { // such as the bare error of ctx
 		return fmt.Errorf("cannot change the engines: %w", err)
 	}

@@ -90,26 +90,26 @@ func (f *files) inspect(c Config) (found logStatus, err error) {
 
 func newStore(c Config, f files, found logStatus) *Store {
 	s := &Store{
-		state:             state.New(),
-		log:               c.Logger,
-		id:                raft.ServerID(c.NodeID),
-		timing:            c.Timing,
-		proposed:          c.Proposed,
-		leading:           make(chan bool, 16),
-		lastCommandAtOpen: found.lastCommand,
-		lastCommandLost:   found.removal.StateIndex,
-		files:             f,
-		disk:              newRetryLog(f, c.Dir, c.Logger),
-		resign:            &resignation{},
-		raftLeads:         make(chan bool, 16),
-		stopped:           make(chan struct{}),
+		state:                    state.New(),
+		log:                      c.Logger,
+		id:                       raft.ServerID(c.NodeID),
+		timing:                   c.Timing,
+		proposed:                 c.Proposed,
+		leading:                  make(chan bool, 16),
+		lastCommandAtOpen:        found.lastCommand,
+		lastCommandBeforeRemoval: found.removal.StateIndex,
+		files:                    f,
+		disk:                     newRetryLog(f, c.Dir, c.Logger),
+		resignation:              &resignation{},
+		raftLeads:                make(chan bool, 16),
+		stopped:                  make(chan struct{}),
 	}
 	network := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream: newPatientLayer(c.Layer), MaxPool: maxPool, Timeout: stallTimeout, Logger: raftLogger(c.Logger),
 		// In raft 1.7, a pipeline can deadlock after its follower rejects a request, and it has no measurable benefit.
 		MaxRPCsInFlight: 1,
 	})
-	s.trans = newTransport(network, c.Address, s.resign, newPacer(c.Timing.Heartbeat), s.disk)
+	s.trans = newTransport(network, c.Address, s.resignation, newPacer(c.Timing.Heartbeat), s.disk)
 	_, isRejoining := found.catchUp.(rejoining)
 	s.rejoining.Store(isRejoining)
 	return s
@@ -142,7 +142,7 @@ func (s *Store) startRaft(c Config, pending catchUp) (err error) {
 		return errors.Join(err, s.files.snapshotError())
 	}
 
-	s.disk.running.Store(true) // from now on, damage blocks raft's goroutines; see retryLog.halt
+	s.disk.running.Store(true) // from now on, damage blocks raft's goroutines; see retryLog.blockOnDamage
 	if c.Dir != "" {           // snapshots in memory can't be damaged
 		s.startSnapshotRepair(c.Dir, snaps)
 	}

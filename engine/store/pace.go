@@ -15,10 +15,10 @@ import (
 type pacer struct {
 	timeout time.Duration // Timing.Heartbeat
 
-	mu     sync.Mutex
-	busy   time.Time     // of the last call of hurry
-	urgent chan struct{} // closed by hurry; nil: no request was held since
-	sent   map[lane]time.Time
+	mu       sync.Mutex
+	lastWork time.Time     // of the last call of hurry
+	released chan struct{} // closed by hurry; nil: no request was held since
+	sent     map[lane]time.Time
 }
 
 // lane is one of raft's two goroutines for a follower.
@@ -31,17 +31,17 @@ type lane struct {
 const idleAfter = 4
 
 func newPacer(timeout time.Duration) *pacer {
-	return &pacer{timeout: timeout, busy: time.Now(), sent: map[lane]time.Time{}}
+	return &pacer{timeout: timeout, lastWork: time.Now(), sent: map[lane]time.Time{}}
 }
 
 // hurry releases the requests that are held, and lets others pass until the leader is idle again.
 func (p *pacer) hurry() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.busy = time.Now()
-	if p.urgent != nil {
-		close(p.urgent)
-		p.urgent = nil
+	p.lastWork = time.Now()
+	if p.released != nil {
+		close(p.released)
+		p.released = nil
 	}
 }
 
@@ -53,10 +53,10 @@ func (p *pacer) await(to raft.ServerID, req *raft.AppendEntriesRequest) {
 		return
 	}
 	l := lane{to: to, heartbeats: isHeartbeat(req)}
-	if pause, urgent := p.hold(l); pause > 0 {
+	if pause, released := p.hold(l); pause > 0 {
 		select {
 		case <-time.After(pause):
-		case <-urgent:
+		case <-released:
 		}
 	}
 	p.mu.Lock()
@@ -66,10 +66,10 @@ func (p *pacer) await(to raft.ServerID, req *raft.AppendEntriesRequest) {
 
 // hold returns how long the next request of a lane waits, and a channel that ends the wait early. With the default
 // timeout of 500 ms, an idle leader sends a heartbeat every 200 ms, and its commit index every second.
-func (p *pacer) hold(l lane) (pause time.Duration, urgent <-chan struct{}) {
+func (p *pacer) hold(l lane) (pause time.Duration, released <-chan struct{}) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if isBusy := time.Since(p.busy) < idleAfter*p.timeout; isBusy {
+	if isBusy := time.Since(p.lastWork) < idleAfter*p.timeout; isBusy {
 		return 0, nil
 	}
 	interval := 2 * p.timeout // for copies of the commit index
@@ -82,8 +82,8 @@ func (p *pacer) hold(l lane) (pause time.Duration, urgent <-chan struct{}) {
 	if pause <= 0 {
 		return 0, nil
 	}
-	if p.urgent == nil {
-		p.urgent = make(chan struct{})
+	if p.released == nil {
+		p.released = make(chan struct{})
 	}
-	return pause, p.urgent
+	return pause, p.released
 }

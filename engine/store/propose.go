@@ -74,7 +74,7 @@ func (s *Store) call(ctx context.Context, do func(timeout time.Duration) outcome
 	if err := ctx.Err(); err != nil {
 		return state.Result{}, err
 	}
-	writesFail, err := s.disk.state() // writesFail is closed when writes begin to fail
+	writesFail, err := s.disk.writeFailure() // writesFail is closed when writes begin to fail
 	if err != nil {
 		return state.Result{}, err
 	}
@@ -82,24 +82,35 @@ func (s *Store) call(ctx context.Context, do func(timeout time.Duration) outcome
 	if d, ok := ctx.Deadline(); ok {
 		timeout = min(timeout, time.Until(d)) // if d has just passed, raft sets no limit, but ctx ends the wait
 	}
-	if !s.beginCall() {
+	if !s.admitCall() {
 		return state.Result{}, errClosing
 	}
 	s.trans.pace.hurry() // an idle leader delays its requests to followers, which this call would wait for
 	done := make(chan outcome, 1)
 	go func() { // ends when raft answers: Close waits for it
 		defer s.calls.Done()
-		// observeCommits keeps the number of open calls. Count this one before looking for a handover. Then either the
-		// handover waits for this call, or this call sees the handover.
-		s.observeCommits(+1)
+		// Count this call before looking for a handover. Then either the handover waits for this call, or this call
+		// sees the handover.
+		s.noteCallBegun()
 		o := outcome{err: ErrNotLeader}
 		if !s.handingOver.Load() {
 			o = do(timeout)
 		}
-		s.observeCommits(-1)
+		s.noteCallEnded()
 		done <- o
 	}()
 	return s.awaitOutcome(ctx, done, writesFail)
+}
+
+// awaitFuture is call for a request to raft that has no result. failure is what its error says could not be done.
+func (s *Store) awaitFuture(ctx context.Context, failure string, begin func(timeout time.Duration) raft.Future) error {
+	_, err := s.call(ctx, func(timeout time.Duration) outcome {
+		if err := begin(timeout).Error(); err != nil {
+			return outcome{err: explain(failure, err)}
+		}
+		return outcome{}
+	})
+	return err
 }
 
 // awaitOutcome waits for a call that raft may have accepted. So if it stops waiting, the error is ErrLost.
@@ -113,7 +124,7 @@ func (s *Store) awaitOutcome(
 		case <-ctx.Done():
 			return state.Result{}, fmt.Errorf("%w: %w", ErrLost, ctx.Err())
 		case <-writesFail:
-			again, err := s.disk.state()
+			again, err := s.disk.writeFailure()
 			if err != nil {
 				return state.Result{}, fmt.Errorf("%w: %w", ErrLost, err)
 			}
@@ -122,8 +133,8 @@ func (s *Store) awaitOutcome(
 	}
 }
 
-// beginCall reports whether raft may still be called, and if so, makes Close wait for the call.
-func (s *Store) beginCall() bool {
+// admitCall reports whether raft may still be called, and if so, makes Close wait for the call.
+func (s *Store) admitCall() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.closing {
@@ -132,7 +143,7 @@ func (s *Store) beginCall() bool {
 	return !s.closing
 }
 
-// explain translates raft's errors into those of this package.
+// explain translates raft's errors into this package's.
 func explain(what string, err error) error {
 	switch {
 	case errors.Is(err, ErrLost):

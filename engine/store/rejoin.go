@@ -35,7 +35,7 @@ func (s *Store) Expel(ctx context.Context, id string) (Removal, error) {
 	term := s.raft.CurrentTerm()
 	var removed raft.IndexFuture
 	err := s.change(ctx, func(timeout time.Duration) raft.Future {
-		removed = s.raft.RemoveServer(raft.ServerID(id), 0, timeout)
+		removed = s.raft.RemoveServer(raft.ServerID(id), anyConfiguration, timeout)
 		return removed
 	})
 	if err != nil {

@@ -57,19 +57,22 @@ func (s *Store) Replayed() bool {
 	if s.replayed.Load() {
 		return true
 	}
-	applied, needed := s.state.View().Index(), s.lastCommandAtOpen
-	// A new leader drops the entries that were never committed, so the command that this engine waits for may be gone.
-	// Once a leader has committed anything, the log's present last command is enough too. If that is a later one, the
-	// wait still ends at lastCommandAtOpen, because each call starts from there. After an error, the next call retries.
-	if applied < needed && s.Committed() > 0 {
-		if last, err := lastCommand(s.files.logs); err == nil {
-			needed = last
-		}
-	}
-	// lastCommandLost is 0 unless this log replaces a damaged one. Then it is the last command that was applied when
-	// the leader removed this engine from the voters. That command is committed, so no leader drops it.
-	if applied >= max(needed, s.lastCommandLost) {
+	applied := s.state.View().Index()
+	if applied >= s.lastCommandBeforeRemoval && s.coversLogAtOpen(applied) {
 		s.replayed.Store(true)
 	}
 	return s.replayed.Load()
+}
+
+// coversLogAtOpen reports whether a state with this index has all that is left of the log with which the store opened.
+func (s *Store) coversLogAtOpen(applied uint64) bool {
+	if applied >= s.lastCommandAtOpen {
+		return true
+	}
+	if s.Committed() == 0 {
+		return false // no leader has confirmed any of the log yet
+	}
+	// A new leader drops the entries that were never committed, so the log may end earlier now.
+	last, err := lastCommand(s.files.logs)
+	return err == nil && applied >= last
 }

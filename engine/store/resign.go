@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -16,17 +17,17 @@ const resignAfter = time.Second
 // electing a new leader. So this engine stops sending to them and counts as a follower of the leader
 // that they elect.
 type resignation struct {
-	silent atomic.Bool // this engine has resigned, and sends no entries or heartbeats
+	isActive atomic.Bool // this engine has resigned, and sends no entries or heartbeats
 
-	mu       sync.Mutex
-	followed Member    // the other engine that last sent entries or heartbeats; a resignation clears it
-	heard    time.Time // when that has last sent anything; it means nothing while followed is empty
+	mu         sync.Mutex
+	lastLeader Member    // the other engine that last sent entries or heartbeats; a resignation clears it
+	heardAt    time.Time // when that has last sent anything; it means nothing while lastLeader is empty
 }
 
 // Trouble returns why the disk takes no writes or won't keep them, or nil. It won't keep them if the log's file was
 // deleted or replaced. Raft still works then, so that is no reason to resign.
 func (s *Store) Trouble() error {
-	_, err := s.disk.state()
+	_, err := s.disk.writeFailure()
 	if err == nil && s.files.guard != nil {
 		return s.files.guard.unlinked()
 	}
@@ -45,25 +46,23 @@ func (s *Store) watchLeadership() {
 		failingSince time.Time // zero while the disk takes writes
 	)
 	for {
-		writesFail, err := s.disk.state()
+		writesFail, err := s.disk.writeFailure()
 		var recheck <-chan time.Time
 		if err == nil {
 			failingSince = time.Time{}
 		} else {
-			if failingSince.IsZero() {
-				failingSince = time.Now()
-			}
+			failingSince = cmp.Or(failingSince, time.Now())
 			// The channel stays closed while writes fail, and nothing signals their recovery, so poll instead.
 			writesFail = nil
 			recheck = time.After(recheckDiskEvery)
 		}
 
-		if raftLeads && s.hasFailedTooLong(failingSince) {
+		if raftLeads && err != nil && s.hasFailedTooLong(failingSince) {
 			s.resignIfReplaceable()
 		} else {
-			s.resign.silent.Store(false) // a resignation ends when the disk recovers, or raft has stepped down
+			s.resignation.isActive.Store(false) // a resignation ends when the disk recovers, or raft has stepped down
 		}
-		if leads := raftLeads && !s.resign.silent.Load(); leads != announced {
+		if leads := raftLeads && !s.resignation.isActive.Load(); leads != announced {
 			select {
 			case s.leading <- leads: // this channel and raftLeads are buffered, and the receiver must keep up
 				announced = leads
@@ -82,39 +81,36 @@ func (s *Store) watchLeadership() {
 	}
 }
 
-// hasFailedTooLong reports whether a leader should resign whose writes have failed since a time, which is zero if they
-// work. A write that hangs has already waited longer than resignAfter.
+// hasFailedTooLong reports whether a leader should resign whose writes have failed since a time.
+// A write that hangs has already waited longer than resignAfter.
 func (s *Store) hasFailedTooLong(since time.Time) bool {
-	if since.IsZero() {
-		return false
-	}
 	return time.Since(since) > resignAfter || s.Hang() != nil
 }
 
 // resignIfReplaceable makes this engine stop sending, if the others can elect a new leader. Otherwise it keeps leading,
 // as a resignation would leave the cluster without any leader.
 func (s *Store) resignIfReplaceable() {
-	if s.resign.silent.Load() {
+	if s.resignation.isActive.Load() {
 		return
 	}
 	anyEngine := func(Member) bool { return true }
-	if !s.replaceable(anyEngine) {
+	if !s.canOthersElect(anyEngine) {
 		return
 	}
-	s.resign.mu.Lock()
-	s.resign.followed = Member{} // naming the previous leader would send agents in circles
-	s.resign.mu.Unlock()
+	s.resignation.mu.Lock()
+	s.resignation.lastLeader = Member{} // naming the previous leader would send agents in circles
+	s.resignation.mu.Unlock()
 	s.log.Error("this engine no longer leads: its disk takes no writes")
-	s.resign.silent.Store(true)
+	s.resignation.isActive.Store(true)
 }
 
-// replaceable reports whether the other voters that answer and are fit can elect a leader without this engine.
-func (s *Store) replaceable(isFit func(Member) bool) bool {
+// canOthersElect reports whether the other voters that answer and are fit can elect a leader without this engine.
+func (s *Store) canOthersElect(isFit func(Member) bool) bool {
 	voters := s.voters()
 	available := 0
 	for _, m := range voters {
 		id := raft.ServerID(m.ID)
-		if id != s.id && s.trans.answered(id, 2*s.timing.Heartbeat) && isFit(m) {
+		if id != s.id && s.trans.hasAnsweredWithin(id, 2*s.timing.Heartbeat) && isFit(m) {
 			available++
 		}
 	}
@@ -127,7 +123,7 @@ func (r *resignation) noteLeader(rpc raft.RPC) {
 	if req, ok := rpc.Command.(*raft.AppendEntriesRequest); ok {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		r.followed, r.heard = Member{ID: string(req.ID), Address: string(req.Addr)}, time.Now()
+		r.lastLeader, r.heardAt = Member{ID: string(req.ID), Address: string(req.Addr)}, time.Now()
 	}
 }
 
@@ -135,12 +131,12 @@ func (r *resignation) noteLeader(rpc raft.RPC) {
 func (r *resignation) leader() (id, address string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.followed.ID, r.followed.Address
+	return r.lastLeader.ID, r.lastLeader.Address
 }
 
 // Predecessor returns the id of the last other engine that this one has followed, or "", and when it was last heard.
 func (s *Store) Predecessor() (id string, heard time.Time) {
-	s.resign.mu.Lock()
-	defer s.resign.mu.Unlock()
-	return s.resign.followed.ID, s.resign.heard
+	s.resignation.mu.Lock()
+	defer s.resignation.mu.Unlock()
+	return s.resignation.lastLeader.ID, s.resignation.heardAt
 }

@@ -18,8 +18,8 @@ import (
 // Meanwhile, Propose fails immediately with the write's error.
 //
 // It is the outermost layer of the log, which raft calls. Damage can't be cured by retrying, so it blocks a running
-// raft until the store closes (halt). Only then does a write end with a failure. StoreLogs returns the error, which
-// raft handles. Raft may panic on an error of GetLog, Set or SetUint64, so these end its goroutine instead
+// raft until the store closes (blockOnDamage). Only then does a write end with a failure. StoreLogs returns the error,
+// which raft handles. Raft may panic on an error of GetLog, Set or SetUint64, so these end its goroutine instead
 // (exitIfClosing). Other methods, such as DeleteRange, pass through without retries.
 type retryLog struct {
 	raft.LogStore
@@ -34,7 +34,6 @@ type retryLog struct {
 	mu         sync.Mutex
 	err        error         // of the write that is being retried
 	writesFail chan struct{} // closed while err is set
-	isGivenUp  bool          // err is about a write that hangs; see giveUp
 	writes     writeTracker
 }
 
@@ -50,12 +49,12 @@ const retryWriteEvery = 500 * time.Millisecond
 
 // write calls do until it succeeds, the log turns out to be damaged, or the store closes.
 func (r *retryLog) write(what string, do func() error) error {
-	err := r.timed(do)
+	err := r.trackWrite(do)
 	if err == nil {
 		return nil
 	}
 	if r.damage.Err() != nil {
-		return r.halt()
+		return r.blockOnDamage()
 	}
 	r.setError(fmt.Errorf(
 		"cannot write the raft log: %w; nothing is lost, and the engine continues once writes succeed", err))
@@ -68,20 +67,20 @@ func (r *retryLog) write(what string, do func() error) error {
 		case <-r.closing:
 			return fmt.Errorf("%w: %w", ErrLost, err) // a part of it may be on the disk
 		case <-t.C:
-			if err = r.timed(do); err == nil {
+			if err = r.trackWrite(do); err == nil {
 				r.log.Info("writing the raft log works again")
 				return nil
 			}
 			if r.damage.Err() != nil {
-				return r.halt()
+				return r.blockOnDamage()
 			}
 		}
 	}
 }
 
-// halt is called once the log is damaged. It blocks the calling goroutine of raft until the store closes. While raft is
-// still starting, it returns the error at once, so that Open fails.
-func (r *retryLog) halt() error {
+// blockOnDamage is called once the log is damaged. It blocks the calling goroutine of raft until the store closes.
+// While raft is still starting, it returns the error at once, so that Open fails.
+func (r *retryLog) blockOnDamage() error {
 	damage := context.Cause(r.damage)
 	if r.running.Load() {
 		r.setError(damage)
@@ -94,7 +93,7 @@ func (r *retryLog) halt() error {
 func (r *retryLog) GetLog(index uint64, l *raft.Log) error {
 	err := r.LogStore.GetLog(index, l)
 	if err != nil && r.damage.Err() != nil {
-		return r.exitIfClosing(r.halt())
+		return r.exitIfClosing(r.blockOnDamage())
 	}
 	return err
 }
@@ -107,7 +106,6 @@ func (r *retryLog) setError(err error) {
 }
 
 func (r *retryLog) setErrorLocked(err error) {
-	r.isGivenUp = false // it described the error that is being replaced
 	if err != nil && r.err == nil {
 		close(r.writesFail)
 	}
@@ -117,8 +115,8 @@ func (r *retryLog) setErrorLocked(err error) {
 	r.err = err
 }
 
-// state returns a channel that is closed when writes fail, and the error while they do.
-func (r *retryLog) state() (<-chan struct{}, error) {
+// writeFailure returns a channel that is closed when writes fail, and the error while they do.
+func (r *retryLog) writeFailure() (<-chan struct{}, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.writesFail, r.err

@@ -34,7 +34,7 @@ func TestARetryThatFindsDamageIsTheLast(t *testing.T) {
 			})
 		}()
 		time.Sleep(time.Minute)
-		_, err := r.state()
+		_, err := r.writeFailure()
 		assert.Equal(t, damage, err)
 
 		close(r.closing)

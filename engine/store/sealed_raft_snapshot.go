@@ -36,7 +36,7 @@ const (
 	sealTag    = 16
 )
 
-// sealedSnapshots encrypts the snapshots of another store. The sizes that it returns are those of
+// sealedSnapshots encrypts the snapshots of another store. The sizes that it returns refer to
 // the plain text, which is what raft sends.
 type sealedSnapshots struct {
 	raft.SnapshotStore
@@ -113,13 +113,15 @@ func newChunks(aead cipher.AEAD, index, term uint64) chunks {
 	return chunks{aead: aead, nonce: make([]byte, aead.NonceSize()), associatedData: associatedData}
 }
 
+// chunkKind is the last byte of a chunk's nonce.
+type chunkKind byte
+
+const innerChunk, lastChunk chunkKind = 0, 1
+
 // nextNonce returns the nonce of the next chunk.
-func (c *chunks) nextNonce(last bool) []byte {
+func (c *chunks) nextNonce(kind chunkKind) []byte {
 	binary.BigEndian.PutUint32(c.nonce[sealPrefix:], c.number)
-	c.nonce[sealPrefix+4] = 0
-	if last {
-		c.nonce[sealPrefix+4] = 1
-	}
+	c.nonce[sealPrefix+4] = byte(kind)
 	c.number++
 	return c.nonce
 }
@@ -136,7 +138,7 @@ func (s *sealedSink) Write(p []byte) (int, error) {
 	written := 0
 	for len(p) > 0 {
 		if len(s.buf) == sealChunk { // there is more, so it isn't the last chunk
-			if err := s.flush(false); err != nil {
+			if err := s.flush(innerChunk); err != nil {
 				return written, err
 			}
 		}
@@ -148,8 +150,8 @@ func (s *sealedSink) Write(p []byte) (int, error) {
 }
 
 // flush encrypts and writes the current chunk.
-func (s *sealedSink) flush(last bool) error {
-	s.out = s.aead.Seal(s.out[:0], s.nextNonce(last), s.buf, s.associatedData)
+func (s *sealedSink) flush(kind chunkKind) error {
+	s.out = s.aead.Seal(s.out[:0], s.nextNonce(kind), s.buf, s.associatedData)
 	s.buf = s.buf[:0]
 	_, err := s.SnapshotSink.Write(s.out)
 	if s.number%syncEvery == 0 {
@@ -171,7 +173,7 @@ func (s *sealedSink) sync() {
 }
 
 func (s *sealedSink) Close() error {
-	if err := s.flush(true); err != nil {
+	if err := s.flush(lastChunk); err != nil {
 		return errors.Join(err, s.SnapshotSink.Cancel())
 	}
 	return s.SnapshotSink.Close()
@@ -183,13 +185,13 @@ type sealedReader struct {
 	from  *bufio.Reader
 	close func() error
 	chunk []byte
-	plain []byte // not read yet
-	ended bool
+	plain []byte    // not read yet
+	kind  chunkKind // of the current chunk
 }
 
 func (r *sealedReader) Read(p []byte) (int, error) {
 	for len(r.plain) == 0 {
-		if r.ended {
+		if r.kind == lastChunk {
 			return 0, io.EOF
 		}
 		if err := r.fill(); err != nil {
@@ -211,9 +213,10 @@ func (r *sealedReader) fill() error {
 		return err
 	}
 	// The last chunk is the one that nothing follows. In a truncated file, it then gets the wrong nonce.
-	_, err = r.from.Peek(1)
-	r.ended = err != nil
-	if r.plain, err = r.aead.Open(r.chunk[:0], r.nextNonce(r.ended), r.chunk[:n], r.associatedData); err != nil {
+	if _, err := r.from.Peek(1); err != nil {
+		r.kind = lastChunk
+	}
+	if r.plain, err = r.aead.Open(r.chunk[:0], r.nextNonce(r.kind), r.chunk[:n], r.associatedData); err != nil {
 		return damaged("the snapshot %s is corrupt: it can't be decrypted", r.path)
 	}
 	return nil

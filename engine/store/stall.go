@@ -37,7 +37,9 @@ func (w *commitWatch) openCalls() int {
 	return w.calls
 }
 
-// observeCommits is called with +1 when a call to raft begins, with -1 when it ends, and with 0 only to read the stall.
+func (s *Store) noteCallBegun() { s.observeCommits(+1) }
+func (s *Store) noteCallEnded() { s.observeCommits(-1) }
+
 func (s *Store) observeCommits(addedCalls int) time.Duration {
 	return s.commits.observe(time.Now(), addedCalls, s.raft.CommitIndex(), s.raft.LastIndex())
 }

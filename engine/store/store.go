@@ -61,16 +61,16 @@ type Store struct {
 	leading       chan bool   // see Leading
 	leaderChanged wake.Signal // see NewLeader
 
-	lastCommandAtOpen uint64 // index of the last command that was in the log when it was opened
-	lastCommandLost   uint64 // the same for the damaged log that this one replaces
+	lastCommandAtOpen        uint64 // index of the last command that was in the log when it was opened
+	lastCommandBeforeRemoval uint64 // Removal.StateIndex if this log replaces a damaged one, or else 0
 
-	trans    *transport
-	files    files
-	disk     *retryLog // the log in files, as raft uses it
-	resign   *resignation
-	growth   growth        // of the log, which triggers snapshots
-	commits  commitWatch   // see Stalled
-	caughtUp atomic.Uint64 // term in which all entries of earlier terms are applied here
+	trans        *transport
+	files        files
+	disk         *retryLog // the log in files, as raft uses it
+	resignation  *resignation
+	growth       growth        // of the log, which triggers snapshots
+	commits      commitWatch   // see Stalled
+	verifiedTerm atomic.Uint64 // term in which all entries of earlier terms are applied here
 
 	handingOver atomic.Bool // a handover is in progress, so call refuses new calls
 	rejoining   atomic.Bool // see Rejoining
@@ -95,8 +95,8 @@ func (s *Store) Leading() <-chan bool { return s.leading }
 
 // Leader returns the leader's node id and address, or "" if none is known.
 func (s *Store) Leader() (id, address string) {
-	if s.resign.silent.Load() { // raft still believes that it leads
-		return s.resign.leader()
+	if s.resignation.isActive.Load() { // raft still believes that it leads
+		return s.resignation.leader()
 	}
 	a, n := s.raft.LeaderWithID()
 	return string(n), string(a)

@@ -29,28 +29,24 @@ const (
 //   - It sends less while the leader is idle (pacer), and no entries or heartbeats after a resignation.
 type transport struct {
 	*raft.NetworkTransport
-	address   raft.ServerAddress
-	resign    *resignation
-	pace      *pacer
-	rpcs      chan raft.RPC // has room for one, so that a busy main loop finds a heartbeat afterward
-	end       chan struct{} // closed by Close
-	once      sync.Once
-	receiving sync.WaitGroup
+	address     raft.ServerAddress
+	resignation *resignation
+	pace        *pacer
+	rpcs        chan raft.RPC // has room for one, so that a busy main loop finds a heartbeat afterward
+	end         chan struct{} // closed by Close
+	once        sync.Once
+	receiving   sync.WaitGroup
 
 	raft atomic.Pointer[raft.Raft] // nil: not yet
 
-	mu     sync.Mutex
-	heard  map[raft.ServerID]time.Time // time of the last answer to a heartbeat or an entry
-	away   map[raft.ServerID]uint64    // leader's term, if the last request had no answer
-	moved  map[raft.ServerID]move
-	stored map[raft.ServerID]position // up to which the engine has confirmed this leader's log
+	mu    sync.Mutex
+	peers map[raft.ServerID]*peer
 }
 
 func newTransport(t *raft.NetworkTransport, address string, r *resignation, p *pacer, disk *retryLog) *transport {
 	tr := &transport{
-		NetworkTransport: t, address: raft.ServerAddress(address), resign: r, pace: p,
-		rpcs: make(chan raft.RPC, 1), end: make(chan struct{}), heard: map[raft.ServerID]time.Time{},
-		away: map[raft.ServerID]uint64{}, moved: map[raft.ServerID]move{}, stored: map[raft.ServerID]position{},
+		NetworkTransport: t, address: raft.ServerAddress(address), resignation: r, pace: p,
+		rpcs: make(chan raft.RPC, 1), end: make(chan struct{}), peers: map[raft.ServerID]*peer{},
 	}
 	if address == "" {
 		tr.address = t.LocalAddr()
@@ -69,7 +65,7 @@ func (t *transport) receive(disk *retryLog) {
 				continue
 			}
 			t.noteAddress(rpc)
-			t.resign.noteLeader(rpc)
+			t.resignation.noteLeader(rpc)
 			t.deliver(rpc)
 		case <-t.end:
 			return
@@ -116,7 +112,7 @@ func (t *transport) Consumer() <-chan raft.RPC { return t.rpcs }
 // of the current term are answered here.
 func (t *transport) SetHeartbeatHandler(func(raft.RPC)) {
 	t.NetworkTransport.SetHeartbeatHandler(func(rpc raft.RPC) {
-		t.resign.noteLeader(rpc)
+		t.resignation.noteLeader(rpc)
 		req := rpc.Command.(*raft.AppendEntriesRequest)
 		if r := t.raft.Load(); r == nil || req.Term != r.CurrentTerm() {
 			t.deliver(rpc) // only the main loop may adopt a newer term, or reject an older one
@@ -148,8 +144,8 @@ func (t *transport) AppendEntries(
 	id raft.ServerID, to raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
 ) error {
 	t.pace.await(id, req)
-	if t.resign.silent.Load() { // it may have resigned during that wait
-		return errSilent
+	if t.resignation.isActive.Load() { // it may have resigned during that wait
+		return errResigned
 	}
 	if !isHeartbeat(req) {
 		if err := t.awaitPeer(id, req.Term); err != nil {
@@ -174,8 +170,8 @@ func isHeartbeat(req *raft.AppendEntriesRequest) bool {
 }
 
 var (
-	errAway   = errors.New("the engine does not answer")
-	errSilent = errors.New("this engine has resigned: its disk takes no writes")
+	errAway     = errors.New("the engine does not answer")
+	errResigned = errors.New("this engine has resigned: its disk takes no writes")
 )
 
 // AppendEntriesPipeline always fails, because newStore turns pipelines off. So all entries pass AppendEntries.

@@ -6,7 +6,21 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// This file has what the transport knows about the other engines: where they are, and whether they answer.
+// peer is what the transport knows about another engine.
+type peer struct {
+	answeredAt time.Time // its last response to a heartbeat or an entry
+	awayInTerm uint64    // the term of the last request if that got no response, or else 0
+	stored     position  // up to which it has confirmed this leader's log
+	moved      *move     // nil: raft has its address
+}
+
+// peer returns the record of an engine. t.mu must be held.
+func (t *transport) peer(id raft.ServerID) *peer {
+	if t.peers[id] == nil {
+		t.peers[id] = &peer{}
+	}
+	return t.peers[id]
+}
 
 // position is an index in the log of a term's leader.
 type position struct{ term, index uint64 }
@@ -31,9 +45,9 @@ func (t *transport) noteAddress(rpc raft.RPC) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if known == actual {
-		delete(t.moved, id)
+		t.peer(id).moved = nil
 	} else {
-		t.moved[id] = move{from: known, to: actual}
+		t.peer(id).moved = &move{from: known, to: actual}
 	}
 }
 
@@ -42,7 +56,7 @@ func (t *transport) currentAddress(id raft.ServerID, known raft.ServerAddress) r
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	// The move is obsolete once raft's configuration has another address.
-	if m, ok := t.moved[id]; ok && m.from == known {
+	if m := t.peer(id).moved; m != nil && m.from == known {
 		return m.to
 	}
 	return known
@@ -66,7 +80,7 @@ func addressOf(r *raft.Raft, id raft.ServerID) (address raft.ServerAddress, ok b
 func (t *transport) noteAway(id raft.ServerID, term uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.away[id] = term
+	t.peer(id).awayInTerm = term
 	t.pace.hurry() // an engine that restarts needs the commit index
 }
 
@@ -74,10 +88,11 @@ func (t *transport) noteAway(id raft.ServerID, term uint64) {
 func (t *transport) noteResponse(id raft.ServerID, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.heard[id] = time.Now()
-	delete(t.away, id)
+	p := t.peer(id)
+	p.answeredAt = time.Now()
+	p.awayInTerm = 0
 	if resp.Success && !isHeartbeat(req) {
-		t.stored[id] = position{req.Term, req.PrevLogEntry + uint64(len(req.Entries))}
+		p.stored = position{req.Term, req.PrevLogEntry + uint64(len(req.Entries))}
 	}
 }
 
@@ -85,15 +100,14 @@ func (t *transport) noteResponse(id raft.ServerID, req *raft.AppendEntriesReques
 func (t *transport) hasStored(id raft.ServerID, p position) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.stored[id] == p
+	return t.peer(id).stored == p
 }
 
-// answered reports whether an engine has answered within the last d.
-func (t *transport) answered(id raft.ServerID, d time.Duration) bool {
+// hasAnsweredWithin reports whether an engine has answered within the last d.
+func (t *transport) hasAnsweredWithin(id raft.ServerID, d time.Duration) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	at, ok := t.heard[id]
-	return ok && time.Since(at) <= d
+	return time.Since(t.peer(id).answeredAt) <= d
 }
 
 // awaitPeer returns nil once an engine answers, or an error if raft no longer leads in that term or the engine is no
@@ -104,7 +118,7 @@ func (t *transport) awaitPeer(id raft.ServerID, term uint64) error {
 	defer tick.Stop()
 	for {
 		t.mu.Lock()
-		away := t.away[id] == term // a failure in an earlier term says nothing about this one
+		away := t.peer(id).awayInTerm == term // a failure in an earlier term says nothing about this one
 		t.mu.Unlock()
 		if !away {
 			return nil

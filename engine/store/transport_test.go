@@ -140,7 +140,7 @@ func TestEntriesWaitForHeartbeats(t *testing.T) {
 		t.Errorf("it is back: %v", err)
 	}
 	<-answering
-	if !here.answered("b", time.Minute) {
+	if !here.hasAnsweredWithin("b", time.Minute) {
 		t.Error("it isn't heard")
 	}
 }

@@ -4,14 +4,14 @@ import (
 	"context"
 	"errors"
 	"time"
+
+	"github.com/hashicorp/raft"
 )
 
 // Barrier returns once all entries that were committed before are applied here. It writes an entry. It
 // returns ErrNotLeader unless this engine leads.
 func (s *Store) Barrier(ctx context.Context) error {
-	return s.read(ctx, func(timeout time.Duration) error {
-		return s.raft.Barrier(min(timeout, enqueueTimeout)).Error()
-	})
+	return s.read(ctx, s.raft.Barrier)
 }
 
 // Verify returns once a majority of the voters has confirmed that this engine still leads. A View taken
@@ -24,30 +24,25 @@ func (s *Store) Barrier(ctx context.Context) error {
 // lease does.
 func (s *Store) Verify(ctx context.Context) error {
 	term := s.raft.CurrentTerm()
-	if s.caughtUp.Load() != term {
+	if s.verifiedTerm.Load() != term {
 		// Entries that earlier leaders committed may not be applied here yet.
 		if err := s.Barrier(ctx); err != nil {
 			return err
 		}
 	}
-	if err := s.read(ctx, func(time.Duration) error { return s.raft.VerifyLeader().Error() }); err != nil {
+	if err := s.read(ctx, func(time.Duration) raft.Future { return s.raft.VerifyLeader() }); err != nil {
 		return err
 	}
 	if s.raft.CurrentTerm() != term {
 		return ErrNotLeader // it leads again, but another engine may have committed entries in between
 	}
-	s.caughtUp.Store(term)
+	s.verifiedTerm.Store(term)
 	return nil
 }
 
 // read calls raft for something that changes nothing.
-func (s *Store) read(ctx context.Context, do func(time.Duration) error) error {
-	_, err := s.call(ctx, func(timeout time.Duration) outcome {
-		if err := do(timeout); err != nil {
-			return outcome{err: explain("cannot ask the other engines", err)}
-		}
-		return outcome{}
-	})
+func (s *Store) read(ctx context.Context, begin func(timeout time.Duration) raft.Future) error {
+	err := s.awaitFuture(ctx, "cannot ask the other engines", begin)
 	switch {
 	case ctx.Err() != nil && errors.Is(err, ctx.Err()):
 		return ctx.Err() // without the ErrLost that call has added
