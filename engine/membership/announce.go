@@ -44,12 +44,12 @@ func (m *Member) announce(ctx context.Context) {
 	client := enginepool.New(m.addresses, m.Wallet.Client(ca.ProtoHTTP))
 	defer client.CloseIdleConnections()
 	others := apiconnect.NewNodeServiceClient(client, enginepool.URL, connect.WithGRPC())
+	sender := &announcer{member: m, others: others}
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	var (
-		loggedError string        // so that an error that repeats is logged once
-		lastLeader  string        // the address of the leader at the last announcement
-		ahead       time.Duration // how far this host's clock is ahead of the leader's
+		loggedError string // so that an error that repeats is logged once
+		lastLeader  string // the address of the leader at the last announcement
 	)
 	for {
 		select {
@@ -62,7 +62,7 @@ func (m *Member) announce(ctx context.Context) {
 			}
 		}
 		lastLeader = m.OtherLeader()
-		membership, err := m.announceOnce(ctx, others, &ahead)
+		membership, err := sender.send(ctx)
 		if ctx.Err() != nil {
 			return
 		}
@@ -83,12 +83,16 @@ func (m *Member) announce(ctx context.Context) {
 	}
 }
 
-// announceOnce sends one announcement, and returns this host's membership, or nil if that isn't known. ahead is how far
-// this host's clock is ahead of the leader's. It can only be measured from a response, so each call sends the previous
-// call's result, and stores a new one.
-func (m *Member) announceOnce(
-	ctx context.Context, others apiconnect.NodeServiceClient, ahead *time.Duration,
-) (*api.Membership, error) {
+// announcer sends an engine's announcements.
+type announcer struct {
+	member     *Member
+	others     apiconnect.NodeServiceClient
+	clockAhead time.Duration // of the leader's, as measured from its last response
+}
+
+// send sends one announcement, and returns this host's membership, or nil if that isn't known.
+func (a *announcer) send(ctx context.Context) (*api.Membership, error) {
+	m := a.member
 	// The leader sends nothing. The loop Lead records its announcement, and its own state has the membership.
 	if m.Store.Leads() {
 		m.Wallet.SetLeaderTime(time.Now()) // it no longer goes by a former leader's clock
@@ -99,17 +103,17 @@ func (m *Member) announceOnce(
 	}
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
-	a := m.announcement()
-	a.ClockAhead = durationpb.New(*ahead)
+	request := m.announcement()
+	request.ClockAhead = durationpb.New(a.clockAhead)
 	sent := time.Now()
-	r, err := others.Announce(ctx, connect.NewRequest(a))
+	r, err := a.others.Announce(ctx, connect.NewRequest(request))
 	if err != nil {
 		return nil, err
 	}
 	if r.Msg.Now != nil { // older engines don't send it
 		m.Wallet.SetLeaderTime(r.Msg.Now.AsTime()) // certificates are judged by the clock that has dated them
 		// Round(0) drops the monotonic readings, as wall clocks are compared.
-		*ahead = fitness.Ahead(sent.Round(0), r.Msg.Now.AsTime(), time.Now().Round(0))
+		a.clockAhead = fitness.Ahead(sent.Round(0), r.Msg.Now.AsTime(), time.Now().Round(0))
 	}
 	if m.OtherLeader() != "" { // raft knows the leader, too, so this engine can forward requests
 		m.Ready()

@@ -82,11 +82,9 @@ func (h *announcements) forQuorum() map[string]quorum.Announcement {
 
 // NoteAnnouncement stores an engine's announcement.
 func (m *Member) NoteAnnouncement(a *api.AnnounceRequest) {
-	// An engine with a damaged log is stopped and announces nothing. So if this one had reported damage, it runs again.
-	m.damages.update(a.NodeId, func(r *damage) { r.back = true })
+	m.damages.noteRunning(a.NodeId)
 	if a.Repaired != "" { // it describes damage that the engine has recently repaired by itself
-		const repeats = true // several announcements report the same repair
-		m.noteEngine("engine.repaired", a.NodeId, repeats, a.Repaired)
+		m.noteEngine("engine.repaired", a.NodeId, dropRepeats, a.Repaired) // several announcements report it
 	}
 	m.announcements.mu.Lock()
 	defer m.announcements.mu.Unlock()

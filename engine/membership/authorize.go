@@ -24,7 +24,7 @@ const (
 )
 
 // isLoaded reports whether the state is at least the one with which this engine last stopped. Raft applies the log only
-// once a leader has confirmed it. Until then, the state is that of a snapshot of any age, or empty.
+// once a leader has confirmed it. Until then, the state is empty, or from a snapshot of any age.
 func (m *Member) isLoaded() bool { return m.Store.Replayed() && m.Store.View().Cluster() != nil }
 
 func (m *Member) hasLeader() bool { return m.Store.Leads() || m.OtherLeader() != "" }

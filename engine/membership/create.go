@@ -17,7 +17,7 @@ import (
 // to the data folder. CreateCluster runs whenever an engine starts to lead. The first time, it moves the CA into the
 // log. It deletes the folder's copy last, so after a crash it continues with what is missing.
 
-// Create turns a data directory into that of the first engine of a new cluster, with a CA, a data
+// Create sets a data directory up for the first engine of a new cluster, with a CA, a data
 // key and a certificate. It does nothing if the host is in a cluster already.
 func Create(f *datadir.Folder, cluster, node, address string) error {
 	if f.Membership() != nil {

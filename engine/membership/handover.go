@@ -98,7 +98,7 @@ func (m *Member) Unfit() map[string]string {
 		for id, err := range m.clockErrors() {
 			unfit[id] = err.Error()
 		}
-		// An engine's own reason replaces that of its clock, and stays until it announces something else.
+		// An engine's own reason replaces its clock's error, and stays until it announces something else.
 		for _, s := range m.servers() {
 			if a := m.announcements.get(s.ID); a != nil && a.Unfit != "" {
 				unfit[s.ID] = a.Unfit

@@ -40,8 +40,8 @@ type Member struct {
 	Serving func() bool
 	// LacksImages reports whether another engine has yet to copy layers of images.
 	LacksImages func(ctx context.Context, engine string) bool
-	// Note adds an event, and reports whether it has. With repeats, it drops one that equals a recent event.
-	Note func(repeats bool, event *api.Event) bool
+	// Note adds an event, and reports whether it has. With dropRepeats, it drops one that equals a recent event.
+	Note func(dropRepeats bool, event *api.Event) bool
 	// Ready is called whenever another engine has responded as the leader.
 	Ready func()
 	// Changed is called when this host's membership may have changed. It may be nil.
@@ -59,7 +59,9 @@ func (m *Member) Run(ctx context.Context) {
 	defer work.Wait()
 	work.Go(func() { m.announce(ctx) })
 	work.Go(func() { m.watchFitness(ctx) })
-	m.Clock.Watch(ctx, m.Serving, func(doubt string) { m.noteEngine("engine.clock_jumped", m.ID, true, doubt) })
+	m.Clock.Watch(ctx, m.Serving, func(doubt string) {
+		m.noteEngine("engine.clock_jumped", m.ID, dropRepeats, doubt)
+	})
 }
 
 // OtherLeader returns the address of the leader if that is another engine, or "".
@@ -95,9 +97,17 @@ func pollUntil(ctx context.Context, isDone func() bool) error {
 	return nil
 }
 
+// repeatPolicy says what becomes of an event that equals a recent one.
+type repeatPolicy int
+
+const (
+	keepRepeats repeatPolicy = iota
+	dropRepeats
+)
+
 // noteEngine adds an event about an engine.
-func (m *Member) noteEngine(kind, id string, repeats bool, message string) {
-	m.Note(repeats, &api.Event{
+func (m *Member) noteEngine(kind, id string, repeats repeatPolicy, message string) {
+	m.Note(repeats == dropRepeats, &api.Event{
 		Time: timestamppb.Now(), Scope: api.ScopeNode, Type: kind, Message: message,
 		Node: cmp.Or(m.Store.View().Node(id).GetName(), id),
 	})

@@ -128,8 +128,7 @@ func (m *Member) missingEngines() string {
 	var names []string
 	for _, p := range m.Folder.OtherEngines() {
 		name := p.Name + " at " + p.Address
-		const voter = true // so only a current report counts
-		if m.damages.of(p.NodeId, voter, time.Now()) != "" {
+		if m.damages.ofVoter(p.NodeId, time.Now()) != "" {
 			name += ", whose log is damaged"
 		}
 		names = append(names, name)

@@ -15,59 +15,6 @@ import (
 	"orch/internal/wake"
 )
 
-// MayLeave implements clusterapi.Engines. It returns an error if the other engines would have no quorum
-// without a node. A new leader first waits a moment for their announcements. If the node is the leader itself, it
-// hands over while it is still an engine, as the election may need its vote, and the error says to ask its successor.
-func (m *Member) MayLeave(node string) (err error) {
-	// This ends once the leader is no longer new, so it needs no deadline, and can't fail.
-	_ = pollUntil(context.Background(), func() bool {
-		err = quorum.Removal(node, m.Store.View().Nodes(), m.servers(), m.announcements.forQuorum(), time.Now())
-		return err == nil || !m.announcements.isLeaderNew()
-	})
-	if err == nil && node == m.ID {
-		m.HandOver()
-		return errHandingOver{}
-	}
-	return err
-}
-
-// errHandingOver has the request repeated.
-type errHandingOver struct{}
-
-func (errHandingOver) Error() string {
-	return "another engine has to become the leader first: try again"
-}
-
-// Again tells enroll.Refusal that nothing was changed, so that the client retries.
-func (errHandingOver) Again() bool { return true }
-
-// goneTimeout is the time limit for removing an engine from raft's servers.
-const goneTimeout = 10 * time.Second
-
-// Gone returns once an engine is no longer one of raft's servers.
-func (m *Member) Gone(ctx context.Context, node string) error {
-	ctx, cancel := context.WithTimeout(ctx, goneTimeout)
-	defer cancel()
-	return pollUntil(ctx, func() bool { return !m.isServer(node) })
-}
-
-// forgottenAfter is the time without contact to a leader after which a demoted engine was removed from
-// raft's servers without noticing: a leader contacts its servers far more often.
-const forgottenAfter = 5 * time.Second
-
-// Retire hands over the leadership of a demoted or removed engine and returns once the engine has no vote any more,
-// or when ctx ends. Until then the others may need its vote to commit its removal.
-func (m *Member) Retire(ctx context.Context) {
-	m.HandOver()
-	heard := time.Now()
-	_ = pollUntil(ctx, func() bool {
-		if id, _ := m.Store.Leader(); id != "" {
-			heard = time.Now()
-		}
-		return !m.isServer(m.ID) || time.Since(heard) > forgottenAfter
-	})
-}
-
 // membersEvery is the interval at which the leader compares raft's servers with the wanted engines. Once the
 // log hasn't grown for idleAfter, it is announceEvery.
 const membersEvery, idleAfter = 250 * time.Millisecond, 10 * time.Second
@@ -95,7 +42,7 @@ func (m *Member) Lead(ctx context.Context, r *loop.Run) error {
 		if err := m.changeMembers(ctx, v); err != nil {
 			return err
 		}
-		m.noteRejoined() // adds an event for each engine that votes again after its log was damaged
+		m.noteRejoined()
 		if err := errors.Join(m.Enroll.Step(ctx), m.raiseCommandSet(ctx, v)); err != nil {
 			return err
 		}
@@ -109,26 +56,26 @@ func (m *Member) changeMembers(ctx context.Context, v state.View) error {
 	// vote.
 	m.changing.Lock()
 	defer m.changing.Unlock()
-	s := quorum.Next(v.Engines(), m.servers(), announced, m.Store.Applied(), time.Now())
-	if s == nil {
+	step := quorum.Next(v.Engines(), m.servers(), announced, m.Store.Applied(), time.Now())
+	if step == nil {
 		return nil
 	}
-	m.Logger.Info("changing the engines", "action", s.Action, "node", s.ID, "address", s.Address)
+	m.Logger.Info("changing the engines", "action", step.Action, "node", step.ID, "address", step.Address)
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	var err error
 	switch {
-	case s.Action == quorum.Remove && s.ID == m.ID:
+	case step.Action == quorum.Remove && step.ID == m.ID:
 		err = m.Store.Transfer(ctx) // the next leader removes it
-	case s.Action == quorum.Remove:
-		err = m.Store.Remove(ctx, s.ID)
-	case s.Action == quorum.Promote, s.Action == quorum.Move && s.Voter:
-		err = m.Store.AddVoter(ctx, s.ID, s.Address) // for a server that it has, raft updates the address
+	case step.Action == quorum.Remove:
+		err = m.Store.Remove(ctx, step.ID)
+	case step.Action == quorum.Promote, step.Action == quorum.Move && step.Voter:
+		err = m.Store.AddVoter(ctx, step.ID, step.Address) // for a server that it has, raft updates the address
 	default: // a new engine, or one without a vote that has moved
-		err = m.Store.AddNonvoter(ctx, s.ID, s.Address)
+		err = m.Store.AddNonvoter(ctx, step.ID, step.Address)
 	}
 	if err != nil {
-		return fmt.Errorf("cannot %s engine %s: %w", s.Action, s.ID, err)
+		return fmt.Errorf("cannot %s engine %s: %w", step.Action, step.ID, err)
 	}
 	return nil
 }

@@ -44,18 +44,18 @@ const LogArchive = "log-archive"
 
 // Folder is an open data directory.
 type Folder struct {
-	Dir      string
-	ID       string // of the node
-	unlock   func()
-	writable bool // this process has locked it
+	Dir         string
+	ID          string // of the node
+	releaseLock func()
+	writable    bool // this process has locked it
 
 	updating sync.Mutex // held during UpdateSettings
 
-	mu         sync.Mutex
-	keys       keyFile
-	plainKeys  *Keys // nil while they are locked
-	unlockKey  UnlockKey
-	membership *api.Membership
+	mu           sync.Mutex
+	keysOnDisk   keyFile
+	unlockedKeys *Keys // nil while they are locked
+	unlockKey    UnlockKey
+	membership   *api.Membership
 }
 
 // Open locks dir for this process and creates the node's id and keys if they are missing. The keys may be
@@ -65,12 +65,12 @@ func Open(dir string) (f *Folder, err error) {
 		return nil, fmt.Errorf("cannot create the data folder: %w", err)
 	}
 	f = &Folder{Dir: dir}
-	if f.unlock, err = Lock(dir); err != nil {
+	if f.releaseLock, err = Lock(dir); err != nil {
 		return nil, err
 	}
 	f.writable = true
 	if err := f.read(); err != nil {
-		f.unlock()
+		f.releaseLock()
 		return nil, err
 	}
 	return f, nil
@@ -78,7 +78,7 @@ func Open(dir string) (f *Folder, err error) {
 
 // Read opens a directory read-only, even while another process uses it. It creates nothing.
 func Read(dir string) (*Folder, error) {
-	f := &Folder{Dir: dir, unlock: func() {}}
+	f := &Folder{Dir: dir, releaseLock: func() {}}
 	for _, name := range []string{"node-id", "keys.json"} {
 		if _, err := os.Stat(f.path(name)); err != nil {
 			return nil, fmt.Errorf("%s is not a data folder of orch: %w", dir, err)
@@ -88,7 +88,7 @@ func Read(dir string) (*Folder, error) {
 }
 
 // Close unlocks the directory.
-func (f *Folder) Close() { f.unlock() }
+func (f *Folder) Close() { f.releaseLock() }
 
 func (f *Folder) path(name string) string { return filepath.Join(f.Dir, name) }
 
@@ -214,7 +214,7 @@ func (f *Folder) recreateIdentity() (err error) {
 	if f.ID, err = readOrCreateID(f.path("node-id")); err != nil {
 		return err
 	}
-	f.plainKeys = nil
+	f.unlockedKeys = nil
 	return f.readKeys()
 }
 

@@ -95,24 +95,24 @@ var ErrLocked = errors.New("this engine is locked: `orch cluster unlock` opens i
 func (f *Folder) Keys() (Keys, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.plainKeys == nil {
+	if f.unlockedKeys == nil {
 		return Keys{}, ErrLocked
 	}
-	return *f.plainKeys, nil
+	return *f.unlockedKeys, nil
 }
 
 // Unlock unlocks the keys. It does nothing if they aren't locked.
 func (f *Folder) Unlock(key UnlockKey) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.plainKeys != nil {
+	if f.unlockedKeys != nil {
 		return nil
 	}
 	aead, err := chacha20poly1305.NewX(key)
 	if err != nil {
 		return err
 	}
-	s := f.keys.Sealed
+	s := f.keysOnDisk.Sealed
 	if len(s) < aead.NonceSize() {
 		return f.damaged(errors.New("it is truncated"))
 	}
@@ -134,7 +134,7 @@ func (f *Folder) Unlock(key UnlockKey) error {
 func (f *Folder) SetUnlockKey(key UnlockKey) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.plainKeys == nil {
+	if f.unlockedKeys == nil {
 		return ErrLocked
 	}
 	if string(key) == string(f.unlockKey) {
@@ -142,7 +142,7 @@ func (f *Folder) SetUnlockKey(key UnlockKey) error {
 	}
 	old := f.unlockKey
 	f.unlockKey = key
-	if err := f.writeKeys(*f.plainKeys); err != nil {
+	if err := f.writeKeys(*f.unlockedKeys); err != nil {
 		f.unlockKey = old
 		return err
 	}
@@ -153,10 +153,10 @@ func (f *Folder) SetUnlockKey(key UnlockKey) error {
 func (f *Folder) UpdateKeys(change func(*Keys)) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.plainKeys == nil {
+	if f.unlockedKeys == nil {
 		return ErrLocked
 	}
-	k := *f.plainKeys
+	k := *f.unlockedKeys
 	change(&k)
 	return f.writeKeys(k)
 }
@@ -174,17 +174,17 @@ func (f *Folder) readKeys() error {
 	if err != nil {
 		return fmt.Errorf("cannot read the host's keys: %w", err)
 	}
-	f.keys = keyFile{}
-	if err := json.Unmarshal(b, &f.keys); err != nil {
+	f.keysOnDisk = keyFile{}
+	if err := json.Unmarshal(b, &f.keysOnDisk); err != nil {
 		return f.damaged(err)
 	}
-	if err := f.keys.Format.Check(); err != nil {
-		return fmt.Errorf("%s has format %d: %w", f.path("keys.json"), f.keys.Format, err)
+	if err := f.keysOnDisk.Format.Check(); err != nil {
+		return fmt.Errorf("%s has format %d: %w", f.path("keys.json"), f.keysOnDisk.Format, err)
 	}
 	switch {
-	case f.keys.Keys != nil:
-		return f.loadKeys(f.keys.Keys)
-	case f.keys.Sealed == nil:
+	case f.keysOnDisk.Keys != nil:
+		return f.loadKeys(f.keysOnDisk.Keys)
+	case f.keysOnDisk.Sealed == nil:
 		return f.damaged(errors.New("it has no keys"))
 	}
 	return nil // locked
@@ -213,9 +213,9 @@ func (f *Folder) loadKeys(k *keysJSON) error {
 	if len(k.Disk) != 32 || !isDataKeyValid {
 		return f.damaged(errors.New("a key has the wrong length"))
 	}
-	f.plainKeys = &Keys{
+	f.unlockedKeys = &Keys{
 		Node: node, Disk: k.Disk, Data: k.Data, Log: k.Log, Authority: k.Authority, Certificate: k.Certificate,
-		Format: f.keys.Format,
+		Format: f.keysOnDisk.Format,
 	}
 	return nil
 }
@@ -238,7 +238,7 @@ func (f *Folder) writeKeys(k Keys) error {
 	if err := f.writeJSON("keys.json", file, "write the host's keys"); err != nil {
 		return err
 	}
-	f.keys, f.plainKeys = file, &k
+	f.keysOnDisk, f.unlockedKeys = file, &k
 	return nil
 }
 

@@ -37,8 +37,8 @@ func (f *Folder) Credentials() ca.Credentials {
 	for _, e := range f.membership.GetEngines() {
 		c.Engines = append(c.Engines, e.NodeId)
 	}
-	if f.plainKeys != nil {
-		c.Key = f.plainKeys.Node
+	if f.unlockedKeys != nil {
+		c.Key = f.unlockedKeys.Node
 	}
 	return c
 }

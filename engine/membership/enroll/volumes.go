@@ -12,12 +12,8 @@ import (
 // HoldsVolumes returns an error that lists the data on a node and the slots that use it, or nil if there is none.
 func HoldsVolumes(v state.View, node string) error {
 	n := v.Node(node)
-	if !v.Cluster().GetVolumesRecorded() { // an older cluster has no rows of volumes, so go by the slots' mounts
-		var all []string
-		for _, held := range v.HeldVolumesOn(node) {
-			all = append(all, fmt.Sprintf("%q of %s", held.Volume, held.Slot))
-		}
-		return dataLossError(n, all, "save it first, or give it up with --abandon-volumes")
+	if !v.Cluster().GetVolumesRecorded() {
+		return legacyHoldsVolumes(v, node)
 	}
 	data := dataOn(v, node)
 	if n.GetStatus() != api.NodeUp {
@@ -116,34 +112,6 @@ func (d *nodeData) adviceWhileUp(node string) string {
 	}
 	ways = append(ways, "or give it up with --abandon-volumes")
 	return strings.Join(ways, "; ")
-}
-
-// checkOtherReplicas returns an error if a node has a replica whose service has too few other ready ones. A replica is
-// a volume that its service can refill from its other tasks, as a replicated database does.
-func checkOtherReplicas(v state.View, node string) error {
-	for _, row := range v.VolumesAt(node) {
-		if row.NodeId != node || !row.Exists || !v.IsReplica(row) {
-			continue
-		}
-		for _, slot := range v.VolumeUsers(row) {
-			service, _, _ := strings.Cut(slot, ".") // as in shop/db.1
-			if !hasEnoughOtherReplicas(v, service, row) {
-				return fmt.Errorf("cannot abandon volume %q: %s has too few other ready replicas; try again once "+
-					"`orch ps %[2]s` shows them, or give it up anyway with `orch node rm %s --abandon-volumes --force`",
-					row.Id, service, row.NodeName)
-			}
-		}
-	}
-	return nil
-}
-
-// hasEnoughOtherReplicas reports whether a service can do without the slots that use a volume. Its minimum of available
-// replicas must serve, or all the others if there are fewer. At least one must in any case.
-func hasEnoughOtherReplicas(v state.View, service string, row *api.Volume) bool {
-	serving, notServing := v.Peers(service, row.Slots)
-	minAvailable := v.MinAvailable(v.Service(service), v.Declared(service))
-	needed := min(minAvailable, len(serving)+len(notServing))
-	return len(serving) >= max(needed, 1)
 }
 
 // dataLossError lists up to ten volumes of a node, followed by advice. It returns nil if there are none.

@@ -9,7 +9,7 @@ import (
 // doesn't move back and forth with an intermittent fault.
 const recoverAfter = 30 * time.Second
 
-// Record holds the last failure of an engine's work. The zero value is that of a fit engine. Its
+// Record holds the last failure of an engine's work. The zero value stands for a fit engine. Its
 // methods may be called concurrently.
 type Record struct {
 	mu     sync.Mutex
