@@ -29,7 +29,7 @@ func (s *Service) SyncLayers(
 // sync returns once this engine has the layers of a push on its disk, safe from the keeper. After each one that it has
 // fetched, it calls progress with the bytes so far.
 func (s *Service) sync(ctx context.Context, layers []*api.Layer, progress func(fetched uint64)) error {
-	if lacking := s.lacking(layers); len(lacking) > 0 {
+	if lacking := s.absentHere(layers); len(lacking) > 0 {
 		all := s.locate(ctx, lacking)
 		fetched := uint64(0)
 		for _, l := range lacking {
@@ -40,12 +40,12 @@ func (s *Service) sync(ctx context.Context, layers []*api.Layer, progress func(f
 			progress(fetched)
 		}
 	}
-	// No row names these layers yet. Touching them keeps the keeper from deleting them before one does.
-	return s.Files.Touch(diffIDs(layers)...)
+	// No row names these layers yet. Pinning them keeps the keeper from deleting them before one does.
+	return s.Files.Pin(diffIDs(layers)...)
 }
 
-// lacking returns those of the layers that this engine doesn't have.
-func (s *Service) lacking(layers []*api.Layer) (lacking []*api.Layer) {
+// absentHere returns the layers that this engine doesn't have.
+func (s *Service) absentHere(layers []*api.Layer) (lacking []*api.Layer) {
 	for _, l := range layers {
 		if _, err := s.Files.Stat(l.GetDiffId()); err != nil {
 			s.noteUnreadable(err)

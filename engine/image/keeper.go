@@ -14,10 +14,6 @@ import (
 
 // The keeper runs on every engine, and makes its files of layers match the rows of images. Each pass deletes the layers
 // that no row names (sweep), reads one layer to find damage (scrub), and fetches the missing ones.
-//
-// A push stores its layers before its row, so for a while no row names them. A file's modification time protects it
-// meanwhile: the push touches the file, and sweep spares it for keepPushedFor. Once the row is there, sweep releases
-// the file by resetting that time, so that removing the image frees its space at once.
 
 const (
 	// keepEvery is the interval between the keeper's passes while nothing wakes it.
@@ -65,12 +61,12 @@ func (s *Service) Run(ctx context.Context) {
 // keeper is what Run remembers between its passes. Nothing is lost without it.
 type keeper struct {
 	*Service
-	scrubbed map[string]time.Time // when a layer was last read, or first seen
-	asked    map[string]request   // the last attempt to get a lost image from a node, by the image's id
+	scrubbedAt map[string]time.Time     // when a layer was last read, or first seen
+	lastSupply map[string]supplyAttempt // the last attempt to get a lost image from a node, by the image's id
 }
 
 func (s *Service) keeper() *keeper {
-	return &keeper{Service: s, scrubbed: map[string]time.Time{}, asked: map[string]request{}}
+	return &keeper{Service: s, scrubbedAt: map[string]time.Time{}, lastSupply: map[string]supplyAttempt{}}
 }
 
 var errOutdated = errors.New("this engine's state may be outdated")
@@ -85,8 +81,8 @@ func (k *keeper) pass(ctx context.Context, now time.Time) error {
 	if current {
 		sweepErr = k.sweep(images, now)
 	}
-	k.scrub(ctx, layers, now) // before lacking, which then includes a layer that was found damaged
-	if err := k.fetchLacking(ctx, images, k.lacking(layers), now); err != nil {
+	k.scrub(ctx, layers, now) // first, so that a layer that it finds damaged is fetched
+	if err := k.fetchLacking(ctx, images, k.absentHere(layers), now); err != nil {
 		return err
 	}
 	return sweepErr
@@ -104,15 +100,15 @@ func (k *keeper) sweep(images []*api.Image, now time.Time) error {
 	}
 	var failed error
 	for id, at := range lastPush {
-		// Only release a file that was last touched by the push of this row. A later touch is from another push, which
+		// Only unpin a file that was last pinned by the push of this row. A later pin is from another push, which
 		// still needs the layer if this row is removed before its own is stored. A missing file is left to
 		// fetchLacking.
-		if err := k.Files.Release(id, at.Add(clockSlack)); !errors.Is(err, layerfile.ErrMissing) {
+		if err := k.Files.Unpin(id, at.Add(clockSlack)); !errors.Is(err, layerfile.ErrMissing) {
 			failed = errors.Join(failed, err)
 		}
 	}
 	isNamed := func(id string) bool { return !lastPush[id].IsZero() }
-	maps.DeleteFunc(k.scrubbed, func(id string, _ time.Time) bool { return !isNamed(id) })
+	maps.DeleteFunc(k.scrubbedAt, func(id string, _ time.Time) bool { return !isNamed(id) })
 	return errors.Join(failed, k.Files.Sweep(isNamed, now.Add(-keepPushedFor)))
 }
 
@@ -121,10 +117,10 @@ func (k *keeper) sweep(images []*api.Image, now time.Time) error {
 // them to be read.
 func (k *keeper) scrub(ctx context.Context, layers []*api.Layer, now time.Time) {
 	for _, l := range layers {
-		if last, seen := k.scrubbed[l.DiffId]; !seen {
-			k.scrubbed[l.DiffId] = now
+		if last, seen := k.scrubbedAt[l.DiffId]; !seen {
+			k.scrubbedAt[l.DiffId] = now
 		} else if now.Sub(last) >= scrubEvery {
-			k.scrubbed[l.DiffId] = now
+			k.scrubbedAt[l.DiffId] = now
 			// Read checks each chunk by itself.
 			err := k.Files.Read(l.DiffId, 0, func([]byte) error { return ctx.Err() })
 			if err != nil && ctx.Err() == nil {
@@ -138,11 +134,11 @@ func (k *keeper) scrub(ctx context.Context, layers []*api.Layer, now time.Time) 
 // fetchLacking fetches the lacking layers from other engines. The leader asks nodes for those that no engine has.
 func (k *keeper) fetchLacking(ctx context.Context, images []*api.Image, lacking []*api.Layer, now time.Time) error {
 	if len(lacking) == 0 {
-		clear(k.asked)
+		clear(k.lastSupply)
 		return nil
 	}
 	all := k.locate(ctx, lacking)
-	if lost := all.missing(lacking); len(lost) > 0 && k.Leads() {
+	if lost := all.heldByNone(lacking); len(lost) > 0 && k.Leads() {
 		k.requestSupplies(ctx, images, lost, now)
 	}
 	var firstErr error
@@ -150,7 +146,7 @@ func (k *keeper) fetchLacking(ctx context.Context, images []*api.Image, lacking 
 	for _, l := range lacking {
 		err := k.fetch(ctx, l, all.holders(l.DiffId))
 		if err == nil {
-			err = k.Files.Release(l.DiffId, time.Now()) // it is here for its row, and not for a push
+			err = k.Files.Unpin(l.DiffId, time.Now()) // it is here for its row, and not for a push
 		}
 		if err != nil {
 			left++

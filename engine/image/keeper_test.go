@@ -42,7 +42,7 @@ func TestAFetchContinuesAtAnotherEngine(t *testing.T) {
 	c, l := newCluster(t), newLayer(1)
 	c.store(l, c.a, c.b)
 	c.flipBit(c.a, l)
-	holders := c.c.survey(t.Context(), l.estimate(), nil).holders(l.id())
+	holders := c.c.survey(t.Context(), l.estimate(), awaitAll).holders(l.id())
 	if err := c.c.fetch(t.Context(), l.estimate()[0], holders[:1]); err == nil {
 		t.Fatal("a damaged layer was fetched")
 	}

@@ -21,7 +21,7 @@ func (s *Service) IsBehind(ctx context.Context, engine string) bool {
 	defer cancel()
 	isEnough := func(all reports) bool { return len(all.of(engine).answered()) > 0 && all.hasMajority() }
 	all := s.survey(ctx, layers, isEnough)
-	lacking := all.of(engine).missing(layers) // all of them, if it hasn't answered
+	lacking := all.of(engine).heldByNone(layers) // all of them, if it hasn't answered
 	if len(lacking) == 0 {
 		return false
 	}
@@ -29,7 +29,7 @@ func (s *Service) IsBehind(ctx context.Context, engine string) bool {
 		return true // only a majority can tell that no engine has a layer
 	}
 	// Layers that no voter has are lost, so waiting for them would keep the engine from ever voting.
-	lost := all.voters().missing(lacking)
+	lost := all.voters().heldByNone(lacking)
 	return len(lost) < len(lacking)
 }
 
@@ -40,7 +40,7 @@ func (s *Service) MayLeave(ctx context.Context, engine string) error {
 	if len(images) == 0 || !slices.ContainsFunc(s.Engines(), func(e Engine) bool { return e.ID == engine }) {
 		return nil
 	}
-	all := s.survey(ctx, layersOf(images...), nil) // waits for all engines
+	all := s.survey(ctx, layersOf(images...), awaitAll)
 	// An engine that was just demoted still votes for a moment, but is about to delete its layers.
 	v := s.View()
 	others := all.voters().where(func(r report) bool { return r.ID != engine && isEngine(v, r.ID) })

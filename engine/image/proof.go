@@ -69,7 +69,7 @@ func (s *Service) unproven(ctx context.Context, layers []*api.Layer) (ids []stri
 	if len(receipts) == 0 {
 		return nil
 	}
-	for _, receipt := range s.locate(ctx, receipts).missing(receipts) {
+	for _, receipt := range s.locate(ctx, receipts).heldByNone(receipts) {
 		ids = append(ids, layerOf[receipt.DiffId])
 	}
 	return ids

@@ -32,7 +32,7 @@ type report struct {
 	room     uint64                // bytes that it can still store
 }
 
-// lacks returns those of the layers that the engine doesn't have.
+// lacks returns the layers that the engine doesn't have.
 func (r report) lacks(layers []*api.Layer) []*api.Layer {
 	return slices.DeleteFunc(slices.Clone(layers), func(l *api.Layer) bool { return r.held[l.DiffId] != nil })
 }
@@ -69,8 +69,8 @@ func (all reports) holders(id string) reports {
 	return all.where(func(r report) bool { return r.held[id] != nil })
 }
 
-// missing returns those of the layers that no engine has reported.
-func (all reports) missing(layers []*api.Layer) []*api.Layer {
+// heldByNone returns the layers that no engine has reported.
+func (all reports) heldByNone(layers []*api.Layer) []*api.Layer {
 	for _, r := range all {
 		layers = r.lacks(layers)
 	}
@@ -94,8 +94,8 @@ func (all reports) storedSize(layers []*api.Layer) uint64 {
 // majority returns how many of the voters are a majority.
 func majority(voters int) int { return voters/2 + 1 }
 
-// survey asks all engines which of the layers they have. It stops waiting for slow ones once isEnough, which may be
-// nil, accepts the answers so far.
+// survey asks all engines which of the layers they have. It stops waiting for slow ones once isEnough accepts
+// the answers so far.
 func (s *Service) survey(ctx context.Context, layers []*api.Layer, isEnough func(reports) bool) reports {
 	var work sync.WaitGroup
 	defer work.Wait() // runs after cancel, which ends the slow requests
@@ -107,7 +107,7 @@ func (s *Service) survey(ctx context.Context, layers []*api.Layer, isEnough func
 	answers := make(chan report, len(engines))
 	for i, e := range engines {
 		all[i].Engine = e
-		work.Go(func() { answers <- s.check(ctx, e, ids) })
+		work.Go(func() { answers <- s.requestReport(ctx, e, ids) })
 	}
 	var grace <-chan time.Time // nil, and so never ready, until the answers are enough
 	for range engines {
@@ -117,19 +117,22 @@ func (s *Service) survey(ctx context.Context, layers []*api.Layer, isEnough func
 		case <-grace:
 			return all
 		}
-		if grace == nil && isEnough != nil && isEnough(all) {
+		if grace == nil && isEnough(all) {
 			grace = time.After(surveyGrace)
 		}
 	}
 	return all
 }
 
+// awaitAll has a survey wait for all engines.
+func awaitAll(reports) bool { return false }
+
 // locate is a survey that is over once each of the layers was found.
 func (s *Service) locate(ctx context.Context, layers []*api.Layer) reports {
-	return s.survey(ctx, layers, func(all reports) bool { return len(all.missing(layers)) == 0 })
+	return s.survey(ctx, layers, func(all reports) bool { return len(all.heldByNone(layers)) == 0 })
 }
 
-func (s *Service) check(ctx context.Context, e Engine, ids []string) report {
+func (s *Service) requestReport(ctx context.Context, e Engine, ids []string) report {
 	call := s.CheckLayers
 	if e.ID != s.ID {
 		call = s.Client(e.Address).CheckLayers
@@ -184,7 +187,7 @@ func (s *Service) Holders(ctx context.Context, images []*api.Image) [][]string {
 	if len(images) == 0 {
 		return nil
 	}
-	all := s.survey(ctx, layersOf(images...), nil)
+	all := s.survey(ctx, layersOf(images...), awaitAll)
 	holders := make([][]string, len(images))
 	for i, image := range images {
 		for _, r := range all {

@@ -19,7 +19,7 @@ import (
 )
 
 // A file's modification time says whether a push still needs it. A push stores its layers before the row that names
-// them, so it calls Touch, and Sweep spares recent files. Once the row is stored, Release resets the time to 1970, and
+// them, so it calls Pin, and Sweep spares recent files. Once the row is stored, Unpin resets the time to 1970, and
 // from then on only the row keeps the file.
 
 // Errors that callers tell apart.
@@ -39,7 +39,7 @@ type Store struct {
 	Dir  string                 // created with the first layer
 	Room func() (uint64, error) // returns how many bytes may still be written; see DiskRoom
 
-	mu      sync.Mutex // also held while a file is touched, set aside or removed
+	mu      sync.Mutex // also held while a file is pinned, set aside or removed
 	uploads map[string]*upload
 }
 
@@ -135,8 +135,8 @@ func (s *Store) setAside(id string, f *os.File, damage error) error {
 	return errors.Join(damage, os.Rename(f.Name(), strings.TrimSuffix(f.Name(), complete)+partial))
 }
 
-// Touch records that a push needs these layers now. If it succeeds, all of them are synced.
-func (s *Store) Touch(ids ...string) error {
+// Pin records that a push needs these layers now. If it succeeds, all of them are synced.
+func (s *Store) Pin(ids ...string) error {
 	for _, id := range ids {
 		if err := s.setTime(id, time.Now(), func(time.Time) bool { return true }); err != nil {
 			return err
@@ -148,18 +148,18 @@ func (s *Store) Touch(ids ...string) error {
 	return atomicfile.Sync(s.Dir) // an upload may have renamed its file and not have synced the folder yet
 }
 
-// released is the time of a file that no push needs.
-var released = time.Unix(0, 0)
+// unpinned is the time of a file that no push needs.
+var unpinned = time.Unix(0, 0)
 
-// Release records that the pushes that touched a layer up to a time are over.
-func (s *Store) Release(id string, upTo time.Time) error {
-	return s.setTime(id, released, func(touched time.Time) bool {
-		return touched.After(released) && !touched.After(upTo)
+// Unpin records that the pushes that pinned a layer up to a time are over.
+func (s *Store) Unpin(id string, upTo time.Time) error {
+	return s.setTime(id, unpinned, func(pinnedAt time.Time) bool {
+		return pinnedAt.After(unpinned) && !pinnedAt.After(upTo)
 	})
 }
 
 // setTime sets the modification time of a layer, if isDue accepts its current one.
-func (s *Store) setTime(id string, to time.Time, isDue func(touched time.Time) bool) error {
+func (s *Store) setTime(id string, to time.Time, isDue func(pinnedAt time.Time) bool) error {
 	path, err := s.path(id)
 	if err != nil {
 		return err
@@ -178,7 +178,7 @@ func (s *Store) setTime(id string, to time.Time, isDue func(touched time.Time) b
 	return os.Chtimes(path+complete, to, to)
 }
 
-// Sweep removes the layers and partial uploads that aren't needed, and weren't written or touched since a time. It
+// Sweep removes the layers and partial uploads that aren't needed, and weren't written or pinned since a time. It
 // leaves files alone that it doesn't know.
 func (s *Store) Sweep(isNeeded func(id string) bool, since time.Time) error {
 	entries, err := os.ReadDir(s.Dir)

@@ -278,10 +278,10 @@ func TestSweep(t *testing.T) {
 	defer begin(t, s, active.id).Close()
 	must(t, os.WriteFile(foreign, nil, 0o600))
 	for _, l := range []layer{named, done, again} {
-		must(t, s.Release(l.id, now.Add(time.Hour)))
+		must(t, s.Unpin(l.id, now.Add(time.Hour)))
 	}
-	must(t, s.Touch(again.id))
-	must(t, s.Release(pushed.id, now.Add(-time.Hour))) // by the row of an earlier push
+	must(t, s.Pin(again.id))
+	must(t, s.Unpin(pushed.id, now.Add(-time.Hour))) // by the row of an earlier push
 	isNamed := func(id string) bool { return id == named.id }
 	always := []string{file(s, named, complete), file(s, active, partial), foreign}
 
@@ -289,5 +289,5 @@ func TestSweep(t *testing.T) {
 	wantFiles(t, s, append(always, file(s, pushed, complete), file(s, again, complete), file(s, abandoned, partial))...)
 	must(t, s.Sweep(isNamed, now.Add(time.Hour)))
 	wantFiles(t, s, always...)
-	wantError(t, s.Touch(pushed.id), ErrMissing)
+	wantError(t, s.Pin(pushed.id), ErrMissing)
 }

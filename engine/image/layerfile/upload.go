@@ -30,7 +30,6 @@ const syncEvery = 4 << 20
 
 // upload is the partial file of a layer. All writers of the layer share it: whoever has the next chunk first appends
 // it. So none waits for another one, and the disk holds the layer once.
-// It is new until a writer opens its file, and ends as either stored or failed.
 type upload struct {
 	id, path string
 	writers  int // guarded by Store.mu
@@ -39,18 +38,28 @@ type upload struct {
 	end      cursor // its file is nil until the first writer has opened it
 	size     uint64 // uncompressed
 	hash     hash.Hash
-	plain    []byte // buffer
+	decoded  []byte // buffer
 	unsynced int    // bytes since the last sync
-	stored   bool   // the layer is complete and synced
-	failed   error  // why the file was discarded
+	phase    phase
+	failure  error // why the file was discarded
 }
+
+// phase is how far an upload has come.
+type phase int
+
+const (
+	unopened  phase = iota // no writer has looked at the disk yet
+	receiving              // the partial file is open
+	stored                 // the layer is complete and synced
+	discarded
+)
 
 // Writer adds a layer to a Store. It is for one goroutine, which must call Close.
 type Writer struct {
-	store  *Store
-	upload *upload
-	offset uint64
-	own    uint64 // uncompressed bytes of the file that came from this writer
+	store       *Store
+	upload      *upload
+	offset      uint64
+	contributed uint64 // uncompressed bytes of the file that came from this writer
 }
 
 // Begin starts or continues the upload of a layer.
@@ -91,22 +100,21 @@ func (w *Writer) join() error {
 	s, u := w.store, w.upload
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	isFirstWriter := u.end.file == nil && !u.stored && u.failed == nil
-	if isFirstWriter {
-		// If the layer is complete already, Touch keeps Sweep from deleting it. After any error, it is uploaded again.
-		if info, err := s.Stat(u.id); err == nil && s.Touch(u.id) == nil {
-			u.size, u.stored = info.Size, true
-			w.detach()
+	if u.phase == unopened {
+		// If the layer is complete already, Pin keeps Sweep from deleting it. After any error, it is uploaded again.
+		if info, err := s.Stat(u.id); err == nil && s.Pin(u.id) == nil {
+			u.size = info.Size
+			w.endUpload(stored)
 		} else if err := u.resume(); err != nil {
 			return w.discard(err)
 		}
 	}
 	w.offset = u.size
-	if !u.stored {
+	if u.phase != stored {
 		// Another writer may have appended the short last chunk, and not have committed yet.
 		w.offset -= u.size % layerchunk.Size // a sender can only start at a chunk
 	}
-	return u.failed
+	return u.failure
 }
 
 // resume opens the partial file, and keeps its full chunks up to the first one that is damaged.
@@ -123,6 +131,7 @@ func (u *upload) resume() error {
 		return err
 	}
 	u.end, u.hash = cursor{file: file}, sha256.New()
+	u.phase = receiving
 	u.skipIntactChunks()
 	return file.Truncate(u.end.at)
 }
@@ -136,11 +145,11 @@ func (u *upload) skipIntactChunks() {
 		if frame, err = ahead.next(frame); err != nil {
 			return
 		}
-		u.plain, err = layerchunk.Decode(u.plain, frame)
-		if err != nil || len(u.plain) != layerchunk.Size {
+		u.decoded, err = layerchunk.Decode(u.decoded, frame)
+		if err != nil || len(u.decoded) != layerchunk.Size {
 			return
 		}
-		u.hash.Write(u.plain)
+		u.hash.Write(u.decoded)
 		u.size += layerchunk.Size
 		u.end = ahead
 	}
@@ -153,7 +162,7 @@ func (w *Writer) Offset() uint64 { return w.offset }
 func (w *Writer) IsStored() bool {
 	w.upload.mu.Lock()
 	defer w.upload.mu.Unlock()
-	return w.upload.stored
+	return w.upload.phase == stored
 }
 
 // Append adds the next chunk. If the disk has no room for it, the whole upload is discarded.
@@ -162,23 +171,23 @@ func (w *Writer) Append(frame []byte) (err error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	switch {
-	case u.failed != nil:
-		return u.failed
+	case u.phase == discarded:
+		return u.failure
 	case w.offset < u.size: // another writer has appended this chunk already
 		w.offset = min(w.offset+layerchunk.Size, u.size)
 		return nil
-	case u.stored:
+	case u.phase == stored:
 		return nil
 	case u.size%layerchunk.Size != 0:
-		// The file's own content is wrong, so it is discarded. An invalid frame, as below, leaves the file in place.
-		return w.refuse("only the last chunk of layer %s may be shorter than %d bytes", u.id, layerchunk.Size)
+		return w.discardWrongContent(
+			"only the last chunk of layer %s may be shorter than %d bytes", u.id, layerchunk.Size)
 	case len(frame) > frameLimit:
 		return fmt.Errorf("%w: a chunk of layer %s has %d bytes", ErrInvalid, u.id, len(frame))
 	}
-	if u.plain, err = layerchunk.Decode(u.plain, frame); err != nil {
+	if u.decoded, err = layerchunk.Decode(u.decoded, frame); err != nil {
 		return fmt.Errorf("%w: layer %s: %w", ErrInvalid, u.id, err)
 	}
-	if len(u.plain) == 0 {
+	if len(u.decoded) == 0 {
 		return fmt.Errorf("%w: a chunk of layer %s is empty", ErrInvalid, u.id)
 	}
 	fits, err := w.store.makeRoom(uint64(len(frame)) + 2*markSize) // with its header, and the trailer
@@ -191,10 +200,10 @@ func (w *Writer) Append(frame []byte) (err error) {
 	if err := u.write(frame); err != nil {
 		return w.discard(err)
 	}
-	u.hash.Write(u.plain)
-	u.size += uint64(len(u.plain))
+	u.hash.Write(u.decoded)
+	u.size += uint64(len(u.decoded))
 	w.offset = u.size
-	w.own += uint64(len(u.plain))
+	w.contributed += uint64(len(u.decoded))
 	return nil
 }
 
@@ -219,21 +228,20 @@ func (w *Writer) Commit() error {
 	u := w.upload
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if u.stored || u.failed != nil {
-		return u.failed // nil if another writer has committed it
+	if u.phase != receiving {
+		return u.failure // nil if another writer has committed it
 	}
 	if got := idPrefix + hex.EncodeToString(u.hash.Sum(nil)); got != u.id {
 		// Another writer has appended more than this one has sent, and may still complete the layer. So the file stays.
 		if w.offset < u.size {
 			return ErrConflict
 		}
-		return w.refuse("the content that was sent as layer %s has the hash %s", u.id, got)
+		return w.discardWrongContent("the content that was sent as layer %s has the hash %s", u.id, got)
 	}
 	if err := u.finish(); err != nil {
 		return w.discard(err)
 	}
-	u.stored = true
-	w.detach()
+	w.endUpload(stored)
 	return nil
 }
 
@@ -250,11 +258,12 @@ func (u *upload) finish() error {
 	return atomicfile.Sync(filepath.Dir(u.path))
 }
 
-// refuse discards an upload with wrong content. If all of the file came from this writer, it gets ErrInvalid, which is
-// final. Otherwise another sender may be to blame, so it gets ErrConflict, which asks it to send the layer again.
-func (w *Writer) refuse(format string, args ...any) error {
+// discardWrongContent discards an upload with wrong content. If all of the file came from this writer, it gets
+// ErrInvalid, which is final. Otherwise another sender may be to blame, so it gets ErrConflict, which asks it to send
+// the layer again.
+func (w *Writer) discardWrongContent(format string, args ...any) error {
 	err := w.discard(ErrConflict)
-	if w.own == w.upload.size {
+	if w.contributed == w.upload.size {
 		return fmt.Errorf("%w: %s", ErrInvalid, fmt.Sprintf(format, args...))
 	}
 	return err
@@ -267,14 +276,15 @@ func (w *Writer) discard(why error) error {
 		why = ErrFull
 	}
 	_ = os.Remove(w.upload.path + partial) // if it stays, the next upload checks it, or Sweep removes it
-	w.upload.failed = why
-	w.detach()
+	w.upload.failure = why
+	w.endUpload(discarded)
 	return why
 }
 
-// detach removes an upload that has ended from the store, so that the next Begin looks at the disk again. The writers
-// that it has keep it, and learn its outcome from it.
-func (w *Writer) detach() {
+// endUpload records an outcome, and removes the upload from the store, so that the next Begin looks at the disk again.
+// The writers that it has keep it, and learn its outcome from it.
+func (w *Writer) endUpload(outcome phase) {
+	w.upload.phase = outcome
 	w.store.mu.Lock()
 	defer w.store.mu.Unlock()
 	if w.store.uploads[w.upload.id] == w.upload {
