@@ -19,9 +19,9 @@ const (
 	// Pruning is expensive, so a repository has a forget run once in forgetEvery, or for each forgetBatch backups.
 	forgetEvery = 24 * time.Hour
 	forgetBatch = 100
-	// stateBackupTimeout is the time after which an expired backup is removed although no backup of the cluster's state
+	// maxWaitForState is the time after which an expired backup is removed although no backup of the cluster's state
 	// knows that.
-	stateBackupTimeout = 24 * time.Hour
+	maxWaitForState = 24 * time.Hour
 )
 
 // scheduleForget starts the runs that remove the expired backups of a subject from their targets, and the
@@ -91,7 +91,7 @@ func (p *pass) removableOrWake(target string, expired []*api.Backup) (ids []stri
 	savedIndex := newestState(p.v, target).GetIndex()
 	for _, b := range expired {
 		isExpirySaved := b.Epoch <= savedIndex // the epoch is the index of the row's last change
-		if isExpirySaved || p.reachedOrWake(b.ExpiredAt.AsTime().Add(stateBackupTimeout)) {
+		if isExpirySaved || p.reachedOrWake(b.ExpiredAt.AsTime().Add(maxWaitForState)) {
 			ids = append(ids, b.Id)
 		}
 	}
@@ -105,7 +105,7 @@ func (p *pass) removableOrWake(target string, expired []*api.Backup) (ids []stri
 // the repository's password anyway.
 func (s *subject) nodesForForget(v state.View, expired []*api.Backup) []*api.Node {
 	var knowPassword []*api.Node
-	for _, row := range filter(v.Copies(s.id), isManagedAndLive) {
+	for _, row := range filter(v.Copies(s.id), isManagedOutsideTrash) {
 		knowPassword = append(knowPassword, v.Node(row.NodeId))
 	}
 	if len(expired) > 0 {

@@ -18,8 +18,8 @@ const shortestGrace, longestGrace = 5 * time.Minute, 6 * time.Hour
 
 func grace(every time.Duration) time.Duration { return min(max(every/2, shortestGrace), longestGrace) }
 
-// lateAt returns when a declared track is late. It returns the zero time if the
-// track can't become late as things are. The time doesn't depend on runs, so it also comes if none starts.
+// lateAt returns when a declared track is late, or the zero time if it can't become late as things are.
+// The time doesn't depend on runs, so it also comes if none starts.
 func (t *track) lateAt(v state.View) time.Time {
 	if !t.isCluster() && t.row == nil {
 		return time.Time{} // there is nothing to lose

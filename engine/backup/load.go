@@ -73,15 +73,16 @@ func declaredVolumes(v state.View, stack string) (ids []string) {
 	}
 	// If a name has a placeholder, such as the slot, only the rows show which volumes there are.
 	for _, row := range v.VolumesOf(stack) {
-		if isManagedAndLive(row) && declaredBackup(release, row.Id) != nil {
+		if isManagedOutsideTrash(row) && declaredBackup(release, row.Id) != nil {
 			ids = append(ids, row.Id)
 		}
 	}
 	return ids
 }
 
-// isManagedAndLive reports whether a row is a volume that orch manages, and is outside the trash.
-func isManagedAndLive(row *api.Volume) bool { return row.Kind == api.VolumeManaged && !row.InTrash() }
+func isManagedOutsideTrash(row *api.Volume) bool {
+	return row.Kind == api.VolumeManaged && !row.InTrash()
+}
 
 // loadSubject reads a subject.
 func loadSubject(v state.View, id string) *subject {
@@ -129,7 +130,7 @@ func (s *subject) loadCopies(v state.View) {
 	}
 	_, volume, _ := strings.Cut(s.id, "/")
 	s.rank = rankOf(s.release.Spec, volume, spec)
-	rows := filter(v.Copies(s.id), isManagedAndLive)
+	rows := filter(v.Copies(s.id), isManagedOutsideTrash)
 	if used := filter(rows, func(row *api.Volume) bool { return len(row.Slots) > 0 }); len(used) > 0 {
 		rows = used // the others were only found on a node, and must not be backed up as the volume's data
 	}

@@ -141,15 +141,12 @@ func (p *part) matchAsDatabase(r *api.RestoreVolumeRequest, later parts) *api.Ba
 
 // isMatchFor reports whether backup b of a database is the one that fits the data which some files will have.
 func (p *part) isMatchFor(r *api.RestoreVolumeRequest, b *api.Backup, files *part) bool {
-	if !files.keepsData() {
-		// The files' backup lists what it follows, so it doesn't matter whether the two still have the same schedule.
-		// It has completed the set, so its time is the age of the set.
-		return isGood(b) && follows(files.chosen, b) && !p.isTooOldToRecover(r, files.chosen)
+	if files.keepsData() {
+		// Their present data fits the backup that their next backup would follow.
+		return files.comesAfter(p) && files.backupToFollow(p.track) == b && !p.isTooOldToRecover(r, b)
 	}
-	// The files keep their data, and backupToFollow returns the backup of the database that fits it. That is the newest
-	// good one, unless the files were replaced since, as by an earlier recovery. As they get no backup, the present
-	// schedules say whether the two belong together, and only b can date the set.
-	return files.comesAfter(p) && files.backupToFollow(p.track) == b && !p.isTooOldToRecover(r, b)
+	// Their backup lists what it follows, even if the two no longer have the same schedule.
+	return isGood(b) && follows(files.chosen, b) && !p.isTooOldToRecover(r, files.chosen)
 }
 
 // matchAsFiles returns a part's newest good backup for which all earlier parts have a match, or nil.
@@ -161,14 +158,14 @@ func (p *part) matchAsFiles(r *api.RestoreVolumeRequest, earlier parts) *api.Bac
 	return complete
 }
 
-// isTooOldToRecover reports whether a recovery would lose too much of a part's data by going back to a set. ofSet is
-// the backup that dates the set, and may belong to another part. The set is too old if the next one, by this part's
-// schedule, was already overdue when the part's newest backup was taken.
+// isTooOldToRecover reports whether a recovery would lose too much of a part's data by going back to a set. The set
+// is too old if the next one, by this part's schedule, was already overdue when the part's newest
+// backup was taken.
 //
 // For example, the backups of the uploads have failed for three days, while the database's went on. A recovery can't be
 // reversed, so it must not give up three days of rows. It takes the newest backup instead.
-func (p *part) isTooOldToRecover(r *api.RestoreVolumeRequest, ofSet *api.Backup) bool {
-	return r.Recover && takenAt(preferGood(p.candidates)).After(overdueAt(ofSet, p.spec))
+func (p *part) isTooOldToRecover(r *api.RestoreVolumeRequest, lastOfSet *api.Backup) bool {
+	return r.Recover && takenAt(preferGood(p.candidates)).After(overdueAt(lastOfSet, p.spec))
 }
 
 // completesSet reports whether a part's backup follows a good backup of each earlier part of its set that is restored.

@@ -36,8 +36,8 @@ func (s *subject) hasOnlyBackupsLeft(v state.View) bool {
 // mayDeleteOrWake reports whether the data of a stack that is gone may leave a target now. If that only has to wait, it
 // has the pass repeated.
 func (p *pass) mayDeleteOrWake(target string) bool {
-	// The stack may still run in another cluster that uses the target, which each backup of the state looks for. That
-	// backup is also the only event that revisits a stack that is gone.
+	// The stack may still run in another cluster that uses the target, which each backup of the state looks for. A
+	// stack that is gone has no events of its own, so that backup is also when to look at the clock again.
 	if p.doubtsClock() || OtherWriter(p.v, target) != "" {
 		p.wakeAfterStateBackup()
 		return false

@@ -34,8 +34,7 @@ func (p *pass) plan(s *subject) {
 	if len(p.commands) > before {
 		return
 	}
-	// A run that starts is added to s.openRuns, and may block the later ones. So queued runs go first, and removals
-	// last.
+	// A run that starts may block the later ones. So queued runs go first, and removals last.
 	p.startQueued(s)
 	for _, t := range s.tracks {
 		p.scheduleBackup(t)

@@ -16,7 +16,7 @@ import (
 // declaredByRank returns the declared tracks of a stack's volumes, databases first.
 func declaredByRank(subjects []*subject) (all []*track) {
 	for _, s := range subjects {
-		all = append(all, filter(s.tracks, func(t *track) bool { return t.isDeclared() })...)
+		all = append(all, filter(s.tracks, (*track).isDeclared)...)
 	}
 	slices.SortStableFunc(all, func(a, b *track) int { return cmp.Compare(a.rank, b.rank) })
 	return all
@@ -91,8 +91,7 @@ func (t *track) placeInSet(cause trigger) *api.BackupSet {
 	if len(set) < 2 {
 		return nil
 	}
-	// A request for one volume must not make others due, as their backups may stop tasks. So it can only complete a
-	// set.
+	// A request for one volume must not make others due, as their backups may stop tasks. So it begins no set.
 	completesSet := t.rank > set[0].rank && t.rank == set[len(set)-1].rank
 	if cause == byVolumeRequest && !completesSet {
 		return nil

@@ -89,8 +89,7 @@ func (p *pass) startScheduled(s *subject, run *api.BackupRun) {
 	if s.blockingRun(run) != nil || p.v.IsRehearsal() || p.awaitsEarlierInSet(s, run) {
 		return
 	}
-	// A sleeping service only wakes for a dump that is queued. So that run isn't dropped: start meets the same
-	// obstacle, and the run is queued below.
+	// A sleeping service only wakes for a dump that is queued, so that run isn't dropped.
 	if o := s.obstacleOf(p.v, run); o != nil && !o.wakesService {
 		return
 	}
