@@ -94,7 +94,7 @@ func (s *Service) refuse(code connect.Code, format string, args ...any) error {
 
 func isEngine(v state.View, node string) bool { return v.Node(node).GetRole() == api.RoleEngine }
 
-// imagesFor returns the images that a worker may fetch: those of the services that it has tasks of, in any kept
+// imagesFor returns the images that a worker may fetch: the images of services that it has tasks of, in any kept
 // release, so that it can prefetch the next one; and those with which it restores or verifies a backup.
 func imagesFor(v state.View, node string) (images []*api.Image) {
 	seen := map[*api.Image]bool{}

@@ -78,7 +78,7 @@ func SetAside(dir string) (string, error) {
 	return moveAside(dir, filepath.Join(dir, logFile), filepath.Join(dir, snapshotFolder))
 }
 
-// moveAside moves those of the paths that exist into a new folder below dir/damaged, and returns it, or "".
+// moveAside moves the paths that exist into a new folder below dir/damaged, and returns it, or "".
 func moveAside(dir string, paths ...string) (aside string, err error) {
 	for _, path := range paths {
 		if _, err := os.Lstat(path); errors.Is(err, os.ErrNotExist) {

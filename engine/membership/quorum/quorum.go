@@ -106,7 +106,7 @@ func Removal(id string, nodes []*api.Node, servers []Server, announced map[strin
 		return nil // raft doesn't count on it
 	}
 	var others []Server  // all other voters
-	var staying []Server // those of them that haven't been demoted or removed
+	var staying []Server // the ones that haven't been demoted or removed
 	for _, s := range servers {
 		if s.ID == id || !s.Voter {
 			continue
