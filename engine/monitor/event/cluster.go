@@ -3,6 +3,7 @@ package event
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"time"
 
 	"orch/engine/api"
@@ -32,6 +33,16 @@ func clusterEvent(before, after *api.Cluster) []*api.Event {
 		return nil
 	}
 	return []*api.Event{e}
+}
+
+// operatorEvent describes an operator who is new, or is added again with other rights. A further login also changes the
+// row, but only its keys.
+func operatorEvent(before, after *api.Operator) []*api.Event {
+	if before != nil && before.Role == after.Role && slices.Equal(before.Stacks, after.Stacks) {
+		return nil
+	}
+	text := after.Name + " (" + after.Role + "), by " + after.CreatedBy
+	return []*api.Event{{Scope: api.ScopeCluster, Type: "operator.added", Message: text}}
 }
 
 func certificateEvent(before, after *api.Certificate) []*api.Event {

@@ -21,8 +21,8 @@ func Describe(d state.Delta) []*api.Event {
 		before, _ := d.Before.(*api.Cluster)
 		return clusterEvent(before, after)
 	case *api.Operator:
-		text := after.Name + " (" + after.Role + "), by " + after.CreatedBy
-		return []*api.Event{{Scope: api.ScopeCluster, Type: "operator.added", Message: text}}
+		before, _ := d.Before.(*api.Operator)
+		return operatorEvent(before, after)
 	case *api.Release:
 		before, _ := d.Before.(*api.Release)
 		return releaseEvent(before, after)
