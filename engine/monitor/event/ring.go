@@ -55,7 +55,7 @@ const repeatedWithin = 10 * time.Minute
 // isNoted reports whether the event of a problem was already noted while its entry waited for the log. r.mu is held.
 func (r *Ring) isNoted(e *api.Event) bool {
 	for _, old := range slices.Backward(r.all) {
-		if old.Type == e.Type && old.Message == e.Message && hasSameSubject(old, e) {
+		if isSameNews(old, e) {
 			// A note from before the entry was proposed is about an earlier occurrence of the problem.
 			isNote := old.Index == 0
 			return isNote && !old.Time.AsTime().Before(e.Time.AsTime())
@@ -64,8 +64,10 @@ func (r *Ring) isNoted(e *api.Event) bool {
 	return false
 }
 
-func hasSameSubject(a, b *api.Event) bool {
-	return a.Node == b.Node && a.Stack == b.Stack && a.Service == b.Service && a.Volume == b.Volume
+// isSameNews reports whether two events say the same about the same subject, at whatever time.
+func isSameNews(a, b *api.Event) bool {
+	subjectOf := func(e *api.Event) [5]string { return [5]string{e.Node, e.Stack, e.Service, e.Task, e.Volume} }
+	return a.Type == b.Type && a.Message == b.Message && subjectOf(a) == subjectOf(b)
 }
 
 // Note appends an event that no log entry has caused, so its Index is 0. With dropRepeats, it drops an event that
@@ -88,7 +90,7 @@ func (r *Ring) hasRecent(e *api.Event) bool {
 		if e.Time.AsTime().Sub(old.Time.AsTime()) > repeatedWithin {
 			return false
 		}
-		if old.Type == e.Type && old.Task == e.Task && old.Message == e.Message {
+		if isSameNews(old, e) {
 			return true
 		}
 	}
