@@ -34,7 +34,7 @@ func Describe(d state.Delta) []*api.Event {
 		return append(serviceEvent(before, after), scaleEvents(before, after)...)
 	case *api.Rollout:
 		before, _ := d.Before.(*api.Rollout)
-		return rolloutEvent(before, after)
+		return append(rolloutEvent(before, after), heldUpReleaseEvent(before, after)...)
 	case *api.Issuer:
 		before, _ := d.Before.(*api.Issuer)
 		return issuerEvent(before, after)

@@ -40,6 +40,27 @@ func releaseEvent(before, after *api.Release) []*api.Event {
 	return []*api.Event{e}
 }
 
+// heldUpReleaseEvent reports that a rollout has halted by itself, for example because its rollback has failed. The
+// release waits for it without any change to its own row, so releaseEvent can't tell.
+func heldUpReleaseEvent(before, after *api.Rollout) []*api.Event {
+	if state.Halted(before) || !state.Halted(after) {
+		return nil
+	}
+	n := len(after.Journal)
+	hasJustFailed := n > len(before.GetJournal()) && after.Journal[n-1].Kind == api.OpFail
+	if after.Outcome == api.OutcomePaused && !hasJustFailed {
+		return nil // an operator has paused it
+	}
+	if isOperatorRollback := after.Plain && !after.Kept; isOperatorRollback {
+		return nil // such a release doesn't wait for it, but ends with an event of its own
+	}
+	stack, service := spec.SplitServiceID(after.ServiceId)
+	return []*api.Event{{
+		Scope: api.ScopeStack, Type: "release.needs_operator", Stack: stack, Service: service, Release: after.Release,
+		Message: fmt.Sprintf("release %d: %s", after.Release, phrase.Reason(after)),
+	}}
+}
+
 func rolloutEvent(before, after *api.Rollout) []*api.Event {
 	stack, service := spec.SplitServiceID(after.ServiceId)
 	e := &api.Event{Scope: api.ScopeRollout, Stack: stack, Service: service, Message: phrase.Reason(after)}

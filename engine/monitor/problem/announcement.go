@@ -21,6 +21,7 @@ var announcers = map[Code][]string{
 	CodeReleaseFailed:         {"release.failed", "release.rolled_back"},
 	CodeReleaseHalted:         {"release.paused", "release.needs_operator"},
 	CodeServiceUnready:        {"job.failed", "service.wake_failed"},
+	CodeServiceFailing:        {"release.needs_operator"},
 	CodeServiceWarning:        {"job.failed", "alert.raised"},
 	CodeVolumeUnusable: {
 		"volume.missing", "volume.unowned", "volume.stranded", "volume.split", "volume.outdated", "volume.mismatched",
