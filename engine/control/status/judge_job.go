@@ -9,9 +9,9 @@ import (
 	"orch/engine/state/phrase"
 )
 
-// judgeJob derives the state of a job from its declared run. A run that an operator has started doesn't count.
+// judgeJob derives the state of a job from one of its runs.
 func (s *summary) judgeJob() {
-	run := state.DeclaredRun(s.svc)
+	run := s.shownRun()
 	// For a job, Running includes the tasks that have yet to start, and Ready counts the completions.
 	s.Running = int32(s.live)
 	s.Ready = s.completionsOf(run)
@@ -31,6 +31,17 @@ func (s *summary) judgeJob() {
 		s.Converged = true
 		s.Failed = false
 	}
+}
+
+// shownRun returns the run that a job's status describes, or nil. That is the declared run, because an operator's run
+// must neither hold up nor fail a release. But no release waits for a job that runs on demand or on a schedule, so such
+// a job shows any run that is in progress.
+func (s *summary) shownRun() *api.JobRun {
+	isAwaited := !s.svc.Spec.Job.GetOnDemand() && !s.isScheduled()
+	if active := state.ActiveRun(s.svc); active != nil && !isAwaited {
+		return active
+	}
+	return state.DeclaredRun(s.svc)
 }
 
 // completionsOf returns how many completions a run, which may be nil, has reached.
