@@ -38,18 +38,18 @@ func (d *Dispatcher) Ask(ctx context.Context, node string, ask *api.Ask) (*api.A
 	ask.Id = id
 	s := d.queue(node, &api.EngineMessage{Kind: &api.EngineMessage_Ask{Ask: ask}})
 	if s == nil {
-		return nil, fmt.Errorf("node %s is not connected", d.name(node))
+		return nil, fmt.Errorf("node %s is not connected", d.nodeName(node))
 	}
 	select {
 	case a := <-answer:
 		if a.Error != "" {
-			return nil, &agentError{d.name(node), a.Error, a.ErrorCode}
+			return nil, &agentError{d.nodeName(node), a.Error, a.ErrorCode}
 		}
 		return a, nil
 	case <-s.closed:
-		return nil, fmt.Errorf("node %s is not connected any more", d.name(node))
+		return nil, fmt.Errorf("node %s is not connected any more", d.nodeName(node))
 	case <-ctx.Done():
-		return nil, fmt.Errorf("node %s did not answer: %w", d.name(node), ctx.Err())
+		return nil, fmt.Errorf("node %s did not answer: %w", d.nodeName(node), ctx.Err())
 	}
 }
 
@@ -78,25 +78,29 @@ func (d *Dispatcher) queue(node string, m *api.EngineMessage) *session {
 	if s == nil {
 		return nil
 	}
-	// Two kinds of messages need something else to reach the node first. For all others, the getters return nothing.
-	//
-	// To answer a query for the address of shop/web, the node needs shop's part of the endpoint table, even if it runs
-	// no task of shop. startOver holds the query back until that part is queued. The node then keeps getting it
-	// for the rest of its session.
-	stack, _ := spec.SplitServiceID(m.GetAsk().GetAddress().GetService())
-	if stack != "" && !slices.Contains(s.probed, stack) {
-		s.probed = append(s.probed, stack)
-		d.startOver(s)
+	if query := m.GetAsk().GetAddress(); query != nil {
+		d.subscribeToProbed(s, query.Service)
 	}
-	// To send the logs of tasks, it first needs their assignments.
-	s.tasks = append(s.tasks, m.GetLogs().GetTaskIds()...)
+	if request := m.GetLogs(); request != nil {
+		s.tasks = append(s.tasks, request.TaskIds...) // to send their logs, it first needs their assignments
+	}
 	s.queue = append(s.queue, m)
 	s.news.Set()
 	return s
 }
 
-// name returns a node's name, or its id if the node is unknown.
-func (d *Dispatcher) name(node string) string {
+// subscribeToProbed gives a node the rows of a service's stack for the rest of its session. It needs them to answer a
+// query for the address of shop/web, even if it runs no task of shop. d.mu is held.
+func (d *Dispatcher) subscribeToProbed(s *session, service string) {
+	stack, _ := spec.SplitServiceID(service)
+	if stack != "" && !slices.Contains(s.probedStacks, stack) {
+		s.probedStacks = append(s.probedStacks, stack)
+		d.requestFullTable(s) // this also holds the query back until the rows are queued
+	}
+}
+
+// nodeName returns a node's name, or its id if the node is unknown.
+func (d *Dispatcher) nodeName(node string) string {
 	v := d.Store.View()
 	if n := v.Node(node); n != nil {
 		return n.Name

@@ -79,7 +79,7 @@ func TestStatusesAreWorded(t *testing.T) {
 	lost := &api.Task{Id: "s/web.1#1", Status: &api.TaskStatus{
 		State: api.TaskState_TASK_STATE_LOST, MessagePhrase: phrase.NodeRemoved,
 	}}
-	got := assigner{view: state.New().View()}.assignment(lost, true).Status
+	got := briefAssignment(lost).Status
 	if got.Message != phrase.Text(phrase.NodeRemoved) || got.MessagePhrase != nil {
 		t.Errorf("the agent gets %v", got)
 	}
@@ -143,7 +143,7 @@ func TestSecretsInTexts(t *testing.T) {
 // assigned returns the first assignments of node a.
 func assigned(v state.View, open Opener) *api.Assignments {
 	known := sentTasks{}
-	return known.update(assigner{v, open, slog.New(slog.DiscardHandler)}, "a", known.all(v, "a"))
+	return known.update(builder{v, open, slog.New(slog.DiscardHandler)}, "a", known.withCurrentIDs(v, "a"))
 }
 
 // A follower of logs may see a new task before the dispatcher's next round does.
@@ -199,7 +199,7 @@ func TestOldVersionKeepsItsDeclarations(t *testing.T) {
 	require.NoError(t, w.Advance(time.Second))
 
 	v, open := w.State.View(), func(_ string, sealed []byte) ([]byte, error) { return sealed, nil }
-	as := assigner{v, open, slog.New(slog.DiscardHandler)}.assignment(v.Task("s/web.2#1"), false)
+	as := builder{v, open, slog.New(slog.DiscardHandler)}.fullAssignment(v.Task("s/web.2#1"))
 	require.Equal(t, "v1", as.Spec.Image)
 	var got []string
 	for _, vol := range as.Volumes {

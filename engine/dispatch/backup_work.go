@@ -36,7 +36,7 @@ func (d *Dispatcher) takeBackupReport(s *session, report *api.BackupReport) {
 
 // backupReports stores the work that nodes report in the rows of their runs. Sessions never wait for it.
 type backupReports struct {
-	filled wake.Signal // wakes run
+	hasWork wake.Signal
 
 	mu      sync.Mutex
 	reports map[string]*api.BackupReport // the newest of each node, by its id, until it is stored
@@ -49,12 +49,12 @@ func (r *backupReports) put(node string, report *api.BackupReport) {
 		r.reports = map[string]*api.BackupReport{}
 	}
 	r.reports[node] = report
-	r.filled.Set()
+	r.hasWork.Set()
 }
 
 // run stores reports until ctx ends.
 func (r *backupReports) run(ctx context.Context, store loop.Store, log *slog.Logger) {
-	r.filled.Each(ctx, func() {
+	r.hasWork.Each(ctx, func() {
 		r.mu.Lock()
 		reports := maps.Clone(r.reports)
 		r.mu.Unlock()
@@ -72,7 +72,7 @@ func (r *backupReports) run(ctx context.Context, store loop.Store, log *slog.Log
 			}
 		}
 		if needsRetry && wake.Sleep(ctx, retryPause) {
-			r.filled.Set()
+			r.hasWork.Set()
 		}
 	})
 }

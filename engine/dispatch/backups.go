@@ -20,19 +20,19 @@ type sentBackups struct {
 
 // update returns the orders that bring the agent of a node up to date with a view, or nil if it is. A node without runs
 // gets none, unless it has reported on backups: then it knows of runs from an earlier session.
-func (known *sentBackups) update(d *Dispatcher, v state.View, node string, reported bool) *api.BackupOrders {
+func (sent *sentBackups) update(d *Dispatcher, v state.View, node string, hasReported bool) *api.BackupOrders {
 	runs := v.BackupRunsAt(node)
 	var targets []*api.BackupTarget
 	for _, run := range runs {
 		targets = append(targets, v.BackupTarget(run.Target))
 	}
 	// Comparing pointers is enough, because a row that changes is replaced.
-	isUnchanged := slices.Equal(runs, known.runs) && slices.Equal(targets, known.targets)
-	mayHaveOldOrders := reported && !known.hasSent
+	isUnchanged := slices.Equal(runs, sent.runs) && slices.Equal(targets, sent.targets)
+	mayHaveOldOrders := hasReported && !sent.hasSent
 	if isUnchanged && !mayHaveOldOrders {
 		return nil
 	}
-	*known = sentBackups{hasSent: true, runs: runs, targets: targets}
+	*sent = sentBackups{hasSent: true, runs: runs, targets: targets}
 	orders := &api.BackupOrders{Index: v.Index()}
 	for i, run := range runs {
 		o, err := d.backupOrder(v, run, targets[i])
@@ -63,13 +63,13 @@ func (d *Dispatcher) backupOrder(v state.View, run *api.BackupRun, t *api.Backup
 	}
 	if dump := run.Spec.GetDump(); len(dump) > 0 {
 		o.Run = proto.CloneOf(run)
-		o.Run.Spec.Dump = currentPreset(dump, false) // keepPasswords only concerns loads
+		o.Run.Spec.Dump = currentPreset(dump, presetOptions{})
 	}
 	var err error
 	if o.Repository, err = d.Repository(t, run.Subject); err != nil {
 		return nil, err
 	}
 	o.Repository.HasBackups = v.HasBackups(run.Subject, t.Name)
-	err = assigner{v, d.Open, d.Logger}.addScratchTasks(o)
+	err = builder{v, d.Open, d.Logger}.addScratchTasks(o)
 	return o, err
 }

@@ -19,13 +19,13 @@ import (
 // batch collects task statuses while the previous log entry is being committed. So a busy cluster
 // writes few large entries, and an idle one has no added latency.
 type batch struct {
-	mu      sync.Mutex
-	filled  wake.Signal               // wakes run
-	pending []*api.ReportStatus       // for the next commit, oldest first
-	taken   []*api.ReportStatus       // being committed
-	facts   map[string]*api.NodeFacts // what agents have last reported about their hosts, by node id
-	waiters []chan error              // each gets the result of the next attempt to commit
-	ended   chan struct{}             // closed when run ends; each term as leader has a new one
+	mu         sync.Mutex
+	hasWork    wake.Signal
+	pending    []*api.ReportStatus // for the next commit, oldest first
+	committing []*api.ReportStatus
+	facts      map[string]*api.NodeFacts // what agents have last reported about their hosts, by node id
+	waiters    []chan error              // each gets the result of the next attempt to commit
+	termEnded  chan struct{}             // closed when run ends; each term as leader has a new one
 }
 
 // enqueue adds a report to the next commit, and doesn't wait for that.
@@ -34,16 +34,16 @@ func (b *batch) enqueue(r *api.ReportStatus) {
 	defer b.mu.Unlock()
 	if len(r.Statuses) > 0 {
 		b.pending = append(b.pending, r)
-		b.filled.Set()
+		b.hasWork.Set()
 	}
 }
 
-// has reports whether statuses of a node have yet to be committed.
-func (b *batch) has(node string) bool {
+// hasUncommitted reports whether statuses of a node have yet to be committed.
+func (b *batch) hasUncommitted(node string) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	from := func(r *api.ReportStatus) bool { return r.NodeId == node }
-	return slices.ContainsFunc(b.pending, from) || slices.ContainsFunc(b.taken, from)
+	return slices.ContainsFunc(b.pending, from) || slices.ContainsFunc(b.committing, from)
 }
 
 // enqueueFacts adds a node's facts to the next commit, in place of any that are still waiting.
@@ -54,7 +54,7 @@ func (b *batch) enqueueFacts(node string, f *api.NodeFacts) {
 		b.facts = map[string]*api.NodeFacts{}
 	}
 	b.facts[node] = f
-	b.filled.Set()
+	b.hasWork.Set()
 }
 
 var errTermEnded = errors.New("this engine does not lead any more")
@@ -68,13 +68,13 @@ func (b *batch) enqueueAndWait(ctx context.Context, r *api.ReportStatus) error {
 	b.mu.Lock()
 	b.pending = append(b.pending, r)
 	b.waiters = append(b.waiters, done)
-	b.filled.Set()
-	ended := b.ended
+	b.hasWork.Set()
+	termEnded := b.termEnded
 	b.mu.Unlock()
 	select {
 	case <-ctx.Done():
 		return ctx.Err()
-	case <-ended: // run may have ended before this call, and then nothing writes to done
+	case <-termEnded: // run may have ended before this call, and then nothing writes to done
 		return errTermEnded
 	case err := <-done:
 		return err
@@ -87,15 +87,15 @@ const retryPause = 250 * time.Millisecond
 // run commits what is enqueued until ctx ends.
 func (b *batch) run(ctx context.Context, store loop.Store) {
 	b.mu.Lock()
-	b.ended = make(chan struct{})
-	defer close(b.ended)
+	b.termEnded = make(chan struct{})
+	defer close(b.termEnded)
 	b.mu.Unlock()
 	for {
 		select {
 		case <-ctx.Done():
-			b.fail(ctx.Err())
+			b.discardAll(ctx.Err())
 			return
-		case <-b.filled.C():
+		case <-b.hasWork.C():
 			b.commitPending(ctx, store)
 		}
 	}
@@ -105,10 +105,10 @@ func (b *batch) run(ctx context.Context, store loop.Store) {
 func (b *batch) commitPending(ctx context.Context, store loop.Store) {
 	reports, facts, waiters := b.take()
 	err := commit(ctx, store, withoutKnownStatuses(store.View(), reports))
-	// After a failure, the reports stay in taken, so that has finds them even before requeue has put them back.
+	// After a failure, the reports still have to count as uncommitted until requeue has put them back.
 	if err == nil {
 		b.mu.Lock()
-		b.taken = nil
+		b.committing = nil
 		b.mu.Unlock()
 	}
 	commitFacts(ctx, store, facts)
@@ -140,11 +140,11 @@ func (b *batch) take() ([]*api.ReportStatus, map[string]*api.NodeFacts, []chan e
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	facts, waiters := b.facts, b.waiters
-	b.taken = b.pending
+	b.committing = b.pending
 	b.pending = nil
 	b.facts = nil
 	b.waiters = nil
-	return b.taken, facts, waiters
+	return b.committing, facts, waiters
 }
 
 // entrySize is about the most statuses in one log entry. A larger one would hold up all other writes.
@@ -197,28 +197,28 @@ func (b *batch) requeue(reports []*api.ReportStatus) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.pending = append(reports, b.pending...)
-	b.filled.Set()
+	b.hasWork.Set()
 }
 
-// fail drops all reports and facts when this engine stops leading. The agents' next sessions make up for them.
-func (b *batch) fail(err error) {
+// discardAll drops all reports and facts when this engine stops leading. The agents' next sessions make up for them.
+func (b *batch) discardAll(err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, w := range b.waiters {
 		w <- err
 	}
-	b.pending, b.taken = nil, nil
+	b.pending, b.committing = nil, nil
 	b.facts = nil
 	b.waiters = nil
 }
 
 // flush waits for the next attempt to commit all reports that were enqueued, and returns its error.
-// It doesn't watch b.ended: ctx is that of a session, and all sessions are closed when the engine stops leading.
+// It doesn't watch b.termEnded: ctx belongs to a session, and all sessions are closed when the engine stops leading.
 func (b *batch) flush(ctx context.Context) error {
 	done := make(chan error, 1)
 	b.mu.Lock()
 	b.waiters = append(b.waiters, done)
-	b.filled.Set()
+	b.hasWork.Set()
 	b.mu.Unlock()
 	select {
 	case <-ctx.Done():

@@ -17,13 +17,13 @@ func BenchmarkEndpoints(b *testing.B) {
 			w.deploy("s", svc)
 			w.settle()
 			for i := range n - 1 {
-				w.subscribe(&subscriber{node: fmt.Sprint(i), unpacks: true})
+				w.subscribe(&subscriber{node: fmt.Sprint(i), readsPacked: true})
 			}
-			w.updates()
+			w.takeUpdates()
 			v := w.State.View()
 			changes := []state.Change{{Deltas: []state.Delta{{After: v.Tasks()[0]}}}}
 			for b.Loop() {
-				if w.advance(v, changes, false); len(w.updates()) != n {
+				if w.advance(v, changes); len(w.takeUpdates()) != n {
 					b.Fatal("not all nodes get the change")
 				}
 			}

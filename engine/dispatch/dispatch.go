@@ -39,7 +39,7 @@ type Dispatcher struct {
 	mu            sync.Mutex
 	sessions      map[string]*session  // by node id
 	lastSeen      map[string]time.Time // time of the last message, by node id
-	greeting      map[string]int       // how many hellos are being answered, by node id
+	openHellos    map[string]int       // how many hellos are being answered, by node id
 	leading       bool                 // Run is running
 	reports       batch                // statuses of tasks on their way into the log
 	volumeReports volumeReports
@@ -51,12 +51,12 @@ type Dispatcher struct {
 	progress      progress   // how far nodes have applied the endpoint table
 	unreported    unreported // the tasks whose stored statuses may be outdated
 	// For the next round:
-	resubscribe map[string]bool // nodes whose sessions have started or ended, or have to start over with the table
-	liveness    []nodeLiveness  // of all nodes; nil if it hasn't changed
-	due         wake.Signal     // starts a round without a change of the state
+	resubscribe map[string]bool // nodes whose sessions have started or ended, or need a full table
+	newLiveness []nodeLiveness  // of all nodes; nil if it hasn't changed
+	wakeRound   wake.Signal     // starts a round without a change of the state
 
-	followedChanged wake.Signal // wakes the control loop: the result of Followed may have changed
-	nodesChanged    wake.Signal // wakes supervise: rows of nodes have changed
+	wakeControlLoop wake.Signal // the result of Followed may have changed
+	wakeSupervisor  wake.Signal // rows of nodes have changed
 }
 
 // Run serves sessions until ctx ends. Only the leader may run it.
@@ -71,15 +71,15 @@ func (d *Dispatcher) Run(ctx context.Context, r *loop.Run) error {
 	work.Go(func() { d.backupReports.run(ctx, d.Store, d.Logger) })
 	work.Go(func() { d.wakes.run(ctx, d.Store, d.Logger) })
 	work.Go(func() { d.supervise(ctx) })
-	// A round (round.go) starts when the state changes or d.due is set, but not before wait.Rest has passed.
-	wait := loop.Wait{Or: d.due.C()}
+	// A round (round.go) starts when the state changes or d.wakeRound is set, but not before wait.Rest has passed.
+	wait := loop.Wait{Or: d.wakeRound.C()}
 	for {
 		news, ok := r.Wait(ctx, wait)
 		if !ok {
 			return nil
 		}
 		// After a change that went to many nodes, the next ones are collected, so that they share a message.
-		woken := d.round(f, news.Changes, news.Missed)
+		woken := d.round(f, news)
 		wait.Rest = min(time.Duration(woken)*perSession, maxPause)
 	}
 }
@@ -88,23 +88,23 @@ func (d *Dispatcher) Run(ctx context.Context, r *loop.Run) error {
 func (d *Dispatcher) start() *feed {
 	// The sessions of an earlier term were closed after its last commit. What they have enqueued since then would
 	// overwrite what their agents have told other leaders.
-	d.reports.fail(errTermEnded)
+	d.reports.discardAll(errTermEnded)
 	v := d.Store.View()
 	d.mu.Lock()
 	d.leading = true
 	d.sessions = map[string]*session{}
 	d.lastSeen = map[string]time.Time{}
 	d.resubscribe = map[string]bool{}
-	d.liveness = nil
-	d.progress = progress{epoch: v.Index(), behind: map[string]bool{}}
+	d.newLiveness = nil
+	d.progress = progress{epoch: v.Index(), unsettled: map[string]bool{}}
 	// Until a node connects, this leader knows neither how its tasks are nor which table it has.
 	for _, n := range v.Nodes() {
-		d.unreported.set(n.Id, nil) // nil stands for all of its tasks
-		d.progress.behind[n.Id] = true
-		d.liveness = append(d.liveness, nodeLiveness{Node: n, suspect: n.Status != api.NodeUp})
+		d.unreported.setAll(n.Id)
+		d.progress.unsettled[n.Id] = true
+		d.newLiveness = append(d.newLiveness, nodeLiveness{Node: n, suspect: n.Status != api.NodeUp})
 	}
 	d.mu.Unlock()
-	return newFeed(assigner{v, d.Open, d.Logger})
+	return newFeed(builder{v, d.Open, d.Logger})
 }
 
 func (d *Dispatcher) stop() {

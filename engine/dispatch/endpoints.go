@@ -16,8 +16,8 @@ import (
 // The endpoint table lists the tasks that take part in their services' traffic. An agent that applies
 // it gets all that it needs first, then the changes, and reports the epoch in effect on its node.
 
-// row names a row of the table.
-type row struct {
+// rowKey names a row of the table.
+type rowKey struct {
 	kind rowKind
 	id   string // none for routing
 }
@@ -32,25 +32,25 @@ const (
 	routingRow // what all routes have in common
 )
 
-// table builds rows of the table from the view. A row that no longer exists is listed as removed. The result is for an
-// up-to-date node that serves routes; cell.forEdge derives the variants for other nodes.
-func (a assigner) table(rows ...row) *api.Endpoints {
-	v, m := a.view, &api.Endpoints{}
+// buildRows builds rows of the table from the view. A row that no longer exists is listed as removed. The result is for
+// an up-to-date node that serves routes; encodedRow.bytesFor derives the variants for other nodes.
+func (b builder) buildRows(rows ...rowKey) *api.Endpoints {
+	v, m := b.view, &api.Endpoints{}
 	for _, r := range rows {
 		switch r.kind {
 		case taskRow:
 			putOrRemove(&m.Endpoints, endpointOf(v, v.Task(r.id)), &m.RemovedEndpoints, r.id)
 		case serviceRow:
-			putOrRemove(&m.Services, a.service(v.Service(r.id)), &m.RemovedServices, r.id)
+			putOrRemove(&m.Services, b.service(v.Service(r.id)), &m.RemovedServices, r.id)
 		case networkRow:
 			putOrRemove(&m.Networks, endpointNetwork(v.Network(r.id)), &m.RemovedNetworks, r.id)
 		case certificateRow:
-			putOrRemove(&m.Certificates, a.certificate(v.Certificate(r.id)), &m.RemovedCertificates, r.id)
+			putOrRemove(&m.Certificates, b.certificate(v.Certificate(r.id)), &m.RemovedCertificates, r.id)
 		case routingRow:
 			s := state.WithRouteDefaults(v.RouteSettings())
 			m.Routing = &api.EndpointRouting{
 				HttpPort: s.HttpPort, HttpsPort: s.HttpsPort, TrustedProxies: s.TrustedProxies,
-				TicketKeys: a.ticketKeys(v.TicketKeys()), Tracing: s.Tracing,
+				TicketKeys: b.ticketKeys(v.TicketKeys()), Tracing: s.Tracing,
 				PublicHttpPort: s.PublicHttpPort, PublicHttpsPort: s.PublicHttpsPort, Maintenance: s.Maintenance,
 			}
 		}
@@ -67,19 +67,19 @@ func putOrRemove[T any](put *[]*T, row *T, removed *[]string, id string) {
 }
 
 // service returns a service's row of the table, or nil if it has none. If the row comes to depend on another field,
-// feed.note has to watch that field, or nodes won't learn of its changes.
-func (a assigner) service(svc *api.Service) *api.EndpointService {
-	if !isListed(svc) {
+// table.markAffectedRows has to watch that field, or nodes won't learn of its changes.
+func (b builder) service(svc *api.Service) *api.EndpointService {
+	if !hasServiceRow(svc) {
 		return nil
 	}
 	s := &api.EndpointService{
 		Id:             svc.Id,
-		Ports:          ports(a.view, svc),
+		Ports:          ports(b.view, svc),
 		Addresses:      byNetwork(svc.Stack, svc.Addresses),
-		Idle:           a.view.Idle(svc),
+		Idle:           b.view.Idle(svc),
 		Aliases:        svc.Spec.GetAliases(),
 		Process:        svc.Spec.GetTask().GetRuntime() == api.RuntimeProcess,
-		Routes:         a.view.ServedRoutes(svc),
+		Routes:         b.view.ServedRoutes(svc),
 		ServeUnready:   svc.Spec.GetServeUnready(),
 		ComposeProject: svc.Spec.GetComposeProject(),
 		NetworkNames:   byNetwork(svc.Stack, svc.Spec.GetNetworkNames()),
@@ -97,14 +97,14 @@ func (a assigner) service(svc *api.Service) *api.EndpointService {
 	for _, route := range s.Routes {
 		for key, digest := range route.Digests {
 			if name, isConfig := strings.CutPrefix(key, spec.ConfigKey); isConfig {
-				a.addConfig(s, svc, &api.FileRef{Name: name, Digest: digest})
+				b.addConfig(s, svc, &api.FileRef{Name: name, Digest: digest})
 			} else {
-				a.addSecret(s, svc, &api.FileRef{Name: key, Digest: digest})
+				b.addSecret(s, svc, &api.FileRef{Name: key, Digest: digest})
 			}
 		}
 	}
 	// A rollout steers traffic if it sets the new version's share of the requests itself, as a canary does.
-	rollout := a.view.Rollout(svc.RolloutId)
+	rollout := b.view.Rollout(svc.RolloutId)
 	if traffic := state.TrafficOf(rollout); traffic.Steered {
 		s.Steered = true
 		s.NewVersion, s.NewPercent = rollout.ToVersion, traffic.New
@@ -114,11 +114,11 @@ func (a assigner) service(svc *api.Service) *api.EndpointService {
 }
 
 // addSecret adds a secret that a route refers to to a service's row.
-func (a assigner) addSecret(s *api.EndpointService, svc *api.Service, ref *api.FileRef) {
+func (b builder) addSecret(s *api.EndpointService, svc *api.Service, ref *api.FileRef) {
 	if s.Secrets == nil {
 		s.Secrets = map[string][]byte{}
 	}
-	s.Secrets[ref.Name] = a.secret(svc, ref).GetContent() // empty if it can't be found or decrypted
+	s.Secrets[ref.Name] = b.secret(svc, ref).GetContent() // empty if it can't be found or decrypted
 }
 
 // addRoles adds a service's roles, such as a database's primary, to its row. A port with a role must only reach the
@@ -140,8 +140,8 @@ func addRoles(s *api.EndpointService, svc *api.Service) {
 }
 
 // addConfig adds a config that a route refers to to a service's row.
-func (a assigner) addConfig(s *api.EndpointService, svc *api.Service, ref *api.FileRef) {
-	if c := a.config(svc, ref); c != nil {
+func (b builder) addConfig(s *api.EndpointService, svc *api.Service, ref *api.FileRef) {
+	if c := b.config(svc, ref); c != nil {
 		if s.Configs == nil {
 			s.Configs = map[string][]byte{}
 		}
@@ -162,11 +162,11 @@ func endpointNetwork(n *api.Network) *api.EndpointNetwork {
 
 // ticketKeys returns the keys of session tickets in clear. It returns none if one can't be decrypted: then each node
 // has its own.
-func (a assigner) ticketKeys(k *api.TicketKeys) (all [][]byte) {
+func (b builder) ticketKeys(k *api.TicketKeys) (all [][]byte) {
 	for _, sealed := range k.GetKeys() {
-		key, err := a.open(state.TicketKey, sealed)
+		key, err := b.open(state.TicketKey, sealed)
 		if err != nil {
-			a.log.Error("cannot decrypt the keys of session tickets", "error", err)
+			b.log.Error("cannot decrypt the keys of session tickets", "error", err)
 			return nil
 		}
 		all = append(all, key)
@@ -176,7 +176,7 @@ func (a assigner) ticketKeys(k *api.TicketKeys) (all [][]byte) {
 
 // certificate returns what nodes need of a host name's certificate: to serve the name, and to answer the challenge of
 // its order. It returns nil if that is nothing.
-func (a assigner) certificate(c *api.Certificate) *api.NameCertificate {
+func (b builder) certificate(c *api.Certificate) *api.NameCertificate {
 	if c == nil || c.UnusedSince != nil { // no route has the name any more
 		return nil
 	}
@@ -188,9 +188,9 @@ func (a assigner) certificate(c *api.Certificate) *api.NameCertificate {
 		return nil
 	}
 	if len(c.Chain) > 0 {
-		key, err := a.open(state.CertificateKey(c.Name), c.Key)
+		key, err := b.open(state.CertificateKey(c.Name), c.Key)
 		if err != nil {
-			a.log.Error("cannot decrypt the key of a certificate", "host", c.Name, "error", err)
+			b.log.Error("cannot decrypt the key of a certificate", "host", c.Name, "error", err)
 			return n // nodes can still answer a challenge
 		}
 		n.Chain, n.Key = c.Chain, key

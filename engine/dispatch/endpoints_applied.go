@@ -11,14 +11,23 @@ import (
 // endpoint table has an epoch (the index of a log entry), and agents report the epoch that they have applied.
 //
 // A node only gets the updates that concern it, so its own report isn't enough. Say node a has got and reported epoch
-// 10, and nothing up to epoch 20 has concerned it. Then it counts as being at 20. When it is sent epoch 21,
-// session.expected becomes 21 and session.applied 20, where it stays until it reports 21.
+// 10, and nothing up to epoch 20 has concerned it. Then it counts as being at 20. Once it is sent epoch 21, it
+// stays at 20 until it reports 21.
+
+// tableProgress is how far the agent of one session has applied the table.
+type tableProgress struct {
+	report       *api.Followed // the agent's newest one
+	awaitedEpoch uint64        // of the newest update that was queued for it
+	reachedEpoch uint64        // what it counted as having applied when that update was queued
+}
+
+func (t tableProgress) isUpToDate() bool { return t.report.GetEpoch() >= t.awaitedEpoch }
 
 // progress is how far nodes have applied the table. A node that needs none of an epoch's changes gets no message, and
 // counts as having applied it. Dispatcher.mu guards it.
 type progress struct {
-	epoch  uint64          // of the newest round
-	behind map[string]bool // nodes that may lag or have connections to draining tasks; Followed drops the others
+	epoch     uint64          // of the newest round
+	unsettled map[string]bool // nodes that may lag or have connections to draining tasks; Followed drops the others
 }
 
 // unknownEpoch is expected of a session whose next update a later round has yet to make. No agent can have applied it.
@@ -26,9 +35,8 @@ const unknownEpoch = math.MaxUint64
 
 // expect records that a session's agent has to apply an update.
 func (p *progress) expect(s *session, epoch uint64) {
-	s.applied = p.epochOf(s) // first, because it depends on the update that was expected so far
-	s.expected = epoch
-	p.behind[s.node] = true
+	s.table = tableProgress{report: s.table.report, awaitedEpoch: epoch, reachedEpoch: p.epochOf(s)}
+	p.unsettled[s.node] = true
 }
 
 // isSettled reports whether nothing has to wait for a session's agent: it has applied its newest update, and has no
@@ -37,20 +45,20 @@ func (s *session) isSettled() bool {
 	if !s.appliesTable {
 		return true
 	}
-	return s.followed.GetEpoch() >= s.expected && len(s.followed.GetInFlight()) == 0
+	return s.table.isUpToDate() && len(s.table.report.GetInFlight()) == 0
 }
 
 // epochOf returns the newest epoch of which a session's agent has applied all that it needs.
 func (p *progress) epochOf(s *session) uint64 {
-	if s.followed.GetEpoch() >= s.expected {
+	if s.table.isUpToDate() {
 		return p.epoch
 	}
-	return max(s.applied, s.followed.GetEpoch())
+	return max(s.table.reachedEpoch, s.table.report.GetEpoch())
 }
 
 // Followed returns which epoch of the table is in effect on all nodes that are up, and what is in
 // flight to draining tasks. A node that is up but not connected counts as epoch 0.
-// It drops the nodes that have caught up from progress.behind, so that the next call reads fewer.
+// It drops the nodes that have caught up from progress.unsettled, so that the next call reads fewer.
 func (d *Dispatcher) Followed() state.Followed {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -60,23 +68,23 @@ func (d *Dispatcher) Followed() state.Followed {
 	v, p := d.Store.View(), &d.progress
 	f := state.Followed{Applied: p.epoch, InFlight: map[string]uint32{}}
 	f.Unreported, f.Reports = d.unreported.get() // Reports is a counter that changes with Unreported
-	for node := range p.behind {
+	for node := range p.unsettled {
 		s := d.sessions[node]
 		if s != nil && s.isSettled() {
-			delete(p.behind, node)
+			delete(p.unsettled, node)
 			continue
 		}
 		n := v.Node(node)
 		switch {
 		case n == nil: // it was removed
-			delete(p.behind, node)
+			delete(p.unsettled, node)
 		case n.Status != api.NodeUp:
 			continue // it isn't waited for while it is down, but counts again when it returns
 		case s == nil: // it may still be routing by a table of any age
 			f.Applied = 0
 		default:
 			f.Applied = min(f.Applied, p.epochOf(s))
-			for task, connections := range s.followed.GetInFlight() {
+			for task, connections := range s.table.report.GetInFlight() {
 				f.InFlight[task] += connections
 			}
 		}
@@ -85,13 +93,13 @@ func (d *Dispatcher) Followed() state.Followed {
 }
 
 // News returns a channel that has a value when the result of Followed may have changed.
-func (d *Dispatcher) News() <-chan struct{} { return d.followedChanged.C() }
+func (d *Dispatcher) News() <-chan struct{} { return d.wakeControlLoop.C() }
 
-// follow stores a node's report on its data plane.
-func (d *Dispatcher) follow(s *session, f *api.Followed) {
+// takeTableReport stores a node's report on its data plane.
+func (d *Dispatcher) takeTableReport(s *session, f *api.Followed) {
 	d.mu.Lock()
-	s.followed = f
-	d.progress.behind[s.node] = true // Followed has to look at it again, as it may have connections in flight
+	s.table.report = f
+	d.progress.unsettled[s.node] = true // Followed has to look at it again, as it may have connections in flight
 	d.mu.Unlock()
-	d.followedChanged.Set()
+	d.wakeControlLoop.Set()
 }

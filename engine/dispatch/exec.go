@@ -38,7 +38,7 @@ func (d *Dispatcher) Exec(
 		Id: id, TaskId: task, Command: argv, Timeout: durationpb.New(timeout),
 	}}})
 	if s == nil {
-		return -1, "", fmt.Errorf("node %s is not connected", d.name(node))
+		return -1, "", fmt.Errorf("node %s is not connected", d.nodeName(node))
 	}
 	late := time.NewTimer(timeout + answerTimeout)
 	defer late.Stop()
@@ -51,12 +51,13 @@ func (d *Dispatcher) Exec(
 			return execResults(r)
 		default:
 		}
-		return -1, "", fmt.Errorf("node %s is not connected any more: the command's result is unknown", d.name(node))
+		return -1, "", fmt.Errorf("node %s is not connected any more: the command's result is unknown",
+			d.nodeName(node))
 	case <-late.C:
 		return -1, "", fmt.Errorf("node %s did not answer within %s: its agent may be too old to run commands in tasks",
-			d.name(node), timeout+answerTimeout)
+			d.nodeName(node), timeout+answerTimeout)
 	case <-ctx.Done():
-		return -1, "", fmt.Errorf("node %s has not returned the command's result: %w", d.name(node), ctx.Err())
+		return -1, "", fmt.Errorf("node %s has not returned the command's result: %w", d.nodeName(node), ctx.Err())
 	}
 }
 

@@ -6,99 +6,74 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/api/packed"
-	"orch/engine/api/resume"
 	"orch/engine/state"
 )
 
-// The endpoint table tells nodes where to send traffic. It is too large to send whole, so it is split into topics, such
-// as "the services on network shop/default" (topics.go), and each node subscribes to those that it needs.
-//   - A cell is one encoded row, a listing has the cells of a service and its tasks, and a part has the listings of one
-//     topic (listing.go).
-//   - A frame is a compressed piece of a message. A node's update is a list of frames, which it shares with others.
-//   - An edge is a variant of the rows, such as the one without routes (edge.go). Each needs its own frames.
-//   - A stamp is a digest of a part. A node that reconnects with the current stamp keeps its rows.
+// feed turns changes of the state into the updates of the endpoint table that each node needs. The table is too large
+// to send whole, so each node subscribes to some topics, such as "the services on network shop/default". Rows are
+// compressed once a round and topic, however many nodes get them. A feed is not safe for concurrent use.
 //
-// Say web.1#3 is placed on node a, as its first task on shop/default. advance marks the task's row as touched, and
-// notes that node a lacks the topic. updates then gives the topic's old subscribers one frame with that row, and node a
-// one with all rows of the topic.
-
-// feed turns changes of the state into the updates of the endpoint table that each node needs. It works in rounds:
-// advance, then subscribe and unsubscribe, then updates. Rows are compressed once a round and topic, however many nodes
-// get them. It is not safe for concurrent use.
+// Say web.1#3 is placed on node a, as its first task on shop/default. advance marks the task's row as outdated, and
+// notes that node a needs the topic. takeUpdates then returns that one row for the topic's old subscribers, and all
+// rows of the topic for node a.
 type feed struct {
-	assigner
-	epoch       uint64 // of the newest change that it has seen; its view may be newer
-	parts       map[topic]*part
-	listings    map[string]*listing    // by service id
-	subscribers map[string]*subscriber // by node id
-	referred    map[string][]topic     // see stackTopics; by stack
-	nodes       nodes
-
-	authServices map[string]bool // ids; see enterService
-
-	// Of the current round:
-	touched map[row]*listing     // the rows that have to be read from the view again
-	entered []entry              // the listings that have joined another topic
-	changed map[*part][]*cell    // the rows to send to the subscribers of each part
-	due     map[*subscriber]bool // the nodes that may get an update
-	deleted []string             // the ids of deleted services that may still have listings
+	builder
+	epoch            uint64 // of the newest change that it has seen; its view may be newer
+	table            *table
+	nodes            nodeList
+	subscribers      map[string]*subscriber // by node id
+	recipients       map[*subscriber]bool   // the subscribers whose next update may have something
+	stackTopicsCache map[string][]topic     // by stack
 }
-
-// part is the rows of a topic.
-type part struct {
-	topic
-	key         uint64 // stands for the topic in stamps
-	listings    map[string]*listing
-	sum         uint64 // of the listings' sums
-	subscribers map[*subscriber]bool
-
-	// These are cached until a row changes:
-	whole   frames // all rows
-	resumed frames // the notice that a node can keep the rows that it has
-}
-
-// frames caches the encoding of the same rows for each subscriber.edge. An empty frame has no rows.
-type frames map[uint32]packed.Frame
 
 // subscriber is a node that applies the table.
 type subscriber struct {
-	node    string
-	unpacks bool     // its agent reads packed messages, and so also accepts changes of single nodes
-	probed  []string // the stacks whose services the engine on this node probes through the node's ingress
+	node         string
+	readsPacked  bool     // such an agent also accepts changes of single nodes
+	probedStacks []string // the stacks whose services the engine on this node probes through the node's ingress
 
-	edge   uint32         // see edgeOf
-	topics map[topic]bool // the topics that it has, and gets updates of
-	needed int            // how many topics it needed when that was last checked
-
-	// What the current round has collected for it:
-	full   bool      // it gets all that it needs, and drops the rest
-	agreed agreement // what it has from an earlier session; only set in a session's first round
-	lacks  []topic   // the topics that it needs from now on
-	frames []packed.Frame
+	variant      variant
+	topics       map[topic]bool // the topics that it has, and gets updates of
+	neededTopics int            // how many it needed when they were last counted
+	next         tableUpdate
 }
 
-// A node may have twice as many topics as it needs, plus spareTopics. Tasks often come back, and dropping topics takes
-// a full update.
-const spareTopics = 16
+// tableUpdate is what a round has collected for one node.
+type tableUpdate struct {
+	isFull    bool       // it replaces the node's whole table
+	kept      resumption // what the node needn't get again; only set in the first update of a session
+	newTopics []topic
+	frames    []packed.Frame
+}
 
-func newFeed(a assigner) *feed {
-	f := &feed{assigner: a, subscribers: map[string]*subscriber{}, due: map[*subscriber]bool{}}
-	f.advance(a.view, nil, true) // as if it had missed all changes, so that it reads the whole view
+func newFeed(b builder) *feed {
+	f := &feed{builder: b, subscribers: map[string]*subscriber{}, recipients: map[*subscriber]bool{}}
+	f.rebuild(b.view)
 	return f
 }
 
-// advance takes the changes that have led to v or to an older view. If changes were missed, it starts over.
-func (f *feed) advance(v state.View, changes []state.Change, missed bool) {
+// advance takes the changes that have led to v or to an older view.
+func (f *feed) advance(v state.View, changes []state.Change) {
 	f.view = v
 	for _, c := range changes {
 		for _, d := range c.Deltas {
-			f.note(d)
+			f.table.markAffectedRows(v, d)
+			f.updateNeeds(d)
 		}
 		f.epoch = max(f.epoch, c.Index)
 	}
-	if missed {
-		f.restart() // this supersedes whatever was noted above
+}
+
+// rebuild takes the place of advance if changes were missed. It reads the whole view, and all nodes get a full update.
+func (f *feed) rebuild(v state.View) {
+	for _, s := range f.subscribers {
+		f.dropTopics(s)
+		f.scheduleFullUpdate(s)
 	}
+	f.view = v
+	f.epoch = v.Index()
+	f.table = newTable(v)
+	f.stackTopicsCache = map[string][]topic{}
 }
 
 // subscribe adds a node, or starts over with it.
@@ -108,170 +83,118 @@ func (f *feed) subscribe(s *subscriber) {
 	f.scheduleFullUpdate(s)
 }
 
-// scheduleFullUpdate makes the current round replace a node's whole table.
 func (f *feed) scheduleFullUpdate(s *subscriber) {
-	s.full = true
-	f.due[s] = true
+	s.next.isFull = true
+	f.recipients[s] = true
 }
 
 func (f *feed) unsubscribe(node string) {
 	if s := f.subscribers[node]; s != nil {
 		f.dropTopics(s)
 		delete(f.subscribers, node)
-		delete(f.due, s)
+		delete(f.recipients, s)
 	}
 }
 
 func (f *feed) dropTopics(s *subscriber) {
-	for t := range s.topics {
-		delete(f.parts[t].subscribers, s)
-		f.dropIfUnused(f.parts[t])
+	for name := range s.topics {
+		content := f.table.topics[name]
+		delete(content.subscribers, s)
+		f.table.dropTopicIfUnused(content)
 	}
 	s.topics = map[topic]bool{}
 }
 
-// part returns the part of a topic, which it creates if necessary.
-func (f *feed) part(t topic) *part {
-	if f.parts[t] == nil {
-		f.parts[t] = &part{
-			topic: t, key: resume.Sum(append([]byte{byte(t.kind)}, t.id...)),
-			listings: map[string]*listing{}, subscribers: map[*subscriber]bool{},
-		}
-	}
-	return f.parts[t]
-}
-
-// dropIfUnused forgets a part that has neither listings nor subscribers.
-func (f *feed) dropIfUnused(p *part) {
-	if len(p.listings)+len(p.subscribers) == 0 {
-		delete(f.parts, p.topic)
-	}
-}
-
-// updates ends a round. It returns the frames of one message for each node that needs one, by node id.
-func (f *feed) updates() map[string][]packed.Frame {
-	// The order matters. refresh brings the parts up to date, and fills f.changed. The changes go to the present
-	// subscribers before addMissingTopics adds new ones, which get whole parts that already include them.
-	f.changed = map[*part][]*cell{}
-	f.refresh()
-	f.addChangedRows()
+// takeUpdates ends a round. It returns the frames of one message for each node that needs one, by node id.
+func (f *feed) takeUpdates() map[string][]packed.Frame {
+	f.addChangedRows(f.table.refresh(f.builder))
 	f.addChangedNodes()
-	f.forgetDeleted() // refresh has removed their rows
 
-	all := make(map[string][]packed.Frame, len(f.due))
-	epochFrames := map[bool]packed.Frame{} // by subscriber.full
-	for s := range f.due {
-		f.checkUnusedTopics(s) // may set s.full
-		if s.full {
-			f.beginFullUpdate(s) // sets s.lacks
+	all := make(map[string][]packed.Frame, len(f.recipients))
+	lastFrames := map[bool]packed.Frame{} // by isFull; they add the epoch, which cached frames can't have
+	for s := range f.recipients {
+		update := f.completeUpdate(s)
+		if len(update.frames) == 0 {
+			continue
 		}
-		f.addMissingTopics(s)
-		if len(s.frames) > 0 {
-			// The agent decodes all frames as one message. The last one adds the epoch, which the cached frames can't
-			// have.
-			if epochFrames[s.full] == nil {
-				epochFrames[s.full] = frameOf(&api.Endpoints{Full: s.full, Epoch: f.epoch})
-			}
-			all[s.node] = append(s.frames, epochFrames[s.full])
+		if lastFrames[update.isFull] == nil {
+			lastFrames[update.isFull] = frameOf(&api.Endpoints{Full: update.isFull, Epoch: f.epoch})
 		}
-		s.endRound()
+		all[s.node] = append(update.frames, lastFrames[update.isFull])
 	}
-	f.changed = nil
-	f.due = map[*subscriber]bool{}
+	f.recipients = map[*subscriber]bool{}
 	return all
 }
 
 // addChangedRows adds the changed rows of each topic to the updates of its subscribers.
-func (f *feed) addChangedRows() {
-	for p, cells := range f.changed {
-		var shared frames
-		for s := range p.subscribers {
-			f.add(s, &shared, func() packed.Frame { return p.frame(cells, s.edge) })
+func (f *feed) addChangedRows(changed map[*topicContent][]*encodedRow) {
+	for content, rows := range changed {
+		var shared frameCache
+		build := func(v variant) packed.Frame { return content.frameWith(rows, v) }
+		for s := range content.subscribers {
+			f.addFrame(s, shared.getOrBuild(s.variant, build))
 		}
 	}
 }
 
 // addChangedNodes adds the changed rows of nodes to all updates.
 func (f *feed) addChangedNodes() {
-	changed := f.nodes.take()
+	changed := f.nodes.takeChanges()
 	if changed == nil {
 		return
 	}
 	for _, s := range f.subscribers {
-		f.due[s] = true
-		if s.unpacks {
-			s.frames = append(s.frames, changed)
+		if s.readsPacked {
+			f.addFrame(s, changed)
 		} else { // an older agent only accepts the whole list
-			s.frames = append(s.frames, f.nodes.whole())
+			f.addFrame(s, f.nodes.fullFrame())
 		}
 	}
 }
 
-// checkUnusedTopics gives a node a full update if it has far more topics than it needs. A node keeps the topics of
-// tasks that have left it, and only a full update drops them.
-func (f *feed) checkUnusedTopics(s *subscriber) {
-	// s.needed may be outdated, but counting again reads all of the node's tasks. So the old count is tried first.
-	if !s.hasTooManyTopics() {
-		return
-	}
-	s.needed = len(f.needs(s))
-	if s.hasTooManyTopics() {
-		s.full = true
-	}
+func (f *feed) addFrame(s *subscriber, frame packed.Frame) {
+	s.next.frames = append(s.next.frames, frame)
+	f.recipients[s] = true
 }
 
-// beginFullUpdate resets a node to lacking all topics that it needs, and starts its update with the list of nodes.
-func (f *feed) beginFullUpdate(s *subscriber) {
-	f.dropTopics(s)
-	s.edge = edgeOf(f.view.Node(s.node)) // first, because its needs depend on it
-	s.lacks = slices.Collect(maps.Keys(f.needs(s)))
-	s.needed = len(s.lacks)
-	s.frames = []packed.Frame{f.nodes.resume(s.agreed.stamps)} // replaces the changes that were added so far
-}
-
-// addMissingTopics subscribes a node to the topics that it lacks, and adds their rows to its update.
-func (f *feed) addMissingTopics(s *subscriber) {
-	for _, t := range s.lacks {
-		if s.topics[t] {
+// completeUpdate takes a node's next update, subscribes the node to its new topics, and adds their rows.
+func (f *feed) completeUpdate(s *subscriber) tableUpdate {
+	update := s.next
+	s.next = tableUpdate{}
+	if s.hasTooManyTopics() { // only then are they counted again, because that reads all of the node's tasks
+		s.neededTopics = len(f.topicsForNode(s, f.view.TasksOn(s.node)))
+	}
+	if update.isFull || s.hasTooManyTopics() {
+		update = f.beginFullUpdate(s, update.kept)
+	}
+	for _, name := range update.newTopics {
+		if s.topics[name] {
 			continue // several new tasks need the same topic
 		}
-		p := f.part(t)
-		if s.agreed.stamps.has(p.stamp(s.edge)) { // it still has these rows from its last session
-			f.add(s, &p.resumed, func() packed.Frame { return p.resumedFrame(s.edge) })
-		} else {
-			f.add(s, &p.whole, func() packed.Frame { return p.frame(p.cells(), s.edge) })
+		content := f.table.ensureTopic(name)
+		s.topics[name] = true
+		content.subscribers[s] = true
+		if frame := content.firstFrame(s.variant, update.kept.stamps); len(frame) > 0 {
+			update.frames = append(update.frames, frame)
 		}
-		s.topics[t] = true
-		p.subscribers[s] = true
+	}
+	return update
+}
+
+// beginFullUpdate unsubscribes a node from all topics, and returns an update in which all that it needs is new.
+func (f *feed) beginFullUpdate(s *subscriber, kept resumption) tableUpdate {
+	f.dropTopics(s)
+	s.variant = variantOf(f.view.Node(s.node))
+	needed := f.topicsForNode(s, kept.tasksOn(f.view, s.node))
+	s.neededTopics = len(needed)
+	return tableUpdate{
+		isFull: true, kept: kept, newTopics: slices.Collect(maps.Keys(needed)),
+		frames: []packed.Frame{f.nodes.firstFrame(kept.stamps)},
 	}
 }
 
-// endRound forgets what the round has collected for a subscriber.
-func (s *subscriber) endRound() {
-	s.full = false
-	s.agreed = agreement{}
-	s.lacks = nil
-	s.frames = nil
-}
+// A node keeps the topics of tasks that have left it, up to twice as many as it needs, plus spareTopics. Tasks often
+// come back, and dropping topics takes a full update.
+const spareTopics = 16
 
-func (s *subscriber) hasTooManyTopics() bool { return len(s.topics) > 2*s.needed+spareTopics }
-
-// add adds a frame to a node's update, and builds it unless shared has it.
-func (f *feed) add(s *subscriber, shared *frames, build func() packed.Frame) {
-	frame, built := (*shared)[s.edge]
-	if !built {
-		if *shared == nil {
-			*shared = frames{}
-		}
-		frame = build()
-		(*shared)[s.edge] = frame
-	}
-	if len(frame) > 0 {
-		s.frames = append(s.frames, frame)
-		f.due[s] = true
-	}
-}
-
-func frameOf(m *api.Endpoints) packed.Frame {
-	return packed.NewFrame(&api.EngineMessage{Kind: &api.EngineMessage_Endpoints{Endpoints: m}})
-}
+func (s *subscriber) hasTooManyTopics() bool { return len(s.topics) > 2*s.neededTopics+spareTopics }

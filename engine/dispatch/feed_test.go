@@ -44,34 +44,34 @@ func reaches(v state.View, node string, svc *api.Service) bool {
 // check fails unless a node has all rows that it needs, and no outdated ones.
 func (f *fed) check(t *rapid.T, node string) {
 	v, got := f.State.View(), f.mirrors[node]
-	edge := edgeSet(v.Node(node))
-	var rows []row
+	variant := variantOf(v.Node(node))
+	var rows []rowKey
 	for _, n := range v.Networks() {
-		rows = append(rows, row{networkRow, n.Id})
+		rows = append(rows, rowKey{networkRow, n.Id})
 	}
-	if edge > 0 {
-		rows = append(rows, row{kind: routingRow})
+	if variant.servesRoutes {
+		rows = append(rows, rowKey{kind: routingRow})
 		for _, c := range v.Certificates() {
-			rows = append(rows, row{certificateRow, c.Name})
+			rows = append(rows, rowKey{certificateRow, c.Name})
 		}
 	}
 	for _, svc := range v.Services() {
 		if reaches(v, node, svc) || got.services[svc.Id] != nil {
-			rows = append(rows, row{serviceRow, svc.Id})
+			rows = append(rows, rowKey{serviceRow, svc.Id})
 			for _, task := range v.TasksOf(svc.Id) {
-				rows = append(rows, row{taskRow, task.Id})
+				rows = append(rows, rowKey{taskRow, task.Id})
 			}
 		}
 	}
 	for id := range got.endpoints {
-		rows = append(rows, row{taskRow, id})
+		rows = append(rows, rowKey{taskRow, id})
 	}
-	want, m := &mirror{}, f.table(rows...)
+	want, m := &mirror{}, f.buildRows(rows...)
 	if m.Routing != nil {
 		m.Routing.Draining = v.Node(node).Availability == api.NodeDrain
 	}
 	for _, s := range m.Services {
-		limitRoutes(s, edge)
+		limitRoutes(s, variant)
 	}
 	m.Full, m.NodesChanged = true, true
 	for _, n := range f.nodes.all {
@@ -191,9 +191,9 @@ func TestNodesHaveWhatTheyNeed(t *testing.T) {
 			default:
 				w.disturb(t, node)
 			case 9:
-				w.subscribe(&subscriber{node: node, unpacks: node != "a"})
+				w.subscribe(&subscriber{node: node, readsPacked: node != "a"})
 			case 10:
-				w.advance(v, nil, true)
+				w.rebuild(v)
 				w.changes = nil
 			case 11:
 				var nodes []nodeLiveness
@@ -248,7 +248,7 @@ func TestChallengesForNodes(t *testing.T) {
 	for challenge, want := range map[string]bool{
 		api.ChallengeHTTP: true, api.ChallengeALPN: true, api.ChallengeDNS: false,
 	} {
-		c := assigner{}.certificate(&api.Certificate{Name: "a.test", Order: &api.CertificateOrder{
+		c := builder{}.certificate(&api.Certificate{Name: "a.test", Order: &api.CertificateOrder{
 			Token: "t", Authorization: "t.k", Challenge: challenge,
 		}})
 		if got := c.GetAuthorization() != ""; got != want {
@@ -265,7 +265,7 @@ func TestPublishedPorts(t *testing.T) {
 		if err := w.Settle(); err != nil {
 			t.Fatal(err)
 		}
-		for _, s := range (assigner{view: w.State.View()}).table(row{serviceRow, "s/web"}).Services {
+		for _, s := range (builder{view: w.State.View()}).buildRows(rowKey{serviceRow, "s/web"}).Services {
 			if got := s.Ports[0]; got.Publish != want || got.Target != 80 {
 				t.Errorf("%s: published as %d, target %d; want %d", step, got.Publish, got.Target, want)
 			}

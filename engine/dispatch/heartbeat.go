@@ -2,7 +2,6 @@ package dispatch
 
 import (
 	"context"
-	"math"
 	"slices"
 	"time"
 
@@ -16,10 +15,6 @@ import (
 
 // With a heartbeat of 1 s, a node that has been silent for 1.5 s is suspect: other nodes use its tasks last, but
 // nothing enters the log. After 3 s, it is marked as down in the state. supervise is the loop that decides both.
-//
-// A node can also seem silent because of the leader, which may have just been elected, be stalled, or be busy with a
-// thousand handshakes. Replacing tasks would then add to its load. So silence only counts from the last moment at which
-// the leader may have been to blame: the end of the grace.
 
 // downAfter is the number of missed heartbeats after which a node is down, even if its session is open.
 const downAfter = 3
@@ -33,37 +28,6 @@ func (d *Dispatcher) heartbeat() time.Duration {
 
 // markAtOnce is how many changes of nodes are proposed at the same time, so that the log writes them together.
 const markAtOnce = 64
-
-// grace is the period in which no silence counts, as the leader may have caused it.
-type grace struct {
-	from    time.Time // its end, from which silence counts
-	missing int       // how many nodes were up without a session at that time
-}
-
-// crowd is the number of missing nodes above which they may be waiting for a new leader, rather than lost.
-const crowd = 8
-
-// next extends the grace if the leader wasn't listening, or a crowd of nodes is still arriving. A crowd counts as
-// arriving only while it shrinks, so the nodes of a lost rack can't extend the grace forever.
-func (g grace) next(now time.Time, listened bool, missing int) grace {
-	isCrowdArriving := g.missing > crowd && missing < g.missing
-	if !listened || isCrowdArriving {
-		return grace{from: now, missing: missing}
-	}
-	return g
-}
-
-// forPredecessor returns from when the silence of the previous leader's node counts. That silence is what caused the
-// election, so the new leader isn't to blame for it, and counts up to one heartbeat from before the grace ended. If the
-// grace ended long after the node was last heard, the node gets the full time, like all others.
-func (g grace) forPredecessor(heard time.Time, heartbeat time.Duration) time.Time {
-	silenceInGrace := g.from.Sub(heard)
-	if silenceInGrace <= 0 || silenceInGrace >= downAfter*heartbeat {
-		return g.from
-	}
-	counted := min(silenceInGrace, heartbeat)
-	return g.from.Add(-counted)
-}
 
 // contact is when a node was last heard.
 type contact struct {
@@ -99,7 +63,7 @@ func (d *Dispatcher) awaitCheck(ctx context.Context, pause time.Duration) bool {
 	select {
 	case <-ctx.Done():
 	case <-time.After(pause):
-	case <-d.nodesChanged.C():
+	case <-d.wakeSupervisor.C():
 	}
 	return wake.Sleep(ctx, time.Until(earliest))
 }
@@ -112,7 +76,7 @@ func (d *Dispatcher) contacts(nodes []*api.Node, now time.Time) (all []contact, 
 	defer d.mu.Unlock()
 	for i, n := range nodes {
 		c := contact{last: d.lastSeen[n.Id], interval: usual}
-		if d.greeting[n.Id] > 0 {
+		if d.openHellos[n.Id] > 0 {
 			c.last = now // it is waiting for the leader's welcome
 		}
 		if s := d.sessions[n.Id]; s != nil {
@@ -128,11 +92,7 @@ func (d *Dispatcher) contacts(nodes []*api.Node, now time.Time) (all []contact, 
 
 // supervise marks nodes down that have missed their heartbeats, and connected ones up.
 func (d *Dispatcher) supervise(ctx context.Context) {
-	// With MaxInt, the first check sees a shrinking crowd, and so starts the grace at that moment.
-	clock := silenceClock{grace: grace{missing: math.MaxInt}}
-	if d.Predecessor != nil {
-		clock.predecessor, clock.predecessorHeard = d.Predecessor()
-	}
+	clock := d.newSilenceClock()
 	var published []nodeLiveness
 	var pause time.Duration
 	for {
@@ -151,34 +111,11 @@ func (d *Dispatcher) supervise(ctx context.Context) {
 		if !slices.Equal(liveness, published) {
 			published = liveness
 			d.mu.Lock()
-			d.liveness = liveness
+			d.newLiveness = liveness
 			d.mu.Unlock()
-			d.due.Set()
+			d.wakeRound.Set()
 		}
 	}
-}
-
-// wasListening reports whether heartbeats could reach the leader before a check that started with some delay.
-func (d *Dispatcher) wasListening(delay time.Duration) bool {
-	if d.Serves != nil && !d.Serves() {
-		return false // it is still replaying its log
-	}
-	return delay < d.heartbeat()*9/10 // a longer delay means that its process was stalled
-}
-
-// silenceClock measures the silence of nodes, without the time that the leader may be to blame for.
-type silenceClock struct {
-	grace            grace
-	predecessor      string    // the node of the previous leader
-	predecessorHeard time.Time // when this engine last heard from it
-}
-
-func (s silenceClock) silenceOf(node string, c contact, now time.Time) time.Duration {
-	countsFrom := s.grace.from
-	if node == s.predecessor {
-		countsFrom = s.grace.forPredecessor(s.predecessorHeard, c.interval)
-	}
-	return min(now.Sub(c.last), now.Sub(countsFrom))
 }
 
 // markNodes commits the status of each node that has gone down or come back, and returns which nodes are suspect.

@@ -12,7 +12,7 @@ import (
 func TestGraceOfANewLeader(t *testing.T) {
 	now := time.Now()
 	for name, c := range map[string]struct {
-		listened      bool
+		wasListening  bool
 		before, after int
 		extended      bool
 	}{
@@ -21,7 +21,7 @@ func TestGraceOfANewLeader(t *testing.T) {
 		"a rack is lost":           {true, 40, 40, false},
 		"a small cluster connects": {true, 3, 1, false},
 	} {
-		require.Equal(t, c.extended, grace{missing: c.before}.next(now, c.listened, c.after).from.Equal(now), name)
+		require.Equal(t, c.extended, grace{missing: c.before}.next(now, c.wasListening, c.after).end.Equal(now), name)
 	}
 }
 
@@ -49,10 +49,10 @@ func TestNextCheck(t *testing.T) {
 
 func TestGraceOfThePredecessor(t *testing.T) {
 	const ms = time.Millisecond
-	g := grace{from: time.Now()}
+	g := grace{end: time.Now()}
 	counted := map[time.Duration]time.Duration{-ms: 0, 20 * ms: 20 * ms, 1500 * ms: 1000 * ms, time.Hour: 0}
 	for gap, want := range counted {
-		if got := g.from.Sub(g.forPredecessor(g.from.Add(-gap), time.Second)); got != want {
+		if got := g.end.Sub(g.forPredecessor(g.end.Add(-gap), time.Second)); got != want {
 			t.Errorf("of %s without a leader, %s count, want %s", gap, got, want)
 		}
 	}

@@ -53,7 +53,7 @@ func orderInto(t *testing.T, id string, next simulate.Source, agentSet uint32) (
 		Backup: &api.Backup{Subject: "prod/data", Spec: was, Root: &api.FolderMode{Uid: 999, Mode: 0o700}},
 	}}
 	open := func(_ string, sealed []byte) ([]byte, error) { return sealed, nil }
-	return o, assigner{w.State.View(), open, slog.New(slog.DiscardHandler)}.addScratchTasks(o)
+	return o, builder{w.State.View(), open, slog.New(slog.DiscardHandler)}.addScratchTasks(o)
 }
 
 func TestTheServiceOfTheTargetLoadsADump(t *testing.T) {

@@ -54,27 +54,27 @@ const confirmTimeout = 5 * time.Second
 // have sent their last line, ctx ends, or emit fails. For a node that isn't connected or doesn't answer, it emits a
 // batch with an error.
 //
-// ask.AccessOf, if set, is the stack or service whose access log is read. ask.Created has the creation time of each
+// query.AccessOf, if set, is the stack or service whose access log is read. query.Created has the creation time of each
 // task, in the order of the ids, so it may only be set for a single node.
 func (d *Dispatcher) Logs(
-	ctx context.Context, byNode map[string][]string, ask *api.LogRequest, emit func(*api.LogBatch) error,
+	ctx context.Context, byNode map[string][]string, query *api.LogRequest, emit func(*api.LogBatch) error,
 ) error {
 	ctx, cancel := context.WithCancel(ctx)
 	sub := &subscription{lines: make(chan logPart, 64), done: ctx.Done()}
 	id := d.logs.add(sub)
-	defer d.forget(id, byNode)
+	defer d.endLogStream(id, byNode)
 	var watches sync.WaitGroup
 	defer watches.Wait()
 	defer cancel() // it runs first, and ends the watches
 
 	relay := &logRelay{
-		request: ask, emit: emit, nodeName: d.name,
+		request: query, emit: emit, nodeName: d.nodeName,
 		waiting: map[string]bool{}, unconfirmed: map[string]bool{}, disconnected: make(chan string),
 	}
 	for node, tasks := range byNode {
 		request := &api.LogRequest{
-			Subscription: id, TaskIds: tasks, Follow: ask.Follow, Tail: ask.Tail, Since: ask.Since,
-			AccessOf: ask.AccessOf, Filter: ask.Filter, Created: ask.Created,
+			Subscription: id, TaskIds: tasks, Follow: query.Follow, Tail: query.Tail, Since: query.Since,
+			AccessOf: query.AccessOf, Filter: query.Filter, Created: query.Created,
 		}
 		s := d.queue(node, &api.EngineMessage{Kind: &api.EngineMessage_Logs{Logs: request}})
 		if s == nil {
@@ -84,7 +84,7 @@ func (d *Dispatcher) Logs(
 			continue
 		}
 		relay.waiting[node] = true
-		if ask.AccessOf != "" {
+		if query.AccessOf != "" {
 			relay.unconfirmed[node] = true
 		}
 		watches.Go(func() { relay.watch(ctx, node, s.closed) })
@@ -183,8 +183,8 @@ func (r *logRelay) describe(node, problem string) string {
 	return fmt.Sprintf("node %s %s", r.nodeName(node), problem)
 }
 
-// forget ends a log stream and cancels it on the nodes.
-func (d *Dispatcher) forget(id string, byNode map[string][]string) {
+// endLogStream ends a log stream and cancels it on the nodes.
+func (d *Dispatcher) endLogStream(id string, byNode map[string][]string) {
 	d.logs.mu.Lock()
 	delete(d.logs.all, id)
 	d.logs.mu.Unlock()

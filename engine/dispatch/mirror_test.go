@@ -106,14 +106,14 @@ type fed struct {
 func newFed(t require.TestingT, nodes ...string) *fed {
 	f := &fed{World: simtest.New(), t: t, mirrors: map[string]*mirror{}}
 	open := func(name string, sealed []byte) ([]byte, error) { return []byte(name + string(sealed)), nil }
-	f.feed = newFeed(assigner{view: f.State.View(), open: open})
+	f.feed = newFeed(builder{view: f.State.View(), open: open})
 	f.Committed = func(v state.View, deltas []state.Delta) error {
 		f.changes = append(f.changes, state.Change{Index: v.Index(), Deltas: deltas})
 		return nil
 	}
 	for _, id := range nodes {
 		require.NoError(t, f.NodeUp(&api.Node{Id: id}))
-		f.subscribe(&subscriber{node: id, unpacks: id != "a"})
+		f.subscribe(&subscriber{node: id, readsPacked: id != "a"})
 		f.mirrors[id] = &mirror{}
 	}
 	return f
@@ -121,10 +121,10 @@ func newFed(t require.TestingT, nodes ...string) *fed {
 
 // round passes the first n changes to the feed, and its updates to the mirrors. It returns the updates.
 func (f *fed) round(n int) map[string]*api.Endpoints {
-	f.advance(f.State.View(), f.changes[:n], false)
+	f.advance(f.State.View(), f.changes[:n])
 	f.changes = f.changes[n:]
 	all := map[string]*api.Endpoints{}
-	for node, frames := range f.updates() {
+	for node, frames := range f.takeUpdates() {
 		m, err := packed.Unpack(packed.Join(frames))
 		require.NoError(f.t, err)
 		all[node] = m.GetEndpoints()

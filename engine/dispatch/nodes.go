@@ -9,22 +9,22 @@ import (
 	"orch/engine/api/resume"
 )
 
-// nodes is the part of the endpoint table with the nodes' addresses, and which nodes are silent. All nodes get it.
-type nodes struct {
-	all map[string]nodeRow // by node id
-	sum uint64             // of the digests of all rows
+// nodeList is the part of the endpoint table with the nodes' addresses, and which nodes are silent. All nodes get it.
+type nodeList struct {
+	all    map[string]nodeRow // by node id
+	digest uint64             // the sum of their digests
 
-	// Since the last call of take:
-	changed []*api.EndpointNode
-	removed bool
+	// Since the last call of takeChanges:
+	changed    []*api.EndpointNode
+	hasRemoval bool
 
-	// These are cached until a row changes:
-	frame     packed.Frame // all rows
-	stampOnly packed.Frame // for nodes that have all rows already
+	// These are valid until a row changes:
+	cachedFull  packed.Frame // all rows
+	cachedStamp packed.Frame // for nodes that have all rows already
 }
 
 type nodeRow struct {
-	from   nodeLiveness // what it was built from
+	source nodeLiveness // what it was built from
 	node   *api.EndpointNode
 	digest uint64
 }
@@ -36,70 +36,70 @@ type nodeLiveness struct {
 }
 
 // set replaces the nodes, and records what that changes.
-func (n *nodes) set(all []nodeLiveness) {
+func (n *nodeList) set(all []nodeLiveness) {
 	next := make(map[string]nodeRow, len(all))
 	remaining := 0 // how many of the old nodes are still there
-	n.sum = 0
+	n.digest = 0
 	for _, node := range all {
 		old, isKnown := n.all[node.Id] // for a new node, old is zero, and so differs in both tests below
 		if isKnown {
 			remaining++
 		}
 		current := old
-		if old.from != node { // comparing pointers is enough, because a row that changes is replaced
+		if old.source != node { // comparing pointers is enough, because a row that changes is replaced
 			endpoint := endpointNode(node.Node, node.suspect)
-			current = nodeRow{from: node, node: endpoint, digest: resume.Sum(encode(endpoint))}
+			current = nodeRow{source: node, node: endpoint, digest: resume.Sum(encode(endpoint))}
 		}
 		if current.digest != old.digest { // the table has only a few of a node's fields
 			n.changed = append(n.changed, current.node)
-			n.frame, n.stampOnly = nil, nil
+			n.cachedFull, n.cachedStamp = nil, nil
 		}
 		next[node.Id] = current
-		n.sum += current.digest
+		n.digest += current.digest
 	}
 	if remaining < len(n.all) {
-		n.removed = true
-		n.frame, n.stampOnly = nil, nil
+		n.hasRemoval = true
+		n.cachedFull, n.cachedStamp = nil, nil
 	}
 	n.all = next
 }
 
-// take returns the changes since the last call, or nil if there are none.
-func (n *nodes) take() packed.Frame {
-	changed, removed := n.changed, n.removed
-	n.changed, n.removed = nil, false
+// takeChanges returns the changes since the last call, or nil if there are none.
+func (n *nodeList) takeChanges() packed.Frame {
+	changed, hasRemoval := n.changed, n.hasRemoval
+	n.changed, n.hasRemoval = nil, false
 	switch {
-	case removed: // only the whole list can say that a node is gone
-		return n.whole()
+	case hasRemoval: // only the whole list can say that a node is gone
+		return n.fullFrame()
 	case changed != nil:
 		return frameOf(&api.Endpoints{Nodes: changed, Stamps: []*api.Stamp{n.stamp()}})
 	}
 	return nil
 }
 
-// whole returns all nodes. NodesChanged tells an agent to replace its list with them.
-func (n *nodes) whole() packed.Frame {
-	if n.frame == nil {
+// fullFrame returns all nodes. NodesChanged tells an agent to replace its list with them.
+func (n *nodeList) fullFrame() packed.Frame {
+	if n.cachedFull == nil {
 		m := &api.Endpoints{NodesChanged: true, Stamps: []*api.Stamp{n.stamp()}}
 		for _, id := range slices.Sorted(maps.Keys(n.all)) {
 			m.Nodes = append(m.Nodes, n.all[id].node)
 		}
-		n.frame = frameOf(m)
+		n.cachedFull = frameOf(m)
 	}
-	return n.frame
+	return n.cachedFull
 }
 
 // stamp returns the digest of the nodes. They are part 0 of the table.
-func (n *nodes) stamp() *api.Stamp { return &api.Stamp{Digest: n.sum} }
+func (n *nodeList) stamp() *api.Stamp { return &api.Stamp{Digest: n.digest} }
 
-// resume returns the frame that starts a full update. A node that reconnects offers the digests (stamps) of what it
+// firstFrame returns the frame that starts a full update. A node that reconnects offers the digests (stamps) of what it
 // has. If its list of nodes is still current, it only gets the stamp back, and otherwise the whole list.
-func (n *nodes) resume(offered stamps) packed.Frame {
+func (n *nodeList) firstFrame(offered stamps) packed.Frame {
 	if !offered.has(n.stamp()) {
-		return n.whole()
+		return n.fullFrame()
 	}
-	if n.stampOnly == nil {
-		n.stampOnly = frameOf(&api.Endpoints{Stamps: []*api.Stamp{n.stamp()}})
+	if n.cachedStamp == nil {
+		n.cachedStamp = frameOf(&api.Endpoints{Stamps: []*api.Stamp{n.stamp()}})
 	}
-	return n.stampOnly
+	return n.cachedStamp
 }

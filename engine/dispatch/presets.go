@@ -22,22 +22,24 @@ const (
 	declaredLoadDigest = "ad9dbb39c2ee0d066a581027c346bacc661f33df66107cf908986d9b05617175"
 )
 
+type presetOptions struct {
+	keepPasswords bool // loading a dump doesn't overwrite the passwords that the task has given to the database's roles
+}
+
 // currentPreset returns a command in which the scripts of postgres_dump() from @orch//database.star are replaced with
 // their current versions, which are embedded above. It recognizes them by their digests, and leaves other words alone.
 //
 // The scripts can't be corrected in the library, because they are stored in releases and backups. A correction there
 // would change the plan of every playbook that uses them, and wouldn't reach a cluster that is restored from an older
 // state.
-//
-// With keepPasswords, loading a dump doesn't overwrite the passwords that the task has given to the database's roles.
-func currentPreset(command []string, keepPasswords bool) []string {
+func currentPreset(command []string, options presetOptions) []string {
 	command = slices.Clone(command)
 	for i, word := range command {
 		switch fmt.Sprintf("%x", sha256.Sum256([]byte(word))) {
 		case declaredDumpDigest:
 			command[i] = postgresClient + postgresDump
 		case declaredLoadDigest:
-			command[i] = fmt.Sprintf("KEEP_PASSWORDS=%t\n", keepPasswords) + postgresClient + postgresLoad
+			command[i] = fmt.Sprintf("KEEP_PASSWORDS=%t\n", options.keepPasswords) + postgresClient + postgresLoad
 		}
 	}
 	return command

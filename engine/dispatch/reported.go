@@ -18,32 +18,41 @@ import (
 
 // unreported has the tasks whose statuses may be from before a restart of their host. Dispatcher.mu guards it.
 type unreported struct {
-	byNode   state.Unreported // the sets in it are replaced, never modified
-	shared   state.Unreported // a copy for the control loop; nil: there is none yet
-	revision uint64
+	byNode     state.Unreported // the sets in it are replaced, never modified
+	cachedCopy state.Unreported // a copy for the control loop; nil: there is none yet
+	revision   uint64
 }
 
-// set replaces the unreported tasks of a node. A nil set stands for all of its tasks, and an empty one for none.
+// setAll makes all tasks of a node unreported, whichever they are.
+func (u *unreported) setAll(node string) {
+	u.beginChange()
+	u.byNode[node] = nil // see state.Unreported
+}
+
+// set replaces the unreported tasks of a node.
 func (u *unreported) set(node string, tasks map[string]bool) {
-	if u.byNode == nil {
-		u.byNode = state.Unreported{}
-	}
-	hasReportedAll := tasks != nil && len(tasks) == 0
-	if hasReportedAll {
+	u.beginChange()
+	if len(tasks) == 0 {
 		delete(u.byNode, node)
 	} else {
 		u.byNode[node] = tasks
 	}
-	u.shared = nil
+}
+
+func (u *unreported) beginChange() {
+	if u.byNode == nil {
+		u.byNode = state.Unreported{}
+	}
+	u.cachedCopy = nil
 	u.revision++
 }
 
 // get returns a copy of the unreported tasks, and a number that changes with them.
 func (u *unreported) get() (state.Unreported, uint64) {
-	if u.shared == nil && len(u.byNode) > 0 {
-		u.shared = maps.Clone(u.byNode)
+	if u.cachedCopy == nil && len(u.byNode) > 0 {
+		u.cachedCopy = maps.Clone(u.byNode)
 	}
-	return u.shared, u.revision
+	return u.cachedCopy, u.revision
 }
 
 // unreportedAfter returns the started tasks that are unreported once a node's hello is committed. An agent that has
@@ -61,11 +70,19 @@ func unreportedAfter(v state.View, h *api.Hello) map[string]bool {
 	return tasks
 }
 
-// confirm counts the tasks in a report that was just enqueued as reported, once it is committed. It doesn't block.
-func (d *Dispatcher) confirm(ctx context.Context, s *session, r *api.ReportStatus) {
+// takeStatusReport enqueues the statuses from a session. Their tasks count as reported once they are committed. It
+// doesn't block.
+func (d *Dispatcher) takeStatusReport(ctx context.Context, s *session, r *api.ReportStatus) {
 	d.mu.Lock()
-	awaited := d.unreported.byNode[s.node] // with a session, nil means none: begin has replaced "all" with a set
+	select {
+	case <-s.closed: // the node's next session makes up for them
+	default:
+		r.NodeId = s.node
+		d.reports.enqueue(r)
+	}
+	awaited := d.unreported.byNode[s.node]
 	d.mu.Unlock()
+
 	if !slices.ContainsFunc(r.Statuses, func(st *api.TaskStatus) bool { return awaited[st.TaskId] }) {
 		return
 	}
@@ -91,5 +108,5 @@ func (d *Dispatcher) markReported(s *session, statuses []*api.TaskStatus) {
 		delete(rest, st.TaskId)
 	}
 	d.unreported.set(s.node, rest)
-	d.followedChanged.Set()
+	d.wakeControlLoop.Set()
 }

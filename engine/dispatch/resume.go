@@ -15,123 +15,112 @@ import (
 // After an election, all agents reconnect, and nearly all that they know is still right. So a session resumes:
 //  1. The agent's hello has a digest for each of its tasks, which covers the status and the assignment, and a digest (a
 //     stamp) for each part of the endpoint table.
-//  2. The engine computes the tasks' digests from the state. It recalls those of the agent that match none: it asks for
+//  2. The engine computes the tasks' digests from the state. It recalls the digests that match none: it asks for
 //     the statuses of these tasks.
-//  3. What matches is the agreement. The session's first assignments and its first table leave that out.
+//  3. The session's first assignments and its first table leave out what has matched.
 //
 // Say node a runs web.1 and db.1, and web.1 has failed during the election. Then only web.1 is recalled and assigned
 // again.
 
-// agreement is what a node keeps from its earlier sessions. The zero value is that of a session that doesn't resume.
-type agreement struct {
+// resumption is what a node keeps from its earlier sessions. It is zero if the session doesn't resume.
+type resumption struct {
 	matching sentTasks // the tasks that the agent has exactly as the state does
 	stamps   stamps    // of the parts of the table that it has
 
-	// tasks caches all tasks of the node, as they are in view. Looking them up takes longer than comparing them, so
-	// that is only repeated if the state has changed. If nothing was compared, view is zero, and equals no real view.
-	view  state.View
-	tasks []*api.Task
+	// These cache all tasks of the node for as long as the state doesn't change, because looking them up takes longer
+	// than comparing them.
+	comparedView  state.View
+	comparedTasks []*api.Task
 }
 
-// tasksOn returns the tasks of the agreement's node.
-func (a agreement) tasksOn(v state.View, node string) []*api.Task {
-	if v == a.view {
-		return a.tasks
+func (r resumption) isResumed() bool { return r.matching != nil }
+
+// tasksOn returns the tasks of the node.
+func (r resumption) tasksOn(v state.View, node string) []*api.Task {
+	if v == r.comparedView {
+		return r.comparedTasks
 	}
 	return v.TasksOn(node)
 }
 
-// differing returns the ids of the tasks whose assignments may have to be sent. If the state has changed since the
+// idsToSend returns the ids of the tasks whose assignments may have to be sent. If the state has changed since the
 // comparison, that may be any of them.
-func (a agreement) differing(v state.View, node string) (ids []string) {
-	if v != a.view {
-		return a.matching.all(v, node) // the node's present tasks, and matching ones that have gone since
+func (r resumption) idsToSend(v state.View, node string) (ids []string) {
+	if v != r.comparedView {
+		return r.matching.withCurrentIDs(v, node) // the node's present tasks, and matching ones that have gone since
 	}
-	for _, t := range a.tasks {
-		if _, matches := a.matching[t.Id]; !matches {
+	for _, t := range r.comparedTasks {
+		if _, matches := r.matching[t.Id]; !matches {
 			ids = append(ids, t.Id)
 		}
 	}
 	return ids
 }
 
-// agree compares what a hello offers with the state. It fetches the statuses of the tasks that differ and adds them to
-// the hello, which then has all that the state lacks.
-func (d *Dispatcher) agree(
+// negotiateResumption compares what a hello offers with the state. It fetches the statuses of the tasks that differ and
+// adds them to the hello, which then has all that the state lacks.
+func (d *Dispatcher) negotiateResumption(
 	h *api.Hello, stream *connect.BidiStream[api.AgentMessage, api.EngineMessage],
-) (agreement, error) {
-	a, recalled := d.compare(h)
+) (resumption, error) {
+	r, recalled := d.compare(h)
 	if len(recalled) == 0 {
-		return a, nil
+		return r, nil
 	}
 	recall := &api.Recall{Tasks: recalled}
 	if err := stream.Send(&api.EngineMessage{Kind: &api.EngineMessage_Recall{Recall: recall}}); err != nil {
-		return a, err
+		return r, err
 	}
 	m, err := stream.Receive()
 	if err != nil {
-		return a, err
+		return r, err
 	}
 	if m.GetReport() == nil {
-		return a, connect.NewError(connect.CodeInvalidArgument, errors.New("a Recall must be answered with a report"))
+		return r, connect.NewError(connect.CodeInvalidArgument, errors.New("a Recall must be answered with a report"))
 	}
 	h.Running = append(h.Running, m.GetReport().Statuses...)
-	return a, nil
+	return r, nil
 }
 
 // compare returns what the node of a hello keeps, and the digests that match none of its tasks.
-func (d *Dispatcher) compare(h *api.Hello) (a agreement, recalled []uint64) {
+func (d *Dispatcher) compare(h *api.Hello) (r resumption, recalled []uint64) {
 	if h.Resume == nil { // the agent has just started, or is too old to resume
-		return a, nil
+		return r, nil
 	}
-	a.matching = make(sentTasks, len(h.Resume.Tasks))
-	a.stamps = make(stamps, len(h.Resume.Stamps))
+	r.matching = make(sentTasks, len(h.Resume.Tasks))
+	r.stamps = make(stamps, len(h.Resume.Stamps))
 	for _, s := range h.Resume.Stamps {
-		a.stamps[s.Part] = s.Digest
+		r.stamps[s.Part] = s.Digest
 	}
-	allCommitted := d.endReports(h.NodeId)
-	if !allCommitted {
-		return a, h.Resume.Tasks // the state is about to change, so no match with it can be trusted
+	d.closeSession(h.NodeId)
+	if d.reports.hasUncommitted(h.NodeId) {
+		// No match can be trusted. The state and the agent may both have web.1 as ready, while an older "not ready" is
+		// still on its way into the log.
+		return r, h.Resume.Tasks
 	}
 	unmatched := make(map[uint64]bool, len(h.Resume.Tasks))
 	for _, digest := range h.Resume.Tasks {
 		unmatched[digest] = true
 	}
-	a.view = d.Store.View()
-	a.tasks = a.view.TasksOn(h.NodeId)
+	r.comparedView = d.Store.View()
+	r.comparedTasks = r.comparedView.TasksOn(h.NodeId)
 	var hasher resume.Hasher
-	for _, t := range a.tasks {
-		sent := sentOf(t)
+	for _, t := range r.comparedTasks {
+		sent := mutablePartOf(t)
 		// A status that can't be encoded has no digest, and so counts as different.
 		if digest, ok := hasher.Digest(t.Id, sent, t.Status); ok && unmatched[digest] {
-			a.matching[t.Id] = sent
+			r.matching[t.Id] = sent
 			delete(unmatched, digest)
 		}
 	}
-	return a, slices.Sorted(maps.Keys(unmatched))
+	return r, slices.Sorted(maps.Keys(unmatched))
 }
 
-// endReports closes the earlier session of a node, so that it adds no more statuses, and reports whether all of its
-// statuses are committed. If they aren't, digests can mislead: the state and the agent may both have web.1 as ready,
-// while an older "not ready" is still on its way into the log.
-func (d *Dispatcher) endReports(node string) (committed bool) {
+// closeSession closes the session of a node, if it has one, so that it enqueues no more statuses.
+func (d *Dispatcher) closeSession(node string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if old := d.sessions[node]; old != nil {
-		old.close()
-	}
-	return !d.reports.has(node)
-}
-
-// report takes statuses from a session, unless that has ended: the node's next one makes up for them.
-func (d *Dispatcher) report(s *session, r *api.ReportStatus) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	select {
-	case <-s.closed:
-	default:
-		r.NodeId = s.node
-		d.reports.enqueue(r) // without waiting for the commit: the batch keeps the order
+	if s := d.sessions[node]; s != nil {
+		s.close()
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	client "orch/agent/session"
 	"orch/engine/api"
 	"orch/engine/api/packed"
+	"orch/engine/control/loop"
 	"orch/engine/simulate"
 	"orch/engine/state"
 )
@@ -130,7 +131,7 @@ func (l *leaders) elect(older bool) {
 
 // dispatch runs a round for the first n changes.
 func (l *leaders) dispatch(n int) {
-	l.d.round(l.feed, l.changes[:n], false)
+	l.d.round(l.feed, loop.News{Changes: l.changes[:n]})
 	l.changes = l.changes[n:]
 }
 
@@ -144,16 +145,16 @@ func (l *leaders) connect(node string, h *host) {
 	if h.memory.Offer(hello, all); l.older {
 		hello.Resume = nil
 	}
-	agreed, recalled := l.d.compare(hello)
+	kept, recalled := l.d.compare(hello)
 	sent := slices.Concat(hello.Running, h.memory.Recall(&api.Recall{Tasks: recalled}))
 	sent = append(sent, h.memory.Welcome(&api.Welcome{Resumes: !l.older})...)
 	for _, s := range all {
 		require.True(l.t, slices.Contains(sent, s) || proto.Equal(s, l.View().Task(s.TaskId).GetStatus()), "%v", s)
 	}
-	h.session, h.known, h.unread = newSession(hello, agreed, time.Second), &delivered{agreed: agreed}, nil
+	h.session, h.known, h.unread = newSession(hello, kept, time.Second), &delivered{kept: kept}, nil
 	h.got.tasks, h.got.rows, h.got.statuses = 0, 0, len(sent)
 	l.d.sessions[node] = h.session
-	l.d.startOver(h.session)
+	l.d.requestFullTable(h.session)
 }
 
 // send empties the outbox of a host's session.
@@ -173,7 +174,7 @@ func (l *leaders) catchUp(h *host) {
 // observe gives a host's tasks the statuses that the simulated agent has reported.
 func (l *leaders) observe(h *host) {
 	for id, as := range h.tasks {
-		if t := l.View().Task(id); t != nil && proto.Equal(t.CreatedAt, as.CreatedAt) && !sentOf(t).Lost {
+		if t := l.View().Task(id); t != nil && proto.Equal(t.CreatedAt, as.CreatedAt) && !mutablePartOf(t).Lost {
 			h.statuses[id] = t.Status
 			if state.Ended(t.Status.GetState()) && as.Status.GetState() < t.Status.State {
 				h.tasks[id] = proto.CloneOf(as)

@@ -27,14 +27,14 @@ func TestStalledSessionCatchesUp(t *testing.T) {
 	f := newFed(t, "n")
 	d := &Dispatcher{Store: readOnly{of: f.State}}
 	feed := d.start()
-	s := &session{node: "n", appliesTable: true, unpacks: true, outbox: outbox{allTasks: true}}
+	s := &session{node: "n", appliesTable: true, readsPacked: true, outbox: outbox{allTasks: true}}
 	d.sessions["n"] = s
-	d.startOver(s)
+	d.requestFullTable(s)
 	deploy := func(name string) {
 		f.changes = nil
 		f.deploy("s", service(name, "x", "n"))
 		require.NoError(t, f.Advance(time.Minute))
-		d.round(feed, f.changes, false)
+		d.round(feed, loop.News{Changes: f.changes})
 	}
 	table, assigned, known := &mirror{}, map[string]bool{}, &delivered{}
 	receive := func(want string) {
@@ -63,7 +63,7 @@ func TestStalledSessionCatchesUp(t *testing.T) {
 	brief.Id = "s/new.2#1"
 	churn := []state.Change{{Deltas: slices.Repeat([]state.Delta{{Before: brief}}, maxQueuedTasks/maxQueuedUpdates+1)}}
 	for range maxQueuedUpdates + 10 {
-		d.round(feed, churn, false)
+		d.round(feed, loop.News{Changes: churn})
 		require.LessOrEqual(t, len(s.tables), maxQueuedUpdates+1)
 		require.LessOrEqual(t, len(s.tasks), maxQueuedTasks)
 	}

@@ -22,7 +22,7 @@ func TestAccessOptionsOfOlderAgents(t *testing.T) {
 func TestRoutesOfOlderAgents(t *testing.T) {
 	routes := []*api.RouteSpec{{Host: "shop.test", Path: "/"}, {Host: "shop.test", Path: "/admin", ClientCa: "staff"}}
 	for set, want := range map[uint32][]string{5: {nobody}, 6: nil, api.CommandSet: nil, api.CommandSet + 1: nil} {
-		got := routesFor(edgeSet(&api.Node{Facts: &api.NodeFacts{CommandSet: set}}), routes)
+		got := routesFor(uint32(variantOf(&api.Node{Facts: &api.NodeFacts{CommandSet: set}}).commandSet), routes)
 		if len(got) != 2 || got[0] != routes[0] || got[1].Path != "/admin" || !slices.Equal(got[1].Allow, want) {
 			t.Errorf("an agent of set %d gets %v", set, got)
 		}

@@ -16,37 +16,37 @@ import (
 // addScratchTasks adds the temporary tasks that an order's run needs: the loader, a copy of the database's task into
 // which a dump is loaded, and the job that verifies the restored data. They are made from the services as they are now.
 // The agent isolates them.
-func (a assigner) addScratchTasks(o *api.BackupOrder) error {
+func (b builder) addScratchTasks(o *api.BackupOrder) error {
 	run := o.Run
 	if !state.RunsTasks(run) {
 		return nil
 	}
 	// This is the service that mounts the volume. The job needs it even without a dump, for the path of the data.
-	loader, err := a.view.LoaderOf(run)
+	loader, err := b.view.LoaderOf(run)
 	if err != nil {
 		return err
 	}
 	if run.Backup.GetSpec().GetConsistency() == api.ConsistencyDump {
-		if err := a.addLoader(o, loader); err != nil {
+		if err := b.addLoader(o, loader); err != nil {
 			return err
 		}
 	}
 	if run.Kind == api.RunVerify && run.Spec.GetVerify() != "" {
-		return a.addVerifyJob(o, loader)
+		return b.addVerifyJob(o, loader)
 	}
 	return nil
 }
 
 // addVerifyJob fills in the job that checks the restored data of an order.
-func (a assigner) addVerifyJob(o *api.BackupOrder, loader *state.Loader) (err error) {
+func (b builder) addVerifyJob(o *api.BackupOrder, loader *state.Loader) (err error) {
 	run := o.Run
 	stack, volume, _ := strings.Cut(run.Subject, "/")
-	job := a.view.Service(stack + "/" + run.Spec.Verify)
+	job := b.view.Service(stack + "/" + run.Spec.Verify)
 	if job.GetSpec().GetMode() != api.ModeJob || job.Removed {
 		return fmt.Errorf("stack %s no longer has the job %q: `orch backup verify %s` uses the one that it has now",
 			stack, run.Spec.Verify, run.Subject)
 	}
-	if o.Job, err = a.scratchTask(job, loader.Names); err != nil {
+	if o.Job, err = b.scratchTask(job, loader.Names); err != nil {
 		return err
 	}
 	// The job finds the data at the same path as the service does, in place of any mount of its own there.
@@ -63,33 +63,34 @@ func (a assigner) addVerifyJob(o *api.BackupOrder, loader *state.Loader) (err er
 const knowsLoaderVolume = 12
 
 // addLoader fills in the task and the command that load the dump of an order.
-func (a assigner) addLoader(o *api.BackupOrder, loader *state.Loader) (err error) {
-	// These aren't rows: they only split the ids into stack and name. The two differ in a restore with --as.
-	from, into := &api.Volume{Id: o.Run.Subject}, &api.Volume{Id: loader.Volume}
-	if into.Name() != from.Name() {
-		if a.view.Node(o.Run.NodeId).GetFacts().GetCommandSet() < knowsLoaderVolume {
+func (b builder) addLoader(o *api.BackupOrder, loader *state.Loader) (err error) {
+	// The two volumes differ in a restore with --as.
+	fromStack, fromName, _ := strings.Cut(o.Run.Subject, "/")
+	intoStack, intoName, _ := strings.Cut(loader.Volume, "/")
+	if intoName != fromName {
+		if b.view.Node(o.Run.NodeId).GetFacts().GetCommandSet() < knowsLoaderVolume {
 			return fmt.Errorf("node %q runs an older orch, which can't load a dump into a volume with another name: "+
 				"`orch upgrade` upgrades it", o.Run.NodeName)
 		}
-		o.LoaderVolume = into.Name()
+		o.LoaderVolume = intoName
 	}
 	// Backup.Root has the owner of the folder that was backed up. The service of another volume may run as another
 	// user, so that volume's declared owner applies. If it declares none, Owner fails, and the backup's owner stays.
-	if into.Id != from.Id && o.Run.Backup.Root != nil {
+	if loader.Volume != o.Run.Subject && o.Run.Backup.Root != nil {
 		if uid, gid, err := api.Owner(loader.Declared.GetOwner()); err == nil {
 			o.Run = proto.CloneOf(o.Run)
 			o.Run.Backup.Root.Uid, o.Run.Backup.Root.Gid = uint32(uid), uint32(gid)
 		}
 	}
-	keepPasswords := into.Stack() != from.Stack() // another stack has its own secrets
-	o.Load = currentPreset(loader.Command, keepPasswords)
-	o.Loader, err = a.scratchTask(loader.Service, loader.Names)
+	keepPasswords := intoStack != fromStack // another stack has its own secrets
+	o.Load = currentPreset(loader.Command, presetOptions{keepPasswords: keepPasswords})
+	o.Loader, err = b.scratchTask(loader.Service, loader.Names)
 	return err
 }
 
 // scratchTask returns the assignment for an isolated copy of a service's task. It has no networks and no sidecars, and
 // the addresses of all services are replaced with its own loopback address.
-func (a assigner) scratchTask(svc *api.Service, names api.TaskNames) (*api.Assignment, error) {
+func (b builder) scratchTask(svc *api.Service, names api.TaskNames) (*api.Assignment, error) {
 	names.Service = svc.Name // the job gets the loader's values for all other placeholders
 	task := proto.CloneOf(svc.Spec.Task)
 	as := &api.Assignment{Stack: svc.Stack, Service: svc.Name, Version: svc.Version, Mode: svc.Spec.Mode}
@@ -106,10 +107,10 @@ func (a assigner) scratchTask(svc *api.Service, names api.TaskNames) (*api.Assig
 		}
 	}
 	as.Spec = names.FillSpec(task)
-	if err := a.addScratchFiles(as, svc, task, names); err != nil {
+	if err := b.addScratchFiles(as, svc, task, names); err != nil {
 		return nil, err
 	}
-	release := a.view.Release(svc.Stack, svc.Release).GetSpec()
+	release := b.view.Release(svc.Stack, svc.Release).GetSpec()
 	for _, m := range task.Mounts {
 		if declared := spec.DeclaredVolume(release, m.Source); m.Type == api.MountVolume && declared != nil {
 			as.Volumes = append(as.Volumes, &api.VolumeSpec{Name: names.Fill(m.Source), Owner: declared.Owner})
@@ -119,8 +120,8 @@ func (a assigner) scratchTask(svc *api.Service, names api.TaskNames) (*api.Assig
 }
 
 // addScratchFiles gives a scratch task its secrets and configs, and fails if one of them is gone.
-func (a assigner) addScratchFiles(as *api.Assignment, svc *api.Service, task *api.TaskSpec, names api.TaskNames) error {
-	values := a.addFilesAndRights(as, svc, names, as.Spec.Command)
+func (b builder) addScratchFiles(as *api.Assignment, svc *api.Service, task *api.TaskSpec, names api.TaskNames) error {
+	values := b.addFilesAndRights(as, svc, names, as.Spec.Command)
 	as.SecretValues = map[string]string{} // it gets all values, because older agents only conceal those in this map
 	for _, ref := range task.Secrets {
 		value, ok := values[ref.Name]
@@ -145,7 +146,7 @@ func (a assigner) addScratchFiles(as *api.Assignment, svc *api.Service, task *ap
 	return nil
 }
 
-// withOwnAddresses returns text with the task's loopback address for those of all services.
+// withOwnAddresses returns text with the task's loopback address in place of the addresses of all services.
 func withOwnAddresses(text string) string {
 	return api.ResolveUrls(text, func(u api.Url) string {
 		if u.Scheme == "host" { // the placeholder stands for a host name alone

@@ -52,7 +52,7 @@ func TestOrdersHaveTheTasksOfTheCurrentRelease(t *testing.T) {
 			o.Run.Spec = dump("")
 		}
 		open := func(_ string, sealed []byte) ([]byte, error) { return sealed, nil }
-		return o, assigner{w.State.View(), open, slog.New(slog.DiscardHandler)}.addScratchTasks(o)
+		return o, builder{w.State.View(), open, slog.New(slog.DiscardHandler)}.addScratchTasks(o)
 	}
 
 	o, err := order(api.RunRestore, &api.BackupSpec{Consistency: api.ConsistencyPause})

@@ -23,18 +23,19 @@ type outbox struct {
 	checkMembership bool                 // the membership may have changed
 	tables          [][]packed.Frame     // updates of the endpoint table
 	tasks           []string             // whose assignments may have changed
-	allTasks        bool                 // the assignment of any task may have changed
+	allTasks        bool                 // the session is new, or any assignment may have changed
 	hasBackupReport bool                 // the agent has reported on backups
 	queue           []*api.EngineMessage // log requests, queries and commands
 }
 
 // delivered is what a session has sent.
 type delivered struct {
-	membership *api.Membership
-	tasks      sentTasks // nil: none yet
-	agreed     agreement // what the agent has from its last session; the first assignments use it up
-	volumes    sentVolumes
-	backups    sentBackups
+	membership         *api.Membership
+	hasSentAssignments bool
+	tasks              sentTasks
+	kept               resumption // what the agent has from its last session; the first assignments use it up
+	volumes            sentVolumes
+	backups            sentBackups
 }
 
 // encoders limits how many sessions make messages at once. Thousands would keep each other from sending heartbeats.
@@ -43,7 +44,7 @@ var encoders = make(chan struct{}, runtime.GOMAXPROCS(0))
 // send writes to the stream. It returns, and so ends the session, once the agent is silent. received gets the error
 // with which the stream's other direction has ended.
 func (d *Dispatcher) send(
-	ctx context.Context, s *session, known *delivered, stream *connect.BidiStream[api.AgentMessage, api.EngineMessage],
+	ctx context.Context, s *session, sent *delivered, stream *connect.BidiStream[api.AgentMessage, api.EngineMessage],
 	received <-chan error, silent <-chan time.Time,
 ) error {
 	// Heartbeats answer those of the agent, which saves a wake-up. The timer is for when these are late.
@@ -72,13 +73,13 @@ func (d *Dispatcher) send(
 		case <-s.news.C():
 			turn = encoders
 		case turn <- struct{}{}:
-			next = d.messages(s, known)
+			next = d.messages(s, sent)
 			<-encoders
 			turn = nil
 		}
 		for _, m := range next {
 			var err error
-			if !s.unpacks { // an older agent can't read compressed messages
+			if !s.readsPacked { // an older agent can't read compressed messages
 				if m, err = packed.Unpack(m); err != nil {
 					return err
 				}
@@ -92,13 +93,13 @@ func (d *Dispatcher) send(
 }
 
 // messages empties a session's outbox, and returns its messages in the order in which the agent needs them.
-func (d *Dispatcher) messages(s *session, known *delivered) []*api.EngineMessage {
+func (d *Dispatcher) messages(s *session, sent *delivered) []*api.EngineMessage {
 	out := d.takeOutbox(s)
 	var head, tables, tasks []*api.EngineMessage
 	if out.checkMembership {
-		if m := d.membership(s.node); m != nil && !proto.Equal(m, known.membership) {
+		if m := d.membership(s.node); m != nil && !proto.Equal(m, sent.membership) {
 			head = append(head, &api.EngineMessage{Kind: &api.EngineMessage_Membership{Membership: m}})
-			known.membership = m
+			sent.membership = m
 		}
 	}
 	for _, frames := range out.tables {
@@ -107,21 +108,20 @@ func (d *Dispatcher) messages(s *session, known *delivered) []*api.EngineMessage
 
 	// Volumes and assignments come from the same view, so an agent never has a task that is newer than its volumes.
 	v := d.Store.View()
-	// Orders don't depend on the endpoint table, so they are also sent while the session is paused.
+	// Orders don't depend on the endpoint table, so they are also sent while the session awaits a full one.
 	if s.takesOrders { // older agents know no orders
-		if m := known.volumes.update(v, s.node); m != nil {
+		if m := sent.volumes.update(v, s.node); m != nil {
 			head = append(head, packed.Pack(&api.EngineMessage{Kind: &api.EngineMessage_Volumes{Volumes: m}}))
 		}
 	}
-	assignments := known.updateTasks(assigner{v, d.Open, d.Logger}, s.node, out)
+	assignments := sent.updateTasks(builder{v, d.Open, d.Logger}, s.node, out)
 	if assignments.Full || len(assignments.Tasks)+len(assignments.Removed) > 0 {
 		kind := &api.EngineMessage_Assignments{Assignments: assignments}
 		tasks = append(tasks, packed.Pack(&api.EngineMessage{Kind: kind}))
 	}
-	// Backups come after the assignments, because they run commands in tasks. known.tasks is nil while a new session is
-	// still paused, and hasn't sent any assignments.
-	if s.takesOrders && known.tasks != nil {
-		if m := known.backups.update(d, v, s.node, out.hasBackupReport); m != nil {
+	// Backups come after the assignments, because they run commands in tasks.
+	if s.takesOrders && sent.hasSentAssignments {
+		if m := sent.backups.update(d, v, s.node, out.hasBackupReport); m != nil {
 			tasks = append(tasks, packed.Pack(&api.EngineMessage{Kind: &api.EngineMessage_Backups{Backups: m}}))
 		}
 	}
@@ -134,12 +134,12 @@ func (d *Dispatcher) messages(s *session, known *delivered) []*api.EngineMessage
 	return slices.Concat(head, tables, tasks, out.queue)
 }
 
-// takeOutbox empties a session's outbox and returns its content. It returns nothing while the session is paused. It is
-// paused until a round has queued the whole endpoint table for it, and that round wakes it again.
+// takeOutbox empties a session's outbox and returns its content. It returns nothing while the session awaits a full
+// table. The round that queues that table wakes it again.
 func (d *Dispatcher) takeOutbox(s *session) outbox {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if s.paused {
+	if s.awaitsFullTable {
 		return outbox{}
 	}
 	out := s.outbox
@@ -147,24 +147,27 @@ func (d *Dispatcher) takeOutbox(s *session) outbox {
 	return out
 }
 
-// updateTasks returns the assignments for the tasks in an outbox, and records them as sent. Only the first assignments
-// of a session are marked as full.
-func (known *delivered) updateTasks(a assigner, node string, out outbox) *api.Assignments {
-	isFirst := out.allTasks && known.tasks == nil // a new session's outbox has allTasks set
-	isResumed := isFirst && known.agreed.matching != nil
-	ids := out.tasks
+// updateTasks returns the assignments for the tasks in an outbox, and records them as sent.
+func (sent *delivered) updateTasks(b builder, node string, out outbox) *api.Assignments {
 	switch {
-	case isResumed: // the tasks that the agent already has count as sent
-		known.tasks = known.agreed.matching
-		ids = known.agreed.differing(a.view, node)
-		known.agreed = agreement{}
-	case isFirst:
-		known.tasks = sentTasks{}
-		ids = known.tasks.all(a.view, node)
-	case out.allTasks: // changes were missed, or were too many to list
-		ids = known.tasks.all(a.view, node)
+	case !out.allTasks:
+		return sent.tasks.update(b, node, out.tasks)
+	case sent.hasSentAssignments: // changes were missed, or were too many to list
+		return sent.tasks.update(b, node, sent.tasks.withCurrentIDs(b.view, node))
+	default:
+		return sent.firstAssignments(b, node)
 	}
-	m := known.tasks.update(a, node, ids) // known.tasks is only nil while paused, and then there are no ids
-	m.Full, m.Resumed = isFirst, isResumed
+}
+
+// firstAssignments returns the assignments that start a session. The tasks that the agent has kept count as sent.
+func (sent *delivered) firstAssignments(b builder, node string) *api.Assignments {
+	sent.tasks = sentTasks{}
+	if sent.kept.isResumed() {
+		sent.tasks = sent.kept.matching
+	}
+	m := sent.tasks.update(b, node, sent.kept.idsToSend(b.view, node))
+	m.Full, m.Resumed = true, sent.kept.isResumed()
+	sent.hasSentAssignments = true
+	sent.kept = resumption{} // frees its view
 	return m
 }

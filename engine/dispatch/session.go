@@ -20,14 +20,11 @@ import (
 
 // session is one agent's stream. A round (round.go) turns changes of the state into entries in its outbox, and takes
 // the updates of the endpoint table from the feed (feed.go).
-//
-// The control loop needs to know which epoch of that table each node routes by. A node only gets the updates that
-// concern it, so it counts as up to date once it has reported the expected epoch (endpoints_applied.go).
 type session struct {
 	node         string
 	interval     time.Duration // of heartbeats
-	unpacks      bool          // its agent reads packed messages
-	appliesTable bool          // its agent applies the endpoint table
+	readsPacked  bool          // older agents don't
+	appliesTable bool          // its agent applies the endpoint table; one without a network doesn't
 	takesOrders  bool          // its agent follows orders for volumes and backups
 	news         wake.Signal   // there is something to send
 	beat         wake.Signal   // a heartbeat has arrived
@@ -36,18 +33,17 @@ type session struct {
 
 	// Dispatcher.mu guards these:
 	outbox
-	paused   bool          // the outbox waits for a round, see startOver
-	agreed   agreement     // what the agent has from its last session, until a round passes it to the feed
-	probed   []string      // stacks whose rows it needs to answer an engine's probes
-	followed *api.Followed // the agent's last report on the table
-	expected uint64        // the epoch of the newest update of the table that was queued for it
-	applied  uint64        // the epoch that it had reached when that update was queued
+	awaitsFullTable bool       // the outbox is held back, so that nothing overtakes the rows that it needs
+	kept            resumption // until a round passes it to the feed
+	probedStacks    []string   // stacks whose rows it needs to answer an engine's probes
+	table           tableProgress
 }
 
-func newSession(h *api.Hello, agreed agreement, interval time.Duration) *session {
+func newSession(h *api.Hello, kept resumption, interval time.Duration) *session {
 	return &session{
-		node: h.NodeId, interval: interval, appliesTable: h.Follows, unpacks: h.Unpacks, closed: make(chan struct{}),
-		outbox: outbox{checkMembership: true, allTasks: true}, expected: unknownEpoch, agreed: agreed,
+		node: h.NodeId, interval: interval, appliesTable: h.Follows, readsPacked: h.Unpacks,
+		outbox: outbox{checkMembership: true, allTasks: true}, kept: kept,
+		table: tableProgress{awaitedEpoch: unknownEpoch}, closed: make(chan struct{}),
 		takesOrders: h.Facts.GetCommandSet() >= state.RecordsVolumes,
 	}
 }
@@ -55,7 +51,7 @@ func newSession(h *api.Hello, agreed agreement, interval time.Duration) *session
 func (s *session) close() { s.end.Do(func() { close(s.closed) }) }
 
 // Session implements api.AgentService. It serves one agent for as long as that stays connected:
-//  1. The agent sends a hello, and agree finds out what it can keep from its last session (resume.go).
+//  1. The agent sends a hello, and negotiateResumption finds out what it can keep from its last session (resume.go).
 //  2. begin commits what the agent knows, so that no assignment is based on an older status.
 //  3. The engine sends a welcome. From then on, one goroutine receives, and this one sends (send.go).
 func (d *Dispatcher) Session(
@@ -73,11 +69,11 @@ func (d *Dispatcher) Session(
 	case !who.Verified || who.Role == ca.Operator || who.ID != hello.NodeId:
 		return connect.NewError(connect.CodePermissionDenied, errors.New("the certificate belongs to another node"))
 	}
-	agreed, err := d.agree(hello, stream)
+	kept, err := d.negotiateResumption(hello, stream)
 	if err != nil {
 		return err
 	}
-	s, err := d.begin(ctx, hello, agreed)
+	s, err := d.begin(ctx, hello, kept)
 	if err != nil {
 		return err
 	}
@@ -97,11 +93,11 @@ func (d *Dispatcher) Session(
 	go func() { // ends with the stream, which ends when Session returns
 		received <- d.receive(ctx, s, stream, silence)
 	}()
-	return d.send(ctx, s, &delivered{agreed: agreed}, stream, received, silence.C)
+	return d.send(ctx, s, &delivered{kept: kept}, stream, received, silence.C)
 }
 
 // begin commits the facts and statuses in a node's hello, and registers its session in place of any earlier one.
-func (d *Dispatcher) begin(ctx context.Context, h *api.Hello, agreed agreement) (*session, error) {
+func (d *Dispatcher) begin(ctx context.Context, h *api.Hello, kept resumption) (*session, error) {
 	d.mu.Lock()
 	leading := d.leading
 	d.mu.Unlock()
@@ -116,7 +112,7 @@ func (d *Dispatcher) begin(ctx context.Context, h *api.Hello, agreed agreement) 
 	if err := d.reports.enqueueAndWait(ctx, &api.ReportStatus{NodeId: h.NodeId, Statuses: h.Running}); err != nil {
 		return nil, connect.NewError(connect.CodeUnavailable, err)
 	}
-	s := newSession(h, agreed, d.heartbeat())
+	s := newSession(h, kept, d.heartbeat())
 	s.news.Set()
 	unreported := unreportedAfter(d.Store.View(), h)
 	d.mu.Lock()
@@ -124,14 +120,14 @@ func (d *Dispatcher) begin(ctx context.Context, h *api.Hello, agreed agreement) 
 	if !d.leading { // it may have stepped down during the commits
 		return nil, connect.NewError(connect.CodeUnavailable, errors.New("this engine does not lead"))
 	}
-	if old := d.sessions[h.NodeId]; old != nil { // agree only closes it if the new session resumes
+	if old := d.sessions[h.NodeId]; old != nil { // negotiateResumption only closes it if the new session resumes
 		old.close()
 	}
 	d.sessions[h.NodeId] = s
 	d.lastSeen[h.NodeId] = time.Now()
 	d.unreported.set(h.NodeId, unreported)
-	d.followedChanged.Set() // wakes the control loop
-	d.startOver(s)          // the next round queues its first endpoint table
+	d.wakeControlLoop.Set()
+	d.requestFullTable(s)
 	return s, nil
 }
 
@@ -139,12 +135,12 @@ func (d *Dispatcher) begin(ctx context.Context, h *api.Hello, agreed agreement) 
 func (d *Dispatcher) countHello(node string, n int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.greeting == nil {
-		d.greeting = map[string]int{}
+	if d.openHellos == nil {
+		d.openHellos = map[string]int{}
 	}
-	d.greeting[node] += n
-	if d.greeting[node] == 0 {
-		delete(d.greeting, node)
+	d.openHellos[node] += n
+	if d.openHellos[node] == 0 {
+		delete(d.openHellos, node)
 	}
 	d.lastSeen[node] = time.Now()
 }
@@ -170,11 +166,12 @@ func (d *Dispatcher) finish(s *session) {
 	s.close()
 	if d.sessions[s.node] == s {
 		delete(d.sessions, s.node)
-		d.unreported.set(s.node, nil) // nil means all tasks: its host may be restarting, so no status is certain
-		d.volumeReports.put(s.node, nil)
-		d.startOver(s) // the next round finds no session, and unsubscribes the node from the table
+		d.unreported.setAll(s.node) // its host may be restarting, so no status is certain
+		d.volumeReports.forget(s.node)
+		d.progress.unsettled[s.node] = true
+		d.scheduleResubscription(s.node)
 	}
-	d.followedChanged.Set()
+	d.wakeControlLoop.Set()
 }
 
 // receive handles the agent's messages until the stream fails. Each of them resets the timer silence.
@@ -196,8 +193,7 @@ func (d *Dispatcher) receive(
 		case *api.AgentMessage_Heartbeat:
 			s.beat.Set()
 		case *api.AgentMessage_Report:
-			d.report(s, k.Report)
-			d.confirm(ctx, s, k.Report) // second, because it waits for the commit of what report has enqueued
+			d.takeStatusReport(ctx, s, k.Report)
 		case *api.AgentMessage_Facts:
 			d.reports.enqueueFacts(s.node, k.Facts)
 		case *api.AgentMessage_Exec:
@@ -205,7 +201,7 @@ func (d *Dispatcher) receive(
 		case *api.AgentMessage_Answer:
 			d.asks.resolve(s.node, k.Answer.GetId(), k.Answer)
 		case *api.AgentMessage_Followed:
-			d.follow(s, k.Followed)
+			d.takeTableReport(s, k.Followed)
 		case *api.AgentMessage_Volumes:
 			d.takeVolumeReport(s, k.Volumes)
 		case *api.AgentMessage_Backups:

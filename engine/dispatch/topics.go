@@ -19,15 +19,15 @@ type topicKind uint8
 
 const (
 	clusterTopic topicKind = iota // for all nodes: networks, and services with published ports
-	edgeTopic                     // for nodes that serve routes: services with routes, certificates and settings
+	routesTopic                   // for nodes that serve routes: services with routes, certificates and settings
 	networkTopic                  // for nodes with a task on the network: its services
 	stackTopic                    // for nodes that reach a stack without a network, as processes do: its services
 )
 
-// isListed reports whether the table has a row for a service, which may be nil: it has ports or addresses, or comes
-// from a Compose project. A project's job has neither ports nor addresses, but its row tells nodes which names its
-// tasks resolve.
-func isListed(svc *api.Service) bool {
+// hasServiceRow reports whether the table has a row for a service, which may be nil: it has ports or addresses, or
+// comes from a Compose project. A project's job has neither ports nor addresses, but its row tells nodes which names
+// its tasks resolve.
+func hasServiceRow(svc *api.Service) bool {
 	return len(svc.GetSpec().GetPorts())+len(svc.GetAddresses()) > 0 || svc.GetSpec().GetComposeProject() != ""
 }
 
@@ -40,7 +40,7 @@ func topicsOf(svc *api.Service) []topic {
 			all = append(all, topic{kind: clusterTopic})
 		}
 		if len(s.GetRoutes()) > 0 {
-			all = append(all, topic{kind: edgeTopic})
+			all = append(all, topic{kind: routesTopic})
 		}
 	}
 	return all
@@ -63,8 +63,8 @@ func networkTopics(service string, addresses map[string]string) (all []topic) {
 	return all
 }
 
-// neededBy returns the topics that the node of a task needs.
-func (f *feed) neededBy(t *api.Task) []topic {
+// topicsForTask returns the topics that the node of a task needs.
+func (f *feed) topicsForTask(t *api.Task) []topic {
 	all := networkTopics(t.ServiceId, t.Addresses)
 	// A process, or a container without addresses, reaches services without a network.
 	if len(all) == 0 || f.view.Version(t.ServiceId, t.Version).GetTask().GetRuntime() == api.RuntimeProcess {
@@ -77,7 +77,7 @@ func (f *feed) neededBy(t *api.Task) []topic {
 // stackTopics returns the topics of a stack, and of those that its kept releases refer to. They are cached until
 // one of the stack's releases is created or deleted.
 func (f *feed) stackTopics(stack string) []topic {
-	if all := f.referred[stack]; all != nil {
+	if all := f.stackTopicsCache[stack]; all != nil {
 		return all
 	}
 	all := []topic{{stackTopic, stack}}
@@ -88,25 +88,61 @@ func (f *feed) stackTopics(stack string) []topic {
 			}
 		}
 	}
-	f.referred[stack] = all
+	f.stackTopicsCache[stack] = all
 	return all
 }
 
-// needs returns all topics that a node needs.
-func (f *feed) needs(s *subscriber) map[topic]bool {
+// topicsForNode returns all topics that a node with these tasks needs.
+func (f *feed) topicsForNode(s *subscriber, tasks []*api.Task) map[topic]bool {
 	all := map[topic]bool{{kind: clusterTopic}: true}
-	if s.edge != noRoutes {
-		all[topic{kind: edgeTopic}] = true
+	if s.variant.servesRoutes {
+		all[topic{kind: routesTopic}] = true
 	}
-	for _, stack := range s.probed { // an engine on this node probes their services
+	for _, stack := range s.probedStacks {
 		all[topic{stackTopic, stack}] = true
 	}
-	for _, t := range s.agreed.tasksOn(f.view, s.node) { // the same as View.TasksOn, but possibly cached
+	for _, t := range tasks {
 		if state.Live(t) {
-			for _, needed := range f.neededBy(t) {
+			for _, needed := range f.topicsForTask(t) {
 				all[needed] = true
 			}
 		}
 	}
 	return all
+}
+
+// updateNeeds records how a change of the state affects what nodes need of the table.
+func (f *feed) updateNeeds(d state.Delta) {
+	switch changed := rowOf(d).(type) {
+	case *api.Task:
+		before, after := beforeAndAfter[*api.Task](d)
+		isNewOnNode := before.GetNodeId() != after.GetNodeId()
+		hasNewRevision := before.GetRevision() != after.GetRevision() // a revision that changes is replaced
+		if after != nil && (isNewOnNode || hasNewRevision) {
+			f.scheduleTopicsFor(after)
+		}
+	case *api.Release:
+		if isCreatedOrDeleted(d) { // the stack may refer to other stacks now
+			delete(f.stackTopicsCache, changed.Stack)
+		}
+	case *api.Node:
+		// Its variant changes if it starts or stops serving routes, is upgraded, or is drained.
+		if s := f.subscribers[changed.Id]; s != nil && s.variant != variantOf(changed) {
+			f.scheduleFullUpdate(s)
+		}
+	}
+}
+
+// scheduleTopicsFor adds the topics that a task's node lacks for it to the node's next update.
+func (f *feed) scheduleTopicsFor(t *api.Task) {
+	s := f.subscribers[t.NodeId]
+	if s == nil {
+		return // the task has no node yet, or its node will get a full update when it connects
+	}
+	for _, needed := range f.topicsForTask(t) {
+		if !s.topics[needed] {
+			s.next.newTopics = append(s.next.newTopics, needed)
+			f.recipients[s] = true
+		}
+	}
 }

@@ -40,15 +40,15 @@ type sentVolumes struct {
 }
 
 // update returns the orders that bring the agent of a node up to date with a view, or nil if it is.
-func (known *sentVolumes) update(v state.View, node string) *api.VolumeOrders {
+func (sent *sentVolumes) update(v state.View, node string) *api.VolumeOrders {
 	if !v.Cluster().GetVolumesRecorded() {
 		return nil
 	}
 	rows := v.VolumesAt(node)
-	if known.hasSent && slices.Equal(rows, known.rows) { // a row that changes is replaced
+	if sent.hasSent && slices.Equal(rows, sent.rows) { // a row that changes is replaced
 		return nil
 	}
-	known.hasSent, known.rows = true, rows
+	sent.hasSent, sent.rows = true, rows
 	return &api.VolumeOrders{Index: v.Index(), Volumes: rows}
 }
 
@@ -64,94 +64,88 @@ func (d *Dispatcher) takeVolumeReport(s *session, report *api.VolumeReport) {
 // volumeReports turns what nodes report about their volumes into changes of the rows. It keeps each node's newest
 // report, and sessions never wait for it.
 type volumeReports struct {
-	filled wake.Signal // wakes run
+	hasWork wake.Signal
 
-	mu      sync.Mutex
-	reports map[string]*api.VolumeReport // by node id
-	due     map[string]bool              // nodes whose reports are to be evaluated
+	mu          sync.Mutex
+	reports     map[string]*api.VolumeReport // by node id
+	unevaluated map[string]bool              // by node id
 }
 
-// put replaces the report of a node. nil forgets it.
+// put replaces the report of a node.
 func (r *volumeReports) put(node string, report *api.VolumeReport) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if report == nil {
-		delete(r.reports, node)
-		return
-	}
 	if r.reports == nil {
-		r.reports, r.due = map[string]*api.VolumeReport{}, map[string]bool{}
+		r.reports, r.unevaluated = map[string]*api.VolumeReport{}, map[string]bool{}
 	}
 	r.reports[node] = report
-	r.due[node] = true
-	r.filled.Set()
+	r.unevaluated[node] = true
+	r.hasWork.Set()
 }
 
-// leavesData reports whether a node that is down or removed has volumes that another node's report may include. That
-// happens when its host has joined again, under a new id. The volumes of global services only count once the node is
-// removed, so that a node that goes down usually causes no review.
-func leavesData(v state.View, node string) bool {
-	return slices.ContainsFunc(v.VolumesAt(node), func(row *api.Volume) bool {
-		return !row.PerNode || v.Node(node) == nil
-	})
+func (r *volumeReports) forget(node string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	delete(r.reports, node)
 }
 
-// review has the reports of all nodes that hold volumes evaluated again. The same report can have another result once a
-// node is gone: see leavesData.
-func (r *volumeReports) review() {
+// reevaluateAll has the reports of all nodes that hold volumes evaluated again. The same report can have another result
+// once a node is gone: see mayStrandVolumes.
+func (r *volumeReports) reevaluateAll() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for node, report := range r.reports {
 		if len(report.Held) > 0 {
-			r.due[node] = true
+			r.unevaluated[node] = true
 		}
 	}
-	r.filled.Set()
+	r.hasWork.Set()
 }
 
-// take returns the nodes whose reports are due, and clears that mark.
-func (r *volumeReports) take() []string {
+// takeUnevaluated returns the nodes whose reports are unevaluated, and clears that mark.
+func (r *volumeReports) takeUnevaluated() []string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	defer clear(r.due)
-	return slices.Collect(maps.Keys(r.due))
+	defer clear(r.unevaluated)
+	return slices.Collect(maps.Keys(r.unevaluated))
 }
 
-// retry marks the reports of nodes as due again.
+// retry marks the reports of nodes as unevaluated again.
 func (r *volumeReports) retry(nodes []string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, node := range nodes {
-		r.due[node] = true
+		r.unevaluated[node] = true
 	}
-	r.filled.Set()
+	r.hasWork.Set()
 }
 
-// maxObserved is about the most rows in one log entry.
-const maxObserved = 500
+// rowsPerEntry is about the most rows in one log entry.
+const rowsPerEntry = 500
 
 // run evaluates reports until ctx ends.
 func (r *volumeReports) run(ctx context.Context, store loop.Store, log *slog.Logger) {
-	r.filled.Each(ctx, func() { r.commitDue(ctx, store, log) })
+	r.hasWork.Each(ctx, func() { r.evaluate(ctx, store, log) })
 }
 
-// commitDue commits the changes that follow from the reports that are due, in few log entries.
-func (r *volumeReports) commitDue(ctx context.Context, store loop.Store, log *slog.Logger) {
-	nodes := r.take()
-	maxRows := maxObserved
+// evaluate commits the changes that follow from the unevaluated reports, in few log entries.
+func (r *volumeReports) evaluate(ctx context.Context, store loop.Store, log *slog.Logger) {
+	nodes := r.takeUnevaluated()
+	isOneByOne := false // each node with changed rows gets its own entry
 	needsRetry := false
 	for len(nodes) > 0 && ctx.Err() == nil {
-		change, covered := r.observe(store.View(), nodes, maxRows)
+		maxRows := rowsPerEntry
+		if isOneByOne {
+			maxRows = 1
+		}
+		change, covered := r.mergeChanges(store.View(), nodes, maxRows)
 		err := proposeVolumes(ctx, store, change)
 		_, isRefused := errors.AsType[*state.Refusal](err)
 		switch {
-		case isRefused && maxRows > 1:
-			// Try again at once, with an entry for each node, so that none of them holds up the others.
-			maxRows = 1
+		case isRefused && !isOneByOne:
+			isOneByOne = true // so that the node whose report is refused doesn't hold up the others
 			continue
-		case isFinalRefusal(err): // any refusal but a lost race
-			// maxRows is 1 by now, so observe has stopped after the first node with changed rows. The same report
-			// would only be refused again, so it isn't retried.
+		case isFinalRefusal(err): // the same report would only be refused again
 			log.Error("cannot record the volumes of a node", "node", nodes[covered-1], "error", err)
 		case err != nil: // a row has changed meanwhile, or the log can't commit right now
 			needsRetry = true
@@ -175,9 +169,9 @@ func proposeVolumes(ctx context.Context, store loop.Store, change *api.ChangeVol
 	return err
 }
 
-// observe merges the changes that follow from the reports of nodes, in their order, until it has maxRows rows. It also
-// returns how many of the nodes it has covered, which is at least one.
-func (r *volumeReports) observe(v state.View, nodes []string, maxRows int) (all *api.ChangeVolumes, covered int) {
+// mergeChanges merges the changes that follow from the reports of nodes, in their order, until it has maxRows rows. It
+// also returns how many of the nodes it has covered, which is at least one.
+func (r *volumeReports) mergeChanges(v state.View, nodes []string, maxRows int) (all *api.ChangeVolumes, covered int) {
 	all = &api.ChangeVolumes{}
 	changed := map[string]bool{} // by the key of the row
 	for i, node := range nodes {

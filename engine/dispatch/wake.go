@@ -23,7 +23,7 @@ const maxWakeServices = 1000
 // wakes wakes the sleeping services for which nodes hold requests. Sessions never wait for it. A service sleeps when
 // autoscale has taken it to zero tasks. A node that gets a request for it holds the request, and sends a Wake.
 type wakes struct {
-	filled wake.Signal // wakes run
+	hasWork wake.Signal
 
 	mu    sync.Mutex
 	asked map[string]string // the name of the first node that asked, by service id, until the service is awake
@@ -45,7 +45,7 @@ func (w *wakes) put(v state.View, node string, m *api.Wake) {
 	for _, id := range m.GetServices()[:min(len(m.GetServices()), maxWakeServices)] {
 		if _, isAsked := w.asked[id]; !isAsked && isWakeable(v, id) {
 			w.asked[id] = v.Node(node).GetName()
-			w.filled.Set()
+			w.hasWork.Set()
 		}
 	}
 }
@@ -55,7 +55,7 @@ func (w *wakes) run(ctx context.Context, store loop.Store, log *slog.Logger) {
 	w.mu.Lock()
 	clear(w.asked) // of an earlier term; nodes that still wait ask again
 	w.mu.Unlock()
-	w.filled.Each(ctx, func() {
+	w.hasWork.Each(ctx, func() {
 		w.mu.Lock()
 		asked := maps.Clone(w.asked)
 		w.mu.Unlock()
@@ -72,7 +72,7 @@ func (w *wakes) run(ctx context.Context, store loop.Store, log *slog.Logger) {
 		if len(failures) > 0 {
 			log.Debug("cannot wake a service; retrying", "error", <-failures)
 			if wake.Sleep(ctx, retryPause) {
-				w.filled.Set()
+				w.hasWork.Set()
 			}
 		}
 	})
