@@ -27,14 +27,14 @@ func HandOver(v state.View, svc *api.Service, r *api.RouteSpec, name string) str
 		switch {
 		case rival.Serves && v.Idle(svc): // it is stopped, removed or scaled to 0
 			text = fmt.Sprintf("served by %s while %s has no tasks", other.Id, svc.Id)
-		case rival.Serves && isPending(v, svc, r, other):
-			text = fmt.Sprintf("served by %s until %s", other.Id, awaited(v, svc, r))
+		case rival.Serves && hasYetToTakeOver(v, svc, r, other):
+			text = fmt.Sprintf("served by %s until %s", other.Id, takeoverCondition(v, svc, r))
 		case rival.Serves:
 			text = fmt.Sprintf("served by %s, which has taken it over", other.Id)
 		case v.Idle(other):
 			text = fmt.Sprintf("serves while %s has no tasks", other.Id)
-		case isPending(v, other, rival.Route, svc):
-			text = "serves until " + awaited(v, other, rival.Route)
+		case hasYetToTakeOver(v, other, rival.Route, svc):
+			text = "serves until " + takeoverCondition(v, other, rival.Route)
 		default:
 			text = "serves in place of " + other.Id
 		}
@@ -45,13 +45,13 @@ func HandOver(v state.View, svc *api.Service, r *api.RouteSpec, name string) str
 	return strings.Join(all, "; ")
 }
 
-// isPending reports whether a route has yet to take over from another service.
-func isPending(v state.View, svc *api.Service, r *api.RouteSpec, from *api.Service) bool {
+// hasYetToTakeOver reports whether a route has yet to take over from another service.
+func hasYetToTakeOver(v state.View, svc *api.Service, r *api.RouteSpec, from *api.Service) bool {
 	return r.TakeOver == from.Stack && !v.HasTakenOver(svc.Stack, r)
 }
 
-// awaited describes what a route waits for before it takes over.
-func awaited(v state.View, svc *api.Service, r *api.RouteSpec) string {
+// takeoverCondition describes what a route waits for before it takes over.
+func takeoverCondition(v state.View, svc *api.Service, r *api.RouteSpec) string {
 	switch v.Awaits(svc, r) {
 	case state.AwaitsRelease:
 		return fmt.Sprintf("a release of stack %s succeeds", svc.Stack)

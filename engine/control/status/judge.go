@@ -10,9 +10,7 @@ import (
 	"orch/engine/state/phrase"
 )
 
-// Clients such as `orch run` wait until a service is Converged or Failed; State and Reason are what they show. In each
-// switch below, the first case that applies wins. The counts and notes are those of the tally (count.go), where a slot
-// is settled if its only live task is ready and up to date.
+// Clients such as `orch run` wait until a service is Converged or Failed; State and Reason are what they show.
 
 // judge derives the service's state from the tally. Reason already says why the first task that isn't ready is waiting,
 // and stays so unless there is something more important to say.
@@ -23,12 +21,12 @@ func (s *summary) judge() {
 		s.judgeShutdown()
 	case s.svc.Spec.Mode == api.ModeJob:
 		s.judgeJob()
-	case s.rollout != nil && s.rollout.Outcome == "":
+	case s.Rollout != nil && s.Rollout.Outcome == "":
 		s.judgeOpenRollout()
 	case s.hasUnsuccessfulRollout(stack):
 		s.judgeUnsuccessfulRollout()
-	case s.gaveUp != "": // the restart policy allows a slot no further task
-		s.setFailed(api.ServiceFailed, s.gaveUp)
+	case s.tally.whyNotRestarted != "":
+		s.setFailed(api.ServiceFailed, s.tally.whyNotRestarted)
 	default:
 		s.judgeTasks()
 	}
@@ -55,7 +53,7 @@ func (s *summary) setFailed(serviceState, reason string) {
 }
 
 func (s *summary) judgeShutdown() {
-	if s.live == 0 {
+	if s.tally.liveTasks == 0 {
 		if s.svc.Removed {
 			s.setPending(api.ServiceStopped, "") // its row has yet to be deleted
 		} else {
@@ -63,53 +61,53 @@ func (s *summary) judgeShutdown() {
 		}
 		return
 	}
-	reason := fmt.Sprintf("waiting for %d tasks to stop", s.live)
-	if s.live == 1 {
+	reason := fmt.Sprintf("waiting for %d tasks to stop", s.tally.liveTasks)
+	if s.tally.liveTasks == 1 {
 		reason = "waiting for 1 task to stop"
 	}
-	if s.blocked != "" { // a task that must not run twice may still run on a lost node
-		reason += ": " + s.blocked
+	if s.tally.waitForLostTask != "" {
+		reason += ": " + s.tally.waitForLostTask
 	}
 	s.setPending(api.ServiceStopping, reason)
 }
 
 func (s *summary) judgeOpenRollout() {
 	s.State = api.ServiceUpdating
-	if s.rollout.Phase == api.PhaseRollback {
+	if s.Rollout.Phase == api.PhaseRollback {
 		s.State = api.ServiceRollingBack
 	}
 	// Updated has counted the slots with the service's version. If that is the old one, as during an automatic
 	// rollback, they aren't the rollout's progress.
-	if s.svc.Version != s.rollout.ToVersion {
+	if s.svc.Version != s.Rollout.ToVersion {
 		s.Updated = 0
 	}
-	s.Reason, s.Since, s.Deadline = rollout.Waits(s.view, s.rollout, s.now)
+	s.Reason, s.Since, s.Deadline = rollout.Waits(s.view, s.Rollout, s.now)
 }
 
 // hasUnsuccessfulRollout reports whether the service's last rollout, which isn't under way, has stopped short of what
 // is declared. Unlike for View.Settled, that includes a rollback.
 func (s *summary) hasUnsuccessfulRollout(stack *api.Stack) bool {
-	if s.rollout == nil {
+	if s.Rollout == nil {
 		return false
 	}
-	switch s.rollout.Outcome {
+	switch s.Rollout.Outcome {
 	case api.OutcomeSucceeded, api.OutcomeSuperseded:
 		return false
 	case api.OutcomeRolledBack, api.OutcomeFailed:
-		return s.rollout.Release == stack.GetRelease() // after a later release, it doesn't matter any more
+		return s.Rollout.Release == stack.GetRelease() // after a later release, it doesn't matter any more
 	default:
 		return true // it waits for an operator
 	}
 }
 
 func (s *summary) judgeUnsuccessfulRollout() {
-	reason := phrase.Reason(s.rollout)
-	isOldVersionInTrouble := s.rollout.Outcome == api.OutcomeRolledBack && s.Ready < s.Want && s.Reason != ""
+	reason := phrase.Reason(s.Rollout)
+	isOldVersionInTrouble := s.Rollout.Outcome == api.OutcomeRolledBack && s.Ready < s.Want && s.Reason != ""
 	if isOldVersionInTrouble {
 		reason = s.Reason + "; its last rollout was rolled back: " + reason
 	}
 	// The outcome, such as "rolled_back", doubles as the service's state.
-	s.setFailed(s.rollout.Outcome, reason)
+	s.setFailed(s.Rollout.Outcome, reason)
 }
 
 // judgeTasks sets the state of a service for which no rollout matters.
@@ -121,14 +119,14 @@ func (s *summary) judgeTasks() {
 		s.setFailed(api.ServiceFailing, reload.Failure)
 	case reload.Waits != "":
 		s.setPending(api.ServiceReloading, reload.Waits)
-	case s.awaitsAnchor != "" && s.live == 0: // it is global, and near a service that has no task yet
-		s.setPending(api.ServiceWaiting, s.awaitsAnchor)
-	case s.missingSlots() == 0 && s.live == s.settled: // no task is missing, and none is left over
+	case s.tally.liveTasks == 0 && s.awaitsAnchor():
+		s.setPending(api.ServiceWaiting, fmt.Sprintf("waiting until %s has a task", s.svc.Spec.Placement.Near))
+	case s.missingSlots() == 0 && s.tally.liveTasks == s.tally.upToDateSlots: // no task is missing or left over
 		s.judgeConverged()
-	case s.failing != "": // a slot is in a crash loop, or has waited past its deadline
-		s.setFailed(api.ServiceFailing, s.failing)
-		if s.failingSince != nil {
-			s.Since = s.failingSince
+	case s.tally.whyFailing != "":
+		s.setFailed(api.ServiceFailing, s.tally.whyFailing)
+		if s.tally.failingSince != nil {
+			s.Since = s.tally.failingSince
 		}
 	case s.missingSlots() == 0:
 		s.setPending(api.ServiceStopping, surplusStops)
@@ -139,13 +137,14 @@ func (s *summary) judgeTasks() {
 
 const surplusStops = "waiting for surplus tasks to stop"
 
-// missingSlots returns how many more slots have to settle or complete. It is negative if there are too many. Excess
-// slots, which only autoscale wants and which have no room, aren't waited for.
-func (s *summary) missingSlots() int { return int(s.Want) - s.excess - s.settled - s.completed }
+// missingSlots returns how many more slots have to be up to date or complete. It is negative if there are too many.
+func (s *summary) missingSlots() int {
+	return int(s.Want) - s.tally.slotsWithoutRoom - s.tally.upToDateSlots - s.tally.completedSlots
+}
 
 func (s *summary) judgeConverged() {
 	serviceState := api.ServiceRunning
-	if s.completed > 0 && s.settled == 0 {
+	if s.tally.completedSlots > 0 && s.tally.upToDateSlots == 0 {
 		serviceState = api.ServiceCompleted
 	}
 	if state.IsAsleep(s.svc) {
@@ -160,8 +159,7 @@ func (s *summary) judgeConverged() {
 // progressState returns the state of a service that doesn't have the right number of tasks yet.
 func (s *summary) progressState() string {
 	switch {
-	// Autoscale has only just asked for the missing tasks.
-	case s.isRising():
+	case s.isAutoscalingUp():
 		return api.ServiceScaling
 	case s.Ready > 0 && s.Ready < s.Want:
 		return s.partlyReadyState()
@@ -176,8 +174,8 @@ func (s *summary) progressReason() string {
 	switch {
 	case s.Reason != "":
 		return s.Reason
-	case s.handOver != "": // an old task has yet to stop
-		return s.handOver
+	case s.tally.waitForOldTask != "":
+		return s.tally.waitForOldTask
 	case s.missingSlots() < 0:
 		return surplusStops
 	}
@@ -188,19 +186,19 @@ func (s *summary) progressReason() string {
 // script should do, but nothing tells it from a server that has quit.
 func (s *summary) exitedReason() string {
 	switch {
-	case s.completed == 0:
+	case s.tally.completedSlots == 0:
 		return ""
-	case s.completed == int(s.Want):
+	case s.tally.completedSlots == int(s.Want):
 		return "exited with code 0 and is not restarted"
 	}
-	return fmt.Sprintf("%d of %d tasks exited with code 0 and won't be restarted", s.completed, s.Want)
+	return fmt.Sprintf("%d of %d tasks exited with code 0 and won't be restarted", s.tally.completedSlots, s.Want)
 }
 
 // partlyReadyState returns the state of a service with some ready tasks: it is degraded, unless new tasks were just
 // requested.
 func (s *summary) partlyReadyState() string {
 	// A failure or a lost node makes the service degraded even during a release.
-	if s.faulty {
+	if s.tally.hasTaskOrNodeFailure {
 		return api.ServiceDegraded
 	}
 	switch state.Step(s.view.Underway(s.svc.Stack), s.svc.Name).GetAction() {

@@ -13,7 +13,7 @@ import (
 func (s *summary) judgeJob() {
 	run := s.shownRun()
 	// For a job, Running includes the tasks that have yet to start, and Ready counts the completions.
-	s.Running = int32(s.live)
+	s.Running = int32(s.tally.liveTasks)
 	s.Ready = s.completionsOf(run)
 
 	isOnDemand := s.svc.Spec.Job.GetOnDemand()
@@ -46,9 +46,8 @@ func (s *summary) shownRun() *api.JobRun {
 
 // completionsOf returns how many completions a run, which may be nil, has reached.
 func (s *summary) completionsOf(run *api.JobRun) int32 {
-	// s.completed counts the slots that have completed in the job's newest run.
 	if run == s.svc.Run {
-		return int32(s.completed)
+		return int32(s.tally.completedSlots)
 	}
 	// The slots belong to an operator's later run, so only the outcome is known.
 	if run.GetOutcome() == api.OutcomeSucceeded {
@@ -88,10 +87,9 @@ func (s *summary) judgeRun(run *api.JobRun) {
 		} else {
 			s.setFailed(api.ServiceFailed, phrase.Reason(run))
 		}
-	default:
+	default: // the run is in progress
 		s.State = api.ServiceRunning
-		// The run is in progress. It is blocked if a task on a lost node may still be running.
-		if s.Running == 0 || s.blocked != "" {
+		if s.Running == 0 || s.tally.waitForLostTask != "" {
 			s.State = api.ServiceWaiting
 		}
 		s.Converged = s.isScheduled() // no release waits for a scheduled run

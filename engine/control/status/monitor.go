@@ -14,42 +14,70 @@ import (
 // until another process that uses one has ended.
 const portOpenTimeout = 5 * time.Second
 
-// monitor has the last word on a service whose tasks have converged. If one of its published ports stays closed on all
-// nodes, it has failed all the same. And if a release is waiting for it, monitor sets until when it has to stay
-// converged: for the `monitor` of its update policy, from when the last of its tasks became ready.
-func (s *summary) monitor(closed closedPorts) {
-	if !s.Converged || s.svc.Spec.Mode == api.ModeJob {
-		return
+// obstacle is what keeps all clients from a service whose tasks are fine.
+type obstacle int
+
+const (
+	noObstacle     obstacle = iota
+	outdatedAgents          // all nodes are too old for its routes
+	closedPort              // no node can listen on one of its ports
+)
+
+// judgeReachability overrules the state of a converged service if clients can't reach it, and returns why.
+func (s *summary) judgeReachability() obstacle {
+	if !s.Converged {
+		return noObstacle
 	}
+	if why := s.outdatedForRoutes(); why != "" && s.Ready > 0 && !s.canAnyNodeServeRoutes() {
+		s.setPending(api.ServiceWaiting, why)
+		return outdatedAgents
+	}
+	if !s.closed.everywhere || s.Mode == api.ModeJob {
+		return noObstacle
+	}
+	switch readySince := s.allReadySince(); {
+	case readySince.IsZero():
+		return noObstacle // it is stopped, or wants no task
+	case !s.now.Before(s.portDeadline(readySince)):
+		s.setFailed(api.ServiceFailing, s.closed.text)
+		return closedPort
+	case s.isMonitoredByRelease():
+		return noObstacle // the port may still open, and the release monitors the service until the deadline
+	default:
+		s.setPending(api.ServiceWaiting, s.closed.text)
+		return closedPort
+	}
+}
+
+// portDeadline returns when the service's ports have to be open. A release can add one without replacing any task.
+func (s *summary) portDeadline(readySince time.Time) time.Time {
+	return span.Later(readySince, s.svc.UpdatedAt.AsTime()).Add(portOpenTimeout)
+}
+
+// isMonitoredByRelease reports whether a release is waiting for the service's status. Rollouts monitor themselves.
+func (s *summary) isMonitoredByRelease() bool {
 	step := state.Step(s.view.Underway(s.svc.Stack), s.svc.Name)
-	isAwaited := step.GetState() == api.StepBegun && step.Action != api.ActionRollout // rollouts monitor themselves
-	if !isAwaited && !closed.everywhere {
-		return
+	return step.GetState() == api.StepBegun && step.Action != api.ActionRollout
+}
+
+// endOfMonitoring returns until when a converged service has to stay so for its release, or nil if it needn't. That is
+// for the `monitor` of its update policy, from when the last of its tasks became ready.
+func (s *summary) endOfMonitoring() *timestamppb.Timestamp {
+	if !s.Converged || s.Mode == api.ModeJob || !s.isMonitoredByRelease() {
+		return nil
 	}
 	readySince := s.allReadySince()
 	if readySince.IsZero() {
-		return // it is stopped, or wants no task
+		return nil
 	}
 	until := readySince.Add(s.svc.Spec.Update.GetMonitor().AsDuration())
-	if closed.everywhere {
-		// A release can add a port without replacing any task.
-		portDeadline := span.Later(readySince, s.svc.UpdatedAt.AsTime()).Add(portOpenTimeout)
-		if !s.now.Before(portDeadline) {
-			s.setFailed(api.ServiceFailing, closed.text)
-			s.Warning = "" // summarize has set it to closed.text, which is now the reason
-			return
-		}
-		// The port may still open. A release waits for that through MonitoredUntil; other clients need a pending state.
-		if !isAwaited {
-			s.setPending(api.ServiceWaiting, closed.text)
-			s.Warning = ""
-			return
-		}
-		until = span.Later(until, portDeadline)
+	if s.closed.everywhere {
+		until = span.Later(until, s.portDeadline(readySince))
 	}
-	if until.After(s.now) {
-		s.MonitoredUntil = timestamppb.New(until)
+	if !until.After(s.now) {
+		return nil
 	}
+	return timestamppb.New(until)
 }
 
 // allReadySince returns when the last of the service's ready tasks became ready, or zero if it has none.

@@ -9,38 +9,46 @@ import (
 	"orch/engine/state"
 )
 
-// awaitAgents notes the nodes that are too old for the service's routes, aliases or roles, which all nodes serve
-// wherever its tasks run. The service waits while no node can serve its routes. It has to follow judge, whose result it
-// may overrule. firstWarning shows the note, s.outdated.
-func (s *summary) awaitAgents() {
-	if routes := s.svc.Spec.Routes; len(routes) > 0 {
-		isEdge := func(n *api.Node) bool { return isUp(n) && api.ServesRoutes(n.Labels) }
-		need := state.RouteNeed(routes...)
-		s.outdated = s.tooOld("routes", need, isEdge)
-		serves := func(n *api.Node) bool { return isEdge(n) && state.AgentSet(n) >= need.Set }
-		looksFine := s.Converged && s.Ready > 0
-		if s.outdated != "" && looksFine && !slices.ContainsFunc(s.view.Nodes(), serves) {
-			s.setPending(api.ServiceWaiting, s.outdated)
-			s.outdated = "" // the warning would repeat the reason
-			return
-		}
+// outdatedAgentsWarning names the nodes that are too old for the service's routes, aliases or roles, which all nodes
+// serve wherever its tasks run. One of the three is enough, since the same upgrade resolves all of them.
+func (s *summary) outdatedAgentsWarning() string {
+	if s.obstacle == outdatedAgents {
+		return "" // it would repeat the reason
 	}
-	// Only the first warning is shown, since the same upgrade resolves all of them.
-	if aliases := s.svc.Spec.Aliases; len(aliases) > 0 && s.outdated == "" {
-		s.outdated = s.tooOld("aliases", state.TrafficNeed(&api.EndpointService{Aliases: aliases}), isUp)
+	warning := s.outdatedForRoutes()
+	if aliases := s.svc.Spec.Aliases; len(aliases) > 0 && warning == "" {
+		warning = s.describeOutdated("aliases", state.TrafficNeed(&api.EndpointService{Aliases: aliases}), isUp)
 	}
-	if roles := state.ServedRoles(s.svc); len(roles) > 0 && s.outdated == "" {
-		s.outdated = s.tooOld("roles", state.TrafficNeed(&api.EndpointService{Roles: roles}), isUp)
+	if roles := state.ServedRoles(s.svc); len(roles) > 0 && warning == "" {
+		warning = s.describeOutdated("roles", state.TrafficNeed(&api.EndpointService{Roles: roles}), isUp)
 	}
+	return warning
 }
+
+// outdatedForRoutes names the nodes that should serve the service's routes but are too old, or returns "".
+func (s *summary) outdatedForRoutes() string {
+	if len(s.svc.Spec.Routes) == 0 {
+		return ""
+	}
+	return s.describeOutdated("routes", state.RouteNeed(s.svc.Spec.Routes...), shouldServeRoutes)
+}
+
+func (s *summary) canAnyNodeServeRoutes() bool {
+	need := state.RouteNeed(s.svc.Spec.Routes...)
+	return slices.ContainsFunc(s.view.Nodes(), func(n *api.Node) bool {
+		return shouldServeRoutes(n) && state.AgentSet(n) >= need.Set
+	})
+}
+
+func shouldServeRoutes(n *api.Node) bool { return isUp(n) && api.ServesRoutes(n.Labels) }
 
 func isUp(n *api.Node) bool { return n.Status == api.NodeUp }
 
 // maxOutdated is how many nodes a warning names.
 const maxOutdated = 3
 
-// tooOld returns a warning that names the relevant nodes whose agents don't meet a need, or "".
-func (s *summary) tooOld(what string, need state.Need, isRelevant func(*api.Node) bool) string {
+// describeOutdated returns a warning that names the relevant nodes whose agents don't meet a need, or "".
+func (s *summary) describeOutdated(what string, need state.Need, isRelevant func(*api.Node) bool) string {
 	var names []string
 	for _, n := range s.view.NodesBefore(need.Set) {
 		if isRelevant(n) {

@@ -37,8 +37,10 @@ func publishedPorts(v state.View, ports []*api.PortSpec, routes []*api.RouteSpec
 	if slices.ContainsFunc(routes, func(r *api.RouteSpec) bool { return r.Tls != api.TLSOff }) {
 		all = append(all, port{number: settings.HttpsPort, protocol: api.ProtocolHTTPS, ofRoute: true})
 	}
-	plain := slices.ContainsFunc(routes, func(r *api.RouteSpec) bool { return r.Tls == api.TLSOff })
-	return append(all, port{number: settings.HttpPort, protocol: api.ProtocolHTTP, ofRoute: true, optional: !plain})
+	hasRouteWithoutTLS := slices.ContainsFunc(routes, func(r *api.RouteSpec) bool { return r.Tls == api.TLSOff })
+	return append(all, port{
+		number: settings.HttpPort, protocol: api.ProtocolHTTP, ofRoute: true, optional: !hasRouteWithoutTLS,
+	})
 }
 
 // Route returns which ports of a route nodes can't listen on, or "".

@@ -19,12 +19,12 @@ import (
 // counts as failed for clients that wait for it. Its tasks are restarted all the same.
 const crashLoopFailures = 5
 
-// noteFault records that a live task is out because of a failure, and not merely because it is new.
-func (s *summary) noteFault(t *api.Task) {
+// noteTaskOrNodeFailure records that a live task is out because of a failure, and not merely because it is new.
+func (s *summary) noteTaskOrNodeFailure(t *api.Task) {
 	isNodeDown := s.node(t.NodeId).GetStatus() == api.NodeDown
 	isRestarting := t.Failures > 0 && !state.Ready(t)
 	if isNodeDown || isRestarting || t.Status.GetUnobservedSince() != nil {
-		s.faulty = true
+		s.tally.hasTaskOrNodeFailure = true
 	}
 }
 
@@ -32,9 +32,9 @@ func (s *summary) noteFault(t *api.Task) {
 // others replaces an earlier reason.
 func (s *summary) noteReason(t *api.Task) {
 	// The service must not run twice, and this task may still be running on a node that is down.
-	if s.blocked == "" && awaitsNode(t) && spec.AtMostOne(s.svc.Spec) {
-		s.blocked = Reason(t)
-		s.Reason = s.blocked
+	if s.tally.waitForLostTask == "" && awaitsNode(t) && spec.AtMostOne(s.svc.Spec) {
+		s.tally.waitForLostTask = Reason(t)
+		s.Reason = s.tally.waitForLostTask
 		s.Since = t.Wait.Since
 		s.Deadline = nil // it may be left from an earlier task's reason
 		return
@@ -59,13 +59,13 @@ func (s *summary) noteFailing(slot *api.Slot, t *api.Task, tasks []*api.Task) {
 		return
 	}
 	isInCrashLoop := t.Failures >= crashLoopFailures && t.Status.GetReadySince() == nil
-	if isInCrashLoop && s.failing == "" {
-		s.failing = lastFailure(tasks, fmt.Sprintf("%s failed %d times in a row", slot.Id, t.Failures))
-		s.failingSince = t.FailingSince
+	if isInCrashLoop && s.tally.whyFailing == "" {
+		s.tally.whyFailing = withLastFailure(tasks, fmt.Sprintf("%s failed %d times in a row", slot.Id, t.Failures))
+		s.tally.failingSince = t.FailingSince
 	}
 	// An overdue wait, as for a dependency, replaces the note about a crash loop.
 	if state.Wanted(t) && s.isOverdue(t) {
-		s.failing = phrase.Reason(t.Wait)
+		s.tally.whyFailing = phrase.Reason(t.Wait)
 	}
 }
 
@@ -97,54 +97,36 @@ func (s *summary) noteLastFailure(tasks []*api.Task) {
 
 // noteOldTask records that a live task has yet to make way for its successor, if it is the first.
 func (s *summary) noteOldTask(t *api.Task) {
-	if s.handOver != "" {
+	if s.tally.waitForOldTask != "" {
 		return
 	}
 	if state.Wanted(t) {
-		s.handOver = fmt.Sprintf("%s will stop once all nodes route new traffic to its replacement", t.Id)
+		s.tally.waitForOldTask = fmt.Sprintf("%s will stop once all nodes route new traffic to its replacement", t.Id)
 	} else {
-		s.handOver = fmt.Sprintf("waiting for the old task %s to stop", t.Id)
+		s.tally.waitForOldTask = fmt.Sprintf("waiting for the old task %s to stop", t.Id)
 	}
 }
 
-// noteEnded records that a slot without live tasks has completed or was given up, unless it gets another task.
-func (s *summary) noteEnded(slot *api.Slot, tasks []*api.Task) {
+// noteNotRestarted records that the restart policy has given up on a slot without live tasks, if it is the first.
+func (s *summary) noteNotRestarted(slot *api.Slot, tasks []*api.Task) {
 	last := state.Latest(tasks)
-	if last == nil {
+	hasFailed := last.GetStatus().GetState() == api.TaskState_TASK_STATE_FAILED
+	if !hasFailed || s.Mode == api.ModeJob || s.tally.whyNotRestarted != "" {
 		return
 	}
-	hasCompleted := last.Status.GetState() == api.TaskState_TASK_STATE_COMPLETE
-	if s.svc.Spec.Mode == api.ModeJob {
-		if hasCompleted && last.Run == s.svc.Run.GetNumber() {
-			s.completed++
-		}
-		return
-	}
-	if last.Version != slot.Version {
-		return // the slot is about to get a task of its new version
+	if last.Version != slot.Version || last.Retried {
+		return // a release has given the slot a fresh start
 	}
 	policy := s.svc.Spec.Restart
-	neverRestarts := policy.GetCondition() == api.RestartNone
-	if hasCompleted && (neverRestarts || policy.GetCondition() == api.RestartOnFailure) {
-		s.completed++
-		if !s.servedByTwin[slot.Id] { // otherwise countSlot has counted it, as its twin serves
-			s.Ready++ // it isn't missing
-		}
-		return
-	}
-	// A release gives the slot a fresh start by marking its failed task as retried.
-	hasFailed := last.Status.GetState() == api.TaskState_TASK_STATE_FAILED && !last.Retried
-	if !hasFailed || s.gaveUp != "" {
-		return
-	}
-	// Task.failures counts the failures before a task, so its own is added.
-	if neverRestarts || reconcile.GaveUp(policy, tasks, last.Failures+1) {
-		s.gaveUp = api.Failure(last, slot.Id+" is not restarted any more")
+	failures := last.Failures + 1 // the field only counts the failures before a task
+	if policy.GetCondition() == api.RestartNone || reconcile.GaveUp(policy, tasks, failures) {
+		s.tally.whyNotRestarted = api.Failure(last, slot.Id+" is not restarted any more")
 	}
 }
 
-// lastFailure returns a summary, such as "web.1 failed 5 times in a row", with the message of the newest failed task.
-func lastFailure(tasks []*api.Task, text string) string {
+// withLastFailure returns a summary, such as "web.1 failed 5 times in a row", with the message of the newest failed
+// task.
+func withLastFailure(tasks []*api.Task, text string) string {
 	for _, t := range slices.Backward(tasks) {
 		if t.Status.GetState() == api.TaskState_TASK_STATE_FAILED {
 			return api.Failure(t, text)

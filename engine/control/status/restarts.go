@@ -27,7 +27,7 @@ const CodeRestarting = "task_restarting"
 // noteRestarts records a slot that keeps restarting, if it is the first.
 func (s *summary) noteRestarts(slot *api.Slot, tasks []*api.Task) {
 	// Such a slot has at least its failed tasks and their successor.
-	if len(tasks) <= RestartNotice || s.restarting != nil || s.svc.Spec.Mode == api.ModeJob {
+	if len(tasks) <= RestartNotice || s.tally.frequentRestarts != nil || s.svc.Spec.Mode == api.ModeJob {
 		return
 	}
 	failures := 0
@@ -44,7 +44,7 @@ func (s *summary) noteRestarts(slot *api.Slot, tasks []*api.Task) {
 	// Without another replica, clients fail at each restart. Otherwise the problem is only a note, which doesn't appear
 	// in the service's warning.
 	isOutage := s.Want == 1 && s.now.Sub(last.Status.StateSince.AsTime()) < recentRestart
-	s.restarting = &api.ServiceProblem{
+	s.tally.frequentRestarts = &api.ServiceProblem{
 		Service: s.svc.Name, Slot: slot.Id, Code: CodeRestarting, Note: !isOutage,
 		Advice: "read `orch logs " + slot.Id + "`",
 		Text: fmt.Sprintf("%s has failed at least %d times in %s, most recently with: %s",

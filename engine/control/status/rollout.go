@@ -57,9 +57,7 @@ func slotStatus(v state.View, r *api.Rollout, slot *api.Slot, tasks []*api.Task)
 		return s
 	}
 	s.Task = shown.Id
-	// state.Ready above only says that a task is healthy. isReady also requires that it still serves, which ends when
-	// it has drained or was scaled away.
-	s.Ready = isReady(shown)
+	s.Ready = isServing(shown)
 	s.Updated = r != nil && shown.Version == r.ToVersion
 	s.State = strings.ToLower(strings.TrimPrefix(shown.Status.GetState().String(), "TASK_STATE_"))
 	if n := v.Node(shown.NodeId); n != nil {
@@ -70,8 +68,8 @@ func slotStatus(v state.View, r *api.Rollout, slot *api.Slot, tasks []*api.Task)
 }
 
 func isBetterToShow(t, other *api.Task) bool {
-	if isReady(t) != isReady(other) {
-		return isReady(t)
+	if isServing(t) != isServing(other) {
+		return isServing(t)
 	}
 	return t.Attempt > other.Attempt
 }

@@ -13,9 +13,9 @@ import (
 // RiseTimeout is how long the tasks that autoscale adds may take to become ready before they count as missing.
 const RiseTimeout = 2 * time.Minute
 
-// isRising reports whether the tasks that a service lacks are only those that autoscale has just asked for.
-func (s *summary) isRising() bool {
-	if s.Autoscale == nil || s.Ready >= s.Want || s.faulty { // faulty: a task has failed, or its node is out
+// isAutoscalingUp reports whether the tasks that a service lacks are only those that autoscale has just asked for.
+func (s *summary) isAutoscalingUp() bool {
+	if s.Autoscale == nil || s.Ready >= s.Want || s.tally.hasTaskOrNodeFailure {
 		return false
 	}
 	// After a rise from 3 to 5, the first 3 tasks still have to be ready.
@@ -40,8 +40,9 @@ func hasTroubleStarting(t *api.Task) bool {
 
 // noRoomWarning returns a warning if there is no room for all tasks that the policy wants, or "".
 func (s *summary) noRoomWarning() string {
-	if s.excess == 0 { // the slots that only autoscale wants, and that have never had room
+	if s.tally.slotsWithoutRoom == 0 {
 		return ""
 	}
-	return fmt.Sprintf("autoscale wants %d tasks, but there is no room for %d of them: %s", s.Want, s.excess, s.noRoom)
+	return fmt.Sprintf("autoscale wants %d tasks, but there is no room for %d of them: %s",
+		s.Want, s.tally.slotsWithoutRoom, s.tally.whyNoRoom)
 }

@@ -50,8 +50,8 @@ func (s *summary) problems() (all []*api.ServiceProblem) {
 	if warnings := byKind[api.SymptomWarning]; warnings != nil {
 		all = append(all, TaskProblem(s.svc, warnings...))
 	}
-	if s.restarting != nil { // noteRestarts has found a slot that serves, but keeps failing
-		all = append(all, s.restarting)
+	if s.tally.frequentRestarts != nil {
+		all = append(all, s.tally.frequentRestarts)
 	}
 	return all
 }

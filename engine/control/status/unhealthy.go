@@ -5,23 +5,20 @@ import (
 	"time"
 
 	"orch/engine/api"
-	"orch/engine/control/rollout"
 	"orch/engine/state"
 )
 
 // unhealthyAfter is how long after its start period a task may be unready before its check is presumed to be at fault.
 const unhealthyAfter = time.Minute
 
-// explainUnhealthy extends the reason of a service from a Compose file whose health check has never passed. Its user
-// may not expect that to matter, so the text explains how orch differs from Compose.
-func (s *summary) explainUnhealthy() {
+// needsComposeHint reports whether a service from a Compose file waits for a health check that has never passed. Its
+// user may not expect that to matter, so the reason has to explain how orch differs from Compose.
+func (s *summary) needsComposeHint() bool {
 	isPending := !s.Converged && !s.Failed && s.Reason != ""
 	if s.svc.Spec.ComposeProject == "" || !isPending {
-		return
+		return false
 	}
-	if slices.ContainsFunc(s.view.TasksOf(s.svc.Id), s.hasNeverPassedCheck) {
-		s.Reason += rollout.UnlikeCompose
-	}
+	return slices.ContainsFunc(s.view.TasksOf(s.svc.Id), s.hasNeverPassedCheck)
 }
 
 // hasNeverPassedCheck reports whether a task is still starting, long after its start period. It has to be wanted and

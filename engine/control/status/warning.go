@@ -11,20 +11,53 @@ import (
 	"orch/engine/state"
 )
 
+// fullWarning returns "SYMPTOM; OTHERS; MAINTENANCE", without the parts that are empty. OtherWarning is its inverse.
+func fullWarning(s *api.ServiceStatus, others ...string) string {
+	all := slices.Concat([]string{Symptom(s)}, others, []string{s.Maintenance})
+	return strings.Join(slices.DeleteFunc(all, func(text string) bool { return text == "" }), "; ")
+}
+
+// Symptom returns the part of a service's warning that says why its clients fail, or "".
+func Symptom(s *api.ServiceStatus) string {
+	if i := slices.IndexFunc(s.Problems, func(p *api.ServiceProblem) bool { return !p.Note }); i >= 0 {
+		return s.Problems[i].Text
+	}
+	return ""
+}
+
+// OtherWarning returns a service's warning without the parts that have their own fields.
+func OtherWarning(s *api.ServiceStatus) string {
+	rest := s.Warning
+	// Package clusterapi puts the problem of the next start in front of the full warning.
+	for _, part := range []string{s.NextStart.GetProblem(), Symptom(s)} {
+		rest = strings.TrimPrefix(strings.TrimPrefix(rest, part), "; ")
+	}
+	return strings.TrimSuffix(strings.TrimSuffix(rest, s.Maintenance), "; ")
+}
+
+const onlySurgeWarning = "none of its regular tasks is ready, so its rollout's new ones get all requests"
+
 // firstWarning returns the first of these warnings that applies to the service, or "".
 func (s *summary) firstWarning() string {
-	if s.hasClosedPorts {
-		return s.Warning // summarize has put them there, or left it empty if they are the service's reason
+	if s.closed.text != "" {
+		return s.closedPortsWarning()
 	}
 	return cmp.Or(
 		s.alertWarning(),
 		s.noRoomWarning(),
-		s.outdated, // nodes are too old for the service, see awaitAgents
+		s.outdatedAgentsWarning(),
 		s.mixedImagesWarning(),
 		s.missingPlatformWarning(),
 		s.unkeptDataWarning(),
 		s.failedOnSchedule(),
 	)
+}
+
+func (s *summary) closedPortsWarning() string {
+	if s.obstacle == closedPort {
+		return "" // it would repeat the reason
+	}
+	return s.closed.text
 }
 
 // alertWarning returns the alerts of the service that are raised, or "".
