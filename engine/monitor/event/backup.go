@@ -11,15 +11,17 @@ import (
 	"orch/internal/bytesize"
 )
 
-// backupEvent returns an event about a copy of a volume, or about the cluster's state on a target.
-func backupEvent(kind, subject, copy, target, node, message string) *api.Event {
-	e := &api.Event{Scope: api.ScopeBackup, Type: "backup." + kind, Node: node, Message: message}
-	if subject != api.ClusterSubject {
-		e.Stack, e.Volume = api.StackOfSubject(subject), subject
+// backupSubject is what an event of a backup is about: a copy of a volume, or the cluster's state on a target.
+type backupSubject struct{ id, copy, target, node string }
+
+func (s backupSubject) event(kind, message string) *api.Event {
+	e := &api.Event{Scope: api.ScopeBackup, Type: "backup." + kind, Node: s.node, Message: message}
+	if s.id != api.ClusterSubject {
+		e.Stack, e.Volume = api.StackOfSubject(s.id), s.id
 	}
 	// An event has no field for the target, nor for the copy of a volume that has several, so the message names them.
-	if subject == api.ClusterSubject || copy != "" {
-		e.Message = backup.Title(subject, copy, target) + ": " + message
+	if s.id == api.ClusterSubject || s.copy != "" {
+		e.Message = backup.Title(s.id, s.copy, s.target) + ": " + message
 	}
 	return e
 }
@@ -96,7 +98,7 @@ func successEvent(run *api.BackupRun) []*api.Event {
 }
 
 func runEvent(run *api.BackupRun, kind, message string) []*api.Event {
-	return []*api.Event{backupEvent(kind, run.Subject, run.Copy, run.Target, run.NodeName, message)}
+	return []*api.Event{backupSubject{run.Subject, run.Copy, run.Target, run.NodeName}.event(kind, message)}
 }
 
 // runTitle names a run in a sentence.

@@ -29,7 +29,7 @@ func (w *Warnings) lateBackups(v state.View, now time.Time) (all []*api.Event) {
 			continue
 		}
 		late := previous[key]
-		if isDue(late.reported, now) {
+		if needsReport(late.reported, now) {
 			late = lateBackup{st, now}
 			all = append(all, statusEvent("late", st, st.Problem+"; "+st.Advice))
 		}
@@ -57,25 +57,25 @@ func lateEndedEvent(reported, current *api.BackupStatus) *api.Event {
 }
 
 func statusEvent(kind string, st *api.BackupStatus, message string) *api.Event {
-	return backupEvent(kind, st.Subject, st.Copy, st.Target, st.Node, message)
+	return backupSubject{st.Subject, st.Copy, st.Target, st.Node}.event(kind, message)
 }
 
-// sharedTargets returns the events of targets that another cluster writes to, once a day.
-func (w *Warnings) sharedTargets(v state.View, now time.Time) (all []*api.Event) {
-	previous := w.shared
-	w.shared = map[string]time.Time{}
+// targetsWithOtherWriters returns the events of targets that another cluster writes to, once a day.
+func (w *Warnings) targetsWithOtherWriters(v state.View, now time.Time) (all []*api.Event) {
+	previous := w.otherWriters
+	w.otherWriters = map[string]time.Time{}
 	for _, t := range v.BackupTargets() {
 		problem := backup.OtherWriter(v, t.Name)
 		if problem == "" {
 			continue
 		}
 		reportedAt := previous[t.Name]
-		if isDue(reportedAt, now) {
+		if needsReport(reportedAt, now) {
 			reportedAt = now
 			message := problem + "; " + backup.OtherWriterAdvice
-			all = append(all, backupEvent("other_writer", api.ClusterSubject, "", t.Name, "", message))
+			all = append(all, backupSubject{id: api.ClusterSubject, target: t.Name}.event("other_writer", message))
 		}
-		w.shared[t.Name] = reportedAt
+		w.otherWriters[t.Name] = reportedAt
 	}
 	return all
 }

@@ -19,42 +19,42 @@ func markRoutineOutages(events []*api.Event, n *api.Node) []*api.Event {
 	for _, e := range events {
 		switch e.Type {
 		case "node.down":
-			e.Routine = beginsQuietly(n, n.LastOutage)
+			e.Routine = isRoutineOutage(n, n.LastOutage)
 		case "node.up":
-			e.Routine = !hasAlarmedByGoingDown(n)
+			e.Routine = !wasNodeDownSent(n)
 		case "node.runtime_down":
-			e.Routine = beginsQuietly(n, n.LastRuntimeOutage)
+			e.Routine = isRoutineOutage(n, n.LastRuntimeOutage)
 		case "node.runtime_up":
-			e.Routine = !hasAlarmed(n.LastRuntimeOutage)
+			e.Routine = !wasStartSent(n.LastRuntimeOutage)
 		}
 	}
 	return events
 }
 
-// beginsQuietly reports whether default webhooks are spared the start of an outage, whose record may be nil.
+// isRoutineOutage reports whether default webhooks are spared the start of an outage, whose record may be nil.
 // IsPlannedStop is outage.Planned for as long as the node stays drained. Without a record, it goes by the drain alone.
-func beginsQuietly(n *api.Node, outage *api.Outage) bool {
+func isRoutineOutage(n *api.Node, outage *api.Outage) bool {
 	return drain.IsPlannedStop(n, outage) || outage.GetRepeated()
 }
 
-// hasAlarmed reports whether default webhooks were told when an outage began. Without a record, they may have been.
-func hasAlarmed(outage *api.Outage) bool { return !outage.GetPlanned() && !outage.GetRepeated() }
+// wasStartSent reports whether default webhooks were told when an outage began. Without a record, they may have been.
+func wasStartSent(outage *api.Outage) bool { return !outage.GetPlanned() && !outage.GetRepeated() }
 
-// hasAlarmedByGoingDown reports whether default webhooks may have been told when a node last went down.
-func hasAlarmedByGoingDown(n *api.Node) bool {
+// wasNodeDownSent reports whether default webhooks may have been told when a node last went down.
+func wasNodeDownSent(n *api.Node) bool {
 	if n.Role == api.RoleEngine {
 		// quorum.at_risk is sent for any outage that isn't planned, even a repeated one.
 		return n.LastOutage == nil || !drain.IsPlannedStop(n, n.LastOutage)
 	}
-	return hasAlarmed(n.LastOutage)
+	return wasStartSent(n.LastOutage)
 }
 
 // removalEvent returns the event of a node's removal. Default webhooks only get it as the end of an alarm.
 func removalEvent(n *api.Node) *api.Event {
 	isUnusable := func(r *api.RuntimeFacts) bool { return r.Error != "" }
 	hasLostRuntime := n.LastRuntimeOutage != nil && slices.ContainsFunc(n.Facts.GetRuntimes(), isUnusable)
-	endsRuntimeAlarm := hasLostRuntime && hasAlarmed(n.LastRuntimeOutage)
-	endsNodeAlarm := n.Status == api.NodeDown && hasAlarmedByGoingDown(n)
+	endsRuntimeAlarm := hasLostRuntime && wasStartSent(n.LastRuntimeOutage)
+	endsNodeAlarm := n.Status == api.NodeDown && wasNodeDownSent(n)
 	return &api.Event{
 		Scope: api.ScopeNode, Type: "node.removed", Node: n.Name, Routine: !endsNodeAlarm && !endsRuntimeAlarm,
 	}

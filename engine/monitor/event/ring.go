@@ -34,10 +34,8 @@ func (r *Ring) Add(changes []state.Change) {
 		for _, d := range c.Deltas {
 			for _, e := range Describe(d) {
 				e.Time, e.Index = timestamppb.New(c.Time), c.Index
-				// If the log is slow to store a problem, the examiner announces it through Note. The entry may still be
-				// committed later. Its event is then marked as routine, so default webhooks don't get it twice.
 				if _, isProblem := d.After.(*api.Problem); isProblem {
-					e.Routine = r.isNoted(e)
+					e.Routine = r.wasSentAhead(e) // so that default webhooks don't get it twice
 				}
 				r.all = append(r.all, e)
 				r.next++
@@ -49,16 +47,15 @@ func (r *Ring) Add(changes []state.Change) {
 	}
 }
 
-// repeatedWithin is how long an event that repeats stands for the next ones.
-const repeatedWithin = 10 * time.Minute
-
-// isNoted reports whether the event of a problem was already noted while its entry waited for the log. r.mu is held.
-func (r *Ring) isNoted(e *api.Event) bool {
-	for _, old := range slices.Backward(r.all) {
-		if isSameNews(old, e) {
-			// A note from before the entry was proposed is about an earlier occurrence of the problem.
-			isNote := old.Index == 0
-			return isNote && !old.Time.AsTime().Before(e.Time.AsTime())
+// wasSentAhead reports whether the event of a problem was already added while its entry waited for the log. Say the
+// examiner proposes a problem at 12:00:00, gives up at 12:00:10 and calls Note, and the entry is committed at 12:00:30.
+// The entry's event still has the time 12:00:00, so the note is newer. An older note would be about an earlier
+// occurrence of the problem. r.mu is held.
+func (r *Ring) wasSentAhead(committed *api.Event) bool {
+	for _, other := range slices.Backward(r.all) {
+		if isSameNews(other, committed) {
+			isFromLog := other.Index != 0
+			return !isFromLog && !other.Time.AsTime().Before(committed.Time.AsTime())
 		}
 	}
 	return false
@@ -70,12 +67,15 @@ func isSameNews(a, b *api.Event) bool {
 	return a.Type == b.Type && a.Message == b.Message && subjectOf(a) == subjectOf(b)
 }
 
-// Note appends an event that no log entry has caused, so its Index is 0. With dropRepeats, it drops an event that
+// repeatedWithin is how long an event that repeats stands for the next ones.
+const repeatedWithin = 10 * time.Minute
+
+// Note appends an event that no log entry has caused. With dropRepeats, it drops an event that
 // equals one from the last 10 minutes. It reports whether it has appended the event.
 func (r *Ring) Note(dropRepeats bool, e *api.Event) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if dropRepeats && r.hasRecent(e) {
+	if dropRepeats && r.isRepeat(e) {
 		return false
 	}
 	r.all = append(r.all, e)
@@ -84,8 +84,8 @@ func (r *Ring) Note(dropRepeats bool, e *api.Event) bool {
 	return true
 }
 
-// hasRecent reports whether the ring has the same event from within repeatedWithin. r.mu is held.
-func (r *Ring) hasRecent(e *api.Event) bool {
+// isRepeat reports whether the ring has the same event from within repeatedWithin. r.mu is held.
+func (r *Ring) isRepeat(e *api.Event) bool {
 	for _, old := range slices.Backward(r.all) {
 		if e.Time.AsTime().Sub(old.Time.AsTime()) > repeatedWithin {
 			return false

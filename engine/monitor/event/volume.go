@@ -12,7 +12,6 @@ import (
 	"orch/engine/api/volumeop"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
-	"orch/engine/volume"
 )
 
 // volumeEvent returns an event about a row.
@@ -28,14 +27,14 @@ func volumeEvents(before, after *api.Volume) (all []*api.Event) {
 	if after == nil {
 		return purgeEvent(before)
 	}
-	if kind, message := rowChange(before, after); kind != "" {
-		all = append(all, volumeEvent(after, kind, message))
+	if e := copyEvent(before, after); e != nil {
+		all = append(all, e)
 	}
 	// The rows of an operation change together, so only the first one gets its events. A routine operation, which stops
 	// tasks for a backup, has none: they come from the backup's run.
 	if op := after.Operation; len(op.GetRows()) > 0 && op.Rows[0] == after.Key() && !volumeop.Of(op).Routine {
-		if kind, message := operationChange(before, after); kind != "" {
-			all = append(all, volumeEvent(after, op.Kind+"_"+kind, message))
+		if e := operationEvent(before, after); e != nil {
+			all = append(all, e)
 		}
 	}
 	return all
@@ -53,57 +52,56 @@ func purgeEvent(gone *api.Volume) []*api.Event {
 	return []*api.Event{volumeEvent(gone, "purged", message)}
 }
 
-// rowChange describes what has become of a copy, apart from operations. before may be nil. Here and below, an empty
-// kind means that there is no event.
-func rowChange(before, after *api.Volume) (kind, message string) {
+// copyEvent describes what has become of a copy, apart from operations. It returns nil if there is no news.
+func copyEvent(before, after *api.Volume) *api.Event {
 	switch {
 	case after.InTrash():
-		return changeInTrash(before, after)
+		return trashedCopyEvent(before, after)
 	case state.VolumeSnapshotOf(before) != nil: // a snapshot has left the trash, and is the current copy
-		return "snapshot_restored", fmt.Sprintf("its data on %s is as before release %d", after.NodeName,
-			before.Trash.Snapshot.Release)
+		return volumeEvent(after, "snapshot_restored", fmt.Sprintf("its data on %s is as before release %d",
+			after.NodeName, before.Trash.Snapshot.Release))
 	case before.InTrash():
-		return "undeleted", "the copy on " + after.NodeName + " is back from the trash"
+		return volumeEvent(after, "undeleted", "the copy on "+after.NodeName+" is back from the trash")
 	}
-	return changeInUse(before, after)
+	return liveCopyEvent(before, after)
 }
 
-// changeInTrash is rowChange for a row that is in the trash now, where volume snapshots are kept as well.
-func changeInTrash(before, after *api.Volume) (kind, message string) {
+// trashedCopyEvent is copyEvent for a row that is in the trash now, where volume snapshots are kept as well.
+func trashedCopyEvent(before, after *api.Volume) *api.Event {
 	node := after.NodeName
 	if snapshot := state.VolumeSnapshotOf(after); snapshot != nil {
 		if state.IsIncomplete(before) && snapshot.TakenAt != nil { // its row comes first, and is filled later
-			return "snapshot_taken", fmt.Sprintf("on %s, before release %d", node, snapshot.Release)
+			return volumeEvent(after, "snapshot_taken", fmt.Sprintf("on %s, before release %d", node, snapshot.Release))
 		}
-		return "", ""
+		return nil
 	}
 	if state.IsAbandoned(after) && !state.IsAbandoned(before) {
-		return "abandoned", "its data on " + node + " was given up" + by(after.Trash.By)
+		return volumeEvent(after, "abandoned", "its data on "+node+" was given up"+by(after.Trash.By))
 	}
 	if before.InTrash() || after.Trash.Purge { // it isn't new there, or won't stay
-		return "", ""
+		return nil
 	}
 	until := "it is purged"
 	if after.Trash.Until != nil {
 		until = after.Trash.Until.AsTime().Format(time.RFC3339)
 	}
 	why := phrase.Reason(after.Trash)
-	return "trashed", fmt.Sprintf("the copy on %s is in the trash until %s: %s", node, until, why)
+	return volumeEvent(after, "trashed", fmt.Sprintf("the copy on %s is in the trash until %s: %s", node, until, why))
 }
 
-// changeInUse is rowChange for a row that neither is nor was in the trash.
-func changeInUse(before, after *api.Volume) (kind, message string) {
+// liveCopyEvent is copyEvent for a row that neither is nor was in the trash.
+func liveCopyEvent(before, after *api.Volume) *api.Event {
 	node := after.NodeName
 	if after.Missing && !before.GetMissing() {
-		return "missing", fmt.Sprintf("its data is gone from %s: put it back, or run "+
-			"`orch volume abandon %s --node %[1]s` to start on an empty volume", node, after.Id)
+		return volumeEvent(after, "missing", fmt.Sprintf("its data is gone from %s: put it back, or run "+
+			"`orch volume abandon %s --node %[1]s` to start on an empty volume", node, after.Id))
 	}
 	if after.Unowned && !before.GetUnowned() {
-		return "unowned", fmt.Sprintf("%s has a volume of this name that no cluster owns: "+
-			"`orch volume adopt %s --node %[1]s` uses its data", node, after.Id)
+		return volumeEvent(after, "unowned", fmt.Sprintf("%s has a volume of this name that no cluster owns: "+
+			"`orch volume adopt %s --node %[1]s` uses its data", node, after.Id))
 	}
 	if before == nil {
-		return "", ""
+		return nil
 	}
 	// ChosenAt changes when an operator adopts a copy. The node's id changes when a host joins again with its data. An
 	// operation changes both as well, but it has its own events.
@@ -113,32 +111,33 @@ func changeInUse(before, after *api.Volume) (kind, message string) {
 	isBack := before.Missing && !after.Missing
 	switch {
 	case isClaimed, isChosen:
-		return "adopted", "its tasks use the copy on " + node
+		return volumeEvent(after, "adopted", "its tasks use the copy on "+node)
 	case isBack, hasOtherNode:
-		return "found", "its data is on " + node
+		return volumeEvent(after, "found", "its data is on "+node)
 	}
-	return "", ""
+	return nil
 }
 
-// operationChange describes how the operation on a row has advanced. before may be nil.
-func operationChange(before, after *api.Volume) (kind, message string) {
+// operationEvent describes how the operation on a row has advanced. before may be nil.
+func operationEvent(before, after *api.Volume) *api.Event {
 	old, op := before.GetOperation(), after.Operation
 	isNew := old == nil || old.Id != op.Id
 	if op.Outcome != "" {
 		if isNew || old.Outcome != "" {
-			return "", "" // it hasn't ended with this change
+			return nil // it hasn't ended with this change
 		}
-		return op.Outcome, endMessage(after)
+		return volumeEvent(after, op.Kind+"_"+op.Outcome, endMessage(after))
 	}
 	switch {
 	case isNew:
-		return "started", startMessage(after) + withOtherVolumes(after) + by(op.By)
+		return volumeEvent(after, op.Kind+"_started", startMessage(after)+withOtherVolumes(after)+by(op.By))
 	case op.Committed() && !old.Committed():
-		return "committed", "tasks now use the new copy on " + after.NodeName
+		return volumeEvent(after, op.Kind+"_committed", "tasks now use the new copy on "+after.NodeName)
+	// Only the code counts, or each new estimate would be an event.
 	case op.Wait != nil && phrase.ReasonOf(op.Wait).GetCode() != phrase.ReasonOf(old.Wait).GetCode():
-		return "waiting", phrase.Reason(op.Wait) // only the code counts, or each new estimate would be an event
+		return volumeEvent(after, op.Kind+"_waiting", phrase.Reason(op.Wait))
 	}
-	return "", ""
+	return nil
 }
 
 func startMessage(row *api.Volume) string {
@@ -184,16 +183,4 @@ func by(operator string) string {
 		return ""
 	}
 	return ", by " + operator
-}
-
-// unusableVolumes reports data that tasks can't use, and that no change of its row has announced.
-func unusableVolumes(v state.View) (all []*api.Event) {
-	for _, row := range v.Volumes() {
-		switch d := volume.Diagnose(v, row); d.Condition {
-		case api.VolumeStranded, api.VolumeSplit, api.VolumeOutdated, api.VolumeMismatched:
-			all = append(all, volumeEvent(row, d.Condition, d.Problem+"; "+d.Advice))
-		default: // the row or its node has had an event
-		}
-	}
-	return all
 }

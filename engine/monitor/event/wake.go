@@ -16,8 +16,8 @@ const wakeNotice = 15 * time.Minute
 
 // failedWakes reports, once for each wake, the services that have been woken and don't get a ready task.
 func (w *Warnings) failedWakes(v state.View, now time.Time) (all []*api.Event) {
-	previous := w.wakes
-	w.wakes = map[string]time.Time{} // the time of each service's last wake, once that needs no more watching
+	previous := w.judgedWakes
+	w.judgedWakes = map[string]time.Time{}
 	for _, svc := range v.AutoscaledServices() {
 		sleep, wake := state.LastSleep(svc)
 		// An idle service has been stopped, removed or scaled to 0 since, so it should have no task.
@@ -25,14 +25,14 @@ func (w *Warnings) failedWakes(v state.View, now time.Time) (all []*api.Event) {
 			continue
 		}
 		wokenAt := wake.At.AsTime()
-		isSettled := previous[svc.Id].Equal(wokenAt) // it has succeeded, or has been reported
+		isJudged := previous[svc.Id].Equal(wokenAt) // it has succeeded, or has been reported
 		// A wake has succeeded once any task since the sleep has been ready, even if that task has failed later.
-		if isSettled || slices.ContainsFunc(v.PlacedSince(svc.Id, sleep), hasBeenReady) {
-			w.wakes[svc.Id] = wokenAt
+		if isJudged || slices.ContainsFunc(v.PlacedSince(svc.Id, sleep), hasBeenReady) {
+			w.judgedWakes[svc.Id] = wokenAt
 			continue
 		}
 		if why := whyWakeFailed(v, svc, wokenAt, now); why != "" {
-			w.wakes[svc.Id] = wokenAt
+			w.judgedWakes[svc.Id] = wokenAt
 			all = append(all, &api.Event{
 				Scope: api.ScopeService, Type: "service.wake_failed", Stack: svc.Stack, Service: svc.Name, Message: why,
 			})

@@ -12,6 +12,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/state"
+	"orch/engine/volume"
 	"orch/engine/volume/drain"
 )
 
@@ -20,10 +21,10 @@ type Warnings struct {
 	// Open decrypts the value of a secret, given by id.
 	Open func(id string, sealed []byte) ([]byte, error)
 
-	reported map[string]time.Time  // by volume and message
-	late     map[string]lateBackup // by backup.Title
-	shared   map[string]time.Time  // when another writer was reported, by target
-	wakes    map[string]time.Time  // the last wake that has succeeded or was reported, by service
+	reported     map[string]time.Time  // by volume and message
+	late         map[string]lateBackup // by backup.Title
+	otherWriters map[string]time.Time  // when another writer was reported, by target
+	judgedWakes  map[string]time.Time  // the last wake that has succeeded or was reported, by service
 }
 
 const (
@@ -35,17 +36,21 @@ const (
 
 // Next returns the risks that are new since the last call, or have lasted for a day.
 func (w *Warnings) Next(v state.View, now time.Time) []*api.Event {
-	risks := slices.Concat(quorumAtRisk(v), unrenewed(v, now), w.ownCertificates(v, now), unusableVolumes(v))
-	all := slices.Concat(w.dueRisks(risks, now), w.lateBackups(v, now), w.sharedTargets(v, now), w.failedWakes(v, now))
+	risks := slices.Concat(
+		quorumAtRisk(v), unrenewedCertificates(v, now), w.ownCertificates(v, now), unusableVolumes(v),
+	)
+	all := slices.Concat(
+		w.risksToReport(risks, now), w.lateBackups(v, now), w.targetsWithOtherWriters(v, now), w.failedWakes(v, now),
+	)
 	for _, e := range all {
 		e.Time = timestamppb.New(now)
 	}
 	return all
 }
 
-// dueRisks returns those of the present risks that are to be reported now. It forgets the risks that are gone, so one
+// risksToReport returns the present risks that are to be reported now. It forgets the risks that are gone, so one
 // that returns is reported at once.
-func (w *Warnings) dueRisks(risks []*api.Event, now time.Time) (due []*api.Event) {
+func (w *Warnings) risksToReport(risks []*api.Event, now time.Time) (due []*api.Event) {
 	previous := w.reported
 	w.reported = map[string]time.Time{}
 	for _, e := range risks {
@@ -55,7 +60,7 @@ func (w *Warnings) dueRisks(risks []*api.Event, now time.Time) (due []*api.Event
 			continue
 		}
 		reportedAt := previous[key]
-		if isDue(reportedAt, now) {
+		if needsReport(reportedAt, now) {
 			reportedAt = now
 			due = append(due, e)
 		}
@@ -64,8 +69,8 @@ func (w *Warnings) dueRisks(risks []*api.Event, now time.Time) (due []*api.Event
 	return due
 }
 
-// isDue reports whether to report a risk now. reportedAt is the zero time for a new one.
-func isDue(reportedAt, now time.Time) bool { return now.Sub(reportedAt) >= remindAfter }
+// needsReport reports whether to report a risk now. reportedAt is the zero time for a new one.
+func needsReport(reportedAt, now time.Time) bool { return now.Sub(reportedAt) >= remindAfter }
 
 // quorumAtRisk reports that so many engines are down that the cluster can't lose another.
 func quorumAtRisk(v state.View) []*api.Event {
@@ -90,9 +95,9 @@ func quorumAtRisk(v state.View) []*api.Event {
 	return []*api.Event{{Scope: api.ScopeCluster, Type: "quorum.at_risk", Routine: allPlanned, Message: message}}
 }
 
-// unrenewed reports certificates for which half of the time to renew them is over.
+// unrenewedCertificates reports certificates for which half of the time to renew them is over.
 // One that is due for renewal 30 days before it expires is reported in its last 15 days.
-func unrenewed(v state.View, now time.Time) (all []*api.Event) {
+func unrenewedCertificates(v state.View, now time.Time) (all []*api.Event) {
 	for _, c := range v.Certificates() {
 		if c.RenewsAt == nil || c.UnusedSince != nil {
 			continue // no renewal is planned, or no route needs it
@@ -111,7 +116,8 @@ func unrenewed(v state.View, now time.Time) (all []*api.Event) {
 func (w *Warnings) ownCertificates(v state.View, now time.Time) (all []*api.Event) {
 	for _, svc := range v.RoutedServices() {
 		for _, r := range svc.Spec.GetRoutes() {
-			if end := w.endOf(v, svc.Stack, r); !end.IsZero() && end.Sub(now) < ownCertificateNotice {
+			end := w.ownCertificateExpiry(v, svc.Stack, r)
+			if !end.IsZero() && end.Sub(now) < ownCertificateNotice {
 				e := expiring(r.Host, end, fmt.Sprintf("give secret %q a new one", r.Certificate))
 				e.Stack = svc.Stack
 				all = append(all, e)
@@ -121,8 +127,8 @@ func (w *Warnings) ownCertificates(v state.View, now time.Time) (all []*api.Even
 	return all
 }
 
-// endOf returns when a route's own certificate expires, or zero if it has no valid one.
-func (w *Warnings) endOf(v state.View, stack string, r *api.RouteSpec) time.Time {
+// ownCertificateExpiry returns when a route's own certificate expires, or zero if it has no valid one.
+func (w *Warnings) ownCertificateExpiry(v state.View, stack string, r *api.RouteSpec) time.Time {
 	// The secret is the stack's or the cluster's, and the digest says which of its values the route uses.
 	for _, s := range slices.Concat(v.SecretValues(stack, r.Certificate), v.SecretValues("", r.Certificate)) {
 		if s.Digest != r.Digests[r.Certificate] {
@@ -143,4 +149,16 @@ func expiring(name string, end time.Time, advice string) *api.Event {
 		Scope: api.ScopeCluster, Type: "certificate.expiring",
 		Message: fmt.Sprintf("%s is valid until %s: %s", name, end.UTC().Format(time.RFC3339), advice),
 	}
+}
+
+// unusableVolumes reports data that tasks can't use, and that no change of its row has announced.
+func unusableVolumes(v state.View) (all []*api.Event) {
+	for _, row := range v.Volumes() {
+		switch d := volume.Diagnose(v, row); d.Condition {
+		case api.VolumeStranded, api.VolumeSplit, api.VolumeOutdated, api.VolumeMismatched:
+			all = append(all, volumeEvent(row, d.Condition, d.Problem+"; "+d.Advice))
+		default: // the row or its node has had an event
+		}
+	}
+	return all
 }
