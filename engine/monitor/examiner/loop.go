@@ -4,28 +4,18 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"maps"
-	"slices"
 	"sync/atomic"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/types/known/timestamppb"
-
 	"orch/engine/api"
 	"orch/engine/control/loop"
-	"orch/engine/monitor/event"
 	"orch/engine/monitor/problem"
-	"orch/engine/state"
 	"orch/internal/wake"
 )
 
 // Each round has three steps. The cluster is examined, unless the last examination is recent enough. A problem.Watch
 // decides which findings have lasted long enough to be raised, or have ended. Their rows are then stored, which causes
-// the events that webhooks get. A problem has been told once its event exists.
-//
-// The log may take no entries, for example because the leader's disk is full. The loop then creates the events itself,
-// and keeps the rows in `unstored` until the log works again.
+// the events that webhooks get.
 
 const (
 	// Interval is the pause between two examinations.
@@ -34,12 +24,6 @@ const (
 	restInterval = 30 * time.Second
 	// In a large cluster, these pauses grow with its size. An examination takes about a microsecond for each task.
 	intervalPerRow, restPerRow = 200 * time.Microsecond, 2 * time.Millisecond
-	// storeTimeout is how long the log may take to store problems. After that, they are told without it.
-	storeTimeout = 10 * time.Second
-	// retryInterval is the pause between attempts to store such problems after all. Each may take storeTimeout.
-	retryInterval = 30 * time.Second
-	// retryBatch is how many of them one attempt stores, so that its entry stays small.
-	retryBatch = 1000
 )
 
 // Loop examines the cluster while it runs, and stores the problems that last. Only the leader may run it.
@@ -68,16 +52,12 @@ func (l *Loop) Run(ctx context.Context, r *loop.Run) error {
 		watch    problem.Watch
 		checks   nodeChecks
 		last     = examination{at: time.Now()} // the first one waits for its pause, too
-		unstored = map[string]*api.Problem{}   // the rows that were told although the log didn't take them, by id
-		retried  time.Time                     // when storeLate was last called
+		problems = recorder{store: l.Store, note: l.Note, logger: l.Logger, unstored: map[string]*api.Problem{}}
 	)
 	// Post runs its function on this goroutine, so checks needs no lock.
 	r.Go(func() { l.checkNodes(ctx, func(c nodeChecks) { r.Post(func() { checks = c }) }) })
 	for r.Sleep(ctx, wake.Aligned(Interval)) {
-		if len(unstored) > 0 && time.Since(retried) >= retryInterval {
-			l.storeLate(ctx, unstored)
-			retried = time.Now()
-		}
+		problems.retryUnstored(ctx)
 		inputs := l.fingerprint(ctx, checks)
 		if time.Since(last.at) >= l.pause(inputs != last.inputs) {
 			at, err := l.examine(ctx, checks)
@@ -92,8 +72,8 @@ func (l *Loop) Run(ctx context.Context, r *loop.Run) error {
 			continue
 		}
 		// Without a new examination, the findings still hold, and the watch counts the time that they have lasted.
-		rows := watch.Next(l.Findings(), l.toldProblems(unstored), l.History, time.Now())
-		l.store(ctx, rows, unstored)
+		rows := watch.Next(l.Findings(), problems.rows(), l.History, time.Now())
+		problems.record(ctx, rows)
 	}
 	return nil
 }
@@ -131,76 +111,4 @@ func (l *Loop) examine(ctx context.Context, checks nodeChecks) (time.Time, error
 	found := evidence.Examine()
 	l.findings.Store(&found)
 	return evidence.Now, nil
-}
-
-// toldProblems returns the newest row of each problem, whether or not the log has taken it.
-func (l *Loop) toldProblems(unstored map[string]*api.Problem) (rows []*api.Problem) {
-	for _, row := range l.Store.View().Problems() {
-		if unstored[row.Id] == nil {
-			rows = append(rows, row)
-		}
-	}
-	return slices.AppendSeq(rows, maps.Values(unstored))
-}
-
-// store stores rows, which makes them events. If the log doesn't take them, it adds their events itself, and keeps the
-// rows in unstored. The next leader doesn't know of such rows, and may report their problems again.
-func (l *Loop) store(ctx context.Context, rows []*api.Problem, unstored map[string]*api.Problem) {
-	// The row of an ended problem is deleted by the next command, so a command without rows may still be needed.
-	if len(rows) == 0 && !slices.ContainsFunc(l.Store.View().Problems(), (*api.Problem).GetEnded) {
-		return
-	}
-	err := l.propose(ctx, rows)
-	if err == nil || ctx.Err() != nil { // an engine that no longer leads tells nothing
-		for _, row := range rows {
-			delete(unstored, row.Id)
-		}
-		return
-	}
-	if l.Store.View().Cluster().GetVersion() >= state.KeepsProblems { // with older engines, the refusal is expected
-		l.Logger.Warn("cannot store problems; the next leader may report them again", "error", err)
-	}
-	for _, row := range rows {
-		unstored[row.Id] = row
-		e := event.OfProblem(row)
-		e.Time = timestamppb.Now()
-		l.Note(e)
-	}
-}
-
-// storeLate tries again to store the rows that were told without the log, and removes them from unstored if it
-// succeeds. Otherwise the next leader wouldn't know of their alarms, and so would never end them.
-func (l *Loop) storeLate(ctx context.Context, unstored map[string]*api.Problem) {
-	for _, row := range l.Store.View().Problems() {
-		if proto.Equal(row, unstored[row.Id]) {
-			delete(unstored, row.Id) // its entry was only slow
-		}
-	}
-	var rows []*api.Problem
-	ids := slices.Sorted(maps.Keys(unstored))
-	for _, id := range ids[:min(len(ids), retryBatch)] {
-		// Storing the row causes its event a second time. Follows makes the webhooks that got the first one skip it.
-		row := proto.CloneOf(unstored[id])
-		row.FollowsType = event.OfProblem(row).Type
-		row.FollowsStack = row.Stack
-		rows = append(rows, row)
-	}
-	if len(rows) == 0 {
-		return
-	}
-	if err := l.propose(ctx, rows); err != nil {
-		return // store has logged why the log takes no entries
-	}
-	for _, row := range rows {
-		delete(unstored, row.Id)
-	}
-}
-
-func (l *Loop) propose(ctx context.Context, rows []*api.Problem) error {
-	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
-	defer cancel()
-	_, err := l.Store.Propose(ctx, &api.Command{
-		Time: timestamppb.Now(), Kind: &api.Command_ChangeProblems{ChangeProblems: &api.ChangeProblems{Problems: rows}},
-	})
-	return err
 }
