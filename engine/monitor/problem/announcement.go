@@ -12,8 +12,8 @@ import (
 // names node.down as its announcement, so a webhook that got that event skips the problem's. In the same way, node.up
 // later stands for the problem's end.
 
-// announcers has the types of the events that report a problem as soon as it begins.
-var announcers = map[Code][]string{
+// announcingTypes has the types of the events that report a problem as soon as it begins.
+var announcingTypes = map[Code][]string{
 	CodeNodeDown:              {"node.down"},
 	CodeRuntimeUnusable:       {"node.runtime_down"},
 	CodeEngineDamaged:         {"engine.damaged"},
@@ -34,8 +34,8 @@ var announcers = map[Code][]string{
 	CodeWebhookFailing: {"webhook.failed"},
 }
 
-// ends maps the type of such an event to the type of the event that takes it back.
-var ends = map[string]string{
+// endTypes maps the type of such an event to the type of the event that takes it back.
+var endTypes = map[string]string{
 	"node.down": "node.up", "node.runtime_down": "node.runtime_up", "engine.damaged": "engine.rejoined",
 	"alert.raised": "alert.ended", "volume.missing": "volume.found", "volume.unowned": "volume.adopted",
 	"backup.late": "backup.late_ended",
@@ -55,7 +55,7 @@ func indexEvents(history []*api.Event) eventIndex {
 			index[eventKey{e.Type, subjectID(e)}] = e
 		}
 		if e.Type == "volume.abandoned" { // the volume is no longer missing then, either
-			index[eventKey{ends["volume.missing"], subjectID(e)}] = e
+			index[eventKey{endTypes["volume.missing"], subjectID(e)}] = e
 		}
 	}
 	return index
@@ -87,12 +87,12 @@ func (index eventIndex) newest(eventType string, kind Kind, id string) *api.Even
 
 // announcement returns the event that has reported a problem, or nil.
 func (index eventIndex) announcement(f Finding, firstSeen time.Time) *api.Event {
-	for _, eventType := range announcers[f.Code] {
+	for _, eventType := range announcingTypes[f.Code] {
 		e := index.newest(eventType, f.Subject.Kind, f.Subject.ID)
 		if e == nil || firstSeen.Sub(e.Time.AsTime()) >= maxGap { // an older one is about an earlier occurrence
 			continue
 		}
-		end := index.newest(ends[eventType], f.Subject.Kind, f.Subject.ID)
+		end := index.newest(endTypes[eventType], f.Subject.Kind, f.Subject.ID)
 		stillHolds := end.GetTime().AsTime().Before(e.Time.AsTime()) // also if there is no end, or the type has none
 		if stillHolds {
 			return e
@@ -108,7 +108,7 @@ func (index eventIndex) announcement(f Finding, firstSeen time.Time) *api.Event 
 
 // endOf returns the event that has taken back the one that announced a problem, or nil.
 func (index eventIndex) endOf(row *api.Problem) *api.Event {
-	e := index.newest(ends[row.AnnouncedBy], Kind(row.SubjectKind), row.Subject)
+	e := index.newest(endTypes[row.AnnouncedBy], Kind(row.SubjectKind), row.Subject)
 	if e == nil || e.Time.AsTime().Before(row.BeganAt.AsTime()) {
 		return nil
 	}

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"orch/engine/api"
-	"orch/engine/spec"
 	"orch/engine/state"
 )
 
@@ -14,28 +13,40 @@ import (
 //
 // If node a is down, the findings about its services and volumes name it as their cause, and only the node's finding is
 // left in the result. A finding whose cause has no finding stays where it is.
-func fold(all []Finding) []Finding {
-	causes := map[Subject]*Finding{}
+func fold(all []Finding) (folded []Finding) {
+	causeIndex := map[Subject]int{}
 	for i, f := range all {
 		if f.mayExplainOthers() {
-			causes[f.Subject] = &all[i] // of several findings about one subject, the last one wins
+			causeIndex[f.Subject] = i // of several findings about one subject, the last one wins
 		}
 	}
+	consequences := map[int][]Finding{} // by the index of their cause
 	for _, f := range all {
-		if cause := causes[f.cause]; cause != nil {
-			cause.Consequences = append(cause.Consequences, f)
-			cause.Severity = max(cause.Severity, f.Severity)
+		if i, isExplained := causeIndex[f.cause]; isExplained {
+			consequences[i] = append(consequences[i], f)
 		}
+	}
+	for i, f := range all {
+		if _, isExplained := causeIndex[f.cause]; !isExplained {
+			folded = append(folded, f.withConsequences(consequences[i]))
+		}
+	}
+	return folded
+}
+
+// withConsequences attaches the findings that f explains, the worst first, and makes it at least as severe as they are.
+func (f Finding) withConsequences(all []Finding) Finding {
+	if len(all) == 0 {
+		return f
 	}
 	order := []Kind{KindService, KindVolume, KindBackup, KindNode} // what users notice comes first
-	for _, cause := range causes {
-		slices.SortStableFunc(cause.Consequences, func(a, b Finding) int {
-			return cmp.Or(cmp.Compare(b.Severity, a.Severity),
-				slices.Index(order, a.Subject.Kind)-slices.Index(order, b.Subject.Kind))
-		})
-	}
-	// This moves the elements that causes points to, so it has to come last.
-	return slices.DeleteFunc(all, func(f Finding) bool { return causes[f.cause] != nil })
+	slices.SortStableFunc(all, func(a, b Finding) int {
+		return cmp.Or(cmp.Compare(b.Severity, a.Severity),
+			slices.Index(order, a.Subject.Kind)-slices.Index(order, b.Subject.Kind))
+	})
+	f.Consequences = all
+	f.Severity = max(f.Severity, all[0].Severity)
+	return f
 }
 
 // mayExplainOthers reports whether a finding takes in the findings that name its subject as their cause.
@@ -47,41 +58,44 @@ func (f Finding) mayExplainOthers() bool {
 	return f.isCause || f.Code == CodeServiceUnready || f.Code == CodeServiceFailing
 }
 
-// downNode returns the first node that is down and matches, or the zero value.
-func (ev *Evidence) downNode(matches func(*api.Node) bool) Subject {
-	for _, n := range ev.Nodes {
-		if n.Status == api.NodeDown && matches(n) {
-			return subject(KindNode, n.Name)
+// outageCause returns a node that is down or has lost its Docker, if all tasks that a service lacks are on such nodes
+// and none has a fault of its own. It needs the tasks, as the service's reason only describes the first unready one.
+func (ev *Evidence) outageCause(svc *api.ServiceStatus, tasks []*api.Task) Subject {
+	// After a rollout that has failed, the service's state is that rollout's outcome.
+	if svc.Failed && svc.State != api.OutcomeRolledBack {
+		return Subject{} // it would stay failed once the node is back, whereas a rolled-back service would serve
+	}
+	explained := map[string]bool{} // the slots that are ready, or whose node has failed
+	var failedNodes []*api.Node
+	for _, t := range tasks {
+		switch {
+		case state.Ready(t):
+			explained[t.SlotId] = true
+		// This comes before hasOwnFault, which would take the agent's message about Docker for the task's own.
+		case ev.hasLostRuntime(t):
+			explained[t.SlotId] = true
+			failedNodes = append(failedNodes, ev.nodeByID(t.NodeId))
+		case hasOwnFault(t):
+			return Subject{}
+		case t.Unreachable && ev.nodeByID(t.NodeId).GetStatus() == api.NodeDown:
+			explained[t.SlotId] = true
+			failedNodes = append(failedNodes, ev.nodeByID(t.NodeId))
 		}
 	}
-	return Subject{}
+	if len(failedNodes) == 0 || len(explained) < int(svc.Want) {
+		return Subject{} // no node has failed, or some slot is unready for another reason
+	}
+	return subject(KindNode, failedNodes[0].Name) // a finding has only one cause
 }
 
-// nodeByID returns a node, or nil.
-func (ev *Evidence) nodeByID(id string) *api.Node {
-	if i := slices.IndexFunc(ev.Nodes, func(n *api.Node) bool { return n.Id == id }); i >= 0 {
-		return ev.Nodes[i]
-	}
-	return nil
+// hasLostRuntime reports whether a task's node is up, but can't see the task, as when Docker doesn't respond.
+func (ev *Evidence) hasLostRuntime(t *api.Task) bool {
+	return t.Status.GetUnobservedSince() != nil && ev.nodeByID(t.NodeId).GetStatus() == api.NodeUp
 }
 
-// awaitsReboot reports whether a stack lacks a task because an operator has drained its node to stop it.
-func (ev *Evidence) awaitsReboot(s *api.StackStatus) bool {
-	for _, svc := range s.Services {
-		for _, t := range ev.Tasks[spec.ServiceID(s.Stack, svc.Name)] {
-			if !state.Ready(t) && ev.mayAwaitStoppedNode(t) {
-				return true
-			}
-		}
-	}
-	return false
-}
-
-// mayAwaitStoppedNode reports whether a task is on a node that is drained with --stop. A task that has no node may be
-// waiting for any such node.
-func (ev *Evidence) mayAwaitStoppedNode(t *api.Task) bool {
-	if t.NodeId == "" {
-		return slices.ContainsFunc(ev.Nodes, (*api.Node).GetDrainStops)
-	}
-	return ev.nodeByID(t.NodeId).GetDrainStops()
+// hasOwnFault reports whether a task that isn't ready was already in trouble before its node failed, if that did. A
+// node that is down reports nothing, so a message such as a failed health check is from before.
+func hasOwnFault(t *api.Task) bool {
+	keepsFailing := t.Failures > 0 && t.Status.GetReadySince() == nil
+	return keepsFailing || t.Status.GetMessage() != ""
 }

@@ -26,5 +26,5 @@ func (ev *Evidence) examineCommits(add func(Finding)) {
 	problem := fmt.Sprintf("changes are waiting, and the leader has committed nothing for %s, "+
 		"so tasks that fail aren't replaced, and `orch ps` may be outdated",
 		ev.Info.CommitStall.AsDuration().Round(time.Second))
-	add(subject(KindCluster, "").finding(CodeCommitsStalled, problem, advice).criticalIf(true))
+	add(subject(KindCluster, "").finding(CodeCommitsStalled, problem, advice).critical())
 }

@@ -8,6 +8,7 @@
 package problem
 
 import (
+	"slices"
 	"time"
 
 	"orch/engine/api"
@@ -38,4 +39,22 @@ type Evidence struct {
 	Orphans []*api.VolumeStatus
 	// NetworkError is why the nodes could not be asked to check their networks.
 	NetworkError error
+}
+
+// downNode returns the first node that is down and matches, or the zero value.
+func (ev *Evidence) downNode(matches func(*api.Node) bool) Subject {
+	for _, n := range ev.Nodes {
+		if n.Status == api.NodeDown && matches(n) {
+			return subject(KindNode, n.Name)
+		}
+	}
+	return Subject{}
+}
+
+// nodeByID returns a node, or nil.
+func (ev *Evidence) nodeByID(id string) *api.Node {
+	if i := slices.IndexFunc(ev.Nodes, func(n *api.Node) bool { return n.Id == id }); i >= 0 {
+		return ev.Nodes[i]
+	}
+	return nil
 }

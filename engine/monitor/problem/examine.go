@@ -9,7 +9,7 @@ import (
 	"orch/engine/api"
 )
 
-// Examine returns all problems, those of the cluster first.
+// Examine returns all problems, the cluster's first.
 // Callers show them in this order, and sightingsOf relies on nodes coming before stacks.
 func (ev *Evidence) Examine() (all []Finding) {
 	add := func(f Finding) { all = append(all, f) }
@@ -68,7 +68,7 @@ func (ev *Evidence) examineVersions(add func(Finding)) {
 	}
 	problem := "they run different versions of orch: " + strings.Join(groups, "; ")
 	f := subject(KindCluster, "").finding(CodeMixedVersions, problem, "run `orch upgrade`")
-	add(f.called("nodes").plannedIf(true)) // an upgrade is probably under way
+	add(f.called("nodes").planned()) // an upgrade is probably under way
 }
 
 func (ev *Evidence) examineCertificates(add func(Finding)) {
@@ -94,5 +94,5 @@ func (ev *Evidence) examineWebhooks(add func(Finding)) {
 func NoLeader(info *api.InfoResponse) Finding {
 	problem := "it has no leader: " + cmp.Or(info.Reason, "the reason isn't known")
 	advice := "start the engines that are down; only if they are lost for good, see `orch cluster recover --help`"
-	return subject(KindCluster, "").finding(CodeNoLeader, problem, advice).criticalIf(true)
+	return subject(KindCluster, "").finding(CodeNoLeader, problem, advice).critical()
 }

@@ -9,7 +9,7 @@ import (
 // Finding is a problem. Its texts may hold what tasks or other operators wrote, so callers must escape them.
 type Finding struct {
 	Code     Code
-	Severity Severity // at least as high as that of each consequence
+	Severity Severity // at least as high as each consequence's
 	Subject  Subject
 	// About names the subject for people, as in "service shop/web".
 	About, Problem string
@@ -26,10 +26,10 @@ type Finding struct {
 	// PlannedNotice instead of Notice.
 	Planned bool
 
-	isCause  bool    // findings that name its subject as their cause are folded into it; see fold
-	isSilent bool    // it is listed, but causes no event, because another finding's event tells the same
-	cause    Subject // the node or service whose outage explains this finding, if any
-	part     string  // tells findings of one subject and code apart if they need different fixes
+	isCause      bool    // findings that name its subject as their cause are folded into it; see fold
+	hasNoEvent   bool    // it is only listed, because another finding's event tells the same
+	cause        Subject // the node or service whose outage explains this finding, if any
+	networkCheck string  // the kind of check that has failed; each is raised and ended on its own
 }
 
 // Title returns the heading under which Problem is shown.
@@ -101,10 +101,20 @@ func (s Subject) finding(code Code, problem, advice string) Finding {
 	return Finding{Code: code, Subject: s, About: about, Problem: problem, Fix: Fix{Advice: advice}}
 }
 
+func (f Finding) critical() Finding {
+	f.Severity = Critical
+	return f
+}
+
 func (f Finding) criticalIf(isCritical bool) Finding {
 	if isCritical {
 		f.Severity = Critical
 	}
+	return f
+}
+
+func (f Finding) planned() Finding {
+	f.Planned = true
 	return f
 }
 
@@ -148,7 +158,7 @@ func (f Finding) withEngineAdvice(status advised) Finding {
 		return f.withRemedy(RemedyVerifyBackup)
 	case api.AdviceRecoverVolume:
 		// A recovery is only advised if the volume's data is lost or out of reach.
-		return f.withRemedy(RemedyRecoverVolume).criticalIf(true)
+		return f.withRemedy(RemedyRecoverVolume).critical()
 	case api.AdviceInspectTasks:
 		return f.withLink(subject(KindStack, f.Subject.Stack))
 	case api.AdviceInspectVolume:

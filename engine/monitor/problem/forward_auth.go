@@ -34,12 +34,12 @@ func (ev *Evidence) examineForwardAuth(add func(Finding)) {
 			problem := fmt.Sprintf("its route %s admits nobody, because its forward_auth service %s is stopped",
 				route.Spec.Host+spec.RoutePath(route.Spec), authService)
 			advice := "run `" + startCommands[authService] + "`" + alternative
-			add(site.finding(CodeAuthStopped, problem, advice).criticalIf(true))
+			add(site.finding(CodeAuthStopped, problem, advice).critical())
 		}
 	}
 }
 
-// routesRunningFirst returns the routes that lead to services. Those of stopped services come last, because of two
+// routesRunningFirst returns the routes that lead to services. The routes of stopped services come last, because of two
 // equal routes, the running one gets the requests.
 func (ev *Evidence) routesRunningFirst(isStopped func(service string) bool) []*api.RouteStatus {
 	var running, stopped []*api.RouteStatus

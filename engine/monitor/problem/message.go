@@ -58,14 +58,13 @@ type bundler struct {
 	others      map[*api.Problem]int // how many other rows each lead speaks for
 }
 
-// addToClusterMessage decides what a webhook for all stacks hears of a row. If the row gets a FollowsType without a
-// FollowsStack, only such webhooks skip its event.
+// addToClusterMessage decides what a webhook for all stacks hears of a row.
 func (b *bundler) addToClusterMessage(row *api.Problem) {
 	switch {
 	case row.Caused: // a node's problem explains it, and the message about that is enough
-		row.FollowsType = b.eventType
+		b.hideFromClusterWebhooks(row)
 	case b.clusterLead != nil:
-		row.FollowsType = b.eventType
+		b.hideFromClusterWebhooks(row)
 		b.list(b.clusterLead, row)
 	case row.Stack == "":
 		b.clusterLead = row
@@ -83,8 +82,14 @@ func (b *bundler) addToStackMessage(row *api.Problem) {
 		return
 	}
 	b.list(lead, row)
-	// This may replace a link to the cluster's message. Webhooks for all stacks match the new link too, so they still
-	// skip the row.
+	b.hideFromAllWebhooks(row)
+}
+
+// hideFromClusterWebhooks makes a row follow an event without a stack, which only webhooks for all stacks get.
+func (b *bundler) hideFromClusterWebhooks(row *api.Problem) { row.FollowsType = b.eventType }
+
+// hideFromAllWebhooks makes a row follow an event of its own stack, which both kinds of webhooks get.
+func (b *bundler) hideFromAllWebhooks(row *api.Problem) {
 	row.FollowsType, row.FollowsStack = b.eventType, row.Stack
 }
 

@@ -40,7 +40,7 @@ func (ev *Evidence) examineNetworks(add func(Finding)) {
 		problem := fmt.Sprintf("a network check failed (%s)", check)
 		found := subject(KindNode, f.Node).finding(CodeNetworkFailing, problem,
 			"run `orch network check --from "+f.Node+"`").withDetail(f.Text)
-		found.part = f.What // each kind of check is raised and ended on its own
+		found.networkCheck = f.What
 		add(found)
 	}
 }

@@ -22,7 +22,7 @@ const restartAdvice = "check its host (with systemd: `systemctl status orch`), "
 
 // NodeDown returns the finding about a node that is down, without its consequences. No other finding says how to give
 // up the node's volumes, and this one only does once the node has been down for longer than a reboot takes. volumes may
-// include those of other nodes.
+// include other nodes' volumes.
 func NodeDown(n *api.Node, now time.Time, volumes ...*api.VolumeStatus) Finding {
 	problem := "it has been down for " + span.Coarse(now.Sub(n.StatusSince.AsTime())) +
 		", because it stopped sending heartbeats"
@@ -36,9 +36,7 @@ func NodeDown(n *api.Node, now time.Time, volumes ...*api.VolumeStatus) Finding 
 	} else if slices.ContainsFunc(volumes, func(v *api.VolumeStatus) bool { return v.Row.NodeId == n.Id }) {
 		advice += "; once it has been down for 5 minutes, `orch doctor` also says how to do without it and its volumes"
 	}
-	// As a cause, it takes in the findings about the node's services and volumes. If it is planned, its event comes
-	// later.
-	return subject(KindNode, n.Name).finding(CodeNodeDown, problem, advice).groupedByCode().criticalIf(true).asCause().
+	return subject(KindNode, n.Name).finding(CodeNodeDown, problem, advice).groupedByCode().critical().asCause().
 		plannedIf(drain.IsPlannedStop(n, n.LastOutage))
 }
 

@@ -45,7 +45,7 @@ func (ev *Evidence) examineRoles(s *api.StackStatus, svc *api.ServiceStatus, add
 		case len(r.Tasks) > 1 && r.Single:
 			problem := fmt.Sprintf("only one task should have the role %q, but %s have it; its traffic goes to %s",
 				r.Name, strings.Join(r.Tasks, " and "), r.Tasks[0])
-			add(service.finding(CodeRoleShared, problem, advice).withLink(service).criticalIf(true))
+			add(service.finding(CodeRoleShared, problem, advice).withLink(service).critical())
 		}
 	}
 }

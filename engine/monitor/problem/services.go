@@ -10,24 +10,24 @@ import (
 	"orch/engine/spec"
 )
 
-// examineService adds what is wrong with a service now. releaseFailed says that the stack's release has a finding.
-func (ev *Evidence) examineService(s *api.StackStatus, svc *api.ServiceStatus, releaseFailed bool, add func(Finding)) {
+// examineService adds what is wrong with a service now.
+func (ev *Evidence) examineService(s *api.StackStatus, svc *api.ServiceStatus, add func(Finding)) {
 	id := spec.ServiceID(s.Stack, svc.Name)
 	service := subject(KindService, id)
-	ev.examineOutage(s, svc, releaseFailed, add)
+	ev.examineOutage(s, svc, add)
 	for _, other := range slices.Sorted(maps.Keys(svc.Conflicts)) {
 		problem := fmt.Sprintf("service %s also has %s, so clients may reach the wrong one",
 			other, svc.Conflicts[other])
 		advice := fmt.Sprintf("unless %s gives it up, deploy %s without it, or run `orch stack stop %[2]s`",
 			other, s.Stack)
-		add(service.finding(CodeServiceConflict, problem, advice).withLink(service).criticalIf(true))
+		add(service.finding(CodeServiceConflict, problem, advice).withLink(service).critical())
 	}
 	// Clients are still served, so this counts as planned, which delays its event by PlannedNotice.
 	if svc.OnlyNode != "" {
 		problem := fmt.Sprintf("all of its %d tasks run on node %s, although other nodes could take some",
 			svc.Want, svc.OnlyNode)
 		add(service.finding(CodeServiceOnOneNode, problem, "run `orch rebalance "+s.Stack+"`").
-			withRemedy(RemedyRebalance).plannedIf(true))
+			withRemedy(RemedyRebalance).planned())
 	}
 	for _, symptom := range svc.Problems {
 		add(symptomFinding(service, symptom))
@@ -42,11 +42,11 @@ func (ev *Evidence) examineService(s *api.StackStatus, svc *api.ServiceStatus, r
 		} else if svc.Mode == api.ModeJob {
 			advice = "run `orch job history " + id + "`"
 		}
-		add(service.finding(CodeServiceWarning, warning, advice).withLink(service).criticalIf(isFailing(svc)))
+		add(service.finding(CodeServiceWarning, warning, advice).withLink(service).criticalIf(hasFailureState(svc)))
 	}
 }
 
-func isFailing(svc *api.ServiceStatus) bool {
+func hasFailureState(svc *api.ServiceStatus) bool {
 	return svc.State == api.ServiceFailing || svc.State == api.ServiceFailed
 }
 

@@ -2,9 +2,12 @@ package problem
 
 import (
 	"cmp"
+	"slices"
 
 	"orch/engine/api"
 	"orch/engine/control/status"
+	"orch/engine/spec"
+	"orch/engine/state"
 	"orch/internal/shellwords"
 )
 
@@ -13,12 +16,11 @@ func (ev *Evidence) examineStack(s *api.StackStatus, add func(Finding)) {
 	if ev.awaitsReboot(s) { // this covers all services of the stack, as they may need the one that is stopped
 		add = addAsPlanned(add)
 	}
-	releaseFailed := isHalted(s) || ev.hasUnresolvedFailure(s)
-	if releaseFailed {
+	if ev.hasReleaseFinding(s) {
 		add(ev.releaseFinding(s))
 	}
 	for _, svc := range s.Services {
-		ev.examineService(s, svc, releaseFailed, add)
+		ev.examineService(s, svc, add)
 		ev.examineRoles(s, svc, add)
 	}
 }
@@ -32,6 +34,10 @@ func addAsPlanned(add func(Finding)) func(Finding) {
 		}
 		add(f)
 	}
+}
+
+func (ev *Evidence) hasReleaseFinding(s *api.StackStatus) bool {
+	return isHalted(s) || ev.hasUnresolvedFailure(s)
 }
 
 // isHalted reports whether a stack's newest release waits for an operator.
@@ -80,4 +86,25 @@ func releaseCause(stack string, r *api.Release) Subject {
 		}
 	}
 	return Subject{}
+}
+
+// awaitsReboot reports whether a stack lacks a task because an operator has drained its node to stop it.
+func (ev *Evidence) awaitsReboot(s *api.StackStatus) bool {
+	for _, svc := range s.Services {
+		for _, t := range ev.Tasks[spec.ServiceID(s.Stack, svc.Name)] {
+			if !state.Ready(t) && ev.mayAwaitStoppedNode(t) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// mayAwaitStoppedNode reports whether a task is on a node that is drained with --stop. A task that has no node may be
+// waiting for any such node.
+func (ev *Evidence) mayAwaitStoppedNode(t *api.Task) bool {
+	if t.NodeId == "" {
+		return slices.ContainsFunc(ev.Nodes, (*api.Node).GetDrainStops)
+	}
+	return ev.nodeByID(t.NodeId).GetDrainStops()
 }

@@ -71,7 +71,7 @@ func (ev *Evidence) examineDrain(n *api.Node, volumes []*api.VolumeStatus, add f
 	default:
 		return // the node isn't being drained
 	}
-	add(f.withRemedy(RemedyActivateNode).plannedIf(true)) // an operator is at work, so the event can wait longer
+	add(f.withRemedy(RemedyActivateNode).planned()) // an operator is at work, so the event can wait longer
 }
 
 // examineAgentAge adds a finding if a node has volumes, but its agent is too old to watch them.

@@ -78,9 +78,9 @@ func (w *Watch) observe(found []Finding, open map[string]*api.Problem, now time.
 	}
 	for id := range open {
 		if w.tracked[id] == nil {
-			// An earlier leader has raised it, and this one hasn't seen it. It counts as gone from now on.
-			// lastSeen is just before now, because raise takes lastSeen == now to mean that the problem is present.
-			w.tracked[id] = &trackedProblem{firstSeen: now, lastSeen: now.Add(-time.Nanosecond), endDelay: Notice}
+			// An earlier leader has raised it, and this one hasn't seen it.
+			justGone := now.Add(-time.Nanosecond)
+			w.tracked[id] = &trackedProblem{firstSeen: now, lastSeen: justGone, endDelay: Notice}
 		}
 		w.tracked[id].wasRaised = true
 	}
@@ -96,25 +96,12 @@ func (w *Watch) observe(found []Finding, open map[string]*api.Problem, now time.
 func (w *Watch) raise(open map[string]*api.Problem, events eventIndex, now time.Time) (rows []*api.Problem) {
 	var candidates []candidate
 	for id, t := range w.tracked {
-		if !t.lastSeen.Equal(now) {
-			continue // it is gone at the moment
-		}
-		c := candidate{id: id, stack: t.Subject.Stack}
-		// A planned problem is raised once if it takes too long. Any other is raised again whenever it gets worse.
-		// t.unreported is for how long it has been there without a row, or worse than its row says.
-		// A silent problem isn't raised, because another one's event tells the same.
-		if t.Planned {
-			c.isDue = open[id] == nil && !t.isSilent && now.Sub(t.firstSeen) >= PlannedNotice
-		} else {
-			c.isDue = t.unreported >= Notice
-			c.mayJoin = t.unreported >= joinNotice
-		}
-		candidates = append(candidates, c)
+		candidates = append(candidates, candidate{id, t.Subject.Stack, t.raiseTiming(open[id], now)})
 	}
-	for _, id := range batch(candidates) {
+	for _, id := range chooseBatch(candidates) {
 		t := w.tracked[id]
 		rows = append(rows, t.raisedRow(open[id], events))
-		t.unreported = 0
+		t.unreportedFor = 0
 	}
 	return bundle(rows, api.ProblemRaised)
 }
@@ -125,12 +112,12 @@ func (t *trackedProblem) raisedRow(previous *api.Problem, events eventIndex) *ap
 	row := &api.Problem{
 		Id: t.id(), Code: string(t.Code), Level: t.Severity.String(), SubjectKind: string(t.Subject.Kind),
 		Subject: t.Subject.ID, Stack: t.Subject.Stack, Text: strings.ReplaceAll(text, "\n", "; "),
-		Fix: t.Advice, BeganAt: cmp.Or(previous.GetBeganAt(), timestamppb.New(t.firstSeen)), Caused: t.isCaused,
+		Fix: t.Advice, BeganAt: cmp.Or(previous.GetBeganAt(), timestamppb.New(t.firstSeen)), Caused: t.isCausedByNode,
 	}
 	if previous != nil {
 		// Caused keeps a row from the webhooks that hear about its node instead. Once they have had an alarm for the
 		// row itself, it stays unset, so that they also hear of its end.
-		row.Caused = t.isCaused && previous.Caused
+		row.Caused = t.isCausedByNode && previous.Caused
 		return row
 	}
 	// If an event such as node.down has told the news, the webhooks that got it skip the event of this row.
@@ -145,15 +132,9 @@ func (t *trackedProblem) raisedRow(previous *api.Problem, events eventIndex) *ap
 func (w *Watch) end(open map[string]*api.Problem, events eventIndex, now time.Time) (rows []*api.Problem) {
 	var candidates []candidate
 	for id, row := range open {
-		t := w.tracked[id]
-		goneFor := now.Sub(t.lastSeen) // t.endDelay is Notice, or longer for a problem that flaps
-		candidates = append(candidates, candidate{
-			id: id, stack: row.Stack,
-			isDue:   goneFor >= t.endDelay || events.endOf(row) != nil,
-			mayJoin: goneFor >= t.endDelay-earlyEnd,
-		})
+		candidates = append(candidates, candidate{id, row.Stack, w.tracked[id].endTiming(row, events, now)})
 	}
-	for _, id := range batch(candidates) {
+	for _, id := range chooseBatch(candidates) {
 		endEvent := events.endOf(open[id])
 		rows = append(rows, endedRow(open[id], endEvent))
 		if endEvent != nil {
@@ -179,31 +160,31 @@ func endedRow(open *api.Problem, endEvent *api.Event) *api.Problem {
 
 // candidate is a problem that might be raised, or ended, now.
 type candidate struct {
-	id      string
-	stack   string // empty: it concerns the whole cluster, as a node's problem does
-	isDue   bool
-	mayJoin bool // it may come early, in order to share a message with one that is due
+	id     string
+	stack  string // empty: it concerns the whole cluster, as a node's problem does
+	timing timing
 }
 
-// batch returns the ids of the candidates that are due, and of those that may join them and may have the same cause.
-// Two problems may have the same cause if they are of the same stack. A cluster-wide one may be the cause of all.
-func batch(candidates []candidate) (ids []string) {
-	dueStacks := map[string]bool{}
+// chooseBatch returns the ids of the candidates whose time has come, and of those that may join them and may have the
+// same cause. Two problems may have the same cause if they are of the same stack. A cluster-wide one may be the cause
+// of all.
+func chooseBatch(candidates []candidate) (ids []string) {
+	stacksWithMessage := map[string]bool{}
 	hasClusterWide := false
 	for _, c := range candidates {
-		if c.isDue {
-			dueStacks[c.stack] = true
+		if c.timing == rightNow {
+			stacksWithMessage[c.stack] = true
 		}
-		if c.stack == "" && (c.isDue || c.mayJoin) {
+		if c.stack == "" && c.timing != notYet {
 			hasClusterWide = true
 		}
 	}
-	if len(dueStacks) == 0 {
+	if len(stacksWithMessage) == 0 {
 		return nil
 	}
 	for _, c := range candidates {
-		isRelated := hasClusterWide || dueStacks[c.stack]
-		if c.isDue || (c.mayJoin && isRelated) {
+		isRelated := hasClusterWide || stacksWithMessage[c.stack]
+		if c.timing == rightNow || (c.timing == onlyWithOthers && isRelated) {
 			ids = append(ids, c.id)
 		}
 	}
