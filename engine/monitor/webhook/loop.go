@@ -1,7 +1,6 @@
 package webhook
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,21 +13,21 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/control/loop"
-	"orch/engine/monitor/trace"
 	"orch/engine/security/seal"
 	"orch/internal/post"
 	"orch/internal/wake"
 )
 
 // Each webhook has a goroutine that reads the engine's recent events. An event has two positions. Its number only
-// counts within this engine's memory, and is what Since takes. Its Index is that of the log entry that caused it, or 0
-// if none did. After a delivery, the index is stored in the webhook's row, so a new leader continues from there. If the
+// counts within this engine's memory, and is what Since takes. Its Index identifies the log entry that caused it.
+// After a delivery, the index is stored in the webhook's row, so a new leader continues from there. If the
 // leader fails between the two, the event is sent twice.
 
 // Loop sends events to webhooks while it runs. Only the leader may run it.
 type Loop struct {
 	Store loop.Store
-	// Since returns the events from a number on, that of the next one, and a channel that is closed when it comes.
+	// Since returns the events from a number on, the number of the next one, and a channel that is closed when it
+	// comes.
 	Since func(from uint64) (events []*api.Event, next uint64, more <-chan struct{})
 	// Note, if set, gets an event for each one that a webhook has missed.
 	Note   func(*api.Event)
@@ -46,6 +45,11 @@ const (
 	firstPause, maxPause = time.Second, 5 * time.Minute
 	// giveUpAfter is the age at which an event is dropped that a webhook didn't accept.
 	giveUpAfter = time.Hour
+)
+
+const (
+	notInLog   = 0 // the Index of an event that no log entry has caused
+	noProgress = 0 // as an index to store, it leaves the stored one as it is
 )
 
 // Run runs the loop until ctx ends.
@@ -115,28 +119,27 @@ func (l *Loop) serve(ctx context.Context, h *api.Webhook) {
 
 // isNew reports whether an event has yet to be offered to a webhook.
 func isNew(h *api.Webhook, e *api.Event, isBacklog bool) bool {
-	if e.Index == 0 {
-		// It isn't in the log, so nothing records whether it was sent. An older one may have been, so it is
-		// skipped.
+	if e.Index == notInLog {
+		// Nothing records whether it was sent. An older one may have been, so it is skipped.
 		return !isBacklog
 	}
 	// h is the row from when serve began. That is enough, because serve reads each event only once.
 	return e.Index > h.Index
 }
 
-// completedIndex returns the index of the log entry that a webhook is done with once it has got an event. It returns 0
-// if that entry has caused further events for the webhook, which a new leader would otherwise skip. The events of an
-// entry are added at once, so they are adjacent in one result of Since.
+// completedIndex returns the index of the log entry that a webhook is done with once it has got an event. It returns
+// noProgress if that entry has caused further events for the webhook, which a new leader would otherwise skip. The
+// events of an entry are added at once, so they are adjacent in one result of Since.
 func completedIndex(h *api.Webhook, sent *api.Event, later []*api.Event) uint64 {
-	if sent.Index == 0 {
-		return 0
+	if sent.Index == notInLog {
+		return noProgress
 	}
 	for _, e := range later {
 		if e.Index != sent.Index {
 			break
 		}
 		if Wants(h, e) {
-			return 0
+			return noProgress
 		}
 	}
 	return sent.Index
@@ -162,7 +165,7 @@ func (l *Loop) deliver(ctx context.Context, h *api.Webhook, e *api.Event) error 
 			return err
 		}
 		if !reported { // `orch webhook ls` says why nothing comes
-			l.storeProgress(ctx, h.Name, 0, err)
+			l.storeProgress(ctx, h.Name, noProgress, err)
 			reported = true
 		}
 		if !wake.Sleep(ctx, pause) {
@@ -171,7 +174,7 @@ func (l *Loop) deliver(ctx context.Context, h *api.Webhook, e *api.Event) error 
 	}
 }
 
-// storeProgress stores the result of a delivery, and up to which log entry a webhook has got unless index is 0.
+// storeProgress stores the result of a delivery, and up to which log entry a webhook has got.
 func (l *Loop) storeProgress(ctx context.Context, name string, index uint64, failed error) {
 	m := &api.MarkWebhook{Name: name, Index: index}
 	if failed != nil {
@@ -184,39 +187,3 @@ func (l *Loop) storeProgress(ctx context.Context, name string, index uint64, fai
 		l.Logger.Warn("cannot store how far a webhook has got: it may get events again", "webhook", name, "error", err)
 	}
 }
-
-// Send sends an event once. Errors don't contain the URL, which may have a token.
-func (l *Loop) Send(ctx context.Context, h *api.Webhook, e *api.Event) error {
-	if l.Store.View().IsRehearsal() {
-		return fmt.Errorf("%w: this cluster is a rehearsal, which sends no webhooks", post.ErrRefused)
-	}
-	e = withAffectedServices(l.Store.View(), h, e)
-	if h.Job != "" {
-		return l.runJob(ctx, h, e)
-	}
-	address, err := l.address(h)
-	if err != nil {
-		return fmt.Errorf("%w: cannot read the URL: %w", post.ErrRefused, err)
-	}
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	v := l.Store.View()
-	format := cmp.Or(h.Format, Format(address.Hostname()))
-	client := l.clientFor(h)
-	if format == api.FormatOTLP { // without a release, it is an empty request
-		return post.Traces(ctx, client, address.String(), trace.Release(v, e.Stack, e.Release))
-	}
-	if query := address.Query(); format == api.FormatDiscord && !query.Has("wait") {
-		query.Set("wait", "true") // or Discord doesn't report that it failed to save the message
-		address.RawQuery = query.Encode()
-	}
-	body := Body(format, h.Template, v.Cluster().GetName(), e)
-	return post.Send(ctx, client, address.String(), "application/json", body)
-}
-
-// Seal returns a webhook's URL as the state keeps it.
-func Seal(key seal.Key, name, address string) ([]byte, error) {
-	return key.Seal(sealName(name), []byte(address))
-}
-
-func sealName(name string) string { return "webhook/" + name }

@@ -13,10 +13,48 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/engine/api"
+	"orch/engine/monitor/trace"
 	"orch/engine/security/outbound"
+	"orch/engine/security/seal"
 	"orch/engine/state"
 	"orch/internal/post"
 )
+
+// Send sends an event once. Errors don't contain the URL, which may have a token.
+func (l *Loop) Send(ctx context.Context, h *api.Webhook, e *api.Event) error {
+	if l.Store.View().IsRehearsal() {
+		return fmt.Errorf("%w: this cluster is a rehearsal, which sends no webhooks", post.ErrRefused)
+	}
+	e = withAffectedServices(l.Store.View(), h, e)
+	if h.Job != "" {
+		return l.runJob(ctx, h, e)
+	}
+	address, err := l.address(h)
+	if err != nil {
+		return fmt.Errorf("%w: cannot read the URL: %w", post.ErrRefused, err)
+	}
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	v := l.Store.View()
+	format := cmp.Or(h.Format, Format(address.Hostname()))
+	client := l.clientFor(h)
+	if format == api.FormatOTLP { // without a release, it is an empty request
+		return post.Traces(ctx, client, address.String(), trace.Release(v, e.Stack, e.Release))
+	}
+	if query := address.Query(); format == api.FormatDiscord && !query.Has("wait") {
+		query.Set("wait", "true") // or Discord doesn't report that it failed to save the message
+		address.RawQuery = query.Encode()
+	}
+	body := Body(format, h.Template, v.Cluster().GetName(), e)
+	return post.Send(ctx, client, address.String(), "application/json", body)
+}
+
+// Seal returns a webhook's URL as the state keeps it.
+func Seal(key seal.Key, name, address string) ([]byte, error) {
+	return key.Seal(sealName(name), []byte(address))
+}
+
+func sealName(name string) string { return "webhook/" + name }
 
 // address returns a webhook's own URL, or the current value of its secret. Errors don't contain it.
 func (l *Loop) address(h *api.Webhook) (*url.URL, error) {
