@@ -10,12 +10,11 @@ import (
 )
 
 // A policy is asked up to two questions: how many tasks it wants for the measured load, and how many it would want
-// without tasks and load. An answer above 0 to the second is a demand, which keeps a service awake or wakes it. For
-// example, a worker whose policy probes a full queue has a demand although it gets no requests. Only an external wish
-// can be a demand, which is a wish for which the policy has read a probe or the clock.
+// without tasks and load. An answer above 0 to the second keeps a service awake or wakes it. For example, a worker
+// whose policy probes a full queue stays awake although it gets no requests.
 
 // cpuFloor is the start of the reason that the library's by_cpu gives when it returns 1 without any load. That task is
-// only meant for services that nothing could wake, so it is no demand. The text has to be compared, because each
+// only meant for services that nothing could wake, so it keeps none awake. The text has to be compared, because each
 // release keeps its own copy of the library, and older copies mark this case in no other way.
 const cpuFloor = "0 CPUs at "
 
@@ -35,8 +34,8 @@ type asker struct {
 	run    rollout.Strategy
 	probe  func(*api.Probe) *api.Sample
 
-	probed     []string // see Wish.Probed
-	lacksValue bool     // a probe has failed
+	probed          []string // see Wish.Probed
+	lastProbeFailed bool     // a call of the policy ends at such a probe
 }
 
 // loadKind says what load a call of a policy is shown.
@@ -52,21 +51,21 @@ func (a *asker) wish(in *api.ScaleInput) Wish {
 		return a.withoutLoad(in)
 	}
 	w := a.call(in, measuredLoad)
-	// The policy by_requests only looks at requests, so it never has a demand.
-	mayHaveDemand := a.sit.Sleeps() && a.sit.Spec.Policy != spec.ByRequests
-	if w.Failed || !mayHaveDemand {
+	// The policy by_requests only looks at requests, so it wants no task without them.
+	mayKeepAwake := a.sit.Sleeps() && a.sit.Spec.Policy != spec.ByRequests
+	if w.Failed || !mayKeepAwake {
 		return w
 	}
 	hasRequests := api.MeanLoad(in.Load.Requests, api.LoadInterval) != 0
-	if hasRequests && !w.IsExternal {
+	if hasRequests && !w.ReadsProbeOrClock {
 		return w // the requests keep the service awake, and the policy has seen nothing else
 	}
 	idle := a.withoutLoad(in)
 	if idle.Failed {
 		// The policy can't say what it wants without load, so its ordinary wish has to do.
-		w.IsDemand = w.IsExternal && w.Count > 0
+		w.KeepsAwake = w.ReadsProbeOrClock && w.Count > 0
 	} else {
-		w.IsDemand = idle.IsDemand
+		w.KeepsAwake = idle.KeepsAwake
 	}
 	return w
 }
@@ -81,7 +80,7 @@ func (a *asker) withoutLoad(current *api.ScaleInput) Wish {
 	}}
 	w := a.call(in, noLoad)
 	// A policy that fails although its probes work may have divided by the count, so it gets another try with one task.
-	if w.Failed && !a.lacksValue {
+	if w.Failed && !a.lastProbeFailed {
 		in.Count, in.Ready = 1, 1
 		w = a.call(in, noLoad)
 	}
@@ -89,10 +88,10 @@ func (a *asker) withoutLoad(current *api.ScaleInput) Wish {
 		return w
 	}
 	isCPUFloor := w.Count == 1 && strings.HasPrefix(w.Reason, cpuFloor)
-	if !w.IsExternal || isCPUFloor {
+	if !w.ReadsProbeOrClock || isCPUFloor {
 		w.Count, w.Reason = 0, ""
 	}
-	w.IsDemand = w.Count > 0
+	w.KeepsAwake = w.Count > 0
 	return w
 }
 
@@ -109,7 +108,7 @@ func (a *asker) call(in *api.ScaleInput, load loadKind) Wish {
 		return a.runProbe(p)
 	})
 	// callPolicy only knows whether the policy has read the clock.
-	w.IsExternal = w.IsExternal || hasExternalProbe
+	w.ReadsProbeOrClock = w.ReadsProbeOrClock || hasExternalProbe
 	return w
 }
 
@@ -130,7 +129,6 @@ func (a *asker) runProbe(p *api.Probe) *api.Sample {
 		}
 	}
 	sample := a.probe(p)
-	// A call of the policy ends at the first probe without a value, so the last probe tells whether one has failed.
-	a.lacksValue = sample == nil || sample.Value == nil
+	a.lastProbeFailed = sample == nil || sample.Value == nil
 	return sample
 }

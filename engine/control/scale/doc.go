@@ -11,8 +11,4 @@
 //
 // Waking for a request or a dependent needs no Scaler, as it must not wait for the next interval: see Wakes. The
 // package is pure.
-//
-// A wish is the count that a policy returns. A demand is a wish for tasks even without any load, such as for a full
-// queue or for business hours: it keeps a service from sleeping, and wakes it. A count is held while it may not follow
-// the wish. A service is entered while an operator has a tunnel to one of its tasks.
 package scale

@@ -17,8 +17,8 @@ type Reading struct {
 	Requests        float64 // per second
 	InFlight, Queue float64 // requests at the end of the interval
 	CPUs            float64 // CPU seconds per second
-	// Silent is the name of a node that didn't report, so that the load may be higher.
-	Silent string
+	// SilentNode is the name of a node that didn't report, so that the load may be higher.
+	SilentNode string
 }
 
 // history is the load of the last hour. Its lists only grow at their ends, so parts of them may be shared.

@@ -30,17 +30,17 @@ func PolicyOf(v state.View, svc *api.Service) Policy {
 	return Policy{svc.Id, svc.Spec.Autoscale, v.Bundle(r.GetBundleHash()), r.GetParamsJson()}
 }
 
-// Wish is the result of a policy. The zero value is that of a policy that wasn't asked.
+// Wish is the result of a policy. The zero value stands for a policy that wasn't asked.
 type Wish struct {
 	Count  int32
 	Reason string // the policy's own, or why it failed
 	Failed bool
 	Values map[string]float64 // of its probes, by ProbeKeys
-	// IsExternal is set if it depends on the clock or on a probe, and so may change while the service has no load.
-	IsExternal bool
-	// IsDemand is set if a service that may sleep is to have tasks even without any load.
-	IsDemand bool
-	Probed   []string // ids of the other services that its probes connect to
+	// ReadsProbeOrClock means that it may change while the service has no load.
+	ReadsProbeOrClock bool
+	// KeepsAwake is set if a service that may sleep is to have tasks even without any load.
+	KeepsAwake bool
+	Probed     []string // ids of the other services that its probes connect to
 }
 
 // callPolicy runs a policy once. Like an alert's function, it is replayed for each probe whose value it needs.
@@ -62,7 +62,7 @@ func callPolicy(p Policy, in *api.ScaleInput, run rollout.Strategy, probe func(*
 			// All ops after the journal's OpBegin are probes.
 			return Wish{
 				Count: op.Count, Reason: firstLine(op.Reason), Values: probeValues(q.Journal[1:]),
-				IsExternal: op.During != "", // it is set if the policy has looked at the clock
+				ReadsProbeOrClock: op.During != "", // it is set if the policy has looked at the clock
 			}
 		case op.Kind != api.OpCheck:
 			return failure("it returned no count: %s", cmp.Or(op.Reason, op.Kind))

@@ -34,7 +34,7 @@ func disturb(d *driver, r *rand.Rand) {
 	case 1:
 		d.at.NotUp = text
 	case 2:
-		d.reading.Silent = text
+		d.reading.SilentNode = text
 	case 3:
 		d.at.IsPinned = is
 	case 4:
@@ -90,7 +90,8 @@ func TestNoPolicyBreaksTheRules(t *testing.T) {
 				continue
 			}
 			seen[c.Kind]++
-			check(at.NotDown == "" && d.reading.Silent == "" && now.Sub(elected) >= 10*time.Second, "down while held")
+			check(at.NotDown == "" && d.reading.SilentNode == "" && now.Sub(elected) >= 10*time.Second,
+				"down while held")
 			check(c.To > 0 || d.unready == 0, "it hides a fault")
 			if c.Kind == api.ScaleSleep {
 				check(now.After(usedAt) && now.Sub(usedAt) >= a.SleepAfter.AsDuration(), "it is in use")

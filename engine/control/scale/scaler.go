@@ -9,48 +9,26 @@ import (
 	"orch/internal/span"
 )
 
-// A count rises at once, but only falls to the highest wish of the last down_after, which is called the floor. For
-// example, with a down_after of 5 minutes, the policy wishes for 8 tasks until 12:00, for 5 until 12:02, and then for
-// 3. The count falls to 5 at 12:05, and to 3 at 12:07. Scaler.peaks has the wishes that this needs.
-//
-// Three things delay a lower count further:
-//
-//   - A hold, such as a pin, a release or a new leader (see whyHeld), restarts down_after. To that end, restartDelays
-//     records the current count as if the policy had wished for it.
-//   - A node that doesn't report its load pauses down_after.
-//   - An operator's tunnel keeps the count for up to maxEnteredHold, while down_after runs on.
-//
-// Sleep has its own timer, and takes the count straight to 0. In each interval, callers call Observe and then Decide.
-
 // settleTime is how long a new leader watches the load before a count may fall.
 const settleTime = 10 * time.Second
 
-// maxEnteredHold is how long operators' tunnels delay a lower count. A forgotten one must not keep a peak for good.
-const maxEnteredHold = time.Hour
+// maxTunnelHold is how long operators' tunnels delay a lower count. A forgotten one must not keep a peak for good.
+const maxTunnelHold = time.Hour
 
-// Scaler decides the count of one service. What it remembers only delays changes, so a new leader starts with the zero
-// value. It belongs to one goroutine.
+// Scaler decides the count of one service. The count rises at once, falls after down_after, and goes straight to 0
+// after sleep_after. What a Scaler remembers only delays changes, so a new leader starts with the zero value. It
+// belongs to one goroutine.
 type Scaler struct {
 	history history
 	reading Reading   // the newest
 	started time.Time // of the first Observe
-	// usedAt is the last time at which the service was in use, or there was another reason for it not to sleep.
-	usedAt     time.Time
-	demandedAt time.Time // of the last demand: a wish for tasks even without any load
-	// tunnelHoldStart is the time of the last decision in which no tunnel stood in the way of a lower count. The first
-	// decisions set it: during settleTime, the floor is never below the count, so no tunnel is in the way.
-	tunnelHoldStart time.Time
-	// failingSince is when the policy began to fail; it is zero while the policy works.
-	failingSince time.Time
-	probed       []string // ids of the other services that the probes of the last wish connect to
-	// peaks has the wishes of the last down_after that are higher than all later wishes, oldest first. So their counts
-	// fall, and the first is the floor. They include the counts that restartDelays records during a hold.
-	peaks []peak
-}
+	wishes  recentWishes
 
-type peak struct {
-	count int32
-	at    time.Time
+	sleepTimerStart  time.Time // when it was last in use, or had another reason not to sleep
+	keptAwakeAt      time.Time // of the last wish that KeepsAwake
+	tunnelTimerStart time.Time // of the last decision in which no tunnel stood in the way of a lower count
+	failingSince     time.Time // zero while the policy works
+	probed           []string  // ids of the other services that the probes of the last wish connect to
 }
 
 // Decision is what a Scaler has decided.
@@ -63,39 +41,32 @@ type Decision struct {
 
 // Observe records the load of the interval that ends now. A service without tasks has the zero Reading.
 func (s *Scaler) Observe(sit Situation, r Reading, now time.Time) {
-	if s.started.IsZero() {
-		s.started = now
-	} else if r.Silent != "" {
-		s.pauseDownAfter(now.Sub(s.history.until)) // until is still the time of the previous Observe
-	}
-	// The history still ends with the previous interval. If the service had no tasks then, it may just have woken, and
-	// sleep_after has to start now: the time in which it slept must not count as time without use.
-	wasWithoutTasks := s.history.endsWithoutTasks()
-	if r.Requests+r.InFlight > 0 || wasWithoutTasks {
-		s.usedAt = now
-	}
+	sincePrevious := now.Sub(s.history.until)
+	mayHaveJustWoken := s.history.endsWithoutTasks()
 	s.reading = r
 	s.history.add(sit, r, now)
-	s.restartDelays(sit, now) // Decide does this too, but isn't called while a slow policy runs
-}
 
-// pauseDownAfter keeps the last d, during which a node was silent, from counting for down_after. Silent nodes are too
-// common in a large cluster to restart down_after. sleep_after isn't paused, because the node's counters will show
-// later whether it had requests.
-func (s *Scaler) pauseDownAfter(d time.Duration) {
-	for i := range s.peaks {
-		s.peaks[i].at = s.peaks[i].at.Add(d)
+	if s.started.IsZero() {
+		s.started = now
+	} else if r.SilentNode != "" {
+		// Silent nodes are too common in a large cluster to restart down_after, so they only pause it. sleep_after runs
+		// on, because the node's counters will show later whether it had requests.
+		s.wishes.prolong(sincePrevious)
 	}
+	if r.Requests+r.InFlight > 0 || mayHaveJustWoken { // the time in which it slept isn't time without use
+		s.sleepTimerStart = now
+	}
+	s.restartDelays(sit, now) // Decide does this too, but isn't called while a slow policy runs
 }
 
 // restartDelays restarts down_after and sleep_after if the situation calls for that. Calling it twice does no harm.
 func (s *Scaler) restartDelays(sit Situation, now time.Time) {
 	isHeld := s.whyHeld(sit, now) != ""
 	if isHeld { // the load may be wrong, so down_after starts afterwards
-		s.recordWish(sit.Count, sit.Spec, now)
+		s.wishes.add(sit.Count, now, sit.downAfter())
 	}
-	if isHeld || sit.keepsATask() { // it keeps one while it is unhealthy, needed, probed or has a tunnel
-		s.usedAt = now
+	if isHeld || sit.mustKeepATask() {
+		s.sleepTimerStart = now
 	}
 }
 
@@ -122,83 +93,84 @@ func (s *Scaler) Load(sit Situation, w Wish) *api.Load {
 func (s *Scaler) Decide(sit Situation, w Wish, now time.Time) Decision {
 	d := Decision{Alert: s.alertChange(sit, w, now)}
 	s.probed = w.Probed
-	if w.IsDemand {
-		s.demandedAt = now
+	if w.KeepsAwake {
+		s.keptAwakeAt = now
 	}
 	// A service that sleeps or is pinned at 0 doesn't follow wishes. At most, it is woken.
 	if sit.Count == 0 && (sit.Sleeps() || sit.IsPinned) {
 		// Both delays start over when it gets tasks again.
-		s.usedAt = now
-		s.peaks = nil
+		s.sleepTimerStart = now
+		s.wishes = recentWishes{}
 		d.Scale = wakeForPolicy(sit, w)
 		return d
 	}
 	s.restartDelays(sit, now)
-	if s.maySleep(sit, w, now) {
-		// The last use counts for sleep_after. The policy's last demand counts for down_after, like any other wish.
-		d.SleepsAt = span.Later(s.usedAt.Add(sit.sleepAfter()), s.demandedAt.Add(sit.Spec.DownAfter.AsDuration()))
+	if s.isUnused(sit, w, now) {
+		// The last use counts for sleep_after. A wish to stay awake counts for down_after, like any other.
+		d.SleepsAt = span.Later(s.sleepTimerStart.Add(sit.sleepAfter()), s.keptAwakeAt.Add(sit.downAfter()))
 	}
-	want := boundedCount(sit, w)
-	// This has to follow restartDelays, which raises the floor during a hold. It also runs if the count is going to
-	// stay or rise, because each wish counts for later floors.
-	floor, holdReason := s.updateFloor(sit, want, now)
+	next := s.followWish(sit, boundedCount(sit, w), now)
 	switch {
 	case !d.SleepsAt.IsZero() && !now.Before(d.SleepsAt):
 		d.Scale = sleep(sit)
-	case want == sit.Count:
-		return d
-	// A pin is the only hold that also keeps the count from rising.
-	case sit.IsPinned:
-		d.Held = holdReason
-	case want > sit.Count && sit.NotUp != "": // more tasks would only wait for room, too
-		d.Held = sit.NotUp
-	case want > sit.Count:
-		d.Scale = s.change(sit, w, want)
-	// From here on, the wish is below the count.
-	case floor < sit.Count:
-		d.Scale = s.change(sit, w, floor)
-	case holdReason != "":
-		d.Held = holdReason
+	case next.count != sit.Count:
+		d.Scale = s.change(sit, w, next.count)
 	default:
-		d.Held = "the count only falls to the highest wish of the last " + span.Format(sit.Spec.DownAfter.AsDuration())
+		d.Held = next.whyUnchanged
 	}
 	return d
 }
 
-// maySleep reports whether the service is unused now, so that it sleeps if it stays that way.
-func (s *Scaler) maySleep(sit Situation, w Wish, now time.Time) bool {
-	if !sit.Sleeps() || sit.keepsATask() || s.whyHeld(sit, now) != "" {
+// nextCount is how far a count follows a wish.
+type nextCount struct {
+	count        int32
+	whyUnchanged string // set if it stays although the wish differs
+}
+
+// followWish records a wish, and returns the count that it leads to now.
+func (s *Scaler) followWish(sit Situation, want int32, now time.Time) nextCount {
+	highestWish := s.wishes.add(want, now, sit.downAfter())
+	isTunnelInTheWay := sit.HasTunnel && highestWish < sit.Count
+	if !isTunnelInTheWay {
+		s.tunnelTimerStart = now
+	}
+	stay := func(why string) nextCount { return nextCount{sit.Count, why} }
+	whyHeld := s.whyHeld(sit, now)
+	switch {
+	case want == sit.Count:
+		return nextCount{count: want}
+	case sit.IsPinned:
+		return stay(whyHeld)
+	case want > sit.Count && sit.NotUp != "": // more tasks would only wait for room, too
+		return stay(sit.NotUp)
+	case want > sit.Count:
+		return nextCount{count: want}
+
+	// From here on, the wish is below the count.
+	case whyHeld != "":
+		return stay(whyHeld)
+	case isTunnelInTheWay && now.Sub(s.tunnelTimerStart) < maxTunnelHold:
+		return stay("an operator is connected to one of its tasks")
+	case s.reading.SilentNode != "": // the real load may be higher
+		return stay(fmt.Sprintf("node %s doesn't report its load", s.reading.SilentNode))
+	case highestWish >= sit.Count:
+		return stay("the count only falls to the highest wish of the last " + span.Format(sit.downAfter()))
+	default:
+		return nextCount{count: highestWish}
+	}
+}
+
+// isUnused reports whether the service will go to sleep if everything stays as it is now.
+func (s *Scaler) isUnused(sit Situation, w Wish, now time.Time) bool {
+	if !sit.Sleeps() || sit.mustKeepATask() || s.whyHeld(sit, now) != "" {
 		return false
 	}
 	// If a policy with a probe has failed, nobody knows whether there is work, such as in a queue.
-	mayHaveWork := w.IsDemand || (w.Failed && w.IsExternal)
+	mayHaveWork := w.KeepsAwake || (w.Failed && w.ReadsProbeOrClock)
 	if mayHaveWork {
 		return false
 	}
-	return s.reading.Silent == "" && s.reading.Requests+s.reading.InFlight == 0
-}
-
-// updateFloor records a wish, and returns the lowest count to which the service may fall now. why is "" unless
-// something other than down_after holds the count.
-func (s *Scaler) updateFloor(sit Situation, want int32, now time.Time) (floor int32, why string) {
-	s.recordWish(want, sit.Spec, now)
-	floor = s.peaks[0].count
-	why = s.whyHeld(sit, now) // restartDelays has then recorded the current count as a wish
-
-	isTunnelInTheWay := sit.IsEntered && floor < sit.Count
-	if !isTunnelInTheWay {
-		s.tunnelHoldStart = now
-	} else if now.Sub(s.tunnelHoldStart) < maxEnteredHold {
-		floor = sit.Count
-		why = "an operator is connected to one of its tasks"
-	}
-	if s.reading.Silent != "" { // the real load may be higher
-		floor = max(floor, sit.Count)
-		if why == "" {
-			why = fmt.Sprintf("node %s doesn't report its load", s.reading.Silent)
-		}
-	}
-	return floor, why
+	return s.reading.SilentNode == "" && s.reading.Requests+s.reading.InFlight == 0
 }
 
 // boundedCount returns the count that a wish amounts to within min and max. A failed policy keeps the current one.
@@ -208,7 +180,7 @@ func boundedCount(sit Situation, w Wish) int32 {
 	}
 	lowest := sit.Spec.Min
 	// A service that sleeps only loses its last task by going to sleep, and one without a policy has no wish for 0.
-	if sit.Sleeps() || sit.Spec.Policy == "" || sit.keepsATask() {
+	if sit.Sleeps() || sit.Spec.Policy == "" || sit.mustKeepATask() {
 		lowest = max(lowest, 1)
 	}
 	return min(max(w.Count, lowest), sit.Spec.Max)
@@ -225,18 +197,6 @@ func (s *Scaler) whyHeld(sit Situation, now time.Time) string {
 		return "the leader has only just started to measure the load"
 	}
 	return ""
-}
-
-// recordWish adds a wish to s.peaks. It drops the earlier wishes that aren't higher, or are older than down_after.
-// Afterwards, s.peaks is never empty.
-func (s *Scaler) recordWish(count int32, a *api.AutoscaleSpec, now time.Time) {
-	for len(s.peaks) > 0 && s.peaks[len(s.peaks)-1].count <= count {
-		s.peaks = s.peaks[:len(s.peaks)-1]
-	}
-	s.peaks = append(s.peaks, peak{count, now})
-	for len(s.peaks) > 1 && now.Sub(s.peaks[0].at) > a.DownAfter.AsDuration() {
-		s.peaks = s.peaks[1:]
-	}
 }
 
 func (s *Scaler) change(sit Situation, w Wish, to int32) *api.SetScale {

@@ -86,14 +86,14 @@ func TestRules(t *testing.T) {
 		worker    = func(d *driver) { d.at.Spec.Min, d.at.GetsRequests = 0, false }
 		database  = all(worker, func(d *driver) { d.at.IsDependency, d.at.Spec.Policy, d.at.Count = true, "", 1 })
 		fails     = func(d *driver) { d.wish = scale.Wish{Failed: true, Reason: "oops"} }
-		demands   = func(d *driver) { d.wish = scale.Wish{Count: 5, IsDemand: true} }
+		demands   = func(d *driver) { d.wish = scale.Wish{Count: 5, KeepsAwake: true} }
 		releasing = func(d *driver) { d.at.NotDown = "a rollout" }
 		released  = func(d *driver) { d.at.NotDown = "" }
 		pinned    = func(d *driver) { d.at.IsPinned = true }
 		sick      = func(d *driver) { d.unready = 1 }
 		slow      = func(d *driver) { d.isSlow = true }
 		quick     = func(d *driver) { d.isSlow = false }
-		silent    = load(scale.Reading{Silent: "n2"})
+		silent    = load(scale.Reading{SilentNode: "n2"})
 		request   = load(scale.Reading{Requests: 0.5})
 		quiet     = load(scale.Reading{})
 	)
@@ -141,7 +141,7 @@ func TestRules(t *testing.T) {
 			script{0: all(sleeper, fails)}, []string{"10s alert true: oops", "1m48s sleep 0"}, "",
 		},
 		"a failing probe keeps it awake": {
-			script{0: all(sleeper, fails, func(d *driver) { d.wish.IsExternal = true })},
+			script{0: all(sleeper, fails, func(d *driver) { d.wish.ReadsProbeOrClock = true })},
 			[]string{"10s alert true: oops"}, "",
 		},
 		"a demand keeps it awake for down_after, and wakes it": {
@@ -153,8 +153,8 @@ func TestRules(t *testing.T) {
 			[]string{"10s sleep 0", "1m40s wake 1"}, "",
 		},
 		"not down until an operator has left": {
-			script{0: all(wish(1), func(d *driver) { d.at.IsEntered = true }), 300: func(d *driver) {
-				d.at.IsEntered = false
+			script{0: all(wish(1), func(d *driver) { d.at.HasTunnel = true }), 300: func(d *driver) {
+				d.at.HasTunnel = false
 			}},
 			[]string{"5m0s policy 1"}, "",
 		},
@@ -212,7 +212,7 @@ func TestRules(t *testing.T) {
 
 func TestAnOperatorHoldsTheCountForAnHourAndTheLastTaskForGood(t *testing.T) {
 	d := newDriver()
-	d.at.Spec.Min, d.at.GetsRequests, d.at.IsEntered, d.wish.Count = 0, false, true, 0
+	d.at.Spec.Min, d.at.GetsRequests, d.at.HasTunnel, d.wish.Count = 0, false, true, 0
 	d.until(600)
 	require.Equal(t, "an operator is connected to one of its tasks", d.last.Held)
 	d.until(3 * 3600)

@@ -36,7 +36,7 @@ type Situation struct {
 	NotDown, NotUp string
 
 	// The state doesn't have the rest, so the caller of SituationOf adds it.
-	IsEntered bool   // an operator has a tunnel to one of its tasks, or is opening one
+	HasTunnel bool   // an operator has a tunnel to one of its tasks, or is opening one
 	ProbedBy  string // id of a service whose policy probes it; see Probers
 }
 
@@ -148,9 +148,8 @@ func ReportingNodes(v state.View) []*api.Node {
 	})
 }
 
-// Sleeps reports whether the service goes to sleep when it is unused, to be woken by a request or a dependent. It
-// doesn't say whether the service is asleep now; IsAsleep does. A service with a min of 0 that nothing could wake
-// doesn't sleep: its count is 0 only when its policy wishes for that.
+// Sleeps reports whether the service goes to sleep when it is unused, to be woken by a request or a dependent.
+// A service with a min of 0 that nothing could wake never sleeps: its count is 0 only when its policy wishes for that.
 func (sit Situation) Sleeps() bool {
 	return sit.Spec.Min == 0 && (sit.GetsRequests || sit.IsDependency)
 }
@@ -168,12 +167,13 @@ func (sit Situation) AsksPolicy() bool {
 	return true
 }
 
-// IsAsleep reports whether the service Sleeps and has no tasks now.
+// IsAsleep reports whether the service can sleep, and has no tasks now.
 func (sit Situation) IsAsleep() bool { return sit.Count == 0 && sit.Sleeps() }
 
-// keepsATask reports whether the count may not fall to 0. For a service that isn't healthy, that would hide the fault.
-func (sit Situation) keepsATask() bool {
-	isInUse := sit.IsNeeded || sit.IsEntered || sit.ProbedBy != ""
+// mustKeepATask reports whether the count may not fall to 0. For a service that isn't healthy, that would hide the
+// fault.
+func (sit Situation) mustKeepATask() bool {
+	isInUse := sit.IsNeeded || sit.HasTunnel || sit.ProbedBy != ""
 	isUnhealthy := sit.Ready < sit.Count || sit.IsFailing
 	return isInUse || isUnhealthy
 }
@@ -186,3 +186,5 @@ func (sit Situation) sleepAfter() time.Duration {
 	}
 	return sit.Spec.SleepAfter.AsDuration()
 }
+
+func (sit Situation) downAfter() time.Duration { return sit.Spec.DownAfter.AsDuration() }

@@ -40,7 +40,7 @@ func wakeForPolicy(sit Situation, w Wish) *api.SetScale {
 	switch {
 	case sit.IsPinned:
 		return nil
-	case w.IsDemand:
+	case w.KeepsAwake:
 		return Wake(sit.Service, phrase.Quote(w.Reason)).GetSetScale()
 	case sit.ProbedBy != "":
 		return Wake(sit.Service, phrase.ScaleProbed(sit.ProbedBy)).GetSetScale()

@@ -21,27 +21,29 @@ import (
 //  3. decide has the Scaler judge the wish, and proposes the result in the background.
 //
 // While step 2 or 3 runs in the background, the service is busy, and later polls only take step 1. The state may change
-// between the steps, so finishPolicy looks at it again. A service is "entered" while an operator has a tunnel to it.
+// between the steps, so finishPolicy looks at it again.
 
 // retryAfter is the pause after a policy that was slow and has failed. One that hangs would keep a CPU busy otherwise.
 const retryAfter = 10 * time.Second
 
-// enteredFor is how long a sign of a tunnel counts. It bridges the time until the node reports the tunnel, and the gaps
-// between the tunnels of one command.
-const enteredFor = 2 * api.LoadInterval
+// tunnelGrace is how long a sign of a tunnel counts. It bridges the time until the node reports the tunnel, and the
+// gaps between the tunnels of one command.
+const tunnelGrace = 2 * api.LoadInterval
 
 // policyRun is a run of a service's policy. The zero value stands for a policy that wasn't asked.
 type policyRun struct {
-	release   uint64 // that the policy is from
-	wish      scale.Wish
-	isSuspect bool      // a call was slow or has failed, so the next run uses the process for suspect policies
-	validTill time.Time // the wish stands in for further runs until then
-	isFinal   bool      // it does so for as long as the service sleeps, as nothing that it depends on can change
+	release          uint64 // that the policy is from
+	wish             scale.Wish
+	wasSlowOrFailed  bool
+	retryAt          time.Time // the policy doesn't run again before then
+	lastsWhileAsleep bool      // nothing that the wish depends on can change until the service wakes
 }
+
+func (run policyRun) wasAsked() bool { return run.release != 0 }
 
 // isReusable reports whether the wish of a run still applies, so that the policy needn't run again.
 func (run policyRun) isReusable(sit scale.Situation, now time.Time) bool {
-	return now.Before(run.validTill) || (run.isFinal && sit.IsAsleep())
+	return now.Before(run.retryAt) || (run.lastsWhileAsleep && sit.IsAsleep())
 }
 
 // observe records the load of all services, and starts the decisions that follow from it.
@@ -53,8 +55,8 @@ func (l *Loop) observe(ctx context.Context, r *loop.Run, p poll) {
 	l.probers = scale.Probers{}
 	for id, s := range l.services {
 		l.probers.Add(v, id, &s.scaler)
-		if p.entered[id] {
-			s.enteredAt = time.Now()
+		if p.hasTunnel[id] {
+			s.tunnelSeenAt = time.Now()
 		}
 	}
 	for _, polled := range p.services {
@@ -65,53 +67,47 @@ func (l *Loop) observe(ctx context.Context, r *loop.Run, p poll) {
 // observeService records the load of one service, and starts its decision. polled is the service as it was when the
 // poll began. l.mu is held.
 func (l *Loop) observeService(ctx context.Context, r *loop.Run, v state.View, polled *api.Service, p poll) {
-	s := l.known(polled)
+	s := l.lookUp(polled)
 	svc := v.Service(polled.Id)
 	if s == nil || !isScaled(v, svc) {
 		return
 	}
-	// It got tasks during the poll, so the nodes weren't asked about it. The meter only notes that it had none then.
-	if state.Replicas(polled) == 0 && state.Replicas(svc) > 0 {
+	var reading scale.Reading
+	if state.Replicas(polled) > 0 {
+		hadBaseline := s.meter.hasBaseline()
+		reading = s.meter.read(p.counters(v, polled))
+		reading.SilentNode = p.silentNode
+		if !hadBaseline {
+			return // a rate needs two polls
+		}
+	} else { // the nodes weren't asked about it
 		s.meter.noteNoTasks(state.IsAsleep(polled), p.at)
-		return
+		if state.Replicas(svc) > 0 {
+			return // it got tasks during the poll, so its load is unknown
+		}
 	}
-	reading, hasBaseline := s.measure(v, polled, p) // the poll measured polled, but the decision is about svc
-	if !hasBaseline {
-		return // a rate needs two polls
-	}
-	sit := l.situate(v, svc, p.at)
+	sit := l.situationOf(v, svc, p.at)
 	s.scaler.Observe(sit, reading, p.at)
-	s.load = s.scaler.Load(sit, s.last.wish)
-	if s.last.release != svc.Release || !sit.AsksPolicy() {
-		s.last = policyRun{} // that wish is from a policy which no longer applies
+	s.load = s.scaler.Load(sit, s.lastRun.wish)
+	if s.lastRun.release != svc.Release || !sit.AsksPolicy() {
+		s.lastRun = policyRun{} // that wish is from a policy which no longer applies
 	}
 	if s.isBusy {
 		return // the previous round's policy or decision hasn't finished
 	}
-	if sit.AsksPolicy() && !s.last.isReusable(sit, p.at) {
+	if sit.AsksPolicy() && !s.lastRun.isReusable(sit, p.at) {
 		l.startPolicy(ctx, r, s, v, svc, sit)
 	} else {
 		l.decide(ctx, r, s, sit)
 	}
 }
 
-// situate returns the situation of a service that the loop knows. l.mu is held.
-func (l *Loop) situate(v state.View, svc *api.Service, now time.Time) scale.Situation {
+// situationOf returns the situation of a service that the loop knows. l.mu is held.
+func (l *Loop) situationOf(v state.View, svc *api.Service, now time.Time) scale.Situation {
 	sit := scale.SituationOf(v, svc, now)
 	sit.ProbedBy = l.probers[svc.Id]
-	sit.IsEntered = now.Sub(l.known(svc).enteredAt) < enteredFor
+	sit.HasTunnel = now.Sub(l.lookUp(svc).tunnelSeenAt) < tunnelGrace
 	return sit
-}
-
-// measure returns the load of a service in a poll, and false if the poll has only set the baseline.
-func (s *service) measure(v state.View, svc *api.Service, p poll) (scale.Reading, bool) {
-	if state.Replicas(svc) == 0 {
-		s.meter.noteNoTasks(state.IsAsleep(svc), p.at)
-		return scale.Reading{}, true
-	}
-	reading, ok := s.meter.read(p.counters(v, svc))
-	reading.Silent = p.silent
-	return reading, ok
 }
 
 // startPolicy runs the policy of a service in the background, and then decides. l.mu is held.
@@ -120,7 +116,7 @@ func (l *Loop) startPolicy(
 ) {
 	s.isBusy = true
 	input := s.scaler.Input(asked)
-	calls := &policyCalls{ctx: ctx, lanes: l.lanes, wasSuspect: s.last.isSuspect}
+	calls := &policyCalls{ctx: ctx, lanes: l.lanes, wasSuspect: s.lastRun.wasSlowOrFailed}
 	cachedProbe := func(p *api.Probe) *api.Sample {
 		return s.values.sample(p, input.Load.Until.AsTime(), func() *api.Sample {
 			return l.Probe(ctx, rollout.ProbeOf{Probe: p, Service: svc.Id, Tasks: scale.ServingTasks(v, svc.Id)})
@@ -128,12 +124,10 @@ func (l *Loop) startPolicy(
 	}
 	r.Go(func() {
 		wish := scale.Ask(scale.PolicyOf(v, svc), asked, input, calls, cachedProbe)
-		run := policyRun{release: svc.Release, wish: wish, isSuspect: calls.wasSlow || calls.hasFailed}
-		// An external wish depends on the clock or a probe, so it may change without any load. For a sleeping service,
-		// Ask turns every other wish into 0.
-		run.isFinal = asked.IsAsleep() && !wish.IsExternal && !wish.Failed
+		run := policyRun{release: svc.Release, wish: wish, wasSlowOrFailed: calls.wasSlow || calls.hasFailed}
+		run.lastsWhileAsleep = asked.IsAsleep() && !wish.ReadsProbeOrClock && !wish.Failed
 		if calls.wasSlow && calls.hasFailed {
-			run.validTill = time.Now().Add(retryAfter)
+			run.retryAt = time.Now().Add(retryAfter)
 		}
 		r.Post(func() { l.finishPolicy(ctx, r, s, asked, run) })
 	})
@@ -146,24 +140,24 @@ func (l *Loop) finishPolicy(ctx context.Context, r *loop.Run, s *service, asked 
 	s.isBusy = false
 	// If a release has come meanwhile, the next observeService drops this wish. It is still used once below, provided
 	// that the count and the settings of autoscale are the same.
-	s.last = run
+	s.lastRun = run
 	v := l.Store.View()
 	svc := v.Service(asked.Service)
 	// The service may have been stopped or removed meanwhile, or even created again with the same id.
-	if !isScaled(v, svc) || l.known(svc) != s {
+	if !isScaled(v, svc) || l.lookUp(svc) != s {
 		return
 	}
 	// A wish for another count or other settings is outdated, so the decision is left to the next round.
-	if sit := l.situate(v, svc, time.Now()); sit.Count == asked.Count && proto.Equal(sit.Spec, asked.Spec) {
+	if sit := l.situationOf(v, svc, time.Now()); sit.Count == asked.Count && proto.Equal(sit.Spec, asked.Spec) {
 		l.decide(ctx, r, s, sit)
 	}
 }
 
 // decide commits what follows from the last wish, in the background. l.mu is held.
 func (l *Loop) decide(ctx context.Context, r *loop.Run, s *service, sit scale.Situation) {
-	d := s.scaler.Decide(sit, s.last.wish, time.Now())
+	d := s.scaler.Decide(sit, s.lastRun.wish, time.Now())
 	s.decision = d
-	s.load = s.scaler.Load(sit, s.last.wish) // a new wish has new values of probes
+	s.load = s.scaler.Load(sit, s.lastRun.wish) // a new wish has new values of probes
 	if d.Scale == nil && d.Alert == nil {
 		return
 	}
@@ -185,24 +179,5 @@ func (l *Loop) propose(ctx context.Context, service string, c *api.Command) {
 	c.Time = timestamppb.Now()
 	if _, err := l.Store.Propose(ctx, c); err != nil && ctx.Err() == nil {
 		l.Logger.Warn("cannot store a decision of autoscaling; it is repeated", "service", service, "error", err)
-	}
-}
-
-// describe adds what only the leader knows to a response.
-func (s *service) describe(out *api.GetScalingResponse, history bool) {
-	out.Now = s.load
-	out.Reason = s.last.wish.Reason
-	out.Held = s.decision.Held
-	// Releases are numbered from 1. A final wish is left out, as it is only the 0 of a service that sleeps.
-	wasAsked := s.last.release != 0
-	if wasAsked && !s.last.wish.Failed && !s.last.isFinal {
-		out.Wish = proto.Int32(s.last.wish.Count)
-	}
-	if !s.decision.SleepsAt.IsZero() && out.Scale.Count > 0 {
-		out.SleepsAt = timestamppb.New(s.decision.SleepsAt)
-	}
-	if history {
-		out.Load = s.scaler.History()
-		out.Values = s.values.history(out.Load.Until.AsTime())
 	}
 }

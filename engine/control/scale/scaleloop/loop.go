@@ -9,6 +9,9 @@ import (
 	"sync"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
 	"orch/engine/api"
 	"orch/engine/control/loop"
 	"orch/engine/control/rollout"
@@ -42,13 +45,13 @@ type service struct {
 	values  probeValues // has its own mutex, as policies use it in the background
 
 	// The mutex of the Loop guards the rest.
-	meter     meter
-	scaler    scale.Scaler
-	load      *api.Load // nil: not measured yet
-	isBusy    bool      // its policy runs, or a decision is being committed
-	last      policyRun
-	decision  scale.Decision
-	enteredAt time.Time // when an operator last had a tunnel to it, or asked for one
+	meter        meter
+	scaler       scale.Scaler
+	load         *api.Load // nil: not measured yet
+	isBusy       bool      // its policy runs, or a decision is being committed
+	lastRun      policyRun
+	decision     scale.Decision
+	tunnelSeenAt time.Time // when an operator last had a tunnel to it, or asked for one
 }
 
 // Run runs the loop until ctx ends.
@@ -117,7 +120,7 @@ func (l *Loop) track(all []*api.Service) {
 	defer l.mu.Unlock()
 	tracked := make(map[string]*service, len(all))
 	for _, svc := range all {
-		s := l.known(svc)
+		s := l.lookUp(svc)
 		if s == nil {
 			s = &service{created: svc.CreatedAt.AsTime()}
 		}
@@ -126,8 +129,8 @@ func (l *Loop) track(all []*api.Service) {
 	l.services = tracked
 }
 
-// known returns what is known about a service, or nil. l.mu is held.
-func (l *Loop) known(svc *api.Service) *service {
+// lookUp returns what is known about a service, or nil. l.mu is held.
+func (l *Loop) lookUp(svc *api.Service) *service {
 	if s := l.services[svc.Id]; s != nil && s.created.Equal(svc.CreatedAt.AsTime()) {
 		return s
 	}
@@ -139,7 +142,7 @@ func (l *Loop) NoteEntered(service string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if s := l.services[service]; s != nil {
-		s.enteredAt = time.Now()
+		s.tunnelSeenAt = time.Now()
 	}
 }
 
@@ -151,8 +154,26 @@ func (l *Loop) Describe(svc *api.Service, history bool) *api.GetScalingResponse 
 	}}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if s := l.known(svc); s != nil && s.load != nil {
+	if s := l.lookUp(svc); s != nil && s.load != nil {
 		s.describe(out, history)
 	}
 	return out
+}
+
+// describe adds what only the leader knows to a response.
+func (s *service) describe(out *api.GetScalingResponse, history bool) {
+	out.Now = s.load
+	out.Reason = s.lastRun.wish.Reason
+	out.Held = s.decision.Held
+	// A wish that lasts while the service sleeps is always 0, and not worth showing.
+	if s.lastRun.wasAsked() && !s.lastRun.wish.Failed && !s.lastRun.lastsWhileAsleep {
+		out.Wish = proto.Int32(s.lastRun.wish.Count)
+	}
+	if !s.decision.SleepsAt.IsZero() && out.Scale.Count > 0 {
+		out.SleepsAt = timestamppb.New(s.decision.SleepsAt)
+	}
+	if history {
+		out.Load = s.scaler.History()
+		out.Values = s.values.history(out.Load.Until.AsTime())
+	}
 }

@@ -30,9 +30,9 @@ type taskCPU struct {
 // meter turns the counters of a service into rates. It divides each increase by the time in which it has built up, so
 // a node that was silent adds its mean rate, not its backlog. It is pure, and its zero value knows nothing.
 type meter struct {
-	nodes   map[string]time.Time // when they last answered, by id
-	proxies map[process]counter  // of arrivals
-	tasks   map[string]counter   // of CPU seconds, by id
+	answeredAt map[string]time.Time // by node id
+	arrivals   map[process]counter
+	cpuSeconds map[string]counter // by task id
 	// sleptAt is the last time at which the service was seen asleep; zero: it has been read since.
 	sleptAt time.Time
 }
@@ -69,17 +69,19 @@ func (m *meter) noteNoTasks(isAsleep bool, now time.Time) {
 	}
 }
 
-// read returns the load since the last call. It returns false if the counters are only the baseline for the next one.
-func (m *meter) read(c counters) (r scale.Reading, ok bool) {
-	hasWoken := !m.sleptAt.IsZero()
-	// A sleep is a baseline too, as the service had no requests during it.
-	hasBaseline := m.nodes != nil || hasWoken
-	if m.nodes == nil {
-		m.nodes = map[string]time.Time{}
-		m.proxies = map[process]counter{}
-		m.tasks = map[string]counter{}
+// hasBaseline reports whether the next read can compute rates. A sleep counts too, as it had no requests.
+func (m *meter) hasBaseline() bool { return m.answeredAt != nil || m.wasAsleep() }
+
+func (m *meter) wasAsleep() bool { return !m.sleptAt.IsZero() }
+
+// read returns the load since the last call, and keeps the counters as the baseline for the next one.
+func (m *meter) read(c counters) (r scale.Reading) {
+	if m.answeredAt == nil {
+		m.answeredAt = map[string]time.Time{}
+		m.arrivals = map[process]counter{}
+		m.cpuSeconds = map[string]counter{}
 	}
-	if hasWoken {
+	if m.wasAsleep() {
 		m.skipSleep()
 	}
 	for _, load := range c.loads {
@@ -90,23 +92,23 @@ func (m *meter) read(c counters) (r scale.Reading, ok bool) {
 	for _, t := range c.tasks {
 		r.CPUs += m.cpuRate(t, c.at)
 	}
-	// m.nodes and m.sleptAt change last, because arrivalRate needs their earlier values.
+
 	for node := range c.answered {
-		m.nodes[node] = c.at
+		m.answeredAt[node] = c.at
 	}
 	m.sleptAt = time.Time{}
 	m.forget(c.at)
-	return r, hasBaseline
+	return r
 }
 
 // skipSleep dates the last readings to the end of the sleep, so that the requests since then aren't averaged over the
 // whole sleep. No request can have come earlier, as it would have woken the service.
 func (m *meter) skipSleep() {
-	for node := range m.nodes {
-		m.nodes[node] = m.sleptAt
+	for node := range m.answeredAt {
+		m.answeredAt[node] = m.sleptAt
 	}
-	for p, c := range m.proxies {
-		m.proxies[p] = counter{c.value, m.sleptAt}
+	for p, c := range m.arrivals {
+		m.arrivals[p] = counter{c.value, m.sleptAt}
 	}
 }
 
@@ -115,15 +117,15 @@ func (m *meter) skipSleep() {
 func (m *meter) arrivalRate(load nodeLoad, now time.Time) float64 {
 	p := process{load.node, load.Proxy}
 	arrived := counter{float64(load.Arrivals), now}
-	old, isKnown := m.proxies[p]
-	m.proxies[p] = arrived
-	answeredAt, hasAnswered := m.nodes[load.node]
+	old, isKnown := m.arrivals[p]
+	m.arrivals[p] = arrived
+	answeredAt, hasAnswered := m.answeredAt[load.node]
 	switch {
 	case isKnown:
 		return arrived.rateSince(old)
 	case hasAnswered: // the process, or its first request, is newer than that answer
 		return arrived.rateSince(counter{0, answeredAt})
-	case !m.sleptAt.IsZero(): // the counter may be old, but what is in flight arrived after the sleep
+	case m.wasAsleep(): // the counter may be old, but what is in flight arrived after the sleep
 		return counter{float64(load.InFlight), now}.rateSince(counter{0, m.sleptAt})
 	}
 	return 0
@@ -133,8 +135,8 @@ func (m *meter) arrivalRate(load nodeLoad, now time.Time) float64 {
 // count if it began during the task's warm-up, or if the counter has fallen.
 func (m *meter) cpuRate(t taskCPU, now time.Time) float64 {
 	used := counter{t.seconds, now}
-	old, isKnown := m.tasks[t.id]
-	m.tasks[t.id] = used
+	old, isKnown := m.cpuSeconds[t.id]
+	m.cpuSeconds[t.id] = used
 	if !isKnown || old.at.Before(t.warmAt) || used.value < old.value {
 		return 0
 	}
@@ -144,7 +146,7 @@ func (m *meter) cpuRate(t taskCPU, now time.Time) float64 {
 // forget drops the nodes, processes and tasks that have not been reported for long.
 func (m *meter) forget(now time.Time) {
 	isOld := func(at time.Time) bool { return now.Sub(at) > api.MaxLoadWindow }
-	maps.DeleteFunc(m.nodes, func(_ string, at time.Time) bool { return isOld(at) })
-	maps.DeleteFunc(m.proxies, func(_ process, c counter) bool { return isOld(c.at) })
-	maps.DeleteFunc(m.tasks, func(_ string, c counter) bool { return isOld(c.at) })
+	maps.DeleteFunc(m.answeredAt, func(_ string, at time.Time) bool { return isOld(at) })
+	maps.DeleteFunc(m.arrivals, func(_ process, c counter) bool { return isOld(c.at) })
+	maps.DeleteFunc(m.cpuSeconds, func(_ string, c counter) bool { return isOld(c.at) })
 }

@@ -32,7 +32,8 @@ func TestArrivalRates(t *testing.T) {
 	type step func(*meter) float64
 	read := func(at int, loads ...nodeLoad) step {
 		return func(m *meter) float64 {
-			if r, ok := m.read(reported(at, loads...)); ok {
+			hadBaseline := m.hasBaseline()
+			if r := m.read(reported(at, loads...)); hadBaseline {
 				return r.Requests
 			}
 			return baseline
@@ -89,7 +90,7 @@ func TestArrivalRates(t *testing.T) {
 func TestCPUCountsOnceATaskIsWarm(t *testing.T) {
 	var m meter
 	cpus := func(at int, tasks ...taskCPU) float64 {
-		r, _ := m.read(counters{at: second(at), tasks: tasks})
+		r := m.read(counters{at: second(at), tasks: tasks})
 		return r.CPUs
 	}
 	warm := func(seconds float64) taskCPU { return taskCPU{"warm", seconds, second(-100)} }
@@ -108,6 +109,6 @@ func TestCPUCountsOnceATaskIsWarm(t *testing.T) {
 func TestGaugesAddUp(t *testing.T) {
 	var m meter
 	load := &api.ServiceLoad{InFlight: 5, Queue: 2}
-	r, _ := m.read(reported(0, nodeLoad{"a", load}, nodeLoad{"b", load}))
+	r := m.read(reported(0, nodeLoad{"a", load}, nodeLoad{"b", load}))
 	require.Equal(t, scale.Reading{InFlight: 10, Queue: 4}, r)
 }

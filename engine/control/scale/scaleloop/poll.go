@@ -15,20 +15,20 @@ const pollTimeout = api.LoadInterval / 2
 
 // poll is what the nodes have reported in one round.
 type poll struct {
-	at       time.Time
-	services []*api.Service        // as they were then; the nodes were asked about those with tasks
-	answered map[string]bool       // by node id
-	silent   string                // name of a node that didn't answer; while there is one, nothing scales down
-	loads    map[string][]nodeLoad // by service id
-	cpu      map[string]float64    // seconds, by task id
-	entered  map[string]bool       // by service id: an operator has a tunnel to it
+	at         time.Time
+	services   []*api.Service        // as they were then; the nodes were asked about those with tasks
+	answered   map[string]bool       // by node id
+	silentNode string                // name of a node that didn't answer; while there is one, nothing scales down
+	loads      map[string][]nodeLoad // by service id
+	cpu        map[string]float64    // seconds, by task id
+	hasTunnel  map[string]bool       // by service id
 }
 
 // poll asks all nodes for the load on the services that have tasks. It sends nothing if none has.
 func (l *Loop) poll(ctx context.Context, v state.View, all []*api.Service, now time.Time) poll {
 	p := poll{
 		at: now, services: all, answered: map[string]bool{}, loads: map[string][]nodeLoad{}, cpu: map[string]float64{},
-		entered: map[string]bool{},
+		hasTunnel: map[string]bool{},
 	}
 	query := &api.LoadQuery{}
 	for _, svc := range all {
@@ -62,7 +62,7 @@ func (l *Loop) poll(ctx context.Context, v state.View, all []*api.Service, now t
 // add records the answer of a node; nil: it gave none.
 func (p *poll) add(n *api.Node, a *api.Answer) {
 	if a == nil {
-		p.silent = n.Name
+		p.silentNode = n.Name
 		return
 	}
 	p.answered[n.Id] = true
@@ -70,7 +70,7 @@ func (p *poll) add(n *api.Node, a *api.Answer) {
 		p.loads[load.Service] = append(p.loads[load.Service], nodeLoad{n.Id, load})
 	}
 	for _, id := range a.Load.GetEntered() {
-		p.entered[id] = true
+		p.hasTunnel[id] = true
 	}
 	for _, t := range a.Load.GetTasks() {
 		p.cpu[t.TaskId] = t.Seconds
