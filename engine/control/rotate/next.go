@@ -19,6 +19,11 @@ import (
 // Each command either ends a step or starts the next. Apply refuses it unless the secret's current value is still
 // put.Expected, so a value that somebody sets meanwhile is never overwritten.
 
+const (
+	clusterWide = "" // the stack of a secret that belongs to the cluster
+	inProgress  = "" // the outcome of a step or a rotation that hasn't ended
+)
+
 // pollInterval is how often the stack of a step in progress is looked at. Its status depends on its tasks and on the
 // time, and watching those would wake the loop in every cluster, whether or not it rotates a secret.
 const pollInterval = 250 * time.Millisecond
@@ -26,34 +31,30 @@ const pollInterval = 250 * time.Millisecond
 // Next returns the next command of each rotation that can advance, and when to look again. It is a loop.Next.
 func (p Planner) Next(v state.View, now time.Time) (commands []*api.Command, wake time.Time) {
 	for _, r := range v.OpenSecretRotations() {
-		outcome := "" // of the step that has just ended, if any
-		if step := lastStep(r); step != nil && step.Outcome == "" {
-			outcome = judge(v, step, now)
-			if outcome == "" {
+		current := v.CurrentSecret(clusterWide, r.Name)
+		put := &api.PutSecretRotation{Rotation: proto.CloneOf(r), Expected: current.GetDigest()}
+		switch step := lastStep(r); {
+		// A step's end comes first. Its rollback may have changed the current value, which isn't somebody else's doing.
+		case step != nil && step.Outcome == inProgress:
+			outcome := outcomeOfStep(v, step, now)
+			if outcome == inProgress {
 				wake = now.Add(pollInterval)
 				continue
 			}
-		}
-		// The stack "" stands for the cluster.
-		current := v.CurrentSecret("", r.Name)
-		put := &api.PutSecretRotation{Rotation: proto.CloneOf(r), Expected: current.GetDigest()}
-		// A step's end comes first. Its rollback may have changed the current value, which isn't somebody else's doing.
-		switch {
-		case outcome != "":
 			endStep(v, put, outcome)
-		case current.GetDigest() != target(r, r.Phase):
+		case current.GetDigest() != targetDigest(r, r.Phase):
 			// Somebody has set the secret meanwhile. That is the newer wish, and new releases get that value.
 			put.Rotation.Outcome = api.OutcomeSuperseded
 		default:
-			p.proceed(v, put, current)
+			p.startNextStep(v, put, current)
 		}
 		commands = append(commands, command(put))
 	}
 	return commands, wake
 }
 
-// target returns the digest of the value that a phase of a rotation gives to the stacks.
-func target(r *api.SecretRotation, phase string) string {
+// targetDigest returns the digest of the value that a phase of a rotation gives to the stacks.
+func targetDigest(r *api.SecretRotation, phase string) string {
 	if phase == api.PhaseRollback {
 		return r.Replaced
 	}
@@ -67,8 +68,8 @@ func lastStep(r *api.SecretRotation) *api.SecretRotationStep {
 	return r.Steps[len(r.Steps)-1]
 }
 
-// judge returns the outcome of a step, or "" while it is in progress. It goes by the status that `orch run` waits for.
-func judge(v state.View, step *api.SecretRotationStep, now time.Time) string {
+// outcomeOfStep returns the outcome of a step. It goes by the status that `orch run` waits for.
+func outcomeOfStep(v state.View, step *api.SecretRotationStep, now time.Time) string {
 	s := status.Release(v, step.Stack, step.Release, now)
 	switch {
 	case s == nil || s.Removed || s.Stopped:
@@ -82,7 +83,7 @@ func judge(v state.View, step *api.SecretRotationStep, now time.Time) string {
 	case s.Converged:
 		return api.OutcomeSucceeded
 	}
-	return ""
+	return inProgress
 }
 
 // endStep records the outcome of the step in progress, and what follows from it.
@@ -103,32 +104,40 @@ func endStep(v state.View, put *api.PutSecretRotation, outcome string) {
 		// The stack keeps the value, so the others do too. Either its release has failed without a rollback, or the
 		// step has waited for somebody else's release, which was rolled back to one that already had the value.
 		r.Outcome = api.OutcomeFailed
-	// In the remaining cases, the stack was rolled back and doesn't have the value.
+	default:
+		revertIfPossible(v, put, step.Stack)
+	}
+}
+
+// revertIfPossible turns a rotation around, or else ends it, after a rollback has taken its value from a stack.
+func revertIfPossible(v state.View, put *api.PutSecretRotation, stack string) {
+	r := put.Rotation
+	currentDigest := put.Expected
+	switch {
 	case r.Digest == r.Replaced:
 		// The value was current before, and the rotation only brings it to more stacks: there is none to return to.
 		r.Outcome = api.OutcomeFailed
-		r.Pending = slices.Insert(r.Pending, 0, step.Stack) // it is still without the value
-	case !isValueOfRotation(r, put.Expected):
+		r.Pending = slices.Insert(r.Pending, 0, stack) // it is still without the value
+	case !isValueOfRotation(r, currentDigest):
 		// Somebody has set the secret to an unrelated value meanwhile, which reverting would overwrite.
 		r.Outcome = api.OutcomeSuperseded
 	default:
-		// The rotation reverts too. All stacks are candidates: one that it hasn't reached may have got the value with
-		// another release.
+		// All stacks are candidates: one that the rotation hasn't reached may have got the value with another release.
 		r.Phase = api.PhaseRollback
 		r.Pending = slices.Clone(r.Stacks)
 		slices.Reverse(r.Pending)
 		// From now on, no other release must get the value that has failed, so the command makes the earlier one
 		// current. It may be current already: the rotation's first release is the one that stores the new value, and
 		// only its rollback also undoes that (see Replaces in Start).
-		if put.Expected != r.Replaced {
+		if currentDigest != r.Replaced {
 			put.Current = storedValue(v, r.Name, r.Replaced)
 		}
 	}
 }
 
-// proceed starts the step of the next stack that needs one, with the value of the rotation's phase, or else ends the
-// rotation.
-func (p Planner) proceed(v state.View, put *api.PutSecretRotation, value *api.SecretValue) {
+// startNextStep starts the step of the next stack that needs one, with the value of the rotation's phase, or else ends
+// the rotation.
+func (p Planner) startNextStep(v state.View, put *api.PutSecretRotation, value *api.SecretValue) {
 	r := put.Rotation
 	for len(r.Pending) > 0 && !needsStep(v, r, r.Pending[0], value) {
 		r.Pending = r.Pending[1:]
@@ -139,7 +148,7 @@ func (p Planner) proceed(v state.View, put *api.PutSecretRotation, value *api.Se
 	}
 	step := &api.SecretRotationStep{Stack: r.Pending[0], Phase: r.Phase}
 	r.Steps = append(r.Steps, step)
-	d, err := p.draft(v, step.Stack, value)
+	release, err := p.draft(v, step.Stack, value)
 	// The error isn't stored. Refusals builds the release again to explain it.
 	if err != nil {
 		step.Refused = true
@@ -155,12 +164,12 @@ func (p Planner) proceed(v state.View, put *api.PutSecretRotation, value *api.Se
 	}
 	r.Pending = r.Pending[1:]
 	// Base is the number of the stack's newest release, so a new release gets the next number.
-	step.Release = d.Base
-	step.Changes = d.Changes
-	step.Stopped = d.KeepStopped
+	step.Release = release.Base
+	step.Changes = release.Changes
+	step.Stopped = release.KeepStopped
 	// Without changes, the step waits for the stack's current release. Retrying a failed one is left to `orch run`.
-	if len(d.Changes) > 0 {
-		put.Release = d.Command(r.By).GetPutRelease()
+	if len(release.Changes) > 0 {
+		put.Release = release.Command(r.By).GetPutRelease()
 		step.Release++
 	}
 	if step.Stopped { // a stopped stack has no tasks to wait for

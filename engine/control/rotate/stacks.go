@@ -23,7 +23,7 @@ func Stacks(v state.View, s *api.SecretValue) []string {
 
 // uses reports whether the next release of a stack would get a secret, with whichever value.
 func uses(v state.View, stack string, s *api.SecretValue) bool {
-	isClusterSecret := s.Stack == ""
+	isClusterSecret := s.Stack == clusterWide
 	if !isClusterSecret && s.Stack != stack {
 		return false
 	}
@@ -69,7 +69,7 @@ func (p Planner) draft(v state.View, stack string, value *api.SecretValue) (*dra
 func (p Planner) Refusals(v state.View, r *api.SecretRotation) map[string]string {
 	all := map[string]string{}
 	for _, step := range r.Steps {
-		if value := storedValue(v, r.Name, target(r, step.Phase)); step.Refused && value != nil {
+		if value := storedValue(v, r.Name, targetDigest(r, step.Phase)); step.Refused && value != nil {
 			if _, err := p.draft(v, step.Stack, value); err != nil {
 				all[step.Stack] = err.Error()
 			}
@@ -80,7 +80,7 @@ func (p Planner) Refusals(v state.View, r *api.SecretRotation) map[string]string
 
 // storedValue returns a value of a secret of the cluster as a command brings it, or nil if it isn't kept.
 func storedValue(v state.View, name, digest string) *api.SecretValue {
-	for _, s := range v.SecretValues("", name) {
+	for _, s := range v.SecretValues(clusterWide, name) {
 		if s.Digest == digest {
 			return &api.SecretValue{Name: name, Digest: digest, Sealed: s.Sealed}
 		}

@@ -23,10 +23,10 @@ type Planner struct {
 // InProgress returns the rotation that is taking this value through the stacks now, or nil.
 func InProgress(v state.View, value *api.SecretValue) *api.SecretRotation {
 	r := v.SecretRotation(value.Name)
-	if r == nil || r.Outcome != "" || r.Phase != api.PhaseForward {
+	if r == nil || r.Outcome != inProgress || r.Phase != api.PhaseForward {
 		return nil
 	}
-	if r.Digest != value.Digest || v.CurrentSecret("", r.Name).GetDigest() != r.Digest {
+	if r.Digest != value.Digest || v.CurrentSecret(clusterWide, r.Name).GetDigest() != r.Digest {
 		return nil
 	}
 	return r
@@ -35,7 +35,7 @@ func InProgress(v state.View, value *api.SecretValue) *api.SecretRotation {
 // Start returns the command that starts to rotate an existing secret to a sealed value, in the name of an operator at
 // an address. If a release with the value can't be built for one of the stacks, it returns the error of package draft.
 func (p Planner) Start(v state.View, value *api.SecretValue, by, from string) (*api.Command, error) {
-	current := v.CurrentSecret("", value.Name)
+	current := v.CurrentSecret(clusterWide, value.Name)
 	last := v.SecretRotation(value.Name)
 	stacks := Stacks(v, current)
 	// Number counts rotations. Generation counts the changes of their common row, and Apply raises it.
@@ -45,7 +45,7 @@ func (p Planner) Start(v state.View, value *api.SecretValue, by, from string) (*
 	}
 	// The value of an unfinished rotation is nothing to return to: some stacks have never run with it. So the new
 	// rotation inherits the value to revert to, unless that is the very value which it brings.
-	supersedesLast := last != nil && last.Outcome == "" && isValueOfRotation(last, current.Digest)
+	supersedesLast := last != nil && last.Outcome == inProgress && isValueOfRotation(last, current.Digest)
 	if supersedesLast && value.Digest != last.Replaced {
 		r.Replaced = last.Replaced
 		r.Superseded = digestsToRevert(last)
@@ -63,7 +63,7 @@ func (p Planner) Start(v state.View, value *api.SecretValue, by, from string) (*
 		}
 	}
 	put := &api.PutSecretRotation{Rotation: r, Expected: current.Digest}
-	p.proceed(v, put, value)
+	p.startNextStep(v, put, value)
 	// The first release makes the value current. If there is none, the command has to do that itself.
 	if put.Release == nil && isNewValue {
 		value.Replaces = ""
