@@ -79,7 +79,7 @@ func (p mountPlan) whyUnsafe(m *api.Mount, data []spec.Data) string {
 	// A volume that is tied to no node, because it is unpinned or on a network drive, has no entry in data. The stack
 	// always declares such a volume, since an undeclared one counts as tied.
 	isUntrackedVolume := m.Type == api.MountVolume && len(data) == 0
-	if isUntrackedVolume && !p.isProvided(spec.DeclaredVolume(p.stack, m.Source)) {
+	if isUntrackedVolume && !p.canMountWithoutCreating(spec.DeclaredVolume(p.stack, m.Source)) {
 		return "node " + p.names.Node + " may have no copy of it"
 	}
 	// Read-only is no protection for these: a process reaches its volumes by their paths on the host, and a driver may
@@ -116,7 +116,7 @@ func (p mountPlan) findData(data []spec.Data) (generations map[string]uint64, wh
 		// The console only writes to shared mounts: addMounts makes an exclusive one read-only, or leaves it out.
 		consoleWrites := d.Writes && d.Shared
 		// An operation halts during its steps in which no task may run on the volume.
-		if row.GetOperation().Halts() || (consoleWrites && mustNotBeWritten(p.view, row)) {
+		if row.GetOperation().Halts() || (consoleWrites && mayAwaitSnapshot(p.view, row)) {
 			return nil, "it is being moved, copied or replaced"
 		}
 		// The generation tells this data from what a restore or a move may replace it with. Tasks leave out 0.
@@ -134,8 +134,9 @@ func (p mountPlan) slotHasOtherCopy(id string, local *api.Volume) bool {
 	return !isOfSlot(local) && slices.ContainsFunc(p.view.Copies(id), isOfSlot)
 }
 
-// isProvided reports whether a console can mount a volume that is tied to no node without creating an empty one.
-func (p mountPlan) isProvided(vol *api.VolumeSpec) bool {
+// canMountWithoutCreating reports whether a console can mount a volume that is tied to no node without creating an
+// empty one.
+func (p mountPlan) canMountWithoutCreating(vol *api.VolumeSpec) bool {
 	// With a driver or options, as for NFS, the data is elsewhere. An external volume is never created.
 	hasOtherDriver := vol.Driver != "" && vol.Driver != "local"
 	if vol.External || hasOtherDriver || len(vol.Options) > 0 {
@@ -165,9 +166,9 @@ func isSecondWriter(v state.View, stack string, m *api.Mount) bool {
 	})
 }
 
-// mustNotBeWritten reports whether a release may be waiting until nothing writes to a row: to complete a snapshot, or
+// mayAwaitSnapshot reports whether a release may be waiting until nothing writes to a row: to complete a snapshot, or
 // to put one back. It errs on the safe side, and counts the snapshots of all copies of the volume.
-func mustNotBeWritten(v state.View, row *api.Volume) bool {
+func mayAwaitSnapshot(v state.View, row *api.Volume) bool {
 	r := v.Underway(row.Stack())
 	return r != nil && slices.ContainsFunc(v.VolumeSnapshotsOf(row.Stack()), func(snap *api.Volume) bool {
 		return snap.Id == row.Id && (state.IsIncomplete(snap) || state.TakesDataBack(r))

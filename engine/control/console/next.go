@@ -70,7 +70,7 @@ func whyInTheWay(v state.View, t *api.Task) *api.Phrase {
 	}
 	for _, d := range v.TaskData(t) {
 		id := api.VolumeID(svc.Stack, d.Name)
-		if mustRelease(v, v.CopyOn(id, t.NodeId), d) {
+		if mustUnmount(v, v.CopyOn(id, t.NodeId), d) {
 			return phrase.ConsoleInWay(id)
 		}
 	}
@@ -83,15 +83,15 @@ func whyInTheWay(v state.View, t *api.Task) *api.Phrase {
 	return nil
 }
 
-// mustRelease reports whether a console has to let go of data that it has mounted. row is the copy on its node, or nil.
+// mustUnmount reports whether a console has to let go of data that it has mounted. row is the copy on its node, or nil.
 // An operation halts during its steps in which no task may run on the volume.
-func mustRelease(v state.View, row *api.Volume, d spec.Data) bool {
+func mustUnmount(v state.View, row *api.Volume, d spec.Data) bool {
 	if row == nil {
 		return true
 	}
 	op := row.GetOperation()
 	if d.Writes {
-		return op.Halts() || mustNotBeWritten(v, row) // a release may be waiting to take or restore a snapshot
+		return op.Halts() || mayAwaitSnapshot(v, row) // a release may be waiting to take or restore a snapshot
 	}
 	// A reader may stay during an operation that leaves the data as it is, such as a backup.
 	return op.Halts() && !volumeop.Of(op).KeepsData

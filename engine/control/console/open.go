@@ -28,15 +28,15 @@ func Open(v state.View, svc *api.Service, s *api.ServiceSpec) (c *api.StartConso
 	}
 	task, notes := taskOf(s.Task)
 	r := request(v, svc, s, task)
-	// The last home allows any node, so if all of them fail, its reason covers the whole cluster.
+	// The last site allows any node, so if all of them fail, its reason covers the whole cluster.
 	var d schedule.Decision
-	for _, h := range homes(v, svc, s.Task) {
-		r.Pin = h.node
+	for _, candidate := range candidateSites(v, svc, s.Task) {
+		r.Pin = candidate.node
 		d = schedule.Place(v, []schedule.Request{r})[0]
 		if d.Node == "" {
 			continue
 		}
-		c = &api.StartConsole{ServiceId: svc.Id, SlotId: h.slot, NodeId: d.Node, Task: task}
+		c = &api.StartConsole{ServiceId: svc.Id, SlotId: candidate.slot, NodeId: d.Node, Task: task}
 		if svc.Spec.Mode == api.ModeGlobal { // its slots are named after their nodes
 			c.SlotId = state.SlotID(svc.Id, v.Node(d.Node).Name)
 		}
@@ -107,18 +107,18 @@ func request(v state.View, svc *api.Service, s *api.ServiceSpec, task *api.TaskS
 	return r
 }
 
-// home is a node for a console, and the slot whose placeholders and data it gets there. Both are ids; without a node,
+// site is a node for a console, and the slot whose placeholders and data it gets there. Both are ids; without a node,
 // any will do.
-type home struct{ slot, node string }
+type site struct{ slot, node string }
 
-// homes returns where a console may run, best first: with the service's data, beside a task that has its image, and
-// finally anywhere.
-func homes(v state.View, svc *api.Service, task *api.TaskSpec) (all []home) {
+// candidateSites returns where a console may run, best first: with the service's data, beside a task that has its
+// image, and finally anywhere.
+func candidateSites(v state.View, svc *api.Service, task *api.TaskSpec) (all []site) {
 	seen := map[string]bool{}
 	add := func(slot, node string) {
 		if node != "" && !seen[node] {
 			seen[node] = true
-			all = append(all, home{slot, node})
+			all = append(all, site{slot, node})
 		}
 	}
 	slots := v.SlotsOf(svc.Id)
@@ -146,5 +146,5 @@ func homes(v state.View, svc *api.Service, task *api.TaskSpec) (all []home) {
 	for _, s := range slots {
 		add(s.Id, state.Latest(v.TasksIn(s.Id)).GetNodeId())
 	}
-	return append(all, home{slot: defaultSlot})
+	return append(all, site{slot: defaultSlot})
 }

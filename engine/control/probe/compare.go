@@ -17,14 +17,13 @@ import (
 // This probe compares two versions, and returns an error if the new one is worse than chance explains.
 //
 // For example, the new version fails 2 of 100 requests, and the previous version none of 100. Their confidence
-// intervals overlap, so that may be chance, and the probe is good. Below, "before" is the traffic to the previous
-// version, and "after" the traffic to the new version, both in the same window.
+// intervals overlap, so that may be chance, and the probe is good.
 
 // confidence is the quantile of the normal distribution for intervals that contain the true value with a
 // probability of 99 %.
 const confidence = 2.576
 
-// compare checks the traffic to the new version against that to the previous one during the same time. A
+// compare checks the traffic to the new version against the traffic to the previous one during the same time. A
 // metric is bad if the new version's whole confidence interval is above the previous one's and the margin.
 // For two intervals, that is stricter than a test of the difference at the same level (Schenker and
 // Gentleman, "On Judging the Significance of Differences by Examining the Overlap Between Confidence
@@ -39,22 +38,22 @@ func (a *Asker) compare(ctx context.Context, request rollout.ProbeOf) (string, e
 	if window <= 0 {
 		window = DefaultWindow
 	}
-	before, after, err := a.countBoth(ctx, request.Service, window, window) // the same for both versions
+	toOld, toNew, err := a.trafficOfBoth(ctx, request.Service, window, window) // the same for both versions
 	if err != nil {
 		return "", err
 	}
 	// The version with fewer requests decides whether there are enough.
-	fewerRequests, version := after.Requests, "new"
-	if before.Requests < fewerRequests {
-		fewerRequests, version = before.Requests, "previous"
+	fewerRequests, version := toNew.Requests, "new"
+	if toOld.Requests < fewerRequests {
+		fewerRequests, version = toOld.Requests, "previous"
 	}
 	var same, worse []string
 	for _, metric := range slices.Sorted(maps.Keys(p.Margins)) {
 		if needed := max(uint64(p.Least), minRequests(metric)); fewerRequests < needed {
 			return "", fmt.Errorf("%d requests to the %s version in %s are too few to compare %s: "+
-				"at least %d are needed%s", fewerRequests, version, window, metric, needed, unmirroredText(after))
+				"at least %d are needed%s", fewerRequests, version, window, metric, needed, unmirroredText(toNew))
 		}
-		text, isWorse, err := compareMetric(metric, before, after, p.Margins[metric])
+		text, isWorse, err := compareMetric(metric, toOld, toNew, p.Margins[metric])
 		switch {
 		case err != nil:
 			return "", err
@@ -65,7 +64,7 @@ func (a *Asker) compare(ctx context.Context, request rollout.ProbeOf) (string, e
 		}
 	}
 	basis := fmt.Sprintf("of %d and %d requests in %s%s",
-		after.Requests, before.Requests, window, unmirroredText(after))
+		toNew.Requests, toOld.Requests, window, unmirroredText(toNew))
 	if len(worse) > 0 {
 		return "", fmt.Errorf("worse than the previous version: %s, %s", strings.Join(worse, ", "), basis)
 	}
@@ -75,22 +74,22 @@ func (a *Asker) compare(ctx context.Context, request rollout.ProbeOf) (string, e
 // compareMetric returns a metric of both versions as text, and whether the new one is worse. For a latency, the margin
 // is relative: 0.2 allows 20% more. For the error rate, it is absolute: 0.01 allows one more percentage point.
 func compareMetric(
-	metric string, before, after *api.TrafficCount, margin float64,
+	metric string, toOld, toNew *api.TrafficCount, margin float64,
 ) (text string, worse bool, err error) {
 	q, isPercentile := percentiles[metric]
 	switch {
 	case isPercentile:
-		low, _ := latencyInterval(after, q)
-		_, high := latencyInterval(before, q)
+		low, _ := latencyInterval(toNew, q)
+		_, high := latencyInterval(toOld, q)
 		worse = low.Seconds() > high.Seconds()*(1+margin)
-		text = fmt.Sprintf("%s %s vs %s s", metric, formatNumber(percentile(after.Latency, q).Seconds()),
-			formatNumber(percentile(before.Latency, q).Seconds()))
+		text = fmt.Sprintf("%s %s vs %s s", metric, formatNumber(percentile(toNew.Latency, q).Seconds()),
+			formatNumber(percentile(toOld.Latency, q).Seconds()))
 	case metric == api.TrafficErrorRate:
-		low, _ := shareInterval(after.Failures, after.Requests)
-		_, high := shareInterval(before.Failures, before.Requests)
+		low, _ := shareInterval(toNew.Failures, toNew.Requests)
+		_, high := shareInterval(toOld.Failures, toOld.Requests)
 		worse = low > high+margin
-		text = fmt.Sprintf("%s %s vs %s", metric, formatNumber(float64(after.Failures)/float64(after.Requests)),
-			formatNumber(float64(before.Failures)/float64(before.Requests)))
+		text = fmt.Sprintf("%s %s vs %s", metric, formatNumber(float64(toNew.Failures)/float64(toNew.Requests)),
+			formatNumber(float64(toOld.Failures)/float64(toOld.Requests)))
 	default:
 		return "", false, fmt.Errorf("traffic has no %q to compare", metric)
 	}

@@ -25,8 +25,8 @@ type influxdb struct {
 	} `json:"results"`
 }
 
-// influx runs an InfluxQL query. It returns the last column of the last row of every series.
-func (a *Asker) influx(ctx context.Context, p *api.Probe) ([]series, error) {
+// queryInflux runs an InfluxQL query. It returns the last column of the last row of every series.
+func (a *Asker) queryInflux(ctx context.Context, p *api.Probe) ([]series, error) {
 	var result influxdb
 	response, err := a.query(ctx, p, "query", url.Values{"db": {p.Db}, "q": {p.Query}}, &result)
 	switch {

@@ -24,8 +24,8 @@ type prometheus struct {
 	} `json:"data"`
 }
 
-// metric runs a PromQL query for the present. It returns its scalar, or every sample of its vector.
-func (a *Asker) metric(ctx context.Context, p *api.Probe) ([]series, error) {
+// queryPrometheus runs a PromQL query for the present. It returns its scalar, or every sample of its vector.
+func (a *Asker) queryPrometheus(ctx context.Context, p *api.Probe) ([]series, error) {
 	var result prometheus
 	response, err := a.query(ctx, p, "api/v1/query", url.Values{"query": {p.Query}}, &result)
 	switch {

@@ -51,7 +51,7 @@ func (a *Asker) Ask(ctx context.Context, request rollout.ProbeOf) *api.Sample {
 	ctx, cancel := withTimeout(ctx, request.Probe)
 	defer cancel()
 	if request.Probe.GetType() == api.ProbeCount {
-		return a.tally(ctx, request)
+		return a.sampleCounts(ctx, request)
 	}
 	reason, bad := a.ask(ctx, request)
 	if bad != nil {
@@ -68,21 +68,21 @@ func (a *Asker) ask(ctx context.Context, request rollout.ProbeOf) (good string, 
 	}
 	switch p.GetType() {
 	case api.ProbeHTTP:
-		response, err := a.status(ctx, p)
+		response, err := a.getWithStatus(ctx, p)
 		if err != nil {
 			return "", err
 		}
 		response.Body.Close()
 		return response.summary, nil
 	case api.ProbeMetric:
-		return judgeQuery(ctx, p, a.metric)
+		return judgeQuery(ctx, p, a.queryPrometheus)
 	case api.ProbeInflux:
-		return judgeQuery(ctx, p, a.influx)
+		return judgeQuery(ctx, p, a.queryInflux)
 	case api.ProbeExec:
 		summary, line, err := a.exec(ctx, p, request.Tasks)
 		return withDetail(summary, line), err
 	case api.ProbeTraffic:
-		return a.traffic(ctx, request)
+		return a.judgeTraffic(ctx, request)
 	case api.ProbeCompare:
 		return a.compare(ctx, request)
 	default:
@@ -97,7 +97,7 @@ func (a *Asker) checkAndResolve(ctx context.Context, request rollout.ProbeOf) (*
 			return nil, err
 		}
 	}
-	return a.reachable(ctx, request) // replaces the url() of a service with its address
+	return a.resolveServiceURLs(ctx, request)
 }
 
 func withTimeout(ctx context.Context, p *api.Probe) (context.Context, context.CancelFunc) {

@@ -14,9 +14,9 @@ import (
 	"orch/engine/control/rollout"
 )
 
-// reachable returns the probe with a URL that this engine can request. A playbook's url() of a service is only a
-// placeholder in the probe's URL, and is replaced with the address at which the engine reaches that service.
-func (a *Asker) reachable(ctx context.Context, request rollout.ProbeOf) (*api.Probe, error) {
+// resolveServiceURLs returns the probe with a URL that this engine can request. A playbook's url() of a service is only
+// a placeholder in the probe's URL, and is replaced with the address at which the engine reaches that service.
+func (a *Asker) resolveServiceURLs(ctx context.Context, request rollout.ProbeOf) (*api.Probe, error) {
 	p := request.Probe
 	if len(api.Urls(p.GetUrl())) == 0 {
 		return p, nil

@@ -10,9 +10,9 @@ import (
 	"orch/engine/api"
 )
 
-// status sends a GET request. It returns the response if that has the wanted status; the caller must
+// getWithStatus sends a GET request. It returns the response if that has the wanted status; the caller must
 // close its body.
-func (a *Asker) status(ctx context.Context, p *api.Probe) (*httpResponse, error) {
+func (a *Asker) getWithStatus(ctx context.Context, p *api.Probe) (*httpResponse, error) {
 	u, err := parseURL(p.Url)
 	if err != nil {
 		return nil, err

@@ -22,13 +22,13 @@ const (
 // percentiles maps a probe's queries to fractions.
 var percentiles = map[string]float64{"p50": 0.50, "p90": 0.90, "p99": 0.99}
 
-// traffic checks the traffic to a version, from all nodes' ingress.
-func (a *Asker) traffic(ctx context.Context, request rollout.ProbeOf) (string, error) {
+// judgeTraffic checks the traffic to a version, from all nodes' ingress.
+func (a *Asker) judgeTraffic(ctx context.Context, request rollout.ProbeOf) (string, error) {
 	p := request.Probe
 	if !hasBounds(p) {
 		return "", errNoBounds
 	}
-	count, window, err := a.count(ctx, request)
+	count, window, err := a.trafficOf(ctx, request)
 	if err != nil {
 		return "", err
 	}
@@ -48,8 +48,9 @@ func (a *Asker) traffic(ctx context.Context, request rollout.ProbeOf) (string, e
 	return measured + ", " + boundsText(p), nil
 }
 
-// count returns the traffic within the probe's window, and that window. Probe.Stable selects the previous version.
-func (a *Asker) count(ctx context.Context, request rollout.ProbeOf) (*api.TrafficCount, time.Duration, error) {
+// trafficOf returns the traffic within the probe's window, and that window. Probe.Stable selects the previous
+// version.
+func (a *Asker) trafficOf(ctx context.Context, request rollout.ProbeOf) (*api.TrafficCount, time.Duration, error) {
 	if a.Traffic == nil {
 		return nil, 0, errors.New("traffic is not counted here")
 	}
@@ -61,38 +62,38 @@ func (a *Asker) count(ctx context.Context, request rollout.ProbeOf) (*api.Traffi
 	return count, window, err
 }
 
-// countBoth returns the traffic to the previous and to the new version of a service, each in its window.
-func (a *Asker) countBoth(
+// trafficOfBoth returns the traffic to the previous and to the new version of a service, each in its window.
+func (a *Asker) trafficOfBoth(
 	ctx context.Context, service string, oldWindow, window time.Duration,
-) (before, after *api.TrafficCount, err error) {
+) (toOld, toNew *api.TrafficCount, err error) {
 	if a.Traffic == nil {
 		return nil, nil, errors.New("traffic is not counted here")
 	}
 	const previousVersion, newVersion = true, false
 	both, ctx := errgroup.WithContext(ctx)
 	both.Go(func() (err error) {
-		before, err = a.Traffic(ctx, service, previousVersion, oldWindow)
+		toOld, err = a.Traffic(ctx, service, previousVersion, oldWindow)
 		return err
 	})
 	both.Go(func() (err error) {
-		after, err = a.Traffic(ctx, service, newVersion, window)
+		toNew, err = a.Traffic(ctx, service, newVersion, window)
 		return err
 	})
 	err = both.Wait()
-	return before, after, err
+	return toOld, toNew, err
 }
 
-// tally returns the sample of a probe of type count, which has only numbers: a rollout's watch judges them itself. A
-// request that its client gave up on counts as failed.
-func (a *Asker) tally(ctx context.Context, request rollout.ProbeOf) *api.Sample {
-	before, after, err := a.countBoth(ctx, request.Service, request.OldWindow, request.Probe.Window.AsDuration())
+// sampleCounts returns the sample of a probe of type count, which has only numbers: a rollout's watch judges them
+// itself. A request that its client gave up on counts as failed.
+func (a *Asker) sampleCounts(ctx context.Context, request rollout.ProbeOf) *api.Sample {
+	toOld, toNew, err := a.trafficOfBoth(ctx, request.Service, request.OldWindow, request.Probe.Window.AsDuration())
 	if err != nil {
 		return &api.Sample{At: timestamppb.Now(), Reason: oneLine(err.Error(), maxReason)}
 	}
 	return &api.Sample{
 		At: timestamppb.Now(), Ok: true,
-		Requests: after.Requests + after.Abandoned, Failures: after.Failures + after.Abandoned,
-		OldRequests: before.Requests + before.Abandoned, OldFailures: before.Failures + before.Abandoned,
+		Requests: toNew.Requests + toNew.Abandoned, Failures: toNew.Failures + toNew.Abandoned,
+		OldRequests: toOld.Requests + toOld.Abandoned, OldFailures: toOld.Failures + toOld.Abandoned,
 	}
 }
 

@@ -37,11 +37,11 @@ func (a *Asker) value(ctx context.Context, request rollout.ProbeOf) (float64, er
 	}
 	switch p.GetType() {
 	case api.ProbeHTTP:
-		return a.body(ctx, p)
+		return a.numberInBody(ctx, p)
 	case api.ProbeMetric:
-		return single(a.metric(ctx, p))
+		return single(a.queryPrometheus(ctx, p))
 	case api.ProbeInflux:
-		return single(a.influx(ctx, p))
+		return single(a.queryInflux(ctx, p))
 	case api.ProbeExec:
 		if len(request.Tasks) == 0 {
 			return 0, errors.New("the service has no ready task to run the command in; if that lasts, set min = 1")
@@ -52,7 +52,7 @@ func (a *Asker) value(ctx context.Context, request rollout.ProbeOf) (float64, er
 		}
 		return parseNumber(line, summary+", but its last line")
 	case api.ProbeTraffic:
-		count, _, err := a.count(ctx, request)
+		count, _, err := a.trafficOf(ctx, request)
 		if err != nil {
 			return 0, err
 		}
@@ -65,9 +65,9 @@ func (a *Asker) value(ctx context.Context, request rollout.ProbeOf) (float64, er
 	}
 }
 
-// body returns the number that is the body of a response.
-func (a *Asker) body(ctx context.Context, p *api.Probe) (float64, error) {
-	response, err := a.status(ctx, p)
+// numberInBody returns the number that is the body of a response.
+func (a *Asker) numberInBody(ctx context.Context, p *api.Probe) (float64, error) {
+	response, err := a.getWithStatus(ctx, p)
 	if err != nil {
 		return 0, err
 	}
