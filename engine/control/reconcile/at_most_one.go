@@ -75,7 +75,7 @@ func (s *service) awaitsTimeout() bool {
 	})
 }
 
-// endWait returns the wait for the end of an irreplaceable task.
+// endWait returns the wait for the end of a rival.
 func (s *service) endWait(t *api.Task) *api.Wait {
 	if !s.isAway(t) { // away: its node has been down, or unable to observe it, for longer than the service waits
 		return s.newWait(phrase.AwaitsEnd(t.Id))
@@ -99,30 +99,35 @@ func (s *service) explainIrreplaceable(t *api.Task) {
 	}
 }
 
-// rival returns an irreplaceable task or a twin that keeps t from starting, or nil. It may be in another slot, as after
-// a change of the count. Only the completions of one run of a job may run side by side.
+// rival returns a task that has to end before t may start, or nil. It may be in another slot, as after a change of the
+// count.
 func (s *service) rival(t *api.Task) *api.Task {
-	if !spec.AtMostOne(s.svc.Spec) {
-		// Any service may have to wait for a twin that is left from a surge and can't share the slot's data any more
-		// (isInTheWay). With at_most_one, the search below finds the tasks of twins too.
+	if !spec.AtMostOne(s.svc.Spec) && !s.isJob() {
 		return s.rivalTwin(t)
 	}
-	// The list holds for each t of this plan, since a plan only starts the tasks of one run.
-	if s.rivals == nil {
-		s.rivals = []*api.Task{}                         // not nil, so that the search happens only once
-		for _, other := range s.view.TasksOf(s.svc.Id) { // unlike s.Tasks, this includes the quiet slots
-			// Within a run, only two attempts of one slot would be rivals, and replaceAttempt creates no second one
-			// while the first is irreplaceable.
-			isOfSameRun := s.isJob() && other.Run == t.Run
-			if s.isIrreplaceable(other) && !isOfSameRun {
-				s.rivals = append(s.rivals, other)
+	rivals, known := s.rivalsByRun[t.Run]
+	if !known {
+		for _, other := range s.view.TasksOf(s.svc.Id) {
+			if s.isRivalOfRun(other, t.Run) {
+				rivals = append(rivals, other)
 			}
 		}
+		s.rivalsByRun = map[uint64][]*api.Task{t.Run: rivals} // a plan only starts the tasks of one run
 	}
-	for _, other := range s.rivals {
+	for _, other := range rivals {
 		if other.Id != t.Id {
 			return other
 		}
 	}
 	return nil
+}
+
+// isRivalOfRun reports whether a task keeps the tasks of a run from starting. Only jobs have runs other than 0.
+func (s *service) isRivalOfRun(t *api.Task, run uint64) bool {
+	isOfSameRun := s.isJob() && t.Run == run // the completions of a run may run side by side
+	if spec.AtMostOne(s.svc.Spec) {
+		return s.isIrreplaceable(t) && !isOfSameRun
+	}
+	// The runs of a job with retries don't overlap either, but they don't wait for a node that is down.
+	return !isOfSameRun && state.MayRun(t) && !s.isLost(t)
 }

@@ -38,8 +38,7 @@ func (s *service) planCompletions(run *api.JobRun) {
 		// A task also stops if its data has been moved or replaced. That uses up no retry. It stays live until its
 		// agent reports its end, so it counts as running below.
 		s.stopMismatched(slot.Id)
-		// The slot waits for the earlier run's task to end, as its tasks share its volumes. That task doesn't count
-		// against parallelism, so other slots may start meanwhile.
+		// This slot gets its task once the earlier run's has ended. The tasks of other slots wait in placeOrWait.
 		if slices.ContainsFunc(s.tasks[slot.Id], isOfOtherRun) {
 			continue
 		}

@@ -114,7 +114,7 @@ type service struct {
 	hosts        map[string]bool               // hostsAnchor, by node id
 	unmet        map[dependencyKey]*api.Phrase // whyUnmet
 	othersBuffer []*api.Task                   // classify
-	rivals       []*api.Task                   // rival
+	rivalsByRun  map[uint64][]*api.Task        // rival
 	monitored    []string                      // isMonitored
 	turn         *api.Phrase                   // whyNotItsTurn
 	turnKnown    bool                          // whyNotItsTurn
