@@ -20,9 +20,7 @@ import (
 // If one has failed, it returns the op that fails the rollout.
 func (s *step) nextJob(journal []*api.Op, names []string) *api.Op {
 	for _, name := range names {
-		i := slices.IndexFunc(journal, func(op *api.Op) bool {
-			return op.Engine && op.Kind == api.OpRun && op.Text == name
-		})
+		i := indexOfJob(journal, name)
 		switch {
 		case i < 0:
 			return &api.Op{Kind: api.OpRun, Text: name, Engine: true}
@@ -31,6 +29,22 @@ func (s *step) nextJob(journal []*api.Op, names []string) *api.Op {
 		}
 	}
 	return nil
+}
+
+// indexOfJob returns the index of the first op in which the engine has run a job, or -1.
+func indexOfJob(journal []*api.Op, name string) int {
+	return slices.IndexFunc(journal, func(op *api.Op) bool {
+		return op.Engine && op.Kind == api.OpRun && op.Text == name
+	})
+}
+
+// opsSinceBeforeJobs returns the ops that follow the `before` jobs. A job that is also in `after` has to run again.
+func (s *step) opsSinceBeforeJobs(journal []*api.Op) []*api.Op {
+	start := 0
+	for _, name := range s.rollout.Policy.GetBefore() {
+		start = max(start, indexOfJob(journal, name)+1)
+	}
+	return journal[start:]
 }
 
 // rollbackRelease returns the rollout's release if that rolls its service back, or nil.
@@ -91,7 +105,7 @@ func (s *step) finish(journal []*api.Op, succeed *api.Op) *api.Op {
 			return op
 		}
 	}
-	if op := s.nextJob(journal, s.rollout.Policy.GetAfter()); op != nil {
+	if op := s.nextJob(s.opsSinceBeforeJobs(journal), s.rollout.Policy.GetAfter()); op != nil {
 		return op
 	}
 	return succeed

@@ -98,7 +98,7 @@
 //	custom strategies: probes, adaptive steps, signals, hours, jobs around them, errors in them:
 //	    strategies_progressive strategies_analysis strategies_hours strategies_jobs_around
 //	    strategies_pause_resume_retry strategies_broken strategies_begun_again_while_tasks_stop
-//	    strategies_one_wait_for_two_batches
+//	    strategies_one_wait_for_two_batches strategies_job_before_and_after
 //	a release is one unit: order, all or nothing, removals last:
 //	    release_goes_back_in_reverse release_new_service_fails release_removes_last
 //	    release_pauses release_continues release_max_parallel release_queued
