@@ -16,11 +16,11 @@ import (
 // to Changed.
 type Dirty struct {
 	// All maps are by service id.
-	services map[string]bool             // are due now; to mark a service is to add it here
-	wake     map[string]time.Time        // are due at these times
-	unplaced map[string]bool             // are due when room may have become free
-	follows  map[string]bool             // are due when the nodes have made progress beyond followed
-	focus    map[string]*reconcile.Focus // which slots their next plans have to read
+	due        map[string]bool             // are due now; to mark a service is to add it here
+	dueAt      map[string]time.Time        // are due at these times
+	awaitRoom  map[string]bool             // are due when room may have become free
+	awaitNodes map[string]bool             // are due when the nodes have made progress beyond followed
+	focus      map[string]*reconcile.Focus // which slots their next plans have to read
 
 	followed state.Followed
 }
@@ -28,11 +28,11 @@ type Dirty struct {
 // NewDirty returns a set in which these services are due.
 func NewDirty(due []*api.Service) *Dirty {
 	d := &Dirty{
-		services: map[string]bool{}, wake: map[string]time.Time{}, unplaced: map[string]bool{},
-		follows: map[string]bool{}, focus: map[string]*reconcile.Focus{},
+		due: map[string]bool{}, dueAt: map[string]time.Time{}, awaitRoom: map[string]bool{},
+		awaitNodes: map[string]bool{}, focus: map[string]*reconcile.Focus{},
 	}
 	for _, s := range due {
-		d.services[s.Id] = true
+		d.due[s.Id] = true
 	}
 	return d
 }
@@ -44,7 +44,7 @@ const idleTimeout = 30 * time.Second
 func (d *Dirty) markAll(v state.View) {
 	d.focus = map[string]*reconcile.Focus{}
 	for _, s := range v.Services() {
-		d.services[s.Id] = true
+		d.due[s.Id] = true
 	}
 }
 
@@ -52,33 +52,33 @@ func (d *Dirty) markAll(v state.View) {
 // the focus from that pass.
 func (d *Dirty) retry(services []string) {
 	for _, id := range services {
-		d.services[id] = true
+		d.due[id] = true
 		delete(d.focus, id)
 	}
 }
 
 // Take removes the services that are due, and returns their sorted ids.
 func (d *Dirty) Take(now time.Time) []string {
-	for id, at := range d.wake {
+	for id, at := range d.dueAt {
 		if !now.Before(at) {
-			d.services[id] = true
-			delete(d.wake, id)
+			d.due[id] = true
+			delete(d.dueAt, id)
 		}
 	}
-	ids := slices.Sorted(maps.Keys(d.services))
-	d.services = map[string]bool{} // a cleared map takes as long to range over as when it was full
+	ids := slices.Sorted(maps.Keys(d.due))
+	d.due = map[string]bool{} // a cleared map takes as long to range over as when it was full
 	// The coming pass decides anew what these services wait for, and Note records that.
 	for _, id := range ids {
-		delete(d.wake, id)
-		delete(d.unplaced, id)
-		delete(d.follows, id)
+		delete(d.dueAt, id)
+		delete(d.awaitRoom, id)
+		delete(d.awaitNodes, id)
 	}
 	return ids
 }
 
 // Note records when the services of a pass are due again.
 func (d *Dirty) Note(p Pass) {
-	maps.Copy(d.wake, p.Wake)
+	maps.Copy(d.dueAt, p.Wake)
 	for id, f := range p.Focus {
 		if f == nil {
 			delete(d.focus, id)
@@ -86,24 +86,24 @@ func (d *Dirty) Note(p Pass) {
 			d.focus[id] = f
 		}
 	}
-	for _, id := range p.Unplaced {
-		d.unplaced[id] = true
+	for _, id := range p.AwaitRoom {
+		d.awaitRoom[id] = true
 	}
-	for _, id := range p.Follows {
-		d.follows[id] = true
+	for _, id := range p.AwaitNodes {
+		d.awaitNodes[id] = true
 	}
 }
 
-// follow marks the services that wait for the nodes, if those have made progress: they have applied more of the
+// noteProgress marks the services that wait for the nodes, if those have made progress: they have applied more of the
 // endpoint table, reported their tasks after a restart, or have other numbers of requests in flight.
-func (d *Dirty) follow(f state.Followed) {
+func (d *Dirty) noteProgress(f state.Followed) {
 	if f.Applied == d.followed.Applied && f.Reports == d.followed.Reports &&
 		maps.Equal(f.InFlight, d.followed.InFlight) {
 		return
 	}
 	d.followed = f
-	for id := range d.follows {
-		d.services[id] = true
+	for id := range d.awaitNodes {
+		d.due[id] = true
 	}
 }
 
@@ -115,7 +115,7 @@ func (d *Dirty) sleepUntil(v state.View, now time.Time) time.Time {
 
 // Next returns when the next service is due even if nothing changes, or the zero time.
 func (d *Dirty) Next() (at time.Time) {
-	for _, t := range d.wake {
+	for _, t := range d.dueAt {
 		at = span.Earlier(at, t)
 	}
 	return at

@@ -29,8 +29,8 @@ func (d *Dirty) Changed(v state.View, changes []state.Change) {
 	}
 	d.markNeighbours(v, scan.changed)
 	if scan.mayHaveRoom {
-		for id := range d.unplaced {
-			d.services[id] = true
+		for id := range d.awaitRoom {
+			d.due[id] = true
 		}
 	}
 }
@@ -45,7 +45,7 @@ type changeScan struct {
 }
 
 func (s *changeScan) markWithNeighbours(service string) {
-	s.services[service] = true
+	s.due[service] = true
 	s.changed[service] = true
 }
 
@@ -86,7 +86,7 @@ func (s *changeScan) rowChanged(delta state.Delta) {
 			s.markAll(s.view)
 		}
 	case *api.Rollout:
-		s.services[row.ServiceId] = true
+		s.due[row.ServiceId] = true
 	case *api.Stack:
 		for _, svc := range s.view.ServicesOf(row.Name) {
 			s.markWithNeighbours(svc.Id)
@@ -155,7 +155,7 @@ func (s *changeScan) markVolumeUsers(lists ...[]string) {
 	for _, slot := range slices.Concat(lists...) {
 		service, _, _ := strings.Cut(slot, ".")
 		if s.view.Service(service) != nil {
-			s.services[service] = true
+			s.due[service] = true
 			s.focus[service].Touch(slot)
 		}
 	}
@@ -167,7 +167,7 @@ func (d *Dirty) releaseChanged(before, r *api.Release) {
 	concernsAll := before != nil && (before.Phase != r.Phase || before.Outcome != r.Outcome)
 	for i, step := range r.Steps {
 		if concernsAll || hasStepChanged(before, i, step) {
-			d.services[spec.ServiceID(r.Stack, step.Service)] = true
+			d.due[spec.ServiceID(r.Stack, step.Service)] = true
 		}
 	}
 }
@@ -183,7 +183,7 @@ func hasStepChanged(before *api.Release, i int, step *api.ReleaseStep) bool {
 // markOpenRollouts marks the services with rollouts, which may wait for a job or a node.
 func (d *Dirty) markOpenRollouts(v state.View) {
 	for _, r := range v.OpenRollouts() {
-		d.services[r.ServiceId] = true
+		d.due[r.ServiceId] = true
 	}
 }
 
@@ -192,7 +192,7 @@ func (d *Dirty) markOpenRollouts(v state.View) {
 func (d *Dirty) markNeighbours(v state.View, changed map[string]bool) {
 	for id := range changed {
 		for _, on := range state.Needs(v.Service(id)) {
-			d.services[on] = true
+			d.due[on] = true
 		}
 		d.markDependents(v, id, map[string]bool{})
 	}
@@ -202,7 +202,7 @@ func (d *Dirty) markNeighbours(v state.View, changed map[string]bool) {
 // migrate, and that job on db, then web waits for db to wake.
 func (d *Dirty) markDependents(v state.View, id string, seen map[string]bool) {
 	for _, svc := range v.Needing(id) {
-		d.services[svc.Id] = true
+		d.due[svc.Id] = true
 		if svc.Spec.Mode == api.ModeJob && !seen[svc.Id] {
 			seen[svc.Id] = true
 			d.markDependents(v, svc.Id, seen)
@@ -223,7 +223,7 @@ func (s *changeScan) markNodeWatchers() {
 	for _, r := range s.view.OpenReleases() {
 		for _, step := range r.Steps {
 			if step.State == api.StepBegun {
-				s.services[spec.ServiceID(r.Stack, step.Service)] = true
+				s.due[spec.ServiceID(r.Stack, step.Service)] = true
 			}
 		}
 	}

@@ -9,5 +9,5 @@
 //     (placement.go), and write its decisions into the plans (decide.go).
 //  3. Pack the plans into log entries (entries.go).
 //
-// Dirty chooses the services of the next pass. Package reconcile defines the terms quiet, busy, held, wish and linger.
+// Dirty chooses the services of the next pass. Package reconcile defines what held and lingering tasks are.
 package control

@@ -18,15 +18,15 @@ import (
 // host don't wait.
 //
 // For example, web.1 ran on a and web.2 on b, and a is back first. The scheduler chooses a for web.2, but
-// shouldAwaitFormerNode objects, and startFormerWait sets the wait. In later passes, awaitsFormerNode keeps the task
+// shouldAwaitFormerNode objects, and startFormerWait sets the wait. In later passes, enqueueTask keeps the task
 // from the scheduler until b is back or the time is up. The task's wait is the only record of all this.
 
 // formerNodeTimeout is how long a slot waits for its former node, and how long a node counts as just restarted.
 const formerNodeTimeout = 10 * time.Second
 
-// absentFormerNode returns the node that the slot of a request had last, if that may soon be usable again but isn't
+// bootingFormerNode returns the node that the slot of a request had last, if that may soon be usable again but isn't
 // now. Otherwise, and for tasks that can't pile up, it returns nil.
-func (p *planner) absentFormerNode(r schedule.Request) *api.Node {
+func (p *planner) bootingFormerNode(r schedule.Request) *api.Node {
 	t := r.Task
 	if r.Service.Spec.Mode != api.ModeReplicated || state.Replicas(r.Service) < 2 {
 		return nil // its tasks can't pile up on one node
@@ -44,7 +44,7 @@ func (p *planner) absentFormerNode(r schedule.Request) *api.Node {
 		if prev.NodeId == "" {
 			continue
 		}
-		if n := p.view.Node(prev.NodeId); n.GetAvailability() == api.NodeActive && schedule.IsOut(n, r) {
+		if n := p.view.Node(prev.NodeId); n.GetAvailability() == api.NodeActive && schedule.MayBeBooting(n, r) {
 			return n
 		}
 		return nil
@@ -52,48 +52,40 @@ func (p *planner) absentFormerNode(r schedule.Request) *api.Node {
 	return nil
 }
 
-// formerWaitEnd returns when a task's wait for its former node n ends, if it has such a wait. n may be nil. The end
-// isn't stored in Wait.Deadline, because a service counts as failing once such a deadline has passed.
-func formerWaitEnd(t *api.Task, n *api.Node) (end time.Time, waits bool) {
-	if n == nil || t.Wait == nil || !phrase.Same(phrase.ReasonOf(t.Wait), phrase.AwaitsFormerNode(n.Name)) {
-		return time.Time{}, false
+// formerWaitEnd returns when a task's wait for its former node ends. It returns the zero time if it has no such wait,
+// or the node is back. The end isn't stored in Wait.Deadline, because a service counts as failing once that has passed.
+func (p *planner) formerWaitEnd(r schedule.Request) time.Time {
+	wait := r.Task.Wait
+	if wait == nil {
+		return time.Time{}
 	}
-	return t.Wait.Since.AsTime().Add(formerNodeTimeout), true
+	former := p.bootingFormerNode(r)
+	if former == nil || !phrase.Same(phrase.ReasonOf(wait), phrase.AwaitsFormerNode(former.Name)) {
+		return time.Time{}
+	}
+	return wait.Since.AsTime().Add(formerNodeTimeout)
 }
 
-// awaitsFormerNode reports whether the task of a request goes on waiting for its former node.
-func (p *planner) awaitsFormerNode(r schedule.Request) bool {
-	if r.Task.Wait == nil {
-		return false
-	}
-	end, waits := formerWaitEnd(r.Task, p.absentFormerNode(r))
-	if !waits || !p.now.Before(end) {
-		return false
-	}
-	p.wake(r.Service.Id, end)
-	p.markUnplaced(r.Service)
-	return true
+// replanForFormerNode plans for a service again when a node changes, or at the end of its wait.
+func (p *planner) replanForFormerNode(svc *api.Service, end time.Time) {
+	p.wake(svc.Id, end)
+	p.replanOnRoom(svc)
 }
 
 // shouldAwaitFormerNode reports whether the task of a request should begin to wait for its former node, instead of
 // taking the node that was found for it, if any.
 func (p *planner) shouldAwaitFormerNode(r schedule.Request, found string) bool {
-	if found == "" {
+	if found == "" || p.bootingFormerNode(r) == nil {
 		return false
 	}
-	former := p.absentFormerNode(r)
-	if former == nil {
-		return false
-	}
-	// A task that has this wait only gets here once the time is up, and doesn't wait twice.
-	_, hasWaited := formerWaitEnd(r.Task, former)
-	return !hasWaited && p.wasOutToo(r.Task, found)
+	hasWaited := !p.formerWaitEnd(r).IsZero()
+	return !hasWaited && p.hasJustReturned(r.Task, found)
 }
 
 // startFormerWait sets the wait of a task for its former node.
-func (p *planner) startFormerWait(pl planned, r schedule.Request) {
+func (p *planner) startFormerWait(pl servicePlan, r schedule.Request) {
 	t := r.Task
-	former := p.absentFormerNode(r)
+	former := p.bootingFormerNode(r)
 	// Unlike with newWait, the start of an earlier wait isn't kept, because formerWaitEnd counts from Since.
 	wait := &api.Wait{ReasonPhrase: phrase.AwaitsFormerNode(former.Name), Since: timestamppb.New(p.now)}
 	if p.view.Task(t.Id) == nil { // this plan creates it
@@ -101,12 +93,11 @@ func (p *planner) startFormerWait(pl planned, r schedule.Request) {
 	} else {
 		pl.change(&api.TaskChange{Id: t.Id, Wait: wait})
 	}
-	p.wake(pl.svc.Id, p.now.Add(formerNodeTimeout))
-	p.markUnplaced(pl.svc)
+	p.replanForFormerNode(pl.svc, p.now.Add(formerNodeTimeout))
 }
 
-// wasOutToo reports whether a node that fits t has only just become usable again.
-func (p *planner) wasOutToo(t *api.Task, node string) bool {
+// hasJustReturned reports whether a node that fits t has only just become usable again.
+func (p *planner) hasJustReturned(t *api.Task, node string) bool {
 	if phrase.IsNoNodeFits(t.Wait.GetReasonPhrase()) {
 		// No node has fit until now, so this one was out. But a node that has joined since replaces the former one.
 		hasJoinedSince := p.view.Node(node).CreatedAt.AsTime().After(t.CreatedAt.AsTime())

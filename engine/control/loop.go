@@ -65,10 +65,10 @@ func (l *Loop) Run(ctx context.Context, r *loop.Run) error {
 		v := l.Store.View()
 		// A strategy or a probe has answered for these services.
 		for _, id := range calls.take() {
-			dirty.services[id] = true
+			dirty.due[id] = true
 		}
-		hasIdled := news.Expired && len(dirty.wake) == 0 // no service was waiting for a time, so it was idleTimeout
-		if news.Missed || hasIdled {                     // with Missed, news.Changes is incomplete
+		hasIdled := news.Expired && len(dirty.dueAt) == 0 // no service was waiting for a time, so it was idleTimeout
+		if news.Missed || hasIdled {                      // with Missed, news.Changes is incomplete
 			dirty.markAll(v)
 		}
 		dirty.Changed(v, news.Changes)
@@ -78,7 +78,7 @@ func (l *Loop) Run(ctx context.Context, r *loop.Run) error {
 // runPass plans for the services that are due, and proposes the result. It returns how to wait for the next pass.
 func (l *Loop) runPass(ctx context.Context, dirty *Dirty, world rollout.World) (loop.Wait, error) {
 	now := time.Now()
-	dirty.follow(l.Follower.Followed())
+	dirty.noteProgress(l.Follower.Followed())
 	due := dirty.Take(now)
 	pass := Plan(l.Store.View(), due, World{world, dirty.followed, dirty.focus}, now)
 	if l.Planned != nil {
@@ -107,7 +107,7 @@ func (l *Loop) idleWait(dirty *Dirty, took time.Duration) loop.Wait {
 		wait.Rest = rest
 	}
 	// The nodes' progress isn't in the state. It only wakes the loop while a service is waiting for it.
-	if len(dirty.follows) > 0 {
+	if len(dirty.awaitNodes) > 0 {
 		wait.Or = l.Follower.News()
 	}
 	return wait

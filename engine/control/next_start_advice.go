@@ -7,7 +7,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"orch/engine/api"
-	"orch/engine/control/reconcile"
 	"orch/engine/schedule"
 	"orch/engine/spec"
 	"orch/engine/state"
@@ -30,13 +29,11 @@ func Advice(v state.View, svc *api.Service, now time.Time) string {
 		if next := t.startNeeds(svc); next != nil {
 			return next.Advice
 		}
-		// The request depends on the service's plan, for example for the node of its anchor. That plan reads all slots,
-		// assumes that all nodes have applied the endpoint table, and is never proposed.
-		r := t.request(planned{svc, reconcile.Service(v, svc, state.Everywhere, now, nil)}, task)
-		if t.awaitsData(r) != nil || t.try(v, r).Node != "" {
+		r, home := t.requestOutsidePass(svc, task)
+		if whyAwaitData(home) != nil || t.try(v, r).Node != "" {
 			return "" // the task waits for its data, or a node would take it
 		}
-		_, advice := t.advise(r)
+		_, advice := t.advise(r, home)
 		return advice
 	}
 	return ""
@@ -61,8 +58,8 @@ func (t *trial) withoutData(home *place.Home) *api.NextStart {
 
 // advise returns what to do about a request that no node fits, and the name of the node that this is about. It tries
 // each remedy on the scheduler, and returns the first that works. The task must not be waiting for its data.
-func (t *trial) advise(r schedule.Request) (node, advice string) {
-	if node, advice := t.adviseMove(r); advice != "" {
+func (t *trial) advise(r schedule.Request, home *place.Home) (node, advice string) {
+	if node, advice := t.adviseMove(r, home); advice != "" {
 		return node, advice
 	}
 	// Bringing a node back, activating it or labeling it is better than also scaling other services down.
@@ -90,8 +87,7 @@ func (t *trial) advise(r schedule.Request) (node, advice string) {
 }
 
 // adviseMove is like advise, if moving the volume that ties a request to its node would help. Otherwise it returns "".
-func (t *trial) adviseMove(r schedule.Request) (node, advice string) {
-	home := t.homes[r.Task.Id] // where its data is, as noted when the request was built; may be nil
+func (t *trial) adviseMove(r schedule.Request, home *place.Home) (node, advice string) {
 	if !home.IsFixed() {
 		return "", "" // no data ties the task to a node
 	}
@@ -112,8 +108,7 @@ func (t *trial) adviseMove(r schedule.Request) (node, advice string) {
 // fitsOn reports whether a request fits a node, regardless of where its data is. A move only checks that for the tasks
 // that use the volume, not for those that have to run near them.
 func (t *trial) fitsOn(r schedule.Request, node string) bool {
-	r.Pin = node
-	r.Loose = false // a loose pin is only a preference
-	r.Fallback = "" // the drained or paused node that it could otherwise use as a last resort
+	r.TieTo(node, r.PinWhy)
+	r.FallbackNode = ""
 	return t.try(t.view, r).Node != ""
 }

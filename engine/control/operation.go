@@ -10,12 +10,10 @@ import (
 )
 
 // The move of a volume from node a (the source) to node b (the target) first prepares a held successor on b, called the
-// standby. It then stops the slot's task, copies the rest of the data, and commits, which lets the standby start. In a
-// request, Pin is the only allowed node, and Tolerant accepts that node even if it is drained or paused.
+// standby. It then stops the slot's task, copies the rest of the data, and commits, which lets the standby start.
 
 // expireOperations ends operations on volumes that have kept tasks stopped until their deadline, so that this loop
-// alone can start those again. Each has an entry of its own, as it may lose a race with the commit. These entries
-// precede all others of the pass.
+// alone can start those again. Each has an entry of its own, as it may lose a race with the commit.
 func (p *planner) expireOperations(operations []string) {
 	for _, id := range operations {
 		if p.expired[id] {
@@ -26,55 +24,48 @@ func (p *planner) expireOperations(operations []string) {
 		}
 		p.expired[id] = true
 		if c := operation.Fail(p.view, id, phrase.StopTimedOut, p.now); c != nil {
-			p.Changes = append(p.Changes, &api.Changes{Volumes: c})
+			p.expirations = append(p.expirations, &api.Changes{Volumes: c})
 		}
 	}
 }
 
-// followOperation adjusts a request for a slot that takes or took part in an operation on volumes. The held successor
-// goes to the target. Until the commit, and after a failure, other tasks start where they were, even if that node is
-// drained: a drain is the usual reason for a move. A row keeps its last operation, so that exception has no time limit.
-func (p *planner) followOperation(r *schedule.Request) {
-	t := r.Task
+// slotOperation is what the last operation on a slot's volumes means for a task. It is zero if there was none.
+type slotOperation struct {
+	row             *api.Volume // has the operation
+	hasPreparedTask bool        // the operation is in progress, and the task was created for it
+	// uncommittedSource is the id of the node that the slot was to leave, until the commit. After a failure, it stays
+	// set without a time limit.
+	uncommittedSource string
+}
+
+func (p *planner) operationOf(t *api.Task) slotOperation {
 	row := p.view.LastOperationRow(t.SlotId)
 	if row == nil {
-		return
+		return slotOperation{}
 	}
-	op := row.Operation
-	isItsStandby := t.Operation == op.Id && row.Busy() // Busy: the operation is in progress
-	if isItsStandby {
-		r.Pin = op.Target
-		r.PinWhy = phrase.ItsVolume(row.Name())
-		r.Volumes = nil                     // an external volume needn't be there yet, as it comes with the move
-		r.Tolerant = op.Target == op.Source // the data stays on its node, even if that is drained
-	} else if origin := p.view.UncommittedSource(t.SlotId); origin != "" {
-		p.stayAtOrigin(r, row, origin)
-	}
-	// The slot restarts while it has a standby, which the request has mistaken for a predecessor that may stop first
-	// (Before). The two never run together, so the standby's room simply counts as free (Instead).
-	if state.IsStandby(r.Before) {
-		r.Instead, r.InsteadSpec = r.Before, r.BeforeSpec
-		r.Before, r.BeforeSpec = nil, nil
+	return slotOperation{
+		row:               row,
+		hasPreparedTask:   row.Busy() && t.Operation == row.Operation.Id,
+		uncommittedSource: p.view.UncommittedSource(t.SlotId),
 	}
 }
 
-// stayAtOrigin lets a task start on the node that an operation hasn't taken its slot away from.
-func (p *planner) stayAtOrigin(r *schedule.Request, row *api.Volume, origin string) {
-	// The task's data or its anchor sends it to that node already.
-	if r.Pin == origin {
-		r.Tolerant = true
+// pinForOperation sends an operation's own task to its target, and keeps other tasks on its source until the commit.
+func (p *planner) pinForOperation(r *schedule.Request, op slotOperation) {
+	if op.hasPreparedTask {
+		r.Pin, r.PinWhy = op.row.Operation.Target, phrase.ItsVolume(op.row.Name())
+		r.ExternalVolumes = nil // they needn't be there yet, as they come with the move
 		return
 	}
-	// A pin to another node takes precedence. A task without a pin isn't made to wait for an origin that is down.
-	if r.Pin != "" || p.view.Node(origin).GetStatus() != api.NodeUp {
+	if op.uncommittedSource == "" || r.Pin != "" {
 		return
 	}
 	// A slot without data takes part because `near` ties it to one that has some. Nothing else keeps it with that one.
+	// It isn't made to wait for a source that is down.
+	isSourceUp := p.view.Node(op.uncommittedSource).GetStatus() == api.NodeUp
 	hasData := len(p.view.DataOf(r.Task.ServiceId, r.Task.Version)) > 0
-	if !hasData && reconcile.IsNearAny(p.view, r.Service) {
-		r.Pin = origin
-		r.PinWhy = phrase.ItsVolume(row.Name())
-		r.Tolerant = true
+	if isSourceUp && !hasData && reconcile.IsNearAny(p.view, r.Service) {
+		r.TieTo(op.uncommittedSource, phrase.ItsVolume(op.row.Name()))
 	}
 }
 

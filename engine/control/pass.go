@@ -15,11 +15,11 @@ import (
 
 // Pass is the plan for a set of services.
 type Pass struct {
-	Changes  []*api.Changes              // to be proposed in this order, until one is refused
-	Wake     map[string]time.Time        // by service, when to plan again
-	Unplaced []string                    // services with tasks that fit no node
-	Follows  []string                    // services that wait for nodes to apply the endpoint table
-	Focus    map[string]*reconcile.Focus // for the next pass, by service; may be nil
+	Changes    []*api.Changes              // to be proposed in this order, until one is refused
+	Wake       map[string]time.Time        // by service, when to plan again
+	AwaitRoom  []string                    // services with tasks that fit no node
+	AwaitNodes []string                    // services that wait for nodes to apply the endpoint table
+	Focus      map[string]*reconcile.Focus // for the next pass, by service; may be nil
 }
 
 // World is what a pass depends on beside the state.
@@ -32,7 +32,7 @@ type World struct {
 // Plan plans for the named services (unknown ones are skipped) in the state v at now. It is pure,
 // and empty at the fixpoint.
 func Plan(v state.View, services []string, world World, now time.Time) Pass {
-	p := planner{view: v, now: now, batch: &api.Changes{}}
+	p := planner{view: v, now: now, neededRows: map[string][]string{}}
 	p.Wake = map[string]time.Time{}
 	p.Focus = map[string]*reconcile.Focus{}
 	// All steps read the same view, so what a release decides here only affects its services in the next pass.
@@ -43,15 +43,8 @@ func Plan(v state.View, services []string, world World, now time.Time) Pass {
 			p.planService(svc, world)
 		}
 	}
-	// Placement adds to the plans, so they are only packed into log entries afterwards.
 	p.place(world.Followed)
-	p.mergeAdvancesAndReleases()
-	for _, pl := range p.plans {
-		p.merge(pl.plan.Changes)
-	}
-	p.takeOtherRows() // after merge, which takes the rows of volumes that tasks need
-	p.deleteEmptyStacks()
-	p.flush()
+	p.Changes = p.entries()
 	return p.Pass
 }
 
@@ -62,17 +55,13 @@ type planner struct {
 	now  time.Time
 
 	// What the pass has decided, before it is packed into entries.
-	releases []*api.ReleaseChange
-	advances []*api.RolloutAdvance
-	plans    []planned
-
-	batch     *api.Changes // the entry that is being filled
-	batchSize int          // how many rows it changes, without releases and stacks
-
-	// The method volumes creates these when they are first needed.
-	ledger     *place.Ledger
-	homes      map[string]*place.Home // where the data of a task is, by task id
-	neededRows map[string][]string    // keys of the volumes' rows that must be stored with a task, by task id
+	expirations []*api.Changes    // each fails an operation on volumes
+	endedDrains []*api.TaskChange // of lingering tasks whose room is needed; their services may have no plan
+	releases    []*api.ReleaseChange
+	advances    []*api.RolloutAdvance
+	plans       []servicePlan
+	ledger      *place.Ledger       // the changes of volumes; the method volumes creates it on first use
+	neededRows  map[string][]string // keys of the volumes' rows that must be stored with a task, by task id
 
 	// Caches, each of which belongs to the method that its comment names.
 	live      map[string]*liveTasks  // liveTasksOf, by service id
@@ -80,16 +69,16 @@ type planner struct {
 	written   map[string]*api.Slot   // writtenSlots
 	declaring *api.Release           // stackOf
 	expired   map[string]bool        // expireOperations, by operation id
-	restarted map[string]bool        // wasOutToo, by node id
+	restarted map[string]bool        // hasJustReturned, by node id
 }
 
-// planned is a service with its plan, to which the pass adds the scheduler's decisions.
-type planned struct {
+// servicePlan is a service with its plan, to which the pass adds the scheduler's decisions.
+type servicePlan struct {
 	svc  *api.Service
 	plan *reconcile.Plan
 }
 
-func (pl planned) change(c *api.TaskChange) {
+func (pl servicePlan) change(c *api.TaskChange) {
 	pl.plan.Changes.Change = append(pl.plan.Changes.Change, c)
 }
 
@@ -112,13 +101,13 @@ func (p *planner) planService(svc *api.Service, world World) {
 	p.Focus[svc.Id] = plan.Focus
 	p.expireOperations(plan.Overdue)
 	p.wake(svc.Id, plan.Wake)
-	if plan.Follows {
-		p.Follows = append(p.Follows, svc.Id)
+	if plan.AwaitsNodes {
+		p.AwaitNodes = append(p.AwaitNodes, svc.Id)
 	}
 	if plan.AwaitsWriter { // like a task without room, it waits for the end of a task of any service
-		p.markUnplaced(svc)
+		p.replanOnRoom(svc)
 	}
-	p.plans = append(p.plans, planned{svc, plan})
+	p.plans = append(p.plans, servicePlan{svc, plan})
 }
 
 // planReleases advances the releases that the services belong to.
@@ -172,16 +161,16 @@ func (p *planner) wake(service string, at time.Time) {
 	}
 }
 
-// markUnplaced marks a service whose tasks are to be placed again when there is more room.
-func (p *planner) markUnplaced(svc *api.Service) {
+// replanOnRoom marks a service whose tasks are to be placed again when there is more room.
+func (p *planner) replanOnRoom(svc *api.Service) {
 	// The tasks of a service mostly come in a row, and the remaining duplicates do no harm.
-	if n := len(p.Unplaced); n == 0 || p.Unplaced[n-1] != svc.Id {
-		p.Unplaced = append(p.Unplaced, svc.Id)
+	if n := len(p.AwaitRoom); n == 0 || p.AwaitRoom[n-1] != svc.Id {
+		p.AwaitRoom = append(p.AwaitRoom, svc.Id)
 	}
 }
 
-// deleteEmptyStacks deletes removed stacks whose last services are deleted in this pass.
-func (p *planner) deleteEmptyStacks() {
+// emptiedStacks returns the removed stacks whose last services are deleted in this pass.
+func (p *planner) emptiedStacks() (names []string) {
 	isDeleted := map[string]bool{}
 	for _, pl := range p.plans {
 		for _, id := range pl.plan.Changes.DeleteServices {
@@ -191,7 +180,8 @@ func (p *planner) deleteEmptyStacks() {
 	for _, st := range p.view.RemovedStacks() {
 		stays := func(s *api.Service) bool { return !isDeleted[s.Id] }
 		if !slices.ContainsFunc(p.view.ServicesOf(st.Name), stays) {
-			p.batch.DeleteStacks = append(p.batch.DeleteStacks, st.Name)
+			names = append(names, st.Name)
 		}
 	}
+	return names
 }

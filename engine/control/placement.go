@@ -5,31 +5,35 @@ import (
 	"orch/engine/control/reconcile"
 	"orch/engine/schedule"
 	"orch/engine/state"
+	"orch/engine/volume/place"
 )
 
-// busyCluster is a view whose TasksOf leaves out the quiet slots, which have one task that stays as it is. The
-// scheduler only needs their counts by node, so placing one task doesn't read all tasks of its service.
-type busyCluster struct {
+// loadedCluster is a view whose TasksOf only has the slots that the plans have loaded. For the others, the
+// scheduler only needs counts by node, so placing one task doesn't read all tasks of its service.
+type loadedCluster struct {
 	state.View
 	tasks map[string][]*api.Task // by service
 }
 
-func (b busyCluster) TasksOf(service string) []*api.Task { return b.tasks[service] }
+func (b loadedCluster) TasksOf(service string) []*api.Task { return b.tasks[service] }
 
 // requestQueue has the requests of a pass for the scheduler, and at the same index what each of them is for.
 type requestQueue struct {
-	requests []schedule.Request
-	sources  []requestSource
+	requests   []schedule.Request
+	placements []placement
 }
 
-type requestSource struct {
-	planned
-	move *reconcile.Move // nil if the request is for a task that needs a node in any case
+// placement is a task for which a pass needs a node.
+type placement struct {
+	servicePlan
+	task *api.Task
+	home *place.Home     // where its data is; nil if it has none
+	move *reconcile.Move // set if the task is only created if it gets a node, as the successor of one that should leave
 }
 
-func (q *requestQueue) add(r schedule.Request, source requestSource) {
+func (q *requestQueue) add(r schedule.Request, pending placement) {
 	q.requests = append(q.requests, r)
-	q.sources = append(q.sources, source)
+	q.placements = append(q.placements, pending)
 }
 
 // place chooses nodes for the tasks of all plans, and writes the decisions into the plans. followed only tells reclaim
@@ -39,7 +43,7 @@ func (p *planner) place(followed state.Followed) {
 	if len(queue.requests) == 0 {
 		return
 	}
-	cluster := busyCluster{p.view, map[string][]*api.Task{}}
+	cluster := loadedCluster{p.view, map[string][]*api.Task{}}
 	for _, pl := range p.plans {
 		cluster.tasks[pl.svc.Id] = pl.plan.Tasks
 	}
@@ -50,15 +54,14 @@ func (p *planner) place(followed state.Followed) {
 	if len(queue.requests) < len(decisions) { // the tasks that wait take no room, which may change where the others go
 		decisions = schedule.Place(cluster, queue.requests)
 	}
-	// Tasks that were scaled away give up their room if it is needed. reclaim changes the decisions in place.
 	if p.view.HasLingering() {
-		p.reclaim(cluster, queue.requests, decisions, followed)
+		decisions = p.reclaim(cluster, queue.requests, decisions, followed)
 	}
-	for i, source := range queue.sources {
-		if source.move != nil {
-			p.decideMove(source.planned, *source.move, decisions[i])
+	for i, pending := range queue.placements {
+		if pending.move != nil {
+			p.decideMove(pending, decisions[i])
 		} else {
-			p.decide(source.planned, queue.requests[i], decisions[i])
+			p.applyVerdict(pending, p.review(pending, queue.requests[i], decisions[i]))
 		}
 	}
 }
@@ -69,7 +72,7 @@ func (p *planner) collectRequests() requestQueue {
 	for _, pl := range p.plans {
 		n += len(pl.plan.Place) + len(pl.plan.Moves)
 	}
-	queue := requestQueue{make([]schedule.Request, 0, n), make([]requestSource, 0, n)}
+	queue := requestQueue{make([]schedule.Request, 0, n), make([]placement, 0, n)}
 	for _, pl := range p.plans {
 		for _, t := range pl.plan.Place {
 			p.enqueueTask(&queue, pl, t)
@@ -84,53 +87,54 @@ func (p *planner) collectRequests() requestQueue {
 }
 
 // enqueueTask adds the request for a task without a node, unless the task has to wait whatever the scheduler says.
-func (p *planner) enqueueTask(queue *requestQueue, pl planned, t *api.Task) {
-	r := p.request(pl, t)
-	if why := p.awaitsData(r); why != nil {
-		p.decide(pl, r, schedule.Decision{Reason: why})
-		p.rememberDataNode(pl, t) // only has an effect during an upgrade, until volumes have rows
+func (p *planner) enqueueTask(queue *requestQueue, pl servicePlan, t *api.Task) {
+	r, home := p.request(pl, t)
+	pending := placement{servicePlan: pl, task: t, home: home}
+	if why := whyAwaitData(home); why != nil {
+		p.applyVerdict(pending, verdict{wait: why})
+		p.rememberLegacyDataNode(pending)
 		return
 	}
-	// This continues a wait that deferToFormerNodes has started in an earlier pass.
-	if !p.awaitsFormerNode(r) {
-		queue.add(r, requestSource{planned: pl})
+	if end := p.formerWaitEnd(r); p.now.Before(end) {
+		p.replanForFormerNode(pl.svc, end)
+		return
 	}
+	queue.add(r, pending)
 }
 
 // enqueueMove is like enqueueTask for the successor of a task that should leave its node.
-func (p *planner) enqueueMove(queue *requestQueue, pl planned, move *reconcile.Move) {
-	r := p.request(pl, move.Task)
-	why := p.awaitsData(r)
+func (p *planner) enqueueMove(queue *requestQueue, pl servicePlan, move *reconcile.Move) {
+	r, home := p.request(pl, move.Next)
+	pending := placement{servicePlan: pl, task: move.Next, home: home, move: move}
+	why := whyAwaitData(home)
 	// Without a free address, Apply would create the successor without a node. A stop-first move needs none yet: its
 	// request only tests for room, and a later pass creates the successor.
 	if why == nil && !move.StopFirst {
-		why = p.whyNoAddress(move.Task)
+		why = p.whyNoAddress(move.Next)
 	}
 	if why != nil {
-		p.decideMove(pl, *move, schedule.Decision{Reason: why})
+		p.decideMove(pending, schedule.Decision{Reason: why})
 		return
 	}
-	r.Before = nil // the scheduler must not fall back to stopping the task that leaves and reusing its room
-	r.Moves = true // the slot still runs, so the request gets no precedence even if it is tied to a node
-	// If the task leaves because its host can't start it, all hosts that have failed this version are ruled out.
-	r.Elsewhere = move.Elsewhere
-	// A wish is a move for a better balance, so the scheduler only finds a node if that improves the balance.
-	if move.Wish {
-		r.Leave = move.From.NodeId
+	r.IsMove = true
+	r.Predecessor.ForbidLastResort() // the task that leaves keeps running unless there is other room
+	r.ExcludesFaultyHosts = move.HasHostFault
+	if move.IsRebalancing {
+		r.RebalanceFrom = move.From.NodeId
 	}
-	queue.add(r, requestSource{pl, move})
+	queue.add(r, pending)
 }
 
 // deferToFormerNodes lets tasks wait for their former nodes instead of taking the ones that were found, where that is
 // due (see former_node.go). It returns the other requests, in the memory of queue.
 func (p *planner) deferToFormerNodes(queue requestQueue, decisions []schedule.Decision) requestQueue {
-	others := requestQueue{queue.requests[:0], queue.sources[:0]}
-	for i, source := range queue.sources {
+	others := requestQueue{queue.requests[:0], queue.placements[:0]}
+	for i, pending := range queue.placements {
 		r := queue.requests[i]
-		if source.move == nil && p.shouldAwaitFormerNode(r, decisions[i].Node) {
-			p.startFormerWait(source.planned, r)
+		if pending.move == nil && p.shouldAwaitFormerNode(r, decisions[i].Node) {
+			p.startFormerWait(pending.servicePlan, r)
 		} else {
-			others.add(r, source)
+			others.add(r, pending)
 		}
 	}
 	return others

@@ -1,6 +1,7 @@
 package control
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -18,30 +19,28 @@ import (
 // finds that web.3 can stay, and only ends web.4. These placements are trials, and give no task a node.
 
 // reclaim finds room among the tasks that were scaled away for the requests that lack it, and ends the drain of only
-// the lingering tasks that are in their way. It takes the node out of the decisions on such requests, so a task that
-// would have stopped its predecessor first waits for that room instead.
+// the lingering tasks that are in their way. It returns the revised decisions: a task that would have stopped its
+// predecessor first waits for that room instead.
 func (p *planner) reclaim(
-	cluster busyCluster, requests []schedule.Request, decisions []schedule.Decision, followed state.Followed,
-) {
-	search := roomSearch{requests: requests, decisions: decisions}
+	cluster loadedCluster, requests []schedule.Request, decisions []schedule.Decision, followed state.Followed,
+) []schedule.Decision {
+	search := roomSearch{requests: requests, decisions: slices.Clone(decisions)}
 	for i, d := range decisions {
-		// A decision with both a node and a reason lacks room too: the task only fits once its predecessor has stopped.
-		// Leave is set for a move that only improves the balance.
-		if d.Node != "" && d.Reason == nil {
+		if d.Node != "" && d.WhyStopFirst == nil {
 			search.placed = append(search.placed, pinTo(d.Node, requests[i]))
-		} else if requests[i].Leave == "" { // a better balance isn't worth cutting requests
+		} else if requests[i].RebalanceFrom == "" { // a better balance isn't worth cutting requests
 			search.waiting = append(search.waiting, i)
 		}
 	}
 	if len(search.waiting) == 0 {
-		return
+		return search.decisions
 	}
 	// The first trial keeps all lingering tasks. If it places every request, no drain has to end in this pass.
-	search.retry(vacatedCluster{cluster, noTask})
+	search.retry(clusterAfterScaleDown{cluster, noTask})
 	if len(search.waiting) == 0 {
-		return
+		return search.decisions
 	}
-	search.retry(vacatedCluster{cluster, everyTask})
+	search.retry(clusterAfterScaleDown{cluster, everyTask})
 
 	// The requests that fitted from the start are included, because they take room on the same nodes.
 	byNode := map[string][]schedule.Request{}
@@ -51,6 +50,7 @@ func (p *planner) reclaim(
 	for _, node := range slices.Sorted(maps.Keys(byNode)) {
 		p.makeRoom(node, byNode[node], followed)
 	}
+	return search.decisions
 }
 
 // roomSearch is the progress of reclaim.
@@ -62,12 +62,12 @@ type roomSearch struct {
 }
 
 // retry places the waiting requests in a cluster with more room, after the ones that are placed already.
-func (s *roomSearch) retry(cluster vacatedCluster) {
+func (s *roomSearch) retry(cluster clusterAfterScaleDown) {
 	var retried []schedule.Request
 	for _, i := range s.waiting {
 		r := s.requests[i]
-		if s.decisions[i].Node != "" {
-			r.Before = nil // it is known to fit in its predecessor's place, and the question is whether both fit
+		if s.decisions[i].WhyStopFirst != nil {
+			r.Predecessor.ForbidLastResort() // the question is whether both tasks fit
 		}
 		retried = append(retried, r)
 	}
@@ -79,19 +79,18 @@ func (s *roomSearch) retry(cluster vacatedCluster) {
 			continue
 		}
 		s.placed = append(s.placed, pinTo(results[k].Node, retried[k]))
-		s.decisions[i].Node = "" // it waits, with the scheduler's first reason, until that room is really free
+		// It waits, with the scheduler's first reason, until that room is really free.
+		s.decisions[i] = schedule.Decision{Reason: cmp.Or(s.decisions[i].Reason, s.decisions[i].WhyStopFirst)}
 	}
 	s.waiting = stillWaiting
 }
 
-// pinTo returns a request that repeats a decision of the scheduler. It allows only that node, even if it is drained or
-// paused (Tolerant), and clears the fields that could choose another node or reject this one for the balance.
+// pinTo returns a request that only asks whether its task fits one node, even if that is drained or paused.
 func pinTo(node string, r schedule.Request) schedule.Request {
-	r.Pin = node
-	r.Loose = false
-	r.Tolerant = true
-	r.Leave = ""
-	r.Fallback = ""
+	r.TieTo(node, r.PinWhy)
+	r.AcceptsInactive = true
+	r.RebalanceFrom = ""
+	r.FallbackNode = ""
 	return r
 }
 
@@ -99,8 +98,8 @@ func pinTo(node string, r schedule.Request) schedule.Request {
 // node without any of them, and puts back one after the other if all requests still fit then.
 func (p *planner) makeRoom(node string, requests []schedule.Request, followed state.Followed) {
 	stays := map[string]bool{}
-	// This busyCluster's TasksOf is empty. The scheduler uses that for the balance, but these requests are pinned.
-	cluster := vacatedCluster{busyCluster{View: p.view}, func(t *api.Task) bool { return !stays[t.Id] }}
+	// This loadedCluster's TasksOf is empty. The scheduler uses that for the balance, but these requests are pinned.
+	cluster := clusterAfterScaleDown{loadedCluster{View: p.view}, func(t *api.Task) bool { return !stays[t.Id] }}
 	isRefused := func(d schedule.Decision) bool { return d.Node == "" }
 	for _, t := range p.view.TasksOn(node) {
 		if !state.IsLingering(t) {
@@ -109,26 +108,25 @@ func (p *planner) makeRoom(node string, requests []schedule.Request, followed st
 		stays[t.Id] = true
 		if slices.ContainsFunc(schedule.Place(cluster, requests), isRefused) {
 			stays[t.Id] = false
-			// The task's service may have no plan in this pass, so the change goes straight into an entry.
-			// Cut records how many requests the task loses.
-			p.merge(&api.Changes{Change: []*api.TaskChange{{Id: t.Id, Drained: true, Cut: followed.InFlight[t.Id]}}})
+			ended := &api.TaskChange{Id: t.Id, Drained: true, Cut: followed.InFlight[t.Id]}
+			p.endedDrains = append(p.endedDrains, ended)
 		}
 	}
 }
 
-// vacatedCluster is a cluster without some of the lingering tasks, and without the other tasks that were scaled away
-// and are about to end or to linger.
-type vacatedCluster struct {
-	busyCluster
+// clusterAfterScaleDown is a cluster without some of the lingering tasks, and without the other tasks that were scaled
+// away and are about to end or to linger.
+type clusterAfterScaleDown struct {
+	loadedCluster
 	leavesOut func(lingering *api.Task) bool
 }
 
-// noTask and everyTask are values for vacatedCluster.leavesOut.
+// noTask and everyTask are values for clusterAfterScaleDown.leavesOut.
 func noTask(*api.Task) bool { return false }
 
 func everyTask(*api.Task) bool { return true }
 
-func (v vacatedCluster) isGone(t *api.Task) bool {
+func (v clusterAfterScaleDown) isGone(t *api.Task) bool {
 	if state.IsLingering(t) {
 		return v.leavesOut(t)
 	}
@@ -141,11 +139,11 @@ func (v vacatedCluster) isGone(t *api.Task) bool {
 }
 
 // TasksOn, LiveOf and LiveByNode hide the tasks that are gone from the scheduler.
-func (v vacatedCluster) TasksOn(node string) []*api.Task {
-	return slices.DeleteFunc(v.busyCluster.TasksOn(node), v.isGone)
+func (v clusterAfterScaleDown) TasksOn(node string) []*api.Task {
+	return slices.DeleteFunc(v.loadedCluster.TasksOn(node), v.isGone)
 }
 
-func (v vacatedCluster) LiveOf(service, node string) (n int) {
+func (v clusterAfterScaleDown) LiveOf(service, node string) (n int) {
 	for _, t := range v.TasksOn(node) {
 		if t.ServiceId == service && state.IsReplica(t) {
 			n++
@@ -154,8 +152,8 @@ func (v vacatedCluster) LiveOf(service, node string) (n int) {
 	return n
 }
 
-func (v vacatedCluster) LiveByNode(service string) map[string]int {
-	live := v.busyCluster.LiveByNode(service)
+func (v clusterAfterScaleDown) LiveByNode(service string) map[string]int {
+	live := v.loadedCluster.LiveByNode(service)
 	for _, t := range v.TasksOf(service) {
 		if v.isGone(t) { // only live replicas are scaled away, so it was counted
 			live[t.NodeId]--

@@ -7,20 +7,19 @@ import (
 	"orch/engine/state/phrase"
 )
 
-// This file decides whether moving a running task improves the balance, both for Rebalance and for requests with Leave.
-// Nodes are compared as if the task had left already. If node a has 3 tasks of web and node b has 1, that is 2 against
-// 1, so the task moves. With 2 and 1 it is a tie, which the nodes' total numbers of tasks decide in the same way. Only
-// a strict gain counts, so no move causes another one in the opposite direction.
-//
-// A domain is a set of nodes with the same values of a service's spread keys, such as a zone. Domains are compared
-// first.
+// This file decides whether moving a running task improves the balance, both for Rebalance and for requests with
+// RebalanceFrom. Nodes are compared as if the task had left already. If node a has 3 tasks of web and node b has 1,
+// that is 2 against 1, so the task moves. With 2 and 1 it is a tie, which the nodes' total numbers of tasks decide in
+// the same way. Only a strict gain counts, so no move causes another one in the opposite direction. With spread keys,
+// the domains are compared first.
 
-// placeIfBetter decides requests that are alike, and whose tasks may leave the same node. Each gets the best node that
+// placeIfBetter decides a batch of requests whose tasks may leave the same node. Each gets the best node that
 // improves the balance, or none. The old node's counts stay as they are, because its tasks still run. That
-// doesn't move too many, as the control loop asks to move at most one task of a service from each node (planWishes).
+// doesn't move too many, as the control loop asks to move at most one task of a service from each node
+// (planRebalancing).
 func (p *placer) placeIfBetter(requests []Request, out []Decision) {
 	first := requests[0]
-	from := p.node(first.Leave)
+	from := p.node(first.RebalanceFrom)
 	fit := p.fitting(first, from)
 	room := roomFilters(first)
 	for i, r := range requests {
@@ -35,7 +34,6 @@ func (p *placer) placeIfBetter(requests []Request, out []Decision) {
 		}
 		out[i].Node = to.Id
 		p.addTask(to, r.Service.Id, r.Task.Id, r.Spec)
-		p.adjustCounts(to, 1)
 	}
 }
 
@@ -46,7 +44,6 @@ func (p *placer) fitting(r Request, current *candidate) []*candidate {
 	var fit []*candidate
 	for _, c := range p.all() {
 		p.prepare(c, r)
-		c.domainSlots = nil // it may be left over from another service
 		if c == current || firstRefusal(filters, c) == nil {
 			c.failed = p.hasFailed(r, c.Id)
 			fit = append(fit, c)
@@ -56,16 +53,6 @@ func (p *placer) fitting(r Request, current *candidate) []*candidate {
 		p.countDomains(fit, r.Service.Id, spread)
 	}
 	return fit
-}
-
-// adjustCounts adds n tasks to the copies of the service's counts that fitting has left on c. addTask and removeTask
-// don't update those, so a move needs both calls.
-func (p *placer) adjustCounts(c *candidate, n int) {
-	c.serviceTasks += n
-	c.serviceSlots += n
-	for _, slots := range c.domainSlots {
-		*slots += n
-	}
 }
 
 // betterNode returns the best node of fit to move a task of from to, or nil if no move improves the balance.

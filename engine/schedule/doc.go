@@ -4,5 +4,5 @@
 //
 // Filters (filter.go) rule nodes out, and the score (score.go) orders the rest. A domain is a set of nodes with the
 // same values of a service's spread keys. Domains nest: with the keys zone and rack, a node is in its zone's domain,
-// and in that of its rack within the zone.
+// and in its rack's domain within that zone.
 package schedule

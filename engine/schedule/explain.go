@@ -13,7 +13,7 @@ import (
 func Explain(cluster Cluster, r Request) []*api.NodeFit {
 	p := newPlacer(cluster)
 	filters := filtersFor(r)
-	if r.Loose {
+	if r.PinIsOptional {
 		r.Pin = "" // a node that is only preferred rules out no other
 	}
 	// As in Place, a task that is tied to a node ignores the constraints of its group.

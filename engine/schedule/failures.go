@@ -9,12 +9,12 @@ import (
 	"orch/internal/span"
 )
 
-// Placement prefers nodes on which a version hasn't failed recently, which means after Request.Forget. If a task fails
-// by itself, the node may not be to blame, so that takes failureThreshold failures. If the agent reports that its host
-// keeps a task from starting, once is enough.
+// Placement prefers nodes on which a version hasn't failed recently, which means after Request.FailuresAfter. If a task
+// fails by itself, the node may not be to blame, so that takes failureThreshold failures. If the agent reports that its
+// host keeps a task from starting, once is enough.
 
-// FailureMemory is how long a failure counts against its node.
-const FailureMemory = 5 * time.Minute
+// failureMemory is how long a failure counts against its node.
+const failureMemory = 5 * time.Minute
 
 // failureThreshold is how many failures of one version on a node count against the node.
 const failureThreshold = 3
@@ -80,10 +80,10 @@ func failureTimesOf(key versionKey, tasks []*api.Task) failureTimes {
 // hasHostFault reports whether a node's host has recently kept the version of a request from starting.
 func (p *placer) hasHostFault(r Request, node string) bool {
 	at := p.timesOn(r, node)
-	return at.isStuck || at.host.After(r.Forget)
+	return at.isStuck || at.host.After(r.FailuresAfter)
 }
 
 // hasFailed reports whether the version of a request has recently failed on a node, too often or because of the host.
 func (p *placer) hasFailed(r Request, node string) bool {
-	return p.hasHostFault(r, node) || p.timesOn(r, node).own.After(r.Forget)
+	return p.hasHostFault(r, node) || p.timesOn(r, node).own.After(r.FailuresAfter)
 }

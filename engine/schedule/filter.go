@@ -1,17 +1,10 @@
 package schedule
 
 import (
-	"cmp"
-	"fmt"
-	"maps"
-	"slices"
-	"strings"
-
 	"orch/engine/api"
 	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
-	"orch/internal/bytesize"
 )
 
 // filter returns why a node doesn't fit, or nil. The phrase follows a count, as in "2 nodes lack memory".
@@ -33,8 +26,8 @@ func filtersFor(r Request) []filter { return append(fixedFilters(r), roomFilters
 // that it fails, so their order decides what operators read.
 func fixedFilters(r Request) []filter {
 	filters := []filter{available}
-	if r.Tolerant {
-		filters[0] = isUp // a drained or paused node will do
+	if r.AcceptsInactive {
+		filters[0] = isUp
 	}
 	filters = append(filters, runtimeFilter(r.Spec.GetRuntime()), agentFilter(r))
 	if len(spec.StoredImages(r.Spec)) > 0 {
@@ -55,7 +48,7 @@ func fixedFilters(r Request) []filter {
 			return nil
 		})
 	}
-	for _, name := range r.Volumes {
+	for _, name := range r.ExternalVolumes {
 		filters = append(filters, func(c *candidate) *api.Phrase {
 			if !spec.MayHaveVolume(c.Node, name) {
 				return phrase.HasNoVolume(name)
@@ -83,27 +76,10 @@ func constraintFilter(text string) filter {
 	}
 }
 
-// roomFilters returns the filters that compare a request with the free room of a node.
-func roomFilters(r Request) []filter {
-	var filters []filter
-	if limit := int(r.Service.Spec.GetPlacement().GetMaxPerNode()); limit > 0 {
-		filters = append(filters, func(c *candidate) *api.Phrase {
-			staying := c.serviceTasks
-			if r.replacesTaskOn(c) {
-				staying--
-			}
-			if staying >= limit {
-				return phrase.HasMaxPerNode(limit)
-			}
-			return nil
-		})
-	}
-	return append(filters, resourceFilter(r), portFilter(r))
-}
-
-// IsOut reports whether a node is unfit for a request in a way that it also is while it boots: it is down, or the
-// runtime or the data plane doesn't work. After an outage, the control loop briefly waits for such a node to return.
-func IsOut(n *api.Node, r Request) bool {
+// MayBeBooting reports whether a node is unfit for a request in a way that it also is while it boots: it is down, or
+// the runtime or the data plane doesn't work. After an outage, the control loop briefly waits for such a node to
+// return.
+func MayBeBooting(n *api.Node, r Request) bool {
 	filters := []filter{isUp, runtimeFilter(r.Spec.GetRuntime())}
 	if r.Networked {
 		filters = append(filters, planeFilter)
@@ -149,10 +125,12 @@ func agentFilter(r Request) filter {
 	var need state.Need // only computed once a node is older than this engine
 	return func(c *candidate) *api.Phrase {
 		known := state.AgentSet(c.Node)
-		if known < state.CommandSet && need.Set == 0 {
+		if known >= state.CommandSet {
+			return nil
+		}
+		if need.Set == 0 {
 			need = state.TaskNeed(r.Spec, r.Service.Spec.GetPorts(), r.Stack)
 		}
-		// A command set numbers the features that a binary knows. While need isn't computed, its Set is 0.
 		if known >= need.Set {
 			return nil
 		}
@@ -186,100 +164,4 @@ func planeFilter(c *candidate) *api.Phrase {
 		return nil
 	}
 	return phrase.HasNoDataPlane(why)
-}
-
-// replacesTaskOn reports whether the request gets the room of a task on c.
-func (r Request) replacesTaskOn(c *candidate) bool {
-	return r.Instead != nil && r.Instead.NodeId == c.Id
-}
-
-func resourceFilter(request Request) filter {
-	cpus, memory := spec.Reserved(request.Spec)
-	oldCPUs, oldMemory := spec.Reserved(request.InsteadSpec)
-	gpus, usesGPUs := spec.GPUs(request.Spec)
-	oldGPUs, _ := spec.GPUs(request.InsteadSpec)
-	return func(c *candidate) *api.Phrase {
-		freeCPUs := c.Facts.GetCpusMilli() - c.cpus
-		freeMemory := c.Facts.GetMemory() - c.memory
-		releasedGPUs := 0
-		if request.replacesTaskOn(c) {
-			freeCPUs += oldCPUs
-			freeMemory += oldMemory
-			releasedGPUs = oldGPUs
-		}
-		// A task that reserves nothing also fits a node whose free room is negative.
-		if cpus > 0 && cpus > freeCPUs {
-			return phrase.LacksCPUs(float64(cpus) / 1000)
-		}
-		if memory > 0 && memory > freeMemory {
-			return phrase.LacksMemory(bytesize.Format(memory))
-		}
-		if usesGPUs {
-			return lacksGPUs(c, gpus, releasedGPUs)
-		}
-		return nil
-	}
-}
-
-// lacksGPUs returns why a node has too few GPUs for a task that needs some, once others are released there, or nil.
-// need is 0 for gpus = "all", which reserves none but needs a node that has some.
-func lacksGPUs(c *candidate, need, released int) *api.Phrase {
-	switch has := int(c.Facts.GetGpus()); {
-	case c.Facts == nil, c.Facts.Gpus == nil: // it isn't known
-		return nil
-	case has == 0:
-		return phrase.HasNoGPU
-	case need > 0 && c.gpus-released+need > has:
-		return phrase.LacksGPUs(need)
-	}
-	return nil
-}
-
-func portFilter(r Request) filter {
-	return func(c *candidate) *api.Phrase {
-		for _, p := range r.Spec.GetHostPorts() {
-			for _, o := range c.ports[portKey(p)] {
-				if r.Instead != nil && o.task == r.Instead.Id {
-					continue
-				}
-				if p.HostIp == "" || o.ip == "" || p.HostIp == o.ip { // "" is all addresses
-					return phrase.HasPortTaken(portKey(p), o.task)
-				}
-			}
-		}
-		return nil
-	}
-}
-
-func portKey(p *api.HostPort) string {
-	if p.Protocol == api.ProtocolUDP {
-		return fmt.Sprintf("%d/udp", p.Port)
-	}
-	return fmt.Sprintf("%d/tcp", p.Port)
-}
-
-// pinnedRefusal returns the reason if the only allowed node doesn't fit.
-func pinnedRefusal(r Request, n *candidate, why *api.Phrase) *api.Phrase {
-	if r.PinWhy != nil {
-		return phrase.PinnedNodeRefuses(n.Name, r.PinWhy, why)
-	}
-	return phrase.NodeRefuses(n.Name, why)
-}
-
-// refusals counts nodes by the reason why they don't fit. The key is the reason's text.
-type refusals map[string]phrase.Misfit
-
-func (r refusals) add(why *api.Phrase) {
-	key := phrase.Text(why)
-	r[key] = phrase.Misfit{Nodes: r[key].Nodes + 1, Why: why}
-}
-
-// reason returns why none of so many nodes fits, starting with the most frequent refusal.
-func (r refusals) reason(nodes int) *api.Phrase {
-	if nodes == 0 {
-		return phrase.NoNodes
-	}
-	return phrase.NoNodeFits(slices.SortedFunc(maps.Values(r), func(a, b phrase.Misfit) int {
-		return cmp.Or(b.Nodes-a.Nodes, strings.Compare(phrase.Text(a.Why), phrase.Text(b.Why)))
-	}))
 }

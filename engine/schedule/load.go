@@ -3,20 +3,12 @@ package schedule
 import (
 	"container/heap"
 	"iter"
-	"maps"
 	"slices"
 
 	"orch/engine/api"
 	"orch/engine/spec"
 	"orch/engine/state"
 )
-
-// A placer keeps the counts for one call of Place, Explain or Rebalance. To stay fast in a large cluster, it reads each
-// of them on first use: a node when it is considered (nodeSet), a service's tasks in countService, and what a node's
-// tasks reserve in measure. addTask then adds each decision, so that later requests see it.
-//
-// A service has two counts on each node. While web.1 moves from node a to node b, both nodes have a task of it, which
-// matters for max_per_node. But only b has the slot, and the score goes by slots.
 
 // Cluster is the nodes and what runs on them. state.View implements it.
 type Cluster interface {
@@ -42,18 +34,18 @@ type candidate struct {
 	alone     bool // it is the cluster's only node
 	tasks     int  // the live tasks of all services
 
-	// What tasks reserve. Until the node is measured, this only covers the tasks that the placer has added.
-	measured     bool
-	cpus, memory int64
-	gpus         int
-	ports        map[string][]occupant // by portKey
+	// What tasks reserve. Before readReservations, this only covers the tasks that the placer has added.
+	hasReadReservations bool
+	cpus, memory        int64
+	gpus                int
+	ports               map[string][]occupant // by portKey
 
-	// The rest is about the request that is being decided.
+	// The rest is about the request that is being decided (see prepare).
 	serviceTasks int  // live tasks of its service
 	serviceSlots int  // slots of its service whose newest task is here
 	failed       bool // its version has recently failed here
 	avoided      bool // the node is the last choice
-	keep         bool // the node is Request.Keep
+	preferred    bool // the node is Request.PreferNode
 	// domainSlots counts the service's slots in each of the node's domains, in the order of the spread keys: for
 	// example in its zone, and then in its rack. All nodes of a domain share one counter, so equal pointers mean the
 	// same domain.
@@ -63,71 +55,31 @@ type candidate struct {
 // occupant is a task that uses a port, on one address or (empty) on all.
 type occupant struct{ task, ip string }
 
-// placer is the load of the cluster, including the tasks that were placed so far. It reads what it needs on demand.
+// placer is the load of the cluster during one call of Place, Explain or Rebalance, including the tasks that were
+// placed so far. To stay fast in a large cluster, it reads nodes, counts and reservations on first use.
 type placer struct {
 	nodeSet
-	newest map[string]*api.Task // the live task with the highest attempt, by slot id
-	// Both are by service id and node id. tasksByNode counts live tasks, slotsByNode only the newest of each slot: the
-	// tasks that it replaces will stop soon and must not influence placement.
-	tasksByNode map[string]map[string]int
-	slotsByNode map[string]map[string]int
-	failures    map[versionKey]failures
-	paths       map[string][][]string // caches the results of domains, by the joined spread keys
-	groupNode   map[string]string     // the node of each Together, by its id
+	services  map[string]*serviceCounts // by id
+	failures  map[versionKey]failures
+	paths     map[string][][]string // caches the results of domains, by the joined spread keys
+	groupNode map[string]string     // the node of each Together, by its id
 }
 
 func newPlacer(cluster Cluster) *placer {
 	return &placer{
-		nodeSet: newNodeSet(cluster), newest: map[string]*api.Task{},
-		tasksByNode: map[string]map[string]int{}, slotsByNode: map[string]map[string]int{},
+		nodeSet: newNodeSet(cluster), services: map[string]*serviceCounts{},
 		failures: map[versionKey]failures{}, groupNode: map[string]string{},
 	}
 }
 
-// countService counts the tasks of a service by node, once. pins, unless empty, are the only nodes that matter. Later
-// calls change nothing, so pins must cover all of the service's requests (see countServices).
-func (p *placer) countService(id string, pins ...string) {
-	if p.tasksByNode[id] != nil {
-		return
-	}
-	if len(pins) == 0 {
-		p.tasksByNode[id] = p.cluster.LiveByNode(id)
-	} else {
-		p.tasksByNode[id] = map[string]int{}
-		for _, node := range pins {
-			p.tasksByNode[id][node] = p.cluster.LiveOf(id, node)
-		}
-	}
-	// The count of slots is that of tasks, less those that have a newer one in their slot.
-	p.slotsByNode[id] = maps.Clone(p.tasksByNode[id])
-	tasks := p.cluster.TasksOf(id)
-	for _, t := range tasks {
-		if n := p.newest[t.SlotId]; state.Live(t) && (n == nil || t.Attempt > n.Attempt) {
-			p.newest[t.SlotId] = t
-		}
-	}
-	// With pins, this leaves wrong counts for the other nodes, which no request reads.
-	for _, t := range tasks {
-		if state.Live(t) && t.NodeId != "" && p.newest[t.SlotId] != t {
-			p.slotsByNode[id][t.NodeId]--
-		}
-	}
-}
-
-func increment(m map[string]map[string]int, key, node string) {
-	if m[key] == nil {
-		m[key] = map[string]int{}
-	}
-	m[key][node]++
-}
-
 // prepare gives a node the counts that the filters and the score of a request need.
 func (p *placer) prepare(c *candidate, r Request) {
-	p.countService(r.Service.Id)
-	c.serviceTasks = p.tasksByNode[r.Service.Id][c.Id]
-	c.serviceSlots = p.slotsByNode[r.Service.Id][c.Id]
+	counts := p.countsOf(r.Service.Id)
+	c.serviceTasks = counts.tasks[c.Id]
+	c.serviceSlots = counts.slots[c.Id]
+	c.domainSlots = c.domainSlots[:0]
 	if TakesRoom(r.Spec) {
-		p.measure(c)
+		p.readReservations(c)
 	}
 }
 
@@ -138,12 +90,12 @@ func TakesRoom(t *api.TaskSpec) bool {
 	return reservesResources || len(t.GetHostPorts()) > 0
 }
 
-// measure adds what the tasks on a node reserve, once.
-func (p *placer) measure(c *candidate) {
-	if c.measured {
+// readReservations adds what the tasks on a node reserve, once.
+func (p *placer) readReservations(c *candidate) {
+	if c.hasReadReservations {
 		return
 	}
-	c.measured = true
+	c.hasReadReservations = true
 	for _, t := range p.cluster.TasksOn(c.Id) {
 		if state.Live(t) {
 			c.reserve(t.Id, p.cluster.Version(t.ServiceId, t.Version).GetTask())
@@ -151,26 +103,15 @@ func (p *placer) measure(c *candidate) {
 	}
 }
 
-// addTask counts a task and its slot on a node. It subtracts nothing from the slot's former node, which is left to
-// vacate or removeTask. The caller also has to update the candidate's counts for the current request.
-//
-// countService must have run for the service, as it has after prepare. It would otherwise mistake these counts for its
-// own, and never read the cluster's.
+// addTask counts a task and its slot on a node.
 func (p *placer) addTask(c *candidate, service, task string, s *api.TaskSpec) {
-	c.tasks++
-	heap.Fix(&p.byLoad, c.heapIndex)
-	increment(p.tasksByNode, service, c.Id)
-	increment(p.slotsByNode, service, c.Id)
+	p.changeCounts(c, service, +1)
 	c.reserve(task, s)
 }
 
-// removeTask takes a task and its slot off a node, for Rebalance, which only moves the single task of a slot. If the
-// task reserves anything, the node must have been measured.
+// removeTask is the opposite of addTask.
 func (p *placer) removeTask(c *candidate, t *api.Task, s *api.TaskSpec) {
-	c.tasks--
-	heap.Fix(&p.byLoad, c.heapIndex)
-	p.tasksByNode[t.ServiceId][c.Id]--
-	p.slotsByNode[t.ServiceId][c.Id]--
+	p.changeCounts(c, t.ServiceId, -1)
 	cpus, memory := spec.Reserved(s)
 	c.cpus -= cpus
 	c.memory -= memory
@@ -197,7 +138,7 @@ func (c *candidate) reserve(task string, s *api.TaskSpec) {
 }
 
 // candidates returns the nodes to consider for a request. A pinned one has only its node. With spread, any node may be
-// the best. Otherwise they are the node that it would keep, and then the least busy ones until there are enough. No
+// the best. Otherwise they are its preferred node, and then the least busy ones until there are enough. No
 // task may be added during the iteration.
 func (p *placer) candidates(r Request, enough func() bool) iter.Seq[*candidate] {
 	if r.Pin == "" && len(r.Service.Spec.GetPlacement().GetSpread()) > 0 {
@@ -210,7 +151,7 @@ func (p *placer) candidates(r Request, enough func() bool) iter.Seq[*candidate] 
 			}
 			return
 		}
-		preferred := p.node(r.Keep)
+		preferred := p.node(r.PreferNode)
 		if preferred != nil && !yield(preferred) {
 			return
 		}

@@ -113,7 +113,7 @@ func TestFewCandidatesSuffice(t *testing.T) {
 			for range 1 + number(4) {
 				r := schedule.Request{
 					Task: &api.Task{Version: fmt.Sprint(task.Resources.CpusMilli)}, Spec: task,
-					Keep: keep, Avoid: avoid, Service: &api.Service{Id: id},
+					PreferNode: keep, AvoidNode: avoid, Service: &api.Service{Id: id},
 				}
 				few = append(few, r)
 				spread := &api.Placement{Spread: []string{"node.labels.none"}}

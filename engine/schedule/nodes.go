@@ -7,19 +7,19 @@ import (
 )
 
 // The cluster lists its nodes by load, but that order goes stale as the placer adds tasks. So the nodes that were read
-// are in a heap with their present load, and bound says how busy the unread ones are at least. For example, nodes a, b
-// and c have 0, 2 and 5 tasks. At first only a is read, and bound is its load. Once a has got a task, it is busier than
-// bound, so an unread node might be better, and more nodes are read.
+// are in a heap with their present load, and unreadAbove says how busy the unread ones are at least. For example, nodes
+// a, b and c have 0, 2 and 5 tasks. At first only a is read, and unreadAbove is its load. Once a has got a task, it is
+// busier than unreadAbove, so an unread node might be better, and more nodes are read.
 
 // nodeSet reads the nodes of a cluster when they are needed, so a few tasks take no longer in a large one.
 type nodeSet struct {
-	cluster Cluster
-	size    int                   // the number of nodes in the cluster
-	byID    map[string]*candidate // the nodes that were read
-	byLoad  byLoad                // the same nodes, except while placer.candidates has popped them
-	sorted  []*candidate          // the result of all; nil until it is called
-	ranked  int                   // how many nodes were read from Cluster.NodesByLoad
-	bound   load                  // the load of the last of those before any placement; all unread nodes are busier
+	cluster     Cluster
+	size        int                   // the number of nodes in the cluster
+	byID        map[string]*candidate // the nodes that were read
+	byLoad      byLoad                // the same nodes, except while placer.candidates has popped them
+	sorted      []*candidate          // the result of all; nil until it is called
+	ranked      int                   // how many nodes were read from Cluster.NodesByLoad
+	unreadAbove load                  // the load of the last of those before any placement; all unread nodes are busier
 }
 
 func newNodeSet(cluster Cluster) nodeSet {
@@ -80,17 +80,17 @@ func (s *nodeSet) mayHaveLessBusyUnread() bool {
 	if len(s.byID) >= s.size {
 		return false
 	}
-	return len(s.byLoad) == 0 || s.bound.less(s.byLoad[0].load())
+	return len(s.byLoad) == 0 || s.unreadAbove.less(s.byLoad[0].load())
 }
 
-// readRanked reads the s.ranked least busy nodes, and sets s.bound.
+// readRanked reads the s.ranked least busy nodes, and sets s.unreadAbove.
 func (s *nodeSet) readRanked() {
 	read := 0
 	for id := range s.cluster.NodesByLoad() {
 		s.node(id)
 		read++
 		if read == s.ranked {
-			s.bound = load{s.cluster.LiveOn(id), id} // the ranking doesn't know the tasks that the placer has added
+			s.unreadAbove = load{s.cluster.LiveOn(id), id} // without the tasks that the placer has added
 			break
 		}
 	}

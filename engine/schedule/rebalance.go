@@ -72,8 +72,7 @@ type movable struct {
 // movable returns the tasks of a service that may move, or nil. why is set if they may not for the time being.
 func (r *rebalancer) movable(svc *api.Service) (m *movable, why string) {
 	v := r.view
-	task := v.Version(svc.Id, svc.Version).GetTask()
-	if task == nil || !r.isEverMovable(svc) {
+	if v.Version(svc.Id, svc.Version).GetTask() == nil || !r.isEverMovable(svc) {
 		return nil, ""
 	}
 	if !v.Settled(svc) {
@@ -109,11 +108,7 @@ func (r *rebalancer) movable(svc *api.Service) (m *movable, why string) {
 	if serving := len(hasTask); stopsFirst && v.MinAvailable(svc, serving) >= serving {
 		return nil, "its tasks have to stop before they move, which min_available doesn't allow"
 	}
-	m.request = Request{
-		Service: svc, Task: example, Spec: task, Stack: v.Release(svc.Stack, svc.Release).GetSpec(),
-		Networked: len(v.AttachedTo(svc.Id, svc.Version)) > 0, External: v.ExternalNetworks(svc.Id, svc.Version),
-		Volumes: v.ExternalVolumes(example), Forget: r.now.Add(-FailureMemory),
-	}
+	m.request = NewRequest(v, v.Release(svc.Stack, svc.Release).GetSpec(), svc, example, r.now)
 	return m, ""
 }
 
@@ -189,9 +184,7 @@ func (r *rebalancer) move(m *movable, from, to *candidate) {
 	m.tasksOn[from] = m.tasksOn[from][:last]
 	m.tasksOn[to] = append(m.tasksOn[to], t)
 	r.removeTask(from, t, m.request.Spec)
-	r.adjustCounts(from, -1)
 	r.addTask(to, t.ServiceId, t.Id, m.request.Spec)
-	r.adjustCounts(to, 1)
 	// A task may move several times here. The result has one move for it, or none if it ends up where it started.
 	if r.origin[t.Id] == nil {
 		r.origin[t.Id] = from

@@ -1,10 +1,12 @@
 package schedule
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
 	"orch/engine/api"
+	"orch/engine/state"
 )
 
 // Request asks for a node for one task.
@@ -18,82 +20,120 @@ type Request struct {
 	Pin string
 	// PinWhy tells operators what ties the task to Pin, such as a volume. It is nil for a global service.
 	PinWhy *api.Phrase
-	// Loose makes Pin a preference: if that node can't run the task, any other will do.
-	Loose bool
-	// Tolerant accepts the node of Pin even if it is drained or paused.
-	Tolerant bool
-	// Fallback is the id of a node that is accepted even if it is drained or paused, but only if no other one fits.
-	Fallback string
+	// PinIsOptional allows any other node if Pin can't run the task, as when the volume there has no data yet.
+	PinIsOptional bool
+	// AcceptsInactive lets the task use a node that is drained or paused. It is only set together with Pin.
+	AcceptsInactive bool
+	// FallbackNode is the id of a node that is accepted even if it is drained or paused, but only if no other one fits.
+	FallbackNode string
 
-	Networked bool     // the task needs networks across hosts
-	External  []string // networks that must be on the node
-	Volumes   []string // external volumes that must be on the node
-	// Unfit returns why the task's volumes rule a node out, by its id, or nil. It may be nil. Requests that are
-	// otherwise alike share the first one's.
+	Networked       bool     // the task needs networks across hosts
+	External        []string // networks that must be on the node
+	ExternalVolumes []string // volumes that must be on the node
+	// Unfit returns why the task's volumes rule a node out, by its id, or nil. It may be nil. A batch of requests
+	// uses the first one's.
 	Unfit func(node string) *api.Phrase
 	// Together is set if the task has to run with others, or should.
 	Together *Together
 
-	// Leave is set for an optional move. It is the id of the slot's current node, and the task only gets another one if
-	// that improves the balance.
-	Leave string
-	// Moves says that the slot has a task which keeps running until there is room for this one.
-	Moves bool
-	Avoid string // id of the node that is the last choice
-	Keep  string // id of the node that is preferred among those with equally few tasks of the service
+	Predecessor Predecessor
+	// IsMove says that the slot has a task which keeps running until there is room for this one.
+	IsMove bool
+	// RebalanceFrom is the id of the slot's current node, if the task should only get a node that improves the balance.
+	RebalanceFrom string
+	AvoidNode     string // id of the node that is the last choice
+	PreferNode    string // id of the node that wins among nodes with equally few tasks of the service
 
-	// Instead is a task whose room and ports count as free on its node, as this one takes its place. It may be nil.
-	Instead     *api.Task
-	InsteadSpec *api.TaskSpec
-	// Before is the task that this one replaces, if that may stop first when no node has room for both. It may be nil.
-	Before     *api.Task
-	BeforeSpec *api.TaskSpec
+	// Failures of the task's version on a node count if they are later than FailuresAfter. By default, they only break
+	// ties.
+	FailuresAfter       time.Time
+	AvoidsFailedNodes   bool // such nodes are the last choice, even at the cost of balance
+	ExcludesFaultyHosts bool // nodes whose host has kept the version from starting are ruled out
+}
 
-	// Forget is the time up to which failures of the version on a node don't count. Later ones break ties.
-	Forget time.Time
-	// Wary makes the nodes with such failures the last choice, even at the cost of balance.
-	Wary bool
-	// Elsewhere rules out the nodes whose host has kept this version from starting.
-	Elsewhere bool
+// NewRequest returns a request with what a task's version needs from a node. stack is the one that declares svc.
+func NewRequest(v state.View, stack *api.StackSpec, svc *api.Service, t *api.Task, now time.Time) Request {
+	return Request{
+		Task: t, Service: svc, Stack: stack,
+		Spec:            cmp.Or(v.Version(svc.Id, t.Version).GetTask(), svc.Spec.GetTask()),
+		Networked:       len(v.AttachedTo(svc.Id, t.Version)) > 0,
+		External:        v.ExternalNetworks(svc.Id, t.Version),
+		ExternalVolumes: v.ExternalVolumes(t),
+		FailuresAfter:   now.Add(-failureMemory),
+	}
+}
+
+// Predecessor is the task that a new one replaces in its slot. With the zero value, there is no room to take over.
+type Predecessor struct {
+	Task *api.Task
+	Spec *api.TaskSpec
+	Room RoomUse
+}
+
+// RoomUse says whether a task may use the resources and ports of its predecessor.
+type RoomUse int
+
+// The values of RoomUse.
+const (
+	RoomTaken        RoomUse = iota // the two tasks run side by side
+	RoomAsLastResort                // the predecessor stops first if no node has room for both
+	RoomFree                        // the two never run together
+)
+
+// ForbidLastResort keeps the scheduler from asking the predecessor to stop first.
+func (p *Predecessor) ForbidLastResort() {
+	if p.Room == RoomAsLastResort {
+		p.Room = RoomTaken
+	}
+}
+
+func (p Predecessor) freesRoomOn(c *candidate) bool {
+	return p.Room == RoomFree && p.Task.NodeId == c.Id
+}
+
+// TieTo makes a node the only allowed one. why is the new PinWhy.
+func (r *Request) TieTo(node string, why *api.Phrase) {
+	r.Pin, r.PinWhy = node, why
+	r.PinIsOptional = false
 }
 
 // IsTied reports whether only the node of Pin will do.
-func (r Request) IsTied() bool { return r.Pin != "" && !r.Loose }
+func (r Request) IsTied() bool { return r.Pin != "" && !r.PinIsOptional }
 
-// Decision is the answer to the request at the same position: a node, or the reason why no node
-// fits. If both are set, the node has room once Request.Before has stopped, and the reason is why
-// no node has room for both tasks.
+// Decision is the response to the request at the same position. It has either a Node or a Reason.
 type Decision struct {
 	Node   string
-	Reason *api.Phrase
+	Reason *api.Phrase // why no node fits
+	// WhyStopFirst is set if Node only has room once the predecessor has stopped. It says why no node fits both tasks.
+	WhyStopFirst *api.Phrase
 }
 
 // goesFirst reports whether a request is placed before the others, because data or an anchor leaves its task only one
 // node. That excludes the tasks of global services, which have no PinWhy, and slots that keep running elsewhere.
-func (r Request) goesFirst() bool { return r.IsTied() && r.PinWhy != nil && !r.Moves }
+func (r Request) goesFirst() bool { return r.IsTied() && r.PinWhy != nil && !r.IsMove }
 
-// areAlike reports whether two requests differ in nothing that a filter or a score depends on.
-func areAlike(a, b Request) bool {
-	if a.isSingle() || b.isSingle() {
+// canShareBatch reports whether two requests differ in nothing that a filter or a score depends on.
+func canShareBatch(a, b Request) bool {
+	if a.needsSeveralTries() || b.needsSeveralTries() {
 		return false
 	}
-	if a.Instead != nil || b.Instead != nil {
+	if a.Predecessor.Room == RoomFree || b.Predecessor.Room == RoomFree {
 		return false // each gets the room of another task
 	}
-	// The spec and the networks follow from the version. Place tries Fallback and Before for each request separately.
+	// The spec and the networks follow from the version.
 	return a.goesFirst() == b.goesFirst() &&
 		a.Service.Id == b.Service.Id &&
 		a.Task.Version == b.Task.Version &&
 		a.Pin == b.Pin &&
-		a.Leave == b.Leave &&
-		a.Avoid == b.Avoid &&
-		a.Keep == b.Keep &&
-		a.Tolerant == b.Tolerant &&
-		a.Wary == b.Wary &&
-		a.Forget.Equal(b.Forget) &&
-		a.Elsewhere == b.Elsewhere &&
-		slices.Equal(a.Volumes, b.Volumes)
+		a.RebalanceFrom == b.RebalanceFrom &&
+		a.AvoidNode == b.AvoidNode &&
+		a.PreferNode == b.PreferNode &&
+		a.AcceptsInactive == b.AcceptsInactive &&
+		a.AvoidsFailedNodes == b.AvoidsFailedNodes &&
+		a.FailuresAfter.Equal(b.FailuresAfter) &&
+		a.ExcludesFaultyHosts == b.ExcludesFaultyHosts &&
+		slices.Equal(a.ExternalVolumes, b.ExternalVolumes)
 }
 
-// isSingle reports whether a request depends on those before it, or may need several tries.
-func (r Request) isSingle() bool { return r.Loose || r.Together != nil }
+// needsSeveralTries reports whether a request has preferences that placeOne tries one after the other.
+func (r Request) needsSeveralTries() bool { return r.PinIsOptional || r.Together != nil }

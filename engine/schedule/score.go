@@ -10,14 +10,13 @@ import (
 
 // setPreferences notes what speaks for or against a node that fits a request.
 func (p *placer) setPreferences(c *candidate, r Request) {
-	c.keep = c.Id == r.Keep
+	c.preferred = c.Id == r.PreferNode
 	if r.Pin != "" { // there is no other node to prefer
 		c.failed, c.avoided = false, false
 		return
 	}
 	c.failed = p.hasFailed(r, c.Id)
-	// Failures normally only break ties. A Wary request avoids such nodes even at the cost of balance.
-	c.avoided = c.Id == r.Avoid || (c.failed && r.Wary)
+	c.avoided = c.Id == r.AvoidNode || (c.failed && r.AvoidsFailedNodes)
 }
 
 // orderByScore returns a queue of the nodes that fit a request.
@@ -42,7 +41,7 @@ func (p *placer) countDomains(fit []*candidate, service string, spread []string)
 		return counts[name]
 	}
 	paths := p.domains(spread)
-	for node, n := range p.slotsByNode[service] {
+	for node, n := range p.countsOf(service).slots {
 		if c := p.node(node); c != nil && n > 0 {
 			for _, name := range paths[c.index] {
 				*count(name) += n
@@ -50,7 +49,6 @@ func (p *placer) countDomains(fit []*candidate, service string, spread []string)
 		}
 	}
 	for _, c := range fit {
-		c.domainSlots = c.domainSlots[:0]
 		for _, name := range paths[c.index] {
 			c.domainSlots = append(c.domainSlots, count(name))
 		}
@@ -111,14 +109,10 @@ func (q *byScore) drop() {
 	q.Pop()
 }
 
-// taken updates the order after the best candidate got a task.
-func (q *byScore) taken() {
+// reorder restores the order after the best candidate got a task.
+func (q *byScore) reorder() {
 	if !q.spread {
 		heap.Fix(q, 0)
-		return
-	}
-	for _, n := range q.nodes[0].domainSlots {
-		*n++
 	}
 }
 
@@ -139,11 +133,9 @@ func (q *byScore) Less(i, j int) bool {
 	if a.avoided != b.avoided {
 		return b.avoided
 	}
-	if q.spread { // otherwise domainSlots may be left over from another service
-		for level, slots := range a.domainSlots { // zones decide before their racks
-			if other := b.domainSlots[level]; *slots != *other {
-				return *slots < *other
-			}
+	for level, slots := range a.domainSlots { // zones decide before their racks
+		if other := b.domainSlots[level]; *slots != *other {
+			return *slots < *other
 		}
 	}
 	switch {
@@ -151,8 +143,8 @@ func (q *byScore) Less(i, j int) bool {
 		return a.serviceSlots < b.serviceSlots
 	case a.failed != b.failed:
 		return b.failed
-	case a.keep != b.keep:
-		return a.keep
+	case a.preferred != b.preferred:
+		return a.preferred
 	}
 	return a.load().less(b.load())
 }

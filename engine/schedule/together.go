@@ -8,10 +8,10 @@ import (
 
 // Together is the tasks that have to run on the node of a request. The first of them that is placed chooses for all.
 type Together struct {
-	ID       string             // the same in all of their requests; empty: only Beside counts
+	ID       string             // the same in all of their requests; empty: only Globals counts
 	Services []*api.ServiceSpec // including the request's own
 	Slots    []int              // the number of slots of each of Services
-	Beside   []*api.ServiceSpec // global services whose nodes are preferred
+	Globals  []*api.ServiceSpec // global services whose nodes are preferred
 }
 
 // placeOne places a single request. If it belongs to a group, it follows the group's node, or chooses it.
@@ -23,14 +23,18 @@ func (p *placer) placeOne(r Request) Decision {
 	chosen := p.groupNode[group.ID]
 	// A task that is tied to a node, as by its own data, stays there even if its group is elsewhere.
 	if chosen != "" && !r.IsTied() {
-		r.Pin, r.PinWhy = chosen, phrase.ItsGroup
-		r.Loose = false
+		r.TieTo(chosen, phrase.ItsGroup)
 	}
 	decision := p.placeByPreference(r, group)
 	if decision.Node != "" && group.ID != "" && chosen == "" {
 		p.groupNode[group.ID] = decision.Node
 	}
 	return decision
+}
+
+// isGroupElsewhere reports whether a group, which may be nil, has been placed on another node than this one.
+func (p *placer) isGroupElsewhere(group *Together, node string) bool {
+	return group != nil && p.groupNode[group.ID] != "" && p.groupNode[group.ID] != node
 }
 
 // placeByPreference tries the pinned node, then the nodes with room for the whole group, and then all that meet the
@@ -40,7 +44,6 @@ func (p *placer) placeByPreference(r Request, group *Together) Decision {
 		return p.try(r)
 	}
 	suitsGroup := group.constraints(r)
-	// Here the pin is only a preference (Loose), which is given up if that host has kept the version from starting.
 	if r.Pin != "" && !p.hasHostFault(r, r.Pin) {
 		if decision := p.try(r, suitsGroup); decision.Node != "" {
 			return decision
@@ -59,7 +62,7 @@ func (p *placer) placeByPreference(r Request, group *Together) Decision {
 // try places a request on a node that also passes some extra filters, if there is one.
 func (p *placer) try(r Request, extra ...filter) Decision {
 	decisions := make([]Decision, 1)
-	p.placeAlike([]Request{r}, decisions, extra...)
+	p.placeBatch([]Request{r}, decisions, extra...)
 	return decisions[0]
 }
 
@@ -101,12 +104,12 @@ func (p *placer) roomFor(g *Together) filter {
 	sum.Memory += largestJob.Memory
 	filters = append(filters, resourceFilter(Request{Spec: all}), portFilter(Request{Spec: all}))
 	return func(c *candidate) *api.Phrase {
-		for _, svc := range g.Beside {
+		for _, svc := range g.Globals {
 			if why := whyUnsuitable(svc, c); why != nil {
 				return why
 			}
 		}
-		p.measure(c) // prepare only does that if the request's own task reserves something
+		p.readReservations(c) // prepare only does that if the request's own task reserves something
 		return firstRefusal(filters, c)
 	}
 }

@@ -450,6 +450,7 @@ var pure = map[string][]string{ // package or file -> allowed exceptions
 	"engine/volume/place":          nil,
 	"engine/control/data.go":       nil,
 	"engine/control/next_start.go": nil,
+	"engine/control/trial.go":      nil,
 	"engine/control/sleep.go":      nil,
 	"engine/control/pass.go":       nil,
 	"engine/control/placement.go":  nil,

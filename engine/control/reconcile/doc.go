@@ -8,7 +8,7 @@
 //
 // A method named whyX returns a reason, or nil if there is none; one named explainX sets the Wait of a task. Methods
 // that test something change no row, but if their answer can expire, they note when to plan again (Plan.Wake,
-// Plan.Follows). Names in brackets are transcripts in engine/simulate/simtest/testdata.
+// Plan.AwaitsNodes). Names in brackets are transcripts in engine/simulate/simtest/testdata.
 //
 // # Terms
 //

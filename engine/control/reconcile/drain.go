@@ -48,7 +48,7 @@ func (s *service) finishDrain(t *api.Task, usesFullPeriod bool) {
 		s.change(&api.TaskChange{Id: t.Id, Drained: true, Cut: inFlight})
 		return
 	}
-	s.Follows = true // plan again when the nodes report progress
+	s.AwaitsNodes = true // plan again when the nodes report progress
 	if isPeriodOver {
 		s.wakeAt(deadline)
 	} else {
@@ -84,6 +84,6 @@ func (s *service) isAppliedEverywhere(t *api.Task) bool {
 	if t.Epoch <= s.followed.Applied {
 		return true
 	}
-	s.Follows = true
+	s.AwaitsNodes = true
 	return false
 }

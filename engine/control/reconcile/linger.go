@@ -33,7 +33,7 @@ func (s *service) linger(t *api.Task) bool {
 		wait := &api.Wait{ReasonPhrase: phrase.Lingers, Since: t.StopSince, Deadline: stamp(end)}
 		s.change(&api.TaskChange{Id: t.Id, Wait: wait})
 	}
-	s.Follows = true // plan again when the nodes report what is still in flight
+	s.AwaitsNodes = true // plan again when the nodes report what is still in flight
 	s.wakeAt(end)
 	return true
 }

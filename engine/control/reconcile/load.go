@@ -76,9 +76,9 @@ func (s *service) loadBusy(focus *Focus) bool {
 	}
 	s.Focus = next
 	// Once the nodes have taken a ready task into rotation, the bounds may let a busy slot proceed. That changes no
-	// row, so Follows asks for another plan when the nodes report progress.
+	// row, so AwaitsNodes asks for another plan when the nodes report progress.
 	awaitsRotation := s.quiet.outOfRotation > s.quiet.starting
-	s.Follows = awaitsRotation && len(s.slotIDs) > 0
+	s.AwaitsNodes = awaitsRotation && len(s.slotIDs) > 0
 	return true
 }
 

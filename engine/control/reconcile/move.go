@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"slices"
 
 	"orch/engine/api"
@@ -9,29 +10,52 @@ import (
 	"orch/engine/state/phrase"
 )
 
-// Move is a task that should leave its node once another node has room for it. Until then it stays:
-// a drained node, a removed label or a wish to balance is no reason to serve less.
+// Move is a task that should leave its node, but stays until the scheduler has found another one: a drained node, a
+// removed label or a better balance is no reason to serve less. There are two kinds:
 //
-// A task that may not run twice (stop-first) is stopped then, and the slot's next task starts
-// elsewhere. Any other task is replaced first; if it *must* leave (its node is drained or fails a
-// constraint), that is an ordinary replacement in Changes, which has its own wait. So a Move is
-// either a stop-first task that must leave, or the wish of Task.move.
-//
-// A wish is carried out only if it still balances the nodes, one task of a service at a time and
-// only while all its slots serve. An old wish does no harm, and a task for which no node is better
-// stays: the wish ends with its task, or with a failed attempt to carry it out.
+//   - An eviction is for a task that must leave, and stops before its successor starts. A start-first task on a
+//     drained node needs no Move, as it gets an ordinary successor.
+//   - A rebalancing is for a task that Task.move marks. It only happens if it still improves the balance, for one task
+//     of a service at a time, and while all slots serve. So an old mark does no harm.
 type Move struct {
-	From      *api.Task // the task that leaves
-	Task      *api.Task // the slot's next one, not in Changes
-	Why       *api.Phrase
-	StopFirst bool
-	Wish      bool
-	Free      bool        // it doesn't serve, so it doesn't count against Plan.Spare
-	Elsewhere bool        // its host can't start it: only other nodes will do
-	Explained bool        // the plan has set another wait of From, which stays
-	Stops     bool        // its node is drained with --stop, so it also stops if no other node has room
-	Stays     *api.Phrase // with Stops: why it can't do that yet
-	Together  bool        // with Stops: it then needs no Plan.Spare, as it stops with others that can't leave
+	From          *api.Task // the task that leaves
+	Next          *api.Task // its successor, which isn't in Changes
+	Why           *api.Phrase
+	StopFirst     bool
+	IsRebalancing bool
+
+	// The rest is only set for evictions.
+	ServesNobody bool // so From doesn't count against Plan.Spare
+	HasHostFault bool // its host can't start it
+	HasOtherWait bool // the plan has set its wait for another reason
+	IfNoNode     noNodeAction
+	WhyStay      *api.Phrase // why a drain with --stop can't stop it yet, or nil
+}
+
+// noNodeAction is what becomes of a task that has nowhere to go. Only a drain with --stop ends it.
+type noNodeAction int
+
+const (
+	stayOnNode       noNodeAction = iota
+	stopAsSpare                   // it stops if Plan.Spare allows
+	stopWithStranded              // it stops with the other replicas that can't leave, whatever the bounds say
+)
+
+// AdmitMove returns why a task can't leave its node now. If it can, AdmitMove counts it against p.Spare where that
+// applies, and returns nil. whyNoNode is nil if the scheduler has found a node for the successor.
+func (p *Plan) AdmitMove(move *Move, whyNoNode *api.Phrase) *api.Phrase {
+	switch {
+	case whyNoNode != nil && move.IfNoNode == stayOnNode:
+		return cmp.Or(move.WhyStay, whyNoNode)
+	case whyNoNode != nil && move.IfNoNode == stopWithStranded:
+		return nil
+	case move.ServesNobody:
+		return nil
+	case p.Spare == 0:
+		return phrase.LeavesLater
+	}
+	p.Spare--
+	return nil
 }
 
 // eviction is a task that must leave its node, and stops before its successor starts.
@@ -56,9 +80,9 @@ func (s *service) planMoves(slots []*api.Slot) {
 	}
 	if len(s.evictions) == 0 && s.isSteady(slots) && s.view.Settled(s.svc) {
 		// All slots serve and no rollout is unfinished, so one wish may go ahead. One that starts its successor first
-		// needs no spare task, and planWishes checks min_available for the others.
+		// needs no spare task, and planRebalancing checks min_available for the others.
 		s.Plan.Spare = 1
-		s.planWishes(slots)
+		s.planRebalancing(slots)
 	}
 }
 
@@ -70,24 +94,27 @@ func (s *service) planEviction(e eviction, busySlots int) {
 		return // its agent can't stop it; it will be lost soon
 	}
 	move := Move{
-		From: t, Task: s.nextTask(e.slot), Why: e.why, StopFirst: true,
-		Free: !s.isServing(t), Elsewhere: s.whyStuck(t) != nil,
+		From: t, Next: s.nextTask(e.slot), Why: e.why, StopFirst: true,
+		ServesNobody: !s.isServing(t), HasHostFault: s.whyStuck(t) != nil,
 	}
-	if why := s.whyNoSuccessor(e.slot, move.Task); why != nil {
+	if why := s.whyNoSuccessor(e.slot, move.Next); why != nil {
 		s.setWaitOnce(t, s.newWait(phrase.Because(e.why, why)))
 		return
 	}
-	// The node is drained with --stop. Only the scheduler will know whether the task has anywhere to go, so the Move
-	// also says what happens if it hasn't.
 	if s.stopsInPlace(t) {
-		move.Stops = true
-		move.Stays = s.claimStop(t, busySlots)
-		// If claimStop agrees although no task can be spared, the stop is exempt from the bounds.
-		move.Together = move.Stays == nil && s.spare <= 0
+		move.WhyStay = s.claimStop(t, busySlots)
+		switch {
+		case move.WhyStay != nil:
+			move.IfNoNode = stayOnNode
+		case s.spare > 0:
+			move.IfNoNode = stopAsSpare
+		default:
+			move.IfNoNode = stopWithStranded
+		}
 	}
 	// Unless this plan has set the task's wait, package control does once it has looked for a node. Marking the task
 	// keeps clearStaleWaits from removing that wait.
-	move.Explained = s.hasNewWait[t.Id]
+	move.HasOtherWait = s.hasNewWait[t.Id]
 	s.hasNewWait[t.Id] = true
 	s.Moves = append(s.Moves, move)
 }
@@ -124,14 +151,14 @@ func (s *service) isSteady(slots []*api.Slot) bool {
 	return true
 }
 
-// planWishes plans the moves of tasks that should run on another node, at most one from each node.
-func (s *service) planWishes(slots []*api.Slot) {
+// planRebalancing plans the moves of tasks that should run on another node, at most one from each node.
+func (s *service) planRebalancing(slots []*api.Slot) {
 	if s.svc.Spec.Mode != api.ModeReplicated {
 		return
 	}
 	hasMove := map[string]bool{} // by node id
 	for _, slot := range slots {
-		from := taskWithOpenWish(s.tasks[slot.Id])
+		from := taskToRebalance(s.tasks[slot.Id])
 		if from == nil || hasMove[from.NodeId] {
 			continue
 		}
@@ -145,14 +172,14 @@ func (s *service) planWishes(slots []*api.Slot) {
 		}
 		hasMove[from.NodeId] = true
 		s.Moves = append(s.Moves, Move{
-			From: from, Task: next, Why: phrase.Of(from.Move, from.MovePhrase),
-			StopFirst: stopFirst, Wish: true,
+			From: from, Next: next, Why: phrase.Of(from.Move, from.MovePhrase),
+			StopFirst: stopFirst, IsRebalancing: true,
 		})
 	}
 }
 
-// taskWithOpenWish returns the newest live task of a slot if it should move, or nil.
-func taskWithOpenWish(tasks []*api.Task) *api.Task {
+// taskToRebalance returns the newest live task of a slot if it should move, or nil.
+func taskToRebalance(tasks []*api.Task) *api.Task {
 	var live *api.Task
 	for _, t := range tasks {
 		if state.Live(t) {

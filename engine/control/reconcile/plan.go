@@ -24,9 +24,9 @@ type Plan struct {
 	Spare int
 	// Wake is when to plan again even if nothing changes; zero: never.
 	Wake time.Time
-	// Follows is set if the plan depends on how far the nodes have applied the endpoint table: plan
+	// AwaitsNodes is set if the plan depends on how far the nodes have applied the endpoint table: plan
 	// again when that changes.
-	Follows bool
+	AwaitsNodes bool
 	// AwaitsWriter is set if a task is held for one that may be of another service: plan again when a task has ended.
 	AwaitsWriter bool
 	// Near has the anchors of the slots, by id, if the service is near another one.

@@ -46,7 +46,7 @@ func (s *service) isReported(t *api.Task) bool {
 		return true
 	}
 	if s.node(t.NodeId).GetStatus() == api.NodeUp {
-		s.Follows = true // plan again when the report arrives
+		s.AwaitsNodes = true // plan again when the report arrives
 	}
 	return false
 }
