@@ -29,9 +29,8 @@ func IsConfirmation(op *api.Op) bool {
 // confirmTime returns the duration of the confirmation: the target's `monitor`, up to a limit.
 func (s *step) confirmTime() *durationpb.Duration {
 	longest := maxConfirmTime
-	// A kept rollout has given its rollback up. It returns to the version that has already run with this data, so the
-	// short time is enough.
-	if s.hasData() && !s.rollout.Kept {
+	// After an abandoned rollback, the target has already run with this data, so the short time is enough.
+	if s.hasData() && !hasAbandonedRollback(s.rollout) {
 		longest = maxConfirmTimeWithData
 	}
 	return durationpb.New(min(s.targetSpec().GetUpdate().GetMonitor().AsDuration(), longest))
@@ -39,17 +38,18 @@ func (s *step) confirmTime() *durationpb.Duration {
 
 // confirm returns the confirmation, or nil if the journal has it or there is nothing to wait for.
 func (s *step) confirm(journal []*api.Op) *api.Op {
-	if len(s.slots) == 0 || s.confirmTime().AsDuration() == 0 || slices.ContainsFunc(journal, IsConfirmation) {
+	if len(s.regularSlots()) == 0 || s.confirmTime().AsDuration() == 0 || slices.ContainsFunc(journal, IsConfirmation) {
 		return nil
 	}
 	return &api.Op{
-		Kind: api.OpWaitHealthy, Text: confirmationText, Slots: ids(s.slots), Duration: s.confirmTime(), Engine: true,
+		Kind: api.OpWaitHealthy, Text: confirmationText, Slots: ids(s.regularSlots()),
+		Duration: s.confirmTime(), Engine: true,
 	}
 }
 
-// skips reports whether an op ends at once, because an operator has told its rollout to skip the waits (Hurried).
+// skips reports whether an op ends at once, because an operator has told its rollout to skip the waits.
 func (s *step) skips(op *api.Op) bool {
-	if !s.rollout.Hurried {
+	if !SkipsWaits(s.rollout) {
 		return false
 	}
 	switch op.Kind {
@@ -65,4 +65,4 @@ func (s *step) skips(op *api.Op) bool {
 }
 
 // skipsDuration reports whether a wait for health ends as soon as its tasks are ready.
-func (s *step) skipsDuration(op *api.Op) bool { return s.rollout.Hurried && !IsConfirmation(op) }
+func (s *step) skipsDuration(op *api.Op) bool { return SkipsWaits(s.rollout) && !IsConfirmation(op) }

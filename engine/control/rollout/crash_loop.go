@@ -15,20 +15,18 @@ const crashLoopWindow = 10 * time.Minute
 
 // addCrashLoops adds slots to failed whose new tasks keep failing, unless they were counted before. Without it, a
 // version that crashes just after `monitor` would replace all tasks, and succeed. failed has the reasons by slot id.
-// All slots are examined, also those of earlier batches.
+// All slots are examined, including earlier batches.
 func (s *step) addCrashLoops(failed map[string]string) {
 	// The state keeps this count, so the usual case without any failure reads no slot.
 	failuresByNode, _ := s.view.FailuresByNode(s.svc.Id, s.target())
 	if len(failuresByNode) == 0 || s.rollout.Phase != api.PhaseForward {
 		return
 	}
-	s.loadSlots()
-	for _, slot := range slices.Concat(s.slots, s.surge) {
+	for _, slot := range slices.Concat(s.regularSlots(), s.surgeSlots()) {
 		if failed[slot.Id] != "" {
 			continue
 		}
-		// Despite its name, FailedTasks has the ids of the slots that earlier waits have counted.
-		if recent := s.recentFailures(slot); len(recent) > 1 && !slices.Contains(s.rollout.FailedTasks, slot.Id) {
+		if recent := s.recentFailures(slot); len(recent) > 1 && !slices.Contains(s.failedSlots(), slot.Id) {
 			last := slices.MaxFunc(recent, func(a, b *api.Task) int { return cmp.Compare(a.Attempt, b.Attempt) })
 			failed[slot.Id] = "keeps failing: " + howFailed(last)
 		}

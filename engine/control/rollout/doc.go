@@ -10,9 +10,5 @@
 //
 //   - The open op is the last op of the journal, as long as it hasn't ended.
 //   - The target is the version that slots are brought to: ToVersion, or FromVersion in the rollback phase.
-//   - A plain rollout (api.Rollout.Plain) is an operator's rollback. Its ToVersion is the earlier version, and it
-//     moves forward with the ops of a rollback. OnlyReplacesSlots is about something else, the default strategy.
-//   - A hurried rollout (api.Rollout.Hurried) skips its waits, after a full promotion or `orch rollback --now`.
-//   - A kept rollout (api.Rollout.Kept) is one whose rollback has failed, so that it returns to ToVersion. It
-//     does that as a plain rollout.
+//     direction.go lists the cases.
 package rollout

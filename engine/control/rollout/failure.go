@@ -13,12 +13,15 @@ import (
 )
 
 // A rollout turns around at most twice. If the update from v1 to v2 fails, it enters the rollback phase. If v1 then
-// fails as well, and v2 is a fallback (see hasFallback), the rollout returns to v2 and is called kept. After any
+// fails as well, and v2 is a fallback (see hasFallback), the rollout abandons the rollback for v2. After any
 // further failure, it stops. Each of these failures is an op "fail", whose policy is rollback, pause or continue.
 
-// countFailures adds the slots that have failed in an op to Rollout.FailedTasks, which has ids of slots, each once.
+// failedSlots returns the ids of the slots that earlier waits have counted as failed.
+func (s *step) failedSlots() []string { return s.rollout.FailedTasks }
+
+// countFailures adds the slots that have failed in an op to those, each once.
 func (s *step) countFailures(op *api.Op) {
-	all := slices.Clone(s.rollout.FailedTasks)
+	all := slices.Clone(s.failedSlots())
 	for _, slot := range op.Failed {
 		if !slices.Contains(all, slot) {
 			all = append(all, slot)
@@ -39,7 +42,7 @@ func (s *step) expire() {
 // abort fails a rollout, with the op that is open.
 func (s *step) abort(why string) {
 	if open := s.openOp(); open != nil {
-		s.endOpenOp(proto.CloneOf(open), false, why)
+		s.failOpenOp(proto.CloneOf(open), why)
 	}
 	s.begin(s.failOp(why))
 }
@@ -63,12 +66,12 @@ func (s *step) fail(op *api.Op) {
 	case r.Phase == api.PhaseRollback && s.hasFallback():
 		// The old version doesn't start, but the new one has worked, so the rollout turns forward again.
 		why := phrase.OldVersionFailed(phrase.ReasonOf(op))
-		s.out.Keep = true // Apply sets Kept and the forward phase, so another failure takes the next case
+		s.out.Keep = true // this abandons the rollback, so another failure takes the next case
 		s.out.ReasonPhrase = phrase.ServiceKept(s.svc.Name, why, s.rollbackCause())
-	case r.Phase == api.PhaseRollback || r.Kept:
+	case r.Phase == api.PhaseRollback || hasAbandonedRollback(r):
 		s.failRollback(op)
 	// The slots stay as they are. The outcome is the same as for other failures, but the release tolerates this one:
-	// isTolerated in package release reads the policy of the last op.
+	// hasFailedWithContinue in package release reads the policy of the last op.
 	case op.Policy == api.OnFailureContinue:
 		s.out.Outcome = api.OutcomeFailed
 	case r.From == nil: // a first rollout has nothing to return to

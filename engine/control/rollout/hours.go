@@ -41,30 +41,3 @@ func (s *step) endOfDuration(op *api.Op, from time.Time) time.Time {
 	}
 	return at
 }
-
-// readyDeadline returns until when op waits for a task whose timeout has started at from. t is nil if the task doesn't
-// exist yet.
-func (s *step) readyDeadline(op *api.Op, t *api.Task, from time.Time) time.Time {
-	if op.Timeout != nil {
-		return from.Add(op.Timeout.AsDuration())
-	}
-	// The default timeout comes on top of the op's duration, unless an operator has told the rollout to skip that.
-	if !s.rollout.Hurried {
-		from = s.after(op, from, op.Duration.AsDuration())
-	}
-	return from.Add(healthyTimeout + s.startPeriod(t))
-}
-
-// healthyTimeout bounds each wait for health, from the start of the container, in addition to the op's duration and
-// the health check's start period.
-const healthyTimeout = 5 * time.Minute
-
-// startPeriod returns the start period of the health check of t, which is nil before the task exists.
-func (s *step) startPeriod(t *api.Task) time.Duration {
-	// The agent only reports the image's own check if the service declares none.
-	check := t.GetStatus().GetImageHealth()
-	if check == nil {
-		check = s.view.Version(s.svc.Id, s.target()).GetTask().GetHealth()
-	}
-	return check.GetStartPeriod().AsDuration()
-}

@@ -61,13 +61,13 @@ func (s *step) nextOfFirstRollout(journal []*api.Op) *api.Op {
 	switch {
 	case last.Kind == api.OpWaitHealthy && !last.Ok:
 		return s.failOp(last.Reason)
-	case len(s.remaining()) > 0: // some slots don't have the target version yet
+	case len(s.outdatedSlots()) > 0:
 		order := api.OrderStartFirst
 		// A service that was removed and declared again may still have old tasks, so its order matters.
 		if slices.ContainsFunc(s.view.TasksOf(s.svc.Id), state.Live) {
 			order = cmp.Or(s.rollout.Policy.GetOrder(), order)
 		}
-		return &api.Op{Kind: api.OpReplace, Slots: ids(s.remaining()), Order: order, Engine: true}
+		return &api.Op{Kind: api.OpReplace, Slots: ids(s.outdatedSlots()), Order: order, Engine: true}
 	}
 	// The caller passes this on to finish, which first waits until the new tasks are healthy.
 	return &api.Op{Kind: api.OpSucceed, Engine: true}
@@ -82,7 +82,7 @@ func (s *step) finish(journal []*api.Op, succeed *api.Op) *api.Op {
 	if last.Engine && last.Kind == api.OpWaitHealthy && !last.Ok {
 		return s.failOp(last.Reason)
 	}
-	if rest := s.remaining(); len(rest) > 0 {
+	if rest := s.outdatedSlots(); len(rest) > 0 {
 		batch, turn := s.turns().first(rest) // all at once, except that the holders of roles go last
 		// The holder of a role is only replaced once the candidates for that role are healthy.
 		if turn != turnOfOthers {
@@ -93,14 +93,14 @@ func (s *step) finish(journal []*api.Op, succeed *api.Op) *api.Op {
 		order := cmp.Or(s.rollout.Policy.GetOrder(), api.OrderStartFirst)
 		return &api.Op{Kind: api.OpReplace, Slots: ids(batch), Order: order, Engine: true}
 	}
-	if len(s.surge) > 0 { // each call drops one surge
-		return &api.Op{Kind: api.OpDrop, Group: s.surge[0].Group, Engine: true}
+	if len(s.surgeSlots()) > 0 { // each call drops one surge
+		return &api.Op{Kind: api.OpDrop, Group: s.surgeSlots()[0].Group, Engine: true}
 	}
 	if op := s.awaitUpdated(journal); op != nil {
 		return op
 	}
 	// A full promotion has skipped the monitoring of its batches, so it ends with one short wait for all tasks.
-	if s.rollout.Hurried {
+	if SkipsWaits(s.rollout) {
 		if op := s.confirm(journal); op != nil {
 			return op
 		}
@@ -113,7 +113,7 @@ func (s *step) finish(journal []*api.Op, succeed *api.Op) *api.Op {
 
 // awaitUpdated returns a wait for the slots of the target version that no op has waited for, or nil.
 func (s *step) awaitUpdated(journal []*api.Op) *api.Op {
-	updated := filter(s.slots, func(slot *api.Slot) bool { return slot.Version == s.target() })
+	updated := filter(s.regularSlots(), func(slot *api.Slot) bool { return slot.Version == s.target() })
 	unseen := notAwaited(ids(updated), journal)
 	if len(unseen) == 0 {
 		return nil

@@ -22,8 +22,16 @@ type opWords struct {
 	args           string // for Call, without timeout and during
 }
 
+// wording says whether an op is described as part of an update or of a rollback.
+type wording int
+
+const (
+	forward wording = iota
+	backward
+)
+
 // wordsOf is the one place that words each kind of op. format writes the durations in the label.
-func wordsOf(op *api.Op, format func(time.Duration) string, isRollback bool) (w opWords) {
+func wordsOf(op *api.Op, format func(time.Duration) string, way wording) (w opWords) {
 	slots := shorts(op.Slots)
 	w.label = defaultLabel(op, slots)
 	w.sentence = op.Kind + w.label // for a kind from a newer engine
@@ -33,7 +41,7 @@ func wordsOf(op *api.Op, format func(time.Duration) string, isRollback bool) (w 
 		// Clients hide the first op of a rollout that goes forward, so only a rollback needs a sentence.
 		w.sentence = "Start the rollback"
 	case api.OpReplace:
-		return replacementWords(op, slots, isRollback)
+		return replacementWords(op, slots, way)
 	case api.OpSurge:
 		w.label = fmt.Sprintf(" %s %d", op.Group, op.Count)
 		w.sentence = "Run " + counted(int(op.Count), "new task") + " beside the old ones"
@@ -77,7 +85,7 @@ func wordsOf(op *api.Op, format func(time.Duration) string, isRollback bool) (w 
 		return snapshotWords(op)
 	case api.OpSucceed:
 		w.sentence = "Finish the rollout"
-		if isRollback {
+		if way == backward {
 			w.sentence = "Finish the rollback"
 		}
 	case api.OpFail:
@@ -90,11 +98,11 @@ func defaultLabel(op *api.Op, slots []string) string {
 	return prefixed(" ", strings.Join(slots, " ")) + prefixed(", ", op.Order) + prefixed(" ", op.Text)
 }
 
-func replacementWords(op *api.Op, slots []string, isRollback bool) (w opWords) {
+func replacementWords(op *api.Op, slots []string, way wording) (w opWords) {
 	w.label = defaultLabel(op, slots)
 	verb := "Replace "
 	from, to := "old", "new"
-	if isRollback {
+	if way == backward {
 		verb = "Roll back "
 		from, to = "new", "old"
 	}

@@ -19,7 +19,6 @@ const (
 	turnOfOthers       = iota
 	turnOfSoleHolder   // no other task has one of its roles now
 	turnOfSingleHolder // it has a role that is declared single
-	turnCount
 )
 
 // turns has the turn of each slot, by id. A slot that is missing has turnOfOthers.
@@ -62,14 +61,14 @@ func (s *step) findHolders(op *api.Op) {
 	var found []*api.Slot
 	if role := op.Text; role != "" {
 		hasRole := func(t *api.Task) bool { return slices.Contains(state.Roles(t), role) }
-		found = filter(s.slots, func(slot *api.Slot) bool {
+		found = filter(s.regularSlots(), func(slot *api.Slot) bool {
 			return slices.ContainsFunc(s.view.TasksIn(slot.Id), hasRole)
 		})
 	} else {
 		turns := s.turns()
-		found = filter(s.slots, func(slot *api.Slot) bool { return turns[slot.Id] != turnOfOthers })
+		found = filter(s.regularSlots(), func(slot *api.Slot) bool { return turns[slot.Id] != turnOfOthers })
 		slices.SortStableFunc(found, turns.compare)
 	}
 	op.Slots = append(op.Slots, ids(found)...)
-	s.end(op, true)
+	s.markDone(op)
 }

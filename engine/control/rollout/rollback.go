@@ -8,15 +8,6 @@ import (
 	"orch/engine/state/phrase"
 )
 
-// Three kinds of rollouts use these ops instead of a strategy:
-//
-//   - An automatic rollback is in PhaseRollback, and its target is FromVersion.
-//   - An operator's rollback is Plain and in PhaseForward. Its target is ToVersion, which is the earlier version.
-//   - A Kept rollout has failed to roll back, and returns to ToVersion. It is Plain too.
-//
-// A Hurried rollback (`orch rollback --now`) replaces all slots in one batch. The last op in the journal tells how far
-// a rollback has got.
-
 // beginsRollback is the text of a rollback's first op, by which it is found in journals.
 const beginsRollback = "rollback"
 
@@ -28,14 +19,12 @@ func (s *step) rollback(journal []*api.Op) *api.Op {
 	if len(done) == 0 {
 		return &api.Op{Kind: api.OpBegin, Text: beginsRollback, ReasonPhrase: s.rollbackCause(), Engine: true}
 	}
-	remaining := s.remaining()
+	remaining := s.outdatedSlots()
 	switch last := done[len(done)-1]; {
 	case last.Kind == api.OpReplace:
 		op := &api.Op{Kind: api.OpWaitHealthy, Slots: last.Slots, Duration: policy.Monitor, Engine: true}
-		// In an operator's rollback or a kept rollout, up to half of the replaced slots may fail, as one crash must not
-		// bring the bad version back. tolerance subtracts the failures so far, so it can be negative.
-		if s.rollout.Plain {
-			op.MaxFailed = max(tolerance(done), 0)
+		if IsRevert(s.rollout) {
+			op.MaxFailed = failuresLeft(done)
 		}
 		return op
 	case last.Kind == api.OpWaitHealthy && !last.Ok && policy.OnFailure != api.OnFailureContinue:
@@ -50,7 +39,7 @@ func (s *step) rollback(journal []*api.Op) *api.Op {
 
 // nextBatch returns the remaining slots that a rollback replaces next.
 func (s *step) nextBatch(remaining []*api.Slot, policy *api.RolloutPolicy) []*api.Slot {
-	if s.rollout.Hurried {
+	if SkipsWaits(s.rollout) {
 		return remaining
 	}
 	// Slots that lose nothing go first, all at once: their current version doesn't serve, or the target still does.
@@ -58,7 +47,7 @@ func (s *step) nextBatch(remaining []*api.Slot, policy *api.RolloutPolicy) []*ap
 	if batch := filter(remaining, losesNothing); len(batch) > 0 {
 		return batch
 	}
-	size, err := spec.BatchSize(policy.Parallelism, len(s.slots))
+	size, err := spec.BatchSize(policy.Parallelism, len(s.regularSlots()))
 	if err != nil {
 		// Only playbooks validate the parallelism, not the API. A rollback must work anyway, and 1 is the default.
 		size = 1
@@ -73,14 +62,14 @@ func (s *step) rollbackCause() *api.Phrase { return phrase.RollbackCause(phrase.
 
 // finishRollback returns the next op of a rollback whose slots all have their version.
 func (s *step) finishRollback(done []*api.Op, policy *api.RolloutPolicy) *api.Op {
-	if len(s.surge) > 0 {
-		return &api.Op{Kind: api.OpDrop, Group: s.surge[0].Group, Engine: true}
+	if len(s.surgeSlots()) > 0 {
+		return &api.Op{Kind: api.OpDrop, Group: s.surgeSlots()[0].Group, Engine: true}
 	}
 	// Each slot that the rollout has touched must be seen healthy, even if it needed no replacement in this rollback.
 	// An operator's rollback checks all slots, as an earlier rollback may have set their version without finishing.
 	var touched []string
-	for _, slot := range s.slots {
-		if s.hasSetVersionOf(slot) || s.rollout.Plain {
+	for _, slot := range s.regularSlots() {
+		if HasSetVersionOf(s.rollout, slot) || IsRevert(s.rollout) {
 			touched = append(touched, slot.Id)
 		}
 	}
@@ -91,7 +80,7 @@ func (s *step) finishRollback(done []*api.Op, policy *api.RolloutPolicy) *api.Op
 		return op
 	}
 	// An operator's rollback ends with the `after` jobs that have on_rollback = "always", unless it had to turn around.
-	hasTurnedAround := s.rollout.Phase != api.PhaseForward || s.rollout.Kept
+	hasTurnedAround := s.rollout.Phase != api.PhaseForward || hasAbandonedRollback(s.rollout)
 	if rel := s.rollbackRelease(); rel != nil && !hasTurnedAround {
 		if op := s.nextJob(done, s.view.JobsAfterRollback(rel, s.rollout.To)); op != nil {
 			return op
@@ -107,16 +96,13 @@ func (s *step) confirmRollback(done []*api.Op, policy *api.RolloutPolicy) *api.O
 	if op == nil {
 		return nil // it is in the journal already, or there are no slots or no `monitor` time
 	}
-	// A rollback with a fallback returns to the version that it has left if it fails. An operator's rollback has one,
-	// and an automatic one only if the new version has worked and has data. A kept rollout is on its way to its
-	// fallback, and is confirmed although it has no further one.
-	if !s.rollout.Kept && !s.hasFallback() {
+	if !hasAbandonedRollback(s.rollout) && !s.hasFallback() {
 		return nil // this is an automatic rollback with no other version to turn to
 	}
 	if policy.Monitor.AsDuration() >= op.Duration.AsDuration() {
 		return nil // each batch has been monitored for at least as long
 	}
-	// As in tolerance, the version only counts as bad if more than half of the slots fail.
+	// As in failuresLeft, the version only counts as bad if more than half of the slots fail.
 	op.MaxFailed = int32(len(op.Slots) / 2)
 	return op
 }

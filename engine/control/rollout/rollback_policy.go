@@ -9,11 +9,6 @@ import (
 	"orch/engine/state"
 )
 
-// Both an automatic rollback (PhaseRollback) and an operator's rollback (PhaseForward, with the earlier version as
-// ToVersion) use this policy. The fallback of a rollback is the version that it is leaving. For example, v2 of a
-// database has converted its files, so v1 can't start any more, and the service returns to v2. The rollout is then
-// Kept.
-
 // rollbackPolicy returns the rollback policy of the target, as it applies now.
 func (s *step) rollbackPolicy() *api.RolloutPolicy {
 	declared := state.RollbackPolicy(s.targetSpec())
@@ -31,7 +26,7 @@ func (s *step) rollbackPolicy() *api.RolloutPolicy {
 		p.OnFailure = api.OnFailureRollback
 	}
 	// `orch rollback --now` neither pauses between batches nor monitors them.
-	if s.rollout.Hurried {
+	if SkipsWaits(s.rollout) {
 		p.Delay, p.Monitor = nil, nil
 		return p
 	}
@@ -44,11 +39,12 @@ func (s *step) rollbackPolicy() *api.RolloutPolicy {
 	return p
 }
 
-// hasFallback reports whether a rollback that fails returns to the version that it has left.
+// hasFallback reports whether a rollback that fails returns to the version that it has left. For example, v2 of
+// a database has converted its files, so v1 can't start any more, and the service returns to v2.
 func (s *step) hasFallback() bool {
 	r := s.rollout
 	if r.Phase != api.PhaseRollback {
-		return !r.Kept // an operator's rollback does, but a rollout falls back at most once
+		return !hasAbandonedRollback(r) // an operator's rollback does, but a rollout falls back at most once
 	}
 	// An automatic rollback does only if the new version has worked, and may have converted the service's data
 	// [rollback_keeps_a_database]. HasRun says that it served in all slots before the rollback.
@@ -66,9 +62,9 @@ func (s *step) hasData() bool {
 		slices.ContainsFunc(task.GetMounts(), func(m *api.Mount) bool { return m.Shared && !m.ReadOnly })
 }
 
-// tolerance returns how many more slots may fail in an operator's rollback: half of those that it has replaced. One
+// failuresLeft returns how many more slots may fail in a revert: half of those that it has replaced. One
 // crash during an incident must not bring the bad version back.
-func tolerance(done []*api.Op) int32 {
+func failuresLeft(done []*api.Op) int32 {
 	replaced, failed := 0, 0
 	for _, op := range done {
 		failed += len(op.Failed)
@@ -76,5 +72,5 @@ func tolerance(done []*api.Op) int32 {
 			replaced += len(op.Slots)
 		}
 	}
-	return int32(replaced/2 - failed)
+	return int32(max(replaced/2-failed, 0))
 }

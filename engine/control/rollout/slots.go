@@ -1,7 +1,7 @@
 package rollout
 
 import (
-	"slices"
+	"fmt"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
@@ -10,6 +10,32 @@ import (
 	"orch/engine/state"
 )
 
+// slotLists has the slots of a rollout, in order. It leaves out the surges of earlier ones, which reconcile removes.
+type slotLists struct{ regular, surge []*api.Slot }
+
+func (s *step) regularSlots() []*api.Slot { return s.lists().regular }
+
+func (s *step) surgeSlots() []*api.Slot { return s.lists().surge }
+
+// lists reads all slots on first use. Most events come while a batch is awaited, and only need that batch's slots.
+func (s *step) lists() *slotLists {
+	if s.loaded != nil {
+		return s.loaded
+	}
+	s.loaded = &slotLists{}
+	for _, slot := range s.view.SlotsOf(s.svc.Id) {
+		role := state.SlotRoleOf(slot)
+		if role == state.SlotRegular {
+			s.loaded.regular = append(s.loaded.regular, slot)
+		} else if role.InSurge() && HasSetVersionOf(s.rollout, slot) {
+			s.loaded.surge = append(s.loaded.surge, slot)
+		}
+	}
+	state.SortSlots(s.loaded.regular)
+	state.SortSlots(s.loaded.surge)
+	return s.loaded
+}
+
 // replace sets the version of slots to the target. Reconcile decides how many of them are replaced
 // at once, and when their old tasks stop.
 func (s *step) replace(op *api.Op) {
@@ -17,12 +43,12 @@ func (s *step) replace(op *api.Op) {
 	for _, id := range op.Slots {
 		chosen[id] = true
 	}
-	for _, slot := range s.slots {
+	for _, slot := range s.regularSlots() {
 		if chosen[slot.Id] {
 			s.setTarget(slot, op.Order)
 		}
 	}
-	s.end(op, true)
+	s.markDone(op)
 }
 
 // setTarget gives a slot the target version, and the order in which its task is replaced.
@@ -32,71 +58,6 @@ func (s *step) setTarget(slot *api.Slot, order string) {
 	slot.Order = order
 	slot.RolloutId = s.generationID() // its new tasks inherit this, so their failures count for this rollout
 	s.out.Slots = append(s.out.Slots, slot)
-}
-
-// inOrder returns the slots in the order in which the strategy gets them. For the default strategy with stop-first,
-// broken slots come first: while web.3 is broken, min_available may not let the healthy web.1 stop. Other strategies
-// get the slots by number, as they may rely on that order.
-func (s *step) inOrder() []*api.Slot {
-	if !OnlyReplacesSlots(s.rollout.Policy) || s.rollout.Policy.GetOrder() != api.OrderStopFirst {
-		return s.slots
-	}
-	var broken, others []*api.Slot
-	for _, slot := range s.slots {
-		if s.isBroken(slot) {
-			broken = append(broken, slot)
-		} else {
-			others = append(others, slot)
-		}
-	}
-	return append(broken, others...)
-}
-
-// isBroken reports whether a slot has a task that is stuck, and none that serves. A slot that only autoscaling wants,
-// and that never had room, isn't broken.
-func (s *step) isBroken(slot *api.Slot) bool {
-	tasks := s.view.TasksIn(slot.Id)
-	if !slices.ContainsFunc(tasks, isStuck) || slices.ContainsFunc(tasks, state.IsServingReachable) {
-		return false
-	}
-	return !s.view.IsExcess(s.svc, tasks)
-}
-
-// isStuck reports whether a task runs without being ready, follows failed attempts, or has no node.
-func isStuck(t *api.Task) bool {
-	if state.IsUnready(t) {
-		return true
-	}
-	return state.Wanted(t) && (t.Failures > 0 || t.NodeId == "")
-}
-
-// pin records the slots, their nodes and their count in the op "begin". A strategy is replayed for each op and must
-// decide in the same way each time, so it sees this record instead of the state. A slot's node is that of its newest
-// live task, and only the fields that strategies can read are copied.
-func (s *step) pin(op *api.Op) {
-	op.Replicas = int32(len(s.slots))
-	op.Places = map[string]string{}
-	seen := map[string]bool{}
-	for _, slot := range s.inOrder() {
-		op.Slots = append(op.Slots, slot.Id)
-		node := ""
-		for _, t := range s.view.TasksIn(slot.Id) {
-			if state.Live(t) && t.NodeId != "" {
-				node = t.NodeId
-			}
-		}
-		n := s.view.Node(node)
-		if n == nil {
-			continue
-		}
-		op.Places[slot.Id] = node
-		if !seen[node] {
-			seen[node] = true
-			op.Nodes = append(op.Nodes, &api.Node{Id: n.Id, Name: n.Name, Role: n.Role, Labels: n.Labels,
-				Facts: &api.NodeFacts{Hostname: n.Facts.GetHostname(), Os: n.Facts.GetOs(), Arch: n.Facts.GetArch()}})
-		}
-	}
-	slices.SortFunc(op.Nodes, func(a, b *api.Node) int { return strings.Compare(a.Id, b.Id) })
 }
 
 // wantedTask returns the slot's newest task of a version that is live and not being stopped, or nil.
@@ -136,4 +97,23 @@ func filter[T any](all []T, matches func(T) bool) []T {
 		}
 	}
 	return found
+}
+
+// outdatedSlots returns the slots that don't have the target version yet.
+func (s *step) outdatedSlots() []*api.Slot {
+	return filter(s.regularSlots(), func(slot *api.Slot) bool { return slot.Version != s.target() })
+}
+
+// generationID returns the id that slots and tasks keep of the rollout which set their version. It changes
+// when the rollout restarts, so that older failures don't count.
+func (s *step) generationID() string {
+	if s.rollout.Generation == 0 {
+		return s.rollout.Id
+	}
+	return fmt.Sprintf("%s/%d", s.rollout.Id, s.rollout.Generation)
+}
+
+// HasSetVersionOf reports whether a rollout has set a slot's version, in any of its generations.
+func HasSetVersionOf(r *api.Rollout, slot *api.Slot) bool {
+	return slot.RolloutId == r.Id || strings.HasPrefix(slot.RolloutId, r.Id+"/")
 }

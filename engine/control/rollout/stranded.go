@@ -8,7 +8,7 @@ import (
 	"orch/engine/state/phrase"
 )
 
-// Suppose that an operator rolls web back (Rollout.Plain) while node a is down, and web.1 can only run there. The
+// Suppose that an operator rolls web back while node a is down, and web.1 can only run there. The
 // rollback gives web.1 its version, but doesn't wait for it. A slot that has merely lost its room during the rollback
 // isn't stranded, and is waited for.
 
@@ -16,7 +16,7 @@ import (
 // the rollback began and still hasn't. Waiting for it would keep the bad version in all other slots. t is its task of
 // the target version, or nil.
 func (s *step) isStranded(slot string, t *api.Task) bool {
-	if !s.rollout.Plain {
+	if !IsRevert(s.rollout) {
 		return false
 	}
 	if t == nil {
@@ -45,12 +45,11 @@ func (s *step) lacksOnlyANode(t *api.Task) bool {
 // isn't up now.
 func (s *step) isFormerNodeGone(slot string) bool {
 	journal := s.rollout.Journal
-	// A plain rollout moves forward, but with the ops of an automatic rollback, so rollbackStart applies to it too.
 	start := rollbackStart(journal)
 	if start == len(journal) {
 		return false // its first op isn't in the journal yet
 	}
-	// The rollback's first op has recorded the node of each slot that had one (see pin).
+	// The rollback's first op has recorded the node of each slot that had one (see recordSlots).
 	nodeOfSlot := journal[start].Places
 	if len(nodeOfSlot) == 0 {
 		return false // no slot had a node, so waiting keeps the bad version nowhere
@@ -61,11 +60,10 @@ func (s *step) isFormerNodeGone(slot string) bool {
 // isDataOutOfReach reports whether a service has data, and all of its slots are stranded. Its rollback then waits,
 // because only a start shows whether the old version takes that data.
 func (s *step) isDataOutOfReach() bool {
-	s.loadSlots()
 	if !s.hasData() {
 		return false
 	}
-	for _, slot := range s.slots {
+	for _, slot := range s.regularSlots() {
 		if !s.isStranded(slot.Id, s.wantedTask(slot.Id, s.target())) {
 			return false
 		}

@@ -22,7 +22,7 @@ type Question struct {
 	Bundle *api.Bundle
 	// ParamsJson are the parameters with which the bundle was evaluated for the release.
 	ParamsJson string
-	// Alert is set if the function is that of an alert. Its ops are "check", and at last "succeed" or "fail".
+	// Alert is set if the function belongs to an alert. Its ops are "check", and finally "succeed" or "fail".
 	Alert bool
 	// Scale is set if the function is a policy of autoscale. Its ops are "check", whose result has the probe's value in
 	// its only sample, and finally "succeed" with the count and the reason.

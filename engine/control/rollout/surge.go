@@ -20,10 +20,9 @@ import (
 //   - A service whose slots have data gets twins: web.2+ uses the data of web.2. On adoption, web.2 is updated, and the
 //     twin goes afterwards (twins.go).
 
-// groupOf returns the slots of the surge with a name. s.surge has the slots of all of the rollout's surges, and s.slots
-// the regular ones.
+// groupOf returns the slots of the surge with a name.
 func (s *step) groupOf(name string) []*api.Slot {
-	return filter(s.surge, func(slot *api.Slot) bool { return slot.Group == name })
+	return filter(s.surgeSlots(), func(slot *api.Slot) bool { return slot.Group == name })
 }
 
 // resizeSurge brings a surge to its count: extra tasks of the new version, for which no other task has to stop.
@@ -31,7 +30,7 @@ func (s *step) groupOf(name string) []*api.Slot {
 func (s *step) resizeSurge(op *api.Op) {
 	existing := s.groupOf(op.Group)
 	want := int(op.Count)
-	inOtherSurges := len(s.surge) - len(existing)
+	inOtherSurges := len(s.surgeSlots()) - len(existing)
 	if why := s.whySurgeIsRefused(inOtherSurges + want); why != "" {
 		s.refuse(op, why)
 		return
@@ -46,7 +45,7 @@ func (s *step) resizeSurge(op *api.Op) {
 	keys := s.freeKeys(missing)
 	// Numbers never run out, so this only happens with twins or a global service.
 	if len(keys) < missing {
-		hasEnoughNodes := s.svc.Spec.Mode == api.ModeGlobal && want <= len(s.slots)
+		hasEnoughNodes := s.svc.Spec.Mode == api.ModeGlobal && want <= len(s.regularSlots())
 		if hasEnoughNodes || s.usesTwins() {
 			return // stopping tasks still occupy the slots, so the op stays open
 		}
@@ -62,7 +61,7 @@ func (s *step) resizeSurge(op *api.Op) {
 		op.Slots = append(op.Slots, slot.Id)
 		s.out.Slots = append(s.out.Slots, slot)
 	}
-	s.end(op, true)
+	s.markDone(op)
 }
 
 // whySurgeIsRefused returns why the rollout's surges may not have this many tasks in total, or "".
@@ -80,9 +79,9 @@ func (s *step) whySurgeIsRefused(total int) string {
 	if why := s.whyResourcesForbidSurge(); why != "" {
 		return why
 	}
-	if total > len(s.slots) && s.usesTwins() {
+	if total > len(s.regularSlots()) && s.usesTwins() {
 		return "each extra task uses the data of one replica, and the service has only " +
-			counted(len(s.slots), "replica")
+			counted(len(s.regularSlots()), "replica")
 	}
 	return ""
 }
@@ -91,9 +90,9 @@ func (s *step) whySurgeIsRefused(total int) string {
 func (s *step) maxSurge() (int, error) {
 	declared := s.svc.Spec.GetUpdate().GetMaxSurge()
 	if declared == "" {
-		return len(s.slots), nil
+		return len(s.regularSlots()), nil
 	}
-	return spec.Amount(declared, len(s.slots))
+	return spec.Amount(declared, len(s.regularSlots()))
 }
 
 // freeKeys returns the keys of up to n slots without tasks: twins, the second slots on the nodes of a global service,
@@ -106,10 +105,10 @@ func (s *step) freeKeys(n int) []string {
 		taken[slot.Key] = !isRemoved || slices.ContainsFunc(s.view.TasksIn(slot.Id), state.Live)
 	}
 	if s.usesTwins() {
-		return s.freePartnerKeys(s.byFitness(), taken, n)
+		return s.freePartnerKeys(s.slotsForTwins(), taken, n)
 	}
 	if s.svc.Spec.Mode == api.ModeGlobal {
-		return s.freePartnerKeys(s.slots, taken, n)
+		return s.freePartnerKeys(s.regularSlots(), taken, n)
 	}
 	var keys []string
 	for i := 1; len(keys) < n; i++ {
@@ -123,7 +122,7 @@ func (s *step) freeKeys(n int) []string {
 // freePartnerKeys returns up to n free keys that form pairs with slots, as "2+" does with "2", and "n1" with "n1+".
 func (s *step) freePartnerKeys(slots []*api.Slot, taken map[string]bool, n int) []string {
 	hasSurge := map[string]bool{} // by the key without "+"
-	for _, slot := range s.surge {
+	for _, slot := range s.surgeSlots() {
 		hasSurge[state.SlotNode(slot)] = true
 	}
 	var keys []string
@@ -136,73 +135,13 @@ func (s *step) freePartnerKeys(slots []*api.Slot, taken map[string]bool, n int) 
 	return keys
 }
 
-// adopt makes the tasks of a surge, which must be ready, the service's own. They run on unchanged, and slots of the old
-// version are removed instead.
-func (s *step) adopt(op *api.Op) {
-	group := s.groupOf(op.Group)
-	if len(group) == 0 {
-		s.refuse(op, fmt.Sprintf("no surge %q", op.Group))
-		return
-	}
-	for _, slot := range group {
-		if t := s.wantedTask(slot.Id, s.target()); !state.IsServingReachable(t) {
-			s.refuse(op, fmt.Sprintf("%s isn't ready%s", Short(slot.Id), s.because(t)))
-			return
-		}
-	}
-	if s.usesTwins() {
-		s.adoptTwins(op, group)
-		return
-	}
-	for _, slot := range group {
-		slot = proto.CloneOf(slot)
-		slot.Group = "" // a slot without a group is regular
-		op.Slots = append(op.Slots, slot.Id)
-		s.out.Slots = append(s.out.Slots, slot)
-	}
-	for _, slot := range s.displacedBy(group) {
-		op.Removed = append(op.Removed, slot.Id)
-		s.out.Slots = append(s.out.Slots, markedRemoved(slot))
-	}
-	s.end(op, true)
-}
-
-// displacedBy returns the slots that make way for adopted ones. For a global service, those are on the same nodes.
-// Another service loses as many slots of the old version as exceed its count.
-func (s *step) displacedBy(adopted []*api.Slot) []*api.Slot {
-	if s.svc.Spec.Mode == api.ModeGlobal {
-		nodes := map[string]bool{}
-		for _, slot := range adopted {
-			nodes[state.SlotNode(slot)] = true
-		}
-		return filter(s.slots, func(slot *api.Slot) bool { return nodes[state.SlotNode(slot)] })
-	}
-	old := s.remaining() // the slots that don't have the new version yet
-	slices.SortStableFunc(old, s.compareForRemoval)
-	slices.SortStableFunc(old, s.turns().compare) // the holders of roles go last in any case
-	surplus := max(len(s.slots)+len(adopted)-int(state.Replicas(s.svc)), 0)
-	return old[:min(surplus, len(old))]
-}
-
-// compareForRemoval puts the slots that don't serve first, and then the highest numbers.
-func (s *step) compareForRemoval(a, b *api.Slot) int {
-	aServes, bServes := s.serves(a, a.Version), s.serves(b, b.Version)
-	if aServes == bServes {
-		return state.CompareSlots(b.Key, a.Key)
-	}
-	if aServes {
-		return 1
-	}
-	return -1
-}
-
 // drop removes a surge.
 func (s *step) drop(op *api.Op) {
 	for _, slot := range s.groupOf(op.Group) {
 		op.Slots = append(op.Slots, slot.Id)
 		s.out.Slots = append(s.out.Slots, markedRemoved(slot))
 	}
-	s.end(op, true)
+	s.markDone(op)
 }
 
 // markedRemoved returns a copy of a slot that is marked as removed.

@@ -17,26 +17,30 @@ import (
 )
 
 // Label returns an op in a few words: "replace web.1 web.2, start-first".
-func Label(op *api.Op) string { return op.Kind + wordsOf(op, span.Format, false).label }
+func Label(op *api.Op) string { return op.Kind + wordsOf(op, span.Format, forward).label }
 
 // Text is Label with durations in Go's form: "pause 1m0s". It must not change, as users' tests compare it (op.text),
 // and traces have it as the name of a span.
-func Text(op *api.Op) string { return op.Kind + wordsOf(op, time.Duration.String, false).label }
+func Text(op *api.Op) string { return op.Kind + wordsOf(op, time.Duration.String, forward).label }
 
 // Details returns what Label says about an op besides its kind: "web.1 web.2, start-first".
 func Details(op *api.Op) string {
-	return strings.TrimLeft(wordsOf(op, span.Format, false).label, ",: ")
+	return strings.TrimLeft(wordsOf(op, span.Format, forward).label, ",: ")
 }
 
 // Sentence says what an op does, for an operator who doesn't know the ops. The note has the details, or is "".
 func Sentence(op *api.Op, isRollback bool) (text, note string) {
-	w := wordsOf(op, span.Format, isRollback)
+	way := forward
+	if isRollback {
+		way = backward
+	}
+	w := wordsOf(op, span.Format, way)
 	return w.sentence, w.note
 }
 
 // Call returns an op as a strategy would write it, without "r.".
 func Call(op *api.Op) string {
-	args := wordsOf(op, span.Format, false).args
+	args := wordsOf(op, span.Format, forward).args
 	if op.Timeout != nil {
 		args += fmt.Sprintf(", timeout = %q", span.Format(op.Timeout.AsDuration()))
 	}

@@ -38,8 +38,8 @@ func (s *step) usesTwins() bool {
 	switch {
 	case s.svc.Spec.Mode == api.ModeGlobal:
 		return false // its surge takes the second place on each node (web.n1+), so nothing is renumbered
-	case len(s.surge) > 0: // all surges of a rollout are of the same kind
-		return state.SlotRoleOf(s.surge[0]) == state.SlotTwin
+	case len(s.surgeSlots()) > 0: // all surges of a rollout are of the same kind
+		return state.SlotRoleOf(s.surgeSlots()[0]) == state.SlotTwin
 	}
 	// Without support for twins, whyResourcesForbidSurge refuses the surge if the new version has data. If only the old
 	// one has, the surge gets numbered slots.
@@ -79,76 +79,32 @@ func (s *step) whyResourcesForbidSurge() string {
 	return ""
 }
 
-// byFitness returns the slots in the order in which they get twins: first those that have yet to be updated, and among
-// them those whose nodes take new tasks, and then those whose roles let them go first.
-func (s *step) byFitness() []*api.Slot {
-	turns := s.turns() // by slot id, below turnCount; the only holder of a role, such as a primary, has a later turn
-	// The lowest rank comes first. Each criterion weighs more than all the following ones together.
-	rank := func(slot *api.Slot) (n int) {
-		if slot.Version == s.target() {
-			n += 2 * turnCount
-		}
-		if !takesTasks(s.view.Node(slot.NodeId)) { // the node with the slot's data, where its twin has to run
-			n += turnCount
-		}
-		return n + turns[slot.Id]
-	}
-	return slices.SortedStableFunc(slices.Values(s.slots), func(a, b *api.Slot) int {
-		return cmp.Compare(rank(a), rank(b))
+// slotsForTwins returns the slots in the order in which they get twins: first those that have yet to be updated, and
+// among them those whose nodes take new tasks, and then those whose roles let them go first.
+func (s *step) slotsForTwins() []*api.Slot {
+	isUpdated := func(slot *api.Slot) bool { return slot.Version == s.target() }
+	// A twin has to run on the node with its slot's data.
+	isBlocked := func(slot *api.Slot) bool { return !takesTasks(s.view.Node(slot.NodeId)) }
+	turns := s.turns()
+	return slices.SortedStableFunc(slices.Values(s.regularSlots()), func(a, b *api.Slot) int {
+		return cmp.Or(
+			falseFirst(isUpdated(a), isUpdated(b)),
+			falseFirst(isBlocked(a), isBlocked(b)),
+			turns.compare(a, b),
+		)
 	})
+}
+
+func falseFirst(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case a:
+		return 1
+	}
+	return -1
 }
 
 func takesTasks(n *api.Node) bool {
 	return n.GetStatus() == api.NodeUp && n.GetAvailability() == api.NodeActive
-}
-
-// adoptTwins gives the new version to the slots of ready twins. Each twin serves while its slot's task is replaced
-// stop-first, so that needs no more room than the surge had.
-func (s *step) adoptTwins(op *api.Op, twins []*api.Slot) {
-	for _, twin := range twins {
-		// The slot's task is going to stop first, and its successor couldn't start on a paused or drained node. adopt
-		// has checked that each twin has a task.
-		n := s.view.Node(s.wantedTask(twin.Id, s.target()).NodeId)
-		if n.GetAvailability() != api.NodeActive {
-			s.refuse(op, fmt.Sprintf("node %q has the data of %s, but takes no new tasks: run `orch node activate "+
-				"%[1]s` or move the data, and deploy again", n.GetName(), Short(state.OtherKey(twin.Id))))
-			return
-		}
-	}
-	for _, twin := range twins {
-		twin = markedRemoved(twin)
-		if slot := s.view.Slot(state.OtherKey(twin.Id)); state.Declared(slot) {
-			s.setTarget(slot, api.OrderStopFirst)
-			op.Slots = append(op.Slots, slot.Id)
-			// On a removed twin, this order is the mark of state.SlotStandingIn: it serves until the slot's new task
-			// does. A twin whose slot was scaled away gets no mark, and simply stops.
-			twin.Order = api.OrderStartFirst
-		}
-		op.Removed = append(op.Removed, twin.Id)
-		s.out.Slots = append(s.out.Slots, twin)
-	}
-	s.end(op, true)
-}
-
-// isTakeover reports whether an op has adopted twins.
-func isTakeover(op *api.Op) bool {
-	return op.Kind == api.OpAdopt && slices.ContainsFunc(op.Removed, func(id string) bool {
-		_, isTwin := state.TwinOf(id)
-		return isTwin
-	})
-}
-
-// awaitTakeover returns the op that follows an adoption of twins, or nil. The strategy takes the adopted slots for
-// healthy, so it only continues once they are.
-func (s *step) awaitTakeover(journal []*api.Op) *api.Op {
-	last := journal[len(journal)-1]
-	if isTakeover(last) {
-		monitor := s.rollout.Policy.GetMonitor()
-		return &api.Op{Kind: api.OpWaitHealthy, Slots: last.Slots, Duration: monitor, Engine: true}
-	}
-	lastAwaitedTakeover := len(journal) > 1 && isTakeover(journal[len(journal)-2])
-	if lastAwaitedTakeover && !last.Ok {
-		return s.failOp(last.Reason)
-	}
-	return nil
 }

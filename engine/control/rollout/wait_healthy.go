@@ -39,7 +39,7 @@ func (s *step) evaluateWaitHealthy(op *api.Op) (wake time.Time) {
 	if len(batch.waiting) > 0 && !tooManyFailed {
 		return batch.wake
 	}
-	s.end(op, !tooManyFailed)
+	op.Ok, op.EndedAt = !tooManyFailed, timestamppb.New(s.now)
 	// Failures within max_failed are recorded too, so that the strategy can count them.
 	if len(batch.failed) > 0 {
 		op.Failed = slices.AppendSeq(op.Failed, maps.Keys(batch.failed))
@@ -61,15 +61,10 @@ type batchHealth struct {
 // examine judges each slot of a wait.
 func (s *step) examine(op *api.Op) batchHealth {
 	batch := batchHealth{failed: map[string]string{}, waiting: map[string]string{}}
-	startedAt := s.unawaitedStarts(op)
-	othersSince := s.failuresCountSince(op)
+	failuresSince := s.failureWindows(op)
 	waitsSince := s.waitsSince(op)
 	for _, id := range op.Slots {
-		failuresSince, isFirstWait := startedAt[id]
-		if !isFirstWait {
-			failuresSince = othersSince
-		}
-		health := s.examineSlot(op, id, failuresSince, waitsSince)
+		health := s.examineSlot(op, id, failuresSince[id], waitsSince)
 		switch health.verdict {
 		case slotDone:
 			continue
@@ -81,79 +76,6 @@ func (s *step) examine(op *api.Op) batchHealth {
 		}
 	}
 	return batch
-}
-
-// unawaitedStarts returns when the slots of a wait were replaced or added, by id, unless another wait has covered them
-// since. Their failures count from then on: after "replace A, pause, replace B", a wait for both must see that A has
-// failed during the pause.
-func (s *step) unawaitedStarts(op *api.Op) map[string]time.Time {
-	if IsConfirmation(op) { // it has its own period
-		return nil
-	}
-	startedAt := map[string]time.Time{}
-	searching := map[string]bool{}
-	for _, id := range op.Slots {
-		searching[id] = true
-	}
-	for _, earlier := range slices.Backward(s.rollout.Journal) {
-		if earlier.Seq >= op.Seq {
-			continue
-		}
-		// The ops before the beginning of a rollback were about another version.
-		if len(searching) == 0 || earlier.Kind == api.OpBegin {
-			break
-		}
-		for _, id := range earlier.Slots {
-			if !searching[id] {
-				continue
-			}
-			switch earlier.Kind {
-			case api.OpReplace:
-				startedAt[id] = earlier.BegunAt.AsTime()
-				delete(searching, id)
-			case api.OpSurge: // a surge that grows also lists its older slots, so the search goes on
-				startedAt[id] = earlier.BegunAt.AsTime()
-			case api.OpWaitHealthy, api.OpDrop: // what happened before was judged, or belongs to a dropped slot
-				delete(searching, id)
-			default: // starts and awaits no task of a slot
-			}
-		}
-	}
-	return startedAt
-}
-
-// failuresCountSince returns since when failures count for the slots that unawaitedStarts omits: since the last op that
-// has replaced or added any slots. So a failure that an earlier batch has tolerated doesn't count again.
-func (s *step) failuresCountSince(op *api.Op) time.Time {
-	if IsConfirmation(op) { // it covers the tasks that haven't run for its duration yet
-		return op.BegunAt.AsTime().Add(-op.Duration.AsDuration())
-	}
-	for _, earlier := range slices.Backward(s.rollout.Journal) {
-		startedTasks := earlier.Kind == api.OpReplace || earlier.Kind == api.OpSurge
-		if startedTasks && earlier.Seq < op.Seq {
-			return earlier.BegunAt.AsTime()
-		}
-	}
-	return op.BegunAt.AsTime()
-}
-
-// waitsSince returns the earliest time from which the timeouts of a wait's slots run. That is the start of the op,
-// except in an operator's rollback, whose failure would bring the bad version back. There the timeouts start again when
-// a slot's node changes its status, and whenever a task becomes ready, since tasks without room take turns.
-func (s *step) waitsSince(op *api.Op) time.Time {
-	since := op.BegunAt.AsTime()
-	if !s.rollout.Plain {
-		return since
-	}
-	for _, id := range op.Slots {
-		for _, t := range s.view.TasksIn(id) {
-			since = span.Later(since, s.view.Node(t.NodeId).GetStatusSince().AsTime())
-			if t.Version == s.target() && state.IsServingReachable(t) {
-				since = span.Later(since, state.ReadySince(t, s.now))
-			}
-		}
-	}
-	return since
 }
 
 // failedTask returns the id of the rollout's last task in a slot that has ended, or else of the one that still runs.

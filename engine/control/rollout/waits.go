@@ -27,16 +27,14 @@ func Waits(v state.View, r *api.Rollout, now time.Time) (what string, since, unt
 		return turnText(v, r), r.CreatedAt, nil
 	}
 	if len(r.Journal) == 0 {
-		if r.Plain {
+		if IsRevert(r) {
 			return "starting the rollback", r.CreatedAt, nil
 		}
 		return "starting the rollout", r.CreatedAt, nil
 	}
 	op := r.Journal[len(r.Journal)-1]
 	since, until = op.BegunAt, op.Deadline
-	// This step only serves to examine the slots as a real Step would. Its result is thrown away.
-	s := &step{view: v, rollout: r, svc: svc, now: now, out: &api.RolloutAdvance{}}
-	s.loadSlots()
+	s := &step{view: v, rollout: r, svc: svc, now: now}
 	switch {
 	case r.Phase == api.PhaseRollback && len(volumesnapshot.Rewinding(v, svc.Stack)) > 0:
 		what = "stopping the tasks that write, and restoring the snapshot of their data"
@@ -55,24 +53,12 @@ func Waits(v state.View, r *api.Rollout, now time.Time) (what string, since, unt
 	return what, since, until
 }
 
-// targetsPreviousVersion reports whether a rollout is bringing its slots to the older of its two versions. A kept
-// rollout has given its rollback up, and a plain rollout is an operator's rollback.
-func targetsPreviousVersion(r *api.Rollout) bool {
-	if r.Kept {
-		return false
-	}
-	if r.Plain {
-		return r.Phase != api.PhaseRollback // undoing an operator's rollback returns to the newer version
-	}
-	return r.Phase == api.PhaseRollback
-}
-
 // turnText returns what a rollout waits for while other services of its release come first.
 func turnText(v state.View, r *api.Rollout) string {
 	stack, name := spec.SplitServiceID(r.ServiceId)
 	rel := v.Release(stack, r.Release)
 	text := "waiting for its turn in release " + fmt.Sprint(rel.GetNumber()) + DescribePrerequisites(rel, name)
-	if r.Plain && !r.Hurried {
+	if IsRevert(r) && !SkipsWaits(r) {
 		text += "; `orch rollback " + stack + " --now` is faster"
 	}
 	return text
