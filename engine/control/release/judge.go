@@ -5,7 +5,6 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/control/status"
-	"orch/engine/spec"
 	"orch/engine/state/phrase"
 	"orch/engine/volume/volumesnapshot"
 )
@@ -14,32 +13,31 @@ import (
 // that comes with the new state is the failure of a failed step, a note on a step that is done, or the trouble of a
 // step that stays begun and may still recover (see isFailing).
 
-// judgeSteps returns the release's steps with their new states. Of the steps in progress, it only judges those that are
+// judgeSteps updates the steps that have begun. It only judges those that are
 // failing, or whose services may have changed. A failing step needs a fresh verdict, because failHopelessSteps may give
 // it up in this plan.
-func (p *plan) judgeSteps(changed []string) []*api.ReleaseStep {
+func (p *plan) judgeSteps(changed []string) {
 	hasChanged := make(map[string]bool, len(changed))
 	for _, name := range changed {
 		hasChanged[name] = true
 	}
-	steps := slices.Clone(p.release.Steps)
-	for i, s := range steps {
-		isDue := s.State == api.StepBegun && (isFailing(s) || hasChanged[s.Service])
-		if !isDue {
+	for i, s := range p.draft.Steps {
+		mayHaveChanged := s.State == api.StepBegun && (isFailing(s) || hasChanged[s.Service])
+		if !mayHaveChanged {
 			continue
 		}
 		newState, why := p.judge(s)
 		if newState != s.State || !phrase.Same(why, phrase.ReasonOf(s)) {
-			steps[i] = p.setState(s, newState, why) // the change shares this copy, so it gets Tolerated too
-			steps[i].Tolerated = newState == api.StepFailed && p.isTolerated(s)
+			judged := withState(s, newState, why)
+			judged.Tolerated = newState == api.StepFailed && p.hasFailedWithContinue(s)
+			p.putStep(i, judged)
 		}
 	}
-	return steps
 }
 
 // judge returns the new state of a step in progress, and why it fails.
 func (p *plan) judge(s *api.ReleaseStep) (state string, why *api.Phrase) {
-	svc := p.view.Service(spec.ServiceID(p.release.Stack, s.Service))
+	svc := p.serviceOf(s)
 	// The release doesn't wait until the tasks of a removed service have stopped.
 	if s.Action == api.ActionRemove {
 		return api.StepDone, nil
@@ -47,7 +45,7 @@ func (p *plan) judge(s *api.ReleaseStep) (state string, why *api.Phrase) {
 	if svc == nil || svc.Removed {
 		return api.StepFailed, phrase.StepRemoved
 	}
-	if ro := p.view.Rollout(svc.RolloutId); ro != nil && ro.Release == p.release.Number {
+	if ro := p.rolloutOf(s); ro != nil {
 		return p.judgeRollout(s, ro)
 	}
 	if s.Action == api.ActionRollout {
@@ -77,7 +75,7 @@ func (p *plan) judgeRollout(s *api.ReleaseStep, ro *api.Rollout) (state string, 
 		// The rollout is in progress or waits for an operator, and its step normally waits with it. But in an
 		// operator's rollback, a rollout that has paused after a failure must not hold up the other services.
 		hasPausedItself := ro.Outcome != "" && lastOp(ro).GetKind() == api.OpFail
-		if hasPausedItself && p.rollsBack(s.Service) {
+		if hasPausedItself && p.isOperatorRollback(s.Service) {
 			return api.StepFailed, phrase.ReasonOf(ro)
 		}
 		return api.StepBegun, nil
@@ -86,9 +84,8 @@ func (p *plan) judgeRollout(s *api.ReleaseStep, ro *api.Rollout) (state string, 
 
 // judgeSucceeded is judge for a rollout that has succeeded.
 func (p *plan) judgeSucceeded(ro *api.Rollout) (string, *api.Phrase) {
-	// A kept rollout was rolled back, found that the old version fails, and has returned to the new version. Only that
-	// return has succeeded, so the step fails.
-	if ro.Kept {
+	// Only the return to the new version has succeeded, after the old one had failed too. So the step fails.
+	if hasAbandonedRollback(ro) {
 		why := phrase.ReasonOf(ro)
 		// The reason has two parts: why the service is kept, and the original failure. If the whole release is going to
 		// be rolled back, that reports the first part (rollback.go), so the step only gets the second.
@@ -111,12 +108,11 @@ func (p *plan) judgeSucceeded(ro *api.Rollout) (string, *api.Phrase) {
 func (p *plan) judgeByStatus(s *api.ReleaseStep, svc *api.Service) (state string, why *api.Phrase) {
 	current := status.Progress(p.view, svc, p.now)
 	// current.State is what operators see, whereas current.Failed says that the failure counts against a release. It
-	// doesn't for a job whose version a rollback has set, which svc.Tolerated marks. That mark is unrelated to the one
-	// on a step (see isTolerated).
+	// doesn't for a job whose version a rollback has set, which svc.Tolerated marks.
 	hasToleratedFailure := svc.Tolerated && current.State == api.ServiceFailed
 	hasJobFailed := svc.Spec.Mode == api.ModeJob && (current.Failed || hasToleratedFailure)
 	switch {
-	case hasJobFailed && p.rollsBack(s.Service):
+	case hasJobFailed && p.isOperatorRollback(s.Service):
 		// An operator's rollback goes on without the job, and only notes its failure.
 		return api.StepDone, phrase.ToleratedInRollback(phrase.NamedJobFailed(s.Service, phrase.Quote(current.Reason)))
 	case hasJobFailed && svc.Tolerated:
@@ -138,9 +134,9 @@ func (p *plan) judgeByStatus(s *api.ReleaseStep, svc *api.Service) (state string
 	return api.StepBegun, nil
 }
 
-// isTolerated reports whether a step's rollout has failed under the policy to continue nevertheless.
-func (p *plan) isTolerated(s *api.ReleaseStep) bool {
-	last := lastOp(p.rollout(s))
+// hasFailedWithContinue reports whether a step's rollout has failed under the policy to continue nevertheless.
+func (p *plan) hasFailedWithContinue(s *api.ReleaseStep) bool {
+	last := lastOp(p.rolloutOf(s))
 	return last.GetKind() == api.OpFail && last.Policy == api.OnFailureContinue
 }
 
@@ -152,3 +148,6 @@ func lastOp(ro *api.Rollout) *api.Op {
 	}
 	return journal[len(journal)-1]
 }
+
+// hasAbandonedRollback reports whether the rollback of ro, which may be nil, has failed, so that it has turned forward.
+func hasAbandonedRollback(ro *api.Rollout) bool { return ro.GetKept() }

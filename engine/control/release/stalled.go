@@ -23,25 +23,25 @@ func isFailing(s *api.ReleaseStep) bool { return s.State == api.StepBegun && phr
 
 // failHopelessSteps fails the failing steps once no other step can begin or is making progress, so that nothing could
 // help them any more. Pending steps don't count as progress, as they may be waiting for a failing step.
-func (p *plan) failHopelessSteps(next *api.Release) {
-	if !slices.ContainsFunc(next.Steps, isFailing) || len(state.Startable(next)) > 0 {
+func (p *plan) failHopelessSteps() {
+	if !slices.ContainsFunc(p.draft.Steps, isFailing) || len(state.Startable(p.draft)) > 0 {
 		return
 	}
-	for _, s := range next.Steps {
-		if s.State == api.StepBegun && !isFailing(s) && !isBlocked(next, s) {
+	for _, s := range p.draft.Steps {
+		if s.State == api.StepBegun && !isFailing(s) && !isBlocked(p.draft, s) {
 			return
 		}
 	}
 	// If a step has just changed, that may be what the failing ones needed, so they are judged once more.
 	hasStepChanged := len(p.out.Steps) > 0
-	for i, s := range next.Steps {
+	for i, s := range p.draft.Steps {
 		if !isFailing(s) {
 			continue
 		}
 		if hasStepChanged {
 			p.wake[s.Service] = p.now
 		} else {
-			next.Steps[i] = p.setState(s, api.StepFailed, phrase.ReasonOf(s))
+			p.putStep(i, withState(s, api.StepFailed, phrase.ReasonOf(s)))
 		}
 	}
 }
@@ -68,8 +68,8 @@ func isStalled(r *api.Release, service string) bool {
 			return !state.Step(r, on).GetTolerated() && isStalled(r, on)
 		})
 	case state.PaceOf(r, service) != "" && s.Action == api.ActionRollout:
-		// A pace marks an operator's rollback, as in plan.rollsBack. If its rollout fails, the version that ran before
-		// serves again. A step without a rollout, such as one that creates the service, is judged as usual.
+		// A pace marks an operator's rollback, as in plan.isOperatorRollback. If its rollout fails, the version that
+		// ran before serves again. A step without a rollout, such as one that creates the service, is judged as usual.
 		return false
 	case s.State == api.StepBegun:
 		return isFailing(s) || isBlocked(r, s)
@@ -79,17 +79,18 @@ func isStalled(r *api.Release, service string) bool {
 }
 
 // skipDependents fails the pending steps whose predecessors have failed, directly or through other steps.
-func (p *plan) skipDependents(next *api.Release) {
+func (p *plan) skipDependents() {
 	// The steps are sorted by name, not by dependency, so one round may not reach the end of a chain.
 	for again := true; again; {
 		again = false
-		for i, s := range next.Steps {
+		for i, s := range p.draft.Steps {
 			if s.State != stepPending {
 				continue
 			}
-			if failed := p.failedPredecessor(next, s); failed != "" {
-				next.Steps[i] = p.setState(s, api.StepFailed, phrase.DependencyFailed(failed))
-				next.Steps[i].Skipped = true // the change shares this copy
+			if failed := p.failedPredecessor(s); failed != "" {
+				skipped := withState(s, api.StepFailed, phrase.DependencyFailed(failed))
+				skipped.Skipped = true
+				p.putStep(i, skipped)
 				again = true
 			}
 		}
@@ -98,10 +99,10 @@ func (p *plan) skipDependents(next *api.Release) {
 
 // failedPredecessor returns the name of a service whose failure keeps a step from starting, or "". An operator's
 // rollback goes on past a service that it couldn't roll back, whatever the action of that step.
-func (p *plan) failedPredecessor(next *api.Release, s *api.ReleaseStep) string {
+func (p *plan) failedPredecessor(s *api.ReleaseStep) string {
 	for _, service := range s.After {
-		before := state.Step(next, service)
-		if before.GetState() == api.StepFailed && !before.Tolerated && !p.rollsBack(service) {
+		before := state.Step(p.draft, service)
+		if before.GetState() == api.StepFailed && !before.Tolerated && !p.isOperatorRollback(service) {
 			return service
 		}
 	}
