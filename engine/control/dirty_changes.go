@@ -109,7 +109,7 @@ func (s *changeScan) taskChanged(t *api.Task, isDeleted bool) {
 func (s *changeScan) slotChanged(before, slot *api.Slot, isDeleted bool) {
 	s.markSlot(slot.ServiceId, slot.Id)
 	// A focus relies on the set of replicas staying the same.
-	if isDeleted || reconcile.Regroups(before, slot) {
+	if isDeleted || reconcile.ChangesReplicas(before, slot) {
 		delete(s.focus, slot.ServiceId)
 	}
 	if isDeleted || before.GetNodeId() != slot.NodeId || before.GetVersion() != slot.Version {

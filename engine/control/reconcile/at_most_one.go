@@ -23,61 +23,59 @@ const (
 	stopMargin = 20 * time.Second
 )
 
-// isIrreplaceable reports whether a task has to end before another one may start in its place. A task that is held or
+// mustEndFirst reports whether a task has to end before another one may start in its place. A task that is held or
 // has no node can't be running (MayRun), so it never has to.
-func (s *service) isIrreplaceable(t *api.Task) bool {
+func (s *service) mustEndFirst(t *api.Task) bool {
 	if !spec.AtMostOne(s.svc.Spec) || !state.MayRun(t) || s.node(t.NodeId) == nil {
 		return false
 	}
-	end, ok := s.enforcedEnd(t)
-	if !ok {
+	if !s.endsByTimeout(t) {
 		return true // only its agent's report can prove that it has ended
 	}
-	if s.now.Before(end) {
+	if end := s.enforcedEnd(t); s.now.Before(end) {
 		s.wakeAt(end)
 		return true
 	}
 	return false
 }
 
-// enforcedEnd returns by when the agent of a node that is down has stopped a task for its timeout. ok is false if the
-// engine can't rely on that. The task's node must exist, as it does for an irreplaceable task.
-func (s *service) enforcedEnd(t *api.Task) (end time.Time, ok bool) {
+// endsByTimeout reports whether a task's node is down, and the engine can rely on its agent to stop the task for its
+// timeout.
+func (s *service) endsByTimeout(t *api.Task) bool {
 	n := s.node(t.NodeId)
-	// The field AtMostOne is the explicit setting, which never relies on a timeout. The function spec.AtMostOne is also
-	// true for a job that has neither retries nor reschedule_after.
-	if t.Deadline == nil || s.svc.Spec.AtMostOne || n.Status != api.NodeDown {
-		return time.Time{}, false
+	if t.Deadline == nil || n.GetStatus() != api.NodeDown {
+		return false
+	}
+	if s.svc.Spec.AtMostOne {
+		return false // the explicit setting asks for proof
 	}
 	// An older agent doesn't know deadlines, and one whose runtime doesn't answer can't stop anything.
-	if state.AgentSet(n) < deadlineSet || t.Status.GetUnobservedSince() != nil {
-		return time.Time{}, false
-	}
+	return state.AgentSet(n) >= deadlineSet && t.Status.GetUnobservedSince() == nil
+}
+
+// enforcedEnd returns by when a task that ends by its timeout has stopped.
+func (s *service) enforcedEnd(t *api.Task) time.Time {
 	// If the node went down after the deadline, the task may only just have begun to stop.
-	end = span.Later(t.Deadline.AsTime(), n.StatusSince.AsTime())
+	end := span.Later(t.Deadline.AsTime(), s.node(t.NodeId).StatusSince.AsTime())
 	// The task and each of its sidecars may use up their stop_grace.
 	task := s.view.Version(s.svc.Id, t.Version).GetTask()
 	for _, sidecar := range task.GetSidecars() {
 		end = end.Add(sidecar.Task.GetStopGrace().AsDuration())
 	}
-	return end.Add(task.GetStopGrace().AsDuration() + stopMargin), true
+	return end.Add(task.GetStopGrace().AsDuration() + stopMargin)
 }
 
 // awaitsTimeout reports whether a lost node is about to stop the task of an earlier run. A scheduled run is late until
 // then, or it would spend its own timeout waiting, and be stopped halfway.
 func (s *service) awaitsTimeout() bool {
 	return slices.ContainsFunc(s.Tasks, func(t *api.Task) bool {
-		if !s.isIrreplaceable(t) {
-			return false
-		}
-		_, ok := s.enforcedEnd(t)
-		return ok
+		return s.mustEndFirst(t) && s.endsByTimeout(t)
 	})
 }
 
 // endWait returns the wait for the end of a rival.
 func (s *service) endWait(t *api.Task) *api.Wait {
-	if !s.isAway(t) { // away: its node has been down, or unable to observe it, for longer than the service waits
+	if !s.isUnreachable(t) {
 		return s.newWait(phrase.AwaitsEnd(t.Id))
 	}
 	n := s.node(t.NodeId)
@@ -85,15 +83,16 @@ func (s *service) endWait(t *api.Task) *api.Wait {
 		why := phrase.UnobservedSingle(n.Name, t.Id, t.Status.Message)
 		return &api.Wait{ReasonPhrase: why, Since: t.Status.UnobservedSince}
 	}
-	if end, ok := s.enforcedEnd(t); ok {
+	if s.endsByTimeout(t) {
+		end := s.enforcedEnd(t)
 		return &api.Wait{ReasonPhrase: phrase.AwaitsTimeout(n.Name, t.Id), Since: n.StatusSince, Deadline: stamp(end)}
 	}
 	return &api.Wait{ReasonPhrase: phrase.AwaitsReturn(n.Name, t.Id), Since: n.StatusSince}
 }
 
-// explainIrreplaceable sets the wait of an irreplaceable task that is away. A service's wanted task that a volume ties
-// to its node is left to explainDownNode or explainUnobserved, which name that volume.
-func (s *service) explainIrreplaceable(t *api.Task) {
+// explainUnprovenEnd sets the wait of an unreachable task that must not run twice. A service's wanted task that a
+// volume ties to its node is left to explainDownNode or explainUnobserved, which name that volume.
+func (s *service) explainUnprovenEnd(t *api.Task) {
 	if s.isJob() || !state.Wanted(t) || s.tyingVolume(s.slot[t.SlotId], t) == nil {
 		s.setWaitOnce(t, s.endWait(t))
 	}
@@ -126,7 +125,7 @@ func (s *service) rival(t *api.Task) *api.Task {
 func (s *service) isRivalOfRun(t *api.Task, run uint64) bool {
 	isOfSameRun := s.isJob() && t.Run == run // the completions of a run may run side by side
 	if spec.AtMostOne(s.svc.Spec) {
-		return s.isIrreplaceable(t) && !isOfSameRun
+		return s.mustEndFirst(t) && !isOfSameRun
 	}
 	// The runs of a job with retries don't overlap either, but they don't wait for a node that is down.
 	return !isOfSameRun && state.MayRun(t) && !s.isLost(t)

@@ -15,17 +15,21 @@ import (
 // asks for it, a serving task is stopped only while min_available other slots
 // serve, and no more than max_surge tasks run beside the slots. This is the only
 // place that enforces both, so no script can break them.
-//
-// For example, web has 4 replicas, min_available 3 and max_surge 1. While all of them serve, s.spare and s.surgeRoom
-// start at 1. The plan counts them down as it stops and starts tasks. It only loads the busy slots; the quiet slots,
-// which have one task that stays, are counted in s.quiet.
 
-// computeBounds sets how many serving tasks may be stopped now, and how many more tasks may be started beside the
-// existing ones. regular has the busy ones of the slots that the service wants.
-func (s *service) computeBounds(regular []*api.Slot) {
-	unavailable := s.quiet.outOfRotation // regular slots that should serve, but don't
-	substitutes := 0                     // other slots that serve, and so make up for those
-	extraTasks := 0                      // tasks beyond one for each regular slot
+// budget is what the bounds still allow in one plan, which counts it down as it stops and starts tasks. For example,
+// web has 4 replicas, min_available 3 and max_surge 1. While all of them serve, stops and extraTasks start at 1.
+type budget struct {
+	replicas     int    // the number of regular slots, loaded or skipped
+	stops        int    // how many more serving tasks may be stopped; negative if too few serve
+	extraTasks   int    // how many more tasks may be started beside others
+	stoppingNode string // id of the first node on which the plan lets a drain with --stop end a task
+}
+
+// newBudget returns the budget at the start of a plan. regular has the loaded slots that the service wants.
+func (s *service) newBudget(regular []*api.Slot) budget {
+	unavailable := s.skipped.unready + s.skipped.enteringRotation // regular slots that should serve, but don't
+	substitutes := 0                                              // other slots that serve, and so make up for those
+	extraTasks := 0                                               // tasks beyond one for each regular slot
 
 	// This is `orch rollback --now`. It is looked up once for all calls of isExcused.
 	isRushingBack := state.IsRushingBack(s.view.Rollout(s.svc.RolloutId))
@@ -51,10 +55,13 @@ func (s *service) computeBounds(regular []*api.Slot) {
 		}
 	}
 
-	replicas := len(regular) + s.quiet.count
+	replicas := len(regular) + s.skipped.count
 	available := replicas - unavailable + substitutes
-	s.spare = available - s.view.MinAvailable(s.svc, replicas)
-	s.surgeRoom = s.maxSurge(replicas) - extraTasks
+	return budget{
+		replicas:   replicas,
+		stops:      available - s.view.MinAvailable(s.svc, replicas),
+		extraTasks: s.maxSurge(replicas) - extraTasks,
+	}
 }
 
 // hasMinAvailable reports whether the service sets min_available. By default, one batch of slots may be down, which is
@@ -71,8 +78,8 @@ func (s *service) isExcused(slot *api.Slot, isRushingBack bool) bool {
 		return true
 	}
 	// A rollback of all slots at once doesn't wait for a node that is down.
-	isAway := func(t *api.Task) bool { return state.Live(t) && s.isAway(t) }
-	return isRushingBack && slices.ContainsFunc(s.tasks[slot.Id], isAway)
+	isUnreachable := func(t *api.Task) bool { return state.Live(t) && s.isUnreachable(t) }
+	return isRushingBack && slices.ContainsFunc(s.tasks[slot.Id], isUnreachable)
 }
 
 // isUnavailable reports whether a regular slot should serve, but doesn't or is about to stop.
@@ -96,19 +103,17 @@ func (s *service) isCompleted(slot *api.Slot) bool {
 
 // taskCount is what the tasks of one slot mean for the bounds.
 type taskCount struct {
-	live       int  // without those that stand by for an operation on volumes, are away, or linger
+	live       int  // without those that stand by for an operation on volumes, are unreachable, or linger
 	inRotation bool // one of them gets new connections from every node
 }
 
-// countTasks counts the tasks of a slot. A task is away once its node has been down, or unable to observe it, for
-// longer than the service waits. It lingers if it was scaled away and only finishes its requests.
 func (s *service) countTasks(slot string) taskCount {
 	var count taskCount
 	for _, t := range s.tasks[slot] {
 		if !state.Live(t) {
 			continue
 		}
-		if s.standsBy(t) || s.isAway(t) || state.IsLingering(t) {
+		if s.isUncommittedStandby(t) || s.isUnreachable(t) || state.IsLingering(t) {
 			continue
 		}
 		count.live++
@@ -164,7 +169,7 @@ func (s *service) stopWithinBounds(t *api.Task, why *api.Phrase) {
 
 // canSpare reports whether min_available allows a task to stop now.
 func (s *service) canSpare(t *api.Task) bool {
-	if !s.isServing(t) || s.spare > 0 {
+	if !s.isServing(t) || s.budget.stops > 0 {
 		return true
 	}
 	// Its twin serves in its place, which is enough for the default.
@@ -172,13 +177,13 @@ func (s *service) canSpare(t *api.Task) bool {
 }
 
 // stopRegardless stops a task whatever min_available says. If it serves, one task fewer can be spared afterwards. That
-// errs on the safe side for a task that isn't in rotation yet, which computeBounds didn't count as available.
+// errs on the safe side for a task that isn't in rotation yet, which newBudget didn't count as available.
 func (s *service) stopRegardless(t *api.Task, why *api.Phrase) {
 	if !state.Wanted(t) {
 		return
 	}
 	if s.isServing(t) {
-		s.spare--
+		s.budget.stops--
 	}
 	s.stop(t, why)
 }

@@ -1,15 +1,11 @@
 package reconcile
 
 import (
-	"slices"
-
 	"orch/engine/api"
-	"orch/engine/control/rollout"
 	"orch/engine/state"
-	"orch/engine/state/phrase"
 )
 
-// Nothing in this file changes a task. A question whose answer expires (isAway, inRotation) only notes when to
+// Nothing in this file changes a task. A question whose answer expires (isUnreachable, inRotation) only notes when to
 // plan again.
 //
 // For example, during a start-first update of web.1, the new task web.1#2 is current. The old task web.1#1 is among the
@@ -25,17 +21,15 @@ type occupants struct {
 	needless []*api.Task
 }
 
-// classify sorts the live tasks of a slot by their role, going from the oldest to the newest. The result is only valid
-// until the next call, as all slots share one buffer to save allocations.
+// classify sorts the live tasks of a slot by their role, going from the oldest to the newest.
 func (s *service) classify(slot *api.Slot) occupants {
-	o := occupants{others: s.othersBuffer[:0]}
-	newest := s.newestCandidate(slot)
+	var o occupants
 	for _, t := range s.tasks[slot.Id] {
 		if !s.occupiesSlot(t) {
 			continue
 		}
 		switch {
-		case !s.mayStay(slot, t, newest):
+		case !s.mayStay(slot, t):
 			o.others = append(o.others, t)
 		case o.current == nil:
 			o.current = t
@@ -48,7 +42,6 @@ func (s *service) classify(slot *api.Slot) occupants {
 			o.current = t
 		}
 	}
-	s.othersBuffer = o.others
 	if o.current != nil && s.isServing(o.current) {
 		o.others, o.needless = s.splitNeedless(o.current, o.others)
 	}
@@ -58,32 +51,24 @@ func (s *service) classify(slot *api.Slot) occupants {
 
 // occupiesSlot reports whether a slot has to take a task into account before it starts another one.
 func (s *service) occupiesSlot(t *api.Task) bool {
-	// A task stands by if it was prepared for an operation on volumes, such as a move, that isn't committed.
-	if !state.Live(t) || s.standsBy(t) || s.isAbandoned(t) {
+	if !state.Live(t) || s.isUncommittedStandby(t) || s.isLostForGood(t) {
 		return false
 	}
-	// A task lingers if it was scaled away and is still draining after its drain time. Its slot goes on as if it had
-	// ended, unless two of the slot's tasks may not run together.
-	return !state.IsLingering(t) || s.isStopFirst(s.slot[t.SlotId], nil)
-}
-
-// isAbandoned reports whether a live task is given up without waiting for a successor: its node was removed, or it is
-// stopping on a node that is down. No agent will report its end, so it would block its slot for ever.
-func (s *service) isAbandoned(t *api.Task) bool {
-	return (!state.Wanted(t) || s.node(t.NodeId) == nil) && s.isLost(t)
+	// The slot goes on as if a lingering task had ended, unless two of the slot's tasks may not run together.
+	return !state.IsLingering(t) || s.forbidsOverlap(s.slot[t.SlotId])
 }
 
 // mayStay reports whether nothing calls for replacing t. A candidate is a task that is wanted, up to date and on a
 // suitable node. A task that was asked to move for a better balance stays until there is a newer candidate. If that one
 // fails, t is the newest candidate again, and keeps running.
-func (s *service) mayStay(slot *api.Slot, t, newestCandidate *api.Task) bool {
+func (s *service) mayStay(slot *api.Slot, t *api.Task) bool {
 	if !state.Wanted(t) || !matchesSlot(t, slot) {
 		return false
 	}
-	if s.whyMisplaced(t) != nil || s.isAway(t) {
+	if s.whyMisplaced(t) != nil || s.isUnreachable(t) {
 		return false
 	}
-	return !state.ShouldMove(t) || t == newestCandidate
+	return !state.ShouldMove(t) || t == s.newestCandidate(slot)
 }
 
 // splitNeedless separates from others the successors of a task that serves again. It reuses others for rest.
@@ -121,92 +106,4 @@ func (s *service) isBetterIncumbent(t, other *api.Task) bool {
 		return s.isServing(t)
 	}
 	return t.Status.GetState() > other.Status.GetState()
-}
-
-// slotFacts returns what nextForSlot has to know about a slot.
-func (s *service) slotFacts(slot *api.Slot, o occupants) slotFacts {
-	facts := slotFacts{
-		hasCurrent: o.current != nil,
-		held:       o.current.GetHold(),
-		others:     len(o.others),
-		mayOverlap: s.mayOverlap(slot, o.others),
-	}
-	// The other facts only decide how to create the successor of an incumbent.
-	if o.current != nil || o.incumbent == nil {
-		return facts
-	}
-	facts.hasIncumbent = true
-	facts.upToDate = matchesSlot(o.incumbent, slot)
-	facts.away = s.isAway(o.incumbent)
-	// The slot waits for its node if it can run nowhere else (isTied), or must never run twice (isIrreplaceable).
-	facts.tied = facts.away && (s.isTied(slot, o.incumbent) || s.isIrreplaceable(o.incumbent))
-	facts.stopFirst = s.isStopFirst(slot, o.others)
-	facts.maySurge = s.surgeRoom > 0
-	return facts
-}
-
-// mayOverlap reports whether a slot's only other task was scaled away by autoscale, and a new one may start beside it,
-// as when a request wakes a service whose last task is still draining. This covers the time before that task lingers.
-// From then on, occupiesSlot ignores it.
-func (s *service) mayOverlap(slot *api.Slot, others []*api.Task) bool {
-	if s.svc.Spec.Autoscale == nil || len(others) != 1 {
-		return false
-	}
-	if s.surgeRoom <= 0 || s.isStopFirst(slot, others) {
-		return false
-	}
-	// vacate gives this reason to the tasks of a slot that is scaled away.
-	return phrase.Same(others[0].StopReasonPhrase, phrase.SlotUnwanted)
-}
-
-// predecessorFacts returns what nextForPredecessor has to know about t, one of o.others. o.current must not be nil.
-func (s *service) predecessorFacts(slot *api.Slot, o occupants, t *api.Task) predecessorFacts {
-	replaced := s.inRotation(o.current)
-	return predecessorFacts{
-		replaced:  replaced,
-		lost:      s.isLost(t),
-		stopFirst: s.isStopFirst(slot, o.others),
-		unplaced:  t == o.incumbent && o.current.NodeId == "",
-		fallback:  replaced && s.isServing(t) && s.isMonitored(slot),
-	}
-}
-
-// isMonitored reports whether a rollout is monitoring a slot's new task. The task that it replaces serves until that is
-// over, so that a rollback restarts nothing.
-func (s *service) isMonitored(slot *api.Slot) bool {
-	r := s.view.Rollout(s.svc.RolloutId)
-	// A hurried rollout monitors no batches: an operator has told it to skip its waits.
-	if len(r.GetJournal()) == 0 || r.Outcome != "" || r.Hurried {
-		return false
-	}
-	op := r.Journal[len(r.Journal)-1]
-	isMonitoring := op.Kind == api.OpWaitHealthy && op.EndedAt == nil && op.Duration.AsDuration() > 0
-	// A confirmation monitors the tasks that a rollback has started. The bad version must not serve meanwhile.
-	if !isMonitoring || rollout.IsConfirmation(op) {
-		return false
-	}
-	if s.monitored == nil {
-		s.monitored = slices.Sorted(slices.Values(op.Slots))
-	}
-	_, found := slices.BinarySearch(s.monitored, slot.Id)
-	return found
-}
-
-// isStopFirst reports whether the older tasks of a slot stop before their successor starts. If older is nil, no update
-// is involved, so the service's own order applies.
-func (s *service) isStopFirst(slot *api.Slot, older []*api.Task) bool {
-	if s.svc.Spec.AtMostOne {
-		return true // no strategy overrides that
-	}
-	// A rollout only chooses the order of its own update. Tasks that merely leave their node follow the service's
-	// policy.
-	order := s.svc.Spec.Update.GetOrder()
-	isUpdate := slices.ContainsFunc(older, func(t *api.Task) bool { return t.Version != slot.Version })
-	if isUpdate && slot.Order != "" {
-		order = slot.Order
-	}
-	if order == api.OrderStopFirst {
-		return true
-	}
-	return s.standsIn(s.twinOf(slot.Id)) // the twin takes the room that an overlap would need
 }

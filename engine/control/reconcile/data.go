@@ -9,16 +9,12 @@ import (
 	"orch/engine/volume/place"
 )
 
-// Two questions here look alike. tyingVolume asks where the slot's next task would have to run, and decides whether a
-// task on a node that is down can be replaced. volumeOnNode asks what a given task has mounted, and decides whether a
-// drain can move that task.
-
 // isTied reports whether a slot can run nowhere but on the node of its task t.
 func (s *service) isTied(slot *api.Slot, t *api.Task) bool {
 	return s.isGlobal() || s.tyingVolume(slot, t) != nil
 }
 
-// tyingVolume returns the row of the data that ties a slot to the node of its task t, or nil.
+// tyingVolume returns the row of the data for which a slot's next task would have to run on the node of t, or nil.
 func (s *service) tyingVolume(slot *api.Slot, t *api.Task) *api.Volume {
 	// A home isn't fixed if it is nil, or if its copy holds no data yet, so that another node will do.
 	if home := s.homeOf(slot); home.IsFixed() && home.Node == t.NodeId {
@@ -67,8 +63,8 @@ func (s *service) hasData() bool {
 		})
 }
 
-// volumeOnNode returns the id of a volume that keeps a task on its node although that is drained, or "".
-func (s *service) volumeOnNode(t *api.Task) string {
+// volumeBlockingDrain returns the id of a volume that keeps a task on its node although that is drained, or "".
+func (s *service) volumeBlockingDrain(t *api.Task) string {
 	// A drain stops the task of a global service whatever it mounts. And until an upgraded cluster has recorded its
 	// volumes, there are no rows to go by.
 	if s.isGlobal() || !s.view.Cluster().GetVolumesRecorded() {
@@ -96,7 +92,7 @@ func (s *service) explainHeldByVolume(t *api.Task) {
 	if !state.Wanted(t) || s.view.LastOperationRow(t.SlotId).Busy() {
 		return
 	}
-	if id := s.volumeOnNode(t); id != "" && state.Ready(t) { // otherwise its agent's message matters more
+	if id := s.volumeBlockingDrain(t); id != "" && state.Ready(t) { // otherwise its agent's message matters more
 		s.setWaitOnce(t, s.newWait(phrase.HeldByVolume(n.Name, id)))
 	}
 }

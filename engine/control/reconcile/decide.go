@@ -6,14 +6,14 @@ package reconcile
 type slotAction int
 
 const (
-	rest         slotAction = iota // do nothing until a task or a node changes
-	handOver                       // stop the predecessors of the held task, then let it start
-	takeOver                       // place the current task, and retire its predecessors
-	create                         // create the next task
-	createHeld                     // create the next task on hold
-	createBeside                   // create the next task beside the incumbent, which counts against max_surge
-	awaitSurge                     // report that max_surge holds the next task back
-	relocate                       // stop the incumbent once another node has room for the next task
+	doNothing      slotAction = iota // until a task or a node changes
+	advanceHeld                      // stop the predecessors of the held task, then let it start
+	advanceCurrent                   // place the current task, and retire its predecessors
+	create                           // create the next task
+	createHeld                       // create the next task on hold
+	createBeside                     // create the next task beside the incumbent, which counts against max_surge
+	awaitSurge                       // report that max_surge holds the next task back
+	relocate                         // stop the incumbent once another node has room for the next task
 )
 
 // slotFacts is the input of nextForSlot.
@@ -26,8 +26,8 @@ type slotFacts struct {
 	// The rest is known only for a slot without a current task.
 	hasIncumbent bool // one of the others is placed and not stopping
 	upToDate     bool // the incumbent has the slot's version: it only has to leave its node
-	away         bool // its node has been down for longer than the service waits
-	tied         bool // it is away, and the slot can run on no other node, or not while the task may still run
+	unreachable  bool // its node has been down for longer than the service waits
+	awaitsNode   bool // it is unreachable, and the slot can run on no other node, or not while the task may still run
 	stopFirst    bool // it has to stop before its successor starts
 	maySurge     bool // max_surge allows one more task
 }
@@ -36,9 +36,9 @@ type slotFacts struct {
 func nextForSlot(facts slotFacts) slotAction {
 	switch {
 	case facts.held:
-		return handOver
+		return advanceHeld
 	case facts.hasCurrent:
-		return takeOver
+		return advanceCurrent
 	case facts.others == 0:
 		return create
 	case facts.mayOverlap:
@@ -47,13 +47,13 @@ func nextForSlot(facts slotFacts) slotAction {
 	case !facts.hasIncumbent:
 		// All that is left is stopping, as after the first half of a stop-first move. A stopping task still has its
 		// volumes and ports, so a new one would be the second writer that stop-first rules out [drain_stop_first].
-		return rest
-	case facts.away && facts.tied:
+		return doNothing
+	case facts.awaitsNode:
 		// The node of a global task or of a local volume is down. A successor could only go to the same node, where
 		// the task probably still runs and serves again once it is back [node_back_before_its_successors_serve].
 		// With at_most_one, a successor on another node would be the second task [at_most_one].
-		return rest
-	case facts.away:
+		return doNothing
+	case facts.unreachable:
 		// The node is down, so nobody can stop the task. Waiting for that, as the cases below would, leaves the slot
 		// empty for as long as the node is away. So this ignores the order and max_surge [node_lost_stop_first].
 		return create
@@ -68,7 +68,7 @@ func nextForSlot(facts slotFacts) slotAction {
 	case facts.others > 1:
 		// A release supersedes another in the middle of a start-first update: the oldest task serves, and its
 		// successor is stopping. Each further release would add a task, so that one ends first [superseded_unproven].
-		return rest
+		return doNothing
 	case !facts.maySurge:
 		// A strategy or a drain replaces more slots at once than max_surge allows. Neither checks that itself, so
 		// the service could double in size [drain_keeps_max_surge].
@@ -90,11 +90,11 @@ const (
 
 // predecessorFacts is the input of nextForPredecessor.
 type predecessorFacts struct {
-	replaced  bool // the current task serves, and every node sends it new connections
-	lost      bool // the predecessor's node has been down for longer than the service waits
-	fallback  bool // the predecessor serves, and a rollout is still monitoring the current task
-	stopFirst bool // the two may not run together
-	unplaced  bool // the predecessor is the incumbent, and the current task has no node yet
+	replaced          bool // the current task serves, and every node sends it new connections
+	lost              bool // the predecessor's node has been down for longer than the service waits
+	keptForRollback   bool // the predecessor serves, and a rollout is still monitoring the current task
+	stopFirst         bool // the two may not run together
+	successorUnplaced bool // the predecessor is the incumbent, and the current task has no node yet
 }
 
 // nextForPredecessor returns the action for a task that the slot's current task replaces.
@@ -103,7 +103,7 @@ func nextForPredecessor(facts predecessorFacts) predecessorAction {
 	case facts.replaced && facts.lost:
 		// No agent will confirm a stop, so the task would count as live until its node is back [node_lost_and_back].
 		return giveUp
-	case facts.replaced && facts.fallback:
+	case facts.replaced && facts.keptForRollback:
 		// The new version may yet fail within `monitor`. With the old task stopped, the rollback would have to start
 		// another one while the slot serves nobody [pain_moby_34111_rollback_keeps_healthy_tasks].
 		return keep
@@ -113,7 +113,7 @@ func nextForPredecessor(facts predecessorFacts) predecessorAction {
 		// The node may be back before the successor serves. The task then serves again at once, which it can't if
 		// stop-first has told it to stop meanwhile [node_lost_stop_first].
 		return keep
-	case facts.stopFirst && facts.unplaced:
+	case facts.stopFirst && facts.successorUnplaced:
 		// The successor was created under start-first, or while the node was down, so it isn't held: it would start
 		// as soon as it has a node, whether or not this one has stopped [stop_first_after_a_waiting_successor].
 		return startOver

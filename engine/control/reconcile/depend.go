@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"orch/engine/api"
+	"orch/engine/control/rollout"
 	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
@@ -20,27 +21,35 @@ func dependsOn(svc *api.Service, name string) bool {
 	return slices.ContainsFunc(svc.Spec.DependsOn, func(d *api.Dependency) bool { return d.Service == name })
 }
 
+// startKind says which task waits for a dependency.
+type startKind int
+
+const (
+	firstStart startKind = iota // the first one of its slot
+	laterStart
+)
+
 // dependencyKey identifies a result of whyUnmet.
 type dependencyKey struct {
 	service, condition, role string
-	isFirstAttempt           bool
+	start                    startKind
 }
 
 // whyUnmet returns why a dependency keeps a task from starting, or nil. It checks each dependency once for all slots.
-func (s *service) whyUnmet(d *api.Dependency, isFirstAttempt bool) *api.Phrase {
+func (s *service) whyUnmet(d *api.Dependency, start startKind) *api.Phrase {
 	if s.unmet == nil {
 		s.unmet = map[dependencyKey]*api.Phrase{}
 	}
-	key := dependencyKey{d.Service, d.Condition, d.Role, isFirstAttempt}
+	key := dependencyKey{d.Service, d.Condition, d.Role, start}
 	why, known := s.unmet[key]
 	if !known {
-		why = s.checkDependency(d, isFirstAttempt)
+		why = s.checkDependency(d, start)
 		s.unmet[key] = why
 	}
 	return why
 }
 
-func (s *service) checkDependency(d *api.Dependency, isFirstAttempt bool) *api.Phrase {
+func (s *service) checkDependency(d *api.Dependency, start startKind) *api.Phrase {
 	other := s.view.Service(spec.ServiceID(s.svc.Stack, d.Service))
 	switch {
 	case other == nil || other.Removed:
@@ -54,15 +63,14 @@ func (s *service) checkDependency(d *api.Dependency, isFirstAttempt bool) *api.P
 	}
 
 	own := s.view.Rollout(s.svc.RolloutId)
-	// A plain rollout is an operator's rollback, and a rushed one is `orch rollback --now`.
-	isRollingBack := own.GetPlain() && own.Outcome == ""
-	// A rushed rollback doesn't wait for health: the bad version may be what keeps the other service from being ready.
-	// That excuses no service without a stable spec, such as one that this rollback has created again. It has yet to
-	// finish its first start.
+	isRollingBack := rollout.IsRevert(own) && own.Outcome == ""
+	// `orch rollback --now` doesn't wait for health: the bad version may be what keeps the other service from being
+	// ready. That excuses no service without a stable spec, such as one that this rollback has created again. It has
+	// yet to finish its first start.
 	skipsHealth := state.IsRushingBack(own) && other.StableSpec != nil
 	need := taskNeed{
 		// One bad replica of a database must not keep its clients down, so restarts and rollbacks only need one task.
-		all:         isFirstAttempt && !isRollingBack,
+		all:         start == firstStart && !isRollingBack,
 		onlyStarted: d.Condition == api.ConditionStarted || skipsHealth,
 	}
 	if d.Role != "" && !need.onlyStarted {
@@ -97,7 +105,7 @@ func (s *service) whyTooFewTasks(d *api.Dependency, other *api.Service, need tas
 		return nil
 	}
 	// A task that has exited for good did start, but will never be ready. It only counts if the playbook declares the
-	// condition "started", not if a rushed rollback has set need.onlyStarted.
+	// condition "started", not if `orch rollback --now` has set need.onlyStarted.
 	completed := completedSlots(s.view, other)
 	if d.Condition == api.ConditionStarted {
 		have += len(completed)
@@ -159,37 +167,6 @@ func slotName(d *api.Dependency, other *api.Service, slotID string) string {
 	return d.Service + strings.TrimPrefix(slotID, other.Id)
 }
 
-// whyRoleUnmet returns why no ready task of another service has the role that a dependency names, or nil if one does.
-func (s *service) whyRoleUnmet(d *api.Dependency, other *api.Service) *api.Phrase {
-	holders := s.view.RoleHolders(other.Id, d.Role)
-	if len(holders) == 0 {
-		return phrase.RoleVacant(d.Role)
-	}
-	if spec.FindRole(other.Spec.Task, d.Role).GetSingle() {
-		holders = holders[:1] // only the task that got the role last gets its traffic
-	}
-	for _, t := range holders {
-		if s.whyHolderUnusable(d, other, t) == nil {
-			return nil
-		}
-	}
-	return s.whyHolderUnusable(d, other, holders[0])
-}
-
-func (s *service) whyHolderUnusable(d *api.Dependency, other *api.Service, t *api.Task) *api.Phrase {
-	slot := slotName(d, other, t.SlotId)
-	n := s.node(t.NodeId)
-	switch {
-	case n.GetStatus() == api.NodeDown:
-		return phrase.SlotOnDownNode(slot, n.Name)
-	case !s.isServing(t):
-		return phrase.RoleUnready(slot, d.Role)
-	case !s.isReported(t):
-		return phrase.SlotUnreported(slot, n.GetName())
-	}
-	return nil
-}
-
 // completedSlots returns the ids of a service's slots that have run their version to its end.
 func completedSlots(v state.View, svc *api.Service) (ids []string) {
 	if !mayComplete(svc) {
@@ -229,7 +206,7 @@ func Dependencies(v state.View, svc *api.Service, now time.Time) []*api.Dependen
 	var all []*api.DependencyStatus
 	for _, d := range svc.Spec.DependsOn {
 		all = append(all, &api.DependencyStatus{
-			Service: d.Service, Condition: d.Condition, Role: d.Role, Missing: phrase.Text(s.whyUnmet(d, true)),
+			Service: d.Service, Condition: d.Condition, Role: d.Role, Missing: phrase.Text(s.whyUnmet(d, firstStart)),
 		})
 	}
 	return all

@@ -12,7 +12,7 @@ func (s *service) whyJobUnmet(d *api.Dependency, job *api.Service) *api.Phrase {
 	// Two things must hold: the job is done, and the services that it depends on are awake. A rollback may waive the
 	// first, but never the second.
 	asleep := s.whyAsleepBehind(job, map[string]bool{})
-	if s.goesWithout(job) {
+	if s.isWaivedByRollback(job) {
 		return asleep
 	}
 	if why := s.whyNotDone(d, job); why != nil {
@@ -21,8 +21,8 @@ func (s *service) whyJobUnmet(d *api.Dependency, job *api.Service) *api.Phrase {
 	return asleep
 }
 
-// goesWithout reports whether a rollback lets the service start although a job isn't done.
-func (s *service) goesWithout(job *api.Service) bool {
+// isWaivedByRollback reports whether a rollback lets the service start although a job isn't done.
+func (s *service) isWaivedByRollback(job *api.Service) bool {
 	r := s.view.Release(s.svc.Stack, s.svc.Release)
 	// SkipsTurn holds for `orch rollback --now`, and for a rollback of single services. Jobs still wait for each other.
 	if state.SkipsTurn(r, s.svc.Name) && !s.isJob() {
@@ -103,8 +103,7 @@ func (s *service) whyNotAwake(d *api.Dependency, other *api.Service) *api.Phrase
 	if other.Stack == s.svc.Stack {
 		own.Service = other.Name
 	}
-	const isFirstAttempt = false // so one task of the other service is enough
-	if why := s.whyUnmet(own, isFirstAttempt); why != nil {
+	if why := s.whyUnmet(own, laterStart); why != nil {
 		return phrase.DependencyWakes(own.Service, why)
 	}
 	return nil

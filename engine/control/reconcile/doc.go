@@ -12,14 +12,11 @@
 //
 // # Terms
 //
-//   - A slot is quiet if it has one live task that stays as it is. A plan only counts it. All other slots are busy.
 //   - The current task of a slot is the one that it keeps. The incumbent is an older one that runs until the current
 //     one takes over.
 //   - A task is held if its node may prepare it, but not start it yet.
-//   - A task is away once its node has been down, or unable to observe it, for longer than reschedule_after.
-//   - A task is irreplaceable if no other one may start until it is known to have ended, as with at_most_one. It is a
-//     rival of the tasks that wait for that.
+//   - A task is unreachable once its node has been down, or unable to observe it, for longer than reschedule_after.
+//   - A rival is a task that has to end before another one may start, as with at_most_one.
 //   - A slot is tied to a node if it can run nowhere else, because of its data or because its service is global.
 //   - A task lingers if it was scaled away, and is finishing its requests after its drain period.
-//   - A wish is a request to move a task for a better balance (Task.move).
 package reconcile

@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"slices"
 
 	"orch/engine/api"
@@ -11,8 +12,7 @@ import (
 
 // `orch node drain --stop` stops the stranded tasks, which are those that can't leave their node. Nothing records that:
 // the next task of such a slot simply finds no node until the drain ends. For a stop-first task without data, only the
-// scheduler will know whether it can leave. So the plan hands it over as a Move (move.go), which also uses stopsInPlace
-// and claimStop.
+// scheduler will know whether it can leave. So the plan hands it over as a Move (move.go).
 //
 // A stranded task normally stops only if min_available allows. But suppose that web.1 and web.2 share a volume on node
 // a, and one of them has to stay available by default. Once web.1 has stopped, it can't come back, so web.2 would wait
@@ -23,14 +23,15 @@ import (
 func (s *service) stopStranded(slots []*api.Slot) {
 	for _, slot := range slots {
 		for _, t := range s.tasks[slot.Id] {
-			if !s.stopsInPlace(t) || !s.isStranded(t) {
+			if !s.stopsIfStranded(t) || !s.isStranded(t) {
 				continue
 			}
 			why := phrase.NodeDrained(s.node(t.NodeId).Name)
-			if wait := s.claimStop(t, len(slots)); wait != nil {
+			if wait := s.whyDrainCannotStop(t); wait != nil {
 				s.setWaitOnce(t, s.newWait(phrase.Because(why, wait)))
 			} else {
-				s.stopRegardless(t, why) // if t serves, this lowers s.spare for the next claimStop
+				s.budget.noteDrainStop(t)
+				s.stopRegardless(t, why)
 			}
 		}
 	}
@@ -39,7 +40,7 @@ func (s *service) stopStranded(slots []*api.Slot) {
 // isStranded reports whether a task's data, or the lack of another node that fits, keeps its slot on its node. The
 // latter shows in its successor, which an earlier plan has created, and for which the scheduler has found no node.
 func (s *service) isStranded(t *api.Task) bool {
-	return s.volumeOnNode(t) != "" || slices.ContainsFunc(s.tasks[t.SlotId], fitsNowhere)
+	return s.volumeBlockingDrain(t) != "" || slices.ContainsFunc(s.tasks[t.SlotId], fitsNowhere)
 }
 
 // strandedWith returns the ids of a task's slot, and of the others that last ran on its node and can't leave it. They
@@ -60,8 +61,8 @@ func fitsNowhere(t *api.Task) bool {
 	return state.Wanted(t) && t.NodeId == "" && phrase.IsAboutNodes(t.Wait.GetReasonPhrase())
 }
 
-// stopsInPlace reports whether a task has to stop if it can't leave its node.
-func (s *service) stopsInPlace(t *api.Task) bool {
+// stopsIfStranded reports whether a task has to stop if it can't leave its node.
+func (s *service) stopsIfStranded(t *api.Task) bool {
 	n := s.node(t.NodeId)
 	if !n.GetDrainStops() || n.Status != api.NodeUp || !state.Wanted(t) {
 		return false
@@ -75,7 +76,7 @@ func (s *service) stopsInPlace(t *api.Task) bool {
 // canFollowAnchor reports whether a task's anchor is leaving for another node, and no volume keeps the task behind.
 func (s *service) canFollowAnchor(t *api.Task) bool {
 	anchor := s.Near[t.SlotId].Slot
-	if anchor == "" || s.volumeOnNode(t) != "" {
+	if anchor == "" || s.volumeBlockingDrain(t) != "" {
 		return false
 	}
 	return slices.ContainsFunc(s.view.TasksIn(spec.ServiceID(s.svc.Stack, anchor)), func(other *api.Task) bool {
@@ -83,15 +84,13 @@ func (s *service) canFollowAnchor(t *api.Task) bool {
 	})
 }
 
-// claimStop returns why a drain can't stop a task yet. If it can, claimStop returns nil, and notes the task's node in
-// s.stopsOn, so that this plan makes no exception on another node. busySlots is how many regular slots the plan has
-// loaded; the quiet slots make up the rest of the replicas.
-func (s *service) claimStop(t *api.Task, busySlots int) *api.Phrase {
-	// s.spare is how many more serving tasks may stop, and negative if too few serve. In that case, even a task that
-	// isn't ready stays: it may only lack a quorum, which stopping it would put out of reach.
-	breaksBounds := s.spare < 0 || (s.spare == 0 && s.isServing(t))
+// whyDrainCannotStop returns why a drain can't stop a task yet, or nil if it can.
+func (s *service) whyDrainCannotStop(t *api.Task) *api.Phrase {
+	// If too few tasks serve, even one that isn't ready stays: it may only lack a quorum, which stopping it would put
+	// out of reach.
+	breaksBounds := s.budget.stops < 0 || (s.budget.stops == 0 && s.isServing(t))
 	if breaksBounds {
-		if why := s.whyNotStopTogether(t, busySlots+s.quiet.count); why != nil {
+		if why := s.whyNotStopTogether(t); why != nil {
 			return why
 		}
 	}
@@ -103,16 +102,13 @@ func (s *service) claimStop(t *api.Task, busySlots int) *api.Phrase {
 			return phrase.StopsAfterClient(other.SlotId)
 		}
 	}
-	if s.stopsOn == "" {
-		s.stopsOn = t.NodeId
-	}
 	return nil
 }
 
 // whyNotStopTogether returns why a task can't use the exception from the bounds, or nil if it can. The replicas that
 // can't leave one node would wait for each other forever, so they stop together once all others serve.
-func (s *service) whyNotStopTogether(t *api.Task, replicas int) *api.Phrase {
-	minAvailable := s.view.MinAvailable(s.svc, replicas)
+func (s *service) whyNotStopTogether(t *api.Task) *api.Phrase {
+	minAvailable := s.view.MinAvailable(s.svc, s.budget.replicas)
 	// The peers are the replicas that aren't stranded on this node.
 	serving, unavailable := s.view.Peers(s.svc.Id, s.strandedWith(t))
 	peers := len(serving) + len(unavailable)
@@ -120,7 +116,7 @@ func (s *service) whyNotStopTogether(t *api.Task, replicas int) *api.Phrase {
 
 	// Only the default of min_available gives way, and not for a replica that the others may need for their quorum. A
 	// replica with a volume to itself is taken for such a member, as in a replicated database.
-	volume := s.view.CopyOn(s.volumeOnNode(t), t.NodeId) // nil if the task has none
+	volume := s.view.CopyOn(s.volumeBlockingDrain(t), t.NodeId) // nil if the task has none
 	hasOwnData := len(volume.GetSlots()) == 1
 	mayBeInQuorum := hasOwnData && peers > 0
 	if s.hasMinAvailable() || mayBeInQuorum {
@@ -138,8 +134,11 @@ func (s *service) whyNotStopTogether(t *api.Task, replicas int) *api.Phrase {
 	if len(serving) >= minAvailable {
 		return tooFewReady
 	}
-	if s.stopsOn != "" && s.stopsOn != t.NodeId {
+	if s.budget.stoppingNode != "" && s.budget.stoppingNode != t.NodeId {
 		return tooFewReady // this plan stops peers on another node, which the view still shows as serving
 	}
 	return nil
 }
+
+// noteDrainStop records that a drain may stop a task, so that the plan makes no exception on another node.
+func (b *budget) noteDrainStop(t *api.Task) { b.stoppingNode = cmp.Or(b.stoppingNode, t.NodeId) }

@@ -13,6 +13,6 @@ var Pairs = pairs
 // AllSlots is like Service, but leaves no slot out.
 func AllSlots(v state.View, svc *api.Service, followed state.Followed, now time.Time) *Plan {
 	s := newService(v, svc, followed, now)
-	s.loadAll()
+	s.load(s.fullScope())
 	return s.plan()
 }

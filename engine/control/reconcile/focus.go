@@ -10,12 +10,12 @@ import (
 )
 
 // A Focus only saves time. If one task of a service with 1,000 slots fails, the next plan reads that slot alone, and
-// takes the others to be as quiet as the last plan has found them. Without a valid Focus, a plan reads all slots, which
+// skips the others as the last plan has. Without a valid Focus, a plan reads all slots, which
 // is always correct. control.Dirty owns the Focus between two plans.
 
 // Focus names the slots that the next plan of a service has to read. Its owner must call Touch for each slot whose row,
 // tasks or tasks' nodes change, or that a global service would have on a node that changes. It must drop the Focus when
-// Regroups says so.
+// ChangesReplicas says so.
 type Focus struct {
 	slots []string // ids, in any order and with duplicates
 
@@ -44,20 +44,20 @@ func (f *Focus) Touch(slot string) {
 // invalidate makes the next plan read all slots.
 func (f *Focus) invalidate() { *f = Focus{} }
 
-// holds reports whether the slots that a Focus leaves out are still quiet and in rotation. f may be nil.
-func (f *Focus) holds(svc *api.Service, r *api.Rollout, followed state.Followed) bool {
+// isValid reports whether the slots that a Focus leaves out can still be skipped, and are in rotation. f may be nil.
+func (f *Focus) isValid(svc *api.Service, r *api.Rollout, followed state.Followed) bool {
 	if f == nil {
 		return false
 	}
 	return f.svc == svc && f.rollout == r && f.epoch <= followed.Applied
 }
 
-// Regroups reports whether a change of a slot's row changes which numbered replicas a service has. Either row may be
-// nil. A global service needs no such check, as each plan gets the number of its slots from the view.
-func Regroups(before, after *api.Slot) bool { return isNumbered(before) != isNumbered(after) }
+// ChangesReplicas reports whether a change of a slot's row changes which numbered replicas a service has. Either row
+// may be nil. A global service needs no such check, as each plan gets the number of its slots from the view.
+func ChangesReplicas(before, after *api.Slot) bool { return isReplica(before) != isReplica(after) }
 
-// isNumbered reports whether a slot counts as one of a service's replicas.
-func isNumbered(slot *api.Slot) bool {
+// isReplica reports whether a slot counts as one of a service's replicas.
+func isReplica(slot *api.Slot) bool {
 	if !state.Declared(slot) {
 		return false
 	}

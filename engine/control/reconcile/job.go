@@ -46,8 +46,6 @@ func (s *service) planJob() {
 		}
 		s.wakeAt(run.Deadline.AsTime())
 	}
-	// newTask copies the deadline of s.run into the tasks that planCompletions creates.
-	s.run = run
 	s.planCompletions(run)
 	for _, id := range s.slotIDs {
 		if !s.isCompletion(s.slot[id]) { // completions decreased, or the service wasn't a job before
@@ -74,7 +72,7 @@ func (s *service) whyCancel(run *api.JobRun) *api.Phrase {
 	switch {
 	case s.isReplacedByNextRun():
 		return phrase.ReplacedByNextRun
-	case s.jobRewinds():
+	case s.isJobDataRewinding():
 		// A rollback is restoring a snapshot of the job's volume. The run's next attempt would change the data again.
 		return phrase.DataGoesBack
 	case run.Trigger == api.TriggerSchedule && s.view.IsRehearsal():
@@ -99,7 +97,7 @@ func (s *service) whyTimedOut(run *api.JobRun) *api.Phrase {
 	for _, t := range s.Tasks {
 		// The job must not run twice, and this task may still be running on a node that is down. It counts even if it
 		// belongs to an earlier run, because it has then kept this run's tasks from starting.
-		if s.isIrreplaceable(t) && s.isAway(t) {
+		if s.mustEndFirst(t) && s.isUnreachable(t) {
 			return phrase.Because(timedOut, s.whyUnknown(t))
 		}
 	}

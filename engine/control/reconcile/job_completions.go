@@ -27,7 +27,7 @@ func (s *service) planCompletions(run *api.JobRun) {
 	for i := range keys {
 		keys[i] = strconv.Itoa(i + 1)
 	}
-	s.setAnchors(keys) // with `near`, this tells placement which node each slot follows
+	s.Near = s.anchorsOf(keys)
 
 	isOfOtherRun := func(t *api.Task) bool { return state.Live(t) && t.Run != run.Number }
 	var completed, running int
@@ -37,7 +37,7 @@ func (s *service) planCompletions(run *api.JobRun) {
 		s.stopTasks(slot.Id, phrase.NewerRun, isOfOtherRun)
 		// A task also stops if its data has been moved or replaced. That uses up no retry. It stays live until its
 		// agent reports its end, so it counts as running below.
-		s.stopMismatched(slot.Id)
+		s.stopOnOutdatedData(slot.Id)
 		// This slot gets its task once the earlier run's has ended. The tasks of other slots wait in placeOrWait.
 		if slices.ContainsFunc(s.tasks[slot.Id], isOfOtherRun) {
 			continue
@@ -48,7 +48,7 @@ func (s *service) planCompletions(run *api.JobRun) {
 			completed++
 		case len(attempts.live) > 0:
 			running++
-			s.superviseAttempts(slot, attempts.live)
+			s.superviseAttempts(run, slot, attempts.live)
 		case len(attempts.failed) > int(s.svc.Spec.Job.GetRetries()):
 			s.endRun(run, api.OutcomeFailed, whyRunFailed(attempts.failed))
 			return
@@ -66,7 +66,7 @@ func (s *service) planCompletions(run *api.JobRun) {
 			return
 		}
 		running++
-		s.createTask(slot)
+		s.createAttempt(run, slot)
 	}
 }
 
@@ -113,9 +113,8 @@ func (s *service) usesUpAttempt(t *api.Task) bool {
 	if t.Status.GetState() == api.TaskState_TASK_STATE_FAILED {
 		return true
 	}
-	// An interrupted task may have done any part of its work, which matters to a job that must not run twice. A task
-	// has left too late if leaveRuntime stopped it, but it started before its node heard of that.
-	wasInterrupted := t.Status.GetState() == api.TaskState_TASK_STATE_LOST || hasLeftTooLate(t)
+	// An interrupted task may have done any part of its work, which matters to a job that must not run twice.
+	wasInterrupted := t.Status.GetState() == api.TaskState_TASK_STATE_LOST || startedDespiteStop(t)
 	return wasInterrupted && spec.AtMostOne(s.svc.Spec)
 }
 
@@ -125,58 +124,10 @@ func whyRunFailed(failed []*api.Task) *api.Phrase {
 	switch {
 	case newest.Status.State == api.TaskState_TASK_STATE_LOST:
 		return phrase.LostWithNode(newest.Id)
-	case hasLeftTooLate(newest):
+	case startedDespiteStop(newest):
 		return phrase.StoppedTooLate(newest.Id)
 	case len(failed) > 1:
 		return afterFailure(newest, phrase.AttemptsFailed(len(failed)))
 	}
 	return afterFailure(newest, phrase.AttemptFailed)
-}
-
-// superviseAttempts handles the live tasks of a job's slot, oldest first. There is usually one. If its node is down, it
-// gets a successor.
-func (s *service) superviseAttempts(slot *api.Slot, live []*api.Task) {
-	first := live[0]
-	var successor *api.Task
-	if len(live) > 1 {
-		successor = last(live)
-	}
-	// The node may be unable to start the task. If its runtime is broken, leaveRuntime may stop the task, so that the
-	// next attempt goes elsewhere. If a volume blocks it, it only gets a wait. Both calls may set a wait, so they come
-	// before the test of hasNewWait.
-	s.leaveRuntime(slot, first)
-	s.explainBlockedByVolume(first)
-	if first.NodeId == "" {
-		s.placeOrWait(slot, first)
-		return
-	}
-	// No step of this plan has set the task's wait again, so it is over. For other services, clearStaleWaits does this.
-	if first.Wait != nil && !s.hasNewWait[first.Id] {
-		s.change(&api.TaskChange{Id: first.Id, ClearWait: true})
-	}
-	switch {
-	case !state.Wanted(first) || s.node(first.NodeId) == nil:
-		// The task is stopping, or its node was removed. The slot only gets its next attempt once the task has ended.
-		// Normally its agent reports that.
-		s.giveUpIfLost(first)
-	case s.isAway(first): // its node has been down, or unable to observe it, for reschedule_after
-		s.replaceAttempt(slot, first, successor)
-	case successor != nil: // the node has come back in time
-		s.stop(successor, phrase.RunsOn(first.Id))
-	}
-}
-
-// replaceAttempt creates and places the successor of a task that is away, and gives the task up once that has started.
-func (s *service) replaceAttempt(slot *api.Slot, away, successor *api.Task) {
-	if s.isTied(slot, away) || s.isIrreplaceable(away) {
-		return // it can't run elsewhere, or must not run twice, so it waits for its node
-	}
-	switch {
-	case successor == nil:
-		s.createTask(slot)
-	case hasStarted(successor):
-		s.giveUpIfLost(away) // a task that is away and replaceable always counts as lost
-	case successor.NodeId == "":
-		s.placeOrWait(slot, successor)
-	}
 }

@@ -51,10 +51,10 @@ func (s *service) isAwaited(t *api.Task) bool {
 	if state.IsTurnedOff(s.view, s.svc) || !s.view.Settled(s.svc) {
 		return true // an operator has turned the service off, or a rollout is unfinished
 	}
-	if n := s.node(t.NodeId); n == nil || n.Availability == api.NodeDrain || s.isAway(t) {
+	if n := s.node(t.NodeId); n == nil || n.Availability == api.NodeDrain || s.isUnreachable(t) {
 		return true // its node is gone, or has to become empty
 	}
-	if slot := s.slot[t.SlotId]; !state.SlotRoleOf(slot).IsRemoved() && s.isStopFirst(slot, nil) {
+	if slot := s.slot[t.SlotId]; !state.SlotRoleOf(slot).IsRemoved() && s.forbidsOverlap(slot) {
 		return true // the count has risen again, and the slot's next task can't start beside it
 	}
 	return s.svc.Spec.AtMostOne || s.hasData() // operators scale these down in order to have no writer

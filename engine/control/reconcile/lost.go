@@ -13,10 +13,10 @@ import (
 // off or restarts, and its tasks still run. So a successor is started first, and
 // the task is given up only once that serves. If the node comes back earlier, the
 // task serves again and the successor is canceled. Tasks that can't run on another
-// node wait for their own, as do "irreplaceable" ones, which must not run twice (at_most_one.go).
+// node wait for their own, as do tasks that must not run twice (at_most_one.go).
 //
-// A task is "away" once its node has been down for reschedule_after. The plan stores that as Task.unreachable, which
-// takes the task out of rotation. isLost says that the task may be given up, and only giveUpIfLost really ends it.
+// A task is unreachable once its node has been down for reschedule_after. The plan stores that as Task.unreachable,
+// which takes the task out of rotation.
 
 // defaultReschedule is how long a node may be down before its tasks are replaced, unless their service sets
 // reschedule_after.
@@ -30,15 +30,16 @@ func (s *service) rescheduleAfter(t *api.Task) time.Duration {
 	return defaultReschedule
 }
 
-// isAway reports whether a task's node has been down, or unable to observe it, for longer than the service waits.
-func (s *service) isAway(t *api.Task) bool {
-	since, unknown := s.unknownSince(t)
-	if !unknown {
-		return s.isReturning(t) // a task that was away stays so until its node has reported it again
+// isUnreachable reports whether a task's node has been down, or unable to observe it, for longer than the service
+// waits.
+func (s *service) isUnreachable(t *api.Task) bool {
+	since := s.unknownSince(t)
+	if since.IsZero() {
+		return s.isReturning(t) // a task that was unreachable stays so until its node has reported it again
 	}
 	if until := since.Add(s.rescheduleAfter(t)); s.now.Before(until) {
 		s.wakeAt(until)
-		// A task that was away already stays so if its node is back without its runtime.
+		// A task that was unreachable already stays so if its node is back without its runtime.
 		return t.Unreachable && s.isUnobserved(t)
 	}
 	return true
@@ -50,21 +51,21 @@ func (s *service) updateReachability() {
 		if !state.Live(t) {
 			continue
 		}
-		// A task that is stopping is given up instead, unless it is irreplaceable.
-		isAwaited := state.Wanted(t) || s.isIrreplaceable(t)
-		unreachable := isAwaited && s.isAway(t)
+		// A task that is stopping is given up instead, unless it must not run twice.
+		isAwaited := state.Wanted(t) || s.mustEndFirst(t)
+		unreachable := isAwaited && s.isUnreachable(t)
 		if unreachable != t.Unreachable {
 			// In a change, false leaves the mark as it is, so each direction has its own field.
 			s.change(&api.TaskChange{Id: t.Id, Unreachable: unreachable, Reachable: !unreachable})
 		}
-		if unreachable && s.isIrreplaceable(t) {
-			s.explainIrreplaceable(t)
+		if unreachable && s.mustEndFirst(t) {
+			s.explainUnprovenEnd(t)
 		}
 	}
 }
 
-// isLost reports whether nobody can stop a task, because its node was removed or is down. An irreplaceable
-// task waits for a node that is down.
+// isLost reports whether nobody can stop a task, because its node was removed or is down. A task that
+// must not run twice waits for a node that is down.
 func (s *service) isLost(t *api.Task) bool {
 	if t.NodeId == "" {
 		return false
@@ -72,7 +73,7 @@ func (s *service) isLost(t *api.Task) bool {
 	if s.node(t.NodeId) == nil {
 		return true
 	}
-	return s.isAway(t) && !s.isIrreplaceable(t)
+	return s.isUnreachable(t) && !s.mustEndFirst(t)
 }
 
 // giveUpIfLost marks a task as lost, if it is. Callers pass a task that is still wanted only if its node was
@@ -92,11 +93,11 @@ func (s *service) giveUpIfLost(t *api.Task) {
 // what ties the task to it.
 func (s *service) explainDownNode(slot *api.Slot, t *api.Task) {
 	n := s.node(t.NodeId)
-	away := s.isAway(t) // this also asks for a plan at the time when it will be away
+	unreachable := s.isUnreachable(t) // this also asks for a plan at the time when it will be unreachable
 	if n.GetStatus() != api.NodeDown || !state.Wanted(t) {
 		return
 	}
-	if !away && s.svc.Spec.GetRescheduleAfter() == nil {
+	if !unreachable && s.svc.Spec.GetRescheduleAfter() == nil {
 		return // the short default wait gets no explanation
 	}
 	wait := &api.Wait{ReasonPhrase: phrase.AwaitsNode(n.Name), Since: n.StatusSince}
@@ -107,8 +108,14 @@ func (s *service) explainDownNode(slot *api.Slot, t *api.Task) {
 			wait.ReasonPhrase = place.Lost(s.view, row, phrase.VolumeOnDownNode(row.Id, n.Name))
 		}
 	}
-	if !away {
+	if !unreachable {
 		wait.Deadline = stamp(n.StatusSince.AsTime().Add(s.rescheduleAfter(t)))
 	}
 	s.setWaitOnce(t, wait)
+}
+
+// isLostForGood reports whether a live task is given up without waiting for a successor: its node was removed, or it is
+// stopping on a node that is down. No agent will report its end, so it would block its slot for ever.
+func (s *service) isLostForGood(t *api.Task) bool {
+	return (!state.Wanted(t) || s.node(t.NodeId) == nil) && s.isLost(t)
 }

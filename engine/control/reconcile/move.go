@@ -65,30 +65,25 @@ type eviction struct {
 	why  *api.Phrase
 }
 
-// planMoves plans the moves of tasks that must leave their nodes, as many now as the service can spare. If there are
-// none, it plans the wishes, of which one is carried out at a time. It has to follow converge, which collects
-// s.evictions, and all steps that stop tasks.
+// planMoves turns the evictions that the plan has collected into moves. If there are none, it looks for tasks to
+// rebalance. Moves get the part of the budget that is left.
 func (s *service) planMoves(slots []*api.Slot) {
-	if len(s.evictions) == 0 && !s.hasTaskToRebalance {
+	if len(s.evictions) > 0 {
+		s.Spare = max(s.budget.stops, 0)
+		for _, e := range s.evictions {
+			s.planEviction(e)
+		}
 		return
 	}
-	// s.spare is how many more serving tasks min_available lets stop. Package control spends Plan.Spare on the moves
-	// for which it finds a node.
-	s.Plan.Spare = max(s.spare, 0)
-	for _, e := range s.evictions {
-		s.planEviction(e, len(slots))
-	}
-	if len(s.evictions) == 0 && s.isSteady(slots) && s.view.Settled(s.svc) {
-		// All slots serve and no rollout is unfinished, so one wish may go ahead. One that starts its successor first
-		// needs no spare task, and planRebalancing checks min_available for the others.
-		s.Plan.Spare = 1
+	isMarked := func(t *api.Task) bool { return state.ShouldMove(t) && state.Live(t) }
+	if slices.ContainsFunc(s.Tasks, isMarked) && s.isSteady(slots) && s.view.Settled(s.svc) {
+		s.Spare = 1 // one at a time; planRebalancing checks min_available for the tasks that stop first
 		s.planRebalancing(slots)
 	}
 }
 
-// planEviction adds the Move of a task that must leave its node, unless no successor could start anyway. busySlots is
-// how many regular slots the plan has loaded.
-func (s *service) planEviction(e eviction, busySlots int) {
+// planEviction adds the Move of a task that must leave its node, unless no successor could start anyway.
+func (s *service) planEviction(e eviction) {
 	t := e.task
 	if s.node(t.NodeId).GetStatus() == api.NodeDown {
 		return // its agent can't stop it; it will be lost soon
@@ -101,22 +96,26 @@ func (s *service) planEviction(e eviction, busySlots int) {
 		s.setWaitOnce(t, s.newWait(phrase.Because(e.why, why)))
 		return
 	}
-	if s.stopsInPlace(t) {
-		move.WhyStay = s.claimStop(t, busySlots)
-		switch {
-		case move.WhyStay != nil:
-			move.IfNoNode = stayOnNode
-		case s.spare > 0:
-			move.IfNoNode = stopAsSpare
-		default:
-			move.IfNoNode = stopWithStranded
-		}
+	if s.stopsIfStranded(t) {
+		move.IfNoNode, move.WhyStay = s.decideDrainStop(t)
 	}
 	// Unless this plan has set the task's wait, package control does once it has looked for a node. Marking the task
 	// keeps clearStaleWaits from removing that wait.
 	move.HasOtherWait = s.hasNewWait[t.Id]
 	s.hasNewWait[t.Id] = true
 	s.Moves = append(s.Moves, move)
+}
+
+// decideDrainStop returns what a drain with --stop does to a task if the scheduler finds no other node for it.
+func (s *service) decideDrainStop(t *api.Task) (action noNodeAction, whyStay *api.Phrase) {
+	if why := s.whyDrainCannotStop(t); why != nil {
+		return stayOnNode, why
+	}
+	s.budget.noteDrainStop(t)
+	if s.budget.stops > 0 {
+		return stopAsSpare, nil
+	}
+	return stopWithStranded, nil
 }
 
 // whyNoSuccessor returns why a slot's next task, which may be nil, couldn't be placed now; or nil.
@@ -126,89 +125,6 @@ func (s *service) whyNoSuccessor(slot *api.Slot, next *api.Task) *api.Phrase {
 	}
 	if wait := s.waitFor(slot, next); wait != nil {
 		return phrase.SuccessorWaits(wait.ReasonPhrase)
-	}
-	return nil
-}
-
-// isSteady reports whether each slot has one task that serves, or has ended for good.
-func (s *service) isSteady(slots []*api.Slot) bool {
-	if len(s.Changes.Create) > 0 || s.quiet.starting > 0 {
-		return false
-	}
-	for _, slot := range slots {
-		live := 0
-		serves := false
-		for _, t := range s.tasks[slot.Id] {
-			if state.Live(t) && !state.IsLingering(t) {
-				live++
-				serves = serves || s.isServing(t)
-			}
-		}
-		if live > 1 || (live == 1 && !serves) {
-			return false
-		}
-	}
-	return true
-}
-
-// planRebalancing plans the moves of tasks that should run on another node, at most one from each node.
-func (s *service) planRebalancing(slots []*api.Slot) {
-	if s.svc.Spec.Mode != api.ModeReplicated {
-		return
-	}
-	hasMove := map[string]bool{} // by node id
-	for _, slot := range slots {
-		from := taskToRebalance(s.tasks[slot.Id])
-		if from == nil || hasMove[from.NodeId] {
-			continue
-		}
-		next := s.nextTask(slot)
-		if s.whyNoSuccessor(slot, next) != nil {
-			continue
-		}
-		stopFirst := s.isStopFirst(slot, []*api.Task{from})
-		if stopFirst && !s.canSpare(from) {
-			continue // the wish stays open until min_available lets the task stop
-		}
-		hasMove[from.NodeId] = true
-		s.Moves = append(s.Moves, Move{
-			From: from, Next: next, Why: phrase.Of(from.Move, from.MovePhrase),
-			StopFirst: stopFirst, IsRebalancing: true,
-		})
-	}
-}
-
-// taskToRebalance returns the newest live task of a slot if it should move, or nil.
-func taskToRebalance(tasks []*api.Task) *api.Task {
-	var live *api.Task
-	for _, t := range tasks {
-		if state.Live(t) {
-			live = t
-			continue
-		}
-		// MoveAttempt was the slot's newest attempt when the wish was made.
-		if live != nil && endedByItself(t) && t.Attempt > live.MoveAttempt {
-			return nil // a successor has failed since the wish was made, which ends the wish
-		}
-	}
-	if !state.ShouldMove(live) {
-		return nil
-	}
-	return live
-}
-
-// newestCandidate returns the newest task of a slot that is wanted, up to date and on a suitable node, or nil. If that
-// is the very task which was asked to move, nothing has replaced it yet, and it stays (see mayStay). A task without a
-// node doesn't count: it is left over from a drain, and might only fit in the place of the task that serves.
-func (s *service) newestCandidate(slot *api.Slot) *api.Task {
-	if !s.hasTaskToRebalance {
-		return nil // mayStay won't need it, which saves the search
-	}
-	for _, t := range slices.Backward(s.tasks[slot.Id]) {
-		isCandidate := state.Wanted(t) && matchesSlot(t, slot) && t.NodeId != ""
-		if isCandidate && s.whyMisplaced(t) == nil {
-			return t
-		}
 	}
 	return nil
 }
@@ -223,7 +139,7 @@ func (s *service) whyMisplaced(t *api.Task) *api.Phrase {
 		return nil // the operation on its volumes decides where it runs
 	}
 	// A volume takes precedence over both a drain and an anchor.
-	if s.isDrained(n) && s.volumeOnNode(t) == "" {
+	if s.isDrained(n) && s.volumeBlockingDrain(t) == "" {
 		return phrase.NodeDrained(n.Name)
 	}
 	if why := s.whyApartFromAnchor(t); why != nil && s.tyingVolume(s.slot[t.SlotId], t) == nil {
@@ -245,4 +161,15 @@ func (s *service) whyUnfit(n *api.Node) *api.Phrase {
 		s.unfit[n.Id] = why
 	}
 	return why
+}
+
+// isDrained reports whether a drain makes the service's tasks leave a node.
+func (s *service) isDrained(n *api.Node) bool {
+	if n.Availability != api.NodeDrain {
+		return false
+	}
+	if s.isGlobalNear() && !n.DrainStops {
+		return !s.hostsAnchor(n) // its task stays for as long as the other service has tasks there
+	}
+	return true
 }

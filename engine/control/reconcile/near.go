@@ -22,17 +22,14 @@ type Anchor struct {
 
 // Anchors returns the Plan.Near that a service would have if its only slot had this key.
 func Anchors(v state.View, svc *api.Service, key string) map[string]Anchor {
-	s := newService(v, svc, state.Everywhere, time.Time{})
-	s.setAnchors([]string{key})
-	return s.Near
+	return newService(v, svc, state.Everywhere, time.Time{}).anchorsOf([]string{key})
 }
 
-// setAnchors sets Plan.Near. keys has the keys of the regular slots in order, followed by those of the surge, so that
-// the regular slots come first when pairs hands out the anchors that no key matches.
-func (s *service) setAnchors(keys []string) {
+// anchorsOf returns the Plan.Near of the slots with these keys. Earlier keys are paired first.
+func (s *service) anchorsOf(keys []string) map[string]Anchor {
 	near := s.svc.Spec.GetPlacement().GetNear()
 	if near == "" || s.isGlobal() {
-		return // a global service follows nodes instead of slots, see hostsAnchor
+		return nil // a global service follows nodes instead of slots, see hostsAnchor
 	}
 	other := spec.ServiceID(s.svc.Stack, near)
 	tasks := map[string][]*api.Task{} // by slot id
@@ -40,7 +37,7 @@ func (s *service) setAnchors(keys []string) {
 		tasks[t.SlotId] = append(tasks[t.SlotId], t)
 	}
 	anchorKeys := pairs(keys, regularKeys(s.view, other)) // a surge is no anchor, as it may be dropped
-	s.Near = make(map[string]Anchor, len(keys))
+	anchors := make(map[string]Anchor, len(keys))
 	for _, key := range keys {
 		var anchor Anchor
 		regularKey := state.SlotNode(&api.Slot{Key: key}) // the twin "2+" has the anchor of slot "2"
@@ -48,8 +45,9 @@ func (s *service) setAnchors(keys []string) {
 			anchor.Slot = near + "." + anchorKey
 			anchor.Node = s.anchorNode(tasks[state.SlotID(other, anchorKey)])
 		}
-		s.Near[state.SlotID(s.svc.Id, key)] = anchor
+		anchors[state.SlotID(s.svc.Id, key)] = anchor
 	}
+	return anchors
 }
 
 // regularKeys returns the keys of a service's regular slots, in order.
@@ -169,48 +167,6 @@ func (s *service) whyNoAnchor(slot *api.Slot) *api.Phrase {
 		return phrase.AwaitsIdleAnchor(name, other.Id) // it is scaled to 0, or its stack is stopped
 	}
 	return phrase.AwaitsAnchorTask(name)
-}
-
-// isGlobalNear reports whether the service is global, but only runs on the nodes that have tasks of another service.
-func (s *service) isGlobalNear() bool {
-	return s.isGlobal() && s.svc.Spec.GetPlacement().GetNear() != ""
-}
-
-// hostsAnchor reports whether a node has tasks of the service that this one is near.
-func (s *service) hostsAnchor(n *api.Node) bool {
-	if s.hosts == nil {
-		s.hosts = Hosts(s.view, spec.ServiceID(s.svc.Stack, s.svc.Spec.Placement.Near))
-	}
-	return s.hosts[n.Id]
-}
-
-// isDrained reports whether a drain makes the service's tasks leave a node.
-func (s *service) isDrained(n *api.Node) bool {
-	if n.Availability != api.NodeDrain {
-		return false
-	}
-	if s.isGlobalNear() && !n.DrainStops {
-		return !s.hostsAnchor(n) // its task stays for as long as the other service has tasks there
-	}
-	return true
-}
-
-// Hosts returns the nodes that have tasks of a service, by id. A task that has ended counts until its slot's next one
-// has a node, so that a restart changes nothing.
-func Hosts(v state.View, service string) map[string]bool {
-	hosts := map[string]bool{}
-	for slot, tasks := range v.SlotTasks(service) {
-		placed := slices.DeleteFunc(tasks, func(t *api.Task) bool { return t.NodeId == "" }) // tasks is a copy
-		for _, t := range placed {
-			if state.Live(t) {
-				hosts[t.NodeId] = true
-			}
-		}
-		if t := state.Latest(placed); t != nil && !state.SlotRoleOf(slot).IsRemoved() {
-			hosts[t.NodeId] = true
-		}
-	}
-	return hosts
 }
 
 // IsNearAny reports whether `near` ties a service to another one of its stack, in either direction.

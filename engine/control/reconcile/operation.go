@@ -13,27 +13,25 @@ import (
 // An operation on volumes, such as a move or a restore (package engine/volume/operation), only changes rows. This file
 // makes the tasks follow its steps:
 //
-//  1. While it prepares, a slot gets a held successor on the target node, which is said to stand by.
+//  1. While it prepares, a slot gets a held successor on the target node, called the standby.
 //  2. While it halts, the other tasks of the slot stop, so that the data no longer changes.
 //  3. After the commit, the successor starts. Any task that still has the former data is stopped.
-//
-// Below, row is the row of a volume, which keeps its last operation even after that has ended. row.Busy says that the
-// operation is still in progress, and Operation.Halts that it is in step 2. Both are false for nil.
 
 // followOperation carries out what a slot's operation asks for, and reports whether that is all there is to do in the
 // slot now.
 func (s *service) followOperation(slot *api.Slot) (done bool) {
-	row := s.view.LastOperationRow(slot.Id) // nil if the slot has no operation
+	row := s.view.LastOperationRow(slot.Id) // the volume with the slot's current or last operation, or nil
 	// The standby comes first, as it also has to be looked after while the steps below return early.
 	for _, t := range s.tasks[slot.Id] {
-		if state.Live(t) && s.standsBy(t) {
+		if state.Live(t) && s.isUncommittedStandby(t) {
 			s.tendStandby(slot, row, t)
 		}
 	}
-	if s.stopMismatched(slot.Id) {
+	if s.stopOnOutdatedData(slot.Id) {
 		return true
 	}
-	if s.halts(row) {
+	if row.GetOperation().Halts() {
+		s.watchDeadline(row)
 		s.halt(slot, row)
 		return true
 	}
@@ -59,10 +57,10 @@ func (s *service) needsStandby(slot *api.Slot, row *api.Volume) bool {
 	return !wasCreated && s.view.NeedsSuccessor(op, slot.Id)
 }
 
-// standsBy reports whether a task was prepared for an operation that isn't committed, and may never be. That includes a
-// task left over from an earlier operation. After the commit, it is an ordinary held task, which handOver starts.
-// state.IsStandby, in contrast, stays true until its hold is cleared.
-func (s *service) standsBy(t *api.Task) bool {
+// isUncommittedStandby reports whether a task was prepared for an operation that isn't committed, and may never be.
+// That includes a task left over from an earlier operation. After the commit, it is an ordinary held task, which
+// advanceHeld starts.
+func (s *service) isUncommittedStandby(t *api.Task) bool {
 	if !state.IsStandby(t) {
 		return false
 	}
@@ -103,19 +101,15 @@ func (s *service) commitWait(row *api.Volume) *api.Wait {
 	return s.newWait(phrase.AwaitsCommit(volumeop.Of(row.Operation).Noun, row.Id))
 }
 
-// halts reports whether a row's operation lets no task run now. row may be nil. If the operation's deadline has passed,
-// halts also lists it in Plan.Overdue, so that package control fails it, and a later plan starts the tasks again.
-func (s *service) halts(row *api.Volume) bool {
-	op := row.GetOperation()
-	if !op.Halts() {
-		return false
-	}
+// watchDeadline limits how long an operation keeps tasks stopped. Once it is in Plan.Overdue, package control fails it,
+// and a later plan starts the tasks again.
+func (s *service) watchDeadline(row *api.Volume) {
+	op := row.Operation
 	if deadline := op.Deadline.AsTime(); s.now.Before(deadline) {
 		s.wakeAt(deadline)
 	} else if !slices.Contains(s.Overdue, op.Id) {
 		s.Overdue = append(s.Overdue, op.Id)
 	}
-	return true
 }
 
 // halt stops the tasks of a slot for an operation. If the operation stops both db and web, which depends on db, then db
@@ -150,59 +144,31 @@ func (s *service) stopsEarlier(slot string) bool {
 	})
 }
 
-// jobHalted reports whether an operation keeps a job from starting a run. Slot 1 stands for the job, as every run uses
-// it.
-func (s *service) jobHalted() bool {
-	return slices.ContainsFunc(s.view.BusyVolumes(), func(row *api.Volume) bool {
-		return row.Stack() == s.svc.Stack && slices.Contains(row.Operation.Slots, state.SlotID(s.svc.Id, "1")) &&
-			s.halts(row)
-	})
+// isJobHalted reports whether an operation keeps a job from starting a run. Slot 1 stands for the job, as every run
+// uses it.
+func (s *service) isJobHalted() bool {
+	for _, row := range s.view.BusyVolumes() {
+		takesPart := row.Stack() == s.svc.Stack && slices.Contains(row.Operation.Slots, state.SlotID(s.svc.Id, "1"))
+		if takesPart && row.Operation.Halts() {
+			s.watchDeadline(row)
+			return true
+		}
+	}
+	return false
 }
 
-// stopMismatched stops the tasks of a slot whose data isn't the current one, and reports whether there are any. A task
-// that is stopped hasn't failed.
-func (s *service) stopMismatched(slot string) (found bool) {
+// stopOnOutdatedData stops the tasks of a slot whose data isn't the current one, and reports whether there are any. A
+// task that is stopped hasn't failed.
+func (s *service) stopOnOutdatedData(slot string) (found bool) {
 	for _, t := range s.tasks[slot] {
-		if !state.Wanted(t) || s.standsBy(t) {
+		if !state.Wanted(t) || s.isUncommittedStandby(t) {
 			continue
 		}
-		// A wanted task is only abandoned if its node was removed. Nobody can stop it, so noteNodes marks it as lost.
-		if id := s.view.Mismatch(t); id != "" && !s.isAbandoned(t) {
+		// Nobody can stop a task whose node was removed, so noteNodes marks it as lost.
+		if id := s.view.Mismatch(t); id != "" && !s.isLostForGood(t) {
 			s.stop(t, phrase.DataReplaced(id))
 			found = true
 		}
 	}
 	return found
-}
-
-// mayEndHold reports whether a held task may start as far as its data and its dependencies are concerned, and
-// otherwise sets its wait.
-func (s *service) mayEndHold(slot *api.Slot, t *api.Task) bool {
-	// The slot was created after an operation on its data began, so halt doesn't see it. Apply would refuse the start.
-	if row := s.view.Halting(t); row != nil {
-		s.setWaitOnce(t, s.commitWait(row))
-		return false
-	}
-	// Apply would also refuse a second writer.
-	if other := s.view.OtherWriter(t, t.NodeId); other != nil && t.NodeId != "" {
-		s.AwaitsWriter = true // the writer may belong to another service, so plan again when any task has ended
-		s.setWaitOnce(t, s.newWait(phrase.VolumeInUse(other.Task.Id, other.Data)))
-		return false
-	}
-	if wait := s.volumeSnapshotWait(t); wait != nil {
-		if t.NodeId != "" { // otherwise placeOrWait or the scheduler decides its wait
-			s.setWaitOnce(t, wait)
-		}
-		return false
-	}
-	// Other tasks wait for their dependencies before they are placed. A standby was placed at once, so it waits here.
-	if t.Operation == "" || t.NodeId == "" {
-		return true
-	}
-	wait := s.waitFor(slot, t)
-	if wait != nil {
-		wait.Deadline = nil // the task was created long before it began to wait; its operation has a deadline
-		s.setWaitOnce(t, wait)
-	}
-	return wait == nil
 }

@@ -31,7 +31,7 @@ type Plan struct {
 	AwaitsWriter bool
 	// Near has the anchors of the slots, by id, if the service is near another one.
 	Near map[string]Anchor
-	// Tasks has the tasks of all slots but the quiet ones, which have one live task that stays.
+	// Tasks has the tasks of the slots that the plan has loaded. Each other slot has one live task, which stays.
 	Tasks []*api.Task
 	// Focus lets the next plan skip slots; it may be nil.
 	Focus *Focus
@@ -54,9 +54,7 @@ func (p *Plan) change(c *api.TaskChange) { p.Changes.Change = append(p.Changes.C
 // leader knows beyond the state: how far the nodes have applied the endpoint table, and what they have reported.
 func Service(v state.View, svc *api.Service, followed state.Followed, now time.Time, focus *Focus) *Plan {
 	s := newService(v, svc, followed, now)
-	if !s.loadBusy(focus) {
-		s.loadAll()
-	}
+	s.load(s.smallestScope(focus))
 	return s.plan()
 }
 
@@ -93,34 +91,41 @@ type service struct {
 	now      time.Time
 	node     func(id string) *api.Node
 
-	// What load.go has read.
-	quiet              quietSlots
-	slotIDs            []string               // of the busy slots
-	slot               map[string]*api.Slot   // the busy slots, by id
-	tasks              map[string][]*api.Task // by slot id, oldest attempt first
-	waiting            []*api.Task            // the wanted tasks that have both a node and a wait
-	hasTaskToRebalance bool                   // a live task has a wish to move
+	// The plan's scope.
+	slotIDs     []string               // of the loaded slots
+	slot        map[string]*api.Slot   // the loaded slots, by id
+	tasks       map[string][]*api.Task // by slot id, oldest attempt first
+	globalNodes []*api.Node            // on which a global service is planned for
+	skipped     skippedSlots
 
 	// What the plan has decided so far.
-	spare      int         // how many more serving tasks may be stopped; negative if too few serve
-	surgeRoom  int         // how many more tasks may be started beside others
-	run        *api.JobRun // the job's run in progress, which this plan may have started
+	budget     budget // not used for a job, or a service that is shutting down
 	evictions  []eviction
-	stopsOn    string          // id of the first node on which a drain may stop a task
 	hasNewWait map[string]bool // ids of the tasks whose wait this plan decides
 
 	// Caches, each of which belongs to the method that its comment names.
 	unfit        map[string]*api.Phrase        // whyUnfit, by node id
 	hosts        map[string]bool               // hostsAnchor, by node id
 	unmet        map[dependencyKey]*api.Phrase // whyUnmet
-	othersBuffer []*api.Task                   // classify
 	rivalsByRun  map[uint64][]*api.Task        // rival
 	monitored    []string                      // isMonitored
-	turn         *api.Phrase                   // whyNotItsTurn
-	turnKnown    bool                          // whyNotItsTurn
+	turn         lazy[*api.Phrase]             // whyNotItsTurn
 	ledger       *place.Ledger                 // homeOf
 	homes        map[string]*place.Home        // homeOf, by slot id
-	dataFacts    dataFacts                     // data
+	dataRollback lazy[dataRollback]            // rollbackOfData
+}
+
+// lazy is a value that is computed on first use.
+type lazy[T any] struct {
+	value T
+	known bool
+}
+
+func (l *lazy[T]) get(compute func() T) T {
+	if !l.known {
+		l.value, l.known = compute(), true
+	}
+	return l.value
 }
 
 func newService(v state.View, svc *api.Service, followed state.Followed, now time.Time) *service {

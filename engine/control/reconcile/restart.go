@@ -22,11 +22,12 @@ const (
 	defaultMaxDelay = time.Minute
 )
 
-// applyRestartPolicy reports whether a slot gets the task next after prev. It sets next's count of consecutive
-// failures, and the time before which it may not start.
-func (s *service) applyRestartPolicy(prev, next *api.Task) (allowed bool) {
+// taskAfter returns the task that follows prev with the same version, or nil if the restart policy allows none. It has
+// the count of consecutive failures, and the time before which it may not start.
+func (s *service) taskAfter(prev *api.Task, slot *api.Slot) *api.Task {
+	next := s.newTask(slot)
 	if prev.Retried {
-		return true // a release has given the slot a fresh start
+		return next // a release has given the slot a fresh start
 	}
 	stable := wasStable(prev, s.now)
 	if !stable { // the series of failures, if there is one, isn't over
@@ -34,13 +35,13 @@ func (s *service) applyRestartPolicy(prev, next *api.Task) (allowed bool) {
 		next.FailingSince = prev.FailingSince
 	}
 	if !endedByItself(prev) {
-		return true // a task that was stopped, or still runs and has to move, hasn't failed
+		return next // a task that was stopped, or still runs and has to move, hasn't failed
 	}
 	if !s.restartsAfter(prev) {
-		return false
+		return nil
 	}
 	if stable {
-		return true // the first failure after a time of health needs no backoff, and never gives the slot up
+		return next // the first failure after a time of health needs no backoff, and never gives the slot up
 	}
 
 	next.Failures++
@@ -49,14 +50,14 @@ func (s *service) applyRestartPolicy(prev, next *api.Task) (allowed bool) {
 	}
 	// A job has its own limit, which planCompletions enforces.
 	if !s.isJob() && GaveUp(s.svc.Spec.Restart, s.tasks[prev.SlotId], next.Failures) {
-		return false
+		return nil
 	}
 	ended := prev.Status.StateSince.AsTime()
 	if ended.After(s.now) { // its node's clock is ahead
 		ended = s.now
 	}
 	next.NotBefore = stamp(ended.Add(Backoff(s.svc.Spec.Restart, next.Failures)))
-	return true
+	return next
 }
 
 // SkipsBackoff reports whether t has escaped the restart policy. That happens if t was created while its predecessor

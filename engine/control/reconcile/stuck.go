@@ -22,7 +22,7 @@ func (s *service) whyStuck(t *api.Task) *api.Phrase {
 	if t.Status.UnobservedSince != nil { // a runtime that doesn't answer is treated like a node that is down
 		patience = s.rescheduleAfter(t)
 	}
-	if n := s.departures(t); n > 0 {
+	if n := s.countHostChanges(t); n > 0 {
 		patience = max(patience, hostPatience<<min(n, maxDoublings))
 	}
 	if until := since.AsTime().Add(patience); s.now.Before(until) {
@@ -35,17 +35,17 @@ func (s *service) whyStuck(t *api.Task) *api.Phrase {
 // maxDoublings limits hostPatience to 160 s.
 const maxDoublings = 4
 
-// departures returns how many attempts in a row before t have left a node that couldn't start them. The count ends at
-// the first task that doesn't exist, at the latest.
-func (s *service) departures(t *api.Task) (n uint64) {
-	for isDeparture(s.view.Task(state.TaskID(t.SlotId, t.Attempt-n-1))) {
+// countHostChanges returns how many attempts in a row before t have left a node that couldn't start them. The count
+// ends at the first task that doesn't exist, at the latest.
+func (s *service) countHostChanges(t *api.Task) (n uint64) {
+	for hasLeftFaultyHost(s.view.Task(state.TaskID(t.SlotId, t.Attempt-n-1))) {
 		n++
 	}
 	return n
 }
 
-// isDeparture reports whether a task, which may be nil, was stopped because its node couldn't start it.
-func isDeparture(t *api.Task) bool {
+// hasLeftFaultyHost reports whether a task, which may be nil, was stopped because its node couldn't start it.
+func hasLeftFaultyHost(t *api.Task) bool {
 	// Only the kind of reason is compared, so its arguments don't matter.
 	return t.GetStopReasonPhrase().GetCode() == phrase.NodeCannotStart("", "").Code
 }

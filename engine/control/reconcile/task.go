@@ -10,8 +10,7 @@ import (
 // createTask creates the slot's next task, if it may have one.
 func (s *service) createTask(slot *api.Slot) {
 	if t := s.nextTask(slot); t != nil {
-		s.Changes.Create = append(s.Changes.Create, t)
-		s.placeOrWait(slot, t)
+		s.addTask(slot, t)
 	}
 }
 
@@ -20,24 +19,24 @@ func (s *service) createTask(slot *api.Slot) {
 func (s *service) createHeldTask(slot *api.Slot) {
 	if t := s.nextTask(slot); t != nil {
 		t.Hold = true
-		s.Changes.Create = append(s.Changes.Create, t)
-		s.placeOrWait(slot, t)
+		s.addTask(slot, t)
 	}
+}
+
+func (s *service) addTask(slot *api.Slot, t *api.Task) {
+	s.Changes.Create = append(s.Changes.Create, t)
+	s.placeOrWait(slot, t)
 }
 
 // nextTask returns the task that the slot would get now, or nil if it may have none.
 func (s *service) nextTask(slot *api.Slot) *api.Task {
-	t := s.newTask(slot)
 	prev := state.Latest(s.tasks[slot.Id])
 	// Another version, run or rollout starts afresh, whatever happened to the previous task.
-	isRestart := prev != nil && matchesSlot(prev, slot) && prev.RolloutId == t.RolloutId
-	if !isRestart {
-		return t
+	isRestart := prev != nil && matchesSlot(prev, slot) && prev.RolloutId == slot.RolloutId
+	if isRestart {
+		return s.taskAfter(prev, slot)
 	}
-	if allowed := s.applyRestartPolicy(prev, t); !allowed { // also sets t's count of failures and its backoff
-		return nil
-	}
-	return t
+	return s.newTask(slot)
 }
 
 // newTask returns the slot's next attempt, without adding it to the plan. Apply counts Slot.attempts up, so a plan can
@@ -50,18 +49,13 @@ func (s *service) newTask(slot *api.Slot) *api.Task {
 		Run:    slot.Run,
 	}
 	t.Status.TaskId = t.Id
-	// The task of a job gets its run's deadline, once all engines know that field.
-	if s.run != nil && s.view.Cluster().GetVersion() >= deadlineSet {
-		t.Deadline = s.run.Deadline
-	}
 	return t
 }
 
 // placeOrWait hands a task without a node to the scheduler, or sets the reason why it waits.
 func (s *service) placeOrWait(slot *api.Slot, t *api.Task) {
 	wait := s.waitFor(slot, t)
-	// A rival is a task that has to end before t may start, as with at_most_one. It overrides other reasons to wait. A
-	// held task is placed all the same, as it is only prepared while its rival runs.
+	// A rival overrides other reasons to wait. A held task is placed all the same, as it is only prepared for now.
 	if rival := s.rival(t); rival != nil && !t.Hold {
 		wait = s.endWait(rival)
 	}

@@ -9,14 +9,9 @@ import (
 	"orch/engine/volume/volumesnapshot"
 )
 
-// whyNotItsTurn returns why a service may not start for the first time yet: its release has other services to bring
-// through first, or stopped before; nil if it may start.
+// whyNotItsTurn caches AwaitsTurn.
 func (s *service) whyNotItsTurn() *api.Phrase {
-	if !s.turnKnown {
-		s.turn = AwaitsTurn(s.view, s.svc)
-		s.turnKnown = true
-	}
-	return s.turn
+	return s.turn.get(func() *api.Phrase { return AwaitsTurn(s.view, s.svc) })
 }
 
 // AwaitsTurn returns why a service may not start for the first time yet, or nil if it may.

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"orch/engine/api"
-	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
 )
@@ -21,22 +20,22 @@ import (
 
 func hasStarted(t *api.Task) bool { return t.Status.GetState() >= api.TaskState_TASK_STATE_STARTING }
 
-// unknownSince returns since when it is unknown whether a task runs. ok is false if that is known.
-func (s *service) unknownSince(t *api.Task) (since time.Time, ok bool) {
+// unknownSince returns since when it is unknown whether a task runs, or the zero time if that is known.
+func (s *service) unknownSince(t *api.Task) time.Time {
 	if n := s.node(t.NodeId); n.GetStatus() == api.NodeDown {
-		return n.StatusSince.AsTime(), true
+		return n.StatusSince.AsTime()
 	}
 	switch {
 	case !s.isUnobserved(t) || !state.Live(t):
-		return time.Time{}, false
+		return time.Time{}
 	case hasStarted(t):
-		return t.Status.UnobservedSince.AsTime(), true
+		return t.Status.UnobservedSince.AsTime()
 	case state.Wanted(t):
-		return time.Time{}, false // it counts as not running; whyStuck and mayHaveStarted decide if it leaves
+		return time.Time{} // it counts as not running; whyStuck and mayHaveStarted decide if it leaves
 	}
 	// The task was told to stop before it started. Its agent reports the end at once, unless a call that starts the
 	// task is hanging. So for as long as the task stays live after the stop, it may be running.
-	return t.StopSince.AsTime(), true
+	return t.StopSince.AsTime()
 }
 
 // isReported reports whether a task's status is from its node's current agent. Otherwise it may be from before a
@@ -82,46 +81,17 @@ func (s *service) explainUnobserved(slot *api.Slot, t *api.Task) {
 	if row := s.tyingVolume(slot, t); row != nil {
 		wait.ReasonPhrase = phrase.UnobservedWithData(s.node(t.NodeId).Name, row.Name(), t.Status.Message)
 	}
-	// Any other task leaves through leaveIfStuck, or leaveRuntime for a job.
+	// Any other task leaves through leaveIfStuck, or leaveBrokenRuntime for a job.
 	if s.isTied(slot, t) || s.mayHaveStarted(t) {
 		s.setWaitOnce(t, wait)
 	}
 }
 
-// mayHaveStarted reports whether an unobserved task has to be treated as started. That includes the irreplaceable task
-// of a job once it is prepared, as the call that hangs may have started it.
+// mayHaveStarted reports whether an unobserved task has to be treated as started. That includes the prepared task
+// of a job that must not run twice, as the call that hangs may have started it.
 func (s *service) mayHaveStarted(t *api.Task) bool {
 	if hasStarted(t) {
 		return true
 	}
-	return s.isJob() && t.Status.PreparedAt != nil && s.isIrreplaceable(t)
-}
-
-// leaveRuntime stops a job's task that hasn't started in time because its node's runtime is unusable. The next attempt
-// goes to another node, or waits for one.
-func (s *service) leaveRuntime(slot *api.Slot, t *api.Task) {
-	if !s.isUnobserved(t) && t.Status.GetHostFaultSince() == nil {
-		return
-	}
-	if s.isUnobserved(t) && s.mayHaveStarted(t) {
-		s.explainUnobserved(slot, t) // another attempt might do the work twice
-		return
-	}
-	runtime := s.view.Version(s.svc.Id, t.Version).GetTask().GetRuntime()
-	isRuntimeUsable := spec.RuntimeError(s.node(t.NodeId), runtime) == ""
-	// The task stays if the node doesn't report its runtime as broken, or if no other node could run the slot. It only
-	// gets a wait if it is unobserved; other faults are in its agent's message.
-	if isRuntimeUsable || s.isTied(slot, t) {
-		s.explainUnobserved(slot, t)
-		return
-	}
-	if why := s.whyStuck(t); why != nil {
-		s.stop(t, why)
-	}
-}
-
-// hasLeftTooLate reports whether a task that leaveRuntime has stopped had started before its node heard of that. It may
-// have done part of its work, so it uses up an attempt of a job that must not run twice.
-func hasLeftTooLate(t *api.Task) bool {
-	return t.Status.GetStartedAt() != nil && isDeparture(t)
+	return s.isJob() && t.Status.PreparedAt != nil && s.mustEndFirst(t)
 }

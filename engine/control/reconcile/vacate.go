@@ -19,7 +19,7 @@ func (s *service) vacate(slot *api.Slot) {
 		}
 		allEnded = false
 		switch {
-		case s.isLost(t): // its node was removed or is away, so no agent would report its end
+		case s.isLost(t): // its node was removed or is unreachable, so no agent would report its end
 			s.giveUpIfLost(t)
 		case mustStop || s.holdsUpNewMode(t):
 			s.stopRegardless(t, phrase.SlotUnwanted)
@@ -53,20 +53,18 @@ func (s *service) mustVacateNow(slot *api.Slot) bool {
 	}
 	if s.isGlobal() {
 		n := s.view.NodeNamed(state.SlotNode(slot))
-		return n == nil || !s.isEligible(n) // the node may not run the service any more
+		return n == nil || !s.wantsSlotOn(n) // the node may not run the service any more
 	}
-	// Both tests only hold for twins (web.2+), which only replicated services have. A twin is in the way if it may no
-	// longer use its slot's data, as when a move or the slot's new version needs that to itself. An adopted twin
-	// otherwise only gets here once it has stopped serving, or its slot has taken over (see standsIn).
-	return s.isInTheWay(slot) || s.isAdopted(slot)
+	// An adopted twin is only vacated once it has stopped serving, or its slot has taken over (see standsIn).
+	return s.mustReleaseData(slot) || s.isAdopted(slot)
 }
 
 // holdsUpNewMode detects a deadlock after a service's mode has changed, such as from global to replicated. A new task
 // waits for the volume of the old task t, and t waits until enough tasks serve for min_available. That never happens if
 // all the tasks that don't serve are waiting for volumes.
 func (s *service) holdsUpNewMode(t *api.Task) bool {
-	// A task that is starting in a quiet slot isn't among s.Tasks, but can still make progress.
-	if s.quiet.starting > 0 || !s.view.HasFormerMode(t) {
+	// A task that is starting in a skipped slot isn't among s.Tasks, but can still make progress.
+	if s.skipped.unready > 0 || !s.view.HasFormerMode(t) {
 		return false
 	}
 	isAwaited := false

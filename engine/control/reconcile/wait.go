@@ -6,6 +6,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"orch/engine/api"
+	"orch/engine/state"
 	"orch/engine/state/phrase"
 )
 
@@ -15,20 +16,24 @@ func (s *service) waitFor(slot *api.Slot, t *api.Task) *api.Wait {
 		return wait
 	}
 	// An operation on the slot's volumes, such as a move, may need the data to itself.
-	if row := s.view.LastOperationRow(slot.Id); s.halts(row) {
+	if row := s.view.LastOperationRow(slot.Id); row.GetOperation().Halts() {
+		s.watchDeadline(row)
 		return s.commitWait(row)
 	}
 	// A held task is placed and prepared during a snapshot, and waits for it in mayEndHold.
 	if wait := s.volumeSnapshotWait(t); wait != nil && !t.Hold {
 		return wait
 	}
-	isFirstAttempt := t.Attempt == 1
+	start := laterStart
+	if t.Attempt == 1 {
+		start = firstStart
+	}
 	// Only a slot's first task waits for the service's step of the release.
-	if why := s.whyNotItsTurn(); why != nil && isFirstAttempt {
+	if why := s.whyNotItsTurn(); why != nil && start == firstStart {
 		return s.newWait(why)
 	}
 	for _, d := range s.svc.Spec.DependsOn {
-		if why := s.whyUnmet(d, isFirstAttempt); why != nil {
+		if why := s.whyUnmet(d, start); why != nil {
 			return s.dependencyWait(t, d, why)
 		}
 	}
@@ -114,11 +119,11 @@ func (s *service) setWaitOnce(t *api.Task, w *api.Wait) {
 	s.setWait(t, w)
 }
 
-// clearStaleWaits clears waits that no longer hold, of tasks that have their node. s.waiting has the wanted ones that
-// had a wait when they were loaded.
+// clearStaleWaits clears the waits of placed tasks that this plan hasn't set again.
 func (s *service) clearStaleWaits() {
-	for _, t := range s.waiting {
-		if !s.hasNewWait[t.Id] {
+	for _, t := range s.Tasks {
+		waitsOnNode := t.Wait != nil && t.NodeId != "" && state.Wanted(t)
+		if waitsOnNode && !s.hasNewWait[t.Id] {
 			s.change(&api.TaskChange{Id: t.Id, ClearWait: true})
 		}
 	}

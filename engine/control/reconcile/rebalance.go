@@ -1,0 +1,89 @@
+package reconcile
+
+import (
+	"slices"
+
+	"orch/engine/api"
+	"orch/engine/state"
+	"orch/engine/state/phrase"
+)
+
+// isSteady reports whether each slot has one task that serves, or has ended for good.
+func (s *service) isSteady(slots []*api.Slot) bool {
+	if len(s.Changes.Create) > 0 || s.skipped.unready > 0 {
+		return false
+	}
+	for _, slot := range slots {
+		live := 0
+		serves := false
+		for _, t := range s.tasks[slot.Id] {
+			if state.Live(t) && !state.IsLingering(t) {
+				live++
+				serves = serves || s.isServing(t)
+			}
+		}
+		if live > 1 || (live == 1 && !serves) {
+			return false
+		}
+	}
+	return true
+}
+
+// planRebalancing plans the moves of tasks that should run on another node, at most one from each node.
+func (s *service) planRebalancing(slots []*api.Slot) {
+	if s.svc.Spec.Mode != api.ModeReplicated {
+		return
+	}
+	hasMove := map[string]bool{} // by node id
+	for _, slot := range slots {
+		from := taskToRebalance(s.tasks[slot.Id])
+		if from == nil || hasMove[from.NodeId] {
+			continue
+		}
+		next := s.nextTask(slot)
+		if s.whyNoSuccessor(slot, next) != nil {
+			continue
+		}
+		stopFirst := s.isStopFirst(slot, []*api.Task{from})
+		if stopFirst && !s.canSpare(from) {
+			continue // the mark stays until min_available lets the task stop
+		}
+		hasMove[from.NodeId] = true
+		s.Moves = append(s.Moves, Move{
+			From: from, Next: next, Why: phrase.Of(from.Move, from.MovePhrase),
+			StopFirst: stopFirst, IsRebalancing: true,
+		})
+	}
+}
+
+// taskToRebalance returns the newest live task of a slot if it should move, or nil.
+func taskToRebalance(tasks []*api.Task) *api.Task {
+	var live *api.Task
+	for _, t := range tasks {
+		if state.Live(t) {
+			live = t
+			continue
+		}
+		// MoveAttempt was the slot's newest attempt when the task was marked.
+		if live != nil && endedByItself(t) && t.Attempt > live.MoveAttempt {
+			return nil // a successor has failed since then, so the move isn't tried again
+		}
+	}
+	if !state.ShouldMove(live) {
+		return nil
+	}
+	return live
+}
+
+// newestCandidate returns the newest task of a slot that is wanted, up to date and on a suitable node, or nil. If that
+// is the very task which was asked to move, nothing has replaced it yet, and it stays (see mayStay). A task without a
+// node doesn't count: it is left over from a drain, and might only fit in the place of the task that serves.
+func (s *service) newestCandidate(slot *api.Slot) *api.Task {
+	for _, t := range slices.Backward(s.tasks[slot.Id]) {
+		isCandidate := state.Wanted(t) && matchesSlot(t, slot) && t.NodeId != ""
+		if isCandidate && s.whyMisplaced(t) == nil {
+			return t
+		}
+	}
+	return nil
+}
