@@ -14,10 +14,6 @@ import (
 	"orch/internal/wake"
 )
 
-// For example, a rollout needs its next op. The first call of Next starts the strategy, and returns ErrPending. When
-// the strategy has answered, the loop gets the service from take and plans for it again. That pass asks the same
-// question, and finds the result in the cache.
-
 // Asker runs one probe, however long that takes.
 type Asker interface {
 	Ask(context.Context, rollout.ProbeOf) *api.Sample // never nil
@@ -26,13 +22,16 @@ type Asker interface {
 // backgroundCalls runs strategies and probes in the background, so that the loop never waits for them: Next
 // and Probe return at once, and the loop is woken when results are there. Results are cached by the
 // question. They are lost when the engine stops leading, and the next leader asks again.
+//
+// For example, the first call of Next starts the strategy, and returns ErrPending. Once the strategy has responded, the
+// loop plans for the service again. That pass asks the same question, and finds the result in the cache.
 type backgroundCalls struct {
 	ctx       context.Context
 	strategy  rollout.Strategy
 	asker     Asker
 	run       background
 	semaphore chan struct{} // has a value for each call in progress
-	ready     []string      // services with new results; only the loop's goroutine uses it
+	answered  []string      // services with new results; only the loop's goroutine uses it
 
 	mu      sync.Mutex
 	ops     map[string]*callResult // by rollout
@@ -70,10 +69,10 @@ func newBackgroundCalls(ctx context.Context, run background, s rollout.Strategy,
 }
 
 // world returns the World that rollouts ask.
-func (a *backgroundCalls) world() rollout.World {
-	w := rollout.World{Strategy: a}
-	if a.asker != nil {
-		w.Prober = a
+func (calls *backgroundCalls) world() rollout.World {
+	w := rollout.World{Strategy: calls}
+	if calls.asker != nil {
+		w.Prober = calls
 	}
 	return w
 }
@@ -94,11 +93,11 @@ func questionKey(q rollout.Question) string {
 }
 
 // Next implements rollout.Strategy. It returns rollout.ErrPending until the result is there.
-func (a *backgroundCalls) Next(q rollout.Question) (*api.Op, error) {
+func (calls *backgroundCalls) Next(q rollout.Question) (*api.Op, error) {
 	key := questionKey(q)
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if cached := a.ops[q.Rollout.Id]; cached != nil && cached.key == key {
+	calls.mu.Lock()
+	defer calls.mu.Unlock()
+	if cached := calls.ops[q.Rollout.Id]; cached != nil && cached.key == key {
 		cached.lastUsed = time.Now()
 		if !cached.done {
 			return nil, rollout.ErrPending
@@ -106,12 +105,12 @@ func (a *backgroundCalls) Next(q rollout.Question) (*api.Op, error) {
 		return cached.op, cached.err
 	}
 	result := &callResult{key: key, lastUsed: time.Now()}
-	pruneResults(a.ops)
-	a.ops[q.Rollout.Id] = result
-	a.start(q.Rollout.ServiceId, result, func() retryPolicy {
-		op, err := a.strategy.Next(q)
-		a.mu.Lock()
-		defer a.mu.Unlock()
+	pruneResults(calls.ops)
+	calls.ops[q.Rollout.Id] = result
+	calls.start(q.Rollout.ServiceId, result, func() retryPolicy {
+		op, err := calls.strategy.Next(q)
+		calls.mu.Lock()
+		defer calls.mu.Unlock()
 		result.op, result.err = op, err
 		switch {
 		case errors.Is(err, rollout.ErrUnasked):
@@ -125,21 +124,21 @@ func (a *backgroundCalls) Next(q rollout.Question) (*api.Op, error) {
 }
 
 // Probe implements rollout.Prober. It returns nil until the sample is there.
-func (a *backgroundCalls) Probe(key string, ask rollout.ProbeOf) *api.Sample {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if cached := a.samples[key]; cached != nil {
+func (calls *backgroundCalls) Probe(key string, ask rollout.ProbeOf) *api.Sample {
+	calls.mu.Lock()
+	defer calls.mu.Unlock()
+	if cached := calls.samples[key]; cached != nil {
 		cached.lastUsed = time.Now()
 		return cached.sample // nil until the probe has returned
 	}
 	result := &callResult{lastUsed: time.Now()}
-	pruneResults(a.samples)
-	a.samples[key] = result
-	a.start(ask.Service, result, func() retryPolicy {
-		sample := a.asker.Ask(a.ctx, ask)
-		a.mu.Lock()
-		defer a.mu.Unlock()
-		if a.ctx.Err() == nil { // else the sample only failed because the loop ends
+	pruneResults(calls.samples)
+	calls.samples[key] = result
+	calls.start(ask.Service, result, func() retryPolicy {
+		sample := calls.asker.Ask(calls.ctx, ask)
+		calls.mu.Lock()
+		defer calls.mu.Unlock()
+		if calls.ctx.Err() == nil { // else the sample only failed because the loop ends
 			result.sample = sample
 		}
 		return noRetry
@@ -165,36 +164,36 @@ const (
 
 // start runs do in the background until it needs no further try, and then reports new results for
 // the service.
-func (a *backgroundCalls) start(service string, result *callResult, do func() retryPolicy) {
-	a.run.Go(func() {
+func (calls *backgroundCalls) start(service string, result *callResult, do func() retryPolicy) {
+	calls.run.Go(func() {
 		pause := firstPause
 		for try := 1; ; try++ {
 			select {
-			case a.semaphore <- struct{}{}:
-			case <-a.ctx.Done():
+			case calls.semaphore <- struct{}{}:
+			case <-calls.ctx.Done():
 				return
 			}
 			retry := do()
-			<-a.semaphore
+			<-calls.semaphore
 			if retry == noRetry || (retry == retryLimited && try >= maxTries) {
 				break
 			}
-			if !wake.Sleep(a.ctx, pause) {
+			if !wake.Sleep(calls.ctx, pause) {
 				return
 			}
 			pause = min(2*pause, maxPause)
 		}
-		a.mu.Lock()
+		calls.mu.Lock()
 		result.done = true
-		a.mu.Unlock()
-		a.run.Post(func() { a.ready = append(a.ready, service) })
+		calls.mu.Unlock()
+		calls.run.Post(func() { calls.answered = append(calls.answered, service) })
 	})
 }
 
-// take returns the services that have new results.
-func (a *backgroundCalls) take() []string {
-	all := a.ready
-	a.ready = nil
+// takeAnswered returns the services that have new results.
+func (calls *backgroundCalls) takeAnswered() []string {
+	all := calls.answered
+	calls.answered = nil
 	return all
 }
 

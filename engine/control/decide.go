@@ -25,10 +25,10 @@ func (p *planner) applyVerdict(pl placement, v verdict) {
 	if v.node == "" {
 		p.replanOnRoom(pl.svc)
 	}
-	if p.view.Task(pl.task.Id) == nil {
-		p.applyToNewTask(pl.task, v)
-	} else {
+	if pl.isStored {
 		p.applyToStoredTask(pl.servicePlan, pl.task, v)
+	} else {
+		p.applyToNewTask(pl.task, v)
 	}
 }
 
@@ -39,7 +39,7 @@ func (p *planner) review(pl placement, r schedule.Request, d schedule.Decision) 
 	}
 	// Apply gives a task its addresses when it creates it. If a network is full, it stores the task without addresses
 	// and without a node. So only such a stored task is checked here, and a new one needn't be.
-	if stored := p.view.Task(pl.task.Id); stored != nil && r.Networked && len(stored.Addresses) == 0 {
+	if pl.isStored && r.Networked && len(pl.task.Addresses) == 0 {
 		if why := p.whyNoAddress(r.Task); why != nil {
 			v := verdict{wait: why}
 			if r.Predecessor.Room == schedule.RoomAsLastResort {

@@ -83,15 +83,14 @@ func (p *planner) shouldAwaitFormerNode(r schedule.Request, found string) bool {
 }
 
 // startFormerWait sets the wait of a task for its former node.
-func (p *planner) startFormerWait(pl servicePlan, r schedule.Request) {
-	t := r.Task
+func (p *planner) startFormerWait(pl placement, r schedule.Request) {
 	former := p.bootingFormerNode(r)
 	// Unlike with newWait, the start of an earlier wait isn't kept, because formerWaitEnd counts from Since.
 	wait := &api.Wait{ReasonPhrase: phrase.AwaitsFormerNode(former.Name), Since: timestamppb.New(p.now)}
-	if p.view.Task(t.Id) == nil { // this plan creates it
-		t.Wait = wait
+	if pl.isStored {
+		pl.change(&api.TaskChange{Id: pl.task.Id, Wait: wait})
 	} else {
-		pl.change(&api.TaskChange{Id: t.Id, Wait: wait})
+		pl.task.Wait = wait
 	}
 	p.replanForFormerNode(pl.svc, p.now.Add(formerNodeTimeout))
 }

@@ -63,8 +63,7 @@ func (l *Loop) Run(ctx context.Context, r *loop.Run) error {
 			return nil
 		}
 		v := l.Store.View()
-		// A strategy or a probe has answered for these services.
-		for _, id := range calls.take() {
+		for _, id := range calls.takeAnswered() {
 			dirty.due[id] = true
 		}
 		hasIdled := news.Expired && len(dirty.dueAt) == 0 // no service was waiting for a time, so it was idleTimeout

@@ -8,15 +8,9 @@ import (
 	"orch/engine/state"
 )
 
-// A service that sleeps has no task that could show a problem, such as that its node has filled up. So a trial places
-// an imaginary first task with the real scheduler, and stores nothing. If web sleeps and depends on db, which sleeps
-// too, the trial places db first, and then web in the room that is left.
-//
-// The result is nil if the task would simply start. It has only a Node if the task would start, but depends on that
-// node, and a Problem with Advice if it wouldn't start.
-
 // NextStart returns what would happen if a service that is asleep or has yet to get a node after waking, or a job
 // between its scheduled runs, needed a task now. It returns nil for other services, and if nothing restricts the task.
+// The result has only a Node if the task would start but depends on that node, and a Problem if it wouldn't start.
 func NextStart(v state.View, svc *api.Service, now time.Time) *api.NextStart {
 	if !awaitsNextStart(v, svc) {
 		return nil

@@ -18,7 +18,7 @@ import (
 )
 
 // Advice returns what an operator can do for a service whose task waits for a node or a dependency, or "". It only
-// looks at the first such task, which it places in a trial (see next_start.go).
+// looks at the first such task, which it places in a trial (see trial.go).
 func Advice(v state.View, svc *api.Service, now time.Time) string {
 	for task := range v.EachTaskOf(svc.Id) {
 		if !state.Wanted(task) || task.NodeId != "" {

@@ -26,9 +26,10 @@ type requestQueue struct {
 // placement is a task for which a pass needs a node.
 type placement struct {
 	servicePlan
-	task *api.Task
-	home *place.Home     // where its data is; nil if it has none
-	move *reconcile.Move // set if the task is only created if it gets a node, as the successor of one that should leave
+	task     *api.Task
+	isStored bool            // otherwise this pass creates the task
+	home     *place.Home     // where its data is; nil if it has none
+	move     *reconcile.Move // set for the successor in a move, which is only created if it gets a node
 }
 
 func (q *requestQueue) add(r schedule.Request, pending placement) {
@@ -89,7 +90,7 @@ func (p *planner) collectRequests() requestQueue {
 // enqueueTask adds the request for a task without a node, unless the task has to wait whatever the scheduler says.
 func (p *planner) enqueueTask(queue *requestQueue, pl servicePlan, t *api.Task) {
 	r, home := p.request(pl, t)
-	pending := placement{servicePlan: pl, task: t, home: home}
+	pending := placement{servicePlan: pl, task: t, isStored: p.view.Task(t.Id) != nil, home: home}
 	if why := whyAwaitData(home); why != nil {
 		p.applyVerdict(pending, verdict{wait: why})
 		p.rememberLegacyDataNode(pending)
@@ -132,7 +133,7 @@ func (p *planner) deferToFormerNodes(queue requestQueue, decisions []schedule.De
 	for i, pending := range queue.placements {
 		r := queue.requests[i]
 		if pending.move == nil && p.shouldAwaitFormerNode(r, decisions[i].Node) {
-			p.startFormerWait(pending.servicePlan, r)
+			p.startFormerWait(pending, r)
 		} else {
 			others.add(r, pending)
 		}

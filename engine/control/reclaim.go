@@ -36,11 +36,11 @@ func (p *planner) reclaim(
 		return search.decisions
 	}
 	// The first trial keeps all lingering tasks. If it places every request, no drain has to end in this pass.
-	search.retry(clusterAfterScaleDown{cluster, noTask})
+	search.retry(keepingLingering(cluster))
 	if len(search.waiting) == 0 {
 		return search.decisions
 	}
-	search.retry(clusterAfterScaleDown{cluster, everyTask})
+	search.retry(withoutLingering(cluster))
 
 	// The requests that fitted from the start are included, because they take room on the same nodes.
 	byNode := map[string][]schedule.Request{}
@@ -121,10 +121,15 @@ type clusterAfterScaleDown struct {
 	leavesOut func(lingering *api.Task) bool
 }
 
-// noTask and everyTask are values for clusterAfterScaleDown.leavesOut.
-func noTask(*api.Task) bool { return false }
+// keepingLingering leaves out only the tasks that are about to end or to linger.
+func keepingLingering(cluster loadedCluster) clusterAfterScaleDown {
+	return clusterAfterScaleDown{cluster, func(*api.Task) bool { return false }}
+}
 
-func everyTask(*api.Task) bool { return true }
+// withoutLingering also leaves out all lingering tasks.
+func withoutLingering(cluster loadedCluster) clusterAfterScaleDown {
+	return clusterAfterScaleDown{cluster, func(*api.Task) bool { return true }}
+}
 
 func (v clusterAfterScaleDown) isGone(t *api.Task) bool {
 	if state.IsLingering(t) {

@@ -16,6 +16,10 @@ import (
 	"orch/engine/volume/place"
 )
 
+// A service that sleeps has no task that could show a problem, such as that its node has filled up. So a trial places
+// an imaginary first task with the real scheduler, and stores nothing. If web sleeps and depends on db, which sleeps
+// too, the trial places db first, and then web in the room that is left.
+
 // trial places the first task of a service, after the tasks of the services that have to wake with it.
 type trial struct {
 	planner
@@ -54,7 +58,7 @@ func (t *trial) start(svc *api.Service) *api.NextStart {
 	d := t.try(t.view, r)
 	// Lingering tasks were scaled away and only finish their requests. A pass would take their room (see reclaim.go).
 	if d.Node == "" && t.view.HasLingering() {
-		d = t.try(clusterAfterScaleDown{loadedCluster{View: t.view}, everyTask}, r)
+		d = t.try(withoutLingering(loadedCluster{View: t.view}), r)
 	}
 	if d.Node == "" {
 		node, advice := t.advise(r, home)
