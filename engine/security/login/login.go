@@ -52,7 +52,7 @@ func isValidIssuer(issuer string) bool {
 	if err != nil || u.Host == "" {
 		return false
 	}
-	return u.Scheme == "https" || isLocal(u)
+	return u.Scheme == "https" || (u.Scheme == "http" && isLocal(u))
 }
 
 // isValidRedirect reports whether `orch login` can listen at a URI on the operator's machine.

@@ -24,6 +24,7 @@ func TestCheck(t *testing.T) {
 	}{
 		{func(s *api.LoginSettings) { s.Issuer = "accounts" }, `"accounts" is not the URL of a provider`},
 		{func(s *api.LoginSettings) { s.Issuer = "http://accounts.example.com" }, "is not the URL of a provider"},
+		{func(s *api.LoginSettings) { s.Issuer = "htp://localhost:5556" }, "is not the URL of a provider"},
 		{func(s *api.LoginSettings) { s.Valid = durationpb.New(-1) }, "more than 0s"},
 		{func(s *api.LoginSettings) { s.Roles[0].Stacks = []string{"["} }, `invalid stack pattern "["`},
 		{func(s *api.LoginSettings) { s.ClientId = "" }, "the client id is missing"},
