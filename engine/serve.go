@@ -186,12 +186,36 @@ var errorWriter = connect.NewErrorWriter()
 // checked wraps next with access control.
 func (e *Engine) checked(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if err := e.Member.Authorize(r); err != nil {
+		if err := e.authorize(r); err != nil {
 			_ = errorWriter.Write(w, r, err)
 			return
 		}
 		next.ServeHTTP(w, r)
 	})
+}
+
+// authorize checks the caller of a request and, if it was forwarded, the engine that vouches for that caller.
+func (e *Engine) authorize(r *http.Request) error {
+	if err := e.Member.Authorize(r); err != nil { // first, because it waits for the state to be loaded
+		return err
+	}
+	peer, isForwarded := ca.Forwarder(r.Context())
+	if !isForwarded {
+		return nil
+	}
+	if !e.store.Replayed() { // an old snapshot may still list a removed engine
+		return connect.NewError(connect.CodeUnavailable, errors.New("the engine is still reading its log"))
+	}
+	return access.Forward(e.store.View(), peer, e.isRaftMember)
+}
+
+func (e *Engine) isRaftMember(node string) bool {
+	for _, m := range e.store.Members() {
+		if m.ID == node {
+			return true
+		}
+	}
+	return false
 }
 
 // onlyLeader wraps next with access control on the leader. Other engines return an error with the leader's

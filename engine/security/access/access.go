@@ -169,3 +169,19 @@ func Raft(v state.View, id ca.Identity) error {
 	}
 	return nil
 }
+
+// Forward returns an error if a peer with an engine's certificate may not forward requests for other callers. Unlike
+// Raft, it makes no allowance for a stale state, because requests are only forwarded to the leader.
+//
+// A demoted engine may forward until it has left raft's configuration. `orch node demote` may be connected to that very
+// engine while it waits.
+func Forward(v state.View, peer ca.Identity, isRaftMember func(node string) bool) error {
+	n := v.Node(peer.ID)
+	isKnown := n != nil && n.KeyDigest == peer.Key
+	if isKnown && (n.Role == api.RoleEngine || isRaftMember(n.Id)) {
+		return nil
+	}
+	// The caller isn't at fault, and will reach another engine once this one has stopped.
+	return refuse(connect.CodeUnavailable, api.ReasonAgain,
+		"the node that forwarded this request is not an engine of the cluster: try again, or use another engine")
+}

@@ -206,3 +206,24 @@ func TestRemovedOperatorChangesNothing(t *testing.T) {
 		t.Error("it may stop a stack")
 	}
 }
+
+func TestForward(t *testing.T) {
+	v := cluster(t)
+	for name, tc := range map[string]struct {
+		id, key           string
+		isRaftMember, may bool
+	}{
+		"an engine":               {"n1", "n1's key", true, true},
+		"joining or promoted":     {"n1", "n1's key", false, true},
+		"being demoted":           {"worker", "worker's key", true, true},
+		"demoted":                 {"worker", "worker's key", false, false},
+		"removed, with a vote":    {"gone", "gone's key", true, false},
+		"unknown":                 {"n9", "n9's key", false, false},
+		"another key for that id": {"n1", "gone's key", true, false},
+	} {
+		peer := ca.Identity{Role: ca.Engine, ID: tc.id, Key: tc.key, Verified: true}
+		if err := access.Forward(v, peer, func(string) bool { return tc.isRaftMember }); (err == nil) != tc.may {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}

@@ -11,6 +11,8 @@ import (
 
 type identityKey struct{}
 
+type forwarderKey struct{}
+
 type connectionKey struct{}
 
 // connection caches the identity of a connection's peer.
@@ -59,20 +61,33 @@ func ForwardIdentity(h http.Header, id Identity) {
 	h.Set(callerHeader, base64.StdEncoding.EncodeToString(b))
 }
 
-// Middleware identifies the caller, which next gets by From. Only a peer with a valid certificate of an engine may
-// forward requests for other callers. The state isn't consulted for that peer.
+// Middleware identifies the caller, which next gets from From. A peer with a valid engine certificate may name another
+// caller. The certificate outlives an engine's membership, so next has to authorize that peer too: see Forwarder.
 func (w *Wallet) Middleware(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
-		id := w.identify(r)
-		id.Address, _, _ = net.SplitHostPort(r.RemoteAddr)
-		if passed := r.Header.Get(callerHeader); passed != "" && id.Role == Engine && id.Verified {
-			id = Identity{}
-			if b, err := base64.StdEncoding.DecodeString(passed); err == nil {
-				_ = json.Unmarshal(b, &id) // an invalid header is an unknown caller
-			}
+		peer := w.identify(r)
+		peer.Address, _, _ = net.SplitHostPort(r.RemoteAddr)
+		ctx, caller := r.Context(), peer
+		if Forwarded(r) && peer.Role == Engine && peer.Verified {
+			ctx = context.WithValue(ctx, forwarderKey{}, peer)
+			caller = originalCaller(r.Header)
 		}
-		next.ServeHTTP(out, r.WithContext(With(r.Context(), id)))
+		next.ServeHTTP(out, r.WithContext(With(ctx, caller)))
 	})
+}
+
+// originalCaller returns the identity that ForwardIdentity has set.
+func originalCaller(h http.Header) (id Identity) {
+	if b, err := base64.StdEncoding.DecodeString(h.Get(callerHeader)); err == nil {
+		_ = json.Unmarshal(b, &id) // an invalid header is an unknown caller
+	}
+	return id
+}
+
+// Forwarder returns the peer that has forwarded a request in the name of its caller, if there is one.
+func Forwarder(ctx context.Context) (peer Identity, ok bool) {
+	peer, ok = ctx.Value(forwarderKey{}).(Identity)
+	return peer, ok
 }
 
 // Forwarded reports whether an engine forwarded the request.

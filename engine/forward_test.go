@@ -1,0 +1,60 @@
+package engine_test
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"testing"
+
+	"connectrpc.com/connect"
+	"github.com/stretchr/testify/require"
+
+	"orch/engine/api"
+	"orch/engine/api/apiconnect"
+	"orch/engine/security/ca"
+)
+
+// An engine's certificate outlives its membership, and so may its connection to the leader.
+func TestAFormerEngineCannotForward(t *testing.T) {
+	h := found(t, t.TempDir())
+	port := httptest.NewServer(http.NotFoundHandler()) // stands in for the engines that don't run
+	defer port.Close()
+	for name, depart := range map[string]func() error{
+		"demoted": func() error {
+			demote := &api.UpdateNodeRequest{Node: "demoted", Role: api.RoleAgent}
+			_, err := h.local.UpdateNode(t.Context(), connect.NewRequest(demote))
+			return err
+		},
+		"removed": func() error {
+			_, err := h.local.DeleteNode(t.Context(), connect.NewRequest(&api.DeleteNodeRequest{Node: "removed"}))
+			return err
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			key, csr := request(t)
+			joined, err := h.local.Admit(t.Context(), connect.NewRequest(&api.AdmitRequest{
+				Csr: csr, NodeId: name + "-id", Name: name, Role: api.RoleEngine,
+				EngineAddress: port.Listener.Addr().String(),
+			}))
+			require.NoError(t, err)
+			m := joined.Msg
+			wallet, err := ca.NewWallet(ca.Credentials{Key: key, Certificate: m.Certificate, Roots: m.Roots})
+			require.NoError(t, err)
+			forward := func(client *http.Client) error {
+				r := connect.NewRequest(&api.ListOperatorsRequest{})
+				ca.ForwardIdentity(r.Header(), ca.Identity{Role: ca.Operator, ID: "root", Verified: true, Local: true})
+				leader := apiconnect.NewClusterServiceClient(client, "https://"+h.Address())
+				_, err := leader.ListOperators(t.Context(), r)
+				return err
+			}
+			connected := h.http(wallet)
+			require.NoError(t, forward(connected), "an engine forwards before it has a vote")
+
+			require.NoError(t, depart())
+			for _, client := range []*http.Client{connected, h.http(wallet)} {
+				err := forward(client)
+				require.ErrorContains(t, err, "is not an engine")
+				require.Equal(t, api.ReasonAgain, apiconnect.ReasonOf(err))
+			}
+		})
+	}
+}
