@@ -103,7 +103,6 @@ func (s *Server) RetryRoute(
 		return nil, blocked("there is nothing to retry: the certificate of %s is %s", name, c.State)
 	}
 	audit.Describe(ctx, &api.AuditEntry{About: "certificate " + name})
-	// Unlike in RenewRoute, a name that uses a wildcard's certificate isn't resolved, so that row keeps its backoff.
 	err = s.certify(ctx, func(v state.View) []*api.Certify { return certs.Retry(v, name) })
 	return respond(&api.RetryRouteResponse{}, err)
 }
@@ -120,7 +119,6 @@ func (s *Server) RenewRoute(
 	if err != nil {
 		return nil, err
 	}
-	name = certs.NameFor(v, name) // a.example.com may use the certificate of *.example.com
 	if c.State != api.CertificateValid {
 		return nil, blocked("the certificate of %s is %s: `orch route ls` says why", name, c.State)
 	}
@@ -136,8 +134,8 @@ func (s *Server) RenewRoute(
 	return respond(&api.RenewRouteResponse{}, err)
 }
 
-// findIssuedCertificate returns a route's host name in lower case, and the status of its certificate. It returns an
-// error if no CA issues one.
+// findIssuedCertificate returns the name and the status of the certificate that a route's host name uses. For
+// a.example.com, that may be *.example.com. It returns an error if no CA issues one.
 func findIssuedCertificate(v state.View, host string) (name string, _ *api.CertificateStatus, _ error) {
 	name = strings.ToLower(host)
 	all := routeStatuses(v, time.Now())
@@ -146,7 +144,7 @@ func findIssuedCertificate(v state.View, host string) (name string, _ *api.Certi
 		return name, nil, notFound(v, "route", name)
 	}
 	if c := all[i].Certificate; c != nil {
-		return name, c, nil
+		return certs.NameFor(v, name), c, nil
 	}
 	return name, nil, blocked("no CA issues the certificate of %s: its route has tls = %q", name, all[i].Spec.Tls)
 }
