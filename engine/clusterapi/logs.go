@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"connectrpc.com/connect"
 
@@ -164,6 +165,9 @@ func checkFilter(m *api.LogsRequest) error {
 	case f.GetLevel() != "" && m.Access:
 		return errors.New("access logs have no levels")
 	case f.GetUntil() != nil && m.Follow:
+		if f.Until.AsTime().After(time.Now()) {
+			return errors.New("cannot follow new lines up to an end time: use either --follow or --until")
+		}
 		return errors.New("cannot follow new lines when the end time is in the past")
 	}
 	if _, err := regexp.Compile(m.Filter.GetGrep()); err != nil {
