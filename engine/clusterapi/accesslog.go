@@ -96,7 +96,7 @@ func (s *Server) accessLog(
 		if err != nil || !request.Follow {
 			return err
 		}
-		if !confirmed && s.isConnected(node) {
+		if !confirmed && isConnected(s.LogSource, node) {
 			return nil // its agent has no access logs
 		}
 		// The log has ended because the node's session has. Wait for the next one, however long that takes.
@@ -113,10 +113,3 @@ func (s *Server) accessLog(
 
 // precision is the resolution of the times in access logs.
 const precision = time.Millisecond
-
-// isConnected reports whether a node is connected now.
-func (s *Server) isConnected(node string) bool {
-	ended, cancel := context.WithCancel(context.Background())
-	cancel() // with a context that has ended, AwaitConnected doesn't wait
-	return s.LogSource.AwaitConnected(ended, node)
-}

@@ -71,13 +71,10 @@ func (s *Server) inspectVolumes(
 	if access.Check(v, ca.From(ctx), apiconnect.ClusterServiceApplyProcedure) == nil {
 		query.Candidates = candidatesAmong(rows)
 	}
-	answers, failures := askAll(ctx, s.Nodes, nodes, func() *api.Ask {
-		return &api.Ask{What: &api.Ask_Volumes{Volumes: query}}
-	})
 	byNode := map[string][]*api.HostVolume{}
-	for i, n := range nodes {
-		if failures[i] == nil {
-			byNode[n.Id] = answers[i].GetVolumes()
+	for _, reply := range askAll(ctx, s.Nodes, nodes, &api.Ask{What: &api.Ask_Volumes{Volumes: query}}) {
+		if reply.err == nil {
+			byNode[reply.node.Id] = reply.answer.GetVolumes()
 		}
 	}
 	return byNode

@@ -69,15 +69,13 @@ func (s *Server) nodeImages(ctx context.Context, v state.View) (all []*api.NodeI
 	nodes := slices.SortedFunc(slices.Values(v.Nodes()), func(a, b *api.Node) int {
 		return cmp.Compare(a.Name, b.Name)
 	})
-	answers, errs := askAll(ctx, s.Nodes, nodes, func() *api.Ask {
-		return &api.Ask{What: &api.Ask_Images{Images: &api.NodeImagesQuery{}}}
-	})
-	for i, n := range nodes {
-		if errs[i] != nil {
-			silent = append(silent, n.Name)
+	query := &api.Ask{What: &api.Ask_Images{Images: &api.NodeImagesQuery{}}}
+	for _, reply := range askAll(ctx, s.Nodes, nodes, query) {
+		if reply.err != nil {
+			silent = append(silent, reply.node.Name)
 		}
-		for _, image := range answers[i].GetImages() {
-			image.Node = n.Name
+		for _, image := range reply.answer.GetImages() {
+			image.Node = reply.node.Name
 			all = append(all, image)
 		}
 	}

@@ -122,14 +122,13 @@ func (s *Server) listLogs(
 	})
 	ctx, cancel := context.WithTimeout(ctx, listLogsTimeout)
 	defer cancel()
-	answers, failures := askAll(ctx, s.Nodes, nodes, func() *api.Ask { return &api.Ask{What: &api.Ask_Logs{Logs: q}} })
 	var silent []string
-	for i, n := range nodes {
-		if failures[i] != nil {
-			silent = append(silent, n.Name)
+	for _, reply := range askAll(ctx, s.Nodes, nodes, &api.Ask{What: &api.Ask_Logs{Logs: q}}) {
+		if reply.err != nil {
+			silent = append(silent, reply.node.Name)
 		}
-		for _, t := range answers[i].GetLogs() {
-			all = append(all, loggedTask{taskKey{t.Id, t.Created}, n.Id, t.Run})
+		for _, t := range reply.answer.GetLogs() {
+			all = append(all, loggedTask{taskKey{t.Id, t.Created}, reply.node.Id, t.Run})
 		}
 	}
 	if len(silent) == 0 {

@@ -187,7 +187,8 @@ func (s *Server) logsOn(
 	ctx context.Context, node string, request *api.LogRequest, emit func(*api.LogBatch) error,
 ) error {
 	if s.Store.View().Node(node).GetStatus() == api.NodeUp {
-		s.connectsSoon(ctx, node) // it may be on its way to a new leader; if not, Logs reports that
+		// It may be on its way to a new leader. If not, Logs reports that.
+		connectsWithin(ctx, s.LogSource, node, reconnectTimeout)
 	}
 	cursor := logcursor.New(request.Since, request.Tail) // remembers where to continue, so that no line is sent twice
 	for attempt := 1; ; attempt++ {
@@ -222,7 +223,7 @@ func (s *Server) awaitReconnect(ctx context.Context, node string, tasks []string
 	isLive := func(id string) bool { return state.Live(s.Store.View().Task(id)) }
 	for {
 		// Its old session takes a moment to end.
-		if wake.Sleep(ctx, time.Second/4) && s.connectsSoon(ctx, node) {
+		if wake.Sleep(ctx, time.Second/4) && connectsWithin(ctx, s.LogSource, node, reconnectTimeout) {
 			return true, nil
 		}
 		if err := ctx.Err(); err != nil {
@@ -237,9 +238,5 @@ func (s *Server) awaitReconnect(ctx context.Context, node string, tasks []string
 	}
 }
 
-// connectsSoon waits briefly for a node to connect, and reports whether it has.
-func (s *Server) connectsSoon(ctx context.Context, node string) bool {
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
-	defer cancel()
-	return s.LogSource.AwaitConnected(ctx, node)
-}
+// reconnectTimeout is how long a request for logs waits at a time for a node to connect.
+const reconnectTimeout = 2 * time.Second

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -15,30 +14,6 @@ import (
 	"orch/engine/state"
 	"orch/engine/state/phrase"
 )
-
-// askAll sends a query to all nodes that are up, at the same time. It returns the answers, and why nodes didn't answer,
-// in the order of the nodes. query has to return a new message each time, because Ask sets its id.
-func askAll(
-	ctx context.Context, ask Nodes, nodes []*api.Node, query func() *api.Ask,
-) (answers []*api.Answer, silent []error) {
-	answers, silent = make([]*api.Answer, len(nodes)), make([]error, len(nodes))
-	var work sync.WaitGroup
-	for i, n := range nodes {
-		if n.Status != api.NodeUp {
-			silent[i] = errors.New("it is " + n.Status)
-			continue
-		}
-		work.Go(func() {
-			if !ask.AwaitConnected(ctx, n.Id) {
-				silent[i] = errors.New("it is not connected")
-				return
-			}
-			answers[i], silent[i] = ask.Ask(ctx, n.Id, query())
-		})
-	}
-	work.Wait()
-	return answers, silent
-}
 
 // ListNetworks returns the networks of all stacks, with their services and tasks.
 func (s *Server) ListNetworks(
@@ -85,9 +60,6 @@ func memberState(t *api.Task) string {
 	}
 	return api.MemberStarting
 }
-
-// checkTimeout is the time limit for the nodes' answers to a check of networks or volumes.
-const checkTimeout = 10 * time.Second
 
 // CheckNetworks has nodes check whether they reach each other.
 func (s *Server) CheckNetworks(

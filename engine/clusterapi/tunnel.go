@@ -162,9 +162,7 @@ func (s *Server) joinTunnel(
 	if request.Engine == "" {
 		return invalid("there is no engine %q", m.Engine)
 	}
-	connected, cancel := context.WithTimeout(ctx, connectTimeout)
-	defer cancel()
-	if !s.Nodes.AwaitConnected(connected, node) {
+	if !connectsWithin(ctx, s.Nodes, node, connectTimeout) {
 		return blocked("node %s, which %s, is not connected: `orch node ls`", v.Node(node).GetName(), which)
 	}
 	if err := s.record(ctx); err != nil {
@@ -174,9 +172,8 @@ func (s *Server) joinTunnel(
 	defer cancel()
 	if _, err := s.Nodes.Ask(joined, node, &api.Ask{What: &api.Ask_Tunnel{Tunnel: request}}); err != nil {
 		code := connect.CodeFailedPrecondition
-		cancel() // with a context that has ended, AwaitConnected doesn't wait
 		// If the node has left, this engine may no longer lead. This code makes the operator's engine try again.
-		if !s.Nodes.AwaitConnected(joined, node) {
+		if !isConnected(s.Nodes, node) {
 			code = connect.CodeUnavailable
 		}
 		return connect.NewError(code, err)

@@ -44,13 +44,9 @@ func (s *Server) GetMetrics(
 func Usage(ctx context.Context, v state.View, ask Nodes, query *api.UsageQuery) *api.GetUsageResponse {
 	ctx, cancel := context.WithTimeout(ctx, usageTimeout)
 	defer cancel()
-	nodes := v.Nodes()
-	answers, silent := askAll(ctx, ask, nodes, func() *api.Ask {
-		return &api.Ask{What: &api.Ask_Usage{Usage: query}}
-	})
 	out := &api.GetUsageResponse{Nodes: map[string]*api.NodeUsage{}, Silent: map[string]string{}}
-	for i, n := range nodes {
-		u, err := answers[i].GetUsage(), silent[i]
+	for _, reply := range askAll(ctx, ask, v.Nodes(), &api.Ask{What: &api.Ask_Usage{Usage: query}}) {
+		u, err := reply.answer.GetUsage(), reply.err
 		switch {
 		case errors.Is(err, context.DeadlineExceeded):
 			err = fmt.Errorf("it did not answer within %s", usageTimeout)
@@ -58,11 +54,11 @@ func Usage(ctx context.Context, v state.View, ask Nodes, query *api.UsageQuery) 
 			err = errors.New("its answer is empty")
 		}
 		if err != nil {
-			out.Silent[n.Name] = withoutNode(err)
+			out.Silent[reply.node.Name] = withoutNode(err)
 			continue
 		}
 		filterUsage(v, query, u)
-		out.Nodes[n.Name] = u
+		out.Nodes[reply.node.Name] = u
 	}
 	return out
 }

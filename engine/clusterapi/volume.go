@@ -16,10 +16,6 @@ import (
 	"orch/engine/volume/drain"
 )
 
-// A volume such as shop/data can have copies on several nodes, and the state has a row for each copy. Rows have neither
-// paths nor sizes, so a list also asks the nodes what they hold. A node that doesn't answer is silent, and its rows are
-// listed without those details.
-
 // ListVolumes returns the volumes of a stack, or all, with the nodes that have them.
 func (s *Server) ListVolumes(
 	ctx context.Context, r *connect.Request[api.ListVolumesRequest],
@@ -28,7 +24,7 @@ func (s *Server) ListVolumes(
 	if m.Trash && !v.Cluster().GetVolumesRecorded() {
 		return nil, blocked("the cluster has no trash until all of its engines are upgraded")
 	}
-	out, err := s.volumes(ctx, v, m)
+	out, err := s.listCopies(ctx, v, m)
 	if err != nil {
 		return nil, err
 	}
@@ -41,9 +37,9 @@ func (s *Server) ListVolumes(
 	return connect.NewResponse(out), nil
 }
 
-// volumes returns the rows that a request asks for, with what their nodes say about them, and the volumes without rows:
-// those of older agents, and all of them until the cluster records volumes.
-func (s *Server) volumes(
+// listCopies returns the copies of volumes that a request selects. Their rows have neither paths nor sizes, so it asks
+// the nodes for those. The copies on a node that doesn't answer are listed without them.
+func (s *Server) listCopies(
 	ctx context.Context, v state.View, m *api.ListVolumesRequest,
 ) (*api.ListVolumesResponse, error) {
 	nodes, rows, err := nodesAndRows(v, m.Node)
@@ -55,40 +51,37 @@ func (s *Server) volumes(
 	}
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	answers, silent := askAll(ctx, s.Nodes, nodes, func() *api.Ask {
-		return &api.Ask{What: &api.Ask_Volumes{Volumes: &api.VolumeQuery{Sizes: m.Sizes}}}
-	})
+	query := &api.Ask{What: &api.Ask_Volumes{Volumes: &api.VolumeQuery{Sizes: m.Sizes}}}
+	replies := askAll(ctx, s.Nodes, nodes, query)
 	out := &api.ListVolumesResponse{Silent: map[string]string{}}
-	isOtherStack := func(id string) bool { return m.Stack != "" && !strings.HasPrefix(id, api.VolumeID(m.Stack, "")) }
-
-	// First, the volumes without rows. They are never in the trash.
-	for i, n := range nodes {
-		if silent[i] != nil {
-			out.Silent[n.Name] = silent[i].Error()
+	for _, reply := range replies {
+		if reply.err != nil {
+			out.Silent[reply.node.Name] = reply.err.Error()
 		}
-		allHaveRows := v.Cluster().GetVolumesRecorded() && state.KnowsRows(n) // engines and agent are new enough
-		if !allHaveRows && !m.Trash {
-			out.Volumes = append(out.Volumes, unrecordedVolumes(v, n, answers[i], silent[i] != nil)...)
+		if !m.Trash {
+			out.Volumes = append(out.Volumes, volumesWithoutRows(v, reply, m.Stack)...)
 		}
 	}
-	out.Volumes = slices.DeleteFunc(out.Volumes, func(status *api.VolumeStatus) bool { return isOtherStack(status.Id) })
-
-	// Then the rows, with the places and sizes that their nodes have reported.
-	held := heldCopies(nodes, answers)
+	onDisk := reportedCopies(replies)
 	for _, row := range rows {
-		if row.InTrash() == m.Trash && !isOtherStack(row.Id) { // a list has either the trash or the rest
-			out.Volumes = append(out.Volumes, rowStatus(v, row, held[heldCopy{row.NodeId, volume.IdentityOf(row)}]))
+		if row.InTrash() == m.Trash && matchesStack(m.Stack, row.Id) { // a list has either the trash or the rest
+			out.Volumes = append(out.Volumes, rowStatus(v, row, onDisk[copyOnNode{row.NodeId, volume.IdentityOf(row)}]))
 		}
 	}
 
-	addNotes(v, out.Volumes)
+	addCopyNotes(v, out.Volumes)
 	for _, status := range out.Volumes {
-		status.RenamedTo = presentID(v, status.Id) // a rename doesn't change the id
+		status.RenamedTo = renamedID(v, status.Id) // a rename doesn't change the id
 	}
 	slices.SortStableFunc(out.Volumes, func(a, b *api.VolumeStatus) int {
 		return cmp.Or(strings.Compare(a.Id, b.Id), strings.Compare(a.Node, b.Node))
 	})
 	return out, nil
+}
+
+// matchesStack is matchesFilter for the stack of a volume.
+func matchesStack(wanted, volumeID string) bool {
+	return wanted == "" || strings.HasPrefix(volumeID, api.VolumeID(wanted, ""))
 }
 
 // nodesAndRows returns the node with a name or id and its rows, or all nodes and rows for "". A node that was removed
@@ -108,9 +101,9 @@ func nodesAndRows(v state.View, name string) ([]*api.Node, []*api.Volume, error)
 	return nil, nil, err
 }
 
-// addNotes marks the volumes whose stack has to choose between one copy and one for each node. It reads each stack
+// addCopyNotes marks the volumes whose stack has to choose between one copy and one for each node. It reads each stack
 // once.
-func addNotes(v state.View, volumes []*api.VolumeStatus) {
+func addCopyNotes(v state.View, volumes []*api.VolumeStatus) {
 	notes := map[string]map[string]string{} // by stack
 	for _, status := range volumes {
 		if status.Row == nil || status.Row.InTrash() {
@@ -124,25 +117,25 @@ func addNotes(v state.View, volumes []*api.VolumeStatus) {
 	}
 }
 
-// heldCopy is a copy of a volume on the node with an id.
-type heldCopy struct {
+// copyOnNode is a copy of a volume on the node with an id.
+type copyOnNode struct {
 	node string
 	copy volume.Identity
 }
 
-// heldCopies indexes the volumes in the answers of nodes, which are in the same order.
-func heldCopies(nodes []*api.Node, answers []*api.Answer) map[heldCopy]*api.HostVolume {
-	held := map[heldCopy]*api.HostVolume{}
-	for i, n := range nodes {
-		for _, h := range answers[i].GetVolumes() {
-			held[heldCopy{n.Id, volume.IdentityOfHeld(h)}] = h
+// reportedCopies indexes the volumes that nodes have found on their disks.
+func reportedCopies(replies []nodeReply) map[copyOnNode]*api.HostVolume {
+	all := map[copyOnNode]*api.HostVolume{}
+	for _, reply := range replies {
+		for _, found := range reply.answer.GetVolumes() {
+			all[copyOnNode{reply.node.Id, volume.IdentityOfHeld(found)}] = found
 		}
 	}
-	return held
+	return all
 }
 
-// rowStatus returns the status of a row. h is what its node says about it, or nil.
-func rowStatus(v state.View, row *api.Volume, h *api.HostVolume) *api.VolumeStatus {
+// rowStatus returns the status of a row. onDisk is what its node says about it, or nil.
+func rowStatus(v state.View, row *api.Volume, onDisk *api.HostVolume) *api.VolumeStatus {
 	d := volume.Diagnose(v, row)
 	status := &api.VolumeStatus{
 		Id: row.Id, Node: row.NodeName, Runtime: row.Runtime, Slots: volume.Users(v, row), Row: row,
@@ -157,53 +150,8 @@ func rowStatus(v state.View, row *api.Volume, h *api.HostVolume) *api.VolumeStat
 		svc := v.Service(v.Slot(id).GetServiceId())
 		return state.IsAsleep(svc) && !v.Idle(svc) // no request wakes an idle service, as in a stopped stack
 	})
-	if h != nil {
-		status.Place, status.Size = h.Place, h.Size
+	if onDisk != nil {
+		status.Place, status.Size = onDisk.Place, onDisk.Size
 	}
 	return status
-}
-
-// unrecordedVolumes returns the volumes without rows that a node has. If it hasn't answered, they are those that slots
-// there are known to use.
-func unrecordedVolumes(v state.View, n *api.Node, answer *api.Answer, silent bool) (all []*api.VolumeStatus) {
-	users := volumeUsers(v, n.Id)
-	if silent {
-		for id, slots := range users {
-			all = append(all, &api.VolumeStatus{Id: id, Node: n.Name, Slots: slots})
-		}
-	}
-	for _, h := range answer.GetVolumes() {
-		if !h.Unowned { // an unowned one is named like a volume of orch, but no cluster has created it
-			all = append(all, &api.VolumeStatus{
-				Id: h.Id, Node: n.Name, Runtime: h.Runtime, Place: h.Place, Slots: users[h.Id], Size: h.Size,
-			})
-		}
-	}
-	// Some of them may have rows after all, and are listed with those.
-	return slices.DeleteFunc(all, func(status *api.VolumeStatus) bool {
-		return slices.ContainsFunc(v.Copies(status.Id), func(c *api.Volume) bool { return c.NodeId == n.Id })
-	})
-}
-
-// volumeUsers returns the slots that use volumes on a node, by volume id: declared slots, and those
-// whose tasks haven't stopped yet.
-func volumeUsers(v state.View, node string) map[string][]string {
-	users := map[string][]string{}
-	use := func(slot, volume string) {
-		stack, _, _ := strings.Cut(slot, "/")
-		if id := stack + "/" + volume; !slices.Contains(users[id], slot) {
-			users[id] = append(users[id], slot)
-		}
-	}
-	for _, held := range v.MountedOn(node) {
-		use(held.Slot, held.Volume)
-	}
-	for _, t := range v.TasksOn(node) {
-		for _, m := range v.Version(t.ServiceId, t.Version).GetTask().GetMounts() {
-			if m.Type == api.MountVolume && !state.Ended(t.Status.GetState()) {
-				use(t.SlotId, state.NamesOf(v, t).Fill(m.Source))
-			}
-		}
-	}
-	return users
 }

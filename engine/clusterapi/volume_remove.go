@@ -117,7 +117,7 @@ func (s *Server) planRemoval(ctx context.Context, v state.View, r *api.VolumeReq
 func (s *Server) planRemovalByListing(
 	ctx context.Context, v state.View, r *api.VolumeRequest, refusal error,
 ) (removal, error) {
-	listed, err := s.volumes(ctx, v, &api.ListVolumesRequest{})
+	listed, err := s.listCopies(ctx, v, &api.ListVolumesRequest{})
 	if err != nil {
 		return removal{}, err
 	}

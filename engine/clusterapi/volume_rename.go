@@ -29,8 +29,8 @@ func (s *Server) RenameVolume(
 	return s.commit(ctx, d)
 }
 
-// presentID returns the id of a volume with its newest name, or "" if that is the name in its id.
-func presentID(v state.View, id string) string {
+// renamedID returns the id of a volume with its newest name, or "" if that is the name in its id.
+func renamedID(v state.View, id string) string {
 	stack, stored, _ := strings.Cut(id, "/")
 	if name := v.VolumeNames(stack).Present(stored); name != stored {
 		return api.VolumeID(stack, name)
