@@ -12,9 +12,9 @@ import (
 	"orch/engine/state"
 )
 
-// accessLogs sends the access logs of the stack or service that a request names, from the node with the id onlyNode,
-// or from all. With `follow`, it includes nodes that join or come back later, and only ends with ctx.
-func (s *Server) accessLogs(
+// sendAccessLogs sends the access logs of the stack or service that a request names, from the node with the id
+// onlyNode, or from all. With `follow`, it includes nodes that join or come back later, and only ends with ctx.
+func (s *Server) sendAccessLogs(
 	ctx context.Context, m *api.LogsRequest, onlyNode string, send func(*api.LogBatch) error,
 ) error {
 	if err := send(&api.LogBatch{Access: true}); err != nil { // the client checks that this engine has access logs
@@ -29,7 +29,7 @@ func (s *Server) accessLogs(
 	}
 	w := s.Watch()
 	defer w.Stop()
-	logs := mergeLogs(ctx, m)
+	logs := newLogMerger(ctx, m)
 	defer logs.close()
 
 	request := &api.LogRequest{
@@ -40,20 +40,18 @@ func (s *Server) accessLogs(
 		for _, n := range s.Store.View().Nodes() {
 			if matchesFilter(onlyNode, n.Id) && api.ServesRoutes(n.Labels) && !added[n.Id] {
 				added[n.Id] = true
-				// A node may get no requests for hours, so the lines of the others don't wait for it.
-				logs.add(notAwaited, func(ctx context.Context, emit func(*api.LogBatch) error) error {
-					return s.accessLog(ctx, n.Id, request, emit)
+				logs.add(liveLogWait, func(ctx context.Context, emit func(*api.LogBatch) error) error {
+					return s.readAccessLog(ctx, n.Id, request, emit)
 				})
 			}
 		}
 	}
 	addNewNodes()
-	logs.start()
-	for m.Follow || logs.open > 0 { // open counts the nodes' logs that haven't ended
+	for m.Follow || logs.openLogs > 0 {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case entries := <-logs.entries:
+		case entries := <-logs.merged():
 			if err := logs.send(entries, send); err != nil {
 				return fmt.Errorf("cannot read the access logs: %w", err)
 			}
@@ -76,18 +74,18 @@ func hasAccessLog(v state.View, m *api.LogsRequest) bool {
 	})
 }
 
-// accessLog reads the access log of a node, given by id. With `follow`, it continues when the node's agent has
+// readAccessLog reads the access log of a node, given by id. With `follow`, it continues when the node's agent has
 // restarted.
-func (s *Server) accessLog(
+func (s *Server) readAccessLog(
 	ctx context.Context, node string, request *api.LogRequest, emit func(*api.LogBatch) error,
 ) error {
 	// last is the time of the newest line that was passed on, or else of the request. A connection that ends without
 	// a line leaves it alone, because the node may have lines that it didn't get to send.
 	last := time.Now()
 	for {
-		confirmed := false // the agent has understood the request
+		agentHasAccessLogs := false
 		err := s.LogSource.Logs(ctx, map[string][]string{node: nil}, request, func(b *api.LogBatch) error {
-			confirmed = confirmed || b.Access
+			agentHasAccessLogs = agentHasAccessLogs || b.Access
 			for _, l := range b.Lines {
 				last = l.Time.AsTime()
 			}
@@ -96,20 +94,20 @@ func (s *Server) accessLog(
 		if err != nil || !request.Follow {
 			return err
 		}
-		if !confirmed && isConnected(s.LogSource, node) {
-			return nil // its agent has no access logs
+		if !agentHasAccessLogs && isConnected(s.LogSource, node) {
+			return nil // an older agent, which hasn't understood the request
 		}
 		// The log has ended because the node's session has. Wait for the next one, however long that takes.
 		if !s.LogSource.AwaitConnected(ctx, node) {
 			return ctx.Err()
 		}
 		// The node is back. Continue just after the last line that was passed on.
-		since := timestamppb.New(last.Add(precision))
+		since := timestamppb.New(last.Add(accessLogPrecision))
 		request = &api.LogRequest{
 			AccessOf: request.AccessOf, Follow: true, Tail: allLines, Since: since, Filter: request.Filter,
 		}
 	}
 }
 
-// precision is the resolution of the times in access logs.
-const precision = time.Millisecond
+// accessLogPrecision is the resolution of the times in access logs.
+const accessLogPrecision = time.Millisecond

@@ -36,7 +36,7 @@ func (n *flappingNode) Logs(
 func TestAccessLogKeepsItsPlaceAfterAConnectionWithoutLines(t *testing.T) {
 	node := &flappingNode{lineAt: time.Unix(1000, 0).UTC()}
 	s := &Server{LogSource: node}
-	err := s.accessLog(t.Context(), "a", &api.LogRequest{Follow: true}, func(*api.LogBatch) error { return nil })
+	err := s.readAccessLog(t.Context(), "a", &api.LogRequest{Follow: true}, func(*api.LogBatch) error { return nil })
 	require.ErrorIs(t, err, io.EOF)
-	require.Equal(t, node.lineAt.Add(precision), node.requests[2].Since.AsTime())
+	require.Equal(t, node.lineAt.Add(accessLogPrecision), node.requests[2].Since.AsTime())
 }

@@ -17,11 +17,7 @@ import (
 )
 
 // The state only keeps the last few tasks of each slot, but nodes archive the logs of tasks for longer. A removed task
-// is one whose row is gone, so only its node knows of it. To include such tasks, taskLogs asks the nodes what they have
-// (listLogs), picks the tasks that the request means (removedTasks), and limits their number (limitSearch).
-//
-// In a request, Tail is the number of old lines from each task: 0 for none, and -1 for all. Run selects a run of a job,
-// and 0 stands for the newest.
+// is one whose row is gone, so only its node knows of it.
 
 // SetLogArchive changes how much each node keeps of the logs of ended tasks.
 func (s *Server) SetLogArchive(
@@ -60,26 +56,16 @@ const (
 	maxTailedTasks = 6
 	// maxSearchedTasks is how many removed tasks a search reads before it follows new lines, as the web UI does.
 	maxSearchedTasks = 100
-	// archivePatience is how long followed lines wait for the older ones of removed tasks.
-	archivePatience = 10 * time.Second
 )
 
-// wantsNewestLines reports whether a request is for the last few lines, rather than for all or those since some time.
-func wantsNewestLines(m *api.LogsRequest) bool { return m.Tail >= 0 && m.Since == nil }
+// isTail reports whether a request is for the last few lines, rather than for all or those since some time.
+func isTail(m *api.LogsRequest) bool { return m.Tail >= 0 && m.Since == nil }
 
-// isTailOnly reports whether a request is for the newest lines, and doesn't search.
-func isTailOnly(m *api.LogsRequest) bool { return wantsNewestLines(m) && m.Filter == nil }
+// isUnfilteredTail reports whether a request is for the newest lines, and doesn't search.
+func isUnfilteredTail(m *api.LogsRequest) bool { return isTail(m) && m.Filter == nil }
 
-// jobOf returns the job that a request names, or nil.
-func jobOf(v state.View, m *api.LogsRequest) *api.Service {
-	if svc := v.Service(logSubject(m)); svc.GetSpec().GetMode() == api.ModeJob {
-		return svc
-	}
-	return nil
-}
-
-// logsQuery returns what to ask the nodes for a request, or nil if their archives can't add anything.
-func logsQuery(v state.View, m *api.LogsRequest) *api.LogsQuery {
+// archiveQuery returns what to ask the nodes for a request, or nil if their archives can't add anything.
+func archiveQuery(v state.View, m *api.LogsRequest) *api.LogsQuery {
 	q := &api.LogsQuery{Of: logSubject(m)}
 	stackName, _, _ := strings.Cut(q.Of, "/")
 	stack := v.Stack(stackName)
@@ -90,39 +76,39 @@ func logsQuery(v state.View, m *api.LogsRequest) *api.LogsQuery {
 		return nil // the request is for one task, which the state still has
 	}
 	// Without old lines, the archives are only needed to tell a removed task from one that never existed.
-	if m.Tail == 0 && checkLogSubject(v, m) == nil {
+	wantsOldLines := m.Tail != 0
+	if !wantsOldLines && checkLogSubject(v, m) == nil {
 		return nil
 	}
 	q.StackCreatedAt = stack.CreatedAt // this excludes an earlier stack with the same name
 	if job := jobOf(v, m); job != nil {
 		newest := newestRun(job, v.TasksOf(job.Id))
-		wantsNewest := m.Run == 0 || m.Run == newest
+		wantsNewest := !namesRun(m) || m.Run == newest
 		if newest > 0 && wantsNewest { // newest is 0 if the state has no run in progress and no tasks
 			return nil // the state has the tasks of that run
 		}
 		q.Run = m.Run
 	}
-	if isTailOnly(m) {
+	if isUnfilteredTail(m) {
 		q.PerSlot = maxTailedTasks
 	}
 	return q
 }
 
-// listLogs asks all nodes, or the one with the id onlyNode, which of a request's tasks they have logs of. unanswered is
-// a clause that names the nodes that didn't answer, if that matters.
+// listLogs asks all nodes, or the one with the id onlyNode, which of a request's tasks they have logs of. It also
+// returns the names of the nodes that didn't answer, if requested lines may be missing because of that.
 func (s *Server) listLogs(
 	ctx context.Context, v state.View, m *api.LogsRequest, onlyNode string,
-) (all []loggedTask, unanswered string) {
-	q := logsQuery(v, m)
+) (all []loggedTask, silent []string) {
+	q := archiveQuery(v, m)
 	if q == nil {
-		return nil, ""
+		return nil, nil
 	}
 	nodes := filter(v.Nodes(), func(n *api.Node) bool {
 		return matchesFilter(onlyNode, n.Id) && state.AgentSet(n) >= archivesLogs
 	})
 	ctx, cancel := context.WithTimeout(ctx, listLogsTimeout)
 	defer cancel()
-	var silent []string
 	for _, reply := range askAll(ctx, s.Nodes, nodes, &api.Ask{What: &api.Ask_Logs{Logs: q}}) {
 		if reply.err != nil {
 			silent = append(silent, reply.node.Name)
@@ -131,17 +117,19 @@ func (s *Server) listLogs(
 			all = append(all, loggedTask{taskKey{t.Id, t.Created}, reply.node.Id, t.Run})
 		}
 	}
-	if len(silent) == 0 {
-		return all, ""
+	if len(silent) > 0 && isUnfilteredTail(m) && len(subjectTasks(v, m)) > 0 {
+		return all, nil // the current tasks have the newest lines
 	}
-	if isTailOnly(m) && len(loggingTasks(v, m)) > 0 {
-		return all, "" // the current tasks have the newest lines, so a missing archive needs no warning
-	}
+	return all, silent
+}
+
+// describeSilence says that one or more nodes didn't answer.
+func describeSilence(silent []string) string {
 	who := "node " + slices.Min(silent)
 	if len(silent) > 1 {
 		who += fmt.Sprintf(" and %d more", len(silent)-1)
 	}
-	return all, who + " didn't answer"
+	return who + " didn't answer"
 }
 
 // removedTasks returns the listed tasks that a request selects and that the state no longer has, newest first.
@@ -162,7 +150,7 @@ func removedTasks(v state.View, m *api.LogsRequest, listed []loggedTask) (remove
 		if keyOf(v.Task(t.id)) == t.taskKey {
 			continue // the state still has it
 		}
-		if isTailOnly(m) && countInSlot[slot] > maxTailedTasks {
+		if isUnfilteredTail(m) && countInSlot[slot] > maxTailedTasks {
 			continue
 		}
 		if job != nil && t.run != listed[0].run {
@@ -176,12 +164,23 @@ func removedTasks(v state.View, m *api.LogsRequest, listed []loggedTask) (remove
 	return removed
 }
 
-// limitSearch applies maxSearchedTasks to removed tasks, which are sorted newest first. It warns if it drops any.
-func limitSearch(m *api.LogsRequest, removed []loggedTask) (searched []loggedTask, warning string) {
-	isFollowedSearch := m.Follow && m.Filter != nil
-	if !isFollowedSearch || !wantsNewestLines(m) || len(removed) <= maxSearchedTasks {
-		return removed, ""
+// archiveSearch is the removed tasks whose logs a request reads.
+type archiveSearch struct {
+	tasks    []loggedTask
+	warnings []string // why others may be left out
+}
+
+// newArchiveSearch applies maxSearchedTasks to removed tasks, which are sorted newest first.
+func newArchiveSearch(m *api.LogsRequest, removed []loggedTask, silentNodes []string) archiveSearch {
+	search := archiveSearch{tasks: removed}
+	if len(silentNodes) > 0 {
+		search.warnings = []string{describeSilence(silentNodes) + ": the logs of removed tasks may be incomplete"}
 	}
-	return removed[:maxSearchedTasks], fmt.Sprintf("only the newest %d of %d removed tasks were searched: "+
-		"to search all, run `orch logs --grep` without --follow", maxSearchedTasks, len(removed))
+	isFollowedSearch := m.Follow && m.Filter != nil
+	if isFollowedSearch && isTail(m) && len(removed) > maxSearchedTasks {
+		search.tasks = removed[:maxSearchedTasks]
+		search.warnings = append(search.warnings, fmt.Sprintf("only the newest %d of %d removed tasks were searched: "+
+			"to search all, run `orch logs --grep` without --follow", maxSearchedTasks, len(removed)))
+	}
+	return search
 }

@@ -4,37 +4,25 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
-	"time"
-
-	"connectrpc.com/connect"
 
 	"orch/engine/api"
-	"orch/engine/api/logcursor"
 	"orch/engine/spec"
 	"orch/engine/state"
-	"orch/internal/wake"
 )
 
-// A follower serves one request for logs, with or without --follow. discover finds tasks in the state and queues them,
-// readQueued asks their nodes for their logs, and the embedded nodeLogs (merge.go) sorts the lines by time. Its field
-// open counts the logs that haven't ended yet.
+// taskLogReader serves one request for the logs of tasks, including tasks that are created while it runs.
 //
 // The tasks of a stack or a service are all read at once. A request for one slot reads web.1#3 to its end before it
 // starts on web.1#4, so that the attempts aren't mixed.
+type taskLogReader struct {
+	server   *Server
+	request  *api.LogsRequest
+	onlyNode string // an id, or "" for all nodes
+	logs     *logMerger
 
-// follower merges the logs of tasks, including those that are created while it runs.
-type follower struct {
-	*nodeLogs
-	server  *Server
-	request *api.LogsRequest
-	node    string           // the id of the only node whose tasks are read, or "" for all
-	known   map[taskKey]bool // the tasks that discover has found
-	queue   []queuedTask     // those of them that aren't being read yet
-
-	// The attempts of a single slot are sent one after another. The queue waits while an ended one is being read.
-	// The flag only counts while a log is open, so nothing has to clear it when that attempt ends.
-	readsEndedAttempt bool
+	seen                map[taskKey]bool // the tasks that have ever been queued
+	queue               []queuedTask     // the tasks that aren't being read yet
+	queueAwaitsOpenLogs bool             // the newest open logs include an ended attempt of the requested slot
 }
 
 // allLines is the tail that reads a log from its first line.
@@ -45,135 +33,125 @@ type queuedTask struct {
 	tail int32
 }
 
-// run sends lines until all logs have ended, and no further ones are expected.
-func (f *follower) run(out func(*api.LogBatch) error) error {
-	w := f.server.Watch()
+// run sends the logs of the removed tasks, of the tasks in v, and of later ones, until no more lines can come.
+func (r *taskLogReader) run(
+	ctx context.Context, v state.View, removed []loggedTask, send func(*api.LogBatch) error,
+) error {
+	w := r.server.Watch()
 	defer w.Stop()
-	f.readQueued()
-	f.start() // merging starts after the first logs are added, so that none overtakes the older lines of another
+	r.startReading(removed, logRange{tail: r.request.Tail})
+	r.queueAwaitsOpenLogs = namesSlot(r.request)
+	r.enqueueNewTasks(v, r.request.Tail)
+	r.advanceQueue()
 	for {
-		if f.open == 0 && !f.awaitsTasks() {
-			// A job's run ends with its last task, which may have started and ended since readQueued last looked.
-			if f.request.Run > 0 {
-				f.readQueued()
+		if r.logs.openLogs == 0 && !r.expectsNewTasks() {
+			// A job's run ends with its last task, which may have started and ended since the queue last advanced.
+			if namesRun(r.request) {
+				r.advanceQueue()
 			}
-			if f.open == 0 { // there was no such task
+			if r.logs.openLogs == 0 {
 				return nil
 			}
 		}
 		select {
-		case <-f.ctx.Done():
-			return f.ctx.Err()
-		case entries := <-f.entries:
-			openBefore := f.open
-			if err := f.send(entries, out); err != nil {
+		case <-ctx.Done():
+			return ctx.Err()
+		case entries := <-r.logs.merged():
+			openBefore := r.logs.openLogs
+			if err := r.logs.send(entries, send); err != nil {
 				return fmt.Errorf("cannot read the logs: %w", err)
 			}
-			hasLogEnded := f.open < openBefore
-			if hasLogEnded && namesSlot(f.request) {
-				f.readQueued() // it may be the next attempt's turn
+			hasLogEnded := r.logs.openLogs < openBefore
+			if hasLogEnded && namesSlot(r.request) {
+				r.advanceQueue() // it may be the next attempt's turn
 			}
 		case <-w.Wake():
 			w.Take()
-			if f.request.Follow {
-				f.readQueued()
+			if r.request.Follow {
+				r.advanceQueue()
 			}
 		}
 	}
 }
 
-// awaitsTasks reports whether the request goes on while no log is open, as between two attempts.
-func (f *follower) awaitsTasks() bool { return f.request.Follow && !f.isFinished() }
-
-// readRemoved adds the archived logs of removed tasks, which get no new lines. It is called once, before run. Without
-// tasks it opens no log, so the queue doesn't wait.
-func (f *follower) readRemoved(tasks []loggedTask) {
-	const follow = false
-	f.read(tasks, follow, f.request.Tail)
-	f.readsEndedAttempt = namesSlot(f.request) // they are older than the slot's queued attempts
+// expectsNewTasks reports whether the request goes on while no log is open, as between two attempts.
+func (r *taskLogReader) expectsNewTasks() bool {
+	if !r.request.Follow {
+		return false
+	}
+	v := r.server.Store.View()
+	if r.request.Task != "" {
+		t := v.Task(r.request.Task)
+		return t != nil && !state.Ended(t.Status.GetState())
+	}
+	if namesRun(r.request) {
+		run := v.Service(spec.ServiceID(r.request.Stack, r.request.Service)).GetRun()
+		return run.GetNumber() == r.request.Run && run.Outcome == ""
+	}
+	stack := v.Stack(r.request.Stack)
+	return stack != nil && !stack.Stopped
 }
 
-// isFinished reports whether no more lines can come: the stack is stopped or gone, or the task or the run has ended.
-func (f *follower) isFinished() bool {
-	v := f.server.Store.View()
-	if f.request.Task != "" {
-		t := v.Task(f.request.Task)
-		return t == nil || state.Ended(t.Status.GetState())
-	}
-	if f.request.Run > 0 {
-		run := v.Service(spec.ServiceID(f.request.Stack, f.request.Service)).GetRun()
-		return run.GetNumber() != f.request.Run || run.Outcome != ""
-	}
-	st := v.Stack(f.request.Stack)
-	return st == nil || st.Stopped
-}
-
-// discover queues the tasks of a view that are new, to be read from their last tail lines on. A task without a node has
-// no log yet, and is left for a later call.
-func (f *follower) discover(v state.View, tail int32) {
-	for _, t := range loggingTasks(v, f.request) {
-		if t.NodeId != "" && !f.known[keyOf(t)] && matchesFilter(f.node, t.NodeId) {
-			f.known[keyOf(t)] = true
-			f.queue = append(f.queue, queuedTask{t, tail})
+// enqueueNewTasks queues the request's tasks that haven't been seen yet. A task without a node has no log yet, and is
+// left for a later call.
+func (r *taskLogReader) enqueueNewTasks(v state.View, tail int32) {
+	for _, t := range subjectTasks(v, r.request) {
+		if t.NodeId != "" && !r.seen[keyOf(t)] && matchesFilter(r.onlyNode, t.NodeId) {
+			r.seen[keyOf(t)] = true
+			r.queue = append(r.queue, queuedTask{t, tail})
 		}
 	}
 }
 
-// readQueued adds the logs whose turn it is. Tasks that are newer than the request are read from their first line.
-func (f *follower) readQueued() {
-	if f.request.Follow || f.request.Run > 0 { // Run selects one run of a job, with its later tasks
-		f.discover(f.server.Store.View(), allLines)
+// advanceQueue opens the logs whose turn it is. Tasks that are newer than the request are read from their first line.
+func (r *taskLogReader) advanceQueue() {
+	if r.request.Follow || namesRun(r.request) {
+		r.enqueueNewTasks(r.server.Store.View(), allLines)
 	}
-	if f.readsEndedAttempt && f.open > 0 {
+	if r.queueAwaitsOpenLogs && r.logs.openLogs > 0 {
 		return
 	}
-	var due []queuedTask
-	due, f.readsEndedAttempt = f.nextInQueue()
-	f.queue = f.queue[len(due):]
-
+	r.queueAwaitsOpenLogs = false
 	byTail := map[int32][]loggedTask{} // a request to a node has one tail for all of its tasks
-	for _, t := range due {
+	for len(r.queue) > 0 && !r.queueAwaitsOpenLogs {
+		t := r.queue[0]
+		r.queue = r.queue[1:]
 		byTail[t.tail] = append(byTail[t.tail], loggedTask{taskKey: keyOf(t.Task), node: t.NodeId})
+		// The queue doesn't stop at a running attempt, because its log may never end.
+		r.queueAwaitsOpenLogs = namesSlot(r.request) && state.Ended(t.Status.GetState())
 	}
 	for tail, tasks := range byTail {
-		f.read(tasks, f.request.Follow, tail)
+		r.startReading(tasks, logRange{tail: tail, follow: r.request.Follow})
 	}
 }
 
-// nextInQueue returns the queued tasks that can be read together: all of them or, for a slot, those up to its first
-// ended attempt. A running attempt holds up no other, because its log may never end.
-func (f *follower) nextInQueue() (due []queuedTask, hasEndedAttempt bool) {
-	if namesSlot(f.request) {
-		for i, t := range f.queue {
-			if state.Ended(t.Status.GetState()) {
-				return f.queue[:i+1], true
-			}
-		}
-	}
-	return f.queue, false
+// logRange is the part of a log to read: a number of old lines, and perhaps all new ones.
+type logRange struct {
+	tail   int32
+	follow bool
 }
 
-// read adds the logs of tasks, with one request to each of their nodes.
-func (f *follower) read(tasks []loggedTask, follow bool, tail int32) {
+// startReading starts to read the logs of tasks, with one request to each of their nodes.
+func (r *taskLogReader) startReading(tasks []loggedTask, lines logRange) {
 	byNode := map[string]*api.LogRequest{}
 	for _, t := range tasks {
 		request := byNode[t.node]
 		if request == nil {
-			request = &api.LogRequest{Follow: follow, Tail: tail, Since: f.request.Since, Filter: f.request.Filter}
+			request = &api.LogRequest{
+				Follow: lines.follow, Tail: lines.tail, Since: r.request.Since, Filter: r.request.Filter,
+			}
 			byNode[t.node] = request
 		}
 		request.TaskIds = append(request.TaskIds, t.id)
 		request.Created = append(request.Created, t.created)
 	}
-	// awaited is how long the merge holds back other logs for the lines of these. A log that isn't followed has only
-	// old lines and will end, so it is worth the wait. A followed one may stay silent for hours.
-	awaited := archivePatience
-	if follow {
-		awaited = notAwaited
+	wait := finiteLogWait
+	if lines.follow {
+		wait = liveLogWait
 	}
 	for node, request := range byNode {
-		f.add(awaited, func(ctx context.Context, emit func(*api.LogBatch) error) error {
-			err := f.server.logsOn(ctx, node, request, emit)
+		r.logs.add(wait, func(ctx context.Context, emit func(*api.LogBatch) error) error {
+			err := r.server.readNodeLogs(ctx, node, request, emit)
 			if errors.Is(err, context.Canceled) {
 				return nil // the request is over, which run notices by itself
 			}
@@ -181,62 +159,3 @@ func (f *follower) read(tasks []loggedTask, follow bool, tail int32) {
 		})
 	}
 }
-
-// logsOn passes on the logs of tasks on a node. When they are followed, it continues after the node has reconnected.
-func (s *Server) logsOn(
-	ctx context.Context, node string, request *api.LogRequest, emit func(*api.LogBatch) error,
-) error {
-	if s.Store.View().Node(node).GetStatus() == api.NodeUp {
-		// It may be on its way to a new leader. If not, Logs reports that.
-		connectsWithin(ctx, s.LogSource, node, reconnectTimeout)
-	}
-	cursor := logcursor.New(request.Since, request.Tail) // remembers where to continue, so that no line is sent twice
-	for attempt := 1; ; attempt++ {
-		began := time.Now()
-		next := &api.LogRequest{Follow: request.Follow, Filter: request.Filter, Created: request.Created}
-		next.Since, next.Tail = cursor.Open(began)
-		// Logs reports a lost session as a batch's Error, not in its result. Other problems look the same, and are told
-		// apart below by failing again at once.
-		wasInterrupted := false
-		err := s.LogSource.Logs(ctx, map[string][]string{node: request.TaskIds}, next, func(b *api.LogBatch) error {
-			wasInterrupted = wasInterrupted || b.Error != ""
-			cursor.Advance(b)
-			return emit(b)
-		})
-		if err != nil {
-			return err
-		}
-		if !wasInterrupted || !request.Follow {
-			return nil
-		}
-		if attempt > 1 && time.Since(began) < time.Second {
-			return nil // it has failed again at once, so the problem is a lasting one
-		}
-		if isBack, err := s.awaitReconnect(ctx, node, request.TaskIds); !isBack {
-			return err
-		}
-	}
-}
-
-// awaitReconnect waits until a node is connected again. It gives up without an error once all of the tasks have ended.
-func (s *Server) awaitReconnect(ctx context.Context, node string, tasks []string) (isBack bool, err error) {
-	isLive := func(id string) bool { return state.Live(s.Store.View().Task(id)) }
-	for {
-		// Its old session takes a moment to end.
-		if wake.Sleep(ctx, time.Second/4) && connectsWithin(ctx, s.LogSource, node, reconnectTimeout) {
-			return true, nil
-		}
-		if err := ctx.Err(); err != nil {
-			return false, err
-		}
-		if !slices.ContainsFunc(tasks, isLive) {
-			return false, nil
-		}
-		if leader, _ := s.Store.Leader(); leader != s.NodeID { // no node will connect
-			return false, connect.NewError(connect.CodeUnavailable, errors.New("this engine is no longer the leader"))
-		}
-	}
-}
-
-// reconnectTimeout is how long a request for logs waits at a time for a node to connect.
-const reconnectTimeout = 2 * time.Second
